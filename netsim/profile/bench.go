@@ -26,7 +26,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Sizes that are measured, in bytes.
+// Input sizes at which operations are measured, in bytes.
 var (
 	digestSizes   = [...]int{64, 256, 1024, 4096, 16384}
 	applySizes    = [2]int{64, 4096}
@@ -34,37 +34,37 @@ var (
 )
 
 const (
-	smallMessage = 64
-	largeMessage = 256 << 10
-	batchOf      = 16
-	manyRecords  = 64
-	connections  = 8
-	frameSize    = 128
-	recordSize   = 200
+	smallMessage        = 64
+	largeMessage        = 256 << 10
+	messagesPerBatch    = 16
+	recordsPerLargeSync = 64
+	connections         = 8
+	frameSize           = 128
+	recordSize          = 200
 )
 
-// manyConnections is the name of a round trip on several connections.
-var manyConnections = fmt.Sprintf("exchange/64 on %d", connections)
+// multiConnectionTask names the task that measures a round trip on several connections at once.
+var multiConnectionTask = fmt.Sprintf("exchange/64 on %d", connections)
 
 // batchSizes are the numbers of signatures, each with its own key, to which the cost of a batch is fitted.
 var batchSizes = [2]int{edverify.MinBatch, edverify.MinShare}
 
-// bench holds what the tasks work on.
+// bench holds the keys, sockets and files that the calibration tasks use.
 type bench struct {
-	o        *Options
-	a, b     auth.Keys
-	app      protocols.AppScheme
-	link     *loopback
-	log      *os.File
-	filed    map[[32]byte]int
-	snapshot []byte
+	options          *Options
+	sender, receiver auth.Keys
+	app              protocols.AppScheme
+	link             *loopback
+	log              *os.File
+	digestCounts     map[[32]byte]int
+	snapshot         []byte
 }
 
 func newBench(o *Options) (*bench, error) {
 	ring := auth.NewReal(1, []byte("calibration"))
-	b := &bench{o: o, a: ring.Keys(0), b: ring.Keys(1), app: ring.App(), filed: make(map[[32]byte]int)}
+	b := &bench{options: o, sender: ring.Keys(0), receiver: ring.Keys(1), app: ring.App(), digestCounts: make(map[[32]byte]int)}
 	if o.Real != nil {
-		if err := b.realKeys(); err != nil {
+		if err := b.useClusterKeys(); err != nil {
 			return nil, fmt.Errorf("calibration of MACs: %w", err)
 		}
 	}
@@ -80,11 +80,11 @@ func newBench(o *Options) (*bench, error) {
 	return b, nil
 }
 
-// pair is the public keys of two nodes.
-type pair [2]auth.Public
+// twoNodeDirectory holds the public keys of two nodes.
+type twoNodeDirectory [2]auth.Public
 
 // Public implements auth.Directory.
-func (p *pair) Public(id protocols.NodeID) (auth.Public, bool) {
+func (p *twoNodeDirectory) Public(id protocols.NodeID) (auth.Public, bool) {
 	if id < 0 || int(id) >= len(p) {
 		return auth.Public{}, false
 	}
@@ -92,18 +92,18 @@ func (p *pair) Public(id protocols.NodeID) (auth.Public, bool) {
 }
 
 // Range implements auth.Directory.
-func (*pair) Range(id protocols.NodeID) (protocols.NodeID, int) { return id, 1 }
+func (*twoNodeDirectory) Range(id protocols.NodeID) (protocols.NodeID, int) { return id, 1 }
 
-// realKeys gives both nodes keys as those of a real cluster.
-func (b *bench) realKeys() (err error) {
-	dir, seeds := new(pair), [2][32]byte{{1}, {2}}
+// useClusterKeys gives both nodes AES-CMAC keys, like those of a deployed cluster.
+func (b *bench) useClusterKeys() (err error) {
+	dir, seeds := new(twoNodeDirectory), [2][32]byte{{1}, {2}}
 	for i := range dir {
 		if dir[i], err = auth.PublicOf(seeds[i]); err != nil {
 			return err
 		}
 	}
-	if b.a, err = auth.NewKeys(1, 0, seeds[0], dir, auth.CMAC); err == nil {
-		b.b, err = auth.NewKeys(1, 1, seeds[1], dir, auth.CMAC)
+	if b.sender, err = auth.NewKeys(1, 0, seeds[0], dir, auth.CMAC); err == nil {
+		b.receiver, err = auth.NewKeys(1, 1, seeds[1], dir, auth.CMAC)
 	}
 	return err
 }
@@ -113,12 +113,12 @@ func (b *bench) close() {
 		b.link.close()
 	}
 	name := b.log.Name()
-	_ = b.log.Close() // nothing in it is wanted
+	_ = b.log.Close() // the content is scratch data
 	_ = os.Remove(name)
 }
 
-// elapsed makes a task of code that runs on one thread.
-func elapsed(f func(i int)) func(n int) (time.Duration, error) {
+// timeLoop returns a task function that measures the wall time of n calls of the single-threaded function f.
+func timeLoop(f func(i int)) func(n int) (time.Duration, error) {
 	return func(n int) (time.Duration, error) {
 		t := time.Now()
 		for i := range n {
@@ -133,17 +133,17 @@ func (b *bench) tasks() []task {
 	add := func(name string, run func(n int) (time.Duration, error)) { ts = append(ts, task{name: name, run: run}) }
 	for _, size := range digestSizes {
 		data := make([]byte, size)
-		add(fmt.Sprintf("digest/%d", size), elapsed(func(int) { b.a.Digest(data) }))
+		add(fmt.Sprintf("digest/%d", size), timeLoop(func(int) { b.sender.Digest(data) }))
 	}
 	s, d := auth.Scope{Use: auth.SealUse, Path: "", Type: 1}, protocols.Digest{1}
-	mac, sig := b.a.MAC(s, 1, d), b.a.Sign(s, d)
-	add("mac", elapsed(func(int) { b.a.MAC(s, 1, d) }))
-	add("mac_verify", elapsed(func(int) { b.b.CheckMAC(s, 0, d, mac[:]) }))
-	add("sign", elapsed(func(int) { b.a.Sign(s, d) }))
-	add("ed25519/single", elapsed(func(int) { b.b.CheckSignature(s, 0, d, sig[:]) }))
+	mac, sig := b.sender.MAC(s, 1, d), b.sender.Sign(s, d)
+	add("mac", timeLoop(func(int) { b.sender.MAC(s, 1, d) }))
+	add("mac_verify", timeLoop(func(int) { b.receiver.CheckMAC(s, 0, d, mac[:]) }))
+	add("sign", timeLoop(func(int) { b.sender.Sign(s, d) }))
+	add("ed25519/single", timeLoop(func(int) { b.receiver.CheckSignature(s, 0, d, sig[:]) }))
 	message := make([]byte, 150)
 	key, appSig := b.app.Public([32]byte{1}), b.app.Sign([32]byte{1}, message)
-	add("verify", elapsed(func(int) { ed25519.Verify(key[:], message, appSig[:]) }))
+	add("verify", timeLoop(func(int) { ed25519.Verify(key[:], message, appSig[:]) }))
 	claims := make([]edverify.Claim, batchSizes[1])
 	for i := range claims {
 		seed := [32]byte{2, byte(i)}
@@ -151,50 +151,50 @@ func (b *bench) tasks() []task {
 		claims[i] = edverify.Claim{Key: b.app.Public(seed), Message: message, Signature: signature[:], Cofactored: true}
 	}
 	for _, size := range batchSizes {
-		add(fmt.Sprintf("ed25519/%d", size), elapsed(func(int) { edverify.VerifyAll(claims[:size]) }))
+		add(fmt.Sprintf("ed25519/%d", size), timeLoop(func(int) { edverify.VerifyAll(claims[:size]) }))
 	}
 	for _, size := range applySizes {
 		op := make([]byte, size)
-		add(fmt.Sprintf("apply/%d", size), elapsed(func(i int) { op[0], op[1] = byte(i), byte(i>>8); b.apply(op) }))
+		add(fmt.Sprintf("apply/%d", size), timeLoop(func(i int) { op[0], op[1] = byte(i), byte(i>>8); b.apply(op) }))
 	}
 	for _, size := range snapshotSizes {
-		add(fmt.Sprintf("snapshot/%d", size), elapsed(func(int) { b.takeSnapshot(size) }))
+		add(fmt.Sprintf("snapshot/%d", size), timeLoop(func(int) { b.takeSnapshot(size) }))
 	}
 	small, large := make([]byte, smallMessage), make([]byte, largeMessage)
 	add("send/64", func(n int) (time.Duration, error) { return b.link.send(n, 1, small) })
-	add("send/16x64", func(n int) (time.Duration, error) { return b.link.send(n, batchOf, small) })
+	add("send/16x64", func(n int) (time.Duration, error) { return b.link.send(n, messagesPerBatch, small) })
 	add("exchange/64", func(n int) (time.Duration, error) { return b.exchange(n, 1, small) })
-	add("exchange/16x64", func(n int) (time.Duration, error) { return b.exchange(n, batchOf, small) })
+	add("exchange/16x64", func(n int) (time.Duration, error) { return b.exchange(n, messagesPerBatch, small) })
 	add("exchange/262144", func(n int) (time.Duration, error) { return b.exchange(n, 1, large) })
-	if r := b.o.Real; r != nil {
-		add(manyConnections, func(n int) (time.Duration, error) {
+	if r := b.options.Real; r != nil {
+		add(multiConnectionTask, func(n int) (time.Duration, error) {
 			_, cpu, err := r.Exchange(false, connections, smallMessage, n)
 			return cpu, err
 		})
 		ts = append(ts,
-			task{name: "apart", varies: true, run: func(n int) (time.Duration, error) {
+			task{name: "apart", useMedian: true, run: func(n int) (time.Duration, error) {
 				_, cpu, err := r.Exchange(true, 1, smallMessage, n)
 				return cpu, err
 			}},
-			task{name: "apart, time", varies: true, run: func(n int) (time.Duration, error) {
+			task{name: "apart, time", useMedian: true, run: func(n int) (time.Duration, error) {
 				wall, _, err := r.Exchange(true, 1, smallMessage, n)
 				return wall, err
 			}})
 	}
-	if b.o.Real != nil {
-		add("step", driveFrames)
+	if b.options.Real != nil {
+		add("step", measureEncodedSteps)
 	} else {
-		add("step", driveSteps)
+		add("step", measureSteps)
 	}
-	add("timer", driveTimers)
+	add("timer", measureTimers)
 	ts = append(ts,
-		task{name: "fsync/1", varies: true, run: func(n int) (time.Duration, error) { return b.sync(n, 1) }},
-		task{name: fmt.Sprintf("fsync/%d", manyRecords), varies: true, run: func(n int) (time.Duration, error) { return b.sync(n, manyRecords) }})
+		task{name: "fsync/1", useMedian: true, run: func(n int) (time.Duration, error) { return b.sync(n, 1) }},
+		task{name: fmt.Sprintf("fsync/%d", recordsPerLargeSync), useMedian: true, run: func(n int) (time.Duration, error) { return b.sync(n, recordsPerLargeSync) }})
 	return ts
 }
 
 func (b *bench) exchange(n, batch int, message []byte) (time.Duration, error) {
-	if r := b.o.Real; r != nil {
+	if r := b.options.Real; r != nil {
 		_, cpu, err := r.Exchange(false, 1, batch*len(message), n)
 		return cpu, err
 	}
@@ -202,28 +202,27 @@ func (b *bench) exchange(n, batch int, message []byte) (time.Duration, error) {
 }
 
 func (b *bench) apply(op []byte) {
-	if b.o.Apply != nil {
-		b.o.Apply(op)
+	if b.options.Apply != nil {
+		b.options.Apply(op)
 		return
 	}
-	b.filed[sha256.Sum256(op)]++
+	b.digestCounts[sha256.Sum256(op)]++
 }
 
 func (b *bench) takeSnapshot(size int) {
-	if b.o.Snapshot != nil {
-		b.o.Snapshot(size)
+	if b.options.Snapshot != nil {
+		b.options.Snapshot(size)
 		return
 	}
 	if len(b.snapshot) < size {
 		b.snapshot = make([]byte, size)
 	}
 	out := append([]byte(nil), b.snapshot[:size]...)
-	b.filed[sha256.Sum256(out)]++
+	b.digestCounts[sha256.Sum256(out)]++
 }
 
-// sync appends records in one write and makes them durable, n times. The file is
-// empty at first and the clock starts when that is durable: an append allocates
-// blocks and commits a size, which writing over old ones does not.
+// sync measures n rounds of appending records in one write and syncing them. It first truncates and syncs the file,
+// because an append must allocate blocks and commit the file size, which an overwrite would skip.
 func (b *bench) sync(n, records int) (time.Duration, error) {
 	if err := b.log.Truncate(0); err != nil {
 		return 0, err
@@ -247,19 +246,18 @@ func (b *bench) sync(n, records int) (time.Duration, error) {
 	return time.Since(t), nil
 }
 
-// null is the trivial handler.
-type null struct{ count uint64 }
+// noopNode is a node whose handlers only count their calls.
+type noopNode struct{ count uint64 }
 
-func (h *null) Start(protocols.Env, protocols.Boot) {}
+func (h *noopNode) Start(protocols.Env, protocols.Boot) {}
 
-func (h *null) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) { h.count++ }
+func (h *noopNode) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) { h.count++ }
 
-func (h *null) Timeout(protocols.Timer) { h.count++ }
+func (h *noopNode) Timeout(protocols.Timer) { h.count++ }
 
-// driveSteps hands n messages through a queue to a lane, as a host does, and
-// gives the CPU time of both ends.
-func driveSteps(n int) (time.Duration, error) {
-	var node protocols.Node = new(null)
+// measureSteps passes n messages through a queue to a node, as a host does, and returns the CPU time of both ends.
+func measureSteps(n int) (time.Duration, error) {
+	var node protocols.Node = new(noopNode)
 	queue, done := make(chan protocols.Message, 256), make(chan struct{})
 	start := processCPU()
 	go func() {
@@ -278,10 +276,9 @@ func driveSteps(n int) (time.Duration, error) {
 	return processCPU() - start, nil
 }
 
-// driveFrames is driveSteps for what travels between real hosts: each message is encoded by one
-// end and decoded for the other, and what that leaves behind is collected.
-func driveFrames(n int) (time.Duration, error) {
-	var node protocols.Node = new(null)
+// measureEncodedSteps is like measureSteps, but includes encoding, decoding and garbage collection, as on a real host.
+func measureEncodedSteps(n int) (time.Duration, error) {
+	var node protocols.Node = new(noopNode)
 	mt := protocols.RequestType()
 	table := protocols.NewMessageTable([]protocols.MessageType{mt})
 	queue, done := make(chan protocols.Message, 256), make(chan struct{})
@@ -310,9 +307,9 @@ func driveFrames(n int) (time.Duration, error) {
 	return processCPU() - start, err
 }
 
-// driveTimers sets n timers that fire at once, one after the other.
-func driveTimers(n int) (time.Duration, error) {
-	var node protocols.Node = new(null)
+// measureTimers returns the CPU time for setting and handling n immediate timers in sequence.
+func measureTimers(n int) (time.Duration, error) {
+	var node protocols.Node = new(noopNode)
 	fired := make(chan protocols.Timer, 1)
 	start := processCPU()
 	for i := range n {
@@ -322,8 +319,8 @@ func driveTimers(n int) (time.Duration, error) {
 	return processCPU() - start, nil
 }
 
-// loopback is a TCP connection of this process with itself.
-type loopback struct{ near, far net.Conn }
+// loopback holds both ends of a TCP connection within this process.
+type loopback struct{ client, server net.Conn }
 
 func newLoopback(secure bool) (*loopback, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -340,9 +337,9 @@ func newLoopback(secure bool) (*loopback, error) {
 		near.Close()
 		return nil, err
 	}
-	k := &loopback{near: near, far: far}
+	k := &loopback{client: near, server: far}
 	if secure {
-		if err := k.secure(); err != nil {
+		if err := k.startTLS(); err != nil {
 			k.close()
 			return nil, err
 		}
@@ -350,30 +347,30 @@ func newLoopback(secure bool) (*loopback, error) {
 	return k, nil
 }
 
-// secure puts both ends behind TLS 1.3.
-func (l *loopback) secure() error {
+// startTLS wraps both ends in TLS 1.3.
+func (l *loopback) startTLS() error {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	sheet := x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1<<33, 0)}
-	der, err := x509.CreateCertificate(rand.Reader, &sheet, &sheet, key.Public(), key)
+	template := x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1<<33, 0)}
+	der, err := x509.CreateCertificate(rand.Reader, &template, &template, key.Public(), key)
 	if err != nil {
 		return err
 	}
 	server := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}, DynamicRecordSizingDisabled: true}
-	// Both ends are this process: there is nobody else to be taken for the other one.
+	// Both ends are in this process, so the certificate needs no verification.
 	client := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, DynamicRecordSizingDisabled: true}
-	far, near := tls.Server(l.far, server), tls.Client(l.near, client)
-	l.far, l.near = far, near
-	shook := make(chan error, 1)
-	go func() { shook <- far.Handshake() }()
-	return errors.Join(near.Handshake(), <-shook)
+	far, near := tls.Server(l.server, server), tls.Client(l.client, client)
+	l.server, l.client = far, near
+	handshakeErr := make(chan error, 1)
+	go func() { handshakeErr <- far.Handshake() }()
+	return errors.Join(near.Handshake(), <-handshakeErr)
 }
 
 func (l *loopback) close() {
-	_ = l.near.Close()
-	_ = l.far.Close()
+	_ = l.client.Close()
+	_ = l.server.Close()
 }
 
-// flush writes a batch of messages with one system call where the batch fits.
+// flush writes a batch of messages, with a single system call if the batch fits in the buffer.
 func flush(w *bufio.Writer, batch int, message []byte) error {
 	for range batch {
 		if _, err := w.Write(message); err != nil {
@@ -383,18 +380,18 @@ func flush(w *bufio.Writer, batch int, message []byte) error {
 	return w.Flush()
 }
 
-// unread is how many bytes send leaves unread, well below any socket buffer.
-const unread = 32 << 10
+// maxUnreadBytes limits the bytes that send writes before it drains the socket. It is well below any socket buffer
+// size.
+const maxUnreadBytes = 32 << 10
 
-// send gives the CPU time of the sending thread for n flushes of small messages.
-// The other end reads only between groups of flushes, so that the sender neither
-// waits nor competes.
+// send returns the sending thread's CPU time for n flushes of small messages. The other end reads only between groups
+// of flushes, so that the sender neither blocks nor competes for the CPU.
 func (l *loopback) send(n, batch int, message []byte) (time.Duration, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	w := bufio.NewWriterSize(l.near, 64<<10)
-	group := unread / (batch * len(message))
-	in := make([]byte, unread)
+	w := bufio.NewWriterSize(l.client, 64<<10)
+	group := maxUnreadBytes / (batch * len(message))
+	in := make([]byte, maxUnreadBytes)
 	var spent time.Duration
 	for n > 0 {
 		g := min(n, group)
@@ -405,7 +402,7 @@ func (l *loopback) send(n, batch int, message []byte) (time.Duration, error) {
 			}
 		}
 		spent += threadCPU() - start
-		if _, err := io.ReadFull(l.far, in[:g*batch*len(message)]); err != nil {
+		if _, err := io.ReadFull(l.server, in[:g*batch*len(message)]); err != nil {
 			return 0, err
 		}
 		n -= g
@@ -413,8 +410,7 @@ func (l *loopback) send(n, batch int, message []byte) (time.Duration, error) {
 	return spent, nil
 }
 
-// exchange gives the CPU time of the process for n round trips: each is two
-// flushes and two reads.
+// exchange returns the process's CPU time for n round trips, each of two flushes and two reads.
 func (l *loopback) exchange(n, batch int, message []byte) (time.Duration, error) {
 	answered := make(chan error, 1)
 	turn := func(c net.Conn, first bool) error {
@@ -439,8 +435,8 @@ func (l *loopback) exchange(n, batch int, message []byte) (time.Duration, error)
 		return nil
 	}
 	start := processCPU()
-	go func() { answered <- turn(l.far, false) }()
-	if err := turn(l.near, true); err != nil {
+	go func() { answered <- turn(l.server, false) }()
+	if err := turn(l.client, true); err != nil {
 		return 0, err
 	}
 	err := <-answered

@@ -22,14 +22,15 @@ type Constant struct {
 	Note  string `json:"note,omitempty"`
 }
 
-// source is an entry of the key sources. Each of its keys names a constant or a group of constants, such as disk.
+// source is an entry in a file's "sources" list. Each key names a constant or a group of constants, such as "disk".
 type source struct {
 	keys        []string
 	basis, note string
 }
 
-// Constants lists the values that the simulator uses, including those of [Profile.Derived]. The basis of each is given
-// by the most specific key in the file's sources or assumed, and otherwise by an origin of measured or assumed.
+// Constants lists the values that the simulator uses, including those added by [Profile.Derived]. A constant's basis
+// comes from the most specific matching key in the file's "sources" or "assumed" list. Without a match it is the
+// profile's origin, if that is measured or assumed.
 func (p *Profile) Constants() []Constant {
 	stated := p.values()
 	var list []Constant
@@ -58,7 +59,8 @@ func (p *Profile) basis(key string) (basis, note string) {
 	switch {
 	case longest > 0:
 		return basis, note
-	case p.Origin == "assumed", p.Origin == "measured" && !slices.ContainsFunc(uncalibrated, func(g string) bool { return covers(g, key) }):
+	case p.Origin == "assumed", p.Origin == "measured" &&
+		!slices.ContainsFunc(uncalibrated, func(g string) bool { return covers(g, key) }):
 		return p.Origin, ""
 	}
 	return "unstated", ""
@@ -69,16 +71,17 @@ var uncalibrated = []string{"tls", "disk.per_byte", "disk.slow", "wifi", "price"
 
 func covers(group, key string) bool { return key == group || strings.HasPrefix(key, group+".") }
 
-// value is a possible constant; used is false for an optional one that the profile omits.
-type value struct {
+// constantValue is the formatted value of a constant. used is false if the constant is optional and the profile omits
+// it.
+type constantValue struct {
 	key, text string
 	used      bool
 }
 
 // values returns the same keys in the same order for every profile.
-func (p *Profile) values() []value {
-	var list []value
-	add := func(key string, v any, used bool) { list = append(list, value{key, fmt.Sprint(v), used}) }
+func (p *Profile) values() []constantValue {
+	var list []constantValue
+	add := func(key string, v any, used bool) { list = append(list, constantValue{key, fmt.Sprint(v), used}) }
 	optional := func(key string, n int64) { add(key, n, n > 0) }
 	socket := func(key string, io IO, used bool) {
 		add(key, fmt.Sprintf("[%d, %d, %d]", io.Flush, io.Message, io.Byte), used)

@@ -64,7 +64,7 @@ func TestBasisWithoutSources(t *testing.T) {
 	}
 }
 
-func TestProfilesWithoutNewCostsKeepTheirHashes(t *testing.T) {
+func TestProfileHashesArePinned(t *testing.T) {
 	for name, hash := range map[string]string{
 		"server":      "a1fef54ed3ed2d4f",
 		"srv-ref":     "52d4402bb61f1b75",

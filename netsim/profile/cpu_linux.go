@@ -18,8 +18,8 @@ func rusage(who int) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// threadCPU is the CPU time of the calling thread; lock the goroutine to it.
+// threadCPU returns the CPU time of the calling thread. The caller must lock its goroutine to the thread.
 func threadCPU() time.Duration { return rusage(rusageThread) }
 
-// processCPU is the CPU time of the process.
+// processCPU returns the CPU time of the process.
 func processCPU() time.Duration { return rusage(syscall.RUSAGE_SELF) }

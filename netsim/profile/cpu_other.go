@@ -10,8 +10,8 @@ import "time"
 
 var started = time.Now()
 
-// threadCPU and processCPU fall back to elapsed time where CPU time of a thread
-// cannot be had; on an idle host that is an upper bound.
+// threadCPU and processCPU fall back to wall time on systems without per-thread CPU time. On an idle host, that is an
+// upper bound.
 func threadCPU() time.Duration { return time.Since(started) }
 
 func processCPU() time.Duration { return time.Since(started) }

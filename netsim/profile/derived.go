@@ -4,8 +4,8 @@ package profile
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Ed25519 has the costs of verification with cached tables of the public keys, in picoseconds. Where a cost is 0, every
-// signature costs its price in Profile.Ops.
+// Ed25519 holds the costs of verification with precomputed public key tables, in picoseconds. If a field is 0, the
+// per-signature cost in Profile.Ops applies instead.
 type Ed25519 struct {
 	// Single replaces the cost of protocols.OpVerify, whose keys are few and used often.
 	Single int64
@@ -21,7 +21,7 @@ type Ledger struct {
 	Client int64
 }
 
-// Costs in percent of one verification by crypto/ed25519, measured on amd64. Those of signatures were measured without
+// Costs in percent of one verification by crypto/ed25519, measured on amd64. The signature costs were measured without
 // assembly, because arm64 has none.
 const (
 	singlePercent, batchPercent, batchedPercent = 40, 65, 30
@@ -31,9 +31,9 @@ const (
 // ledgerHashedBytes is how many bytes the state tree hashes for each byte of a transaction.
 const ledgerHashedBytes = 30
 
-// Derived returns the profile that the simulator uses: a copy in which Ed25519 and Ledger, if they are zero, follow from
-// the costs of verification and hashing. Only emulated profiles get Ed25519.Single; in others, protocol signatures may stand for
-// another algorithm. A profile without an origin is returned unchanged.
+// Derived returns the profile that the simulator uses: a copy in which unset Ed25519 and Ledger costs are estimated
+// from the costs of verification and hashing. Only emulated profiles get Ed25519.Single, because in other profiles the
+// protocol signatures may model another algorithm. A profile without an origin is returned unchanged.
 func (p *Profile) Derived() *Profile {
 	if p == nil || p.Origin == "" {
 		return p

@@ -14,11 +14,11 @@ const (
 	maxSlowSyncs = 16
 )
 
-// SlowSync is one step of a disk's tail: the slowest PPM of a million syncs take at least Extra picoseconds longer.
+// SlowSync is one step of a disk's tail latency: PPM out of a million syncs take at least Extra picoseconds longer.
 type SlowSync struct{ PPM, Extra int64 }
 
-// SyncTime returns the picoseconds that one sync of so many records and bytes takes, at a quantile from 0 to 999,999
-// parts per million.
+// SyncTime returns the duration in picoseconds of one sync of the given records and bytes, at a quantile from 0 to
+// 999,999 parts per million.
 func (p *Profile) SyncTime(records, bytes, quantilePPM int64) int64 {
 	var extra int64
 	for _, s := range p.SlowSyncs {
@@ -26,17 +26,17 @@ func (p *Profile) SyncTime(records, bytes, quantilePPM int64) int64 {
 			extra = s.Extra
 		}
 	}
-	return p.Fsync + scaled(records, p.PerRecord, 1) + scaled(bytes, p.DiskPerByte, 1) + extra
+	return p.Fsync + mulDiv(records, p.PerRecord, 1) + mulDiv(bytes, p.DiskPerByte, 1) + extra
 }
 
-// DiskTime returns the expected picoseconds for so many syncs, which together write so many records and bytes.
+// DiskTime returns the expected total duration in picoseconds of several syncs; records and bytes are their totals.
 func (p *Profile) DiskTime(syncs, records, bytes int64) int64 {
 	mean, previous := p.Fsync, int64(0)
 	for _, s := range p.SlowSyncs {
-		mean += scaled(s.Extra-previous, s.PPM, million)
+		mean += mulDiv(s.Extra-previous, s.PPM, million)
 		previous = s.Extra
 	}
-	return scaled(syncs, mean, 1) + scaled(records, p.PerRecord, 1) + scaled(bytes, p.DiskPerByte, 1)
+	return mulDiv(syncs, mean, 1) + mulDiv(records, p.PerRecord, 1) + mulDiv(bytes, p.DiskPerByte, 1)
 }
 
 func (p *Profile) parseDisk(v strict.Cursor) {

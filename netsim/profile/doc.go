@@ -9,20 +9,17 @@
 // embedded profile or of a file. [Measure] measures the host it runs on, which is what `edgebft calibrate` does.
 //
 // Origin indicates how reliable a profile is: measured on the named host, emulated (scaled from library cycle counts to
-// a board that was not available), assumed, or none (the network-only model). Figures print it unless it is measured.
-// Assumed lists the keys of a profile that are assumed even so. [Profile.Constants] gives the basis of each constant.
+// a board that was not available), assumed, or none (the network-only model). Figures show the origin unless it is
+// measured. Assumed lists individual keys that are assumptions, whatever the origin. [Profile.Constants] returns the
+// basis of each constant.
 //
 // Decisions where the sources are silent:
 //
-//   - Operations are named as protocols.Op names them (digest, mac, ...), not by algorithm; the doc line names the
-//     algorithms.
-//   - A profile must price every operation. A missing one is an error when the
-//     file is read and never a silent zero.
-//   - A size below the first entry of a table costs what the first entry costs; above the last one the last slope is
-//     extrapolated.
-//   - The emulated profiles scale everything that their source does not give
-//     (socket work, steps, fixed parts of hashing) by their ratio of Ed25519
-//     verification to that of the measured server.
+//   - Operations are named after protocols.Op (digest, mac, ...), not after algorithms; the key "doc" names those.
+//   - A profile must price every operation. A missing cost is a parse error, never an implicit zero.
+//   - Sizes below a table's first entry have that entry's cost; above the last entry, the last slope is extrapolated.
+//   - If the source of an emulated profile lacks a cost (socket work, steps, the fixed part of hashing), the measured
+//     server's cost is scaled by the ratio of the two hosts' Ed25519 verification times.
 //   - The keys ed25519 and ledger describe this project's code more than the hardware. The embedded profiles omit them,
 //     and [Profile.Derived] supplies them.
 //

@@ -60,7 +60,7 @@ func Source(name string) ([]byte, error) {
 	return data, nil
 }
 
-// Bounds of what a file may say. Products of them fit into 63 bits.
+// Limits on the values in a file. Their products fit in 63 bits.
 const (
 	maxCost    = 1e15 // picoseconds: 1,000 s
 	maxPerByte = 1e9  // picoseconds: 1 ms
@@ -68,13 +68,12 @@ const (
 	maxScale   = 1e6 // a thousand times slower
 	maxCores   = 4096
 	maxTable   = 1024
-	maxPrice   = 1e9 // thousandths
+	maxPrice   = 1e9 // thousandths of a US dollar, or milliwatts
 
 	minBusRate, maxBusRate = 1e3, 1e12 // bit/s
 )
 
-// Parse reads a profile. file appears in errors. The format, with every key that
-// is known:
+// Parse reads a profile; the name file is used in errors. This example shows every key:
 //
 //	schema: 1
 //	name: zen5-2vcpu
@@ -86,7 +85,7 @@ const (
 //	  tcp: {send: [2280000, 120000, 160], recv: [1550000, 100000, 100]}
 //	  udp: {send: [3660000, 0, 0], recv: [1660000, 0, 16]}    # optional
 //	tls: {per_byte: 8139}          # optional: added for each byte sent or received
-//	wake:                          # optional, and so is rested: latency by microseconds that the core slept
+//	wake:                          # optional; rested (optional) is the extra latency by microseconds of sleep
 //	  {work: 9000000, idle: 8000000, latency: 5000000, after: 0, slice: 3000000000, rested: {table: [[0, 0], [1000, 20000000]]}}
 //	step: {base: 200000, timer: 100000, client: 3000000}     # client is optional
 //	disk:                          # per_byte and slow are optional; slow is [syncs per million, extra time]
@@ -362,7 +361,7 @@ func (c *Cost) encode() string {
 	return "{table: [" + strings.Join(rows, ", ") + "]}"
 }
 
-// hash identifies what the file says, not how it says it: comments, layout and sources do not matter.
+// hash identifies the profile's values. Comments, layout and sources do not affect it.
 func (p *Profile) hash() string {
 	costs := *p
 	costs.sources = nil

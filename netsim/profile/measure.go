@@ -18,49 +18,45 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// MaxSpreadPermille is the largest distance of a median from its minimum, in per
-// mille of the minimum, that Measure accepts unless forced.
+// MaxSpreadPermille is the largest [Measurement.SpreadPermille] that Measure accepts without Options.Force.
 const MaxSpreadPermille = 250
 
-// Options of Measure. The zero value measures with the defaults.
+// Options configures [Measure]. The zero value selects the defaults.
 type Options struct {
 	// Name of the profile; default "calibrated".
 	Name string
-	// Dir is where durability is measured; default the temporary directory. Put it
-	// on the disk that the log will lie on.
+	// Dir is the directory in which syncs are measured; default the temporary directory. It should be on the disk that
+	// will hold the replica's log.
 	Dir string
-	// Rounds is how often everything is measured, in turn; default 7, at least 3.
+	// Rounds is the number of samples per measurement; default 7, at least 3.
 	Rounds int
-	// Slice is how long one measurement of one round takes; default 20 ms.
+	// Slice is the target duration of one sample; default 20 ms.
 	Slice time.Duration
-	// Force accepts any spread.
+	// Force accepts the results however noisy they are.
 	Force bool
-	// Real, if set, measures what real replicas use: writes into TLS 1.3, AES-CMAC, and
-	// messages that travel between two processes, which it has to provide.
+	// Real, if set, measures the configuration of deployed replicas: TLS 1.3, AES-CMAC, and messages between two
+	// processes.
 	Real *Real
 	// Progress, if set, is called before each round.
 	Progress func(round, rounds int)
-	// Apply applies one operation of the application to be charged. The default
-	// hashes the operation and files the digest in a map.
+	// Apply executes one operation of the application whose cost is measured. The default hashes the operation and
+	// stores the digest in a map.
 	Apply func(op []byte)
-	// Snapshot writes or reads a snapshot of size bytes. The default copies and
-	// hashes as many.
+	// Snapshot writes or reads a snapshot of size bytes. The default copies and hashes that many bytes.
 	Snapshot func(size int)
 }
 
-// Real is what Measure needs to know of real replicas.
+// Real supplies the measurements that need a second process.
 type Real struct {
-	// Exchange has one process send so many bytes to another one on each of so many connections
-	// over loopback TLS and wait for all answers, n times. It returns how long that takes, and
-	// the CPU time of both. They share a core, or are apart on two where there are two.
+	// Exchange performs n round trips between two processes over loopback TLS. In each, one process sends the given
+	// number of bytes on every connection and waits for all replies. It returns the wall time and the CPU time of both
+	// processes. They share a core unless apart is set and the host has two.
 	Exchange func(apart bool, connections, bytes, n int) (wall, cpu time.Duration, err error)
-	// Rested returns the median time of n such exchanges between two cores, each after a pause in which
-	// nothing happened. It may be nil.
+	// Rested, if set, returns the median duration of n round trips between two cores, each after an idle pause.
 	Rested func(pause time.Duration, bytes, n int) (time.Duration, error)
 }
 
-// Check reports what is wrong with the options: what Measure would refuse before or,
-// as the name, only after it has measured.
+// Check returns an error if the options are invalid, so that callers can fail before measuring.
 func (o *Options) Check() error {
 	if o.Rounds != 0 && o.Rounds < 3 {
 		return fmt.Errorf("calibration needs at least 3 rounds, not %d", o.Rounds)
@@ -71,21 +67,16 @@ func (o *Options) Check() error {
 	return nil
 }
 
-// Measure measures this host: hashing, MACs and signatures as package auth makes
-// them, socket work over loopback TCP, making records durable in Dir, and
-// handing a message or a timer to a trivial handler.
+// Measure calibrates a profile on this host. It measures the hashes, MACs and signatures of package auth, socket work
+// over loopback TCP, syncs in Options.Dir, and the dispatch of messages and timers to a trivial handler.
 //
-// Everything is measured once per round, so that a disturbance hits one round of
-// all rather than all rounds of one. CPU costs are the minima, as is usual for
-// code that interference can only slow down; durability is the median, because
-// its variation is the disk's own. Both are kept in Measurements with their
-// spread. A spread above MaxSpreadPermille of a CPU cost is an error unless
-// forced: such a host is too noisy to calibrate. The profile is returned even
-// then.
+// Each round samples every cost once, so that a disturbance affects one sample of each cost rather than all samples of
+// one. CPU costs use the minimum, because interference can only slow code down. Sync times use the median, because
+// their variation is a property of the disk. Profile.Measurements keeps both statistics. If a CPU cost's spread exceeds
+// MaxSpreadPermille and Options.Force is not set, Measure returns the profile together with a [SpreadError].
 //
-// Loopback has no network interface and few interrupts: the socket figures are a
-// lower bound. TLS is not in them, nor is it known what it takes to wake a process,
-// unless Options.Real provides for it.
+// The socket costs are lower bounds, because loopback involves no network interface and few interrupts. TLS and process
+// wake-ups are measured only if Options.Real is set.
 func Measure(o Options) (*Profile, error) {
 	if err := o.Check(); err != nil {
 		return nil, err
@@ -102,7 +93,7 @@ func Measure(o Options) (*Profile, error) {
 	if o.Slice <= 0 {
 		o.Slice = 20 * time.Millisecond
 	}
-	host := hostFacts()
+	host := describeHost()
 	b, err := newBench(&o)
 	if err != nil {
 		return nil, err
@@ -112,9 +103,9 @@ func Measure(o Options) (*Profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := assemble(results, o.Real != nil)
+	p := profileFromResults(results, o.Real != nil)
 	if o.Real != nil && o.Real.Rested != nil {
-		if err := p.rested(o.Real.Rested, o.Rounds); err != nil {
+		if err := p.measureWakeAfterIdle(o.Real.Rested, o.Rounds); err != nil {
 			return nil, fmt.Errorf("calibration of core wake-up: %w", err)
 		}
 	}
@@ -131,7 +122,7 @@ func Measure(o Options) (*Profile, error) {
 		p.Assumed = append(p.Assumed, "ops.snapshot")
 	}
 	p.Hash = p.hash()
-	if _, err := Parse(o.Name, p.Encode()); err != nil { // what Measure gives, Load must take
+	if _, err := Parse(o.Name, p.Encode()); err != nil { // the result must be loadable
 		return nil, err
 	}
 	if o.Force {
@@ -140,16 +131,17 @@ func Measure(o Options) (*Profile, error) {
 	return p, checkSpread(results)
 }
 
-// A task measures one thing n times and says how long that took.
+// task is one measurement. Its function run performs an operation n times and returns the total duration.
 type task struct {
 	name string
-	// varies: the spread is that of a disk, or of a core that sleeps, and does not count.
-	varies bool
-	run    func(n int) (time.Duration, error)
+	// useMedian marks costs that vary by nature, such as syncs and core wake-ups. They are exempt from the spread
+	// check.
+	useMedian bool
+	run       func(n int) (time.Duration, error)
 }
 
-// interleave measures all tasks once per round. A first run sizes n so that one
-// measurement takes about slice.
+// interleave samples all tasks once per round. A trial run first chooses each task's n so that a sample takes about
+// slice.
 func interleave(tasks []task, rounds int, slice time.Duration, progress func(round, rounds int)) ([]result, error) {
 	results := make([]result, len(tasks))
 	sizes := make([]int, len(tasks))
@@ -178,7 +170,7 @@ func interleave(tasks []task, rounds int, slice time.Duration, progress func(rou
 			if err != nil {
 				return nil, fmt.Errorf("calibration of %s: %w", t.name, err)
 			}
-			results[i].samples = append(results[i].samples, scaled(max(int64(d), 0), 1000, int64(sizes[i])))
+			results[i].samples = append(results[i].samples, mulDiv(max(int64(d), 0), 1000, int64(sizes[i])))
 		}
 	}
 	return results, nil
@@ -204,7 +196,7 @@ func checkSpread(results []result) error {
 	var noisy []string
 	for i := range results {
 		m := results[i].measurement()
-		if s := m.SpreadPermille(); !results[i].varies && s > MaxSpreadPermille {
+		if s := m.SpreadPermille(); !results[i].useMedian && s > MaxSpreadPermille {
 			noisy = append(noisy, fmt.Sprintf("%s %d.%d %%", m.Name, s/10, s%10))
 		}
 	}
@@ -214,7 +206,7 @@ func checkSpread(results []result) error {
 	return &SpreadError{Noisy: noisy}
 }
 
-// SpreadError says that the host was too noisy to be calibrated.
+// SpreadError reports that the host was too noisy for calibration. Noisy lists the affected measurements.
 type SpreadError struct{ Noisy []string }
 
 func (e *SpreadError) Error() string {
@@ -222,14 +214,14 @@ func (e *SpreadError) Error() string {
 		MaxSpreadPermille/10, strings.Join(e.Noisy, ", "))
 }
 
-// assemble turns measurements into costs.
-func assemble(results []result, real bool) *Profile {
+// profileFromResults turns measurements into costs.
+func profileFromResults(results []result, real bool) *Profile {
 	p := new(Profile)
 	at := func(name string) int64 {
 		for i := range results {
 			if results[i].name == name {
 				m := results[i].measurement()
-				if results[i].varies {
+				if results[i].useMedian {
 					return m.Median
 				}
 				return m.Min
@@ -251,61 +243,63 @@ func assemble(results []result, real bool) *Profile {
 	for _, op := range []protocols.Op{protocols.OpMAC, protocols.OpMACVerify, protocols.OpSign, protocols.OpVerify} {
 		p.Ops[op] = Cost{A: at(op.String())}
 	}
-	batch := line(batchSizes, at(fmt.Sprintf("ed25519/%d", batchSizes[0])), at(fmt.Sprintf("ed25519/%d", batchSizes[1])))
+	batch := fitLine(batchSizes, at(fmt.Sprintf("ed25519/%d", batchSizes[0])), at(fmt.Sprintf("ed25519/%d", batchSizes[1])))
 	p.Ed25519 = Ed25519{Single: at("ed25519/single"), Batch: batch.A, Batched: batch.B}
-	p.Ops[protocols.OpAppVerify] = Cost{A: batch.At(1)} // accounts are too many for the larger tables
-	p.Ops[protocols.OpApply] = line(applySizes, at(fmt.Sprintf("apply/%d", applySizes[0])), at(fmt.Sprintf("apply/%d", applySizes[1])))
-	p.Ops[protocols.OpSnapshot] = line(snapshotSizes, at(fmt.Sprintf("snapshot/%d", snapshotSizes[0])), at(fmt.Sprintf("snapshot/%d", snapshotSizes[1])))
+	// There are too many account keys to cache the large tables that Ed25519.Single relies on.
+	p.Ops[protocols.OpAppVerify] = Cost{A: batch.At(1)}
+	p.Ops[protocols.OpApply] = fitLine(applySizes, at(fmt.Sprintf("apply/%d", applySizes[0])), at(fmt.Sprintf("apply/%d", applySizes[1])))
+	p.Ops[protocols.OpSnapshot] = fitLine(snapshotSizes, at(fmt.Sprintf("snapshot/%d", snapshotSizes[0])), at(fmt.Sprintf("snapshot/%d", snapshotSizes[1])))
 
 	trip, sleep := at("exchange/64"), int64(0)
 	if real {
-		p.Wake, sleep = fitWake(trip, at(manyConnections), at("apart"), at("apart, time"))
+		p.Wake, sleep = fitWake(trip, at(multiConnectionTask), at("apart"), at("apart, time"))
 		p.Assumed = append(p.Assumed, "wake.slice")
 	}
 	p.Send, p.Recv = fitIO(at("send/64"), at("send/16x64"), trip-sleep, at("exchange/16x64")-sleep, at("exchange/262144")-sleep)
 
 	p.StepBase, p.StepTimer = at("step"), at("timer")
-	one, many := at("fsync/1"), at(fmt.Sprintf("fsync/%d", manyRecords))
-	p.PerRecord = max((many-one)/(manyRecords-1), 0)
+	one, many := at("fsync/1"), at(fmt.Sprintf("fsync/%d", recordsPerLargeSync))
+	p.PerRecord = max((many-one)/(recordsPerLargeSync-1), 0)
 	p.Fsync = max(one-p.PerRecord, 0)
 	return p
 }
 
-// line fits cost = A + B*size through two points, without going negative.
-func line(sizes [2]int, small, large int64) Cost {
+// fitLine fits cost = A + B*size through two points, without going negative.
+func fitLine(sizes [2]int, small, large int64) Cost {
 	b := max(large-small, 0) / int64(sizes[1]-sizes[0])
 	return Cost{A: max(small-b*int64(sizes[0]), 0), B: b}
 }
 
-// usualSlice is how long Linux lets a process have a core that others want, about.
-const usualSlice = 3_000_000_000
+// assumedTimeSlice approximates the Linux scheduler's time slice on a contended core, in picoseconds.
+const assumedTimeSlice = 3_000_000_000
 
-// fitWake tells what it takes to wake a process from what it takes to read: in a round trip
-// each of two processes is woken once, however many connections it takes. On one core the
-// next process goes on when the one before has nothing more to do; on two, each sleeps
-// with its core, and takes its way to sleep while the other one works: a round trip may take
-// less time than both work. sleep is the part of it that is not for its messages.
-func fitWake(one, many, apart, time int64) (w *Wake, sleep int64) {
-	each := max(many-one, 0) / (connections - 1)
-	sleep = max(one-each, 0)
-	idle := max(apart-one, 0) / 2
-	after := min(max(apart-time, 0)/2, idle)
-	return &Wake{Work: sleep / 2, Idle: idle - after, Latency: max(time-apart, 0) / 2, After: after, Slice: usualSlice}, sleep
+// fitWake separates the cost of waking a process from the cost of its messages. A round trip wakes each of the two
+// processes once, regardless of the number of connections. one and many are its CPU times on a shared core, with one
+// and with several connections. The result sleep is the part of one that is not spent on messages.
+//
+// twoCoreCPU and twoCoreWall are the times with a core per process, where each core sleeps with its process. One
+// process then goes to sleep while the other already works, so the wall time can be less than the CPU time.
+func fitWake(one, many, twoCoreCPU, twoCoreWall int64) (w *Wake, sleep int64) {
+	perConnection := max(many-one, 0) / (connections - 1)
+	sleep = max(one-perConnection, 0)
+	idle := max(twoCoreCPU-one, 0) / 2
+	after := min(max(twoCoreCPU-twoCoreWall, 0)/2, idle)
+	return &Wake{Work: sleep / 2, Idle: idle - after, Latency: max(twoCoreWall-twoCoreCPU, 0) / 2, After: after, Slice: assumedTimeSlice}, sleep
 }
 
-// pauses are how long cores sleep before they are woken.
-var pauses = [...]time.Duration{100 * time.Microsecond, 300 * time.Microsecond, time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond}
+// idlePauses are the sleep durations after which wake-up latency is measured.
+var idlePauses = [...]time.Duration{100 * time.Microsecond, 300 * time.Microsecond, time.Millisecond, 3 * time.Millisecond, 10 * time.Millisecond}
 
-// rested measures how much later things happen when the cores have slept for longer than between two
-// exchanges that follow each other.
-func (p *Profile) rested(exchange func(time.Duration, int, int) (time.Duration, error), rounds int) error {
+// measureWakeAfterIdle sets Wake.Rested: the extra latency of a round trip after each of idlePauses, compared with
+// back-to-back round trips.
+func (p *Profile) measureWakeAfterIdle(exchange func(time.Duration, int, int) (time.Duration, error), rounds int) error {
 	const trips = 10
-	took := make([][]int64, len(pauses)+1)
+	took := make([][]int64, len(idlePauses)+1)
 	for range rounds {
 		for i := range took {
 			pause := time.Nanosecond
 			if i > 0 {
-				pause = pauses[i-1]
+				pause = idlePauses[i-1]
 			}
 			d, err := exchange(pause, smallMessage, trips)
 			if err != nil {
@@ -315,7 +309,7 @@ func (p *Profile) rested(exchange func(time.Duration, int, int) (time.Duration, 
 		}
 	}
 	table := [][2]int64{{0, 0}}
-	for i, pause := range pauses {
+	for i, pause := range idlePauses {
 		r := result{task: task{name: fmt.Sprintf("exchange/%d after %v", smallMessage, pause)}, samples: took[i+1]}
 		p.Measurements = append(p.Measurements, r.measurement())
 		base := result{samples: took[0]}
@@ -326,21 +320,20 @@ func (p *Profile) rested(exchange func(time.Duration, int, int) (time.Duration, 
 	return nil
 }
 
-// fitIO solves flush + messages + bytes for both directions. A round trip costs
-// two sends and two receives, so half of one, less a send, is a receive, with
-// what waking the receiver takes. Bytes are copied once on each side: their cost
-// is split evenly.
+// fitIO solves for the costs per flush, message and byte in both directions. A round trip consists of two sends and two
+// receives, so a receive, including the receiver's wake-up, costs half a round trip minus a send. Each side copies the
+// bytes once, so their cost is split evenly.
 func fitIO(send, sendBatch, trip, tripBatch, tripLarge int64) (out, in IO) {
 	perByte := max(tripLarge-trip, 0) / (4 * (largeMessage - smallMessage))
 	solve := func(one, batch int64) IO {
-		perMessage := max(batch-one-perByte*smallMessage*(batchOf-1), 0) / (batchOf - 1)
+		perMessage := max(batch-one-perByte*smallMessage*(messagesPerBatch-1), 0) / (messagesPerBatch - 1)
 		return IO{Flush: max(one-perMessage-perByte*smallMessage, 0), Message: perMessage, Byte: perByte}
 	}
 	return solve(send, sendBatch), solve(max(trip/2-send, 0), max(tripBatch/2-sendBatch, 0))
 }
 
-// hostFacts reads what is known of this machine; what cannot be read is left out.
-func hostFacts() Host {
+// describeHost returns a description of this machine. Fields that cannot be read stay empty.
+func describeHost() Host {
 	read := func(path string) string {
 		data, err := os.ReadFile(path)
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-func TestEmbedded(t *testing.T) {
+func TestEmbeddedProfilesLoad(t *testing.T) {
 	require.Equal(t, []string{"a53", "gw-x86", "jetson-nano", "jetson-orin", "none", "pi4", "pi4-18", "pi5", "server", "srv-ref"}, Names())
 	hashes := map[string]string{}
 	for _, name := range Names() {
@@ -43,7 +43,7 @@ func TestEmbedded(t *testing.T) {
 	require.Equal(t, "emulated", pi.Origin)
 }
 
-func TestTable(t *testing.T) {
+func TestCostTableInterpolatesAndSaturates(t *testing.T) {
 	c := Cost{Table: [][2]int64{{64, 100}, {128, 300}, {1024, 300}, {2048, 1324}}}
 	for size, want := range map[int]int64{-5: 100, 0: 100, 64: 100, 65: 103, 96: 200, 128: 300, 500: 300, 1024: 300, 1025: 301, 2048: 1324, 4096: 3372} {
 		require.Equal(t, want, c.At(size), "%d bytes", size)
@@ -51,9 +51,9 @@ func TestTable(t *testing.T) {
 	one := Cost{Table: [][2]int64{{64, 100}}}
 	require.Equal(t, int64(100), one.At(1000))
 	steep := Cost{Table: [][2]int64{{0, 0}, {1, maxCost}}}
-	require.Equal(t, int64(ceiling), steep.At(1<<30))
-	dear := Cost{A: maxCost, B: maxPerByte}
-	require.Equal(t, dear.At(1<<30), dear.At(math.MaxInt32), "more than 1 GiB costs the same")
+	require.Equal(t, int64(costCeiling), steep.At(1<<30))
+	expensive := Cost{A: maxCost, B: maxPerByte}
+	require.Equal(t, expensive.At(1<<30), expensive.At(math.MaxInt32), "more than 1 GiB costs the same")
 }
 
 func drawCost(t *rapid.T) (c Cost) {
@@ -69,7 +69,7 @@ func drawCost(t *rapid.T) (c Cost) {
 	return c
 }
 
-func TestRoundTrip(t *testing.T) {
+func TestEncodeParseRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := &Profile{Name: "x", Origin: "measured", ScalePermille: rapid.Int64Range(1, maxScale).Draw(t, "scale"), Cores: 3}
 		p.Doc = rapid.StringMatching(`[ -~]{0,20}`).Draw(t, "doc")
@@ -93,7 +93,7 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-func TestMonotone(t *testing.T) {
+func TestCostIsMonotoneInSize(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := drawCost(t)
 		size := rapid.IntRange(0, 1<<29).Draw(t, "size")
@@ -101,7 +101,7 @@ func TestMonotone(t *testing.T) {
 	})
 }
 
-func TestErrors(t *testing.T) {
+func TestInvalidProfilesAreRejected(t *testing.T) {
 	good, err := embedded.ReadFile("data/server.yaml")
 	require.NoError(t, err)
 	for _, c := range []struct{ old, new, want string }{
@@ -154,35 +154,35 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// scripted tasks take the time they are told to.
-func scripted(name string, varies bool, perOp ...time.Duration) task {
+// scriptedTask returns a task that reports the given durations per operation, one for each round.
+func scriptedTask(name string, useMedian bool, perOp ...time.Duration) task {
 	calls := 0
-	return task{name: name, varies: varies, run: func(n int) (time.Duration, error) {
+	return task{name: name, useMedian: useMedian, run: func(n int) (time.Duration, error) {
 		calls++
-		if calls == 1 { // sizing
+		if calls == 1 { // the trial run that chooses n
 			return time.Duration(n) * time.Second, nil
 		}
 		return time.Duration(n) * perOp[calls-2], nil
 	}}
 }
 
-func TestInterleave(t *testing.T) {
+func TestInterleaveReportsMinimumMedianAndSpread(t *testing.T) {
 	var order []int
 	results, err := interleave([]task{
-		scripted("a", false, 5, 4, 6, 9),
-		scripted("b", true, 100, 300, 200, 400),
+		scriptedTask("a", false, 5, 4, 6, 9),
+		scriptedTask("b", true, 100, 300, 200, 400),
 	}, 4, time.Second, func(r, of int) { order = append(order, r, of) })
 	require.NoError(t, err)
 	require.Equal(t, []int{0, 4, 1, 4, 2, 4, 3, 4}, order)
 	require.Equal(t, Measurement{Name: "a", Min: 4000, Median: 5500, Rounds: 4}, results[0].measurement())
 	require.Equal(t, Measurement{Name: "b", Min: 100_000, Median: 250_000, Rounds: 4}, results[1].measurement())
 	require.EqualError(t, checkSpread(results), "the host is too noisy: medians lie more than 25 % above minima for a 37.5 %; measure again on an idle host, or force it")
-	require.NoError(t, checkSpread(results[1:]), "the spread of a disk is its own")
+	require.NoError(t, checkSpread(results[1:]), "tasks that use the median are exempt")
 }
 
-func TestFit(t *testing.T) {
-	require.Equal(t, Cost{A: 100, B: 3}, line([2]int{10, 110}, 130, 430))
-	require.Equal(t, Cost{A: 500}, line([2]int{10, 110}, 500, 400), "never a negative slope")
+func TestFitsRecoverKnownCosts(t *testing.T) {
+	require.Equal(t, Cost{A: 100, B: 3}, fitLine([2]int{10, 110}, 130, 430))
+	require.Equal(t, Cost{A: 500}, fitLine([2]int{10, 110}, 500, 400), "never a negative slope")
 	send, recv := IO{Flush: 2_000_000, Message: 120_000, Byte: 100}, IO{Flush: 1_500_000, Message: 90_000, Byte: 100}
 	price := func(io IO, messages, bytes int64) int64 { return io.Flush + io.Message*messages + io.Byte*bytes }
 	trip := func(messages, bytes int64) int64 {
@@ -192,9 +192,8 @@ func TestFit(t *testing.T) {
 	require.Equal(t, []IO{send, recv}, []IO{out, in})
 }
 
-// The real thing, as short as it gets: everything is measured and the result is
-// a profile that Load accepts.
-func TestMeasure(t *testing.T) {
+// A minimal real calibration measures every cost and produces a profile that Load accepts.
+func TestMeasureProducesLoadableProfile(t *testing.T) {
 	p, err := Measure(Options{Dir: t.TempDir(), Rounds: 3, Slice: 200 * time.Microsecond, Force: true})
 	require.NoError(t, err)
 	require.Equal(t, "measured", p.Origin)
@@ -224,13 +223,12 @@ func BenchmarkCost(b *testing.B) {
 	}
 }
 
-// As real replicas work, messages travel between processes: a round trip is two writes, two
-// reads and two wake-ups, and MACs are those of real clusters.
-func TestMeasureReal(t *testing.T) {
+// With Options.Real, a round trip is split into two writes, two reads and two wake-ups, and MACs use AES-CMAC.
+func TestMeasureSeparatesWakeUpCosts(t *testing.T) {
 	const (
-		each   = 10 * time.Millisecond // a write and a read there and back
-		woken  = 4 * time.Millisecond  // both
-		asleep = 6 * time.Millisecond  // both, where the cores sleep
+		each   = 10 * time.Millisecond // two writes and two reads
+		woken  = 4 * time.Millisecond  // waking both processes
+		asleep = 6 * time.Millisecond  // extra CPU time if both cores sleep
 		late   = 8 * time.Millisecond
 	)
 	p, err := Measure(Options{Rounds: 3, Slice: 5 * time.Millisecond, Force: true, Dir: t.TempDir(), Real: &Real{Exchange: func(apart bool, connections, _, n int) (wall, cpu time.Duration, err error) {
@@ -242,7 +240,7 @@ func TestMeasureReal(t *testing.T) {
 		return time.Duration(n) * (cpu + wall), time.Duration(n) * cpu, nil
 	}}})
 	require.NoError(t, err)
-	require.Equal(t, &Wake{Work: int64(woken) * 1000 / 2, Idle: int64(asleep) * 1000 / 2, Latency: int64(late) * 1000 / 2, Slice: usualSlice}, p.Wake)
+	require.Equal(t, &Wake{Work: int64(woken) * 1000 / 2, Idle: int64(asleep) * 1000 / 2, Latency: int64(late) * 1000 / 2, Slice: assumedTimeSlice}, p.Wake)
 	send := int64(-1)
 	for _, m := range p.Measurements {
 		if m.Name == "send/64" {
@@ -252,24 +250,24 @@ func TestMeasureReal(t *testing.T) {
 	require.NotEqual(t, int64(-1), send)
 	require.Equal(t, int64(each)*1000/2-send, p.Recv.Flush+p.Recv.Message)
 	require.Contains(t, p.Doc, "TLS")
-	// Where both work at the same time, that is what they do on their way to sleep.
+	// CPU time in excess of the wall time is attributed to going back to sleep.
 	w, sleep := fitWake(100, 100+7*40, 180, 150)
 	require.EqualValues(t, 60, sleep)
-	require.Equal(t, &Wake{Work: 30, Idle: 25, After: 15, Slice: usualSlice}, w)
+	require.Equal(t, &Wake{Work: 30, Idle: 25, After: 15, Slice: assumedTimeSlice}, w)
 
 	b, err := newBench(&Options{Dir: t.TempDir(), Real: new(Real)})
 	require.NoError(t, err)
 	defer b.close()
 	s, d := auth.Scope{Use: auth.SealUse, Type: 1}, protocols.Digest{1}
-	mac := b.a.MAC(s, 1, d)
-	require.True(t, b.b.CheckMAC(s, 0, d, mac[:]))
-	hmac, err := auth.NewKeys(1, 1, [32]byte{2}, realPair(t), auth.HMAC)
+	mac := b.sender.MAC(s, 1, d)
+	require.True(t, b.receiver.CheckMAC(s, 0, d, mac[:]))
+	hmac, err := auth.NewKeys(1, 1, [32]byte{2}, newTwoNodeDirectory(t), auth.HMAC)
 	require.NoError(t, err)
-	require.False(t, hmac.CheckMAC(s, 0, d, mac[:]), "it is AES-CMAC")
+	require.False(t, hmac.CheckMAC(s, 0, d, mac[:]), "the MAC must be AES-CMAC, not HMAC")
 }
 
-func realPair(t *testing.T) *pair {
-	dir := new(pair)
+func newTwoNodeDirectory(t *testing.T) *twoNodeDirectory {
+	dir := new(twoNodeDirectory)
 	for i := range dir {
 		var err error
 		dir[i], err = auth.PublicOf([32]byte{byte(i + 1)})
@@ -278,8 +276,8 @@ func realPair(t *testing.T) *pair {
 	return dir
 }
 
-// Nothing is known of rests that are longer than those that were measured, so the longest one counts.
-func TestLateAfterLongRests(t *testing.T) {
+// Sleeps beyond the longest measured one have the same wake-up latency as that one.
+func TestWakeLatencyIsNotExtrapolated(t *testing.T) {
 	w := Wake{Latency: 5, Rested: &Cost{Table: [][2]int64{{0, 0}, {1000, 100}, {10000, 300}}}}
 	require.EqualValues(t, 5+50, w.Late(500_000))
 	require.EqualValues(t, 5+300, w.Late(10_000_000))
@@ -295,7 +293,7 @@ func TestDerivedCosts(t *testing.T) {
 		require.Equal(t, single, d.Ed25519.Single)
 		require.Positive(t, d.Ed25519.Batched)
 		require.Positive(t, d.Ledger.Apply)
-		require.Equal(t, p.hash(), d.Hash, "recorded cells are identified by the file")
+		require.Equal(t, p.hash(), d.Hash, "derived costs must not change the hash in stored results")
 
 		d.Ed25519, d.Ledger = Ed25519{1, 2, 3}, Ledger{4, 5}
 		stated, err := Parse(name, d.Encode())

@@ -7,18 +7,18 @@ import (
 	"sync" //lint:allow determinism embedded topologies are constants, and every caller gets a copy
 )
 
-// parsed maps the name of an embedded topology to its *Topology. Parsing costs more than a short simulation.
-var parsed sync.Map
+// embeddedCache maps the name of an embedded topology to its *Topology. Parsing costs more than a short simulation.
+var embeddedCache sync.Map
 
 func parseEmbedded(name string, data []byte) (*Topology, error) {
-	if t, ok := parsed.Load(name); ok {
+	if t, ok := embeddedCache.Load(name); ok {
 		return t.(*Topology).clone(), nil
 	}
 	t, err := Parse(name+".yaml", data)
 	if err != nil {
 		return nil, err
 	}
-	parsed.Store(name, t)
+	embeddedCache.Store(name, t)
 	return t.clone(), nil
 }
 

@@ -19,8 +19,8 @@
 // loaded or sampled. A percentile between two generated shapes is met by blending
 // them linearly.
 //
-// The simulator and the shaper hold a draw for some time, unless Topology.IndependentJitter is set. The distribution
-// does not drift by itself, but a file may schedule changes to a path ([Change]).
+// The simulator and the traffic shaper reuse a drawn delay for some time, unless Topology.IndependentJitter is set. The
+// distribution is stationary, but a file may schedule changes to a path ([Change]).
 //
 // Links are private to a host. A [Channel] is shared by the hosts of all places that name it.
 //
@@ -31,17 +31,16 @@
 //   - A radio profile describes the whole path between a station and its peers;
 //     between two stations of one embedded site it applies once. Between two 5G
 //     sites it applies twice.
-//   - Where a source gives a range, the file says which value was taken.
-//   - ec2: the table gives the average and the 99.99 % of round trips. Excursions
-//     of about a second sit on top of a body that hardly moves, as lost and
-//     retransmitted packets do, so each direction carries the whole excursion for about
-//     1/1,200 of the time. The 99.999 % and the maxima (up to three minutes) are
-//     outages, that is faults of a scenario, not jitter.
+//   - If a source gives a range, the file documents the chosen value.
+//   - For ec2, the source gives the mean and the 99.99th percentile of round trips. They suggest an almost constant
+//     delay with rare spikes of about a second, as caused by retransmissions. Each direction therefore has the full
+//     spike about 1/1,200 of the time. The 99.999th percentile and the maxima (up to three minutes) are outages, which
+//     a scenario models as faults rather than jitter.
 //   - Paths have no queues; access links and channels do.
-//   - Loss is in the path; the transport mode of a run decides what it means
-//     (datagrams vanish, streams retransmit).
-//   - T8 is several clusters. One cluster can express its upper level: the metro
-//     cluster, with the site gateways as its clients.
+//   - Loss is a property of the path. Its effect depends on the run's transport: datagrams are dropped, and streams
+//     retransmit.
+//   - The hierarchical deployment consists of several clusters. t8-hierarchical models only its upper level: the metro
+//     cluster, with the site gateways as clients.
 package topology
 
 //go:generate go run ./gen -o shapes

@@ -39,7 +39,8 @@ func Names() []string {
 
 // Load returns the embedded topology of this name. Any other argument with an extension or a directory names a file.
 func Load(nameOrFile string) (*Topology, error) {
-	if slices.Contains(Names(), nameOrFile) || filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
+	if slices.Contains(Names(), nameOrFile) ||
+		filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
 		data, err := embedded.ReadFile(path.Join("data", nameOrFile+".yaml"))
 		if err != nil {
 			return nil, fmt.Errorf("unknown topology %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
@@ -48,7 +49,8 @@ func Load(nameOrFile string) (*Topology, error) {
 	}
 	data, err := os.ReadFile(nameOrFile)
 	if err != nil {
-		if ext := filepath.Ext(nameOrFile); strings.ContainsAny(ext, "0123456789") { // more likely a name, as in site-2.4ghz
+		// An extension with digits, as in site-2.4ghz, suggests a misspelt name rather than a file.
+		if ext := filepath.Ext(nameOrFile); strings.ContainsAny(ext, "0123456789") {
 			return nil, fmt.Errorf("unknown topology %q%s (as a file: %w)", nameOrFile, protocols.Suggest(nameOrFile, Names()), err)
 		}
 		return nil, fmt.Errorf("topology: %w", err)
@@ -65,26 +67,25 @@ func Source(name string) ([]byte, error) {
 	return data, nil
 }
 
-// Bounds of what a file may say.
+// Limits on the values in a file.
 const (
-	maxPlaces = 64
-	maxDelay  = 10 * time.Minute
-	minDelay  = time.Microsecond
-	maxQueue  = 1 << 40
-	maxRate   = 1e15 // bit/s
-	maxListed = 1024
-	minMTU    = 256
-	maxMTU    = 65536
-	maxLoss   = 900_000
-	maxBurst  = 1000
-	maxPrice  = 1e9 // thousandths of a US dollar
+	maxPlaces           = 64
+	maxDelay            = 10 * time.Minute
+	minDelay            = time.Microsecond
+	maxQueue            = 1 << 40
+	maxRate             = 1e15 // bit/s
+	maxPlacementEntries = 1024
+	minMTU              = 256
+	maxMTU              = 65536
+	maxLoss             = 900_000
+	maxBurst            = 1000
+	maxPrice            = 1e9 // thousandths of a US dollar
 
-	maxChanges = 10_000
-	latest     = 10_000 * time.Hour
+	maxChanges    = 10_000
+	maxChangeTime = 10_000 * time.Hour
 )
 
-// Parse reads a topology. file appears in errors. The format, with every key
-// that is known:
+// Parse reads a topology; the name file is used in errors. This example shows every key:
 //
 //	schema: 1
 //	name: example
@@ -95,7 +96,7 @@ const (
 //	channels:                  # optional: shared Wi-Fi channels; only rate is required
 //	  wifi: {rate: 72.2Mbit/s, preamble: 36us, neighbours: 20%, queue: 4194304}
 //	jitter: correlated         # optional: or independent, for a draw per message
-//	places:                    # where hosts can stand
+//	places:                    # locations of hosts
 //	  - {name: north, link: fibre, profile: server}
 //	  - {name: south, link: free, channel: wifi}
 //	within: {delay: {median: 150us, p99: 500us}}       # between hosts of one place
@@ -103,23 +104,22 @@ const (
 //	paths:                     # between places: both ways, or one way
 //	  - {between: [north, south], rtt: {median: 20ms, p99: 24ms}, loss_ppm: 500, burst: 1}
 //	  - {from: north, to: south, delay: {median: 8ms}}
-//	  - {between: [south, south], delay: {median: 1ms}}  # one place's own "within"
-//	changes:                   # optional: paths from a time on, counted from the start of the run
+//	  - {between: [south, south], delay: {median: 1ms}}  # overrides "within" for one place
+//	changes:                   # optional: replace paths at a time after the start of the run
 //	  - {at: 10s, between: [north, south], rtt: {median: 60ms, p99: 90ms}}
-//	replicas: [north, south]   # where replicas go, in turn
-//	clients: [north]           # where client hosts go, in turn
-//	gateways: [north]          # optional: where gateways go; with the replicas if left out
-//	devices: [south]           # optional: where the hosts of clients behind gateways go; as others if left out
+//	replicas: [north, south]   # places of replicas, assigned round-robin
+//	clients: [north]           # places of client hosts, assigned round-robin
+//	gateways: [north]          # optional: places of gateways; default as for replicas
+//	devices: [south]           # optional: places of client hosts behind gateways; default as for clients
 //
-// A path says its one-way delay, or its rtt of which half is used each way.
-// Without p99 the delay is constant. Instead of p99 a delay may have a sigma: then it is normal,
-// with this deviation, cut 3.7 of them from the median. spike: 1s adds rare excursions of that
-// length (see the package comment). A later entry for the same direction is an
-// error. mtu defaults to 1500 and queue to 67108864 bytes.
+// A path specifies either its one-way delay or its rtt, half of which applies in each direction. Without p99 the delay
+// is constant. With sigma instead of p99, the delay is normally distributed, truncated at 3.7 standard deviations from
+// the median. "spike: 1s" adds rare delay spikes of that length (see the package comment). Two entries for the same
+// direction are an error. mtu defaults to 1500 bytes and queue to 67108864.
 func Parse(file string, data []byte) (*Topology, error) {
-	p := parser{d: strict.NewReader(file, data), tables: make(map[[3]int64]*Quantiles)}
+	p := parser{reader: strict.NewReader(file, data), tables: make(map[[3]int64]*Quantiles)}
 	t := p.topology()
-	if err := p.d.Err(); err != nil {
+	if err := p.reader.Err(); err != nil {
 		return nil, err
 	}
 	t.Hash = t.hash()
@@ -127,14 +127,14 @@ func Parse(file string, data []byte) (*Topology, error) {
 }
 
 type parser struct {
-	d      *strict.Reader
+	reader *strict.Reader
 	places []string
 	tables map[[3]int64]*Quantiles // equal paths share one table
 }
 
 func (p *parser) topology() *Topology {
 	t := new(Topology)
-	top := p.d.Root().Map("schema", "name", "doc", "links", "channels", "jitter", "places", "within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
+	top := p.reader.Root().Map("schema", "name", "doc", "links", "channels", "jitter", "places", "within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
 	top.Need("schema").Int(1, 1)
 	t.Name, t.Doc = top.Need("name").Name(), top.Need("doc").Text()
 
@@ -176,20 +176,20 @@ func (p *parser) topology() *Topology {
 	}
 	p.paths(t, top)
 	p.changes(t, top)
-	t.Replicas, t.Clients = p.list(top.Need("replicas")), p.list(top.Need("clients"))
+	t.Replicas, t.Clients = p.placeList(top.Need("replicas")), p.placeList(top.Need("clients"))
 	t.Gateways, t.Devices = t.Replicas, t.Clients
 	if v := top.Get("gateways"); v.Present() {
-		t.Gateways = p.list(v)
+		t.Gateways = p.placeList(v)
 	}
 	if v := top.Get("devices"); v.Present() {
-		t.Devices = p.list(v)
+		t.Devices = p.placeList(v)
 	}
 	return t
 }
 
 func (p *parser) link(v strict.Cursor) Link {
 	m := v.Map("up", "down", "mtu", "queue", "usd_gb")
-	l := Link{Up: rate(m.Need("up")), Down: rate(m.Need("down")), MTU: 1500, Queue: 64 << 20}
+	l := Link{Up: parseRate(m.Need("up")), Down: parseRate(m.Need("down")), MTU: 1500, Queue: 64 << 20}
 	if e := m.Get("mtu"); e.Present() {
 		l.MTU = e.Int(minMTU, maxMTU)
 	}
@@ -202,7 +202,7 @@ func (p *parser) link(v strict.Cursor) Link {
 	return l
 }
 
-func rate(v strict.Cursor) int64 {
+func parseRate(v strict.Cursor) int64 {
 	s := v.Text()
 	if s == "unlimited" {
 		return 0
@@ -264,7 +264,7 @@ func (p *parser) paths(t *Topology, top strict.Fields) {
 	fill("default", func(i, j int) bool { return i != j })
 }
 
-// changes reads what becomes of paths later. A change replaces the whole path: also its loss, if it has none.
+// changes parses the scheduled path changes. A change replaces the whole path, so omitting the loss resets it to zero.
 func (p *parser) changes(t *Topology, top strict.Fields) {
 	v := top.Get("changes")
 	if !v.Present() {
@@ -273,7 +273,7 @@ func (p *parser) changes(t *Topology, top strict.Fields) {
 	seen := make(map[[3]int64]bool)
 	for _, e := range v.List(1, maxChanges) {
 		m := e.Map("at", "between", "from", "to", "delay", "rtt", "spike", "loss_ppm", "burst")
-		at := int64(m.Need("at").Duration(time.Nanosecond, latest))
+		at := int64(m.Need("at").Duration(time.Nanosecond, maxChangeTime))
 		path := p.path(e, m)
 		for _, d := range p.directions(e, m) {
 			key := [3]int64{at, int64(d[0]), int64(d[1])}
@@ -287,7 +287,7 @@ func (p *parser) changes(t *Topology, top strict.Fields) {
 	sort.SliceStable(t.Changes, func(i, j int) bool { return t.Changes[i].At < t.Changes[j].At })
 }
 
-// directions returns the (from, to) pairs that an entry is about.
+// directions returns the (from, to) pairs of places to which an entry applies.
 func (p *parser) directions(v strict.Cursor, m strict.Fields) [][2]int {
 	between, from, to := m.Get("between"), m.Get("from"), m.Get("to")
 	if between.Present() == from.Present() || from.Present() != to.Present() {
@@ -316,12 +316,12 @@ func (p *parser) directions(v strict.Cursor, m strict.Fields) [][2]int {
 	}
 }
 
-// place reads the name of a place; after an error it is -1.
+// place parses the name of a place and returns its index, or -1 after an error.
 func (p *parser) place(v strict.Cursor) int { return slices.Index(p.places, v.OneOf(p.places...)) }
 
-func (p *parser) list(v strict.Cursor) []int {
+func (p *parser) placeList(v strict.Cursor) []int {
 	var out []int
-	for _, e := range v.List(1, maxListed) {
+	for _, e := range v.List(1, maxPlacementEntries) {
 		out = append(out, p.place(e))
 	}
 	return out
@@ -342,7 +342,7 @@ func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
 	p99 := median
 	if e := q.Get("p99"); e.Present() {
 		p99 = e.Duration(div*minDelay, div*maxDelay) / div
-		if p.d.Err() == nil && (p99 < median || p99 > MaxRatio*median) {
+		if p.reader.Err() == nil && (p99 < median || p99 > MaxRatio*median) {
 			e.Failf("is %s; it must lie between the median %s and %d times that", div*p99, div*median, MaxRatio)
 		}
 	}
@@ -364,11 +364,11 @@ func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
 	if e := m.Get("burst"); e.Present() {
 		path.Burst = e.Int(1, maxBurst)
 	}
-	if p.d.Err() != nil {
+	if p.reader.Err() != nil {
 		return Path{}
 	}
 	if sigma > 0 {
-		jitter, below := normal(int64(sigma))
+		jitter, below := normalJitter(int64(sigma))
 		if path.Floor = int64(median) - below; path.Floor < int64(minDelay) {
 			q.Get("sigma").Failf("is %s; the minimum delay would be %s with a median of %s: it must stay above %s", sigma, time.Duration(path.Floor), median, minDelay)
 		}
@@ -380,23 +380,22 @@ func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
 		return path
 	}
 	path.Floor = int64(median) - int64(median)/2
-	path.Jitter = p.table(int64(median), int64(p99), int64(spike))
+	path.Jitter = p.jitterTable(int64(median), int64(p99), int64(spike))
 	return path
 }
 
-func (p *parser) table(median, p99, spike int64) *Quantiles {
+func (p *parser) jitterTable(median, p99, spike int64) *Quantiles {
 	key := [3]int64{median, p99, spike}
 	q := p.tables[key]
 	if q == nil {
-		q = tail(median, p99)
+		q = logNormalJitter(median, p99)
 		q.addSpike(spike)
 		p.tables[key] = q
 	}
 	return q
 }
 
-// hash identifies what the topology means, whatever its file looks like. Tables
-// that paths share are written once.
+// hash identifies the topology's values, independently of the file's layout. A shared jitter table is hashed once.
 func (t *Topology) hash() string {
 	h := sha256.New()
 	seen := make(map[*Quantiles]int)

@@ -9,7 +9,7 @@ import (
 	"math"
 	"math/bits"
 	"path"
-	"sync" //lint:allow determinism the tables behind it are constants
+	"sync" //lint:allow determinism it only initialises constant tables
 
 	"github.com/edgebft/edgebft/netsim/internal/arith"
 )
@@ -22,8 +22,7 @@ type Quantiles struct{ Values []int64 }
 // Entries is the number of quantiles in the tables of this package.
 const Entries = 4096
 
-// Sample turns 64 uniform bits into a draw, by linear interpolation between
-// quantiles. It is pure.
+// Sample maps 64 uniform random bits to a delay by linear interpolation between quantiles. It is a pure function.
 func (q *Quantiles) Sample(u uint64) int64 {
 	i, frac := bits.Mul64(u, uint64(len(q.Values)-1))
 	lo := q.Values[i]
@@ -45,27 +44,26 @@ var shapeFiles embed.FS
 
 const normalFile = "normal.bin"
 
-// shape is the generated tail of a delay of median 1, in units of 2^-32.
+// shape is the generated jitter table for a delay with median 1, in units of 2^-32.
 type shape struct {
-	p99    uint64 // of the whole delay: half plus the tail, in units of 2^-32
+	p99    uint64 // 99th percentile of the whole delay: the floor of 1/2 plus the jitter
 	values []uint64
 }
 
 const (
-	unit = 1 << 32
-	half = unit / 2
+	fixedOne  = 1 << 32
+	fixedHalf = fixedOne / 2
 )
 
-// shapes returns the generated shapes in ascending order of their 99th
-// percentile, beginning with the one that does not vary.
+// shapes returns the generated shapes in ascending order of their 99th percentile, preceded by a constant shape.
 var shapes = sync.OnceValue(func() []shape {
 	entries, err := shapeFiles.ReadDir("shapes") // sorted by name, hence by ratio
 	if err != nil {
 		panic("topology: embedded shapes: " + err.Error())
 	}
-	flat := shape{p99: unit, values: make([]uint64, Entries)}
+	flat := shape{p99: fixedOne, values: make([]uint64, Entries)}
 	for i := range flat.values {
-		flat.values[i] = half
+		flat.values[i] = fixedHalf
 	}
 	out := []shape{flat}
 	for _, e := range entries {
@@ -85,8 +83,9 @@ var shapes = sync.OnceValue(func() []shape {
 	return out
 })
 
-// deviations is normal jitter of deviation 1, counted from its least value, in units of 2^-32.
-var deviations = sync.OnceValue(func() []uint64 {
+// standardNormalTable returns the quantiles of the standard normal distribution, shifted to start at 0, in units of
+// 2^-32.
+var standardNormalTable = sync.OnceValue(func() []uint64 {
 	data, err := shapeFiles.ReadFile(path.Join("shapes", normalFile))
 	if err != nil {
 		panic("topology: embedded shapes: " + err.Error())
@@ -98,12 +97,11 @@ var deviations = sync.OnceValue(func() []uint64 {
 	return s.values
 })
 
-// normal returns the jitter of a normal delay on top of a floor, and how far below the median
-// that floor is.
-func normal(deviation int64) (q *Quantiles, below int64) {
+// normalJitter returns the jitter table of a normally distributed delay, and the distance from its floor to its median.
+func normalJitter(deviation int64) (q *Quantiles, below int64) {
 	q = &Quantiles{Values: make([]int64, Entries)}
-	for i, v := range deviations() {
-		q.Values[i] = int64(arith.MulDiv(v, uint64(deviation), unit))
+	for i, v := range standardNormalTable() {
+		q.Values[i] = int64(arith.MulDiv(v, uint64(deviation), fixedOne))
 	}
 	return q, q.At(500_000)
 }
@@ -125,17 +123,17 @@ func decodeShape(data []byte) (s shape, err error) {
 	for i, v := range s.values {
 		q.Values[i] = int64(v)
 	}
-	s.p99 = half + uint64(q.At(990_000))
+	s.p99 = fixedHalf + uint64(q.At(990_000))
 	return s, nil
 }
 
 // MaxRatio is the largest ratio of a 99th percentile to its median.
 const MaxRatio = 22
 
-// tail returns the jitter of a delay of the given median and 99th percentile on
-// top of a floor of half the median. It needs median <= p99 <= MaxRatio*median.
-func tail(median, p99 int64) *Quantiles {
-	want := arith.MulDiv(uint64(p99), unit, uint64(median))
+// logNormalJitter returns the jitter table of a delay with the given median and 99th percentile, above a floor of half
+// the median. It requires median <= p99 <= MaxRatio*median.
+func logNormalJitter(median, p99 int64) *Quantiles {
+	want := arith.MulDiv(uint64(p99), fixedOne, uint64(median))
 	all := shapes()
 	i := 1
 	for i < len(all)-1 && all[i].p99 < want {
@@ -143,22 +141,21 @@ func tail(median, p99 int64) *Quantiles {
 	}
 	lo, hi := &all[i-1], &all[i]
 	want = min(want, hi.p99)
-	weight := arith.MulDiv(want-lo.p99, unit, hi.p99-lo.p99) // of hi, in units of 2^-32
+	weight := arith.MulDiv(want-lo.p99, fixedOne, hi.p99-lo.p99) // weight of hi in the blend, in units of 2^-32
 	q := &Quantiles{Values: make([]int64, Entries)}
 	for j := range q.Values {
-		v := arith.MulDiv(lo.values[j], unit-weight, unit) + arith.MulDiv(hi.values[j], weight, unit)
-		q.Values[j] = int64(arith.MulDiv(v, uint64(median), unit))
+		v := arith.MulDiv(lo.values[j], fixedOne-weight, fixedOne) + arith.MulDiv(hi.values[j], weight, fixedOne)
+		q.Values[j] = int64(arith.MulDiv(v, uint64(median), fixedOne))
 	}
 	return q
 }
 
-// spikeRamp shapes an excursion over the topmost entries, in per mille of its
-// size; the 99.99 % of a round trip (two draws, either of which may spike) lies
-// on it at 1,000.
+// spikeRamp holds the heights of a table's last entries, in thousandths of the spike. They are chosen so that the
+// 99.99th percentile of a round trip (two draws, either of which may spike) contains exactly the full spike.
 var spikeRamp = [...]int64{975, 983, 992, 1003}
 
-// addSpike lets about one draw in 1,200 be late by d: the topmost entries become
-// the median and d on top of it. Where the tail is longer than that it stays.
+// addSpike delays about one draw in 1,200 by d. It raises the last entries to the median plus d, unless they are
+// already higher.
 func (q *Quantiles) addSpike(d int64) {
 	if d == 0 {
 		return

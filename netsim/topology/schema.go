@@ -9,7 +9,7 @@ type object = map[string]any
 // JSONSchema describes the format that Parse documents.
 func JSONSchema() map[string]any {
 	text := func(doc string) object { return object{"type": "string", "description": doc} }
-	whole := func(lo, hi int64, doc string) object {
+	integer := func(lo, hi int64, doc string) object {
 		return object{"type": "integer", "minimum": lo, "maximum": hi, "description": doc}
 	}
 	name := func(doc string) object {
@@ -24,7 +24,7 @@ func JSONSchema() map[string]any {
 	list := func(of object, lo, hi int, doc string) object {
 		return object{"type": "array", "items": of, "minItems": lo, "maxItems": hi, "description": doc}
 	}
-	form := func(properties object, needed ...string) object {
+	closedObject := func(properties object, needed ...string) object {
 		o := object{"type": "object", "properties": properties, "additionalProperties": false}
 		if len(needed) > 0 {
 			o["required"] = needed
@@ -32,7 +32,7 @@ func JSONSchema() map[string]any {
 		return o
 	}
 	delay := func(doc string) object {
-		d := form(object{
+		d := closedObject(object{
 			"median": duration("median, 1us to " + time.Duration(maxDelay).String() + " one way"),
 			"p99":    duration("99th percentile, at most 22 medians; the delay is constant if it is left out"),
 			"sigma":  duration("deviation of a normal delay, instead of p99; one way only"),
@@ -40,19 +40,19 @@ func JSONSchema() map[string]any {
 		d["description"] = doc
 		return d
 	}
-	// path returns what a path may say, with more keys.
+	// path returns the schema of a path, extended by more properties.
 	path := func(more object) object {
 		p := object{
 			"delay":    delay("delay in one direction"),
 			"rtt":      delay("round trip, of which half is used in each direction; instead of delay"),
 			"spike":    duration("length of rare delay spikes, which cover about 1/1,200 of the time"),
-			"loss_ppm": whole(0, maxLoss, "packet loss in parts per million"),
-			"burst":    whole(1, maxBurst, "mean length of a burst of losses, in packets"),
+			"loss_ppm": integer(0, maxLoss, "packet loss in parts per million"),
+			"burst":    integer(1, maxBurst, "mean length of a burst of losses, in packets"),
 		}
 		for key, v := range more {
 			p[key] = v
 		}
-		return form(p)
+		return closedObject(p)
 	}
 	ends := func(more object) object {
 		e := object{
@@ -65,26 +65,26 @@ func JSONSchema() map[string]any {
 		}
 		return path(e)
 	}
-	places := func(doc string) object { return list(name("place"), 1, maxListed, doc) }
-	s := form(object{
+	places := func(doc string) object { return list(name("place"), 1, maxPlacementEntries, doc) }
+	s := closedObject(object{
 		"schema": object{"const": 1, "description": "version of this format"},
 		"name":   name("name in results"),
 		"doc":    text("one-line description"),
-		"links": object{"type": "object", "description": "kinds of access link by name", "additionalProperties": form(object{
+		"links": object{"type": "object", "description": "kinds of access link by name", "additionalProperties": closedObject(object{
 			"up":     rate("uplink rate of a host, for example 100Mbit/s, or unlimited"),
 			"down":   rate("downlink rate of a host"),
-			"mtu":    whole(minMTU, maxMTU, "bytes of a packet; 1500 if left out"),
-			"queue":  whole(maxMTU, maxQueue, "queue size in bytes in each direction; 67108864 if left out"),
+			"mtu":    integer(minMTU, maxMTU, "bytes of a packet; 1500 if left out"),
+			"queue":  integer(maxMTU, maxQueue, "queue size in bytes in each direction; 67108864 if left out"),
 			"usd_gb": object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
 		}, "up", "down")},
-		"channels": object{"type": "object", "description": "shared Wi-Fi channels by name, each with one access point and up to 2007 stations", "additionalProperties": form(object{
+		"channels": object{"type": "object", "description": "shared Wi-Fi channels by name, each with one access point and up to 2007 stations", "additionalProperties": closedObject(object{
 			"rate":       object{"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`, "description": "physical bit rate of every radio, 100kbit/s to 100Gbit/s"},
 			"preamble":   duration("fixed time before each transmission, at most 1ms; 36us if left out"),
 			"neighbours": text("share of the airtime that other networks take, at most 95%; 0% if left out"),
-			"queue":      whole(maxMTU, maxQueue, "queue size of the access point in bytes; 4194304 if left out"),
+			"queue":      integer(maxMTU, maxQueue, "queue size of the access point in bytes; 4194304 if left out"),
 		}, "rate")},
 		"jitter": object{"enum": []string{"correlated", "independent"}, "description": "correlated (if left out): a path's delay varies over time; independent: each message draws its own delay, which reorders more but grows with the message rate"},
-		"places": list(form(object{
+		"places": list(closedObject(object{
 			"channel": text("shared channel that its hosts use in addition to their links; none if left out"),
 			"name":    name("name of the place"), "link": text("kind of access link"), "profile": name("CPU profile of its hosts; see edgebft list profiles"),
 		}, "name", "link"), 1, maxPlaces, "locations of hosts"),

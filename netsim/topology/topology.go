@@ -20,16 +20,16 @@ type Link struct {
 	MTU      int64
 	// Queue bounds the backlog in bytes in each direction.
 	Queue int64
-	// GB is what 10^9 bytes cost in thousandths of a US dollar, where bytes have a price.
+	// GB is the price of 10^9 bytes in thousandths of a US dollar; 0 on an unmetered link.
 	GB int64
 }
 
-// Place is where hosts stand.
+// Place is a location of hosts, such as a site or a region.
 type Place struct {
 	Name string
 	Link Link
-	// Profile names the host profile (netsim/profile) that fits the place; "" is
-	// no suggestion. A scenario may override it.
+	// Profile, if not empty, names the default host profile (netsim/profile) for this place. A scenario may override
+	// it.
 	Profile string
 	// Channel names the shared channel that the hosts use in addition to their links; "" is none.
 	Channel string
@@ -44,30 +44,30 @@ type Topology struct {
 	Paths [][]Path
 	// Channels are the Wi-Fi channels that places name.
 	Channels []Channel
-	// IndependentJitter draws a delay for each message (with TCP, each packet) instead of each path and time. That
-	// produces more orders of arrival, but delays on a connection then grow with the message rate.
+	// IndependentJitter draws a new delay for each message (with TCP, each packet), instead of one per path and time
+	// interval. That produces more arrival orders, but delays on a connection then grow with the message rate.
 	IndependentJitter bool
-	// Changes are paths that become others while a run lasts, in the order of their times.
+	// Changes are the path changes during a run, sorted by time.
 	Changes []Change
-	// Replicas and Clients name the places that replicas and client hosts are put
-	// at in turn, as indices into Places.
+	// Replicas and Clients list the places to which replicas and client hosts are assigned round-robin, as indices into
+	// Places.
 	Replicas, Clients []int
-	// Gateways and Devices are the same for gateways on machines of their own, and for the
-	// clients behind gateways. They are those of replicas and clients unless a file says more.
+	// Gateways lists the places of dedicated gateway machines, and Devices those of the clients behind gateways. They
+	// default to Replicas and Clients.
 	Gateways, Devices []int
 	// Hash identifies the content in results: 16 hex digits.
 	Hash string
 }
 
-// Change gives one direction between two places another path.
+// Change replaces the path in one direction between two places.
 type Change struct {
-	// At is when packets begin to take it, in nanoseconds from the start of the run.
+	// At is the time of the change, in nanoseconds from the start of the run.
 	At       int64
 	From, To int // indices into Places
 	Path     Path
 }
 
-// Lossy says whether some path loses packets, at some time.
+// Lossy reports whether any path loses packets, initially or after a change.
 func (t *Topology) Lossy() bool {
 	for _, row := range t.Paths {
 		for i := range row {
@@ -92,7 +92,7 @@ func (p *Path) Delay(u uint64) int64 {
 	return p.Floor + p.Jitter.Sample(u)
 }
 
-// Quantile returns the one-way delay of a probability in parts per million.
+// Quantile returns a quantile of the one-way delay, for a probability in parts per million.
 func (p *Path) Quantile(ppm int64) int64 {
 	if p.Jitter == nil {
 		return p.Floor

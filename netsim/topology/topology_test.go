@@ -27,8 +27,8 @@ func load(t require.TestingT, name string) *Topology {
 	return topo
 }
 
-// shortest is the smallest one-way delay between any two places.
-func shortest(t *Topology) int64 {
+// minPathDelay is the smallest one-way delay between any two places.
+func minPathDelay(t *Topology) int64 {
 	least := t.Paths[0][0].Quantile(0)
 	for i := range t.Paths {
 		for j := range t.Paths[i] {
@@ -38,7 +38,7 @@ func shortest(t *Topology) int64 {
 	return least
 }
 
-func TestEmbedded(t *testing.T) {
+func TestEmbeddedTopologiesAreValid(t *testing.T) {
 	require.Equal(t, []string{
 		"4g", "5g", "aws-21-derived", "aws-5", "ec2", "ec2-mean", "ec2-mean-7", "jitter-15ms", "jitter-200us", "jitter-3ms", "jitter-8ms", "lan", "lan-10ms", "lan-1ms", "lan-25mbit", "lan-25mbit-bare", "leo", "lte-m", "metro", "nb-iot",
 		"site-2.4ghz", "site-5ghz", "site-wired",
@@ -52,7 +52,7 @@ func TestEmbedded(t *testing.T) {
 		require.NotEmpty(t, topo.Doc)
 		require.False(t, seen[topo.Hash], "two topologies are the same")
 		seen[topo.Hash] = true
-		require.Positive(t, shortest(topo))
+		require.Positive(t, minPathDelay(topo))
 		for i, place := range topo.Places {
 			require.GreaterOrEqual(t, place.Link.Up, int64(0))
 			if place.Profile != "" {
@@ -73,8 +73,8 @@ func TestEmbedded(t *testing.T) {
 	require.Equal(t, load(t, "wan").Paths[0][1].Jitter, load(t, "wan").Paths[1][0].Jitter)
 }
 
-// draws samples a path and returns the sorted delays.
-func draws(p *Path, n int) []int64 {
+// sortedDelays samples a path and returns the sorted delays.
+func sortedDelays(p *Path, n int) []int64 {
 	r := rand.New(rand.NewPCG(1, 2))
 	out := make([]int64, n)
 	for i := range out {
@@ -84,15 +84,14 @@ func draws(p *Path, n int) []int64 {
 	return out
 }
 
-// The samplers give half the median and half the
-// 99th percentile of the published round trips, within 5 %.
+// Sampled one-way delays have half the median and half the 99th percentile of the published round trips, within 5 %.
 func TestProfilesMatchTheirSource(t *testing.T) {
 	for name, rtt := range map[string][2]int64{ // microseconds
 		"lan": {300, 1000}, "metro": {2000, 5000}, "wifi-good": {5000, 90_000}, "wifi-busy": {20_000, 300_000},
 		"5g": {25_000, 80_000}, "4g": {45_000, 150_000}, "lte-m": {120_000, 500_000}, "nb-iot": {850_000, 9_000_000}, "leo": {50_000, 200_000},
 	} {
 		p := &load(t, name).Paths[0][0]
-		d := draws(p, 200_000)
+		d := sortedDelays(p, 200_000)
 		require.InEpsilon(t, rtt[0]*500, d[len(d)/2], 0.05, "%s median", name)
 		require.InEpsilon(t, rtt[1]*500, d[len(d)*99/100], 0.05, "%s p99", name)
 		require.GreaterOrEqual(t, d[0], rtt[0]*250, "%s has a floor of half its median", name)
@@ -100,39 +99,38 @@ func TestProfilesMatchTheirSource(t *testing.T) {
 		require.InEpsilon(t, d[len(d)*99/100], p.Quantile(990_000), 0.03)
 	}
 	for name, want := range map[string]int64{"lan-1ms": ms, "lan-10ms": 10 * ms} {
-		d := draws(&load(t, name).Paths[0][0], 100)
+		d := sortedDelays(&load(t, name).Paths[0][0], 100)
 		require.Equal(t, []int64{want, want}, []int64{d[0], d[99]})
 	}
 }
 
-func TestWAN(t *testing.T) {
+func TestWANMatchesPublishedRoundTrips(t *testing.T) {
 	topo := load(t, "wan")
 	for _, c := range []struct {
 		a, b string
 		rtt  float64
 	}{{"virginia", "oregon", 87}, {"ireland", "frankfurt", 19.6}, {"tokyo", "ireland", 212}, {"sydney", "frankfurt", 325}} {
-		p := &topo.Paths[index(topo, c.a)][index(topo, c.b)]
-		d := draws(p, 100_000)
+		p := &topo.Paths[placeIndex(topo, c.a)][placeIndex(topo, c.b)]
+		d := sortedDelays(p, 100_000)
 		require.InEpsilon(t, c.rtt/2*float64(ms), d[len(d)/2], 0.01)
 		require.InEpsilon(t, c.rtt*1.2/2*float64(ms), d[len(d)*99/100], 0.02)
 		require.Equal(t, int64(500), p.LossPPM)
 	}
 }
 
-func index(t *Topology, name string) int {
+func placeIndex(t *Topology, name string) int {
 	return slices.IndexFunc(t.Places, func(p Place) bool { return p.Name == name })
 }
 
-// A round trip, which is a draw in each direction, has the published average and
-// the published 99.99 %.
-func TestEC2(t *testing.T) {
+// Round trips, with one draw in each direction, have the published mean and 99.99th percentile.
+func TestEC2MatchesPublishedMeanAndTail(t *testing.T) {
 	topo := load(t, "ec2")
 	require.Len(t, topo.Places, 6)
 	for _, c := range []struct {
 		a, b       string
 		mean, tail int64
 	}{{"va", "ca", 88, 1097}, {"eu", "jp", 287, 1310}, {"jp", "br", 394, 2496}, {"au", "br", 392, 1496}} {
-		there, back := &topo.Paths[index(topo, c.a)][index(topo, c.b)], &topo.Paths[index(topo, c.b)][index(topo, c.a)]
+		there, back := &topo.Paths[placeIndex(topo, c.a)][placeIndex(topo, c.b)], &topo.Paths[placeIndex(topo, c.b)][placeIndex(topo, c.a)]
 		r := rand.New(rand.NewPCG(3, 4))
 		trips := make([]int64, 400_000)
 		sum := int64(0)
@@ -144,7 +142,7 @@ func TestEC2(t *testing.T) {
 		require.InEpsilon(t, c.mean*1000, sum/int64(len(trips)), 0.01, "mean of %s-%s", c.a, c.b)
 		require.InEpsilon(t, c.tail*ms, trips[len(trips)-len(trips)/10_000], 0.05, "99.99 %% of %s-%s", c.a, c.b)
 		p99 := trips[len(trips)*99/100]
-		require.Less(t, p99, c.mean*ms*13/10, "the body stays a body")
+		require.Less(t, p99, c.mean*ms*13/10, "spikes must not affect the 99th percentile")
 	}
 }
 
@@ -158,13 +156,12 @@ func TestSampleInterpolates(t *testing.T) {
 	require.Equal(t, int64(1000), q.At(1_000_000))
 }
 
-// Whatever a file asks for: the quantiles ascend, and median and 99th percentile
-// are met.
-func TestTail(t *testing.T) {
+// For any valid parameters, the quantiles ascend and match the requested median and 99th percentile.
+func TestLogNormalJitterMatchesMedianAndP99(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		median := rapid.Int64Range(int64(minDelay), int64(maxDelay)).Draw(t, "median")
 		p99 := rapid.Int64Range(median, MaxRatio*median).Draw(t, "p99")
-		q := tail(median, p99)
+		q := logNormalJitter(median, p99)
 		require.True(t, slices.IsSorted(q.Values))
 		require.GreaterOrEqual(t, q.Values[0], int64(0))
 		p := Path{Floor: median - median/2, Jitter: q}
@@ -175,10 +172,10 @@ func TestTail(t *testing.T) {
 	})
 }
 
-// The integers that a draw gives are part of every trace hash.
-func TestPinned(t *testing.T) {
+// Sampled delays must never change, because every trace hash depends on them.
+func TestSampledDelaysArePinned(t *testing.T) {
 	p := &load(t, "lan").Paths[0][0]
-	require.Equal(t, []int64{75000 + pinned[0], 75000 + pinned[1], 75000 + pinned[2]},
+	require.Equal(t, []int64{75000 + pinnedJitter[0], 75000 + pinnedJitter[1], 75000 + pinnedJitter[2]},
 		[]int64{p.Delay(0), p.Delay(1 << 63), p.Delay(1<<64 - 1)})
 }
 
@@ -218,7 +215,7 @@ func TestParse(t *testing.T) {
 	require.Equal(t, [2]int64{3 * ms, 7 * ms}, [2]int64{topo.Paths[0][1].Floor, topo.Paths[1][0].Floor})
 }
 
-func TestErrors(t *testing.T) {
+func TestInvalidTopologiesAreRejected(t *testing.T) {
 	for _, c := range []struct{ old, new, want string }{
 		{"schema: 1", "schema: 9", `x.yaml:1:9: schema: is 9; allowed is 1 to 1`},
 		{"1Gbit/s", "1Gb", `x.yaml:5:15: links.fibre.up: bit rate "1Gb" has the unknown unit "Gb"; allowed: bit/s, kbit/s, Mbit/s, Gbit/s, or unlimited`},
@@ -254,7 +251,7 @@ func TestErrors(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-func TestDamagedShape(t *testing.T) {
+func TestDecodeShapeRejectsCorruptData(t *testing.T) {
 	data, err := shapeFiles.ReadFile("shapes/lognormal-01200.bin")
 	require.NoError(t, err)
 	_, err = decodeShape(data[:len(data)-1])
@@ -274,7 +271,7 @@ func FuzzParse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		topo, err := Parse("x", data)
-		if err == nil && shortest(topo) < 1 {
+		if err == nil && minPathDelay(topo) < 1 {
 			t.Fatal("a delay without a minimum")
 		}
 	})
@@ -295,10 +292,10 @@ func BenchmarkLoadWAN(b *testing.B) {
 	}
 }
 
-// pinned are the jitters of the draws in TestPinned.
-var pinned = [3]int64{4866, 74999, 1155942}
+// pinnedJitter holds the expected jitter of the draws in TestSampledDelaysArePinned.
+var pinnedJitter = [3]int64{4866, 74999, 1155942}
 
-func TestNormalDelays(t *testing.T) {
+func TestSigmaGivesNormallyDistributedDelays(t *testing.T) {
 	p := &load(t, "jitter-8ms").Paths[0][0]
 	require.InDelta(t, 60*ms, p.Quantile(500_000), 10_000)
 	for ppm, deviations := range map[int64]float64{841_345: 1, 158_655: -1, 977_250: 2, 1_350: -3} {
@@ -317,8 +314,8 @@ func TestNormalDelays(t *testing.T) {
 	}
 }
 
-// Changes stand in the order of their times, and are part of what a topology is known by.
-func TestChanges(t *testing.T) {
+// Changes are sorted by time and affect the topology's hash.
+func TestPathChangesAreSortedAndHashed(t *testing.T) {
 	plain, err := Parse("x.yaml", []byte(example))
 	require.NoError(t, err)
 	text := example + "changes:\n  - {at: 9s, between: [north, south], rtt: {median: 4ms}, loss_ppm: 10}\n  - {at: 2s, from: south, to: north, delay: {median: 7ms}}\n"
@@ -332,8 +329,8 @@ func TestChanges(t *testing.T) {
 	}, topo.Changes)
 }
 
-// The schema has the keys that Parse knows: all that the shipped files and this text use, and a file with every key of
-// the schema can be read.
+// The schema covers every key in the embedded files and in the example below, and each of its top-level keys occurs in
+// a file that Parse accepts.
 func TestSchemaHasEveryKey(t *testing.T) {
 	schema := JSONSchema()
 	used := map[string]bool{}

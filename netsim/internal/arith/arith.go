@@ -8,8 +8,7 @@ import (
 	"math/bits"
 )
 
-// MulDiv returns ⌊a·b/d⌋ with a 128-bit intermediate, or MaxInt64 if that is larger,
-// so that the result fits an int64. d is not zero.
+// MulDiv returns ⌊a·b/d⌋, computed with a 128-bit product and saturating at MaxInt64. d must not be zero.
 func MulDiv(a, b, d uint64) uint64 {
 	hi, lo := bits.Mul64(a, b)
 	if hi >= d {

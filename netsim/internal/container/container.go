@@ -9,8 +9,8 @@ type FIFO[T any] struct {
 	head, n int
 }
 
-// maxIdle is the largest buffer that an empty FIFO keeps.
-const maxIdle = 1024
+// maxIdleCapacity is the largest buffer that an empty FIFO keeps.
+const maxIdleCapacity = 1024
 
 // Len returns the number of items.
 func (q *FIFO[T]) Len() int { return q.n }
@@ -36,7 +36,7 @@ func (q *FIFO[T]) Push(x T) {
 func (q *FIFO[T]) Pop() (x T) {
 	x, q.items[q.head] = q.items[q.head], x
 	q.head = (q.head + 1) & (len(q.items) - 1)
-	if q.n--; q.n == 0 && len(q.items) > maxIdle {
+	if q.n--; q.n == 0 && len(q.items) > maxIdleCapacity {
 		*q = FIFO[T]{}
 	}
 	return x

@@ -33,9 +33,9 @@ type Step struct {
 	Lane       int32
 	Start, End int64
 
-	trigger  Edge
-	accepted *acceptance // set if a client accepted a result in this step
-	checked  *Step       // the step that received the result of this step's signature check
+	trigger     Edge
+	accepted    *acceptance // set if a client accepted a result in this step
+	checkResult *Step       // the step that received the result of this step's signature check
 }
 
 // acceptance is the critical path of a completed request.
@@ -60,17 +60,18 @@ const (
 type Edge struct {
 	Kind Kind
 	From *Step
-	// Sent ends the sender's CPU time, Durable its wait for the disk, and Arrived the transit or the timer.
+	// Sent is the end of the sender's CPU time, Durable the end of its wait for the disk, and Arrived the time at which
+	// the message arrives or the timer fires.
 	Sent, Durable, Arrived int64
 	// Verification is the CPU time between Arrived and the triggered step.
 	Verification int64
 
-	requests []*request // named in the message or post
-	forwards bool       // it is a message that contains the requests themselves
+	requests []*request // the requests that the message or post refers to
+	forwards bool       // the edge is a message with whole requests, not just references
 }
 
-// request is a request of the protocol, or an operation of the load. An operation is served by a request of its own
-// client or of a gateway.
+// request tracks either a protocol request or an operation of the load generator. Each operation is carried by a
+// protocol request, which its own client or a gateway sends.
 type request struct {
 	invoked  *Step   // nil once it has completed or expired
 	receipts []*Step // the first step of each lane that received it
@@ -93,15 +94,15 @@ type walk struct {
 	cursor, floor int64
 }
 
-// charge moves the cursor back to a time.
+// charge moves the cursor back to the time to, and adds the interval to part p.
 func (w *walk) charge(p Part, to int64) {
 	to = min(max(to, w.floor), w.cursor)
 	w.split[p] += w.cursor - to
 	w.cursor = to
 }
 
-// cross charges the trigger of a step and returns the previous step, or nil if there is none.
-func (w *walk) cross(s *Step) *Step {
+// followTrigger charges the trigger of a step and returns the previous step, or nil if there is none.
+func (w *walk) followTrigger(s *Step) *Step {
 	e := &s.trigger
 	if e.From == nil {
 		return nil
@@ -122,9 +123,9 @@ func (w *walk) cross(s *Step) *Step {
 	return e.From
 }
 
-// hold charges the time for which a lane held a request, and returns the step at which the path continues.
-func (w *walk) hold(p Part, receipt *Step) *Step {
-	if c := receipt.checked; c != nil && c.Start <= w.cursor {
+// chargeHolding charges the time for which a lane held a request, and returns the step at which the path continues.
+func (w *walk) chargeHolding(p Part, receipt *Step) *Step {
+	if c := receipt.checkResult; c != nil && c.Start <= w.cursor {
 		receipt = c
 	}
 	w.charge(p, receipt.End)
@@ -135,12 +136,12 @@ func (w *walk) hold(p Part, receipt *Step) *Step {
 // splitOperation returns the split of an operation that completes in a step.
 func splitOperation(op *request, s *Step) Split {
 	w := walk{cursor: s.Start, floor: op.invoked.Start}
-	for ; s != nil && w.cursor > w.floor; s = w.cross(s) {
+	for ; s != nil && w.cursor > w.floor; s = w.followTrigger(s) {
 		if r, receipt := s.accepted, op.receipt(s.Lane); r != nil && receipt != nil && receipt.Start <= r.invoked {
 			for part, t := range r.split {
 				w.charge(Part(part), w.cursor-t)
 			}
-			s = w.hold(Batching, receipt)
+			s = w.chargeHolding(Batching, receipt)
 		}
 	}
 	w.charge(Queueing, w.floor)
@@ -152,16 +153,16 @@ func splitRequest(r *request, s *Step) Split {
 	w := walk{cursor: s.Start, floor: r.invoked.Start}
 	for s != nil && w.cursor > w.floor {
 		if e, receipt := &s.trigger, r.receipt(s.Lane); e.Kind == Check && receipt != nil &&
-			e.From.Start < receipt.Start && receipt.Start < s.Start { // the request waited for the check of an earlier one
-			s = w.hold(Queueing, receipt)
+			e.From.Start < receipt.Start && receipt.Start < s.Start { // queued behind an earlier request's check
+			s = w.chargeHolding(Queueing, receipt)
 		}
 		forwarded := s.trigger.forwards && slices.Contains(s.trigger.requests, r)
-		s = w.cross(s)
+		s = w.followTrigger(s)
 		if s == nil || !forwarded || s.triggeredBy(r) {
 			continue
 		}
 		if receipt := r.receipt(s.Lane); receipt != nil && s.Lane != r.invoked.Lane && receipt.Start < s.Start {
-			s = w.hold(Batching, receipt)
+			s = w.chargeHolding(Batching, receipt)
 		}
 	}
 	w.charge(Queueing, w.floor)

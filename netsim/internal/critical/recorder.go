@@ -20,14 +20,14 @@ type Recorder struct {
 	// Current is the running step.
 	Current *Step
 
-	horizon    int64
-	requests   map[protocols.RequestKey]*request
-	operations map[operationKey]*request
-	latest     map[protocols.NodeID]operationKey // of each client
-	open       map[protocols.NodeID]*request     // the latest request of each client
-	scanner    scanner
-	period     int64
-	cuts       []*Step // steps whose trigger comes from an earlier period
+	horizon          int64
+	requests         map[protocols.RequestKey]*request
+	operations       map[operationKey]*request
+	latestOperation  map[protocols.NodeID]operationKey // the latest operation of each client
+	latestRequest    map[protocols.NodeID]*request     // the latest request of each client
+	scanner          scanner
+	lastPrunedPeriod int64
+	periodCrossings  []*Step // steps whose trigger comes from an earlier period
 }
 
 type operationKey struct {
@@ -39,7 +39,7 @@ type operationKey struct {
 func NewRecorder(horizon time.Duration) *Recorder {
 	return &Recorder{
 		horizon: int64(horizon), requests: map[protocols.RequestKey]*request{}, operations: map[operationKey]*request{},
-		latest: map[protocols.NodeID]operationKey{}, open: map[protocols.NodeID]*request{}, scanner: scanner{},
+		latestOperation: map[protocols.NodeID]operationKey{}, latestRequest: map[protocols.NodeID]*request{}, scanner: scanner{},
 	}
 }
 
@@ -52,10 +52,10 @@ func (r *Recorder) Begin(lane int32, start int64, trigger *Edge) {
 	}
 	s.trigger = *trigger
 	if trigger.Kind == Check {
-		trigger.From.checked = s
+		trigger.From.checkResult = s
 	}
 	if trigger.From.Start/prunePeriod < start/prunePeriod {
-		r.cuts = append(r.cuts, s)
+		r.periodCrossings = append(r.periodCrossings, s)
 	}
 	for _, q := range trigger.requests {
 		if q.isOpen() && q.receipt(lane) == nil {
@@ -66,14 +66,14 @@ func (r *Recorder) Begin(lane int32, start int64, trigger *Edge) {
 
 // Prune releases the steps and requests beyond the horizon. No later step may start before now.
 func (r *Recorder) Prune(now int64) {
-	if now/prunePeriod <= r.period {
+	if now/prunePeriod <= r.lastPrunedPeriod {
 		return
 	}
-	r.period = now / prunePeriod
+	r.lastPrunedPeriod = now / prunePeriod
 	expired := func(s *Step) bool { return s.Start < now-r.horizon }
-	r.cuts = slices.DeleteFunc(r.cuts, func(s *Step) bool {
+	r.periodCrossings = slices.DeleteFunc(r.periodCrossings, func(s *Step) bool {
 		if expired(s) {
-			s.trigger, s.checked = Edge{}, nil
+			s.trigger, s.checkResult = Edge{}, nil
 		}
 		return expired(s)
 	})
@@ -95,15 +95,15 @@ func (r *request) expire(expired func(*Step) bool) bool {
 func (r *Recorder) Send(kind Kind, from protocols.NodeID, m protocols.Message) Edge {
 	e := Edge{Kind: kind, From: r.Current}
 	r.scanner.scan(reflect.ValueOf(m), maxDepth, func(key protocols.RequestKey, whole bool) {
-		if whole && key.Client == from && !r.requests[key].isOpen() && r.open[from].isOpen() {
-			r.requests[key] = r.open[from] // a nested client has wrapped the request under its own timestamp
+		if whole && key.Client == from && !r.requests[key].isOpen() && r.latestRequest[from].isOpen() {
+			r.requests[key] = r.latestRequest[from] // a nested client has wrapped the request under its own timestamp
 		}
 		if q := r.requests[key]; q.isOpen() {
 			e.requests = append(e.requests, q)
 			e.forwards = e.forwards || whole && kind == Message
 		}
 	})
-	if op := r.operations[r.latest[from]]; op != nil && e.requests == nil {
+	if op := r.operations[r.latestOperation[from]]; op != nil && e.requests == nil {
 		e.requests = []*request{op}
 	}
 	return e
@@ -115,7 +115,7 @@ func (r *Recorder) Observe(ev *protocols.Event) {
 	case protocols.EventInvoked:
 		if !r.requests[key].isOpen() {
 			r.requests[key] = &request{invoked: r.Current}
-			r.open[key.Client] = r.requests[key]
+			r.latestRequest[key.Client] = r.requests[key]
 		}
 	case protocols.EventAccepted:
 		if q := r.requests[key]; q.isOpen() {
@@ -126,13 +126,14 @@ func (r *Recorder) Observe(ev *protocols.Event) {
 	}
 }
 
-// Invoke records that the load starts an operation.
+// Invoke records that the load generator starts an operation.
 func (r *Recorder) Invoke(client protocols.NodeID, id uint64) {
 	key := operationKey{client, id}
-	r.operations[key], r.latest[client] = &request{invoked: r.Current, receipts: []*Step{r.Current}}, key
+	r.operations[key], r.latestOperation[client] = &request{invoked: r.Current, receipts: []*Step{r.Current}}, key
 }
 
-// Complete returns the split of an operation that ends in the current step. It is zero beyond the horizon.
+// Complete returns the latency split of an operation that ends in the current step, or zero if the operation has
+// expired.
 func (r *Recorder) Complete(client protocols.NodeID, id uint64) (split Split) {
 	key := operationKey{client, id}
 	if op := r.operations[key]; op != nil {

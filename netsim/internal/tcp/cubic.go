@@ -18,12 +18,12 @@ const (
 	maxCubicTime = 1_000_000
 )
 
-// cubic is the congestion control. Windows are in units.
+// cubic is the state of CUBIC congestion control. Windows are fixed-point numbers of segments; see unit.
 type cubic struct {
 	window    int64
 	threshold int64 // slow start ends here
 	plateau   int64 // the window at which the curve is flat, from the last loss
-	plateauAt int64 // the time at which the curve reaches it
+	plateauAt int64 // the time at which the curve reaches the plateau
 	reno      int64 // the window of additive increase, a lower bound for the curve
 }
 
@@ -31,8 +31,8 @@ func newCubic() cubic { return cubic{window: initialWindow, threshold: math.MaxI
 
 func (c *cubic) segments() int { return int(c.window / unit) }
 
-// onAck grows the window for one acknowledged segment, unless the sender does not use it. flight is the largest recent
-// number of segments in flight.
+// onAck grows the window for one acknowledged segment, unless the sender is application-limited. flight is the largest
+// recent number of segments in flight.
 func (c *cubic) onAck(now int64, flight int) {
 	switch {
 	case c.window < c.threshold:

@@ -27,7 +27,7 @@ const (
 
 // Segment is one transmission of a part of the stream.
 type Segment struct {
-	Number int64 // of the transmission, from 1
+	Number int64 // counts transmissions, including retransmissions, from 1
 	Bytes  int64
 	index  int64 // position among the parts of the stream
 }
@@ -48,26 +48,26 @@ type Stream struct {
 	mss int64
 
 	// Sender.
-	congestion   cubic
-	unsent       int64
-	number       int64                        // of the latest transmission
-	flight       container.FIFO[transmission] // unacknowledged, ending with number
-	flightBytes  int64
-	lost         container.FIFO[Segment] // to be retransmitted
-	recovery     int64                   // transmissions up to this number precede the last window reduction
-	fastResend   bool                    // the next retransmission ignores the window
-	peak         int                     // the largest flight since transmission peakNumber was sent
-	peakNumber   int64
-	srtt, rttvar int64
-	activeAt     int64 // the latest transmission or acknowledgement
-	timeouts     int   // since the latest acknowledgement
+	congestion     cubic
+	unsent         int64
+	lastSent       int64                        // Segment.Number of the latest transmission
+	flight         container.FIFO[transmission] // unacknowledged transmissions, up to lastSent
+	flightBytes    int64
+	lost           container.FIFO[Segment] // to be retransmitted
+	recoveryPoint  int64                   // transmissions up to this number precede the last window reduction
+	fastRetransmit bool                    // the next retransmission ignores the window
+	peakFlight     int                     // most segments in flight since transmission peakNumber
+	peakNumber     int64
+	srtt, rttvar   int64
+	activeAt       int64 // time of the latest transmission or acknowledgement
+	timeouts       int   // timeouts since the latest acknowledgement
 
 	// Receiver.
-	parts     container.FIFO[part] // sent but not delivered, beginning with index firstPart
-	firstPart int64
-	early     int // parts received after a gap
-	latest    int64
-	ackAt     int64 // 0 if no acknowledgement is pending
+	parts        container.FIFO[part] // sent but not delivered, beginning with index firstPart
+	firstPart    int64
+	outOfOrder   int   // parts received after a gap
+	lastReceived int64 // Segment.Number of the latest transmission received
+	ackAt        int64 // 0 if no acknowledgement is pending
 }
 
 // NewStream returns an established stream with a maximum segment size and the round-trip time of its handshake.
@@ -113,8 +113,8 @@ func (s *Stream) Extend(seg *Segment) int64 {
 
 // Retransmit returns the next lost segment, if the window allows one.
 func (s *Stream) Retransmit(now int64) (Segment, bool) {
-	allowed := s.fastResend || s.WindowOpen()
-	s.fastResend = false
+	allowed := s.fastRetransmit || s.WindowOpen()
+	s.fastRetransmit = false
 	for allowed && s.lost.Len() > 0 {
 		if seg := s.lost.Pop(); !s.received(seg) {
 			return s.transmit(now, seg), true
@@ -124,12 +124,12 @@ func (s *Stream) Retransmit(now int64) (Segment, bool) {
 }
 
 func (s *Stream) transmit(now int64, seg Segment) Segment {
-	s.number++
-	seg.Number, s.activeAt = s.number, now
+	s.lastSent++
+	seg.Number, s.activeAt = s.lastSent, now
 	s.flight.Push(transmission{Segment: seg, sentAt: now})
 	s.flightBytes += seg.Bytes
-	if s.flight.Len() >= s.peak || s.flight.At(0).Number > s.peakNumber {
-		s.peak, s.peakNumber = s.flight.Len(), s.number
+	if s.flight.Len() >= s.peakFlight || s.flight.At(0).Number > s.peakNumber {
+		s.peakFlight, s.peakNumber = s.flight.Len(), s.lastSent
 	}
 	return seg
 }
@@ -143,17 +143,17 @@ func (s *Stream) received(seg Segment) bool {
 
 // Receive processes a segment at the receiver, and returns the number of bytes that it makes available in order.
 func (s *Stream) Receive(now int64, seg Segment) (delivered int64) {
-	if s.ackAt == 0 && s.early == 0 && seg.index == s.firstPart {
+	if s.ackAt == 0 && s.outOfOrder == 0 && seg.index == s.firstPart {
 		s.ackAt = now + ackDelay
 	} else { // a second segment, a gap or a duplicate
 		s.ackAt = now
 	}
-	s.latest = seg.Number
+	s.lastReceived = seg.Number
 	if s.received(seg) {
 		return 0
 	}
 	s.parts.At(int(seg.index - s.firstPart)).received = true
-	for s.early++; s.early > 0 && s.parts.At(0).received; s.early-- {
+	for s.outOfOrder++; s.outOfOrder > 0 && s.parts.At(0).received; s.outOfOrder-- {
 		delivered += s.parts.Pop().bytes
 		s.firstPart++
 	}
@@ -166,7 +166,7 @@ func (s *Stream) AckDeadline() int64 { return s.ackAt }
 // Ack returns the acknowledgement for a packet in the reverse direction.
 func (s *Stream) Ack() int64 {
 	s.ackAt = 0
-	return s.latest
+	return s.lastReceived
 }
 
 // OnAck processes an acknowledgement at the sender, and reports whether it was new.
@@ -179,12 +179,12 @@ func (s *Stream) OnAck(now, ack int64) bool {
 			s.lost.Push(t.Segment)
 		}
 		switch {
-		case t.Number <= s.recovery:
+		case t.Number <= s.recoveryPoint:
 		case t.lost:
 			s.congestion.onLoss(now)
-			s.recovery, s.fastResend = s.number, true
+			s.recoveryPoint, s.fastRetransmit = s.lastSent, true
 		default:
-			s.congestion.onAck(now, s.peak)
+			s.congestion.onAck(now, s.peakFlight)
 		}
 	}
 	if t.Number == 0 {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package wifi models one IEEE 802.11 channel with an access point: a half-duplex medium with random backoff,
-// collisions and frame aggregation. All radios hear each other and use one rate, and only collisions destroy frames.
+// collisions and frame aggregation. All radios are in range of each other and use one rate, and only collisions destroy
+// frames.
 //
 // The caller adds stations, queues packets with Uplink and Downlink, and calls Advance at the time that Next returns.
 // Traffic between two stations takes both calls. Times are in nanoseconds.
@@ -35,7 +36,8 @@ const Never = math.MaxInt64
 
 // Packet is an IP packet.
 type Packet interface {
-	// Seal returns the size in bytes, which must not change afterwards. A packet that waits in a station can still grow.
+	// Seal returns the size in bytes, which must not change afterwards. A packet that waits in a station can still
+	// grow.
 	Seal() int64
 }
 
@@ -44,7 +46,8 @@ type Counters struct {
 	// Airtime is the time spent on transmissions and on the contention for them. Collided is the part of it that
 	// collisions wasted, and Neighbours the further time that other networks took.
 	Airtime, Collided, Neighbours int64
-	// Aggregates and Packets were delivered over one hop. Dropped packets found the access point's queue full.
+	// Aggregates and Packets count deliveries over one hop. Dropped counts packets that found the access point's queue
+	// full.
 	Aggregates, Packets, Dropped int64
 }
 
@@ -60,12 +63,13 @@ type queued[P Packet] struct {
 }
 
 type radio[P Packet] struct {
-	id     int32
-	queues container.Heap[*container.FIFO[queued[P]]] // per next hop, if not empty, by their oldest packet
-	window uint64
-	due    int64 // the value of Channel.slots at which the backoff counter reaches 0
-	draws  uint64
-	count  int // packets in the current transmission, from the front of the first queue
+	id int32
+	// queues holds the non-empty queues, one per next hop, ordered by their oldest packet.
+	queues           container.Heap[*container.FIFO[queued[P]]]
+	contentionWindow uint64
+	backoffEnd       int64 // the value of Channel.slots at which the backoff counter reaches 0
+	draws            uint64
+	aggregateLen     int // packets in the current transmission, from the front of the first queue
 }
 
 type state uint8
@@ -73,24 +77,24 @@ type state uint8
 const (
 	idle state = iota // backoff counters run
 	transmitting
-	yielding // to a neighbour
+	yielding // a neighbouring network is transmitting
 )
 
 // Channel is the medium with its radios.
 type Channel[P Packet] struct {
 	spec     topology.Channel
-	maxBytes int64 // of an aggregate
+	maxBytes int64 // size limit of an aggregate
 	random   func(radio int32, counter uint64) uint64
 	deliver  func(P)
 
 	accessPoint radio[P]
 	buffered    int64 // bytes in the access point
 	stations    int32
-	order       int64
+	lastOrder   int64
 
 	state      state
-	until      int64 // when the medium is released; in state idle, when the first slot begins
-	slots      int64 // backoff slots counted before until
+	busyUntil  int64 // when the medium is released or, in state idle, when the first slot begins
+	slots      int64 // number of backoff slots that elapsed before busyUntil
 	contenders container.Heap[*radio[P]]
 	senders    []*radio[P]
 	received   []P
@@ -107,13 +111,13 @@ type Channel[P Packet] struct {
 // New returns an idle channel. random is a pure function that returns 64 uniform bits. Advance calls deliver for each
 // packet that has crossed the channel; deliver may queue packets.
 func New[P Packet](spec topology.Channel, random func(radio int32, counter uint64) uint64, deliver func(P)) *Channel[P] {
-	c := &Channel[P]{spec: spec, random: random, deliver: deliver, accessPoint: radio[P]{window: minWindow}}
+	c := &Channel[P]{spec: spec, random: random, deliver: deliver, accessPoint: radio[P]{contentionWindow: minWindow}}
 	c.maxBytes = min(maxAggregateBytes, (maxAggregateTime-spec.Preamble)*spec.Rate/8e9)
 	c.scheduleNeighbour()
 	return c
 }
 
-// scaled returns the airtime that a duration of the standard takes on this channel.
+// scaled returns the duration d, halved if the channel has DoubleSpeed set.
 func (c *Channel[P]) scaled(d int64) int64 {
 	if c.spec.DoubleSpeed {
 		return d / 2
@@ -124,7 +128,7 @@ func (c *Channel[P]) scaled(d int64) int64 {
 // AddStation associates a station.
 func (c *Channel[P]) AddStation() *Station[P] {
 	c.stations++
-	return &Station[P]{radio: radio[P]{id: c.stations, window: minWindow}}
+	return &Station[P]{radio: radio[P]{id: c.stations, contentionWindow: minWindow}}
 }
 
 // Stations returns the number of stations.
@@ -149,40 +153,40 @@ func (c *Channel[P]) Downlink(now int64, to *Station[P], p P) bool {
 
 func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queued[P]], p P) {
 	if r.queues.Len() == 0 {
-		c.count(now)
+		c.accountAirtime(now)
 		switch {
-		case r.due > c.slotsAt(now): // the backoff after the radio's last transmission is still running
+		case r.backoffEnd > c.slotsAt(now): // the backoff after the radio's last transmission is still running
 		case c.findsBusy(now):
 			c.backOff(r, c.slots)
 		default: // no backoff: transmit in the next slot, once the medium has been idle for AIFS
-			r.due = c.slotsAt(now + c.scaled(slotTime))
+			r.backoffEnd = c.slotsAt(now + c.scaled(slotTime))
 		}
-		c.contenders.Push(r.due, r)
+		c.contenders.Push(r.backoffEnd, r)
 	}
-	if c.order++; q.Len() == 0 {
-		r.queues.Push(c.order, q)
+	if c.lastOrder++; q.Len() == 0 {
+		r.queues.Push(c.lastOrder, q)
 	}
-	q.Push(queued[P]{p, c.order})
+	q.Push(queued[P]{p, c.lastOrder})
 }
 
 // findsBusy reports whether a packet that is queued now finds the medium busy. A receiver obtains the first packets of
 // an aggregate while the rest is still on the air, whereas Advance delivers them all at its end. The packets that they
 // cause, which are queued in the following AIFS, therefore count as queued during the aggregate.
 func (c *Channel[P]) findsBusy(now int64) bool {
-	return c.state != idle || c.afterAggregate && now < c.until
+	return c.state != idle || c.afterAggregate && now < c.busyUntil
 }
 
-// slotsAt returns the number of idle slots up to a time, if the state does not change before.
+// slotsAt returns the number of idle slots up to a time, assuming that the state does not change until then.
 func (c *Channel[P]) slotsAt(at int64) int64 {
-	if c.state != idle || at <= c.until {
+	if c.state != idle || at <= c.busyUntil {
 		return c.slots
 	}
-	return c.slots + (at-c.until)/c.scaled(slotTime)
+	return c.slots + (at-c.busyUntil)/c.scaled(slotTime)
 }
 
 func (c *Channel[P]) backOff(r *radio[P], from int64) {
 	r.draws++
-	r.due = from + int64(c.random(r.id, r.draws)%r.window)
+	r.backoffEnd = from + int64(c.random(r.id, r.draws)%r.contentionWindow)
 }
 
 // scheduleNeighbour draws the time at which a neighbour next claims the channel.
@@ -200,28 +204,28 @@ func (c *Channel[P]) scheduleNeighbour() {
 func (c *Channel[P]) Next() int64 {
 	switch {
 	case c.state != idle:
-		return c.until
+		return c.busyUntil
 	case c.contenders.Len() == 0:
 		return c.neighbourAt
 	}
 	due, _ := c.contenders.Min()
-	return min(c.until+(due-c.slots)*c.scaled(slotTime), c.neighbourAt)
+	return min(c.busyUntil+(due-c.slots)*c.scaled(slotTime), c.neighbourAt)
 }
 
 // Advance begins or ends a transmission.
 func (c *Channel[P]) Advance(now int64) {
-	c.count(now)
+	c.accountAirtime(now)
 	c.slots = c.slotsAt(now)
 	c.endTransmission()
 	c.afterAggregate = len(c.received) > 1
 	switch {
 	case c.neighbourAt <= now: // neighbours always win, so that they get their share at any load
-		c.state, c.until = yielding, now+neighbourBurst
+		c.state, c.busyUntil = yielding, now+neighbourBurst
 		c.scheduleNeighbour()
 	case c.state == idle:
-		c.state, c.until = transmitting, now+c.scaled(c.beginTransmission())
+		c.state, c.busyUntil = transmitting, now+c.scaled(c.beginTransmission())
 	default:
-		c.state, c.until = idle, now+c.scaled(aifs)
+		c.state, c.busyUntil = idle, now+c.scaled(aifs)
 	}
 	for _, p := range c.received {
 		c.deliver(p)
@@ -240,16 +244,17 @@ func (c *Channel[P]) beginTransmission() int64 {
 		c.senders = append(c.senders, c.contenders.Pop())
 		_, q := r.queues.Min()
 		var bytes int64
-		for r.count = 0; r.count < min(q.Len(), MaxAggregate); r.count++ {
-			size := q.At(r.count).packet.Seal() + frameOverhead
-			if r.count > 0 && bytes+size > c.maxBytes {
+		for r.aggregateLen = 0; r.aggregateLen < min(q.Len(), MaxAggregate); r.aggregateLen++ {
+			size := q.At(r.aggregateLen).packet.Seal() + frameOverhead
+			if r.aggregateLen > 0 && bytes+size > c.maxBytes {
 				break
 			}
 			bytes += size
 		}
 		longest = max(longest, bytes)
 	}
-	// Under EDCA the other radios decrement their counters at this slot boundary too, before they sense the transmission.
+	// Under EDCA the other radios decrement their counters at this slot boundary too, before they sense the
+	// transmission.
 	c.slots++
 	return c.spec.Preamble + longest*8e9/c.spec.Rate + blockAck
 }
@@ -258,13 +263,13 @@ func (c *Channel[P]) beginTransmission() int64 {
 func (c *Channel[P]) endTransmission() {
 	for _, r := range c.senders {
 		if len(c.senders) > 1 {
-			r.window = min(2*r.window, maxWindow)
+			r.contentionWindow = min(2*r.contentionWindow, maxWindow)
 		} else {
-			r.window = minWindow
+			r.contentionWindow = minWindow
 			c.dequeue(r)
 		}
 		if c.backOff(r, c.slots); r.queues.Len() > 0 {
-			c.contenders.Push(r.due, r)
+			c.contenders.Push(r.backoffEnd, r)
 		}
 	}
 	c.senders = c.senders[:0]
@@ -272,7 +277,7 @@ func (c *Channel[P]) endTransmission() {
 
 func (c *Channel[P]) dequeue(r *radio[P]) {
 	q := r.queues.Pop()
-	for range r.count {
+	for range r.aggregateLen {
 		p := q.Pop().packet
 		if r == &c.accessPoint {
 			c.buffered -= p.Seal()
@@ -283,11 +288,11 @@ func (c *Channel[P]) dequeue(r *radio[P]) {
 		r.queues.Push(q.At(0).order, q)
 	}
 	c.counters.Aggregates++
-	c.counters.Packets += int64(r.count)
+	c.counters.Packets += int64(r.aggregateLen)
 }
 
-// count attributes the time since the last call to the current state.
-func (c *Channel[P]) count(now int64) {
+// accountAirtime attributes the time since the last call to the current state.
+func (c *Channel[P]) accountAirtime(now int64) {
 	elapsed := now - c.countedTo
 	c.countedTo = now
 	switch {
@@ -303,6 +308,6 @@ func (c *Channel[P]) count(now int64) {
 
 // Counters returns the totals up to now.
 func (c *Channel[P]) Counters(now int64) Counters {
-	c.count(now)
+	c.accountAirtime(now)
 	return c.counters
 }

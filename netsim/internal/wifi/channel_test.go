@@ -14,13 +14,14 @@ import (
 const second = 1_000_000_000
 
 var (
-	n20  = topology.Channel{Rate: 72_200_000, Preamble: 36_000, Queue: 4 << 20}
-	ac80 = topology.Channel{Rate: 433_300_000, Preamble: 40_000, Queue: 4 << 20}
+	wifi4Channel = topology.Channel{Rate: 72_200_000, Preamble: 36_000, Queue: 4 << 20}
+	wifi5Channel = topology.Channel{Rate: 433_300_000, Preamble: 40_000, Queue: 4 << 20}
 )
 
-// A message of 200 bytes is a packet of 252. On n20 it takes the preamble, 294 bytes at 72.2 Mbit/s and the block ack.
+// A 200-byte message makes a 252-byte packet. Its airtime on wifi4Channel consists of the preamble, 294 bytes at 72.2
+// Mbit/s and the block ack.
 const (
-	small        = 252
+	smallPacket  = 252
 	smallAirtime = 36_000 + 32_576 + 48_000
 )
 
@@ -75,7 +76,7 @@ func (d *driver) up(from *Station[*packet], size int64) *packet {
 	return p
 }
 
-// down returns nil if the packet is dropped.
+// down queues a downlink packet and returns it, or nil if it is dropped.
 func (d *driver) down(to *Station[*packet], size int64) *packet {
 	if p := (&packet{size: size}); d.Downlink(d.now, to, p) {
 		return p
@@ -84,9 +85,9 @@ func (d *driver) down(to *Station[*packet], size int64) *packet {
 }
 
 func TestLonePacketIsSentInTheNextSlot(t *testing.T) {
-	d := newDriver(n20, constant(5))
+	d := newDriver(wifi4Channel, constant(5))
 	d.runUntil(100_000)
-	p := d.up(d.AddStation(), small)
+	p := d.up(d.AddStation(), smallPacket)
 	d.runUntil(second)
 	require.EqualValues(t, 108_000+smallAirtime, p.deliveredAt)
 	require.Equal(t, Counters{Airtime: 8_000 + smallAirtime, Aggregates: 1, Packets: 1}, d.Counters(d.now))
@@ -94,7 +95,7 @@ func TestLonePacketIsSentInTheNextSlot(t *testing.T) {
 }
 
 func TestAccessAfterATransmission(t *testing.T) {
-	const end = 9_000 + smallAirtime // of the first transmission
+	const end = 9_000 + smallAirtime // end of the first transmission
 	for _, c := range []struct {
 		name          string
 		sameStation   bool
@@ -106,14 +107,14 @@ func TestAccessAfterATransmission(t *testing.T) {
 		{"the backoff expires without packets", true, end + 100_000, end + 43_000 + 7*9_000},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := newDriver(n20, constant(5))
+			d := newDriver(wifi4Channel, constant(5))
 			station := d.AddStation()
-			d.up(station, small)
+			d.up(station, smallPacket)
 			d.runUntil(c.queued)
 			if !c.sameStation {
 				station = d.AddStation()
 			}
-			p := d.up(station, small)
+			p := d.up(station, smallPacket)
 			d.runUntil(second)
 			require.Equal(t, c.start+smallAirtime, p.deliveredAt)
 		})
@@ -126,15 +127,15 @@ func TestForwardingBacksOffOnlyAfterAnAggregate(t *testing.T) {
 		{2, 10_000, 43_000 + 5*9_000},
 		{2, 50_000, 43_000 + 9_000}, // after AIFS
 	} {
-		d := newDriver(n20, constant(5))
+		d := newDriver(wifi4Channel, constant(5))
 		from := d.AddStation()
 		for range c.packets {
-			d.up(from, small)
+			d.up(from, smallPacket)
 		}
 		d.transmit()
 		end := d.now
 		d.runUntil(end + c.delay)
-		d.down(d.AddStation(), small)
+		d.down(d.AddStation(), smallPacket)
 		require.Equal(t, end+c.start, d.Next(), "%+v", c)
 	}
 }
@@ -147,9 +148,9 @@ func TestAggregateLimitsAndAirtime(t *testing.T) {
 		packets       int
 		transmitNanos int64
 	}{
-		{"duration", n20, 1500, 31, 36_000 + 5_296_620}, // 47,802 bytes; 32 packets would take 5,503 µs
-		{"bytes", ac80, 1500, 42, 40_000 + 1_195_735},   // 64,764 bytes
-		{"packets", n20, 52, 64, 36_000 + 666_592},      // 6,016 bytes
+		{"duration", wifi4Channel, 1500, 31, 36_000 + 5_296_620}, // 47,802 bytes; 32 packets would take 5,503 µs
+		{"bytes", wifi5Channel, 1500, 42, 40_000 + 1_195_735},    // 64,764 bytes
+		{"packets", wifi4Channel, 52, 64, 36_000 + 666_592},      // 6,016 bytes
 		{"one oversized packet", topology.Channel{Rate: 1_000_000}, 1500, 1, 12_336_000},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -167,14 +168,14 @@ func TestAggregateLimitsAndAirtime(t *testing.T) {
 
 func TestCollisionsDoubleTheWindow(t *testing.T) {
 	// Both stations draw the last slot of their window, until the first one draws an earlier slot in its eighth draw.
-	d := newDriver(n20, func(radio int32, counter uint64) uint64 {
+	d := newDriver(wifi4Channel, func(radio int32, counter uint64) uint64 {
 		if radio == 1 && counter == 8 {
 			return 4093
 		}
 		return 4095
 	})
 	a, b := d.AddStation(), d.AddStation()
-	short, long := d.up(a, 52), d.up(b, small)
+	short, long := d.up(a, 52), d.up(b, smallPacket)
 	for _, window := range []int64{32, 64, 128, 256, 512, 1024, 1024} {
 		d.transmit()
 		require.Equal(t, d.now+aifs+(window-1)*slotTime, d.Next())
@@ -187,12 +188,12 @@ func TestCollisionsDoubleTheWindow(t *testing.T) {
 	d.transmit()
 	require.Equal(t, []*packet{short, long}, d.delivered)
 	require.EqualValues(t, 8*smallAirtime, d.Counters(d.now).Collided, "a collision lasts as long as its longest frame")
-	d.up(b, small)
+	d.up(b, smallPacket)
 	require.Equal(t, d.now+aifs+15*slotTime, d.Next(), "success resets the window")
 }
 
 func TestAccessPointServesTheStationWithTheOldestPacket(t *testing.T) {
-	d := newDriver(n20, constant(0))
+	d := newDriver(wifi4Channel, constant(0))
 	a, b := d.AddStation(), d.AddStation()
 	b1, a1, b2 := d.down(b, 101), d.down(a, 102), d.down(b, 103)
 	d.runUntil(d.Next())
@@ -203,7 +204,7 @@ func TestAccessPointServesTheStationWithTheOldestPacket(t *testing.T) {
 }
 
 func TestAccessPointQueueIsBounded(t *testing.T) {
-	spec := n20
+	spec := wifi4Channel
 	spec.Queue = 3000
 	d := newDriver(spec, constant(0))
 	a, b := d.AddStation(), d.AddStation()
@@ -222,7 +223,7 @@ func TestNeighboursTakeTheirShareAtAnyLoad(t *testing.T) {
 	const elapsed = 100 * second
 	for _, ppm := range []int64{100_000, 500_000, 900_000} {
 		for _, backlog := range []int{0, 100} {
-			spec := n20
+			spec := wifi4Channel
 			spec.NeighboursPPM = ppm
 			d := newDriver(spec, seeded(1))
 			station := d.AddStation()
@@ -247,7 +248,7 @@ func TestNeighboursTakeTheirShareAtAnyLoad(t *testing.T) {
 func TestRandomTrafficKeepsOrderAndFitsIntoElapsedTime(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 0))
-		spec := []topology.Channel{n20, ac80}[seed%2]
+		spec := []topology.Channel{wifi4Channel, wifi5Channel}[seed%2]
 		spec.NeighboursPPM, spec.Queue = rng.Int64N(3)*300_000, 50_000
 		d := newDriver(spec, seeded(seed))
 		stations := make([]*Station[*packet], 1+rng.IntN(40))

@@ -9,8 +9,7 @@
 // delay of median 1: J(p) = a*exp(s*z(p)) with a = 1/2, z the standard normal
 // quantile and s chosen so that (1-a) + J(0.99) = r. The file holds 4,096 values
 // for p = i/4095 in units of 2^-32: the first as a varint, then the differences.
-// The infinite ends are cut at half a step. The table of normal jitter has z itself, counted
-// from its lower end.
+// The infinite ends are truncated at half a step. The table for normal jitter holds z itself, shifted to start at 0.
 //
 //lint:allow determinism floats are confined to generating committed data
 package main
@@ -25,42 +24,42 @@ import (
 )
 
 const (
-	entries = 4096
-	share   = 0.5 // a: the part of the median that varies
+	entries     = 4096
+	jitterShare = 0.5 // a: the part of the median that varies
 )
 
 // Ratios are the ratios of 99th percentile to median, in per mille.
 var Ratios = []int{1200, 1500, 2000, 2500, 3000, 3333, 4000, 5000, 6000, 8000, 10000, 12000, 15000, 18000, 22000}
 
-// tail returns the table of one ratio.
-func tail(ratioPermille int) []uint64 {
-	s := math.Log((float64(ratioPermille)/1000-(1-share))/share) / normal(0.99)
+// logNormalTable returns the jitter table for one ratio of 99th percentile to median.
+func logNormalTable(ratioPermille int) []uint64 {
+	s := math.Log((float64(ratioPermille)/1000-(1-jitterShare))/jitterShare) / normalQuantile(0.99)
 	out := make([]uint64, entries)
 	for i := range out {
-		out[i] = uint64(math.Round(share * math.Exp(s*normal(probability(i))) * (1 << 32)))
+		out[i] = uint64(math.Round(jitterShare * math.Exp(s*normalQuantile(probability(i))) * (1 << 32)))
 	}
 	return out
 }
 
-// deviations returns the table of normal jitter.
-func deviations() []uint64 {
+// normalTable returns the table of normal jitter.
+func normalTable() []uint64 {
 	out := make([]uint64, entries)
 	for i := range out {
-		out[i] = uint64(math.Round((normal(probability(i)) - normal(probability(0))) * (1 << 32)))
+		out[i] = uint64(math.Round((normalQuantile(probability(i)) - normalQuantile(probability(0))) * (1 << 32)))
 	}
 	return out
 }
 
-// probability of an entry.
+// probability returns the cumulative probability of table entry i.
 func probability(i int) float64 {
 	p := float64(i) / (entries - 1)
 	return min(max(p, 0.5/(entries-1)), 1-0.5/(entries-1))
 }
 
-// normal is the quantile function of the standard normal distribution.
-func normal(p float64) float64 { return math.Sqrt2 * math.Erfinv(2*p-1) }
+// normalQuantile is the quantile function of the standard normal distribution.
+func normalQuantile(p float64) float64 { return math.Sqrt2 * math.Erfinv(2*p-1) }
 
-// encode writes an ascending table.
+// encode returns an ascending table as varint differences.
 func encode(table []uint64) []byte {
 	var out []byte
 	last := uint64(0)
@@ -81,7 +80,7 @@ func main() {
 		}
 	}
 	for _, r := range Ratios {
-		write(fmt.Sprintf("lognormal-%05d.bin", r), tail(r))
+		write(fmt.Sprintf("lognormal-%05d.bin", r), logNormalTable(r))
 	}
-	write("normal.bin", deviations())
+	write("normal.bin", normalTable())
 }

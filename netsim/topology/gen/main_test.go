@@ -11,15 +11,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The committed tables are what this program writes, up to the last bits in
-// which architectures differ.
+// The committed tables match the generator's output, up to the rounding differences between architectures.
 func TestCommittedTables(t *testing.T) {
 	files, err := os.ReadDir("../shapes")
 	require.NoError(t, err)
 	require.Len(t, files, len(Ratios)+1)
-	tables := map[string][]uint64{"normal": deviations()}
+	tables := map[string][]uint64{"normal": normalTable()}
 	for _, r := range Ratios {
-		tables[fmt.Sprintf("lognormal-%05d", r)] = tail(r)
+		tables[fmt.Sprintf("lognormal-%05d", r)] = logNormalTable(r)
 	}
 	for name, table := range tables {
 		data, err := os.ReadFile("../shapes/" + name + ".bin")
