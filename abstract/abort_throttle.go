@@ -11,116 +11,127 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// crowd keeps the history of a stopped instance from all but a few clients. One client is enough
-// to begin the next instance with it. If hundreds had it, each of them would bring it to all
-// replicas, and a Backup would order it hundreds of times: that fills links for longer than
-// clients wait. The clients that ask first get it, and some that are named in it, since these are the
-// same at all replicas. The others hear of the next instance when it has begun; until then more
-// and more of them get the history, since the first ones may have gone or lie.
-type crowd struct {
-	most    int                // clients that get the history before the others, or next
-	named   []protocols.NodeID // clients that are in it and do not wait
-	first   protocols.NodeID   // in scattered order, of the named clients and those that have asked; 0 is none
-	told    map[protocols.NodeID]struct{}
-	waiting map[protocols.NodeID]struct{}
-	wait    time.Duration  // until the next ones get it
-	raised  protocols.Time // when most was raised for clients that do not wait
-	timer   protocols.TimerID
-	thin    bool // a history has had to wait for the link
+// abortThrottle limits how many clients get the ABORT of a stopped instance. One client, a carrier, suffices to start
+// the next instance. Hundreds of carriers would each send the history to all replicas, and a Backup would order every
+// copy, saturating the links beyond the clients' timeouts.
+//
+// The first carriers are the clients that ask first, and a few that appear in the history, because all replicas choose
+// the same ones. The other clients wait for HERE. Carriers may crash or be Byzantine, so growing groups of waiting
+// clients get the ABORT until the next instance starts.
+type abortThrottle struct {
+	groupSize    int                // size of the first or next group of carriers
+	preferred    []protocols.NodeID // clients from the history that get the ABORT immediately
+	lowestRanked protocols.NodeID   // lowest-ranked client among the preferred ones and the requesters, or 0
+	carriers     map[protocols.NodeID]struct{}
+	waiting      map[protocols.NodeID]struct{}
+	interval     time.Duration  // delay before the next group gets the ABORT
+	grownAt      protocols.Time // when the throttle was created, or shouldDefer last grew the group
+	timer        protocols.TimerID
+	slowLink     bool // an ABORT was delayed in the send queue
 }
 
 const (
-	firstTold    = 8
-	thinTold     = 2    // named clients that do not wait if the link is thin
-	maxLeading   = 64   // told clients from which being first does not help, since Byzantine clients choose their order
-	firstEntries = 2048 // of 50 bytes or so: with a short history more clients get it at first
-	moreEntries  = 512  // make the next clients wait once more as long
-	crowdMax     = 1 << 16
-	timerCrowd   = uint32(0x4104)
+	// initialCarriers is the minimum size of the first group of carriers, with four replicas.
+	initialCarriers = 8
+	// slowLinkCarriers is the number of preferred clients on a slow link.
+	slowLinkCarriers = 2
+	// maxLowestRankCarriers is the number of carriers from which the lowest rank no longer gives priority. Byzantine
+	// clients could otherwise all become carriers by asking in descending order of rank.
+	maxLowestRankCarriers = 64
+	// initialEntryBudget is the total number of history entries, about 50 bytes each, to send to the first carriers. A
+	// short history therefore gets more than initialCarriers.
+	initialEntryBudget = 2048
+	// entriesPerInterval is the number of history entries for which one more resend interval is allowed.
+	entriesPerInterval = 512
+	// maxTrackedClients bounds each table of waiting clients.
+	maxTrackedClients  = 1 << 16
+	timerAbortThrottle = uint32(0x4104)
 )
 
-var pointCrowd = protocols.Point{Name: "abstract/crowd", Doc: "clients of a stopped instance are queued for its abort history, as with many clients and a long history"}
+var pointThrottleAbort = protocols.Point{Name: "abstract/crowd", Doc: "clients of a stopped instance are queued for its abort history, as with many clients and a long history"}
 
-// gather begins anew with an instance that has stopped.
-func (x *Replica) gather(h *History) *crowd {
-	// A client brings up to 2f+1 histories to n replicas, so its cost grows with n². The constants are for n = 4.
+// newAbortThrottle returns the throttle for an instance that stopped with history h.
+func (x *Replica) newAbortThrottle(h *History) *abortThrottle {
+	// A carrier sends up to 2f+1 histories to n replicas, so its cost grows with n². The constants are for n = 4.
 	scaled := func(clients int) int { return max(1, clients*16/max(16, x.cfg.N*x.cfg.N)) }
-	c := &crowd{
-		most: scaled(max(firstTold, firstEntries/(len(h.Entries)+1))), wait: x.opt.resend * time.Duration(1+len(h.Entries)/moreEntries), raised: x.env.Now(),
-		told: make(map[protocols.NodeID]struct{}), waiting: make(map[protocols.NodeID]struct{}),
+	c := &abortThrottle{
+		groupSize: scaled(max(initialCarriers, initialEntryBudget/(len(h.Entries)+1))),
+		interval:  x.opt.resend * time.Duration(1+len(h.Entries)/entriesPerInterval), grownAt: x.env.Now(),
+		carriers: make(map[protocols.NodeID]struct{}), waiting: make(map[protocols.NodeID]struct{}),
 	}
 	ids := make([]protocols.NodeID, len(h.Entries))
 	for i := range h.Entries {
 		ids[i] = h.Entries[i].Client
 	}
-	slices.SortFunc(ids, scattered)
+	slices.SortFunc(ids, compareClientRank)
 	ids = slices.Compact(ids)
-	c.named = slices.Clone(ids[:min(len(ids), scaled(firstTold))])
+	c.preferred = slices.Clone(ids[:min(len(ids), scaled(initialCarriers))])
 	if len(ids) > 0 {
-		c.first = ids[0]
+		c.lowestRanked = ids[0]
 	}
 	return c
 }
 
-// defers reports whether a client has to wait for the history of an instance.
-func (c *crowd) defers(x *Replica, to protocols.NodeID, f *former) bool {
-	if _, ok := c.told[to]; ok || len(c.told)+len(c.waiting) >= crowdMax {
+// shouldDefer reports whether a client must wait for the ABORT. If not, the client is recorded as a carrier.
+func (c *abortThrottle) shouldDefer(x *Replica, to protocols.NodeID, f *retainedInstance) bool {
+	if _, ok := c.carriers[to]; ok || len(c.carriers)+len(c.waiting) >= maxTrackedClients {
 		return false
 	}
-	if !c.thin && len(c.told) > 0 && protocols.QueueDelay(x.env, to) > 0 {
-		c.thin, c.most, c.named = true, 1, c.named[:min(len(c.named), thinTold)]
+	if !c.slowLink && len(c.carriers) > 0 && protocols.QueueDelay(x.env, to) > 0 {
+		c.slowLink, c.groupSize, c.preferred = true, 1, c.preferred[:min(len(c.preferred), slowLinkCarriers)]
 	}
-	// Diverged histories may name different clients, and none of these would collect 2f+1 ABORTs. All replicas serve the
-	// client that is first in scattered order. Of c clients, about ln c are the first one so far when they ask.
-	leads := f.Instance == x.number && !x.kindOf(f.Instance).Final && len(c.told) < maxLeading &&
-		(c.first == 0 || scattered(to, c.first) < 0)
-	if leads {
-		c.first = to
+	// If histories have diverged, replicas may prefer different clients, and none would collect 2f+1 ABORTs. So every
+	// replica also serves each client that has the lowest rank so far. Among c clients, this adds about ln c carriers.
+	ranksLowest := f.Instance == x.current.number && !x.kindOf(f.Instance).Final && len(c.carriers) < maxLowestRankCarriers &&
+		(c.lowestRanked == 0 || compareClientRank(to, c.lowestRanked) < 0)
+	if ranksLowest {
+		c.lowestRanked = to
 	}
-	if !protocols.PointsOf(x.env).Hit(&pointCrowd) && (len(c.told) < c.most || slices.Contains(c.named, to) || leads) {
+	if !protocols.PointsOf(x.env).Hit(&pointThrottleAbort) &&
+		(len(c.carriers) < c.groupSize || slices.Contains(c.preferred, to) || ranksLowest) {
 		delete(c.waiting, to)
-		c.told[to] = struct{}{}
+		c.carriers[to] = struct{}{}
 		return false
 	}
-	if f.Instance < x.number { // HERE leads it on; if not, it asks again
-		if now := x.env.Now(); now.Sub(c.raised) >= c.wait && !x.congested(c.raised) {
-			c.raised = now
-			c.raise(x)
+	if f.Instance < x.current.number { // the client is not queued: it follows HERE or asks again
+		if now := x.env.Now(); now.Sub(c.grownAt) >= c.interval && !x.congested(c.grownAt) {
+			c.grownAt = now
+			c.growGroup(x)
 		}
 		return true
 	}
 	c.waiting[to] = struct{}{}
 	if c.timer == 0 {
-		c.timer = x.env.SetTimer(c.wait, timerCrowd, f.Instance)
+		c.timer = x.env.SetTimer(c.interval, timerAbortThrottle, f.Instance)
 	}
 	return true
 }
 
-// raise says that twice as many clients may get the history next, after twice the time; on a thin link, where each
-// further proof delays the first ones, after four times the time.
-func (c *crowd) raise(x *Replica) {
-	c.most = min(2*c.most, crowdMax)
-	if c.thin {
-		c.wait = backoff.Doubled(c.wait, 2, maxStretch*x.opt.clientMost)
+// growGroup doubles the size of the next group and the delay before it. On a slow link the delay quadruples, because
+// each further proof delays the earlier ones.
+func (c *abortThrottle) growGroup(x *Replica) {
+	c.groupSize = min(2*c.groupSize, maxTrackedClients)
+	if c.slowLink {
+		c.interval = backoff.Doubled(c.interval, 2, maxTimeoutFactor*x.opt.maxClientTimeout)
 	} else {
-		c.wait = backoff.Doubled(c.wait, 1, 64*x.opt.resend)
+		c.interval = backoff.Doubled(c.interval, 1, 64*x.opt.resend)
 	}
 }
 
-// scattered is an order of clients that is the same at all replicas and keeps consecutive ids apart. Such clients
-// usually share a host and a connection, so one lost packet would stall all of the first ones.
-func scattered(a, b protocols.NodeID) int {
-	const golden = 0x9E3779B1 // odd, so the product is a permutation
+// compareClientRank orders clients by rank, a hash of the id that is the same at all replicas. It separates consecutive
+// ids, which usually share a connection, so that one lost packet cannot stall all carriers.
+func compareClientRank(a, b protocols.NodeID) int {
+	const golden = 0x9E3779B1 // an odd multiplier maps distinct ids to distinct ranks
 	return cmp.Compare(golden*uint32(a), golden*uint32(b))
 }
 
-// take removes up to n of the waiting clients.
-func (c *crowd) take(n int) protocols.Group {
+// takeWaiting removes and returns up to n waiting clients, lowest rank first.
+func (c *abortThrottle) takeWaiting(n int) protocols.Group {
 	ids := make(protocols.Group, 0, len(c.waiting))
 	for id := range c.waiting {
 		ids = append(ids, id)
 	}
-	slices.SortFunc(ids, scattered)
+	slices.SortFunc(ids, compareClientRank)
 	ids = ids[:min(n, len(ids))]
 	for _, id := range ids {
 		delete(c.waiting, id)
@@ -128,30 +139,30 @@ func (c *crowd) take(n int) protocols.Group {
 	return ids
 }
 
-// tellMore gives the history of a stopped instance to more of the clients that wait for it: to twice as many
-// after twice the time.
-func (x *Replica) tellMore(instance uint64) {
-	i := slices.IndexFunc(x.former, func(f former) bool { return f.Instance == instance })
+// onAbortThrottleTimer sends the ABORT of a stopped instance to the next group of waiting clients.
+func (x *Replica) onAbortThrottleTimer(instance uint64) {
+	i := slices.IndexFunc(x.stoppedInstances, func(f retainedInstance) bool { return f.Instance == instance })
 	if i < 0 {
 		return
 	}
-	f, c := &x.former[i], x.former[i].crowd
+	f, c := &x.stoppedInstances[i], x.stoppedInstances[i].throttle
 	c.timer = 0
-	if limit := maxStretch * x.opt.clientMost; c.thin && c.wait < limit && x.congested(x.env.Now()) {
-		// The first clients need about as long again to pass on what they get.
-		c.wait = min(2*c.wait, limit)
-		c.timer = x.env.SetTimer(c.wait, timerCrowd, instance)
+	if limit := maxTimeoutFactor * x.opt.maxClientTimeout; c.slowLink && c.interval < limit &&
+		x.congested(x.env.Now()) {
+		// The link is still congested, and the carriers need about as long again to forward the proof.
+		c.interval = min(2*c.interval, limit)
+		c.timer = x.env.SetTimer(c.interval, timerAbortThrottle, instance)
 		return
 	}
-	ids := c.take(c.most)
+	ids := c.takeWaiting(c.groupSize)
 	for _, id := range ids {
-		c.told[id] = struct{}{}
+		c.carriers[id] = struct{}{}
 	}
 	if len(ids) > 0 {
-		x.env.Multicast(ids, x.signed(f))
+		x.env.Multicast(ids, x.signedAbort(f))
 	}
-	c.raise(x)
+	c.growGroup(x)
 	if len(c.waiting) > 0 {
-		c.timer = x.env.SetTimer(c.wait, timerCrowd, instance)
+		c.timer = x.env.SetTimer(c.interval, timerAbortThrottle, instance)
 	}
 }

@@ -10,15 +10,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func TestCrowdTakesClientsOfDifferentHosts(t *testing.T) {
+func TestAbortThrottlePicksClientsOfDifferentHosts(t *testing.T) {
 	const hosts, perHost = 64, 128
-	c := crowd{waiting: make(map[protocols.NodeID]struct{})}
+	c := abortThrottle{waiting: make(map[protocols.NodeID]struct{})}
 	for i := range protocols.NodeID(hosts * perHost) {
 		c.waiting[protocols.FirstClient+i] = struct{}{}
 	}
 	seen := make(map[protocols.NodeID]bool)
-	for _, id := range c.take(firstTold) {
+	for _, id := range c.takeWaiting(initialCarriers) {
 		seen[id/perHost] = true
 	}
-	require.Len(t, seen, firstTold)
+	require.Len(t, seen, initialCarriers)
 }

@@ -25,8 +25,8 @@ const (
 	tagStandBy   protocols.Tag = 0x040d
 )
 
-// Commands are operations that replicas submit to the total order of a Backup. The constant takes the place of the
-// request's timestamp.
+// Commands are operations that replicas submit to the total order of a Backup. The command code is stored in the
+// request's timestamp field.
 const (
 	commandBegin = 1 + iota // carries the proof that starts the Backup
 	commandEnd              // carries an endCertificate
@@ -39,7 +39,8 @@ type ping struct{ Reply bool }
 // Tag implements protocols.Message.
 func (*ping) Tag() protocols.Tag { return tagPing }
 
-// standBy (STAND-BY) tells a client that Instance has stopped, and that HERE will follow without further questions.
+// standBy (STAND-BY) notifies a client that Instance has stopped. HERE will follow, so the client need not probe or
+// panic.
 type standBy struct{ Instance uint64 }
 
 // Tag implements protocols.Message.
@@ -60,11 +61,12 @@ func (m *ready) digest(h protocols.Hasher) protocols.Digest {
 
 func (m *ready) part(h protocols.Hasher, path string, signer protocols.NodeID) protocols.Part {
 	return protocols.Part{
-		Kind: protocols.PartSignature, Signer: signer, Path: path, Type: tagReady, Digest: m.digest(h), Proof: m.Signature,
+		Kind: protocols.PartSignature, Signer: signer, Path: path, Type: tagReady, Digest: m.digest(h),
+		Proof: m.Signature,
 	}
 }
 
-// endCertificate holds the votes of all replicas, in their order.
+// endCertificate holds the READY votes of all replicas, indexed by replica.
 type endCertificate struct {
 	Votes []ready `msg:",limit=16384"`
 }

@@ -88,7 +88,7 @@ func TestAdaptiveCoordinatorIgnoresStaleAndForgedVotes(t *testing.T) {
 func TestAdaptiveSyncPointNeedsWeakQuorum(t *testing.T) {
 	peer := startBackup(t, 0)
 	peer.orderNext(c0, 1, []byte("operation"), nil)
-	point := only[*abstract.SyncPoint](t, peer.orderNext(proxy.Of(1), abstract.CommandSync, nil, nil))
+	point := onlySent[*abstract.SyncPoint](t, peer.orderNext(proxy.Of(1), abstract.CommandSync, nil, nil))
 	bodies := &abstract.Fetched{Requests: []protocols.Request{requestOf(c0, 3, 1).Request}}
 	r := startBackup(t, 1)
 	r.Lose(3)
@@ -118,10 +118,10 @@ func TestAdaptiveRepeatedRequestIsAnsweredAtTheCurrentPosition(t *testing.T) {
 	r := startBackup(t, 1)
 	r.orderNext(c0, 1, nil, nil)
 	r.orderNext(c0+1, 1, nil, nil)
-	require.EqualValues(t, 2, only[*abstract.Resp](t, r.orderNext(c0, 1, nil, nil)).Position)
+	require.EqualValues(t, 2, onlySent[*abstract.Resp](t, r.orderNext(c0, 1, nil, nil)).Position)
 }
 
-func TestAdaptiveRequestsWithoutEffectAdvanceTheLoggedPlace(t *testing.T) {
+func TestAdaptiveDuplicateRequestsAdvanceTheLoggedPosition(t *testing.T) {
 	r := startBackup(t, 1)
 	for range 3000 {
 		r.orderNext(c0, 1, nil, nil)
@@ -133,7 +133,7 @@ func TestAdaptiveRequestsWithoutEffectAdvanceTheLoggedPlace(t *testing.T) {
 func TestProbeReportsOnlyHeldRequests(t *testing.T) {
 	r := startReplica(t).execute(1)
 	for client, held := range map[protocols.NodeID]bool{c0: true, c0 + 1: false} {
-		m := only[*probe.Busy](t, r.deliver(client, &probe.Probe{Timestamp: 1, Waited: int64(time.Second)}))
+		m := onlySent[*probe.Busy](t, r.deliver(client, &probe.Probe{Timestamp: 1, Waited: int64(time.Second)}))
 		require.Equal(t, held, m.Held)
 		require.Equal(t, !held, m.Stalled)
 	}

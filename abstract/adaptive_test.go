@@ -21,12 +21,12 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The scenarios that do not depend on the switching rule.
+// This test repeats, with adaptive switching, the scenarios that do not depend on the switching rule.
 func TestAdaptiveScenarios(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
-		"contention": TestContentionMovesToChain, "garbage histories": TestGarbageHistories, "lying tail": TestLyingTail,
-		"head crashes": TestHeadCrashesWithARequest, "silent primary": TestSilentPrimaryInABackup, "repair": TestRepair,
-		"low load": TestLoadDecidesTheInstance, "equivocation": TestEquivocatingPrimary, "stalled primary": TestStalledPrimary,
+		"contention": TestContentionMovesToChain, "garbage histories": TestForgedAbortHistoriesAreTolerated, "forged reply": TestClientRejectsForgedReplyOfTail,
+		"head crashes": TestRequestCommitsAfterHeadCrashesBeforeForwarding, "silent primary": TestBackupReplacesSilentPrimary, "repair": TestQuotaResetsAfterReplicaRecovers,
+		"low load": TestLoadDecidesTheInstance, "equivocation": TestZLightAbortsWhenPrimaryEquivocates, "stalled primary": TestZLightAbortsWhenPrimaryStalls,
 		"censorship": TestBusyDoesNotHideCensorship, "slow network": TestClientsMeasureASlowNetwork,
 		"unexecuted requests": TestUnexecutedRequestsSurviveStopsAndCrashes, "random": TestRandomSchedules,
 		"sleeping devices": TestSleepingDeviceFindsTheInstance,
@@ -36,15 +36,15 @@ func TestAdaptiveScenarios(t *testing.T) {
 }
 
 // devices returns n clients that each wake up once, one per interval.
-func devices(n int, interval time.Duration) (plan []shift) {
+func devices(n int, interval time.Duration) (plan []clientPlan) {
 	for i := range n {
-		plan = append(plan, shift{Begin: time.Duration(i+1) * interval, Ops: 1})
+		plan = append(plan, clientPlan{Begin: time.Duration(i+1) * interval, Ops: 1})
 	}
 	return plan
 }
 
-// slowest returns the highest latency of the requests sent after a time.
-func (w *world) slowest(after time.Duration) (d time.Duration) {
+// maxLatency returns the highest latency of the requests sent after a time.
+func (w *testCluster) maxLatency(after time.Duration) (d time.Duration) {
 	for _, s := range w.Samples {
 		if time.Duration(s.Sent) > after {
 			d = max(d, s.Finished.Sub(s.Sent))
@@ -53,12 +53,12 @@ func (w *world) slowest(after time.Duration) (d time.Duration) {
 	return d
 }
 
-// Each device knows only the first instance, whose head is down, while the other devices keep the Backup busy.
+// Each device starts in instance 1, whose leader is down, while the other devices keep the Backup busy.
 func TestSleepingDeviceFindsTheInstance(t *testing.T) {
 	for _, e := range []protocols.Entry{chainBackup(), azyzzyva()} {
-		w := newWorld(t, setup{Entry: e, Plan: devices(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0)})
+		w := newTestCluster(t, setup{Entry: e, Plan: devices(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0)})
 		w.finish(t, time.Minute)
-		require.Less(t, w.slowest(8*time.Second), 2*time.Second, e.Name)
+		require.Less(t, w.maxLatency(8*time.Second), 2*time.Second, e.Name)
 	}
 }
 
@@ -66,14 +66,14 @@ func TestAdaptiveBackupLastsWhileAReplicaIsDown(t *testing.T) {
 	for _, e := range []protocols.Entry{chainBackup(), quorumBackup(), aliph()} {
 		for _, down := range []nodes{{0}, {2}, {0, 1}, {3, 6}}[:testenv.Size(1, 4)] {
 			t.Run(fmt.Sprint(e.Name, down), func(t *testing.T) {
-				w := newWorld(t, setup{
+				w := newTestCluster(t, setup{
 					Entry: e, F: len(down), Plan: devices(200, 200*time.Millisecond), Config: crash(time.Second, 29*time.Second, down...),
 				})
 				w.Run(t, 30*time.Second)
 				backup, up := uint64(len(e.Instances)), protocols.NodeID(w.N-3)
 				require.Equal(t, backup, w.replica(up).Number())
 				w.finish(t, time.Minute)
-				require.Greater(t, w.served()[backup+1]+w.served()[backup+2], 25, "of the 50 requests after the restart")
+				require.Greater(t, w.commitsByInstance()[backup+1]+w.commitsByInstance()[backup+2], 25, "fast commits among the last 50 requests")
 				require.Less(t, w.replica(up).Number(), 2*backup)
 			})
 		}
@@ -81,12 +81,12 @@ func TestAdaptiveBackupLastsWhileAReplicaIsDown(t *testing.T) {
 }
 
 func TestAdaptiveBackupLastsWhileContentionDoes(t *testing.T) {
-	plan := append(slices.Repeat([]shift{{Ops: 600}}, 4), shift{Ops: 1200})
-	w := newWorld(t, setup{Entry: quorumBackup(), Plan: plan})
+	plan := append(slices.Repeat([]clientPlan{{Ops: 600}}, 4), clientPlan{Ops: 1200})
+	w := newTestCluster(t, setup{Entry: quorumBackup(), Plan: plan})
 	w.finish(t, time.Minute)
 	require.EqualValues(t, 3, w.replica(0).Number())
-	require.GreaterOrEqual(t, w.served()[2], 5*590)
-	require.Positive(t, w.served()[3])
+	require.GreaterOrEqual(t, w.commitsByInstance()[2], 5*590)
+	require.Positive(t, w.commitsByInstance()[3])
 }
 
 // Replica 2 takes part in every Backup, and blocks every Chain.
@@ -97,14 +97,14 @@ func TestAdaptiveHoldTimeLimitsForcedSwitches(t *testing.T) {
 		}
 		return m
 	})
-	w := newWorld(t, setup{Entry: chainBackup(), Plan: devices(600, 200*time.Millisecond), Liars: actors{2: blocks}})
+	w := newTestCluster(t, setup{Entry: chainBackup(), Plan: devices(600, 200*time.Millisecond), Liars: adversaries{2: blocks}})
 	w.finish(t, 3*time.Minute)
 	require.EqualValues(t, 2*9, w.replica(0).Number(), "Backups of at least 0.8, 1.6, 3.2, 6.4, 12.8 and then 24 s")
-	require.Less(t, w.slowest(0), 2*time.Second)
+	require.Less(t, w.maxLatency(0), 2*time.Second)
 }
 
-// Replica 3 misses more requests than the order retains. After it has joined, replica 2 crashes, and the RESPs of
-// replica 1 are lost, so clients depend on it.
+// Replica 3 misses more requests than the order log retains. After it has joined, replica 2 crashes and replica 1's
+// RESPs are lost, so clients depend on replica 3.
 func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
 	alone := abstract.Compose("backup", "", "", backup.Over(pbft.Protocol(), backup.DefaultQuota))
 	for name, c := range map[string]struct {
@@ -129,9 +129,9 @@ func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
 				}
 				return m
 			})
-			w := newWorld(t, setup{
-				Entry: c.entry, Plan: append(slices.Repeat([]shift{{Ops: c.ops}}, 64), shift{Begin: late, Ops: 3}),
-				Taps: actors{1: mute}, Options: map[string]int64{"pbft_checkpoint": 8},
+			w := newTestCluster(t, setup{
+				Entry: c.entry, Plan: append(slices.Repeat([]clientPlan{{Ops: c.ops}}, 64), clientPlan{Begin: late, Ops: 3}),
+				Taps: adversaries{1: mute}, Options: map[string]int64{"pbft_checkpoint": 8},
 				Config: faults(
 					netsim.Fault{Kind: netsim.FaultCrash, For: 2 * time.Second, Nodes: nodes{3}, Wipe: c.wipe},
 					cluster.Crash(15*time.Second, time.Second, 0, 1, 2, 3), cluster.Crash(19*time.Second, 0, 2),
@@ -151,7 +151,7 @@ func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
 }
 
 func TestAdaptiveBackupOrdersTheLargestOperation(t *testing.T) {
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Entry: quorumBackup(), Clients: 2, PerClient: 2, OpBytes: protocols.MaxOperation,
 		Config: func(c *netsim.Config) { c.Wire = true; crash(0, 0, 3)(c) },
 	})
@@ -167,9 +167,9 @@ func TestAdaptiveQuietLedgerIsCertified(t *testing.T) {
 		return m
 	})
 	for _, e := range []protocols.Entry{quorumBackup(), chainBackup(), aliph()} {
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			Entry: e, Clients: 1, PerClient: 1, Options: map[string]int64{"block": 1}, Readers: cluster.AgentsOf(4),
-			Liars: actors{1: unconfirming},
+			Liars: adversaries{1: unconfirming},
 		})
 		readers := w.Read(t, 1)
 		w.Run(t, time.Duration(len(e.Instances)-1)*8*time.Second+2*time.Second)
@@ -187,7 +187,7 @@ func TestAdaptiveFailoverCostsAClientOneProbe(t *testing.T) {
 		}
 		return m
 	})
-	w := newWorld(t, setup{Entry: chainBackup(), F: 2, Clients: 1, PerClient: 1, Taps: actors{c0: count}, Config: crash(0, 0, 0, 1)})
+	w := newTestCluster(t, setup{Entry: chainBackup(), F: 2, Clients: 1, PerClient: 1, Taps: adversaries{c0: count}, Config: crash(0, 0, 0, 1)})
 	w.Run(t, 450*time.Millisecond)
 	require.True(t, w.replica(2).Stopped())
 	w.finish(t, time.Minute)
@@ -202,8 +202,8 @@ func TestAdaptiveSwitchCompletesSoonAfterAPartitionHeals(t *testing.T) {
 		}
 		return m
 	}
-	taps := actors{0: hook(partition), 1: hook(partition), 2: hook(partition), 3: hook(partition)}
-	w := newWorld(t, setup{Entry: chainBackup(), Clients: 2, PerClient: 1, Taps: taps})
+	taps := adversaries{0: hook(partition), 1: hook(partition), 2: hook(partition), 3: hook(partition)}
+	w := newTestCluster(t, setup{Entry: chainBackup(), Clients: 2, PerClient: 1, Taps: taps})
 	w.finish(t, time.Minute)
-	require.Less(t, w.slowest(-1), heals+time.Second/2)
+	require.Less(t, w.maxLatency(-1), heals+time.Second/2)
 }

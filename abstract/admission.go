@@ -9,168 +9,173 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// lobby is the admission control of a switch: the clients of earlier instances that this replica has not yet told of
-// the current one, oldest first. A request names its instance, so every request that is in flight when an instance ends
-// is wasted. If more clients were let in than a Backup serves, most of its order would be such requests.
-type lobby struct {
-	order   protocols.Group
+// admissionQueue holds the clients of earlier instances that have not been sent HERE yet, oldest first. They are
+// admitted in groups. A request names its instance, so all requests in flight become stale when the instance ends. If a
+// Backup admitted more clients than its quota, it would order mostly stale requests.
+//
+// Invariant: clients and members contain the same ids, at most maxTrackedClients.
+type admissionQueue struct {
+	clients protocols.Group
 	members map[protocols.NodeID]struct{}
 
-	group    int            // clients that the next admission lets in; doubles with each
-	free     int            // places that the last admission left unused
-	admitted protocols.Time // of the last admission
-	timer    protocols.TimerID
-	ticks    int    // since clients were last admitted
-	work     uint64 // Replica.work at the last tick
-	best     uint64 // the most work in one of these ticks
+	groupSize     int            // size of the next group; doubles with each admission
+	unusedSlots   int            // capacity left in the last group
+	admittedAt    protocols.Time // time of the last admission
+	timer         protocols.TimerID
+	ticks         int    // timer expirations since clients were last admitted
+	handledAtTick uint64 // value of loadStats.handled at the last tick
+	peakHandled   uint64 // maximum requests handled per tick since the last admission
 }
 
 const (
-	// minAdmitted and maxAdmitted bound the clients that are told of an instance at once. The first is enough to show
-	// contention; the second is half of the default quota's cap.
+	// minAdmitted and maxAdmitted bound the size of an admitted group. The minimum is enough to reveal contention; the
+	// maximum is half of the default quota's cap.
 	minAdmitted, maxAdmitted = 32, 1024
-	// maxLobbyTicks bounds the time between two admissions.
-	maxLobbyTicks = 16
+	// maxAdmissionTicks bounds the time between two admissions.
+	maxAdmissionTicks = 16
 
-	timerLobby uint32 = 0x4105
+	timerAdmission uint32 = 0x4105
 )
 
-func (l *lobby) has(client protocols.NodeID) bool {
+func (l *admissionQueue) has(client protocols.NodeID) bool {
 	_, ok := l.members[client]
 	return ok
 }
 
-// join adds a client, and reports whether there is room for it.
-func (l *lobby) join(client protocols.NodeID) bool {
+// add queues a client unless it is already queued. It returns false if the queue is full.
+func (l *admissionQueue) add(client protocols.NodeID) bool {
 	if l.has(client) {
 		return true
 	}
-	if len(l.order) >= crowdMax {
+	if len(l.clients) >= maxTrackedClients {
 		return false
 	}
 	if l.members == nil {
 		l.members = make(map[protocols.NodeID]struct{})
 	}
-	l.order, l.members[client] = append(l.order, client), struct{}{}
+	l.clients, l.members[client] = append(l.clients, client), struct{}{}
 	return true
 }
 
-// redirect tells a client of an earlier instance of the current one: after the clients that already wait for that, and
-// not while others carry the history of the current one to its successor.
+// redirect sends HERE to a client of an earlier instance. The client is queued instead if others are already waiting,
+// if the current group is full, or if a switch is in progress.
 func (x *Replica) redirect(client protocols.NodeID) {
-	l := &x.lobby
-	if len(l.order) == 0 && l.free <= 0 && x.env.Now().Sub(l.admitted) >= 2*x.opt.resend {
-		x.admit() // clients that arrive one by one need not wait for a group
+	l := &x.admission
+	if len(l.clients) == 0 && l.unusedSlots <= 0 && x.env.Now().Sub(l.admittedAt) >= 2*x.opt.resend {
+		x.admitNextGroup() // clients that arrive one by one need not wait for a group
 	}
-	open := len(l.order) == 0 && !x.switching() && (l.free > 0 || x.stopped || x.kindOf(x.number).Final)
-	if x.adaptive() && x.switching() && !l.has(client) && len(l.order) < crowdMax {
-		x.env.Send(client, &standBy{x.number})
+	open := len(l.clients) == 0 && !x.isSwitching() && (l.unusedSlots > 0 || x.current.stopped || x.inBackup())
+	if x.adaptive() && x.isSwitching() && !l.has(client) && len(l.clients) < maxTrackedClients {
+		x.env.Send(client, &standBy{x.current.number})
 	}
-	if open || !l.join(client) {
-		l.free--
-		x.invite(protocols.Group{client})
+	if open || !l.add(client) {
+		l.unusedSlots--
+		x.sendHere(protocols.Group{client})
 	} else if l.timer == 0 {
-		x.armLobby()
+		x.resetAdmissionTimer()
 	}
 }
 
-// invite tells clients of the current instance. A Backup's new primary also names itself, because the clients would
-// otherwise try the old one first.
-func (x *Replica) invite(clients protocols.Group) {
-	if x.adaptive() && x.kindOf(x.number).Final && x.commander.Leads() {
+// sendHere announces the current instance to clients. A Backup's new primary also identifies itself, because the
+// clients would otherwise try the old primary first.
+func (x *Replica) sendHere(clients protocols.Group) {
+	if x.adaptive() && x.inBackup() && x.adaptiveBackup.Leads() {
 		x.env.Multicast(clients, &probe.Busy{Leads: true})
 	}
-	x.env.Multicast(clients, &Here{Instance: x.number})
+	x.env.Multicast(clients, &Here{Instance: x.current.number})
 }
 
-// switching reports whether the current instance has just stopped, and a client has got its history.
-func (x *Replica) switching() bool {
+// isSwitching reports whether the current instance has stopped and its successor is about to start. Without adaptive
+// switching, that requires a carrier to have received the ABORT recently.
+func (x *Replica) isSwitching() bool {
 	if x.adaptive() {
-		return x.lastStopped() != nil
+		return x.currentIfStopped() != nil
 	}
-	if !x.stopped || len(x.former) == 0 {
+	if !x.current.stopped || len(x.stoppedInstances) == 0 {
 		return false
 	}
-	c := x.former[len(x.former)-1].crowd
-	return len(c.told) > 0 && x.env.Now().Sub(c.raised) < c.wait
+	c := x.stoppedInstances[len(x.stoppedInstances)-1].throttle
+	return len(c.carriers) > 0 && x.env.Now().Sub(c.grownAt) < c.interval
 }
 
-// dissolve is called when an instance has begun or stopped. It moves the clients that wait for the history of an
-// earlier instance to the lobby, and admits the first ones if the current instance can serve them.
-func (x *Replica) dissolve() {
-	for i := range x.former {
-		if f := &x.former[i]; f.Instance < x.number {
-			for _, client := range f.crowd.take(crowdMax) {
-				x.lobby.join(client) // a client that finds no room asks again
+// restartAdmission is called when an instance starts or stops. It moves the clients that wait for an earlier instance's
+// ABORT to the admission queue, and admits the first group if the current instance can serve it.
+func (x *Replica) restartAdmission() {
+	for i := range x.stoppedInstances {
+		if f := &x.stoppedInstances[i]; f.Instance < x.current.number {
+			for _, client := range f.throttle.takeWaiting(maxTrackedClients) {
+				x.admission.add(client) // if the queue is full, the client asks again later
 			}
 		}
 	}
-	switch kind := x.kindOf(x.number); {
+	switch kind := x.kindOf(x.current.number); {
 	case kind.Final && x.adaptive():
-		x.lobby.group = crowdMax
-	case kind.Final && x.quota != nil:
-		x.lobby.group = int(min(x.quota(), maxAdmitted))
-	case kind.Queues: // enough for a checkpoint, which admits the next ones
-		x.lobby.group = int(min(x.opt.interval, maxAdmitted))
+		x.admission.groupSize = maxTrackedClients
+	case kind.Final && x.backup.quota != nil:
+		x.admission.groupSize = int(min(x.backup.quota(), maxAdmitted))
+	case kind.Queues: // enough clients to reach a checkpoint, which admits the next group
+		x.admission.groupSize = int(min(x.opt.checkpointInterval, maxAdmitted))
 	default:
-		x.lobby.group = minAdmitted
+		x.admission.groupSize = minAdmitted
 	}
-	if x.stopped || x.overcrowded() {
-		x.armLobby()
+	if x.current.stopped || x.expectsContention() {
+		x.resetAdmissionTimer()
 	} else {
-		x.admit()
+		x.admitNextGroup()
 	}
 }
 
-// overcrowded reports whether the current instance tolerates no contention, and more clients wait than any instance
-// admits at once, or the Backup has just seen contention. Trying it would only produce a long abort history.
-func (x *Replica) overcrowded() bool {
-	kind := x.kindOf(x.number)
-	contended := x.env.Now().Sub(x.readiness.contended) < x.votePeriod() && !x.kindOf(x.number+1).Final
-	return !kind.Final && !kind.Queues && (len(x.lobby.order) > maxAdmitted || contended)
+// expectsContention reports whether the current instance would abort because of contention: it tolerates none, and
+// either more than maxAdmitted clients are waiting or the preceding Backup has just seen contention. Running it would
+// only produce a long abort history.
+func (x *Replica) expectsContention() bool {
+	kind := x.kindOf(x.current.number)
+	contended := x.env.Now().Sub(x.endVoting.contendedAt) < x.votePeriod() && !x.kindOf(x.current.number+1).Final
+	return !kind.Final && !kind.Queues && (len(x.admission.clients) > maxAdmitted || contended)
 }
 
-// admit tells the oldest clients of the lobby of the current instance.
-func (x *Replica) admit() {
-	l := &x.lobby
-	group := max(l.group, minAdmitted)
-	n := min(len(l.order), group)
-	l.group, l.free, l.admitted = min(2*group, maxAdmitted), group-n, x.env.Now()
+// admitNextGroup sends HERE to the clients that have waited longest.
+func (x *Replica) admitNextGroup() {
+	l := &x.admission
+	group := max(l.groupSize, minAdmitted)
+	n := min(len(l.clients), group)
+	l.groupSize, l.unusedSlots, l.admittedAt = min(2*group, maxAdmitted), group-n, x.env.Now()
 	if n == 0 {
 		return
 	}
-	clients := l.order[:n:n]
+	clients := l.clients[:n:n]
 	for _, client := range clients {
 		delete(l.members, client)
 	}
-	l.order, l.ticks, l.best = l.order[n:], 0, 0
-	x.invite(clients)
-	x.armLobby()
+	l.clients, l.ticks, l.peakHandled = l.clients[n:], 0, 0
+	x.sendHere(clients)
+	x.resetAdmissionTimer()
 }
 
-// armLobby restarts the timer of the lobby, or stops it if the lobby is empty.
-func (x *Replica) armLobby() {
-	l := &x.lobby
+// resetAdmissionTimer restarts the admission timer, or stops it if no client can be admitted.
+func (x *Replica) resetAdmissionTimer() {
+	l := &x.admission
 	if l.timer != 0 {
 		x.env.CancelTimer(l.timer)
 	}
-	if l.timer, l.work = 0, x.work; len(l.order) > 0 && !(x.adaptive() && x.switching()) {
-		l.timer = x.env.SetTimer(2*x.opt.resend, timerLobby, 0)
+	if l.timer, l.handledAtTick = 0, x.load.handled; len(l.clients) > 0 && !(x.adaptive() && x.isSwitching()) {
+		l.timer = x.env.SetTimer(2*x.opt.resend, timerAdmission, 0)
 	}
 }
 
-// onLobbyTime admits more clients if those that were admitted no longer keep the cluster busy.
-func (x *Replica) onLobbyTime() {
-	l := &x.lobby
-	done := x.work - l.work
-	l.timer, l.ticks, l.best = 0, l.ticks+1, max(l.best, done)
-	idle := done <= l.best/4
-	if !x.kindOf(x.number).Final { // requests for a stopped instance, or behind wasted ones, would only delay the others
-		idle = (idle || !x.stopped) && time.Duration(l.ticks)*2*x.opt.resend >= x.wasteDelay()
+// onAdmissionTimer admits more clients if those that were admitted no longer keep the cluster busy.
+func (x *Replica) onAdmissionTimer() {
+	l := &x.admission
+	done := x.load.handled - l.handledAtTick
+	l.timer, l.ticks, l.peakHandled = 0, l.ticks+1, max(l.peakHandled, done)
+	idle := done <= l.peakHandled/4
+	// More requests would only add delay while the instance is stopped or stale requests fill the link.
+	if !x.inBackup() {
+		idle = (idle || !x.current.stopped) && time.Duration(l.ticks)*2*x.opt.resend >= x.remainingStaleDelay()
 	}
-	if idle || l.ticks >= maxLobbyTicks {
-		x.admit()
+	if idle || l.ticks >= maxAdmissionTicks {
+		x.admitNextGroup()
 		return
 	}
-	x.armLobby()
+	x.resetAdmissionTimer()
 }

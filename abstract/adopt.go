@@ -10,33 +10,42 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// adoption is an init history that this replica is about to take over: it waits for the
-// state at its last stable mark, if this replica was never there, and for the bodies of
-// requests.
-type adoption struct {
-	instance uint64 // that the proof starts, or the previous one: see awaitsBackup
-	proof    []Abort
-	ih       History
-	wait     time.Duration
-	point    *syncPoint // if ih is the history of a running Backup
-	holders  []int      // of the state
+// catchUpState tracks the proof, state and request bodies that a replica fetches in order to enter an instance.
+//
+// Invariant: at most one adoption is in progress, and its history comes from a verified proof or from f+1 matching
+// SYNC-POINTs. Fetched data is accepted only if it matches a digest in that history.
+type catchUpState struct {
+	adoption      *adoption      // nil if none is in progress
+	bodies        bodyCache      // fetched and rolled-back requests
+	whereThrottle resendThrottle // limits how often WHERE is sent
 }
 
-// bodies are requests by digest.
-type bodies struct {
+// adoption is an init history that the replica cannot install yet. The replica is fetching request bodies, or the state
+// at the history's last stable checkpoint.
+type adoption struct {
+	instance      uint64 // the instance that the proof starts, or its predecessor (see awaitsBackup)
+	proof         []Abort
+	history       History
+	retryInterval time.Duration
+	syncPoint     *syncPoint // set if the replica is joining a running Backup
+	stateHolders  []int      // replicas from which to fetch the state
+}
+
+// bodyCache is a FIFO cache of requests, keyed by digest.
+type bodyCache struct {
 	byDigest map[protocols.Digest]*protocols.Request
 	order    []protocols.Digest
 }
 
-// put keeps a request; the oldest goes when there are more than most.
-func (b *bodies) put(d protocols.Digest, r *protocols.Request, most int) {
+// put adds a request, evicting the oldest one if the cache already holds limit requests.
+func (b *bodyCache) put(d protocols.Digest, r *protocols.Request, limit int) {
 	if b.byDigest == nil {
 		b.byDigest = make(map[protocols.Digest]*protocols.Request)
 	}
 	if r == nil || b.byDigest[d] != nil {
 		return
 	}
-	if len(b.order) >= most {
+	if len(b.order) >= limit {
 		delete(b.byDigest, b.order[0])
 		b.order = b.order[1:]
 	}
@@ -44,108 +53,109 @@ func (b *bodies) put(d protocols.Digest, r *protocols.Request, most int) {
 }
 
 const (
-	timerAdoption uint32 = 0x4101
-	timerBarrier  uint32 = 0x4102
-	fetchMax             = 1024 // requests in one FETCH or FETCHED
-	fetchBytes           = 4 << 20
+	timerAdoption    uint32 = 0x4101
+	timerBarrier     uint32 = 0x4102
+	maxFetchRequests        = 1024 // requests in one FETCH or FETCHED
+	maxFetchBytes           = 4 << 20
 )
 
-// adopt begins to take over an init history.
+// adopt starts the adoption of an init history.
 func (x *Replica) adopt(proof []Abort, ih History) {
-	x.startAdoption(&adoption{instance: proof[0].Next, proof: proof, ih: ih})
+	x.startAdoption(&adoption{instance: proof[0].Next, proof: proof, history: ih})
 }
 
 func (x *Replica) startAdoption(a *adoption) {
-	x.abandon()
-	if x.blank() { // the state of this history will do
+	x.cancelAdoption()
+	if x.epoch.awaitsInitialState() { // the adopted state makes the transfer of the initial state unnecessary
 		x.transfer.Done()
 	}
-	if a.holders == nil {
-		a.holders = x.others()
+	if a.stateHolders == nil {
+		a.stateHolders = x.otherReplicas()
 	}
-	x.adoption, a.wait = a, x.opt.resend
+	x.catchUp.adoption, a.retryInterval = a, x.opt.resend
 	if !x.tryAdopt() {
-		x.env.SetTimer(x.adoption.wait, timerAdoption, x.adoption.instance)
+		x.env.SetTimer(x.catchUp.adoption.retryInterval, timerAdoption, x.catchUp.adoption.instance)
 		x.scheduleHandover(0)
 	}
 }
 
-// abandon gives up an adoption, for that of a later instance or because that has ended.
-func (x *Replica) abandon() {
-	if x.adoption != nil {
-		x.adoption = nil
+// cancelAdoption cancels the adoption in progress, if any, and its state transfer.
+func (x *Replica) cancelAdoption() {
+	if x.catchUp.adoption != nil {
+		x.catchUp.adoption = nil
 		x.transfer.Done()
 	}
 }
 
-// others are all replicas but this one. Any of them may have the missing requests, even if it has
-// not signed the proof; and one that has signed it may know only their digests.
-func (x *Replica) others() []int {
-	var who []int
+// otherReplicas returns all replicas except this one. Fetches are not limited to a proof's signers: any replica may
+// have the data, and a signer may have only its digests.
+func (x *Replica) otherReplicas() []int {
+	var ids []int
 	for _, r := range x.cfg.Replicas {
 		if r != x.env.Self() {
-			who = append(who, int(r))
+			ids = append(ids, int(r))
 		}
 	}
-	return who
+	return ids
 }
 
-// tryAdopt takes over the init history if nothing is missing, or asks for what is.
+// tryAdopt installs the init history if all its data is available, and otherwise fetches the missing data. It reports
+// whether the adoption is complete.
 func (x *Replica) tryAdopt() bool {
-	a := x.adoption
+	a := x.catchUp.adoption
 	auth := x.env.Auth()
-	shared, ok := x.lh.common(auth, &a.ih)
-	if !ok || shared < x.lh.last().Position || x.blank() {
-		base := a.ih.Last()
-		x.transfer.Fetch(base.Position, base.State, a.holders)
+	shared, ok := x.history.commonPrefix(auth, &a.history)
+	if !ok || shared < x.Stable() || x.epoch.awaitsInitialState() {
+		base := a.history.Last()
+		x.transfer.Fetch(base.Position, base.State, a.stateHolders)
 		return false
 	}
 	missing := &Fetch{}
-	for p := shared + 1; p <= a.ih.Len(); p++ {
-		if e := a.ih.At(p); x.body(e) == nil {
+	for p := shared + 1; p <= a.history.Len(); p++ {
+		if e := a.history.At(p); x.findBody(e) == nil {
 			missing.Entries = append(missing.Entries, *e)
 		}
 	}
 	if len(missing.Entries) > 0 {
-		missing.Entries = missing.Entries[:min(len(missing.Entries), fetchMax)]
+		missing.Entries = missing.Entries[:min(len(missing.Entries), maxFetchRequests)]
 		x.env.Multicast(x.cfg.Replicas, missing)
 		return false
 	}
-	x.adoption = nil
-	rec := &InitRecord{Instance: a.instance, Init: a.proof, Ordered: x.place.ordered}
+	x.catchUp.adoption = nil
+	rec := &InitRecord{Instance: a.instance, Init: a.proof, Ordered: x.backup.cursor.ordered}
 	if rec.Instance == 1 {
 		rec.Instance = 0 // see InitRecord
 	}
-	for p := shared + 1; p <= a.ih.Len(); p++ {
-		rec.Bodies = append(rec.Bodies, *x.body(a.ih.At(p)))
+	for p := shared + 1; p <= a.history.Len(); p++ {
+		rec.Bodies = append(rec.Bodies, *x.findBody(a.history.At(p)))
 	}
-	if a.point != nil {
-		x.join(a.point, rec.Bodies)
-		x.release()
+	if a.syncPoint != nil {
+		x.joinBackup(a.syncPoint, rec.Bodies)
+		x.retryDeferred()
 		return true
 	}
 	x.log(rec)
-	x.take(&a.ih, rec.Bodies, a.ih.Len())
+	x.installHistory(&a.history, rec.Bodies, a.history.Len())
 	if a.instance < a.proof[0].Next {
-		x.number, x.proof = a.instance, a.proof
-		x.leave(&StoppedRecord{StoppedInstance: x.ended(History{}, Overtaken)})
+		x.current.number, x.current.proof = a.instance, a.proof
+		x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(History{}, Overtaken)})
 	} else {
-		x.begins(a.proof)
+		x.startInstance(a.proof)
 	}
-	x.release()
+	x.retryDeferred()
 	return true
 }
 
-// body returns a request that this replica has executed, or that it was given, or nil.
-func (x *Replica) body(e *Entry) *protocols.Request {
-	if r := x.spare.byDigest[e.Digest]; r != nil {
+// findBody returns the request for an entry from the body cache or the local history, or nil.
+func (x *Replica) findBody(e *Entry) *protocols.Request {
+	if r := x.catchUp.bodies.byDigest[e.Digest]; r != nil {
 		return r
 	}
-	return bodyIn(x.lh.items, e)
+	return bodyIn(x.history.items, e)
 }
 
-func bodyIn(items []item, e *Entry) *protocols.Request {
-	// Only what is above the last stable checkpoint is ever asked for.
+func bodyIn(items []historyItem, e *Entry) *protocols.Request {
+	// Search backwards, because only requests above the last stable checkpoint are fetched.
 	for i := len(items) - 1; i >= 0; i-- {
 		if items[i].Digest == e.Digest {
 			return items[i].request
@@ -154,81 +164,81 @@ func bodyIn(items []item, e *Entry) *protocols.Request {
 	return nil
 }
 
-// take makes an init history the local one: what is not in it is taken back, and
-// what is missing is executed, in its order. bodies are the requests after the common part. Those after the
-// position begun belong to a running Backup.
-func (x *Replica) take(ih *History, bodies []protocols.Request, begun uint64) {
+// installHistory makes ih the local history. It rolls back to the common prefix and executes bodies, the requests of ih
+// after that prefix. Requests beyond initLength belong to a running Backup and are final.
+func (x *Replica) installHistory(ih *History, bodies []protocols.Request, initLength uint64) {
 	shared := ih.Len() - uint64(len(bodies))
-	_, index := x.lh.at(shared)
-	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.number, Index: shared, Note: NoteReturns})
-	for _, i := range x.lh.back(shared) {
-		x.spare.put(i.Digest, i.request, int(x.opt.historyMax))
+	_, index := x.history.at(shared)
+	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.current.number, Index: shared, Note: NoteReturns})
+	for _, i := range x.history.truncate(shared) {
+		x.catchUp.bodies.put(i.Digest, i.request, int(x.opt.historyMax))
 	}
 	if index < x.exec.Executed() {
 		if err := x.notary.Rollback(index); err != nil {
-			panic("abstract: " + err.Error()) // everything above the last stable checkpoint can be taken back
+			panic("abstract: " + err.Error()) // a rollback above the last stable checkpoint cannot fail
 		}
 	}
 	for i := range bodies {
-		x.append(&bodies[i], x.lh.len() >= begun)
-		x.markHere()
+		x.executeRecorded(&bodies[i], x.history.len() >= initLength)
+		x.takeCheckpointIfDue()
 	}
-	x.settle(ih.Last().Position, false)
-	x.lh.cut(ih.Start())
+	x.markStable(ih.Last().Position, false)
+	x.history.prune(ih.Start())
 }
 
-// restore replaces service and local history by the state at the last stable mark of ih,
-// and keeps the requests that it replaces, since other replicas may ask for them.
-func (x *Replica) restore(ih *History, snapshot *smr.State) error {
+// restoreSnapshot replaces the service state and the local history with the state at the last stable checkpoint of ih.
+// It caches the replaced requests, because peers may fetch them.
+func (x *Replica) restoreSnapshot(ih *History, snapshot *smr.State) error {
 	base := ih.Last()
 	if err := x.notary.Restore(snapshot, base.State); err != nil {
 		return err
 	}
-	if x.blank() {
-		x.changes.Missing = nil
+	if x.epoch.awaitsInitialState() {
+		x.epoch.changes.Missing = nil
 	}
 	auth := x.env.Auth()
-	for i := range x.lh.items {
-		x.spare.put(x.lh.items[i].Digest, x.lh.items[i].request, int(x.opt.historyMax))
+	for i := range x.history.items {
+		x.catchUp.bodies.put(x.history.items[i].Digest, x.history.items[i].request, int(x.opt.historyMax))
 	}
-	x.lh = local{}
+	x.history = localHistory{}
 	for _, m := range ih.Stable {
-		x.lh.marks = append(x.lh.marks, mark{Mark: m})
+		x.history.checkpoints = append(x.history.checkpoints, localCheckpoint{Mark: m})
 	}
-	x.lh.stable = len(x.lh.marks) - 1
-	last := x.lh.last()
-	last.index, last.known, last.root = x.exec.Executed(), true, x.exec.Application().Root()
+	x.history.stableIndex = len(x.history.checkpoints) - 1
+	last := x.history.lastStable()
+	last.index, last.hasState, last.root = x.exec.Executed(), true, x.exec.Application().Root()
 	d := ih.Stable[0].History
 	for p := ih.Start() + 1; p <= base.Position; p++ {
 		e := ih.At(p)
-		d = extend(auth, d, e)
-		x.lh.items = append(x.lh.items, item{Entry: *e, history: d, index: last.index})
+		d = extendDigest(auth, d, e)
+		x.history.items = append(x.history.items, historyItem{Entry: *e, history: d, index: last.index})
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Seq: base.Position, Index: x.exec.Executed()})
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: last.index, Root: true, Digest: last.root})
 	return nil
 }
 
-// onAdoptionTime asks again for what is missing.
-func (x *Replica) onAdoptionTime(instance uint64) {
-	a := x.adoption
+// onAdoptionTimer retries the fetches of an adoption, with exponential backoff.
+func (x *Replica) onAdoptionTimer(instance uint64) {
+	a := x.catchUp.adoption
 	if a == nil || a.instance != instance || x.tryAdopt() {
 		return
 	}
-	x.ask(protocols.FirstClient) // there may be a later instance by now
-	a.wait = min(2*a.wait, 64*x.opt.resend)
-	x.env.SetTimer(a.wait, timerAdoption, instance)
+	x.sendWhere(protocols.FirstClient) // there may be a later instance by now
+	a.retryInterval = min(2*a.retryInterval, 64*x.opt.resend)
+	x.env.SetTimer(a.retryInterval, timerAdoption, instance)
 }
 
 // onFetch handles FETCH.
 func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 	out, size := &Fetched{}, 0
 	for i := range m.Entries {
-		r := x.body(&m.Entries[i])
+		r := x.findBody(&m.Entries[i])
 		if p := x.pins[from]; r == nil && p != nil {
 			r = bodyIn(p.items, &m.Entries[i])
 		}
-		if r != nil && size < fetchBytes && x.budget.Allow(from, budget.Of(TagFetched, m.Entries[i].Digest), r.Msgsize()) {
+		if r != nil && size < maxFetchBytes &&
+			x.budget.Allow(from, budget.Of(TagFetched, m.Entries[i].Digest), r.Msgsize()) {
 			out.Requests = append(out.Requests, *r)
 			size += len(r.Op)
 		}
@@ -238,60 +248,60 @@ func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 	}
 }
 
-// onFetched handles FETCHED: a body is right if its digest is.
+// onFetched handles FETCHED. It accepts the bodies whose digests are in the history being adopted.
 func (x *Replica) onFetched(m *Fetched) {
-	a := x.adoption
+	a := x.catchUp.adoption
 	if a == nil {
 		return
 	}
-	wanted := make(map[protocols.Digest]bool, len(a.ih.Entries))
-	for i := range a.ih.Entries {
-		wanted[a.ih.Entries[i].Digest] = true
+	wanted := make(map[protocols.Digest]bool, len(a.history.Entries))
+	for i := range a.history.Entries {
+		wanted[a.history.Entries[i].Digest] = true
 	}
-	news := false
+	progressed := false
 	for i := range m.Requests {
 		r := &m.Requests[i]
-		if len(r.Ident) != 0 { // the identifier form claims a digest without the body
+		if len(r.Ident) != 0 { // such a request carries only a claimed digest, not the operation
 			continue
 		}
-		if d := r.Digest(x.env.Auth()); wanted[d] && x.spare.byDigest[d] == nil {
-			x.spare.put(d, r, int(x.opt.historyMax)+len(a.ih.Entries))
-			news = true
+		if d := r.Digest(x.env.Auth()); wanted[d] && x.catchUp.bodies.byDigest[d] == nil {
+			x.catchUp.bodies.put(d, r, int(x.opt.historyMax)+len(a.history.Entries))
+			progressed = true
 		}
 	}
-	if news {
-		x.syncing.fetching = true
+	if progressed {
+		x.backupSync.progressed = true
 		x.tryAdopt()
 	}
 }
 
 // onState handles STATE.
 func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
-	if a := x.adoption; a != nil && m.Digest == a.ih.Last().State {
-		x.syncing.fetching = true
+	if a := x.catchUp.adoption; a != nil && m.Digest == a.history.Last().State {
+		x.backupSync.progressed = true
 	}
 	position, _, snapshot := x.transfer.OnState(from, m)
 	if snapshot == nil {
 		return
 	}
 	defer snapshot.Release()
-	a := x.adoption
-	if a == nil && x.blank() {
-		x.arrived(from, snapshot)
+	a := x.catchUp.adoption
+	if a == nil && x.epoch.awaitsInitialState() {
+		x.onInitialState(from, snapshot)
 		return
 	}
-	if a == nil || position != a.ih.Last().Position {
+	if a == nil || position != a.history.Last().Position {
 		x.transfer.Done()
 		return
 	}
-	if err := x.restore(&a.ih, snapshot); err != nil {
-		x.refuse(from, err)
+	if err := x.restoreSnapshot(&a.history, snapshot); err != nil {
+		x.reportSuspect(from, err)
 		x.transfer.Next()
 		return
 	}
 	x.transfer.Done()
-	rec := &RestoredRecord{History: a.ih}
+	rec := &RestoredRecord{History: a.history}
 	rec.Snapshot, rec.Attachment = snapshot.Attach()
-	x.log(rec) // what comes now rests on it, whichever instance is next
+	x.log(rec) // later records depend on this state, whichever instance starts next
 	x.tryAdopt()
 }

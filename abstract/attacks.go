@@ -9,64 +9,64 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// attacks are what a Byzantine replica can do in the framework's own terms.
+// attacks returns the attacks on the framework's switching protocol.
 func attacks(table func() *protocols.MessageTable) []protocols.Attack {
 	return []protocols.Attack{
 		adversary.Own("other-inits", "starts an instance with one init history and sends a replica a different one with a valid proof; its own ABORT breaks the tie where correct replicas ordered requests differently", nil, table,
-			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour { return &tempter{f: c.F} }),
+			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour { return &initEquivocator{f: c.F} }),
 		adversary.Own("other-bodies", "signs histories in which the operations of clients' requests are altered, and serves the altered requests when they are fetched", nil, table,
-			func(*protocols.Config, protocols.Options) adversary.Behaviour { return new(forger) }),
+			func(*protocols.Config, protocols.Options) adversary.Behaviour { return new(bodyForger) }),
 	}
 }
 
-// forger is the behaviour of other-bodies.
-type forger struct {
+// bodyForger implements the attack other-bodies.
+type bodyForger struct {
 	adversary.Honest
-	lie    *Abort // the last one
+	forged *Abort // the most recent forged ABORT
 	bodies []protocols.Request
 }
 
 // Send implements adversary.Behaviour.
-func (t *forger) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if truth, ok := m.(*Abort); ok && truth.Replica == a.Self() {
-		if t.lie == nil || t.lie.Instance != truth.Instance {
-			t.forge(e.Auth(), truth)
+func (t *bodyForger) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	if original, ok := m.(*Abort); ok && original.Replica == a.Self() {
+		if t.forged == nil || t.forged.Instance != original.Instance {
+			t.forge(e.Auth(), original)
 		}
-		m = t.lie
+		m = t.forged
 	}
 	a.Pass(e, to, m)
 }
 
-// forge makes the ABORT of an instance: the last requests of its history have other bodies.
-func (t *forger) forge(auth protocols.Auth, truth *Abort) {
-	lie := *truth
-	entries := slices.Clone(lie.History.Entries)
-	lie.History.Entries, t.bodies = entries, nil
-	for i := max(0, len(entries)-fetchMax); i < len(entries); i++ {
+// forge builds and signs a copy of an ABORT in which the last requests have different operations.
+func (t *bodyForger) forge(auth protocols.Auth, original *Abort) {
+	forged := *original
+	entries := slices.Clone(forged.History.Entries)
+	forged.History.Entries, t.bodies = entries, nil
+	for i := max(0, len(entries)-maxFetchRequests); i < len(entries); i++ {
 		r := protocols.Request{Client: entries[i].Client, Timestamp: entries[i].Timestamp, Op: []byte("another")}
 		entries[i].Digest = r.Digest(auth)
 		t.bodies = append(t.bodies, r)
 	}
-	lie.Signature = auth.Sign(TagAbort, lie.Digest(auth))
-	t.lie = &lie
+	forged.Signature = auth.Sign(TagAbort, forged.Digest(auth))
+	t.forged = &forged
 }
 
 // Receive implements adversary.Behaviour.
-func (t *forger) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+func (t *bodyForger) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	if _, ok := m.(*Fetch); ok && len(t.bodies) > 0 {
 		a.Pass(a.Env(e.Path), protocols.Group{e.From}, &Fetched{Requests: t.bodies})
 	}
 }
 
-// tempter is the behaviour of other-inits. It is an honest replica but for the HEREs that it
-// sends unasked.
-type tempter struct {
+// initEquivocator implements the attack other-inits. The replica behaves correctly, except that it sends unsolicited
+// HEREs with conflicting proofs.
+type initEquivocator struct {
 	adversary.Honest
-	f    int
-	last uint64 // instance that it has shown another beginning of
+	f            int
+	lastInstance uint64 // the latest instance attacked
 }
 
-// initOf returns the proof that a message brings.
+// initOf returns the instance that a message names and the proof that it carries, if any.
 func initOf(m protocols.WireMessage) (uint64, []Abort) {
 	switch m := m.(type) {
 	case *Req:
@@ -81,16 +81,17 @@ func initOf(m protocols.WireMessage) (uint64, []Abort) {
 	return 0, nil
 }
 
-// Receive implements adversary.Behaviour. A replica that gets the other proof first begins the
-// instance with that.
-func (t *tempter) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+// Receive implements adversary.Behaviour. It sends a conflicting proof to one peer, which uses that proof if it arrives
+// first.
+func (t *initEquivocator) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	instance, proof := initOf(m)
 	env := a.Env(e.Path)
-	if instance <= t.last || len(proof) != correctly.size(t.f) || proof[0].Next != instance || env == nil {
+	if instance <= t.lastInstance || len(proof) != standardProofRules.size(t.f) || proof[0].Next != instance ||
+		env == nil {
 		return
 	}
-	t.last = instance
-	if other := t.another(env, proof); other != nil {
+	t.lastInstance = instance
+	if other := t.conflictingProof(env, proof); other != nil {
 		others, _ := a.Split(a.Config().Replicas, a.Outsider)
 		if len(others) > 0 {
 			a.Pass(env, protocols.Group{others[a.Rand().IntN(len(others))]}, &Here{Instance: instance, Init: other})
@@ -98,18 +99,19 @@ func (t *tempter) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols
 	}
 }
 
-// another returns a proof of the same instance with another history that is as long, or nil:
-// this replica signs what one of the others has signed, in place of itself or of a third one.
-func (t *tempter) another(env protocols.Env, proof []Abort) []Abort {
+// conflictingProof returns a valid proof for the same instance that yields a different history of equal length, or nil.
+// The attacker signs a copy of one peer's history. That ABORT replaces the attacker's own in the proof or, if there is
+// none, another peer's.
+func (t *initEquivocator) conflictingProof(env protocols.Env, proof []Abort) []Abort {
 	auth := env.Auth()
-	truth, err := correctly.follow(auth, proof, t.f)
+	original, err := standardProofRules.extractVerified(auth, proof, t.f)
 	if err != nil {
 		return nil
 	}
 	whole := slices.Clone(proof)
 	for i := range whole {
-		if whole[i].brief() {
-			j := slices.IndexFunc(whole, func(o Abort) bool { return !o.brief() && o.sum(auth) == whole[i].Sum })
+		if whole[i].omitsHistory() {
+			j := slices.IndexFunc(whole, func(o Abort) bool { return !o.omitsHistory() && o.historyDigest(auth) == whole[i].Sum })
 			whole[i].History, whole[i].Sum = whole[j].History, protocols.Digest{}
 		}
 	}
@@ -119,14 +121,15 @@ func (t *tempter) another(env protocols.Env, proof []Abort) []Abort {
 			if out == i || replaced >= 0 && out != replaced {
 				continue
 			}
-			lie := whole[i]
-			lie.Replica = env.Self()
-			lie.Signature = auth.Sign(TagAbort, lie.Digest(auth))
+			forged := whole[i]
+			forged.Replica = env.Self()
+			forged.Signature = auth.Sign(TagAbort, forged.Digest(auth))
 			other := slices.Clone(whole)
-			other[out] = lie
+			other[out] = forged
 			slices.SortFunc(other, func(a, b Abort) int { return int(a.Replica - b.Replica) })
-			other = condensed(auth, other)
-			if h, err := correctly.follow(auth, other, t.f); err == nil && h.Len() == truth.Len() && !h.equal(&truth) {
+			other = compactProof(auth, other)
+			if h, err := standardProofRules.extractVerified(auth, other, t.f); err == nil &&
+				h.Len() == original.Len() && !h.equal(&original) {
 				return other
 			}
 		}

@@ -9,56 +9,61 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// readiness is a replica's evidence that the instance after the current Backup can work.
-type readiness struct {
-	client    protocols.NodeID // of the last request
-	served    protocols.Time   // when that was executed
-	contended protocols.Time   // when requests of two clients last overlapped
+// endVoting is the state of the READY votes that end an adaptive Backup. It affects only when END is submitted; every
+// replica verifies the votes again when END is ordered.
+type endVoting struct {
+	lastClient     protocols.NodeID // client of the last executed request
+	lastExecutedAt protocols.Time   // when that request was executed
+	contendedAt    protocols.Time   // when contention was last observed
 
-	next protocols.Time // of the next vote
-	// The length of the history at the last two times to vote. A replica lags if it is a checkpoint behind the earlier one.
-	previous, latest uint64
-	votes            []ready          // at the coordinator, by replica
-	arrived          []protocols.Time // of these votes
+	nextVoteAt protocols.Time // earliest time of this replica's next vote
+	// previousLength and latestLength are the history's lengths in the last two voting periods. A voter counts as
+	// lagging if it is a checkpoint interval behind previousLength.
+	previousLength, latestLength uint64
+	votes                        []ready          // latest vote of each replica; coordinator only
+	receivedAt                   []protocols.Time // arrival time of each vote
 }
 
-// Requests of two clients overlap if the Backup executes them within delta/overlapDivisor, or has a queue.
+// overlapDivisor defines contention in a Backup: requests from two clients contend if they are executed within
+// delta/overlapDivisor of each other, or while other requests are queued.
 const overlapDivisor = 16
 
 func (x *Replica) votePeriod() time.Duration { return 4 * x.opt.resend }
 
-// maxHold bounds holdTime. A fast instance that lasts this long resets the streak.
-func (x *Replica) maxHold() time.Duration { return 3 * x.opt.clientMost }
+// maxHoldTime bounds holdTime. A fast instance that lasts this long resets the count of consecutive Backups.
+func (x *Replica) maxHoldTime() time.Duration { return 3 * x.opt.maxClientTimeout }
 
-// holdTime is the minimum duration of the current Backup. It doubles with each return that did not last.
+// holdTime is the minimum duration of the current Backup. It doubles with each consecutive Backup.
 func (x *Replica) holdTime() time.Duration {
 	if x.Reasoned(LowLoad) {
 		return 0
 	}
-	return backoff.Doubled(min(8*x.opt.delta, x.maxHold()), uint(x.streak), x.maxHold())
+	return backoff.Doubled(min(8*x.opt.delta, x.maxHoldTime()), uint(x.current.streak), x.maxHoldTime())
 }
 
-// mayEnd reports whether this replica has no objection to ending the current Backup.
-func (x *Replica) mayEnd() bool {
-	since := x.begunAt
-	if !x.kindOf(x.number+1).Queues && x.kindOf(x.number+2).Final { // no fast instance tolerates contention
-		since = max(since, x.readiness.contended)
+// mayEndBackup reports whether this replica may vote to end the current Backup.
+func (x *Replica) mayEndBackup() bool {
+	since := x.current.startedAt
+	// If no fast instance tolerates contention, the hold time restarts whenever contention occurs.
+	if !x.kindOf(x.current.number+1).Queues && x.kindOf(x.current.number+2).Final {
+		since = max(since, x.endVoting.contendedAt)
 	}
 	return len(x.kinds) > 1 && x.rejoin == nil && x.env.Now().Sub(since) >= x.holdTime()
 }
 
-// vote is called for each request that a Backup executes, so an idle cluster sends no votes.
-func (x *Replica) vote(client protocols.NodeID) {
-	r, now := &x.readiness, x.env.Now()
-	if client != r.client && (now.Sub(r.served) < x.opt.delta/overlapDivisor || x.Backlog() > 1) {
-		r.contended = now
+// voteToEndBackup tracks contention and sends READY when a vote is due. It is called for each request that a Backup
+// executes, so an idle cluster sends no votes.
+func (x *Replica) voteToEndBackup(client protocols.NodeID) {
+	r, now := &x.endVoting, x.env.Now()
+	if client != r.lastClient && (now.Sub(r.lastExecutedAt) < x.opt.delta/overlapDivisor || x.Backlog() > 1) {
+		r.contendedAt = now
 	}
-	if r.client, r.served = client, now; now < r.next {
+	if r.lastClient, r.lastExecutedAt = client, now; now < r.nextVoteAt {
 		return
 	}
-	r.next, r.previous, r.latest = now.Add(x.votePeriod()), r.latest, x.lh.len()
-	if x.mayEnd() {
-		m := &ready{Instance: x.number, Position: r.latest}
+	r.nextVoteAt, r.previousLength, r.latestLength = now.Add(x.votePeriod()), r.latestLength, x.history.len()
+	if x.mayEndBackup() {
+		m := &ready{Instance: x.current.number, Position: r.latestLength}
 		m.Signature = x.env.Auth().Sign(tagReady, m.digest(x.env.Auth()))
 		x.env.Send(coordinator, m)
 	}
@@ -66,24 +71,25 @@ func (x *Replica) vote(client protocols.NodeID) {
 
 // onReady handles READY. With current votes of all replicas, the coordinator submits END.
 func (x *Replica) onReady(from protocols.NodeID, m *ready) {
-	r := &x.readiness
+	r := &x.endVoting
 	if x.env.Self() != coordinator || x.Stopped() {
 		return
 	}
 	now := x.env.Now()
-	r.votes[from], r.arrived[from] = *m, now
+	r.votes[from], r.receivedAt[from] = *m, now
 	for i, v := range r.votes {
-		if v.Instance != x.number || v.Position+x.opt.interval <= r.previous || now.Sub(r.arrived[i]) > x.opt.clientMost {
+		if v.Instance != x.current.number || v.Position+x.opt.checkpointInterval <= r.previousLength ||
+			now.Sub(r.receivedAt[i]) > x.opt.maxClientTimeout {
 			return
 		}
 	}
-	x.commander.Submit(commandEnd, x.number, encode(&endCertificate{r.votes}), nil)
+	x.adaptiveBackup.Submit(commandEnd, x.current.number, encode(&endCertificate{r.votes}), nil)
 	clear(r.votes)
 }
 
-// onEnd handles the command END. Its effect depends on signatures alone, so all correct replicas stop at this position
-// of the total order, or none does.
-func (x *Replica) onEnd(payload []byte) {
+// onEndCommand handles the command END. Its effect depends on signatures alone, so all correct replicas stop at this
+// position of the total order, or none does.
+func (x *Replica) onEndCommand(payload []byte) {
 	var c endCertificate
 	if _, err := c.UnmarshalMsg(payload); err != nil || len(c.Votes) != x.cfg.N {
 		return
@@ -91,7 +97,7 @@ func (x *Replica) onEnd(payload []byte) {
 	auth := x.env.Auth()
 	for i := range c.Votes {
 		part := c.Votes[i].part(auth, x.env.Path(), protocols.NodeID(i))
-		if c.Votes[i].Instance != x.number || !auth.VerifyPart(&part, 0, 0) {
+		if c.Votes[i].Instance != x.current.number || !auth.VerifyPart(&part, 0, 0) {
 			return
 		}
 	}

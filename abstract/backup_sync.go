@@ -9,92 +9,100 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// syncing is the state of a replica that joins an adaptive Backup after it has missed a part of it.
-type syncing struct {
-	points   []protocols.Digest // of the latest SYNC-POINT of each replica
-	answered []protocols.Time   // when each replica was last sent one
-	fetching bool               // data for the adoption has arrived since the last timeout
-	// A Byzantine source can feign progress, so a transfer gets only limit timeouts. That doubles when it is reached.
-	timeouts, limit int
-	wait            time.Duration
-	timer           protocols.TimerID
+// backupSync is the state of the SYNC exchange, by which a replica joins an adaptive Backup after missing part of it.
+// The replica adopts a sync point only when f+1 entries of pointDigests match.
+type backupSync struct {
+	pointDigests []protocols.Digest // digest of each replica's latest SYNC-POINT
+	answeredAt   []protocols.Time   // when each replica's SYNC was last answered
+	progressed   bool               // data for the adoption has arrived since the last timeout
+	// A Byzantine source can feign progress, so the transfer restarts when timeouts reaches maxTimeouts, which then
+	// doubles.
+	timeouts, maxTimeouts int
+	retryInterval         time.Duration
+	timer                 protocols.TimerID
 }
 
 const timerSync uint32 = 0x4107
 
-// lost reports whether this replica cannot reconstruct the history of the current adaptive Backup from the total order.
-func (x *Replica) lost() bool {
-	return x.adaptive() && x.stopped && x.number > 0 && x.kindOf(x.number).Final && x.lastStopped() == nil
+// missedBackupRequests reports whether this replica cannot reconstruct the history of the current adaptive Backup from
+// the total order.
+func (x *Replica) missedBackupRequests() bool {
+	return x.adaptive() && x.current.stopped && x.current.number > 0 && x.inBackup() && x.currentIfStopped() == nil
 }
 
-// behind returns the adaptive Backup whose history this replica lacks, or 0.
-func (x *Replica) behind() uint64 {
-	switch a := x.adoption; {
-	case !x.adaptive() || x.gone:
+// backupToSync returns the number of the adaptive Backup whose history this replica lacks, or 0.
+func (x *Replica) backupToSync() uint64 {
+	switch a := x.catchUp.adoption; {
+	case !x.adaptive() || x.epoch.ended:
 	case a != nil && x.kindOf(a.instance).Final:
 		return a.instance
-	case a == nil && x.lost():
-		return x.number
+	case a == nil && x.missedBackupRequests():
+		return x.current.number
 	}
 	return 0
 }
 
-// watchSync starts the timer if this replica is behind. An adoption first gets time to complete by itself.
-func (x *Replica) watchSync() {
-	s := &x.syncing
-	if s.timer != 0 || x.behind() == 0 {
+// scheduleSync starts the SYNC timer if this replica lacks the Backup's history. An adoption in progress first gets
+// time to complete.
+func (x *Replica) scheduleSync() {
+	s := &x.backupSync
+	if s.timer != 0 || x.backupToSync() == 0 {
 		return
 	}
-	s.wait, s.fetching = 2*x.votePeriod(), x.adoption != nil
-	s.timeouts, s.limit = 0, 64
+	s.retryInterval, s.progressed = 2*x.votePeriod(), x.catchUp.adoption != nil
+	s.timeouts, s.maxTimeouts = 0, 64
 	s.timer = x.env.SetTimer(1, timerSync, 0)
 }
 
-// onSyncTime submits SYNC, unless a transfer makes progress.
-func (x *Replica) onSyncTime() {
-	s, instance := &x.syncing, x.behind()
+// onSyncTimer submits SYNC, unless a transfer makes progress.
+func (x *Replica) onSyncTimer() {
+	s, instance := &x.backupSync, x.backupToSync()
 	if s.timer = 0; instance == 0 {
 		return
 	}
-	if s.timeouts++; s.timeouts >= s.limit {
-		s.fetching, s.limit = false, 2*s.limit
+	if s.timeouts++; s.timeouts >= s.maxTimeouts {
+		s.progressed, s.maxTimeouts = false, 2*s.maxTimeouts
 	}
-	if !s.fetching && !x.barrier.up {
-		x.commander.Submit(commandSync, instance, nil, nil)
-		x.ask(protocols.FirstClient) // the Backup may have ended
-		limit := x.opt.clientMost
-		if x.adoption != nil { // each SYNC restarts the transfer, whose chunks may be slow
-			limit *= maxStretch
+	if !s.progressed && !x.barrier.polling {
+		x.adaptiveBackup.Submit(commandSync, instance, nil, nil)
+		x.sendWhere(protocols.FirstClient) // the Backup may have ended
+		limit := x.opt.maxClientTimeout
+		if x.catchUp.adoption != nil { // each SYNC restarts the transfer, whose chunks may be slow
+			limit *= maxTimeoutFactor
 		}
-		s.wait = backoff.Doubled(s.wait, 1, limit)
+		s.retryInterval = backoff.Doubled(s.retryInterval, 1, limit)
 	}
-	s.fetching, s.timer = false, x.env.SetTimer(s.wait, timerSync, 0)
+	s.progressed, s.timer = false, x.env.SetTimer(s.retryInterval, timerSync, 0)
 }
 
-// onSync handles the command SYNC of a replica: it describes the Backup at this position, and keeps that state.
-func (x *Replica) onSync(from protocols.NodeID) {
-	last, now := &x.syncing.answered[from], x.env.Now()
+// onSyncCommand handles a peer's ordered SYNC command. It replies with a SYNC-POINT for this position, and pins the
+// state so that the peer can fetch it.
+func (x *Replica) onSyncCommand(from protocols.NodeID) {
+	last, now := &x.backupSync.answeredAt[from], x.env.Now()
 	if from == x.env.Self() || *last != 0 && now.Sub(*last) < x.opt.resend {
 		return
 	}
-	x.settle(x.lh.len(), true)
-	if *last = now; x.pin(from, x.lh.last().Position) == nil {
+	x.markStable(x.history.len(), true)
+	if *last = now; x.pin(from, x.Stable()) == nil {
 		return
 	}
-	m := &syncPoint{Instance: x.number, Ordered: x.place.ordered, Begun: x.begun, History: x.lh.history(x.lh.stable), Init: x.proof}
-	x.pins[from].keep(&x.lh)
+	m := &syncPoint{
+		Instance: x.current.number, Ordered: x.backup.cursor.ordered, Begun: x.current.initLength,
+		History: x.history.export(x.history.stableIndex), Init: x.current.proof,
+	}
+	x.pins[from].copySuffix(&x.history)
 	x.budget.Send(from, m, m.Instance, m.History.Len())
 }
 
 // onSyncPoint handles SYNC-POINT. With f+1 equal ones, the replica adopts their history.
 func (x *Replica) onSyncPoint(from protocols.NodeID, m *syncPoint) {
-	if m.Instance == 0 || m.Instance != x.behind() || m.Ordered <= x.place.ordered {
+	if m.Instance == 0 || m.Instance != x.backupToSync() || m.Ordered <= x.backup.cursor.ordered {
 		return
 	}
-	if a := x.adoption; a != nil && a.point != nil && a.point.Ordered >= m.Ordered {
+	if a := x.catchUp.adoption; a != nil && a.syncPoint != nil && a.syncPoint.Ordered >= m.Ordered {
 		return
 	}
-	points := x.syncing.points
+	points := x.backupSync.pointDigests
 	points[from] = x.env.Auth().Digest(encode(m))
 	var holders []int
 	for i := range points {
@@ -104,41 +112,46 @@ func (x *Replica) onSyncPoint(from protocols.NodeID, m *syncPoint) {
 	}
 	if len(holders) >= protocols.WeakQuorum(x.cfg.F) {
 		x.Lose(m.Instance)
-		x.syncing.fetching = true
-		x.startAdoption(&adoption{instance: m.Instance, proof: m.Init, ih: m.History, point: m, holders: holders})
+		x.backupSync.progressed = true
+		x.startAdoption(&adoption{
+			instance: m.Instance, proof: m.Init, history: m.History, syncPoint: m, stateHolders: holders,
+		})
 	}
 }
 
-// join continues a Backup from a sync point. bodies are the requests of its history that this replica lacks.
-func (x *Replica) join(m *syncPoint, bodies []protocols.Request) {
-	x.take(&m.History, bodies, m.Begun)
-	x.proof, x.stopped, x.streak, x.place = m.Init, false, 0, place{ordered: m.Ordered}
+// joinBackup continues a Backup from a sync point. bodies are the requests of its history that this replica lacks.
+func (x *Replica) joinBackup(m *syncPoint, bodies []protocols.Request) {
+	x.installHistory(&m.History, bodies, m.Begun)
+	x.current.proof, x.current.stopped, x.current.streak = m.Init, false, 0
+	x.backup.cursor = orderCursor{ordered: m.Ordered}
 	if len(m.Init) > 0 {
-		x.streak = x.streakAfter(m.Init)
+		x.current.streak = x.streakAfter(m.Init)
 	}
-	x.begun, x.initIndex, x.begunAt = m.Begun, 0, longAgo // the other replicas enforce the hold time
-	clear(x.answers)
-	clear(x.peers)
+	// Skip the Backup's hold time here; the other replicas enforce it.
+	x.current.initLength, x.current.initIndex, x.current.startedAt = m.Begun, 0, distantPast
+	clear(x.current.lastExecuted)
+	clear(x.checkpoints.peers)
 	x.finalize()
-	x.summarize()
-	x.announce()
-	x.dissolve()
+	x.compactLog()
+	x.emitStarted()
+	x.restartAdmission()
 }
 
-// pruneBackup discards the older history of an adaptive Backup. The rest serves replicas that start it a little late.
-// It keeps more until a quorum has caught up, because joining needs f+1 correct replicas that have the history.
+// pruneBackup discards the old history of an adaptive Backup, keeping a suffix for replicas that start the Backup late.
+// The suffix is longer until a quorum has caught up, because joining needs f+1 correct replicas that have the history.
 func (x *Replica) pruneBackup() {
-	keep := min(x.opt.historyMax/2, 16*x.opt.interval)
+	keep := min(x.opt.historyMax/2, 16*x.opt.checkpointInterval)
 	current := 1
-	for i := range x.peers {
-		if x.peers[i].agrees+keep+x.opt.interval >= x.lh.len() && x.peers[i].agrees > 0 {
+	for i := range x.checkpoints.peers {
+		if x.checkpoints.peers[i].matched+keep+x.opt.checkpointInterval >= x.history.len() &&
+			x.checkpoints.peers[i].matched > 0 {
 			current++
 		}
 	}
 	if current < x.cfg.N-x.cfg.F {
 		keep *= 16
 	}
-	if x.lh.len() > keep && x.lh.cut(x.lh.len()-keep) > 0 && x.lh.marks[0].known {
-		x.notary.Release(x.lh.marks[0].index)
+	if x.history.len() > keep && x.history.prune(x.history.len()-keep) > 0 && x.history.checkpoints[0].hasState {
+		x.notary.Release(x.history.checkpoints[0].index)
 	}
 }

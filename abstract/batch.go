@@ -4,44 +4,43 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Batch gathers the requests that the head or primary orders together: those that arrive while it is busy, up to a
-// bound. Instance.Flush takes them.
+// Batch collects the requests that arrive while the head or primary is busy, up to a maximum size. Instance.Flush
+// orders them together.
 type Batch struct {
-	x     *Replica
-	most  int
-	waits []Req
-	last  map[protocols.NodeID]uint64 // timestamp of a client's last request in it
+	x             *Replica
+	maxSize       int
+	pending       []Req
+	lastTimestamp map[protocols.NodeID]uint64 // timestamp of each client's last pending request
 }
 
-// NewBatch returns an empty batch; most is at least 1.
-func NewBatch(x *Replica, most int) Batch {
-	return Batch{x: x, most: most, last: make(map[protocols.NodeID]uint64)}
+// NewBatch returns an empty batch. maxSize must be at least 1.
+func NewBatch(x *Replica, maxSize int) Batch {
+	return Batch{x: x, maxSize: maxSize, lastTimestamp: make(map[protocols.NodeID]uint64)}
 }
 
 // Reset discards the queued requests.
 func (b *Batch) Reset() {
-	b.waits = nil
-	clear(b.last)
+	b.pending = nil
+	clear(b.lastTimestamp)
 }
 
-// Add adds a fresh request, unless its client has a later one in the batch. A full batch is
-// flushed at once.
+// Add adds a fresh request, unless its client has a later one in the batch. A full batch is flushed at once.
 func (b *Batch) Add(m *Req) {
 	b.x.batch = b
-	if r := &m.Request; r.Timestamp > b.last[r.Client] {
-		b.last[r.Client] = r.Timestamp
-		b.waits = append(b.waits, Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth})
+	if r := &m.Request; r.Timestamp > b.lastTimestamp[r.Client] {
+		b.lastTimestamp[r.Client] = r.Timestamp
+		b.pending = append(b.pending, Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth})
 	}
-	if len(b.waits) >= b.most {
-		b.x.slot().Flush()
-	} else if len(b.waits) == 1 {
+	if len(b.pending) >= b.maxSize {
+		b.x.instance().Flush()
+	} else if len(b.pending) == 1 {
 		b.x.Later()
 	}
 }
 
-// Take returns the requests and executes them, in their order, if there are any.
+// Take empties the batch, executes its requests in order, and returns them with their results.
 func (b *Batch) Take() ([]Req, []Done) {
-	waits := b.waits
+	waits := b.pending
 	b.Reset()
 	if len(waits) == 0 {
 		return nil, nil
@@ -49,9 +48,9 @@ func (b *Batch) Take() ([]Req, []Done) {
 	return waits, b.x.ExecuteAll(waits)
 }
 
-// Append returns the requests, if there are any, and appends them to the local history as Replica.Append does.
+// Append empties the batch, passes its requests to Replica.Append, and returns them.
 func (b *Batch) Append(onExecuted func([]Done)) []Req {
-	waits := b.waits
+	waits := b.pending
 	b.Reset()
 	b.x.AppendAll(waits, onExecuted)
 	return waits
@@ -73,7 +72,7 @@ func requestsOf(batch []Req) []*protocols.Request {
 	return requests
 }
 
-// Fresh reports whether none of the requests is in the local history, or is in the batch twice.
+// Fresh reports whether all requests are new: none is in the local history, and each client's timestamps ascend.
 func (x *Replica) Fresh(batch []Req) bool {
 	last := make(map[protocols.NodeID]uint64, len(batch))
 	for i := range batch {

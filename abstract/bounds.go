@@ -6,34 +6,34 @@ import "github.com/edgebft/edgebft/protocols"
 
 var _ protocols.Bounded = (*Replica)(nil)
 
-// batchMost is the most requests that one message between replicas brings.
-const batchMost = 4096
+// maxBatchRequests is the maximum number of requests in one message between replicas.
+const maxBatchRequests = 4096
 
-// Bounds implements protocols.Bounded. Answers are kept for each client that had a request executed in the current
-// instance, which the client table bounds.
+// Bounds implements protocols.Bounded. It omits the reply positions: there is one per client served in the current
+// instance, so the client table bounds them.
 func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
-	add := func(quantity string, value, most int) {
-		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
+	add := func(quantity string, value, limit int) {
+		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(limit)})
 	}
-	history := 2*int(x.opt.historyMax) + batchMost
-	add("messages of replicas that wait for an instance or a checkpoint", len(x.held), maxHeld)
-	add("requests that wait for an instance or a checkpoint", x.waiting.len(), queueMax)
+	history := 2*int(x.opt.historyMax) + maxBatchRequests
+	add("messages of replicas that wait for an instance or a checkpoint", len(x.deferred.messages), maxDeferredMessages)
+	add("requests that wait for an instance or a checkpoint", x.deferred.requests.len(), maxQueuedRequests)
 	add("requests that wait for the verification of their signatures", x.pipeline.requests, history)
-	for i := range x.former {
-		add("clients that got a history or wait for it", len(x.former[i].crowd.told)+len(x.former[i].crowd.waiting), crowdMax)
+	for i := range x.stoppedInstances {
+		add("clients that got a history or wait for it", len(x.stoppedInstances[i].throttle.carriers)+len(x.stoppedInstances[i].throttle.waiting), maxTrackedClients)
 	}
-	add("clients that wait to be told of the current instance", len(x.lobby.order), crowdMax)
-	add("clients that panicked and wait for a place", len(x.openPanics), crowdMax)
-	add("histories of stopped instances", len(x.former), maxFormer)
-	add("requests of the local history that are remembered", len(x.lh.items), 4*history)
-	add("requests that were taken back and are kept for others", len(x.spare.order), 4*history)
-	for i := range x.peers {
-		if n := len(x.peers[i].ahead); n > 0 {
-			add("checkpoints of a replica that this one has not reached", n, maxAhead)
+	add("clients that wait to be told of the current instance", len(x.admission.clients), maxTrackedClients)
+	add("clients that panicked and wait for a place", len(x.panics.byClient), maxTrackedClients)
+	add("histories of stopped instances", len(x.stoppedInstances), maxStoppedInstances)
+	add("requests of the local history that are remembered", len(x.history.items), 4*history)
+	add("requests that were taken back and are kept for others", len(x.catchUp.bodies.order), 4*history)
+	for i := range x.checkpoints.peers {
+		if n := len(x.checkpoints.peers[i].future); n > 0 {
+			add("checkpoints of a replica that this one has not reached", n, maxFutureCheckpoints)
 		}
 	}
-	if x.inner >= 0 {
-		if b, ok := x.slots[x.inner].(protocols.Bounded); ok {
+	if x.innerIndex >= 0 {
+		if b, ok := x.instances[x.innerIndex].(protocols.Bounded); ok {
 			dst = b.Bounds(dst)
 		}
 	}
@@ -43,9 +43,9 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 // Backlog implements protocols.Queued. It counts the requests waiting for an instance and the backlog of the Backup's
 // inner protocol.
 func (x *Replica) Backlog() int {
-	n := x.waiting.len()
-	if x.inner >= 0 {
-		if b, ok := x.slots[x.inner].(protocols.Queued); ok {
+	n := x.deferred.requests.len()
+	if x.innerIndex >= 0 {
+		if b, ok := x.instances[x.innerIndex].(protocols.Queued); ok {
 			n += b.Backlog()
 		}
 	}

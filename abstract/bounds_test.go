@@ -8,13 +8,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/auth"
 )
 
 func TestMissingBodyEvictsNothing(t *testing.T) {
-	var b bodies
+	var b bodyCache
 	b.put(protocols.Digest{1}, new(protocols.Request), 1)
 	b.put(protocols.Digest{2}, nil, 1)
 	require.Contains(t, b.byDigest, protocols.Digest{1})
@@ -22,11 +20,10 @@ func TestMissingBodyEvictsNothing(t *testing.T) {
 	require.NotContains(t, b.byDigest, protocols.Digest{1})
 }
 
-func TestOpenPanicsAreBounded(t *testing.T) {
-	h := scripted.NewHost(auth.NewModelled(1, 1).Keys(0), nil, 4)
-	x := Replica{env: h.Env(""), opt: options{resend: time.Second}, openPanics: make(map[protocols.NodeID]openPanic, crowdMax)}
-	for i := range protocols.NodeID(crowdMax + 1) {
-		x.notePanic(protocols.RequestKey{Client: protocols.FirstClient + i, Timestamp: 1}, 1)
+func TestPanicTableIsBounded(t *testing.T) {
+	table, opt := panicTable{byClient: make(map[protocols.NodeID]pendingPanic)}, &options{resend: time.Second}
+	for i := range protocols.NodeID(maxTrackedClients + 1) {
+		table.record(protocols.RequestKey{Client: protocols.FirstClient + i, Timestamp: 1}, 1, 0, opt)
 	}
-	require.Equal(t, crowdMax, len(x.openPanics))
+	require.Equal(t, maxTrackedClients, len(table.byClient))
 }

@@ -8,123 +8,153 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// peer is what a replica has said in CHECKPOINTs of the present instance.
-type peer struct {
-	agrees uint64 // highest position at which its mark is this replica's too
-	stable uint64 // up to where it knows that all agree
-	ahead  []Mark // marks that this replica has not reached, ascending
+// checkpointVotes tracks the CHECKPOINTs of the current instance.
+//
+// Invariant: in a fast instance, peers[i].matched is 0 or a position at which replica i announced the same checkpoint
+// as this replica. So the minimum over all replicas is stable.
+type checkpointVotes struct {
+	peers    []peerCheckpoints // indexed by replica, including this one
+	stableAt protocols.Time    // when a checkpoint last became stable in this instance
 }
 
-// maxAhead bounds the marks of one replica that this one has not reached; the oldest goes.
-const maxAhead = 64
+// reset discards the votes of the previous instance.
+func (c *checkpointVotes) reset() {
+	clear(c.peers)
+	c.stableAt = distantPast
+}
 
-// markHere notes the state if the local history has got to a multiple of the interval.
-func (x *Replica) markHere() *mark {
-	n := x.lh.len()
-	if n%x.opt.interval != 0 || x.lh.marks[len(x.lh.marks)-1].Position >= n {
+// recordLocal counts this replica's new checkpoint, and the matching checkpoints that peers have already announced.
+func (c *checkpointVotes) recordLocal(self protocols.NodeID, m Mark) {
+	for i := range c.peers {
+		p := &c.peers[i]
+		if protocols.NodeID(i) == self {
+			p.matched = m.Position
+		} else if j := slices.Index(p.future, m); j >= 0 {
+			p.matched = m.Position
+			p.future = slices.Delete(p.future, 0, j+1)
+		}
+	}
+}
+
+// watermarks returns the highest position at which all replicas' checkpoints match, and the highest position that is
+// stable at all replicas. localStable is this replica's last stable position.
+func (c *checkpointVotes) watermarks(self protocols.NodeID, localStable uint64) (matched, stableAtAll uint64) {
+	matched, stableAtAll = c.peers[0].matched, localStable
+	for i := range c.peers {
+		matched = min(matched, c.peers[i].matched)
+		if protocols.NodeID(i) != self {
+			stableAtAll = min(stableAtAll, c.peers[i].stable)
+		}
+	}
+	return matched, stableAtAll
+}
+
+// peerCheckpoints summarises the CHECKPOINTs that one replica has sent in the current instance.
+type peerCheckpoints struct {
+	matched uint64 // highest position at which the peer's checkpoint equals the local one
+	stable  uint64 // highest position that the peer reports as stable
+	future  []Mark // the peer's checkpoints beyond the local history, ascending
+}
+
+// maxFutureCheckpoints bounds peerCheckpoints.future. At the bound, the oldest checkpoint is evicted.
+const maxFutureCheckpoints = 64
+
+// takeCheckpointIfDue records and returns a new checkpoint if the history's length is a multiple of the checkpoint
+// interval. Otherwise it returns nil.
+func (x *Replica) takeCheckpointIfDue() *localCheckpoint {
+	n := x.history.len()
+	if n%x.opt.checkpointInterval != 0 || x.history.checkpoints[len(x.history.checkpoints)-1].Position >= n {
 		return nil
 	}
 	state, root := x.exec.Digest()
-	history, _ := x.lh.at(n)
-	x.lh.marks = append(x.lh.marks, mark{Mark: Mark{Position: n, State: state, History: history}, index: x.exec.Executed(), known: true, root: root})
-	return &x.lh.marks[len(x.lh.marks)-1]
+	history, _ := x.history.at(n)
+	x.history.checkpoints = append(x.history.checkpoints, localCheckpoint{
+		Mark: Mark{Position: n, State: state, History: history}, index: x.exec.Executed(), hasState: true, root: root,
+	})
+	return &x.history.checkpoints[len(x.history.checkpoints)-1]
 }
 
-// checkpoint tells the others of an own mark. In a Backup all correct replicas get to the
-// same one, so that nothing needs to be agreed on.
-func (x *Replica) checkpoint(m *mark) {
-	if !x.replaying {
-		x.env.Multicast(x.cfg.Replicas, &Checkpoint{Instance: x.number, Mark: m.Mark, Stable: x.lh.last().Position, Ordered: x.place.ordered, Fresh: x.place.fresh})
+// sendCheckpoint announces a local checkpoint to the other replicas. In a Backup it is stable immediately, because all
+// correct replicas reach the same checkpoint.
+func (x *Replica) sendCheckpoint(m *localCheckpoint) {
+	if !x.wal.replaying {
+		x.env.Multicast(x.cfg.Replicas, &Checkpoint{
+			Instance: x.current.number, Mark: m.Mark, Stable: x.Stable(), Ordered: x.backup.cursor.ordered,
+			Fresh: x.backup.cursor.fresh,
+		})
 	}
-	if x.kindOf(x.number).Final {
-		x.settle(m.Position, true)
+	if x.inBackup() {
+		x.markStable(m.Position, true)
 		return
 	}
-	for i := range x.peers {
-		p := &x.peers[i]
-		if protocols.NodeID(i) == x.env.Self() {
-			p.agrees = m.Position
-		} else if j := slices.Index(p.ahead, m.Mark); j >= 0 {
-			p.agrees = m.Position
-			p.ahead = slices.Delete(p.ahead, 0, j+1)
-		}
-	}
+	x.checkpoints.recordLocal(x.env.Self(), m.Mark)
 }
 
 // onCheckpoint handles CHECKPOINT.
 func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
-	if p := x.pins[from]; p != nil && m.Instance == x.number && m.Mark.Position > p.Position {
+	if p := x.pins[from]; p != nil && m.Instance == x.current.number && m.Mark.Position > p.Position {
 		x.unpin(from)
 	}
-	if m.Instance != x.number || x.stopped || m.Mark.Position%x.opt.interval != 0 {
+	if m.Instance != x.current.number || x.current.stopped || m.Mark.Position%x.opt.checkpointInterval != 0 {
 		return
 	}
-	p := &x.peers[from]
-	if x.kindOf(x.number).Final {
-		p.agrees = max(p.agrees, m.Mark.Position) // see pruneBackup
+	p := &x.checkpoints.peers[from]
+	if x.inBackup() {
+		p.matched = max(p.matched, m.Mark.Position) // pruneBackup uses this to count lagging peers
 		return
 	}
 	p.stable = max(p.stable, m.Stable)
-	switch own := x.lh.markAt(m.Mark.Position); {
+	switch own := x.history.checkpointAt(m.Mark.Position); {
 	case own != nil && own.Mark == m.Mark:
-		p.agrees = max(p.agrees, m.Mark.Position)
-	case own != nil && !x.kindOf(x.number).Queues:
+		p.matched = max(p.matched, m.Mark.Position)
+	case own != nil && !x.kindOf(x.current.number).Queues:
 		// The histories have diverged, so nothing can commit any more. The clients' PANICs may be queued behind
 		// thousands of requests, each of which would lengthen every ABORT.
 		x.Stop(Panicked)
 		return
-	case own == nil && m.Mark.Position > x.lh.len():
-		if len(p.ahead) == maxAhead {
-			p.ahead = slices.Delete(p.ahead, 0, 1)
+	case own == nil && m.Mark.Position > x.history.len():
+		if len(p.future) == maxFutureCheckpoints {
+			p.future = slices.Delete(p.future, 0, 1)
 		}
-		p.ahead = append(p.ahead, m.Mark)
+		p.future = append(p.future, m.Mark)
 	}
-	x.agreed()
+	x.advanceStableCheckpoint()
 }
 
-// agreed looks for a checkpoint that all 3f+1 replicas have: whatever happens, its requests
-// will be in every later history. What is below the last one that all replicas know of as
-// stable is forgotten: then any f+1 correct histories have a stable mark in common and show
-// everything after it, which extraction rests on.
-func (x *Replica) agreed() {
-	if x.kindOf(x.number).Final {
+// advanceStableCheckpoint marks the highest checkpoint that all 3f+1 replicas share as stable; its requests will be in
+// every later history. It prunes the history only below a checkpoint that all replicas report as stable. So any f+1
+// correct histories share a stable checkpoint and list all requests after it, as extract requires.
+func (x *Replica) advanceStableCheckpoint() {
+	if x.inBackup() {
 		if x.adaptive() {
 			x.pruneBackup()
 		}
-		x.save()
+		x.compactLogIfDue()
 		return
 	}
-	position, known := x.peers[0].agrees, x.lh.last().Position
-	for i := range x.peers {
-		position = min(position, x.peers[i].agrees)
-		if protocols.NodeID(i) != x.env.Self() {
-			known = min(known, x.peers[i].stable)
-		}
-	}
-	before := x.lh.last().Position
-	if position > before {
-		x.endRow()
-		x.agreedAt, x.wasted = x.env.Now(), 0
+	position, stableAtAll := x.checkpoints.watermarks(x.env.Self(), x.Stable())
+	if position > x.Stable() {
+		x.resetStreakIfServing()
+		x.checkpoints.stableAt, x.load.staleBytes = x.env.Now(), 0
 		x.log(&StableRecord{Position: position})
-		x.settle(position, false)
-		x.admit()
-		if len(x.held)+x.waiting.len() > 0 {
-			x.release()
+		x.markStable(position, false)
+		x.admitNextGroup()
+		if x.deferred.len() > 0 {
+			x.retryDeferred()
 		}
 	}
-	x.lh.cut(known)
-	x.save()
+	x.history.prune(stableAtAll)
+	x.compactLogIfDue()
 }
 
-// settle says that the local history is the same at all correct replicas, for ever, up to a
-// position. That holds at once for what a Backup executes; but the state that it began with is
-// kept until the next instance begins, for replicas that come late. In other instances all replicas have been at the
-// last stable checkpoint.
-func (x *Replica) settle(position uint64, keep bool) {
-	before := x.lh.last().Position
-	x.lh.settle(position)
-	m := x.lh.last()
-	if !m.known {
+// markStable records that all correct replicas permanently agree on the history up to position. Older states are
+// released unless keep is set. A Backup sets keep, because its checkpoints are stable before the other replicas reach
+// them, and late replicas need its initial state. In a fast instance, all replicas have reached the stable checkpoint.
+func (x *Replica) markStable(position uint64, keep bool) {
+	before := x.Stable()
+	x.history.markStable(position)
+	m := x.history.lastStable()
+	if !m.hasState {
 		return
 	}
 	if !keep {
@@ -132,6 +162,8 @@ func (x *Replica) settle(position uint64, keep bool) {
 	}
 	if m.Position != before {
 		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: m.index, Root: true, Digest: m.root})
-		x.env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, View: x.number, Seq: m.Position, Digest: m.State})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventCheckpoint, View: x.current.number, Seq: m.Position, Digest: m.State,
+		})
 	}
 }

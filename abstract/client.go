@@ -3,97 +3,88 @@
 package abstract
 
 import (
-	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Caller is the client side of one kind of instance.
-type Caller interface {
-	// Start is called once per incarnation.
-	Start(env protocols.Env, boot protocols.Boot)
-	// Call sends or retransmits a request to the current instance.
-	Call(m *Req, again bool)
-	// Receive handles a reply from the current instance, and all messages of an inner protocol.
-	Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) Outcome
-	// InnerTimeout handles timers of an inner protocol.
-	InnerTimeout(t protocols.Timer)
-}
-
-// Outcome is the status of a client's request after a reply.
-type Outcome struct {
-	// Committed indicates that the request is committed, with Result, at Position of a history with the digest History.
-	Committed bool
-	Result    []byte
-	Position  uint64
-	History   protocols.Digest
-	// Hopeless indicates that the replies can no longer match.
-	Hopeless bool
-}
-
-// Client is a client of a composition. It has one outstanding request at a time. It goes from one instance to the next
-// with 2f+1 signed ABORTs, or to a later one that f+1 replicas report as current: one of them is correct, and has the
+// Client is a client of a composition. It has one outstanding request at a time. It switches to the next instance with
+// 2f+1 signed ABORTs, or to a later instance that f+1 replicas report, because one of them is correct and has the
 // proof.
 type Client struct {
-	cfg     *protocols.Config
-	kinds   []Kind
-	callers []Caller
-	inner   int
-	delta   time.Duration
-	most    time.Duration
-	proofs  reading
+	cfg        *protocols.Config
+	delta      time.Duration
+	maxTimeout time.Duration
+	proofRules proofRules
+	env        protocols.Env
 
-	env     protocols.Env
-	counter uint64 // incarnation in the upper half
+	kinds      []Kind
+	callers    []Caller // the client side of each kind
+	innerIndex int      // index of the kind with an inner protocol, or -1
 
-	number    uint64 // the present instance
-	proof     []Abort
-	committed bool // here, so that the proof need not be sent any more
-	quotas    bool // an ABORT has arrived, so Backups have a quota and may end before the request is ordered
-	failures  int  // instances in a row without a commit
-
-	id      uint64
-	current *protocols.Request
-	request *Req
-	aborts  []*Abort // of the present instance, per replica
-	settled Answers  // of a Backup that has ended, whatever the present instance is
-	further []uint64 // the latest instance that each replica says to be in
-	asked   bool     // all replicas know of this call, by a probe or a conditional PANIC
-	shown   []bool   // replicas that got the proof because they asked for it
-	invoked protocols.Time
-	called  protocols.Time // when the request was sent to the present instance
-	sent    protocols.Time // when it, or the last PANIC, was
-	panics  bool
-	resent  int
-	standBy protocols.Group  // replicas that have sent STAND-BY for this call
-	primary protocols.NodeID // see hintPrimary; 0 is none
-	silent  []bool           // replicas that have sent nothing since this client last entered a Backup
-
-	retry     probe.Retry // runs until the request is sent again, while probing is set; then timer runs
-	probing   bool
-	missing   bool // the replica that orders has reported that it lacks the request
-	probed    bool // in the current round of retry
-	postponed bool // a round of this call was extended
-	unheard   int  // probes of this call that at most f replicas answered
-	timer     protocols.TimerID
-	wait      time.Duration // until the first PANIC, and then between two
+	timestamp uint64 // the latest request's timestamp; the upper 32 bits are the incarnation
+	current   clientInstance
+	pending   pendingRequest
+	attempt   attempt
+	timers    requestTimers
 	latencies latencies
+
+	reportedInstances   []uint64         // the highest instance that each replica has reported in HERE
+	silent              []bool           // replicas that have sent nothing since this client last entered a Backup
+	primaryHint         protocols.NodeID // the replica that claims to be the inner protocol's new primary, or 0
+	switchesSinceCommit int
+	// backupsHaveQuota is set by the first ABORT, which shows that switching is not adaptive. A Backup may then end
+	// before it orders the request.
+	backupsHaveQuota bool
+}
+
+// pendingRequest is the client's outstanding request. It is kept across switches until it commits.
+//
+// Invariant: request is nil exactly when no request is outstanding.
+type pendingRequest struct {
+	id              uint64 // the id passed to Invoke
+	request         *protocols.Request
+	invokedAt       protocols.Time
+	retransmissions int
+	backupReplies   Answers // replies from Backups other than the current instance (decision 13)
+}
+
+// attempt is the submission of the pending request to one instance.
+//
+// Invariant: aborts[i] is nil or a well-formed ABORT for req.Instance, signed by replica i.
+type attempt struct {
+	req          *Req
+	startedAt    protocols.Time
+	lastSentAt   protocols.Time // time of the last PANIC, or startedAt if there was none
+	panicked     bool
+	contactedAll bool // a probe or a conditional PANIC has been sent to the replicas
+	aborts       []*Abort
+	proofSent    []bool          // replicas whose WHERE has been answered since the last PANIC
+	standBy      protocols.Group // replicas that have sent STAND-BY
+}
+
+// start begins a new attempt to commit req.
+func (a *attempt) start(req *Req, now protocols.Time) {
+	a.req, a.startedAt, a.lastSentAt = req, now, now
+	a.panicked, a.contactedAll, a.standBy = false, false, a.standBy[:0]
+	clear(a.aborts)
 }
 
 func newClient(c *protocols.Config, kinds []Kind) *Client {
 	x := &Client{
-		cfg: c, kinds: kinds, inner: -1, number: 1, delta: c.Options.Duration("delta"), most: c.Options.Duration("client_timeout_max"),
-		aborts: make([]*Abort, c.N), further: make([]uint64, c.N), shown: make([]bool, c.N), silent: make([]bool, c.N),
-		latencies: latencies{usual: make([]time.Duration, len(kinds)), answered: make([]bool, c.N)},
-		proofs:    correctly,
-		settled:   NewAnswers(c.N, protocols.WeakQuorum(c.F)),
+		cfg: c, kinds: kinds, innerIndex: -1, proofRules: standardProofRules,
+		delta: c.Options.Duration("delta"), maxTimeout: c.Options.Duration("client_timeout_max"),
+		current:           clientInstance{number: 1},
+		pending:           pendingRequest{backupReplies: NewAnswers(c.N, protocols.WeakQuorum(c.F))},
+		attempt:           attempt{aborts: make([]*Abort, c.N), proofSent: make([]bool, c.N)},
+		latencies:         latencies{smoothed: make([]time.Duration, len(kinds)), answered: make([]bool, c.N)},
+		reportedInstances: make([]uint64, c.N),
+		silent:            make([]bool, c.N),
 	}
 	for i := range kinds {
 		if kinds[i].Inner != nil {
-			x.inner = i
+			x.innerIndex = i
 		}
 		x.callers = append(x.callers, kinds[i].NewCaller(x))
 	}
@@ -109,38 +100,41 @@ func (c *Client) Env() protocols.Env { return c.env }
 // Start implements protocols.Node.
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env = env
-	c.counter = boot.Timestamp()
+	c.timestamp = boot.Timestamp()
 	for _, caller := range c.callers {
 		caller.Start(env, boot)
 	}
 }
 
-func (c *Client) place() int { return c.placeOf(c.number) }
+// kind returns the kind of the current instance.
+func (c *Client) kind() *Kind { return &c.kinds[c.kindIndex()] }
 
-func (c *Client) placeOf(instance uint64) int { return int((instance - 1) % uint64(len(c.kinds))) }
+func (c *Client) kindIndex() int { return c.kindIndexOf(c.current.number) }
+
+func (c *Client) kindIndexOf(instance uint64) int { return int((instance - 1) % uint64(len(c.kinds))) }
 
 // Invoke implements protocols.Client.
 func (c *Client) Invoke(id uint64, op []byte) {
-	c.counter++
-	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op}
-	c.id, c.current, c.resent, c.invoked = id, r, 0, c.env.Now()
-	c.settled.Reset()
-	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Digest(c.env.Auth())})
-	c.call()
+	c.timestamp++
+	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.timestamp, Op: op}
+	c.pending.id, c.pending.request, c.pending.retransmissions, c.pending.invokedAt = id, r, 0, c.env.Now()
+	c.pending.backupReplies.Reset()
+	c.env.Emit(protocols.Event{
+		Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Digest(c.env.Auth()),
+	})
+	c.sendRequest()
 }
 
-// call sends the open request to the present instance, with the proof that begins it until
-// something was committed there.
-func (c *Client) call() {
-	c.request = &Req{Instance: c.number, Request: *c.current}
-	if !c.committed {
-		c.request.Init = c.proof
+// sendRequest sends the pending request to the current instance. It attaches the instance's proof until the client has
+// committed a request there.
+func (c *Client) sendRequest() {
+	req := &Req{Instance: c.current.number, Request: *c.pending.request}
+	if !c.current.committed {
+		req.Init = c.current.proof
 	}
-	c.panics, c.asked, c.called, c.sent = false, false, c.env.Now(), c.env.Now()
-	clear(c.aborts)
-	c.standBy = c.standBy[:0]
-	c.callers[c.place()].Call(c.request, false)
-	c.arm()
+	c.attempt.start(req, c.env.Now())
+	c.callers[c.kindIndex()].Call(c.attempt.req, false)
+	c.startTimers()
 	c.hintPrimary()
 }
 
@@ -151,8 +145,8 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		c.silent[e.From] = false
 	}
 	if e.Path != c.env.Path() {
-		if c.inner >= 0 {
-			c.outcome(c.callers[c.inner].Receive(e, m, v))
+		if c.innerIndex >= 0 {
+			c.handleOutcome(c.callers[c.innerIndex].Receive(e, m, v))
 		}
 		return
 	}
@@ -162,7 +156,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	switch m := m.(type) {
 	case *Abort:
 		if v.OK(0) && m.Replica == e.From {
-			c.quotas = true
+			c.backupsHaveQuota = true
 			c.onAbort(m)
 		}
 	case *Here:
@@ -176,198 +170,71 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Resp:
 		c.onResp(e, m, v)
 	default:
-		if c.current != nil {
-			c.outcome(c.callers[c.place()].Receive(e, m, v))
+		if c.pending.request != nil {
+			c.handleOutcome(c.callers[c.kindIndex()].Receive(e, m, v))
 		}
 	}
 }
 
-func (c *Client) outcome(o Outcome) {
+func (c *Client) handleOutcome(o Outcome) {
 	switch {
-	case c.current == nil:
+	case c.pending.request == nil:
 	case o.Committed:
-		c.commit(o, c.number)
+		c.commit(o, c.current.number)
 	case o.Hopeless:
-		c.giveUp(true)
+		c.sendPanic(true)
 	}
 }
 
-// onResp handles RESP: of the present instance, or of a Backup that has ended with the request
-// in its history, which all correct replicas have for good.
+// onResp handles RESP from the current instance, or from a finished Backup that has committed the request (decision
+// 13).
 func (c *Client) onResp(e *protocols.Envelope, m *Resp, v protocols.Verdicts) {
 	switch {
-	case c.current == nil || m.Instance == 0:
-	case m.Instance == c.number || !c.kinds[c.placeOf(m.Instance)].Final:
-		c.outcome(c.callers[c.place()].Receive(e, m, v))
+	case c.pending.request == nil || m.Instance == 0:
+	case m.Instance == c.current.number || !c.kinds[c.kindIndexOf(m.Instance)].Final:
+		c.handleOutcome(c.callers[c.kindIndex()].Receive(e, m, v))
 	default:
-		if o := c.settled.Add(c.env.Auth(), e.From, m, &Req{Instance: m.Instance, Request: *c.current}); o.Committed {
+		req := &Req{Instance: m.Instance, Request: *c.pending.request}
+		if o := c.pending.backupReplies.Add(c.env.Auth(), e.From, m, req); o.Committed {
 			c.commit(o, m.Instance)
 		}
 	}
 }
 
-// commit ends the request with its result, which an instance gave.
+// commit completes the pending request with the result from the given instance.
 func (c *Client) commit(o Outcome, instance uint64) {
-	c.disarm()
-	c.failures = 0
-	if instance == c.number {
-		c.committed = true
-		c.measure(o.Position)
+	c.timers.stop(c.env)
+	c.switchesSinceCommit = 0
+	if instance == c.current.number {
+		c.current.committed = true
+		c.recordLatency(o.Position)
 	}
-	r := c.current
-	c.current = nil
-	c.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: instance, Index: o.Position, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Known(c.env.Auth())})
-	c.env.Complete(protocols.Completion{ID: c.id, Result: o.Result, View: instance, Retransmissions: c.resent})
+	r := c.pending.request
+	c.pending.request = nil
+	c.env.Emit(protocols.Event{
+		Kind: protocols.EventAccepted, View: instance, Index: o.Position, Client: r.Client, Timestamp: r.Timestamp,
+		Digest: r.Known(c.env.Auth()),
+	})
+	c.env.Complete(protocols.Completion{
+		ID: c.pending.id, Result: o.Result, View: instance, Retransmissions: c.pending.retransmissions,
+	})
 }
 
 // Timeout implements protocols.Node.
 func (c *Client) Timeout(t protocols.Timer) {
 	if t.Path != c.env.Path() {
-		if c.inner >= 0 {
-			c.callers[c.inner].InnerTimeout(t)
+		if c.innerIndex >= 0 {
+			c.callers[c.innerIndex].InnerTimeout(t)
 		}
 		return
 	}
-	if c.current == nil || t.Arg != c.current.Timestamp {
+	if c.pending.request == nil || t.Arg != c.pending.request.Timestamp {
 		return
 	}
 	switch t.Kind {
 	case timerResend:
-		c.onResendTime(t)
+		c.onResendTimer(t)
 	case timerPanic:
-		c.onPanicTime()
+		c.onPanicTimer()
 	}
 }
-
-// giveUp sends PANIC: it asks all replicas to stop the present instance, and repeats that until the
-// instance has ended for this client. The first PANIC comes without the proof of the instance: nearly
-// always all replicas know it, and a replica that does not asks for it. PANIC does not stop a Backup. But
-// replicas that know its end answer even if their part of the total order is behind, and the request is
-// sent again with the PANIC. If the client is sure that waiting does not help, its first PANIC says so by calling
-// itself a repeated one.
-func (c *Client) giveUp(sure bool) {
-	if c.panics && c.env.Now().Sub(c.sent) < c.wait/2 {
-		return // the timer repeats it
-	}
-	m := &Panic{Instance: c.number, Timestamp: c.current.Timestamp, Again: c.panics || sure}
-	if c.kinds[c.place()].Final {
-		c.resent++
-		c.callers[c.place()].Call(c.request, true)
-	} else if !c.panics {
-		c.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: protocols.Nobody, View: c.number, Timestamp: c.current.Timestamp, Note: "PANIC"})
-	} else {
-		m.Init = c.request.Init
-	}
-	to, wait := c.cfg.Replicas, c.wait
-	if c.panics {
-		c.wait = backoff.Doubled(c.wait, 1, c.bound())
-		to, wait = c.drained(c.sent), backoff.Jitter(c.env.Rand(), c.wait)
-	}
-	c.env.Multicast(to, m)
-	clear(c.shown)
-	c.panics, c.sent = true, c.env.Now()
-	c.disarm()
-	c.timer = c.env.SetTimer(wait, timerPanic, c.current.Timestamp)
-}
-
-// onAbort handles ABORT: with 2f+1 of them the client knows what the next instance begins
-// with, and goes there. A single one says that the present instance will not commit
-// the request, where that takes all replicas.
-func (c *Client) onAbort(m *Abort) {
-	if c.current == nil || m.Instance != c.number || m.Next != m.Instance+1 || c.aborts[m.Replica] != nil || m.History.check() != nil {
-		return
-	}
-	c.aborts[m.Replica] = m
-	proof := make([]Abort, 0, c.proofs.size(c.cfg.F))
-	for _, a := range c.aborts {
-		if a != nil && len(proof) < cap(proof) {
-			proof = append(proof, *a)
-		}
-	}
-	if len(proof) == cap(proof) {
-		proof = condensed(c.env.Auth(), proof)
-		if _, err := c.proofs.follow(c.env.Auth(), proof, c.cfg.F); c.isProof(err) { // the signatures were checked one by one
-			c.goTo(m.Next, proof)
-			return
-		}
-	}
-	c.hurry()
-}
-
-// hurry panics at once where all replicas are needed and one will not answer.
-func (c *Client) hurry() {
-	if !c.kinds[c.place()].Final && !c.panics {
-		c.giveUp(true)
-	}
-}
-
-// onHere handles HERE: the replica is in a later instance. With f+1 that are, a correct one has
-// the proof and gives it to the others. The present instance may be so old that nobody can
-// prove how it ended; then the proof of the later one comes with the message. One replica alone
-// cannot end an instance, which may be in good health: the client sends a conditional PANIC, and
-// other replicas that are further answer with HERE, too.
-func (c *Client) onHere(from protocols.NodeID, m *Here) {
-	if c.current == nil || m.Instance <= c.number {
-		return
-	}
-	c.further[from] = max(c.further[from], m.Instance)
-	sorted := slices.Sorted(slices.Values(c.further))
-	if latest := sorted[len(sorted)-protocols.WeakQuorum(c.cfg.F)]; latest > c.number {
-		c.goTo(latest, nil)
-		return
-	}
-	if len(m.Init) > 0 && m.Init[0].Next == m.Instance {
-		if _, err := c.proofs.check(c.env.Auth(), c.env.Path(), m.Init, c.cfg.N, c.cfg.F); c.isProof(err) {
-			c.goTo(m.Instance, m.Init)
-			return
-		}
-	}
-	if !c.asked && !c.panics && c.kinds[c.place()].Queues && len(c.drained(c.called)) == c.cfg.N {
-		c.asked = true
-		c.env.Multicast(c.cfg.Replicas.Without(from), &Panic{Instance: c.number}) // in other kinds all have the request
-	}
-}
-
-// isProof reports whether a proof is valid, and notes one that is not.
-func (c *Client) isProof(err error) bool {
-	if err != nil {
-		c.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: protocols.Nobody, View: c.number, Note: err.Error()})
-	}
-	return err == nil
-}
-
-// onWhere handles WHERE: a replica cannot stop an instance that it has not seen begin. It gets
-// the proof once per PANIC.
-func (c *Client) onWhere(from protocols.NodeID, m *Where) {
-	if c.current != nil && c.panics && len(c.request.Init) > 0 && m.Instance < c.number && !c.shown[from] {
-		c.shown[from] = true
-		c.env.Send(from, &Panic{Instance: c.number, Timestamp: c.current.Timestamp, Init: c.request.Init})
-	}
-}
-
-func (c *Client) goTo(instance uint64, proof []Abort) {
-	c.number, c.proof, c.committed = instance, proof, false
-	c.failures++
-	if c.kinds[c.place()].Final {
-		for i := range c.silent {
-			c.silent[i] = true
-		}
-	} else if slices.Contains(c.silent, true) {
-		c.env.Multicast(c.cfg.Replicas, &Panic{Instance: instance, Init: proof}) // conditional: it has no timestamp
-	}
-	c.call()
-}
-
-// PlainCaller provides no-op defaults for a Caller to embed.
-type PlainCaller struct{}
-
-// Start implements Caller.
-func (PlainCaller) Start(protocols.Env, protocols.Boot) {}
-
-// Receive implements Caller.
-func (PlainCaller) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) Outcome {
-	return Outcome{}
-}
-
-// InnerTimeout implements Caller.
-func (PlainCaller) InnerTimeout(protocols.Timer) {}

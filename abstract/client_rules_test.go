@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// scriptedClient is client c0 with an open request in instance 1. The test plays the replicas.
+// scriptedClient is client c0 with a pending request in instance 1. The test plays the replicas.
 type scriptedClient struct {
 	*scripted.Host
 	client protocols.Client
@@ -60,9 +60,9 @@ func TestClientFollowsOnlyValidProofOfLaterInstance(t *testing.T) {
 	c, empty := startClient(t, threeKinds()), emptyHistory(t)
 	c.deliver(0, &abstract.Here{Instance: 4, Init: proofFor(4, empty)[:2]})
 	require.EqualValues(t, 1, c.lastRequest().Instance)
-	c.deliver(0, here(4, empty))
+	c.deliver(0, hereWithProof(4, empty))
 	require.EqualValues(t, 4, c.lastRequest().Instance)
-	c.deliver(0, here(2, empty))
+	c.deliver(0, hereWithProof(2, empty))
 	require.EqualValues(t, 4, c.lastRequest().Instance)
 }
 

@@ -12,13 +12,13 @@ import (
 
 func TestRoundTripCountsOnlyAnswersToCurrentProbe(t *testing.T) {
 	l, answer := latencies{answered: make([]bool, 4)}, &probe.Busy{Timestamp: 7, Round: 2}
-	l.noteProbe(0, 7, 2)
-	l.noteAnswer(10, 0, answer, 2)
-	l.noteAnswer(20, 1, &probe.Busy{Timestamp: 6, Round: 2}, 2)
-	l.noteAnswer(30, 1, &probe.Busy{Timestamp: 7, Round: 1}, 2)
+	l.recordProbe(0, 7, 2)
+	l.recordProbeReply(10, 0, answer, 2)
+	l.recordProbeReply(20, 1, &probe.Busy{Timestamp: 6, Round: 2}, 2)
+	l.recordProbeReply(30, 1, &probe.Busy{Timestamp: 7, Round: 1}, 2)
 	require.Zero(t, l.roundTrip)
-	l.noteAnswer(40, 1, answer, 2)
+	l.recordProbeReply(40, 1, answer, 2)
 	require.EqualValues(t, 40, l.roundTrip)
-	l.noteAnswer(1000, 2, &probe.Busy{Round: 2}, 2)
+	l.recordProbeReply(1000, 2, &probe.Busy{Round: 2}, 2)
 	require.EqualValues(t, 40, l.roundTrip, "one replica cannot lengthen a finished measurement")
 }

@@ -39,12 +39,12 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 		FaultModel: protocols.Byzantine, Finality: protocols.Speculative, Complete: true,
 		Hosts: protocols.OnSimulator | protocols.OnTCP, Outstanding: 1,
 		Options:    Options(),
-		Points:     []protocols.Point{pointCrowd},
-		Messages:   func() *protocols.MessageTable { return messages(kinds) },
+		Points:     []protocols.Point{pointThrottleAbort},
+		Messages:   func() *protocols.MessageTable { return messageTable(kinds) },
 		NewReplica: func(c *protocols.Config) []protocols.Node { return []protocols.Node{newReplica(c, kinds)} },
 		NewClient:  func(c *protocols.Config) protocols.Client { return newClient(c, kinds) },
 		Observers: func(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-			return []protocols.Observer{newHistories(c, kinds, correct)}
+			return []protocols.Observer{newHistoryChecker(c, kinds, correct)}
 		},
 	}
 	e.Attacks = attacks(e.Messages)
@@ -64,8 +64,8 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 	return e
 }
 
-// optionsOf returns the options that one of the kinds adds to their composition. If a fast instance is tunable, it serves
-// the heavy load and the Backup runs only under faults. Tuning could not measure the Backup then, so it keeps its defaults.
+// optionsOf returns the options that kind k adds to the composition. If a fast instance is tunable, the Backup's
+// options are excluded from tuning: the Backup then runs only under faults, so a tuning run would not measure it.
 func optionsOf(k *Kind, kinds []Kind) []protocols.Option {
 	fastIsTunable := slices.ContainsFunc(kinds, func(k Kind) bool {
 		return k.Inner == nil && slices.ContainsFunc(k.Options, func(o protocols.Option) bool { return len(o.Tune) > 0 })
@@ -100,7 +100,8 @@ func Check(kinds []Kind) error {
 	return checkTags(kinds)
 }
 
-// checkTags finds two types of messages with one tag. What the framework and the kinds share has one name.
+// checkTags returns an error if two different message types use the same tag. Types with the same name are considered
+// identical, because kinds may share types with the framework.
 func checkTags(kinds []Kind) error {
 	all := MessageTypes()
 	for i := range kinds {
@@ -117,9 +118,8 @@ func checkTags(kinds []Kind) error {
 	return nil
 }
 
-// messages gathers the types of the framework, of the kinds and of the inner protocol, which
-// share some.
-func messages(kinds []Kind) *protocols.MessageTable {
+// messageTable merges the message types of the framework, the kinds and the inner protocol, without duplicates.
+func messageTable(kinds []Kind) *protocols.MessageTable {
 	var list []protocols.MessageType
 	add := func(t protocols.MessageType) {
 		if slices.IndexFunc(list, func(o protocols.MessageType) bool { return o.Tag == t.Tag }) < 0 {
@@ -139,12 +139,14 @@ func messages(kinds []Kind) *protocols.MessageTable {
 		if kinds[i].Inner != nil {
 			for _, t := range kinds[i].Inner.Messages().Types() {
 				one := *t
-				one.Lane = nil // a composition is one lane, whatever it contains
+				one.Lane = nil // a composition runs on one lane, even if its inner protocol has several
 				add(one)
 			}
 		}
 	}
-	for _, t := range smr.NotaryMessageTypes() { // last: an inner protocol has had some of them since an older wire version
+	// The notary's types come last, so that an inner protocol's declaration, which may have an older wire version,
+	// takes precedence.
+	for _, t := range smr.NotaryMessageTypes() {
 		add(t)
 	}
 	return protocols.NewMessageTable(list)

@@ -16,9 +16,9 @@ import (
 // cluster few clients carry the proof.
 func TestContentionCausesFewSwitches(t *testing.T) {
 	carriers := make(map[protocols.NodeID]bool)
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Entry: quorumBackup(), F: 5, Clients: 16, PerClient: 8,
-		Taps: actors{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: adversaries{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if _, ok := m.(*abstract.Abort); ok && to.IsClient() {
 				carriers[to] = true
 			}
@@ -38,12 +38,12 @@ func TestQuorumStopsAtDifferingCheckpoints(t *testing.T) {
 		}
 		return m
 	})
-	w := newWorld(t, setup{
-		Entry: quorumBackup(), Clients: 2, PerClient: 1, Options: map[string]int64{"checkpoint": 2}, Taps: actors{c0: noPanic, c0 + 1: noPanic},
-		Config: faults(slow(hop/2, nodes{c0}, nodes{2, 3}), slow(hop/2, nodes{c0 + 1}, nodes{0, 1})),
+	w := newTestCluster(t, setup{
+		Entry: quorumBackup(), Clients: 2, PerClient: 1, Options: map[string]int64{"checkpoint": 2}, Taps: adversaries{c0: noPanic, c0 + 1: noPanic},
+		Config: faults(delayLinks(hop/2, nodes{c0}, nodes{2, 3}), delayLinks(hop/2, nodes{c0 + 1}, nodes{0, 1})),
 	})
 	w.Run(t, 10*hop)
 	for id := range protocols.NodeID(w.N) {
-		require.Contains(t, w.instances(id), "1 "+abstract.NoteStops+": panic")
+		require.Contains(t, w.instanceEvents(id), "1 "+abstract.NoteStops+": panic")
 	}
 }

@@ -13,15 +13,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// perRequest runs a closed loop of clients in lockstep, whose requests make full batches,
-// and returns the number of MAC operations per replica and of one client.
-func perRequest(t *testing.T, entry protocols.Entry, f, batch, delays int, options map[string]int64, taps actors) (replicas []uint64, client uint64, requests int) {
+// countMACs runs closed-loop clients in lockstep, so that all batches are full. It returns the MAC operations of each
+// replica, a client's MAC operations per request, and the number of requests.
+func countMACs(t *testing.T, entry protocols.Entry, f, batch, delays int, options map[string]int64, taps adversaries) (replicas []uint64, client uint64, requests int) {
 	const each = 20
 	clients := 5 * batch
 	options["checkpoint"] = 16384
-	w := newWorld(t, setup{F: f, Entry: entry, Clients: clients, PerClient: each, Options: options, Taps: taps})
+	w := newTestCluster(t, setup{F: f, Entry: entry, Clients: clients, PerClient: each, Options: options, Taps: taps})
 	w.finish(t, time.Minute)
-	require.Equal(t, map[uint64]int{1: clients * each}, w.served())
+	require.Equal(t, map[uint64]int{1: clients * each}, w.commitsByInstance())
 	for _, s := range w.Samples {
 		require.Equal(t, time.Duration(delays)*hop, s.Finished.Sub(s.Sent))
 	}
@@ -37,9 +37,9 @@ func perRequest(t *testing.T, entry protocols.Entry, f, batch, delays int, optio
 	return replicas, macs(c0) / each, clients * each
 }
 
-// What a chain costs each replica, and what each link carries: x operations per request and
-// y per batch.
-func TestChainOperations(t *testing.T) {
+// This test checks the MACs that each replica processes and each link carries. A pair {x, y} means x MAC operations per
+// request plus y per batch.
+func TestChainMACCounts(t *testing.T) {
 	for f, want := range [][][2]int{
 		1: {{1, 2}, {1, 3}, {1, 3}, {1, 2}},
 		2: {{1, 3}, {1, 4}, {1, 5}, {0, 6}, {1, 5}, {1, 4}, {1, 3}},
@@ -69,11 +69,11 @@ func TestChainOperations(t *testing.T) {
 					carried[env.Self()][macs/protocols.MACSize] = true
 					return m
 				})
-				all := actors{}
+				all := adversaries{}
 				for i := range 3*f + 1 {
 					all[protocols.NodeID(i)] = tap
 				}
-				got, client, requests := perRequest(t, chainBackup(), f, batch, 3*f+2, map[string]int64{"chain_batch": int64(batch)}, all)
+				got, client, requests := countMACs(t, chainBackup(), f, batch, 3*f+2, map[string]int64{"chain_batch": int64(batch)}, all)
 				for i, w := range want {
 					require.EqualValues(t, w[0]*requests+w[1]*requests/batch, got[i], "replica %d", i)
 				}
@@ -88,11 +88,11 @@ func TestChainOperations(t *testing.T) {
 	}
 }
 
-// ZLight costs the primary 2 + 3f/b, and the others 2 + 1/b.
-func TestZLightOperations(t *testing.T) {
+// With batches of b requests, the primary performs 2 + 3f/b MAC operations per request, and the others 2 + 1/b.
+func TestZLightMACCounts(t *testing.T) {
 	for f := 1; f <= 3; f++ {
 		for _, batch := range []int{1, 8} {
-			got, client, requests := perRequest(t, azyzzyva(), f, batch, 3, map[string]int64{"zlight_batch": int64(batch)}, nil)
+			got, client, requests := countMACs(t, azyzzyva(), f, batch, 3, map[string]int64{"zlight_batch": int64(batch)}, nil)
 			require.EqualValues(t, 2*requests+3*f*requests/batch, got[0])
 			for i := range got[1:] {
 				require.EqualValues(t, 2*requests+requests/batch, got[i+1])
@@ -102,7 +102,7 @@ func TestZLightOperations(t *testing.T) {
 	}
 }
 
-// Messages and one-way delays per request of one client.
+// This test checks the number of messages and one-way delays per request, with a single client.
 func TestMessagesPerRequest(t *testing.T) {
 	for f := 1; f <= 3; f++ {
 		for _, c := range []struct {
@@ -115,7 +115,7 @@ func TestMessagesPerRequest(t *testing.T) {
 			{chainBackup(), 3*f + 2, 3*f + 2, map[string]int64{"chain_batch": 1}},
 		} {
 			c.options["checkpoint"] = 16384
-			w := newWorld(t, setup{F: f, Entry: c.entry, Clients: 1, PerClient: 50, Options: c.options})
+			w := newTestCluster(t, setup{F: f, Entry: c.entry, Clients: 1, PerClient: 50, Options: c.options})
 			w.finish(t, time.Minute)
 			sent := uint64(0)
 			for _, mt := range w.Sim.Stats().Types {

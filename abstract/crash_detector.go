@@ -8,15 +8,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// detector finds a crashed replica in about half of a client's timeout, which allows for the whole path of a request.
-// It runs only when a client probes a fast instance that makes no progress.
-type detector struct {
-	active bool
-	pinged protocols.Time
-	wait   time.Duration
-	// quorum is set if n-f replicas replied in the first half of the wait. Otherwise the network is slow.
-	quorum bool
-	// clients have probed meanwhile. If the instance stops, they are redirected without asking again.
+// crashDetector detects a crashed replica by pinging, in about half the client timeout (which must allow for a
+// request's whole path). It runs only when a client probes a fast instance that makes no progress.
+type crashDetector struct {
+	active   bool
+	pingedAt protocols.Time
+	timeout  time.Duration
+	// quorumReplied is set if n-f replicas replied within half the timeout. Otherwise the network is considered slow.
+	quorumReplied bool
+	// clients lists the clients that probed during detection. If the instance stops, they are redirected without having
+	// to ask again.
 	clients protocols.Group
 }
 
@@ -24,35 +25,39 @@ const timerDetector uint32 = 0x4108
 
 // detectCrash pings all replicas. waited is the client's wait so far, which reflects its usual latency.
 func (x *Replica) detectCrash(client protocols.NodeID, waited time.Duration) {
-	if !x.adaptive() || x.Stopped() || x.number == 0 || x.kindOf(x.number).Final {
+	if !x.adaptive() || x.Stopped() || x.current.number == 0 || x.inBackup() {
 		return
 	}
 	d := &x.detector
 	if !d.active {
-		*d = detector{active: true, pinged: x.env.Now(), wait: max(2*x.opt.delta, min(waited, maxStretch*x.opt.clientMost))}
+		*d = crashDetector{
+			active: true, pingedAt: x.env.Now(),
+			timeout: max(2*x.opt.delta, min(waited, maxTimeoutFactor*x.opt.maxClientTimeout)),
+		}
 		x.env.Multicast(x.cfg.Replicas, &ping{})
-		x.env.SetTimer(d.wait/2, timerDetector, x.number)
+		x.env.SetTimer(d.timeout/2, timerDetector, x.current.number)
 	}
-	if len(d.clients) < crowdMax {
+	if len(d.clients) < maxTrackedClients {
 		d.clients = append(d.clients, client)
 	}
 }
 
-// onDetectorTime stops the instance if at most f replicas were silent halfway through the wait, and one still is.
-func (x *Replica) onDetectorTime(instance uint64) {
+// onDetectorTimer stops the instance if at most f replicas were silent after half the timeout, and one is still silent
+// at its end.
+func (x *Replica) onDetectorTimer(instance uint64) {
 	d, silent := &x.detector, 0
-	for id, at := range x.heard {
-		if protocols.NodeID(id) != x.env.Self() && at < d.pinged {
+	for id, at := range x.lastReceivedAt {
+		if protocols.NodeID(id) != x.env.Self() && at < d.pingedAt {
 			silent++
 		}
 	}
 	switch {
-	case instance != x.number || silent == 0 || silent > x.cfg.F:
-		*d = detector{}
-	case !d.quorum:
-		d.quorum = true
+	case instance != x.current.number || silent == 0 || silent > x.cfg.F:
+		*d = crashDetector{}
+	case !d.quorumReplied:
+		d.quorumReplied = true
 		x.env.Multicast(x.cfg.Replicas, &ping{})
-		x.env.SetTimer(d.wait/2, timerDetector, instance)
+		x.env.SetTimer(d.timeout/2, timerDetector, instance)
 	default:
 		d.active = false
 		x.Stop(Panicked)

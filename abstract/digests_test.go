@@ -12,7 +12,7 @@ import (
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {
-	require.Empty(t, fields.Unbound(extend))
+	require.Empty(t, fields.Unbound(extendDigest))
 	require.Empty(t, fields.Unbound((*Req).Digest, "0.Init", "0.Auth", "0.Request.Auth", "0.Request.Signed"))
 	require.Empty(t, fields.Unbound((*Abort).Digest, "0.Signature", "0.Sum"))
 	require.Empty(t, fields.Unbound(func(h protocols.Hasher, sum protocols.Digest) protocols.Digest {

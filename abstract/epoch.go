@@ -7,14 +7,21 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// The members of a cluster change between epochs (package epoch). Only what a Backup executes is final, so only there can a request end the epoch: the Backup ends
-// with it, without an ABORT, and so does everything else here. Other instances take no such request from clients, who panic then. If a liar has one ordered there all the
-// same, it is executed as an operation that the application does not know.
+// epochState is a replica's reconfiguration state; see package epoch.
+//
+// Invariant: only a request that a Backup executes ends the epoch, because only that execution is final. All instances
+// end with it, without an ABORT. Fast instances ignore reconfiguration requests, so their clients panic until they
+// reach a Backup. If a Byzantine replica orders such a request in a fast instance, it is executed as an unknown
+// operation.
+type epochState struct {
+	changes *smr.Changes // the reconfiguration hooks, or nil if membership is static
+	ended   bool         // the last request of the epoch has been executed
+}
 
 // Follow installs the reconfiguration hooks. Call it before Start.
-func (x *Replica) Follow(c *smr.Changes) { x.changes = c }
+func (x *Replica) Follow(c *smr.Changes) { x.epoch.changes = c }
 
-// Close releases the states that this replica keeps.
+// Close releases the replica's snapshots.
 func (x *Replica) Close() {
 	x.transfer.Done()
 	for _, id := range x.cfg.Replicas {
@@ -23,79 +30,86 @@ func (x *Replica) Close() {
 	x.notary.Close()
 }
 
-// changesMembers reports whether a request is one that only a Backup executes.
-func (x *Replica) changesMembers(r *protocols.Request) bool {
-	if x.changes == nil {
+// isReconfiguration reports whether a request changes the configuration. Only a Backup executes such requests.
+func (e *epochState) isReconfiguration(r *protocols.Request) bool {
+	if e.changes == nil {
 		return false
 	}
-	answer, _ := x.changes.Judge(r.Op)
+	answer, _ := e.changes.Judge(r.Op)
 	return answer != nil
 }
 
-// late says that a client has to wait for the next epoch.
-func (x *Replica) late(client protocols.NodeID) {
+// deferClient reports to the reconfiguration hooks that a client must wait for the next epoch.
+func (e *epochState) deferClient(client protocols.NodeID) {
 	if client.IsClient() {
-		x.changes.Late(client)
+		e.changes.Late(client)
 	}
 }
 
-// end ends the work of this replica behind the request that begins another epoch.
-func (x *Replica) end() {
+// endEpoch stops serving requests after the last request of the epoch has been executed.
+func (x *Replica) endEpoch() {
 	x.flushOrdered()
-	x.gone = true
+	x.epoch.ended = true
 	x.notary.EndEpoch()
-	for x.waiting.len() > 0 {
-		a := x.waiting.take()
-		x.late(a.envelope.From)
+	for x.deferred.requests.len() > 0 {
+		a := x.deferred.requests.take()
+		x.epoch.deferClient(a.envelope.From)
 	}
 }
 
-// blank reports whether this replica has no state yet, not even that of position 0. It takes part in the inner protocol, and in no instance.
-func (x *Replica) blank() bool { return x.changes != nil && x.changes.Missing != nil }
-
-// genesis makes the state of the service what the history begins with.
-func (x *Replica) genesis() {
-	state, root := x.exec.Digest()
-	x.initIndex = x.exec.Executed()
-	x.lh = local{marks: []mark{{Mark: Mark{State: state}, index: x.initIndex, known: true, root: root}}}
+// awaitsInitialState reports whether this replica is still fetching the epoch's initial state. Until then it takes part
+// only in the inner protocol.
+func (e *epochState) awaitsInitialState() bool {
+	return e.changes != nil && e.changes.Missing != nil
 }
 
-// goesOn begins with the state that an epoch begins with, from the own log.
-func (x *Replica) goesOn(state *smr.State, digest protocols.Digest) error {
+// resetHistory starts an empty local history at the current state of the service.
+func (x *Replica) resetHistory() {
+	state, root := x.exec.Digest()
+	x.current.initIndex = x.exec.Executed()
+	x.history = localHistory{
+		checkpoints: []localCheckpoint{{Mark: Mark{State: state}, index: x.current.initIndex, hasState: true, root: root}},
+	}
+}
+
+// restoreEpochState restores the epoch's initial state from the replica's log.
+func (x *Replica) restoreEpochState(state *smr.State, digest protocols.Digest) error {
 	if err := x.notary.Restore(state, digest); err != nil {
 		return err
 	}
-	x.changes.Missing = nil
-	x.genesis()
-	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.initIndex})
-	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.initIndex, Root: true, Digest: x.lh.marks[0].root})
+	x.epoch.changes.Missing = nil
+	x.resetHistory()
+	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.current.initIndex})
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventFinal, Index: x.current.initIndex, Root: true, Digest: x.history.checkpoints[0].root,
+	})
 	return nil
 }
 
-// arrived begins the first instance with the state that came from others.
-func (x *Replica) arrived(from protocols.NodeID, snapshot *smr.State) {
-	first := History{Stable: []Mark{{State: x.changes.Missing.State}}}
-	if err := x.restore(&first, snapshot); err != nil {
-		x.refuse(from, err)
+// onInitialState installs the epoch's initial state, fetched from a peer, and starts the first instance.
+func (x *Replica) onInitialState(from protocols.NodeID, snapshot *smr.State) {
+	first := History{Stable: []Mark{{State: x.epoch.changes.Missing.State}}}
+	if err := x.restoreSnapshot(&first, snapshot); err != nil {
+		x.reportSuspect(from, err)
 		x.transfer.Next()
 		return
 	}
 	x.transfer.Done()
-	x.initIndex = x.exec.Executed()
+	x.current.initIndex = x.exec.Executed()
 	rec := &RestoredRecord{History: first}
 	rec.Snapshot, rec.Attachment = snapshot.Attach()
 	x.log(rec)
-	if x.number == 0 && !x.barrier.up && x.barrier.barred == 0 {
-		x.first()
+	if x.current.number == 0 && !x.barrier.polling && x.barrier.barredThrough == 0 {
+		x.startFirstInstance()
 	}
-	x.ask(protocols.FirstClient) // the others may have gone on
-	x.release()
+	x.sendWhere(protocols.FirstClient) // the peers may be in a later instance
+	x.retryDeferred()
 }
 
-// first begins the first instance.
-func (x *Replica) first() {
+// startFirstInstance starts instance 1, which needs no proof.
+func (x *Replica) startFirstInstance() {
 	x.log(&InitRecord{Instance: 1})
-	x.number = 1
-	x.announce()
-	x.slot().Begin(false)
+	x.current.number = 1
+	x.emitStarted()
+	x.instance().Begin(false)
 }

@@ -4,8 +4,8 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Unsure returns how many commits the observer of a composition could not judge.
-func Unsure(o protocols.Observer) int { return o.(*histories).unsure }
+// UncheckedCommits returns the number of commits that a composition's observer could not check.
+func UncheckedCommits(o protocols.Observer) int { return o.(*historyChecker).uncheckedCommits }
 
 type (
 	Ready     = ready

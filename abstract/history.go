@@ -20,11 +20,10 @@ func entryOf(r *protocols.Request, h protocols.Hasher) Entry {
 	return Entry{Client: r.Client, Timestamp: r.Timestamp, Digest: r.Known(h)}
 }
 
-// extend returns D(h.e) of D(h) and e: a hash chain, in which every order of the same
-// requests has another digest. It covers the whole entry: with the digest of the request
-// alone a liar could give an entry the name of another request, and what is found twice ends
-// an abort history.
-func extend(h protocols.Hasher, history protocols.Digest, e *Entry) protocols.Digest {
+// extendDigest returns the digest of a history after appending e. It is a hash chain, so it depends on the order of
+// requests. It covers the client and timestamp as well as the request digest. Otherwise a Byzantine replica could
+// relabel an entry as a duplicate of a later request, which would truncate the abort history.
+func extendDigest(h protocols.Hasher, history protocols.Digest, e *Entry) protocols.Digest {
 	var b [2*protocols.DigestSize + 12]byte
 	copy(b[:], history[:])
 	copy(b[protocols.DigestSize:], e.Digest[:])
@@ -33,13 +32,13 @@ func extend(h protocols.Hasher, history protocols.Digest, e *Entry) protocols.Di
 	return h.Digest(b[:])
 }
 
-// Start is the position of the first mark.
+// Start returns the position of the first checkpoint.
 func (h *History) Start() uint64 { return h.Stable[0].Position }
 
 // Len is the number of requests in the history, from genesis.
 func (h *History) Len() uint64 { return h.Start() + uint64(len(h.Entries)) }
 
-// Last is the highest stable mark.
+// Last returns the highest stable checkpoint.
 func (h *History) Last() Mark { return h.Stable[len(h.Stable)-1] }
 
 // At returns the entry at a 1-based position, or nil if the history does not include it.
@@ -54,7 +53,7 @@ func (h *History) equal(o *History) bool {
 	return slices.Equal(h.Stable, o.Stable) && slices.Equal(h.Entries, o.Entries)
 }
 
-// check says what is wrong with the form of a history.
+// check returns an error if the history is malformed.
 func (h *History) check() error {
 	if len(h.Stable) == 0 {
 		return errors.New("the history has no first mark")
@@ -70,9 +69,9 @@ func (h *History) check() error {
 	return nil
 }
 
-// follows reports whether the entries lead from one mark to another. Without a hasher, which only
-// observers lack, it believes the marks of a history that shows both.
-func (h *History) follows(hash protocols.Hasher, from, to *Mark) bool {
+// connects reports whether hashing the entries between two checkpoints leads from the first digest to the second. If
+// hash is nil, as in historyChecker, it checks only that the history spans both checkpoints.
+func (h *History) connects(hash protocols.Hasher, from, to *Mark) bool {
 	if from.Position < h.Start() || to.Position > h.Len() {
 		return false
 	}
@@ -81,28 +80,27 @@ func (h *History) follows(hash protocols.Hasher, from, to *Mark) bool {
 	}
 	d := from.History
 	for p := from.Position + 1; p <= to.Position; p++ {
-		d = extend(hash, d, h.At(p))
+		d = extendDigest(hash, d, h.At(p))
 	}
 	return d == to.History
 }
 
-// extract computes the abort history (AH) of an instance from the histories of exactly
-// 2f+1 replicas:
+// extract computes the abort history of an instance from the histories of exactly 2f+1 replicas:
 //
-//   - base is the highest mark that f+1 of them call stable, so that a correct one does;
-//     all correct replicas have what is below it, whatever they did later;
-//   - after it every position has the entry that f+1 of them have there, so that a correct
-//     one executed it, up to the first position without such an entry;
-//   - the result ends before the first request that it would contain twice.
+//   - The base is the highest checkpoint that f+1 histories, and so one correct replica, report as stable. All correct
+//     replicas have the requests below it.
+//   - Each later position gets the entry that f+1 histories have there, so a correct replica executed it. The result
+//     ends at the first position without such an entry.
+//   - The result also ends before the first duplicate request.
 //
-// Whatever was committed is in the history of every correct replica, f+1 or more of the
-// 2f+1, and hence in the result. That an entry has at most one value rests on there being
-// exactly 2f+1. The result begins with the lowest mark that f+1 call stable, not with base,
-// so that the histories of the next instance overlap too: see the package comment.
+// A committed request is in every correct replica's history, hence in at least f+1 of the inputs and in the result.
+// With exactly 2f+1 inputs, at most one entry per position has f+1 votes. The result starts at the lowest checkpoint
+// that f+1 histories report as stable, not at the base, so that the histories of the next instance also overlap
+// (decision 3).
 func extract(hash protocols.Hasher, histories []*History, f int) (History, error) {
 	type claim struct {
-		mark Mark
-		by   int
+		mark  Mark
+		votes int
 	}
 	var claims []claim
 	for _, h := range histories {
@@ -115,10 +113,10 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 				i = len(claims)
 				claims = append(claims, claim{mark: m})
 			}
-			claims[i].by++
+			claims[i].votes++
 		}
 	}
-	claims = slices.DeleteFunc(claims, func(c claim) bool { return c.by < protocols.WeakQuorum(f) })
+	claims = slices.DeleteFunc(claims, func(c claim) bool { return c.votes < protocols.WeakQuorum(f) })
 	if len(claims) == 0 {
 		return History{}, errors.New("no mark that f+1 replicas report as stable")
 	}
@@ -136,7 +134,7 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 		ah.Stable = append(ah.Stable, claims[i].mark)
 	}
 	first, base := ah.Stable[0], ah.Last()
-	i := slices.IndexFunc(histories, func(h *History) bool { return h.follows(hash, &first, &base) })
+	i := slices.IndexFunc(histories, func(h *History) bool { return h.connects(hash, &first, &base) })
 	if i < 0 {
 		return History{}, fmt.Errorf("no history leads from the mark at %d to the mark at %d", first.Position, base.Position)
 	}
@@ -147,7 +145,7 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 		ah.Entries = append(ah.Entries, *e)
 	}
 	for p := base.Position + 1; ; p++ {
-		e := vouched(histories, p, f)
+		e := majorityEntry(histories, p, f)
 		if e == nil || seen[e.Key()] {
 			return ah, nil
 		}
@@ -156,8 +154,8 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 	}
 }
 
-// vouched returns the entry that f+1 histories have at a position, or nil.
-func vouched(histories []*History, position uint64, f int) *Entry {
+// majorityEntry returns the entry that f+1 histories have at a position, or nil.
+func majorityEntry(histories []*History, position uint64, f int) *Entry {
 	for i, h := range histories {
 		e := h.At(position)
 		if e == nil {
@@ -176,22 +174,23 @@ func vouched(histories []*History, position uint64, f int) *Entry {
 	return nil
 }
 
-// reading is how a node reads proofs: the number of ABORTs in one, and the history that follows.
-type reading struct {
+// proofRules defines how many ABORTs form a proof and how its history is extracted. Only injected bugs use other rules
+// than standardProofRules.
+type proofRules struct {
 	size    func(f int) int
 	extract func(hash protocols.Hasher, histories []*History, f int) (History, error)
 }
 
-var correctly = reading{func(f int) int { return 2*f + 1 }, extract}
+var standardProofRules = proofRules{func(f int) int { return 2*f + 1 }, extract}
 
-// Extract checks a proof, the ABORTs of an instance, and returns the abort history that follows from it, which is the
-// init history of the next one. A proof has exactly 2f+1 ABORTs of distinct replicas in ascending order for one
-// instance and its successor, each with a valid signature. path is where the framework runs.
+// Extract verifies a proof and returns its abort history, which is the init history of the next instance. A proof
+// consists of exactly 2f+1 validly signed ABORTs for one instance, from distinct replicas in ascending order. path is
+// the Env path of the composition.
 func Extract(auth protocols.Auth, path string, proof []Abort, n, f int) (History, error) {
-	return correctly.check(auth, path, proof, n, f)
+	return standardProofRules.verifyAndExtract(auth, path, proof, n, f)
 }
 
-func (r *reading) check(auth protocols.Auth, path string, proof []Abort, n, f int) (History, error) {
+func (r *proofRules) verifyAndExtract(auth protocols.Auth, path string, proof []Abort, n, f int) (History, error) {
 	if need := r.size(f); len(proof) != need {
 		return History{}, fmt.Errorf("%d ABORTs; a proof has exactly 2f+1 = %d", len(proof), need)
 	}
@@ -211,18 +210,18 @@ func (r *reading) check(auth protocols.Auth, path string, proof []Abort, n, f in
 			return History{}, fmt.Errorf("the signature of replica %d does not verify", proof[i].Replica)
 		}
 	}
-	return r.follow(auth, proof, f)
+	return r.extractVerified(auth, proof, f)
 }
 
-// follow is check for a proof that was verified before.
-func (r *reading) follow(hash protocols.Hasher, proof []Abort, f int) (History, error) {
+// extractVerified returns the abort history of a proof whose signatures are already verified.
+func (r *proofRules) extractVerified(hash protocols.Hasher, proof []Abort, f int) (History, error) {
 	histories := make([]*History, len(proof))
 	for i := range proof {
 		a := &proof[i]
-		if histories[i] = &a.History; !a.brief() {
+		if histories[i] = &a.History; !a.omitsHistory() {
 			continue
 		}
-		j := slices.IndexFunc(proof[:i], func(o Abort) bool { return !o.brief() && o.sum(hash) == a.Sum })
+		j := slices.IndexFunc(proof[:i], func(o Abort) bool { return !o.omitsHistory() && o.historyDigest(hash) == a.Sum })
 		if j < 0 {
 			return History{}, fmt.Errorf("the history of replica %d is not in the proof", a.Replica)
 		}
@@ -231,23 +230,21 @@ func (r *reading) follow(hash protocols.Hasher, proof []Abort, f int) (History, 
 	return r.extract(hash, histories, f)
 }
 
-// condensed returns a proof that shows each history once, with the first replica that signed
-// it: what correct replicas had committed when they stopped is most of the proof, and often all
-// of it.
-func condensed(hash protocols.Hasher, proof []Abort) []Abort {
+// compactProof returns a copy of the proof in which repeated histories are replaced by their digest. Histories make up
+// most of a proof, and those of correct replicas are often identical.
+func compactProof(hash protocols.Hasher, proof []Abort) []Abort {
 	out := slices.Clone(proof)
 	for i := range out {
 		if slices.ContainsFunc(out[:i], func(o Abort) bool { return o.History.equal(&proof[i].History) }) {
-			out[i].Sum, out[i].History = out[i].sum(hash), History{}
+			out[i].Sum, out[i].History = out[i].historyDigest(hash), History{}
 		}
 	}
 	return out
 }
 
-// claimed returns the value that a signed claim has in a proof: the one that f+1 replicas
-// reach or exceed, so that a correct one does and liars can neither raise nor lower it
-// beyond what correct ones say.
-func claimed(proof []Abort, f int, of func(*Abort) uint32) uint32 {
+// weakQuorumValue returns the (f+1)-th highest value of a field among a proof's ABORTs. Byzantine replicas cannot move
+// it outside the range of the correct replicas' values.
+func weakQuorumValue(proof []Abort, f int, of func(*Abort) uint32) uint32 {
 	values := make([]uint32, len(proof))
 	for i := range proof {
 		values[i] = of(&proof[i])

@@ -19,7 +19,7 @@ func TestExtractRejectsInconsistentHistories(t *testing.T) {
 		return h
 	}
 	valid, other := marked("ab", 0), &History{Stable: []Mark{{State: protocols.Digest{1}}}}
-	_, err := extract(sha{}, []*History{valid, valid, other}, 1)
+	_, err := extract(sha256Hasher{}, []*History{valid, valid, other}, 1)
 	require.NoError(t, err)
 	for want, histories := range map[string][]*History{
 		"marks must ascend":             {valid, valid, marked("ab", 2, 2)},
@@ -29,13 +29,13 @@ func TestExtractRejectsInconsistentHistories(t *testing.T) {
 		"two marks at position 0":       {valid, valid, other, other},
 		"no history leads":              {marked("a", 0), marked("ab", 0, 2), marked("", 2)},
 	} {
-		_, err := extract(sha{}, histories, 1)
+		_, err := extract(sha256Hasher{}, histories, 1)
 		require.ErrorContains(t, err, want)
 	}
 }
 
 func TestExtractEndsBeforeRepeatedRequest(t *testing.T) {
-	got, err := extract(sha{}, []*History{historyOf("ab"), historyOf("ba"), historyOf("aa")}, 1)
+	got, err := extract(sha256Hasher{}, []*History{historyOf("ab"), historyOf("ba"), historyOf("aa")}, 1)
 	require.NoError(t, err)
 	require.Equal(t, *historyOf("a"), got)
 }

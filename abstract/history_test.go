@@ -14,11 +14,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-type sha struct{}
+type sha256Hasher struct{}
 
-func (sha) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
+func (sha256Hasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
 
-// entry is request x of client x.
+// entry returns a history entry whose client, timestamp and digest are derived from x.
 func entry(x byte) Entry {
 	return Entry{Client: protocols.FirstClient + protocols.NodeID(x), Timestamp: uint64(x), Digest: sha256.Sum256([]byte{x})}
 }
@@ -32,37 +32,35 @@ func historyOf(s string) *History {
 	return h
 }
 
-func chainOf(h *History, to uint64) (d protocols.Digest) {
+func digestAt(h *History, to uint64) (d protocols.Digest) {
 	d = h.Stable[0].History
 	for p := h.Start() + 1; p <= to; p++ {
-		d = extend(sha{}, d, h.At(p))
+		d = extendDigest(sha256Hasher{}, d, h.At(p))
 	}
 	return d
 }
 
-func stableAt(h *History, position uint64) {
-	h.Stable = append(h.Stable, Mark{Position: position, State: sha256.Sum256([]byte{1, byte(position)}), History: chainOf(h, position)})
+func addStableMark(h *History, position uint64) {
+	h.Stable = append(h.Stable, Mark{Position: position, State: sha256.Sum256([]byte{1, byte(position)}), History: digestAt(h, position)})
 }
 
-// Below the base of an abort history the entries come from one replica, which may lie: it
-// must not be able to give a request another name. Here it says that a, which is stable, was
-// c: what is committed later would be found twice, and cut off.
-func TestEntriesBelowTheBaseCannotBeRenamed(t *testing.T) {
+// Entries below the stable checkpoint are copied from one replica, which may be Byzantine. Here it relabels the stable
+// request a as c. If that were accepted, the committed request c would be dropped as a duplicate.
+func TestExtractIgnoresForgedEntriesBelowStableCheckpoint(t *testing.T) {
 	lie, one, two := historyOf("abc"), historyOf("abc"), historyOf("abc")
 	for _, h := range []*History{lie, one, two} {
-		stableAt(h, 2)
+		addStableMark(h, 2)
 	}
-	want, err := extract(sha{}, []*History{one, two, historyOf("")}, 1)
+	want, err := extract(sha256Hasher{}, []*History{one, two, historyOf("")}, 1)
 	require.NoError(t, err)
 	lie.Entries[0].Client, lie.Entries[0].Timestamp = lie.Entries[2].Client, lie.Entries[2].Timestamp
-	got, err := extract(sha{}, []*History{lie, one, two}, 1)
+	got, err := extract(sha256Hasher{}, []*History{lie, one, two}, 1)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 	require.EqualValues(t, 3, got.Len())
 }
 
-// sequences returns all sequences over letters with at most 3 of them, with repetitions or
-// without.
+// sequences returns all strings of up to three of the given letters. If repeat is false, no letter occurs twice.
 func sequences(letters string, repeat bool) (out []string) {
 	out = []string{""}
 	for i := 0; i < len(out); i++ {
@@ -75,9 +73,9 @@ func sequences(letters string, repeat bool) (out []string) {
 	return out
 }
 
-// What was committed is a prefix of every abort history, in all cases of a small scope; with
-// less than the rules demand it is not.
-func TestExtractionKeepsWhatWasCommitted(t *testing.T) {
+// An exhaustive enumeration of short histories shows that the committed history is a prefix of every abort history, and
+// that smaller quorums break this property.
+func TestExtractPreservesCommittedPrefix(t *testing.T) {
 	plain, lies := sequences("abc", false), sequences("abcz", true)
 	require.Len(t, plain, 16)
 	require.Len(t, lies, 85)
@@ -91,7 +89,7 @@ func TestExtractionKeepsWhatWasCommitted(t *testing.T) {
 		for i, r := range reports {
 			list[i] = histories[r]
 		}
-		ah, err := extract(sha{}, list, 1)
+		ah, err := extract(sha256Hasher{}, list, 1)
 		require.NoError(t, err)
 		cases++
 		if len(ah.Entries) < len(h) || !slices.Equal(ah.Entries[:len(h)], histories[h].Entries) {
@@ -125,14 +123,14 @@ func TestExtractionKeepsWhatWasCommitted(t *testing.T) {
 	for _, h := range plain[1:] {
 		for _, a := range extending(h) {
 			for _, z := range lies {
-				try(h, a, z) // from f+1 only
+				try(h, a, z) // extraction from only f+1 ABORTs
 			}
 		}
 	}
 	check(2805, 2424)
 	for _, h := range plain[1:] {
 		for _, a := range extending(h) {
-			for _, b := range plain { // did not answer: 3f are enough
+			for _, b := range plain { // a commit with only 3f replies leaves this replica's history arbitrary
 				for _, z := range lies {
 					try(h, a, b, z)
 				}
@@ -142,15 +140,14 @@ func TestExtractionKeepsWhatWasCommitted(t *testing.T) {
 	check(44_880, 30_432)
 }
 
-// The same for histories that are long, truncated at different checkpoints, and with
-// invented marks and entries: whatever f replicas say, the abort history begins with what
-// was committed, has nothing twice, and nothing that no correct replica has.
+// The histories are long, pruned at different checkpoints, and forged by f replicas. The abort history must start with
+// the committed requests, have no duplicates, and contain only requests that a correct replica has.
 func TestExtractionProperties(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := rapid.IntRange(1, 3).Draw(t, "f")
 		const interval = 4
 		committed := rapid.IntRange(0, 40).Draw(t, "committed")
-		// Up to here all know that all agree, and nobody has cut off more.
+		// All replicas have a stable checkpoint at this position, and none has pruned beyond it.
 		known := rapid.IntRange(0, committed/interval).Draw(t, "known") * interval
 		var base []byte
 		for i := range committed {
@@ -162,7 +159,7 @@ func TestExtractionProperties(t *testing.T) {
 			h := historyOf(string(append(slices.Clone(base), more...)))
 			for p := interval; p <= committed; p += interval {
 				if p <= known || rapid.Bool().Draw(t, "stable") && len(h.Stable) == p/interval {
-					stableAt(h, uint64(p))
+					addStableMark(h, uint64(p))
 				}
 			}
 			if cut := rapid.IntRange(0, known/interval).Draw(t, "cut"); cut > 0 {
@@ -203,7 +200,7 @@ func TestExtractionProperties(t *testing.T) {
 			}
 		}
 		all = rapid.Permutation(all).Draw(t, "order")
-		ah, err := extract(sha{}, all, f)
+		ah, err := extract(sha256Hasher{}, all, f)
 		require.NoError(t, err)
 		require.GreaterOrEqual(t, ah.Len(), uint64(committed))
 		seen := make(map[protocols.RequestKey]bool)
@@ -219,8 +216,8 @@ func TestExtractionProperties(t *testing.T) {
 	})
 }
 
-// A proof that shows equal histories once means the same as one that shows them all.
-func TestCondensedProofs(t *testing.T) {
+// Omitting repeated histories from a proof changes neither its abort history nor its signed digests.
+func TestCompactProofYieldsTheSameHistory(t *testing.T) {
 	of := func(histories ...string) (proof []Abort) {
 		for i, h := range histories {
 			proof = append(proof, Abort{Instance: 1, Next: 2, Replica: protocols.NodeID(i), History: *historyOf(h)})
@@ -237,19 +234,19 @@ func TestCondensedProofs(t *testing.T) {
 		{[]string{"", "", "a"}, []bool{false, true, false}},
 	} {
 		full := of(c.histories...)
-		want, err := correctly.follow(sha{}, full, 1)
+		want, err := standardProofRules.extractVerified(sha256Hasher{}, full, 1)
 		require.NoError(t, err)
-		short := condensed(sha{}, full)
-		got, err := correctly.follow(sha{}, short, 1)
+		short := compactProof(sha256Hasher{}, full)
+		got, err := standardProofRules.extractVerified(sha256Hasher{}, short, 1)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 		for i := range short {
-			require.Equal(t, c.brief[i], short[i].brief(), "%v: %d", c.histories, i)
-			require.Equal(t, full[i].Digest(sha{}), short[i].Digest(sha{}), "the signature holds for both")
+			require.Equal(t, c.brief[i], short[i].omitsHistory(), "%v: %d", c.histories, i)
+			require.Equal(t, full[i].Digest(sha256Hasher{}), short[i].Digest(sha256Hasher{}), "both forms have the same signed digest")
 		}
 	}
-	short := condensed(sha{}, of("abc", "abc", "abc"))
+	short := compactProof(sha256Hasher{}, of("abc", "abc", "abc"))
 	short[1].Sum[0] ^= 1
-	_, err := correctly.follow(sha{}, short, 1)
+	_, err := standardProofRules.extractVerified(sha256Hasher{}, short, 1)
 	require.ErrorContains(t, err, "the history of replica 1 is not in the proof")
 }

@@ -8,8 +8,8 @@ import "github.com/edgebft/edgebft/protocols"
 // else.
 type Kind struct {
 	Name, Doc string
-	// Delays is the number of one-way delays of a request in the common case: clients wait for this many times the
-	// assumed maximum delay before they panic.
+	// Delays returns the number of one-way message delays of a request in the common case. A client's initial timeout
+	// is this number times the option delta.
 	Delays func(n, f int) int
 	// Messages, Options, Points and Attacks are the message types, options, failpoints and attacks specific to this
 	// kind.
@@ -31,35 +31,34 @@ type Kind struct {
 	// Responds indicates that every replica answers clients by Replica.Respond, so that it can repeat a lost answer
 	// without getting the request again.
 	Responds bool
-	// Inner is the protocol that instances contain, if any; its nodes run at the path
-	// InnerPath.
+	// Inner is the protocol that instances contain, if any; its nodes run at the path InnerPath.
 	Inner *protocols.Entry
 }
 
 // InnerPath is the label of the protocol inside an instance.
 const InnerPath = "inner"
 
-// Instance is the replica side of one kind. All calls concern the current instance, Replica.Number, which has begun and
-// is not stopped, except Start and messages and timers of an inner protocol, which come at any time. Embed Plain for
-// the methods that a kind does not need.
+// Instance is the replica side of one kind. Start, Inner and InnerTimeout may be called at any time. The other calls
+// concern the current instance, Replica.Number, while it is running. Embed Plain for the methods that a kind does not
+// need.
 type Instance interface {
 	// Start is called once per incarnation, before anything else.
 	Start(env protocols.Env, boot protocols.Boot)
 	// Begin is called when instance Replica.Number starts. recovered is set if it had already started in an earlier
 	// incarnation.
 	Begin(recovered bool)
-	// Request handles REQ of a client.
+	// Request handles a client's REQ.
 	Request(e *protocols.Envelope, m *Req)
 	// Receive handles a message of the kind's own types.
 	Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts)
 	// Flush is called after Replica.Later.
 	Flush()
-	// Inner handles messages, and InnerTimeout timers, of the inner protocol.
+	// Inner and InnerTimeout handle the inner protocol's messages and timers.
 	Inner(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts)
 	InnerTimeout(t protocols.Timer)
 	// Resume signals that a request which Replica.Ordered deferred can be retried.
 	Resume()
-	// Why returns the reason to put in the ABORT if the instance is stopped now for another one.
+	// Why is called when the instance stops for reason r. It returns the reason to sign in the ABORT, usually r.
 	Why(r Reason) Reason
 }
 
@@ -93,8 +92,8 @@ func (Plain) Resume() {}
 // Why implements Instance.
 func (Plain) Why(r Reason) Reason { return r }
 
-// Carrier is a message between replicas of an instance. It names the instance, and may
-// bring the proof that the instance began with to a replica that has not seen it.
+// Carrier is a message between the replicas of an instance. It names the instance and may carry the proof that starts
+// it, for receivers that have not started it yet.
 type Carrier interface {
 	protocols.Message
 	Of() (instance uint64, init []Abort)

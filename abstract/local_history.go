@@ -8,49 +8,52 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// local is the history that a replica has really executed, LH, with what is needed to take
-// it back, to vouch for it and to give its requests to others. It is a History whose
-// entries know more.
-type local struct {
-	marks  []mark // ascending; the first is the start
-	stable int    // index into marks of the last one that all correct replicas agree on
-	items  []item // after the first mark
+// localHistory is the sequence of requests that a replica has executed, LH in the paper. Unlike History, it includes
+// the data needed to roll requests back and to serve them to peers.
+//
+// Invariant: after Replica.Start there is at least one checkpoint, and items[i] has position start()+i+1.
+type localHistory struct {
+	checkpoints []localCheckpoint // ascending; the history is pruned below the first
+	stableIndex int               // index of the last stable checkpoint
+	items       []historyItem     // the requests after the first checkpoint
 }
 
-type mark struct {
+// localCheckpoint is a checkpoint of the local history.
+type localCheckpoint struct {
 	Mark
-	index uint64 // requests executed, without those that had no effect
-	known bool   // the state was here; index and root are right
-	root  protocols.Digest
+	index    uint64 // the executor's request count, which excludes duplicates
+	hasState bool   // this replica has held the state, so index and root are valid
+	root     protocols.Digest
 }
 
-type item struct {
+// historyItem is a request in the local history.
+type historyItem struct {
 	Entry
-	request *protocols.Request // nil if the state came from others
-	history protocols.Digest   // D(LH) up to here
-	index   uint64             // requests executed up to here
+	request *protocols.Request // nil if a state transfer skipped the request
+	history protocols.Digest   // digest of the history up to and including this item
+	index   uint64             // the executor's request count after this item
 }
 
-func (l *local) start() uint64 { return l.marks[0].Position }
-func (l *local) len() uint64   { return l.start() + uint64(len(l.items)) }
-func (l *local) last() *mark   { return &l.marks[l.stable] }
+func (l *localHistory) start() uint64                { return l.checkpoints[0].Position }
+func (l *localHistory) len() uint64                  { return l.start() + uint64(len(l.items)) }
+func (l *localHistory) lastStable() *localCheckpoint { return &l.checkpoints[l.stableIndex] }
 
-// at returns digest and index at a position from start() to len().
-func (l *local) at(position uint64) (history protocols.Digest, index uint64) {
+// at returns the history digest and the executor's request count at a position between start() and len().
+func (l *localHistory) at(position uint64) (history protocols.Digest, index uint64) {
 	if position == l.start() {
-		return l.marks[0].History, l.marks[0].index
+		return l.checkpoints[0].History, l.checkpoints[0].index
 	}
 	i := &l.items[position-l.start()-1]
 	return i.history, i.index
 }
 
-// history returns what an ABORT says: the stable marks from one of them on, and all requests
-// after that.
-func (l *local) history(from int) History {
-	first := l.marks[from].Position - l.start()
+// export returns the History to sign in an ABORT: the stable checkpoints starting at index from, and all requests after
+// the first of them.
+func (l *localHistory) export(from int) History {
+	first := l.checkpoints[from].Position - l.start()
 	h := History{Entries: make([]Entry, 0, uint64(len(l.items))-first)}
-	for i := from; i <= l.stable; i++ {
-		h.Stable = append(h.Stable, l.marks[i].Mark)
+	for i := from; i <= l.stableIndex; i++ {
+		h.Stable = append(h.Stable, l.checkpoints[i].Mark)
 	}
 	for i := range l.items[first:] {
 		h.Entries = append(h.Entries, l.items[first:][i].Entry)
@@ -58,62 +61,62 @@ func (l *local) history(from int) History {
 	return h
 }
 
-// markAt returns the mark at a position, or nil.
-func (l *local) markAt(position uint64) *mark {
-	i := slices.IndexFunc(l.marks, func(m mark) bool { return m.Position == position })
+// checkpointAt returns the checkpoint at a position, or nil.
+func (l *localHistory) checkpointAt(position uint64) *localCheckpoint {
+	i := slices.IndexFunc(l.checkpoints, func(m localCheckpoint) bool { return m.Position == position })
 	if i < 0 {
 		return nil
 	}
-	return &l.marks[i]
+	return &l.checkpoints[i]
 }
 
-// settle says that all correct replicas agree up to a position.
-func (l *local) settle(position uint64) {
-	for l.stable+1 < len(l.marks) && l.marks[l.stable+1].Position <= position {
-		l.stable++
+// markStable marks all checkpoints up to a position as stable.
+func (l *localHistory) markStable(position uint64) {
+	for l.stableIndex+1 < len(l.checkpoints) && l.checkpoints[l.stableIndex+1].Position <= position {
+		l.stableIndex++
 	}
 }
 
-// cut forgets what is below the highest stable mark that is not above position, and
-// returns how many requests these were.
-func (l *local) cut(position uint64) int {
-	i := l.stable
-	for i > 0 && l.marks[i].Position > position {
+// prune discards the history below the highest stable checkpoint at or before position. It returns the number of
+// discarded requests.
+func (l *localHistory) prune(position uint64) int {
+	i := l.stableIndex
+	for i > 0 && l.checkpoints[i].Position > position {
 		i--
 	}
 	if i == 0 {
 		return 0
 	}
-	n := int(l.marks[i].Position - l.start())
-	l.marks = append(l.marks[:0], l.marks[i:]...)
-	l.stable -= i
+	n := int(l.checkpoints[i].Position - l.start())
+	l.checkpoints = append(l.checkpoints[:0], l.checkpoints[i:]...)
+	l.stableIndex -= i
 	left := copy(l.items, l.items[n:])
 	clear(l.items[left:])
 	l.items = l.items[:left]
 	return n
 }
 
-// back drops everything above a position and returns the requests.
-func (l *local) back(position uint64) []item {
+// truncate removes and returns the items above a position.
+func (l *localHistory) truncate(position uint64) []historyItem {
 	n := int(position - l.start())
 	dropped := slices.Clone(l.items[n:])
 	clear(l.items[n:])
 	l.items = l.items[:n]
-	for l.marks[len(l.marks)-1].Position > position {
-		l.marks = l.marks[:len(l.marks)-1]
+	for l.checkpoints[len(l.checkpoints)-1].Position > position {
+		l.checkpoints = l.checkpoints[:len(l.checkpoints)-1]
 	}
-	l.stable = min(l.stable, len(l.marks)-1)
+	l.stableIndex = min(l.stableIndex, len(l.checkpoints)-1)
 	return dropped
 }
 
-// common returns the highest position up to which the local history and h are the same,
-// and whether there is one that both show.
-func (l *local) common(hash protocols.Hasher, h *History) (uint64, bool) {
+// commonPrefix returns the length of the longest common prefix of the local history and h. It returns false if they
+// match at no position that both retain.
+func (l *localHistory) commonPrefix(hash protocols.Hasher, h *History) (uint64, bool) {
 	low, high := max(l.start(), h.Start()), min(l.len(), h.Len())
 	d, best, found := h.Stable[0].History, uint64(0), false
 	for p := h.Start(); p <= high; p++ {
 		if p > h.Start() {
-			d = extend(hash, d, h.At(p))
+			d = extendDigest(hash, d, h.At(p))
 		}
 		if p < low {
 			continue

@@ -14,11 +14,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// In these tests the cluster makes progress, but serves no device twice. So replicas cannot see that a request has been
-// overtaken, and must find out otherwise that its client waits in vain.
+// In these tests the cluster makes progress, but serves no device twice. Replicas therefore cannot see that a request
+// has been overtaken, and must detect a lost message by other means.
 
-// losing drops the selected messages until a time.
-func losing(until time.Duration, lost func(to protocols.NodeID, m protocols.WireMessage) bool) hook {
+// dropUntil drops the selected messages until a time.
+func dropUntil(until time.Duration, lost func(to protocols.NodeID, m protocols.WireMessage) bool) hook {
 	return func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if time.Duration(env.Now()) < until && lost(to, m) {
 			return nil
@@ -29,29 +29,29 @@ func losing(until time.Duration, lost func(to protocols.NodeID, m protocols.Wire
 
 // linkDown drops all messages to a node until a time.
 func linkDown(until time.Duration, peer protocols.NodeID) hook {
-	return losing(until, func(to protocols.NodeID, _ protocols.WireMessage) bool { return to == peer })
+	return dropUntil(until, func(to protocols.NodeID, _ protocols.WireMessage) bool { return to == peer })
 }
 
-// serveDevices runs devices for 5 s, and requires that none waits for the end of the load.
-func serveDevices(t *testing.T, e protocols.Entry, taps actors) *world {
-	w := newWorld(t, setup{Entry: e, Plan: devices(250, 20*time.Millisecond), Taps: taps})
+// serveDevices runs devices for 5 s, and requires that each gets its reply within 4 s.
+func serveDevices(t *testing.T, e protocols.Entry, taps adversaries) *testCluster {
+	w := newTestCluster(t, setup{Entry: e, Plan: devices(250, 20*time.Millisecond), Taps: taps})
 	w.finish(t, time.Minute)
-	require.Less(t, w.slowest(-1), 4*time.Second)
+	require.Less(t, w.maxLatency(-1), 4*time.Second)
 	return w
 }
 
 // A device may send its first request before it has connected to the tail.
 func TestAdaptiveChainRepeatsALostReply(t *testing.T) {
-	w := serveDevices(t, chainBackup(), actors{3: linkDown(100*time.Millisecond, c0)})
+	w := serveDevices(t, chainBackup(), adversaries{3: linkDown(100*time.Millisecond, c0)})
 	require.EqualValues(t, 1, w.replica(0).Number())
 }
 
 // Three replicas execute the first request in Quorum, so it is in Chain's init history. Its client misses the switch.
 func TestAdaptiveClientFollowsItsRequestToTheNextInstance(t *testing.T) {
 	for _, replyLost := range []time.Duration{0, 300 * time.Millisecond} {
-		w := serveDevices(t, aliph(), actors{
+		w := serveDevices(t, aliph(), adversaries{
 			c0: linkDown(30*time.Millisecond, 3),
-			3: losing(replyLost, func(to protocols.NodeID, m protocols.WireMessage) bool {
+			3: dropUntil(replyLost, func(to protocols.NodeID, m protocols.WireMessage) bool {
 				_, reply := m.(*chain.Resp)
 				return to == c0 && reply
 			}),
@@ -68,7 +68,7 @@ func TestAdaptiveColdStartWithOneLinkDown(t *testing.T) {
 			for _, from := range all {
 				for _, to := range protocols.Group(all).Without(from) {
 					t.Run(fmt.Sprintf("%s/%v/%d to %d", e.Name, until, from, to), func(t *testing.T) {
-						serveDevices(t, e, actors{from: linkDown(until, to)})
+						serveDevices(t, e, adversaries{from: linkDown(until, to)})
 					})
 				}
 			}

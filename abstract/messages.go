@@ -37,7 +37,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Tags of this package. Kinds of instance have those from 0x0420 on.
+// Tags of this package's messages and log records. Tags from 0x0420 on are reserved for the kinds.
 const (
 	TagReq        protocols.Tag = 0x0401
 	TagResp       protocols.Tag = 0x0402
@@ -60,7 +60,7 @@ const (
 // Reason states in an ABORT why its replica stopped the instance.
 type Reason = uint8
 
-// Reasons.
+// The reasons for stopping an instance.
 const (
 	// Panicked: a client panicked.
 	Panicked Reason = iota
@@ -68,15 +68,14 @@ const (
 	Overtaken
 	// Complete: a Backup has committed its k requests.
 	Complete
-	// LowLoad: only one client has been active, and an instance with less latency would
-	// serve it.
+	// LowLoad: only one client has been active, and an instance with less latency would serve it.
 	LowLoad
-	reasons
+	numReasons
 )
 
 // ReasonName names a reason in traces and figures.
 func ReasonName(r Reason) string {
-	return [...]string{"panic", "overtaken", "complete", "low load", "?"}[min(r, reasons)]
+	return [...]string{"panic", "overtaken", "complete", "low load", "?"}[min(r, numReasons)]
 }
 
 // Entry is one request of a history: its client, its timestamp and the digest of the whole request. Two entries of one
@@ -87,26 +86,23 @@ type Entry struct {
 	Digest    protocols.Digest
 }
 
-// Mark is the state after the first Position requests: State is the digest of service,
-// client table and replies (smr.Executor.Digest), History that of the whole history up to
-// there, zero at genesis.
+// Mark is a checkpoint after the first Position requests. State is the digest of the service, the client table and the
+// cached replies (smr.Executor.Digest). History is the digest of the history up to Position, and zero at genesis.
 type Mark struct {
 	Position       uint64
 	State, History protocols.Digest
 }
 
-// History is a local, abort or init history. The prefix before its first mark is known by digest only. Stable has that
-// mark and the later ones up to which all correct replicas are known to agree, in ascending order; Entries are all
-// requests after the first one.
+// History is a local, abort or init history. Stable lists its stable checkpoints in ascending order. Entries lists all
+// requests after the first checkpoint; earlier requests are represented only by that checkpoint's digest.
 type History struct {
 	Stable  []Mark  `msg:",limit=1024"`
 	Entries []Entry `msg:",limit=65536"`
 }
 
-// Req (REQ) is a client's request to one instance. Until the client has committed there
-// for the first time it carries Init, the proof of the abort history of the instance
-// before. Auth is an authenticator for the replicas that have to check it themselves:
-// all of them, or the first f+1 in Chain.
+// Req (REQ) is a client's request to one instance. Init is the proof that starts the instance, and is attached until
+// the client's first commit there. Auth holds the client's MACs: one for each replica, or for the first f+1 replicas in
+// Chain.
 type Req struct {
 	Instance uint64
 	Request  protocols.Request
@@ -131,9 +127,9 @@ func (m *Req) Digest(h protocols.Hasher) protocols.Digest {
 	return h.Digest(b[:])
 }
 
-// Part returns the authenticator of the request at a replica: the client's MAC at an index of Auth, made for the
-// instance of the framework at path. A request in the identifier form has no proof: it has the digest of the real
-// request, so the client's MAC would be valid for it without the operation and with any timestamp.
+// Part returns the client's MAC at the given index of Auth, for verification at the composition's Env path. A request
+// that carries only a digest (Request.Ident) never verifies: the real request's MAC would otherwise be valid for it,
+// without the operation and with any timestamp.
 func (m *Req) Part(h protocols.Hasher, path string, index int) protocols.Part {
 	p := protocols.Part{
 		Kind: protocols.PartMAC, Signer: m.Request.Client, Path: path, Type: TagReq, Digest: m.Digest(h), Proof: m.Auth,
@@ -145,13 +141,13 @@ func (m *Req) Part(h protocols.Hasher, path string, index int) protocols.Part {
 	return p
 }
 
-// Resp (RESP) is a replica's answer. A client compares Instance, Timestamp, Position,
-// History and the digest of the result in all answers.
+// Resp (RESP) is a replica's answer. A client compares Instance, Timestamp, Position, History and the digest of the
+// result in all answers.
 type Resp struct {
 	Instance  uint64
 	Timestamp uint64
-	// Position of the request in the replica's history, History the digest of the history
-	// up to there (or of the whole init history, if the request is in it).
+	// Position is the request's position in the replica's history, and History is the digest up to there. For a request
+	// in the init history, both refer to the end of the init history.
 	Position uint64
 	History  protocols.Digest
 	// Result is the application's reply, or its digest if Short.
@@ -169,7 +165,7 @@ func (*Resp) Tag() protocols.Tag { return TagResp }
 // replica silent.
 type Panic struct {
 	Instance  uint64
-	Timestamp uint64 // of the request that did not commit
+	Timestamp uint64 // identifies the request that did not commit
 	Again     bool
 	Init      []Abort `msg:",limit=16384"`
 }
@@ -186,26 +182,26 @@ type Abort struct {
 	Reason         Reason
 	// Streak counts the consecutive Backup instances so far between which no other instance made progress.
 	Streak uint32
-	// Sum is the digest of a History that is left out, because another ABORT of the same proof has it.
+	// Sum is the digest of History if History is omitted because another ABORT of the same proof contains it.
 	Sum       protocols.Digest
 	Signature []byte `msg:",limit=64"`
 }
 
-// brief reports whether the history is left out.
-func (m *Abort) brief() bool { return len(m.History.Stable)+len(m.History.Entries) == 0 }
+// omitsHistory reports whether History has been replaced by Sum.
+func (m *Abort) omitsHistory() bool { return len(m.History.Stable)+len(m.History.Entries) == 0 }
 
 // Tag implements protocols.Message.
 func (*Abort) Tag() protocols.Tag { return TagAbort }
 
-// Digest is what the signature covers: the same with a history and with its Sum.
+// Digest returns the signed digest. Replacing History with Sum does not change it.
 func (m *Abort) Digest(h protocols.Hasher) protocols.Digest {
 	unsigned := *m
-	unsigned.Signature, unsigned.History, unsigned.Sum = nil, History{}, m.sum(h)
+	unsigned.Signature, unsigned.History, unsigned.Sum = nil, History{}, m.historyDigest(h)
 	return h.Digest(encode(&unsigned))
 }
 
-func (m *Abort) sum(h protocols.Hasher) protocols.Digest {
-	if m.brief() {
+func (m *Abort) historyDigest(h protocols.Hasher) protocols.Digest {
+	if m.omitsHistory() {
 		return m.Sum
 	}
 	return h.Digest(encode(&m.History))
@@ -218,14 +214,17 @@ func encode(m interface {
 ) []byte {
 	b, err := m.MarshalMsg(make([]byte, 0, m.Msgsize()))
 	if err != nil {
-		panic("abstract: cannot encode a message: " + err.Error()) // it has no field that could fail
+		panic("abstract: cannot encode a message: " + err.Error()) // encoding these types cannot fail
 	}
 	return b
 }
 
-// Part is the signature, as made by an instance of the framework at path.
+// Part returns the signature, for verification at the composition's Env path.
 func (m *Abort) Part(h protocols.Hasher, path string) protocols.Part {
-	return protocols.Part{Kind: protocols.PartSignature, Signer: m.Replica, Path: path, Type: TagAbort, Digest: m.Digest(h), Proof: m.Signature}
+	return protocols.Part{
+		Kind: protocols.PartSignature, Signer: m.Replica, Path: path, Type: TagAbort, Digest: m.Digest(h),
+		Proof: m.Signature,
+	}
 }
 
 // Checkpoint (CHECKPOINT) announces the sender's state at a multiple of the checkpoint interval, and the position up to
@@ -234,8 +233,8 @@ type Checkpoint struct {
 	Instance uint64
 	Mark     Mark
 	Stable   uint64
-	// Ordered and Fresh belong to Backup: how many requests its total order had delivered, and how many of them were
-	// fresh, at this checkpoint.
+	// Ordered and Fresh are used in a Backup. They count the requests that its total order had delivered at this
+	// checkpoint, and the new requests that the instance had executed.
 	Ordered, Fresh uint64
 }
 
@@ -288,9 +287,8 @@ type ExecutedRecord struct {
 // Tag implements protocols.Message.
 func (*ExecutedRecord) Tag() protocols.Tag { return TagExecuted }
 
-// InitRecord logs the beginning of an instance. Bodies are those requests of the init
-// history that the log did not have yet. Early versions put the state at its last stable
-// checkpoint into Snapshot if it came from others.
+// InitRecord logs the start of an instance. Bodies holds the requests of the init history that are not yet in the log.
+// Snapshot is set only in logs of older releases, where it holds a fetched state at the last stable checkpoint.
 //
 // If Init holds the ABORTs of Instance itself, the replica has only adopted the history (decision 23). Instance 1 is
 // then logged as 0, because releases up to acca9340 ignore the contents of a record of instance 1.
@@ -305,20 +303,20 @@ type InitRecord struct {
 // Tag implements protocols.Message.
 func (*InitRecord) Tag() protocols.Tag { return TagInit }
 
-// RestoredRecord logs a state fetched from peers between two instances. Snapshot is the state at the last mark of
+// RestoredRecord logs a state fetched from peers between two instances. Snapshot is the state at the last checkpoint of
 // History. The next instance may differ from the one for which the state was fetched.
 type RestoredRecord struct {
 	History  History
 	Snapshot []byte `msg:",limit=2147483648"`
 
-	smr.Attachment `msg:"-"` // of a large Snapshot
+	smr.Attachment `msg:"-"` // holds a snapshot that is too large for Snapshot
 }
 
 // Tag implements protocols.Message.
 func (*RestoredRecord) Tag() protocols.Tag { return TagRestored }
 
-// StoppedRecord logs that an instance was stopped, with the history that this replica signs from now on, if it may sign
-// any. Init is set if the replica had not started the instance.
+// StoppedRecord logs that an instance has stopped. History is the history for the ABORT, or empty if the replica must
+// not sign one. Init is set if the replica had not started the instance.
 type StoppedRecord struct {
 	StoppedInstance
 	Init []Abort `msg:",limit=16384"`
@@ -327,7 +325,7 @@ type StoppedRecord struct {
 // Tag implements protocols.Message.
 func (*StoppedRecord) Tag() protocols.Tag { return TagStopped }
 
-// StableRecord logs that all replicas agree up to a position: others rely on that.
+// StableRecord logs that the checkpoint at Position is stable. Peers prune their histories in reliance on it.
 type StableRecord struct {
 	Position uint64
 }
@@ -335,8 +333,8 @@ type StableRecord struct {
 // Tag implements protocols.Message.
 func (*StableRecord) Tag() protocols.Tag { return TagStable }
 
-// LostRecord logs that this replica lost its disk: it takes no part in instances up to
-// Barred, or in any as long as that is 0; 1 marks the end of the recovery. See barrier.
+// LostRecord logs that this replica lost its disk and abstains from fast instances up to Barred. Barred is 0 while that
+// limit is unknown and the replica abstains from all instances, and 1 once it has recovered.
 type LostRecord struct {
 	Barred uint64
 }
@@ -344,7 +342,7 @@ type LostRecord struct {
 // Tag implements protocols.Message.
 func (*LostRecord) Tag() protocols.Tag { return TagLost }
 
-// StoppedInstance is what a replica keeps of an instance that it has left.
+// StoppedInstance is the state that a replica retains in order to sign the ABORT of a stopped instance.
 type StoppedInstance struct {
 	Instance uint64
 	History  History
@@ -360,21 +358,21 @@ type Summary struct {
 	Reason   Reason
 	Streak   uint32
 	History  History
-	// Snapshot is the state at the last mark of History; Bodies are the requests after it.
+	// Snapshot is the state at the last checkpoint of History; Bodies are the requests after it.
 	Snapshot []byte              `msg:",limit=2147483648"`
 	Bodies   []protocols.Request `msg:",limit=65536"`
 	Former   []StoppedInstance   `msg:",limit=64"`
-	// Begun is the length of the init history, Ordered and Fresh as in Checkpoint.
+	// Begun is the length of the init history. Ordered and Fresh are defined as in Checkpoint.
 	Begun, Ordered, Fresh uint64
 	Barred                uint64 // as in LostRecord
 
-	smr.Attachment `msg:"-"` // of a large Snapshot
+	smr.Attachment `msg:"-"` // holds a snapshot that is too large for Snapshot
 }
 
 // Tag implements protocols.Message.
 func (*Summary) Tag() protocols.Tag { return TagSummary }
 
-func record(tag protocols.Tag, name string, fresh func() protocols.WireMessage) protocols.MessageType {
+func recordType(tag protocols.Tag, name string, fresh func() protocols.WireMessage) protocols.MessageType {
 	return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassBulk, Record: true, New: fresh}
 }
 
@@ -448,8 +446,9 @@ func MessageTypes() []protocols.MessageType {
 			},
 		},
 		{
-			Tag: TagAbort, Name: "ABORT", Class: protocols.ClassClient, Seal: protocols.SealNone, Questions: abortQuestions,
-			New: func() protocols.WireMessage { return new(Abort) },
+			Tag: TagAbort, Name: "ABORT", Class: protocols.ClassClient, Seal: protocols.SealNone,
+			Questions: abortQuestions,
+			New:       func() protocols.WireMessage { return new(Abort) },
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				return append(dst, m.(*Abort).Part(h, e.Path))
 			},
@@ -468,7 +467,9 @@ func MessageTypes() []protocols.MessageType {
 					}
 				})},
 				{Name: "longer", Apply: mutate(func(a *Abort, _ *rand.Rand) {
-					a.History.Entries = append(append([]Entry(nil), a.History.Entries...), Entry{Client: protocols.FirstClient, Timestamp: 1 << 40})
+					a.History.Entries = append(append([]Entry(nil), a.History.Entries...), Entry{
+						Client: protocols.FirstClient, Timestamp: 1 << 40,
+					})
 				})},
 				{Name: "other-body", Apply: mutate(func(a *Abort, r *rand.Rand) {
 					a.History.Entries = append([]Entry(nil), a.History.Entries...)
@@ -480,8 +481,9 @@ func MessageTypes() []protocols.MessageType {
 			},
 		},
 		{
-			Tag: TagCheckpoint, Name: "CHECKPOINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Questions: checkpointQuestions,
-			New: func() protocols.WireMessage { return new(Checkpoint) },
+			Tag: TagCheckpoint, Name: "CHECKPOINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
+			Questions: checkpointQuestions,
+			New:       func() protocols.WireMessage { return new(Checkpoint) },
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*Checkpoint).Instance, Seq: m.(*Checkpoint).Mark.Position, Phase: 7}
 			},
@@ -544,17 +546,17 @@ func MessageTypes() []protocols.MessageType {
 				})},
 			},
 		},
-		record(TagExecuted, "executed record", func() protocols.WireMessage { return new(ExecutedRecord) }),
-		record(TagInit, "init record", func() protocols.WireMessage { return new(InitRecord) }),
-		record(TagRestored, "restored record", func() protocols.WireMessage { return new(RestoredRecord) }),
-		record(TagStopped, "stopped record", func() protocols.WireMessage { return new(StoppedRecord) }),
-		record(TagStable, "stable record", func() protocols.WireMessage { return new(StableRecord) }),
-		record(TagLost, "lost record", func() protocols.WireMessage { return new(LostRecord) }),
-		record(TagSummary, "summary record", func() protocols.WireMessage { return new(Summary) }),
+		recordType(TagExecuted, "executed record", func() protocols.WireMessage { return new(ExecutedRecord) }),
+		recordType(TagInit, "init record", func() protocols.WireMessage { return new(InitRecord) }),
+		recordType(TagRestored, "restored record", func() protocols.WireMessage { return new(RestoredRecord) }),
+		recordType(TagStopped, "stopped record", func() protocols.WireMessage { return new(StoppedRecord) }),
+		recordType(TagStable, "stable record", func() protocols.WireMessage { return new(StableRecord) }),
+		recordType(TagLost, "lost record", func() protocols.WireMessage { return new(LostRecord) }),
+		recordType(TagSummary, "summary record", func() protocols.WireMessage { return new(Summary) }),
 	}, adaptiveMessageTypes()...)
 }
 
-// mutate makes a mutation of a function that changes a copy.
+// mutate returns a mutation that applies f to a shallow copy of the message.
 func mutate[M any, P interface {
 	*M
 	protocols.WireMessage
@@ -590,7 +592,7 @@ func traceAbort(m protocols.WireMessage, t protocols.TraceHash) {
 	}
 	traceEntries(a.History.Entries, t)
 	t.U64(uint64(a.Reason)<<32 | uint64(a.Streak))
-	if a.brief() {
+	if a.omitsHistory() {
 		t.Digest(a.Sum)
 	}
 }

@@ -39,7 +39,7 @@ func TestMonitoredChainDefersPanicsWhileItDrainsABacklog(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		work  func(*scriptedReplica)
-		steps int // until the instance stops
+		steps int // number of steps until the instance stops
 	}{
 		"nothing is executed":  {func(*scriptedReplica) {}, 1},
 		"checkpoints stall":    {serveNewClients, 4},

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Invariants that the observer of a composition checks, in every simulation of one. A commit history is the history
-// with which a correct client's request committed.
+// These invariants are checked in every simulation of a composition. A commit history is the history with which a
+// correct client's request committed.
 const (
 	// CommitOrder: of any two commit histories one is a prefix of the other, and no correct replica executes a
 	// committed request at another position or rolls it back.
@@ -30,140 +30,144 @@ const (
 	StableState = "stable state"
 )
 
-// Bounds of what the observer remembers: committed requests (at least), uncommitted ones of
-// a replica, instances, ABORTs of one liar for one instance, invocations of a client, states.
+// These constants bound the memory of historyChecker.
 const (
-	observedCommits   = 1 << 15
-	observedTail      = 1 << 16
-	observedInstances = maxFormer
-	observedLies      = 4
-	observedCalls     = 4
-	observedStates    = 1 << 8
+	minObservedCommits     = 1 << 15
+	maxObservedTail        = 1 << 16 // uncommitted requests per replica
+	maxObservedInstances   = maxStoppedInstances
+	maxObservedAborts      = 4 // ABORTs per Byzantine replica and instance
+	maxObservedInvocations = 4 // per client
+	maxObservedStates      = 1 << 8
 )
 
-// seat is one request in a history; a digest of 0 is not known.
-type seat struct {
+// requestID identifies a request in a history. digest is truncated, and 0 if it is unknown.
+type requestID struct {
 	client            protocols.NodeID
 	timestamp, digest uint64
 }
 
-func short(d protocols.Digest) uint64 { return binary.BigEndian.Uint64(d[:]) | 1 }
+func truncateDigest(d protocols.Digest) uint64 { return binary.BigEndian.Uint64(d[:]) | 1 }
 
-func seatOf(e *Entry) seat { return seat{e.Client, e.Timestamp, short(e.Digest)} }
-
-func (s seat) is(o seat) bool {
-	return s.client == o.client && s.timestamp == o.timestamp && (s.digest == o.digest || s.digest == 0 || o.digest == 0)
+func requestIDOf(e *Entry) requestID {
+	return requestID{e.Client, e.Timestamp, truncateDigest(e.Digest)}
 }
 
-func (s seat) String() string { return fmt.Sprintf("%s/%d", s.client.Name(), s.timestamp) }
+func (s requestID) matches(o requestID) bool {
+	return s.client == o.client && s.timestamp == o.timestamp &&
+		(s.digest == o.digest || s.digest == 0 || o.digest == 0)
+}
 
-// commitment is a position of the longest commit history, and the lowest instance that
-// committed it.
-type commitment struct {
-	seat
+func (s requestID) String() string { return fmt.Sprintf("%s/%d", s.client.Name(), s.timestamp) }
+
+// committedEntry is a request in the longest commit history, with the lowest instance that committed it.
+type committedEntry struct {
+	requestID
 	instance uint64
 }
 
-// follower is the history of one correct replica: equal to what is committed up to agreed,
-// and different, or longer, after that.
-type follower struct {
-	lost    bool   // its disk, and it stays out of what it may have taken part in
-	number  uint64 // the instance that it has begun; 0 is not known
-	stopped bool
-	agreed  uint64
-	tail    []seat
-	// appended is the length of the history with the requests that the replica has logged and will execute before it
-	// leaves the instance. They are compared when it does.
+// observedReplica is the checker's copy of a correct replica's history. The first matched requests equal the commit
+// history, and tail holds the rest.
+type observedReplica struct {
+	lostDisk bool   // the replica lost its disk and abstains from instances that it may have started
+	instance uint64 // the last instance started, or 0 if unknown
+	stopped  bool
+	matched  uint64
+	tail     []requestID
+	// appended is the length of the history including logged but unexecuted requests. The replica executes those before
+	// it leaves the instance, and they are checked then.
 	appended uint64
 }
 
-// holds reports whether the replica has the first length committed requests, or may have them among those that it
+// hasPrefix reports whether the replica has the first length committed requests, or may have them among those that it
 // has not executed yet.
-func (r *follower) holds(length uint64) bool {
-	return r.agreed >= length || len(r.tail) == 0 && r.appended >= length
+func (r *observedReplica) hasPrefix(length uint64) bool {
+	return r.matched >= length || len(r.tail) == 0 && r.appended >= length
 }
 
-func (r *follower) len() uint64 { return r.agreed + uint64(len(r.tail)) }
+func (r *observedReplica) len() uint64 { return r.matched + uint64(len(r.tail)) }
 
-// ended are the ABORTs of one instance, per replica; liars may have several.
-type ended struct {
+// instanceAborts holds the ABORTs of one instance, by replica. A Byzantine replica may have signed several.
+type instanceAborts struct {
 	instance uint64
 	aborts   [][]*Abort
 }
 
-// histories is the observer. It follows the histories of the correct replicas by their
-// events and learns from clients how much of them is committed.
-type histories struct {
+// historyChecker is the observer that checks the invariants of a composition. It reconstructs the correct replicas'
+// histories from their events, and the committed prefix from the clients' events.
+type historyChecker struct {
 	n, f    int
 	kinds   []Kind
 	correct func(protocols.NodeID) bool
 
-	first    uint64 // committed positions up to here are forgotten, and taken for equal
-	log      []commitment
-	replicas []follower
-	ended    []ended // ascending
-	calls    map[protocols.NodeID][]seat
-	earlier  map[seat]bool // those calls that were made in an earlier epoch, and may have been executed there
-	states   map[uint64]protocols.Digest
-	stated   []uint64
-	found    []protocols.Violation
-	// unsure counts commits whose history no replica could tell any more.
-	unsure int
+	pruned         uint64 // number of committed positions that are pruned and assumed to match
+	log            []committedEntry
+	replicas       []observedReplica
+	aborted        []instanceAborts // sorted by instance
+	invocations    map[protocols.NodeID][]requestID
+	earlierEpoch   map[requestID]bool // invocations from an earlier epoch, which may have been executed there
+	states         map[uint64]protocols.Digest
+	statePositions []uint64
+	violations     []protocols.Violation
+	// uncheckedCommits counts the commits whose history could not be reconstructed from any replica.
+	uncheckedCommits int
 }
 
-var _ protocols.SendObserver = (*histories)(nil)
+var _ protocols.SendObserver = (*historyChecker)(nil)
 
-func newHistories(c *protocols.Config, kinds []Kind, correct func(protocols.NodeID) bool) *histories {
-	return &histories{
-		n: c.N, f: c.F, kinds: kinds, correct: correct, replicas: make([]follower, c.N),
-		calls: make(map[protocols.NodeID][]seat), earlier: make(map[seat]bool), states: make(map[uint64]protocols.Digest),
+func newHistoryChecker(c *protocols.Config, kinds []Kind, correct func(protocols.NodeID) bool) *historyChecker {
+	return &historyChecker{
+		n: c.N, f: c.F, kinds: kinds, correct: correct, replicas: make([]observedReplica, c.N),
+		invocations: make(map[protocols.NodeID][]requestID), earlierEpoch: make(map[requestID]bool),
+		states: make(map[uint64]protocols.Digest),
 	}
 }
 
-func (o *histories) violate(invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any) {
-	if len(o.found) < 32 {
-		o.found = append(o.found, protocols.Violation{Invariant: invariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...)})
+func (o *historyChecker) reportViolation(invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any) {
+	if len(o.violations) < 32 {
+		o.violations = append(o.violations, protocols.Violation{
+			Invariant: invariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
+		})
 	}
 }
 
-// len is the length of the longest commit history, at one of its positions.
-func (o *histories) len() uint64 { return o.first + uint64(len(o.log)) }
+// len returns the length of the longest commit history.
+func (o *historyChecker) len() uint64 { return o.pruned + uint64(len(o.log)) }
 
-func (o *histories) at(position uint64) *commitment {
-	if position <= o.first || position > o.len() {
+func (o *historyChecker) at(position uint64) *committedEntry {
+	if position <= o.pruned || position > o.len() {
 		return nil
 	}
-	return &o.log[position-o.first-1]
+	return &o.log[position-o.pruned-1]
 }
 
-// upTo returns how much was committed in an instance and those before it.
-func (o *histories) upTo(instance uint64) uint64 {
-	return o.first + uint64(sort.Search(len(o.log), func(i int) bool { return o.log[i].instance > instance }))
+// committedThrough returns the number of requests committed up to and including an instance.
+func (o *historyChecker) committedThrough(instance uint64) uint64 {
+	return o.pruned + uint64(sort.Search(len(o.log), func(i int) bool { return o.log[i].instance > instance }))
 }
 
-func (o *histories) final(instance uint64) bool {
+func (o *historyChecker) isFinal(instance uint64) bool {
 	return o.kinds[(instance-1)%uint64(len(o.kinds))].Final
 }
 
 // Observe implements protocols.Observer.
-func (o *histories) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (o *historyChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Path != "" || !o.correct(node) {
 		return
 	}
 	if node.IsClient() {
 		switch ev.Kind {
 		case protocols.EventInvoked:
-			calls := o.calls[node]
-			if len(calls) == observedCalls {
+			calls := o.invocations[node]
+			if len(calls) == maxObservedInvocations {
 				calls = slices.Delete(calls, 0, 1)
 			}
-			call := seat{node, ev.Timestamp, short(ev.Digest)}
-			o.calls[node] = append(calls, call)
+			call := requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}
+			o.invocations[node] = append(calls, call)
 			if ev.Note == protocols.NoteEarlier {
-				o.earlier[call] = true
+				o.earlierEpoch[call] = true
 			}
 		case protocols.EventAccepted:
-			o.committed(at, node, ev)
+			o.onCommitted(at, node, ev)
 		}
 		return
 	}
@@ -173,160 +177,162 @@ func (o *histories) Observe(at protocols.Time, node protocols.NodeID, ev *protoc
 	r := &o.replicas[node]
 	switch ev.Kind {
 	case protocols.EventExecuted:
-		o.executed(at, node, seat{ev.Client, ev.Timestamp, short(ev.Digest)})
-	case protocols.EventDuplicate: // it has its place in the history all the same
-		o.executed(at, node, seat{ev.Client, ev.Timestamp, 0})
+		o.onExecuted(at, node, requestID{ev.Client, ev.Timestamp, truncateDigest(ev.Digest)})
+	case protocols.EventDuplicate: // a duplicate still occupies a position in the history
+		o.onExecuted(at, node, requestID{ev.Client, ev.Timestamp, 0})
 	case protocols.EventTransfer:
-		*r = follower{number: r.number, agreed: ev.Seq, lost: r.lost}
+		*r = observedReplica{instance: r.instance, matched: ev.Seq, lostDisk: r.lostDisk}
 	case protocols.EventCheckpoint:
-		o.stable(at, node, ev)
+		o.onStableCheckpoint(at, node, ev)
 	case protocols.EventProtocol:
 		switch {
 		case ev.Note == noteAppended:
 			r.appended = ev.Index
 		case ev.Note == NoteReturns:
 			r.stopped = false
-			if ev.Index < r.agreed {
-				r.agreed, r.tail = ev.Index, r.tail[:0]
+			if ev.Index < r.matched {
+				r.matched, r.tail = ev.Index, r.tail[:0]
 			} else {
-				r.tail = r.tail[:min(ev.Index-r.agreed, uint64(len(r.tail)))]
+				r.tail = r.tail[:min(ev.Index-r.matched, uint64(len(r.tail)))]
 			}
 		case strings.HasPrefix(ev.Note, NoteBegins):
-			o.begins(at, node, ev.View)
+			o.onInstanceStarted(at, node, ev.View)
 		case strings.HasPrefix(ev.Note, NoteStops):
 			r.stopped, r.appended = true, 0
 		case ev.Note == NoteLost:
-			r.lost = true
+			r.lostDisk = true
 		}
 	}
 }
 
-// Restarted implements the interface of the simulator: a replica follows its log from the
-// beginning.
-func (o *histories) Restarted(node protocols.NodeID) {
+// Restarted is called by the simulator. It resets the replica's history, which the replica then replays from its log.
+func (o *historyChecker) Restarted(node protocols.NodeID) {
 	if node >= 0 && int(node) < o.n {
-		o.replicas[node] = follower{}
+		o.replicas[node] = observedReplica{}
 	}
 }
 
-func (o *histories) executed(at protocols.Time, node protocols.NodeID, s seat) {
+func (o *historyChecker) onExecuted(at protocols.Time, node protocols.NodeID, s requestID) {
 	r := &o.replicas[node]
 	if r.stopped {
-		o.violate(HistoryValidity, at, node, "executes request %v although it has stopped the instance", s)
+		o.reportViolation(HistoryValidity, at, node, "executes request %v although it has stopped the instance", s)
 	}
-	o.invoked(at, node, s)
-	if len(r.tail) >= observedTail {
-		r.number = 0 // nobody commits anything
+	o.checkInvoked(at, node, s)
+	if len(r.tail) >= maxObservedTail {
+		r.instance = 0 // too many uncommitted requests: stop checking this replica
 		return
 	}
 	r.tail = append(r.tail, s)
-	o.follow(at, node)
+	o.matchTail(at, node)
 }
 
-// follow compares what a replica executed with what is committed.
-func (o *histories) follow(at protocols.Time, node protocols.NodeID) {
+// matchTail compares a replica's unmatched requests with the commit history.
+func (o *historyChecker) matchTail(at protocols.Time, node protocols.NodeID) {
 	r := &o.replicas[node]
 	n := 0
-	for ; n < len(r.tail) && r.agreed < o.len(); n++ {
-		c := o.at(r.agreed + 1)
-		if c != nil && !c.is(r.tail[n]) {
-			if r.number >= c.instance {
-				o.violate(CommitOrder, at, node, "has request %v at position %d in instance %d, where %v was committed in instance %d", r.tail[n], r.agreed+1, r.number, c.seat, c.instance)
+	for ; n < len(r.tail) && r.matched < o.len(); n++ {
+		c := o.at(r.matched + 1)
+		if c != nil && !c.matches(r.tail[n]) {
+			if r.instance >= c.instance {
+				o.reportViolation(CommitOrder, at, node, "has request %v at position %d in instance %d, where %v was committed in instance %d", r.tail[n], r.matched+1, r.instance, c.requestID, c.instance)
 			}
 			break
 		}
-		r.agreed++
+		r.matched++
 	}
 	r.tail = slices.Delete(r.tail, 0, n)
 }
 
-// invoked checks that a correct client asked for what is executed in its name.
-func (o *histories) invoked(at protocols.Time, node protocols.NodeID, s seat) {
+// checkInvoked checks that a request attributed to a correct client was invoked by that client.
+func (o *historyChecker) checkInvoked(at protocols.Time, node protocols.NodeID, s requestID) {
 	if !o.correct(s.client) {
 		return
 	}
-	calls := o.calls[s.client]
+	calls := o.invocations[s.client]
 	if len(calls) == 0 || s.timestamp > calls[len(calls)-1].timestamp {
-		o.violate(HistoryValidity, at, node, "has request %v in its history, which was never invoked", s)
+		o.reportViolation(HistoryValidity, at, node, "has request %v in its history, which was never invoked", s)
 		return
 	}
 	for _, c := range calls {
-		if c.timestamp == s.timestamp && !c.is(s) {
-			o.violate(HistoryValidity, at, node, "has another request %v in its history than was invoked", s)
+		if c.timestamp == s.timestamp && !c.matches(s) {
+			o.reportViolation(HistoryValidity, at, node, "has another request %v in its history than was invoked", s)
 		}
 	}
 }
 
-// needs is how much of what is committed a replica must have that is in an instance: all of
-// earlier ones, and all of this one unless f+1 replicas can commit there.
-func (o *histories) needs(instance uint64) uint64 {
-	if o.final(instance) {
+// requiredPrefix returns how many committed requests a replica in the given instance must have. These are the commits
+// of all earlier instances and, except in a Backup, where f+1 replies suffice, of the instance itself.
+func (o *historyChecker) requiredPrefix(instance uint64) uint64 {
+	if o.isFinal(instance) {
 		instance--
 	}
-	return o.upTo(instance)
+	return o.committedThrough(instance)
 }
 
-func (o *histories) begins(at protocols.Time, node protocols.NodeID, instance uint64) {
+func (o *historyChecker) onInstanceStarted(at protocols.Time, node protocols.NodeID, instance uint64) {
 	r := &o.replicas[node]
-	r.number, r.stopped, r.lost = instance, false, r.lost && o.final(instance)
-	o.follow(at, node)
-	if need := o.needs(instance); r.agreed < need {
-		o.violate(InitOrder, at, node, "begins instance %d with a history that has the first %d of %d committed requests", instance, r.agreed, need)
+	r.instance, r.stopped, r.lostDisk = instance, false, r.lostDisk && o.isFinal(instance)
+	o.matchTail(at, node)
+	if need := o.requiredPrefix(instance); r.matched < need {
+		o.reportViolation(InitOrder, at, node, "begins instance %d with a history that has the first %d of %d committed requests", instance, r.matched, need)
 	}
 }
 
-// committed learns from a client that the first Index requests of an instance's history are
-// committed, its own among them.
-func (o *histories) committed(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+// onCommitted handles a client's commit, which shows that the first ev.Index requests of the history are committed and
+// include the client's request.
+func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	instance, length := ev.View, ev.Index
-	if length > o.len() && !o.extend(instance, length) {
-		o.unsure++
+	if length > o.len() && !o.extendCommitted(instance, length) {
+		o.uncheckedCommits++
 		return
 	}
-	for p := length; p > o.first && o.at(p).instance > instance; p-- {
+	for p := length; p > o.pruned && o.at(p).instance > instance; p-- {
 		o.at(p).instance = instance
 	}
-	own, in := seat{node, ev.Timestamp, short(ev.Digest)}, o.first > 0
-	in = in || o.earlier[own]
-	for p := length; p > o.first && !in; p-- {
-		in = o.at(p).is(own)
+	own, in := requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, o.pruned > 0
+	in = in || o.earlierEpoch[own]
+	for p := length; p > o.pruned && !in; p-- {
+		in = o.at(p).matches(own)
 	}
 	if !in {
-		o.violate(CommitOrder, at, node, "accepts a result for request %v with a history of %d requests, which does not have it", own, length)
+		o.reportViolation(CommitOrder, at, node, "accepts a result for request %v with a history of %d requests, which does not have it", own, length)
 	}
 	for i := range o.replicas {
 		r, id := &o.replicas[i], protocols.NodeID(i)
-		if !o.correct(id) || r.number == 0 || r.lost && r.number < instance { // an answer of before may count
+		// A replica that lost its disk is exempt, because the commit may rest on a reply from before the loss.
+		if !o.correct(id) || r.instance == 0 || r.lostDisk && r.instance < instance {
 			continue
 		}
-		o.follow(at, id)
-		if (r.number > instance || !o.final(instance)) && !r.holds(length) {
-			o.violate(CommitOrder, at, node, "accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, has the first %d", instance, length, i, r.number, r.agreed)
+		o.matchTail(at, id)
+		if (r.instance > instance || !o.isFinal(instance)) && !r.hasPrefix(length) {
+			o.reportViolation(CommitOrder, at, node, "accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, has the first %d", instance, length, i, r.instance, r.matched)
 		}
 	}
-	for i := range o.ended {
-		if e := &o.ended[i]; e.instance >= instance {
+	for i := range o.aborted {
+		if e := &o.aborted[i]; e.instance >= instance {
 			for j, list := range e.aborts {
 				if id := protocols.NodeID(j); len(list) > 0 && o.correct(id) {
-					o.contains(at, id, e.instance, &list[0].History, "signed")
+					o.checkAbortHistory(at, id, e.instance, &list[0].History, "signed")
 				}
 			}
-			o.extracted(at, e, -1)
+			o.checkExtractions(at, e, -1)
 		}
 	}
-	if len(o.log) >= 2*observedCommits {
-		n := len(o.log) - observedCommits
-		o.first += uint64(n)
+	if len(o.log) >= 2*minObservedCommits {
+		n := len(o.log) - minObservedCommits
+		o.pruned += uint64(n)
 		o.log = append(o.log[:0], o.log[n:]...)
 	}
 }
 
-// extend adds to the longest commit history what a replica has that was in the instance.
-func (o *histories) extend(instance, length uint64) bool {
+// extendCommitted extends the commit history to the given length, copying from a correct replica that has reached the
+// instance. It reports whether there is such a replica.
+func (o *historyChecker) extendCommitted(instance, length uint64) bool {
 	best := -1
 	for i := range o.replicas {
 		r := &o.replicas[i]
-		if o.correct(protocols.NodeID(i)) && r.number >= instance && r.agreed == o.len() && r.len() >= length && (best < 0 || r.number < o.replicas[best].number) {
+		if o.correct(protocols.NodeID(i)) && r.instance >= instance && r.matched == o.len() && r.len() >= length &&
+			(best < 0 || r.instance < o.replicas[best].instance) {
 			best = i
 		}
 	}
@@ -334,147 +340,148 @@ func (o *histories) extend(instance, length uint64) bool {
 		return false
 	}
 	for _, s := range o.replicas[best].tail[:length-o.len()] {
-		o.log = append(o.log, commitment{s, instance})
+		o.log = append(o.log, committedEntry{s, instance})
 	}
 	return true
 }
 
-// stable compares states.
-func (o *histories) stable(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+// onStableCheckpoint checks that all correct replicas have the same state at a checkpoint.
+func (o *historyChecker) onStableCheckpoint(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if have, ok := o.states[ev.Seq]; ok {
 		if have != ev.Digest {
-			o.violate(StableState, at, node, "has another state after %d requests than other replicas", ev.Seq)
+			o.reportViolation(StableState, at, node, "has another state after %d requests than other replicas", ev.Seq)
 		}
 		return
 	}
-	if len(o.stated) == observedStates {
-		delete(o.states, o.stated[0])
-		o.stated = slices.Delete(o.stated, 0, 1)
+	if len(o.statePositions) == maxObservedStates {
+		delete(o.states, o.statePositions[0])
+		o.statePositions = slices.Delete(o.statePositions, 0, 1)
 	}
-	o.states[ev.Seq], o.stated = ev.Digest, append(o.stated, ev.Seq)
+	o.states[ev.Seq], o.statePositions = ev.Digest, append(o.statePositions, ev.Seq)
 }
 
 // Sent implements protocols.SendObserver.
-func (o *histories) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
+func (o *historyChecker) Sent(at protocols.Time, node protocols.NodeID, path string, _ *protocols.MessageType, m protocols.WireMessage) {
 	a, ok := m.(*Abort)
-	if !ok || path != "" || node < 0 || int(node) >= o.n || a.Replica != node || a.Instance == 0 || a.History.check() != nil {
+	if !ok || path != "" || node < 0 || int(node) >= o.n || a.Replica != node || a.Instance == 0 ||
+		a.History.check() != nil {
 		return
 	}
-	i := sort.Search(len(o.ended), func(i int) bool { return o.ended[i].instance >= a.Instance })
-	if i == len(o.ended) || o.ended[i].instance != a.Instance {
-		if len(o.ended) == observedInstances {
+	i := sort.Search(len(o.aborted), func(i int) bool { return o.aborted[i].instance >= a.Instance })
+	if i == len(o.aborted) || o.aborted[i].instance != a.Instance {
+		if len(o.aborted) == maxObservedInstances {
 			if i == 0 {
 				return
 			}
-			o.ended = slices.Delete(o.ended, 0, 1)
+			o.aborted = slices.Delete(o.aborted, 0, 1)
 			i--
 		}
-		if !o.correct(node) && i == len(o.ended) {
-			return // a liar cannot push out the others
+		if !o.correct(node) && i == len(o.aborted) {
+			return // a Byzantine replica must not evict tracked instances by inventing later ones
 		}
-		o.ended = slices.Insert(o.ended, i, ended{a.Instance, make([][]*Abort, o.n)})
+		o.aborted = slices.Insert(o.aborted, i, instanceAborts{a.Instance, make([][]*Abort, o.n)})
 	}
-	e := &o.ended[i]
-	limit := observedLies
+	e := &o.aborted[i]
+	limit := maxObservedAborts
 	if o.correct(node) {
-		limit = 1 // that it says the same again is a promise of the type
+		limit = 1 // MessageType.Once already checks that a correct replica repeats the same ABORT
 	}
 	if len(e.aborts[node]) >= limit || slices.Contains(e.aborts[node], a) {
 		return
 	}
 	e.aborts[node] = append(e.aborts[node], a)
 	if o.correct(node) {
-		o.contains(at, node, a.Instance, &a.History, "signed")
+		o.checkAbortHistory(at, node, a.Instance, &a.History, "signed")
 	}
-	o.extracted(at, e, int(node))
+	o.checkExtractions(at, e, int(node))
 }
 
-// contains checks that an abort history has all that was committed, and nothing twice or
-// invented.
-func (o *histories) contains(at protocols.Time, node protocols.NodeID, instance uint64, h *History, how string) {
-	need := o.upTo(instance)
+// checkAbortHistory checks that an abort history contains all committed requests, no duplicates and no invented
+// requests.
+func (o *historyChecker) checkAbortHistory(at protocols.Time, node protocols.NodeID, instance uint64, h *History, how string) {
+	need := o.committedThrough(instance)
 	if h.Len() < need {
-		o.violate(AbortOrder, at, node, "an abort history of instance %d that was %s has %d requests; %d are committed", instance, how, h.Len(), need)
+		o.reportViolation(AbortOrder, at, node, "an abort history of instance %d that was %s has %d requests; %d are committed", instance, how, h.Len(), need)
 		return
 	}
-	for p := max(h.Start(), o.first) + 1; p <= need; p++ {
-		if c := o.at(p); !c.is(seatOf(h.At(p))) {
-			o.violate(AbortOrder, at, node, "an abort history of instance %d that was %s has request %v at position %d, where %v was committed in instance %d", instance, how, seatOf(h.At(p)), p, c.seat, c.instance)
+	for p := max(h.Start(), o.pruned) + 1; p <= need; p++ {
+		if c := o.at(p); !c.matches(requestIDOf(h.At(p))) {
+			o.reportViolation(AbortOrder, at, node, "an abort history of instance %d that was %s has request %v at position %d, where %v was committed in instance %d", instance, how, requestIDOf(h.At(p)), p, c.requestID, c.instance)
 			return
 		}
 	}
 	seen := make(map[protocols.RequestKey]bool, len(h.Entries))
 	for i := range h.Entries {
-		s := seatOf(&h.Entries[i])
+		s := requestIDOf(&h.Entries[i])
 		if k := h.Entries[i].Key(); seen[k] {
-			o.violate(HistoryValidity, at, node, "an abort history of instance %d that was %s has request %v twice", instance, how, s)
+			o.reportViolation(HistoryValidity, at, node, "an abort history of instance %d that was %s has request %v twice", instance, how, s)
 		} else {
 			seen[k] = true
 		}
-		o.invoked(at, node, s)
+		o.checkInvoked(at, node, s)
 	}
 }
 
-// extracted checks what follows from 2f+1 ABORTs of an instance: for each replica, it and
-// the next ones that have sent any, with every lie that was told. Those with node, if that is
-// not negative, are new.
-func (o *histories) extracted(at protocols.Time, e *ended, node int) {
-	var who []int
+// checkExtractions checks the abort histories of sample proofs: each cyclic window of 2f+1 signers, with each variant
+// of the Byzantine ABORTs. If node is not negative, only windows that include it are checked.
+func (o *historyChecker) checkExtractions(at protocols.Time, e *instanceAborts, node int) {
+	var signers []int
 	for i := range o.n {
 		if len(e.aborts[i]) > 0 {
-			who = append(who, i)
+			signers = append(signers, i)
 		}
 	}
 	need := 2*o.f + 1
-	if len(who) < need {
+	if len(signers) < need {
 		return
 	}
-	for first := range who {
+	for first := range signers {
 		set := make([]int, need)
 		for i := range set {
-			set[i] = who[(first+i)%len(who)]
+			set[i] = signers[(first+i)%len(signers)]
 		}
 		if node >= 0 && !slices.Contains(set, node) {
 			continue
 		}
-		for lie := range observedLies {
-			if !o.extract(at, e, set, lie) || len(who) == need && first > 0 {
+		for variant := range maxObservedAborts {
+			if !o.checkExtraction(at, e, set, variant) || len(signers) == need && first > 0 {
 				break
 			}
 		}
 	}
 }
 
-// extract checks one set of ABORTs with one lie of each liar, and reports whether there may
-// be others.
-func (o *histories) extract(at protocols.Time, e *ended, set []int, lie int) (more bool) {
-	var true_, false_ []*History
+// checkExtraction checks the proof of one set of signers, using the given variant of each Byzantine ABORT. It reports
+// whether more variants exist.
+func (o *historyChecker) checkExtraction(at protocols.Time, e *instanceAborts, set []int, variant int) (more bool) {
+	var correct, byzantine []*History
 	for _, i := range set {
 		list := e.aborts[i]
-		more = more || lie+1 < len(list)
-		if h := &list[min(lie, len(list)-1)].History; o.correct(protocols.NodeID(i)) {
-			true_ = append(true_, h)
+		more = more || variant+1 < len(list)
+		if h := &list[min(variant, len(list)-1)].History; o.correct(protocols.NodeID(i)) {
+			correct = append(correct, h)
 		} else {
-			false_ = append(false_, h)
+			byzantine = append(byzantine, h)
 		}
 	}
-	// Nobody here can hash; the entries below the base are those of correct replicas.
-	ah, err := extract(nil, append(true_, false_...), o.f)
+	// The checker has no hasher, so correct histories go first: extract copies the entries below the base from the
+	// first history that spans them.
+	ah, err := extract(nil, append(correct, byzantine...), o.f)
 	if err != nil {
-		o.violate(AbortOrder, at, protocols.Nobody, "the ABORTs %v of instance %d give no history: %v", set, e.instance, err)
+		o.reportViolation(AbortOrder, at, protocols.Nobody, "the ABORTs %v of instance %d give no history: %v", set, e.instance, err)
 		return more
 	}
-	o.contains(at, protocols.Nobody, e.instance, &ah, fmt.Sprintf("extracted from %v", set))
+	o.checkAbortHistory(at, protocols.Nobody, e.instance, &ah, fmt.Sprintf("extracted from %v", set))
 	return more
 }
 
-// Stopped implements the stopper of the simulator.
-func (o *histories) Stopped() string {
-	if len(o.found) == 0 {
+// Stopped returns the first violation, which makes the simulator stop the run, or "" if there is none.
+func (o *historyChecker) Stopped() string {
+	if len(o.violations) == 0 {
 		return ""
 	}
-	return o.found[0].Invariant + ": " + o.found[0].Detail
+	return o.violations[0].Invariant + ": " + o.violations[0].Detail
 }
 
 // Finish implements protocols.Observer.
-func (o *histories) Finish(protocols.Time) []protocols.Violation { return o.found }
+func (o *historyChecker) Finish(protocols.Time) []protocols.Violation { return o.violations }

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// longQueue returns a cluster whose first replica orders a request every few hops and has 40 clients, which wait several
-// times as long as their timeout.
+// longQueue returns a cluster whose first replica orders a request every few hops and has 40 clients, which wait
+// several times as long as their timeout.
 func longQueue(e protocols.Entry) setup {
 	return setup{
 		Entry: e, Clients: 40, PerClient: 3,
@@ -35,12 +35,12 @@ func TestLongQueueCausesNoRetransmissionOrSwitch(t *testing.T) {
 		} else {
 			s.Options["chain_batch"] = 1
 		}
-		w := newWorld(t, s)
+		w := newTestCluster(t, s)
 		w.finish(t, time.Minute)
 		stats := w.Sim.Stats()
 		require.Positive(t, stats.Type("BUSY").Sent, e.Name)
 		require.EqualValues(t, w.Want(), stats.Type("REQ").Sent, e.Name)
-		require.Equal(t, map[uint64]int{1: w.Want()}, w.served(), e.Name)
+		require.Equal(t, map[uint64]int{1: w.Want()}, w.commitsByInstance(), e.Name)
 	}
 }
 
@@ -57,32 +57,32 @@ func TestBusyDoesNotHideCensorship(t *testing.T) {
 		}
 		return m
 	})
-	w := newWorld(t, setup{
-		Entry: chainBackup(), Plan: []shift{{Ops: 1000}, {Ops: 1}}, Liars: actors{3: censor},
+	w := newTestCluster(t, setup{
+		Entry: chainBackup(), Plan: []clientPlan{{Ops: 1000}, {Ops: 1}}, Liars: adversaries{3: censor},
 		Options: map[string]int64{"delta": int64(10 * hop)},
 	})
 	w.Run(t, 60*hop) // a client panics after five times delta
-	require.Contains(t, w.instances(0), "1 stops: panic")
+	require.Contains(t, w.instanceEvents(0), "1 stops: panic")
 }
 
-// A network that is several times slower than delta costs no switch: the probes measure it.
+// Clients measure the network with probes, so delays of several times delta cause no switch.
 func TestClientsMeasureASlowNetwork(t *testing.T) {
 	all := nodes{0, 1, 2, 3, c0, c0 + 1}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Entry: chainBackup(), Clients: 2, PerClient: 5, Options: map[string]int64{"delta": int64(hop)},
-		Config: faults(slow(2*hop, all, all)),
+		Config: faults(delayLinks(2*hop, all, all)),
 	})
 	w.finish(t, time.Minute)
-	require.Equal(t, map[uint64]int{1: w.Want()}, w.served())
+	require.Equal(t, map[uint64]int{1: w.Want()}, w.commitsByInstance())
 }
 
 // Only the first round through the composition waits for timeouts.
 func TestInstancesAreSkippedWhileAReplicaIsDown(t *testing.T) {
 	for dead := range protocols.NodeID(4) {
 		t.Run(fmt.Sprint(dead), func(t *testing.T) {
-			w := newWorld(t, setup{Entry: aliph(), Clients: 1, PerClient: 40, Config: crash(0, 0, dead)})
+			w := newTestCluster(t, setup{Entry: aliph(), Clients: 1, PerClient: 40, Config: crash(0, 0, dead)})
 			w.finish(t, time.Minute)
-			require.Greater(t, len(w.served()), 4)
+			require.Greater(t, len(w.commitsByInstance()), 4)
 			for _, s := range w.Samples[2:] {
 				require.Less(t, s.Finished.Sub(s.Sent), 50*hop)
 			}
@@ -95,15 +95,15 @@ func TestConditionalPanicDoesNotStopAHealthyInstance(t *testing.T) {
 		env.Multicast(protocols.Replicas(4), &abstract.Panic{Instance: 1})
 		return m
 	})
-	w := newWorld(t, setup{Entry: chainBackup(), Clients: 1, PerClient: 100, Taps: actors{c0: suspicious}})
+	w := newTestCluster(t, setup{Entry: chainBackup(), Clients: 1, PerClient: 100, Taps: adversaries{c0: suspicious}})
 	w.finish(t, time.Minute)
-	require.Equal(t, map[uint64]int{1: 100}, w.served())
+	require.Equal(t, map[uint64]int{1: 100}, w.commitsByInstance())
 }
 
-// With four times as many clients as a Backup serves, few requests are ordered in vain, and every client gets its turn.
-func TestLobbyLimitsWastedRequests(t *testing.T) {
+// With four times as many clients as a Backup's quota, few stale requests are ordered, and every client is served.
+func TestAdmissionQueueLimitsStaleRequests(t *testing.T) {
 	const clients = 128
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Entry:   abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.Quota{First: 32, Growth: 1, Cap: 32})),
 		Clients: clients, PerClient: 2,
 	})

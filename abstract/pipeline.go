@@ -9,59 +9,61 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// noteAppended is the note of an event whose Index is the length of the local history, including the requests that
-// are logged but not executed yet.
+// noteAppended is the note of an event whose Index is the length of the local history, including the requests that are
+// logged but not executed yet.
 const noteAppended = "appended"
 
 const (
 	// maxChunk bounds the signatures of one Env.Check. The host divides them among its cores.
 	maxChunk = 128
-	// maxVerifying bounds the signatures that the host has been asked to verify. Admission uses the same cores, and
-	// would otherwise wait behind a long queue.
+	// maxVerifying bounds the signatures queued at the host. The host authenticates incoming messages on the same
+	// cores, so a long queue would delay them.
 	maxVerifying = 384
-	// maxPending is the number of unexecuted requests at which further requests of clients wait in the queue. It keeps
-	// the abort history short, and the work that Stop has to finish.
+	// maxPending is the number of unexecuted requests at which further client requests are deferred. It limits the
+	// abort history and the work that Stop has to finish.
 	maxPending = 256
 )
 
-// pipeline holds the tail of the local history: batches that are logged and wait for the verification of the signatures
-// in their operations. They are executed in order.
+// pipeline holds the tail of the local history: batches that wait for the verification of the signatures in their
+// operations.
+//
+// Invariant: batches are logged before they enter the pipeline, and are executed in order before the instance stops.
 type pipeline struct {
-	batches  []*pendingBatch
-	requests int                         // in batches
-	latest   map[protocols.NodeID]uint64 // timestamp of each client's last request in batches
+	batches       []*pendingBatch
+	requests      int                         // total number of requests in batches
+	lastTimestamp map[protocols.NodeID]uint64 // timestamp of each client's last request in batches
 
-	chunks    map[uint64]chunk // by the id of Env.Check
-	verifying int              // signatures in chunks
+	chunks    map[uint64]signatureChunk // verifications in progress, keyed by the id passed to Env.Check
+	verifying int                       // total number of signatures in chunks
 	lastID    uint64
 
-	advancing bool // advance is on the stack
+	executing bool // guards executeVerified against reentry
 	flushDue  bool // Instance.Flush waits until batches is empty
 }
 
 type pendingBatch struct {
-	items      []item // without their index
+	items      []historyItem // historyItem.index is not set until execution
 	requests   []protocols.Request
 	onExecuted func([]Done)
 	// verdicts is nil until the verification begins. It is complete when all its checks are answered.
-	verdicts        *smr.Prechecked
-	asked, answered int
+	verdicts             *smr.Prechecked
+	submitted, completed int
 }
 
 func (b *pendingBatch) verified() bool {
-	return b.verdicts != nil && b.answered == len(b.verdicts.Checks())
+	return b.verdicts != nil && b.completed == len(b.verdicts.Checks())
 }
 
-// chunk is the part of a batch's checks that one Env.Check covers.
-type chunk struct {
+// signatureChunk is the part of a batch's checks that one Env.Check covers.
+type signatureChunk struct {
 	batch       *pendingBatch
 	first, size int
 }
 
-// Append logs fresh requests as the next ones of the local history, and has the signatures in their operations verified
-// on other cores. They count for Length, History, Repeated and Fresh at once, and will be in this replica's ABORT, so the
-// caller may pass them on. They are executed after the current handler, at the latest when the instance stops; then
-// onExecuted, which may be nil, is called. It may send messages, but must not append requests or stop the instance.
+// Append logs fresh requests, appends them to the local history, and verifies the signatures in their operations on
+// other cores. Length, History, Repeated and Fresh include them immediately, and they will be in this replica's ABORT,
+// so the caller may forward them. They are executed after the current handler, at the latest when the instance stops.
+// Then onExecuted, if not nil, is called. It may send messages, but must not append requests or stop the instance.
 func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done)) {
 	if len(requests) == 0 {
 		return
@@ -71,10 +73,12 @@ func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done))
 	p.batches, p.requests = append(p.batches, b), p.requests+len(requests)
 	x.verifyAhead()
 	if len(p.batches) > 1 || !b.verified() {
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.number, Index: x.Length(), Note: noteAppended})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, View: x.current.number, Index: x.Length(), Note: noteAppended,
+		})
 	}
 	for _, r := range requests {
-		p.latest[r.Client] = r.Timestamp
+		p.lastTimestamp[r.Client] = r.Timestamp
 	}
 }
 
@@ -89,12 +93,12 @@ func (x *Replica) verifyAhead() {
 			b.verdicts = x.exec.Precheck(b.requests)
 		}
 		checks := b.verdicts.Checks()
-		for b.asked < len(checks) && p.verifying < maxVerifying {
-			size := min(maxChunk, len(checks)-b.asked)
+		for b.submitted < len(checks) && p.verifying < maxVerifying {
+			size := min(maxChunk, len(checks)-b.submitted)
 			p.lastID++
-			p.chunks[p.lastID] = chunk{b, b.asked, size}
-			x.env.Check(p.lastID, checks[b.asked:b.asked+size])
-			b.asked, p.verifying = b.asked+size, p.verifying+size
+			p.chunks[p.lastID] = signatureChunk{b, b.submitted, size}
+			x.env.Check(p.lastID, checks[b.submitted:b.submitted+size])
+			b.submitted, p.verifying = b.submitted+size, p.verifying+size
 		}
 	}
 }
@@ -112,27 +116,27 @@ func (x *Replica) onChecked(m *protocols.Checked) {
 		bad[i] += c.first
 	}
 	c.batch.verdicts.Answer(bad)
-	c.batch.answered, p.verifying = c.batch.answered+c.size, p.verifying-c.size
+	c.batch.completed, p.verifying = c.batch.completed+c.size, p.verifying-c.size
 	x.verifyAhead()
 }
 
-// advance executes the verified batches at the front of the pipeline. It runs at the end of every handler.
-func (x *Replica) advance() {
+// executeVerified executes the verified batches at the front of the pipeline. It runs at the end of every handler.
+func (x *Replica) executeVerified() {
 	p := &x.pipeline
-	if p.advancing {
+	if p.executing {
 		return
 	}
-	p.advancing = true
+	p.executing = true
 	for len(p.batches) > 0 && p.batches[0].verified() {
 		congested := p.requests >= maxPending
 		if x.executeNext() {
-			x.agreed()
+			x.advanceStableCheckpoint()
 		}
 		if congested && p.requests < maxPending {
-			x.release()
+			x.retryDeferred()
 		}
 	}
-	p.advancing = false
+	p.executing = false
 	if p.flushDue && len(p.batches) == 0 {
 		p.flushDue = false
 		x.Later()
@@ -140,9 +144,9 @@ func (x *Replica) advance() {
 	x.notary.Flush()
 }
 
-// drain executes all batches now, and verifies on this lane what has no verdicts yet. It handles no other message
-// meanwhile, so the current instance is the same afterwards.
-func (x *Replica) drain() {
+// drainPipeline executes all batches now, verifying the remaining signatures on this lane. It handles no other message,
+// so the current instance does not change.
+func (x *Replica) drainPipeline() {
 	p := &x.pipeline
 	for len(p.batches) > 0 {
 		x.executeNext()
@@ -152,26 +156,26 @@ func (x *Replica) drain() {
 }
 
 // executeNext executes the oldest batch, and reports whether the history passed a checkpoint.
-func (x *Replica) executeNext() (marked bool) {
+func (x *Replica) executeNext() (tookCheckpoint bool) {
 	p := &x.pipeline
 	b := p.batches[0]
 	p.batches, p.requests = slices.Delete(p.batches, 0, 1), p.requests-len(b.items)
 	for i := range b.items {
-		if e := &b.items[i].Entry; p.latest[e.Client] == e.Timestamp {
-			delete(p.latest, e.Client)
+		if e := &b.items[i].Entry; p.lastTimestamp[e.Client] == e.Timestamp {
+			delete(p.lastTimestamp, e.Client)
 		}
 	}
 	if !b.verified() {
-		b.verdicts = nil // a check without an answer would count as passed
+		b.verdicts = nil // discard partial verdicts, because an unanswered check would count as passed
 	}
-	done, marked := x.executeItems(b.items, b.verdicts)
+	done, tookCheckpoint := x.executeItems(b.items, b.verdicts)
 	if b.onExecuted != nil {
 		b.onExecuted(done)
 	}
-	return marked
+	return tookCheckpoint
 }
 
-// verdictsOf returns the answers of verify to the checks of a request, or nil if verify is nil.
+// verdictsOf applies verify to each signature in a request and returns the verdicts, or nil if verify is nil.
 func (x *Replica) verdictsOf(r *protocols.Request, verify protocols.Verify) *smr.Prechecked {
 	if verify == nil {
 		return nil

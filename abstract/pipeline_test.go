@@ -99,8 +99,9 @@ func (s *slowVerifier) Timeout(t protocols.Timer) {
 	s.Node.Timeout(t)
 }
 
-// signedWorld returns a cluster of signedApp whose verdicts take delay, and its count of signatures verified inline.
-func signedWorld(t *testing.T, s setup, delay func(replica protocols.NodeID) time.Duration) (*world, *int) {
+// newSignedCluster returns a cluster that runs signedApp with delayed verdicts, and a counter of the signatures
+// verified inline.
+func newSignedCluster(t *testing.T, s setup, delay func(replica protocols.NodeID) time.Duration) (*testCluster, *int) {
 	inline, scheme := new(int), netsim.AppSchemeOf(&netsim.Config{Seed: s.Seed + 1, Cluster: cluster.ID})
 	s.Replica = func(c *protocols.Config) []protocols.Node {
 		own := *c
@@ -108,7 +109,7 @@ func signedWorld(t *testing.T, s setup, delay func(replica protocols.NodeID) tim
 		node := s.Entry.NewReplica(&own)[0]
 		return []protocols.Node{&slowVerifier{Node: node, inline: inline, delay: func() time.Duration { return delay(c.Self) }}}
 	}
-	return newWorld(t, s), inline
+	return newTestCluster(t, s), inline
 }
 
 func TestEveryInstanceVerifiesAhead(t *testing.T) {
@@ -122,22 +123,22 @@ func TestEveryInstanceVerifiesAhead(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, inline := signedWorld(t, s, func(protocols.NodeID) time.Duration { return hop })
+			w, inline := newSignedCluster(t, s, func(protocols.NodeID) time.Duration { return hop })
 			w.Finish(t, time.Minute)
 			require.Zero(t, *inline)
 		})
 	}
 }
 
-// With verdicts that take much longer than messages, a request waits for the last f+1 replicas of a chain only, and for
-// one verification in ZLight.
+// Verification takes much longer than a message here. A request waits for f+1 verifications in Chain, and for one in
+// ZLight.
 func TestVerificationOverlapsOrdering(t *testing.T) {
 	const verification = 20 * hop
 	for _, c := range []struct {
 		entry  protocols.Entry
 		serial time.Duration
 	}{{chainBackup(), 3}, {azyzzyva(), 1}} {
-		w, _ := signedWorld(t, setup{Entry: c.entry, F: 2, Clients: 1, PerClient: 3}, func(protocols.NodeID) time.Duration { return verification })
+		w, _ := newSignedCluster(t, setup{Entry: c.entry, F: 2, Clients: 1, PerClient: 3}, func(protocols.NodeID) time.Duration { return verification })
 		w.Finish(t, time.Minute)
 		for _, s := range w.Samples {
 			require.Equal(t, c.serial, s.Finished.Sub(s.Sent)/verification, c.entry.Name)
@@ -153,8 +154,8 @@ func TestUnexecutedRequestsSurviveStopsAndCrashes(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 21))
 			at := func() protocols.Time { return protocols.Time(r.Int64N(int64(200 * hop))) }
 			entry := []protocols.Entry{chainBackup(), chainBackup(), aliph(), azyzzyva()}[seed%4]
-			batch := entry.Instances[len(entry.Instances)-2] + "_batch" // of 1, so that several batches are pending
-			w, _ := signedWorld(t, setup{
+			batch := entry.Instances[len(entry.Instances)-2] + "_batch" // set to 1, so that several batches are pending
+			w, _ := newSignedCluster(t, setup{
 				Entry: entry, Seed: seed, Clients: 4, PerClient: 15,
 				Options: map[string]int64{batch: 1, "checkpoint": 2, "snapshot_every": 2, "delta": int64(20 * hop), "resend": int64(10 * hop)},
 				Config: faults(

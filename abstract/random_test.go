@@ -16,9 +16,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// Messages are lost, duplicated, late and out of order, and one replica does one of the
-// generic attacks. The campaign of 100,000 such schedules, with crashes and Byzantine clients,
-// is edgebft check --protocol aliph --seeds 100000.
+// Messages are lost, duplicated, delayed and reordered, and one replica runs a generic attack. For a longer campaign
+// with crashes and Byzantine clients, run edgebft check --protocol aliph --seeds 100000.
 func TestRandomSchedules(t *testing.T) {
 	seeds := testenv.Size[uint64](10, 60)
 	if testing.Short() {
@@ -42,13 +41,13 @@ func TestRandomSchedules(t *testing.T) {
 		attacks := adversary.All(entry.Messages())
 		a := attacks[r.IntN(len(attacks))]
 		if a.Copies <= 1 {
-			liar := protocols.NodeID(r.IntN(4))
+			attacker := protocols.NodeID(r.IntN(4))
 			options, err := protocols.ResolveOptions(a.Options, nil)
 			require.NoError(t, err)
-			c := &protocols.Config{Cluster: 7, Self: liar, N: 4, F: 1, Replicas: protocols.Replicas(4)}
-			s.Liars = actors{liar: a.New(c, options, protocols.Group{liar})}
+			c := &protocols.Config{Cluster: 7, Self: attacker, N: 4, F: 1, Replicas: protocols.Replicas(4)}
+			s.Liars = adversaries{attacker: a.New(c, options, protocols.Group{attacker})}
 		}
 		t.Logf("seed %d: %s, %s", seed, entry.Name, a.Name)
-		newWorld(t, s).finish(t, time.Hour)
+		newTestCluster(t, s).finish(t, time.Hour)
 	}
 }

@@ -10,267 +10,234 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
+// walState controls the replay and compaction of the write-ahead log.
+//
+// Invariant: while replaying is set, the replica neither appends its records to the log nor compacts it.
+type walState struct {
+	replaying         bool
+	executed          uint64 // requests executed since the process started
+	executedAtSummary uint64 // value of executed at the last compaction
+}
+
 // Start implements protocols.Node. A replica that restarts with its log resumes where it stopped. A replica that lost
-// its log has no record of its earlier replies; see barrier.
+// its log abstains from the instances in which it may have replied (decision 11).
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resend)
 	own := boot.For(env.Path()).Records
-	x.notary = smr.NewNotary(env, x.cfg, x.changes, own, x.speculation())
+	x.notary = smr.NewNotary(env, x.cfg, x.epoch.changes, own, x.speculation())
 	x.exec = x.notary.Executor()
 	if (len(own) == 0 || own[0].Message.Tag() != TagSummary) && !x.notary.Inherit() {
 		return
 	}
-	x.genesis()
+	x.resetHistory()
 	x.transfer = smr.NewTransfer(env, 2*x.opt.resend, func() uint64 {
-		if x.adoption == nil {
+		if x.catchUp.adoption == nil {
 			return 0
 		}
-		return x.adoption.ih.Last().Position
+		return x.catchUp.adoption.history.Last().Position
 	})
 	x.transfer.StoreLarge()
 	lost := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.log
-	x.replaying = true
+	x.wal.replaying = true
 	for _, r := range own {
 		if err := x.replay(r.Message); err != nil {
 			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: err.Error()})
 			return
 		}
 	}
-	x.replaying = false
-	if x.number > 0 && !x.stopped && x.kindOf(x.number).Final {
+	x.wal.replaying = false
+	if x.current.number > 0 && !x.current.stopped && x.inBackup() {
 		x.notary.Final(x.exec.Executed())
 	}
 	if x.exec.Ended() {
-		x.end()
+		x.endEpoch()
 	}
-	if lost { // before anything else is logged: a log with anything in it is no lost one
-		x.barrier.up = true
+	if lost { // log the loss first: after another crash, any other record would make the log look intact
+		x.barrier.polling = true
 		x.log(&LostRecord{})
 	}
-	if x.barrier.up {
-		x.number, x.barrier.answers = 0, make(map[protocols.NodeID]uint64)
+	if x.barrier.polling {
+		x.current.number, x.barrier.peerInstances = 0, make(map[protocols.NodeID]uint64)
 		if len(own) == len(boot.Records) {
-			boot.Kind = protocols.Wiped // to the inner protocol, which has noted nothing yet
+			boot.Kind = protocols.Wiped // the inner protocol has not logged the disk loss yet
 		}
 	}
-	if x.barrier.up || x.barrier.barred > 0 {
+	if x.barrier.polling || x.barrier.barredThrough > 0 {
 		env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: NoteLost})
 	}
-	for _, s := range x.slots { // an inner protocol may have something ordered at once
+	for _, s := range x.instances { // after the replay, because the inner protocol may deliver requests immediately
 		s.Start(env, boot)
 	}
 	x.startRejoin()
-	if x.blank() {
-		x.transfer.Fetch(0, x.changes.Missing.State, x.changes.Missing.Holders)
+	if x.epoch.awaitsInitialState() {
+		x.transfer.Fetch(0, x.epoch.changes.Missing.State, x.epoch.changes.Missing.Holders)
 	}
 	switch {
-	case x.barrier.up:
-		x.askAround()
-	case x.blank():
-	case x.number == 0 && x.barrier.barred == 0: // no record is no promise
-		x.first()
-	case x.number > 0 && !x.stopped:
-		x.announce()
-		x.slot().Begin(true)
-	case x.number > 0:
-		// The next instance begins only with a client's request, and the host must report the replica ready before.
+	case x.barrier.polling:
+		x.pollPeerInstances()
+	case x.epoch.awaitsInitialState():
+	case x.current.number == 0 && x.barrier.barredThrough == 0: // nothing was logged, so the replica has never replied
+		x.startFirstInstance()
+	case x.current.number > 0 && !x.current.stopped:
+		x.emitStarted()
+		x.instance().Begin(true)
+	case x.current.number > 0:
+		// Report the stopped instance, so that the host marks the replica as ready. The next instance may not start
+		// until a client sends a request.
 		env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, View: x.number, Note: noteRestartsStopped,
-			Numbers: protocols.InstanceBegun{Instance: x.number, Out: x.bars(x.number)},
+			Kind: protocols.EventProtocol, View: x.current.number, Note: noteRestartsStopped,
+			Numbers: protocols.InstanceBegun{Instance: x.current.number, Out: x.isBarredFrom(x.current.number)},
 		})
 	}
-	if boot.Kind != protocols.Fresh && !x.barrier.up {
-		env.Multicast(x.cfg.Replicas, &Where{Instance: x.number}) // the others may have gone on
+	if boot.Kind != protocols.Fresh && !x.barrier.polling {
+		env.Multicast(x.cfg.Replicas, &Where{Instance: x.current.number}) // the peers may be in a later instance
 	}
-	if x.stopped {
+	if x.current.stopped {
 		x.scheduleHandover(0)
 	}
 	x.notary.Flush()
 }
 
-// replay repeats what a record of the own log says.
+// replay applies one record of the replica's log.
 func (x *Replica) replay(m protocols.WireMessage) error {
 	switch m := m.(type) {
 	case *smr.StateRecord, *smr.StoredState:
-		return x.goesOn(smr.StateOf(m))
+		return x.restoreEpochState(smr.StateOf(m))
 	case *Summary:
-		return x.resume(m)
+		return x.replaySummary(m)
 	case *InitRecord:
 		if m.Instance == 1 && len(m.Init) == 0 {
-			x.number = 1
+			x.current.number = 1
 			return nil
 		}
-		ih, err := x.proofs.follow(x.env.Auth(), m.Init, x.cfg.F) // it was verified before it was logged
+		// The proof was verified before it was logged.
+		ih, err := x.proofRules.extractVerified(x.env.Auth(), m.Init, x.cfg.F)
 		if err != nil {
 			return err
 		}
 		if len(m.Snapshot) > 0 {
-			if err := x.restore(&ih, smr.Attached(m.Snapshot, smr.Attachment{})); err != nil {
+			if err := x.restoreSnapshot(&ih, smr.Attached(m.Snapshot, smr.Attachment{})); err != nil {
 				return err
 			}
 		}
-		if shared, ok := x.lh.common(x.env.Auth(), &ih); !ok || shared < x.lh.last().Position || shared+uint64(len(m.Bodies)) < ih.Len() {
+		if shared, ok := x.history.commonPrefix(x.env.Auth(), &ih); !ok || shared < x.Stable() ||
+			shared+uint64(len(m.Bodies)) < ih.Len() {
 			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
-		x.take(&ih, m.Bodies, ih.Len())
-		x.number, x.proof, x.streak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
-		x.stopped = x.awaitsBackup()
-		x.begun, x.initDigest, x.initIndex, x.place.fresh = x.lh.len(), x.History(), x.exec.Executed(), 0
-		x.follows()
-		x.place.ordered, x.wentOn = m.Ordered, false
-		clear(x.answers)
+		x.installHistory(&ih, m.Bodies, ih.Len())
+		x.current.number, x.current.proof, x.current.streak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
+		x.current.stopped = x.awaitsBackup()
+		x.current.setInitHistory(x.history.len(), x.History(), x.exec.Executed())
+		x.recordPrecedingBackup()
+		x.backup.cursor = orderCursor{ordered: m.Ordered}
 	case *RestoredRecord:
 		if err := m.History.check(); err != nil {
 			return err
 		}
 		snapshot := smr.Attached(m.Snapshot, m.Attachment)
 		defer snapshot.Release()
-		return x.restore(&m.History, snapshot)
+		return x.restoreSnapshot(&m.History, snapshot)
 	case *ExecutedRecord:
-		x.place.ordered = m.Ordered
+		x.backup.cursor.ordered = m.Ordered
 		requests := make([]*protocols.Request, len(m.Requests))
 		for i := range m.Requests {
 			requests[i] = &m.Requests[i]
 		}
-		if x.kindOf(x.number).Final {
-			x.place.fresh += uint64(len(requests))
+		if x.inBackup() {
+			x.backup.cursor.fresh += uint64(len(requests))
 		}
 		x.execute(requests, nil)
 	case *StoppedRecord:
-		if m.Instance != x.number {
-			x.number, x.proof = m.Instance, m.Init
+		if m.Instance != x.current.number {
+			x.current.number, x.current.proof = m.Instance, m.Init
 		}
-		x.streak = m.Streak
-		x.leave(m)
+		x.current.streak = m.Streak
+		x.recordStop(m)
 	case *StableRecord:
-		x.settle(m.Position, false)
+		x.markStable(m.Position, false)
 	case *LostRecord:
-		x.barrier = barrier{up: m.Barred == 0, barred: m.Barred}
+		x.barrier = diskLossBarrier{polling: m.Barred == 0, barredThrough: m.Barred}
 		if m.Barred == notBarred {
-			x.barrier = barrier{}
+			x.barrier = diskLossBarrier{}
 		}
 	}
 	return nil
 }
 
-// save replaces the log by a summary when it has grown.
-func (x *Replica) save() {
-	if x.executed-x.saved >= x.opt.saveEvery {
-		x.summarize()
+// compactLogIfDue compacts the log every snapshot_every requests.
+func (x *Replica) compactLogIfDue() {
+	if x.wal.executed-x.wal.executedAtSummary >= x.opt.snapshotInterval {
+		x.compactLog()
 	}
 }
 
-func (x *Replica) summarize() {
-	if !x.opt.log || x.replaying || x.exec.Ended() {
+// compactLog replaces the log with a Summary.
+func (x *Replica) compactLog() {
+	if !x.opt.log || x.wal.replaying || x.exec.Ended() {
 		return
 	}
 	x.flushOrdered()
-	base := x.lh.last()
+	base := x.history.lastStable()
 	snapshot, err := x.exec.SnapshotTo(x.env, base.index)
 	if err != nil {
-		x.refuse(protocols.Nobody, err)
+		x.reportSuspect(protocols.Nobody, err)
 		return
 	}
 	s := &Summary{
-		Instance: x.number, Init: x.proof, Stopped: x.stopped, Streak: x.streak, History: x.lh.history(0),
-		Begun: x.begun, Ordered: x.place.ordered, Fresh: x.place.fresh, Barred: x.barrier.barred,
+		Instance: x.current.number, Init: x.current.proof, Stopped: x.current.stopped, Streak: x.current.streak,
+		History: x.history.export(0),
+		Begun:   x.current.initLength, Ordered: x.backup.cursor.ordered, Fresh: x.backup.cursor.fresh,
+		Barred: x.barrier.barredThrough,
 	}
 	s.Snapshot, s.Attachment = snapshot.Attach()
-	for i := base.Position - x.lh.start(); i < uint64(len(x.lh.items)); i++ {
-		s.Bodies = append(s.Bodies, *x.lh.items[i].request)
+	for i := base.Position - x.history.start(); i < uint64(len(x.history.items)); i++ {
+		s.Bodies = append(s.Bodies, *x.history.items[i].request)
 	}
-	for _, b := range x.pipeline.batches { // the summary replaces their records, too
+	for _, b := range x.pipeline.batches { // the summary also replaces the records of unexecuted batches
 		s.Bodies = append(s.Bodies, b.requests...)
 	}
-	for i := range x.former {
-		s.Former = append(s.Former, x.former[i].StoppedInstance)
+	for i := range x.stoppedInstances {
+		s.Former = append(s.Former, x.stoppedInstances[i].StoppedInstance)
 	}
 	x.env.Compact(s)
 	x.notary.Compacted(base.index)
 	snapshot.Release()
-	x.saved = x.executed
+	x.wal.executedAtSummary = x.wal.executed
 }
 
-// resume goes on from a summary.
-func (x *Replica) resume(s *Summary) error {
+// replaySummary restores the replica from a Summary record.
+func (x *Replica) replaySummary(s *Summary) error {
 	if err := s.History.check(); err != nil {
 		return err
 	}
 	snapshot := smr.Attached(s.Snapshot, s.Attachment)
 	defer snapshot.Release()
-	if err := x.restore(&s.History, snapshot); err != nil {
+	if err := x.restoreSnapshot(&s.History, snapshot); err != nil {
 		return err
 	}
-	x.number, x.proof, x.stopped, x.streak = s.Instance, s.Init, s.Stopped, s.Streak
-	x.place, x.barrier.barred = place{s.Ordered, s.Fresh}, s.Barred
+	x.current.number, x.current.proof, x.current.stopped, x.current.streak = s.Instance, s.Init, s.Stopped, s.Streak
+	x.backup.cursor, x.barrier.barredThrough = orderCursor{s.Ordered, s.Fresh}, s.Barred
 	for i := range s.Bodies {
-		x.append(&s.Bodies[i], x.kindOf(x.number).Final && x.lh.len() >= s.Begun)
-		x.markHere()
+		x.executeRecorded(&s.Bodies[i], x.inBackup() && x.history.len() >= s.Begun)
+		x.takeCheckpointIfDue()
 	}
-	x.former = x.former[:0]
+	x.stoppedInstances = x.stoppedInstances[:0]
 	for i := range s.Former {
-		x.former = append(x.former, former{StoppedInstance: s.Former[i], told: x.pause(), crowd: x.gather(&s.Former[i].History)})
+		x.stoppedInstances = append(x.stoppedInstances, retainedInstance{
+			StoppedInstance: s.Former[i], peerResend: x.newResendThrottle(),
+			throttle: x.newAbortThrottle(&s.Former[i].History),
+		})
 	}
-	x.begun, x.begunAt = s.Begun, x.env.Now()
-	if s.Begun >= x.lh.start() {
-		x.initDigest, x.initIndex = x.lh.at(s.Begun)
-		x.follows()
+	x.current.initLength, x.current.startedAt = s.Begun, x.env.Now()
+	if s.Begun >= x.history.start() {
+		x.current.initDigest, x.current.initIndex = x.history.at(s.Begun)
+		x.recordPrecedingBackup()
 	}
-	for i := range x.lh.items {
-		it, position := &x.lh.items[i], x.lh.start()+uint64(i)+1
+	for i := range x.history.items {
+		it, position := &x.history.items[i], x.history.start()+uint64(i)+1
 		if position > s.Begun {
-			x.answers[it.Client] = answer{it.Timestamp, position, it.history}
+			x.current.lastExecuted[it.Client] = replyPosition{it.Timestamp, position, it.history}
 		}
 	}
 	return nil
-}
-
-// barrier keeps a replica that lost its disk out of every instance that it may have taken
-// part in: its forgotten answers may be part of a commit there. 2f+1 others say where they
-// are, with proof. If this replica had begun instance i, f+1 correct replicas signed ABORTs
-// of i-1, one of whom is among those; so it may have begun the one after the latest that it
-// is told of, and none later. Until tryRejoin succeeds it counts among the f faulty. Backup
-// is excepted: what a replica says there follows from the total order alone.
-type barrier struct {
-	up      bool   // nothing is known yet
-	barred  uint64 // the last instance that this replica stays out of
-	answers map[protocols.NodeID]uint64
-}
-
-// bars reports whether this replica has to stay out of an instance.
-func (x *Replica) bars(instance uint64) bool {
-	return x.barrier.up || instance == 0 || instance <= x.barrier.barred && !x.kindOf(instance).Final
-}
-
-func (x *Replica) askAround() {
-	if x.barrier.up {
-		x.env.Multicast(x.cfg.Replicas, &Where{})
-		x.env.SetTimer(x.opt.resend, timerBarrier, 0)
-	}
-}
-
-// onAnswer handles HERE behind the barrier.
-func (x *Replica) onAnswer(from protocols.NodeID, m *Here) {
-	if m.Instance > 1 {
-		if _, err := x.proofs.check(x.env.Auth(), x.env.Path(), m.Init, x.cfg.N, x.cfg.F); err != nil {
-			x.refuse(from, err)
-			return
-		}
-	}
-	x.barrier.answers[from] = m.Instance
-	// 2f+1 with n = 3f+1; with more replicas it takes more to meet one of the f others that
-	// signed beside this one.
-	if len(x.barrier.answers) < x.cfg.N-x.cfg.F {
-		return
-	}
-	latest := uint64(0)
-	for i := range x.cfg.Replicas {
-		latest = max(latest, x.barrier.answers[protocols.NodeID(i)])
-	}
-	x.barrier = barrier{barred: latest + 1}
-	x.log(&LostRecord{Barred: x.barrier.barred})
-	if x.adaptive() && x.number == 0 && latest == 1 {
-		x.Lose(1) // if that is a Backup, no command in the order starts it
-	}
-	x.release()
 }

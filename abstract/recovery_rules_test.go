@@ -18,7 +18,7 @@ func TestRestartKeepsStopAndStableCheckpoint(t *testing.T) {
 	signed := r.abortHistory()
 	r.restart()
 	require.EqualValues(t, 2, r.Stable())
-	require.Equal(t, signed, only[*abstract.Abort](t, r.deliver(c0, requestOf(c0, 1, 4))).History)
+	require.Equal(t, signed, onlySent[*abstract.Abort](t, r.deliver(c0, requestOf(c0, 1, 4))).History)
 	require.EqualValues(t, 3, r.Length())
 }
 
@@ -75,7 +75,7 @@ func TestReplayRejectsInconsistentLog(t *testing.T) {
 	}
 }
 
-// wipedReplica has lost its disk, and the given peers have reported that they are in instance 1.
+// wipedReplica returns a replica that has lost its disk, after the given peers have reported instance 1.
 func wipedReplica(t *testing.T, peers ...protocols.NodeID) *scriptedReplica {
 	r := startReplica(t)
 	r.host.Crash()
@@ -87,7 +87,7 @@ func wipedReplica(t *testing.T, peers ...protocols.NodeID) *scriptedReplica {
 	return r
 }
 
-// serves reports whether the replica executes a request that brings the proof of an instance of Quorum.
+// serves reports whether the replica replies to a request that carries the proof of the given Quorum instance.
 func (r *scriptedReplica) serves(instance uint64) bool {
 	m := requestOf(c0, instance, 1)
 	m.Init = proofFor(instance, emptyHistory(r.t))
@@ -95,7 +95,7 @@ func (r *scriptedReplica) serves(instance uint64) bool {
 }
 
 func TestWipedReplicaNeedsQuorumOfValidReports(t *testing.T) {
-	valid := here(2, emptyHistory(t))
+	valid := hereWithProof(2, emptyHistory(t))
 	for name, c := range map[string]struct {
 		from   protocols.NodeID
 		report *abstract.Here
@@ -119,7 +119,7 @@ func TestWipedReplicaAbstainsAcrossRestarts(t *testing.T) {
 	r.restart()
 	require.False(t, r.serves(1))
 
-	r, next := wipedReplica(t, 0, 2, 3), here(2, emptyHistory(t))
+	r, next := wipedReplica(t, 0, 2, 3), hereWithProof(2, emptyHistory(t))
 	r.restart()
 	r.deliver(0, next)
 	require.Zero(t, r.Number(), "it may have started instance 2 before it lost its disk")

@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// rejoiningReplica lost its disk while its peers were in instance 1. Odd instances are Quorum, and even ones are
-// Backups whose total order the test supplies.
+// rejoiningReplica returns a replica that lost its disk while its peers were in instance 1. Odd instances are Quorum,
+// and even ones are Backups whose total order the test supplies.
 func rejoiningReplica(t *testing.T) *scriptedReplica {
 	final := backup.Over(pbft.Protocol(), backup.DefaultQuota)
 	final.NewInstance = func(*abstract.Replica) abstract.Instance { return abstract.Plain{} }
@@ -26,7 +26,7 @@ func rejoiningReplica(t *testing.T) *scriptedReplica {
 	return r
 }
 
-// recovered reports whether the replica has posted the report of its recovery.
+// recovered reports whether the replica has announced its recovery.
 func (r *scriptedReplica) recovered() bool { return len(r.host.Posts) > 0 }
 
 // order delivers a request of client c0 with the proof of a Backup.
@@ -38,9 +38,10 @@ func firstBody() *abstract.Fetched {
 	return &abstract.Fetched{Requests: []protocols.Request{requestOf(c0, 1, 1).Request}}
 }
 
-// replicaBeforeBackup has recovered by adopting one request as the init history of a Backup that has not started.
+// replicaBeforeBackup returns a replica that has recovered by adopting the one-request init history of a Backup that
+// has not started.
 func replicaBeforeBackup(t *testing.T, instance uint64) (*scriptedReplica, *abstract.Here) {
-	r, proof := rejoiningReplica(t), here(instance, startReplica(t).execute(1).abortHistory())
+	r, proof := rejoiningReplica(t), hereWithProof(instance, startReplica(t).execute(1).abortHistory())
 	r.deliver(0, proof)
 	require.False(t, r.recovered(), "a request is missing")
 	r.deliver(0, firstBody())
@@ -50,14 +51,14 @@ func replicaBeforeBackup(t *testing.T, instance uint64) (*scriptedReplica, *abst
 
 func TestRecoveryBeforeBackupIsDurable(t *testing.T) {
 	for _, instance := range []uint64{2, 4} {
-		for unwritten := range 3 { // the log ends with the init history, the stop and the end of the recovery
+		for unwritten := range 3 { // lose up to two final records: the stop and the end of the recovery
 			r, proof := replicaBeforeBackup(t, instance)
 			r.host.Records = r.host.Records[:len(r.host.Records)-unwritten]
 			r.restart()
 			require.Equal(t, instance-1, r.Number())
 			require.True(t, r.Stopped())
 			require.EqualValues(t, 1, r.Length())
-			require.Equal(t, proof, only[*abstract.Here](t, r.deliver(0, &abstract.Where{})))
+			require.Equal(t, proof, onlySent[*abstract.Here](t, r.deliver(0, &abstract.Where{})))
 			require.Equal(t, unwritten > 0, r.recovered(), "only an incomplete recovery is reported after a restart")
 		}
 	}
@@ -66,8 +67,8 @@ func TestRecoveryBeforeBackupIsDurable(t *testing.T) {
 func TestBackupMayStartWithAnotherHistoryThanTheAdoptedOne(t *testing.T) {
 	r, _ := replicaBeforeBackup(t, 2)
 	r.restart()
-	for timestamp := range uint64(8) { // enough for a summary
-		r.order(timestamp+2, here(2, emptyHistory(t)))
+	for timestamp := range uint64(8) { // enough requests to compact the log
+		r.order(timestamp+2, hereWithProof(2, emptyHistory(t)))
 	}
 	r.restart()
 	require.EqualValues(t, 8, r.Length())
@@ -76,7 +77,7 @@ func TestBackupMayStartWithAnotherHistoryThanTheAdoptedOne(t *testing.T) {
 }
 
 // Releases up to acca9340 ignore the contents of an InitRecord of instance 1.
-func TestRecoveryBeforeFirstBackupSurvivesRollback(t *testing.T) {
+func TestRecoveryBeforeFirstBackupSurvivesDowngrade(t *testing.T) {
 	r, proof := replicaBeforeBackup(t, 2)
 	r.order(2, proof)
 	for _, record := range r.host.Records {
@@ -100,14 +101,14 @@ func TestLateAdoptionDoesNotReopenMissedBackup(t *testing.T) {
 		"same instance":    {fresh, 3, 3},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, proof := c.start(t), here(c.adopted, history)
+			r, proof := c.start(t), hereWithProof(c.adopted, history)
 			if len(r.deliver(0, proof).Sends) == 0 { // only the total order starts a Backup
 				r.order(2, proof)
 			}
-			only[*abstract.Fetch](t, r.host)
+			onlySent[*abstract.Fetch](t, r.host)
 			r.Lose(c.missed)
 			r.deliver(0, firstBody())
-			r.order(3, here(c.missed, history))
+			r.order(3, hereWithProof(c.missed, history))
 			require.Empty(t, scripted.Sent[*abstract.Resp](r.host), "the missed requests come first")
 			require.False(t, r.recovered())
 		})
@@ -136,10 +137,10 @@ func TestRecoveryIgnoresInvalidAborts(t *testing.T) {
 
 func TestRecoveryFollowsOnlyValidProofsOfLaterInstances(t *testing.T) {
 	r, history := rejoiningReplica(t), startReplica(t).execute(1).abortHistory()
-	only[*abstract.Fetch](t, r.deliver(0, here(4, history)))
+	onlySent[*abstract.Fetch](t, r.deliver(0, hereWithProof(4, history)))
 	for name, m := range map[string]*abstract.Here{
-		"earlier instance": here(2, history),
-		"same instance":    here(4, history),
+		"earlier instance": hereWithProof(2, history),
+		"same instance":    hereWithProof(4, history),
 		"incomplete proof": {Instance: 6, Init: proofFor(6, history)[:2]},
 	} {
 		require.Empty(t, r.deliver(2, m).Sends, name)
@@ -151,5 +152,5 @@ func TestPeerPanicIsAnsweredOnlyForValidInstance(t *testing.T) {
 	require.Empty(t, r.deliver(0, &abstract.Panic{}).Sends)
 	require.Empty(t, r.deliver(4, &abstract.Panic{Instance: 1}).Sends, "the sender is not a member")
 	require.False(t, r.Stopped())
-	only[*abstract.Abort](t, r.deliver(0, &abstract.Panic{Instance: 1}))
+	onlySent[*abstract.Abort](t, r.deliver(0, &abstract.Panic{Instance: 1}))
 }

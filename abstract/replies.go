@@ -4,15 +4,15 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Answers collects the RESPs to one request; a Caller clears it by Reset. It commits with need matching replies from
-// different replicas, one of which has the full result.
+// Answers collects the RESPs to one request. The request commits when enough replicas have sent matching replies, at
+// least one with the full result. Call Reset before each request.
 type Answers struct {
-	need  int
-	votes []*Resp // per replica
+	quorum int
+	votes  []*Resp // latest reply of each replica
 }
 
-// NewAnswers returns an empty collection for n replicas.
-func NewAnswers(n, need int) Answers { return Answers{need: need, votes: make([]*Resp, n)} }
+// NewAnswers returns an empty collection for n replicas, which commits with need matching replies.
+func NewAnswers(n, need int) Answers { return Answers{quorum: need, votes: make([]*Resp, n)} }
 
 // Reset discards all answers.
 func (a *Answers) Reset() { clear(a.votes) }
@@ -30,12 +30,13 @@ func (a *Answers) Missing() protocols.Group {
 
 // Add records a replica's RESP to request r in an instance. Only the replica's latest reply counts.
 func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req) Outcome {
-	if m.Instance != r.Instance || m.Timestamp != r.Request.Timestamp || m.Short && len(m.Result) != protocols.DigestSize {
+	if m.Instance != r.Instance || m.Timestamp != r.Request.Timestamp ||
+		m.Short && len(m.Result) != protocols.DigestSize {
 		return Outcome{}
 	}
 	a.votes[from] = m
-	// All answers that agree with this one, and the largest number that any answer has.
-	most, silent := 0, 0
+	// Find the largest group of matching replies.
+	maxMatching, silent := 0, 0
 	var result *Resp
 	for i, v := range a.votes {
 		if v == nil {
@@ -45,14 +46,14 @@ func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req
 		equal := 0
 		var full *Resp
 		for _, w := range a.votes {
-			if w != nil && same(h, v, w) {
+			if w != nil && repliesMatch(h, v, w) {
 				equal++
 				if !w.Short {
 					full = w
 				}
 			}
 		}
-		if most = max(most, equal); equal >= a.need && full != nil && result == nil {
+		if maxMatching = max(maxMatching, equal); equal >= a.quorum && full != nil && result == nil {
 			result = full
 		}
 		if equal+silent == len(a.votes) && i == 0 { // no two answers differ
@@ -62,12 +63,12 @@ func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req
 	if result != nil {
 		return Outcome{Committed: true, Result: result.Result, Position: result.Position, History: result.History}
 	}
-	return Outcome{Hopeless: most+silent < a.need}
+	return Outcome{Hopeless: maxMatching+silent < a.quorum}
 }
 
-// same reports whether two answers agree in everything that a commit needs: the request's
-// place, the history, and the result or its digest.
-func same(h protocols.Hasher, a, b *Resp) bool {
+// repliesMatch reports whether two replies have the same instance, position, history and result. Either result may be a
+// digest.
+func repliesMatch(h protocols.Hasher, a, b *Resp) bool {
 	if a.Instance != b.Instance || a.Position != b.Position || a.History != b.History {
 		return false
 	}

@@ -26,7 +26,7 @@ func TestReplicaExecutesOnlyValidRequests(t *testing.T) {
 	}
 	valid, forged := requestOf(c0, 1, 1), requestOf(c0, 1, 1)
 	forged.Auth[protocols.MACSize] ^= 1
-	only[*abstract.Resp](t, startReplica(t, reconfigurable).deliver(c0, valid))
+	onlySent[*abstract.Resp](t, startReplica(t, reconfigurable).deliver(c0, valid))
 	for name, m := range map[string]*abstract.Req{
 		"invalid MAC":                      forged,
 		"request of another client":        requestOf(c0+1, 1, 1),
@@ -58,7 +58,7 @@ func TestAppendIgnoresEmptyBatch(t *testing.T) {
 
 func TestCheckpointNeedsAllReplicasInTheSameInstance(t *testing.T) {
 	r := startReplica(t).execute(2)
-	m := only[*abstract.Checkpoint](t, r.host)
+	m := onlySent[*abstract.Checkpoint](t, r.host)
 	r.deliver(0, m)
 	r.deliver(2, m)
 	r.deliver(3, &abstract.Checkpoint{Instance: 2, Mark: m.Mark})
@@ -78,10 +78,10 @@ func TestCheckpointBetweenIntervalsIsNotStored(t *testing.T) {
 
 func TestRequestCommittedByBackupIsAnsweredInLaterInstances(t *testing.T) {
 	r := startReplica(t).execute(1)
-	r.deliver(0, here(4, r.abortHistory()))
-	require.EqualValues(t, 3, only[*abstract.Resp](t, r.deliver(c0, &abstract.Panic{Instance: 4, Timestamp: 1})).Instance)
+	r.deliver(0, hereWithProof(4, r.abortHistory()))
+	require.EqualValues(t, 3, onlySent[*abstract.Resp](t, r.deliver(c0, &abstract.Panic{Instance: 4, Timestamp: 1})).Instance)
 	require.False(t, r.Stopped(), "the reply makes the abort unnecessary")
-	require.EqualValues(t, 3, only[*abstract.Resp](t, r.deliver(c0, &probe.Probe{Timestamp: 1})).Instance)
+	require.EqualValues(t, 3, onlySent[*abstract.Resp](t, r.deliver(c0, &probe.Probe{Timestamp: 1})).Instance)
 }
 
 // constantReply is an application that returns the same result for every operation.
@@ -95,56 +95,57 @@ func (a constantReply) Apply(op []byte, verify protocols.Verify) []byte {
 	return a.result
 }
 
-func TestEvictedReplyIsNotRecalled(t *testing.T) {
+func TestEvictedReplyIsNotResent(t *testing.T) {
 	r := startReplica(t, func(r *scriptedReplica) {
 		app := constantReply{r.config.NewApplication(), make([]byte, protocols.MaxOperation)}
 		r.config.NewApplication = func() protocols.Application { return app }
 	}).execute(1)
-	r.deliver(0, here(4, r.abortHistory()))
-	only[*abstract.Resp](t, r.deliver(c0, requestOf(c0, 1, 1)))
+	r.deliver(0, hereWithProof(4, r.abortHistory()))
+	onlySent[*abstract.Resp](t, r.deliver(c0, requestOf(c0, 1, 1)))
 	for i := range protocols.NodeID(smr.MaxReplies / protocols.MaxOperation) {
 		r.Executor().Apply(&requestOf(c0+1+i, 4, 1).Request, nil)
 	}
 	require.Empty(t, scripted.Sent[*abstract.Resp](r.deliver(c0, requestOf(c0, 1, 1))))
 }
 
-// stalled probes the replica for a request that it has not executed.
-func (r *scriptedReplica) stalled(client protocols.NodeID) bool {
-	return only[*probe.Busy](r.t, r.deliver(client, &probe.Probe{Timestamp: 1, Waited: int64(time.Millisecond)})).Stalled
+// reportsStalled probes the replica for an unexecuted request, and returns the Stalled flag of its reply.
+func (r *scriptedReplica) reportsStalled(client protocols.NodeID) bool {
+	return onlySent[*probe.Busy](r.t, r.deliver(client, &probe.Probe{Timestamp: 1, Waited: int64(time.Millisecond)})).Stalled
 }
 
-// waste delivers a request for the stopped instance 1 that is large enough to occupy the link for twice delta.
-func (r *scriptedReplica) waste() {
+// deliverStaleRequest delivers a request for the stopped instance 1 that is large enough to occupy the link for twice
+// delta.
+func (r *scriptedReplica) deliverStaleRequest() {
 	r.deliver(c0+1, authenticated(1, protocols.Request{Client: c0 + 1, Timestamp: 1, Op: make([]byte, 200_000)}))
 }
 
-func TestProbeReportsProgressInTheLobby(t *testing.T) {
+func TestProbeReportsProgressToClientAwaitingAdmission(t *testing.T) {
 	const admitted = 32
 	r := startReplica(t)
-	r.deliver(0, here(4, emptyHistory(t)))
+	r.deliver(0, hereWithProof(4, emptyHistory(t)))
 	for client := c0; client <= c0+admitted; client++ {
 		r.deliver(client, &abstract.Panic{Instance: 1, Timestamp: 1})
 	}
-	require.True(t, r.stalled(c0))
-	require.False(t, r.stalled(c0+admitted))
+	require.True(t, r.reportsStalled(c0))
+	require.False(t, r.reportsStalled(c0+admitted))
 }
 
-func TestProbeReportsProgressAfterWastedRequests(t *testing.T) {
+func TestProbeReportsProgressAfterStaleRequests(t *testing.T) {
 	r := startReplica(t)
-	r.deliver(0, here(4, emptyHistory(t)))
-	require.True(t, r.stalled(c0))
-	r.waste()
-	require.False(t, r.stalled(c0))
+	r.deliver(0, hereWithProof(4, emptyHistory(t)))
+	require.True(t, r.reportsStalled(c0))
+	r.deliverStaleRequest()
+	require.False(t, r.reportsStalled(c0))
 }
 
 func TestLongAbortHistoryGoesToFirstClientsOnly(t *testing.T) {
 	const carriers = 8
 	r, m := startReplica(t).execute(256), &abstract.Panic{Instance: 1, Timestamp: 1}
 	for client := c0 + 1; client <= c0+carriers; client++ {
-		only[*abstract.Abort](t, r.deliver(client, m))
+		onlySent[*abstract.Abort](t, r.deliver(client, m))
 	}
 	require.Empty(t, r.deliver(c0+carriers+1, m).Sends)
-	require.False(t, r.stalled(c0+carriers+1), "the client is queued for the history")
-	require.True(t, r.stalled(c0+1))
-	only[*abstract.Abort](t, r.deliver(c0+1, m)) // a carrier may have lost its copy
+	require.False(t, r.reportsStalled(c0+carriers+1), "the client is queued for the history")
+	require.True(t, r.reportsStalled(c0+1))
+	onlySent[*abstract.Abort](t, r.deliver(c0+1, m)) // a carrier may have lost its copy
 }

@@ -20,9 +20,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// After each scenario world.finish asserts that all operations were answered, that the observer
-// of compositions saw no two histories that contradict each other, and that replaying the
-// order gives the state that the replicas have.
+// After each scenario, testCluster.finish asserts that all operations completed, that no history invariant was
+// violated, and that replaying the order reproduces the replicas' state.
 
 const c0 = protocols.FirstClient
 
@@ -39,8 +38,8 @@ func crash(from time.Duration, length time.Duration, who ...protocols.NodeID) fu
 	}
 }
 
-// slow delays everything from some nodes to others.
-func slow(d time.Duration, from, to nodes) netsim.Fault {
+// delayLinks delays everything from some nodes to others.
+func delayLinks(d time.Duration, from, to nodes) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultDelay, Nodes: from, Peers: to, OneWay: true, Delay: d}
 }
 
@@ -48,13 +47,12 @@ func faults(f ...netsim.Fault) func(*netsim.Config) {
 	return func(c *netsim.Config) { c.Faults = append(c.Faults, f...) }
 }
 
-// One client without faults stays in Quorum: two delays, eight messages, two MAC
-// operations per replica and request.
-func TestQuorumAlone(t *testing.T) {
+// One client without faults stays in Quorum: two delays, eight messages, two MAC operations per replica and request.
+func TestSingleClientStaysInQuorum(t *testing.T) {
 	const requests = 1000
-	w := newWorld(t, setup{Entry: aliph(), Clients: 1, PerClient: requests, Options: map[string]int64{"checkpoint": 4096}})
+	w := newTestCluster(t, setup{Entry: aliph(), Clients: 1, PerClient: requests, Options: map[string]int64{"checkpoint": 4096}})
 	w.finish(t, time.Minute)
-	require.Equal(t, map[uint64]int{1: requests}, w.served())
+	require.Equal(t, map[uint64]int{1: requests}, w.commitsByInstance())
 	stats := w.Sim.Stats()
 	for _, mt := range stats.Types {
 		switch mt.Name {
@@ -74,31 +72,29 @@ func TestQuorumAlone(t *testing.T) {
 	}
 }
 
-// Requests of two clients get to the replicas in opposite orders: nothing commits in
-// Quorum, and both do in Chain.
+// Requests of two clients get to the replicas in opposite orders: nothing commits in Quorum, and both do in Chain.
 func TestContentionMovesToChain(t *testing.T) {
-	w := newWorld(t, setup{Entry: aliph(), Clients: 2, PerClient: 1, Config: faults(slow(hop/2, nodes{c0}, nodes{2, 3}), slow(hop/2, nodes{c0 + 1}, nodes{0, 1}))})
+	w := newTestCluster(t, setup{Entry: aliph(), Clients: 2, PerClient: 1, Config: faults(delayLinks(hop/2, nodes{c0}, nodes{2, 3}), delayLinks(hop/2, nodes{c0 + 1}, nodes{0, 1}))})
 	w.finish(t, time.Minute)
-	require.Equal(t, map[uint64]int{2: 2}, w.served())
+	require.Equal(t, map[uint64]int{2: 2}, w.commitsByInstance())
 }
 
-// With a crashed replica neither Quorum nor Chain commits anything, and Backup more and
-// more.
-func TestCrashedReplica(t *testing.T) {
-	w := newWorld(t, setup{Entry: aliph(), Clients: 2, PerClient: 40, Config: crash(0, 0, 3)})
+// With a crashed replica, neither Quorum nor Chain commits anything, and the Backup's quota doubles each time.
+func TestOnlyBackupCommitsWhileAReplicaIsDown(t *testing.T) {
+	w := newTestCluster(t, setup{Entry: aliph(), Clients: 2, PerClient: 40, Config: crash(0, 0, 3)})
 	w.finish(t, 10*time.Minute)
-	for instance := range w.served() {
+	for instance := range w.commitsByInstance() {
 		require.Zero(t, instance%3, "instance %d committed something", instance)
 	}
-	k := w.quotas(0)
+	k := w.backupLengths(0)
 	require.Greater(t, len(k), 3)
 	for i := range k {
 		require.EqualValues(t, 1<<i, k[i])
 	}
 }
 
-// resigned returns an ABORT with another history and a good signature of the liar.
-func resigned(env protocols.Env, a *abstract.Abort, change func(*abstract.History)) *abstract.Abort {
+// forgeAbort returns a copy of an ABORT with an altered history, validly signed by the sender.
+func forgeAbort(env protocols.Env, a *abstract.Abort, change func(*abstract.History)) *abstract.Abort {
 	c := *a
 	c.History.Entries = append([]abstract.Entry(nil), a.History.Entries...)
 	c.History.Stable = append([]abstract.Mark(nil), a.History.Stable...)
@@ -107,9 +103,9 @@ func resigned(env protocols.Env, a *abstract.Abort, change func(*abstract.Histor
 	return &c
 }
 
-// A replica signs invented, longer and malformed histories, other ones for each client.
-func TestGarbageHistories(t *testing.T) {
-	for liar := range protocols.NodeID(4) {
+// A Byzantine replica signs invented, truncated and malformed histories, which differ between clients.
+func TestForgedAbortHistoriesAreTolerated(t *testing.T) {
+	for attacker := range protocols.NodeID(4) {
 		for _, lie := range []func(to protocols.NodeID, h *abstract.History){
 			func(to protocols.NodeID, h *abstract.History) {
 				for i := range 3 {
@@ -126,11 +122,11 @@ func TestGarbageHistories(t *testing.T) {
 				h.Stable = append(h.Stable, abstract.Mark{Position: h.Len(), State: protocols.Digest{1}})
 			},
 		} {
-			w := newWorld(t, setup{
-				Entry: aliph(), Clients: 3, PerClient: 20, Config: crash(50*time.Millisecond, time.Second, (liar+1)%4),
-				Liars: actors{liar: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w := newTestCluster(t, setup{
+				Entry: aliph(), Clients: 3, PerClient: 20, Config: crash(50*time.Millisecond, time.Second, (attacker+1)%4),
+				Liars: adversaries{attacker: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 					if a, ok := m.(*abstract.Abort); ok && to.IsClient() {
-						return resigned(env, a, func(h *abstract.History) { lie(to, h) })
+						return forgeAbort(env, a, func(h *abstract.History) { lie(to, h) })
 					}
 					return m
 				})},
@@ -140,9 +136,9 @@ func TestGarbageHistories(t *testing.T) {
 	}
 }
 
-// No replica begins an instance with a proof that is none. (An init history that is not
-// what follows cannot be sent at all: replicas compute it from the proof.)
-func TestTamperedProofs(t *testing.T) {
+// No replica starts an instance with an invalid proof. A wrong init history needs no test case, because replicas
+// compute it from the proof.
+func TestTamperedProofsAreRejected(t *testing.T) {
 	for name, tamper := range map[string]func(p []abstract.Abort) []abstract.Abort{
 		"none":             func(p []abstract.Abort) []abstract.Abort { return p },
 		"a signer twice":   func(p []abstract.Abort) []abstract.Abort { return []abstract.Abort{p[0], p[1], p[1]} },
@@ -162,7 +158,7 @@ func TestTamperedProofs(t *testing.T) {
 			return p
 		},
 		"another history": func(p []abstract.Abort) []abstract.Abort { p[0].History.Entries = nil; return p },
-		"another name": func(p []abstract.Abort) []abstract.Abort {
+		"wrong signers": func(p []abstract.Abort) []abstract.Abort {
 			p[0].Replica, p[1].Replica, p[2].Replica = 1, 2, 3
 			return p
 		},
@@ -176,9 +172,9 @@ func TestTamperedProofs(t *testing.T) {
 				sent++
 				return tamper(append([]abstract.Abort(nil), p...))
 			}
-			w := newWorld(t, setup{
+			w := newTestCluster(t, setup{
 				Entry: aliph(), Clients: 1, PerClient: 8, Config: faults(netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(5 * hop), For: 150 * time.Millisecond, Nodes: nodes{c0}, Peers: nodes{3}}),
-				Liars: actors{c0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				Liars: adversaries{c0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 					switch m := m.(type) {
 					case *abstract.Req:
 						c := *m
@@ -204,7 +200,7 @@ func TestTamperedProofs(t *testing.T) {
 }
 
 // A stopped instance answers everything with the same ABORT, and executes nothing.
-func TestStoppedForEver(t *testing.T) {
+func TestStoppedInstanceRepeatsTheSameAbort(t *testing.T) {
 	var aborts [4][]protocols.Digest
 	answer := hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if a, ok := m.(*abstract.Abort); ok && a.Instance == 1 && to == c0 {
@@ -212,10 +208,10 @@ func TestStoppedForEver(t *testing.T) {
 		}
 		return m
 	})
-	w := newWorld(t, setup{
-		Entry: shortBackups(), Clients: 2, PerClient: 20, Taps: actors{0: answer, 1: answer, 2: answer, 3: answer},
-		// The client panics for instance 1 with its fifth request, and goes on asking there.
-		Liars: actors{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w := newTestCluster(t, setup{
+		Entry: shortBackups(), Clients: 2, PerClient: 20, Taps: adversaries{0: answer, 1: answer, 2: answer, 3: answer},
+		// From its fifth request on, the client keeps sending PANICs and requests to instance 1.
+		Liars: adversaries{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if r, ok := m.(*abstract.Req); ok && r.Request.Timestamp >= 5 {
 				env.Send(to, &abstract.Panic{Instance: 1, Timestamp: r.Request.Timestamp, Again: true})
 				again := abstract.Req{Instance: 1, Request: protocols.Request{Client: r.Request.Client, Timestamp: r.Request.Timestamp + 100, Op: r.Request.Op}}
@@ -227,69 +223,68 @@ func TestStoppedForEver(t *testing.T) {
 	})
 	w.finish(t, time.Minute)
 	for i := range aborts {
-		require.GreaterOrEqual(t, len(aborts[i]), 3, "the budget of the client allows three in a row")
+		require.GreaterOrEqual(t, len(aborts[i]), 3, "the client's response budget allows three ABORTs")
 		for _, d := range aborts[i] {
 			require.Equal(t, aborts[i][0], d, "replica %d", i)
 		}
 	}
 }
 
-// An ORDER or CHAIN that comes when its receiver has stopped executes nothing.
-func TestLateOrders(t *testing.T) {
+// An ORDER or CHAIN that arrives after its receiver has stopped is not executed.
+func TestStoppedReplicaIgnoresLateBatches(t *testing.T) {
 	for _, entry := range []protocols.Entry{azyzzyva(), chainBackup()} {
-		w := newWorld(t, setup{Entry: entry, Clients: 3, PerClient: 10, Config: faults(
+		w := newTestCluster(t, setup{Entry: entry, Clients: 3, PerClient: 10, Config: faults(
 			netsim.Fault{Kind: netsim.FaultDelay, At: protocols.Time(20 * hop), For: 2 * time.Second, Nodes: nodes{0}, Peers: nodes{1, 3}, OneWay: true, Delay: 1500 * time.Millisecond})})
 		w.finish(t, 10*time.Minute)
-		require.NotEmpty(t, w.quotas(2), "it switched")
+		require.NotEmpty(t, w.backupLengths(2), "a Backup must have run")
 	}
 }
 
-// begun notes with which histories replicas begin an instance.
-type begun struct {
-	w    *world
-	what map[uint64]map[protocols.Digest]bool
+// initHistoryRecorder records the digests of the init histories with which replicas start each instance.
+type initHistoryRecorder struct {
+	w       *testCluster
+	digests map[uint64]map[protocols.Digest]bool
 }
 
-func (b *begun) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (b *initHistoryRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventProtocol && ev.Path == "" && len(ev.Note) > 6 && ev.Note[:6] == abstract.NoteBegins {
-		if b.what[ev.View] == nil {
-			b.what[ev.View] = make(map[protocols.Digest]bool)
+		if b.digests[ev.View] == nil {
+			b.digests[ev.View] = make(map[protocols.Digest]bool)
 		}
-		b.what[ev.View][b.w.replica(node).History()] = true
+		b.digests[ev.View][b.w.replica(node).History()] = true
 	}
 }
 
-func (b *begun) Finish(protocols.Time) []protocols.Violation { return nil }
+func (b *initHistoryRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// Two clients begin an instance with different histories, h.a and h.b; that one ends
-// too, and all three are there in the end.
-func TestDifferentInitHistories(t *testing.T) {
-	b := &begun{what: make(map[uint64]map[protocols.Digest]bool)}
+// Two clients start an instance with different histories, h.a and h.b. That instance aborts too, and h, a and b all
+// commit eventually.
+func TestDifferentInitHistoriesLoseNoRequest(t *testing.T) {
+	b := &initHistoryRecorder{digests: make(map[uint64]map[protocols.Digest]bool)}
 	at := protocols.Time(20 * hop)
 	after := func(f netsim.Fault) netsim.Fault { f.At, f.For = at, 250*time.Millisecond; return f }
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Entry:   abstract.Compose("q-q-backup", "", "", quorum.Kind(), quorum.Kind(), backup.Over(pbft.Protocol(), backup.DefaultQuota)),
-		Plan:    []shift{{Ops: 6}, {Begin: 21 * hop, Ops: 1}, {Begin: 21 * hop, Ops: 1}},
+		Plan:    []clientPlan{{Ops: 6}, {Begin: 21 * hop, Ops: 1}, {Begin: 21 * hop, Ops: 1}},
 		Options: map[string]int64{"delta": int64(20 * time.Millisecond)},
 		Config: func(c *netsim.Config) {
 			c.Observers = append(c.Observers, b)
 			c.Faults = append(c.Faults,
-				after(slow(hop/2, nodes{c0 + 1}, nodes{2, 3})), after(slow(hop/2, nodes{c0 + 2}, nodes{0, 1})),
-				after(slow(100*time.Millisecond, nodes{3}, nodes{c0 + 1})), after(slow(100*time.Millisecond, nodes{0}, nodes{c0 + 2})))
+				after(delayLinks(hop/2, nodes{c0 + 1}, nodes{2, 3})), after(delayLinks(hop/2, nodes{c0 + 2}, nodes{0, 1})),
+				after(delayLinks(100*time.Millisecond, nodes{3}, nodes{c0 + 1})), after(delayLinks(100*time.Millisecond, nodes{0}, nodes{c0 + 2})))
 		},
 	})
 	b.w = w
 	w.finish(t, time.Minute)
-	require.Equal(t, 6, w.served()[1])
-	require.Greater(t, len(b.what[2]), 1, "instance 2 began with one history only: %v", w.instances(0))
+	require.Equal(t, 6, w.commitsByInstance()[1])
+	require.Greater(t, len(b.digests[2]), 1, "instance 2 began with one history only: %v", w.instanceEvents(0))
 }
 
-// A replica in the middle of a chain alters an operation and authenticates that, as far
-// as its own keys go.
-func TestAlteredOperation(t *testing.T) {
+// A middle replica of the chain alters an operation and recomputes its own MACs.
+func TestChainRejectsAlteredOperation(t *testing.T) {
 	const f, n, self = 2, 7, 3
 	altered := 0
-	w := newWorld(t, setup{F: f, Entry: chainBackup(), Clients: 2, PerClient: 10, Liars: actors{self: hook(
+	w := newTestCluster(t, setup{F: f, Entry: chainBackup(), Clients: 2, PerClient: 10, Liars: adversaries{self: hook(
 		func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			c, ok := m.(*chain.Chain)
 			if !ok || c.Position < 4 {
@@ -301,40 +296,39 @@ func TestAlteredOperation(t *testing.T) {
 			r := lie.Items[0].Request.Request.Clone()
 			r.Op = append(append([]byte(nil), r.Op...), 1)
 			lie.Items[0].Request.Request = *r
-			return remade(env, &lie, n, f)
+			return reauthenticate(env, &lie, n, f)
 		})}})
 	w.finish(t, 10*time.Minute)
 	require.NotZero(t, altered)
-	require.NotEmpty(t, w.quotas(0), "it switched")
+	require.NotEmpty(t, w.backupLengths(0), "a Backup must have run")
 }
 
-// remade replaces the sender's own MACs in a chain authenticator by those over the present
-// content.
-func remade(env protocols.Env, c *chain.Chain, n, f int) *chain.Chain {
+// reauthenticate recomputes the sender's MACs in the chain authenticator for the altered message.
+func reauthenticate(env protocols.Env, c *chain.Chain, n, f int) *chain.Chain {
 	self := int(env.Self())
 	c.MACs = append([]byte(nil), c.MACs...)
 	at := 0
 	for to := self + 1; to <= min(self+f+1, n-1); to++ {
-		at += (self - max(0, to-f-1)) * protocols.MACSize // those of others
+		at += (self - max(0, to-f-1)) * protocols.MACSize // skip the predecessors' MACs
 		copy(c.MACs[at:], env.Auth().MACs(chain.TagChain, protocols.Group{protocols.NodeID(to)}, c.Digest(env.Auth())))
 		at += protocols.MACSize
 	}
 	return c
 }
 
-// The tail answers something else than was executed.
-func TestLyingTail(t *testing.T) {
-	lies := 0
-	w := newWorld(t, setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Liars: actors{3: hook(
+// The tail replies with a forged result.
+func TestClientRejectsForgedReplyOfTail(t *testing.T) {
+	forgeries := 0
+	w := newTestCluster(t, setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Liars: adversaries{3: hook(
 		func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			r, ok := m.(*chain.Resp)
 			if !ok {
 				return m
 			}
-			lies++
+			forgeries++
 			c := *r
 			c.Result = []byte("a lie")
-			// Its own MAC is good; that of the replica before it is not over this result.
+			// The tail's MAC is valid, but its predecessor's MAC covers the real result.
 			auth := env.Auth()
 			d := auth.Digest(c.Result)
 			b := binary.BigEndian.AppendUint64(nil, c.Instance)
@@ -346,15 +340,15 @@ func TestLyingTail(t *testing.T) {
 			return &c
 		})}})
 	w.finish(t, 10*time.Minute)
-	require.NotZero(t, lies)
-	for instance := range w.served() {
-		require.Zero(t, instance%2, "a chain with a lying tail committed something")
+	require.NotZero(t, forgeries)
+	for instance := range w.commitsByInstance() {
+		require.Zero(t, instance%2, "Chain committed despite a forged reply")
 	}
 }
 
-// The head executes the fifth request, tells nobody, and is gone.
-func TestHeadCrashesWithARequest(t *testing.T) {
-	w := newWorld(t, setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Taps: actors{0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+// The head executes the fifth request and crashes before forwarding it.
+func TestRequestCommitsAfterHeadCrashesBeforeForwarding(t *testing.T) {
+	w := newTestCluster(t, setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Taps: adversaries{0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if c, ok := m.(*chain.Chain); ok && c.Position >= 4 {
 			return nil
 		}
@@ -367,11 +361,11 @@ func TestHeadCrashesWithARequest(t *testing.T) {
 	require.Len(t, w.Samples, 4)
 	require.NoError(t, w.Sim.Crash(0))
 	w.finish(t, 10*time.Minute)
-	require.Equal(t, 4, w.served()[1])
+	require.Equal(t, 4, w.commitsByInstance()[1])
 }
 
-// A Backup commits exactly k fresh requests, whatever the clients bring, and all replicas
-// sign the same history of it.
+// A Backup commits exactly k fresh requests, whichever proofs the clients carry, and all replicas sign the same
+// history.
 func TestBackupCommitsExactlyK(t *testing.T) {
 	quota := backup.Quota{First: 4, Growth: 1, Cap: 4}
 	signed := make(map[uint64]abstract.History)
@@ -384,14 +378,14 @@ func TestBackupCommitsExactlyK(t *testing.T) {
 		}
 		return m
 	})
-	w := newWorld(t, setup{
-		Taps: actors{0: same, 1: same, 2: same, 3: same}, Options: map[string]int64{"checkpoint": 4},
+	w := newTestCluster(t, setup{
+		Taps: adversaries{0: same, 1: same, 2: same, 3: same}, Options: map[string]int64{"checkpoint": 4},
 		Entry: abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), quota)), Clients: 3, PerClient: 30,
-		Config: faults(slow(hop/2, nodes{c0}, nodes{2, 3}), slow(hop/2, nodes{c0 + 1}, nodes{0, 1}), slow(5*hop, nodes{3}, nodes{c0}), slow(5*hop, nodes{0}, nodes{c0 + 1})),
+		Config: faults(delayLinks(hop/2, nodes{c0}, nodes{2, 3}), delayLinks(hop/2, nodes{c0 + 1}, nodes{0, 1}), delayLinks(5*hop, nodes{3}, nodes{c0}), delayLinks(5*hop, nodes{0}, nodes{c0 + 1})),
 	})
 	w.finish(t, 10*time.Minute)
 	for i := range w.N {
-		k := w.quotas(protocols.NodeID(i))
+		k := w.backupLengths(protocols.NodeID(i))
 		require.NotEmpty(t, k)
 		for j := range k {
 			require.EqualValues(t, 4, k[j], "replica %d: %v", i, k)
@@ -400,11 +394,11 @@ func TestBackupCommitsExactlyK(t *testing.T) {
 }
 
 // The primary of the protocol inside a Backup is silent.
-func TestSilentPrimaryInABackup(t *testing.T) {
-	w := newWorld(t, setup{
+func TestBackupReplacesSilentPrimary(t *testing.T) {
+	w := newTestCluster(t, setup{
 		Entry:   abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.Quota{First: 4, Growth: 1, Cap: 4})),
-		Clients: 3, PerClient: 10, Liars: actors{0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-			if m.Tag()>>8 == 0x02 { // of PBFT
+		Clients: 3, PerClient: 10, Liars: adversaries{0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if m.Tag()>>8 == 0x02 { // a PBFT message
 				return nil
 			}
 			return m
@@ -413,68 +407,69 @@ func TestSilentPrimaryInABackup(t *testing.T) {
 	w.finish(t, 10*time.Minute)
 	stats := w.Sim.Stats()
 	require.NotZero(t, stats.Type("NEW-VIEW").Sent)
-	k := w.quotas(1)
+	k := w.backupLengths(1)
 	require.NotEmpty(t, k)
 	for j := range k {
 		require.EqualValues(t, 4, k[j])
 	}
 }
 
-// The number k doubles up to its cap while a replica is down; when it is back the fast instances
-// serve again, and k begins anew.
-func TestRepair(t *testing.T) {
-	w := newWorld(t, setup{
+// The quota doubles up to its cap while a replica is down. After it recovers, Quorum commits again and the quota
+// returns to 1.
+func TestQuotaResetsAfterReplicaRecovers(t *testing.T) {
+	w := newTestCluster(t, setup{
 		Entry:   abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.Quota{First: 1, Growth: 2, Cap: 16})),
 		Clients: 1, PerClient: 400, Options: map[string]int64{"checkpoint": 8, "delta": int64(10 * time.Millisecond)}, Config: crash(0, 0, 3),
 	})
 	for len(w.Samples) < 200 {
 		require.NoError(t, w.Sim.Run(w.Sim.Now().Add(10*time.Millisecond)))
 	}
-	k := w.quotas(0)
+	k := w.backupLengths(0)
 	require.Equal(t, []uint64{1, 2, 4, 8, 16, 16, 16, 16, 16, 16}, k[:10])
-	for instance := range w.served() {
+	for instance := range w.commitsByInstance() {
 		require.Zero(t, instance%2)
 	}
 	require.NoError(t, w.Sim.Inject(netsim.Fault{Kind: netsim.FaultRecover, At: w.Sim.Now(), Nodes: nodes{3}}))
-	for w.served()[w.replica(0).Number()] < 20 || w.replica(0).Number()%2 == 0 { // Quorum serves
+	// Run until a Quorum instance has committed 20 requests.
+	for w.commitsByInstance()[w.replica(0).Number()] < 20 || w.replica(0).Number()%2 == 0 {
 		require.NoError(t, w.Sim.Run(w.Sim.Now().Add(10*time.Millisecond)))
 	}
-	before := len(w.quotas(0))
+	before := len(w.backupLengths(0))
 	require.NoError(t, w.Sim.Crash(3))
 	w.finish(t, 10*time.Minute)
-	require.Greater(t, len(w.quotas(0)), before)
-	require.EqualValues(t, 1, w.quotas(0)[before])
+	require.Greater(t, len(w.backupLengths(0)), before)
+	require.EqualValues(t, 1, w.backupLengths(0)[before])
 }
 
-// Load of 1, 10, 50 and 1 clients, with requests of all sizes, goes from Quorum to Chain
-// and by one request of a Backup back to Quorum.
+// As the load changes from 1 to 10, 50 and 1 clients, Aliph switches from Quorum to Chain, and returns to Quorum
+// through a Backup of at most one request.
 func TestLoadDecidesTheInstance(t *testing.T) {
-	plan := []shift{{Ops: 4000}}
+	plan := []clientPlan{{Ops: 4000}}
 	for i := range 49 {
 		begin := 100 * time.Millisecond
 		if i >= 9 {
 			begin = 500 * time.Millisecond
 		}
-		plan = append(plan, shift{Begin: begin, Ops: 100})
+		plan = append(plan, clientPlan{Begin: begin, Ops: 100})
 	}
-	w := newWorld(t, setup{Entry: aliph(), Plan: plan, OpBytes: 4096})
+	w := newTestCluster(t, setup{Entry: aliph(), Plan: plan, OpBytes: 4096})
 	w.finish(t, 10*time.Minute)
-	served := w.served()
+	served := w.commitsByInstance()
 	require.Greater(t, served[1], 20)
 	require.Greater(t, served[2], 4900)
 	require.LessOrEqual(t, served[3], 1)
 	require.Greater(t, served[4], 1000)
-	require.EqualValues(t, 4, w.replica(0).Number(), "no oscillation: %v", w.instances(0))
-	require.Contains(t, w.instances(0), "2 stops: low load")
-	for _, k := range w.quotas(0) {
+	require.EqualValues(t, 4, w.replica(0).Number(), "no oscillation: %v", w.instanceEvents(0))
+	require.Contains(t, w.instanceEvents(0), "2 stops: low load")
+	for _, k := range w.backupLengths(0) {
 		require.LessOrEqual(t, k, uint64(1))
 	}
 }
 
 // A client panics in every instance with every request.
-func TestPanickingClient(t *testing.T) {
+func TestPanickingClientDoesNotBlockOthers(t *testing.T) {
 	for _, entry := range []protocols.Entry{aliph(), azyzzyva()} {
-		w := newWorld(t, setup{Entry: entry, Clients: 4, PerClient: 50, Liars: actors{c0: hook(
+		w := newTestCluster(t, setup{Entry: entry, Clients: 4, PerClient: 50, Liars: adversaries{c0: hook(
 			func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if r, ok := m.(*abstract.Req); ok {
 					for id := range protocols.NodeID(4) {
@@ -487,32 +482,32 @@ func TestPanickingClient(t *testing.T) {
 	}
 }
 
-// A primary of ZLight gives one place to different requests.
-func TestEquivocatingPrimary(t *testing.T) {
-	lies := 0
-	w := newWorld(t, setup{Entry: azyzzyva(), Clients: 2, PerClient: 10, Liars: actors{0: hook(
+// ZLight's primary assigns the same position to different requests.
+func TestZLightAbortsWhenPrimaryEquivocates(t *testing.T) {
+	forgeries := 0
+	w := newTestCluster(t, setup{Entry: azyzzyva(), Clients: 2, PerClient: 10, Liars: adversaries{0: hook(
 		func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			o, ok := m.(*zlight.Order)
 			if !ok || to != 1 || len(o.Requests) < 2 {
 				return m
 			}
-			lies++
+			forgeries++
 			c := *o
 			c.Requests = []abstract.Req{o.Requests[1], o.Requests[0]}
 			return &c
 		})}})
 	w.finish(t, 10*time.Minute)
-	require.NotZero(t, lies)
-	require.Zero(t, w.served()[1])
+	require.NotZero(t, forgeries)
+	require.Zero(t, w.commitsByInstance()[1])
 }
 
-// A client asks a new instance for a request of the init history, once as it was and once
-// with another operation: the primary passes both on and lies to nobody.
-func TestTwoBodiesOfAnExecutedRequest(t *testing.T) {
+// A Byzantine client retransmits a request of the init history twice, once with a different operation. The correct
+// primary relays both, which must not count as equivocation.
+func TestRelayingConflictingRetransmissionsIsNotEquivocation(t *testing.T) {
 	again := 0
-	w := newWorld(t, setup{
-		Entry: azyzzyva(), Plan: []shift{{Ops: 10}, {Begin: 5 * time.Second, Ops: 10}}, Config: crash(0, time.Second, 3),
-		Liars: actors{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w := newTestCluster(t, setup{
+		Entry: azyzzyva(), Plan: []clientPlan{{Ops: 10}, {Begin: 5 * time.Second, Ops: 10}}, Config: crash(0, time.Second, 3),
+		Liars: adversaries{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if p, ok := m.(*abstract.Panic); ok && p.Timestamp == 0 {
 				return nil // instance 3 has to begin although a replica is down
 			}
@@ -529,7 +524,7 @@ func TestTwoBodiesOfAnExecutedRequest(t *testing.T) {
 			}
 			return m
 		})},
-		Taps: actors{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: adversaries{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if o, ok := m.(*zlight.Order); ok && o.Again && to == 1 {
 				again++
 			}
@@ -540,8 +535,8 @@ func TestTwoBodiesOfAnExecutedRequest(t *testing.T) {
 	require.Equal(t, 2, again)
 }
 
-// The primary of ZLight is silent, or leaves a place out.
-func TestStalledPrimary(t *testing.T) {
+// ZLight's primary is silent or skips a position.
+func TestZLightAbortsWhenPrimaryStalls(t *testing.T) {
 	for _, lie := range []func(o *zlight.Order) protocols.WireMessage{
 		func(*zlight.Order) protocols.WireMessage { return nil },
 		func(o *zlight.Order) protocols.WireMessage {
@@ -550,7 +545,7 @@ func TestStalledPrimary(t *testing.T) {
 			return &c
 		},
 	} {
-		w := newWorld(t, setup{Entry: azyzzyva(), Clients: 2, PerClient: 10, Liars: actors{0: hook(
+		w := newTestCluster(t, setup{Entry: azyzzyva(), Clients: 2, PerClient: 10, Liars: adversaries{0: hook(
 			func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if o, ok := m.(*zlight.Order); ok {
 					return lie(o)
@@ -558,20 +553,20 @@ func TestStalledPrimary(t *testing.T) {
 				return m
 			})}})
 		w.finish(t, 10*time.Minute)
-		for instance := range w.served() {
+		for instance := range w.commitsByInstance() {
 			require.Zero(t, instance%2)
 		}
 	}
 }
 
-// Replicas stop while they know of different checkpoints as stable, one has missed
-// requests, and another one gives it wrong bodies.
-func TestAbortAtACheckpoint(t *testing.T) {
+// Replicas stop with different stable checkpoints. One has missed requests, and a Byzantine peer sends it forged
+// bodies.
+func TestSwitchToleratesDifferentStableCheckpoints(t *testing.T) {
 	for seed := range uint64(10) {
 		from := protocols.Time(5 + seed)
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			Entry: azyzzyva(), Seed: seed, Clients: 3, PerClient: 40, Options: map[string]int64{"checkpoint": 4},
-			Liars: actors{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			Liars: adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if f, ok := m.(*abstract.Fetched); ok {
 					c := abstract.Fetched{}
 					for i := range f.Requests {
@@ -589,33 +584,33 @@ func TestAbortAtACheckpoint(t *testing.T) {
 			),
 		})
 		w.finish(t, 10*time.Minute)
-		require.NotEmpty(t, w.quotas(2), "it switched")
+		require.NotEmpty(t, w.backupLengths(2), "a Backup must have run")
 	}
 }
 
-// With more than f liars the invariants break, and the observer notices. Two replicas
-// deny what was committed.
-func TestTwoLiarsBreakIt(t *testing.T) {
+// Two Byzantine replicas, more than f, omit committed requests from their ABORTs. The checker must report the
+// violation.
+func TestCheckerDetectsViolationWithTwoByzantineReplicas(t *testing.T) {
 	deny := hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if a, ok := m.(*abstract.Abort); ok {
-			return resigned(env, a, func(h *abstract.History) { h.Entries = nil })
+			return forgeAbort(env, a, func(h *abstract.History) { h.Entries = nil })
 		}
 		return m
 	})
-	w := newWorld(t, setup{Entry: quorumBackup(), Plan: []shift{{Ops: 100}, {Begin: 50 * hop, Ops: 10}}, Liars: actors{2: deny, 3: deny}})
+	w := newTestCluster(t, setup{Entry: quorumBackup(), Plan: []clientPlan{{Ops: 100}, {Begin: 50 * hop, Ops: 10}}, Liars: adversaries{2: deny, 3: deny}})
 	require.NoError(t, w.Sim.Run(protocols.Time(10*time.Second)))
-	require.Contains(t, broken(w.Sim.Finish()), abstract.AbortOrder)
+	require.Contains(t, violatedInvariants(w.Sim.Finish()), abstract.AbortOrder)
 }
 
-func broken(v []protocols.Violation) (names []string) {
+func violatedInvariants(v []protocols.Violation) (names []string) {
 	for i := range v {
 		names = append(names, v[i].Invariant)
 	}
 	return names
 }
 
-// Of many clients whose instance ends a few carry its history to the next one, whatever kind
-// that is; the others hear where the replicas are.
+// When an instance with many clients stops, only a few carry the proof to the next instance, of any kind. The others
+// follow HERE.
 func TestFewClientsCarryTheProof(t *testing.T) {
 	const clients = 100
 	carriers, seen := make(map[uint64]map[protocols.NodeID]bool), make(map[uint64]map[protocols.NodeID]bool)
@@ -642,11 +637,11 @@ func TestFewClientsCarryTheProof(t *testing.T) {
 		}
 		return m
 	})
-	taps := actors{}
+	taps := adversaries{}
 	for i := range protocols.NodeID(clients) {
 		taps[c0+i] = note
 	}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Entry: azyzzyva(), Clients: clients, PerClient: 6, Taps: taps, Config: crash(8*hop, 0, 3),
 		Options: map[string]int64{"checkpoint": 4096},
 	})
@@ -655,30 +650,30 @@ func TestFewClientsCarryTheProof(t *testing.T) {
 	for i, who := range carriers {
 		require.LessOrEqual(t, len(who), 24, "instance %d, which %d clients asked", i, len(seen[i]))
 	}
-	require.Greater(t, len(seen[2]), 32, "the carriers, and the first group of the lobby")
+	require.Greater(t, len(seen[2]), 32, "the carriers, and the first admitted group")
 	require.NotEmpty(t, carriers[2])
 }
 
-// A client that was away while instances came and went goes to the present one at once, on the
-// word of f+1 replicas; one liar does not keep it from that, and does not lead it astray.
-func TestLateClientGoesToThePresentInstance(t *testing.T) {
+// A client that has missed several instances skips to the one that f+1 replicas report. One Byzantine replica can
+// neither block nor mislead it.
+func TestLateClientSkipsToTheCurrentInstance(t *testing.T) {
 	asked := make(map[uint64]bool)
-	w := newWorld(t, setup{
-		Entry: azyzzyva(), Plan: []shift{{Ops: 200}, {Begin: time.Minute, Ops: 1}},
-		Taps: actors{c0 + 1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w := newTestCluster(t, setup{
+		Entry: azyzzyva(), Plan: []clientPlan{{Ops: 200}, {Begin: time.Minute, Ops: 1}},
+		Taps: adversaries{c0 + 1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if r, ok := m.(*abstract.Req); ok {
 				asked[r.Instance] = true
 			}
 			return m
 		})},
-		Liars: actors{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Liars: adversaries{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *abstract.Resp:
-				if m.Instance%2 == 1 { // no ZLight serves
+				if m.Instance%2 == 1 { // prevent commits in ZLight
 					return nil
 				}
 			case *abstract.Here:
-				if to == c0+1 { // the first answer that it gets
+				if to == c0+1 { // the late client receives this HERE first
 					return &abstract.Here{Instance: m.Instance + 100}
 				}
 			}
@@ -686,12 +681,12 @@ func TestLateClientGoesToThePresentInstance(t *testing.T) {
 		})},
 	})
 	require.True(t, w.Answered(t, time.Minute, 200))
-	present := w.replica(1).Number()
-	require.Greater(t, present, uint64(6))
+	current := w.replica(1).Number()
+	require.Greater(t, current, uint64(6))
 	w.finish(t, 10*time.Minute)
 	require.True(t, asked[1])
-	for i := uint64(2); i < present; i++ {
-		require.False(t, asked[i], "it asked instance %d on its way to %d", i, present)
+	for i := uint64(2); i < current; i++ {
+		require.False(t, asked[i], "the client contacted instance %d on its way to %d", i, current)
 	}
-	require.False(t, asked[present+100])
+	require.False(t, asked[current+100])
 }

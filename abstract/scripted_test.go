@@ -91,7 +91,7 @@ func (r *scriptedReplica) stabilize() *scriptedReplica { return r.execute(2).con
 
 // confirmCheckpoint has all peers confirm the checkpoint that the replica has just sent.
 func (r *scriptedReplica) confirmCheckpoint() *scriptedReplica {
-	mark := only[*abstract.Checkpoint](r.t, r.host).Mark
+	mark := onlySent[*abstract.Checkpoint](r.t, r.host).Mark
 	for _, peer := range (nodes{0, 2, 3}) {
 		r.deliver(peer, &abstract.Checkpoint{Instance: r.Number(), Mark: mark})
 	}
@@ -101,11 +101,11 @@ func (r *scriptedReplica) confirmCheckpoint() *scriptedReplica {
 
 // abortHistory stops the current instance and returns the history that the replica signs.
 func (r *scriptedReplica) abortHistory() abstract.History {
-	return only[*abstract.Abort](r.t, r.deliver(c0, &abstract.Panic{Instance: r.Number(), Timestamp: 1000, Again: true})).History
+	return onlySent[*abstract.Abort](r.t, r.deliver(c0, &abstract.Panic{Instance: r.Number(), Timestamp: 1000, Again: true})).History
 }
 
-// only returns the one sent message of a type.
-func only[M protocols.WireMessage](t *testing.T, h *scripted.Host) M {
+// onlySent requires that exactly one message of type M was sent, and returns it.
+func onlySent[M protocols.WireMessage](t *testing.T, h *scripted.Host) M {
 	t.Helper()
 	sent := scripted.Sent[M](h)
 	require.Len(t, sent, 1)
@@ -143,7 +143,7 @@ func proofFor(instance uint64, h abstract.History) []abstract.Abort {
 	return proof
 }
 
-func here(instance uint64, h abstract.History) *abstract.Here {
+func hereWithProof(instance uint64, h abstract.History) *abstract.Here {
 	return &abstract.Here{Instance: instance, Init: proofFor(instance, h)}
 }
 

@@ -36,7 +36,7 @@ func TestBeginsRequiresProofForThatBackup(t *testing.T) {
 }
 
 func TestReasonNeedsWeakQuorum(t *testing.T) {
-	r, m := startReplica(t), here(2, emptyHistory(t))
+	r, m := startReplica(t), hereWithProof(2, emptyHistory(t))
 	m.Init[0].Reason = abstract.LowLoad
 	sign(&m.Init[0])
 	r.deliver(0, m)
@@ -48,29 +48,29 @@ func TestPanicRequiresProofForItsInstance(t *testing.T) {
 	r, proof := startReplica(t), proofFor(2, emptyHistory(t))
 	require.Empty(t, r.deliver(c0, &abstract.Panic{Instance: 4, Timestamp: 1, Init: proof}).Sends)
 	require.False(t, r.Stopped())
-	only[*abstract.Abort](t, r.deliver(c0, &abstract.Panic{Instance: 2, Timestamp: 1, Init: proof}))
+	onlySent[*abstract.Abort](t, r.deliver(c0, &abstract.Panic{Instance: 2, Timestamp: 1, Init: proof}))
 }
 
 func TestConditionalPanicAppliesToFastInstancesOnly(t *testing.T) {
 	r := startReplica(t)
-	r.deliver(0, here(4, emptyHistory(t)))
+	r.deliver(0, hereWithProof(4, emptyHistory(t)))
 	require.Empty(t, r.deliver(c0, &abstract.Panic{Instance: 0}).Sends)
 	require.Empty(t, r.deliver(c0, &abstract.Panic{Instance: 3}).Sends)
-	only[*abstract.Here](t, r.deliver(c0, &abstract.Panic{Instance: 2}))
+	onlySent[*abstract.Here](t, r.deliver(c0, &abstract.Panic{Instance: 2}))
 }
 
 func TestPanicOfQueuedClientIsDeferred(t *testing.T) {
-	start := here(2, emptyHistory(t))
+	start := hereWithProof(2, emptyHistory(t))
 	for name, prepare := range map[string]func(*scriptedReplica){
 		"recent stable checkpoint":         func(r *scriptedReplica) { r.deliver(0, start); r.stabilize() },
-		"wasted requests before the start": func(r *scriptedReplica) { r.Stop(abstract.Panicked); r.waste() },
+		"wasted requests before the start": func(r *scriptedReplica) { r.Stop(abstract.Panicked); r.deliverStaleRequest() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, m := startReplica(t), &abstract.Panic{Instance: 2, Timestamp: 3, Init: start.Init}
 			prepare(r)
 			require.Empty(t, r.deliver(c0, m).Sends)
 			r.host.Advance(r, time.Second)
-			only[*abstract.Abort](t, r.deliver(c0, m))
+			onlySent[*abstract.Abort](t, r.deliver(c0, m))
 		})
 	}
 }
@@ -111,8 +111,8 @@ func TestReplicaSignsNothingForMissedBackup(t *testing.T) {
 
 func TestClientOfEarlierInstanceGetsHereWithTheAbort(t *testing.T) {
 	r := startReplica(t)
-	r.deliver(0, here(2, r.abortHistory()))
+	r.deliver(0, hereWithProof(2, r.abortHistory()))
 	h := r.deliver(c0, &abstract.Panic{Instance: 1, Timestamp: 1000, Again: true})
-	only[*abstract.Abort](t, h)
-	require.EqualValues(t, 2, only[*abstract.Here](t, h).Instance)
+	onlySent[*abstract.Abort](t, h)
+	require.EqualValues(t, 2, onlySent[*abstract.Here](t, h).Instance)
 }

@@ -20,17 +20,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestTranscripts runs the short scenarios under testdata and compares what is said, message
-// by message, with what was said before; -rewrite accepts it. Every message takes 1 ms. A
-// line is a time, a sender, its receivers and a message; "c0" is a client, "c0/1" its first
-// request, "i" an instance, "p" the length of a history and "h" its digest by order of
-// appearance, "+" a proof that comes with it. What a Backup says inside is left out. An
-// indented line is an event.
+// TestTranscripts runs the scenarios in testdata and compares their messages with the recorded transcripts; -rewrite
+// updates them. Every message takes 1 ms. Each line shows the time, sender, receivers and message, and indented lines
+// are events. The inner protocol's messages are omitted.
+//
+// "c0" is a client and "c0/1" its first request. "i" is an instance, "p" the length of a history, and "h" its digest,
+// numbered by first appearance. "+" marks an attached proof.
 //
 //	run protocol=aliph clients=2 ops=1 [crash=(3)] [silent=(0)] [late=(c0,2,3)] [option=value ...]
 //
-// late delays what the first one sends to the others by half a millisecond; silent loses all
-// that a replica sends to other replicas. switching=1 selects adaptive switching.
+// late delays messages from the first listed node to the others by 0.5 ms. silent drops a replica's messages to other
+// replicas. switching=1 selects adaptive switching.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if !strings.HasSuffix(path, ".txt") { // transcripts have no extension
@@ -39,7 +39,7 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-func named(id protocols.NodeID) string {
+func nodeName(id protocols.NodeID) string {
 	if id.IsClient() {
 		return fmt.Sprintf("c%d", id-c0)
 	}
@@ -49,7 +49,7 @@ func named(id protocols.NodeID) string {
 type transcriber struct {
 	strings.Builder
 	histories map[protocols.Digest]int
-	// The message that is being written, which may have more receivers.
+	// head, body and to buffer the current line, so that a multicast is printed once with all its receivers.
 	head, body string
 	to         []string
 }
@@ -61,51 +61,51 @@ func (x *transcriber) flush() {
 	x.to = nil
 }
 
-func (x *transcriber) h(d protocols.Digest) string {
+func (x *transcriber) historyLabel(d protocols.Digest) string {
 	if _, ok := x.histories[d]; !ok {
 		x.histories[d] = len(x.histories)
 	}
 	return fmt.Sprintf("h%d", x.histories[d])
 }
 
-func plus(proof []abstract.Abort) string {
+func proofSuffix(proof []abstract.Abort) string {
 	if len(proof) == 0 {
 		return ""
 	}
 	return "+"
 }
 
-func (x *transcriber) say(m protocols.WireMessage) string {
-	request := func(r *protocols.Request) string { return fmt.Sprintf(" %s/%d", named(r.Client), r.Timestamp) }
+func (x *transcriber) describe(m protocols.WireMessage) string {
+	request := func(r *protocols.Request) string { return fmt.Sprintf(" %s/%d", nodeName(r.Client), r.Timestamp) }
 	switch m := m.(type) {
 	case *abstract.Req:
-		return fmt.Sprintf("REQ%s i%d%s", plus(m.Init), m.Instance, request(&m.Request))
+		return fmt.Sprintf("REQ%s i%d%s", proofSuffix(m.Init), m.Instance, request(&m.Request))
 	case *abstract.Resp:
-		return fmt.Sprintf("RESP i%d p%d %s", m.Instance, m.Position, x.h(m.History))
+		return fmt.Sprintf("RESP i%d p%d %s", m.Instance, m.Position, x.historyLabel(m.History))
 	case *abstract.Panic:
-		return fmt.Sprintf("PANIC%s i%d", plus(m.Init), m.Instance)
+		return fmt.Sprintf("PANIC%s i%d", proofSuffix(m.Init), m.Instance)
 	case *abstract.Abort:
 		s := fmt.Sprintf("ABORT i%d %s:", m.Instance, abstract.ReasonName(m.Reason))
 		for _, e := range m.History.Entries {
-			s += fmt.Sprintf(" %s/%d", named(e.Client), e.Timestamp)
+			s += fmt.Sprintf(" %s/%d", nodeName(e.Client), e.Timestamp)
 		}
 		return s
 	case *chain.Chain:
-		s := fmt.Sprintf("CHAIN%s i%d p%d %s", plus(m.Init), m.Instance, m.Position, x.h(m.History))
+		s := fmt.Sprintf("CHAIN%s i%d p%d %s", proofSuffix(m.Init), m.Instance, m.Position, x.historyLabel(m.History))
 		for i := range m.Items {
 			s += request(&m.Items[i].Request.Request)
 		}
 		return s
 	case *chain.Resp:
-		return fmt.Sprintf("RESP i%d p%d %s", m.Instance, m.Position, x.h(m.History))
+		return fmt.Sprintf("RESP i%d p%d %s", m.Instance, m.Position, x.historyLabel(m.History))
 	case *abstract.Here:
-		return fmt.Sprintf("HERE%s i%d", plus(m.Init), m.Instance)
+		return fmt.Sprintf("HERE%s i%d", proofSuffix(m.Init), m.Instance)
 	case *probe.Probe:
 		return "PROBE"
 	case *probe.Busy:
 		return map[bool]string{false: "BUSY", true: "BUSY stalled"}[m.Stalled]
 	case *zlight.Order:
-		s := fmt.Sprintf("ORDER%s i%d p%d", plus(m.Init), m.Instance, m.Position)
+		s := fmt.Sprintf("ORDER%s i%d p%d", proofSuffix(m.Init), m.Instance, m.Position)
 		for i := range m.Requests {
 			s += request(&m.Requests[i].Request)
 		}
@@ -118,11 +118,11 @@ func (x *transcriber) tap(env protocols.Env, to protocols.NodeID, m protocols.Wi
 	if env.Path() != "" {
 		return m
 	}
-	head, body := fmt.Sprintf("%v %s", time.Duration(env.Now()), named(env.Self())), x.say(m)
+	head, body := fmt.Sprintf("%v %s", time.Duration(env.Now()), nodeName(env.Self())), x.describe(m)
 	if head != x.head || body != x.body {
 		x.flush()
 	}
-	x.head, x.body, x.to = head, body, append(x.to, named(to))
+	x.head, x.body, x.to = head, body, append(x.to, nodeName(to))
 	return m
 }
 
@@ -138,7 +138,7 @@ func (x *transcriber) Observe(at protocols.Time, node protocols.NodeID, ev *prot
 	}
 	if what != "" {
 		x.flush()
-		fmt.Fprintf(x, "  %v %s %s\n", time.Duration(at), named(node), what)
+		fmt.Fprintf(x, "  %v %s %s\n", time.Duration(at), nodeName(node), what)
 	}
 }
 
@@ -147,7 +147,7 @@ func (x *transcriber) Finish(protocols.Time) []protocols.Violation { return nil 
 
 func transcript(t *testing.T, d *datadriven.TestData) string {
 	x := &transcriber{histories: map[protocols.Digest]int{{}: 0}}
-	s := setup{Taps: actors{}, Options: map[string]int64{}, Config: func(c *netsim.Config) { c.Observers = append(c.Observers, x) }}
+	s := setup{Taps: adversaries{}, Options: map[string]int64{}, Config: func(c *netsim.Config) { c.Observers = append(c.Observers, x) }}
 	id := func(v string) protocols.NodeID {
 		i, err := strconv.Atoi(strings.TrimPrefix(v, "c"))
 		require.NoError(t, err, d.Pos)
@@ -187,14 +187,14 @@ func transcript(t *testing.T, d *datadriven.TestData) string {
 			}
 		case "late":
 			who := ids(a.Vals)
-			plan = append(plan, slow(hop/2, who[:1], who[1:]))
+			plan = append(plan, delayLinks(hop/2, who[:1], who[1:]))
 		default:
 			s.Options[a.Key] = int64(id(a.Vals[0]))
 		}
 	}
 	own := s.Config
 	s.Config = func(c *netsim.Config) { own(c); faults(plan...)(c) }
-	w := newWorld(t, s)
+	w := newTestCluster(t, s)
 	w.finish(t, time.Minute)
 	x.flush()
 	return x.String()

@@ -16,7 +16,7 @@ import (
 
 func TestFetchedBodyMustMatchItsEntry(t *testing.T) {
 	r, source, body := startReplica(t), startReplica(t).execute(1), requestOf(c0, 1, 1).Request
-	only[*abstract.Fetch](t, r.deliver(0, here(2, source.abortHistory())))
+	onlySent[*abstract.Fetch](t, r.deliver(0, hereWithProof(2, source.abortHistory())))
 	for name, forged := range map[string]protocols.Request{
 		"other operation": {Client: c0, Timestamp: 1, Op: []byte("other")},
 		"identifier form": identifierOf(body),
@@ -53,7 +53,7 @@ func TestTransferredStateIsVerifiedAndDurable(t *testing.T) {
 	corrupt.Data = slices.Clone(valid.Data)
 	corrupt.Data[len(corrupt.Data)-1] ^= 1
 
-	r.deliver(0, here(2, pruned(source.abortHistory())))
+	r.deliver(0, hereWithProof(2, pruned(source.abortHistory())))
 	r.deliver(r.stateSource(), &corrupt)
 	require.Zero(t, r.Length())
 	next := r.stateSource()
@@ -82,7 +82,7 @@ func TestInitialStateOfNewMemberIsDurable(t *testing.T) {
 
 func TestStatesBelowTransferredStateAreNotServed(t *testing.T) {
 	r, source := startReplica(t), startReplica(t).stabilize().stabilize()
-	r.deliver(0, here(2, pruned(source.abortHistory())))
+	r.deliver(0, hereWithProof(2, pruned(source.abortHistory())))
 	r.deliver(r.stateSource(), source.fetchState(4)[0])
 	require.NotEmpty(t, r.fetchState(4))
 	for range 32 { // neither answered nor charged to the peer's budget
@@ -95,7 +95,7 @@ func TestStatesBelowTransferredStateAreNotServed(t *testing.T) {
 func TestRequestForReleasedStateKeepsCachedSnapshot(t *testing.T) {
 	r := startReplica(t).stabilize()
 	require.NotEmpty(t, r.fetchState(2))
-	r.deliver(2, here(2, startReplica(t).stabilize().stabilize().abortHistory()))
+	r.deliver(2, hereWithProof(2, startReplica(t).stabilize().stabilize().abortHistory()))
 	r.deliver(2, &abstract.Fetched{Requests: []protocols.Request{requestOf(c0, 1, 3).Request, requestOf(c0, 1, 4).Request}})
 	require.EqualValues(t, 4, r.Stable())
 	require.Empty(t, r.fetchState(0))
@@ -114,7 +114,7 @@ func TestStateRequestsAreBudgeted(t *testing.T) {
 	})
 	t.Run("snapshots of alternating states", func(t *testing.T) {
 		r := startReplica(t).execute(2)
-		for i := range uint64(8) { // each takes a snapshot, but asks for a chunk beyond its end
+		for i := range uint64(8) { // each request forces a snapshot, but names a chunk beyond its end
 			r.deliver(0, &smr.FetchState{Slot: i % 2 * 2, Chunk: 1})
 		}
 		require.Empty(t, r.fetchState(2))

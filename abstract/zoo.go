@@ -20,36 +20,36 @@ func Mistakes(of protocols.Entry, names ...string) []zoo.Mistake {
 	}{
 		{
 			"few-answers", "a client commits with 3f matching replies instead of 3f+1", "agreement", zoo.Own,
-			nil, fewAnswers,
+			nil, commitWithTooFewReplies,
 		},
 		{
 			"few-aborts", "an instance starts with f+1 ABORTs of its predecessor instead of 2f+1", "agreement", zoo.Own,
-			func(x *Replica) zoo.Rule { x.proofs.size = protocols.WeakQuorum; return zoo.Rule{} },
-			func(c *Client) zoo.Rule { c.proofs.size = protocols.WeakQuorum; return zoo.Rule{} },
+			func(x *Replica) zoo.Rule { x.proofRules.size = protocols.WeakQuorum; return zoo.Rule{} },
+			func(c *Client) zoo.Rule { c.proofRules.size = protocols.WeakQuorum; return zoo.Rule{} },
 		},
 		{
 			"longest", "an instance starts with the longest history of its predecessor instead of the prefix common to f+1 replicas", "agreement",
 			"Abraham et al., arXiv 1712.01367 (in a view change of Zyzzyva one replica's certificate decides, too)",
-			func(x *Replica) zoo.Rule { x.proofs.extract = longest; return zoo.Rule{} },
-			func(c *Client) zoo.Rule { c.proofs.extract = longest; return zoo.Rule{} },
+			func(x *Replica) zoo.Rule { x.proofRules.extract = extractLongest; return zoo.Rule{} },
+			func(c *Client) zoo.Rule { c.proofRules.extract = extractLongest; return zoo.Rule{} },
 		},
 		{
 			"namesakes", "requests in histories are compared by client and timestamp, not by operation", "validity", zoo.Own,
-			func(x *Replica) zoo.Rule { x.proofs.extract = namesakes; return zoo.Rule{} },
-			func(c *Client) zoo.Rule { c.proofs.extract = namesakes; return zoo.Rule{} },
+			func(x *Replica) zoo.Rule { x.proofRules.extract = extractIgnoringDigests; return zoo.Rule{} },
+			func(c *Client) zoo.Rule { c.proofRules.extract = extractIgnoringDigests; return zoo.Rule{} },
 		},
 		{
 			"unordered", "the digest of a history is a sum, in which the order of requests does not matter", "agreement", zoo.Own,
-			func(*Replica) zoo.Rule { return zoo.Rule{Auth: summing} },
-			func(*Client) zoo.Rule { return zoo.Rule{Auth: summing} },
+			func(*Replica) zoo.Rule { return zoo.Rule{Auth: newCommutativeHasher} },
+			func(*Client) zoo.Rule { return zoo.Rule{Auth: newCommutativeHasher} },
 		},
 		{
 			"early-abort", "a replica that has not seen an instance start signs an ABORT that reports no requests in it", "agreement", zoo.Own,
-			earlyAbort, nil,
+			abortBeforeInit, nil,
 		},
 		{
 			"one-here", "a client moves to a later instance when a single replica reports it", "liveness", zoo.Own,
-			nil, oneHere,
+			nil, followSingleHere,
 		},
 	}
 	var out []zoo.Mistake
@@ -80,19 +80,20 @@ func MistakenReplica(of protocols.Entry, rule func(*Replica) zoo.Rule) func(*pro
 	}
 }
 
-// fewAnswers has a replica that has not answered say the same as all others.
-func fewAnswers(c *Client) zoo.Rule {
+// commitWithTooFewReplies makes a client commit with 3f matching replies, by fabricating the last replica's reply.
+func commitWithTooFewReplies(c *Client) zoo.Rule {
 	votes := make([]*Resp, c.cfg.N)
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		next(m)
 		r, ok := m.(*Resp)
-		if !ok || c.current == nil || r.Timestamp != c.current.Timestamp || r.Instance != c.number || !e.From.IsReplica() || int(e.From) >= len(votes) {
+		if !ok || c.pending.request == nil || r.Timestamp != c.pending.request.Timestamp ||
+			r.Instance != c.current.number || !e.From.IsReplica() || int(e.From) >= len(votes) {
 			return
 		}
 		votes[e.From] = r
 		equal, other := 0, protocols.NodeID(0)
 		for i, v := range votes {
-			if v != nil && v.Timestamp == r.Timestamp && same(c.env.Auth(), v, r) {
+			if v != nil && v.Timestamp == r.Timestamp && repliesMatch(c.env.Auth(), v, r) {
 				equal++
 			} else {
 				other = protocols.NodeID(i)
@@ -107,8 +108,8 @@ func fewAnswers(c *Client) zoo.Rule {
 	}}
 }
 
-// longest takes the history that shows most requests after what is stable.
-func longest(hash protocols.Hasher, histories []*History, f int) (History, error) {
+// extractLongest is a faulty extract that takes the entries above the stable checkpoint from the longest history.
+func extractLongest(hash protocols.Hasher, histories []*History, f int) (History, error) {
 	ah, err := extract(hash, histories, f)
 	if err != nil {
 		return ah, err
@@ -130,9 +131,9 @@ func longest(hash protocols.Hasher, histories []*History, f int) (History, error
 	return ah, nil
 }
 
-// namesakes takes entries for equal that name the same client and timestamp, whatever their digests: the
-// first history decides which request it is.
-func namesakes(hash protocols.Hasher, histories []*History, f int) (History, error) {
+// extractIgnoringDigests is a faulty extract that compares entries only by client and timestamp. The first history
+// determines each request's digest.
+func extractIgnoringDigests(hash protocols.Hasher, histories []*History, f int) (History, error) {
 	bodies := make(map[protocols.RequestKey]protocols.Digest)
 	alike := make([]*History, len(histories))
 	for i, h := range histories {
@@ -154,14 +155,14 @@ func namesakes(hash protocols.Hasher, histories []*History, f int) (History, err
 	return extract(hash, alike, f)
 }
 
-// sums is a hasher for which the digest of a history is a sum.
-type sums struct{ protocols.Auth }
+// commutativeHasher computes history digests as sums, so that they do not depend on the order of requests.
+type commutativeHasher struct{ protocols.Auth }
 
-func summing(inner protocols.Auth) protocols.Auth { return sums{inner} }
+func newCommutativeHasher(inner protocols.Auth) protocols.Auth { return commutativeHasher{inner} }
 
 // Digest implements protocols.Hasher.
-func (s sums) Digest(b []byte) protocols.Digest {
-	if len(b) != 2*protocols.DigestSize+12 { // see extend
+func (s commutativeHasher) Digest(b []byte) protocols.Digest {
+	if len(b) != 2*protocols.DigestSize+12 { // not an input of extendDigest
 		return s.Auth.Digest(b)
 	}
 	d := s.Auth.Digest(b[protocols.DigestSize:])
@@ -171,23 +172,26 @@ func (s sums) Digest(b []byte) protocols.Digest {
 	return d
 }
 
-func earlyAbort(x *Replica) zoo.Rule {
+func abortBeforeInit(x *Replica) zoo.Rule {
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		p, ok := m.(*Panic)
-		if !ok || p.Instance <= x.number || len(p.Init) > 0 || x.kindOf(p.Instance).Final || x.barrier.up {
+		if !ok || p.Instance <= x.current.number || len(p.Init) > 0 || x.kindOf(p.Instance).Final || x.barrier.polling {
 			next(m)
 			return
 		}
-		a := &Abort{Instance: p.Instance, Next: p.Instance + 1, Replica: x.env.Self(), History: History{Stable: []Mark{x.lh.marks[0].Mark}}}
+		a := &Abort{
+			Instance: p.Instance, Next: p.Instance + 1, Replica: x.env.Self(),
+			History: History{Stable: []Mark{x.history.checkpoints[0].Mark}},
+		}
 		a.Signature = x.env.Auth().Sign(TagAbort, a.Digest(x.env.Auth()))
 		x.env.Send(e.From, a)
 	}}
 }
 
-func oneHere(c *Client) zoo.Rule {
+func followSingleHere(c *Client) zoo.Rule {
 	return zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
-		if h, ok := m.(*Here); ok && c.current != nil && h.Instance > c.number {
-			c.goTo(h.Instance, nil)
+		if h, ok := m.(*Here); ok && c.pending.request != nil && h.Instance > c.current.number {
+			c.switchTo(h.Instance, nil)
 			return
 		}
 		next(m)

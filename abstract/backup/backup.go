@@ -11,26 +11,24 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Quota says how many requests a Backup instance commits before it ends: First in the
-// first of a row, Growth times as many in each following one, at most Cap. A row ends when
-// another instance serves, which takes all replicas: after a repair the fast instances are
-// tried often again. After an abort for low load it is 1.
+// Quota defines how many requests a Backup commits before it ends. It starts at First and is multiplied by Growth for
+// each consecutive Backup, up to Cap. It returns to First when a fast instance makes progress, which needs all
+// replicas. After an abort for low load, the quota is 1.
 type Quota struct{ First, Growth, Cap uint64 }
 
 // DefaultQuota is 1, 2, 4, ... 2048. It applies only if the option switching is doubling.
 var DefaultQuota = Quota{First: 1, Growth: 2, Cap: 2048}
 
-// of returns the quota of an instance after a row of others.
-func (q Quota) of(row uint32) uint64 {
+// forStreak returns the quota of a Backup that follows streak consecutive Backups.
+func (q Quota) forStreak(streak uint32) uint64 {
 	k := q.First
-	for ; row > 0 && k < q.Cap && q.Growth > 1; row-- {
+	for ; streak > 0 && k < q.Cap && q.Growth > 1; streak-- {
 		k *= q.Growth
 	}
 	return max(1, min(k, q.Cap))
 }
 
-// Over returns a Backup over a total-order protocol. Its options get the name of that
-// protocol and "_" in front.
+// Over returns a Backup that wraps a total-order protocol. The protocol's options are prefixed with its name and "_".
 func Over(inner protocols.Entry, q Quota) abstract.Kind {
 	k := abstract.Kind{
 		Name: "backup", Doc: "commits a number of requests through " + inner.Name + ", even under faults, and then aborts",
@@ -43,91 +41,92 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 		k.Options = append(k.Options, switchingOption())
 	}
 	for _, o := range inner.Options {
-		if _, ok := fixed[o.Name]; !ok && o.Name != "log" {
-			o.Name = prefix(&inner) + o.Name
+		if _, ok := fixedOptions[o.Name]; !ok && o.Name != "log" {
+			o.Name = optionPrefix(&inner) + o.Name
 			k.Options = append(k.Options, o)
 		}
 	}
 	return k
 }
 
-// fixed are options of inner protocols that make no sense in here: blocks of opaque requests
-// need no certificates.
-var fixed = map[string]int64{"block": 0, "certificates": smr.CertificatesKept}
+// fixedOptions are inner protocol options that users cannot set. The inner protocol orders opaque requests, so its
+// blocks need no certificates.
+var fixedOptions = map[string]int64{"block": 0, "certificates": smr.CertificatesKept}
 
-func prefix(inner *protocols.Entry) string { return inner.Name + "_" }
+func optionPrefix(inner *protocols.Entry) string { return inner.Name + "_" }
 
-// nested returns the configuration of the inner protocol.
-func nested(c *protocols.Config, inner *protocols.Entry, app func() protocols.Application) *protocols.Config {
+// innerConfig returns the configuration of the inner protocol.
+func innerConfig(c *protocols.Config, inner *protocols.Entry, app func() protocols.Application) *protocols.Config {
 	values := map[string]int64{"log": 0}
 	if c.Options.Bool("log") {
 		values["log"] = 1
 	}
-	for name, v := range fixed {
+	for name, v := range fixedOptions {
 		values[name] = v
 	}
 	in := *c
-	in.Options = c.Options.Nested(prefix(inner), inner.Options, values)
+	in.Options = c.Options.Nested(optionPrefix(inner), inner.Options, values)
 	in.NewApplication, in.Readers, in.Keepers, in.Inherited = app, nil, nil, nil
 	return &in
 }
 
-// instance is the replica's part of all Backup instances. The inner protocol lives as long
-// as the replica, and the instances are sections of its order: begun anew, each would meet
-// the crashed primary once more.
+// instance is the replica side of all Backups. They share one long-lived inner protocol, and each Backup is a section
+// of its total order. A new inner protocol per Backup would have to replace a crashed primary every time.
 type instance struct {
 	abstract.Plain
 	x     *abstract.Replica
 	inner *protocols.Entry
 	quota Quota
 	node  protocols.Node
-	order *order // as it was when it last grew
-	// latest is the last order that the inner protocol made: the one that it uses, once it
-	// says that it has taken over a state.
-	latest *order
-	busy   bool
-	// The inner protocol has reported its view; it is recovering from a disk loss.
-	hasView, learns bool
-	leads           bool
+	log   *orderLog // the log from which requests are delivered
+	// newestLog is the log that the inner protocol created last. It replaces log when the inner protocol reports a
+	// state transfer.
+	newestLog  *orderLog
+	delivering bool
+	// hasView is set once the inner protocol has reported a view. recovering is set while it recovers from a disk loss.
+	hasView, recovering bool
+	isNewPrimary        bool
 
-	// The environment and configuration of the inner protocol, and its messages if switching is adaptive.
-	env       protocols.Env
-	config    *protocols.Config
-	table     *protocols.MessageTable
-	submitted submission
-	outbox    outbox
+	// env, config and table belong to the inner protocol. table is nil unless switching is adaptive.
+	env         protocols.Env
+	config      *protocols.Config
+	table       *protocols.MessageTable
+	lastCommand submission
+	outbox      outbox
 }
 
-// observe receives the events of the inner protocol.
-func (b *instance) observe(kind protocols.EventKind, peer protocols.NodeID, note string) {
+// onInnerEvent receives the events of the inner protocol.
+func (b *instance) onInnerEvent(kind protocols.EventKind, peer protocols.NodeID, note string) {
 	switch {
 	case kind == protocols.EventTransfer:
-		b.ordered(b.latest)
+		b.deliverOrdered(b.newestLog)
 	case kind == protocols.EventNewView || kind == protocols.EventViewChange:
-		b.hasView, b.learns = true, b.learns || note == protocols.NoteLearns
-		b.leads = kind == protocols.EventNewView && peer != 0 && peer == b.env.Self()
+		b.hasView, b.recovering = true, b.recovering || note == protocols.NoteLearns
+		b.isNewPrimary = kind == protocols.EventNewView && peer != 0 && peer == b.env.Self()
 	case note == protocols.NoteRecovered:
-		b.learns = false
+		b.recovering = false
 	}
 }
 
 // Leads reports whether a view change has made this replica the primary of the inner protocol.
-func (b *instance) Leads() bool { return b.leads }
+func (b *instance) Leads() bool { return b.isNewPrimary }
 
-// Recovery reports whether the inner protocol is recovering from a disk loss, and whether it is known to vote and has
-// executed all delivered requests.
-func (b *instance) Recovery() (learns, ready bool) {
+// Recovery reports whether the inner protocol is recovering from a disk loss, and whether it is ready: it votes again
+// and has executed all delivered requests.
+func (b *instance) Recovery() (recovering, ready bool) {
 	shell, ok := b.node.(interface{ Waiting() int })
-	return b.learns, b.hasView && !b.learns && (!ok || shell.Waiting() == 0)
+	return b.recovering, b.hasView && !b.recovering && (!ok || shell.Waiting() == 0)
 }
 
 // Start implements abstract.Instance.
 func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
-	b.config = nested(b.x.Config(), b.inner, func() protocols.Application {
-		b.latest = &order{ordered: b.ordered, begins: b.begins, checks: b.checks}
-		return b.latest
+	b.config = innerConfig(b.x.Config(), b.inner, func() protocols.Application {
+		b.newestLog = &orderLog{
+			onAppend: b.deliverOrdered, startsInstance: b.startsInstance, signatureChecks: b.signatureChecks,
+		}
+		return b.newestLog
 	})
-	b.node = together(b.inner, b.inner.NewReplica(b.config))
+	b.node = multiplexLanes(b.inner, b.inner.NewReplica(b.config))
 	if b.env = b.newEnv(env.Sub(abstract.InnerPath)); b.Adaptive() {
 		b.table = b.inner.Messages()
 	}
@@ -139,10 +138,10 @@ func (b *instance) Inner(e *protocols.Envelope, m protocols.Message, v protocols
 	if b.table != nil {
 		e, v = proxy.Admit(b.env.Auth(), b.table, b.config.N, e, m, v)
 	}
-	b.outbox.open = true
+	b.outbox.buffering = true
 	b.node.Receive(e, m, v)
-	b.outbox.open = false
-	b.flush()
+	b.outbox.buffering = false
+	b.flushOutbox()
 }
 
 // InnerTimeout implements abstract.Instance.
@@ -167,14 +166,14 @@ func (b *instance) Backlog() int {
 // Begin implements abstract.Instance.
 func (b *instance) Begin(resumed bool) {
 	if resumed {
-		b.x.Enough(b.k)
+		b.x.Enough(b.currentQuota)
 	}
 }
 
-// Resume implements abstract.Instance: what was ordered meanwhile is dealt with.
+// Resume implements abstract.Instance. It delivers the requests that were ordered in the meantime.
 func (b *instance) Resume() {
-	if b.order != nil {
-		b.ordered(b.order)
+	if b.log != nil {
+		b.deliverOrdered(b.log)
 	}
 }
 
@@ -186,7 +185,7 @@ func encode(a *Ask) []byte {
 	return op
 }
 
-// decode reads an ordered request; what follows it makes it a bad one.
+// decode parses an ordered request. It rejects trailing bytes.
 func decode(op []byte) (m Ask, ok bool) {
 	if rest, err := m.UnmarshalMsg(op); err != nil || len(rest) > 0 {
 		return Ask{}, false
@@ -194,9 +193,9 @@ func decode(op []byte) (m Ask, ok bool) {
 	return m, true
 }
 
-// begins reports whether a request begins an instance after another one. It depends on
-// signatures alone, so that all replicas see the same.
-func (b *instance) begins(after uint64, op []byte) (uint64, bool) {
+// startsInstance reports whether op carries a valid proof for a Backup later than after, and returns that Backup's
+// number. The result depends only on signatures, so it is the same at all replicas.
+func (b *instance) startsInstance(after uint64, op []byte) (uint64, bool) {
 	m, ok := decode(op)
 	if !ok || m.Instance <= after {
 		return 0, false
@@ -204,8 +203,8 @@ func (b *instance) begins(after uint64, op []byte) (uint64, bool) {
 	return m.Instance, b.x.Begins(m.Instance, m.Init)
 }
 
-// checks appends the signature checks of a request, unless its instance has ended.
-func (b *instance) checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+// signatureChecks appends the signature checks of a request, unless its instance has ended.
+func (b *instance) signatureChecks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	m, ok := decode(op)
 	if !ok || m.Instance < b.x.Number() || m.Instance == b.x.Number() && b.x.Stopped() {
 		return dst
@@ -213,71 +212,72 @@ func (b *instance) checks(dst []protocols.SigCheck, op []byte) []protocols.SigCh
 	return b.x.Executor().Application().Checks(dst, m.Op)
 }
 
-// ordered hands on what the order has more than this replica has dealt with.
-func (b *instance) ordered(o *order) {
-	if b.order != nil && b.order != o && b.order.unread {
-		o.prepend(b.order)
+// deliverOrdered passes the log entries that the replica has not handled yet to Replica.OrderedVerified.
+func (b *instance) deliverOrdered(o *orderLog) {
+	if b.log != nil && b.log != o && b.log.hasUnread {
+		o.prepend(b.log)
 	}
-	b.order = o
-	if b.busy {
+	b.log = o
+	if b.delivering {
 		return
 	}
-	b.busy = true
-	defer func() { b.busy, o.unread = false, b.table != nil && b.x.Place() < o.version }()
+	b.delivering = true
+	defer func() { b.delivering, o.hasUnread = false, b.table != nil && b.x.Place() < o.version }()
 	next := b.x.Place() + 1
 	if p := o.last(); o.at(next) == nil && next <= o.version {
-		// The state came from others, and lacks some requests. All that matters are those of
-		// the last instance that began, if this replica was not in it.
-		if next = o.version - uint64(len(o.asks)) + 1; p.instance > b.x.Number() && p.by >= next {
-			next = p.by
+		// A state transfer has skipped some requests. If the log still contains the start of a Backup that this replica
+		// has not entered, resume there. Otherwise the replica has missed part of the latest Backup.
+		if next = o.version - uint64(len(o.entries)) + 1; p.instance > b.x.Number() && p.startPosition >= next {
+			next = p.startPosition
 		} else if last := max(p.instance, 1); last >= b.x.Number() { // instance 1 starts without a proof
 			b.x.Lose(last)
 		}
 	}
 	for ; next <= o.version; next++ {
 		a := o.at(next)
-		m, whole := decode(a.op) // of no instance if it is bad
+		m, whole := decode(a.op) // a malformed request gets instance 0 and is ignored
 		if known := true; !whole && b.table != nil {
-			if m, known = o.joined(next); !known && m.Instance == b.x.Number() {
+			if m, known = o.reassemble(next); !known && m.Instance == b.x.Number() {
 				b.x.Lose(m.Instance)
 			}
 		}
 		r := &protocols.Request{Client: a.client, Timestamp: m.Timestamp, Op: m.Op}
 		r.Digest(b.x.Env().Auth())
-		if !b.x.OrderedVerified(next, r, m.Instance, m.Init, b.k, o.verify) {
-			// A later instance that has begun needs nothing of those before.
+		if !b.x.OrderedVerified(next, r, m.Instance, m.Init, b.currentQuota, o.verify) {
+			// The replica cannot handle the request yet. If a later Backup has started, skip to its start, which does
+			// not depend on earlier entries.
 			p := o.last()
-			if p.instance <= m.Instance || p.by <= next || o.at(p.by) == nil {
+			if p.instance <= m.Instance || p.startPosition <= next || o.at(p.startPosition) == nil {
 				return
 			}
-			next = p.by - 1
+			next = p.startPosition - 1
 		}
 	}
 }
 
-// k is the number of fresh requests of the present instance: a function of what it
-// began with.
-func (b *instance) k() uint64 {
+// currentQuota returns the current Backup's quota, k in the paper. It depends only on the proof that started the
+// Backup.
+func (b *instance) currentQuota() uint64 {
 	if b.x.Reasoned(abstract.LowLoad) {
 		return 1
 	}
-	return b.quota.of(b.x.Streak())
+	return b.quota.forStreak(b.x.Streak())
 }
 
-// Check says what is wrong with a quota.
+// Check returns an error if the quota is invalid.
 func (q Quota) Check() error {
 	switch {
 	case q.First < 1 || q.First > q.Cap:
 		return fmt.Errorf("k is %d; it must be 1 to cap, which is %d", q.First, q.Cap)
 	case q.Growth < 1 || q.Growth > 1024:
 		return fmt.Errorf("growth is %d; the valid range is 1 to 1024", q.Growth)
-	case q.Cap > recent/2:
-		return fmt.Errorf("cap is %d; the maximum is %d", q.Cap, recent/2)
+	case q.Cap > retainedRequests/2:
+		return fmt.Errorf("cap is %d; the maximum is %d", q.Cap, retainedRequests/2)
 	}
 	return nil
 }
 
-// Fits says why a protocol cannot be inside a Backup.
+// Fits returns an error if a protocol cannot be the inner protocol of a Backup.
 func Fits(inner *protocols.Entry) error {
 	switch {
 	case !inner.Complete || inner.Hosts&protocols.Native != 0:

@@ -33,7 +33,7 @@ func TestCallerRoutesInnerAndOuterReplies(t *testing.T) {
 	c.Invoke(2, []byte("second"))
 	for id := range protocols.NodeID(2) {
 		require.Empty(t, h.Sends, "the inner client still waits for its first result")
-		h.Deliver(c, id, abstract.InnerPath, &protocols.Reply{Client: self, Timestamp: mergesReplies + 1, Replica: id})
+		h.Deliver(c, id, abstract.InnerPath, &protocols.Reply{Client: self, Timestamp: mergedRepliesFlag + 1, Replica: id})
 	}
 	require.NotEmpty(t, scripted.Sent[*protocols.Request](h))
 	require.Len(t, h.Completions, 1, "an inner reply commits nothing")
@@ -50,10 +50,10 @@ func (l *recordingLane) Start(env protocols.Env, boot protocols.Boot) {
 	l.env, l.records = env, boot.Records
 }
 
-func TestFoldedLanesRecoverTheirOwnLogs(t *testing.T) {
+func TestMultiplexedLanesRecoverTheirOwnLogs(t *testing.T) {
 	h := scripted.NewHost(auth.NewModelled(1, 1).Keys(0), protocols.NewMessageTable(abstract.MessageTypes()), 4)
 	var first, second recordingLane
-	f := &fold{lanes: []protocols.Node{&first, &second}}
+	f := &laneMux{lanes: []protocols.Node{&first, &second}}
 	f.Start(h.Env(abstract.InnerPath), protocols.Boot{})
 	kept, summary := &abstract.StableRecord{Position: 1}, &abstract.StableRecord{Position: 3}
 	first.env.Log(kept)

@@ -8,69 +8,70 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// caller is the client's part: a client of the inner protocol gets the request ordered, and
-// replicas answer for the instance.
+// caller is the client side of a Backup. It submits requests through a client of the inner protocol, and collects the
+// replicas' RESPs.
 type caller struct {
-	c       *abstract.Client
-	inner   protocols.Client
-	answers abstract.Answers
-	request *abstract.Req
-	ops     [][]byte      // of the request, that the inner client has yet to get
-	busy    bool          // the inner client has a request open
-	again   bool          // and is to get another one then
-	env     protocols.Env // of the inner client
-	id      uint64        // and timestamp of its last request
-	invoked protocols.Time
+	c             *abstract.Client
+	inner         protocols.Client
+	answers       abstract.Answers
+	request       *abstract.Req
+	pendingOps    [][]byte      // parts of the request that are not submitted yet
+	inFlight      bool          // the inner client has an outstanding operation
+	requestQueued bool          // a new request waits for that operation to complete
+	env           protocols.Env // the inner client's environment
+	id            uint64        // id and timestamp of the last inner operation
+	invokedAt     protocols.Time
 }
 
 func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
-	in := nested(c.Config(), inner, c.Config().NewApplication)
+	in := innerConfig(c.Config(), inner, c.Config().NewApplication)
 	return &caller{c: c, inner: inner.NewClient(in), answers: abstract.NewAnswers(in.N, protocols.WeakQuorum(in.F))}
 }
 
 // Start implements abstract.Caller.
 func (b *caller) Start(env protocols.Env, boot protocols.Boot) {
-	// A client that resumes at an offset must pass its earlier inner timestamps, of which a request may have used several.
-	// Hosts use offsets below 1<<30.
-	boot.Offset = mergesReplies | boot.Offset<<1
+	// A resumed client's inner timestamps must exceed its earlier ones. A request may have used several, so the offset
+	// is doubled. Hosts use offsets below 1<<30.
+	boot.Offset = mergedRepliesFlag | boot.Offset<<1
 	b.env, b.id = env.Sub(abstract.InnerPath), boot.Timestamp()
-	b.inner.Start(quiet{Env: b.env, done: b.completed}, boot)
+	b.inner.Start(innerEnv{Env: b.env, onComplete: b.onInnerComplete}, boot)
 }
 
-// Call implements abstract.Caller. Once more is a new request to the inner protocol, since
-// the answers to the old one may have been lost.
+// Call implements abstract.Caller. A retransmission is ordered as a new inner request, because the RESPs to the first
+// may have been lost.
 func (b *caller) Call(m *abstract.Req, again bool) {
 	if !again {
 		b.answers.Reset()
 		b.request = m
 	}
-	if b.busy {
-		b.again = b.again || !again // a request that is under way needs no repetition
+	if b.inFlight {
+		b.requestQueued = b.requestQueued || !again // an in-flight request needs no retransmission
 		return
 	}
-	b.ops, b.again = split(Ask{Instance: m.Instance, Timestamp: m.Request.Timestamp, Op: m.Request.Op, Init: m.Init}), false
+	b.requestQueued = false
+	b.pendingOps = splitRequest(Ask{Instance: m.Instance, Timestamp: m.Request.Timestamp, Op: m.Request.Op, Init: m.Init})
 	b.invoke()
 }
 
 // invoke passes the next operation to the inner client.
 func (b *caller) invoke() {
-	op := b.ops[0]
-	b.ops[0], b.ops, b.busy = nil, b.ops[1:], true
-	b.id, b.invoked = b.id+1, b.c.Env().Now()
+	op := b.pendingOps[0]
+	b.pendingOps[0], b.pendingOps, b.inFlight = nil, b.pendingOps[1:], true
+	b.id, b.invokedAt = b.id+1, b.c.Env().Now()
 	b.inner.Invoke(b.id, op)
 }
 
-func (b *caller) completed(protocols.Completion) {
-	b.busy = false
-	b.c.NoteInnerLatency(b.c.Env().Now().Sub(b.invoked))
-	if b.again {
+func (b *caller) onInnerComplete(protocols.Completion) {
+	b.inFlight = false
+	b.c.NoteInnerLatency(b.c.Env().Now().Sub(b.invokedAt))
+	if b.requestQueued {
 		b.Call(b.request, true)
-	} else if len(b.ops) > 0 {
+	} else if len(b.pendingOps) > 0 {
 		b.invoke()
 	}
 }
 
-// Hint answers the inner client's first probe in advance, so that it sends its request to the primary now.
+// Hint directs the inner client to a new primary immediately, by simulating that primary's reply to a probe.
 func (b *caller) Hint(primary protocols.NodeID) {
 	e := &protocols.Envelope{From: primary, To: b.env.Self(), Path: b.env.Path()}
 	b.inner.Receive(e, &probe.Busy{Timestamp: b.id, Leads: true}, protocols.Verdicts{})

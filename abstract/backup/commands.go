@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// switchingOption is declared by Backups with the default quota. Any other quota implies the published rule.
+// switchingOption returns the option that selects the switching rule. Only Backups with the default quota have it; a
+// custom quota implies the paper's rule.
 func switchingOption() protocols.Option {
 	return protocols.Option{
 		Name: "switching", Kind: protocols.OptionChoice, Choices: []string{"doubling", "adaptive"}, Default: 1, Legacy: "doubling",
@@ -24,24 +25,24 @@ func (b *instance) Adaptive() bool {
 	return b.quota == DefaultQuota && b.x.Config().Options.Choice("switching") == "adaptive"
 }
 
-// submission is the last command of this replica.
+// submission caches a submitted command for retransmission.
 type submission struct {
-	op        []byte
-	version   uint64 // of the order at that time
-	timestamp uint64
-	request   protocols.WireMessage
+	op         []byte
+	logVersion uint64 // length of the order log at submission
+	timestamp  uint64
+	request    protocols.WireMessage
 }
 
 // Submit sends a command to all replicas of the inner protocol, including this one.
 func (b *instance) Submit(command, instance uint64, payload []byte, init []abstract.Abort) {
 	op := encode(&Ask{Instance: instance, Timestamp: command, Op: payload, Init: init})
-	s, version := &b.submitted, uint64(0)
-	if b.order != nil {
-		version = b.order.version
+	s, version := &b.lastCommand, uint64(0)
+	if b.log != nil {
+		version = b.log.version
 	}
-	if version != s.version || !bytes.Equal(op, s.op) {
-		// The order grows with each ordered command, so its length gives a new timestamp even after a disk loss.
-		s.op, s.version, s.timestamp = op, version, max(s.timestamp, version<<16)+1
+	if version != s.logVersion || !bytes.Equal(op, s.op) {
+		// The log grows with each ordered command, so its length yields a new timestamp even after a disk loss.
+		s.op, s.logVersion, s.timestamp = op, version, max(s.timestamp, version<<16)+1
 		s.request = proxy.Request(b.env, b.inner, *b.config, s.timestamp, op)
 	}
 	b.env.Multicast(b.config.Replicas, s.request)

@@ -9,18 +9,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// quiet is the environment of an inner node. Its events about executed requests
-// and its results concern the inner order only, so that they are not passed on.
-type quiet struct {
+// innerEnv is the environment of an inner replica or client. It hides execution events and completions from the host,
+// because they concern the order log, not the service.
+type innerEnv struct {
 	protocols.Env
-	done    func(protocols.Completion)
-	observe func(kind protocols.EventKind, peer protocols.NodeID, note string)
+	onComplete func(protocols.Completion)
+	onEvent    func(kind protocols.EventKind, peer protocols.NodeID, note string)
 }
 
 // Emit implements protocols.Env.
-func (q quiet) Emit(ev protocols.Event) {
-	if q.observe != nil {
-		q.observe(ev.Kind, ev.Peer, ev.Note)
+func (q innerEnv) Emit(ev protocols.Event) {
+	if q.onEvent != nil {
+		q.onEvent(ev.Kind, ev.Peer, ev.Note)
 	}
 	if ev.Note == protocols.NoteRecovered { // the composition reports its own recovery
 		return
@@ -34,32 +34,34 @@ func (q quiet) Emit(ev protocols.Event) {
 }
 
 // Complete implements protocols.Env.
-func (q quiet) Complete(c protocols.Completion) { q.done(c) }
+func (q innerEnv) Complete(c protocols.Completion) { q.onComplete(c) }
 
 // Sub implements protocols.Env.
-func (q quiet) Sub(label string) protocols.Env { return quiet{q.Env.Sub(label), q.done, q.observe} }
+func (q innerEnv) Sub(label string) protocols.Env {
+	return innerEnv{q.Env.Sub(label), q.onComplete, q.onEvent}
+}
 
 // QueueDelay implements protocols.QueueEnv.
-func (q quiet) QueueDelay(to protocols.NodeID) time.Duration {
+func (q innerEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(q.Env, to)
 }
 
 // Points implements protocols.PointEnv.
-func (q quiet) Points() *protocols.Points { return protocols.PointsOf(q.Env) }
+func (q innerEnv) Points() *protocols.Points { return protocols.PointsOf(q.Env) }
 
 // NewState implements protocols.StateEnv.
-func (q quiet) NewState() protocols.State { return protocols.NewState(q.Env) }
+func (q innerEnv) NewState() protocols.State { return protocols.NewState(q.Env) }
 
 // replicaEnv is the environment of an inner replica.
 type replicaEnv struct {
-	quiet
+	innerEnv
 	b    *instance
 	auth protocols.Auth
 }
 
 func (b *instance) newEnv(env protocols.Env) *replicaEnv {
 	auth := innerAuth{env.Auth(), b.Adaptive()}
-	e := &replicaEnv{quiet{Env: env, observe: b.observe}, b, auth}
+	e := &replicaEnv{innerEnv{Env: env, onEvent: b.onInnerEvent}, b, auth}
 	if sums, ok := auth.Auth.(protocols.Aggregator); ok {
 		e.auth = struct {
 			innerAuth
@@ -84,19 +86,19 @@ func (e *replicaEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 
 type innerAuth struct {
 	protocols.Auth
-	proxies bool // are accepted
+	acceptProxies bool // accept requests from the replicas' proxies
 }
 
 // VerifyPart implements protocols.Auth.
 func (a innerAuth) VerifyPart(p *protocols.Part, index, size int) bool {
-	if a.proxies {
+	if a.acceptProxies {
 		p = proxy.Resolve(p)
 	}
 	return a.Auth.VerifyPart(p, index, size)
 }
 
-// Charge implements protocols.Auth. The order only hashes and stores an operation. Its execution by the service is
-// charged to the replica of the composition.
+// Charge implements protocols.Auth. It charges applying an operation as hashing, because the order log only hashes and
+// stores it. The outer replica is charged for the execution.
 func (a innerAuth) Charge(op protocols.Op, size int) {
 	if op == protocols.OpApply {
 		a.Auth.Charge(protocols.OpDigest, size)

@@ -10,68 +10,73 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// fold runs the lanes of an inner protocol on the one lane of the composition. It is a host to
-// them: it knows which lane a message, a timer and a record is for.
-type fold struct {
-	table  *protocols.MessageTable
-	lanes  []protocols.Node
-	env    protocols.Env
-	timers map[protocols.TimerID]int // by whom they were set; those that fired or were cancelled are gone
-	checks map[uint64]check
-	next   uint64 // id of a check
+// laneMux runs all lanes of an inner protocol on the composition's single lane. It routes each message, timer and log
+// record to its lane.
+type laneMux struct {
+	table       *protocols.MessageTable
+	lanes       []protocols.Node
+	env         protocols.Env
+	timerLanes  map[protocols.TimerID]int // the lane of each pending timer
+	checks      map[uint64]pendingCheck
+	lastCheckID uint64 // the last id passed to Env.Check
 }
 
-type check struct {
+type pendingCheck struct {
 	lane int
 	id   uint64
 }
 
-// posted is a message from one inner lane to another.
-type posted struct {
+// laneMessage is a message from one inner lane to another.
+type laneMessage struct {
 	from, to int
 	path     string
 	message  protocols.Message
 }
 
 // Tag implements protocols.Message.
-func (*posted) Tag() protocols.Tag { return 0 }
+func (*laneMessage) Tag() protocols.Tag { return 0 }
 
-// together returns the lanes of a protocol as one node.
-func together(inner *protocols.Entry, lanes []protocols.Node) protocols.Node {
+// multiplexLanes combines the lanes of a protocol into one node.
+func multiplexLanes(inner *protocols.Entry, lanes []protocols.Node) protocols.Node {
 	if len(lanes) == 1 {
 		return lanes[0]
 	}
-	return &fold{table: inner.Messages(), lanes: lanes, timers: make(map[protocols.TimerID]int), checks: make(map[uint64]check)}
+	return &laneMux{
+		table: inner.Messages(), lanes: lanes, timerLanes: make(map[protocols.TimerID]int),
+		checks: make(map[uint64]pendingCheck),
+	}
 }
 
 // Start implements protocols.Node.
-func (f *fold) Start(env protocols.Env, boot protocols.Boot) {
+func (f *laneMux) Start(env protocols.Env, boot protocols.Boot) {
 	f.env = env
 	for i, lane := range f.lanes {
 		own := boot
 		own.Records = nil
 		for _, r := range boot.Records {
-			if path, ok := strings.CutPrefix(r.Path, env.Sub(label(i)).Path()); ok && (path == "" || path[0] == '/') {
+			if path, ok := strings.CutPrefix(r.Path, env.Sub(laneLogLabel(i)).Path()); ok &&
+				(path == "" || path[0] == '/') {
 				r.Path = env.Path() + path
 				own.Records = append(own.Records, r)
 			}
 		}
-		lane.Start(f.laneEnv(i), own)
+		lane.Start(f.newLaneEnv(i), own)
 	}
 }
 
-// label is where a lane has its log: what it compacts is its own.
-func label(lane int) string { return "lane" + strconv.Itoa(lane) }
+// laneLogLabel returns the path label of a lane's log. Separate paths keep a lane from compacting the records of
+// others.
+func laneLogLabel(lane int) string { return "lane" + strconv.Itoa(lane) }
 
-func (f *fold) laneEnv(i int) protocols.Env {
-	return &folded{Env: f.env, log: f.env.Sub(label(i)), fold: f, lane: i}
+func (f *laneMux) newLaneEnv(i int) protocols.Env {
+	return &laneEnv{Env: f.env, log: f.env.Sub(laneLogLabel(i)), mux: f, lane: i}
 }
 
 // Receive implements protocols.Node.
-func (f *fold) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (f *laneMux) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	lane := 0
 	switch m := m.(type) {
-	case *posted:
+	case *laneMessage:
 		f.lanes[m.to].Receive(&protocols.Envelope{From: e.From, To: e.To, Path: m.path, Local: true, FromLane: m.from}, m.message, v)
 		return
 	case *protocols.Checked:
@@ -89,15 +94,15 @@ func (f *fold) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 }
 
 // Timeout implements protocols.Node.
-func (f *fold) Timeout(t protocols.Timer) {
-	if lane, ok := f.timers[t.ID]; ok {
-		delete(f.timers, t.ID)
+func (f *laneMux) Timeout(t protocols.Timer) {
+	if lane, ok := f.timerLanes[t.ID]; ok {
+		delete(f.timerLanes, t.ID)
 		f.lanes[lane].Timeout(t)
 	}
 }
 
 // Bounds implements protocols.Bounded.
-func (f *fold) Bounds(dst []protocols.Bound) []protocols.Bound {
+func (f *laneMux) Bounds(dst []protocols.Bound) []protocols.Bound {
 	for _, lane := range f.lanes {
 		if b, ok := lane.(protocols.Bounded); ok {
 			dst = b.Bounds(dst)
@@ -107,7 +112,7 @@ func (f *fold) Bounds(dst []protocols.Bound) []protocols.Bound {
 }
 
 // Backlog implements protocols.Queued.
-func (f *fold) Backlog() (n int) {
+func (f *laneMux) Backlog() (n int) {
 	for _, lane := range f.lanes {
 		if q, ok := lane.(protocols.Queued); ok {
 			n += q.Backlog()
@@ -116,63 +121,63 @@ func (f *fold) Backlog() (n int) {
 	return n
 }
 
-// folded is the environment of an inner lane.
-type folded struct {
+// laneEnv is the environment of an inner lane.
+type laneEnv struct {
 	protocols.Env
 	log  protocols.Env
-	fold *fold
+	mux  *laneMux
 	lane int
 }
 
 // Lane implements protocols.Env.
-func (e *folded) Lane() int { return e.lane }
+func (e *laneEnv) Lane() int { return e.lane }
 
 // Post implements protocols.Env.
-func (e *folded) Post(lane int, m protocols.Message) {
-	e.fold.env.Post(e.fold.env.Lane(), &posted{e.lane, lane, e.Path(), m})
+func (e *laneEnv) Post(lane int, m protocols.Message) {
+	e.mux.env.Post(e.mux.env.Lane(), &laneMessage{e.lane, lane, e.Path(), m})
 }
 
 // SetTimer implements protocols.Env.
-func (e *folded) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
+func (e *laneEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
 	id := e.Env.SetTimer(d, kind, arg)
-	e.fold.timers[id] = e.lane
+	e.mux.timerLanes[id] = e.lane
 	return id
 }
 
 // CancelTimer implements protocols.Env.
-func (e *folded) CancelTimer(id protocols.TimerID) {
+func (e *laneEnv) CancelTimer(id protocols.TimerID) {
 	e.Env.CancelTimer(id)
-	delete(e.fold.timers, id)
+	delete(e.mux.timerLanes, id)
 }
 
 // Check implements protocols.Env.
-func (e *folded) Check(id uint64, checks []protocols.SigCheck) {
-	e.fold.next++
-	e.fold.checks[e.fold.next] = check{e.lane, id}
-	e.Env.Check(e.fold.next, checks)
+func (e *laneEnv) Check(id uint64, checks []protocols.SigCheck) {
+	e.mux.lastCheckID++
+	e.mux.checks[e.mux.lastCheckID] = pendingCheck{e.lane, id}
+	e.Env.Check(e.mux.lastCheckID, checks)
 }
 
 // Log implements protocols.Env.
-func (e *folded) Log(m protocols.WireMessage) { e.log.Log(m) }
+func (e *laneEnv) Log(m protocols.WireMessage) { e.log.Log(m) }
 
 // LogLazily implements protocols.Env.
-func (e *folded) LogLazily(m protocols.WireMessage) { e.log.LogLazily(m) }
+func (e *laneEnv) LogLazily(m protocols.WireMessage) { e.log.LogLazily(m) }
 
 // Compact implements protocols.Env.
-func (e *folded) Compact(m protocols.WireMessage) { e.log.Compact(m) }
+func (e *laneEnv) Compact(m protocols.WireMessage) { e.log.Compact(m) }
 
 // Sub implements protocols.Env.
-func (e *folded) Sub(label string) protocols.Env {
-	return &folded{Env: e.Env.Sub(label), log: e.log.Sub(label), fold: e.fold, lane: e.lane}
+func (e *laneEnv) Sub(label string) protocols.Env {
+	return &laneEnv{Env: e.Env.Sub(label), log: e.log.Sub(label), mux: e.mux, lane: e.lane}
 }
 
 // Points implements protocols.PointEnv.
-func (e *folded) Points() *protocols.Points { return protocols.PointsOf(e.Env) }
+func (e *laneEnv) Points() *protocols.Points { return protocols.PointsOf(e.Env) }
 
 // NewState implements protocols.StateEnv.
-func (e *folded) NewState() protocols.State { return protocols.NewState(e.Env) }
+func (e *laneEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
 
 // QueueDelay implements protocols.QueueEnv.
-func (e *folded) QueueDelay(to protocols.NodeID) time.Duration {
+func (e *laneEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }

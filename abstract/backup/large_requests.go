@@ -8,37 +8,38 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// An operation near protocols.MaxOperation does not fit into one request of the inner protocol together with its
-// header. The client then orders two. The head is an Ask for no instance with the first headSize bytes. The tail is the
-// Ask with the remaining bytes, followed by tailMark. Without adaptive switching, replicas ignore both.
+// An operation near protocols.MaxOperation does not fit into one inner request together with its header, so the client
+// splits it in two. The head is an Ask for instance 0 with the first headSize bytes. The tail is the Ask with the
+// remaining bytes, followed by tailMark. Without adaptive switching, replicas ignore both.
 const (
 	headSize = 64
-	tailMark = 0xc1 // MessagePack does not use it
-	// maxHeadDistance bounds the requests between the two. A client whose tail comes later sends both again.
-	maxHeadDistance = recent / 2
+	tailMark = 0xc1 // a byte that starts no MessagePack value
+	// maxHeadDistance bounds the distance between head and tail in the log. If it is exceeded, the client resends both.
+	maxHeadDistance = retainedRequests / 2
 )
 
-// split returns the operations of the inner protocol that carry a request.
-func split(a Ask) [][]byte {
+// splitRequest returns the operations of the inner protocol that carry a request.
+func splitRequest(a Ask) [][]byte {
 	op := encode(&a)
 	if len(op) <= protocols.MaxOperation || len(a.Op) <= protocols.MaxOperation/2 {
 		return [][]byte{op}
 	}
-	if len(a.Init) > 0 { // another node has to start the Backup
+	if len(a.Init) > 0 { // drop the proof to save space; another node must start the Backup
 		a.Init = nil
-		return split(a)
+		return splitRequest(a)
 	}
 	head := Ask{Timestamp: a.Timestamp, Op: a.Op[:headSize]}
 	a.Op = a.Op[headSize:]
 	return [][]byte{encode(&head), append(encode(&a), tailMark)}
 }
 
-// joined returns the request whose tail has this number, or an Ask for no instance. known is false if the result
-// depends on requests that the order does not have.
-func (o *order) joined(number uint64) (m Ask, known bool) {
+// reassemble returns the split request whose tail is at the given position, or a zero Ask if there is none. known is
+// false if the head may be among the pruned entries.
+func (o *orderLog) reassemble(number uint64) (m Ask, known bool) {
 	tail := o.at(number)
 	rest, err := m.UnmarshalMsg(tail.op)
-	if err != nil || !slices.Equal(rest, []byte{tailMark}) || len(m.Init) > 0 || len(m.Op) > protocols.MaxOperation-headSize {
+	if err != nil || !slices.Equal(rest, []byte{tailMark}) || len(m.Init) > 0 ||
+		len(m.Op) > protocols.MaxOperation-headSize {
 		return Ask{}, true
 	}
 	for i := number - 1; i > 0 && number-i <= maxHeadDistance; i-- {

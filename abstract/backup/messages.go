@@ -10,8 +10,8 @@ package backup
 
 import "github.com/edgebft/edgebft/abstract"
 
-// Ask is what the inner protocol orders: a client's request to a Backup instance, with the
-// proof that begins it until the client has committed there.
+// Ask is a client's request to a Backup, and the operation that the inner protocol orders. Init is the proof that
+// starts the Backup, and is attached until the client's first commit there.
 type Ask struct {
 	Instance  uint64
 	Timestamp uint64

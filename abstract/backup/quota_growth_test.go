@@ -9,7 +9,7 @@ import (
 )
 
 func TestQuotaGrowsUpToItsCap(t *testing.T) {
-	for row, want := range []uint64{2, 6, 10, 10} {
-		require.Equal(t, want, Quota{First: 2, Growth: 3, Cap: 10}.of(uint32(row)))
+	for streak, want := range []uint64{2, 6, 10, 10} {
+		require.Equal(t, want, Quota{First: 2, Growth: 3, Cap: 10}.forStreak(uint32(streak)))
 	}
 }

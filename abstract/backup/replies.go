@@ -9,40 +9,42 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A client needs two replies to each request: the inner protocol's REPLY, whose result is empty, and RESP. With adaptive
-// switching, RESP travels as that result. Clients of older releases get separate messages.
+// A client needs two replies to each request: the inner protocol's REPLY, whose result is empty, and RESP. With
+// adaptive switching, RESP travels as that result. Clients of older releases get separate messages.
 const (
-	// mergesReplies is set in the inner timestamps of a client that understands the merged form.
-	mergesReplies = 1 << 31
-	maxMerged     = protocols.MaxOperation - 3*binary.MaxVarintLen64
+	// mergedRepliesFlag is set in the inner timestamps of a client that understands the merged form.
+	mergedRepliesFlag = 1 << 31
+	maxMergedResult   = protocols.MaxOperation - 3*binary.MaxVarintLen64
 )
 
-// outbox holds the last RESP of a replica until the inner protocol replies to the same client, or its handler returns.
+// outbox holds back a RESP so that it can be merged into the inner protocol's reply to the same client. It is flushed
+// when the inner protocol's handler returns.
 type outbox struct {
-	open   bool // a handler of the inner protocol is running
-	client protocols.NodeID
-	resp   *abstract.Resp
+	buffering bool // a handler of the inner protocol is running
+	client    protocols.NodeID
+	resp      *abstract.Resp
 }
 
 // Reply sends RESP of an adaptive Backup.
 func (b *instance) Reply(client protocols.NodeID, m *abstract.Resp) {
-	b.flush()
-	if b.outbox.client, b.outbox.resp = client, m; !b.outbox.open {
-		b.flush()
+	b.flushOutbox()
+	if b.outbox.client, b.outbox.resp = client, m; !b.outbox.buffering {
+		b.flushOutbox()
 	}
 }
 
-func (b *instance) flush() {
+func (b *instance) flushOutbox() {
 	if o := &b.outbox; o.resp != nil {
 		b.x.Env().Send(o.client, o.resp)
 		o.resp = nil
 	}
 }
 
-// merge returns the message to send in place of a message of the inner protocol.
+// merge returns m with the buffered RESP as its result if m is a suitable REPLY, and otherwise m unchanged.
 func (o *outbox) merge(to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 	reply, ok := m.(*protocols.Reply)
-	if !ok || o.resp == nil || to != o.client || reply.Timestamp&mergesReplies == 0 || len(o.resp.Result) > maxMerged {
+	if !ok || o.resp == nil || to != o.client || reply.Timestamp&mergedRepliesFlag == 0 ||
+		len(o.resp.Result) > maxMergedResult {
 		return m
 	}
 	merged, result := *reply, make([]byte, 0, 3*binary.MaxVarintLen64+len(o.resp.Result))

@@ -9,9 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Kind returns Chain. lowLoad is the default of the option low_load: how long one client
-// may be the only one before the instance ends for one with less latency; 0 where none
-// follows.
+// Kind returns Chain. lowLoad is the default of the option low_load: Chain aborts after serving a single client for
+// that long. Pass 0 if the composition has no instance with lower latency.
 func Kind(lowLoad time.Duration) abstract.Kind {
 	return abstract.Kind{
 		Name: "chain", Doc: "requests pass through all replicas in sequence: the least work per request, but the most message delays",
@@ -22,71 +21,71 @@ func Kind(lowLoad time.Duration) abstract.Kind {
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			o := x.Config().Options
-			return &instance{x: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoad: o.Duration("low_load")}
+			return &instance{x: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoadPeriod: o.Duration("low_load")}
 		},
 		NewCaller: func(c *abstract.Client) abstract.Caller { return &caller{c: c} },
 	}
 }
 
-// successors are the replicas that a replica, or the client as -1, makes MACs for.
+// successors returns the inclusive range of replicas for which replica j computes MACs. The client is j = -1.
 func successors(j, n, f int) (from, to int) { return j + 1, min(j+f+1, n-1) }
 
-// predecessors are the replicas whose MACs replica j checks; the client's is another one
-// for j <= f.
+// predecessors returns the inclusive range of replicas whose MACs replica j verifies. If j <= f, it also verifies the
+// client's MAC.
 func predecessors(j, f int) (from, to int) { return max(0, j-f-1), j - 1 }
 
 type instance struct {
 	abstract.Plain
-	x       *abstract.Replica
-	n, f    int
-	batch   abstract.Batch // what the head will send next
-	lowLoad time.Duration
-	load    load
-	// repeated has each client's last timestamp that passed this replica without being executed again.
-	repeated map[protocols.NodeID]uint64
+	x             *abstract.Replica
+	n, f          int
+	batch         abstract.Batch // the requests for the head's next CHAIN
+	lowLoadPeriod time.Duration
+	soleClient    soleClient
+	// lastRetransmitted holds, per client, the timestamp of the last duplicate that this replica forwarded.
+	lastRetransmitted map[protocols.NodeID]uint64
 }
 
-// load is what the low-load rule looks at: since when one client is the only one, and the
-// first request of it.
-type load struct {
-	client protocols.NodeID
-	since  protocols.Time
-	first  uint64
-	more   bool // it had another request answered since
+// soleClient tracks the latest run of requests from a single client, for the low-load rule.
+type soleClient struct {
+	client         protocols.NodeID
+	since          protocols.Time
+	firstTimestamp uint64
+	servedTwice    bool // the client has sent a second request, so its first one committed
 }
 
 // Begin implements abstract.Instance.
 func (c *instance) Begin(bool) {
 	c.batch.Reset()
-	c.load, c.repeated = load{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
+	c.soleClient, c.lastRetransmitted = soleClient{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
 }
 
-// NeedsRetransmission reports whether the client of an executed request waits in vain: the tail has already sent RESP,
-// or the request is in the init history and the head has not received it in this instance.
+// NeedsRetransmission reports whether an executed request gets no further reply unless its client resends it. Either
+// the tail has already sent RESP, or the request is in the init history and the head has not received it in this
+// instance.
 func (c *instance) NeedsRetransmission(k protocols.RequestKey) bool {
 	d, known, _ := c.x.Repeated(&protocols.Request{Client: k.Client, Timestamp: k.Timestamp})
-	passed := !known || d.Position > c.x.Begun() || c.repeated[k.Client] == k.Timestamp
+	passed := !known || d.Position > c.x.Begun() || c.lastRetransmitted[k.Client] == k.Timestamp
 	self := int(c.x.Env().Self())
 	return self == c.n-1 && passed || self == 0 && !passed
 }
 
-// served notes whose request was ordered.
-func (c *instance) served(r *protocols.Request) {
-	if r.Client != c.load.client {
-		c.load = load{client: r.Client, since: c.x.Env().Now(), first: r.Timestamp}
-	} else if r.Timestamp != c.load.first {
-		c.load.more = true
+// trackLoad records an ordered request for the low-load rule.
+func (c *instance) trackLoad(r *protocols.Request) {
+	if r.Client != c.soleClient.client {
+		c.soleClient = soleClient{client: r.Client, since: c.x.Env().Now(), firstTimestamp: r.Timestamp}
+	} else if r.Timestamp != c.soleClient.firstTimestamp {
+		c.soleClient.servedTwice = true
 	}
 }
 
-// idle reports whether only one client has been there for a while, and got answers.
-func (c *instance) idle() bool {
-	return c.lowLoad > 0 && c.load.more && c.x.Env().Now().Sub(c.load.since) >= c.lowLoad
+// isLowLoad reports whether Chain has successfully served one client, and no other, for the low-load period.
+func (c *instance) isLowLoad() bool {
+	return c.lowLoadPeriod > 0 && c.soleClient.servedTwice && c.x.Env().Now().Sub(c.soleClient.since) >= c.lowLoadPeriod
 }
 
 // Why implements abstract.Instance.
 func (c *instance) Why(r abstract.Reason) abstract.Reason {
-	if r == abstract.Panicked && c.idle() {
+	if r == abstract.Panicked && c.isLowLoad() {
 		return abstract.LowLoad
 	}
 	return r
@@ -97,17 +96,20 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	if c.x.Env().Self() != 0 || len(m.Auth) != (c.f+1)*protocols.MACSize {
 		return
 	}
-	if c.idle() {
+	if c.isLowLoad() {
 		c.x.Stop(abstract.LowLoad)
-		c.x.Receive(e, m, protocols.Verdicts{}) // is answered with ABORT now
+		c.x.Receive(e, m, protocols.Verdicts{}) // the stopped replica now answers the request with ABORT
 		return
 	}
 	req := abstract.Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth[protocols.MACSize:]}
 	if d, again, done := c.x.Repeated(&m.Request); done {
 		if again {
-			c.repeated[m.Request.Client] = m.Request.Timestamp
-			out := Chain{Instance: m.Instance, Position: d.Position, History: d.History, Again: true, Items: []Item{{Request: req}}}
-			if d.Position == c.x.Begun() && len(m.Init) > 0 { // perhaps nothing else tells the others with what it began
+			c.lastRetransmitted[m.Request.Client] = m.Request.Timestamp
+			out := Chain{
+				Instance: m.Instance, Position: d.Position, History: d.History, Again: true,
+				Items: []Item{{Request: req}},
+			}
+			if d.Position == c.x.Begun() && len(m.Init) > 0 { // the successors may get the proof from no other message
 				out.Init = c.x.Proof()
 			}
 			c.forward(&out, out.Digest(c.x.Env().Auth()), nil)
@@ -117,7 +119,7 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 	c.batch.Add(m)
 }
 
-// Flush sends what the head has gathered.
+// Flush appends the head's batch to its history and forwards it.
 func (c *instance) Flush() {
 	m := &Chain{Instance: c.x.Number(), Position: c.x.Length(), History: c.x.History()}
 	if m.Position == c.x.Begun() {
@@ -131,12 +133,12 @@ func (c *instance) Flush() {
 	for i := range requests {
 		requests[i].Auth = requests[i].Auth[protocols.MACSize:]
 		m.Items[i].Request = requests[i]
-		c.served(&requests[i].Request)
+		c.trackLoad(&requests[i].Request)
 	}
 	c.forward(m, m.Digest(c.x.Env().Auth()), nil)
 }
 
-// Receive handles CHAIN of the predecessor.
+// Receive handles CHAIN from the predecessor.
 func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v protocols.Verdicts) {
 	m, ok := message.(*Chain)
 	self := int(c.x.Env().Self())
@@ -148,7 +150,10 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	if !ok {
 		return
 	}
-	out := Chain{Instance: m.Instance, Position: m.Position, History: m.History, Again: m.Again, Init: m.Init, Items: make([]Item, len(m.Items))}
+	out := Chain{
+		Instance: m.Instance, Position: m.Position, History: m.History, Again: m.Again, Init: m.Init,
+		Items: make([]Item, len(m.Items)),
+	}
 	for i := range m.Items {
 		out.Items[i] = m.Items[i]
 		if self <= c.f {
@@ -156,9 +161,10 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 		}
 	}
 	if m.Again {
-		if d, again, _ := c.x.Repeated(&m.Items[0].Request.Request); again && d.Position == m.Position && d.History == m.History {
-			c.repeated[d.Request.Client] = d.Request.Timestamp
-			c.answer(&out.Items[0], &d, self)
+		if d, again, _ := c.x.Repeated(&m.Items[0].Request.Request); again && d.Position == m.Position &&
+			d.History == m.History {
+			c.lastRetransmitted[d.Request.Client] = d.Request.Timestamp
+			c.authenticateReply(&out.Items[0], &d, self)
 			c.forward(&out, digest, rest)
 		}
 		return
@@ -174,26 +180,27 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 		return
 	}
 	for i := range batch {
-		c.served(&batch[i].Request)
+		c.trackLoad(&batch[i].Request)
 	}
-	if !c.answers(self) { // its MACs cover no result, so the successor need not wait for the execution
+	// This replica's MACs cover no result, so it forwards the batch before executing it.
+	if !c.authenticatesReplies(self) {
 		c.x.AppendAll(batch, nil)
 		c.forward(&out, digest, rest)
 		return
 	}
 	c.x.AppendAll(batch, func(done []abstract.Done) {
 		for i := range done {
-			c.answer(&out.Items[i], &done[i], self)
+			c.authenticateReply(&out.Items[i], &done[i], self)
 		}
 		c.forward(&out, digest, rest)
 	})
 }
 
-// answers reports whether a replica is one of the last f+1, which authenticate results for the client.
-func (c *instance) answers(replica int) bool { return replica >= c.n-1-c.f }
+// authenticatesReplies reports whether a replica is one of the last f+1, which authenticate results for the client.
+func (c *instance) authenticatesReplies(replica int) bool { return replica >= c.n-1-c.f }
 
-// check verifies all MACs of the predecessor set over the same content, and returns the
-// others of the chain authenticator.
+// check verifies the MACs of all predecessors and the form of the requests. It returns the rest of the chain
+// authenticator, which is meant for later replicas.
 func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []byte, ok bool) {
 	from, to := predecessors(self, c.f)
 	mine := (to - from + 1) * protocols.MACSize
@@ -212,20 +219,21 @@ func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []by
 	}
 	for i := range m.Items {
 		r := &m.Items[i].Request
-		if len(r.Request.Ident) != 0 { // the identifier form keeps all MACs valid without the operation
+		if len(r.Request.Ident) != 0 { // replacing the operation with its digest would leave all MACs valid
 			return nil, false
 		}
-		// Admission has checked those MACs of the client that are there.
-		if r.Instance != m.Instance || !r.Request.Client.IsClient() || len(r.Auth) != max(0, c.f+1-self)*protocols.MACSize {
+		// The host has verified the client's MAC if there is one, so only the number of MACs is checked here.
+		if r.Instance != m.Instance || !r.Request.Client.IsClient() ||
+			len(r.Auth) != max(0, c.f+1-self)*protocols.MACSize {
 			return nil, false
 		}
 	}
 	return m.MACs[mine:], true
 }
 
-// answer adds the MAC of one of the last f+1 replicas for the client, or sends RESP.
-func (c *instance) answer(i *Item, d *abstract.Done, self int) {
-	if !c.answers(self) {
+// authenticateReply adds this replica's MAC for the client, if it is one of the last f+1. The tail also sends RESP.
+func (c *instance) authenticateReply(i *Item, d *abstract.Done, self int) {
+	if !c.authenticatesReplies(self) {
 		return
 	}
 	env := c.x.Env()
@@ -233,12 +241,15 @@ func (c *instance) answer(i *Item, d *abstract.Done, self int) {
 	digest := answerDigest(auth, c.x.Number(), r.Timestamp, d.Position, d.History, d.Reply)
 	i.Answer = append(i.Answer[:len(i.Answer):len(i.Answer)], auth.MACs(TagResp, protocols.Group{r.Client}, digest)...)
 	if self == c.n-1 {
-		env.Send(r.Client, &Resp{Instance: c.x.Number(), Timestamp: r.Timestamp, Position: d.Position, History: d.History, Result: d.Reply, MACs: i.Answer})
+		env.Send(r.Client, &Resp{
+			Instance: c.x.Number(), Timestamp: r.Timestamp, Position: d.Position, History: d.History, Result: d.Reply,
+			MACs: i.Answer,
+		})
 	}
 }
 
-// forward adds this replica's MACs to the chain authenticator and sends CHAIN to the
-// successor. others are the MACs of predecessors for replicas further on.
+// forward adds this replica's MACs to the chain authenticator and sends CHAIN to the successor. others are the MACs of
+// predecessors for replicas further on.
 func (c *instance) forward(m *Chain, digest protocols.Digest, others []byte) {
 	env := c.x.Env()
 	self := int(env.Self())
@@ -275,7 +286,7 @@ func (c *caller) Call(m *abstract.Req, again bool) {
 	env.Send(0, m)
 }
 
-// Receive handles RESP of the tail: all f+1 MACs must be good.
+// Receive handles RESP from the tail. The request commits if all f+1 MACs are valid.
 func (c *caller) Receive(_ *protocols.Envelope, message protocols.Message, _ protocols.Verdicts) abstract.Outcome {
 	m, ok := message.(*Resp)
 	if !ok || m.Instance != c.request.Instance || m.Timestamp != c.request.Request.Timestamp {
@@ -286,7 +297,8 @@ func (c *caller) Receive(_ *protocols.Envelope, message protocols.Message, _ pro
 	digest := answerDigest(auth, m.Instance, m.Timestamp, m.Position, m.History, m.Result)
 	for i := range config.F + 1 {
 		p := protocols.Part{
-			Kind: protocols.PartMAC, Signer: protocols.NodeID(config.N - 1 - config.F + i), Path: env.Path(), Type: TagResp, Digest: digest,
+			Kind: protocols.PartMAC, Signer: protocols.NodeID(config.N - 1 - config.F + i), Path: env.Path(),
+			Type: TagResp, Digest: digest,
 			Proof: m.MACs, Index: i, Size: config.F + 1,
 		}
 		if !auth.VerifyPart(&p, 0, 0) {

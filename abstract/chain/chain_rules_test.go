@@ -28,13 +28,13 @@ func hostFor(t *testing.T, e *protocols.Entry, self protocols.NodeID) (*scripted
 	}
 }
 
-var alone = abstract.Compose("alone", "", "", Kind(0))
+var chainOnly = abstract.Compose("alone", "", "", Kind(0))
 
 func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id), "", nil) }
 
 func startReplica(t *testing.T, self protocols.NodeID) (*scripted.Host, *abstract.Replica) {
-	h, config := hostFor(t, &alone, self)
-	x := alone.NewReplica(config)[0].(*abstract.Replica)
+	h, config := hostFor(t, &chainOnly, self)
+	x := chainOnly.NewReplica(config)[0].(*abstract.Replica)
 	x.Start(h.Env(""), protocols.Boot{})
 	return h, x
 }
@@ -46,7 +46,7 @@ func requestFor(replicas ...protocols.NodeID) *abstract.Req {
 	return m
 }
 
-// chainTo returns a CHAIN for a replica. Its predecessors authenticate it after the change.
+// chainTo returns a CHAIN for replica self. It applies change before computing the predecessors' MACs.
 func chainTo(self protocols.NodeID, change func(*Chain)) *Chain {
 	m := &Chain{Instance: 1, Items: []Item{{Request: *requestFor()}}}
 	if self == 1 {
@@ -71,7 +71,7 @@ func TestHeadRequiresMACsForFirstTwoReplicas(t *testing.T) {
 }
 
 func TestReplicaRejectsInvalidBatches(t *testing.T) {
-	identifier := func(m *Chain) { // keeps the digest, and so all MACs
+	identifier := func(m *Chain) { // the digest is unchanged, so all MACs stay valid
 		digest := m.Items[0].Request.Request.Digest(authOf(0))
 		m.Items[0].Request.Request = protocols.Request{Client: client, Timestamp: 1, Ident: digest[:]}
 	}
@@ -101,8 +101,8 @@ func TestReplicaRejectsInvalidBatches(t *testing.T) {
 	}
 }
 
-// foreign is a message of another kind of instance.
-type foreign struct{ *Chain }
+// foreignMessage is a message of another kind of instance.
+type foreignMessage struct{ *Chain }
 
 func TestReplicaAuthenticatesAllPredecessors(t *testing.T) {
 	h, x := startReplica(t, 2)
@@ -119,7 +119,7 @@ func TestReplicaAuthenticatesAllPredecessors(t *testing.T) {
 	valid := chainTo(2, unchanged)
 	h.Deliver(x, 0, "", valid)
 	require.Empty(t, h.Sends, "sender is not the predecessor")
-	x.Receive(&protocols.Envelope{From: 1, To: 2}, foreign{valid}, protocols.Verdicts{})
+	x.Receive(&protocols.Envelope{From: 1, To: 2}, foreignMessage{valid}, protocols.Verdicts{})
 	require.Empty(t, h.Sends, "other message type")
 	h.Deliver(x, 1, "", valid)
 	require.Len(t, scripted.Sent[*Chain](h), 1)
@@ -137,8 +137,8 @@ func TestRetransmissionCarriesOneRequest(t *testing.T) {
 }
 
 func TestClientCommitsOnlyWithMACsOfLastTwoReplicas(t *testing.T) {
-	h, config := hostFor(t, &alone, client)
-	c := alone.NewClient(config)
+	h, config := hostFor(t, &chainOnly, client)
+	c := chainOnly.NewClient(config)
 	c.Start(h.Env(""), protocols.Boot{})
 	c.Invoke(1, []byte("operation"))
 	reply := func(instance, timestamp uint64, signers ...protocols.NodeID) *Resp {

@@ -8,9 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Chain authenticators: who makes MACs for whom, and that everybody checks what was made for
-// it. -1 is the client.
-func TestAuthenticators(t *testing.T) {
+// Replica j computes a MAC for replica s exactly if s verifies a MAC from j.
+func TestSuccessorAndPredecessorSetsMatch(t *testing.T) {
 	for f := 1; f <= 4; f++ {
 		n := 3*f + 1
 		for j := range n {
@@ -22,7 +21,7 @@ func TestAuthenticators(t *testing.T) {
 			}
 		}
 	}
-	// f = 1: r0 for r1 and r2, r1 for r2 and r3, r2 for r3.
+	// With f = 1, replica 0 computes MACs for 1 and 2, replica 1 for 2 and 3, and replica 2 for 3.
 	for j, want := range [][2]int{{1, 2}, {2, 3}, {3, 3}} {
 		from, to := successors(j, 4, 1)
 		require.Equal(t, want, [2]int{from, to})

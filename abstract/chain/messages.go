@@ -25,21 +25,19 @@ const (
 	TagResp  protocols.Tag = 0x0431
 )
 
-// Item is one request on its way along the chain. Request.Auth holds the client's MACs that
-// are still to be checked, the next replica's first. Answer holds the MACs that the last f+1
-// replicas have made for the client so far.
+// Item is one request on its way along the chain. Request.Auth holds the client's MACs that are still to be checked,
+// the next replica's first. Answer holds the MACs that the last f+1 replicas have made for the client so far.
 type Item struct {
 	Request abstract.Req
 	Answer  []byte `msg:",limit=131072"`
 }
 
-// Chain (CHAIN) goes from a replica to its successor: requests that come after Position
-// others, whose digest is History. MACs is the chain authenticator: for each of the next f+1
-// replicas that are left, in their order, one MAC of each of its up to f+1 predecessors that
-// the message has passed.
+// Chain (CHAIN) carries a batch from a replica to its successor. Position and History are the length and digest of the
+// history before the batch. MACs is the chain authenticator. It is grouped by receiver, for up to f+1 following
+// replicas, and each group has one MAC from each of the receiver's predecessors so far.
 //
-// With Again the one request was executed before, at Position, and History is that of then:
-// the chain only repeats the answer.
+// If Again is set, the message carries one already executed request, and the chain only repeats the reply. Position and
+// History are then those of that reply.
 type Chain struct {
 	Instance uint64
 	Position uint64
@@ -64,8 +62,7 @@ func (m *Chain) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 // Of implements abstract.Carrier.
 func (m *Chain) Of() (uint64, []abstract.Abort) { return m.Instance, m.Init }
 
-// Digest is what the chain authenticator covers: instance, place, the history before, and
-// all requests.
+// Digest returns the digest that the chain authenticator covers: instance, position, preceding history and requests.
 func (m *Chain) Digest(h protocols.Hasher) protocols.Digest {
 	b := make([]byte, 0, 64+len(m.Items)*protocols.DigestSize)
 	b = binary.BigEndian.AppendUint64(b, m.Instance)
@@ -75,7 +72,7 @@ func (m *Chain) Digest(h protocols.Hasher) protocols.Digest {
 		b = append(b, 1)
 	}
 	for i := range m.Items {
-		d := m.Items[i].Request.Request.Known(h) // admission has hashed it
+		d := m.Items[i].Request.Request.Known(h) // cached when the host authenticated the message
 		b = append(b, d[:]...)
 	}
 	return h.Digest(b)
@@ -94,7 +91,7 @@ type Resp struct {
 // Tag implements protocols.Message.
 func (*Resp) Tag() protocols.Tag { return TagResp }
 
-// answerDigest is what the MACs of the last f+1 replicas for a client cover.
+// answerDigest returns the digest of a reply, which the last f+1 replicas authenticate for the client.
 func answerDigest(h protocols.Hasher, instance, timestamp, position uint64, history protocols.Digest, result []byte) protocols.Digest {
 	d := h.Digest(result)
 	b := make([]byte, 0, 24+2*protocols.DigestSize)
@@ -110,13 +107,13 @@ func messages() []protocols.MessageType {
 		{
 			Tag: TagChain, Name: "CHAIN", Class: protocols.ClassOrder, Seal: protocols.SealNone,
 			New: func() protocols.WireMessage { return new(Chain) },
-			// The requests are hashed here, and the client's MACs checked by those that they
-			// were made for. The chain authenticator depends on f: see instance.check.
+			// The host hashes the requests and, at the first f+1 replicas, verifies the client's MAC. The chain
+			// authenticator depends on f, so instance.check verifies it.
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				c := m.(*Chain)
 				for i := range c.Items {
 					if r := &c.Items[i].Request; len(r.Auth) > 0 {
-						dst = append(dst, r.Part(h, e.Path, 0)) // the MACs of those before are gone
+						dst = append(dst, r.Part(h, e.Path, 0)) // index 0, because predecessors strip their MACs
 					} else {
 						r.Request.Digest(h)
 					}

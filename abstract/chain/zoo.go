@@ -8,65 +8,65 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are a composition that has a Chain, with one rule of that broken.
+// Mistakes returns variants of a composition, each with one bug injected into Chain.
 func Mistakes(of protocols.Entry) []zoo.Mistake {
 	return []zoo.Mistake{
 		{
 			Name: of.Name + "-lenient-chain", Of: of, Wrong: "replicas of a chain do not check the MACs of its head", Breaks: "validity", Source: zoo.Own,
-			NewReplica: abstract.MistakenReplica(of, lenient),
+			NewReplica: abstract.MistakenReplica(of, skipHeadMAC),
 		},
 		{
 			Name: of.Name + "-blind-chain", Of: of, Wrong: "a Chain replica extends any history of the right length without checking its contents", Breaks: "agreement", Source: zoo.Own,
-			NewReplica: abstract.MistakenReplica(of, blind),
+			NewReplica: abstract.MistakenReplica(of, skipHistoryCheck),
 		},
 	}
 }
 
-// checks replaces how parts are verified.
-type checks struct {
+// verifierOverride is an Auth with a custom VerifyPart.
+type verifierOverride struct {
 	protocols.Auth
 	verify func(auth protocols.Auth, p *protocols.Part, index, size int) bool
 }
 
-func (c checks) VerifyPart(p *protocols.Part, index, size int) bool {
+func (c verifierOverride) VerifyPart(p *protocols.Part, index, size int) bool {
 	return c.verify(c.Auth, p, index, size)
 }
 
-func lenient(*abstract.Replica) zoo.Rule {
+func skipHeadMAC(*abstract.Replica) zoo.Rule {
 	return zoo.Rule{Auth: func(inner protocols.Auth) protocols.Auth {
-		return checks{inner, func(auth protocols.Auth, p *protocols.Part, index, size int) bool {
+		return verifierOverride{inner, func(auth protocols.Auth, p *protocols.Part, index, size int) bool {
 			return p.Type == TagChain && p.Signer == 0 || auth.VerifyPart(p, index, size)
 		}}
 	}}
 }
 
-// told authenticates the digest that came with a CHAIN in place of the one that this replica computes.
-type told struct {
+// digestSwapper is an Auth that substitutes the digest of the received CHAIN for the locally computed one.
+type digestSwapper struct {
 	protocols.Auth
-	came, is protocols.Digest
+	received, computed protocols.Digest
 }
 
-func (t told) truth(d protocols.Digest) protocols.Digest {
-	if d == t.is {
-		return t.came
+func (t digestSwapper) swap(d protocols.Digest) protocols.Digest {
+	if d == t.computed {
+		return t.received
 	}
 	return d
 }
 
-func (t told) VerifyPart(p *protocols.Part, index, size int) bool {
+func (t digestSwapper) VerifyPart(p *protocols.Part, index, size int) bool {
 	c := *p
-	c.Digest = t.truth(p.Digest)
+	c.Digest = t.swap(p.Digest)
 	return t.Auth.VerifyPart(&c, index, size)
 }
 
-func (t told) MACs(tag protocols.Tag, to protocols.Group, d protocols.Digest) []byte {
-	return t.Auth.MACs(tag, to, t.truth(d))
+func (t digestSwapper) MACs(tag protocols.Tag, to protocols.Group, d protocols.Digest) []byte {
+	return t.Auth.MACs(tag, to, t.swap(d))
 }
 
-// blind tells a replica that a CHAIN goes on from its own history.
-func blind(x *abstract.Replica) zoo.Rule {
-	var came *Chain
-	var digests told
+// skipHistoryCheck makes a replica accept a CHAIN that extends a different history of the same length.
+func skipHistoryCheck(x *abstract.Replica) zoo.Rule {
+	var received *Chain
+	var digests digestSwapper
 	return zoo.Rule{
 		Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 			c, ok := m.(*Chain)
@@ -77,22 +77,22 @@ func blind(x *abstract.Replica) zoo.Rule {
 			other := *c
 			other.History = x.History()
 			auth := x.Env().Auth()
-			digests = told{came: c.Digest(auth), is: other.Digest(auth)}
-			came = c
+			digests = digestSwapper{received: c.Digest(auth), computed: other.Digest(auth)}
+			received = c
 			next(&other)
-			came = nil
+			received = nil
 		},
 		Auth: func(inner protocols.Auth) protocols.Auth {
-			if came == nil {
+			if received == nil {
 				return inner
 			}
-			return told{inner, digests.came, digests.is}
+			return digestSwapper{inner, digests.received, digests.computed}
 		},
 		Send: func(_ protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
-			if c, ok := m.(*Chain); ok && came != nil {
-				on := *c
-				on.History = came.History
-				return &on
+			if c, ok := m.(*Chain); ok && received != nil {
+				forwarded := *c
+				forwarded.History = received.History
+				return &forwarded
 			}
 			return m
 		},

@@ -18,14 +18,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// lowLoad is how long a single client is left to Chain where Quorum could serve it.
-const lowLoad = 2 * time.Second
+// lowLoadPeriod is how long Chain serves a single client before it aborts in favour of Quorum.
+const lowLoadPeriod = 2 * time.Second
 
-// paper is the source of all compositions.
+// paper is the citation for all compositions.
 const paper = "Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, EuroSys 2010"
 
-// named composes one of the published protocols. Its throughput share is known if that of the Backup's protocol is.
-func named(name, doc string, over *protocols.Entry, kinds ...abstract.Kind) protocols.Entry {
+// composePublished composes the given kinds with a Backup. The result declares a throughput share under faults only if
+// the Backup's protocol does.
+func composePublished(name, doc string, over *protocols.Entry, kinds ...abstract.Kind) protocols.Entry {
 	e := abstract.Compose(name, doc, paper, append(kinds, backup.Over(*over, backup.DefaultQuota))...)
 	if over.Throughput.AfterGST > 0 {
 		e.Throughput = protocols.ThroughputShare{
@@ -39,13 +40,13 @@ func named(name, doc string, over *protocols.Entry, kinds ...abstract.Kind) prot
 
 // Aliph is Quorum, then Chain, then a Backup.
 func Aliph(over protocols.Entry) protocols.Entry {
-	return named("aliph", "Quorum for one client at a time, Chain for many, a Backup over "+over.Name+" under faults", &over,
-		quorum.Kind(), chain.Kind(lowLoad))
+	return composePublished("aliph", "Quorum for one client at a time, Chain for many, a Backup over "+over.Name+" under faults", &over,
+		quorum.Kind(), chain.Kind(lowLoadPeriod))
 }
 
 // AZyzzyva is ZLight, then a Backup.
 func AZyzzyva(over protocols.Entry) protocols.Entry {
-	return named("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" under faults", &over,
+	return composePublished("azyzzyva", "the speculative common case of Zyzzyva, and a Backup over "+over.Name+" under faults", &over,
 		zlight.Kind())
 }
 
@@ -53,7 +54,7 @@ func AZyzzyva(over protocols.Entry) protocols.Entry {
 func SingleInstances(over protocols.Entry) []protocols.Entry {
 	single := func(k abstract.Kind, doc string) protocols.Entry {
 		doc += ", and a Backup over " + over.Name + " when it aborts"
-		return named(k.Name, doc, &over, k)
+		return composePublished(k.Name, doc, &over, k)
 	}
 	q := single(quorum.Kind(), "Quorum: one round trip for one client at a time")
 	if t := &q.Throughput; t.AfterGST > 0 {
@@ -66,20 +67,20 @@ func SingleInstances(over protocols.Entry) []protocols.Entry {
 	}
 }
 
-// Part is one instance of a composition from data.
+// Part describes one instance of a custom composition.
 type Part struct {
-	// Kind is quorum, chain, zlight or backup, or one of a Source.
+	// Kind is quorum, chain, zlight, backup, or the name of a kind in Source.Own.
 	Kind string
 	// Over names the protocol inside a backup; pbft if it is empty.
 	Over string
-	// Quota of a backup; what is 0 has its default.
+	// Quota is the quota of a backup. Zero fields take their defaults.
 	Quota backup.Quota
 }
 
-// Kinds lists what a Part may be.
+// Kinds returns the built-in values of Part.Kind.
 func Kinds() []string { return []string{"quorum", "chain", "zlight", "backup"} }
 
-// Settled returns the part with its defaults.
+// Settled returns the part with its defaults filled in.
 func (p Part) Settled() Part {
 	if p.Kind != "backup" {
 		return p
@@ -100,7 +101,7 @@ func (p Part) Settled() Part {
 	return p
 }
 
-// String names the part, with the parameters that are not those of a default.
+// String returns the part's kind and its non-default parameters.
 func (p Part) String() string {
 	p = p.Settled()
 	var more []string
@@ -120,7 +121,7 @@ func (p Part) String() string {
 	return p.Kind + "(" + strings.Join(more, ",") + ")"
 }
 
-// Name is what a composition of these parts is called. Two with one name are the same.
+// Name returns the name of a composition. Compositions with the same name are identical.
 func Name(parts []Part) string {
 	names := make([]string, len(parts))
 	for i, p := range parts {
@@ -129,7 +130,7 @@ func Name(parts []Part) string {
 	return strings.Join(names, "-")
 }
 
-// PartError says which part of a composition is wrong, counted from 0.
+// PartError is an error in one part of a composition. Part is its zero-based index.
 type PartError struct {
 	Part int
 	Err  error
@@ -140,21 +141,21 @@ func (e *PartError) Error() string { return fmt.Sprintf("part %d: %v", e.Part+1,
 // Unwrap returns the cause.
 func (e *PartError) Unwrap() error { return e.Err }
 
-// New composes a protocol from data; lookup finds the protocol inside a backup. Errors about one
-// part are of type *PartError.
+// New composes a protocol from parts. lookup finds the protocol inside a backup. An error about one part has type
+// *PartError.
 func New(parts []Part, lookup func(name string) (*protocols.Entry, error)) (protocols.Entry, error) {
 	return Source{Lookup: lookup}.New(parts)
 }
 
-// Source is what compositions are made from, beside the kinds of this package.
+// Source supplies the inner protocols and custom kinds that compositions can use.
 type Source struct {
 	// Lookup finds the protocol inside a backup.
 	Lookup func(name string) (*protocols.Entry, error)
-	// Own are further kinds.
+	// Own lists custom kinds, in addition to the built-in ones.
 	Own []abstract.Kind
 }
 
-// Kinds lists what a Part may be.
+// Kinds returns the valid values of Part.Kind, including the custom kinds.
 func (s Source) Kinds() []string {
 	names := Kinds()
 	for i := range s.Own {
@@ -163,7 +164,7 @@ func (s Source) Kinds() []string {
 	return names
 }
 
-// New is the function of that name, with the kinds of this source, too.
+// New is like the package-level New, but also accepts the custom kinds.
 func (s Source) New(parts []Part) (protocols.Entry, error) {
 	var kinds []abstract.Kind
 	for i, p := range parts {
@@ -189,7 +190,7 @@ func (s Source) kind(p Part, all []Part) (abstract.Kind, error) {
 	case "chain":
 		low := time.Duration(0)
 		if slices.ContainsFunc(all, func(p Part) bool { return p.Kind == "quorum" }) {
-			low = lowLoad
+			low = lowLoadPeriod
 		}
 		return chain.Kind(low), nil
 	case "zlight":

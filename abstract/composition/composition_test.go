@@ -27,19 +27,19 @@ func lookup(name string) (*protocols.Entry, error) {
 	return &e, nil
 }
 
-func TestNew(t *testing.T) {
+func TestNewBuildsAndValidatesCompositions(t *testing.T) {
 	e, err := New([]Part{{Kind: "quorum"}, {Kind: "chain"}, {Kind: "backup", Quota: backup.Quota{First: 4}}}, lookup)
 	require.NoError(t, err)
 	require.Equal(t, "quorum-chain-backup(k=4)", e.Name)
 	options, err := protocols.ResolveOptions(e.Options, nil)
 	require.NoError(t, err)
-	require.Equal(t, lowLoad, options.Duration("low_load"), "Quorum can take over from Chain")
+	require.Equal(t, lowLoadPeriod, options.Duration("low_load"), "Quorum can take over from Chain")
 
 	e, err = New([]Part{{Kind: "chain"}, {Kind: "backup"}}, lookup)
 	require.NoError(t, err)
 	options, err = protocols.ResolveOptions(e.Options, nil)
 	require.NoError(t, err)
-	require.Zero(t, options.Duration("low_load"), "nothing is better at low load")
+	require.Zero(t, options.Duration("low_load"), "no instance has lower latency than Chain")
 
 	for want, parts := range map[string][]Part{
 		"name at least one":                       {},
@@ -56,8 +56,7 @@ func TestNew(t *testing.T) {
 	}
 }
 
-// A protocol of several lanes works inside a Backup like one with a single lane, also after
-// restarts.
+// A protocol of several lanes works inside a Backup like one with a single lane, also after restarts.
 func TestBackupOverSeveralLanes(t *testing.T) {
 	e := abstract.Compose("chain-backup", "", "", chain.Kind(0), backup.Over(rbft.Protocol(), backup.DefaultQuota))
 	at := func(ms int) protocols.Time { return protocols.Time(ms) * protocols.Time(time.Millisecond) }

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mistakes are Aliph and AZyzzyva with one rule broken.
+// Mistakes returns variants of Aliph and AZyzzyva, each with one injected bug.
 func Mistakes(over protocols.Entry) []zoo.Mistake {
 	aliph := Aliph(over)
 	return slices.Concat(abstract.Mistakes(aliph), chain.Mistakes(aliph), abstract.Mistakes(AZyzzyva(over), "few-answers", "longest"))

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package quorum implements Quorum, the instance of Abstract with the lowest latency: Guerraoui, Knežević, Quéma,
-// Vukolić, "The Next 700 BFT Protocols", EuroSys 2010, section on Aliph. A client sends its request to all replicas,
-// each executes it at once and answers; the request is committed if all 3f+1 answers agree. There is no primary, no
-// sequence number and no message between replicas. Under contention, requests reach the replicas in different orders,
-// the digests of the histories differ, and the client panics: Quorum is for one client at a time. That client may be a
-// gateway that batches the transactions of many devices (package gateway); the replicas verify the signatures of a
-// batch in parallel.
+// Vukolić, "The Next 700 BFT Protocols", EuroSys 2010, section on Aliph. Pass [Kind] to abstract.Compose. A client
+// sends its request to all replicas, each executes it at once and answers; the request is committed if all 3f+1 answers
+// agree. There is no primary, no sequence number and no message between replicas. Under contention, requests reach the
+// replicas in different orders, the digests of the histories differ, and the client panics: Quorum is for one client at
+// a time. That client may be a gateway that batches the transactions of many devices (package gateway); the replicas
+// verify the signatures of a batch in parallel.
 //
 //	REQ to all replicas       caller.Call
 //	execute and RESP          instance.Request
@@ -57,7 +57,7 @@ type caller struct {
 	request *abstract.Req
 }
 
-// Call sends REQ to all replicas with a MAC for each, and again only to those that have not answered.
+// Call sends REQ to all replicas, with a MAC for each. A retransmission goes only to replicas that have not replied.
 func (q *caller) Call(m *abstract.Req, again bool) {
 	if !again {
 		q.answers.Reset()

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// A single client is answered after two delays, and nobody else has to speak.
-func TestDelays(t *testing.T) {
+// A single client commits after two message delays and never panics.
+func TestCommitTakesTwoMessageDelays(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{Entry: abstract.Compose("alone", "", "", quorum.Kind()), Clients: 1, PerClient: 50})
 	w.Finish(t, time.Second)
 	for _, s := range w.Samples {

@@ -10,78 +10,84 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// row is the Backup instances that serve one quota, and what a replica has measured in them.
-type row struct {
-	part, parts uint64 // requests in one instance, and instances
+// backupSequence tracks the consecutive Backups that together serve one quota (decision 1), and measures Aardvark's
+// throughput in them.
+type backupSequence struct {
+	quotaPerBackup, numBackups uint64 // their product is the option quota, rounded up
 
-	last   uint64         // the last Backup that was seen to be part of a row
-	trial  uint64         // the Backup that only serves to measure Aardvark, and begins no row
-	length uint64         // of the history, when it last grew there
-	grown  protocols.Time // when that was
-	// What Aardvark has committed in the row, and in how much time. Switches and pauses do not count.
+	lastBackup    uint64         // the latest measured Backup
+	trialBackup   uint64         // the Backup that only measures Aardvark and starts no sequence
+	historyLength uint64         // length of the history at the last measurement
+	grewAt        protocols.Time // when the history reached that length
+	// Aardvark has committed this many requests of the sequence in the elapsed time, which excludes switches and idle
+	// periods.
 	requests uint64
-	time     time.Duration
+	elapsed  time.Duration
 }
 
-func newRow(o protocols.Options) *row {
-	quota, most := uint64(o.Int("quota")), backup.DefaultQuota.Cap
-	parts := (quota + most - 1) / most
-	return &row{part: (quota + parts - 1) / parts, parts: parts}
+func newBackupSequence(o protocols.Options) *backupSequence {
+	quota, maxQuota := uint64(o.Int("quota")), backup.DefaultQuota.Cap
+	parts := (quota + maxQuota - 1) / maxQuota
+	return &backupSequence{quotaPerBackup: (quota + parts - 1) / parts, numBackups: parts}
 }
 
-// between reports whether the present instance comes after one part of a row and before another. Where a row ends
-// follows from the ABORTs and not from a count of this replica's own, which may have missed its beginning.
-func (r *row) between(x *abstract.Replica) bool { return uint64(x.Streak())%r.parts != 0 }
+// inProgress reports whether some, but not all, Backups of a sequence have finished. It uses the count in the ABORTs,
+// because this replica may have missed the start of the sequence.
+func (r *backupSequence) inProgress(x *abstract.Replica) bool {
+	return uint64(x.Streak())%r.numBackups != 0
+}
 
-// note measures the present instance, which is a Backup. A longer pause than idle is the clients'.
-func (r *row) note(x *abstract.Replica, idle time.Duration) {
+// measure updates the throughput measurement during a Backup. Pauses of idle or longer are attributed to the clients
+// and excluded.
+func (r *backupSequence) measure(x *abstract.Replica, idle time.Duration) {
 	now := x.Env().Now()
 	switch {
-	case r.last == x.Number():
-		if pause := now.Sub(r.grown); x.Length() > r.length && pause < idle {
-			r.requests, r.time = r.requests+x.Length()-r.length, r.time+pause
+	case r.lastBackup == x.Number():
+		if pause := now.Sub(r.grewAt); x.Length() > r.historyLength && pause < idle {
+			r.requests, r.elapsed = r.requests+x.Length()-r.historyLength, r.elapsed+pause
 		}
 	case x.Reasoned(abstract.LowLoad):
 		return
-	case !r.between(x):
-		r.requests, r.time = 0, 0
+	case !r.inProgress(x):
+		r.requests, r.elapsed = 0, 0
 	}
-	if r.last != x.Number() || x.Length() != r.length {
-		r.last, r.length, r.grown = x.Number(), x.Length(), now
+	if r.lastBackup != x.Number() || x.Length() != r.historyLength {
+		r.lastBackup, r.historyLength, r.grewAt = x.Number(), x.Length(), now
 	}
 }
 
-// rate is Aardvark's throughput in the last row, if it was measured.
-func (r *row) rate() (perKilosecond uint64, ok bool) {
-	return rateOf(r.requests, r.time), r.time >= time.Microsecond
+// rate returns Aardvark's throughput in the last sequence, if it was measured.
+func (r *backupSequence) rate() (perKilosecond uint64, ok bool) {
+	return rateOf(r.requests, r.elapsed), r.elapsed >= time.Microsecond
 }
 
-// rateOf is a throughput in requests per 1,000 s: an integer that is exact enough for a light load.
+// rateOf returns a throughput in requests per 1,000 s, a unit that keeps integers precise under light load.
 func rateOf(requests uint64, d time.Duration) uint64 {
 	return requests * 1e9 / uint64(max(d.Microseconds(), 1))
 }
 
-// fast is Quorum or Chain at a replica.
-type fast struct {
+// monitoredInstance wraps the replica side of Quorum or Chain.
+type monitoredInstance struct {
 	abstract.Instance
-	x   *abstract.Replica
-	row *row
+	x        *abstract.Replica
+	sequence *backupSequence
 }
 
-// Begin implements abstract.Instance. Inside a row the instance is complete without a request. It takes all
-// replicas to commit one, so that it is enough if one correct replica knows of the row.
-func (f *fast) Begin(recovered bool) {
+// Begin implements abstract.Instance. Within a Backup sequence, it stops the instance immediately. A commit needs all
+// replicas, so it suffices that one correct replica does so.
+func (f *monitoredInstance) Begin(recovered bool) {
 	f.Instance.Begin(recovered)
-	if r := f.row; r.last > 0 && r.last != r.trial && f.x.Number()-r.last < 3 && r.between(f.x) {
+	if r := f.sequence; r.lastBackup > 0 && r.lastBackup != r.trialBackup && f.x.Number()-r.lastBackup < 3 &&
+		r.inProgress(f.x) {
 		f.x.Stop(abstract.Complete)
 	}
 }
 
 // Monitored makes a replica defer a client's PANICs for longer while Chain drains a backlog; see decision 11.
-func (*fast) Monitored() bool { return true }
+func (*monitoredInstance) Monitored() bool { return true }
 
-// NeedsRetransmission passes on the optional method of Chain.
-func (f *fast) NeedsRetransmission(k protocols.RequestKey) bool {
+// NeedsRetransmission delegates to Chain's optional method.
+func (f *monitoredInstance) NeedsRetransmission(k protocols.RequestKey) bool {
 	inner, ok := f.Instance.(interface {
 		NeedsRetransmission(protocols.RequestKey) bool
 	})

@@ -9,13 +9,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// caller is a client's part of Quorum or Chain, with feedback.
+// caller wraps the client side of Quorum or Chain, and sends FEEDBACK.
 type caller struct {
 	abstract.Caller
 	c                   *abstract.Client
-	instance, timestamp uint64 // of the last request
-	called              protocols.Time
-	waited              time.Duration // since the last answer that it told of
+	instance, timestamp uint64 // identify the last request
+	sentAt              protocols.Time
+	waited              time.Duration // total latency since the last reported reply
 }
 
 // Call implements abstract.Caller.
@@ -26,19 +26,19 @@ func (c *caller) Call(m *abstract.Req, again bool) {
 		c.waited = 0
 	}
 	if !again {
-		c.instance, c.timestamp, c.called = m.Instance, m.Request.Timestamp, c.c.Env().Now()
+		c.instance, c.timestamp, c.sentAt = m.Instance, m.Request.Timestamp, c.c.Env().Now()
 	}
-	if first && c.skip(m) {
+	if first && c.skipChain(m) {
 		return
 	}
-	if first || again || c.due() {
-		c.tell(&Feedback{Instance: c.instance, Timestamp: c.timestamp})
+	if first || again || c.feedbackDue() {
+		c.broadcast(&Feedback{Instance: c.instance, Timestamp: c.timestamp})
 	}
 }
 
-// skip panics at once in a Chain whose Quorum gave way to a row of Backups. Only the head would get the
-// proof otherwise, and if that is down each part of the row would cost a time-out.
-func (c *caller) skip(m *abstract.Req) bool {
+// skipChain panics immediately if the proof shows that Quorum stopped for a Backup sequence, and reports whether it
+// did. Otherwise only the head would get the proof, and a crashed head would cost a timeout before each Backup.
+func (c *caller) skipChain(m *abstract.Req) bool {
 	complete := 0
 	for i := range m.Init {
 		if m.Init[i].Reason == abstract.Complete && !isBackup(m.Init[i].Instance) {
@@ -48,7 +48,7 @@ func (c *caller) skip(m *abstract.Req) bool {
 	if complete < protocols.WeakQuorum(c.c.Config().F) {
 		return false
 	}
-	c.tell(&abstract.Panic{Instance: m.Instance, Timestamp: c.timestamp, Init: m.Init, Again: true})
+	c.broadcast(&abstract.Panic{Instance: m.Instance, Timestamp: c.timestamp, Init: m.Init, Again: true})
 	return true
 }
 
@@ -56,15 +56,20 @@ func (c *caller) skip(m *abstract.Req) bool {
 func (c *caller) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) abstract.Outcome {
 	o := c.Caller.Receive(e, m, v)
 	if o.Committed {
-		if c.waited += c.c.Env().Now().Sub(c.called); c.due() {
-			c.tell(&Feedback{Instance: c.instance, Timestamp: c.timestamp, Answered: true, Waited: uint64(c.waited)})
+		if c.waited += c.c.Env().Now().Sub(c.sentAt); c.feedbackDue() {
+			c.broadcast(&Feedback{
+				Instance: c.instance, Timestamp: c.timestamp, Answered: true, Waited: uint64(c.waited),
+			})
 			c.waited = 0
 		}
 	}
 	return o
 }
 
-// due reports whether the request is one in five. Clients take turns, or a pool of them would fall silent together.
-func (c *caller) due() bool { return (c.timestamp+uint64(c.c.Env().Self()))%every == 0 }
+// feedbackDue is true for every fifth request. The phase depends on the client's id, so that a pool of clients spreads
+// its feedback evenly.
+func (c *caller) feedbackDue() bool {
+	return (c.timestamp+uint64(c.c.Env().Self()))%feedbackInterval == 0
+}
 
-func (c *caller) tell(m protocols.WireMessage) { c.c.Env().Multicast(c.c.Config().Replicas, m) }
+func (c *caller) broadcast(m protocols.WireMessage) { c.c.Env().Multicast(c.c.Config().Replicas, m) }

@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/aardvark"
 )
 
-// lowLoad is how long a single client is left to Chain, as in Aliph.
-const lowLoad = 2 * time.Second
+// lowLoadPeriod is how long Chain serves a single client before it aborts, as in Aliph.
+const lowLoadPeriod = 2 * time.Second
 
-// options are those that R-Aliph has beside Aliph's.
+// options returns the options that R-Aliph adds to Aliph's.
 func options() []protocols.Option {
 	return []protocols.Option{
 		{Name: "quota", Kind: protocols.OptionInt, Default: 200_000, Min: 1, Max: 1 << 30, Doc: "requests that Aardvark commits before Quorum and Chain are tried again, rounded up to equal parts of at most 2,048"},
@@ -29,16 +29,16 @@ func options() []protocols.Option {
 	}
 }
 
-// Protocol registers R-Aliph.
+// Protocol returns the registry entry of R-Aliph.
 func Protocol() protocols.Entry {
 	inner := aardvark.Protocol()
-	e := compose(kinds(inner, new(row)))
+	e := compose(kinds(inner, new(backupSequence)))
 	e.Options = append(e.Options, options()...)
 	e.Attacks = append(e.Attacks, slowHead(e.Messages), aardvark.SlowPrimary(inner.Name+"_"))
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
-		r := newRow(c.Options) // each replica has its own, which its instances share
+		r := newBackupSequence(c.Options) // one per replica, shared by its instances
 		x := compose(kinds(inner, r)).NewReplica(c)[0].(*abstract.Replica)
-		return []protocols.Node{&replica{Replica: x, row: r, limits: limitsOf(c.Options)}}
+		return []protocols.Node{&replica{Replica: x, sequence: r, limits: limitsOf(c.Options)}}
 	}
 	e.Throughput = protocols.ThroughputShare{
 		AfterGST: 15, Byzantine: 2,
@@ -53,23 +53,24 @@ func compose(k []abstract.Kind) protocols.Entry {
 		"Aublin, Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, TOCS 2015", k...)
 }
 
-// kinds returns the instances in their order.
-func kinds(inner protocols.Entry, r *row) []abstract.Kind {
-	first := watched(quorum.Kind(), r)
-	first.Messages = messages() // some kind has to bring them
-	return []abstract.Kind{first, watched(chain.Kind(lowLoad), r), backup.Over(inner, backup.Quota{First: r.part, Growth: 1, Cap: r.part})}
+// kinds returns Quorum, Chain and Backup, in switching order.
+func kinds(inner protocols.Entry, r *backupSequence) []abstract.Kind {
+	first := withMonitoring(quorum.Kind(), r)
+	first.Messages = messages() // R-Aliph's messages must be registered by one of the kinds
+	quota := backup.Quota{First: r.quotaPerBackup, Growth: 1, Cap: r.quotaPerBackup}
+	return []abstract.Kind{first, withMonitoring(chain.Kind(lowLoadPeriod), r), backup.Over(inner, quota)}
 }
 
-// isBackup reports whether an instance is the third of those.
+// isBackup reports whether an instance is a Backup.
 func isBackup(instance uint64) bool { return instance%3 == 0 }
 
-// isChain reports whether it is the second.
+// isChain reports whether an instance is a Chain.
 func isChain(instance uint64) bool { return instance%3 == 2 }
 
-// watched returns a fast kind whose clients give feedback, and which gives way to a row of Backups.
-func watched(k abstract.Kind, r *row) abstract.Kind {
+// withMonitoring wraps a fast kind so that its clients send feedback and it is skipped during a Backup sequence.
+func withMonitoring(k abstract.Kind, r *backupSequence) abstract.Kind {
 	instance, client := k.NewInstance, k.NewCaller
-	k.NewInstance = func(x *abstract.Replica) abstract.Instance { return &fast{instance(x), x, r} }
+	k.NewInstance = func(x *abstract.Replica) abstract.Instance { return &monitoredInstance{instance(x), x, r} }
 	k.NewCaller = func(c *abstract.Client) abstract.Caller { return &caller{Caller: client(c), c: c} }
 	return k
 }

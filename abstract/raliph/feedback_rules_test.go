@@ -29,15 +29,15 @@ func hostFor(t *testing.T, e *protocols.Entry, self protocols.NodeID) (*scripted
 }
 
 func TestMonitorCountsExecutedRequestsOnce(t *testing.T) {
-	w := newMonitor(limits{}, 2, 0, 0, func(k protocols.RequestKey) bool { return k.Timestamp <= 2*every })
+	w := newMonitor(limits{}, 2, 0, 0, func(k protocols.RequestKey) bool { return k.Timestamp <= 2*feedbackInterval })
 	total := func(timestamp uint64) int {
-		w.answered(protocols.RequestKey{Client: client, Timestamp: timestamp}, 0, 1)
-		return int(w.answers)
+		w.recordReplies(protocols.RequestKey{Client: client, Timestamp: timestamp}, 0, 1)
+		return int(w.periodReplies)
 	}
-	require.Equal(t, every, total(every))
-	require.Equal(t, every, total(2*every-1), "overlaps the previous feedback")
-	require.Equal(t, every, total(3*every), "not executed")
-	require.Equal(t, 2*every, total(2*every))
+	require.Equal(t, feedbackInterval, total(feedbackInterval))
+	require.Equal(t, feedbackInterval, total(2*feedbackInterval-1), "overlaps the previous feedback")
+	require.Equal(t, feedbackInterval, total(3*feedbackInterval), "not executed")
+	require.Equal(t, 2*feedbackInterval, total(2*feedbackInterval))
 }
 
 func TestReplicaPanicStopsOnlyItsInstance(t *testing.T) {

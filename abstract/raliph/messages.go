@@ -21,11 +21,11 @@ const (
 	TagPanic    protocols.Tag = 0x0F12
 )
 
-// every is how many requests of a client one FEEDBACK stands for.
-const every = 5
+// feedbackInterval is the number of a client's requests that one FEEDBACK represents.
+const feedbackInterval = 5
 
-// Feedback (FEEDBACK) tells all replicas that a client has sent a request to an instance, or has its answer. With an
-// answer, Waited is how long its requests were open since it last told of one, in nanoseconds.
+// Feedback (FEEDBACK) reports to all replicas that a client has sent a request or, if Answered is set, has received its
+// reply. Waited is then the total latency of its requests since the last reported reply, in nanoseconds.
 type Feedback struct {
 	Instance, Timestamp uint64
 	Answered            bool
@@ -35,8 +35,8 @@ type Feedback struct {
 // Tag implements protocols.Message.
 func (*Feedback) Tag() protocols.Tag { return TagFeedback }
 
-// Panic (REPLICA-PANIC) stops an instance at every replica that gets it. Trial says that nothing is wrong with it: its sender
-// has no throughput to compare it with yet.
+// Panic (REPLICA-PANIC) stops an instance at every receiver. Trial indicates that the sender suspects no fault, but
+// needs to measure Aardvark's throughput.
 type Panic struct {
 	Instance uint64
 	Trial    bool
@@ -47,7 +47,7 @@ func (*Panic) Tag() protocols.Tag { return TagPanic }
 
 func messages() []protocols.MessageType {
 	type wire = protocols.WireMessage
-	lie := func(name string, change func(*Feedback)) protocols.Mutation {
+	mutation := func(name string, change func(*Feedback)) protocols.Mutation {
 		return protocols.Mutation{Name: name, Apply: func(m wire, _ *rand.Rand) wire {
 			c := *m.(*Feedback)
 			change(&c)
@@ -70,9 +70,9 @@ func messages() []protocols.MessageType {
 				}
 			},
 			Mutations: []protocols.Mutation{
-				lie("timestamp+5", func(f *Feedback) { f.Timestamp += every }),
-				lie("answered", func(f *Feedback) { f.Answered = !f.Answered }),
-				lie("waited for ever", func(f *Feedback) { f.Waited = ^uint64(0) }),
+				mutation("timestamp+5", func(f *Feedback) { f.Timestamp += feedbackInterval }),
+				mutation("answered", func(f *Feedback) { f.Answered = !f.Answered }),
+				mutation("waited for ever", func(f *Feedback) { f.Waited = ^uint64(0) }),
 			},
 		},
 		{

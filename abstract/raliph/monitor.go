@@ -11,189 +11,196 @@ import (
 
 // limits are the options of the monitors.
 type limits struct {
-	required, band                uint64 // thousandths
-	expected                      uint64 // requests per 1,000 s
-	interval                      uint64 // requests between checkpoints
-	grace, checkpoint, starvation time.Duration
+	requiredShare, fairnessBand                 uint64 // in thousandths
+	expectedRate                                uint64 // requests per 1,000 s
+	checkpointInterval                          uint64 // requests between checkpoints
+	grace, checkpointTimeout, starvationTimeout time.Duration
 }
 
 func limitsOf(o protocols.Options) limits {
 	return limits{
-		required: uint64(o.Int("required")), band: uint64(o.Int("band")), expected: 1000 * uint64(o.Int("expected")), interval: uint64(o.Int("checkpoint")),
-		grace: o.Duration("grace"), checkpoint: o.Duration("checkpoint_timeout"), starvation: o.Duration("starvation"),
+		requiredShare: uint64(o.Int("required")), fairnessBand: uint64(o.Int("band")), expectedRate: 1000 * uint64(o.Int("expected")), checkpointInterval: uint64(o.Int("checkpoint")),
+		grace: o.Duration("grace"), checkpointTimeout: o.Duration("checkpoint_timeout"), starvationTimeout: o.Duration("starvation"),
 	}
 }
 
 const (
-	// clientsMax bounds the clients and the open requests that are watched; further ones are not.
-	clientsMax = 1 << 16
-	// periods is how often the throughput is judged in a time as long as the grace, at most.
-	periods = 5
-	// deviations is by how many standard deviations it must be too low.
-	deviations = 4
-	// leastMean is how many answers busy clients must have told of on average to be compared.
-	leastMean = 10
-	// checkpointTrips and starvationTrips are the minimums of these options in measured round trips.
+	// maxTrackedClients bounds the monitored clients and outstanding requests. Further ones are ignored.
+	maxTrackedClients = 1 << 16
+	// periodsPerGrace is the grace period divided by the shortest period over which throughput is evaluated.
+	periodsPerGrace = 5
+	// toleratedDeviations is the throughput shortfall, in standard deviations, that is attributed to chance.
+	toleratedDeviations = 4
+	// minMeanReports is the mean number of reports per busy client that the fairness check requires.
+	minMeanReports = 10
+	// checkpointTrips and starvationTrips are lower bounds on the checkpoint and starvation timeouts, in measured round
+	// trips.
 	checkpointTrips, starvationTrips = 32, 16
 )
 
-// monitor watches one fast instance, by what clients tell.
+// monitor checks the throughput, checkpoints and fairness of one fast instance, using client feedback.
 type monitor struct {
 	limits
-	instance uint64
-	bar      uint64 // requests per 1,000 s
-	executed func(protocols.RequestKey) bool
-	heard    protocols.Time // the last feedback
-	began    protocols.Time // the first one
-	trip     time.Duration  // between the replicas; 0 on a fast network
-	first    uint64         // length of the history then
+	instance        uint64
+	requiredRate    uint64 // requests per 1,000 s
+	isExecuted      func(protocols.RequestKey) bool
+	lastFeedbackAt  protocols.Time
+	firstFeedbackAt protocols.Time
+	roundTrip       time.Duration // measured between replicas; 0 on a fast network
+	initialLength   uint64        // length of the history at the first feedback
 
-	counted protocols.Time // when the period of the throughput begins
-	answers uint64         // told of in it
-	length  uint64         // of the history when it began
+	periodStart       protocols.Time // start of the current throughput period
+	periodReplies     uint64         // replies reported in that period
+	periodStartLength uint64         // length of the history at periodStart
 
-	stable uint64         // position of the last stable checkpoint
-	calm   protocols.Time // when no further one was due
+	stable             uint64         // position of the last stable checkpoint
+	checkpointDueSince protocols.Time // the last time at which no checkpoint was outstanding
 
-	open    []told // oldest first
-	starved bool
+	outstanding []reportedRequest // oldest first
+	starved     bool
 
-	compared protocols.Time // when the period of fairness began
-	clients  map[protocols.NodeID]*account
+	fairnessStart protocols.Time // start of the current fairness period
+	clients       map[protocols.NodeID]*clientStats
 }
 
-// told is a request that its client has sent.
-type told struct {
+// reportedRequest is a request that a client has announced in FEEDBACK.
+type reportedRequest struct {
 	key protocols.RequestKey
 	at  protocols.Time
 }
 
-// account is what a client has told of its answers.
-type account struct {
-	timestamp uint64 // of the last one
-	at        protocols.Time
-	count     uint64 // in the period of fairness
-	waited    time.Duration
+// clientStats summarises the replies that one client has reported.
+type clientStats struct {
+	timestamp  uint64 // timestamp of the last reported request
+	reportedAt protocols.Time
+	reports    uint64 // number of reports in the current fairness period
+	waited     time.Duration
 }
 
-func newMonitor(l limits, instance uint64, now protocols.Time, bar uint64, executed func(protocols.RequestKey) bool) *monitor {
+func newMonitor(l limits, instance uint64, now protocols.Time, requiredRate uint64, executed func(protocols.RequestKey) bool) *monitor {
 	return &monitor{
-		limits: l, instance: instance, bar: bar, executed: executed,
-		began: now, heard: now, counted: now.Add(l.grace), calm: now, compared: now, clients: make(map[protocols.NodeID]*account),
+		limits: l, instance: instance, requiredRate: requiredRate, isExecuted: executed,
+		firstFeedbackAt: now, lastFeedbackAt: now, periodStart: now.Add(l.grace), checkpointDueSince: now,
+		fairnessStart: now, clients: make(map[protocols.NodeID]*clientStats),
 	}
 }
 
-// sent notes that a client waits for a request.
-func (w *monitor) sent(k protocols.RequestKey, now protocols.Time) {
-	if w.heard = now; len(w.open) < clientsMax {
-		w.open = append(w.open, told{k, now})
+// recordRequest records that a client is waiting for a reply.
+func (w *monitor) recordRequest(k protocols.RequestKey, now protocols.Time) {
+	if w.lastFeedbackAt = now; len(w.outstanding) < maxTrackedClients {
+		w.outstanding = append(w.outstanding, reportedRequest{k, now})
 	}
-	w.forgetServed()
+	w.pruneExecuted()
 }
 
-func (w *monitor) forgetServed() {
-	for len(w.open) > 0 && w.executed(w.open[0].key) {
-		w.open = w.open[1:]
+func (w *monitor) pruneExecuted() {
+	for len(w.outstanding) > 0 && w.isExecuted(w.outstanding[0].key) {
+		w.outstanding = w.outstanding[1:]
 	}
 }
 
-// answered notes that a client has had five more answers.
-func (w *monitor) answered(k protocols.RequestKey, waited time.Duration, now protocols.Time) {
-	w.heard = now
+// recordReplies records that a client has received feedbackInterval more replies.
+func (w *monitor) recordReplies(k protocols.RequestKey, waited time.Duration, now protocols.Time) {
+	w.lastFeedbackAt = now
 	a := w.clients[k.Client]
-	if !w.executed(k) || a != nil && k.Timestamp < a.timestamp+every {
+	if !w.isExecuted(k) || a != nil && k.Timestamp < a.timestamp+feedbackInterval {
 		return
 	}
-	if now > w.counted {
-		w.answers += every
+	if now > w.periodStart {
+		w.periodReplies += feedbackInterval
 	}
 	if a == nil {
-		if len(w.clients) == clientsMax {
+		if len(w.clients) == maxTrackedClients {
 			return
 		}
-		a = new(account)
+		a = new(clientStats)
 		w.clients[k.Client] = a
-	} else if w.starves(a.at) {
+	} else if w.isStarving(a.reportedAt) {
 		w.starved = true
 	}
-	a.timestamp, a.at, a.count, a.waited = k.Timestamp, now, a.count+1, a.waited+waited
+	a.timestamp, a.reportedAt, a.reports, a.waited = k.Timestamp, now, a.reports+1, a.waited+waited
 }
 
-// verdict says why the instance has to end, or nothing. length is that of the history, and stable of its stable part.
+// verdict returns the reason to abort the instance, or "" if there is none. length is the length of the history, and
+// stable is the position of its last stable checkpoint.
 func (w *monitor) verdict(now protocols.Time, length, stable uint64) string {
 	checkpoint := stable != w.stable
-	if w.stable = stable; checkpoint || length < stable+w.interval {
-		w.calm = now
+	if w.stable = stable; checkpoint || length < stable+w.checkpointInterval {
+		w.checkpointDueSince = now
 	}
 	switch {
-	case now.Sub(w.heard) >= w.grace: // idle
+	case now.Sub(w.lastFeedbackAt) >= w.grace: // the clients are idle
 	case w.starved:
 		return NoteStarved
-	case w.stuck():
+	case w.checkpointOverdue():
 		return NoteStuck
-	case w.slow(checkpoint, length):
+	case w.detectSlowdown(checkpoint, length):
 		return NoteSlow
-	case w.unfair():
+	case w.detectUnfairness():
 		return NoteUnfair
 	}
 	return ""
 }
 
-// starves reports whether a request was overdue already at a time, and is not executed yet. The time is when another client told of
-// an answer, and it has had five more since.
-func (w *monitor) starves(since protocols.Time) bool {
-	w.forgetServed()
-	return len(w.open) > 0 && since.Sub(w.open[0].at) >= max(w.starvation, starvationTrips*w.trip)
+// isStarving reports whether an unexecuted request was already overdue at since. The caller passes the time of another
+// client's previous report, so that client has received five replies in the meantime.
+func (w *monitor) isStarving(since protocols.Time) bool {
+	w.pruneExecuted()
+	return len(w.outstanding) > 0 &&
+		since.Sub(w.outstanding[0].at) >= max(w.starvationTimeout, starvationTrips*w.roundTrip)
 }
 
-// stuck reports whether a checkpoint has been due for too long, while clients went on.
-func (w *monitor) stuck() bool {
-	return w.heard.Sub(w.calm) >= max(w.checkpoint, checkpointTrips*w.trip)
+// checkpointOverdue reports whether a checkpoint has stayed unstable for too long while clients were active.
+func (w *monitor) checkpointOverdue() bool {
+	return w.lastFeedbackAt.Sub(w.checkpointDueSince) >= max(w.checkpointTimeout, checkpointTrips*w.roundTrip)
 }
 
-// slow judges a period of the throughput if it is time, and reports whether it was too low. Periods end with feedback, so
-// that the silence after the last request is not in them.
-func (w *monitor) slow(checkpoint bool, length uint64) bool {
-	period := w.heard.Sub(w.counted)
+// detectSlowdown evaluates the throughput period if it is complete, and reports whether throughput was too low. A
+// period ends at the last feedback, so it excludes trailing idle time.
+func (w *monitor) detectSlowdown(checkpoint bool, length uint64) bool {
+	period := w.lastFeedbackAt.Sub(w.periodStart)
 	if period <= 0 {
-		w.length = length
+		w.periodStartLength = length
 	}
-	if period < w.grace/periods || !checkpoint && period < w.checkpoint {
+	if period < w.grace/periodsPerGrace || !checkpoint && period < w.checkpointTimeout {
 		return false
 	}
-	got := min(w.answers, length-w.length) // a client that skips timestamps tells of more than there were
-	if rateOf(got, period) >= w.bar {
-		w.counted, w.answers, w.length = w.heard, 0, length
+	got := min(w.periodReplies, length-w.periodStartLength) // a client can inflate its count by skipping timestamps
+	if rateOf(got, period) >= w.requiredRate {
+		w.periodStart, w.periodReplies, w.periodStartLength = w.lastFeedbackAt, 0, length
 		return false
 	}
-	// The period goes on while chance may be the cause: n requests, told of in fives, vary by the root of 5n.
-	return rateOf(got+deviations*root(every*(got+every)), period) < w.bar
+	// Extend the period while chance can explain the shortfall. A count of n requests, reported in groups of five, has
+	// a standard deviation of sqrt(5n).
+	return rateOf(got+toleratedDeviations*ceilSqrt(feedbackInterval*(got+feedbackInterval)), period) < w.requiredRate
 }
 
-// root is a square root, rounded up.
-func root(n uint64) uint64 {
+// ceilSqrt returns the square root of n, rounded up.
+func ceilSqrt(n uint64) uint64 {
 	return uint64(sort.Search(1<<30, func(r int) bool { return uint64(r)*uint64(r) >= n }))
 }
 
-// unfair ends a period of fairness if it is time, and reports whether a busy client was outside of the band.
-func (w *monitor) unfair() bool {
-	period := w.heard.Sub(w.compared)
+// detectUnfairness evaluates the fairness period if it is complete, and reports whether a busy client's reply count
+// deviated too far from the mean.
+func (w *monitor) detectUnfairness() bool {
+	period := w.lastFeedbackAt.Sub(w.fairnessStart)
 	if period < w.grace {
 		return false
 	}
-	busy, sum, least, most := uint64(0), uint64(0), ^uint64(0), uint64(0)
+	busy, sum, minReports, maxReports := uint64(0), uint64(0), ^uint64(0), uint64(0)
 	for id, a := range w.clients { //lint:allow determinism sums and extremes do not depend on the order
 		if a.waited >= period*3/4 {
-			busy, sum, least, most = busy+1, sum+a.count, min(least, a.count), max(most, a.count)
+			busy, sum = busy+1, sum+a.reports
+			minReports, maxReports = min(minReports, a.reports), max(maxReports, a.reports)
 		}
-		if a.count == 0 {
+		if a.reports == 0 {
 			delete(w.clients, id)
 		}
-		a.count, a.waited = 0, 0
+		a.reports, a.waited = 0, 0
 	}
-	w.compared = w.heard
-	if w.band == 0 || busy == 0 || sum < leastMean*busy {
+	w.fairnessStart = w.lastFeedbackAt
+	if w.fairnessBand == 0 || busy == 0 || sum < minMeanReports*busy {
 		return false
 	}
-	return 1000*max(most*busy-sum, sum-least*busy) > w.band*sum
+	return 1000*max(maxReports*busy-sum, sum-minReports*busy) > w.fairnessBand*sum
 }

@@ -11,11 +11,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// script gives a monitor the feedback of clients for two seconds, and returns its first verdict. Client i tells of an answer
-// once in gaps[i], and has waited for a share of that. grows is by how much the history grows each time.
-func script(bar uint64, gaps []time.Duration, waits func(client int, gap time.Duration) time.Duration, grows uint64) string {
-	l := limits{band: 500, interval: 1, grace: 500 * ms, checkpoint: time.Hour, starvation: time.Hour}
-	w := newMonitor(l, 2, 0, 1000*bar, func(protocols.RequestKey) bool { return true })
+// firstVerdict feeds a monitor two seconds of feedback and returns its first verdict. Client i reports once every
+// gaps[i], with the latency that waits returns. Each report extends the history by grows requests.
+func firstVerdict(requiredRate uint64, gaps []time.Duration, waits func(client int, gap time.Duration) time.Duration, grows uint64) string {
+	l := limits{fairnessBand: 500, checkpointInterval: 1, grace: 500 * ms, checkpointTimeout: time.Hour, starvationTimeout: time.Hour}
+	w := newMonitor(l, 2, 0, 1000*requiredRate, func(protocols.RequestKey) bool { return true })
 	length := uint64(0)
 	for at := ms; at <= 2*time.Second; at += ms {
 		for i, gap := range gaps {
@@ -23,7 +23,7 @@ func script(bar uint64, gaps []time.Duration, waits func(client int, gap time.Du
 				continue
 			}
 			length += grows
-			w.answered(protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(i), Timestamp: every * uint64(at/gap)}, waits(i, gap), protocols.Time(at))
+			w.recordReplies(protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(i), Timestamp: feedbackInterval * uint64(at/gap)}, waits(i, gap), protocols.Time(at))
 			if note := w.verdict(protocols.Time(at), length, length); note != "" {
 				return note
 			}
@@ -32,15 +32,15 @@ func script(bar uint64, gaps []time.Duration, waits func(client int, gap time.Du
 	return ""
 }
 
-func TestVerdicts(t *testing.T) {
+func TestMonitorDetectsSlowAndUnfairService(t *testing.T) {
 	always := func(_ int, gap time.Duration) time.Duration { return gap }
 	briefly := func(int, time.Duration) time.Duration { return 10 * ms }
 	type gaps = []time.Duration
-	require.Empty(t, script(500, gaps{10 * ms}, always, every), "at the bar")
-	require.Equal(t, NoteSlow, script(1000, gaps{10 * ms}, always, every), "half of it")
-	require.Equal(t, NoteSlow, script(500, gaps{10 * ms}, always, 1), "a client that skips timestamps")
-	require.Empty(t, script(520, gaps{10 * ms}, always, every), "what chance explains")
-	require.Equal(t, NoteUnfair, script(0, gaps{10 * ms, 10 * ms, 50 * ms}, always, every), "one gets less")
-	require.Equal(t, NoteUnfair, script(0, gaps{10 * ms, 20 * ms, 20 * ms, 20 * ms}, always, every), "one gets more")
-	require.Empty(t, script(0, gaps{10 * ms, 10 * ms, 50 * ms}, briefly, every), "one asks for less")
+	require.Empty(t, firstVerdict(500, gaps{10 * ms}, always, feedbackInterval), "exactly the required rate")
+	require.Equal(t, NoteSlow, firstVerdict(1000, gaps{10 * ms}, always, feedbackInterval), "half the required rate")
+	require.Equal(t, NoteSlow, firstVerdict(500, gaps{10 * ms}, always, 1), "a client that skips timestamps")
+	require.Empty(t, firstVerdict(520, gaps{10 * ms}, always, feedbackInterval), "a shortfall within random variation")
+	require.Equal(t, NoteUnfair, firstVerdict(0, gaps{10 * ms, 10 * ms, 50 * ms}, always, feedbackInterval), "one client gets fewer replies")
+	require.Equal(t, NoteUnfair, firstVerdict(0, gaps{10 * ms, 20 * ms, 20 * ms, 20 * ms}, always, feedbackInterval), "one client gets more replies")
+	require.Empty(t, firstVerdict(0, gaps{10 * ms, 10 * ms, 50 * ms}, briefly, feedbackInterval), "one client sends fewer requests")
 }

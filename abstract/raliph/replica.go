@@ -10,37 +10,41 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Notes of the EventSuspect with which a replica says why it panics; the event's View is the instance.
+// These notes give the reason for a replica's PANIC in an EventSuspect. The event's View is the instance.
 const (
 	NoteSlow    = "slower than Aardvark"
 	NoteStuck   = "no stable checkpoint"
 	NoteStarved = "a client starves"
 	NoteUnfair  = "clients are served unequally"
-	// NoteTrial blames nobody.
+	// NoteTrial does not indicate a fault.
 	NoteTrial = "Aardvark is not measured yet"
 )
 
 // replica is a replica of the composition with its monitors.
 type replica struct {
 	*abstract.Replica
-	row       *row
-	limits    limits
-	monitor   *monitor // of the current instance, from its first feedback on
-	meter     probe.Meter
-	measureAt protocols.Time
+	sequence          *backupSequence
+	limits            limits
+	monitor           *monitor // nil until the current instance gets its first feedback
+	meter             probe.Meter
+	nextMeasurementAt protocols.Time
 }
 
 const (
-	// slowTrip is the round trip above which the trial is put off, because it would take minutes to hours.
-	slowTrip = 20 * time.Millisecond
-	// trialParts is how many times the requests of a trial a Chain serves before it on such a network.
-	trialParts = 16
+	// slowRoundTrip is the round-trip time above which the trial of Aardvark is postponed, because it would take
+	// minutes to hours.
+	slowRoundTrip = 20 * time.Millisecond
+	// trialDelayFactor is the number of requests that Chain serves before a postponed trial, in multiples of the
+	// trial's quota.
+	trialDelayFactor = 16
 )
 
 // Start implements protocols.Node.
 func (r *replica) Start(env protocols.Env, boot protocols.Boot) {
 	c := r.Config()
-	r.meter = probe.NewMeter(env, probe.MeterConfig{Replicas: c.Replicas, F: c.F, Min: slowTrip, Max: time.Minute, Symmetric: true})
+	r.meter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: c.Replicas, F: c.F, Min: slowRoundTrip, Max: time.Minute, Symmetric: true,
+	})
 	r.Replica.Start(env, boot)
 }
 
@@ -65,105 +69,109 @@ func (r *replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	default:
 		r.Replica.Receive(e, m, v)
 	}
-	r.review()
+	r.runMonitors()
 }
 
 // Timeout implements protocols.Node.
 func (r *replica) Timeout(t protocols.Timer) {
 	r.Replica.Timeout(t)
-	r.review()
+	r.runMonitors()
 }
 
-// serves reports whether an instance is the present one, fast, and not stopped.
-func (r *replica) serves(instance uint64) bool {
+// isRunningFastInstance reports whether an instance is current, not a Backup, and not stopped.
+func (r *replica) isRunningFastInstance(instance uint64) bool {
 	return instance == r.Number() && !isBackup(instance) && !r.Stopped()
 }
 
 // onFeedback handles FEEDBACK.
 func (r *replica) onFeedback(e *protocols.Envelope, m *Feedback) {
-	if !r.serves(m.Instance) {
+	if !r.isRunningFastInstance(m.Instance) {
 		if !m.Answered && m.Instance <= r.Number() && !isBackup(m.Instance) {
-			// It is over here. The client need not wait for a head that may never say so.
+			// The instance has stopped. Treat the feedback as a PANIC, so that the client need not wait for a head that
+			// may never reply.
 			r.Replica.Receive(e, &abstract.Panic{Instance: m.Instance, Timestamp: m.Timestamp}, protocols.Verdicts{})
 		}
 		return
 	}
 	now, k := r.Env().Now(), protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}
-	if w := r.monitor; w == nil || w.instance != m.Instance || now.Sub(w.heard) >= r.limits.grace {
-		r.monitor = newMonitor(r.limits, m.Instance, now, r.required(), r.executed)
-		r.monitor.first = r.Length()
+	if w := r.monitor; w == nil || w.instance != m.Instance || now.Sub(w.lastFeedbackAt) >= r.limits.grace {
+		r.monitor = newMonitor(r.limits, m.Instance, now, r.requiredRate(), r.isExecuted)
+		r.monitor.initialLength = r.Length()
 	}
-	if isChain(m.Instance) && now >= r.measureAt {
+	if isChain(m.Instance) && now >= r.nextMeasurementAt {
 		r.meter.Measure()
-		r.measureAt = now.Add(r.limits.grace / periods)
+		r.nextMeasurementAt = now.Add(r.limits.grace / periodsPerGrace)
 	}
 	if !m.Answered {
-		r.monitor.sent(k, now)
+		r.monitor.recordRequest(k, now)
 		return
 	}
-	r.monitor.answered(k, time.Duration(min(m.Waited, uint64(r.limits.grace))), now)
+	r.monitor.recordReplies(k, time.Duration(min(m.Waited, uint64(r.limits.grace))), now)
 }
 
-func (r *replica) executed(k protocols.RequestKey) bool {
+func (r *replica) isExecuted(k protocols.RequestKey) bool {
 	_, _, done := r.Executor().Lookup(k)
 	return done
 }
 
-// required is the throughput that a fast instance must reach, in requests per 1,000 s.
-func (r *replica) required() uint64 {
-	rate, ok := r.row.rate()
+// requiredRate is the throughput that a fast instance must reach, in requests per 1,000 s.
+func (r *replica) requiredRate() uint64 {
+	rate, ok := r.sequence.rate()
 	if !ok {
-		rate = r.limits.expected
+		rate = r.limits.expectedRate
 	}
-	return rate * r.limits.required / 1000
+	return rate * r.limits.requiredShare / 1000
 }
 
-// unmeasured reports whether a throughput is to be required, and nothing says which.
-func (r *replica) unmeasured() bool {
-	return r.limits.required > 0 && r.limits.expected == 0 && r.row.last == 0
+// needsTrial reports whether the throughput check is enabled but has neither a measured nor a configured baseline.
+func (r *replica) needsTrial() bool {
+	return r.limits.requiredShare > 0 && r.limits.expectedRate == 0 && r.sequence.lastBackup == 0
 }
 
-// trialDue reports whether a Chain has to end so that Aardvark is measured. On a slow network that waits until the
-// trial is a small share of the requests, unless Chain serves too few for the round trip.
+// trialDue reports whether Chain must abort so that Aardvark can be measured. On a slow network, the trial is postponed
+// until it is a small share of all requests, unless Chain is slower than the round-trip time explains.
 func (r *replica) trialDue(w *monitor) bool {
-	if w.heard < w.counted || !isChain(w.instance) || !r.unmeasured() {
+	if w.lastFeedbackAt < w.periodStart || !isChain(w.instance) || !r.needsTrial() {
 		return false
 	}
-	served, age := r.Length()-w.first, w.heard.Sub(w.began)-r.limits.grace
-	return served >= trialParts*r.row.part || age >= time.Duration(served+trialParts)*time.Duration(r.Config().N)*w.trip
+	served, age := r.Length()-w.initialLength, w.lastFeedbackAt.Sub(w.firstFeedbackAt)-r.limits.grace
+	return served >= trialDelayFactor*r.sequence.quotaPerBackup ||
+		age >= time.Duration(served+trialDelayFactor)*time.Duration(r.Config().N)*w.roundTrip
 }
 
-// review measures a Backup, or asks the monitors about a fast instance.
-func (r *replica) review() {
+// runMonitors measures the current Backup, or checks the current fast instance and aborts it if a check fails.
+func (r *replica) runMonitors() {
 	w := r.monitor
-	if w == nil || !r.serves(w.instance) {
+	if w == nil || !r.isRunningFastInstance(w.instance) {
 		r.monitor = nil
 		if r.Number() > 0 && isBackup(r.Number()) {
-			r.row.note(r.Replica, r.limits.grace)
+			r.sequence.measure(r.Replica, r.limits.grace)
 		}
 		return
 	}
-	w.trip = r.meter.Trip()
+	w.roundTrip = r.meter.Trip()
 	note := w.verdict(r.Env().Now(), r.Length(), r.Stable())
 	if note == "" && r.trialDue(w) {
 		note = NoteTrial
 	}
 	if note != "" {
-		r.Env().Emit(protocols.Event{Kind: protocols.EventSuspect, View: w.instance, Peer: protocols.Nobody, Note: note})
+		r.Env().Emit(protocols.Event{
+			Kind: protocols.EventSuspect, View: w.instance, Peer: protocols.Nobody, Note: note,
+		})
 		m := &Panic{Instance: w.instance, Trial: note == NoteTrial}
 		r.Env().Multicast(r.Config().Replicas, m)
 		r.onPanic(m)
 	}
 }
 
-// onPanic handles PANIC of a replica. One is enough: it could as well stop alone, and then nothing is committed. For the
-// same reason the message is not repeated.
+// onPanic handles REPLICA-PANIC. A single message stops the instance, because the sender could block all commits anyway
+// by stopping alone. For the same reason the message is not retransmitted.
 func (r *replica) onPanic(m *Panic) {
-	if !r.serves(m.Instance) {
+	if !r.isRunningFastInstance(m.Instance) {
 		return
 	}
-	if m.Trial && r.unmeasured() { // later a liar could shorten rows with it
-		r.row.trial = m.Instance + 1
+	if m.Trial && r.needsTrial() { // only before the first measurement, or a Byzantine replica could shorten Backups
+		r.sequence.trialBackup = m.Instance + 1
 	}
 	r.Stop(abstract.Panicked)
 }
@@ -173,8 +181,8 @@ func (r *replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	dst = r.Replica.Bounds(dst)
 	if w := r.monitor; w != nil {
 		dst = append(dst,
-			protocols.Bound{Quantity: "clients that gave feedback", Value: uint64(len(w.clients)), Max: clientsMax},
-			protocols.Bound{Quantity: "requests that clients have told of", Value: uint64(len(w.open)), Max: clientsMax})
+			protocols.Bound{Quantity: "clients that gave feedback", Value: uint64(len(w.clients)), Max: maxTrackedClients},
+			protocols.Bound{Quantity: "requests that clients have told of", Value: uint64(len(w.outstanding)), Max: maxTrackedClients})
 	}
 	return dst
 }

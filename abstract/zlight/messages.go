@@ -19,12 +19,12 @@ import (
 // TagOrder is the tag of ORDER.
 const TagOrder protocols.Tag = 0x0440
 
-// Order (ORDER) gives requests their places: the first one comes after Position requests.
-// Init is the proof that the primary began the instance with, in its first ORDER.
+// Order (ORDER) assigns consecutive positions to requests, starting at Position+1. In the primary's first ORDER of an
+// instance, Init is the proof that started the instance.
 type Order struct {
 	Instance uint64
 	Position uint64
-	// Again: the one request is in the init history, and is only answered.
+	// Again indicates that the single request is already in the init history, so replicas only resend its reply.
 	Again    bool
 	Requests []abstract.Req   `msg:",limit=4096"`
 	Init     []abstract.Abort `msg:",limit=16384"`
@@ -68,8 +68,8 @@ func messages() []protocols.MessageType {
 			}
 			t.U64(uint64(len(o.Init)))
 		},
-		// A primary gives each place in an instance to one request. What it repeats has its
-		// place, and comes as the client has sent it: a liar may ask for two.
+		// A correct primary assigns each position once. Relayed retransmissions are exempt, because a Byzantine client
+		// can send different operations under one timestamp.
 		Once: func(m protocols.WireMessage) protocols.Round {
 			o := m.(*Order)
 			if o.Again {

@@ -36,8 +36,8 @@ func requestOf(from protocols.NodeID, instance, timestamp uint64) abstract.Req {
 	return m
 }
 
-// foreign is a message of another kind of instance.
-type foreign struct{ *zlight.Order }
+// foreignMessage is a message of another kind of instance.
+type foreignMessage struct{ *zlight.Order }
 
 func TestReplicaExecutesOnlyValidOrders(t *testing.T) {
 	e := abstract.Compose("alone", "", "", zlight.Kind())
@@ -52,7 +52,7 @@ func TestReplicaExecutesOnlyValidOrders(t *testing.T) {
 	}
 	valid, forged, identifier := requestOf(client, 1, 1), requestOf(client, 1, 1), requestOf(client, 1, 1)
 	h, x := start()
-	x.Receive(&protocols.Envelope{To: 1}, foreign{order(0, valid)}, protocols.Verdicts{})
+	x.Receive(&protocols.Envelope{To: 1}, foreignMessage{order(0, valid)}, protocols.Verdicts{})
 	require.Empty(t, h.Sends)
 	h.Deliver(x, 0, "", order(0, valid))
 	require.Len(t, scripted.Sent[*abstract.Resp](h), 1)

@@ -1,12 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package zlight implements ZLight, the common case of Zyzzyva as an instance of Abstract:
-// Guerraoui, Knežević, Quéma, Vukolić, "The Next 700 BFT Protocols", EuroSys 2010. Replica 0
-// orders, all execute speculatively, and a request is committed if all 3f+1 answers agree,
-// after three one-way delays.
+// Package zlight implements ZLight, the common case of Zyzzyva as an instance of Abstract: Guerraoui, Knežević, Quéma,
+// Vukolić, "The Next 700 BFT Protocols", EuroSys 2010. Pass [Kind] to abstract.Compose. Replica 0 orders, all execute
+// speculatively, and a request is committed if all 3f+1 answers agree, after three one-way delays.
 //
 //	REQ to the primary         caller.Call
-//	place, execute, ORDER      instance.Request, Flush
+//	order, execute, ORDER      instance.Request, Flush
 //	execute in order, RESP     instance.Receive
 //	commit on 3f+1 equal RESP  caller.Receive
 //
@@ -14,7 +13,7 @@
 //
 //   - An ORDER that does not follow the local history is dropped, as is one with a request whose authenticator is
 //     invalid at this replica: a client's timer ends the stall.
-//   - Requests that arrive while the primary is busy share an ORDER, up to option batch.
+//   - Requests that arrive while the primary is busy share an ORDER, up to option zlight_batch.
 //   - The primary sends ORDER when it has logged the requests, so that all replicas verify their signatures at the same
 //     time. Each replica responds after execution.
 //   - A client that retransmits gets the primary's reply immediately and requests the replies of all other replicas.
@@ -48,13 +47,13 @@ func Kind() abstract.Kind {
 type instance struct {
 	abstract.Plain
 	x     *abstract.Replica
-	batch abstract.Batch // what the next ORDER will bring
+	batch abstract.Batch // the requests for the primary's next ORDER
 }
 
 // Begin implements abstract.Instance.
 func (z *instance) Begin(bool) { z.batch.Reset() }
 
-// Request handles REQ: the primary gives it a place and executes it.
+// Request handles REQ. The primary batches a new request, and any replica resends the reply to a duplicate.
 func (z *instance) Request(_ *protocols.Envelope, m *abstract.Req) {
 	d, again, done := z.x.Repeated(&m.Request)
 	switch {
@@ -64,7 +63,7 @@ func (z *instance) Request(_ *protocols.Envelope, m *abstract.Req) {
 				Instance: m.Instance, Position: d.Position, Again: true,
 				Requests: []abstract.Req{{Instance: m.Instance, Request: m.Request, Auth: m.Auth}},
 			}
-			if len(m.Init) > 0 { // the others may not have seen with what the instance begins
+			if len(m.Init) > 0 { // the other replicas may lack the instance's proof
 				o.Init = z.x.Proof()
 			}
 			z.x.Env().Multicast(z.x.Config().Replicas, o)
@@ -93,7 +92,7 @@ func (z *instance) respond(done []abstract.Done) {
 	}
 }
 
-// Receive handles ORDER of the primary.
+// Receive handles ORDER from the primary.
 func (z *instance) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	o, ok := m.(*Order)
 	if !ok || e.From != primary || z.x.Env().Self() == primary || !v.All() {
@@ -125,7 +124,7 @@ type caller struct {
 	request *abstract.Req
 }
 
-// Call sends REQ to the primary, and to all if it is to be sent again.
+// Call sends REQ to the primary. A retransmission goes to all replicas.
 func (z *caller) Call(m *abstract.Req, again bool) {
 	env, replicas := z.c.Env(), z.c.Config().Replicas
 	if again {

@@ -14,7 +14,7 @@ import (
 )
 
 // Any number of clients are answered after three delays.
-func TestDelays(t *testing.T) {
+func TestCommitTakesThreeMessageDelays(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{Entry: abstract.Compose("alone", "", "", zlight.Kind()), Clients: 8, PerClient: 50, Options: map[string]int64{"zlight_batch": 1}})
 	w.Finish(t, time.Second)
 	for _, s := range w.Samples {

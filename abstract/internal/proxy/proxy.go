@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package proxy lets a replica submit operations to the inner protocol of a Backup, which accepts them only from clients.
+// Package proxy lets a replica submit operations to the inner protocol of a Backup, which accepts them only from
+// clients.
 //
 // Each replica has a reserved client id, its proxy, whose requests are authenticated with the replica's own keys. Hosts
 // do not know these ids, so such a request fails admission; [Admit] verifies it again. A proxy gets no replies: its
@@ -14,18 +15,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// first is the proxy of replica 0. The ids of real clients are far below it.
-const first = protocols.FirstAgent - 2*protocols.FirstClient
+// firstProxy is the client id of replica 0's proxy. The ids of real clients are far below it.
+const firstProxy = protocols.FirstAgent - 2*protocols.FirstClient
 
 // Of returns the client id of a replica's proxy.
-func Of(replica protocols.NodeID) protocols.NodeID { return first + replica }
+func Of(replica protocols.NodeID) protocols.NodeID { return firstProxy + replica }
 
-// Replica returns the replica whose proxy a client is.
+// Replica returns the replica that owns a proxy id. ok is false if client is not a proxy.
 func Replica(client protocols.NodeID) (replica protocols.NodeID, ok bool) {
-	return client - first, client >= first && (client - first).IsReplica()
+	return client - firstProxy, client >= firstProxy && (client - firstProxy).IsReplica()
 }
 
-// Request returns the message with which a client of the protocol would submit op, sent by the proxy of env.Self().
+// Request returns the inner protocol's request message for op, as sent by the proxy of env.Self().
 func Request(env protocols.Env, inner *protocols.Entry, cfg protocols.Config, timestamp uint64, op []byte) protocols.WireMessage {
 	r := &recorder{Env: env}
 	cfg.Self = r.Self()
@@ -39,7 +40,7 @@ func Request(env protocols.Env, inner *protocols.Entry, cfg protocols.Config, ti
 	return r.sent
 }
 
-// recorder is the environment of a client that lives for one call of Invoke.
+// recorder is an environment that captures the request sent by a temporary client.
 type recorder struct {
 	protocols.Env
 	sent protocols.WireMessage
@@ -92,7 +93,7 @@ func Admit(
 	return e, verdicts
 }
 
-// Resolve returns a part whose signer is the replica if p names a proxy, and otherwise p.
+// Resolve returns p, or if its signer is a proxy, a copy that names the proxy's replica as the signer.
 func Resolve(p *protocols.Part) *protocols.Part {
 	replica, ok := Replica(p.Signer)
 	if !ok {

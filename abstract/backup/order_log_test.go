@@ -13,12 +13,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// newOrder returns an order in which operations of one byte begin the instance of that
-// number.
-func newOrder() *order {
-	return &order{
-		ordered: func(*order) {},
-		begins: func(after uint64, op []byte) (uint64, bool) {
+// newOrderLog returns a log in which a one-byte operation starts the instance with that number.
+func newOrderLog() *orderLog {
+	return &orderLog{
+		onAppend: func(*orderLog) {},
+		startsInstance: func(after uint64, op []byte) (uint64, bool) {
 			return uint64(append(op, 0)[0]), len(op) == 1 && uint64(op[0]) > after
 		},
 	}
@@ -27,7 +26,7 @@ func newOrder() *order {
 func snapshotOf(t interface {
 	require.TestingT
 	Helper()
-}, o *order,
+}, o *orderLog,
 ) []byte {
 	t.Helper()
 	var w bytes.Buffer
@@ -35,11 +34,10 @@ func snapshotOf(t interface {
 	return w.Bytes()
 }
 
-// An order goes on from its snapshot as if nothing had happened, and what is taken back
-// leaves no trace.
-func TestOrder(t *testing.T) {
+// After random snapshots, restores and rollbacks, a log equals one that applied only the surviving operations.
+func TestOrderLogSurvivesRestoreAndRollback(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		o, clean := newOrder(), newOrder()
+		o, clean := newOrderLog(), newOrderLog()
 		var ops [][]byte
 		for range rapid.IntRange(0, 60).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
@@ -50,7 +48,7 @@ func TestOrder(t *testing.T) {
 			case 1:
 				o.Release(rapid.Uint64Range(0, o.version).Draw(t, "release"))
 			case 2:
-				b, other := snapshotOf(t, o), newOrder()
+				b, other := snapshotOf(t, o), newOrderLog()
 				require.NoError(t, other.Restore(bytes.NewReader(b)))
 				require.Equal(t, b, snapshotOf(t, other))
 				require.Equal(t, o.Root(), other.Root())
@@ -66,39 +64,38 @@ func TestOrder(t *testing.T) {
 		}
 		require.Equal(t, clean.Root(), o.Root())
 		require.Equal(t, clean.Version(), o.Version())
-		for v := o.version - uint64(len(o.asks)) + 1; v <= o.version; v++ {
+		for v := o.version - uint64(len(o.entries)) + 1; v <= o.version; v++ {
 			require.Equal(t, clean.at(v).op, o.at(v).op)
 		}
 	})
 }
 
-// More requests than an order remembers: the last ones are there, and its table is bounded.
-func TestOrderForgets(t *testing.T) {
-	o := newOrder()
-	for i := range 5 * recent {
+// The log keeps the most recent requests, and its size stays bounded.
+func TestOrderLogPrunesOldRequests(t *testing.T) {
+	o := newOrderLog()
+	for i := range 5 * retainedRequests {
 		o.ApplyFrom(protocols.FirstClient, []byte{byte(i), byte(i >> 8)}, nil)
 		o.Release(o.version)
-		require.Less(t, len(o.asks), 2*recent+1)
+		require.Less(t, len(o.entries), 2*retainedRequests+1)
 	}
-	require.NotNil(t, o.at(o.version-recent+1))
+	require.NotNil(t, o.at(o.version-retainedRequests+1))
 	require.Nil(t, o.at(1))
-	other := newOrder()
+	other := newOrderLog()
 	require.NoError(t, other.Restore(bytes.NewReader(snapshotOf(t, o))))
-	require.Len(t, other.asks, recent)
+	require.Len(t, other.entries, retainedRequests)
 	require.Equal(t, o.Root(), other.Root())
 }
 
-// FuzzRestore: a snapshot that is not refused is the one that the restored order writes, and
-// that order works.
+// FuzzRestore checks that an accepted snapshot re-encodes to the same bytes, and that the restored log is usable.
 func FuzzRestore(f *testing.F) {
-	o := newOrder()
+	o := newOrderLog()
 	f.Add(snapshotOf(f, o))
 	for i := range 5 {
 		o.ApplyFrom(protocols.FirstClient, []byte{byte(i)}, nil)
 		f.Add(snapshotOf(f, o))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		o, r := newOrder(), bytes.NewReader(b)
+		o, r := newOrderLog(), bytes.NewReader(b)
 		if o.Restore(r) != nil {
 			return
 		}
@@ -110,7 +107,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// FuzzAsk: what clients have ordered is decoded without a panic, and has one encoding.
+// FuzzAsk checks that decoding never panics, and that a decoded request survives a round trip.
 func FuzzAsk(f *testing.F) {
 	for _, a := range []Ask{{}, {Instance: 3, Timestamp: 1 << 32, Op: []byte("op"), Init: []abstract.Abort{{Instance: 2, Next: 3, History: abstract.History{Stable: []abstract.Mark{{}}}}}}} {
 		b, err := a.MarshalMsg(nil)
@@ -131,15 +128,15 @@ func FuzzAsk(f *testing.F) {
 	})
 }
 
-// The root does not cover how many requests a snapshot holds. A replica that accepted too few would have to abstain from
-// the current Backup.
+// The state root does not authenticate how many requests a snapshot holds. A replica that accepted too few would have
+// to abstain from the current Backup.
 func TestRestoreRejectsOmittedRequests(t *testing.T) {
-	o := newOrder()
+	o := newOrderLog()
 	o.ApplyFrom(protocols.FirstClient, []byte{1}, nil)
 	o.ApplyFrom(protocols.FirstClient, []byte{2}, nil)
 	root := o.Root()
-	require.NoError(t, newOrder().Restore(bytes.NewReader(snapshotOf(t, o))))
-	o.first, o.asks = o.asks[0].point, o.asks[1:]
+	require.NoError(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, o))))
+	o.base, o.entries = o.entries[0].logState, o.entries[1:]
 	require.Equal(t, root, o.Root())
-	require.ErrorIs(t, newOrder().Restore(bytes.NewReader(snapshotOf(t, o))), errOrder)
+	require.ErrorIs(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, o))), errMalformedSnapshot)
 }

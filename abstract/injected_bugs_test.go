@@ -16,36 +16,35 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// taciturn is a service whose replies do not depend on the order of requests: then nothing
-// but the digest of the history tells clients of it.
-type taciturn struct{ protocols.Application }
+// orderBlindApp returns a constant reply, so that clients can detect different orders only by the history digest.
+type orderBlindApp struct{ protocols.Application }
 
-func (s taciturn) Apply(op []byte, verify protocols.Verify) []byte {
+func (s orderBlindApp) Apply(op []byte, verify protocols.Verify) []byte {
 	s.Application.Apply(op, verify)
 	return []byte("done")
 }
 
-// mistaken returns a composition with one rule broken.
-func mistaken(t *testing.T, of protocols.Entry, rule string) protocols.Entry {
+// withInjectedBug returns the composition with the named bug injected.
+func withInjectedBug(t *testing.T, of protocols.Entry, rule string) protocols.Entry {
 	for _, m := range slices.Concat(abstract.Mistakes(of), chain.Mistakes(of)) {
 		if m.Name == of.Name+"-"+rule {
 			return m.Entry()
 		}
 	}
-	t.Fatalf("no mistake %q", rule)
+	t.Fatalf("unknown injected bug %q", rule)
 	return protocols.Entry{}
 }
 
-// Each mistake is found in a schedule in which the rule that it breaks is what saves the
-// cluster: without the mistake nothing is violated.
-func TestMutationsAreCaught(t *testing.T) {
+// Each scenario depends on one rule of the protocol. It must pass with the correct protocol, and fail with the bug that
+// breaks the rule.
+func TestInjectedBugsAreDetected(t *testing.T) {
 	deny := hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if a, ok := m.(*abstract.Abort); ok {
-			return resigned(env, a, func(h *abstract.History) { h.Entries = nil })
+			return forgeAbort(env, a, func(h *abstract.History) { h.Entries = nil })
 		}
 		return m
 	})
-	lyingHead := hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	alterOperation := hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		c, ok := m.(*chain.Chain)
 		if !ok || c.Position < 4 {
 			return m
@@ -55,24 +54,24 @@ func TestMutationsAreCaught(t *testing.T) {
 		r := lie.Items[0].Request.Request.Clone()
 		r.Op = append(append([]byte(nil), r.Op...), 1)
 		lie.Items[0].Request.Request = *r
-		return remade(env, &lie, 4, 1)
+		return reauthenticate(env, &lie, 4, 1)
 	})
 	for _, c := range []struct {
 		rule string
 		good func() setup
-		want string // the invariant; "" is that requests are answered
+		want string // the violated invariant, or "" for liveness
 	}{
 		{"few-answers", func() setup {
-			return setup{Entry: quorumBackup(), Clients: 1, PerClient: 10, Config: faults(slow(5*hop, nodes{c0}, nodes{2}))}
+			return setup{Entry: quorumBackup(), Clients: 1, PerClient: 10, Config: faults(delayLinks(5*hop, nodes{c0}, nodes{2}))}
 		}, abstract.CommitOrder},
 		{"few-aborts", func() setup {
-			return setup{Entry: shortBackups(), Plan: []shift{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: actors{0: deny}}
+			return setup{Entry: shortBackups(), Plan: []clientPlan{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: adversaries{0: deny}}
 		}, abstract.AbortOrder},
 		{"longest", func() setup {
-			return setup{Entry: azyzzyva(), Plan: []shift{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: actors{0: hook(
+			return setup{Entry: azyzzyva(), Plan: []clientPlan{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: adversaries{0: hook(
 				func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 					if a, ok := m.(*abstract.Abort); ok {
-						return resigned(env, a, func(h *abstract.History) {
+						return forgeAbort(env, a, func(h *abstract.History) {
 							h.Entries = append([]abstract.Entry{{Client: c0, Timestamp: 1 << 40}}, h.Entries...)
 						})
 					}
@@ -84,20 +83,20 @@ func TestMutationsAreCaught(t *testing.T) {
 		}, ""},
 		{"unordered", func() setup {
 			return setup{
-				Entry: quorumBackup(), Plan: []shift{{Ops: 1}, {Ops: 1}, {Begin: hop, Ops: 1}},
-				App:    func() protocols.Application { return taciturn{micro.New(micro.Config{ReplyBytes: 8})} },
-				Config: faults(slow(hop/2, nodes{c0}, nodes{2, 3}), slow(hop/2, nodes{c0 + 1}, nodes{0, 1})),
+				Entry: quorumBackup(), Plan: []clientPlan{{Ops: 1}, {Ops: 1}, {Begin: hop, Ops: 1}},
+				App:    func() protocols.Application { return orderBlindApp{micro.New(micro.Config{ReplyBytes: 8})} },
+				Config: faults(delayLinks(hop/2, nodes{c0}, nodes{2, 3}), delayLinks(hop/2, nodes{c0 + 1}, nodes{0, 1})),
 			}
 		}, abstract.CommitOrder},
 		{"early-abort", func() setup {
-			return setup{Entry: quorumBackup(), Clients: 2, PerClient: 10, Liars: actors{c0: hook(
+			return setup{Entry: quorumBackup(), Clients: 2, PerClient: 10, Liars: adversaries{c0: hook(
 				func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 					env.Send(3, &abstract.Panic{Instance: 3, Timestamp: 1})
 					return m
 				})}}
 		}, abstract.AbortOrder},
 		{"one-here", func() setup {
-			return setup{Entry: quorumBackup(), Clients: 1, PerClient: 10, Liars: actors{3: hook(
+			return setup{Entry: quorumBackup(), Clients: 1, PerClient: 10, Liars: adversaries{3: hook(
 				func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 					if to == c0 {
 						env.Send(to, &abstract.Here{Instance: 1001})
@@ -106,20 +105,20 @@ func TestMutationsAreCaught(t *testing.T) {
 				})}}
 		}, ""},
 		{"lenient-chain", func() setup {
-			return setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Liars: actors{1: lyingHead}}
+			return setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Liars: adversaries{1: alterOperation}}
 		}, abstract.HistoryValidity},
-		{"blind-chain", differentInits, abstract.CommitOrder},
-		{"namesakes", func() setup { return otherOperation(0, new(bool)) }, abstract.HistoryValidity},
+		{"blind-chain", differentInitsSetup, abstract.CommitOrder},
+		{"namesakes", func() setup { return forgedOperationSetup(0, new(bool)) }, abstract.HistoryValidity},
 	} {
 		t.Run(c.rule, func(t *testing.T) {
-			w := newWorld(t, c.good())
+			w := newTestCluster(t, c.good())
 			w.finish(t, 10*time.Minute)
 
 			s := c.good()
-			s.Entry = mistaken(t, s.Entry, c.rule)
-			w = newWorld(t, s)
+			s.Entry = withInjectedBug(t, s.Entry, c.rule)
+			w = newTestCluster(t, s)
 			require.NoError(t, w.Sim.Run(protocols.Time(30*time.Second)))
-			found := broken(w.Sim.Finish())
+			found := violatedInvariants(w.Sim.Finish())
 			if c.want == "" {
 				require.Less(t, len(w.Samples), w.Want())
 				return

@@ -24,12 +24,12 @@ import (
 const hop = cluster.Hop
 
 type (
-	setup = cluster.Setup
-	shift = cluster.Shift
-	hook  = cluster.Hook
-	nodes = []protocols.NodeID
-	// actors are what liars and taps do.
-	actors = map[protocols.NodeID]protocols.Adversary
+	setup      = cluster.Setup
+	clientPlan = cluster.Shift
+	hook       = cluster.Hook
+	nodes      = []protocols.NodeID
+	// adversaries maps nodes to the interceptors of their messages.
+	adversaries = map[protocols.NodeID]protocols.Adversary
 )
 
 func quorumBackup() protocols.Entry {
@@ -41,11 +41,10 @@ func shortBackups() protocols.Entry {
 	return abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.Quota{First: 1, Growth: 1, Cap: 1}))
 }
 
-// world is a simulated cluster of a composition that also knows which instances began and
-// stopped.
-type world struct {
+// testCluster is a simulated cluster that records when instances start and stop.
+type testCluster struct {
 	*cluster.World
-	events *events
+	events *eventRecorder
 }
 
 // withSwitching adds the option switching unless it is set: adaptive in tests named TestAdaptive..., and otherwise the
@@ -60,10 +59,10 @@ func withSwitching(t testing.TB, e *protocols.Entry, set map[string]int64) map[s
 	return options
 }
 
-func newWorld(t testing.TB, s setup) *world {
+func newTestCluster(t testing.TB, s setup) *testCluster {
 	t.Helper()
 	s.Options = withSwitching(t, &s.Entry, s.Options)
-	w := &world{events: new(events)}
+	w := &testCluster{events: new(eventRecorder)}
 	config := s.Config
 	s.Config = func(c *netsim.Config) {
 		c.Observers = append(c.Observers, w.events)
@@ -75,29 +74,29 @@ func newWorld(t testing.TB, s setup) *world {
 	return w
 }
 
-func (w *world) replica(id protocols.NodeID) *abstract.Replica {
+func (w *testCluster) replica(id protocols.NodeID) *abstract.Replica {
 	return w.Nodes[id][0].(*abstract.Replica)
 }
 
-// events records which instances began and stopped, per replica.
-type events struct{ list []noted }
+// eventRecorder records which instances began and stopped, per replica.
+type eventRecorder struct{ list []recordedEvent }
 
-type noted struct {
+type recordedEvent struct {
 	at   protocols.Time
 	node protocols.NodeID
 	protocols.Event
 }
 
-func (r *events) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (r *eventRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if ev.Kind == protocols.EventProtocol || ev.Kind == protocols.EventSuspect || ev.Kind == protocols.EventAccepted {
-		r.list = append(r.list, noted{at, node, *ev})
+		r.list = append(r.list, recordedEvent{at, node, *ev})
 	}
 }
 
-func (r *events) Finish(protocols.Time) []protocols.Violation { return nil }
+func (r *eventRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// instances returns what one replica says of its instances.
-func (w *world) instances(node protocols.NodeID) []string {
+// instanceEvents returns one replica's protocol events, each as an instance number and a note.
+func (w *testCluster) instanceEvents(node protocols.NodeID) []string {
 	var out []string
 	for _, e := range w.events.list {
 		if e.node == node && e.Kind == protocols.EventProtocol && e.Path == "" {
@@ -107,9 +106,8 @@ func (w *world) instances(node protocols.NodeID) []string {
 	return out
 }
 
-// quotas returns how many requests each Backup instance has executed beyond its init history
-// at one replica.
-func (w *world) quotas(node protocols.NodeID) (k []uint64) {
+// backupLengths returns how many requests each Backup instance has executed beyond its init history at one replica.
+func (w *testCluster) backupLengths(node protocols.NodeID) (k []uint64) {
 	begun := make(map[uint64]uint64)
 	for _, e := range w.events.list {
 		if e.node != node || e.Kind != protocols.EventProtocol || e.Path != "" {
@@ -124,8 +122,8 @@ func (w *world) quotas(node protocols.NodeID) (k []uint64) {
 	return k
 }
 
-// served counts the requests that clients had committed, by instance.
-func (w *world) served() map[uint64]int {
+// commitsByInstance counts the clients' commits in each instance.
+func (w *testCluster) commitsByInstance() map[uint64]int {
 	out := make(map[uint64]int)
 	for _, e := range w.events.list {
 		if e.Kind == protocols.EventAccepted && e.node.IsClient() {
@@ -135,9 +133,9 @@ func (w *world) served() map[uint64]int {
 	return out
 }
 
-// finish runs until all operations are answered, at most for d, and requires that no
-// invariant was broken and that every commit was judged.
-func (w *world) finish(t testing.TB, d time.Duration) {
+// finish runs for at most d until all operations complete. It requires that every commit was checked and no invariant
+// was violated.
+func (w *testCluster) finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	if !w.Answered(t, d, w.Want()) {
 		for _, e := range w.events.list[:min(60, len(w.events.list))] {
@@ -147,11 +145,11 @@ func (w *world) finish(t testing.TB, d time.Duration) {
 	}
 	w.Finish(t, 0)
 	for _, o := range w.Own {
-		require.Zero(t, abstract.Unsure(o), "commits that were not judged")
+		require.Zero(t, abstract.UncheckedCommits(o), "unchecked commits")
 	}
 }
 
-func (w *world) state() (s []string) {
+func (w *testCluster) state() (s []string) {
 	for i := range protocols.NodeID(w.N) {
 		if len(w.Nodes[i]) == 0 || w.replica(i).Env() == nil {
 			s = append(s, fmt.Sprintf("replica %d: never started", i))

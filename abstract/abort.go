@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// maxStoppedInstances is how many stopped instances a replica retains. Clients of older ones are redirected with HERE.
+const maxStoppedInstances = 8
+
+// retainedInstance is a stopped instance that the replica keeps in order to answer PANICs. Its history never changes,
+// so one signed ABORT serves all clients.
+type retainedInstance struct {
+	StoppedInstance
+	abort      *Abort
+	peerResend resendThrottle // limits how often the ABORT is sent to other replicas
+	throttle   *abortThrottle
+}
+
+// Stop permanently stops the current instance at this replica, which then executes no more requests in it and answers
+// with ABORT.
+func (x *Replica) Stop(r Reason) {
+	if x.current.stopped || x.current.number == 0 || x.epoch.ended {
+		return
+	}
+	x.drainPipeline() // this replica may already have forwarded the pending requests
+	if !x.adaptive() {
+		x.skipShortBackups()
+	} else if !x.inBackup() && x.current.startedAt != distantPast &&
+		x.env.Now().Sub(x.current.startedAt) >= x.maxHoldTime() {
+		x.current.streak = 0
+	}
+	if r = x.instance().Why(r); r == LowLoad && x.otherClientsWaiting() {
+		r = Panicked // other clients are waiting, so the load is not low
+	}
+	x.stop(r)
+}
+
+func (x *Replica) stop(r Reason) {
+	from := 0
+	if x.inBackup() {
+		// All correct replicas end a Backup with the same history. They sign only the part from the last checkpoint on,
+		// so that their ABORTs match.
+		x.markStable(x.history.len(), true)
+		from = x.history.stableIndex
+		x.backup.lastHistory = committedHistory{x.current.number, x.history.len(), x.History(), x.exec.Executed()}
+	}
+	x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(x.history.export(from), r)})
+}
+
+// abortContents returns the contents of the current instance's ABORT for the given history and reason.
+func (x *Replica) abortContents(h History, r Reason) StoppedInstance {
+	return StoppedInstance{Instance: x.current.number, History: h, Reason: r, Streak: x.current.streak}
+}
+
+// recordStop logs r and marks the current instance as stopped. If r has a history, the replica retains it for its
+// ABORT; otherwise it signs no ABORT for this instance.
+func (x *Replica) recordStop(r *StoppedRecord) {
+	x.log(r)
+	x.current.stopped = true
+	x.restartAdmission()
+	if len(r.History.Stable) == 0 {
+		return
+	}
+	x.scheduleHandover(0)
+	if len(x.stoppedInstances) == maxStoppedInstances {
+		x.stoppedInstances = slices.Delete(x.stoppedInstances, 0, 1)
+	}
+	x.stoppedInstances = append(x.stoppedInstances, retainedInstance{
+		StoppedInstance: r.StoppedInstance, peerResend: x.newResendThrottle(), throttle: x.newAbortThrottle(&r.History),
+	})
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventProtocol, View: r.Instance, Index: r.History.Len(),
+		Note:    NoteStops + ": " + ReasonName(r.Reason),
+		Numbers: protocols.InstanceEnded{Instance: r.Instance, Reason: ReasonName(r.Reason), History: r.History.Len()},
+	})
+}
+
+// stopSuperseded stops the current instance because the proof starts a later one. The replica must not sign its own
+// history of an unfinished Backup. If the proof consists of that Backup's ABORTs, it signs their history ih instead.
+func (x *Replica) stopSuperseded(proof []Abort, ih *History) {
+	switch {
+	case x.current.stopped || x.current.number == 0:
+	case !x.inBackup():
+		x.Stop(Overtaken)
+	case proof[0].Instance == x.current.number:
+		x.current.streak = weakQuorumValue(proof, x.cfg.F, streakOf)
+		x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(*ih, Complete)})
+	default:
+		x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(History{}, Overtaken)})
+	}
+}
+
+// currentIfStopped returns the current instance if this replica has stopped it with a history, and nil otherwise.
+func (x *Replica) currentIfStopped() *retainedInstance {
+	if n := len(x.stoppedInstances); x.current.stopped && n > 0 &&
+		x.stoppedInstances[n-1].Instance == x.current.number {
+		return &x.stoppedInstances[n-1]
+	}
+	return nil
+}
+
+// sendAbort answers a client that addressed a stopped instance. It sends ABORT while that instance is current, and HERE
+// afterwards. If the client asks again, too few replicas may have sent HERE, so it gets the ABORT as well, or the proof
+// of the current instance if the ABORT has been pruned.
+func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
+	i := slices.IndexFunc(x.stoppedInstances, func(f retainedInstance) bool { return f.Instance == instance })
+	switch {
+	case x.adaptive(): // replicas start the next instance, so clients need no history
+		if instance < x.current.number || x.currentIfStopped() != nil {
+			x.redirect(to)
+		}
+	case instance < x.current.number && (!again || x.admission.has(to)):
+		x.redirect(to)
+	case i >= 0:
+		f := &x.stoppedInstances[i]
+		// The client still lacks a proof, so a lagging replica may need this ABORT in order to sign its own.
+		if x.kindOf(instance).Final && f.peerResend.allow(x) {
+			x.env.Multicast(x.cfg.Replicas, x.signedAbort(f))
+		}
+		if !f.throttle.shouldDefer(x, to, f) {
+			x.budget.Send(to, x.signedAbort(f), instance, 0)
+		}
+		// Send HERE as well, or the client might get a quorum of neither ABORTs nor HEREs.
+		if instance < x.current.number {
+			x.redirect(to)
+		}
+	case instance+1 < x.provenInstance() && len(x.admission.clients) > 0 &&
+		x.env.Now().Sub(x.panics.byClient[to].firstAt) < maxTimeoutFactor*x.opt.maxClientTimeout:
+		// f+1 correct replicas are past that instance, so HERE suffices unless some have lost their disks. Proofs for
+		// many clients would fill the network.
+		x.redirect(to)
+	case instance < x.provenInstance():
+		x.sendProof(to)
+	}
+}
+
+// signedAbort returns the ABORT of a stopped instance, signing it on first use.
+func (x *Replica) signedAbort(f *retainedInstance) *Abort {
+	if f.abort == nil {
+		auth := x.env.Auth()
+		a := &Abort{
+			Instance: f.Instance, Next: f.Instance + 1, Replica: x.env.Self(), History: f.History, Reason: f.Reason,
+			Streak: f.Streak,
+		}
+		a.Signature = auth.Sign(TagAbort, a.Digest(auth))
+		f.abort = a
+	}
+	return f.abort
+}
+
+// onBackupAbort handles a peer's ABORT for a Backup. An idle inner protocol may leave a correct replica behind
+// indefinitely, although a client needs that replica's ABORT. All correct replicas end a Backup with the same history,
+// so this replica signs a history once f+1 peers have signed it.
+func (x *Replica) onBackupAbort(from protocols.NodeID, m *Abort) {
+	if x.barrier.polling || m.Replica != from || m.History.check() != nil || m.Instance < max(x.current.number, 1) ||
+		m.Instance == x.current.number && x.current.stopped && !x.missedBackupRequests() ||
+		!x.kindOf(m.Instance).Final {
+		return
+	}
+	x.backup.peerAborts[from] = m
+	equal := 0
+	for _, o := range x.backup.peerAborts {
+		if o != nil && o.Instance == m.Instance && o.Reason == m.Reason && o.Streak == m.Streak &&
+			m.History.equal(&o.History) {
+			equal++
+		}
+	}
+	if equal < protocols.WeakQuorum(x.cfg.F) {
+		return
+	}
+	if !x.current.stopped && x.current.number > 0 && !x.inBackup() {
+		x.Stop(Overtaken)
+	}
+	if x.current.number != m.Instance {
+		x.current.number, x.current.proof = m.Instance, nil
+	}
+	x.cancelAdoption()
+	x.current.streak = m.Streak
+	x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(m.History, m.Reason)})
+	x.retryDeferred()
+}

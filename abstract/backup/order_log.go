@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backup
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// retainedRequests is how many requests the order log keeps for a replica that lags or has fetched its state. Quota.Cap
+// is at most half of it, so that a whole Backup can be replayed from the log.
+const retainedRequests = 4096
+
+// orderLog is the application of the inner protocol. It only records the ordered requests.
+//
+// Invariant: its replicated state depends only on those requests, never on the service or the replica's current
+// instance. So the inner protocol can restore, replay and transfer it independently.
+type orderLog struct {
+	onAppend func(*orderLog)
+	// startsInstance reports whether op carries a valid proof for a Backup later than after.
+	startsInstance func(after uint64, op []byte) (instance uint64, ok bool)
+	// signatureChecks appends the signature checks of a request's operation, so that the inner protocol verifies them
+	// ahead. verify returns their verdicts while ApplyFrom runs. Neither affects the log's state.
+	signatureChecks func(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
+	verify          protocols.Verify
+
+	// hasUnread is set while the replica waits for a state, after which it will need the requests ordered meanwhile.
+	hasUnread   bool
+	unreadBytes int
+
+	version  uint64
+	released uint64
+	base     logState   // the state before entries[0]
+	entries  []logEntry // the most recent requests; the last has position version
+}
+
+// logState is the state of the order log at one position: the hash chain over all requests, the latest Backup that has
+// started, and the position of the request that started it.
+type logState struct {
+	hashChain               protocols.Digest
+	instance, startPosition uint64
+}
+
+type logEntry struct {
+	client   protocols.NodeID
+	op       []byte
+	logState // the state after this entry
+}
+
+var (
+	_ protocols.Application = (*orderLog)(nil)
+	_ protocols.Attributed  = (*orderLog)(nil)
+	_ smr.Hasty             = (*orderLog)(nil)
+)
+
+// ActsAtOnce implements smr.Hasty, because ApplyFrom delivers each request to the outer replica immediately.
+func (*orderLog) ActsAtOnce() {}
+
+func (o *orderLog) last() logState {
+	if len(o.entries) == 0 {
+		return o.base
+	}
+	return o.entries[len(o.entries)-1].logState
+}
+
+// ApplyFrom implements protocols.Attributed. The result is empty, because the outer replica sends the reply.
+func (o *orderLog) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.Verify) []byte {
+	o.version++
+	p := o.last()
+	p.hashChain = extendChain(p.hashChain, client, op)
+	if i, ok := o.startsInstance(p.instance, op); ok {
+		p.instance, p.startPosition = i, o.version
+	}
+	o.entries = append(o.entries, logEntry{client, op, p})
+	o.verify, o.unreadBytes = verify, o.unreadBytes+o.at(o.version).size()
+	o.onAppend(o)
+	o.verify = nil
+	return nil
+}
+
+func extendChain(chain protocols.Digest, client protocols.NodeID, op []byte) protocols.Digest {
+	d := sha256.Sum256(op)
+	b := make([]byte, 0, 2*protocols.DigestSize+4)
+	b = append(binary.BigEndian.AppendUint32(append(b, chain[:]...), uint32(client)), d[:]...)
+	return sha256.Sum256(b)
+}
+
+// at returns the entry at a position, or nil if the log does not hold it.
+func (o *orderLog) at(number uint64) *logEntry {
+	if first := o.version - uint64(len(o.entries)); number > first && number <= o.version {
+		return &o.entries[number-first-1]
+	}
+	return nil
+}
+
+// Apply implements protocols.Application. Executors call ApplyFrom instead.
+func (o *orderLog) Apply(op []byte, verify protocols.Verify) []byte {
+	return o.ApplyFrom(protocols.Nobody, op, verify)
+}
+
+// Checks implements protocols.Application.
+func (o *orderLog) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+	if o.signatureChecks == nil {
+		return dst
+	}
+	return o.signatureChecks(dst, op)
+}
+
+// Query implements protocols.Application.
+func (o *orderLog) Query([]byte) []byte { return nil }
+
+// Version implements protocols.Application.
+func (o *orderLog) Version() uint64 { return o.version }
+
+// Rollback implements protocols.Application.
+func (o *orderLog) Rollback(v uint64) error {
+	if v > o.version || v < o.released {
+		return fmt.Errorf("rollback to %d: the valid range is %d to %d", v, o.released, o.version)
+	}
+	o.entries = o.entries[:len(o.entries)-int(o.version-v)]
+	o.version = v
+	return nil
+}
+
+// Release implements protocols.Application.
+func (o *orderLog) Release(v uint64) {
+	o.released = max(o.released, min(v, o.version))
+	keep := int(o.version-o.released) + retainedRequests
+	if o.hasUnread && o.unreadBytes < maxUnreadBytes {
+		return
+	}
+	o.unreadBytes = 0
+	if extra := len(o.entries) - keep; extra >= retainedRequests { // prune in bulk, because pruning copies the entries
+		o.base = o.entries[extra-1].logState
+		o.entries = append([]logEntry(nil), o.entries[extra:]...)
+	}
+}
+
+// maxUnreadBytes bounds the entries kept for a replica that is fetching a state. Beyond it, the replica must fetch a
+// later state.
+const maxUnreadBytes = 128 << 20
+
+func (a *logEntry) size() int { return len(a.op) + 2*logStateSize }
+
+// prepend copies the earlier entries of the log that o replaces, if there is no gap between the two logs.
+func (o *orderLog) prepend(older *orderLog) {
+	if first := o.version - uint64(len(o.entries)); older.at(first) != nil && older.unreadBytes < maxUnreadBytes {
+		o.base = older.base
+		o.entries = slices.Concat(older.entries[:len(older.entries)-int(older.version-first)], o.entries)
+		for i := range o.entries {
+			o.unreadBytes += o.entries[i].size()
+		}
+	}
+}
+
+func (p logState) append(b []byte) []byte {
+	b = append(b, p.hashChain[:]...)
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, p.instance), p.startPosition)
+}
+
+// Root implements protocols.Application.
+func (o *orderLog) Root() protocols.Digest { return sha256.Sum256(o.last().append(nil)) }
+
+// Snapshot implements protocols.Application. It writes the retained requests and the state before them.
+func (o *orderLog) Snapshot(w io.Writer) error {
+	n := max(0, len(o.entries)-retainedRequests)
+	first := o.base
+	if n > 0 {
+		first = o.entries[n-1].logState
+	}
+	b := first.append(binary.BigEndian.AppendUint64(nil, o.version))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(o.entries)-n))
+	for i := range o.entries[n:] {
+		a := &o.entries[n+i]
+		b = binary.BigEndian.AppendUint32(b, uint32(a.client))
+		b = binary.BigEndian.AppendUint32(b, uint32(len(a.op)))
+		b = append(b, a.op...)
+		b = a.logState.append(b)
+	}
+	_, err := w.Write(b)
+	return err
+}
+
+var errMalformedSnapshot = errors.New("snapshot of an order is malformed")
+
+const logStateSize = protocols.DigestSize + 16
+
+func readLogState(b []byte) logState {
+	return logState{
+		protocols.Digest(b), binary.BigEndian.Uint64(b[protocols.DigestSize:]),
+		binary.BigEndian.Uint64(b[protocols.DigestSize+8:]),
+	}
+}
+
+// Restore implements protocols.Application. The root covers the last logState, whose hash chain covers the requests.
+// Proofs are not verified again, because the replicas that vouch for the root have verified them.
+func (o *orderLog) Restore(r io.Reader) error {
+	var head [8 + logStateSize + 4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return fmt.Errorf("snapshot of an order: %w", err)
+	}
+	in := orderLog{
+		onAppend: o.onAppend, startsInstance: o.startsInstance, signatureChecks: o.signatureChecks,
+		version: binary.BigEndian.Uint64(head[:]), base: readLogState(head[8:]),
+	}
+	n := binary.BigEndian.Uint32(head[8+logStateSize:])
+	if uint64(n) != min(in.version, retainedRequests) || in.version > 1<<62 { // Root does not authenticate n
+		return errMalformedSnapshot
+	}
+	in.released = in.version
+	for range n {
+		var size [8]byte
+		if _, err := io.ReadFull(r, size[:]); err != nil {
+			return fmt.Errorf("snapshot of an order: %w", err)
+		}
+		client, length := protocols.NodeID(binary.BigEndian.Uint32(size[:])), binary.BigEndian.Uint32(size[4:])
+		if length > protocols.MaxOperation {
+			return errMalformedSnapshot
+		}
+		b := make([]byte, length+logStateSize)
+		if _, err := io.ReadFull(r, b); err != nil {
+			return fmt.Errorf("snapshot of an order: %w", err)
+		}
+		a := logEntry{client, b[:length:length], readLogState(b[length:])}
+		if a.hashChain != extendChain(in.last().hashChain, client, a.op) {
+			return errMalformedSnapshot
+		}
+		in.entries = append(in.entries, a)
+	}
+	*o = in
+	return nil
+}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract
+
+import (
+	"math/bits"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Streak is the number of consecutive Backup instances before this one.
+func (x *Replica) Streak() uint32 { return x.current.streak }
+
+func streakOf(a *Abort) uint32 { return a.Streak }
+
+// streakAfter returns the number of consecutive Backups before the instance that the proof starts; see decision 6.
+func (x *Replica) streakAfter(proof []Abort) uint32 {
+	s := weakQuorumValue(proof, x.cfg.F, streakOf)
+	if x.kindOf(proof[0].Instance).Final {
+		s++
+	}
+	return s
+}
+
+// skipShortBackups raises the count of consecutive Backups when an instance that tolerates no contention stops with c >
+// 1 clients and a Backup follows. The default quota then jumps to about c². With shorter Backups, the clients would
+// abort every fast instance in between, and the switches would cost more than the committed requests.
+func (x *Replica) skipShortBackups() {
+	if kind := x.kindOf(x.current.number); kind.Final || kind.Queues || !x.kindOf(x.current.number+1).Final {
+		return
+	}
+	clients := make(map[protocols.NodeID]struct{})
+	for i := max(x.current.initLength, x.Stable()) - x.history.start(); i < uint64(len(x.history.items)); i++ {
+		clients[x.history.items[i].Client] = struct{}{}
+	}
+	if len(clients) > 1 {
+		x.current.streak = max(x.current.streak, uint32(2*bits.Len(uint(len(clients)-1))))
+	}
+}
+
+// resetStreakIfServing is called when a checkpoint of a fast instance becomes stable. It resets the count of
+// consecutive Backups if clients get replies: one has sent a second request, and none is waiting after a PANIC. A
+// stable checkpoint alone is not enough, because a Byzantine replica can confirm checkpoints while it withholds or
+// forges replies. Each Backup would then commit a single request, of a client that the attacker chooses.
+func (x *Replica) resetStreakIfServing() {
+	if !x.adaptive() && x.current.streak > 0 && x.current.clientServedTwice && !x.anyClientWaiting() {
+		x.current.streak = 0
+	}
+}

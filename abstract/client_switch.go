@@ -1,0 +1,164 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package abstract
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// clientInstance is the instance to which a client sends its requests.
+//
+// Invariant: number only increases, and only with a valid proof or with reports from f+1 replicas.
+type clientInstance struct {
+	number    uint64
+	proof     []Abort // the ABORTs that start the instance; nil in instance 1, or if the client followed f+1 reports
+	committed bool    // a request has committed in the instance, so the proof is no longer attached
+}
+
+// sendPanic asks all replicas to stop the current instance, and sets a timer to repeat the PANIC. The first PANIC omits
+// the instance's proof, which replicas nearly always have and otherwise request. If urgent is set, the first PANIC
+// already has Again set, so that replicas do not defer it.
+//
+// PANIC does not stop a Backup, so there the request is retransmitted as well. The PANIC is still useful: replicas that
+// have seen the Backup end answer it even if their inner protocol lags.
+func (c *Client) sendPanic(urgent bool) {
+	if c.attempt.panicked && c.env.Now().Sub(c.attempt.lastSentAt) < c.timers.panicTimeout/2 {
+		return // the timer will repeat the PANIC
+	}
+	m := &Panic{Instance: c.current.number, Timestamp: c.pending.request.Timestamp, Again: c.attempt.panicked || urgent}
+	if c.kind().Final {
+		c.pending.retransmissions++
+		c.callers[c.kindIndex()].Call(c.attempt.req, true)
+	} else if !c.attempt.panicked {
+		c.env.Emit(protocols.Event{
+			Kind: protocols.EventSuspect, Peer: protocols.Nobody, View: c.current.number,
+			Timestamp: c.pending.request.Timestamp, Note: "PANIC",
+		})
+	} else {
+		m.Init = c.attempt.req.Init
+	}
+	to, wait := c.cfg.Replicas, c.timers.panicTimeout
+	if c.attempt.panicked {
+		c.timers.panicTimeout = backoff.Doubled(c.timers.panicTimeout, 1, c.timeoutCap())
+		to, wait = c.uncongestedReplicas(c.attempt.lastSentAt), backoff.Jitter(c.env.Rand(), c.timers.panicTimeout)
+	}
+	c.env.Multicast(to, m)
+	clear(c.attempt.proofSent)
+	c.attempt.panicked, c.attempt.lastSentAt = true, c.env.Now()
+	c.timers.stop(c.env)
+	c.timers.id = c.env.SetTimer(wait, timerPanic, c.pending.request.Timestamp)
+}
+
+// panicEarly sends the first PANIC without waiting for the timeout, unless the current instance is a Backup.
+func (c *Client) panicEarly() {
+	if !c.kind().Final && !c.attempt.panicked {
+		c.sendPanic(true)
+	}
+}
+
+// onAbort handles ABORT. With 2f+1 ABORTs the client builds a proof and switches to the next instance. A single ABORT
+// already shows that a fast instance cannot commit the request.
+func (c *Client) onAbort(m *Abort) {
+	if c.pending.request == nil || m.Instance != c.current.number || m.Next != m.Instance+1 ||
+		c.attempt.aborts[m.Replica] != nil || m.History.check() != nil {
+		return
+	}
+	c.attempt.aborts[m.Replica] = m
+	proof := make([]Abort, 0, c.proofRules.size(c.cfg.F))
+	for _, a := range c.attempt.aborts {
+		if a != nil && len(proof) < cap(proof) {
+			proof = append(proof, *a)
+		}
+	}
+	if len(proof) == cap(proof) {
+		proof = compactProof(c.env.Auth(), proof)
+		// Each signature was verified when its ABORT arrived.
+		if _, err := c.proofRules.extractVerified(c.env.Auth(), proof, c.cfg.F); c.acceptProof(err) {
+			c.switchTo(m.Next, proof)
+			return
+		}
+	}
+	c.panicEarly()
+}
+
+// onHere handles HERE, which reports that the sender is in a later instance. The client switches after f+1 reports,
+// because one is from a correct replica that serves the proof to its peers. It also switches on a valid attached proof,
+// which replicas send when they have pruned the client's instance.
+//
+// A single report must not abort a healthy instance. The client then sends only a conditional PANIC, which other
+// replicas that are ahead answer with HERE.
+func (c *Client) onHere(from protocols.NodeID, m *Here) {
+	if c.pending.request == nil || m.Instance <= c.current.number {
+		return
+	}
+	c.reportedInstances[from] = max(c.reportedInstances[from], m.Instance)
+	sorted := slices.Sorted(slices.Values(c.reportedInstances))
+	if latest := sorted[len(sorted)-protocols.WeakQuorum(c.cfg.F)]; latest > c.current.number {
+		c.switchTo(latest, nil)
+		return
+	}
+	if len(m.Init) > 0 && m.Init[0].Next == m.Instance {
+		if _, err := c.proofRules.verifyAndExtract(c.env.Auth(), c.env.Path(), m.Init, c.cfg.N, c.cfg.F); c.acceptProof(err) {
+			c.switchTo(m.Instance, m.Init)
+			return
+		}
+	}
+	if !c.attempt.contactedAll && !c.attempt.panicked && c.kind().Queues &&
+		len(c.uncongestedReplicas(c.attempt.startedAt)) == c.cfg.N {
+		c.attempt.contactedAll = true
+		// Only the leader has received the request. In leaderless kinds, the request itself triggers the other HEREs.
+		c.env.Multicast(c.cfg.Replicas.Without(from), &Panic{Instance: c.current.number})
+	}
+}
+
+// onStandBy handles STAND-BY. With f+1 of them the instance has stopped, and probes and PANICs would only delay the
+// switch.
+func (c *Client) onStandBy(from protocols.NodeID, m *standBy) {
+	if c.pending.request == nil || m.Instance < c.current.number || slices.Contains(c.attempt.standBy, from) {
+		return
+	}
+	if c.attempt.standBy = append(c.attempt.standBy, from); len(c.attempt.standBy) == protocols.WeakQuorum(c.cfg.F) {
+		c.timers.stop(c.env)
+		c.timers.id = c.env.SetTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic, c.pending.request.Timestamp)
+	}
+}
+
+// acceptProof reports whether err, the result of checking a proof, is nil. Otherwise it emits an EventSuspect.
+func (c *Client) acceptProof(err error) bool {
+	if err != nil {
+		c.env.Emit(protocols.Event{
+			Kind: protocols.EventSuspect, Peer: protocols.Nobody, View: c.current.number, Note: err.Error(),
+		})
+	}
+	return err == nil
+}
+
+// onWhere handles WHERE from a replica that needs the instance's proof in order to stop it. Each replica is sent the
+// proof at most once per PANIC.
+func (c *Client) onWhere(from protocols.NodeID, m *Where) {
+	if c.pending.request != nil && c.attempt.panicked && len(c.attempt.req.Init) > 0 && m.Instance < c.current.number &&
+		!c.attempt.proofSent[from] {
+		c.attempt.proofSent[from] = true
+		c.env.Send(from, &Panic{
+			Instance: c.current.number, Timestamp: c.pending.request.Timestamp, Init: c.attempt.req.Init,
+		})
+	}
+}
+
+// switchTo moves the client to a later instance and resubmits the pending request.
+func (c *Client) switchTo(instance uint64, proof []Abort) {
+	c.current = clientInstance{number: instance, proof: proof}
+	c.switchesSinceCommit++
+	if c.kind().Final {
+		for i := range c.silent {
+			c.silent[i] = true
+		}
+	} else if slices.Contains(c.silent, true) {
+		// A replica seems to be down, so send a conditional PANIC (one without a timestamp).
+		c.env.Multicast(c.cfg.Replicas, &Panic{Instance: instance, Init: proof})
+	}
+	c.sendRequest()
+}
