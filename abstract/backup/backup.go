@@ -49,8 +49,7 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 	return k
 }
 
-// fixedOptions are inner protocol options that users cannot set. The inner protocol orders opaque requests, so its
-// blocks need no certificates.
+// fixedOptions are inner options that users cannot set: blocks of opaque requests need no certificates.
 var fixedOptions = map[string]int64{"block": 0, "certificates": smr.CertificatesKept}
 
 func optionPrefix(inner *protocols.Entry) string { return inner.Name + "_" }
@@ -255,8 +254,7 @@ func (b *instance) deliverOrdered(o *orderLog) {
 	}
 }
 
-// currentQuota returns the current Backup's quota, k in the paper. It depends only on the proof that started the
-// Backup.
+// currentQuota returns the current Backup's quota (k in the paper), which depends only on its starting proof.
 func (b *instance) currentQuota() uint64 {
 	if b.x.Reasoned(abstract.LowLoad) {
 		return 1

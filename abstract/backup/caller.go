@@ -8,8 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// caller is the client side of a Backup. It submits requests through a client of the inner protocol, and collects the
-// replicas' RESPs.
+// caller is the client side of a Backup. It submits requests through the inner client and collects the RESPs.
 type caller struct {
 	c             *abstract.Client
 	inner         protocols.Client

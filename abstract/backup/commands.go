@@ -10,8 +10,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// switchingOption returns the option that selects the switching rule. Only Backups with the default quota have it; a
-// custom quota implies the paper's rule.
+// switchingOption is declared only by Backups with the default quota; a custom quota implies the paper's rule.
 func switchingOption() protocols.Option {
 	return protocols.Option{
 		Name: "switching", Kind: protocols.OptionChoice, Choices: []string{"doubling", "adaptive"}, Default: 1, Legacy: "doubling",
