@@ -10,75 +10,80 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// attacks are lies in the terms of the protocol. Each aims at a rule that no other attack needs.
+// attacks returns the XPaxos-specific attacks. Each targets a rule that no other attack exercises.
 func attacks() []protocols.Attack {
 	attack := func(name, doc string, begin func(c *protocols.Config, o protocols.Options) adversary.Behaviour, options ...protocols.Option) protocols.Attack {
 		return adversary.Own(name, doc, options, Messages, begin)
 	}
-	period := protocols.Option{Name: "period", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(100 * time.Microsecond), Max: int64(time.Hour), Doc: "interval between forced view changes"}
+	period := protocols.Option{
+		Name: "period", Kind: protocols.OptionDuration, Default: int64(time.Second), Min: int64(100 * time.Microsecond),
+		Max: int64(time.Hour), Doc: "interval between forced view changes",
+	}
 	return []protocols.Attack{
 		attack("confide", "commits proposals but withholds its votes; in a view change, sends its commit log to only one replica",
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &confidant{friend: protocols.NodeID(o.Int("to") % c.N)}
+				return &confideAttack{recipient: protocols.NodeID(o.Int("to") % c.N)}
 			},
 			protocols.Option{Name: "to", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "index of the replica that receives the log, modulo n"}),
 		attack("alarm", "sends only SUSPECTs, before 2Δ elapse: for the current view, even if passive, and for the next view in which it is active",
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
 				o := newOptions(c.Options)
-				return &alarmist{every: 3 * o.delta / 2, groups: Groups{N: c.N, T: c.F, Rotate: o.rotate}}
+				return &alarmAttack{period: 3 * o.delta / 2, groups: Groups{N: c.N, T: c.F, Rotate: o.rotate}}
 			}),
 		attack("replace", "periodically ends the view and, as primary, starts new views with empty batches in place of committed ones",
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &usurper{every: o.Duration("period")}
+				return &replaceAttack{period: o.Duration("period")}
 			}, period),
 		{
-			Name: "forget", Doc: "periodically discards its state, ends the view, and continues while ignoring the VIEW-CHANGEs of f replicas",
+			Name:    "forget",
+			Doc:     "periodically discards its state, ends the view, and continues while ignoring the VIEW-CHANGEs of f replicas",
 			Options: []protocols.Option{period, {Name: "first", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: protocols.MaxReplicas - 1, Doc: "first ignored replica, as an offset from the attacker"}},
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
-				return around(func(n protocols.Node) protocols.Node {
-					return &amnesiac{Node: n, cfg: c, every: o.Duration("period"), first: o.Int("first")}
+				return nodeWrapper(func(n protocols.Node) protocols.Node {
+					return &forgetAttack{Node: n, cfg: c, period: o.Duration("period"), firstIgnored: o.Int("first")}
 				})
 			},
 		},
 	}
 }
 
-// confidant is the behaviour of "confide". What one replica alone learns has to reach all active ones.
-type confidant struct {
+// confideAttack implements "confide". It tests that a VIEW-CHANGE sent to only one active replica reaches all of them.
+type confideAttack struct {
 	adversary.Honest
-	friend protocols.NodeID
+	recipient protocols.NodeID
 }
 
 // Send implements adversary.Behaviour.
-func (c *confidant) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if m.Tag() == TagViewChange && slices.Contains(to, c.friend) {
-		a.Pass(e, protocols.Group{c.friend}, m)
+func (c *confideAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+	if m.Tag() == TagViewChange && slices.Contains(to, c.recipient) {
+		a.Pass(e, protocols.Group{c.recipient}, m)
 	}
 }
 
-// alarmist is the behaviour of "alarm". Only an active replica may end a view, and none before its time.
-type alarmist struct {
+// alarmAttack implements "alarm". It tests that only an active replica can end a view, and that a SUSPECT for a future
+// view skips no views.
+type alarmAttack struct {
 	adversary.Honest
-	every  time.Duration
+	period time.Duration
 	groups Groups
 	view   uint64
 }
 
 // Start implements adversary.Behaviour.
-func (l *alarmist) Start(a *adversary.Actor) { a.SetTimer(l.every, 0) }
+func (l *alarmAttack) Start(a *adversary.Actor) { a.SetTimer(l.period, 0) }
 
 // Send implements adversary.Behaviour.
-func (l *alarmist) Send(_ *adversary.Actor, _ protocols.Env, _ protocols.Group, m protocols.WireMessage) {
-	l.follow(m)
+func (l *alarmAttack) Send(_ *adversary.Actor, _ protocols.Env, _ protocols.Group, m protocols.WireMessage) {
+	l.trackView(m)
 }
 
 // Receive implements adversary.Behaviour.
-func (l *alarmist) Receive(_ *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
-	l.follow(m)
+func (l *alarmAttack) Receive(_ *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
+	l.trackView(m)
 }
 
-// follow finds out which view the others are in.
-func (l *alarmist) follow(m protocols.WireMessage) {
+// trackView infers the cluster's current view from a message.
+func (l *alarmAttack) trackView(m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *ViewChange:
 		l.view = max(l.view, m.View)
@@ -88,17 +93,17 @@ func (l *alarmist) follow(m protocols.WireMessage) {
 }
 
 // Timeout implements adversary.Behaviour.
-func (l *alarmist) Timeout(a *adversary.Actor, _ uint64) {
+func (l *alarmAttack) Timeout(a *adversary.Actor, _ uint64) {
 	if e := a.Env(""); e != nil {
 		to, _ := a.Split(a.Config().Replicas, a.Outsider)
 		next := l.view + 1
-		for next-l.view < maxFuture && !l.groups.At(next).Has(a.Self()) {
+		for next-l.view < maxFutureViews && !l.groups.At(next).Has(a.Self()) {
 			next++
 		}
 		a.Pass(e, to, signedSuspect(e, l.view))
 		a.Pass(e, to, signedSuspect(e, next))
-		a.Pass(e, to, &Status{View: l.view}) // otherwise they would send it the whole chain of SUSPECTs
-		a.SetTimer(l.every, 0)
+		a.Pass(e, to, &Status{View: l.view}) // keeps the others from sending back the whole SUSPECT chain
+		a.SetTimer(l.period, 0)
 	}
 }
 
@@ -108,161 +113,163 @@ func signedSuspect(e protocols.Env, view uint64) *Suspect {
 	return s
 }
 
-// usurper is the behaviour of "replace". Each active replica has to look at what a view begins with.
-type usurper struct {
+// replaceAttack implements "replace". It tests that every active replica checks NEW-VIEW against its own selection.
+type replaceAttack struct {
 	adversary.Honest
-	every time.Duration
-	view  uint64
+	period time.Duration
+	view   uint64
 }
 
 // Start implements adversary.Behaviour.
-func (u *usurper) Start(a *adversary.Actor) { a.SetTimer(u.every, 0) }
+func (u *replaceAttack) Start(a *adversary.Actor) { a.SetTimer(u.period, 0) }
 
-// Timeout implements adversary.Behaviour: the replica hears of its SUSPECT from others.
-func (u *usurper) Timeout(a *adversary.Actor, _ uint64) {
+// Timeout implements adversary.Behaviour. The wrapped replica receives the SUSPECT when its peers forward it.
+func (u *replaceAttack) Timeout(a *adversary.Actor, _ uint64) {
 	if e := a.Env(""); e != nil {
 		a.Pass(e, a.Config().Replicas.Without(a.Self()), signedSuspect(e, u.view))
-		a.SetTimer(u.every, 0)
+		a.SetTimer(u.period, 0)
 	}
 }
 
 // Send implements adversary.Behaviour.
-func (u *usurper) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (u *replaceAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch v := m.(type) {
 	case *ViewChange:
 		u.view = max(u.view, v.View)
 	case *NewView:
-		lie := *v
-		lie.Chosen = slices.Clone(v.Chosen)
-		for i := range lie.Chosen {
-			c := &lie.Chosen[i]
+		altered := *v
+		altered.Chosen = slices.Clone(v.Chosen)
+		for i := range altered.Chosen {
+			c := &altered.Chosen[i]
 			c.Digest = protocols.Digest{}
-			c.Signature = e.Auth().Sign(TagPrepare, proposed(e.Auth(), v.View, c.Seq, c.Digest))
+			c.Signature = e.Auth().Sign(TagPrepare, prepareDigest(e.Auth(), v.View, c.Seq, c.Digest))
 		}
-		m = &lie
+		m = &altered
 	}
 	a.Pass(e, to, m)
 }
 
-// around is an adversary that decorates the node only.
-type around func(protocols.Node) protocols.Node
+// nodeWrapper is an adversary that wraps the node and leaves its Env unchanged.
+type nodeWrapper func(protocols.Node) protocols.Node
 
 // Env implements protocols.Adversary.
-func (around) Env(_ int, inner protocols.Env) protocols.Env { return inner }
+func (nodeWrapper) Env(_ int, inner protocols.Env) protocols.Env { return inner }
 
 // Node implements protocols.Adversary.
-func (f around) Node(_ int, inner protocols.Node) protocols.Node { return f(inner) }
+func (f nodeWrapper) Node(_ int, inner protocols.Node) protocols.Node { return f(inner) }
 
-// amnesiac is the behaviour of "forget". The requests that it has helped to commit have to come from other replicas, which may be slow.
-type amnesiac struct {
+// forgetAttack implements "forget". It tests that a view change recovers the requests that the attacker helped to
+// commit from other replicas, even if those are slow.
+type forgetAttack struct {
 	protocols.Node
-	cfg   *protocols.Config
-	every time.Duration
-	first int
+	cfg          *protocols.Config
+	period       time.Duration
+	firstIgnored int
 
-	env, own protocols.Env
-	view     uint64
-	life     uint64
-	// due says that it will forget as soon as it has committed something, which few know of yet.
-	due, committed bool
+	env, timerEnv protocols.Env
+	view          uint64
+	incarnation   uint64
+	// While armed is set, the attacker discards its state right after its next commit, which few replicas have yet.
+	// committed is set when the wrapped replica sends COMMIT or REPLY.
+	armed, committed bool
 }
 
 // Start implements protocols.Node.
-func (x *amnesiac) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.own = env, env.Sub("forget")
-	x.own.SetTimer(x.every, 0, 0)
-	x.Node.Start(&forgetting{env, x, 0}, boot)
+func (x *forgetAttack) Start(env protocols.Env, boot protocols.Boot) {
+	x.env, x.timerEnv = env, env.Sub("forget")
+	x.timerEnv.SetTimer(x.period, 0, 0)
+	x.Node.Start(&incarnationEnv{env, x, 0}, boot)
 }
 
 // Receive implements protocols.Node.
-func (x *amnesiac) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	switch said := m.(type) {
+func (x *forgetAttack) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	switch msg := m.(type) {
 	case *protocols.Checked:
-		if said.ID>>32 != x.life { // an earlier life has asked
+		if msg.ID>>32 != x.incarnation { // an earlier incarnation requested this check
 			return
 		}
-		own := *said
+		own := *msg
 		own.ID &= 1<<32 - 1
 		m = &own
 	case *Suspect:
-		x.view = max(x.view, said.View+1)
+		x.view = max(x.view, msg.View+1)
 	case *ViewChange:
-		x.view = max(x.view, said.View)
-		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.first+2*n)%n < x.cfg.F {
+		x.view = max(x.view, msg.View)
+		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.firstIgnored+2*n)%n < x.cfg.F {
 			return
 		}
 	}
 	x.committed = false
 	x.Node.Receive(e, m, v)
-	if x.due && x.committed {
-		x.forget()
+	if x.armed && x.committed {
+		x.discardState()
 	}
 }
 
 // Timeout implements protocols.Node.
-func (x *amnesiac) Timeout(t protocols.Timer) {
-	if t.Path != x.own.Path() {
+func (x *forgetAttack) Timeout(t protocols.Timer) {
+	if t.Path != x.timerEnv.Path() {
 		x.Node.Timeout(t)
 		return
 	}
-	x.own.SetTimer(x.every, 0, 0)
-	if x.due { // for a whole period
-		x.forget()
+	x.timerEnv.SetTimer(x.period, 0, 0)
+	if x.armed { // no commit occurred for a whole period
+		x.discardState()
 	}
-	x.due = x.cfg.Age(0) >= 0
+	x.armed = x.cfg.Age(0) >= 0
 }
 
-func (x *amnesiac) forget() {
-	x.due = false
-	x.life++
+func (x *forgetAttack) discardState() {
+	x.armed = false
+	x.incarnation++
 	x.Node = NewReplica(x.cfg)
-	x.Node.Start(&forgetting{x.env, x, x.life}, protocols.Boot{})
+	x.Node.Start(&incarnationEnv{x.env, x, x.incarnation}, protocols.Boot{})
 	x.env.Multicast(x.cfg.Replicas.Without(x.env.Self()), signedSuspect(x.env, x.view))
 }
 
-// forgetting is the Env of a life. Those after the first leave no trace on the disk.
-type forgetting struct {
+// incarnationEnv is the Env of one incarnation of the attacker's replica. Only the first incarnation writes to the log.
+type incarnationEnv struct {
 	protocols.Env
-	x    *amnesiac
-	life uint64
+	attack      *forgetAttack
+	incarnation uint64
 }
 
 // Send implements protocols.Env.
-func (e *forgetting) Send(to protocols.NodeID, m protocols.WireMessage) {
-	e.x.committed = e.x.committed || m.Tag() == TagCommit || m.Tag() == TagReply
+func (e *incarnationEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+	e.attack.committed = e.attack.committed || m.Tag() == TagCommit || m.Tag() == TagReply
 	e.Env.Send(to, m)
 }
 
 // NewState implements protocols.StateEnv.
-func (e *forgetting) NewState() protocols.State { return protocols.NewState(e.Env) }
+func (e *incarnationEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
 
 // QueueDelay implements protocols.QueueEnv.
-func (e *forgetting) QueueDelay(to protocols.NodeID) time.Duration {
+func (e *incarnationEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }
 
 // Check implements protocols.Env.
-func (e *forgetting) Check(id uint64, checks []protocols.SigCheck) {
-	e.Env.Check(e.life<<32|id, checks)
+func (e *incarnationEnv) Check(id uint64, checks []protocols.SigCheck) {
+	e.Env.Check(e.incarnation<<32|id, checks)
 }
 
 // Log implements protocols.Env.
-func (e *forgetting) Log(m protocols.WireMessage) {
-	if e.life == 0 {
+func (e *incarnationEnv) Log(m protocols.WireMessage) {
+	if e.incarnation == 0 {
 		e.Env.Log(m)
 	}
 }
 
 // LogLazily implements protocols.Env.
-func (e *forgetting) LogLazily(m protocols.WireMessage) {
-	if e.life == 0 {
+func (e *incarnationEnv) LogLazily(m protocols.WireMessage) {
+	if e.incarnation == 0 {
 		e.Env.LogLazily(m)
 	}
 }
 
 // Compact implements protocols.Env.
-func (e *forgetting) Compact(m protocols.WireMessage) {
-	if e.life == 0 {
+func (e *incarnationEnv) Compact(m protocols.WireMessage) {
+	if e.incarnation == 0 {
 		e.Env.Compact(m)
 	}
 }

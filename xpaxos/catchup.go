@@ -11,106 +11,126 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// wants reports whether this replica lacks something that others may have. One that is not
-// active never knows: the follower that serves it may be faulty, and the paper has no sign of
-// life.
-func (x *Replica) wants() bool { return !x.active() || x.lacks() }
+// catchUpState detects stalls and paces STATUS and its answers. It affects only liveness.
+//
+// Invariant: between events, the timer is set whenever mayBeBehind is true.
+type catchUpState struct {
+	timer             protocols.TimerID
+	progressCount     uint64           // incremented whenever the replica makes progress
+	lastProgressCount uint64           // progressCount when the timer last fired
+	stalledChecks     uint             // consecutive checks without progress
+	forcedStatuses    int              // how many more STATUS messages to send even if no data seems to be missing
+	lastStatusAt      protocols.Time   // when the timer last triggered STATUS
+	lastSentAt        []protocols.Time // per replica: when allowCatchUp last allowed a message
+}
 
-// lacks reports whether this replica knows that something is missing.
-func (x *Replica) lacks() bool {
+// longAgo is a time so far in the past that every rate limit has expired.
+const longAgo = protocols.Time(-1 << 62)
+
+// mayBeBehind reports whether other replicas may have data that this replica lacks. This is always true for a passive
+// replica, because the follower that replicates to it may be faulty and XPaxos has no heartbeat.
+func (x *Replica) mayBeBehind() bool { return !x.active() || x.expectsData() }
+
+// expectsData reports whether this replica is waiting for specific messages, or is required to send STATUS.
+func (x *Replica) expectsData() bool {
 	switch {
-	case x.statusLeft > 0 || x.lost.partly() || len(x.future) > 0:
+	case x.catchUp.forcedStatuses > 0 || x.diskLoss.recovering() || len(x.views.future) > 0:
 		return true
 	case x.active():
-		return x.phase != running || x.prepared > x.committed || len(x.early) > 0 || len(x.marks) > 0 && x.marks[0].settled
+		return x.phase != running || x.log.prepared > x.log.committed || len(x.normal.outOfOrder) > 0 ||
+			len(x.checkpoints.local) > 0 && x.checkpoints.local[0].committed
 	}
-	return x.target.Seq > x.executed || x.base.Seq+uint64(len(x.log)) > x.executed
+	return x.checkpoints.target.Seq > x.log.executed || x.log.stable.Seq+uint64(len(x.log.slots)) > x.log.executed
 }
 
-// wake has this replica look around in a while if it lacks something.
-func (x *Replica) wake() {
-	if x.wakeTimer == 0 && x.wants() {
-		x.wakeTimer = x.env.SetTimer(x.wakePeriod(), timerWake, 0)
+// armStatusTimer schedules a check for stalls if the replica may be behind.
+func (x *Replica) armStatusTimer() {
+	if x.catchUp.timer == 0 && x.mayBeBehind() {
+		x.catchUp.timer = x.env.SetTimer(x.statusPeriod(), timerStatus, 0)
 	}
 }
 
-// wakePeriod follows the usual wait for progress, and backs off while nothing arrives. It leaves room for several
-// attempts before a view ends.
-func (x *Replica) wakePeriod() time.Duration {
-	period := max(x.opt.resend, 2*x.meter.Trip())
-	if x.statusLeft == 0 && !x.lost.partly() && x.phase == running && len(x.future) == 0 {
-		period = max(period, min(2*x.timeouts.Usual(), x.requestTimeout()/4))
+// statusPeriod returns the interval between checks for stalls. It adapts to the usual time between executions, backs
+// off while there is no progress, and allows several attempts before a view times out.
+func (x *Replica) statusPeriod() time.Duration {
+	period := max(x.opt.resendInterval, 2*x.timing.meter.Trip())
+	if x.catchUp.forcedStatuses == 0 && !x.diskLoss.recovering() && x.phase == running && len(x.views.future) == 0 {
+		period = max(period, min(2*x.timing.adaptive.Usual(), x.requestTimeout()/4))
 	}
-	if x.quiet == 0 {
+	if x.catchUp.stalledChecks == 0 {
 		return period
 	}
-	return backoff.Jitter(x.env.Rand(), period<<min(x.quiet, 4))
+	return backoff.Jitter(x.env.Rand(), period<<min(x.catchUp.stalledChecks, 4))
 }
 
-// queued reports whether what this replica sent to a peer at a given time has not left the host yet.
-func (x *Replica) queued(to protocols.NodeID, sent protocols.Time) bool {
+// stillQueued reports whether a message sent to a peer at the given time is still in the host's send queue.
+func (x *Replica) stillQueued(to protocols.NodeID, sent protocols.Time) bool {
 	d := protocols.QueueDelay(x.env, to)
 	return d > 0 && d >= x.env.Now().Sub(sent)
 }
 
-// underWay reports whether the entry of a slot is probably still on its way to a passive replica. Lazy replication
-// takes about as long as the slot took to be committed.
-func (x *Replica) underWay(to protocols.NodeID, s *slot) bool {
-	if x.active() && x.env.Now().Sub(s.enteredAt) < min(2*s.enteredAt.Sub(s.sentAt), x.requestTimeout()) {
+// entryInTransit reports whether the entry of a slot is probably still on its way to a passive replica. Lazy
+// replication takes about as long as the slot took to be committed.
+func (x *Replica) entryInTransit(to protocols.NodeID, s *slot) bool {
+	if x.active() && x.env.Now().Sub(s.committedAt) < min(2*s.committedAt.Sub(s.preparedAt), x.requestTimeout()) {
 		return true
 	}
-	return x.queued(to, s.enteredAt)
+	return x.stillQueued(to, s.committedAt)
 }
 
-// onWake asks for what is missing if nothing has come by itself.
-func (x *Replica) onWake() {
-	if x.heard != x.news {
-		x.heard, x.quiet = x.news, 0
-		if x.statusLeft == 0 && !x.lost.partly() {
+// onStatusTimeout requests missing data if the replica has made no progress since the last check.
+func (x *Replica) onStatusTimeout() {
+	if x.catchUp.lastProgressCount != x.catchUp.progressCount {
+		x.catchUp.lastProgressCount, x.catchUp.stalledChecks = x.catchUp.progressCount, 0
+		if x.catchUp.forcedStatuses == 0 && !x.diskLoss.recovering() {
 			return
 		}
 	}
-	if !x.wants() {
+	if !x.mayBeBehind() {
 		return
 	}
-	x.quiet++
-	if backoff.Congestion(x.env, x.cfg.Replicas, max(x.cfg.N-2, 0), x.env.Now().Sub(x.statusAt)) > 0 {
-		return // the last questions have not left yet
+	x.catchUp.stalledChecks++
+	if backoff.Congestion(x.env, x.cfg.Replicas, max(x.cfg.N-2, 0), x.env.Now().Sub(x.catchUp.lastStatusAt)) > 0 {
+		return // the previous STATUS is still queued
 	}
-	x.statusAt = x.env.Now()
+	x.catchUp.lastStatusAt = x.env.Now()
 	s := x.status()
-	if !x.lacks() {
-		if x.quiet > 4 {
+	if !x.expectsData() {
+		if x.catchUp.stalledChecks > 4 {
 			x.send(x.group.Members[x.env.Rand().IntN(len(x.group.Members))], s)
 		}
 		return
 	}
-	defer x.meter.Measure() // its ECHO must not delay STATUS
-	x.statusLeft = max(x.statusLeft-1, 0)
+	defer x.timing.meter.Measure() // deferred so that ECHO does not delay STATUS
+	x.catchUp.forcedStatuses = max(x.catchUp.forcedStatuses-1, 0)
 	switch {
-	case x.active() && x.phase == running && x.statusLeft == 0 && len(x.future) == 0:
+	case x.active() && x.phase == running && x.catchUp.forcedStatuses == 0 && len(x.views.future) == 0:
 		x.multicast(x.group.Members, s)
 	default:
 		x.multicast(x.cfg.Replicas, s)
 	}
-	x.fetch()
-	x.regain(true)
-	if !x.active() && x.target.Seq > x.executed && x.quiet > 1 { // the entries are gone
-		x.fetchState(&x.target)
+	x.fetchBatches()
+	x.continueDiskRecovery(true)
+	// The other replicas have pruned the missing entries.
+	if !x.active() && x.checkpoints.target.Seq > x.log.executed && x.catchUp.stalledChecks > 1 {
+		x.fetchState(&x.checkpoints.target)
 	}
-	if c := x.change; x.active() && c != nil && c.choice != nil {
-		x.tryAdopt()
+	if c := x.change; x.active() && c != nil && c.selection != nil {
+		x.tryAdoptNewView()
 	}
 }
 
 func (x *Replica) status() *Status {
-	s := &Status{View: x.view, Stable: x.base.Seq, Committed: x.committed, Prepared: x.prepared, Forgot: x.lost.partly()}
-	if s.Forgot {
-		s.Changes = x.untold()
+	s := &Status{
+		View: x.view, Stable: x.log.stable.Seq, Committed: x.log.committed, Prepared: x.log.prepared,
+		Forgot: x.diskLoss.recovering(),
 	}
-	if c := x.change; c != nil && x.active() && x.phase == changing {
-		for i, m := range c.set {
-			if m == nil && c.final == nil {
+	if s.Forgot {
+		s.Changes = x.missingRecalls()
+	}
+	if c := x.change; c != nil && x.active() && x.phase == changingView {
+		for i, m := range c.vcSet {
+			if m == nil && c.ownFinal == nil {
 				s.Changes = append(s.Changes, protocols.NodeID(i))
 			}
 		}
@@ -124,140 +144,82 @@ func (x *Replica) status() *Status {
 	return s
 }
 
-// ask sends STATUS to a replica that seems to know more.
-func (x *Replica) ask(who protocols.NodeID) {
-	if who != x.env.Self() && who.IsReplica() && x.mayTell(who) {
-		x.send(who, x.status())
+// sendStatus sends STATUS to a replica that appears to be ahead.
+func (x *Replica) sendStatus(peer protocols.NodeID) {
+	if peer != x.env.Self() && peer.IsReplica() && x.allowCatchUp(peer) {
+		x.send(peer, x.status())
 	}
 }
 
-// mayTell bounds what one replica is told because it asks or lags behind.
-func (x *Replica) mayTell(who protocols.NodeID) bool {
+// allowCatchUp rate-limits catch-up traffic to a replica. It reports whether a message may be sent now.
+func (x *Replica) allowCatchUp(peer protocols.NodeID) bool {
 	now := x.env.Now()
-	if x.replaying || now.Sub(x.answered[who]) < x.opt.resend/4 {
+	if x.wal.replaying || now.Sub(x.catchUp.lastSentAt[peer]) < x.opt.resendInterval/4 {
 		return false
 	}
-	x.answered[who] = now
+	x.catchUp.lastSentAt[peer] = now
 	return true
 }
 
-// tellChain tells a replica that stands in an older view how this one was reached.
-func (x *Replica) tellChain(who protocols.NodeID, view uint64) {
-	if view < x.view && x.mayTell(who) {
-		x.sendChain(who, view)
-	}
-}
+// maxCatchUpBytes bounds the batches in an answer to STATUS.
+const maxCatchUpBytes = 1 << 20
 
-// sendChain sends the SUSPECTs of all views from one on, or from the first that is known, to which a
-// proof then leads.
-func (x *Replica) sendChain(who protocols.NodeID, view uint64) {
-	m := &Chain{}
-	i := slices.IndexFunc(x.chain, func(s Suspect) bool { return s.View >= view })
-	if x.start.View > view {
-		m.Proof = x.start
-	}
-	if i >= 0 {
-		m.Suspects = slices.Clone(x.chain[i:])
-	}
-	if m.Proof.Seq > 0 || len(m.Suspects) > 0 {
-		x.serve(who, m, x.view, 0)
-	}
-}
-
-// onChain handles what leads to a later view. Views are entered one by one, or skipped
-// because all active replicas of a later one have signed something together.
-func (x *Replica) onChain(m *Chain) {
-	if m.Proof.Seq > 0 {
-		x.onLazyCheckpoint(&m.Proof)
-	}
-	for i := range m.Suspects {
-		s := &m.Suspects[i]
-		if s.View >= x.view && s.View-x.view <= maxFuture && x.future[s.View] == nil && x.groups.At(s.View).Has(s.Replica) {
-			x.future[s.View] = s
-		}
-	}
-	x.follow()
-}
-
-// jump goes to a view that is proven to have been active.
-func (x *Replica) jump(p *Proof) {
-	x.view, x.chain, x.start, x.group = p.View, nil, *p, x.groups.At(p.View)
-	for v := range x.future {
-		if v < x.view {
-			delete(x.future, v)
-		}
-	}
-	x.phase, x.change, x.lost.told = running, nil, nil
-	clear(x.tallies)
-	clear(x.early)
-	x.record(&ViewRecord{View: x.view, Proof: *p})
-	x.env.Emit(protocols.Event{Kind: protocols.EventViewChange, View: x.view, Peer: x.group.Primary, Note: x.role()})
-	x.news++
-	if x.active() { // it has signed that state, and does not know of it
-		x.suspect("lost its part in the view", protocols.Nobody)
-	}
-	x.follow()
-	x.release()
-}
-
-// lazyBytes bounds the batches in an answer to STATUS.
-const lazyBytes = 1 << 20
-
-// onStatus handles STATUS: it sends again what the sender lacks.
+// onStatus handles STATUS: it retransmits the messages that the sender lacks.
 func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
-	x.meet(from, m.View)
+	x.notePeerView(from, m.View)
 	if m.View > x.view {
-		x.ask(from)
+		x.sendStatus(from)
 		return
 	}
-	if !x.mayTell(from) {
+	if !x.allowCatchUp(from) {
 		x.budget.Refused(from)
 		return
 	}
 	if m.View < x.view {
 		x.sendChain(from, m.View)
 	} else if m.Forgot && slices.Contains(m.Changes, x.env.Self()) {
-		x.recall(from)
+		x.sendRecall(from)
 	}
-	if m.Stable < x.base.Seq {
-		x.serve(from, &LazyCheckpoint{Proof: x.base}, x.base.Seq, 0)
+	if m.Stable < x.log.stable.Seq {
+		x.sendBudgeted(from, &LazyCheckpoint{Proof: x.log.stable}, x.log.stable.Seq, 0)
 	}
-	if m.View < x.view || x.lost.up {
+	if m.View < x.view || x.diskLoss.viewUnknown {
 		return
 	}
-	if c := x.change; c != nil && x.group.Has(from) && !x.queued(from, c.sentAt) {
+	if c := x.change; c != nil && x.group.Has(from) && !x.stillQueued(from, c.sentAt) {
 		self := x.env.Self()
 		if slices.Contains(m.Changes, self) {
-			x.serve(from, x.withBatches(c.own), x.view, 0)
+			x.sendBudgeted(from, x.withBatches(c.ownViewChange), x.view, 0)
 		}
-		if slices.Contains(m.Finals, self) && c.final != nil {
-			x.serve(from, c.final, x.view, 0)
-			if c.said != nil {
-				x.serve(from, c.said, x.view, 0)
+		if slices.Contains(m.Finals, self) && c.ownFinal != nil {
+			x.sendBudgeted(from, c.ownFinal, x.view, 0)
+			if c.ownConfirm != nil {
+				x.sendBudgeted(from, c.ownConfirm, x.view, 0)
 			}
 		}
-		if m.NewView && x.leads() && x.phase != changing && c.newView != nil {
-			x.serve(from, c.newView, x.view, 0)
+		if m.NewView && x.isPrimary() && x.phase != changingView && c.newView != nil {
+			x.sendBudgeted(from, c.newView, x.view, 0)
 		}
 	}
 	switch {
 	case !x.group.Has(from):
 		x.sendEntries(from, m.Committed)
-	case x.active() && x.phase != changing:
-		x.sendVotes(from, m)
+	case x.active() && x.phase != changingView:
+		x.retransmitVotes(from, m)
 	}
 }
 
 // sendEntries sends the commit log above a slot.
 func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 	// On a thin link a full answer would block the commits for minutes, and its receiver may lack only the first entry.
-	l, size, limit := &Lazy{}, 0, lazyBytes/max(int(timeoutTrips*x.meter.Trip()/x.opt.request), 1)
-	for seq := max(above, x.base.Seq) + 1; size <= limit; seq++ {
-		s := x.at(seq)
-		if s == nil || s.entry == nil || !x.have(s.entry.Digest) || x.active() && seq > x.committed || x.underWay(to, s) {
+	l, size, limit := &Lazy{}, 0, maxCatchUpBytes/max(int(minTimeoutRoundTrips*x.timing.meter.Trip()/x.opt.requestTimeout), 1)
+	for seq := max(above, x.log.stable.Seq) + 1; size <= limit; seq++ {
+		s := x.log.at(seq)
+		if s == nil || s.entry == nil || !x.log.hasBatch(s.entry.Digest) || x.active() && seq > x.log.committed ||
+			x.entryInTransit(to, s) {
 			break
 		}
-		batch := Batch{Requests: x.requests(s.entry.Digest)}
+		batch := Batch{Requests: x.log.requests(s.entry.Digest)}
 		if !x.budget.Allow(to, budget.Item{Tag: TagLazy, A: s.entry.View, B: seq}, s.entry.Msgsize()+batch.Msgsize()) {
 			break
 		}
@@ -271,33 +233,37 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 	}
 }
 
-// sendVotes sends an active replica PREPAREs, COMMITs and states again that it may have missed.
-func (x *Replica) sendVotes(to protocols.NodeID, m *Status) {
+// retransmitVotes resends the PREPAREs, COMMITs, PRECHKs and CHKPTs that another active replica may have missed.
+func (x *Replica) retransmitVotes(to protocols.NodeID, m *Status) {
 	size := 0
-	for seq := max(min(m.Committed, x.prepared), x.base.Seq) + 1; seq <= x.prepared && size < lazyBytes; seq++ {
-		s := x.at(seq)
-		if x.queued(to, s.sentAt) {
+	first := max(min(m.Committed, x.log.prepared), x.log.stable.Seq) + 1
+	for seq := first; seq <= x.log.prepared && size < maxCatchUpBytes; seq++ {
+		s := x.log.at(seq)
+		if x.stillQueued(to, s.preparedAt) {
 			break
 		}
-		if x.leads() && seq > m.Prepared && seq > x.resumed {
-			p := &Prepare{View: x.view, Seq: seq, Digest: s.digest, Primary: x.env.Self(), Signature: s.proposal, Requests: x.requests(s.digest)}
+		if x.isPrimary() && seq > m.Prepared && seq > x.log.lastSelected {
+			p := &Prepare{
+				View: x.view, Seq: seq, Digest: s.digest, Primary: x.env.Self(), Signature: s.primarySig,
+				Requests: x.log.requests(s.digest),
+			}
 			for i := range p.Requests {
 				size += len(p.Requests[i].Op) + len(p.Requests[i].Auth)
 			}
-			if !x.serve(to, p, x.view, seq) {
+			if !x.sendBudgeted(to, p, x.view, seq) {
 				break
 			}
 		}
 		if k := x.group.Followers.Index(x.env.Self()); k >= 0 && s.votes != nil && s.votes[k] != nil {
 			size += 256
-			x.serve(to, s.votes[k], x.view, seq)
+			x.sendBudgeted(to, s.votes[k], x.view, seq)
 		}
 	}
 	self := x.group.Members.Index(x.env.Self())
-	for i := range x.marks {
-		if k := &x.marks[i]; k.settled && k.seq > m.Stable {
+	for i := range x.checkpoints.local {
+		if k := &x.checkpoints.local[i]; k.committed && k.seq > m.Stable {
 			x.send(to, &PreCheck{View: x.view, Seq: k.seq, Digest: k.digest})
-			if t := x.tallies[k.seq]; t != nil && t.signed[self] != nil {
+			if t := x.checkpoints.votes[k.seq]; t != nil && t.signed[self] != nil {
 				x.send(to, t.signed[self])
 			}
 		}

@@ -45,17 +45,17 @@ func TestCheckpointNeedsAllActiveReplicas(t *testing.T) {
 
 func TestPassiveReplicaComparesItsStateWithCheckpoints(t *testing.T) {
 	f := passiveAtSlot2(t)
-	require.False(t, f.reacts(0, proofOf(1, protocols.Digest{1})), "no own state at that slot")
+	require.False(t, f.reacts(0, proofOf(1, protocols.Digest{1})), "no local checkpoint at that slot")
 	sentOnce[*smr.FetchState](f.receive(0, proofOf(2, protocols.Digest{1})))
-	require.Zero(t, f.x.base.Seq)
+	require.Zero(t, f.x.log.stable.Seq)
 }
 
 func TestStableCheckpointIsNotATransferTarget(t *testing.T) {
 	f := passiveAtSlot2(t).stabilize()
 	f.boot(f.Crash())
-	require.False(t, f.reacts(0, &LazyCheckpoint{Proof: f.x.base}))
-	require.Zero(t, f.x.target)
-	require.EqualValues(t, 4, f.receive(0, proofOf(4, protocols.Digest{1})).x.target.Seq)
+	require.False(t, f.reacts(0, &LazyCheckpoint{Proof: f.x.log.stable}))
+	require.Zero(t, f.x.checkpoints.target)
+	require.EqualValues(t, 4, f.receive(0, proofOf(4, protocols.Digest{1})).x.checkpoints.target.Seq)
 }
 
 func TestStateIsServedUpToTheCheckpointWithinABudget(t *testing.T) {
@@ -71,9 +71,9 @@ func TestStateIsRestoredOnlyWithItsProof(t *testing.T) {
 	chunk := sentOnce[*smr.StateChunk](source.receive(2, &smr.FetchState{}))
 	for _, evicted := range []bool{false, true} {
 		f := newFixture(t, 2, 3)
-		f.x.fetchState(&source.x.base)
+		f.x.fetchState(&source.x.log.stable)
 		if evicted {
-			f.x.aims = nil
+			f.x.fetch.targets = nil
 		}
 		f.receive(f.Sends[0].To[0], chunk)
 		require.Equal(t, evicted, f.x.exec.Executed() == 0)
@@ -81,7 +81,7 @@ func TestStateIsRestoredOnlyWithItsProof(t *testing.T) {
 }
 
 func TestPassiveReplicaIgnoresInvalidEntries(t *testing.T) {
-	const far = 2 + fixtureReach + 1
+	const far = 2 + fixtureHighWatermark + 1
 	forged := entryOf(0, 3, digestOf(3), 1, 1)
 	forged.Signers[0] = 0
 	start := func(t *testing.T) *fixture { return passiveAtSlot2(t).stabilize() }
@@ -99,8 +99,8 @@ func TestPassiveReplicaIgnoresInvalidEntries(t *testing.T) {
 func TestActiveReplicaBuffersNoEntries(t *testing.T) {
 	for id, buffered := range map[protocols.NodeID]int{1: 0, 2: 1} {
 		x := newFixture(t, id, 3).x
-		x.onLazy(0, lazyOf(committedAt(fixtureReach+1), batchOf(fixtureReach+1)))
-		require.Len(t, x.ahead.entries, buffered, "replica %d", id)
+		x.onLazy(0, lazyOf(committedAt(fixtureHighWatermark+1), batchOf(fixtureHighWatermark+1)))
+		require.Len(t, x.lazyBuffer.entries, buffered, "replica %d", id)
 	}
 }
 

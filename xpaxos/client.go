@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// client is a client of XPaxos. It has one request open at a time.
+// client is an XPaxos client. It has at most one outstanding request.
 type client struct {
 	cfg    *protocols.Config
 	opt    options
@@ -17,19 +17,19 @@ type client struct {
 	env    protocols.Env
 	retry  probe.Retry
 
-	view    uint64
-	counter uint64 // incarnation in the upper half
+	view      uint64
+	timestamp uint64 // the last request's timestamp; its upper half is the incarnation
 
-	id      uint64
-	request *protocols.Request
-	replies []*Reply // per replica, where t >= 2
-	resent  int
-	sentIn  uint64 // the view that the client knew when it sent the request
-	// Of the open request: how often the timer has fired, whether any replica and whether the primary has answered a
-	// probe, and which replicas were sent RE-SEND.
-	fired               int
-	reported, primaryUp bool
-	repeated            protocols.Group
+	invocationID    uint64
+	request         *protocols.Request
+	replies         []*Reply // indexed by replica; used if t >= 2
+	retransmissions int
+	sentInView      uint64 // the client's view when it sent the request
+	// For the outstanding request: the number of timeouts, whether any replica and whether the primary has answered a
+	// PROBE, and the replicas that were sent RE-SEND.
+	timeouts                       int
+	probeAnswered, primaryAnswered bool
+	resentTo                       protocols.Group
 }
 
 const timerClient uint32 = 0x0610
@@ -41,22 +41,22 @@ func newClient(c *protocols.Config) *client {
 
 // Start implements protocols.Node.
 func (c *client) Start(env protocols.Env, boot protocols.Boot) {
-	c.env, c.counter = env, boot.Timestamp()
+	c.env, c.timestamp = env, boot.Timestamp()
 	c.retry = probe.NewRetry(env, probe.Config{
-		Replicas: c.cfg.Replicas, Timeout: c.opt.client, Max: c.opt.clientMost, Need: c.cfg.F + 1,
+		Replicas: c.cfg.Replicas, Timeout: c.opt.clientTimeout, Max: c.opt.maxClientTimeout, Need: c.cfg.F + 1,
 		Reports: true, Timer: timerClient,
 	})
 }
 
 // Invoke implements protocols.Client: REPLICATE goes to the primary.
 func (c *client) Invoke(id uint64, op []byte) {
-	c.counter++
+	c.timestamp++
 	auth := c.env.Auth()
-	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op, Signed: true}
+	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.timestamp, Op: op, Signed: true}
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
-	c.id, c.request, c.resent, c.sentIn = id, r, 0, c.view
-	c.fired, c.repeated, c.reported, c.primaryUp = 0, nil, false, false
+	c.invocationID, c.request, c.retransmissions, c.sentInView = id, r, 0, c.view
+	c.timeouts, c.resentTo, c.probeAnswered, c.primaryAnswered = 0, nil, false, false
 	clear(c.replies)
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: d})
 	primary := c.groups.At(c.view).Primary
@@ -64,10 +64,10 @@ func (c *client) Invoke(id uint64, op []byte) {
 	c.retry.Start(r.Timestamp, primary, 0)
 }
 
-// redirect sends the open request to the primary of a view that the client has just learned of, unless that replica has
-// it by RE-SEND.
+// redirect sends the outstanding request to the primary of the client's new view, unless that replica was already sent
+// a RE-SEND.
 func (c *client) redirect() {
-	if primary := c.groups.At(c.view).Primary; !slices.Contains(c.repeated, primary) {
+	if primary := c.groups.At(c.view).Primary; !slices.Contains(c.resentTo, primary) {
 		c.env.Send(primary, c.request)
 		c.retry.Redirect(primary)
 	}
@@ -75,26 +75,27 @@ func (c *client) redirect() {
 
 // Timeout implements protocols.Node: it sends PROBE, and RE-SEND unless the cluster is only busy.
 func (c *client) Timeout(t protocols.Timer) {
-	c.fired++
-	if to := c.retry.OnTimeout(t, c.receivers()); len(to) > 0 {
-		c.resent++
+	c.timeouts++
+	if to := c.retry.OnTimeout(t, c.resendTargets()); len(to) > 0 {
+		c.retransmissions++
 		for _, id := range to {
-			if !slices.Contains(c.repeated, id) {
-				c.repeated = append(c.repeated, id)
+			if !slices.Contains(c.resentTo, id) {
+				c.resentTo = append(c.resentTo, id)
 			}
 		}
 		c.env.Multicast(to, &ReSend{View: c.view, Request: *c.request})
 	}
 }
 
-// receivers returns the replicas that may get RE-SEND. The first one goes to the active replicas and later ones to all,
-// since the view may be an old one. Replicas that answer probes say themselves whether they need it.
-func (c *client) receivers() protocols.Group {
-	const twoRounds = 4 // the timer fires twice in each
+// resendTargets returns the replicas that may get RE-SEND. The first RE-SEND goes to the active replicas, and later
+// ones to all replicas, since the client's view may be out of date. A replica's answer to PROBE indicates whether it
+// needs one.
+func (c *client) resendTargets() protocols.Group {
+	const twoRounds = 4 // the timer fires twice per retry round
 	switch g := c.groups.At(c.view); {
-	case c.repeated == nil && !c.reported:
+	case c.resentTo == nil && !c.probeAnswered:
 		return g.Members
-	case c.repeated == nil && !c.primaryUp && c.fired <= twoRounds:
+	case c.resentTo == nil && !c.primaryAnswered && c.timeouts <= twoRounds:
 		// The primary is down or has not got through its inbox yet. A second copy would help in neither case.
 		return c.cfg.Replicas.Without(g.Primary)
 	}
@@ -122,11 +123,11 @@ func (c *client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		}
 	case *probe.Busy:
 		if c.request != nil && m.Timestamp == c.request.Timestamp {
-			c.reported, c.primaryUp = true, c.primaryUp || e.From == c.groups.At(c.view).Primary
+			c.probeAnswered, c.primaryAnswered = true, c.primaryAnswered || e.From == c.groups.At(c.view).Primary
 		}
 		// Only a primary that lacks the request gets it: a follower would forward another copy.
 		if c.retry.OnBusy(e.From, m) && m.Leads {
-			c.resent++
+			c.retransmissions++
 			c.env.Send(e.From, c.request)
 		}
 	}
@@ -134,14 +135,16 @@ func (c *client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 
 // onReply handles REPLY.
 func (c *client) onReply(from protocols.NodeID, m *Reply) {
-	if c.request == nil || m.Timestamp != c.request.Timestamp { // an earlier view than the client knows is as good
+	// The view is not checked, because a reply from an earlier view is valid too.
+	if c.request == nil || m.Timestamp != c.request.Timestamp {
 		return
 	}
 	g := c.groups.At(m.View)
 	if c.cfg.F == 1 {
-		// The follower's word has to be about this very request: a faulty primary may have one
-		// about another client's with an equal reply.
-		if from == g.Primary && m.Count > 0 && m.Follower == g.Followers[0] && m.Request == c.request.Known(c.env.Auth()) {
+		// The follower's COMMIT must cover this exact request. A Byzantine primary could otherwise present the COMMIT
+		// for another client's request with an equal reply.
+		if from == g.Primary && m.Count > 0 && m.Follower == g.Followers[0] &&
+			m.Request == c.request.Known(c.env.Auth()) {
 			c.accept(m.View, m.Seq, m.Result)
 		}
 		return
@@ -150,7 +153,7 @@ func (c *client) onReply(from protocols.NodeID, m *Reply) {
 	var result []byte
 	var digest protocols.Digest
 	full := false
-	for _, r := range g.Members { // each of them, and they all say the same
+	for _, r := range g.Members { // every active replica must send a matching reply
 		a := c.replies[r]
 		if a == nil || a.View != m.View || a.Seq != m.Seq {
 			return
@@ -173,25 +176,30 @@ func (c *client) onReply(from protocols.NodeID, m *Reply) {
 
 // onSignedReply handles SIGNED-REPLY.
 func (c *client) onSignedReply(m *SignedReply) {
-	if c.request == nil || m.Client != c.env.Self() || m.Timestamp != c.request.Timestamp || len(m.Signatures) != len(m.Replicas) ||
-		!slices.Equal(m.Replicas, c.groups.At(m.View).Members) {
+	if c.request == nil || m.Client != c.env.Self() || m.Timestamp != c.request.Timestamp ||
+		len(m.Signatures) != len(m.Replicas) || !slices.Equal(m.Replicas, c.groups.At(m.View).Members) {
 		return
 	}
 	c.accept(m.View, 0, m.Result)
 }
 
-// accept ends the open request. seq is 0 if the result came by SIGNED-REPLY.
+// accept completes the outstanding request. seq is 0 if the result came by SIGNED-REPLY.
 func (c *client) accept(view, seq uint64, result []byte) {
 	c.view = max(c.view, view)
-	// A latency that includes SIGNED-REPLY or a view change measures a fault, and would delay the detection of the next.
-	c.retry.Stop(seq > 0 && view <= c.sentIn)
-	c.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: view, Seq: seq, Client: c.env.Self(), Timestamp: c.request.Timestamp, Digest: c.request.Known(c.env.Auth())})
+	// A latency that includes SIGNED-REPLY or a view change measures a fault, and would delay the detection of the
+	// next.
+	c.retry.Stop(seq > 0 && view <= c.sentInView)
+	c.env.Emit(protocols.Event{
+		Kind: protocols.EventAccepted, View: view, Seq: seq, Client: c.env.Self(), Timestamp: c.request.Timestamp,
+		Digest: c.request.Known(c.env.Auth()),
+	})
 	c.request = nil
-	c.env.Complete(protocols.Completion{ID: c.id, Result: result, View: view, Retransmissions: c.resent})
+	c.env.Complete(protocols.Completion{
+		ID: c.invocationID, Result: result, View: view, Retransmissions: c.retransmissions,
+	})
 }
 
-// onSuspect handles SUSPECT: the client goes on to the next view, and takes its active replicas
-// along.
+// onSuspect handles SUSPECT: the client moves to the next view and forwards the SUSPECT to its active replicas.
 func (c *client) onSuspect(s *Suspect) {
 	if s.View != c.view || !c.groups.At(s.View).Has(s.Replica) {
 		return
@@ -203,7 +211,7 @@ func (c *client) onSuspect(s *Suspect) {
 	}
 }
 
-// onChain handles what leads to the present view.
+// onChain advances the client's view along a SUSPECT chain.
 func (c *client) onChain(m *Chain) {
 	before := c.view
 	if p := &m.Proof; p.Seq > 0 && p.valid(&c.groups) {

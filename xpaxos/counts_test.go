@@ -22,14 +22,17 @@ func TestCostOfABatch(t *testing.T) {
 				each = 1000
 			}
 			t.Run(fmt.Sprintf("t=%d, batch %d", f, batch), func(t *testing.T) {
-				w := play(t, setup{F: f, Clients: batch, PerClient: each, Options: map[string]int64{"batch_max": int64(batch), "checkpoint": 4096, "pipeline": 1}})
+				w := newWorld(t, setup{
+					F: f, Clients: batch, PerClient: each,
+					Options: map[string]int64{"batch_max": int64(batch), "checkpoint": 4096, "pipeline": 1},
+				})
 				w.finish(t, time.Minute)
-				w.Run(t, time.Second) // what is lazy arrives
+				w.Run(t, time.Second) // let lazy replication finish
 				for _, s := range w.Samples {
 					if d := s.Finished.Sub(s.Sent); batch == 1 {
 						require.Equal(t, 4*hop, d)
 					} else {
-						require.LessOrEqual(t, d, 6*hop, "it waits for the batch before")
+						require.LessOrEqual(t, d, 6*hop, "a request may wait for the previous batch")
 					}
 				}
 				requests := each * batch
@@ -50,7 +53,7 @@ func TestCostOfABatch(t *testing.T) {
 				}
 				stats := w.Sim.Stats()
 				for _, mt := range stats.Types {
-					if mt.Name != "STATUS" { // passive replicas look around when nothing comes
+					if mt.Name != "STATUS" { // idle passive replicas poll with STATUS
 						require.EqualValues(t, want[mt.Name], mt.Sent, mt.Name)
 					}
 				}
@@ -61,7 +64,7 @@ func TestCostOfABatch(t *testing.T) {
 					require.Equal(t, batches, ops(r, protocols.OpSign), "signatures of s%d", r)
 					verified := batches // the PREPARE, or where t = 1 the only COMMIT
 					if f > 1 {
-						verified = f * batches // PREPARE and the COMMITs of t-1 others, or those of all t
+						verified = f * batches // the PREPARE and t-1 COMMITs, or t COMMITs at the primary
 					}
 					require.Equal(t, requests+verified, ops(r, protocols.OpVerify), "signatures that s%d checks", r)
 					macs := requests
@@ -81,7 +84,7 @@ func TestCostOfABatch(t *testing.T) {
 						require.Equal(t, (f+1)*each, ops(id, protocols.OpMACVerify))
 					}
 				}
-				for i := range w.N { // what is executed is the same everywhere
+				for i := range w.N { // all replicas execute the same order
 					require.Equal(t, w.orders[0], w.orders[protocols.NodeID(i)], "s%d", i)
 				}
 			})
@@ -89,14 +92,17 @@ func TestCostOfABatch(t *testing.T) {
 	}
 }
 
-// What a view change costs if all replicas answer: nobody waits for 2Δ, and it takes SUSPECT, VIEW-CHANGE,
-// VC-FINAL, NEW-VIEW and a COMMIT. Everybody forwards the SUSPECT to everybody.
+// If all replicas respond, a view change does not wait for 2Δ. It takes five message delays: SUSPECT, VIEW-CHANGE,
+// VC-FINAL, NEW-VIEW and COMMIT. Every replica forwards the SUSPECT to all others.
 func TestCostOfAViewChange(t *testing.T) {
 	for f := 1; f <= 3; f++ {
-		w := play(t, setup{F: f, Clients: 1, PerClient: 5, Taps: actors{0: liar{acts: []act{{30 * hop, whim}}}}})
+		w := newWorld(t, setup{
+			F: f, Clients: 1, PerClient: 5,
+			Taps: adversaries{0: script{actions: []action{{30 * hop, forceViewChange}}}},
+		})
 		w.finish(t, time.Minute)
 		w.Run(t, 50*hop)
-		require.Equal(t, protocols.Time(35*hop), w.begun[1])
+		require.Equal(t, protocols.Time(35*hop), w.viewStarted[1])
 		n := 2*f + 1
 		for name, want := range map[string]int{"SUSPECT": n * (n - 1), "VIEW-CHANGE": (n - 1) * (f + 1), "VC-FINAL": f * (f + 1), "NEW-VIEW": f, "SUSPECT chain": 0} {
 			require.Equal(t, want, w.sent(name), "%s, t=%d", name, f)

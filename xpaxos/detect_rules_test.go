@@ -17,12 +17,15 @@ func confirmOf(id protocols.NodeID, view uint64, d protocols.Digest) *Confirm {
 
 // changeAfterSlot1 returns the VIEW-CHANGE of a replica that has prepared and committed batch 1 in view 0.
 func changeAfterSlot1(id protocols.NodeID, view uint64) *ViewChange {
-	return signAs(id, changeOf(id, view, committedAt(1)), func(m *ViewChange) { m.Prepares = newViewOf(0, 0, 1).Chosen })
+	return signAs(id, viewChangeOf(id, view, committedAt(1)), func(m *ViewChange) {
+		m.Prepares = newViewOf(0, 0, 1).Chosen
+	})
 }
 
 // witnessOfView1 returns replica 2 of three after it has confirmed that view 1 begins with batch 1.
 func witnessOfView1(t *testing.T) *fixture {
-	return newFixture(t, 2, 3, withDetection).enter(1).exchange(changeAfterSlot1(0, 1), changeAfterSlot1(1, 1))
+	return newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(changeAfterSlot1(0, 1),
+		changeAfterSlot1(1, 1))
 }
 
 // forkedChange returns a VIEW-CHANGE for view 2, in which replica 0 claims that view 1 began with batch 7.
@@ -42,7 +45,7 @@ func forkAccusation(t *testing.T) *Accusation {
 
 // primaryOfView2 returns replica 1 of three, which has committed batch 1 in view 0 and was passive in view 1.
 func primaryOfView2(t *testing.T) *fixture {
-	return newFixture(t, 1, 3, withDetection).receive(0, prepareOf(1, 1)).enter(2)
+	return newFixture(t, 1, 3, withDetection).receive(0, prepareOf(1, 1)).enterView(2)
 }
 
 func TestInvalidPrepareLogIsIgnored(t *testing.T) {
@@ -80,14 +83,14 @@ func TestForkQueryWithoutAForkIsIgnored(t *testing.T) {
 // A replica that has recovered from a lost disk has the VC-CONFIRMs of a view, but not its VC-FINALs.
 func TestForkQueryNeedsTheFinals(t *testing.T) {
 	f, m := newFixture(t, 2, 3, withDetection), forkedChange(t)
-	f.x.remember(&Origin{View: 1, Confirms: m.Confirms})
+	f.x.storeOrigin(&Origin{View: 1, Confirms: m.Confirms})
 	require.False(t, f.reacts(1, queryOf(m)))
 }
 
 // beginView2 runs the view change between the two correct replicas, given the forked VIEW-CHANGE of replica 0.
 func beginView2(primary, witness *fixture, fork *ViewChange) *NewView {
-	query := sentOnce[*ForkQuery](primary.exchange(fork, witness.x.change.own))
-	witness.exchange(fork, primary.x.change.own).receive(1, query)
+	query := sentOnce[*ForkQuery](primary.exchangeViewChanges(fork, witness.x.change.ownViewChange))
+	witness.exchangeViewChanges(fork, primary.x.change.ownViewChange).receive(1, query)
 	for _, a := range scripted.Sent[*Accusation](witness.Host) {
 		primary.receive(2, a)
 	}
@@ -102,7 +105,7 @@ func TestForkIsExcludedDespiteAnEarlierAccusation(t *testing.T) {
 		"other VIEW-CHANGE": forkedChange(t, func(m *ViewChange) { m.Prepares = nil }),
 	} {
 		t.Run(name, func(t *testing.T) {
-			witness, primary := witnessOfView1(t).enter(2), primaryOfView2(t)
+			witness, primary := witnessOfView1(t).enterView(2), primaryOfView2(t)
 			primary.receive(2, sentOnce[*Accusation](witness.receive(0, queryOf(early))))
 			require.Equal(t, newViewOf(1, 2, 1), beginView2(primary, witness, fork))
 		})
@@ -114,10 +117,11 @@ func TestForkIsExcludedDespiteAnEarlierAccusation(t *testing.T) {
 func TestForkBelowTheInitialCheckpointIsExcluded(t *testing.T) {
 	primary := newFixture(t, 1, 3, withDetection).receive(0, prepareOf(1, 1), prepareOf(2, 2))
 	shown := signAs(0, &ViewChange{View: 1, Stable: proofOf(2, sentOnce[*PreCheck](primary).Digest).Proof})
-	witness := newFixture(t, 2, 3, withDetection).enter(1).exchange(shown, sentOnce[*ViewChange](primary.enter(1)))
+	witness := newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(shown,
+		sentOnce[*ViewChange](primary.enterView(1)))
 	c := sentOnce[*Confirm](witness)
 	fork := forkedChange(t, func(m *ViewChange) { m.Confirms = []Confirm{*confirmOf(0, 1, c.Digest), *c} })
-	require.Equal(t, newViewOf(1, 2, 1, 2), beginView2(primary.enter(2), witness.enter(2), fork))
+	require.Equal(t, newViewOf(1, 2, 1, 2), beginView2(primary.enterView(2), witness.enterView(2), fork))
 }
 
 func TestVerifyNamesTheDefectOfAnAccusation(t *testing.T) {
@@ -130,21 +134,21 @@ func TestVerifyNamesTheDefectOfAnAccusation(t *testing.T) {
 	}
 	valid := forkAccusation(t)
 	require.NoError(t, verify(valid))
-	equivocation(changeOf(0, 2))(valid)
+	equivocation(viewChangeOf(0, 2))(valid)
 	require.NoError(t, verify(valid))
 	for name, c := range map[string]struct {
 		edit func(*Accusation)
 		want string
 	}{
 		"other view":               {func(a *Accusation) { a.View++ }, "no VIEW-CHANGE of the accused"},
-		"two views":                {equivocation(changeOf(0, 3)), "not well-formed"},
-		"malformed commit log":     {equivocation(changeOf(0, 2, entryOf(0, 1, digestOf(1), 0))), "not well-formed"},
+		"two views":                {equivocation(viewChangeOf(0, 3)), "not well-formed"},
+		"malformed commit log":     {equivocation(viewChangeOf(0, 2, entryOf(0, 1, digestOf(1), 0))), "not well-formed"},
 		"malformed prepare log":    {equivocation(signAs(0, &ViewChange{View: 2, Pre: 1})), "not well-formed"},
 		"missing VC-FINAL":         {func(a *Accusation) { a.Finals = a.Finals[:1] }, "no proof of the initial log"},
-		"VC-FINAL of another view": {func(a *Accusation) { a.Finals[0] = *finalOf(0, 4) }, "not from an active replica"},
-		"unconfirmed VC-FINAL":     {func(a *Accusation) { a.Finals[0] = *finalOf(0, 1, changeOf(0, 1)) }, "do not match"},
+		"VC-FINAL of another view": {func(a *Accusation) { a.Finals[0] = *vcFinalOf(0, 4) }, "not from an active replica"},
+		"unconfirmed VC-FINAL":     {func(a *Accusation) { a.Finals[0] = *vcFinalOf(0, 1, viewChangeOf(0, 1)) }, "do not match"},
 		"fork of view 0": {func(a *Accusation) {
-			a.Changes[0] = *changeOf(0, 2)
+			a.Changes[0] = *viewChangeOf(0, 2)
 			a.Confirms = []Confirm{*confirmOf(0, 0, protocols.Digest{}), *confirmOf(1, 0, protocols.Digest{})}
 		}, "no proof of the initial log"},
 	} {
@@ -167,7 +171,7 @@ func TestAccusationIsVerifiedAndForwardedOnce(t *testing.T) {
 }
 
 func TestRepeatedAccusationWithoutEvidenceIsIgnored(t *testing.T) {
-	f := primaryOfView2(t).receive(2, forkAccusation(t)).exchange(forkedChange(t), changeOf(2, 2))
+	f := primaryOfView2(t).receive(2, forkAccusation(t)).exchangeViewChanges(forkedChange(t), viewChangeOf(2, 2))
 	require.False(t, f.reacts(0, &Accusation{Kind: ForkII, View: 2}))
 }
 
@@ -181,9 +185,9 @@ func TestReplicaIgnoresUnauthorizedConfirms(t *testing.T) {
 }
 
 func TestConfirmNeedsAQuorumThatIsNotAccused(t *testing.T) {
-	stateLoss := func(id protocols.NodeID) *ViewChange { return changeOf(id, 1, committedAt(1)) }
-	sentOnce[*Confirm](newFixture(t, 2, 3, withDetection).enter(1).exchange(stateLoss(0), changeAfterSlot1(1, 1)))
-	f := newFixture(t, 2, 3, withDetection).enter(1).exchange(stateLoss(0), stateLoss(1))
+	stateLoss := func(id protocols.NodeID) *ViewChange { return viewChangeOf(id, 1, committedAt(1)) }
+	sentOnce[*Confirm](newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0), changeAfterSlot1(1, 1)))
+	f := newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0), stateLoss(1))
 	require.Empty(t, scripted.Sent[*Confirm](f.Host))
 	require.EqualValues(t, 2, f.x.view)
 }

@@ -21,102 +21,106 @@ import (
 
 // Fault detection.
 
-// trial is a cluster with fault detection in which replica 0 lies, and what the others say of it.
-type trial struct {
+// detectionWorld is a cluster with fault detection in which replica 0 is Byzantine. It collects the accusations that
+// the correct replicas send.
+type detectionWorld struct {
 	*world
-	found []*Accusation
+	accusations []*Accusation
 }
 
-// try plays a cluster with real keys, in which the hooks of correct replicas gather accusations.
-func try(t testing.TB, s setup, faults ...netsim.Fault) *trial {
+// newDetectionWorld creates a detectionWorld with real cryptography.
+func newDetectionWorld(t testing.TB, s setup, faults ...netsim.Fault) *detectionWorld {
 	t.Helper()
-	r := new(trial)
-	options := map[string]int64{"detect": 1, "checkpoint": 128} // so that logs are whole
+	r := new(detectionWorld)
+	options := map[string]int64{"detect": 1, "checkpoint": 128} // keep the logs unpruned
 	for name, v := range s.Options {
 		options[name] = v
 	}
 	taps := s.Taps
-	s.Options, s.Taps = options, actors{}
+	s.Options, s.Taps = options, adversaries{}
 	s.Config = func(c *netsim.Config) { c.RealCrypto = true }
 	for i := range protocols.NodeID(2*max(s.F, 1) + 1) {
 		if s.Liars[i] != nil {
 			continue
 		}
-		tap, _ := taps[i].(liar)
+		tap, _ := taps[i].(script)
 		tap.hook = func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-			if a, ok := m.(*Accusation); ok && !slices.Contains(r.found, a) {
-				r.found = append(r.found, a)
+			if a, ok := m.(*Accusation); ok && !slices.Contains(r.accusations, a) {
+				r.accusations = append(r.accusations, a)
 			}
 			return m
 		}
 		s.Taps[i] = tap
 	}
-	r.world = play(t, s, faults...)
+	r.world = newWorld(t, s, faults...)
 	return r
 }
 
-// stranger is somebody outside of a cluster, who can check signatures and no more. It remembers
-// what it has checked.
-type stranger struct {
+// auditor is a party outside the cluster that can only verify signatures. It caches the results.
+type auditor struct {
 	protocols.Auth
-	ring   *auth.Ring
-	n      int
-	groups *Groups
-	good   map[string]bool
+	ring     *auth.Ring
+	n        int
+	groups   *Groups
+	verdicts map[string]bool
 }
 
-func (r *trial) stranger() *stranger {
+func (r *detectionWorld) newAuditor() *auditor {
 	secret := binary.LittleEndian.AppendUint64(nil, r.Seed+1) // as the simulator derives it
 	ring := auth.NewReal(cluster.ID, secret)
-	return &stranger{auth.New(ring.Keys(1<<30), "", nil), ring, r.N, groupsOf(r.F), make(map[string]bool)}
+	return &auditor{auth.New(ring.Keys(1<<30), "", nil), ring, r.N, groupsOf(r.F), make(map[string]bool)}
 }
 
-func (s *stranger) check(p *protocols.Part) bool {
+func (s *auditor) check(p *protocols.Part) bool {
 	key := fmt.Sprint(p.Signer, p.Path, p.Type, p.Digest, p.Proof)
-	good, known := s.good[key]
+	good, known := s.verdicts[key]
 	if !known {
 		good = s.VerifyPart(p, 0, s.n)
-		s.good[key] = good
+		s.verdicts[key] = good
 	}
 	return good
 }
 
-func (s *stranger) believes(a *Accusation) bool { return a.Verify(s, "", s.check, s.groups) == nil }
+func (s *auditor) accepts(a *Accusation) bool { return a.Verify(s, "", s.check, s.groups) == nil }
 
-// convicts requires that all correct replicas accuse replica 0 of one thing, and nobody of
-// anything else, and that a stranger believes them.
-func (r *trial) convicts(t testing.TB, kind uint8, view uint64) *Accusation {
+// requireAccusation requires that every correct replica has exactly one accusation, against replica 0 and with the
+// given kind and view, and that an auditor accepts it.
+func (r *detectionWorld) requireAccusation(t testing.TB, kind uint8, view uint64) *Accusation {
 	t.Helper()
-	require.NotEmpty(t, r.found)
-	s := r.stranger()
-	for _, a := range r.found {
-		require.Equal(t, accusationKey{0, kind, view}, accusationKey{a.Accused, a.Kind, a.View}, "%s", AccusationName(a.Kind))
+	require.NotEmpty(t, r.accusations)
+	s := r.newAuditor()
+	for _, a := range r.accusations {
+		require.Equal(t, accusationKey{0, kind, view}, accusationKey{a.Accused, a.Kind, a.View}, "%s",
+			AccusationName(a.Kind))
 		require.NoError(t, a.Verify(s, "", s.check, s.groups))
 	}
 	for i := range protocols.NodeID(r.N) {
 		if r.Liars[i] == nil {
-			require.Equal(t, map[accusationKey]bool{{0, kind, view}: true}, r.replica(i).charges, "s%d", i)
+			require.Equal(t, map[accusationKey]bool{{0, kind, view}: true}, r.replica(i).detection.accusations, "s%d",
+				i)
 		}
 	}
-	return r.found[0]
+	return r.accusations[0]
 }
 
-// whim ends the view.
-func whim(_ protocols.Env, x protocols.Node) { of(x).suspect("a lie", protocols.Nobody) }
+// forceViewChange makes a replica suspect its view without cause.
+func forceViewChange(_ protocols.Env, x protocols.Node) {
+	replicaOf(x).suspect("forced by the test", protocols.Nobody)
+}
 
-// lapse lets a replica change its own logs and end the view. What it then says and signs is of one
-// piece.
-func lapse(at time.Duration, change func(auth protocols.Auth, x *Replica)) act {
-	return act{at, func(env protocols.Env, n protocols.Node) {
-		change(env.Auth(), of(n))
-		whim(env, n)
+// corruptAt returns an action in which a replica alters its own logs and ends the view. All messages that it then signs
+// are consistent with the altered logs.
+func corruptAt(at time.Duration, change func(auth protocols.Auth, x *Replica)) action {
+	return action{at, func(env protocols.Env, n protocols.Node) {
+		change(env.Auth(), replicaOf(n))
+		forceViewChange(env, n)
 	}}
 }
 
-// lose removes from both logs what is above a slot.
-func lose(above uint64) func(protocols.Auth, *Replica) {
+// dropSlotsAbove removes the slots above the given one from the prepare and commit logs.
+func dropSlotsAbove(above uint64) func(protocols.Auth, *Replica) {
 	return func(_ protocols.Auth, x *Replica) {
-		for _, s := range x.log {
+		for _, s := range x.log.slots {
 			if s.seq > above {
 				s.entry, s.proposed = nil, false
 			}
@@ -124,86 +128,84 @@ func lose(above uint64) func(protocols.Auth, *Replica) {
 	}
 }
 
-// displace puts an empty batch into a slot of the prepare log, which the primary can sign, and hides
-// the commit log.
-func displace(seq uint64) func(protocols.Auth, *Replica) {
+// forkSlot puts an empty batch, signed by the primary, into a slot of the prepare log, and hides the commit log.
+func forkSlot(seq uint64) func(protocols.Auth, *Replica) {
 	return func(auth protocols.Auth, x *Replica) {
-		for _, s := range x.log {
+		for _, s := range x.log.slots {
 			s.entry = nil
 		}
-		s := x.at(seq)
+		s := x.log.at(seq)
 		s.digest = protocols.Digest{}
-		s.proposal = auth.Sign(TagPrepare, proposed(auth, s.view, seq, s.digest))
+		s.primarySig = auth.Sign(TagPrepare, prepareDigest(auth, s.view, seq, s.digest))
 	}
 }
 
-// The published example with fault detection. It begins as TestPublishedExample does, but what was only
-// prepared is in view 1, too, so that r3 comes last and s1 has nothing to take back. When s0
-// hides r3 in the next change, the commit log of s2 proves it.
+// The paper's example with fault detection. It starts like TestPublishedExample, but view 1 also selects the requests
+// that were only prepared, so r3 comes last and s1 rolls nothing back. When s0 hides r3 in the next view change, the
+// commit log of s2 proves the state loss.
 func TestPublishedExampleWithDetection(t *testing.T) {
-	w := try(t, setup{
+	w := newDetectionWorld(t, setup{
 		Options: map[string]int64{"batch_max": 1, "resend": int64(time.Minute)},
-		Plan:    []shift{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: detection + 3*delta, Ops: 1}},
-		Liars:   actors{0: liar{acts: []act{lapse(detection+5*delta, lose(3))}}},
-	}, cut(3*hop+hop/2, detection+3*delta, nodes{1}))
+		Plan:    []clientPlan{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: detectionTime + 3*delta, Ops: 1}},
+		Liars:   adversaries{0: script{actions: []action{corruptAt(detectionTime+5*delta, dropSlotsAbove(3))}}},
+	}, partition(3*hop+hop/2, detectionTime+3*delta, nodes{1}))
 	w.Run(t, 10*hop)
 	require.Equal(t, []string{"0/1", "1/1", "2/1"}, w.orders[1])
-	w.Run(t, detection+3*delta-20*hop)
-	require.EqualValues(t, 3, w.replica(2).resumed, "what view 1 begins with")
+	w.Run(t, detectionTime+3*delta-20*hop)
+	require.EqualValues(t, 3, w.replica(2).log.lastSelected, "length of the initial log of view 1")
 	w.Run(t, delta+20*hop)
 	order := []string{"0/1", "1/1", "2/1", "3/1"}
 	require.Equal(t, order, w.orders[2])
-	require.Empty(t, w.found)
-	// The oracle knows no replica that begins to lie: s0 was correct while s1 was away.
+	require.Empty(t, w.accusations)
+	// Skip the anarchy check. The oracle treats s0 as Byzantine throughout, but s0 was correct during the partition.
 	w.World.Finish(t, time.Minute)
 	w.Run(t, 5*delta)
-	require.Contains(t, w.begun, uint64(2))
+	require.Contains(t, w.viewStarted, uint64(2))
 	require.Equal(t, order, w.orders[1])
 	require.Equal(t, order, w.orders[2])
-	require.Zero(t, w.undone)
-	a := w.convicts(t, StateLoss, 2)
+	require.Zero(t, w.rolledBack)
+	a := w.requireAccusation(t, StateLoss, 2)
 	require.EqualValues(t, 4, a.Seq)
 	require.EqualValues(t, 2, a.Changes[1].Replica)
 }
 
-// The primary loses both logs and does not say so.
-func TestLostLogs(t *testing.T) {
-	w := try(t, setup{Clients: 2, PerClient: 50, Liars: actors{0: liar{acts: []act{{100 * hop, func(env protocols.Env, x protocols.Node) {
+// The primary loses both logs and conceals the loss.
+func TestConcealedStateLossIsDetected(t *testing.T) {
+	w := newDetectionWorld(t, setup{Clients: 2, PerClient: 50, Liars: adversaries{0: script{actions: []action{{100 * hop, func(env protocols.Env, x protocols.Node) {
 		r := x.(*Replica)
 		*r = *NewReplica(r.cfg)
 		r.Start(env, protocols.Boot{})
-		whim(env, x)
+		forceViewChange(env, x)
 	}}}}}})
 	w.finish(t, time.Minute)
-	w.convicts(t, StateLoss, 1)
+	w.requireAccusation(t, StateLoss, 1)
 }
 
-// A prepare log counts more than commit logs of earlier views. So that nobody invents one, it comes
-// with the word of all who were active in its view: view 1 never began, and s0, its primary,
-// displaces nothing with it.
-func TestInventedPrepareLog(t *testing.T) {
+// A prepare log overrides the commit logs of earlier views, so it must carry the VC-CONFIRMs of all active replicas of
+// its view. Here view 1 never started, and its primary s0 cannot replace commits with an invented log.
+func TestUnconfirmedPrepareLogIsIgnored(t *testing.T) {
 	for confirms := range 3 {
-		w := try(t, setup{Clients: 2, PerClient: 50, Options: map[string]int64{"batch_max": 1}, Liars: actors{0: liar{acts: []act{
-			{20 * hop, whim},
-			lapse(21*hop, func(auth protocols.Auth, x *Replica) {
+		w := newDetectionWorld(t, setup{Clients: 2, PerClient: 50, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: script{actions: []action{
+			{20 * hop, forceViewChange},
+			corruptAt(21*hop, func(auth protocols.Auth, x *Replica) {
 				c := Confirm{View: 1}
 				c.Signature = auth.Sign(TagConfirm, c.digest(auth))
-				x.pre, x.origins = 1, []Origin{{View: 1, Confirms: slices.Repeat([]Confirm{c}, confirms)}}
-				for _, s := range x.log {
+				x.log.prepareView, x.detection.origins = 1, []Origin{{View: 1, Confirms: slices.Repeat([]Confirm{c}, confirms)}}
+				for _, s := range x.log.slots {
 					s.view = 1
-					displace(s.seq)(auth, x)
+					forkSlot(s.seq)(auth, x)
 				}
 			}),
 		}}}})
 		w.finish(t, time.Minute)
-		require.NotContains(t, w.begun, uint64(1))
-		require.Contains(t, w.begun, uint64(2))
+		require.NotContains(t, w.viewStarted, uint64(1))
+		require.Contains(t, w.viewStarted, uint64(2))
 	}
 }
 
-// The primary of a view that everybody has confirmed keeps NEW-VIEW to itself, and shows a prepare log
-// that displaces what was answered before. Whoever has confirmed the view knows what it would have begun
-// with, though it never began, and whether or not the primary has signed what it displaces.
+// The primary of a confirmed view withholds NEW-VIEW, and later presents a prepare log that replaces an acknowledged
+// request. Every replica that confirmed the view can recompute its initial log and prove the fork, whether or not the
+// primary signed the replaced entry.
 func TestForkOfAViewThatNeverBegan(t *testing.T) {
 	silent := func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if m.Tag() == TagNewView || m.Tag() == TagAccusation {
@@ -212,99 +214,104 @@ func TestForkOfAViewThatNeverBegan(t *testing.T) {
 		return m
 	}
 	for _, faults := range [][]netsim.Fault{nil, {crash(26*hop, 2*hop, 2)}} {
-		w := try(t, setup{Clients: 2, PerClient: 30, Options: map[string]int64{"batch_max": 1}, Liars: actors{0: liar{
-			hook: silent, acts: []act{{20 * hop, whim}, lapse(34*hop+hop/2, displace(2))},
+		w := newDetectionWorld(t, setup{Clients: 2, PerClient: 30, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: script{
+			hook: silent, actions: []action{{20 * hop, forceViewChange}, corruptAt(34*hop+hop/2, forkSlot(2))},
 		}}}, faults...)
-		w.World.Finish(t, time.Minute) // s0 may as well begin to lie after s2 is back
-		require.EqualValues(t, 2, w.convicts(t, ForkII, 2).Seq)
-		require.NotContains(t, w.begun, uint64(1))
+		w.World.Finish(t, time.Minute) // no anarchy check: s0 misbehaves only after s2 has restarted
+		require.EqualValues(t, 2, w.requireAccusation(t, ForkII, 2).Seq)
+		require.NotContains(t, w.viewStarted, uint64(1))
 	}
-	w := try(t, setup{
+	w := newDetectionWorld(t, setup{
 		Clients: 2, PerClient: 100, Options: map[string]int64{"batch_max": 1},
-		Liars: actors{0: liar{hook: silent, acts: []act{{10 * hop, whim}, {12*hop + hop/2, whim}, lapse(104*hop+hop/2, displace(9))}}},
-		Taps:  actors{1: liar{acts: []act{{100 * hop, whim}}}},
+		Liars: adversaries{0: script{hook: silent, actions: []action{{10 * hop, forceViewChange}, {12*hop + hop/2, forceViewChange}, corruptAt(104*hop+hop/2, forkSlot(9))}}},
+		Taps:  adversaries{1: script{actions: []action{{100 * hop, forceViewChange}}}},
 	})
 	w.Run(t, 100*hop-1)
 	require.Equal(t, []uint64{1, 2}, w.views[1])
-	require.EqualValues(t, 2, w.replica(1).at(9).entry.View)
+	require.EqualValues(t, 2, w.replica(1).log.at(9).entry.View)
 	w.finish(t, time.Minute)
-	require.EqualValues(t, 9, w.convicts(t, ForkII, 4).Seq)
+	require.EqualValues(t, 9, w.requireAccusation(t, ForkII, 4).Seq)
 }
 
-// However many views come to nothing, a replica can still show what its prepare log rests on.
-func TestOriginOfTheOwnLogStays(t *testing.T) {
-	x := &Replica{pre: 3}
+// However many views fail, a replica keeps the VC-CONFIRMs that justify its prepare log.
+func TestOriginOfThePrepareLogIsNeverEvicted(t *testing.T) {
+	x := &Replica{log: slotLog{prepareView: 3}}
 	for view := uint64(2); view < 200; view++ {
-		x.remember(&Origin{View: view})
+		x.storeOrigin(&Origin{View: view})
 	}
-	x.began(3, []Confirm{{View: 3}})
-	require.Len(t, x.origins, maxOrigins)
-	require.Equal(t, []Confirm{{View: 3}}, x.origins[x.origin(3)].Confirms)
-	require.NotEqual(t, -1, x.origin(199))
+	x.detection.setConfirms(3, []Confirm{{View: 3}})
+	require.Len(t, x.detection.origins, maxOrigins)
+	require.Equal(t, []Confirm{{View: 3}}, x.detection.origins[x.detection.originIndex(3)].Confirms)
+	require.NotEqual(t, -1, x.detection.originIndex(199))
 }
 
-// A primary shows a proposal that nobody has the batch of, or one far up: that stops no view.
-func TestProposalOfNothing(t *testing.T) {
+// The primary's prepare log has a proposal whose batch no replica holds, in the next slot or far beyond it.
+func TestProposalWithoutABatchDoesNotBlockViewChange(t *testing.T) {
 	for f := 1; f <= 2; f++ {
 		for _, above := range testenv.Sample([]uint64{1, 100, 10_000}, 2) {
-			w := try(t, setup{F: f, Clients: 2, PerClient: 30, Liars: actors{0: liar{acts: []act{lapse(20*hop, func(auth protocols.Auth, x *Replica) {
-				s := x.open(x.prepared + above)
+			w := newDetectionWorld(t, setup{F: f, Clients: 2, PerClient: 30, Liars: adversaries{0: script{actions: []action{corruptAt(20*hop, func(auth protocols.Auth, x *Replica) {
+				s := x.log.extendTo(x.log.prepared + above)
 				s.proposed, s.view, s.digest = true, x.view, protocols.Digest{7}
-				s.proposal = auth.Sign(TagPrepare, proposed(auth, s.view, s.seq, s.digest))
+				s.primarySig = auth.Sign(TagPrepare, prepareDigest(auth, s.view, s.seq, s.digest))
 			})}}}})
 			w.finish(t, time.Minute)
-			require.Less(t, len(w.replica(1).log), 100)
+			require.Less(t, len(w.replica(1).log.slots), 100)
 		}
 	}
 }
 
-// guilty are runs in which replica 0 commits a fault of each kind.
-var guilty = map[uint8]func(t testing.TB) (*stranger, *Accusation){
-	StateLoss: func(t testing.TB) (*stranger, *Accusation) {
-		w := try(t, setup{Clients: 2, PerClient: 10, Liars: actors{0: liar{acts: []act{lapse(20*hop, lose(0))}}}})
+// faultScenarios has, for each kind of accusation, a run in which replica 0 commits that fault.
+var faultScenarios = map[uint8]func(t testing.TB) (*auditor, *Accusation){
+	StateLoss: func(t testing.TB) (*auditor, *Accusation) {
+		w := newDetectionWorld(t, setup{
+			Clients: 2, PerClient: 10,
+			Liars: adversaries{0: script{actions: []action{corruptAt(20*hop, dropSlotsAbove(0))}}},
+		})
 		w.finish(t, time.Minute)
-		return w.stranger(), w.convicts(t, StateLoss, 1)
+		return w.newAuditor(), w.requireAccusation(t, StateLoss, 1)
 	},
-	ForkI: func(t testing.TB) (*stranger, *Accusation) {
-		w := try(t, setup{Clients: 2, PerClient: 10, Liars: actors{0: liar{acts: []act{lapse(20*hop, displace(2))}}}})
+	ForkI: func(t testing.TB) (*auditor, *Accusation) {
+		w := newDetectionWorld(t, setup{
+			Clients: 2, PerClient: 10, Liars: adversaries{0: script{actions: []action{corruptAt(20*hop, forkSlot(2))}}},
+		})
 		w.finish(t, time.Minute)
-		a := w.convicts(t, ForkI, 1)
+		a := w.requireAccusation(t, ForkI, 1)
 		require.EqualValues(t, 2, a.Seq)
-		return w.stranger(), a
+		return w.newAuditor(), a
 	},
-	// View 1 ends as soon as its primary has sent NEW-VIEW, after SUSPECT, VIEW-CHANGE, VC-FINAL and
-	// VC-CONFIRM, and nobody commits in it. Only who was there knows what it began with.
-	ForkII: func(t testing.TB) (*stranger, *Accusation) {
-		w := try(t, setup{F: 2, Clients: 2, PerClient: 10, Options: map[string]int64{"batch_max": 1}, Liars: actors{0: liar{
-			acts: []act{{20 * hop, whim}, lapse(24*hop+hop/2, displace(2))},
+	// View 1 ends right after its primary has sent NEW-VIEW (four message delays after the SUSPECT), so it commits
+	// nothing. Only its active replicas can recompute its initial log.
+	ForkII: func(t testing.TB) (*auditor, *Accusation) {
+		w := newDetectionWorld(t, setup{F: 2, Clients: 2, PerClient: 10, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: script{
+			actions: []action{{20 * hop, forceViewChange}, corruptAt(24*hop+hop/2, forkSlot(2))},
 		}}})
 		w.finish(t, time.Minute)
-		a := w.convicts(t, ForkII, 2)
+		a := w.requireAccusation(t, ForkII, 2)
 		require.EqualValues(t, 2, a.Seq)
 		require.NotZero(t, w.sent("FORK-II-QUERY"))
-		return w.stranger(), a
+		return w.newAuditor(), a
 	},
-	Equivocation: func(t testing.TB) (*stranger, *Accusation) {
-		w := try(t, setup{Clients: 2, PerClient: 10, Liars: actors{0: liar{
+	Equivocation: func(t testing.TB) (*auditor, *Accusation) {
+		w := newDetectionWorld(t, setup{Clients: 2, PerClient: 10, Liars: adversaries{0: script{
 			hook: func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if v, ok := m.(*ViewChange); ok && v.View == 2 && to == 2 {
 					other := *v
 					other.Log = nil
-					return resigned(env, &other)
+					return signAgain(env, &other)
 				}
 				return m
 			},
-			acts: []act{{20 * hop, whim}, {30 * hop, whim}},
+			actions: []action{{20 * hop, forceViewChange}, {30 * hop, forceViewChange}},
 		}}})
 		w.finish(t, time.Minute)
-		return w.stranger(), w.convicts(t, Equivocation, 2)
+		return w.newAuditor(), w.requireAccusation(t, Equivocation, 2)
 	},
 }
 
-// Each kind of accusation convinces a stranger. An altered one does not, or still accuses the same
-// replica: nobody can be framed.
-func TestAccusations(t *testing.T) {
-	for kind, run := range guilty {
+// An auditor accepts each kind of accusation. An altered accusation is rejected or still accuses the same replica, so
+// no replica can be framed.
+func TestAccusationsAreTransferableAndUnforgeable(t *testing.T) {
+	for kind, run := range faultScenarios {
 		t.Run(AccusationName(kind), func(t *testing.T) {
 			s, a := run(t)
 			proof := encode(a)
@@ -312,7 +319,7 @@ func TestAccusations(t *testing.T) {
 				c := new(Accusation)
 				_, err := c.UnmarshalMsg(slices.Clone(proof))
 				require.NoError(t, err)
-				require.True(t, s.believes(c))
+				require.True(t, s.accepts(c))
 				return c
 			}
 			alterations := map[string]func(*Accusation){
@@ -320,92 +327,94 @@ func TestAccusations(t *testing.T) {
 				"another view":                   func(a *Accusation) { a.View++ },
 				"no VIEW-CHANGE":                 func(a *Accusation) { a.Changes = nil },
 				"another signature":              func(a *Accusation) { a.Changes[0].Signature[7] ^= 1 },
-				"something that was not signed":  func(a *Accusation) { a.Changes[0].Forgot = true },
+				"altered VIEW-CHANGE":            func(a *Accusation) { a.Changes[0].Forgot = true },
 				"a slot where there is no fault": func(a *Accusation) { a.Seq = 1000 },
 				"one VIEW-CHANGE twice":          func(a *Accusation) { a.Changes = []ViewChange{a.Changes[0], a.Changes[0]} },
-				"the other way round":            func(a *Accusation) { slices.Reverse(a.Changes); a.Accused = a.Changes[0].Replica },
+				"swapped VIEW-CHANGEs":           func(a *Accusation) { slices.Reverse(a.Changes); a.Accused = a.Changes[0].Replica },
 			}
 			switch kind {
-			case Equivocation: // it is about no slot, and about one replica
+			case Equivocation: // names no slot, and both VIEW-CHANGEs have the same sender
 				delete(alterations, "a slot where there is no fault")
-				delete(alterations, "the other way round")
-			case ForkII: // it has one VIEW-CHANGE, and what its view began with
+				delete(alterations, "swapped VIEW-CHANGEs")
+			case ForkII: // has one VIEW-CHANGE and the origin of its prepare log
 				delete(alterations, "one VIEW-CHANGE twice")
-				delete(alterations, "the other way round")
-				alterations["a VC-CONFIRM less"] = func(a *Accusation) { a.Confirms = a.Confirms[1:] }
-				alterations["a VC-FINAL less"] = func(a *Accusation) { a.Finals = a.Finals[1:] }
+				delete(alterations, "swapped VIEW-CHANGEs")
+				alterations["missing VC-CONFIRM"] = func(a *Accusation) { a.Confirms = a.Confirms[1:] }
+				alterations["missing VC-FINAL"] = func(a *Accusation) { a.Finals = a.Finals[1:] }
 				alterations["one VC-FINAL twice"] = func(a *Accusation) { a.Finals[1] = a.Finals[0] }
-				alterations["less in a VC-FINAL"] = func(a *Accusation) { a.Finals[0].Set = a.Finals[0].Set[1:] }
+				alterations["truncated VC-FINAL"] = func(a *Accusation) { a.Finals[0].Set = a.Finals[0].Set[1:] }
 			}
 			for why, alter := range alterations {
 				c := copied()
 				alter(c)
-				require.False(t, s.believes(c), why)
+				require.False(t, s.accepts(c), why)
 			}
 			for _, other := range []uint8{StateLoss, ForkI, ForkII, Equivocation} {
 				c := copied()
 				c.Kind = other
-				require.Equal(t, other == kind, s.believes(c), AccusationName(other))
+				require.Equal(t, other == kind, s.accepts(c), AccusationName(other))
 			}
 			for i := 0; i < len(proof); i += 1 + len(proof)/testenv.Size(50, 500) {
 				b := slices.Clone(proof)
 				b[i] ^= 1 << (i % 8)
-				frames(t, s, b)
+				requireNoFraming(t, s, b)
 			}
 		})
 	}
 }
 
-// frames fails if an encoded accusation convinces a stranger that somebody else than replica 0 is
-// faulty.
-func frames(t testing.TB, s *stranger, b []byte) {
+// requireNoFraming fails if the auditor accepts an encoded accusation against any replica other than 0.
+func requireNoFraming(t testing.TB, s *auditor, b []byte) {
 	a := new(Accusation)
-	if _, err := a.UnmarshalMsg(b); err == nil && s.believes(a) {
+	if _, err := a.UnmarshalMsg(b); err == nil && s.accepts(a) {
 		require.Zero(t, a.Accused)
 	}
 }
 
-// Whatever an accusation is made of, nobody but the faulty replica is found guilty.
+// No input yields a valid accusation against a correct replica.
 func FuzzAccusation(f *testing.F) {
 	ring := auth.NewReal(cluster.ID, []byte("a secret of thirty-two characters"))
-	s := &stranger{auth.New(ring.Keys(1<<30), "", nil), ring, 3, groupsOf(1), make(map[string]bool)}
+	s := &auditor{auth.New(ring.Keys(1<<30), "", nil), ring, 3, groupsOf(1), make(map[string]bool)}
 	zero, one := auth.New(ring.Keys(0), "", nil), auth.New(ring.Keys(1), "", nil)
 	batch := protocols.Digest{1}
-	proposal := zero.Sign(TagPrepare, proposed(s, 0, 1, batch))
+	proposal := zero.Sign(TagPrepare, prepareDigest(s, 0, 1, batch))
 	hides, forgot, shows := ViewChange{View: 1}, ViewChange{View: 1, Forgot: true}, ViewChange{
 		View: 1, Replica: 1, Prepares: []Chosen{{Seq: 1, Digest: batch, Signature: proposal}},
-		Log: []Entry{{Seq: 1, Digest: batch, Signers: nodes{0, 1}, Signatures: [][]byte{proposal, one.Sign(TagCommit, voted(s, 0, 1, batch, protocols.Digest{}))}}},
+		Log: []Entry{{Seq: 1, Digest: batch, Signers: nodes{0, 1}, Signatures: [][]byte{proposal, one.Sign(TagCommit, commitDigest(s, 0, 1, batch, protocols.Digest{}))}}},
 	}
-	hides.Signature, forgot.Signature, shows.Signature = zero.Sign(TagViewChange, hides.digest(s)), zero.Sign(TagViewChange, forgot.digest(s)), one.Sign(TagViewChange, shows.digest(s))
+	hides.Signature, forgot.Signature, shows.Signature = zero.Sign(TagViewChange,
+		hides.digest(s)), zero.Sign(TagViewChange, forgot.digest(s)), one.Sign(TagViewChange, shows.digest(s))
 	for _, a := range []*Accusation{{Kind: StateLoss, View: 1, Seq: 1, Changes: []ViewChange{hides, shows}}, {Kind: Equivocation, View: 1, Changes: []ViewChange{hides, forgot}}} {
-		require.True(f, s.believes(a))
+		require.True(f, s.accepts(a))
 		f.Add(encode(a))
 	}
-	f.Fuzz(func(t *testing.T, b []byte) { frames(t, s, b) })
+	f.Fuzz(func(t *testing.T, b []byte) { requireNoFraming(t, s, b) })
 }
 
-// A liar cannot invent what a correct replica has signed.
-func TestForgedAccusation(t *testing.T) {
-	s, a := guilty[StateLoss](t)
+// A Byzantine replica cannot frame a correct replica by forging its signature on a commit log entry.
+func TestForgedAccusationIsRejected(t *testing.T) {
+	s, a := faultScenarios[StateLoss](t)
 	victim := a.Changes[1]
 	require.NotZero(t, victim.Replica)
 	own := auth.New(s.ring.Keys(0), "", nil)
 	e := Entry{Seq: 1000, Digest: protocols.Digest{1}, Signers: []protocols.NodeID{0, 1}, Signatures: [][]byte{
-		own.Sign(TagPrepare, proposed(own, 0, 1000, protocols.Digest{1})), own.Sign(TagCommit, voted(own, 0, 1000, protocols.Digest{1}, protocols.Digest{})),
+		own.Sign(TagPrepare, prepareDigest(own, 0, 1000, protocols.Digest{1})), own.Sign(TagCommit, commitDigest(own, 0, 1000, protocols.Digest{1}, protocols.Digest{})),
 	}}
-	lie := ViewChange{View: victim.View, Log: []Entry{e}}
-	lie.Signature = own.Sign(TagViewChange, lie.digest(own))
-	require.Equal(t, StateLoss, contradicts(&victim, &e))
-	require.ErrorContains(t, (&Accusation{Kind: StateLoss, View: victim.View, Accused: victim.Replica, Seq: 1000, Changes: []ViewChange{victim, lie}}).Verify(s, "", s.check, s.groups),
+	altered := ViewChange{View: victim.View, Log: []Entry{e}}
+	altered.Signature = own.Sign(TagViewChange, altered.digest(own))
+	require.Equal(t, StateLoss, contradiction(&victim, &e))
+	require.ErrorContains(t, (&Accusation{Kind: StateLoss, View: victim.View, Accused: victim.Replica, Seq: 1000, Changes: []ViewChange{victim, altered}}).Verify(s, "", s.check, s.groups),
 		"invalid signature in VIEW-CHANGE 1")
 }
 
-// The conditions under which the prepare log of a replica contradicts a commit log with its
-// signature in it.
-func TestContradictions(t *testing.T) {
+// The cases in which a replica's prepare log contradicts a commit log entry.
+func TestContradictionClassifiesFaults(t *testing.T) {
 	batch := func(i byte) protocols.Digest { return protocols.Digest{i} }
 	prepared := func(pre uint64, d protocols.Digest) *ViewChange {
-		return &ViewChange{View: 9, Replica: 1, Pre: pre, Prepares: []Chosen{{Seq: 4, Digest: batch(4)}, {Seq: 5, Digest: d}, {Seq: 7, Digest: batch(7)}}}
+		return &ViewChange{
+			View: 9, Replica: 1, Pre: pre,
+			Prepares: []Chosen{{Seq: 4, Digest: batch(4)}, {Seq: 5, Digest: d}, {Seq: 7, Digest: batch(7)}},
+		}
 	}
 	committed := func(view, seq uint64) *Entry {
 		return &Entry{View: view, Seq: seq, Digest: batch(5), Signers: []protocols.NodeID{0, 1}}
@@ -418,49 +427,53 @@ func TestContradictions(t *testing.T) {
 		e    *Entry
 		want uint8
 	}{
-		{"it has what it signed", prepared(3, batch(5)), committed(3, 5), 0},
-		{"it has nothing there", prepared(3, batch(5)), committed(3, 6), StateLoss},
-		{"it has nothing so far up", prepared(3, batch(5)), committed(3, 8), StateLoss},
-		{"it has nothing there, of an earlier view", prepared(2, batch(5)), committed(3, 6), StateLoss},
+		{"matching entry", prepared(3, batch(5)), committed(3, 5), 0},
+		{"missing slot", prepared(3, batch(5)), committed(3, 6), StateLoss},
+		{"slot beyond the prepare log", prepared(3, batch(5)), committed(3, 8), StateLoss},
+		{"missing slot in an earlier view", prepared(2, batch(5)), committed(3, 6), StateLoss},
 		{"another batch of the same view", prepared(3, batch(6)), committed(3, 5), ForkI},
 		{"the same batch of an earlier view", prepared(2, batch(5)), committed(3, 5), ForkI},
 		{"the same batch of a later view", prepared(4, batch(5)), committed(3, 5), 0},
 		{"another batch of a later view", prepared(4, batch(6)), committed(3, 5), ForkII},
-		{"nothing in a later view", prepared(4, batch(5)), committed(3, 6), ForkII},
+		{"missing slot in a later view", prepared(4, batch(5)), committed(3, 6), ForkII},
 		{"a checkpoint has passed the slot", collected, committed(3, 5), 0},
-		{"it is not among the signers", prepared(3, batch(6)), &Entry{View: 3, Seq: 5, Digest: batch(5), Signers: []protocols.NodeID{0, 2}}, 0},
+		{"sender did not sign the entry", prepared(3, batch(6)), &Entry{View: 3, Seq: 5, Digest: batch(5), Signers: []protocols.NodeID{0, 2}}, 0},
 	} {
-		require.Equal(t, AccusationName(c.want), AccusationName(contradicts(c.m, c.e)), c.why)
+		require.Equal(t, AccusationName(c.want), AccusationName(contradiction(c.m, c.e)), c.why)
 	}
 
-	// In a set everybody is compared with everybody, and is accused of one thing.
+	// findFaults compares all pairs of VIEW-CHANGEs, and reports one contradiction per sender.
 	honest := &ViewChange{Replica: 0, Log: []Entry{*committed(3, 5), *committed(3, 6), *committed(3, 8)}}
-	proven, suspected := examine(9, []*ViewChange{honest, prepared(3, batch(6))})
-	require.Len(t, proven, 2, "the honest one has no prepare log here")
+	proven, suspected := findFaults(9, []*ViewChange{honest, prepared(3, batch(6))})
+	require.Len(t, proven, 2, "replica 0 is accused too, because it has no prepare log")
 	require.EqualValues(t, 0, proven[0].Accused)
-	require.Equal(t, Accusation{Kind: ForkI, View: 9, Accused: 1, Seq: 5, Changes: []ViewChange{*prepared(3, batch(6)), *honest}}, proven[1])
+	require.Equal(t,
+		Accusation{Kind: ForkI, View: 9, Accused: 1, Seq: 5, Changes: []ViewChange{*prepared(3, batch(6)), *honest}},
+		proven[1])
 	require.Empty(t, suspected)
-	for i := range honest.Log { // it is not among the signers
+	for i := range honest.Log { // remove replica 0 from the signers
 		honest.Log[i].Signers = nodes{1, 2}
 	}
-	proven, suspected = examine(9, []*ViewChange{honest, prepared(4, batch(6)), prepared(4, batch(5))})
+	proven, suspected = findFaults(9, []*ViewChange{honest, prepared(4, batch(6)), prepared(4, batch(5))})
 	require.Len(t, proven, 1)
 	require.Equal(t, Equivocation, proven[0].Kind)
 	require.Len(t, suspected, 1)
 	require.EqualValues(t, 5, suspected[0].Seq)
 	honest.Stable.Seq = 6
-	_, suspected = examine(9, []*ViewChange{honest, prepared(4, batch(6))})
+	_, suspected = findFaults(9, []*ViewChange{honest, prepared(4, batch(6))})
 	require.Len(t, suspected, 1)
-	require.EqualValues(t, 8, suspected[0].Seq, "what a checkpoint has passed is no matter")
+	require.EqualValues(t, 8, suspected[0].Seq, "slots up to a checkpoint are ignored")
 }
 
-// The observer of the protocol reports who accuses a correct replica, if that is a correct one itself.
+// The observer reports a violation only if a correct replica accuses another correct replica.
 func TestWrongAccusationsAreReported(t *testing.T) {
 	options, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
 	o := observers(&protocols.Config{N: 3, F: 1, Options: options}, func(id protocols.NodeID) bool { return id != 2 })[0]
 	accuse := func(who, whom protocols.NodeID) []protocols.Violation {
-		o.Observe(0, who, &protocols.Event{Kind: protocols.EventProtocol, Note: noteAccuses + AccusationName(ForkI), Peer: whom})
+		o.Observe(0, who, &protocols.Event{
+			Kind: protocols.EventProtocol, Note: noteAccuses + AccusationName(ForkI), Peer: whom,
+		})
 		return o.Finish(0)
 	}
 	require.Empty(t, accuse(0, 2))
@@ -470,9 +483,8 @@ func TestWrongAccusationsAreReported(t *testing.T) {
 	require.Equal(t, Accuracy, found[0].Invariant)
 }
 
-// Replicas that crash and come back with their disks, and slow links, are no faults to accuse
-// anybody of, whatever the view changes, and what checkpoints dropped is not lost. The observer
-// of the protocol reports any accusation.
+// Crashes that preserve the disk, slow links, view changes and log pruning never lead to an accusation. The protocol's
+// observer would report one as a violation.
 func TestNoBenignReplicaIsAccused(t *testing.T) {
 	seeds := testenv.Size(20, 200)
 	checkpoints, views := 0, 0
@@ -486,17 +498,17 @@ func TestNoBenignReplicaIsAccused(t *testing.T) {
 			faults = append(faults, crash(upTo(400*hop), upTo(100*hop), all[r.IntN(len(all))]))
 		}
 		for range r.IntN(8) {
-			x := slow(upTo(30*hop), nodes{all[r.IntN(len(all))]}, nil)
+			x := delayLinks(upTo(30*hop), nodes{all[r.IntN(len(all))]}, nil)
 			x.At, x.For = protocols.Time(upTo(400*hop)), upTo(200*hop)
 			faults = append(faults, x)
 		}
-		w := play(t, setup{F: f, Seed: seed, Clients: 2, PerClient: 50, Options: map[string]int64{
+		w := newWorld(t, setup{F: f, Seed: seed, Clients: 2, PerClient: 50, Options: map[string]int64{
 			"detect": 1, "checkpoint": 4, "batch_max": 1, "delta": int64(10 * hop), "client_timeout": int64(20 * hop), "request_timeout": int64(20 * hop),
 			"view_change_timeout": int64(100 * hop), "resend": int64(10 * hop),
 		}}, faults...)
 		w.finish(t, time.Hour)
 		checkpoints += w.sent("CHKPT")
-		views += len(w.begun)
+		views += len(w.viewStarted)
 	}
 	if testenv.All() {
 		require.Greater(t, checkpoints, 10*seeds)
@@ -504,23 +516,23 @@ func TestNoBenignReplicaIsAccused(t *testing.T) {
 	}
 }
 
-// An active replica that confirms something else ends the view.
-func TestConfirmsThatDiffer(t *testing.T) {
-	w := try(t, setup{Clients: 2, PerClient: 30, Liars: actors{0: liar{
+// An active replica sends a VC-CONFIRM with a different digest.
+func TestConfirmMismatchEndsTheView(t *testing.T) {
+	w := newDetectionWorld(t, setup{Clients: 2, PerClient: 30, Liars: adversaries{0: script{
 		hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*Confirm); ok {
-				lie := *c
-				lie.Digest[0] ^= 1
-				lie.Signature = env.Auth().Sign(TagConfirm, lie.digest(env.Auth()))
-				return &lie
+				altered := *c
+				altered.Digest[0] ^= 1
+				altered.Signature = env.Auth().Sign(TagConfirm, altered.digest(env.Auth()))
+				return &altered
 			}
 			return m
 		},
-		acts: []act{{20 * hop, whim}},
+		actions: []action{{20 * hop, forceViewChange}},
 	}}})
 	w.finish(t, time.Minute)
 	require.Contains(t, w.suspects, "replica 2, view 1: VC-CONFIRMs differ")
-	require.NotContains(t, w.begun, uint64(1))
-	require.Contains(t, w.begun, uint64(2))
-	require.Empty(t, w.found)
+	require.NotContains(t, w.viewStarted, uint64(1))
+	require.Contains(t, w.viewStarted, uint64(2))
+	require.Empty(t, w.accusations)
 }

@@ -12,13 +12,13 @@ import (
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {
-	require.Empty(t, fields.Unbound(proposed))
-	require.Empty(t, fields.Unbound(voted))
-	require.Empty(t, fields.Unbound(checked))
-	require.Empty(t, fields.Unbound(join))
+	require.Empty(t, fields.Unbound(prepareDigest))
+	require.Empty(t, fields.Unbound(commitDigest))
+	require.Empty(t, fields.Unbound(checkpointDigest))
+	require.Empty(t, fields.Unbound(merkleParent))
 	require.Empty(t, fields.Unbound(batchDigest, "1.Signed"))
 	// The next parameter is the digest of the request.
-	require.Empty(t, fields.Unbound(leaf, "1.Op", "1.Ident", "1.Signed", "1.Auth"))
+	require.Empty(t, fields.Unbound(merkleLeaf, "1.Op", "1.Ident", "1.Signed", "1.Auth"))
 	// Replica selects the key.
 	require.Empty(t, fields.Unbound((*Signed).digest, "0.Replica", "0.Signature"))
 	require.Empty(t, fields.Unbound((*Suspect).digest, "0.Replica", "0.Signature"))
@@ -26,7 +26,7 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound((*ViewChange).digest, "0.Signature", "0.Batches"))
 	require.Empty(t, fields.Unbound((*VCFinal).digest, "0.Replica", "0.Signature", "0.Set.Batches"))
 	require.Empty(t, fields.Unbound(func(h protocols.Hasher, digests [2]protocols.Digest) protocols.Digest {
-		_, d := without(h, []*ViewChange{{}, {}}, digests[:], nil)
+		_, d := withoutAccused(h, []*ViewChange{{}, {}}, digests[:], nil)
 		return d
 	}))
 }

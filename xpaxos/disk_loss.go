@@ -6,245 +6,247 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// lost is the state of a replica that lost its disk. In the model that is a non-crash fault. It may
-// have signed anything in the views that its earlier lives were in, and what clients were told on the
-// strength of that may have to be in its commit log. So it asks all others for theirs, with RECALL, and is
-// no member of any group before n-t whole ones have answered from the view that it is in itself.
+// diskLoss is the recovery state of a replica that lost its disk, which the XFT model counts as a non-crash fault.
+// Earlier incarnations may have signed anything in the views that they entered, and clients may have accepted results
+// that depend on the lost commit log. The replica therefore requests the logs of all others, which answer with RECALL.
+// It acts in no synchronous group until n-t intact replicas have answered from its current view.
 //
-// In which views may it sign anything? A correct replica ends a view only when n-t replicas have been
-// in it (see quit and crowded). One of them is among any n-t that answer, and says so. So the earlier
-// lives were in no later view than the one after the last that is spoken of; nor in that one if all
-// active replicas of the last are heard and have not left it. It signs nothing up to there but the SUSPECT
-// with which it ends a view that it would be active in.
+// Invariant: the replica never contradicts an earlier incarnation. A correct replica ends a view only after n-t
+// replicas have entered it (see suspectIfBarred and quorumEnteredView), and one of those is among any n-t that answer.
+// So if v is the highest reported view, no earlier incarnation got beyond v+1, or beyond v if all active replicas of v
+// answer that they are still in v. Up to that view, the replica signs only the SUSPECTs that end the views in which it
+// would be active.
 //
-// What has to be in its log? What was committed with the help of an earlier life is in the logs of all
-// others that were active with it. One of them is among those that answer, and has left that view,
-// since the present one is later or does without this replica. So the answers hold it, as the
-// VIEW-CHANGEs of n-t replicas do when a view begins.
+// Invariant: the recovered log holds every commit that an earlier incarnation contributed to. Such a commit is in the
+// logs of all other active replicas of its view. One of them is among the replicas that answer, and it has left that
+// view, because the current view is either later or does not include this replica. So the answers contain the commit,
+// just as n-t VIEW-CHANGEs do.
 //
-// Nothing here needs load: the others answer from where they are. If more than t replicas lost their
-// disks, nobody can have it all, and the answers of all others have to do.
-type lost struct {
-	up    bool      // it does not know yet how far the others are
-	parts bool      // its commit log may lack something
-	from  uint64    // the first view that it may sign anything in
-	told  []*Recall // by replica, from the present view
-	// early says, during replay, that a version logged this which took part before it was whole.
-	early bool
+// Recovery needs no client load, because the others answer from their current state. If more than t replicas lose their
+// disks, complete recovery is impossible, and the replica settles for the answers of all others.
+type diskLoss struct {
+	viewUnknown   bool      // firstSafeView has not been determined yet
+	logIncomplete bool      // the commit log may lack entries
+	firstSafeView uint64    // the first view in which the replica may sign
+	recalls       []*Recall // the answers from the current view, indexed by replica
+	// legacyLog is set while replaying the log of an old release, which joined views before recovery was complete.
+	legacyLog bool
 }
 
-func (l *lost) partly() bool { return l.up || l.parts }
+func (l *diskLoss) recovering() bool { return l.viewUnknown || l.logIncomplete }
 
-// bars reports whether this replica may sign nothing in a view.
-func (l *lost) bars(view uint64) bool { return l.up || l.parts && !l.early || view < l.from }
-
-// awaits reports whether this replica will take part in the beginning of a view once it is whole.
-func (l *lost) awaits(view uint64) bool { return l.parts && !l.up && view >= l.from }
-
-func (l *lost) record() *LostRecord {
-	return &LostRecord{Known: !l.up, Barred: max(l.from, 1) - 1, Whole: !l.partly()}
+// barredFrom reports whether the replica is forbidden to sign in a view.
+func (l *diskLoss) barredFrom(view uint64) bool {
+	return l.viewUnknown || l.logIncomplete && !l.legacyLog || view < l.firstSafeView
 }
 
-func (l *lost) replay(m *LostRecord) {
-	*l = lost{up: !m.Known, parts: !m.Whole, from: m.Barred + 1, early: l.early}
+// willJoin reports whether the replica will join the change to a view once its recovery is complete.
+func (l *diskLoss) willJoin(view uint64) bool {
+	return l.logIncomplete && !l.viewUnknown && view >= l.firstSafeView
 }
 
-// enough reports whether those that have to have answered.
-func (l *lost) enough(c *protocols.Config) bool {
-	all, whole := 0, 0
-	for _, m := range l.told {
+func (l *diskLoss) record() *LostRecord {
+	return &LostRecord{Known: !l.viewUnknown, Barred: max(l.firstSafeView, 1) - 1, Whole: !l.recovering()}
+}
+
+func (l *diskLoss) replay(m *LostRecord) {
+	*l = diskLoss{viewUnknown: !m.Known, logIncomplete: !m.Whole, firstSafeView: m.Barred + 1, legacyLog: l.legacyLog}
+}
+
+// hasQuorum reports whether n-t intact replicas, or all other replicas, have sent RECALL.
+func (l *diskLoss) hasQuorum(c *protocols.Config) bool {
+	all, intact := 0, 0
+	for _, m := range l.recalls {
 		if m != nil {
 			all++
 			if !m.Change.Forgot {
-				whole++
+				intact++
 			}
 		}
 	}
-	return whole >= c.N-c.F || all == c.N-1
+	return intact >= c.N-c.F || all == c.N-1
 }
 
-// last is the last view that an earlier life may have been in, and whether that is sure: another answer
-// might show that it was in an earlier one.
-func (l *lost) last(g *Group, n int) (view uint64, sure bool) {
+// lastPossibleView returns the highest view that an earlier incarnation may have entered. exact is false if further
+// answers could lower this bound.
+func (l *diskLoss) lastPossibleView(g *Group, n int) (view uint64, exact bool) {
 	view = g.View
-	heard := 0
-	for r, m := range l.told {
+	answered := 0
+	for r, m := range l.recalls {
 		if m != nil {
-			view = max(view, min(m.Last, g.View+uint64(n))) // a liar may say anything
+			view = max(view, min(m.Last, g.View+uint64(n))) // capped, because a Byzantine replica can report any view
 			if g.Has(protocols.NodeID(r)) {
-				heard++
+				answered++
 			}
 		}
 	}
-	if view == g.View && heard == len(g.Members) {
+	if view == g.View && answered == len(g.Members) {
 		return view, true
 	}
 	return view + 1, false
 }
 
-// lose begins the life of a replica without its disk.
-func (x *Replica) lose() {
-	x.lost, x.change, x.phase = lost{up: true, parts: true, from: x.lost.from}, nil, running
-	x.record(x.lost.record())
+// startDiskRecovery marks the disk as lost and logs that fact.
+func (x *Replica) startDiskRecovery() {
+	x.diskLoss, x.change, x.phase = diskLoss{viewUnknown: true, logIncomplete: true, firstSafeView: x.diskLoss.firstSafeView}, nil, running
+	x.logRecord(x.diskLoss.record())
 }
 
-// replayed ends the replay of the own log.
-func (x *Replica) replayed() {
-	if x.lost.early && x.lost.partly() {
-		x.lost.from, x.change, x.phase = x.view+1, nil, running
-		x.record(x.lost.record())
+// finishLegacyReplay bars the replica from its current view if an old release joined that view before recovery was
+// complete.
+func (x *Replica) finishLegacyReplay() {
+	if x.diskLoss.legacyLog && x.diskLoss.recovering() {
+		x.diskLoss.firstSafeView, x.change, x.phase = x.view+1, nil, running
+		x.logRecord(x.diskLoss.record())
 	}
-	x.lost.early = false
+	x.diskLoss.legacyLog = false
 }
 
-// untold are the replicas whose answers are missing.
-func (x *Replica) untold() (out []protocols.NodeID) {
+// missingRecalls returns the replicas that have not sent a RECALL with an intact log.
+func (x *Replica) missingRecalls() (out []protocols.NodeID) {
 	for _, r := range x.cfg.Replicas {
-		if r != x.env.Self() && (x.lost.told == nil || x.lost.told[r] == nil || x.lost.told[r].Change.Forgot) {
+		if r != x.env.Self() &&
+			(x.diskLoss.recalls == nil || x.diskLoss.recalls[r] == nil || x.diskLoss.recalls[r].Change.Forgot) {
 			out = append(out, r)
 		}
 	}
 	return out
 }
 
-// recall answers a replica that lost its disk.
-func (x *Replica) recall(to protocols.NodeID) {
-	x.serve(to, &Recall{Change: *x.withBatches(x.account(x.view + 1)), Last: max(x.view+1, x.lost.from) - 1}, x.view, x.base.Seq)
+// sendRecall sends this replica's logs to a replica that lost its disk.
+func (x *Replica) sendRecall(to protocols.NodeID) {
+	m := &Recall{
+		Change: *x.withBatches(x.buildViewChange(x.view + 1)),
+		Last:   max(x.view+1, x.diskLoss.firstSafeView) - 1,
+	}
+	x.sendBudgeted(to, m, x.view, x.log.stable.Seq)
 }
 
 // onRecall handles RECALL.
 func (x *Replica) onRecall(from protocols.NodeID, r *Recall) {
 	m := &r.Change
-	if !x.lost.partly() || m.Replica != from || m.View <= x.view {
+	if !x.diskLoss.recovering() || m.Replica != from || m.View <= x.view {
 		return
 	}
 	if m.View > x.view+1 {
-		x.ask(from)
+		x.sendStatus(from)
 		return
 	}
-	if x.lost.told == nil {
-		x.lost.told = make([]*Recall, x.cfg.N)
+	if x.diskLoss.recalls == nil {
+		x.diskLoss.recalls = make([]*Recall, x.cfg.N)
 	}
-	if old := x.lost.told[from]; old != nil && !old.Change.Forgot || !x.proper(m) {
+	if old := x.diskLoss.recalls[from]; old != nil && !old.Change.Forgot || !x.validViewChange(m) {
 		return
 	}
-	x.lost.told[from] = r
-	x.news++
-	x.regain(false)
-	x.meet(from, m.View-1)
+	x.diskLoss.recalls[from] = r
+	x.catchUp.progressCount++
+	x.continueDiskRecovery(false)
+	x.notePeerView(from, m.View-1)
 }
 
-// regain goes on when others have answered, and when something has come that they have. Those that are slow
-// to answer may spare it a view: they have until it looks around.
-func (x *Replica) regain(late bool) {
-	l := &x.lost
-	if !l.partly() || !l.enough(x.cfg) {
+// continueDiskRecovery advances the recovery after a RECALL, a batch or a state has arrived. Until the status timer
+// fires (timedOut), a passive replica waits for outstanding RECALLs, which may bar it from one view fewer.
+func (x *Replica) continueDiskRecovery(timedOut bool) {
+	l := &x.diskLoss
+	if !l.recovering() || !l.hasQuorum(x.cfg) {
 		return
 	}
-	if l.up {
-		last, sure := l.last(x.group, x.cfg.N)
-		if !sure && !late && !x.group.Has(x.env.Self()) && len(x.untold()) > 0 {
+	if l.viewUnknown {
+		last, exact := l.lastPossibleView(x.group, x.cfg.N)
+		if !exact && !timedOut && !x.group.Has(x.env.Self()) && len(x.missingRecalls()) > 0 {
 			return
 		}
-		l.up, l.from = false, max(l.from, last+1)
-		x.record(l.record())
-		x.quit()
+		l.viewUnknown, l.firstSafeView = false, max(l.firstSafeView, last+1)
+		x.logRecord(l.record())
+		x.suspectIfBarred()
 	}
-	if l.enough(x.cfg) && (!x.group.Has(x.env.Self()) || x.view >= l.from) && x.caughtUp() { // it may have quit
+	// Check the quorum again, because suspectIfBarred may have changed the view.
+	if l.hasQuorum(x.cfg) && (!x.group.Has(x.env.Self()) || x.view >= l.firstSafeView) && x.mergeRecalls() {
 		x.rejoin()
 	}
 }
 
-// quit ends a view that this replica should be active in and may not, once n-t replicas are there.
-func (x *Replica) quit() {
-	if x.group.Has(x.env.Self()) && !x.lost.up && x.view < x.lost.from && x.crowded() {
+// suspectIfBarred ends the view if this replica is in its group but may not sign, once n-t replicas have entered it.
+func (x *Replica) suspectIfBarred() {
+	if x.group.Has(x.env.Self()) && !x.diskLoss.viewUnknown && x.view < x.diskLoss.firstSafeView &&
+		x.quorumEnteredView() {
 		x.suspect("lost its disk", protocols.Nobody)
 	}
 }
 
-// crowded reports whether n-t replicas are known to have been in the present view.
-func (x *Replica) crowded() bool {
-	there := 1
-	for r, view := range x.met {
-		if view >= x.view && protocols.NodeID(r) != x.env.Self() {
-			there++
-		}
-	}
-	return there >= x.cfg.N-x.cfg.F
-}
-
-// caughtUp takes over what the answers say, and reports whether this replica has all of it.
-func (x *Replica) caughtUp() bool {
-	for _, r := range x.lost.told {
+// mergeRecalls adopts the checkpoints and logs of the RECALLs, and reports whether the replica has all their data.
+func (x *Replica) mergeRecalls() bool {
+	for _, r := range x.diskLoss.recalls {
 		if r == nil {
 			continue
 		}
 		p := &r.Change.Stable
-		if p.Seq > x.base.Seq {
+		if p.Seq > x.log.stable.Seq {
 			x.onLazyCheckpoint(p)
 		}
-		if p.Seq > x.base.Seq {
-			if !x.fetching {
+		if p.Seq > x.log.stable.Seq {
+			if !x.fetch.running {
 				x.fetchState(p)
 			}
 			return false
 		}
 	}
-	for from, r := range x.lost.told {
+	for from, r := range x.diskLoss.recalls {
 		if r == nil {
 			continue
 		}
 		for i := range r.Change.Log {
-			if r.Change.Log[i].Seq > x.reach() {
+			if r.Change.Log[i].Seq > x.highWatermark() {
 				return false
 			}
 			x.learnEntry(protocols.NodeID(from), &r.Change.Log[i])
 		}
 	}
 	if x.opt.detect {
-		x.takePrepares()
+		x.adoptPrepareLog()
 	}
-	x.proceed()
-	return len(x.missing()) == 0
+	x.advance()
+	return len(x.missingBatches()) == 0
 }
 
-// takePrepares makes the prepare log of the latest view that of this replica. What an earlier life has
-// signed is in there, so that nobody takes this one for a liar.
-func (x *Replica) takePrepares() {
+// adoptPrepareLog adopts the most recent prepare log among the RECALLs. That log contains every entry that an earlier
+// incarnation signed, so fault detection will not accuse this replica.
+func (x *Replica) adoptPrepareLog() {
 	var best *ViewChange
-	for _, r := range x.lost.told {
-		if r != nil && (best == nil || r.Change.Pre > best.Pre || r.Change.Pre == best.Pre && r.Change.lastPrepared() > best.lastPrepared()) {
+	for _, r := range x.diskLoss.recalls {
+		if r != nil && (best == nil || r.Change.Pre > best.Pre ||
+			r.Change.Pre == best.Pre && r.Change.lastPrepared() > best.lastPrepared()) {
 			best = &r.Change
 		}
 	}
-	if best == nil || best.Pre < x.pre {
+	if best == nil || best.Pre < x.log.prepareView {
 		return
 	}
-	came := make(map[protocols.Digest][]protocols.Request)
+	attached := make(map[protocols.Digest][]protocols.Request)
 	for i := range best.Batches {
-		if d, ok := received(x.env.Auth(), best.Batches[i].Requests); ok {
-			came[d] = best.Batches[i].Requests
+		if d, ok := checkedBatchDigest(x.env.Auth(), best.Batches[i].Requests); ok {
+			attached[d] = best.Batches[i].Requests
 		}
 	}
 	for i := range best.Prepares {
 		p := &best.Prepares[i]
-		if p.Seq <= x.base.Seq || p.Seq > x.reach() {
+		if p.Seq <= x.log.stable.Seq || p.Seq > x.highWatermark() {
 			continue
 		}
-		if batch := came[p.Digest]; batch != nil {
-			x.keep(p.Digest, batch, p.Seq)
+		if batch := attached[p.Digest]; batch != nil {
+			x.storeBatch(p.Digest, batch, p.Seq)
 		}
-		if s := x.open(p.Seq); !s.proposed || s.view != best.Pre || s.digest != p.Digest {
-			x.place(s, best.Pre, p.Digest, p.Signature)
+		if s := x.log.extendTo(p.Seq); !s.proposed || s.view != best.Pre || s.digest != p.Digest {
+			x.setProposal(s, best.Pre, p.Digest, p.Signature)
 		}
 	}
-	x.pre = best.Pre
+	x.log.prepareView = best.Pre
 	if best.Pre > 0 {
-		x.remember(&Origin{View: best.Pre, End: best.lastPrepared(), Confirms: best.Confirms})
+		x.storeOrigin(&Origin{View: best.Pre, End: best.lastPrepared(), Confirms: best.Confirms})
 	}
 }
 
-// lastPrepared is the last slot of the prepare log; below the checkpoint there is none.
+// lastPrepared returns the last slot of the prepare log, or the stable checkpoint's slot if that log is empty.
 func (m *ViewChange) lastPrepared() uint64 {
 	if n := len(m.Prepares); n > 0 {
 		return m.Prepares[n-1].Seq
@@ -260,26 +262,26 @@ func (*rejoined) Tag() protocols.Tag { return 0 }
 
 // rejoin makes this replica a full member again.
 func (x *Replica) rejoin() {
-	snapshot, err := x.exec.SnapshotTo(x.env, x.baseIndex)
+	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableIndex)
 	if err != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.base.Seq, Note: err.Error()})
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
 		return
 	}
 	defer snapshot.Release()
-	x.lost = lost{from: x.lost.from}
+	x.diskLoss = diskLoss{firstSafeView: x.diskLoss.firstSafeView}
 	var m *ViewChange
-	if x.view > 0 && !x.lost.bars(x.view) {
-		m = x.signedChange()
-		x.begin(m)
+	if x.view > 0 && !x.diskLoss.barredFrom(x.view) {
+		m = x.signedViewChange()
+		x.startViewChange(m)
 	}
-	x.summarize(snapshot)
+	x.writeSummary(snapshot)
 	x.env.Post(x.env.Lane(), &rejoined{})
 	if x.phase == running {
-		x.tellView()
+		x.emitView()
 	}
 	if m != nil {
-		x.showChange(m)
+		x.sendViewChange(m)
 	}
-	x.release()
-	x.news++
+	x.handleDeferred()
+	x.catchUp.progressCount++
 }

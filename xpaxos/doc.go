@@ -1,81 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package xpaxos implements XPaxos: Liu, Viotti, Cachin, Quéma, Vukolić, "XFT: Practical Fault Tolerance beyond
-// Crashes", OSDI 2016 (and its long version, arXiv, November 2016). 2t+1 replicas tolerate any combination of t
-// crashed, Byzantine or partitioned replicas, and remain safe under any number of crashes and partitions if no replica
-// is Byzantine. They do not tolerate anarchy: a Byzantine replica while no majority is correct and synchronous.
+// Package xpaxos implements XPaxos, a replication protocol for cross fault tolerance (XFT). Select it by the name
+// "xpaxos" in a scenario or cluster file, or pass the entry from [Protocol] to a host. [Options] lists its settings.
+// Set delta (Δ), the bound on message delay between correct replicas, to suit the network: with a Byzantine replica,
+// safety depends on it.
+//
+// 2t+1 replicas tolerate any combination of t crashed, Byzantine or partitioned replicas, and remain safe under any
+// number of crashes and partitions if no replica is Byzantine. They do not tolerate anarchy: a Byzantine replica while
+// no majority is correct and synchronous. Package nines computes how rare anarchy is. XPaxos cannot serve as the Backup
+// in package abstract, which needs 3t+1 replicas.
+//
+// The paper is Liu, Viotti, Cachin, Quéma, Vukolić, "XFT: Practical Fault Tolerance beyond Crashes", OSDI 2016, with
+// its long version (arXiv, November 2016).
 //
 // # Steps
 //
-// Common case, t = 1 and t >= 2 (section 4.2 of the paper):
+// Each view has a synchronous group of t+1 active replicas: a primary and t followers. The other replicas are passive.
+// The normal case (section 4.2 of the paper; for t = 1 it calls PREPARE m0 and COMMIT m1):
 //
-//	REPLICATE   the client signs a request                    client.Invoke, onReplicate
-//	PREPARE, m0 the primary orders a batch                    propose, onPrepare
-//	COMMIT, m1  followers vote; if t = 1, after executing     vote, onCommit
-//	REPLY       the primary with m1, or all active replicas   answer, client.onReply
-//	RE-SEND     active replicas sign their replies            onReSend, sign, onSigned, deliver
-//	PROBE, OFFER, WANT; not in the paper                      onProbe, offer, onOffer
-//	lazy replication, PRECHK, CHKPT, LAZYCHK                  commit, onLazy, tally, onLazyCheckpoint
-//	RECALL      after a lost disk; not in the paper           recall, onRecall, regain, rejoin
+//	REPLICATE    the client sends a signed request               client.Invoke, onReplicate
+//	PREPARE      the primary orders a batch                      propose, onPrepare
+//	COMMIT       followers vote; if t = 1, after executing       sendCommit, onCommit, advance
+//	REPLY        active replicas reply; if t = 1, the primary    sendReplies, client.onReply
+//	RE-SEND      active replicas sign their replies              onReSend, signReply, onSigned
+//	(lazy)       followers replicate to passive replicas         commit, onLazy
+//	PRECHK       active replicas compare their states            announceCheckpoint, onPreCheck
+//	CHKPT        active replicas sign the state                  countCheckpointVotes, onCheckpoint
+//	LAZYCHK      passive replicas get the proof                  onLazyCheckpoint
 //
-// View change (4.3), with what fault detection adds (4.4) in brackets:
+// The view change (section 4.3), with the additions of fault detection (section 4.4) in brackets:
 //
-//	SUSPECT     one active replica ends the view              suspect, onSuspect, follow
-//	VIEW-CHANGE all send their commit log [prepare log]       enterView, onViewChange
-//	VC-FINAL    after all n, or 2Δ and n-t                    collect, onVCFinal
-//	[VC-CONFIRM after looking for faults                      judge, confirm, onConfirm]
-//	NEW-VIEW    the selected batches are committed again      choose, onNewView, adopt, resumedAll
+//	SUSPECT      one active replica ends the view                suspect, onSuspect, advanceView
+//	VIEW-CHANGE  all send their commit log [and prepare log]     enterView, onViewChange
+//	VC-FINAL     after n VIEW-CHANGEs, or after n-t and 2Δ       trySendVCFinal, onVCFinal
+//	[VC-CONFIRM  active replicas agree on the accused            detectFaults, sendConfirm, onConfirm]
+//	NEW-VIEW     the selected batches are committed again        selectLog, onNewView, adoptNewView
 //
-// # Overload and thin links
+// The selected batches are called the view's initial log. These messages are not in the paper:
 //
-// In the paper a request that is late ends the view. A long queue then causes retransmissions, each with its own
-// signatures, and these make the queue longer. This implementation differs as follows.
+//	PROBE        a client checks whether the cluster is busy     onProbe
+//	OFFER, WANT  a follower relays a re-sent request             sendOffers, onOffer
+//	STATUS       a stalled replica requests retransmissions      onStatusTimeout, onStatus
+//	FETCH        a replica requests batches by digest            fetchBatches, onFetch
+//	FETCH-STATE  a replica requests a snapshot                   fetchState, onFetchState, onState
+//	RECALL       a replica recovers from disk loss               sendRecall, onRecall, rejoin
 //
-//   - A client sends PROBE first, and no RE-SEND while t+1 replicas see requests served in order (package probe). The
-//     body goes only to replicas that need it, and again only after they have answered a later PROBE. A primary whose
-//     queue is full answers BUSY, and the client backs off.
-//   - A follower names a re-sent request in an OFFER, and forwards it if the primary asks (WANT) or before it blames
-//     the primary. Replies are signed only if RE-SEND finds the request executed; otherwise the usual REPLY is enough.
-//   - timer_req ends the view if nothing was executed while it ran, or if a later request overtook the re-sent one.
-//     After three times as long it also ends the view unless the primary works at a real pace, and after 48 times as
-//     long in any case (onRequestTime). Time that the replica's own queues explain does not count, up to 8 timer_req.
-//   - timer_req and timer_vc stay raised after a view change while progress is slow, and grow with the delay of the
-//     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleLag).
-//   - timer_req is at least eight measured round trips to t other replicas, and the period of STATUS two (probe.Meter).
-//   - The primary keeps a batch to what its link carries in a quarter of timer_req. STATUS backs off, and its answer
-//     leaves out whatever is still queued.
+// The next sections list the decisions made where the paper is silent, or where its text and pseudocode differ.
 //
-// These rules only decide when a view ends and when a message is repeated. Safety depends on neither: it needs the wait
-// of 2Δ in a view change, which never adapts. Every wait has a bound, so a view that does not serve a correct client
-// still ends. Replicas of an older release get no PROBE, OFFER or ECHO; with them RE-SEND and forwarding do the work.
+// # Safety
 //
-// # Decisions
-//
-// Where the paper leaves a choice, or its text and pseudocode differ:
-//
-//   - Synchronous groups are used in lexicographic order and the lowest ID is the primary, so the best sites should
-//     have the lowest IDs; option primary rotates the role. With more than 2t+1 replicas, groups still have t+1
-//     members, because any n-t VIEW-CHANGEs intersect every group.
+//   - Signed messages are durable before they are sent: PREPARE, commit log entries, VIEW-CHANGE, VC-FINAL, VC-CONFIRM
+//     and NEW-VIEW.
 //   - Execution can be rolled back to the last stable checkpoint, because a batch that only some active replicas
 //     committed can be replaced. All later state is therefore reversible, and a reconfiguration takes effect at a
 //     stable checkpoint immediately after it.
 //   - Replicas certify a state (smr.Notary) once all active replicas of a view have confirmed their commits, with CHKPT
-//     or CONFIRM. Outside anarchy one of them is correct and synchronous, so every later view keeps these slots. If a block
-//     has waited for client_timeout_max (longer under congestion), an active replica ends the view.
+//     or CONFIRM. Outside anarchy one of them is correct and synchronous, so every later view keeps these slots. If a
+//     block has waited for its certificate for client_timeout_max (longer under congestion), an active replica ends the
+//     view.
 //   - A request that appears in two slots is executed once. The client table, which is replicated state, detects the
 //     duplicate.
 //   - For t = 1, COMMIT authenticates all replies of a batch with a Merkle root, whose leaves bind client, timestamp,
 //     request and reply. A client receives its Merkle path and checks that the leaf matches its request. If the primary
 //     computes different replies, it sends none and suspects the view.
-//   - A replica that gets a batch by lazy replication does not check the signatures of the clients. The digest that
-//     t+1 active replicas have signed covers them, and one of these is correct and has checked them: if all were
-//     faulty, that would be anarchy.
-//   - A passive replica buffers up to 64 MiB of entries beyond the end of its log (type ahead). It catches up under
-//     load if no more than that is committed during its state transfer. A concurrent view change may force another
-//     transfer.
-//   - Clients in one process verify a batch's COMMIT once, because the host caches valid signatures by signer and
-//     digest (auth.Known). Each client still verifies its own Merkle path.
-//   - Several slots are in flight (option pipeline). Each is signed and logged separately, and they commit in order.
+//   - A replica that gets a batch by lazy replication does not check the signatures of the clients. The digest that t+1
+//     active replicas have signed covers them, and one of these is correct and has checked them: if all were faulty,
+//     that would be anarchy.
 //   - Entries enter the commit log in slot order, so logs have no holes. A view change nevertheless fills any slot that
 //     is missing from all logs with an empty batch.
 //   - A VIEW-CHANGE carries the proof of the sender's last stable checkpoint and the digests of later batches. Batches
@@ -90,34 +80,69 @@
 //     PREPARE.
 //   - A passive replica executes an entry of a view only after establishing that the view did not replace the preceding
 //     entries.
-//   - A view whose group has a silent member ends as soon as n-t replicas have entered it. This is safe because any
-//     active replica may end its view at any time. A given replica is in more than half of all groups, and groups with
-//     low IDs come first, so with seven replicas 19 consecutive groups could otherwise time out. Type silence defines
-//     silent replicas and explains why no working group is skipped forever. A Byzantine replica that withholds only
-//     NEW-VIEW, COMMIT or PREPARE still costs one timeout for each group that includes it.
-//   - Timeouts double after a full cycle of groups without a new commit, not after each view, because t faulty replicas
-//     can make nearly all groups fail.
-//   - The paper has no heartbeat. Replicas request missing data with STATUS: active replicas only when they stall,
-//     passive replicas periodically. The crash of an active replica is detected when a client times out.
-//     A PROBE that finds no progress makes each replica ping the others (type pings). If an active replica does not
-//     answer within 2Δ, timer_req counts from the last progress, and the groups that include it are skipped at once.
-//   - A new view repeats REPLY only for its last slots and for re-sent requests.
 //   - A replica that lost its disk is Byzantine in the model. It detects the loss and signs nothing until n-t other
 //     replicas in its view have reported their commit logs and it has fetched their contents. It is then a full member
 //     again, with or without load, except in views that an earlier incarnation may have entered: if it is active in
-//     such a view, it ends the view. Type lost explains why it neither contradicts an earlier incarnation nor loses a
-//     commit. If more than t replicas lose their disks before the first has recovered, the cluster continues without
+//     such a view, it ends the view. Type diskLoss explains why it neither contradicts an earlier incarnation nor loses
+//     a commit. If more than t replicas lose their disks before the first has recovered, the cluster continues without
 //     the data that only they held.
-//   - If n-t replicas have entered a view, but it cannot start because one of them cannot contribute, an active replica
-//     ends the view after timer_vc.
-//   - Signed messages are durable before they are sent: PREPARE, commit log entries, VIEW-CHANGE, VC-FINAL, VC-CONFIRM
-//     and NEW-VIEW.
 //   - Fault detection compares a replica's prepare log with its signatures in the commit logs of other replicas, active
 //     or passive. It also accuses a replica that signs two VIEW-CHANGEs for one view. The only penalty is that the
 //     accused replica's messages are excluded from one view change. A replica that confirmed a view keeps the view's
-//     initial messages even if the view never starts, because the primary may claim that it did. Uncommitted batches
-//     are included in the VIEW-CHANGE, because the sender may hold the only copy.
+//     VC-FINALs even if the view never starts, because the primary may claim that it did. Uncommitted batches are
+//     included in the VIEW-CHANGE, because the sender may hold the only copy.
 //
-// XPaxos cannot serve as the Backup in package abstract, which needs 3t+1 replicas. Package nines computes how rare
-// anarchy is.
+// # Liveness
+//
+//   - A view whose group has an absent member ends as soon as n-t replicas have entered it. This is safe because any
+//     active replica may end its view at any time. A given replica is in more than half of all groups, and groups with
+//     low IDs come first, so with seven replicas 19 consecutive groups could otherwise time out. Type failureDetector
+//     defines absent replicas and explains why no working group is skipped forever. A Byzantine replica that withholds
+//     only NEW-VIEW, COMMIT or PREPARE still costs one timeout for each group that includes it.
+//   - If n-t replicas have entered a view, but it cannot start because one of them cannot contribute, an active replica
+//     ends the view after timer_vc.
+//   - Timeouts double after a full cycle of groups without a new commit, not after each view, because t faulty replicas
+//     can make nearly all groups fail.
+//   - The paper has no heartbeat. Replicas request missing data with STATUS: active replicas only when they stall,
+//     passive replicas periodically. The crash of an active replica is detected when a client times out. A PROBE that
+//     finds no progress makes each replica ping the others (type pings). If an active replica does not answer within
+//     2Δ, timer_req counts from the last progress, and the groups that include it are skipped at once.
+//   - A passive replica buffers up to 64 MiB of entries beyond the end of its log (type lazyBuffer). It catches up
+//     under load if no more than that is committed during its state transfer. A concurrent view change may force
+//     another transfer.
+//
+// # Tuning
+//
+//   - Synchronous groups are used in lexicographic order and the lowest ID is the primary, so the best sites should
+//     have the lowest IDs; option primary rotates the role. With more than 2t+1 replicas, groups still have t+1
+//     members, because any n-t VIEW-CHANGEs intersect every group.
+//   - Several slots are in flight (option pipeline). Each is signed and logged separately, and they commit in order.
+//   - Clients in one process verify a batch's COMMIT once, because the host caches valid signatures by signer and
+//     digest (auth.Known). Each client still verifies its own Merkle path.
+//   - A new view repeats REPLY only for its last slots and for re-sent requests.
+//
+// # Overload and slow links
+//
+// In the paper any late request ends the view. A long queue then causes retransmissions, whose signatures make the
+// queue longer still. This implementation differs as follows.
+//
+//   - A client sends PROBE first, and no RE-SEND while t+1 replicas see requests served in order (package probe). The
+//     body goes only to replicas that need it, and again only after they have answered a later PROBE. A primary whose
+//     queue is full answers BUSY, and the client backs off.
+//   - A follower sends the key of a re-sent request in an OFFER, and forwards the body if the primary asks (WANT) or
+//     before it suspects the primary. Replies are signed only if RE-SEND finds the request executed; otherwise the
+//     usual REPLY is enough.
+//   - timer_req ends the view if nothing was executed while it ran, or if a later request overtook the re-sent one.
+//     After three times as long it also ends the view if the primary is slow, and after 48 times as long in any case
+//     (onRequestTimeout). Time that the replica's own queues explain does not count, up to 8 timer_req.
+//   - timer_req and timer_vc stay raised after a view change while progress is slow, and grow with the delay of the
+//     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleLag).
+//   - timer_req is at least eight measured round trips to t other replicas, and the period of STATUS at least two
+//     (probe.Meter).
+//   - The primary limits a batch to the bytes that its link carries in a quarter of timer_req. STATUS backs off, and
+//     its answer omits messages that are still queued.
+//
+// These rules only decide when a view ends and when a message is repeated. Safety depends on neither: it needs the wait
+// of 2Δ in a view change, which never adapts. Every wait has a bound, so a view that does not serve a correct client
+// still ends. Replicas of an older release get no PROBE, OFFER or ECHO, and rely on RE-SEND and forwarding instead.
 package xpaxos

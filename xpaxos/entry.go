@@ -11,22 +11,35 @@ import (
 
 // options are the resolved options.
 type options struct {
-	delta, request, change, most, resend, client, clientMost, batchDelay time.Duration
-	batchMax, batchBytes, pendingMax                                     int
-	pipeline, interval, window, saveEvery                                uint64
-	rotate, log, detect                                                  bool
+	delta, requestTimeout, viewChangeTimeout, maxTimeout time.Duration
+	clientTimeout, maxClientTimeout                      time.Duration
+	resendInterval, batchDelay                           time.Duration
+	batchMax, batchBytes, pendingMax                     int
+	pipeline, checkpointInterval, window, snapshotEvery  uint64
+	rotate, log, detect                                  bool
 }
 
 func newOptions(o protocols.Options) options {
 	x := options{
-		delta: o.Duration("delta"), request: o.Duration("request_timeout"), change: o.Duration("view_change_timeout"), most: o.Duration("view_change_timeout_max"),
-		resend: o.Duration("resend"), client: o.Duration("client_timeout"), batchDelay: o.Duration("batch_delay"),
-		batchMax: o.Int("batch_max"), batchBytes: o.Int("batch_bytes"), pendingMax: o.Int("pending_max"),
-		pipeline: uint64(o.Int("pipeline")), interval: uint64(o.Int("checkpoint")), saveEvery: uint64(o.Int("snapshot_every")),
-		rotate: o.Choice("primary") == "rotating", log: o.Bool("log"), detect: o.Bool("detect"),
+		delta:              o.Duration("delta"),
+		requestTimeout:     o.Duration("request_timeout"),
+		viewChangeTimeout:  o.Duration("view_change_timeout"),
+		maxTimeout:         o.Duration("view_change_timeout_max"),
+		resendInterval:     o.Duration("resend"),
+		clientTimeout:      o.Duration("client_timeout"),
+		batchDelay:         o.Duration("batch_delay"),
+		batchMax:           o.Int("batch_max"),
+		batchBytes:         o.Int("batch_bytes"),
+		pendingMax:         o.Int("pending_max"),
+		pipeline:           uint64(o.Int("pipeline")),
+		checkpointInterval: uint64(o.Int("checkpoint")),
+		snapshotEvery:      uint64(o.Int("snapshot_every")),
+		rotate:             o.Choice("primary") == "rotating",
+		log:                o.Bool("log"),
+		detect:             o.Bool("detect"),
 	}
-	x.clientMost = max(x.client, o.Duration("client_timeout_max"))
-	x.window = min(x.interval*uint64(o.Int("windows")), MaxWindow)
+	x.maxClientTimeout = max(x.clientTimeout, o.Duration("client_timeout_max"))
+	x.window = min(x.checkpointInterval*uint64(o.Int("windows")), MaxWindow)
 	return x
 }
 
@@ -58,7 +71,8 @@ func Options() []protocols.Option {
 // Protocol registers XPaxos.
 func Protocol() protocols.Entry {
 	return protocols.Entry{
-		Name: "xpaxos", Doc: "cross-fault tolerance (XFT): 2t+1 replicas tolerate Byzantine faults while a majority is correct and synchronous",
+		Name:       "xpaxos",
+		Doc:        "cross-fault tolerance (XFT): 2t+1 replicas tolerate Byzantine faults while a majority is correct and synchronous",
 		Paper:      "Liu, Viotti, Cachin, Quéma, Vukolić: XFT: Practical Fault Tolerance beyond Crashes, OSDI 2016",
 		Replicas:   func(f int) int { return 2*f + 1 },
 		FaultModel: protocols.CrossFault, Finality: protocols.Speculative, Complete: true,

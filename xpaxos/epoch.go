@@ -7,69 +7,78 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// The members of a cluster change between epochs (package epoch). The request that ends one may be taken back like any other down to the last stable
-// checkpoint. So every replica takes a checkpoint right behind it, executes nothing more, and the epoch has ended when that is stable: then all active replicas of
-// a view have signed it. The state says that it is the last one, so whoever gets it from others knows that, too.
+// epochState tracks reconfiguration, which changes the cluster's members between epochs (package epoch).
+//
+// Invariant: an epoch ends only at a stable checkpoint, because until then its last request can be rolled back like any
+// other. Every replica therefore takes a checkpoint right after that request and stops executing. The end of the epoch
+// is part of the state, so a replica that fetches the state also detects it.
+type epochState struct {
+	changes      *smr.Changes     // nil if reconfiguration is disabled
+	initialState protocols.Digest // the digest of the state at slot 0; zero for the genesis state
+	ended        bool
+}
 
-// Follow sets the changes of the members, before Start.
-func (x *Replica) Follow(c *smr.Changes) { x.changes = c }
+// Follow enables reconfiguration through the given callbacks. It must be called before Start.
+func (x *Replica) Follow(c *smr.Changes) { x.epoch.changes = c }
 
-// Close lets go of the states that this replica keeps.
+// Close releases the snapshots that this replica holds.
 func (x *Replica) Close() {
-	x.fetchedState()
-	x.snapshot.Release()
-	x.snapshot = nil
+	x.fetch.stop()
+	x.served.snapshot.Release()
+	x.served.snapshot = nil
 	x.notary.Close()
 }
 
-// ended ends the work of this replica if the last stable checkpoint is behind the request that does so.
-func (x *Replica) ended() {
-	if x.over || !x.exec.Ended() || x.executed != x.base.Seq {
+// tryEndEpoch ends the epoch once the stable checkpoint covers the reconfiguration request.
+func (x *Replica) tryEndEpoch() {
+	if x.epoch.ended || !x.exec.Ended() || x.log.executed != x.log.stable.Seq {
 		return
 	}
-	x.over = true
+	x.epoch.ended = true
 	x.notary.EndEpoch()
 	late := func(r *protocols.Request) bool {
-		x.changes.Late(r.Client)
+		x.epoch.changes.Late(r.Client)
 		return true
 	}
-	x.pending.Each(late)
-	for _, c := range x.resent.order {
-		x.changes.Late(c)
+	x.normal.pending.Each(late)
+	for _, c := range x.resends.order {
+		x.epoch.changes.Late(c)
 	}
 }
 
-// tooLate reports whether a request has to wait for the next epoch.
-func (x *Replica) tooLate(r *protocols.Request) bool {
+// deferToNextEpoch reports whether a request has to wait for the next epoch, and if so passes its client to
+// Changes.Late.
+func (x *Replica) deferToNextEpoch(r *protocols.Request) bool {
 	if !x.exec.Ended() {
 		return false
 	}
 	if _, _, done := x.exec.Lookup(r.Key()); done {
 		return false
 	}
-	x.changes.Late(r.Client)
+	x.epoch.changes.Late(r.Client)
 	return true
 }
 
-// awaits reports whether this replica has no state yet, not even that of slot 0. It takes part, and executes nothing.
-func (x *Replica) awaits() bool { return x.changes != nil && x.changes.Missing != nil }
+// awaitsState reports whether the replica still lacks the epoch's initial state. Until that arrives, the replica takes
+// part in the protocol but executes no requests.
+func (e *epochState) awaitsState() bool { return e.changes != nil && e.changes.Missing != nil }
 
-// fetchFirst asks for the state that the epoch begins with. A later one will do as well.
-func (x *Replica) fetchFirst() {
-	m := x.changes.Missing
-	x.aims, x.fetching = append(x.aims, Proof{Digest: m.State}), true
-	x.transfer.Fetch(0, m.State, m.Holders)
+// fetchInitialState requests the epoch's initial state. The state at a later checkpoint is accepted too.
+func (x *Replica) fetchInitialState() {
+	m := x.epoch.changes.Missing
+	x.fetch.targets, x.fetch.running = append(x.fetch.targets, Proof{Digest: m.State}), true
+	x.fetch.transfer.Fetch(0, m.State, m.Holders)
 }
 
-// begins goes on from the state that the epoch begins with.
-func (x *Replica) begins(state *smr.State, digest protocols.Digest) error {
+// restoreInitialState installs the epoch's initial state.
+func (x *Replica) restoreInitialState(state *smr.State, digest protocols.Digest) error {
 	if err := x.notary.Restore(state, digest); err != nil {
 		return err
 	}
-	x.changes.Missing = nil
-	x.first, x.baseIndex = digest, x.exec.Executed()
+	x.epoch.changes.Missing = nil
+	x.epoch.initialState, x.log.stableIndex = digest, x.exec.Executed()
 	_, root := x.exec.Digest()
-	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.baseIndex, Digest: digest})
-	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.baseIndex, Digest: root, Root: true})
+	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.log.stableIndex, Digest: digest})
+	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.log.stableIndex, Digest: root, Root: true})
 	return nil
 }

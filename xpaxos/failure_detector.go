@@ -8,88 +8,92 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// silence is what a replica knows of replicas that send nothing. Half of all groups and more have a given
-// member: if each of them had to be tried until its time is over, one crashed replica could keep a large
-// cluster from work for a long time.
+// failureDetector identifies absent replicas, so that view changes can skip their groups. Each replica is in more than
+// half of all groups. If all of these had to time out, one crash could stall a large cluster for a long time.
 //
-// Any active replica may end its view, so safety does not depend on which replicas are taken for absent.
-// Progress does: a group of correct replicas that hear each other in time must not be skipped for ever. A
-// replica that leaves a view tells everybody, and so does each correct replica that hears of it, within 2Δ;
-// and it sends VC-FINAL, whatever faulty ones do. Once the network is in time, no such replica is taken for absent by
-// another one. What was believed before is forgotten when all groups have had their turn, and the next
-// turn allows twice the time. If more than t seem to be absent, the network is slow: then nothing is passed by.
-type silence struct {
-	spoken []uint64 // by replica: the latest view that it has spoken of
-	since  uint64   // replicas that have not spoken of this view or a later one are silent; 0 is none
-	// idle are the latest views that could not begin for want of a replica's VC-FINAL, though it was heard; 0 is
-	// none.
-	idle []uint64
-	// until is for how long that counts: for views that follow each other within 2Δ. Later on an absent replica may
-	// be back, and would have had no reason to speak.
-	until protocols.Time
+// Safety does not depend on the detector, because any active replica may end its view at any time.
+//
+// Liveness requires that a group of correct and synchronous replicas is not skipped forever. A replica that leaves a
+// view broadcasts the SUSPECT, and every correct replica forwards it, so all of them send a message within 2Δ. They
+// also send VC-FINAL regardless of faulty replicas. After GST they therefore never consider each other absent. Older
+// suspicions expire after one cycle through all groups, and the next cycle doubles the timeouts. If more than t
+// replicas appear absent, the network is assumed to be slow and no group is skipped.
+type failureDetector struct {
+	latestView   []uint64 // per replica: the highest view that its messages have referred to
+	requiredView uint64   // a replica whose latestView is lower than this is absent; 0 if unset
+	// missedFinal holds, per replica, the latest view that timed out waiting for its VC-FINAL, or 0.
+	missedFinal []uint64
+	// expiresAt is when all suspicions expire. They carry over only between views that follow each other within 2Δ.
+	// After a longer gap an absent replica may have recovered without having had a reason to send a message.
+	expiresAt protocols.Time
 }
 
-func newSilence(n int) silence { return silence{spoken: make([]uint64, n), idle: make([]uint64, n)} }
+func newFailureDetector(n int) failureDetector {
+	return failureDetector{latestView: make([]uint64, n), missedFinal: make([]uint64, n)}
+}
 
-// speaks notes that a replica knows of a view.
-func (l *silence) speaks(who protocols.NodeID, view uint64) {
-	if who.IsReplica() && int(who) < len(l.spoken) {
-		l.spoken[who] = max(l.spoken[who], view)
+// noteView records that a message from a replica referred to a view.
+func (l *failureDetector) noteView(peer protocols.NodeID, view uint64) {
+	if peer.IsReplica() && int(peer) < len(l.latestView) {
+		l.latestView[peer] = max(l.latestView[peer], view)
 	}
 }
 
-// enters begins a view.
-func (l *silence) enters(now protocols.Time, delta time.Duration) {
-	if now > l.until {
-		l.since = 0
-		clear(l.idle)
+// onEnterView clears expired suspicions, and keeps the others for another 2Δ.
+func (l *failureDetector) onEnterView(now protocols.Time, delta time.Duration) {
+	if now > l.expiresAt {
+		l.requiredView = 0
+		clear(l.missedFinal)
 	}
-	l.until = now.Add(2 * delta)
+	l.expiresAt = now.Add(2 * delta)
 }
 
-// absent reports whether a view of a period of so many groups would wait for a replica in vain.
-func (l *silence) absent(who protocols.NodeID, view, period uint64) bool {
-	return l.spoken[who] < l.since && view-l.since < period || l.idle[who] > 0 && view-l.idle[who] < period
+// absent reports whether a replica is considered absent in a view. period is the number of groups.
+func (l *failureDetector) absent(peer protocols.NodeID, view, period uint64) bool {
+	return l.latestView[peer] < l.requiredView && view-l.requiredView < period ||
+		l.missedFinal[peer] > 0 && view-l.missedFinal[peer] < period
 }
 
-// onSilenceTime ends the time in which everybody should have spoken of the present view, unless that has grown.
-func (x *Replica) onSilenceTime() {
-	if left := x.silenceTimeout() - x.env.Now().Sub(x.enteredAt); left > 0 {
+// onSilenceTimeout marks as absent the replicas that have sent no message for the current view. If silenceTimeout has
+// not elapsed yet, it waits for the remainder first.
+func (x *Replica) onSilenceTimeout() {
+	if left := x.silenceTimeout() - x.env.Now().Sub(x.timing.netTimerStart); left > 0 {
 		x.env.SetTimer(left, timerSilence, x.view)
 		return
 	}
-	x.silence.since, x.silence.until = x.view, x.env.Now().Add(2*x.opt.delta)
-	x.avoid()
+	x.detector.requiredView, x.detector.expiresAt = x.view, x.env.Now().Add(2*x.opt.delta)
+	x.suspectIfMemberAbsent()
 }
 
-// waited notes whose VC-FINAL the present view has waited for in vain.
-func (x *Replica) waited() {
-	if c := x.change; c != nil && c.final != nil && x.phase == changing {
-		x.silence.until = x.env.Now().Add(2 * x.opt.delta)
+// noteMissingFinals records the active replicas whose VC-FINAL did not arrive before timer_vc expired.
+func (x *Replica) noteMissingFinals() {
+	if c := x.change; c != nil && c.ownFinal != nil && x.phase == changingView {
+		x.detector.expiresAt = x.env.Now().Add(2 * x.opt.delta)
 		for i, f := range c.finals {
 			if f == nil {
-				x.silence.idle[x.group.Members[i]] = x.view
+				x.detector.missedFinal[x.group.Members[i]] = x.view
 			}
 		}
 	}
 }
 
-// avoid ends a view that cannot begin because an active replica is absent. Others may rely on it that n-t
-// replicas have been in a view before it ends; see lost.
-func (x *Replica) avoid() {
-	if x.phase != changing || !x.active() || !x.crowded() {
+// suspectIfMemberAbsent ends a view that cannot start because an active replica is absent. It waits until n-t replicas
+// have entered the view, because recovery from disk loss relies on that; see diskLoss.
+func (x *Replica) suspectIfMemberAbsent() {
+	if x.phase != changingView || !x.active() || !x.quorumEnteredView() {
 		return
 	}
 	absent := func(r protocols.NodeID) bool {
-		return x.silence.absent(r, x.view, x.groups.Period()) || x.unresponsive(r)
+		return x.detector.absent(r, x.view, x.groups.Period()) || x.unresponsive(r)
 	}
-	if x.lacksMember(absent) {
+	if x.hasAbsentMember(absent) {
 		x.suspect("an active replica is absent", protocols.Nobody)
 	}
 }
 
-// lacksMember reports whether another active replica is absent. If more than t replicas are, the network is the cause.
-func (x *Replica) lacksMember(absent func(protocols.NodeID) bool) bool {
+// hasAbsentMember reports whether another active replica is absent. It returns false if more than t replicas are
+// absent, which indicates a slow network.
+func (x *Replica) hasAbsentMember(absent func(protocols.NodeID) bool) bool {
 	count, member := 0, false
 	for _, r := range x.cfg.Replicas {
 		if r != x.env.Self() && absent(r) {

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// only lets messages of some types through.
-func only(tags ...protocols.Tag) hook {
+// sendOnly returns a hook that drops all messages except those with the given tags.
+func sendOnly(tags ...protocols.Tag) hook {
 	return func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if slices.Contains(tags, m.Tag()) {
 			return m
@@ -24,95 +24,98 @@ func only(tags ...protocols.Tag) hook {
 	}
 }
 
-// The first replica is in more than half of all groups, and those come first. If it is down or says nothing,
-// the first group without it begins after 2Δ and a few messages for each
-// group in between. If it withholds VC-FINAL only, which the active replicas of the view notice, the first group waits for
-// timer_vc, and so does the one with none of their number.
-func TestGroupsOfAnAbsentReplica(t *testing.T) {
+// Replica 0 is in more than half of all groups, and those groups come first. If it is crashed or silent, the first
+// group without it starts after 2Δ plus a few message delays per skipped group. If it withholds only VC-FINAL, just the
+// active replicas notice. Two groups then wait for timer_vc: the first group, and the one that shares no other member
+// with it.
+func TestGroupsWithAnAbsentReplicaAreSkipped(t *testing.T) {
 	const change = 7 * delta
 	for f := 1; f <= 4; f++ {
-		with := int(binomial(2*f, f)) // groups that it is in
+		with := int(binomial(2*f, f)) // the number of groups that contain replica 0
 		for _, c := range []struct {
 			name   string
-			liars  actors
+			liars  adversaries
 			faults []netsim.Fault
 			outage time.Duration
 		}{
-			{"crashed", nil, []netsim.Fault{crash(50*hop, 0, 0)}, crashDetection + 2*delta},
-			{"silent", actors{0: only()}, nil, crashDetection + 2*delta},
-			{"answers only pings", actors{0: only(probe.TagEcho)}, nil, detection + 2*delta + 2*delta},
-			{"without VC-FINAL", actors{0: only(TagViewChange, TagStatus, probe.TagEcho)}, nil, detection + time.Duration(min(f, 2))*change},
+			{"crashed", nil, []netsim.Fault{crash(50*hop, 0, 0)}, crashDetectionTime + 2*delta},
+			{"silent", adversaries{0: sendOnly()}, nil, crashDetectionTime + 2*delta},
+			{"answers only pings", adversaries{0: sendOnly(probe.TagEcho)}, nil, detectionTime + 2*delta + 2*delta},
+			{"without VC-FINAL", adversaries{0: sendOnly(TagViewChange, TagStatus, probe.TagEcho)}, nil, detectionTime + time.Duration(min(f, 2))*change},
 		} {
-			w := play(t, setup{F: f, Clients: 1, PerClient: 100, Liars: c.liars, Options: map[string]int64{"view_change_timeout": int64(change)}}, c.faults...)
+			w := newWorld(t,
+				setup{F: f, Clients: 1, PerClient: 100, Liars: c.liars, Options: map[string]int64{"view_change_timeout": int64(change)}},
+				c.faults...)
 			w.finish(t, time.Minute)
 			require.Equal(t, uint64(with), slices.Max(w.views[1]), "f = %d, %s", f, c.name)
-			gap := w.outages(patience)
+			gap := w.outages(testTimeout)
 			require.Len(t, gap, 1)
 			require.InDelta(t, c.outage, gap[0], float64(time.Duration(3*with+20)*hop), "f = %d, %s", f, c.name)
 		}
 	}
 }
 
-// Of the groups with t replicas that are down, only one has none of them, and it may be the last of all.
-func TestLastGroup(t *testing.T) {
+// With t crashed replicas only one group works, and here it is the last group of the cycle.
+func TestViewChangeSkipsToTheLastGroup(t *testing.T) {
 	for f := 1; f <= 4; f++ {
 		last := int(binomial(2*f+1, f+1)) - 1
-		w := play(t, setup{F: f, Clients: 1, PerClient: 100}, crash(50*hop, 0, protocols.Replicas(f)...))
+		w := newWorld(t, setup{F: f, Clients: 1, PerClient: 100}, crash(50*hop, 0, protocols.Replicas(f)...))
 		w.finish(t, time.Minute)
-		require.Contains(t, w.begun, uint64(last))
-		gap := w.outages(patience)
+		require.Contains(t, w.viewStarted, uint64(last))
+		gap := w.outages(testTimeout)
 		require.Len(t, gap, 1)
-		require.InDelta(t, crashDetection+2*delta, gap[0], float64(time.Duration(3*last+20)*hop), "f = %d", f)
+		require.InDelta(t, crashDetectionTime+2*delta, gap[0], float64(time.Duration(3*last+20)*hop), "f = %d", f)
 	}
 }
 
-// A replica that comes back is no longer absent. s0 is away while t = 2 finds a group without it; then s1 and s2
-// crash, and only a group with s0 is left, which comes before all others.
-func TestAbsentReplicaThatComesBack(t *testing.T) {
-	w := play(t, setup{F: 2, Plan: []shift{{Ops: 50}, {Begin: 10 * time.Second, Ops: 50}}},
+// With t = 2, s0 is down while the cluster finds a group without it. Then s0 restarts and s1 and s2 crash. The only
+// working group includes s0 and is reached in the next cycle.
+func TestRestartedReplicaIsNoLongerAbsent(t *testing.T) {
+	w := newWorld(t, setup{F: 2, Plan: []clientPlan{{Ops: 50}, {Begin: 10 * time.Second, Ops: 50}}},
 		crash(50*hop, 5*time.Second, 0), crash(9*time.Second, 0, 1, 2))
 	w.Run(t, 9*time.Second)
-	require.Contains(t, w.begun, uint64(6))
+	require.Contains(t, w.viewStarted, uint64(6))
 	w.finish(t, time.Minute)
-	require.Contains(t, w.begun, uint64(10+5), "the group of s0, s3 and s4")
-	require.Less(t, w.begun[15], protocols.Time(13*time.Second), "eight groups before it have no time of their own")
+	require.Contains(t, w.viewStarted, uint64(10+5), "the group of s0, s3 and s4")
+	require.Less(t, w.viewStarted[15], protocols.Time(13*time.Second),
+		"the eight preceding groups are skipped without a timeout")
 }
 
-// Where links are slower than Δ, replicas take each other for absent without reason. That must not keep them from
-// work: each hears two others in time here, so that no group of three is without such a link.
-func TestNobodyHearsAGroup(t *testing.T) {
+// Links slower than Δ make replicas wrongly consider each other absent, which must not prevent progress. Here each
+// replica has timely links to only two others, so every group of three contains a slow link.
+func TestProgressDespiteASlowLinkInEveryGroup(t *testing.T) {
 	var faults []netsim.Fault
 	for i := range protocols.NodeID(5) {
 		for _, far := range (nodes{(i + 2) % 5, (i + 3) % 5}) {
-			faults = append(faults, slow(3*delta/2, nodes{i}, nodes{far}))
+			faults = append(faults, delayLinks(3*delta/2, nodes{i}, nodes{far}))
 		}
 	}
-	w := play(t, setup{F: 2, Clients: 1, PerClient: 20, Options: map[string]int64{"client_timeout": int64(10 * delta), "request_timeout": int64(10 * delta)}},
+	w := newWorld(t, setup{F: 2, Clients: 1, PerClient: 20, Options: map[string]int64{"client_timeout": int64(10 * delta), "request_timeout": int64(10 * delta)}},
 		append(faults, crash(20*hop, 500*hop, 0))...)
 	w.finish(t, 5*time.Minute)
 }
 
-// What was believed of a replica is forgotten after a period of groups.
-func TestBeliefsEnd(t *testing.T) {
+// Suspicions expire after one cycle of groups, or after a view that lasted longer than 2Δ.
+func TestFailureDetectorSuspicionsExpire(t *testing.T) {
 	const period = 10
-	l := newSilence(3)
-	l.enters(100, 50)
+	l := newFailureDetector(3)
+	l.onEnterView(100, 50)
 	require.False(t, l.absent(1, 0, period))
-	l.since = 4
-	l.speaks(2, 4)
-	l.speaks(protocols.FirstClient, 9)
+	l.requiredView = 4
+	l.noteView(2, 4)
+	l.noteView(protocols.FirstClient, 9)
 	require.True(t, l.absent(1, 13, period))
 	require.False(t, l.absent(1, 14, period))
 	require.False(t, l.absent(2, 4, period))
-	l.speaks(1, 5)
+	l.noteView(1, 5)
 	require.False(t, l.absent(1, 5, period))
-	l.idle[1] = 5
-	require.True(t, l.absent(1, 14, period), "whatever it says")
+	l.missedFinal[1] = 5
+	require.True(t, l.absent(1, 14, period), "other messages do not excuse a missing VC-FINAL")
 	require.False(t, l.absent(1, 15, period))
-	l.since = 15
-	l.enters(200, 50)
+	l.requiredView = 15
+	l.onEnterView(200, 50)
 	require.True(t, l.absent(2, 15, period))
-	l.enters(301, 50)
-	require.False(t, l.absent(2, 15, period), "the last view went well for a while")
+	l.onEnterView(301, 50)
+	require.False(t, l.absent(2, 15, period), "the previous view lasted longer than 2Δ")
 	require.False(t, l.absent(1, 14, period))
 }

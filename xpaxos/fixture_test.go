@@ -18,8 +18,8 @@ import (
 // The fixture runs one replica and crafts the messages of all other nodes. With three replicas the synchronous groups
 // of views 0, 1 and 2 are {0, 1}, {0, 2} and {1, 2}; with five they are {0, 1, 2}, {0, 1, 3} and {0, 1, 4}.
 
-// fixtureReach is the highest slot that a replica stores before its first checkpoint, which is at slot 2.
-const fixtureReach = 8
+// fixtureHighWatermark is the highest slot that a replica stores before its first checkpoint, which is at slot 2.
+const fixtureHighWatermark = 8
 
 var (
 	fixtureRing  = auth.NewModelled(1, 1)
@@ -69,7 +69,7 @@ func withDetection(x *Replica) { x.opt.detect = true }
 // boot replaces the replica with a new incarnation.
 func (f *fixture) boot(b protocols.Boot) *fixture {
 	x := NewReplica(f.x.cfg)
-	x.opt, x.changes = f.x.opt, f.x.changes
+	x.opt, x.epoch.changes = f.x.opt, f.x.epoch.changes
 	f.x, f.Timers = x, nil
 	x.Start(f.Env(""), b)
 	return f
@@ -86,13 +86,14 @@ func (f *fixture) receive(from protocols.NodeID, messages ...protocols.WireMessa
 
 // reacts delivers a message and reports whether the replica sent, logged or stored anything.
 func (f *fixture) reacts(from protocols.NodeID, m protocols.WireMessage) bool {
-	records, news, sizes := len(f.Records), f.x.news, f.x.Bounds(nil)
+	records, progress, sizes := len(f.Records), f.x.catchUp.progressCount, f.x.Bounds(nil)
 	f.receive(from, m)
-	return len(f.Sends) > 0 || len(f.Records) != records || f.x.news != news || !slices.Equal(sizes, f.x.Bounds(nil))
+	return len(f.Sends) > 0 || len(f.Records) != records || f.x.catchUp.progressCount != progress ||
+		!slices.Equal(sizes, f.x.Bounds(nil))
 }
 
-// enter ends all views before the given view.
-func (f *fixture) enter(view uint64) *fixture {
+// enterView ends all views before the given view.
+func (f *fixture) enterView(view uint64) *fixture {
 	for v := f.x.view; v < view; v++ {
 		f.receive(c0, suspectOf(f.x.groups.At(v).Primary, v))
 	}
@@ -127,7 +128,10 @@ func sentOnce[M protocols.WireMessage](f *fixture) M {
 type messageCases map[string]protocols.WireMessage
 
 // requireIgnored requires that a replica ignores each invalid message, and still accepts the valid message afterwards.
-func requireIgnored(t *testing.T, start func(*testing.T) *fixture, from protocols.NodeID, valid protocols.WireMessage, invalid messageCases) {
+func requireIgnored(
+	t *testing.T, start func(*testing.T) *fixture, from protocols.NodeID, valid protocols.WireMessage,
+	invalid messageCases,
+) {
 	for name, m := range invalid {
 		t.Run(name, func(t *testing.T) {
 			f := start(t)
@@ -155,9 +159,9 @@ func signAs[M protocols.WireMessage](id protocols.NodeID, m M, edits ...func(M))
 	case *Confirm:
 		m.Signature = a.Sign(TagConfirm, m.digest(a))
 	case *Checkpoint:
-		m.Signature = a.Sign(TagCheckpoint, checked(a, m.View, m.Seq, m.Digest))
+		m.Signature = a.Sign(TagCheckpoint, checkpointDigest(a, m.View, m.Seq, m.Digest))
 	case protocols.WireMessage:
-		resigned(scripted.NewHost(fixtureRing.Keys(id), fixtureTable, 0).Env(""), m)
+		signAgain(scripted.NewHost(fixtureRing.Keys(id), fixtureTable, 0).Env(""), m)
 	}
 	return m
 }
@@ -191,7 +195,7 @@ func suspectOf(id protocols.NodeID, view uint64) *Suspect {
 func entryOf(view, seq uint64, d protocols.Digest, signers ...protocols.NodeID) Entry {
 	a := authOf(signers[0])
 	e := Entry{View: view, Seq: seq, Digest: d, Signers: signers}
-	e.Signatures = [][]byte{a.Sign(TagPrepare, proposed(a, view, seq, d))}
+	e.Signatures = [][]byte{a.Sign(TagPrepare, prepareDigest(a, view, seq, d))}
 	for _, id := range signers[1:] {
 		e.Signatures = append(e.Signatures, signAs(id, &Commit{View: view, Seq: seq, Digest: d}).Signature)
 	}
@@ -214,11 +218,11 @@ func proofOf(seq uint64, state protocols.Digest) *LazyCheckpoint {
 	return &LazyCheckpoint{Proof: p}
 }
 
-func changeOf(id protocols.NodeID, view uint64, log ...Entry) *ViewChange {
+func viewChangeOf(id protocols.NodeID, view uint64, log ...Entry) *ViewChange {
 	return signAs(id, &ViewChange{View: view, Replica: id, Log: log})
 }
 
-func finalOf(id protocols.NodeID, view uint64, set ...*ViewChange) *VCFinal {
+func vcFinalOf(id protocols.NodeID, view uint64, set ...*ViewChange) *VCFinal {
 	m := &VCFinal{View: view, Replica: id}
 	for _, c := range set {
 		m.Set = append(m.Set, *c)
@@ -254,6 +258,6 @@ func (f *fixture) stabilize() *fixture {
 	if !f.x.active() {
 		f.receive(0, proofOf(2, state))
 	}
-	require.EqualValues(f.t, 2, f.x.base.Seq)
+	require.EqualValues(f.t, 2, f.x.log.stable.Seq)
 	return f
 }

@@ -14,27 +14,26 @@ import (
 type Group struct {
 	View    uint64
 	Primary protocols.NodeID
-	// Followers are the t other members, Members all t+1, Passive the rest; all ascend.
+	// Members are the t+1 active replicas, Followers are the members other than the primary, and Passive are all other
+	// replicas. Each list is sorted by ID.
 	Followers, Members, Passive protocols.Group
 }
 
 // Has reports whether a replica is active in the view.
 func (g *Group) Has(id protocols.NodeID) bool { return g.Members.Index(id) >= 0 }
 
-// Groups is the public mapping of views to synchronous groups: all subsets of t+1 of the n
-// replicas in lexicographic order, again and again. The lowest member leads, so the lowest
-// numbers belong to the best sites. With Rotate each period gives the groups another
-// primary, so that in t+1 periods each member of a group has led it once.
+// Groups maps views to synchronous groups. It cycles through all subsets of t+1 of the n replicas in lexicographic
+// order. The member with the lowest ID is the primary, so the best sites should have the lowest IDs. With Rotate, the
+// primary changes in each cycle, so that every member leads its group once in t+1 cycles.
 type Groups struct {
 	N, T   int
 	Rotate bool
 
 	period uint64 // number of groups; 0 before the first use
-	recent [8]*Group
+	cache  [8]*Group
 }
 
-// binomial is n over k, or the largest number where that has no place in 64 bits: so many
-// views never come.
+// binomial returns C(n, k), saturating at MaxUint64. No execution reaches that many views.
 func binomial(n, k int) uint64 {
 	if k < 0 || k > n {
 		return 0
@@ -61,13 +60,13 @@ func (g *Groups) Period() uint64 {
 
 // At returns the group of a view.
 func (g *Groups) At(view uint64) *Group {
-	if x := g.recent[view%uint64(len(g.recent))]; x != nil && x.View == view {
+	if x := g.cache[view%uint64(len(g.cache))]; x != nil && x.View == view {
 		return x
 	}
 	x := &Group{View: view}
 	rank := view % g.Period()
 	for id, left := 0, g.T+1; id < g.N; id++ {
-		with := uint64(0) // groups that go on with this one as the next member
+		with := uint64(0) // the number of groups whose next member is id
 		if left > 0 {
 			with = binomial(g.N-id-1, left-1)
 		}
@@ -85,12 +84,12 @@ func (g *Groups) At(view uint64) *Group {
 	}
 	x.Primary = x.Members[first]
 	x.Followers = x.Members.Without(x.Primary)
-	g.recent[view%uint64(len(g.recent))] = x
+	g.cache[view%uint64(len(g.cache))] = x
 	return x
 }
 
-// served are the passive replicas to which a follower replicates lazily.
-func (g *Group) served(follower protocols.NodeID) protocols.Group {
+// lazyReceivers returns the passive replicas to which a follower replicates lazily.
+func (g *Group) lazyReceivers(follower protocols.NodeID) protocols.Group {
 	k := slices.Index(g.Followers, follower)
 	var out protocols.Group
 	for i, p := range g.Passive {

@@ -15,13 +15,15 @@ import (
 
 func groupsOf(t int) *Groups { return &Groups{N: 2*t + 1, T: t} }
 
-// The groups of t = 1 as the paper prints them, and those of t = 2 in lexicographic order.
+// The groups for t = 1 match the paper's table, and the groups for t = 2 are in lexicographic order.
 func TestGroupsInOrder(t *testing.T) {
 	g := groupsOf(1)
 	for view := range uint64(9) {
 		x := g.At(view)
 		want := [][3]protocols.NodeID{{0, 1, 2}, {0, 2, 1}, {1, 2, 0}}[view%3]
-		require.Equal(t, Group{View: view, Primary: want[0], Followers: protocols.Group{want[1]}, Members: protocols.Group{want[0], want[1]}, Passive: protocols.Group{want[2]}}, *x)
+		require.Equal(t,
+			Group{View: view, Primary: want[0], Followers: protocols.Group{want[1]}, Members: protocols.Group{want[0], want[1]}, Passive: protocols.Group{want[2]}},
+			*x)
 	}
 	g = groupsOf(2)
 	var names []string
@@ -29,10 +31,12 @@ func TestGroupsInOrder(t *testing.T) {
 		m := g.At(view).Members
 		names = append(names, fmt.Sprint(m[0], m[1], m[2]))
 	}
-	require.Equal(t, []string{"0 1 2", "0 1 3", "0 1 4", "0 2 3", "0 2 4", "0 3 4", "1 2 3", "1 2 4", "1 3 4", "2 3 4", "0 1 2"}, names)
+	require.Equal(t,
+		[]string{"0 1 2", "0 1 3", "0 1 4", "0 2 3", "0 2 4", "0 3 4", "1 2 3", "1 2 4", "1 3 4", "2 3 4", "0 1 2"},
+		names)
 }
 
-// How many groups there are.
+// There are C(2t+1, t+1) groups.
 func TestGroupCounts(t *testing.T) {
 	for i, want := range []uint64{3, 10, 35, 126, 462, 1716, 6435, 24310, 92378, 352716} {
 		require.Equal(t, want, groupsOf(i+1).Period())
@@ -41,8 +45,8 @@ func TestGroupCounts(t *testing.T) {
 	require.Len(t, groupsOf(40).At(math.MaxUint64-1).Members, 41)
 }
 
-// In each period every group comes once, with its primary in it, and the lowest numbers
-// lead most. A rotating primary makes them equal over t+1 periods.
+// Every group occurs once per cycle and contains its primary. Low IDs are primary most often; with rotation, all
+// replicas are primary equally often over t+1 cycles.
 func TestEveryGroupOncePerPeriod(t *testing.T) {
 	for f, led := range [][]int{1: {2, 1, 0}, 2: {6, 3, 1, 0, 0}, 3: {20, 10, 4, 1, 0, 0, 0}} {
 		if f == 0 {
@@ -80,15 +84,15 @@ func TestEveryGroupOncePerPeriod(t *testing.T) {
 	}
 }
 
-// The longest run of views that have a bad member, over all choices of f bad replicas.
-func TestWorstRuns(t *testing.T) {
+// Checks the longest run of consecutive views with a faulty member, over all choices of f faulty replicas.
+func TestLongestRunOfFaultyGroups(t *testing.T) {
 	for threshold, want := range [][]int{1: {2}, 2: {6, 9}, 3: {20, 30, 34}, 4: {70, 105, 120, 125}, 5: {252, 378, 434, 455, 461}} {
 		if threshold == 0 {
 			continue
 		}
 		g := groupsOf(threshold)
 		period := int(g.Period())
-		members := make([]int, period) // as sets of bits
+		members := make([]int, period) // one bit set per view
 		for view := range members {
 			for _, id := range g.At(uint64(view)).Members {
 				members[view] |= 1 << id
@@ -104,7 +108,7 @@ func TestWorstRuns(t *testing.T) {
 				continue
 			}
 			run := 0
-			for i := range 2 * period { // a run may go on in the next period
+			for i := range 2 * period { // a run may continue into the next cycle
 				if members[i%period]&bad != 0 {
 					run++
 				} else {
@@ -118,18 +122,18 @@ func TestWorstRuns(t *testing.T) {
 }
 
 // Every passive replica is served by one follower.
-func TestLazyShares(t *testing.T) {
+func TestEachPassiveReplicaHasOneLazySender(t *testing.T) {
 	for f := 1; f <= 4; f++ {
 		g := groupsOf(f)
 		for view := range g.Period() {
 			x := g.At(view)
 			var served protocols.Group
 			for _, r := range x.Members {
-				served = append(served, x.served(r)...)
+				served = append(served, x.lazyReceivers(r)...)
 			}
 			slices.Sort(served)
 			require.Equal(t, x.Passive, served)
-			require.Empty(t, x.served(x.Primary))
+			require.Empty(t, x.lazyReceivers(x.Primary))
 		}
 	}
 }

@@ -8,15 +8,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// valid reports whether an entry whose signatures are good is one that a commit log may have:
-// the primary of its view has proposed it and every follower has committed it.
+// valid reports whether the entry's signers are the primary and all followers of its view. It does not verify
+// signatures.
 func (e *Entry) valid(g *Groups) bool {
 	x := g.At(e.View)
 	return len(e.Signers) == len(x.Members) && e.Signers[0] == x.Primary && slices.Equal(e.Signers[1:], x.Followers)
 }
 
-// onLazy handles entries of the commit log of others, with lazy replication or because this
-// replica has asked.
+// onLazy handles commit log entries that arrive by lazy replication or in answer to STATUS.
 func (x *Replica) onLazy(from protocols.NodeID, m *Lazy) {
 	for i := range m.Entries {
 		if !m.Entries[i].valid(&x.groups) {
@@ -29,93 +28,88 @@ func (x *Replica) onLazy(from protocols.NodeID, m *Lazy) {
 			break
 		}
 		e, batch := &m.Entries[i], m.Batches[i].Requests
-		early := e.Seq > x.reach()
-		if e.Seq <= x.base.Seq || early && x.active() {
+		early := e.Seq > x.highWatermark()
+		if e.Seq <= x.log.stable.Seq || early && x.active() {
 			continue
 		}
-		switch d, ok := received(auth, batch); {
+		switch d, ok := checkedBatchDigest(auth, batch); {
 		case !ok || d != e.Digest:
 		case early:
-			x.ahead.addEntry(earlyEntry{*e, batch, from})
+			x.lazyBuffer.addEntry(bufferedEntry{*e, batch, from})
 		default:
-			x.keep(d, batch, e.Seq)
+			x.storeBatch(d, batch, e.Seq)
 		}
 	}
 	for i := range m.Entries {
 		x.learnEntry(from, &m.Entries[i])
 	}
-	x.proceed()
+	x.advance()
 }
 
-// learnEntry takes over an entry, unless this replica has one of the same view or a later one.
+// learnEntry stores an entry at a passive replica, unless its slot already has an entry of the same or a later view.
 func (x *Replica) learnEntry(from protocols.NodeID, e *Entry) {
 	if e.View > x.view {
-		x.ask(from)
+		x.sendStatus(from)
 	}
-	if e.Seq <= x.base.Seq || e.Seq > x.reach() || x.active() {
+	if e.Seq <= x.log.stable.Seq || e.Seq > x.highWatermark() || x.active() {
 		return
 	}
-	s := x.open(e.Seq)
+	s := x.log.extendTo(e.Seq)
 	if s.entry != nil && s.entry.View >= e.View {
 		return
 	}
-	x.enter(s, e)
-	if s.ran && s.did != e.Digest {
+	x.setEntry(s, e)
+	if s.executed && s.executedDigest != e.Digest {
 		x.rollback(e.Seq - 1)
 	}
-	x.note(s)
-	if e.Seq == x.executed+1 { // entries behind a gap cannot be executed
-		x.news++
+	x.logLearnedEntry(s)
+	if e.Seq == x.log.executed+1 { // entries after a gap cannot be executed, so they are not progress
+		x.catchUp.progressCount++
 	}
 }
 
-// note logs an entry that came from others, with its batch if that is here. No promise depends on it.
-func (x *Replica) note(s *slot) {
-	if x.opt.log && !x.replaying {
-		x.env.LogLazily(&CommittedRecord{Entry: *s.entry, Batches: x.batches(s.entry.Digest)})
+// logLearnedEntry logs an entry from another replica, with its batch if available. It does not wait for a sync, because
+// no signed message depends on the record.
+func (x *Replica) logLearnedEntry(s *slot) {
+	if x.opt.log && !x.wal.replaying {
+		x.env.LogLazily(&CommittedRecord{Entry: *s.entry, Batches: x.log.batchList(s.entry.Digest)})
 	}
 }
 
-func (x *Replica) batches(d protocols.Digest) []Batch {
-	if b := x.bodies[d]; b != nil {
-		return []Batch{{Requests: b.requests}}
-	}
-	return nil
-}
-
-// learn executes what a replica that is not active knows to be committed. Before an entry of some view
-// everything else was committed in that view, too: where an older entry comes before it, another one may
-// have taken its place, and committed goes back to where this replica has to ask from.
-func (x *Replica) learn() {
+// executeLearned executes the commit log at a passive replica. A view that commits a slot has also committed all
+// earlier slots, so a preceding entry of an older view may have been replaced. In that case execution stops and
+// log.committed is lowered, so that the next STATUS requests those entries again.
+func (x *Replica) executeLearned() {
 	for {
-		s := x.at(x.executed + 1)
+		s := x.log.at(x.log.executed + 1)
 		if s == nil || s.entry == nil {
 			break
 		}
-		sure := x.executed
-		for p := x.at(sure); p != nil && (p.entry == nil || p.entry.View < s.entry.View); p = x.at(sure) {
-			sure--
+		confirmed := x.log.executed
+		for p := x.log.at(confirmed); p != nil && (p.entry == nil || p.entry.View < s.entry.View); {
+			confirmed--
+			p = x.log.at(confirmed)
 		}
-		if sure < x.executed {
-			x.committed = sure
+		if confirmed < x.log.executed {
+			x.log.committed = confirmed
 			return
 		}
-		if s.bare && x.have(s.entry.Digest) { // before a checkpoint that rests on it
-			s.bare = false
-			x.note(s)
+		if s.batchUnlogged && x.log.hasBatch(s.entry.Digest) { // log the batch before any checkpoint that depends on it
+			s.batchUnlogged = false
+			x.logLearnedEntry(s)
 		}
 		if !x.execute(s, s.entry.Digest) {
 			break
 		}
-		for _, r := range x.requests(s.entry.Digest) {
+		for _, r := range x.log.requests(s.entry.Digest) {
 			x.onServed(r.Key())
 		}
-		if s.entry.View == x.view { // it works
-			x.fails = 0
+		if s.entry.View == x.view { // the current view makes progress
+			x.views.failures = 0
 		}
-		if s.seq > x.base.Seq {
+		if s.seq > x.log.stable.Seq {
 			x.emitCommit(s)
 		}
 	}
-	x.committed = x.executed
+	x.log.committed = x.log.executed
 }

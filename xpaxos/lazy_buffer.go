@@ -9,29 +9,30 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ahead has what came by lazy replication too early for a replica that is not active. The others drop their logs at each checkpoint, so
-// a replica that fetched a large state under load would find the entries after it gone, and fetch one state after the other.
-// All of it is handled later as if it had come late, which the network may do to any message.
-type ahead struct {
-	entries []earlyEntry // beyond the log, ascending
-	bytes   int          // of these
-	proofs  []Proof      // of checkpoints that are not executed here, ascending
+// lazyBuffer holds lazily replicated entries and proofs that a passive replica cannot use yet. Other replicas prune
+// their logs at each checkpoint. Without the buffer, a replica that fetched a large state under load would find the
+// following entries pruned, and would have to fetch state after state. Buffering is safe because it is equivalent to a
+// network delay.
+type lazyBuffer struct {
+	entries []bufferedEntry // entries above the high watermark, sorted by slot
+	bytes   int             // total size of entries
+	proofs  []Proof         // checkpoints above the last executed slot, sorted by slot
 }
 
-type earlyEntry struct {
+type bufferedEntry struct {
 	Entry
 	requests []protocols.Request
 	from     protocols.NodeID
 }
 
-// Bounds of ahead. Beyond them the oldest ones go: the next state that is fetched is a later one.
+// Bounds of lazyBuffer. The oldest items are evicted first, because the next state transfer will supersede them.
 const (
-	aheadBytes  = 64 << 20
-	aheadProofs = 4096
+	maxBufferedBytes  = 64 << 20
+	maxBufferedProofs = 4096
 )
 
-// size is about what an entry takes in memory.
-func (e *earlyEntry) size() int {
+// size estimates the entry's memory use in bytes.
+func (e *bufferedEntry) size() int {
 	size := 256 + len(e.Signers)*(protocols.SignatureSize+32)
 	for i := range e.requests {
 		size += 160 + len(e.requests[i].Op) + len(e.requests[i].Auth)
@@ -39,14 +40,17 @@ func (e *earlyEntry) size() int {
 	return size
 }
 
-// addEntry keeps one entry for each slot: that of the highest view. It copies the requests, which point into a message that a liar may have padded.
-func (a *ahead) addEntry(e earlyEntry) {
+// addEntry buffers an entry, keeping only the highest view for each slot. It copies the requests, because they point
+// into a message that a Byzantine sender may have padded.
+func (a *lazyBuffer) addEntry(e bufferedEntry) {
 	e.requests = slices.Clone(e.requests)
 	for i := range e.requests {
 		r := &e.requests[i]
 		r.Op, r.Auth, r.Ident = slices.Clone(r.Op), slices.Clone(r.Auth), nil
 	}
-	at, known := slices.BinarySearchFunc(a.entries, e.Seq, func(o earlyEntry, seq uint64) int { return cmp.Compare(o.Seq, seq) })
+	at, known := slices.BinarySearchFunc(a.entries, e.Seq, func(o bufferedEntry, seq uint64) int {
+		return cmp.Compare(o.Seq, seq)
+	})
 	switch {
 	case !known:
 		a.entries = slices.Insert(a.entries, at, e)
@@ -56,44 +60,45 @@ func (a *ahead) addEntry(e earlyEntry) {
 	default:
 		return
 	}
-	for a.bytes += e.size(); a.bytes > aheadBytes; {
-		a.takeEntry()
+	for a.bytes += e.size(); a.bytes > maxBufferedBytes; {
+		a.popEntry()
 	}
 }
 
-func (a *ahead) takeEntry() earlyEntry {
+func (a *lazyBuffer) popEntry() bufferedEntry {
 	e := a.entries[0]
-	a.entries[0] = earlyEntry{}
+	a.entries[0] = bufferedEntry{}
 	if a.entries, a.bytes = a.entries[1:], a.bytes-e.size(); len(a.entries) == 0 {
 		a.entries = nil
 	}
 	return e
 }
 
-func (a *ahead) addProof(p *Proof) {
+func (a *lazyBuffer) addProof(p *Proof) {
 	if at, known := slices.BinarySearchFunc(a.proofs, p.Seq, func(o Proof, seq uint64) int { return cmp.Compare(o.Seq, seq) }); !known {
 		a.proofs = slices.Insert(a.proofs, at, *p)
-		a.proofs = a.proofs[max(len(a.proofs)-aheadProofs, 0):]
+		a.proofs = a.proofs[max(len(a.proofs)-maxBufferedProofs, 0):]
 	}
 }
 
-// takeUp handles what came too early, as far as the log has room for it now. Each checkpoint makes room for more.
-func (x *Replica) takeUp() {
-	for a := &x.ahead; len(a.entries)+len(a.proofs) > 0; {
+// drainLazyBuffer handles the buffered proofs and entries that now fit into the log. Each stable checkpoint raises the
+// high watermark and so admits more entries.
+func (x *Replica) drainLazyBuffer() {
+	for a := &x.lazyBuffer; len(a.entries)+len(a.proofs) > 0; {
 		switch {
-		case x.active() || x.over:
-			*a = ahead{}
-		case x.awaits():
+		case x.active() || x.epoch.ended:
+			*a = lazyBuffer{}
+		case x.epoch.awaitsState():
 			return
-		case len(a.proofs) > 0 && a.proofs[0].Seq <= x.executed:
+		case len(a.proofs) > 0 && a.proofs[0].Seq <= x.log.executed:
 			p := a.proofs[0]
 			a.proofs = a.proofs[1:]
 			x.onLazyCheckpoint(&p)
-		case len(a.entries) > 0 && a.entries[0].Seq <= x.reach():
-			if e := a.takeEntry(); e.Seq > x.base.Seq {
-				x.keep(e.Digest, e.requests, e.Seq)
+		case len(a.entries) > 0 && a.entries[0].Seq <= x.highWatermark():
+			if e := a.popEntry(); e.Seq > x.log.stable.Seq {
+				x.storeBatch(e.Digest, e.requests, e.Seq)
 				x.learnEntry(e.from, &e.Entry)
-				x.proceed()
+				x.advance()
 			}
 		default:
 			return

@@ -16,23 +16,25 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// A follower hands on what was committed in another shape that has the same digest: requests that only name their bodies, of
-// another client or with another timestamp, or ones that claim to be unsigned. The replica that is not active does not
-// execute them, and gets the real ones from somebody else.
-func TestForgedLazyBatches(t *testing.T) {
+// A follower replicates committed batches in an altered form with the same digest: the requests carry only an
+// identifier and a different timestamp, or are marked as unsigned. The passive replica rejects them and obtains the
+// genuine batches from another replica.
+func TestPassiveReplicaRejectsForgedBatches(t *testing.T) {
 	for name, forge := range map[string]func(protocols.Hasher, *protocols.Request){
-		"only named": func(h protocols.Hasher, r *protocols.Request) {
+		"identifier only": func(h protocols.Hasher, r *protocols.Request) {
 			d := r.Known(h)
-			*r = protocols.Request{Client: r.Client, Timestamp: r.Timestamp + 1<<20, Ident: d[:], Signed: true, Auth: r.Auth}
+			*r = protocols.Request{
+				Client: r.Client, Timestamp: r.Timestamp + 1<<20, Ident: d[:], Signed: true, Auth: r.Auth,
+			}
 		},
 		"unsigned": func(_ protocols.Hasher, r *protocols.Request) { r.Signed = false },
 	} {
 		t.Run(name, func(t *testing.T) {
 			forged := 0
-			w := play(t, setup{Clients: 4, PerClient: 20, Liars: actors{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w := newWorld(t, setup{Clients: 4, PerClient: 20, Liars: adversaries{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if l, ok := m.(*Lazy); ok {
 					c := *l
-					c.each(func(r *protocols.Request) { forge(env.Auth(), r) })
+					c.mutateRequests(func(r *protocols.Request) { forge(env.Auth(), r) })
 					forged += len(c.Batches)
 					return &c
 				}
@@ -40,43 +42,52 @@ func TestForgedLazyBatches(t *testing.T) {
 			})}})
 			w.finish(t, time.Minute)
 			require.Positive(t, forged)
-			w.Run(t, 10*time.Second) // there is time to ask somebody else
+			w.Run(t, 10*time.Second) // time to fetch from another replica
 			require.Len(t, w.orders[2], len(w.orders[0]))
 			for i, r := range w.orders[2] {
-				require.Contains(t, []string{"?", w.orders[0][i]}, r) // it may have come with a state
+				// A "?" marks a request covered by a state transfer.
+				require.Contains(t, []string{"?", w.orders[0][i]}, r)
 			}
 		})
 	}
 }
 
-// A replica that is not active catches up while the load goes on, though the others pass many checkpoints during one transfer of the state.
+// A passive replica catches up under load, although the others pass many checkpoints during its state transfer.
 func TestCatchingUpUnderLoad(t *testing.T) {
 	var log cluster.Events
 	wiped := cluster.Crash(200*time.Millisecond, 100*time.Millisecond, 2)
 	wiped.Wipe = true
 	app := func() protocols.Application {
-		return largestate.App{Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64)}
+		return largestate.App{
+			Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64),
+		}
 	}
-	for _, interval := range testenv.Sample([]int64{1, 4}, 1) { // with 1 the transfer also outlasts the checkpoints that it aims at
+	// With interval 1 the transfer also outlasts its fetch targets.
+	for _, interval := range testenv.Sample([]int64{1, 4}, 1) {
 		log = nil
-		w := play(t, setup{Clients: 4, PerClient: 1 << 20, App: app, Options: map[string]int64{"checkpoint": interval, "batch_max": 1}, Config: log.Watch}, wiped)
+		w := newWorld(t,
+			setup{Clients: 4, PerClient: 1 << 20, App: app, Options: map[string]int64{"checkpoint": interval, "batch_max": 1}, Config: log.Watch},
+			wiped)
 		w.Run(t, 2*time.Second)
-		require.Empty(t, w.broken())
-		require.Len(t, log.Of(protocols.EventTransfer).At(2), 2, "the empty state of its start, and one of the others")
+		require.Empty(t, w.violatedInvariants())
+		require.Len(t, log.Of(protocols.EventTransfer).At(2), 2, "the empty state at restart, and one state transfer")
 		passive, primary := w.replica(2), w.replica(0)
 		require.Zero(t, primary.view)
-		require.InDelta(t, primary.executed, passive.executed, 8)
-		require.Zero(t, passive.ahead.bytes)
+		require.InDelta(t, primary.log.executed, passive.log.executed, 8)
+		require.Zero(t, passive.lazyBuffer.bytes)
 	}
 }
 
-// Entries that came too early are bounded in bytes, and keep nothing of their messages alive.
-func TestAheadIsBounded(t *testing.T) {
-	var a ahead
+// Buffered entries are bounded in bytes, and do not retain the memory of their messages.
+func TestLazyBufferIsBounded(t *testing.T) {
+	var a lazyBuffer
 	message := make([]byte, 1<<20)
 	for seq := range uint64(100) {
-		a.addEntry(earlyEntry{Entry: Entry{Seq: seq}, requests: []protocols.Request{{Op: message, Auth: message[:protocols.SignatureSize]}}})
-		require.LessOrEqual(t, a.bytes, aheadBytes)
+		a.addEntry(bufferedEntry{
+			Entry:    Entry{Seq: seq},
+			requests: []protocols.Request{{Op: message, Auth: message[:protocols.SignatureSize]}},
+		})
+		require.LessOrEqual(t, a.bytes, maxBufferedBytes)
 	}
 	require.Len(t, a.entries, 63)
 	last := a.entries[62]

@@ -8,15 +8,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A COMMIT of the only follower vouches for the replies to a whole batch by one digest: the
-// root of a binary hash tree whose leaves bind client, timestamp, request and reply. A client is
-// given the way from its leaf to the root.
+// For t = 1, the follower's COMMIT authenticates all replies of a batch with the root of a Merkle tree. Each leaf binds
+// a client, timestamp, request and reply. A client receives the Merkle path from its leaf to the root.
 
-// maxPath is the length of the way in the tree of a full batch.
-const maxPath = 12
+// maxMerklePath is the length of a Merkle path in a batch of MaxBatch requests.
+const maxMerklePath = 12
 
-// leaf binds a reply to the request that it answers.
-func leaf(h protocols.Hasher, r *protocols.Request, request protocols.Digest, reply []byte) protocols.Digest {
+// merkleLeaf binds a reply to the request that it answers.
+func merkleLeaf(h protocols.Hasher, r *protocols.Request, request protocols.Digest, reply []byte) protocols.Digest {
 	var b [13 + 2*protocols.DigestSize]byte
 	b[0] = 'L'
 	binary.BigEndian.PutUint32(b[1:], uint32(r.Client))
@@ -27,7 +26,7 @@ func leaf(h protocols.Hasher, r *protocols.Request, request protocols.Digest, re
 	return h.Digest(b[:])
 }
 
-func join(h protocols.Hasher, left, right protocols.Digest) protocols.Digest {
+func merkleParent(h protocols.Hasher, left, right protocols.Digest) protocols.Digest {
 	var b [1 + 2*protocols.DigestSize]byte
 	b[0] = 'N'
 	copy(b[1:], left[:])
@@ -35,9 +34,9 @@ func join(h protocols.Hasher, left, right protocols.Digest) protocols.Digest {
 	return h.Digest(b[:])
 }
 
-// tree returns all levels over the leaves, the root last; none over no leaves. A node without
-// a partner moves up as it is.
-func tree(h protocols.Hasher, leaves []protocols.Digest) [][]protocols.Digest {
+// merkleTree returns all levels of the tree from the leaves to the root, or nil if there are no leaves. A node without
+// a sibling moves up unchanged.
+func merkleTree(h protocols.Hasher, leaves []protocols.Digest) [][]protocols.Digest {
 	if len(leaves) == 0 {
 		return nil
 	}
@@ -45,7 +44,7 @@ func tree(h protocols.Hasher, leaves []protocols.Digest) [][]protocols.Digest {
 	for len(leaves) > 1 {
 		up := make([]protocols.Digest, 0, (len(leaves)+1)/2)
 		for i := 0; i+1 < len(leaves); i += 2 {
-			up = append(up, join(h, leaves[i], leaves[i+1]))
+			up = append(up, merkleParent(h, leaves[i], leaves[i+1]))
 		}
 		if len(leaves)%2 == 1 {
 			up = append(up, leaves[len(leaves)-1])
@@ -55,8 +54,8 @@ func tree(h protocols.Hasher, leaves []protocols.Digest) [][]protocols.Digest {
 	return levels
 }
 
-// way returns the partners of a leaf on its way to the root.
-func way(levels [][]protocols.Digest, at int) []protocols.Digest {
+// merklePath returns the siblings on the path from a leaf to the root.
+func merklePath(levels [][]protocols.Digest, at int) []protocols.Digest {
 	var path []protocols.Digest
 	for _, l := range levels[:len(levels)-1] {
 		if p := at ^ 1; p < len(l) {
@@ -67,9 +66,11 @@ func way(levels [][]protocols.Digest, at int) []protocols.Digest {
 	return path
 }
 
-// climb returns the root that a leaf, its place among count leaves and a way lead to; ok is
-// false if they do not fit together.
-func climb(h protocols.Hasher, d protocols.Digest, at, count int, path []protocols.Digest) (root protocols.Digest, ok bool) {
+// merkleRoot computes the root from leaf d, its index among count leaves and its Merkle path. ok is false if the index
+// is out of range or the path has the wrong length.
+func merkleRoot(
+	h protocols.Hasher, d protocols.Digest, at, count int, path []protocols.Digest,
+) (root protocols.Digest, ok bool) {
 	if at < 0 || at >= count {
 		return d, false
 	}
@@ -81,9 +82,9 @@ func climb(h protocols.Hasher, d protocols.Digest, at, count int, path []protoco
 			return d, false
 		}
 		if at%2 == 0 {
-			d = join(h, d, path[0])
+			d = merkleParent(h, d, path[0])
 		} else {
-			d = join(h, path[0], d)
+			d = merkleParent(h, path[0], d)
 		}
 		path = path[1:]
 	}

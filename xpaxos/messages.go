@@ -85,8 +85,7 @@ const (
 	MaxWindow = 16384
 )
 
-// ReSend (RE-SEND) is a request whose client has not got an answer in time. View is the one
-// that the client takes for the present one.
+// ReSend (RE-SEND) retransmits a request that was not answered in time. View is the client's current view.
 type ReSend struct {
 	View    uint64
 	Request protocols.Request
@@ -111,8 +110,8 @@ func (m *Prepare) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 	return protocols.AppendKeys(dst, m.Requests)
 }
 
-// Commit (COMMIT, m1 where t = 1) is a follower's signed word that it holds the proposal.
-// Replies is zero, or, where t = 1, the root over the replies of the batch.
+// Commit (COMMIT, m1 where t = 1) is a follower's signed vote for a proposal. For t = 1, Replies is the Merkle root of
+// the batch's replies; otherwise it is zero.
 type Commit struct {
 	View, Seq       uint64
 	Digest, Replies protocols.Digest
@@ -120,8 +119,8 @@ type Commit struct {
 	Signature       []byte `msg:",zerocopy,limit=64"`
 }
 
-// Reply (REPLY) answers a client. The rest after Short belongs to t = 1: the follower's
-// COMMIT of the batch, and the way from this reply, one of Count, to what it vouches for.
+// Reply (REPLY) answers a client. The fields after Short are used only for t = 1. They hold the follower's COMMIT for
+// the batch, and the Merkle path (Way) from this reply, leaf At of Count, to the root that the COMMIT signs.
 type Reply struct {
 	View, Seq, Timestamp uint64
 	// Result is the application's reply, or its digest if Short.
@@ -135,20 +134,18 @@ type Reply struct {
 	Signature      []byte `msg:",zerocopy,limit=64"`
 }
 
-// Signed (signed REPLY) is an active replica's signed reply to a request that its client had
-// to send again, for the other active replicas. Index is the place of the request in the
-// order of execution.
+// Signed (signed REPLY) is an active replica's signed reply to a re-sent request. It is sent to the other active
+// replicas. Index is the request's position in the execution order.
 type Signed struct {
 	View, Index uint64
 	Client      protocols.NodeID
 	Timestamp   uint64
-	Reply       protocols.Digest // of the result
+	Reply       protocols.Digest // the digest of the result
 	Replica     protocols.NodeID
 	Signature   []byte `msg:",zerocopy,limit=64"`
 }
 
-// SignedReply (SIGNED-REPLY) brings a client the result that all active replicas have signed,
-// in the order of their numbers.
+// SignedReply (SIGNED-REPLY) gives a client the result with the signatures of all active replicas, sorted by ID.
 type SignedReply struct {
 	View, Index uint64
 	Client      protocols.NodeID
@@ -158,16 +155,15 @@ type SignedReply struct {
 	Signatures  [][]byte           `msg:",limit=16384"`
 }
 
-// Suspect (SUSPECT) is an active replica's signed word that View has to end.
+// Suspect (SUSPECT) is an active replica's signed demand to end View.
 type Suspect struct {
 	View      uint64
 	Replica   protocols.NodeID
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Entry is CommitLog[Seq] without its batch: the proposal of the primary of View, signed by
-// it, and the COMMITs of all followers in the order of their numbers. The signers are named
-// for the check of the signatures; whether they are the right ones follows from View.
+// Entry is CommitLog[Seq] without its batch. It holds the primary's PREPARE signature, then the COMMIT signatures of
+// all followers, sorted by ID. Signers selects the keys for verification, and must match the synchronous group of View.
 type Entry struct {
 	View, Seq       uint64
 	Digest, Replies protocols.Digest
@@ -175,8 +171,8 @@ type Entry struct {
 	Signatures      [][]byte           `msg:",limit=16384"`
 }
 
-// Proof (chkProof) says that all active replicas of View had the state with this digest after
-// slot Seq. The zero Proof is genesis.
+// Proof (chkProof) proves that all active replicas of View had the state with this digest after slot Seq. The zero
+// Proof stands for the genesis state.
 type Proof struct {
 	View, Seq  uint64
 	Digest     protocols.Digest
@@ -184,28 +180,28 @@ type Proof struct {
 	Signatures [][]byte           `msg:",limit=16384"`
 }
 
-// ViewChange (VIEW-CHANGE) brings the commit log of a replica to the active replicas of View.
+// ViewChange (VIEW-CHANGE) carries a replica's commit log to the active replicas of View.
 type ViewChange struct {
 	View    uint64
 	Replica protocols.NodeID
-	// Forgot says that the replica lost its disk, and cannot vouch for what it does not have. Only early
-	// versions send such a VIEW-CHANGE; others wait until they can vouch for it.
+	// Forgot is set if the sender lost its disk, so that its log may be incomplete. Only old releases sign such a
+	// VIEW-CHANGE; later releases complete their recovery first.
 	Forgot bool
 	Stable Proof
 	Log    []Entry `msg:",limit=65536"`
-	// With fault detection the prepare log, which is one of view Pre and its Primary, and the
-	// VC-CONFIRMs that this view began with; none for view 0.
+	// With fault detection, Prepares is the prepare log, which Primary signed in view Pre. Confirms are the VC-CONFIRMs
+	// of that view; view 0 has none.
 	Pre       uint64
 	Primary   protocols.NodeID
 	Prepares  []Chosen  `msg:",limit=65536"`
 	Confirms  []Confirm `msg:",limit=16384"`
 	Signature []byte    `msg:",limit=64"`
-	// Batches are those that are in Prepares and not in Log: nobody else may have them. They go to the
-	// active replicas only, and are not signed, since their digests are.
+	// Batches holds the batches that are in Prepares but not in Log, because the sender may have the only copy. They
+	// are sent only to the active replicas. The signature covers them through their digests.
 	Batches []Batch `msg:",limit=65536"`
 }
 
-// VCFinal (VC-FINAL) is the set of VIEW-CHANGEs that an active replica of View has got.
+// VCFinal (VC-FINAL) is the set of VIEW-CHANGEs that an active replica of View has received.
 type VCFinal struct {
 	View      uint64
 	Replica   protocols.NodeID
@@ -213,8 +209,8 @@ type VCFinal struct {
 	Signature []byte       `msg:",limit=64"`
 }
 
-// Confirm (VC-CONFIRM) says what an active replica of View has made of all VC-FINALs: the
-// digest of the VIEW-CHANGEs without those of accused replicas. It exists with fault detection.
+// Confirm (VC-CONFIRM) is an active replica's result of fault detection: the digest of the VIEW-CHANGEs in all
+// VC-FINALs of View, excluding accused senders.
 type Confirm struct {
 	View      uint64
 	Digest    protocols.Digest
@@ -222,10 +218,9 @@ type Confirm struct {
 	Signature []byte `msg:",limit=64"`
 }
 
-// Accusation (STATE-LOSS, FORK-I, FORK-II) proves to anyone who knows the keys that a replica is
-// faulty; see Verify. Changes are the accused one's VIEW-CHANGE for View and the one that
-// contradicts it. FORK-II has only the first, and what the view of the prepare log in it began
-// with.
+// Accusation (STATE-LOSS, FORK-I, FORK-II) is a transferable proof that a replica is faulty; see Verify. Changes holds
+// the accused replica's VIEW-CHANGE for View and a VIEW-CHANGE that contradicts it. For FORK-II it holds only the
+// first, and Confirms and Finals prove the initial log of the prepare log's view.
 type Accusation struct {
 	Kind     uint8
 	View     uint64
@@ -236,21 +231,21 @@ type Accusation struct {
 	Finals   []VCFinal    `msg:",limit=16384"`
 }
 
-// ForkQuery (FORK-II-QUERY) asks the active replicas of an earlier view whether the prepare log
-// in a VIEW-CHANGE is what that view began with.
+// ForkQuery (FORK-II-QUERY) asks the active replicas of an earlier view whether the prepare log in Change matches the
+// initial log of that view.
 type ForkQuery struct {
 	View, Seq uint64
 	Change    ViewChange
 }
 
-// Chosen is a slot of a new view with the signature of a PREPARE for it.
+// Chosen is a slot of a NEW-VIEW or a prepare log, with the primary's PREPARE signature.
 type Chosen struct {
 	Seq       uint64
 	Digest    protocols.Digest
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// NewView (NEW-VIEW) proposes in View what was selected from the commit logs.
+// NewView (NEW-VIEW) proposes in View the batches that were selected from the commit logs.
 type NewView struct {
 	View    uint64
 	Primary protocols.NodeID
@@ -258,13 +253,13 @@ type NewView struct {
 	Chosen  []Chosen `msg:",limit=65536"`
 }
 
-// PreCheck (PRECHK) tells the active replicas the sender's state after slot Seq.
+// PreCheck (PRECHK) announces the sender's state digest after slot Seq to the active replicas.
 type PreCheck struct {
 	View, Seq uint64
 	Digest    protocols.Digest
 }
 
-// Checkpoint (CHKPT) is the same, signed, once all had it.
+// Checkpoint (CHKPT) is a signed state digest. It is sent once the PRECHKs of all active replicas match.
 type Checkpoint struct {
 	View, Seq uint64
 	Digest    protocols.Digest
@@ -272,7 +267,7 @@ type Checkpoint struct {
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// LazyCheckpoint (LAZYCHK) tells others of a proven checkpoint.
+// LazyCheckpoint (LAZYCHK) carries the proof of a stable checkpoint.
 type LazyCheckpoint struct {
 	Proof Proof
 }
@@ -282,41 +277,40 @@ type Batch struct {
 	Requests []protocols.Request `msg:",limit=4096"`
 }
 
-// Lazy brings entries of the commit log, with their batches in the same order, to a replica
-// that is not active or lags behind.
+// Lazy carries commit log entries, and their batches in the same order, to a passive or lagging replica.
 type Lazy struct {
 	Entries []Entry `msg:",limit=4096"`
 	Batches []Batch `msg:",limit=4096"`
 }
 
-// Status (STATUS) says where the sender stands, so that others send again what it lacks.
+// Status (STATUS) reports the sender's progress, so that other replicas can retransmit the messages that it lacks.
 type Status struct {
 	View                        uint64
 	Stable, Committed, Prepared uint64
-	// Forgot says that the sender lost its disk. Changes are then those whose RECALL is missing.
+	// Forgot is set if the sender lost its disk. Changes then lists the replicas whose RECALL is missing.
 	Forgot bool
-	// In a view change: whose VIEW-CHANGE and whose VC-FINAL or VC-CONFIRM are missing, and whether
-	// NEW-VIEW is.
+	// During a view change, Changes lists the replicas whose VIEW-CHANGE is missing, and Finals the replicas whose
+	// VC-FINAL or VC-CONFIRM is missing. NewView is set if NEW-VIEW is missing.
 	Changes, Finals []protocols.NodeID `msg:",limit=16384"`
 	NewView         bool
 }
 
-// Chain brings what leads to the present view of the sender: a proof that a view was active,
-// if there is one, and a SUSPECT for each view after that.
+// Chain lets the receiver catch up to the sender's view. It holds an optional checkpoint proof, to whose view the
+// receiver may skip, and one SUSPECT for each view from there on.
 type Chain struct {
 	Proof    Proof
 	Suspects []Suspect `msg:",limit=65536"`
 }
 
-// Recall (RECALL) tells a replica that lost its disk what the sender has: the VIEW-CHANGE with which it would
-// leave its present view. That is not signed, and promises nothing.
+// Recall (RECALL) carries the sender's logs to a replica that lost its disk. Change is the VIEW-CHANGE with which the
+// sender would leave its current view. It is unsigned and does not bind the sender.
 type Recall struct {
 	Change ViewChange
-	// Last is the last view that the sender may have been in, in any life.
+	// Last is the highest view that any incarnation of the sender may have entered.
 	Last uint64
 }
 
-// Fetch asks for batches by their digests, Fetched brings them.
+// Fetch requests batches by their digests.
 type Fetch struct {
 	Digests []protocols.Digest `msg:",limit=65536"`
 }
@@ -326,15 +320,15 @@ type Fetched struct {
 	Batches []Batch `msg:",limit=4096"`
 }
 
-// CommittedRecord logs an entry of the commit log, with its batch if that is not in the log.
+// CommittedRecord logs a commit log entry, with its batch unless an earlier record has the batch.
 type CommittedRecord struct {
 	Entry   Entry
 	Batches []Batch `msg:",limit=1"`
 }
 
-// ViewRecord logs that the replica has entered a view. It comes with the SUSPECTs that led
-// there and the VIEW-CHANGE that is about to be sent, or with the proof that the view is
-// active. Final and Confirm are there once they were sent, the latter with its Origin.
+// ViewRecord logs that the replica has entered a view. It holds either the SUSPECTs that led to the view and the
+// VIEW-CHANGE about to be sent, or a checkpoint proof of the view. Later records for the same view hold the replica's
+// VC-FINAL, or its VC-CONFIRM and the view's Origin.
 type ViewRecord struct {
 	View     uint64
 	Proof    Proof
@@ -345,42 +339,42 @@ type ViewRecord struct {
 	Origin   []Origin     `msg:",limit=1"`
 }
 
-// AdoptedRecord logs the NEW-VIEW that the replica follows, with the batches in it and the
-// checkpoint that it begins with. Early versions put the state there into it if that came from others.
+// AdoptedRecord logs an adopted NEW-VIEW with its batches and the stable checkpoint. Only old releases set Snapshot, to
+// a state that they had fetched from another replica.
 type AdoptedRecord struct {
 	NewView  NewView
 	Stable   Proof
 	Batches  []Batch `msg:",limit=65536"`
 	Snapshot []byte  `msg:",zerocopy,limit=2147483648"`
-	// With fault detection all VC-CONFIRMs: the rest of the Origin was logged before.
+	// Confirms holds all VC-CONFIRMs if fault detection is on. The rest of the Origin is in an earlier record.
 	Confirms []Confirm `msg:",limit=16384"`
 }
 
-// Origin is what a view begins with: the VC-FINALs of all active replicas, and their VC-CONFIRMs once
-// it has begun. End is the last slot that was selected from them.
+// Origin is the evidence for the initial log of a view: the VC-FINALs of all active replicas and, once the view has
+// started, their VC-CONFIRMs. End is the last slot of the initial log.
 type Origin struct {
 	View, End uint64
 	Finals    []VCFinal `msg:",limit=16384"`
 	Confirms  []Confirm `msg:",limit=16384"`
 }
 
-// LostRecord logs that the replica lost its disk: it takes no active part in views up to
-// Barred, once that is known, and none at all until it is Whole: its commit log may lack something.
+// LostRecord logs the progress of recovery from disk loss. If Known is set, Barred is the last view in which the
+// replica must not be active. Until Whole is set, the commit log may be incomplete and the replica is active in no
+// view.
 type LostRecord struct {
 	Known  bool
 	Barred uint64
 	Whole  bool
 }
 
-// Summary replaces the log.
+// Summary replaces all earlier records when the durable log is compacted.
 type Summary struct {
 	View     uint64
 	Stable   Proof
-	Snapshot []byte    `msg:",zerocopy,limit=2147483648"` // at Stable
+	Snapshot []byte    `msg:",zerocopy,limit=2147483648"` // the state at Stable
 	Chain    []Suspect `msg:",limit=65536"`
-	// Log is the commit log above Stable, Prepared the prepare log, which is one of view Pre,
-	// both with their batches. The present view has begun, with the slots up to Resumed, if it
-	// is that.
+	// Log is the commit log above Stable, and Prepared is the prepare log of view Pre; both include their batches. If
+	// Pre equals View, the view has started, and Resumed is the last slot of its initial log.
 	Pre      uint64
 	Log      []CommittedRecord `msg:",limit=65536"`
 	Prepared []Prepare         `msg:",limit=65536"`
@@ -392,7 +386,7 @@ type Summary struct {
 	Resumed  uint64
 	Origins  []Origin `msg:",limit=64"`
 
-	smr.Attachment `msg:"-"` // of a large Snapshot
+	smr.Attachment `msg:"-"` // holds the snapshot if it is large
 }
 
 // Tag implements protocols.Message.
@@ -476,10 +470,10 @@ func (*LostRecord) Tag() protocols.Tag { return TagLost }
 // Tag implements protocols.Message.
 func (*Summary) Tag() protocols.Tag { return TagSummary }
 
-// words hashes numbers and digests, which is what short signatures cover.
-func words(h protocols.Hasher, numbers []uint64, digests ...protocols.Digest) protocols.Digest {
-	var room [96]byte
-	b := room[:0]
+// hashFields hashes the fixed-size fields that a signature covers.
+func hashFields(h protocols.Hasher, numbers []uint64, digests ...protocols.Digest) protocols.Digest {
+	var buf [96]byte
+	b := buf[:0]
 	for _, v := range numbers {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
@@ -489,26 +483,26 @@ func words(h protocols.Hasher, numbers []uint64, digests ...protocols.Digest) pr
 	return h.Digest(b)
 }
 
-func proposed(h protocols.Hasher, view, seq uint64, batch protocols.Digest) protocols.Digest {
-	return words(h, []uint64{view, seq}, batch)
+func prepareDigest(h protocols.Hasher, view, seq uint64, batch protocols.Digest) protocols.Digest {
+	return hashFields(h, []uint64{view, seq}, batch)
 }
 
-func voted(h protocols.Hasher, view, seq uint64, batch, replies protocols.Digest) protocols.Digest {
-	return words(h, []uint64{view, seq}, batch, replies)
+func commitDigest(h protocols.Hasher, view, seq uint64, batch, replies protocols.Digest) protocols.Digest {
+	return hashFields(h, []uint64{view, seq}, batch, replies)
 }
 
 func (m *Signed) digest(h protocols.Hasher) protocols.Digest {
-	return words(h, []uint64{m.View, m.Index, uint64(uint32(m.Client)), m.Timestamp}, m.Reply)
+	return hashFields(h, []uint64{m.View, m.Index, uint64(uint32(m.Client)), m.Timestamp}, m.Reply)
 }
 
-func (m *Suspect) digest(h protocols.Hasher) protocols.Digest { return words(h, []uint64{m.View}) }
+func (m *Suspect) digest(h protocols.Hasher) protocols.Digest { return hashFields(h, []uint64{m.View}) }
 
 func (m *Confirm) digest(h protocols.Hasher) protocols.Digest {
-	return words(h, []uint64{m.View}, m.Digest)
+	return hashFields(h, []uint64{m.View}, m.Digest)
 }
 
-func checked(h protocols.Hasher, view, seq uint64, state protocols.Digest) protocols.Digest {
-	return words(h, []uint64{view, seq}, state)
+func checkpointDigest(h protocols.Hasher, view, seq uint64, state protocols.Digest) protocols.Digest {
+	return hashFields(h, []uint64{view, seq}, state)
 }
 
 // digest covers everything but the signature and the batches.
@@ -518,8 +512,9 @@ func (m *ViewChange) digest(h protocols.Hasher) protocols.Digest {
 	return h.Digest(encode(&unsigned))
 }
 
-// sealed covers the signature, too: a replica that forwards a VIEW-CHANGE cannot spoil it.
-func (m *ViewChange) sealed(h protocols.Hasher) protocols.Digest {
+// digestWithSignature also covers the signature, so that a replica cannot corrupt a VIEW-CHANGE that it forwards
+// without being noticed.
+func (m *ViewChange) digestWithSignature(h protocols.Hasher) protocols.Digest {
 	d := m.digest(h)
 	return h.Digest(append(d[:], m.Signature...))
 }
@@ -528,7 +523,7 @@ func (m *ViewChange) sealed(h protocols.Hasher) protocols.Digest {
 func (m *VCFinal) digest(h protocols.Hasher) protocols.Digest {
 	b := binary.BigEndian.AppendUint64(nil, m.View)
 	for i := range m.Set {
-		d := m.Set[i].sealed(h)
+		d := m.Set[i].digestWithSignature(h)
 		b = append(binary.BigEndian.AppendUint32(b, uint32(m.Set[i].Replica)), d[:]...)
 	}
 	return h.Digest(b)
@@ -537,14 +532,14 @@ func (m *VCFinal) digest(h protocols.Hasher) protocols.Digest {
 func encode(m protocols.WireMessage) []byte {
 	b, err := m.MarshalMsg(make([]byte, 0, m.Msgsize()))
 	if err != nil {
-		panic("xpaxos: cannot encode message: " + err.Error()) // none has a field that could fail
+		panic("xpaxos: cannot encode message: " + err.Error()) // unreachable: encoding cannot fail for any field type
 	}
 	return b
 }
 
-// batchDigest is D(req) of a batch: it covers the clients' signatures, so that a replica with the
-// batch of this digest has what the active replicas checked. No requests have the zero
-// digest: a slot that a view change fills.
+// batchDigest returns D(req) for a batch. It covers the clients' signatures, so a batch with a matching digest is
+// exactly the batch that the active replicas verified. The empty batch, with which a view change fills gaps, has the
+// zero digest.
 func batchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
 	if len(batch) == 0 {
 		return protocols.Digest{}

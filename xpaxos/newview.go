@@ -8,16 +8,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// selection is what a view begins with: a checkpoint, and a batch for each slot after it.
+// selection is the initial log of a view: a checkpoint, and a batch for each slot after it.
 type selection struct {
 	base    Proof
 	batches []protocols.Digest
 }
 
-// choose selects from the commit logs of a set: the highest proven checkpoint, and per slot the
-// entry of the highest view. With fault detection a prepare log of a strictly higher view counts
-// more. A slot that no log has stays empty.
-func choose(set []*ViewChange) *selection {
+// selectLog computes the initial log of a view from VIEW-CHANGEs: the highest proven checkpoint, and for each later
+// slot the commit log entry with the highest view. With fault detection, a prepare log of a strictly higher view takes
+// precedence. A slot that is in no log gets an empty batch.
+func selectLog(set []*ViewChange) *selection {
 	s := new(selection)
 	for _, m := range set {
 		if p := &m.Stable; p.Seq > s.base.Seq || p.Seq == s.base.Seq && p.View > s.base.View {
@@ -40,8 +40,9 @@ func choose(set []*ViewChange) *selection {
 			best = append(best, candidate{})
 		}
 		b := &best[at]
-		// Two batches of one view and slot, both fully signed, exist in anarchy only.
-		if !b.known || c.view > b.view || c.view == b.view && (b.prepared && !c.prepared || b.prepared == c.prepared && slices.Compare(c.digest[:], b.digest[:]) < 0) {
+		// Ties are broken by digest. Two fully signed batches for one view and slot can exist only in anarchy.
+		if !b.known || c.view > b.view || c.view == b.view &&
+			(b.prepared && !c.prepared || b.prepared == c.prepared && slices.Compare(c.digest[:], b.digest[:]) < 0) {
 			*b = c
 		}
 	}
@@ -60,54 +61,58 @@ func choose(set []*ViewChange) *selection {
 	return s
 }
 
-// merge goes on when the VC-FINALs of all active replicas are there.
-func (x *Replica) merge() {
+// tryMergeFinals selects the initial log, or starts fault detection, once all active replicas have sent VC-FINAL.
+func (x *Replica) tryMergeFinals() {
 	c := x.change
-	if c.choice != nil || c.union != nil || slices.Contains(c.finals, nil) {
+	if c.selection != nil || c.union != nil || slices.Contains(c.finals, nil) {
 		return
 	}
 	if x.opt.detect {
-		x.judge()
+		x.detectFaults()
 		return
 	}
-	set, _ := union(x.env.Auth(), c.finals)
-	c.choice = choose(set)
-	x.selected()
+	set, _ := unionOfFinals(x.env.Auth(), c.finals)
+	c.selection = selectLog(set)
+	x.onLogSelected()
 }
 
-// selected has the primary propose what was selected.
-func (x *Replica) selected() {
+// onLogSelected stores the selected batches that arrived with VIEW-CHANGEs, builds NEW-VIEW at the primary, and tries
+// to adopt it.
+func (x *Replica) onLogSelected() {
 	c := x.change
-	for i, d := range c.choice.batches {
-		if batch := c.offered[d]; batch != nil {
-			x.keep(d, batch, c.choice.base.Seq+uint64(i)+1)
+	for i, d := range c.selection.batches {
+		if batch := c.attachedBatches[d]; batch != nil {
+			x.storeBatch(d, batch, c.selection.base.Seq+uint64(i)+1)
 		}
 	}
-	if x.leads() {
+	if x.isPrimary() {
 		auth := x.env.Auth()
-		m := &NewView{View: x.view, Primary: x.env.Self(), Base: c.choice.base.Seq}
-		for i, d := range c.choice.batches {
+		m := &NewView{View: x.view, Primary: x.env.Self(), Base: c.selection.base.Seq}
+		for i, d := range c.selection.batches {
 			seq := m.Base + uint64(i) + 1
-			m.Chosen = append(m.Chosen, Chosen{Seq: seq, Digest: d, Signature: auth.Sign(TagPrepare, proposed(auth, x.view, seq, d))})
+			m.Chosen = append(m.Chosen, Chosen{
+				Seq: seq, Digest: d, Signature: auth.Sign(TagPrepare, prepareDigest(auth, x.view, seq, d)),
+			})
 		}
 		c.newView = m
 	}
-	x.tryAdopt()
+	x.tryAdoptNewView()
 }
 
 // onNewView handles NEW-VIEW.
 func (x *Replica) onNewView(m *NewView) {
 	c := x.change
-	if !x.active() || x.leads() || c == nil || x.phase != changing || m.Primary != x.group.Primary || c.newView != nil {
+	if !x.active() || x.isPrimary() || c == nil || x.phase != changingView || m.Primary != x.group.Primary ||
+		c.newView != nil {
 		return
 	}
 	c.newView = m
-	x.news++
-	x.tryAdopt()
+	x.catchUp.progressCount++
+	x.tryAdoptNewView()
 }
 
-// as reports whether a NEW-VIEW proposes exactly what was selected.
-func (m *NewView) as(s *selection) bool {
+// matches reports whether a NEW-VIEW proposes exactly the selected log.
+func (m *NewView) matches(s *selection) bool {
 	if m.Base != s.base.Seq || len(m.Chosen) != len(s.batches) {
 		return false
 	}
@@ -119,47 +124,48 @@ func (m *NewView) as(s *selection) bool {
 	return true
 }
 
-// tryAdopt takes over what the view begins with if nothing is missing, or asks for what is.
-func (x *Replica) tryAdopt() {
+// tryAdoptNewView checks NEW-VIEW against this replica's selection and adopts it. If the checkpoint's state or a batch
+// is missing, it requests the missing data instead.
+func (x *Replica) tryAdoptNewView() {
 	c := x.change
-	if c == nil || c.choice == nil || c.newView == nil || x.phase != changing || !x.active() {
+	if c == nil || c.selection == nil || c.newView == nil || x.phase != changingView || !x.active() {
 		return
 	}
-	if !c.newView.as(c.choice) {
+	if !c.newView.matches(c.selection) {
 		x.suspect("NEW-VIEW proposes something else", protocols.Nobody)
 		return
 	}
-	if base := &c.choice.base; base.Seq > x.base.Seq {
-		if m := x.markAt(base.Seq); m == nil || m.digest != base.Digest || x.executed < base.Seq {
+	if base := &c.selection.base; base.Seq > x.log.stable.Seq {
+		if m := x.checkpoints.localAt(base.Seq); m == nil || m.digest != base.Digest || x.log.executed < base.Seq {
 			x.fetchState(base)
 			return
 		}
-		x.stable(base)
+		x.makeStable(base)
 	}
-	if len(x.missing()) > 0 {
-		x.fetch()
+	if len(x.missingBatches()) > 0 {
+		x.fetchBatches()
 		return
 	}
-	x.adopt()
+	x.adoptNewView()
 }
 
-// missing are the batches that the view begins with and this replica does not have. One that lost its disk
-// lacks those of its logs.
-func (x *Replica) missing() []protocols.Digest {
+// missingBatches returns the digests of the selected batches that this replica lacks. During recovery from disk loss,
+// it also returns the missing batches of the commit and prepare logs.
+func (x *Replica) missingBatches() []protocols.Digest {
 	var out []protocols.Digest
-	if c := x.change; c != nil && c.choice != nil && x.phase == changing {
-		for _, d := range c.choice.batches {
-			if !x.have(d) {
+	if c := x.change; c != nil && c.selection != nil && x.phase == changingView {
+		for _, d := range c.selection.batches {
+			if !x.log.hasBatch(d) {
 				out = append(out, d)
 			}
 		}
 	}
-	if x.lost.partly() {
-		for _, s := range x.log {
-			if s.entry != nil && !x.have(s.entry.Digest) {
+	if x.diskLoss.recovering() {
+		for _, s := range x.log.slots {
+			if s.entry != nil && !x.log.hasBatch(s.entry.Digest) {
 				out = append(out, s.entry.Digest)
 			}
-			if x.opt.detect && s.proposed && s.view == x.pre && !x.have(s.digest) {
+			if x.opt.detect && s.proposed && s.view == x.log.prepareView && !x.log.hasBatch(s.digest) {
 				out = append(out, s.digest)
 			}
 		}
@@ -167,84 +173,85 @@ func (x *Replica) missing() []protocols.Digest {
 	return out
 }
 
-// adopt makes NEW-VIEW the prepare log and takes back what was executed and is not in it.
-func (x *Replica) adopt() {
+// adoptNewView logs and installs NEW-VIEW, and starts to commit its slots again.
+func (x *Replica) adoptNewView() {
 	c := x.change
-	rec := &AdoptedRecord{NewView: *c.newView, Stable: x.base}
+	rec := &AdoptedRecord{NewView: *c.newView, Stable: x.log.stable}
 	for i := range c.newView.Chosen {
-		rec.Batches = append(rec.Batches, Batch{Requests: x.requests(c.newView.Chosen[i].Digest)})
+		rec.Batches = append(rec.Batches, Batch{Requests: x.log.requests(c.newView.Chosen[i].Digest)})
 	}
 	if x.opt.detect {
 		for _, m := range c.confirms {
 			rec.Confirms = append(rec.Confirms, *m)
 		}
-		x.began(x.view, rec.Confirms)
+		x.detection.setConfirms(x.view, rec.Confirms)
 	}
-	x.record(rec)
+	x.logRecord(rec)
 	c.sentAt = x.env.Now()
-	x.install(c.newView)
-	if x.leads() { // only now: what it signs is in its prepare log, whatever comes
+	x.installNewView(c.newView)
+	if x.isPrimary() { // sent after logging, so that the prepare log has every signed entry even after a crash
 		x.multicast(x.group.Followers, c.newView)
 	}
-	if !x.fast() && !x.leads() {
-		for seq := x.base.Seq + 1; seq <= x.resumed; seq++ {
-			x.vote(x.at(seq))
+	if !x.singleFollower() && !x.isPrimary() {
+		for seq := x.log.stable.Seq + 1; seq <= x.log.lastSelected; seq++ {
+			x.sendCommit(x.log.at(seq))
 		}
 	}
-	x.proceed()
-	x.resumedAll()
-	x.release()
-	x.news++
+	x.advance()
+	x.tryFinishViewChange()
+	x.handleDeferred()
+	x.catchUp.progressCount++
 }
 
-// install puts NEW-VIEW into the slots. It begins at the base, or below it: a later checkpoint
-// may have become stable while batches were fetched.
-func (x *Replica) install(m *NewView) {
+// installNewView makes NEW-VIEW the prepare log, and rolls back executed slots that differ from it. NEW-VIEW may start
+// below the stable checkpoint, because a later checkpoint can become stable while batches are fetched.
+func (x *Replica) installNewView(m *NewView) {
 	chosen := m.Chosen
-	for len(chosen) > 0 && chosen[0].Seq <= x.base.Seq {
+	for len(chosen) > 0 && chosen[0].Seq <= x.log.stable.Seq {
 		chosen = chosen[1:]
 	}
-	end := x.base.Seq + uint64(len(chosen))
-	same := x.base.Seq
-	for ; same < min(end, x.executed); same++ {
-		if s := x.at(same + 1); s == nil || s.did != chosen[same-x.base.Seq].Digest {
+	end := x.log.stable.Seq + uint64(len(chosen))
+	same := x.log.stable.Seq
+	for ; same < min(end, x.log.executed); same++ {
+		if s := x.log.at(same + 1); s == nil || s.executedDigest != chosen[same-x.log.stable.Seq].Digest {
 			break
 		}
 	}
 	x.rollback(same)
 	for i := range chosen {
-		s := x.open(chosen[i].Seq)
+		s := x.log.extendTo(chosen[i].Seq)
 		s.votes = nil
-		if b := x.bodies[chosen[i].Digest]; b != nil {
+		if b := x.log.batches[chosen[i].Digest]; b != nil {
 			b.seq = max(b.seq, s.seq)
 		}
-		x.place(s, m.View, chosen[i].Digest, chosen[i].Signature)
+		x.setProposal(s, m.View, chosen[i].Digest, chosen[i].Signature)
 	}
-	x.phase, x.pre, x.prepared, x.committed, x.resumed = resuming, m.View, end, x.base.Seq, end
-	clear(x.flight)
-	for i := range x.marks {
-		x.marks[i].settled = false
+	x.phase, x.log.prepareView, x.log.prepared, x.log.committed, x.log.lastSelected = recommitting, m.View, end, x.log.stable.Seq, end
+	clear(x.normal.inFlight)
+	for i := range x.checkpoints.local {
+		x.checkpoints.local[i].committed = false
 	}
-	dropped := slices.Clone(x.log[end-x.base.Seq:])
-	clear(x.log[end-x.base.Seq:])
-	x.log = x.log[:end-x.base.Seq]
-	for _, s := range dropped { // not committed; the new primary may know the requests
-		if b := x.bodies[s.digest]; b != nil && s.proposed && x.leads() {
+	dropped := slices.Clone(x.log.slots[end-x.log.stable.Seq:])
+	clear(x.log.slots[end-x.log.stable.Seq:])
+	x.log.slots = x.log.slots[:end-x.log.stable.Seq]
+	for _, s := range dropped { // these slots were not committed; the new primary requeues the requests that it has
+		if b := x.log.batches[s.digest]; b != nil && s.proposed && x.isPrimary() {
 			for i := range b.requests {
-				x.pending.Add(&b.requests[i], x.env.Now())
+				x.normal.pending.Add(&b.requests[i], x.env.Now())
 			}
 		}
-		x.forget(s.digest)
+		x.log.releaseBatch(s.digest)
 	}
 }
 
-// resumedAll begins normal work when all that was selected is committed again.
-func (x *Replica) resumedAll() {
-	if x.phase != resuming || x.committed < x.resumed && !(x.exec.Ended() && x.committed == x.executed) {
+// tryFinishViewChange resumes the normal case once all selected slots have been committed again.
+func (x *Replica) tryFinishViewChange() {
+	if x.phase != recommitting ||
+		x.log.committed < x.log.lastSelected && !(x.exec.Ended() && x.log.committed == x.log.executed) {
 		return
 	}
 	x.phase = running
 	x.env.Emit(protocols.Event{Kind: protocols.EventNewView, View: x.view, Peer: x.group.Primary})
-	x.resume()
+	x.resumeResent()
 	x.propose(false)
 }

@@ -24,7 +24,8 @@ func primaryOfFive(t *testing.T) *fixture {
 	return f
 }
 
-// followerOfFive returns replica 1 of five at a stable checkpoint, with a proposal of batch 2 again for slot 3.
+// followerOfFive returns replica 1 of five with a stable checkpoint at slot 2, and a PREPARE that repeats batch 2 in
+// slot 3.
 func followerOfFive(t *testing.T) *fixture {
 	f := newFixture(t, 1, 5).receive(0, prepareOf(1, 1), prepareOf(2, 2))
 	return f.receive(2, commitOf(2, 1, 1), commitOf(2, 2, 2)).stabilize().receive(0, prepareOf(3, 2))
@@ -49,7 +50,7 @@ func TestFollowerIgnoresInvalidPrepares(t *testing.T) {
 		"forged signature":                    signAs(2, prepareOf(4, 4)),
 		"not the primary":                     signAs(2, prepareOf(4, 4), func(p *Prepare) { p.Primary = 2 }),
 		"empty batch":                         signAs(0, &Prepare{Seq: 4}),
-		"beyond the window":                   prepareOf(2+fixtureReach+1, 4),
+		"beyond the window":                   prepareOf(2+fixtureHighWatermark+1, 4),
 		"forged request below the checkpoint": signAs(0, prepareOf(2, 2), func(p *Prepare) { signAs(0, &p.Requests[0]) }),
 	})
 }
@@ -61,7 +62,7 @@ func TestFollowerIgnoresInvalidCommits(t *testing.T) {
 		"primary":              commitOf(0, 3, 2),
 		"own vote":             commitOf(1, 4, 4),
 		"below the checkpoint": commitOf(2, 2, 2),
-		"beyond the window":    commitOf(2, 2+fixtureReach+1, 2),
+		"beyond the window":    commitOf(2, 2+fixtureHighWatermark+1, 2),
 	})
 }
 
@@ -83,7 +84,7 @@ func TestReplicaChecksTheRoleOfTheSender(t *testing.T) {
 }
 
 func TestEmptyBatchHasTheDigestOfAFilledSlot(t *testing.T) {
-	filled := choose([]*ViewChange{changeOf(0, 1, committedAt(2))}).batches[0]
+	filled := selectLog([]*ViewChange{viewChangeOf(0, 1, committedAt(2))}).batches[0]
 	require.Equal(t, filled, batchDigest(authOf(0), nil))
 }
 
@@ -94,15 +95,15 @@ func TestReplyIsRepeatedOnlyAboveTheCheckpoint(t *testing.T) {
 	require.False(t, f.reacts(r.Client, r), "slot 3 holds only a duplicate")
 }
 
-func signedOf(id, client protocols.NodeID, timestamp uint64) *Signed {
+func signedReplyOf(id, client protocols.NodeID, timestamp uint64) *Signed {
 	return signAs(id, &Signed{Client: client, Timestamp: timestamp, Replica: id})
 }
 
 func TestReplicaIgnoresInvalidSignedReplies(t *testing.T) {
-	requireIgnored(t, followerAtSlot2, 0, signedOf(0, c0+1, 1), messageCases{
-		"forged signature": signAs(2, signedOf(0, c0+1, 1)),
-		"passive replica":  signedOf(2, c0+1, 1),
-		"other view":       signAs(0, signedOf(0, c0+1, 1), func(m *Signed) { m.View++ }),
+	requireIgnored(t, followerAtSlot2, 0, signedReplyOf(0, c0+1, 1), messageCases{
+		"forged signature": signAs(2, signedReplyOf(0, c0+1, 1)),
+		"passive replica":  signedReplyOf(2, c0+1, 1),
+		"other view":       signAs(0, signedReplyOf(0, c0+1, 1), func(m *Signed) { m.View++ }),
 	})
 }
 
@@ -116,13 +117,13 @@ func TestOlderReSendIsIgnored(t *testing.T) {
 
 func TestSignedReplyCannotStopTheRequestTimer(t *testing.T) {
 	for name, m := range map[string]*Signed{
-		"later request of the client": signedOf(0, c0, 2),
-		"new client in a full table":  signedOf(0, c0+1, 1),
+		"later request of the client": signedReplyOf(0, c0, 2),
+		"new client in a full table":  signedReplyOf(0, c0+1, 1),
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, 1, 3).receive(c0, resendOf(requestOf(c0, 1)))
-			f.x.resent.order = slices.Repeat(nodes{c0}, maxResends)
-			f.receive(0, m).Advance(f.x, 2*f.x.opt.request)
+			f.x.resends.order = slices.Repeat(nodes{c0}, maxResends)
+			f.receive(0, m).Advance(f.x, 2*f.x.opt.requestTimeout)
 			require.Contains(t, f.notes(protocols.EventSuspect), "a request took too long")
 		})
 	}

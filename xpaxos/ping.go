@@ -10,34 +10,34 @@ import "github.com/edgebft/edgebft/protocols"
 // No pings are sent from the end of a view until the next commit, and every correct replica sends messages during a
 // view change. A lost ping therefore cannot cause a working group to be skipped repeatedly.
 type pings struct {
-	unanswered []protocols.Time // by replica: the first ping since its last message; 0 is none
-	next       protocols.Time   // no ping before this
+	unansweredSince []protocols.Time // per replica: the time of the first ping since its last message, or 0
+	nextPingAt      protocols.Time   // the earliest time for the next ping
 }
 
 // ping is called when a client waits. It pings all replicas if the view has stopped making progress.
 func (x *Replica) ping() {
 	p, now := &x.pings, x.env.Now()
-	if x.fails > 0 || now < p.next || now.Sub(x.progressAt) < x.opt.resend {
+	if x.views.failures > 0 || now < p.nextPingAt || now.Sub(x.timing.progressAt) < x.opt.resendInterval {
 		return
 	}
-	p.next = now.Add(x.silenceTimeout())
-	for id, since := range p.unanswered {
+	p.nextPingAt = now.Add(x.silenceTimeout())
+	for id, since := range p.unansweredSince {
 		if since == 0 && protocols.NodeID(id) != x.env.Self() {
-			p.unanswered[id] = now
+			p.unansweredSince[id] = now
 		}
 	}
-	x.meter.Ping()
+	x.timing.meter.Ping()
 }
 
 // received records any message from a node.
 func (p *pings) received(from protocols.NodeID) {
-	if from.IsReplica() && int(from) < len(p.unanswered) {
-		p.unanswered[from] = 0
+	if from.IsReplica() && int(from) < len(p.unansweredSince) {
+		p.unansweredSince[from] = 0
 	}
 }
 
 // unresponsive reports whether a replica has sent nothing within 2Δ of a ping, or longer on a slow network.
 func (x *Replica) unresponsive(id protocols.NodeID) bool {
-	since := x.pings.unanswered[id]
+	since := x.pings.unansweredSince[id]
 	return since != 0 && x.env.Now().Sub(since) >= x.silenceTimeout()
 }

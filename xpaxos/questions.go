@@ -7,10 +7,11 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// asking declares the questions that can be derived from the types in a list.
-func asking(types []protocols.MessageType) []protocols.MessageType {
+// withQuestions sets MessageType.Questions for the types from which an adversary can derive requests for data.
+func withQuestions(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
-		if tag := types[i].Tag; tag == TagPrepare || tag == TagLazy || tag == TagLazyCheckpoint || tag == TagCheckpoint {
+		if tag := types[i].Tag; tag == TagPrepare || tag == TagLazy || tag == TagLazyCheckpoint ||
+			tag == TagCheckpoint {
 			types[i].Questions = questions
 		}
 	}

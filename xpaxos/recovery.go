@@ -13,40 +13,57 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Start implements protocols.Node. A replica that restarts with its log goes on where it was.
-// One that lost it may have promised anything: see lost.
+// walState tracks replay and compaction of the write-ahead log.
+//
+// Invariant: while replaying is set, the replica neither logs records nor sends protocol messages.
+type walState struct {
+	replaying         bool
+	executed          uint64 // the number of requests that this incarnation has executed
+	executedAtSummary uint64 // the value of executed at the last Summary
+}
+
+// logRecord appends a record to the durable log, unless logging is disabled or the log is being replayed.
+func (x *Replica) logRecord(m protocols.WireMessage) {
+	if x.opt.log && !x.wal.replaying {
+		x.env.Log(m)
+	}
+}
+
+// Start implements protocols.Node. A replica that restarts with its log replays it and resumes. A replica that lost its
+// log must first recover from its peers; see diskLoss.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.points = env, protocols.PointsOf(env)
-	x.budget = budget.New(env, x.cfg.N, x.opt.resend)
-	x.meter = probe.NewMeter(env, probe.MeterConfig{
-		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.request / timeoutTrips, Max: x.opt.most - x.opt.request,
+	x.env = env
+	x.budget = budget.New(env, x.cfg.N, x.opt.resendInterval)
+	x.timing.meter = probe.NewMeter(env, probe.MeterConfig{
+		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.requestTimeout / minTimeoutRoundTrips,
+		Max: x.opt.maxTimeout - x.opt.requestTimeout,
 	})
 	own := boot.For(env.Path()).Records
-	x.notary = smr.NewNotary(env, x.cfg, x.changes, own, x.speculation())
+	x.notary = smr.NewNotary(env, x.cfg, x.epoch.changes, own, x.speculation())
 	x.exec = x.notary.Executor()
 	x.group, x.phase = x.groups.At(0), running
-	for i := range x.answered {
-		x.answered[i] = longAgo
+	for i := range x.catchUp.lastSentAt {
+		x.catchUp.lastSentAt[i] = longAgo
 	}
-	x.transfer = smr.NewTransfer(env, 2*x.opt.resend, func() uint64 {
-		if x.awaits() {
+	x.fetch.transfer = smr.NewTransfer(env, 2*x.opt.resendInterval, func() uint64 {
+		if x.epoch.awaitsState() {
 			return 0
 		}
-		return x.base.Seq + 1
+		return x.log.stable.Seq + 1
 	})
-	x.transfer.StoreLarge()
-	gone := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.log
+	x.fetch.transfer.StoreLarge()
+	lostDisk := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.log
 	if boot.Kind != protocols.Fresh {
 		env.Emit(protocols.Event{Kind: protocols.EventTransfer})
 	}
 	if !slices.ContainsFunc(own, hasState) && !x.notary.Inherit() {
 		return
 	}
-	x.baseIndex, x.replaying = x.exec.Executed(), true
+	x.log.stableIndex, x.wal.replaying = x.exec.Executed(), true
 	for _, r := range own {
 		err := x.replay(r.Message)
-		if errors.Is(err, errGap) {
-			gone = true
+		if errors.Is(err, errMissingBatch) {
+			lostDisk = true
 			break
 		}
 		if err != nil {
@@ -54,26 +71,28 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 			return
 		}
 	}
-	x.replaying = false
-	x.replayed()
-	if gone {
-		x.lose()
+	x.wal.replaying = false
+	x.finishLegacyReplay()
+	if lostDisk {
+		x.startDiskRecovery()
 	}
 	if boot.Kind != protocols.Fresh {
-		x.statusLeft = 3
+		x.catchUp.forcedStatuses = 3
 	}
-	if x.awaits() {
-		x.fetchFirst()
+	if x.epoch.awaitsState() {
+		x.fetchInitialState()
 	}
-	if x.lost.partly() {
-		env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.view, Seq: x.base.Seq, Note: protocols.NoteLost})
+	if x.diskLoss.recovering() {
+		env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, View: x.view, Seq: x.log.stable.Seq, Note: protocols.NoteLost,
+		})
 		x.multicast(x.cfg.Replicas, x.status())
 	}
-	x.goOn()
+	x.resumeAfterReplay()
 	if boot.Kind != protocols.Fresh && x.phase == running {
-		x.tellView()
+		x.emitView()
 	}
-	x.wake()
+	x.armStatusTimer()
 	x.notary.Flush()
 }
 
@@ -83,19 +102,19 @@ func hasState(r protocols.Record) bool {
 	return ok && !s.Stable.Digest.IsZero()
 }
 
-// tellView tells observers in which view this replica is.
-func (x *Replica) tellView() {
-	ev := protocols.Event{Kind: protocols.EventNewView, View: x.view, Peer: x.group.Primary, Note: x.role()}
+// emitView reports this replica's current view to the observers.
+func (x *Replica) emitView() {
+	ev := protocols.Event{Kind: protocols.EventNewView, View: x.view, Peer: x.group.Primary, Note: x.roleNote()}
 	if ev.Note != "" {
 		ev.Kind = protocols.EventViewChange
 	}
 	x.env.Emit(ev)
 }
 
-// role is the note of EventViewChange for the present view.
-func (x *Replica) role() string {
+// roleNote returns the Note of EventViewChange, which gives this replica's role in the current view.
+func (x *Replica) roleNote() string {
 	switch {
-	case x.lost.partly():
+	case x.diskLoss.recovering():
 		return protocols.NoteLearns
 	case x.active():
 		return ""
@@ -103,205 +122,214 @@ func (x *Replica) role() string {
 	return protocols.NoteFollows
 }
 
-// goOn takes up again what the earlier life was about to do.
-func (x *Replica) goOn() {
+// resumeAfterReplay restarts the timers and the protocol step that the restart interrupted.
+func (x *Replica) resumeAfterReplay() {
 	c := x.change
-	if c == nil || !x.active() || x.phase != changing {
-		if x.phase == resuming {
-			x.watchChange()
+	if c == nil || !x.active() || x.phase != changingView {
+		if x.phase == recommitting {
+			x.startViewChangeTimer()
 		}
-		x.proceed()
-		x.resumedAll()
+		x.advance()
+		x.tryFinishViewChange()
 		x.propose(false)
 		return
 	}
 	x.env.SetTimer(2*x.opt.delta, timerNet, x.view)
-	x.enteredAt = x.env.Now()
-	if f := c.final; f != nil {
-		x.sentFinal(f)
+	x.timing.netTimerStart = x.env.Now()
+	if f := c.ownFinal; f != nil {
+		x.setOwnFinal(f)
 		return
 	}
-	if n := len(x.chain); n > 0 { // it may have ended before it could tell
-		x.spread(x.chain[n-1:])
+	if n := len(x.views.chain); n > 0 { // the replica may have crashed before it broadcast the SUSPECT
+		x.broadcastSuspects(x.views.chain[n-1:])
 	}
-	x.onViewChange(c.own)
+	x.onViewChange(c.ownViewChange)
 }
 
-// errGap is a log without a batch that a checkpoint in it rests on. Early versions did not log one that
-// came after its entry. What the replica executed cannot be repeated then: the disk counts as lost.
-var errGap = errors.New("a batch is missing")
+// errMissingBatch reports that the log lacks a batch that a logged checkpoint depends on. Old releases did not log a
+// batch that arrived after its entry. Such a log cannot be replayed, so the disk is treated as lost.
+var errMissingBatch = errors.New("a batch is missing")
 
-// replay repeats what a record of the own log says.
+// replay applies one record of the durable log.
 func (x *Replica) replay(m protocols.WireMessage) error {
 	switch m := m.(type) {
 	case *smr.StateRecord, *smr.StoredState:
-		return x.begins(smr.StateOf(m))
+		return x.restoreInitialState(smr.StateOf(m))
 	case *Summary:
-		return x.restart(m)
+		return x.replaySummary(m)
 	case *Prepare:
-		if m.View != x.view || m.Seq != x.prepared+1 {
-			return fmt.Errorf("PREPARE of view %d and slot %d after view %d and slot %d", m.View, m.Seq, x.view, x.prepared)
+		if m.View != x.view || m.Seq != x.log.prepared+1 {
+			return fmt.Errorf("PREPARE of view %d and slot %d after view %d and slot %d",
+				m.View, m.Seq, x.view, x.log.prepared)
 		}
 		x.prepare(m)
-		if x.fast() && !x.leads() {
-			x.proceed()
-		} else if !x.leads() {
-			x.vote(x.at(m.Seq))
+		if x.singleFollower() && !x.isPrimary() {
+			x.advance()
+		} else if !x.isPrimary() {
+			x.sendCommit(x.log.at(m.Seq))
 		}
 	case *CommittedRecord:
-		x.relearn(m)
+		x.replayCommitted(m)
 	case *ViewRecord:
-		x.reenter(m)
+		x.replayView(m)
 	case *AdoptedRecord:
 		if len(m.Snapshot) > 0 {
 			if err := x.notary.Restore(smr.Attached(m.Snapshot, smr.Attachment{}), m.Stable.Digest); err != nil {
 				return err
 			}
-			x.restored(&m.Stable)
+			x.onStateRestored(&m.Stable)
 		}
 		for i := range m.Batches {
-			x.keep(m.NewView.Chosen[i].Digest, m.Batches[i].Requests, m.NewView.Chosen[i].Seq)
+			x.storeBatch(m.NewView.Chosen[i].Digest, m.Batches[i].Requests, m.NewView.Chosen[i].Seq)
 		}
-		x.began(m.NewView.View, m.Confirms)
-		x.install(&m.NewView)
+		x.detection.setConfirms(m.NewView.View, m.Confirms)
+		x.installNewView(&m.NewView)
 		if c := x.change; c != nil {
 			c.newView = &m.NewView
 		}
-		if !x.fast() && !x.leads() {
-			for seq := x.base.Seq + 1; seq <= x.resumed; seq++ {
-				x.vote(x.at(seq))
+		if !x.singleFollower() && !x.isPrimary() {
+			for seq := x.log.stable.Seq + 1; seq <= x.log.lastSelected; seq++ {
+				x.sendCommit(x.log.at(seq))
 			}
 		}
-		x.proceed()
-		x.resumedAll()
+		x.advance()
+		x.tryFinishViewChange()
 	case *LazyCheckpoint:
-		if !x.active() && x.executed < m.Proof.Seq { // an earlier checkpoint may have confirmed what entries waited for
-			x.learn()
+		if !x.active() && x.log.executed < m.Proof.Seq { // an earlier checkpoint may have unblocked logged entries
+			x.executeLearned()
 		}
-		if s := x.at(x.executed + 1); s != nil && s.seq <= m.Proof.Seq && s.bare {
-			return errGap
+		if s := x.log.at(x.log.executed + 1); s != nil && s.seq <= m.Proof.Seq && s.batchUnlogged {
+			return errMissingBatch
 		}
-		k := x.markAt(m.Proof.Seq)
+		k := x.checkpoints.localAt(m.Proof.Seq)
 		if k == nil || k.digest != m.Proof.Digest {
 			return fmt.Errorf("the state at slot %d does not match its checkpoint", m.Proof.Seq)
 		}
-		x.stable(&m.Proof)
+		x.makeStable(&m.Proof)
 	case *LostRecord:
-		x.lost.replay(m)
+		x.diskLoss.replay(m)
 	}
 	return nil
 }
 
-// relearn puts an entry of the own commit log back.
-func (x *Replica) relearn(m *CommittedRecord) {
+// replayCommitted restores a commit log entry.
+func (x *Replica) replayCommitted(m *CommittedRecord) {
 	e := &m.Entry
-	if e.Seq <= x.base.Seq {
+	if e.Seq <= x.log.stable.Seq {
 		return
 	}
 	for i := range m.Batches {
-		x.keep(e.Digest, m.Batches[i].Requests, e.Seq)
+		x.storeBatch(e.Digest, m.Batches[i].Requests, e.Seq)
 	}
-	s := x.open(e.Seq)
-	x.enter(s, e)
-	if !x.active() && s.ran && s.did != e.Digest {
+	s := x.log.extendTo(e.Seq)
+	x.setEntry(s, e)
+	if !x.active() && s.executed && s.executedDigest != e.Digest {
 		x.rollback(e.Seq - 1)
 	}
 	if x.active() && s.proposed && s.view == e.View && s.digest == e.Digest {
 		s.votes = make([]*Commit, len(x.group.Followers))
 		for i := 1; i < len(e.Signers); i++ {
-			s.votes[i-1] = &Commit{View: e.View, Seq: e.Seq, Digest: e.Digest, Replies: e.Replies, Follower: e.Signers[i], Signature: e.Signatures[i]}
+			s.votes[i-1] = &Commit{
+				View: e.View, Seq: e.Seq, Digest: e.Digest, Replies: e.Replies, Follower: e.Signers[i],
+				Signature: e.Signatures[i],
+			}
 		}
 	}
-	x.proceed()
+	x.advance()
 }
 
-// reenter goes to a view that the earlier life had entered.
-func (x *Replica) reenter(m *ViewRecord) {
+// replayView restores the entry into a view, or the VC-FINAL or VC-CONFIRM that the replica sent in it.
+func (x *Replica) replayView(m *ViewRecord) {
 	switch {
 	case len(m.Final)+len(m.Confirm) > 0:
 		if c := x.change; c != nil && x.active() {
 			for i := range m.Final {
-				c.final = &m.Final[i]
+				c.ownFinal = &m.Final[i]
 			}
 			for i := range m.Confirm {
-				c.said = &m.Confirm[i]
+				c.ownConfirm = &m.Confirm[i]
 			}
 		}
 		for i := range m.Origin {
-			x.remember(&m.Origin[i])
+			x.storeOrigin(&m.Origin[i])
 		}
 		return
 	case m.Proof.Seq > 0:
-		x.chain, x.start = nil, m.Proof
+		x.views.chain, x.views.chainStart = nil, m.Proof
 	}
-	x.chain = append(x.chain, m.Suspects...)
+	x.views.chain = append(x.views.chain, m.Suspects...)
 	x.view, x.group, x.phase, x.change = m.View, x.groups.At(m.View), running, nil
-	clear(x.tallies)
+	clear(x.checkpoints.votes)
 	if len(m.Change) > 0 {
 		own := m.Change[0]
-		x.lost.early = x.lost.early || own.Forgot
-		x.change = x.newChange(&own)
+		x.diskLoss.legacyLog = x.diskLoss.legacyLog || own.Forgot
+		x.change = x.newViewChangeState(&own)
 		if x.active() {
-			x.phase = changing
+			x.phase = changingView
 		}
 	}
 }
 
-// save replaces the log by a summary when it has grown. The state at the base is in it.
-func (x *Replica) save() {
-	if !x.opt.log || x.replaying || x.work-x.saved < x.opt.saveEvery {
+// compactIfDue compacts the durable log if snapshot_every requests have been executed since the last Summary.
+func (x *Replica) compactIfDue() {
+	if !x.opt.log || x.wal.replaying || x.wal.executed-x.wal.executedAtSummary < x.opt.snapshotEvery {
 		return
 	}
-	snapshot, err := x.exec.SnapshotTo(x.env, x.baseIndex)
+	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableIndex)
 	if err != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.base.Seq, Note: err.Error()})
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
 		return
 	}
-	x.summarize(snapshot)
+	x.writeSummary(snapshot)
 	snapshot.Release()
 }
 
-// summarize writes down everything that counts, with the state at the base.
-func (x *Replica) summarize(snapshot *smr.State) {
-	if !x.opt.log || x.replaying {
+// writeSummary replaces the durable log with a Summary. snapshot is the state at the stable checkpoint.
+func (x *Replica) writeSummary(snapshot *smr.State) {
+	if !x.opt.log || x.wal.replaying {
 		return
 	}
-	x.saved = x.work
-	stable := x.base
+	x.wal.executedAtSummary = x.wal.executed
+	stable := x.log.stable
 	if stable.Seq == 0 {
-		stable.Digest = x.first
+		stable.Digest = x.epoch.initialState
 	}
-	s := &Summary{View: x.view, Stable: stable, Chain: slices.Clone(x.chain), Pre: x.pre, Resumed: x.resumed, Origins: slices.Clone(x.origins)}
+	s := &Summary{
+		View: x.view, Stable: stable, Chain: slices.Clone(x.views.chain), Pre: x.log.prepareView,
+		Resumed: x.log.lastSelected, Origins: slices.Clone(x.detection.origins),
+	}
 	s.Snapshot, s.Attachment = snapshot.Attach()
-	for _, l := range x.log {
+	for _, l := range x.log.slots {
 		if l.entry != nil {
-			s.Log = append(s.Log, CommittedRecord{Entry: *l.entry, Batches: x.batches(l.entry.Digest)})
+			s.Log = append(s.Log, CommittedRecord{Entry: *l.entry, Batches: x.log.batchList(l.entry.Digest)})
 		}
-		if l.proposed && l.view == x.pre {
-			s.Prepared = append(s.Prepared, Prepare{View: l.view, Seq: l.seq, Digest: l.digest, Signature: l.proposal, Requests: x.requests(l.digest)})
+		if l.proposed && l.view == x.log.prepareView {
+			s.Prepared = append(s.Prepared, Prepare{
+				View: l.view, Seq: l.seq, Digest: l.digest, Signature: l.primarySig, Requests: x.log.requests(l.digest),
+			})
 		}
 	}
 	if c := x.change; c != nil {
-		s.Change = []ViewChange{*c.own}
-		if c.final != nil {
-			s.Final = []VCFinal{*c.final}
+		s.Change = []ViewChange{*c.ownViewChange}
+		if c.ownFinal != nil {
+			s.Final = []VCFinal{*c.ownFinal}
 		}
-		if c.said != nil {
-			s.Confirm = []Confirm{*c.said}
+		if c.ownConfirm != nil {
+			s.Confirm = []Confirm{*c.ownConfirm}
 		}
 		if c.newView != nil {
 			s.NewView = []NewView{*c.newView}
 		}
 	}
-	if x.lost.partly() || x.lost.bars(x.view) {
-		s.Lost = []LostRecord{*x.lost.record()}
+	if x.diskLoss.recovering() || x.diskLoss.barredFrom(x.view) {
+		s.Lost = []LostRecord{*x.diskLoss.record()}
 	}
 	x.env.Compact(s)
-	x.notary.Compacted(x.baseIndex)
+	x.notary.Compacted(x.log.stableIndex)
 }
 
-// restart goes on from a summary.
-func (x *Replica) restart(s *Summary) error {
+// replaySummary restores the replica from a Summary.
+func (x *Replica) replaySummary(s *Summary) error {
 	snapshot := smr.Attached(s.Snapshot, s.Attachment)
 	defer snapshot.Release()
 	switch {
@@ -309,44 +337,44 @@ func (x *Replica) restart(s *Summary) error {
 		if err := x.notary.Restore(snapshot, s.Stable.Digest); err != nil {
 			return err
 		}
-		x.restored(&s.Stable)
+		x.onStateRestored(&s.Stable)
 	case !s.Stable.Digest.IsZero():
-		if err := x.begins(snapshot, s.Stable.Digest); err != nil {
+		if err := x.restoreInitialState(snapshot, s.Stable.Digest); err != nil {
 			return err
 		}
 	}
 	for i := range s.Lost {
-		x.lost.replay(&s.Lost[i])
+		x.diskLoss.replay(&s.Lost[i])
 	}
-	x.reenter(&ViewRecord{View: s.View, Suspects: s.Chain, Change: s.Change})
+	x.replayView(&ViewRecord{View: s.View, Suspects: s.Chain, Change: s.Change})
 	if len(s.Final) > 0 {
-		x.reenter(&ViewRecord{View: s.View, Final: s.Final, Confirm: s.Confirm})
+		x.replayView(&ViewRecord{View: s.View, Final: s.Final, Confirm: s.Confirm})
 	}
 	if c := x.change; c != nil && len(s.NewView) > 0 {
 		c.newView = &s.NewView[0]
 	}
-	x.pre, x.resumed, x.origins = s.Pre, s.Resumed, s.Origins
-	begun := x.active() && x.pre == x.view
+	x.log.prepareView, x.log.lastSelected, x.detection.origins = s.Pre, s.Resumed, s.Origins
+	begun := x.active() && x.log.prepareView == x.view
 	if begun {
-		x.phase = resuming
+		x.phase = recommitting
 	}
-	x.prepared, x.committed = x.base.Seq, x.base.Seq
+	x.log.prepared, x.log.committed = x.log.stable.Seq, x.log.stable.Seq
 	for i := range s.Prepared {
 		p := &s.Prepared[i]
-		x.keep(p.Digest, p.Requests, p.Seq)
-		x.place(x.open(p.Seq), p.View, p.Digest, p.Signature)
+		x.storeBatch(p.Digest, p.Requests, p.Seq)
+		x.setProposal(x.log.extendTo(p.Seq), p.View, p.Digest, p.Signature)
 		if !begun {
 			continue
 		}
-		x.prepared = p.Seq
-		if !x.fast() && !x.leads() {
-			x.vote(x.at(p.Seq))
+		x.log.prepared = p.Seq
+		if !x.singleFollower() && !x.isPrimary() {
+			x.sendCommit(x.log.at(p.Seq))
 		}
 	}
 	for i := range s.Log {
-		x.relearn(&s.Log[i])
+		x.replayCommitted(&s.Log[i])
 	}
-	x.proceed()
-	x.resumedAll()
+	x.advance()
+	x.tryFinishViewChange()
 	return nil
 }

@@ -47,7 +47,7 @@ func TestReplayRejectsInconsistentRecords(t *testing.T) {
 	source := followerAtSlot2(t).stabilize().x
 	state, err := source.exec.Snapshot()
 	require.NoError(t, err)
-	good, bad := source.base, Proof{Seq: 2, Digest: protocols.Digest{1}}
+	good, bad := source.log.stable, Proof{Seq: 2, Digest: protocols.Digest{1}}
 	for name, c := range map[string]struct{ valid, invalid protocols.WireMessage }{
 		"PREPARE of another view":    {prepareOf(1, 1), signAs(0, prepareOf(1, 1), func(p *Prepare) { p.View++ })},
 		"PREPARE after a gap":        {prepareOf(1, 1), prepareOf(2, 2)},
@@ -78,10 +78,10 @@ func TestReplaySkipsEntriesBelowTheCheckpoint(t *testing.T) {
 }
 
 func TestRestartedReplicaRepeatsItsViewChangeAndFinal(t *testing.T) {
-	f := passiveAtSlot2(t).enter(1)
+	f := passiveAtSlot2(t).enterView(1)
 	own := sentOnce[*ViewChange](f)
-	final := sentOnce[*VCFinal](f.receive(0, changeOf(0, 1)).waitTwoDelta())
-	f.boot(f.Crash()).receive(0, changeOf(0, 1), changeOf(1, 1), &Status{View: 1, Changes: nodes{2}, Finals: nodes{2}})
+	final := sentOnce[*VCFinal](f.receive(0, viewChangeOf(0, 1)).waitTwoDelta())
+	f.boot(f.Crash()).receive(0, viewChangeOf(0, 1), viewChangeOf(1, 1), &Status{View: 1, Changes: nodes{2}, Finals: nodes{2}})
 	require.Equal(t, encode(own), encode(sentOnce[*ViewChange](f)))
 	require.Equal(t, encode(final), encode(sentOnce[*VCFinal](f)))
 }

@@ -3,8 +3,6 @@
 package xpaxos
 
 import (
-	"time"
-
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
@@ -12,159 +10,69 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// phase is where an active replica stands in its view.
+// phase is the stage that an active replica has reached in its view. A passive replica is always in phase running.
 type phase uint8
 
 const (
-	changing phase = iota // it gathers what the view begins with
-	resuming              // it commits again what the view change has selected
+	changingView phase = iota // the view change is in progress
+	recommitting              // the replica is committing the batches that the view change selected
 	running
 )
 
-// Replica is a replica of XPaxos. It is one lane.
+// Replica is an XPaxos replica. It runs on a single lane.
 type Replica struct {
 	cfg    *protocols.Config
 	opt    options
 	groups Groups
+	env    protocols.Env
+	notary *smr.Notary    // every change to the application state goes through the notary
+	exec   *smr.Executor  // the notary's executor, for reads
+	budget *budget.Budget // limits the data that each peer can request
 
-	env      protocols.Env
-	points   *protocols.Points
-	notary   *smr.Notary // changes the state
-	exec     *smr.Executor
-	transfer *smr.Transfer
+	view  uint64
+	group *Group // the synchronous group of view
+	phase phase
 
-	view    uint64
-	group   *Group
-	phase   phase // of an active replica
-	change  *change
-	chain   []Suspect // one for each view before this one, as far back as may be of use
-	future  map[uint64]*Suspect
-	start   Proof    // of the view that the chain begins with
-	met     []uint64 // by replica: the last view that it is known to have been in
-	pre     uint64   // the view that the prepare log is of
-	fails   uint64   // views in a row that committed nothing new
-	lost    lost
-	silence silence
-	pings   pings
+	// Normal case and checkpoints.
+	log          slotLog
+	normal       normalCase
+	resends      resendTable
+	requestTimer requestTimer
+	checkpoints  checkpointState
 
-	base      Proof // last stable checkpoint
-	baseIndex uint64
-	log       []*slot // above base
-	bodies    map[protocols.Digest]*body
-	checks    map[uint64]*body // by id of Env.Check
-	nextCheck uint64
-	// sn, ex and what is committed in this view, each without a gap. resumed is the last slot
-	// that the view began with.
-	prepared, executed, committed, resumed uint64
+	// View change.
+	views     viewHistory
+	change    *viewChangeState // nil if this replica has no VIEW-CHANGE for the current view
+	deferred  deferredQueue
+	detection faultDetection
 
-	pending *smr.Pending
-	flight  map[protocols.RequestKey]bool // proposed here, and not committed
-	early   map[uint64]*Prepare
-	resent  resends
-	marks   []mark // ascending
-	tallies map[uint64]*tally
-	target  Proof // a checkpoint that others have
-	held    []arrival
-	holds   []int // how many of them each replica has sent
+	// Timeouts and detection of absent replicas.
+	timing   timingState
+	detector failureDetector
+	pings    pings
 
-	watched             watchList
-	progress            probe.Progress
-	progressAt          protocols.Time // when a new request was last executed
-	lag                 time.Duration  // the longest delay in the own send queues since a view failed; see sampleLag
-	lagAt               protocols.Time // when it last changed
-	timeouts            backoff.Timeout
-	pacer               backoff.Pacer
-	meter               probe.Meter
-	enteredAt, changeAt protocols.Time // when timer_net and timer_vc of the current view began
-	statusAt            protocols.Time // when onWake last asked
+	// Catch-up and state transfer.
+	catchUp    catchUpState
+	lazyBuffer lazyBuffer
+	fetch      stateFetch
+	served     servedSnapshot
 
-	batchTimer, wakeTimer protocols.TimerID
-	news                  uint64 // counts what brings this replica on
-	heard                 uint64 // news when it last looked
-	quiet                 uint   // looks in a row without any
-	statusLeft            int    // STATUS to send although nothing seems to be missing
-	answered              []protocols.Time
-	budget                *budget.Budget // for what peers are sent on request
-	replaying             bool
-	work, saved           uint64 // requests executed in this life, and at the last Summary
-	// The state that was handed out last, and when somebody asked for it.
-	served   Proof
-	snapshot *smr.State
-	askedAt  protocols.Time
-	aims     []Proof // checkpoints whose state this replica would take
-	fetching bool
-	ahead    ahead
-
-	changes *smr.Changes     // nil: there are none
-	first   protocols.Digest // of the state at slot 0, zero if that is the genesis
-	over    bool             // the epoch has ended
-
-	origins []Origin // with fault detection, ascending views
-	charges map[accusationKey]bool
+	// Recovery and reconfiguration.
+	wal      walState
+	diskLoss diskLoss
+	epoch    epochState
 }
-
-// slot is what is known of a sequence number.
-type slot struct {
-	seq uint64
-	// The pair (req, PREPARE) of the highest view; proposal is the primary's signature.
-	proposed bool
-	view     uint64
-	digest   protocols.Digest
-	proposal []byte
-	// votes are the COMMITs of that view, or of the present one if they came before the
-	// proposal, by the place of the follower.
-	votes []*Commit
-	entry *Entry // CommitLog[seq], of the highest view
-	bare  bool   // the own log has the entry, and not its batch
-	// When the proposal and the entry were made or arrived: what this replica sends for them is queued from then on.
-	sentAt, enteredAt protocols.Time
-	// What was executed here, if anything: the batch, the requests up to its end, and, where
-	// t = 1, the tree over its replies.
-	ran     bool
-	did     protocols.Digest
-	index   uint64
-	replies [][]protocols.Digest
-}
-
-// root is what the only follower vouches for.
-func (s *slot) root() protocols.Digest {
-	if len(s.replies) == 0 {
-		return protocols.Digest{}
-	}
-	return s.replies[len(s.replies)-1][0]
-}
-
-// body is a batch that some slot refers to, the last one of them at seq.
-type body struct {
-	requests []protocols.Request
-	seq      uint64
-	known    *smr.Prechecked
-	waits    bool // for the answers to its signature checks
-}
-
-// arrival is a message that waits until this replica can handle it.
-type arrival struct {
-	envelope protocols.Envelope
-	message  protocols.Message
-	verdicts protocols.Verdicts
-}
-
-const (
-	maxHeld   = 1024
-	maxFuture = 1024
-	longAgo   = protocols.Time(-1 << 62)
-)
 
 // Timers.
 const (
-	timerNet     uint32 = 0x0600 + iota // 2 delta of a view change
-	timerChange                         // timer_vc
-	timerRequest                        // timer_req of the oldest request that was sent again
+	timerNet        uint32 = 0x0600 + iota // timer_net: the wait of 2Δ for VIEW-CHANGEs
+	timerViewChange                        // timer_vc
+	timerRequest                           // timer_req of the oldest re-sent request
 	timerBatch
-	timerWake
-	timerFork    // 2 delta for answers to FORK-II-QUERY
-	timerLast    // the checkpoint at the end of an epoch
-	timerSilence // what everybody has to speak of a view, beyond 2 delta
+	timerStatus
+	timerForkQuery // the wait of 2Δ for answers to FORK-II-QUERY
+	timerEpochEnd  // the deadline for the last checkpoint of an epoch
+	timerSilence   // the rest of silenceTimeout, if that is longer than 2Δ
 )
 
 // NewReplica returns a replica.
@@ -172,61 +80,48 @@ func NewReplica(c *protocols.Config) *Replica {
 	opt := newOptions(c.Options)
 	return &Replica{
 		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotate},
-		timeouts: backoff.Timeout{Base: opt.request, Max: max(opt.request, opt.most)},
-		pings:    pings{unanswered: make([]protocols.Time, c.N)},
-		future:   make(map[uint64]*Suspect), bodies: make(map[protocols.Digest]*body), checks: make(map[uint64]*body),
-		pending: smr.NewFairPending(opt.pendingMax, 1), flight: make(map[protocols.RequestKey]bool), early: make(map[uint64]*Prepare),
-		resent: resends{by: make(map[protocols.NodeID]*resend)}, tallies: make(map[uint64]*tally), answered: make([]protocols.Time, c.N), met: make([]uint64, c.N), silence: newSilence(c.N), holds: make([]int, c.N), charges: make(map[accusationKey]bool),
+		log: slotLog{batches: make(map[protocols.Digest]*storedBatch), checks: make(map[uint64]*storedBatch)},
+		normal: normalCase{
+			pending:    smr.NewFairPending(opt.pendingMax, 1),
+			inFlight:   make(map[protocols.RequestKey]bool),
+			outOfOrder: make(map[uint64]*Prepare),
+		},
+		resends:     resendTable{byClient: make(map[protocols.NodeID]*resentRequest)},
+		checkpoints: checkpointState{votes: make(map[uint64]*checkpointVotes)},
+		views:       viewHistory{future: make(map[uint64]*Suspect), peerViews: make([]uint64, c.N)},
+		deferred:    deferredQueue{perSender: make([]int, c.N)},
+		detection:   faultDetection{accusations: make(map[accusationKey]bool)},
+		timing: timingState{
+			adaptive: backoff.Timeout{Base: opt.requestTimeout, Max: max(opt.requestTimeout, opt.maxTimeout)},
+		},
+		detector: newFailureDetector(c.N),
+		pings:    pings{unansweredSince: make([]protocols.Time, c.N)},
+		catchUp:  catchUpState{lastSentAt: make([]protocols.Time, c.N)},
 	}
 }
 
-// fast reports whether the special case of a single follower applies.
-func (x *Replica) fast() bool { return x.cfg.F == 1 }
+// singleFollower reports whether t = 1, for which the paper has a special normal case.
+func (x *Replica) singleFollower() bool { return x.cfg.F == 1 }
 
 // active reports whether this replica belongs to the synchronous group and may act in it.
-func (x *Replica) active() bool { return x.group.Has(x.env.Self()) && !x.lost.bars(x.view) }
+func (x *Replica) active() bool { return x.group.Has(x.env.Self()) && !x.diskLoss.barredFrom(x.view) }
 
-func (x *Replica) leads() bool { return x.group.Primary == x.env.Self() && x.active() }
-
-// at returns the slot with a number above the last stable checkpoint, or nil.
-func (x *Replica) at(seq uint64) *slot {
-	if seq <= x.base.Seq || seq-x.base.Seq > uint64(len(x.log)) {
-		return nil
-	}
-	return x.log[seq-x.base.Seq-1]
-}
-
-// reach is the highest slot that this replica keeps something about. Others may be a
-// checkpoint further.
-func (x *Replica) reach() uint64 { return x.base.Seq + 2*x.opt.window }
-
-// open returns the slot with a number from base+1 to reach.
-func (x *Replica) open(seq uint64) *slot {
-	for x.base.Seq+uint64(len(x.log)) < seq {
-		x.log = append(x.log, &slot{seq: x.base.Seq + uint64(len(x.log)) + 1})
-	}
-	return x.at(seq)
-}
-
-func (x *Replica) record(m protocols.WireMessage) {
-	if x.opt.log && !x.replaying {
-		x.env.Log(m)
-	}
-}
+func (x *Replica) isPrimary() bool { return x.group.Primary == x.env.Self() && x.active() }
 
 func (x *Replica) send(to protocols.NodeID, m protocols.WireMessage) {
-	if !x.replaying && to != x.env.Self() {
+	if !x.wal.replaying && to != x.env.Self() {
 		x.env.Send(to, m)
 	}
 }
 
-// serve is send within the budget of the peer. a and b identify m among the messages of its type.
-func (x *Replica) serve(to protocols.NodeID, m protocols.WireMessage, a, b uint64) bool {
-	return !x.replaying && to != x.env.Self() && x.budget.Send(to, m, a, b)
+// sendBudgeted sends m if the peer's response budget allows it, and reports whether it did. a and b identify m among
+// the messages of its type.
+func (x *Replica) sendBudgeted(to protocols.NodeID, m protocols.WireMessage, a, b uint64) bool {
+	return !x.wal.replaying && to != x.env.Self() && x.budget.Send(to, m, a, b)
 }
 
 func (x *Replica) multicast(to protocols.Group, m protocols.WireMessage) {
-	if !x.replaying && len(to) > 0 {
+	if !x.wal.replaying && len(to) > 0 {
 		x.env.Multicast(to, m)
 	}
 }
@@ -238,8 +133,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		if !x.notary.Receive(e.From, m, v) {
 			x.handle(e, m, v)
 		}
-		x.takeUp()
-		x.wake()
+		x.drainLazyBuffer()
+		x.armStatusTimer()
 		x.notary.Flush()
 	}
 }
@@ -260,14 +155,16 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		x.onProbe(e.From, m)
 		return
 	case *rejoined:
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.view, Seq: x.base.Seq, Note: protocols.NoteRecovered})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, View: x.view, Seq: x.log.stable.Seq, Note: protocols.NoteRecovered,
+		})
 		return
 	case *protocols.Checked:
 		x.onChecked(m)
 		return
-	case *Suspect: // clients forward them
+	case *Suspect: // clients forward SUSPECTs too
 		if v.OK(0) {
-			x.silence.speaks(e.From, m.View+1)
+			x.detector.noteView(e.From, m.View+1)
 			x.onSuspect(e.From, m)
 		}
 		return
@@ -279,11 +176,11 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	}
 	switch m := m.(type) {
 	case *Prepare:
-		if v.OK(0) && x.due(e, m, v, m.View, true) {
+		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, true) {
 			x.onPrepare(m, v)
 		}
 	case *Commit:
-		if v.OK(0) && x.due(e, m, v, m.View, true) {
+		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, true) {
 			x.onCommit(m)
 		}
 	case *Signed:
@@ -298,20 +195,20 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		if !v.All() {
 			return
 		}
-		x.meet(m.Replica, m.View)
-		if x.due(e, m, v, m.View, false) {
+		x.notePeerView(m.Replica, m.View)
+		if x.acceptOrDefer(e, m, v, m.View, false) {
 			x.onViewChange(m)
 		}
 	case *VCFinal:
-		if v.OK(0) && x.due(e, m, v, m.View, false) {
+		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, false) {
 			x.onVCFinal(m)
 		}
 	case *NewView:
-		if v.All() && e.From == m.Primary && x.due(e, m, v, m.View, false) {
+		if v.All() && e.From == m.Primary && x.acceptOrDefer(e, m, v, m.View, false) {
 			x.onNewView(m)
 		}
 	case *Confirm:
-		if v.OK(0) && x.due(e, m, v, m.View, false) {
+		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, false) {
 			x.onConfirm(m)
 		}
 	case *Accusation:
@@ -321,11 +218,11 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 			x.onForkQuery(e.From, m)
 		}
 	case *PreCheck:
-		if x.due(e, m, v, m.View, true) {
+		if x.acceptOrDefer(e, m, v, m.View, true) {
 			x.onPreCheck(e.From, m)
 		}
 	case *Checkpoint:
-		if v.OK(0) && x.due(e, m, v, m.View, true) {
+		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, true) {
 			x.onCheckpoint(m)
 		}
 	case *LazyCheckpoint:
@@ -341,7 +238,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Chain:
 		if v.All() {
 			if n := len(m.Suspects); n > 0 {
-				x.silence.speaks(e.From, m.Suspects[n-1].View+1)
+				x.detector.noteView(e.From, m.Suspects[n-1].View+1)
 			}
 			x.onChain(m)
 		}
@@ -362,39 +259,6 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	}
 }
 
-// due reports whether a message of a view can be handled now. What is early waits: that of a
-// later view, if the view has to have started, that of a view that has not, and all of it while this
-// replica has not recovered from a lost disk. A sender whose message comes too late is told which view the
-// others are in.
-func (x *Replica) due(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts, view uint64, started bool) bool {
-	x.silence.speaks(e.From, view)
-	switch {
-	case view < x.view:
-		x.tellChain(e.From, view)
-		return false
-	case view > x.view || x.lost.awaits(view) && x.group.Has(x.env.Self()) || started && x.phase == changing && x.active():
-		if x.holds[e.From] < maxHeld/x.cfg.N { // each sender has a share
-			x.holds[e.From]++
-			x.held = append(x.held, arrival{*e, m, v})
-		}
-		if view > x.view {
-			x.statusLeft = max(x.statusLeft, 1)
-		}
-		return false
-	}
-	return true
-}
-
-// release handles again what has waited.
-func (x *Replica) release() {
-	held := x.held
-	x.held = nil
-	clear(x.holds)
-	for i := range held {
-		x.handle(&held[i].envelope, held[i].message, held[i].verdicts)
-	}
-}
-
 // Timeout implements protocols.Node.
 func (x *Replica) Timeout(t protocols.Timer) {
 	if t.Path != x.env.Path() {
@@ -403,30 +267,30 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	x.sampleLag()
 	switch {
 	case x.notary.Timeout(t):
-	case x.transfer.IsTimer(t):
-		x.transfer.OnTimeout()
+	case x.fetch.transfer.IsTimer(t):
+		x.fetch.transfer.OnTimeout()
 	case t.Kind == timerNet && t.Arg == x.view && x.change != nil:
-		x.change.expired = true
-		x.onSilenceTime()
-		x.collect()
+		x.change.netTimerExpired = true
+		x.onSilenceTimeout()
+		x.trySendVCFinal()
 	case t.Kind == timerSilence && t.Arg == x.view:
-		x.onSilenceTime()
-	case t.Kind == timerChange && t.Arg == x.view && x.phase != running:
-		x.onChangeTime()
-	case t.Kind == timerLast && t.Arg == x.view && x.exec.Ended() && !x.over && x.phase != changing:
+		x.onSilenceTimeout()
+	case t.Kind == timerViewChange && t.Arg == x.view && x.phase != running:
+		x.onViewChangeTimeout()
+	case t.Kind == timerEpochEnd && t.Arg == x.view && x.exec.Ended() && !x.epoch.ended && x.phase != changingView:
 		x.suspect("the last checkpoint takes too long", protocols.Nobody)
-	case t.Kind == timerFork && t.Arg == x.view:
-		x.confirm()
+	case t.Kind == timerForkQuery && t.Arg == x.view:
+		x.sendConfirm()
 	case t.Kind == timerRequest:
-		x.onRequestTime()
+		x.onRequestTimeout()
 	case t.Kind == timerBatch:
-		x.batchTimer = 0
+		x.normal.batchTimer = 0
 		x.propose(true)
-	case t.Kind == timerWake:
-		x.wakeTimer = 0
-		x.onWake()
+	case t.Kind == timerStatus:
+		x.catchUp.timer = 0
+		x.onStatusTimeout()
 	}
-	x.wake()
+	x.armStatusTimer()
 	x.notary.Flush()
 }
 

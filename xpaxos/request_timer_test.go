@@ -17,15 +17,16 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// losing loses the messages of some types that the first so many clients and all of 2f+1 replicas send.
-func losing(f, clients int, tags ...protocols.Tag) actors {
+// dropMessages returns taps that drop the messages with the given tags at all 2f+1 replicas and the given number of
+// clients.
+func dropMessages(f, clients int, tags ...protocols.Tag) adversaries {
 	lose := hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if slices.Contains(tags, m.Tag()) {
 			return nil
 		}
 		return m
 	})
-	taps := actors{}
+	taps := adversaries{}
 	for i := range protocols.NodeID(2*f + 1) {
 		taps[i] = lose
 	}
@@ -35,8 +36,9 @@ func losing(f, clients int, tags ...protocols.Tag) actors {
 	return taps
 }
 
-// serial are options with which a cluster serves one request in two hops, so that 100 clients wait ten timeouts.
-func serial() map[string]int64 {
+// serialOptions returns options under which a cluster serves one request per two hops, so that 100 clients wait ten
+// timeouts.
+func serialOptions() map[string]int64 {
 	return map[string]int64{
 		"batch_max": 1, "pipeline": 1, "checkpoint": 32, "client_timeout": int64(20 * hop), "request_timeout": int64(20 * hop),
 	}
@@ -47,19 +49,19 @@ func TestLongQueueKeepsTheView(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		f       int
-		taps    actors
+		taps    adversaries
 		pending int64
 	}{
 		{"probes", 1, nil, clients},
 		{"probes, t = 2", 2, nil, clients},
-		{"no probes", 1, losing(1, clients, probe.TagProbe), clients},
-		{"no probes, t = 2", 2, losing(2, clients, probe.TagProbe), clients},
+		{"no probes", 1, dropMessages(1, clients, probe.TagProbe), clients},
+		{"no probes, t = 2", 2, dropMessages(2, clients, probe.TagProbe), clients},
 		{"full queue", 1, nil, 8},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			options := serial()
+			options := serialOptions()
 			options["pending_max"] = c.pending
-			w := play(t, setup{F: c.f, Clients: clients, PerClient: 2, Options: options, Taps: c.taps})
+			w := newWorld(t, setup{F: c.f, Clients: clients, PerClient: 2, Options: options, Taps: c.taps})
 			w.finish(t, time.Minute)
 			require.Empty(t, w.suspects)
 			if c.pending < clients {
@@ -90,37 +92,37 @@ func (c censor) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 }
 
 func TestCensorshipUnderLoadEndsTheView(t *testing.T) {
-	liars := actors{0: around(func(n protocols.Node) protocols.Node { return censor{n, c0} })}
-	plan := append([]shift{{Ops: 1}}, slices.Repeat([]shift{{Ops: 30}}, 5)...)
-	w := play(t, setup{Plan: plan, Options: serial(), Liars: liars})
+	liars := adversaries{0: nodeWrapper(func(n protocols.Node) protocols.Node { return censor{n, c0} })}
+	plan := append([]clientPlan{{Ops: 1}}, slices.Repeat([]clientPlan{{Ops: 30}}, 5)...)
+	w := newWorld(t, setup{Plan: plan, Options: serialOptions(), Liars: liars})
 	w.Run(t, 100*hop)
 	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
 	require.Less(t, len(w.Samples), w.Want()/2, "while others were served")
 	w.finish(t, time.Minute)
 }
 
-// The primary serves its queue in order, and something within every timer_req, but far less than it could.
+// The primary serves its queue in order and makes progress within every timer_req, but far below its capacity.
 func TestSlowPrimaryEndsTheView(t *testing.T) {
-	options := serial()
+	options := serialOptions()
 	options["batch_max"], options["batch_bytes"] = 64, 1
-	late := slow(8*hop, nodes{0}, nodes{1})
-	w := play(t, setup{Clients: 50, PerClient: 1, Options: options}, late)
+	late := delayLinks(8*hop, nodes{0}, nodes{1})
+	w := newWorld(t, setup{Clients: 50, PerClient: 1, Options: options}, late)
 	w.Run(t, 160*hop)
 	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
 	w.finish(t, time.Minute)
 }
 
 // A client that reaches the followers only cannot end the view, whether or not the primary gets OFFER.
-func TestFollowerForwardsWhatThePrimaryLacks(t *testing.T) {
+func TestFollowerForwardsRequestsThatThePrimaryLacks(t *testing.T) {
 	for _, lost := range [][]protocols.Tag{nil, {probe.TagOffer, probe.TagProbe}} {
-		taps := losing(1, 0, lost...)
+		taps := dropMessages(1, 0, lost...)
 		taps[c0] = hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if to == 0 || slices.Contains(lost, m.Tag()) {
 				return nil
 			}
 			return m
 		})
-		w := play(t, setup{Clients: 1, PerClient: 3, Taps: taps})
+		w := newWorld(t, setup{Clients: 1, PerClient: 3, Taps: taps})
 		w.finish(t, time.Minute)
 		require.Empty(t, w.suspects)
 		require.Equal(t, 3, w.sent("REPLICATE"))
@@ -132,13 +134,15 @@ func TestBurstOfRequestsKeepsTheView(t *testing.T) {
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	options := map[string]int64{"batch_max": 16, "client_timeout": int64(12 * hop), "request_timeout": int64(24 * hop)}
-	w := play(t, setup{Clients: 256, PerClient: 2, Options: options, Config: func(c *netsim.Config) { c.Profile = pi }})
+	w := newWorld(t, setup{
+		Clients: 256, PerClient: 2, Options: options, Config: func(c *netsim.Config) { c.Profile = pi },
+	})
 	w.finish(t, time.Minute)
 	require.Empty(t, w.suspects)
 }
 
-// With timeouts for a LAN, a thin link is used nearly as well as with long ones.
-func TestThinLink(t *testing.T) {
+// On a slow link, timeouts configured for a LAN give nearly the same throughput as very long timeouts.
+func TestTimeoutsAdaptToASlowLink(t *testing.T) {
 	for _, c := range []struct {
 		rate, percent int64
 		bytes         int
@@ -147,7 +151,7 @@ func TestThinLink(t *testing.T) {
 		thin.Places[0].Link = topology.Link{Up: c.rate, Down: c.rate, Queue: 4 << 20}
 		takes := func(options map[string]int64) int64 {
 			options["checkpoint"] = 128
-			w := play(t, setup{Clients: 12, PerClient: 20, OpBytes: c.bytes, Topology: thin, Options: options})
+			w := newWorld(t, setup{Clients: 12, PerClient: 20, OpBytes: c.bytes, Topology: thin, Options: options})
 			w.finish(t, time.Hour)
 			return int64(w.Samples[len(w.Samples)-1].Finished)
 		}

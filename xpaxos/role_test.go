@@ -12,28 +12,28 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// told is what each replica said last of its view, from a time on.
-type told struct {
+// viewRecorder records each replica's last view event at or after the time since.
+type viewRecorder struct {
 	since protocols.Time
 	last  map[protocols.NodeID]protocols.Event
 }
 
 // Observe implements protocols.Observer.
-func (x *told) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (x *viewRecorder) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if at >= x.since && (ev.Kind == protocols.EventNewView || ev.Kind == protocols.EventViewChange) {
 		x.last[node] = *ev
 	}
 }
 
 // Finish implements protocols.Observer.
-func (x *told) Finish(protocols.Time) []protocols.Violation { return nil }
+func (x *viewRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// Replicas that restart say in which view they are, and whether they order there or follow.
-func TestViewAfterRestart(t *testing.T) {
+// A restarted replica emits an event with its view, and with whether it is active or passive.
+func TestRestartedReplicaReportsItsViewAndRole(t *testing.T) {
 	const late = 200_000 * hop
-	x := &told{since: protocols.Time(late), last: make(map[protocols.NodeID]protocols.Event)}
+	x := &viewRecorder{since: protocols.Time(late), last: make(map[protocols.NodeID]protocols.Event)}
 	s := setup{Clients: 1, PerClient: 50, Config: func(c *netsim.Config) { c.Observers = append(c.Observers, x) }}
-	w := play(t, s, crash(20*hop, 2000*hop, 0), crash(late, 10*hop, 0, 1, 2))
+	w := newWorld(t, s, crash(20*hop, 2000*hop, 0), crash(late, 10*hop, 0, 1, 2))
 	w.finish(t, late-hop)
 	w.Run(t, time.Duration(late+20*hop))
 	view := w.replica(1).view
@@ -49,5 +49,5 @@ func TestViewAfterRestart(t *testing.T) {
 			followers++
 		}
 	}
-	require.Equal(t, 1, followers, "two order, and one is passive")
+	require.Equal(t, 1, followers, "two replicas are active, and one is passive")
 }

@@ -14,10 +14,11 @@ import (
 func chainOf(s *Suspect) *Chain { return &Chain{Suspects: []Suspect{*s}} }
 
 // followerOfView1 returns replica 2 of three when it has just entered view 1.
-func followerOfView1(t *testing.T) *fixture { return newFixture(t, 2, 3).enter(1) }
+func followerOfView1(t *testing.T) *fixture { return newFixture(t, 2, 3).enterView(1) }
 
-// exchange delivers the VIEW-CHANGEs of the other two replicas, and a VC-FINAL with the same set as the replica's own.
-func (f *fixture) exchange(a, b *ViewChange) *fixture {
+// exchangeViewChanges delivers the VIEW-CHANGEs of the other two replicas, and a VC-FINAL with the same set as the
+// replica's own.
+func (f *fixture) exchangeViewChanges(a, b *ViewChange) *fixture {
 	final := *sentOnce[*VCFinal](f.receive(a.Replica, a).receive(b.Replica, b))
 	final.Replica = f.x.group.Members.Without(final.Replica)[0]
 	return f.receive(final.Replica, signAs(final.Replica, &final))
@@ -25,7 +26,7 @@ func (f *fixture) exchange(a, b *ViewChange) *fixture {
 
 // awaitingNewView returns the follower of view 1 after it has selected batches 1 and 2.
 func awaitingNewView(t *testing.T) *fixture {
-	return passiveAtSlot2(t).enter(1).exchange(changeOf(0, 1), changeOf(1, 1))
+	return passiveAtSlot2(t).enterView(1).exchangeViewChanges(viewChangeOf(0, 1), viewChangeOf(1, 1))
 }
 
 func TestReplicaIgnoresInvalidSuspects(t *testing.T) {
@@ -34,7 +35,7 @@ func TestReplicaIgnoresInvalidSuspects(t *testing.T) {
 		"forged signature": signAs(1, suspectOf(0, 1)),
 		"passive replica":  suspectOf(1, 1),
 		"earlier view":     suspectOf(0, 0),
-		"too far ahead":    suspectOf(groupOfThree(maxFuture+2).Primary, maxFuture+2),
+		"too far ahead":    suspectOf(groupOfThree(maxFutureViews+2).Primary, maxFutureViews+2),
 	} {
 		invalid[name], invalid[name+" in a chain"] = s, chainOf(s)
 	}
@@ -44,16 +45,16 @@ func TestReplicaIgnoresInvalidSuspects(t *testing.T) {
 func TestReplicaIgnoresInvalidViewChanges(t *testing.T) {
 	unsigned := committedAt(1)
 	unsigned.Signatures = unsigned.Signatures[:1]
-	requireIgnored(t, followerOfView1, 0, changeOf(0, 1, committedAt(1), committedAt(2)), messageCases{
-		"forged signature":              signAs(1, changeOf(0, 1)),
-		"not a member":                  changeOf(3, 1),
-		"second of a replica":           changeOf(2, 1, committedAt(1)),
-		"repeated slot":                 changeOf(0, 1, committedAt(1), committedAt(1)),
-		"slot beyond any window":        changeOf(0, 1, committedAt(2*MaxWindow+1)),
-		"entry of the new view":         changeOf(0, 1, entryOf(1, 1, digestOf(1), 0, 2)),
-		"entry of another group":        changeOf(0, 1, entryOf(0, 1, digestOf(1), 0, 2)),
-		"entry without a signature":     changeOf(0, 1, unsigned),
-		"entry without signers":         changeOf(0, 1, Entry{Seq: 1}),
+	requireIgnored(t, followerOfView1, 0, viewChangeOf(0, 1, committedAt(1), committedAt(2)), messageCases{
+		"forged signature":              signAs(1, viewChangeOf(0, 1)),
+		"not a member":                  viewChangeOf(3, 1),
+		"second of a replica":           viewChangeOf(2, 1, committedAt(1)),
+		"repeated slot":                 viewChangeOf(0, 1, committedAt(1), committedAt(1)),
+		"slot beyond any window":        viewChangeOf(0, 1, committedAt(2*MaxWindow+1)),
+		"entry of the new view":         viewChangeOf(0, 1, entryOf(1, 1, digestOf(1), 0, 2)),
+		"entry of another group":        viewChangeOf(0, 1, entryOf(0, 1, digestOf(1), 0, 2)),
+		"entry without a signature":     viewChangeOf(0, 1, unsigned),
+		"entry without signers":         viewChangeOf(0, 1, Entry{Seq: 1}),
 		"checkpoint without signatures": signAs(0, &ViewChange{View: 1, Stable: Proof{Seq: 2, Signers: nodes{0, 1}}}),
 	})
 }
@@ -61,43 +62,43 @@ func TestReplicaIgnoresInvalidViewChanges(t *testing.T) {
 // Without fault detection nothing verifies a prepare log, which would take precedence over entries of earlier views.
 func TestPrepareLogCannotReplaceCommitsWithoutDetection(t *testing.T) {
 	invented := signAs(1, &ViewChange{View: 1, Replica: 1, Pre: 9, Primary: 1, Prepares: newViewOf(1, 9, 2).Chosen})
-	f := passiveAtSlot2(t).enter(1)
-	f.receive(1, invented).receive(0, changeOf(0, 1), finalOf(0, 1, changeOf(0, 1), changeOf(1, 1))).waitTwoDelta()
-	require.Equal(t, []protocols.Digest{digestOf(1), digestOf(2)}, f.x.change.choice.batches)
+	f := passiveAtSlot2(t).enterView(1)
+	f.receive(1, invented).receive(0, viewChangeOf(0, 1), vcFinalOf(0, 1, viewChangeOf(0, 1), viewChangeOf(1, 1))).waitTwoDelta()
+	require.Equal(t, []protocols.Digest{digestOf(1), digestOf(2)}, f.x.change.selection.batches)
 
-	f = followerOfView1(t).receive(0, finalOf(0, 1, changeOf(0, 1), invented))
+	f = followerOfView1(t).receive(0, vcFinalOf(0, 1, viewChangeOf(0, 1), invented))
 	require.Equal(t, []string{"a VC-FINAL with an invalid VIEW-CHANGE"}, f.notes(protocols.EventSuspect))
 }
 
 func TestReplicaIgnoresUnauthorizedFinals(t *testing.T) {
-	a, b := changeOf(0, 1), changeOf(1, 1)
-	requireIgnored(t, followerOfView1, 0, finalOf(0, 1, a, b), messageCases{
-		"forged signature": signAs(1, finalOf(0, 1, a, b)),
-		"passive replica":  finalOf(1, 1, a, b),
+	a, b := viewChangeOf(0, 1), viewChangeOf(1, 1)
+	requireIgnored(t, followerOfView1, 0, vcFinalOf(0, 1, a, b), messageCases{
+		"forged signature": signAs(1, vcFinalOf(0, 1, a, b)),
+		"passive replica":  vcFinalOf(1, 1, a, b),
 	})
-	f := followerOfView1(t).receive(0, finalOf(0, 1, a, b))
-	require.False(t, f.reacts(0, finalOf(0, 1, a, changeOf(2, 1))), "second VC-FINAL")
+	f := followerOfView1(t).receive(0, vcFinalOf(0, 1, a, b))
+	require.False(t, f.reacts(0, vcFinalOf(0, 1, a, viewChangeOf(2, 1))), "second VC-FINAL")
 }
 
 func TestInvalidFinalEndsTheView(t *testing.T) {
-	a, b := changeOf(0, 1), changeOf(1, 1)
-	require.EqualValues(t, 1, followerOfView1(t).receive(0, finalOf(0, 1, a, b)).x.view)
+	a, b := viewChangeOf(0, 1), viewChangeOf(1, 1)
+	require.EqualValues(t, 1, followerOfView1(t).receive(0, vcFinalOf(0, 1, a, b)).x.view)
 	for name, set := range map[string][]*ViewChange{
-		"other view":              {a, changeOf(1, 2)},
+		"other view":              {a, viewChangeOf(1, 2)},
 		"repeated replica":        {a, a},
-		"not a member":            {a, changeOf(3, 1)},
-		"without its sender":      {b, changeOf(2, 1)},
+		"not a member":            {a, viewChangeOf(3, 1)},
+		"without its sender":      {b, viewChangeOf(2, 1)},
 		"one short of a quorum":   {a},
 		"quorum with a lost disk": {a, signAs(1, &ViewChange{View: 1, Replica: 1, Forgot: true})},
-		"forged VIEW-CHANGE":      {a, signAs(0, changeOf(1, 1))},
-		"malformed VIEW-CHANGE":   {a, changeOf(1, 1, entryOf(0, 1, digestOf(1), 0))},
+		"forged VIEW-CHANGE":      {a, signAs(0, viewChangeOf(1, 1))},
+		"malformed VIEW-CHANGE":   {a, viewChangeOf(1, 1, entryOf(0, 1, digestOf(1), 0))},
 	} {
-		require.EqualValues(t, 2, followerOfView1(t).receive(0, finalOf(0, 1, set...)).x.view, name)
+		require.EqualValues(t, 2, followerOfView1(t).receive(0, vcFinalOf(0, 1, set...)).x.view, name)
 	}
 }
 
 func TestViewChangeIsVerifiedOnce(t *testing.T) {
-	f := followerOfView1(t).exchange(changeOf(0, 1), changeOf(1, 1))
+	f := followerOfView1(t).exchangeViewChanges(viewChangeOf(0, 1), viewChangeOf(1, 1))
 	require.Equal(t, 4, f.keys.verified, "SUSPECT, two VIEW-CHANGEs and VC-FINAL")
 }
 

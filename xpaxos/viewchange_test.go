@@ -16,43 +16,44 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Changes of view. Those after checkpoints are in checkpoint_test.go.
+// Tests of view changes. checkpoint_test.go covers view changes after checkpoints.
 
-// detection is how long it takes until a view ends in which requests are not answered: the
-// client's patience, RE-SEND, and the replica's patience.
-const detection = patience + hop + patience
+// detectionTime is how long it takes to end a view that answers no requests: timer_c, the delivery of RE-SEND, and
+// timer_req.
+const detectionTime = testTimeout + hop + testTimeout
 
-// crashDetection replaces detection if an active replica does not answer pings: one tick of timer_req follows RE-SEND.
-const crashDetection = patience + hop + patience/ticks
+// crashDetectionTime replaces detectionTime if an active replica does not answer pings. Only one tick of timer_req then
+// follows RE-SEND.
+const crashDetectionTime = testTimeout + hop + testTimeout/ticksPerTimeout
 
-// The follower crashes. The next view has begun 2Δ after the SUSPECT, and some messages.
-func TestCrashedFollower(t *testing.T) {
-	w := play(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 1))
+// The follower crashes. The next view starts 2Δ plus a few message delays after the SUSPECT.
+func TestFollowerCrashCausesOneViewChange(t *testing.T) {
+	w := newWorld(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 1))
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
 	require.Equal(t, []uint64{1}, w.views[2])
 	// SUSPECT, VC-FINAL, NEW-VIEW and COMMIT, then PREPARE, COMMIT and REPLY.
-	require.Equal(t, []time.Duration{crashDetection + 2*delta + 7*hop}, w.outages(patience))
+	require.Equal(t, []time.Duration{crashDetectionTime + 2*delta + 7*hop}, w.outages(testTimeout))
 }
 
-// The primary crashes. The next group has it, too, and is skipped without a wait.
-func TestCrashedPrimary(t *testing.T) {
-	w := play(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 0))
+// The primary crashes. The next group also contains it, and is skipped without a wait.
+func TestPrimaryCrashSkipsItsNextGroup(t *testing.T) {
+	w := newWorld(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 0))
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1, 2}, w.views[1])
 	require.Equal(t, []uint64{1, 2}, w.views[2])
-	gaps := w.outages(patience)
+	gaps := w.outages(testTimeout)
 	require.Len(t, gaps, 1)
-	require.InDelta(t, crashDetection+2*delta, gaps[0], float64(15*hop))
+	require.InDelta(t, crashDetectionTime+2*delta, gaps[0], float64(15*hop))
 }
 
-// The published experiment: one after the other crashes and comes back, and the views
-// follow each other. Between regions each outage is shorter than ten seconds.
-func TestOneAfterTheOther(t *testing.T) {
+// The paper's experiment: each replica in turn crashes and restarts, causing one view change. Across EC2 regions each
+// outage is shorter than ten seconds.
+func TestRollingCrashesAcrossRegions(t *testing.T) {
 	ec2, err := topology.Load("ec2")
 	require.NoError(t, err)
 	const s = time.Second
-	w := play(t, setup{Topology: ec2, Clients: 2, PerClient: 8000, Options: map[string]int64{"delta": int64(1250 * time.Millisecond), "client_timeout": int64(1500 * time.Millisecond)}},
+	w := newWorld(t, setup{Topology: ec2, Clients: 2, PerClient: 8000, Options: map[string]int64{"delta": int64(1250 * time.Millisecond), "client_timeout": int64(1500 * time.Millisecond)}},
 		crash(180*s, 20*s, 1), crash(300*s, 20*s, 0), crash(420*s, 20*s, 2))
 	w.Run(t, 179*s)
 	require.Empty(t, w.views)
@@ -68,66 +69,70 @@ func TestOneAfterTheOther(t *testing.T) {
 	w.finish(t, time.Hour)
 }
 
-// Of the groups of t = 2 only the last one has neither s0 nor s1. A client that was
-// away all the time gets there with its first probe.
-func TestOnlyGoodGroupIsTheLast(t *testing.T) {
+// For t = 2, only the last group contains neither s0 nor s1. A client that was idle during the view changes finds that
+// group with its first PROBE.
+func TestIdleClientCatchesUpManyViews(t *testing.T) {
 	const late = time.Hour
-	w := play(t, setup{F: 2, Plan: []shift{{Ops: 50}, {Begin: late, Ops: 20}}}, crash(50*hop, 0, 0, 1))
+	w := newWorld(t, setup{F: 2, Plan: []clientPlan{{Ops: 50}, {Begin: late, Ops: 20}}}, crash(50*hop, 0, 0, 1))
 	w.Run(t, late-time.Second)
 	require.Len(t, w.Samples, 50)
-	require.Len(t, w.begun, 1)
-	require.Contains(t, w.begun, uint64(9))
+	require.Len(t, w.viewStarted, 1)
+	require.Contains(t, w.viewStarted, uint64(9))
 	w.finish(t, time.Minute)
-	require.Equal(t, patience/2+6*hop, w.Samples[50].Finished.Sub(w.Samples[50].Sent), "PROBE, BUSY, REPLICATE, PREPARE, COMMIT, REPLY")
+	require.Equal(t, testTimeout/2+6*hop, w.Samples[50].Finished.Sub(w.Samples[50].Sent),
+		"PROBE, BUSY, REPLICATE, PREPARE, COMMIT, REPLY")
 	for _, s := range w.Samples[51:] {
 		require.Equal(t, 4*hop, s.Finished.Sub(s.Sent))
 	}
 }
 
-// Without Byzantine replicas nothing diverges, however slow the network is and whoever
-// crashes with its disk; and when it is over, things go on.
-func TestSlowAndCrashing(t *testing.T) {
+// Without Byzantine replicas, no delays and no crashes that preserve the disk make replicas diverge. Progress resumes
+// when the faults end.
+func TestSafetyUnderDelaysAndCrashes(t *testing.T) {
 	for seed := range testenv.Size[uint64](5, 20) {
 		r := rand.New(rand.NewPCG(seed, 12))
 		f := 1 + r.IntN(2)
 		all := protocols.Replicas(2*f + 1)
 		var faults []netsim.Fault
-		for _, from := range all { // nobody is timely
+		for _, from := range all { // every link is slower than Δ
 			for _, to := range all {
 				if from != to {
-					x := slow(delta+time.Duration(r.Int64N(int64(2*delta))), nodes{from}, nodes{to})
+					x := delayLinks(delta+time.Duration(r.Int64N(int64(2*delta))), nodes{from}, nodes{to})
 					x.For, x.Jitter = 30*time.Second, delta
 					faults = append(faults, x)
 				}
 			}
 		}
 		for range 1 + r.IntN(6) {
-			faults = append(faults, crash(time.Duration(r.Int64N(int64(25*time.Second))), time.Duration(1+r.Int64N(int64(5*time.Second))), all[r.IntN(len(all))]))
+			faults = append(faults,
+				crash(time.Duration(r.Int64N(int64(25*time.Second))), time.Duration(1+r.Int64N(int64(5*time.Second))), all[r.IntN(len(all))]))
 		}
-		w := play(t, setup{F: f, Seed: seed, Clients: 3, PerClient: 60, Options: map[string]int64{"checkpoint": 8, "view_change_timeout_max": int64(10 * time.Second)}}, faults...)
+		w := newWorld(t,
+			setup{F: f, Seed: seed, Clients: 3, PerClient: 60, Options: map[string]int64{"checkpoint": 8, "view_change_timeout_max": int64(10 * time.Second)}},
+			faults...)
 		w.finish(t, time.Hour)
 	}
 }
 
-// What a client was told may be lost in anarchy. The oracle says so, and before the loss.
-func TestLossInAnarchy(t *testing.T) {
-	w := play(t, setup{
-		Plan: []shift{{Ops: 20}, {Begin: 2 * time.Second, Ops: 20}}, Options: map[string]int64{"checkpoint": 128},
-		Liars: actors{0: liar{acts: []act{{time.Second, func(env protocols.Env, x protocols.Node) {
+// Acknowledged requests may be lost in anarchy. The oracle reports anarchy before any violation occurs.
+func TestOracleReportsAnarchyBeforeDataLoss(t *testing.T) {
+	w := newWorld(t, setup{
+		Plan: []clientPlan{{Ops: 20}, {Begin: 2 * time.Second, Ops: 20}}, Options: map[string]int64{"checkpoint": 128},
+		Liars: adversaries{0: script{actions: []action{{time.Second, func(env protocols.Env, x protocols.Node) {
 			r := x.(*Replica)
-			*r = *NewReplica(r.cfg) // it forgets everything, and does not say so
+			*r = *NewReplica(r.cfg) // discard all state and conceal the loss
 			r.Start(env, protocols.Boot{})
-			r.suspect("a lie", protocols.Nobody)
+			r.suspect("forced by the test", protocols.Nobody)
 		}}}}},
-		Taps: actors{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-			if m.Tag() == TagLazy { // a follower may be slow with it
+		Taps: adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			if m.Tag() == TagLazy { // even a correct follower may delay lazy replication
 				return nil
 			}
 			return m
 		})},
-	}, cut(990*time.Millisecond, 4*time.Second, nodes{1}))
+	}, partition(990*time.Millisecond, 4*time.Second, nodes{1}))
 	w.Run(t, 10*time.Second)
-	require.Contains(t, w.begun, uint64(1))
+	require.Contains(t, w.viewStarted, uint64(1))
 	found := w.Sim.Finish()
 	require.NotEmpty(t, found)
 	void, ok := w.oracle.Void()
@@ -137,30 +142,28 @@ func TestLossInAnarchy(t *testing.T) {
 	}
 }
 
-// The published example. s0 and s1 prepare r0, r1 and r2 in view 0, and s1 commits them, but
-// only the first gets through. s1 is cut off until view 1 of s0 and s2 has committed r0 and r3.
-// Then s0 turns Byzantine and reports r0 only (observers take it for correct, which it was when
-// s1 was cut off). View 2 has r2 where s1 had committed it, and
-// r1, which r3 has displaced, comes last: s1 takes r1 and r2 back.
+// The paper's example. In view 0, s0 proposes r0, r1 and r2, and s1 commits all three, but only the COMMIT for r0
+// reaches s0. s1 is partitioned until s0 and s2 have committed r0 and r3 in view 1. Then s0 turns Byzantine and reports
+// only r0; the observers treat it as correct, which it was during the partition. In view 2, r2 keeps its slot, and r1,
+// which r3 replaced, comes last. s1 therefore rolls back r1 and r2.
 func TestPublishedExample(t *testing.T) {
 	w := publishedExample(t, nil)
 	w.Run(t, 10*hop)
 	require.Equal(t, []string{"0/1", "1/1", "2/1"}, w.orders[1])
-	w.Run(t, detection+3*delta)
-	require.Contains(t, w.begun, uint64(1))
+	w.Run(t, detectionTime+3*delta)
+	require.Contains(t, w.viewStarted, uint64(1))
 	require.Equal(t, []string{"0/1", "3/1"}, w.orders[2])
 	w.World.Finish(t, time.Minute)
 	want := []string{"0/1", "3/1", "2/1", "1/1"}
 	require.Equal(t, want, w.orders[1])
 	require.Equal(t, want, w.orders[2])
-	require.Equal(t, 2, w.undone)
-	require.Contains(t, w.begun, uint64(2))
+	require.Equal(t, 2, w.rolledBack)
+	require.Contains(t, w.viewStarted, uint64(2))
 }
 
-// A faulty active replica tells one other that the view is over, and shows it an empty log. That one
-// has to tell the third, which knows what was answered, before its 2Δ are over: by itself it asks too
-// late.
-func TestSuspectThatOneIsTold(t *testing.T) {
+// The Byzantine s0 sends its SUSPECT and an empty log only to s2. s2 must forward the SUSPECT to s1, which holds the
+// acknowledged requests, so that s1 answers within 2Δ. The periodic STATUS of s1 would come too late.
+func TestSuspectSentToOneReplicaIsForwarded(t *testing.T) {
 	turned := false
 	tap := func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		switch m := m.(type) {
@@ -177,70 +180,70 @@ func TestSuspectThatOneIsTold(t *testing.T) {
 		}
 		return m
 	}
-	w := play(t, setup{
-		Plan: []shift{{Ops: 5}, {Begin: 3 * time.Second, Ops: 5}},
-		Liars: actors{0: liar{hook: tap, acts: []act{lapse(21*hop, func(_ protocols.Auth, x *Replica) {
+	w := newWorld(t, setup{
+		Plan: []clientPlan{{Ops: 5}, {Begin: 3 * time.Second, Ops: 5}},
+		Liars: adversaries{0: script{hook: tap, actions: []action{corruptAt(21*hop, func(_ protocols.Auth, x *Replica) {
 			turned = true
-			lose(0)(nil, x)
+			dropSlotsAbove(0)(nil, x)
 		})}}},
-		Taps: actors{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if m.Tag() == TagLazy {
 				return nil
 			}
 			return m
 		})},
-	}, slow(60*hop, nodes{1}, nodes{2}), slow(60*hop, nodes{2}, nodes{1}))
+	}, delayLinks(60*hop, nodes{1}, nodes{2}), delayLinks(60*hop, nodes{2}, nodes{1}))
 	w.finish(t, time.Minute)
 	require.NotEmpty(t, w.views[1])
 }
 
-// A replica that was away while one view ended and hears that the next one does has to be heard
-// within 2Δ, though messages take more than Δ/2: it may be the only correct one that knows what
-// was answered. s0 misses the end of view 0, view 1 cannot begin without it, and then s1 lies.
-func TestLateReplicaIsHeard(t *testing.T) {
-	w := play(t, setup{
-		Plan:    []shift{{Ops: 5}, {Begin: 3 * time.Second, Ops: 5}},
+// A replica that missed one view change must deliver its next VIEW-CHANGE within 2Δ, even if messages take more than
+// Δ/2, because it may be the only correct replica with an acknowledged request. Here s0 misses the end of view 0, view
+// 1 cannot start without it, and then s1 hides its log.
+func TestLaggingReplicaAnswersWithinTwoDelta(t *testing.T) {
+	w := newWorld(t, setup{
+		Plan:    []clientPlan{{Ops: 5}, {Begin: 3 * time.Second, Ops: 5}},
 		Options: map[string]int64{"resend": int64(time.Minute)},
-		Taps: actors{1: liar{
+		Taps: adversaries{1: script{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch m := m.(type) {
 				case *Lazy:
 					return nil
 				case *ViewChange:
 					if m.View == 2 {
-						lie := *m
-						lie.Log = nil
-						return resigned(env, &lie)
+						altered := *m
+						altered.Log = nil
+						return signAgain(env, &altered)
 					}
 				case *VCFinal:
-					lie := *m
-					lie.Set = slices.Clone(m.Set)
-					for i := range lie.Set {
-						if lie.Set[i].Replica == 1 {
-							lie.Set[i].Log = nil
-							lie.Set[i] = *resigned(env, &lie.Set[i]).(*ViewChange)
+					altered := *m
+					altered.Set = slices.Clone(m.Set)
+					for i := range altered.Set {
+						if altered.Set[i].Replica == 1 {
+							altered.Set[i].Log = nil
+							altered.Set[i] = *signAgain(env, &altered.Set[i]).(*ViewChange)
 						}
 					}
-					return resigned(env, &lie)
+					return signAgain(env, &altered)
 				}
 				return m
 			},
-			acts: []act{{660 * hop, whim}},
+			actions: []action{{660 * hop, forceViewChange}},
 		}},
-	}, cut(650*hop, 150*hop, nodes{0}), slow(60*hop, nodes{0}, nodes{1, 2}), slow(60*hop, nodes{1, 2}, nodes{0}))
+	}, partition(650*hop, 150*hop, nodes{0}), delayLinks(60*hop, nodes{0}, nodes{1, 2}), delayLinks(60*hop, nodes{1, 2}, nodes{0}))
 	w.World.Finish(t, time.Minute)
-	require.Contains(t, w.begun, uint64(2))
-	require.NotContains(t, w.begun, uint64(1))
+	require.Contains(t, w.viewStarted, uint64(2))
+	require.NotContains(t, w.viewStarted, uint64(1))
 }
 
-// Who is not active may hold batches that others took the place of while it was away. When it hears
-// of later ones, it first asks what comes before them.
+// A passive replica may hold batches that were replaced while it was partitioned. When it receives entries of a later
+// view, it first requests the preceding entries again.
 func TestPassiveReplicaHasTheSameOrder(t *testing.T) {
-	const back = detection + 4*delta
-	w := play(t, setup{
+	const back = detectionTime + 4*delta
+	w := newWorld(t, setup{
 		Options: map[string]int64{"checkpoint": 128},
-		Plan:    []shift{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: back - 50*hop, Ops: 1}, {Begin: back + 50*hop, Ops: 20}},
-	}, cut(3*hop+hop/2, back-3*hop, nodes{1}))
+		Plan:    []clientPlan{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: back - 50*hop, Ops: 1}, {Begin: back + 50*hop, Ops: 20}},
+	}, partition(3*hop+hop/2, back-3*hop, nodes{1}))
 	w.Run(t, 10*hop)
 	require.Len(t, w.orders[1], 3)
 	w.finish(t, time.Minute)
@@ -251,11 +254,11 @@ func TestPassiveReplicaHasTheSameOrder(t *testing.T) {
 
 func publishedExample(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
 	healed := false
-	return play(t, setup{
+	return newWorld(t, setup{
 		Replica: replica,
 		Options: map[string]int64{"batch_max": 1, "resend": int64(time.Minute)},
-		Plan:    []shift{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: detection + delta, Ops: 1}},
-		Taps: actors{0: liar{
+		Plan:    []clientPlan{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: detectionTime + delta, Ops: 1}},
+		Taps: adversaries{0: script{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch m := m.(type) {
 				case *Prepare:
@@ -264,34 +267,33 @@ func publishedExample(t *testing.T, replica func(*protocols.Config) []protocols.
 					}
 				case *ViewChange:
 					if m.View == 2 {
-						lie := *m
-						lie.Log = lie.Log[:1]
-						return resigned(env, &lie)
+						altered := *m
+						altered.Log = altered.Log[:1]
+						return signAgain(env, &altered)
 					}
 				}
 				return m
 			},
-			acts: []act{{detection + 2*delta, func(protocols.Env, protocols.Node) { healed = true }}},
+			actions: []action{{detectionTime + 2*delta, func(protocols.Env, protocols.Node) { healed = true }}},
 		}},
-	}, cut(3*hop+hop/2, detection+2*delta-10*hop, nodes{1}))
+	}, partition(3*hop+hop/2, detectionTime+2*delta-10*hop, nodes{1}))
 }
 
-// A VIEW-CHANGE with an entry that the liar has signed for the others does not count, and
-// who puts it into VC-FINAL is suspected.
-func TestForgedEntry(t *testing.T) {
+// A VIEW-CHANGE with a forged commit log entry is ignored, and a VC-FINAL that contains it ends the view.
+func TestViewChangeWithAForgedEntryIsRejected(t *testing.T) {
 	forge := func(env protocols.Env, v ViewChange) *ViewChange {
 		v.Log = slices.Clone(v.Log)
 		e := &v.Log[0]
 		e.Digest[0] ^= 1
 		e.Signatures = [][]byte{
-			env.Auth().Sign(TagPrepare, proposed(env.Auth(), e.View, e.Seq, e.Digest)),
-			env.Auth().Sign(TagCommit, voted(env.Auth(), e.View, e.Seq, e.Digest, e.Replies)),
+			env.Auth().Sign(TagPrepare, prepareDigest(env.Auth(), e.View, e.Seq, e.Digest)),
+			env.Auth().Sign(TagCommit, commitDigest(env.Auth(), e.View, e.Seq, e.Digest, e.Replies)),
 		}
-		return resigned(env, &v).(*ViewChange)
+		return signAgain(env, &v).(*ViewChange)
 	}
-	w := play(t, setup{
+	w := newWorld(t, setup{
 		Clients: 1, PerClient: 300,
-		Liars: actors{0: liar{
+		Liars: adversaries{0: script{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch m := m.(type) {
 				case *ViewChange:
@@ -299,49 +301,50 @@ func TestForgedEntry(t *testing.T) {
 						return forge(env, *m)
 					}
 				case *VCFinal:
-					lie := *m
-					lie.Set = slices.Clone(m.Set)
-					lie.Set[0] = *forge(env, m.Set[0])
-					return resigned(env, &lie)
+					altered := *m
+					altered.Set = slices.Clone(m.Set)
+					altered.Set[0] = *forge(env, m.Set[0])
+					return signAgain(env, &altered)
 				}
 				return m
 			},
-			acts: []act{{100 * hop, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("a lie", protocols.Nobody) }}},
+			actions: []action{{100 * hop, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("forced by the test", protocols.Nobody) }}},
 		}},
 	})
 	w.Run(t, 102*hop+hop/2)
 	require.Equal(t, uint64(1), w.replica(2).view)
-	require.Nil(t, w.replica(2).change.set[0])
-	require.NotNil(t, w.replica(2).change.set[1])
+	require.Nil(t, w.replica(2).change.vcSet[0])
+	require.NotNil(t, w.replica(2).change.vcSet[1])
 	w.finish(t, time.Minute)
 	require.Contains(t, w.suspects, "replica 2, view 1: a VC-FINAL with an invalid VIEW-CHANGE")
-	require.NotContains(t, w.begun, uint64(1))
+	require.NotContains(t, w.viewStarted, uint64(1))
 }
 
-// Five replicas. With up to two that lie or are cut off, all goes well and goes on, even
-// where BFT would need seven; one more is anarchy.
-func TestTwoOfFive(t *testing.T) {
+// Five replicas stay safe and live with up to two Byzantine or partitioned replicas, for which BFT would need seven. A
+// third fault means anarchy.
+func TestFiveReplicasTolerateTwoFaults(t *testing.T) {
 	silent := hook(func(protocols.Env, protocols.NodeID, protocols.WireMessage) protocols.WireMessage { return nil })
-	suspicious := func() protocols.Adversary { // it ends all views that it can
-		var acts []act
+	suspicious := func() protocols.Adversary { // ends every view in which it is active
+		var acts []action
 		for i := range 200 {
-			acts = append(acts, act{time.Duration(i+1) * 100 * time.Millisecond, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("a lie", protocols.Nobody) }})
+			acts = append(acts,
+				action{time.Duration(i+1) * 100 * time.Millisecond, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("forced by the test", protocols.Nobody) }})
 		}
-		return liar{acts: acts}
+		return script{actions: acts}
 	}
 	for _, c := range []struct {
 		name    string
-		liars   actors
+		liars   adversaries
 		faults  []netsim.Fault
 		anarchy bool
 	}{
-		{"one lies and one is cut off", actors{4: silent}, []netsim.Fault{cut(10*hop, 0, nodes{3}, 0, 1, 2, 4)}, false},
-		{"the group that works comes last", actors{0: silent}, []netsim.Fault{cut(10*hop, 0, nodes{1}, 0, 2, 3, 4)}, false},
-		{"two lie", actors{0: silent, 1: suspicious()}, nil, false},
-		{"two lie, and one is cut off", actors{3: silent, 4: silent}, []netsim.Fault{cut(10*hop, 0, nodes{2}, 0, 1, 3, 4)}, true},
+		{"one Byzantine, one partitioned", adversaries{4: silent}, []netsim.Fault{partition(10*hop, 0, nodes{3}, 0, 1, 2, 4)}, false},
+		{"the group that works comes last", adversaries{0: silent}, []netsim.Fault{partition(10*hop, 0, nodes{1}, 0, 2, 3, 4)}, false},
+		{"two Byzantine", adversaries{0: silent, 1: suspicious()}, nil, false},
+		{"two Byzantine, one partitioned", adversaries{3: silent, 4: silent}, []netsim.Fault{partition(10*hop, 0, nodes{2}, 0, 1, 3, 4)}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := play(t, setup{F: 2, Clients: 2, PerClient: 50, Liars: c.liars}, c.faults...)
+			w := newWorld(t, setup{F: 2, Clients: 2, PerClient: 50, Liars: c.liars}, c.faults...)
 			if !c.anarchy {
 				w.finish(t, time.Hour)
 				return
@@ -355,14 +358,14 @@ func TestTwoOfFive(t *testing.T) {
 	}
 }
 
-// Who has its own VIEW-CHANGE only when 2Δ are over waits for more, for as long as it takes.
-func TestAloneInAView(t *testing.T) {
-	w := play(t, setup{Clients: 1, PerClient: 50}, crash(50*hop, 0, 1), cut(60*hop, time.Minute, nodes{2}))
+// A replica that has only its own VIEW-CHANGE after 2Δ waits indefinitely for n-t of them.
+func TestVCFinalWaitsForAQuorum(t *testing.T) {
+	w := newWorld(t, setup{Clients: 1, PerClient: 50}, crash(50*hop, 0, 1), partition(60*hop, time.Minute, nodes{2}))
 	w.Run(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
 	require.Zero(t, w.sent("VC-FINAL"))
-	require.Nil(t, w.replica(0).change.final)
-	require.True(t, w.replica(0).change.expired)
+	require.Nil(t, w.replica(0).change.ownFinal)
+	require.True(t, w.replica(0).change.netTimerExpired)
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
 }
@@ -370,22 +373,23 @@ func TestAloneInAView(t *testing.T) {
 // The new view commits the requests of all 100 clients again, but these clients already have their replies.
 func TestNewViewRepeatsOnlyRecentReplies(t *testing.T) {
 	const clients, pipeline = 100, 2
-	w := play(t, setup{
-		Clients: clients, PerClient: 1, Plan: []shift{{Begin: 2 * time.Second, Ops: 1}},
+	w := newWorld(t, setup{
+		Clients: clients, PerClient: 1, Plan: []clientPlan{{Begin: 2 * time.Second, Ops: 1}},
 		Options: map[string]int64{"checkpoint": 128, "batch_max": 1, "pipeline": pipeline},
 	}, crash(time.Second, 0, 0))
 	w.finish(t, time.Minute)
 	require.Equal(t, clients+2*pipeline+1, w.sent("REPLY"))
 }
 
-// A follower crashes, and then the primary, right after it has answered the request that waited through the first outage.
+// A follower crashes, and then the primary, right after it has answered the request that waited through the first
+// outage.
 func TestOutageDoesNotRaiseTheClientTimeout(t *testing.T) {
-	const second = crashDetection + 2*delta + 6*hop + hop/2
-	w := play(t, setup{F: 2, Plan: []shift{{Begin: time.Second, Ops: 20}}},
+	const second = crashDetectionTime + 2*delta + 6*hop + hop/2
+	w := newWorld(t, setup{F: 2, Plan: []clientPlan{{Begin: time.Second, Ops: 20}}},
 		crash(hop, 0, 2), crash(time.Second+second, 0, 0))
 	w.finish(t, time.Minute)
-	require.Greater(t, w.Samples[1].Finished.Sub(w.Samples[1].Sent), patience)
+	require.Greater(t, w.Samples[1].Finished.Sub(w.Samples[1].Sent), testTimeout)
 	for _, s := range w.Samples {
-		require.Less(t, s.Finished.Sub(s.Sent), detection+2*delta+50*hop)
+		require.Less(t, s.Finished.Sub(s.Sent), detectionTime+2*delta+50*hop)
 	}
 }

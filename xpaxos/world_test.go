@@ -19,46 +19,50 @@ import (
 const (
 	hop = cluster.Hop
 	c0  = protocols.FirstClient
-	// delta is Δ in these tests, in which a message takes a hundredth of it. A client sends
-	// again after patience, and a replica suspects the view after as much again.
-	delta    = 100 * hop
-	patience = 500 * time.Millisecond
+	// delta is Δ in these tests, a hundred message delays. testTimeout is both timer_c and timer_req.
+	delta       = 100 * hop
+	testTimeout = 500 * time.Millisecond
 )
 
 type (
-	setup  = cluster.Setup
-	shift  = cluster.Shift
-	hook   = cluster.Hook
-	nodes  = []protocols.NodeID
-	actors = map[protocols.NodeID]protocols.Adversary
+	setup       = cluster.Setup
+	clientPlan  = cluster.Shift
+	hook        = cluster.Hook
+	nodes       = []protocols.NodeID
+	adversaries = map[protocols.NodeID]protocols.Adversary
 )
 
-// world is a simulated cluster with a journal, and an oracle that knows when it is in anarchy.
+// world is a simulated cluster with an event journal and an anarchy oracle.
 type world struct {
 	*cluster.World
 	*journal
 	oracle *observe.Anarchy
 }
 
-// play makes a cluster of XPaxos.
-func play(t testing.TB, s setup, faults ...netsim.Fault) *world {
+// newWorld creates a simulated XPaxos cluster.
+func newWorld(t testing.TB, s setup, faults ...netsim.Fault) *world {
 	t.Helper()
 	if s.Entry.Name == "" {
 		s.Entry = Protocol()
 	}
-	// Histories are judged as far as states are final.
-	options := map[string]int64{"checkpoint": 4, "delta": int64(delta), "client_timeout": int64(patience), "request_timeout": int64(patience)}
+	// Checkpoint often, because client histories are checked only up to the last final state.
+	options := map[string]int64{"checkpoint": 4, "delta": int64(delta), "client_timeout": int64(testTimeout), "request_timeout": int64(testTimeout)}
 	for name, v := range s.Options {
 		options[name] = v
 	}
 	s.Options = options
-	w := &world{journal: &journal{views: make(map[protocols.NodeID][]uint64), begun: make(map[uint64]protocols.Time), orders: make(map[protocols.NodeID][]string)}}
+	w := &world{
+		journal: &journal{views: make(map[protocols.NodeID][]uint64), viewStarted: make(map[uint64]protocols.Time), orders: make(map[protocols.NodeID][]string)},
+	}
 	f, n := max(s.F, 1), s.N
 	if n == 0 {
 		n = s.Entry.Replicas(f)
 	}
 	var err error
-	w.oracle, err = observe.NewAnarchy(observe.AnarchyConfig{N: n, T: f, Delta: time.Duration(options["delta"]), Adversary: func(id protocols.NodeID) bool { return s.Liars[id] != nil }})
+	w.oracle, err = observe.NewAnarchy(observe.AnarchyConfig{
+		N: n, T: f, Delta: time.Duration(options["delta"]),
+		Adversary: func(id protocols.NodeID) bool { return s.Liars[id] != nil },
+	})
 	require.NoError(t, err)
 	config := s.Config
 	s.Config = func(c *netsim.Config) {
@@ -72,8 +76,8 @@ func play(t testing.TB, s setup, faults ...netsim.Fault) *world {
 	return w
 }
 
-// finish runs until all operations are answered, at most for d, and requires that no invariant
-// was broken and that nothing excuses it.
+// finish runs until all operations are answered, for at most d. It requires that no invariant was violated and that the
+// cluster was never in anarchy.
 func (w *world) finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	if !w.Answered(t, d, w.Want()) {
@@ -84,18 +88,19 @@ func (w *world) finish(t testing.TB, d time.Duration) {
 	require.False(t, void, "in anarchy since %v", time.Duration(at))
 }
 
-// dump logs where all replicas stand.
+// dump logs the progress of all replicas.
 func (w *world) dump(t testing.TB) {
 	t.Helper()
 	for i := range protocols.NodeID(w.N) {
 		x := w.replica(i)
-		t.Logf("replica %d: view %d phase %d, prepared %d executed %d committed %d, base %d, lost %+v", i, x.view, x.phase, x.prepared, x.executed, x.committed, x.base.Seq, x.lost)
+		t.Logf("replica %d: view %d phase %d, prepared %d executed %d committed %d, base %d, lost %+v",
+			i, x.view, x.phase, x.log.prepared, x.log.executed, x.log.committed, x.log.stable.Seq, x.diskLoss)
 	}
 	t.Log(w.suspects)
 }
 
-// broken are the invariants that were violated.
-func (w *world) broken() (names []string) {
+// violatedInvariants returns the names of the invariants that the run violated.
+func (w *world) violatedInvariants() (names []string) {
 	for _, v := range w.Sim.Finish() {
 		if !slices.Contains(names, v.Invariant) {
 			names = append(names, v.Invariant)
@@ -104,20 +109,19 @@ func (w *world) broken() (names []string) {
 	return names
 }
 
-func (w *world) replica(id protocols.NodeID) *Replica { return of(w.Nodes[id][0]) }
+func (w *world) replica(id protocols.NodeID) *Replica { return replicaOf(w.Nodes[id][0]) }
 
-// sent is how many messages of a type all nodes sent.
+// sent returns how many messages of a type all nodes have sent.
 func (w *world) sent(name string) int {
 	s := w.Sim.Stats()
 	return int(s.Type(name).Sent)
 }
 
-// outages are the times between two answers that are longer than least, the longest gap
-// between answers counted over all clients.
-func (w *world) outages(least time.Duration) (gaps []time.Duration) {
+// outages returns the gaps longer than threshold between consecutive answers to any client.
+func (w *world) outages(threshold time.Duration) (gaps []time.Duration) {
 	last := protocols.Time(0)
 	for _, s := range w.Samples {
-		if d := s.Finished.Sub(last); d > least {
+		if d := s.Finished.Sub(last); d > threshold {
 			gaps = append(gaps, d)
 		}
 		last = s.Finished
@@ -125,13 +129,13 @@ func (w *world) outages(least time.Duration) (gaps []time.Duration) {
 	return gaps
 }
 
-// journal notes what nodes say of themselves.
+// journal records the events that nodes emit.
 type journal struct {
-	suspects []string // who says that a view has to end, and why
-	views    map[protocols.NodeID][]uint64
-	begun    map[uint64]protocols.Time // when the last member of a view had begun it
-	orders   map[protocols.NodeID][]string
-	undone   int // requests taken back
+	suspects    []string // the replica, view and reason of each suspicion
+	views       map[protocols.NodeID][]uint64
+	viewStarted map[uint64]protocols.Time // per view: when its last active replica completed the view change
+	orders      map[protocols.NodeID][]string
+	rolledBack  int // the number of requests rolled back
 }
 
 // Observe implements protocols.Observer.
@@ -142,11 +146,11 @@ func (j *journal) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 	case protocols.EventViewChange:
 		j.views[node] = append(j.views[node], ev.View)
 	case protocols.EventNewView:
-		j.begun[ev.View] = at
+		j.viewStarted[ev.View] = at
 	case protocols.EventExecuted:
 		j.orders[node] = append(j.orders[node][:ev.Index-1], fmt.Sprintf("%d/%d", ev.Client-c0, ev.Timestamp))
 	case protocols.EventRolledBack:
-		j.undone += len(j.orders[node]) - int(ev.Index)
+		j.rolledBack += len(j.orders[node]) - int(ev.Index)
 		j.orders[node] = j.orders[node][:ev.Index]
 	case protocols.EventTransfer:
 		o := j.orders[node]
@@ -160,36 +164,35 @@ func (j *journal) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 // Finish implements protocols.Observer.
 func (j *journal) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// cut breaks all connections of some nodes with the others, or with some of them.
-func cut(from, length time.Duration, who nodes, peers ...protocols.NodeID) netsim.Fault {
+// partition disconnects nodes from the given peers, or from all other nodes if no peers are given.
+func partition(from, length time.Duration, who nodes, peers ...protocols.NodeID) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(from), For: length, Nodes: who, Peers: peers}
 }
 
-// crash stops replicas, which keep their disks; with no length for good.
+// crash stops replicas and preserves their disks. A zero length makes the crash permanent.
 func crash(from, length time.Duration, who ...protocols.NodeID) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(from), For: length, Nodes: who}
 }
 
-// slow delays everything from some nodes to others.
-func slow(d time.Duration, from, to nodes) netsim.Fault {
+// delayLinks delays all messages from one set of nodes to another.
+func delayLinks(d time.Duration, from, to nodes) netsim.Fault {
 	return netsim.Fault{Kind: netsim.FaultDelay, Nodes: from, Peers: to, OneWay: true, Delay: d}
 }
 
-// act is something that a node does at a time, beside what it does anyway.
-type act struct {
+// action is a function that runs on a node at a given time, in addition to the node's normal behaviour.
+type action struct {
 	at time.Duration
 	do func(env protocols.Env, x protocols.Node)
 }
 
-// liar does certain things at certain times, and changes what it sends. It has the node's own
-// keys only.
-type liar struct {
-	hook hook
-	acts []act
+// script is an adversary that runs timed actions and rewrites outgoing messages. It has only its node's keys.
+type script struct {
+	hook    hook
+	actions []action
 }
 
 // Env implements protocols.Adversary.
-func (l liar) Env(lane int, inner protocols.Env) protocols.Env {
+func (l script) Env(lane int, inner protocols.Env) protocols.Env {
 	if l.hook == nil {
 		return inner
 	}
@@ -197,58 +200,57 @@ func (l liar) Env(lane int, inner protocols.Env) protocols.Env {
 }
 
 // Node implements protocols.Adversary.
-func (l liar) Node(_ int, inner protocols.Node) protocols.Node {
-	a := &actor{Node: inner, acts: l.acts}
+func (l script) Node(_ int, inner protocols.Node) protocols.Node {
+	a := &scriptedNode{Node: inner, actions: l.actions}
 	if c, ok := inner.(protocols.Client); ok {
-		return &actingClient{a, c}
+		return &scriptedClient{a, c}
 	}
 	return a
 }
 
-type actor struct {
+type scriptedNode struct {
 	protocols.Node
-	env  protocols.Env
-	acts []act
+	env     protocols.Env
+	actions []action
 }
 
-const timerAct uint32 = 0xffff
+const timerAction uint32 = 0xffff
 
 // Start implements protocols.Node.
-func (a *actor) Start(env protocols.Env, boot protocols.Boot) {
+func (a *scriptedNode) Start(env protocols.Env, boot protocols.Boot) {
 	a.env = env
 	a.Node.Start(env, boot)
-	for i := range a.acts {
-		env.SetTimer(a.acts[i].at, timerAct, uint64(i))
+	for i := range a.actions {
+		env.SetTimer(a.actions[i].at, timerAction, uint64(i))
 	}
 }
 
 // Timeout implements protocols.Node.
-func (a *actor) Timeout(t protocols.Timer) {
-	if t.Kind == timerAct {
-		a.acts[t.Arg].do(a.env, a.Node)
+func (a *scriptedNode) Timeout(t protocols.Timer) {
+	if t.Kind == timerAction {
+		a.actions[t.Arg].do(a.env, a.Node)
 		return
 	}
 	a.Node.Timeout(t)
 }
 
-type actingClient struct {
-	*actor
+type scriptedClient struct {
+	*scriptedNode
 	client protocols.Client
 }
 
 // Invoke implements protocols.Client.
-func (c *actingClient) Invoke(id uint64, op []byte) { c.client.Invoke(id, op) }
+func (c *scriptedClient) Invoke(id uint64, op []byte) { c.client.Invoke(id, op) }
 
-// The following sign what a liar has changed, with its own key.
-
-func resigned(env protocols.Env, m protocols.WireMessage) protocols.WireMessage {
+// signAgain signs an altered message with the node's own key.
+func signAgain(env protocols.Env, m protocols.WireMessage) protocols.WireMessage {
 	auth := env.Auth()
 	switch m := m.(type) {
 	case *Prepare:
 		m.Digest = batchDigest(auth, m.Requests)
-		m.Signature = auth.Sign(TagPrepare, proposed(auth, m.View, m.Seq, m.Digest))
+		m.Signature = auth.Sign(TagPrepare, prepareDigest(auth, m.View, m.Seq, m.Digest))
 	case *Commit:
-		m.Signature = auth.Sign(TagCommit, voted(auth, m.View, m.Seq, m.Digest, m.Replies))
+		m.Signature = auth.Sign(TagCommit, commitDigest(auth, m.View, m.Seq, m.Digest, m.Replies))
 	case *Suspect:
 		m.Signature = auth.Sign(TagSuspect, m.digest(auth))
 	case *ViewChange:
@@ -258,7 +260,7 @@ func resigned(env protocols.Env, m protocols.WireMessage) protocols.WireMessage 
 	case *NewView:
 		for i := range m.Chosen {
 			c := &m.Chosen[i]
-			c.Signature = auth.Sign(TagPrepare, proposed(auth, m.View, c.Seq, c.Digest))
+			c.Signature = auth.Sign(TagPrepare, prepareDigest(auth, m.View, c.Seq, c.Digest))
 		}
 	}
 	return m

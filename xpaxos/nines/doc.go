@@ -34,11 +34,10 @@
 //
 // # Corrections to the paper
 //
-// Two cells of the long version's table of consistency for t=2 are misprinted: with 7, 3
-// and 3 nines benign, correct and synchronous XFT has 10 nines (printed 19), with 8, 5
-// and 4 it has 14 (printed 13). The rule for how many nines BFT is ahead of XFT for t=2
-// needs one more condition in its first case: more than one nine correct. The tests have
-// the corrected values.
+// Two cells of the long version's consistency table for t=2 are misprinted. For (benign, correct, synchronous) nines of
+// (7, 3, 3), XFT has 10 nines, not 19; for (8, 5, 4) it has 14, not 13. The formula for BFT's advantage over XFT at t=2
+// lacks a condition in its first case: replicas must have more than one nine of correctness. The tests use the
+// corrected values.
 //
 // # Limits
 //

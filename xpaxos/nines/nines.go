@@ -7,7 +7,7 @@ import (
 	"math/big"
 )
 
-// Bounds of what [Calculate] takes. They keep a call well below a second.
+// Limits on the arguments of [Calculate]. They keep a call well below a second.
 const (
 	// MaxFaults is the largest t: 201 replicas for CFT and XFT, 301 for BFT.
 	MaxFaults = 100
@@ -15,19 +15,18 @@ const (
 	MaxNines = 50
 )
 
-// Replica says how reliable one replica is, in nines: k stands for a probability of
-// exactly 1-10^-k. All numbers are from 1 to [MaxNines].
+// Replica gives the reliability of one replica in nines: k stands for a probability of exactly 1-10^-k. All values
+// range from 1 to [MaxNines].
 type Replica struct {
-	// Benign is for being correct or crashed, and never anything else.
+	// Benign is the probability, in nines, that the replica is correct or crashed, but not Byzantine.
 	Benign int
-	// Correct is for being correct; at most Benign.
+	// Correct is the probability, in nines, that the replica is correct. It must not exceed Benign.
 	Correct int
-	// Sync is for being in the largest group of replicas that reach each other within
-	// the bound on delays, whatever the state of the machine.
+	// Sync is the probability, in nines, that the replica is in the largest set of replicas that reach each other
+	// within the delay bound. It is independent of machine faults.
 	Sync int
-	// Avail is for being both correct and synchronous; less than Benign. It is given
-	// instead of Correct and Sync; if it is 0 it follows from them, as the exact
-	// product of their probabilities.
+	// Avail is the probability, in nines, that the replica is both correct and synchronous. It must be less than
+	// Benign. Set either Avail, or Correct and Sync; if Avail is 0, the exact product of their probabilities is used.
 	Avail int
 }
 
@@ -38,27 +37,27 @@ type Models struct{ CFT, XFT, BFT *big.Rat }
 // available.
 type Reliability struct{ Consistency, Availability Models }
 
-// Calculate returns the reliability of systems of such replicas that tolerate t faults,
-// from 1 to [MaxFaults]. An error names the value that is not allowed.
+// Calculate returns the reliability of systems that are built from replicas like r and tolerate t faults, for t from 1
+// to [MaxFaults]. An error names the invalid argument.
 func Calculate(t int, r Replica) (*Reliability, error) {
 	if t < 1 || t > MaxFaults {
 		return nil, fmt.Errorf("t is %d; must be 1 to %d tolerated faults", t, MaxFaults)
 	}
-	if err := r.check(); err != nil {
+	if err := r.validate(); err != nil {
 		return nil, err
 	}
-	// Over one denominator all probabilities are whole numbers.
+	// Represent all probabilities as integers over a common denominator.
 	digits := max(r.Benign, r.Avail, r.Correct+r.Sync)
-	all := tenTo(digits)
-	share := func(nines int) *big.Int { return new(big.Int).Sub(all, tenTo(digits-nines)) }
-	avail := share(r.Avail)
+	denominator := pow10(digits)
+	numerator := func(nines int) *big.Int { return new(big.Int).Sub(denominator, pow10(digits-nines)) }
+	avail := numerator(r.Avail)
 	if r.Avail == 0 {
-		avail.Mul(share(r.Correct), share(r.Sync)).Quo(avail, all) // without remainder
+		avail.Mul(numerator(r.Correct), numerator(r.Sync)).Quo(avail, denominator) // the division is exact
 	}
-	return calculate(t, share(r.Benign), avail, all), nil
+	return calculate(t, numerator(r.Benign), avail, denominator), nil
 }
 
-func (r Replica) check() error {
+func (r Replica) validate() error {
 	type value struct {
 		name  string
 		nines int
@@ -66,7 +65,8 @@ func (r Replica) check() error {
 	given := []value{{"benign", r.Benign}, {"correct", r.Correct}, {"sync", r.Sync}}
 	if r.Avail != 0 {
 		if r.Correct != 0 || r.Sync != 0 {
-			return fmt.Errorf("avail is %d, but it is derived from correct %d and sync %d; omit avail or the other two", r.Avail, r.Correct, r.Sync)
+			return fmt.Errorf("avail is %d, but it is derived from correct %d and sync %d; omit avail or the other two",
+				r.Avail, r.Correct, r.Sync)
 		}
 		given = []value{{"benign", r.Benign}, {"avail", r.Avail}}
 	}
@@ -84,39 +84,39 @@ func (r Replica) check() error {
 	return nil
 }
 
-// calculate works with any probabilities avail <= benign <= 1, as numerators over all.
-func calculate(t int, benign, avail, all *big.Int) *Reliability {
+// calculate computes the reliability for any probabilities avail <= benign <= 1, given as numerators over denominator.
+func calculate(t int, benign, avail, denominator *big.Int) *Reliability {
 	small, large := 2*t+1, 3*t+1
 	minus := func(a, b *big.Int) *big.Int { return new(big.Int).Sub(a, b) }
-	benigns, avails, rest := powers(benign, large), powers(avail, large), powers(minus(all, avail), t)
+	benigns, avails, rest := powers(benign, large), powers(avail, large), powers(minus(denominator, avail), t)
 
 	var consistent, available struct{ cft, xft, bft *big.Int }
 	consistent.cft = benigns[small]
-	consistent.bft = most(large, t, benigns, powers(minus(all, benign), t))
-	available.cft = most(small, t, avails, powers(minus(benign, avail), t))
-	available.xft = most(small, t, avails, rest)
-	available.bft = most(large, t, avails, rest)
-	// Either of two events, of which both together are what available.cft counts.
+	consistent.bft = probAtMost(large, t, benigns, powers(minus(denominator, benign), t))
+	available.cft = probAtMost(small, t, avails, powers(minus(benign, avail), t))
+	available.xft = probAtMost(small, t, avails, rest)
+	available.bft = probAtMost(large, t, avails, rest)
+	// Inclusion-exclusion: available.cft is the intersection of the other two events.
 	consistent.xft = minus(new(big.Int).Add(consistent.cft, available.xft), available.cft)
 
-	alls := powers(all, large)
-	over := func(p *big.Int, n int) *big.Rat { return new(big.Rat).SetFrac(p, alls[n]) }
+	denominators := powers(denominator, large)
+	over := func(p *big.Int, n int) *big.Rat { return new(big.Rat).SetFrac(p, denominators[n]) }
 	return &Reliability{
 		Consistency:  Models{over(consistent.cft, small), over(consistent.xft, small), over(consistent.bft, large)},
 		Availability: Models{over(available.cft, small), over(available.xft, small), over(available.bft, large)},
 	}
 }
 
-// most adds up the ways in which at most t of n replicas are in the state other, and
-// the rest are in the state usual. The states come as the powers of their probabilities.
-func most(n, t int, usual, other []*big.Int) *big.Int {
+// probAtMost returns the probability that at most t of n replicas are in a bad state and all others are in a good
+// state. good[i] and bad[i] are the i-th powers of the probabilities of those states.
+func probAtMost(n, t int, good, bad []*big.Int) *big.Int {
 	sum, term := new(big.Int), new(big.Int)
-	choices := big.NewInt(1) // of i among n
+	choices := big.NewInt(1) // C(n, i)
 	for i := 0; i <= t; i++ {
-		term.Mul(usual[n-i], other[i])
+		term.Mul(good[n-i], bad[i])
 		sum.Add(sum, term.Mul(term, choices))
 		choices.Mul(choices, big.NewInt(int64(n-i)))
-		choices.Quo(choices, big.NewInt(int64(i+1))) // without remainder
+		choices.Quo(choices, big.NewInt(int64(i+1))) // the division is exact
 	}
 	return sum
 }
@@ -131,6 +131,6 @@ func powers(x *big.Int, n int) []*big.Int {
 	return p
 }
 
-func tenTo(n int) *big.Int {
+func pow10(n int) *big.Int {
 	return new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(n)), nil)
 }

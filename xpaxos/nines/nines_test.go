@@ -11,15 +11,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func must(t *testing.T, faults int, r Replica) *Reliability {
+func mustCalculate(t *testing.T, faults int, r Replica) *Reliability {
 	t.Helper()
 	got, err := Calculate(faults, r)
 	require.NoError(t, err, "t=%d %+v", faults, r)
 	return got
 }
 
-// each returns the nines of CFT, XFT and BFT.
-func each(m Models) [3]int { return [3]int{Of(m.CFT), Of(m.XFT), Of(m.BFT)} }
+// ninesByModel returns the nines of CFT, XFT and BFT.
+func ninesByModel(m Models) [3]int { return [3]int{Of(m.CFT), Of(m.XFT), Of(m.BFT)} }
 
 func TestOf(t *testing.T) {
 	for _, c := range []struct {
@@ -69,14 +69,16 @@ func TestFailureRoundsAndNeverOverflowsItsDigits(t *testing.T) {
 	}
 }
 
-// The examples that the paper works out in its text, t=1.
+// The worked examples in the paper's text, for t=1.
 func TestExamplesOfThePaper(t *testing.T) {
-	require.Equal(t, [3]int{3, 5, 7}, each(must(t, 1, Replica{Benign: 4, Correct: 3, Sync: 3}).Consistency))
-	require.Equal(t, [3]int{3, 6, 7}, each(must(t, 1, Replica{Benign: 4, Correct: 3, Sync: 4}).Consistency))
-	require.Equal(t, [3]int{4, 5, 5}, each(must(t, 1, Replica{Benign: 5, Avail: 3}).Availability))
+	require.Equal(t, [3]int{3, 5, 7},
+		ninesByModel(mustCalculate(t, 1, Replica{Benign: 4, Correct: 3, Sync: 3}).Consistency))
+	require.Equal(t, [3]int{3, 6, 7},
+		ninesByModel(mustCalculate(t, 1, Replica{Benign: 4, Correct: 3, Sync: 4}).Consistency))
+	require.Equal(t, [3]int{4, 5, 5}, ninesByModel(mustCalculate(t, 1, Replica{Benign: 5, Avail: 3}).Availability))
 }
 
-// The paper's tables, all their cells: two are misprinted.
+// Every cell of the paper's tables is reproduced, except for two misprints.
 func TestTablesOfThePaper(t *testing.T) {
 	counts := []int{}
 	for _, table := range Published() {
@@ -94,8 +96,8 @@ func TestTablesOfThePaper(t *testing.T) {
 	require.Equal(t, []int{126, 126, 24, 23}, counts)
 }
 
-// Probabilities of failure to ten digits, which an error too small for a nine would change.
-func TestFailureToTenDigits(t *testing.T) {
+// Comparing failure probabilities to ten digits catches errors that are too small to change the number of nines.
+func TestFailureProbabilitiesMatchToTenDigits(t *testing.T) {
 	for _, c := range []struct {
 		t             int
 		r             Replica
@@ -118,17 +120,17 @@ func TestFailureToTenDigits(t *testing.T) {
 		{2, Replica{Benign: 8, Avail: 2}, "9.900570398e-6", "9.850600000e-6", "3.396253015e-5"},
 		{2, Replica{Benign: 6, Avail: 5}, "4.999990007e-6", "9.999850001e-15", "3.499895001e-14"},
 	} {
-		got := must(t, c.t, c.r)
+		got := mustCalculate(t, c.t, c.r)
 		m := got.Consistency
 		if c.r.Avail > 0 {
 			m = got.Availability
 		}
-		require.Equal(t, []string{c.cft, c.xft, c.bft}, []string{Failure(m.CFT, 10), Failure(m.XFT, 10), Failure(m.BFT, 10)}, "t=%d %+v", c.t, c.r)
+		require.Equal(t, []string{c.cft, c.xft, c.bft},
+			[]string{Failure(m.CFT, 10), Failure(m.XFT, 10), Failure(m.BFT, 10)}, "t=%d %+v", c.t, c.r)
 	}
 }
 
-// The paper's rules for the differences between the models, at every point with 1 to 20
-// nines.
+// The paper's formulas for the differences between the models hold for all inputs from 1 to 20 nines.
 func TestRulesForConsistency(t *testing.T) {
 	points, misprinted := 0, 0
 	for b := 1; b <= 20; b++ {
@@ -141,7 +143,7 @@ func TestRulesForConsistency(t *testing.T) {
 				if b > s && s == c {
 					gain, behind = c-1, b-c+1
 				}
-				n := each(must(t, 1, r).Consistency)
+				n := ninesByModel(mustCalculate(t, 1, r).Consistency)
 				require.Equal(t, [2]int{gain, behind}, [2]int{n[1] - n[0], n[2] - n[1]}, "t=1 %+v", r)
 
 				gain, behind = 2*min(s, c)-1, 2*(b-min(c, s))
@@ -151,10 +153,10 @@ func TestRulesForConsistency(t *testing.T) {
 				case s > 2*b && b == c:
 					gain, behind = 2*c, -1
 				}
-				n = each(must(t, 2, r).Consistency)
+				n = ninesByModel(mustCalculate(t, 2, r).Consistency)
 				require.Equal(t, [2]int{gain, behind}, [2]int{n[1] - n[0], n[2] - n[1]}, "t=2 %+v", r)
 
-				// In print the second rule for t=2 has its first case without c > 1.
+				// As printed, the first case of the second formula for t=2 lacks the condition c > 1.
 				if b > s && s == c && n[2]-n[1] != 2*(b-c)+1 {
 					require.Equal(t, 1, c)
 					misprinted++
@@ -170,7 +172,8 @@ func TestRulesForAvailability(t *testing.T) {
 	for b := 2; b <= 20; b++ {
 		for a := 1; a < b; a++ {
 			r := Replica{Benign: b, Avail: a}
-			require.Equal(t, [3]int{2*a - 1 - max(2*a-b, 0), 2*a - 1, 2*a - 1}, each(must(t, 1, r).Availability), "t=1 %+v", r)
+			require.Equal(t, [3]int{2*a - 1 - max(2*a-b, 0), 2*a - 1, 2*a - 1},
+				ninesByModel(mustCalculate(t, 1, r).Availability), "t=1 %+v", r)
 			gain := 0
 			switch {
 			case b < 3*a:
@@ -178,13 +181,14 @@ func TestRulesForAvailability(t *testing.T) {
 			case b < 4*a:
 				gain = 1
 			}
-			require.Equal(t, [3]int{3*a - 1 - gain, 3*a - 1, 3*a - 2}, each(must(t, 2, r).Availability), "t=2 %+v", r)
+			require.Equal(t, [3]int{3*a - 1 - gain, 3*a - 1, 3*a - 2},
+				ninesByModel(mustCalculate(t, 2, r).Availability), "t=2 %+v", r)
 		}
 	}
 }
 
-// xftConsistency is the paper's formula as it stands: the sum over the numbers i of lying,
-// j of crashed and k of partitioned replicas.
+// xftConsistency evaluates the paper's formula literally, as a sum over i Byzantine, j crashed and k partitioned
+// replicas.
 func xftConsistency(faults int, benign, correct, sync *big.Rat) *big.Rat {
 	n := 2*faults + 1
 	one := big.NewRat(1, 1)
@@ -195,15 +199,16 @@ func xftConsistency(faults int, benign, correct, sync *big.Rat) *big.Rat {
 		}
 		return out
 	}
-	lying, crashed, late := new(big.Rat).Sub(one, benign), new(big.Rat).Sub(benign, correct), new(big.Rat).Sub(one, sync)
+	byzantine, crashed, partitioned := new(big.Rat).Sub(one, benign), new(big.Rat).Sub(benign,
+		correct), new(big.Rat).Sub(one, sync)
 	sum := term(0, n, benign, n)
 	for i := 1; i <= faults; i++ {
 		for j := 0; j <= faults-i; j++ {
 			for k := 0; k <= faults-i-j; k++ {
-				p := term(i, n, lying, i)
+				p := term(i, n, byzantine, i)
 				p.Mul(p, term(j, n-i, crashed, j))
 				p.Mul(p, term(0, n, correct, n-i-j))
-				p.Mul(p, term(k, n-i-j, late, k))
+				p.Mul(p, term(k, n-i-j, partitioned, k))
 				sum.Add(sum, p.Mul(p, term(0, n, sync, n-i-j-k)))
 			}
 		}
@@ -211,8 +216,7 @@ func xftConsistency(faults int, benign, correct, sync *big.Rat) *big.Rat {
 	return sum
 }
 
-// The short form of the consistency of XFT is the paper's sum, for all n and any
-// probabilities.
+// The closed form of XFT's consistency equals the paper's sum for a range of sizes and probabilities.
 func TestConsistencyOfXFTIsThePapersSum(t *testing.T) {
 	for faults := 1; faults <= 6; faults++ {
 		for _, p := range [][3]int64{{900, 700, 600}, {999, 999, 999}, {500, 0, 1000}, {1000, 900, 800}, {730, 730, 10}, {0, 0, 500}, {990, 900, 1000}} {
@@ -240,14 +244,13 @@ func TestWhenXFTIsMoreConsistentThanBFT(t *testing.T) {
 	require.Len(t, seen, 3, "more, less and equal: %v", seen)
 }
 
-// What the fault model promises without numbers: XFT is at least as good as CFT in both
-// respects, and more available than BFT.
+// XFT is more consistent and more available than CFT, and more available than BFT, as the fault models imply.
 func TestXFTIsNeverWorseThanCFT(t *testing.T) {
 	for faults := 1; faults <= 10; faults++ {
 		for b := 1; b <= 20; b += 3 {
 			for s := 1; s <= 20; s += 4 {
 				r := Replica{Benign: b, Correct: (b + 1) / 2, Sync: s}
-				got := must(t, faults, r)
+				got := mustCalculate(t, faults, r)
 				require.Positive(t, got.Consistency.XFT.Cmp(got.Consistency.CFT), "t=%d %+v", faults, r)
 				require.Positive(t, got.Availability.XFT.Cmp(got.Availability.CFT), "t=%d %+v", faults, r)
 				require.Positive(t, got.Availability.XFT.Cmp(got.Availability.BFT), "t=%d %+v", faults, r)
@@ -256,7 +259,7 @@ func TestXFTIsNeverWorseThanCFT(t *testing.T) {
 	}
 }
 
-func TestBadInputIsNamed(t *testing.T) {
+func TestCalculateRejectsInvalidInput(t *testing.T) {
 	good := Replica{Benign: 4, Correct: 3, Sync: 3}
 	for _, c := range []struct {
 		t    int
@@ -281,6 +284,6 @@ func TestBadInputIsNamed(t *testing.T) {
 		require.ErrorContains(t, err, c.want)
 		require.Nil(t, got)
 	}
-	must(t, MaxFaults, Replica{Benign: MaxNines, Correct: MaxNines, Sync: MaxNines})
-	must(t, 1, Replica{Benign: 1, Correct: 1, Sync: 1})
+	mustCalculate(t, MaxFaults, Replica{Benign: MaxNines, Correct: MaxNines, Sync: MaxNines})
+	mustCalculate(t, 1, Replica{Benign: 1, Correct: 1, Sync: 1})
 }

@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// Unbounded is the number of nines of certainty.
+// Unbounded is the number of nines of probability 1.
 const Unbounded = math.MaxInt
 
-// Of returns the nines of a probability: the largest k with 10^-k >= 1-p, and
-// [Unbounded] for 1. What is no probability counts as the nearest one.
+// Of returns the nines of a probability: the largest k with 10^-k >= 1-p, or [Unbounded] for 1. p is clamped to the
+// range from 0 to 1.
 func Of(p *big.Rat) int {
-	q := failure(p)
+	q := complement(p)
 	if q.Sign() == 0 {
 		return Unbounded
 	}
@@ -23,16 +23,16 @@ func Of(p *big.Rat) int {
 	return len(new(big.Int).Quo(q.Denom(), q.Num()).Text(10)) - 1
 }
 
-// Failure writes 1-p, the probability of the opposite, with so many significant digits
-// (at least one), for example 2.9997e-4. It rounds to the nearest, halves up.
+// Failure formats the failure probability 1-p with the given number of significant digits (at least one), for example
+// 2.9997e-4. It rounds half up.
 func Failure(p *big.Rat, digits int) string {
-	q := failure(p)
+	q := complement(p)
 	if q.Sign() == 0 {
 		return "0"
 	}
 	// One digit before the point: 10^-exponent <= q < 10^(1-exponent).
 	exponent := Of(p)
-	scaled := new(big.Rat).Mul(q, new(big.Rat).SetInt(tenTo(exponent)))
+	scaled := new(big.Rat).Mul(q, new(big.Rat).SetInt(pow10(exponent)))
 	if scaled.Cmp(big.NewRat(1, 1)) < 0 {
 		exponent++
 		scaled.Mul(scaled, big.NewRat(10, 1))
@@ -45,8 +45,8 @@ func Failure(p *big.Rat, digits int) string {
 	return fmt.Sprintf("%se-%d", mantissa, exponent)
 }
 
-// failure returns 1-p, from 0 to 1.
-func failure(p *big.Rat) *big.Rat {
+// complement returns 1-p, clamped to the range from 0 to 1.
+func complement(p *big.Rat) *big.Rat {
 	one := big.NewRat(1, 1)
 	q := new(big.Rat).Sub(one, p)
 	if q.Sign() < 0 {

@@ -2,26 +2,25 @@
 
 package nines
 
-// Table is one of the tables of reliability that the paper's long version prints.
+// Table is one of the reliability tables in the paper's long version.
 type Table struct {
 	Number int
 	T      int
-	// Available is false for a table of consistency.
+	// Available is true for an availability table and false for a consistency table.
 	Available bool
 	Cells     []Cell
 }
 
-// Cell is one number of a table: the nines of a system that tolerates T faults, for one fault model and
-// such replicas.
+// Cell is one value of a Table: the nines of a system under one fault model, for a given replica reliability.
 type Cell struct {
 	Model   string // CFT, XFT or BFT
 	Replica Replica
 	Printed int
-	// Misprinted says that the paper's own formulas give another number.
+	// Misprinted is set if the paper's own formulas give a different value.
 	Misprinted bool
 }
 
-// Calculate returns what the paper's formulas give for a cell.
+// Calculate returns the value of a cell according to the paper's formulas.
 func (t *Table) Calculate(c Cell) (int, error) {
 	r, err := Calculate(t.T, c.Replica)
 	if err != nil {
@@ -40,21 +39,21 @@ func (t *Table) Calculate(c Cell) (int, error) {
 	return Of(m.BFT), nil
 }
 
-// consistencyRow has the nines of XFT with 2 to 6 nines synchronous.
+// consistencyRow is a row of a consistency table. xft has one column for each Sync from 2 to 6.
 type consistencyRow struct {
 	benign, correct int
 	xft             [5]int
 	cft, bft        int
 }
 
-// availabilityRow has the nines of CFT with avail+1 to 8 nines benign.
+// availabilityRow is a row of an availability table. cft has one column for each Benign from avail+1 to 8.
 type availabilityRow struct {
 	avail    int
 	cft      []int
 	bft, xft int
 }
 
-// Published returns the paper's tables 5 to 8, all their cells as printed.
+// Published returns tables 5 to 8 of the paper, with their cells as printed.
 func Published() []Table {
 	return []Table{
 		{Number: 5, T: 1, Cells: consistencyCells(1, []consistencyRow{
@@ -88,13 +87,13 @@ func Published() []Table {
 			{6, 4, [5]int{8, 10, 11, 12, 12}, 5, 16},
 			{6, 5, [5]int{8, 10, 12, 13, 14}, 5, 16},
 			{7, 2, [5]int{8, 9, 9, 9, 9}, 6, 19},
-			{7, 3, [5]int{9, 19, 11, 11, 11}, 6, 19}, // 19 is 10
+			{7, 3, [5]int{9, 19, 11, 11, 11}, 6, 19}, // 19 is a misprint for 10
 			{7, 5, [5]int{9, 11, 13, 14, 15}, 6, 19},
 			{7, 6, [5]int{9, 11, 13, 15, 16}, 6, 19},
 			{8, 2, [5]int{9, 10, 10, 10, 10}, 7, 22},
 			{8, 3, [5]int{10, 11, 12, 12, 12}, 7, 22},
 			{8, 4, [5]int{10, 12, 13, 14, 14}, 7, 22},
-			{8, 5, [5]int{10, 12, 13, 15, 16}, 7, 22}, // 13 is 14
+			{8, 5, [5]int{10, 12, 13, 15, 16}, 7, 22}, // 13 is a misprint for 14
 			{8, 7, [5]int{10, 12, 14, 16, 18}, 7, 22},
 		})},
 		{Number: 7, T: 1, Available: true, Cells: availabilityCells([]availabilityRow{
@@ -116,9 +115,12 @@ func consistencyCells(t int, rows []consistencyRow) []Cell {
 	var out []Cell
 	for _, row := range rows {
 		r := Replica{Benign: row.benign, Correct: row.correct, Sync: 2}
-		out = append(out, Cell{Model: "CFT", Replica: r, Printed: row.cft}, Cell{Model: "BFT", Replica: r, Printed: row.bft})
+		out = append(out,
+			Cell{Model: "CFT", Replica: r, Printed: row.cft},
+			Cell{Model: "BFT", Replica: r, Printed: row.bft})
 		for _, n := range row.xft {
-			wrong := t == 2 && (r == Replica{Benign: 7, Correct: 3, Sync: 3} || r == Replica{Benign: 8, Correct: 5, Sync: 4})
+			wrong := t == 2 &&
+				(r == Replica{Benign: 7, Correct: 3, Sync: 3} || r == Replica{Benign: 8, Correct: 5, Sync: 4})
 			out = append(out, Cell{"XFT", r, n, wrong})
 			r.Sync++
 		}
@@ -130,7 +132,9 @@ func availabilityCells(rows []availabilityRow) []Cell {
 	var out []Cell
 	for _, row := range rows {
 		r := Replica{Benign: row.avail + 1, Avail: row.avail}
-		out = append(out, Cell{Model: "XFT", Replica: r, Printed: row.xft}, Cell{Model: "BFT", Replica: r, Printed: row.bft})
+		out = append(out,
+			Cell{Model: "XFT", Replica: r, Printed: row.xft},
+			Cell{Model: "BFT", Replica: r, Printed: row.bft})
 		for _, n := range row.cft {
 			out = append(out, Cell{Model: "CFT", Replica: r, Printed: n})
 			r.Benign++

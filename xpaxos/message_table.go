@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Phases of a round, in the order of a slot's life.
+// Values of protocols.Round.Phase, in protocol order.
 const (
 	phasePrepare uint8 = iota + 1
 	phaseCommit
@@ -24,7 +24,9 @@ const (
 	phaseRepair
 )
 
-func signature(signer protocols.NodeID, path string, tag protocols.Tag, d protocols.Digest, proof []byte) protocols.Part {
+func signaturePart(
+	signer protocols.NodeID, path string, tag protocols.Tag, d protocols.Digest, proof []byte,
+) protocols.Part {
 	return protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: tag, Digest: d, Proof: proof}
 }
 
@@ -38,13 +40,14 @@ func requestParts(dst []protocols.Part, h protocols.Hasher, path string, batch [
 // parts appends the signatures of an entry. The first signer is the primary.
 func (e *Entry) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	if len(e.Signers) != len(e.Signatures) || len(e.Signers) == 0 {
-		return append(dst, signature(protocols.Nobody, path, TagPrepare, protocols.Digest{}, nil)) // bad
+		return append(dst, signaturePart(protocols.Nobody, path, TagPrepare, protocols.Digest{}, nil)) // never verifies
 	}
-	dst = append(dst, signature(e.Signers[0], path, TagPrepare, proposed(h, e.View, e.Seq, e.Digest), e.Signatures[0]))
+	signed := prepareDigest(h, e.View, e.Seq, e.Digest)
+	dst = append(dst, signaturePart(e.Signers[0], path, TagPrepare, signed, e.Signatures[0]))
 	if len(e.Signers) > 1 {
-		d := voted(h, e.View, e.Seq, e.Digest, e.Replies)
+		d := commitDigest(h, e.View, e.Seq, e.Digest, e.Replies)
 		for i := 1; i < len(e.Signers); i++ {
-			dst = append(dst, signature(e.Signers[i], path, TagCommit, d, e.Signatures[i]))
+			dst = append(dst, signaturePart(e.Signers[i], path, TagCommit, d, e.Signatures[i]))
 		}
 	}
 	return dst
@@ -52,30 +55,33 @@ func (e *Entry) parts(dst []protocols.Part, h protocols.Hasher, path string) []p
 
 func (p *Proof) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	if len(p.Signers) != len(p.Signatures) {
-		return append(dst, signature(protocols.Nobody, path, TagCheckpoint, protocols.Digest{}, nil)) // bad
+		// Never verifies.
+		return append(dst, signaturePart(protocols.Nobody, path, TagCheckpoint, protocols.Digest{}, nil))
 	}
 	if len(p.Signers) > 0 {
-		d := checked(h, p.View, p.Seq, p.Digest)
+		d := checkpointDigest(h, p.View, p.Seq, p.Digest)
 		for i, r := range p.Signers {
-			dst = append(dst, signature(r, path, TagCheckpoint, d, p.Signatures[i]))
+			dst = append(dst, signaturePart(r, path, TagCheckpoint, d, p.Signatures[i]))
 		}
 	}
 	return dst
 }
 
 func (m *ViewChange) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
-	return m.evidence(append(dst, signature(m.Replica, path, TagViewChange, m.digest(h), m.Signature)), h, path)
+	dst = append(dst, signaturePart(m.Replica, path, TagViewChange, m.digest(h), m.Signature))
+	return m.evidenceParts(dst, h, path)
 }
 
-// evidence appends the signatures of others in a VIEW-CHANGE.
-func (m *ViewChange) evidence(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
+// evidenceParts appends the signatures of the checkpoint proof, logs and VC-CONFIRMs inside a VIEW-CHANGE.
+func (m *ViewChange) evidenceParts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	dst = m.Stable.parts(dst, h, path)
 	for i := range m.Log {
 		dst = m.Log[i].parts(dst, h, path)
 	}
 	for i := range m.Prepares {
 		c := &m.Prepares[i]
-		dst = append(dst, signature(m.Primary, path, TagPrepare, proposed(h, m.Pre, c.Seq, c.Digest), c.Signature))
+		signed := prepareDigest(h, m.Pre, c.Seq, c.Digest)
+		dst = append(dst, signaturePart(m.Primary, path, TagPrepare, signed, c.Signature))
 	}
 	return confirmParts(dst, h, path, m.Confirms)
 }
@@ -83,12 +89,12 @@ func (m *ViewChange) evidence(dst []protocols.Part, h protocols.Hasher, path str
 func confirmParts(dst []protocols.Part, h protocols.Hasher, path string, list []Confirm) []protocols.Part {
 	for i := range list {
 		c := &list[i]
-		dst = append(dst, signature(c.Replica, path, TagConfirm, c.digest(h), c.Signature))
+		dst = append(dst, signaturePart(c.Replica, path, TagConfirm, c.digest(h), c.Signature))
 	}
 	return dst
 }
 
-// MessageTypes returns the types of XPaxos.
+// MessageTypes returns the message and log record types of XPaxos.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	type trace = protocols.TraceHash
@@ -99,7 +105,10 @@ func MessageTypes() []protocols.MessageType {
 	request := protocols.RequestType()
 	request.Name = "REPLICATE"
 	order := func(tag protocols.Tag, name string, mk func() wire, p parts, round func(wire) protocols.Round, tr func(wire, trace), mut ...protocols.Mutation) protocols.MessageType {
-		return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassOrder, Seal: protocols.SealNone, New: mk, Parts: p, Round: round, Trace: tr, Mutations: mut}
+		return protocols.MessageType{
+			Tag: tag, Name: name, Class: protocols.ClassOrder, Seal: protocols.SealNone, New: mk, Parts: p,
+			Round: round, Trace: tr, Mutations: mut,
+		}
 	}
 	sealed := func(mt protocols.MessageType, s protocols.Seal) protocols.MessageType { mt.Seal = s; return mt }
 	in := func(mt protocols.MessageType, c protocols.Class) protocols.MessageType { mt.Class = c; return mt }
@@ -120,7 +129,8 @@ func MessageTypes() []protocols.MessageType {
 		once(order(TagPrepare, "PREPARE", func() wire { return new(Prepare) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				p := m.(*Prepare)
-				dst = append(dst, signature(p.Primary, e.Path, TagPrepare, proposed(h, p.View, p.Seq, p.Digest), p.Signature))
+				signed := prepareDigest(h, p.View, p.Seq, p.Digest)
+				dst = append(dst, signaturePart(p.Primary, e.Path, TagPrepare, signed, p.Signature))
 				return requestParts(dst, h, e.Path, p.Requests)
 			},
 			func(m wire) protocols.Round { p := m.(*Prepare); return at(p.View, p.Seq, phasePrepare) },
@@ -136,12 +146,13 @@ func MessageTypes() []protocols.MessageType {
 			mutate("view+1", func(p *Prepare, _ *rand.Rand) { p.View++ }),
 			mutate("sequence+1", func(p *Prepare, _ *rand.Rand) { p.Seq++ }),
 			mutate("drop request", func(p *Prepare, _ *rand.Rand) { p.Requests = p.Requests[:max(len(p.Requests)-1, 0)] }),
-			mutate("signature", func(p *Prepare, _ *rand.Rand) { p.Signature = flip(p.Signature) }),
+			mutate("signature", func(p *Prepare, _ *rand.Rand) { p.Signature = flipBits(p.Signature) }),
 		)),
 		once(order(TagCommit, "COMMIT", func() wire { return new(Commit) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				c := m.(*Commit)
-				return append(dst, signature(c.Follower, e.Path, TagCommit, voted(h, c.View, c.Seq, c.Digest, c.Replies), c.Signature))
+				signed := commitDigest(h, c.View, c.Seq, c.Digest, c.Replies)
+				return append(dst, signaturePart(c.Follower, e.Path, TagCommit, signed, c.Signature))
 			},
 			func(m wire) protocols.Round { c := m.(*Commit); return at(c.View, c.Seq, phaseCommit) },
 			func(m wire, t trace) {
@@ -154,17 +165,18 @@ func MessageTypes() []protocols.MessageType {
 			mutate("view+1", func(c *Commit, _ *rand.Rand) { c.View++ }),
 			mutate("sequence+1", func(c *Commit, _ *rand.Rand) { c.Seq++ }),
 			mutate("replies", func(c *Commit, _ *rand.Rand) { c.Replies[0] ^= 1 }),
-			mutate("signature", func(c *Commit, _ *rand.Rand) { c.Signature = flip(c.Signature) }),
+			mutate("signature", func(c *Commit, _ *rand.Rand) { c.Signature = flipBits(c.Signature) }),
 		)),
 		in(sealed(order(TagReply, "REPLY", func() wire { return new(Reply) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				r := m.(*Reply)
-				if r.Count == 0 { // t >= 2: the MACs of all active replicas vouch for it
+				if r.Count == 0 { // t >= 2: the client relies on MACs from all active replicas
 					return dst
 				}
-				d := leaf(h, &protocols.Request{Client: e.To, Timestamp: r.Timestamp}, r.Request, r.Result)
-				root, ok := climb(h, d, int(r.At), int(r.Count), r.Way)
-				p := signature(r.Follower, e.Path, TagCommit, voted(h, r.View, r.Seq, r.Batch, root), r.Signature)
+				d := merkleLeaf(h, &protocols.Request{Client: e.To, Timestamp: r.Timestamp}, r.Request, r.Result)
+				root, ok := merkleRoot(h, d, int(r.At), int(r.Count), r.Way)
+				p := signaturePart(r.Follower, e.Path, TagCommit, commitDigest(h, r.View, r.Seq, r.Batch, root),
+					r.Signature)
 				if !ok {
 					p.Proof = nil
 				}
@@ -185,7 +197,7 @@ func MessageTypes() []protocols.MessageType {
 		order(TagSigned, "signed REPLY", func() wire { return new(Signed) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				s := m.(*Signed)
-				return append(dst, signature(s.Replica, e.Path, TagSigned, s.digest(h), s.Signature))
+				return append(dst, signaturePart(s.Replica, e.Path, TagSigned, s.digest(h), s.Signature))
 			},
 			func(m wire) protocols.Round { s := m.(*Signed); return at(s.View, s.Index, phaseRepair) },
 			func(m wire, t trace) {
@@ -201,10 +213,12 @@ func MessageTypes() []protocols.MessageType {
 		in(order(TagSignedReply, "SIGNED-REPLY", func() wire { return new(SignedReply) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				s := m.(*SignedReply)
-				one := Signed{View: s.View, Index: s.Index, Client: s.Client, Timestamp: s.Timestamp, Reply: h.Digest(s.Result)}
+				one := Signed{
+					View: s.View, Index: s.Index, Client: s.Client, Timestamp: s.Timestamp, Reply: h.Digest(s.Result),
+				}
 				d := one.digest(h)
 				for i := range min(len(s.Replicas), len(s.Signatures)) {
-					dst = append(dst, signature(s.Replicas[i], e.Path, TagSigned, d, s.Signatures[i]))
+					dst = append(dst, signaturePart(s.Replicas[i], e.Path, TagSigned, d, s.Signatures[i]))
 				}
 				return dst
 			},
@@ -221,7 +235,7 @@ func MessageTypes() []protocols.MessageType {
 		order(TagSuspect, "SUSPECT", func() wire { return new(Suspect) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				s := m.(*Suspect)
-				return append(dst, signature(s.Replica, e.Path, TagSuspect, s.digest(h), s.Signature))
+				return append(dst, signaturePart(s.Replica, e.Path, TagSuspect, s.digest(h), s.Signature))
 			},
 			func(m wire) protocols.Round { return at(m.(*Suspect).View, 0, phaseSuspect) },
 			func(m wire, t trace) { t.U64(m.(*Suspect).View); t.U64(uint64(uint32(m.(*Suspect).Replica))) },
@@ -237,23 +251,23 @@ func MessageTypes() []protocols.MessageType {
 				return dst
 			},
 			func(m wire) protocols.Round { return at(m.(*ViewChange).View, 0, phaseViewChange) },
-			func(m wire, t trace) { traceChange(m.(*ViewChange), t) },
+			func(m wire, t trace) { traceViewChange(m.(*ViewChange), t) },
 			mutate("view+1", func(v *ViewChange, _ *rand.Rand) { v.View++ }),
-			mutate("signature", func(v *ViewChange, _ *rand.Rand) { v.Signature = flip(v.Signature) }),
+			mutate("signature", func(v *ViewChange, _ *rand.Rand) { v.Signature = flipBits(v.Signature) }),
 			mutate("empty log", func(v *ViewChange, _ *rand.Rand) { v.Log, v.Prepares, v.Batches = nil, nil, nil }),
 		)),
 		once(order(TagVCFinal, "VC-FINAL", func() wire { return new(VCFinal) },
-			// What is inside has mostly been checked before: its handler checks the rest.
+			// Most nested VIEW-CHANGEs have already been verified; onVCFinal verifies the others.
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				f := m.(*VCFinal)
-				return append(dst, signature(f.Replica, e.Path, TagVCFinal, f.digest(h), f.Signature))
+				return append(dst, signaturePart(f.Replica, e.Path, TagVCFinal, f.digest(h), f.Signature))
 			},
 			func(m wire) protocols.Round { return at(m.(*VCFinal).View, 0, phaseFinal) },
 			func(m wire, t trace) {
 				f := m.(*VCFinal)
 				t.U64(f.View)
 				for i := range f.Set {
-					traceChange(&f.Set[i], t)
+					traceViewChange(&f.Set[i], t)
 				}
 			},
 			mutate("drop one", func(f *VCFinal, _ *rand.Rand) { f.Set = f.Set[:max(len(f.Set)-1, 0)] }),
@@ -263,7 +277,8 @@ func MessageTypes() []protocols.MessageType {
 				v := m.(*NewView)
 				for i := range v.Chosen {
 					c := &v.Chosen[i]
-					dst = append(dst, signature(v.Primary, e.Path, TagPrepare, proposed(h, v.View, c.Seq, c.Digest), c.Signature))
+					signed := prepareDigest(h, v.View, c.Seq, c.Digest)
+					dst = append(dst, signaturePart(v.Primary, e.Path, TagPrepare, signed, c.Signature))
 				}
 				return dst
 			},
@@ -293,7 +308,7 @@ func MessageTypes() []protocols.MessageType {
 			func(m wire, t trace) { t.U64(m.(*Confirm).View); t.Digest(m.(*Confirm).Digest) },
 			mutate("digest", func(c *Confirm, _ *rand.Rand) { c.Digest[0] ^= 1 }),
 		)),
-		// Its handler checks what is inside, if it is news.
+		// onAccusation verifies the evidence, and only if the accusation is new.
 		order(TagAccusation, "STATE-LOSS, FORK-I, FORK-II", func() wire { return new(Accusation) }, nil,
 			func(m wire) protocols.Round { return at(m.(*Accusation).View, m.(*Accusation).Seq, phaseRepair) },
 			func(m wire, t trace) {
@@ -310,7 +325,7 @@ func MessageTypes() []protocols.MessageType {
 				return m.(*ForkQuery).Change.parts(dst, h, e.Path)
 			},
 			func(m wire) protocols.Round { return at(m.(*ForkQuery).View, m.(*ForkQuery).Seq, phaseRepair) },
-			func(m wire, t trace) { t.U64(m.(*ForkQuery).Seq); traceChange(&m.(*ForkQuery).Change, t) }),
+			func(m wire, t trace) { t.U64(m.(*ForkQuery).Seq); traceViewChange(&m.(*ForkQuery).Change, t) }),
 		once(sealed(order(TagPreCheck, "PRECHK", func() wire { return new(PreCheck) }, nil,
 			func(m wire) protocols.Round { p := m.(*PreCheck); return at(p.View, p.Seq, phaseCheckpoint) },
 			func(m wire, t trace) { p := m.(*PreCheck); t.U64(p.View); t.U64(p.Seq); t.Digest(p.Digest) },
@@ -319,7 +334,8 @@ func MessageTypes() []protocols.MessageType {
 		once(order(TagCheckpoint, "CHKPT", func() wire { return new(Checkpoint) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				c := m.(*Checkpoint)
-				return append(dst, signature(c.Replica, e.Path, TagCheckpoint, checked(h, c.View, c.Seq, c.Digest), c.Signature))
+				signed := checkpointDigest(h, c.View, c.Seq, c.Digest)
+				return append(dst, signaturePart(c.Replica, e.Path, TagCheckpoint, signed, c.Signature))
 			},
 			func(m wire) protocols.Round { c := m.(*Checkpoint); return at(c.View, c.Seq, phaseCheckpoint) },
 			func(m wire, t trace) { c := m.(*Checkpoint); t.U64(c.View); t.U64(c.Seq); t.Digest(c.Digest) },
@@ -342,7 +358,7 @@ func MessageTypes() []protocols.MessageType {
 		in(order(TagLazy, "lazy replication", func() wire { return new(Lazy) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				l := m.(*Lazy)
-				for i := range l.Entries { // whose signers have checked the requests
+				for i := range l.Entries { // the signers of an entry have verified its client signatures
 					dst = l.Entries[i].parts(dst, h, e.Path)
 				}
 				for i := range l.Batches {
@@ -357,9 +373,9 @@ func MessageTypes() []protocols.MessageType {
 					traceEntry(&m.(*Lazy).Entries[i], t)
 				}
 			},
-			mutate("unsigned", func(l *Lazy, _ *rand.Rand) { l.each(func(r *protocols.Request) { r.Signed = false }) }),
+			mutate("unsigned", func(l *Lazy, _ *rand.Rand) { l.mutateRequests(func(r *protocols.Request) { r.Signed = false }) }),
 			mutate("signature", func(l *Lazy, _ *rand.Rand) {
-				l.each(func(r *protocols.Request) { r.Auth = append([]byte{1}, r.Auth...)[:len(r.Auth)] })
+				l.mutateRequests(func(r *protocols.Request) { r.Auth = append([]byte{1}, r.Auth...)[:len(r.Auth)] })
 			}),
 		), protocols.ClassGossip),
 		sealed(order(TagStatus, "STATUS", func() wire { return new(Status) }, nil,
@@ -382,7 +398,7 @@ func MessageTypes() []protocols.MessageType {
 				dst = c.Proof.parts(dst, h, e.Path)
 				for i := range c.Suspects {
 					s := &c.Suspects[i]
-					dst = append(dst, signature(s.Replica, e.Path, TagSuspect, s.digest(h), s.Signature))
+					dst = append(dst, signaturePart(s.Replica, e.Path, TagSuspect, s.digest(h), s.Signature))
 				}
 				return dst
 			}, nil,
@@ -390,14 +406,14 @@ func MessageTypes() []protocols.MessageType {
 		in(sealed(order(TagRecall, "RECALL", func() wire { return new(Recall) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				v := &m.(*Recall).Change
-				dst = v.evidence(dst, h, e.Path)
+				dst = v.evidenceParts(dst, h, e.Path)
 				for i := range v.Batches {
 					dst = requestParts(dst, h, e.Path, v.Batches[i].Requests)
 				}
 				return dst
 			},
 			func(m wire) protocols.Round { return at(m.(*Recall).Change.View, 0, phaseRepair) },
-			func(m wire, t trace) { traceChange(&m.(*Recall).Change, t) },
+			func(m wire, t trace) { traceViewChange(&m.(*Recall).Change, t) },
 			mutate("view+1", func(r *Recall, _ *rand.Rand) { r.Change.View++ }),
 			mutate("empty log", func(r *Recall, _ *rand.Rand) { r.Change.Log = nil }),
 		), protocols.SealMAC), protocols.ClassBulk),
@@ -429,13 +445,13 @@ func MessageTypes() []protocols.MessageType {
 	}
 }
 
-// Messages returns the table of XPaxos, with the types of probes, state transfer and certificates.
+// Messages returns the message table of XPaxos, including probes, state transfer and certificates.
 func Messages() *protocols.MessageTable {
-	types := append(append(asking(MessageTypes()), probe.OfferType(), probe.EchoType()), probe.MessageTypes()...)
+	types := append(append(withQuestions(MessageTypes()), probe.OfferType(), probe.EchoType()), probe.MessageTypes()...)
 	return protocols.NewMessageTable(types, smr.NotaryMessageTypes())
 }
 
-// mutate makes a Mutation out of a change to a shallow copy.
+// mutate returns a Mutation that applies change to a shallow copy of the message.
 func mutate[M any, P interface {
 	*M
 	protocols.WireMessage
@@ -448,7 +464,7 @@ func mutate[M any, P interface {
 	}}
 }
 
-func flip(b []byte) []byte {
+func flipBits(b []byte) []byte {
 	b = append([]byte(nil), b...)
 	for i := range b {
 		b[i] ^= 0xff
@@ -468,7 +484,7 @@ func traceEntry(e *Entry, t protocols.TraceHash) {
 	t.Digest(e.Digest)
 }
 
-func traceChange(m *ViewChange, t protocols.TraceHash) {
+func traceViewChange(m *ViewChange, t protocols.TraceHash) {
 	t.U64(m.View)
 	t.U64(uint64(uint32(m.Replica)))
 	traceProof(&m.Stable, t)
@@ -481,8 +497,8 @@ func traceChange(m *ViewChange, t protocols.TraceHash) {
 	}
 }
 
-// each changes copies of all requests, which others may have.
-func (l *Lazy) each(change func(*protocols.Request)) {
+// mutateRequests applies change to a copy of each request, because the originals may be shared.
+func (l *Lazy) mutateRequests(change func(*protocols.Request)) {
 	l.Batches = slices.Clone(l.Batches)
 	for i := range l.Batches {
 		list := make([]protocols.Request, len(l.Batches[i].Requests))

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import "github.com/edgebft/edgebft/protocols"
+
+// execute executes batch d in slot s, if s is the next slot and the batch is ready. It reports whether d is executed in
+// s, by this call or an earlier one.
+func (x *Replica) execute(s *slot, d protocols.Digest) bool {
+	if s.executed {
+		return s.executedDigest == d
+	}
+	if s.seq != x.log.executed+1 || !x.log.hasBatch(d) || x.exec.Ended() || x.epoch.awaitsState() {
+		return false
+	}
+	b := x.log.batches[d]
+	if b != nil && b.verifying {
+		return false
+	}
+	s.executed, s.executedDigest, s.replyTree = true, d, nil
+	before := x.exec.Executed()
+	if b != nil {
+		auth := x.env.Auth()
+		var leaves []protocols.Digest
+		if x.singleFollower() {
+			leaves = make([]protocols.Digest, len(b.requests))
+		}
+		for i := range b.requests {
+			r := &b.requests[i]
+			x.budget.Ordered(*r)
+			res := x.notary.Apply(r, b.prechecked)
+			if !res.Duplicate && !x.wal.replaying {
+				x.timing.progress.Served(x.env.Now(), r.Client, len(r.Op))
+			}
+			if x.singleFollower() {
+				leaves[i] = merkleLeaf(auth, r, r.Known(auth), res.Reply)
+			}
+			x.normal.pending.Remove(r.Key())
+			delete(x.normal.inFlight, r.Key())
+			if x.exec.Ended() { // the remaining requests must wait for the next epoch
+				for j := range b.requests[i+1:] {
+					x.epoch.changes.Late(b.requests[i+1+j].Client)
+				}
+				break
+			}
+		}
+		x.notary.EndBatch()
+		s.replyTree = merkleTree(auth, leaves)
+		x.wal.executed += uint64(len(b.requests))
+	}
+	if s.endIndex = x.exec.Executed(); s.endIndex > before {
+		x.noteProgress()
+	}
+	x.log.executed = s.seq
+	x.catchUp.progressCount++
+	x.takeCheckpoint(s)
+	return true
+}
+
+// rollback undoes the execution of all slots above seq.
+func (x *Replica) rollback(seq uint64) {
+	if seq >= x.log.executed {
+		return
+	}
+	index := x.log.stableIndex
+	if s := x.log.at(seq); s != nil {
+		index = s.endIndex
+	}
+	if err := x.notary.Rollback(index); err != nil {
+		panic("xpaxos: " + err.Error()) // unreachable: all slots above the stable checkpoint are reversible
+	}
+	for ; x.log.executed > seq; x.log.executed-- {
+		s := x.log.at(x.log.executed)
+		s.executed, s.replyTree = false, nil
+		x.log.releaseBatch(s.executedDigest)
+	}
+	for len(x.checkpoints.local) > 0 && x.checkpoints.local[len(x.checkpoints.local)-1].seq > seq {
+		x.checkpoints.local = x.checkpoints.local[:len(x.checkpoints.local)-1]
+	}
+}
+
+// sendReplies answers the clients of a committed batch. For t = 1 only the primary replies, and includes the follower's
+// COMMIT. Otherwise every active replica replies.
+func (x *Replica) sendReplies(s *slot) {
+	if x.wal.replaying {
+		return
+	}
+	batch := x.log.requests(s.digest)
+	// A new view commits up to a whole log window again. The slots that had left the pipeline were answered before, and
+	// repeating those replies would delay the clients that still wait.
+	answered := s.seq+2*x.opt.pipeline <= x.log.lastSelected
+	for i := range batch {
+		if (!x.singleFollower() || x.isPrimary()) && (!answered || x.resends.contains(batch[i].Key())) {
+			x.sendReply(s, i, false)
+		}
+		x.onServed(batch[i].Key())
+	}
+}
+
+// sendReply sends REPLY to one client of a batch.
+func (x *Replica) sendReply(s *slot, i int, repeated bool) {
+	r := &x.log.requests(s.digest)[i]
+	result, cached, _ := x.exec.Lookup(r.Key())
+	if !cached {
+		return
+	}
+	m := &Reply{View: x.view, Seq: s.seq, Timestamp: r.Timestamp, Result: result}
+	if x.singleFollower() {
+		c := s.votes[0]
+		m.Request, m.Batch, m.Follower, m.Signature = r.Known(x.env.Auth()), s.digest, c.Follower, c.Signature
+		m.At, m.Count, m.Way = uint32(i), uint32(len(s.replyTree[0])), merklePath(s.replyTree, i)
+	} else if !x.isPrimary() && !repeated && len(result) > protocols.DigestSize {
+		d := x.env.Auth().Digest(result)
+		m.Short, m.Result = true, d[:]
+	}
+	x.send(r.Client, m)
+}
+
+// repeatReply repeats the REPLY to a request that was executed above the stable checkpoint. For an older request, the
+// client has to send RE-SEND to the active replicas.
+func (x *Replica) repeatReply(k protocols.RequestKey) {
+	index := x.exec.ExecutedAt(k)
+	if !x.active() || x.phase == changingView || x.singleFollower() && !x.isPrimary() || index <= x.log.stableIndex {
+		return
+	}
+	for seq := x.log.stable.Seq + 1; seq <= x.log.committed; seq++ {
+		s := x.log.at(seq)
+		if s.endIndex < index {
+			continue
+		}
+		for i := range x.log.requests(s.digest) {
+			if x.log.requests(s.digest)[i].Key() == k {
+				x.sendReply(s, i, true)
+			}
+		}
+		return
+	}
+}

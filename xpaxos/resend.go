@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"container/list"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// resentRequest tracks the latest re-sent request of one client, and the signed replies to it.
+type resentRequest struct {
+	client       protocols.NodeID
+	timestamp    uint64
+	request      *protocols.Request // nil once served, or if only other replicas received the RE-SEND
+	seenReSend   bool               // a RE-SEND for this request has arrived
+	needsSigning bool               // the ordinary REPLY did not suffice, so signed replies are required
+	view         uint64             // the view of the signed replies
+	selfSigned   bool               // this replica has signed its own reply
+	delivered    bool               // SIGNED-REPLY has been sent to the client
+	signed       []*Signed          // indexed like Group.Members
+
+	// While timer_req runs for the request: its element in requestTimer.waiting, and the start of its wait.
+	timerElem    *list.Element
+	waitingSince protocols.Time
+	relay        relayState
+	// refused is set while the entry is in requestTimer.refused.
+	refused bool
+}
+
+// resendTable holds one entry for each client that has re-sent a request.
+//
+// Invariant: order lists the keys of byClient, oldest first, and has at most maxResends elements.
+type resendTable struct {
+	byClient map[protocols.NodeID]*resentRequest
+	order    []protocols.NodeID
+}
+
+// maxResends bounds the clients in resendTable. At the bound, the oldest entry is evicted.
+const maxResends = 1 << 16
+
+// resendEntry returns the table entry for a request, or nil if the request is to be ignored, usually because its client
+// has sent a later one. fromReplica is set if the key comes from a signed REPLY. Such a key never replaces or evicts a
+// waiting request, because a Byzantine replica can sign replies to requests that do not exist.
+func (x *Replica) resendEntry(k protocols.RequestKey, fromReplica bool) *resentRequest {
+	l := &x.resends
+	q := l.byClient[k.Client]
+	switch {
+	case q == nil && fromReplica && len(l.order) == maxResends:
+		return nil
+	case q != nil && q.request == nil && k.Timestamp < q.timestamp && (!fromReplica || q.view != x.view):
+		*q = resentRequest{client: k.Client, refused: q.refused}
+	case q != nil && q.request != nil && fromReplica && k.Timestamp > q.timestamp:
+		return nil
+	}
+	if q == nil {
+		if len(l.order) == maxResends {
+			x.requestTimer.stop(l.byClient[l.order[0]])
+			delete(l.byClient, l.order[0])
+			l.order = l.order[1:]
+		}
+		q = &resentRequest{client: k.Client}
+		l.byClient[k.Client], l.order = q, append(l.order, k.Client)
+	}
+	if k.Timestamp < q.timestamp {
+		return nil
+	}
+	return q
+}
+
+// refreshResend resets the entry if timestamp names a later request, and discards signed replies of earlier views.
+func (x *Replica) refreshResend(q *resentRequest, timestamp uint64) {
+	if timestamp > q.timestamp {
+		x.requestTimer.stop(q)
+		*q = resentRequest{client: q.client, timestamp: timestamp, refused: q.refused}
+	}
+	if q.view != x.view || q.signed == nil {
+		q.view, q.selfSigned, q.signed = x.view, false, make([]*Signed, len(x.group.Members))
+	}
+}
+
+// onReSend handles RE-SEND. The request is passed to the primary, and the view ends if it is not served in time. If the
+// request is already executed, the client could not use its REPLY, so all active replicas sign their replies.
+func (x *Replica) onReSend(m *ReSend) {
+	r := &m.Request
+	if !wellFormed(r) {
+		return
+	}
+	// A replica that tracks the request reports the view in its REPLY instead.
+	if m.View < x.view && !x.tracksResends() {
+		x.sendChain(r.Client, m.View)
+	}
+	if x.deferToNextEpoch(r) || !x.tracksResends() {
+		return
+	}
+	q := x.resendEntry(r.Key(), false)
+	if q == nil {
+		return
+	}
+	x.refreshResend(q, r.Timestamp)
+	first := !q.seenReSend
+	q.seenReSend = true
+	if x.isExecuted(r.Key()) {
+		// A busy primary handles the first RE-SEND late, when the REPLY is on its way. It signs if a follower asks.
+		if first && x.isPrimary() || !x.active() {
+			return
+		}
+		q.needsSigning = true
+	}
+	if q.selfSigned, q.delivered = false, false; q.request == nil {
+		q.request = r
+	}
+	x.serveResent(q)
+}
+
+// tracksResends reports whether this replica stores re-sent requests. A passive replica stores them while views are
+// failing, because it may be active in the next view long before the client retries.
+func (x *Replica) tracksResends() bool { return x.active() || x.views.failures > 0 }
+
+// contains reports whether the table holds the body of a re-sent request.
+func (t *resendTable) contains(k protocols.RequestKey) bool {
+	q := t.byClient[k.Client]
+	return q != nil && q.request != nil && q.timestamp == k.Timestamp
+}
+
+// isExecuted reports whether a request has been executed.
+func (x *Replica) isExecuted(k protocols.RequestKey) bool {
+	_, _, done := x.exec.Lookup(k)
+	return done
+}
+
+// serveResent starts timer_req for a re-sent request. It then signs the reply if the request is executed, and otherwise
+// queues the request if this replica is the primary.
+func (x *Replica) serveResent(q *resentRequest) {
+	if !x.active() || x.phase == changingView { // resumeResent retries after the view change
+		return
+	}
+	if q.timerElem == nil {
+		x.startRequestTimer(q)
+	}
+	switch r := q.request; {
+	case x.isExecuted(r.Key()):
+		x.signReply(q)
+	case x.isPrimary():
+		x.enqueueResent(q)
+	}
+}
+
+// resumeResent serves all waiting re-sent requests after a view change.
+func (x *Replica) resumeResent() {
+	for _, c := range x.resends.order {
+		q := x.resends.byClient[c]
+		x.requestTimer.stop(q)
+		if q.request == nil || !x.active() {
+			continue
+		}
+		x.refreshResend(q, q.timestamp)
+		q.needsSigning = q.needsSigning || x.isExecuted(q.request.Key())
+		x.serveResent(q)
+	}
+	x.sendOffers()
+}
+
+// onServed updates the resend table after a request has been committed in the current view and answered.
+func (x *Replica) onServed(k protocols.RequestKey) {
+	switch q := x.resends.byClient[k.Client]; {
+	case q == nil || q.timestamp != k.Timestamp:
+	case q.needsSigning && x.active():
+		x.signReply(q)
+	default:
+		x.dropResent(q)
+	}
+}
+
+// dropResent stops timer_req for a request and releases its body. Another RE-SEND restores both.
+func (x *Replica) dropResent(q *resentRequest) {
+	x.requestTimer.stop(q)
+	q.request = nil
+}
+
+// signReply sends a signed REPLY to the active replicas, if the request is committed in the current view or covered by
+// the stable checkpoint.
+func (x *Replica) signReply(q *resentRequest) {
+	k := protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}
+	result, cached, _ := x.exec.Lookup(k)
+	settled := x.log.stableIndex
+	if s := x.log.at(x.log.committed); s != nil {
+		settled = s.endIndex
+	}
+	index := x.exec.ExecutedAt(k)
+	if !cached || !x.active() || x.phase == changingView || index > settled {
+		return
+	}
+	x.refreshResend(q, q.timestamp)
+	if q.selfSigned {
+		return
+	}
+	auth := x.env.Auth()
+	m := &Signed{
+		View: x.view, Index: index, Client: k.Client, Timestamp: k.Timestamp, Reply: auth.Digest(result),
+		Replica: x.env.Self(),
+	}
+	m.Signature = auth.Sign(TagSigned, m.digest(auth))
+	q.selfSigned = true
+	q.signed[x.group.Members.Index(m.Replica)] = m
+	x.multicast(x.group.Members, m)
+	x.trySendSignedReply(q)
+}
+
+// onSigned handles another active replica's signed REPLY, which also prompts this replica to sign.
+func (x *Replica) onSigned(m *Signed) {
+	i := x.group.Members.Index(m.Replica)
+	if !x.active() || x.phase == changingView || i < 0 {
+		return
+	}
+	q := x.resendEntry(protocols.RequestKey{Client: m.Client, Timestamp: m.Timestamp}, true)
+	if q == nil {
+		return
+	}
+	x.refreshResend(q, m.Timestamp)
+	q.signed[i], q.needsSigning = m, true
+	if !q.selfSigned {
+		x.signReply(q)
+	} else {
+		x.trySendSignedReply(q)
+	}
+}
+
+// trySendSignedReply sends SIGNED-REPLY to the client once all active replicas have signed the same reply.
+func (x *Replica) trySendSignedReply(q *resentRequest) {
+	if q.delivered || !q.selfSigned {
+		return
+	}
+	own := q.signed[x.group.Members.Index(x.env.Self())]
+	out := &SignedReply{View: own.View, Index: own.Index, Client: own.Client, Timestamp: own.Timestamp}
+	for _, m := range q.signed {
+		if m == nil || m.Index != own.Index || m.Reply != own.Reply {
+			return
+		}
+		out.Replicas, out.Signatures = append(out.Replicas, m.Replica), append(out.Signatures, m.Signature)
+	}
+	result, cached, _ := x.exec.Lookup(protocols.RequestKey{Client: q.client, Timestamp: q.timestamp})
+	if !cached {
+		return
+	}
+	out.Result = result
+	q.delivered = true
+	x.dropResent(q)
+	if x.budget.AllowReply(protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}, result) {
+		x.send(q.client, out)
+	}
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// stateFetch is the receiving side of state transfer.
+//
+// Invariant: every target is a verified checkpoint proof or names the epoch's initial state. A snapshot is restored
+// only if it matches a target or a proof in the lazyBuffer.
+type stateFetch struct {
+	transfer *smr.Transfer // also sends the chunks of the servedSnapshot
+	targets  []Proof       // the checkpoints whose state has been requested
+	running  bool
+}
+
+// maxFetchTargets bounds stateFetch.targets. At the bound, the oldest target is dropped.
+const maxFetchTargets = 16
+
+// stop ends the state transfer, if one is running.
+func (f *stateFetch) stop() {
+	f.transfer.Done()
+	f.running, f.targets = false, nil
+}
+
+// fetchState asks for the state at a proven checkpoint.
+func (x *Replica) fetchState(p *Proof) {
+	if !slices.ContainsFunc(x.fetch.targets, func(a Proof) bool { return a.Seq == p.Seq && a.Digest == p.Digest }) {
+		x.fetch.targets = append(x.fetch.targets, *p)
+		if len(x.fetch.targets) > maxFetchTargets {
+			x.fetch.targets = slices.Delete(x.fetch.targets, 0, 1)
+		}
+	}
+	x.fetch.running = true
+	x.fetch.transfer.Fetch(p.Seq, p.Digest, x.otherReplicas())
+}
+
+func (x *Replica) otherReplicas() []int {
+	var ids []int
+	for _, r := range x.cfg.Replicas {
+		if r != x.env.Self() {
+			ids = append(ids, int(r))
+		}
+	}
+	return ids
+}
+
+// onState handles STATE.
+func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
+	seq, digest, snapshot := x.fetch.transfer.OnState(from, m)
+	if snapshot == nil {
+		return
+	}
+	defer snapshot.Release()                                      // by then the durable log has its own reference
+	proofs := slices.Concat(x.fetch.targets, x.lazyBuffer.proofs) // a long transfer may outlast its entry in targets
+	i := slices.IndexFunc(proofs, func(p Proof) bool { return p.Seq == seq && p.Digest == digest })
+	if i < 0 || seq <= x.log.stable.Seq && !x.epoch.awaitsState() {
+		x.fetch.stop()
+		return
+	}
+	p := proofs[i]
+	restore := x.notary.Restore
+	if seq == 0 {
+		restore = x.restoreInitialState
+	}
+	if err := restore(snapshot, digest); err != nil {
+		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Seq: seq, Note: err.Error()})
+		x.fetch.transfer.Next()
+		return
+	}
+	x.fetch.stop()
+	if seq > 0 {
+		x.onStateRestored(&p)
+	}
+	x.writeSummary(snapshot) // replaying the earlier records would not reproduce this state
+	if x.active() {
+		x.tryAdoptNewView()
+		x.advance() // execution may have been waiting for the epoch's initial state
+		return
+	}
+	x.executeLearned()
+	x.continueDiskRecovery(false)
+}
+
+// onStateRestored makes the checkpoint of a restored snapshot the stable checkpoint.
+func (x *Replica) onStateRestored(p *Proof) {
+	for _, s := range x.log.slots { // these slots were executed on the replaced state
+		s.executed, s.replyTree = false, nil
+	}
+	x.checkpoints.local, x.log.executed = x.checkpoints.local[:0], p.Seq
+	_, root := x.exec.Digest()
+	index := x.exec.Executed()
+	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Seq: p.Seq, Index: index, Digest: p.Digest})
+	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: p.Seq, Index: index, Digest: root, Root: true})
+	x.pruneTo(p, index)
+	if x.epoch.awaitsState() {
+		x.epoch.changes.Missing = nil
+	}
+	x.tryEndEpoch()
+}
+
+// servedSnapshot is the snapshot that this replica last served to a peer.
+//
+// Invariant: snapshot is nil or is the state that proof identifies.
+type servedSnapshot struct {
+	proof       Proof
+	snapshot    *smr.State
+	requestedAt protocols.Time // when a chunk was last served
+}
+
+// snapshotRetention is how long the served snapshot is kept after its last request, in multiples of the option resend.
+// Without it, no transfer would complete if checkpoints were more frequent than transfers.
+const snapshotRetention = 16
+
+// onFetchState handles FETCH-STATE. It serves the state at the stable checkpoint, or an older snapshot that is still
+// being fetched.
+func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
+	now := x.env.Now()
+	if x.served.snapshot == nil || m.Slot > x.served.proof.Seq ||
+		now.Sub(x.served.requestedAt) > snapshotRetention*x.opt.resendInterval {
+		if m.Slot > x.log.stable.Seq || x.log.stable.Seq == 0 && x.epoch.initialState.IsZero() ||
+			x.epoch.awaitsState() {
+			return
+		}
+		if x.served.snapshot == nil || x.served.proof.Seq != x.log.stable.Seq {
+			snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableIndex)
+			if err != nil {
+				x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
+				return
+			}
+			x.served.snapshot.Release()
+			if x.served.proof, x.served.snapshot = x.log.stable, snapshot; x.log.stable.Seq == 0 {
+				x.served.proof.Digest = x.epoch.initialState
+			}
+		}
+	}
+	if !x.budget.AllowState(from, x.served.proof.Seq, m.Chunk, x.served.snapshot.Size()) {
+		return
+	}
+	x.served.requestedAt = now
+	if m.Chunk == 0 && x.served.proof.Seq > 0 { // the requester may only have the proof of a different checkpoint
+		x.send(from, &LazyCheckpoint{Proof: x.served.proof})
+	}
+	if err := x.fetch.transfer.SendState(from, m.Chunk, x.served.proof.Seq, x.served.proof.Digest, x.served.snapshot); err != nil {
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, Seq: x.served.proof.Seq,
+			Note: fmt.Sprintf("the state at slot %d cannot be read: %v", x.served.proof.Seq, err),
+		})
+	}
+}
