@@ -12,43 +12,39 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// MaxAnarchyReplicas bounds the clusters that an Anarchy can watch.
+// MaxAnarchyReplicas is the largest cluster that an Anarchy can observe.
 const MaxAnarchyReplicas = 64
 
-// maxAnarchies bounds the intervals that an Anarchy keeps. The last one lasts until the end
-// of all that would follow.
-const maxAnarchies = 4096
+// maxAnarchyIntervals bounds the intervals that an Anarchy keeps. At the bound, later intervals are merged into the
+// last.
+const maxAnarchyIntervals = 4096
 
-// AnarchyConfig says what an Anarchy watches.
+// AnarchyConfig configures an Anarchy.
 type AnarchyConfig struct {
-	// N replicas, 0..N-1, and the fault threshold T of the protocol. At most
-	// MaxAnarchyReplicas.
+	// N is the number of replicas, at most MaxAnarchyReplicas. T is the protocol's fault threshold.
 	N, T int
-	// Delta is the longest time from sending to handling a message between two replicas that
-	// is no network fault.
+	// Delta bounds the time from sending a message between replicas to handling it. A longer delay is a network fault.
 	Delta time.Duration
-	// Grace is for how long a crash or a network fault still counts when it is over, as far as
-	// guarantees are concerned; 0 means 8 Delta. See Anarchy.Void.
+	// Grace is how long a crash or network fault still counts for Anarchy.Void after it has ended; 0 means 8 Delta.
 	Grace time.Duration
-	// Adversary says which replicas are Byzantine for the whole run; nil means none.
+	// Adversary reports whether a replica is Byzantine for the whole run; nil means that none is.
 	Adversary func(protocols.NodeID) bool
-	// Volatile says that replicas keep no log, so that whatever restarts has lost it.
+	// Volatile is set if replicas keep no durable log, so that every restart counts as disk loss.
 	Volatile bool
-	// Recovers says that a replica that lost its log is correct again once it emits protocols.NoteRecovered.
+	// Recovers is set if a replica that lost its log is correct again once it emits protocols.NoteRecovered.
 	Recovers bool
-	// Changed, if not nil, is told of every change of the number of faulty replicas, in the
-	// order of time.
+	// Changed, if not nil, is called for every change of the fault counts, in chronological order.
 	Changed func(at protocols.Time, f SystemFaults)
 }
 
-// SystemFaults counts faulty replicas as XFT does, each once.
+// SystemFaults counts faulty replicas by XFT fault class. Each replica is in at most one class.
 type SystemFaults struct {
 	// Crashed replicas are down.
 	Crashed int
-	// NonCrash replicas are Byzantine, or restarted without the log that they had.
+	// NonCrash replicas are Byzantine, or have lost their log.
 	NonCrash int
-	// Partitioned replicas are correct, but in no way among the largest number of correct
-	// replicas that all reach each other within Delta.
+	// Partitioned replicas are correct, but outside the largest set of correct replicas that all reach each other
+	// within Delta.
 	Partitioned int
 }
 
@@ -58,95 +54,92 @@ func (f SystemFaults) Anarchy(t int) bool { return f.NonCrash > 0 && f.sum() > t
 
 func (f SystemFaults) sum() int { return f.Crashed + f.NonCrash + f.Partitioned }
 
-// AnarchyInterval is a time in anarchy. What lies less than Delta apart is one.
+// AnarchyInterval is a period of anarchy. Periods less than Delta apart are merged.
 type AnarchyInterval struct {
-	// To is excluded.
+	// To is exclusive.
 	From, To protocols.Time
-	// Worst is what the faults were when they were most.
+	// Worst holds the fault counts at the instant with the most faults.
 	Worst SystemFaults
 }
 
-// Anarchy is an observer that knows at every instant of a run whether the system is in
-// anarchy as the XFT model has it (Liu et al., "XFT: Practical Fault Tolerance beyond
-// Crashes", OSDI 2016).
+// Anarchy is an observer that determines, for every instant of a run, whether the system is in anarchy as defined by
+// the XFT model (Liu et al., "XFT: Practical Fault Tolerance beyond Crashes", OSDI 2016).
 //
-// Network faults are measured, not read off the scenario: whether a partition, a loss, a slow
-// link, a queue, a disk or a processor is the reason, a pair of replicas is untimely from the
-// sending of a message that is not handled within Delta to the sending of the next one in
-// the same direction that is, or until the last known fault between them is over. A message
-// that a crash of either end takes away is no network fault. A pause is one, if it is long
-// enough to make messages late: a paused replica keeps its memory, and sends nothing. A link on
-// which nothing is sent is timely.
+// Network faults are measured rather than taken from the scenario, so their cause is irrelevant: a partition, loss, a
+// slow link, a queue, a disk or a processor. A link becomes untimely when a message is sent that is not handled within
+// Delta. It becomes timely again when the next timely message in that direction is sent, or when the last injected
+// fault on the link ends. An idle link is timely. A message lost in a crash of either endpoint is not a network fault.
+// A pause that makes messages late is a network fault, because a paused replica keeps its memory and sends nothing.
 //
-// It holds the messages of the last Delta that are not handled yet, and 4,096 intervals.
+// Memory is bounded by the unhandled messages of the last Delta, and 4,096 intervals.
 type Anarchy struct {
-	cfg    AnarchyConfig
-	delta  protocols.Time
-	grace  protocols.Time
-	links  []channel // by sender and receiver
-	down   uint64    // as last told
-	liars  uint64
-	next   protocols.Time // when messages are looked at again
-	ahead  []change       // that are known and have not been applied
-	past   protocols.Time // up to which they have
-	now    condition      // then
-	faults SystemFaults
-	list   []AnarchyInterval
-	in     bool // the last interval goes on
-	void   protocols.Time
-	done   bool
+	cfg          AnarchyConfig
+	delta        protocols.Time
+	grace        protocols.Time
+	links        []directedLink // indexed by sender*N + receiver
+	down         uint64         // bit set of crashed replicas, as of the latest event
+	nonCrash     uint64
+	nextScanAt   protocols.Time // when to next check for overdue messages
+	pending      []faultChange  // changes that are recorded but not yet applied to state
+	appliedUntil protocols.Time // all changes before this time are applied
+	state        faultState     // the state at appliedUntil
+	faults       SystemFaults
+	intervals    []AnarchyInterval
+	inAnarchy    bool // the last interval is still open
+	voidFrom     protocols.Time
+	finished     bool
 }
 
 var _ protocols.SystemObserver = (*Anarchy)(nil)
 
-// channel is one direction between two replicas.
-type channel struct {
-	flying []flight // in the order of sending; those in front of first are done with
-	first  int
-	late   bool           // since a message was that is not followed by a timely one
-	bad    protocols.Time // when the last message was sent that was not timely
+// directedLink tracks the timeliness of the messages from one replica to another.
+type directedLink struct {
+	inFlight    []trackedMessage // in send order; the entries before first are resolved
+	first       int
+	untimely    bool           // a message was overdue, and no later message was timely
+	lastOverdue protocols.Time // the send time of the last overdue message
 }
 
-// flight is a message on its way, or the end of what was in the way.
-type flight struct {
+// trackedMessage is a message in flight. The end of an injected link fault is recorded as a timely message.
+type trackedMessage struct {
 	number uint64
-	sent   protocols.Time
-	fate   fate
+	sentAt protocols.Time
+	status timeliness
 }
 
-type fate uint8
+type timeliness uint8
 
 const (
-	unknown fate = iota
+	unknown timeliness = iota
 	timely
 	overdue
 )
 
-// change is one of the condition.
-type change struct {
-	at   protocols.Time
-	kind changeKind
-	a, b uint8
+// faultChange is the start or end of a fault of a replica, or of its link to peer.
+type faultChange struct {
+	at         protocols.Time
+	kind       changeKind
+	node, peer uint8
 }
 
 type changeKind uint8
 
-const ( // ends come first
-	linkWorks changeKind = iota
+const ( // within one instant, the ends of faults sort before their starts
+	linkHeals changeKind = iota
 	nodeStarts
 	nodeRecovers
 	linkFails
 	nodeStops
-	nodeLies
+	nodeTurnsByzantine
 )
 
-// condition is how replicas and links are at an instant.
-type condition struct {
-	n           int
-	down, liars uint64
-	late        []int32 // by sender and receiver: messages that make the direction untimely
-	// When links and replicas were last seen to work again.
-	linkSince, nodeSince []protocols.Time
+// faultState is the state of all replicas and links at one instant.
+type faultState struct {
+	n              int
+	down, nonCrash uint64
+	untimely       []int32 // indexed by sender*n + receiver; positive while the link is untimely
+	// When the last fault of each link and replica ended, or -1.
+	linkHealedAt, restartedAt []protocols.Time
 }
 
 // NewAnarchy returns an observer of the model of cross-fault tolerance.
@@ -155,17 +148,21 @@ func NewAnarchy(cfg AnarchyConfig) (*Anarchy, error) {
 	case cfg.N < 1 || cfg.N > MaxAnarchyReplicas:
 		return nil, fmt.Errorf("observe: %d replicas; anarchy is recognised among 1 to %d", cfg.N, MaxAnarchyReplicas)
 	case cfg.T < 0 || cfg.T >= cfg.N:
-		return nil, fmt.Errorf("observe: a fault threshold of %d; it must be 0 to %d with %d replicas", cfg.T, cfg.N-1, cfg.N)
+		return nil, fmt.Errorf("observe: a fault threshold of %d; it must be 0 to %d with %d replicas",
+			cfg.T, cfg.N-1, cfg.N)
 	case cfg.Delta <= 0 || cfg.Grace < 0:
 		return nil, errors.New("observe: AnarchyConfig.Delta must be positive, and Grace not negative")
 	}
 	if cfg.Grace == 0 {
 		cfg.Grace = 8 * cfg.Delta
 	}
-	a := &Anarchy{cfg: cfg, delta: protocols.Time(cfg.Delta), grace: protocols.Time(cfg.Grace), links: make([]channel, cfg.N*cfg.N), void: -1, now: newCondition(cfg.N)}
+	a := &Anarchy{
+		cfg: cfg, delta: protocols.Time(cfg.Delta), grace: protocols.Time(cfg.Grace),
+		links: make([]directedLink, cfg.N*cfg.N), voidFrom: -1, state: newFaultState(cfg.N),
+	}
 	for i := range cfg.N {
 		if cfg.Adversary != nil && cfg.Adversary(protocols.NodeID(i)) {
-			a.lies(0, uint8(i))
+			a.markNonCrash(0, uint8(i))
 		}
 	}
 	return a, nil
@@ -180,8 +177,8 @@ func (a *Anarchy) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 		return
 	}
 	x := uint8(node)
-	a.liars &^= 1 << x
-	a.change(at, nodeRecovers, x, 0)
+	a.nonCrash &^= 1 << x
+	a.recordChange(at, nodeRecovers, x, 0)
 }
 
 // System implements protocols.SystemObserver.
@@ -194,241 +191,246 @@ func (a *Anarchy) System(ev *protocols.SystemEvent) {
 	switch ev.Kind {
 	case protocols.SystemCrash:
 		a.down |= 1 << x
-		for i := range a.cfg.N { // whatever is under way may be lost
-			a.link(x, uint8(i)).forget()
-			a.link(uint8(i), x).forget()
+		for i := range a.cfg.N { // the crash may lose any message in flight
+			a.link(x, uint8(i)).reset()
+			a.link(uint8(i), x).reset()
 		}
-		a.change(ev.At, nodeStops, x, 0)
+		a.recordChange(ev.At, nodeStops, x, 0)
 	case protocols.SystemRestart:
 		a.down &^= 1 << x
-		a.change(ev.At, nodeStarts, x, 0)
+		a.recordChange(ev.At, nodeStarts, x, 0)
 		if ev.Boot != protocols.Recovered || a.cfg.Volatile {
-			a.lies(ev.At, x)
+			a.markNonCrash(ev.At, x)
 		}
 	default:
 		y := uint8(ev.Peer)
-		if a.liars>>x&1 != 0 || a.liars>>y&1 != 0 {
-			return // no link to it counts
+		if a.nonCrash>>x&1 != 0 || a.nonCrash>>y&1 != 0 {
+			return // links of non-crash-faulty replicas are irrelevant
 		}
 		switch c := a.link(x, y); ev.Kind {
 		case protocols.SystemSend:
 			if a.down>>y&1 != 0 {
 				return
 			}
-			c.flying = append(c.flying, flight{number: ev.Message, sent: ev.At})
+			c.inFlight = append(c.inFlight, trackedMessage{number: ev.Message, sentAt: ev.At})
 		case protocols.SystemReceive:
-			if f := c.find(ev.Message); f != nil && f.fate == unknown && ev.At-f.sent <= a.delta {
-				f.fate = timely
-				a.follow(ev.Now, x, y)
+			if f := c.find(ev.Message); f != nil && f.status == unknown && ev.At-f.sentAt <= a.delta {
+				f.status = timely
+				a.resolveLink(ev.Now, x, y)
 			}
 		case protocols.SystemHeal:
 			number := uint64(0)
-			if n := len(c.flying); n > 0 {
-				number = c.flying[n-1].number
+			if n := len(c.inFlight); n > 0 {
+				number = c.inFlight[n-1].number
 			}
-			c.flying = append(c.flying, flight{number: number, sent: ev.At, fate: timely})
-			a.follow(ev.Now, x, y)
+			c.inFlight = append(c.inFlight, trackedMessage{number: number, sentAt: ev.At, status: timely})
+			a.resolveLink(ev.Now, x, y)
 		}
 	}
 }
 
-func (a *Anarchy) link(from, to uint8) *channel { return &a.links[int(from)*a.cfg.N+int(to)] }
+func (a *Anarchy) link(from, to uint8) *directedLink { return &a.links[int(from)*a.cfg.N+int(to)] }
 
-func (a *Anarchy) lies(at protocols.Time, x uint8) {
-	if a.liars>>x&1 == 0 {
-		a.liars |= 1 << x
-		a.change(at, nodeLies, x, 0)
+func (a *Anarchy) markNonCrash(at protocols.Time, x uint8) {
+	if a.nonCrash>>x&1 == 0 {
+		a.nonCrash |= 1 << x
+		a.recordChange(at, nodeTurnsByzantine, x, 0)
 	}
 }
 
-// find returns a message that is on its way, or nil.
-func (c *channel) find(number uint64) *flight {
-	on := c.flying[c.first:]
-	i, ok := slices.BinarySearchFunc(on, number, func(f flight, number uint64) int { return cmp.Compare(f.number, number) })
+// find returns the unresolved message with the given number, or nil.
+func (c *directedLink) find(number uint64) *trackedMessage {
+	on := c.inFlight[c.first:]
+	i, ok := slices.BinarySearchFunc(on, number, func(f trackedMessage, number uint64) int {
+		return cmp.Compare(f.number, number)
+	})
 	if !ok {
 		return nil
 	}
 	return &on[i]
 }
 
-// follow goes through the messages of a direction, in the order of sending, as far as it
-// is known at a time whether they were handled in time.
-func (a *Anarchy) follow(now protocols.Time, x, y uint8) {
+// resolveLink records the link faults from x to y. It processes messages in send order, and stops at the first whose
+// timeliness is still unknown.
+func (a *Anarchy) resolveLink(now protocols.Time, x, y uint8) {
 	c := a.link(x, y)
 	defer c.trim()
-	for ; c.first < len(c.flying); c.first++ {
-		f := &c.flying[c.first]
-		if f.fate == unknown && now-f.sent > a.delta {
-			f.fate = overdue
+	for ; c.first < len(c.inFlight); c.first++ {
+		f := &c.inFlight[c.first]
+		if f.status == unknown && now-f.sentAt > a.delta {
+			f.status = overdue
 		}
 		switch {
-		case f.fate == unknown:
+		case f.status == unknown:
 			return
-		case f.fate == overdue:
-			if c.bad = max(c.bad, f.sent); !c.late {
-				c.late = true
-				a.change(f.sent, linkFails, x, y)
+		case f.status == overdue:
+			if c.lastOverdue = max(c.lastOverdue, f.sentAt); !c.untimely {
+				c.untimely = true
+				a.recordChange(f.sentAt, linkFails, x, y)
 			}
-		case c.late && f.sent > c.bad:
-			c.late = false
-			a.change(f.sent, linkWorks, x, y)
+		case c.untimely && f.sentAt > c.lastOverdue:
+			c.untimely = false
+			a.recordChange(f.sentAt, linkHeals, x, y)
 		}
 	}
 }
 
-// trim forgets what is done with.
-func (c *channel) trim() {
-	if c.first > len(c.flying)/2 {
-		c.flying = append(c.flying[:0], c.flying[c.first:]...)
+// trim drops the resolved messages once they make up more than half of the list.
+func (c *directedLink) trim() {
+	if c.first > len(c.inFlight)/2 {
+		c.inFlight = append(c.inFlight[:0], c.inFlight[c.first:]...)
 		c.first = 0
 	}
 }
 
-func (c *channel) forget() { c.flying, c.first = c.flying[:0], 0 }
+func (c *directedLink) reset() { c.inFlight, c.first = c.inFlight[:0], 0 }
 
-func (a *Anarchy) change(at protocols.Time, kind changeKind, x, y uint8) {
-	a.ahead = append(a.ahead, change{at: max(at, a.past), kind: kind, a: x, b: y})
+func (a *Anarchy) recordChange(at protocols.Time, kind changeKind, x, y uint8) {
+	a.pending = append(a.pending, faultChange{at: max(at, a.appliedUntil), kind: kind, node: x, peer: y})
 }
 
-// advance looks back from a time, before which nothing happens any more that it has not been
-// told of: until Delta ago all is known.
+// advance applies the changes that are older than Delta, for which the timeliness of every message is known. All events
+// before now must have been reported.
 func (a *Anarchy) advance(now protocols.Time) {
-	if now < a.next {
+	if now < a.nextScanAt {
 		return
 	}
-	a.next = now + a.delta
-	a.followAll(now)
-	a.apply(now - a.delta)
+	a.nextScanAt = now + a.delta
+	a.resolveAllLinks(now)
+	a.applyUntil(now - a.delta)
 }
 
-func (a *Anarchy) followAll(now protocols.Time) {
+func (a *Anarchy) resolveAllLinks(now protocols.Time) {
 	for i := range a.links {
-		a.follow(now, uint8(i/a.cfg.N), uint8(i%a.cfg.N))
+		a.resolveLink(now, uint8(i/a.cfg.N), uint8(i%a.cfg.N))
 	}
 }
 
-// apply goes through the changes before a time.
-func (a *Anarchy) apply(end protocols.Time) {
-	if end <= a.past {
+// applyUntil applies the pending changes before end, in chronological order.
+func (a *Anarchy) applyUntil(end protocols.Time) {
+	if end <= a.appliedUntil {
 		return
 	}
-	slices.SortStableFunc(a.ahead, func(x, y change) int { return cmp.Or(cmp.Compare(x.at, y.at), cmp.Compare(x.kind, y.kind)) })
+	slices.SortStableFunc(a.pending, func(x, y faultChange) int {
+		return cmp.Or(cmp.Compare(x.at, y.at), cmp.Compare(x.kind, y.kind))
+	})
 	i := 0
-	for i < len(a.ahead) && a.ahead[i].at < end {
-		at, worse := a.ahead[i].at, false
-		for ; i < len(a.ahead) && a.ahead[i].at == at; i++ {
-			worse = a.now.apply(&a.ahead[i]) || worse
+	for i < len(a.pending) && a.pending[i].at < end {
+		at, worse := a.pending[i].at, false
+		for ; i < len(a.pending) && a.pending[i].at == at; i++ {
+			worse = a.state.apply(&a.pending[i]) || worse
 		}
-		a.judge(at, worse)
+		a.evaluate(at, worse)
 	}
-	a.ahead = append(a.ahead[:0], a.ahead[i:]...)
-	a.past = end
+	a.pending = append(a.pending[:0], a.pending[i:]...)
+	a.appliedUntil = end
 }
 
-// judge looks at the condition that begins at a time.
-func (a *Anarchy) judge(at protocols.Time, worse bool) {
-	if a.now.liars == 0 && a.cfg.Changed == nil && !a.in {
+// evaluate updates the fault counts and anarchy intervals after the changes of one instant. worse is set if a fault
+// started.
+func (a *Anarchy) evaluate(at protocols.Time, worse bool) {
+	if a.state.nonCrash == 0 && a.cfg.Changed == nil && !a.inAnarchy {
 		return
 	}
-	f := a.now.faults(at, 0)
+	f := a.state.faults(at, 0)
 	if f != a.faults {
 		a.faults = f
 		if a.cfg.Changed != nil {
 			a.cfg.Changed(at, f)
 		}
 	}
-	if a.void < 0 && worse && a.now.liars != 0 && a.now.faults(at, a.grace).Anarchy(a.cfg.T) {
-		a.void = at
+	if a.voidFrom < 0 && worse && a.state.nonCrash != 0 && a.state.faults(at, a.grace).Anarchy(a.cfg.T) {
+		a.voidFrom = at
 	}
-	last := len(a.list) - 1
+	last := len(a.intervals) - 1
 	switch in := f.Anarchy(a.cfg.T); {
-	case !in && a.in:
-		a.in, a.list[last].To = false, at
-	case in && !a.in && last >= 0 && (at-a.list[last].To < a.delta || last+1 == maxAnarchies):
-		a.in = true
-	case in && !a.in:
-		a.in, last = true, last+1
-		a.list = append(a.list, AnarchyInterval{From: at})
+	case !in && a.inAnarchy:
+		a.inAnarchy, a.intervals[last].To = false, at
+	case in && !a.inAnarchy && last >= 0 && (at-a.intervals[last].To < a.delta || last+1 == maxAnarchyIntervals):
+		a.inAnarchy = true
+	case in && !a.inAnarchy:
+		a.inAnarchy, last = true, last+1
+		a.intervals = append(a.intervals, AnarchyInterval{From: at})
 	}
-	if a.in && f.sum() > a.list[last].Worst.sum() {
-		a.list[last].Worst = f
+	if a.inAnarchy && f.sum() > a.intervals[last].Worst.sum() {
+		a.intervals[last].Worst = f
 	}
 }
 
-// Finish implements protocols.Observer. It finds nothing wrong: anarchy is no fault of the
-// protocol.
+// Finish implements protocols.Observer. It returns no violations, because anarchy is not the protocol's fault.
 func (a *Anarchy) Finish(at protocols.Time) []protocols.Violation {
-	if !a.done {
-		a.done = true
-		a.followAll(at)
-		a.apply(at + 1)
-		if a.in {
-			a.list[len(a.list)-1].To = at
+	if !a.finished {
+		a.finished = true
+		a.resolveAllLinks(at)
+		a.applyUntil(at + 1)
+		if a.inAnarchy {
+			a.intervals[len(a.intervals)-1].To = at
 		}
 	}
 	return nil
 }
 
-// Intervals returns when the system was in anarchy, in the order of time. Call it after
-// Finish.
-func (a *Anarchy) Intervals() []AnarchyInterval { return a.list }
+// Intervals returns the periods of anarchy in chronological order. Call it after Finish.
+func (a *Anarchy) Intervals() []AnarchyInterval { return a.intervals }
 
-// Void returns from when on the protocol promises nothing any more, for the rest of the run;
-// false if it keeps its promises to the end. Call it after Finish.
+// Void returns the time from which the protocol's guarantees are void for the rest of the run, or false if they apply
+// to the whole run. Call it after Finish.
 //
-// One instant of anarchy is enough. But this is not only where Intervals begins: the
-// definition looks at instants, and the proofs of protocols at whole changes of view, during
-// which the set of faulty replicas is taken to be constant. A replica that was down or cut off lacks
-// the messages of that time until others repeat them. If another replica begins to lie before, the
-// result is that of both faults at once. Therefore crashes and network faults count for
-// AnarchyConfig.Grace longer than they last. (That is the same as to widen them by half as
-// much at both ends, and looks at nothing that is still to come.)
-func (a *Anarchy) Void() (protocols.Time, bool) { return a.void, a.void >= 0 }
+// One instant of anarchy voids the guarantees, but so can faults that follow each other closely. Anarchy is defined per
+// instant, whereas protocol proofs assume a constant set of faulty replicas throughout a view change. A replica that
+// was crashed or partitioned lacks the messages of that period until they are retransmitted. If another replica turns
+// Byzantine before then, the effect is the same as if both faults overlapped. Crashes and network faults therefore
+// count for AnarchyConfig.Grace after they end. This is equivalent to extending them by half of Grace at both ends, but
+// needs no lookahead.
+func (a *Anarchy) Void() (protocols.Time, bool) { return a.voidFrom, a.voidFrom >= 0 }
 
-func newCondition(n int) condition {
-	c := condition{n: n, late: make([]int32, n*n), linkSince: make([]protocols.Time, n*n), nodeSince: make([]protocols.Time, n)}
-	for i := range c.linkSince {
-		c.linkSince[i] = -1
+func newFaultState(n int) faultState {
+	c := faultState{
+		n: n, untimely: make([]int32, n*n), linkHealedAt: make([]protocols.Time, n*n),
+		restartedAt: make([]protocols.Time, n),
 	}
-	for i := range c.nodeSince {
-		c.nodeSince[i] = -1
+	for i := range c.linkHealedAt {
+		c.linkHealedAt[i] = -1
+	}
+	for i := range c.restartedAt {
+		c.restartedAt[i] = -1
 	}
 	return c
 }
 
-// apply makes one change, and reports whether things are worse after it.
-func (c *condition) apply(x *change) (worse bool) {
-	link := int(x.a)*c.n + int(x.b)
+// apply applies one change, and reports whether it is the start of a fault.
+func (c *faultState) apply(x *faultChange) (worse bool) {
+	link := int(x.node)*c.n + int(x.peer)
 	switch x.kind {
-	case linkWorks:
-		c.late[link]--
-		c.linkSince[link] = x.at
+	case linkHeals:
+		c.untimely[link]--
+		c.linkHealedAt[link] = x.at
 	case nodeStarts:
-		c.down &^= 1 << x.a
-		c.nodeSince[x.a] = x.at
-	case nodeRecovers: // it has caught up, so its crash needs no grace
-		c.liars &^= 1 << x.a
-		c.nodeSince[x.a] = -1
+		c.down &^= 1 << x.node
+		c.restartedAt[x.node] = x.at
+	case nodeRecovers: // the replica has caught up, so its crash needs no grace period
+		c.nonCrash &^= 1 << x.node
+		c.restartedAt[x.node] = -1
 	case linkFails:
-		c.late[link]++
+		c.untimely[link]++
 	case nodeStops:
-		c.down |= 1 << x.a
-	case nodeLies:
-		c.liars |= 1 << x.a
+		c.down |= 1 << x.node
+	case nodeTurnsByzantine:
+		c.nonCrash |= 1 << x.node
 	}
 	return x.kind >= linkFails
 }
 
-// faults counts the faults at a time, with those that are over for less than a grace.
-func (c *condition) faults(at, grace protocols.Time) SystemFaults {
+// faults counts the faults at a given time, including those that ended less than grace earlier.
+func (c *faultState) faults(at, grace protocols.Time) SystemFaults {
 	recent := func(since protocols.Time) bool { return since >= 0 && at-since < grace }
 	var f SystemFaults
 	correct := uint64(0)
 	for i := range c.n {
 		switch {
-		case c.liars>>i&1 != 0:
+		case c.nonCrash>>i&1 != 0:
 			f.NonCrash++
-		case c.down>>i&1 != 0 || recent(c.nodeSince[i]):
+		case c.down>>i&1 != 0 || recent(c.restartedAt[i]):
 			f.Crashed++
 		default:
 			correct |= 1 << i
@@ -440,13 +442,13 @@ func (c *condition) faults(at, grace protocols.Time) SystemFaults {
 	for i := range timely {
 		timely[i] = correct &^ (1 << i)
 	}
-	for i := range c.late {
-		if c.late[i] > 0 || recent(c.linkSince[i]) {
+	for i := range c.untimely {
+		if c.untimely[i] > 0 || recent(c.linkHealedAt[i]) {
 			x, y := i/c.n, i%c.n
 			timely[x] &^= 1 << y
 			timely[y] &^= 1 << x
 		}
 	}
-	f.Partitioned -= largest(timely, correct)
+	f.Partitioned -= maxCliqueSize(timely, correct)
 	return f
 }

@@ -19,7 +19,7 @@ import (
 
 const ms = time.Millisecond
 
-// The definition at an instant.
+// The fault counts at a single instant follow the XFT definition.
 func TestSystemFaults(t *testing.T) {
 	type pair = [2]int
 	all := func(n int) (out []pair) {
@@ -30,59 +30,59 @@ func TestSystemFaults(t *testing.T) {
 		}
 		return out
 	}
-	cut := func(n, x int) (out []pair) {
+	isolate := func(n, x int) (out []pair) {
 		for i := range n {
 			out = append(out, pair{i, x})
 		}
 		return out
 	}
 	for _, c := range []struct {
-		n, t          int
-		what          string
-		liars, down   []int
-		slow          []pair
-		crashed, lies int
-		partitioned   int
-		anarchy       bool
+		n, t              int
+		name              string
+		byzantine, down   []int
+		slow              []pair
+		crashed, nonCrash int
+		partitioned       int
+		anarchy           bool
 	}{
 		{3, 1, "s0 Byzantine, all links timely", []int{0}, nil, nil, 0, 1, 0, false},
 		{3, 1, "s0 Byzantine, s1-s2 slow", []int{0}, nil, []pair{{1, 2}}, 0, 1, 1, true},
 		{3, 1, "s0 Byzantine, s1 crashed", []int{0}, []int{1}, nil, 1, 1, 0, true},
-		{3, 1, "nobody Byzantine, all links slow", nil, nil, all(3), 0, 0, 2, false},
+		{3, 1, "no Byzantine replica, all links slow", nil, nil, all(3), 0, 0, 2, false},
 		{3, 1, "all three crashed", nil, []int{0, 1, 2}, nil, 3, 0, 0, false},
-		{5, 2, "s4 Byzantine, s3 partitioned, s0-s2 good", []int{4}, nil, cut(5, 3), 0, 1, 1, false},
+		{5, 2, "s4 Byzantine, s3 partitioned, s0-s2 good", []int{4}, nil, isolate(5, 3), 0, 1, 1, false},
 		{5, 2, "s3, s4 Byzantine, s0-s2 good", []int{3, 4}, nil, nil, 0, 2, 0, false},
-		{5, 2, "s3, s4 Byzantine, s2 partitioned", []int{3, 4}, nil, cut(5, 2), 0, 2, 1, true},
+		{5, 2, "s3, s4 Byzantine, s2 partitioned", []int{3, 4}, nil, isolate(5, 2), 0, 2, 1, true},
 
 		{5, 2, "s4 Byzantine, cliques s0-s2 and s2-s4", []int{4}, nil, []pair{{0, 3}, {1, 3}, {0, 4}, {1, 4}}, 0, 1, 1, false},
 		{5, 2, "blocks p1 p4, p2 p3 and p5", nil, nil, []pair{{0, 1}, {0, 2}, {3, 1}, {3, 2}, {4, 0}, {4, 1}, {4, 2}, {4, 3}}, 0, 0, 3, false},
 		{5, 2, "three slow links only", nil, nil, []pair{{1, 3}, {0, 4}, {2, 4}}, 0, 0, 2, false},
 		{3, 1, "s0 Byzantine and down", []int{0}, []int{0}, nil, 0, 1, 0, false},
-		{3, 1, "s0 Byzantine, its links slow", []int{0}, nil, cut(3, 0), 0, 1, 0, false},
-		{4, 1, "more replicas than needed withstand no more", []int{0}, []int{1}, nil, 1, 1, 0, true},
+		{3, 1, "s0 Byzantine, its links slow", []int{0}, nil, isolate(3, 0), 0, 1, 0, false},
+		{4, 1, "extra replicas do not raise the threshold", []int{0}, []int{1}, nil, 1, 1, 0, true},
 	} {
-		t.Run(fmt.Sprintf("n=%d %s", c.n, c.what), func(t *testing.T) {
-			x := newCondition(c.n)
-			for _, i := range c.liars {
-				x.apply(&change{kind: nodeLies, a: uint8(i)})
+		t.Run(fmt.Sprintf("n=%d %s", c.n, c.name), func(t *testing.T) {
+			x := newFaultState(c.n)
+			for _, i := range c.byzantine {
+				x.apply(&faultChange{kind: nodeTurnsByzantine, node: uint8(i)})
 			}
 			for _, i := range c.down {
-				x.apply(&change{kind: nodeStops, a: uint8(i)})
+				x.apply(&faultChange{kind: nodeStops, node: uint8(i)})
 			}
 			for _, p := range c.slow {
 				if p[0] != p[1] {
-					x.apply(&change{kind: linkFails, a: uint8(p[0]), b: uint8(p[1])})
+					x.apply(&faultChange{kind: linkFails, node: uint8(p[0]), peer: uint8(p[1])})
 				}
 			}
 			f := x.faults(0, 0)
-			require.Equal(t, SystemFaults{Crashed: c.crashed, NonCrash: c.lies, Partitioned: c.partitioned}, f)
+			require.Equal(t, SystemFaults{Crashed: c.crashed, NonCrash: c.nonCrash, Partitioned: c.partitioned}, f)
 			require.Equal(t, c.anarchy, f.Anarchy(c.t))
 		})
 	}
 }
 
-// The search finds what trying all sets finds, and takes no time with many replicas.
-func TestLargestClique(t *testing.T) {
+// The search agrees with exhaustive enumeration, and remains feasible for 64 replicas.
+func TestMaxCliqueSize(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 10).Draw(t, "n")
 		joined := make([]uint64, n)
@@ -105,9 +105,9 @@ func TestLargestClique(t *testing.T) {
 				want = max(want, bits.OnesCount64(set))
 			}
 		}
-		require.Equal(t, want, largest(joined, among))
+		require.Equal(t, want, maxCliqueSize(joined, among))
 	})
-	triples := make([]uint64, 64) // no two of the same three, which has 3^21 largest cliques
+	triples := make([]uint64, 64) // a complete multipartite graph of triples, with 3^21 maximum cliques
 	for i := range triples {
 		for j := range triples {
 			if i/3 != j/3 {
@@ -115,7 +115,7 @@ func TestLargestClique(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, 22, largest(triples, ^uint64(0)))
+	require.Equal(t, 22, maxCliqueSize(triples, ^uint64(0)))
 }
 
 func TestAnarchyConfig(t *testing.T) {
@@ -129,16 +129,16 @@ func TestAnarchyConfig(t *testing.T) {
 	}
 }
 
-// story tells an Anarchy of three replicas with a Delta of 10 what happens.
-type story struct {
+// anarchyFixture feeds system events to an Anarchy with three replicas and a Delta of 10.
+type anarchyFixture struct {
 	*Anarchy
 	t       *testing.T
 	number  uint64
 	changes []string
 }
 
-func newStory(t *testing.T, cfg AnarchyConfig) *story {
-	s := &story{t: t}
+func newAnarchyFixture(t *testing.T, cfg AnarchyConfig) *anarchyFixture {
+	s := &anarchyFixture{t: t}
 	cfg.N, cfg.T, cfg.Delta = 3, 1, 10
 	cfg.Changed = func(at protocols.Time, f SystemFaults) {
 		s.changes = append(s.changes, fmt.Sprintf("%d: %d %d %d", at, f.Crashed, f.NonCrash, f.Partitioned))
@@ -149,92 +149,92 @@ func newStory(t *testing.T, cfg AnarchyConfig) *story {
 	return s
 }
 
-func (s *story) tell(at protocols.Time, ev protocols.SystemEvent) {
+func (s *anarchyFixture) emit(at protocols.Time, ev protocols.SystemEvent) {
 	ev.At, ev.Now = at, at
 	s.System(&ev)
 }
 
-func (s *story) send(at protocols.Time, from, to protocols.NodeID) uint64 {
+func (s *anarchyFixture) send(at protocols.Time, from, to protocols.NodeID) uint64 {
 	s.number++
-	s.tell(at, protocols.SystemEvent{Kind: protocols.SystemSend, Node: from, Peer: to, Message: s.number})
+	s.emit(at, protocols.SystemEvent{Kind: protocols.SystemSend, Node: from, Peer: to, Message: s.number})
 	return s.number
 }
 
-func (s *story) receive(at protocols.Time, from, to protocols.NodeID, number uint64) {
-	s.tell(at, protocols.SystemEvent{Kind: protocols.SystemReceive, Node: from, Peer: to, Message: number})
+func (s *anarchyFixture) receive(at protocols.Time, from, to protocols.NodeID, number uint64) {
+	s.emit(at, protocols.SystemEvent{Kind: protocols.SystemReceive, Node: from, Peer: to, Message: number})
 }
 
-func (s *story) crash(at protocols.Time, node protocols.NodeID) {
-	s.tell(at, protocols.SystemEvent{Kind: protocols.SystemCrash, Node: node, Peer: protocols.Nobody})
+func (s *anarchyFixture) crash(at protocols.Time, node protocols.NodeID) {
+	s.emit(at, protocols.SystemEvent{Kind: protocols.SystemCrash, Node: node, Peer: protocols.Nobody})
 }
 
-func (s *story) restart(at protocols.Time, node protocols.NodeID, boot protocols.BootKind) {
-	s.tell(at, protocols.SystemEvent{Kind: protocols.SystemRestart, Node: node, Peer: protocols.Nobody, Boot: boot})
+func (s *anarchyFixture) restart(at protocols.Time, node protocols.NodeID, boot protocols.BootKind) {
+	s.emit(at, protocols.SystemEvent{Kind: protocols.SystemRestart, Node: node, Peer: protocols.Nobody, Boot: boot})
 }
 
-// When a pair of replicas is untimely.
-func TestTimeliness(t *testing.T) {
+// A link is untimely from the sending of an overdue message until the sending of the next timely message.
+func TestAnarchyMeasuresLinkTimeliness(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		tell func(s *story)
-		want []string // time: crashed, non-crash, partitioned
+		name   string
+		events func(s *anarchyFixture)
+		want   []string // time: crashed, non-crash, partitioned
 	}{
-		{"in time", func(s *story) { s.receive(110, 0, 1, s.send(100, 0, 1)) }, nil},
-		{"too late", func(s *story) {
+		{"in time", func(s *anarchyFixture) { s.receive(110, 0, 1, s.send(100, 0, 1)) }, nil},
+		{"too late", func(s *anarchyFixture) {
 			a := s.send(100, 0, 1)
 			s.receive(111, 0, 1, a)
 			s.receive(140, 0, 1, s.send(135, 0, 1))
 		}, []string{"100: 0 0 1", "135: 0 0 0"}},
-		{"never", func(s *story) { s.send(100, 0, 1) }, []string{"100: 0 0 1"}},
-		{"not yet too late", func(s *story) { s.send(995, 0, 1) }, nil},
-		{"the first of several", func(s *story) {
+		{"never delivered", func(s *anarchyFixture) { s.send(100, 0, 1) }, []string{"100: 0 0 1"}},
+		{"not yet too late", func(s *anarchyFixture) { s.send(995, 0, 1) }, nil},
+		{"the first of several", func(s *anarchyFixture) {
 			for at := protocols.Time(100); at < 150; at += 10 {
 				s.send(at, 0, 1)
 			}
 			s.receive(155, 0, 1, s.send(150, 0, 1))
 		}, []string{"100: 0 0 1", "150: 0 0 0"}},
-		{"overtaken", func(s *story) {
+		{"overtaken", func(s *anarchyFixture) {
 			s.send(100, 0, 1)
 			s.receive(104, 0, 1, s.send(103, 0, 1))
 		}, []string{"100: 0 0 1", "103: 0 0 0"}},
-		{"the other direction says nothing", func(s *story) {
+		{"directions are independent", func(s *anarchyFixture) {
 			s.send(100, 0, 1)
 			s.receive(135, 1, 0, s.send(130, 1, 0))
 			s.receive(145, 0, 1, s.send(140, 0, 1))
 		}, []string{"100: 0 0 1", "140: 0 0 0"}},
-		{"nothing is in the way any more", func(s *story) {
+		{"the injected fault ends", func(s *anarchyFixture) {
 			s.send(100, 0, 1)
-			s.tell(130, protocols.SystemEvent{Kind: protocols.SystemHeal, Node: 0, Peer: 1})
+			s.emit(130, protocols.SystemEvent{Kind: protocols.SystemHeal, Node: 0, Peer: 1})
 		}, []string{"100: 0 0 1", "130: 0 0 0"}},
-		{"a duplicate", func(s *story) {
+		{"a duplicate", func(s *anarchyFixture) {
 			a := s.send(100, 0, 1)
 			s.receive(101, 0, 1, a)
 			s.receive(150, 0, 1, a)
 		}, nil},
-		{"lost with its receiver", func(s *story) {
+		{"lost with its receiver", func(s *anarchyFixture) {
 			s.send(100, 0, 1)
 			s.crash(105, 1)
 			s.send(110, 0, 1)
 			s.restart(130, 1, protocols.Recovered)
 		}, []string{"105: 1 0 0", "130: 0 0 0"}},
-		{"lost with its sender", func(s *story) {
+		{"lost with its sender", func(s *anarchyFixture) {
 			s.send(100, 0, 1)
 			s.crash(105, 0)
 		}, []string{"105: 1 0 0"}},
-		{"without its log", func(s *story) {
+		{"restart with a wiped disk", func(s *anarchyFixture) {
 			s.crash(100, 1)
 			s.restart(130, 1, protocols.Wiped)
 			s.crash(200, 1)
 			s.restart(230, 1, protocols.Recovered)
 		}, []string{"100: 1 0 0", "130: 0 1 0"}},
-		{"without knowing that it had one", func(s *story) {
+		{"restart with an undetected disk loss", func(s *anarchyFixture) {
 			s.crash(100, 1)
 			s.restart(130, 1, protocols.Fresh)
 		}, []string{"100: 1 0 0", "130: 0 1 0"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := newStory(t, AnarchyConfig{})
-			c.tell(s)
+			s := newAnarchyFixture(t, AnarchyConfig{})
+			c.events(s)
 			s.Finish(1000)
 			require.Equal(t, c.want, s.changes)
 			_, void := s.Void()
@@ -242,52 +242,51 @@ func TestTimeliness(t *testing.T) {
 			require.Empty(t, s.Intervals())
 		})
 	}
-	s := newStory(t, AnarchyConfig{Volatile: true})
+	s := newAnarchyFixture(t, AnarchyConfig{Volatile: true})
 	s.crash(100, 1)
 	s.restart(130, 1, protocols.Recovered)
 	s.Finish(1000)
 	require.Equal(t, []string{"100: 1 0 0", "130: 0 1 0"}, s.changes, "there is no log")
 }
 
-// What is held is what is on its way, however long the run is.
-func TestAnarchyForgets(t *testing.T) {
-	s := newStory(t, AnarchyConfig{})
+// Only messages in flight are stored, however long the run is.
+func TestAnarchyMemoryIsBounded(t *testing.T) {
+	s := newAnarchyFixture(t, AnarchyConfig{})
 	before := s.send(0, 0, 1)
 	for at := protocols.Time(1); at < 10_000; at++ {
 		next := s.send(at, 0, 1)
-		if at%100 != 0 { // is lost
+		if at%100 != 0 { // every hundredth message is lost
 			s.receive(at, 0, 1, before)
 		}
 		before = next
 	}
-	require.Less(t, cap(s.link(0, 1).flying), 100)
-	require.Less(t, cap(s.ahead), 100)
+	require.Less(t, cap(s.link(0, 1).inFlight), 100)
+	require.Less(t, cap(s.pending), 100)
 	require.Len(t, s.changes, 2*99)
 }
 
-// Intervals are those of the definition; guarantees end earlier, with faults that follow
-// each other closely.
+// Intervals follows the definition of anarchy. Void also counts faults that follow each other within the grace period.
 func TestAnarchyIntervalsAndVoid(t *testing.T) {
 	first := func(id protocols.NodeID) bool { return id == 0 }
 	for _, c := range []struct {
 		name      string
 		adversary func(protocols.NodeID) bool
-		tell      func(s *story)
+		events    func(s *anarchyFixture)
 		want      []AnarchyInterval
 		void      protocols.Time
 	}{
-		{"a liar alone", first, func(s *story) { s.receive(105, 1, 2, s.send(100, 1, 2)) }, nil, -1},
-		{"its links do not matter", first, func(s *story) { s.send(100, 0, 1) }, nil, -1},
-		{"and a crash", first, func(s *story) {
+		{"one Byzantine replica", first, func(s *anarchyFixture) { s.receive(105, 1, 2, s.send(100, 1, 2)) }, nil, -1},
+		{"a slow link of the Byzantine replica", first, func(s *anarchyFixture) { s.send(100, 0, 1) }, nil, -1},
+		{"a Byzantine replica and a crash", first, func(s *anarchyFixture) {
 			s.crash(100, 1)
 			s.restart(130, 1, protocols.Recovered)
 		}, []AnarchyInterval{{100, 130, SystemFaults{Crashed: 1, NonCrash: 1}}}, 100},
-		{"and a slow link, twice", first, func(s *story) {
+		{"a Byzantine replica and two slow periods", first, func(s *anarchyFixture) {
 			s.send(100, 1, 2)
 			s.receive(121, 1, 2, s.send(120, 1, 2))
 			s.send(200, 2, 1)
 		}, []AnarchyInterval{{100, 120, SystemFaults{NonCrash: 1, Partitioned: 1}}, {200, 1000, SystemFaults{NonCrash: 1, Partitioned: 1}}}, 100},
-		{"nearly without a pause", first, func(s *story) {
+		{"close intervals are merged", first, func(s *anarchyFixture) {
 			s.send(100, 1, 2)
 			s.receive(121, 1, 2, s.send(120, 1, 2))
 			s.crash(125, 1)
@@ -295,20 +294,20 @@ func TestAnarchyIntervalsAndVoid(t *testing.T) {
 			s.restart(150, 1, protocols.Recovered)
 			s.restart(170, 2, protocols.Recovered)
 		}, []AnarchyInterval{{100, 170, SystemFaults{NonCrash: 1, Crashed: 2}}}, 100},
-		{"all lie", func(protocols.NodeID) bool { return true }, func(*story) {}, []AnarchyInterval{{0, 1000, SystemFaults{NonCrash: 3}}}, 0},
-		{"a log is lost soon after a crash", nil, func(s *story) {
+		{"all replicas Byzantine", func(protocols.NodeID) bool { return true }, func(*anarchyFixture) {}, []AnarchyInterval{{0, 1000, SystemFaults{NonCrash: 3}}}, 0},
+		{"a log is lost soon after a crash", nil, func(s *anarchyFixture) {
 			s.crash(100, 1)
 			s.restart(130, 1, protocols.Recovered)
 			s.crash(140, 2)
 			s.restart(209, 2, protocols.Wiped)
 		}, nil, 209},
-		{"a log is lost long after a crash", nil, func(s *story) {
+		{"a log is lost long after a crash", nil, func(s *anarchyFixture) {
 			s.crash(100, 1)
 			s.restart(130, 1, protocols.Recovered)
 			s.crash(140, 2)
 			s.restart(210, 2, protocols.Wiped)
 		}, nil, -1},
-		{"a log is lost soon after a partition", nil, func(s *story) {
+		{"a log is lost soon after a partition", nil, func(s *anarchyFixture) {
 			s.send(100, 0, 1)
 			s.receive(121, 0, 1, s.send(120, 0, 1))
 			s.crash(140, 2)
@@ -316,8 +315,8 @@ func TestAnarchyIntervalsAndVoid(t *testing.T) {
 		}, nil, 199},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			s := newStory(t, AnarchyConfig{Adversary: c.adversary})
-			c.tell(s)
+			s := newAnarchyFixture(t, AnarchyConfig{Adversary: c.adversary})
+			c.events(s)
 			s.Finish(1000)
 			s.Finish(1000)
 			require.Equal(t, c.want, s.Intervals())
@@ -328,7 +327,7 @@ func TestAnarchyIntervalsAndVoid(t *testing.T) {
 	}
 }
 
-// beacon is a replica that tells all others every millisecond that it is there.
+// beacon is a replica that broadcasts a heartbeat every millisecond.
 type beacon struct {
 	env protocols.Env
 	all protocols.Group
@@ -347,8 +346,8 @@ func (b *beacon) Timeout(protocols.Timer) {
 	b.env.SetTimer(ms, 0, 0)
 }
 
-// Whatever is wrong with a simulated system is seen as what it is. Messages take one
-// millisecond, Delta is three; the faults last from 10 to 20 ms.
+// Each kind of simulated fault is assigned to the right XFT fault class. Messages take 1 ms, Delta is 3 ms, and the
+// faults last from 10 to 20 ms.
 func TestAnarchyInTheSimulator(t *testing.T) {
 	const at, length = protocols.Time(10 * ms), 10 * ms
 	one := []protocols.NodeID{1}
@@ -369,7 +368,7 @@ func TestAnarchyInTheSimulator(t *testing.T) {
 		{"slow links", netsim.Config{}, netsim.Fault{Kind: netsim.FaultDelay, Nodes: one, Delay: 4 * ms}, "000 000 001 001 001 000 000"},
 		{"links slower than usual", netsim.Config{}, netsim.Fault{Kind: netsim.FaultDelay, Nodes: one, Delay: ms}, "000 000 000 000 000 000 000"},
 		{"loss", netsim.Config{Transport: netsim.Datagram}, netsim.Fault{Kind: netsim.FaultLoss, Nodes: one, PPM: 1_000_000}, "000 000 001 001 001 000 000"},
-		{"damaged messages", netsim.Config{}, netsim.Fault{Kind: netsim.FaultCorrupt, Nodes: one, PPM: 1_000_000}, "000 000 001 001 001 000 000"},
+		{"corrupted messages", netsim.Config{}, netsim.Fault{Kind: netsim.FaultCorrupt, Nodes: one, PPM: 1_000_000}, "000 000 001 001 001 000 000"},
 		{"clog", netsim.Config{}, netsim.Fault{Kind: netsim.FaultClog, Nodes: one}, "000 000 001 001 001 000 000"},
 		{"pause", netsim.Config{}, netsim.Fault{Kind: netsim.FaultPause, Nodes: one}, "000 000 001 001 000 000 000"},
 		{"slow processor", netsim.Config{Profile: slow}, netsim.Fault{Kind: netsim.FaultSlowCPU, Nodes: one, Permille: 200_000}, "000 000 001 001 001 000 000"},
@@ -387,7 +386,9 @@ func TestAnarchyInTheSimulator(t *testing.T) {
 			require.NoError(t, err)
 			cfg := c.cfg
 			cfg.Table = protocols.NewMessageTable([]protocols.MessageType{protocols.ReplyType()})
-			cfg.Topology = &topology.Topology{Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(ms)}}}}
+			cfg.Topology = &topology.Topology{
+				Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(ms)}}},
+			}
 			cfg.Observers = []protocols.Observer{a}
 			c.fault.At, c.fault.For = at, length
 			cfg.Faults = []netsim.Fault{c.fault}
@@ -396,7 +397,10 @@ func TestAnarchyInTheSimulator(t *testing.T) {
 			for id := range protocols.NodeID(3) {
 				host, err := sim.AddHost(netsim.HostSpec{})
 				require.NoError(t, err)
-				_, err = sim.AddNode(netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{&beacon{all: protocols.Replicas(3)}} }})
+				_, err = sim.AddNode(netsim.NodeSpec{
+					ID: id, Host: host,
+					New: func() []protocols.Node { return []protocols.Node{&beacon{all: protocols.Replicas(3)}} },
+				})
 				require.NoError(t, err)
 			}
 			require.NoError(t, sim.Run(protocols.Time(40*ms)))

@@ -8,12 +8,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Config says what a Checker expects.
+// Config configures a Checker.
 type Config struct {
-	// N replicas, 0..N-1.
+	// N is the number of replicas. Their IDs are 0 to N-1.
 	N int
-	// Correct says which replicas and clients follow the protocol; nil means all.
-	// It must not change during the run.
+	// Correct reports whether a replica or client follows the protocol; nil means that all do. Its results must not
+	// change during the run.
 	Correct  func(protocols.NodeID) bool
 	Finality protocols.Finality
 	// Table is needed to check MessageType.Excludes; it may be nil.
@@ -21,8 +21,8 @@ type Config struct {
 	// Window is how much of the order is kept, in requests and in slots; 0 means
 	// 65,536.
 	Window int
-	// Restarts says that the host calls Restarted, as netsim does. Otherwise any
-	// replica may begin again at index 1.
+	// Restarts is set if the host calls Restarted, as netsim does. Otherwise any replica may return to index 1 at any
+	// time.
 	Restarts bool
 	// StopAtFirst makes the host stop at the first violation.
 	StopAtFirst bool
@@ -33,29 +33,29 @@ type Config struct {
 	// Deadline: operations invoked before it by correct clients must be accepted
 	// by the end. 0 switches the check off.
 	Deadline protocols.Time
-	// Stall is the longest time after Calm in which correct clients may wait
-	// without any of them being answered. 0 switches the check off.
+	// Stall is the longest time after Calm for which correct clients may wait without any of them being answered. 0
+	// disables the check.
 	Stall time.Duration
-	// Calm is when the faults are over.
+	// Calm is the global stabilization time (GST), when the last fault ends.
 	Calm protocols.Time
 
-	// History switches linearizability on; see NewHistory.
+	// History, if not nil, enables the linearizability check; see NewHistory.
 	History *History
 }
 
-// Checker is the observer of a run.
+// Checker is an observer that checks the safety and liveness invariants of a run.
 type Checker struct {
-	cfg     Config
-	correct []bool // replicas
-	found   *findings
-	order   *order
-	slots   *slots
-	vows    *promises
-	live    *liveness
-	broke   map[breach]bool
-	audits  *audits
-	alone   alone // of a cluster of one
-	done    bool
+	cfg            Config
+	correct        []bool // indexed by replica
+	findings       *findings
+	order          *orderChecker
+	slots          *slotChecker
+	equivocation   *equivocationChecker
+	liveness       *livenessChecker
+	reportedBounds map[boundKey]bool
+	audits         *auditState
+	held           heldEvents // used only if the cluster has a single replica
+	finished       bool
 }
 
 var (
@@ -63,8 +63,8 @@ var (
 	_ protocols.BoundObserver = (*Checker)(nil)
 )
 
-// breach is a bound that a node did not keep. A node declares a handful.
-type breach struct {
+// boundKey identifies one of the few memory bounds that a node declares.
+type boundKey struct {
 	node     protocols.NodeID
 	quantity string
 }
@@ -77,28 +77,28 @@ func New(cfg Config) *Checker {
 	if cfg.Correct == nil {
 		cfg.Correct = func(protocols.NodeID) bool { return true }
 	}
-	c := &Checker{cfg: cfg, correct: make([]bool, cfg.N), found: newFindings()}
+	c := &Checker{cfg: cfg, correct: make([]bool, cfg.N), findings: newFindings()}
 	for i := range c.correct {
 		c.correct[i] = cfg.Correct(protocols.NodeID(i))
 	}
-	c.order = newOrder(&c.cfg, c.found)
-	c.slots = newSlots(cfg.Window, c.found)
-	c.vows = newPromises(cfg.N, c.found)
+	c.order = newOrderChecker(&c.cfg, c.findings)
+	c.slots = newSlotChecker(cfg.Window, c.findings)
+	c.equivocation = newEquivocationChecker(cfg.N, c.findings)
 	if cfg.Table != nil {
-		c.vows.excludes = exclusions(cfg.Table)
+		c.equivocation.excludes = exclusions(cfg.Table)
 	}
-	c.broke = make(map[breach]bool)
-	c.live = newLiveness(&c.cfg, c.found)
-	c.audits = &audits{found: c.found, last: make([]*audited, cfg.N), gap: cfg.AuditGap}
+	c.reportedBounds = make(map[boundKey]bool)
+	c.liveness = newLivenessChecker(&c.cfg, c.findings)
+	c.audits = &auditState{findings: c.findings, apps: make([]*auditedApp, cfg.N), gap: cfg.AuditGap}
 	if cfg.History != nil {
-		cfg.History.bind(c.found, &c.cfg)
+		cfg.History.bind(c.findings, &c.cfg)
 		c.order.listener = cfg.History
 	}
 	return c
 }
 
-// judged reports whether a node is judged.
-func (c *Checker) judged(node protocols.NodeID) bool {
+// isCorrect reports whether a node is correct, and therefore checked.
+func (c *Checker) isCorrect(node protocols.NodeID) bool {
 	if node.IsReplica() {
 		return int(node) < len(c.correct) && c.correct[node]
 	}
@@ -107,97 +107,99 @@ func (c *Checker) judged(node protocols.NodeID) bool {
 
 // Observe implements protocols.Observer.
 func (c *Checker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if !c.judged(node) {
+	if !c.isCorrect(node) {
 		return
 	}
 	c.audits.now = at
 	if node.IsReplica() {
 		if c.cfg.N == 1 && c.cfg.Restarts {
-			c.keep(at, ev)
+			c.holdEvent(at, ev)
 		} else {
-			c.replica(at, node, ev)
+			c.onReplicaEvent(at, node, ev)
 		}
 		return
 	}
 	switch ev.Kind {
 	case protocols.EventInvoked:
-		c.order.invoked(at, node, ev)
-		c.live.invoked(at, node, ev.Timestamp)
+		c.order.onInvoked(at, node, ev)
+		c.liveness.onInvoked(at, node, ev.Timestamp)
 		if c.cfg.History != nil {
-			c.cfg.History.named(node, ev)
+			c.cfg.History.assignTimestamp(node, ev)
 		}
 	case protocols.EventAccepted:
-		c.settle(c.alone.until(node, ev.Timestamp))
-		c.order.accepted(at, node, ev)
-		c.live.accepted(at, node, ev.Timestamp)
+		c.checkHeld(c.held.countThrough(node, ev.Timestamp))
+		c.order.onAccepted(at, node, ev)
+		c.liveness.onAccepted(at, node, ev.Timestamp)
 	}
 }
 
 // Sent implements protocols.SendObserver.
-func (c *Checker) Sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
-	if c.judged(node) {
-		c.vows.sent(at, node, path, mt, m)
+func (c *Checker) Sent(
+	at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage,
+) {
+	if c.isCorrect(node) {
+		c.equivocation.onSent(at, node, path, mt, m)
 	}
 }
 
 // Exceeded implements protocols.BoundObserver. Each bound of a node is reported once.
 func (c *Checker) Exceeded(at protocols.Time, node protocols.NodeID, b protocols.Bound) {
-	k := breach{node, b.Quantity}
-	if !c.judged(node) || c.broke[k] {
+	k := boundKey{node, b.Quantity}
+	if !c.isCorrect(node) || c.reportedBounds[k] {
 		return
 	}
-	c.broke[k] = true
-	c.found.violate(Bounds, at, node, "holds %d %s; its bound is %d", b.Value, b.Quantity, b.Max)
+	c.reportedBounds[k] = true
+	c.findings.violate(Bounds, at, node, "holds %d %s; its bound is %d", b.Value, b.Quantity, b.Max)
 }
 
-// replica judges what a replica did.
-func (c *Checker) replica(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+// onReplicaEvent checks an event of a correct replica.
+func (c *Checker) onReplicaEvent(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventExecuted:
-		c.order.executed(at, node, ev)
+		c.order.onExecuted(at, node, ev)
 	case protocols.EventRolledBack:
-		c.order.rolledBack(at, node, ev.Index)
+		c.order.onRolledBack(at, node, ev.Index)
 	case protocols.EventFinal:
-		c.order.final(at, node, ev)
+		c.order.onFinal(at, node, ev)
 	case protocols.EventTransfer:
-		c.order.transferred(at, node, ev.Index)
+		c.order.onTransfer(at, node, ev.Index)
 	case protocols.EventCommitted:
-		c.slots.committed(at, node, ev)
+		c.slots.onCommitted(at, node, ev)
 	}
 }
 
-// Restarted tells that a replica begins a new life.
+// Restarted records that a replica has restarted.
 func (c *Checker) Restarted(node protocols.NodeID) {
-	c.alone = c.alone[:0]
-	if c.judged(node) && node.IsReplica() {
-		c.order.restarted(node)
+	c.held = c.held[:0]
+	if c.isCorrect(node) && node.IsReplica() {
+		c.order.onRestarted(node)
 	}
 }
 
-// Stopped gives the host a reason to stop; see Config.StopAtFirst.
+// Stopped returns the first violation as a reason to stop the run if Config.StopAtFirst is set, and otherwise "".
 func (c *Checker) Stopped() string {
-	if !c.cfg.StopAtFirst || len(c.found.list) == 0 {
+	if !c.cfg.StopAtFirst || len(c.findings.violations) == 0 {
 		return ""
 	}
-	return c.found.list[0].Invariant + ": " + c.found.list[0].Detail
+	return c.findings.violations[0].Invariant + ": " + c.findings.violations[0].Detail
 }
 
 // Finish implements protocols.Observer.
 func (c *Checker) Finish(at protocols.Time) []protocols.Violation {
-	if !c.done {
-		c.done = true
-		c.settle(len(c.alone))
-		c.live.finish(at)
+	if !c.finished {
+		c.finished = true
+		c.checkHeld(len(c.held))
+		c.liveness.finish(at)
 		c.audits.finish(at)
 		if c.cfg.History != nil {
 			c.cfg.History.finish(at)
 		}
 	}
-	return append([]protocols.Violation(nil), c.found.list...)
+	return append([]protocols.Violation(nil), c.findings.violations...)
 }
 
 // Report returns the verdicts; call it after Finish.
-func (c *Checker) Report() Report { return c.found.report() }
+func (c *Checker) Report() Report { return c.findings.report() }
 
-// Executed is the length of the agreed order.
+// Executed returns the length of the agreed order.
 func (c *Checker) Executed() uint64 { return c.order.length }

@@ -6,27 +6,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// clientState is what is known of one client.
+// clientState holds one client's executed timestamps and open requests.
 type clientState struct {
 	executed intervals
 	open     []openRequest
-	// forgotten is the highest timestamp that was dropped from open; nothing is known
-	// of what is not higher.
-	forgotten uint64
+	// evictedUpTo is the highest timestamp evicted from open. Validity cannot be checked for evicted requests.
+	evictedUpTo uint64
 }
 
-// openRequest was invoked by a correct client and is not both executed and
-// accepted yet.
+// openRequest is a request that a correct client invoked. It stays open until it is both executed and accepted.
 type openRequest struct {
 	timestamp          uint64
 	digest             protocols.Digest
 	executed, accepted bool
 }
 
-// maxOpen bounds the open requests of one client; the oldest are forgotten.
+// maxOpen bounds the open requests of one client; the oldest are evicted.
 const maxOpen = 1 << 12
 
-func (o *order) client(id protocols.NodeID) *clientState {
+func (o *orderChecker) client(id protocols.NodeID) *clientState {
 	c := o.clients[id]
 	if c == nil {
 		c = new(clientState)
@@ -44,81 +42,87 @@ func (c *clientState) find(timestamp uint64) int {
 	return -1
 }
 
-func (c *clientState) close(i int) {
+func (c *clientState) closeIfDone(i int) {
 	if r := &c.open[i]; r.executed && r.accepted {
 		c.open = append(c.open[:i], c.open[i+1:]...)
 	}
 }
 
-// check judges a request that enters the agreed order: once, and as invoked.
-func (o *order) check(at protocols.Time, node protocols.NodeID, index uint64, e *entry) {
+// checkRequest checks that a request entering the agreed order is not a duplicate and matches its client's invocation.
+func (o *orderChecker) checkRequest(at protocols.Time, node protocols.NodeID, index uint64, e *entry) {
 	c := o.client(e.client)
 	if !c.executed.add(e.timestamp) {
-		o.found.violate(Integrity, at, node, "request %s/%d is executed a second time, at index %d", e.client.Name(), e.timestamp, index)
+		o.findings.violate(Integrity, at, node, "request %s/%d is executed a second time, at index %d",
+			e.client.Name(), e.timestamp, index)
 		return
 	}
 	if !o.cfg.Correct(e.client) {
 		return
 	}
 	i := c.find(e.timestamp)
-	if i < 0 && e.timestamp <= c.forgotten {
+	if i < 0 && e.timestamp <= c.evictedUpTo {
 		return
 	}
 	if i < 0 {
-		o.found.violate(Validity, at, node, "request %s/%d at index %d was never invoked by that client", e.client.Name(), e.timestamp, index)
+		o.findings.violate(Validity, at, node, "request %s/%d at index %d was never invoked by that client",
+			e.client.Name(), e.timestamp, index)
 		return
 	}
 	if c.open[i].digest != e.digest {
-		o.found.violate(Validity, at, node, "request %s/%d at index %d has digest %s, the client invoked %s", e.client.Name(), e.timestamp, index, e.digest, c.open[i].digest)
+		o.findings.violate(Validity, at, node, "request %s/%d at index %d has digest %s, the client invoked %s",
+			e.client.Name(), e.timestamp, index, e.digest, c.open[i].digest)
 	}
 	c.open[i].executed = true
-	c.close(i)
+	c.closeIfDone(i)
 }
 
-func (o *order) invoked(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (o *orderChecker) onInvoked(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	c := o.client(node)
 	if c.find(ev.Timestamp) >= 0 || c.executed.has(ev.Timestamp) {
-		o.found.violate(Integrity, at, node, "invokes timestamp %d a second time", ev.Timestamp)
+		o.findings.violate(Integrity, at, node, "invokes timestamp %d a second time", ev.Timestamp)
 		return
 	}
 	if len(c.open) >= maxOpen {
-		o.found.giveUp(Validity, "a client has more than 4,096 open requests")
-		c.forgotten = max(c.forgotten, c.open[0].timestamp)
+		o.findings.giveUp(Validity, "a client has more than 4,096 open requests")
+		c.evictedUpTo = max(c.evictedUpTo, c.open[0].timestamp)
 		c.open = append(c.open[:0], c.open[1:]...)
 	}
 	c.open = append(c.open, openRequest{timestamp: ev.Timestamp, digest: ev.Digest})
 }
 
-func (o *order) accepted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	o.found.saw(Validity)
+func (o *orderChecker) onAccepted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	o.findings.markChecked(Validity)
 	c := o.client(node)
 	i := c.find(ev.Timestamp)
-	if i < 0 && ev.Timestamp <= c.forgotten {
+	if i < 0 && ev.Timestamp <= c.evictedUpTo {
 		return
 	}
 	if i < 0 || c.open[i].accepted {
-		o.found.violate(Validity, at, node, "accepts a result for timestamp %d, which it did not invoke or had accepted before", ev.Timestamp)
+		o.findings.violate(Validity, at, node,
+			"accepts a result for timestamp %d, which it did not invoke or had accepted before", ev.Timestamp)
 		return
 	}
 	r := &c.open[i]
 	if r.digest != ev.Digest {
-		o.found.violate(Validity, at, node, "accepts a result for timestamp %d with digest %s, but invoked %s", ev.Timestamp, ev.Digest, r.digest)
+		o.findings.violate(Validity, at, node, "accepts a result for timestamp %d with digest %s, but invoked %s",
+			ev.Timestamp, ev.Digest, r.digest)
 	}
 	if !r.executed && o.cfg.Finality == protocols.Immediate {
-		o.found.violate(Validity, at, node, "accepts a result for timestamp %d, which no correct replica has executed", ev.Timestamp)
+		o.findings.violate(Validity, at, node,
+			"accepts a result for timestamp %d, which no correct replica has executed", ev.Timestamp)
 	}
 	r.accepted = true
-	c.close(i)
+	c.closeIfDone(i)
 }
 
-// intervals is a set of numbers as disjoint ranges in ascending order. Timestamps
-// of correct clients make one range per life.
+// intervals is a set of numbers, stored as sorted disjoint ranges. A correct client's timestamps form one range per
+// incarnation.
 type intervals struct{ list []interval }
 
 type interval struct{ lo, hi uint64 }
 
-// maxIntervals bounds the set; beyond it the lowest range is forgotten, so that a
-// faulty client cannot make it grow. Repetitions down there go unnoticed.
+// maxIntervals bounds the set, so that a faulty client cannot make it grow. The lowest range is evicted, and duplicates
+// in that range go undetected.
 const maxIntervals = 1 << 10
 
 // search returns the position of the first range that ends at or after v.

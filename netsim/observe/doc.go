@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package observe checks runs: it watches the events that nodes emit and reports which invariants held. A [Checker] is
-// a protocols.Observer and bundles
+// Package observe checks the invariants of a run. Create a [Checker] with [New], add it to the host's observers, and
+// call [Checker.Report] after the run has finished. From the events that nodes emit, it checks:
 //
 //   - agreement: correct replicas execute the same requests in the same order;
 //     no slot is decided in two ways, by one replica or by two, also across
@@ -10,18 +10,18 @@
 //   - validity: a request executed for a correct client was invoked by it, and a request whose result a correct client
 //     accepts was executed by a correct replica;
 //   - root: equal state roots at equal index;
-//   - application: its own invariants, if it has any ([Checker.Audit]), at
+//   - application: the application's own invariants, if it has any ([Checker.Audit]), at
 //     checkpoints and at the end;
 //   - promise: no correct node equivocates (contradicts an earlier message), also across restarts (of the message types
 //     that declare it, see protocols.MessageType.Once);
 //   - bounds: no correct node exceeds its declared memory bounds (protocols.Bounded), whenever the host samples them;
 //   - liveness: every operation that a correct client invoked before a deadline was accepted by the end, and the system
 //     never stalls under load while no fault is active;
-//   - linearizability of client histories (optional): the order of the replicas
-//     as a witness, replayed on an application of its own, in one pass; and
-//     an independent model with porcupine ([Windows]).
+//   - linearizability of client histories (optional): [History] replays the replicas' order on a separate application
+//     in one pass, and [Windows] checks against an independent model with porcupine.
 //
-// [NewProofs] is a separate observer of the invariant evidence, for message types that declare protocols.Evidence.
+// [NewProofs] returns a separate observer, which checks that correct replicas act only on the messages that
+// protocols.Evidence requires. [Gossip] checks accountable gossip.
 //
 // An [Anarchy] checks no invariant. It reports when the faults of a run exceeded the XFT model, and thus whether the
 // Checker's verdicts count against the protocol.
@@ -40,17 +40,21 @@
 // a replica's order counts up to the index that it reported as final. The first correct replica to get to an index
 // fixes the agreed order there.
 //
-// A replica's index advances by one. It may jump to an index by EventTransfer, but not beyond what a correct replica
-// has executed; and it may begin again at 1, as when a replica restarts and replays its log. If the host reports
+// A replica's index advances by one. It may jump to an index by EventTransfer, but not beyond the agreed order.
+// It may also return to 1, as when a replica restarts and replays its log. If the host reports
 // restarts (Config.Restarts and [Checker.Restarted]), returning to 1 without a restart is an error.
 //
 // # Memory
 //
-// Memory is bounded, whatever the length of the run: the agreed order is kept for the last Window requests and as a
-// chain of hashes every 1,024 before that, against which a straggler is still checked; decided slots are kept for the
-// last Window of each instance; of each node its last 256 promises at least, of all together about 262,144 for clusters
-// of up to 1,024; roots for the last 4,096 checkpoints; of a client only the outstanding requests, and the intervals of
-// timestamps that were executed.
+// To bound its memory in long runs, the Checker keeps only:
+//
+//   - the last Config.Window requests of the agreed order, and one chain hash per 1,024 earlier requests, against which
+//     a lagging replica is still checked;
+//   - the last Config.Window decided slots of each instance;
+//   - for the equivocation check, at least the last 256 messages of each node, and about 262,144 in total for clusters
+//     of up to 1,024 nodes;
+//   - the state roots of the last 4,096 checkpoints;
+//   - each client's outstanding requests, and the ranges of its executed timestamps.
 //
 // Except for porcupine, the checks run inside the simulation. They do not affect it, unless the host stops at the first
 // violation.

@@ -8,61 +8,64 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// promises checks that no correct node contradicts what it said, also across its
-// lives: of the message types that declare MessageType.Once it says one thing about
-// each subject. Whether another node was deceived does not matter: a contradiction that
-// is harmless in this run may do harm in another one.
-type promises struct {
-	found    *findings
-	keep     int
-	nodes    map[protocols.NodeID]*said
-	excludes map[protocols.Tag][]*protocols.MessageType
+// equivocationChecker checks that no correct node equivocates, even across restarts. For each message type that
+// declares MessageType.Once, a node may send only one content per subject (instance, view, slot and phase). It is
+// irrelevant whether another node was misled, because an equivocation that is harmless in this run may be harmful in
+// another.
+type equivocationChecker struct {
+	findings       *findings
+	generationSize int
+	nodes          map[protocols.NodeID]*sentMessages
+	excludes       map[protocols.Tag][]*protocols.MessageType
 }
 
-// said is what one node has promised: subjects and contents as 64-bit hashes, in two
-// generations, of which the older one is forgotten as a whole when the younger one is
-// full.
-type said struct{ young, old map[uint64]uint64 }
+// sentMessages maps the subjects of one node's messages to their contents, both as 64-bit hashes. It has two
+// generations: when current is full, it replaces previous.
+type sentMessages struct{ current, previous map[uint64]uint64 }
 
-// Bounds: a node's last leastPromises promises are remembered at least, and of all
-// nodes together about allPromises at most (16 MB).
+// Bounds on the size of a generation of sentMessages. Within the per-node limits, all nodes together keep about
+// maxSubjectsTotal subjects per generation (16 MB).
 const (
-	leastPromises = 1 << 8
-	mostPromises  = 1 << 14
-	allPromises   = 1 << 18
+	minSubjectsPerNode = 1 << 8
+	maxSubjectsPerNode = 1 << 14
+	maxSubjectsTotal   = 1 << 18
 )
 
-func newPromises(n int, f *findings) *promises {
-	keep := max(leastPromises, min(mostPromises, allPromises/max(n, 1)))
-	return &promises{found: f, keep: keep, nodes: make(map[protocols.NodeID]*said)}
+func newEquivocationChecker(n int, f *findings) *equivocationChecker {
+	keep := max(minSubjectsPerNode, min(maxSubjectsPerNode, maxSubjectsTotal/max(n, 1)))
+	return &equivocationChecker{findings: f, generationSize: keep, nodes: make(map[protocols.NodeID]*sentMessages)}
 }
 
-func (p *promises) sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
+func (p *equivocationChecker) onSent(
+	at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage,
+) {
 	if mt.Once == nil {
 		return
 	}
-	about := mt.Once(m)
-	if about == (protocols.Round{}) {
-		return // no promise
+	round := mt.Once(m)
+	if round == (protocols.Round{}) {
+		return // this message does not bind its sender
 	}
-	p.found.saw(Promise)
-	what := newContent(uint64(mt.Tag))
+	p.findings.markChecked(Promise)
+	body := newContentHash(uint64(mt.Tag))
 	if mt.Trace != nil {
-		mt.Trace(m, &what)
-	} else if body, err := m.MarshalMsg(nil); err == nil {
-		for _, b := range body {
-			what.U64(uint64(b))
+		mt.Trace(m, &body)
+	} else if encoded, err := m.MarshalMsg(nil); err == nil {
+		for _, b := range encoded {
+			body.U64(uint64(b))
 		}
 	}
-	if !p.consistent(node, subject(uint64(mt.Tag), path, about), what.h) {
-		p.found.violate(Promise, at, node, "contradicts itself: a second, different %s%s about view %d, slot %d", mt.Name, of(path), about.View, about.Seq)
+	if !p.consistent(node, subjectHash(uint64(mt.Tag), path, round), body.h) {
+		p.findings.violate(Promise, at, node, "contradicts itself: a second, different %s%s about view %d, slot %d",
+			mt.Name, pathSuffix(path), round.View, round.Seq)
 	}
 	// Two types that exclude each other share one more subject, whose content is the type.
-	about.Phase = 0
+	round.Phase = 0
 	for _, other := range p.excludes[mt.Tag] {
 		pair := 1<<32 | uint64(min(mt.Tag, other.Tag))<<16 | uint64(max(mt.Tag, other.Tag))
-		if !p.consistent(node, subject(pair, path, about), uint64(mt.Tag)) {
-			p.found.violate(Promise, at, node, "contradicts itself: %s after %s%s about view %d, slot %d", mt.Name, other.Name, of(path), about.View, about.Seq)
+		if !p.consistent(node, subjectHash(pair, path, round), uint64(mt.Tag)) {
+			p.findings.violate(Promise, at, node, "contradicts itself: %s after %s%s about view %d, slot %d",
+				mt.Name, other.Name, pathSuffix(path), round.View, round.Seq)
 		}
 	}
 }
@@ -78,56 +81,56 @@ func exclusions(table *protocols.MessageTable) map[protocols.Tag][]*protocols.Me
 	return all
 }
 
-// of names an inner instance in a violation.
-func of(path string) string {
+// pathSuffix returns the text that names a nested instance in a violation.
+func pathSuffix(path string) string {
 	if path == "" {
 		return ""
 	}
 	return " of " + path
 }
 
-func subject(kind uint64, path string, about protocols.Round) uint64 {
-	k := newContent(kind)
+func subjectHash(kind uint64, path string, round protocols.Round) uint64 {
+	k := newContentHash(kind)
 	for i := range len(path) {
 		k.U64(uint64(path[i]))
 	}
-	k.U64(about.View)
-	k.U64(about.Seq)
-	k.U64(uint64(about.Phase))
+	k.U64(round.View)
+	k.U64(round.Seq)
+	k.U64(uint64(round.Phase))
 	return k.h
 }
 
-// consistent records a promise, and reports whether it equals the node's first one about the subject.
-func (p *promises) consistent(node protocols.NodeID, subject, what uint64) bool {
+// consistent records a message, and reports whether its content equals the node's first message on the subject.
+func (p *equivocationChecker) consistent(node protocols.NodeID, subject, content uint64) bool {
 	s := p.nodes[node]
 	if s == nil {
-		s = &said{young: make(map[uint64]uint64)}
+		s = &sentMessages{current: make(map[uint64]uint64)}
 		p.nodes[node] = s
 	}
-	before, known := s.young[subject]
+	before, known := s.current[subject]
 	if !known {
-		before, known = s.old[subject]
-		if len(s.young) >= p.keep {
-			s.young, s.old = make(map[uint64]uint64, p.keep), s.young
+		before, known = s.previous[subject]
+		if len(s.current) >= p.generationSize {
+			s.current, s.previous = make(map[uint64]uint64, p.generationSize), s.current
 		}
 		if !known {
-			before = what
+			before = content
 		}
-		s.young[subject] = before
+		s.current[subject] = before
 	}
-	return before == what
+	return before == content
 }
 
-// content is a protocols.TraceHash that digests enter as they are.
-type content struct{ h uint64 }
+// contentHash is a protocols.TraceHash that hashes digests by value.
+type contentHash struct{ h uint64 }
 
-func newContent(seed uint64) content { return content{mix(seed + 1)} }
+func newContentHash(seed uint64) contentHash { return contentHash{mix(seed + 1)} }
 
 // U64 implements protocols.TraceHash.
-func (c *content) U64(v uint64) { c.h = mix(c.h ^ v) }
+func (c *contentHash) U64(v uint64) { c.h = mix(c.h ^ v) }
 
 // Digest implements protocols.TraceHash.
-func (c *content) Digest(d protocols.Digest) {
+func (c *contentHash) Digest(d protocols.Digest) {
 	for i := 0; i < protocols.DigestSize; i += 8 {
 		c.h = mix(c.h ^ binary.LittleEndian.Uint64(d[i:]))
 	}

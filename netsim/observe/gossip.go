@@ -11,75 +11,74 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Invariants of an accountable gossip.
+// Invariants of accountable gossip.
 const (
-	// Innocence: no correct node is ever convicted of cheating, nor of silence if it was there and had
-	// monitors that could hear it.
+	// Innocence requires that no correct node is convicted of cheating, and that none is convicted of an omission while
+	// it and most of its monitors are fault-free.
 	Innocence = "innocence"
-	// Accountability: a node that deviates is convicted, at most two rounds after.
+	// Accountability requires that a node that deviates is convicted within two rounds.
 	Accountability = "accountability"
-	// Content: what is delivered is what the source made, once, as long as it is of use.
+	// Content requires that each delivered update matches the source's, is delivered once, and has not expired.
 	Content = "content"
-	// Delivery: without troubles nearly all members get all content.
+	// Delivery requires that, without faults, nearly all members receive all updates.
 	Delivery = "delivery"
-	// Membership: all nodes know the same epochs, no node is excluded without a cause, cheaters stay
-	// out, and nodes that were away come back.
+	// Membership requires that all nodes agree on the epochs, no node is excluded without cause, cheaters stay
+	// excluded, and nodes that were unreachable are readmitted.
 	Membership = "membership"
 )
 
-// GossipConfig says what a Gossip judges, in numbers and ids alone.
+// GossipConfig configures a Gossip. It uses only numbers and IDs, and no types of the gossip protocol.
 type GossipConfig struct {
-	// Start is when round 0 begins, Round how long a round is.
+	// Start is when round 0 begins, and Round is the length of a round.
 	Start protocols.Time
 	Round time.Duration
-	// Successors that each member serves in Window rounds, Monitors who watch over it, and Expiry,
-	// the rounds for which content is of use.
+	// Each member forwards an update to Successors members per round, for Window rounds, and has Monitors monitors. An
+	// update expires after Expiry rounds.
 	Successors, Monitors, Window, Expiry int
-	// Members of the first epoch, and the seed of all.
+	// Members are the members of the first epoch. Seed is the public seed of all epochs.
 	Members []protocols.NodeID
 	Seed    protocols.Digest
-	// Make returns the content of a round.
+	// Make returns the updates that the source creates in a round.
 	Make func(round uint64) [][]byte
-	// Liar reports whether a node deviates, and Shows whether that must be found out.
+	// Liar reports whether a node deviates from the protocol, and Shows whether its deviation must be detected.
 	Liar, Shows func(protocols.NodeID) bool
-	// Troubles are what happens to members, Calm when the last of them is over that ends.
+	// Troubles are the injected faults. Calm is when the last temporary fault ends.
 	Troubles []Trouble
 	Calm     protocols.Time
-	// Epochs returns those that were announced, the first one included; State what a member knows in
-	// the end.
+	// Epochs returns all announced epochs, including the first. State returns a member's state at the end of the run.
 	Epochs func() []GossipEpoch
 	State  func(protocols.NodeID) GossipState
 }
 
-// Trouble keeps a node from doing its part for a while, or for good if To is 0.
+// Trouble is a benign fault of a node between the times From and To. It is permanent if To is 0.
 type Trouble struct {
 	Node     protocols.NodeID
 	From, To protocols.Time
-	// Cut says that its links are broken, and nothing else is wrong with it. Nobody may take that for more than
-	// silence, so it has to be a member again afterwards.
+	// Cut is set if the fault is only a partition. The node may be convicted only as unresponsive, and must be
+	// readmitted afterwards.
 	Cut bool
 }
 
-// GossipEpoch is a membership from a round on.
+// GossipEpoch is the membership that applies from round First on.
 type GossipEpoch struct {
 	Number, First uint64
 	Members       []protocols.NodeID
 }
 
-// GossipState is the latest epoch that a member knows, and whether it stands aside.
+// GossipState is a member's latest epoch, and whether the member has suspended its participation (Away).
 type GossipState struct {
 	Epoch GossipEpoch
 	Away  bool
 }
 
-// Gossip is the observer of members. It never judges those who lie.
+// Gossip is an observer that checks the invariants of accountable gossip. It ignores events from Byzantine members.
 type Gossip struct {
-	cfg       GossipConfig
-	found     *findings
-	convicted map[protocols.NodeID][]conviction
-	had       map[delivery]bool
-	got       map[uint64]int // deliveries to those who count, by the round of creation
-	counted   map[protocols.NodeID]bool
+	cfg            GossipConfig
+	findings       *findings
+	convicted      map[protocols.NodeID][]conviction
+	delivered      map[delivery]bool
+	deliveryCounts map[uint64]int // deliveries to fault-free members, keyed by the update's round
+	faultFree      map[protocols.NodeID]bool
 }
 
 type conviction struct {
@@ -97,31 +96,32 @@ type delivery struct {
 // NewGossip returns an observer.
 func NewGossip(cfg GossipConfig) *Gossip {
 	g := &Gossip{
-		cfg: cfg, found: newFindings(), convicted: make(map[protocols.NodeID][]conviction), had: make(map[delivery]bool),
-		got: make(map[uint64]int), counted: make(map[protocols.NodeID]bool),
+		cfg: cfg, findings: newFindings(), convicted: make(map[protocols.NodeID][]conviction),
+		delivered:      make(map[delivery]bool),
+		deliveryCounts: make(map[uint64]int), faultFree: make(map[protocols.NodeID]bool),
 	}
 	for _, id := range cfg.Members {
-		g.counted[id] = !cfg.Liar(id) && !g.troubled(id, 0, math.MaxInt64)
+		g.faultFree[id] = !cfg.Liar(id) && !g.hadFault(id, 0, math.MaxInt64)
 	}
 	return g
 }
 
-// begins is when a round does.
-func (g *Gossip) begins(round uint64) protocols.Time {
+// roundStart returns the time at which a round begins.
+func (g *Gossip) roundStart(round uint64) protocols.Time {
 	return g.cfg.Start.Add(time.Duration(round) * g.cfg.Round)
 }
 
-// troubled reports whether something befell a node between two times.
-func (g *Gossip) troubled(id protocols.NodeID, from, to protocols.Time) bool {
+// hadFault reports whether a node had a benign fault between two times.
+func (g *Gossip) hadFault(id protocols.NodeID, from, to protocols.Time) bool {
 	return slices.ContainsFunc(g.cfg.Troubles, func(x Trouble) bool {
 		return x.Node == id && x.From <= to && (x.To == 0 || x.To >= from)
 	})
 }
 
-// recovery is how many rounds after its trouble a node may still be out: its monitors look
-// back on that time, it is evicted, stays out while monitors may still ask about it, asks to come back, and
-// learns of the epoch that lets it in.
-const recovery = 14
+// recoveryRounds is how long a node may remain excluded after its fault has ended. In that time its monitors audit the
+// faulty period and evict it; it then waits until they can no longer query that period, asks to rejoin, and receives
+// the epoch that readmits it.
+const recoveryRounds = 14
 
 // Observe implements protocols.Observer.
 func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
@@ -129,32 +129,36 @@ func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 	if ev.Kind != protocols.EventSuspect || !slices.Contains(g.cfg.Members, ev.Peer) || g.cfg.Liar(node) {
 		return
 	}
-	known := slices.ContainsFunc(g.convicted[ev.Peer], func(c conviction) bool { return c.kind == ev.Note && c.round == ev.Seq })
+	known := slices.ContainsFunc(g.convicted[ev.Peer], func(c conviction) bool {
+		return c.kind == ev.Note && c.round == ev.Seq
+	})
 	if known {
 		return
 	}
-	g.found.saw(Innocence)
+	g.findings.markChecked(Innocence)
 	c := conviction{ev.Note, ev.Seq, at}
 	g.convicted[ev.Peer] = append(g.convicted[ev.Peer], c)
 	if g.cfg.Liar(ev.Peer) {
 		return
 	}
 	switch {
-	case !silence(c.kind):
-		g.found.violate(Innocence, at, ev.Peer, "the member is correct, but %d convicts it of %s in round %d", node, c.kind, c.round)
-	case !g.excused(ev.Peer, c.round):
-		g.found.violate(Innocence, at, ev.Peer, "the member was reachable, but %d convicts it of %s in round %d", node, c.kind, c.round)
+	case !isOmission(c.kind):
+		g.findings.violate(Innocence, at, ev.Peer, "the member is correct, but %d convicts it of %s in round %d",
+			node, c.kind, c.round)
+	case !g.mayAppearSilent(ev.Peer, c.round):
+		g.findings.violate(Innocence, at, ev.Peer, "the member was reachable, but %d convicts it of %s in round %d",
+			node, c.kind, c.round)
 	}
 }
 
-// silence reports whether a conviction is about something that was not done or did not arrive.
-func silence(kind string) bool { return kind == "refusal" || kind == "unresponsive" }
+// isOmission reports whether a kind of conviction is for a message that was not sent or did not arrive.
+func isOmission(kind string) bool { return kind == "refusal" || kind == "unresponsive" }
 
-// excused reports whether a correct node may look silent in a round: it had trouble of its own, or
-// most of its monitors lied or had some.
-func (g *Gossip) excused(id protocols.NodeID, round uint64) bool {
-	from, to := g.begins(round).Add(-recovery*g.cfg.Round), g.begins(round+4)
-	if g.troubled(id, from, to) {
+// mayAppearSilent reports whether a correct node may be convicted of an omission in a round, because the node or at
+// least half of its monitors were faulty.
+func (g *Gossip) mayAppearSilent(id protocols.NodeID, round uint64) bool {
+	from, to := g.roundStart(round).Add(-recoveryRounds*g.cfg.Round), g.roundStart(round+4)
+	if g.hadFault(id, from, to) {
 		return true
 	}
 	members := g.cfg.Members
@@ -165,130 +169,139 @@ func (g *Gossip) excused(id protocols.NodeID, round uint64) bool {
 	}
 	lost := 0
 	for _, m := range monitors(g.cfg.Seed, members, g.cfg.Monitors, id) {
-		if g.cfg.Liar(m) || g.troubled(m, from, to) {
+		if g.cfg.Liar(m) || g.hadFault(m, from, to) {
 			lost++
 		}
 	}
 	return 2*lost >= g.cfg.Monitors
 }
 
-// Delivered is told of each update that a member receives.
+// Delivered checks an update that was delivered to a member. The host calls it for every delivery.
 func (g *Gossip) Delivered(at protocols.Time, node protocols.NodeID, created uint64, index uint32, payload []byte) {
 	if g.cfg.Liar(node) {
 		return
 	}
-	g.found.saw(Content)
+	g.findings.markChecked(Content)
 	d := delivery{node, created, index}
 	made := g.cfg.Make(created)
 	switch {
 	case int(index) >= len(made) || !bytes.Equal(made[index], payload):
-		g.found.violate(Content, at, node, "update %d of round %d differs from the source's update", index, created)
-	case at > g.begins(created+uint64(g.cfg.Expiry)+3):
-		g.found.violate(Content, at, node, "update %d of round %d comes %s after it was made", index, created, at.Sub(g.begins(created)))
-	case g.had[d]:
-		g.found.violate(Content, at, node, "update %d of round %d is delivered a second time", index, created)
+		g.findings.violate(Content, at, node, "update %d of round %d differs from the source's update", index, created)
+	case at > g.roundStart(created+uint64(g.cfg.Expiry)+3):
+		g.findings.violate(Content, at, node, "update %d of round %d comes %s after it was made",
+			index, created, at.Sub(g.roundStart(created)))
+	case g.delivered[d]:
+		g.findings.violate(Content, at, node, "update %d of round %d is delivered a second time", index, created)
 	}
-	g.had[d] = true
-	if g.counted[node] {
-		g.got[created]++
+	g.delivered[d] = true
+	if g.faultFree[node] {
+		g.deliveryCounts[created]++
 	}
 }
 
-// Restarted tells that a member begins a new life, which remembers nothing.
+// Restarted records that a member has restarted and lost its state, so that updates may be delivered to it again.
 func (g *Gossip) Restarted(node protocols.NodeID) {
-	for d := range g.had {
+	for d := range g.delivered {
 		if d.node == node {
-			delete(g.had, d)
+			delete(g.delivered, d)
 		}
 	}
 }
 
-// Stopped gives the host a reason to stop.
+// Stopped returns the first violation as a reason to stop the run, or "" if there is none.
 func (g *Gossip) Stopped() string {
-	if len(g.found.list) == 0 {
+	if len(g.findings.violations) == 0 {
 		return ""
 	}
-	return g.found.list[0].Invariant + ": " + g.found.list[0].Detail
+	return g.findings.violations[0].Invariant + ": " + g.findings.violations[0].Detail
 }
 
 // Finish implements protocols.Observer.
 func (g *Gossip) Finish(at protocols.Time) []protocols.Violation {
-	if len(g.found.list) == 0 {
-		g.accountable(at)
-		g.membership(at)
-		g.delivery(at)
+	if len(g.findings.violations) == 0 {
+		g.checkAccountability(at)
+		g.checkMembership(at)
+		g.checkDelivery(at)
 	}
-	return append([]protocols.Violation(nil), g.found.list...)
+	return append([]protocols.Violation(nil), g.findings.violations...)
 }
 
-// accountable looks for liars that got away, or were found too late.
-func (g *Gossip) accountable(at protocols.Time) {
-	if at < g.begins(uint64(g.cfg.Expiry)+recovery) {
-		return // a node that had nothing to forward yet has kept nothing back
+// checkAccountability reports deviating members that were convicted late or never.
+func (g *Gossip) checkAccountability(at protocols.Time) {
+	if at < g.roundStart(uint64(g.cfg.Expiry)+recoveryRounds) {
+		return // the run is too short: a node may not have had an update to withhold
 	}
 	for _, id := range g.cfg.Members {
-		if !g.cfg.Liar(id) || !g.cfg.Shows(id) || g.troubled(id, 0, at) || g.unwatched(id) {
+		if !g.cfg.Liar(id) || !g.cfg.Shows(id) || g.hadFault(id, 0, at) || g.unmonitored(id) {
 			continue
 		}
 		list := g.convicted[id]
 		if len(list) == 0 {
-			g.found.violate(Accountability, at, id, "the member deviates and is never convicted")
+			g.findings.violate(Accountability, at, id, "the member deviates and is never convicted")
 			continue
 		}
-		if first := list[0]; first.at > g.begins(first.round+3).Add(g.cfg.Round/10) {
-			g.found.violate(Accountability, first.at, id, "its offence in round %d is proved in the round that began at %s", first.round, time.Duration(g.begins(uint64(first.at.Sub(g.cfg.Start)/g.cfg.Round))))
+		if first := list[0]; first.at > g.roundStart(first.round+3).Add(g.cfg.Round/10) {
+			g.findings.violate(Accountability, first.at, id,
+				"its offence in round %d is proved in the round that began at %s", first.round,
+				time.Duration(g.roundStart(uint64(first.at.Sub(g.cfg.Start)/g.cfg.Round))))
 		}
 	}
 }
 
-// unwatched reports whether most monitors of a node lied or had trouble at some time.
-func (g *Gossip) unwatched(id protocols.NodeID) bool {
+// unmonitored reports whether at least half of a node's monitors were Byzantine or had a fault at some time.
+func (g *Gossip) unmonitored(id protocols.NodeID) bool {
 	lost := 0
 	for _, m := range monitors(g.cfg.Seed, g.cfg.Members, g.cfg.Monitors, id) {
-		if g.cfg.Liar(m) || g.troubled(m, 0, math.MaxInt64) {
+		if g.cfg.Liar(m) || g.hadFault(m, 0, math.MaxInt64) {
 			lost++
 		}
 	}
 	return 2*lost >= g.cfg.Monitors
 }
 
-// membership judges the epochs.
-func (g *Gossip) membership(at protocols.Time) {
+// checkMembership checks the sequence of epochs and the members' final states.
+func (g *Gossip) checkMembership(at protocols.Time) {
 	epochs := g.cfg.Epochs()
 	for i := 1; i < len(epochs); i++ {
 		a, b := &epochs[i-1], &epochs[i]
 		if b.Number != a.Number+1 || b.First < a.First {
-			g.found.violate(Membership, at, protocols.Nobody, "epoch %d from round %d on follows epoch %d from round %d on", b.Number, b.First, a.Number, a.First)
+			g.findings.violate(Membership, at, protocols.Nobody,
+				"epoch %d from round %d on follows epoch %d from round %d on", b.Number, b.First, a.Number, a.First)
 		}
 		for _, id := range a.Members {
-			if !slices.Contains(b.Members, id) && len(g.convicted[id]) == 0 && !g.troubled(id, 0, g.begins(b.First)) {
-				g.found.violate(Membership, at, id, "epoch %d excludes the member without cause", b.Number)
+			if !slices.Contains(b.Members, id) && len(g.convicted[id]) == 0 &&
+				!g.hadFault(id, 0, g.roundStart(b.First)) {
+				g.findings.violate(Membership, at, id, "epoch %d excludes the member without cause", b.Number)
 			}
 		}
 		for _, id := range b.Members {
-			if !slices.Contains(a.Members, id) && g.barred(id, a.First) {
-				g.found.violate(Membership, at, id, "epoch %d readmits a member that was convicted of %s", b.Number, g.convicted[id][0].kind)
+			if !slices.Contains(a.Members, id) && g.banned(id, a.First) {
+				g.findings.violate(Membership, at, id, "epoch %d readmits a member that was convicted of %s",
+					b.Number, g.convicted[id][0].kind)
 			}
 		}
 	}
 	last := epochs[len(epochs)-1]
 	for _, id := range g.cfg.Members {
-		quiet := !g.troubled(id, at.Add(-recovery*g.cfg.Round), at)
-		if g.cfg.Liar(id) || !quiet || g.barred(id, math.MaxInt64) && !g.onlyCut(id) {
+		quiet := !g.hadFault(id, at.Add(-recoveryRounds*g.cfg.Round), at)
+		if g.cfg.Liar(id) || !quiet || g.banned(id, math.MaxInt64) && !g.onlyPartitioned(id) {
 			continue
 		}
 		s := g.cfg.State(id)
 		switch {
 		case !slices.Contains(last.Members, id):
-			g.found.violate(Membership, at, id, "the node has been fault-free for %d rounds but is not a member", recovery)
+			g.findings.violate(Membership, at, id, "the node has been fault-free for %d rounds but is not a member",
+				recoveryRounds)
 		case s.Away || s.Epoch.Number != last.Number || !slices.Equal(s.Epoch.Members, last.Members):
-			g.found.violate(Membership, at, id, "the member is in epoch %d (standing aside: %v); the current epoch is %d", s.Epoch.Number, s.Away, last.Number)
+			g.findings.violate(Membership, at, id,
+				"the member is in epoch %d (standing aside: %v); the current epoch is %d", s.Epoch.Number, s.Away,
+				last.Number)
 		}
 	}
 }
 
-// onlyCut reports whether broken links were all that befell a node.
-func (g *Gossip) onlyCut(id protocols.NodeID) bool {
+// onlyPartitioned reports whether a node had faults and all of them were partitions.
+func (g *Gossip) onlyPartitioned(id protocols.NodeID) bool {
 	cut := false
 	for _, x := range g.cfg.Troubles {
 		if x.Node == id {
@@ -301,39 +314,43 @@ func (g *Gossip) onlyCut(id protocols.NodeID) bool {
 	return cut
 }
 
-// barred reports whether a node was convicted of more than having been away before a round.
-func (g *Gossip) barred(id protocols.NodeID, before uint64) bool {
-	return slices.ContainsFunc(g.convicted[id], func(c conviction) bool { return c.kind != "unresponsive" && c.round < before })
+// banned reports whether a node was convicted, before the given round, of an offence other than being unresponsive.
+func (g *Gossip) banned(id protocols.NodeID, before uint64) bool {
+	return slices.ContainsFunc(g.convicted[id], func(c conviction) bool {
+		return c.kind != "unresponsive" && c.round < before
+	})
 }
 
-// epidemic is the share s of the members, in per mille, that an epidemic reaches in which each infects
-// so many others: s = 1 - e^(-fWs). From the last one on it is nearly all.
-var epidemic = [...]int{0, 0, 797, 940, 980, 993, 997}
+// epidemicCoverage gives, for each fan-out k, the share s of members that an epidemic reaches, in per mille. It solves
+// s = 1 - e^(-ks). Larger fan-outs use the last element.
+var epidemicCoverage = [...]int{0, 0, 797, 940, 980, 993, 997}
 
-// spread is by how many per mille what reaches a few members may fall short of that.
-const spread = 150
+// coverageTolerance is how far, in per mille, the coverage of a small group may fall below epidemicCoverage.
+const coverageTolerance = 150
 
-// delivery compares what spread in the calm with an epidemic.
-func (g *Gossip) delivery(at protocols.Time) {
-	expected := epidemic[min(g.cfg.Successors*g.cfg.Window, len(epidemic)-1)]
+// checkDelivery compares the coverage of the updates created after GST with epidemicCoverage.
+func (g *Gossip) checkDelivery(at protocols.Time) {
+	expected := epidemicCoverage[min(g.cfg.Successors*g.cfg.Window, len(epidemicCoverage)-1)]
 	members := 0
 	for _, id := range g.cfg.Members {
-		if g.counted[id] {
+		if g.faultFree[id] {
 			members++
 		}
 	}
 	got, due := 0, 0
-	for round := uint64(0); g.begins(round+uint64(g.cfg.Expiry)+1) <= at; round++ {
-		if g.begins(round) >= g.cfg.Calm.Add(recovery*g.cfg.Round) {
-			got += g.got[round]
+	for round := uint64(0); g.roundStart(round+uint64(g.cfg.Expiry)+1) <= at; round++ {
+		if g.roundStart(round) >= g.cfg.Calm.Add(recoveryRounds*g.cfg.Round) {
+			got += g.deliveryCounts[round]
 			due += members * len(g.cfg.Make(round))
 		}
 	}
 	if due == 0 {
 		return
 	}
-	g.found.saw(Delivery)
-	if share := 1000 * got / due; share < expected-spread {
-		g.found.violate(Delivery, at, protocols.Nobody, "%d per mille of the updates created after GST reached the fault-free members; %d are expected", share, expected)
+	g.findings.markChecked(Delivery)
+	if share := 1000 * got / due; share < expected-coverageTolerance {
+		g.findings.violate(Delivery, at, protocols.Nobody,
+			"%d per mille of the updates created after GST reached the fault-free members; %d are expected", share,
+			expected)
 	}
 }

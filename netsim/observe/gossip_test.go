@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// village is a gossip of ten members, with ids from 100 on, in which nothing happens that a test
-// does not say. Rounds last a second, and 60 of them are judged.
-func village(change func(*GossipConfig)) *Gossip {
+// newTestGossip returns an observer of ten members with IDs from 100, which gets only the events that the test
+// supplies. Rounds last one second, and the tests check 60 rounds.
+func newTestGossip(change func(*GossipConfig)) *Gossip {
 	c := GossipConfig{
 		Start: 0, Round: time.Second, Successors: 3, Monitors: 3, Window: 2, Expiry: 5,
 		Make:  func(round uint64) [][]byte { return [][]byte{{byte(round)}} },
@@ -29,26 +29,26 @@ func village(change func(*GossipConfig)) *Gossip {
 	return NewGossip(c)
 }
 
-// spread lets everybody get everything but what is left out.
-func (g *Gossip) everybody(without func(node protocols.NodeID, round uint64) bool) {
+// deliverAll delivers every update to every member, except where skip returns true.
+func (g *Gossip) deliverAll(skip func(node protocols.NodeID, round uint64) bool) {
 	for round := range uint64(59) {
 		for _, id := range g.cfg.Members {
-			if !without(id, round) {
-				g.Delivered(g.begins(round+2), id, round, 0, []byte{byte(round)})
+			if !skip(id, round) {
+				g.Delivered(g.roundStart(round+2), id, round, 0, []byte{byte(round)})
 			}
 		}
 	}
 }
 
-func nobody(protocols.NodeID, uint64) bool { return false }
+func skipNone(protocols.NodeID, uint64) bool { return false }
 
 const second = protocols.Time(time.Second)
 
-func TestGossipIsJudged(t *testing.T) {
+func TestGossipInvariants(t *testing.T) {
 	suspect := func(g *Gossip, by, of protocols.NodeID, round uint64, kind string, at protocols.Time) {
 		g.Observe(at, by, &protocols.Event{Kind: protocols.EventSuspect, Peer: of, Seq: round, Note: kind})
 	}
-	liar := func(id protocols.NodeID) func(*GossipConfig) {
+	cheater := func(id protocols.NodeID) func(*GossipConfig) {
 		return func(c *GossipConfig) { c.Liar = func(x protocols.NodeID) bool { return x == id } }
 	}
 	without := func(ids ...protocols.NodeID) []protocols.NodeID {
@@ -60,7 +60,7 @@ func TestGossipIsJudged(t *testing.T) {
 		}
 		return out
 	}
-	// epochs follow each other, and everybody knows the last one.
+	// epochs configures a sequence of epochs, with every member in the last epoch.
 	epochs := func(list ...GossipEpoch) func(*GossipConfig) {
 		return func(c *GossipConfig) {
 			c.Epochs = func() []GossipEpoch { return append([]GossipEpoch{{Members: c.Members}}, list...) }
@@ -70,43 +70,44 @@ func TestGossipIsJudged(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*GossipConfig)
 		play   func(g *Gossip)
-		want   string // invariant, "" if all is well
+		want   string // the violated invariant, or ""
 	}{
 		"all is well": {func(*GossipConfig) {}, func(*Gossip) {}, ""},
 		"a correct member is convicted": {func(*GossipConfig) {}, func(g *Gossip) {
 			suspect(g, 101, 102, 7, "unbalanced", 9*second)
 		}, Innocence},
-		"one that was there is taken for dead": {func(*GossipConfig) {}, func(g *Gossip) {
+		"a reachable member is convicted as unresponsive": {func(*GossipConfig) {}, func(g *Gossip) {
 			suspect(g, 101, 102, 7, "unresponsive", 10*second)
 		}, Innocence},
-		"the word of a liar is worth nothing": {func(c *GossipConfig) {
-			liar(101)(c)
+		"a conviction by a Byzantine member is ignored": {func(c *GossipConfig) {
+			cheater(101)(c)
 			c.Shows = func(protocols.NodeID) bool { return false }
 		}, func(g *Gossip) { suspect(g, 101, 102, 7, "unbalanced", 9*second) }, ""},
-		"one that was away is taken for dead": {func(c *GossipConfig) {
+		"an unreachable member is convicted as unresponsive": {func(c *GossipConfig) {
 			c.Troubles = []Trouble{{Node: 102, From: 6 * second, To: 8 * second}}
 		}, func(g *Gossip) { suspect(g, 101, 102, 7, "unresponsive", 10*second) }, ""},
-		"but not for a cheater": {func(c *GossipConfig) {
+		"an unreachable member is convicted of cheating": {func(c *GossipConfig) {
 			c.Troubles = []Trouble{{Node: 102, From: 6 * second, To: 8 * second}}
 		}, func(g *Gossip) { suspect(g, 101, 102, 7, "two-reports", 10*second) }, Innocence},
-		"a liar is found":         {liar(105), func(g *Gossip) { suspect(g, 101, 105, 3, "unbalanced", 5*second) }, ""},
-		"a source finds a liar":   {liar(105), func(g *Gossip) { suspect(g, 7, 105, 3, "bad-ack", 3*second) }, ""},
-		"a liar gets away":        {liar(105), func(*Gossip) {}, Accountability},
-		"a liar is found late":    {liar(105), func(g *Gossip) { suspect(g, 101, 105, 3, "unbalanced", 8*second) }, Accountability},
-		"an update of somebody":   {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(second, 103, 0, 0, []byte("no")) }, Content},
-		"an update too many":      {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(second, 103, 0, 1, []byte{0}) }, Content},
-		"an update that is stale": {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(100*second, 103, 60, 0, []byte{60}) }, Content},
-		"an update twice":         {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(3*second, 103, 1, 0, []byte{1}) }, Content},
-		"again after a restart": {func(*GossipConfig) {}, func(g *Gossip) {
+		"a cheater is convicted":       {cheater(105), func(g *Gossip) { suspect(g, 101, 105, 3, "unbalanced", 5*second) }, ""},
+		"a source convicts a cheater":  {cheater(105), func(g *Gossip) { suspect(g, 7, 105, 3, "bad-ack", 3*second) }, ""},
+		"a cheater is never convicted": {cheater(105), func(*Gossip) {}, Accountability},
+		"a cheater is convicted late":  {cheater(105), func(g *Gossip) { suspect(g, 101, 105, 3, "unbalanced", 8*second) }, Accountability},
+		"a forged update":              {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(second, 103, 0, 0, []byte("no")) }, Content},
+		"an update too many":           {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(second, 103, 0, 1, []byte{0}) }, Content},
+		"an update that is stale":      {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(100*second, 103, 60, 0, []byte{60}) }, Content},
+		"an update twice":              {func(*GossipConfig) {}, func(g *Gossip) { g.Delivered(3*second, 103, 1, 0, []byte{1}) }, Content},
+		"redelivery after a restart": {func(*GossipConfig) {}, func(g *Gossip) {
 			g.Restarted(103)
 			g.Delivered(3*second, 103, 1, 0, []byte{1})
 		}, ""},
-		"excluded for nothing": {epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)}), func(*Gossip) {}, Membership},
-		"comes back": {func(c *GossipConfig) {
+		"exclusion without cause": {epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)}), func(*Gossip) {}, Membership},
+		"readmission after a fault": {func(c *GossipConfig) {
 			c.Troubles = []Trouble{{Node: 104, From: 3 * second, To: 8 * second}}
-			epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)}, GossipEpoch{Number: 2, First: 14, Members: without()})(c)
+			epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)},
+				GossipEpoch{Number: 2, First: 14, Members: without()})(c)
 		}, func(*Gossip) {}, ""},
-		"stays out": {func(c *GossipConfig) {
+		"no readmission after a fault": {func(c *GossipConfig) {
 			c.Troubles = []Trouble{{Node: 104, From: 3 * second, To: 8 * second}}
 			epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)})(c)
 		}, func(*Gossip) {}, Membership},
@@ -118,20 +119,21 @@ func TestGossipIsJudged(t *testing.T) {
 			c.Troubles = []Trouble{{Node: 104, From: 3 * second, To: 8 * second, Cut: true}}
 			epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)})(c)
 		}, func(g *Gossip) { suspect(g, 101, 104, 4, "refusal", 7*second) }, Membership},
-		"a cheater comes back": {func(c *GossipConfig) {
-			liar(104)(c)
-			epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)}, GossipEpoch{Number: 2, First: 14, Members: without()})(c)
+		"a cheater is readmitted": {func(c *GossipConfig) {
+			cheater(104)(c)
+			epochs(GossipEpoch{Number: 1, First: 9, Members: without(104)},
+				GossipEpoch{Number: 2, First: 14, Members: without()})(c)
 		}, func(g *Gossip) { suspect(g, 101, 104, 3, "unbalanced", 5*second) }, Membership},
 		"an epoch is skipped": {epochs(GossipEpoch{Number: 2, First: 9, Members: without()}), func(*Gossip) {}, Membership},
-		"one knows another epoch": {func(c *GossipConfig) {
+		"members disagree on the epoch": {func(c *GossipConfig) {
 			c.State = func(id protocols.NodeID) GossipState {
 				return GossipState{Epoch: GossipEpoch{Members: without(id)}}
 			}
 		}, func(*Gossip) {}, Membership},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := village(c.change)
-			g.everybody(nobody)
+			g := newTestGossip(c.change)
+			g.deliverAll(skipNone)
 			c.play(g)
 			found := g.Finish(60 * second)
 			if c.want == "" {
@@ -143,10 +145,10 @@ func TestGossipIsJudged(t *testing.T) {
 			require.NotEmpty(t, g.Stopped())
 		})
 	}
-	g := village(liar(105))
-	require.Empty(t, g.Finish(3*second), "there was no time to deviate in")
-	g = village(func(*GossipConfig) {})
-	g.everybody(func(_ protocols.NodeID, round uint64) bool { return round%3 == 0 })
+	g := newTestGossip(cheater(105))
+	require.Empty(t, g.Finish(3*second), "the run is too short for a deviation")
+	g = newTestGossip(func(*GossipConfig) {})
+	g.deliverAll(func(_ protocols.NodeID, round uint64) bool { return round%3 == 0 })
 	require.Equal(t, Delivery, g.Finish(60 * second)[0].Invariant)
 }
 

@@ -4,30 +4,30 @@ package observe
 
 import "github.com/edgebft/edgebft/protocols"
 
-// Histories judges the histories of single objects where no order of replicas is known, as on
-// real processes: porcupine alone decides. It is fed in the order of time.
+// Histories checks per-object linearizability when the replicas' order is unavailable, as with real processes. It
+// relies on Windows alone. Calls must be made in chronological order.
 type Histories struct {
-	windows *Windows
-	found   *findings
-	open    map[invocation]*operation
+	windows  *Windows
+	findings *findings
+	open     map[invocation]*operation
 }
 
-// NewHistories returns a judge that uses w.
+// NewHistories returns a checker that uses w.
 func NewHistories(w *Windows) *Histories {
-	h := &Histories{windows: w, found: newFindings(), open: make(map[invocation]*operation)}
-	w.bind(h.found)
+	h := &Histories{windows: w, findings: newFindings(), open: make(map[invocation]*operation)}
+	w.bind(h.findings)
 	return h
 }
 
-// Invoked records that a client was asked for an operation, not later than it was.
+// Invoked records the invocation of an operation. at must not be later than the actual invocation.
 func (h *Histories) Invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
-	h.found.saw(Linearizable)
-	o := &operation{client: client, id: id, op: op, call: at}
+	h.findings.markChecked(Linearizable)
+	o := &operation{client: client, id: id, op: op, invokedAt: at}
 	h.open[invocation{client, id}] = o
-	h.windows.invoked(o)
+	h.windows.onInvoked(o)
 }
 
-// Completed records the result of an operation, not earlier than it was known.
+// Completed records the result of an operation. at must not be earlier than the actual completion.
 func (h *Histories) Completed(at protocols.Time, client protocols.NodeID, id uint64, result []byte) {
 	key := invocation{client, id}
 	o := h.open[key]
@@ -35,15 +35,15 @@ func (h *Histories) Completed(at protocols.Time, client protocols.NodeID, id uin
 		return
 	}
 	delete(h.open, key)
-	o.answered, o.back, o.result = true, at, result
-	h.windows.completed(o)
+	o.answered, o.completedAt, o.result = true, at, result
+	h.windows.onCompleted(o)
 }
 
-// GiveUp says that something was not recorded, so that nothing can be decided any more.
+// GiveUp makes the verdict undecided. Call it if part of the history could not be recorded.
 func (h *Histories) GiveUp(reason string) { h.windows.giveUp(reason) }
 
-// Finish checks what is left and returns the report, in which only Linearizable was looked at.
+// Finish checks the remaining operations and returns a report that covers only Linearizable.
 func (h *Histories) Finish(at protocols.Time) Report {
 	h.windows.finish(at)
-	return h.found.report()
+	return h.findings.report()
 }

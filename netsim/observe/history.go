@@ -10,48 +10,44 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// HistoryConfig says how client histories are judged.
+// HistoryConfig configures a History.
 type HistoryConfig struct {
-	// First is the id of the first client of the Load; the others follow.
+	// First is the ID of the Load's first client. The other clients have consecutive IDs.
 	First protocols.NodeID
 	// NewApplication and Verify replay the agreed order, to compare every reply. A
 	// nil NewApplication leaves replies unchecked, and the property undecided.
 	NewApplication func() protocols.Application
-	// Prepare, if not nil, is shown the application before the request at an index: replicas whose members change tell theirs who these are.
+	// Prepare, if not nil, is called before the request at an index is replayed. It lets the replay pass the current
+	// membership to the application, as replicas do after a reconfiguration.
 	Prepare func(app protocols.Application, index uint64)
 	Verify  protocols.Verify
-	// Hasher, if not nil, is used to tell which operation a client announces. A
-	// host whose clients may crash between being asked and announcing needs it;
-	// otherwise announcements are taken in order.
+	// Hasher, if not nil, is used to match each EventInvoked to an operation by digest; otherwise they are matched in
+	// order. It is needed if a client may crash between an invocation and its EventInvoked.
 	Hasher protocols.Hasher
 	// Windows, if not nil, checks histories against a model as well.
 	Windows *Windows
 }
 
-// History records what correct clients asked for and were told, and checks that
-// it is linearizable, with the agreed order of the replicas as the witness:
+// History records the invocations and results of correct clients, and checks that they are linearizable, using the
+// replicas' agreed order as the witness. Replaying the order on a fresh application must reproduce every reply, and no
+// operation may complete before an operation that precedes it in the order is invoked.
 //
-//   - replaying the order on a fresh application gives every reply;
-//   - no operation was answered before another one was invoked that stands
-//     before it in the order.
-//
-// Both are done as the order grows; what is kept is bounded by the number of open
-// operations. Unanswered operations may stand anywhere after their invocation or
-// be absent. Operations of clients that are not correct are not recorded: once
-// such a request is executed its effect is unknown, replies are compared no more,
-// and unless something else is wrong the property stays undecided.
+// Both checks are incremental, so memory is bounded by the number of open operations. An unanswered operation may
+// appear anywhere after its invocation, or not at all. Operations of faulty clients are not recorded. Once such a
+// request is executed its effect is unknown, so replies are no longer compared, and the verdict is undecided unless a
+// violation is found.
 type History struct {
-	cfg    HistoryConfig
-	found  *findings
-	judge  *Config
-	app    protocols.Application
-	latest protocols.Time // invocation of the operations in the order so far
-	// fresh holds the operations that have no timestamp yet, by client, in order
-	// of invocation; open those that have one.
-	fresh  map[protocols.NodeID][]*operation
-	open   map[protocols.RequestKey]*operation
-	byID   map[invocation]*operation
-	closed bool // replies are not compared any more
+	cfg        HistoryConfig
+	findings   *findings
+	checkerCfg *Config
+	app        protocols.Application
+	latestCall protocols.Time // the latest invocation time of any ordered operation
+	// unstamped holds each client's operations that have no timestamp yet, in order of invocation. An operation moves
+	// to open when it gets its timestamp.
+	unstamped     map[protocols.NodeID][]*operation
+	open          map[protocols.RequestKey]*operation
+	byID          map[invocation]*operation
+	replayStopped bool // replies are no longer compared
 }
 
 type invocation struct {
@@ -61,26 +57,26 @@ type invocation struct {
 
 // operation is one operation of a correct client.
 type operation struct {
-	client     protocols.NodeID
-	id         uint64
-	timestamp  uint64
-	named      bool
-	op         []byte
-	call, back protocols.Time
-	answered   bool
-	result     []byte
-	ordered    bool
-	before     protocols.Time // latest invocation that stands before it in the order
-	want       []byte
-	haveWant   bool
-	index      uint64
+	client                 protocols.NodeID
+	id                     uint64
+	timestamp              uint64
+	hasTimestamp           bool
+	op                     []byte
+	invokedAt, completedAt protocols.Time
+	answered               bool
+	result                 []byte
+	ordered                bool
+	latestPriorCall        protocols.Time // the latest invocation time of the operations ordered before this one
+	expected               []byte
+	hasExpected            bool
+	index                  uint64
 }
 
 // NewHistory returns a History to be put into Config.History. Clients are driven
 // by the Load that History.Load returns, or report through Invoked and Completed.
 func NewHistory(cfg HistoryConfig) *History {
 	h := &History{
-		cfg: cfg, fresh: make(map[protocols.NodeID][]*operation),
+		cfg: cfg, unstamped: make(map[protocols.NodeID][]*operation),
 		open: make(map[protocols.RequestKey]*operation), byID: make(map[invocation]*operation),
 	}
 	if cfg.NewApplication != nil {
@@ -89,10 +85,10 @@ func NewHistory(cfg HistoryConfig) *History {
 	return h
 }
 
-func (h *History) bind(f *findings, judge *Config) {
-	h.found, h.judge = f, judge
+func (h *History) bind(f *findings, checkerCfg *Config) {
+	h.findings, h.checkerCfg = f, checkerCfg
 	if h.app == nil {
-		h.closed = true
+		h.replayStopped = true
 		f.giveUp(Linearizable, "there is no application to replay the order on")
 	}
 	if h.cfg.Windows != nil {
@@ -103,7 +99,7 @@ func (h *History) bind(f *findings, judge *Config) {
 // Load wraps the Load that drives the clients from HistoryConfig.First on.
 func (h *History) Load(inner protocols.Load) protocols.Load { return h.LoadFrom(h.cfg.First, inner) }
 
-// LoadFrom wraps the Load of one process of clients, of which first is the first.
+// LoadFrom wraps the Load of one client process, whose client IDs start at first.
 func (h *History) LoadFrom(first protocols.NodeID, inner protocols.Load) protocols.Load {
 	return clienttap.Load(inner, first, clienttap.Listener{
 		Invoked: h.Invoked,
@@ -114,29 +110,29 @@ func (h *History) LoadFrom(first protocols.NodeID, inner protocols.Load) protoco
 	})
 }
 
-// Invoked records that a client was asked for an operation. Operations of one
-// client are invoked in the order of these calls.
+// Invoked records the invocation of an operation. Each client must invoke its operations in the order of these calls.
 func (h *History) Invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
-	if !h.judge.Correct(client) {
+	if !h.checkerCfg.Correct(client) {
 		return
 	}
-	h.found.saw(Linearizable)
-	o := h.begin(at, client, op)
+	h.findings.markChecked(Linearizable)
+	o := h.addOperation(at, client, op)
 	o.id = id
 	h.byID[invocation{client, id}] = o
 	if h.cfg.Windows != nil {
-		h.cfg.Windows.invoked(o)
+		h.cfg.Windows.onInvoked(o)
 	}
 }
 
-// Beside records an operation that others than the application answer: it stands in the order, and changes nothing that anybody asks for.
+// Beside records an operation that is ordered but not answered by the application. Its result is not checked, and it
+// must not affect the results of other operations.
 func (h *History) Beside(at protocols.Time, client protocols.NodeID, op []byte) {
-	h.begin(at, client, op)
+	h.addOperation(at, client, op)
 }
 
-func (h *History) begin(at protocols.Time, client protocols.NodeID, op []byte) *operation {
-	o := &operation{client: client, op: op, call: at}
-	h.fresh[client] = append(h.fresh[client], o)
+func (h *History) addOperation(at protocols.Time, client protocols.NodeID, op []byte) *operation {
+	o := &operation{client: client, op: op, invokedAt: at}
+	h.unstamped[client] = append(h.unstamped[client], o)
 	return o
 }
 
@@ -148,27 +144,27 @@ func (h *History) Completed(at protocols.Time, client protocols.NodeID, id uint6
 		return
 	}
 	delete(h.byID, key)
-	o.answered, o.back, o.result = true, at, result
+	o.answered, o.completedAt, o.result = true, at, result
 	if h.cfg.Windows != nil {
-		h.cfg.Windows.completed(o)
+		h.cfg.Windows.onCompleted(o)
 	}
-	h.settle(at, o)
+	h.checkIfComplete(at, o)
 }
 
-// Restarted says that a client crashed and is back. Operations that it had not
-// announced never left it.
+// Restarted records that a client has restarted. It drops the operations without an EventInvoked, which were never
+// sent.
 func (h *History) Restarted(client protocols.NodeID) {
-	for _, o := range h.fresh[client] {
+	for _, o := range h.unstamped[client] {
 		delete(h.byID, invocation{client, o.id})
 	}
-	delete(h.fresh, client)
+	delete(h.unstamped, client)
 }
 
-// named learns the timestamp of a client's oldest operation that has none yet.
-func (h *History) named(client protocols.NodeID, ev *protocols.Event) {
-	list := h.fresh[client]
+// assignTimestamp gives the timestamp of an EventInvoked to the client's oldest matching operation.
+func (h *History) assignTimestamp(client protocols.NodeID, ev *protocols.Event) {
+	list := h.unstamped[client]
 	if len(list) == 0 {
-		return // not driven by our Load
+		return // this client's operations are not recorded
 	}
 	k := 0
 	if h.cfg.Hasher != nil {
@@ -177,80 +173,87 @@ func (h *History) named(client protocols.NodeID, ev *protocols.Event) {
 			if r.Digest(h.cfg.Hasher) == ev.Digest {
 				break
 			}
-			k++ // lost with an earlier life of the client
+			k++ // the operation was lost when the client crashed
 		}
 		if k == len(list) {
 			return
 		}
 	}
 	o := list[k]
-	h.fresh[client] = append(list[:0], list[k+1:]...)
-	o.timestamp, o.named = ev.Timestamp, true
+	h.unstamped[client] = append(list[:0], list[k+1:]...)
+	o.timestamp, o.hasTimestamp = ev.Timestamp, true
 	h.open[protocols.RequestKey{Client: client, Timestamp: ev.Timestamp}] = o
 }
 
-// agreed implements orderListener.
-func (h *History) agreed(at protocols.Time, index uint64, client protocols.NodeID, timestamp uint64, _ protocols.Digest) {
+// onAgreed implements orderListener.
+func (h *History) onAgreed(
+	at protocols.Time, index uint64, client protocols.NodeID, timestamp uint64, _ protocols.Digest,
+) {
 	o := h.open[protocols.RequestKey{Client: client, Timestamp: timestamp}]
 	if o == nil {
-		h.foreign()
+		h.onUnknownRequest()
 		return
 	}
-	o.ordered, o.index, o.before = true, index, h.latest
-	h.latest = max(h.latest, o.call)
-	if !h.closed {
+	o.ordered, o.index, o.latestPriorCall = true, index, h.latestCall
+	h.latestCall = max(h.latestCall, o.invokedAt)
+	if !h.replayStopped {
 		if h.cfg.Prepare != nil {
 			h.cfg.Prepare(h.app, index)
 		}
-		o.want = append([]byte(nil), h.app.Apply(o.op, h.cfg.Verify)...)
-		o.haveWant = true
+		o.expected = append([]byte(nil), h.app.Apply(o.op, h.cfg.Verify)...)
+		o.hasExpected = true
 		h.app.Release(h.app.Version())
 	}
-	h.settle(at, o)
+	h.checkIfComplete(at, o)
 }
 
-// foreign implements orderListener.
-func (h *History) foreign() {
-	if !h.closed {
-		h.closed = true
-		h.found.giveUp(Linearizable, "a request was executed whose operation is not known (a client that is not correct, or not recorded)")
+// onUnknownRequest implements orderListener.
+func (h *History) onUnknownRequest() {
+	if !h.replayStopped {
+		h.replayStopped = true
+		h.findings.giveUp(Linearizable,
+			"a request was executed whose operation is not known (a client that is not correct, or not recorded)")
 	}
 	if h.cfg.Windows != nil {
-		h.cfg.Windows.foreign()
+		h.cfg.Windows.onUnknownRequest()
 	}
 }
 
-// settle judges an operation that is both answered and ordered.
-func (h *History) settle(at protocols.Time, o *operation) {
+// checkIfComplete checks an operation once it is both answered and ordered.
+func (h *History) checkIfComplete(at protocols.Time, o *operation) {
 	if !o.answered || !o.ordered {
 		return
 	}
 	delete(h.open, protocols.RequestKey{Client: o.client, Timestamp: o.timestamp})
-	if o.back < o.before {
-		h.found.violate(Linearizable, at, o.client, "operation %s/%d at index %d was answered at %s, before an operation was invoked (at %s) that precedes it in the order",
-			o.client.Name(), o.timestamp, o.index, time.Duration(o.back), time.Duration(o.before))
+	if o.completedAt < o.latestPriorCall {
+		h.findings.violate(Linearizable, at, o.client, "operation %s/%d at index %d was answered at %s, before an operation was invoked (at %s) that precedes it in the order",
+			o.client.Name(), o.timestamp, o.index, time.Duration(o.completedAt), time.Duration(o.latestPriorCall))
 	}
-	if o.haveWant && string(o.want) != string(o.result) {
-		h.found.violate(Linearizable, at, o.client, "operation %s/%d at index %d was answered %x, the order gives %x", o.client.Name(), o.timestamp, o.index, clip(o.result), clip(o.want))
+	if o.hasExpected && string(o.expected) != string(o.result) {
+		h.findings.violate(Linearizable, at, o.client,
+			"operation %s/%d at index %d was answered %x, the order gives %x", o.client.Name(), o.timestamp, o.index,
+			clip(o.result), clip(o.expected))
 	}
 }
 
 func clip(b []byte) []byte { return b[:min(len(b), 32)] }
 
-// root implements orderListener: the replay has a root of its own.
-func (h *History) root(at protocols.Time, node protocols.NodeID, index uint64, root protocols.Digest) {
-	if h.closed || h.app.Version() != index {
+// onRoot implements orderListener. It compares a replica's state root with the root of the replay.
+func (h *History) onRoot(at protocols.Time, node protocols.NodeID, index uint64, root protocols.Digest) {
+	if h.replayStopped || h.app.Version() != index {
 		return
 	}
 	if own := h.app.Root(); own != root {
-		h.found.violate(Root, at, node, "state root at index %d is %s, replaying the order gives %s", index, root, own)
+		h.findings.violate(Root, at, node, "state root at index %d is %s, replaying the order gives %s",
+			index, root, own)
 	}
 }
 
 func (h *History) finish(at protocols.Time) {
-	if h.judge.Finality == protocols.Immediate {
+	if h.checkerCfg.Finality == protocols.Immediate {
 		for _, o := range h.answeredUnordered() {
-			h.found.violate(Linearizable, at, o.client, "operation %s/%d was answered but is not in the order", o.client.Name(), o.timestamp)
+			h.findings.violate(Linearizable, at, o.client, "operation %s/%d was answered but is not in the order",
+				o.client.Name(), o.timestamp)
 		}
 	}
 	if h.cfg.Windows != nil {

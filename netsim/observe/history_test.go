@@ -16,8 +16,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// register is an application of four registers: {'p', key, value} answers the
-// old value, {'g', key} the present one.
+// register is an application with four registers. {'p', key, value} writes and returns the old value, and {'g', key}
+// reads.
 type register struct {
 	values  [4]byte
 	version uint64
@@ -62,15 +62,15 @@ func model() Model {
 	}
 }
 
-// world is a run with histories.
-type world struct {
+// historyFixture is a test run with a History and Windows.
+type historyFixture struct {
 	*run
 	h *History
 	w *Windows
 }
 
-func newWorld(cfg Config, app bool) *world {
-	w := &world{w: NewWindows(model(), 0, 0)}
+func newHistoryFixture(cfg Config, app bool) *historyFixture {
+	w := &historyFixture{w: NewWindows(model(), 0, 0)}
 	hc := HistoryConfig{First: c0, Windows: w.w}
 	if app {
 		hc.NewApplication = func() protocols.Application { return new(register) }
@@ -81,36 +81,36 @@ func newWorld(cfg Config, app bool) *world {
 	return w
 }
 
-func (w *world) ask(at protocols.Time, client protocols.NodeID, ts uint64, op ...byte) {
+func (w *historyFixture) call(at protocols.Time, client protocols.NodeID, ts uint64, op ...byte) {
 	w.at = at
 	w.h.Invoked(at, client, ts, op)
 	w.at-- // same instant
 	w.invoke(client, ts)
 }
 
-func (w *world) answer(at protocols.Time, client protocols.NodeID, ts uint64, result ...byte) {
+func (w *historyFixture) answer(at protocols.Time, client protocols.NodeID, ts uint64, result ...byte) {
 	w.at = at
 	w.h.Completed(at, client, ts, result)
 }
 
-func (w *world) verdict() (Verdict, []string, []string) {
+func (w *historyFixture) verdict() (Verdict, []string, []string) {
 	v := w.end()
 	rep := w.Report()
 	return rep.Linearizable, v, rep.Notes
 }
 
 func TestLinearizable(t *testing.T) {
-	w := newWorld(Config{}, true)
-	w.ask(10, c0, 1, 'p', 0, 5)
-	w.ask(11, c0+1, 1, 'g', 0)
+	w := newHistoryFixture(Config{}, true)
+	w.call(10, c0, 1, 'p', 0, 5)
+	w.call(11, c0+1, 1, 'g', 0)
 	w.execute(0, 1, c0+1, 1).execute(0, 2, c0, 1)
 	w.answer(20, c0+1, 1, 0)
 	w.answer(21, c0, 1, 0)
-	w.ask(30, c0, 2, 'g', 0)
+	w.call(30, c0, 2, 'g', 0)
 	w.execute(0, 3, c0, 2)
 	w.answer(31, c0, 2, 5)
-	w.ask(40, c0, 3, 'p', 0, 9) // never answered
-	w.root(0, 3, 0)             // bites: not the root of the replay
+	w.call(40, c0, 3, 'p', 0, 9) // never answered
+	w.root(0, 3, 0)              // a violation: differs from the root of the replay
 	v, violations, notes := w.verdict()
 	require.Equal(t, True, v)
 	require.Len(t, violations, 1)
@@ -121,21 +121,22 @@ func TestLinearizable(t *testing.T) {
 func TestNotLinearizable(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		run  func(w *world)
+		run  func(w *historyFixture)
 		want []string
 	}{
-		{"wrong reply", func(w *world) {
-			w.ask(10, c0, 1, 'p', 0, 5)
+		{"wrong reply", func(w *historyFixture) {
+			w.call(10, c0, 1, 'p', 0, 5)
 			w.execute(0, 1, c0, 1)
 			w.answer(20, c0, 1, 7)
 		}, []string{
 			"linearizable 1048576: operation c0/1 at index 1 was answered 07, the order gives 00",
 			"linearizable -1: porcupine: no order of the 1 operations on \"\\x00\" up to 21ns explains their results",
 		}},
-		{"real time", func(w *world) { // reads behind, writes before: each reply fits the order
-			w.ask(10, c0, 1, 'p', 0, 5)
-			w.answerLater(20, c0, 1, 0)
-			w.ask(30, c0+1, 1, 'g', 0)
+		// Each reply fits the order, but the read is ordered before a completed write.
+		{"real time", func(w *historyFixture) {
+			w.call(10, c0, 1, 'p', 0, 5)
+			w.answerEarly(20, c0, 1, 0)
+			w.call(30, c0+1, 1, 'g', 0)
 			w.execute(0, 1, c0+1, 1)
 			w.execute(0, 2, c0, 1)
 			w.answer(40, c0+1, 1, 0)
@@ -143,13 +144,13 @@ func TestNotLinearizable(t *testing.T) {
 			"linearizable 1048576: operation c0/1 at index 2 was answered at 20ns, before an operation was invoked (at 30ns) that precedes it in the order",
 			"linearizable -1: porcupine: no order of the 2 operations on \"\\x00\" up to 41ns explains their results",
 		}},
-		{"answered, not ordered", func(w *world) {
-			w.ask(10, c0, 1, 'g', 0)
+		{"answered, not ordered", func(w *historyFixture) {
+			w.call(10, c0, 1, 'g', 0)
 			w.answer(20, c0, 1, 0)
 		}, []string{"linearizable 1048576: operation c0/1 was answered but is not in the order"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(Config{}, true)
+			w := newHistoryFixture(Config{}, true)
 			c.run(w)
 			v, violations, _ := w.verdict()
 			require.Equal(t, False, v)
@@ -158,14 +159,14 @@ func TestNotLinearizable(t *testing.T) {
 	}
 }
 
-// answerLater answers before the operation is executed; only histories are told.
-func (w *world) answerLater(at protocols.Time, client protocols.NodeID, ts uint64, result ...byte) {
+// answerEarly completes an operation before it is executed. It notifies only the History.
+func (w *historyFixture) answerEarly(at protocols.Time, client protocols.NodeID, ts uint64, result ...byte) {
 	w.answer(at, client, ts, result...)
 }
 
-func TestUndecided(t *testing.T) {
-	w := newWorld(Config{}, false)
-	w.ask(10, c0, 1, 'g', 0)
+func TestLinearizabilityIsUndecidedWithoutFullInformation(t *testing.T) {
+	w := newHistoryFixture(Config{}, false)
+	w.call(10, c0, 1, 'g', 0)
 	w.execute(0, 1, c0, 1)
 	w.answer(20, c0, 1, 0)
 	v, violations, notes := w.verdict()
@@ -174,9 +175,9 @@ func TestUndecided(t *testing.T) {
 	require.Equal(t, []string{"linearizable: there is no application to replay the order on"}, notes)
 
 	faulty := func(id protocols.NodeID) bool { return id != c0+1 }
-	w = newWorld(Config{Correct: faulty}, true)
-	w.ask(10, c0, 1, 'g', 0)
-	w.ask(10, c0+1, 1, 'p', 0, 1) // not recorded
+	w = newHistoryFixture(Config{Correct: faulty}, true)
+	w.call(10, c0, 1, 'g', 0)
+	w.call(10, c0+1, 1, 'p', 0, 1) // not recorded
 	w.execute(0, 1, c0+1, 1).execute(0, 2, c0, 1)
 	w.answer(20, c0, 1, 1)
 	v, violations, notes = w.verdict()
@@ -184,67 +185,69 @@ func TestUndecided(t *testing.T) {
 	require.Empty(t, violations)
 	require.Contains(t, notes[0], "a request was executed whose operation is not known")
 
-	w = newWorld(Config{}, true)
-	w.ask(10, c0, 1, 'm', 0)
+	w = newHistoryFixture(Config{}, true)
+	w.call(10, c0, 1, 'm', 0)
 	v, _, notes = w.verdict()
 	require.Equal(t, Undecided, v)
 	require.Equal(t, []string{"linearizable: porcupine: an operation touches several objects"}, notes)
 }
 
-// A history without a quiet moment, and a search without time, are given up.
+// The check gives up if a history has no quiescent point, or if the search exceeds its time or memory limit.
 func TestWindowsGiveUp(t *testing.T) {
-	w := newWorld(Config{}, true)
+	w := newHistoryFixture(Config{}, true)
 	for i := range uint64(maxWindow + 1) {
-		w.ask(protocols.Time(i), c0+protocols.NodeID(i), 1, 'g', 0)
+		w.call(protocols.Time(i), c0+protocols.NodeID(i), 1, 'g', 0)
 	}
-	require.True(t, w.w.dead)
+	require.True(t, w.w.gaveUp)
 	v, violations, notes := w.verdict()
 	require.Equal(t, Undecided, v)
 	require.Empty(t, violations)
-	require.Equal(t, []string{`linearizable: porcupine: object "\x00" had no quiescent point in 4096 operations`}, notes)
+	require.Equal(t, []string{`linearizable: porcupine: object "\x00" had no quiescent point in 4096 operations`},
+		notes)
 
-	w = newWorld(Config{}, true)
+	w = newHistoryFixture(Config{}, true)
 	w.w.budget = -1
-	unexplained(w)
+	runImpossibleRead(w)
 	require.Contains(t, w.Report().Notes, "linearizable: porcupine: the time budget of the check is exhausted")
 
 	// Exponentially many orders of the writes, none of which explains the answer.
-	w = newWorld(Config{}, true)
-	w.w.memory = 1000 * stepMemory
-	unexplained(w)
-	require.Contains(t, w.Report().Notes, "linearizable: porcupine: 41 operations on \"\\x00\" were too many to search in 0 MiB")
+	w = newHistoryFixture(Config{}, true)
+	w.w.memoryLimit = 1000 * stepMemory
+	runImpossibleRead(w)
+	require.Contains(t, w.Report().Notes,
+		"linearizable: porcupine: 41 operations on \"\\x00\" were too many to search in 0 MiB")
 
-	w = newWorld(Config{}, true)
-	w.w.each = time.Nanosecond
-	unexplained(w)
-	require.Contains(t, w.Report().Notes, "linearizable: porcupine: 41 operations on \"\\x00\" were too many to search in 1ns")
+	w = newHistoryFixture(Config{}, true)
+	w.w.windowTimeout = time.Nanosecond
+	runImpossibleRead(w)
+	require.Contains(t, w.Report().Notes,
+		"linearizable: porcupine: 41 operations on \"\\x00\" were too many to search in 1ns")
 }
 
-// unexplained adds concurrent writes, and the answer to a read that none of them gives.
-func unexplained(w *world) {
+// runImpossibleRead runs concurrent writes and a read whose result matches none of them.
+func runImpossibleRead(w *historyFixture) {
 	for i := range uint64(40) {
-		w.ask(1, c0+protocols.NodeID(i), 1, 'p', 0, byte(i+1))
+		w.call(1, c0+protocols.NodeID(i), 1, 'p', 0, byte(i+1))
 	}
-	w.ask(1, c0+40, 1, 'g', 0)
+	w.call(1, c0+40, 1, 'g', 0)
 	w.answer(100, c0+40, 1, 200)
 	w.end()
 }
 
-// The order of the replicas explains concurrent operations that no search gets through, whether all of them are
-// answered or not.
-func TestOrderOfReplicasSparesTheSearch(t *testing.T) {
+// The replicas' order verifies a window that is too concurrent to search, even if some operations are unanswered.
+func TestWitnessOrderAvoidsTheSearch(t *testing.T) {
 	const writes = 60
-	w := newWorld(Config{}, true)
-	w.w.memory = 1000 * stepMemory
+	w := newHistoryFixture(Config{}, true)
+	w.w.memoryLimit = 1000 * stepMemory
 	for i := range protocols.NodeID(writes + 2) { // one is executed and never answered, one is lost
-		w.ask(1, c0+i, 1, 'p', 0, byte(i+1))
+		w.call(1, c0+i, 1, 'p', 0, byte(i+1))
 	}
 	old := byte(0)
 	for i := range protocols.NodeID(writes + 1) {
-		who := (i*37 + 11) % (writes + 1) // not as they were asked
+		who := (i*37 + 11) % (writes + 1) // differs from the order of invocation
 		w.execute(0, uint64(i+1), c0+who, 1)
 		if who < writes {
-			w.answer(200-protocols.Time(i), c0+who, 1, old) // nor as they are answered
+			w.answer(200-protocols.Time(i), c0+who, 1, old) // and from the order of completion
 		}
 		old = byte(who + 1)
 	}
@@ -255,24 +258,24 @@ func TestOrderOfReplicasSparesTheSearch(t *testing.T) {
 	require.Equal(t, 1, w.w.Checked())
 }
 
-// Speculative replicas agree late. What is not final yet is tried as it was answered, and if that explains nothing
-// the search decides.
-func TestAnsweredBeforeAgreed(t *testing.T) {
+// With speculation, operations are answered before they are final. They are first tried in order of completion; if that
+// fails, porcupine searches.
+func TestWindowsCheckOperationsThatAreNotFinal(t *testing.T) {
 	for _, c := range []struct {
 		name   string
-		memory int // of the search
+		memory int // the search's memory limit
 		value  byte
 	}{
-		{"as answered", 0, 1},
-		{"written by one that is not answered", maxMemory, 2},
+		{"order of completion", 0, 1},
+		{"read of an unanswered write", maxMemory, 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(Config{Finality: protocols.Speculative}, true)
-			w.w.memory = c.memory
-			w.ask(1, c0, 1, 'p', 0, 1)
-			w.ask(1, c0+1, 1, 'p', 0, 2)
+			w := newHistoryFixture(Config{Finality: protocols.Speculative}, true)
+			w.w.memoryLimit = c.memory
+			w.call(1, c0, 1, 'p', 0, 1)
+			w.call(1, c0+1, 1, 'p', 0, 2)
 			w.answer(10, c0, 1, 0)
-			w.ask(20, c0+2, 1, 'g', 0)
+			w.call(20, c0+2, 1, 'g', 0)
 			w.answer(30, c0+2, 1, c.value)
 			v, violations, notes := w.verdict()
 			require.Equal(t, True, v)
@@ -282,9 +285,9 @@ func TestAnsweredBeforeAgreed(t *testing.T) {
 	}
 }
 
-// simulate makes a history of a correct register: every operation takes effect
-// at one instant between call and answer. lie changes one answer.
-func simulate(t *rapid.T, w *world, operations int, lie bool) {
+// simulate generates a history of a correct register, in which every operation takes effect at one instant between its
+// call and its answer. If corrupt is set, one answer is altered.
+func simulate(t *rapid.T, w *historyFixture, operations int, corrupt bool) {
 	type pending struct {
 		ts  uint64
 		op  []byte
@@ -296,9 +299,9 @@ func simulate(t *rapid.T, w *world, operations int, lie bool) {
 	ts := make([]uint64, clients)
 	app := new(register)
 	now, index := protocols.Time(1), uint64(0)
-	liar := -1
-	if lie {
-		liar = rapid.IntRange(0, operations-1).Draw(t, "liar")
+	corruptAt := -1
+	if corrupt {
+		corruptAt = rapid.IntRange(0, operations-1).Draw(t, "liar")
 	}
 	answered := 0
 	for begun := 0; answered < operations; {
@@ -314,7 +317,7 @@ func simulate(t *rapid.T, w *world, operations int, lie bool) {
 				op = []byte{'p', op[1], byte(begun%200 + 1)}
 			}
 			open[c] = &pending{ts: ts[c], op: op}
-			w.ask(now, id, ts[c], op...)
+			w.call(now, id, ts[c], op...)
 		case p != nil && !p.run:
 			p.run = true
 			p.res = bytes.Clone(app.Apply(p.op, nil))
@@ -323,7 +326,7 @@ func simulate(t *rapid.T, w *world, operations int, lie bool) {
 				w.execute(n, index, id, p.ts)
 			}
 		case p != nil:
-			if answered == liar {
+			if answered == corruptAt {
 				p.res[0] ^= 0x80
 			}
 			answered++
@@ -335,12 +338,12 @@ func simulate(t *rapid.T, w *world, operations int, lie bool) {
 
 func TestWitnessAndPorcupineAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		lie := rapid.Bool().Draw(t, "lie")
-		w := newWorld(Config{}, true)
-		simulate(t, w, rapid.IntRange(1, 150).Draw(t, "operations"), lie)
+		corrupt := rapid.Bool().Draw(t, "lie")
+		w := newHistoryFixture(Config{}, true)
+		simulate(t, w, rapid.IntRange(1, 150).Draw(t, "operations"), corrupt)
 		v, violations, notes := w.verdict()
 		require.Empty(t, notes)
-		if lie {
+		if corrupt {
 			require.Equal(t, False, v)
 			porcupine := false
 			for _, s := range violations {
@@ -354,22 +357,22 @@ func TestWitnessAndPorcupineAgree(t *testing.T) {
 	})
 }
 
-// Where no time passes, only the order of the reports tells which operations overlap. The one that was invoked last need
-// not be the one that took effect last, so a history is not cut behind it.
+// Within one instant, only the order of the calls shows which operations overlap. The operation invoked last need not
+// take effect last, so the history must not be split after it.
 func TestOverlapWithinOneInstant(t *testing.T) {
-	w := newWorld(Config{}, true)
+	w := newHistoryFixture(Config{}, true)
 	const ts = minWindow - 2
 	for i := uint64(1); i <= ts; i++ {
-		w.ask(1, c0, i, 'g', 0)
+		w.call(1, c0, i, 'g', 0)
 		w.execute(0, i, c0, i)
 		w.answer(1, c0, i, 0)
 	}
-	w.ask(1, c0, ts+1, 'p', 0, 1)
-	w.ask(1, c0+1, 1, 'p', 0, 2)
+	w.call(1, c0, ts+1, 'p', 0, 1)
+	w.call(1, c0+1, 1, 'p', 0, 2)
 	w.execute(0, ts+1, c0+1, 1).execute(0, ts+2, c0, ts+1)
 	w.answer(1, c0+1, 1, 0)
 	w.answer(1, c0, ts+1, 2)
-	w.ask(2, c0, ts+2, 'g', 0)
+	w.call(2, c0, ts+2, 'g', 0)
 	w.execute(0, ts+3, c0, ts+2)
 	w.answer(3, c0, ts+2, 1)
 	v, violations, notes := w.verdict()
@@ -378,13 +381,13 @@ func TestOverlapWithinOneInstant(t *testing.T) {
 	require.Equal(t, True, v)
 }
 
-// A single client never overlaps: its history is cut into small windows.
-func TestWindowsAreCut(t *testing.T) {
-	w := newWorld(Config{}, true)
+// The operations of a single client never overlap, so its windows stay small.
+func TestSequentialHistoryIsSplitIntoWindows(t *testing.T) {
+	w := newHistoryFixture(Config{}, true)
 	app := new(register)
 	for i := uint64(1); i <= 1000; i++ {
 		op := []byte{'p', 0, byte(i)}
-		w.ask(protocols.Time(10*i), c0, i, op...)
+		w.call(protocols.Time(10*i), c0, i, op...)
 		w.execute(0, i, c0, i)
 		w.answer(protocols.Time(10*i+10), c0, i, app.Apply(op, nil)...)
 	}
@@ -399,9 +402,9 @@ func TestWindowsAreCut(t *testing.T) {
 
 // plainLoad invokes one operation per wake.
 type plainLoad struct {
-	env  protocols.LoadEnv
-	got  []protocols.Completion
-	next uint64
+	env         protocols.LoadEnv
+	completions []protocols.Completion
+	next        uint64
 }
 
 func (l *plainLoad) Start(env protocols.LoadEnv, _ int) { l.env = env }
@@ -411,7 +414,9 @@ func (l *plainLoad) Wake(protocols.Time) {
 	l.env.Invoke(2, l.next, []byte{'p', 0, byte(l.next)})
 }
 
-func (l *plainLoad) Completed(_ int, c protocols.Completion) { l.got = append(l.got, c) }
+func (l *plainLoad) Completed(_ int, c protocols.Completion) {
+	l.completions = append(l.completions, c)
+}
 
 // plainEnv is a LoadEnv of which only two methods are used.
 type plainEnv struct {
@@ -424,7 +429,7 @@ func (e *plainEnv) Now() protocols.Time               { return e.now }
 func (e *plainEnv) Invoke(_ int, id uint64, _ []byte) { e.invoked = append(e.invoked, id) }
 
 func TestLoadIsRecorded(t *testing.T) {
-	w := newWorld(Config{}, true)
+	w := newHistoryFixture(Config{}, true)
 	inner, env := new(plainLoad), &plainEnv{now: 5}
 	l := w.h.Load(inner)
 	l.Start(env, 3)
@@ -433,7 +438,7 @@ func TestLoadIsRecorded(t *testing.T) {
 	w.invoke(c0+2, 1).execute(0, 1, c0+2, 1)
 	env.now = 9
 	l.Completed(2, protocols.Completion{ID: 1, Result: []byte{3}})
-	require.Len(t, inner.got, 1)
+	require.Len(t, inner.completions, 1)
 	v, violations, _ := w.verdict()
 	require.Equal(t, False, v)
 	require.Contains(t, violations[0], "operation c2/1 at index 1 was answered 03, the order gives 00")
@@ -444,10 +449,11 @@ type hasher struct{}
 
 func (hasher) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
 
-// A client that crashed between being asked and announcing does not mix up the
-// operations that follow.
-func TestLostBeforeAnnounced(t *testing.T) {
-	h := NewHistory(HistoryConfig{First: c0, Hasher: hasher{}, NewApplication: func() protocols.Application { return new(register) }})
+// If a client crashes between an invocation and its EventInvoked, later operations are still matched correctly.
+func TestOperationLostInAClientCrash(t *testing.T) {
+	h := NewHistory(HistoryConfig{
+		First: c0, Hasher: hasher{}, NewApplication: func() protocols.Application { return new(register) },
+	})
 	r := newRun(Config{History: h})
 	h.Invoked(1, c0, 1, []byte{'p', 0, 1})
 	h.Invoked(2, c0, 2, []byte{'p', 0, 2})

@@ -11,34 +11,34 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// liveness checks that operations of correct clients are answered.
-type liveness struct {
-	cfg   *Config
-	found *findings
+// livenessChecker checks that operations of correct clients are answered.
+type livenessChecker struct {
+	cfg      *Config
+	findings *findings
 	// open holds the unanswered requests by client.
-	open    map[protocols.NodeID][]waiting
+	open    map[protocols.NodeID][]waitingRequest
 	waiting int
-	// since is when clients last began to wait or were answered.
-	since   protocols.Time
-	stalled bool
+	// waitingSince is the time of the last answer, or of the invocation that ended an idle period.
+	waitingSince protocols.Time
+	stalled      bool
 }
 
-type waiting struct {
+type waitingRequest struct {
 	timestamp uint64
 	at        protocols.Time
 }
 
-func newLiveness(cfg *Config, f *findings) *liveness {
-	return &liveness{cfg: cfg, found: f, open: make(map[protocols.NodeID][]waiting)}
+func newLivenessChecker(cfg *Config, f *findings) *livenessChecker {
+	return &livenessChecker{cfg: cfg, findings: f, open: make(map[protocols.NodeID][]waitingRequest)}
 }
 
-// incarnation is the life of a client that a timestamp belongs to.
+// incarnation returns the client incarnation that issued a timestamp.
 func incarnation(timestamp uint64) uint64 { return timestamp >> 32 }
 
-func (l *liveness) invoked(at protocols.Time, node protocols.NodeID, timestamp uint64) {
-	l.tick(at)
+func (l *livenessChecker) onInvoked(at protocols.Time, node protocols.NodeID, timestamp uint64) {
+	l.checkStall(at)
 	list := l.open[node]
-	// A client that restarted has forgotten what it asked for before.
+	// A restarted client no longer waits for the requests of its earlier incarnations.
 	keep := list[:0]
 	for _, w := range list {
 		if incarnation(w.timestamp) >= incarnation(timestamp) {
@@ -47,48 +47,51 @@ func (l *liveness) invoked(at protocols.Time, node protocols.NodeID, timestamp u
 	}
 	l.waiting -= len(list) - len(keep)
 	if l.waiting == 0 {
-		l.since = at
+		l.waitingSince = at
 	}
-	l.open[node] = append(keep, waiting{timestamp, at})
+	l.open[node] = append(keep, waitingRequest{timestamp, at})
 	l.waiting++
 }
 
-func (l *liveness) accepted(at protocols.Time, node protocols.NodeID, timestamp uint64) {
-	l.tick(at)
+func (l *livenessChecker) onAccepted(at protocols.Time, node protocols.NodeID, timestamp uint64) {
+	l.checkStall(at)
 	list := l.open[node]
 	for i, w := range list {
 		if w.timestamp == timestamp {
 			l.open[node] = append(list[:i], list[i+1:]...)
 			l.waiting--
-			l.since = at
+			l.waitingSince = at
 			return
 		}
 	}
 }
 
-// tick looks for a stall that ended at, or lasts until, now.
-func (l *liveness) tick(now protocols.Time) {
+// checkStall reports a violation if no client has been answered for longer than Config.Stall.
+func (l *livenessChecker) checkStall(now protocols.Time) {
 	if l.cfg.Stall <= 0 || l.waiting == 0 || l.stalled {
 		return
 	}
-	from := max(l.since, l.cfg.Calm)
+	from := max(l.waitingSince, l.cfg.Calm)
 	if now.Sub(from) > l.cfg.Stall {
 		l.stalled = true
-		l.found.violate(Liveness, now, protocols.Nobody, "no client was answered for %s without an active fault while %d requests were open", now.Sub(from), l.waiting)
+		l.findings.violate(Liveness, now, protocols.Nobody,
+			"no client was answered for %s without an active fault while %d requests were open", now.Sub(from),
+			l.waiting)
 	}
 }
 
-func (l *liveness) finish(at protocols.Time) {
-	l.tick(at)
+func (l *livenessChecker) finish(at protocols.Time) {
+	l.checkStall(at)
 	if l.cfg.Stall > 0 {
-		l.found.saw(Liveness)
+		l.findings.markChecked(Liveness)
 	}
 	if l.cfg.Deadline == 0 {
 		return
 	}
-	l.found.saw(Liveness)
+	l.findings.markChecked(Liveness)
 	if at < l.cfg.Deadline {
-		l.found.giveUp(Liveness, fmt.Sprintf("the run ended at %s, before the deadline %s", time.Duration(at), time.Duration(l.cfg.Deadline)))
+		l.findings.giveUp(Liveness,
+			fmt.Sprintf("the run ended at %s, before the deadline %s", time.Duration(at), time.Duration(l.cfg.Deadline)))
 		return
 	}
 	ids := make([]protocols.NodeID, 0, len(l.open))
@@ -118,5 +121,6 @@ func (l *liveness) finish(at protocols.Time) {
 	if count > len(late) {
 		late = append(late, "...")
 	}
-	l.found.violate(Liveness, at, first, "%d requests invoked before %s were never answered: %s", count, time.Duration(l.cfg.Deadline), strings.Join(late, ", "))
+	l.findings.violate(Liveness, at, first, "%d requests invoked before %s were never answered: %s",
+		count, time.Duration(l.cfg.Deadline), strings.Join(late, ", "))
 }

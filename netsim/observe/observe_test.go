@@ -38,15 +38,21 @@ func (r *run) emit(node protocols.NodeID, ev protocols.Event) *run {
 func digest(b byte) protocols.Digest { return protocols.Digest{b} }
 
 func (r *run) invoke(client protocols.NodeID, ts uint64) *run {
-	return r.emit(client, protocols.Event{Kind: protocols.EventInvoked, Client: client, Timestamp: ts, Digest: digest(byte(ts))})
+	return r.emit(client, protocols.Event{
+		Kind: protocols.EventInvoked, Client: client, Timestamp: ts, Digest: digest(byte(ts)),
+	})
 }
 
 func (r *run) accept(client protocols.NodeID, ts uint64) *run {
-	return r.emit(client, protocols.Event{Kind: protocols.EventAccepted, Client: client, Timestamp: ts, Digest: digest(byte(ts))})
+	return r.emit(client, protocols.Event{
+		Kind: protocols.EventAccepted, Client: client, Timestamp: ts, Digest: digest(byte(ts)),
+	})
 }
 
 func (r *run) execute(node protocols.NodeID, index uint64, client protocols.NodeID, ts uint64) *run {
-	return r.emit(node, protocols.Event{Kind: protocols.EventExecuted, Index: index, Client: client, Timestamp: ts, Digest: digest(byte(ts))})
+	return r.emit(node, protocols.Event{
+		Kind: protocols.EventExecuted, Index: index, Client: client, Timestamp: ts, Digest: digest(byte(ts)),
+	})
 }
 
 func (r *run) event(node protocols.NodeID, kind protocols.EventKind, index uint64) *run {
@@ -70,8 +76,8 @@ func (r *run) end() (out []string) {
 	return out
 }
 
-// good is a correct run of requests executed by the given replicas.
-func good(r *run, requests int, replicas ...protocols.NodeID) *run {
+// serveRequests emits a correct run in which the given replicas execute a number of requests.
+func serveRequests(r *run, requests int, replicas ...protocols.NodeID) *run {
 	for i := 1; i <= requests; i++ {
 		r.invoke(c0, uint64(i))
 		for _, n := range replicas {
@@ -82,8 +88,8 @@ func good(r *run, requests int, replicas ...protocols.NodeID) *run {
 	return r
 }
 
-func TestGoodRun(t *testing.T) {
-	r := good(newRun(Config{Deadline: 1, Stall: time.Minute}), 20, 0, 1, 2, 3)
+func TestCorrectRunPassesAllChecks(t *testing.T) {
+	r := serveRequests(newRun(Config{Deadline: 1, Stall: time.Minute}), 20, 0, 1, 2, 3)
 	r.root(0, 20, 7).root(1, 20, 7).commit(0, "", 1, 1).commit(1, "", 1, 1)
 	require.Empty(t, r.end())
 	require.Equal(t, uint64(20), r.Executed())
@@ -95,10 +101,12 @@ func TestGoodRun(t *testing.T) {
 	require.True(t, rep.OK())
 	text, err := json.Marshal(rep)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"agreement":true,"integrity":true,"validity":true,"linearizable":"undecided","liveness":true,"root":true,"application":"undecided","unchecked":["linearizable"],"violations":[]}`, string(text))
+	require.JSONEq(t,
+		`{"agreement":true,"integrity":true,"validity":true,"linearizable":"undecided","liveness":true,"root":true,"application":"undecided","unchecked":["linearizable"],"violations":[]}`,
+		string(text))
 }
 
-func TestNothingToLookAt(t *testing.T) {
+func TestEmptyRunIsUndecided(t *testing.T) {
 	r := newRun(Config{})
 	require.Empty(t, r.end())
 	rep := r.Report()
@@ -106,8 +114,8 @@ func TestNothingToLookAt(t *testing.T) {
 	require.Equal(t, []string{Agreement, Integrity, Validity, Linearizable, Liveness, Root}, rep.Unchecked)
 }
 
-// Every observer bites.
-func TestViolations(t *testing.T) {
+// Each check detects violations of its invariant.
+func TestCheckerDetectsEachViolation(t *testing.T) {
 	byzantine := func(id protocols.NodeID) bool { return id != 3 && id != c0+1 }
 	for _, c := range []struct {
 		name string
@@ -121,15 +129,18 @@ func TestViolations(t *testing.T) {
 		}, []string{"agreement 1: executes request c1/2 (02000000) at index 1, where others executed c0/1 (01000000)"}},
 		{"different body", Config{}, func(r *run) {
 			r.invoke(c0, 1).execute(0, 1, c0, 1)
-			r.emit(1, protocols.Event{Kind: protocols.EventExecuted, Index: 1, Client: c0, Timestamp: 1, Digest: digest(9)})
+			r.emit(1, protocols.Event{
+				Kind: protocols.EventExecuted, Index: 1, Client: c0, Timestamp: 1, Digest: digest(9),
+			})
 		}, []string{"agreement 1: executes request c0/1 (09000000) at index 1, where others executed c0/1 (01000000)"}},
-		{"a Byzantine replica is not judged", Config{Correct: byzantine}, func(r *run) {
-			good(r, 2, 0, 1).execute(3, 1, c0, 2).execute(3, 9, c0, 2).commit(3, "", 1, 1).commit(0, "", 1, 2).root(3, 1, 4).root(0, 1, 5)
+		{"a Byzantine replica is not checked", Config{Correct: byzantine}, func(r *run) {
+			serveRequests(r, 2, 0, 1).execute(3, 1, c0, 2).execute(3, 9, c0, 2).commit(3, "", 1, 1).commit(0, "",
+				1, 2).root(3, 1, 4).root(0, 1, 5)
 			r.event(3, protocols.EventTransfer, 99)
 		}, nil},
-		{"replicas beyond N are not judged", Config{}, func(r *run) { r.execute(7, 5, c0, 1) }, nil},
+		{"replicas beyond N are not checked", Config{}, func(r *run) { r.execute(7, 5, c0, 1) }, nil},
 		{
-			"a slot decided twice by one",
+			"a slot decided twice by one replica",
 			Config{},
 			func(r *run) { r.commit(0, "", 5, 1).commit(0, "", 5, 2) },
 			[]string{"agreement 0: decides 02000000 in slot 5 (view 0), replica 0 decided 01000000"},
@@ -141,50 +152,51 @@ func TestViolations(t *testing.T) {
 			[]string{"agreement 1: decides 01000000 in slot 5 of b (view 0), replica 0 decided 02000000"},
 		},
 		{"a gap", Config{}, func(r *run) {
-			good(r, 3, 0).execute(1, 1, c0, 1).execute(1, 3, c0, 3).execute(1, 4, c0, 3)
+			serveRequests(r, 3, 0).execute(1, 1, c0, 1).execute(1, 3, c0, 3).execute(1, 4, c0, 3)
 		}, []string{"integrity 1: executes index 3 after 1", "integrity 1: request c0/3 is executed a second time, at index 4"}},
 		{
-			"twice",
+			"executed twice",
 			Config{},
-			func(r *run) { good(r, 2, 0).execute(0, 3, c0, 1) },
+			func(r *run) { serveRequests(r, 2, 0).execute(0, 3, c0, 1) },
 			[]string{"integrity 0: request c0/1 is executed a second time, at index 3"},
 		},
 		{"index 0", Config{}, func(r *run) { r.invoke(c0, 1).execute(0, 0, c0, 1) }, []string{"integrity 0: executes index 0; the order begins at 1"}},
 		{
-			"back without a restart",
+			"return to index 1 without a restart",
 			Config{Restarts: true},
-			func(r *run) { good(r, 2, 0).execute(0, 1, c0, 1) },
+			func(r *run) { serveRequests(r, 2, 0).execute(0, 1, c0, 1) },
 			[]string{"integrity 0: executes index 1 after 2"},
 		},
 		{
-			"immediate execution taken back",
+			"rollback with immediate finality",
 			Config{},
-			func(r *run) { good(r, 3, 0).event(0, protocols.EventRolledBack, 2) },
+			func(r *run) { serveRequests(r, 3, 0).event(0, protocols.EventRolledBack, 2) },
 			[]string{"integrity 0: rolls back from 3 to 2 although execution is final"},
 		},
 		{
 			"rollback into the future",
 			Config{},
-			func(r *run) { good(r, 3, 0).event(0, protocols.EventRolledBack, 5) },
+			func(r *run) { serveRequests(r, 3, 0).event(0, protocols.EventRolledBack, 5) },
 			[]string{"integrity 0: rolls back to index 5 but has executed 3 only"},
 		},
-		{"final taken back", Config{Finality: protocols.Speculative}, func(r *run) {
-			good(r, 3, 0).event(0, protocols.EventFinal, 2).event(0, protocols.EventRolledBack, 1)
+		{"rollback of a final request", Config{Finality: protocols.Speculative}, func(r *run) {
+			serveRequests(r, 3, 0).event(0, protocols.EventFinal, 2).event(0, protocols.EventRolledBack, 1)
 		}, []string{"integrity 0: rolls back to 1 although 2 was final"}},
 		{
 			"final before executed",
 			Config{},
-			func(r *run) { good(r, 3, 0).event(0, protocols.EventFinal, 4) },
+			func(r *run) { serveRequests(r, 3, 0).event(0, protocols.EventFinal, 4) },
 			[]string{"integrity 0: calls index 4 final but has executed 3 only"},
 		},
 		{"final orders differ", Config{Finality: protocols.Speculative}, func(r *run) {
 			r.invoke(c0, 1).invoke(c0, 2)
-			r.execute(0, 1, c0, 1).execute(1, 1, c0, 2).event(0, protocols.EventFinal, 1).event(1, protocols.EventFinal, 1)
+			r.execute(0, 1, c0, 1).execute(1, 1, c0, 2).event(0, protocols.EventFinal, 1).event(1, protocols.EventFinal,
+				1)
 		}, []string{"agreement 1: executes request c0/2 (02000000) at index 1, where others executed c0/1 (01000000)"}},
 		{
-			"a state from nowhere",
+			"transfer of a state that no replica reached",
 			Config{},
-			func(r *run) { good(r, 3, 0).event(1, protocols.EventTransfer, 4) },
+			func(r *run) { serveRequests(r, 3, 0).event(1, protocols.EventTransfer, 4) },
 			[]string{"agreement 1: adopts a state at index 4, but correct replicas executed 3 only"},
 		},
 		{
@@ -194,9 +206,11 @@ func TestViolations(t *testing.T) {
 			[]string{"validity 0: request c0/1 at index 1 was never invoked by that client"},
 		},
 		{"falsified", Config{}, func(r *run) {
-			r.invoke(c0, 1).emit(0, protocols.Event{Kind: protocols.EventExecuted, Index: 1, Client: c0, Timestamp: 1, Digest: digest(9)})
+			r.invoke(c0, 1).emit(0, protocols.Event{
+				Kind: protocols.EventExecuted, Index: 1, Client: c0, Timestamp: 1, Digest: digest(9),
+			})
 		}, []string{"validity 0: request c0/1 at index 1 has digest 09000000, the client invoked 01000000"}},
-		{"a Byzantine client may say anything", Config{Correct: byzantine}, func(r *run) { r.execute(0, 1, c0+1, 77) }, nil},
+		{"a Byzantine client is not checked", Config{Correct: byzantine}, func(r *run) { r.execute(0, 1, c0+1, 77) }, nil},
 		{
 			"accepted, not executed",
 			Config{},
@@ -212,29 +226,29 @@ func TestViolations(t *testing.T) {
 		{
 			"accepted twice",
 			Config{},
-			func(r *run) { good(r, 1, 0).accept(c0, 1) },
+			func(r *run) { serveRequests(r, 1, 0).accept(c0, 1) },
 			[]string{"validity 1048576: accepts a result for timestamp 1, which it did not invoke or had accepted before"},
 		},
 		{
 			"timestamp reused",
 			Config{},
-			func(r *run) { good(r, 1, 0).invoke(c0, 1) },
+			func(r *run) { serveRequests(r, 1, 0).invoke(c0, 1) },
 			[]string{"integrity 1048576: invokes timestamp 1 a second time"},
 		},
 		{
 			"roots differ",
 			Config{},
-			func(r *run) { good(r, 2, 0, 1).root(0, 2, 1).root(1, 2, 2) },
+			func(r *run) { serveRequests(r, 2, 0, 1).root(0, 2, 1).root(1, 2, 2) },
 			[]string{"root 1: state root at index 2 is 02000000, at replica 0 it is 01000000"},
 		},
-		{"never answered", Config{Deadline: 3}, func(r *run) { good(r, 1, 0).invoke(c0, 2).invoke(c0+1, 9) }, nil},
+		{"never answered", Config{Deadline: 3}, func(r *run) { serveRequests(r, 1, 0).invoke(c0, 2).invoke(c0+1, 9) }, nil},
 		{
 			"never answered before the deadline",
 			Config{Deadline: 6},
-			func(r *run) { good(r, 1, 0).invoke(c0, 2).invoke(c0+1, 9).invoke(c0+2, 1) },
+			func(r *run) { serveRequests(r, 1, 0).invoke(c0, 2).invoke(c0+1, 9).invoke(c0+2, 1) },
 			[]string{"liveness 1048576: 2 requests invoked before 6ns were never answered: c0/2 of 4ns, c1/9 of 5ns"},
 		},
-		{"a client that restarted forgot", Config{Deadline: 6}, func(r *run) {
+		{"a restarted client abandons its request", Config{Deadline: 6}, func(r *run) {
 			r.invoke(c0, 1).invoke(c0, 1<<32|1).execute(0, 1, c0, 1<<32|1).accept(c0, 1<<32|1)
 			r.at = 9
 		}, nil},
@@ -246,7 +260,7 @@ func TestViolations(t *testing.T) {
 			r.invoke(c0+2, 1) // at 111
 		}, []string{"liveness -1: no client was answered for 11ns without an active fault while 2 requests were open"}},
 		{"no stall without load", Config{Stall: 10}, func(r *run) {
-			good(r, 1, 0)
+			serveRequests(r, 1, 0)
 			r.at = 500
 			good2 := r.invoke(c0, 2).execute(0, 2, c0, 2)
 			good2.accept(c0, 2)
@@ -266,11 +280,13 @@ func TestViolations(t *testing.T) {
 }
 
 func TestVerdictsFollowViolations(t *testing.T) {
-	r := good(newRun(Config{}), 2, 0).root(0, 1, 1).root(0, 1, 2)
+	r := serveRequests(newRun(Config{}), 2, 0).root(0, 1, 1).root(0, 1, 2)
 	r.end()
 	rep := r.Report()
-	require.Equal(t, []Verdict{True, True, True, False}, []Verdict{rep.Agreement, rep.Integrity, rep.Validity, rep.Root})
-	require.Equal(t, []string{"undecided", "true", "false"}, []string{Undecided.String(), True.String(), False.String()})
+	require.Equal(t, []Verdict{True, True, True, False},
+		[]Verdict{rep.Agreement, rep.Integrity, rep.Validity, rep.Root})
+	require.Equal(t, []string{"undecided", "true", "false"},
+		[]string{Undecided.String(), True.String(), False.String()})
 }
 
 func TestViolationsAreBounded(t *testing.T) {
@@ -285,7 +301,7 @@ func TestViolationsAreBounded(t *testing.T) {
 	require.Equal(t, 100-MaxViolations, rep.Suppressed)
 }
 
-func TestEndedEarly(t *testing.T) {
+func TestLivenessIsUndecidedBeforeTheDeadline(t *testing.T) {
 	r := newRun(Config{Deadline: 1000}).invoke(c0, 1)
 	require.Empty(t, r.end())
 	rep := r.Report()
@@ -293,11 +309,10 @@ func TestEndedEarly(t *testing.T) {
 	require.Equal(t, []string{"liveness: the run ended at 2ns, before the deadline 1µs"}, rep.Notes)
 }
 
-// A replica that restarts replays its order, jumps by state transfer, and lags
-// far behind the window; as long as its order is right nobody complains, and a
-// wrong request is found even there.
-func TestLivesOfAReplica(t *testing.T) {
-	r := good(newRun(Config{Window: 64, Restarts: true}), 5000, 0)
+// A replica may replay its order after a restart, skip ahead by state transfer, and lag far behind the window without
+// causing a violation. A wrong request is detected even behind the window.
+func TestRestartedAndLaggingReplicas(t *testing.T) {
+	r := serveRequests(newRun(Config{Window: 64, Restarts: true}), 5000, 0)
 	r.Restarted(1)
 	for i := uint64(1); i <= 10; i++ {
 		r.execute(1, i, c0, i)
@@ -310,13 +325,13 @@ func TestLivesOfAReplica(t *testing.T) {
 	for i := uint64(4991); i <= 5000; i++ {
 		r.execute(1, i, c0, i)
 	}
-	r.event(2, protocols.EventTransfer, 3000) // its past is unknown until the window
+	r.event(2, protocols.EventTransfer, 3000) // its hash chain is unknown until it reaches the window
 	for i := uint64(3001); i <= 5000; i++ {
 		r.execute(2, i, c0, i)
 	}
 	require.Empty(t, r.end())
 
-	r = good(newRun(Config{Window: 64}), 5000, 0)
+	r = serveRequests(newRun(Config{Window: 64}), 5000, 0)
 	for i := uint64(1); i <= 1500; i++ {
 		ts := i
 		if i == 700 {
@@ -327,11 +342,11 @@ func TestLivesOfAReplica(t *testing.T) {
 	require.Equal(t, []string{"agreement 1: its order up to index 1024 differs from that of others"}, r.end())
 }
 
-func TestSpeculation(t *testing.T) {
+func TestSpeculativeRollbackIsAllowed(t *testing.T) {
 	r := newRun(Config{Finality: protocols.Speculative})
 	r.invoke(c0, 1).invoke(c0, 2).invoke(c0, 3)
 	r.execute(0, 1, c0, 1).execute(0, 2, c0, 2)
-	r.execute(1, 1, c0, 2).execute(1, 2, c0, 3) // guessed otherwise
+	r.execute(1, 1, c0, 2).execute(1, 2, c0, 3) // a different speculative order
 	r.accept(c0, 1)
 	r.event(1, protocols.EventRolledBack, 0).execute(1, 1, c0, 1).execute(1, 2, c0, 2)
 	r.event(0, protocols.EventFinal, 2).event(1, protocols.EventFinal, 1).event(1, protocols.EventRolledBack, 1)
@@ -340,9 +355,9 @@ func TestSpeculation(t *testing.T) {
 	require.Equal(t, uint64(3), r.Executed())
 }
 
-// However correct replicas interleave, lag, restart and transfer: no complaint.
-// And one wrong request at a correct replica within the window is always found.
-func TestInterleavings(t *testing.T) {
+// No interleaving of executions, restarts and state transfers of correct replicas causes a violation, and a wrong
+// request within the window is always detected.
+func TestCheckerAcceptsAnyCorrectInterleaving(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const n = 4
 		total := uint64(rapid.IntRange(1, 60).Draw(t, "requests"))
@@ -370,7 +385,9 @@ func TestInterleavings(t *testing.T) {
 		require.Empty(t, r.Finish(r.at))
 		require.Equal(t, most, r.Executed())
 		if at[0] < total && at[0] < most && r.order.at(at[0]+1) != nil {
-			r.emit(0, protocols.Event{Kind: protocols.EventExecuted, Index: at[0] + 1, Client: c0, Timestamp: at[0] + 1, Digest: digest(255)})
+			r.emit(0, protocols.Event{
+				Kind: protocols.EventExecuted, Index: at[0] + 1, Client: c0, Timestamp: at[0] + 1, Digest: digest(255),
+			})
 			require.Len(t, r.end(), 1)
 		}
 	})
@@ -400,7 +417,7 @@ func TestIntervals(t *testing.T) {
 	require.False(t, s.add(1<<64-1))
 }
 
-// What is kept does not grow with the length of the run.
+// The checker's memory does not grow with the length of the run.
 func TestMemoryIsBounded(t *testing.T) {
 	r := newRun(Config{Window: 1024})
 	for i := uint64(1); i <= 50_000; i++ {
@@ -415,12 +432,12 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 	require.Empty(t, r.end())
 	require.Len(t, r.order.window, 1024)
-	require.Len(t, r.order.chains, 50_000/chainEvery)
+	require.Len(t, r.order.chains, 50_000/chainInterval)
 	require.Len(t, r.order.roots, maxRoots)
 	require.Len(t, r.slots.paths, maxPaths)
 	require.Len(t, r.order.clients[c0].executed.list, 1)
 	require.Empty(t, r.order.clients[c0].open)
-	require.LessOrEqual(t, r.live.waiting, 0)
+	require.LessOrEqual(t, r.liveness.waiting, 0)
 }
 
 func BenchmarkExecuted(b *testing.B) {
@@ -440,9 +457,8 @@ func BenchmarkExecuted(b *testing.B) {
 	}
 }
 
-// A request that was dropped from what is kept of a client is not judged any more,
-// neither as one that was never invoked nor as one that was.
-func TestForgottenRequestsAreNotJudged(t *testing.T) {
+// A request that was evicted from a client's open requests makes validity undecided, not false.
+func TestEvictedRequestsAreNotChecked(t *testing.T) {
 	r := newRun(Config{})
 	for ts := uint64(1); ts <= maxOpen+1; ts++ {
 		r.invoke(c0, ts)
@@ -455,9 +471,8 @@ func TestForgottenRequestsAreNotJudged(t *testing.T) {
 	require.Equal(t, False, r.Report().Validity)
 }
 
-// A correct node that holds more than it declares breaks the run, once for each
-// quantity; what a Byzantine one holds is its own affair.
-func TestBounds(t *testing.T) {
+// A correct node that exceeds a declared bound causes one violation per quantity. Byzantine nodes are not checked.
+func TestExceededBoundIsReportedOnce(t *testing.T) {
 	r := newRun(Config{N: 2, StopAtFirst: true, Correct: func(id protocols.NodeID) bool { return id != 1 }})
 	letters := protocols.Bound{Quantity: "letters", Value: 9, Max: 8}
 	r.Exceeded(5, 1, letters)

@@ -9,24 +9,25 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxStatements bounds the memory of the observer of proofs, which checks only that much of a run.
+// maxStatements bounds the memory of a proofChecker, which stops checking when it has stored this many statements.
 const maxStatements = 1 << 16
 
-// proofs checks the protocols.Evidence of a message table.
-type proofs struct {
-	cfg      *protocols.Config
-	quorum   int
-	table    *protocols.MessageTable
-	hasher   protocols.Hasher
-	correct  func(protocols.NodeID) bool
-	deciders []protocols.Tag
+// proofChecker checks the protocols.Evidence of a message table.
+type proofChecker struct {
+	cfg          *protocols.Config
+	quorum       int
+	table        *protocols.MessageTable
+	hasher       protocols.Hasher
+	correct      func(protocols.NodeID) bool
+	decidingTags []protocols.Tag
 	// senders holds, for each statement and replica, the Needs of every different message that made the statement.
 	senders map[statement]map[protocols.NodeID][][]protocols.Proof
-	paths   map[string]bool // of the instances that use types with Evidence
-	// latest holds the highest view and slot of correct replicas, and restarts its value at each replica's last restart.
-	latest   protocols.Round
-	restarts map[protocols.NodeID]protocols.Round
-	found    []protocols.Violation
+	paths   map[string]bool // the instances that use message types with Evidence
+	// latest holds the highest view and slot of correct replicas, and restarts its value at each replica's last
+	// restart.
+	latest     protocols.Round
+	restarts   map[protocols.NodeID]protocols.Round
+	violations []protocols.Violation
 }
 
 type statement struct {
@@ -42,26 +43,28 @@ func NewProofs(
 	c *protocols.Config, quorum int, table *protocols.MessageTable, h protocols.Hasher,
 	correct func(protocols.NodeID) bool,
 ) protocols.SendObserver {
-	p := &proofs{
+	p := &proofChecker{
 		cfg: c, quorum: quorum, table: table, hasher: h, correct: correct,
 		senders: make(map[statement]map[protocols.NodeID][][]protocols.Proof), paths: make(map[string]bool),
 		restarts: make(map[protocols.NodeID]protocols.Round),
 	}
 	for _, mt := range table.Types() {
 		if mt.Evidence != nil && mt.Evidence.Decides {
-			p.deciders = append(p.deciders, mt.Tag)
+			p.decidingTags = append(p.decidingTags, mt.Tag)
 		}
 	}
 	return p
 }
 
-func (p *proofs) watches(node protocols.NodeID) bool {
-	return node.IsReplica() && len(p.found) == 0 && len(p.senders) < maxStatements
+func (p *proofChecker) shouldCheck(node protocols.NodeID) bool {
+	return node.IsReplica() && len(p.violations) == 0 && len(p.senders) < maxStatements
 }
 
 // Sent implements protocols.SendObserver.
-func (p *proofs) Sent(at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage) {
-	if mt.Evidence == nil || !p.watches(node) {
+func (p *proofChecker) Sent(
+	at protocols.Time, node protocols.NodeID, path string, mt *protocols.MessageType, m protocols.WireMessage,
+) {
+	if mt.Evidence == nil || !p.shouldCheck(node) {
 		return
 	}
 	var needs []protocols.Proof
@@ -77,24 +80,30 @@ func (p *proofs) Sent(at protocols.Time, node protocols.NodeID, path string, mt 
 	}
 	if p.senders[s][node] = append(p.senders[s][node], needs); p.correct(node) {
 		p.latest.View, p.latest.Seq = max(p.latest.View, s.View), max(p.latest.Seq, s.Seq)
-		p.report(at, node, p.missing(protocols.Nobody, path, needs, true), func() string { return "sends " + p.describe(s) })
+		p.report(at, node, p.missingProof(protocols.Nobody, path, needs, true), func() string {
+			return "sends " + p.describe(s)
+		})
 	}
 }
 
 // Observe implements protocols.Observer.
-func (p *proofs) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind != protocols.EventCommitted || !p.paths[ev.Path] || !p.watches(node) || !p.correct(node) {
+func (p *proofChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	if ev.Kind != protocols.EventCommitted || !p.paths[ev.Path] || !p.shouldCheck(node) || !p.correct(node) {
 		return
 	}
-	for _, tag := range p.deciders {
-		need := protocols.Proof{Type: tag, Statement: protocols.Statement{View: ev.View, Seq: ev.Seq, Value: ev.Digest}, Count: p.quorum}
-		p.report(at, node, p.missing(node, ev.Path, []protocols.Proof{need}, false), func() string { return fmt.Sprintf("decides slot %d", ev.Seq) })
+	for _, tag := range p.decidingTags {
+		need := protocols.Proof{
+			Type: tag, Statement: protocols.Statement{View: ev.View, Seq: ev.Seq, Value: ev.Digest}, Count: p.quorum,
+		}
+		p.report(at, node, p.missingProof(node, ev.Path, []protocols.Proof{need}, false), func() string {
+			return fmt.Sprintf("decides slot %d", ev.Seq)
+		})
 	}
 }
 
-// missing describes the first proof that does not exist, or returns "". The actor counts as a sender: its events
-// are reported before the votes that wait for its log.
-func (p *proofs) missing(actor protocols.NodeID, path string, needs []protocols.Proof, inherit bool) string {
+// missingProof describes the first required proof that does not exist, or returns "". The actor itself counts as a
+// sender, because its events are reported at once while its votes wait for the log to sync.
+func (p *proofChecker) missingProof(actor protocols.NodeID, path string, needs []protocols.Proof, inherit bool) string {
 	for _, need := range needs {
 		s := statement{path, need.Type, need.Statement}
 		sent := func(id protocols.NodeID) bool {
@@ -110,35 +119,38 @@ func (p *proofs) missing(actor protocols.NodeID, path string, needs []protocols.
 			return fmt.Sprintf("replica %d has not sent %s", need.From, p.describe(s))
 		}
 		variants := p.senders[s][need.From]
-		if inherit && len(variants) > 0 && !slices.ContainsFunc(variants, func(v []protocols.Proof) bool { return p.missing(actor, path, v, false) == "" }) {
-			return p.missing(actor, path, variants[0], false)
+		if inherit && len(variants) > 0 &&
+			!slices.ContainsFunc(variants, func(v []protocols.Proof) bool { return p.missingProof(actor, path, v, false) == "" }) {
+			return p.missingProof(actor, path, variants[0], false)
 		}
 	}
 	return ""
 }
 
-func (p *proofs) describe(s statement) string {
+func (p *proofChecker) describe(s statement) string {
 	name := fmt.Sprintf("unknown type %#04x", uint16(s.tag))
 	if mt := p.table.Lookup(s.tag); mt != nil {
 		name = mt.Name
 	}
-	return fmt.Sprintf("%s%s (view %d, slot %d, value %s)", name, of(s.path), s.View, s.Seq, s.Value)
+	return fmt.Sprintf("%s%s (view %d, slot %d, value %s)", name, pathSuffix(s.path), s.View, s.Seq, s.Value)
 }
 
-func (p *proofs) report(at protocols.Time, node protocols.NodeID, missing string, action func() string) {
+func (p *proofChecker) report(at protocols.Time, node protocols.NodeID, missing string, action func() string) {
 	if missing != "" {
-		p.found = append(p.found, protocols.Violation{Invariant: "evidence", At: at, Node: node, Detail: action() + " without proof: " + missing})
+		p.violations = append(p.violations, protocols.Violation{
+			Invariant: "evidence", At: at, Node: node, Detail: action() + " without proof: " + missing,
+		})
 	}
 }
 
 // Restarted implements netsim.Restarter.
-func (p *proofs) Restarted(node protocols.NodeID) { p.restarts[node] = p.latest }
+func (p *proofChecker) Restarted(node protocols.NodeID) { p.restarts[node] = p.latest }
 
 // mayHaveLogged reports whether a replica may have crashed between logging a statement and sending it.
-func (p *proofs) mayHaveLogged(id protocols.NodeID, s statement) bool {
+func (p *proofChecker) mayHaveLogged(id protocols.NodeID, s statement) bool {
 	then, restarted := p.restarts[id]
 	return restarted && s.View <= then.View+1 && s.Seq <= then.Seq+1
 }
 
 // Finish implements protocols.Observer.
-func (p *proofs) Finish(protocols.Time) []protocols.Violation { return p.found }
+func (p *proofChecker) Finish(protocols.Time) []protocols.Violation { return p.violations }

@@ -25,14 +25,15 @@ func TestProofsRequireAQuorumForADecision(t *testing.T) {
 		quorum            int
 		proven            bool
 	}{
-		{"three votes, the own one and a Byzantine one", protocols.Group{1, 2, 3}, nil, 9, 5, true},
+		{"three votes, plus the decider and a Byzantine replica", protocols.Group{1, 2, 3}, nil, 9, 5, true},
 		{"a larger quorum", protocols.Group{1, 2, 3}, nil, 9, 6, false},
 		{"a repeated voter", protocols.Group{1, 2, 2}, nil, 9, 5, false},
 		{"another slot", protocols.Group{1, 2, 3}, nil, 8, 5, false},
 		{"a vote that may have been logged", protocols.Group{1, 2}, protocols.Group{3}, 9, 5, true},
 		{"a slot long after the restarts", protocols.Group{1}, protocols.Group{1, 2, 3}, 20, 5, false},
 	} {
-		p := observe.NewProofs(config, tc.quorum, protocols.NewMessageTable([]protocols.MessageType{vote}), nil, func(id protocols.NodeID) bool { return id != 6 })
+		p := observe.NewProofs(config, tc.quorum, protocols.NewMessageTable([]protocols.MessageType{vote}), nil,
+			func(id protocols.NodeID) bool { return id != 6 })
 		for _, id := range tc.voters {
 			p.Sent(0, id, "", &vote, &protocols.Reply{Timestamp: 9})
 		}

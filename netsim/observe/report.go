@@ -17,21 +17,19 @@ const (
 	Root         = "root"
 	Linearizable = "linearizable"
 	Liveness     = "liveness"
-	// Application is what the application asks of its own state; see Checker.Audit.
+	// Application stands for the application's own invariants; see Checker.Audit.
 	Application = "application"
-	// Promise is violated by a correct node that contradicts what it said. It has no
-	// verdict of its own in the Report.
+	// Promise is violated by a correct node that equivocates. It has no separate verdict in the Report.
 	Promise = "promise"
-	// Bounds is violated by a correct node that holds more than it declares. It has no
-	// verdict of its own in the Report either.
+	// Bounds is violated by a correct node that exceeds a declared memory bound. It has no separate verdict in the
+	// Report.
 	Bounds = "bounds"
 )
 
-// Personal reports whether a node that follows its protocol keeps an invariant by itself,
-// whatever others do and however many of them are faulty.
+// Personal reports whether an invariant is local: a correct node must keep it however many other nodes are faulty.
 func Personal(invariant string) bool { return invariant == Promise || invariant == Bounds }
 
-// Verdict on a property. The zero value is Undecided.
+// Verdict is the result of checking a property. The zero value is Undecided.
 type Verdict uint8
 
 // Verdicts.
@@ -62,61 +60,60 @@ type Report struct {
 	// Application is undecided, and not listed in Unchecked, if the application has
 	// no invariants of its own.
 	Application Verdict `json:"application"`
-	// Unchecked lists the properties that were not looked at, or that had nothing
-	// to look at; they are undecided for that reason.
+	// Unchecked lists the properties that are undecided because their check was disabled or had no input.
 	Unchecked []string `json:"unchecked,omitempty"`
-	// Violations in the order in which they were found, at most MaxViolations;
-	// Suppressed counts the others.
+	// Violations holds the first MaxViolations violations, in order of detection. Suppressed counts the rest.
 	Violations []protocols.Violation `json:"violations"`
 	Suppressed int                   `json:"suppressed,omitempty"`
-	// Notes say why a check gave up.
+	// Notes holds the reason for each check that gave up.
 	Notes []string `json:"notes,omitempty"`
 }
 
-// OK reports whether nothing was found wrong. Undecided properties are no
-// violation.
+// OK reports whether no violation was found. An undecided property is not a violation.
 func (r *Report) OK() bool { return len(r.Violations) == 0 }
 
 // MaxViolations bounds the violations that a run keeps.
 const MaxViolations = 32
 
-// findings collects violations and reasons.
+// findings collects the violations of a run, and records which checks ran or gave up.
 type findings struct {
-	list       []protocols.Violation
+	violations []protocols.Violation
 	suppressed int
-	broken     map[string]bool
+	violated   map[string]bool
 	gaveUp     map[string]string
-	looked     map[string]bool
+	checked    map[string]bool
 }
 
 func newFindings() *findings {
-	return &findings{broken: map[string]bool{}, gaveUp: map[string]string{}, looked: map[string]bool{}}
+	return &findings{violated: map[string]bool{}, gaveUp: map[string]string{}, checked: map[string]bool{}}
 }
 
 func (f *findings) violate(invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any) {
-	f.broken[invariant] = true
-	if len(f.list) >= MaxViolations {
+	f.violated[invariant] = true
+	if len(f.violations) >= MaxViolations {
 		f.suppressed++
 		return
 	}
-	f.list = append(f.list, protocols.Violation{Invariant: invariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...)})
+	f.violations = append(f.violations, protocols.Violation{
+		Invariant: invariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
+	})
 }
 
-// giveUp says that a property cannot be decided any more; the first reason stays.
+// giveUp marks a property as undecidable. Only the first reason is kept.
 func (f *findings) giveUp(invariant, reason string) {
 	if _, ok := f.gaveUp[invariant]; !ok {
 		f.gaveUp[invariant] = reason
 	}
 }
 
-// saw says that there was something to look at.
-func (f *findings) saw(invariant string) { f.looked[invariant] = true }
+// markChecked records that the check of an invariant had input.
+func (f *findings) markChecked(invariant string) { f.checked[invariant] = true }
 
 func (f *findings) verdict(invariant string) Verdict {
 	switch {
-	case f.broken[invariant]:
+	case f.violated[invariant]:
 		return False
-	case !f.looked[invariant] || f.gaveUp[invariant] != "":
+	case !f.checked[invariant] || f.gaveUp[invariant] != "":
 		return Undecided
 	default:
 		return True
@@ -126,11 +123,12 @@ func (f *findings) verdict(invariant string) Verdict {
 func (f *findings) report() Report {
 	r := Report{
 		Agreement: f.verdict(Agreement), Integrity: f.verdict(Integrity), Validity: f.verdict(Validity),
-		Linearizable: f.verdict(Linearizable), Liveness: f.verdict(Liveness), Root: f.verdict(Root), Application: f.verdict(Application),
-		Violations: append([]protocols.Violation{}, f.list...), Suppressed: f.suppressed,
+		Linearizable: f.verdict(Linearizable), Liveness: f.verdict(Liveness), Root: f.verdict(Root),
+		Application: f.verdict(Application),
+		Violations:  append([]protocols.Violation{}, f.violations...), Suppressed: f.suppressed,
 	}
 	for _, name := range []string{Agreement, Integrity, Validity, Linearizable, Liveness, Root} {
-		if !f.looked[name] && !f.broken[name] {
+		if !f.checked[name] && !f.violated[name] {
 			r.Unchecked = append(r.Unchecked, name)
 		}
 	}

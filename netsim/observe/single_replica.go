@@ -4,18 +4,18 @@ package observe
 
 import "github.com/edgebft/edgebft/protocols"
 
-// alone is what the only replica of a cluster did and nobody else knows yet. Before its log is written it
-// may forget that in a crash, and do something else instead; with others, a quorum remembers. It counts once a client
-// has the result of the last request.
-type alone []heard
+// heldEvents holds the unchecked events of a cluster's only replica. That replica may lose unsynced work in a crash and
+// then legitimately execute other requests; in a larger cluster a quorum would retain the work. The events up to a
+// request's execution are checked once a client accepts its result.
+type heldEvents []timedEvent
 
-type heard struct {
+type timedEvent struct {
 	at protocols.Time
 	ev protocols.Event
 }
 
-// until returns how many events lead to the execution of a request of a client, that one included.
-func (a alone) until(client protocols.NodeID, timestamp uint64) int {
+// countThrough returns the number of events up to and including the execution of a request, or 0 if it is not held.
+func (a heldEvents) countThrough(client protocols.NodeID, timestamp uint64) int {
 	for i := len(a) - 1; i >= 0; i-- {
 		if ev := &a[i].ev; ev.Kind == protocols.EventExecuted && ev.Client == client && ev.Timestamp == timestamp {
 			return i + 1
@@ -24,24 +24,24 @@ func (a alone) until(client protocols.NodeID, timestamp uint64) int {
 	return 0
 }
 
-// keep keeps an event of the only replica back. What it decided, nobody else can have decided otherwise, and what it
-// makes of that is judged when it executes it.
-func (c *Checker) keep(at protocols.Time, ev *protocols.Event) {
+// holdEvent postpones the check of an event of the only replica. Commit events are dropped: no other replica can decide
+// differently, and their requests are checked when they are executed.
+func (c *Checker) holdEvent(at protocols.Time, ev *protocols.Event) {
 	if ev.Kind == protocols.EventCommitted {
 		return
 	}
-	if len(c.alone) == c.cfg.Window { // clients have their results by now
-		c.settle(c.cfg.Window / 2)
+	if len(c.held) == c.cfg.Window { // the results of the older half have reached their clients by now
+		c.checkHeld(c.cfg.Window / 2)
 	}
-	c.alone = append(c.alone, heard{at, *ev})
+	c.held = append(c.held, timedEvent{at, *ev})
 }
 
-// settle judges the first n of the events that were kept back.
-func (c *Checker) settle(n int) {
-	for i := range c.alone[:n] {
-		h := &c.alone[i]
+// checkHeld checks and removes the first n held events.
+func (c *Checker) checkHeld(n int) {
+	for i := range c.held[:n] {
+		h := &c.held[i]
 		c.audits.now = h.at
-		c.replica(h.at, 0, &h.ev)
+		c.onReplicaEvent(h.at, 0, &h.ev)
 	}
-	c.alone = append(c.alone[:0], c.alone[n:]...)
+	c.held = append(c.held[:0], c.held[n:]...)
 }

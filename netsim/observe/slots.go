@@ -6,16 +6,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// slots checks that no slot of an instance is decided in two ways, neither by
-// one correct replica (also across its lives) nor by two.
-type slots struct {
-	found  *findings
-	window int
-	paths  map[string]*slotRing
-	oldest []string
+// slotChecker checks that correct replicas never decide different values in the same slot of an instance. This includes
+// one replica before and after a restart.
+type slotChecker struct {
+	findings *findings
+	window   int
+	paths    map[string]*slotRing
+	pathFIFO []string
 }
 
-// maxPaths bounds the instances that are watched; the oldest are forgotten.
+// maxPaths bounds the tracked instances; the oldest are evicted.
 const maxPaths = 1024
 
 // slotRing keeps the decisions of the last window slots of an instance.
@@ -28,33 +28,33 @@ type slot struct {
 	set    bool
 }
 
-func newSlots(window int, f *findings) *slots {
-	return &slots{found: f, window: window, paths: make(map[string]*slotRing)}
+func newSlotChecker(window int, f *findings) *slotChecker {
+	return &slotChecker{findings: f, window: window, paths: make(map[string]*slotRing)}
 }
 
-func (s *slots) committed(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	s.found.saw(Agreement)
+func (s *slotChecker) onCommitted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	s.findings.markChecked(Agreement)
 	p := s.paths[ev.Path]
 	if p == nil {
-		if len(s.oldest) >= maxPaths {
-			delete(s.paths, s.oldest[0])
-			s.oldest = append(s.oldest[:0], s.oldest[1:]...)
+		if len(s.pathFIFO) >= maxPaths {
+			delete(s.paths, s.pathFIFO[0])
+			s.pathFIFO = append(s.pathFIFO[:0], s.pathFIFO[1:]...)
 		}
 		p = &slotRing{ring: make([]slot, min(64, s.window))}
 		s.paths[ev.Path] = p
-		s.oldest = append(s.oldest, ev.Path)
+		s.pathFIFO = append(s.pathFIFO, ev.Path)
 	}
 	x := p.at(ev.Seq, s.window)
 	switch {
 	case !x.set || x.seq < ev.Seq:
 		*x = slot{seq: ev.Seq, digest: ev.Digest, node: node, set: true}
 	case x.seq == ev.Seq && x.digest != ev.Digest:
-		s.found.violate(Agreement, at, node, "decides %s in slot %d%s (view %d), replica %d decided %s", ev.Digest, ev.Seq, of(ev.Path), ev.View, x.node, x.digest)
+		s.findings.violate(Agreement, at, node, "decides %s in slot %d%s (view %d), replica %d decided %s",
+			ev.Digest, ev.Seq, pathSuffix(ev.Path), ev.View, x.node, x.digest)
 	}
 }
 
-// at returns the place of a slot. The ring grows while slots that are still
-// within the window collide.
+// at returns the ring element for a slot. On a collision the ring doubles, until it has window elements.
 func (p *slotRing) at(seq uint64, window int) *slot {
 	for {
 		x := &p.ring[seq%uint64(len(p.ring))]

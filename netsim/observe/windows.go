@@ -18,66 +18,63 @@ import (
 
 // Model is a sequential specification for Windows. All functions are pure.
 type Model struct {
-	// Key names the object that an operation touches; false if it touches more
-	// than one, which makes the check give up. Objects are checked on their own.
+	// Key returns the object that an operation accesses; each object is checked separately. It returns false if the
+	// operation accesses several objects, which makes the check give up.
 	Key func(op []byte) (string, bool)
-	// Init is the state of an object in the beginning. States are compared by ==.
+	// Init returns the initial state of an object. States are compared with ==.
 	Init func(key string) any
 	// Step reports whether an operation may give this result in this state, and
 	// the state after it. A nil result is unknown: any is allowed.
 	Step func(state any, op, result []byte) (bool, any)
-	// After returns the state in which an operation with this result leaves the
-	// object, if that follows from operation and result alone. It is what allows
-	// a history to be cut.
+	// After returns the object's state after an operation, if the operation and its result alone determine that state.
+	// A history can be split into windows only after such an operation.
 	After func(op, result []byte) (any, bool)
 }
 
 // Limits of Windows.
 const (
-	// minWindow is how many operations are gathered before a history is cut.
+	// minWindow is the minimum number of operations before a history is split.
 	minWindow = 64
-	// maxWindow bounds the operations of one object between two cuts.
+	// maxWindow bounds the operations in one window of one object.
 	maxWindow = 4096
-	// maxMemory bounds what the search of one window may remember, in bytes: per step
-	// forward a bit set of the operations and a state.
+	// maxMemory bounds the bytes that the search of one window may use. Each step stores a bit set of the operations
+	// and a state, which is estimated at stepMemory bytes.
 	maxMemory  = 256 << 20
 	stepMemory = 128
 )
 
-// Windows checks the histories of single objects against a Model, independently of the
-// application and of what the replicas say. A history is cut behind an operation that
-// overlaps with no other and leaves the object in a known state; each window is
-// then checked on its own and forgotten. Within one instant the order of the reports
-// says what overlaps: links without delay carry whole operations in no time.
+// Windows checks per-object histories for linearizability against a Model, without trusting the application or the
+// replicas. A history is split after an operation that overlaps no other and leaves the object in a known state. Each
+// window is then checked separately and discarded. Within one instant, the order of the calls determines which
+// operations overlap, because on links without delay a whole operation takes no time.
 //
-// The order of the replicas is tried first, where it is known, as one guess among all orders: if it
-// explains the answers, that is the proof. Otherwise porcupine searches for another one. The search is
-// exponential in the concurrency of a window and has a time-out and a cap on memory; giving up makes the
-// property undecided, never true.
+// The replicas' order, if available, is tried first: if it explains the results, it is a valid witness. Otherwise
+// porcupine searches for another order. The search is exponential in the window's concurrency, and has a timeout and a
+// memory limit. Giving up makes the verdict undecided, never true.
 type Windows struct {
-	model   Model
-	each    time.Duration
-	budget  time.Duration
-	found   *findings
-	objects map[string]*object
-	dead    bool
-	checked int
-	memory  int // bytes per window
-	guess   []*operation
+	model         Model
+	windowTimeout time.Duration
+	budget        time.Duration
+	findings      *findings
+	objects       map[string]*objectWindow
+	gaveUp        bool
+	checked       int
+	memoryLimit   int // bytes per window
+	candidate     []*operation
 }
 
-// object is the history of one object since the last cut.
-type object struct {
-	key   string
-	state any
-	ops   []*operation
-	open  int
-	ends  protocols.Time // latest answer so far
-	alone bool           // all other operations were answered before the last one was invoked
+// objectWindow is the current window of one object's history.
+type objectWindow struct {
+	key            string
+	state          any
+	ops            []*operation
+	open           int
+	lastCompletion protocols.Time // the latest completion time so far
+	lastIsIsolated bool           // all other operations were answered before the last one was invoked
 }
 
-// NewWindows returns a check with a time-out per window and a budget for the
-// whole run; 0 means 10 s and 60 s of wall-clock time.
+// NewWindows returns a checker with a timeout per window and a time budget for the whole run. Zero values mean 10 s and
+// 60 s of wall-clock time.
 func NewWindows(m Model, perWindow, budget time.Duration) *Windows {
 	if perWindow <= 0 {
 		perWindow = 10 * time.Second
@@ -85,29 +82,32 @@ func NewWindows(m Model, perWindow, budget time.Duration) *Windows {
 	if budget <= 0 {
 		budget = time.Minute
 	}
-	return &Windows{model: m, each: perWindow, budget: budget, memory: maxMemory, objects: make(map[string]*object)}
+	return &Windows{
+		model: m, windowTimeout: perWindow, budget: budget, memoryLimit: maxMemory,
+		objects: make(map[string]*objectWindow),
+	}
 }
 
-func (w *Windows) bind(f *findings) { w.found = f }
+func (w *Windows) bind(f *findings) { w.findings = f }
 
 // Checked is the number of windows that were checked.
 func (w *Windows) Checked() int { return w.checked }
 
 func (w *Windows) giveUp(reason string) {
-	w.dead = true
+	w.gaveUp = true
 	clear(w.objects)
-	w.found.giveUp(Linearizable, "porcupine: "+reason)
+	w.findings.giveUp(Linearizable, "porcupine: "+reason)
 }
 
-// foreign hears of a request whose operation is unknown.
-func (w *Windows) foreign() {
-	if !w.dead {
+// onUnknownRequest gives up, because a request with an unrecorded operation was executed.
+func (w *Windows) onUnknownRequest() {
+	if !w.gaveUp {
 		w.giveUp("a request was executed whose operation is not known")
 	}
 }
 
-func (w *Windows) invoked(o *operation) {
-	if w.dead {
+func (w *Windows) onInvoked(o *operation) {
+	if w.gaveUp {
 		return
 	}
 	key, ok := w.model.Key(o.op)
@@ -117,12 +117,12 @@ func (w *Windows) invoked(o *operation) {
 	}
 	x := w.objects[key]
 	if x == nil {
-		x = &object{key: key, state: w.model.Init(key)}
+		x = &objectWindow{key: key, state: w.model.Init(key)}
 		w.objects[key] = x
 	}
-	if len(x.ops) >= minWindow && x.open == 0 && x.alone {
-		w.cut(x)
-		if w.dead {
+	if len(x.ops) >= minWindow && x.open == 0 && x.lastIsIsolated {
+		w.closeWindow(x)
+		if w.gaveUp {
 			return
 		}
 	}
@@ -130,37 +130,37 @@ func (w *Windows) invoked(o *operation) {
 		w.giveUp(fmt.Sprintf("object %q had no quiescent point in %d operations", key, maxWindow))
 		return
 	}
-	x.alone = x.open == 0 && x.ends <= o.call
+	x.lastIsIsolated = x.open == 0 && x.lastCompletion <= o.invokedAt
 	x.ops = append(x.ops, o)
 	x.open++
 }
 
-func (w *Windows) completed(o *operation) {
-	if w.dead {
+func (w *Windows) onCompleted(o *operation) {
+	if w.gaveUp {
 		return
 	}
 	key, _ := w.model.Key(o.op)
 	x := w.objects[key]
 	x.open--
-	x.ends = max(x.ends, o.back)
+	x.lastCompletion = max(x.lastCompletion, o.completedAt)
 }
 
-// cut checks and forgets the history of a quiet object whose last operation
-// overlapped with none, if that operation tells the state.
-func (w *Windows) cut(x *object) {
+// closeWindow checks and discards the window of a quiescent object, if its last operation determines the state. That
+// operation must not overlap any other.
+func (w *Windows) closeWindow(x *objectWindow) {
 	last := x.ops[len(x.ops)-1]
 	state, ok := w.model.After(last.op, last.result)
 	if !ok {
 		return
 	}
-	w.check(x, last.back)
+	w.check(x, last.completedAt)
 	x.state = state
 	clear(x.ops)
 	x.ops = x.ops[:0]
 }
 
 func (w *Windows) finish(at protocols.Time) {
-	if w.dead {
+	if w.gaveUp {
 		return
 	}
 	keys := make([]string, 0, len(w.objects))
@@ -169,41 +169,43 @@ func (w *Windows) finish(at protocols.Time) {
 	}
 	sort.Strings(keys)
 	for _, k := range keys {
-		if w.dead {
+		if w.gaveUp {
 			return
 		}
 		w.check(w.objects[k], at)
 	}
 }
 
-// exchange is an operation as porcupine sees it.
-type exchange struct{ op, result []byte }
+// porcupineInput is an operation with its result.
+type porcupineInput struct{ op, result []byte }
 
-func (w *Windows) check(x *object, at protocols.Time) {
+func (w *Windows) check(x *objectWindow, at protocols.Time) {
 	if len(x.ops) == 0 {
 		return
 	}
-	if w.explained(x) {
+	if w.tryWitnessOrder(x) {
 		w.checked++
 		return
 	}
 	history := make([]porcupine.Operation, len(x.ops))
 	for i, o := range x.ops {
-		p := porcupine.Operation{ClientId: i, Input: exchange{o.op, o.result}, Call: int64(o.call), Return: math.MaxInt64}
+		p := porcupine.Operation{
+			ClientId: i, Input: porcupineInput{o.op, o.result}, Call: int64(o.invokedAt), Return: math.MaxInt64,
+		}
 		if o.answered {
-			p.Return = int64(o.back)
+			p.Return = int64(o.completedAt)
 		}
 		history[i] = p
 	}
 	state := x.state
-	// Once the search remembers too much, no step leads further and it comes to its
-	// end. (It runs on a goroutine of its own.)
+	// At the memory limit every further step fails, which ends the search. The counter is atomic because the search
+	// runs on its own goroutine.
 	var left atomic.Int64
-	left.Store(int64(w.memory / (stepMemory + len(history)/8)))
+	left.Store(int64(w.memoryLimit / (stepMemory + len(history)/8)))
 	model := porcupine.Model{
 		Init: func() any { return state },
 		Step: func(s, in, _ any) (bool, any) {
-			e := in.(exchange)
+			e := in.(porcupineInput)
 			ok, next := w.model.Step(s, e.op, e.result)
 			if ok && left.Add(-1) < 0 {
 				return false, s
@@ -211,7 +213,7 @@ func (w *Windows) check(x *object, at protocols.Time) {
 			return ok, next
 		},
 	}
-	limit := min(w.each, w.budget)
+	limit := min(w.windowTimeout, w.budget)
 	if limit <= 0 {
 		w.giveUp("the time budget of the check is exhausted")
 		return
@@ -221,30 +223,33 @@ func (w *Windows) check(x *object, at protocols.Time) {
 	w.budget -= spent()
 	w.checked++
 	if left.Load() < 0 {
-		w.giveUp(fmt.Sprintf("%d operations on %q were too many to search in %d MiB", len(history), x.key, w.memory>>20))
+		w.giveUp(fmt.Sprintf("%d operations on %q were too many to search in %d MiB", len(history), x.key, w.memoryLimit>>20))
 		return
 	}
 	switch verdict {
 	case porcupine.Illegal:
-		w.found.violate(Linearizable, at, protocols.Nobody, "porcupine: no order of the %d operations on %q up to %s explains their results", len(history), x.key, time.Duration(at))
+		w.findings.violate(Linearizable, at, protocols.Nobody,
+			"porcupine: no order of the %d operations on %q up to %s explains their results", len(history), x.key,
+			time.Duration(at))
 	case porcupine.Unknown:
 		w.giveUp(fmt.Sprintf("%d operations on %q were too many to search in %s", len(history), x.key, limit))
 	}
 }
 
-// explained reports whether one order is found at once that explains the answers and agrees with real time:
-// that of the replicas, and behind it what stands nowhere in it yet, as it was answered. Who made up the order does
-// not matter. Operations that are neither answered nor in the order need not have happened.
-func (w *Windows) explained(x *object) bool {
-	guess := w.guess[:0]
+// tryWitnessOrder reports whether one candidate order explains the results and respects real time. The candidate is the
+// replicas' order, followed by the unordered operations in order of completion. It is verified against the model, so it
+// need not be trusted. Operations that are neither answered nor ordered are omitted, since they need not have taken
+// effect.
+func (w *Windows) tryWitnessOrder(x *objectWindow) bool {
+	candidate := w.candidate[:0]
 	for _, o := range x.ops {
 		if o.answered || o.ordered {
-			guess = append(guess, o)
+			candidate = append(candidate, o)
 		}
 	}
-	w.guess = guess
-	defer clear(guess)
-	slices.SortFunc(guess, func(a, b *operation) int {
+	w.candidate = candidate
+	defer clear(candidate)
+	slices.SortFunc(candidate, func(a, b *operation) int {
 		switch {
 		case a.ordered && b.ordered:
 			return cmp.Compare(a.index, b.index)
@@ -253,13 +258,13 @@ func (w *Windows) explained(x *object) bool {
 		case b.ordered:
 			return 1
 		}
-		return cmp.Compare(a.back, b.back)
+		return cmp.Compare(a.completedAt, b.completedAt)
 	})
 	state, latest := x.state, protocols.Time(math.MinInt64) // latest call so far
-	for _, o := range guess {
-		latest = max(latest, o.call)
+	for _, o := range candidate {
+		latest = max(latest, o.invokedAt)
 		ok, next := w.model.Step(state, o.op, o.result)
-		if !ok || o.answered && o.back < latest {
+		if !ok || o.answered && o.completedAt < latest {
 			return false
 		}
 		state = next
@@ -267,8 +272,8 @@ func (w *Windows) explained(x *object) bool {
 	return true
 }
 
-// stopwatch measures wall-clock time. It bounds the effort of checking, whose
-// outcome decides no event.
+// stopwatch returns a function that reports the elapsed wall-clock time. It only bounds the effort of checking, and
+// affects no simulated event.
 //
 //lint:allow determinism the effort of checking is limited in wall-clock time
 func stopwatch() func() time.Duration {

@@ -11,13 +11,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ring is the purpose under which the places of members on a ring are drawn.
-const ring = 4
+// ringDomain is the domain separator of the hash that positions members on a ring.
+const ringDomain = 4
 
-// monitors returns the nodes that watch over a member. Everybody can compute that: there are as many rings as
-// monitors, on which members stand by a hash of the public seed, the ring and their id. On each ring the
-// next one behind a member watches over it that does not already.
-func monitors(seed protocols.Digest, members []protocols.NodeID, count int, of protocols.NodeID) []protocols.NodeID {
+// monitors returns the monitors of a member, which any node can compute. There is one hash ring per monitor, on which
+// members are positioned by a hash of the public seed, the ring's number and their ID. Each ring contributes the
+// member's first successor that is not already one of its monitors.
+func monitors(
+	seed protocols.Digest, members []protocols.NodeID, count int, member protocols.NodeID,
+) []protocols.NodeID {
 	type place struct {
 		hash [sha256.Size]byte
 		id   protocols.NodeID
@@ -26,19 +28,19 @@ func monitors(seed protocols.Digest, members []protocols.NodeID, count int, of p
 	for k := range uint64(count) {
 		var all []place
 		for _, id := range members {
-			text := append([]byte{ring}, seed[:]...)
+			text := append([]byte{ringDomain}, seed[:]...)
 			text = binary.BigEndian.AppendUint64(text, k)
 			text = binary.BigEndian.AppendUint32(text, uint32(id))
 			all = append(all, place{sha256.Sum256(binary.BigEndian.AppendUint32(text, 0)), id})
 		}
 		slices.SortFunc(all, func(a, b place) int { return bytes.Compare(a.hash[:], b.hash[:]) })
-		at := slices.IndexFunc(all, func(p place) bool { return p.id == of })
+		at := slices.IndexFunc(all, func(p place) bool { return p.id == member })
 		if at < 0 {
 			return nil
 		}
 		for i := range all {
 			next := all[(at+1+i)%len(all)].id
-			if next != of && !slices.Contains(found, next) {
+			if next != member && !slices.Contains(found, next) {
 				found = append(found, next)
 				break
 			}
