@@ -30,33 +30,33 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
-var vote = &protocols.MessageType{Name: "VOTE"}
+var voteType = &protocols.MessageType{Name: "VOTE"}
 
-// story is what a host tells: replica 0 starts and sends a vote to two others,
-// one copy is taken in by the link and handled, one is lost; then a client's message is rejected.
-func story(s netsim.TraceSink) {
-	send := netsim.Record{Kind: netsim.RecordSend, At: 1000, End: 1000, Ready: 1000, Step: 1, Node: 0, Peer: protocols.Nobody, Type: vote, Path: "a", Size: 99, Message: 0xabc, Copies: 2}
+// recordSampleTrace records a short trace in the simulator's order. Replica 0 starts and sends a vote to two replicas;
+// one copy is received and handled, and the other is lost. Then a client's message is rejected.
+func recordSampleTrace(s netsim.TraceSink) {
+	send := netsim.Record{Kind: netsim.RecordSend, At: 1000, End: 1000, Ready: 1000, Step: 1, Node: 0, Peer: protocols.Nobody, Type: voteType, Path: "a", Size: 99, Message: 0xabc, Copies: 2}
 	s.Record(&send)
 	ev := protocols.Event{Kind: protocols.EventCommitted, View: 1, Seq: 7, Digest: protocols.Digest{0xde, 0xad}, Note: "first \"line\"\nsecond"}
 	s.Record(&netsim.Record{Kind: netsim.RecordEvent, At: 1000, End: 1000, Ready: 1000, Step: 1, Node: 0, Peer: protocols.Nobody, Event: &ev})
-	ev = protocols.Event{} // the host reuses it
+	ev = protocols.Event{} // the simulator reuses its event, so exporters must copy it
 	s.Record(&netsim.Record{Kind: netsim.RecordStart, At: 1000, End: 1500, Ready: 1000, Step: 1, Node: 0, Peer: protocols.Nobody, Key: 1, Waiting: 3, Sending: 1700})
 	s.Record(&netsim.Record{Kind: netsim.RecordFault, At: 1600, End: 1600, Ready: 1600, Process: -1, Node: protocols.Nobody, Peer: protocols.Nobody, Note: "partition"})
-	s.Record(&netsim.Record{Kind: netsim.RecordReceive, At: 1850, End: 1990, Ready: 1800, Process: 1, Node: 1, Peer: 0, Type: vote, Path: "a", Size: 99, Key: 2, Message: 0xabc, Content: 0x10})
-	s.Record(&netsim.Record{Kind: netsim.RecordMessage, At: 2000, End: 2100, Ready: 1990, Step: 2, Process: 1, Node: 1, Lane: 2, Peer: 0, Type: vote, Path: "a", Size: 99, Key: 2, Message: 0xabc, Content: 0x10})
-	s.Record(&netsim.Record{Kind: netsim.RecordDrop, At: 2200, End: 2200, Ready: 2200, Process: 2, Node: 2, Peer: 0, Type: vote, Path: "a", Size: 99, Message: 0xabc, Drop: netsim.DropLoss})
+	s.Record(&netsim.Record{Kind: netsim.RecordReceive, At: 1850, End: 1990, Ready: 1800, Process: 1, Node: 1, Peer: 0, Type: voteType, Path: "a", Size: 99, Key: 2, Message: 0xabc, Content: 0x10})
+	s.Record(&netsim.Record{Kind: netsim.RecordMessage, At: 2000, End: 2100, Ready: 1990, Step: 2, Process: 1, Node: 1, Lane: 2, Peer: 0, Type: voteType, Path: "a", Size: 99, Key: 2, Message: 0xabc, Content: 0x10})
+	s.Record(&netsim.Record{Kind: netsim.RecordDrop, At: 2200, End: 2200, Ready: 2200, Process: 2, Node: 2, Peer: 0, Type: voteType, Path: "a", Size: 99, Message: 0xabc, Drop: netsim.DropLoss})
 	s.Record(&netsim.Record{Kind: netsim.RecordTimer, At: 3001, End: 3001, Ready: 3001, Step: 3, Process: 1, Node: 1, Peer: protocols.Nobody, Key: 3})
-	s.Record(&netsim.Record{Kind: netsim.RecordReject, At: 4000, End: 4000, Ready: 4000, Step: 4, Process: 1, Node: 1, Peer: protocols.FirstClient + 5, Type: vote, Size: 12, Key: 4, Message: 0xdef})
+	s.Record(&netsim.Record{Kind: netsim.RecordReject, At: 4000, End: 4000, Ready: 4000, Step: 4, Process: 1, Node: 1, Peer: protocols.FirstClient + 5, Type: voteType, Size: 12, Key: 4, Message: 0xdef})
 }
 
 var formats = map[string]func(io.Writer, Options) Exporter{"story.jsonl": JSONLines, "story.json": Perfetto, "story.shiviz": ShiViz}
 
-func TestGolden(t *testing.T) {
+func TestFormatsMatchGoldenFiles(t *testing.T) {
 	for name, format := range formats {
 		t.Run(name, func(t *testing.T) {
 			var b bytes.Buffer
 			e := format(&b, Options{Title: "a \"story\""})
-			story(e)
+			recordSampleTrace(e)
 			require.NoError(t, e.Close())
 			require.NoError(t, e.Close())
 			require.Zero(t, e.Omitted())
@@ -71,8 +71,8 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// lines decodes a JSON-lines trace.
-func lines(t *testing.T, r io.Reader) (out []map[string]any) {
+// decodeJSONLines decodes a JSON Lines trace.
+func decodeJSONLines(t *testing.T, r io.Reader) (out []map[string]any) {
 	s := bufio.NewScanner(r)
 	for s.Scan() {
 		var m map[string]any
@@ -82,8 +82,8 @@ func lines(t *testing.T, r io.Reader) (out []map[string]any) {
 	return out
 }
 
-// slice is a Chrome trace event.
-type slice struct {
+// chromeEvent is an event of a Chrome trace.
+type chromeEvent struct {
 	Ph, Name, ID string
 	Ts, Dur      float64
 	Pid, Tid     int64
@@ -93,22 +93,22 @@ type slice struct {
 	}
 }
 
-// ns are microseconds with three decimals as the integer that they stand for.
-func ns(us float64) int64 { return int64(math.Round(us * 1000)) }
+// microsToNanos converts a Chrome trace timestamp to nanoseconds.
+func microsToNanos(us float64) int64 { return int64(math.Round(us * 1000)) }
 
-// checkTracks fails if slices of one track overlap without one being inside the other,
-// if those of a NIC overlap at all, if an arrow does not lead from one slice to another
-// by way of at most one reception, or if a counter of copies ends above 0.
-func checkTracks(t *testing.T, events []slice) (receptions int) {
+// checkTracks validates a Chrome trace and returns the number of flows that pass through a reception. Slices of a lane
+// may overlap only by nesting, and slices of a NIC not at all. Each flow must connect two slices through at most one
+// reception. Each "receiving" counter must end at 0.
+func checkTracks(t *testing.T, events []chromeEvent) (receptions int) {
 	t.Helper()
 	type track struct{ pid, tid int64 }
 	type span struct{ from, to int64 }
-	tracks, flows, copies := map[track][]span{}, map[string][]slice{}, map[int64]int{}
+	tracks, flows, copies := map[track][]span{}, map[string][]chromeEvent{}, map[int64]int{}
 	for _, e := range events {
 		at := track{e.Pid, e.Tid}
 		switch e.Ph {
 		case "X":
-			tracks[at] = append(tracks[at], span{ns(e.Ts), ns(e.Ts) + ns(e.Dur)})
+			tracks[at] = append(tracks[at], span{microsToNanos(e.Ts), microsToNanos(e.Ts) + microsToNanos(e.Dur)})
 		case "s", "t", "f":
 			flows[e.ID] = append(flows[e.ID], e)
 		case "C":
@@ -128,15 +128,15 @@ func checkTracks(t *testing.T, events []slice) (receptions int) {
 				open = open[:len(open)-1]
 			}
 			if len(open) > 0 {
-				require.Less(t, at.tid, int64(nicThread), "a NIC does two things at once: %v during %v", s, open)
+				require.Less(t, at.tid, int64(nicThread), "overlapping NIC slices: %v during %v", s, open)
 				require.LessOrEqual(t, s.to, open[len(open)-1].to, "track %v: %v overlaps %v", at, s, open)
 			}
 			open = append(open, s)
 		}
 	}
-	within := func(e slice) bool {
+	within := func(e chromeEvent) bool {
 		for _, s := range tracks[track{e.Pid, e.Tid}] {
-			if s.from <= ns(e.Ts) && ns(e.Ts) < s.to || s.from == ns(e.Ts) {
+			if s.from <= microsToNanos(e.Ts) && microsToNanos(e.Ts) < s.to || s.from == microsToNanos(e.Ts) {
 				return true
 			}
 		}
@@ -157,7 +157,7 @@ func checkTracks(t *testing.T, events []slice) (receptions int) {
 		}
 		receptions += len(f) - 2
 		if len(f) == 3 {
-			require.Equal(t, f[1].Pid, f[2].Pid, "the receiver")
+			require.Equal(t, f[1].Pid, f[2].Pid, "the receiving process handles the copy")
 		}
 	}
 	for pid, n := range copies {
@@ -166,9 +166,9 @@ func checkTracks(t *testing.T, events []slice) (receptions int) {
 	return receptions
 }
 
-func chrome(t *testing.T, data []byte) (events []slice, omitted string) {
+func decodeChromeTrace(t *testing.T, data []byte) (events []chromeEvent, omitted string) {
 	var doc struct {
-		TraceEvents []slice
+		TraceEvents []chromeEvent
 		OtherData   struct {
 			Omitted string `json:"omitted_records"`
 		}
@@ -177,11 +177,11 @@ func chrome(t *testing.T, data []byte) (events []slice, omitted string) {
 	return doc.TraceEvents, doc.OtherData.Omitted
 }
 
-// pinger sends a message round a ring of nodes, in wire format a REPLY.
+// pinger multicasts a REPLY to its peers for each message that it receives, until the shared send budget is used up.
 type pinger struct {
-	env  protocols.Env
-	next protocols.Group
-	left *int
+	env            protocols.Env
+	peers          protocols.Group
+	remainingSends *int
 }
 
 func (p *pinger) Start(env protocols.Env, _ protocols.Boot) {
@@ -191,13 +191,13 @@ func (p *pinger) Start(env protocols.Env, _ protocols.Boot) {
 	}
 }
 
-func (p *pinger) Timeout(protocols.Timer) { p.env.Multicast(p.next, &protocols.Reply{Timestamp: 1}) }
+func (p *pinger) Timeout(protocols.Timer) { p.env.Multicast(p.peers, &protocols.Reply{Timestamp: 1}) }
 
 func (p *pinger) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	p.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Index: m.(*protocols.Reply).Timestamp})
-	if *p.left > 0 {
-		*p.left--
-		p.env.Multicast(p.next, &protocols.Reply{Timestamp: m.(*protocols.Reply).Timestamp + 1})
+	if *p.remainingSends > 0 {
+		*p.remainingSends--
+		p.env.Multicast(p.peers, &protocols.Reply{Timestamp: m.(*protocols.Reply).Timestamp + 1})
 	}
 }
 
@@ -212,15 +212,15 @@ func simulate(t *testing.T, sink netsim.TraceSink) {
 		host, err := sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
 		_, err = sim.AddNode(netsim.NodeSpec{ID: i, Host: host, New: func() []protocols.Node {
-			return []protocols.Node{&pinger{next: protocols.Replicas(4), left: &left}}
+			return []protocols.Node{&pinger{peers: protocols.Replicas(4), remainingSends: &left}}
 		}})
 		require.NoError(t, err)
 	}
 	require.NoError(t, sim.Run(protocols.Time(time.Second)))
 }
 
-// What a real run gives is well formed and in causal order, in every format.
-func TestRealRun(t *testing.T) {
+// The trace of a simulated run is well formed and in causal order in every format.
+func TestSimulatedRunIsExportedInCausalOrder(t *testing.T) {
 	var jsonl, perfetto, shiviz bytes.Buffer
 	a, b, c := JSONLines(&jsonl, Options{}), Perfetto(&perfetto, Options{}), ShiViz(&shiviz, Options{})
 	simulate(t, Tee(a, b, c))
@@ -230,7 +230,7 @@ func TestRealRun(t *testing.T) {
 	}
 
 	sentAt, received := map[string]float64{}, 0
-	for _, l := range lines(t, &jsonl) {
+	for _, l := range decodeJSONLines(t, &jsonl) {
 		switch l["kind"] {
 		case "send":
 			sentAt[l["msg"].(string)] = l["t"].(float64)
@@ -243,9 +243,9 @@ func TestRealRun(t *testing.T) {
 	}
 	require.Equal(t, 51*3, received)
 
-	events, omitted := chrome(t, perfetto.Bytes())
+	events, omitted := decodeChromeTrace(t, perfetto.Bytes())
 	require.Equal(t, "0", omitted)
-	count, open := map[string]int{}, map[string]slice{}
+	count, open := map[string]int{}, map[string]chromeEvent{}
 	for _, e := range events {
 		count[e.Ph]++
 		switch e.Ph {
@@ -260,13 +260,13 @@ func TestRealRun(t *testing.T) {
 			require.Positive(t, e.Dur)
 		}
 	}
-	require.Equal(t, received, checkTracks(t, events), "every message comes over a link")
+	require.Equal(t, received, checkTracks(t, events), "every message has a reception slice")
 	require.Equal(t, received, count["s"])
 	require.Equal(t, received, count["f"])
 	require.Equal(t, received, count["i"], "one executed event per message")
 
-	// ShiViz: own entries count up by one; no clock knows more of another host
-	// than that host has done.
+	// ShiViz: each event increments its host's clock entry by one, and no entry exceeds the number of events that the
+	// entry's host has logged so far.
 	done := map[string]float64{}
 	text := strings.Split(strings.TrimSpace(shiviz.String()), "\n")[2:]
 	require.Zero(t, len(text)%2)
@@ -283,19 +283,19 @@ func TestRealRun(t *testing.T) {
 	require.Len(t, done, 4)
 }
 
-// The page of ShiViz takes the first line of a file for the expression that parses the rest, the second for a
-// delimiter of executions. Then every record is an event with a clock.
-func TestShiVizTakesTheFileAsItIs(t *testing.T) {
+// ShiViz reads the first line of a file as the regular expression for the log, and the second as the delimiter between
+// executions. Parsed that way, every record must yield an event with a vector clock.
+func TestShiVizFileMatchesItsOwnPattern(t *testing.T) {
 	var file bytes.Buffer
 	e := ShiViz(&file, Options{})
 	simulate(t, e)
 	require.NoError(t, e.Close())
 	lines := strings.SplitN(file.String(), "\n", 3)
 	require.Empty(t, lines[1])
-	parser, err := regexp.Compile("(?m)^" + lines[0] + "$") // as the page completes it
+	parser, err := regexp.Compile("(?m)^" + lines[0] + "$") // ShiViz adds these anchors
 	require.NoError(t, err)
 	events := parser.FindAllStringSubmatch(strings.TrimSpace(lines[2]), -1)
-	require.Len(t, events, (strings.Count(lines[2], "\n")+1)/2, "two lines are an event")
+	require.Len(t, events, (strings.Count(lines[2], "\n")+1)/2, "each event takes two lines")
 	for _, m := range events {
 		var clock map[string]int
 		require.NoError(t, json.Unmarshal([]byte(m[parser.SubexpIndex("clock")]), &clock))
@@ -304,23 +304,23 @@ func TestShiVizTakesTheFileAsItIs(t *testing.T) {
 	}
 }
 
-// shouter is a client that sends one message per operation and is done.
-type shouter struct{ pinger }
+// oneWayClient sends one message per operation, and completes the operation without waiting for a reply.
+type oneWayClient struct{ pinger }
 
-func (c *shouter) Invoke(id uint64, _ []byte) {
+func (c *oneWayClient) Invoke(id uint64, _ []byte) {
 	c.env.Send(0, &protocols.Reply{Timestamp: id})
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Timestamp: id})
 	c.env.Complete(protocols.Completion{ID: id})
 }
-func (c *shouter) Timeout(protocols.Timer) {}
-func (c *shouter) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {
+func (c *oneWayClient) Timeout(protocols.Timer) {}
+func (c *oneWayClient) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {
 }
 
-// openLoad invokes every client at each of its wakes.
+// openLoad invokes an operation on every client once per millisecond.
 type openLoad struct {
 	env     protocols.LoadEnv
 	clients int
-	next    uint64
+	lastID  uint64
 }
 
 func (l *openLoad) Start(env protocols.LoadEnv, clients int) {
@@ -330,18 +330,18 @@ func (l *openLoad) Start(env protocols.LoadEnv, clients int) {
 
 func (l *openLoad) Wake(now protocols.Time) {
 	for i := range l.clients {
-		l.next++
-		l.env.Invoke(i, l.next, nil)
+		l.lastID++
+		l.env.Invoke(i, l.lastID, nil)
 	}
-	if l.next < 30 {
+	if l.lastID < 30 {
 		l.env.WakeAt(now.Add(time.Millisecond))
 	}
 }
 func (l *openLoad) Completed(int, protocols.Completion) {}
 
-// The clients of a process are one process in the trace, so what a step of it did
-// belongs together whichever client it was, and follows it.
-func TestRealRunWithClients(t *testing.T) {
+// Clients that share a process appear as one process in the trace. The sends of a step follow the record of that step,
+// whichever client made them.
+func TestClientsOfOneProcessShareATrack(t *testing.T) {
 	var jsonl, perfetto, shiviz bytes.Buffer
 	a, b, c := JSONLines(&jsonl, Options{}), Perfetto(&perfetto, Options{}), ShiViz(&shiviz, Options{})
 	topo, err := topology.Load("lan")
@@ -352,40 +352,40 @@ func TestRealRunWithClients(t *testing.T) {
 	require.NoError(t, err)
 	slow := *costs
 	slow.ScalePermille = 100_000
-	host, err := sim.AddHost(netsim.HostSpec{Cores: 1, Profile: &slow, Link: &topology.Link{Down: 5e6}}) // its inbox and its link fill
+	host, err := sim.AddHost(netsim.HostSpec{Cores: 1, Profile: &slow, Link: &topology.Link{Down: 5e6}}) // slow enough for its inbox and downlink to queue
 	require.NoError(t, err)
 	left := 0
-	_, err = sim.AddNode(netsim.NodeSpec{ID: 0, Host: host, Lanes: []string{"everything"}, New: func() []protocols.Node { return []protocols.Node{&pinger{left: &left}} }})
+	_, err = sim.AddNode(netsim.NodeSpec{ID: 0, Host: host, Lanes: []string{"everything"}, New: func() []protocols.Node { return []protocols.Node{&pinger{remainingSends: &left}} }})
 	require.NoError(t, err)
-	host, err = sim.AddHost(netsim.HostSpec{Cores: 1, Link: &topology.Link{Up: 2e7}}) // its NIC has a queue
+	host, err = sim.AddHost(netsim.HostSpec{Cores: 1, Link: &topology.Link{Up: 2e7}}) // slow enough for its uplink to queue
 	require.NoError(t, err)
-	require.NoError(t, sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient, Count: 3, Load: &openLoad{}, New: func(protocols.NodeID) protocols.Client { return &shouter{} }}))
+	require.NoError(t, sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient, Count: 3, Load: &openLoad{}, New: func(protocols.NodeID) protocols.Client { return &oneWayClient{} }}))
 	require.NoError(t, sim.Run(protocols.Time(time.Second)))
 	for _, e := range []Exporter{a, b, c} {
 		require.NoError(t, e.Close())
 	}
 
 	loads, sends := 0, 0
-	for _, l := range lines(t, &jsonl) {
+	for _, l := range decodeJSONLines(t, &jsonl) {
 		switch l["kind"] {
 		case "load":
 			loads++
 		case "send":
-			require.Equal(t, sends/3, loads-1, "the arrival comes before what it causes")
+			require.Equal(t, sends/3, loads-1, "a load step precedes its sends")
 			sends++
 		}
 	}
 	require.Equal(t, 30, sends)
 
-	events, _ := chrome(t, perfetto.Bytes())
-	names, counters, arrows, sending, receiving, most := map[string]bool{}, map[string]int{}, 0, 0.0, 0.0, 0
+	events, _ := decodeChromeTrace(t, perfetto.Bytes())
+	names, counters, arrows, sending, receiving, maxCopies := map[string]bool{}, map[string]int{}, 0, 0.0, 0.0, 0
 	for _, e := range events {
 		switch e.Ph {
 		case "M":
 			names[e.Args.Name] = true
 		case "C":
 			counters[e.Name]++
-			most = max(most, e.Args.Copies)
+			maxCopies = max(maxCopies, e.Args.Copies)
 		case "X":
 			switch e.Tid {
 			case nicThread:
@@ -409,8 +409,8 @@ func TestRealRunWithClients(t *testing.T) {
 	require.Equal(t, 30, checkTracks(t, events))
 	require.Len(t, counters, 2)
 	require.Positive(t, counters["inbox of everything"])
-	require.Equal(t, 60, counters["receiving"], "up and down for each copy")
-	require.Greater(t, most, 1, "copies wait for the link")
+	require.Equal(t, 60, counters["receiving"], "one increment and one decrement per copy")
+	require.Greater(t, maxCopies, 1, "copies wait for the link")
 	st := sim.Stats()
 	wire := st.Node(protocols.FirstClient).Sent[protocols.ClassClient].Wire
 	require.InEpsilon(t, float64(wire)*8/20, sending, 0.05, "20 Mbit/s, in microseconds")
@@ -420,24 +420,24 @@ func TestRealRunWithClients(t *testing.T) {
 	require.NotContains(t, shiviz.String(), "client-1 {")
 }
 
-func TestCapped(t *testing.T) {
+func TestRecordsBeyondLimitAreOmittedAndCounted(t *testing.T) {
 	for name, format := range formats {
 		t.Run(name, func(t *testing.T) {
 			var b bytes.Buffer
 			e := format(&b, Options{Limit: 3000})
 			for range 20 {
-				story(e)
+				recordSampleTrace(e)
 			}
 			require.NoError(t, e.Close())
 			require.Positive(t, e.Omitted())
 			require.Less(t, b.Len(), 3400)
 			switch name {
 			case "story.jsonl":
-				all := lines(t, &b)
+				all := decodeJSONLines(t, &b)
 				last := all[len(all)-1]
 				require.Equal(t, map[string]any{"end": true, "records": float64(len(all) - 2), "omitted": float64(180 - (len(all) - 2))}, last)
 			case "story.json":
-				events, omitted := chrome(t, b.Bytes())
+				events, omitted := decodeChromeTrace(t, b.Bytes())
 				require.NotEmpty(t, events)
 				require.NotEqual(t, "0", omitted)
 			default:
@@ -457,28 +457,28 @@ func TestShiVizNodesAreBounded(t *testing.T) {
 	require.Equal(t, int64(10), e.Omitted())
 }
 
-func TestFlightIsBounded(t *testing.T) {
-	f := newFlight[int]()
-	for i := range 5 * maxFlight {
+func TestInFlightTableIsBounded(t *testing.T) {
+	f := newInFlightTable[int]()
+	for i := range 5 * maxInFlight {
 		f.put(uint64(i+1), 1, i)
 	}
-	require.LessOrEqual(t, len(f.messages), 2*maxFlight)
-	require.LessOrEqual(t, len(f.oldest), 2*maxFlight)
-	v, ok := f.take(5 * maxFlight)
+	require.LessOrEqual(t, len(f.messages), 2*maxInFlight)
+	require.LessOrEqual(t, len(f.insertionOrder), 2*maxInFlight)
+	v, ok := f.take(5 * maxInFlight)
 	require.True(t, ok)
-	require.Equal(t, 5*maxFlight-1, v)
-	_, ok = f.take(5 * maxFlight)
+	require.Equal(t, 5*maxInFlight-1, v)
+	_, ok = f.take(5 * maxInFlight)
 	require.False(t, ok)
 	_, ok = f.take(1)
 	require.False(t, ok)
 }
 
-func TestCreate(t *testing.T) {
+func TestCreateCompressesAndRejectsInvalidPaths(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "t.jsonl.zst")
 	f, err := Create(path, Options{})
 	require.NoError(t, err)
-	story(f)
+	recordSampleTrace(f)
 	require.NoError(t, f.Close())
 	file, err := os.Open(path)
 	require.NoError(t, err)
@@ -486,7 +486,7 @@ func TestCreate(t *testing.T) {
 	z, err := zstd.NewReader(file)
 	require.NoError(t, err)
 	defer z.Close()
-	require.Len(t, lines(t, z), 9+2)
+	require.Len(t, decodeJSONLines(t, z), 9+2)
 
 	_, err = Create(path, Options{})
 	require.ErrorIs(t, err, os.ErrExist)
@@ -496,18 +496,18 @@ func TestCreate(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// failing is a disk that is full.
-type failing struct{}
+// fullDisk is a writer that always fails.
+type fullDisk struct{}
 
 var errFull = errors.New("disk is full")
 
-func (failing) Write([]byte) (int, error) { return 0, errFull }
+func (fullDisk) Write([]byte) (int, error) { return 0, errFull }
 
-func TestWriteErrors(t *testing.T) {
+func TestCloseReturnsWriteError(t *testing.T) {
 	for _, format := range formats {
-		e := format(failing{}, Options{})
+		e := format(fullDisk{}, Options{})
 		for range 2000 {
-			story(e)
+			recordSampleTrace(e)
 		}
 		require.ErrorIs(t, e.Close(), errFull)
 	}
@@ -518,7 +518,7 @@ func BenchmarkExport(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			e := format(io.Discard, Options{Limit: 1 << 60})
 			r := rand.New(rand.NewPCG(1, 1))
-			rec := netsim.Record{Kind: netsim.RecordMessage, Type: vote, Size: 99, Path: "a"}
+			rec := netsim.Record{Kind: netsim.RecordMessage, Type: voteType, Size: 99, Path: "a"}
 			b.ReportAllocs()
 			for b.Loop() {
 				rec.At += 100

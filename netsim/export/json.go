@@ -12,63 +12,61 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// JSONLines writes the project's trace: a header line, a line with the processes of the
-// run, then a line per record, then a trailer line. Keys that are zero or do not apply are
-// left out.
+// JSONLines writes edgebft's own trace format: a header line, a line that lists the processes, one line per record, and
+// a trailer line. Keys that are zero or do not apply are omitted.
 //
 //	{"format":"edgebft-trace","version":1,"title":"..."}
 //	{"nodes":[{"id":0,"name":"replica-0","place":"lan"},{"id":1048576,"clients":16,"name":"client-0-to-15","place":"lan"}]}
 //	{"t":1000,"kind":"message","node":1,"lane":0,"end":1500,"queued_ns":20,"peer":0,"type":"PREPARE","path":"x","size":99,"id":"...","msg":"..."}
 //	{"end":true,"records":2,"omitted":0}
 //
-// t, end and queued_ns are virtual nanoseconds; id names the event, msg joins a
-// send with its copies, content is the trace hash of the message; view, seq and phase of
-// a send place it in the protocol's progress, and altered marks what a Byzantine node
-// sent instead of its protocol's own message, with the difference as note. A file that
-// was capped has omitted above 0; one without a trailer was cut off.
+// The keys t, end and queued_ns are in virtual nanoseconds. The key id identifies the simulator event, msg links a send
+// to its received copies, and content is the trace hash of the message. A send has the view, seq and phase of its
+// message. If a Byzantine node replaced the protocol's message, altered is true and note describes the difference. In a
+// file that reached the size limit, omitted is positive. A file without a trailer is truncated.
 func JSONLines(w io.Writer, o Options) Exporter {
 	return newExporter(w, o, &jsonLines{title: o.Title})
 }
 
 type jsonLines struct {
 	processes
-	title string
-	named bool // the processes are written
+	title        string
+	nodesWritten bool // the line that lists the processes has been written
 }
 
-func (j *jsonLines) begin(o *output) {
+func (j *jsonLines) begin(o *cappedWriter) {
 	o.buf = append(o.buf, `{"format":"edgebft-trace","version":1`...)
-	o.buf = field(o.buf, "title")
-	o.buf = text(o.buf, j.title)
+	o.buf = appendKey(o.buf, "title")
+	o.buf = appendString(o.buf, j.title)
 	o.buf = append(o.buf, "}\n"...)
 }
 
-func (j *jsonLines) record(o *output, r *netsim.Record) {
-	if !j.named && len(j.processes) > 0 {
-		j.named = true
-		o.buf = append(j.nodes(o.buf), '\n')
-		o.force()
+func (j *jsonLines) record(o *cappedWriter, r *netsim.Record) {
+	if !j.nodesWritten && len(j.processes) > 0 {
+		j.nodesWritten = true
+		o.buf = append(j.appendNodes(o.buf), '\n')
+		o.flushUncapped()
 	}
 	b := append(o.buf, `{"t":`...)
 	b = strconv.AppendInt(b, int64(r.At), 10)
-	b = field(b, "kind")
-	b = text(b, r.Kind.String())
-	b = number(b, "node", int64(r.Node))
+	b = appendKey(b, "kind")
+	b = appendString(b, r.Kind.String())
+	b = appendIntField(b, "node", int64(r.Node))
 	if r.Lane != 0 {
-		b = number(b, "lane", int64(r.Lane))
+		b = appendIntField(b, "lane", int64(r.Lane))
 	}
 	if r.End != r.At {
-		b = number(b, "end", int64(r.End))
+		b = appendIntField(b, "end", int64(r.End))
 	}
 	if r.Ready < r.At {
-		b = number(b, "queued_ns", int64(r.At-r.Ready))
+		b = appendIntField(b, "queued_ns", int64(r.At-r.Ready))
 	}
-	b = details(b, r)
+	b = appendDetails(b, r)
 	o.buf = append(b, "}\n"...)
 }
 
-// nodes appends what is known of the processes.
-func (j *jsonLines) nodes(b []byte) []byte {
+// appendNodes appends the JSON object that lists the processes.
+func (j *jsonLines) appendNodes(b []byte) []byte {
 	b = append(b, `{"nodes":[`...)
 	for i := range j.processes {
 		n := &j.processes[i]
@@ -77,10 +75,10 @@ func (j *jsonLines) nodes(b []byte) []byte {
 		}
 		b = strconv.AppendInt(append(b, `{"id":`...), int64(n.ID), 10)
 		if n.Clients > 0 {
-			b = number(b, "clients", int64(n.Clients))
+			b = appendIntField(b, "clients", int64(n.Clients))
 		}
-		b = text(field(b, "name"), j.name(i))
-		b = text(field(b, "place"), n.Place)
+		b = appendString(appendKey(b, "name"), j.nameByIndex(i))
+		b = appendString(appendKey(b, "place"), n.Place)
 		if n.Byzantine {
 			b = append(b, `,"byzantine":true`...)
 		}
@@ -89,31 +87,31 @@ func (j *jsonLines) nodes(b []byte) []byte {
 	return append(b, "]}"...)
 }
 
-func (j *jsonLines) end(o *output) {
+func (j *jsonLines) end(o *cappedWriter) {
 	o.buf = append(o.buf, `{"end":true`...)
-	o.buf = number(o.buf, "records", o.kept)
-	o.buf = number(o.buf, "omitted", o.omitted)
+	o.buf = appendIntField(o.buf, "records", o.recordsWritten)
+	o.buf = appendIntField(o.buf, "omitted", o.omitted)
 	o.buf = append(o.buf, "}\n"...)
 }
 
-// details appends what a record says besides time and place.
-func details(b []byte, r *netsim.Record) []byte {
+// appendDetails appends the fields of a record other than its kind, times, node and lane.
+func appendDetails(b []byte, r *netsim.Record) []byte {
 	if r.Peer != protocols.Nobody {
-		b = number(b, "peer", int64(r.Peer))
+		b = appendIntField(b, "peer", int64(r.Peer))
 	}
 	if r.Type != nil {
-		b = field(b, "type")
-		b = text(b, r.Type.Name)
+		b = appendKey(b, "type")
+		b = appendString(b, r.Type.Name)
 	}
 	if r.Path != "" {
-		b = field(b, "path")
-		b = text(b, r.Path)
+		b = appendKey(b, "path")
+		b = appendString(b, r.Path)
 	}
 	if r.Size != 0 {
-		b = number(b, "size", int64(r.Size))
+		b = appendIntField(b, "size", int64(r.Size))
 	}
 	if r.Copies != 0 {
-		b = number(b, "copies", int64(r.Copies))
+		b = appendIntField(b, "copies", int64(r.Copies))
 	}
 	if r.Kind == netsim.RecordSend {
 		for _, f := range []struct {
@@ -121,72 +119,72 @@ func details(b []byte, r *netsim.Record) []byte {
 			v   uint64
 		}{{"view", r.Round.View}, {"seq", r.Round.Seq}, {"phase", uint64(r.Round.Phase)}} {
 			if f.v != 0 {
-				b = strconv.AppendUint(field(b, f.key), f.v, 10)
+				b = strconv.AppendUint(appendKey(b, f.key), f.v, 10)
 			}
 		}
 	}
 	if r.Altered {
 		b = append(b, `,"altered":true`...)
 	}
-	b = identifier(b, "id", r.Key)
-	b = identifier(b, "msg", r.Message)
-	b = identifier(b, "content", r.Content)
+	b = appendHexField(b, "id", r.Key)
+	b = appendHexField(b, "msg", r.Message)
+	b = appendHexField(b, "content", r.Content)
 	if r.Kind == netsim.RecordDrop {
-		b = field(b, "drop")
-		b = text(b, r.Drop.String())
+		b = appendKey(b, "drop")
+		b = appendString(b, r.Drop.String())
 	}
 	if ev := r.Event; ev != nil {
-		b = field(b, "event")
-		b = text(b, ev.Kind.String())
+		b = appendKey(b, "event")
+		b = appendString(b, ev.Kind.String())
 		for _, f := range []struct {
 			key string
 			v   uint64
 		}{{"view", ev.View}, {"seq", ev.Seq}, {"index", ev.Index}, {"timestamp", ev.Timestamp}} {
 			if f.v != 0 {
-				b = field(b, f.key)
+				b = appendKey(b, f.key)
 				b = strconv.AppendUint(b, f.v, 10)
 			}
 		}
 		if ev.Client != 0 {
-			b = number(b, "client", int64(ev.Client))
+			b = appendIntField(b, "client", int64(ev.Client))
 		}
 		if !ev.Digest.IsZero() {
-			b = field(b, "digest")
-			b = text(b, hex.EncodeToString(ev.Digest[:8]))
+			b = appendKey(b, "digest")
+			b = appendString(b, hex.EncodeToString(ev.Digest[:8]))
 		}
 		switch ev.Kind {
 		case protocols.EventSuspect, protocols.EventNewView, protocols.EventViewChange, protocols.EventTransfer:
-			b = number(b, "about", int64(ev.Peer))
+			b = appendIntField(b, "about", int64(ev.Peer))
 		}
 		if ev.Note != "" {
-			b = field(b, "note")
-			b = text(b, ev.Note)
+			b = appendKey(b, "note")
+			b = appendString(b, ev.Note)
 		}
 	}
 	if r.Note != "" {
-		b = field(b, "note")
-		b = text(b, r.Note)
+		b = appendKey(b, "note")
+		b = appendString(b, r.Note)
 	}
 	return b
 }
 
-// field appends a key that follows other keys.
-func field(b []byte, key string) []byte {
+// appendKey appends a comma and an object key.
+func appendKey(b []byte, key string) []byte {
 	b = append(b, ',', '"')
 	b = append(b, key...)
 	return append(b, '"', ':')
 }
 
-func number(b []byte, key string, v int64) []byte {
-	return strconv.AppendInt(field(b, key), v, 10)
+func appendIntField(b []byte, key string, v int64) []byte {
+	return strconv.AppendInt(appendKey(b, key), v, 10)
 }
 
-// identifier appends 64 bits as hex text: JSON readers round large numbers.
-func identifier(b []byte, key string, v uint64) []byte {
+// appendHexField appends a 64-bit value as a hex string, because JSON readers round large numbers. Zero is omitted.
+func appendHexField(b []byte, key string, v uint64) []byte {
 	if v == 0 {
 		return b
 	}
-	b = append(field(b, key), '"')
+	b = append(appendKey(b, key), '"')
 	const digits = "0123456789abcdef"
 	for s := 60; s >= 0; s -= 4 {
 		b = append(b, digits[v>>s&15])
@@ -194,8 +192,8 @@ func identifier(b []byte, key string, v uint64) []byte {
 	return append(b, '"')
 }
 
-// text appends a JSON string. Names in traces are nearly always plain.
-func text(b []byte, s string) []byte {
+// appendString appends a JSON string. Most names in a trace need no escaping, so that case has a fast path.
+func appendString(b []byte, s string) []byte {
 	for i := 0; i < len(s); i++ {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' {
 			quoted, err := json.Marshal(s)

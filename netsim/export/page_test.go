@@ -14,14 +14,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// crew are the processes of story.
-var crew = []netsim.NodeInfo{{ID: 0, Byzantine: true, Place: "here"}, {ID: 1}, {ID: 2}, {ID: protocols.FirstClient, Clients: 8}}
+// sampleProcesses are the processes of recordSampleTrace.
+var sampleProcesses = []netsim.NodeInfo{{ID: 0, Byzantine: true, Place: "here"}, {ID: 1}, {ID: 2}, {ID: protocols.FirstClient, Clients: 8}}
 
-func TestPageHoldsItsTraceAndAsksForNothing(t *testing.T) {
+func TestPageIsSelfContained(t *testing.T) {
 	var b bytes.Buffer
 	e := Page(&b, Options{Title: "a </script> & more", Look: 1500})
-	e.(netsim.TraceIntroducer).Introduce(crew)
-	story(e)
+	e.(netsim.TraceIntroducer).Introduce(sampleProcesses)
+	recordSampleTrace(e)
 	require.NoError(t, e.Close())
 	page := b.String()
 	require.Contains(t, page, `<title>trace: a &lt;/script&gt; &amp; more</title>`)
@@ -34,8 +34,8 @@ func TestPageHoldsItsTraceAndAsksForNothing(t *testing.T) {
 func TestPageInBrowser(t *testing.T) {
 	var b bytes.Buffer
 	e := Page(&b, Options{Title: "story"})
-	e.(netsim.TraceIntroducer).Introduce(crew)
-	story(e)
+	e.(netsim.TraceIntroducer).Introduce(sampleProcesses)
+	recordSampleTrace(e)
 	require.NoError(t, e.Close())
 	require.Equal(t, "3 messages from 0.001 ms to 0.004 ms|0.002 ms  replica-1  VOTE from replica-0, 99 B, a, 0.0005 ms on its way, of which 0.00001 ms before the lane was free|1|false", browser.Look(t, b.Bytes(), `
 		var count = document.querySelector("header .note").textContent;
@@ -45,13 +45,13 @@ func TestPageInBrowser(t *testing.T) {
 		return count + "|" + before + "|" + document.querySelectorAll("button.type").length + "|" + document.querySelector("button.type").getAttribute("aria-pressed");`))
 }
 
-// Two runs that differ in one record are shown from there on.
+// A page with two runs reports the first record in which they differ.
 func TestTwoRunsInBrowser(t *testing.T) {
 	var b bytes.Buffer
 	left, right := Beside(&b, Options{Title: "one"}, Options{Title: "other"})
-	story(left)
+	recordSampleTrace(left)
 	require.NoError(t, left.Close())
-	story(right)
+	recordSampleTrace(right)
 	right.Record(&netsim.Record{Kind: netsim.RecordFault, At: 5000, End: 5000, Process: -1, Node: protocols.Nobody, Peer: protocols.Nobody, Note: "crash"})
 	require.NoError(t, right.Close())
 	require.Equal(t, "The runs are the same until 0.005 ms, after 9 records; then:\nleft: the run is over\nright: 0.005 ms fault: crash",
@@ -64,12 +64,13 @@ func TestTwoRunsInBrowser(t *testing.T) {
 		return String(svg.includes("path d=") && !svg.includes("NaN"));`), "the diagram has lines at valid coordinates")
 }
 
-// Records that read alike are told apart by their fields; who has nothing to show has no column.
+// If two differing records have the same description, the page lists the differing fields. Idle clients and agents get
+// no column.
 func TestDifferenceInAFieldInBrowser(t *testing.T) {
 	var b bytes.Buffer
 	left, right := Beside(&b, Options{Title: "one"}, Options{Title: "other"})
 	for i, e := range []Exporter{left, right} {
-		e.(netsim.TraceIntroducer).Introduce(append(crew, netsim.NodeInfo{ID: protocols.FirstAgent}))
+		e.(netsim.TraceIntroducer).Introduce(append(sampleProcesses, netsim.NodeInfo{ID: protocols.FirstAgent}))
 		e.Record(&netsim.Record{Kind: netsim.RecordTimer, At: 1000, End: protocols.Time(2000 + i), Node: 1, Peer: protocols.Nobody})
 		require.NoError(t, e.Close())
 	}

@@ -10,74 +10,78 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Perfetto writes Chrome trace JSON: pid is the process (1 and up in the order of
-// creation, 0 the network), tid the lane, a slice is a step, an instant an event, a
-// drop or a fault, and a flow leads from the step that sent a message to each step
-// that handled a copy, by way of its reception. A thread "NIC" shows when the host of
-// the process was sending, named after the step that it sent for; a thread "receive"
-// what its link took in for the process, where it has a limited rate; counters show how
-// many items waited in the inbox of a lane, and how many copies wait for the link or
-// are being taken in. Timestamps are microseconds with three decimals.
+// Perfetto writes Chrome trace JSON, with timestamps in microseconds with three decimals:
+//
+//   - pid is the process, numbered from 1 in the order of creation; 0 is the network. tid is the lane.
+//   - A slice is a step. An instant is an event, a drop or a fault.
+//   - A flow leads from the step that sent a message, through its reception, to a step that handled a copy.
+//   - The thread "NIC" shows when the process's host was transmitting. Each slice is named after the sending step.
+//   - The thread "receive" shows the copies that the process received over a link with a limited rate.
+//   - Counters show the length of each lane's inbox, and the copies that are queued at the link or being received.
 func Perfetto(w io.Writer, o Options) Exporter {
-	return newExporter(w, o, &perfetto{title: o.Title, named: map[[2]int64]bool{}, waiting: map[[2]int64]int{}, sending: map[int]protocols.Time{}, sent: newFlight[origin](), received: newFlight[reception](), links: map[int][]protocols.Time{}})
+	return newExporter(w, o, &perfetto{
+		title: o.Title, namedTracks: map[[2]int64]bool{}, inboxLengths: map[[2]int64]int{},
+		nicBusyUntil: map[int]protocols.Time{}, origins: newInFlightTable[origin](),
+		receptions: newInFlightTable[reception](), receptionEnds: map[int][]protocols.Time{},
+	})
 }
 
 type perfetto struct {
 	processes
-	title   string
-	waiting map[[2]int64]int       // by process and lane: last value written
-	sending map[int]protocols.Time // by process: end of what the thread of its NIC shows
-	named   map[[2]int64]bool
-	sent    *flight[origin]
-	// received has what the link took in and no lane has handled yet, by event.
-	received *flight[reception]
-	links    map[int][]protocols.Time // by process: ends of receptions to come
-	flows    uint64
-	comma    bool
+	title        string
+	inboxLengths map[[2]int64]int       // last counter value written, by process and lane
+	nicBusyUntil map[int]protocols.Time // end of the last slice on the NIC thread, by process
+	namedTracks  map[[2]int64]bool
+	origins      *inFlightTable[origin]
+	// receptions holds the copies that a NIC has received but no lane has handled yet, by Record.Key.
+	receptions    *inFlightTable[reception]
+	receptionEnds map[int][]protocols.Time // end times of the unfinished receptions, by process
+	lastFlowID    uint64
+	needsComma    bool
 }
 
-// origin is where a message was sent from.
+// origin is the time, process and lane at which a message was sent.
 type origin struct {
 	at            protocols.Time
 	process, lane int
 }
 
-// reception is where and when the link took in a copy.
+// reception is the time and process at which a NIC began to receive a copy of a message.
 type reception struct {
 	at      protocols.Time
 	process int
 }
 
-func (p *perfetto) begin(o *output) {
+func (p *perfetto) begin(o *cappedWriter) {
 	o.buf = append(o.buf, `{"displayTimeUnit":"ns","traceEvents":[`...)
 }
 
-func (p *perfetto) end(o *output) {
+func (p *perfetto) end(o *cappedWriter) {
 	o.buf = append(o.buf, "\n],\"otherData\":{\"title\":"...)
-	o.buf = text(o.buf, p.title)
-	o.buf = field(o.buf, "omitted_records")
-	o.buf = text(o.buf, strconv.FormatInt(o.omitted, 10))
+	o.buf = appendString(o.buf, p.title)
+	o.buf = appendKey(o.buf, "omitted_records")
+	o.buf = appendString(o.buf, strconv.FormatInt(o.omitted, 10))
 	o.buf = append(o.buf, "}}\n"...)
 }
 
-// open begins one trace event.
-func (p *perfetto) open(b []byte, phase byte, name string, at protocols.Time, process, lane int) []byte {
-	if p.comma {
+// beginEvent appends the common fields of a trace event. The caller closes the JSON object.
+func (p *perfetto) beginEvent(b []byte, phase byte, name string, at protocols.Time, process, lane int) []byte {
+	if p.needsComma {
 		b = append(b, ',')
 	}
-	p.comma = true
+	p.needsComma = true
 	b = append(b, "\n{\"ph\":\""...)
 	b = append(b, phase, '"')
-	b = field(b, "name")
-	b = text(b, name)
-	b = field(b, "ts")
-	b = micros(b, int64(at))
-	b = number(b, "pid", int64(process)+1)
-	return number(b, "tid", int64(lane))
+	b = appendKey(b, "name")
+	b = appendString(b, name)
+	b = appendKey(b, "ts")
+	b = appendMicros(b, int64(at))
+	b = appendIntField(b, "pid", int64(process)+1)
+	return appendIntField(b, "tid", int64(lane))
 }
 
-// micros appends nanoseconds as microseconds.
-func micros(b []byte, ns int64) []byte {
+// appendMicros appends a time in nanoseconds as microseconds with three decimals.
+func appendMicros(b []byte, ns int64) []byte {
 	if ns < 0 {
 		b, ns = append(b, '-'), -ns
 	}
@@ -86,106 +90,106 @@ func micros(b []byte, ns int64) []byte {
 	return append(b, '.', byte('0'+r/100), byte('0'+r/10%10), byte('0'+r%10))
 }
 
-// name introduces a process or one of its threads.
-func (p *perfetto) name(b []byte, r *netsim.Record, tid int, thread string) []byte {
-	if key := [2]int64{int64(r.Process), -1}; !p.named[key] && len(p.named) < maxNames {
-		p.named[key] = true
-		b = p.open(b, 'M', "process_name", 0, r.Process, 0)
+// appendTrackNames appends the metadata events that name a process and a thread, unless they were written before.
+func (p *perfetto) appendTrackNames(b []byte, r *netsim.Record, tid int, thread string) []byte {
+	if key := [2]int64{int64(r.Process), -1}; !p.namedTracks[key] && len(p.namedTracks) < maxTracks {
+		p.namedTracks[key] = true
+		b = p.beginEvent(b, 'M', "process_name", 0, r.Process, 0)
 		b = append(b, `,"args":{"name":`...)
-		b = append(text(b, p.process(r)), "}}"...)
+		b = append(appendString(b, p.processName(r)), "}}"...)
 	}
-	if key := [2]int64{int64(r.Process), int64(tid)}; !p.named[key] && len(p.named) < maxNames {
-		p.named[key] = true
-		b = p.open(b, 'M', "thread_name", 0, r.Process, tid)
+	if key := [2]int64{int64(r.Process), int64(tid)}; !p.namedTracks[key] && len(p.namedTracks) < maxTracks {
+		p.namedTracks[key] = true
+		b = p.beginEvent(b, 'M', "thread_name", 0, r.Process, tid)
 		b = append(b, `,"args":{"name":`...)
-		b = append(text(b, thread), "}}"...)
+		b = append(appendString(b, thread), "}}"...)
 	}
 	return b
 }
 
-// nicThread is behind all lanes: a node has 256 at most.
+// nicThread is the thread ID for a NIC's transmissions. Lower IDs belong to lanes, of which a node has at most 256.
 const nicThread = 256
 
-// queues writes what a step says of the inbox and of the NIC.
-func (p *perfetto) queues(b []byte, r *netsim.Record) []byte {
-	b = p.taken(b, r, r.At)
+// appendQueues appends the inbox length and the NIC activity that the record of a step reports.
+func (p *perfetto) appendQueues(b []byte, r *netsim.Record) []byte {
+	b = p.finishReceptions(b, r, r.At)
 	lane := [2]int64{int64(r.Process), int64(r.Lane)}
-	if old := p.waiting[lane]; old != r.Waiting && len(p.waiting) < maxNames {
-		p.waiting[lane] = r.Waiting
-		b = p.open(b, 'C', "inbox of "+p.lane(r), r.At, r.Process, r.Lane)
+	if old := p.inboxLengths[lane]; old != r.Waiting && len(p.inboxLengths) < maxTracks {
+		p.inboxLengths[lane] = r.Waiting
+		b = p.beginEvent(b, 'C', "inbox of "+p.laneName(r), r.At, r.Process, r.Lane)
 		b = append(b, `,"args":{"items":`...)
 		b = strconv.AppendInt(b, int64(r.Waiting), 10)
 		b = append(b, "}}"...)
 	}
-	if from := max(p.sending[r.Process], r.At); r.Sending > from && len(p.sending) < maxNames {
-		p.sending[r.Process] = r.Sending
-		b = p.name(b, r, nicThread, "NIC")
-		b = p.open(b, 'X', title(r), from, r.Process, nicThread)
-		b = field(b, "dur")
-		b = append(micros(b, int64(r.Sending-from)), '}')
+	if from := max(p.nicBusyUntil[r.Process], r.At); r.Sending > from && len(p.nicBusyUntil) < maxTracks {
+		p.nicBusyUntil[r.Process] = r.Sending
+		b = p.appendTrackNames(b, r, nicThread, "NIC")
+		b = p.beginEvent(b, 'X', recordName(r), from, r.Process, nicThread)
+		b = appendKey(b, "dur")
+		b = append(appendMicros(b, int64(r.Sending-from)), '}')
 	}
 	return b
 }
 
-// receiveThread is behind that of the NIC.
+// receiveThread is the thread ID for a NIC's receptions.
 const receiveThread = nicThread + 1
 
-// reception writes what the link took in.
-func (p *perfetto) reception(b []byte, r *netsim.Record) []byte {
-	b = p.name(b, r, receiveThread, "receive")
-	b = p.open(b, 'X', title(r), r.At, r.Process, receiveThread)
-	b = field(b, "dur")
-	b = micros(b, max(int64(r.End-r.At), 1))
-	p.received.put(r.Key, 1, reception{r.At, r.Process})
+// beginReceptionSlice begins the slice in which a NIC receives a copy of a message.
+func (p *perfetto) beginReceptionSlice(b []byte, r *netsim.Record) []byte {
+	b = p.appendTrackNames(b, r, receiveThread, "receive")
+	b = p.beginEvent(b, 'X', recordName(r), r.At, r.Process, receiveThread)
+	b = appendKey(b, "dur")
+	b = appendMicros(b, max(int64(r.End-r.At), 1))
+	p.receptions.put(r.Key, 1, reception{r.At, r.Process})
 	return b
 }
 
-// link counts the copies that wait for the link of a process or are being taken in:
-// one more when the first packet of one is there, and one less at the end of each.
-func (p *perfetto) link(b []byte, r *netsim.Record) []byte {
-	b = p.taken(b, r, r.Ready)
-	ends, known := p.links[r.Process]
-	if !known && len(p.links) >= maxNames || len(ends) >= maxFlight {
+// enqueueReception increments a process's "receiving" counter at the arrival of a copy's first packet. finishReceptions
+// decrements it when the copy is complete.
+func (p *perfetto) enqueueReception(b []byte, r *netsim.Record) []byte {
+	b = p.finishReceptions(b, r, r.Ready)
+	ends, known := p.receptionEnds[r.Process]
+	if !known && len(p.receptionEnds) >= maxTracks || len(ends) >= maxInFlight {
 		return b
 	}
-	p.links[r.Process] = append(ends, r.End)
-	return p.receiving(b, r, r.Ready)
+	p.receptionEnds[r.Process] = append(ends, r.End)
+	return p.appendReceiveCounter(b, r, r.Ready)
 }
 
-// taken counts what the link of the process of a record took in up to a time. (Ends
-// ascend: the link takes one after the other.)
-func (p *perfetto) taken(b []byte, r *netsim.Record, until protocols.Time) []byte {
-	for ends := p.links[r.Process]; len(ends) > 0 && ends[0] <= until; {
+// finishReceptions decrements the "receiving" counter of a record's process for each reception that has ended by the
+// given time. The end times are sorted, because a NIC receives copies in sequence.
+func (p *perfetto) finishReceptions(b []byte, r *netsim.Record, until protocols.Time) []byte {
+	for ends := p.receptionEnds[r.Process]; len(ends) > 0 && ends[0] <= until; {
 		at := ends[0]
 		ends = ends[1:]
-		p.links[r.Process] = ends
-		b = p.receiving(b, r, at)
+		p.receptionEnds[r.Process] = ends
+		b = p.appendReceiveCounter(b, r, at)
 	}
 	return b
 }
 
-func (p *perfetto) receiving(b []byte, r *netsim.Record, at protocols.Time) []byte {
-	b = p.open(b, 'C', "receiving", at, r.Process, receiveThread)
+func (p *perfetto) appendReceiveCounter(b []byte, r *netsim.Record, at protocols.Time) []byte {
+	b = p.beginEvent(b, 'C', "receiving", at, r.Process, receiveThread)
 	b = append(b, `,"args":{"copies":`...)
-	b = strconv.AppendInt(b, int64(len(p.links[r.Process])), 10)
+	b = strconv.AppendInt(b, int64(len(p.receptionEnds[r.Process])), 10)
 	return append(b, "}}"...)
 }
 
-// maxNames bounds the processes and threads that are introduced.
-const maxNames = 1 << 16
+// maxTracks bounds the processes and threads for which the exporter keeps state.
+const maxTracks = 1 << 16
 
-func (p *perfetto) record(o *output, r *netsim.Record) {
+func (p *perfetto) record(o *cappedWriter, r *netsim.Record) {
 	if o.full() {
-		o.buf = append(o.buf, ' ') // counts as omitted
+		o.buf = append(o.buf, ' ') // flushRecord counts a non-empty buffer as an omitted record
 		return
 	}
 	b := o.buf
 	switch r.Kind {
 	case netsim.RecordSend:
-		p.sent.put(r.Message, r.Copies, origin{r.At, r.Process, r.Lane})
-		return // the arrows say it
+		p.origins.put(r.Message, r.Copies, origin{r.At, r.Process, r.Lane})
+		return // a send appears only as the start of its flows
 	case netsim.RecordEvent, netsim.RecordDrop, netsim.RecordFault:
-		name := title(r)
+		name := recordName(r)
 		if r.Kind != netsim.RecordEvent {
 			name = r.Kind.String() + " " + name
 		}
@@ -193,115 +197,65 @@ func (p *perfetto) record(o *output, r *netsim.Record) {
 			name = "fault"
 		}
 		if r.Kind == netsim.RecordDrop {
-			p.sent.take(r.Message)
+			p.origins.take(r.Message)
 		}
-		b = p.name(b, r, r.Lane, p.lane(r))
-		b = p.open(b, 'i', name, r.At, r.Process, r.Lane)
+		b = p.appendTrackNames(b, r, r.Lane, p.laneName(r))
+		b = p.beginEvent(b, 'i', name, r.At, r.Process, r.Lane)
 		scope := "t"
 		if r.Kind == netsim.RecordFault {
 			scope = "g"
 		}
-		b = field(b, "s")
-		b = text(b, scope)
+		b = appendKey(b, "s")
+		b = appendString(b, scope)
 	case netsim.RecordReceive:
-		b = p.reception(b, r)
+		b = p.beginReceptionSlice(b, r)
 	default:
-		b = p.name(b, r, r.Lane, p.lane(r))
-		name := title(r)
+		b = p.appendTrackNames(b, r, r.Lane, p.laneName(r))
+		name := recordName(r)
 		if r.Kind == netsim.RecordReject {
 			name = "reject " + name
 		}
-		b = p.open(b, 'X', name, r.At, r.Process, r.Lane)
-		b = field(b, "dur")
-		b = micros(b, max(int64(r.End-r.At), 1)) // an empty slice holds no arrow
+		b = p.beginEvent(b, 'X', name, r.At, r.Process, r.Lane)
+		b = appendKey(b, "dur")
+		b = appendMicros(b, max(int64(r.End-r.At), 1)) // a flow cannot attach to a slice of zero duration
 	}
 	b = append(b, `,"args":{"kind":`...)
-	b = text(b, r.Kind.String())
-	if p.several(r) || r.Process < 0 && r.Node != protocols.Nobody {
-		b = number(b, "node", int64(r.Node))
+	b = appendString(b, r.Kind.String())
+	if p.hasSeveralClients(r) || r.Process < 0 && r.Node != protocols.Nobody {
+		b = appendIntField(b, "node", int64(r.Node))
 	}
 	if r.Ready < r.At {
-		b = number(b, "queued_ns", int64(r.At-r.Ready))
+		b = appendIntField(b, "queued_ns", int64(r.At-r.Ready))
 	}
-	b = details(b, r)
+	b = appendDetails(b, r)
 	b = append(b, "}}"...)
 	if r.Kind == netsim.RecordMessage || r.Kind == netsim.RecordReject {
-		if from, ok := p.sent.take(r.Message); ok {
-			p.flows++
-			b = p.flow(b, 's', from.at, from.process, from.lane, title(r))
-			if in, ok := p.received.take(r.Key); ok {
-				b = p.flow(b, 't', in.at, in.process, receiveThread, title(r))
+		if from, ok := p.origins.take(r.Message); ok {
+			p.lastFlowID++
+			b = p.appendFlowEvent(b, 's', from.at, from.process, from.lane, recordName(r))
+			if in, ok := p.receptions.take(r.Key); ok {
+				b = p.appendFlowEvent(b, 't', in.at, in.process, receiveThread, recordName(r))
 			}
-			b = p.flow(b, 'f', r.At, r.Process, r.Lane, title(r))
+			b = p.appendFlowEvent(b, 'f', r.At, r.Process, r.Lane, recordName(r))
 		}
 	}
 	switch r.Kind {
 	case netsim.RecordEvent, netsim.RecordDrop, netsim.RecordFault:
 	case netsim.RecordReceive:
-		b = p.link(b, r)
+		b = p.enqueueReception(b, r)
 	default:
-		b = p.queues(b, r)
+		b = p.appendQueues(b, r)
 	}
 	o.buf = b
 }
 
-func (p *perfetto) flow(b []byte, phase byte, at protocols.Time, process, lane int, name string) []byte {
-	b = p.open(b, phase, name, at, process, lane)
+func (p *perfetto) appendFlowEvent(b []byte, phase byte, at protocols.Time, process, lane int, name string) []byte {
+	b = p.beginEvent(b, phase, name, at, process, lane)
 	b = append(b, `,"cat":"message","id":"`...)
-	b = strconv.AppendUint(b, p.flows, 10)
+	b = strconv.AppendUint(b, p.lastFlowID, 10)
 	b = append(b, '"')
 	if phase == 'f' {
 		b = append(b, `,"bp":"e"`...)
 	}
 	return append(b, '}')
-}
-
-// flight remembers what was sent and has not arrived, up to a bound; the oldest
-// is forgotten first.
-type flight[T any] struct {
-	messages map[uint64]*inFlight[T]
-	oldest   []uint64
-}
-
-type inFlight[T any] struct {
-	copies int
-	value  T
-}
-
-// maxFlight bounds the messages in flight that are remembered.
-const maxFlight = 1 << 16
-
-func newFlight[T any]() *flight[T] { return &flight[T]{messages: make(map[uint64]*inFlight[T])} }
-
-func (f *flight[T]) put(id uint64, copies int, v T) {
-	if id == 0 {
-		return
-	}
-	if len(f.oldest) >= 2*maxFlight { // forget what arrived, and then the oldest
-		keep := f.oldest[:0]
-		for _, old := range f.oldest {
-			if f.messages[old] != nil {
-				keep = append(keep, old)
-			}
-		}
-		for len(keep) > maxFlight {
-			delete(f.messages, keep[0])
-			keep = keep[1:]
-		}
-		f.oldest = append(f.oldest[:0:0], keep...)
-	}
-	f.messages[id] = &inFlight[T]{copies: max(copies, 1), value: v}
-	f.oldest = append(f.oldest, id)
-}
-
-// take returns what was put, and forgets it with the last copy.
-func (f *flight[T]) take(id uint64) (v T, ok bool) {
-	m := f.messages[id]
-	if m == nil {
-		return v, false
-	}
-	if m.copies--; m.copies <= 0 {
-		delete(f.messages, id)
-	}
-	return m.value, true
 }

@@ -10,33 +10,33 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// MaxShiVizNodes bounds the processes in a ShiViz log; more than a few dozen cannot
-// be looked at. Records of further ones are omitted.
+// MaxShiVizNodes bounds the processes in a ShiViz log, because a diagram of more than a few dozen is unreadable. The
+// records of further processes are omitted.
 const MaxShiVizNodes = 64
 
 // ShiVizPattern is the regular expression by which ShiViz finds hosts, clocks and events.
 const ShiVizPattern = `(?<host>\S*) (?<clock>{.*})\n(?<event>.*)`
 
-// ShiViz writes a file that the page of ShiViz takes as it is: first ShiVizPattern, an empty line for a
-// delimiter between executions, of which there is one, and then the log. That has two lines per record,
-// first the host (a process: a node, or all clients that share one) and its vector clock, then what
-// happened at which virtual time. Sends, handled messages, events and timers tick the clock.
+// ShiViz writes a file that the ShiViz web page loads without configuration. Its first line is ShiVizPattern. The
+// second line, the delimiter between executions, is empty because there is only one execution. Each record then takes
+// two lines: the process (a "host" in ShiViz) with its vector clock, and a description with the virtual time. Sends,
+// handled messages, events and timers advance the clock.
 func ShiViz(w io.Writer, o Options) Exporter {
-	return newExporter(w, o, &shiviz{hosts: map[int]int{}, sent: newFlight[[]uint32]()})
+	return newExporter(w, o, &shiviz{hostByProcess: map[int]int{}, sendClocks: newInFlightTable[[]uint32]()})
 }
 
 type shiviz struct {
 	processes
-	hosts  map[int]int // by process
-	names  []string
-	clocks [][]uint32 // by host: its vector clock, indexed by host
-	sent   *flight[[]uint32]
+	hostByProcess map[int]int // index into hostNames and clocks
+	hostNames     []string
+	clocks        [][]uint32 // vector clock of each host
+	sendClocks    *inFlightTable[[]uint32]
 }
 
-func (s *shiviz) begin(o *output) { o.buf = append(o.buf, ShiVizPattern+"\n\n"...) }
+func (s *shiviz) begin(o *cappedWriter) { o.buf = append(o.buf, ShiVizPattern+"\n\n"...) }
 
-// end says what is missing as an event of a host of its own.
-func (s *shiviz) end(o *output) {
+// end reports the number of omitted records, as an event of an extra host named "trace".
+func (s *shiviz) end(o *cappedWriter) {
 	if o.omitted > 0 {
 		o.buf = append(o.buf, "trace {\"trace\":1}\ncapped: "...)
 		o.buf = strconv.AppendInt(o.buf, o.omitted, 10)
@@ -44,47 +44,48 @@ func (s *shiviz) end(o *output) {
 	}
 }
 
-// host returns the index of a process, -1 beyond the bound.
-func (s *shiviz) host(r *netsim.Record) int {
-	if h, ok := s.hosts[r.Process]; ok {
+// hostIndex returns the host index of a record's process, assigning one if necessary. It returns -1 for a new process
+// if there are already MaxShiVizNodes hosts.
+func (s *shiviz) hostIndex(r *netsim.Record) int {
+	if h, ok := s.hostByProcess[r.Process]; ok {
 		return h
 	}
-	if len(s.names) >= MaxShiVizNodes {
+	if len(s.hostNames) >= MaxShiVizNodes {
 		return -1
 	}
-	h := len(s.names)
-	s.hosts[r.Process] = h
-	s.names = append(s.names, s.process(r))
+	h := len(s.hostNames)
+	s.hostByProcess[r.Process] = h
+	s.hostNames = append(s.hostNames, s.processName(r))
 	s.clocks = append(s.clocks, make([]uint32, MaxShiVizNodes))
 	return h
 }
 
-func (s *shiviz) record(o *output, r *netsim.Record) {
+func (s *shiviz) record(o *cappedWriter, r *netsim.Record) {
 	b := o.buf
-	what := ""
+	verb := ""
 	switch r.Kind {
 	case netsim.RecordMessage, netsim.RecordReject:
-		what = "receive "
+		verb = "receive "
 		if r.Kind == netsim.RecordReject {
-			what = "reject "
+			verb = "reject "
 		}
 	case netsim.RecordSend:
-		what = "send "
+		verb = "send "
 	case netsim.RecordEvent, netsim.RecordTimer, netsim.RecordStart, netsim.RecordLoad:
 	case netsim.RecordDrop:
-		s.sent.take(r.Message)
+		s.sendClocks.take(r.Message)
 		return
 	default:
-		return // local steps add nothing to the order between nodes
+		return // local steps do not affect the causal order between nodes
 	}
-	h := s.host(r)
+	h := s.hostIndex(r)
 	if h < 0 || o.full() {
 		o.omitted++
 		return
 	}
 	clock := s.clocks[h]
 	if r.Kind == netsim.RecordMessage || r.Kind == netsim.RecordReject {
-		if from, ok := s.sent.take(r.Message); ok {
+		if from, ok := s.sendClocks.take(r.Message); ok {
 			for i, v := range from {
 				clock[i] = max(clock[i], v)
 			}
@@ -92,12 +93,12 @@ func (s *shiviz) record(o *output, r *netsim.Record) {
 	}
 	clock[h]++
 	if r.Kind == netsim.RecordSend {
-		s.sent.put(r.Message, r.Copies, append([]uint32(nil), clock[:len(s.names)]...))
+		s.sendClocks.put(r.Message, r.Copies, append([]uint32(nil), clock[:len(s.hostNames)]...))
 	}
-	b = append(b, s.names[h]...)
+	b = append(b, s.hostNames[h]...)
 	b = append(b, " {"...)
 	first := true
-	for i, v := range clock[:len(s.names)] {
+	for i, v := range clock[:len(s.hostNames)] {
 		if v == 0 {
 			continue
 		}
@@ -105,22 +106,22 @@ func (s *shiviz) record(o *output, r *netsim.Record) {
 			b = append(b, ", "...)
 		}
 		first = false
-		b = text(b, s.names[i])
+		b = appendString(b, s.hostNames[i])
 		b = append(b, ':')
 		b = strconv.AppendUint(b, uint64(v), 10)
 	}
 	b = append(b, "}\n"...)
-	b = append(b, what...)
-	b = append(b, oneLine(title(r))...)
+	b = append(b, verb...)
+	b = append(b, firstLine(recordName(r))...)
 	switch {
 	case r.Kind == netsim.RecordSend && r.Copies > 1:
 		b = append(b, " to "...)
 		b = strconv.AppendInt(b, int64(r.Copies), 10)
 		b = append(b, " nodes"...)
 	case r.Kind == netsim.RecordSend && r.Peer != protocols.Nobody:
-		b = append(append(b, " to "...), longName(r.Peer)...)
-	case what != "" && r.Peer != protocols.Nobody:
-		b = append(append(b, " from "...), longName(r.Peer)...)
+		b = append(append(b, " to "...), nodeName(r.Peer)...)
+	case verb != "" && r.Peer != protocols.Nobody:
+		b = append(append(b, " from "...), nodeName(r.Peer)...)
 	}
 	if ev := r.Event; ev != nil {
 		for _, f := range []struct {
@@ -132,19 +133,19 @@ func (s *shiviz) record(o *output, r *netsim.Record) {
 			}
 		}
 		if ev.Note != "" {
-			b = append(append(b, ": "...), oneLine(ev.Note)...)
+			b = append(append(b, ": "...), firstLine(ev.Note)...)
 		}
 	}
-	if s.several(r) {
-		b = append(append(b, " of "...), longName(r.Node)...)
+	if s.hasSeveralClients(r) {
+		b = append(append(b, " of "...), nodeName(r.Node)...)
 	}
 	b = append(b, " at "...)
-	b = micros(b, int64(r.At))
+	b = appendMicros(b, int64(r.At))
 	o.buf = append(b, " us\n"...)
 }
 
-// oneLine keeps a text within its line.
-func oneLine(s string) string {
+// firstLine returns s up to its first line break.
+func firstLine(s string) string {
 	for i := 0; i < len(s); i++ {
 		if s[i] == '\n' || s[i] == '\r' {
 			return s[:i]

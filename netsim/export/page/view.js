@@ -50,7 +50,7 @@
         break;
       case "receive":
         break;
-      default: // what has no peer: starts, timers, posts between lanes
+      default: // records without a peer: starts, timers, posts between lanes
         if (r.kind === "timer" || r.kind === "start") run.marks.push({ at: column(r.node), t: r.t, r: r, type: r.kind });
         step = { t: r.t, end: r.end, node: r.node, arrow: null };
       }
@@ -61,8 +61,7 @@
     return run;
   }
 
-  // leaveOutIdle takes away the columns of clients and agents that have nothing to show; a
-  // replica that is silent stays.
+  // leaveOutIdle removes the columns of idle clients and agents. Idle replicas keep their columns.
   function leaveOutIdle(run) {
     const busy = {}, places = [], kept = [];
     run.arrows.forEach(function (a) { busy[a.from] = busy[a.to] = true; });
@@ -80,7 +79,7 @@
 
   const runs = Array.prototype.map.call(document.querySelectorAll("script.trace"), read);
 
-  // ---- What there is to see, and how it looks.
+  // ---- Message types and their styles.
 
   const colours = ["#0072b2", "#d55e00", "#009e73", "#cc79a7", "#e69f00", "#56b4e9", "#7a5230", "#5c5c5c", "#8f1d5c", "#2f5d00", "#4b4bd0", "#9a8a00"];
   const markColour = { committed: "#00694b", executed: "#9bc7b5", "new-view": "#b34a00", "view-change": "#b34a00", suspect: "#b00020", "rolled-back": "#b00020" };
@@ -97,10 +96,10 @@
   const end = Math.max.apply(null, runs.map(function (r) { return r.to; })) || 1;
   const state = { u0: 0, u1: 1, t0: begin, t1: end, fold: true, bundle: "auto", find: "", selected: null };
 
-  // ---- The axis. Where nothing happens for long, time is folded: a stretch of it takes little
-  // room. U goes from time to place on the axis, T back.
+  // ---- The time axis. Long idle intervals are compressed ("folded"). U maps a time to a position on the axis, and T
+  // is its inverse.
 
-  let busy = []; // stretches in which something happens: {t0, t1, u0}
+  let busy = []; // intervals with activity: {t0, t1, u0}
   let total = 1;
   function axis() {
     const times = [begin, end];
@@ -123,7 +122,7 @@
     }
     total = busy[busy.length - 1].u0 + busy[busy.length - 1].t1 - busy[busy.length - 1].t0 || 1;
   }
-  function stretch(v, key) { // the last one that begins at or before v
+  function stretch(v, key) { // returns the last busy interval that begins at or before v
     let lo = 0;
     let hi = busy.length - 1;
     while (lo < hi) { const mid = (lo + hi + 1) >> 1; if (busy[mid][key] <= v) lo = mid; else hi = mid - 1; }
@@ -141,7 +140,7 @@
     return b.t1 + (u - from) / (next.u0 - from) * (next.t0 - b.t1);
   }
 
-  function clock(t, step) { // virtual nanoseconds for people
+  function clock(t, step) { // formats virtual nanoseconds for display
     if (!step) return (t / 1e6).toFixed(6).replace(/0{1,3}$/, "") + " ms";
     if (step >= 1e9) return (t / 1e9).toFixed(0) + " s";
     if (step >= 1e6 && t >= 1e9) return (t / 1e9).toFixed(step >= 1e8 ? 1 : step >= 1e7 ? 2 : 3) + " s";
@@ -177,7 +176,7 @@
     return out;
   }
 
-  // record tells of a line of a trace.
+  // record describes one line of a trace.
   function record(run, line) {
     if (!line) return "the run is over";
     const r = JSON.parse(line), peer = r.peer === undefined ? "" : (r.kind === "send" ? " to " : " from ") + nameOf(run, r.peer);
@@ -185,13 +184,13 @@
       (r.note ? ": " + r.note : "") + (r.content ? " (content " + r.content.slice(0, 8) + ")" : "");
   }
 
-  // fields lists in what two records differ that read alike; times are in ns.
+  // fields lists the differing fields of two records that have the same description; times are in ns.
   function fields(a, b) {
     return Object.keys(Object.assign({}, a, b)).filter(function (k) { return JSON.stringify(a[k]) !== JSON.stringify(b[k]); })
       .map(function (k) { return k + " " + JSON.stringify(a[k]) + " and " + JSON.stringify(b[k]); }).join(", ");
   }
 
-  // found says whether something matches what is typed: seq:5 view:1 node:3 path:x, or any text.
+  // found reports whether an item matches the search: seq:5 view:1 node:3 path:x, or any text.
   function found(run, x) {
     if (!state.find) return true;
     const s = x.s || x.r, r = x.r;
@@ -270,7 +269,7 @@
     return list;
   }
 
-  // title names a column, in full or so that it fits.
+  // title returns the heading of a column, in full or abbreviated.
   function title(n, long) {
     const name = n.name.replace("-to-", long ? " to " : "-");
     return long ? name.replace("-", " ") : name.replace("replica-", "r").replace("client-", "c").replace("agent-", "a");
@@ -283,7 +282,7 @@
     const titles = [];
     pen.box(0, 0, width, height, "#ffffff");
 
-    // Time, and where the window is in the whole run.
+    // Draw the time axis and the position of the window in the run.
     const steps = (height - top) / 46, raw = (state.u1 - state.u0) / steps, base = Math.pow(10, Math.floor(Math.log10(raw || 1)));
     const step = [1, 2, 5, 10].map(function (k) { return k * base; }).find(function (v) { return v >= raw; }) || raw || 1;
     const pans = panels(width);
@@ -339,7 +338,7 @@
         });
       } else {
         list.forEach(function (a) { arrow(pen, p, a, y, chain.indexOf(a) >= 0 ? 2.6 : list.length > 400 ? 0.8 : 1.2, chain.length > 0 && chain.indexOf(a) < 0); });
-        chain.forEach(function (a) { // with its name, for who cannot tell the colours
+        chain.forEach(function (a) { // labelled, for readers who cannot distinguish the colours
           if (list.indexOf(a) < 0 || a.from === a.to) return;
           const x = (p.at(a.from) + p.at(a.to)) / 2, w = pen.width(a.type), at = (y(a.t0) + y(a.t1)) / 2;
           pen.box(x - w / 2 - 3, at - 9, w + 6, 15, "#ffffffd8");
@@ -379,7 +378,7 @@
     pen.line(x1, y1, x1 - h * Math.cos(d + 0.4), y1 - h * Math.sin(d + 0.4), colour, width);
   }
 
-  // The strip on the left shows how much is under way over the whole run.
+  // The strip on the left shows the message density over the whole run.
   let bins = null;
   function overview(pen, height) {
     const h = height - top - 8;
@@ -442,7 +441,7 @@
     button.appendChild(document.createTextNode(entry.name + " " + entry.count));
     button.setAttribute("aria-pressed", entry.on);
     button.addEventListener("click", function (ev) {
-      if (ev.shiftKey) { // this one alone, or all again
+      if (ev.shiftKey) { // toggles between this type alone and all types
         const alone = typeList.every(function (n) { return types[n].on === (types[n] === entry); });
         typeList.forEach(function (n) { types[n].on = alone || types[n] === entry; });
         controls.querySelectorAll("button.type").forEach(function (b, i) { b.setAttribute("aria-pressed", types[typeList[i]].on); });
@@ -528,7 +527,7 @@
       history.replaceState(null, "", "#" + Math.round(state.t0) + "-" + Math.round(state.t1) + (state.find ? "/" + encodeURIComponent(state.find) : ""));
     });
   }
-  // look moves the window, in places on the axis.
+  // look moves the window; its arguments are positions on the axis.
   function look(u0, u1) {
     const span = Math.min(Math.max(u1 - u0, 1000), Math.max(total, 1000));
     state.u0 = Math.max(0, Math.min(u0, total - span));
@@ -538,7 +537,7 @@
     draw();
   }
 
-  // nearest returns what is under the pointer.
+  // nearest returns the arrow or mark under the pointer.
   function nearest(mx, my) {
     const r = main.getBoundingClientRect();
     const scale = (r.height - top - 8) / (state.u1 - state.u0 || 1);
@@ -570,7 +569,7 @@
     tip.style.top = Math.max(0, Math.min(y + 14, r.height - tip.offsetHeight - 4)) + "px";
   }
 
-  // stepTo selects the next message that was handled, and what led to it.
+  // stepTo selects the next handled message and its causal chain.
   function stepTo(by) {
     const index = state.selected ? state.selected.run : 0, run = runs[index], all = run.arrows.filter(function (a) { return types[a.type].on && found(run, a); });
     if (!all.length) return;
@@ -629,15 +628,14 @@
   });
   window.addEventListener("resize", draw);
 
-  // The window begins where the address says, where the runs part, or with what can be told
-  // apart: 150 messages.
+  // The window opens at the time in the URL, at the divergence of two runs, or on the first 150 messages.
   const link = /^#(\d+)-(\d+)(?:\/(.*))?$/.exec(location.hash);
   axis();
   if (link) {
     state.find = find.value = decodeURIComponent(link[3] || "");
     look(U(+link[1]), U(+link[2]));
   } else {
-    // With something to look at: what led to the first answer that a client accepted.
+    // Preselect the causal chain of the first reply that a client accepted.
     const answer = runs[0].marks.find(function (m) { return m.type === "accepted"; });
     if (answer && !differs && !+main.dataset.look) {
       const before = runs[0].arrows.filter(function (a) { return a.to === answer.at && a.t1 <= answer.t; });
@@ -646,7 +644,7 @@
     const first = runs[0].arrows;
     let span = first.length > 150 ? U(first[150].t1) : total;
     const mark = differs ? differs.t : +main.dataset.look;
-    if (mark && U(mark) < total) span = Math.min(span, 1.5 * (total - U(mark))); // so that it stands a third from the top
+    if (mark && U(mark) < total) span = Math.min(span, 1.5 * (total - U(mark))); // places the mark a third from the top
     const from = mark ? U(mark) - span / 3 : 0;
     look(from, from + span);
   }
