@@ -6,7 +6,7 @@ TOOL     = $(GO) tool -modfile=tools/go.mod
 SOURCES  = $(shell git ls-files '*.go' | grep -v /testdata/)
 
 .DEFAULT_GOAL := help
-.PHONY: help build edge dist test test-all api race lint vet staticcheck fmt generate tables fuzz bench quickstart check mutants verify ci
+.PHONY: help build edge dist test test-all api race lint vet staticcheck fmt generate tables diagrams fuzz bench quickstart check mutants verify ci
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
@@ -49,6 +49,9 @@ generate: ## regenerate codecs and tables
 
 tables: ## rewrite the simulated tables of docs/results; TABLES='-rerun stale docs/results/edge.md' renews one page
 	$(GO) run ./experiments/internal/doctables $(TABLES)
+
+diagrams: ## redraw the message diagrams of the documents
+	$(GO) test ./internal/cli -run TestDiagramsMatchTheirCommands -update-diagrams
 
 fuzz: ## fuzz every fuzz test for ten seconds
 	.ci/fuzz 10s

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,8 +29,8 @@ type TraceOptions struct {
 	Set   []string
 	// Beside are overrides path=value that make a second run of the first.
 	Beside []string
-	// Files are written by extension: .html, .jsonl, .json (Perfetto), .shiviz, and .zst
-	// behind the last three. None prints a transcript.
+	// Files are written by extension: .svg, .html, .jsonl, .json (Perfetto), .shiviz, and .zst
+	// after the last three. None prints a transcript.
 	Files []string
 	// From and To bound the recorded window, in virtual time; To 0 is the end of the run. Around sets them by
 	// an event instead: its name as protocols has it, with :SLOT if that matters, "fault" or "violation".
@@ -43,6 +42,8 @@ type TraceOptions struct {
 	// Check runs a scenario as edgebft check does, which is the default for one with keys that only check supports.
 	// BlackBox implies it, and is as CheckOptions.Harm.
 	Check, BlackBox bool
+	// Nodes, Messages and Events select by name the contents of an SVG diagram. Hide omits messages or events.
+	Nodes, Messages, Events, Hide []string
 }
 
 // runs resolves the runs to record.
@@ -103,6 +104,9 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	if w.JSON && len(o.Files) == 0 {
 		return exit.Errorf(exit.Usage, "--json requires an output file, for example --out run.jsonl")
 	}
+	if err := o.checkFiles(); err != nil {
+		return err
+	}
 	options := export.Options{Limit: o.Bytes}
 	if o.Around != "" {
 		if o.From, o.To, options.Look, err = around(ctx, &runs[0], o.Around); err != nil {
@@ -111,6 +115,9 @@ func Trace(ctx context.Context, w IO, o TraceOptions) error {
 	}
 	if options.Title = runs[0].title; len(runs) == 2 {
 		return traceBoth(ctx, w, runs, o, options)
+	}
+	if o.drawsDiagram() {
+		return traceDiagram(ctx, w, &runs[0], o, options.Look)
 	}
 	files, err := traceFiles(o.Files, options)
 	if err != nil {
@@ -292,12 +299,7 @@ func traceFiles(names []string, o export.Options) ([]*export.File, error) {
 		for _, f := range files {
 			err = errors.Join(err, f.Close())
 		}
-		err = errors.Join(err, removeAll(names[:i]))
-		code := exit.Usage
-		if errors.Is(err, fs.ErrPermission) {
-			code = exit.Infrastructure
-		}
-		return nil, exit.Wrap(code, err)
+		return nil, createError(errors.Join(err, removeAll(names[:i])))
 	}
 	return files, nil
 }

@@ -203,6 +203,10 @@ figures: [{kind: tput-latency}]
 	require.Greater(t, len(calls), 12, "%v", calls)
 	verbs, tried := map[string]bool{}, map[string]bool{}
 	for _, call := range calls {
+		if diagramFile(call) != "" { // a diagram needs its exact window, so it is not shortened
+			drawDiagram(t, edgebft, strings.ReplaceAll(call, "--protocol yours", "--protocol pbft"))
+			continue
+		}
 		args := words(call)[1:]
 		for i, a := range args {
 			if m := cell.FindStringSubmatch(a); m != nil {

@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package diagram
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Dimensions, in pixels.
+const (
+	margin        = 12
+	lineLeft      = 96 // start of the line of a node
+	rightPadding  = 84 // space for labels after the last instant
+	minWidth      = 480
+	rowHeight     = 46
+	headingHeight = 22
+)
+
+// panel is a group of node lines, with the messages and events of one parallel instance or of the rest of the protocol.
+type panel struct {
+	instance string // empty for the main panel
+	nodes    []protocols.NodeID
+	arrows   []arrow // ordered by send time
+	events   []event // ordered by time
+	top      int     // vertical position of the first row, set by drawPanel
+}
+
+// y returns the vertical position of a node's line.
+func (p *panel) y(node protocols.NodeID) int {
+	return p.top + rowHeight/2 + rowHeight*slices.Index(p.nodes, node)
+}
+
+// figure draws a diagram from top to bottom.
+type figure struct {
+	title         string
+	panels        []*panel
+	axis          *axis
+	markers       []marker
+	earlierFaults []string
+	outages       []outage
+	isByzantine   func(protocols.NodeID) bool
+
+	canvas
+	bottom      int      // lower edge of the part drawn so far
+	types       []string // message types, in the order in which they were given colours
+	footnotes   []string
+	dropReasons []string
+	hasAltered  bool
+}
+
+func (f *figure) width() int { return max(f.axis.position(f.axis.end())+rightPadding, minWidth) }
+
+// draw returns the SVG document. Its background is opaque, so that it is legible on a dark page.
+func (f *figure) draw() []byte {
+	f.bottom = margin
+	headings := f.markerHeadings()
+	for _, p := range f.panels {
+		f.drawPanel(p, headings)
+		headings = nil // markers are labelled above the first panel only
+	}
+	f.drawAxis()
+	f.drawLegend()
+
+	var doc canvas
+	page := box{0, 0, f.width(), f.bottom + margin}
+	doc.element(`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" viewBox="0 0 %[1]d %[2]d" role="img" `+
+		`font-family="Helvetica, Arial, sans-serif" font-size="%d">`, page.width, page.height, fontSize)
+	doc.element(`<title>%s</title>`, escape("Message diagram: "+f.title))
+	for i, colour := range palette[:min(len(f.types), len(palette))] {
+		doc.element(`<marker id="head%d" markerUnits="userSpaceOnUse" markerWidth="9" markerHeight="6" refX="8" `+
+			`refY="3" orient="auto"><path d="M0 0L9 3L0 6z" fill="%s"/></marker>`, i, colour)
+	}
+	doc.rect(page, white, "")
+	doc.element(`%s</svg>`, f.Bytes())
+	return doc.Bytes()
+}
+
+// intern returns the index of s in a list, and appends s first if it is missing.
+func intern(list *[]string, s string) int {
+	if !slices.Contains(*list, s) {
+		*list = append(*list, s)
+	}
+	return slices.Index(*list, s)
+}
+
+// colourIndex returns the palette index of a message type.
+func (f *figure) colourIndex(name string) int { return intern(&f.types, name) % len(palette) }
+
+func (f *figure) drawPanel(p *panel, markerHeadings []heading) {
+	if p.instance != "" {
+		f.bottom += margin
+		f.rect(box{margin / 2, f.bottom, f.width() - margin, headingHeight - 2}, "#e6ebf0", "")
+		f.text(point{margin, f.bottom + headingHeight/2 - 1}, "instance "+p.instance, black, bold)
+		f.bottom += headingHeight + 2
+	}
+	f.drawHeadings(append(f.phases(p), markerHeadings...))
+	p.top = f.bottom
+	f.bottom += rowHeight * len(p.nodes)
+	for _, s := range f.axis.segments[1:] {
+		f.rect(box{s.left - cutWidth*3/4, p.top, cutWidth / 2, f.bottom - p.top}, "#ececec", "")
+	}
+	for _, m := range f.markers {
+		x := f.axis.position(m.at)
+		f.line(point{x, p.top}, point{x, f.bottom}, red, ` stroke-dasharray="2 3"`)
+	}
+	for _, node := range p.nodes {
+		f.drawNode(node, p.y(node))
+	}
+	var strokes []stroke
+	for _, a := range p.arrows {
+		strokes = append(strokes, f.drawArrow(p, a, strokes))
+	}
+	f.drawEvents(p, strokes)
+}
+
+// heading is a text above a panel, underlined from left to right.
+type heading struct {
+	text, colour string
+	left, right  int
+}
+
+// markerHeadings returns the headings of the markers. A long label becomes a footnote.
+func (f *figure) markerHeadings() []heading {
+	var headings []heading
+	for _, m := range f.markers {
+		x, text := f.axis.position(m.at), m.label
+		if textWidth(text) > maxLabelWidth {
+			text = fmt.Sprintf("note %d", intern(&f.footnotes, text)+1)
+		}
+		headings = append(headings, heading{text, red, x, x})
+	}
+	return headings
+}
+
+// phases returns one heading for each burst of messages of one type.
+func (f *figure) phases(p *panel) []heading {
+	var headings []heading
+	latest := map[string]int{} // index of the latest heading of each type
+	for _, a := range p.arrows {
+		left, right := f.axis.position(a.sent), f.axis.position(f.axis.arrowEnd(a))
+		if i, ok := latest[a.name]; ok && left <= headings[i].right+cutWidth/2 {
+			headings[i].right = max(headings[i].right, right)
+			continue
+		}
+		latest[a.name] = len(headings)
+		headings = append(headings, heading{a.name, palette[f.colourIndex(a.name)], left, right})
+	}
+	return headings
+}
+
+// drawHeadings stacks the headings upwards in as many rows as are needed to avoid overlaps.
+func (f *figure) drawHeadings(headings []heading) {
+	const inset = 6  // shortens each underline, so that consecutive phases fit into one row
+	var placed []box // y counts rows
+	var centres []int
+	rows := 0
+	for _, h := range headings {
+		half := textWidth(h.text) / 2
+		centre := max(min((h.left+h.right)/2, f.width()-margin-half), margin+half)
+		left, right := min(h.left+inset, centre-half), max(h.right-inset, centre+half)
+		b := box{left, 0, right - left + 2, 1}
+		for slices.ContainsFunc(placed, b.overlaps) {
+			b.y++
+		}
+		placed, centres, rows = append(placed, b), append(centres, centre), max(rows, b.y+1)
+	}
+	f.bottom += rows * headingHeight
+	for i, h := range headings {
+		y := f.bottom - placed[i].y*headingHeight - 4
+		f.text(point{centres[i], y - 9}, h.text, h.colour, centred+bold+` font-size="11"`)
+		trim := min(inset, (h.right-h.left)/2-2)
+		f.line(point{h.left + trim, y}, point{h.right - trim, y}, h.colour, ` stroke-width="2"`)
+	}
+}
+
+// drawNode draws the name and the line of a node. The line is dashed while the node is crashed.
+func (f *figure) drawNode(node protocols.NodeID, y int) {
+	var remark string
+	f.line(point{lineLeft, y}, point{f.width() - margin, y}, "#8c8c8c", "")
+	for _, o := range f.outages {
+		if o.node != node || o.from > f.axis.end() || o.to < f.axis.start() {
+			continue
+		}
+		from, to := point{lineLeft, y}, point{f.width() - margin, y}
+		if o.from >= f.axis.start() {
+			from.x = f.axis.position(o.from)
+		}
+		if o.to <= f.axis.end() {
+			to.x = f.axis.position(o.to)
+		}
+		f.line(from, to, white, ` stroke-width="3"`)
+		f.line(from, to, red, dashed)
+		f.cross(from, 6)
+		if o.to > f.axis.end() {
+			remark = "crashed"
+		}
+	}
+	if f.isByzantine(node) {
+		remark = "Byzantine"
+	}
+	f.text(point{margin, y}, longName(node), black, "")
+	if remark != "" {
+		f.text(point{margin, y + textHeight}, remark, red, "")
+	}
+}
+
+// drawArrow draws a message and returns its stroke. A dropped message ends in a cross just before the receiver's line.
+func (f *figure) drawArrow(p *panel, a arrow, earlier []stroke) stroke {
+	from, to := point{f.axis.position(a.sent), p.y(a.from)}, point{f.axis.position(f.axis.arrowEnd(a)), p.y(a.to)}
+	colour, attributes := f.colourIndex(a.name), ` stroke-width="1.2"`
+	if a.altered {
+		attributes += dashed
+		f.hasAltered = true
+	}
+	if a.dropReason == "" {
+		attributes += fmt.Sprintf(` marker-end="url(#head%d)"`, colour)
+	} else {
+		attributes += ` opacity="0.5"`
+		intern(&f.dropReasons, a.dropReason)
+		to.y += 7 * cmp.Compare(from.y, to.y)
+		f.cross(to, 3)
+	}
+
+	// Arrows of different types that would hide each other are bent apart.
+	s := stroke{from, to, a.name}
+	var coincidingTypes []string
+	for _, other := range earlier {
+		if s.from.near(other.from) && s.to.near(other.to) {
+			intern(&coincidingTypes, other.name)
+		}
+	}
+	if bend := intern(&coincidingTypes, a.name); bend > 0 {
+		control := point{(from.x+to.x)/2 + 12*bend, (from.y+to.y)/2 + 10*bend*cmp.Compare(from.y, to.y)}
+		f.curve(from, control, to, palette[colour], attributes)
+	} else {
+		f.line(from, to, palette[colour], attributes)
+	}
+	return s
+}
+
+// drawAxis draws the time axis, with ticks on the segments and the omitted duration below each cut.
+func (f *figure) drawAxis() {
+	y, interval := f.bottom+6, f.axis.tickInterval()
+	f.text(point{margin, y + textHeight}, "time, ms", grey, "")
+	labelsEnd := 0
+	for i, s := range f.axis.segments {
+		f.line(point{s.left - cutWidth/4, y}, point{f.axis.position(s.to) + cutWidth/4, y}, grey, "")
+		for at := (s.from + interval - 1) / interval * interval; at <= s.to; at += interval {
+			x, label := f.axis.position(at), milliseconds(at)
+			f.line(point{x, y}, point{x, y + 4}, grey, "")
+			if half := textWidth(label) / 2; x-half > labelsEnd {
+				f.text(point{x, y + textHeight}, label, grey, centred)
+				labelsEnd = x + half + 4
+			}
+		}
+		if i > 0 {
+			omitted := roundedDuration(s.from - f.axis.segments[i-1].to)
+			f.text(point{s.left - cutWidth/2, y + 2*textHeight}, "+"+omitted, black, centred+` font-size="11"`)
+		}
+	}
+	f.bottom = y + textHeight*min(len(f.axis.segments), 2) + margin
+}
+
+// drawLegend draws the footnotes, and explains the symbols that occur in the figure.
+func (f *figure) drawLegend() {
+	// entry draws a text and returns the position of its symbol.
+	entry := func(text, colour string) point {
+		symbol := point{lineLeft + badgeRadius, f.bottom + 9}
+		for _, line := range wrap(text, f.width()-symbol.x-3*margin) {
+			f.text(point{symbol.x + 16, f.bottom + 9}, line, colour, "")
+			f.bottom += textHeight + 4
+		}
+		return symbol
+	}
+	for i, note := range f.footnotes {
+		f.badge(entry(note, black), i+1)
+	}
+	if len(f.axis.segments) > 1 {
+		at := entry("time omitted", grey)
+		f.rect(box{at.x - 6, at.y - 6, 12, 12}, "#dddddd", "")
+	}
+	if len(f.dropReasons) > 0 {
+		f.cross(entry("message dropped ("+strings.Join(f.dropReasons, ", ")+")", grey), 3)
+	}
+	if f.hasAltered {
+		at := entry("message altered by a Byzantine node", grey)
+		f.line(point{at.x - 10, at.y}, point{at.x + 11, at.y}, black, dashed)
+	}
+	if len(f.earlierFaults) > 0 {
+		entry("faults from the start: "+strings.Join(f.earlierFaults, "; "), red)
+	}
+}
