@@ -9,27 +9,26 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// admit checks the seal and the parts of a copy and charges for it. The process
-// that checks is that of s.cur.
+// admit verifies the seal and the authenticated parts of a copy, and charges the cost to s.current.
 func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verdicts, ok bool) {
-	mt := pl.mt
-	p := s.eps[dst].proc
+	mt := pl.msgType
+	p := s.endpoints[dst].proc
 	if flags&flagCorrupt != 0 {
 		if mt.Seal != protocols.SealNone {
-			s.chargeSeal(mt.Seal, int(pl.cover))
+			s.chargeSeal(mt.Seal, int(pl.sealedBytes))
 		}
-		s.types[pl.typ].BadSeals++
+		s.types[pl.typeIndex].BadSeals++
 		return v, false
 	}
 	if mt.Seal != protocols.SealNone {
 		if s.cfg.RealCrypto {
-			ok = s.checkSeal(pl, dst, flags&flagBad != 0)
+			ok = s.checkSeal(pl, dst, flags&flagBadSeal != 0)
 		} else {
-			s.chargeSeal(mt.Seal, int(pl.cover))
-			ok = flags&flagBad == 0
+			s.chargeSeal(mt.Seal, int(pl.sealedBytes))
+			ok = flags&flagBadSeal == 0
 		}
 		if !ok {
-			s.types[pl.typ].BadSeals++
+			s.types[pl.typeIndex].BadSeals++
 			return v, false
 		}
 	}
@@ -37,40 +36,52 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 		return v, true
 	}
 	a := s.authOf(p, dst)
-	s.envelope2 = protocols.Envelope{From: pl.from, To: s.eps[dst].id, Path: pl.path, Type: mt, Size: int(pl.size)}
-	s.parts = mt.Parts(s.parts[:0], a, &s.envelope2, pl.msg)
+	s.scratch.admissionEnvelope = protocols.Envelope{
+		From: pl.from, To: s.endpoints[dst].id, Path: pl.path, Type: mt, Size: int(pl.size),
+	}
+	s.scratch.parts = mt.Parts(s.scratch.parts[:0], a, &s.scratch.admissionEnvelope, pl.msg)
 	verified := p.stats.Ops[protocols.OpVerify]
-	for i := range s.parts {
-		if s.parts[i].Kind == protocols.PartUnknown {
+	for i := range s.scratch.parts {
+		if s.scratch.parts[i].Kind == protocols.PartUnknown {
 			return protocols.Unchecked(), true
 		}
-		if !a.VerifyPart(&s.parts[i], p.index, len(s.replicas)) {
+		if !a.VerifyPart(&s.scratch.parts[i], p.authIndex, len(s.directory.replicas)) {
 			v = v.Fail(i)
 		}
 	}
 	if !v.All() {
-		s.types[pl.typ].BadParts++
+		s.types[pl.typeIndex].BadParts++
 	} else if n := p.stats.Ops[protocols.OpVerify] - verified; n > 0 {
 		s.refundSignatures(p, int64(n))
 	}
 	return v, true
 }
 
-// refundSignatures lowers the charge for the n valid signatures in s.parts to what the TCP host pays. It verifies the
-// signatures of a message in one batch, and a signature that answers many clients of one process only once.
+// verifierState models the batching and caching of signature verification in a process. It affects costs, never
+// verdicts.
+type verifierState struct {
+	batch waitingBatch
+	// lastSigner and lastDigest identify the last signature that a client process verified.
+	lastSigner protocols.NodeID
+	lastDigest protocols.Digest
+}
+
+// refundSignatures lowers the charge for the n valid signatures in s.scratch.parts to their cost on the real TCP host.
+// That host verifies the signatures of a message in one batch, and verifies a reply signature only once for all clients
+// of a process.
 func (s *Sim) refundSignatures(p *proc, n int64) {
-	prof := s.cur.host.prof
+	prof := s.current.host.profile
 	if prof == nil || prof.Ed25519.Single == 0 {
 		return
 	}
 	price := prof.Ed25519
-	if first := &s.parts[0]; p.pool != nil && len(s.parts) == 1 {
-		if p.lastSigner == first.Signer && p.lastSigned == first.Digest {
-			s.cur.ps -= price.Single
+	if first := &s.scratch.parts[0]; p.pool != nil && len(s.scratch.parts) == 1 {
+		if p.verifier.lastSigner == first.Signer && p.verifier.lastDigest == first.Digest {
+			s.current.workPicos -= price.Single
 		}
-		p.lastSigner, p.lastSigned = first.Signer, first.Digest
+		p.verifier.lastSigner, p.verifier.lastDigest = first.Signer, first.Digest
 	} else if price.Batched > 0 {
-		s.cur.ps -= max(0, n*(price.Single-price.Batched)-price.Batch)
+		s.current.workPicos -= max(0, n*(price.Single-price.Batched)-price.Batch)
 	}
 }
 
@@ -88,94 +99,94 @@ func (s *Sim) chargeSeal(k protocols.Seal, covered int) {
 // authOf is the Auth that admission uses for an endpoint.
 func (s *Sim) authOf(p *proc, ep int32) *auth.Auth {
 	if p.pool != nil {
-		return p.pool.envs[s.eps[ep].sub].auth
+		return p.pool.envs[s.endpoints[ep].clientIndex].auth
 	}
-	return p.admit
+	return p.admissionAuth
 }
 
-// checkSeal makes and checks a real seal of one copy.
+// checkSeal computes and verifies the seal of one copy with real cryptography.
 func (s *Sim) checkSeal(pl *payload, dst int32, bad bool) bool {
 	receiver := s.keysOf(dst)
-	body, err := pl.msg.MarshalMsg(s.scratch[:0])
+	body, err := pl.msg.MarshalMsg(s.scratch.body[:0])
 	if err != nil {
-		s.fail(fmt.Errorf("netsim: %s no longer encodes: %w", pl.mt.Name, err))
+		s.fail(fmt.Errorf("netsim: %s no longer encodes: %w", pl.msgType.Name, err))
 		return false
 	}
-	s.scratch = body[:0]
-	sum := auth.SealSum(receiver, s.chargeFn, pl.mt.Seal, s.covered(pl.mt, pl.msg, body))
+	s.scratch.body = body[:0]
+	sum := auth.SealSum(receiver, s.chargeFn, pl.msgType.Seal, s.sealInput(pl.msgType, pl.msg, body))
 	seal := s.sealOf(pl, dst, bad)
-	return auth.CheckSeal(receiver, s.chargeFn, pl.mt, pl.path, pl.from, sum, seal)
+	return auth.CheckSeal(receiver, s.chargeFn, pl.msgType, pl.path, pl.from, sum, seal)
 }
 
-// sealOf returns the seal bytes of one copy: real ones, or zeros of the same
-// size with modelled cryptography, whose seals are kernel state.
+// sealOf returns the seal bytes of one copy. Modelled cryptography tracks validity in the copy's flags, and uses zeros
+// of the same length.
 func (s *Sim) sealOf(pl *payload, dst int32, bad bool) []byte {
-	n := pl.mt.Seal.SealSize()
-	s.seal = s.seal[:0]
+	n := pl.msgType.Seal.SealSize()
+	s.scratch.seal = s.scratch.seal[:0]
 	switch {
 	case !s.cfg.RealCrypto:
-		s.seal = append(s.seal, zeroSeal[:n]...)
-	case pl.mt.Seal == protocols.SealSignature:
-		s.seal = append(s.seal, pl.sig...)
+		s.scratch.seal = append(s.scratch.seal, zeroSeal[:n]...)
+	case pl.msgType.Seal == protocols.SealSignature:
+		s.scratch.seal = append(s.scratch.seal, pl.signature...)
 	default:
-		s.seal = auth.Seal(s.seal, s.keysOf(pl.src), nil, pl.mt, pl.path, s.eps[dst].id, pl.sum)
+		s.scratch.seal = auth.Seal(s.scratch.seal, s.keysOf(pl.src), nil, pl.msgType, pl.path, s.endpoints[dst].id,
+			pl.sealSum)
 	}
 	if bad && n > 0 {
-		s.seal[0] ^= 1
+		s.scratch.seal[0] ^= 1
 	}
-	return s.seal
+	return s.scratch.seal
 }
 
 var zeroSeal [protocols.SignatureSize]byte
 
 func (s *Sim) keysOf(ep int32) auth.Keys {
-	if p := s.eps[ep].proc; p.pool != nil {
-		return p.pool.envs[s.eps[ep].sub].keys
+	if p := s.endpoints[ep].proc; p.pool != nil {
+		return p.pool.envs[s.endpoints[ep].clientIndex].keys
 	} else {
 		return p.keys
 	}
 }
 
-// admitAside runs admission on the least busy core of a host that has several
-// and moves the item's readiness to its end. It returns false if the copy was
-// refused.
-func (s *Sim) admitAside(it *item, pl *payload, p *proc, h *host) bool {
-	s.cur = stepState{proc: p, host: h}
-	if h.wake != nil && p.turn.awake < it.ready {
-		s.cur.ps = p.woken(it.ready)
-		it.ready = later(it.ready, nanos(h.wake.Late(it.ready-p.turn.awake)))
+// admitInParallel runs admission on the least busy core of a multi-core host, and postpones the item until admission
+// ends. It returns false if the copy was rejected.
+func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool {
+	s.current = stepState{proc: p, host: h}
+	if h.wakeCosts != nil && p.sched.awakeUntil < it.readyAt {
+		s.current.workPicos = p.wakeCost(it.readyAt)
+		it.readyAt = saturatingAdd(it.readyAt, ceilNanos(h.wakeCosts.Late(it.readyAt-p.sched.awakeUntil)))
 	}
-	v, ok := s.admit(pl, it.src, it.ep, it.flags)
-	core := h.leastBusy()
-	begin := max(it.ready, h.cores[core])
-	end := s.works(h, begin, s.cur.ps)
+	v, ok := s.admit(pl, it.src, it.endpoint, it.flags)
+	core := h.cpu.leastBusyCore()
+	begin := max(it.readyAt, h.cpu.busyUntil[core])
+	end := s.workEnd(h, begin, s.current.workPicos)
 	cost := end - begin
 	if pl.edges != nil {
-		pl.edges[it.ep].Verification = cost
+		pl.edges[it.endpoint].Verification = cost
 	}
-	h.cores[core] = end
-	p.turn.awake = max(p.turn.awake, end)
+	h.cpu.busyUntil[core] = end
+	p.sched.awakeUntil = max(p.sched.awakeUntil, end)
 	p.stats.AdmissionCPU += cost
 	p.stats.CPU += cost
 	if !ok {
-		s.drop(it.src, it.ep, DropBadSeal, 1)
-		s.notice(it.ep, s.eps[it.src].id, protocols.BadSeal)
-		s.release(it.ref)
+		s.countDrops(it.src, it.endpoint, DropBadSeal, 1)
+		s.notify(it.endpoint, s.endpoints[it.src].id, protocols.BadSeal)
+		s.releasePayload(it.ref)
 		return false
 	}
-	// Each sender's order is kept per class, whatever core was faster.
-	last := s.connection(&s.admitted, pl, it.ep)
-	if end <= h.lastAdmit && end <= *last { // the table is seldom in cache
+	// Preserve the order per sender and class, even if another core finishes a later message first.
+	last := s.connectionCell(&s.conns.lastAdmission, pl, it.endpoint)
+	if end <= h.cpu.lastAdmissionEnd && end <= *last { // the first test avoids a likely cache miss
 		end = *last + 1
 	}
 	*last = end
-	h.lastAdmit = max(h.lastAdmit, end)
-	p.turn.awake = max(p.turn.awake, end)
-	it.ready = end
+	h.cpu.lastAdmissionEnd = max(h.cpu.lastAdmissionEnd, end)
+	p.sched.awakeUntil = max(p.sched.awakeUntil, end)
+	it.readyAt = end
 	if !v.All() {
-		ref, x := s.verdicts.take()
+		ref, x := s.slabs.verdicts.take()
 		*x = v
-		it.gen = ref + 1
+		it.generation = ref + 1
 	}
 	return true
 }
@@ -183,48 +194,49 @@ func (s *Sim) admitAside(it *item, pl *payload, p *proc, h *host) bool {
 // takeVerdicts returns the verdicts that an item carries.
 func (s *Sim) takeVerdicts(gen uint32) (v protocols.Verdicts) {
 	if gen > 0 {
-		x := s.verdicts.get(gen - 1)
+		x := s.slabs.verdicts.get(gen - 1)
 		v, *x = *x, protocols.Verdicts{}
-		s.verdicts.put(gen - 1)
+		s.slabs.verdicts.put(gen - 1)
 	}
 	return v
 }
 
-// rewire encodes a copy as the wire would carry it, decodes it, and returns a
-// payload of its own for the result. It catches messages that were changed after
-// they were sent.
-func (s *Sim) rewire(ref uint32, dst int32, flags uint32) uint32 {
-	pl := s.payloads.get(ref)
-	seal := s.sealOf(pl, dst, flags&flagBad != 0)
-	frame, err := protocols.AppendFrame(s.frame[:0], pl.from, s.eps[dst].id, pl.path, pl.mt, pl.msg, seal)
+// roundTripCodec encodes a copy into a frame, decodes it, and returns a new payload for the decoded message. It fails
+// the run if the message was modified after it was sent.
+func (s *Sim) roundTripCodec(ref uint32, dst int32, flags uint32) uint32 {
+	pl := s.slabs.payloads.get(ref)
+	seal := s.sealOf(pl, dst, flags&flagBadSeal != 0)
+	frame, err := protocols.AppendFrame(s.scratch.frame[:0], pl.from, s.endpoints[dst].id, pl.path, pl.msgType, pl.msg,
+		seal)
 	if err != nil {
 		s.fail(fmt.Errorf("netsim: wire mode: %w", err))
 		return ref
 	}
-	s.frame = frame
+	s.scratch.frame = frame
 	if len(frame) != int(pl.size) {
-		s.fail(fmt.Errorf("netsim: wire mode: %s was sent with %d bytes but has %d at delivery; a message is immutable once sent", pl.mt.Name, pl.size, len(frame)))
+		s.fail(fmt.Errorf("netsim: wire mode: %s was sent with %d bytes but has %d at delivery; a message is immutable once sent",
+			pl.msgType.Name, pl.size, len(frame)))
 		return ref
 	}
-	body := frame[len(frame)-len(seal)-int(pl.body) : len(frame)-len(seal)]
-	if hashBytes(body) != pl.check {
-		s.fail(fmt.Errorf("netsim: wire mode: a %s of node %d was changed after it was sent", pl.mt.Name, pl.from))
+	body := frame[len(frame)-len(seal)-int(pl.bodyBytes) : len(frame)-len(seal)]
+	if hashBytes(body) != pl.bodyHash {
+		s.fail(fmt.Errorf("netsim: wire mode: a %s of node %d was changed after it was sent", pl.msgType.Name, pl.from))
 		return ref
 	}
 	if flags&flagCorrupt != 0 {
 		u := s.draw(drawCorrupt, pl.src, dst, ^pl.counter)
-		frame[4+below(u, uint64(len(frame)-4))] ^= 1 << (u & 7)
-		_, _ = protocols.DecodeFrame(s.cfg.Table, frame[4:]) // must not panic; its verdict does not matter
+		frame[4+uniformBelow(u, uint64(len(frame)-4))] ^= 1 << (u & 7)
+		_, _ = protocols.DecodeFrame(s.cfg.Table, frame[4:]) // only checks that decoding does not panic
 		return ref
 	}
 	f, err := protocols.DecodeFrame(s.cfg.Table, frame[4:])
 	if err != nil {
-		s.fail(fmt.Errorf("netsim: wire mode: a %s of node %d does not decode: %w", pl.mt.Name, pl.from, err))
+		s.fail(fmt.Errorf("netsim: wire mode: a %s of node %d does not decode: %w", pl.msgType.Name, pl.from, err))
 		return ref
 	}
-	again, x := s.payloads.take()
+	decodedRef, x := s.slabs.payloads.take()
 	*x = *pl
 	x.msg, x.refs = f.Message, 1
-	s.release(ref)
-	return again
+	s.releasePayload(ref)
+	return decodedRef
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// byzantine says whether a process has an adversary.
+// byzantine reports whether a process has an adversary.
 func (p *proc) byzantine() bool {
 	if p.pool != nil {
 		return p.pool.spec.Adversary != nil
@@ -20,43 +20,45 @@ func (p *proc) byzantine() bool {
 	return p.spec != nil && p.spec.Adversary != nil
 }
 
-// overseer stands between the protocol of a Byzantine node and its adversary while a trace is
-// written: it notes what the protocol asked for, so that the trace can say what left instead.
-type overseer struct {
-	protocols.Env // the adversary's
-	s             *Sim
+// intentRecorder wraps the adversary's Env in runs with a trace sink. It records the message that the protocol intends
+// to send, so that the trace can show how the adversary altered it.
+type intentRecorder struct {
+	protocols.Env // the adversary's Env
+	sim           *Sim
 }
 
-func (s *Sim) oversee(e protocols.Env) protocols.Env {
+func (s *Sim) recordIntent(e protocols.Env) protocols.Env {
 	if s.cfg.Sink == nil {
 		return e
 	}
-	return &overseer{Env: e, s: s}
+	return &intentRecorder{Env: e, sim: s}
 }
 
-func (o *overseer) Send(to protocols.NodeID, m protocols.WireMessage) {
-	before := o.s.meant
-	o.s.meant = m
+func (o *intentRecorder) Send(to protocols.NodeID, m protocols.WireMessage) {
+	before := o.sim.trace.intendedMessage
+	o.sim.trace.intendedMessage = m
 	o.Env.Send(to, m)
-	o.s.meant = before
+	o.sim.trace.intendedMessage = before
 }
 
-func (o *overseer) Multicast(to protocols.Group, m protocols.WireMessage) {
-	before := o.s.meant
-	o.s.meant = m
+func (o *intentRecorder) Multicast(to protocols.Group, m protocols.WireMessage) {
+	before := o.sim.trace.intendedMessage
+	o.sim.trace.intendedMessage = m
 	o.Env.Multicast(to, m)
-	o.s.meant = before
+	o.sim.trace.intendedMessage = before
 }
 
-func (o *overseer) Sub(label string) protocols.Env { return &overseer{Env: o.Env.Sub(label), s: o.s} }
+func (o *intentRecorder) Sub(label string) protocols.Env {
+	return &intentRecorder{Env: o.Env.Sub(label), sim: o.sim}
+}
 
 // QueueDelay implements protocols.QueueEnv.
-func (o *overseer) QueueDelay(to protocols.NodeID) time.Duration {
+func (o *intentRecorder) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(o.Env, to)
 }
 
 // Points implements protocols.PointEnv.
-func (o *overseer) Points() *protocols.Points {
+func (o *intentRecorder) Points() *protocols.Points {
 	if e, ok := o.Env.(protocols.PointEnv); ok {
 		return e.Points()
 	}
@@ -64,25 +66,25 @@ func (o *overseer) Points() *protocols.Points {
 }
 
 // NewState implements protocols.StateEnv.
-func (o *overseer) NewState() protocols.State { return protocols.NewState(o.Env) }
+func (o *intentRecorder) NewState() protocols.State { return protocols.NewState(o.Env) }
 
-// altered compares a message of a Byzantine node with what its protocol sends at this moment,
-// and names the fields that differ if both are of one type.
-func (s *Sim) altered(m protocols.WireMessage) (bool, string) {
-	meant := s.meant
-	if meant == nil || meant.Tag() != m.Tag() {
+// compareWithIntended reports whether a Byzantine node's message differs from the message that its protocol is sending.
+// If both have the same type, it also describes the fields that differ.
+func (s *Sim) compareWithIntended(m protocols.WireMessage) (bool, string) {
+	intended := s.trace.intendedMessage
+	if intended == nil || intended.Tag() != m.Tag() {
 		return true, ""
 	}
-	a, errA := meant.MarshalMsg(nil)
+	a, errA := intended.MarshalMsg(nil)
 	b, errB := m.MarshalMsg(nil)
 	if errA != nil || errB != nil || bytes.Equal(a, b) {
 		return errA != nil || errB != nil, ""
 	}
-	return true, difference(reflect.ValueOf(meant), reflect.ValueOf(m))
+	return true, describeDifference(reflect.ValueOf(intended), reflect.ValueOf(m))
 }
 
-// difference lists the fields of two messages of one type that differ.
-func difference(a, b reflect.Value) string {
+// describeDifference lists the fields in which two messages of the same type differ.
+func describeDifference(a, b reflect.Value) string {
 	a, b = reflect.Indirect(a), reflect.Indirect(b)
 	if a.Type() != b.Type() || a.Kind() != reflect.Struct {
 		return ""
@@ -91,14 +93,14 @@ func difference(a, b reflect.Value) string {
 	for i := range a.NumField() {
 		f := a.Type().Field(i)
 		if x, y := a.Field(i), b.Field(i); f.IsExported() && !reflect.DeepEqual(x.Interface(), y.Interface()) {
-			out = append(out, fmt.Sprintf("%s %s instead of %s", f.Name, brief(y), brief(x)))
+			out = append(out, fmt.Sprintf("%s %s instead of %s", f.Name, abbreviate(y), abbreviate(x)))
 		}
 	}
 	return strings.Join(out, ", ")
 }
 
-// brief writes a value in a few characters.
-func brief(v reflect.Value) string {
+// abbreviate formats a value in a few characters.
+func abbreviate(v reflect.Value) string {
 	switch v.Kind() {
 	case reflect.Array, reflect.Slice:
 		if v.Type().Elem().Kind() == reflect.Uint8 {

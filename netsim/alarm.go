@@ -4,8 +4,8 @@ package netsim
 
 import "math"
 
-// alarm is a timer of the packet model. It can only be brought forward. A handler whose deadline has moved back sets
-// the alarm again, so a deadline that changes with every packet costs few events.
+// alarm is a timer of the packet model that can only be moved to an earlier time. If the deadline has been postponed,
+// the handler sets the alarm again, so a deadline that changes with every packet costs few events.
 type alarm struct {
 	at  int64
 	set bool
@@ -23,9 +23,9 @@ func (s *Sim) setAlarm(a *alarm, at int64, kind, ref uint32) {
 
 // pushInOrder queues an event after those with the same time and key.
 func (s *Sim) pushInOrder(e event) {
-	s.sequence++
-	e.src, e.dst = int32(s.sequence>>31), int32(s.sequence&math.MaxInt32)
-	s.q.push(e)
+	s.tcp.eventSeq++
+	e.src, e.dst = int32(s.tcp.eventSeq>>31), int32(s.tcp.eventSeq&math.MaxInt32)
+	s.queue.push(e)
 }
 
 // fires reports whether the alarm is due, and clears it if so.
@@ -38,20 +38,20 @@ func (a *alarm) fires(now int64) bool {
 func (s *Sim) onAlarm(e *event) {
 	switch e.kind {
 	case evFlush:
-		if f := s.flows.get(e.ref); f.flushTimer.fires(s.now) {
+		if f := s.tcp.flows.get(e.ref); f.flushTimer.fires(s.now) {
 			s.scheduleFlow(f)
-			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.busy), evPort, uint32(f.from.host.id))
+			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.busyUntil), evPort, uint32(f.from.host.id))
 		}
 	case evPort:
 		if h := s.hosts[e.ref]; h.port.timer.fires(s.now) {
 			s.servePort(h)
 		}
 	case evAck:
-		if f := s.flows.get(e.ref); f.ackTimer.fires(s.now) && !f.closed {
+		if f := s.tcp.flows.get(e.ref); f.ackTimer.fires(s.now) && !f.closed {
 			s.onAckTimer(f)
 		}
 	case evProbe:
-		if f := s.flows.get(e.ref); f.probeTimer.fires(s.now) && !f.closed {
+		if f := s.tcp.flows.get(e.ref); f.probeTimer.fires(s.now) && !f.closed {
 			s.onProbeTimer(f)
 		}
 	case evBus:
@@ -59,7 +59,7 @@ func (s *Sim) onAlarm(e *event) {
 			s.onBus(h)
 		}
 	case evChannel:
-		if c := s.channels[e.ref]; c.timer.fires(s.now) {
+		if c := s.tcp.channels[e.ref]; c.timer.fires(s.now) {
 			c.Advance(s.now)
 			s.armChannel(c)
 		}

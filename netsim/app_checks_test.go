@@ -35,12 +35,14 @@ func TestCostOfApplicationSignatures(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			prof := &profile.Profile{Ed25519: c.price}
 			prof.Ops[protocols.OpAppVerify].A = 100 * micro
-			s := newStage(t, Config{Profile: prof})
+			s := newTestSim(t, Config{Profile: prof})
 			signature := s.AppScheme().Sign([32]byte{}, nil)
-			valid := protocols.SigCheck{Key: s.AppScheme().Public([32]byte{}), Signature: signature[:], Cofactored: c.cofactored}
+			valid := protocols.SigCheck{
+				Key: s.AppScheme().Public([32]byte{}), Signature: signature[:], Cofactored: c.cofactored,
+			}
 			var answered protocols.Time
-			s.addOn(s.host(HostSpec{Cores: 2}), 0, &puppet{
-				start: func(p *puppet, _ protocols.Boot) {
+			s.addOn(s.addHost(HostSpec{Cores: 2}), 0, &stubNode{
+				start: func(p *stubNode, _ protocols.Boot) {
 					for _, n := range c.calls {
 						checks := slices.Repeat([]protocols.SigCheck{valid}, n)
 						for i := range c.forged {
@@ -49,7 +51,7 @@ func TestCostOfApplicationSignatures(t *testing.T) {
 						p.env.Check(0, checks)
 					}
 				},
-				receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+				receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 					require.Len(t, m.(*protocols.Checked).Bad, c.forged)
 					answered = p.env.Now()
 				},
@@ -63,9 +65,10 @@ func TestCostOfApplicationSignatures(t *testing.T) {
 func TestRefundForProtocolSignatures(t *testing.T) {
 	prof := &profile.Profile{Ed25519: profile.Ed25519{Single: 40, Batch: 65, Batched: 30}}
 	refund := func(p *proc, n int, digest byte) int64 {
-		s := Sim{cur: stepState{host: &host{prof: prof}}, parts: slices.Repeat([]protocols.Part{{Digest: protocols.Digest{digest}}}, n)}
+		s := Sim{current: stepState{host: &host{profile: prof}}}
+		s.scratch.parts = slices.Repeat([]protocols.Part{{Digest: protocols.Digest{digest}}}, n)
 		s.refundSignatures(p, int64(n))
-		return -s.cur.ps
+		return -s.current.workPicos
 	}
 	replica, clients := new(proc), &proc{pool: new(clientPool)}
 	require.Zero(t, refund(replica, 6, 1), "a batch would cost more")

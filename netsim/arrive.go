@@ -6,217 +6,234 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func (s *Sim) pushArrive(ref uint32, pl *payload, dst int32, at int64, flags, seq uint32) {
-	if s.cfg.Transport == Datagram { // what was sent at different times may arrive at one
+func (s *Sim) scheduleArrival(ref uint32, pl *payload, dst int32, at int64, flags, seq uint32) {
+	if s.cfg.Transport == Datagram { // datagrams sent at different times may arrive simultaneously
 		seq = uint32(pl.counter)
 	}
-	key := s.tie(pl.src, dst, saltArrive+uint64(pl.mt.Class), at, seq)
-	if s.scheduler != nil && flags&flagLoop == 0 {
-		s.hold(event{key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref}, pl)
+	key := s.tieKey(pl.src, dst, saltArrive+uint64(pl.msgType.Class), at, seq)
+	if s.scheduler != nil && flags&flagLoopback == 0 {
+		s.holdCopy(event{key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref}, pl)
 		return
 	}
-	if s.strict {
-		s.eps[dst].proc.coming++
+	if s.trackCopies {
+		s.endpoints[dst].proc.inboundCopies++
 	}
-	if s.strict && flags&flagLoop == 0 && s.cfg.Transport != TCP { // from onDepart, which begins anew each time
-		s.pushed = append(s.pushed, abortKey{key, pl.src, dst})
+	if s.trackCopies && flags&flagLoopback == 0 && s.cfg.Transport != TCP { // depart resets the list per copy
+		s.inFlight.newArrivals = append(s.inFlight.newArrivals, copyID{key, pl.src, dst})
 	}
-	s.push(s.eps[dst].host, event{at: at, key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref})
+	s.push(s.endpoints[dst].host, event{at: at, key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref})
 }
 
-// arrive takes a copy whose first packet reaches the receiver's NIC now.
-func (s *Sim) arrive(ref uint32, src, dst int32, key uint64, flags uint32) {
-	pl := s.payloads.get(ref)
-	to := &s.eps[dst]
+// onArrive handles a copy whose first packet reaches the receiver's NIC now.
+func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
+	pl := s.slabs.payloads.get(ref)
+	to := &s.endpoints[dst]
 	h := to.host
-	if s.strict {
-		s.came(to.proc, flags)
-		if flags&(flagLoop|flagLate) == flagLoop && !s.passLoop(ref, pl, dst, key, &flags) {
+	if s.trackCopies {
+		s.countArrival(to.proc, flags)
+		if flags&(flagLoopback|flagFaultsApplied) == flagLoopback && !s.applyLoopbackFaults(ref, pl, dst, key, &flags) {
 			return
 		}
-		if !s.mayArrive(ref, pl, src, dst, key, flags) {
+		if !s.acceptArrival(ref, pl, src, dst, key, flags) {
 			return
 		}
 	}
 	rx, begin := s.now, s.now
-	if flags&flagLoop == 0 && s.cfg.Transport != TCP { // with TCP, its packets have passed the link
+	if flags&flagLoopback == 0 && s.cfg.Transport != TCP { // with TCP, the packets have already crossed the downlink
 		if h.rx.rate > 0 {
-			if h.rx.busy-s.now > h.rxLimit {
+			if h.rx.busyUntil-s.now > h.maxRxBacklog {
 				s.dropCopy(ref, pl, dst, DropRecvQueue)
 				return
 			}
-			if pl.downFor != h.rx.rate {
-				pl.downFor = h.rx.rate
-				pl.downQ, pl.downR = serial(pl.wire, h.rx.rate)
+			if pl.rxRate != h.rx.rate {
+				pl.rxRate = h.rx.rate
+				pl.rxTime, pl.rxRemainder = serialisationTime(pl.wireBytes, h.rx.rate)
 			}
-			begin = max(begin, h.rx.busy)
-			rx = h.rx.serve(s.now, pl.downQ, pl.downR)
+			begin = max(begin, h.rx.busyUntil)
+			rx = h.rx.serve(s.now, pl.rxTime, pl.rxRemainder)
 		}
-		if pl.gap > 0 {
-			q, _ := serial(min(pl.wire, h.packet), h.rx.rate)
-			if last := min(s.now+pl.gap+int64(q), endOfTime); last > rx {
+		if pl.packetSpan > 0 {
+			q, _ := serialisationTime(min(pl.wireBytes, h.maxPacketBytes), h.rx.rate)
+			if last := min(s.now+pl.packetSpan+int64(q), endOfTime); last > rx {
 				rx = last
 				if h.rx.rate > 0 {
-					h.rx.busy, h.rx.rem = rx, 0
+					h.rx.busyUntil, h.rx.remainder = rx, 0
 				}
 			}
 		}
 	}
-	if s.sinkOn && flags&flagLoop == 0 && h.rx.rate > 0 && s.cfg.Transport != TCP {
-		s.rec = Record{Kind: RecordReceive, At: protocols.Time(begin), End: protocols.Time(rx), Ready: protocols.Time(s.now), Process: int(to.proc.id), Node: to.id, Peer: pl.from, Type: pl.mt, Path: pl.path, Size: int(pl.size), Key: key, Message: messageID(pl.src, pl.counter), Content: pl.trace}
-		s.sink()
-	}
-	if h.parallel && rx > s.now {
-		// Which core admits it is decided when it is here: until then the cores are
-		// free for others.
-		if s.strict {
-			to.proc.coming++
+	if s.trace.hasSink && flags&flagLoopback == 0 && h.rx.rate > 0 && s.cfg.Transport != TCP {
+		s.scratch.record = Record{
+			Kind: RecordReceive, At: protocols.Time(begin), End: protocols.Time(rx), Ready: protocols.Time(s.now),
+			Process: int(to.proc.id), Node: to.id, Peer: pl.from, Type: pl.msgType, Path: pl.path, Size: int(pl.size),
+			Key: key, Message: messageID(pl.src, pl.counter), Content: pl.contentHash,
 		}
-		s.push(h, event{at: rx, key: key, src: src, dst: dst, kind: evEnter | flags, ref: ref})
+		s.writeToSink()
+	}
+	if h.parallelAdmission && rx > s.now {
+		// Choose the core for admission only when the message is complete, so that other work can use the cores until
+		// then.
+		if s.trackCopies {
+			to.proc.inboundCopies++
+		}
+		s.push(h, event{at: rx, key: key, src: src, dst: dst, kind: evReceived | flags, ref: ref})
 		return
 	}
-	s.enter(ref, pl, src, dst, key, flags, rx)
+	s.deliverToLane(ref, pl, src, dst, key, flags, rx)
 }
 
-// handlesClear reports, in runs with faults, whether a message that is complete at rx
-// may be handled ahead of its time, at start: no fault comes before, nothing is lost
-// meanwhile that the process would be told of, and it is not about to wake anyway.
-func (s *Sim) handlesClear(l *lane, rx, start int64) bool {
+// canHandleEarly reports whether a run with faults may now handle a message that is fully received at rx and whose step
+// begins at start. No fault may begin or end before start, no loss notice may reach the process meanwhile, and the lane
+// must not be about to wake anyway.
+func (s *Sim) canHandleEarly(l *lane, rx, start int64) bool {
 	p := l.proc
-	return start < s.clear && !p.paused && !p.diskBroken && p.waiting == 0 &&
-		(s.cfg.Transport == Datagram || s.lossless && s.stale == 0 && len(s.gaps) == 0 && len(s.aborted) == 0) &&
-		(rx > s.now || len(l.wakes) == 0 || rx < l.wakes[len(l.wakes)-1])
+	return start < s.faults.stableUntil && !p.pause.active && !p.disk.writeFailed && p.notices.pending == 0 &&
+		(s.cfg.Transport == Datagram || s.faults.lossless && !s.inFlight.mayReportLoss()) &&
+		(rx > s.now || len(l.wakeTimes) == 0 || rx < l.wakeTimes[len(l.wakeTimes)-1])
 }
 
-// came counts a copy that is no longer on its way to a process.
-func (s *Sim) came(p *proc, flags uint32) {
-	if p.inc&0xff == flags>>16&0xff {
-		p.coming--
+// countArrival removes a copy that has reached a process from the in-flight counts.
+func (s *Sim) countArrival(p *proc, flags uint32) {
+	if p.incarnation&0xff == flags>>16&0xff {
+		p.inboundCopies--
 	} else {
-		s.stale--
+		s.inFlight.staleCopies--
 	}
 }
 
-// onEnter continues arrive when the whole message is here.
-func (s *Sim) onEnter(e *event) {
-	pl := s.payloads.get(e.ref)
+// onReceived continues the work of onArrive when the last packet of a message has been received.
+func (s *Sim) onReceived(e *event) {
+	pl := s.slabs.payloads.get(e.ref)
 	flags := e.kind &^ 0xff
-	if s.strict {
-		s.came(s.eps[e.dst].proc, flags)
+	if s.trackCopies {
+		s.countArrival(s.endpoints[e.dst].proc, flags)
 	}
-	if !s.strict || s.mayArrive(e.ref, pl, e.src, e.dst, e.key, flags) {
-		s.enter(e.ref, pl, e.src, e.dst, e.key, flags, s.now)
+	if !s.trackCopies || s.acceptArrival(e.ref, pl, e.src, e.dst, e.key, flags) {
+		s.deliverToLane(e.ref, pl, e.src, e.dst, e.key, flags, s.now)
 	}
 }
 
-// enter brings a copy that is complete at rx to its lane, by way of admission.
-func (s *Sim) enter(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32, rx int64) {
-	to := &s.eps[dst]
+// deliverToLane passes a copy that is fully received at time rx through admission to its lane.
+func (s *Sim) deliverToLane(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32, rx int64) {
+	to := &s.endpoints[dst]
 	p, h := to.proc, to.host
-	if p.paused && h.parallel { // verifying is work of the process, too
-		if len(p.asleep) >= s.cfg.Inbox {
+	if p.pause.active && h.parallelAdmission { // a paused process verifies nothing
+		if len(p.pause.heldEvents) >= s.cfg.Inbox {
 			s.dropCopy(ref, pl, dst, DropInbox)
 			return
 		}
-		p.coming++
-		p.asleep = append(p.asleep, event{key: key, src: src, dst: dst, kind: evEnter | flags, ref: ref})
+		p.inboundCopies++
+		p.pause.heldEvents = append(p.pause.heldEvents, event{
+			key: key, src: src, dst: dst, kind: evReceived | flags, ref: ref,
+		})
 		return
 	}
 	var l *lane
-	if pl.mt.Lane == nil || p.pool != nil {
+	if pl.msgType.Lane == nil || p.pool != nil {
 		l = p.lanes[0]
 	} else {
-		s.envelope2 = protocols.Envelope{From: pl.from, To: to.id, Path: pl.path, Type: pl.mt, Size: int(pl.size)}
-		i := pl.mt.Lane(&s.envelope2, pl.msg)
+		s.scratch.admissionEnvelope = protocols.Envelope{
+			From: pl.from, To: to.id, Path: pl.path, Type: pl.msgType, Size: int(pl.size),
+		}
+		i := pl.msgType.Lane(&s.scratch.admissionEnvelope, pl.msg)
 		if i < 0 || i >= len(p.lanes) {
 			s.dropCopy(ref, pl, dst, DropLane)
 			return
 		}
 		l = p.lanes[i]
 	}
-	if l.count >= s.cfg.Inbox {
+	if l.inbox.count >= s.cfg.Inbox {
 		s.dropCopy(ref, pl, dst, DropInbox)
 		return
 	}
 	if s.cfg.Wire {
-		ref = s.rewire(ref, dst, flags)
-		if s.stopped {
+		ref = s.roundTripCodec(ref, dst, flags)
+		if s.status.stopped {
 			return
 		}
-		pl = s.payloads.get(ref)
+		pl = s.slabs.payloads.get(ref)
 	}
 	if pl.edges != nil {
 		pl.edges[dst].Arrived = rx
 	}
-	it := item{ready: rx, key: key, kind: itemMessage, flags: flags, ep: dst, src: src, ref: ref}
-	if h.parallel {
-		if !s.admitAside(&it, pl, p, h) {
+	it := inboxItem{readyAt: rx, key: key, kind: itemMessage, flags: flags, endpoint: dst, src: src, ref: ref}
+	if h.parallelAdmission {
+		if !s.admitInParallel(&it, pl, p, h) {
 			return
 		}
-	} else if h.ahead && l.count == 0 && l.pending == 0 && l.mayRunAhead(s) && !l.full(s) {
-		// At a NIC without a rate, what comes later may be complete before.
+	} else if h.mayRunEarly && l.inbox.count == 0 && l.held.localCount == 0 && l.belowEarlyStepLimit(s) &&
+		!l.blockedOnDisk(s) {
+		// At a NIC without a rate limit, a later message may be complete before this one.
 		if (rx == s.now || h.rx.rate > 0) && (l.timers.len() == 0 || l.timers.min() > rx) {
-			if start := s.begins(l, &it); start < s.until && (h.fast || s.handlesClear(l, rx, start)) {
+			if start := s.earliestStart(l, &it); start < s.until && (h.fastMode || s.canHandleEarly(l, rx, start)) {
 				core := -1
-				if h.prof != nil {
+				if h.profile != nil {
 					core = 0
 				}
-				l.inFront++
-				if s.stoppable && start > s.now && !s.agendas.on {
-					l.ahead.push(aheadStep{start: start, chain: p.chain.h}, s.now)
+				l.earlyStepCount++
+				if s.observers.canStop && start > s.now && !s.windows.enabled {
+					l.earlySteps.push(earlyStep{start: start, hashBefore: p.chain.hash}, s.now)
 				}
 				s.step(l, &it, start, core)
-				if l.count > 0 {
-					s.pump(l)
+				if l.inbox.count > 0 {
+					s.runLane(l)
 				} else if l.timers.len() > 0 {
-					s.wake(l, max(l.timers.min(), s.now))
+					s.scheduleWake(l, max(l.timers.min(), s.now))
 				}
 				return
 			}
 		}
 	}
-	l.insert(it)
-	if len(l.wakes) == 0 || it.ready < l.wakes[len(l.wakes)-1] {
-		if it.ready <= s.now {
-			s.pump(l)
+	l.inbox.insert(it)
+	if len(l.wakeTimes) == 0 || it.readyAt < l.wakeTimes[len(l.wakeTimes)-1] {
+		if it.readyAt <= s.now {
+			s.runLane(l)
 		} else {
-			s.wake(l, max(it.ready, l.busy))
+			s.scheduleWake(l, max(it.readyAt, l.busyUntil))
 		}
 	}
 }
 
-// arriveLocal puts a local message into the inbox of its lane.
-func (s *Sim) arriveLocal(from *lane, o *output, at int64) {
+// deliverLocal puts a local message into the inbox of its lane.
+func (s *Sim) deliverLocal(from *lane, o *output, at int64) {
 	l := s.lanes[o.to]
-	l.insert(item{ready: at, key: s.tie(from.id, l.id, saltLocal, at, o.seq), kind: itemLocal, ep: s.locals.get(o.ref).ep, src: -1, ref: o.ref})
-	if l != s.cur.lane || !s.cur.active {
-		s.wake(l, max(at, l.busy, s.now))
+	l.inbox.insert(inboxItem{
+		readyAt: at, key: s.tieKey(from.id, l.id, saltLocal, at, o.seq), kind: itemLocal,
+		endpoint: s.slabs.locals.get(o.ref).endpoint, src: -1, ref: o.ref,
+	})
+	if l != s.current.lane || !s.current.active {
+		s.scheduleWake(l, max(at, l.busyUntil, s.now))
 	}
 }
 
-// dropCopy ends the way of a copy. Both ends are told, except of datagrams.
-func (s *Sim) dropCopy(ref uint32, pl *payload, dst int32, why DropReason) {
+// dropCopy discards an in-flight copy and, unless it is a datagram, notifies both endpoints.
+func (s *Sim) dropCopy(ref uint32, pl *payload, dst int32, reason DropReason) {
 	src := pl.src
-	s.drop(src, dst, why, 1)
+	s.countDrops(src, dst, reason, 1)
 	if s.cfg.Transport != Datagram {
-		s.notice(src, s.eps[dst].id, protocols.Lost)
-		s.gap(src, dst)
+		s.notify(src, s.endpoints[dst].id, protocols.Lost)
+		s.reportLossToReceiver(src, dst)
 	}
-	if s.tracing != nil {
-		s.tracing.add(RecordDrop, int(pl.lane), s.now, s.now, s.eps[dst].id, pl.from, pl.typ, pl.size, why)
+	if s.trace.ring != nil {
+		s.trace.ring.add(RecordDrop, int(pl.lane), s.now, s.now, s.endpoints[dst].id, pl.from, pl.typeIndex, pl.size,
+			reason)
 	}
-	if s.sinkOn {
+	if s.trace.hasSink {
 		now := protocols.Time(s.now)
-		s.rec = Record{Kind: RecordDrop, At: now, End: now, Ready: now, Process: int(s.eps[dst].proc.id), Node: s.eps[dst].id, Peer: pl.from, Type: pl.mt, Path: pl.path, Size: int(pl.size), Drop: why, Message: messageID(pl.src, pl.counter), Content: pl.trace}
-		s.sink()
+		s.scratch.record = Record{
+			Kind: RecordDrop, At: now, End: now, Ready: now, Process: int(s.endpoints[dst].proc.id),
+			Node: s.endpoints[dst].id, Peer: pl.from, Type: pl.msgType, Path: pl.path, Size: int(pl.size), Drop: reason,
+			Message: messageID(pl.src, pl.counter), Content: pl.contentHash,
+		}
+		s.writeToSink()
 	}
-	s.release(ref)
+	s.releasePayload(ref)
 }
 
-func (s *Sim) drop(src, dst int32, why DropReason, n uint64) {
-	p := s.eps[dst].proc
-	if why == DropSendQueue || why == DropCrash {
-		p = s.eps[src].proc
+func (s *Sim) countDrops(src, dst int32, reason DropReason, n uint64) {
+	p := s.endpoints[dst].proc
+	if reason == DropSendQueue || reason == DropCrash {
+		p = s.endpoints[src].proc
 	}
-	p.stats.Drops[why] += n
+	p.stats.Drops[reason] += n
 }

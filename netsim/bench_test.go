@@ -14,36 +14,36 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// hold is the increment of the hold model: 60 % LAN, 35 % WAN, 5 % timers.
-func hold(u uint64) int64 {
-	switch p := below(u, 100); {
+// holdIncrement draws the time increment for the hold model of queue benchmarks: 60 % LAN, 35 % WAN, 5 % timers.
+func holdIncrement(u uint64) int64 {
+	switch p := uniformBelow(u, 100); {
 	case p < 60:
-		return 250_000 + int64(below(mix(u), 500_000))
+		return 250_000 + int64(uniformBelow(mix(u), 500_000))
 	case p < 95:
-		return 20_000_000 + int64(below(mix(u), 180_000_000))
+		return 20_000_000 + int64(uniformBelow(mix(u), 180_000_000))
 	default:
-		return 1_000_000_000 + int64(below(mix(u), 1_000_000_000))
+		return 1_000_000_000 + int64(uniformBelow(mix(u), 1_000_000_000))
 	}
 }
 
-// BenchmarkQueue pops one event and pushes another with so many pending.
+// BenchmarkQueue measures one pop and one push at several queue sizes.
 func BenchmarkQueue(b *testing.B) {
 	for _, pending := range []int{1e3, 1e5, 1e6} {
 		for _, name := range []string{"radix", "heap"} {
 			b.Run(fmt.Sprintf("%s/%d", name, pending), func(b *testing.B) {
-				var q queue = new(radix)
+				var q queue = new(radixHeap)
 				if name == "heap" {
 					q = new(binaryHeap)
 				}
 				u := uint64(1)
 				for i := range pending {
 					u = mix(u + 1)
-					q.push(event{at: hold(u), key: u, src: int32(i)})
+					q.push(event{at: holdIncrement(u), key: u, src: int32(i)})
 				}
 				for range 2 * pending { // steady state
 					e := q.pop()
 					u = mix(u + 1)
-					e.at += hold(u)
+					e.at += holdIncrement(u)
 					e.key = u
 					q.push(e)
 				}
@@ -53,7 +53,7 @@ func BenchmarkQueue(b *testing.B) {
 				for range b.N {
 					e := q.pop()
 					u = mix(u + 1)
-					e.at += hold(u)
+					e.at += holdIncrement(u)
 					e.key = u
 					q.push(e)
 				}
@@ -63,9 +63,9 @@ func BenchmarkQueue(b *testing.B) {
 	}
 }
 
-// BenchmarkShape measures the kernel under the message pattern of PBFT with a
+// BenchmarkPBFTPattern measures the kernel under the message pattern of PBFT with a
 // trivial handler: deliveries per second, and memory.
-func BenchmarkShape(b *testing.B) {
+func BenchmarkPBFTPattern(b *testing.B) {
 	for _, c := range []struct {
 		n       int
 		profile *profile.Profile
@@ -99,11 +99,11 @@ func BenchmarkShape(b *testing.B) {
 					q.Cores = c.cores
 					p = &q
 				}
-				cfg := Config{Seed: 1, Mode: c.mode, Profile: p, Topology: flat(10, 250*time.Microsecond, 1e10)}
+				cfg := Config{Seed: 1, Mode: c.mode, Profile: p, Topology: flatTopology(10, 250*time.Microsecond, 1e10)}
 				if c.jitter > 0 {
-					cfg.Topology = jittered(10, 250*time.Microsecond, c.jitter, 1e10)
+					cfg.Topology = jitteredTopology(10, 250*time.Microsecond, c.jitter, 1e10)
 				}
-				s, err := newShapeSim(cfg, c.n, max(1, 16/c.n), nil)
+				s, err := newPBFTSim(cfg, c.n, max(1, 16/c.n), nil)
 				require.NoError(b, err)
 				s.load.max = uint64(max(2, 200_000/(c.n*c.n)))
 				b.StartTimer()
@@ -124,8 +124,7 @@ func BenchmarkShape(b *testing.B) {
 	}
 }
 
-// cpuTime is the CPU time of this process: on a shared machine the wall clock
-// says little.
+// cpuTime returns the CPU time of this process. Wall-clock time is unreliable on a shared machine.
 func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -134,14 +133,15 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkSmallRun builds a cluster of four and lets it answer a few requests
-// under faults, as explorations do by the thousand.
+// BenchmarkSmallRun builds a four-replica cluster and runs a few requests with a fault, like one of the thousands of
+// runs of an exploration.
 func BenchmarkSmallRun(b *testing.B) {
 	b.ReportAllocs()
 	table := testTable()
 	from := cpuTime()
 	for i := range b.N {
-		s, err := newShapeSim(Config{Seed: uint64(i), Table: table, Topology: jittered(1, 100*us, 50*us, 0), Faults: []Fault{{Kind: FaultPause, At: protocols.Time(ms), For: ms, Nodes: ids(2)}}}, 4, 1, nil)
+		s, err := newPBFTSim(Config{Seed: uint64(i), Table: table, Topology: jitteredTopology(1, 100*us, 50*us, 0), Faults: []Fault{{Kind: FaultPause, At: protocols.Time(ms), For: ms, Nodes: ids(2)}}},
+			4, 1, nil)
 		require.NoError(b, err)
 		s.load.max = 10
 		require.NoError(b, s.Run(protocols.Time(20*ms)))

@@ -9,26 +9,25 @@ import "github.com/edgebft/edgebft/protocols"
 // time, so a violation persists.
 const DefaultBoundsEvery = 1024
 
-// watchBounds finds out whether the node of a lane that has begun a life declares
-// bounds, and whether an observer wants to know of breaches. Bounds of Byzantine nodes do not count.
+// watchBounds enables bounds checks for a lane that has just started, if its node declares memory bounds and a
+// BoundObserver exists. Byzantine nodes are not checked.
 func (s *Sim) watchBounds(l *lane) {
-	l.bounded, l.unlooked = nil, 0
-	if len(s.boundWatchers) > 0 {
+	l.bounded, l.stepsSinceBoundsCheck = nil, 0
+	if len(s.observers.ofBounds) > 0 {
 		l.bounded, _ = l.node.(protocols.Bounded)
 	}
 }
 
-// lookAtBounds tells observers of what a lane holds beyond its bounds after the step
-// that began at a time.
-func (s *Sim) lookAtBounds(l *lane, at int64) {
-	l.unlooked = 0
-	s.bounds = l.bounded.Bounds(s.bounds[:0])
-	for i := range s.bounds {
-		if s.bounds[i].Value <= s.bounds[i].Max {
+// checkBounds reports to observers each memory bound that a lane's node exceeds. at is the time of the report.
+func (s *Sim) checkBounds(l *lane, at int64) {
+	l.stepsSinceBoundsCheck = 0
+	s.scratch.bounds = l.bounded.Bounds(s.scratch.bounds[:0])
+	for i := range s.scratch.bounds {
+		if s.scratch.bounds[i].Value <= s.scratch.bounds[i].Max {
 			continue
 		}
-		for _, o := range s.boundWatchers {
-			o.Exceeded(protocols.Time(at), s.eps[l.ep].id, s.bounds[i])
+		for _, o := range s.observers.ofBounds {
+			o.Exceeded(protocols.Time(at), s.endpoints[l.endpoint].id, s.scratch.bounds[i])
 			if st, ok := o.(Stopper); ok {
 				if why := st.Stopped(); why != "" {
 					s.Stop(why)
@@ -38,12 +37,12 @@ func (s *Sim) lookAtBounds(l *lane, at int64) {
 	}
 }
 
-// lastBounds looks at the bounds of all lanes once more.
-func (s *Sim) lastBounds() {
+// checkAllBounds checks the bounds of all running lanes at the end of the run.
+func (s *Sim) checkAllBounds() {
 	for _, p := range s.procs {
 		for _, l := range p.lanes {
 			if l.bounded != nil && !p.down {
-				s.lookAtBounds(l, s.now)
+				s.checkBounds(l, s.now)
 			}
 		}
 	}

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// radioQueue is the number of packets in a station from which further data waits in its connection: one aggregate on
-	// the air, and the next one.
-	radioQueue = 2 * wifi.MaxAggregate
-	// busQueue bounds the received packets that wait for the bus.
-	busQueue = 1024
+	// radioQueueLimit bounds the packets in a station to two aggregates: one on the air, and the next. Further data
+	// waits in its connection.
+	radioQueueLimit = 2 * wifi.MaxAggregate
+	// busQueueLimit bounds the received packets that wait for the bus.
+	busQueueLimit = 1024
 )
 
 // channel is a Wi-Fi channel of the topology.
@@ -28,22 +28,22 @@ type channel struct {
 // station is the Wi-Fi interface of a host.
 type station struct {
 	*wifi.Station[*packet]
-	channel *channel
-	pending container.FIFO[int64] // the send time of each packet that has not reached the access point
-	bus     bus
+	channel   *channel
+	sendTimes container.FIFO[int64] // the send time of each packet that has not reached the access point
+	bus       bus
 }
 
 // full reports whether the radio accepts no further data. A wired host has a nil station.
-func (st *station) full() bool { return st != nil && st.pending.Len() >= radioQueue }
+func (st *station) full() bool { return st != nil && st.sendTimes.Len() >= radioQueueLimit }
 
 // bus connects a host to its radio. It carries one packet at a time, and alternates between the directions.
 type bus struct {
-	rate    uint64 // bit/s; 0 is unlimited
-	out, in container.FIFO[*packet]
-	current *packet
-	extra   int64 // bytes that were added to packets after their transfer began
-	busy    int64 // total time
-	timer   alarm
+	rate       uint64 // bit/s; 0 is unlimited
+	out, in    container.FIFO[*packet]
+	current    *packet
+	addedBytes int64 // bytes that were added to packets after their transfer began
+	busyTime   int64 // total transfer time in ns
+	timer      alarm
 }
 
 // checkChannels validates the channels of the topology.
@@ -58,9 +58,11 @@ func (c *Config) checkChannels() error {
 		switch {
 		case p.Channel == "":
 		case t.ChannelOf(i) < 0:
-			return fmt.Errorf("netsim: topology %q: place %s names the unknown channel %q; add it to Channels", t.Name, p.Name, p.Channel)
+			return fmt.Errorf("netsim: topology %q: place %s names the unknown channel %q; add it to Channels", t.Name,
+				p.Name, p.Channel)
 		case c.Transport != TCP:
-			return fmt.Errorf("netsim: topology %q has a shared channel, which needs transport \"tcp\", not %q", t.Name, c.Transport)
+			return fmt.Errorf("netsim: topology %q has a shared channel, which needs transport \"tcp\", not %q", t.Name,
+				c.Transport)
 		}
 	}
 	return nil
@@ -69,8 +71,8 @@ func (c *Config) checkChannels() error {
 func (s *Sim) openChannels() {
 	for i, spec := range s.cfg.Topology.Channels {
 		random := func(radio int32, counter uint64) uint64 { return s.draw(drawBackoff, int32(i), radio, counter) }
-		c := &channel{Channel: wifi.New(spec, random, s.forward), index: uint32(i)}
-		s.channels = append(s.channels, c)
+		c := &channel{Channel: wifi.New(spec, random, s.forwardPacket), index: uint32(i)}
+		s.tcp.channels = append(s.tcp.channels, c)
 		s.armChannel(c)
 	}
 }
@@ -81,15 +83,15 @@ func (s *Sim) associate(h *host) error {
 	if i < 0 {
 		return nil
 	}
-	c := s.channels[i]
+	c := s.tcp.channels[i]
 	if c.Stations() == topology.MaxStations {
 		return fmt.Errorf("netsim: host %q: channel %q already has the maximum of %d stations; use fewer hosts or more channels",
 			h.name, s.cfg.Topology.Channels[i].Name, topology.MaxStations)
 	}
 	h.station = &station{Station: c.AddStation(), channel: c}
 	h.link.MTU = min(h.link.MTU, defaultMTU)
-	if h.prof != nil {
-		h.station.bus.rate = uint64(h.prof.WiFiBus)
+	if h.profile != nil {
+		h.station.bus.rate = uint64(h.profile.WiFiBus)
 	}
 	return nil
 }
@@ -106,26 +108,26 @@ func (s *Sim) enterChannel(st *station, p *packet) {
 	s.armChannel(st.channel)
 }
 
-// grow charges the sender's link and bus for bytes that were added to a packet in its station.
-func (s *Sim) grow(p *packet, bytes int64) {
+// chargeAddedBytes charges the sender's link and bus for bytes that were added to a packet in its station.
+func (s *Sim) chargeAddedBytes(p *packet, bytes int64) {
 	f, h := p.flow, p.flow.from.host
 	f.from.stats.Sent[f.class].Wire += uint64(bytes)
-	q, r := serial(bytes, h.tx.rate)
+	q, r := serialisationTime(bytes, h.tx.rate)
 	h.tx.serve(s.now, q, r)
 	if b := &h.station.bus; p.hop > hopBusOut || p == b.current {
-		b.extra += bytes
+		b.addedBytes += bytes
 	}
 }
 
 func (s *Sim) enterBus(h *host, p *packet) {
 	switch b := &h.station.bus; {
 	case b.rate == 0:
-		s.forward(p)
+		s.forwardPacket(p)
 	case b.current == nil:
 		s.startBus(h, p)
 	case p.hop == hopBusOut:
 		b.out.Push(p)
-	case b.in.Len() < busQueue:
+	case b.in.Len() < busQueueLimit:
 		b.in.Push(p)
 	default:
 		s.dropPacket(p)
@@ -134,10 +136,10 @@ func (s *Sim) enterBus(h *host, p *packet) {
 
 func (s *Sim) startBus(h *host, p *packet) {
 	b := &h.station.bus
-	took, _ := serial(p.size()+b.extra, b.rate)
-	b.current, b.extra = p, 0
-	b.busy += int64(took)
-	s.setAlarm(&b.timer, later(s.now, int64(took)), evBus, uint32(h.id))
+	took, _ := serialisationTime(p.size()+b.addedBytes, b.rate)
+	b.current, b.addedBytes = p, 0
+	b.busyTime += int64(took)
+	s.setAlarm(&b.timer, saturatingAdd(s.now, int64(took)), evBus, uint32(h.id))
 }
 
 // onBus ends a transfer and starts the next.
@@ -150,5 +152,5 @@ func (s *Sim) onBus(h *host) {
 	} else if b.out.Len() > 0 {
 		s.startBus(h, b.out.Pop())
 	}
-	s.forward(done)
+	s.forwardPacket(done)
 }

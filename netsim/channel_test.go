@@ -40,14 +40,16 @@ func TestChannelBulkGoodput(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			top := loadTopology(t, c.topology)
 			top.Channels[0].NeighboursPPM = c.neighbours
-			s := newStage(t, Config{Transport: TCP, Topology: top, Profile: &profile.Profile{StepBase: 1000, WiFiBus: c.bus}})
+			s := newTestSim(t, Config{
+				Transport: TCP, Topology: top, Profile: &profile.Profile{StepBase: 1000, WiFiBus: c.bus},
+			})
 			var a arrivals
 			bulk := &msg{tag: tagPrepare, Data: make([]byte, 100_000)}
 			for i := range 2 * c.pairs {
-				p, spec := &puppet{receive: a.receive}, HostSpec{}
+				p, spec := &stubNode{receive: a.receive}, HostSpec{}
 				if i%2 == 0 || c.duplex {
-					p.start = func(p *puppet, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) }
-					p.timeout = func(p *puppet, _ protocols.Timer) {
+					p.start = func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) }
+					p.timeout = func(p *stubNode, _ protocols.Timer) {
 						p.env.Send(protocols.NodeID(i^1), bulk)
 						p.env.SetTimer(time.Duration(c.pairs)*2*ms, 0, 0)
 					}
@@ -55,7 +57,7 @@ func TestChannelBulkGoodput(t *testing.T) {
 				if i%2 == 1 && c.wired {
 					spec.Link = new(topology.Link)
 				}
-				s.addOn(s.host(spec), i, p)
+				s.addOn(s.addHost(spec), i, p)
 			}
 			window := time.Duration(c.pairs) * 10 * time.Second
 			s.run(window)
@@ -63,7 +65,7 @@ func TestChannelBulkGoodput(t *testing.T) {
 			air := s.run(2 * window).Channels[0]
 			require.InEpsilon(t, c.mbps, float64(len(a.at)-before)*0.8/window.Seconds(), 0.15)
 			require.LessOrEqual(t, air.Airtime+air.Neighbours, int64(2*window))
-			require.Less(t, s.packets.used, uint32(8000), "queues are bounded under overload")
+			require.Less(t, s.tcp.packets.allocated, uint32(8000), "queues are bounded under overload")
 		})
 	}
 }
@@ -71,17 +73,17 @@ func TestChannelBulkGoodput(t *testing.T) {
 // Node 0 sends little, but other stations keep the channel busy.
 func TestQueueDelayIncludesTheWaitForTheChannel(t *testing.T) {
 	for others, queued := range map[int]bool{0: false, 20: true} {
-		s := newStage(t, Config{Transport: TCP, Topology: loadTopology(t, "site-2.4ghz")})
+		s := newTestSim(t, Config{Transport: TCP, Topology: loadTopology(t, "site-2.4ghz")})
 		var longest time.Duration
-		s.add(0, &puppet{
-			start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-			timeout: func(p *puppet, _ protocols.Timer) {
+		s.add(0, &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+			timeout: func(p *stubNode, _ protocols.Timer) {
 				longest = max(longest, protocols.QueueDelay(p.env, 1))
-				p.ask(1, 0, 10)
+				p.send(1, 0, 10)
 				p.env.SetTimer(5*ms, 0, 0)
 			},
 		})
-		s.add(1, new(puppet))
+		s.add(1, new(stubNode))
 		for i := range others {
 			s.add(2+i, flood(10, 10, ms, 1, 200_000))
 		}
@@ -101,9 +103,9 @@ func TestChannelRejectsInvalidConfigurations(t *testing.T) {
 		_, err := New(cfg)
 		require.ErrorContains(t, err, want)
 	}
-	s := newStage(t, Config{Transport: TCP, Topology: loadTopology(t, "site-5ghz")})
+	s := newTestSim(t, Config{Transport: TCP, Topology: loadTopology(t, "site-5ghz")})
 	for range topology.MaxStations {
-		s.host(HostSpec{})
+		s.addHost(HostSpec{})
 	}
 	_, err := s.AddHost(HostSpec{})
 	require.ErrorContains(t, err, "maximum of 2007 stations")

@@ -11,19 +11,19 @@ import (
 // clientPool is a process of many clients on one event loop, with the load that
 // drives them.
 type clientPool struct {
-	s     *Sim
-	proc  *proc
-	lane  *lane
-	spec  ClientsSpec
-	nodes []protocols.Node
-	raw   []protocols.Client
-	envs  []*env
-	outer []protocols.Env
-	load  protocols.Load
-	turns protocols.Turns
+	sim           *Sim
+	proc          *proc
+	lane          *lane
+	spec          ClientsSpec
+	nodes         []protocols.Node // the clients, decorated by an adversary or tap if there is one
+	clients       []protocols.Client
+	envs          []*env
+	decoratedEnvs []protocols.Env
+	load          protocols.Load
+	operations    protocols.Turns
 
-	wakeID  protocols.TimerID
-	started bool // the load
+	wakeTimer   protocols.TimerID
+	loadStarted bool
 }
 
 // AddClients puts a process of clients on a host. The clients share its lane; their messages travel on the connections
@@ -33,26 +33,31 @@ func (s *Sim) AddClients(spec ClientsSpec) error {
 	if err != nil {
 		return err
 	}
-	if s.started {
+	if s.status.started {
 		return fmt.Errorf("netsim: clients added at %d ns; they are added before the first Run", s.now)
 	}
 	last := spec.First + protocols.NodeID(spec.Count) - 1
 	if spec.Count < 1 || !spec.First.IsClient() || !last.IsClient() {
-		return fmt.Errorf("netsim: clients %d to %d; ids of clients are %d to %d", spec.First, last, protocols.FirstClient, protocols.FirstAgent-1)
+		return fmt.Errorf("netsim: clients %d to %d; ids of clients are %d to %d", spec.First, last,
+			protocols.FirstClient, protocols.FirstAgent-1)
 	}
 	if spec.New == nil {
 		return fmt.Errorf("netsim: clients %d to %d have no constructor; set ClientsSpec.New", spec.First, last)
 	}
-	for i := range s.ranges {
-		if r := &s.ranges[i]; spec.First < r.first+protocols.NodeID(r.count) && r.first <= last {
-			return fmt.Errorf("netsim: clients %d to %d exist already", max(r.first, spec.First), min(last, r.first+protocols.NodeID(r.count)-1))
+	for i := range s.directory.clients {
+		if r := &s.directory.clients[i]; spec.First < r.first+protocols.NodeID(r.count) && r.first <= last {
+			return fmt.Errorf("netsim: clients %d to %d exist already", max(r.first, spec.First),
+				min(last, r.first+protocols.NodeID(r.count)-1))
 		}
 	}
 	if spec.Outstanding == 0 {
 		spec.Outstanding = 1
 	}
-	p := &proc{id: int32(len(s.procs)), host: h, node: spec.First, crashed: -1, diskRoom: unlimited}
-	pool := &clientPool{s: s, proc: p, spec: spec, load: spec.Load, turns: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)}}
+	p := &proc{id: int32(len(s.procs)), host: h, node: spec.First, disk: procDisk{maxLogBytes: unlimited}}
+	pool := &clientPool{
+		sim: s, proc: p, spec: spec, load: spec.Load,
+		operations: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)},
+	}
 	p.pool = pool
 	s.procs = append(s.procs, p)
 	h.procs = append(h.procs, p)
@@ -60,58 +65,60 @@ func (s *Sim) AddClients(spec ClientsSpec) error {
 	p.lanes = []*lane{l}
 	p.stats.LaneCPU = make([]int64, 1)
 	pool.lane = l
-	l.ep = int32(len(s.eps))
+	l.endpoint = int32(len(s.endpoints))
 	for i := range spec.Count {
 		id := spec.First + protocols.NodeID(i)
-		ep := int32(len(s.eps))
-		s.eps = append(s.eps, s.endpoint(id, p, int32(i)))
-		p.eps = append(p.eps, ep)
+		ep := int32(len(s.endpoints))
+		s.endpoints = append(s.endpoints, s.newEndpoint(id, p, int32(i)))
+		p.endpoints = append(p.endpoints, ep)
 	}
-	pool.populate()
-	s.ranges = append(s.ranges, idRange{first: spec.First, count: spec.Count, eps: p.eps})
+	pool.createClients()
+	s.directory.clients = append(s.directory.clients, idRange{
+		first: spec.First, count: spec.Count, endpoints: p.endpoints,
+	})
 	return nil
 }
 
-// populate makes the clients of a new life.
-func (c *clientPool) populate() {
-	c.raw, c.envs, c.outer, c.nodes = nil, nil, nil, nil
-	for i, ep := range c.proc.eps {
+// createClients creates the clients of a new incarnation.
+func (c *clientPool) createClients() {
+	c.clients, c.envs, c.decoratedEnvs, c.nodes = nil, nil, nil, nil
+	for i, ep := range c.proc.endpoints {
 		id := c.spec.First + protocols.NodeID(i)
-		e := newEnv(c.s, c.lane, ep, c.s.keyring.Keys(id))
+		e := newEnv(c.sim, c.lane, ep, c.sim.keyring.Keys(id))
 		client := c.spec.New(id)
-		c.raw = append(c.raw, client)
+		c.clients = append(c.clients, client)
 		c.envs = append(c.envs, e)
 		var outer protocols.Env = e
 		var n protocols.Node = client
 		if a := c.spec.Adversary; a != nil {
-			outer = c.s.oversee(a.Env(i, e))
+			outer = c.sim.recordIntent(a.Env(i, e))
 			n = a.Node(i, client)
-		} else if tap := c.s.cfg.Tap; tap != nil {
+		} else if tap := c.sim.cfg.Tap; tap != nil {
 			outer, n = tap.Env(i, e), tap.Node(i, client)
 		}
-		c.outer = append(c.outer, outer)
+		c.decoratedEnvs = append(c.decoratedEnvs, outer)
 		c.nodes = append(c.nodes, n)
 	}
 }
 
-// crash forgets what the clients had open. The load, which is their users,
-// remembers.
+// crash discards the outstanding operations and the load's wake-up timer. The load models the users, so it keeps its
+// state.
 func (c *clientPool) crash() {
-	c.turns.Forget()
-	c.wakeID = 0
+	c.operations.Forget()
+	c.wakeTimer = 0
 }
 
 // start starts all clients and then the load, in one step.
 func (c *clientPool) start(s *Sim, boot protocols.Boot) {
 	for i, n := range c.nodes {
-		s.cur.ep = c.proc.eps[i]
-		boot.Records = s.records(c.lane, s.cur.ep)
-		n.Start(c.outer[i], boot)
+		s.current.endpoint = c.proc.endpoints[i]
+		boot.Records = s.bootRecords(c.lane, s.current.endpoint)
+		n.Start(c.decoratedEnvs[i], boot)
 	}
 	switch {
 	case c.load == nil:
-	case !c.started:
-		c.started = true
+	case !c.loadStarted:
+		c.loadStarted = true
 		c.load.Start(c, len(c.nodes))
 	default:
 		if err := c.load.(protocols.Restarter).Restarted(); err != nil {
@@ -120,28 +127,28 @@ func (c *clientPool) start(s *Sim, boot protocols.Boot) {
 	}
 }
 
-// complete notes a completion; the load hears of it when the handler is done.
+// complete queues a completion, which is passed to the load after the handler returns.
 func (c *clientPool) complete(s *Sim, ep int32, done protocols.Completion) {
-	if err := c.turns.Complete(int(s.eps[ep].sub), done); err != nil {
+	if err := c.operations.Complete(int(s.endpoints[ep].clientIndex), done); err != nil {
 		s.fail(fmt.Errorf("netsim: clients from %d: %w", c.spec.First, err))
 	}
 }
 
-// settle runs at the end of every step of the process.
-func (c *clientPool) settle() { c.turns.Settle(c.completed, c.invoke) }
+// finishStep processes the queued completions and invocations at the end of every step.
+func (c *clientPool) finishStep() { c.operations.Settle(c.onCompleted, c.invoke) }
 
-func (c *clientPool) completed(client int, done protocols.Completion) {
-	if cur := &c.s.cur; cur.host.prof != nil {
-		cur.ps += cur.host.prof.StepClient
-		if c.s.cfg.Ledger {
-			cur.ps += cur.host.prof.Ledger.Client
+func (c *clientPool) onCompleted(client int, done protocols.Completion) {
+	if cur := &c.sim.current; cur.host.profile != nil {
+		cur.workPicos += cur.host.profile.StepClient
+		if c.sim.cfg.Ledger {
+			cur.workPicos += cur.host.profile.Ledger.Client
 		}
 	}
-	if s := c.s; s.causes != nil {
-		s.lastSplit = s.causes.Complete(c.spec.First+protocols.NodeID(client), done.ID)
+	if s := c.sim; s.causes != nil {
+		s.lastCriticalPath = s.causes.Complete(c.spec.First+protocols.NodeID(client), done.ID)
 	}
 	if c.spec.OnComplete != nil {
-		c.spec.OnComplete(protocols.Time(c.s.cur.start), c.spec.First+protocols.NodeID(client), done)
+		c.spec.OnComplete(protocols.Time(c.sim.current.start), c.spec.First+protocols.NodeID(client), done)
 	}
 	if c.load != nil {
 		c.load.Completed(client, done)
@@ -149,14 +156,14 @@ func (c *clientPool) completed(client int, done protocols.Completion) {
 }
 
 func (c *clientPool) invoke(client int, id uint64, op []byte) {
-	cur := &c.s.cur
-	if cur.host.prof != nil {
-		cur.ps += cur.host.prof.StepBase
+	cur := &c.sim.current
+	if cur.host.profile != nil {
+		cur.workPicos += cur.host.profile.StepBase
 	}
-	cur.out = fold(fold(cur.out, uint64(client)), id)
-	cur.ep = c.proc.eps[client]
-	if c.s.causes != nil {
-		c.s.causes.Invoke(c.spec.First+protocols.NodeID(client), id)
+	cur.outputHash = fold(fold(cur.outputHash, uint64(client)), id)
+	cur.endpoint = c.proc.endpoints[client]
+	if c.sim.causes != nil {
+		c.sim.causes.Invoke(c.spec.First+protocols.NodeID(client), id)
 	}
 	c.client(client).Invoke(id, op)
 }
@@ -167,37 +174,37 @@ func (c *clientPool) client(i int) protocols.Client {
 	if x, ok := c.nodes[i].(protocols.Client); ok {
 		return x
 	}
-	return c.raw[i]
+	return c.clients[i]
 }
 
 // Now implements protocols.LoadEnv.
-func (c *clientPool) Now() protocols.Time { return protocols.Time(c.s.cur.start) }
+func (c *clientPool) Now() protocols.Time { return protocols.Time(c.sim.current.start) }
 
 // WakeAt implements protocols.LoadEnv.
 func (c *clientPool) WakeAt(t protocols.Time) {
-	if c.wakeID != 0 {
-		c.lane.timers.cancel(c.wakeID)
+	if c.wakeTimer != 0 {
+		c.lane.timers.cancel(c.wakeTimer)
 	}
-	at := max(int64(t), c.s.cur.start)
-	c.wakeID = c.lane.timers.set(nil, at, 0, 0)
-	if !c.s.cur.active || c.s.cur.lane != c.lane {
-		c.s.wake(c.lane, max(at, c.s.now))
+	at := max(int64(t), c.sim.current.start)
+	c.wakeTimer = c.lane.timers.set(nil, at, 0, 0)
+	if !c.sim.current.active || c.sim.current.lane != c.lane {
+		c.sim.scheduleWake(c.lane, max(at, c.sim.now))
 	}
 }
 
 // Invoke implements protocols.LoadEnv.
 func (c *clientPool) Invoke(client int, id uint64, op []byte) {
-	if err := c.turns.Invoke(client, id, op); err != nil {
-		c.s.fail(fmt.Errorf("netsim: %w", err))
+	if err := c.operations.Invoke(client, id, op); err != nil {
+		c.sim.fail(fmt.Errorf("netsim: %w", err))
 	}
 }
 
 // Scheme implements protocols.LoadEnv.
-func (c *clientPool) Scheme() protocols.AppScheme { return c.s.keyring.App() }
+func (c *clientPool) Scheme() protocols.AppScheme { return c.sim.keyring.App() }
 
 // Stream implements protocols.LoadEnv.
 func (c *clientPool) Stream(purpose string) (uint64, uint64) {
-	return c.s.seedFor(drawStream, int32(c.spec.First), 0, purpose)
+	return c.sim.seedFor(drawStream, int32(c.spec.First), 0, purpose)
 }
 
 // Record implements protocols.LoadEnv.
@@ -209,5 +216,5 @@ func (c *clientPool) Record(x protocols.Sample) {
 
 // Clock implements protocols.LoadEnv.
 func (c *clientPool) Clock() protocols.Time {
-	return protocols.Time(c.proc.host.clock.read(c.s.cur.start))
+	return protocols.Time(c.proc.host.clock.read(c.sim.current.start))
 }

@@ -11,17 +11,16 @@ import (
 // ClockShape is the form of a wall clock's error.
 type ClockShape uint8
 
-// Shapes of clock error: the four of VOPR.
+// Shapes of clock error, as in TigerBeetle's simulator VOPR.
 const (
-	// ClockLinear: Offset plus Drift parts per billion of the time.
+	// ClockLinear has an error of Offset plus Drift parts per billion of the elapsed time.
 	ClockLinear ClockShape = iota
-	// ClockPeriodic: additionally Amplitude times the sine of the time over
-	// Period.
+	// ClockPeriodic adds a sine wave with the given Amplitude and Period to the linear error.
 	ClockPeriodic
-	// ClockStep: additionally Amplitude at the end of every Period.
+	// ClockStep adds a jump of Amplitude at the end of every Period to the linear error.
 	ClockStep
-	// ClockNoisy: periodic with a phase that differs per period, and uniform noise
-	// of up to an eighth of Amplitude that holds for a 64th of a period.
+	// ClockNoisy is like ClockPeriodic, with a random phase per period. It adds uniform noise of up to Amplitude/8,
+	// redrawn 64 times per period.
 	ClockNoisy
 )
 
@@ -31,13 +30,13 @@ type ClockSpec struct {
 	Shape ClockShape
 	// Offset in ns, Drift in parts per billion.
 	Offset, Drift int64
-	// Amplitude in ns and Period in ns of the shapes that have them.
+	// Amplitude and Period are in ns. ClockLinear ignores them.
 	Amplitude, Period int64
 }
 
 type clock struct {
 	ClockSpec
-	s     *Sim
+	sim   *Sim
 	host  int32
 	since int64 // when the spec took effect
 }
@@ -52,18 +51,20 @@ func (c *clock) set(s *Sim, host int32, spec ClockSpec) error {
 	switch {
 	case spec.Shape > ClockNoisy:
 		return fmt.Errorf("clock shape %d; allowed are 0 to %d", spec.Shape, ClockNoisy)
-	case spec.Offset > maxClockOffset || spec.Offset < -maxClockOffset || spec.Amplitude > maxClockOffset || spec.Amplitude < -maxClockOffset:
-		return fmt.Errorf("clock offset %d ns, amplitude %d ns; at most %d either way", spec.Offset, spec.Amplitude, maxClockOffset)
+	case spec.Offset > maxClockOffset || spec.Offset < -maxClockOffset || spec.Amplitude > maxClockOffset ||
+		spec.Amplitude < -maxClockOffset:
+		return fmt.Errorf("clock offset %d ns, amplitude %d ns; at most %d either way", spec.Offset, spec.Amplitude,
+			maxClockOffset)
 	case spec.Drift > maxClockDrift || spec.Drift < -maxClockDrift:
 		return fmt.Errorf("clock drift of %d ppb; at most %d either way", spec.Drift, maxClockDrift)
 	case spec.Shape != ClockLinear && spec.Period < 64:
 		return fmt.Errorf("clock period of %d ns; this shape needs at least 64", spec.Period)
 	}
-	*c = clock{ClockSpec: spec, s: s, host: host, since: s.now}
+	*c = clock{ClockSpec: spec, sim: s, host: host, since: s.now}
 	return nil
 }
 
-// read returns what the clock shows at a time.
+// read returns the wall clock reading at virtual time now.
 func (c *clock) read(now int64) int64 {
 	t := now - c.since
 	err := c.Offset + signedMulDiv(t, c.Drift, 1_000_000_000)
@@ -73,13 +74,13 @@ func (c *clock) read(now int64) int64 {
 	case ClockStep:
 		err += t / c.Period * c.Amplitude
 	case ClockNoisy:
-		phase := int64(below(c.s.draw(drawClock, c.host, 0, uint64(t/c.Period)), uint64(c.Period)/8))
+		phase := int64(uniformBelow(c.sim.draw(drawClock, c.host, 0, uint64(t/c.Period)), uint64(c.Period)/8))
 		err += sine(t+phase, c.Period, c.Amplitude)
 		if a := c.Amplitude / 8; a > 0 {
-			err += int64(below(c.s.draw(drawClock, c.host, 1, uint64(t/(c.Period/64))), uint64(2*a))) - a
+			err += int64(uniformBelow(c.sim.draw(drawClock, c.host, 1, uint64(t/(c.Period/64))), uint64(2*a))) - a
 		}
 	}
-	return int64(c.s.cfg.Epoch) + now + err
+	return int64(c.sim.cfg.Epoch) + now + err
 }
 
 func signedMulDiv(a, b, d int64) int64 {
@@ -96,9 +97,12 @@ func abs(a int64) uint64 {
 	return uint64(a)
 }
 
-// quarter holds sin(i*pi/64)*2^15 for i = 0..32: floats would differ between
+// quarterSine holds sin(i*pi/64)*2^15 for i = 0..32: floats would differ between
 // architectures.
-var quarter = [33]int64{0, 1608, 3212, 4808, 6393, 7962, 9512, 11039, 12539, 14010, 15446, 16846, 18204, 19519, 20787, 22005, 23170, 24279, 25329, 26319, 27245, 28105, 28898, 29621, 30273, 30852, 31356, 31785, 32137, 32412, 32609, 32728, 32767}
+var quarterSine = [33]int64{
+	0, 1608, 3212, 4808, 6393, 7962, 9512, 11039, 12539, 14010, 15446, 16846, 18204, 19519, 20787, 22005, 23170, 24279,
+	25329, 26319, 27245, 28105, 28898, 29621, 30273, 30852, 31356, 31785, 32137, 32412, 32609, 32728, 32767,
+}
 
 // sine returns amplitude*sin(2*pi*t/period).
 func sine(t, period, amplitude int64) int64 {
@@ -112,9 +116,9 @@ func sine(t, period, amplitude int64) int64 {
 		x = steps/2 - x
 	}
 	i, f := x>>8, x&255
-	v := quarter[i]
+	v := quarterSine[i]
 	if f > 0 {
-		v += (quarter[i+1] - quarter[i]) * f >> 8
+		v += (quarterSine[i+1] - quarterSine[i]) * f >> 8
 	}
 	if neg {
 		v = -v

@@ -18,15 +18,14 @@ type Mode uint8
 // Modes. Traces of Exact and Fast are equal wherever Fast is allowed, as long as no
 // bounded queue overflows.
 const (
-	// Auto: Fast for each host where it is exact, in runs with faults while none is active; Exact elsewhere, with a
-	// Sink and with an Inbox below the default.
+	// Auto uses Fast on each host where it gives the same result as Exact; in runs with faults, only while no fault can
+	// interfere. It uses Exact elsewhere, and always with a Sink or an Inbox below the default.
 	Auto Mode = iota
 	// Exact: a message waits in the inbox of its lane until the lane is free.
 	Exact
-	// Fast: a message is handled when it reaches the NIC, ahead of time. Only
-	// for hosts with one lane and one core (or without CPU costs), in runs
-	// without faults. As many messages as Inbox are handled ahead of time before
-	// the next ones wait, so up to twice as many are accepted.
+	// Fast handles a message early, when it reaches the NIC. It requires a run without faults, and hosts with one lane
+	// and either one core or no CPU costs. Up to Inbox messages are handled early before further messages are queued,
+	// so a lane accepts up to twice that number.
 	Fast
 )
 
@@ -37,16 +36,17 @@ type Streams uint8
 
 // Choices for broadcasts.
 const (
-	// StreamsAuto: on from StreamsFrom nodes, where allowed; off where hosts are simulated in windows (see Modes).
+	// StreamsAuto uses streams, where possible, in runs with at least StreamsFrom nodes. Runs with lookahead windows do
+	// not use them (see Modes).
 	StreamsAuto Streams = iota
-	// StreamsOff: one event per copy.
+	// StreamsOff queues one event per copy.
 	StreamsOff
-	// StreamsOn: one entry per broadcast and destination place; an error where something (a fault, another transport)
-	// has to handle individual copies.
+	// StreamsOn queues one entry per broadcast and destination place. It is rejected with faults or with a transport
+	// other than Stream, because these handle copies individually.
 	StreamsOn
 )
 
-// StreamsFrom is the number of nodes from which StreamsAuto turns streams on.
+// StreamsFrom is the minimum number of nodes for which StreamsAuto uses streams.
 const StreamsFrom = 256
 
 func (m Streams) String() string { return [...]string{"auto", "off", "on", "?"}[min(m, 3)] }
@@ -56,8 +56,8 @@ type Transport uint8
 
 // Transports.
 const (
-	// Stream: in order per connection, unlimited window, nothing lost on the way.
-	// Paths with loss are refused.
+	// Stream delivers in order per connection, without loss and with an unlimited window. It rejects topologies with
+	// lossy paths.
 	Stream Transport = iota
 	// Datagram: messages may be lost, duplicated and overtake each other.
 	Datagram
@@ -75,23 +75,23 @@ type Forward uint8
 
 // Ways of forwarding.
 const (
-	// Cut: with the first packet.
+	// Cut starts receiving when the first packet arrives (cut-through).
 	Cut Forward = iota
-	// Store: with the last one.
+	// Store starts receiving when the last packet arrives (store-and-forward).
 	Store
 )
 
 // Sched selects how the copies of one broadcast share the sender's NIC.
 type Sched uint8
 
-// Ways of sharing.
+// NIC scheduling disciplines.
 const (
-	// FIFO: copy after copy; the k-th completes after k serialisation delays.
+	// FIFO sends the copies in sequence; the k-th completes after k serialisation delays.
 	FIFO Sched = iota
-	// Fair: packet by packet round-robin, as equal connections share a link, so that all copies finish at nearly the
-	// same time. It is a closed form for the copies of one broadcast of several packets; other messages still wait for
-	// the whole broadcast. It requires hosts with one lane. A pause that begins while the copies are handed over does
-	// not hold back the remaining ones.
+	// Fair sends the copies' packets round-robin, like equal connections on one link, so that all copies finish at
+	// nearly the same time. It is computed in closed form for one multi-packet broadcast; other messages wait for the
+	// whole broadcast. It requires hosts with one lane. A pause that begins during the broadcast does not hold back the
+	// remaining copies.
 	Fair
 )
 
@@ -99,7 +99,7 @@ const (
 const (
 	DefaultInbox = 1 << 20 // items waiting in one lane
 	DefaultLog   = 1 << 20 // records in the log of one lane
-	DefaultQueue = 1 << 30 // bytes in each direction of a NIC whose link gives no bound
+	DefaultQueue = 1 << 30 // bytes queued per direction of a NIC, if Link.Queue is 0
 )
 
 // Config describes a run. The zero value of every optional field is its default.
@@ -142,8 +142,8 @@ type Config struct {
 	BoundsEvery int
 	// Faults is the fault plan.
 	Faults []Fault
-	// Leader returns the nodes that Leader stands for in faults: the replica that leads, and
-	// nodes on the same machine that fail with it. It is called when such a fault begins.
+	// Leader resolves the placeholder Leader when a fault begins. It returns the current leader, and any nodes on the
+	// same machine that fail with it.
 	Leader func() []protocols.NodeID
 	// Priorities, if not nil, determine the delivery order instead of delays.
 	Priorities *Priorities
@@ -156,8 +156,8 @@ type Config struct {
 	// Filter, if set, is called for every copy of a message when it departs, and drops the copy by returning false. It
 	// needs Interactive and the transport Datagram.
 	Filter func(Transit) bool
-	// OnStep, if set, is called after every handler, with the message that the handler received. For a timer, a start or
-	// a local message, only At and To are set.
+	// OnStep, if set, is called after every handler, with the message that the handler received. For a timer, a start
+	// or a local message, only At and To are set.
 	OnStep func(Transit)
 	// Tap, if set, decorates every node and client that has no adversary. They still count as correct.
 	Tap protocols.Adversary
@@ -175,27 +175,27 @@ type Config struct {
 
 	// Epoch is the wall clock reading at time 0, in nanoseconds.
 	Epoch protocols.Time
-	// Inbox bounds the items waiting in one lane, Log the records in the log of one lane; 0 means the default. A
-	// message for a full inbox is dropped with a notice; a full log stops the run with an error. As many outputs as
-	// Inbox may wait for the disk; then the lane waits, too.
-	Inbox, Log int
-	heapQueue  bool // tests: the oracle instead of the radix heap
-	windows    windowsMode
+	// Inbox bounds the items waiting in one lane, and Log the records in the log of one lane; 0 means the default. A
+	// message for a full inbox is dropped with a notice; a full log stops the run with an error. A lane also blocks
+	// while Inbox of its outputs are waiting for the disk.
+	Inbox, Log    int
+	useBinaryHeap bool // for tests: replaces the radix heap with the reference implementation
+	windows       windowsMode
 }
 
-// windowsMode says whether hosts are simulated in windows, for tests.
+// windowsMode lets tests override whether hosts are simulated in lookahead windows.
 type windowsMode uint8
 
 const (
 	windowsAuto windowsMode = iota
 	windowsNever
-	windowsAlways // where that is possible
+	windowsAlways // in every run that permits windows, however small
 )
 
 // Impairments are probabilities per message, in parts per million.
 type Impairments struct {
-	// DuplicatePPM: a second copy arrives later. ReorderPPM: the message is held
-	// back. Both by up to Window.
+	// DuplicatePPM is the probability that a second copy arrives later, and ReorderPPM the probability that the message
+	// is delayed. Both delays are at most Window.
 	DuplicatePPM, ReorderPPM int64
 	Window                   time.Duration
 }
@@ -205,13 +205,14 @@ type HostID int32
 
 // HostSpec describes a machine.
 type HostSpec struct {
-	// Name for traces; default "host" and its number.
+	// Name identifies the host in traces. The default is "host" followed by its id.
 	Name string
 	// Place is an index into Topology.Places.
 	Place int
-	// Link replaces the access link of the place, and its channel: the host is wired to the access point.
+	// Link, if set, replaces the access link of the place. The host is then wired, even if the place has a Wi-Fi
+	// channel.
 	Link *topology.Link
-	// Cores shared by everything on the host; 0 takes the profile's, or 1.
+	// Cores is the number of cores that the host's processes share. 0 means the profile's number, or 1.
 	Cores int
 	// Profile replaces Config.Profile.
 	Profile *profile.Profile
@@ -225,12 +226,11 @@ type NodeSpec struct {
 	Host HostID
 	// New returns the lanes of a fresh node; it is called again at every restart.
 	New func() []protocols.Node
-	// Adversary makes the node Byzantine; nil is correct.
+	// Adversary makes the node Byzantine; nil means a correct node.
 	Adversary protocols.Adversary
 	// Lanes names the lanes for traces (see Sim.Nodes); may be nil.
 	Lanes []string
-	// Index is the node's position in the group that authenticators are made for;
-	// nil means ID.
+	// Index is the node's position in MAC authenticators; nil means ID.
 	Index *int
 	// Twin allows a second endpoint with an ID that is already taken. Messages to
 	// the ID reach all its endpoints.
@@ -252,8 +252,8 @@ type ClientsSpec struct {
 	Outstanding int
 	// OnComplete, if set, is also called for every completion.
 	OnComplete func(at protocols.Time, client protocols.NodeID, c protocols.Completion)
-	// Adversary makes all clients of the process Byzantine; nil is correct. The
-	// lane given to it is the client's index.
+	// Adversary makes all clients of the process Byzantine; nil means correct clients. It receives the client's index
+	// as its lane argument.
 	Adversary protocols.Adversary
 }
 
@@ -266,14 +266,17 @@ func (c *Config) check() error {
 		return errors.New("netsim: Config.Topology is missing; load one from netsim/topology")
 	}
 	if len(t.Places) == 0 || len(t.Paths) != len(t.Places) {
-		return fmt.Errorf("netsim: topology %q has %d places and %d rows of paths; both must be equal and at least 1", t.Name, len(t.Places), len(t.Paths))
+		return fmt.Errorf("netsim: topology %q has %d places and %d rows of paths; both must be equal and at least 1",
+			t.Name, len(t.Places), len(t.Paths))
 	}
 	if c.Mode > Fast || c.Streams > StreamsOn || c.Transport > TCP || c.Forward > Store || c.Sched > Fair {
-		return fmt.Errorf("netsim: mode %d, streams %d, transport %d, forward %d or sched %d is out of range", c.Mode, c.Streams, c.Transport, c.Forward, c.Sched)
+		return fmt.Errorf("netsim: mode %d, streams %d, transport %d, forward %d or sched %d is out of range", c.Mode,
+			c.Streams, c.Transport, c.Forward, c.Sched)
 	}
 	for i, row := range t.Paths {
 		if len(row) != len(t.Places) {
-			return fmt.Errorf("netsim: topology %q: row %d has %d paths for %d places", t.Name, i, len(row), len(t.Places))
+			return fmt.Errorf("netsim: topology %q: row %d has %d paths for %d places", t.Name, i, len(row),
+				len(t.Places))
 		}
 		for j := range row {
 			if err := c.checkPath(i, j, &row[j]); err != nil {
@@ -283,8 +286,10 @@ func (c *Config) check() error {
 	}
 	for i := range t.Changes {
 		x := &t.Changes[i]
-		if x.At < 0 || i > 0 && x.At < t.Changes[i-1].At || min(x.From, x.To) < 0 || max(x.From, x.To) >= len(t.Places) {
-			return fmt.Errorf("netsim: topology %q: change %d, at %d ns from place %d to %d; changes ascend in time, and there are %d places", t.Name, i, x.At, x.From, x.To, len(t.Places))
+		if x.At < 0 || i > 0 && x.At < t.Changes[i-1].At || min(x.From, x.To) < 0 ||
+			max(x.From, x.To) >= len(t.Places) {
+			return fmt.Errorf("netsim: topology %q: change %d, at %d ns from place %d to %d; changes ascend in time, and there are %d places",
+				t.Name, i, x.At, x.From, x.To, len(t.Places))
 		}
 		if err := c.checkPath(x.From, x.To, &x.Path); err != nil {
 			return err
@@ -295,7 +300,8 @@ func (c *Config) check() error {
 	}
 	d := c.Datagram
 	if d.DuplicatePPM < 0 || d.DuplicatePPM > 1_000_000 || d.ReorderPPM < 0 || d.ReorderPPM > 1_000_000 {
-		return fmt.Errorf("netsim: duplicates of %d ppm, reordering of %d ppm; allowed are 0 to 1000000", d.DuplicatePPM, d.ReorderPPM)
+		return fmt.Errorf("netsim: duplicates of %d ppm, reordering of %d ppm; allowed are 0 to 1000000",
+			d.DuplicatePPM, d.ReorderPPM)
 	}
 	if (d.DuplicatePPM > 0 || d.ReorderPPM > 0) && c.Transport != Datagram {
 		return fmt.Errorf("netsim: duplication or reordering needs transport \"datagram\", not %q", c.Transport)
@@ -307,7 +313,8 @@ func (c *Config) check() error {
 		return fmt.Errorf("netsim: bounds of inbox %d and log %d must not be negative", c.Inbox, c.Log)
 	}
 	if c.BoundsEvery < 0 {
-		return fmt.Errorf("netsim: Config.BoundsEvery is %d; it must be 0 (%d) or more", c.BoundsEvery, DefaultBoundsEvery)
+		return fmt.Errorf("netsim: Config.BoundsEvery is %d; it must be 0 (%d) or more", c.BoundsEvery,
+			DefaultBoundsEvery)
 	}
 	if c.BoundsEvery == 0 {
 		c.BoundsEvery = DefaultBoundsEvery
@@ -321,7 +328,8 @@ func (c *Config) check() error {
 	if c.Streams == StreamsOn {
 		switch {
 		case c.Transport != Stream:
-			return fmt.Errorf("netsim: streams of broadcasts need transport \"stream\", not %q; choose Streams Auto", c.Transport)
+			return fmt.Errorf("netsim: streams of broadcasts need transport \"stream\", not %q; choose Streams Auto",
+				c.Transport)
 		case len(c.Faults) > 0 || c.Interactive:
 			return errors.New("netsim: faults apply to individual messages, so streams of broadcasts cannot be forced on; choose Streams Auto")
 		}

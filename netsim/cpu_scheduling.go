@@ -4,196 +4,203 @@ package netsim
 
 import "slices"
 
-// Where a profile knows what it takes to wake a process (profile.Wake), a process sleeps when
-// it has nothing to do, and reads everything that is there when it is awake.
+// If the profile defines wake-up costs (profile.Wake), an idle process sleeps, and a woken process reads all input that
+// has arrived.
 //
-// Processes that have cores enough are woken by what comes for them: begins and woken say when
-// and at what price. Processes that outnumber the cores of their host take turns: one that has
-// something to do waits for a core behind those that did before, and keeps it until it has
-// nothing more to do.
+// On a host with enough cores, input wakes its process directly: earliestStart gives the time and wakeCost the cost.
+// Otherwise the cores are time-sliced: a runnable process waits in a FIFO run queue, and keeps its core until it is
+// idle or its slice expires.
 
-// turns tells which process has which core of a host, and which ones wait.
-type turns struct {
-	on     bool
-	holder []*proc // by core, nil where nobody has it
-	line   []*proc
+// coreScheduler time-slices the cores of a host. Invariant: a process is in running if its state is procRunning, in
+// runQueue if it is procRunnable, and otherwise in neither.
+type coreScheduler struct {
+	enabled  bool
+	running  []*proc // process on each core; nil for a free core
+	runQueue []*proc
 }
 
-// Where a process is.
+// Scheduling states of a process.
 const (
-	asleep uint8 = iota
-	inLine
-	running
+	procSleeping uint8 = iota
+	procRunnable
+	procRunning
 )
 
-// turn is the part of a process in this.
-type turn struct {
-	state  uint8
-	core   int
-	began  int64
-	worked bool   // had a step
-	debt   int64  // price of being woken, until the first step pays it
-	count  uint32 // tells its events from those of a turn that a crash ended
-	awake  int64  // nothing to do from then on
-	reads  []read // direct-mapped by sender
+// schedState is the CPU scheduling state of a process.
+type schedState struct {
+	state          uint8
+	core           int
+	sliceStart     int64
+	ranStep        bool         // the process has run a step in this time slice
+	unpaidWakeCost int64        // charged to the first step of the slice, in picoseconds
+	generation     uint32       // identifies the valid evRunProcess; a crash makes the pending event stale
+	awakeUntil     int64        // end of the process's latest CPU work
+	lastReads      []socketRead // direct-mapped by sender
 }
 
-// read is when a process read last what another one sent.
-type read struct {
-	from int32
+// socketRead records when a process last read from a peer process.
+type socketRead struct {
+	from int32 // the peer's process id plus 1; 0 marks an empty slot
 	at   int64
 }
 
-// begins returns when a lane may begin with an item that waits at its front.
-func (s *Sim) begins(l *lane, it *item) int64 {
-	if w := l.host.wake; w != nil && !l.host.turns.on && l.proc.turn.awake < it.ready {
-		return later(it.ready, nanos(w.Late(it.ready-l.proc.turn.awake)))
+// earliestStart returns the earliest time at which a lane can handle its first item, including any wake-up latency.
+func (s *Sim) earliestStart(l *lane, it *inboxItem) int64 {
+	if w := l.host.wakeCosts; w != nil && !l.host.sched.enabled && l.proc.sched.awakeUntil < it.readyAt {
+		return saturatingAdd(it.readyAt, ceilNanos(w.Late(it.readyAt-l.proc.sched.awakeUntil)))
 	}
-	return max(it.ready, l.busy)
+	return max(it.readyAt, l.busyUntil)
 }
 
-// woken returns what it costs that a process goes on with what is ready at a time, unscaled.
-func (p *proc) woken(ready int64) int64 {
-	t := &p.turn
-	if p.host.turns.on {
-		debt := t.debt
-		t.debt = 0
+// wakeCost returns the unscaled CPU cost, in picoseconds, of waking the process for input that arrives at ready. It is
+// 0 if the process is awake.
+func (p *proc) wakeCost(ready int64) int64 {
+	t := &p.sched
+	if p.host.sched.enabled {
+		debt := t.unpaidWakeCost
+		t.unpaidWakeCost = 0
 		return debt
 	}
-	if t.awake < ready {
-		p.stats.CPU += nanos(scaled(p.host.wake.After, p.host.scale))
-		return p.host.wake.Work + p.host.wake.Idle
+	if t.awakeUntil < ready {
+		p.stats.CPU += ceilNanos(scaled(p.host.wakeCosts.After, p.host.cpu.scale))
+		return p.host.wakeCosts.Work + p.host.wakeCosts.Idle
 	}
 	return 0
 }
 
-// reads reports whether a message of a flush takes a read, at a time: one takes everything
-// that has come from a process.
-func (p *proc) reads(from int32, ready, at int64) bool {
-	t := &p.turn
-	if t.reads == nil {
-		t.reads = make([]read, flushSlots)
+// needsRead reports whether a flush that arrived at ready needs a new socket read, and if so records that read at time
+// at. A read takes all data that has arrived from the peer.
+func (p *proc) needsRead(from int32, ready, at int64) bool {
+	t := &p.sched
+	if t.lastReads == nil {
+		t.lastReads = make([]socketRead, flushSlots)
 	}
-	r := &t.reads[from&(flushSlots-1)]
+	r := &t.lastReads[from&(flushSlots-1)]
 	if r.from == from+1 && ready <= r.at {
 		return false
 	}
-	*r = read{from: from + 1, at: at}
+	*r = socketRead{from: from + 1, at: at}
 	return true
 }
 
-// call tells a process that takes turns of what a lane has to do, or will have.
-func (s *Sim) call(l *lane) {
+// requestCore puts a sleeping, time-sliced process into the run queue if the lane has a due item. Otherwise it
+// schedules the lane's next wake-up.
+func (s *Sim) requestCore(l *lane) {
 	p := l.proc
-	if p.turn.state != asleep {
-		return // it looks for more before it sleeps
+	if p.sched.state != procSleeping {
+		return // the process checks all its lanes before it sleeps
 	}
-	if !s.due(l) {
-		s.rearm(l)
+	if !s.hasDueItem(l) {
+		s.scheduleNextWake(l)
 		return
 	}
-	p.turn.state = inLine
-	p.host.turns.line = append(p.host.turns.line, p)
-	s.assign(p.host)
+	p.sched.state = procRunnable
+	p.host.sched.runQueue = append(p.host.sched.runQueue, p)
+	s.assignCores(p.host)
 }
 
-// assign gives free cores to the processes that wait.
-func (s *Sim) assign(h *host) {
-	t := &h.turns
-	for len(t.line) > 0 {
+// assignCores assigns free cores to the processes in the run queue.
+func (s *Sim) assignCores(h *host) {
+	t := &h.sched
+	for len(t.runQueue) > 0 {
 		core := -1
-		for i := range t.holder {
-			if t.holder[i] == nil && (core < 0 || h.cores[i] < h.cores[core]) {
+		for i := range t.running {
+			if t.running[i] == nil && (core < 0 || h.cpu.busyUntil[i] < h.cpu.busyUntil[core]) {
 				core = i
 			}
 		}
 		if core < 0 {
 			return
 		}
-		p := t.line[0]
-		t.line = slices.Delete(t.line, 0, 1)
-		t.holder[core] = p
-		x, start := &p.turn, max(s.now, h.cores[core])
-		x.state, x.core, x.debt = running, core, h.wake.Work
-		if h.cores[core] < s.now {
-			start = later(start, nanos(h.wake.Late(s.now-h.cores[core])))
-			x.debt += h.wake.Idle
+		p := t.runQueue[0]
+		t.runQueue = slices.Delete(t.runQueue, 0, 1)
+		t.running[core] = p
+		x, start := &p.sched, max(s.now, h.cpu.busyUntil[core])
+		x.state, x.core, x.unpaidWakeCost = procRunning, core, h.wakeCosts.Work
+		if h.cpu.busyUntil[core] < s.now {
+			start = saturatingAdd(start, ceilNanos(h.wakeCosts.Late(s.now-h.cpu.busyUntil[core])))
+			x.unpaidWakeCost += h.wakeCosts.Idle
 		}
-		x.began, x.worked, h.cores[core] = start, false, start
-		s.goOn(p, start)
+		x.sliceStart, x.ranStep, h.cpu.busyUntil[core] = start, false, start
+		s.scheduleProcess(p, start)
 	}
 }
 
-// goOn lets a process look for work at a time.
-func (s *Sim) goOn(p *proc, at int64) {
-	p.turn.count++
-	s.push(p.host, event{at: at, key: s.tie(p.id, 0, saltTurn, at, p.turn.count), src: p.id, dst: p.id, kind: evTurn, ref: p.turn.count})
+// scheduleProcess schedules the next evRunProcess of a process that holds a core.
+func (s *Sim) scheduleProcess(p *proc, at int64) {
+	p.sched.generation++
+	s.push(p.host, event{
+		at: at, key: s.tieKey(p.id, 0, saltRunProcess, at, p.sched.generation), src: p.id, dst: p.id,
+		kind: evRunProcess, ref: p.sched.generation,
+	})
 }
 
-// onTurn is when a process that has a core has done its last step.
-func (s *Sim) onTurn(p *proc, count uint32) {
-	if count != p.turn.count {
-		return // it crashed
+// onRunProcess runs the next step of a process that holds a core. It releases the core if the process is idle or
+// paused, or if its slice has expired and another process is waiting.
+func (s *Sim) onRunProcess(p *proc, count uint32) {
+	if count != p.sched.generation {
+		return // the process crashed after this event was scheduled
 	}
 	h := p.host
-	for !p.paused {
-		l := s.first(p)
+	for !p.pause.active {
+		l := s.nextDueLane(p)
 		if l == nil {
 			break
 		}
-		if p.turn.worked && len(h.turns.line) > 0 && s.now-p.turn.began >= nanos(h.wake.Slice) {
-			s.rest(p)
-			s.call(l)
-			s.assign(h)
+		if p.sched.ranStep && len(h.sched.runQueue) > 0 && s.now-p.sched.sliceStart >= ceilNanos(h.wakeCosts.Slice) {
+			s.deschedule(p)
+			s.requestCore(l)
+			s.assignCores(h)
 			return
 		}
-		it := l.popFront()
-		p.turn.worked = true
-		s.step(l, &it, s.now, p.turn.core)
-		if s.stopped {
+		it := l.inbox.popFront()
+		p.sched.ranStep = true
+		s.step(l, &it, s.now, p.sched.core)
+		if s.status.stopped {
 			return
 		}
-		if l.busy > s.now {
-			s.goOn(p, l.busy)
+		if l.busyUntil > s.now {
+			s.scheduleProcess(p, l.busyUntil)
 			return
 		}
 	}
-	core := p.turn.core
-	s.rest(p)
+	core := p.sched.core
+	s.deschedule(p)
 	for _, l := range p.lanes {
-		s.rearm(l)
+		s.scheduleNextWake(l)
 	}
-	if s.assign(h); h.turns.holder[core] == nil { // it sleeps, too
-		h.cores[core] = min(s.works(h, s.now, h.wake.After), endOfTime)
-		p.stats.CPU += h.cores[core] - s.now
+	if s.assignCores(h); h.sched.running[core] == nil { // no other process needs the core, so the core sleeps too
+		h.cpu.busyUntil[core] = min(s.workEnd(h, s.now, h.wakeCosts.After), endOfTime)
+		p.stats.CPU += h.cpu.busyUntil[core] - s.now
 	}
 }
 
-// first returns the lane that has waited longest for a process to go on, nil if none has.
-func (s *Sim) first(p *proc) *lane {
+// nextDueLane returns the lane whose due item has waited longest, or nil if no item is due.
+func (s *Sim) nextDueLane(p *proc) *lane {
 	var best *lane
 	for _, l := range p.lanes {
-		if !s.due(l) {
+		if !s.hasDueItem(l) {
 			continue
 		}
 		if best == nil {
 			best = l
-		} else if a, b := l.front(), best.front(); a.ready < b.ready || a.ready == b.ready && a.key < b.key {
+		} else if a, b := l.inbox.front(), best.inbox.front(); a.readyAt < b.readyAt ||
+			a.readyAt == b.readyAt && a.key < b.key {
 			best = l
 		}
 	}
 	return best
 }
 
-// rest takes the core or the place in the line from a process.
-func (s *Sim) rest(p *proc) {
-	t := &p.host.turns
-	switch p.turn.state {
-	case running:
-		t.holder[p.turn.core] = nil
-	case inLine:
-		t.line = slices.DeleteFunc(t.line, func(x *proc) bool { return x == p })
+// deschedule removes a process from its core or from the run queue.
+func (s *Sim) deschedule(p *proc) {
+	t := &p.host.sched
+	switch p.sched.state {
+	case procRunning:
+		t.running[p.sched.core] = nil
+	case procRunnable:
+		t.runQueue = slices.DeleteFunc(t.runQueue, func(x *proc) bool { return x == p })
 	}
-	p.turn.state, p.turn.debt = asleep, 0
-	p.turn.count++
+	p.sched.state, p.sched.unpaidWakeCost = procSleeping, 0
+	p.sched.generation++
 }

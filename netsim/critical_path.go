@@ -18,7 +18,7 @@ type CriticalPath struct {
 // CriticalPath returns the path of the latest completed operation; call it from ClientsSpec.OnComplete or Record. It is
 // zero without Config.CriticalPathHorizon, and may be zero for an operation that took longer than that.
 func (s *Sim) CriticalPath() CriticalPath {
-	part := func(p critical.Part) time.Duration { return time.Duration(s.lastSplit[p]) }
+	part := func(p critical.Part) time.Duration { return time.Duration(s.lastCriticalPath[p]) }
 	return CriticalPath{
 		Network: part(critical.Network), Batching: part(critical.Batching), Queueing: part(critical.Queueing),
 		CPU: part(critical.CPU), Disk: part(critical.Disk),
@@ -29,34 +29,36 @@ func (s *Sim) CriticalPath() CriticalPath {
 type copyEdges map[int32]*critical.Edge
 
 // recordTrigger begins a step in the graph of causes.
-func (s *Sim) recordTrigger(l *lane, it *item, start int64) {
+func (s *Sim) recordTrigger(l *lane, it *inboxItem, start int64) {
 	var trigger *critical.Edge
 	switch it.kind {
 	case itemMessage:
-		trigger = s.payloads.get(it.ref).edges[it.ep]
+		trigger = s.slabs.payloads.get(it.ref).edges[it.endpoint]
 	case itemLocal:
-		trigger = s.locals.get(it.ref).edge
+		trigger = s.slabs.locals.get(it.ref).edge
 	case itemTimer:
-		trigger = &critical.Edge{Kind: critical.Timer, From: l.timers.slots[it.ref].setBy, Arrived: it.ready}
+		trigger = &critical.Edge{Kind: critical.Timer, From: l.timers.slots[it.ref].setBy, Arrived: it.readyAt}
 		if l.proc.pool != nil {
 			trigger.Kind = critical.ClientTimer
 		}
 	}
-	s.causes.Prune(s.past())
+	s.causes.Prune(s.globalTime())
 	s.causes.Begin(l.id, start, trigger)
 }
 
 // recordOutputs ends a step in the graph of causes, and attaches an edge to each of its outputs.
 func (s *Sim) recordOutputs(end int64) {
 	s.causes.Current.End = end
-	for i := range s.outs {
-		switch o := &s.outs[i]; o.kind {
+	for i := range s.outputs {
+		switch o := &s.outputs[i]; o.kind {
 		case outCheck:
-			s.checks.get(o.ref).edge = &critical.Edge{Kind: critical.Check, From: s.causes.Current, Sent: o.at}
+			s.slabs.checks.get(o.ref).edge = &critical.Edge{
+				Kind: critical.Check, From: s.causes.Current, Sent: o.workDoneAt,
+			}
 		case outLocal:
-			lo := s.locals.get(o.ref)
-			lo.edge = new(s.causes.Send(critical.Post, s.eps[lo.ep].id, lo.msg))
-			lo.edge.Sent = o.at + nanos(o.acc)
+			lo := s.slabs.locals.get(o.ref)
+			lo.edge = new(s.causes.Send(critical.Post, s.endpoints[lo.endpoint].id, lo.msg))
+			lo.edge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos)
 		default:
 			s.recordCopies(o, end)
 		}
@@ -64,23 +66,23 @@ func (s *Sim) recordOutputs(end int64) {
 }
 
 func (s *Sim) recordCopies(o *output, end int64) {
-	pl := s.payloads.get(o.ref)
+	pl := s.slabs.payloads.get(o.ref)
 	if pl.edges == nil {
-		pl.edges = make(copyEdges, o.n)
+		pl.edges = make(copyEdges, o.copies)
 	}
 	edge := s.causes.Send(critical.Message, pl.from, pl.msg)
 	var group groupIter
 	if o.kind == outGroup {
-		group = s.iterate(o.gi, pl)
+		group = s.iterateGroup(o.group, pl)
 	}
-	for k := range int64(o.n) {
+	for k := range int64(o.copies) {
 		dst := o.to
 		if o.kind == outGroup {
 			dst, _ = group.next(s)
 		}
-		edge.Sent = o.at + nanos(o.acc+(k+1)*o.c)
-		if s.cfg.Transport == TCP && s.eps[dst].host != s.cur.host { // the messages of a step are written together
-			edge.Sent = end
+		edge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos+(k+1)*o.copyPicos)
+		if s.cfg.Transport == TCP && s.endpoints[dst].host != s.current.host {
+			edge.Sent = end // the messages of a step are written together
 		}
 		pl.edges[dst] = new(edge)
 	}
@@ -89,10 +91,10 @@ func (s *Sim) recordCopies(o *output, end int64) {
 // recordDurable records that an output no longer waits for the disk.
 func (s *Sim) recordDurable(o *output) {
 	if o.kind == outLocal {
-		s.locals.get(o.ref).edge.Durable = s.now
+		s.slabs.locals.get(o.ref).edge.Durable = s.now
 		return
 	}
-	for _, edge := range s.payloads.get(o.ref).edges { //lint:allow determinism every entry gets the same value
+	for _, edge := range s.slabs.payloads.get(o.ref).edges { //lint:allow determinism every entry gets the same value
 		edge.Durable = s.now
 	}
 }

@@ -2,46 +2,49 @@
 
 package netsim
 
-// within is the path between two processes of one host, as far as chance is
-// concerned.
-var within pathInfo
+// loopbackPath is the path between two processes of one host. It has no delay, jitter or loss.
+var loopbackPath pathInfo
 
-// fly decides the fate of a datagram: lost, delayed, held back, doubled.
-func (s *Sim) fly(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
-	if s.lost(pl, dst, path) {
+// propagateDatagram applies loss, jitter, reordering and duplication to a datagram, and schedules its arrival.
+func (s *Sim) propagateDatagram(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
+	if s.isDatagramLost(pl, dst, path) {
 		s.dropCopy(ref, pl, dst, DropLoss)
 		return
 	}
 	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.counter)
 	d := &s.cfg.Datagram
-	if u := s.draw(drawReorder, pl.src, dst, pl.counter); chance(u, d.ReorderPPM) || s.fx.reorder > 0 && chance(mix(u), s.fx.reorder) {
-		window := max(int64(d.Window), s.fx.window)
-		at = later(at, 1+int64(below(mix(u+1), uint64(window))))
+	if u := s.draw(drawReorder, pl.src, dst, pl.counter); chance(u, d.ReorderPPM) ||
+		s.inFlight.effects.reorderPPM > 0 && chance(mix(u), s.inFlight.effects.reorderPPM) {
+		window := max(int64(d.Window), s.inFlight.effects.reorderWindow)
+		at = saturatingAdd(at, 1+int64(uniformBelow(mix(u+1), uint64(window))))
 	}
-	s.pushArrive(ref, pl, dst, at, flags, seq)
-	if u := s.draw(drawDuplicate, pl.src, dst, pl.counter); chance(u, d.DuplicatePPM) || s.fx.duplicate > 0 && chance(mix(u), s.fx.duplicate) {
+	s.scheduleArrival(ref, pl, dst, at, flags, seq)
+	if u := s.draw(drawDuplicate, pl.src, dst, pl.counter); chance(u, d.DuplicatePPM) ||
+		s.inFlight.effects.duplicatePPM > 0 && chance(mix(u), s.inFlight.effects.duplicatePPM) {
 		pl.refs++
-		window := max(int64(d.Window), s.fx.window)
-		s.pushArrive(ref, pl, dst, later(at, 1+int64(below(mix(u+1), uint64(window)))), flags|flagTwice, seq)
+		window := max(int64(d.Window), s.inFlight.effects.reorderWindow)
+		s.scheduleArrival(ref, pl, dst, saturatingAdd(at, 1+int64(uniformBelow(mix(u+1), uint64(window)))),
+			flags|flagDuplicate, seq)
 	}
 }
 
-// lost reports whether any packet of a datagram is lost.
-func (s *Sim) lost(pl *payload, dst int32, path *pathInfo) bool {
+// isDatagramLost reports whether any packet of a datagram is lost.
+func (s *Sim) isDatagramLost(pl *payload, dst int32, path *pathInfo) bool {
 	lost := false
-	if s.fx.loss > 0 && chance(s.draw(drawLoss, pl.src, dst, ^pl.counter), s.fx.loss) {
+	if s.inFlight.effects.lossPPM > 0 &&
+		chance(s.draw(drawLoss, pl.src, dst, ^pl.counter), s.inFlight.effects.lossPPM) {
 		lost = true
 	}
 	if path.LossPPM == 0 {
 		return lost
 	}
-	packets := parts(int64(pl.size), Payload(Datagram, s.eps[pl.src].host.link.MTU))
-	key := pair(s.eps[pl.src].proc.id, s.eps[dst].proc.id)
-	bad := s.bursts[key]
+	packets := packetCount(int64(pl.size), Payload(Datagram, s.endpoints[pl.src].host.link.MTU))
+	key := packPair(s.endpoints[pl.src].proc.id, s.endpoints[dst].proc.id)
+	bad := s.conns.inLossBurst[key]
 	for i := range packets {
 		bad = path.drops(bad, s.draw(drawBurst, pl.src, dst, pl.counter<<16+uint64(i)))
 		lost = lost || bad
 	}
-	s.bursts[key] = bad
+	s.conns.inLossBurst[key] = bad
 	return lost
 }

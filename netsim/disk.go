@@ -9,49 +9,74 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// disk is the log device of a host: one sync at a time. A sync makes durable
-// what had been appended when it began (group commit).
+// disk is the log device of a host. It runs one sync at a time, which makes durable all records that the syncing
+// process had appended when it began (group commit).
 type disk struct {
-	syncing *proc
-	waiting []*proc
-	count   uint64 // syncs begun, keys the draws of slow ones
-	took    int64  // without faults, by the one that is going on
-	until   int64  // when it ends
+	syncing      *proc
+	waiting      []*proc
+	syncCount    uint64 // syncs started so far; keys the random draws of their durations
+	baseSyncTime int64  // duration of the current sync without faults
+	syncEnd      int64  // completion time of the current sync
+
+	// Slow-disk faults multiply the sync time by scale/1000, and add extraDelay and up to maxJitter.
+	scale, extraDelay, maxJitter int64
+}
+
+// procDisk is the disk state of one process. Once writeFailed is set, no further sync of that incarnation takes effect.
+type procDisk struct {
+	lastPosition  uint64 // last logRecord.position assigned
+	syncRequested bool   // the process is syncing, or is in disk.waiting
+	wiped         bool   // the log was erased, and no record has become durable since
+	writeFailed   bool   // a write of this incarnation has failed
+	causedCrash   bool   // the process is down because of a failed write
+
+	// applyDiskFaults derives these fields from the active faults.
+	writesFail   bool
+	maxLogBytes  int64
+	misdirectPPM int64
+}
+
+// heldOutputs queues the outputs of a lane that wait for a log record to become durable. They leave in FIFO order.
+type heldOutputs struct {
+	outputs    []output // outputs[head:] are waiting
+	head       int
+	localCount int // number of waiting outputs of kind outLocal
 }
 
 // laneLog is the durable log of one lane. Records are numbered from 1 in the
 // order they were logged.
 type laneLog struct {
-	records  []logRecord // durable or not, compacted
-	logged   uint64      // last record logged
-	needed   uint64      // last record that outputs wait for
-	appended uint64      // last record that reached the disk's queue
-	forced   uint64      // last of them that asked for a sync
-	covered  uint64      // last record under the sync that is going on
-	durable  uint64
-	fresh    []logRecord // of the present step
-	queue    []logStep   // to be appended by evAppend, in order
+	records        []logRecord // durable and pending records that no summary has replaced
+	logged         uint64      // sequence number of the last record logged
+	required       uint64      // last record that outputs wait for
+	appended       uint64      // last record that reached the disk's queue
+	syncRequested  uint64      // last appended record that requires a sync
+	syncing        uint64      // last record that the current sync includes
+	durable        uint64      // last durable record
+	stepRecords    []logRecord // records logged by the current step
+	pendingAppends []logStep   // one entry per pending evAppend, in order
 }
 
-// logStep holds laneLog.logged and laneLog.needed as they were at the end of a step.
-type logStep struct{ logged, needed uint64 }
+// logStep holds laneLog.logged and laneLog.required as they were at the end of a step.
+type logStep struct{ logged, required uint64 }
 
-// logRecord is small: a protocol keeps tens of thousands between two summaries.
+// logRecord is an entry of a laneLog. It is kept small, because a protocol can log tens of thousands of records between
+// compactions.
 type logRecord struct {
-	seq     uint64
-	env     *env // of the node that logged it: endpoint and path
-	what    any  // a protocols.WireMessage, in wire mode a *rawRecord
-	size    int32
-	kind    logKind
-	durable bool
-	state   recordState // what the next start finds
-	order   uint64      // among those of all lanes, if there are several
+	seq      uint64
+	env      *env // gives the endpoint and path of the node that logged the record
+	content  any  // a protocols.WireMessage, or a *rawRecord in wire mode
+	size     int32
+	kind     logKind
+	durable  bool
+	state    recordState // whether the record can be read at the next start
+	position uint64      // position in the log of the whole process, if it has several lanes
 }
 
-// rawRecord is a record as it stands on a disk.
+// rawRecord is an encoded log record.
 type rawRecord struct {
-	mt   *protocols.MessageType
-	body []byte
+	msgType *protocols.MessageType
+	body    []byte
 }
 
 type logKind uint8
@@ -62,84 +87,89 @@ const (
 	logCompact
 )
 
-// log takes a record of the step that is going on.
+// log adds a log record to the current step.
 func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
-	typ := s.typeOf(m.Tag())
+	typ := s.typeIndex(m.Tag())
 	if typ == 0 {
-		s.fail(fmt.Errorf("netsim: node %d logs a message with tag %#04x, which is not in the table", e.self, uint16(m.Tag())))
+		s.fail(fmt.Errorf("netsim: node %d logs a message with tag %#04x, which is not in the table", e.self,
+			uint16(m.Tag())))
 		return
 	}
-	mt := s.types[typ].mt
-	body, err := m.MarshalMsg(s.scratch[:0])
+	mt := s.types[typ].msgType
+	body, err := m.MarshalMsg(s.scratch.body[:0])
 	if err != nil {
 		s.fail(fmt.Errorf("netsim: node %d cannot encode the record %s: %w", e.self, mt.Name, err))
 		return
 	}
-	s.scratch = body[:0]
-	l := e.l
+	s.scratch.body = body[:0]
+	l := e.lane
 	g := &l.log
 	g.logged++
-	l.logs = true
-	r := logRecord{seq: g.logged, env: e, what: m, size: int32(len(body)), kind: kind}
+	l.keepOutputSeq = true
+	r := logRecord{seq: g.logged, env: e, content: m, size: int32(len(body)), kind: kind}
 	if s.cfg.Wire {
-		r.what = &rawRecord{mt: mt, body: append([]byte(nil), body...)}
+		r.content = &rawRecord{msgType: mt, body: append([]byte(nil), body...)}
 	}
-	g.fresh = append(g.fresh, r)
+	g.stepRecords = append(g.stepRecords, r)
 	if kind != logLazy {
-		g.needed = g.logged
+		g.required = g.logged
 	}
-	s.cur.out = fold(s.cur.out, s.contentOf(l.proc, mt, m, len(body))+uint64(kind))
+	s.current.outputHash = fold(s.current.outputHash, s.contentHash(l.proc, mt, m, len(body))+uint64(kind))
 	l.proc.stats.Records++
 	l.proc.stats.LogBytes += uint64(len(body))
 }
 
-// logged moves the records of a step towards the disk; they reach it at done.
-func (s *Sim) logged(l *lane, done int64) {
+// scheduleAppend schedules the records of the current step to reach the disk's queue at time done.
+func (s *Sim) scheduleAppend(l *lane, done int64) {
 	g := &l.log
-	g.records = append(g.records, g.fresh...)
-	clear(g.fresh)
-	g.fresh = g.fresh[:0]
+	g.records = append(g.records, g.stepRecords...)
+	clear(g.stepRecords)
+	g.stepRecords = g.stepRecords[:0]
 	if len(g.records) > s.cfg.Log {
-		s.fail(fmt.Errorf("netsim: the log of node %d lane %d has more than %d records; the protocol must call Env.Compact at its checkpoints", l.proc.node, l.idx, s.cfg.Log))
+		s.fail(fmt.Errorf("netsim: the log of node %d lane %d has more than %d records; the protocol must call Env.Compact at its checkpoints",
+			l.proc.node, l.index, s.cfg.Log))
 		return
 	}
-	g.queue = append(g.queue, logStep{g.logged, g.needed})
+	g.pendingAppends = append(g.pendingAppends, logStep{g.logged, g.required})
 	if done <= s.now {
-		s.onAppend(l, l.proc.inc)
+		s.onAppend(l, l.proc.incarnation)
 		return
 	}
-	// A small key: where the step ran ahead of time this has to come before
-	// anything else at done, as it does where it did not.
-	s.push(l.host, event{at: done, key: 1<<40 + g.logged&(1<<seqBits-1), src: l.id, dst: int32(l.proc.inc), kind: evAppend})
+	// The small key orders the append before the other events at done. A step that was executed early then gives the
+	// same order as one that was not.
+	s.push(l.host, event{
+		at: done, key: 1<<40 + g.logged&(1<<seqBits-1), src: l.id, dst: int32(l.proc.incarnation), kind: evAppend,
+	})
 }
 
-// onAppend lets the records of one step reach the disk's queue.
+// onAppend moves the records of one step into the disk's queue, and requests a sync if they need one.
 func (s *Sim) onAppend(l *lane, inc uint32) {
 	g, p := &l.log, l.proc
-	if inc != p.inc || p.down {
+	if inc != p.incarnation || p.down {
 		return
 	}
-	g.appended, g.forced = g.queue[0].logged, g.queue[0].needed
-	g.queue = append(g.queue[:0], g.queue[1:]...)
+	g.appended, g.syncRequested = g.pendingAppends[0].logged, g.pendingAppends[0].required
+	g.pendingAppends = append(g.pendingAppends[:0], g.pendingAppends[1:]...)
 	if len(p.lanes) > 1 {
-		p.order(g)
+		p.disk.assignPositions(g)
 	}
-	if p.diskRoom < unlimited && p.logBytes() > p.diskRoom {
-		s.diskStops(p)
+	if p.disk.maxLogBytes < unlimited && p.logBytes() > p.disk.maxLogBytes {
+		s.scheduleDiskFailure(p)
 	}
-	if g.forced <= g.durable || p.diskBroken {
+	if g.syncRequested <= g.durable || p.disk.writeFailed {
 		return
 	}
-	if prof := p.host.prof; prof == nil || prof.Fsync == 0 && prof.PerRecord == 0 && prof.DiskPerByte == 0 && len(prof.SlowSyncs) == 0 {
-		if h := p.host; h.slowDisk == 1000 && h.diskDelay == 0 && h.diskJitter == 0 {
+	if prof := p.host.profile; prof == nil ||
+		prof.Fsync == 0 && prof.PerRecord == 0 && prof.DiskPerByte == 0 && len(prof.SlowSyncs) == 0 {
+		if h := p.host; h.disk.scale == 1000 && h.disk.extraDelay == 0 && h.disk.maxJitter == 0 {
 			p.stats.Fsyncs++
-			if p.diskFails {
-				s.diskStops(p)
+			if p.disk.writesFail {
+				s.scheduleDiskFailure(p)
 				return
 			}
-			s.coverAll(p)
+			s.selectRecordsToSync(p)
 			for _, k := range p.lanes {
-				s.settleLog(k)
+				s.markDurable(k)
 			}
 			return
 		}
@@ -147,43 +177,44 @@ func (s *Sim) onAppend(l *lane, inc uint32) {
 	s.requestSync(p)
 }
 
-// order numbers what a lane has appended: the log of a node is one sequence, whatever lane a
-// record is of.
-func (p *proc) order(g *laneLog) {
+// assignPositions gives a lane's newly appended records their positions in the process's log, which is a single
+// sequence for all lanes.
+func (d *procDisk) assignPositions(g *laneLog) {
 	first := len(g.records)
-	for first > 0 && g.records[first-1].order == 0 && !g.records[first-1].durable {
+	for first > 0 && g.records[first-1].position == 0 && !g.records[first-1].durable {
 		first--
 	}
 	for i := first; i < len(g.records) && g.records[i].seq <= g.appended; i++ {
-		p.written++
-		g.records[i].order = p.written
+		d.lastPosition++
+		g.records[i].position = d.lastPosition
 	}
 }
 
-// tear draws which record is the last one that reached the disk of a process with several
-// lanes, of those that no sync has covered.
-func (s *Sim) tear(p *proc) uint64 {
+// drawTearPosition picks the last unsynced record that survives a torn write in a multi-lane process. It returns the
+// record's position, or 0 if none survives.
+func (s *Sim) drawTearPosition(p *proc) uint64 {
 	var list []uint64
 	for _, l := range p.lanes {
 		g := &l.log
 		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-			if r := &g.records[i]; r.order != 0 {
-				list = append(list, r.order)
+			if r := &g.records[i]; r.position != 0 {
+				list = append(list, r.position)
 			}
 		}
 	}
 	slices.Sort(list)
-	k := below(s.draw(drawTorn, p.id, 0, uint64(p.inc)), uint64(len(list))+1)
+	k := uniformBelow(s.draw(drawTorn, p.id, 0, uint64(p.incarnation)), uint64(len(list))+1)
 	if k == 0 {
 		return 0
 	}
 	return list[k-1]
 }
 
-// last returns the number of a lane's last record that is not after another one in the log.
-func (g *laneLog) last(order uint64) uint64 {
+// lastSeqUpTo returns the sequence number of the lane's last record that is durable or at most at the given position in
+// the process's log.
+func (g *laneLog) lastSeqUpTo(position uint64) uint64 {
 	for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-		if r := &g.records[i]; r.order != 0 && r.order <= order {
+		if r := &g.records[i]; r.position != 0 && r.position <= position {
 			return r.seq
 		}
 	}
@@ -192,10 +223,10 @@ func (g *laneLog) last(order uint64) uint64 {
 
 func (s *Sim) requestSync(p *proc) {
 	d := &p.host.disk
-	if p.inSync {
+	if p.disk.syncRequested {
 		return
 	}
-	p.inSync = true
+	p.disk.syncRequested = true
 	if d.syncing != nil {
 		d.waiting = append(d.waiting, p)
 		return
@@ -208,48 +239,48 @@ func (s *Sim) beginSync(p *proc) {
 	d := &h.disk
 	d.syncing = p
 	var records, bytes int64
-	s.coverAll(p)
+	s.selectRecordsToSync(p)
 	for _, l := range p.lanes {
 		g := &l.log
 		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-			if g.records[i].seq <= g.covered {
+			if g.records[i].seq <= g.syncing {
 				records++
-				bytes += int64(g.records[i].size) // includes snapshots, which are inside their records here
+				bytes += int64(g.records[i].size) // includes snapshots, which are stored inside records
 			}
 		}
 	}
 	p.stats.Fsyncs++
-	d.took = 0
-	if h.prof != nil {
+	d.baseSyncTime = 0
+	if h.profile != nil {
 		// Destination 0 keys the jitter of a slow-disk fault.
-		quantile := below(s.draw(drawFsync, h.id, 1, d.count), 1_000_000)
-		d.took = nanos(h.prof.SyncTime(records, bytes, int64(quantile)))
+		quantile := uniformBelow(s.draw(drawFsync, h.id, 1, d.syncCount), 1_000_000)
+		d.baseSyncTime = ceilNanos(h.profile.SyncTime(records, bytes, int64(quantile)))
 	}
-	d.count++
-	s.syncUntil(h, later(s.now, s.syncs(h)))
+	d.syncCount++
+	s.scheduleSyncEnd(h, saturatingAdd(s.now, s.syncDuration(h)))
 }
 
-// onSynced ends a sync and begins the next one that is wanted.
+// onSynced completes the current sync and starts the next requested one.
 func (s *Sim) onSynced(h *host) {
 	d := &h.disk
-	if d.syncing == nil || s.now != d.until {
-		return // it ended before, with a fault
+	if d.syncing == nil || s.now != d.syncEnd {
+		return // stale event: the sync completed early when a slow-disk fault ended
 	}
 	p := d.syncing
 	d.syncing = nil
-	p.inSync = false
+	p.disk.syncRequested = false
 	again := false
-	if p.diskFails && !p.down && p.writing() {
-		s.diskStops(p)
+	if p.disk.writesFail && !p.down && p.hasSyncingRecords() {
+		s.scheduleDiskFailure(p)
 	}
-	if !p.down && !p.diskBroken {
+	if !p.down && !p.disk.writeFailed {
 		for _, l := range p.lanes {
-			s.settleLog(l)
-			again = again || l.log.forced > l.log.durable
+			s.markDurable(l)
+			again = again || l.log.syncRequested > l.log.durable
 		}
 	}
 	if again {
-		p.inSync = true
+		p.disk.syncRequested = true
 		d.waiting = append(d.waiting, p)
 	}
 	if len(d.waiting) > 0 {
@@ -259,61 +290,61 @@ func (s *Sim) onSynced(h *host) {
 	}
 }
 
-// settleLog makes the covered records durable, forgets what a durable summary
-// replaces, and lets outputs go that waited for it.
-func (s *Sim) settleLog(l *lane) {
+// markDurable marks the synced records as durable, prunes the records that a durable summary replaces, and releases the
+// outputs that waited for the sync.
+func (s *Sim) markDurable(l *lane) {
 	g := &l.log
-	if g.covered <= g.durable {
+	if g.syncing <= g.durable {
 		return
 	}
 	compact := false
 	for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-		if r := &g.records[i]; r.seq <= g.covered {
+		if r := &g.records[i]; r.seq <= g.syncing {
 			r.durable = true
 			compact = compact || r.kind == logCompact
-			if stray := l.proc.diskStray; stray > 0 && chance(s.draw(drawStray, l.proc.id, int32(l.idx), r.seq<<1), stray) {
-				s.misdirect(l, i)
+			if ppm := l.proc.disk.misdirectPPM; ppm > 0 &&
+				chance(s.draw(drawMisdirect, l.proc.id, int32(l.index), r.seq<<1), ppm) {
+				s.misdirectWrite(l, i)
 			}
 		}
 	}
-	g.durable = g.covered
-	l.proc.wiped = false // from now on its log says what it has done
+	g.durable = g.syncing
+	l.proc.disk.wiped = false // the next restart can recover from the log
 	if compact {
 		g.compact()
 	}
-	n := l.heldAt
-	for n < len(l.held) && l.held[n].req <= g.durable {
-		o := &l.held[n]
+	n := l.held.head
+	for n < len(l.held.outputs) && l.held.outputs[n].requiredRecord <= g.durable {
+		o := &l.held.outputs[n]
 		if s.causes != nil {
 			s.recordDurable(o)
 		}
 		switch {
 		case o.kind == outLocal:
-			l.pending--
-			s.arriveLocal(l, o, max(o.at+nanos(o.acc), s.now))
+			l.held.localCount--
+			s.deliverLocal(l, o, max(o.workDoneAt+ceilNanos(o.offsetPicos), s.now))
 		default:
-			s.leaveNet(l, o, s.now)
+			s.sendCopies(l, o, s.now)
 		}
 		n++
 	}
-	if n-l.heldAt > 0 && l.full(s) && (l.count > 0 || l.timers.len() > 0) {
-		s.wake(l, max(s.now, l.busy))
+	if n-l.held.head > 0 && l.blockedOnDisk(s) && (l.inbox.count > 0 || l.timers.len() > 0) {
+		s.scheduleWake(l, max(s.now, l.busyUntil))
 	}
-	if n == len(l.held) {
-		clear(l.held)
-		l.held, l.heldAt = l.held[:0], 0
+	if n == len(l.held.outputs) {
+		clear(l.held.outputs)
+		l.held.outputs, l.held.head = l.held.outputs[:0], 0
 	} else {
-		l.heldAt = n
-		if n > 64 && n > len(l.held)/2 {
-			k := copy(l.held, l.held[n:])
-			clear(l.held[k:])
-			l.held, l.heldAt = l.held[:k], 0
+		l.held.head = n
+		if n > 64 && n > len(l.held.outputs)/2 {
+			k := copy(l.held.outputs, l.held.outputs[n:])
+			clear(l.held.outputs[k:])
+			l.held.outputs, l.held.head = l.held.outputs[:k], 0
 		}
 	}
 }
 
-// compact drops the records that a durable summary of the same path and owner
-// replaces.
+// compact drops each record that precedes a durable summary of the same endpoint and path.
 func (g *laneLog) compact() {
 	type owner struct {
 		ep   int32
@@ -322,12 +353,12 @@ func (g *laneLog) compact() {
 	from := make(map[owner]uint64) // last durable summary
 	for i := range g.records {
 		if r := &g.records[i]; r.kind == logCompact && r.durable {
-			from[owner{r.env.ep, r.env.path}] = r.seq
+			from[owner{r.env.endpoint, r.env.path}] = r.seq
 		}
 	}
 	keep := g.records[:0]
 	for i := range g.records {
-		if r := &g.records[i]; r.seq >= from[owner{r.env.ep, r.env.path}] {
+		if r := &g.records[i]; r.seq >= from[owner{r.env.endpoint, r.env.path}] {
 			keep = append(keep, *r)
 		}
 	}
@@ -335,36 +366,35 @@ func (g *laneLog) compact() {
 	g.records = keep
 }
 
-// crash loses what comes after the record that survives as the last; wipe loses
-// everything.
-func (g *laneLog) crash(survives uint64, wipe bool) {
+// crash discards the records after lastSurviving, or all records if wipe is set.
+func (g *laneLog) crash(lastSurviving uint64, wipe bool) {
 	keep := g.records[:0]
 	for i := range g.records {
-		if r := g.records[i]; r.seq <= survives && !wipe {
+		if r := g.records[i]; r.seq <= lastSurviving && !wipe {
 			r.durable = true
 			keep = append(keep, r)
 		}
 	}
 	clear(g.records[len(keep):])
-	// Numbers go on, so that nothing of the old life is taken for the new one, and all
-	// of them are done with: what is lost is not being written any more.
+	// Sequence numbers continue, so that records of different incarnations cannot be confused. All marks advance to the
+	// last number, because lost records are no longer pending.
 	d := g.logged
-	*g = laneLog{records: keep, logged: d, needed: d, appended: d, forced: d, covered: d, durable: d}
+	*g = laneLog{records: keep, logged: d, required: d, appended: d, syncRequested: d, syncing: d, durable: d}
 	g.compact()
 }
 
-// records returns what a starting lane finds in its log for a node or client.
-func (s *Sim) records(l *lane, ep int32) []protocols.Record {
+// bootRecords returns the log records that a node or client reads when its lane starts.
+func (s *Sim) bootRecords(l *lane, ep int32) []protocols.Record {
 	var out []protocols.Record
 	for i := range l.log.records {
 		r := &l.log.records[i]
-		if r.env.ep != ep {
+		if r.env.endpoint != ep {
 			continue
 		}
-		m, _ := r.what.(protocols.WireMessage)
-		if raw, ok := r.what.(*rawRecord); ok {
+		m, _ := r.content.(protocols.WireMessage)
+		if raw, ok := r.content.(*rawRecord); ok {
 			var err error
-			if m, err = protocols.DecodeMessage(raw.mt, raw.body); err != nil {
+			if m, err = protocols.DecodeMessage(raw.msgType, raw.body); err != nil {
 				s.fail(fmt.Errorf("netsim: a record of node %d does not decode: %w", l.proc.node, err))
 				return nil
 			}
@@ -374,5 +404,44 @@ func (s *Sim) records(l *lane, ep int32) []protocols.Record {
 	return out
 }
 
-// full reports whether so much waits for the disk that the lane has to stop.
-func (l *lane) full(s *Sim) bool { return len(l.held)-l.heldAt >= s.cfg.Inbox }
+// blockedOnDisk reports whether the lane has reached its limit of outputs that wait for the disk.
+func (l *lane) blockedOnDisk(s *Sim) bool { return len(l.held.outputs)-l.held.head >= s.cfg.Inbox }
+
+// selectRecordsToSync includes all appended records of a process in the sync that is starting. The lazyTail failpoint
+// excludes trailing lazy records.
+func (s *Sim) selectRecordsToSync(p *proc) {
+	if len(p.lanes) == 1 {
+		s.selectLaneRecordsToSync(p.lanes[0])
+		return
+	}
+	forced, lazy := uint64(0), false
+	for _, l := range p.lanes {
+		g := &l.log
+		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
+			if r := &g.records[i]; r.seq <= g.syncRequested {
+				forced = max(forced, r.position)
+				break
+			}
+		}
+	}
+	for _, l := range p.lanes {
+		g := &l.log
+		g.syncing = g.appended
+		lazy = lazy || g.lastSeqUpTo(forced) < g.appended
+	}
+	if s.failpoints != nil && lazy && forced > 0 && s.hitFailpoint(p.lanes[0].endpoint, &lazyTail) {
+		for _, l := range p.lanes {
+			l.log.syncing = l.log.lastSeqUpTo(forced)
+		}
+	}
+}
+
+// selectLaneRecordsToSync is selectRecordsToSync for a process with one lane.
+func (s *Sim) selectLaneRecordsToSync(l *lane) {
+	g := &l.log
+	g.syncing = g.appended
+	if s.failpoints != nil && g.appended > g.syncRequested && g.syncRequested > g.durable &&
+		s.hitFailpoint(l.endpoint, &lazyTail) {
+		g.syncing = g.syncRequested
+	}
+}

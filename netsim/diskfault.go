@@ -8,62 +8,60 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A disk that fails reports it, and a process that cannot log stops: it could not keep any
-// promise that it made afterwards. It comes back when the fault is over, with
-// what was durable. A process that finds a record of its log damaged when it starts
-// does not guess what else is missing: it boots as Wiped.
+// Disk faults. A process whose log write fails stops, because it could not make any further vote durable. It restarts
+// from its durable records when the fault ends. A process that finds a corrupt record at startup cannot determine how
+// much else is missing, so it boots as Wiped.
 //
-// A misdirected write is reported as a success, and every record is intact wherever it
-// is, so checksums of the contents alone find nothing. A log that detects such writes has to
-// store three things more, and the modelled one does. The checksum of each record covers its
-// number and place: a record that was written over another one is found to belong
-// elsewhere. Numbers have no gaps: a record that lacks in the middle is noticed. And the head of the log names the last number that was synced: without
-// it a misdirected last record looks like the end of the log, and the process
-// would go on without a promise that it gave. What it costs to write the head is part
-// of the time of a sync.
+// A misdirected write is reported as successful and leaves the record's content intact, so a content checksum cannot
+// detect it. The modelled log has three further safeguards:
+//
+//   - Each checksum covers the record's number and position, which exposes a record written over another.
+//   - Record numbers are consecutive, which exposes a missing record in the middle.
+//   - The log header stores the last synced number. Otherwise a misdirected last record would look like the end of
+//     the log, and the process would continue without a vote that it has sent. The sync time includes this write.
 
-// recordState is what a reader finds where a record should be.
+// recordState is the condition of a log record on disk.
 type recordState uint8
 
 const (
-	intact      recordState = iota
-	rotten                  // bits that fail their checksum
-	missing                 // it landed elsewhere; here is what was here before
-	overwritten             // a record that belongs elsewhere
+	recordIntact      recordState = iota
+	recordCorrupt                 // fails its checksum
+	recordMissing                 // was written to the wrong position; its own position holds old data
+	recordOverwritten             // was replaced by a misdirected record
 )
 
 func (r recordState) String() string {
 	return [...]string{"intact", "damaged", "missing from its place", "overwritten by another one"}[r]
 }
 
-// misdirect lets the write of record i, which the disk has just reported as durable, land at another
-// place: that of another record, or one that nobody will read (such as the place of a later
-// record, which will be written over it).
-func (s *Sim) misdirect(l *lane, i int) {
+// misdirectWrite moves record i, which the disk has just reported as durable, to a wrong position. It either overwrites
+// another record, or lands where it is never read, such as the position of a future record.
+func (s *Sim) misdirectWrite(l *lane, i int) {
 	g := &l.log
-	g.records[i].state = missing
-	j := int(below(s.draw(drawStray, l.proc.id, int32(l.idx), g.records[i].seq<<1|1), uint64(len(g.records))))
-	if r := &g.records[j]; j != i && r.durable && r.state != missing {
-		r.state = overwritten
+	g.records[i].state = recordMissing
+	j := int(uniformBelow(s.draw(drawMisdirect, l.proc.id, int32(l.index), g.records[i].seq<<1|1),
+		uint64(len(g.records))))
+	if r := &g.records[j]; j != i && r.durable && r.state != recordMissing {
+		r.state = recordOverwritten
 	}
 }
 
-// damage makes durable records of a process unreadable.
-func (s *Sim) damage(p *proc, ppm int64) {
+// corruptRecords corrupts each durable record of a process with probability ppm.
+func (s *Sim) corruptRecords(p *proc, ppm int64) {
 	for _, l := range p.lanes {
 		for i := range l.log.records {
-			if r := &l.log.records[i]; r.durable && chance(s.draw(drawDamage, p.id, int32(l.idx), r.seq), ppm) {
-				r.state = rotten
+			if r := &l.log.records[i]; r.durable && chance(s.draw(drawDiskCorrupt, p.id, int32(l.index), r.seq), ppm) {
+				r.state = recordCorrupt
 			}
 		}
 	}
 }
 
-// damaged finds a record that cannot be read.
-func (p *proc) damaged() *logRecord {
+// firstUnreadableRecord returns the first record that is not intact, or nil.
+func (p *proc) firstUnreadableRecord() *logRecord {
 	for _, l := range p.lanes {
 		for i := range l.log.records {
-			if r := &l.log.records[i]; r.state != intact {
+			if r := &l.log.records[i]; r.state != recordIntact {
 				return r
 			}
 		}
@@ -73,13 +71,13 @@ func (p *proc) damaged() *logRecord {
 
 // typeName names the type of a record.
 func (s *Sim) typeName(r *logRecord) string {
-	if raw, ok := r.what.(*rawRecord); ok {
-		return raw.mt.Name
+	if raw, ok := r.content.(*rawRecord); ok {
+		return raw.msgType.Name
 	}
-	return s.types[s.typeOf(r.what.(protocols.WireMessage).Tag())].mt.Name
+	return s.types[s.typeIndex(r.content.(protocols.WireMessage).Tag())].msgType.Name
 }
 
-// logBytes is what a process has on its disk.
+// logBytes returns the total size of the records that a process has appended to its log.
 func (p *proc) logBytes() int64 {
 	sum := int64(0)
 	for _, l := range p.lanes {
@@ -92,20 +90,20 @@ func (p *proc) logBytes() int64 {
 	return sum
 }
 
-// writing reports whether a sync under way has something to make durable.
-func (p *proc) writing() bool {
+// hasSyncingRecords reports whether the current sync includes any record of the process.
+func (p *proc) hasSyncingRecords() bool {
 	for _, l := range p.lanes {
-		if l.log.covered > l.log.durable {
+		if l.log.syncing > l.log.durable {
 			return true
 		}
 	}
 	return false
 }
 
-// retuneDisk recomputes what the active faults make of the disk of a process.
-func (s *Sim) retuneDisk(p *proc) {
-	p.diskFails, p.diskRoom, p.diskStray = false, unlimited, 0
-	for _, x := range s.faults {
+// applyDiskFaults recomputes the disk state of a process from the active faults.
+func (s *Sim) applyDiskFaults(p *proc) {
+	p.disk.writesFail, p.disk.maxLogBytes, p.disk.misdirectPPM = false, unlimited, 0
+	for _, x := range s.faults.all {
 		if !x.active {
 			continue
 		}
@@ -113,11 +111,11 @@ func (s *Sim) retuneDisk(p *proc) {
 			switch {
 			case q != p:
 			case x.Kind == FaultDiskError:
-				p.diskFails = true
+				p.disk.writesFail = true
 			case x.Kind == FaultDiskFull:
-				p.diskRoom = min(p.diskRoom, x.room[i])
+				p.disk.maxLogBytes = min(p.disk.maxLogBytes, x.maxLogBytes[i])
 			case x.Kind == FaultDiskMisdirect:
-				p.diskStray = min(p.diskStray+x.PPM, 1_000_000)
+				p.disk.misdirectPPM = min(p.disk.misdirectPPM+x.PPM, 1_000_000)
 			}
 		}
 	}
@@ -125,49 +123,51 @@ func (s *Sim) retuneDisk(p *proc) {
 
 const unlimited = int64(1)<<62 - 1
 
-// diskStops stops a process that cannot write its log. Nothing that waits for the
-// log leaves any more. The stop is an event of its own, since a disk may fail in
-// the middle of a step.
-func (s *Sim) diskStops(p *proc) {
-	if p.diskBroken {
+// scheduleDiskFailure stops a process that cannot write its log. Outputs that wait for the log are never sent. The
+// crash is a separate event, because a disk can fail in the middle of a step.
+func (s *Sim) scheduleDiskFailure(p *proc) {
+	if p.disk.writeFailed {
 		return
 	}
-	p.diskBroken = true
-	s.q.push(event{at: s.now, key: 1<<33 + uint64(p.id), src: p.id, dst: int32(p.inc), kind: evDiskStop})
+	p.disk.writeFailed = true
+	s.queue.push(event{at: s.now, key: 1<<33 + uint64(p.id), src: p.id, dst: int32(p.incarnation), kind: evDiskFailure})
 }
 
-// onDiskStop ends the life in which the disk failed.
-func (s *Sim) onDiskStop(p *proc, inc uint32) {
-	if p.down || p.inc != inc {
+// onDiskFailure crashes the incarnation whose log write failed.
+func (s *Sim) onDiskFailure(p *proc, inc uint32) {
+	if p.down || p.incarnation != inc {
 		return
 	}
 	why := "its disk does not take a write"
-	if !p.diskFails {
+	if !p.disk.writesFail {
 		why = "its disk is full"
 	}
-	s.tellFault(p.node, fmt.Sprintf("node %d stops: %s", p.node, why))
+	s.traceFault(p.node, fmt.Sprintf("node %d stops: %s", p.node, why))
 	s.crash(p, false)
-	p.diskStopped = true
+	p.disk.causedCrash = true
 }
 
-// endDiskFault lets processes go on that stopped for a disk that works again.
+// endDiskFault restarts the processes that a disk fault stopped, if their disks work again.
 func (s *Sim) endDiskFault(x *faultState) {
 	for _, p := range x.procs {
-		s.retuneDisk(p)
-		if p.down && p.diskStopped && !p.diskFails && p.diskRoom == unlimited {
+		s.applyDiskFaults(p)
+		if p.down && p.disk.causedCrash && !p.disk.writesFail && p.disk.maxLogBytes == unlimited {
 			s.recoverProc(p, false, false)
 		}
 	}
 }
 
-// tellFault puts a fault into the trace.
-func (s *Sim) tellFault(node protocols.NodeID, note string) {
-	if s.tracing != nil {
-		s.tracing.add(RecordFault, 0, s.now, s.now, node, protocols.Nobody, 0, 0, 0)
+// traceFault puts a fault into the trace.
+func (s *Sim) traceFault(node protocols.NodeID, note string) {
+	if s.trace.ring != nil {
+		s.trace.ring.add(RecordFault, 0, s.now, s.now, node, protocols.Nobody, 0, 0, 0)
 	}
-	if s.sinkOn {
+	if s.trace.hasSink {
 		now := protocols.Time(s.now)
-		s.rec = Record{Kind: RecordFault, At: now, End: now, Ready: now, Process: -1, Node: node, Peer: protocols.Nobody, Note: note}
-		s.sink()
+		s.scratch.record = Record{
+			Kind: RecordFault, At: now, End: now, Ready: now, Process: -1, Node: node, Peer: protocols.Nobody,
+			Note: note,
+		}
+		s.writeToSink()
 	}
 }

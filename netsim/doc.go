@@ -9,8 +9,9 @@
 // use multiple cores. The Example simulates a complete protocol.
 //
 // A host is a machine at a place (a site of the topology), and it runs processes. A lane is one event loop of a
-// process, a step is one handler call on a lane, and a post is a message between lanes. Admission is the verification
-// of an incoming message's seal (its MAC or signature) and of its authenticated parts.
+// process, a step is one handler call on a lane, and a post is a message between lanes. A copy is a sent message on its
+// way to one recipient. Admission is the verification of an incoming message's seal (its MAC or signature) and of its
+// authenticated parts.
 //
 // The transports Stream and Datagram move whole messages; TCP moves packets. Scenario files, command line and
 // statistics are in the packages below experiments.
@@ -26,6 +27,16 @@
 //	path      first = dep - bytes/rate + packet/rate + delay + jitter
 //	ingress   rx    = max(max(first, NIC busy) + bytes/rate down, last + packet/rate down)
 //	CPU       start = max(rx, lane busy, core busy)
+//
+// These functions implement the stages:
+//
+//	step     step.go        step, finishStep
+//	sends    send.go        send, multicast
+//	disk     disk.go        scheduleAppend, beginSync, markDurable
+//	egress   network.go     sendCopies, transmit
+//	path     network.go     scheduleDeparture, propagate
+//	ingress  arrive.go      onArrive, deliverToLane
+//	CPU      admission.go   admit; then runLane (lane.go) starts the next step
 //
 // CPU work is counted in picoseconds and rounded up to nanoseconds twice per step: when its work is done, and when all
 // its messages have been handed over. A NIC carries the remaining fraction of a nanosecond over to its next message; a
@@ -94,8 +105,8 @@
 // packet by packet.
 //
 // The event queue is a radix heap with four-bit digits, which moves an event about a third as often as a heap with one
-// bucket per bit. Simultaneous events are ordered by a seeded hash of channel and time, never by insertion order;
-// events on the same channel stay in channel order. A fault precedes all other events with the same timestamp.
+// bucket per bit. Simultaneous events are ordered by a seeded hash of source and time, never by insertion order;
+// events of one source stay in their own order. A fault precedes all other events with the same timestamp.
 //
 // # Modes
 //
@@ -182,9 +193,8 @@
 // source's counter: an additional message does not change any other random draw. Jitter is keyed by the two hosts and
 // the time instead, unless the topology sets IndependentJitter, and backoff by the radio and its attempt.
 //
-// Whether a failpoint (Config.Points)
-// fires depends on its name, the node and how often that node has reached it. Env.Rand is an ordinary stream per lane,
-// path and incarnation.
+// Whether a failpoint (Config.Points) fires depends on its name, the node and how often that node has reached it.
+// Env.Rand is an ordinary stream per lane, path and incarnation.
 //
 // # Critical paths
 //

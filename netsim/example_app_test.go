@@ -25,13 +25,13 @@ func (s *sum) Apply(op []byte, _ protocols.Verify) []byte {
 func (s *sum) Query([]byte) []byte { return binary.BigEndian.AppendUint64(nil, s.total) }
 func (s *sum) Version() uint64     { return s.version }
 
-// The protocol of the example takes nothing back and transfers no state.
+// The example protocol needs neither rollback nor state transfer.
 
-var errNotHere = errors.New("the application of the example cannot do that")
+var errUnsupported = errors.New("the application of the example cannot do that")
 
 func (s *sum) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck { return dst }
-func (s *sum) Rollback(uint64) error                                          { return errNotHere }
+func (s *sum) Rollback(uint64) error                                          { return errUnsupported }
 func (s *sum) Release(uint64)                                                 {}
-func (s *sum) Snapshot(io.Writer) error                                       { return errNotHere }
-func (s *sum) Restore(io.Reader) error                                        { return errNotHere }
+func (s *sum) Snapshot(io.Writer) error                                       { return errUnsupported }
+func (s *sum) Restore(io.Reader) error                                        { return errUnsupported }
 func (s *sum) Root() protocols.Digest                                         { return protocols.Digest{} }

@@ -14,15 +14,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Authors begin with the protocol of the example: no schedule may break it, crashes, lost disks and links that fail for
-// good included.
-func TestTheExampleWithstandsWhatItPromises(t *testing.T) {
+// Authors start from the example protocol, so it must pass every schedule, including crashes, lost disks and permanent
+// link failures.
+func TestExampleProtocolToleratesCrashFaults(t *testing.T) {
 	own := &catalog.Own{Protocols: []protocols.Entry{protocol()}}
 	require.NoError(t, own.Check())
 	c := run.CatalogOf(own)
 	space, err := explore.NewSpace(c, "example")
 	require.NoError(t, err)
-	campaign := explore.Campaign{Space: space, NewRunner: func() explore.Runner { return explore.NewSimulator(c) }, First: 1, Seeds: 500}
+	campaign := explore.Campaign{
+		Space: space, NewRunner: func() explore.Runner { return explore.NewSimulator(c) }, First: 1, Seeds: 500,
+	}
 	sum, err := campaign.Run(context.Background())
 	require.NoError(t, err)
 	for i := range sum.Findings {

@@ -7,7 +7,7 @@ import (
 	"github.com/tinylib/msgp/msgp"
 )
 
-// What follows msgp writes for messages that have a type each (go doc ./protocols says how).
+// This codec is written by hand. With one Go type per message, msgp can generate it (see go doc ./protocols).
 
 func (m *Message) Tag() protocols.Tag { return m.Kind }
 
@@ -37,8 +37,8 @@ func (m *Message) UnmarshalMsg(b []byte) (_ []byte, err error) {
 		}
 	}
 	n, b, err := msgp.ReadArrayHeaderBytes(b)
-	if n > batch {
-		return b, msgp.ArrayError{Wanted: batch, Got: n}
+	if n > maxBatchEntries {
+		return b, msgp.ArrayError{Wanted: maxBatchEntries, Got: n}
 	}
 	m.Entries = make([]Entry, n)
 	for i := 0; i < len(m.Entries) && err == nil; i++ {

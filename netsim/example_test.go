@@ -14,99 +14,100 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A small protocol that survives crashes. Replica t mod n leads in term t: it gives requests a place in its log, the
-// others copy that, and what a majority has on its disks is decided and executed. Nobody may lie. The log is never cut;
-// package protocols/smr has checkpoints and transfers of state for protocols that run for long.
+// A small crash-tolerant protocol. Replica t mod n leads term t: it appends requests to its log, and the followers
+// replicate that log. An entry is decided and executed once a majority has stored it durably. Byzantine faults are not
+// tolerated. The log is never truncated; package protocols/smr provides checkpoints and state transfer for long-running
+// protocols.
 
-// Message is what replicas say to each other, and what they log. Index counts entries of a log, and Last is the term of
-// the last one of them.
+// Message is the format of all replica messages and log records. Index is the length of a log prefix, and Last is the
+// term of the last entry in that prefix.
 type Message struct {
 	Kind                       protocols.Tag
 	Term, Index, Last, Decided uint64
 	Entries                    []Entry
 }
 
-// Entry is a place in the log, with the term of the leader who filled it.
+// Entry is a log entry, with the term of the leader that appended it.
 type Entry struct {
 	Term    uint64
 	Request protocols.Request
 }
 
 const (
-	APPEND protocols.Tag = 0xF001 + iota // these Entries follow the first Index
-	STORED                               // the first Index entries are on my disk
-	WANT                                 // send me what follows the first Index
-	ELECT                                // let me lead in Term; I have Index entries
-	ACCEPT                               // lead in Term
+	APPEND protocols.Tag = 0xF001 + iota // the leader sends the Entries that follow the first Index entries
+	STORED                               // a follower has stored the first Index entries durably
+	WANT                                 // a follower requests the entries after the first Index
+	ELECT                                // a candidate with Index entries requests votes for Term
+	ACCEPT                               // a vote for the candidate of Term
 )
 
 const (
-	batch    = 64                     // most entries of a message
-	large    = 1 << 20                // bytes of operations after which no further entry is added
-	beat     = 100 * time.Millisecond // a leader says that often that it is there
-	patience = time.Second            // after that long without a leader somebody else may lead
+	maxBatchEntries   = 64      // maximum entries per message
+	maxBatchBytes     = 1 << 20 // a message with this many bytes of operations is full
+	heartbeatInterval = 100 * time.Millisecond
+	electionTimeout   = time.Second // minimum time without a leader before an election
 )
 
 // Replica is the state machine of a replica. The host calls its three handlers, one at a time.
 type Replica struct {
-	env    protocols.Env
-	config *protocols.Config
-	done   *smr.Executor // executes each request once, and remembers the answers
+	env      protocols.Env
+	config   *protocols.Config
+	executor *smr.Executor // executes each request once, and caches the replies
 
-	term, seen uint64 // the present term, and the highest that anybody spoke of
-	log        []Entry
-	decided    uint64
-	forgot     bool           // its disk was lost, and with it what it promised: it follows, and has no vote
-	heard      protocols.Time // from a leader, last
-	next       protocols.Time // when it wants to lead if there is none
+	term, maxTermSeen uint64 // the current term, and the highest term in any message received
+	log               []Entry
+	decided           uint64
+	wiped             bool           // the disk was lost, with all earlier votes: the replica follows but never votes
+	lastLeaderContact protocols.Time // time of the last APPEND
+	electionDeadline  protocols.Time // when the replica starts an election, unless a leader contacts it
 
-	leads bool
-	votes map[protocols.NodeID]bool
-	peers []peer // what the leader knows of each replica
+	isLeader bool
+	votes    map[protocols.NodeID]bool
+	peers    []peer // the leader's view of each replica
 }
 
 type peer struct {
-	stored, sent uint64 // entries on its disk, and on their way to it
-	heard        protocols.Time
+	stored, sent uint64 // numbers of entries that the peer has stored, and that were sent to it
+	lastContact  protocols.Time
 }
 
-// Start begins a life with what the log has kept of earlier ones.
+// Start restores the term and the entries from the log of earlier incarnations.
 func (r *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	r.env, r.forgot = env, boot.Kind == protocols.Wiped
-	r.done = smr.NewExecutor(env, r.config.NewApplication, 1, false, 0)
+	r.env, r.wiped = env, boot.Kind == protocols.Wiped
+	r.executor = smr.NewExecutor(env, r.config.NewApplication, 1, false, 0)
 	for _, record := range boot.Records {
-		r.copy(record.Message.(*Message))
+		r.merge(record.Message.(*Message))
 	}
-	r.rest()
+	r.resetElectionTimer()
 	if boot.Kind == protocols.Fresh && leader(r.config, 0) == env.Self() {
-		r.lead()
+		r.becomeLeader()
 	}
-	env.SetTimer(beat, 0, 0)
+	env.SetTimer(heartbeatInterval, 0, 0)
 }
 
-// leader is who may lead a term. Clients go by it, too.
+// leader returns the only replica that may lead a term. Clients use it too.
 func leader(c *protocols.Config, term uint64) protocols.NodeID {
 	return protocols.NodeID(term % uint64(c.N))
 }
 
-func (r *Replica) majority(n int) bool { return n > r.config.N/2 }
-func (r *Replica) length() uint64      { return uint64(len(r.log)) }
+func (r *Replica) isMajority(n int) bool { return n > r.config.N/2 }
+func (r *Replica) length() uint64        { return uint64(len(r.log)) }
 
-// at is the term of the last of the first so many entries.
-func (r *Replica) at(index uint64) uint64 {
+// termAt returns the term of the entry at index, counted from 1, or 0 for index 0.
+func (r *Replica) termAt(index uint64) uint64 {
 	if index == 0 {
 		return 0
 	}
 	return r.log[index-1].Term
 }
 
-// rest waits anew for a leader, for a time of its own: otherwise all would want to lead at once.
-func (r *Replica) rest() {
-	r.next = r.env.Now().Add(patience + time.Duration(r.env.Rand().Int64N(int64(patience))))
+// resetElectionTimer sets a random election deadline, so that replicas rarely start elections simultaneously.
+func (r *Replica) resetElectionTimer() {
+	r.electionDeadline = r.env.Now().Add(electionTimeout + time.Duration(r.env.Rand().Int64N(int64(electionTimeout))))
 }
 
-// copy takes over a term and entries. What differs from them was never decided.
-func (r *Replica) copy(m *Message) {
+// merge adopts the term and entries of m. It discards conflicting entries, which cannot have been decided.
+func (r *Replica) merge(m *Message) {
 	r.term = max(r.term, m.Term)
 	for i := range m.Entries {
 		if k := m.Index + uint64(i); k >= r.length() || r.log[k].Term != m.Entries[i].Term {
@@ -116,136 +117,139 @@ func (r *Replica) copy(m *Message) {
 	}
 }
 
-// keep is copy, and nothing leaves this replica before it is on its disk.
-func (r *Replica) keep(m *Message) {
-	if r.copy(m); !r.forgot { // one that forgot stays so as long as it logs nothing
+// persist merges m and logs it. The host holds back all later messages until the record is durable.
+func (r *Replica) persist(m *Message) {
+	if r.merge(m); !r.wiped { // a wiped replica logs nothing, so that it boots as wiped again
 		r.env.Log(m)
 	}
 }
 
-// Timeout is called at every beat.
+// Timeout sends the leader's heartbeats, or starts an election if the deadline has passed.
 func (r *Replica) Timeout(protocols.Timer) {
-	r.env.SetTimer(beat, 0, 0)
+	r.env.SetTimer(heartbeatInterval, 0, 0)
 	now := r.env.Now()
-	if r.leads {
-		near := 1
+	if r.isLeader {
+		reachable := 1
 		for _, id := range r.config.Replicas.Without(r.env.Self()) {
-			r.send(id)
-			if now.Sub(r.peers[id].heard) < patience {
-				near++
+			r.sendAppend(id)
+			if now.Sub(r.peers[id].lastContact) < electionTimeout {
+				reachable++
 			}
 		}
-		r.leads = r.majority(near) // or others wait for it in vain
-	} else if now >= r.next && !r.forgot {
-		r.elect()
+		r.isLeader = r.isMajority(reachable) // step down without a majority, so that followers can elect another leader
+	} else if now >= r.electionDeadline && !r.wiped {
+		r.startElection()
 	}
 }
 
-// elect asks for the next term that this replica may lead.
-func (r *Replica) elect() {
-	term := max(r.term, r.seen) + 1
+// startElection requests votes for the next term that this replica may lead.
+func (r *Replica) startElection() {
+	term := max(r.term, r.maxTermSeen) + 1
 	for leader(r.config, term) != r.env.Self() {
 		term++
 	}
-	r.leads, r.votes = false, map[protocols.NodeID]bool{r.env.Self(): true}
-	r.rest()
-	r.keep(&Message{Kind: ACCEPT, Term: term})
-	r.env.Multicast(r.config.Replicas, &Message{Kind: ELECT, Term: term, Index: r.length(), Last: r.at(r.length())})
+	r.isLeader, r.votes = false, map[protocols.NodeID]bool{r.env.Self(): true}
+	r.resetElectionTimer()
+	r.persist(&Message{Kind: ACCEPT, Term: term})
+	r.env.Multicast(r.config.Replicas, &Message{Kind: ELECT, Term: term, Index: r.length(), Last: r.termAt(r.length())})
 }
 
-// lead begins the term.
-func (r *Replica) lead() {
-	r.leads, r.peers = true, make([]peer, r.config.N)
+// becomeLeader starts leading the current term.
+func (r *Replica) becomeLeader() {
+	r.isLeader, r.peers = true, make([]peer, r.config.N)
 	for i := range r.peers {
-		r.peers[i] = peer{sent: r.length(), heard: r.env.Now()}
+		r.peers[i] = peer{sent: r.length(), lastContact: r.env.Now()}
 	}
 	r.env.Emit(protocols.Event{Kind: protocols.EventNewView, View: r.term, Peer: r.env.Self()})
 	for _, id := range r.config.Replicas.Without(r.env.Self()) {
-		r.send(id)
+		r.sendAppend(id)
 	}
 }
 
-// send sends a replica what it lacks, as far as one message holds it; nothing says that the leader is there.
-func (r *Replica) send(to protocols.NodeID) {
+// sendAppend sends a follower the next batch of unsent entries. An empty APPEND is a heartbeat.
+func (r *Replica) sendAppend(to protocols.NodeID) {
 	p := &r.peers[to]
-	m := &Message{Kind: APPEND, Term: r.term, Index: p.sent, Last: r.at(p.sent), Decided: r.decided}
-	for bytes := 0; p.sent < r.length() && len(m.Entries) < batch && bytes < large; p.sent++ {
+	m := &Message{Kind: APPEND, Term: r.term, Index: p.sent, Last: r.termAt(p.sent), Decided: r.decided}
+	for bytes := 0; p.sent < r.length() && len(m.Entries) < maxBatchEntries && bytes < maxBatchBytes; p.sent++ {
 		m.Entries = append(m.Entries, r.log[p.sent])
 		bytes += len(r.log[p.sent].Request.Op)
 	}
 	r.env.Send(to, m)
 }
 
-// Receive handles what clients and other replicas say.
+// Receive dispatches the messages of clients and other replicas.
 func (r *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	switch m := m.(type) {
 	case *protocols.Request:
-		if v.All() { // its client made it
-			r.request(e.From, m)
+		if v.All() { // the client's authenticator is valid
+			r.onRequest(e.From, m)
 		}
 	case *Message:
-		r.seen = max(r.seen, m.Term)
+		r.maxTermSeen = max(r.maxTermSeen, m.Term)
 		switch {
 		case m.Kind == APPEND:
-			r.follow(e.From, m)
+			r.onAppend(e.From, m)
 		case m.Kind == ELECT:
-			r.vote(e.From, m)
-		case r.leads && m.Term > r.term:
-			r.elect() // somebody has promised not to follow this term any more
+			r.onElect(e.From, m)
+		case r.isLeader && m.Term > r.term:
+			r.startElection() // the sender has moved to a higher term and rejects the current one
 		case m.Term != r.term:
-		case m.Kind == ACCEPT && len(r.votes) > 0 && !r.leads:
-			if r.votes[e.From] = true; r.majority(len(r.votes)) {
-				r.lead()
+		case m.Kind == ACCEPT && len(r.votes) > 0 && !r.isLeader:
+			if r.votes[e.From] = true; r.isMajority(len(r.votes)) {
+				r.becomeLeader()
 			}
-		case r.leads:
-			r.hear(&r.peers[e.From], e.From, m)
+		case r.isLeader:
+			r.onAppendResponse(&r.peers[e.From], e.From, m)
 		}
 	}
 }
 
-// request gives a request the next place, unless it has one. Clients ask the leader, and everybody if no answer comes.
-func (r *Replica) request(from protocols.NodeID, q *protocols.Request) {
-	if answer, cached, done := r.done.Lookup(q.Key()); done {
+// onRequest appends a request to the log, unless it is a duplicate. Clients send to the leader first, and to all
+// replicas after a timeout.
+func (r *Replica) onRequest(from protocols.NodeID, q *protocols.Request) {
+	if answer, cached, done := r.executor.Lookup(q.Key()); done {
 		if cached {
 			r.reply(q, answer)
 		}
 		return
 	}
-	if !r.leads && from == q.Client { // the leader may not have heard of it
+	if !r.isLeader && from == q.Client { // the leader may not have received the request
 		r.env.Send(leader(r.config, r.term), q)
 	}
-	if !r.leads || slices.ContainsFunc(r.log[r.decided:], func(e Entry) bool { return e.Term == r.term && e.Request.Key() == q.Key() }) {
+	if !r.isLeader || slices.ContainsFunc(r.log[r.decided:], func(e Entry) bool {
+		return e.Term == r.term && e.Request.Key() == q.Key()
+	}) {
 		return
 	}
-	r.keep(&Message{Kind: APPEND, Term: r.term, Index: r.length(), Entries: []Entry{{r.term, *q}}})
+	r.persist(&Message{Kind: APPEND, Term: r.term, Index: r.length(), Entries: []Entry{{r.term, *q}}})
 	for _, id := range r.config.Replicas.Without(r.env.Self()) {
-		if r.peers[id].sent == r.length()-1 { // the others are sent more when they answer
-			r.send(id)
+		if r.peers[id].sent == r.length()-1 { // lagging followers get more entries when they respond
+			r.sendAppend(id)
 		}
 	}
 	r.decide()
 }
 
-// follow copies the log of the leader.
-func (r *Replica) follow(from protocols.NodeID, m *Message) {
-	answer := &Message{Kind: WANT, Index: r.decided} // up to there all logs are equal
+// onAppend replicates the leader's entries.
+func (r *Replica) onAppend(from protocols.NodeID, m *Message) {
+	answer := &Message{Kind: WANT, Index: r.decided} // all logs agree on the decided prefix
 	if m.Term >= r.term {
-		if m.Term > r.term || r.heard == 0 { // it is new, or this replica is
-			r.leads = false
-			r.keep(&Message{Kind: ACCEPT, Term: m.Term})
-			joins := protocols.Event{Kind: protocols.EventNewView, View: m.Term, Peer: from}
-			if r.forgot {
-				joins.Kind, joins.Note = protocols.EventViewChange, protocols.NoteLearns
+		if m.Term > r.term || r.lastLeaderContact == 0 { // a new term, or the first APPEND since this replica started
+			r.isLeader = false
+			r.persist(&Message{Kind: ACCEPT, Term: m.Term})
+			event := protocols.Event{Kind: protocols.EventNewView, View: m.Term, Peer: from}
+			if r.wiped {
+				event.Kind, event.Note = protocols.EventViewChange, protocols.NoteLearns
 			}
-			r.env.Emit(joins)
+			r.env.Emit(event)
 		}
-		r.heard = r.env.Now()
-		r.rest()
-		if m.Index <= r.length() && r.at(m.Index) == m.Last {
+		r.lastLeaderContact = r.env.Now()
+		r.resetElectionTimer()
+		if m.Index <= r.length() && r.termAt(m.Index) == m.Last {
 			if answer.Index = m.Index + uint64(len(m.Entries)); len(m.Entries) > 0 {
-				r.keep(m)
+				r.persist(m)
 			}
-			if !r.forgot {
+			if !r.wiped {
 				answer.Kind = STORED
 			}
 			r.execute(min(m.Decided, answer.Index))
@@ -255,23 +259,23 @@ func (r *Replica) follow(from protocols.NodeID, m *Message) {
 	r.env.Send(from, answer)
 }
 
-// vote accepts a leader who has all that may be decided, if there is no other one.
-func (r *Replica) vote(from protocols.NodeID, m *Message) {
-	switch last := r.at(r.length()); {
+// onElect votes for a candidate whose log is at least as up to date as the local log, unless another leader is active.
+func (r *Replica) onElect(from protocols.NodeID, m *Message) {
+	switch last := r.termAt(r.length()); {
 	case m.Term <= r.term:
 		r.env.Send(from, &Message{Kind: WANT, Term: r.term, Index: r.decided})
-	case r.forgot, m.Last < last, m.Last == last && m.Index < r.length():
-	case leader(r.config, r.term) == from, !r.leads && r.env.Now().Sub(r.heard) >= patience:
-		r.leads = false
-		r.rest()
-		r.keep(&Message{Kind: ACCEPT, Term: m.Term})
+	case r.wiped, m.Last < last, m.Last == last && m.Index < r.length():
+	case leader(r.config, r.term) == from, !r.isLeader && r.env.Now().Sub(r.lastLeaderContact) >= electionTimeout:
+		r.isLeader = false
+		r.resetElectionTimer()
+		r.persist(&Message{Kind: ACCEPT, Term: m.Term})
 		r.env.Send(from, &Message{Kind: ACCEPT, Term: m.Term})
 	}
 }
 
-// hear learns how far a replica is.
-func (r *Replica) hear(p *peer, from protocols.NodeID, m *Message) {
-	p.heard = r.env.Now()
+// onAppendResponse handles STORED and WANT, which report a follower's progress.
+func (r *Replica) onAppendResponse(p *peer, from protocols.NodeID, m *Message) {
+	p.lastContact = r.env.Now()
 	if m.Kind == WANT {
 		p.sent = min(m.Index, r.length())
 	} else {
@@ -279,20 +283,21 @@ func (r *Replica) hear(p *peer, from protocols.NodeID, m *Message) {
 		r.decide()
 	}
 	if p.sent < r.length() {
-		r.send(from)
+		r.sendAppend(from)
 	}
 }
 
-// decide executes what a majority has stored. Entries of earlier terms are decided with the first of this one.
+// decide executes the entries that a majority has stored. Entries of earlier terms are decided only together with an
+// entry of the current term.
 func (r *Replica) decide() {
-	for index := r.length(); index > r.decided && r.at(index) == r.term; index-- {
+	for index := r.length(); index > r.decided && r.termAt(index) == r.term; index-- {
 		stored := 1
 		for id := range r.peers {
 			if protocols.NodeID(id) != r.env.Self() && r.peers[id].stored >= index {
 				stored++
 			}
 		}
-		if r.majority(stored) {
+		if r.isMajority(stored) {
 			r.execute(index)
 		}
 	}
@@ -301,21 +306,24 @@ func (r *Replica) decide() {
 func (r *Replica) execute(to uint64) {
 	for ; r.decided < to; r.decided++ {
 		q := &r.log[r.decided].Request
-		if result := r.done.Apply(q, nil); r.leads && !result.Duplicate {
+		if result := r.executor.Apply(q, nil); r.isLeader && !result.Duplicate {
 			r.reply(q, result.Reply)
 		}
 	}
 }
 
 func (r *Replica) reply(q *protocols.Request, result []byte) {
-	r.env.Send(q.Client, &protocols.Reply{View: r.term, Client: q.Client, Timestamp: q.Timestamp, Replica: r.env.Self(), Result: result})
+	r.env.Send(q.Client, &protocols.Reply{
+		View: r.term, Client: q.Client, Timestamp: q.Timestamp, Replica: r.env.Self(), Result: result,
+	})
 }
 
-// protocol is all that edgebft needs to know.
+// protocol returns the protocol's registry entry.
 func protocol() protocols.Entry {
 	return protocols.Entry{
-		Name: "example", Doc: "leaders take turns, and a majority stores what they say", Complete: true,
-		Replicas: func(f int) int { return 2*f + 1 }, FaultModel: protocols.Crash, Hosts: protocols.OnSimulator | protocols.OnTCP,
+		Name: "example", Doc: "leaders take turns, and a majority stores their log entries", Complete: true,
+		Replicas: func(f int) int { return 2*f + 1 }, FaultModel: protocols.Crash,
+		Hosts: protocols.OnSimulator | protocols.OnTCP,
 		Messages: func() *protocols.MessageTable {
 			types := []protocols.MessageType{protocols.RequestType(), protocols.ReplyType()}
 			for i, name := range []string{"APPEND", "STORED", "WANT", "ELECT", "ACCEPT"} {
@@ -333,31 +341,31 @@ func protocol() protocols.Entry {
 		NewReplica: func(c *protocols.Config) []protocols.Node { return []protocols.Node{&Replica{config: c}} },
 		NewClient: func(c *protocols.Config) protocols.Client {
 			return smr.NewClient(c, smr.ClientOptions{
-				Quorum: 1, Timeout: patience, MaxTimeout: 2 * patience,
+				Quorum: 1, Timeout: electionTimeout, MaxTimeout: 2 * electionTimeout,
 				Primary: func(view uint64) protocols.NodeID { return leader(c, view) },
 			})
 		},
 	}
 }
 
-// Adder asks for 1, 2, 3 one after the other.
+// Adder is a load that submits the numbers 1, 2 and 3 in sequence.
 type Adder struct {
-	env  protocols.LoadEnv
-	next uint64
-	from protocols.Time
+	env    protocols.LoadEnv
+	next   uint64
+	sentAt protocols.Time
 }
 
 func (a *Adder) Start(env protocols.LoadEnv, _ int) { a.env = env; a.issue() }
 func (a *Adder) Wake(protocols.Time)                {}
 func (a *Adder) issue() {
 	if a.next++; a.next <= 3 {
-		a.from = a.env.Now()
+		a.sentAt = a.env.Now()
 		a.env.Invoke(0, a.next, binary.BigEndian.AppendUint64(nil, a.next))
 	}
 }
 
 func (a *Adder) Completed(_ int, c protocols.Completion) {
-	fmt.Printf("sum %d after %v\n", binary.BigEndian.Uint64(c.Result), a.env.Now().Sub(a.from))
+	fmt.Printf("sum %d after %v\n", binary.BigEndian.Uint64(c.Result), a.env.Now().Sub(a.sentAt))
 	a.issue()
 }
 
@@ -369,7 +377,9 @@ func Example() {
 	}
 	sim, err := netsim.New(netsim.Config{
 		Seed: 1, Table: entry.Messages(),
-		Topology: &topology.Topology{Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(time.Millisecond)}}}},
+		Topology: &topology.Topology{
+			Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(time.Millisecond)}}},
+		},
 	})
 	if err != nil {
 		panic(err)
@@ -379,16 +389,22 @@ func Example() {
 	}
 	for id := range protocols.NodeID(3) {
 		host, _ := sim.AddHost(netsim.HostSpec{})
-		sim.AddNode(netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return entry.NewReplica(config(id)) }})
+		sim.AddNode(netsim.NodeSpec{
+			ID: id, Host: host, New: func() []protocols.Node { return entry.NewReplica(config(id)) },
+		})
 	}
 	host, _ := sim.AddHost(netsim.HostSpec{})
-	sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient, Count: 1, Load: &Adder{}, New: func(id protocols.NodeID) protocols.Client { return entry.NewClient(config(id)) }})
+	sim.AddClients(netsim.ClientsSpec{
+		Host: host, First: protocols.FirstClient, Count: 1, Load: &Adder{},
+		New: func(id protocols.NodeID) protocols.Client { return entry.NewClient(config(id)) },
+	})
 
 	if err := sim.Run(protocols.Time(50 * time.Millisecond)); err != nil {
 		panic(err)
 	}
 	stats := sim.Stats()
-	fmt.Println(stats.Type("APPEND").Sent, "APPEND,", stats.Type("REPLY").Sent, "REPLY,", stats.Node(1).Ops[protocols.OpMACVerify], "MACs checked by replica 1")
+	fmt.Println(stats.Type("APPEND").Sent, "APPEND,", stats.Type("REPLY").Sent, "REPLY,",
+		stats.Node(1).Ops[protocols.OpMACVerify], "MACs checked by replica 1")
 	// Output:
 	// sum 1 after 4ms
 	// sum 3 after 4ms

@@ -12,16 +12,17 @@ import (
 )
 
 var (
-	here  = protocols.Point{Name: "test/here"}
-	there = protocols.Point{Name: "test/there"}
+	firstPoint  = protocols.Point{Name: "test/here"}
+	secondPoint = protocols.Point{Name: "test/there"}
 )
 
-// passing passes some points every millisecond and notes which fired.
-func passing(points ...*protocols.Point) (*puppet, *[]string) {
+// newFailpointNode returns a node that reaches the given failpoints every millisecond, and the list of those that
+// fired.
+func newFailpointNode(points ...*protocols.Point) (*stubNode, *[]string) {
 	var fired []string
-	return &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) {
+	return &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			for _, at := range points {
 				if protocols.PointsOf(p.env.Sub("inner")).Hit(at) {
 					fired = append(fired, fmt.Sprint(int64(p.env.Now())/int64(ms), " ", at.Name))
@@ -32,79 +33,84 @@ func passing(points ...*protocols.Point) (*puppet, *[]string) {
 	}, &fired
 }
 
-// hits runs one node that passes points a thousand times.
-func hits(t *testing.T, id int, on []string, points ...*protocols.Point) ([]string, *stage) {
-	s := newStage(t, Config{Seed: 5, Points: on})
-	p, fired := passing(points...)
-	for other := range id { // so that the node has another endpoint
-		s.add(other, &puppet{})
+// runFailpoints runs one node that reaches the given failpoints 1,000 times. on lists the enabled failpoints.
+func runFailpoints(t *testing.T, id int, on []string, points ...*protocols.Point) ([]string, *testSim) {
+	s := newTestSim(t, Config{Seed: 5, Points: on})
+	p, fired := newFailpointNode(points...)
+	for other := range id { // gives the node a different endpoint
+		s.add(other, &stubNode{})
 	}
 	s.add(id, p)
 	s.run(1000*ms + 1)
 	return *fired, s
 }
 
-// A quarter of the passes of a point that is on fire, at every node in its own way,
-// whatever other points there are; nothing fires at one that is off.
-func TestPoints(t *testing.T) {
-	alone, s := hits(t, 0, []string{"test/here"}, &here)
+// An enabled failpoint fires a quarter of the time, independently of other nodes and other failpoints. A disabled
+// failpoint never fires.
+func TestFailpointsFireIndependently(t *testing.T) {
+	alone, s := runFailpoints(t, 0, []string{"test/here"}, &firstPoint)
 	require.InDelta(t, 250, len(alone), 40)
 	require.Equal(t, []PointStats{{Name: "test/here", Passes: 1000, Fired: uint64(len(alone))}}, s.PointStats())
 
-	both, s := hits(t, 0, []string{"test/there", "test/here"}, &there, &here)
+	both, s := runFailpoints(t, 0, []string{"test/there", "test/here"}, &secondPoint, &firstPoint)
 	var of []string
 	for _, x := range both {
-		if x[len(x)-len(here.Name):] == here.Name {
+		if x[len(x)-len(firstPoint.Name):] == firstPoint.Name {
 			of = append(of, x)
 		}
 	}
-	require.Equal(t, alone, of, "another point disturbs no draw")
+	require.Equal(t, alone, of, "a second failpoint must not change when the first fires")
 	require.NotEqual(t, s.PointStats()[0].Fired, s.PointStats()[1].Fired)
 
-	other, _ := hits(t, 1, []string{"test/here"}, &here)
+	other, _ := runFailpoints(t, 1, []string{"test/here"}, &firstPoint)
 	require.NotEqual(t, alone, other)
 
-	off, s := hits(t, 0, []string{"test/there"}, &here)
+	off, s := runFailpoints(t, 0, []string{"test/there"}, &firstPoint)
 	require.Empty(t, off)
 	require.Equal(t, []PointStats{{Name: "test/there"}}, s.PointStats())
-	off, s = hits(t, 0, nil, &here)
+	off, s = runFailpoints(t, 0, nil, &firstPoint)
 	require.Empty(t, off)
 	require.Empty(t, s.PointStats())
 
-	_, err := New(Config{Table: testTable(), Topology: flat(1, ms, 0), Points: []string{"test/here", "test/here"}})
+	_, err := New(Config{
+		Table: testTable(), Topology: flatTopology(1, ms, 0), Points: []string{"test/here", "test/here"},
+	})
 	require.ErrorContains(t, err, `point "test/here" is enabled twice`)
 }
 
-// The Env that an adversary decorates has no points.
-func TestLiarsHaveNoPoints(t *testing.T) {
+// An Env that an adversary decorates has no failpoints.
+func TestByzantineEnvHasNoFailpoints(t *testing.T) {
 	type decorated struct{ protocols.Env }
-	s := newStage(t, Config{Points: []string{"test/here"}})
-	s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) {
+	s := newTestSim(t, Config{Points: []string{"test/here"}})
+	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		require.NotNil(t, protocols.PointsOf(p.env))
 		require.Nil(t, protocols.PointsOf(decorated{p.env}))
 	}})
 	s.run(ms)
 }
 
-// Passing a point that is off allocates nothing.
-func TestPointsCostNothingWhenOff(t *testing.T) {
+// Reaching a disabled failpoint allocates nothing.
+func TestDisabledFailpointDoesNotAllocate(t *testing.T) {
 	var off *protocols.Points
 	require.Zero(t, testing.AllocsPerRun(100, func() {
-		if off.Hit(&here) {
+		if off.Hit(&firstPoint) {
 			t.Fail()
 		}
 	}))
 }
 
-// At the point of the disk a sync leaves out what nobody asked to be durable at the
-// end of the log, and nothing else; whoever logged it lives on without it.
-func TestLazyTail(t *testing.T) {
+// When the lazyTail failpoint fires, a sync skips the lazy records at the end of the log and no others. The node
+// restarts without them.
+func TestLazyTailSkipsOnlyTrailingLazyRecords(t *testing.T) {
 	lost := make(map[string]int)
 	for seed := range uint64(40) {
 		for name, on := range map[string][]string{"on": {lazyTail.Name}, "off": nil} {
 			var boots []protocols.Boot
-			s := newStage(t, Config{Seed: seed, Points: on, Profile: diskProfile(), Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(ms), For: ms, Nodes: ids(0)}}})
-			s.add(0, &puppet{start: func(p *puppet, b protocols.Boot) {
+			s := newTestSim(t, Config{
+				Seed: seed, Points: on, Profile: diskProfile(),
+				Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(ms), For: ms, Nodes: ids(0)}},
+			})
+			s.add(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 				boots = append(boots, b)
 				if b.Kind == protocols.Fresh {
 					p.env.LogLazily(record(1))

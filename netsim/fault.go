@@ -3,10 +3,7 @@
 package netsim
 
 import (
-	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +14,7 @@ import (
 // according to Config.Leader. If that replica is also listed by id, the position of Leader takes precedence.
 const Leader protocols.NodeID = -2
 
-// Fault is one entry of the fault plan: data, so that it can be recorded,
-// replayed and shrunk.
+// Fault is one entry of the fault plan. It is plain data, so that it can be recorded, replayed and shrunk.
 type Fault struct {
 	Kind FaultKind
 	// At is the start time or, with On, the delay after the event. For is the duration; 0 means permanent. Faults
@@ -53,12 +49,12 @@ type Fault struct {
 	Clock         ClockSpec
 }
 
-// Trigger names the Nth event of a kind, at one node or at any.
+// Trigger selects the Nth event of a kind, at one node or across all nodes.
 type Trigger struct {
 	Event protocols.EventKind
 	// Note, if not empty, must equal the event's note.
 	Note string
-	// Node is Nobody for any.
+	// Node is the node that must emit the event; protocols.Nobody matches any node.
 	Node protocols.NodeID
 	// Nth counts from 1.
 	Nth uint64
@@ -66,8 +62,8 @@ type Trigger struct {
 	Until protocols.Time
 }
 
-// stops reports whether a process may have to start again for it.
-func (f *Fault) stops() bool {
+// mayRestartProcess reports whether the fault can cause a process to restart.
+func (f *Fault) mayRestartProcess() bool {
 	return f.Kind == FaultCrash || f.Kind == FaultRecover || f.Kind == FaultDiskError || f.Kind == FaultDiskFull
 }
 
@@ -82,11 +78,11 @@ func (f *Fault) String() string {
 	case len(f.Groups) > 0:
 		s += fmt.Sprintf(" between %v", f.Groups)
 	case f.isLink() && f.OneWay:
-		s += fmt.Sprintf(" from %s to %s", names(f.Nodes), names(f.Peers))
+		s += fmt.Sprintf(" from %s to %s", formatNodes(f.Nodes), formatNodes(f.Peers))
 	case f.isLink():
-		s += fmt.Sprintf(" between %s and %s", names(f.Nodes), names(f.Peers))
+		s += fmt.Sprintf(" between %s and %s", formatNodes(f.Nodes), formatNodes(f.Peers))
 	default:
-		s += " of " + names(f.Nodes)
+		s += " of " + formatNodes(f.Nodes)
 	}
 	if len(f.Messages) > 0 {
 		s += " for " + strings.Join(f.Messages, ", ")
@@ -103,7 +99,7 @@ func (f *Fault) String() string {
 	return s
 }
 
-func names(ids []protocols.NodeID) string {
+func formatNodes(ids []protocols.NodeID) string {
 	if len(ids) == 0 {
 		return "all"
 	}
@@ -116,25 +112,7 @@ func names(ids []protocols.NodeID) string {
 	return fmt.Sprint(list)
 }
 
-type faultState struct {
-	Fault
-	seen   uint64 // events counted for the trigger
-	fired  bool
-	begin  int64
-	end    int64
-	group  []int32 // by process: set of the partition, 0 for none
-	from   []bool  // by process
-	to     []bool
-	procs  []*proc
-	began  bool
-	ended  bool
-	active bool
-	leads  bool    // names Leader and has not begun
-	room   []int64 // by procs: bytes that the log may have
-	lines  []nic   // by process: what a link of limited capacity carries
-}
-
-// check says what is wrong with an entry by itself.
+// check validates the fault, except for its node ids, which compileFault checks.
 func (f *Fault) check(t Transport) error {
 	if f.Kind == 0 || f.Kind >= lastFault {
 		return fmt.Errorf("fault kind %d; allowed are %v", f.Kind, FaultKinds())
@@ -221,195 +199,9 @@ func (f *Fault) check(t Transport) error {
 		}
 	case FaultSlowDisk:
 		if f.Permille < 0 || f.Permille > 1_000_000_000 || f.Permille == 0 && f.Delay == 0 && f.Jitter == 0 {
-			return bad("%d per mille, delay %v; it needs Permille of at most 1000000000, Delay or Jitter", f.Permille, f.Delay)
+			return bad("%d per mille, delay %v; it needs Permille of at most 1000000000, Delay or Jitter", f.Permille,
+				f.Delay)
 		}
 	}
 	return nil
-}
-
-// compile checks an entry against the nodes that exist.
-func (s *Sim) compile(f Fault) (*faultState, error) {
-	if err := f.check(s.cfg.Transport); err != nil {
-		return nil, err
-	}
-	if s.cfg.Priorities != nil && f.Kind.ordered() {
-		return nil, fmt.Errorf("%s: priorities decide when messages arrive; leave one of the two out", f.Kind)
-	}
-	x := &faultState{Fault: f}
-	mark := func(ids []protocols.NodeID, set []bool) error {
-		for _, id := range ids {
-			if id == Leader {
-				if s.cfg.Leader == nil {
-					return fmt.Errorf("%s: it names the leader; set Config.Leader, which returns the node that leads", f.Kind)
-				}
-				x.leads = true
-				continue
-			}
-			eps := s.lookup(id)
-			if len(eps) == 0 {
-				return fmt.Errorf("%s: node %d does not exist", f.Kind, id)
-			}
-			for _, ep := range eps {
-				set[s.eps[ep].proc.id] = true
-			}
-		}
-		return nil
-	}
-	n := len(s.procs)
-	x.from, x.to = make([]bool, n), make([]bool, n)
-	if err := errors.Join(mark(f.Nodes, x.from), mark(f.Peers, x.to)); err != nil {
-		return nil, err
-	}
-	if f.On != nil && f.On.Node != protocols.Nobody && len(s.lookup(f.On.Node)) == 0 {
-		return nil, fmt.Errorf("%s: its trigger watches node %d, which does not exist", f.Kind, f.On.Node)
-	}
-	for i, p := range s.procs {
-		if !f.isLink() && x.from[i] {
-			if f.Kind == FaultSlowCPU && cpuFree(p.host.prof) {
-				return nil, fmt.Errorf("%s: the host of node %d has no CPU costs that could grow; give it a profile", f.Kind, p.node)
-			}
-			if p.pool != nil && p.pool.load != nil && f.stops() {
-				if _, ok := p.pool.load.(protocols.Restarter); !ok {
-					return nil, fmt.Errorf("%s: the load of client %d does not implement protocols.Restarter, so its process cannot crash; pause it, or partition it off", f.Kind, p.node)
-				}
-			}
-			x.procs = append(x.procs, p)
-		}
-		if f.isLink() && len(f.Nodes) == 0 {
-			x.from[i] = true
-		}
-	}
-	if f.isLink() && len(f.Peers) == 0 {
-		for i := range x.to {
-			x.to[i] = len(f.Nodes) == 0 || !x.from[i]
-		}
-	}
-	if len(f.Groups) > 0 {
-		x.group = make([]int32, n)
-		for g, ids := range f.Groups {
-			set := make([]bool, n)
-			if err := mark(ids, set); err != nil {
-				return nil, err
-			}
-			for i, in := range set {
-				if in && x.group[i] != 0 {
-					return nil, fmt.Errorf("%s: node %d is in two groups", f.Kind, s.procs[i].node)
-				}
-				if in {
-					x.group[i] = int32(g + 1)
-				}
-			}
-		}
-	}
-	if f.Kind == FaultClock {
-		var c clock
-		if err := c.set(s, 0, f.Clock); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.Kind, err)
-		}
-	}
-	return x, nil
-}
-
-// resolveLeader puts the nodes that lead now into a fault that begins.
-func (s *Sim) resolveLeader(x *faultState) error {
-	lead := s.cfg.Leader()
-	name := func(ids []protocols.NodeID) []protocols.NodeID {
-		var out []protocols.NodeID
-		named := slices.Contains(ids, Leader)
-		for _, id := range ids {
-			if id != Leader && !slices.Contains(lead, id) {
-				out = append(out, id)
-			}
-		}
-		if named {
-			out = append(out, lead...)
-		}
-		return out
-	}
-	f := x.Fault
-	if slices.Contains(f.Nodes, Leader) || slices.Contains(f.Peers, Leader) {
-		f.Nodes, f.Peers = name(f.Nodes), name(f.Peers)
-	}
-	f.Groups = slices.Clone(f.Groups)
-	for i := range f.Groups {
-		f.Groups[i] = name(f.Groups[i])
-	}
-	if len(f.Nodes) == 0 && len(x.Nodes) > 0 || len(f.Peers) == 0 && len(x.Peers) > 0 { // only the links to itself
-		clear(x.from)
-		x.leads = false
-		return nil
-	}
-	y, err := s.compile(f)
-	if err != nil {
-		return err
-	}
-	x.Fault, x.from, x.to, x.group, x.procs, x.leads = f, y.from, y.to, y.group, y.procs, false
-	return nil
-}
-
-func (s *Sim) startFaults() error {
-	s.lookAhead()
-	for i, f := range s.cfg.Faults {
-		if err := s.plan(f); err != nil {
-			return fmt.Errorf("netsim: fault %d: %w", i, err)
-		}
-	}
-	return nil
-}
-
-// plan schedules an entry.
-func (s *Sim) plan(f Fault) error {
-	x, err := s.compile(f)
-	if err != nil {
-		return err
-	}
-	s.faults = append(s.faults, x)
-	if f.On != nil {
-		s.triggered = true
-		s.lookAhead()
-		return nil
-	}
-	s.schedule(len(s.faults)-1, max(int64(f.At), s.now))
-	return nil
-}
-
-// schedule queues the beginning and the end of a fault.
-func (s *Sim) schedule(i int, at int64) {
-	x := s.faults[i]
-	x.fired = true
-	x.begin = min(at, endOfTime)
-	at, x.end = x.begin, later(x.begin, int64(x.For))
-	// The smallest keys: at their time faults come before anything else, ends
-	// before beginnings.
-	s.q.push(event{at: at, key: 1<<32 + uint64(i), src: int32(i), kind: evFault, ref: uint32(i)})
-	if x.For > 0 {
-		s.q.push(event{at: x.end, key: uint64(i), src: int32(i), dst: 1, kind: evFault, ref: uint32(i)})
-	}
-	s.lookAhead()
-}
-
-// lookAhead finds out until when no fault changes anything. Faults that wait for an
-// event may strike at any time, those of a disk with its next write.
-func (s *Sim) lookAhead() {
-	s.clear, s.lossless = math.MaxInt64, true
-	for _, p := range s.procs {
-		s.lossless = s.lossless && !p.down
-	}
-	if s.triggered || s.cfg.Interactive {
-		s.clear = 0
-	}
-	for _, x := range s.faults {
-		if x.active && (x.Kind == FaultPartition || x.Kind == FaultCapacity) {
-			s.lossless = false
-		}
-		switch {
-		case !x.fired:
-		case !x.began:
-			s.clear = min(s.clear, x.begin)
-		case x.active && (x.Kind == FaultDiskError || x.Kind == FaultDiskFull):
-			s.clear = 0
-		case x.For > 0 && !x.ended:
-			s.clear = min(s.clear, x.end)
-		}
-	}
 }

@@ -14,59 +14,65 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// What is over is over: when a fault has ended, everything is as fast as before it, also what it
-// held up. Node 0 asks node 1 every millisecond, which computes, logs and answers.
-func TestFaultsEndWithTheirTime(t *testing.T) {
+// After a fault ends, latency returns to normal, and the messages that it delayed are released. Node 0 sends a request
+// every millisecond; node 1 computes, logs and replies.
+func TestExpiredFaultHasNoEffect(t *testing.T) {
 	const begin, end = 10 * ms, 510 * ms
 	busy := &profile.Profile{StepBase: int64(20*us) * 1000, Fsync: int64(20*us) * 1000}
 	for name, c := range map[string]struct {
 		fault     Fault
 		transport Transport
-		size      int           // of what 0 asks
-		slack     time.Duration // what it takes to work off what waits
+		size      int           // request size in bytes
+		slack     time.Duration // extra time allowed to drain the backlog
 	}{
-		"capacity":              {fault: Fault{Kind: FaultCapacity, Rate: 20_000}, size: 500},
-		"capacity of all":       {fault: Fault{Kind: FaultCapacity, Rate: 20_000, Nodes: ids(0), OneWay: true}, size: 500},
-		"delay":                 {fault: Fault{Kind: FaultDelay, Delay: 20 * time.Second}},
-		"jitter":                {fault: Fault{Kind: FaultDelay, Jitter: 20 * time.Second}},
-		"clog":                  {fault: Fault{Kind: FaultClog}},
-		"slow CPU":              {fault: Fault{Kind: FaultSlowCPU, Permille: 1_000_000, Nodes: ids(1)}},
-		"slow disk":             {fault: Fault{Kind: FaultSlowDisk, Delay: 20 * time.Second, Nodes: ids(1)}},
-		"much slower disk":      {fault: Fault{Kind: FaultSlowDisk, Permille: 1_000_000_000, Nodes: ids(1)}},
-		"pause":                 {fault: Fault{Kind: FaultPause, Nodes: ids(1)}},
-		"partition":             {fault: Fault{Kind: FaultPartition, Nodes: ids(1)}},
-		"loss that is delay":    {fault: Fault{Kind: FaultLoss, PPM: 300_000}, transport: TCP, size: 5000, slack: 2 * (tcp.MinRTO + 2*ms)},
-		"damage":                {fault: Fault{Kind: FaultCorrupt, PPM: 500_000}},
-		"a crash":               {fault: Fault{Kind: FaultCrash, Nodes: ids(1)}},
-		"reordered and delayed": {fault: Fault{Kind: FaultReorder, PPM: 500_000, Jitter: 20 * ms}, transport: Datagram, slack: 20 * ms},
+		"capacity": {fault: Fault{Kind: FaultCapacity, Rate: 20_000}, size: 500},
+		"capacity of one sender": {
+			fault: Fault{Kind: FaultCapacity, Rate: 20_000, Nodes: ids(0), OneWay: true}, size: 500,
+		},
+		"delay":            {fault: Fault{Kind: FaultDelay, Delay: 20 * time.Second}},
+		"jitter":           {fault: Fault{Kind: FaultDelay, Jitter: 20 * time.Second}},
+		"clog":             {fault: Fault{Kind: FaultClog}},
+		"slow CPU":         {fault: Fault{Kind: FaultSlowCPU, Permille: 1_000_000, Nodes: ids(1)}},
+		"slow disk":        {fault: Fault{Kind: FaultSlowDisk, Delay: 20 * time.Second, Nodes: ids(1)}},
+		"much slower disk": {fault: Fault{Kind: FaultSlowDisk, Permille: 1_000_000_000, Nodes: ids(1)}},
+		"pause":            {fault: Fault{Kind: FaultPause, Nodes: ids(1)}},
+		"partition":        {fault: Fault{Kind: FaultPartition, Nodes: ids(1)}},
+		"TCP loss": {
+			fault: Fault{Kind: FaultLoss, PPM: 300_000}, transport: TCP, size: 5000, slack: 2 * (tcp.MinRTO + 2*ms),
+		},
+		"corruption": {fault: Fault{Kind: FaultCorrupt, PPM: 500_000}},
+		"a crash":    {fault: Fault{Kind: FaultCrash, Nodes: ids(1)}},
+		"reordered and delayed": {
+			fault: Fault{Kind: FaultReorder, PPM: 500_000, Jitter: 20 * ms}, transport: Datagram, slack: 20 * ms,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.fault.At, c.fault.For = protocols.Time(begin), end-begin
-			s := newStage(t, Config{Transport: c.transport, Faults: []Fault{c.fault}})
+			s := newTestSim(t, Config{Transport: c.transport, Faults: []Fault{c.fault}})
 			n := uint64(0)
 			answered := make(map[uint64]protocols.Time)
-			s.add(0, &puppet{
-				start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-				timeout: func(p *puppet, _ protocols.Timer) {
+			s.add(0, &stubNode{
+				start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+				timeout: func(p *stubNode, _ protocols.Timer) {
 					n++
-					p.ask(1, n, c.size)
+					p.send(1, n, c.size)
 					p.env.SetTimer(ms, 0, 0)
 				},
-				receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+				receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 					if x, ok := m.(*msg); ok {
 						answered[x.Seq] = p.env.Now()
 					}
 				},
 			})
-			s.addOn(s.host(HostSpec{Profile: busy}), 1, &puppet{receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+			s.addOn(s.addHost(HostSpec{Profile: busy}), 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 				if x, ok := m.(*msg); ok {
 					p.env.Log(record(x.Seq))
-					p.ask(0, x.Seq, 0)
+					p.send(0, x.Seq, 0)
 				}
 			}})
 			s.run(end + time.Second)
 			usual := answered[5].Sub(protocols.Time(5 * ms))
-			// By then what had gathered is worked off: 500 messages of 20 µs.
+			// By this time the backlog, 500 messages of 20 µs each, has drained.
 			settled := end + 15*ms + c.slack
 			for seq := uint64(1); seq < uint64((end+time.Second-10*ms)/ms); seq++ {
 				sent := protocols.Time(seq) * protocols.Time(ms)
@@ -82,45 +88,45 @@ func TestFaultsEndWithTheirTime(t *testing.T) {
 	}
 }
 
-// Faults that overlap end each at its own time: a narrow link goes on being narrow when a
-// narrower one is over, and a clogged path holds up nobody else who sends through a narrow link.
+// Overlapping faults end independently. Messages that wait for a clog or a slower link do not delay other messages on a
+// shared rate-limited link.
 func TestOverlappingLinkFaults(t *testing.T) {
 	t.Run("two delays", func(t *testing.T) {
-		s := newStage(t, Config{Faults: []Fault{
+		s := newTestSim(t, Config{Faults: []Fault{
 			{Kind: FaultDelay, At: protocols.Time(ms), For: 20 * ms, Delay: time.Minute, Nodes: ids(0)},
 			{Kind: FaultDelay, At: protocols.Time(ms), For: time.Minute, Delay: 3 * ms, Nodes: ids(0)},
 		}})
 		s.add(0, ticker(10*ms, 1))
-		var h heard
-		s.add(1, &puppet{receive: h.receive})
+		var h arrivalsAndNotices
+		s.add(1, &stubNode{receive: h.receive})
 		s.run(100 * ms)
 		require.Len(t, h.at, 9)
-		require.Equal(t, protocols.Time(25*ms), h.at[0], "until 21 ms, 3 ms more and 1 ms on the way")
+		require.Equal(t, protocols.Time(25*ms), h.at[0], "held until 21 ms, plus 3 ms of fault and 1 ms of path delay")
 		require.Equal(t, protocols.Time(34*ms), h.at[2])
 	})
 	t.Run("a narrow link behind a wider one", func(t *testing.T) {
 		narrow := Fault{Kind: FaultCapacity, Rate: 10_000, Nodes: ids(0), Peers: ids(1), OneWay: true}
 		wide := Fault{Kind: FaultCapacity, Rate: 1_000_000, Nodes: ids(0), OneWay: true}
 		for _, faults := range [][]Fault{{wide, narrow}, {narrow, wide}} {
-			s := newStage(t, Config{Faults: faults})
+			s := newTestSim(t, Config{Faults: faults})
 			s.add(0, ticker(10*ms, 1, 2))
-			var h [2]heard
-			s.add(1, &puppet{receive: h[0].receive})
-			s.add(2, &puppet{receive: h[1].receive})
+			var h [2]arrivalsAndNotices
+			s.add(1, &stubNode{receive: h[0].receive})
+			s.add(2, &stubNode{receive: h[1].receive})
 			s.run(time.Second)
 			require.Greater(t, h[0].at[0], protocols.Time(100*ms))
-			require.Less(t, h[1].at[0], protocols.Time(15*ms), "what waits for the narrow one is in nobody else's way")
+			require.Less(t, h[1].at[0], protocols.Time(15*ms), "the narrow link must not delay other destinations")
 		}
 	})
 	t.Run("a clog behind a narrow link", func(t *testing.T) {
-		s := newStage(t, Config{Faults: []Fault{
+		s := newTestSim(t, Config{Faults: []Fault{
 			{Kind: FaultCapacity, Rate: 1_000_000, Nodes: ids(0), OneWay: true},
 			{Kind: FaultClog, For: 50 * ms, Nodes: ids(0), Peers: ids(1)},
 		}})
 		s.add(0, ticker(10*ms, 1, 2))
-		var h [2]heard
-		s.add(1, &puppet{receive: h[0].receive})
-		s.add(2, &puppet{receive: h[1].receive})
+		var h [2]arrivalsAndNotices
+		s.add(1, &stubNode{receive: h[0].receive})
+		s.add(2, &stubNode{receive: h[1].receive})
 		s.run(100 * ms)
 		require.NotEmpty(t, h[0].at)
 		require.NotEmpty(t, h[1].at)
@@ -129,28 +135,28 @@ func TestOverlappingLinkFaults(t *testing.T) {
 	})
 }
 
-// A host that is slow for a while ends at full speed what it began, and hands over what is left.
-func TestSlowCPUEndsInTheMiddle(t *testing.T) {
+// When a slow-CPU fault ends during a step, the remaining work and sends run at full speed.
+func TestSlowCPUEndsWithinAStep(t *testing.T) {
 	prof := &profile.Profile{StepTimer: int64(10*ms) * 1000, Send: profile.IO{Message: int64(ms) * 1000}}
 	for _, c := range []struct {
 		end  time.Duration
 		want []time.Duration // when the copies are handed over
 	}{
-		// From 1 ms on 100 ms of work, with 10 ms for each copy, if nothing ends.
+		// While the fault lasts, the step starts at 1 ms and takes 100 ms, plus 10 ms per copy.
 		{time.Hour, []time.Duration{111 * ms, 121 * ms}},
-		{51 * ms, []time.Duration{57 * ms, 58 * ms}},           // half of it, and 5 ms for the rest
-		{115 * ms, []time.Duration{111 * ms, 115*ms + 600*us}}, // 4 of 10 ms, and 600 µs for the rest
+		{51 * ms, []time.Duration{57 * ms, 58 * ms}},           // half of the work is slow; the rest takes 5 ms
+		{115 * ms, []time.Duration{111 * ms, 115*ms + 600*us}}, // the last copy: 4 ms slow, 600 µs fast
 	} {
-		s := newStage(t, Config{Faults: []Fault{{Kind: FaultSlowCPU, For: c.end, Permille: 10_000, Nodes: ids(0)}}})
-		s.addOn(s.host(HostSpec{Profile: prof}), 0, &puppet{
-			start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-			timeout: func(p *puppet, _ protocols.Timer) {
-				p.ask(1, 1, 0)
-				p.ask(1, 2, 0)
+		s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultSlowCPU, For: c.end, Permille: 10_000, Nodes: ids(0)}}})
+		s.addOn(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+			timeout: func(p *stubNode, _ protocols.Timer) {
+				p.send(1, 1, 0)
+				p.send(1, 2, 0)
 			},
 		})
 		var a arrivals
-		s.add(1, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
 		var got []time.Duration
 		for _, at := range a.at {
@@ -160,16 +166,16 @@ func TestSlowCPUEndsInTheMiddle(t *testing.T) {
 	}
 }
 
-// When a host is fast again while it sends to a group, no copy leaves later than if it had stayed slow.
+// If a slow-CPU fault ends during a broadcast, no copy leaves later than it would under a permanent fault.
 func TestSlowCPUEndsWithinABroadcast(t *testing.T) {
 	prof := &profile.Profile{Send: profile.IO{Message: int64(ms) * 1000}}
 	handed := func(end time.Duration) (at [3]protocols.Time) {
-		s := newStage(t, Config{Faults: []Fault{{Kind: FaultSlowCPU, For: end, Permille: 10_000, Nodes: ids(0)}}})
-		s.addOn(s.host(HostSpec{Profile: prof}), 0, &puppet{start: func(p *puppet, _ protocols.Boot) {
+		s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultSlowCPU, For: end, Permille: 10_000, Nodes: ids(0)}}})
+		s.addOn(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Multicast(protocols.Replicas(4), &msg{tag: tagPrepare})
 		}})
 		for i := range at {
-			s.add(i+1, &puppet{receive: func(p *puppet, _ *protocols.Envelope, _ protocols.Message) { at[i] = p.env.Now().Add(-ms) }})
+			s.add(i+1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) { at[i] = p.env.Now().Add(-ms) }})
 		}
 		s.run(time.Second)
 		slices.Sort(at[:])

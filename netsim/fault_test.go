@@ -19,41 +19,41 @@ const ms = time.Millisecond
 func ids(x ...protocols.NodeID) []protocols.NodeID { return x }
 
 // ticker sends a numbered message to each of the given nodes every period.
-func ticker(period time.Duration, to ...protocols.NodeID) *puppet {
+func ticker(period time.Duration, to ...protocols.NodeID) *stubNode {
 	n := uint64(0)
-	return &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(period, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) {
+	return &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(period, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			n++
 			for _, id := range to {
-				p.ask(id, n, 0)
+				p.send(id, n, 0)
 			}
 			p.env.SetTimer(period, 0, 0)
 		},
 	}
 }
 
-type heard struct {
+type arrivalsAndNotices struct {
 	arrivals
-	notices []protocols.Notice
-	noticed []protocols.Time
+	notices     []protocols.Notice
+	noticeTimes []protocols.Time
 }
 
-func (h *heard) receive(p *puppet, e *protocols.Envelope, m protocols.Message) {
+func (h *arrivalsAndNotices) receive(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 	if n, ok := m.(*protocols.Notice); ok {
 		h.notices = append(h.notices, *n)
-		h.noticed = append(h.noticed, p.env.Now())
+		h.noticeTimes = append(h.noticeTimes, p.env.Now())
 		return
 	}
 	h.arrivals.receive(p, e, m)
 }
 
-func TestPartition(t *testing.T) {
+func TestPartitionDropsAndNotifies(t *testing.T) {
 	part := Fault{Kind: FaultPartition, At: protocols.Time(10 * ms), For: 20 * ms}
 	for name, c := range map[string]struct {
-		change     func(*Fault)
-		there, bak int // messages lost 0->1 and 1->0
-		toThird    int
+		change            func(*Fault)
+		forward, backward int // messages lost 0->1 and 1->0
+		toThird           int
 	}{
 		"groups":  {func(f *Fault) { f.Groups = [][]protocols.NodeID{ids(0), ids(1, 2)} }, 20, 20, 20},
 		"bridge":  {func(f *Fault) { f.Groups = [][]protocols.NodeID{ids(0), ids(1)} }, 20, 20, 0},
@@ -64,25 +64,26 @@ func TestPartition(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := part
 			c.change(&f)
-			s := newStage(t, Config{Faults: []Fault{f}})
-			h := make([]heard, 3)
-			for i, p := range []*puppet{ticker(ms, 1, 2), ticker(ms, 0), {}} {
+			s := newTestSim(t, Config{Faults: []Fault{f}})
+			h := make([]arrivalsAndNotices, 3)
+			for i, p := range []*stubNode{ticker(ms, 1, 2), ticker(ms, 0), {}} {
 				p.receive = h[i].receive
 				s.add(i, p)
 			}
 			st := s.run(100*ms + ms + 1)
-			require.Len(t, h[1].seq, 100-c.there)
-			require.Len(t, h[0].seq, 100-c.bak)
+			require.Len(t, h[1].seq, 100-c.forward)
+			require.Len(t, h[0].seq, 100-c.backward)
 			require.Len(t, h[2].seq, 100-c.toThird)
-			require.EqualValues(t, c.there+c.bak+c.toThird, st.Nodes[0].Drops[DropPartition]+st.Nodes[1].Drops[DropPartition]+st.Nodes[2].Drops[DropPartition])
+			require.EqualValues(t, c.forward+c.backward+c.toThird,
+				st.Nodes[0].Drops[DropPartition]+st.Nodes[1].Drops[DropPartition]+st.Nodes[2].Drops[DropPartition])
 			require.IsIncreasing(t, h[1].seq)
-			// The sender hears of the first loss at once, the receiver of all when
-			// something comes through again; of the rest they hear a second later.
+			// The sender is notified of the first loss immediately, and the receiver of all losses when the next
+			// message arrives. The remaining losses are reported a second later.
 			require.Equal(t, protocols.Notice{Kind: protocols.Lost, Peer: 1, Count: 1}, h[0].notices[0])
-			require.Equal(t, protocols.Time(10*ms), h[0].noticed[0])
-			if c.bak == 0 {
+			require.Equal(t, protocols.Time(10*ms), h[0].noticeTimes[0])
+			if c.backward == 0 {
 				require.Equal(t, []protocols.Notice{{Kind: protocols.Lost, Peer: 0, Count: 20}}, h[1].notices)
-				require.Equal(t, protocols.Time(31*ms), h[1].noticed[0])
+				require.Equal(t, protocols.Time(31*ms), h[1].noticeTimes[0])
 			}
 			s.run(2 * time.Second)
 			for i := range 2 {
@@ -92,26 +93,26 @@ func TestPartition(t *testing.T) {
 						total += int(n.Count)
 					}
 				}
-				require.Equal(t, c.there+c.bak, total, "node %d", i)
+				require.Equal(t, c.forward+c.backward, total, "node %d", i)
 			}
 		})
 	}
 }
 
-// Notices about one peer come at most once a second and lose nothing.
+// Notices about one peer come at most once a second, and their counts include every loss.
 func TestNoticesAreRateLimited(t *testing.T) {
-	s := newStage(t, Config{Faults: []Fault{{Kind: FaultPartition, Nodes: ids(0)}}})
-	var h heard
+	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultPartition, Nodes: ids(0)}}})
+	var h arrivalsAndNotices
 	p := ticker(100*ms, 1)
 	p.receive = h.receive
 	s.add(0, p)
-	s.add(1, &puppet{})
+	s.add(1, &stubNode{})
 	s.run(3500 * ms)
 	total := uint64(0)
 	for i, n := range h.notices {
 		total += n.Count
 		if i > 0 {
-			require.Equal(t, time.Second, h.noticed[i].Sub(h.noticed[i-1]))
+			require.Equal(t, time.Second, h.noticeTimes[i].Sub(h.noticeTimes[i-1]))
 		}
 	}
 	require.Len(t, h.notices, 4)
@@ -119,10 +120,10 @@ func TestNoticesAreRateLimited(t *testing.T) {
 }
 
 func TestClogReleasesABurstInOrder(t *testing.T) {
-	s := newStage(t, Config{Faults: []Fault{{Kind: FaultClog, At: protocols.Time(10 * ms), For: 20 * ms, Nodes: ids(0), Peers: ids(1)}}})
-	var h heard
+	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultClog, At: protocols.Time(10 * ms), For: 20 * ms, Nodes: ids(0), Peers: ids(1)}}})
+	var h arrivalsAndNotices
 	s.add(0, ticker(ms, 1))
-	s.add(1, &puppet{receive: h.receive})
+	s.add(1, &stubNode{receive: h.receive})
 	s.run(100*ms + ms + 1)
 	require.Len(t, h.seq, 100)
 	require.IsIncreasing(t, h.seq)
@@ -133,8 +134,8 @@ func TestClogReleasesABurstInOrder(t *testing.T) {
 }
 
 func TestDelayFaultKeepsOrder(t *testing.T) {
-	s := newStage(t, Config{Faults: []Fault{{Kind: FaultDelay, At: protocols.Time(10 * ms), For: 20 * ms, Delay: 5 * ms, Jitter: 3 * ms, Nodes: ids(0), OneWay: true}}})
-	var there, back heard
+	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultDelay, At: protocols.Time(10 * ms), For: 20 * ms, Delay: 5 * ms, Jitter: 3 * ms, Nodes: ids(0), OneWay: true}}})
+	var there, back arrivalsAndNotices
 	a, b := ticker(ms, 1), ticker(ms, 0)
 	a.receive, b.receive = back.receive, there.receive
 	s.add(0, a)
@@ -145,38 +146,38 @@ func TestDelayFaultKeepsOrder(t *testing.T) {
 	slow := there.at[19].Sub(protocols.Time(20 * ms))
 	require.GreaterOrEqual(t, slow, 6*ms)
 	require.LessOrEqual(t, slow, 9*ms+us)
-	require.Equal(t, 10*ms+ms, time.Duration(back.at[9]), "the way back is not concerned")
+	require.Equal(t, 10*ms+ms, time.Duration(back.at[9]), "the reverse direction is not affected")
 }
 
-// A crash: what has not departed does not depart, what is on its way arrives,
-// what reaches a dead or newborn process does not.
-func TestCrashOnTheWire(t *testing.T) {
+// If the sender crashes, only fully transmitted messages arrive. If the receiver crashes, messages in flight to it are
+// lost, even if it has restarted by then.
+func TestCrashDropsUnsentAndInboundMessages(t *testing.T) {
 	// 1 MB at 1 Gb/s takes 8 ms; the crash comes after 4.
-	s := newStage(t, Config{Topology: flat(1, ms, 1e9), Faults: []Fault{
+	s := newTestSim(t, Config{Topology: flatTopology(1, ms, 1e9), Faults: []Fault{
 		{Kind: FaultCrash, At: protocols.Time(5 * ms), For: ms / 2, Nodes: ids(0)},
 		{Kind: FaultCrash, At: protocols.Time(20 * ms), For: ms / 2, Nodes: ids(1)},
 	}})
-	var h heard
+	var h arrivalsAndNotices
 	sent := 0
-	s.add(0, &puppet{
-		start: func(p *puppet, b protocols.Boot) {
+	s.add(0, &stubNode{
+		start: func(p *stubNode, b protocols.Boot) {
 			if b.Kind == protocols.Fresh {
 				p.env.SetTimer(ms, 1, 0)
 			}
 			p.env.SetTimer(19*ms-time.Duration(p.env.Now())+ms/2, 2, 0)
 		},
-		timeout: func(p *puppet, tm protocols.Timer) {
+		timeout: func(p *stubNode, tm protocols.Timer) {
 			if tm.Kind == 1 {
-				p.ask(1, 1, 100) // leaves
-				p.ask(1, 2, 1e6) // in the middle of the NIC
-				p.ask(1, 3, 100) // behind it
+				p.send(1, 1, 100) // fully transmitted before the crash
+				p.send(1, 2, 1e6) // partly transmitted
+				p.send(1, 3, 100) // still queued
 				return
 			}
 			sent++
-			p.ask(1, 4, 0) // on its way when node 1 crashes and comes back
+			p.send(1, 4, 0) // in flight while node 1 crashes and restarts
 		},
 	})
-	s.add(1, &puppet{receive: h.receive})
+	s.add(1, &stubNode{receive: h.receive})
 	st := s.run(time.Second)
 	require.Equal(t, []uint64{1}, h.seq)
 	require.Equal(t, 1, sent)
@@ -184,27 +185,27 @@ func TestCrashOnTheWire(t *testing.T) {
 	require.EqualValues(t, 1, st.Nodes[1].Drops[DropDown])
 }
 
-// lives notes what nodes emit and when they begin a new life.
-type lives struct{ seen []string }
+// restartRecorder records emitted events and restarts in order.
+type restartRecorder struct{ seen []string }
 
-func (l *lives) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (l *restartRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	l.seen = append(l.seen, fmt.Sprintf("%d in view %d", node, ev.View))
 }
 
-func (l *lives) Restarted(node protocols.NodeID) {
+func (l *restartRecorder) Restarted(node protocols.NodeID) {
 	l.seen = append(l.seen, fmt.Sprintf("%d again", node))
 }
-func (l *lives) Finish(protocols.Time) []protocols.Violation { return nil }
+func (l *restartRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-func TestObserversHearOfNewLives(t *testing.T) {
-	var l lives
-	s := newStage(t, Config{Topology: flat(1, ms, 1e9), Observers: []protocols.Observer{&l}, Faults: []Fault{
+func TestObserversAreNotifiedOfRestarts(t *testing.T) {
+	var l restartRecorder
+	s := newTestSim(t, Config{Topology: flatTopology(1, ms, 1e9), Observers: []protocols.Observer{&l}, Faults: []Fault{
 		{Kind: FaultCrash, At: protocols.Time(5 * ms), For: ms, Nodes: ids(1)},
 		{Kind: FaultCrash, At: protocols.Time(8 * ms), For: ms, Nodes: ids(1), Wipe: true},
 		{Kind: FaultPause, At: protocols.Time(12 * ms), For: ms, Nodes: ids(0)},
 	}})
 	for id := range 2 {
-		s.add(id, &puppet{start: func(p *puppet, b protocols.Boot) {
+		s.add(id, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 			p.env.Emit(protocols.Event{Kind: protocols.EventNewView, View: uint64(b.Incarnation)})
 		}})
 	}
@@ -213,26 +214,29 @@ func TestObserversHearOfNewLives(t *testing.T) {
 }
 
 func TestPauseAndResume(t *testing.T) {
-	s := newStage(t, Config{Profile: &profile.Profile{StepBase: int64(100*us) * 1000}, Faults: []Fault{{Kind: FaultPause, At: protocols.Time(5*ms + 50*us), For: 10 * ms, Nodes: ids(1)}}})
-	var h, back heard
+	s := newTestSim(t, Config{
+		Profile: &profile.Profile{StepBase: int64(100*us) * 1000},
+		Faults:  []Fault{{Kind: FaultPause, At: protocols.Time(5*ms + 50*us), For: 10 * ms, Nodes: ids(1)}},
+	})
+	var h, back arrivalsAndNotices
 	var timeouts []protocols.Time
-	s.add(0, &puppet{start: ticker(ms, 1).start, timeout: ticker(ms, 1).timeout, receive: back.receive})
-	s.add(1, &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(7*ms, 0, 0) },
-		receive: func(p *puppet, e *protocols.Envelope, m protocols.Message) {
+	s.add(0, &stubNode{start: ticker(ms, 1).start, timeout: ticker(ms, 1).timeout, receive: back.receive})
+	s.add(1, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(7*ms, 0, 0) },
+		receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 			h.receive(p, e, m)
-			p.ask(0, m.(*msg).Seq, 0)
+			p.send(0, m.(*msg).Seq, 0)
 		},
-		timeout: func(p *puppet, _ protocols.Timer) { timeouts = append(timeouts, p.env.Now()) },
+		timeout: func(p *stubNode, _ protocols.Timer) { timeouts = append(timeouts, p.env.Now()) },
 	})
 	s.run(30 * ms)
 	require.IsIncreasing(t, h.seq)
 	for _, at := range append(h.at, timeouts...) {
-		require.False(t, at > protocols.Time(5*ms+50*us) && at < protocols.Time(15*ms+50*us), "handled at %d during the pause", at)
+		require.False(t, at > protocols.Time(5*ms+50*us) && at < protocols.Time(15*ms+50*us),
+			"handled at %d during the pause", at)
 	}
 	require.Len(t, timeouts, 1)
-	// The step that was going on when the pause began ends, but its answer leaves
-	// afterwards.
+	// The step that was running when the pause began completes, but its reply leaves after the pause.
 	require.Equal(t, protocols.Time(5*ms), h.at[3])
 	require.GreaterOrEqual(t, back.at[3], protocols.Time(16*ms))
 	require.IsIncreasing(t, back.seq)
@@ -241,22 +245,22 @@ func TestPauseAndResume(t *testing.T) {
 func TestSlowCPUAndDisk(t *testing.T) {
 	p := diskProfile()
 	p.StepTimer = int64(100*us) * 1000
-	s := newStage(t, Config{Profile: p, Faults: []Fault{
+	s := newTestSim(t, Config{Profile: p, Faults: []Fault{
 		{Kind: FaultSlowCPU, At: protocols.Time(10 * ms), For: 10 * ms, Permille: 5000, Nodes: ids(0)},
 		{Kind: FaultSlowDisk, At: protocols.Time(30 * ms), For: 10 * ms, Permille: 2000, Delay: us, Nodes: ids(0)},
 	}})
 	var a arrivals
 	n := uint64(0)
-	s.add(0, &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(5*ms, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) {
+	s.add(0, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(5*ms, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			n++
 			p.env.Log(record(n))
-			p.ask(1, n, 0)
+			p.send(1, n, 0)
 			p.env.SetTimer(10*ms, 0, 0)
 		},
 	})
-	s.add(1, &puppet{receive: a.receive})
+	s.add(1, &stubNode{receive: a.receive})
 	s.run(50 * ms)
 	var took []time.Duration
 	for i, at := range a.at {
@@ -265,24 +269,24 @@ func TestSlowCPUAndDisk(t *testing.T) {
 	require.Equal(t, []time.Duration{201 * us, 601 * us, 201 * us, 303 * us}, took[:4])
 }
 
-// Without a cost model of its own a disk is as slow as faults make it.
+// If the profile has no disk costs, a sync takes only the delay that the fault adds.
 func TestSlowDiskWithoutCosts(t *testing.T) {
 	for _, c := range []struct {
 		fault    Fault
-		min, max time.Duration // what a sync takes
+		min, max time.Duration // range of the sync duration
 	}{
 		{Fault{Delay: 3 * ms}, 3 * ms, 3 * ms},
 		{Fault{Permille: 1000, Delay: 3 * ms}, 3 * ms, 3 * ms},
 		{Fault{Jitter: 3 * ms}, 1, 3 * ms},
 	} {
 		c.fault.Kind, c.fault.Nodes = FaultSlowDisk, ids(0)
-		s := newStage(t, Config{Faults: []Fault{c.fault}})
+		s := newTestSim(t, Config{Faults: []Fault{c.fault}})
 		var a arrivals
-		s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) {
+		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Log(record(1))
-			p.ask(1, 1, 0)
+			p.send(1, 1, 0)
 		}})
-		s.add(1, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
 		require.Len(t, a.at, 1)
 		took := a.at[0].Sub(protocols.Time(ms))
@@ -291,8 +295,8 @@ func TestSlowDiskWithoutCosts(t *testing.T) {
 	}
 }
 
-// Leader is whoever leads when the fault begins, at a time or after an event, and
-// belongs to the group where it stands.
+// Leader resolves to the replica that leads when the fault begins, whether the fault is timed or triggered. In a
+// partition, that replica joins the group that lists Leader.
 func TestLeaderIsResolvedWhenAFaultBegins(t *testing.T) {
 	third := &Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 3}
 	at := protocols.Time(10 * ms)
@@ -301,38 +305,54 @@ func TestLeaderIsResolvedWhenAFaultBegins(t *testing.T) {
 		cut   [3][3]bool // which links the fault cuts while 1 leads
 		down  [3]bool
 	}{
-		"crash":            {fault: Fault{Kind: FaultCrash, At: at, Nodes: ids(Leader)}, down: [3]bool{1: true}},
-		"crash with more":  {fault: Fault{Kind: FaultCrash, At: at, Nodes: ids(1, Leader, 2)}, down: [3]bool{1: true, 2: true}},
-		"crash after":      {fault: Fault{Kind: FaultCrash, At: 500, On: third, Nodes: ids(Leader)}, down: [3]bool{1: true}},
-		"groups":           {fault: Fault{Kind: FaultPartition, At: at, Groups: [][]protocols.NodeID{ids(Leader, 0), ids(1, 2)}}, cut: [3][3]bool{{2: true}, {2: true}, {true, true, false}}},
-		"groups after":     {fault: Fault{Kind: FaultPartition, On: third, Groups: [][]protocols.NodeID{ids(Leader), ids(0, 1, 2)}}, cut: [3][3]bool{{1: true}, {true, false, true}, {1: true}}},
-		"from the leader":  {fault: Fault{Kind: FaultPartition, At: at, OneWay: true, Nodes: ids(Leader), Peers: ids(1, 2)}, cut: [3][3]bool{1: {2: true}}},
-		"to the leader":    {fault: Fault{Kind: FaultPartition, At: at, OneWay: true, Nodes: ids(0), Peers: ids(Leader)}, cut: [3][3]bool{{1: true}}},
+		"crash": {fault: Fault{Kind: FaultCrash, At: at, Nodes: ids(Leader)}, down: [3]bool{1: true}},
+		"crash with more": {
+			fault: Fault{Kind: FaultCrash, At: at, Nodes: ids(1, Leader, 2)}, down: [3]bool{1: true, 2: true},
+		},
+		"crash after": {
+			fault: Fault{Kind: FaultCrash, At: 500, On: third, Nodes: ids(Leader)}, down: [3]bool{1: true},
+		},
+		"groups": {
+			fault: Fault{Kind: FaultPartition, At: at, Groups: [][]protocols.NodeID{ids(Leader, 0), ids(1, 2)}},
+			cut:   [3][3]bool{{2: true}, {2: true}, {true, true, false}},
+		},
+		"groups after": {
+			fault: Fault{Kind: FaultPartition, On: third, Groups: [][]protocols.NodeID{ids(Leader), ids(0, 1, 2)}},
+			cut:   [3][3]bool{{1: true}, {true, false, true}, {1: true}},
+		},
+		"from the leader": {
+			fault: Fault{Kind: FaultPartition, At: at, OneWay: true, Nodes: ids(Leader), Peers: ids(1, 2)},
+			cut:   [3][3]bool{1: {2: true}},
+		},
+		"to the leader": {
+			fault: Fault{Kind: FaultPartition, At: at, OneWay: true, Nodes: ids(0), Peers: ids(Leader)},
+			cut:   [3][3]bool{{1: true}},
+		},
 		"leader to itself": {fault: Fault{Kind: FaultPartition, At: at, OneWay: true, Nodes: ids(1), Peers: ids(Leader)}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var s *stage
-			s = newStage(t, Config{Faults: []Fault{c.fault}, Leader: func() []protocols.NodeID {
-				return ids(protocols.NodeID(min(s.Now()/protocols.Time(ms), 1))) // 0, and 1 from 1 ms on
+			var s *testSim
+			s = newTestSim(t, Config{Faults: []Fault{c.fault}, Leader: func() []protocols.NodeID {
+				return ids(protocols.NodeID(min(s.Now()/protocols.Time(ms), 1))) // node 0 leads until 1 ms, then node 1
 			}})
 			var last [3][3]uint64
 			for i := range 3 {
 				n := uint64(0)
-				s.add(i, &puppet{
-					start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-					receive: func(p *puppet, e *protocols.Envelope, m protocols.Message) {
+				s.add(i, &stubNode{
+					start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+					receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 						if x, ok := m.(*msg); ok {
 							last[e.From][i] = x.Seq
 						}
 					},
-					timeout: func(p *puppet, _ protocols.Timer) {
+					timeout: func(p *stubNode, _ protocols.Timer) {
 						n++
 						if i == 0 {
 							p.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Index: n})
 						}
 						for to := range 3 {
 							if to != i {
-								p.ask(protocols.NodeID(to), n, 0)
+								p.send(protocols.NodeID(to), n, 0)
 							}
 						}
 						p.env.SetTimer(ms, 0, 0)
@@ -352,7 +372,7 @@ func TestLeaderIsResolvedWhenAFaultBegins(t *testing.T) {
 	}
 }
 
-func TestClocks(t *testing.T) {
+func TestClockErrorShapes(t *testing.T) {
 	f := func(at int64, spec ClockSpec) int64 {
 		s := &Sim{cfg: Config{Epoch: 1000}}
 		var c clock
@@ -373,30 +393,33 @@ func TestClocks(t *testing.T) {
 	require.ErrorContains(t, c.set(&Sim{}, 0, ClockSpec{Shape: ClockStep}), "period")
 	require.ErrorContains(t, c.set(&Sim{}, 0, ClockSpec{Drift: 1e9}), "drift")
 
-	// In a run: the fault holds for its time and Now is not affected.
-	s := newStage(t, Config{Epoch: protocols.Time(time.Hour), Faults: []Fault{{Kind: FaultClock, At: protocols.Time(10 * ms), For: 10 * ms, Nodes: ids(0), Clock: ClockSpec{Offset: int64(time.Second), Drift: 1e6}}}})
+	// In a run, a clock fault applies only for its duration and does not affect Env.Now.
+	s := newTestSim(t, Config{
+		Epoch:  protocols.Time(time.Hour),
+		Faults: []Fault{{Kind: FaultClock, At: protocols.Time(10 * ms), For: 10 * ms, Nodes: ids(0), Clock: ClockSpec{Offset: int64(time.Second), Drift: 1e6}}},
+	})
 	var read []time.Duration
 	p := ticker(10 * ms)
 	tick := p.timeout
-	p.timeout = func(p *puppet, tm protocols.Timer) {
+	p.timeout = func(p *stubNode, tm protocols.Timer) {
 		read = append(read, p.env.Clock().Sub(p.env.Now().Add(time.Hour)))
 		tick(p, tm)
 	}
-	s.addOn(s.host(HostSpec{Clock: ClockSpec{Offset: 5}}), 0, &puppet{
-		start:   func(p *puppet, _ protocols.Boot) { p.env.SetTimer(5*ms, 0, 0) },
+	s.addOn(s.addHost(HostSpec{Clock: ClockSpec{Offset: 5}}), 0, &stubNode{
+		start:   func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(5*ms, 0, 0) },
 		timeout: p.timeout,
 	})
 	s.run(40 * ms)
 	require.Equal(t, []time.Duration{5, time.Second + 5*us, 5, 5}, read)
 }
 
-// A fault may wait for an event: here the crash of whoever executes third.
+// A fault can wait for an event: here, the node crashes after its third execution.
 func TestTriggeredFault(t *testing.T) {
-	s := newStage(t, Config{Faults: []Fault{{Kind: FaultCrash, On: &Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 3}, At: protocols.Time(500 * us), Nodes: ids(0)}}})
+	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultCrash, On: &Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 3}, At: protocols.Time(500 * us), Nodes: ids(0)}}})
 	n := 0
-	s.add(0, &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) {
+	s.add(0, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			n++
 			p.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Index: uint64(n)})
 			p.env.SetTimer(ms, 0, 0)
@@ -406,14 +429,16 @@ func TestTriggeredFault(t *testing.T) {
 	require.Equal(t, 3, n)
 }
 
-// A damaged message never reaches a handler; the node is told of the sender.
+// A corrupt message never reaches a handler. The receiver gets a notice that names the sender.
 func TestCorruptionFailsAdmission(t *testing.T) {
 	for _, wire := range []bool{false, true} {
 		for _, real := range []bool{false, true} {
-			s := newStage(t, Config{Wire: wire, RealCrypto: real, Faults: []Fault{{Kind: FaultCorrupt, PPM: 300_000}}})
-			var h heard
+			s := newTestSim(t, Config{
+				Wire: wire, RealCrypto: real, Faults: []Fault{{Kind: FaultCorrupt, PPM: 300_000}},
+			})
+			var h arrivalsAndNotices
 			s.add(0, ticker(ms, 1))
-			s.add(1, &puppet{receive: h.receive})
+			s.add(1, &stubNode{receive: h.receive})
 			st := s.run(1000 * ms)
 			bad := st.Nodes[1].Drops[DropBadSeal]
 			require.InDelta(t, 300, bad, 60)
@@ -424,17 +449,17 @@ func TestCorruptionFailsAdmission(t *testing.T) {
 }
 
 // An adversary's bad seals reach exactly the copies it chose.
-func TestTamper(t *testing.T) {
+func TestBadSealsReachOnlySelectedRecipients(t *testing.T) {
 	for _, real := range []bool{false, true} {
 		for _, wire := range []bool{false, true} {
 			for _, tag := range []protocols.Tag{tagPrepare, tagCommit} { // MAC, signature
-				s := newStage(t, Config{Wire: wire, RealCrypto: real, Profile: testProfile()})
-				h := make([]heard, 4)
-				s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) {
+				s := newTestSim(t, Config{Wire: wire, RealCrypto: real, Profile: testProfile()})
+				h := make([]arrivalsAndNotices, 4)
+				s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 					p.env.(protocols.Tamper).MulticastBad(protocols.Replicas(4), &msg{tag: tag, Seq: 5}, func(to protocols.NodeID) bool { return to == 2 })
 				}})
 				for i := 1; i < 4; i++ {
-					s.add(i, &puppet{receive: h[i].receive})
+					s.add(i, &stubNode{receive: h[i].receive})
 				}
 				st := s.run(time.Second)
 				for i := 1; i < 4; i++ {
@@ -456,8 +481,8 @@ func TestTamper(t *testing.T) {
 	}
 }
 
-func TestFaultsAreChecked(t *testing.T) {
-	lossy := flat(1, ms, 0)
+func TestInvalidFaultsAreRejected(t *testing.T) {
+	lossy := flatTopology(1, ms, 0)
 	lossy.Paths[0][0].LossPPM = 10
 	for _, c := range []struct {
 		want string
@@ -471,7 +496,10 @@ func TestFaultsAreChecked(t *testing.T) {
 		{"names no node", Config{Faults: []Fault{{Kind: FaultCrash}}}},
 		{"node 9 does not exist", Config{Faults: []Fault{{Kind: FaultCrash, Nodes: ids(9)}}}},
 		{"node 9 does not exist", Config{Faults: []Fault{{Kind: FaultPartition, Nodes: ids(0), Peers: ids(9)}}}},
-		{"is in two groups", Config{Faults: []Fault{{Kind: FaultPartition, Groups: [][]protocols.NodeID{ids(0), ids(0)}}}}},
+		{
+			"is in two groups",
+			Config{Faults: []Fault{{Kind: FaultPartition, Groups: [][]protocols.NodeID{ids(0), ids(0)}}}},
+		},
 		{"at least two", Config{Faults: []Fault{{Kind: FaultPartition, Groups: [][]protocols.NodeID{ids(0)}}}}},
 		{"needs For", Config{Faults: []Fault{{Kind: FaultClog}}}},
 		{"allowed are 1 to 1000000", Config{Faults: []Fault{{Kind: FaultCorrupt, PPM: 2e6}}}},
@@ -481,21 +509,24 @@ func TestFaultsAreChecked(t *testing.T) {
 		{"cannot be combined with faults", Config{Mode: Fast, Faults: []Fault{{Kind: FaultCrash, Nodes: ids(0)}}}},
 		{"cannot be forced on", Config{Streams: StreamsOn, Interactive: true}},
 		{"streams of broadcasts need", Config{Streams: StreamsOn, Transport: TCP}},
-		{"has no CPU costs that could grow", Config{Faults: []Fault{{Kind: FaultSlowCPU, Permille: 2000, Nodes: ids(0)}}}},
+		{
+			"has no CPU costs that could grow",
+			Config{Faults: []Fault{{Kind: FaultSlowCPU, Permille: 2000, Nodes: ids(0)}}},
+		},
 		{"set Config.Leader", Config{Faults: []Fault{{Kind: FaultCrash, Nodes: ids(Leader)}}}},
 		{"wipe takes effect when", Config{Faults: []Fault{{Kind: FaultCrash, Wipe: true, Nodes: ids(0)}}}},
 	} {
 		err := func() error {
 			c.cfg.Table = testTable()
 			if c.cfg.Topology == nil {
-				c.cfg.Topology = flat(1, ms, 0)
+				c.cfg.Topology = flatTopology(1, ms, 0)
 			}
 			s, err := New(c.cfg)
 			if err != nil {
 				return err
 			}
-			st := &stage{s, t}
-			st.add(0, &puppet{})
+			st := &testSim{s, t}
+			st.add(0, &stubNode{})
 			return s.Run(10)
 		}()
 		require.ErrorContains(t, err, c.want)
@@ -506,21 +537,24 @@ func TestFaultsAreChecked(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, FaultSlowCPU, k)
 
-	_, err = New(Config{Table: testTable(), Topology: topo(flat(1, ms, 0), func(t *topology.Topology) { t.Paths[0][0].Floor = 0 })})
+	_, err = New(Config{
+		Table:    testTable(),
+		Topology: editTopology(flatTopology(1, ms, 0), func(t *topology.Topology) { t.Paths[0][0].Floor = 0 }),
+	})
 	require.ErrorContains(t, err, "minimum delay")
-	s := newStage(t, Config{})
-	s.add(0, &puppet{})
+	s := newTestSim(t, Config{})
+	s.add(0, &stubNode{})
 	s.run(10)
 	require.ErrorContains(t, s.Crash(0), "Interactive")
 	require.ErrorContains(t, s.Run(5), "already")
 }
 
-// Tests drive faults by hand.
-func TestInteractive(t *testing.T) {
-	s := newStage(t, Config{Interactive: true})
-	var h heard
+// With Config.Interactive, the caller can inject faults between calls to Run.
+func TestFaultsCanBeInjectedDuringARun(t *testing.T) {
+	s := newTestSim(t, Config{Interactive: true})
+	var h arrivalsAndNotices
 	s.add(0, ticker(ms, 1))
-	s.add(1, &puppet{receive: h.receive})
+	s.add(1, &stubNode{receive: h.receive})
 	s.run(10*ms + 1)
 	require.NoError(t, s.Partition(5*ms, ids(0), ids(1)))
 	s.run(20*ms + 1)
@@ -529,17 +563,17 @@ func TestInteractive(t *testing.T) {
 	require.NoError(t, s.Recover(true, 1))
 	s.run(40*ms + 1)
 	require.Error(t, s.Crash(7))
-	// Lost: 11 to 15 to the partition; 20 was on its way when node 1 crashed, 21 to
-	// 30 met nobody.
+	// The partition drops 11 to 15. Message 20 is in flight when node 1 crashes, and 21 to 30 are sent while it is
+	// down.
 	require.Equal(t, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 16, 17, 18, 19, 31, 32, 33, 34, 35, 36, 37, 38, 39}, h.seq)
 }
 
 // Splitting a run changes nothing.
-func TestRunInPieces(t *testing.T) {
+func TestSplittingARunKeepsTheTrace(t *testing.T) {
 	for _, mode := range []Mode{Exact, Fast} {
-		cfg := Config{Seed: 4, Mode: mode, Profile: testProfile(), Topology: jittered(2, 100*us, 50*us, 1e9)}
-		_, whole := runShape(t, cfg, 4, 8, 20*ms, nil)
-		s, err := newShapeSim(cfg, 4, 8, nil)
+		cfg := Config{Seed: 4, Mode: mode, Profile: testProfile(), Topology: jitteredTopology(2, 100*us, 50*us, 1e9)}
+		_, whole := runPBFTPattern(t, cfg, 4, 8, 20*ms, nil)
+		s, err := newPBFTSim(cfg, 4, 8, nil)
 		require.NoError(t, err)
 		for i := range 200 {
 			require.NoError(t, s.Run(protocols.Time(time.Duration(i+1)*100*us)))
@@ -548,17 +582,16 @@ func TestRunInPieces(t *testing.T) {
 	}
 }
 
-// A paused process verifies nothing: what arrives meanwhile is admitted after the
-// pause, in order.
-func TestAPausedProcessVerifiesNothing(t *testing.T) {
+// Messages that arrive during a pause are admitted after the pause, in order.
+func TestPauseDefersAdmission(t *testing.T) {
 	prof := &profile.Profile{}
 	prof.Ops[protocols.OpMACVerify].A = int64(10*us) * 1000
-	s := newStage(t, Config{Faults: []Fault{{Kind: FaultPause, At: protocols.Time(5*ms + ms/2), For: 10 * ms, Nodes: ids(1)}}})
+	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultPause, At: protocols.Time(5*ms + ms/2), For: 10 * ms, Nodes: ids(1)}}})
 	s.add(0, ticker(ms, 1))
-	var h heard
-	s.addOn(s.host(HostSpec{Cores: 4, Profile: prof}), 1, &puppet{receive: h.receive})
+	var h arrivalsAndNotices
+	s.addOn(s.addHost(HostSpec{Cores: 4, Profile: prof}), 1, &stubNode{receive: h.receive})
 	st := s.run(15 * ms)
-	require.EqualValues(t, 4*10*us, st.Nodes[1].AdmissionCPU, "what arrived from 2 to 5 ms")
+	require.EqualValues(t, 4*10*us, st.Nodes[1].AdmissionCPU, "only the messages that arrived from 2 to 5 ms")
 	st = s.run(30 * ms)
 	require.Len(t, h.seq, 28)
 	require.IsIncreasing(t, h.seq)
@@ -567,123 +600,134 @@ func TestAPausedProcessVerifiesNothing(t *testing.T) {
 	require.LessOrEqual(t, h.at[13], protocols.Time(15*ms+ms/2+40*us), "four cores caught up")
 }
 
-// Nor does it answer Env.Check before the pause is over.
-func TestAPausedProcessChecksNothing(t *testing.T) {
+// A paused process gets the result of Env.Check only after the pause.
+func TestPauseDefersSignatureChecks(t *testing.T) {
 	prof := &profile.Profile{StepBase: int64(ms) * 1000}
 	prof.StepTimer = int64(ms) * 1000
-	s := newStage(t, Config{Profile: prof, Faults: []Fault{
+	s := newTestSim(t, Config{Profile: prof, Faults: []Fault{
 		{Kind: FaultPause, At: protocols.Time(ms + ms/2), For: 10 * ms, Nodes: ids(0, 1)},
 		{Kind: FaultCrash, At: protocols.Time(5 * ms), For: ms, Nodes: ids(1)},
 	}})
 	var at []protocols.Time
 	for i := range 2 {
-		s.addOn(s.host(HostSpec{Cores: 2}), i, &puppet{
-			start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-			timeout: func(p *puppet, _ protocols.Timer) { // until 2 ms
+		s.addOn(s.addHost(HostSpec{Cores: 2}), i, &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+			timeout: func(p *stubNode, _ protocols.Timer) { // the step lasts until 2 ms
 				p.env.Check(1, []protocols.SigCheck{{}})
 			},
-			receive: func(p *puppet, _ *protocols.Envelope, _ protocols.Message) { at = append(at, p.env.Now()) },
+			receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) { at = append(at, p.env.Now()) },
 		})
 	}
 	st := s.run(10 * ms)
 	require.Zero(t, st.Nodes[0].Ops[protocols.OpAppVerify])
 	s.run(20 * ms)
-	require.Equal(t, []protocols.Time{protocols.Time(8 * ms), protocols.Time(11*ms + ms/2)}, at, "the one that crashed asks again")
-	require.Zero(t, s.checks.live)
+	require.Equal(t, []protocols.Time{protocols.Time(8 * ms), protocols.Time(11*ms + ms/2)}, at,
+		"the crashed node repeats its check")
+	require.Zero(t, s.slabs.checks.live)
 }
 
-// A crash during the pause loses what slept, and the next life hears of the rest.
+// A crash during a pause loses the held messages. The next incarnation receives the later ones.
 func TestCrashOfAPausedProcess(t *testing.T) {
 	prof := &profile.Profile{}
 	prof.Ops[protocols.OpMACVerify].A = int64(10*us) * 1000
-	s := newStage(t, Config{Faults: []Fault{
+	s := newTestSim(t, Config{Faults: []Fault{
 		{Kind: FaultPause, At: protocols.Time(5*ms + ms/2), For: 10 * ms, Nodes: ids(1)},
 		{Kind: FaultCrash, At: protocols.Time(8*ms + ms/2), For: ms, Nodes: ids(1)},
 	}})
 	s.add(0, ticker(ms, 1))
-	var h heard
-	s.addOn(s.host(HostSpec{Cores: 4, Profile: prof}), 1, &puppet{receive: h.receive})
+	var h arrivalsAndNotices
+	s.addOn(s.addHost(HostSpec{Cores: 4, Profile: prof}), 1, &stubNode{receive: h.receive})
 	st := s.run(20 * ms)
 	require.Equal(t, []uint64{1, 2, 3, 4}, h.seq[:4])
 	require.EqualValues(t, 10, h.seq[4])
-	require.EqualValues(t, 5, st.Nodes[1].Drops[DropDown], "three slept, two met nobody")
-	require.Equal(t, 1, s.payloads.live, "the one on its way")
+	require.EqualValues(t, 5, st.Nodes[1].Drops[DropDown], "three held by the pause, two lost in the outage")
+	require.Equal(t, 1, s.slabs.payloads.live, "one message is still in flight")
 }
 
-// A connection does not outlive its processes: what a fault held up for long holds
-// up nobody after a restart, whichever end it was.
-func TestARestartHasNewConnections(t *testing.T) {
+// After either end restarts, new messages do not wait for messages that a fault delayed on the old connection.
+func TestRestartResetsConnections(t *testing.T) {
 	for _, transport := range []Transport{Stream, TCP} {
 		for _, down := range []protocols.NodeID{0, 1} {
-			s := newStage(t, Config{Transport: transport, Faults: []Fault{
-				{Kind: FaultDelay, At: protocols.Time(time.Second), For: time.Second, Delay: 30 * time.Second, Nodes: ids(0), OneWay: true},
+			s := newTestSim(t, Config{Transport: transport, Faults: []Fault{
+				{
+					Kind: FaultDelay, At: protocols.Time(time.Second), For: time.Second, Delay: 30 * time.Second,
+					Nodes: ids(0), OneWay: true,
+				},
 				{Kind: FaultCrash, At: protocols.Time(3 * time.Second), For: time.Second, Nodes: ids(down)},
 			}})
-			var h heard
+			var h arrivalsAndNotices
 			s.add(0, ticker(500*ms, 1))
-			s.add(1, &puppet{receive: h.receive})
+			s.add(1, &stubNode{receive: h.receive})
 			s.run(10 * time.Second)
 			first := 0
 			for first < len(h.at) && h.at[first] < protocols.Time(4*time.Second) {
 				first++
 			}
-			require.Greater(t, len(h.at), first, "deaf after the restart of %d", down)
+			require.Greater(t, len(h.at), first, "no message arrived after the restart of %d", down)
 			require.LessOrEqual(t, h.at[first], protocols.Time(4501*ms))
 		}
 	}
-	// Slow start begins anew, too: the second 100 kB take two round trips again.
-	s := newStage(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(20 * ms), For: ms, Nodes: ids(1)}}})
+	// Slow start also restarts: the second 100 kB take two round trips again.
+	s := newTestSim(t, Config{
+		Transport: TCP, Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(20 * ms), For: ms, Nodes: ids(1)}},
+	})
 	s.add(0, flood(2, 1, 50*ms, 1, 100_000))
 	var a arrivals
-	s.add(1, &puppet{receive: a.receive})
+	s.add(1, &stubNode{receive: a.receive})
 	s.run(time.Second)
 	require.Equal(t, []protocols.Time{protocols.Time(5*ms + 1), protocols.Time(55*ms + 1)}, a.at)
 
-	c := connTable{procs: denseConns + 1} // the other representation
+	c := connTable{procs: maxDenseProcs + 1} // the hashed representation
 	*c.at(3, 4, 1, 0), *c.at(4, 3, 1, 0), *c.at(5, 6, 1, 0) = 100, 100, 100
-	c.forget(3)
+	c.resetProcess(3)
 	require.Negative(t, *c.at(3, 4, 1, 0))
 	require.Negative(t, *c.at(4, 3, 1, 0))
 	require.EqualValues(t, 100, *c.at(5, 6, 1, 0))
 }
 
-// Times that do not fit are the end of time, never a panic.
+// Times that would overflow saturate at endOfTime instead of causing a panic.
 func TestTimesSaturate(t *testing.T) {
 	const ever = time.Duration(math.MaxInt64)
-	top := flat(1, ms, 250)
+	top := flatTopology(1, ms, 250)
 	top.Places[0].Link.Queue = 1 << 40
-	s := newStage(t, Config{Topology: top, Profile: diskProfile(), Faults: []Fault{
+	s := newTestSim(t, Config{Topology: top, Profile: diskProfile(), Faults: []Fault{
 		{Kind: FaultCrash, At: protocols.Time(ms), For: ever, Nodes: ids(2)},
 		{Kind: FaultDelay, At: protocols.Time(ms), For: ever, Delay: ever, Jitter: ever, Nodes: ids(0)},
 		{Kind: FaultDelay, At: protocols.Time(ms), For: ever, Delay: ever, Nodes: ids(0)},
 		{Kind: FaultSlowDisk, For: ever, Delay: ever, Jitter: ever, Permille: 1e9, Nodes: ids(0)},
 		{Kind: FaultSlowDisk, For: ever, Delay: ever, Jitter: ever, Nodes: ids(0)},
 		{Kind: FaultClog, At: protocols.Time(ever), For: ever},
-		{Kind: FaultClock, At: protocols.Time(time.Second), For: ever, Nodes: ids(1), Clock: ClockSpec{Offset: 7, Drift: 1000}},
+		{
+			Kind: FaultClock, At: protocols.Time(time.Second), For: ever, Nodes: ids(1),
+			Clock: ClockSpec{Offset: 7, Drift: 1000},
+		},
 	}})
-	s.add(0, &puppet{
-		start: func(p *puppet, _ protocols.Boot) {
+	s.add(0, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Log(record(1))
 			p.env.SetTimer(time.Minute, 0, 0)
 			p.env.SetTimer(ever, 0, 0)
 		},
-		timeout: func(p *puppet, _ protocols.Timer) { p.ask(1, 1, 1<<20) },
+		timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 1, 1<<20) },
 	})
 	var read time.Duration
-	s.add(1, &puppet{
-		start:   func(p *puppet, _ protocols.Boot) { p.env.SetTimer(time.Hour, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) { read = p.env.Clock().Sub(p.env.Now()) },
+	s.add(1, &stubNode{
+		start:   func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(time.Hour, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) { read = p.env.Clock().Sub(p.env.Now()) },
 	})
-	s.add(2, &puppet{})
+	s.add(2, &stubNode{})
 	s.run(1000 * time.Hour)
 	require.Equal(t, 7+3599*us, read)
 	require.ErrorContains(t, s.Run(protocols.Time(ever)), "36 years")
 
-	q, r := serial(1<<50, 1)
+	q, r := serialisationTime(1<<50, 1)
 	require.EqualValues(t, endOfTime, q)
 	require.Zero(t, r)
 	for _, q := range []*topology.Quantiles{{}, {Values: []int64{5}}, {Values: []int64{-1, 5}}, {Values: []int64{5, 4, 6}}, {Values: []int64{5, math.MaxInt64}}} {
-		_, err := New(Config{Table: testTable(), Topology: topo(flat(1, ms, 0), func(t *topology.Topology) { t.Paths[0][0].Jitter = q })})
+		_, err := New(Config{
+			Table:    testTable(),
+			Topology: editTopology(flatTopology(1, ms, 0), func(t *topology.Topology) { t.Paths[0][0].Jitter = q }),
+		})
 		require.ErrorContains(t, err, "jitter table", "%v", q.Values)
 	}
 }
@@ -695,19 +739,22 @@ func TestOverlappingPauses(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		faults []Fault
-		want   []uint64 // handled before 30 ms, of 1 to 28
+		want   []uint64 // times at which the process resumes, in ms
 	}{
 		"overlap": {[]Fault{pause(5*ms, 5*ms), pause(7*ms, 10*ms)}, []uint64{17}},
 		"within":  {[]Fault{pause(5*ms, 12*ms), pause(7*ms, 2*ms)}, []uint64{17}},
-		"resume":  {[]Fault{pause(5*ms, 12*ms), pause(6*ms, 0), {Kind: FaultResume, At: protocols.Time(9*ms + us), Nodes: ids(1)}, pause(13*ms, 9*ms)}, []uint64{9, 22}},
+		"resume": {
+			[]Fault{pause(5*ms, 12*ms), pause(6*ms, 0), {Kind: FaultResume, At: protocols.Time(9*ms + us), Nodes: ids(1)}, pause(13*ms, 9*ms)},
+			[]uint64{9, 22},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, Config{Faults: c.faults})
+			s := newTestSim(t, Config{Faults: c.faults})
 			s.add(0, ticker(ms, 1))
-			var h heard
-			s.add(1, &puppet{receive: h.receive})
+			var h arrivalsAndNotices
+			s.add(1, &stubNode{receive: h.receive})
 			s.run(30 * ms)
-			var resumed []uint64 // whole milliseconds at which it went on
+			var resumed []uint64 // in whole milliseconds
 			for i := 1; i < len(h.at); i++ {
 				if h.at[i].Sub(h.at[i-1]) > ms+ms/2 {
 					resumed = append(resumed, uint64(h.at[i]/protocols.Time(ms)))
@@ -719,19 +766,22 @@ func TestOverlappingPauses(t *testing.T) {
 	}
 }
 
-// A fault on an event of a step that ran ahead of time, on a busy core, comes at
-// the event's time, not at that of whatever happens next.
+// A step that waits for a core is executed early. A fault that its event triggers must still be timed from that event,
+// not from the next event in the queue.
 func TestTriggerOfAStepThatWaitedForACore(t *testing.T) {
 	prof := &profile.Profile{StepTimer: int64(ms) * 1000}
 	for _, after := range []time.Duration{0, 100 * us} {
-		s := newStage(t, Config{Profile: prof, Faults: []Fault{
-			{Kind: FaultCrash, On: &Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 1}, At: protocols.Time(after), For: ms / 4, Nodes: ids(2)},
+		s := newTestSim(t, Config{Profile: prof, Faults: []Fault{
+			{
+				Kind: FaultCrash, On: &Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 1},
+				At: protocols.Time(after), For: ms / 4, Nodes: ids(2),
+			},
 		}})
-		h := s.host(HostSpec{Cores: 1})
+		h := s.addHost(HostSpec{Cores: 1})
 		for i := range 2 {
-			s.addOn(h, i, &puppet{ // both at 1 ms: one runs at 1 ms, the other ahead at 2 ms
-				start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-				timeout: func(p *puppet, _ protocols.Timer) {
+			s.addOn(h, i, &stubNode{ // both timers expire at 1 ms; the second step waits for the core until 2 ms
+				start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+				timeout: func(p *stubNode, _ protocols.Timer) {
 					if p.env.Now() == protocols.Time(2*ms) {
 						p.env.Emit(protocols.Event{Kind: protocols.EventExecuted})
 					}
@@ -739,55 +789,55 @@ func TestTriggerOfAStepThatWaitedForACore(t *testing.T) {
 			})
 		}
 		var boots []protocols.Time
-		s.add(2, &puppet{start: func(p *puppet, _ protocols.Boot) {
+		s.add(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			boots = append(boots, p.env.Now())
-			p.env.SetTimer(10*ms, 0, 0) // what happens next
+			p.env.SetTimer(10*ms, 0, 0) // the next event in the queue
 		}})
 		s.run(time.Second)
 		require.Equal(t, []protocols.Time{0, protocols.Time(2*ms + after + ms/4)}, boots[:2])
 	}
 }
 
-// A crash in the middle of a datagram takes back that one, and its double; one
-// that is lost on the way has nothing to take back.
+// A crash during the transmission of a datagram aborts the datagram and its duplicate. If the datagram was already
+// lost, no abort entry is left behind.
 func TestCrashInTheMiddleOfADatagram(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault Fault
 		want  []uint64
 	}{
-		"doubled": {Fault{Kind: FaultDuplicate, PPM: 1_000_000, Jitter: ms}, []uint64{1, 1}},
-		"lost":    {Fault{Kind: FaultLoss, At: protocols.Time(3 * ms), PPM: 1_000_000}, []uint64{1}},
+		"duplicated": {Fault{Kind: FaultDuplicate, PPM: 1_000_000, Jitter: ms}, []uint64{1, 1}},
+		"lost":       {Fault{Kind: FaultLoss, At: protocols.Time(3 * ms), PPM: 1_000_000}, []uint64{1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newStage(t, Config{Transport: Datagram, Topology: flat(1, 20*ms, 1e9), Faults: []Fault{
+			s := newTestSim(t, Config{Transport: Datagram, Topology: flatTopology(1, 20*ms, 1e9), Faults: []Fault{
 				c.fault, {Kind: FaultCrash, At: protocols.Time(6 * ms), Nodes: ids(0)},
 			}})
-			s.add(0, &puppet{
-				start: func(p *puppet, _ protocols.Boot) {
+			s.add(0, &stubNode{
+				start: func(p *stubNode, _ protocols.Boot) {
 					p.env.SetTimer(us, 1, 0)
 					p.env.SetTimer(4*ms, 2, 0)
 				},
-				timeout: func(p *puppet, tm protocols.Timer) { p.ask(1, uint64(tm.Kind), 500_000) }, // 4 ms on the link
+				timeout: func(p *stubNode, tm protocols.Timer) { p.send(1, uint64(tm.Kind), 500_000) }, // takes 4 ms
 			})
-			var h heard
-			s.add(1, &puppet{receive: h.receive})
+			var h arrivalsAndNotices
+			s.add(1, &stubNode{receive: h.receive})
 			s.run(time.Second)
 			require.Equal(t, c.want, h.seq)
-			require.Empty(t, s.aborted)
-			require.Zero(t, s.payloads.live)
+			require.Empty(t, s.inFlight.aborted)
+			require.Zero(t, s.slabs.payloads.live)
 		})
 	}
 }
 
-// Bad seals reach the copies they were meant for however the NIC is shared.
-func TestTamperUnderFairSharing(t *testing.T) {
-	s := newStage(t, Config{Sched: Fair, Topology: flat(1, ms, 1e9)})
-	h := make([]heard, 4)
-	s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) {
+// Bad seals also reach exactly the selected recipients with Sched Fair.
+func TestBadSealsWithFairScheduling(t *testing.T) {
+	s := newTestSim(t, Config{Sched: Fair, Topology: flatTopology(1, ms, 1e9)})
+	h := make([]arrivalsAndNotices, 4)
+	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		p.env.(protocols.Tamper).MulticastBad(protocols.Replicas(4), &msg{tag: tagPrepare, Seq: 5, Data: make([]byte, 20_000)}, func(to protocols.NodeID) bool { return to == 2 })
 	}})
 	for i := 1; i < 4; i++ {
-		s.add(i, &puppet{receive: h[i].receive})
+		s.add(i, &stubNode{receive: h[i].receive})
 	}
 	s.run(time.Second)
 	require.Equal(t, []uint64{5}, h[1].seq)

@@ -22,7 +22,7 @@ const (
 	// FaultPause stops the processes of Nodes; messages wait for them. With For they resume after that time, unless
 	// another pause is active.
 	FaultPause
-	// FaultResume resumes Nodes, whatever paused them.
+	// FaultResume ends all pauses of Nodes.
 	FaultResume
 	// FaultPartition cuts connections: between the sets of Groups (nodes in no set keep all connections), or between
 	// Nodes and Peers. Messages sent across the partition are lost; with streams both ends get a Lost notice, the
@@ -46,7 +46,7 @@ const (
 	// FaultSlowDisk multiplies the duration of syncs on the hosts of Nodes by Permille and adds Delay, and up to Jitter
 	// more.
 	FaultSlowDisk
-	// FaultClock gives the wall clocks of the hosts of Nodes the error Clock.
+	// FaultClock applies the error in Fault.Clock to the wall clock of each host of Nodes.
 	FaultClock
 	// FaultDiskCorrupt corrupts PPM of the records that are on the disks of Nodes at that moment (bit rot). A process
 	// detects this when it reads its log at startup, and boots as Wiped.
@@ -68,7 +68,10 @@ const (
 	lastFault
 )
 
-var faultNames = [...]string{"?", "crash", "recover", "pause", "resume", "partition", "delay", "loss", "duplicate", "reorder", "corrupt", "clog", "slow-cpu", "slow-disk", "clock", "disk-corrupt", "disk-error", "disk-full", "capacity", "disk-misdirect"}
+var faultNames = [...]string{
+	"?", "crash", "recover", "pause", "resume", "partition", "delay", "loss", "duplicate", "reorder", "corrupt", "clog",
+	"slow-cpu", "slow-disk", "clock", "disk-corrupt", "disk-error", "disk-full", "capacity", "disk-misdirect",
+}
 
 func (k FaultKind) String() string {
 	if int(k) < len(faultNames) {
@@ -80,7 +83,7 @@ func (k FaultKind) String() string {
 // FaultKinds returns the names that ParseFaultKind accepts.
 func FaultKinds() []string { return append([]string(nil), faultNames[1:]...) }
 
-// ParseFaultKind returns the kind with a name; the error names the nearest.
+// ParseFaultKind returns the kind with the given name. For an unknown name, the error suggests the closest match.
 func ParseFaultKind(name string) (FaultKind, error) {
 	for i, n := range faultNames {
 		if i > 0 && n == name {

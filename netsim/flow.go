@@ -19,13 +19,13 @@ type flow struct {
 	reverse  *flow
 	stream   tcp.Stream
 
-	// messages are written and not yet delivered. The first departed of them are in the stream, and arrived bytes of
-	// these have reached the receiver.
-	messages container.FIFO[written]
-	departed int
-	arrived  int64
-	queued   int64   // bytes of the other messages
-	tail     *packet // the latest segment, while it waits for the sender's radio and can still grow
+	// messages holds the written but undelivered messages. The first f.departed messages have entered the stream, and
+	// arrivedBytes of their bytes have reached the receiver.
+	messages     container.FIFO[flowMessage]
+	departed     int
+	arrivedBytes int64
+	queuedBytes  int64   // total size of the messages that have not entered the stream
+	tail         *packet // the latest segment, while it waits for the sender's radio and can still grow
 
 	scheduled bool // in the queue of the sender's port
 	blocked   bool // data waits for the window
@@ -34,25 +34,25 @@ type flow struct {
 
 	flushTimer, ackTimer, probeTimer alarm
 
-	packets   uint64 // sent so far; keys random draws
-	inTransit int
-	route     routeState
+	packetsSent uint64 // keys the random draws for each packet
+	inTransit   int
+	route       routeState
 }
 
-// written is a copy of a message in a flow.
-type written struct {
+// flowMessage is a copy of a message in a flow.
+type flowMessage struct {
 	ref, flags uint32
 	dst        int32
 	bytes      int32
-	order      int64 // among the messages of the host
-	sentAt     int64 // by the node
-	writtenAt  int64 // after its CPU and disk time
-	hold       int64 // delay that faults add
-	holdEnd    int64 // when the last of these faults ends
+	order      int64 // position among all messages that the host has written
+	sentAt     int64 // when the node called Send
+	writtenAt  int64 // when the message reached the flow, after its CPU and disk time
+	faultDelay int64 // delay that faults add
+	faultEnd   int64 // when the last delaying fault ends
 }
 
-// unsent returns the oldest message that is not completely in segments, or nil.
-func (f *flow) unsent() *written {
+// firstUnsent returns the oldest message that is not completely in segments, or nil.
+func (f *flow) firstUnsent() *flowMessage {
 	switch {
 	case f.closed:
 	case f.stream.Unsent() > 0:
@@ -64,26 +64,28 @@ func (f *flow) unsent() *written {
 }
 
 func (f *flow) addQueued(bytes int64) {
-	f.queued += bytes
-	f.from.host.port.queued += bytes
+	f.queuedBytes += bytes
+	f.from.host.port.queuedBytes += bytes
 }
 
 func flowKey(from, to *proc, class protocols.Class) uint64 {
-	return pair(from.id, to.id)*uint64(protocols.NumClasses) + uint64(class)
+	return packPair(from.id, to.id)*uint64(protocols.NumClasses) + uint64(class)
 }
 
 // flowOf returns a flow, and opens its connection if necessary. Handshakes take no time.
 func (s *Sim) flowOf(from, to *proc, class protocols.Class) *flow {
-	if f := s.flowsByKey[flowKey(from, to, class)]; f != nil {
+	if f := s.tcp.openFlows[flowKey(from, to, class)]; f != nil {
 		return f
 	}
 	mtu := min(from.host.link.MTU, to.host.link.MTU)
-	rtt := s.pathAt(from.eps[0], to.eps[0], s.now).median + s.pathAt(to.eps[0], from.eps[0], s.now).median
+	rtt := s.pathAt(from.endpoints[0], to.endpoints[0], s.now).median +
+		s.pathAt(to.endpoints[0], from.endpoints[0], s.now).median
 	open := func(from, to *proc) *flow {
-		ref, f := s.flows.take()
+		ref, f := s.tcp.flows.take()
 		*f = flow{ref: ref, from: from, to: to, class: class, stream: tcp.NewStream(Payload(TCP, mtu), rtt)}
-		f.packets = uint64(from.inc+to.inc) << 40 // a new connection does not repeat the losses of the previous one
-		s.flowsByKey[flowKey(from, to, class)] = f
+		// Offset the counter, so that a new connection does not repeat the losses of the previous one.
+		f.packetsSent = uint64(from.incarnation+to.incarnation) << 40
+		s.tcp.openFlows[flowKey(from, to, class)] = f
 		from.flows = append(from.flows, f)
 		return f
 	}
@@ -92,43 +94,47 @@ func (s *Sim) flowOf(from, to *proc, class protocols.Class) *flow {
 	return f
 }
 
-// write appends a copy of a message to its connection.
-func (s *Sim) write(ref uint32, pl *payload, dst int32, flags uint32) {
-	from, to := s.eps[pl.src].proc, s.eps[dst].proc
+// writeToFlow appends a copy of a message to its connection.
+func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
+	from, to := s.endpoints[pl.src].proc, s.endpoints[dst].proc
 	if to.down {
 		s.dropCopy(ref, pl, dst, DropDown)
 		return
 	}
-	f, port := s.flowOf(from, to, pl.mt.Class), &from.host.port
-	backlog := f.unsent() != nil
+	f, port := s.flowOf(from, to, pl.msgType.Class), &from.host.port
+	backlog := f.firstUnsent() != nil
 	// Each connection keeps its share of a full queue, so that a stalled one does not affect the others.
-	if limit := from.host.link.Queue; port.queued > limit && f.queued > limit/int64(len(from.flows)) {
+	if limit := from.host.link.Queue; port.queuedBytes > limit && f.queuedBytes > limit/int64(len(from.flows)) {
 		s.dropCopy(ref, pl, dst, DropSendQueue)
 		return
 	}
-	port.order++
-	f.addQueued(int64(pl.encrypted))
-	f.messages.Push(written{ref: ref, flags: flags, dst: dst, bytes: pl.encrypted, order: port.order, sentAt: pl.sentAt, writtenAt: s.now})
+	port.lastOrder++
+	f.addQueued(int64(pl.tlsBytes))
+	f.messages.Push(flowMessage{
+		ref: ref, flags: flags, dst: dst, bytes: pl.tlsBytes, order: port.lastOrder, sentAt: pl.sentAt,
+		writtenAt: s.now,
+	})
 	if backlog {
 		return
 	}
 	flushAt := max(pl.flushAt, s.now)
-	if p := f.tail; p != nil && !pl.flush { // the messages of one flush share packets
+	if p := f.tail; p != nil && !pl.opensFlush { // the messages of one flush share packets
 		s.fillStream(f)
-		s.grow(p, f.stream.Extend(&p.segment))
+		s.chargeAddedBytes(p, f.stream.Extend(&p.segment))
 	}
-	if f.unsent() != nil {
+	if f.firstUnsent() != nil {
 		s.setAlarm(&f.flushTimer, flushAt, evFlush, f.ref)
 	}
 }
 
-// fillStream lets messages depart until the stream has a full segment. Link faults apply to a message at this point.
+// fillStream moves queued messages into the TCP stream until it has a full segment. Link faults apply to a message at
+// this point.
 func (s *Sim) fillStream(f *flow) {
 	for f.stream.Unsent() < f.stream.MSS() && f.departed < f.messages.Len() {
 		m := f.messages.At(f.departed)
 		f.addQueued(-int64(m.bytes))
-		if fx, at, ok := s.meetFaults(m.ref, s.payloads.get(m.ref), m.dst, &m.flags); ok {
-			m.hold, m.holdEnd = at-s.now, fx.end
+		if fx, at, ok := s.applyLinkFaults(m.ref, s.slabs.payloads.get(m.ref), m.dst, &m.flags); ok {
+			m.faultDelay, m.faultEnd = at-s.now, fx.delayEnd
 			f.from.stats.SendQueued += s.now - m.writtenAt
 			f.stream.Write(int64(m.bytes))
 			f.departed++
@@ -143,7 +149,7 @@ func (s *Sim) sendSegment(f *flow) {
 	if f.closed || !f.stream.WindowOpen() {
 		return
 	}
-	first := *f.unsent()
+	first := *f.firstUnsent()
 	if s.fillStream(f); f.stream.Unsent() > 0 {
 		if p := s.sendPacket(f, f.stream.Send(s.now), first.sentAt); f.from.host.station != nil {
 			f.tail = p
@@ -156,12 +162,12 @@ func (s *Sim) receivePacket(p *packet) {
 	f := p.flow
 	f.to.stats.Received[f.class].Wire += uint64(p.size() + etherOverhead)
 	if p.segment.Bytes > 0 {
-		f.arrived += f.stream.Receive(s.now, p.segment)
-		for f.departed > 0 && int64(f.messages.At(0).bytes) <= f.arrived {
+		f.arrivedBytes += f.stream.Receive(s.now, p.segment)
+		for f.departed > 0 && int64(f.messages.At(0).bytes) <= f.arrivedBytes {
 			m := f.messages.Pop()
 			f.departed--
-			f.arrived -= int64(m.bytes)
-			s.deliver(m)
+			f.arrivedBytes -= int64(m.bytes)
+			s.deliverFromFlow(m)
 		}
 		s.setAlarm(&f.ackTimer, f.stream.AckDeadline(), evAck, f.ref)
 	}
@@ -178,15 +184,15 @@ func (s *Sim) receivePacket(p *packet) {
 	s.freePacket(p)
 }
 
-// deliver passes a complete message to its process.
-func (s *Sim) deliver(m written) {
-	pl, h := s.payloads.get(m.ref), s.eps[m.dst].host
-	at := max(s.now, min(later(s.now, m.hold), later(m.holdEnd, s.path(pl.src, m.dst).median)))
-	if s.cfg.Forward == Store && pl.wire > h.packet {
-		rest, _ := serial(pl.wire-h.packet, h.rx.rate)
-		at = later(at, int64(rest))
+// deliverFromFlow passes a complete message to its process.
+func (s *Sim) deliverFromFlow(m flowMessage) {
+	pl, h := s.slabs.payloads.get(m.ref), s.endpoints[m.dst].host
+	at := max(s.now, min(saturatingAdd(s.now, m.faultDelay), saturatingAdd(m.faultEnd, s.path(pl.src, m.dst).median)))
+	if s.cfg.Forward == Store && pl.wireBytes > h.maxPacketBytes {
+		rest, _ := serialisationTime(pl.wireBytes-h.maxPacketBytes, h.rx.rate)
+		at = saturatingAdd(at, int64(rest))
 	}
-	s.pushArrive(m.ref, pl, m.dst, s.inOrder(pl, m.dst, at), m.flags, pl.seq)
+	s.scheduleArrival(m.ref, pl, m.dst, s.orderedArrival(pl, m.dst, at), m.flags, pl.seq)
 }
 
 // onAckTimer acknowledges the segments of a flow, unless reverse data has done so.
@@ -219,7 +225,7 @@ func (s *Sim) onProbeTimer(f *flow) {
 func (s *Sim) resetBackoff(x *faultState) {
 	for _, p := range s.procs {
 		for _, f := range p.flows {
-			if x.hits(f.from, f.to) || x.hits(f.to, f.from) {
+			if x.affectsLink(f.from, f.to) || x.affectsLink(f.to, f.from) {
 				f.stream.ResetBackoff()
 				s.armProbe(f)
 			}
@@ -232,9 +238,9 @@ func (s *Sim) closeFlows(p *proc) {
 	for _, out := range p.flows {
 		out.to.flows = slices.DeleteFunc(out.to.flows, func(f *flow) bool { return f == out.reverse })
 		for _, f := range []*flow{out, out.reverse} {
-			delete(s.flowsByKey, flowKey(f.from, f.to, f.class))
+			delete(s.tcp.openFlows, flowKey(f.from, f.to, f.class))
 			f.closed = true
-			f.addQueued(-f.queued)
+			f.addQueued(-f.queuedBytes)
 		}
 		s.dropMessages(out.reverse, DropDown)
 		if out.inTransit == 0 {
@@ -244,9 +250,9 @@ func (s *Sim) closeFlows(p *proc) {
 	p.flows = nil
 }
 
-func (s *Sim) dropMessages(f *flow, why DropReason) {
+func (s *Sim) dropMessages(f *flow, reason DropReason) {
 	for f.departed = 0; f.messages.Len() > 0; {
 		m := f.messages.Pop()
-		s.dropCopy(m.ref, s.payloads.get(m.ref), m.dst, why)
+		s.dropCopy(m.ref, s.slabs.payloads.get(m.ref), m.dst, reason)
 	}
 }

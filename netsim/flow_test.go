@@ -17,10 +17,10 @@ import (
 // transferTime sends count messages at once over TCP, and returns when the last one arrives.
 func transferTime(t *testing.T, cfg Config, count, size int) (time.Duration, Stats) {
 	cfg.Transport = TCP
-	s := newStage(t, cfg)
+	s := newTestSim(t, cfg)
 	s.add(0, flood(count, count, ms, 1, size))
 	var a arrivals
-	s.add(1, &puppet{receive: a.receive})
+	s.add(1, &stubNode{receive: a.receive})
 	st := s.run(5 * time.Minute)
 	require.Len(t, a.at, count)
 	return a.at[count-1].Sub(0), st
@@ -29,19 +29,19 @@ func transferTime(t *testing.T, cfg Config, count, size int) (time.Duration, Sta
 // 300 kB are 208 segments, which take five windows: 10, 20, 40, 80 and the rest.
 func TestTCPWindowSpansMessages(t *testing.T) {
 	for _, count := range []int{1, 300} {
-		took, _ := transferTime(t, Config{Topology: flat(1, 40*ms, 100e6)}, count, 300_000/count)
+		took, _ := transferTime(t, Config{Topology: flatTopology(1, 40*ms, 100e6)}, count, 300_000/count)
 		require.InEpsilon(t, 4*80*ms+40*ms, took, 0.05, "%d messages", count)
 	}
 }
 
 // The initial window fills this link for more than a round trip, so slow start costs nothing.
 func TestTCPSlowStartOverlapsTransmission(t *testing.T) {
-	took, _ := transferTime(t, Config{Topology: flat(1, 20*ms, 1e6)}, 1, 200_000)
-	require.InEpsilon(t, time.Duration(wireOf(200_000))*8*us+20*ms, took, 0.01)
+	took, _ := transferTime(t, Config{Topology: flatTopology(1, 20*ms, 1e6)}, 1, 200_000)
+	require.InEpsilon(t, time.Duration(wireSize(200_000))*8*us+20*ms, took, 0.01)
 }
 
 func TestTCPRecoversWithoutTimeoutInASteadyStream(t *testing.T) {
-	top := flat(1, 10*ms, 10e6)
+	top := flatTopology(1, 10*ms, 10e6)
 	top.Paths[0][0].LossPPM = 10_000
 	d := delaysOf(t, Config{Transport: TCP, Topology: top}, 10_000, 10*ms)
 	require.Greater(t, d[9950], 30*ms, "a loss costs a round trip")
@@ -51,7 +51,7 @@ func TestTCPRecoversWithoutTimeoutInASteadyStream(t *testing.T) {
 func TestTCPBurstsKeepTheMeanLoss(t *testing.T) {
 	took := map[int64]time.Duration{}
 	for _, burst := range []int64{1, 5} {
-		top := flat(1, 10*ms, 100e6)
+		top := flatTopology(1, 10*ms, 100e6)
 		top.Paths[0][0].LossPPM, top.Paths[0][0].Burst = 20_000, burst
 		var st Stats
 		took[burst], st = transferTime(t, Config{Topology: top}, 400, 100_000)
@@ -67,7 +67,7 @@ func TestTCPBurstsKeepTheMeanLoss(t *testing.T) {
 func TestTCPResumesSoonAfterALongOutage(t *testing.T) {
 	took, st := transferTime(t, Config{Faults: []Fault{{Kind: FaultLoss, PPM: 1_000_000, For: time.Minute}}}, 1, 1000)
 	require.InDelta(t, time.Minute, took, float64(250*ms))
-	require.Less(t, int64(st.Nodes[0].Sent[protocols.ClassOrder].Wire), 15*wireOf(1000), "retransmissions back off")
+	require.Less(t, int64(st.Nodes[0].Sent[protocols.ClassOrder].Wire), 15*wireSize(1000), "retransmissions back off")
 }
 
 func TestTCPMessagesOfAStepShareSegments(t *testing.T) {
@@ -78,21 +78,21 @@ func TestTCPMessagesOfAStepShareSegments(t *testing.T) {
 
 func TestTCPFollowsTheNICSchedule(t *testing.T) {
 	for sched, want := range map[Sched]float64{FIFO: 0.5, Fair: 1} {
-		s := newStage(t, Config{Transport: TCP, Sched: sched, Topology: flat(1, ms, 10e6)})
-		s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) { p.ask(1, 0, 500_000); p.ask(2, 0, 500_000) }})
+		s := newTestSim(t, Config{Transport: TCP, Sched: sched, Topology: flatTopology(1, ms, 10e6)})
+		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 0, 500_000); p.send(2, 0, 500_000) }})
 		var a arrivals
-		s.add(1, &puppet{receive: a.receive})
-		s.add(2, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
+		s.add(2, &stubNode{receive: a.receive})
 		s.run(time.Minute)
 		require.InDelta(t, want, float64(a.at[0])/float64(a.at[1]), 0.02)
 	}
 }
 
-// Whatever overflows, is lost or crashes: each message arrives once and in order or is counted as dropped, and no state
-// is left behind.
+// Under any mix of queue overflow, loss and crashes, each message arrives once and in order or is counted as dropped,
+// and no state leaks.
 func TestTCPAccountsForEveryMessage(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		top := jittered(2, ms, 5*ms, rapid.SampledFrom([]int64{0, 5e6}).Draw(rt, "rate"))
+		top := jitteredTopology(2, ms, 5*ms, rapid.SampledFrom([]int64{0, 5e6}).Draw(rt, "rate"))
 		top.Channels = []topology.Channel{{Name: "air", Rate: 20e6, Queue: 1 << 16}}
 		queue := rapid.SampledFrom([]int64{0, 20_000}).Draw(rt, "queue")
 		for i := range top.Places {
@@ -101,22 +101,27 @@ func TestTCPAccountsForEveryMessage(t *testing.T) {
 			top.Paths[i][1-i].LossPPM, top.Paths[i][1-i].Burst = rapid.Int64Range(0, 100_000).Draw(rt, "loss"), 3
 		}
 		cfg := Config{Seed: rapid.Uint64().Draw(rt, "seed"), Transport: TCP, Topology: top}
-		cfg.Profile = &profile.Profile{StepBase: int64(20*us) * 1000, WiFiBus: rapid.SampledFrom([]int64{0, 3e6}).Draw(rt, "bus")}
+		cfg.Profile = &profile.Profile{
+			StepBase: int64(20*us) * 1000, WiFiBus: rapid.SampledFrom([]int64{0, 3e6}).Draw(rt, "bus"),
+		}
 		for _, kind := range rapid.SliceOfN(rapid.SampledFrom([]FaultKind{FaultCrash, FaultPartition, FaultClog, FaultPause}), 0, 3).Draw(rt, "faults") {
 			at := protocols.Time(rapid.Int64Range(1, 100).Draw(rt, "at")) * protocols.Time(ms)
-			cfg.Faults = append(cfg.Faults, Fault{Kind: kind, At: at, For: 20 * ms, Nodes: ids(protocols.NodeID(rapid.IntRange(0, 3).Draw(rt, "node")))})
+			cfg.Faults = append(cfg.Faults, Fault{
+				Kind: kind, At: at, For: 20 * ms, Nodes: ids(protocols.NodeID(rapid.IntRange(0, 3).Draw(rt, "node"))),
+			})
 		}
-		s := newStage(t, cfg)
+		s := newTestSim(t, cfg)
 		var got [4]arrivals
 		for i := range got {
-			p := flood(60, 2, rapid.SampledFrom([]time.Duration{10 * us, 3 * ms}).Draw(rt, "period"), protocols.NodeID(i^1), rapid.IntRange(0, 20_000).Draw(rt, "size"))
+			p := flood(60, 2, rapid.SampledFrom([]time.Duration{10 * us, 3 * ms}).Draw(rt, "period"),
+				protocols.NodeID(i^1), rapid.IntRange(0, 20_000).Draw(rt, "size"))
 			p.receive = got[i].receive
-			s.addOn(s.host(HostSpec{Place: i % 2}), i, p)
+			s.addOn(s.addHost(HostSpec{Place: i % 2}), i, p)
 		}
 		var sent, delivered, dropped uint64
 		for i, n := range s.run(time.Hour).Nodes {
 			require.IsIncreasing(rt, got[i].seq)
-			require.Zero(rt, s.hosts[i].port.queued)
+			require.Zero(rt, s.hosts[i].port.queuedBytes)
 			sent, delivered = sent+n.Sent[protocols.ClassOrder].Messages, delivered+uint64(len(got[i].seq))
 			for _, d := range n.Drops {
 				dropped += d
@@ -124,16 +129,17 @@ func TestTCPAccountsForEveryMessage(t *testing.T) {
 		}
 		require.Equal(rt, sent, delivered+dropped)
 		require.True(rt, dropped == 0 || queue > 0 || len(cfg.Faults) > 0)
-		require.Zero(rt, s.payloads.live+s.packets.live+s.q.len())
+		require.Zero(rt, s.slabs.payloads.live+s.tcp.packets.live+s.queue.len())
 	})
 }
 
 func TestTCPStalledConnectionDoesNotAffectOthers(t *testing.T) {
-	s := newStage(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 1_000_000, Nodes: ids(2)}}})
-	s.addOn(s.host(HostSpec{Link: &topology.Link{Queue: 100_000}}), 0, flood(300, 3, ms, 1, 100), flood(100, 1, ms, 2, 50_000))
+	s := newTestSim(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 1_000_000, Nodes: ids(2)}}})
+	s.addOn(s.addHost(HostSpec{Link: &topology.Link{Queue: 100_000}}), 0, flood(300, 3, ms, 1, 100),
+		flood(100, 1, ms, 2, 50_000))
 	var a arrivals
-	s.add(1, &puppet{receive: a.receive})
-	s.add(2, new(puppet))
+	s.add(1, &stubNode{receive: a.receive})
+	s.add(2, new(stubNode))
 	require.Greater(t, s.run(time.Second).Nodes[0].Drops[DropSendQueue], uint64(90))
 	require.Len(t, a.seq, 300)
 }

@@ -14,7 +14,7 @@ import (
 
 // Inject adds a fault during the run (with Config.Interactive) or before it begins. A time in the past means now.
 func (s *Sim) Inject(f Fault) error {
-	if !s.started {
+	if !s.status.started {
 		if err := f.check(s.cfg.Transport); err != nil {
 			return fmt.Errorf("netsim: %w", err)
 		}
@@ -24,10 +24,10 @@ func (s *Sim) Inject(f Fault) error {
 		s.cfg.Faults = append(s.cfg.Faults[:len(s.cfg.Faults):len(s.cfg.Faults)], f)
 		return nil
 	}
-	if !s.strict {
+	if !s.trackCopies {
 		return errors.New("netsim: this run was started without faults and cannot take any; set Config.Interactive")
 	}
-	if err := s.plan(f); err != nil {
+	if err := s.addFault(f); err != nil {
 		return fmt.Errorf("netsim: %w", err)
 	}
 	return nil
@@ -50,42 +50,43 @@ func (s *Sim) Partition(d time.Duration, groups ...[]protocols.NodeID) error {
 
 // Heal ends all active permanent partitions now.
 func (s *Sim) Heal() {
-	for i, x := range s.faults {
+	for i, x := range s.faults.all {
 		if x.active && x.Kind == FaultPartition && x.For == 0 {
 			x.end = s.now
-			s.q.push(event{at: s.now, key: uint64(i), src: int32(i), dst: 1, kind: evFault, ref: uint32(i)})
+			s.queue.push(event{at: s.now, key: uint64(i), src: int32(i), dst: 1, kind: evFault, ref: uint32(i)})
 		}
 	}
 }
 
-// trigger counts an event for the faults that wait for it.
-func (s *Sim) trigger(at int64, node protocols.NodeID, ev *protocols.Event) {
+// checkTriggers counts an event for the faults that wait for it.
+func (s *Sim) checkTriggers(at int64, node protocols.NodeID, ev *protocols.Event) {
 	waiting := false
-	for i, x := range s.faults {
-		if x.On == nil || x.fired || x.On.Until > 0 && at >= int64(x.On.Until) {
+	for i, x := range s.faults.all {
+		if x.On == nil || x.scheduled || x.On.Until > 0 && at >= int64(x.On.Until) {
 			continue
 		}
-		if x.On.Event == ev.Kind && (x.On.Note == "" || x.On.Note == ev.Note) && (x.On.Node == protocols.Nobody || x.On.Node == node) {
-			if x.seen++; x.seen == x.On.Nth {
-				s.schedule(i, max(later(at, int64(x.At)), s.now))
+		if x.On.Event == ev.Kind && (x.On.Note == "" || x.On.Note == ev.Note) &&
+			(x.On.Node == protocols.Nobody || x.On.Node == node) {
+			if x.triggerCount++; x.triggerCount == x.On.Nth {
+				s.scheduleFault(i, max(saturatingAdd(at, int64(x.At)), s.now))
 				continue
 			}
 		}
 		waiting = true
 	}
-	if s.triggered != waiting {
-		s.triggered = waiting
-		s.lookAhead()
+	if s.faults.awaitingTrigger != waiting {
+		s.faults.awaitingTrigger = waiting
+		s.updateFaultHorizon()
 	}
 }
 
 // onFault begins or ends a fault.
 func (s *Sim) onFault(i uint32, phase int32) {
-	x := s.faults[i]
+	x := s.faults.all[i]
 	begin := phase == 0
 	x.began, x.ended = true, !begin
-	defer s.lookAhead()
-	if begin && x.leads {
+	defer s.updateFaultHorizon()
+	if begin && x.leaderUnresolved {
 		if err := s.resolveLeader(x); err != nil {
 			s.fail(fmt.Errorf("netsim: fault %d: %w", i, err))
 			return
@@ -96,12 +97,12 @@ func (s *Sim) onFault(i uint32, phase int32) {
 		node = x.Nodes[0]
 	}
 	note := ""
-	if s.sinkOn {
+	if s.trace.hasSink {
 		if note = "ends: " + x.String(); begin {
 			note = "begins: " + x.String()
 		}
 	}
-	s.tellFault(node, note)
+	s.traceFault(node, note)
 	x.active = begin && x.Kind != FaultRecover && x.Kind != FaultResume
 	switch x.Kind {
 	case FaultCrash:
@@ -114,28 +115,28 @@ func (s *Sim) onFault(i uint32, phase int32) {
 		}
 	case FaultDiskCorrupt:
 		for _, p := range x.procs {
-			s.damage(p, x.PPM)
+			s.corruptRecords(p, x.PPM)
 		}
 	case FaultDiskMisdirect:
 		for _, p := range x.procs {
-			s.retuneDisk(p)
+			s.applyDiskFaults(p)
 		}
 	case FaultDiskError, FaultDiskFull:
 		if !begin {
 			s.endDiskFault(x)
 			break
 		}
-		x.room = x.room[:0]
+		x.maxLogBytes = x.maxLogBytes[:0]
 		for _, p := range x.procs {
-			x.room = append(x.room, min(p.logBytes()+x.Room, unlimited-1))
-			s.retuneDisk(p)
+			x.maxLogBytes = append(x.maxLogBytes, min(p.logBytes()+x.Room, unlimited-1))
+			s.applyDiskFaults(p)
 		}
 	case FaultLoss:
 		if !begin {
 			s.resetBackoff(x)
 		}
 	case FaultCapacity:
-		x.lines = make([]nic, len(s.procs))
+		x.bottlenecks = make([]nic, len(s.procs))
 	case FaultRecover:
 		for _, p := range x.procs {
 			s.recoverProc(p, x.Wipe, x.Amnesia)
@@ -153,19 +154,19 @@ func (s *Sim) onFault(i uint32, phase int32) {
 		}
 	case FaultSlowCPU, FaultSlowDisk, FaultClock:
 		for _, p := range x.procs {
-			s.retune(p.host)
+			s.applyHostFaults(p.host)
 		}
 	}
-	s.active = s.active[:0]
-	for _, y := range s.faults {
+	s.faults.activeOnLinks = s.faults.activeOnLinks[:0]
+	for _, y := range s.faults.all {
 		if y.active && y.isLink() {
-			s.active = append(s.active, y)
+			s.faults.activeOnLinks = append(s.faults.activeOnLinks, y)
 		}
 	}
-	// Narrow links come behind wider ones, whatever the order of the plan: messages that wait for a narrow
-	// link do not delay others on a wide one.
-	slices.SortStableFunc(s.active, func(a, b *faultState) int { return cmp.Compare(b.Rate, a.Rate) })
-	if len(s.watchers) > 0 && (!begin || x.Kind == FaultResume) {
-		s.tellHealed(x)
+	// Apply capacity limits from the highest rate to the lowest, regardless of their order in the plan. Messages that
+	// wait for a slow link then do not delay other messages on a faster link.
+	slices.SortStableFunc(s.faults.activeOnLinks, func(a, b *faultState) int { return cmp.Compare(b.Rate, a.Rate) })
+	if len(s.observers.ofSystem) > 0 && (!begin || x.Kind == FaultResume) {
+		s.reportHealedLinks(x)
 	}
 }

@@ -17,36 +17,38 @@ type Transit struct {
 	Path             string
 	Type             *protocols.MessageType
 	Message          protocols.WireMessage
-	Size             int // of the encoding, in bytes
+	Size             int // size of the encoded frame in bytes
 }
 
 func (s *Sim) transit(pl *payload, dst int32) Transit {
-	twin := func(ep int32) bool { spec := s.eps[ep].proc.spec; return spec != nil && spec.Twin }
+	twin := func(ep int32) bool { spec := s.endpoints[ep].proc.spec; return spec != nil && spec.Twin }
 	return Transit{
-		At: protocols.Time(s.now), From: pl.from, To: s.eps[dst].id, FromTwin: twin(pl.src), ToTwin: twin(dst),
-		Path: pl.path, Type: pl.mt, Message: pl.msg, Size: int(pl.size),
+		At: protocols.Time(s.now), From: pl.from, To: s.endpoints[dst].id, FromTwin: twin(pl.src), ToTwin: twin(dst),
+		Path: pl.path, Type: pl.msgType, Message: pl.msg, Size: int(pl.size),
 	}
 }
 
-func (s *Sim) stepped(it *item, received bool) {
-	t := Transit{To: s.eps[it.ep].id}
+func (s *Sim) reportStep(it *inboxItem, received bool) {
+	t := Transit{To: s.endpoints[it.endpoint].id}
 	if received {
-		t = s.transit(s.payloads.get(it.ref), it.ep)
+		t = s.transit(s.slabs.payloads.get(it.ref), it.endpoint)
 	}
-	t.At = protocols.Time(s.cur.start)
+	t.At = protocols.Time(s.current.start)
 	s.cfg.OnStep(t)
 }
 
-// Boots returns the boot of each lane that a replica would have if it crashed and restarted now. The records are copies.
+// Boots returns the Boot that each lane of a replica would receive if the replica crashed and restarted now. The
+// records are copies.
 func (s *Sim) Boots(id protocols.NodeID) ([]protocols.Boot, error) {
-	p := s.eps[s.lookup(id)[0]].proc
+	p := s.endpoints[s.directory.lookup(id)[0]].proc
 	boots := make([]protocols.Boot, len(p.lanes))
 	for i, l := range p.lanes {
-		if boots[i] = (protocols.Boot{Kind: protocols.Wiped, Incarnation: p.inc + 1}); p.wiped || p.damaged() != nil {
+		if boots[i] = (protocols.Boot{Kind: protocols.Wiped, Incarnation: p.incarnation + 1}); p.disk.wiped ||
+			p.firstUnreadableRecord() != nil {
 			continue
 		}
 		boots[i].Kind = protocols.Recovered
-		for j, r := range s.records(l, p.eps[0]) {
+		for j, r := range s.bootRecords(l, p.endpoints[0]) {
 			if !l.log.records[j].durable {
 				break
 			}

@@ -18,9 +18,9 @@ import (
 // delaysOf sends one small message per period, and returns their sorted one-way delays.
 func delaysOf(t *testing.T, cfg Config, count int, period time.Duration) (delays []time.Duration) {
 	cfg.NoRing = true
-	s := newStage(t, cfg)
+	s := newTestSim(t, cfg)
 	s.add(0, flood(count, 1, period, 1, 0))
-	s.add(1, &puppet{receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+	s.add(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 		delays = append(delays, p.env.Now().Sub(1)-time.Duration(m.(*msg).Seq-1)*period)
 	}})
 	s.run(time.Duration(count)*period + time.Hour)
@@ -63,12 +63,12 @@ func TestInjectedJitterKeepsItsMedianAtAHighRate(t *testing.T) {
 
 func TestOnlyIndependentJitterReordersCloseDatagrams(t *testing.T) {
 	for independent, want := range map[bool]float64{false: 0, true: 0.5} {
-		top := jittered(1, ms, 10*ms, 0)
+		top := jitteredTopology(1, ms, 10*ms, 0)
 		top.IndependentJitter = independent
-		s := newStage(t, Config{Transport: Datagram, Topology: top})
+		s := newTestSim(t, Config{Transport: Datagram, Topology: top})
 		s.add(0, flood(1000, 1, 1, 1, 0))
 		var a arrivals
-		s.add(1, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
 		inversions := 0
 		for i := 1; i < 1000; i++ {

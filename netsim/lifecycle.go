@@ -9,177 +9,166 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// gap remembers that the receiver missed something; it learns of it when
-// something comes through again.
-func (s *Sim) gap(src, dst int32) {
-	if s.strict {
-		s.gaps[pair(src, dst)]++
-		return
-	}
-	s.notice(dst, s.eps[src].id, protocols.Lost)
-}
-
-// crash kills a process; torn leaves part of what was being written on its disk.
+// crash kills a process. If torn is set, a prefix of its unsynced log records survives.
 func (s *Sim) crash(p *proc, torn bool) {
 	if p.down {
 		return
 	}
-	p.down, p.paused, p.crashed = true, false, s.now
-	p.diskBroken, p.diskStopped = false, false
-	p.inc++
-	s.tellLife(protocols.SystemCrash, p)
+	p.down, p.pause.active = true, false
+	p.disk.writeFailed, p.disk.causedCrash = false, false
+	p.incarnation++
+	s.reportLifecycle(protocols.SystemCrash, p)
 	h := p.host
-	if h.turns.on {
-		if p.turn.state == running {
-			h.cores[p.turn.core] = min(h.cores[p.turn.core], s.now)
+	if h.sched.enabled {
+		if p.sched.state == procRunning {
+			h.cpu.busyUntil[p.sched.core] = min(h.cpu.busyUntil[p.sched.core], s.now)
 		}
-		s.rest(p)
-		s.assign(h)
+		s.deschedule(p)
+		s.assignCores(h)
 	}
-	p.turn.awake, p.turn.reads = min(p.turn.awake, s.now), nil
-	s.stale += p.coming + h.departs
-	p.coming = 0
-	left := uint64(0) // of the records that were being written, the last one on the disk
+	p.sched.awakeUntil, p.sched.lastReads = min(p.sched.awakeUntil, s.now), nil
+	s.inFlight.staleCopies += p.inboundCopies + h.egress.pendingDepartures
+	p.inboundCopies = 0
+	tearPosition := uint64(0) // position of the last unsynced record that survives
 	if torn && len(p.lanes) > 1 {
-		left = s.tear(p)
+		tearPosition = s.drawTearPosition(p)
 	}
 	for _, l := range p.lanes {
-		for l.count > 0 {
-			it := l.popFront()
+		for l.inbox.count > 0 {
+			it := l.inbox.popFront()
 			switch it.kind {
 			case itemMessage:
-				s.drop(it.src, it.ep, DropDown, 1)
-				s.release(it.ref)
-				s.takeVerdicts(it.gen)
+				s.countDrops(it.src, it.endpoint, DropDown, 1)
+				s.releasePayload(it.ref)
+				s.takeVerdicts(it.generation)
 			case itemLocal:
-				*s.locals.get(it.ref) = local{}
-				s.locals.put(it.ref)
+				*s.slabs.locals.get(it.ref) = localMessage{}
+				s.slabs.locals.put(it.ref)
 			case itemCheck:
-				*s.checks.get(it.ref) = check{}
-				s.checks.put(it.ref)
+				*s.slabs.checks.get(it.ref) = signatureCheck{}
+				s.slabs.checks.put(it.ref)
 			}
 		}
-		for i := l.heldAt; i < len(l.held); i++ {
-			o := &l.held[i]
+		for i := l.held.head; i < len(l.held.outputs); i++ {
+			o := &l.held.outputs[i]
 			if o.kind == outLocal {
-				*s.locals.get(o.ref) = local{}
-				s.locals.put(o.ref)
+				*s.slabs.locals.get(o.ref) = localMessage{}
+				s.slabs.locals.put(o.ref)
 				continue
 			}
-			p.stats.Drops[DropCrash] += uint64(o.n)
-			s.releaseN(o.ref, o.n)
+			p.stats.Drops[DropCrash] += uint64(o.copies)
+			s.releasePayloadN(o.ref, o.copies)
 		}
-		clear(l.held)
-		l.held, l.heldAt, l.pending = l.held[:0], 0, 0
+		clear(l.held.outputs)
+		l.held.outputs, l.held.head, l.held.localCount = l.held.outputs[:0], 0, 0
 		l.timers.clear()
-		survives := l.log.durable
+		lastSurviving := l.log.durable
 		switch pending := l.log.appended - l.log.durable; {
 		case !torn || l.log.appended <= l.log.durable:
 		case len(p.lanes) > 1:
-			survives = l.log.last(left)
-			p.wiped = p.wiped && survives == l.log.durable
+			lastSurviving = l.log.lastSeqUpTo(tearPosition)
+			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durable
 		default:
-			survives += below(s.draw(drawTorn, p.id, int32(l.idx), uint64(p.inc)), pending+1)
-			p.wiped = p.wiped && survives == l.log.durable
+			lastSurviving += uniformBelow(s.draw(drawTorn, p.id, int32(l.index), uint64(p.incarnation)), pending+1)
+			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durable
 		}
-		l.log.crash(survives, false)
-		l.busy, l.lastOut = s.now, s.now
+		l.log.crash(lastSurviving, false)
+		l.busyUntil, l.lastOutputAt = s.now, s.now
 		l.node, l.env, l.bounded = nil, nil, nil
 	}
-	stalled := p.stalled
-	p.stalled = nil
+	stalled := p.pause.heldJobs
+	p.pause.heldJobs = nil
 	for _, ref := range stalled {
-		s.runJob(ref) // finds the process down and drops the rest
+		s.runJob(ref) // drops the remaining copies, because the process is down
 	}
-	for i := range p.asleep {
-		switch e := &p.asleep[i]; e.kind & 0xff {
-		case evEnter:
-			s.stale-- // is lost already
-			s.drop(e.src, e.dst, DropDown, 1)
-			s.release(e.ref)
+	for i := range p.pause.heldEvents {
+		switch e := &p.pause.heldEvents[i]; e.kind & 0xff {
+		case evReceived:
+			s.inFlight.staleCopies-- // counted as stale above, but dropped here
+			s.countDrops(e.src, e.dst, DropDown, 1)
+			s.releasePayload(e.ref)
 		case evCheck:
-			*s.checks.get(e.ref) = check{}
-			s.checks.put(e.ref)
+			*s.slabs.checks.get(e.ref) = signatureCheck{}
+			s.slabs.checks.put(e.ref)
 		}
 	}
-	p.asleep = nil
-	p.notices, p.noticeList, p.waiting = nil, nil, 0
+	p.pause.heldEvents = nil
+	p.notices.byKey, p.notices.list, p.notices.pending = nil, nil, 0
 	s.disconnect(p)
 	if p.pool != nil {
 		p.pool.crash()
 	}
-	p.pauses = nil
-	for i := range h.leaving {
-		t := &h.leaving[i]
-		if t.dep > s.now && s.eps[t.src].proc == p {
-			for _, c := range t.copies[:t.n] {
-				s.abort(c)
+	p.pause.faults = nil
+	for i := range h.egress.transmissions {
+		t := &h.egress.transmissions[i]
+		if t.lastPacketAt > s.now && s.endpoints[t.src].proc == p {
+			for _, c := range t.copies[:t.copyCount] {
+				s.abortCopy(c)
 			}
-			t.n = 0
+			t.copyCount = 0
 		}
 	}
 	p.uplink = uplink{}
 	if len(h.procs) == 1 {
-		if s.cfg.Transport != TCP { // whose queues are those of the connections
-			h.tx.busy, h.tx.rem = min(h.tx.busy, s.now), 0
+		if s.cfg.Transport != TCP { // with TCP, closeFlows has already emptied the queues
+			h.tx.busyUntil, h.tx.remainder = min(h.tx.busyUntil, s.now), 0
 		}
-		for i := range h.cores {
-			h.cores[i] = min(h.cores[i], s.now)
+		for i := range h.cpu.busyUntil {
+			h.cpu.busyUntil[i] = min(h.cpu.busyUntil[i], s.now)
 		}
 	}
 }
 
-// disconnect ends the connections of a process: what a new life sends or is sent
-// waits for nothing of the old one.
+// disconnect closes the connections of a process, so that the next incarnation's messages do not wait for old messages.
 func (s *Sim) disconnect(p *proc) {
-	s.conns.forget(p.id)
-	s.admitted.forget(p.id)
+	s.conns.lastArrival.resetProcess(p.id)
+	s.conns.lastAdmission.resetProcess(p.id)
 	s.closeFlows(p)
 }
 
-// abort takes back a copy that was cut off in the middle: its arrival is either
-// still in the queue or, cut through, waits in an inbox for its last packet.
-func (s *Sim) abort(c abortKey) {
-	for _, l := range s.eps[c.dst].proc.lanes {
-		for i := range l.count {
-			it := l.nth(i)
-			if it.kind != itemMessage || it.key != c.key || it.ep != c.dst {
+// abortCopy drops a copy whose sender crashed while transmitting it. The copy is either still in the event queue or,
+// with cut-through forwarding, already in an inbox, waiting for its last packet.
+func (s *Sim) abortCopy(c copyID) {
+	for _, l := range s.endpoints[c.dst].proc.lanes {
+		for i := range l.inbox.count {
+			it := l.inbox.nth(i)
+			if it.kind != itemMessage || it.key != c.key || it.endpoint != c.dst {
 				continue
 			}
 			gone := *it
-			l.removeNth(i)
-			s.takeVerdicts(gone.gen)
-			s.dropCopy(gone.ref, s.payloads.get(gone.ref), c.dst, DropCrash)
+			l.inbox.removeNth(i)
+			s.takeVerdicts(gone.generation)
+			s.dropCopy(gone.ref, s.slabs.payloads.get(gone.ref), c.dst, DropCrash)
 			return
 		}
 	}
-	s.aborted[c] = struct{}{}
+	s.inFlight.aborted[c] = struct{}{}
 }
 
-// recoverProc starts a process that is down; one that was wiped may forget that it
-// ever ran.
-func (s *Sim) recoverProc(p *proc, wipe, forgot bool) {
+// recoverProc restarts a process that is down. wipe erases its log; with amnesia, a wiped process boots as Fresh.
+func (s *Sim) recoverProc(p *proc, wipe, amnesia bool) {
 	if !p.down {
 		return
 	}
-	if r := p.damaged(); r != nil && !wipe {
+	if r := p.firstUnreadableRecord(); r != nil && !wipe {
 		wipe = true
-		s.tellFault(p.node, fmt.Sprintf("node %d finds its record %s %s and starts without its log", p.node, s.typeName(r), r.state))
+		s.traceFault(p.node,
+			fmt.Sprintf("node %d finds its record %s %s and starts without its log", p.node, s.typeName(r), r.state))
 	}
-	p.down, p.diskStopped = false, false
-	p.wiped = p.wiped || wipe // until something is durable again: see settleLog
-	p.lost = p.wiped
+	p.down, p.disk.causedCrash = false, false
+	p.disk.wiped = p.disk.wiped || wipe // cleared by markDurable
+	p.bootedWiped = p.disk.wiped
 	if wipe {
-		p.forgot = forgot
+		p.amnesia = amnesia
 	}
 	for _, l := range p.lanes {
 		if wipe {
 			l.log.crash(0, true)
 		}
-		l.logs = true // numbers of outputs go on from the life before
+		l.keepOutputSeq = true // output numbering continues from the previous incarnation
 	}
 	if p.pool != nil {
-		p.pool.populate()
+		p.pool.createClients()
 		s.boot(p)
 		return
 	}
@@ -188,62 +177,64 @@ func (s *Sim) recoverProc(p *proc, wipe, forgot bool) {
 		s.fail(fmt.Errorf("netsim: node %d restarted with %d lanes; it had %d", p.node, len(nodes), len(p.lanes)))
 		return
 	}
-	s.install(p, nodes)
-	s.restarted(p.node)
-	s.tellLife(protocols.SystemRestart, p)
+	s.installNodes(p, nodes)
+	s.reportRestart(p.node)
+	s.reportLifecycle(protocols.SystemRestart, p)
 	s.boot(p)
 }
 
-// pause stops a process for the time of a fault.
+// pauseState holds the suspended work of a paused process. Its lists are empty unless active is set.
+type pauseState struct {
+	active     bool
+	since      int64
+	faults     []uint32 // indices of the faults that pause the process
+	heldJobs   []uint32 // send jobs that became ready during the pause
+	heldEvents []event  // evReceived and evCheck events, which wait because a paused process verifies nothing
+}
+
+// pause suspends a process for the duration of a fault.
 func (s *Sim) pause(p *proc, fault uint32) {
 	if p.down {
 		return
 	}
-	p.pauses = append(p.pauses, fault)
-	if !p.paused {
-		p.paused, p.pausedAt = true, s.now
+	p.pause.faults = append(p.pause.faults, fault)
+	if !p.pause.active {
+		p.pause.active, p.pause.since = true, s.now
 	}
 }
 
-// unpause ends the part of a fault in the pause of a process, which goes on with
-// the last of them.
+// unpause ends one pause fault of a process. The process resumes when no such fault remains.
 func (s *Sim) unpause(p *proc, fault uint32) {
-	if i := slices.Index(p.pauses, fault); i >= 0 {
-		if p.pauses = slices.Delete(p.pauses, i, i+1); len(p.pauses) == 0 {
+	if i := slices.Index(p.pause.faults, fault); i >= 0 {
+		if p.pause.faults = slices.Delete(p.pause.faults, i, i+1); len(p.pause.faults) == 0 {
 			s.resume(p)
 		}
 	}
 }
 
-// resume lets a process go on, whatever paused it.
+// resume ends all pauses of a process and releases its held work.
 func (s *Sim) resume(p *proc) {
-	p.pauses = nil
-	if !p.paused {
+	p.pause.faults = nil
+	if !p.pause.active {
 		return
 	}
-	p.paused = false
-	stalled := p.stalled
-	p.stalled = nil
+	p.pause.active = false
+	stalled := p.pause.heldJobs
+	p.pause.heldJobs = nil
 	for _, ref := range stalled {
-		s.jobs.get(ref).notyet = s.now
+		s.slabs.jobs.get(ref).notBefore = s.now
 		s.runJob(ref)
 	}
 	for _, l := range p.lanes {
-		l.busy = max(l.busy, s.now)
-		l.run++ // it was idle, so nothing joins a flush of before
+		l.busyUntil = max(l.busyUntil, s.now)
+		l.flushes.busyPeriod++ // the lane was idle, so new messages must not join earlier flushes
 	}
-	asleep := p.asleep
-	p.asleep = nil
-	for i := range asleep {
-		s.dispatch(&asleep[i])
+	heldEvents := p.pause.heldEvents
+	p.pause.heldEvents = nil
+	for i := range heldEvents {
+		s.dispatch(&heldEvents[i])
 	}
 	for _, l := range p.lanes {
-		s.pump(l)
+		s.runLane(l)
 	}
-}
-
-func (s *Sim) releaseN(ref uint32, n int32) {
-	pl := s.payloads.get(ref)
-	pl.refs -= n - 1
-	s.release(ref)
 }

@@ -10,59 +10,72 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// effects is what the active faults do to one message.
-type effects struct {
-	blocked   bool
-	late      bool  // the message departs later than it would
-	until     int64 // clogged until then
-	end       int64 // of the last fault that holds messages back
-	delayed   bool
-	jitter    int64 // of all delays
-	loss      int64
-	duplicate int64
-	reorder   int64
-	corrupt   int64
-	window    int64
-	slow      bool // some link of limited capacity is on the way
+// inFlightFaults tracks the consequences of faults for the copies in flight. It is used only with Sim.trackCopies.
+type inFlightFaults struct {
+	effects          linkEffects         // effects on the copy that is departing; zero between departures
+	newArrivals      []copyID            // arrivals scheduled for the copy that is departing
+	staleCopies      int                 // copies in flight that a crash may have invalidated
+	aborted          map[copyID]struct{} // copies whose sender crashed while transmitting them
+	unreportedLosses map[uint64]uint64   // losses not yet reported to the receiver, by pair of endpoints
 }
 
-// linkEffects sums up the active faults of links for a message between two
-// processes.
-func (s *Sim) linkEffects(src, dst *proc, mt *protocols.MessageType) (fx effects) {
-	for _, x := range s.active {
-		if !x.hits(src, dst) || len(x.Messages) > 0 && !slices.Contains(x.Messages, mt.Name) {
+// mayReportLoss reports whether an earlier fault can still cause a loss notice.
+func (f *inFlightFaults) mayReportLoss() bool {
+	return f.staleCopies != 0 || len(f.unreportedLosses) > 0 || len(f.aborted) > 0
+}
+
+// linkEffects is the combined effect of the active link faults on one message.
+type linkEffects struct {
+	partitioned   bool
+	postponed     bool // faults have postponed the departure
+	cloggedUntil  int64
+	delayEnd      int64 // latest end of the faults that delay messages
+	hasDelay      bool
+	jitter        int64 // sum of the maximum jitter of all delay faults
+	lossPPM       int64
+	duplicatePPM  int64
+	reorderPPM    int64
+	corruptPPM    int64
+	reorderWindow int64
+	rateLimited   bool // a FaultCapacity applies
+}
+
+// effectsOn combines the active link faults that apply to a message between two processes.
+func (plan *faultPlan) effectsOn(src, dst *proc, mt *protocols.MessageType) (fx linkEffects) {
+	for _, x := range plan.activeOnLinks {
+		if !x.affectsLink(src, dst) || len(x.Messages) > 0 && !slices.Contains(x.Messages, mt.Name) {
 			continue
 		}
-		if x.Kind.ordered() {
-			fx.end = max(fx.end, x.over())
+		if x.Kind.delaysMessages() {
+			fx.delayEnd = max(fx.delayEnd, x.endTime())
 		}
 		switch x.Kind {
 		case FaultPartition:
-			fx.blocked = true
+			fx.partitioned = true
 		case FaultDelay:
-			fx.delayed = true
-			fx.jitter = later(fx.jitter, int64(x.Jitter))
+			fx.hasDelay = true
+			fx.jitter = saturatingAdd(fx.jitter, int64(x.Jitter))
 		case FaultLoss:
-			fx.loss = min(fx.loss+x.PPM, 1_000_000)
+			fx.lossPPM = min(fx.lossPPM+x.PPM, 1_000_000)
 		case FaultDuplicate:
-			fx.duplicate = min(fx.duplicate+x.PPM, 1_000_000)
-			fx.window = max(fx.window, int64(x.Jitter))
+			fx.duplicatePPM = min(fx.duplicatePPM+x.PPM, 1_000_000)
+			fx.reorderWindow = max(fx.reorderWindow, int64(x.Jitter))
 		case FaultReorder:
-			fx.reorder = min(fx.reorder+x.PPM, 1_000_000)
-			fx.window = max(fx.window, int64(x.Jitter))
+			fx.reorderPPM = min(fx.reorderPPM+x.PPM, 1_000_000)
+			fx.reorderWindow = max(fx.reorderWindow, int64(x.Jitter))
 		case FaultCorrupt:
-			fx.corrupt = min(fx.corrupt+x.PPM, 1_000_000)
+			fx.corruptPPM = min(fx.corruptPPM+x.PPM, 1_000_000)
 		case FaultClog:
-			fx.until = max(fx.until, x.end)
+			fx.cloggedUntil = max(fx.cloggedUntil, x.end)
 		case FaultCapacity:
-			fx.slow = true
+			fx.rateLimited = true
 		}
 	}
 	return fx
 }
 
-// hits reports whether a fault of links concerns what travels from src to dst.
-func (x *faultState) hits(src, dst *proc) bool {
+// affectsLink reports whether a link fault applies to messages from src to dst.
+func (x *faultState) affectsLink(src, dst *proc) bool {
 	if x.group != nil {
 		a, b := x.group[src.id], x.group[dst.id]
 		return a != 0 && b != 0 && a != b
@@ -70,56 +83,55 @@ func (x *faultState) hits(src, dst *proc) bool {
 	return x.from[src.id] && x.to[dst.id] || !x.OneWay && x.from[dst.id] && x.to[src.id]
 }
 
-// over is when a fault ends, the end of time if it is for good.
-func (x *faultState) over() int64 {
+// endTime returns when the fault ends, or endOfTime if it is permanent.
+func (x *faultState) endTime() int64 {
 	if x.For == 0 {
 		return endOfTime
 	}
 	return x.end
 }
 
-// squeeze passes a copy through the links of limited capacity on its way, one
-// after the other, and returns when it is through; false if a queue is full. What
-// still waits when a limit ends goes on then.
-func (s *Sim) squeeze(pl *payload, dst int32, at int64) (int64, bool) {
-	src := s.eps[pl.src].proc
-	for _, x := range s.active {
-		if x.Kind != FaultCapacity || at >= x.over() || !x.hits(src, s.eps[dst].proc) {
+// applyCapacityLimits passes a copy through each rate-limited link on its route. It returns when the copy leaves the
+// last link, or false if a queue is full. Copies that are still queued when a fault ends are released at that time.
+func (s *Sim) applyCapacityLimits(pl *payload, dst int32, at int64) (int64, bool) {
+	src := s.endpoints[pl.src].proc
+	for _, x := range s.faults.activeOnLinks {
+		if x.Kind != FaultCapacity || at >= x.endTime() || !x.affectsLink(src, s.endpoints[dst].proc) {
 			continue
 		}
-		line := &x.lines[src.id]
-		line.rate = uint64(x.Rate)
-		if line.busy-at > limit(src.host.link.Queue, line.rate) {
+		bottleneck := &x.bottlenecks[src.id]
+		bottleneck.rate = uint64(x.Rate)
+		if bottleneck.busyUntil-at > drainTime(src.host.link.Queue, bottleneck.rate) {
 			return 0, false
 		}
-		q, r := serial(pl.wire, line.rate)
-		at = min(line.serve(at, q, r), x.over())
+		q, r := serialisationTime(pl.wireBytes, bottleneck.rate)
+		at = min(bottleneck.serve(at, q, r), x.endTime())
 	}
 	return at, true
 }
 
-// transmission is the copy of several packets that is leaving a NIC.
+// transmission is a multi-packet copy that a NIC is sending. A crash of the sender aborts it.
 type transmission struct {
-	src, dst int32
-	dep      int64       // last packet
-	copies   [2]abortKey // none if it is lost on the way, two if it is doubled
-	n        int
+	src, dst     int32
+	lastPacketAt int64     // departure time of the last packet
+	copies       [2]copyID // its scheduled arrivals: none if it is lost, two if it is duplicated
+	copyCount    int
 }
 
-// abortKey names a copy that is in the queue.
-type abortKey struct {
+// copyID identifies the scheduled arrival of a copy.
+type copyID struct {
 	key      uint64
 	src, dst int32
 }
 
-// onDepart lets the first packet of a copy leave, in runs with faults.
+// onDepart handles the departure of a copy's first packet, in runs that track copies.
 func (s *Sim) onDepart(e *event) {
-	pl := s.payloads.get(e.ref)
+	pl := s.slabs.payloads.get(e.ref)
 	flags := e.kind &^ 0xff
-	src, dst := s.eps[e.src].proc, s.eps[e.dst].proc
-	src.host.departs--
-	if src.inc&0xff != flags>>24 {
-		s.stale--
+	src, dst := s.endpoints[e.src].proc, s.endpoints[e.dst].proc
+	src.host.egress.pendingDepartures--
+	if src.incarnation&0xff != flags>>24 {
+		s.inFlight.staleCopies--
 		s.dropCopy(e.ref, pl, e.dst, DropCrash)
 		return
 	}
@@ -127,162 +139,163 @@ func (s *Sim) onDepart(e *event) {
 		s.dropCopy(e.ref, pl, e.dst, DropDown)
 		return
 	}
-	if fx, at, ok := s.meetFaults(e.ref, pl, e.dst, &flags); ok {
-		s.depart(e.ref, pl, e.dst, fx, s.now, at, flags, src.host.seqOf(pl, e))
+	if fx, at, ok := s.applyLinkFaults(e.ref, pl, e.dst, &flags); ok {
+		s.depart(e.ref, pl, e.dst, fx, s.now, at, flags, src.host.transmitSeqOf(pl, e))
 	}
 }
 
-// departsClear lets a copy depart at a time that is still to come, if all that happens
-// to it then is known: no fault comes before, nothing else of the host is about to
-// depart, and it does not end there.
-func (s *Sim) departsClear(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) bool {
-	src, to := s.eps[pl.src].proc, s.eps[dst].proc
-	if dep >= s.clear || src.host.departs > 0 || to.down || s.scheduler != nil || s.cfg.Sink != nil || s.cfg.Mode != Auto {
+// tryDepartEarly processes a future departure now, and reports whether it could. The outcome must already be known: no
+// fault begins or ends before dep, the host has no other departure pending, and the copy will not be dropped on
+// departure.
+func (s *Sim) tryDepartEarly(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) bool {
+	src, to := s.endpoints[pl.src].proc, s.endpoints[dst].proc
+	if dep >= s.faults.stableUntil || src.host.egress.pendingDepartures > 0 || to.down || s.scheduler != nil ||
+		s.cfg.Sink != nil || s.cfg.Mode != Auto {
 		return false
 	}
-	if s.tracing != nil && s.cfg.Transport == Datagram { // records say when one was lost
+	if s.trace.ring != nil && s.cfg.Transport == Datagram { // the ring must record a loss at its true time
 		return false
 	}
-	var fx effects
+	var fx linkEffects
 	at := dep
-	if len(s.active) > 0 {
-		if fx = s.linkEffects(src, to, pl.mt); fx.blocked || fx.slow {
+	if len(s.faults.activeOnLinks) > 0 {
+		if fx = s.faults.effectsOn(src, to, pl.msgType); fx.partitioned || fx.rateLimited {
 			return false
 		}
-		at = s.delayAndDamage(&fx, pl, dst, dep, &flags)
+		at = s.delayAndCorrupt(&fx, pl, dst, dep, &flags)
 	}
 	s.depart(ref, pl, dst, fx, dep, at, flags, seq)
 	return true
 }
 
-// depart sends a copy that departs at a time on its way, which begins when faults let
-// it.
-func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx effects, dep, at int64, flags, seq uint32) {
-	flags = flags&^(0xff<<16) | (s.eps[dst].proc.inc&0xff)<<16
-	fx.late = at > dep
-	s.fx = fx
-	s.pushed = s.pushed[:0]
-	src, gap := pl.src, pl.gap
+// depart sends a copy along its path. The copy leaves the NIC at dep, and link faults hold it until at.
+func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx linkEffects, dep, at int64, flags, seq uint32) {
+	flags = flags&^(0xff<<16) | (s.endpoints[dst].proc.incarnation&0xff)<<16
+	fx.postponed = at > dep
+	s.inFlight.effects = fx
+	s.inFlight.newArrivals = s.inFlight.newArrivals[:0]
+	src, gap := pl.src, pl.packetSpan
 	path := s.pathAt(src, dst, at)
-	s.travel(ref, pl, dst, path, at+path.Floor, flags, seq)
-	s.fx = effects{}
+	s.propagate(ref, pl, dst, path, at+path.Floor, flags, seq)
+	s.inFlight.effects = linkEffects{}
 	if gap > 0 {
-		h := s.eps[src].host
-		h.leaving = slices.DeleteFunc(h.leaving, func(t transmission) bool { return t.dep <= s.now })
-		t := transmission{src: src, dst: dst, dep: later(dep, gap)}
-		t.n = copy(t.copies[:], s.pushed)
-		h.leaving = append(h.leaving, t)
+		h := s.endpoints[src].host
+		h.egress.transmissions = slices.DeleteFunc(h.egress.transmissions,
+			func(t transmission) bool { return t.lastPacketAt <= s.now })
+		t := transmission{src: src, dst: dst, lastPacketAt: saturatingAdd(dep, gap)}
+		t.copyCount = copy(t.copies[:], s.inFlight.newArrivals)
+		h.egress.transmissions = append(h.egress.transmissions, t)
 	}
 }
 
-// meetFaults applies the faults of links to a copy that departs now. It returns
-// when it goes on, or false if it does not.
-func (s *Sim) meetFaults(ref uint32, pl *payload, dst int32, flags *uint32) (fx effects, at int64, ok bool) {
+// applyLinkFaults applies the link faults to a copy that departs now. It returns when the copy enters its path, or
+// false if the copy was dropped.
+func (s *Sim) applyLinkFaults(ref uint32, pl *payload, dst int32, flags *uint32) (fx linkEffects, at int64, ok bool) {
 	if s.cfg.Filter != nil && !s.cfg.Filter(s.transit(pl, dst)) {
 		s.dropCopy(ref, pl, dst, DropPartition)
 		return fx, 0, false
 	}
-	if len(s.active) == 0 {
+	if len(s.faults.activeOnLinks) == 0 {
 		return fx, s.now, true
 	}
-	fx = s.linkEffects(s.eps[pl.src].proc, s.eps[dst].proc, pl.mt)
-	if fx.blocked {
+	fx = s.faults.effectsOn(s.endpoints[pl.src].proc, s.endpoints[dst].proc, pl.msgType)
+	if fx.partitioned {
 		s.dropCopy(ref, pl, dst, DropPartition)
 		return fx, 0, false
 	}
 	at = s.now
-	if fx.slow { // before a clog, where waiting messages do not delay others
-		if at, ok = s.squeeze(pl, dst, at); !ok {
+	if fx.rateLimited { // applied before a clog, so that clogged messages do not occupy the limited link
+		if at, ok = s.applyCapacityLimits(pl, dst, at); !ok {
 			s.dropCopy(ref, pl, dst, DropSendQueue)
 			return fx, 0, false
 		}
 	}
-	return fx, s.delayAndDamage(&fx, pl, dst, at, flags), true
+	return fx, s.delayAndCorrupt(&fx, pl, dst, at, flags), true
 }
 
-// delayAndDamage delays and damages a copy that would go on at a time, and returns when it
-// does.
-func (s *Sim) delayAndDamage(fx *effects, pl *payload, dst int32, at int64, flags *uint32) int64 {
-	at = max(at, fx.until)
-	if fx.delayed {
-		at = s.delay(fx.jitter, pl, dst, at)
+// delayAndCorrupt applies clog, delay and corruption faults to a copy that would enter its path at time at, and returns
+// the new time.
+func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64, flags *uint32) int64 {
+	at = max(at, fx.cloggedUntil)
+	if fx.hasDelay {
+		at = s.applyDelayFaults(fx.jitter, pl, dst, at)
 	}
-	if fx.corrupt > 0 && chance(s.draw(drawCorrupt, pl.src, dst, pl.counter), fx.corrupt) {
+	if fx.corruptPPM > 0 && chance(s.draw(drawCorrupt, pl.src, dst, pl.counter), fx.corruptPPM) {
 		*flags |= flagCorrupt
 	}
 	return at
 }
 
-// delay adds what slow links take to the time at which a copy would go on. None takes
-// longer than until its fault ends. maxJitter is the sum of their jitter.
-func (s *Sim) delay(maxJitter int64, pl *payload, dst int32, at int64) int64 {
+// applyDelayFaults returns at plus the delays of the matching FaultDelay faults. No fault delays a copy beyond its own
+// end. maxJitter is the sum of the faults' Jitter values.
+func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64) int64 {
 	var drawn int64
 	if d := jitter.Uniform(maxJitter); s.cfg.Topology.IndependentJitter {
 		drawn = d.Sample(s.draw(drawDelay, pl.src, dst, pl.counter))
 	} else if d > 0 {
-		drawn = jitter.Delay(d, s.draw(drawDelay, s.eps[pl.src].hostID, s.eps[dst].hostID, 0), at)
+		drawn = jitter.Delay(d, s.draw(drawDelay, s.endpoints[pl.src].hostID, s.endpoints[dst].hostID, 0), at)
 	}
-	for _, x := range s.active {
-		if x.Kind != FaultDelay || !x.hits(s.eps[pl.src].proc, s.eps[dst].proc) {
+	for _, x := range s.faults.activeOnLinks {
+		if x.Kind != FaultDelay || !x.affectsLink(s.endpoints[pl.src].proc, s.endpoints[dst].proc) {
 			continue
 		}
 		part := min(drawn, int64(x.Jitter))
 		drawn -= part
-		at = max(at, min(later(later(at, int64(x.Delay)), part), x.over()))
+		at = max(at, min(saturatingAdd(saturatingAdd(at, int64(x.Delay)), part), x.endTime()))
 	}
 	return at
 }
 
-// passLoop does for a copy between two processes of one host what onDepart does
-// for others: it departs and arrives at one time.
-func (s *Sim) passLoop(ref uint32, pl *payload, dst int32, key uint64, flags *uint32) bool {
-	if s.eps[pl.src].proc.inc&0xff != *flags>>24 {
+// applyLoopbackFaults is the counterpart of onDepart for a copy within one host, which departs and arrives in the same
+// instant. It returns false if the copy was dropped or rescheduled.
+func (s *Sim) applyLoopbackFaults(ref uint32, pl *payload, dst int32, key uint64, flags *uint32) bool {
+	if s.endpoints[pl.src].proc.incarnation&0xff != *flags>>24 {
 		s.dropCopy(ref, pl, dst, DropCrash)
 		return false
 	}
-	fx, at, ok := s.meetFaults(ref, pl, dst, flags)
+	fx, at, ok := s.applyLinkFaults(ref, pl, dst, flags)
 	if !ok {
 		return false
 	}
 	seq := uint32(key) & (1<<seqBits - 1)
-	s.fx = fx
+	s.inFlight.effects = fx
 	switch {
 	case s.cfg.Transport == Datagram:
-		s.fly(ref, pl, dst, &within, at, *flags|flagLate, seq)
-		s.fx = effects{}
+		s.propagateDatagram(ref, pl, dst, &loopbackPath, at, *flags|flagFaultsApplied, seq)
+		s.inFlight.effects = linkEffects{}
 		return false
-	case s.cfg.Transport == TCP && chance(s.draw(drawTCP, pl.src, dst, pl.counter), fx.loss):
-		at = later(at, tcp.MinRTO) // connections within a host are not modelled by packet
+	case s.cfg.Transport == TCP && chance(s.draw(drawTCP, pl.src, dst, pl.counter), fx.lossPPM):
+		at = saturatingAdd(at, tcp.MinRTO) // connections within a host are not modelled by packet
 	}
-	s.fx = effects{}
-	if at > s.now || *s.connection(&s.conns, pl, dst) >= at {
-		s.pushArrive(ref, pl, dst, s.inOrder(pl, dst, at), *flags|flagLate, seq)
+	s.inFlight.effects = linkEffects{}
+	if at > s.now || *s.connectionCell(&s.conns.lastArrival, pl, dst) >= at {
+		s.scheduleArrival(ref, pl, dst, s.orderedArrival(pl, dst, at), *flags|flagFaultsApplied, seq)
 		return false
 	}
 	return true
 }
 
-// mayArrive checks, in runs with faults, whether a copy still reaches its
-// receiver, and takes care of it if not.
-func (s *Sim) mayArrive(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32) bool {
-	if len(s.aborted) > 0 {
-		k := abortKey{key, src, dst}
-		if _, gone := s.aborted[k]; gone {
-			delete(s.aborted, k)
+// acceptArrival drops a copy and returns false if a crash of the sender or receiver has invalidated it. Otherwise it
+// notifies the receiver of earlier losses from the same sender.
+func (s *Sim) acceptArrival(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32) bool {
+	if len(s.inFlight.aborted) > 0 {
+		k := copyID{key, src, dst}
+		if _, gone := s.inFlight.aborted[k]; gone {
+			delete(s.inFlight.aborted, k)
 			s.dropCopy(ref, pl, dst, DropCrash)
 			return false
 		}
 	}
-	p := s.eps[dst].proc
-	if p.down || p.inc&0xff != flags>>16&0xff && s.cfg.Transport != Datagram {
+	p := s.endpoints[dst].proc
+	if p.down || p.incarnation&0xff != flags>>16&0xff && s.cfg.Transport != Datagram {
 		s.dropCopy(ref, pl, dst, DropDown)
 		return false
 	}
-	if len(s.gaps) > 0 && s.cfg.Transport != Datagram {
-		k := pair(src, dst)
-		if n, lost := s.gaps[k]; lost {
-			delete(s.gaps, k)
-			s.noticeN(dst, s.eps[src].id, protocols.Lost, n)
+	if len(s.inFlight.unreportedLosses) > 0 && s.cfg.Transport != Datagram {
+		k := packPair(src, dst)
+		if n, lost := s.inFlight.unreportedLosses[k]; lost {
+			delete(s.inFlight.unreportedLosses, k)
+			s.notifyN(dst, s.endpoints[src].id, protocols.Lost, n)
 		}
 	}
 	return true

@@ -20,7 +20,7 @@ type Held struct {
 	Message  protocols.WireMessage
 }
 
-// checkManual says what Config.Manual does not go with.
+// checkManual rejects settings that conflict with Config.Manual.
 func (c *Config) checkManual() error {
 	switch {
 	case !c.Manual:
@@ -42,10 +42,13 @@ func (s *Sim) Held() []Held {
 		return nil
 	}
 	var out []Held
-	for i := range s.scheduler.manual {
-		x := &s.scheduler.manual[i]
-		pl := s.payloads.get(x.ref)
-		out = append(out, Held{ID: uint64(x.number), From: pl.from, To: s.eps[x.dst].id, Path: pl.path, Type: pl.mt, Message: pl.msg})
+	for i := range s.scheduler.awaitingRelease {
+		x := &s.scheduler.awaitingRelease[i]
+		pl := s.slabs.payloads.get(x.ref)
+		out = append(out, Held{
+			ID: uint64(x.number), From: pl.from, To: s.endpoints[x.dst].id, Path: pl.path, Type: pl.msgType,
+			Message: pl.msg,
+		})
 	}
 	return out
 }
@@ -56,8 +59,8 @@ func (s *Sim) Release(id uint64) error {
 	if err != nil {
 		return err
 	}
-	s.eps[x.dst].proc.coming++
-	s.q.push(event{at: s.now, key: x.key, src: x.src, dst: x.dst, kind: evArrive | x.flags, ref: x.ref})
+	s.endpoints[x.dst].proc.inboundCopies++
+	s.queue.push(event{at: s.now, key: x.key, src: x.src, dst: x.dst, kind: evArrive | x.flags, ref: x.ref})
 	return nil
 }
 
@@ -65,17 +68,17 @@ func (s *Sim) Release(id uint64) error {
 func (s *Sim) Discard(id uint64) error {
 	x, err := s.takeHeld(id)
 	if err == nil {
-		s.release(x.ref)
+		s.releasePayload(x.ref)
 	}
 	return err
 }
 
 func (s *Sim) takeHeld(id uint64) (x heldCopy, err error) {
 	if s.scheduler != nil {
-		list := s.scheduler.manual
+		list := s.scheduler.awaitingRelease
 		if i := slices.IndexFunc(list, func(x heldCopy) bool { return uint64(x.number) == id }); i >= 0 {
 			x = list[i]
-			s.scheduler.manual = slices.Delete(list, i, i+1)
+			s.scheduler.awaitingRelease = slices.Delete(list, i, i+1)
 			return x, nil
 		}
 	}

@@ -11,14 +11,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// TestManual delivers messages in an order that no delay would give, and loses one.
-func TestManual(t *testing.T) {
-	s := newStage(t, Config{Manual: true})
+// The caller can deliver held messages in an order that no delay would produce, and can discard them.
+func TestManualDeliveryReordersAndDiscards(t *testing.T) {
+	s := newTestSim(t, Config{Manual: true})
 	got := new(arrivals)
-	s.add(0, &puppet{receive: got.receive})
-	s.add(1, &puppet{start: func(p *puppet, _ protocols.Boot) {
+	s.add(0, &stubNode{receive: got.receive})
+	s.add(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for seq := range uint64(3) {
-			p.ask(0, seq, 0)
+			p.send(0, seq, 0)
 		}
 	}})
 	s.run(time.Second)
@@ -38,19 +38,18 @@ func TestManual(t *testing.T) {
 	require.ErrorContains(t, s.Release(held[0].ID), "no message with id 1 is held")
 }
 
-// TestManualConflicts lists what Manual does not go with.
-func TestManualConflicts(t *testing.T) {
+func TestManualRejectsConflictingSettings(t *testing.T) {
 	for _, tc := range []struct {
 		cfg  Config
-		says string
+		want string
 	}{
 		{Config{Priorities: &Priorities{Depth: 1, Messages: 1, Tick: time.Second, Until: 1}}, "both decide"},
 		{Config{Transport: Datagram}, `not "datagram"`},
 		{Config{Mode: Fast}, "mode Fast"},
 		{Config{Streams: StreamsOn}, "forced streams"},
 	} {
-		tc.cfg.Manual, tc.cfg.Table, tc.cfg.Topology = true, testTable(), flat(1, time.Millisecond, 0)
+		tc.cfg.Manual, tc.cfg.Table, tc.cfg.Topology = true, testTable(), flatTopology(1, time.Millisecond, 0)
 		_, err := New(tc.cfg)
-		require.ErrorContains(t, err, tc.says)
+		require.ErrorContains(t, err, tc.want)
 	}
 }

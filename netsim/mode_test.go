@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// testProfile costs something everywhere, with fractions of nanoseconds.
+// testProfile has a non-zero cost for every operation, including fractions of a nanosecond.
 func testProfile() *profile.Profile {
 	p := &profile.Profile{
 		Name: "test", ScalePermille: 1100, Cores: 1,
@@ -28,9 +28,9 @@ func testProfile() *profile.Profile {
 	return p
 }
 
-func runShape(t testing.TB, cfg Config, n, clients int, d time.Duration, tune func(*shapeNode)) (*shape, Stats) {
+func runPBFTPattern(t testing.TB, cfg Config, n, clients int, d time.Duration, tune func(*pbftNode)) (*pbftSim, Stats) {
 	t.Helper()
-	s, err := newShapeSim(cfg, n, clients, tune)
+	s, err := newPBFTSim(cfg, n, clients, tune)
 	require.NoError(t, err)
 	require.NoError(t, s.Run(protocols.Time(d)))
 	st := s.Stats()
@@ -38,8 +38,8 @@ func runShape(t testing.TB, cfg Config, n, clients int, d time.Duration, tune fu
 	return s, st
 }
 
-// All ways to run the kernel give one trace.
-func TestModesGiveOneTrace(t *testing.T) {
+// All simulation modes give the same trace.
+func TestModesGiveTheSameTrace(t *testing.T) {
 	for _, jit := range []time.Duration{0, 200 * time.Microsecond} {
 		for _, logs := range []bool{false, true} {
 			for _, prof := range []*profile.Profile{nil, testProfile()} {
@@ -47,15 +47,15 @@ func TestModesGiveOneTrace(t *testing.T) {
 					if jit == 0 || !logs || prof == nil {
 						testenv.Campaign(t)
 					}
-					base := Config{Seed: 5, Profile: prof, Topology: flat(3, 250*time.Microsecond, 1e9)}
+					base := Config{Seed: 5, Profile: prof, Topology: flatTopology(3, 250*time.Microsecond, 1e9)}
 					if jit > 0 {
-						base.Topology = jittered(3, 250*time.Microsecond, jit, 1e9)
+						base.Topology = jitteredTopology(3, 250*time.Microsecond, jit, 1e9)
 					}
-					tune := func(r *shapeNode) { r.log = logs }
+					tune := func(r *pbftNode) { r.log = logs }
 					run := func(change func(*Config)) (string, uint64) {
 						cfg := base
 						change(&cfg)
-						_, st := runShape(t, cfg, 7, 5, 10*time.Millisecond, tune)
+						_, st := runPBFTPattern(t, cfg, 7, 5, 10*time.Millisecond, tune)
 						queued := int64(0)
 						for i := range st.Nodes {
 							queued += st.Nodes[i].Queued
@@ -68,7 +68,7 @@ func TestModesGiveOneTrace(t *testing.T) {
 						"fast":          func(c *Config) { c.Mode = Fast },
 						"exact streams": func(c *Config) { c.Mode, c.Streams = Exact, StreamsOn },
 						"fast streams":  func(c *Config) { c.Mode, c.Streams = Fast, StreamsOn },
-						"binary heap":   func(c *Config) { c.heapQueue = true },
+						"binary heap":   func(c *Config) { c.useBinaryHeap = true },
 						"windows":       func(c *Config) { c.windows = windowsAlways },
 						"wire":          func(c *Config) { c.Wire = true },
 						"real":          func(c *Config) { c.RealCrypto = true },
@@ -87,17 +87,16 @@ func TestModesGiveOneTrace(t *testing.T) {
 	}
 }
 
-// Whatever handles a message or lets it depart, what shares a connection, a path or a
-// NIC passes it in one order.
-func TestModesKeepOneOrder(t *testing.T) {
-	lossy := jittered(1, 250*us, 200*us, 0)
+// Messages that share a connection, path or NIC pass through it in the same order in every mode.
+func TestModesAgreeOnMessageOrder(t *testing.T) {
+	lossy := jitteredTopology(1, 250*us, 200*us, 0)
 	lossy.Paths[0][0].LossPPM, lossy.Paths[0][0].Burst = 300_000, 2
-	mixed := flat(2, 250*us, 1e8)
+	mixed := flatTopology(2, 250*us, 1e8)
 	mixed.Places[0].Link.Down = 0
-	every := func(period time.Duration, do func(p *puppet)) *puppet {
-		return &puppet{
-			start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(period, 0, 0) },
-			timeout: func(p *puppet, _ protocols.Timer) {
+	every := func(period time.Duration, do func(p *stubNode)) *stubNode {
+		return &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(period, 0, 0) },
+			timeout: func(p *stubNode, _ protocols.Timer) {
 				do(p)
 				p.env.SetTimer(period, 0, 0)
 			},
@@ -105,48 +104,51 @@ func TestModesKeepOneOrder(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		Config
-		add func(s *stage)
+		add func(s *testSim)
 	}{
-		"classes on a lossy path": {Config{Transport: Datagram, Topology: lossy}, func(s *stage) {
-			s.add(0, every(ms, func(p *puppet) {
-				p.env.Send(1, &msg{tag: tagAsk})
+		"classes on a lossy path": {Config{Transport: Datagram, Topology: lossy}, func(s *testSim) {
+			s.add(0, every(ms, func(p *stubNode) {
+				p.env.Send(1, &msg{tag: tagRequest})
 				p.env.Send(1, &msg{tag: tagPrepare})
 			}))
-			s.add(1, &puppet{})
+			s.add(1, &stubNode{})
 		}},
-		"a broadcast to clients of one process": {Config{Topology: jittered(1, 250*us, 200*us, 0)}, func(s *stage) {
-			g := everybody(0, 9)
-			require.NoError(t, s.AddClients(ClientsSpec{Host: s.host(HostSpec{}), First: g[0], Count: len(g), New: func(protocols.NodeID) protocols.Client { return &shapeClient{} }}))
-			s.add(0, every(ms, func(p *puppet) { p.env.Multicast(g, &msg{tag: tagPrepare}) }))
+		"a broadcast to clients of one process": {Config{Topology: jitteredTopology(1, 250*us, 200*us, 0)}, func(s *testSim) {
+			g := replicasAndClients(0, 9)
+			require.NoError(t, s.AddClients(ClientsSpec{
+				Host: s.addHost(HostSpec{}), First: g[0], Count: len(g),
+				New: func(protocols.NodeID) protocols.Client { return &pbftClient{} },
+			}))
+			s.add(0, every(ms, func(p *stubNode) { p.env.Multicast(g, &msg{tag: tagPrepare}) }))
 		}},
-		"a short message behind a long one at a NIC without rate": {Config{Topology: mixed}, func(s *stage) {
-			s.add(0, &puppet{})
-			s.addOn(s.host(HostSpec{Place: 1}), 1, every(ms, func(p *puppet) { p.ask(0, 1, 9000) }))
-			s.addOn(s.host(HostSpec{Place: 1}), 2, every(ms+100*us, func(p *puppet) { p.ask(0, 2, 0) }))
+		"a short message behind a long one at a NIC without rate": {Config{Topology: mixed}, func(s *testSim) {
+			s.add(0, &stubNode{})
+			s.addOn(s.addHost(HostSpec{Place: 1}), 1, every(ms, func(p *stubNode) { p.send(0, 1, 9000) }))
+			s.addOn(s.addHost(HostSpec{Place: 1}), 2, every(ms+100*us, func(p *stubNode) { p.send(0, 2, 0) }))
 		}},
-		"many messages in a nanosecond": {Config{Topology: flat(1, 250*us, 1e13)}, func(s *stage) {
+		"many messages in a nanosecond": {Config{Topology: flatTopology(1, 250*us, 1e13)}, func(s *testSim) {
 			s.add(0, flood(2000, 40, 1, 1, 0))
-			s.add(1, &puppet{})
+			s.add(1, &stubNode{})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			requireOneTrace(t, c.Config, func(cfg Config) string {
-				s := newStage(t, cfg)
+			requireSameTraceInAllModes(t, c.Config, func(cfg Config) string {
+				s := newTestSim(t, cfg)
 				c.add(s)
 				return s.run(50 * ms).TraceHash
 			})
 		})
 	}
 	t.Run("clients of one process on a connection", func(t *testing.T) {
-		requireOneTrace(t, Config{Topology: jittered(3, 250*us, 200*us, 0)}, func(cfg Config) string {
-			_, st := runShape(t, cfg, 4, 20, 20*ms, nil)
+		requireSameTraceInAllModes(t, Config{Topology: jitteredTopology(3, 250*us, 200*us, 0)}, func(cfg Config) string {
+			_, st := runPBFTPattern(t, cfg, 4, 20, 20*ms, nil)
 			return st.TraceHash
 		})
 	})
 }
 
-// requireOneTrace runs something in all modes that a configuration allows.
-func requireOneTrace(t *testing.T, base Config, run func(Config) string) {
+// requireSameTraceInAllModes calls run in every mode that the configuration allows, and compares the trace hashes.
+func requireSameTraceInAllModes(t *testing.T, base Config, run func(Config) string) {
 	t.Helper()
 	exact := base
 	exact.Mode, exact.Streams = Exact, StreamsOff
@@ -157,9 +159,9 @@ func requireOneTrace(t *testing.T, base Config, run func(Config) string) {
 	require.Equal(t, want, run(windows), "windows")
 	faults := base
 	faults.Interactive = true
-	require.Equal(t, want, run(faults), "faults ready")
+	require.Equal(t, want, run(faults), "interactive")
 	faults.Interactive, faults.Faults = false, []Fault{{Kind: FaultClock, Nodes: ids(0), At: protocols.Time(time.Hour)}}
-	require.Equal(t, want, run(faults), "a fault far away")
+	require.Equal(t, want, run(faults), "a fault after the end of the run")
 	if base.Transport == Stream {
 		streams := base
 		streams.Streams = StreamsOn
@@ -167,24 +169,23 @@ func requireOneTrace(t *testing.T, base Config, run func(Config) string) {
 	}
 }
 
-// chatter is a node with lanes that does a bit of everything, as its random
-// stream decides.
-type chatter struct {
-	env   protocols.Env
-	all   protocols.Group
-	lanes int
-	left  int
-	timer protocols.TimerID
+// randomNode is a lane that randomly sends, posts, logs, checks signatures and sets timers.
+type randomNode struct {
+	env         protocols.Env
+	all         protocols.Group
+	lanes       int
+	actionsLeft int
+	timer       protocols.TimerID
 }
 
-func (c *chatter) Start(env protocols.Env, _ protocols.Boot) {
+func (c *randomNode) Start(env protocols.Env, _ protocols.Boot) {
 	c.env = env
 	c.timer = env.SetTimer(time.Duration(1+env.Rand().IntN(300_000)), 0, 0)
 }
 
-func (c *chatter) Timeout(protocols.Timer) { c.act() }
+func (c *randomNode) Timeout(protocols.Timer) { c.act() }
 
-func (c *chatter) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+func (c *randomNode) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if x, ok := m.(*msg); ok {
 		c.env.Auth().Digest(x.Data)
 	}
@@ -194,14 +195,17 @@ func (c *chatter) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 }
 
 // Invoke implements protocols.Client.
-func (c *chatter) Invoke(uint64, []byte) {}
+func (c *randomNode) Invoke(uint64, []byte) {}
 
-func (c *chatter) act() {
-	if c.left--; c.left < 0 {
+func (c *randomNode) act() {
+	if c.actionsLeft--; c.actionsLeft < 0 {
 		return
 	}
 	r := c.env.Rand()
-	m := &msg{tag: []protocols.Tag{tagAsk, tagPropose, tagPrepare, tagCommit}[r.IntN(4)], Seq: r.Uint64() >> r.IntN(64), Data: make([]byte, r.IntN(40)*r.IntN(40)*r.IntN(20))}
+	m := &msg{
+		tag: []protocols.Tag{tagRequest, tagPropose, tagPrepare, tagCommit}[r.IntN(4)], Seq: r.Uint64() >> r.IntN(64),
+		Data: make([]byte, r.IntN(40)*r.IntN(40)*r.IntN(20)),
+	}
 	m.Hash[0] = byte(r.IntN(5))
 	c.env.Emit(protocols.Event{Kind: protocols.EventCommitted, Digest: m.Hash})
 	for range 1 + r.IntN(3) {
@@ -228,17 +232,20 @@ func (c *chatter) act() {
 	c.env.SetTimer(time.Duration(1+r.IntN(200_000)), 0, 0)
 }
 
-// drawWake draws what it takes to wake a process, or nothing.
+// drawWake draws random wake-up costs, or nil.
 func drawWake(t *rapid.T) *profile.Wake {
 	if !rapid.Bool().Draw(t, "wake") {
 		return nil
 	}
 	cost := rapid.SampledFrom([]int64{0, 1, 7_300_000, 90_000_000})
-	return &profile.Wake{Work: cost.Draw(t, "work"), Idle: cost.Draw(t, "idle"), Latency: cost.Draw(t, "latency"), After: cost.Draw(t, "after"), Slice: cost.Draw(t, "slice")}
+	return &profile.Wake{
+		Work: cost.Draw(t, "work"), Idle: cost.Draw(t, "idle"), Latency: cost.Draw(t, "latency"),
+		After: cost.Draw(t, "after"), Slice: cost.Draw(t, "slice"),
+	}
 }
 
-// everybody returns n replicas and so many clients.
-func everybody(n, clients int) protocols.Group {
+// replicasAndClients returns a group of n replicas followed by the given number of clients.
+func replicasAndClients(n, clients int) protocols.Group {
 	all := protocols.Replicas(n)
 	for i := range clients {
 		all = append(all, protocols.FirstClient+protocols.NodeID(i))
@@ -246,8 +253,8 @@ func everybody(n, clients int) protocols.Group {
 	return all
 }
 
-// addChatters puts the clients on a host of their own, in one process.
-func addChatters(s *Sim, all protocols.Group, clients int) error {
+// addRandomClients puts the clients on a host of their own, in one process.
+func addRandomClients(s *Sim, all protocols.Group, clients int) error {
 	if clients == 0 {
 		return nil
 	}
@@ -257,12 +264,11 @@ func addChatters(s *Sim, all protocols.Group, clients int) error {
 	}
 	replicas := all[:len(all)-clients]
 	return s.AddClients(ClientsSpec{Host: h, First: protocols.FirstClient, Count: clients, New: func(protocols.NodeID) protocols.Client {
-		return &chatter{all: replicas, lanes: 1, left: 15}
+		return &randomNode{all: replicas, lanes: 1, actionsLeft: 15}
 	}})
 }
 
-// Random programs on random hosts and networks have one trace in every mode that
-// is allowed.
+// Random programs on random hosts and networks give the same trace in every allowed mode.
 func TestModesAgreeOnRandomPrograms(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(2, 9).Draw(t, "n")
@@ -277,11 +283,11 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 		wake := drawWake(t)
 		seed := rapid.Uint64().Draw(t, "seed")
 		clients := rapid.IntRange(0, 3).Draw(t, "clients")
-		all := everybody(n, clients)
+		all := replicasAndClients(n, clients)
 		run := func(change func(*Config)) (string, Stats, error) {
-			cfg := Config{Seed: seed, Table: testTable(), Topology: flat(places, 100*us, rate)}
+			cfg := Config{Seed: seed, Table: testTable(), Topology: flatTopology(places, 100*us, rate)}
 			if jitter > 0 {
-				cfg.Topology = jittered(places, 100*us, jitter, rate)
+				cfg.Topology = jitteredTopology(places, 100*us, jitter, rate)
 			}
 			cfg.Topology.Places[0].Link.Down = down
 			switch costs {
@@ -306,14 +312,14 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 				if _, err := s.AddNode(NodeSpec{ID: protocols.NodeID(i), Host: h, New: func() []protocols.Node {
 					var out []protocols.Node
 					for range lanes {
-						out = append(out, &chatter{all: all, lanes: lanes, left: 15})
+						out = append(out, &randomNode{all: all, lanes: lanes, actionsLeft: 15})
 					}
 					return out
 				}}); err != nil {
 					return "", Stats{}, err
 				}
 			}
-			if err := addChatters(s, all, clients); err != nil {
+			if err := addRandomClients(s, all, clients); err != nil {
 				return "", Stats{}, err
 			}
 			if err := s.Run(protocols.Time(20 * ms)); err != nil {
@@ -322,7 +328,7 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 			if err := s.Run(protocols.Time(time.Hour)); err != nil {
 				return "", Stats{}, err
 			}
-			requireNothingLeft(t, s)
+			requireNoLeaks(t, s)
 			st := s.Stats()
 			return st.TraceHash, st, nil
 		}
@@ -332,10 +338,10 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 			"auto":          func(c *Config) {},
 			"exact streams": func(c *Config) { c.Mode, c.Streams = Exact, StreamsOn },
 			"auto streams":  func(c *Config) { c.Streams = StreamsOn },
-			"binary heap":   func(c *Config) { c.heapQueue = true },
+			"binary heap":   func(c *Config) { c.useBinaryHeap = true },
 			"windows":       func(c *Config) { c.windows = windowsAlways },
 			"wire":          func(c *Config) { c.Wire = true },
-			"faults ready":  func(c *Config) { c.Interactive = true },
+			"interactive":   func(c *Config) { c.Interactive = true },
 		} {
 			got, st, err := run(change)
 			require.NoError(t, err, name)
@@ -345,26 +351,25 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 	})
 }
 
-// requireNothingLeft checks that a run that has come to rest holds nothing.
-func requireNothingLeft(t require.TestingT, s *Sim) {
-	require.Zero(t, s.q.len(), "events")
-	require.Zero(t, s.payloads.live, "payloads")
-	require.Zero(t, s.locals.live, "local messages")
-	require.Zero(t, s.jobs.live, "jobs")
-	require.Zero(t, s.streamsSlab.live, "streams")
-	require.Zero(t, s.checks.live, "checks")
-	require.Zero(t, s.verdicts.live, "verdicts")
+// requireNoLeaks checks that a quiescent run holds no events, messages or timers.
+func requireNoLeaks(t require.TestingT, s *Sim) {
+	require.Zero(t, s.queue.len(), "events")
+	require.Zero(t, s.slabs.payloads.live, "payloads")
+	require.Zero(t, s.slabs.locals.live, "local messages")
+	require.Zero(t, s.slabs.jobs.live, "jobs")
+	require.Zero(t, s.slabs.streams.live, "streams")
+	require.Zero(t, s.slabs.checks.live, "checks")
+	require.Zero(t, s.slabs.verdicts.live, "verdicts")
 	for _, l := range s.lanes {
-		require.Zero(t, l.count, "inbox")
-		require.Zero(t, l.pending, "pending")
-		require.Empty(t, l.wakes)
-		require.Zero(t, len(l.held)-l.heldAt, "held outputs")
+		require.Zero(t, l.inbox.count, "inbox")
+		require.Zero(t, l.held.localCount, "pending")
+		require.Empty(t, l.wakeTimes)
+		require.Zero(t, len(l.held.outputs)-l.held.head, "held outputs")
 		require.Zero(t, l.timers.len())
 	}
 }
 
-// Random faults on random programs: nothing panics, nothing leaks, and wire mode,
-// the other queue and a second run give the same trace.
+// Random faults on random programs cause no panic or leak, and every mode gives the same trace.
 func TestRandomFaults(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(2, 6).Draw(t, "n")
@@ -379,13 +384,20 @@ func TestRandomFaults(t *testing.T) {
 		seed := rapid.Uint64().Draw(t, "seed")
 		transport := rapid.SampledFrom([]Transport{Stream, Datagram, TCP}).Draw(t, "transport")
 		clients := rapid.IntRange(0, 3).Draw(t, "clients")
-		all := everybody(n, clients)
+		all := replicasAndClients(n, clients)
 		var faults []Fault
 		for range rapid.IntRange(1, 6).Draw(t, "faults") {
-			f := Fault{Kind: FaultKind(rapid.IntRange(1, int(lastFault)-1).Draw(t, "kind")), At: protocols.Time(rapid.Int64Range(0, int64(3*ms)).Draw(t, "at")), For: time.Duration(rapid.Int64Range(1, int64(2*ms)).Draw(t, "for"))}
+			f := Fault{
+				Kind: FaultKind(rapid.IntRange(1, int(lastFault)-1).Draw(t, "kind")),
+				At:   protocols.Time(rapid.Int64Range(0, int64(3*ms)).Draw(t, "at")),
+				For:  time.Duration(rapid.Int64Range(1, int64(2*ms)).Draw(t, "for")),
+			}
 			f.Nodes = []protocols.NodeID{rapid.SampledFrom(all).Draw(t, "node")}
 			if rapid.Bool().Draw(t, "on event") {
-				f.On = &Trigger{Event: protocols.EventCommitted, Node: protocols.Nobody, Nth: uint64(rapid.IntRange(1, 20).Draw(t, "nth"))}
+				f.On = &Trigger{
+					Event: protocols.EventCommitted, Node: protocols.Nobody,
+					Nth: uint64(rapid.IntRange(1, 20).Draw(t, "nth")),
+				}
 			}
 			f.PPM, f.Permille = 300_000, 3000
 			f.Wipe = f.Kind <= FaultRecover && rapid.Bool().Draw(t, "wipe")
@@ -404,9 +416,12 @@ func TestRandomFaults(t *testing.T) {
 			}
 		}
 		run := func(change func(*Config)) string {
-			cfg := Config{Seed: seed, Table: testTable(), Transport: transport, Topology: flat(2, 100*us, rate), Faults: faults, Interactive: true}
+			cfg := Config{
+				Seed: seed, Table: testTable(), Transport: transport, Topology: flatTopology(2, 100*us, rate),
+				Faults: faults, Interactive: true,
+			}
 			if jitter > 0 {
-				cfg.Topology = jittered(2, 100*us, jitter, rate)
+				cfg.Topology = jitteredTopology(2, 100*us, jitter, rate)
 			}
 			if transport != Stream {
 				cfg.Topology.Paths[0][1].LossPPM, cfg.Topology.Paths[0][1].Burst = 100_000, 3
@@ -434,84 +449,89 @@ func TestRandomFaults(t *testing.T) {
 				_, err = s.AddNode(NodeSpec{ID: protocols.NodeID(i), Host: h, New: func() []protocols.Node {
 					var out []protocols.Node
 					for range lanes {
-						out = append(out, &chatter{all: all, lanes: lanes, left: 15})
+						out = append(out, &randomNode{all: all, lanes: lanes, actionsLeft: 15})
 					}
 					return out
 				}})
 				require.NoError(t, err)
 			}
-			require.NoError(t, addChatters(s, all, clients))
+			require.NoError(t, addRandomClients(s, all, clients))
 			require.NoError(t, s.Run(protocols.Time(time.Hour)))
-			for _, p := range s.procs { // what is still down or paused keeps its timers
-				if p.paused {
+			for _, p := range s.procs { // a paused process would keep its timers
+				if p.pause.active {
 					s.resume(p)
 				}
 			}
 			require.NoError(t, s.Run(protocols.Time(2*time.Hour)))
-			requireNothingLeft(t, s)
+			requireNoLeaks(t, s)
 			return s.TraceHash()
 		}
 		want := run(func(*Config) {})
 		require.Equal(t, want, run(func(*Config) {}), "again")
 		require.Equal(t, want, run(func(c *Config) { c.Wire = true }), "wire")
-		require.Equal(t, want, run(func(c *Config) { c.heapQueue = true }), "binary heap")
+		require.Equal(t, want, run(func(c *Config) { c.useBinaryHeap = true }), "binary heap")
 		require.Equal(t, want, run(func(c *Config) { c.windows = windowsAlways }), "windows")
-		require.Equal(t, want, run(func(c *Config) { c.Interactive = false }), "ahead of time where no fault strikes")
+		require.Equal(t, want, run(func(c *Config) { c.Interactive = false }), "early processing between faults")
 		require.Equal(t, want, run(func(c *Config) { c.Interactive, c.Mode = false, Exact }), "exact")
-		exact, ahead := &witness{t: t}, &witness{t: t}
+		exact, ahead := &systemRecorder{t: t}, &systemRecorder{t: t}
 		require.Equal(t, want, run(func(c *Config) { c.Mode, c.Observers = Exact, []protocols.Observer{exact} }), "observed")
 		require.Equal(t, want, run(func(c *Config) { c.Interactive, c.Observers = false, []protocols.Observer{ahead} }), "observed ahead of time")
-		require.Equal(t, exact.inOrder(), ahead.inOrder())
+		require.Equal(t, exact.sortedEvents(), ahead.sortedEvents())
 	})
 }
 
-// In runs with faults, too, messages are handled and depart ahead of time only where
-// nothing can come between: neither a fault, nor word of something lost, nor another
-// copy that departs at the same time.
-func TestAheadOfFaults(t *testing.T) {
+// In runs with faults, a message is handled or departs early only if no fault, loss notice or simultaneous departure
+// can intervene.
+func TestEarlyProcessingMatchesExactUnderFaults(t *testing.T) {
 	modes := func(t *testing.T, run func(Mode) string) {
 		require.Equal(t, run(Exact), run(Auto))
 	}
 	for name, f := range map[string]Fault{
-		"a copy is lost in the queue": {Kind: FaultPartition, Nodes: ids(2), At: protocols.Time(6050 * us), For: 100 * ms},
-		"a copy finds another life":   {Kind: FaultCrash, Nodes: ids(2), At: protocols.Time(4800 * us), For: 10 * us},
-		"a crash":                     {Kind: FaultCrash, Nodes: ids(0), At: protocols.Time(8 * ms), For: ms},
-		"a pause":                     {Kind: FaultPause, Nodes: ids(0), At: protocols.Time(8 * ms), For: ms},
+		"a copy is lost in the queue": {
+			Kind: FaultPartition, Nodes: ids(2), At: protocols.Time(6050 * us), For: 100 * ms,
+		},
+		"a copy reaches a new incarnation": {
+			Kind: FaultCrash, Nodes: ids(2), At: protocols.Time(4800 * us), For: 10 * us,
+		},
+		"a crash": {Kind: FaultCrash, Nodes: ids(0), At: protocols.Time(8 * ms), For: ms},
+		"a pause": {Kind: FaultPause, Nodes: ids(0), At: protocols.Time(8 * ms), For: ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			modes(t, func(m Mode) string {
-				s := newStage(t, Config{Mode: m, Topology: flat(1, 5*ms, 1e7), Faults: []Fault{f}})
-				// A long message is being received at 0 while what 0 sent is on its way to 2.
-				s.add(0, &puppet{
-					start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
-					timeout: func(p *puppet, _ protocols.Timer) {
+				s := newTestSim(t, Config{Mode: m, Topology: flatTopology(1, 5*ms, 1e7), Faults: []Fault{f}})
+				// Node 0 is receiving a long message while its own messages are in flight to node 2.
+				s.add(0, &stubNode{
+					start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
+					timeout: func(p *stubNode, _ protocols.Timer) {
 						for i := range 9 {
-							p.ask(2, uint64(i), 1000)
+							p.send(2, uint64(i), 1000)
 						}
 					},
 				})
-				s.add(1, &puppet{start: func(p *puppet, _ protocols.Boot) { p.ask(0, 1, 10_000) }})
-				s.add(2, &puppet{})
+				s.add(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(0, 1, 10_000) }})
+				s.add(2, &stubNode{})
 				return s.run(time.Second).TraceHash
 			})
 		})
 	}
-	t.Run("word of a loss comes with something else", func(t *testing.T) {
+	t.Run("a loss notice coincides with a post", func(t *testing.T) {
 		for seed := range uint64(30) {
 			modes(t, func(m Mode) string {
-				s := newStage(t, Config{Seed: seed, Mode: m, Profile: testProfile(), Faults: []Fault{{Kind: FaultCrash, Nodes: ids(0)}}})
-				s.add(0, &puppet{})
-				s.add(1, &puppet{start: func(p *puppet, _ protocols.Boot) {
-					p.ask(0, 1, 0)
-					p.env.Post(0, &msg{tag: tagAsk})
+				s := newTestSim(t, Config{
+					Seed: seed, Mode: m, Profile: testProfile(), Faults: []Fault{{Kind: FaultCrash, Nodes: ids(0)}},
+				})
+				s.add(0, &stubNode{})
+				s.add(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+					p.send(0, 1, 0)
+					p.env.Post(0, &msg{tag: tagRequest})
 				}})
 				return s.run(ms).TraceHash
 			})
 		}
 	})
-	t.Run("many depart at one time", func(t *testing.T) {
+	t.Run("simultaneous departures", func(t *testing.T) {
 		modes(t, func(m Mode) string {
-			_, st := runShape(t, Config{Mode: m, Topology: jittered(3, 250*us, 200*us, 0), Faults: []Fault{{Kind: FaultClock, Nodes: ids(0), At: protocols.Time(5 * ms)}}}, 4, 6, 10*ms, func(*shapeNode) {})
+			_, st := runPBFTPattern(t, Config{Mode: m, Topology: jitteredTopology(3, 250*us, 200*us, 0), Faults: []Fault{{Kind: FaultClock, Nodes: ids(0), At: protocols.Time(5 * ms)}}}, 4, 6, 10*ms, func(*pbftNode) {})
 			return st.TraceHash
 		})
 	})
@@ -532,25 +552,25 @@ func (o *stopAfter) Stopped() string {
 	return ""
 }
 
-// A run that an observer stops has one trace in all modes: what fast mode executed
-// ahead of the end does not belong to it.
-func TestStoppedRunsGiveOneTrace(t *testing.T) {
+// A run that an observer stops has the same trace in all modes. Steps that were executed early but start after the stop
+// are excluded.
+func TestModesAgreeOnStoppedRuns(t *testing.T) {
 	for _, n := range []int{1, 50, 111} {
 		for what, cfg := range map[string]Config{
-			"costs and jitter": {Profile: testProfile(), Topology: jittered(3, 250*us, 100*us, 1e8)},
-			"free":             {Topology: flat(3, 250*us, 1e8)}, // everything in lockstep
+			"costs and jitter": {Profile: testProfile(), Topology: jitteredTopology(3, 250*us, 100*us, 1e8)},
+			"free":             {Topology: flatTopology(3, 250*us, 1e8)}, // many events are simultaneous
 		} {
 			run := func(change func(*Config)) (string, protocols.Time) {
 				cfg := cfg
 				cfg.Observers = []protocols.Observer{&stopAfter{n: n}}
 				change(&cfg)
-				s, err := newShapeSim(cfg, 7, 9, nil)
+				s, err := newPBFTSim(cfg, 7, 9, nil)
 				require.NoError(t, err)
 				require.NoError(t, s.Run(protocols.Time(time.Second)))
 				st := s.Stats()
 				require.Equal(t, "enough", st.Stopped)
 				require.NoError(t, s.Run(protocols.Time(2*time.Second)))
-				require.Equal(t, st.TraceHash, s.TraceHash(), "it goes on")
+				require.Equal(t, st.TraceHash, s.TraceHash(), "a stopped run must not advance")
 				for id := range protocols.NodeID(7) {
 					for _, c := range s.Checkpoints(id) {
 						require.LessOrEqual(t, c.At, st.Now)
@@ -562,7 +582,7 @@ func TestStoppedRunsGiveOneTrace(t *testing.T) {
 			for name, change := range map[string]func(*Config){
 				"fast":         func(c *Config) { c.Mode = Fast },
 				"fast streams": func(c *Config) { c.Mode, c.Streams = Fast, StreamsOn },
-				"binary heap":  func(c *Config) { c.heapQueue = true },
+				"binary heap":  func(c *Config) { c.useBinaryHeap = true },
 				"windows":      func(c *Config) { c.windows = windowsAlways },
 			} {
 				got, end := run(change)
@@ -571,27 +591,29 @@ func TestStoppedRunsGiveOneTrace(t *testing.T) {
 			}
 		}
 	}
-	// From outside, nothing more happens.
-	s := newStage(t, Config{})
+	// After a Stop between two calls to Run, no further step runs.
+	s := newTestSim(t, Config{})
 	s.add(0, ticker(ms))
 	steps := s.run(10 * ms).Steps
 	s.Stop("by hand")
 	require.Equal(t, steps, s.run(20*ms).Steps)
 }
 
-// Where fast mode reaches the bound of what it may handle ahead of time it goes on
-// the exact way; who bounds the inbox gets it from the start.
-func TestModesAgreeAtTheBound(t *testing.T) {
+// Mode Fast falls back to Exact at its limit of early steps. With a reduced Config.Inbox, Auto uses Exact from the
+// start.
+func TestModesAgreeAtTheInboxLimit(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		inbox, step := rapid.IntRange(1, 40).Draw(r, "inbox"), time.Duration(rapid.IntRange(1, 300).Draw(r, "step"))*us
 		burst, jitter := rapid.IntRange(1, 60).Draw(r, "burst"), time.Duration(rapid.IntRange(0, 2).Draw(r, "jitter"))*ms
 		rate := rapid.SampledFrom([]int64{0, 1e7, 1e9}).Draw(r, "rate")
 		run := func(mode Mode) (string, uint64) {
-			s := newStage(t, Config{Inbox: inbox, Mode: mode, Transport: Datagram, Topology: jittered(1, ms, jitter+1, rate)})
+			s := newTestSim(t, Config{
+				Inbox: inbox, Mode: mode, Transport: Datagram, Topology: jitteredTopology(1, ms, jitter+1, rate),
+			})
 			free := HostSpec{Profile: &profile.Profile{}}
-			s.addOn(s.host(free), 0, flood(300, burst, 7*ms, 2, 100))
-			s.addOn(s.host(free), 1, flood(300, burst, 5*ms, 2, 10))
-			s.addOn(s.host(HostSpec{Profile: stepProfile(step)}), 2, &puppet{})
+			s.addOn(s.addHost(free), 0, flood(300, burst, 7*ms, 2, 100))
+			s.addOn(s.addHost(free), 1, flood(300, burst, 5*ms, 2, 10))
+			s.addOn(s.addHost(HostSpec{Profile: stepProfile(step)}), 2, &stubNode{})
 			st := s.run(time.Second)
 			return st.TraceHash, st.Nodes[2].Drops[DropInbox]
 		}

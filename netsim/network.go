@@ -2,321 +2,294 @@
 
 package netsim
 
-import (
-	"github.com/edgebft/edgebft/netsim/internal/arith"
-)
+import "github.com/edgebft/edgebft/netsim/internal/arith"
 
-// Flags of events and items that carry a copy of a message.
+// Flags of the events and inbox items that carry a copy of a message. Bits 16 to 23 hold the receiver's incarnation,
+// and bits 24 to 31 the sender's.
 const (
-	flagLoop    = 1 << (8 + iota) // between two processes of one host: no NIC
-	flagBad                       // the seal of this copy does not verify
-	flagCorrupt                   // damaged on the way
-	flagTwice                     // the second of a duplicate
-	flagLate                      // a flagLoop copy that a fault held up
+	flagLoopback      = 1 << (8 + iota) // sent between two processes of one host, bypassing the NIC
+	flagBadSeal                         // the seal of this copy does not verify
+	flagCorrupt                         // corrupted in transit
+	flagDuplicate                       // the extra copy of a duplicated datagram
+	flagFaultsApplied                   // a loopback copy that has already passed the link faults
 )
 
-// job is a set of copies that enter the NIC by events of their own, each when
-// its CPU work is done.
-type job struct {
-	output
-	it     groupIter
-	k      int64
-	lane   int32
-	notyet int64 // not before this time
-	dst    int32
-	fair   bool // all copies at once: see share
+// egressState tracks the copies that are leaving a host. While a job or departure is pending, later copies are not
+// processed early at that stage, so they cannot overtake it.
+type egressState struct {
+	pendingJobs       int            // unfinished send jobs
+	pendingDepartures int            // scheduled evDepart events
+	transmissions     []transmission // multi-packet copies that a crash could still abort
+	seq               uint32         // last transmitSeq of a shared NIC; otherwise the last departureSeq
+	seqTime           int64          // instant whose departures departureSeq is numbering
 }
 
-// leave lets an output leave its lane now that nothing holds it back.
-func (s *Sim) leave(l *lane, o *output) {
+// sendJob is an output whose copies reach the NIC by separate events, each when its CPU work is done.
+type sendJob struct {
+	output
+	recipients groupIter
+	sent       int64 // copies transmitted so far
+	lane       int32
+	notBefore  int64 // earliest time at which a copy may leave
+	dst        int32 // recipient of the next copy
+	fair       bool  // all copies are sent together by transmitRoundRobin
+}
+
+// dispatchOutput sends an output that does not have to wait for the disk.
+func (s *Sim) dispatchOutput(l *lane, o *output) {
 	switch o.kind {
 	case outLocal:
-		s.arriveLocal(l, o, max(o.at+nanos(o.acc), s.cur.start))
+		s.deliverLocal(l, o, max(o.workDoneAt+ceilNanos(o.offsetPicos), s.current.start))
 	case outUnicast, outGroup:
-		s.leaveNet(l, o, 0)
+		s.sendCopies(l, o, 0)
 	}
 }
 
-// leaveNet sends the copies of an output, none before the given time.
-func (s *Sim) leaveNet(l *lane, o *output, notyet int64) {
-	pl := s.payloads.get(o.ref)
-	if len(s.listeners) > 0 && (pl.mt.Once != nil || pl.mt.Evidence != nil) {
-		s.said(pl, o.at)
+// sendCopies sends the copies of an output over the network, no earlier than notBefore.
+func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
+	pl := s.slabs.payloads.get(o.ref)
+	if len(s.observers.ofSends) > 0 && (pl.msgType.Once != nil || pl.msgType.Evidence != nil) {
+		s.reportSent(pl, o.workDoneAt)
 	}
 	h := l.host
-	last := max(o.at+nanos(o.acc+o.c*int64(o.n)), notyet)
-	fair := o.kind == outGroup && s.cfg.Sched == Fair && pl.gap > 0
+	last := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos*int64(o.copies)), notBefore)
+	fair := o.kind == outGroup && s.cfg.Sched == Fair && pl.packetSpan > 0
 	ready := last
-	if fair { // the copies leave together, from when the first is ready
-		ready = max(o.at+nanos(o.acc+o.c), notyet)
+	if fair { // the copies leave together, as soon as the first is ready
+		ready = max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos), notBefore)
 	}
-	// What a paused process had waiting for its disk leaves after the pause, behind
-	// what the pause holds back already.
-	if (s.strict || h.shared) && (ready > s.now || l.proc.paused) && !s.leavesClear(l, last) {
-		h.jobs++
-		ref, j := s.jobs.take()
-		*j = job{output: *o, lane: l.id, notyet: notyet, dst: o.to, fair: fair}
+	// A paused process also needs a job: outputs that become durable during the pause leave when it ends, after the
+	// outputs that it already holds.
+	if (s.trackCopies || h.sharedNIC) && (ready > s.now || l.proc.pause.active) && !s.canTransmitEarly(l, last) {
+		h.egress.pendingJobs++
+		ref, j := s.slabs.jobs.take()
+		*j = sendJob{output: *o, lane: l.id, notBefore: notBefore, dst: o.to, fair: fair}
 		if o.kind == outGroup {
-			j.it = s.iterate(o.gi, pl)
-			all := j.it
-			j.dst, _ = j.it.next(s)
+			j.recipients = s.iterateGroup(o.group, pl)
+			all := j.recipients
+			j.dst, _ = j.recipients.next(s)
 			if fair {
-				j.it = all
+				j.recipients = all
 			}
 		}
 		s.runJob(ref)
 		return
 	}
-	class := pl.mt.Class
-	s.noteDeparture(l.proc, pl, o.gi)
+	class := pl.msgType.Class
+	s.recordPreviousDeparture(l.proc, pl, o.group)
 	if o.kind == outUnicast {
 		s.transmit(o.ref, pl, o.to, last)
-		l.proc.lastDep[class] = h.tx.busy
+		l.proc.arrivalBound.lastDeparture[class] = h.tx.busyUntil
 		return
 	}
-	it := s.iterate(o.gi, pl)
+	it := s.iterateGroup(o.group, pl)
 	if fair {
-		s.share(o, pl, h, it, notyet)
-		l.proc.lastDep[class] = h.tx.busy
+		s.transmitRoundRobin(o, pl, h, it, notBefore)
+		l.proc.arrivalBound.lastDeparture[class] = h.tx.busyUntil
 		return
 	}
-	if s.streams && !h.shared && len(h.procs) == 1 && s.stream(o, pl, h, it, notyet) {
-		l.proc.lastDep[class] = h.tx.busy
+	if s.useStreams && !h.sharedNIC && len(h.procs) == 1 && s.streamBroadcast(o, pl, h, it, notBefore) {
+		l.proc.arrivalBound.lastDeparture[class] = h.tx.busyUntil
 		return
 	}
-	defer func() { l.proc.lastDep[class] = h.tx.busy }()
+	defer func() { l.proc.arrivalBound.lastDeparture[class] = h.tx.busyUntil }()
 	for k := int64(1); ; k++ {
 		ep, ok := it.next(s)
 		if !ok {
 			return
 		}
-		s.transmit(o.ref, pl, ep, max(o.at+nanos(o.acc+k*o.c), notyet))
+		s.transmit(o.ref, pl, ep, max(o.workDoneAt+ceilNanos(o.offsetPicos+k*o.copyPicos), notBefore))
 	}
 }
 
-// leavesClear reports whether what a lane sends may be handed to the NIC ahead of its
-// time, the last copy at a given one: no fault comes before, and nothing else is about
-// to enter the NIC. Without a rate copies depart in the instant in which they enter it,
-// and word of one that is lost then comes behind that.
-func (s *Sim) leavesClear(l *lane, last int64) bool {
+// canTransmitEarly reports whether an output may be passed to the NIC now, although its last copy is ready only at time
+// last. No fault may begin or end before then, and no job may be waiting for the NIC. A NIC without a rate limit also
+// requires that no loss can be reported: its copies depart in the instant in which they enter it, and a loss notice
+// must be ordered after that entry.
+func (s *Sim) canTransmitEarly(l *lane, last int64) bool {
 	h := l.host
-	return h.ahead && h.jobs == 0 && last < s.clear && !l.proc.paused &&
-		(h.tx.rate > 0 || s.lossless || s.cfg.Transport == Datagram)
+	return h.mayRunEarly && h.egress.pendingJobs == 0 && last < s.faults.stableUntil && !l.proc.pause.active &&
+		(h.tx.rate > 0 || s.faults.lossless || s.cfg.Transport == Datagram)
 }
 
-// share sends the copies of a broadcast of several packets in turns: first the
-// first packet of each, and so on.
-func (s *Sim) share(o *output, pl *payload, h *host, it groupIter, notyet int64) {
-	q, r := serial(h.packet, h.tx.rate)
-	// All packets but the first ones follow them; every copy lasts that long.
-	rest := int64(min(arith.MulDiv(uint64(pl.gap), uint64(o.n), 1), uint64(endOfTime)))
-	pl.gap = rest
+// transmitRoundRobin interleaves the copies of a multi-packet broadcast: it sends the first packet of every copy, then
+// the second, and so on.
+func (s *Sim) transmitRoundRobin(o *output, pl *payload, h *host, it groupIter, notBefore int64) {
+	q, r := serialisationTime(h.maxPacketBytes, h.tx.rate)
+	// rest is the time to send all packets after the first round. Every copy spans that time.
+	rest := int64(min(arith.MulDiv(uint64(pl.packetSpan), uint64(o.copies), 1), uint64(endOfTime)))
+	pl.packetSpan = rest
 	for k := int64(1); ; k++ {
 		dst, ok := it.next(s)
 		if !ok {
 			break
 		}
-		ready := max(o.at+nanos(o.acc+k*o.c), notyet)
-		if h.tx.busy-ready > h.txLimit {
+		ready := max(o.workDoneAt+ceilNanos(o.offsetPicos+k*o.copyPicos), notBefore)
+		if h.tx.busyUntil-ready > h.maxTxBacklog {
 			s.dropCopy(o.ref, pl, dst, DropSendQueue)
 			continue
 		}
-		s.launch(o.ref, pl, dst, h.tx.serve(ready, q, r)+rest, s.flagsOf(pl, dst), pl.seq)
+		s.scheduleDeparture(o.ref, pl, dst, h.tx.serve(ready, q, r)+rest, s.flagsOf(pl, dst), pl.seq)
 	}
-	h.tx.busy = later(h.tx.busy, rest)
+	h.tx.busyUntil = saturatingAdd(h.tx.busyUntil, rest)
 }
 
 // runJob transmits the copies of a job that are ready and waits for the rest.
 func (s *Sim) runJob(ref uint32) {
-	j := s.jobs.get(ref)
+	j := s.slabs.jobs.get(ref)
 	l := s.lanes[j.lane]
 	p := l.proc
 	for {
-		if p.inc != j.inc || p.down { // crashed before they left
-			pl := s.payloads.get(j.ref)
-			n := j.n - int32(j.k)
+		if p.incarnation != j.incarnation || p.down { // the sender crashed before the remaining copies left
+			pl := s.slabs.payloads.get(j.ref)
+			n := j.copies - int32(j.sent)
 			p.stats.Drops[DropCrash] += uint64(n)
 			pl.refs -= n - 1
-			s.release(j.ref)
-			s.jobs.put(ref)
-			l.host.jobs--
+			s.releasePayload(j.ref)
+			s.slabs.jobs.put(ref)
+			l.host.egress.pendingJobs--
 			return
 		}
-		ready := max(j.at+nanos(j.acc+(j.k+1)*j.c), j.notyet)
-		if ready > s.now { // before the pause is looked at: what is stalled keeps its order
-			pl := s.payloads.get(j.ref)
-			s.push(l.host, event{at: ready, key: s.tie(l.id, 0, saltReady, ready, pl.seq), src: pl.src, dst: j.dst, kind: evReady, ref: ref})
+		ready := max(j.workDoneAt+ceilNanos(j.offsetPicos+(j.sent+1)*j.copyPicos), j.notBefore)
+		// Even a paused process waits until the copy is ready, so that its held jobs stay in sending order.
+		if ready > s.now {
+			pl := s.slabs.payloads.get(j.ref)
+			s.push(l.host, event{
+				at: ready, key: s.tieKey(l.id, 0, saltSendReady, ready, pl.seq), src: pl.src, dst: j.dst,
+				kind: evSendReady, ref: ref,
+			})
 			return
 		}
-		if p.paused && ready > p.pausedAt {
-			p.stalled = append(p.stalled, ref)
+		if p.pause.active && ready > p.pause.since {
+			p.pause.heldJobs = append(p.pause.heldJobs, ref)
 			return
 		}
-		pl := s.payloads.get(j.ref)
+		pl := s.slabs.payloads.get(j.ref)
 		if j.fair {
-			s.share(&j.output, pl, l.host, j.it, j.notyet)
-			s.jobs.put(ref)
-			l.host.jobs--
+			s.transmitRoundRobin(&j.output, pl, l.host, j.recipients, j.notBefore)
+			s.slabs.jobs.put(ref)
+			l.host.egress.pendingJobs--
 			return
 		}
 		s.transmit(j.ref, pl, j.dst, s.now)
-		j = s.jobs.get(ref)
-		j.k++
-		if j.k == int64(j.n) {
-			s.jobs.put(ref)
-			l.host.jobs--
+		j = s.slabs.jobs.get(ref)
+		j.sent++
+		if j.sent == int64(j.copies) {
+			s.slabs.jobs.put(ref)
+			l.host.egress.pendingJobs--
 			return
 		}
-		j.dst, _ = j.it.next(s)
+		j.dst, _ = j.recipients.next(s)
 	}
 }
 
 // transmit hands one copy to the NIC.
 func (s *Sim) transmit(ref uint32, pl *payload, dst int32, ready int64) {
-	h := s.eps[pl.src].host
+	h := s.endpoints[pl.src].host
 	flags := s.flagsOf(pl, dst)
-	if s.eps[dst].host == h {
-		at, seq := max(ready, s.now), s.entry(h, pl)
-		if s.cfg.Transport == Datagram && !s.strict { // else passLoop does it
-			s.fly(ref, pl, dst, &within, at, flags|flagLoop, seq)
+	if s.endpoints[dst].host == h {
+		at, seq := max(ready, s.now), s.transmitSeq(h, pl)
+		if s.cfg.Transport == Datagram && !s.trackCopies { // otherwise applyLoopbackFaults propagates the datagram
+			s.propagateDatagram(ref, pl, dst, &loopbackPath, at, flags|flagLoopback, seq)
 			return
 		}
-		s.pushArrive(ref, pl, dst, at, flags|flagLoop, seq)
+		s.scheduleArrival(ref, pl, dst, at, flags|flagLoopback, seq)
 		return
 	}
 	if s.cfg.Transport == TCP {
-		s.write(ref, pl, dst, flags)
+		s.writeToFlow(ref, pl, dst, flags)
 		return
 	}
-	if h.tx.busy-ready > h.txLimit {
+	if h.tx.busyUntil-ready > h.maxTxBacklog {
 		s.dropCopy(ref, pl, dst, DropSendQueue)
 		return
 	}
-	s.launch(ref, pl, dst, h.tx.serve(ready, pl.upQ, pl.upR), flags, s.entry(h, pl))
+	s.scheduleDeparture(ref, pl, dst, h.tx.serve(ready, pl.txTime, pl.txRemainder), flags, s.transmitSeq(h, pl))
 }
 
-// flagsOf returns what a copy carries from the start: the lives of both ends, and
-// whether its seal is bad.
+// flagsOf returns the initial flags of a copy: the incarnations of sender and receiver, and whether its seal is
+// invalid.
 func (s *Sim) flagsOf(pl *payload, dst int32) uint32 {
-	flags := (s.eps[dst].proc.inc&0xff)<<16 | (s.eps[pl.src].proc.inc&0xff)<<24
-	if pl.bad != nil && pl.bad(s.eps[dst].id) {
-		flags |= flagBad
+	flags := (s.endpoints[dst].proc.incarnation&0xff)<<16 | (s.endpoints[pl.src].proc.incarnation&0xff)<<24
+	if pl.hasBadSeal != nil && pl.hasBadSeal(s.endpoints[dst].id) {
+		flags |= flagBadSeal
 	}
 	return flags
 }
 
-// entry numbers a copy among those that leave at one time on one connection. On
-// a host of one lane the lane's own order says it; where several lanes feed the
-// NIC, the order in which the copies reached it.
-func (s *Sim) entry(h *host, pl *payload) uint32 {
-	if !h.shared {
+// transmitSeq returns a sequence number that orders simultaneous copies on one connection. A host with one lane uses
+// the lane's output order. A host with several lanes uses the order of arrival at the NIC.
+func (s *Sim) transmitSeq(h *host, pl *payload) uint32 {
+	if !h.sharedNIC {
 		return pl.seq
 	}
-	h.entries++
-	return h.entries
+	h.egress.seq++
+	return h.egress.seq
 }
 
-// turn numbers a copy among those that depart at one time by events of their own:
-// they do in the order in which they reached the NIC, as without such events, for
-// connections and lossy paths remember what passed before. seq is from entry.
-func (h *host) turn(at int64, seq uint32) uint32 {
-	if h.shared {
+// departureSeq returns a sequence number that orders simultaneous departure events by arrival at the NIC. Modes without
+// these events use the same order, which matters because connections and lossy paths are stateful. seq is the copy's
+// transmitSeq.
+func (h *host) departureSeq(at int64, seq uint32) uint32 {
+	if h.sharedNIC {
 		return seq
 	}
-	if at > h.turnsAt {
-		h.turnsAt, h.entries = at, 0
+	if at > h.egress.seqTime {
+		h.egress.seqTime, h.egress.seq = at, 0
 	}
-	h.entries++
-	return h.entries
+	h.egress.seq++
+	return h.egress.seq
 }
 
-// seqOf returns the seq of a copy whose event has a turn.
-func (h *host) seqOf(pl *payload, e *event) uint32 {
-	if h.shared {
+// transmitSeqOf recovers the transmitSeq of a copy from an event that was keyed with departureSeq.
+func (h *host) transmitSeqOf(pl *payload, e *event) uint32 {
+	if h.sharedNIC {
 		return e.seq()
 	}
 	return pl.seq
 }
 
-// launch sends a copy, whose last packet departs at dep, over its path.
-func (s *Sim) launch(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) {
-	h := s.eps[pl.src].host
-	at := dep - pl.gap
-	if s.strict {
+// scheduleDeparture sends a copy, whose last packet departs at dep, over its path.
+func (s *Sim) scheduleDeparture(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) {
+	h := s.endpoints[pl.src].host
+	at := dep - pl.packetSpan
+	if s.trackCopies {
 		at = max(at, s.now)
-		if s.departsClear(ref, pl, dst, at, flags, seq) {
+		if s.tryDepartEarly(ref, pl, dst, at, flags, seq) {
 			return
 		}
-		h.departs++
-		s.push(h, event{at: at, key: s.tie(h.id, 0, saltDepart, at, h.turn(at, seq)), src: pl.src, dst: dst, kind: evDepart | flags, ref: ref})
+		h.egress.pendingDepartures++
+		s.push(h, event{
+			at: at, key: s.tieKey(h.id, 0, saltDepart, at, h.departureSeq(at, seq)), src: pl.src, dst: dst,
+			kind: evDepart | flags, ref: ref,
+		})
 		return
 	}
 	path := s.pathAt(pl.src, dst, at)
-	if s.streams && path.Jitter != nil && !h.shared {
-		turn := h.turn(at, seq)
+	if s.useStreams && path.Jitter != nil && !h.sharedNIC {
+		turn := h.departureSeq(at, seq)
 		at += path.Floor - 1
-		s.push(h, event{at: at, key: s.tie(h.id, 0, saltYield, at, turn), src: pl.src, dst: dst, kind: evYield | flags, ref: ref})
+		s.push(h, event{
+			at: at, key: s.tieKey(h.id, 0, saltPropagate, at, turn), src: pl.src, dst: dst, kind: evPropagate | flags,
+			ref: ref,
+		})
 		return
 	}
-	s.travel(ref, pl, dst, path, at+path.Floor, flags, seq)
+	s.propagate(ref, pl, dst, path, at+path.Floor, flags, seq)
 }
 
-// travel adds what chance adds to the minimum delay and schedules the arrival.
-// at is when the first packet would arrive without it.
-func (s *Sim) travel(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
+// propagate adds jitter and schedules the arrival of a copy. at is the arrival time of its first packet without jitter.
+func (s *Sim) propagate(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
 	if s.cfg.Transport == Datagram {
-		s.fly(ref, pl, dst, path, at, flags, seq)
+		s.propagateDatagram(ref, pl, dst, path, at, flags, seq)
 		return
 	}
 	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.counter)
 	switch {
-	case path.Jitter != nil || s.fx.late || s.phases != nil:
-		at = s.inOrder(pl, dst, at)
-	case s.strict && *s.connection(&s.conns, pl, dst) >= at: // behind one that a fault held up
-		at = s.inOrder(pl, dst, at)
+	case path.Jitter != nil || s.inFlight.effects.postponed || s.paths.phases != nil:
+		at = s.orderedArrival(pl, dst, at)
+	case s.trackCopies && *s.connectionCell(&s.conns.lastArrival, pl, dst) >= at: // a fault has delayed an earlier copy
+		at = s.orderedArrival(pl, dst, at)
 	}
-	s.pushArrive(ref, pl, dst, at, flags, seq)
-}
-
-// inOrder keeps the messages of one connection from overtaking each other: the
-// first packet of one arrives after the last packet of the one before. If
-// everything the sender sent before in this class has arrived by then whatever
-// its jitter, there is no need to look: the table is large and seldom in cache.
-func (s *Sim) inOrder(pl *payload, dst int32, at int64) int64 {
-	src := s.eps[pl.src].proc
-	class := pl.mt.Class
-	last := s.connection(&s.conns, pl, dst)
-	if at <= pl.quiet || at-pl.quiet <= s.longest+src.clamps[class] {
-		if at <= *last {
-			at = *last + 1
-			src.clamps[class]++
-		}
-	}
-	*last = at + pl.gap
-	return at
-}
-
-// noteDeparture notes on a payload that is about to leave when the last packet before
-// it in its class departed. Only where departures are known at the time of
-// sending, and its copies do not follow each other on one connection; elsewhere
-// every copy looks.
-//
-// Why this bounds arrivals: the last packet of a message arrives at departure +
-// floor + jitter, or, held back behind its predecessor, one nanosecond and its
-// own length after it; the predecessor departed at least that length earlier. So
-// by induction no arrival is later than departure + longest path + number of
-// such holds.
-func (s *Sim) noteDeparture(p *proc, pl *payload, gi *groupInfo) {
-	class := pl.mt.Class
-	if s.strict || p.host.shared || s.cfg.Transport != Stream || gi != nil && gi.pooled {
-		return // as prepare left it: unknown
-	}
-	pl.quiet = p.lastDep[class]
-	if s.now > pl.quiet && s.now-pl.quiet > s.longest+p.clamps[class] {
-		p.clamps[class] = 0 // nothing is under way
-	}
-}
-
-func (s *Sim) path(src, dst int32) *pathInfo {
-	return &s.paths[s.eps[src].base+s.eps[dst].at]
+	s.scheduleArrival(ref, pl, dst, at, flags, seq)
 }

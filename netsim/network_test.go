@@ -17,14 +17,14 @@ import (
 )
 
 // flood sends numbered messages, several at a time.
-func flood(count, burst int, period time.Duration, to protocols.NodeID, size int) *puppet {
+func flood(count, burst int, period time.Duration, to protocols.NodeID, size int) *stubNode {
 	n := uint64(0)
-	return &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) {
+	return &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			for range burst {
 				n++
-				p.ask(to, n, size)
+				p.send(to, n, size)
 			}
 			if n < uint64(count) {
 				p.env.SetTimer(period, 0, 0)
@@ -33,15 +33,14 @@ func flood(count, burst int, period time.Duration, to protocols.NodeID, size int
 	}
 }
 
-// Whatever the jitter, a connection keeps its order; classes are connections of
-// their own.
-func TestStreamsKeepOrder(t *testing.T) {
+// A connection delivers its messages in order under any jitter. Each traffic class is a separate connection.
+func TestConnectionsKeepOrderUnderJitter(t *testing.T) {
 	for _, transport := range []Transport{Stream, TCP} {
 		for _, rate := range []int64{0, 1e9} {
-			s := newStage(t, Config{Transport: transport, Topology: jittered(1, ms, 10*ms, rate)})
+			s := newTestSim(t, Config{Transport: transport, Topology: jitteredTopology(1, ms, 10*ms, rate)})
 			s.add(0, flood(5000, 3, 100*us, 1, 500))
 			var a arrivals
-			s.add(1, &puppet{receive: a.receive})
+			s.add(1, &stubNode{receive: a.receive})
 			s.run(time.Second)
 			require.Len(t, a.seq, 5001)
 			require.IsIncreasing(t, a.seq)
@@ -49,15 +48,18 @@ func TestStreamsKeepOrder(t *testing.T) {
 	}
 }
 
-func TestDatagrams(t *testing.T) {
-	top := jittered(1, ms, 2*ms, 0)
+func TestDatagramLossDuplicationAndReordering(t *testing.T) {
+	top := jitteredTopology(1, ms, 2*ms, 0)
 	top.Paths[0][0].LossPPM, top.Paths[0][0].Burst = 50_000, 5
-	cfg := Config{Transport: Datagram, Topology: top, Datagram: Impairments{DuplicatePPM: 20_000, ReorderPPM: 100_000, Window: 20 * ms}}
-	s := newStage(t, cfg)
+	cfg := Config{
+		Transport: Datagram, Topology: top,
+		Datagram: Impairments{DuplicatePPM: 20_000, ReorderPPM: 100_000, Window: 20 * ms},
+	}
+	s := newTestSim(t, cfg)
 	const count = 40_000
 	s.add(0, flood(count, 1, 100*us, 1, 0))
-	var h heard
-	s.add(1, &puppet{receive: h.receive})
+	var h arrivalsAndNotices
+	s.add(1, &stubNode{receive: h.receive})
 	st := s.run(time.Minute)
 	seen := map[uint64]int{}
 	disorder := 0
@@ -84,16 +86,16 @@ func TestDatagrams(t *testing.T) {
 	require.InEpsilon(t, 0.02*0.95*count, twice, 0.2)
 	require.Greater(t, disorder, count/100)
 	require.EqualValues(t, lost, st.Nodes[1].Drops[DropLoss])
-	require.Empty(t, h.notices, "a datagram that is lost is lost in silence")
+	require.Empty(t, h.notices, "lost datagrams cause no notices")
 }
 
-// A loss fault is loss for datagrams and delay for TCP.
+// A loss fault drops datagrams, but only delays TCP messages.
 func TestLossFault(t *testing.T) {
 	for _, transport := range []Transport{Datagram, TCP} {
-		s := newStage(t, Config{Transport: transport, Faults: []Fault{{Kind: FaultLoss, PPM: 100_000}}})
+		s := newTestSim(t, Config{Transport: transport, Faults: []Fault{{Kind: FaultLoss, PPM: 100_000}}})
 		s.add(0, flood(2000, 1, ms, 1, 0))
 		var a arrivals
-		s.add(1, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
 		s.run(time.Hour)
 		if transport == Datagram {
 			require.InDelta(t, 1800, len(a.seq), 60)
@@ -104,23 +106,23 @@ func TestLossFault(t *testing.T) {
 	}
 }
 
-// Slow start costs ceil(log2(B/14480+1))-1 round trips on an idle connection, and
-// an idle connection forgets its window.
+// Slow start costs ceil(log2(B/14480+1))-1 round trips for B bytes on a new connection. Idling resets the congestion
+// window.
 func TestTCPSlowStart(t *testing.T) {
 	const delay = 20 * ms
 	for _, c := range []struct{ size, rounds int }{{1000, 0}, {14_000, 0}, {100_000, 2}, {1_000_000, 6}} {
-		s := newStage(t, Config{Transport: TCP, Topology: flat(1, delay, 0)})
+		s := newTestSim(t, Config{Transport: TCP, Topology: flatTopology(1, delay, 0)})
 		sent := []time.Duration{0, 130 * ms, 2 * time.Second}
 		var a arrivals
-		s.add(0, &puppet{
-			start: func(p *puppet, _ protocols.Boot) {
+		s.add(0, &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) {
 				for _, d := range sent {
 					p.env.SetTimer(d+1, 0, 0)
 				}
 			},
-			timeout: func(p *puppet, _ protocols.Timer) { p.ask(1, 0, c.size) },
+			timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 0, c.size) },
 		})
-		s.add(1, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
 		s.run(10 * time.Second)
 		var took []int
 		for i, at := range a.at {
@@ -133,40 +135,40 @@ func TestTCPSlowStart(t *testing.T) {
 }
 
 // The long-run rate of a lossy connection is about 1.22*MSS/(RTT*sqrt(p)): 147 kB/s at 120 ms and 1 %.
-func TestTCPCeiling(t *testing.T) {
-	top := flat(1, 60*ms, 1e9)
+func TestTCPThroughputUnderLoss(t *testing.T) {
+	top := flatTopology(1, 60*ms, 1e9)
 	top.Paths[0][0].LossPPM = 10_000
-	s := newStage(t, Config{Transport: TCP, Topology: top})
+	s := newTestSim(t, Config{Transport: TCP, Topology: top})
 	s.add(0, flood(3000, 1, ms, 1, 1300))
 	var a arrivals
-	s.add(1, &puppet{receive: a.receive})
+	s.add(1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
 	require.Len(t, a.at, 3000)
 	rate := float64(2000*(1300+60)) / a.at[2999].Sub(a.at[999]).Seconds()
 	require.InEpsilon(t, 147_000, rate, 0.15)
 }
 
-// A full NIC queue drops with a reason, and both ends learn of it.
+// A full NIC queue drops messages, counts them, and notifies both ends.
 func TestNICQueueIsBounded(t *testing.T) {
 	for _, down := range []bool{false, true} {
-		top := flat(1, ms, 0)
-		s := newStage(t, Config{Topology: top})
+		top := flatTopology(1, ms, 0)
+		s := newTestSim(t, Config{Topology: top})
 		narrow := &topology.Link{Up: 1e6, Queue: 50_000}
 		wide := &topology.Link{}
 		if down {
 			narrow, wide = wide, &topology.Link{Down: 1e6, Queue: 50_000}
 		}
-		a, b := heard{}, heard{}
+		a, b := arrivalsAndNotices{}, arrivalsAndNotices{}
 		p := flood(100, 100, ms, 1, 1000)
 		p.receive = a.receive
-		s.addOn(s.host(HostSpec{Link: narrow}), 0, p)
-		s.addOn(s.host(HostSpec{Link: wide}), 1, &puppet{receive: b.receive})
+		s.addOn(s.addHost(HostSpec{Link: narrow}), 0, p)
+		s.addOn(s.addHost(HostSpec{Link: wide}), 1, &stubNode{receive: b.receive})
 		st := s.run(time.Minute)
 		lost := st.Nodes[0].Drops[DropSendQueue] + st.Nodes[1].Drops[DropRecvQueue]
 		require.InDelta(t, 100-44, lost, 4)
 		require.EqualValues(t, 100, len(b.seq)+int(lost))
 		require.IsIncreasing(t, b.seq)
-		for _, h := range []heard{a, b} {
+		for _, h := range []arrivalsAndNotices{a, b} {
 			total := uint64(0)
 			for _, n := range h.notices {
 				require.Equal(t, protocols.Lost, n.Kind)
@@ -179,10 +181,10 @@ func TestNICQueueIsBounded(t *testing.T) {
 
 func TestInboxIsBounded(t *testing.T) {
 	for _, mode := range []Mode{Exact, Fast} {
-		s := newStage(t, Config{Inbox: 20, Mode: mode, Profile: &profile.Profile{StepBase: int64(ms) * 1000}})
-		s.addOn(s.host(HostSpec{Profile: &profile.Profile{}}), 0, flood(100, 100, ms, 1, 0))
-		var h heard
-		s.add(1, &puppet{receive: h.receive})
+		s := newTestSim(t, Config{Inbox: 20, Mode: mode, Profile: &profile.Profile{StepBase: int64(ms) * 1000}})
+		s.addOn(s.addHost(HostSpec{Profile: &profile.Profile{}}), 0, flood(100, 100, ms, 1, 0))
+		var h arrivalsAndNotices
+		s.add(1, &stubNode{receive: h.receive})
 		st := s.run(time.Minute)
 		accepted := map[Mode]int{Exact: 21, Fast: 40}[mode]
 		require.EqualValues(t, 100-accepted, st.Nodes[1].Drops[DropInbox], mode)
@@ -197,10 +199,10 @@ func TestBroadcastsRotate(t *testing.T) {
 	first, last := make([]int, n), make([]int, n)
 	type seen struct{ order []int }
 	got := map[uint64]*seen{}
-	s := newStage(t, Config{Topology: flat(3, ms, 1e9)})
+	s := newTestSim(t, Config{Topology: flatTopology(3, ms, 1e9)})
 	k := uint64(0)
 	for i := range n {
-		p := &puppet{receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+		p := &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 			q := m.(*msg).Seq
 			if got[q] == nil {
 				got[q] = &seen{}
@@ -208,15 +210,15 @@ func TestBroadcastsRotate(t *testing.T) {
 			got[q].order = append(got[q].order, int(p.env.Self()))
 		}}
 		if i == 0 {
-			p.start = func(p *puppet, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) }
-			p.timeout = func(p *puppet, _ protocols.Timer) {
+			p.start = func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) }
+			p.timeout = func(p *stubNode, _ protocols.Timer) {
 				if k++; k <= rounds {
 					p.env.Multicast(protocols.Replicas(n), &msg{tag: tagPrepare, Seq: k})
 					p.env.SetTimer(ms, 0, 0)
 				}
 			}
 		}
-		s.addOn(s.host(HostSpec{Place: i % 3}), i, p)
+		s.addOn(s.addHost(HostSpec{Place: i % 3}), i, p)
 	}
 	s.run(time.Minute)
 	require.Len(t, got, rounds)
@@ -227,30 +229,28 @@ func TestBroadcastsRotate(t *testing.T) {
 	}
 	require.Zero(t, first[0])
 	for i := 1; i < n; i++ {
-		want := rounds / 3 / []int{2, 3, 2}[i%3] // the places take turns, and their members
+		want := rounds / 3 / []int{2, 3, 2}[i%3] // uniform over the places, then over their members
 		require.InEpsilon(t, want, first[i], 0.15, "node %d first", i)
 		require.InEpsilon(t, want, last[i], 0.15, "node %d last", i)
 	}
 }
 
-// Jitter tables come out as they went in.
+// Measured delays follow the quantiles of the jitter table.
 func TestIndependentJitterDistribution(t *testing.T) {
-	top := flat(1, ms, 0)
+	top := flatTopology(1, ms, 0)
 	q := &topology.Quantiles{}
 	for i := range 4097 {
 		x := int64(i)
 		q.Values = append(q.Values, x*x)
 	}
 	top.Paths[0][0].Jitter, top.IndependentJitter = q, true
-	s := newStage(t, Config{Transport: Datagram, Topology: top})
+	s := newTestSim(t, Config{Transport: Datagram, Topology: top})
 	const count = 50_000
-	var sent []protocols.Time
 	s.add(0, flood(count, 1, 100*us, 1, 0))
 	var d []int64
-	s.add(1, &puppet{receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+	s.add(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 		d = append(d, int64(p.env.Now())-int64(m.(*msg).Seq-1)*int64(100*us)-1-int64(ms))
 	}})
-	_ = sent
 	s.run(time.Minute)
 	slices.Sort(d)
 	require.Len(t, d, count)
@@ -262,51 +262,58 @@ func TestIndependentJitterDistribution(t *testing.T) {
 
 // Messages between processes of one host skip the NIC and cost CPU on both
 // sides.
-func TestSameHost(t *testing.T) {
-	s := newStage(t, Config{Topology: flat(1, ms, 1e6), Profile: &profile.Profile{Send: profile.IO{Message: 5e6}, StepBase: 7e6}})
-	h := s.host(HostSpec{})
-	s.addOn(h, 0, &puppet{start: func(p *puppet, _ protocols.Boot) { p.ask(1, 1, 1000) }})
+func TestLoopbackBypassesTheNIC(t *testing.T) {
+	s := newTestSim(t, Config{
+		Topology: flatTopology(1, ms, 1e6), Profile: &profile.Profile{Send: profile.IO{Message: 5e6}, StepBase: 7e6},
+	})
+	h := s.addHost(HostSpec{})
+	s.addOn(h, 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 1000) }})
 	var a arrivals
-	s.addOn(h, 1, &puppet{receive: a.receive})
+	s.addOn(h, 1, &stubNode{receive: a.receive})
 	st := s.run(time.Second)
 	require.Equal(t, []protocols.Time{5000}, a.at)
 	require.EqualValues(t, 5000, st.Nodes[0].CPU)
 	require.EqualValues(t, 7000, st.Nodes[1].CPU)
 
-	// In a run with faults nothing of it stays behind.
-	s = newStage(t, Config{Interactive: true})
-	h = s.host(HostSpec{})
+	// Loopback messages leak no state in a run with faults.
+	s = newTestSim(t, Config{Interactive: true})
+	h = s.addHost(HostSpec{})
 	s.addOn(h, 0, flood(1000, 1, ms, 1, 0))
-	s.addOn(h, 1, &puppet{})
+	s.addOn(h, 1, &stubNode{})
 	s.run(2 * time.Second)
-	require.LessOrEqual(t, len(s.pushed), 2)
-	require.Zero(t, s.payloads.live)
+	require.LessOrEqual(t, len(s.inFlight.newArrivals), 2)
+	require.Zero(t, s.slabs.payloads.live)
 }
 
-// Twins share an identity: what is sent to it reaches both.
-func TestTwins(t *testing.T) {
-	s := newStage(t, Config{})
+// Twins share a node id, and messages to that id reach both.
+func TestTwinsBothReceiveMessages(t *testing.T) {
+	s := newTestSim(t, Config{})
 	var a, b arrivals
-	s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) {
-		p.ask(1, 1, 0)
+	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		p.send(1, 1, 0)
 		p.env.Multicast(protocols.Replicas(2), &msg{tag: tagPrepare, Seq: 2})
 	}})
-	one := &puppet{receive: a.receive, start: func(p *puppet, _ protocols.Boot) {
+	one := &stubNode{receive: a.receive, start: func(p *stubNode, _ protocols.Boot) {
 		p.env.Multicast(protocols.Replicas(2), &msg{tag: tagPrepare, Seq: 3})
 	}}
 	s.add(1, one)
-	h := s.host(HostSpec{})
-	_, err := s.AddNode(NodeSpec{ID: 1, Host: h, New: func() []protocols.Node { return []protocols.Node{&puppet{receive: b.receive}} }})
+	h := s.addHost(HostSpec{})
+	_, err := s.AddNode(NodeSpec{
+		ID: 1, Host: h, New: func() []protocols.Node { return []protocols.Node{&stubNode{receive: b.receive}} },
+	})
 	require.ErrorContains(t, err, "Twin")
-	_, err = s.AddNode(NodeSpec{ID: 1, Twin: true, Host: h, New: func() []protocols.Node { return []protocols.Node{&puppet{receive: b.receive}} }})
+	_, err = s.AddNode(NodeSpec{
+		ID: 1, Twin: true, Host: h,
+		New: func() []protocols.Node { return []protocols.Node{&stubNode{receive: b.receive}} },
+	})
 	require.NoError(t, err)
 	s.run(time.Second)
 	require.ElementsMatch(t, []uint64{1, 2}, a.seq)
 	require.ElementsMatch(t, []uint64{1, 2}, b.seq)
 }
 
-// The messages of one flush occupy what their bytes occupy in a row: 16 of 1,000 B
-// begin twelve segments and one record.
+// The messages of one flush are framed as one byte stream: 16 messages of 1,000 B take twelve TCP segments and one TLS
+// record.
 func TestAFlushIsOneStreamOfBytes(t *testing.T) {
 	sum, before := int64(0), int64(0)
 	for range 16 {
@@ -329,40 +336,41 @@ func TestAFlushIsOneStreamOfBytes(t *testing.T) {
 	})
 
 	// In a run: 20 messages of one step are a flush of 16 and one of 4.
-	s := newStage(t, Config{})
-	s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) {
+	s := newTestSim(t, Config{})
+	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for i := range uint64(20) {
-			p.ask(1, i, 900)
+			p.send(1, i, 900)
 		}
 	}})
-	s.add(1, &puppet{})
+	s.add(1, &stubNode{})
 	sent := s.run(time.Second).Nodes[0].Sent[protocols.ClassOrder]
 	frame := int(sent.Bytes) / 20
 	require.Equal(t, uint64(WireBytes(Stream, 1500, 0, 16*frame)+WireBytes(Stream, 1500, 0, 4*frame)), sent.Wire)
 }
 
 // Headers, losses and windows follow the MTU of the sender's link.
-func TestMTU(t *testing.T) {
+func TestMTUDeterminesHeadersAndLoss(t *testing.T) {
 	require.EqualValues(t, 9000+22+2*90, WireBytes(Stream, 9000, 0, 9000))
 	require.EqualValues(t, 8900+22+90, WireBytes(Stream, 9000, 0, 8900))
 	require.EqualValues(t, 9000+2*66, WireBytes(Datagram, 9000, 0, 9000))
 	require.EqualValues(t, 9000+7*66, WireBytes(Datagram, 1500, 0, 9000))
 	for mtu, loss := range map[int64]int{1500: 430, 9000: 90} {
-		top := flat(1, ms, 0)
+		top := flatTopology(1, ms, 0)
 		top.Paths[0][0].LossPPM, top.Paths[0][0].Burst = 100_000, 1
-		s := newStage(t, Config{Transport: Datagram, Topology: top})
-		s.addOn(s.host(HostSpec{Link: &topology.Link{MTU: mtu}}), 0, flood(1000, 1, ms, 1, 8000)) // 6 packets or one
-		s.add(1, &puppet{})
+		s := newTestSim(t, Config{Transport: Datagram, Topology: top})
+		// A message takes six packets with an MTU of 1500, and one with 9000.
+		s.addOn(s.addHost(HostSpec{Link: &topology.Link{MTU: mtu}}), 0, flood(1000, 1, ms, 1, 8000))
+		s.add(1, &stubNode{})
 		require.InDelta(t, loss, int(s.run(time.Minute).Nodes[1].Drops[DropLoss]), 60)
 	}
-	s := newStage(t, Config{})
+	s := newTestSim(t, Config{})
 	_, err := s.AddHost(HostSpec{Link: &topology.Link{MTU: 100}})
 	require.ErrorContains(t, err, "256 to 65536")
 }
 
-// Round trips are those of the path, not of its floor: LTE-M has 120 ms and loses
-// 1 %, which TCP turns into 147 kB/s at most.
-func TestTCPCeilingOfARadioProfile(t *testing.T) {
+// TCP throughput follows the median round-trip time of the path, not its minimum. LTE-M has 120 ms and 1 % loss, which
+// limits TCP to 147 kB/s.
+func TestTCPThroughputOnLTEM(t *testing.T) {
 	top, err := topology.Load("lte-m")
 	require.NoError(t, err)
 	top.Paths = [][]topology.Path{top.Paths[0][:1]}
@@ -371,11 +379,11 @@ func TestTCPCeilingOfARadioProfile(t *testing.T) {
 	top.Places = top.Places[:1]
 	require.NotNil(t, p.Jitter)
 	rtt := 2 * p.Quantile(500_000)
-	s := newStage(t, Config{Transport: TCP, Topology: top})
+	s := newTestSim(t, Config{Transport: TCP, Topology: top})
 	wide := HostSpec{Link: &topology.Link{}}
-	s.addOn(s.host(wide), 0, flood(3000, 1, ms, 1, 1300))
+	s.addOn(s.addHost(wide), 0, flood(3000, 1, ms, 1, 1300))
 	var a arrivals
-	s.addOn(s.host(wide), 1, &puppet{receive: a.receive})
+	s.addOn(s.addHost(wide), 1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
 	require.Len(t, a.at, 3000)
 	rate := float64(2000*(1300+60)) / a.at[2999].Sub(a.at[999]).Seconds()
@@ -383,16 +391,16 @@ func TestTCPCeilingOfARadioProfile(t *testing.T) {
 	require.InEpsilon(t, ceiling, rate, 0.2)
 }
 
-// What befalls messages befalls them between two processes of one host, too.
+// Loss, duplication and reordering also affect messages between two processes of one host.
 func TestDatagramsWithinAHost(t *testing.T) {
 	const count = 4000
 	run := func(cfg Config) (seq []uint64, st Stats) {
 		cfg.Transport = Datagram
-		s := newStage(t, cfg)
-		h := s.host(HostSpec{})
+		s := newTestSim(t, cfg)
+		h := s.addHost(HostSpec{})
 		s.addOn(h, 0, flood(count, 1, 100*us, 1, 0))
 		var a arrivals
-		s.addOn(h, 1, &puppet{receive: a.receive})
+		s.addOn(h, 1, &stubNode{receive: a.receive})
 		st = s.run(time.Second)
 		return a.seq, st
 	}
@@ -419,11 +427,11 @@ func TestDatagramsWithinAHost(t *testing.T) {
 	require.EqualValues(t, count-len(seq), st.Nodes[1].Drops[DropLoss])
 	require.Zero(t, disorder(seq))
 
-	s := newStage(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 50_000}}})
-	h := s.host(HostSpec{})
+	s := newTestSim(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 50_000}}})
+	h := s.addHost(HostSpec{})
 	s.addOn(h, 0, flood(100, 1, time.Second, 1, 0))
 	var a arrivals
-	s.addOn(h, 1, &puppet{receive: a.receive})
+	s.addOn(h, 1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
 	require.Len(t, a.seq, 100)
 	late := 0

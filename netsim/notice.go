@@ -8,84 +8,109 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// noticePeriod is the least time between two notices about one peer and kind.
+// noticePeriod is the minimum interval between two notices of the same kind about the same peer.
 const noticePeriod = int64(time.Second)
 
-// maxNotices bounds what a process remembers about peers it has notices on.
-// Beyond it there are no notices about further peers; drops are still counted.
+// maxNotices bounds the entries of a noticeTable. Further peers cause no notices, but their drops are still counted.
 const maxNotices = 1 << 12
 
+// noticeTable rate-limits the notices of one incarnation of a process. byKey and list hold the same entries.
+type noticeTable struct {
+	byKey   map[noticeKey]*noticeState
+	list    []*noticeState
+	pending int // entries with a scheduled evNotice
+}
+
 type noticeKey struct {
-	ep   int32
-	peer protocols.NodeID
-	kind protocols.NoticeKind
+	endpoint int32
+	peer     protocols.NodeID
+	kind     protocols.NoticeKind
 }
 
 type noticeState struct {
 	noticeKey
-	next    int64 // not before this time
-	count   uint64
-	pending bool
-	index   uint32 // in noticeList
+	notBefore int64  // earliest time of the next notice
+	count     uint64 // occurrences since the last notice
+	pending   bool   // an evNotice is scheduled
+	index     uint32 // position in noticeTable.list
 }
 
-// notice tells the node at an endpoint about a peer, at most once per second.
-func (s *Sim) notice(ep int32, peer protocols.NodeID, kind protocols.NoticeKind) {
-	s.noticeN(ep, peer, kind, 1)
+// notify sends the node at an endpoint a notice about a peer, at most once per noticePeriod.
+func (s *Sim) notify(ep int32, peer protocols.NodeID, kind protocols.NoticeKind) {
+	s.notifyN(ep, peer, kind, 1)
 }
 
-func (s *Sim) noticeN(ep int32, peer protocols.NodeID, kind protocols.NoticeKind, n uint64) {
-	p := s.eps[ep].proc
+func (s *Sim) notifyN(ep int32, peer protocols.NodeID, kind protocols.NoticeKind, n uint64) {
+	p := s.endpoints[ep].proc
 	if p.down {
 		return
 	}
 	k := noticeKey{ep, peer, kind}
-	st := p.notices[k]
+	st := p.notices.byKey[k]
 	if st == nil {
-		if len(p.noticeList) >= maxNotices {
+		if len(p.notices.list) >= maxNotices {
 			return
 		}
-		if p.notices == nil {
-			p.notices = make(map[noticeKey]*noticeState)
+		if p.notices.byKey == nil {
+			p.notices.byKey = make(map[noticeKey]*noticeState)
 		}
-		st = &noticeState{noticeKey: k, index: uint32(len(p.noticeList))}
-		p.notices[k] = st
-		p.noticeList = append(p.noticeList, st)
+		st = &noticeState{noticeKey: k, index: uint32(len(p.notices.list))}
+		p.notices.byKey[k] = st
+		p.notices.list = append(p.notices.list, st)
 	}
 	st.count += n
 	now := s.now
-	if s.cur.active {
-		now = max(now, s.cur.start)
+	if s.current.active {
+		now = max(now, s.current.start)
 	}
-	now = s.elsewhere(p.host, now)
-	if now >= st.next {
-		s.tell(p, st, now)
+	now = s.lossNoticeTime(p.host, now)
+	if now >= st.notBefore {
+		s.deliverNotice(p, st, now)
 		return
 	}
 	if !st.pending {
 		st.pending = true
-		p.waiting++
-		s.push(p.host, event{at: st.next, key: s.tie(p.id, 0, saltNotice, st.next, st.index), src: p.id, dst: int32(p.inc), kind: evNotice, ref: st.index})
+		p.notices.pending++
+		s.push(p.host, event{
+			at: st.notBefore, key: s.tieKey(p.id, 0, saltNotice, st.notBefore, st.index), src: p.id,
+			dst: int32(p.incarnation), kind: evNotice, ref: st.index,
+		})
 	}
 }
 
-// onNotice delivers a notice that was held back.
+// onNotice delivers a notice that the rate limit has delayed.
 func (s *Sim) onNotice(e *event) {
 	p := s.procs[e.src]
-	if uint32(e.dst) != p.inc || p.down {
+	if uint32(e.dst) != p.incarnation || p.down {
 		return
 	}
-	st := p.noticeList[e.ref]
+	st := p.notices.list[e.ref]
 	st.pending = false
-	p.waiting--
-	s.tell(p, st, s.now)
+	p.notices.pending--
+	s.deliverNotice(p, st, s.now)
 }
 
-func (s *Sim) tell(p *proc, st *noticeState, now int64) {
-	ref, lo := s.locals.take()
-	*lo = local{msg: &protocols.Notice{Kind: st.kind, Peer: st.peer, Count: st.count}, from: -1, ep: st.ep, inc: p.inc}
-	st.count, st.next = 0, now+noticePeriod
+func (s *Sim) deliverNotice(p *proc, st *noticeState, now int64) {
+	ref, lo := s.slabs.locals.take()
+	*lo = localMessage{
+		msg: &protocols.Notice{Kind: st.kind, Peer: st.peer, Count: st.count}, fromLane: -1, endpoint: st.endpoint,
+		incarnation: p.incarnation,
+	}
+	st.count, st.notBefore = 0, now+noticePeriod
 	l := p.lanes[0]
-	l.insert(item{ready: now, key: s.tie(st.ep, int32(st.peer), saltNotice+uint64(st.kind), now, 0), kind: itemLocal, ep: st.ep, src: -1, ref: ref})
-	s.wake(l, max(now, l.busy, s.now))
+	l.inbox.insert(inboxItem{
+		readyAt: now, key: s.tieKey(st.endpoint, int32(st.peer), saltNotice+uint64(st.kind), now, 0), kind: itemLocal,
+		endpoint: st.endpoint, src: -1, ref: ref,
+	})
+	s.scheduleWake(l, max(now, l.busyUntil, s.now))
+}
+
+// reportLossToReceiver notifies the receiver of a lost message. In runs that track copies, the notice is deferred until
+// the next message from that sender arrives.
+func (s *Sim) reportLossToReceiver(src, dst int32) {
+	if s.trackCopies {
+		s.inFlight.unreportedLosses[packPair(src, dst)]++
+		return
+	}
+	s.notify(dst, s.endpoints[src].id, protocols.Lost)
 }

@@ -4,6 +4,15 @@ package netsim
 
 import "github.com/edgebft/edgebft/netsim/internal/tcp"
 
+// packetModel is the state of Transport TCP. Both directions of a connection enter and leave openFlows together.
+type packetModel struct {
+	flows     slab[flow]
+	openFlows map[uint64]*flow // keyed by flowKey
+	packets   slab[packet]
+	channels  []*channel
+	eventSeq  uint64 // orders events with equal time and key; see pushInOrder
+}
+
 // hop is a part of a packet's route. Wired hosts skip the bus and the channel.
 type hop uint8
 
@@ -23,8 +32,8 @@ type packet struct {
 	hop     hop
 	flow    *flow
 	segment tcp.Segment // zero for a pure acknowledgement
-	ack     int64       // for the reverse flow
-	counter uint64      // among the packets of the flow
+	ack     int64       // acknowledgement for the reverse flow
+	counter uint64      // number of the packet within its flow
 }
 
 func (p *packet) size() int64 { return p.segment.Bytes + tcpHeaders }
@@ -45,13 +54,13 @@ type routeState struct {
 
 // sendPacket puts a packet on the sender's uplink. sentAt is the time at which the node sent its first byte.
 func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
-	ref, p := s.packets.take()
-	f.packets++
+	ref, p := s.tcp.packets.take()
+	f.packetsSent++
 	f.inTransit++
-	*p = packet{ref: ref, flow: f, segment: seg, ack: f.reverse.stream.Ack(), counter: f.packets}
+	*p = packet{ref: ref, flow: f, segment: seg, ack: f.reverse.stream.Ack(), counter: f.packetsSent}
 	h, wire := f.from.host, p.size()+etherOverhead
 	f.from.stats.Sent[f.class].Wire += uint64(wire)
-	q, r := serial(wire, h.tx.rate)
+	q, r := serialisationTime(wire, h.tx.rate)
 	done := h.tx.serve(s.now, q, r)
 	if seg.Bytes > 0 {
 		f.tail = nil
@@ -62,17 +71,17 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 		s.crossPath(p, done)
 		return p
 	}
-	h.station.pending.Push(sentAt)
+	h.station.sendTimes.Push(sentAt)
 	if h.tx.rate > 0 {
-		s.forwardAt(p, done)
+		s.forwardPacketAt(p, done)
 	} else {
-		s.forward(p)
+		s.forwardPacket(p)
 	}
 	return p
 }
 
-// forward moves a packet that has completed a hop to the next one.
-func (s *Sim) forward(p *packet) {
+// forwardPacket moves a packet that has completed a hop to the next one.
+func (s *Sim) forwardPacket(p *packet) {
 	from, to := p.flow.from.host, p.flow.to.host
 	if p.hop++; p.hop == hopChannelDown && to.station == nil {
 		p.hop = hopDownlink
@@ -83,7 +92,7 @@ func (s *Sim) forward(p *packet) {
 	case hopChannelUp:
 		s.enterChannel(from.station, p)
 	case hopPath:
-		from.station.pending.Pop()
+		from.station.sendTimes.Pop()
 		s.crossPath(p, s.now)
 		s.servePort(from)
 	case hopChannelDown:
@@ -97,41 +106,43 @@ func (s *Sim) forward(p *packet) {
 	}
 }
 
-// forwardAt schedules the end of a packet's current hop.
-func (s *Sim) forwardAt(p *packet, at int64) {
+// forwardPacketAt schedules the end of a packet's current hop.
+func (s *Sim) forwardPacketAt(p *packet, at int64) {
 	f := p.flow
-	key := s.tie(f.from.id, f.to.id, saltPacket+uint64(f.class), at, 0)
+	key := s.tieKey(f.from.id, f.to.id, saltPacket+uint64(f.class), at, 0)
 	s.pushInOrder(event{at: at, key: key, kind: evPacket, ref: p.ref})
 }
 
 // crossPath applies the loss and the delay of the path between two places. The packets of a flow stay in order.
 func (s *Sim) crossPath(p *packet, departure int64) {
 	f := p.flow
-	src, dst, route := f.from.eps[0], f.to.eps[0], &f.route
+	src, dst, route := f.from.endpoints[0], f.to.endpoints[0], &f.route
 	path, counter := s.pathAt(src, dst, departure), p.counter<<8+uint64(f.class)
 	switch {
 	case path.LossPPM == 0:
 		route.inBurst = false
 	case departure-route.departure > path.median:
-		// A burst does not outlast a pause. Otherwise it would drop successive retransmissions, seconds apart.
+		// A loss burst ends when the flow is idle. Otherwise it would drop successive retransmissions, seconds apart.
 		route.inBurst = chance(s.draw(drawBurst, src, dst, counter), path.LossPPM)
 	default:
 		route.inBurst = path.drops(route.inBurst, s.draw(drawBurst, src, dst, counter))
 	}
 	route.departure = departure
-	if route.inBurst || len(s.active) > 0 && chance(s.draw(drawTCP, src, dst, counter), s.injectedLoss(p)) {
+	if route.inBurst ||
+		len(s.faults.activeOnLinks) > 0 && chance(s.draw(drawTCP, src, dst, counter), s.faults.packetLossPPM(p)) {
 		s.dropPacket(p)
 		return
 	}
 	p.hop = hopPath
-	route.arrival = max(route.arrival, later(departure, path.Floor+s.jitter(path, src, dst, departure, counter)))
-	s.forwardAt(p, route.arrival)
+	route.arrival = max(route.arrival,
+		saturatingAdd(departure, path.Floor+s.jitter(path, src, dst, departure, counter)))
+	s.forwardPacketAt(p, route.arrival)
 }
 
-// injectedLoss returns the probability in parts per million that the active faults drop a packet.
-func (s *Sim) injectedLoss(p *packet) (ppm int64) {
-	for _, x := range s.active {
-		if x.Kind == FaultLoss && x.hits(p.flow.from, p.flow.to) {
+// packetLossPPM returns the probability in parts per million that the active faults drop a packet.
+func (plan *faultPlan) packetLossPPM(p *packet) (ppm int64) {
+	for _, x := range plan.activeOnLinks {
+		if x.Kind == FaultLoss && x.affectsLink(p.flow.from, p.flow.to) {
 			ppm += x.PPM
 		}
 	}
@@ -141,12 +152,12 @@ func (s *Sim) injectedLoss(p *packet) (ppm int64) {
 func (s *Sim) enterDownlink(h *host, p *packet) {
 	switch {
 	case h.rx.rate == 0:
-		s.forward(p)
-	case h.rx.busy-s.now > h.rxLimit:
+		s.forwardPacket(p)
+	case h.rx.busyUntil-s.now > h.maxRxBacklog:
 		s.dropPacket(p)
 	default:
-		q, r := serial(p.size()+etherOverhead, h.rx.rate)
-		s.forwardAt(p, h.rx.serve(s.now, q, r))
+		q, r := serialisationTime(p.size()+etherOverhead, h.rx.rate)
+		s.forwardPacketAt(p, h.rx.serve(s.now, q, r))
 	}
 }
 
@@ -164,7 +175,7 @@ func (s *Sim) dropPacket(p *packet) {
 
 func (s *Sim) freePacket(p *packet) {
 	f := p.flow
-	s.packets.put(p.ref)
+	s.tcp.packets.put(p.ref)
 	if f.inTransit--; f.closed && f.inTransit == 0 {
 		s.dropMessages(f, DropCrash)
 	}

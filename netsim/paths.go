@@ -11,49 +11,58 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
+// pathTable holds the paths between all places, indexed by source*places + destination. It is immutable after load.
+type pathTable struct {
+	initial  []pathInfo
+	places   int
+	maxDelay int64         // longest delay of any path at any time, including jitter
+	phases   [][]pathPhase // changes of each path in time order; nil if no path changes
+}
+
 // pathInfo is a path of the topology with the values derived from it.
 type pathInfo struct {
 	topology.Path
-	median  int64
-	process jitter.Process
+	median        int64
+	jitterProcess jitter.Process
 }
 
-// phase is the state of a path from a time on.
-type phase struct {
+// pathPhase holds the properties that a path has from a given time until its next change.
+type pathPhase struct {
 	from int64
 	path pathInfo
 }
 
-// layPaths copies the paths of the topology and their changes.
-func (s *Sim) layPaths(t *topology.Topology) {
-	lay := func(p topology.Path) pathInfo {
-		s.longest = max(s.longest, p.Quantile(1_000_000))
+// load copies the paths of the topology and their changes.
+func (table *pathTable) load(t *topology.Topology) {
+	derive := func(p topology.Path) pathInfo {
+		table.maxDelay = max(table.maxDelay, p.Quantile(1_000_000))
 		info := pathInfo{Path: p, median: p.Quantile(500_000)}
 		if p.Jitter != nil {
-			info.process = jitter.New(p.Jitter)
+			info.jitterProcess = jitter.New(p.Jitter)
 		}
 		return info
 	}
-	s.places = len(t.Places)
+	table.places = len(t.Places)
 	for _, row := range t.Paths {
 		for _, p := range row {
-			s.paths = append(s.paths, lay(p))
+			table.initial = append(table.initial, derive(p))
 		}
 	}
 	if len(t.Changes) == 0 {
 		return
 	}
-	s.phases = make([][]phase, len(s.paths))
+	table.phases = make([][]pathPhase, len(table.initial))
 	for _, c := range t.Changes {
-		at := c.From*s.places + c.To
-		s.phases[at] = append(s.phases[at], phase{c.At, lay(c.Path)})
+		at := c.From*table.places + c.To
+		table.phases[at] = append(table.phases[at], pathPhase{c.At, derive(c.Path)})
 	}
 }
 
-// pathAt returns the path for a departure at a time. It is a pure function, so departures can be processed early.
+// pathAt returns the path that applies to a departure at time at. It is a pure function, so departures can be processed
+// early.
 func (s *Sim) pathAt(src, dst int32, at int64) *pathInfo {
-	if s.phases != nil {
-		all := s.phases[s.eps[src].base+s.eps[dst].at]
+	if s.paths.phases != nil {
+		all := s.paths.phases[s.endpoints[src].pathRow+s.endpoints[dst].place]
 		if n := sort.Search(len(all), func(i int) bool { return all[i].from > at }); n > 0 {
 			return &all[n-1].path
 		}
@@ -61,7 +70,8 @@ func (s *Sim) pathAt(src, dst int32, at int64) *pathInfo {
 	return s.path(src, dst)
 }
 
-// jitter returns the delay above the path's floor for a departure at a time. counter identifies the message or packet.
+// jitter returns the delay above the path's minimum for the given departure time. counter identifies the message or
+// packet.
 func (s *Sim) jitter(path *pathInfo, src, dst int32, departure int64, counter uint64) int64 {
 	switch {
 	case path.Jitter == nil:
@@ -69,8 +79,8 @@ func (s *Sim) jitter(path *pathInfo, src, dst int32, departure int64, counter ui
 	case s.cfg.Topology.IndependentJitter:
 		return path.Jitter.Sample(s.draw(drawJitter, src, dst, counter))
 	}
-	key := mix(s.jitterSeed ^ pair(s.eps[src].hostID, s.eps[dst].hostID))
-	return path.Jitter.Sample(path.process.Quantile(key, departure))
+	key := mix(s.jitterSeed ^ packPair(s.endpoints[src].hostID, s.endpoints[dst].hostID))
+	return path.Jitter.Sample(path.jitterProcess.Quantile(key, departure))
 }
 
 // drops reports whether a packet is lost under draw u, given whether the previous one was. This is a Gilbert model: a
@@ -85,7 +95,7 @@ func (p *pathInfo) drops(previous bool, u uint64) bool {
 	return chance(u, p.LossPPM*1_000_000/(p.Burst*(1_000_000-p.LossPPM)))
 }
 
-// checkPath says what is wrong with the path between two places.
+// checkPath validates the path between two places.
 func (c *Config) checkPath(from, to int, p *topology.Path) error {
 	t := c.Topology
 	name := fmt.Sprintf("netsim: topology %q: path %s -> %s", t.Name, t.Places[from].Name, t.Places[to].Name)
@@ -95,15 +105,22 @@ func (c *Config) checkPath(from, to int, p *topology.Path) error {
 	if p.Floor > endOfTime {
 		return fmt.Errorf("%s has a floor of %d ns; at most %d", name, p.Floor, endOfTime)
 	}
-	// Tables of a parsed topology ascend by construction, and are large.
-	if q := p.Jitter; q != nil && (len(q.Values) < 2 || q.Values[0] < 0 || q.Values[len(q.Values)-1] > endOfTime || t.Hash == "" && !slices.IsSorted(q.Values)) {
-		return fmt.Errorf("%s has a jitter table of %d quantiles; it needs at least 2, ascending, from 0 ns to %d ns (leave it out for none)", name, len(q.Values), endOfTime)
+	// Skip the order check for a parsed topology: its tables are large, and sorted by construction.
+	if q := p.Jitter; q != nil && (len(q.Values) < 2 || q.Values[0] < 0 || q.Values[len(q.Values)-1] > endOfTime ||
+		t.Hash == "" && !slices.IsSorted(q.Values)) {
+		return fmt.Errorf("%s has a jitter table of %d quantiles; it needs at least 2, ascending, from 0 ns to %d ns (leave it out for none)",
+			name, len(q.Values), endOfTime)
 	}
 	if p.LossPPM < 0 || p.LossPPM >= 1_000_000 {
 		return fmt.Errorf("%s loses %d ppm; allowed are 0 to 999999", name, p.LossPPM)
 	}
 	if p.LossPPM > 0 && c.Transport == Stream {
-		return fmt.Errorf("%s loses %d ppm, but transport \"stream\" loses nothing: choose transport \"tcp\" (loss becomes delay) or \"datagram\" (loss is loss), or remove the loss", name, p.LossPPM)
+		return fmt.Errorf("%s loses %d ppm, but transport \"stream\" loses nothing: choose transport \"tcp\" (loss becomes delay) or \"datagram\" (loss is loss), or remove the loss",
+			name, p.LossPPM)
 	}
 	return nil
+}
+
+func (s *Sim) path(src, dst int32) *pathInfo {
+	return &s.paths.initial[s.endpoints[src].pathRow+s.endpoints[dst].place]
 }

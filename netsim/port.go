@@ -12,17 +12,17 @@ import (
 // port shares a host's uplink among its TCP flows. Data stays in its flow until the link can take it, so small messages
 // share segments under load. Acknowledgements and retransmissions bypass the port.
 type port struct {
-	flows  container.Heap[*flow] // with data and an open window, in the order of service
-	order  int64
-	queued int64 // bytes of messages that have not departed
-	timer  alarm
+	flows       container.Heap[*flow] // flows with data and an open window, in service order
+	lastOrder   int64
+	queuedBytes int64 // bytes of messages that have not departed
+	timer       alarm
 	// The latest segment occupies the link until sendingUntil. The node sent its first byte at sendingSince.
 	sendingSince, sendingUntil int64
 }
 
 // scheduleFlow queues a flow at its port if it can send.
 func (s *Sim) scheduleFlow(f *flow) {
-	m, port := f.unsent(), &f.from.host.port
+	m, port := f.firstUnsent(), &f.from.host.port
 	if m == nil || f.scheduled {
 		return
 	}
@@ -31,8 +31,8 @@ func (s *Sim) scheduleFlow(f *flow) {
 	}
 	order := m.order
 	if s.cfg.Sched == Fair {
-		port.order++
-		order = port.order
+		port.lastOrder++
+		order = port.lastOrder
 	}
 	f.scheduled = true
 	port.flows.Push(order, f)
@@ -41,8 +41,8 @@ func (s *Sim) scheduleFlow(f *flow) {
 // servePort sends segments while the host's link and radio accept them.
 func (s *Sim) servePort(h *host) {
 	for h.port.flows.Len() > 0 && !h.station.full() {
-		if h.tx.busy > s.now {
-			s.setAlarm(&h.port.timer, h.tx.busy, evPort, uint32(h.id))
+		if h.tx.busyUntil > s.now {
+			s.setAlarm(&h.port.timer, h.tx.busyUntil, evPort, uint32(h.id))
 			return
 		}
 		f := h.port.flows.Pop()
@@ -55,29 +55,29 @@ func (s *Sim) servePort(h *host) {
 // portDelay implements protocols.QueueEnv for TCP. It returns the age of the oldest message that waits in a flow to the
 // peer, for the host's link, or for its radio.
 func (s *Sim) portDelay(p *proc, to protocols.NodeID) time.Duration {
-	h, oldest := p.host, s.cur.start
+	h, oldest := p.host, s.current.start
 	consider := func(f *flow) {
-		if f != nil && f.unsent() != nil {
-			oldest = min(oldest, f.unsent().sentAt)
+		if f != nil && f.firstUnsent() != nil {
+			oldest = min(oldest, f.firstUnsent().sentAt)
 		}
 	}
-	for _, ep := range s.lookup(to) {
+	for _, ep := range s.directory.lookup(to) {
 		for class := range protocols.NumClasses {
-			consider(s.flowsByKey[flowKey(p, s.eps[ep].proc, class)])
+			consider(s.tcp.openFlows[flowKey(p, s.endpoints[ep].proc, class)])
 		}
 	}
 	if h.port.flows.Len() > 0 {
 		_, f := h.port.flows.Min()
 		consider(f)
 	}
-	if h.port.sendingUntil > s.cur.start {
+	if h.port.sendingUntil > s.current.start {
 		oldest = min(oldest, h.port.sendingSince)
 	}
-	if st := h.station; st != nil && st.pending.Len() > 0 {
-		oldest = min(oldest, *st.pending.At(0))
+	if st := h.station; st != nil && st.sendTimes.Len() > 0 {
+		oldest = min(oldest, *st.sendTimes.At(0))
 	}
-	if s.now-oldest < uplinkGrain {
+	if s.now-oldest < queueDelayResolution {
 		return 0
 	}
-	return time.Duration(s.cur.start - oldest)
+	return time.Duration(s.current.start - oldest)
 }

@@ -40,14 +40,14 @@ type Priorities struct {
 // increment.
 const MaxDepth = 8
 
-// maxHeld bounds the messages that wait for their turn.
+// maxHeld bounds the messages that the priority scheduler holds.
 const maxHeld = 512
 
-// There is one event of each of these kinds at most. At their time they come behind
-// faults and before messages.
+// Tie keys of the scheduler's events, which order them after simultaneous faults and before messages. Constants suffice
+// because at most one event of each kind is pending.
 const (
 	keyPick = 1<<42 + iota
-	keyCalm
+	keyEndPriorities
 )
 
 func (p *Priorities) check(c *Config) error {
@@ -55,7 +55,8 @@ func (p *Priorities) check(c *Config) error {
 	case p.Depth < 1 || p.Depth > MaxDepth:
 		return fmt.Errorf("netsim: priorities of depth %d; allowed are 1 to %d", p.Depth, MaxDepth)
 	case p.Messages < p.Depth || p.Messages > 1_000_000:
-		return fmt.Errorf("netsim: priorities for %d messages; allowed are the depth, %d, to 1000000", p.Messages, p.Depth)
+		return fmt.Errorf("netsim: priorities for %d messages; allowed are the depth, %d, to 1000000", p.Messages,
+			p.Depth)
 	case p.Tick < time.Microsecond:
 		return fmt.Errorf("netsim: priorities with a tick of %v; it must be at least 1us", p.Tick)
 	case p.Until < 1 || int64(p.Until) > endOfTime:
@@ -70,130 +71,133 @@ func (p *Priorities) check(c *Config) error {
 	return nil
 }
 
-// ordered reports whether a fault says when messages arrive.
-func (k FaultKind) ordered() bool {
+// delaysMessages reports whether faults of this kind change when messages arrive.
+func (k FaultKind) delaysMessages() bool {
 	return k == FaultDelay || k == FaultReorder || k == FaultClog || k == FaultCapacity
 }
 
-// startPriorities turns the scheduler on when all hosts are there.
+// startPriorities creates the scheduler for Config.Priorities or Config.Manual, after all hosts have been added.
 func (s *Sim) startPriorities() error {
 	p := s.cfg.Priorities
 	if s.cfg.Manual {
-		s.scheduler = new(scheduler)
+		s.scheduler = new(deliveryScheduler)
 	}
 	if p == nil {
 		return nil
 	}
 	for _, h := range s.hosts {
-		if !cpuFree(h.prof) || h.tx.rate > 0 || h.rx.rate > 0 {
-			return fmt.Errorf("netsim: %s has CPU costs or a link with a rate, and priorities decide when messages arrive: leave the profile out and give it a Link without rates", h.name)
+		if !hasNoCPUCosts(h.profile) || h.tx.rate > 0 || h.rx.rate > 0 {
+			return fmt.Errorf("netsim: %s has CPU costs or a link with a rate, and priorities decide when messages arrive: leave the profile out and give it a Link without rates",
+				h.name)
 		}
 	}
-	c := &scheduler{Priorities: *p, clocks: make([][]uint32, len(s.eps)), conns: make(map[connLife]*connOrder), last: s.now}
-	for i := uint64(0); len(c.points) < p.Depth-1; i++ {
-		x := 1 + int(below(s.draw(drawPoint, 0, 0, i), uint64(p.Messages)))
-		if !slices.Contains(c.points, x) {
-			c.points = append(c.points, x)
+	c := &deliveryScheduler{
+		Priorities: *p, clocks: make([][]uint32, len(s.endpoints)), conns: make(map[connIncarnation]*connOrder),
+		lastDeliveryAt: s.now,
+	}
+	for i := uint64(0); len(c.changePoints) < p.Depth-1; i++ {
+		x := 1 + int(uniformBelow(s.draw(drawChangePoint, 0, 0, i), uint64(p.Messages)))
+		if !slices.Contains(c.changePoints, x) {
+			c.changePoints = append(c.changePoints, x)
 		}
 	}
 	s.scheduler = c
-	s.q.push(event{at: int64(p.Until), key: keyCalm, kind: evCalm})
+	s.queue.push(event{at: int64(p.Until), key: keyEndPriorities, kind: evEndPriorities})
 	return nil
 }
 
-// scheduler holds the messages under way.
-type scheduler struct {
+// deliveryScheduler holds in-flight messages until their priority, or Sim.Release, selects them for delivery.
+type deliveryScheduler struct {
 	Priorities
-	chains []chainOfCopies
-	sets   antichains
-	points []int      // numbers of messages that lower their chain; 0 is spent
-	clocks [][]uint32 // by endpoint: what happened before it now; never written to
-	conns  map[connLife]*connOrder
-	held   int
-	made   int   // messages ever held
-	last   int64 // when a message was delivered last
-	armed  bool
-	manual []heldCopy // with Config.Manual
+	chains          []causalChain
+	partition       chainPartition
+	changePoints    []int      // numbers of the messages that lower their chain's priority; 0 once used
+	clocks          [][]uint32 // vector clock of each endpoint; clocks are replaced, never modified
+	conns           map[connIncarnation]*connOrder
+	held            int
+	totalHeld       int // messages ever held
+	lastDeliveryAt  int64
+	pickScheduled   bool
+	awaitingRelease []heldCopy // held messages of a run with Config.Manual
 }
 
-// chainOfCopies is a chain of the happened-before order; only what is still under way
-// is kept.
-type chainOfCopies struct {
+// causalChain is a chain of messages in happened-before order. It stores only the undelivered messages.
+type causalChain struct {
 	priority uint64
-	count    uint32 // messages ever in it
+	count    uint32 // messages appended so far, including delivered ones
 	queue    []heldCopy
 }
 
-// heldCopy is a copy that has left its sender.
+// heldCopy is an in-flight copy that the scheduler holds.
 type heldCopy struct {
 	key      uint64
 	src, dst int32
 	ref      uint32
 	flags    uint32
-	number   int // from 1, in the order of being sent
-	place    uint32
-	clock    []uint32 // of each chain, how many messages are before or equal to it
+	number   int // position in the global sending order, from 1
+	connSeq  uint32
+	clock    []uint32 // vector clock: per chain, the number of messages that precede or equal this one
 	conn     *connOrder
 }
 
-// connLife names a connection between two lives of processes.
-type connLife struct {
-	conn  uint64
-	lives uint32
+// connIncarnation identifies a connection between specific incarnations of two processes.
+type connIncarnation struct {
+	conn         uint64
+	incarnations uint32
 }
 
 // connOrder keeps a connection in order.
 type connOrder struct {
 	sent, delivered uint32
-	clock           []uint32 // of the last one sent
+	clock           []uint32 // vector clock of the last message sent
 }
 
-// hold takes a copy that leaves for the network.
-func (s *Sim) hold(e event, pl *payload) {
+// holdCopy passes a departing copy to the scheduler instead of scheduling its arrival.
+func (s *Sim) holdCopy(e event, pl *payload) {
 	c := s.scheduler
 	x := heldCopy{key: e.key, src: e.src, dst: e.dst, ref: e.ref, flags: e.kind &^ 0xff}
 	if s.cfg.Manual {
-		c.made++
-		x.number = c.made
-		c.manual = append(c.manual, x)
+		c.totalHeld++
+		x.number = c.totalHeld
+		c.awaitingRelease = append(c.awaitingRelease, x)
 		return
 	}
 	before := c.clocks[e.src]
 	if s.cfg.Transport != Datagram {
-		k := connLife{s.connectionKey(pl, e.dst), x.flags >> 16}
+		k := connIncarnation{s.connectionKey(pl, e.dst), x.flags >> 16}
 		if x.conn = c.conns[k]; x.conn == nil {
 			x.conn = new(connOrder)
 			c.conns[k] = x.conn
 		}
 		x.conn.sent++
-		x.place = x.conn.sent
-		before = joined(before, x.conn.clock, len(c.chains))
+		x.connSeq = x.conn.sent
+		before = mergeClocks(before, x.conn.clock, len(c.chains))
 	}
-	i := c.sets.place(before, func(chain int) uint32 { return c.chains[chain].count })
+	i := c.partition.assignChain(before, func(chain int) uint32 { return c.chains[chain].count })
 	if i == len(c.chains) {
-		// Above all priorities of points.
-		c.chains = append(c.chains, chainOfCopies{priority: s.draw(drawPriority, int32(i), 0, 0) | 1<<63})
+		// The top bit ranks a new chain above all chains that a change point has lowered.
+		c.chains = append(c.chains, causalChain{priority: s.draw(drawPriority, int32(i), 0, 0) | 1<<63})
 	}
 	ch := &c.chains[i]
 	ch.count++
-	x.clock = joined(before, nil, i+1)
+	x.clock = mergeClocks(before, nil, i+1)
 	x.clock[i] = ch.count
 	if x.conn != nil {
 		x.conn.clock = x.clock
 	}
-	c.made++
+	c.totalHeld++
 	c.held++
-	x.number = c.made
+	x.number = c.totalHeld
 	ch.queue = append(ch.queue, x)
 	if c.held > maxHeld {
-		s.calm()
+		s.endPriorities()
 		return
 	}
-	s.arm()
+	s.schedulePick()
 }
 
-// joined returns the maximum of two clocks, with room for n chains, as a new one.
-func joined(a, b []uint32, n int) []uint32 {
+// mergeClocks returns the element-wise maximum of two vector clocks, in a new slice of at least n entries.
+func mergeClocks(a, b []uint32, n int) []uint32 {
 	out := make([]uint32, max(n, len(a), len(b)))
 	copy(out, a)
 	for i, x := range b {
@@ -202,43 +206,43 @@ func joined(a, b []uint32, n int) []uint32 {
 	return out
 }
 
-// arm asks for the next delivery: not in this instant, for what happens in it may
-// send something with a higher priority.
-func (s *Sim) arm() {
+// schedulePick schedules the next delivery. It never uses the current instant, whose remaining steps may still send a
+// message with a higher priority.
+func (s *Sim) schedulePick() {
 	c := s.scheduler
-	if c.armed {
+	if c.pickScheduled {
 		return
 	}
-	c.armed = true
-	s.q.push(event{at: max(s.now+1, later(c.last, int64(c.Tick))), key: keyPick, kind: evPick})
+	c.pickScheduled = true
+	s.queue.push(event{at: max(s.now+1, saturatingAdd(c.lastDeliveryAt, int64(c.Tick))), key: keyPick, kind: evPick})
 }
 
-// onPick delivers a message.
+// onPick delivers the deliverable message with the highest priority.
 func (s *Sim) onPick() {
 	c := s.scheduler
 	if c == nil || c.held == 0 {
-		return // calm came first
+		return // priority scheduling has already ended
 	}
-	c.armed = false
-	i := c.choose()
+	c.pickScheduled = false
+	i := c.chooseChain()
 	ch := &c.chains[i]
 	x := ch.queue[0]
 	ch.queue = slices.Delete(ch.queue, 0, 1)
 	if x.conn != nil {
 		x.conn.delivered++
 	}
-	c.clocks[x.dst] = joined(c.clocks[x.dst], x.clock, 0)
+	c.clocks[x.dst] = mergeClocks(c.clocks[x.dst], x.clock, 0)
 	c.held--
-	c.last = s.now
+	c.lastDeliveryAt = s.now
 	if c.held > 0 {
-		s.arm()
+		s.schedulePick()
 	}
-	s.arrive(x.ref, x.src, x.dst, x.key, x.flags)
+	s.onArrive(x.ref, x.src, x.dst, x.key, x.flags)
 }
 
-// choose returns the chain with the highest priority whose first message may be
-// delivered, when the points have had their say.
-func (c *scheduler) choose() int {
+// chooseChain returns the highest-priority chain whose first message is deliverable. If that message is a change point,
+// it lowers the chain's priority and chooses again.
+func (c *deliveryScheduler) chooseChain() int {
 	for {
 		best := -1
 		for i := range c.chains {
@@ -246,23 +250,22 @@ func (c *scheduler) choose() int {
 			if len(ch.queue) == 0 || best >= 0 && ch.priority <= c.chains[best].priority {
 				continue
 			}
-			if x := &ch.queue[0]; x.conn == nil || x.place == x.conn.delivered+1 {
+			if x := &ch.queue[0]; x.conn == nil || x.connSeq == x.conn.delivered+1 {
 				best = i
 			}
 		}
 		ch := &c.chains[best]
-		p := slices.Index(c.points, ch.queue[0].number)
+		p := slices.Index(c.changePoints, ch.queue[0].number)
 		if p < 0 {
 			return best
 		}
-		c.points[p] = 0
+		c.changePoints[p] = 0
 		ch.priority = uint64(p)
 	}
 }
 
-// calm ends the scheduling: the messages under way go on in the order in which they
-// were sent.
-func (s *Sim) calm() {
+// endPriorities ends priority scheduling. The held messages continue in sending order, with the delays of the topology.
+func (s *Sim) endPriorities() {
 	c := s.scheduler
 	if c == nil {
 		return
@@ -275,29 +278,28 @@ func (s *Sim) calm() {
 	slices.SortFunc(all, func(a, b heldCopy) int { return a.number - b.number })
 	for i := range all {
 		x := &all[i]
-		pl := s.payloads.get(x.ref)
+		pl := s.slabs.payloads.get(x.ref)
 		path := s.pathAt(x.src, x.dst, s.now)
-		at := later(s.now, path.Floor+s.jitter(path, x.src, x.dst, s.now, pl.counter))
+		at := saturatingAdd(s.now, path.Floor+s.jitter(path, x.src, x.dst, s.now, pl.counter))
 		if s.cfg.Transport != Datagram {
-			at = s.inOrder(pl, x.dst, at)
+			at = s.orderedArrival(pl, x.dst, at)
 		}
-		s.pushArrive(x.ref, pl, x.dst, at, x.flags, uint32(x.key)&(1<<seqBits-1))
+		s.scheduleArrival(x.ref, pl, x.dst, at, x.flags, uint32(x.key)&(1<<seqBits-1))
 	}
 }
 
-// antichains partitions an order that is revealed from below into chains. Of the
-// chains in its i-th set (from 1), which are at most i, the last elements are pairwise
-// unordered. So there is always room in one of the first w sets if no more than w
-// elements are unordered: w(w+1)/2 chains do.
-type antichains struct {
-	sets   [][]int
-	chains int
+// chainPartition partitions a partial order into chains online; every element is added after its predecessors.
+// Invariant: the i-th set, counted from 1, has at most i chains, whose last elements are pairwise unordered. An order
+// of width w therefore needs only the first w sets, or w(w+1)/2 chains.
+type chainPartition struct {
+	sets       [][]int
+	chainCount int
 }
 
-// place returns the chain that an element is appended to; the number of all chains is
-// a new one. before tells how many elements of each chain are below it, counts
-// how many there are.
-func (a *antichains) place(before []uint32, count func(chain int) uint32) int {
+// assignChain returns the chain to which a new element is appended. An index equal to the previous number of chains
+// starts a new chain. before[c] is the number of the element's predecessors in chain c, and count(c) is the length of
+// that chain.
+func (a *chainPartition) assignChain(before []uint32, count func(chain int) uint32) int {
 	for i := 0; ; i++ {
 		if i == len(a.sets) {
 			a.sets = append(a.sets, nil)
@@ -307,14 +309,14 @@ func (a *antichains) place(before []uint32, count func(chain int) uint32) int {
 		if at < 0 && len(set) > i {
 			continue
 		}
-		chosen := a.chains
+		chosen := a.chainCount
 		if at >= 0 {
 			chosen = set[at]
 			set = slices.Delete(set, at, at+1)
 		} else {
-			a.chains++
+			a.chainCount++
 		}
-		// Nothing in the set below is below the element: with it, they are unordered.
+		// No chain in set i-1 ends in a predecessor of the element, so adding its chain preserves the invariant.
 		if i == 0 {
 			a.sets[0] = append(set, chosen)
 		} else {

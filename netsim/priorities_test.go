@@ -13,14 +13,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Chains are ordered, and there are no more of them than promised for an order of
-// that width.
+// Each chain is totally ordered, and a partial order of width w needs at most w(w+1)/2 chains.
 func TestOnlineChainPartition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 40).Draw(t, "elements")
 		dense := rapid.IntRange(0, 6).Draw(t, "relations of an element")
-		below := make([][]bool, n) // transitive
-		var a antichains
+		below := make([][]bool, n) // below[i][j]: j precedes i; transitively closed
+		var a chainPartition
 		var chains [][]int
 		for i := range n {
 			below[i] = make([]bool, n)
@@ -42,7 +41,7 @@ func TestOnlineChainPartition(t *testing.T) {
 					}
 				}
 			}
-			c := a.place(before, func(c int) uint32 { return uint32(len(chains[c])) })
+			c := a.assignChain(before, func(c int) uint32 { return uint32(len(chains[c])) })
 			if c == len(chains) {
 				chains = append(chains, nil)
 			}
@@ -60,14 +59,14 @@ func TestOnlineChainPartition(t *testing.T) {
 				}
 			}
 		}
-		w := width(below)
+		w := orderWidth(below)
 		require.LessOrEqual(t, len(chains), w*(w+1)/2, "width %d", w)
 	})
 }
 
-// width of an order is, after Dilworth, what a largest matching of elements with
-// greater ones leaves unmatched.
-func width(below [][]bool) int {
+// orderWidth returns the width of a partial order. By Dilworth's theorem, this is the number of elements minus the size
+// of a maximum matching between elements and their successors.
+func orderWidth(below [][]bool) int {
 	partner := make([]int, len(below))
 	for i := range partner {
 		partner[i] = -1
@@ -95,48 +94,48 @@ func width(below [][]bool) int {
 	return w
 }
 
-// between runs a protocol with a bug of depth 2: a message of node 0 must reach node 2
-// between two particular ones of a conversation that it has with node 1. It reports
-// whether that happened.
-func between(t *testing.T, seed uint64, top *topology.Topology, p *Priorities) bool {
-	s := newStage(t, Config{Seed: seed, Topology: top, Priorities: p})
-	s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) { p.ask(2, 0, 0) }})
-	s.add(1, &puppet{receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) { p.ask(2, m.(*msg).Seq, 0) }})
-	heard, found := uint64(0), false
-	s.add(2, &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.ask(1, 1, 0) },
-		receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+// triggersDepthTwoBug reports whether a run hits a bug of depth 2: node 0's message must reach node 2 between the fifth
+// and sixth replies of node 2's exchange with node 1.
+func triggersDepthTwoBug(t *testing.T, seed uint64, top *topology.Topology, p *Priorities) bool {
+	s := newTestSim(t, Config{Seed: seed, Topology: top, Priorities: p})
+	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(2, 0, 0) }})
+	s.add(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) { p.send(2, m.(*msg).Seq, 0) }})
+	lastReply, found := uint64(0), false
+	s.add(2, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 0) },
+		receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 			if seq := m.(*msg).Seq; seq == 0 {
-				found = heard == 5
-			} else if heard = seq; seq < 8 {
-				p.ask(1, seq+1, 0)
+				found = lastReply == 5
+			} else if lastReply = seq; seq < 8 {
+				p.send(1, seq+1, 0)
 			}
 		},
 	})
-	if s.run(400 * ms); p != nil { // the conversation, and the message
+	if s.run(400 * ms); p != nil { // the order has width 2: the exchange and the single message
 		require.LessOrEqual(t, len(s.scheduler.chains), 3)
 	}
 	s.run(time.Second)
-	require.EqualValues(t, 8, heard)
+	require.EqualValues(t, 8, lastReply)
 	return found
 }
 
 func TestPrioritiesFindABugOfTheirDepth(t *testing.T) {
 	count := func(top *topology.Topology, p *Priorities) (found int) {
 		for seed := range uint64(400) {
-			if between(t, seed, top, p) {
+			if triggersDepthTwoBug(t, seed, top, p) {
 				found++
 			}
 		}
 		return found
 	}
-	require.Zero(t, count(jittered(1, ms, 3*ms, 0), nil), "a message that overtakes nobody is there before the fifth answer")
+	require.Zero(t, count(jitteredTopology(1, ms, 3*ms, 0), nil),
+		"with normal delays the message arrives before the fifth reply")
 	p := Priorities{Depth: 1, Messages: 17, Tick: ms, Until: protocols.Time(time.Second / 2)}
-	require.Zero(t, count(flat(1, ms, 0), &p), "of depth 1")
+	require.Zero(t, count(flatTopology(1, ms, 0), &p), "depth 1 cannot find the bug")
 	p.Depth = 2
-	// Two chains, 17 messages: at least one in 34 runs with the bound of the width, 3
-	// chains, in 51.
-	found := count(flat(1, ms, 0), &p)
+	// With 17 messages, two chains would find the bug in one of 34 runs. Width 2 allows three chains, so the guarantee
+	// is one in 51.
+	found := count(flatTopology(1, ms, 0), &p)
 	t.Logf("%d of 400", found)
 	require.GreaterOrEqual(t, found, 400/51)
 }
@@ -146,22 +145,22 @@ func TestPrioritiesKeepOrderAndLoseNothing(t *testing.T) {
 		count int
 		until time.Duration
 	}{
-		"calm": {200, 100 * ms}, "more wait than may": {3000, 5 * time.Second},
+		"ends at Until": {200, 100 * ms}, "ends at maxHeld": {3000, 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			count := x.count
 			run := func(seed uint64, heap bool) (Stats, []uint64, []protocols.Time) {
 				until := protocols.Time(x.until)
-				top := jittered(1, ms, 3*ms, 0)
+				top := jitteredTopology(1, ms, 3*ms, 0)
 				top.IndependentJitter = true
-				s := newStage(t, Config{
-					Seed: seed, Topology: top, heapQueue: heap,
+				s := newTestSim(t, Config{
+					Seed: seed, Topology: top, useBinaryHeap: heap,
 					Priorities: &Priorities{Depth: 3, Messages: 100, Tick: ms, Until: until},
 				})
 				var a arrivals
 				s.add(0, flood(count, 3, 3*ms/2, 2, 10))
 				s.add(1, flood(count, 3, 3*ms/2, 2, 10))
-				s.add(2, &puppet{receive: func(p *puppet, e *protocols.Envelope, m protocols.Message) {
+				s.add(2, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 					if a.receive(p, e, m); e.From == 0 {
 						a.seq[len(a.seq)-1] |= 1 << 32
 					}
@@ -192,18 +191,21 @@ func TestPrioritiesKeepOrderAndLoseNothing(t *testing.T) {
 	}
 }
 
-// A token that goes round happens in one chain, which is known from what nodes heard.
-func TestChainsFollowWhatNodesHeard(t *testing.T) {
-	s := newStage(t, Config{Topology: flat(1, ms, 0), Priorities: &Priorities{Depth: 1, Messages: 60, Tick: ms, Until: protocols.Time(time.Second)}})
+// The messages of a token ring are causally ordered, so vector clocks place them in a single chain.
+func TestCausallyOrderedMessagesFormOneChain(t *testing.T) {
+	s := newTestSim(t, Config{
+		Topology:   flatTopology(1, ms, 0),
+		Priorities: &Priorities{Depth: 1, Messages: 60, Tick: ms, Until: protocols.Time(time.Second)},
+	})
 	for i := range 6 {
 		next := protocols.NodeID((i + 1) % 6)
-		s.add(i, &puppet{
-			start: func(p *puppet, _ protocols.Boot) {
+		s.add(i, &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) {
 				if i == 0 {
-					p.ask(next, 1, 0)
+					p.send(next, 1, 0)
 				}
 			},
-			receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) { p.ask(next, m.(*msg).Seq+1, 0) },
+			receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) { p.send(next, m.(*msg).Seq+1, 0) },
 		})
 	}
 	s.run(60 * ms)
@@ -211,28 +213,30 @@ func TestChainsFollowWhatNodesHeard(t *testing.T) {
 	require.EqualValues(t, 60, s.scheduler.chains[0].count)
 }
 
-// What a new life is sent waits for nothing that was on its way to the old one.
+// Messages to a new incarnation do not wait for messages that were in flight to the old one.
 func TestPrioritiesSurviveCrashes(t *testing.T) {
 	overtaken := 0
 	for seed := range uint64(20) {
-		s := newStage(t, Config{
-			Seed: seed, Topology: flat(1, ms, 0), Priorities: &Priorities{Depth: 1, Messages: 10, Tick: 10 * ms, Until: protocols.Time(time.Second)},
+		s := newTestSim(t, Config{
+			Seed: seed, Topology: flatTopology(1, ms, 0), Priorities: &Priorities{
+				Depth: 1, Messages: 10, Tick: 10 * ms, Until: protocols.Time(time.Second),
+			},
 			Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(25 * ms), For: ms, Nodes: []protocols.NodeID{1}}},
 		})
 		s.add(0, flood(12, 6, 30*ms, 1, 10))
 		var a arrivals
-		s.add(1, &puppet{receive: a.receive})
+		s.add(1, &stubNode{receive: a.receive})
 		st := s.run(2 * time.Second)
 		require.Equal(t, []uint64{1, 2, 7, 8, 9, 10, 11, 12}, a.seq[:8])
 		require.EqualValues(t, 4, st.Nodes[1].Drops[DropDown])
-		if a.at[2] < protocols.Time(70*ms) { // the four that are lost come at 30 to 60 ms
+		if a.at[2] < protocols.Time(70*ms) { // the four lost messages would be picked at 30 to 60 ms
 			overtaken++
 		}
 	}
 	require.Positive(t, overtaken)
 }
 
-func TestPrioritiesAreChecked(t *testing.T) {
+func TestInvalidPrioritiesAreRejected(t *testing.T) {
 	good := Priorities{Depth: 2, Messages: 10, Tick: time.Microsecond, Until: 1}
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
@@ -245,22 +249,22 @@ func TestPrioritiesAreChecked(t *testing.T) {
 		"leave Datagram.ReorderPPM out":                    func(c *Config) { c.Transport, c.Datagram = Datagram, Impairments{ReorderPPM: 1, Window: 1} },
 		"mode Fast or forced streams; choose Auto":         func(c *Config) { c.Mode = Fast },
 		"leave the profile out":                            func(c *Config) { c.Profile = pi },
-		"give it a Link without rates":                     func(c *Config) { c.Topology = flat(1, ms, 1e9) },
+		"give it a Link without rates":                     func(c *Config) { c.Topology = flatTopology(1, ms, 1e9) },
 		"clog: priorities decide when messages arrive": func(c *Config) {
 			c.Faults = []Fault{{Kind: FaultClog, For: ms}}
 		},
 	} {
 		p := good
-		c := Config{Table: testTable(), Topology: flat(1, ms, 0), Priorities: &p}
+		c := Config{Table: testTable(), Topology: flatTopology(1, ms, 0), Priorities: &p}
 		change(&c)
 		s, err := New(c)
 		if err == nil {
-			st := &stage{s, t}
-			st.add(0, &puppet{})
-			err = s.Run(ms1)
+			st := &testSim{s, t}
+			st.add(0, &stubNode{})
+			err = s.Run(oneMillisecond)
 		}
 		require.ErrorContains(t, err, want)
 	}
 }
 
-const ms1 = protocols.Time(ms)
+const oneMillisecond = protocols.Time(ms)

@@ -8,17 +8,16 @@ import (
 	"slices"
 )
 
-// event is one entry of the queue: 32 bytes, no pointers. What it refers to
-// lives in slabs of the Sim.
+// event is an entry of the event queue. It takes 32 bytes and has no pointers; its data is stored in slabs.
 type event struct {
 	at       int64
-	key      uint64 // seeded tie key, see Sim.tie
-	src, dst int32  // endpoints, lanes or indices, by kind
-	kind     uint32 // eventKind in the low byte, flags above
+	key      uint64 // orders simultaneous events; see Sim.tieKey
+	src, dst int32  // endpoints, lanes or indices, depending on the kind
+	kind     uint32 // an ev constant in the low byte, flags in the higher bytes
 	ref      uint32 // handle into a slab
 }
 
-// seq is the part of the key that keeps the order of a channel.
+// seq returns the sequence number in the event's tie key.
 func (e *event) seq() uint32 { return uint32(e.key) & (1<<seqBits - 1) }
 
 // compare orders two events of one instant. Equal events are a kernel bug: they
@@ -40,11 +39,10 @@ func (e *event) compare(o *event) int {
 	panic(fmt.Sprintf("netsim: two events with one time and key: %+v %+v", *e, *o))
 }
 
-// queue is what the kernel needs of a priority queue. Times popped never
-// decrease, and an insertion below the last popped time panics.
+// queue is a monotone priority queue of events: pushing an event earlier than the last popped one panics.
 type queue interface {
 	push(e event)
-	// peek returns the time of the next event without committing to it.
+	// peek returns the time of the next event. Earlier events may still be pushed afterwards.
 	peek() (at int64, ok bool)
 	pop() event
 	len() int
@@ -54,161 +52,159 @@ type queue interface {
 const pageLen = 127
 
 type page struct {
-	next *page
-	n    int
-	ev   [pageLen]event
+	next   *page
+	count  int
+	events [pageLen]event
 }
 
-// radix is a radix heap over monotone times: bucket i > 0 holds the events whose
-// time differs from the reference in bit i-1 at the highest, bucket 0 those of
-// the reference itself, sorted by tie key. Buckets are lists of pages from one
-// pool, so that memory follows the number of pending events, not the history.
-type radix struct {
-	n       int
-	last    int64          // the reference: time of the last popped event
-	levels  uint32         // non-empty levels
-	mask    [levels]uint16 // non-empty buckets of a level
-	buckets [levels][16]bucket
-	now     []event // events of the reference time, sorted; head is the next
-	head    int
-	late    []event // inserted for the reference time after it began: binary heap
-	free    *page
-	nfree   int
-	npages  int
+// radixHeap is a radix heap over monotone times, with four-bit digits. An event's level is the highest digit in which
+// its time differs from refTime, and its bucket is the value of that digit. Buckets are lists of pooled pages, so
+// memory use is proportional to the number of pending events.
+type radixHeap struct {
+	count        int
+	refTime      int64               // time of the last popped event
+	levelMask    uint32              // non-empty levels
+	bucketMasks  [radixLevels]uint16 // non-empty buckets of a level
+	buckets      [radixLevels][16]bucket
+	current      []event // events at refTime, sorted by tie key; current[head] is next
+	head         int
+	lateArrivals []event // binary heap of the events at refTime that were pushed after current was sorted
+	free         *page
+	freePages    int
+	totalPages   int
 }
 
 type bucket struct {
-	pages *page
-	min   int64
+	pages   *page
+	minTime int64
 }
 
-func (q *radix) len() int { return q.n }
+func (q *radixHeap) len() int { return q.count }
 
-func (q *radix) push(e event) {
-	if e.at < q.last {
-		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.last, e))
+func (q *radixHeap) push(e event) {
+	if e.at < q.refTime {
+		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.refTime, e))
 	}
-	q.n++
-	if e.at == q.last {
-		q.late = heapPush(q.late, e)
+	q.count++
+	if e.at == q.refTime {
+		q.lateArrivals = heapPush(q.lateArrivals, e)
 		return
 	}
-	q.put(&e)
+	q.addToBucket(&e)
 }
 
-const levels = 16
+const radixLevels = 16
 
-func (q *radix) put(e *event) {
-	level := (bits.Len64(uint64(e.at^q.last)) - 1) >> 2
+func (q *radixHeap) addToBucket(e *event) {
+	level := (bits.Len64(uint64(e.at^q.refTime)) - 1) >> 2
 	digit := uint64(e.at) >> (4 * level) & 15
 	b := &q.buckets[level][digit]
 	p := b.pages
-	if p == nil || p.n == pageLen {
+	if p == nil || p.count == pageLen {
 		if p == nil {
-			q.levels |= 1 << level
-			q.mask[level] |= 1 << digit
-			b.min = e.at
+			q.levelMask |= 1 << level
+			q.bucketMasks[level] |= 1 << digit
+			b.minTime = e.at
 		}
-		p = q.page()
+		p = q.allocPage()
 		p.next = b.pages
 		b.pages = p
 	}
-	p.ev[p.n] = *e
-	p.n++
-	if e.at < b.min {
-		b.min = e.at
+	p.events[p.count] = *e
+	p.count++
+	if e.at < b.minTime {
+		b.minTime = e.at
 	}
 }
 
-func (q *radix) page() *page {
+func (q *radixHeap) allocPage() *page {
 	if p := q.free; p != nil {
 		q.free = p.next
-		q.nfree--
-		p.n = 0
+		q.freePages--
+		p.count = 0
 		return p
 	}
-	q.npages++
+	q.totalPages++
 	return new(page)
 }
 
-func (q *radix) peek() (int64, bool) {
-	if q.head < len(q.now) || len(q.late) > 0 {
-		return q.last, true
+func (q *radixHeap) peek() (int64, bool) {
+	if q.head < len(q.current) || len(q.lateArrivals) > 0 {
+		return q.refTime, true
 	}
-	if q.levels == 0 {
+	if q.levelMask == 0 {
 		return 0, false
 	}
-	level := bits.TrailingZeros32(q.levels)
-	return q.buckets[level][bits.TrailingZeros16(q.mask[level])].min, true
+	level := bits.TrailingZeros32(q.levelMask)
+	return q.buckets[level][bits.TrailingZeros16(q.bucketMasks[level])].minTime, true
 }
 
-func (q *radix) pop() event {
-	if q.head == len(q.now) && len(q.late) == 0 {
+func (q *radixHeap) pop() event {
+	if q.head == len(q.current) && len(q.lateArrivals) == 0 {
 		q.refill()
 	}
-	q.n--
-	if len(q.late) > 0 && (q.head == len(q.now) || q.late[0].compare(&q.now[q.head]) < 0) {
+	q.count--
+	if len(q.lateArrivals) > 0 && (q.head == len(q.current) || q.lateArrivals[0].compare(&q.current[q.head]) < 0) {
 		var e event
-		e, q.late = heapPop(q.late)
+		e, q.lateArrivals = heapPop(q.lateArrivals)
 		return e
 	}
-	e := q.now[q.head]
+	e := q.current[q.head]
 	q.head++
 	return e
 }
 
-// refill moves the reference to the earliest pending time.
-func (q *radix) refill() {
-	if q.levels == 0 {
+// refill advances refTime to the earliest pending time, and redistributes the events of that bucket.
+func (q *radixHeap) refill() {
+	if q.levelMask == 0 {
 		panic("netsim: pop of an empty queue")
 	}
-	level := bits.TrailingZeros32(q.levels)
-	digit := bits.TrailingZeros16(q.mask[level])
+	level := bits.TrailingZeros32(q.levelMask)
+	digit := bits.TrailingZeros16(q.bucketMasks[level])
 	b := &q.buckets[level][digit]
-	q.last = b.min
-	if q.mask[level] &^= 1 << digit; q.mask[level] == 0 {
-		q.levels &^= 1 << level
+	q.refTime = b.minTime
+	if q.bucketMasks[level] &^= 1 << digit; q.bucketMasks[level] == 0 {
+		q.levelMask &^= 1 << level
 	}
-	if cap(q.now) > 1<<14 && len(q.now) < cap(q.now)/4 {
-		q.now = nil // do not keep the storage of a burst
+	if cap(q.current) > 1<<14 && len(q.current) < cap(q.current)/4 {
+		q.current = nil // release the memory that a burst allocated
 	}
-	if cap(q.late) > 1<<14 {
-		q.late = nil
+	if cap(q.lateArrivals) > 1<<14 {
+		q.lateArrivals = nil
 	}
-	q.now, q.head = q.now[:0], 0
+	q.current, q.head = q.current[:0], 0
 	for p := b.pages; p != nil; {
-		for k := range p.ev[:p.n] {
-			e := &p.ev[k]
-			if e.at == q.last {
-				q.now = append(q.now, *e)
+		for k := range p.events[:p.count] {
+			e := &p.events[k]
+			if e.at == q.refTime {
+				q.current = append(q.current, *e)
 			} else {
-				q.put(e)
+				q.addToBucket(e)
 			}
 		}
 		next := p.next
-		q.release(p)
+		q.freePage(p)
 		p = next
 	}
 	b.pages = nil
-	if n := len(q.now); n > 1 {
+	if n := len(q.current); n > 1 {
 		if n < 12 {
-			insertionSort(q.now)
+			insertionSort(q.current)
 		} else {
-			slices.SortFunc(q.now, func(a, b event) int { return a.compare(&b) })
+			slices.SortFunc(q.current, func(a, b event) int { return a.compare(&b) })
 		}
 	}
 }
 
-// release returns a page to the pool, which holds at most as many pages as are
-// in use, and 64.
-func (q *radix) release(p *page) {
-	if q.nfree > 64 && q.nfree > q.npages-q.nfree {
-		q.npages--
+// freePage returns a page to the pool, unless the pool already exceeds both 64 pages and the number of pages in use.
+func (q *radixHeap) freePage(p *page) {
+	if q.freePages > 64 && q.freePages > q.totalPages-q.freePages {
+		q.totalPages--
 		return
 	}
 	p.next = q.free
 	q.free = p
-	q.nfree++
+	q.freePages++
 }
 
 func insertionSort(s []event) {
@@ -261,32 +257,31 @@ func earlier(a, b *event) bool {
 	return a.compare(b) < 0
 }
 
-// binaryHeap is a typed binary heap: the oracle that the radix heap is tested
-// against (Config.heapQueue).
+// binaryHeap is the reference queue against which the radix heap is tested (Config.useBinaryHeap).
 type binaryHeap struct {
-	h    []event
-	last int64
+	events      []event
+	lastPopTime int64
 }
 
-func (q *binaryHeap) len() int { return len(q.h) }
+func (q *binaryHeap) len() int { return len(q.events) }
 
 func (q *binaryHeap) push(e event) {
-	if e.at < q.last {
-		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.last, e))
+	if e.at < q.lastPopTime {
+		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.lastPopTime, e))
 	}
-	q.h = heapPush(q.h, e)
+	q.events = heapPush(q.events, e)
 }
 
 func (q *binaryHeap) peek() (int64, bool) {
-	if len(q.h) == 0 {
+	if len(q.events) == 0 {
 		return 0, false
 	}
-	return q.h[0].at, true
+	return q.events[0].at, true
 }
 
 func (q *binaryHeap) pop() event {
 	var e event
-	e, q.h = heapPop(q.h)
-	q.last = e.at
+	e, q.events = heapPop(q.events)
+	q.lastPopTime = e.at
 	return e
 }

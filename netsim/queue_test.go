@@ -14,7 +14,7 @@ import (
 // bounded drains.
 func TestRadixAgainstBinaryHeap(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var r radix
+		var r radixHeap
 		var b binaryHeap
 		now := int64(0)
 		var serial uint64
@@ -48,14 +48,14 @@ func TestRadixAgainstBinaryHeap(t *testing.T) {
 }
 
 func TestQueuePanics(t *testing.T) {
-	for _, q := range []queue{new(radix), new(binaryHeap)} {
+	for _, q := range []queue{new(radixHeap), new(binaryHeap)} {
 		q.push(event{at: 10, key: 1})
 		q.push(event{at: 10, key: 2})
 		require.EqualValues(t, 10, q.pop().at)
 		require.Panics(t, func() { q.push(event{at: 9}) })
 	}
 	require.Panics(t, func() {
-		q := new(radix)
+		q := new(radixHeap)
 		for i := 0; i < 2; i++ {
 			q.push(event{at: 10, key: 1, ref: uint32(i)})
 		}
@@ -63,10 +63,9 @@ func TestQueuePanics(t *testing.T) {
 	}, "equal time and key")
 }
 
-// peek does not move the reference: an event may still be inserted before the
-// peeked one.
-func TestPeekDoesNotCommit(t *testing.T) {
-	var q radix
+// peek does not advance refTime, so an event may still be pushed before the peeked event.
+func TestPeekAllowsEarlierPushes(t *testing.T) {
+	var q radixHeap
 	q.push(event{at: 1000, key: 1})
 	at, _ := q.peek()
 	require.EqualValues(t, 1000, at)
@@ -75,7 +74,7 @@ func TestPeekDoesNotCommit(t *testing.T) {
 }
 
 func TestRadixReleasesStorage(t *testing.T) {
-	var q radix
+	var q radixHeap
 	for i := 0; i < 1_000_000; i++ {
 		q.push(event{at: int64(mix(uint64(i)) >> 34), key: uint64(i)})
 	}
@@ -87,17 +86,17 @@ func TestRadixReleasesStorage(t *testing.T) {
 		e.at += 1 + int64(i%1000)
 		q.push(e)
 	}
-	require.Less(t, q.npages, 200)
-	require.LessOrEqual(t, cap(q.now), 1<<15)
+	require.Less(t, q.totalPages, 200)
+	require.LessOrEqual(t, cap(q.current), 1<<15)
 }
 
-// Both forms of the connection table remember what is under way.
-func TestConnTable(t *testing.T) {
-	dense, hashed := connTable{procs: 40}, connTable{procs: denseConns + 1}
+// The dense and hashed connection tables agree on all unexpired entries.
+func TestDenseAndHashedConnTablesAgree(t *testing.T) {
+	dense, hashed := connTable{procs: 40}, connTable{procs: maxDenseProcs + 1}
 	now := int64(0)
 	for i := range uint64(200_000) {
 		u := mix(i)
-		src, dst := int32(below(u, 40)), int32(below(mix(u), 40))
+		src, dst := int32(uniformBelow(u, 40)), int32(uniformBelow(mix(u), 40))
 		class := protocols.Class(u % uint64(protocols.NumClasses))
 		a, b := dense.at(src, dst, class, now), hashed.at(src, dst, class, now)
 		require.Equal(t, max(*a, now-1), max(*b, now-1))

@@ -23,11 +23,11 @@ const (
 	drawStream
 	drawTCP
 	drawTorn
-	drawDamage
-	drawStray
+	drawDiskCorrupt
+	drawMisdirect
 	drawPriority
-	drawPoint
-	drawPass
+	drawChangePoint
+	drawFailpoint
 	drawBackoff
 )
 
@@ -40,45 +40,44 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-// fold adds v to a running hash; it is what chains and payload traces use.
+// fold adds v to the running hash h. The hash chains and content hashes of the trace use it.
 func fold(h, v uint64) uint64 {
 	h = (h ^ v) * 0x9e3779b97f4a7c15
 	return h ^ h>>29
 }
 
-func pair(a, b int32) uint64 { return uint64(uint32(a))<<32 | uint64(uint32(b)) }
+func packPair(a, b int32) uint64 { return uint64(uint32(a))<<32 | uint64(uint32(b)) }
 
-// draw is one keyed draw of 64 bits.
+// draw returns 64 random bits that depend only on the seed and the arguments.
 func (s *Sim) draw(purpose uint64, src, dst int32, counter uint64) uint64 {
 	h := mix(s.seed + purpose*0x9e3779b97f4a7c15)
-	h = mix(h ^ pair(src, dst))
+	h = mix(h ^ packPair(src, dst))
 	return mix(h + counter*0xd1342543de82ef95)
 }
 
-// below maps a draw to 0..n-1 by multiply and shift.
-func below(u, n uint64) uint64 {
+// uniformBelow maps a draw to 0..n-1 by multiply and shift.
+func uniformBelow(u, n uint64) uint64 {
 	hi, _ := bits.Mul64(u, n)
 	return hi
 }
 
 // chance reports whether an event of the given probability in parts per million
 // happens under draw u.
-func chance(u uint64, ppm int64) bool { return int64(below(u, 1_000_000)) < ppm }
+func chance(u uint64, ppm int64) bool { return int64(uniformBelow(u, 1_000_000)) < ppm }
 
-// seqBits is the part of a tie key that keeps the order of one connection.
+// seqBits is the number of low bits of a tie key that hold the sequence number.
 const seqBits = 24
 
-// tie returns the tie key of something that happens at a time on an ordered
-// channel (a connection, a lane's timers): a seeded hash of the channel and the
-// time in the upper bits, so that no channel wins every race, and the position on
-// the channel in the lower ones, so that equal times never reorder it.
-func (s *Sim) tie(a, b int32, salt uint64, at int64, seq uint32) uint64 {
-	h := mix(s.tieSeed + salt ^ pair(a, b))
+// tieKey returns the key that orders simultaneous events. a, b and salt identify an ordered source, such as a
+// connection or a lane's timers. The upper bits are a seeded hash of the source and the time, so that no source wins
+// every race. The lower bits are seq, so that the events of one source stay in order.
+func (s *Sim) tieKey(a, b int32, salt uint64, at int64, seq uint32) uint64 {
+	h := mix(s.tieSeed + salt ^ packPair(a, b))
 	h = mix(h + uint64(at)*0xd1342543de82ef95)
 	return h&^(1<<seqBits-1) | uint64(seq)&(1<<seqBits-1)
 }
 
-// seedFor derives the seed of an ordinary stream.
+// seedFor derives the seed of a sequential random number generator.
 func (s *Sim) seedFor(purpose uint64, a, b int32, name string) (uint64, uint64) {
 	h := s.draw(purpose, a, b, uint64(len(name)))
 	for i := 0; i < len(name); i++ {

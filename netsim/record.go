@@ -3,7 +3,6 @@
 package netsim
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -17,18 +16,20 @@ const (
 	RecordStart   RecordKind = iota + 1 // a lane started
 	RecordMessage                       // a message was handled
 	RecordReject                        // a message failed admission
-	RecordLocal                         // a post, a message to oneself or a host's word was handled
+	RecordLocal                         // a post, self-addressed message, notice or check result was handled
 	RecordTimer                         // a timer was handled
 	RecordLoad                          // a Load was woken
 	RecordCheck                         // application signatures were checked as a step
 	RecordSend                          // a step sent copies of a message (Sink only)
-	RecordDrop                          // a copy went no further; Drop says why
+	RecordDrop                          // a copy was dropped; Drop holds the reason
 	RecordEvent                         // a node emitted Event (Sink only)
-	RecordFault                         // a fault began or ended; Note says which
-	RecordReceive                       // a NIC of limited rate took in a copy, from At to End (Sink only)
+	RecordFault                         // a fault began or ended; Note describes it
+	RecordReceive                       // a rate-limited NIC received a copy, from At to End (Sink only)
 )
 
-var recordNames = [...]string{"?", "start", "message", "reject", "local", "timer", "load", "check", "send", "drop", "event", "fault", "receive"}
+var recordNames = [...]string{
+	"?", "start", "message", "reject", "local", "timer", "load", "check", "send", "drop", "event", "fault", "receive",
+}
 
 func (k RecordKind) String() string {
 	if int(k) < len(recordNames) {
@@ -37,7 +38,10 @@ func (k RecordKind) String() string {
 	return recordNames[0]
 }
 
-var recordKinds = [...]RecordKind{stepStart: RecordStart, stepMessage: RecordMessage, stepRejected: RecordReject, stepLocal: RecordLocal, stepTimer: RecordTimer, stepLoad: RecordLoad, stepCheck: RecordCheck}
+var recordKinds = [...]RecordKind{
+	stepStart: RecordStart, stepMessage: RecordMessage, stepRejected: RecordReject, stepLocal: RecordLocal,
+	stepTimer: RecordTimer, stepLoad: RecordLoad, stepCheck: RecordCheck,
+}
 
 // Record is one line of the full trace.
 type Record struct {
@@ -61,23 +65,23 @@ type Record struct {
 	Path string
 	// Size of the frame in bytes.
 	Size int
-	// Key is the tie key of the handled input: the stable id of the event.
+	// Key is the tie-breaking key of the handled input, which is a stable id of the event.
 	Key uint64
-	// Message joins a RecordSend with the records of its copies: equal for one
-	// Send, 0 where there is none.
+	// Message links a RecordSend to the records of its copies: all records of one Send have the same value. It is 0 in
+	// other records.
 	Message uint64
 	// Content is the trace hash of the message.
 	Content uint64
-	// Copies of a RecordSend.
+	// Copies is the number of recipients of a RecordSend.
 	Copies int
-	// Round of a RecordSend, zero where its type has none.
+	// Round is the protocol round of a RecordSend, or zero if the message type defines none.
 	Round protocols.Round
 	// Altered marks a RecordSend of a Byzantine node whose message differs from the protocol's output at this moment.
 	// Note describes the difference if the protocol sent a message of this type.
 	Altered bool
-	// Waiting is how many items the lane had in its inbox when a step began (mode Fast keeps hardly any there). Sending
-	// is the time until which the host's NIC was busy sending, as of the end of the step; where copies reach the NIC by
-	// events of their own (see Modes), the next step reports them.
+	// Waiting is the number of items in the lane's inbox when a step began; mode Fast mostly bypasses the inbox.
+	// Sending is the time until which the host's NIC is busy sending, as of the end of the step. Copies that reach the
+	// NIC by separate events (see Modes) are included only in the next step's record.
 	Waiting int
 	Sending protocols.Time
 	Drop    DropReason
@@ -85,9 +89,8 @@ type Record struct {
 	Note    string
 }
 
-// TraceSink receives the full trace of a window, in the order of execution; At
-// may go back a little between nodes in fast mode. The record is valid during
-// the call only.
+// TraceSink receives the full trace of a time window, in execution order. In mode Fast, At may decrease slightly
+// between records of different nodes. The record is valid only during the call.
 type TraceSink interface {
 	Record(r *Record)
 }
@@ -97,128 +100,25 @@ type TraceIntroducer interface {
 	Introduce(nodes []NodeInfo)
 }
 
-// sink hands s.rec to the sink if it lies in the window.
-func (s *Sim) sink() {
-	if s.cur.active {
-		s.rec.Step = s.steps
+// traceOutput is the state for writing trace records. It does not affect the trace hash.
+type traceOutput struct {
+	ring            *recordRing // nil with Config.NoRing
+	hasSink         bool
+	intendedMessage protocols.WireMessage // message that a Byzantine node's protocol is sending; see intentRecorder
+}
+
+// writeToSink passes s.scratch.record to Config.Sink if the record is within the sink's time window.
+func (s *Sim) writeToSink() {
+	if s.current.active {
+		s.scratch.record.Step = s.counts.steps
 	}
-	if at := s.rec.At; at >= s.cfg.SinkFrom && (s.cfg.SinkTo == 0 || at < s.cfg.SinkTo) {
-		s.cfg.Sink.Record(&s.rec)
+	if at := s.scratch.record.At; at >= s.cfg.SinkFrom && (s.cfg.SinkTo == 0 || at < s.cfg.SinkTo) {
+		s.cfg.Sink.Record(&s.scratch.record)
 	}
 }
 
-// messageID names a Send.
+// messageID returns the non-zero id of one Send, for Record.Message.
 func messageID(src int32, counter uint64) uint64 { return mix(uint64(uint32(src))<<40^counter) | 1 }
-
-// RingRecords is how many records the ring of a run holds at least, once that
-// many happened.
-const RingRecords = 1 << 20
-
-// ring keeps the last records in compact form, about 11 bytes each: time as a
-// difference, kind, node, peer, type and size as varints. It is a list of chunks
-// of which the oldest is reused.
-type ring struct {
-	limit  int
-	chunks []*ringChunk // oldest first
-	count  int
-}
-
-type ringChunk struct {
-	buf  []byte
-	n    int
-	base int64 // time before the first record
-	last int64
-}
-
-const ringChunkBytes = 16 << 10
-
-func newRing(limit int) *ring { return &ring{limit: limit} }
-
-func (g *ring) add(kind RecordKind, lane int, at, end int64, node, peer protocols.NodeID, typ uint16, size int32, drop DropReason) {
-	var c *ringChunk
-	if n := len(g.chunks); n > 0 {
-		c = g.chunks[n-1]
-	}
-	if c == nil || len(c.buf)+binary.MaxVarintLen64*6 > cap(c.buf) {
-		var fresh *ringChunk
-		if len(g.chunks) > 1 && g.count-g.chunks[0].n >= g.limit {
-			fresh = g.chunks[0]
-			g.count -= fresh.n
-			g.chunks = append(g.chunks[:0], g.chunks[1:]...)
-			*fresh = ringChunk{buf: fresh.buf[:0]}
-		} else {
-			fresh = &ringChunk{buf: make([]byte, 0, ringChunkBytes)}
-		}
-		fresh.base, fresh.last = at, at
-		c = fresh
-		g.chunks = append(g.chunks, c)
-	}
-	b := c.buf
-	b = append(b, byte(kind)|byte(min(lane, 15))<<4)
-	b = binary.AppendVarint(b, at-c.last)
-	b = binary.AppendUvarint(b, uint64(end-at))
-	b = binary.AppendUvarint(b, uint64(uint32(node)))
-	switch kind {
-	case RecordMessage, RecordReject, RecordDrop:
-		b = binary.AppendUvarint(b, uint64(uint32(peer)))
-		b = binary.AppendUvarint(b, uint64(typ))
-		b = binary.AppendUvarint(b, uint64(size)<<4|uint64(drop))
-	}
-	c.buf, c.last = b, at
-	c.n++
-	g.count++
-}
-
-// Recent returns the last records of the ring in order, at most limit, keeping
-// those for which keep is true (nil keeps all). Only Kind, At, End, Node, Lane,
-// Peer, Type, Size and Drop are set; lanes above 15 read 15.
-func (s *Sim) Recent(limit int, keep func(*Record) bool) []Record {
-	if s.tracing == nil || limit < 1 {
-		return nil
-	}
-	var out []Record
-	for i := len(s.tracing.chunks) - 1; i >= 0 && len(out) < limit; i-- {
-		part := s.decodeChunk(s.tracing.chunks[i], keep)
-		if extra := len(part) + len(out) - limit; extra > 0 {
-			part = part[extra:]
-		}
-		out = append(part, out...)
-	}
-	return out
-}
-
-func (s *Sim) decodeChunk(c *ringChunk, keep func(*Record) bool) []Record {
-	var out []Record
-	at := c.base
-	for b := c.buf; len(b) > 0; {
-		u := func() uint64 {
-			v, n := binary.Uvarint(b)
-			b = b[n:]
-			return v
-		}
-		r := Record{Kind: RecordKind(b[0] & 15), Lane: int(b[0] >> 4), Peer: protocols.Nobody}
-		b = b[1:]
-		d, n := binary.Varint(b)
-		b = b[n:]
-		at += d
-		r.At = protocols.Time(at)
-		r.End = r.At + protocols.Time(u())
-		r.Node = protocols.NodeID(uint32(u()))
-		switch r.Kind {
-		case RecordMessage, RecordReject, RecordDrop:
-			r.Peer = protocols.NodeID(uint32(u()))
-			if typ := u(); typ > 0 {
-				r.Type = s.types[typ].mt
-			}
-			v := u()
-			r.Size, r.Drop = int(v>>4), DropReason(v&15)
-		}
-		if keep == nil || keep(&r) {
-			out = append(out, r)
-		}
-	}
-	return out
-}
 
 // String renders a record as readable text.
 func (r *Record) String() string {

@@ -20,7 +20,7 @@ import (
 
 type refEvent struct {
 	at   int64
-	rank uint64 // ties: the order of creation does
+	rank uint64 // creation order, which breaks ties
 	do   func()
 }
 
@@ -38,57 +38,56 @@ func (h *refHeap) Pop() any {
 	return x
 }
 
-type reference struct {
-	h    refHeap
-	rank uint64
-	now  int64
+type referenceSim struct {
+	events refHeap
+	rank   uint64
+	now    int64
 }
 
-func (r *reference) after(at int64, do func()) {
+func (r *referenceSim) schedule(at int64, do func()) {
 	r.rank++
-	heap.Push(&r.h, refEvent{at, r.rank, do})
+	heap.Push(&r.events, refEvent{at, r.rank, do})
 }
 
-func (r *reference) run() {
-	for len(r.h) > 0 {
-		e := heap.Pop(&r.h).(refEvent)
+func (r *referenceSim) run() {
+	for len(r.events) > 0 {
+		e := heap.Pop(&r.events).(refEvent)
 		r.now = e.at
 		e.do()
 	}
 }
 
-// refServer works off jobs one at a time; a job says how long it takes when it
-// begins and what happens at its end.
+// refServer is a FIFO server. When a job starts, it returns its end time and a function to call at that time.
 type refServer struct {
-	r     *reference
+	sim   *referenceSim
 	busy  bool
 	queue []func(start int64) (end int64, then func())
 }
 
 func (s *refServer) add(job func(int64) (int64, func())) {
 	s.queue = append(s.queue, job)
-	s.next()
+	s.startNext()
 }
 
-func (s *refServer) next() {
+func (s *refServer) startNext() {
 	if s.busy || len(s.queue) == 0 {
 		return
 	}
 	job := s.queue[0]
 	s.queue = s.queue[1:]
 	s.busy = true
-	end, then := job(s.r.now)
-	s.r.after(end, func() {
+	end, then := job(s.sim.now)
+	s.sim.schedule(end, func() {
 		s.busy = false
 		if then != nil {
 			then()
 		}
-		s.next()
+		s.startNext()
 	})
 }
 
-// fanOut is what a node does with a message: deterministic, and sensitive to the
-// order in which messages come.
+// fanOut returns the messages that a node sends in response to a message. It is deterministic, and sensitive to the
+// order of arrival.
 func fanOut(self int, count int, seq uint64, n int) (to []int, sizes []int, next []uint64) {
 	u := mix(seq ^ uint64(self)<<40 ^ uint64(count)<<20)
 	if seq&0xff == 0 {
@@ -109,45 +108,49 @@ func fanOut(self int, count int, seq uint64, n int) (to []int, sizes []int, next
 	return to, sizes, next
 }
 
-type handled struct {
+type handledMessage struct {
 	node int
 	at   int64
 	seq  uint64
 }
 
 const (
-	refNodes = 6
-	refRate  = int64(25e9) // a remainder to carry
-	refSeeds = 15
+	refNodes           = 6
+	refRate            = int64(25e9) // serialisation times have a fractional part
+	refInitialMessages = 15
 )
 
-var refProfile = &profile.Profile{StepBase: 1_234_567, Send: profile.IO{Flush: 700_001, Message: 33_333, Byte: 123}, Recv: profile.IO{Flush: 400_007, Message: 55_555, Byte: 77}}
+var refProfile = &profile.Profile{
+	StepBase: 1_234_567, Send: profile.IO{Flush: 700_001, Message: 33_333, Byte: 123},
+	Recv: profile.IO{Flush: 400_007, Message: 55_555, Byte: 77},
+}
 
-// TestTandemAgainstReference compares every completion time. Where two messages
-// reach one NIC in the same nanosecond either may be first; such programs are
-// passed over.
-func TestTandemAgainstReference(t *testing.T) {
-	run := func(mode Mode, variant uint64) []handled {
-		var got []handled
-		s := newStage(t, Config{Seed: 9, Mode: mode, Profile: refProfile, Topology: flat(1, 50*time.Microsecond, refRate)})
+// Every completion time must match the reference. Programs in which two messages reach one NIC in the same nanosecond
+// are skipped, because either message may be first.
+func TestCostModelMatchesReferenceSimulation(t *testing.T) {
+	run := func(mode Mode, variant uint64) []handledMessage {
+		var got []handledMessage
+		s := newTestSim(t, Config{
+			Seed: 9, Mode: mode, Profile: refProfile, Topology: flatTopology(1, 50*time.Microsecond, refRate),
+		})
 		for i := range refNodes {
 			count := 0
-			s.add(i, &puppet{
-				start: func(p *puppet, _ protocols.Boot) {
+			s.add(i, &stubNode{
+				start: func(p *stubNode, _ protocols.Boot) {
 					p.env.SetTimer(time.Duration(1+7919*i), 0, 0)
 				},
-				timeout: func(p *puppet, _ protocols.Timer) {
-					for k := range refSeeds {
-						p.ask(protocols.NodeID((i+1+k%(refNodes-1))%refNodes), refSeed(k, variant), k*7)
+				timeout: func(p *stubNode, _ protocols.Timer) {
+					for k := range refInitialMessages {
+						p.send(protocols.NodeID((i+1+k%(refNodes-1))%refNodes), refInitialSeq(k, variant), k*7)
 					}
 				},
-				receive: func(p *puppet, _ *protocols.Envelope, m protocols.Message) {
+				receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 					seq := m.(*msg).Seq
-					got = append(got, handled{i, int64(p.env.Now()), seq})
+					got = append(got, handledMessage{i, int64(p.env.Now()), seq})
 					count++
 					to, sizes, next := fanOut(i, count, seq, refNodes)
 					for k := range to {
-						p.ask(protocols.NodeID(to[k]), next[k], sizes[k])
+						p.send(protocols.NodeID(to[k]), next[k], sizes[k])
 					}
 				},
 			})
@@ -179,11 +182,11 @@ func TestTandemAgainstReference(t *testing.T) {
 	}
 }
 
-func refSeed(k int, variant uint64) uint64 { return mix(uint64(k)+variant<<32)&^0xff | 30 }
+func refInitialSeq(k int, variant uint64) uint64 { return mix(uint64(k)+variant<<32)&^0xff | 30 }
 
-func runReference(variant uint64) (out []handled, ties bool) {
-	seen := map[handled]bool{}
-	r := &reference{}
+func runReference(variant uint64) (out []handledMessage, ties bool) {
+	seen := map[handledMessage]bool{}
+	r := &referenceSim{}
 	type node struct {
 		cpu, tx, rx refServer
 		txFree      int64
@@ -198,9 +201,9 @@ func runReference(variant uint64) (out []handled, ties bool) {
 	nodes := make([]*node, refNodes)
 	for i := range nodes {
 		nodes[i] = &node{flushes: map[int][3]int{}, lastEnd: -1}
-		nodes[i].cpu.r, nodes[i].tx.r, nodes[i].rx.r = r, r, r
+		nodes[i].cpu.sim, nodes[i].tx.sim, nodes[i].rx.sim = r, r, r
 	}
-	// serve is the time a NIC needs, with the fraction it carries while busy.
+	// serve returns when a NIC finishes a transmission. A busy NIC carries over the fraction of a nanosecond.
 	serve := func(start int64, free *int64, frac *uint64, bytes int64) int64 {
 		if start > *free {
 			*frac = 0
@@ -239,7 +242,7 @@ func runReference(variant uint64) (out []handled, ties bool) {
 			}
 			ps += cost
 			out := done + (ps+999)/1000
-			r.after(out, func() {
+			r.schedule(out, func() {
 				n.tx.add(func(start int64) (int64, func()) {
 					dep := serve(start, &n.txFree, &n.txFrac, f.wire)
 					return dep, func() { deliver(f) }
@@ -249,23 +252,23 @@ func runReference(variant uint64) (out []handled, ties bool) {
 		return done + (ps+999)/1000
 	}
 	deliver = func(f flight) {
-		// dep is now. The first packet is ahead of the last by the rest.
+		// The last packet departs now; the first departed gap earlier.
 		n := nodes[f.to]
 		gap := int64(0)
 		if f.wire > 1538 {
-			q, _ := serial(f.wire, uint64(refRate))
-			m, _ := serial(1538, uint64(refRate))
+			q, _ := serialisationTime(f.wire, uint64(refRate))
+			m, _ := serialisationTime(1538, uint64(refRate))
 			gap = int64(q - m)
 		}
 		first := r.now - gap + 50_000
 		last := r.now + 50_000
-		key := handled{node: f.to, at: first}
+		key := handledMessage{node: f.to, at: first}
 		ties = ties || seen[key]
 		seen[key] = true
-		r.after(first, func() {
+		r.schedule(first, func() {
 			n.rx.add(func(start int64) (int64, func()) {
 				end := serve(start, &n.rxFree, &n.rxFrac, f.wire)
-				q, _ := serial(min(f.wire, 1538), uint64(refRate))
+				q, _ := serialisationTime(min(f.wire, 1538), uint64(refRate))
 				if gap > 0 && last+int64(q) > end {
 					end = last + int64(q)
 					n.rxFree, n.rxFrac = end, 0
@@ -276,7 +279,7 @@ func runReference(variant uint64) (out []handled, ties bool) {
 						if start == ready {
 							n.run++
 						}
-						out = append(out, handled{f.to, start, f.seq})
+						out = append(out, handledMessage{f.to, start, f.seq})
 						n.count++
 						to, sizes, next := fanOut(f.to, n.count, f.seq, refNodes)
 						ps := refProfile.StepBase + refProfile.Recv.Message + refProfile.Recv.Byte*int64(f.frame)
@@ -294,13 +297,15 @@ func runReference(variant uint64) (out []handled, ties bool) {
 		})
 	}
 	for i := range refNodes {
-		// The start step costs StepBase nowhere: only messages and timers do.
-		r.after(int64(1+7919*i), func() {
+		// Start steps cost nothing, so the reference begins with the first timer.
+		r.schedule(int64(1+7919*i), func() {
 			nodes[i].cpu.add(func(start int64) (int64, func()) {
 				nodes[i].run++
 				var msgs []flight
-				for k := range refSeeds {
-					msgs = append(msgs, flight{to: (i + 1 + k%(refNodes-1)) % refNodes, seq: refSeed(k, variant), size: k * 7})
+				for k := range refInitialMessages {
+					msgs = append(msgs, flight{
+						to: (i + 1 + k%(refNodes-1)) % refNodes, seq: refInitialSeq(k, variant), size: k * 7,
+					})
 				}
 				return send(i, start, start, msgs), nil
 			})

@@ -16,7 +16,7 @@ import (
 // DropReason is the reason why a message was dropped.
 type DropReason uint8
 
-// Reasons.
+// Reasons for dropping a message.
 const (
 	DropSendQueue DropReason = iota // the sender's NIC queue was full
 	DropRecvQueue                   // the receiver's NIC queue was full
@@ -24,15 +24,18 @@ const (
 	DropBadSeal                     // failed admission
 	DropUnknown                     // no such destination
 	DropDown                        // the receiver was down, or restarted meanwhile
-	DropCrash                       // the sender crashed before it left
+	DropCrash                       // the sender crashed before the message left
 	DropPartition                   // a partition or an endless clog
 	DropLoss                        // lost on the path
-	DropLane                        // names a lane that the receiver does not have
+	DropLane                        // addressed to a lane that the receiver does not have
 	NumDropReasons
 )
 
 func (r DropReason) String() string {
-	return [...]string{"send-queue", "receive-queue", "inbox", "bad-seal", "unknown-destination", "down", "crash", "partition", "loss", "no-lane", "?"}[min(r, NumDropReasons)]
+	return [...]string{
+		"send-queue", "receive-queue", "inbox", "bad-seal", "unknown-destination", "down", "crash",
+		"partition", "loss", "no-lane", "?",
+	}[min(r, NumDropReasons)]
 }
 
 // Traffic counts copies of messages. Bytes is the size of their frames, and Wire their size on the link. With
@@ -47,16 +50,16 @@ func (t *Traffic) add(bytes, wire int64) {
 
 // NodeStats holds the counters of one process: a replica, an agent, or all clients of one ClientsSpec.
 type NodeStats struct {
-	// ID of the node, or of the first of Clients clients.
+	// ID is the id of the node or, for a client process, of its first client.
 	ID      protocols.NodeID
 	Clients int
 	Host    HostID
-	// Sent and Received by traffic class. Received counts the messages that reached a handler.
+	// Sent and Received are indexed by traffic class. Received counts the messages that reached a handler.
 	Sent, Received [protocols.NumClasses]Traffic
-	// Ops and OpBytes by protocols.Op.
+	// Ops and OpBytes count the charged operations and their input bytes, indexed by protocols.Op.
 	Ops, OpBytes [protocols.NumOps]uint64
-	// CPU is the total time on cores in ns, LaneCPU that of each lane, AdmissionCPU that of admission outside the lanes
-	// (hosts with several cores).
+	// CPU is the total time on cores in ns. LaneCPU is the share of each lane, and AdmissionCPU the share of admission
+	// outside the lanes, on multi-core hosts.
 	CPU          int64
 	LaneCPU      []int64
 	AdmissionCPU int64
@@ -67,17 +70,17 @@ type NodeStats struct {
 	// SendQueued is the total time in ns that sent messages waited in their TCP connections for the window or the link.
 	// BusTime is the total time in ns for which the Wi-Fi bus of the host was busy.
 	SendQueued, BusTime int64
-	// Records and LogBytes logged, Fsyncs begun.
+	// Records and LogBytes count the logged records and their bytes. Fsyncs counts the syncs started.
 	Records, LogBytes, Fsyncs uint64
-	// Drops by DropReason, counted at the receiver except for DropSendQueue,
-	// DropCrash and DropUnknown.
+	// Drops is indexed by DropReason. The sender counts DropSendQueue, DropCrash and DropUnknown; the receiver counts
+	// the rest.
 	Drops       [NumDropReasons]uint64
 	Incarnation uint32
 	// Down and Paused give the current state of the process.
 	Down, Paused bool
 }
 
-// TypeStats counts one message type over all nodes; copies, not broadcasts.
+// TypeStats holds the counters of one message type over all nodes. A broadcast counts once per recipient.
 type TypeStats struct {
 	Name                   string
 	Tag                    protocols.Tag
@@ -100,16 +103,16 @@ type ChannelStats struct {
 
 // Stats describes a run so far.
 type Stats struct {
-	// Mode is "exact", "fast" or "mixed"; Streams says whether broadcasts were one
-	// entry per place.
+	// Mode is "exact", "fast" or "mixed". Streams reports whether broadcasts took one queue entry per destination
+	// place.
 	Mode    string
 	Streams bool
 	// Now is the virtual time in ns.
 	Now protocols.Time
-	// Events popped from the queue, steps of nodes, messages that reached a
-	// handler.
+	// Events counts the events popped from the queue, Steps the handler calls, and Deliveries the messages that reached
+	// a handler.
 	Events, Steps, Deliveries uint64
-	// Pending events now.
+	// Pending is the number of events in the queue.
 	Pending int
 	// Untriggered counts the faults whose event has not occurred.
 	Untriggered int
@@ -160,21 +163,25 @@ func (s *Stats) Rejections() string {
 
 // Stats returns the counters. It costs time proportional to the number of nodes.
 func (s *Sim) Stats() Stats {
-	st := Stats{Streams: s.streams, Now: protocols.Time(s.now), Events: s.events, Steps: s.steps, Deliveries: s.deliveries, Pending: s.q.len() + s.agendas.count, Stopped: s.reason, TraceHash: s.TraceHash(), Mode: s.modeName()}
+	st := Stats{
+		Streams: s.useStreams, Now: protocols.Time(s.now), Events: s.counts.events, Steps: s.counts.steps,
+		Deliveries: s.counts.deliveries, Pending: s.queue.len() + s.windows.count, Stopped: s.status.stopReason,
+		TraceHash: s.TraceHash(), Mode: s.modeName(),
+	}
 	for _, p := range s.procs {
 		n := p.stats
-		n.ID, n.Host, n.Incarnation = p.node, HostID(p.host.id), p.inc
-		n.Down, n.Paused = p.down, p.paused
+		n.ID, n.Host, n.Incarnation = p.node, HostID(p.host.id), p.incarnation
+		n.Down, n.Paused = p.down, p.pause.active
 		n.LaneCPU = append([]int64(nil), n.LaneCPU...)
 		if p.pool != nil {
-			n.Clients = len(p.eps)
+			n.Clients = len(p.endpoints)
 		}
 		if radio := p.host.station; radio != nil {
-			n.BusTime = radio.bus.busy
+			n.BusTime = radio.bus.busyTime
 		}
 		st.Nodes = append(st.Nodes, n)
 	}
-	for i, c := range s.channels {
+	for i, c := range s.tcp.channels {
 		n := c.Counters(s.now)
 		st.Channels = append(st.Channels, ChannelStats{
 			Name: s.cfg.Topology.Channels[i].Name, Stations: c.Stations(),
@@ -182,8 +189,8 @@ func (s *Sim) Stats() Stats {
 			Aggregates: n.Aggregates, Packets: n.Packets, Dropped: n.Dropped,
 		})
 	}
-	for _, x := range s.faults {
-		if !x.fired {
+	for _, x := range s.faults.all {
+		if !x.scheduled {
 			st.Untriggered++
 		}
 	}
@@ -196,7 +203,7 @@ func (s *Sim) Stats() Stats {
 func (s *Sim) modeName() string {
 	fast, exact := 0, 0
 	for _, h := range s.hosts {
-		if h.fast {
+		if h.fastMode {
 			fast++
 		} else {
 			exact++
@@ -220,7 +227,7 @@ func (s *Sim) TraceHash() string {
 	for _, p := range s.procs {
 		binary.BigEndian.PutUint32(b[:], uint32(p.node))
 		binary.BigEndian.PutUint64(b[4:], p.chain.steps)
-		binary.BigEndian.PutUint64(b[12:], p.chain.h)
+		binary.BigEndian.PutUint64(b[12:], p.chain.hash)
 		h.Write(b[:])
 	}
 	return hex.EncodeToString(h.Sum(nil))

@@ -9,7 +9,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// What a step is, for chains and traces.
+// Kinds of step, as recorded in hash chains and traces.
 const (
 	stepStart uint64 = iota + 1
 	stepMessage
@@ -20,31 +20,32 @@ const (
 	stepCheck
 )
 
-// step is the handler call that is going on.
+// stepState describes the handler call in progress.
 type stepState struct {
-	active bool
-	lane   *lane
-	proc   *proc
-	host   *host
-	ep     int32
-	start  int64
-	ps     int64  // work charged so far, unscaled
-	out    uint64 // digest of what the step does to the world
+	active     bool
+	lane       *lane
+	proc       *proc
+	host       *host
+	endpoint   int32
+	start      int64
+	workPicos  int64  // CPU work charged so far, before the host's scale factor
+	outputHash uint64 // hash of the step's side effects, for the trace
 }
 
-// output is something that a step hands over to leave the lane.
+// output is a message or signature check that a step produces. Copy k, counted from 1, is ready offsetPicos +
+// k*copyPicos picoseconds after workDoneAt.
 type output struct {
-	kind outputKind
-	to   int32 // endpoint, lane
-	ref  uint32
-	gi   *groupInfo
-	n    int32 // copies
-	seq  uint32
-	c    int64  // scaled picoseconds per copy
-	req  uint64 // record of the lane that must be durable first
-	at   int64  // when the first copy's work begins, ns, and acc ps more
-	acc  int64
-	inc  uint32
+	kind           outputKind
+	to             int32  // destination endpoint, or lane for outLocal
+	ref            uint32 // handle of the payload, local message or signature check
+	group          *groupInfo
+	copies         int32
+	seq            uint32
+	copyPicos      int64  // CPU time to send one copy, after scaling
+	requiredRecord uint64 // log record of the lane that must be durable before the output leaves
+	workDoneAt     int64  // end of the handler's own CPU work, in ns
+	offsetPicos    int64  // CPU time to send the step's earlier outputs
+	incarnation    uint32
 }
 
 type outputKind uint8
@@ -56,30 +57,30 @@ const (
 	outCheck
 )
 
-// step runs one item at a time. core is the core that it occupies, or -1.
-func (s *Sim) step(l *lane, it *item, start int64, core int) {
+// step handles one inbox item, beginning at start. core is the core that the step occupies, or -1.
+func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	p, h := l.proc, l.host
-	c := &s.cur
+	c := &s.current
 	c.lane, c.proc, c.host = l, p, h
-	c.active, c.ep, c.start, c.ps, c.out = true, it.ep, start, 0, 0
-	// The lane was idle: a new run. Waiting for a core is not idling, so start says
-	// nothing here; busy is still the end of the step before.
-	if l.busy <= it.ready {
-		l.run++
+	c.active, c.endpoint, c.start, c.workPicos, c.outputHash = true, it.endpoint, start, 0, 0
+	// If the previous step ended before this item was ready, the lane was idle and a new busy period begins. The test
+	// cannot use start, because waiting for a core does not count as idle time.
+	if l.busyUntil <= it.readyAt {
+		l.flushes.busyPeriod++
 	}
-	s.outs = s.outs[:0]
-	if s.agendas.on && s.stoppable {
-		l.ahead.push(aheadStep{start: start, chain: p.chain.h}, s.agendas.now)
+	s.outputs = s.outputs[:0]
+	if s.windows.enabled && s.observers.canStop {
+		l.earlySteps.push(earlyStep{start: start, hashBefore: p.chain.hash}, s.windows.start)
 	}
 	if s.causes != nil {
 		s.recordTrigger(l, it, start)
 	}
-	s.steps++
+	s.counts.steps++
 	p.stats.Steps++
-	p.stats.Queued += start - it.ready
-	prof := h.prof
-	if h.wake != nil {
-		c.ps = p.woken(it.ready)
+	p.stats.Queued += start - it.readyAt
+	prof := h.profile
+	if h.wakeCosts != nil {
+		c.workPicos = p.wakeCost(it.readyAt)
 	}
 
 	kind, peer := stepMessage, int32(-1)
@@ -90,61 +91,71 @@ func (s *Sim) step(l *lane, it *item, start int64, core int) {
 	var message uint64
 	switch it.kind {
 	case itemMessage:
-		pl := s.payloads.get(it.ref)
-		peer, size, typ, content = it.src, pl.size, pl.typ, pl.trace
+		pl := s.slabs.payloads.get(it.ref)
+		peer, size, typ, content = it.src, pl.size, pl.typeIndex, pl.contentHash
 		path, message = pl.path, messageID(pl.src, pl.counter)
 		if prof != nil {
-			io := &h.io.Recv
-			c.ps += prof.StepBase + io.Message + io.Byte*int64(size)
-			if pl.flush && (h.wake == nil || s.cfg.Transport == Datagram || p.reads(s.eps[it.src].proc.id, it.ready, start)) {
-				c.ps += io.Flush
+			io := &h.ioCosts.Recv
+			c.workPicos += prof.StepBase + io.Message + io.Byte*int64(size)
+			if pl.opensFlush && (h.wakeCosts == nil || s.cfg.Transport == Datagram ||
+				p.needsRead(s.endpoints[it.src].proc.id, it.readyAt, start)) {
+				c.workPicos += io.Flush
 			}
 		}
 		var v protocols.Verdicts
 		ok := true
-		if h.parallel {
-			v = s.takeVerdicts(it.gen)
+		if h.parallelAdmission {
+			v = s.takeVerdicts(it.generation)
 		} else {
-			v, ok = s.admit(pl, it.src, it.ep, it.flags)
+			v, ok = s.admit(pl, it.src, it.endpoint, it.flags)
 		}
 		if !ok {
 			kind = stepRejected
-			s.drop(it.src, it.ep, DropBadSeal, 1)
-			s.notice(it.ep, s.eps[it.src].id, protocols.BadSeal)
+			s.countDrops(it.src, it.endpoint, DropBadSeal, 1)
+			s.notify(it.endpoint, s.endpoints[it.src].id, protocols.BadSeal)
 			break
 		}
-		s.deliveries++
-		p.stats.Received[pl.mt.Class].add(int64(size), s.wireBytes(pl))
-		s.types[pl.typ].Delivered++
-		if len(s.watchers) > 0 {
-			s.tellMessage(protocols.SystemReceive, pl, it.ep)
+		s.counts.deliveries++
+		p.stats.Received[pl.msgType.Class].add(int64(size), s.wireBytes(pl))
+		s.types[pl.typeIndex].Delivered++
+		if len(s.observers.ofSystem) > 0 {
+			s.reportReplicaMessage(protocols.SystemReceive, pl, it.endpoint)
 		}
-		if pl.mt.Asks {
-			s.tellRequest(pl, s.eps[it.ep].id, 0)
+		if pl.msgType.Asks {
+			s.reportRequest(pl, s.endpoints[it.endpoint].id, 0)
 		}
-		s.envelope = protocols.Envelope{From: pl.from, To: s.eps[it.ep].id, Path: pl.path, Type: pl.mt, FromLane: 0, Size: int(size)}
-		s.handler(l, it.ep).Receive(&s.envelope, pl.msg, v)
+		s.scratch.envelope = protocols.Envelope{
+			From: pl.from, To: s.endpoints[it.endpoint].id, Path: pl.path, Type: pl.msgType, FromLane: 0,
+			Size: int(size),
+		}
+		s.handler(l, it.endpoint).Receive(&s.scratch.envelope, pl.msg, v)
 	case itemLocal:
-		lo := s.locals.get(it.ref)
+		lo := s.slabs.locals.get(it.ref)
 		kind, content = stepLocal, uint64(lo.msg.Tag())
 		if prof != nil {
-			c.ps += prof.StepBase
+			c.workPicos += prof.StepBase
 		}
-		self := s.eps[it.ep].id
-		s.envelope = protocols.Envelope{From: self, To: self, Path: lo.path, Type: lo.mt, Local: !lo.send, FromLane: int(lo.from), Size: int(lo.size)}
+		self := s.endpoints[it.endpoint].id
+		s.scratch.envelope = protocols.Envelope{
+			From: self, To: self, Path: lo.path, Type: lo.msgType, Local: !lo.sentToSelf, FromLane: int(lo.fromLane),
+			Size: int(lo.size),
+		}
 		m := lo.msg
-		*lo = local{}
-		s.locals.put(it.ref)
-		s.handler(l, it.ep).Receive(&s.envelope, m, protocols.Verdicts{})
+		*lo = localMessage{}
+		s.slabs.locals.put(it.ref)
+		s.handler(l, it.endpoint).Receive(&s.scratch.envelope, m, protocols.Verdicts{})
 	case itemTimer:
 		sl := &l.timers.slots[it.ref]
-		t := protocols.Timer{ID: protocols.TimerID(uint64(sl.gen)<<32 | uint64(it.ref+1)), Path: sl.env.path, Kind: sl.kind, Arg: sl.arg}
+		t := protocols.Timer{
+			ID: protocols.TimerID(uint64(sl.generation)<<32 | uint64(it.ref+1)), Path: sl.env.path, Kind: sl.kind,
+			Arg: sl.arg,
+		}
 		l.timers.freeSlot(it.ref)
 		kind, content = stepTimer, fold(uint64(t.Kind), t.Arg)
 		if prof != nil {
-			c.ps += prof.StepTimer
+			c.workPicos += prof.StepTimer
 		}
-		s.handler(l, it.ep).Timeout(t)
+		s.handler(l, it.endpoint).Timeout(t)
 	case itemStart:
 		kind = stepStart
 		s.startNode(l, it)
@@ -152,40 +163,45 @@ func (s *Sim) step(l *lane, it *item, start int64, core int) {
 		l.timers.freeSlot(it.ref)
 		kind = stepLoad
 		if prof != nil {
-			c.ps += prof.StepTimer
+			c.workPicos += prof.StepTimer
 		}
-		p.pool.wakeID = 0
+		p.pool.wakeTimer = 0
 		p.pool.load.Wake(protocols.Time(start))
 	case itemCheck:
 		kind = stepCheck
 		s.runCheck(l, it)
 	}
 	if p.pool != nil {
-		p.pool.settle()
+		p.pool.finishStep()
 	}
 	if s.cfg.OnStep != nil {
-		s.stepped(it, kind == stepMessage)
+		s.reportStep(it, kind == stepMessage)
 	}
 	if it.kind == itemMessage {
-		s.release(it.ref)
+		s.releasePayload(it.ref)
 	}
 	end := s.finishStep(it)
 	if core >= 0 {
-		h.cores[core] = end
+		h.cpu.busyUntil[core] = end
 	}
-	p.chain.add(start, it.key, kind, content, c.out)
-	node := s.eps[it.ep].id
-	if s.tracing != nil {
-		s.tracing.add(recordKinds[kind], l.idx, start, end, node, s.idOf(peer), typ, size, 0)
+	p.chain.add(start, it.key, kind, content, c.outputHash)
+	node := s.endpoints[it.endpoint].id
+	if s.trace.ring != nil {
+		s.trace.ring.add(recordKinds[kind], l.index, start, end, node, s.idOf(peer), typ, size, 0)
 	}
-	if s.sinkOn {
-		s.rec = Record{Kind: recordKinds[kind], At: protocols.Time(start), End: protocols.Time(end), Ready: protocols.Time(it.ready), Process: int(p.id), Node: node, Lane: l.idx, Peer: s.idOf(peer), Type: s.types[typ].mt, Path: path, Size: int(size), Key: it.key, Message: message, Content: content, Waiting: l.count, Sending: protocols.Time(h.tx.busy)}
-		s.sink()
+	if s.trace.hasSink {
+		s.scratch.record = Record{
+			Kind: recordKinds[kind], At: protocols.Time(start), End: protocols.Time(end),
+			Ready: protocols.Time(it.readyAt), Process: int(p.id), Node: node, Lane: l.index, Peer: s.idOf(peer),
+			Type: s.types[typ].msgType, Path: path, Size: int(size), Key: it.key, Message: message, Content: content,
+			Waiting: l.inbox.count, Sending: protocols.Time(h.tx.busyUntil),
+		}
+		s.writeToSink()
 	}
 	c.active = false
 	if l.bounded != nil {
-		if l.unlooked++; l.unlooked >= s.cfg.BoundsEvery {
-			s.lookAtBounds(l, start)
+		if l.stepsSinceBoundsCheck++; l.stepsSinceBoundsCheck >= s.cfg.BoundsEvery {
+			s.checkBounds(l, start)
 		}
 	}
 }
@@ -195,76 +211,76 @@ func (s *Sim) idOf(ep int32) protocols.NodeID {
 	if ep < 0 {
 		return protocols.Nobody
 	}
-	return s.eps[ep].id
+	return s.endpoints[ep].id
 }
 
-// handler returns the node that handles things for an endpoint.
+// handler returns the node that handles the input of an endpoint.
 func (s *Sim) handler(l *lane, ep int32) protocols.Node {
 	if l.proc.pool != nil {
-		return l.proc.pool.nodes[s.eps[ep].sub]
+		return l.proc.pool.nodes[s.endpoints[ep].clientIndex]
 	}
 	return l.node
 }
 
-// finishStep charges the step, lets its outputs leave, and returns when lane and
-// core are free again.
-func (s *Sim) finishStep(it *item) int64 {
-	c := &s.cur
+// finishStep charges the step's CPU time and dispatches its outputs, or holds them for the disk. It returns the time at
+// which the lane and its core become free.
+func (s *Sim) finishStep(it *inboxItem) int64 {
+	c := &s.current
 	l, p, h := c.lane, c.proc, c.host
 	done := c.start
-	if h.prof != nil {
-		done = s.works(h, done, c.ps)
+	if h.profile != nil {
+		done = s.workEnd(h, done, c.workPicos)
 	}
-	if len(l.log.fresh) > 0 {
-		s.logged(l, done)
+	if len(l.log.stepRecords) > 0 {
+		s.scheduleAppend(l, done)
 	}
-	acc := int64(0)
-	for i := range s.outs {
-		o := &s.outs[i]
-		if h.steady < math.MaxInt64 && done+nanos(acc+o.c*int64(o.n)) > h.steady {
-			s.sends(h, o, done, acc)
+	offset := int64(0)
+	for i := range s.outputs {
+		o := &s.outputs[i]
+		if h.cpu.scaleUntil < math.MaxInt64 && done+ceilNanos(offset+o.copyPicos*int64(o.copies)) > h.cpu.scaleUntil {
+			s.rescaleSendCost(h, o, done, offset)
 		}
-		o.at, o.acc = done, acc
-		acc += o.c * int64(o.n)
+		o.workDoneAt, o.offsetPicos = done, offset
+		offset += o.copyPicos * int64(o.copies)
 		if o.kind == outCheck {
 			s.beginCheck(l, o.ref, done)
 			continue
 		}
-		if o.req > l.log.durable || len(l.held) > l.heldAt {
+		if o.requiredRecord > l.log.durable || len(l.held.outputs) > l.held.head {
 			if o.kind == outLocal {
-				l.pending++
+				l.held.localCount++
 			}
-			l.held = append(l.held, *o)
+			l.held.outputs = append(l.held.outputs, *o)
 			continue
 		}
-		s.leave(l, o)
+		s.dispatchOutput(l, o)
 	}
-	end := done + nanos(acc)
+	end := done + ceilNanos(offset)
 	if s.causes != nil {
 		s.recordOutputs(end)
 	}
 	if s.cfg.Transport == TCP { // the messages of a step are written together
-		for i := range s.outs {
-			if o := &s.outs[i]; o.kind == outUnicast || o.kind == outGroup {
-				s.payloads.get(o.ref).flushAt = end
+		for i := range s.outputs {
+			if o := &s.outputs[i]; o.kind == outUnicast || o.kind == outGroup {
+				s.slabs.payloads.get(o.ref).flushAt = end
 			}
 		}
 	}
 	p.stats.CPU += end - c.start
-	if len(p.stats.LaneCPU) > l.idx {
-		p.stats.LaneCPU[l.idx] += end - c.start
+	if len(p.stats.LaneCPU) > l.index {
+		p.stats.LaneCPU[l.index] += end - c.start
 	}
-	l.busy = end
-	p.turn.awake = max(p.turn.awake, end)
-	if end > l.lastOut {
-		l.lastOut = end
+	l.busyUntil = end
+	p.sched.awakeUntil = max(p.sched.awakeUntil, end)
+	if end > l.lastOutputAt {
+		l.lastOutputAt = end
 	}
 	return end
 }
 
-// charge counts an operation and adds its price to the work under way.
+// charge counts an operation and adds its cost to the current step.
 func (s *Sim) charge(op protocols.Op, size int) {
-	c := &s.cur
+	c := &s.current
 	if op >= protocols.NumOps {
 		s.fail(fmt.Errorf("netsim: node %d charges unknown operation %d", c.proc.node, op))
 		return
@@ -272,7 +288,7 @@ func (s *Sim) charge(op protocols.Op, size int) {
 	st := &c.proc.stats
 	st.Ops[op]++
 	st.OpBytes[op] += uint64(size)
-	prof := c.host.prof
+	prof := c.host.profile
 	if prof == nil {
 		return
 	}
@@ -283,41 +299,41 @@ func (s *Sim) charge(op protocols.Op, size int) {
 	case op == protocols.OpApply && s.cfg.Ledger:
 		cost += prof.Ledger.Apply * int64(min(size, protocols.MaxOperation))
 	}
-	c.ps = min(c.ps+cost, endOfTime)
+	c.workPicos = min(c.workPicos+cost, endOfTime)
 }
 
-// surcharge adds a share of an operation's price, and counts nothing.
+// surcharge adds a percentage of an operation's cost to the current step, without counting the operation.
 func (s *Sim) surcharge(op protocols.Op, percent int) {
-	if c := &s.cur; c.host.prof != nil {
-		c.ps = min(c.ps+c.host.prof.Ops[op].At(0)/100*int64(percent), endOfTime)
+	if c := &s.current; c.host.profile != nil {
+		c.workPicos = min(c.workPicos+c.host.profile.Ops[op].At(0)/100*int64(percent), endOfTime)
 	}
 }
 
-// bootKind is what a process finds in its present life.
+// bootKind returns the boot kind of the process's current incarnation.
 func (p *proc) bootKind() protocols.BootKind {
 	switch {
-	case p.inc == 0 || p.lost && p.forgot:
+	case p.incarnation == 0 || p.bootedWiped && p.amnesia:
 		return protocols.Fresh
-	case p.lost:
+	case p.bootedWiped:
 		return protocols.Wiped
 	default:
 		return protocols.Recovered
 	}
 }
 
-func (s *Sim) startNode(l *lane, it *item) {
-	s.booting = true
-	defer func() { s.booting = false }()
+func (s *Sim) startNode(l *lane, it *inboxItem) {
+	s.status.booting = true
+	defer func() { s.status.booting = false }()
 	p := l.proc
-	boot := protocols.Boot{Kind: p.bootKind(), Incarnation: p.inc}
-	if boot.Kind == protocols.Fresh { // or is to believe it
+	boot := protocols.Boot{Kind: p.bootKind(), Incarnation: p.incarnation}
+	if boot.Kind == protocols.Fresh { // a node with amnesia must not see its real incarnation
 		boot.Incarnation = 0
 	}
 	if p.pool != nil {
 		p.pool.start(s, boot)
 		return
 	}
-	boot.Records = s.records(l, p.eps[0])
+	boot.Records = s.bootRecords(l, p.endpoints[0])
 	l.node.Start(l.env, boot)
 	s.watchBounds(l)
 }

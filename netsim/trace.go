@@ -8,11 +8,11 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// chain is the running hash over the steps of one process.
-type chain struct {
-	h, steps uint64
-	every    uint64
-	points   []Checkpoint
+// hashChain is the running hash over the steps of one process.
+type hashChain struct {
+	hash, steps        uint64
+	checkpointInterval uint64
+	checkpoints        []Checkpoint
 }
 
 // CheckpointEvery is the number of steps of a node between two checkpoints of
@@ -28,26 +28,26 @@ type Checkpoint struct {
 	At    protocols.Time
 }
 
-func (c *chain) add(start int64, key uint64, kind, content, out uint64) {
-	h := fold(c.h, uint64(start))
+func (c *hashChain) add(start int64, key uint64, kind, content, out uint64) {
+	h := fold(c.hash, uint64(start))
 	h = fold(h, key)
 	h = fold(h, kind)
 	h = fold(h, content)
-	c.h = fold(h, out)
+	c.hash = fold(h, out)
 	c.steps++
-	if c.every == 0 {
-		c.every = CheckpointEvery
+	if c.checkpointInterval == 0 {
+		c.checkpointInterval = CheckpointEvery
 	}
-	if c.steps&(c.every-1) == 0 {
-		c.points = append(c.points, Checkpoint{Steps: c.steps, Chain: c.h, At: protocols.Time(start)})
-		if len(c.points) > maxCheckpoints {
+	if c.steps&(c.checkpointInterval-1) == 0 {
+		c.checkpoints = append(c.checkpoints, Checkpoint{Steps: c.steps, Chain: c.hash, At: protocols.Time(start)})
+		if len(c.checkpoints) > maxCheckpoints {
 			k := 0
-			for i := 1; i < len(c.points); i += 2 {
-				c.points[k] = c.points[i]
+			for i := 1; i < len(c.checkpoints); i += 2 {
+				c.checkpoints[k] = c.checkpoints[i]
 				k++
 			}
-			c.points = c.points[:k]
-			c.every *= 2
+			c.checkpoints = c.checkpoints[:k]
+			c.checkpointInterval *= 2
 		}
 	}
 }
@@ -55,26 +55,26 @@ func (c *chain) add(start int64, key uint64, kind, content, out uint64) {
 // Checkpoints returns the checkpoints of a node's chain (for a client: of its
 // process).
 func (s *Sim) Checkpoints(id protocols.NodeID) []Checkpoint {
-	eps := s.lookup(id)
+	eps := s.directory.lookup(id)
 	if len(eps) == 0 {
 		return nil
 	}
-	return append([]Checkpoint(nil), s.eps[eps[0]].proc.chain.points...)
+	return append([]Checkpoint(nil), s.endpoints[eps[0]].proc.chain.checkpoints...)
 }
 
-// tracer collects what identifies the content of a message.
-type tracer struct {
-	h uint64
-	d *digestTable
+// contentHasher hashes the fields that identify a message in the trace.
+type contentHasher struct {
+	hash    uint64
+	digests *digestTable
 }
 
-func (t *tracer) U64(v uint64)              { t.h = fold(t.h, v) }
-func (t *tracer) Digest(d protocols.Digest) { t.h = fold(t.h, t.d.number(&d)) }
+func (t *contentHasher) U64(v uint64)              { t.hash = fold(t.hash, v) }
+func (t *contentHasher) Digest(d protocols.Digest) { t.hash = fold(t.hash, t.digests.number(&d)) }
 
-// contentOf is the trace of a message as its sender saw it.
-func (s *Sim) contentOf(p *proc, mt *protocols.MessageType, m protocols.WireMessage, body int) uint64 {
-	t := &s.tracer
-	t.h, t.d = fold(uint64(mt.Tag), uint64(body)), &p.digests
+// contentHash returns the trace hash of a message, using the sender's numbering of digests.
+func (s *Sim) contentHash(p *proc, mt *protocols.MessageType, m protocols.WireMessage, body int) uint64 {
+	t := &s.scratch.hasher
+	t.hash, t.digests = fold(uint64(mt.Tag), uint64(body)), &p.digests
 	switch {
 	case mt.Trace != nil:
 		mt.Trace(m, t)
@@ -84,21 +84,20 @@ func (s *Sim) contentOf(p *proc, mt *protocols.MessageType, m protocols.WireMess
 		t.U64(r.Seq)
 		t.U64(uint64(r.Phase))
 	}
-	return t.h
+	return t.hash
 }
 
-// digestTable numbers digests by their first occurrence at one node, so that
-// real and modelled cryptography give one trace. It holds digestLimit of them
-// and then begins anew; numbers go on.
+// digestTable numbers digests by their first occurrence at one node, so that real and modelled cryptography give the
+// same trace. It is cleared when it holds digestLimit entries, but numbers are never reused.
 type digestTable struct {
-	slots []digestSlot
-	n     int
-	next  uint64
+	slots      []digestSlot
+	count      int
+	lastNumber uint64
 }
 
 type digestSlot struct {
-	d   protocols.Digest
-	num uint64 // 0 is empty
+	digest protocols.Digest
+	number uint64 // 0 marks an empty slot
 }
 
 const digestLimit = 1 << 8 // 20 kB per node
@@ -108,44 +107,44 @@ func (t *digestTable) number(d *protocols.Digest) uint64 {
 		t.grow()
 	}
 	x := t.find(d)
-	if x.num != 0 {
-		return x.num
+	if x.number != 0 {
+		return x.number
 	}
-	if 2*(t.n+1) > len(t.slots) {
+	if 2*(t.count+1) > len(t.slots) {
 		t.grow()
 		x = t.find(d)
 	}
-	t.next++
-	t.n++
-	x.d, x.num = *d, t.next
-	return x.num
+	t.lastNumber++
+	t.count++
+	x.digest, x.number = *d, t.lastNumber
+	return x.number
 }
 
 // find returns the slot of a digest, or the empty one where it belongs.
 func (t *digestTable) find(d *protocols.Digest) *digestSlot {
 	mask := uint64(len(t.slots) - 1)
 	for i := mix(binary.LittleEndian.Uint64(d[:])) & mask; ; i = (i + 1) & mask {
-		if x := &t.slots[i]; x.num == 0 || x.d == *d {
+		if x := &t.slots[i]; x.number == 0 || x.digest == *d {
 			return x
 		}
 	}
 }
 
 func (t *digestTable) grow() {
-	if t.n >= digestLimit {
+	if t.count >= digestLimit {
 		clear(t.slots)
-		t.n = 0
+		t.count = 0
 		return
 	}
 	old := t.slots
 	t.slots = make([]digestSlot, max(32, 2*len(old)))
 	mask := uint64(len(t.slots) - 1)
 	for k := range old {
-		if old[k].num == 0 {
+		if old[k].number == 0 {
 			continue
 		}
-		i := mix(binary.LittleEndian.Uint64(old[k].d[:])) & mask
-		for t.slots[i].num != 0 {
+		i := mix(binary.LittleEndian.Uint64(old[k].digest[:])) & mask
+		for t.slots[i].number != 0 {
 			i = (i + 1) & mask
 		}
 		t.slots[i] = old[k]

@@ -14,30 +14,29 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// faulty sends in the order of a Go map: the determinism fault that the trace
-// hash must catch.
-func faulty(n int) *puppet {
-	return &puppet{start: func(p *puppet, _ protocols.Boot) {
+// mapOrderSender sends in the iteration order of a Go map. The trace hash must expose this nondeterminism.
+func mapOrderSender(n int) *stubNode {
+	return &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		set := map[protocols.NodeID]bool{}
 		for i := 1; i < n; i++ {
 			set[protocols.NodeID(i)] = true
 		}
 		for id := range set {
-			p.ask(id, 1, 0)
+			p.send(id, 1, 0)
 		}
 	}}
 }
 
 func traceOf(t testing.TB, fault bool) string {
 	const n = 16
-	s := newStage(t, Config{Seed: 1, Topology: flat(1, ms, 1e9)})
+	s := newTestSim(t, Config{Seed: 1, Topology: flatTopology(1, ms, 1e9)})
 	if fault {
-		s.add(0, faulty(n))
+		s.add(0, mapOrderSender(n))
 	} else {
 		s.add(0, flood(100, 7, ms, 3, 10))
 	}
 	for i := 1; i < n; i++ {
-		s.add(i, &puppet{})
+		s.add(i, &stubNode{})
 	}
 	return s.run(time.Second).TraceHash
 }
@@ -50,14 +49,14 @@ func TestTraceChild(t *testing.T) {
 		t.Skip("started by TestTraceAcrossProcesses")
 	}
 	if what == "shape" {
-		_, st := runShape(t, Config{Seed: 8, Profile: testProfile(), Topology: jittered(3, 100*us, 80*us, 1e9)}, 7, 10, 10*ms, func(r *shapeNode) { r.log = true })
+		_, st := runPBFTPattern(t, Config{Seed: 8, Profile: testProfile(), Topology: jitteredTopology(3, 100*us, 80*us, 1e9)}, 7, 10, 10*ms, func(r *pbftNode) { r.log = true })
 		fmt.Println("trace", st.TraceHash)
 		return
 	}
 	fmt.Println("trace", traceOf(t, what == "fault"))
 }
 
-func child(t *testing.T, what string, env ...string) string {
+func traceInChildProcess(t *testing.T, what string, env ...string) string {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestTraceChild$")
 	cmd.Env = append(append(os.Environ(), "NETSIM_TRACE_CHILD="+what), env...)
 	out, err := cmd.CombinedOutput()
@@ -68,16 +67,16 @@ func child(t *testing.T, what string, env ...string) string {
 	return hash
 }
 
-// The same run has the same trace in any process, with any number of threads and
-// any collector setting; a map's order in a node is caught.
+// A run has the same trace in any process, with any GOMAXPROCS and GOGC. A node that depends on map order gives
+// differing traces.
 func TestTraceAcrossProcesses(t *testing.T) {
 	for _, what := range []string{"good", "shape"} {
-		want := child(t, what, "GOMAXPROCS=1")
-		require.Equal(t, want, child(t, what, "GOMAXPROCS=4", "GOGC=1"))
+		want := traceInChildProcess(t, what, "GOMAXPROCS=1")
+		require.Equal(t, want, traceInChildProcess(t, what, "GOMAXPROCS=4", "GOGC=1"))
 	}
 	hashes := map[string]bool{}
 	for range 4 {
-		hashes[child(t, "fault")] = true
+		hashes[traceInChildProcess(t, "fault")] = true
 	}
 	require.Greater(t, len(hashes), 1, "a map range in a node went unnoticed")
 	hashes = map[string]bool{}
@@ -92,9 +91,12 @@ type sinkFunc func(*Record)
 func (f sinkFunc) Record(r *Record) { f(r) }
 
 // The sink sees sends, deliveries and events of its window, joined by message.
-func TestSink(t *testing.T) {
+func TestSinkReceivesItsTimeWindow(t *testing.T) {
 	sends, got, events := map[uint64]int{}, map[uint64]int{}, 0
-	cfg := Config{Seed: 2, Profile: testProfile(), Topology: flat(1, ms, 1e9), SinkFrom: protocols.Time(5 * ms), SinkTo: protocols.Time(40 * ms)}
+	cfg := Config{
+		Seed: 2, Profile: testProfile(), Topology: flatTopology(1, ms, 1e9), SinkFrom: protocols.Time(5 * ms),
+		SinkTo: protocols.Time(40 * ms),
+	}
 	cfg.Sink = sinkFunc(func(r *Record) {
 		require.GreaterOrEqual(t, r.At, cfg.SinkFrom)
 		require.Less(t, r.At, cfg.SinkTo)
@@ -112,7 +114,7 @@ func TestSink(t *testing.T) {
 			events++
 		}
 	})
-	_, with := runShape(t, cfg, 4, 4, 60*ms, nil)
+	_, with := runPBFTPattern(t, cfg, 4, 4, 60*ms, nil)
 	require.NotZero(t, events)
 	whole := 0
 	for m, n := range sends {
@@ -122,24 +124,24 @@ func TestSink(t *testing.T) {
 	}
 	require.Greater(t, whole, len(sends)*8/10, "most messages sent in the window arrive in it")
 	cfg.Sink = nil
-	_, without := runShape(t, cfg, 4, 4, 60*ms, nil)
+	_, without := runPBFTPattern(t, cfg, 4, 4, 60*ms, nil)
 	require.Equal(t, without.TraceHash, with.TraceHash, "watching changes nothing")
 }
 
-// The ring holds the last records, compactly, and forgets the oldest.
-func TestRing(t *testing.T) {
-	s := newStage(t, Config{})
-	s.tracing = newRing(5000)
+// The ring stores the latest records compactly, and evicts the oldest.
+func TestRecordRingKeepsLatestRecords(t *testing.T) {
+	s := newTestSim(t, Config{})
+	s.trace.ring = newRecordRing(5000)
 	s.add(0, flood(20_000, 1, us, 1, 0))
-	s.add(1, &puppet{})
+	s.add(1, &stubNode{})
 	s.run(time.Second)
-	require.GreaterOrEqual(t, s.tracing.count, 5000)
-	require.Less(t, s.tracing.count, 5000+2*ringChunkBytes/8)
+	require.GreaterOrEqual(t, s.trace.ring.count, 5000)
+	require.Less(t, s.trace.ring.count, 5000+2*ringChunkBytes/8)
 	bytes := 0
-	for _, c := range s.tracing.chunks {
+	for _, c := range s.trace.ring.chunks {
 		bytes += len(c.buf)
 	}
-	require.Less(t, bytes/s.tracing.count, 14, "bytes per record")
+	require.Less(t, bytes/s.trace.ring.count, 14, "bytes per record")
 	last := s.Recent(3, func(r *Record) bool { return r.Kind == RecordMessage })
 	require.Len(t, last, 3)
 	for i, r := range last {
@@ -152,8 +154,8 @@ func TestRing(t *testing.T) {
 }
 
 // Checkpoints of the chain localise a difference; their number is bounded.
-func TestCheckpoints(t *testing.T) {
-	var a, b chain
+func TestCheckpointsLocateDivergence(t *testing.T) {
+	var a, b hashChain
 	for i := range uint64(50_000) {
 		a.add(int64(i), 1, 2, 3, 4)
 		k := uint64(3)
@@ -163,19 +165,19 @@ func TestCheckpoints(t *testing.T) {
 		b.add(int64(i), 1, 2, k, 4)
 	}
 	first := -1
-	for i := range a.points {
-		if a.points[i].Chain != b.points[i].Chain {
+	for i := range a.checkpoints {
+		if a.checkpoints[i].Chain != b.checkpoints[i].Chain {
 			first = i
 			break
 		}
 	}
-	require.EqualValues(t, 20_480, a.points[first].Steps)
+	require.EqualValues(t, 20_480, a.checkpoints[first].Steps)
 	for i := range uint64(20 << 20) {
 		a.add(int64(i), 1, 2, 3, 4)
 	}
-	require.LessOrEqual(t, len(a.points), maxCheckpoints)
-	require.Greater(t, len(a.points), maxCheckpoints/4)
-	s, _ := runShape(t, Config{Topology: flat(1, us, 0)}, 4, 8, 20*ms, nil)
+	require.LessOrEqual(t, len(a.checkpoints), maxCheckpoints)
+	require.Greater(t, len(a.checkpoints), maxCheckpoints/4)
+	s, _ := runPBFTPattern(t, Config{Topology: flatTopology(1, us, 0)}, 4, 8, 20*ms, nil)
 	require.NotEmpty(t, s.Checkpoints(0))
 	require.Nil(t, s.Checkpoints(77))
 }
@@ -199,15 +201,17 @@ func TestDigestNumbers(t *testing.T) {
 	require.LessOrEqual(t, len(d.slots), 4*digestLimit)
 }
 
-// Ten times longer does not take more memory: nothing in the kernel grows with
-// the run.
+// A run that is ten times longer takes about the same memory.
 func TestMemoryDoesNotGrow(t *testing.T) {
 	sizes := func(d time.Duration) []int {
-		s, _ := runShape(t, Config{Seed: 3, Profile: testProfile(), Topology: jittered(3, 100*us, 100*us, 1e9)}, 4, 8, d, func(r *shapeNode) { r.log = true })
-		q := s.q.(*radix)
-		out := []int{q.npages, len(s.conns.dense[protocols.ClassOrder]), int(s.payloads.used), int(s.locals.used), len(s.flowsByKey), len(s.groups)}
+		s, _ := runPBFTPattern(t, Config{Seed: 3, Profile: testProfile(), Topology: jitteredTopology(3, 100*us, 100*us, 1e9)}, 4, 8, d, func(r *pbftNode) { r.log = true })
+		q := s.queue.(*radixHeap)
+		out := []int{
+			q.totalPages, len(s.conns.lastArrival.dense[protocols.ClassOrder]), int(s.slabs.payloads.allocated),
+			int(s.slabs.locals.allocated), len(s.tcp.openFlows), len(s.groups.byKey),
+		}
 		for _, l := range s.lanes {
-			out = append(out, len(l.inbox), cap(l.timers.slots), len(l.log.records))
+			out = append(out, len(l.inbox.ring), cap(l.timers.slots), len(l.log.records))
 		}
 		return out
 	}

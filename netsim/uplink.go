@@ -8,52 +8,53 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// uplinkGrain is the resolution of QueueDelay.
-const uplinkGrain = int64(time.Millisecond)
+// queueDelayResolution is the resolution of QueueDelay.
+const queueDelayResolution = int64(time.Millisecond)
 
-// uplink estimates which messages of a process still wait for the NIC. It depends on the steps of that process and the
-// link rate only, and not on the NIC itself, which the modes of the simulator advance at different moments: all modes
-// have to give one trace. So it leaves out waits for the disk, other processes on the host, and link faults.
+// uplink estimates which messages of a process still wait for the NIC. All modes must give the same trace, but they
+// update the NIC at different moments, so the estimate uses only the process's steps and the link rate. It ignores
+// waits for the disk, other processes on the host, and link faults.
 type uplink struct {
-	idle   int64         // when everything sent so far has left
-	queued []uplinkEntry // oldest first; one per uplinkGrain of the NIC's queue at most
+	idleAt int64         // when everything sent so far has left
+	queued []uplinkEntry // oldest first; at most one entry per queueDelayResolution of backlog
 }
 
-// uplinkEntry stands for messages that were sent from a time on and have left by another.
-type uplinkEntry struct{ sent, begins, left int64 }
+// uplinkEntry represents consecutive messages that occupy the link from txStart to txEnd. The oldest was sent at
+// sentAt.
+type uplinkEntry struct{ sentAt, txStart, txEnd int64 }
 
-// add notes a message that occupies the link for so long. limit is the length of the NIC's queue.
-func (u *uplink) add(now, takes, limit int64) {
-	if u.idle-now > limit { // the NIC drops it
+// add records a message that occupies the link for txTime. limit is the NIC's maximum backlog in ns.
+func (u *uplink) add(now, txTime, limit int64) {
+	if u.idleAt-now > limit { // the NIC drops it
 		return
 	}
-	begins := max(u.idle, now)
-	u.idle = later(begins, takes)
-	if u.idle-now < uplinkGrain {
+	begins := max(u.idleAt, now)
+	u.idleAt = saturatingAdd(begins, txTime)
+	if u.idleAt-now < queueDelayResolution {
 		return
 	}
 	u.prune(now)
-	if n := len(u.queued); n > 0 && u.idle-u.queued[n-1].begins < uplinkGrain {
-		u.queued[n-1].left = u.idle
+	if n := len(u.queued); n > 0 && u.idleAt-u.queued[n-1].txStart < queueDelayResolution {
+		u.queued[n-1].txEnd = u.idleAt
 		return
 	}
-	u.queued = append(u.queued, uplinkEntry{now, begins, u.idle})
+	u.queued = append(u.queued, uplinkEntry{now, begins, u.idleAt})
 }
 
 func (u *uplink) prune(now int64) {
-	for len(u.queued) > 0 && u.queued[0].left <= now {
+	for len(u.queued) > 0 && u.queued[0].txEnd <= now {
 		u.queued = u.queued[1:]
 	}
 }
 
 // QueueDelay implements protocols.QueueEnv. Without TCP, a host has one queue for all peers.
 func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
-	if e.s.cfg.Transport == TCP {
-		return e.s.portDelay(e.l.proc, to)
+	if e.sim.cfg.Transport == TCP {
+		return e.sim.portDelay(e.lane.proc, to)
 	}
-	u, now := &e.l.proc.uplink, e.s.cur.start
+	u, now := &e.lane.proc.uplink, e.sim.current.start
 	if u.prune(now); len(u.queued) == 0 {
 		return 0
 	}
-	return time.Duration(max(now-u.queued[0].sent, 1))
+	return time.Duration(max(now-u.queued[0].sentAt, 1))
 }

@@ -16,21 +16,21 @@ import (
 func TestQueueDelayIsTheAgeOfTheOldestQueuedMessage(t *testing.T) {
 	const ms, size = time.Millisecond, 10_000
 	for _, mode := range []Mode{Exact, Fast} {
-		s := newStage(t, Config{Mode: mode})
+		s := newTestSim(t, Config{Mode: mode})
 		var got []time.Duration
-		s.addOn(s.host(HostSpec{Link: &topology.Link{Up: wireOf(size) * 80, MTU: 1500}}), 0, &puppet{
-			start: func(p *puppet, _ protocols.Boot) {
-				p.ask(1, 1, size)
+		s.addOn(s.addHost(HostSpec{Link: &topology.Link{Up: wireSize(size) * 80, MTU: 1500}}), 0, &stubNode{
+			start: func(p *stubNode, _ protocols.Boot) {
+				p.send(1, 1, size)
 				p.env.SetTimer(30*ms, 0, 0)
 			},
-			timeout: func(p *puppet, _ protocols.Timer) {
+			timeout: func(p *stubNode, _ protocols.Timer) {
 				if got = append(got, protocols.QueueDelay(p.env, 1)); len(got) == 1 {
-					p.ask(1, 2, size)
+					p.send(1, 2, size)
 				}
 				p.env.SetTimer(30*ms, 0, 0)
 			},
 		})
-		s.add(1, new(puppet))
+		s.add(1, new(stubNode))
 		s.run(220 * ms)
 		require.Equal(t, []time.Duration{30 * ms, 60 * ms, 90 * ms, 90 * ms, 120 * ms, 150 * ms, 0}, got, mode)
 	}

@@ -8,49 +8,52 @@ import (
 	"slices"
 )
 
-// Nothing that a host does reaches another one before the least delay of all paths has passed. So hosts may be simulated
-// one after the other, each for as long as that: a window. Large clusters take less than half of the time then, because the
-// state of a replica stays in the caches while it handles the messages of a window, and because an event passes a small
-// queue instead of a large one. What a host does, and in which order, is the same.
+// Lookahead windows. A host cannot affect another host sooner than the minimum delay of all paths, so the hosts can be
+// simulated in sequence, each for a window of that length. This more than halves the run time of large clusters: a
+// replica's state stays in the CPU caches during its window, and events pass through small queues. The steps of each
+// host, and their order, do not change.
 //
-// That is for runs without faults, which look at everything at their time, and with one process of clients at most, since those
-// who count what clients do want to hear of it in order. Observers hear of events when their time has come.
+// Windows require a run without faults, because a fault needs all hosts to be at the same time. They also require at
+// most one client process, because client samples must be recorded in time order. Emitted events are deferred until all
+// hosts have reached their time.
 
-// windowsFrom is how many hosts there are at least when they are simulated in windows.
-const windowsFrom = 64
+// minHostsForWindows is the smallest number of hosts for which windows are used.
+const minHostsForWindows = 64
 
-// shortestWindow is the least delay that is worth it, in ns.
-const shortestWindow = 10_000
+// minLookahead is the shortest window, in ns, that pays off.
+const minLookahead = 10_000
 
-// agendas hold what is to happen, by host.
-type agendas struct {
-	on    bool
-	reach int64 // least delay between two hosts
-	end   int64 // of the window that is going on
-	now   int64 // its beginning: everybody has come so far
-	host  int32 // whose turn it is
-	count int
-	first []int64   // by host, when its first event is due
-	todo  [][]event // by host, a heap
-	// next is the first event of the host whose turn it is, if soon says so: most events are the next one already when they
-	// are queued, and then they need no heap.
-	next event
-	soon bool
-	// stopAt and reason are those of the earliest stop in the window, if there was one.
-	stopAt int64
-	reason string
+// windowQueues holds one event queue per host. Invariant: all events before start have been processed, and no host
+// schedules an event before end for another host.
+type windowQueues struct {
+	enabled     bool
+	lookahead   int64     // minimum delay between two hosts
+	end         int64     // end of the current window, exclusive
+	start       int64     // start of the current window
+	currentHost int32     // host being simulated, or -1 between windows
+	count       int       // pending events of all hosts
+	nextEventAt []int64   // time of each host's earliest event
+	heaps       [][]event // pending events of each host
+	// next is the earliest event of the current host, if hasNext is set. Most events are already the earliest when they
+	// are pushed, and bypass the heap this way.
+	next    event
+	hasNext bool
+	// stopAt and stopReason describe the earliest Stop call in the window, if any.
+	stopAt     int64
+	stopReason string
 }
 
 const never = math.MaxInt64
 
 // planWindows decides whether hosts are simulated in windows, before anything is queued.
 func (s *Sim) planWindows() {
-	if s.cfg.windows == windowsNever || s.strict || s.cfg.Transport != Stream || s.cfg.Sink != nil || s.phases != nil ||
-		s.cfg.Mode != Auto || s.cfg.Streams != StreamsAuto || s.q.len() > 0 ||
-		len(s.procs) > denseConns { // the copies of a whole broadcast are under way at once, and too many for a table of those
+	if s.cfg.windows == windowsNever || s.trackCopies || s.cfg.Transport != Stream || s.cfg.Sink != nil ||
+		s.paths.phases != nil ||
+		s.cfg.Mode != Auto || s.cfg.Streams != StreamsAuto || s.queue.len() > 0 ||
+		len(s.procs) > maxDenseProcs { // the sparse connTable would have to hold every copy of a broadcast at once
 		return
 	}
-	reach, pools := int64(never), 0
+	lookahead, pools := int64(never), 0
 	for _, p := range s.procs {
 		if p.pool != nil {
 			pools++
@@ -60,142 +63,145 @@ func (s *Sim) planWindows() {
 		return
 	}
 	for _, a := range s.hosts {
-		// What one process causes at another one may take no time there, and observers hear of the cause first.
+		// Processes on one host can affect each other in zero time, and observers must see the cause first.
 		if len(a.procs) > 1 && len(s.cfg.Observers) > 0 {
 			return
 		}
-		// A run that is stopped is taken back to that time, process by process.
-		if s.stoppable && a.lanes > len(a.procs) {
+		// rewindTrace can undo the steps of a stopped run only if each process has one lane.
+		if s.observers.canStop && a.laneCount > len(a.procs) {
 			return
 		}
-		for _, p := range s.paths[a.place*s.places:][:s.places] {
-			reach = min(reach, p.Floor)
+		for _, p := range s.paths.initial[a.place*s.paths.places:][:s.paths.places] {
+			lookahead = min(lookahead, p.Floor)
 		}
 	}
-	if s.cfg.windows == windowsAuto && (len(s.hosts) < windowsFrom || reach < shortestWindow) {
+	if s.cfg.windows == windowsAuto && (len(s.hosts) < minHostsForWindows || lookahead < minLookahead) {
 		return
 	}
-	s.streams = false // copies go to the agendas of their receivers at once
-	s.agendas = agendas{on: true, reach: reach, host: -1, first: slices.Repeat([]int64{never}, len(s.hosts)), todo: make([][]event, len(s.hosts))}
+	s.useStreams = false // copies go directly into the queues of their receivers
+	s.windows = windowQueues{
+		enabled: true, lookahead: lookahead, currentHost: -1, nextEventAt: slices.Repeat([]int64{never}, len(s.hosts)),
+		heaps: make([][]event, len(s.hosts)),
+	}
 }
 
 // push queues an event of a host.
 func (s *Sim) push(h *host, e event) {
-	a := &s.agendas
-	if !a.on {
-		s.q.push(e)
+	a := &s.windows
+	if !a.enabled {
+		s.queue.push(e)
 		return
 	}
-	if h.id != a.host && e.at < a.end || e.at < s.now && h.id == a.host {
+	if h.id != a.currentHost && e.at < a.end || e.at < s.now && h.id == a.currentHost {
 		panic(fmt.Sprintf("netsim: event at %d ns for host %d, which is already past that time: %+v", e.at, h.id, e))
 	}
 	a.count++
-	todo := &a.todo[h.id]
-	if h.id == a.host {
-		if a.soon && earlier(&e, &a.next) {
+	heap := &a.heaps[h.id]
+	if h.id == a.currentHost {
+		if a.hasNext && earlier(&e, &a.next) {
 			e, a.next = a.next, e
-		} else if !a.soon && (len(*todo) == 0 || earlier(&e, &(*todo)[0])) {
-			a.next, a.soon = e, true
+		} else if !a.hasNext && (len(*heap) == 0 || earlier(&e, &(*heap)[0])) {
+			a.next, a.hasNext = e, true
 			return
 		}
 	}
-	*todo = heapPush(*todo, e)
-	a.first[h.id] = min(a.first[h.id], e.at)
+	*heap = heapPush(*heap, e)
+	a.nextEventAt[h.id] = min(a.nextEventAt[h.id], e.at)
 }
 
-// elsewhere returns when a host hears of a message that is lost now, of which it would hear at once without windows: it may have
-// gone on already by as much as the least delay.
-func (s *Sim) elsewhere(h *host, now int64) int64 {
-	if a := &s.agendas; a.on && h.id != a.host {
-		return later(now, a.reach)
+// lossNoticeTime returns when a host is notified of a message that is lost at time now. With windows, another host may
+// already be up to one lookahead further, so its notice is delayed by that much.
+func (s *Sim) lossNoticeTime(h *host, now int64) int64 {
+	if a := &s.windows; a.enabled && h.id != a.currentHost {
+		return saturatingAdd(now, a.lookahead)
 	}
 	return now
 }
 
-// stopLater notes that the run is to be stopped, and reports whether that has to wait: during a window other hosts still have to
-// do what comes before, and perhaps find an earlier reason.
-func (a *agendas) stopLater(at int64, reason string) bool {
-	if !a.on || a.host < 0 {
+// deferStop records a stop request made during a window, and returns false outside windows. The stop must wait because
+// other hosts still have earlier events to process, which may stop the run sooner.
+func (a *windowQueues) deferStop(at int64, reason string) bool {
+	if !a.enabled || a.currentHost < 0 {
 		return false
 	}
-	if a.reason == "" || at < a.stopAt {
-		a.stopAt, a.reason = at, reason
+	if a.stopReason == "" || at < a.stopAt {
+		a.stopAt, a.stopReason = at, reason
 	}
 	return true
 }
 
-// past is a time that nobody will come back to.
-func (s *Sim) past() int64 {
-	if s.agendas.on {
-		return s.agendas.now
+// globalTime returns the time that all hosts have reached. No future event is earlier.
+func (s *Sim) globalTime() int64 {
+	if s.windows.enabled {
+		return s.windows.start
 	}
 	return s.now
 }
 
-// loopInWindows is loop for agendas.
+// loopInWindows is the event loop of runs with lookahead windows.
 func (s *Sim) loopInWindows() {
-	a := &s.agendas
-	for s.err == nil {
-		at := slices.Min(a.first)
+	a := &s.windows
+	for s.status.err == nil {
+		at := slices.Min(a.nextEventAt)
 		more := at < s.until
-		a.host, a.end = -1, 0
-		if len(s.emitted) > 0 {
+		a.currentHost, a.end = -1, 0
+		if len(s.deferred.heap) > 0 {
 			next := s.until - 1
 			if more {
 				next = at
 			}
-			s.now = max(a.now, min(next, s.emitted[0].at))
-			if s.flushEmitted(next) {
+			s.now = max(a.start, min(next, s.deferred.heap[0].at))
+			if s.reportDeferredEvents(next) {
 				continue
 			}
 		}
-		if !more || s.stopped && at > s.stopAt {
-			s.now = a.now
+		if !more || s.status.stopped && at > s.status.stopAt {
+			s.now = a.start
 			return
 		}
-		a.now, a.end = at, min(later(at, a.reach), s.until)
-		if s.stopped {
-			a.end = min(a.end, s.stopAt+1)
+		a.start, a.end = at, min(saturatingAdd(at, a.lookahead), s.until)
+		if s.status.stopped {
+			a.end = min(a.end, s.status.stopAt+1)
 		}
-		for h := range a.first {
-			if a.first[h] < a.end {
+		for h := range a.nextEventAt {
+			if a.nextEventAt[h] < a.end {
 				s.runWindow(int32(h))
 			}
 		}
-		s.now, a.host = a.now, -1
-		if a.reason != "" && !s.stopped {
-			s.stopped, s.stopAt, s.reason = true, a.stopAt, a.reason
+		s.now, a.currentHost = a.start, -1
+		if a.stopReason != "" && !s.status.stopped {
+			s.status.stopped, s.status.stopAt, s.status.stopReason = true, a.stopAt, a.stopReason
 		}
 	}
 }
 
-// runWindow lets a host do what is due in the window.
+// runWindow processes the events of one host in the current window.
 func (s *Sim) runWindow(h int32) {
-	a := &s.agendas
-	a.host = h
-	for s.err == nil {
-		todo := a.todo[h]
+	a := &s.windows
+	a.currentHost = h
+	for s.status.err == nil {
+		heap := a.heaps[h]
 		var e event
 		switch {
-		case a.soon && a.next.at < a.end:
-			e, a.soon = a.next, false
-		case a.soon:
-			a.soon = false
-			a.todo[h] = heapPush(todo, a.next)
-			a.first[h] = a.next.at
+		case a.hasNext && a.next.at < a.end:
+			e, a.hasNext = a.next, false
+		case a.hasNext:
+			a.hasNext = false
+			a.heaps[h] = heapPush(heap, a.next)
+			a.nextEventAt[h] = a.next.at
 			return
-		case len(todo) == 0:
-			a.first[h] = never
+		case len(heap) == 0:
+			a.nextEventAt[h] = never
 			return
-		case todo[0].at >= a.end:
-			a.first[h] = todo[0].at
+		case heap[0].at >= a.end:
+			a.nextEventAt[h] = heap[0].at
 			return
 		default:
-			e, a.todo[h] = heapPop(todo)
+			e, a.heaps[h] = heapPop(heap)
 		}
 		a.count--
 		s.now = e.at
-		s.events++
+		s.counts.events++
 		s.dispatch(&e)
 	}
 }

@@ -12,34 +12,35 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Large clusters are simulated in windows, which changes nothing but the time that it takes.
-func TestLargeClustersHaveWindows(t *testing.T) {
+// Large clusters are simulated in lookahead windows, with the same results as without them.
+func TestLargeClustersUseLookaheadWindows(t *testing.T) {
 	for _, cores := range testenv.Sample([]int{1, 4}, 1) {
 		prof := testProfile()
 		prof.Cores = cores
-		base := Config{Seed: 7, Profile: prof, Topology: jittered(3, 250*us, 100*us, 1e9)}
+		base := Config{Seed: 7, Profile: prof, Topology: jitteredTopology(3, 250*us, 100*us, 1e9)}
 		whole := base
 		whole.windows = windowsNever
-		a, before := runShape(t, base, windowsFrom, 3, 20*ms, nil)
-		b, after := runShape(t, whole, windowsFrom, 3, 20*ms, nil)
-		require.True(t, a.agendas.on)
-		require.False(t, b.agendas.on)
+		a, before := runPBFTPattern(t, base, minHostsForWindows, 3, 20*ms, nil)
+		b, after := runPBFTPattern(t, whole, minHostsForWindows, 3, 20*ms, nil)
+		require.True(t, a.windows.enabled)
+		require.False(t, b.windows.enabled)
 		require.Equal(t, after.TraceHash, before.TraceHash, "%d cores", cores)
 		require.Equal(t, after.Deliveries, before.Deliveries)
 		require.Equal(t, b.samples, a.samples)
 	}
 }
 
-// A run that goes on in pieces is the same run, wherever windows end.
-func TestWindowsGoOn(t *testing.T) {
+// Splitting a run into several Run calls moves the window boundaries, but does not change the trace.
+func TestWindowBoundariesDoNotChangeTheTrace(t *testing.T) {
 	hash := func(piece time.Duration) string {
-		s, err := newShapeSim(Config{Seed: 3, Profile: testProfile(), Topology: jittered(2, 250*us, 100*us, 1e9), windows: windowsAlways}, 7, 3, nil)
+		s, err := newPBFTSim(Config{Seed: 3, Profile: testProfile(), Topology: jitteredTopology(2, 250*us, 100*us, 1e9), windows: windowsAlways},
+			7, 3, nil)
 		require.NoError(t, err)
 		for at := piece; at <= 12*ms; at += piece {
 			require.NoError(t, s.Run(protocols.Time(at)))
 			require.Equal(t, protocols.Time(at), s.Now())
 		}
-		require.True(t, s.agendas.on)
+		require.True(t, s.windows.enabled)
 		return s.TraceHash()
 	}
 	want := hash(12 * ms)
@@ -47,22 +48,24 @@ func TestWindowsGoOn(t *testing.T) {
 	require.Equal(t, want, hash(40*us))
 }
 
-// Who hears of a lost message does so although its host may be ahead of the receiver's, and at a time that does not depend on
-// where windows end.
-func TestLossesInWindows(t *testing.T) {
+// The sender is notified of a lost message even if its host is ahead of the receiver's. The time of the notice does not
+// depend on the window boundaries.
+func TestLossNoticesWithLookaheadWindows(t *testing.T) {
 	hash := func(piece time.Duration) string {
-		s := newStage(t, Config{Seed: 1, Profile: testProfile(), Topology: flat(1, 250*us, 1e9), Inbox: 4, windows: windowsAlways})
-		var told [2]uint64
-		for i := range told {
-			s.add(i, &puppet{
-				start: func(p *puppet, _ protocols.Boot) {
+		s := newTestSim(t, Config{
+			Seed: 1, Profile: testProfile(), Topology: flatTopology(1, 250*us, 1e9), Inbox: 4, windows: windowsAlways,
+		})
+		var reported [2]uint64
+		for i := range reported {
+			s.add(i, &stubNode{
+				start: func(p *stubNode, _ protocols.Boot) {
 					for k := range uint64(200) {
-						p.ask(protocols.NodeID(1-i), k, 0)
+						p.send(protocols.NodeID(1-i), k, 0)
 					}
 				},
-				receive: func(_ *puppet, _ *protocols.Envelope, m protocols.Message) {
+				receive: func(_ *stubNode, _ *protocols.Envelope, m protocols.Message) {
 					if n, ok := m.(*protocols.Notice); ok && n.Kind == protocols.Lost {
-						told[i] += n.Count
+						reported[i] += n.Count
 					}
 				},
 			})
@@ -71,11 +74,12 @@ func TestLossesInWindows(t *testing.T) {
 		for at := piece; at <= 2*time.Second; at += piece {
 			st = s.run(at)
 		}
-		require.True(t, s.agendas.on)
-		for i := range told {
+		require.True(t, s.windows.enabled)
+		for i := range reported {
 			lost := st.Nodes[i].Drops[DropInbox]
 			require.Positive(t, lost)
-			require.Equal(t, st.Nodes[1-i].Drops[DropInbox]+lost, told[i], "both ends are told of both directions")
+			require.Equal(t, st.Nodes[1-i].Drops[DropInbox]+lost, reported[i],
+				"both ends are notified of losses in both directions")
 		}
 		return st.TraceHash
 	}

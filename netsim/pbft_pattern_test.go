@@ -12,11 +12,11 @@ import (
 
 // Test messages: one struct under several tags.
 const (
-	tagAsk     protocols.Tag = 0xF101
+	tagRequest protocols.Tag = 0xF101
 	tagPropose protocols.Tag = 0xF102
 	tagPrepare protocols.Tag = 0xF103
 	tagCommit  protocols.Tag = 0xF104
-	tagAnswer  protocols.Tag = 0xF105
+	tagReply   protocols.Tag = 0xF105
 	tagRecord  protocols.Tag = 0xF106
 )
 
@@ -70,23 +70,23 @@ func testTable() *protocols.MessageTable {
 	record := testType(tagRecord, "RECORD", protocols.ClassOrder, protocols.SealNone)
 	record.Record = true
 	return protocols.NewMessageTable([]protocols.MessageType{
-		testType(tagAsk, "ASK", protocols.ClassClient, protocols.SealMAC),
+		testType(tagRequest, "ASK", protocols.ClassClient, protocols.SealMAC),
 		testType(tagPropose, "PROPOSE", protocols.ClassOrder, protocols.SealMAC),
 		testType(tagPrepare, "PREPARE", protocols.ClassOrder, protocols.SealMAC),
 		testType(tagCommit, "COMMIT", protocols.ClassOrder, protocols.SealSignature),
-		testType(tagAnswer, "ANSWER", protocols.ClassClient, protocols.SealMAC),
+		testType(tagReply, "ANSWER", protocols.ClassClient, protocols.SealMAC),
 		record,
 	})
 }
 
-// shapeNode has the message pattern of PBFT without faults: the client asks
-// node 0, which proposes to all, all prepare and commit, all answer.
-type shapeNode struct {
+// pbftNode has the message pattern of fault-free PBFT: the client sends a request to node 0, which proposes it; all
+// nodes then prepare, commit and reply.
+type pbftNode struct {
 	env      protocols.Env
 	all      protocols.Group
 	n, f     int
-	next     uint64
-	slots    map[uint64]*shapeSlot
+	nextSeq  uint64
+	slots    map[uint64]*pbftSlot
 	log      bool
 	timer    protocols.TimerID
 	handled  int
@@ -94,43 +94,45 @@ type shapeNode struct {
 	executed uint64
 }
 
-type shapeSlot struct {
+type pbftSlot struct {
 	prepares, commits int
-	m                 *msg
+	proposal          *msg
 	committing, done  bool
 }
 
-func newShape(n int) *shapeNode {
-	return &shapeNode{n: n, f: protocols.MaxByzantine(n), all: protocols.Replicas(n), slots: map[uint64]*shapeSlot{}, next: 1}
+func newPBFTNode(n int) *pbftNode {
+	return &pbftNode{
+		n: n, f: protocols.MaxByzantine(n), all: protocols.Replicas(n), slots: map[uint64]*pbftSlot{}, nextSeq: 1,
+	}
 }
 
-func (r *shapeNode) Start(env protocols.Env, boot protocols.Boot) {
+func (r *pbftNode) Start(env protocols.Env, boot protocols.Boot) {
 	r.env = env
 	if r.onBoot != nil {
 		r.onBoot(boot)
 	}
 }
 
-func (r *shapeNode) slot(seq uint64) *shapeSlot {
+func (r *pbftNode) slot(seq uint64) *pbftSlot {
 	s := r.slots[seq]
 	if s == nil {
-		s = &shapeSlot{}
+		s = &pbftSlot{}
 		r.slots[seq] = s
 	}
 	return s
 }
 
-func (r *shapeNode) Receive(e *protocols.Envelope, x protocols.Message, _ protocols.Verdicts) {
+func (r *pbftNode) Receive(e *protocols.Envelope, x protocols.Message, _ protocols.Verdicts) {
 	m, ok := x.(*msg)
 	if !ok {
 		return
 	}
 	r.handled++
 	switch m.tag {
-	case tagAsk:
-		p := &msg{tag: tagPropose, Seq: r.next, Data: append([]byte(nil), m.Data...)}
+	case tagRequest:
+		p := &msg{tag: tagPropose, Seq: r.nextSeq, Data: append([]byte(nil), m.Data...)}
 		p.Hash = r.env.Auth().Digest(p.Data)
-		r.next++
+		r.nextSeq++
 		r.env.Multicast(r.all, p)
 		r.propose(p)
 	case tagPropose:
@@ -138,41 +140,41 @@ func (r *shapeNode) Receive(e *protocols.Envelope, x protocols.Message, _ protoc
 		r.propose(m)
 	case tagPrepare:
 		r.slot(m.Seq).prepares++
-		r.step(m.Seq)
+		r.advance(m.Seq)
 	case tagCommit:
 		r.slot(m.Seq).commits++
-		r.step(m.Seq)
+		r.advance(m.Seq)
 	}
 }
 
-func (r *shapeNode) propose(m *msg) {
+func (r *pbftNode) propose(m *msg) {
 	s := r.slot(m.Seq)
-	s.m = m
+	s.proposal = m
 	r.env.CancelTimer(r.timer)
 	r.timer = r.env.SetTimer(time.Second, 1, m.Seq)
 	if r.env.Self() != 0 {
 		s.prepares++
 		r.env.Multicast(r.all, &msg{tag: tagPrepare, Seq: m.Seq, Hash: m.Hash})
 	}
-	r.step(m.Seq)
+	r.advance(m.Seq)
 }
 
-func (r *shapeNode) step(seq uint64) {
+func (r *pbftNode) advance(seq uint64) {
 	s := r.slot(seq)
-	if s.m != nil && !s.committing && s.prepares >= 2*r.f {
+	if s.proposal != nil && !s.committing && s.prepares >= 2*r.f {
 		s.committing = true
 		s.commits++
 		if r.log {
-			r.env.Log(&msg{tag: tagRecord, Seq: seq, Hash: s.m.Hash})
+			r.env.Log(&msg{tag: tagRecord, Seq: seq, Hash: s.proposal.Hash})
 		}
-		r.env.Multicast(r.all, &msg{tag: tagCommit, Seq: seq, Hash: s.m.Hash})
+		r.env.Multicast(r.all, &msg{tag: tagCommit, Seq: seq, Hash: s.proposal.Hash})
 	}
 	if s.committing && !s.done && s.commits >= protocols.Quorum(r.n, r.f) {
 		s.done = true
 		r.executed++
-		r.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Seq: seq, Digest: s.m.Hash})
-		client := protocols.FirstClient + protocols.NodeID(s.m.Data[0])
-		r.env.Send(client, &msg{tag: tagAnswer, Seq: seq, Hash: s.m.Hash, Data: s.m.Data})
+		r.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Seq: seq, Digest: s.proposal.Hash})
+		client := protocols.FirstClient + protocols.NodeID(s.proposal.Data[0])
+		r.env.Send(client, &msg{tag: tagReply, Seq: seq, Hash: s.proposal.Hash, Data: s.proposal.Data})
 		if r.log && seq%16 == 0 {
 			r.env.Compact(&msg{tag: tagRecord, Seq: seq})
 		}
@@ -182,32 +184,32 @@ func (r *shapeNode) step(seq uint64) {
 	}
 }
 
-func (r *shapeNode) Timeout(protocols.Timer) {}
+func (r *pbftNode) Timeout(protocols.Timer) {}
 
-// shapeClient asks and waits for f+1 answers.
-type shapeClient struct {
+// pbftClient sends a request and waits for f+1 replies.
+type pbftClient struct {
 	env     protocols.Env
 	f       int
 	id      uint64
-	answers int
+	replies int
 }
 
-func (c *shapeClient) Start(env protocols.Env, _ protocols.Boot) { c.env = env }
-func (c *shapeClient) Invoke(id uint64, op []byte) {
-	c.id, c.answers = id, 0
-	c.env.Send(0, &msg{tag: tagAsk, Seq: id, Data: op})
+func (c *pbftClient) Start(env protocols.Env, _ protocols.Boot) { c.env = env }
+func (c *pbftClient) Invoke(id uint64, op []byte) {
+	c.id, c.replies = id, 0
+	c.env.Send(0, &msg{tag: tagRequest, Seq: id, Data: op})
 }
 
-func (c *shapeClient) Receive(_ *protocols.Envelope, x protocols.Message, _ protocols.Verdicts) {
+func (c *pbftClient) Receive(_ *protocols.Envelope, x protocols.Message, _ protocols.Verdicts) {
 	m, ok := x.(*msg)
-	if !ok || m.tag != tagAnswer || len(m.Data) < 2 || uint64(m.Data[1]) != c.id&0xff {
+	if !ok || m.tag != tagReply || len(m.Data) < 2 || uint64(m.Data[1]) != c.id&0xff {
 		return
 	}
-	if c.answers++; c.answers == c.f+1 {
+	if c.replies++; c.replies == c.f+1 {
 		c.env.Complete(protocols.Completion{ID: c.id, Result: m.Data})
 	}
 }
-func (c *shapeClient) Timeout(protocols.Timer) {}
+func (c *pbftClient) Timeout(protocols.Timer) {}
 
 // closedLoop keeps one operation open per client.
 type closedLoop struct {
@@ -242,11 +244,13 @@ func (l *closedLoop) Completed(client int, c protocols.Completion) {
 	l.issue(client)
 }
 
-// flat is a topology of one or more places with the same delay everywhere.
-func flat(places int, delay time.Duration, rate int64) *topology.Topology {
+// flatTopology is a topology of one or more places with the same delay everywhere.
+func flatTopology(places int, delay time.Duration, rate int64) *topology.Topology {
 	t := &topology.Topology{Name: "flat"}
 	for i := range places {
-		t.Places = append(t.Places, topology.Place{Name: string(rune('a' + i)), Link: topology.Link{Up: rate, Down: rate}})
+		t.Places = append(t.Places, topology.Place{
+			Name: string(rune('a' + i)), Link: topology.Link{Up: rate, Down: rate},
+		})
 		row := make([]topology.Path, places)
 		for j := range row {
 			row[j].Floor = int64(delay)
@@ -256,8 +260,8 @@ func flat(places int, delay time.Duration, rate int64) *topology.Topology {
 	return t
 }
 
-// uniform is a jitter table from 0 to d.
-func uniform(d time.Duration) *topology.Quantiles {
+// uniformJitter is a jitter table from 0 to d.
+func uniformJitter(d time.Duration) *topology.Quantiles {
 	v := make([]int64, 257)
 	for i := range v {
 		v[i] = int64(d) * int64(i) / 256
@@ -265,26 +269,25 @@ func uniform(d time.Duration) *topology.Quantiles {
 	return &topology.Quantiles{Values: v}
 }
 
-func jittered(places int, delay, jitter time.Duration, rate int64) *topology.Topology {
-	t := flat(places, delay, rate)
+func jitteredTopology(places int, delay, jitter time.Duration, rate int64) *topology.Topology {
+	t := flatTopology(places, delay, rate)
 	for i := range t.Paths {
 		for j := range t.Paths[i] {
-			t.Paths[i][j].Jitter = uniform(jitter)
+			t.Paths[i][j].Jitter = uniformJitter(jitter)
 		}
 	}
 	return t
 }
 
-type shape struct {
+type pbftSim struct {
 	*Sim
-	nodes   []*shapeNode
+	nodes   []*pbftNode
 	load    *closedLoop
 	samples []protocols.Sample
 }
 
-// newShapeSim puts n shape nodes on hosts of their own, round the places, and
-// one process of clients.
-func newShapeSim(cfg Config, n, clients int, tune func(*shapeNode)) (*shape, error) {
+// newPBFTSim creates n replicas on separate hosts, assigned to the places round-robin, and one client process.
+func newPBFTSim(cfg Config, n, clients int, tune func(*pbftNode)) (*pbftSim, error) {
 	if cfg.Table == nil {
 		cfg.Table = testTable()
 	}
@@ -292,14 +295,14 @@ func newShapeSim(cfg Config, n, clients int, tune func(*shapeNode)) (*shape, err
 	if err != nil {
 		return nil, err
 	}
-	sh := &shape{Sim: s, load: &closedLoop{size: 32}}
+	sh := &pbftSim{Sim: s, load: &closedLoop{size: 32}}
 	for i := range n {
 		h, err := s.AddHost(HostSpec{Place: i % len(cfg.Topology.Places)})
 		if err != nil {
 			return nil, err
 		}
 		_, err = s.AddNode(NodeSpec{ID: protocols.NodeID(i), Host: h, New: func() []protocols.Node {
-			r := newShape(n)
+			r := newPBFTNode(n)
 			if tune != nil {
 				tune(r)
 			}
@@ -320,7 +323,7 @@ func newShapeSim(cfg Config, n, clients int, tune func(*shapeNode)) (*shape, err
 	}
 	return sh, s.AddClients(ClientsSpec{
 		Host: h, First: protocols.FirstClient, Count: clients, Load: sh.load,
-		New:    func(protocols.NodeID) protocols.Client { return &shapeClient{f: protocols.MaxByzantine(n)} },
+		New:    func(protocols.NodeID) protocols.Client { return &pbftClient{f: protocols.MaxByzantine(n)} },
 		Record: func(x protocols.Sample) { sh.samples = append(sh.samples, x) },
 	})
 }

@@ -8,21 +8,20 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// AppSchemeOf returns the scheme that a simulation with this configuration signs
-// application operations with, before it is built: workloads need it for their
-// genesis, and observers for replaying the order.
+// AppSchemeOf returns the signature scheme for application operations in simulations with this configuration. It can be
+// called before New: workloads need the scheme for their genesis, and observers for replaying operations.
 func AppSchemeOf(cfg *Config) protocols.AppScheme {
-	return ringOf(cfg).App()
+	return keyringOf(cfg).App()
 }
 
-// JudgeOf returns a verifier for the signatures of all nodes of a simulation with this configuration, before it is
-// built. Nodes do not accept its own signatures, and it charges no CPU time.
+// JudgeOf returns a verifier for the signatures of all nodes in simulations with this configuration. It can be called
+// before New. Nodes reject signatures that the verifier itself creates, and it charges no CPU time.
 func JudgeOf(cfg *Config) protocols.Auth {
-	return auth.New(ringOf(cfg).Keys(protocols.Nobody), "", nil)
+	return auth.New(keyringOf(cfg).Keys(protocols.Nobody), "", nil)
 }
 
-// ringOf returns the keys of all nodes.
-func ringOf(cfg *Config) *auth.Ring {
+// keyringOf returns the keys of all nodes.
+func keyringOf(cfg *Config) *auth.Ring {
 	if !cfg.RealCrypto {
 		return auth.NewModelled(cfg.Cluster, cfg.Seed)
 	}
@@ -37,4 +36,4 @@ func ringOf(cfg *Config) *auth.Ring {
 func (s *Sim) Public(id protocols.NodeID) (auth.Public, bool) { return s.keyring.Public(id) }
 
 // KeysOf returns the keys that a node has in simulations with this configuration.
-func KeysOf(cfg *Config, id protocols.NodeID) auth.Keys { return ringOf(cfg).Keys(id) }
+func KeysOf(cfg *Config, id protocols.NodeID) auth.Keys { return keyringOf(cfg).Keys(id) }

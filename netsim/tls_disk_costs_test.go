@@ -13,47 +13,47 @@ import (
 )
 
 func TestTLSIsChargedAtBothEnds(t *testing.T) {
-	s := newStage(t, Config{Profile: &profile.Profile{TLSPerByte: 8000}})
-	s.add(0, &puppet{start: func(p *puppet, _ protocols.Boot) { p.ask(1, 1, 10_000) }})
-	s.add(1, &puppet{})
+	s := newTestSim(t, Config{Profile: &profile.Profile{TLSPerByte: 8000}})
+	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 10_000) }})
+	s.add(1, &stubNode{})
 	for _, n := range s.run(time.Second).Nodes {
 		require.InEpsilon(t, 80_000, n.CPU, 0.02)
 	}
 }
 
 func TestSyncPaysForEveryKindOfRecordOnce(t *testing.T) {
-	s := newStage(t, Config{Profile: &profile.Profile{DiskPerByte: 30_000}})
+	s := newTestSim(t, Config{Profile: &profile.Profile{DiskPerByte: 30_000}})
 	var a arrivals
-	s.add(0, &puppet{
-		start: func(p *puppet, _ protocols.Boot) {
+	s.add(0, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) {
 			p.env.LogLazily(record(1))
 			p.env.Log(record(2))
 			p.env.SetTimer(1, 0, 0)
 		},
-		timeout: func(p *puppet, _ protocols.Timer) {
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			p.env.Compact(record(3))
-			p.ask(1, 1, 0)
+			p.send(1, 1, 0)
 		},
 	})
-	s.add(1, &puppet{receive: a.receive})
+	s.add(1, &stubNode{receive: a.receive})
 	n := s.run(time.Second).Nodes[0]
 	require.EqualValues(t, 2, n.Fsyncs)
 	require.Equal(t, protocols.Time(ms)+protocols.Time(30*n.LogBytes), a.at[0])
 }
 
-func TestSlowSyncsHaveTheirDeclaredShares(t *testing.T) {
+func TestSlowSyncsOccurAtConfiguredRates(t *testing.T) {
 	tail := []profile.SlowSync{{PPM: 100_000, Extra: 1e9}, {PPM: 20_000, Extra: 3e9}}
-	s := newStage(t, Config{Profile: &profile.Profile{SlowSyncs: tail}})
+	s := newTestSim(t, Config{Profile: &profile.Profile{SlowSyncs: tail}})
 	var a arrivals
-	s.add(0, &puppet{
-		start: func(p *puppet, _ protocols.Boot) { p.env.SetTimer(10*ms, 0, 0) },
-		timeout: func(p *puppet, _ protocols.Timer) {
+	s.add(0, &stubNode{
+		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(10*ms, 0, 0) },
+		timeout: func(p *stubNode, _ protocols.Timer) {
 			p.env.Compact(record(1))
-			p.ask(1, 1, 0)
+			p.send(1, 1, 0)
 			p.env.SetTimer(10*ms, 0, 0)
 		},
 	})
-	s.add(1, &puppet{receive: a.receive})
+	s.add(1, &stubNode{receive: a.receive})
 	s.run(100 * time.Second)
 	count := map[time.Duration]int{}
 	for _, at := range a.at {
@@ -64,12 +64,12 @@ func TestSlowSyncsHaveTheirDeclaredShares(t *testing.T) {
 	require.InEpsilon(t, 200, count[3*ms], 0.25)
 }
 
-func TestBoardCostsGiveOneTraceInAllModes(t *testing.T) {
+func TestModesAgreeWithTLSAndDiskCosts(t *testing.T) {
 	for _, p := range []*profile.Profile{testProfile(), {}} {
 		p.TLSPerByte, p.DiskPerByte, p.SlowSyncs = 50*p.Send.Byte, 30_764, []profile.SlowSync{{PPM: 200_000, Extra: 3e8}}
 		run := func(cfg Config) string {
-			cfg.Profile, cfg.Topology = p, jittered(3, 250*us, 200*us, 1e9)
-			_, st := runShape(t, cfg, 7, 5, 10*ms, func(r *shapeNode) { r.log = true })
+			cfg.Profile, cfg.Topology = p, jitteredTopology(3, 250*us, 200*us, 1e9)
+			_, st := runPBFTPattern(t, cfg, 7, 5, 10*ms, func(r *pbftNode) { r.log = true })
 			return st.TraceHash
 		}
 		want := run(Config{Mode: Exact, Streams: StreamsOff})

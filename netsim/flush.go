@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netsim
+
+import "github.com/edgebft/edgebft/protocols"
+
+// maxFlushMessages is the maximum number of messages in one flush.
+const maxFlushMessages = 16
+
+// flushSlots bounds the open unicast flushes that a lane tracks. Peers that map to the same slot evict each other,
+// which costs an extra flush.
+const flushSlots = 64
+
+// flushTable holds the open flushes of a lane. A message can join only a flush of the current busy period, which is a
+// sequence of steps without idle time between them.
+type flushTable struct {
+	busyPeriod uint32       // number of the current busy period
+	unicast    []flushState // direct-mapped by peer process
+	multicast  [2]groupFlush
+}
+
+// flushState is an open flush: a socket write that further messages can join.
+type flushState struct {
+	peer       int32
+	busyPeriod uint32
+	bytes      int64 // total size of the frames in the flush
+	count      uint16
+}
+
+// groupFlush is the open flush of the broadcasts to one group.
+type groupFlush struct {
+	group *groupInfo
+	flushState
+}
+
+// joinUnicast adds a message to an open flush that reaches the peer, or opens a new flush. It returns nil for
+// datagrams, each of which takes its own write and read.
+func (t *flushTable) joinUnicast(transport Transport, peer int32, to protocols.NodeID) *flushState {
+	if transport == Datagram {
+		return nil
+	}
+	for i := range t.multicast {
+		if f := &t.multicast[i]; f.group != nil && f.busyPeriod == t.busyPeriod && f.group.has(to) &&
+			f.count < maxFlushMessages {
+			f.count++
+			return &f.flushState
+		}
+	}
+	if len(t.unicast) == 0 {
+		t.unicast = make([]flushState, flushSlots)
+	}
+	f := &t.unicast[peer&(flushSlots-1)]
+	if f.peer == peer && f.busyPeriod == t.busyPeriod && f.count < maxFlushMessages {
+		f.count++
+		return f
+	}
+	*f = flushState{peer: peer, busyPeriod: t.busyPeriod, count: 1}
+	return f
+}
+
+// joinMulticast is like joinUnicast, but for a broadcast.
+func (t *flushTable) joinMulticast(transport Transport, gi *groupInfo) *flushState {
+	if transport == Datagram {
+		return nil
+	}
+	for i := range t.multicast {
+		if f := &t.multicast[i]; f.group != nil && f.group.hash == gi.hash {
+			if f.busyPeriod == t.busyPeriod && f.count < maxFlushMessages {
+				f.count++
+				return &f.flushState
+			}
+			f.flushState = flushState{busyPeriod: t.busyPeriod, count: 1}
+			return &f.flushState
+		}
+	}
+	t.multicast[1] = t.multicast[0]
+	t.multicast[0] = groupFlush{group: gi, flushState: flushState{busyPeriod: t.busyPeriod, count: 1}}
+	return &t.multicast[0].flushState
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netsim
+
+import (
+	"math"
+
+	"github.com/edgebft/edgebft/netsim/internal/arith"
+)
+
+// applyHostFaults recomputes the CPU speed, disk speed and clock error of a host from the active faults.
+func (s *Sim) applyHostFaults(h *host) {
+	h.cpu.scale, h.cpu.scaleUntil = s.faults.cpuScaleAt(h, s.now)
+	h.disk.scale, h.disk.extraDelay, h.disk.maxJitter = 1000, 0, 0
+	spec, since := h.baseClock, int64(0)
+	for _, x := range s.faults.all {
+		if !x.active || !x.affectsHost(h) {
+			continue
+		}
+		switch x.Kind {
+		case FaultSlowDisk:
+			if x.Permille > 0 {
+				h.disk.scale = scaled(h.disk.scale, x.Permille)
+			}
+			h.disk.extraDelay = saturatingAdd(h.disk.extraDelay, int64(x.Delay))
+			h.disk.maxJitter = saturatingAdd(h.disk.maxJitter, int64(x.Jitter))
+		case FaultClock:
+			spec, since = x.Clock, x.begin
+		}
+	}
+	h.clock.ClockSpec, h.clock.since = spec, since
+	s.shortenSync(h)
+}
+
+// affectsHost reports whether the fault applies to any process on the host.
+func (x *faultState) affectsHost(h *host) bool {
+	for _, p := range x.procs {
+		if p.host == h {
+			return true
+		}
+	}
+	return false
+}
+
+// cpuScaleAt returns a host's CPU cost factor, in per mille, at a current or future time, and until when the factor
+// holds. It considers the currently active faults that have not ended by that time.
+func (plan *faultPlan) cpuScaleAt(h *host, at int64) (permille, until int64) {
+	permille, until = h.cpu.baseScale, math.MaxInt64
+	for _, x := range plan.all {
+		if x.Kind == FaultSlowCPU && x.active && x.endTime() > at && x.affectsHost(h) {
+			permille = max(scaled(permille, x.Permille), 1)
+			until = min(until, x.endTime())
+		}
+	}
+	return permille, until
+}
+
+// workEnd returns the completion time of ps picoseconds of unscaled CPU work that starts at time at. If a slow-CPU
+// fault ends meanwhile, the remaining work runs at the restored speed.
+func (s *Sim) workEnd(h *host, at, ps int64) int64 {
+	if done := at + ceilNanos(scaled(ps, h.cpu.scale)); done <= h.cpu.scaleUntil {
+		return done
+	}
+	for {
+		permille, until := s.faults.cpuScaleAt(h, at)
+		if done := at + ceilNanos(scaled(ps, permille)); done <= until {
+			return done
+		}
+		ps -= int64(arith.MulDiv(uint64(until-at), 1_000_000, uint64(permille)))
+		at = until
+	}
+}
+
+// rescaleSendCost recomputes o.copyPicos when a slow-CPU fault ends before the output has been sent. Sending starts
+// offset picoseconds after done. If the fault ends during a broadcast, the total time is divided equally among the
+// copies, so that no copy waits for the end of the fault.
+func (s *Sim) rescaleSendCost(h *host, o *output, done, offset int64) {
+	if o.kind == outLocal || o.kind == outCheck {
+		return
+	}
+	pl := s.slabs.payloads.get(o.ref)
+	at := done + ceilNanos(offset)
+	permille, until := s.faults.cpuScaleAt(h, at)
+	if o.copyPicos = copyCost(h, pl, permille); at+ceilNanos(o.copyPicos*int64(o.copies)) > until {
+		end := s.workEnd(h, at, copyCost(h, pl, 1000)*int64(o.copies))
+		o.copyPicos = ((end-done)*1000 - offset) / int64(o.copies)
+	}
+}
+
+// syncDuration returns the duration of the host's current sync under the active faults.
+func (s *Sim) syncDuration(h *host) int64 {
+	took := saturatingAdd(min(scaled(h.disk.baseSyncTime, h.disk.scale), endOfTime), h.disk.extraDelay)
+	if h.disk.maxJitter > 0 {
+		took = saturatingAdd(took,
+			int64(uniformBelow(s.draw(drawFsync, h.id, 0, h.disk.syncCount-1), uint64(h.disk.maxJitter)+1)))
+	}
+	return max(took, 1)
+}
+
+// shortenSync makes the current sync end no later than a new sync would, for when a slow-disk fault ends.
+func (s *Sim) shortenSync(h *host) {
+	if d := &h.disk; d.syncing != nil {
+		if at := saturatingAdd(s.now, s.syncDuration(h)); at < d.syncEnd {
+			s.scheduleSyncEnd(h, at)
+		}
+	}
+}
+
+// scheduleSyncEnd sets the completion time of the current sync.
+func (s *Sim) scheduleSyncEnd(h *host, at int64) {
+	d := &h.disk
+	d.syncEnd = at
+	s.push(h, event{at: at, key: s.tieKey(h.id, 0, saltDisk+1, at, uint32(d.syncCount)), src: h.id, kind: evSynced})
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package netsim
+
+import "math/bits"
+
+// nic is one direction of a host's access link: a FIFO server described by the
+// time until which it is busy, with the fraction of a nanosecond carried along.
+type nic struct {
+	rate      uint64 // bit/s, 0 for unlimited
+	busyUntil int64
+	remainder uint64 // fraction of a nanosecond after busyUntil, in units of 1/rate
+}
+
+const bitNanos = 8e9 // bits per byte times nanoseconds per second
+
+// serialisationTime returns bytes*8e9/rate, in ns, as quotient and remainder, saturating at endOfTime. The product
+// needs 128 bits above 2.3 GB. With a rate limit the result is at least 1 ns, so that even terabit links transmit in
+// sequence.
+func serialisationTime(bytes int64, rate uint64) (q, r uint64) {
+	if rate == 0 {
+		return 0, 0
+	}
+	hi, lo := bits.Mul64(uint64(bytes), bitNanos)
+	if hi == 0 {
+		if lo < rate {
+			return 1, 0
+		}
+		return lo / rate, lo % rate
+	}
+	if hi >= rate {
+		return uint64(endOfTime), 0
+	}
+	if q, r = bits.Div64(hi, lo, rate); q >= uint64(endOfTime) {
+		return uint64(endOfTime), 0
+	}
+	return q, r
+}
+
+// serve queues a transmission that can start at ready and takes q + r/rate ns. It returns the completion time, rounded
+// down.
+func (n *nic) serve(ready int64, q, r uint64) int64 {
+	if ready > n.busyUntil {
+		n.busyUntil, n.remainder = ready, 0
+	}
+	n.busyUntil = saturatingAdd(n.busyUntil, int64(q))
+	if n.remainder += r; n.remainder >= n.rate && n.rate > 0 {
+		n.remainder -= n.rate
+		n.busyUntil++
+	}
+	return n.busyUntil
+}
+
+// drainTime returns the time in ns to transmit a queue of the given size in bytes at rate bit/s. It returns MaxInt64 if
+// the rate or the queue is unlimited.
+func drainTime(queue int64, rate uint64) int64 {
+	if rate == 0 || queue > 1<<50 {
+		return 1<<63 - 1
+	}
+	q, _ := serialisationTime(queue, rate)
+	return int64(q)
+}
