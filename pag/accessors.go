@@ -7,18 +7,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Lists reports which of some updates the buffermap of a KeyResponse to this node has. A node
-// that lists an update has its content. So a node that embeds a source sees which updates of other sources
-// have spread.
+// Lists reports, for each update, whether it is in the buffermap of a KeyResponse addressed to this node. A buffermap
+// entry cannot be computed without the update's content, so a source can use Lists to find out which updates of other
+// sources have spread.
 func (n *Node) Lists(k *KeyResponse, updates []*Update) []bool {
 	listed := make([]bool, len(updates))
 	if k.Exchange.From != n.self || len(k.Owned) == 0 {
 		return listed
 	}
-	list := rooms.Get().(*room)
-	defer list.free()
+	list := scratchPool.Get().(*scratchLists)
+	defer list.release()
 	for _, u := range updates {
-		list.updates = append(list.updates, u.buffered(n.auth, n.Scheme))
+		list.updates = append(list.updates, u.buffermapInput(n.auth, n.Scheme))
 	}
 	own, err := n.Buffermap.Append(nil, k.Secret, list.updates...)
 	if err != nil {
@@ -31,7 +31,7 @@ func (n *Node) Lists(k *KeyResponse, updates []*Update) []bool {
 	return listed
 }
 
-// Members returns those of the present epoch. The slice must not be changed.
+// Members returns the members of the current epoch. The slice must not be changed.
 func (n *Node) Members() []protocols.NodeID {
 	if p := n.plan(n.round); p != nil {
 		return p.Members
@@ -39,7 +39,7 @@ func (n *Node) Members() []protocols.NodeID {
 	return n.plans[len(n.plans)-1].Members
 }
 
-// Sources returns those of the present round; none if the node does not know its epoch.
+// Sources returns the sources of the current round, or nil if the node lacks that round's epoch.
 func (n *Node) Sources() []protocols.NodeID {
 	if p := n.plan(n.round); p != nil {
 		return p.Sources
@@ -47,8 +47,8 @@ func (n *Node) Sources() []protocols.NodeID {
 	return nil
 }
 
-// Epoch returns the latest epoch that the node knows; it may not have begun.
+// Epoch returns the latest epoch that the node has accepted. It may not have begun yet.
 func (n *Node) Epoch() *Epoch { return n.plans[len(n.plans)-1].Epoch }
 
-// Away reports whether the node takes part in nothing until an epoch begins that has it as a member.
-func (n *Node) Away() bool { return n.away }
+// Away reports whether the node is inactive: it does not gossip until an epoch that admits it begins.
+func (n *Node) Away() bool { return n.inactive }

@@ -9,35 +9,35 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// announcement is an epoch with those of the committee who announced it.
+// announcement is a candidate for the next epoch, with the committee members that announced it.
 type announcement struct {
-	epoch *Epoch
-	by    protocols.Group
+	epoch      *Epoch
+	announcers protocols.Group
 }
 
-// maxEpochs bounds the epochs that a node remembers. If there are more in the rounds that it looks
-// back on, it does not judge the oldest of these.
+// maxEpochs bounds the epochs that a node retains. If the retained rounds span more epochs than this, the node cannot
+// check the rounds of the oldest epochs.
 const maxEpochs = 32
 
-// onEpoch counts the members of the committee that announce an epoch.
+// onEpoch handles EPOCH. The node accepts an epoch once Faulty+1 committee members have announced it.
 func (n *Node) onEpoch(from protocols.NodeID, m *Epoch) {
 	if n.Committee.Index(from) < 0 || m.Number <= n.plans[len(n.plans)-1].Number {
 		return
 	}
-	// Each has one word: the latest.
-	n.announced = slices.DeleteFunc(n.announced, func(a announcement) bool {
-		return len(a.by) == 1 && a.by[0] == from && !a.epoch.equal(m)
+	// The sender's new announcement replaces any earlier one that no other committee member supports.
+	n.announcements = slices.DeleteFunc(n.announcements, func(a announcement) bool {
+		return len(a.announcers) == 1 && a.announcers[0] == from && !a.epoch.equal(m)
 	})
-	i := slices.IndexFunc(n.announced, func(a announcement) bool { return a.epoch.equal(m) })
+	i := slices.IndexFunc(n.announcements, func(a announcement) bool { return a.epoch.equal(m) })
 	if i < 0 {
-		i = len(n.announced)
-		n.announced = append(n.announced, announcement{epoch: m})
+		i = len(n.announcements)
+		n.announcements = append(n.announcements, announcement{epoch: m})
 	}
-	a := &n.announced[i]
-	if a.by.Index(from) < 0 {
-		a.by = append(a.by, from)
+	a := &n.announcements[i]
+	if a.announcers.Index(from) < 0 {
+		a.announcers = append(a.announcers, from)
 	}
-	if len(a.by) > n.Faulty {
+	if len(a.announcers) > n.Faulty {
 		n.Announce(a.epoch)
 	}
 }
@@ -61,44 +61,40 @@ func (n *Node) onChange(from protocols.NodeID, m *announce.Change) {
 	})
 }
 
-// requestEpoch asks a member of the committee for its epoch if that is later than the node's.
+// requestEpoch asks a committee member for its latest epoch, if that epoch's number is higher than this node's.
 func (n *Node) requestEpoch(from protocols.NodeID, number uint64) {
 	if own := n.Epoch().Number; number > own && n.Committee.Index(from) >= 0 {
 		n.env.Send(from, &announce.Latest{Number: own})
 	}
 }
 
-// Seat gives the node another Config.Committee and Config.Faulty. What the old committee has announced in part is forgotten.
+// Seat replaces the node's Config.Committee and Config.Faulty. It discards announcements of the old committee that have
+// not reached a quorum.
 func (n *Node) Seat(committee protocols.Group, faulty int) {
 	own := *n.Config
 	own.Committee, own.Faulty = committee, faulty
-	n.Config, n.announced = &own, nil
+	n.Config, n.announcements = &own, nil
 }
 
-// Announce tells the node of the next epoch; a node that embeds it may call this within a handler instead
-// of having the committee send it. The epoch counts from its first round on. A node that learns
-// of it later than that stays away until the one after: it has done things that the others
-// did not expect.
+// Announce installs the next epoch, which takes effect in its first round. An embedding node may call Announce from a
+// handler, as an alternative to EPOCH messages from the committee. If the epoch has already begun, the node has been
+// following an outdated plan, so it becomes inactive until a later epoch readmits it.
 func (n *Node) Announce(e *Epoch) {
 	last := n.plans[len(n.plans)-1]
 	p, err := n.Plans.Of(e)
 	if err != nil || e.Number <= last.Number || e.First < last.First {
 		return
 	}
-	n.announced = nil
+	n.announcements = nil
 	if e.First <= n.round {
-		n.away = true
+		n.inactive = true
 	}
 	if e.Number > last.Number+1 {
-		n.plans, n.away = nil, true // it does not know what happened between
+		n.plans, n.inactive = nil, true // the node has missed an epoch
 	}
 	n.plans = append(n.plans, p)
-	// No message is about rounds that are further back.
-	for len(n.plans) > maxEpochs || len(n.plans) > 1 && n.plans[1].First+uint64(n.depth()+n.Expiry) < n.round {
+	// Prune the epochs that are too old for any message to refer to.
+	for len(n.plans) > maxEpochs || len(n.plans) > 1 && n.plans[1].First+uint64(n.retainedRounds()+n.Expiry) < n.round {
 		n.plans = slices.Delete(n.plans, 0, 1)
 	}
 }
-
-// Void returns how many accusations of a node, in this epoch, this one found to be without
-// cause as a monitor of the accused: it had acknowledged in time. Lost messages cause some.
-func (n *Node) Void(accuser protocols.NodeID) uint32 { return n.void[accuser] }

@@ -15,94 +15,94 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Bad input is refused, and whoever sent it is named: by a proof where it signed that, else by an
-// event.
-func TestBadInput(t *testing.T) {
+// An invalid signed message leads to a verdict against its sender. A replayed message only causes an event.
+func TestInvalidMessagesIdentifyTheirSender(t *testing.T) {
 	type wire = protocols.WireMessage
-	off := func(b []byte) []byte { return bytes.Repeat([]byte{0xff}, len(b)) } // no element, no exponent
-	sign := func(d *deviant, t protocols.Tag, x protocols.Digest) []byte { return d.node.auth.Sign(t, x) }
+	// off returns bytes that are neither a group element nor an exponent.
+	off := func(b []byte) []byte { return bytes.Repeat([]byte{0xff}, len(b)) }
+	sign := func(d *attacker, t protocols.Tag, x protocols.Digest) []byte { return d.node.auth.Sign(t, x) }
 	for _, c := range []struct {
 		name, want string
-		change     func(d *deviant, m wire) wire
+		change     func(d *attacker, m wire) wire
 	}{
-		{"a cofactor that is none", "bad-cofactor", func(d *deviant, m wire) wire {
+		{"a malformed cofactor", "bad-cofactor", func(d *attacker, m wire) wire {
 			if r, ok := m.(*Receipt); ok && r.Ack.Exchange.To == d.node.self {
-				lie := *r
-				lie.Cofactor = off(r.Cofactor)
-				lie.Ack.Cofactor = cofactorDigest(d.node.auth, lie.Cofactor)
-				lie.Ack.Signature = sign(d, TagAck, lie.Ack.digest(d.node.auth))
-				return &lie
+				forged := *r
+				forged.Cofactor = off(r.Cofactor)
+				forged.Ack.Cofactor = cofactorDigest(d.node.auth, forged.Cofactor)
+				forged.Ack.Signature = sign(d, TagAck, forged.Ack.digest(d.node.auth))
+				return &forged
 			}
 			return m
 		}},
-		{"a tampered update", "bad-serve", func(d *deviant, m wire) wire {
-			if w := d.received(m); w != nil && len(w.items) > 0 {
+		{"a tampered update", "bad-serve", func(d *attacker, m wire) wire {
+			if w := d.batchToForward(m); w != nil && len(w.items) > 0 {
 				u := *w.items[0].Update
 				u.Payload = slices.Clone(u.Payload)
 				u.Payload[0] ^= 1
-				w.items[0].held = &held{Update: &u}
+				w.items[0].storedUpdate = &storedUpdate{Update: &u}
 			}
 			return m
 		}},
-		{"an update of another round", "bad-serve", func(d *deviant, m wire) wire {
-			if w := d.received(m); w != nil && len(w.items) > 0 {
+		{"an update of another round", "bad-serve", func(d *attacker, m wire) wire {
+			if w := d.batchToForward(m); w != nil && len(w.items) > 0 {
 				u := *w.items[0].Update
 				u.Created++
-				w.items[0].held = &held{Update: &u}
+				w.items[0].storedUpdate = &storedUpdate{Update: &u}
 			}
 			return m
 		}},
-		{"a Serve from somebody who is no predecessor", "stranger", func(d *deviant, m wire) wire {
+		{"a Serve from a node that is not a predecessor", "stranger", func(d *attacker, m wire) wire {
 			if s, ok := m.(*Serve); ok {
-				lie := *s
-				a := &lie.Attestation
-				a.Exchange.To = d.stranger(a.Exchange.Round)
+				forged := *s
+				a := &forged.Attestation
+				a.Exchange.To = d.nonSuccessor(a.Exchange.Round)
 				a.Signature = sign(d, TagAttestation, a.digest(d.node.auth))
-				d.pass(a.Exchange.To, &lie)
+				d.sendDirect(a.Exchange.To, &forged)
 			}
 			return m
 		}},
-		{"an attestation off the group", "bad-serve", func(d *deviant, m wire) wire {
+		{"an attestation outside the group", "bad-serve", func(d *attacker, m wire) wire {
 			if s, ok := m.(*Serve); ok {
 				s.Attestation.Forward = off(s.Attestation.Forward)
 				s.Attestation.Signature = sign(d, TagAttestation, s.Attestation.digest(d.node.auth))
 			}
 			return m
 		}},
-		{"a commitment off the group", "bad-secret", func(d *deviant, m wire) wire {
+		{"a commitment outside the group", "bad-secret", func(d *attacker, m wire) wire {
 			if k, ok := m.(*KeyResponse); ok {
-				lie := *k
-				lie.Share = off(k.Share)
-				lie.Signature = sign(d, TagKeyResponse, lie.digest(d.node.auth))
-				return &lie
+				forged := *k
+				forged.Share = off(k.Share)
+				forged.Signature = sign(d, TagKeyResponse, forged.digest(d.node.auth))
+				return &forged
 			}
 			return m
 		}},
-		{"a lift off the group", "bad-lift", func(d *deviant, m wire) wire {
+		{"a lift outside the group", "bad-lift", func(d *attacker, m wire) wire {
 			if l, ok := m.(*Lift); ok && l.By == d.node.self {
-				lie := *l
-				lie.Value = off(l.Value)
-				lie.Signature = sign(d, TagLift, lie.digest(d.node.auth))
-				return &lie
+				forged := *l
+				forged.Value = off(l.Value)
+				forged.Signature = sign(d, TagLift, forged.digest(d.node.auth))
+				return &forged
 			}
 			return m
 		}},
-		{"replays", "", func(d *deviant, m wire) wire {
+		{"replays", "", func(d *attacker, m wire) wire {
 			if s, ok := m.(*Serve); ok {
-				if d.old != nil {
-					d.pass(d.old.Attestation.Exchange.To, d.old)
+				if d.previousServe != nil {
+					d.sendDirect(d.previousServe.Attestation.Exchange.To, d.previousServe)
 				}
-				d.old = s
+				d.previousServe = s
 			}
 			return m
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := reference(t, 20)
-			w.updates, w.size = 4, 40
-			o, err := protocols.ResolveOptions(attack("x", "", nil).Options, map[string]int64{"after": int64(w.config.Round) * 6})
+			w := paperSimulation(t, 20)
+			w.updatesPerRound, w.updateSize = 4, 40
+			o, err := protocols.ResolveOptions(newAttack("x", "", nil).Options, map[string]int64{"after": int64(w.config.Round) * 6})
 			require.NoError(t, err)
-			w.adversaries[7] = attack("x", "", c.change).New(&protocols.Config{Self: 7, N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
+			w.adversaries[7] = newAttack("x", "", c.change).New(&protocols.Config{Self: 7, N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
 			w.run(12)
 			if c.want != "" {
 				require.Len(t, w.verdicts(), 1)
@@ -118,25 +118,25 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// stirred gets, after each message, one that differs in some bytes, with signatures that are good all
-// the same: whoever lies can sign anything.
-type stirred struct{ r *rand.Rand }
+// inputFuzzer follows each message to a node with randomly corrupted copies. The copies skip signature verification,
+// because a Byzantine sender can sign anything.
+type inputFuzzer struct{ rng *rand.Rand }
 
-type stirredNode struct {
+type fuzzedNode struct {
 	protocols.Node
-	stirred
-	table *protocols.MessageTable
-	taken int
+	inputFuzzer
+	table        *protocols.MessageTable
+	decodedCount int
 }
 
-func (stirred) Env(_ int, e protocols.Env) protocols.Env { return e }
+func (inputFuzzer) Env(_ int, e protocols.Env) protocols.Env { return e }
 
-func (s stirred) Node(_ int, n protocols.Node) protocols.Node {
-	return &stirredNode{Node: n, stirred: s, table: protocols.NewMessageTable(MessageTypes())}
+func (s inputFuzzer) Node(_ int, n protocols.Node) protocols.Node {
+	return &fuzzedNode{Node: n, inputFuzzer: s, table: protocols.NewMessageTable(MessageTypes())}
 }
 
 // Receive implements protocols.Node.
-func (s *stirredNode) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (s *fuzzedNode) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	s.Node.Receive(e, m, v)
 	b, err := m.(protocols.WireMessage).MarshalMsg(nil)
 	if err != nil {
@@ -144,30 +144,30 @@ func (s *stirredNode) Receive(e *protocols.Envelope, m protocols.Message, v prot
 	}
 	for range 4 {
 		c := slices.Clone(b)
-		for range 1 + s.r.IntN(3) {
-			c[s.r.IntN(min(len(c), 400))] = byte(s.r.Uint32())
+		for range 1 + s.rng.IntN(3) {
+			c[s.rng.IntN(min(len(c), 400))] = byte(s.rng.Uint32())
 		}
 		changed := s.table.Lookup(m.Tag()).New()
 		if rest, err := changed.UnmarshalMsg(c); err == nil && len(rest) == 0 {
-			s.taken++
+			s.decodedCount++
 			s.Node.Receive(e, changed, v)
 		}
 	}
 }
 
-// Whatever decodes, no node breaks down over it, and no correct one is convicted of cheating because of it.
-func TestAnyInput(t *testing.T) {
+// No decodable message makes a node panic or gets a correct node convicted of cheating.
+func TestCorruptedMessagesConvictNoCorrectNode(t *testing.T) {
 	for _, scheme := range []string{"modelled-ristretto255", "modelled-modexp-1024"} {
-		w := reference(t, 12)
+		w := paperSimulation(t, 12)
 		var err error
 		w.config.Scheme, err = sethash.New(scheme)
 		require.NoError(t, err)
-		w.updates, w.size = 3, 20
-		w.lossy(50_000) // so that all kinds of message come about
-		w.adversary(7, "drop")
+		w.updatesPerRound, w.updateSize = 3, 20
+		w.setLoss(50_000) // loss triggers the dispute messages too
+		w.setAttack(7, "drop")
 		victims := protocols.Group{2, 5}
 		for _, id := range victims {
-			w.adversaries[id] = stirred{rand.New(rand.NewPCG(uint64(id), 1))}
+			w.adversaries[id] = inputFuzzer{rand.New(rand.NewPCG(uint64(id), 1))}
 		}
 		w.run(12)
 		for _, v := range w.registrar.Verdicts {

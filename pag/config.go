@@ -11,59 +11,60 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Config is what all nodes of a deployment have in common. The nodes of one process share
-// one, and it must not be changed.
+// Config holds the parameters that are common to all nodes of a deployment. The nodes of a process share one Config, so
+// it must not be changed.
 type Config struct {
-	// Relations says how many successors, monitors and targets there are.
+	// Relations sets the numbers of successors, monitors and targets.
 	Relations
-	// Plans computes who they are; nil makes one for this Config.
+	// Plans caches the assignment of successors and monitors in each epoch. If it is nil, Check creates a cache.
 	Plans *Plans
 	// Genesis is the first epoch; others are announced (see Node.Announce).
 	Genesis *Epoch
-	// Scheme hashes sets, and Buffermap says what need not be sent.
+	// Scheme is the homomorphic hash for sets of updates. Buffermap is the encoding in which a node lists the updates
+	// that it already has.
 	Scheme    sethash.Scheme
 	Buffermap sethash.Buffermap
 
-	// Window is in how many rounds after it was received an update is forwarded (W); Expiry
-	// for how many rounds after its creation it is of use (RTE); Memory for how many rounds
-	// after it was received it is in the buffermap (BMW).
+	// Window, Expiry and Memory are numbers of rounds. A node forwards an update for Window rounds after receiving it
+	// (W in the paper), and lists it in its buffermap for Memory rounds (BMW). An update expires Expiry rounds after
+	// its creation (RTE).
 	Window, Expiry, Memory int
 
-	// Round is the length of a round. A message has to reach its receiver in a twentieth of
-	// it, or what gets lost cannot be sent again in time. Round 0 begins when the wall
-	// clocks show Start; they may differ by a twentieth of a round.
+	// Round is the length of a round. Message delay must stay below Round/20, or lost messages cannot be retransmitted
+	// in time. Round 0 begins at the wall-clock time Start. The nodes' clocks may differ by up to Round/20.
 	Round time.Duration
 	Start protocols.Time
 
-	// Committee receives verdicts and announces epochs; one counts when Faulty+1 of them have
+	// Committee receives verdicts and announces epochs. A node accepts an epoch once Faulty+1 committee members have
 	// announced it.
 	Committee protocols.Group
 	Faulty    int
 
-	// Sizes are those by which nodes count their traffic; nil counts nothing.
+	// Sizes, if set, makes nodes count their traffic with these modelled field sizes (see Node.Traffic).
 	Sizes *Sizes
-	// Metered has them count their messages as they are encoded, too (see Traffic).
+	// Metered makes nodes count the encoded size of the messages that they send (see Node.Encoded).
 	Metered bool
 
 	// Produce returns the content that a source injects in a round.
 	Produce func(source protocols.NodeID, round uint64) [][]byte
-	// Certified is for content that proves itself, so that any source may inject it. It takes
-	// the place of Produce and of the signatures of sources; nil is none.
+	// Certified, if set, replaces Produce and the sources' signatures with content that carries its own proof, so that
+	// any source may inject it.
 	Certified *Certified
-	// Deliver is told once of each update that a node receives, when it does; may be nil.
-	// It belongs to the node: it must not touch what other nodes have.
+	// Deliver, if set, is called when a node first receives an update. It runs in that node's handler and must not
+	// access the state of other nodes.
 	Deliver func(node protocols.NodeID, now protocols.Time, round uint64, u *Update)
 }
 
-// Certified says where content comes from that needs no signature of its source.
+// Certified produces and verifies content that is authenticated by its own proof instead of a source's signature.
 type Certified struct {
-	// Produce returns what a source injects in a round.
+	// Produce returns the pieces that a source injects in a round.
 	Produce func(source protocols.NodeID, round uint64) []Piece
-	// Judge returns what checks the proof of a payload, for one node: it may remember what it
-	// has seen, but all must judge alike.
+	// Judge returns a function with which one node verifies the proofs of payloads. The function may cache results, but
+	// must return the same result on all nodes.
 	Judge func() func(a protocols.Auth, payload, proof []byte) error
-	// Signed is for content of which not all nodes can judge the whole proof alike. Its source signs content and proof then, so that nobody else
-	// can make them up. The signature stands behind the proof: see ProofOf.
+	// Signed makes the source also sign each payload and proof, so that no other node can forge them. Set it if Judge
+	// has to skip a part of the proof because nodes could disagree on it. The signature is appended to the proof; see
+	// ProofOf.
 	Signed bool
 }
 
@@ -75,13 +76,13 @@ func (c *Certified) ProofOf(u *Update) []byte {
 	return u.Proof[:max(len(u.Proof)-protocols.SignatureSize, 0)]
 }
 
-// Piece is content with its proof, and a number below MaxUpdates which its maker chooses.
+// Piece is a payload with its proof. The producer chooses Index, which must be below MaxUpdates.
 type Piece struct {
 	Index          uint32
 	Payload, Proof []byte
 }
 
-// Bounds of the window, the expiry and the memory, in rounds.
+// Upper bounds of Config.Window and Config.Expiry, in rounds.
 const (
 	maxWindow = 8
 	maxExpiry = 64
@@ -90,7 +91,7 @@ const (
 // MaxUpdates bounds the updates of one source in one round.
 const MaxUpdates = 4096
 
-// Check completes the configuration, or says what is wrong with it.
+// Check validates the configuration and fills in defaults.
 func (c *Config) Check() error {
 	if c.Genesis == nil || c.Scheme == nil || c.Buffermap == nil {
 		return errors.New("pag: Config needs Genesis, Scheme and Buffermap")

@@ -21,6 +21,6 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound((*Answer).digest, "0.Signature"))
 	require.Empty(t, fields.Unbound((*Statement).digest, "0.Signature"))
 	require.Empty(t, fields.Unbound((*Serve).digest, "0.Attestation"))
-	require.Empty(t, fields.Unbound((*Update).vouched, "0.Proof"))
+	require.Empty(t, fields.Unbound((*Update).digestWithProof, "0.Proof"))
 	require.Empty(t, fields.Unbound(cofactorDigest))
 }

@@ -6,31 +6,31 @@ import (
 	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/ecdh" //lint:allow determinism its keys are made from given bytes only
+	"crypto/ecdh" //lint:allow determinism keys are derived only from Env.Rand
 	"crypto/sha256"
 	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Links are encrypted by the host. What monitors pass on from one node to the other is sealed
-// by the ends with AES-256-GCM: the Serve under the secret that the receiver drew for this
-// exchange, the KeyResponse, which brings that secret, under a key agreed on by X25519. Every
-// key seals one text, so the nonce is zero.
+// The host encrypts the links. Messages that monitors relay are also encrypted end to end with AES-256-GCM. The key for
+// a KeyResponse comes from an X25519 key agreement, and the key for a Serve from the secret in that KeyResponse. Each
+// key encrypts one message, so the nonce is zero.
 
-// newPair draws an X25519 key pair.
-func newPair(r *rand.Rand) (private, public []byte) {
+// newKeyPair generates an X25519 key pair.
+func newKeyPair(r *rand.Rand) (private, public []byte) {
 	private = make([]byte, 32)
 	for i := range private {
 		private[i] = byte(r.Uint32())
 	}
-	private[0] &= 0xf8 // X25519 takes no notice of these bits, and proofs have no bits to spare
+	// Clamp the key. X25519 ignores these bits, so a proof that contains the key would otherwise be malleable.
+	private[0] &= 0xf8
 	private[31] = private[31]&0x3f | 0x40
-	return private, publicOf(private)
+	return private, publicKeyOf(private)
 }
 
-// publicOf returns the public key that belongs to a private one as newPair makes them, else nil.
-func publicOf(private []byte) []byte {
+// publicKeyOf returns the public key of a clamped X25519 private key, or nil for any other input.
+func publicKeyOf(private []byte) []byte {
 	k, err := ecdh.X25519().NewPrivateKey(private)
 	if err != nil || private[0]&7 != 0 || private[31]&0xc0 != 0x40 {
 		return nil
@@ -38,8 +38,8 @@ func publicOf(private []byte) []byte {
 	return k.PublicKey().Bytes()
 }
 
-// sharedKey is the key that two nodes compute from each other's public keys. With a bad public key
-// the other node cannot compute it.
+// sharedKey derives an encryption key by X25519 key agreement. If the peer's public key is invalid, it returns a key
+// that the peer cannot compute.
 func sharedKey(private, public []byte, context protocols.Digest) []byte {
 	shared := private
 	if k, err := ecdh.X25519().NewPrivateKey(private); err == nil {
@@ -49,14 +49,16 @@ func sharedKey(private, public []byte, context protocols.Digest) []byte {
 			}
 		}
 	}
-	return boxKey(shared, context)
+	return deriveKey(shared, context)
 }
 
-// secretKey seals what answers a KeyResponse.
-func (r *rules) secretKey(k *KeyResponse) []byte { return boxKey(k.Secret, k.digest(r.auth)) }
+// serveEncryptionKey returns the key that encrypts the Serve sent in reply to k.
+func (r *verifier) serveEncryptionKey(k *KeyResponse) []byte {
+	return deriveKey(k.Secret, k.digest(r.auth))
+}
 
-func boxKey(secret []byte, context protocols.Digest) []byte {
-	d := sha256.Sum256(text("edgebft/pag/box/").bytes(secret).digest(context))
+func deriveKey(secret []byte, context protocols.Digest) []byte {
+	d := sha256.Sum256(digestInput("edgebft/pag/box/").bytes(secret).digest(context))
 	return d[:]
 }
 
@@ -72,17 +74,17 @@ func aead(key []byte) cipher.AEAD {
 	return g
 }
 
-// seal encodes and encrypts a message.
-func seal(key []byte, m protocols.WireMessage) []byte {
+// encryptMessage encodes and encrypts a message.
+func encryptMessage(key []byte, m protocols.WireMessage) []byte {
 	plain, err := m.MarshalMsg(nil)
 	if err != nil {
-		panic(err) // our own messages encode
+		panic(err) // generated codecs do not fail
 	}
 	return aead(key).Seal(nil, make([]byte, 12), plain, nil)
 }
 
-// open decrypts and decodes a message, and reports whether that is what it was made from.
-func open(key, box []byte, m protocols.WireMessage) bool {
+// decryptMessage decrypts box into m, and reports whether the plaintext is the canonical encoding of m.
+func decryptMessage(key, box []byte, m protocols.WireMessage) bool {
 	plain, err := aead(key).Open(nil, make([]byte, 12), box, nil)
 	if err != nil {
 		return false

@@ -10,10 +10,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Relations are the public parameters of who deals with whom.
+// Relations holds the public parameters of the gossip and monitoring graphs.
 type Relations struct {
-	// Successors is the number of nodes that each node serves in a round (f), Monitors how
-	// many watch over each (f_m), Targets how many each source serves in a round (f_src).
+	// Successors is the number of nodes that a member serves in a round (f). Monitors is the number of monitors per
+	// member (f_m). Targets is the number of members that a source serves in a round (f_src).
 	Successors, Monitors, Targets int
 	// Regular gives every node as many predecessors as successors. Otherwise successors
 	// are drawn independently, and the number of predecessors is nearly Poisson.

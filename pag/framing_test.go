@@ -12,11 +12,11 @@ import (
 )
 
 // A sender treats a buffermap of the wrong size as empty, so serving an update that it lists is no offence.
-func TestMalformedBuffermapFramesNoSender(t *testing.T) {
-	w := reference(t, 8)
-	w.updates, w.size = 2, 20
+func TestMalformedBuffermapCannotFrameSender(t *testing.T) {
+	w := paperSimulation(t, 8)
+	w.updatesPerRound, w.updateSize = 2, 20
 	responses := map[Exchange]*KeyResponse{}
-	pad := attack("pad", "", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+	pad := newAttack("pad", "", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
 		k, ok := m.(*KeyResponse)
 		if !ok || len(k.Owned) == 0 {
 			return m
@@ -28,7 +28,7 @@ func TestMalformedBuffermapFramesNoSender(t *testing.T) {
 		}
 		return k
 	})
-	w.deviate(pad)
+	w.attackFromStart(pad)
 	w.run(8)
 	require.NotEmpty(t, responses)
 	for _, v := range w.registrar.Verdicts {
@@ -39,7 +39,7 @@ func TestMalformedBuffermapFramesNoSender(t *testing.T) {
 // A newcomer must reject a member's own update that is dated before the first epoch that the newcomer knows. Its
 // successors know that epoch, and would convict it for forwarding the update.
 func TestNewcomerRejectsBackdatedUpdate(t *testing.T) {
-	c := &reference(t, 8).config
+	c := &paperSimulation(t, 8).config
 	c.Genesis.First = 10
 	require.NoError(t, c.Check())
 	plan, err := c.Plans.Of(c.Genesis)
@@ -48,37 +48,37 @@ func TestNewcomerRejectsBackdatedUpdate(t *testing.T) {
 		a := auth.New(auth.NewModelled(1, 1).Keys(signer), "", nil)
 		u := &Update{Source: signer, Created: 9}
 		u.Proof = a.Sign(TagUpdate, u.digest(a))
-		r := &rules{Config: c, auth: a, plans: []*Plan{plan}}
-		err := r.content(&Exchange{Round: 10, From: 1}, &Batch{}, &Item{Update: u}, &exhibit{rules: r, k: &KeyResponse{}})
+		r := &verifier{Config: c, auth: a, plans: []*Plan{plan}}
+		err := r.checkUpdate(&Exchange{Round: 10, From: 1}, &Batch{}, &Item{Update: u}, &evidenceBuffermap{verifier: r, response: &KeyResponse{}})
 		require.Equal(t, signer == sourceID, err == nil, "%v", err)
 	}
 }
 
 // A member cannot end its monitoring by showing only its monitors a proof against itself.
-func TestSelfAccusationExcusesNobody(t *testing.T) {
-	w := reference(t, 8)
-	w.updates, w.size = 2, 20
-	confess := attack("confess", "", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
-		if owed := d.received(m); owed != nil {
+func TestSelfAccusationDoesNotEndMonitoring(t *testing.T) {
+	w := paperSimulation(t, 8)
+	w.updatesPerRound, w.updateSize = 2, 20
+	confess := newAttack("confess", "", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		if owed := d.batchToForward(m); owed != nil {
 			owed.items = nil
 			r := *m.(*Report)
 			other := r
 			other.Sent = make([]protocols.Digest, len(r.Sent))
 			other.Signature = d.node.auth.Sign(TagReport, other.digest(d.node.auth))
 			for _, to := range d.node.plan(r.Round).Monitors(r.Node) {
-				d.pass(to, &Verdict{Kind: TwoReports, Accused: r.Node, Round: r.Round, Reports: []Report{r, other}})
+				d.sendDirect(to, &Verdict{Kind: TwoReports, Accused: r.Node, Round: r.Round, Reports: []Report{r, other}})
 			}
 		}
 		return m
 	})
-	w.deviate(confess)
+	w.attackFromStart(confess)
 	w.run(8)
 	require.Len(t, w.registrar.Verdicts, 1)
 	require.Equal(t, Unbalanced, w.registrar.Verdicts[0].Kind)
 }
 
 // deviate makes member 0 run an attack from the start.
-func (w *world) deviate(a protocols.Attack) {
+func (w *simulation) attackFromStart(a protocols.Attack) {
 	o, err := protocols.ResolveOptions(a.Options, map[string]int64{"after": 0})
 	require.NoError(w.t, err)
 	w.adversaries[0] = a.New(&protocols.Config{N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)

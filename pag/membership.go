@@ -8,85 +8,85 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Membership decides for a Registrar who belongs to the next epoch. Where a committee orders that,
-// package roster does.
+// Membership computes the members of the next epoch for a Registrar.
 //
-// A node that cheated or refused is out for good. A node that was away (crashed, paused, cut off) has to
-// be out for a while, so that no monitor asks any more for what it missed, and is let in again when it
-// asks. A cheater that leaves a round before it would be convicted, and comes back, gains what it saved in
-// that round and misses the content of absence rounds.
+// A node convicted of cheating or refusal is banned permanently. A node that crashed, paused or was partitioned is
+// removed for minAbsenceRounds, until monitors have stopped requesting the messages that it missed, and is then
+// readmitted on request. A cheater that leaves one round before its conviction and returns thus saves one round of
+// forwarding, but misses the updates of minAbsenceRounds.
 type Membership struct {
-	last  *Epoch
-	nodes map[protocols.NodeID]*standing // of whom something was said
+	latest *Epoch
+	nodes  map[protocols.NodeID]*memberStatus // nodes that were convicted or asked to join or leave
 }
 
-// standing is what the committee knows of one node.
-type standing struct {
-	since     uint64 // the first round of the epoch that let it in or out
-	convicted bool   // in this time
-	banned    bool
-	out, in   bool // what the next epoch has to do
-	back      bool // it is out because it was away, and wants to come back
+// memberStatus holds a node's convictions and its pending membership change.
+type memberStatus struct {
+	changedAt     uint64 // first round of the epoch that last added or removed the node
+	convicted     bool   // the node was convicted after that change
+	banned        bool
+	remove, admit bool // the change to make in the next epoch
+	wantsRejoin   bool // the node is removed only for having been inactive
 }
 
-// absence is for how many rounds at least a node is out: as long as others look back on a round.
-const absence = 3
+// minAbsenceRounds is the minimum time between a node's removal and its readmission. Monitors review a round for this
+// long.
+const minAbsenceRounds = 3
 
-// NewMembership begins with an epoch.
+// NewMembership returns a Membership whose latest epoch is e.
 func NewMembership(e *Epoch) *Membership {
-	return &Membership{last: e, nodes: make(map[protocols.NodeID]*standing)}
+	return &Membership{latest: e, nodes: make(map[protocols.NodeID]*memberStatus)}
 }
 
-func (m *Membership) node(id protocols.NodeID) *standing {
+func (m *Membership) statusOf(id protocols.NodeID) *memberStatus {
 	s := m.nodes[id]
 	if s == nil {
-		s = new(standing)
+		s = new(memberStatus)
 		m.nodes[id] = s
 	}
 	return s
 }
 
-// Convict takes a verdict that was proved, and reports whether it tells something new.
+// Convict records a verified verdict, and reports whether it changes the status of the accused.
 func (m *Membership) Convict(v *Verdict) bool {
-	s := m.node(v.Accused)
-	harmless := v.Kind == Unresponsive
-	if s.banned || harmless && (s.convicted || v.Round < s.since || !m.last.has(v.Accused)) {
+	s := m.statusOf(v.Accused)
+	unresponsive := v.Kind == Unresponsive
+	if s.banned || unresponsive && (s.convicted || v.Round < s.changedAt || !m.latest.has(v.Accused)) {
 		return false
 	}
-	s.convicted, s.banned = true, !harmless
-	s.out, s.in, s.back = m.last.has(v.Accused), false, s.back && harmless
+	s.convicted, s.banned = true, !unresponsive
+	s.remove, s.admit, s.wantsRejoin = m.latest.has(v.Accused), false, s.wantsRejoin && unresponsive
 	return true
 }
 
-// Join takes the wish of a node to be let in, which it had in some round.
+// Join records a join request that a node sent in the given round.
 func (m *Membership) Join(id protocols.NodeID, round uint64) {
-	s := m.node(id)
+	s := m.statusOf(id)
 	switch {
-	case s.banned || round < s.since: // it has been let in meanwhile
-	case slices.Contains(m.last.Sources, id):
-		s.in = true // nobody waits for what a source makes
-	case m.last.has(id):
-		s.out, s.back = true, true // it was away; it will ask again
+	case s.banned || round < s.changedAt: // banned, or the request predates the node's last change
+	case slices.Contains(m.latest.Sources, id):
+		s.admit = true // a source owes no updates, so it can rejoin at once
+	case m.latest.has(id):
+		s.remove, s.wantsRejoin = true, true // remove the inactive member first; it repeats its request
 	default:
-		s.in = true
+		s.admit = true
 	}
 }
 
-// Leave takes the wish of a node to be out.
+// Leave records a node's request to leave.
 func (m *Membership) Leave(id protocols.NodeID) {
-	s := m.node(id)
-	s.out, s.in, s.back = m.last.has(id), false, false
+	s := m.statusOf(id)
+	s.remove, s.admit, s.wantsRejoin = m.latest.has(id), false, false
 }
 
-// Next returns the epoch that begins with a round and has what was decided, or nil if nothing
-// changes or too few members would be left.
+// Next applies the pending changes and returns the epoch that begins in round first. It returns nil if nothing changes
+// or too few members would remain.
 func (m *Membership) Next(first uint64, r *Relations) *Epoch {
 	var out, in []protocols.NodeID
-	for id, s := range m.nodes { //lint:allow determinism what is collected is sorted
+	for id, s := range m.nodes { //lint:allow determinism in is sorted below, and out is used as a set
 		switch {
-		case s.out:
+		case s.remove:
 			out = append(out, id)
-		case s.in && (first >= s.since+absence || s.since == 0):
+		case s.admit && (first >= s.changedAt+minAbsenceRounds || s.changedAt == 0):
 			in = append(in, id)
 		}
 	}
@@ -94,27 +94,27 @@ func (m *Membership) Next(first uint64, r *Relations) *Epoch {
 		return nil
 	}
 	slices.Sort(in)
-	e := m.last.Next(first, out, in)
+	e := m.latest.Next(first, out, in)
 	if r.check(e) != nil {
-		// Nearly all were away, as after an outage of the network. They begin anew at once and together.
-		here := slices.DeleteFunc(slices.Clone(out), func(id protocols.NodeID) bool { return !m.nodes[id].back })
-		out = slices.DeleteFunc(out, func(id protocols.NodeID) bool { return m.nodes[id].back })
-		in = append(in, here...)
+		// Nearly all members were inactive, as after a network outage. Readmit them together without a waiting period.
+		rejoining := slices.DeleteFunc(slices.Clone(out), func(id protocols.NodeID) bool { return !m.nodes[id].wantsRejoin })
+		out = slices.DeleteFunc(out, func(id protocols.NodeID) bool { return m.nodes[id].wantsRejoin })
+		in = append(in, rejoining...)
 		slices.Sort(in)
-		if e = m.last.Next(first, out, in); r.check(e) != nil {
+		if e = m.latest.Next(first, out, in); r.check(e) != nil {
 			return nil
 		}
 	}
 	for _, id := range append(out, in...) {
 		s := m.nodes[id]
-		s.since, s.out, s.in, s.back, s.convicted = first, false, false, false, false
+		s.changedAt, s.remove, s.admit, s.wantsRejoin, s.convicted = first, false, false, false, false
 	}
-	m.last = e
+	m.latest = e
 	return e
 }
 
-// Next returns an epoch with the same seed in which some are not any more and others begin: new
-// members, and sources that were away. in has to be in ascending order.
+// Next returns the successor of e, with the same seed. It removes the nodes in out and admits the nodes in in, which
+// are new members or returning sources and must be in ascending order.
 func (e *Epoch) Next(first uint64, out, in []protocols.NodeID) *Epoch {
 	gone := func(id protocols.NodeID) bool { return slices.Contains(out, id) }
 	n := &Epoch{Number: e.Number + 1, First: first, Seed: e.Seed, Joined: in}

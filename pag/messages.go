@@ -56,32 +56,30 @@ const (
 	TagWithheld
 )
 
-// Epoch is a membership that all nodes have in common from a round on, and the seed from
-// which every node computes who serves and who watches whom. It is also the message that announces it.
+// Epoch defines the membership from a given round on, and the seed from which all nodes compute successors and
+// monitors. It is also the EPOCH message.
 type Epoch struct {
 	// Number counts epochs from 0.
 	Number uint64
-	// First is the round with which it begins; it ends when the next one begins.
+	// First is the first round of the epoch. The epoch lasts until the next one begins.
 	First uint64
-	// Seed is public randomness that nobody could choose. Rings of monitors are drawn from
-	// it too: with an old seed nearly all monitors stay, and can compare what was received
-	// in the old epoch with what is forwarded in the new one.
+	// Seed is public randomness that no node may be able to choose. If an epoch keeps the previous seed, nearly all
+	// members keep their monitors, which can then check forwarding across the epoch boundary.
 	Seed protocols.Digest
 	// Members in ascending order.
 	Members []protocols.NodeID `msg:",limit=16384"`
-	// Sources inject content; they are no members. In ascending order.
+	// Sources lists the nodes that inject updates, in ascending order. A source is not a member.
 	Sources []protocols.NodeID `msg:",limit=256"`
-	// Joined are the members and sources that the epoch before did not have, or that were away
-	// in it. A node that was down and does not know that epoch takes part only if it is among them.
+	// Joined lists the members and sources that are new, or were inactive in the previous epoch. An inactive node that
+	// lacks the previous epoch resumes only if it is listed here.
 	Joined []protocols.NodeID `msg:",limit=16384"`
 }
 
-// Join asks the committee to let the sender in with a later epoch, because it is new or was away.
-// Round is the one in which it asks.
+// Join asks the committee to admit a new or inactive node in a later epoch. Round is the sender's current round.
 type Join struct{ Round uint64 }
 
-// Exchange names what every signed part of an exchange is bound to: in this round of this
-// epoch From has to serve To. (Cluster, instance and type are bound by the signature.)
+// Exchange identifies the interaction in which From serves To in one round of an epoch. Every signed message of the
+// interaction includes it. The signature itself binds the cluster, the instance and the message type.
 type Exchange struct {
 	Epoch, Round uint64
 	From, To     protocols.NodeID
@@ -89,25 +87,25 @@ type Exchange struct {
 
 // Update is a piece of content.
 type Update struct {
-	// Source made it in round Created, as the Index-th from 0.
+	// Source, Created and Index identify the update: its source, its round of creation, and its index in that round.
 	Source  protocols.NodeID
 	Created uint64
 	Index   uint32
 	Payload []byte `msg:",zerocopy,limit=1114112"`
-	// Proof is the signature of the source, or what Config.Certified has instead.
+	// Proof is the source's signature, or the content's own proof if Config.Certified is set.
 	Proof []byte `msg:",zerocopy,limit=65536"`
 
-	known *known // see body
+	cache *updateCache // not encoded
 }
 
-// KeyRequest (1) begins an exchange.
+// KeyRequest (message 1) begins an exchange.
 type KeyRequest struct {
 	Exchange  Exchange
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// KeyResponse (2) tells the predecessor the secret that it hashes under, and what it need
-// not send.
+// KeyResponse (message 2) gives a predecessor the secret for hashing the served updates, and lists the updates that it
+// need not send.
 type KeyResponse struct {
 	Exchange Exchange
 	Secret   []byte `msg:",zerocopy,limit=64"`
@@ -115,48 +113,47 @@ type KeyResponse struct {
 	// some schemes.
 	Share []byte `msg:",zerocopy,limit=64"`
 	Key   []byte `msg:",zerocopy,limit=64"`
-	// Owned is the buffermap: the marks, under the secret, of the updates that the receiver
-	// holds.
+	// Owned is the buffermap: one entry, keyed by Secret, for each recent update that Exchange.To holds.
 	Owned     []byte `msg:",zerocopy,limit=16777216"`
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Item is an update with the number of times that the sender has to forward it. It comes as
-// content, or as a place in the buffermap if the receiver owns it.
+// Item is an update in a Serve, with the multiplicity (Count) with which the sender received it. If the receiver
+// already has the update, Owned is its index in the receiver's buffermap.
 type Item struct {
-	Update *Update // nil for a reference
+	Update *Update // nil if Owned refers to the update
 	Owned  uint32
 	Count  uint32
 }
 
-// Batch is what the sender received in one round and owes to its successors, with the key
-// under which it is acknowledged.
+// Batch holds the updates that the sender received in one round and must forward, and the key under which the receiver
+// acknowledges them.
 type Batch struct {
 	Round uint64
-	// Late is set for what came in the round after, through the monitors.
+	// Late marks updates that the sender received one round late, through its monitors.
 	Late bool
 	Key  []byte `msg:",zerocopy,limit=65536"`
-	// Commitment is that of the key.
+	// Commitment is the commitment to Key.
 	Commitment []byte `msg:",zerocopy,limit=64"`
 	Items      []Item
 }
 
-// Attestation (4) is what the sender vouches for before the monitors of the receiver.
+// Attestation (message 4) is the sender's signed summary of a Serve, for the receiver's monitors.
 type Attestation struct {
 	Exchange Exchange
-	// Content is the digest of the Serve, which hides it.
+	// Content is the digest of the Serve. It is salted, so it does not reveal the updates.
 	Content protocols.Digest
 	// Share and Key are the commitments that the sender was given.
 	Share []byte `msg:",zerocopy,limit=64"`
 	Key   []byte `msg:",zerocopy,limit=64"`
-	// Forward is the hash, under the secret, of what the receiver has to forward, Rest that
-	// of all else: what it owned, and what expires.
+	// Forward is the hash of the updates that the receiver must forward. Rest is the hash of the updates that it
+	// already had or that are about to expire. Both use the secret of the exchange.
 	Forward   []byte `msg:",zerocopy,limit=256"`
 	Rest      []byte `msg:",zerocopy,limit=256"`
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Serve (3) carries the updates.
+// Serve (message 3) carries the updates.
 type Serve struct {
 	Batches []Batch `msg:",limit=64"`
 	// Response is the digest of the KeyResponse that it answers.
@@ -165,12 +162,12 @@ type Serve struct {
 	Attestation Attestation
 }
 
-// Ack (5) says that the receiver got what an attestation speaks of.
+// Ack (message 5) confirms that the receiver got the attested updates.
 type Ack struct {
 	Exchange Exchange
-	// Attestation is its digest, Cofactor that of the cofactor that belongs to it.
+	// Attestation and Cofactor are the digests of the exchange's attestation and cofactor.
 	Attestation, Cofactor protocols.Digest
-	// Late says that it was served through the monitors, in the round after.
+	// Late is set if the monitors relayed the exchange after its round had closed.
 	Late      bool
 	Sums      []Sum  `msg:",limit=64"`
 	Signature []byte `msg:",zerocopy,limit=64"`
@@ -183,15 +180,15 @@ type Sum struct {
 	Hash  []byte `msg:",zerocopy,limit=256"`
 }
 
-// Receipt (6, 7) shows the designated monitor what the receiver got from a predecessor.
+// Receipt (messages 6 and 7) is the receiver's evidence of one exchange, sent to the designated monitor.
 type Receipt struct {
 	Attestation Attestation
 	Cofactor    []byte `msg:",zerocopy,limit=65536"`
 	Ack         Ack
 }
 
-// Lift (8) tells the other monitors the hash, under the key of the receiver, of what it has
-// to forward from one exchange.
+// Lift (message 8) goes from the designated monitor to the receiver's other monitors. Value is the hash, under the
+// receiver's round key, of the updates that the receiver must forward from one exchange.
 type Lift struct {
 	Exchange Exchange
 	By       protocols.NodeID
@@ -203,96 +200,96 @@ type Lift struct {
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Report (13) is what a node answers for before its monitors at the end of a round: the
-// digests of the acknowledgements of its exchanges, zero where there is none.
+// Report (message 13) lists a node's exchanges for its monitors at the end of a round. Each entry is the digest of the
+// exchange's Ack, or zero if the exchange did not complete.
 type Report struct {
 	Epoch, Round uint64
 	Node         protocols.NodeID
-	// Received has one for each expected predecessor, Sent one for each successor.
+	// Received has one entry per expected predecessor, and Sent has one entry per successor.
 	Received []protocols.Digest `msg:",limit=16384"`
 	Sent     []protocols.Digest `msg:",limit=16"`
-	// LateReceived and LateSent complete the report of the round before where exchanges
-	// took place through monitors; empty if none did.
+	// LateReceived and LateSent list the previous round's exchanges that completed through monitors. They are empty if
+	// there were none.
 	LateReceived []protocols.Digest `msg:",limit=16384"`
 	LateSent     []protocols.Digest `msg:",limit=16"`
 	Signature    []byte             `msg:",zerocopy,limit=64"`
 }
 
-// What a monitor may ask for, and what statements are about.
+// The kinds of request that a monitor makes. They are the values of Ask.What and Statement.What.
 const (
-	// AskReport is for the Report of Exchange.From.
+	// AskReport requests the Report of Exchange.From.
 	AskReport uint8 = iota + 1
-	// AskReceipt is for the Receipt that Exchange.To has of the exchange.
+	// AskReceipt requests the Receipt from Exchange.To.
 	AskReceipt
-	// AskAck is for the Ack that Exchange.From got.
+	// AskAck requests the Ack that Exchange.From received.
 	AskAck
-	// AskService is for Exchange.From to serve after all, or to show the Ack.
+	// AskService requests that Exchange.From either serves Exchange.To or presents the Ack.
 	AskService
-	// AskReception is for Exchange.To to answer an accusation.
+	// AskReception requests that Exchange.To answers an accusation.
 	AskReception
-	// AskLift is for the Lift of the designated monitor of the exchange.
+	// AskLift requests the Lift from the exchange's designated monitor.
 	AskLift
-	// AskPass is for the Ack that the designated monitor of the exchange has to pass on.
+	// AskPass requests the Ack that the exchange's designated monitor must forward.
 	AskPass
-	lastAsk
+	askLimit
 )
 
-// Ask asks for what did not arrive.
+// Ask is a monitor's request for a missing message.
 type Ask struct {
 	What     uint8
 	Exchange Exchange
 }
 
-// Accuse says that a successor did not answer. Its monitors pass it on to the successor.
+// Accuse reports a successor that did not answer. The successor's monitors relay the message to it.
 type Accuse struct {
 	Exchange Exchange
-	// Public is the ephemeral X25519 key for the answer, if what lacks is the KeyResponse.
+	// Public is set if the KeyResponse is missing. It is the ephemeral X25519 key for encrypting the Answer.
 	Public []byte `msg:",zerocopy,limit=32"`
-	// Response is the digest of the KeyResponse and Box the Serve, sealed under its secret,
-	// if what lacks is the Ack.
+	// Response and Box are set if the Ack is missing. Response is the digest of the KeyResponse, and Box is the Serve,
+	// encrypted with the secret from that response.
 	Response  protocols.Digest
 	Box       []byte `msg:",zerocopy,limit=16777216"`
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Answer is the KeyResponse on its way through the monitors.
+// Answer carries an encrypted KeyResponse through the monitors, in reply to an Accuse.
 type Answer struct {
 	Exchange Exchange
-	// Accuse is the digest of what it answers.
+	// Accuse is the digest of the accusation being answered.
 	Accuse    protocols.Digest
 	Public    []byte `msg:",zerocopy,limit=32"`
 	Box       []byte `msg:",zerocopy,limit=16777216"`
 	Signature []byte `msg:",zerocopy,limit=64"`
 }
 
-// Idle says that the designated monitor of an exchange does not lift the hash. Its monitors
-// pass it on to it.
+// Idle reports that an exchange's designated monitor has not sent its Lift. That monitor's own monitors relay the
+// message to it.
 type Idle struct{ Receipt Receipt }
 
-// Withheld says that the designated monitor of an exchange did not pass its Ack on. Its monitors ask it
-// to show that it would, which it does with the same message.
+// Withheld reports that an exchange's designated monitor did not forward the Ack. That monitor's own monitors relay the
+// message to it, and it clears itself by echoing the message.
 type Withheld struct{ Ack Ack }
 
-// Statement is the word of a monitor that a node did not answer.
+// Statement is a monitor's signed claim that a node did not answer a request.
 type Statement struct {
 	What     uint8
 	Exchange Exchange
-	// Accused did not answer, By asked.
+	// Accused is the node that did not answer, and By is the monitor that signed the statement.
 	Accused, By protocols.NodeID
 	Signature   []byte `msg:",zerocopy,limit=64"`
 }
 
-// Verdict says what a node did wrong, and proves it to everybody who knows the public keys
-// and the epochs. Each kind of proof uses some of the fields; the others are empty.
+// Verdict is the proof of an offence. Verifying it needs only the public keys and the epochs. Each Kind uses some of
+// the evidence fields and leaves the others empty.
 type Verdict struct {
 	Kind    Offence
 	Accused protocols.NodeID
-	// Round is the one in which it happened.
+	// Round is the round of the offence.
 	Round      uint64
 	Requests   []KeyRequest  `msg:",limit=1"`
 	Responses  []KeyResponse `msg:",limit=2"`
 	Serves     []Serve       `msg:",limit=1"`
-	Owned      []*Update     // what references of the Serve mean, in their order
+	Owned      []*Update     // the updates that the Serve refers to by index, in index order
 	Acks       []Ack         `msg:",limit=2"`
 	Receipts   []Receipt     `msg:",limit=16384"`
 	Lifts      []Lift        `msg:",limit=1"`

@@ -18,17 +18,17 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// All nodes are correct: everything arrives and nobody is blamed.
-func TestCorrect(t *testing.T) {
-	long(t)
-	w := reference(t, testenv.Size(30, 100))
+// A run with only correct nodes produces no verdicts or events.
+func TestFaultFreeRunHasNoVerdicts(t *testing.T) {
+	skipIfShort(t)
+	w := paperSimulation(t, testenv.Size(30, 100))
 	w.run(30)
 	require.Empty(t, w.verdicts())
 	require.Empty(t, w.events)
 }
 
-// adversary makes a node follow an attack.
-func (w *world) adversary(id protocols.NodeID, name string) {
+// setAttack makes a node run the named attack.
+func (w *simulation) setAttack(id protocols.NodeID, name string) {
 	for _, a := range slices.Concat(Attacks(), adversary.All(w.net.Table)) {
 		if a.Name == name {
 			o, err := protocols.ResolveOptions(a.Options, map[string]int64{"after": int64(w.config.Round) * 7})
@@ -40,22 +40,22 @@ func (w *world) adversary(id protocols.NodeID, name string) {
 	require.Fail(w.t, "no attack "+name)
 }
 
-// deviations has the offence that each attack is convicted of, or nothing.
-var deviations = map[string]string{
+// offenceByAttack maps each attack to the expected offence, or to "" if it leads to no conviction.
+var offenceByAttack = map[string]string{
 	"drop": "unbalanced", "hoard": "unbalanced", "inflate": "unbalanced", "mute": "refusal", "skip": "refusal", "refuse": "refusal",
 	"no-ack": "", "false-ack": "bad-ack", "hide": "unlisted", "cofactor": "bad-cofactor", "short-cofactor": "bad-cofactor", "secret": "bad-secret",
 	"forge": "bad-serve", "idle": "refusal", "withhold": "refusal", "false-lift": "bad-lift", "stranger": "stranger", "false-accuser": "", "two-reports": "two-reports",
 	"garbled-answer": "bad-answer", "garbled-box": "bad-box", "split-key": "split-key", "wrong-key": "refusal", "repeat": "", "stranger-serve": "stranger",
 }
 
-// Each deviation is proved, and nobody but the one who deviates is blamed.
-func TestDeviations(t *testing.T) {
-	long(t)
-	for name, want := range deviations {
+// Each attack leads to the expected verdict in time, and no other node is convicted.
+func TestEachAttackConvictsOnlyTheAttacker(t *testing.T) {
+	skipIfShort(t)
+	for name, want := range offenceByAttack {
 		t.Run(name, func(t *testing.T) {
-			w := reference(t, 30)
-			w.updates, w.size = 5, 50
-			w.adversary(7, name)
+			w := paperSimulation(t, 30)
+			w.updatesPerRound, w.updateSize = 5, 50
+			w.setAttack(7, name)
 			w.run(14)
 			void := uint32(0)
 			for _, n := range w.nodes {
@@ -64,31 +64,31 @@ func TestDeviations(t *testing.T) {
 			require.Equal(t, name == "false-accuser", void > 20, "%d accusations without cause", void)
 			if want == "" {
 				require.Empty(t, w.verdicts())
-				require.Greater(t, w.delivery(6, 8, nil), 0.99)
+				require.Greater(t, w.deliveryRatio(6, 8, nil), 0.99)
 				return
 			}
 			require.Len(t, w.verdicts(), 1)
 			require.Contains(t, w.verdicts()[0], "7 "+want)
-			require.LessOrEqual(t, w.suspected[7], w.due(w.registrar.Verdicts[0]))
+			require.LessOrEqual(t, w.convictedAt[7], w.proofDeadline(w.registrar.Verdicts[0]))
 		})
 	}
 }
 
-// due is until when an offence has to be proved: two rounds after the one in which it happened, by the
-// clock of whoever proves it.
-func (w *world) due(v *Verdict) protocols.Time {
+// proofDeadline returns the time by which an offence must be proved: the end of the second round after it, plus the
+// allowed clock skew.
+func (w *simulation) proofDeadline(v *Verdict) protocols.Time {
 	return w.config.Start.Add(time.Duration(v.Round+3)*w.config.Round + w.config.Round/20)
 }
 
-// A node that takes what it is served and never acknowledges it, not to its monitors either,
-// refuses. One that answers its monitors is taken for one whose messages got lost: see no-ack.
-func TestSilentReceiver(t *testing.T) {
-	w := reference(t, 40)
-	w.updates, w.size = 5, 50
-	silent := attack("never-acks", "", func(d *deviant, m protocols.WireMessage) protocols.WireMessage {
+// A node that never acknowledges, even to its monitors, is convicted of refusal. In contrast, the no-ack attack answers
+// the monitors and is indistinguishable from message loss.
+func TestSilentReceiverIsConvictedOfRefusal(t *testing.T) {
+	w := paperSimulation(t, 40)
+	w.updatesPerRound, w.updateSize = 5, 50
+	silent := newAttack("never-acks", "", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
 		switch m.(type) {
 		case *Ack, *Receipt:
-			return d.unless(m, exchangeOf(m).To == d.node.self)
+			return d.dropIf(m, exchangeOf(m).To == d.node.self)
 		}
 		return m
 	})
@@ -100,13 +100,13 @@ func TestSilentReceiver(t *testing.T) {
 	require.Contains(t, w.verdicts()[0], "7 refusal")
 }
 
-// A source that lies is convicted like others, and nobody who refuses what it sends. Accusations of
-// somebody who was evicted meanwhile are not followed.
-func TestLyingSource(t *testing.T) {
+// A Byzantine source is convicted like a member, and the nodes that reject its messages are not. Monitors drop the
+// accusations of an evicted node.
+func TestByzantineSourceIsConvicted(t *testing.T) {
 	for _, id := range []protocols.NodeID{sourceID, 0} {
-		w := reference(t, 14)
-		w.updates, w.size, w.evict = 3, 20, true
-		w.adversary(id, "garbled-box")
+		w := paperSimulation(t, 14)
+		w.updatesPerRound, w.updateSize, w.evict = 3, 20, true
+		w.setAttack(id, "garbled-box")
 		w.net.Faults = []netsim.Fault{{Kind: netsim.FaultCrash, At: 2e9, Nodes: []protocols.NodeID{1, 2}}}
 		w.run(16)
 		require.Len(t, w.registrar.Verdicts, 3, "%v", w.verdicts())
@@ -114,33 +114,33 @@ func TestLyingSource(t *testing.T) {
 	}
 }
 
-// Messages get lost: what the protocol sends again keeps everybody from being blamed.
-func TestLoss(t *testing.T) {
-	long(t)
+// Retransmissions prevent convictions under message loss.
+func TestMessageLossCausesNoVerdicts(t *testing.T) {
+	skipIfShort(t)
 	for _, ppm := range testenv.Sample([]int64{1000, 10_000, 50_000}, 1) {
 		t.Run(fmt.Sprint(ppm), func(t *testing.T) {
-			w := reference(t, *nodes)
-			w.updates = 10
-			w.lossy(ppm)
+			w := paperSimulation(t, *nodes)
+			w.updatesPerRound = 10
+			w.setLoss(ppm)
 			w.run(30)
 			require.Empty(t, w.verdicts())
 			require.Empty(t, w.events)
-			require.Greater(t, w.delivery(10, 20, nil), 0.99)
+			require.Greater(t, w.deliveryRatio(10, 20, nil), 0.99)
 		})
 	}
 }
 
-// A tenth of the nodes crashes: they end as unresponsive, and nobody else is blamed. If most monitors of one
-// crashed too, others judge it when these have been replaced.
-func TestCrash(t *testing.T) {
-	long(t)
+// When a tenth of the nodes crash, exactly these are convicted as unresponsive. If most monitors of a crashed node also
+// crashed, their replacements convict it.
+func TestCrashedNodesAreConvictedAsUnresponsive(t *testing.T) {
+	skipIfShort(t)
 	fanouts := []int{3}
 	if *nodes >= 1000 {
 		fanouts = []int{4, 5}
 	}
 	for _, f := range fanouts {
-		w := reference(t, *nodes)
-		w.updates, w.evict = 10, true
+		w := paperSimulation(t, *nodes)
+		w.updatesPerRound, w.evict = 10, true
 		w.config.Successors, w.config.Monitors, w.config.Targets = f, f, f
 		crashed := func(id protocols.NodeID) bool { return id%10 == 3 }
 		for i := range protocols.NodeID(w.n) {
@@ -154,17 +154,17 @@ func TestCrash(t *testing.T) {
 			require.True(t, crashed(v.Accused), "%v of %d", v.Kind, v.Accused)
 			require.Equal(t, Unresponsive, v.Kind)
 		}
-		require.Greater(t, w.delivery(13, 17, func(id protocols.NodeID) bool { return !crashed(id) }), 0.98)
+		require.Greater(t, w.deliveryRatio(13, 17, func(id protocols.NodeID) bool { return !crashed(id) }), 0.98)
 	}
 }
 
-// Nodes that cannot talk to each other, but to the monitors of both, exchange through these.
-func TestCutLinks(t *testing.T) {
-	long(t)
-	w := reference(t, 30)
-	w.updates, w.size = 5, 50
+// Two nodes without a working link complete their exchanges through monitors.
+func TestMonitorsRelayAcrossBrokenLinks(t *testing.T) {
+	skipIfShort(t)
+	w := paperSimulation(t, 30)
+	w.updatesPerRound, w.updateSize = 5, 50
 	w.net.Transport = netsim.Datagram
-	p := plan(t, w.config.Relations, w.config.Genesis)
+	p := mustPlan(t, w.config.Relations, w.config.Genesis)
 	for i := range protocols.NodeID(30) {
 		for _, to := range []protocols.NodeID{(i + 1) % 30, (i + 7) % 30} {
 			if p.Monitors(i).Index(to) < 0 && p.Monitors(to).Index(i) < 0 {
@@ -175,15 +175,15 @@ func TestCutLinks(t *testing.T) {
 	w.run(30)
 	require.Empty(t, w.verdicts())
 	require.Empty(t, w.events)
-	require.Greater(t, w.delivery(10, 20, nil), 0.99)
+	require.Greater(t, w.deliveryRatio(10, 20, nil), 0.99)
 }
 
-// The reference setting, for 60 rounds with 1,000 nodes and for 30 with 10,000.
+// BenchmarkSimulation simulates the paper's setting with 100 to 10,000 nodes and reports memory use.
 func BenchmarkSimulation(b *testing.B) {
 	for _, c := range []struct{ nodes, rounds int }{{100, 60}, {1000, 60}, {10_000, 9}, {10_000, 30}} {
 		b.Run(fmt.Sprintf("%dx%d", c.nodes, c.rounds), func(b *testing.B) {
 			for range b.N {
-				w := reference(b, c.nodes)
+				w := paperSimulation(b, c.nodes)
 				w.run(c.rounds)
 				require.Empty(b, w.verdicts())
 				runtime.GC()
@@ -197,24 +197,24 @@ func BenchmarkSimulation(b *testing.B) {
 	}
 }
 
-// One run is like the other, whether messages are encoded or shared and whatever signs them.
+// Equal seeds give equal traces, with or without wire encoding and real signatures.
 func TestDeterminism(t *testing.T) {
-	long(t)
-	run := func(change func(w *world)) (string, []string) {
-		w := reference(t, 20)
-		w.updates, w.size = 3, 20
-		w.lossy(50_000)
-		w.adversary(7, "skip")
-		w.adversary(9, "drop")
+	skipIfShort(t)
+	run := func(change func(w *simulation)) (string, []string) {
+		w := paperSimulation(t, 20)
+		w.updatesPerRound, w.updateSize = 3, 20
+		w.setLoss(50_000)
+		w.setAttack(7, "skip")
+		w.setAttack(9, "drop")
 		change(w)
 		w.run(14)
 		s := w.sim.Stats()
 		return s.TraceHash, append(w.verdicts(), w.events...)
 	}
-	trace, events := run(func(*world) {})
+	trace, events := run(func(*simulation) {})
 	require.Contains(t, events[0], "7 refusal")
-	for name, change := range map[string]func(w *world){
-		"again": func(*world) {}, "wire": func(w *world) { w.net.Wire = true }, "real": func(w *world) { w.net.Wire, w.net.RealCrypto = true, true },
+	for name, change := range map[string]func(w *simulation){
+		"again": func(*simulation) {}, "wire": func(w *simulation) { w.net.Wire = true }, "real": func(w *simulation) { w.net.Wire, w.net.RealCrypto = true, true },
 	} {
 		if name == "real" && !testenv.All() {
 			continue // real signatures take seconds
@@ -223,24 +223,24 @@ func TestDeterminism(t *testing.T) {
 		require.Equal(t, events, same, name)
 		require.Equal(t, trace, again, name)
 	}
-	other, _ := run(func(w *world) { w.net.Seed = 2 })
+	other, _ := run(func(w *simulation) { w.net.Seed = 2 })
 	require.NotEqual(t, trace, other)
 }
 
-// Whatever the network does and whoever crashes, no correct node is convicted of cheating; and as
-// long as few messages get lost, none of refusing.
+// No network fault or crash gets a correct node convicted of cheating. With at most 1 % loss, no correct node is
+// convicted at all.
 func TestRandomSchedules(t *testing.T) {
-	long(t)
+	skipIfShort(t)
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(8, 24).Draw(t, "n")
-		w := reference(t, n)
+		w := paperSimulation(t, n)
 		w.net.Seed = rapid.Uint64().Draw(t, "seed")
-		w.updates, w.size = 3, 20
+		w.updatesPerRound, w.updateSize = 3, 20
 		w.config.Window = rapid.IntRange(1, 3).Draw(t, "window")
 		w.config.Regular = rapid.Bool().Draw(t, "regular")
 		w.evict = rapid.Bool().Draw(t, "evict")
 		loss := rapid.SampledFrom([]int64{0, 1000, 10_000, 100_000, 300_000}).Draw(t, "loss")
-		w.lossy(loss)
+		w.setLoss(loss)
 		for range n {
 			w.clocks = append(w.clocks, netsim.ClockSpec{Offset: int64(rapid.IntRange(-20, 20).Draw(t, "clock")) * 1e6})
 		}
@@ -261,9 +261,9 @@ func TestRandomSchedules(t *testing.T) {
 				f = netsim.Fault{}
 				generic := []string{"mutate", "equivocate", "double-vote", "selective", "silent", "silent-to", "delay", "bad-macs", "byzzfuzz", "stale", "replay"}
 				if rapid.Bool().Draw(t, "generic") {
-					w.adversary(id, rapid.SampledFrom(generic).Draw(t, "attack"))
+					w.setAttack(id, rapid.SampledFrom(generic).Draw(t, "attack"))
 				} else {
-					w.adversary(id, rapid.SampledFrom(Attacks()).Draw(t, "attack").Name)
+					w.setAttack(id, rapid.SampledFrom(Attacks()).Draw(t, "attack").Name)
 				}
 			}
 			if f.Kind != 0 {

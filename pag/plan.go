@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:allow determinism the cache behind the lock is pure, and the nodes of one process may share it on TCP
+//lint:allow determinism the lock guards a cache of pure results, which the nodes of a TCP process may share
 
 package pag
 
@@ -14,37 +14,37 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Plan tells who serves and who watches whom in an epoch. Every node computes it from the epoch alone.
-// It does not change, and is safe for concurrent use.
+// Plan assigns successors and monitors to the members of an epoch. Every node computes it from the epoch alone. It is
+// immutable and safe for concurrent use.
 type Plan struct {
 	*Epoch
-	relations Relations
-	dense     bool               // the ids of the members have no gaps
-	monitors  []protocols.NodeID // by member, relations.Monitors each
-	watched   []protocols.NodeID // by member, those from begin[i] on
-	begin     []int32
+	relations      Relations
+	contiguousIDs  bool               // the ids of the members have no gaps
+	monitors       []protocols.NodeID // relations.Monitors consecutive entries per member
+	watched        []protocols.NodeID // member i watches the nodes from index watchedOffsets[i] on
+	watchedOffsets []int32
 
 	mu     sync.Mutex
-	rounds [keptRounds]*Round
+	rounds [cachedRounds]*Round
 }
 
-// keptRounds is how many rounds a plan remembers; older ones are computed anew.
-const keptRounds = 16
+// cachedRounds is the number of rounds that a Plan caches. Older rounds are recomputed.
+const cachedRounds = 16
 
-// Plans makes one Plan of an Epoch for all nodes of a process.
+// Plans caches the Plan of each Epoch for all nodes of a process.
 type Plans struct {
 	relations Relations
 	mu        sync.Mutex
-	plans     []*Plan // the latest
+	plans     []*Plan // oldest first
 }
 
-// keptPlans bounds the epochs that Plans remembers.
-const keptPlans = 2 * maxEpochs
+// cachedPlans bounds the epochs that Plans caches.
+const cachedPlans = 2 * maxEpochs
 
 // NewPlans returns an empty cache.
 func NewPlans(r Relations) *Plans { return &Plans{relations: r} }
 
-// Of returns the plan of an epoch, or says what is wrong with the epoch.
+// Of returns the plan of an epoch, or an error if the epoch is invalid.
 func (p *Plans) Of(e *Epoch) (*Plan, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -57,14 +57,14 @@ func (p *Plans) Of(e *Epoch) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(p.plans) == keptPlans {
+	if len(p.plans) == cachedPlans {
 		p.plans = slices.Delete(p.plans, 0, 1)
 	}
 	p.plans = append(p.plans, made)
 	return made, nil
 }
 
-// Purposes of what is drawn from a seed.
+// Domain separators for the random streams that are derived from an epoch's seed.
 const (
 	drawSuccessors byte = iota + 1
 	drawTargets
@@ -72,36 +72,36 @@ const (
 	drawRing
 )
 
-// draws is an endless sequence of 32-bit words: SHA-256 over purpose, seed, round, who asks
-// and a counter.
-type draws struct {
-	input [1 + 32 + 8 + 4 + 4]byte
-	block [32]byte
-	left  int
+// randomStream generates pseudorandom 32-bit words from SHA-256 over a purpose, a seed, a round, a node id and a
+// counter.
+type randomStream struct {
+	input       [1 + 32 + 8 + 4 + 4]byte
+	block       [32]byte
+	unreadBytes int
 }
 
-func newDraws(purpose byte, seed *protocols.Digest, round uint64, who uint32) draws {
-	var d draws
+func newRandomStream(purpose byte, seed *protocols.Digest, round uint64, node uint32) randomStream {
+	var d randomStream
 	d.input[0] = purpose
 	copy(d.input[1:], seed[:])
 	binary.BigEndian.PutUint64(d.input[33:], round)
-	binary.BigEndian.PutUint32(d.input[41:], who)
+	binary.BigEndian.PutUint32(d.input[41:], node)
 	return d
 }
 
-func (d *draws) next() uint32 {
-	if d.left == 0 {
+func (d *randomStream) next() uint32 {
+	if d.unreadBytes == 0 {
 		d.block = sha256.Sum256(d.input[:])
 		binary.BigEndian.PutUint32(d.input[45:], binary.BigEndian.Uint32(d.input[45:])+1)
-		d.left = len(d.block)
+		d.unreadBytes = len(d.block)
 	}
-	w := binary.BigEndian.Uint32(d.block[len(d.block)-d.left:])
-	d.left -= 4
+	w := binary.BigEndian.Uint32(d.block[len(d.block)-d.unreadBytes:])
+	d.unreadBytes -= 4
 	return w
 }
 
-// below returns a number from 0 to n-1, all with equal probability (Lemire's method).
-func (d *draws) below(n uint32) uint32 {
+// uniform returns a uniformly distributed number from 0 to n-1 (Lemire's method).
+func (d *randomStream) uniform(n uint32) uint32 {
 	for {
 		m := uint64(d.next()) * uint64(n)
 		if uint32(m) >= -n%n {
@@ -110,14 +110,14 @@ func (d *draws) below(n uint32) uint32 {
 	}
 }
 
-// sample appends count different indices below n other than self, which may be -1.
-func (d *draws) sample(dst []int32, count, n, self int) []int32 {
+// sample appends count distinct random indices below n. It excludes the index self, unless that is -1.
+func (d *randomStream) sample(dst []int32, count, n, self int) []int32 {
 	from := len(dst)
 	if self >= 0 {
 		n--
 	}
 	for len(dst) < from+count {
-		i := int32(d.below(uint32(n)))
+		i := int32(d.uniform(uint32(n)))
 		if self >= 0 && i >= int32(self) {
 			i++
 		}
@@ -133,10 +133,10 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 		return nil, err
 	}
 	n := len(e.Members)
-	p := &Plan{Epoch: e, relations: r, dense: int(e.Members[n-1]-e.Members[0]) == n-1}
+	p := &Plan{Epoch: e, relations: r, contiguousIDs: int(e.Members[n-1]-e.Members[0]) == n-1}
 
-	// On each ring the next member that is not a monitor yet watches. Places on a ring are
-	// hashes of the id, so that a removed member changes the monitors of its neighbours only.
+	// Each hash ring gives a member one monitor: the next member on the ring that does not already monitor it. Ring
+	// positions are hashes of the ids, so removing a member changes only its neighbours' monitors.
 	type place struct {
 		at     uint64
 		member int32
@@ -145,7 +145,7 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 	ring := make([]place, n)
 	for k := range r.Monitors {
 		for i, id := range e.Members {
-			d := newDraws(drawRing, &e.Seed, uint64(k), uint32(id))
+			d := newRandomStream(drawRing, &e.Seed, uint64(k), uint32(id))
 			ring[i] = place{uint64(d.next())<<32 | uint64(d.next()), int32(i)}
 		}
 		slices.SortFunc(ring, func(a, b place) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.member, b.member)) })
@@ -160,18 +160,18 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 			}
 		}
 	}
-	p.begin = make([]int32, n+1)
+	p.watchedOffsets = make([]int32, n+1)
 	for _, list := range found {
 		for _, w := range list {
 			p.monitors = append(p.monitors, e.Members[w])
-			p.begin[w+1]++
+			p.watchedOffsets[w+1]++
 		}
 	}
 	for i := range n {
-		p.begin[i+1] += p.begin[i]
+		p.watchedOffsets[i+1] += p.watchedOffsets[i]
 	}
 	p.watched = make([]protocols.NodeID, len(p.monitors))
-	fill := slices.Clone(p.begin)
+	fill := slices.Clone(p.watchedOffsets)
 	for x, list := range found {
 		for _, w := range list {
 			p.watched[fill[w]] = e.Members[x]
@@ -181,9 +181,9 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 	return p, nil
 }
 
-// member returns the index of a member, or -1.
-func (p *Plan) member(id protocols.NodeID) int {
-	if p.dense {
+// memberIndex returns the index of a node in Members, or -1.
+func (p *Plan) memberIndex(id protocols.NodeID) int {
+	if p.contiguousIDs {
 		if i := int(id - p.Members[0]); i >= 0 && i < len(p.Members) {
 			return i
 		}
@@ -196,12 +196,12 @@ func (p *Plan) member(id protocols.NodeID) int {
 }
 
 // Has reports whether a node is a member.
-func (p *Plan) Has(id protocols.NodeID) bool { return p.member(id) >= 0 }
+func (p *Plan) Has(id protocols.NodeID) bool { return p.memberIndex(id) >= 0 }
 
-// Monitors returns those who watch over a member, M(X) in the paper. It is nil for others,
-// sources included. The slice must not be changed.
+// Monitors returns a member's monitors, M(X) in the paper. It returns nil for sources and other non-members. The slice
+// must not be changed.
 func (p *Plan) Monitors(id protocols.NodeID) protocols.Group {
-	i := p.member(id)
+	i := p.memberIndex(id)
 	if i < 0 {
 		return nil
 	}
@@ -209,48 +209,48 @@ func (p *Plan) Monitors(id protocols.NodeID) protocols.Group {
 	return protocols.Group(p.monitors[i*m : (i+1)*m : (i+1)*m])
 }
 
-// Watched returns the members that a member watches over. The slice must not be changed.
+// Watched returns the members that the given member monitors. The slice must not be changed.
 func (p *Plan) Watched(id protocols.NodeID) []protocols.NodeID {
-	i := p.member(id)
+	i := p.memberIndex(id)
 	if i < 0 {
 		return nil
 	}
-	return p.watched[p.begin[i]:p.begin[i+1]:p.begin[i+1]]
+	return p.watched[p.watchedOffsets[i]:p.watchedOffsets[i+1]:p.watchedOffsets[i+1]]
 }
 
-// Round says who serves whom in one round. It does not change.
+// Round is the gossip graph of one round: the successors and predecessors of every node. It is immutable.
 type Round struct {
-	plan    *Plan
-	Number  uint64
-	succ    []protocols.NodeID // by member, relations.Successors each
-	targets []protocols.NodeID // by source, relations.Targets each
-	preds   []protocols.NodeID // by member, those from begin[i] on
-	begin   []int32
-	turn    []uint8 // by member: by how many places its monitors are rotated
+	plan            *Plan
+	Number          uint64
+	successors      []protocols.NodeID // relations.Successors consecutive entries per member
+	targets         []protocols.NodeID // relations.Targets consecutive entries per source
+	predecessors    []protocols.NodeID // member i's predecessors start at predOffsets[i]
+	predOffsets     []int32
+	monitorRotation []uint8 // per member, the index of the monitor designated for its first predecessor
 }
 
-// Round returns the relations of a round of the epoch.
+// Round returns the gossip graph of a round of the epoch.
 func (p *Plan) Round(number uint64) *Round {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	slot := &p.rounds[number%keptRounds]
+	slot := &p.rounds[number%cachedRounds]
 	if *slot == nil || (*slot).Number != number {
-		*slot = p.round(number)
+		*slot = p.computeRound(number)
 	}
 	return *slot
 }
 
-func (p *Plan) round(number uint64) *Round {
+func (p *Plan) computeRound(number uint64) *Round {
 	n, f := len(p.Members), p.relations.Successors
-	r := &Round{plan: p, Number: number, succ: make([]protocols.NodeID, 0, n*f), turn: make([]uint8, n), begin: make([]int32, n+1)}
+	r := &Round{plan: p, Number: number, successors: make([]protocols.NodeID, 0, n*f), monitorRotation: make([]uint8, n), predOffsets: make([]int32, n+1)}
 	succ := make([]int32, 0, n*f)
 	var order, place, shifts []int32
 	if p.relations.Regular {
-		order, place, shifts = p.shuffle(number)
+		order, place, shifts = p.regularGraph(number)
 	}
 	for i, id := range p.Members {
-		d := newDraws(drawSuccessors, &p.Seed, number, uint32(id))
-		r.turn[i] = uint8(d.below(uint32(p.relations.Monitors)))
+		d := newRandomStream(drawSuccessors, &p.Seed, number, uint32(id))
+		r.monitorRotation[i] = uint8(d.uniform(uint32(p.relations.Monitors)))
 		if p.relations.Regular {
 			for _, s := range shifts {
 				succ = append(succ, order[(int(place[i])+int(s))%n])
@@ -261,42 +261,42 @@ func (p *Plan) round(number uint64) *Round {
 	}
 	var targets []int32
 	for _, id := range p.Sources {
-		d := newDraws(drawTargets, &p.Seed, number, uint32(id))
+		d := newRandomStream(drawTargets, &p.Seed, number, uint32(id))
 		targets = d.sample(targets, p.relations.Targets, n, -1)
 	}
 	for _, list := range [][]int32{succ, targets} {
 		for _, i := range list {
-			r.begin[i+1]++
+			r.predOffsets[i+1]++
 		}
 	}
 	for i := range n {
-		r.begin[i+1] += r.begin[i]
+		r.predOffsets[i+1] += r.predOffsets[i]
 	}
-	r.preds = make([]protocols.NodeID, len(succ)+len(targets))
-	fill := slices.Clone(r.begin[:n])
+	r.predecessors = make([]protocols.NodeID, len(succ)+len(targets))
+	fill := slices.Clone(r.predOffsets[:n])
 	for at, i := range succ {
-		r.succ = append(r.succ, p.Members[i])
-		r.preds[fill[i]] = p.Members[at/f]
+		r.successors = append(r.successors, p.Members[i])
+		r.predecessors[fill[i]] = p.Members[at/f]
 		fill[i]++
 	}
 	for at, i := range targets {
 		r.targets = append(r.targets, p.Members[i])
-		r.preds[fill[i]] = p.Sources[at/p.relations.Targets]
+		r.predecessors[fill[i]] = p.Sources[at/p.relations.Targets]
 		fill[i]++
-		slices.Sort(r.preds[r.begin[i]:fill[i]])
+		slices.Sort(r.predecessors[r.predOffsets[i]:fill[i]])
 	}
 	return r
 }
 
-// shuffle draws an order of all members, their places in it, and by how many places their
-// successors stand behind them. Every member has one successor and one predecessor for each
-// of these, and all are different.
-func (p *Plan) shuffle(number uint64) (order, place, shifts []int32) {
+// regularGraph draws a permutation of the members (order), its inverse (place), and distinct non-zero offsets (shifts).
+// A member's successors are at these cyclic offsets from it in the permutation, so each offset gives it exactly one
+// successor and one predecessor.
+func (p *Plan) regularGraph(number uint64) (order, place, shifts []int32) {
 	n := len(p.Members)
-	d := newDraws(drawOrder, &p.Seed, number, 0)
+	d := newRandomStream(drawOrder, &p.Seed, number, 0)
 	order, place = make([]int32, n), make([]int32, n)
 	for i := range order {
-		j := int(d.below(uint32(i + 1)))
+		j := int(d.uniform(uint32(i + 1)))
 		order[i] = order[j]
 		order[j] = int32(i)
 	}
@@ -306,12 +306,12 @@ func (p *Plan) shuffle(number uint64) (order, place, shifts []int32) {
 	return order, place, d.sample(nil, p.relations.Successors, n, 0)
 }
 
-// Successors returns those whom a member has to serve, succ(X,R) in the paper, or the targets
-// of a source. It is nil for others. The slice must not be changed.
+// Successors returns the members that a member must serve, succ(X,R) in the paper, or the targets of a source. It
+// returns nil for other nodes. The slice must not be changed.
 func (r *Round) Successors(id protocols.NodeID) []protocols.NodeID {
-	if i := r.plan.member(id); i >= 0 {
+	if i := r.plan.memberIndex(id); i >= 0 {
 		f := r.plan.relations.Successors
-		return r.succ[i*f : (i+1)*f : (i+1)*f]
+		return r.successors[i*f : (i+1)*f : (i+1)*f]
 	}
 	if i, ok := slices.BinarySearch(r.plan.Sources, id); ok {
 		f := r.plan.relations.Targets
@@ -320,19 +320,19 @@ func (r *Round) Successors(id protocols.NodeID) []protocols.NodeID {
 	return nil
 }
 
-// Predecessors returns those who have to serve a member, sources included, in ascending
-// order. There may be none, or many. The slice must not be changed.
+// Predecessors returns the members and sources that must serve a member, in ascending order. Their number varies and
+// can be zero. The slice must not be changed.
 func (r *Round) Predecessors(id protocols.NodeID) []protocols.NodeID {
-	i := r.plan.member(id)
+	i := r.plan.memberIndex(id)
 	if i < 0 {
 		return nil
 	}
-	return r.preds[r.begin[i]:r.begin[i+1]:r.begin[i+1]]
+	return r.predecessors[r.predOffsets[i]:r.predOffsets[i+1]:r.predOffsets[i+1]]
 }
 
-// Designated returns the monitor of a member that gets the proofs of what its j-th
-// predecessor sent. The member does not choose it.
+// Designated returns the monitor that gets a member's Receipt for the exchange with predecessor j. The member cannot
+// choose this monitor.
 func (r *Round) Designated(id protocols.NodeID, j int) protocols.NodeID {
 	m := r.plan.Monitors(id)
-	return m[(j+int(r.turn[r.plan.member(id)]))%len(m)]
+	return m[(j+int(r.monitorRotation[r.plan.memberIndex(id)]))%len(m)]
 }

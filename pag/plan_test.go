@@ -12,14 +12,14 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func plan(t require.TestingT, r Relations, e *Epoch) *Plan {
+func mustPlan(t require.TestingT, r Relations, e *Epoch) *Plan {
 	p, err := NewPlans(r).Of(e)
 	require.NoError(t, err)
 	return p
 }
 
-// Who deals with whom: what 1.2 of the protocol demands, for any size and both ways to draw.
-func TestRelations(t *testing.T) {
+// Successors, predecessors and monitors are distinct and consistent, for regular and random graphs of any size.
+func TestPlanAssignsConsistentRelations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Relations{
 			Successors: rapid.IntRange(1, 7).Draw(t, "f"), Monitors: rapid.IntRange(1, 7).Draw(t, "m"),
@@ -34,7 +34,7 @@ func TestRelations(t *testing.T) {
 		if step == 1 {
 			e.Sources = e.Sources[1:]
 		}
-		p := plan(t, r, e)
+		p := mustPlan(t, r, e)
 		number := rapid.Uint64().Draw(t, "round")
 		round := p.Round(number)
 
@@ -53,7 +53,7 @@ func TestRelations(t *testing.T) {
 				require.True(t, p.Has(s))
 				served[s] = append(served[s], id)
 			}
-			require.Len(t, served[succ[0]], len(slices.Compact(slices.Sorted(slices.Values(served[succ[0]])))), "nobody is served twice by one node")
+			require.Len(t, served[succ[0]], len(slices.Compact(slices.Sorted(slices.Values(served[succ[0]])))), "a node serves each successor once")
 		}
 		for _, id := range e.Members {
 			slices.Sort(served[id])
@@ -76,30 +76,30 @@ func TestRelations(t *testing.T) {
 			}
 			for j := range served[id] {
 				require.Contains(t, m, round.Designated(id, j))
-				require.Equal(t, round.Designated(id, j), round.Designated(id, j+r.Monitors), "in turn")
+				require.Equal(t, round.Designated(id, j), round.Designated(id, j+r.Monitors), "monitors rotate")
 			}
 		}
 		for _, id := range e.Members {
 			require.ElementsMatch(t, watchers[id], p.Watched(id))
 		}
-		// Anybody computes the same.
+		// The plan depends only on the epoch.
 		copied := *e
-		again := plan(t, r, &copied)
-		require.Equal(t, round.succ, again.Round(number).succ)
+		again := mustPlan(t, r, &copied)
+		require.Equal(t, round.successors, again.Round(number).successors)
 		require.Equal(t, p.monitors, again.monitors)
 		other := *e
 		other.Seed[31] ^= 1
 		if n > 20 {
-			require.NotEqual(t, round.succ, plan(t, r, &other).Round(number).succ)
-			require.NotEqual(t, round.succ, p.Round(number+1).succ)
+			require.NotEqual(t, round.successors, mustPlan(t, r, &other).Round(number).successors)
+			require.NotEqual(t, round.successors, p.Round(number+1).successors)
 		}
 	})
 }
 
-// The numbers of predecessors follow the distribution that the protocol has to cope with.
-func TestInDegree(t *testing.T) {
+// With independently drawn successors, the number of predecessors is close to Poisson distributed.
+func TestPredecessorCountIsPoisson(t *testing.T) {
 	e := &Epoch{Members: protocols.Replicas(1000)}
-	p := plan(t, Relations{Successors: 3, Monitors: 3, Targets: 3}, e)
+	p := mustPlan(t, Relations{Successors: 3, Monitors: 3, Targets: 3}, e)
 	count := map[int]int{}
 	for r := range uint64(50) {
 		for _, id := range e.Members {
@@ -111,11 +111,11 @@ func TestInDegree(t *testing.T) {
 	}
 }
 
-// A member that leaves changes few monitors, so the others know the past.
-func TestMonitorsStay(t *testing.T) {
+// Removing a member changes few monitors, so most members keep monitors that saw their earlier rounds.
+func TestRemovalChangesFewMonitors(t *testing.T) {
 	r := Relations{Successors: 3, Monitors: 3, Targets: 3}
-	all := plan(t, r, &Epoch{Members: protocols.Replicas(1000)})
-	less := plan(t, r, &Epoch{Number: 1, Members: all.Members[:999]})
+	all := mustPlan(t, r, &Epoch{Members: protocols.Replicas(1000)})
+	less := mustPlan(t, r, &Epoch{Number: 1, Members: all.Members[:999]})
 	same := 0
 	for _, id := range less.Members {
 		if slices.Equal(all.Monitors(id), less.Monitors(id)) {
@@ -125,7 +125,7 @@ func TestMonitorsStay(t *testing.T) {
 	require.Greater(t, same, 985)
 }
 
-func TestBadEpochs(t *testing.T) {
+func TestInvalidEpochsAreRejected(t *testing.T) {
 	r := Relations{Successors: 3, Monitors: 3, Targets: 3}
 	for want, e := range map[string]*Epoch{
 		"has 3 members":                      {Members: protocols.Replicas(3)},
@@ -141,10 +141,10 @@ func TestBadEpochs(t *testing.T) {
 	require.ErrorContains(t, err, "17 monitors; must be 1 to 16")
 }
 
-// The reference: what one round of 10,000 nodes costs every process.
+// BenchmarkRound measures the computation of one round's graph for 10,000 nodes, which every process performs.
 func BenchmarkRound(b *testing.B) {
-	p := plan(b, Relations{Successors: 3, Monitors: 3, Targets: 3}, &Epoch{Members: protocols.Replicas(10000)})
+	p := mustPlan(b, Relations{Successors: 3, Monitors: 3, Targets: 3}, &Epoch{Members: protocols.Replicas(10000)})
 	for i := range b.N {
-		p.round(uint64(i))
+		p.computeRound(uint64(i))
 	}
 }

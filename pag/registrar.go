@@ -9,40 +9,39 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Registrar keeps the membership where no committee orders verdicts: it checks them, and
-// announces an epoch without the convicted. It is one node that everybody trusts with that.
+// Registrar is a committee of one trusted node. It verifies verdicts and announces epochs without the convicted nodes.
 type Registrar struct {
-	rules
+	verifier
 	env protocols.Env
-	// Membership decides; the owner of the Registrar may tell it which nodes leave.
+	// Membership computes the next epoch. The owner of the Registrar may call its Leave and Join methods.
 	*Membership
-	// evict says whether epochs change at all.
+	// evict enables membership changes. Without it, the Registrar only records verdicts.
 	evict bool
-	// Verdicts has the latest one about each node, in the order of the first ones.
-	Verdicts []*Verdict
-	next     *Epoch
-	to       protocols.Group // who has to know of it
-	told     int
-	epochs   []*Epoch
+	// Verdicts holds the latest verdict against each convicted node, in order of first conviction.
+	Verdicts     []*Verdict
+	pendingEpoch *Epoch
+	recipients   protocols.Group // recipients of pendingEpoch
+	sendCount    int
+	epochs       []*Epoch
 }
 
-// NewRegistrar returns the one member of Config.Committee.
+// NewRegistrar returns a Registrar, which must be the only member of Config.Committee.
 func NewRegistrar(c *Config, evict bool) *Registrar {
-	return &Registrar{rules: rules{Config: c}, evict: evict, Membership: NewMembership(c.Genesis), epochs: []*Epoch{c.Genesis}}
+	return &Registrar{verifier: verifier{Config: c}, evict: evict, Membership: NewMembership(c.Genesis), epochs: []*Epoch{c.Genesis}}
 }
 
-// Epochs returns the latest epochs, in their order; the last one may not have begun. There are more than
-// a Registrar needs itself, so that others can check its verdicts.
+// Epochs returns the recent epochs, oldest first. The last one may not have begun. The Registrar keeps more epochs than
+// it needs, so that callers can verify its verdicts.
 func (g *Registrar) Epochs() []*Epoch { return slices.Clone(g.epochs) }
 
-// Epoch returns the latest that was announced.
+// Epoch returns the most recently announced epoch.
 func (g *Registrar) Epoch() *Epoch { return g.epochs[len(g.epochs)-1] }
 
-// toldEpochs bounds them.
-const toldEpochs = 256
+// maxEpochHistory bounds the epochs that Registrar.Epochs returns.
+const maxEpochHistory = 256
 
-// lead is how many rounds before an epoch begins it is announced.
-const lead = 2
+// announceLeadRounds is the number of rounds between the announcement of an epoch and its start.
+const announceLeadRounds = 2
 
 // Start implements protocols.Node.
 func (g *Registrar) Start(env protocols.Env, _ protocols.Boot) {
@@ -67,7 +66,7 @@ func (g *Registrar) Receive(e *protocols.Envelope, m protocols.Message, _ protoc
 
 func (g *Registrar) onVerdict(v *Verdict) {
 	i := slices.IndexFunc(g.Verdicts, func(o *Verdict) bool { return o.Accused == v.Accused })
-	if i >= 0 && g.Verdicts[i].Kind == v.Kind && g.Verdicts[i].Round == v.Round || g.prove(v) != nil || !g.Convict(v) {
+	if i >= 0 && g.Verdicts[i].Kind == v.Kind && g.Verdicts[i].Round == v.Round || g.verifyVerdict(v) != nil || !g.Convict(v) {
 		return
 	}
 	if i < 0 {
@@ -77,41 +76,41 @@ func (g *Registrar) onVerdict(v *Verdict) {
 	}
 }
 
-// Timeout implements protocols.Node: every quarter of a round it repeats what it has to
-// announce, so that no loss keeps a node from knowing.
+// Timeout implements protocols.Node. Four times per round it announces any new epoch. It repeats each announcement to
+// tolerate message loss.
 func (g *Registrar) Timeout(protocols.Timer) {
 	g.env.SetTimer(g.Config.Round/4, 0, 0)
-	if g.next == nil && g.evict {
+	if g.pendingEpoch == nil && g.evict {
 		now := uint64(max(g.env.Clock().Sub(g.Config.Start), 0) / time.Duration(g.Config.Round))
-		before := g.last
-		if g.next = g.Next(now+lead, &g.Relations); g.next != nil {
-			g.announce(before)
+		before := g.latest
+		if g.pendingEpoch = g.Next(now+announceLeadRounds, &g.Relations); g.pendingEpoch != nil {
+			g.prepareAnnouncement(before)
 		}
 	}
-	if g.next == nil {
+	if g.pendingEpoch == nil {
 		return
 	}
-	g.env.Multicast(g.to, g.next)
-	if g.told++; g.told > resends {
-		g.next = nil
+	g.env.Multicast(g.recipients, g.pendingEpoch)
+	if g.sendCount++; g.sendCount > maxResends {
+		g.pendingEpoch = nil
 	}
 }
 
-// announce prepares an epoch for all nodes that are in it or were in the one before.
-func (g *Registrar) announce(before *Epoch) {
-	p, err := g.Plans.Of(g.next)
+// prepareAnnouncement records the pending epoch and addresses it to its own nodes and to those of the previous epoch.
+func (g *Registrar) prepareAnnouncement(before *Epoch) {
+	p, err := g.Plans.Of(g.pendingEpoch)
 	if err != nil {
 		panic(err) // Next checked it
 	}
 	if len(g.plans) == maxEpochs {
 		g.plans = slices.Delete(g.plans, 0, 1)
 	}
-	if len(g.epochs) == toldEpochs {
+	if len(g.epochs) == maxEpochHistory {
 		g.epochs = slices.Delete(g.epochs, 0, 1)
 	}
-	g.plans, g.epochs = append(g.plans, p), append(g.epochs, g.next)
-	g.told = 0
-	g.to = slices.Concat(protocols.Group(before.Members), before.Sources, g.next.Joined)
-	slices.Sort(g.to)
-	g.to = slices.Compact(g.to)
+	g.plans, g.epochs = append(g.plans, p), append(g.epochs, g.pendingEpoch)
+	g.sendCount = 0
+	g.recipients = slices.Concat(protocols.Group(before.Members), before.Sources, g.pendingEpoch.Joined)
+	slices.Sort(g.recipients)
+	g.recipients = slices.Compact(g.recipients)
 }

@@ -8,38 +8,38 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Sizes are sizes in bits by which a node counts what it sends, to compare with published
-// bandwidths. What the messages really take the host counts.
+// Sizes holds modelled sizes of message fields, in bits, for comparing a node's traffic with published bandwidths. The
+// host counts the actual message sizes.
 type Sizes struct {
-	// Header of a message: type, round and two nodes. Update is the id of an update, or its
-	// place in a buffermap; Count its multiplicity.
+	// Header is the size of a message's type, round and two node ids. Update is the size of an update's id or buffermap
+	// index, and Count is the size of its multiplicity.
 	Header, Update, Count int
-	// Prime is a secret, Hash a hash of a set, Signature a signature, Entry one in a buffermap.
+	// The sizes of a secret, a set hash, a signature and a buffermap entry.
 	Prime, Hash, Signature, Entry int
-	// SkipEmpty leaves out exchanges in which nothing is served, as the authors' simulator
-	// does. They take place all the same.
+	// SkipEmpty excludes exchanges without updates from the count, as the PAG authors' simulator does. These exchanges
+	// still take place.
 	SkipEmpty bool
 }
 
-// PublishedSizes are those of the authors' simulator.
+// PublishedSizes returns the sizes that the PAG authors' simulator uses.
 func PublishedSizes() *Sizes {
 	return &Sizes{Header: 52, Update: 18, Count: 32, Prime: 512, Hash: 1024, Signature: 1024, Entry: 1024, SkipEmpty: true}
 }
 
-// Traffic is what a node has sent, in bits: by Config.Sizes, or as it was encoded, without the
-// frames around messages.
+// Traffic counts the bits that a node has sent, by cause. It uses either Config.Sizes or the encoded sizes, and
+// excludes transport framing.
 type Traffic struct {
-	// Payload is content, Buffermap what saves sending it, Exchange the rest of the messages
-	// between predecessors and successors.
+	// Payload counts the content of updates, Buffermap the buffermaps and references to them, and Exchange the
+	// remaining traffic between predecessors and successors.
 	Payload, Buffermap, Exchange uint64
-	// Monitoring is what is sent to monitors and among them, reports excepted, which are not
-	// in the published numbers; Extra is those and all disputes.
+	// Monitoring counts messages to and among monitors. Extra counts disputes and reports, which the published numbers
+	// omit.
 	Monitoring, Extra uint64
-	// Copies is how many updates were sent as content.
+	// Copies is the number of updates that were sent in full.
 	Copies uint64
 }
 
-// Add adds what another node has sent.
+// Add adds the counters of o to t.
 func (t *Traffic) Add(o *Traffic) {
 	t.Payload += o.Payload
 	t.Buffermap += o.Buffermap
@@ -49,22 +49,21 @@ func (t *Traffic) Add(o *Traffic) {
 	t.Copies += o.Copies
 }
 
-// Published is the part that the published numbers have.
+// Published returns the sum of the causes that the published bandwidths include.
 func (t *Traffic) Published() uint64 { return t.Payload + t.Buffermap + t.Exchange + t.Monitoring }
 
-// Traffic returns what the node has sent, by Config.Sizes.
-func (n *Node) Traffic() Traffic { return n.traffic }
+// Traffic returns the node's sent traffic, counted with Config.Sizes.
+func (n *Node) Traffic() Traffic { return n.modelledTraffic }
 
-// Encoded returns what the node has sent as it was encoded, if Config.Metered. Reports are part
-// of Monitoring here.
-func (n *Node) Encoded() Traffic { return n.metered }
+// Encoded returns the node's sent traffic by encoded size, if Config.Metered is set. It counts reports as Monitoring.
+func (n *Node) Encoded() Traffic { return n.encodedTraffic }
 
-// count adds a message with a number of copies.
-func (t *Traffic) count(n *Node, m protocols.WireMessage, copies int) {
+// addModelled counts the given number of copies of a message, using Config.Sizes.
+func (t *Traffic) addModelled(n *Node, m protocols.WireMessage, copies int) {
 	s := n.Sizes
 	c := uint64(copies)
 	add := func(to *uint64, bits int) { *to += c * uint64(bits) }
-	others := (n.Successors - 1) * s.Prime // as budgeted for the first version of the protocol
+	others := (n.Successors - 1) * s.Prime // the authors' simulator counts the cofactor of PAG's first version
 	switch m := m.(type) {
 	case *KeyRequest:
 		add(&t.Exchange, s.Header+s.Signature)
@@ -88,7 +87,7 @@ func (t *Traffic) count(n *Node, m protocols.WireMessage, copies int) {
 			add(&t.Exchange, s.Header+s.Prime+s.Signature+s.Hash)
 		}
 	case *Ack:
-		if s.SkipEmpty && n.empty(m) {
+		if s.SkipEmpty && n.isEmptyAck(m) {
 			return
 		}
 		if m.Exchange.To == n.self {
@@ -97,11 +96,11 @@ func (t *Traffic) count(n *Node, m protocols.WireMessage, copies int) {
 			add(&t.Monitoring, s.Header+2*s.Hash+s.Signature)
 		}
 	case *Receipt:
-		if !s.SkipEmpty || !n.empty(&m.Ack) {
+		if !s.SkipEmpty || !n.isEmptyAck(&m.Ack) {
 			add(&t.Monitoring, s.Header+2*s.Hash+others+s.Signature)
 		}
 	case *Lift:
-		if !s.SkipEmpty || string(m.Value) != string(n.nothing) {
+		if !s.SkipEmpty || string(m.Value) != string(n.emptyHash) {
 			add(&t.Monitoring, s.Header+s.Hash+s.Signature)
 		}
 	default:
@@ -111,20 +110,20 @@ func (t *Traffic) count(n *Node, m protocols.WireMessage, copies int) {
 
 // EncodedBits is the size of a message as it is encoded, in bits.
 func EncodedBits(m msgp.Marshaler) uint64 {
-	room := spare.Get().(*text)
-	b, err := m.MarshalMsg((*room)[:0])
+	buffer := bufferPool.Get().(*digestInput)
+	b, err := m.MarshalMsg((*buffer)[:0])
 	if err != nil {
 		panic(err) // the host could not send it either
 	}
-	if cap(b) <= maxSpare {
-		*room = b
+	if cap(b) <= maxPooledBuffer {
+		*buffer = b
 	}
-	spare.Put(room)
+	bufferPool.Put(buffer)
 	return 8 * uint64(len(b))
 }
 
-// encoded adds a message with a number of copies as it is encoded.
-func (t *Traffic) encoded(n *Node, m protocols.WireMessage, copies int) {
+// addEncoded counts the given number of copies of a message, using its encoded size.
+func (t *Traffic) addEncoded(n *Node, m protocols.WireMessage, copies int) {
 	c := uint64(copies)
 	rest := EncodedBits(m)
 	part := func(to *uint64, bits uint64) {
@@ -159,10 +158,10 @@ func (t *Traffic) encoded(n *Node, m protocols.WireMessage, copies int) {
 	*cause += c * rest
 }
 
-// empty reports whether nothing was served.
-func (n *Node) empty(m *Ack) bool {
+// isEmptyAck reports whether an Ack acknowledges only empty batches.
+func (n *Node) isEmptyAck(m *Ack) bool {
 	for i := range m.Sums {
-		if string(m.Sums[i].Hash) != string(n.nothing) {
+		if string(m.Sums[i].Hash) != string(n.emptyHash) {
 			return false
 		}
 	}

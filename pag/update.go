@@ -7,57 +7,57 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// known is what everybody computes from an update. It belongs to one copy in memory: a
-// changed copy of the struct computes it anew.
-type known struct {
-	of      *Update
+// updateCache holds values derived from an update. It is valid only for the Update that owner points to, so a modified
+// copy of the struct recomputes them.
+type updateCache struct {
+	owner   *Update
 	digest  protocols.Digest
 	element sethash.Element
 }
 
-// updateHeader is what a digest covers beside the payload, in bytes.
-const updateHeader = 4 + 8 + 4
+// updateHeaderSize is the number of bytes that an update's digest covers in addition to the payload.
+const updateHeaderSize = 4 + 8 + 4
 
-// arrived computes the digest of an update that came with a message. The node is charged for
-// it even if the process knows it already, as it does where simulated nodes share memory.
-func (u *Update) arrived(a protocols.Auth) {
-	if u.known != nil && u.known.of == u {
-		a.Charge(protocols.OpDigest, updateHeader+len(u.Payload))
+// chargeDigest computes the digest of a received update. Simulated nodes share the cache, so it charges the node for
+// the computation even if the digest is cached.
+func (u *Update) chargeDigest(a protocols.Auth) {
+	if u.cache != nil && u.cache.owner == u {
+		a.Charge(protocols.OpDigest, updateHeaderSize+len(u.Payload))
 		return
 	}
 	u.digest(a)
 }
 
-// digest covers the whole update.
+// digest returns the cached digest of the update's identifier and payload.
 func (u *Update) digest(h protocols.Hasher) protocols.Digest {
-	if u.known == nil || u.known.of != u {
-		u.known = &known{of: u, digest: digest(h, func(t text) text {
+	if u.cache == nil || u.cache.owner != u {
+		u.cache = &updateCache{owner: u, digest: digest(h, func(t digestInput) digestInput {
 			return append(t.u32(uint32(u.Source)).u64(u.Created).u32(u.Index), u.Payload...)
 		})}
 	}
-	return u.known.digest
+	return u.cache.digest
 }
 
-// element is the update in the group of the one scheme of a run.
+// element returns the update's cached group element. All callers must pass the same scheme.
 func (u *Update) element(h protocols.Hasher, s sethash.Scheme) sethash.Element {
 	d := u.digest(h)
-	if u.known.element == nil {
-		u.known.element = s.Element(d)
+	if u.cache.element == nil {
+		u.cache.element = s.Element(d)
 	}
-	return u.known.element
+	return u.cache.element
 }
 
-// buffered is the update as a buffermap takes it.
-func (u *Update) buffered(h protocols.Hasher, s sethash.Scheme) sethash.Update {
+// buffermapInput returns the update in the form that sethash.Buffermap takes.
+func (u *Update) buffermapInput(h protocols.Hasher, s sethash.Scheme) sethash.Update {
 	return sethash.Update{Digest: u.digest(h), Element: u.element(h, s)}
 }
 
-func (u *Update) part(h protocols.Hasher, path string) protocols.Part {
+func (u *Update) signedPart(h protocols.Hasher, path string) protocols.Part {
 	return protocols.Part{Kind: protocols.PartSignature, Signer: u.Source, Path: path, Type: TagUpdate, Digest: u.digest(h), Proof: u.Proof}
 }
 
-// vouched is what a source signs of an update with a proof of its own.
-func (u *Update) vouched(h protocols.Hasher, proof []byte) protocols.Digest {
+// digestWithProof returns the digest that a source signs if Certified.Signed is set.
+func (u *Update) digestWithProof(h protocols.Hasher, proof []byte) protocols.Digest {
 	d := u.digest(h)
-	return digest(h, func(t text) text { return t.digest(d).bytes(proof) })
+	return digest(h, func(t digestInput) digestInput { return t.digest(d).bytes(proof) })
 }

@@ -12,23 +12,23 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Where sources sign certified content, nobody else can make it up or give it another proof.
+// With Certified.Signed, only the source can create an update or change its proof.
 func TestSignedContent(t *testing.T) {
 	const source, member = protocols.FirstAgent, protocols.FirstAgent + 1
 	ring := auth.NewModelled(7, 1)
 	anything := func() func(protocols.Auth, []byte, []byte) error {
 		return func(protocols.Auth, []byte, []byte) error { return nil }
 	}
-	r := &rules{Config: &Config{Certified: &Certified{Signed: true, Judge: anything}}, auth: auth.New(ring.Keys(member), "", nil)}
+	r := &verifier{Config: &Config{Certified: &Certified{Signed: true, Judge: anything}}, auth: auth.New(ring.Keys(member), "", nil)}
 	made := func(by protocols.NodeID, signed, sent string) *Update {
 		a, u := auth.New(ring.Keys(by), "", nil), &Update{Source: source, Payload: []byte("content")}
-		u.Proof = slices.Concat([]byte(sent), a.Sign(TagUpdate, u.vouched(a, []byte(signed))))
+		u.Proof = slices.Concat([]byte(sent), a.Sign(TagUpdate, u.digestWithProof(a, []byte(signed))))
 		return u
 	}
 	good := made(source, "proof", "proof")
-	require.True(t, r.genuine(good))
+	require.True(t, r.isAuthentic(good))
 	require.Equal(t, "proof", string(r.Certified.ProofOf(good)))
-	require.False(t, r.genuine(made(member, "proof", "proof")), "signed by a member")
-	require.False(t, r.genuine(made(source, "proof", "other")), "another proof")
-	require.False(t, r.genuine(&Update{Source: source, Proof: []byte("short")}))
+	require.False(t, r.isAuthentic(made(member, "proof", "proof")), "signed by a member")
+	require.False(t, r.isAuthentic(made(source, "proof", "other")), "another proof")
+	require.False(t, r.isAuthentic(&Update{Source: source, Proof: []byte("short")}))
 }

@@ -11,41 +11,41 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Offence says what a Verdict is about.
+// Offence is the kind of misbehaviour that a Verdict proves.
 type Offence uint8
 
-// Offences. All but the last two are cheating: what the accused signed proves them, and a
-// correct node never signs that.
+// The offences. All except Refusal and Unresponsive count as cheating: they are proved by messages that the accused
+// signed and that a correct node would never sign.
 const (
-	// Stranger: it dealt with a node that the plan does not give it.
+	// Stranger: the accused started an exchange with a node that is not its successor.
 	Stranger Offence = iota + 1
-	// BadSecret: its KeyResponse has an invalid secret.
+	// BadSecret: the accused sent a KeyResponse with an invalid secret.
 	BadSecret
-	// BadServe: it served what it must not, or attested something else.
+	// BadServe: the accused sent a Serve that is invalid or does not match its attestation.
 	BadServe
-	// BadAck: it acknowledged something else than it was served.
+	// BadAck: the accused sent an Ack that does not match the Serve.
 	BadAck
-	// BadCofactor: its Receipt has an invalid cofactor.
+	// BadCofactor: the accused sent a Receipt with an invalid cofactor.
 	BadCofactor
-	// BadLift: as a designated monitor it told something else than follows from the Receipt.
+	// BadLift: the accused, a designated monitor, sent a Lift that does not match the Receipt.
 	BadLift
-	// SplitKey: it told its predecessors different keys of one round.
+	// SplitKey: the accused committed to different round keys with different predecessors.
 	SplitKey
-	// Unlisted: it acknowledged an exchange that its reports do not have.
+	// Unlisted: the accused acknowledged an exchange but omitted it from its reports.
 	Unlisted
-	// TwoReports: it made different reports of one round.
+	// TwoReports: the accused signed two different reports of one round.
 	TwoReports
-	// Unbalanced: it did not forward what it had received.
+	// Unbalanced: the accused did not forward exactly the updates that it had received.
 	Unbalanced
-	// BadBox: it sent something else than a Serve through the monitors.
+	// BadBox: the accused sent an Accuse whose ciphertext is not a signed Serve of the exchange.
 	BadBox
-	// BadAnswer: it sent something else than a KeyResponse through the monitors.
+	// BadAnswer: the accused sent an Answer whose ciphertext is not a signed KeyResponse of the exchange.
 	BadAnswer
-	// Refusal: most of its monitors asked in vain while it was alive.
+	// Refusal: the accused did not answer a majority of its monitors, although it was provably alive.
 	Refusal
-	// Unresponsive: the same, and it gave no sign of life. It may have crashed.
+	// Unresponsive: the accused did not answer a majority of its monitors, and may have crashed.
 	Unresponsive
-	lastOffence
+	offenceLimit
 )
 
 var offenceNames = [...]string{
@@ -54,7 +54,7 @@ var offenceNames = [...]string{
 }
 
 func (o Offence) String() string {
-	if o < lastOffence {
+	if o < offenceLimit {
 		return offenceNames[o]
 	}
 	return offenceNames[0]
@@ -64,20 +64,21 @@ func (o Offence) String() string {
 // signature.
 func (o Offence) Cheating() bool { return o < Refusal }
 
-// pieces counts what a proof consists of; some marks what the proof itself says.
-type pieces [12]int
+// evidenceCounts holds the lengths of a Verdict's evidence fields, from Requests to Statements.
+type evidenceCounts [12]int
 
+// anyNumber marks an evidence field of variable length in requiredEvidence.
 const anyNumber = -1
 
-func (v *Verdict) pieces() pieces {
-	return pieces{
+func (v *Verdict) evidenceCounts() evidenceCounts {
+	return evidenceCounts{
 		len(v.Requests), len(v.Responses), len(v.Serves), len(v.Owned), len(v.Acks), len(v.Receipts),
 		len(v.Lifts), len(v.Reports), len(v.Accuses), len(v.Answers), len(v.Private), len(v.Statements),
 	}
 }
 
-// needs are the pieces by offence. A Stranger is proved by a request or by a Serve.
-var needs = [lastOffence]pieces{
+// requiredEvidence lists the evidence that each offence needs. Stranger needs either a KeyRequest or a Serve.
+var requiredEvidence = [offenceLimit]evidenceCounts{
 	Stranger:     {anyNumber, 0, anyNumber},
 	BadSecret:    {0, 1},
 	BadServe:     {0, 1, 1, anyNumber},
@@ -96,11 +97,10 @@ var needs = [lastOffence]pieces{
 
 var errInnocent = errors.New("the messages signed by the accused show no offence")
 
-// Prove checks a verdict by public knowledge alone: the configuration, the epochs of the
-// rounds that it speaks of, and the public keys behind auth. path is that of the nodes' instance.
-// A verdict that was changed in any bit does not pass.
+// Prove verifies a verdict from public data alone: the configuration, the epochs of the rounds concerned, and the
+// public keys in auth. path is the Env path at which the nodes run. Changing any bit of a verdict invalidates it.
 func Prove(c *Config, epochs []*Epoch, auth protocols.Auth, path string, v *Verdict) error {
-	r := &rules{Config: c, auth: auth, path: path}
+	r := &verifier{Config: c, auth: auth, path: path}
 	for _, e := range epochs {
 		p, err := c.Plans.Of(e)
 		if err != nil {
@@ -108,21 +108,21 @@ func Prove(c *Config, epochs []*Epoch, auth protocols.Auth, path string, v *Verd
 		}
 		r.plans = append(r.plans, p)
 	}
-	return r.prove(v)
+	return r.verifyVerdict(v)
 }
 
-// prove returns nil if the verdict proves its offence.
-func (r *rules) prove(v *Verdict) error {
-	if v.Kind == 0 || v.Kind >= lastOffence {
+// verifyVerdict returns nil if the verdict proves its offence.
+func (r *verifier) verifyVerdict(v *Verdict) error {
+	if v.Kind == 0 || v.Kind >= offenceLimit {
 		return fmt.Errorf("unknown offence %d", v.Kind)
 	}
-	have, want := v.pieces(), needs[v.Kind]
+	have, want := v.evidenceCounts(), requiredEvidence[v.Kind]
 	for i := range have {
 		if want[i] != anyNumber && have[i] != want[i] {
 			return fmt.Errorf("a proof of %v needs %v pieces, got %v", v.Kind, want, have)
 		}
 	}
-	accused, round, err := r.offence(v)
+	accused, round, err := r.findOffender(v)
 	if err != nil {
 		return fmt.Errorf("%v: %w", v.Kind, err)
 	}
@@ -132,91 +132,91 @@ func (r *rules) prove(v *Verdict) error {
 	return nil
 }
 
-// offence returns the node that committed the offence which a verdict proves, and the round.
-func (r *rules) offence(v *Verdict) (protocols.NodeID, uint64, error) {
+// findOffender checks a verdict's evidence, and returns the offender and the round that the evidence proves.
+func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 	switch v.Kind {
 	case Stranger:
-		return r.stranger(v)
+		return r.proveStranger(v)
 	case BadSecret:
 		k := &v.Responses[0]
-		if err := r.authentic(k); err != nil {
+		if err := r.checkPlannedAndSigned(k); err != nil {
 			return 0, 0, err
 		}
-		return k.Exchange.To, k.Exchange.Round, guilty(r.secret(k) != nil)
+		return k.Exchange.To, k.Exchange.Round, innocentUnless(r.checkSecret(k) != nil)
 	case BadServe, BadAck:
-		return r.served(v)
+		return r.proveBadServeOrAck(v)
 	case BadCofactor:
 		m := &v.Receipts[0]
-		if err := r.authentic(m); err != nil {
+		if err := r.checkPlannedAndSigned(m); err != nil {
 			return 0, 0, err
 		}
-		return m.Ack.Exchange.To, m.Ack.Exchange.Round, guilty(r.cofactor(m) != nil)
+		return m.Ack.Exchange.To, m.Ack.Exchange.Round, innocentUnless(r.checkCofactor(m) != nil)
 	case BadLift:
-		return r.badLift(&v.Receipts[0], &v.Lifts[0])
+		return r.proveBadLift(&v.Receipts[0], &v.Lifts[0])
 	case SplitKey:
 		a, b := &v.Receipts[0], &v.Receipts[1]
-		if err := errors.Join(r.authentic(a), r.authentic(b)); err != nil {
+		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
 			return 0, 0, err
 		}
 		x, y := &a.Ack.Exchange, &b.Ack.Exchange
-		return x.To, x.Round, guilty(x.To == y.To && x.Round == y.Round && string(a.Attestation.Key) != string(b.Attestation.Key))
+		return x.To, x.Round, innocentUnless(x.To == y.To && x.Round == y.Round && string(a.Attestation.Key) != string(b.Attestation.Key))
 	case Unlisted:
-		return r.unlisted(&v.Acks[0], &v.Reports[0])
+		return r.proveUnlisted(&v.Acks[0], &v.Reports[0])
 	case TwoReports:
 		a, b := &v.Reports[0], &v.Reports[1]
-		if err := errors.Join(r.authentic(a), r.authentic(b)); err != nil {
+		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
 			return 0, 0, err
 		}
-		return a.Node, a.Round, guilty(a.Node == b.Node && a.Round == b.Round && a.digest(r.auth) != b.digest(r.auth))
+		return a.Node, a.Round, innocentUnless(a.Node == b.Node && a.Round == b.Round && a.digest(r.auth) != b.digest(r.auth))
 	case Unbalanced:
-		return r.unbalanced(v)
+		return r.proveUnbalanced(v)
 	case BadBox:
-		return r.badBox(&v.Responses[0], &v.Accuses[0])
+		return r.proveBadBox(&v.Responses[0], &v.Accuses[0])
 	case BadAnswer:
 		a, b := &v.Accuses[0], &v.Answers[0]
-		if err := errors.Join(r.authentic(a), r.authentic(b)); err != nil {
+		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
 			return 0, 0, err
 		}
-		ours := a.Exchange == b.Exchange && b.Accuse == a.digest(r.auth) && len(a.Public) > 0 && string(publicOf(v.Private)) == string(a.Public)
-		return b.Exchange.To, b.Exchange.Round, guilty(ours && !r.opens(v.Private, b, new(KeyResponse)))
+		ours := a.Exchange == b.Exchange && b.Accuse == a.digest(r.auth) && len(a.Public) > 0 && string(publicKeyOf(v.Private)) == string(a.Public)
+		return b.Exchange.To, b.Exchange.Round, innocentUnless(ours && !r.decryptAnswer(v.Private, b, new(KeyResponse)))
 	default:
-		return r.omission(v)
+		return r.proveOmission(v)
 	}
 }
 
-func guilty(yes bool) error {
+func innocentUnless(yes bool) error {
 	if yes {
 		return nil
 	}
 	return errInnocent
 }
 
-// authentic checks the signatures of a message, and that the plan has its exchange.
-func (r *rules) authentic(m protocols.WireMessage) error {
+// checkPlannedAndSigned checks that a message belongs to the plan and has valid signatures.
+func (r *verifier) checkPlannedAndSigned(m protocols.WireMessage) error {
 	if x, ok := m.(*Report); ok {
-		if !r.shape(x) {
+		if !r.reportMatchesPlan(x) {
 			return errors.New("the report is about exchanges that are not in the plan")
 		}
-	} else if _, ok := r.planned(exchangeOf(m)); !ok {
+	} else if _, ok := r.plannedExchange(exchangeOf(m)); !ok {
 		return errors.New("the exchange is not in the plan")
 	}
-	return r.sealed(m)
+	return r.checkSignatures(m)
 }
 
-// sealed checks the signatures of a message.
-func (r *rules) sealed(m protocols.WireMessage) error {
-	for _, p := range partsOf(nil, r.auth, r.path, m) {
+// checkSignatures verifies the signatures of a message.
+func (r *verifier) checkSignatures(m protocols.WireMessage) error {
+	for _, p := range appendSignedParts(nil, r.auth, r.path, m) {
 		if !r.auth.VerifyPart(&p, 0, 0) {
 			return fmt.Errorf("invalid signature of node %d", p.Signer)
 		}
 	}
-	if x, ok := m.(*Receipt); ok && !r.receipt(x) {
+	if x, ok := m.(*Receipt); ok && !r.receiptIsConsistent(x) {
 		return errors.New("the parts of the receipt do not belong together")
 	}
 	return nil
 }
 
-func (r *rules) stranger(v *Verdict) (protocols.NodeID, uint64, error) {
+func (r *verifier) proveStranger(v *Verdict) (protocols.NodeID, uint64, error) {
 	if len(v.Requests)+len(v.Serves) != 1 {
 		return 0, 0, errors.New("the proof needs exactly one message")
 	}
@@ -230,56 +230,57 @@ func (r *rules) stranger(v *Verdict) (protocols.NodeID, uint64, error) {
 		}
 	}
 	x := exchangeOf(m)
-	if err := r.sealed(m); err != nil {
+	if err := r.checkSignatures(m); err != nil {
 		return 0, 0, err
 	}
 	p := r.plan(x.Round)
 	if p == nil || p.Number != x.Epoch {
 		return 0, 0, fmt.Errorf("round %d of epoch %d is not known", x.Round, x.Epoch)
 	}
-	_, planned := r.planned(x)
-	return x.From, x.Round, guilty(!planned)
+	_, planned := r.plannedExchange(x)
+	return x.From, x.Round, innocentUnless(!planned)
 }
 
-// exhibit is the owner in a proof: the buffermap with the updates that its places stand for.
-type exhibit struct {
-	*rules
-	k      *KeyResponse
-	places map[uint32]*Update
+// evidenceBuffermap implements buffermapView with the buffermap and the referenced updates from a verdict.
+type evidenceBuffermap struct {
+	*verifier
+	response *KeyResponse
+	byIndex  map[uint32]*Update
 }
 
-func (e *exhibit) entry(u *Update) string {
-	b, _ := e.Buffermap.Append(nil, e.k.Secret, u.buffered(e.auth, e.Scheme))
+func (e *evidenceBuffermap) entry(u *Update) string {
+	b, _ := e.Buffermap.Append(nil, e.response.Secret, u.buffermapInput(e.auth, e.Scheme))
 	return string(b)
 }
 
-func (e *exhibit) update(place uint32) *Update { return e.places[place] }
+func (e *evidenceBuffermap) updateAt(place uint32) *Update { return e.byIndex[place] }
 
-func (e *exhibit) owns(u *Update) bool {
+func (e *evidenceBuffermap) contains(u *Update) bool {
 	entry, size := e.entry(u), e.Buffermap.EntrySize()
-	if len(e.k.Owned)%size != 0 {
+	if len(e.response.Owned)%size != 0 {
 		return false // a correct sender treats a malformed buffermap as empty
 	}
-	for i := 0; i+size <= len(e.k.Owned); i += size {
-		if string(e.k.Owned[i:i+size]) == entry {
+	for i := 0; i+size <= len(e.response.Owned); i += size {
+		if string(e.response.Owned[i:i+size]) == entry {
 			return true
 		}
 	}
 	return false
 }
 
-// exhibit matches the updates of a proof with the references of the Serve.
-func (r *rules) exhibit(k *KeyResponse, s *Serve, owned []*Update) (*exhibit, error) {
-	e := &exhibit{rules: r, k: k, places: make(map[uint32]*Update)}
+// newEvidenceBuffermap checks that owned holds exactly the updates that the Serve refers to by index, and returns a
+// view of them.
+func (r *verifier) newEvidenceBuffermap(k *KeyResponse, s *Serve, owned []*Update) (*evidenceBuffermap, error) {
+	e := &evidenceBuffermap{verifier: r, response: k, byIndex: make(map[uint32]*Update)}
 	size := r.Buffermap.EntrySize()
 	for _, place := range s.references() {
 		if int64(place+1)*int64(size) > int64(len(k.Owned)) {
 			continue
 		}
-		if len(owned) == 0 || owned[0] == nil || !r.genuine(owned[0]) || e.entry(owned[0]) != string(k.Owned[int(place)*size:int(place+1)*size]) {
+		if len(owned) == 0 || owned[0] == nil || !r.isAuthentic(owned[0]) || e.entry(owned[0]) != string(k.Owned[int(place)*size:int(place+1)*size]) {
 			return nil, fmt.Errorf("position %d of the buffermap does not match the supplied update", place)
 		}
-		e.places[place], owned = owned[0], owned[1:]
+		e.byIndex[place], owned = owned[0], owned[1:]
 	}
 	if len(owned) > 0 {
 		return nil, errors.New("there are updates that no item refers to")
@@ -287,7 +288,7 @@ func (r *rules) exhibit(k *KeyResponse, s *Serve, owned []*Update) (*exhibit, er
 	return e, nil
 }
 
-// references lists the places that a Serve refers to, each once.
+// references returns the distinct buffermap indices that a Serve refers to, in ascending order.
 func (s *Serve) references() []uint32 {
 	var list []uint32
 	for i := range s.Batches {
@@ -301,70 +302,70 @@ func (s *Serve) references() []uint32 {
 	return slices.Compact(list)
 }
 
-func (r *rules) served(v *Verdict) (protocols.NodeID, uint64, error) {
+func (r *verifier) proveBadServeOrAck(v *Verdict) (protocols.NodeID, uint64, error) {
 	k, s := &v.Responses[0], &v.Serves[0]
-	if err := errors.Join(r.authentic(k), r.authentic(s), r.secret(k)); err != nil {
+	if err := errors.Join(r.checkPlannedAndSigned(k), r.checkPlannedAndSigned(s), r.checkSecret(k)); err != nil {
 		return 0, 0, err
 	}
-	if !r.answers(k, s) {
+	if !r.serveMatchesResponse(k, s) {
 		return 0, 0, errors.New("the Serve does not answer the KeyResponse")
 	}
-	e, err := r.exhibit(k, s, v.Owned)
+	e, err := r.newEvidenceBuffermap(k, s, v.Owned)
 	if err != nil {
 		return 0, 0, err
 	}
 	x := &k.Exchange
-	sums, err := r.serve(k, s, e)
+	sums, err := r.checkServe(k, s, e)
 	if v.Kind == BadServe {
-		return x.From, x.Round, guilty(err != nil)
+		return x.From, x.Round, innocentUnless(err != nil)
 	}
 	if err != nil {
 		return 0, 0, err
 	}
 	a := &v.Acks[0]
-	if err := r.authentic(a); err != nil {
+	if err := r.checkPlannedAndSigned(a); err != nil {
 		return 0, 0, err
 	}
-	return x.To, x.Round, guilty(a.Attestation == s.Attestation.digest(r.auth) && !slices.EqualFunc(a.Sums, sums, Sum.equal))
+	return x.To, x.Round, innocentUnless(a.Attestation == s.Attestation.digest(r.auth) && !slices.EqualFunc(a.Sums, sums, Sum.equal))
 }
 
-func (r *rules) badLift(m *Receipt, l *Lift) (protocols.NodeID, uint64, error) {
-	if err := errors.Join(r.authentic(m), r.authentic(l), r.cofactor(m)); err != nil {
+func (r *verifier) proveBadLift(m *Receipt, l *Lift) (protocols.NodeID, uint64, error) {
+	if err := errors.Join(r.checkPlannedAndSigned(m), r.checkPlannedAndSigned(l), r.checkCofactor(m)); err != nil {
 		return 0, 0, err
 	}
 	x := &m.Ack.Exchange
-	at, _ := r.planned(x)
-	value, err := r.lift(m)
+	at, _ := r.plannedExchange(x)
+	value, err := r.liftHash(m)
 	if err != nil {
 		return 0, 0, err
 	}
 	same := *x == l.Exchange && l.Ack == m.Ack.digest(r.auth) && at.Designated(x.To, slices.Index(at.Predecessors(x.To), x.From)) == l.By
-	return l.By, x.Round, guilty(same && (!value.Equal(l.Value) || string(l.Key) != string(m.Attestation.Key)))
+	return l.By, x.Round, innocentUnless(same && (!value.Equal(l.Value) || string(l.Key) != string(m.Attestation.Key)))
 }
 
-func (r *rules) unlisted(a *Ack, m *Report) (protocols.NodeID, uint64, error) {
-	if err := errors.Join(r.authentic(a), r.authentic(m)); err != nil {
+func (r *verifier) proveUnlisted(a *Ack, m *Report) (protocols.NodeID, uint64, error) {
+	if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(m)); err != nil {
 		return 0, 0, err
 	}
 	x := &a.Exchange
-	at, _ := r.planned(x)
+	at, _ := r.plannedExchange(x)
 	list, round := m.Received, x.Round
 	if a.Late {
 		list, round = m.LateReceived, x.Round+1
 	}
 	j := slices.Index(at.Predecessors(x.To), x.From)
-	return x.To, x.Round, guilty(m.Node == x.To && m.Round == round && (len(list) == 0 || list[j] != a.digest(r.auth)))
+	return x.To, x.Round, innocentUnless(m.Node == x.To && m.Round == round && (len(list) == 0 || list[j] != a.digest(r.auth)))
 }
 
-// unbalanced computes from the receipts what the accused had to forward from one batch, and
-// compares it with an acknowledgement that it accepted.
-func (r *rules) unbalanced(v *Verdict) (protocols.NodeID, uint64, error) {
+// proveUnbalanced recomputes the hash of one batch from the accused's receipts, and compares it with an acknowledgement
+// that the accused reported.
+func (r *verifier) proveUnbalanced(v *Verdict) (protocols.NodeID, uint64, error) {
 	a, received, accepted := &v.Acks[0], &v.Reports[0], &v.Reports[1]
-	if err := errors.Join(r.authentic(a), r.authentic(received), r.authentic(accepted)); err != nil {
+	if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(received), r.checkPlannedAndSigned(accepted)); err != nil {
 		return 0, 0, err
 	}
 	x := &a.Exchange
-	at, _ := r.planned(x)
+	at, _ := r.plannedExchange(x)
 	d, i := a.digest(r.auth), slices.Index(at.Successors(x.From), x.To)
 	inTime := accepted.Round == x.Round && accepted.Sent[i] == d
 	later := accepted.Round == x.Round+1 && len(accepted.LateSent) > 0 && accepted.LateSent[i] == d
@@ -396,13 +397,13 @@ func (r *rules) unbalanced(v *Verdict) (protocols.NodeID, uint64, error) {
 		}
 		m := &receipts[0]
 		receipts = receipts[1:]
-		if err := errors.Join(r.authentic(m), r.cofactor(m)); err != nil {
+		if err := errors.Join(r.checkPlannedAndSigned(m), r.checkCofactor(m)); err != nil {
 			return 0, 0, err
 		}
 		if m.Ack.digest(r.auth) != d || m.Ack.Exchange != (Exchange{Epoch: p.Number, Round: batch.Round, From: preds[j], To: x.From}) || m.Ack.Late != batch.Late {
 			return 0, 0, errors.New("the report lacks the receipt")
 		}
-		l, err := r.lift(m)
+		l, err := r.liftHash(m)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -416,43 +417,43 @@ func (r *rules) unbalanced(v *Verdict) (protocols.NodeID, uint64, error) {
 		return 0, 0, err
 	}
 	batch.Hash = sum
-	return x.From, x.Round, guilty(!r.acknowledges(a, batch))
+	return x.From, x.Round, innocentUnless(!r.ackCoversBatch(a, batch))
 }
 
-func (r *rules) badBox(k *KeyResponse, m *Accuse) (protocols.NodeID, uint64, error) {
-	if err := errors.Join(r.authentic(k), r.authentic(m)); err != nil {
+func (r *verifier) proveBadBox(k *KeyResponse, m *Accuse) (protocols.NodeID, uint64, error) {
+	if err := errors.Join(r.checkPlannedAndSigned(k), r.checkPlannedAndSigned(m)); err != nil {
 		return 0, 0, err
 	}
 	ours := k.Exchange == m.Exchange && m.Response == k.digest(r.auth) && len(m.Box) > 0
-	return m.Exchange.From, m.Exchange.Round, guilty(ours && !r.boxed(k, m, new(Serve)))
+	return m.Exchange.From, m.Exchange.Round, innocentUnless(ours && !r.decryptServe(k, m, new(Serve)))
 }
 
-// boxed opens the box of an accusation and checks that it has a Serve of its signer.
-func (r *rules) boxed(k *KeyResponse, m *Accuse, s *Serve) bool {
-	return open(r.secretKey(k), m.Box, s) && r.answers(k, s) && r.sealed(s) == nil
+// decryptServe decrypts an accusation's Box into s, and reports whether s is a correctly signed reply to k.
+func (r *verifier) decryptServe(k *KeyResponse, m *Accuse, s *Serve) bool {
+	return decryptMessage(r.serveEncryptionKey(k), m.Box, s) && r.serveMatchesResponse(k, s) && r.checkSignatures(s) == nil
 }
 
-func (r *rules) omission(v *Verdict) (protocols.NodeID, uint64, error) {
+func (r *verifier) proveOmission(v *Verdict) (protocols.NodeID, uint64, error) {
 	if len(v.Statements) != r.majority() {
 		return 0, 0, fmt.Errorf("%d statements; the proof needs %d", len(v.Statements), r.majority())
 	}
 	first := &v.Statements[0]
 	p := r.plan(first.Exchange.Round)
-	if p == nil || p.Number != first.Exchange.Epoch || !p.Has(first.Accused) || first.What == 0 || first.What >= lastAsk {
+	if p == nil || p.Number != first.Exchange.Epoch || !p.Has(first.Accused) || first.What == 0 || first.What >= askLimit {
 		return 0, 0, errors.New("the statement is about an exchange that is not in the plan")
 	}
 	for i := range v.Statements {
 		s := &v.Statements[i]
-		if !s.about(first) || i > 0 && v.Statements[i-1].By >= s.By || p.Monitors(s.Accused).Index(s.By) < 0 {
+		if !s.sameSubject(first) || i > 0 && v.Statements[i-1].By >= s.By || p.Monitors(s.Accused).Index(s.By) < 0 {
 			return 0, 0, errors.New("the statements must come from different monitors and be about the same exchange")
 		}
-		if err := r.sealed(s); err != nil {
+		if err := r.checkSignatures(s); err != nil {
 			return 0, 0, err
 		}
 	}
 	if v.Kind == Refusal {
 		m := &v.Reports[0]
-		if err := r.authentic(m); err != nil {
+		if err := r.checkPlannedAndSigned(m); err != nil {
 			return 0, 0, err
 		}
 		if m.Node != first.Accused || m.Round != first.Exchange.Round+2 {
@@ -460,69 +461,4 @@ func (r *rules) omission(v *Verdict) (protocols.NodeID, uint64, error) {
 		}
 	}
 	return first.Accused, first.Exchange.Round, nil
-}
-
-// badServe is the proof against a predecessor.
-func (n *Node) badServe(x *round, j int, m *Serve) *Verdict {
-	v := &Verdict{Kind: BadServe, Accused: m.Attestation.Exchange.From, Round: x.number, Responses: []KeyResponse{*n.response(x, j)}, Serves: []Serve{*m}}
-	for _, place := range m.references() {
-		if int64(place) < int64(len(x.listed)) {
-			v.Owned = append(v.Owned, x.listed[place].Update)
-		}
-	}
-	return v
-}
-
-// badAck is the proof against a successor.
-func (n *Node) badAck(x *round, o *outbound, m *Ack) *Verdict {
-	v := &Verdict{Kind: BadAck, Accused: o.to, Round: x.number, Responses: []KeyResponse{*o.response}, Serves: []Serve{*o.serve}, Acks: []Ack{*m}}
-	for _, place := range o.serve.references() {
-		for i := range o.serve.Batches {
-			if j := slices.IndexFunc(o.serve.Batches[i].Items, func(it Item) bool { return it.Update == nil && it.Owned == place }); j >= 0 {
-				v.Owned = append(v.Owned, x.due[i].items[j].Update)
-				break
-			}
-		}
-	}
-	return v
-}
-
-// blame makes an offence known to the committee, to the monitors of the accused and to those of this
-// node. A verdict that does not prove it is not sent.
-func (n *Node) blame(v *Verdict) {
-	if n.excused(v.Accused, n.round) || v.Accused == n.self {
-		return
-	}
-	if err := n.prove(v); err != nil {
-		n.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: v.Accused, Note: "no proof: " + err.Error()})
-		return
-	}
-	n.convict(v)
-	for _, to := range []protocols.Group{n.Committee, n.plan(n.round).Monitors(v.Accused), n.plan(n.round).Monitors(n.self)} {
-		if len(to) > 0 {
-			n.multicast(to, v)
-		}
-	}
-}
-
-func (n *Node) convict(v *Verdict) {
-	n.guilty[v.Accused] = n.round
-	n.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Seq: v.Round, Peer: v.Accused, Note: v.Kind.String()})
-}
-
-// onVerdict takes the proof of somebody else. To check one takes time, so a node that sends one
-// which proves nothing is not listened to any more in this epoch.
-func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
-	if from == v.Accused {
-		return // it would be excused by its monitors, while the committee knows nothing
-	}
-	_, babbler := n.ignored[from]
-	if p := n.plan(n.round); babbler || v.Accused == n.self || p == nil || !p.Has(from) || n.excused(v.Accused, n.round) {
-		return
-	}
-	if n.prove(v) != nil {
-		n.ignored[from] = struct{}{}
-		return
-	}
-	n.convict(v)
 }

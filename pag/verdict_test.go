@@ -15,26 +15,25 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// judge returns what somebody who took no part in a run needs to check verdicts.
-func (w *world) judge() func(v *Verdict) error {
+// offlineVerifier returns a function that verifies verdicts as an outsider would, from public data only.
+func (w *simulation) offlineVerifier() func(v *Verdict) error {
 	ring := auth.NewModelled(w.net.Cluster, w.net.Seed)
 	return func(v *Verdict) error {
 		return Prove(&w.config, []*Epoch{w.config.Genesis}, auth.New(ring.Keys(12345), "", nil), "", v)
 	}
 }
 
-// A verdict proves an offence to who was not there, and no longer when any bit of it is
-// changed.
-func TestFlippedBits(t *testing.T) {
-	long(t)
+// An outsider can verify every kind of verdict, and rejects it if any bit is flipped.
+func TestBitFlipInvalidatesVerdict(t *testing.T) {
+	skipIfShort(t)
 	limit := testenv.Size(100, 3000) // flipped bits per verdict
 	seen := map[Offence]bool{}
 	for _, a := range append(Attacks(), protocols.Attack{Name: "silent"}) {
-		w := reference(t, 30)
-		w.updates, w.size = 3, 20
-		w.adversary(7, a.Name)
+		w := paperSimulation(t, 30)
+		w.updatesPerRound, w.updateSize = 3, 20
+		w.setAttack(7, a.Name)
 		w.run(11)
-		check := w.judge()
+		check := w.offlineVerifier()
 		for _, v := range w.registrar.Verdicts {
 			seen[v.Kind] = true
 			require.NoError(t, check(v))
@@ -53,48 +52,47 @@ func TestFlippedBits(t *testing.T) {
 					continue
 				}
 				if again, err := changed.MarshalMsg(nil); err != nil || string(again) != string(c) {
-					continue // hosts refuse what is not canonical
+					continue // hosts reject non-canonical encodings
 				}
 				require.Error(t, check(changed), "%s: %v with bit %d of %d flipped", a.Name, v.Kind, i, flips)
 			}
 		}
 	}
-	require.Len(t, seen, int(lastOffence)-1, "%v", seen)
+	require.Len(t, seen, int(offenceLimit)-1, "%v", seen)
 }
 
-// spy keeps what all nodes send.
-type spy struct{ sent *[]protocols.WireMessage }
+// messageRecorder is an adversary that only records the messages that a node sends.
+type messageRecorder struct{ sent *[]protocols.WireMessage }
 
-type spyEnv struct {
+type recordingEnv struct {
 	protocols.Env
-	spy
+	messageRecorder
 }
 
-func (s spy) Env(_ int, e protocols.Env) protocols.Env    { return spyEnv{e, s} }
-func (s spy) Node(_ int, n protocols.Node) protocols.Node { return n }
+func (s messageRecorder) Env(_ int, e protocols.Env) protocols.Env    { return recordingEnv{e, s} }
+func (s messageRecorder) Node(_ int, n protocols.Node) protocols.Node { return n }
 
-func (s spyEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+func (s recordingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	*s.sent = append(*s.sent, m)
 	s.Env.Send(to, m)
 }
 
-func (s spyEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
+func (s recordingEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 	*s.sent = append(*s.sent, m)
 	s.Env.Multicast(to, m)
 }
 
-// No verdict against a correct node can be put together from what it signed and whatever the
-// others sign.
-func TestNobodyIsFramed(t *testing.T) {
-	w := reference(t, 12)
-	w.updates, w.size = 2, 20
-	w.lossy(100_000) // so that all kinds of message come about
+// No verdict against a correct node can be assembled from its own messages and arbitrary messages of other nodes.
+func TestRandomEvidenceCannotFrameCorrectNode(t *testing.T) {
+	w := paperSimulation(t, 12)
+	w.updatesPerRound, w.updateSize = 2, 20
+	w.setLoss(100_000) // loss triggers the dispute messages too
 	var sent []protocols.WireMessage
 	for i := range protocols.NodeID(12) {
-		w.adversaries[i] = spy{&sent}
+		w.adversaries[i] = messageRecorder{&sent}
 	}
 	w.run(9)
-	check := w.judge()
+	check := w.offlineVerifier()
 	ring := auth.NewModelled(w.net.Cluster, w.net.Seed)
 	byTag := map[protocols.Tag][]protocols.WireMessage{}
 	for _, m := range sent {
@@ -105,8 +103,8 @@ func TestNobodyIsFramed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		victim := protocols.NodeID(rapid.IntRange(0, 11).Draw(t, "victim"))
 		round := uint64(rapid.IntRange(2, 7).Draw(t, "round"))
-		// pick returns a message about the victim near the round, perhaps changed and signed
-		// again by its signer, if that is not the victim.
+		// pick returns a recorded message that involves the victim near the chosen round. It may mutate the message,
+		// and then signs it again unless the signer is the victim.
 		pick := func(tag protocols.Tag) protocols.WireMessage {
 			var list []protocols.WireMessage
 			for _, m := range byTag[tag] {
@@ -125,15 +123,15 @@ func TestNobodyIsFramed(t *testing.T) {
 				t.Skip("no such message")
 			}
 			m := rapid.SampledFrom(list).Draw(t, "message")
-			lies := types.Lookup(tag).Mutations
-			if len(lies) > 0 && rapid.Bool().Draw(t, "lie") {
-				m = rapid.SampledFrom(lies).Draw(t, "mutation").Apply(m, nil)
-				resign(m, victim, ring)
+			mutations := types.Lookup(tag).Mutations
+			if len(mutations) > 0 && rapid.Bool().Draw(t, "mutate") {
+				m = rapid.SampledFrom(mutations).Draw(t, "mutation").Apply(m, nil)
+				signAgain(m, victim, ring)
 			}
 			return m
 		}
-		v := &Verdict{Kind: Offence(rapid.IntRange(1, int(lastOffence)-1).Draw(t, "kind")), Accused: victim, Round: round}
-		n := needs[v.Kind]
+		v := &Verdict{Kind: Offence(rapid.IntRange(1, int(offenceLimit)-1).Draw(t, "kind")), Accused: victim, Round: round}
+		n := requiredEvidence[v.Kind]
 		count := func(i int) int {
 			if n[i] == anyNumber {
 				return rapid.IntRange(0, 4).Draw(t, "count")
@@ -171,15 +169,15 @@ func TestNobodyIsFramed(t *testing.T) {
 		for range count(11) {
 			v.Statements = append(v.Statements, *pick(TagStatement).(*Statement))
 		}
-		for r := round - 1; r <= round+1; r++ { // whatever the proof would speak of
+		for r := round - 1; r <= round+1; r++ { // try each round that the evidence could refer to
 			v.Round = r
 			require.Error(t, check(v))
 		}
 	})
 }
 
-// resign signs a changed message anew, unless the victim would have to.
-func resign(m protocols.WireMessage, victim protocols.NodeID, ring *auth.Ring) {
+// signAgain renews the signature of a mutated message, unless its signer is the victim.
+func signAgain(m protocols.WireMessage, victim protocols.NodeID, ring *auth.Ring) {
 	sign := func(by protocols.NodeID, t protocols.Tag, d protocols.Digest, proof *[]byte) {
 		if by != victim {
 			*proof = auth.New(ring.Keys(by), "", nil).Sign(t, d)
@@ -203,16 +201,16 @@ func resign(m protocols.WireMessage, victim protocols.NodeID, ring *auth.Ring) {
 	}
 }
 
-// The frames that the design has to withstand, each one step away from a real proof.
-func TestFrames(t *testing.T) {
-	w := reference(t, 12)
-	w.updates, w.size = 2, 20
+// Prove rejects verdicts against a correct node that differ from a valid proof in only one respect.
+func TestCraftedEvidenceCannotFrameCorrectNode(t *testing.T) {
+	w := paperSimulation(t, 12)
+	w.updatesPerRound, w.updateSize = 2, 20
 	var sent []protocols.WireMessage
 	for i := range protocols.NodeID(12) {
-		w.adversaries[i] = spy{&sent}
+		w.adversaries[i] = messageRecorder{&sent}
 	}
 	w.run(9)
-	check := w.judge()
+	check := w.offlineVerifier()
 	ring := auth.NewModelled(w.net.Cluster, w.net.Seed)
 	p := w.nodes[0].plans[0]
 	h := auth.New(ring.Keys(0), "", nil)
@@ -246,15 +244,15 @@ func TestFrames(t *testing.T) {
 		proof := func(a Ack, r []Receipt) *Verdict {
 			return &Verdict{Kind: Unbalanced, Accused: victim, Round: 5, Acks: []Ack{a}, Receipts: r, Reports: []Report{report(victim, 4), report(victim, 5)}}
 		}
-		require.ErrorContains(t, check(proof(ack, receipts)), errInnocent.Error(), "the whole truth")
+		require.ErrorContains(t, check(proof(ack, receipts)), errInnocent.Error(), "complete, unmodified evidence")
 		require.ErrorContains(t, check(proof(ack, receipts[1:])), "receipt", "one predecessor left out")
-		lie := ack
-		lie.Sums = slices.Clone(ack.Sums)
-		lie.Sums[0].Hash = slices.Clone(lie.Sums[0].Hash)
-		lie.Sums[0].Hash[0] ^= 1
-		resign(&lie, victim, ring)
-		require.ErrorContains(t, check(proof(lie, receipts)), "did not accept", "a successor that signs something else")
-		// A predecessor that attests something else later.
+		forged := ack
+		forged.Sums = slices.Clone(ack.Sums)
+		forged.Sums[0].Hash = slices.Clone(forged.Sums[0].Hash)
+		forged.Sums[0].Hash[0] ^= 1
+		signAgain(&forged, victim, ring)
+		require.ErrorContains(t, check(proof(forged, receipts)), "did not accept", "the successor signs a different hash")
+		// A predecessor signs a different attestation afterwards.
 		other := slices.Clone(receipts)
 		other[0].Attestation.Forward = slices.Clone(other[0].Attestation.Forward)
 		other[0].Attestation.Forward[0] ^= 1
@@ -263,7 +261,7 @@ func TestFrames(t *testing.T) {
 		require.Error(t, check(&Verdict{Kind: Unlisted, Accused: victim, Round: 4, Acks: []Ack{receipts[0].Ack}, Reports: []Report{report(victim, 4)}}))
 		require.Error(t, check(&Verdict{Kind: Unlisted, Accused: victim, Round: 4, Acks: []Ack{receipts[0].Ack}, Reports: []Report{report(victim, 5)}}))
 
-		// Others agree that it said nothing, but they are not its monitors.
+		// The statements come from nodes that are not the victim's monitors.
 		var statements []Statement
 		for i := range protocols.NodeID(12) {
 			if i != victim && p.Monitors(victim).Index(i) < 0 && len(statements) < 2 {
@@ -273,7 +271,7 @@ func TestFrames(t *testing.T) {
 			}
 		}
 		require.ErrorContains(t, check(&Verdict{Kind: Unresponsive, Accused: victim, Round: 4, Statements: statements}), "different monitors")
-		// One monitor twice.
+		// Both statements come from the same monitor.
 		one := Statement{What: AskReport, Exchange: Exchange{Round: 4, From: victim, To: victim}, Accused: victim, By: p.Monitors(victim)[0]}
 		one.Signature = auth.New(ring.Keys(one.By), "", nil).Sign(TagStatement, one.digest(h))
 		require.ErrorContains(t, check(&Verdict{Kind: Unresponsive, Accused: victim, Round: 4, Statements: []Statement{one, one}}), "different monitors")

@@ -20,7 +20,7 @@ import (
 func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
 	exempt := map[string]bool{
 		"../netsim/observe.watchedEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
-		"../pag/roster.tap.NewState": true, "../workloads/agents.tap.NewState": true, // nor have agents
+		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.tap.NewState": true, // nor have agents
 		"../protocols/smr.alone.QueueDelay": true, // sends nothing
 	}
 	root, decorators, passing := "..", map[string]string{}, map[string]bool{}

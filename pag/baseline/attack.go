@@ -7,8 +7,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// FreeRide is the attack of a member that takes what it gets and forwards nothing. Nobody
-// notices.
+// FreeRide returns the attack of a member that receives updates but forwards none. The baselines cannot detect it.
 func FreeRide() protocols.Attack {
 	table := func() *protocols.MessageTable { return protocols.NewMessageTable(MessageTypes()) }
 	return adversary.Own("free-ride", "receives updates and forwards none", nil, table,

@@ -18,23 +18,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// world spreads one update per round among n members, from one source.
-type world struct {
+// simulation describes a run in which one source sends one update per round to n members.
+type simulation struct {
 	n, f, window, rounds int
-	size                 int // of an update in bytes
+	updateSize           int // of an update in bytes
 	lossPPM              int64
-	riders               int // per cent of the members that forward nothing
-	node                 func(c *pag.Config) protocols.Node
+	freeRiderPercent     int // per cent of the members that forward nothing
+	newNode              func(c *pag.Config) protocols.Node
 }
 
-// spread is what came of it. Only updates that had the time to expire count.
-type spread struct {
-	started  float64 // share of the updates that more than a tenth of the members got
-	delivery float64 // share of members that got one of these
-	to99     float64 // rounds until 99 % had it, over the updates that came so far
-	reached  float64 // share of the updates that did
-	copies   float64 // of an update, sent for each member
-	latency  float64 // until a member has an update, in seconds
+// disseminationStats is the result of a simulation, which runs until all updates have expired.
+type disseminationStats struct {
+	spreadShare     float64 // share of the updates that more than a tenth of the members got
+	delivery        float64 // mean share of the members that got such an update
+	roundsTo99      float64 // mean rounds to reach 99 % of the members, over the updates that did so
+	shareReaching99 float64 // share of the updates that reached 99 % of the members
+	copies          float64 // copies sent per update and member
+	latency         float64 // mean time from creation to delivery, in seconds
 }
 
 const (
@@ -42,12 +42,12 @@ const (
 	expiry   = 14
 )
 
-func (w world) run(t *testing.T) spread {
+func (w simulation) run(t *testing.T) disseminationStats {
 	scheme, err := sethash.New("modelled-ristretto255")
 	require.NoError(t, err)
 	buffermap, err := sethash.NewBuffermap("mac", scheme)
 	require.NoError(t, err)
-	took := make([][expiry + 1]int, w.rounds) // members that got an update after so many rounds
+	took := make([][expiry + 1]int, w.rounds) // number of deliveries, by update and delay in rounds
 	var waited time.Duration
 	var config *pag.Config
 	config = &pag.Config{
@@ -59,7 +59,7 @@ func (w world) run(t *testing.T) spread {
 			if round >= uint64(w.rounds) {
 				return nil
 			}
-			return [][]byte{make([]byte, w.size)}
+			return [][]byte{make([]byte, w.updateSize)}
 		},
 		Deliver: func(_ protocols.NodeID, now protocols.Time, round uint64, u *pag.Update) {
 			took[u.Created][round-u.Created]++
@@ -81,8 +81,8 @@ func (w world) run(t *testing.T) spread {
 	for _, id := range append(protocols.Replicas(w.n), sourceID) {
 		host, err := sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		spec := netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{w.node(config)} }}
-		if id != sourceID && int(id)*37%100 < w.riders {
+		spec := netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{w.newNode(config)} }}
+		if id != sourceID && int(id)*37%100 < w.freeRiderPercent {
 			spec.Adversary = ride.New(&protocols.Config{Self: id, N: w.n, Replicas: protocols.Replicas(w.n)}, options, nil)
 		}
 		_, err = sim.AddNode(spec)
@@ -90,42 +90,42 @@ func (w world) run(t *testing.T) spread {
 	}
 	require.NoError(t, sim.Run(config.Start.Add(time.Duration(w.rounds+expiry)*config.Round)))
 
-	var s spread
+	var s disseminationStats
 	got, all := 0, 0
 	for _, list := range took {
 		have := 0
 		for rounds, members := range list {
 			if have*100 < w.n*99 && (have+members)*100 >= w.n*99 {
-				s.to99 += float64(rounds)
-				s.reached++
+				s.roundsTo99 += float64(rounds)
+				s.shareReaching99++
 			}
 			have += members
 		}
 		all += have
 		if have*10 > w.n {
 			got += have
-			s.started++
+			s.spreadShare++
 		}
 	}
-	s.delivery = float64(got) / (float64(w.n) * s.started)
-	s.started /= float64(w.rounds)
-	s.to99 /= s.reached
-	s.reached /= float64(w.rounds)
+	s.delivery = float64(got) / (float64(w.n) * s.spreadShare)
+	s.spreadShare /= float64(w.rounds)
+	s.roundsTo99 /= s.shareReaching99
+	s.shareReaching99 /= float64(w.rounds)
 	s.latency = waited.Seconds() / float64(all)
 	for _, m := range sim.Stats().Types {
 		if m.Name == "PUSH" {
-			s.copies = float64(m.Bytes) / float64(w.size*w.n*w.rounds)
+			s.copies = float64(m.Bytes) / float64(w.updateSize*w.n*w.rounds)
 		}
 	}
 	return s
 }
 
-func plain(c *pag.Config) protocols.Node   { return NewPush(c, false) }
-func offered(c *pag.Config) protocols.Node { return NewPush(c, true) }
-func fabric(c *pag.Config) protocols.Node  { return NewLedger(c, Fabric()) }
+func newPlainPush(c *pag.Config) protocols.Node { return NewPush(c, false) }
+func newOfferPush(c *pag.Config) protocols.Node { return NewPush(c, true) }
+func newFabric(c *pag.Config) protocols.Node    { return NewLedger(c, Fabric()) }
 
-// TestEpidemic compares with the numbers of a model of an epidemic without any protocol.
-func TestEpidemic(t *testing.T) {
+// Delivery, speed and redundancy of push gossip match an abstract epidemic model.
+func TestPushMatchesEpidemicModel(t *testing.T) {
 	for _, c := range testenv.Sample([]struct {
 		n, f, window     int
 		delivery, rounds float64 // 0 rounds: 99 % are never reached
@@ -138,25 +138,25 @@ func TestEpidemic(t *testing.T) {
 		{1000, 5, 2, 1, 5.0, 2.03},
 	}, 1) {
 		t.Run(fmt.Sprintf("n=%d f=%d W=%d", c.n, c.f, c.window), func(t *testing.T) {
-			got := world{n: c.n, f: c.f, window: c.window, rounds: 15, size: 10_000, node: offered}.run(t)
+			got := simulation{n: c.n, f: c.f, window: c.window, rounds: 15, updateSize: 10_000, newNode: newOfferPush}.run(t)
 			t.Logf("%+v", got)
-			require.EqualValues(t, 1, got.started)
+			require.EqualValues(t, 1, got.spreadShare)
 			require.InDelta(t, c.delivery, got.delivery, 0.01)
 			require.InDelta(t, c.copies, got.copies, 0.1)
 			if c.rounds == 0 {
-				require.Zero(t, got.reached)
+				require.Zero(t, got.shareReaching99)
 				return
 			}
-			require.InDelta(t, c.rounds, got.to99, 1)
+			require.InDelta(t, c.rounds, got.roundsTo99, 1)
 		})
 	}
 }
 
-// TestFreeRiders: nobody notices them, and the more there are, the fewer updates arrive. (An
-// update may meet free riders only, and not spread at all.)
+// Delivery falls with the share of free riders as the epidemic model predicts. Updates that reach only free riders and
+// never spread are excluded.
 func TestFreeRiders(t *testing.T) {
 	for _, riders := range testenv.Sample([]int{10, 20, 30, 50}, 1) {
-		got := world{n: 1000, f: 3, window: 2, rounds: 20, size: 10, riders: riders, node: plain}.run(t)
+		got := simulation{n: 1000, f: 3, window: 2, rounds: 20, updateSize: 10, freeRiderPercent: riders, newNode: newPlainPush}.run(t)
 		want := 1.0
 		for range 100 { // s = 1 - e^(-f W s (1-x))
 			want = 1 - math.Exp(-6*want*float64(100-riders)/100)
@@ -166,17 +166,16 @@ func TestFreeRiders(t *testing.T) {
 	}
 }
 
-// TestLedger: pushing once leaves out some members, as with f = 3 and W = 1, and those get the
-// update much later, when they pull.
-func TestLedger(t *testing.T) {
-	w := world{n: 300, f: 3, window: 2, rounds: 20, size: 10_000}
-	w.node = func(c *pag.Config) protocols.Node {
+// A single push misses some members, as gossip with f = 3 and W = 1 does. They get the update much later by pulling.
+func TestLedgerPullRepairsMissedPushes(t *testing.T) {
+	w := simulation{n: 300, f: 3, window: 2, rounds: 20, updateSize: 10_000}
+	w.newNode = func(c *pag.Config) protocols.Node {
 		l := Fabric()
 		l.Every = time.Hour
 		return NewLedger(c, l)
 	}
 	pushed := w.run(t)
-	w.node = fabric
+	w.newNode = newFabric
 	repaired := w.run(t)
 	w.lossPPM = 50_000
 	lossy := w.run(t)
@@ -189,9 +188,9 @@ func TestLedger(t *testing.T) {
 	require.Greater(t, lossy.delivery, 0.9999)
 }
 
-// TestUnicast: the source sends as much as there are members, and nobody repairs a loss.
+// With unicast, the source sends one copy per member, and losses are not repaired.
 func TestUnicast(t *testing.T) {
-	w := world{n: 300, f: 3, window: 2, rounds: 20, size: 10_000, node: NewUnicast}
+	w := simulation{n: 300, f: 3, window: 2, rounds: 20, updateSize: 10_000, newNode: NewUnicast}
 	got := w.run(t)
 	require.EqualValues(t, 1, got.delivery)
 	require.InDelta(t, 1, got.copies, 0.02)

@@ -12,12 +12,12 @@ import (
 
 // Ledger has the parameters of the gossip of permissioned ledgers.
 type Ledger struct {
-	// Peers is how many others a member passes a new update on to.
+	// Peers is the number of members to which a member pushes each new update.
 	Peers int
-	// Burst updates leave together, or fewer after Delay.
+	// A member buffers new updates until it has Burst of them or Delay has passed.
 	Burst int
 	Delay time.Duration
-	// Every so often a member asks Asked others for what it lacks.
+	// Every is the interval between pulls, and Asked is the number of peers that each pull contacts.
 	Every time.Duration
 	Asked int
 }
@@ -27,50 +27,50 @@ func Fabric() Ledger {
 	return Ledger{Peers: 3, Burst: 10, Delay: 10 * time.Millisecond, Every: 4 * time.Second, Asked: 3}
 }
 
-// ledger pushes what is new at once, and pulls what it missed. An update that was pulled is
-// not pushed on: the others had their chance to get it, and pull themselves.
-type ledger struct {
+// pushPullNode pushes new updates immediately and periodically pulls missed ones. It does not push pulled updates,
+// because their push phase is over and other members pull them too.
+type pushPullNode struct {
 	node
 	Ledger
 	burst []*pag.Update
 	timer protocols.TimerID
-	// wanted are those asked for since the last pull began.
-	wanted map[Ref]bool
+	// requested holds the updates requested since the current pull began.
+	requested map[Ref]bool
 }
 
-// NewLedger returns a member or source of this gossip. A source gives its updates to the
-// members that are its targets in the round, the leading peers.
+// NewLedger returns a member or source of the push-pull gossip of permissioned ledgers. A source sends its updates to
+// its targets of the round, which correspond to Fabric's leader peers.
 func NewLedger(c *pag.Config, l Ledger) protocols.Node {
-	return &ledger{node: node{Config: c}, Ledger: l, wanted: make(map[Ref]bool)}
+	return &pushPullNode{node: node{Config: c}, Ledger: l, requested: make(map[Ref]bool)}
 }
 
 // Start implements protocols.Node.
-func (l *ledger) Start(env protocols.Env, _ protocols.Boot) {
+func (l *pushPullNode) Start(env protocols.Env, _ protocols.Boot) {
 	l.start(env)
-	if !l.source {
-		// They do not all pull at the same time.
+	if !l.isSource {
+		// A random offset keeps the members from pulling at the same time.
 		env.SetTimer(time.Duration(1+env.Rand().Int64N(int64(l.Every))), pullTimer, 0)
 	}
 }
 
 // Timeout implements protocols.Node.
-func (l *ledger) Timeout(t protocols.Timer) {
+func (l *pushPullNode) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case roundTimer:
-		if round, made := l.begin(); len(made) > 0 {
+		if round, made := l.beginRound(); len(made) > 0 {
 			l.multicast(l.plan.Round(round).Successors(l.env.Self()), &Push{Updates: made})
 		}
 	case burstTimer:
 		l.flush()
 	case pullTimer:
 		l.env.SetTimer(l.Every, pullTimer, 0)
-		clear(l.wanted)
-		l.multicast(l.others(l.Asked), &Ask{})
+		clear(l.requested)
+		l.multicast(l.randomPeers(l.Asked), &Ask{})
 	}
 }
 
 // Receive implements protocols.Node.
-func (l *ledger) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+func (l *pushPullNode) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	switch m := m.(type) {
 	case *Push:
 		fresh := l.accept(m)
@@ -86,30 +86,30 @@ func (l *ledger) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 			}
 		}
 	case *Ask:
-		if len(l.order) > 0 {
+		if len(l.arrivals) > 0 {
 			o := new(Offer)
-			for _, a := range l.order {
-				o.Updates = append(o.Updates, ref(a.Update))
+			for _, a := range l.arrivals {
+				o.Updates = append(o.Updates, refOf(a.Update))
 			}
 			l.send(e.From, o)
 		}
 	default:
-		l.answer(e.From, m, true, func(r Ref) bool {
-			asked := l.wanted[r]
-			l.wanted[r] = true
+		l.onOfferOrWant(e.From, m, true, func(r Ref) bool {
+			asked := l.requested[r]
+			l.requested[r] = true
 			return !asked
 		})
 	}
 }
 
-func (l *ledger) flush() {
+func (l *pushPullNode) flush() {
 	l.env.CancelTimer(l.timer)
-	l.multicast(l.others(l.Peers), &Push{Updates: l.burst})
+	l.multicast(l.randomPeers(l.Peers), &Push{Updates: l.burst})
 	l.burst = nil
 }
 
-// others draws different members.
-func (l *ledger) others(count int) protocols.Group {
+// randomPeers returns up to count distinct random members other than this node.
+func (l *pushPullNode) randomPeers(count int) protocols.Group {
 	var g protocols.Group
 	for count = min(count, len(l.plan.Members)-1); len(g) < count; {
 		id := l.plan.Members[l.env.Rand().IntN(len(l.plan.Members))]

@@ -26,7 +26,7 @@ const (
 	TagAsk
 )
 
-// Ref names an update.
+// Ref identifies an update.
 type Ref struct {
 	Source  protocols.NodeID
 	Created uint64
@@ -36,17 +36,17 @@ type Ref struct {
 // Push carries updates.
 type Push struct {
 	Updates []*pag.Update
-	// Repair says that the receiver asked for them because it had missed them.
+	// Repair is set if the receiver pulled these updates after missing them.
 	Repair bool
 }
 
-// Offer says what the sender has, and Want what of that the receiver lacks.
+// Offer lists updates that the sender has.
 type Offer struct{ Updates []Ref }
 
-// Want answers an Offer.
+// Want answers an Offer with the updates that the sender lacks.
 type Want struct{ Updates []Ref }
 
-// Ask wants an Offer of everything.
+// Ask requests an Offer of all updates that the receiver has.
 type Ask struct{}
 
 // Tag implements protocols.Message.

@@ -10,34 +10,34 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// node is what the nodes of all ways have in common: rounds, and the updates that they hold.
+// node holds the state common to all baselines: the round counter and the received updates.
 type node struct {
 	*pag.Config
-	env    protocols.Env
-	plan   *pag.Plan
-	source bool
-	next   uint64 // the round that begins next
-	held   map[Ref]*pag.Update
-	order  []arrival // those held, by the round of their arrival
-	// metered is what was sent, if Config.Metered.
-	metered pag.Traffic
+	env       protocols.Env
+	plan      *pag.Plan
+	isSource  bool
+	nextRound uint64 // the round that begins next
+	updates   map[Ref]*pag.Update
+	arrivals  []arrival // the stored updates, in order of arrival
+	// encodedTraffic counts the sent traffic if Config.Metered is set.
+	encodedTraffic pag.Traffic
 }
 
-// Encoded returns what the node has sent as it was encoded, if Config.Metered: content, and what
-// saves sending it.
-func (n *node) Encoded() pag.Traffic { return n.metered }
+// Encoded returns the node's sent traffic by encoded size, if Config.Metered is set. Offers and requests count as
+// Buffermap.
+func (n *node) Encoded() pag.Traffic { return n.encodedTraffic }
 
 func (n *node) send(to protocols.NodeID, m protocols.WireMessage) {
-	n.count(m, 1)
+	n.countTraffic(m, 1)
 	n.env.Send(to, m)
 }
 
 func (n *node) multicast(to protocols.Group, m protocols.WireMessage) {
-	n.count(m, len(to))
+	n.countTraffic(m, len(to))
 	n.env.Multicast(to, m)
 }
 
-func (n *node) count(m protocols.WireMessage, copies int) {
+func (n *node) countTraffic(m protocols.WireMessage, copies int) {
 	if !n.Metered {
 		return
 	}
@@ -45,15 +45,15 @@ func (n *node) count(m protocols.WireMessage, copies int) {
 	bits := pag.EncodedBits(m)
 	p, ok := m.(*Push)
 	if !ok {
-		n.metered.Buffermap += c * bits
+		n.encodedTraffic.Buffermap += c * bits
 		return
 	}
 	for _, u := range p.Updates {
-		n.metered.Payload += c * 8 * uint64(len(u.Payload))
+		n.encodedTraffic.Payload += c * 8 * uint64(len(u.Payload))
 		bits -= 8 * uint64(len(u.Payload))
 	}
-	n.metered.Copies += c * uint64(len(p.Updates))
-	n.metered.Exchange += c * bits
+	n.encodedTraffic.Copies += c * uint64(len(p.Updates))
+	n.encodedTraffic.Exchange += c * bits
 }
 
 type arrival struct {
@@ -69,37 +69,38 @@ const (
 )
 
 func (n *node) start(env protocols.Env) {
-	n.env, n.held = env, make(map[Ref]*pag.Update)
+	n.env, n.updates = env, make(map[Ref]*pag.Update)
 	plan, err := n.Plans.Of(n.Genesis)
 	if err != nil {
 		panic(err) // pag.Config.Check was not called
 	}
 	n.plan = plan
-	n.source = slices.Contains(plan.Sources, env.Self())
+	n.isSource = slices.Contains(plan.Sources, env.Self())
 	if now := env.Clock(); now > n.Config.Start {
-		n.next = uint64(now.Sub(n.Config.Start)/n.Round) + 1
+		n.nextRound = uint64(now.Sub(n.Config.Start)/n.Round) + 1
 	}
-	n.sleep()
+	n.scheduleRound()
 }
 
-func (n *node) sleep() {
-	at := n.Config.Start.Add(time.Duration(n.next) * n.Round)
+func (n *node) scheduleRound() {
+	at := n.Config.Start.Add(time.Duration(n.nextRound) * n.Round)
 	n.env.SetTimer(at.Sub(n.env.Clock()), roundTimer, 0)
 }
 
-// begin begins a round, and returns its number and what a source makes for it.
-func (n *node) begin() (round uint64, made []*pag.Update) {
-	round = n.next
-	n.next++
-	n.sleep()
-	n.order = slices.DeleteFunc(n.order, func(a arrival) bool {
-		if n.useful(ref(a.Update)) {
+// beginRound starts the next round and prunes expired updates. It returns the round's number and, at a source, the new
+// updates.
+func (n *node) beginRound() (round uint64, made []*pag.Update) {
+	round = n.nextRound
+	n.nextRound++
+	n.scheduleRound()
+	n.arrivals = slices.DeleteFunc(n.arrivals, func(a arrival) bool {
+		if n.isCurrent(refOf(a.Update)) {
 			return false
 		}
-		delete(n.held, ref(a.Update))
+		delete(n.updates, refOf(a.Update))
 		return true
 	})
-	if n.source {
+	if n.isSource {
 		for i, payload := range n.Produce(n.env.Self(), round) {
 			u := &pag.Update{Source: n.env.Self(), Created: round, Index: uint32(i), Payload: payload}
 			u.Proof = n.env.Auth().Sign(TagPush, n.digest(u))
@@ -109,61 +110,60 @@ func (n *node) begin() (round uint64, made []*pag.Update) {
 	return round, made
 }
 
-// useful reports whether there can be such an update that has not expired. Clocks may differ, so
-// it may be of the next round. With that the number of updates held or wanted is bounded.
-func (n *node) useful(r Ref) bool {
-	return r.Created <= n.next && r.Created+uint64(n.Expiry) >= n.next-1 &&
+// isCurrent reports whether r can identify an unexpired update of a source. It allows the next round because of clock
+// skew. This check bounds the number of stored and requested updates.
+func (n *node) isCurrent(r Ref) bool {
+	return r.Created <= n.nextRound && r.Created+uint64(n.Expiry) >= n.nextRound-1 &&
 		r.Index < pag.MaxUpdates && slices.Contains(n.plan.Sources, r.Source)
 }
 
-func ref(u *pag.Update) Ref { return Ref{Source: u.Source, Created: u.Created, Index: u.Index} }
+func refOf(u *pag.Update) Ref { return Ref{Source: u.Source, Created: u.Created, Index: u.Index} }
 
-// digest is what the source signs.
+// digest returns the digest that the update's source signs.
 func (n *node) digest(u *pag.Update) protocols.Digest {
 	unsigned := pag.Update{Source: u.Source, Created: u.Created, Index: u.Index, Payload: u.Payload}
 	b, err := unsigned.MarshalMsg(nil)
 	if err != nil {
-		panic(err) // an update has nothing that cannot be encoded
+		panic(err) // generated codecs do not fail
 	}
 	return n.env.Auth().Digest(b)
 }
 
-func (n *node) genuine(u *pag.Update) bool {
+func (n *node) isAuthentic(u *pag.Update) bool {
 	return n.env.Auth().VerifyPart(&protocols.Part{
 		Kind: protocols.PartSignature, Signer: u.Source, Path: n.env.Path(), Type: TagPush, Digest: n.digest(u), Proof: u.Proof,
 	}, 0, 0)
 }
 
-// accept keeps and delivers the updates of a message that are new and good, and returns them.
+// accept stores, delivers and returns the new, valid updates of a PUSH.
 func (n *node) accept(m *Push) (fresh []*pag.Update) {
-	if n.next == 0 || n.source {
+	if n.nextRound == 0 || n.isSource {
 		return nil
 	}
 	for _, u := range m.Updates {
-		if u == nil || n.held[ref(u)] != nil || !n.useful(ref(u)) || !n.genuine(u) {
+		if u == nil || n.updates[refOf(u)] != nil || !n.isCurrent(refOf(u)) || !n.isAuthentic(u) {
 			continue
 		}
-		n.held[ref(u)] = u
-		n.order = append(n.order, arrival{u, n.next - 1})
+		n.updates[refOf(u)] = u
+		n.arrivals = append(n.arrivals, arrival{u, n.nextRound - 1})
 		if n.Deliver != nil {
-			n.Deliver(n.env.Self(), n.env.Now(), n.next-1, u)
+			n.Deliver(n.env.Self(), n.env.Now(), n.nextRound-1, u)
 		}
 		fresh = append(fresh, u)
 	}
 	return fresh
 }
 
-// answer handles OFFER and WANT, which are the same wherever they occur. lacks says whether to
-// ask for an update that is not held.
-func (n *node) answer(from protocols.NodeID, m protocols.Message, repair bool, lacks func(Ref) bool) {
-	if n.next == 0 || n.source {
+// onOfferOrWant handles OFFER and WANT. It requests a missing update only if shouldRequest returns true for it.
+func (n *node) onOfferOrWant(from protocols.NodeID, m protocols.Message, repair bool, shouldRequest func(Ref) bool) {
+	if n.nextRound == 0 || n.isSource {
 		return
 	}
 	switch m := m.(type) {
 	case *Offer:
 		var w Want
 		for _, r := range m.Updates {
-			if n.held[r] == nil && n.useful(r) && lacks(r) {
+			if n.updates[r] == nil && n.isCurrent(r) && shouldRequest(r) {
 				w.Updates = append(w.Updates, r)
 			}
 		}
@@ -173,7 +173,7 @@ func (n *node) answer(from protocols.NodeID, m protocols.Message, repair bool, l
 	case *Want:
 		p := Push{Repair: repair}
 		for _, r := range m.Updates {
-			if u := n.held[r]; u != nil {
+			if u := n.updates[r]; u != nil {
 				p.Updates = append(p.Updates, u)
 			}
 		}
@@ -183,11 +183,11 @@ func (n *node) answer(from protocols.NodeID, m protocols.Message, repair bool, l
 	}
 }
 
-// offer names updates.
-func offer(list []*pag.Update) *Offer {
+// newOffer returns an Offer of the given updates.
+func newOffer(list []*pag.Update) *Offer {
 	o := &Offer{Updates: make([]Ref, len(list))}
 	for i, u := range list {
-		o.Updates[i] = ref(u)
+		o.Updates[i] = refOf(u)
 	}
 	return o
 }

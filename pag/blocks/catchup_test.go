@@ -20,8 +20,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// A node that was away gets the blocks that it missed from others, or a state if nobody has them
-// any more, also where others send it something false.
+// A restarted node fetches the missed blocks from its peers, or a state if they no longer retain the blocks. This works
+// even if some peers send corrupted data.
 func TestCatchUp(t *testing.T) {
 	const edges, total = 16, 600
 	for _, c := range testenv.Sample([]struct {
@@ -30,33 +30,33 @@ func TestCatchUp(t *testing.T) {
 		state bool
 	}{{"blocks", 50, false}, {"state", 10, true}}, 1) {
 		t.Run(c.name, func(t *testing.T) {
-			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: c.block, liars: map[protocols.NodeID]protocols.Adversary{}}
+			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: c.block, adversaries: map[protocols.NodeID]protocols.Adversary{}}
 			s.Config = func(cfg *netsim.Config) {
 				cfg.Faults = append(cfg.Faults, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(50 * time.Millisecond), For: 3 * time.Second, Nodes: []protocols.NodeID{firstEdge + 3}})
 			}
-			for i := range protocols.NodeID(5) { // whoever it asks among these changes what it sends
-				s.liars[firstEdge+10+i] = falsifier{}
+			for i := range protocols.NodeID(5) { // five peers corrupt their responses
+				s.adversaries[firstEdge+10+i] = responseCorrupter{}
 			}
-			w := newWorld(t, s)
+			w := newSimulation(t, s)
 			require.True(t, w.Answered(t, time.Minute, total))
 			w.Run(t, 30*time.Second)
 			late := w.edges[3]
 			require.GreaterOrEqual(t, late.machine.Certificate().Applied, uint64(total))
 			app, _ := late.State()
 			require.Equal(t, late.machine.Certificate().Root, app.Root())
-			// It was excluded as unresponsive, and asked to be let in again.
+			// The node was evicted as unresponsive and then readmitted.
 			epochs := w.validators[0].Epochs()
 			require.False(t, slices.Contains(epochs[1].Members, firstEdge+3))
 			require.Contains(t, epochs[len(epochs)-1].Members, firstEdge+3)
 			require.False(t, late.gossip.Away())
-			seen := w.reached[firstEdge+3]
+			seen := w.appliedAt[firstEdge+3]
 			require.Equal(t, c.state, len(seen) < total/int(c.block), "%d blocks", len(seen))
 			named := 0
-			for who, times := range w.suspects {
-				if strings.Contains(who, "unresponsive") {
+			for event, times := range w.suspects {
+				if strings.Contains(event, "unresponsive") {
 					continue
 				}
-				require.Regexp(t, `^suspect 10737428(34|35|36|37|38): `, who)
+				require.Regexp(t, `^suspect 10737428(34|35|36|37|38): `, event)
 				named += times
 			}
 			require.Positive(t, named, "%v", w.suspects)
@@ -64,17 +64,17 @@ func TestCatchUp(t *testing.T) {
 	}
 }
 
-// falsifier changes the blocks and states that a node gives to others.
-type falsifier struct{}
+// responseCorrupter corrupts the blocks and states that a node serves.
+type responseCorrupter struct{}
 
-func (falsifier) Node(_ int, n protocols.Node) protocols.Node { return n }
-func (falsifier) Env(_ int, e protocols.Env) protocols.Env    { return falseEnv{e} }
+func (responseCorrupter) Node(_ int, n protocols.Node) protocols.Node { return n }
+func (responseCorrupter) Env(_ int, e protocols.Env) protocols.Env    { return corruptingEnv{e} }
 
-type falseEnv struct{ protocols.Env }
+type corruptingEnv struct{ protocols.Env }
 
-func (e falseEnv) Sub(label string) protocols.Env { return falseEnv{e.Env.Sub(label)} }
+func (e corruptingEnv) Sub(label string) protocols.Env { return corruptingEnv{e.Env.Sub(label)} }
 
-func (e falseEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+func (e corruptingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	flip := func(b []byte) []byte {
 		b = slices.Clone(b)
 		b[len(b)/2] ^= 1
@@ -99,7 +99,7 @@ func (e falseEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	e.Env.Send(to, m)
 }
 
-// reader asks an edge node after 6 s.
+// reader sends one READ to an edge node after 6 s.
 type reader struct {
 	env     protocols.Env
 	to      protocols.NodeID
@@ -121,7 +121,7 @@ func (r *reader) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols
 }
 
 // An edge node answers with a proof that needs nothing but the keys of the replicas.
-func TestRead(t *testing.T) {
+func TestReadReturnsVerifiableProof(t *testing.T) {
 	genesis := &market.Genesis{Chain: 7, Replicas: []uint64{1}}
 	genesis.Accounts = []market.GenesisAccount{{ID: 1, Key: [32]byte{1}}, {ID: 10, Key: [32]byte{2}, Balance: 100}}
 	app := func() protocols.Application {
@@ -129,7 +129,7 @@ func TestRead(t *testing.T) {
 		require.NoError(t, err)
 		return s
 	}
-	w := newWorld(t, setup{Setup: cluster.Setup{Clients: 2, PerClient: 50, App: app}, edges: 8, block: 20})
+	w := newSimulation(t, setup{Setup: cluster.Setup{Clients: 2, PerClient: 50, App: app}, edges: 8, block: 20})
 	account := market.NewQuery(market.QueryAccount|market.QueryProof, uint64(10))
 	r := &reader{to: firstEdge + 2, query: roster.ProvenQuery(account)}
 	host, err := w.Sim.AddHost(netsim.HostSpec{})
@@ -140,10 +140,10 @@ func TestRead(t *testing.T) {
 	w.Run(t, 10*time.Second)
 	require.Len(t, r.answers, 1)
 
-	judge := auth.New(auth.NewModelled(cluster.ID, w.Seed+1).Keys(protocols.FirstAgent+500), "", nil)
+	verifier := auth.New(auth.NewModelled(cluster.ID, w.Seed+1).Keys(protocols.FirstAgent+500), "", nil)
 	var balance uint64
 	verify := func(m *Answer) error {
-		return m.Verify(judge, 4, 1, func(root protocols.Digest, result []byte) error {
+		return m.Verify(verifier, 4, 1, func(root protocols.Digest, result []byte) error {
 			root, result, err := roster.Open(root, result)
 			if err != nil {
 				return err
@@ -168,24 +168,24 @@ func TestRead(t *testing.T) {
 	require.Equal(t, uint64(100), balance)
 	refused := 0
 	for i := range a.Result {
-		lie := *a
-		lie.Result = slices.Clone(a.Result)
-		lie.Result[i] ^= 1
-		// The time and version of the answer are nobody's word but that of the edge node.
-		if verify(&lie) != nil {
+		forged := *a
+		forged.Result = slices.Clone(a.Result)
+		forged.Result[i] ^= 1
+		// The proof does not cover the answer's time and version, so some bit flips go undetected.
+		if verify(&forged) != nil {
 			refused++
 		} else {
 			require.Equal(t, uint64(100), balance, "byte %d of %d", i, len(a.Result))
 		}
 	}
 	require.Greater(t, refused, len(a.Result)*3/4)
-	lie := *a
-	lie.Certificate.Root[0] ^= 1
-	require.ErrorContains(t, verify(&lie), "does not verify")
+	forged := *a
+	forged.Certificate.Root[0] ^= 1
+	require.ErrorContains(t, verify(&forged), "does not verify")
 }
 
-// When all replicas and validators were down at once, edge nodes go on where they were, and the
-// validators come back to the gossip.
+// After all replicas and validators restart at once, edge nodes continue to apply blocks and the validators rejoin the
+// gossip.
 func TestCommitteeRestarts(t *testing.T) {
 	const edges, block, total = 12, 20, 800
 	s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 100, Options: map[string]int64{"snapshot_every": 50, "checkpoint": 4}}, edges: edges, block: block}
@@ -196,7 +196,7 @@ func TestCommitteeRestarts(t *testing.T) {
 		}
 		cfg.Faults = append(cfg.Faults, f)
 	}
-	w := newWorld(t, s)
+	w := newSimulation(t, s)
 	require.True(t, w.Answered(t, time.Minute, total))
 	w.Run(t, 20*time.Second)
 	for i, e := range w.edges {

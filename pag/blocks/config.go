@@ -12,39 +12,38 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Config is what validators and edge nodes have in common. It must not be changed once nodes
-// were made of it.
+// Config holds the parameters common to validators and edge nodes. It must not be changed after nodes have been
+// created.
 type Config struct {
-	// N replicas of which F may be faulty; Block is the number of operations of a certified
-	// block.
+	// N is the number of replicas, of which F may be faulty. Block is the number of operations per certified block.
 	N, F  int
 	Block uint64
-	// Validators are the agents beside the replicas, in their order. They are the sources of
-	// Gossip.
+	// Validators lists the agent of each replica, in replica order. These agents are the gossip's sources.
 	Validators protocols.Group
-	// Gossip carries the pieces. Its Certified and Deliver are set here.
+	// Gossip configures the PAG instance that carries the pieces. This package sets its Certified field and wraps
+	// Deliver.
 	Gossip *pag.Config
-	// Piece is how many bytes of operations make a piece, MinPiece to MaxPiece; 0 is
-	// DefaultPiece.
+	// Piece is the size of a piece in bytes of operations, from MinPiece to MaxPiece. 0 selects DefaultPiece.
 	Piece int
-	// Patience is how many rounds a validator gives the one before it to spread a piece; 0 is
-	// how long that takes with these members.
+	// Patience is the number of rounds that a validator waits for the previous validator's injection of a piece to
+	// spread. 0 selects an estimate from the number of members.
 	Patience int
 	// NewApplication returns the application at genesis, as the replicas have it.
 	NewApplication func() protocols.Application
-	// Protocol is that of the replicas, and determines how their states are decoded. If it is set, validators execute
-	// the blocks and serve states. Otherwise they serve only the last 64 MiB of blocks.
+	// Protocol is the replicas' protocol, which determines how their states are decoded. If it is set, validators
+	// execute the blocks and serve states. Otherwise they serve only the last 64 MiB of blocks.
 	Protocol *protocols.Entry
-	// Roster says how the committee keeps the membership; nil if it does not. NewApplication has to
-	// be made with it, and Gossip, Path, Clerks and Faulty are set here.
+	// Roster, if set, makes the committee replicate the gossip membership. NewApplication must then return a
+	// roster.Ledger with this configuration. Check sets its Gossip, Path, Clerks and Faulty.
 	Roster *roster.Config
-	// Members is nil if the replicas are the same for ever. Otherwise Roster is needed, and N, F and Validators are those of the first epoch.
+	// Members, if set, allows the committee to be reconfigured. It requires Roster. N, F and Validators then describe
+	// the first epoch.
 	Members *Members
-	// Applied is told when an edge node has reached the state of a certificate; may be nil.
+	// Applied, if set, is called when an edge node reaches a certified state.
 	Applied func(node protocols.NodeID, now protocols.Time, c *smr.Certificate)
 }
 
-// Check completes the configuration, or says what is wrong with it.
+// Check validates the configuration and fills in defaults.
 func (c *Config) Check() error {
 	switch {
 	case c.Gossip == nil || c.Gossip.Genesis == nil || c.NewApplication == nil:
@@ -64,8 +63,8 @@ func (c *Config) Check() error {
 		c.Piece = DefaultPiece
 	}
 	if c.Patience == 0 {
-		// A node that gets a piece passes it on to Successors others in each round of the window;
-		// so it reaches about four times as many in each, and most of all after this.
+		// The number of members that hold a piece grows about fourfold per round, so most have it after log4(members) +
+		// 2 rounds.
 		c.Patience = 2 + (bits.Len(uint(len(c.Gossip.Genesis.Members)))+1)/2
 	}
 	if r := c.Roster; r != nil {
@@ -79,18 +78,19 @@ func (c *Config) Check() error {
 		}
 	}
 	c.Gossip.Certified = &pag.Certified{Signed: c.Members != nil, Judge: func() func(protocols.Auth, []byte, []byte) error {
-		j := &judge{cfg: c, pathOnly: c.Members != nil}
+		j := &pieceVerifier{cfg: c, pathOnly: c.Members != nil}
 		return func(a protocols.Auth, payload, proof []byte) error {
-			_, _, err := j.piece(a, payload, proof)
+			_, _, err := j.verifyPiece(a, payload, proof)
 			return err
 		}
 	}}
 	return c.Gossip.Check()
 }
 
-// Turn returns which validator injects a piece of the block that ends at applied: the first one in
-// the first round that begins after its replica has the certificate, those behind it Patience rounds
-// later each, if the piece has not spread by then. F+1 of them have a turn, so a correct one has.
+// Turn returns the index of the validator that makes the given attempt to inject a piece of the block ending at
+// applied. Attempt 0 takes place in the first round after the validator's replica has the certificate. Each further
+// attempt follows Patience rounds later, unless the piece has spread. There are F+1 attempts, so at least one validator
+// is correct.
 func (c *Config) Turn(applied uint64, piece, attempt int) int {
 	return int((applied/c.Block + uint64(piece) + uint64(attempt)) % uint64(c.N))
 }

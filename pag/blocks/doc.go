@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package blocks carries certified blocks from a committee to edge nodes by the gossip of package
-// pag, so that many nodes have the state of the committee and can answer reads with proofs.
+// pag, so that many nodes have the state of the committee and can answer reads with proofs. Callers fill in a
+// [Config], call its Check method, and run [NewValidator] for each replica and [NewEdge] for each edge node.
 //
 //	replica -> Validator    the block, with FETCH-BLOCK and BLOCK (smr.Reader)
 //	Validator -> Edge       its pieces, by gossip (Validator.produce)
@@ -45,15 +46,15 @@
 //
 //   - An edge node executes the operations, including signature checks, and compares its root with the certified root.
 //     A mismatch means that more than F replicas are Byzantine; the node keeps its old state and stops following.
-//   - It keeps no log. After a restart it begins at genesis and fetches a state.
+//   - An edge node keeps no log. After a restart it begins at genesis and fetches a state.
 //   - A read returns the result of Application.Query. The application provides the proof; without one, the reader must
 //     trust the edge node.
-//   - An operation that is larger than a piece travels alone.
-//   - A validator that was restarted asks for a new epoch, since a source takes part in the gossip
-//     from the beginning of an epoch on. Until then others inject its pieces.
+//   - An operation that is larger than a piece gets a piece of its own.
+//   - A validator that was restarted asks for a new epoch, because a source can join the gossip only at the start of
+//     an epoch. Until then, other validators inject its pieces.
 //   - Each validator is a separate gossip source. A piece injected by two validators becomes two updates, which costs
 //     only bandwidth.
 //
 // The committee orders membership changes; see package roster. Edge nodes that were evicted as unresponsive ask to
-// rejoin (Edge.petition).
+// rejoin (Edge.requestRejoin).
 package blocks

@@ -49,25 +49,41 @@ func (c *Config) newMachine() follow.Machine {
 	return follow.NewMachine(c.NewApplication(), smr.Certificate{}, c.Prepare)
 }
 
-// peers is follow.Config.Peers. Validators are a fallback only after the state has stood still while all injectors had
-// their turn. If no later block is known, as on an idle ledger, only about peerSample edge nodes ask them at a time.
-func (e *Edge) peers(*epoch.Record) (preferred, fallback protocols.Group) {
-	if members := e.gossip.Members(); e.tick >= e.nextDraw {
-		e.sample, e.nextDraw = nil, e.tick+peerRounds
-		e.scout = e.env.Rand().IntN(len(members)) < peerSample
-		for len(e.sample) < min(peerSample, len(members)) {
-			if id := members[e.env.Rand().IntN(len(members))]; !slices.Contains(e.sample, id) {
-				e.sample = append(e.sample, id)
-			}
+// repairState selects the nodes from which an edge node pulls missed blocks.
+type repairState struct {
+	peers           protocols.Group // at most peerSample distinct members
+	pollsValidators bool            // this node polls the validators while no blocks arrive
+	nextDrawTick    uint64          // tick at which the two fields above are drawn again
+	lastBlockTick   uint64          // tick at which the last block was applied
+	fallbackUpTo    uint64          // ledger position up to which the node may pull from validators
+}
+
+// drawPeers picks random members as peers, and decides whether this node polls the validators.
+func (r *repairState) drawPeers(env protocols.Env, members []protocols.NodeID, tick uint64) {
+	r.peers, r.nextDrawTick = nil, tick+peerRounds
+	r.pollsValidators = env.Rand().IntN(len(members)) < peerSample
+	for len(r.peers) < min(peerSample, len(members)) {
+		if id := members[env.Rand().IntN(len(members))]; !slices.Contains(r.peers, id) {
+			r.peers = append(r.peers, id)
 		}
 	}
+}
+
+// repairPeers implements follow.Config.Peers. It offers the validators as a fallback only if no block has been applied
+// for the duration of all F+1 injection attempts. If no later block is known, as on an idle ledger, only about
+// peerSample edge nodes poll the validators at a time.
+func (e *Edge) repairPeers(*epoch.Record) (preferred, fallback protocols.Group) {
+	r := &e.repair
+	if e.tick >= r.nextDrawTick {
+		r.drawPeers(e.env, e.gossip.Members(), e.tick)
+	}
 	status := e.follower.Status()
-	stalled := e.tick-e.advanced > uint64((e.cfg.F+1)*e.cfg.Patience)
+	stalled := e.tick-r.lastBlockTick > uint64((e.cfg.F+1)*e.cfg.Patience)
 	if stalled {
-		e.target = status.Head
+		r.fallbackUpTo = status.Head
 	}
-	if status.Applied < e.target || stalled && e.scout {
-		return e.sample, e.cfg.Validators
+	if status.Applied < r.fallbackUpTo || stalled && r.pollsValidators {
+		return r.peers, e.cfg.Validators
 	}
-	return e.sample, nil
+	return r.peers, nil
 }

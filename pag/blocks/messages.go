@@ -37,22 +37,23 @@ const (
 	TagAnswer
 )
 
-// Operation is what a client asked for, in a block.
+// Operation is a client's request in a block.
 type Operation struct {
 	Client    protocols.NodeID
 	Timestamp uint64
 	Op        []byte `msg:",zerocopy,limit=1048576"`
 }
 
-// Content is the payload of a piece: operations of the block that ends after Applied ones of the
-// history, from the one at From in it on. All validators make the same bytes of them.
+// Content is the payload of a piece: consecutive operations of one block. Applied is the ledger's operation count at
+// the end of the block, and From is the index of the first operation in the block. All validators produce identical
+// bytes.
 type Content struct {
 	Applied    uint64
 	From       uint32
 	Operations []Operation
 }
 
-// Proof is that of a piece.
+// Proof authenticates a piece with the block's certificate and a Merkle path.
 type Proof struct {
 	Certificate smr.Certificate
 	Path        []protocols.Digest `msg:",limit=64"`
@@ -66,12 +67,11 @@ type Fetch struct {
 	Peek    bool
 }
 
-// Piece (PIECE) answers. Without a Payload it has the certificate of the latest block that the
-// sender has.
+// Piece (PIECE) is the reply to Fetch. If Payload is empty, it carries the certificate of the sender's latest block.
 type Piece struct {
 	Payload []byte `msg:",zerocopy,limit=1114112"`
 	Proof   []byte `msg:",zerocopy,limit=65536"`
-	// Oldest is the end of the oldest block that the sender has; earlier ones it cannot give.
+	// Oldest is the end position of the oldest block that the sender can still serve.
 	Oldest uint64
 }
 
@@ -95,8 +95,7 @@ type Read struct {
 	Query []byte `msg:",zerocopy,limit=1048576"`
 }
 
-// Answer (ANSWER) is what the application says, with the certificate of its state. See
-// Answer.Verify.
+// Answer (ANSWER) is the result of a Read, with the certificate of the queried state. See Answer.Verify.
 type Answer struct {
 	ID          uint64
 	Certificate smr.Certificate
@@ -121,7 +120,7 @@ func (*Read) Tag() protocols.Tag { return TagRead }
 // Tag implements protocols.Message.
 func (*Answer) Tag() protocols.Tag { return TagAnswer }
 
-// MessageTypes returns the types of this package, including those for repair. Those of package pag are also needed.
+// MessageTypes returns the message types of this package and of block repair. A node also needs pag.MessageTypes.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	kind := func(tag protocols.Tag, name string, mk func() wire, about func(m wire) (uint64, uint64), mutations ...protocols.Mutation) protocols.MessageType {

@@ -11,14 +11,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Bounds of the size of a piece, in bytes. One operation that is larger goes alone.
+// Bounds and default of a piece's size, in bytes. A larger operation gets a piece of its own.
 const (
 	MinPiece     = 1 << 10
 	DefaultPiece = 32 << 10
 	MaxPiece     = 1 << 20
 )
 
-// MaxPieces bounds the pieces of a block: an update has a number below pag.MaxUpdates.
+// MaxPieces bounds the pieces of a block, because an update's index must be below pag.MaxUpdates.
 const MaxPieces = 4096
 
 // block is a certified block that a node has.
@@ -28,9 +28,9 @@ type block struct {
 	tree     *smr.BlockTree // nil until it is needed
 }
 
-// piece returns the payload that begins with an operation of the block, and its proof, and where
-// the next one begins.
-func (b *block) piece(h protocols.Hasher, from, size int) (payload, proof []byte, next int) {
+// encodePiece returns the payload and proof of the piece that starts at operation from, and the index at which the next
+// piece starts.
+func (b *block) encodePiece(h protocols.Hasher, from, size int) (payload, proof []byte, next int) {
 	c := Content{Applied: b.Applied, From: uint32(from)}
 	next = from
 	for n := 0; next < len(b.requests); next++ {
@@ -49,48 +49,47 @@ func (b *block) piece(h protocols.Hasher, from, size int) (payload, proof []byte
 	return payload, proof, next
 }
 
-// bytes is the size of all operations.
-func (b *block) bytes() (total int) {
+// sizeBytes returns the total size of the block's operations.
+func (b *block) sizeBytes() (total int) {
 	for i := range b.requests {
 		total += operationHeader + len(b.requests[i].Op)
 	}
 	return total
 }
 
-// operationHeader is what an operation takes beside its content, in bytes.
+// operationHeader is the encoding overhead of an operation, in bytes.
 const operationHeader = 20
 
-// pieces cuts a block, the same way on all validators. Where there would be too many pieces they
-// are larger.
-func (b *block) pieces(h protocols.Hasher, size int) (all []*Piece) {
-	size = max(size, b.bytes()/(MaxPieces/2)) // two neighbours exceed the size, or one does
+// split divides a block into pieces deterministically. It enlarges the pieces if there would be more than MaxPieces.
+func (b *block) split(h protocols.Hasher, size int) (all []*Piece) {
+	size = max(size, b.sizeBytes()/(MaxPieces/2)) // any two adjacent pieces together exceed size
 	for at := 0; at < len(b.requests); {
 		var p Piece
-		p.Payload, p.Proof, at = b.piece(h, at, size)
+		p.Payload, p.Proof, at = b.encodePiece(h, at, size)
 		all = append(all, &p)
 	}
 	return all
 }
 
-// judge checks pieces. It remembers the certificates that it found good, since all pieces of a
-// block have one: those of the last certificatesKnown that differ in any byte.
-type judge struct {
-	cfg   *Config
-	known []protocols.Digest
-	// pathOnly leaves the signatures of certificates unchecked: see the package comment on members.
+// pieceVerifier verifies pieces. All pieces of a block carry its certificate, so it caches the digests of the last
+// certificateCacheSize valid certificates.
+type pieceVerifier struct {
+	cfg      *Config
+	verified []protocols.Digest
+	// pathOnly skips the certificates' signatures; see Reconfiguration in the package comment.
 	pathOnly bool
 }
 
-const certificatesKnown = 64
+const certificateCacheSize = 64
 
-// certificate checks one. The result depends on the certificate alone.
-func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
+// verifyCertificate verifies a certificate. The cache does not affect the result.
+func (j *pieceVerifier) verifyCertificate(a protocols.Auth, c *smr.Certificate) error {
 	b, err := c.MarshalMsg(make([]byte, 0, c.Msgsize()))
 	if err != nil {
 		return err
 	}
 	d := a.Digest(b)
-	if slices.Contains(j.known, d) {
+	if slices.Contains(j.verified, d) {
 		return nil
 	}
 	if c.Applied%j.cfg.Block != 0 {
@@ -101,10 +100,10 @@ func (j *judge) certificate(a protocols.Auth, c *smr.Certificate) error {
 			return err
 		}
 	}
-	if len(j.known) == certificatesKnown {
-		j.known = append(j.known[:0], j.known[1:]...)
+	if len(j.verified) == certificateCacheSize {
+		j.verified = append(j.verified[:0], j.verified[1:]...)
 	}
-	j.known = append(j.known, d)
+	j.verified = append(j.verified, d)
 	return nil
 }
 
@@ -127,13 +126,13 @@ func decodePiece(payload, proof []byte) (*Content, *Proof, error) {
 	return &c, &p, nil
 }
 
-// piece checks a piece and returns what is in it.
-func (j *judge) piece(a protocols.Auth, payload, proof []byte) (*Content, *smr.Certificate, error) {
+// verifyPiece verifies a piece, and returns its content and certificate.
+func (j *pieceVerifier) verifyPiece(a protocols.Auth, payload, proof []byte) (*Content, *smr.Certificate, error) {
 	c, p, err := decodePiece(payload, proof)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := j.certificate(a, &p.Certificate); err != nil {
+	if err := j.verifyCertificate(a, &p.Certificate); err != nil {
 		return nil, nil, err
 	}
 	leaves := make([]protocols.Digest, len(c.Operations))

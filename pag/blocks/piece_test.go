@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// certified returns a block with a certificate by some replicas.
-func certified(ring *auth.Ring, applied uint64, root protocols.Digest, requests []protocols.Request, signers ...protocols.NodeID) *block {
+// certifiedBlock returns a block with a certificate from the given signers.
+func certifiedBlock(ring *auth.Ring, applied uint64, root protocols.Digest, requests []protocols.Request, signers ...protocols.NodeID) *block {
 	h := auth.New(ring.Keys(0), "", nil)
 	b := &block{requests: requests}
 	b.Certificate = smr.Certificate{Applied: applied, Root: root, Block: smr.NewBlockTree(h, smr.RequestDigests(h, requests)).Root(), Signers: signers}
@@ -36,21 +36,21 @@ func operations(n, size int) []protocols.Request {
 	return list
 }
 
-// The pieces of a block are the block, all validators cut it the same way, and each proves itself.
-func TestPieces(t *testing.T) {
+// All validators split a block identically, the pieces cover it, and each piece verifies on its own.
+func TestBlockSplitsIntoVerifiablePieces(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
 	a := auth.New(ring.Keys(protocols.FirstAgent), "", nil)
 	rapid.Check(t, func(t *rapid.T) {
 		n, size := rapid.IntRange(1, 40).Draw(t, "operations"), rapid.SampledFrom([]int{1, 100, 3000}).Draw(t, "size")
 		cfg := &Config{N: 4, F: 1, Block: uint64(n)}
 		requests := operations(n, size)
-		one := certified(ring, uint64(3*n), protocols.Digest{1}, requests, 0, 2).pieces(a, MinPiece)
-		other := certified(ring, uint64(3*n), protocols.Digest{1}, requests, 1, 3).pieces(a, MinPiece)
+		one := certifiedBlock(ring, uint64(3*n), protocols.Digest{1}, requests, 0, 2).split(a, MinPiece)
+		other := certifiedBlock(ring, uint64(3*n), protocols.Digest{1}, requests, 1, 3).split(a, MinPiece)
 		require.Len(t, other, len(one))
-		j, at := &judge{cfg: cfg}, 0
+		j, at := &pieceVerifier{cfg: cfg}, 0
 		for i, p := range one {
 			require.Equal(t, p.Payload, other[i].Payload, "certificates of other replicas change the proof only")
-			c, cert, err := j.piece(a, p.Payload, p.Proof)
+			c, cert, err := j.verifyPiece(a, p.Payload, p.Proof)
 			require.NoError(t, err)
 			require.Equal(t, uint64(3*n), cert.Applied)
 			require.Equal(t, at, int(c.From))
@@ -59,7 +59,7 @@ func TestPieces(t *testing.T) {
 				at++
 			}
 			require.True(t, len(c.Operations) == 1 || len(p.Payload) < MinPiece+100)
-			_, _, err = j.piece(a, p.Payload, one[(i+1)%len(one)].Proof)
+			_, _, err = j.verifyPiece(a, p.Payload, one[(i+1)%len(one)].Proof)
 			require.True(t, err != nil || len(one) == 1, "the proof of another piece")
 		}
 		require.Equal(t, n, at)
@@ -68,16 +68,16 @@ func TestPieces(t *testing.T) {
 
 func TestLargeBlocksHaveLargePieces(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
-	b := certified(ring, 10_000, protocols.Digest{1}, operations(10_000, 1000), 0, 1)
-	require.LessOrEqual(t, len(b.pieces(auth.New(ring.Keys(0), "", nil), MinPiece)), MaxPieces)
+	b := certifiedBlock(ring, 10_000, protocols.Digest{1}, operations(10_000, 1000), 0, 1)
+	require.LessOrEqual(t, len(b.split(auth.New(ring.Keys(0), "", nil), MinPiece)), MaxPieces)
 }
 
-// Whatever is changed in a piece, it is refused, by who knows its certificate and by who does not.
-func TestBadPieces(t *testing.T) {
+// A modified piece is rejected, whether or not its certificate is cached.
+func TestModifiedPiecesAreRejected(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
 	a := auth.New(ring.Keys(protocols.FirstAgent), "", nil)
 	cfg := &Config{N: 4, F: 1, Block: 20}
-	good := certified(ring, 40, protocols.Digest{1}, operations(20, 200), 0, 2)
+	good := certifiedBlock(ring, 40, protocols.Digest{1}, operations(20, 200), 0, 2)
 	for name, c := range map[string]struct {
 		change func(c *Content, p *Proof)
 		want   string
@@ -89,7 +89,7 @@ func TestBadPieces(t *testing.T) {
 		"the order":          {func(c *Content, _ *Proof) { slices.Reverse(c.Operations) }, "does not match its certificate"},
 		"one operation less": {func(c *Content, _ *Proof) { c.Operations = c.Operations[1:] }, "path"},
 		"no operation":       {func(c *Content, _ *Proof) { c.Operations = nil }, "requests 4 to 3"},
-		"another place":      {func(c *Content, _ *Proof) { c.From += 4 }, "path"},
+		"another offset":     {func(c *Content, _ *Proof) { c.From += 4 }, "path"},
 		"beyond the block":   {func(c *Content, _ *Proof) { c.From = 1 << 31 }, "of 20"},
 		"the path":           {func(_ *Content, p *Proof) { p.Path[0][0] ^= 1 }, "does not match its certificate"},
 		"a shorter path":     {func(_ *Content, p *Proof) { p.Path = p.Path[1:] }, "path"},
@@ -97,16 +97,16 @@ func TestBadPieces(t *testing.T) {
 		"one signer": {func(_ *Content, p *Proof) {
 			p.Certificate.Signers, p.Certificate.Signatures = p.Certificate.Signers[1:], p.Certificate.Signatures[1:]
 		}, "f+1"},
-		"the root":          {func(_ *Content, p *Proof) { p.Certificate.Root[0]++ }, "does not verify"},
-		"another block":     {func(c *Content, _ *Proof) { c.Applied += 20 }, "certificate at 40"},
-		"no end of a block": {func(c *Content, p *Proof) { c.Applied++; p.Certificate.Applied++ }, "blocks have 20"},
+		"the root":             {func(_ *Content, p *Proof) { p.Certificate.Root[0]++ }, "does not verify"},
+		"another block":        {func(c *Content, _ *Proof) { c.Applied += 20 }, "certificate at 40"},
+		"not a block boundary": {func(c *Content, p *Proof) { c.Applied++; p.Certificate.Applied++ }, "blocks have 20"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, seen := range []bool{false, true} {
-				j := &judge{cfg: cfg}
-				payload, proof, _ := good.piece(a, 4, MinPiece)
+				j := &pieceVerifier{cfg: cfg}
+				payload, proof, _ := good.encodePiece(a, 4, MinPiece)
 				if seen {
-					_, _, err := j.piece(a, payload, proof)
+					_, _, err := j.verifyPiece(a, payload, proof)
 					require.NoError(t, err)
 				}
 				var x Content
@@ -118,7 +118,7 @@ func TestBadPieces(t *testing.T) {
 				c.change(&x, &p)
 				payload, _ = x.MarshalMsg(nil)
 				proof, _ = p.MarshalMsg(nil)
-				_, _, err = j.piece(a, payload, proof)
+				_, _, err = j.verifyPiece(a, payload, proof)
 				if c.want == "" {
 					require.NoError(t, err)
 				} else {
@@ -129,9 +129,8 @@ func TestBadPieces(t *testing.T) {
 	}
 }
 
-// Each piece has F+1 validators who have to inject it, one after the other, and all of them share
-// the work.
-func TestTurns(t *testing.T) {
+// Each piece has F+1 distinct injectors, and first attempts are spread evenly over the validators.
+func TestInjectionTurnsAreDistinctAndBalanced(t *testing.T) {
 	cfg := &Config{N: 7, F: 2, Block: 10}
 	first := make([]int, cfg.N)
 	for k := range 70 {
@@ -145,7 +144,7 @@ func TestTurns(t *testing.T) {
 	require.Equal(t, slices.Repeat([]int{10}, cfg.N), first)
 }
 
-func TestConfig(t *testing.T) {
+func TestInvalidConfigIsRejected(t *testing.T) {
 	good := func() *Config {
 		return &Config{N: 4, F: 1, Block: 10, Validators: protocols.Replicas(4), Gossip: &pag.Config{Genesis: &pag.Epoch{}}, NewApplication: func() protocols.Application { return nil }}
 	}
@@ -155,7 +154,7 @@ func TestConfig(t *testing.T) {
 		"0 operations per block":            func(c *Config) { c.Block = 0 },
 		"pieces of 5 bytes; must be":        func(c *Config) { c.Piece = 5 },
 		"Patience is -1 rounds; must be":    func(c *Config) { c.Patience = -1 },
-		"Config needs Genesis, Scheme and ": func(*Config) {}, // all that this package asks for
+		"Config needs Genesis, Scheme and ": func(*Config) {}, // valid here, but rejected by pag.Config.Check
 	} {
 		c := good()
 		change(c)
@@ -166,24 +165,24 @@ func TestConfig(t *testing.T) {
 func FuzzPiece(f *testing.F) {
 	ring := auth.NewModelled(7, 1)
 	a := auth.New(ring.Keys(protocols.FirstAgent), "", nil)
-	good := certified(ring, 40, protocols.Digest{1}, operations(20, 5), 0, 2)
-	payload, proof, _ := good.piece(a, 0, MinPiece)
+	good := certifiedBlock(ring, 40, protocols.Digest{1}, operations(20, 5), 0, 2)
+	payload, proof, _ := good.encodePiece(a, 0, MinPiece)
 	f.Add(payload, proof)
 	f.Add(payload[:len(payload)/2], proof)
 	f.Add([]byte{}, []byte{0xdd, 0xff, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, payload, proof []byte) {
-		c, cert, err := (&judge{cfg: &Config{N: 4, F: 1, Block: 20}}).piece(a, payload, proof)
+		c, cert, err := (&pieceVerifier{cfg: &Config{N: 4, F: 1, Block: 20}}).verifyPiece(a, payload, proof)
 		if err != nil {
 			return
 		}
-		require.Equal(t, good.Root, cert.Root, "nobody signed anything else")
+		require.Equal(t, good.Root, cert.Root, "only this root was signed")
 		for i := range c.Operations {
 			require.Equal(t, good.requests[int(c.From)+i].Op, c.Operations[i].Op)
 		}
 	})
 }
 
-// No message makes a decoder panic, and what it takes it writes the same way.
+// Decoders never panic, and re-encoding a decoded message gives the same bytes.
 func FuzzMessages(f *testing.F) {
 	types := MessageTypes()
 	for i := range types {
@@ -203,7 +202,7 @@ func FuzzMessages(f *testing.F) {
 }
 
 // Operations that do not lead to the certified root change nothing.
-func TestWrongRoot(t *testing.T) {
+func TestWrongRootLeavesStateUnchanged(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
 	a := auth.New(ring.Keys(protocols.FirstAgent), "", nil)
 	requests := operations(5, 10)
@@ -214,7 +213,7 @@ func TestWrongRoot(t *testing.T) {
 	}
 	for _, root := range []protocols.Digest{right.Root(), {9}} {
 		m := (&Config{NewApplication: fresh}).newMachine()
-		err := m.Apply(a, &certified(ring, 5, root, requests, 0, 1).Certificate, requests, nil)
+		err := m.Apply(a, &certifiedBlock(ring, 5, root, requests, 0, 1).Certificate, requests, nil)
 		if root == right.Root() {
 			require.NoError(t, err)
 			continue

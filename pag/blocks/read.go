@@ -8,14 +8,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Bounds of the READ and ASK requests that are answered in one round: per node, and the number of nodes.
+// In each round, a node answers at most maxAnswers READ or ASK requests per peer, from at most maxAskers peers.
 const maxAnswers, maxAskers = 256, 1 << 14
 
 // quota counts the answers to each node in the current round.
 type quota map[protocols.NodeID]int
 
-// take counts an answer, and reports whether it is within the bounds.
-func (q quota) take(to protocols.NodeID) bool {
+// allow counts an answer to a node, and reports whether it is within the quota.
+func (q quota) allow(to protocols.NodeID) bool {
 	if n := q[to]; n == maxAnswers || n == 0 && len(q) == maxAskers {
 		return false
 	}
@@ -25,7 +25,7 @@ func (q quota) take(to protocols.NodeID) bool {
 
 // onAsk handles ASK.
 func (q quota) onAsk(env protocols.Env, t *epoch.Trail, from protocols.NodeID, m *epoch.Ask) {
-	if links := t.Answer(m); links != nil && q.take(from) {
+	if links := t.Answer(m); links != nil && q.allow(from) {
 		env.Send(from, links)
 	}
 }
@@ -33,7 +33,7 @@ func (q quota) onAsk(env protocols.Env, t *epoch.Trail, from protocols.NodeID, m
 // onRead handles READ. At genesis there is no certificate, and no answer.
 func (e *Edge) onRead(from protocols.NodeID, m *Read) {
 	app, at := e.State()
-	if at.Applied == 0 || !e.reads.take(from) {
+	if at.Applied == 0 || !e.readQuota.allow(from) {
 		return
 	}
 	e.env.Auth().Charge(protocols.OpApply, len(m.Query))
@@ -44,9 +44,9 @@ func (e *Edge) onRead(from protocols.NodeID, m *Read) {
 	e.env.Send(from, &Answer{ID: m.ID, Certificate: at, Result: result})
 }
 
-// Verify checks an answer with nothing but the keys of the n replicas, of which f may be faulty.
-// check judges the result by the certified root, as the application's proofs allow (for the
-// marketplace: DecodeProven and Verify). How old the answer is says Certificate.Applied.
+// Verify checks an answer using only the keys of the n replicas, of which f may be faulty. check must verify the result
+// against the certified root with the application's proofs (for the marketplace, DecodeProven and Verify).
+// Certificate.Applied shows how recent the answer is.
 func (m *Answer) Verify(a protocols.Auth, n, f int, check func(root protocols.Digest, result []byte) error) error {
 	if err := smr.VerifyCertificate(&m.Certificate, a, smr.SignedAt(a, ""), n, f); err != nil {
 		return err
@@ -54,7 +54,8 @@ func (m *Answer) Verify(a protocols.Auth, n, f int, check func(root protocols.Di
 	return check(m.Certificate.Root, m.Result)
 }
 
-// VerifyBy is Verify where the replicas change. If the error is epoch.ErrLater, the edge node answers Trail.Ask with the links that lack.
+// VerifyBy is Verify for a reconfigurable committee. If it returns epoch.ErrLater, send Trail.Ask to the edge node to
+// obtain the missing epoch links.
 func (m *Answer) VerifyBy(t *epoch.Trail, a protocols.Auth, check func(root protocols.Digest, result []byte) error) error {
 	if err := t.Certified(&m.Certificate, a); err != nil {
 		return err

@@ -42,7 +42,7 @@ func TestAllEdgesRecoverFromARestartAfter300Blocks(t *testing.T) {
 			if c.withoutProtocol {
 				s.config = func(cfg *Config) { cfg.Protocol = nil }
 			}
-			w := newWorld(t, s)
+			w := newSimulation(t, s)
 			require.True(t, w.Answered(t, time.Minute, total))
 			w.Run(t, 30*time.Second)
 			for i, e := range w.edges {
@@ -62,14 +62,14 @@ func TestTricklingPeersDoNotSuspendRepair(t *testing.T) {
 	trickle := attacks[slices.IndexFunc(attacks, func(a protocols.Attack) bool { return a.Name == "trickle" })]
 	options, err := protocols.ResolveOptions(trickle.Options, nil)
 	require.NoError(t, err)
-	s.liars = make(map[protocols.NodeID]protocols.Adversary)
+	s.adversaries = make(map[protocols.NodeID]protocols.Adversary)
 	for id := firstEdge + 1; id < firstEdge+edges-1; id++ {
-		s.liars[id] = trickle.New(&protocols.Config{Self: id}, options, protocols.Group{id})
+		s.adversaries[id] = trickle.New(&protocols.Config{Self: id}, options, protocols.Group{id})
 	}
 	s.Config = func(cfg *netsim.Config) { // the validators lose their blocks, so the edge node needs a state
 		cfg.Faults = append(cfg.Faults, outage(time.Second, firstEdge, 1), outage(9*time.Second, firstValidator, 4))
 	}
-	w := newWorld(t, s)
+	w := newSimulation(t, s)
 	require.True(t, w.Answered(t, time.Minute, total))
 	w.Run(t, 45*time.Second)
 	_, at := w.edges[0].State()

@@ -20,53 +20,53 @@ const (
 	GossipPath = "gossip"
 )
 
-// Validator is the agent beside a replica that injects certified blocks into the gossip, and has
-// the committee order who is a member.
+// Validator is a replica's agent that injects certified blocks into the gossip and submits gossip membership changes to
+// the committee.
 type Validator struct {
 	*roster.Agent
-	cfg      *Config
-	index    int // among the present validators, -1 if it is none of them
-	gossip   *pag.Node
-	follower *follow.Follower
-	env      protocols.Env
-	asks     quota
-	open     []*injection
-	round    uint64 // that begins next
-	cut      uint64 // pieces of all blocks so far
+	cfg        *Config
+	index      int // index among the current validators, or -1
+	gossip     *pag.Node
+	follower   *follow.Follower
+	env        protocols.Env
+	askQuota   quota
+	injections []*injection
+	nextRound  uint64
+	pieceCount uint64 // total number of pieces in all blocks so far
 
-	replica protocols.NodeID // beside it
-	outer   protocols.Env
-	boot    protocols.Boot
-	begun   bool // its replica is a member, or was one
+	replica   protocols.NodeID // the replica that this agent belongs to
+	rootEnv   protocols.Env
+	boot      protocols.Boot
+	activated bool // set once the replica has joined the committee
 }
 
 // injection is a block whose pieces are being injected.
 type injection struct {
-	applied uint64
-	since   uint64 // the first round for it
-	pieces  []*Piece
-	turns   *Config // whose Validators inject them
-	done    []bool  // injected here, or seen elsewhere
-	// rivals are the updates that a piece would be if a validator before this one injected it,
-	// made when they are looked for.
-	rivals [][]*pag.Update
+	applied    uint64
+	firstRound uint64 // round of the first injection attempt
+	pieces     []*Piece
+	injectors  *Config // its Validators take turns to inject the pieces
+	done       []bool  // per piece: injected by this validator, or seen in a buffermap
+	// earlierUpdates holds, per piece, the updates to look for in buffermaps. See possibleEarlierUpdates. Entries are
+	// computed on first use.
+	earlierUpdates [][]*pag.Update
 }
 
-// maxOpen bounds the blocks that are being injected; at the bound the oldest is left to others.
-const maxOpen = 256
+// maxInjections bounds the blocks being injected. At the bound, the oldest block is left to the other validators.
+const maxInjections = 256
 
-// slack is how many rounds earlier or later than here others may learn of a block.
-const slack = 2
+// maxRoundSkew is the assumed maximum difference between the rounds in which two validators obtain a block.
+const maxRoundSkew = 2
 
 var (
 	_ pag.Member       = (*Validator)(nil)
 	_ protocols.Client = (*Validator)(nil)
 )
 
-// NewValidator returns the agent beside a replica, which is one of protocols.Config.Readers. It
-// submits operations by a client of the protocol. Config.Check must have been called.
+// NewValidator returns the agent of a replica. Its id must be in protocols.Config.Readers, and it submits operations
+// through client. Config.Check must have been called.
 func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator {
-	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), asks: make(quota)}
+	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), askQuota: make(quota)}
 	following := follow.Config{
 		Ledger: cfg.ledger(), Reader: true, Beside: v.replica, Retain: maxRetained, OnBlock: v.onBlock, OnEpoch: v.onEpoch,
 	}
@@ -77,7 +77,7 @@ func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator 
 	if replica >= cfg.N {
 		v.index = -1
 	}
-	v.Agent = roster.NewAgent(cfg.Roster, client, v.learned)
+	v.Agent = roster.NewAgent(cfg.Roster, client, v.onGossipEpoch)
 	gossip, certified := *cfg.Gossip, *cfg.Gossip.Certified
 	certified.Produce = v.produce
 	gossip.Certified = &certified
@@ -88,35 +88,36 @@ func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator 
 // Gossip implements pag.Member.
 func (v *Validator) Gossip() *pag.Node { return v.gossip }
 
-// Pieces returns how many there were in all blocks so far, whichever validator had to inject them.
-func (v *Validator) Pieces() uint64 { return v.cut }
+// Pieces returns the total number of pieces in all blocks so far, including pieces that other validators inject.
+func (v *Validator) Pieces() uint64 { return v.pieceCount }
 
-// learned tells the validator's own part in the gossip of an epoch, which comes from a quorum.
-func (v *Validator) learned(e *pag.Epoch) { v.gossip.Announce(e) }
+// onGossipEpoch installs an epoch in the validator's gossip node. The committee has ordered the epoch, so no
+// announcements are needed.
+func (v *Validator) onGossipEpoch(e *pag.Epoch) { v.gossip.Announce(e) }
 
 // Start implements protocols.Node.
 func (v *Validator) Start(env protocols.Env, boot protocols.Boot) {
-	v.outer, v.env, v.boot = env, env.Sub(Path), boot
+	v.rootEnv, v.env, v.boot = env, env.Sub(Path), boot
 	if v.index >= 0 {
-		v.begin()
+		v.activate()
 	}
 	v.follower.Start(env, boot)
 	if v.cfg.Members != nil {
-		v.watchMembers()
+		v.pollEpochs()
 	}
 }
 
-// begin starts the clerk and the gossip.
-func (v *Validator) begin() {
-	v.begun = true
-	v.env.SetTimer(asks*v.cfg.Gossip.Round, timerTick, 0)
-	v.Agent.Start(v.outer, v.boot)
-	v.gossip.Start(v.outer.Sub(GossipPath), v.boot)
+// activate starts the clerk and the gossip.
+func (v *Validator) activate() {
+	v.activated = true
+	v.env.SetTimer(rejoinIntervalRounds*v.cfg.Gossip.Round, timerTick, 0)
+	v.Agent.Start(v.rootEnv, v.boot)
+	v.gossip.Start(v.rootEnv.Sub(GossipPath), v.boot)
 }
 
 // Receive implements protocols.Node.
 func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts protocols.Verdicts) {
-	if v.follower.Receive(e, m, verdicts); !v.begun || e.Path == follow.Path {
+	if v.follower.Receive(e, m, verdicts); !v.activated || e.Path == follow.Path {
 		return
 	}
 	switch m := m.(type) {
@@ -124,11 +125,11 @@ func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts
 		return
 	case *epoch.Ask:
 		if e.Path == Path {
-			v.asks.onAsk(v.env, v.follower.Trail(), e.From, m)
+			v.askQuota.onAsk(v.env, v.follower.Trail(), e.From, m)
 		}
 	case *pag.KeyResponse:
 		if verdicts.All() {
-			v.look(m)
+			v.markSpreadPieces(m)
 		}
 	case *pag.Verdict, *roster.Petition, *announce.Latest:
 		v.Agent.Receive(e, m, verdicts)
@@ -145,14 +146,14 @@ func (v *Validator) Timeout(t protocols.Timer) {
 	switch {
 	case t.Path == GossipPath:
 		v.gossip.Timeout(t)
-	case v.begun && v.index < 0: // it has left, and answers in the gossip until an epoch of that leaves it out
-	case t.Path == Path && t.Kind == timerMembers:
-		v.watchMembers()
+	case v.activated && v.index < 0: // a removed validator only continues to gossip, until a gossip epoch drops it
+	case t.Path == Path && t.Kind == timerPollEpochs:
+		v.pollEpochs()
 	case t.Path == Path:
-		if v.env.SetTimer(asks*v.cfg.Gossip.Round, timerTick, 0); v.cfg.leftOut(v.gossip, v.env) {
+		if v.env.SetTimer(rejoinIntervalRounds*v.cfg.Gossip.Round, timerTick, 0); v.cfg.needsRejoin(v.gossip, v.env) {
 			v.Return()
 		}
-	case !v.follower.HandleTimeout(t) && v.begun:
+	case !v.follower.HandleTimeout(t) && v.activated:
 		v.Agent.Timeout(t)
 	}
 }
@@ -168,66 +169,67 @@ func (v *Validator) onBlock(_ protocols.Time, c *smr.Certificate, pieces [][]byt
 		_, _ = p.UnmarshalMsg(encoded) // the follower has just encoded it
 		b.requests = append(b.requests, p.Requests...)
 	}
-	x := &injection{applied: c.Applied, since: v.round, pieces: b.pieces(v.env.Auth(), v.cfg.Piece)}
-	v.cut += uint64(len(x.pieces))
-	if x.turns = v.turns(); x.turns.Validators.Index(v.env.Self()) < 0 {
+	x := &injection{applied: c.Applied, firstRound: v.nextRound, pieces: b.split(v.env.Auth(), v.cfg.Piece)}
+	v.pieceCount += uint64(len(x.pieces))
+	if x.injectors = v.injectorConfig(); x.injectors.Validators.Index(v.env.Self()) < 0 {
 		return
 	}
-	x.done, x.rivals = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
-	if len(v.open) == maxOpen {
-		v.open = slices.Delete(v.open, 0, 1)
+	x.done, x.earlierUpdates = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
+	if len(v.injections) == maxInjections {
+		v.injections = slices.Delete(v.injections, 0, 1)
 	}
-	v.open = append(v.open, x)
+	v.injections = append(v.injections, x)
 }
 
-// attempt returns how many validators have their turn before this one.
-func (v *Validator) attempt(x *injection, piece int) int {
-	return (x.turns.Validators.Index(v.env.Self()) - x.turns.Turn(x.applied, piece, 0) + x.turns.N) % x.turns.N
+// ownAttempt returns the number of validators whose turn to inject a piece comes before this validator's.
+func (v *Validator) ownAttempt(x *injection, piece int) int {
+	return (x.injectors.Validators.Index(v.env.Self()) - x.injectors.Turn(x.applied, piece, 0) + x.injectors.N) % x.injectors.N
 }
 
-// produce returns what this validator injects in a round.
+// produce returns the pieces that this validator injects in a round.
 func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece) {
-	clear(v.asks)
-	v.round = round + 1
-	v.open = slices.DeleteFunc(v.open, func(x *injection) bool {
-		return x.since+uint64((v.cfg.F+1)*v.cfg.Patience) < round
+	clear(v.askQuota)
+	v.nextRound = round + 1
+	v.injections = slices.DeleteFunc(v.injections, func(x *injection) bool {
+		return x.firstRound+uint64((v.cfg.F+1)*v.cfg.Patience) < round
 	})
-	for _, x := range v.open {
-		x.since = max(x.since, 1) // before the first round
+	for _, x := range v.injections {
+		x.firstRound = max(x.firstRound, 1) // the block may have arrived before the first round
 		for i, p := range x.pieces {
-			a := v.attempt(x, i)
-			if x.done[i] || a > v.cfg.F || round < x.since+uint64(a*v.cfg.Patience) || len(list) == pag.MaxUpdates {
+			a := v.ownAttempt(x, i)
+			if x.done[i] || a > v.cfg.F || round < x.firstRound+uint64(a*v.cfg.Patience) || len(list) == pag.MaxUpdates {
 				continue
 			}
-			x.done[i], x.rivals[i] = true, nil
+			x.done[i], x.earlierUpdates[i] = true, nil
 			list = append(list, pag.Piece{Index: uint32(i), Payload: p.Payload, Proof: p.Proof})
 		}
 	}
 	return list
 }
 
-// look finds out from the buffermap of a target which pieces have spread that others had to
-// inject.
-func (v *Validator) look(m *pag.KeyResponse) {
-	for _, x := range v.open {
+// markSpreadPieces marks the pieces that earlier validators have already injected, according to a target's buffermap.
+func (v *Validator) markSpreadPieces(m *pag.KeyResponse) {
+	for _, x := range v.injections {
 		for i, p := range x.pieces {
-			a := v.attempt(x, i)
+			a := v.ownAttempt(x, i)
 			if x.done[i] || a == 0 || a > v.cfg.F {
 				continue
 			}
-			if x.rivals[i] == nil {
-				x.rivals[i] = v.rivals(x, i, a, p)
+			if x.earlierUpdates[i] == nil {
+				x.earlierUpdates[i] = v.possibleEarlierUpdates(x, i, a, p)
 			}
-			x.done[i] = slices.Contains(v.gossip.Lists(m, x.rivals[i]), true)
+			x.done[i] = slices.Contains(v.gossip.Lists(m, x.earlierUpdates[i]), true)
 		}
 	}
 }
 
-func (v *Validator) rivals(x *injection, piece, attempts int, p *Piece) (list []*pag.Update) {
+// possibleEarlierUpdates returns every update as which an earlier validator could have injected a piece: one per
+// attempt and plausible round.
+func (v *Validator) possibleEarlierUpdates(x *injection, piece, attempts int, p *Piece) (list []*pag.Update) {
 	for a := range attempts {
-		turn := x.since + uint64(a*v.cfg.Patience)
-		for round := max(turn, slack) - slack; round <= turn+slack; round++ {
-			list = append(list, &pag.Update{Source: x.turns.Validators[x.turns.Turn(x.applied, piece, a)], Created: round, Index: uint32(piece), Payload: p.Payload})
+		turn := x.firstRound + uint64(a*v.cfg.Patience)
+		for round := max(turn, maxRoundSkew) - maxRoundSkew; round <= turn+maxRoundSkew; round++ {
+			list = append(list, &pag.Update{Source: x.injectors.Validators[x.injectors.Turn(x.applied, piece, a)], Created: round, Index: uint32(piece), Payload: p.Payload})
 		}
 	}
 	return list

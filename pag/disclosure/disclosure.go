@@ -25,18 +25,18 @@ type Model int
 
 // Models.
 const (
-	// Minimum is what no protocol can avoid: A or B belongs to the coalition.
+	// Minimum is the disclosure that no protocol can avoid: A or B belongs to the coalition.
 	Minimum Model = iota
 	// Faithful is the published protocol, with a product of primes as key and cofactors that
 	// divide it.
 	Faithful
-	// Independent has scalars in a group of prime order, and a key that does not depend on the
-	// secrets: what sethash calls ristretto255.
+	// Independent uses scalars in a prime-order group and a key that is independent of the secrets, like sethash's
+	// ristretto255.
 	Independent
-	// Proof has neither key nor cofactors but a proof in zero knowledge that a node forwards
-	// what it received.
+	// Proof replaces the key and the cofactors with a zero-knowledge proof that a node forwards the updates that it
+	// received.
 	Proof
-	// NumModels counts them.
+	// NumModels is the number of models.
 	NumModels
 )
 
@@ -44,24 +44,23 @@ func (m Model) String() string {
 	return [NumModels]string{"minimum", "faithful", "independent key", "proof"}[m]
 }
 
-// Neighbourhood describes what is around an interaction.
+// Neighbourhood describes the gossip and monitoring graphs around an interaction.
 type Neighbourhood struct {
-	// Successors of a node, as many as it has predecessors on average, at least 1.
+	// Successors is the number of successors per node, and thus the mean number of predecessors. It is at least 1.
 	Successors int
-	// Monitors of a node, at least 1.
+	// Monitors is the number of monitors per node. It is at least 1.
 	Monitors int
-	// Nodes, if not 0, is how many there are, each of which chooses its successors by itself, so
-	// that the number of predecessors varies. With 0 every node has as many as successors.
+	// Nodes is the total number of nodes. Each draws its successors independently, so the number of predecessors
+	// varies. 0 selects a regular graph, in which every node has Successors predecessors.
 	Nodes int
 }
 
-// maxPredecessors bounds their number in the estimate. With 10 on average more than that have
-// a chance of 10^-28.
+// maxPredecessors bounds a node's predecessors in the estimate. With a mean of 10, the probability of exceeding it is
+// below 10^-28.
 const maxPredecessors = 64
 
-// Estimate plays a number of interactions, each amid other nodes of which every one belongs to
-// the coalition with a probability of perMille/1000, and returns how many of them the coalition
-// finds out under each model.
+// Estimate samples random interactions, in which each node belongs to the coalition with probability perMille/1000. It
+// returns the number of interactions disclosed under each model.
 func Estimate(n Neighbourhood, perMille, interactions int, r *rand.Rand) ([NumModels]int, error) {
 	var found [NumModels]int
 	if n.Successors < 1 || n.Successors > maxPredecessors || n.Monitors < 1 || n.Monitors > 64 || n.Nodes != 0 && n.Nodes < n.Successors+2 {
@@ -71,9 +70,9 @@ func Estimate(n Neighbourhood, perMille, interactions int, r *rand.Rand) ([NumMo
 		return found, fmt.Errorf("a coalition of %d per mille of the nodes: must be 0 to 1000", perMille)
 	}
 	for range interactions {
-		c := draw(n, perMille, r)
+		c := randomCoalition(n, perMille, r)
 		for m := range NumModels {
-			if c.ends || c.discloses(m) {
+			if c.hasEndpoint || c.discloses(m) {
 				found[m]++
 			}
 		}
@@ -81,19 +80,18 @@ func Estimate(n Neighbourhood, perMille, interactions int, r *rand.Rand) ([NumMo
 	return found, nil
 }
 
-// coalition says where around one interaction its members are. Sets of predecessors and of
-// monitors are bits.
+// coalition records which nodes around one interaction A -> B belong to the coalition. The uint64 fields are bit sets.
 type coalition struct {
-	ends bool // A or B is one
-	// predecessors is how many B has, target the place of A among them.
+	hasEndpoint bool // A or B is in the coalition
+	// predecessors is the number of B's predecessors, and target is A's index among them.
 	predecessors, target int
-	members              uint64 // other predecessors that are members
-	monitors             uint64 // monitors that are
-	designated           uint64 // predecessors whose designated monitor is one
-	successor            bool   // at least one is
+	otherPredecessors    uint64 // B's other predecessors that are in the coalition
+	monitors             uint64 // B's monitors that are in the coalition
+	designated           uint64 // predecessors whose designated monitor is in the coalition
+	hasSuccessor         bool   // a successor of B is in the coalition
 }
 
-func draw(n Neighbourhood, perMille int, r *rand.Rand) coalition {
+func randomCoalition(n Neighbourhood, perMille int, r *rand.Rand) coalition {
 	member := func() bool { return r.IntN(1000) < perMille }
 	c := coalition{predecessors: n.Successors}
 	if n.Nodes > 0 {
@@ -106,7 +104,7 @@ func draw(n Neighbourhood, perMille int, r *rand.Rand) coalition {
 	}
 	c.target = r.IntN(c.predecessors)
 	a, b := member(), member()
-	c.ends = a || b
+	c.hasEndpoint = a || b
 	for i := range n.Monitors {
 		if member() {
 			c.monitors |= 1 << i
@@ -114,7 +112,7 @@ func draw(n Neighbourhood, perMille int, r *rand.Rand) coalition {
 	}
 	for j := range c.predecessors {
 		if j != c.target && member() {
-			c.members |= 1 << j
+			c.otherPredecessors |= 1 << j
 		}
 		if c.monitors>>(j%n.Monitors)&1 != 0 {
 			c.designated |= 1 << j
@@ -122,7 +120,7 @@ func draw(n Neighbourhood, perMille int, r *rand.Rand) coalition {
 	}
 	for range n.Successors {
 		if member() {
-			c.successor = true
+			c.hasSuccessor = true
 		}
 	}
 	return c
@@ -131,31 +129,31 @@ func draw(n Neighbourhood, perMille int, r *rand.Rand) coalition {
 func (c *coalition) discloses(m Model) bool {
 	switch m {
 	case Faithful:
-		secret, key := c.factors()
+		secret, key := c.recoverableExponents()
 		return secret || key && c.monitors != 0
 	case Independent:
-		// A secret and its cofactor give the key, any monitor the lifted hash.
-		key := c.successor || c.members&c.designated != 0
-		return key && c.monitors != 0 || c.eliminates()
+		// A secret and its cofactor reveal the key, and every monitor has the lifted hash.
+		key := c.hasSuccessor || c.otherPredecessors&c.designated != 0
+		return key && c.monitors != 0 || c.learnsByElimination()
 	case Proof:
-		return c.eliminates()
+		return c.learnsByElimination()
 	}
 	return false
 }
 
-// eliminates reports whether all other predecessors and a successor are members.
-func (c *coalition) eliminates() bool {
-	return c.successor && bits.OnesCount64(c.members) == c.predecessors-1
+// learnsByElimination reports whether the coalition has all other predecessors and a successor, and can thus subtract
+// their sets.
+func (c *coalition) learnsByElimination() bool {
+	return c.hasSuccessor && bits.OnesCount64(c.otherPredecessors) == c.predecessors-1
 }
 
-// factors reports whether the coalition can compute the secret of the interaction, and the key.
-// It has products of different primes, and gets from them whatever division and greatest common
-// divisors give: with products as sets of primes, every set that differences, intersections
-// and unions give.
-func (c *coalition) factors() (secret, key bool) {
+// recoverableExponents reports whether the coalition can compute the interaction's secret and B's key. It holds
+// products of distinct primes, which are modelled as sets. Division and greatest common divisors give it all
+// differences, intersections and unions of these sets.
+func (c *coalition) recoverableExponents() (secret, key bool) {
 	all := ^uint64(0) >> (64 - c.predecessors)
 	target := uint64(1) << c.target
-	together, smallest := uint64(0), all // smallest is that of the sets with the target
+	together, smallest := uint64(0), all // smallest is the smallest derivable set that contains the target
 	know := func(set uint64) {
 		together |= set
 		if set&target != 0 {
@@ -165,21 +163,21 @@ func (c *coalition) factors() (secret, key bool) {
 		}
 	}
 	for j := range c.predecessors {
-		if c.members>>j&1 != 0 {
+		if c.otherPredecessors>>j&1 != 0 {
 			know(1 << j)
 		}
 		if c.designated>>j&1 != 0 {
 			know(all &^ (1 << j))
 		}
 	}
-	if c.successor {
+	if c.hasSuccessor {
 		know(all)
 	}
 	return together&target != 0 && smallest == target, together == all
 }
 
-// Claim is a point of a published curve: interactions found out, in per cent, for a coalition
-// of so many per cent of the nodes.
+// Claim is a point of a published curve: a coalition of Coalition per cent of the nodes discloses Found per cent of the
+// interactions.
 type Claim struct{ Coalition, Found float64 }
 
 // Published returns the curve of the authors for PAG with 3 or 5 monitors, or nil.

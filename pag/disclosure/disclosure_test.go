@@ -10,7 +10,7 @@ import (
 )
 
 // rates returns the estimates in per cent.
-func rates(t *testing.T, n Neighbourhood, perMille int) (out [NumModels]float64) {
+func disclosurePercent(t *testing.T, n Neighbourhood, perMille int) (out [NumModels]float64) {
 	const interactions = 20_000 // a standard deviation of at most 0.35 points
 	found, err := Estimate(n, perMille, interactions, rand.New(rand.NewPCG(7, uint64(perMille))))
 	require.NoError(t, err)
@@ -20,8 +20,8 @@ func rates(t *testing.T, n Neighbourhood, perMille int) (out [NumModels]float64)
 	return out
 }
 
-// TestCurve compares with numbers that were found by another program.
-func TestCurve(t *testing.T) {
+// The estimates match values that a separate program computed.
+func TestEstimateMatchesReferenceValues(t *testing.T) {
 	three, five := Neighbourhood{Successors: 3, Monitors: 3}, Neighbourhood{Successors: 5, Monitors: 5}
 	varying := Neighbourhood{Successors: 3, Monitors: 3, Nodes: 1000}
 	for _, c := range []struct {
@@ -44,7 +44,7 @@ func TestCurve(t *testing.T) {
 		{varying, 200, [NumModels]float64{Faithful: 61.2, Independent: 54.7, Proof: 38.6}},
 		{varying, 300, [NumModels]float64{Faithful: 79.5, Independent: 75.7, Proof: 54.8}},
 	} {
-		got := rates(t, c.around, c.perMille)
+		got := disclosurePercent(t, c.around, c.perMille)
 		t.Logf("%+v %d: %.1f want %.1f", c.around, c.perMille, got, c.want)
 		for m, want := range c.want {
 			if want != 0 {
@@ -54,9 +54,9 @@ func TestCurve(t *testing.T) {
 	}
 }
 
-// TestCoalitions has the smallest ones that the text of the protocol or its analysis names, for
-// three predecessors of which the first is looked for.
-func TestCoalitions(t *testing.T) {
+// The smallest coalitions from the paper and from the list of known weaknesses disclose as expected. B has three
+// predecessors, and the target is the first.
+func TestMinimalCoalitions(t *testing.T) {
 	for _, c := range []struct {
 		name              string
 		members, monitors uint64
@@ -69,18 +69,18 @@ func TestCoalitions(t *testing.T) {
 		{"two monitors", 0, 0b110, false, [NumModels]bool{Faithful: true}},
 		{"a monitor and a successor", 0, 0b001, true, [NumModels]bool{Faithful: true, Independent: true}},
 		{"a predecessor and its own monitor", 0b010, 0b010, false, [NumModels]bool{Faithful: true, Independent: true}},
-		{"a predecessor and the monitor of another one", 0b010, 0b100, false, [NumModels]bool{Faithful: true}},
-		{"a predecessor and the monitor of the first one", 0b010, 0b001, false, [NumModels]bool{}},
+		{"a predecessor and the monitor of a third predecessor", 0b010, 0b100, false, [NumModels]bool{Faithful: true}},
+		{"a predecessor and the monitor of the target", 0b010, 0b001, false, [NumModels]bool{}},
 		{"two other predecessors and a successor", 0b110, 0, true, [NumModels]bool{Faithful: true, Independent: true, Proof: true}},
 	} {
-		x := coalition{predecessors: 3, members: c.members, monitors: c.monitors, designated: c.monitors, successor: c.successor}
+		x := coalition{predecessors: 3, otherPredecessors: c.members, monitors: c.monitors, designated: c.monitors, hasSuccessor: c.successor}
 		for m := range NumModels {
 			require.Equal(t, c.want[m], x.discloses(m), "%s, %v", c.name, m)
 		}
 	}
 }
 
-func TestEstimateRejects(t *testing.T) {
+func TestEstimateRejectsInvalidParameters(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
 	for _, n := range []Neighbourhood{{}, {Successors: 3}, {Successors: 3, Monitors: 65}, {Successors: 65, Monitors: 3}, {Successors: 3, Monitors: 3, Nodes: 4}} {
 		_, err := Estimate(n, 10, 1, r)

@@ -10,19 +10,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Agent is a clerk with a client of the protocol, whose node it is. Operations that somebody else
-// invokes pass through it, one at a time, behind those of the clerk. It implements protocols.Client.
+// Agent is a node that combines a Clerk with a protocol client. It implements protocols.Client: the caller's operations
+// run one at a time, and the clerk's operations take priority.
 type Agent struct {
-	cfg   *Config
-	inner protocols.Client
-	clerk *Clerk // nil without a Config
-	outer protocols.Env
-	timer protocols.Env // where the timer for the rounds belongs
+	cfg      *Config
+	client   protocols.Client
+	clerk    *Clerk // nil without a Config
+	rootEnv  protocols.Env
+	timerEnv protocols.Env // scope of the round timer
 
-	busy  bool // the client has an operation
-	own   []byte
-	ours  uint64 // operations of the clerk
-	queue []invocation
+	busy         bool // the client has an outstanding operation
+	clerkOp      []byte
+	clerkOpCount uint64 // number of operations that the clerk has submitted
+	queue        []invocation
 }
 
 type invocation struct {
@@ -30,25 +30,25 @@ type invocation struct {
 	op []byte
 }
 
-// ownID marks the operations of the clerk.
-const ownID = 1 << 63
+// clerkOpFlag is set in the ids of the clerk's operations.
+const clerkOpFlag = 1 << 63
 
 // timerPath is the label of the timer.
 const timerPath = "roster"
 
 var _ protocols.Client = (*Agent)(nil)
 
-// NewAgent returns one of Config.Clerks. learned is told of each new epoch, and may be nil. Without a
-// Config the agent only passes on what the client does.
+// NewAgent returns the agent for one of Config.Clerks. learned, if set, is called with each new epoch. If cfg is nil,
+// the agent only wraps the client.
 func NewAgent(cfg *Config, inner protocols.Client, learned func(e *pag.Epoch)) *Agent {
-	a := &Agent{cfg: cfg, inner: inner}
+	a := &Agent{cfg: cfg, client: inner}
 	if cfg != nil {
 		a.clerk = NewClerk(cfg, a.submit, learned)
 	}
 	return a
 }
 
-// Epochs returns the latest ones that the committee ordered, in their order; nil without a Config.
+// Epochs returns the recent epochs that the committee has ordered, oldest first. It returns nil without a Config.
 func (a *Agent) Epochs() []*pag.Epoch {
 	if a.clerk == nil {
 		return nil
@@ -56,8 +56,8 @@ func (a *Agent) Epochs() []*pag.Epoch {
 	return a.clerk.state.Epochs
 }
 
-// Convicted returns the nodes about which the agent was shown a proof, with the first one about each, or the first
-// that tells of more than silence.
+// Convicted returns the nodes against which the agent has verified a verdict. Each entry has the node's first offence,
+// except that any other offence replaces Unresponsive.
 func (a *Agent) Convicted() []Barred {
 	if a.clerk == nil {
 		return nil
@@ -70,15 +70,15 @@ func (a *Agent) Return() {
 	if a.clerk == nil {
 		return
 	}
-	p := &Petition{Node: a.outer.Self(), Epoch: a.clerk.state.last().Number}
+	p := &Petition{Node: a.rootEnv.Self(), Epoch: a.clerk.state.latestEpoch().Number}
 	p.Sign(a.clerk.env.Auth())
 	a.clerk.OnPetition(p.Node, p)
 }
 
 // Start implements protocols.Node.
 func (a *Agent) Start(env protocols.Env, boot protocols.Boot) {
-	a.outer, a.timer = env, env.Sub(timerPath)
-	a.inner.Start(&tap{env, a}, boot)
+	a.rootEnv, a.timerEnv = env, env.Sub(timerPath)
+	a.client.Start(&clientEnv{env, a}, boot)
 	if a.clerk == nil {
 		return
 	}
@@ -87,17 +87,17 @@ func (a *Agent) Start(env protocols.Env, boot protocols.Boot) {
 		at = env.Sub(a.cfg.Path)
 	}
 	a.clerk.Start(at)
-	a.begin()
+	a.beginRound()
 }
 
-// begin gives the clerk its turn in each round.
-func (a *Agent) begin() {
+// beginRound runs the clerk's round and sets the timer for the next round.
+func (a *Agent) beginRound() {
 	g := a.cfg.Gossip
-	since := a.outer.Clock().Sub(g.Start)
+	since := a.rootEnv.Clock().Sub(g.Start)
 	if since >= 0 {
 		a.clerk.Round(uint64(since / g.Round))
 	}
-	a.timer.SetTimer(g.Round-(since%g.Round+g.Round)%g.Round, 0, 0)
+	a.timerEnv.SetTimer(g.Round-(since%g.Round+g.Round)%g.Round, 0, 0)
 }
 
 // Receive implements protocols.Node.
@@ -116,69 +116,71 @@ func (a *Agent) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 			a.clerk.sendEpoch(e.From, m.Number)
 		}
 	default:
-		a.inner.Receive(e, m, v)
+		a.client.Receive(e, m, v)
 	}
 }
 
 // Timeout implements protocols.Node.
 func (a *Agent) Timeout(t protocols.Timer) {
-	if t.Path == a.timer.Path() {
-		a.begin()
+	if t.Path == a.timerEnv.Path() {
+		a.beginRound()
 	} else {
-		a.inner.Timeout(t)
+		a.client.Timeout(t)
 	}
 }
 
 // Invoke implements protocols.Client.
 func (a *Agent) Invoke(id uint64, op []byte) {
 	a.queue = append(a.queue, invocation{id, op})
-	a.pump()
+	a.invokeNext()
 }
 
-// submit is for the clerk.
+// submit queues an operation of the clerk.
 func (a *Agent) submit(op []byte) {
-	a.own = op
-	a.pump()
+	a.clerkOp = op
+	a.invokeNext()
 }
 
-func (a *Agent) pump() {
+func (a *Agent) invokeNext() {
 	switch {
 	case a.busy:
-	case a.own != nil:
-		op := a.own
-		a.busy, a.own = true, nil
-		a.ours++
-		a.inner.Invoke(ownID|a.ours, op)
+	case a.clerkOp != nil:
+		op := a.clerkOp
+		a.busy, a.clerkOp = true, nil
+		a.clerkOpCount++
+		a.client.Invoke(clerkOpFlag|a.clerkOpCount, op)
 	case len(a.queue) > 0:
 		next := a.queue[0]
 		a.queue = append(a.queue[:0], a.queue[1:]...)
 		a.busy = true
-		a.inner.Invoke(next.id, next.op)
+		a.client.Invoke(next.id, next.op)
 	}
 }
 
-// complete takes the results of the client.
+// complete passes an operation's result to the clerk or to the caller, and starts the next operation.
 func (a *Agent) complete(r protocols.Completion) {
 	a.busy = false
-	if r.ID == ownID|a.ours {
+	if r.ID == clerkOpFlag|a.clerkOpCount {
 		a.clerk.Result(r.Result)
 	} else {
-		a.outer.Complete(r)
+		a.rootEnv.Complete(r)
 	}
-	a.pump()
+	a.invokeNext()
 }
 
-// tap is the Env of the client: its results pass through the agent.
-type tap struct {
+// clientEnv is the wrapped client's Env. It routes completions to the agent.
+type clientEnv struct {
 	protocols.Env
-	a *Agent
+	agent *Agent
 }
 
 // Complete implements protocols.Env.
-func (t *tap) Complete(r protocols.Completion) { t.a.complete(r) }
+func (t *clientEnv) Complete(r protocols.Completion) { t.agent.complete(r) }
 
 // Sub implements protocols.Env.
-func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.a} }
+func (t *clientEnv) Sub(label string) protocols.Env { return &clientEnv{t.Env.Sub(label), t.agent} }
 
 // QueueDelay implements protocols.QueueEnv.
-func (t *tap) QueueDelay(to protocols.NodeID) time.Duration { return protocols.QueueDelay(t.Env, to) }
+func (t *clientEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(t.Env, to)
+}

@@ -13,51 +13,51 @@ import (
 // maxAnswered bounds the nodes whose requests for an epoch are answered in one round. The others repeat their request.
 const maxAnswered = protocols.MaxReplicas
 
-// news is the announcement of the latest epoch.
-type news struct {
-	change *announce.Change // nil if the clerk lacks the previous epoch
-	to     protocols.Group  // the members and sources of this epoch and the previous one
+// announcement holds the message and the recipients for announcing the latest epoch.
+type announcement struct {
+	change     *announce.Change // nil if the clerk lacks the previous epoch
+	recipients protocols.Group  // the members and sources of this epoch and the previous one
 }
 
 // announce sends a new epoch as its difference from the previous epoch, which may be nil. A member needs Faulty+1 equal
 // announcements, so only 2*Faulty+1 of the sources send one.
 func (c *Clerk) announce(previous, e *pag.Epoch) {
-	c.news = news{to: slices.Concat(e.Members, e.Sources)}
+	c.announcement = announcement{recipients: slices.Concat(e.Members, e.Sources)}
 	clear(c.answered)
 	if previous == nil {
 		return
 	}
 	left := func(ids []protocols.NodeID) []protocols.NodeID {
-		return slices.DeleteFunc(slices.Clone(ids), func(id protocols.NodeID) bool { return has(e, id) })
+		return slices.DeleteFunc(slices.Clone(ids), func(id protocols.NodeID) bool { return epochContains(e, id) })
 	}
 	change := &announce.Change{
 		Number: e.Number, First: e.First, Left: left(previous.Members), Joined: e.Joined, Sources: e.Sources,
 	}
-	c.news = news{change, slices.Concat(c.news.to, change.Left, left(previous.Sources))}
+	c.announcement = announcement{change, slices.Concat(c.announcement.recipients, change.Left, left(previous.Sources))}
 	rank := slices.Index(e.Sources, c.env.Self())
 	if e.First >= c.round && (rank < 0 || (uint64(rank)+e.Number)%uint64(len(e.Sources)) <= uint64(2*c.cfg.Faulty)) {
-		c.env.Multicast(c.news.to, change)
+		c.env.Multicast(c.announcement.recipients, change)
 	}
 }
 
 // remind sends the number of an epoch that has not begun, so that a member that missed the announcement requests it.
 func (c *Clerk) remind() {
 	clear(c.answered)
-	if e := c.state.last(); e.First >= c.round && len(c.news.to) > 0 {
-		c.env.Multicast(c.news.to, &announce.Latest{Number: e.Number})
+	if e := c.state.latestEpoch(); e.First >= c.round && len(c.announcement.recipients) > 0 {
+		c.env.Multicast(c.announcement.recipients, &announce.Latest{Number: e.Number})
 	}
 }
 
-// sendEpoch answers a node whose latest epoch is known, at most once a round. The member list goes only to a node that
-// cannot use the difference.
+// sendEpoch sends the latest epoch to a node that has only the epochs up to number known, at most once per round. It
+// sends the full member list only if the node cannot use the difference.
 func (c *Clerk) sendEpoch(to protocols.NodeID, known uint64) {
-	e := c.state.last()
+	e := c.state.latestEpoch()
 	if known >= e.Number || c.answered[to] || len(c.answered) == maxAnswered {
 		return
 	}
 	c.answered[to] = true
-	if known+1 == e.Number && c.news.change != nil {
-		c.env.Send(to, c.news.change)
+	if known+1 == e.Number && c.announcement.change != nil {
+		c.env.Send(to, c.announcement.change)
 	} else {
 		c.env.Send(to, e)
 	}

@@ -13,23 +13,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// wire is an Env that counts encoded bytes and delivers messages at once.
-type wire struct {
-	desk
+// countingEnv is an Env that counts encoded bytes and delivers messages immediately.
+type countingEnv struct {
+	stubEnv
 	self    protocols.NodeID
 	deliver func(from, to protocols.NodeID, m protocols.WireMessage)
 	bytes   int
 }
 
-func (w *wire) Self() protocols.NodeID                                 { return w.self }
-func (*wire) Clock() protocols.Time                                    { return 0 }
-func (*wire) Path() string                                             { return "" }
-func (*wire) SetTimer(time.Duration, uint32, uint64) protocols.TimerID { return 0 }
-func (w *wire) Send(to protocols.NodeID, m protocols.WireMessage) {
+func (w *countingEnv) Self() protocols.NodeID                                 { return w.self }
+func (*countingEnv) Clock() protocols.Time                                    { return 0 }
+func (*countingEnv) Path() string                                             { return "" }
+func (*countingEnv) SetTimer(time.Duration, uint32, uint64) protocols.TimerID { return 0 }
+func (w *countingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	w.Multicast(protocols.Group{to}, m)
 }
 
-func (w *wire) Multicast(group protocols.Group, m protocols.WireMessage) {
+func (w *countingEnv) Multicast(group protocols.Group, m protocols.WireMessage) {
 	b, _ := m.MarshalMsg(nil)
 	w.bytes += len(b) * len(group)
 	for _, to := range group {
@@ -39,7 +39,7 @@ func (w *wire) Multicast(group protocols.Group, m protocols.WireMessage) {
 
 func TestAnnouncementsToTenThousandMembers(t *testing.T) {
 	const size, member = 10_000, protocols.FirstAgent + 1000
-	w := newWorld(t)
+	w := newFixture(t)
 	gossip := w.cfg.Gossip
 	gossip.Genesis, gossip.Committee, gossip.Faulty = &pag.Epoch{Sources: w.cfg.Clerks}, w.cfg.Clerks, 1
 	for i := range protocols.NodeID(size) {
@@ -49,7 +49,7 @@ func TestAnnouncementsToTenThousandMembers(t *testing.T) {
 	second := first.Next(9, protocols.Group{member + 8, clerk + 3}, protocols.Group{clerk, member + 7})
 	for name, c := range map[string]struct {
 		offline uint64 // the member receives nothing before this round
-		clerks  int    // that run
+		clerks  int    // number of running clerks
 		lists   int    // full member lists that the member receives
 		want    *pag.Epoch
 	}{
@@ -61,7 +61,7 @@ func TestAnnouncementsToTenThousandMembers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			node, round, lists := pag.New(gossip), uint64(0), 0
-			agents, wires := make([]*Agent, c.clerks), make([]*wire, c.clerks)
+			agents, wires := make([]*Agent, c.clerks), make([]*countingEnv, c.clerks)
 			deliver := func(from, to protocols.NodeID, m protocols.WireMessage) {
 				if from == member {
 					agents[to-clerk].Receive(&protocols.Envelope{From: from}, m, protocols.Verdicts{})
@@ -72,10 +72,10 @@ func TestAnnouncementsToTenThousandMembers(t *testing.T) {
 					node.Receive(&protocols.Envelope{From: from}, m, protocols.Verdicts{})
 				}
 			}
-			node.Start(&wire{desk: desk{auth: w.auth(member)}, self: member, deliver: deliver}, protocols.Boot{})
+			node.Start(&countingEnv{stubEnv: stubEnv{auth: w.auth(member)}, self: member, deliver: deliver}, protocols.Boot{})
 			for i, id := range w.cfg.Clerks[:c.clerks] {
 				agents[i] = &Agent{clerk: NewClerk(w.cfg, func([]byte) {}, nil)}
-				wires[i] = &wire{desk: desk{auth: w.auth(id)}, self: id, deliver: deliver}
+				wires[i] = &countingEnv{stubEnv: stubEnv{auth: w.auth(id)}, self: id, deliver: deliver}
 				agents[i].clerk.Start(wires[i])
 			}
 			for ; round < 12; round++ {

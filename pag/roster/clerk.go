@@ -9,46 +9,72 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Clerk is the part of an agent beside a replica that has the ledger order verdicts and petitions,
-// and announces the epochs that follow. The agent that embeds it calls its methods, and submits operations
-// through a client of the protocol, one at a time.
+// Clerk submits verdicts and petitions to the ledger, and announces the resulting epochs. It runs in a replica's agent,
+// which calls its methods and submits its operations one at a time through a protocol client.
 type Clerk struct {
 	cfg *Config
-	env protocols.Env // at Config.Path
+	env protocols.Env // scoped to Config.Path
 	// submit invokes an operation, whose result is given to Result.
 	submit func(op []byte)
-	// learned is told of each new epoch.
-	learned func(e *pag.Epoch)
+	// onEpoch, if set, is called with each new epoch.
+	onEpoch func(e *pag.Epoch)
 
-	state     State // as far as this clerk knows: the epochs, and who was ordered to leave
-	verdicts  []*pag.Verdict
-	petitions []*Petition
-	sent      int // verdicts in the open operation
-	asked     int // petitions in it
-	ignored   map[protocols.NodeID]struct{}
-	convicted []Barred // of whom there was a proof, each once
-	round     uint64
-	busy      bool
-	pending   bool
-	news      news
-	answered  map[protocols.NodeID]bool // nodes that were sent an epoch in this round
+	state          State // local copy of the ledger's epochs; the other fields are unused
+	queue          submissionQueue
+	ignoredSenders map[protocols.NodeID]struct{}
+	convicted      []Barred // one entry per node with a verified verdict
+	round          uint64
+	busy           bool // an operation is outstanding
+	changePending  bool // a membership change is waiting for the clerks to report their rounds
+	announcement   announcement
+	answered       map[protocols.NodeID]bool // nodes that were sent an epoch in this round
 }
 
-// Bounds of what waits to be submitted; what exceeds them is dropped, since it comes again.
+// submissionQueue holds verdicts and petitions until the ledger has ordered them. The outstanding operation always
+// carries a prefix of each list.
+type submissionQueue struct {
+	verdicts  []*pag.Verdict
+	petitions []*Petition
+
+	submittedVerdicts, submittedPetitions int // lengths of the prefixes in the outstanding operation
+}
+
+// fill copies as many verdicts and petitions into m as one operation can carry.
+func (q *submissionQueue) fill(m *Minutes) {
+	size := 0
+	for _, v := range q.verdicts {
+		if size += v.Msgsize(); size > maxVerdictBytes || len(m.Verdicts) == MaxVerdicts {
+			break
+		}
+		m.Verdicts = append(m.Verdicts, *v)
+	}
+	for _, p := range q.petitions[:min(len(q.petitions), MaxPetitions)] {
+		m.Petitions = append(m.Petitions, *p)
+	}
+	q.submittedVerdicts, q.submittedPetitions = len(m.Verdicts), len(m.Petitions)
+}
+
+// dropSubmitted removes the entries that the last call to fill copied.
+func (q *submissionQueue) dropSubmitted() {
+	q.verdicts = slices.Delete(q.verdicts, 0, q.submittedVerdicts)
+	q.petitions = slices.Delete(q.petitions, 0, q.submittedPetitions)
+}
+
+// Bounds of the clerk's queues. Excess verdicts and petitions are dropped, because nodes send them again.
 const (
-	maxWaiting = 1 << 12
-	// maxBytes bounds the verdicts in one operation.
-	maxBytes = protocols.MaxOperation - 1<<16
+	maxQueued = 1 << 12
+	// maxVerdictBytes bounds the total size of the verdicts in one operation.
+	maxVerdictBytes = protocols.MaxOperation - 1<<16
 )
 
-// idle is after how many rounds a clerk that has nothing to tell asks for news. So each of them learns
-// of epochs that others brought about.
-const idle = 8
+// idlePollRounds is the interval at which an idle clerk submits an empty operation, to obtain the epochs that other
+// clerks' operations have created.
+const idlePollRounds = 8
 
 // NewClerk returns the clerk of an agent.
 func NewClerk(cfg *Config, submit func(op []byte), learned func(e *pag.Epoch)) *Clerk {
 	return &Clerk{
-		cfg: cfg, submit: submit, learned: learned, ignored: make(map[protocols.NodeID]struct{}),
+		cfg: cfg, submit: submit, onEpoch: learned, ignoredSenders: make(map[protocols.NodeID]struct{}),
 		state: State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}}, answered: make(map[protocols.NodeID]bool),
 	}
 }
@@ -56,77 +82,71 @@ func NewClerk(cfg *Config, submit func(op []byte), learned func(e *pag.Epoch)) *
 // Start gives the clerk the Env of the agent at Config.Path.
 func (c *Clerk) Start(env protocols.Env) { c.env = env }
 
-// OnVerdict takes the verdict of a monitor. To check one takes time, so a node that sends one which
-// proves nothing is not listened to any more.
+// OnVerdict verifies a monitor's verdict and queues it. Verification is expensive, so after an invalid verdict the
+// clerk ignores that sender's verdicts until the next epoch.
 func (c *Clerk) OnVerdict(from protocols.NodeID, v *pag.Verdict) {
-	_, babbler := c.ignored[from]
-	harmless := v.Kind == pag.Unresponsive
-	if babbler || len(c.verdicts) == maxWaiting || harmless && !c.state.lives(v) || c.guilty(v.Accused) ||
-		slices.ContainsFunc(c.verdicts, func(o *pag.Verdict) bool { return o.Accused == v.Accused && (harmless || o.Kind != pag.Unresponsive) }) {
+	_, ignored := c.ignoredSenders[from]
+	unresponsive := v.Kind == pag.Unresponsive
+	if ignored || len(c.queue.verdicts) == maxQueued || unresponsive && !c.state.verdictIsCurrent(v) || c.isBarred(v.Accused) ||
+		slices.ContainsFunc(c.queue.verdicts, func(o *pag.Verdict) bool {
+			return o.Accused == v.Accused && (unresponsive || o.Kind != pag.Unresponsive)
+		}) {
 		return
 	}
 	if err := pag.Prove(c.cfg.Gossip, c.state.Epochs, c.env.Auth(), c.cfg.Path, v); err != nil {
 		if c.state.has(from) {
-			c.ignored[from] = struct{}{}
+			c.ignoredSenders[from] = struct{}{}
 		}
 		return
 	}
-	if size := v.Msgsize(); size > maxBytes {
+	if size := v.Msgsize(); size > maxVerdictBytes {
 		c.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: v.Accused, Note: "a proof that is too large to be ordered"})
 		return
 	}
 	if i := slices.IndexFunc(c.convicted, func(b Barred) bool { return b.Node == v.Accused }); i < 0 {
 		c.convicted = append(c.convicted, Barred{v.Accused, v.Kind, v.Round})
-	} else if !harmless {
-		c.convicted[i] = Barred{v.Accused, v.Kind, v.Round} // until now it had only been silent
+	} else if !unresponsive {
+		c.convicted[i] = Barred{v.Accused, v.Kind, v.Round} // the worse offence replaces Unresponsive
 	}
-	c.verdicts = append(c.verdicts, v)
+	c.queue.verdicts = append(c.queue.verdicts, v)
 }
 
-// guilty reports whether there was a proof that a node did worse than to be silent.
-func (c *Clerk) guilty(id protocols.NodeID) bool {
+// isBarred reports whether the clerk has verified an offence other than Unresponsive against a node.
+func (c *Clerk) isBarred(id protocols.NodeID) bool {
 	return slices.ContainsFunc(c.convicted, func(b Barred) bool { return b.Node == id && b.Offence != pag.Unresponsive })
 }
 
-// OnPetition handles PETITION. A node that does not know the present epoch is told of it, and asks
-// again.
+// OnPetition handles PETITION. If the petition names an outdated epoch, the clerk replies with the current epoch, and
+// the node retries.
 func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
-	if p.Node != from || c.guilty(from) {
+	if p.Node != from || c.isBarred(from) {
 		return
 	}
-	if p.Epoch != c.state.last().Number {
+	if p.Epoch != c.state.latestEpoch().Number {
 		c.sendEpoch(from, p.Epoch)
 		return
 	}
-	if c.state.wanted(p) && len(c.petitions) < maxWaiting && !slices.ContainsFunc(c.petitions, func(o *Petition) bool { return o.Node == p.Node }) {
-		c.petitions = append(c.petitions, p)
+	if c.state.petitionApplies(p) && len(c.queue.petitions) < maxQueued && !slices.ContainsFunc(c.queue.petitions, func(o *Petition) bool { return o.Node == p.Node }) {
+		c.queue.petitions = append(c.queue.petitions, p)
 	}
 }
 
-// Round begins a round: the clerk submits what it has, and reminds the members of a coming epoch.
+// Round begins a round. The clerk submits its queued verdicts and petitions, and reminds the members of an upcoming
+// epoch.
 func (c *Clerk) Round(round uint64) {
 	c.round = round
 	c.remind()
-	due := len(c.verdicts)+len(c.petitions) > 0 || c.pending || (round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idle == 0
+	due := len(c.queue.verdicts)+len(c.queue.petitions) > 0 || c.changePending || (round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idlePollRounds == 0
 	if c.busy || !due {
 		return
 	}
-	m := &Minutes{Clerk: c.env.Self(), Round: round, Known: c.state.last().Number}
-	size := 0
-	for _, v := range c.verdicts {
-		if size += v.Msgsize(); size > maxBytes || len(m.Verdicts) == MaxVerdicts {
-			break
-		}
-		m.Verdicts = append(m.Verdicts, *v)
-	}
-	for _, p := range c.petitions[:min(len(c.petitions), MaxPetitions)] {
-		m.Petitions = append(m.Petitions, *p)
-	}
-	c.busy, c.sent, c.asked = true, len(m.Verdicts), len(m.Petitions)
+	m := &Minutes{Clerk: c.env.Self(), Round: round, Known: c.state.latestEpoch().Number}
+	c.queue.fill(m)
+	c.busy = true
 	c.submit(m.Operation(c.env.Auth()))
 }
 
-// Result takes that of the operation.
+// Result handles the result of the clerk's outstanding operation.
 func (c *Clerk) Result(result []byte) {
 	c.busy = false
 	d, err := DecodeDecision(result)
@@ -134,21 +154,21 @@ func (c *Clerk) Result(result []byte) {
 		c.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: err.Error()})
 		return
 	}
-	c.verdicts, c.petitions = slices.Delete(c.verdicts, 0, c.sent), slices.Delete(c.petitions, 0, c.asked)
-	c.pending = d.Pending
+	c.queue.dropSubmitted()
+	c.changePending = d.Pending
 	for _, e := range d.Epochs {
-		previous := c.state.last()
+		previous := c.state.latestEpoch()
 		if e.Number != previous.Number+1 {
-			previous, c.state.Epochs = nil, nil // it was away for long
+			previous, c.state.Epochs = nil, nil // the clerk missed epochs that the ledger no longer retains
 		}
-		c.state.Epochs = append(c.state.Epochs[max(len(c.state.Epochs)-keptEpochs+1, 0):], e)
+		c.state.Epochs = append(c.state.Epochs[max(len(c.state.Epochs)-retainedEpochs+1, 0):], e)
 		c.announce(previous, e)
-		clear(c.ignored)
-		if c.learned != nil {
-			c.learned(e)
+		clear(c.ignoredSenders)
+		if c.onEpoch != nil {
+			c.onEpoch(e)
 		}
 	}
 	if len(d.Epochs) > 0 {
-		c.verdicts = slices.DeleteFunc(c.verdicts, func(v *pag.Verdict) bool { return v.Kind == pag.Unresponsive && !c.state.lives(v) })
+		c.queue.verdicts = slices.DeleteFunc(c.queue.verdicts, func(v *pag.Verdict) bool { return v.Kind == pag.Unresponsive && !c.state.verdictIsCurrent(v) })
 	}
 }

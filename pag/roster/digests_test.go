@@ -13,5 +13,5 @@ import (
 func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound((*Minutes).digest, "0.Signature"))
 	require.Empty(t, fields.Unbound((*Petition).digest, "0.Signature"))
-	require.Empty(t, fields.Unbound(root))
+	require.Empty(t, fields.Unbound(combinedRoot))
 }

@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package roster replicates the membership of PAG gossip on a committee.
+// Package roster replicates the membership of PAG gossip on a committee. Callers wrap the replicas' application with
+// [NewLedger] and run a [Clerk] for each replica, usually through [NewAgent].
 //
 //	monitor  VERDICT   -> Clerk    a proof about a member or a source
-//	node     PETITION  -> Clerk    it wants to join or to leave
-//	Clerk    [Minutes] -> ledger   both as an operation, through a client of any protocol
-//	ledger   [Decision] -> Clerk   the epochs that follow
+//	node     PETITION  -> Clerk    a request to join or leave
+//	Clerk    [Minutes] -> ledger   both in one operation, through a client of any protocol
+//	ledger   [Decision] -> Clerk   the resulting epochs
 //	Clerk    EPOCH     -> members  accepted once Faulty+1 clerks agree
 //
 // A [Ledger] wraps another application, so it runs under every protocol. Each replica verifies verdicts itself

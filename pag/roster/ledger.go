@@ -17,47 +17,48 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// magic begins the operations and queries that are for the roster, and its part of a snapshot.
+// magic is the prefix of the roster's operations and queries, and of its part of a snapshot.
 const magic = "edgebft/roster/1"
 
-// keptEpochs are remembered: a verdict about an earlier one comes too late.
-const keptEpochs = 32
+// retainedEpochs is the number of epochs in the state. Verdicts about older epochs cannot be verified.
+const retainedEpochs = 32
 
-// Config is what all replicas and clerks have in common.
+// Config holds the parameters common to all replicas and clerks.
 type Config struct {
-	// Gossip is the configuration of the members; Path that of the instance that they run at.
+	// Gossip is the members' configuration, and Path is the Env path at which they run PAG.
 	Gossip *pag.Config
 	Path   string
-	// Clerks are the agents who tell their round, one beside each replica, of which Faulty may lie
-	// or be down. Where the replicas change, these are all that can ever be one: see Seat.
+	// Clerks lists the agent of each replica. Up to Faulty of them may be Byzantine or down. For a reconfigurable
+	// committee, it lists the agents of all possible replicas; see Seat.
 	Clerks protocols.Group
 	Faulty int
-	// Lead is how many rounds after that the next epoch begins, at least: all members have to know
-	// it by then. 0 is DefaultLead.
+	// Lead is the minimum number of rounds between the clerks' reported round and the start of the next epoch. All
+	// members must receive the epoch within that time. 0 selects DefaultLead.
 	Lead int
-	// Judge checks signatures by the public keys. Nothing is signed with it.
+	// Judge verifies signatures. It is never used for signing.
 	Judge protocols.Auth
 
-	seated protocols.Group // those of Clerks that count; nil is all
+	active protocols.Group // the clerks of the current committee; nil means all Clerks
 }
 
-// present returns the clerks that count.
-func (c *Config) present() protocols.Group {
-	if c.seated != nil {
-		return c.seated
+// activeClerks returns the clerks of the current committee.
+func (c *Config) activeClerks() protocols.Group {
+	if c.active != nil {
+		return c.active
 	}
 	return c.Clerks
 }
 
-// Seat tells the Ledger that an application is, or wraps, which of Config.Clerks count for the operations that follow, and how many of these may
-// be faulty. It changes no state. Sources that are not among them leave with the next epoch.
+// Seat sets the active clerks and the number of tolerated faults for subsequent operations. app must be a Ledger or
+// wrap one. The replicated state does not change. Clerks that are no longer active stop being sources in the next
+// epoch.
 func Seat(app protocols.Application, clerks protocols.Group, faulty int) {
 	switch a := app.(type) {
 	case *Ledger:
 		own := *a.cfg
-		own.seated, own.Faulty = clerks, faulty
+		own.active, own.Faulty = clerks, faulty
 		a.cfg = &own
-	case *audited:
+	case *auditedLedger:
 		Seat(a.Ledger, clerks, faulty)
 	case interface{ Unwrap() protocols.Application }:
 		Seat(a.Unwrap(), clerks, faulty)
@@ -67,35 +68,35 @@ func Seat(app protocols.Application, clerks protocols.Group, faulty int) {
 // DefaultLead leaves two rounds for consensus and two for the announcement.
 const DefaultLead = 4
 
-func (c *Config) lead() uint64 {
+func (c *Config) leadRounds() uint64 {
 	if c.Lead > 0 {
 		return uint64(c.Lead)
 	}
 	return DefaultLead
 }
 
-// Ledger is an application with the membership of the gossip beside it. All other operations and
-// queries go to the application.
+// Ledger wraps an application and adds the gossip membership to its replicated state. It passes all other operations
+// and queries to the application.
 type Ledger struct {
 	protocols.Application
 	cfg *Config
-	// now is never changed: an operation puts another one in its place.
-	now *State
-	sum protocols.Digest    // of now, zero if it was not computed
-	log undo.Around[*State] // each takes an operation back
+	// state is immutable: an operation replaces it with a modified copy.
+	state       *State
+	stateDigest protocols.Digest    // cached digest of state, or zero
+	undoLog     undo.Around[*State] // the state before each operation, for rollback
 }
 
 // NewLedger returns the ledger around an application at genesis.
 func NewLedger(cfg *Config, inside protocols.Application) protocols.Application {
-	l := &Ledger{Application: inside, cfg: cfg, now: &State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}, Readings: make([]Reading, len(cfg.Clerks))}}
+	l := &Ledger{Application: inside, cfg: cfg, state: &State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}, Readings: make([]Reading, len(cfg.Clerks))}}
 	if a, ok := inside.(protocols.Auditor); ok {
-		return &audited{l, a}
+		return &auditedLedger{l, a}
 	}
 	return l
 }
 
-// audited is a Ledger around an application that has invariants of its own.
-type audited struct {
+// auditedLedger is a Ledger whose application implements protocols.Auditor.
+type auditedLedger struct {
 	*Ledger
 	protocols.Auditor
 }
@@ -110,12 +111,12 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 
 // Apply implements protocols.Application.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
-	return l.do(op, func() []byte { return l.Application.Apply(op, verify) })
+	return l.execute(op, func() []byte { return l.Application.Apply(op, verify) })
 }
 
-// ApplyFrom implements protocols.Attributed, for an application that wants to know.
+// ApplyFrom implements protocols.Attributed. It passes the client id on if the application accepts it.
 func (l *Ledger) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.Verify) []byte {
-	return l.do(op, func() []byte {
+	return l.execute(op, func() []byte {
 		if a, ok := l.Application.(protocols.Attributed); ok {
 			return a.ApplyFrom(client, op, verify)
 		}
@@ -123,56 +124,56 @@ func (l *Ledger) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.
 	})
 }
 
-func (l *Ledger) do(op []byte, inside func() []byte) []byte {
-	version, before := l.Application.Version(), l.now
-	defer func() { l.log.Apply(version, before) }()
+func (l *Ledger) execute(op []byte, inside func() []byte) []byte {
+	version, before := l.Application.Version(), l.state
+	defer func() { l.undoLog.Apply(version, before) }()
 	if !bytes.HasPrefix(op, []byte(magic)) {
 		return inside()
 	}
-	m, err := decodeMinutes(bytes.Clone(op)) // what is kept must not hold a whole batch
+	m, err := decodeMinutes(bytes.Clone(op)) // clone, so that retained slices do not pin the whole batch
 	if err != nil {
 		return []byte(err.Error())
 	}
-	next := *l.now
-	if l.cfg.enter(&next, m) {
-		l.now, l.sum = &next, protocols.Digest{}
+	next := *l.state
+	if l.cfg.applyMinutes(&next, m) {
+		l.state, l.stateDigest = &next, protocols.Digest{}
 	}
-	return l.now.decision(m.Known)
+	return l.state.decision(m.Known)
 }
 
 // Version implements protocols.Application. It counts the operations for the roster, too.
-func (l *Ledger) Version() uint64 { return l.log.Version() }
+func (l *Ledger) Version() uint64 { return l.undoLog.Version() }
 
 // Rollback implements protocols.Application.
 func (l *Ledger) Rollback(v uint64) error {
-	if err := l.log.Rollback(v, l.Application, func(before *State) { l.now, l.sum = before, protocols.Digest{} }); err != nil {
+	if err := l.undoLog.Rollback(v, l.Application, func(before *State) { l.state, l.stateDigest = before, protocols.Digest{} }); err != nil {
 		return fmt.Errorf("roster: %w", err)
 	}
 	return nil
 }
 
 // Release implements protocols.Application.
-func (l *Ledger) Release(v uint64) { l.log.Release(v, l.Application) }
+func (l *Ledger) Release(v uint64) { l.undoLog.Release(v, l.Application) }
 
 func (l *Ledger) digest() protocols.Digest {
-	if l.sum.IsZero() {
-		b, _ := l.now.MarshalMsg([]byte(magic)) // generated codecs do not fail
-		l.sum = sha256.Sum256(b)
+	if l.stateDigest.IsZero() {
+		b, _ := l.state.MarshalMsg([]byte(magic)) // generated codecs do not fail
+		l.stateDigest = sha256.Sum256(b)
 	}
-	return l.sum
+	return l.stateDigest
 }
 
-// root is that of the ledger.
-func root(roster, inside protocols.Digest) protocols.Digest {
+// combinedRoot returns the ledger's root, from the roster's digest and the application's root.
+func combinedRoot(roster, inside protocols.Digest) protocols.Digest {
 	return sha256.Sum256(slices.Concat([]byte(magic), roster[:], inside[:]))
 }
 
 // Root implements protocols.Application.
-func (l *Ledger) Root() protocols.Digest { return root(l.digest(), l.Application.Root()) }
+func (l *Ledger) Root() protocols.Digest { return combinedRoot(l.digest(), l.Application.Root()) }
 
 // Snapshot implements protocols.Application.
 func (l *Ledger) Snapshot(w io.Writer) error {
-	b, _ := l.now.MarshalMsg(nil)
+	b, _ := l.state.MarshalMsg(nil)
 	head := binary.BigEndian.AppendUint64([]byte(magic), l.Version())
 	head = binary.BigEndian.AppendUint32(head, uint32(len(b)))
 	if _, err := w.Write(append(head, b...)); err != nil {
@@ -187,7 +188,7 @@ func (l *Ledger) Restore(r io.Reader) error {
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:len(magic)]) != magic {
 		return errors.New("roster: the snapshot has no roster")
 	}
-	var b bytes.Buffer // grows with what is there
+	var b bytes.Buffer // grows with the data read, because size is untrusted
 	size := binary.BigEndian.Uint32(head[len(magic)+8:])
 	if _, err := io.CopyN(&b, r, int64(size)); err != nil {
 		return fmt.Errorf("roster: snapshot: %w", err)
@@ -196,13 +197,13 @@ func (l *Ledger) Restore(r io.Reader) error {
 	if rest, err := s.UnmarshalMsg(b.Bytes()); err != nil || len(rest) > 0 || len(s.Epochs) == 0 || slices.Contains(s.Epochs, nil) || len(s.Readings) != len(l.cfg.Clerks) {
 		return errors.Join(errors.New("roster: the roster in the snapshot is malformed"), err)
 	}
-	l.now, l.sum = s, protocols.Digest{}
-	l.log.Reset(binary.BigEndian.Uint64(head[len(magic):]))
+	l.state, l.stateDigest = s, protocols.Digest{}
+	l.undoLog.Reset(binary.BigEndian.Uint64(head[len(magic):]))
 	return l.Application.Restore(r)
 }
 
-// ProvenQuery makes a query whose answer shows how the root of the application belongs to that of
-// the ledger. An empty one is for the present epoch.
+// ProvenQuery wraps a query so that its answer also links the application's root to the ledger's root. An empty query
+// requests the current epoch.
 func ProvenQuery(query []byte) []byte { return append([]byte(magic), query...) }
 
 // Query implements protocols.Application.
@@ -215,20 +216,20 @@ func (l *Ledger) Query(q []byte) []byte {
 	if len(rest) > 0 {
 		p.Result = l.Application.Query(rest)
 	} else {
-		p.Result, _ = l.now.MarshalMsg(nil)
+		p.Result, _ = l.state.MarshalMsg(nil)
 	}
 	b, _ := p.MarshalMsg(nil)
 	return b
 }
 
-// Open checks an answer to ProvenQuery by the certified root of the ledger. It returns the root of
-// the application, by which the result can be checked, and the result.
+// Open verifies the answer to a ProvenQuery against the ledger's certified root. It returns the application's root and
+// result, so that the caller can verify the result against that root.
 func Open(certified protocols.Digest, answer []byte) (inside protocols.Digest, result []byte, err error) {
 	var p Proven
 	if rest, err := p.UnmarshalMsg(answer); err != nil || len(rest) > 0 {
 		return inside, nil, errors.Join(errors.New("roster: cannot decode the answer"), err)
 	}
-	if got := root(p.Roster, p.Inside); got != certified {
+	if got := combinedRoot(p.Roster, p.Inside); got != certified {
 		return inside, nil, fmt.Errorf("roster: the answer leads to the root %v, not to %v", got, certified)
 	}
 	return p.Inside, p.Result, nil
@@ -254,4 +255,4 @@ func OpenEpoch(certified protocols.Digest, answer []byte) (*pag.Epoch, error) {
 	return s.Epochs[len(s.Epochs)-1], nil
 }
 
-func byNode(b Barred, id protocols.NodeID) int { return cmp.Compare(b.Node, id) }
+func compareBarredNode(b Barred, id protocols.NodeID) int { return cmp.Compare(b.Node, id) }

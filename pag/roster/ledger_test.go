@@ -23,29 +23,29 @@ import (
 const (
 	members = 12
 	source  = protocols.FirstAgent + 100
-	clerk   = source // the first of four
+	clerk   = source // the first of four consecutive clerk ids
 )
 
-// inbox is a committee that keeps the verdicts.
-type inbox struct{ verdicts []pag.Verdict }
+// verdictCollector is a committee node that only stores the verdicts that it receives.
+type verdictCollector struct{ verdicts []pag.Verdict }
 
-func (*inbox) Start(protocols.Env, protocols.Boot) {}
-func (*inbox) Timeout(protocols.Timer)             {}
-func (b *inbox) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+func (*verdictCollector) Start(protocols.Env, protocols.Boot) {}
+func (*verdictCollector) Timeout(protocols.Timer)             {}
+func (b *verdictCollector) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if v, ok := m.(*pag.Verdict); ok {
 		b.verdicts = append(b.verdicts, *v)
 	}
 }
 
-// world has real verdicts: node 3 does not forward, node 5 has crashed.
-type world struct {
-	cfg      *Config
-	ring     *auth.Ring
-	cheating pag.Verdict
-	silent   pag.Verdict
+// fixture holds verdicts from a simulated run in which node 3 forwards nothing and node 5 crashes.
+type fixture struct {
+	cfg          *Config
+	ring         *auth.Ring
+	cheating     pag.Verdict
+	unresponsive pag.Verdict
 }
 
-func newWorld(t testing.TB) *world {
+func newFixture(t testing.TB) *fixture {
 	scheme, err := sethash.New("modelled-ristretto255")
 	require.NoError(t, err)
 	buffermap, err := sethash.NewBuffermap("mac", scheme)
@@ -68,67 +68,67 @@ func newWorld(t testing.TB) *world {
 	hoard := attacks[slices.IndexFunc(attacks, func(a protocols.Attack) bool { return a.Name == "hoard" })]
 	options, err := protocols.ResolveOptions(hoard.Options, nil)
 	require.NoError(t, err)
-	add := func(id protocols.NodeID, n protocols.Node, lie protocols.Adversary) {
+	add := func(id protocols.NodeID, n protocols.Node, behaviour protocols.Adversary) {
 		host, err := sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		_, err = sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: lie, New: func() []protocols.Node { return []protocols.Node{n} }})
+		_, err = sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: behaviour, New: func() []protocols.Node { return []protocols.Node{n} }})
 		require.NoError(t, err)
 	}
 	for id := range protocols.NodeID(members) {
-		var lie protocols.Adversary
+		var behaviour protocols.Adversary
 		if id == 3 {
-			lie = hoard.New(&protocols.Config{}, options, nil)
+			behaviour = hoard.New(&protocols.Config{}, options, nil)
 		}
-		add(id, pag.New(gossip), lie)
+		add(id, pag.New(gossip), behaviour)
 	}
 	add(source, pag.New(gossip), nil)
-	box := new(inbox)
+	box := new(verdictCollector)
 	add(source+50, box, nil)
 	require.NoError(t, sim.Run(protocols.Time(10*time.Second)))
 
-	w := &world{ring: auth.NewModelled(7, 1)}
+	w := &fixture{ring: auth.NewModelled(7, 1)}
 	find := func(id protocols.NodeID) pag.Verdict {
 		i := slices.IndexFunc(box.verdicts, func(v pag.Verdict) bool { return v.Accused == id })
 		require.GreaterOrEqual(t, i, 0)
 		return box.verdicts[i]
 	}
-	w.cheating, w.silent = find(3), find(5)
+	w.cheating, w.unresponsive = find(3), find(5)
 	require.Equal(t, pag.Unbalanced, w.cheating.Kind)
-	require.Equal(t, pag.Unresponsive, w.silent.Kind)
+	require.Equal(t, pag.Unresponsive, w.unresponsive.Kind)
 	w.cfg = &Config{Gossip: gossip, Clerks: protocols.Group{clerk, clerk + 1, clerk + 2, clerk + 3}, Faulty: 1, Judge: auth.New(w.ring.Keys(0), "", nil)}
 	return w
 }
 
-func (w *world) ledger() *Ledger {
+func (w *fixture) ledger() *Ledger {
 	return NewLedger(w.cfg, micro.New(micro.Config{ReplyBytes: 8})).(*Ledger)
 }
 
-func (w *world) auth(id protocols.NodeID) protocols.Auth { return auth.New(w.ring.Keys(id), "", nil) }
+func (w *fixture) auth(id protocols.NodeID) protocols.Auth { return auth.New(w.ring.Keys(id), "", nil) }
 
-// tell has a clerk submit something, and returns the decision.
-func (w *world) tell(t require.TestingT, l *Ledger, who protocols.NodeID, round uint64, m Minutes) *Decision {
-	m.Clerk, m.Round = who, round
-	d, err := DecodeDecision(l.Apply(m.Operation(w.auth(who)), nil))
+// submit applies m as a clerk's signed operation of the given round, and returns the decision.
+func (w *fixture) submit(t require.TestingT, l *Ledger, signer protocols.NodeID, round uint64, m Minutes) *Decision {
+	m.Clerk, m.Round = signer, round
+	d, err := DecodeDecision(l.Apply(m.Operation(w.auth(signer)), nil))
 	require.NoError(t, err)
 	return d
 }
 
-func (w *world) petition(id protocols.NodeID, epoch uint64, leave bool) Minutes {
+func (w *fixture) petition(id protocols.NodeID, epoch uint64, leave bool) Minutes {
 	p := Petition{Node: id, Epoch: epoch, Leave: leave}
 	p.Sign(w.auth(id))
 	return Minutes{Petitions: []Petition{p}}
 }
 
-// A verdict removes its node with the next epoch, which begins in a round that follows from what
-// most clerks tell. Who was only silent may come back.
+// A convicted node is removed in the next epoch, whose start follows from the median of the clerks' rounds. A node that
+// was only unresponsive may rejoin.
 func TestEviction(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	l := w.ledger()
 	genesis := l.Root()
-	require.False(t, w.tell(t, l, clerk, 10, Minutes{}).Pending)
+	require.False(t, w.submit(t, l, clerk, 10, Minutes{}).Pending)
 	require.Equal(t, genesis, l.Root(), "an idle clerk changes nothing")
 
-	// What proves nothing changes nothing.
+	// Invalid verdicts leave the state unchanged.
 	for name, change := range map[string]func(v *pag.Verdict){
 		"another node":    func(v *pag.Verdict) { v.Accused = 4 },
 		"another round":   func(v *pag.Verdict) { v.Round++ },
@@ -138,24 +138,24 @@ func TestEviction(t *testing.T) {
 			v.Acks[0].Signature = make([]byte, 64)
 		},
 	} {
-		lie := w.cheating
-		change(&lie)
-		require.False(t, w.tell(t, l, clerk+1, 10, Minutes{Verdicts: []pag.Verdict{lie}}).Pending, name)
+		forged := w.cheating
+		change(&forged)
+		require.False(t, w.submit(t, l, clerk+1, 10, Minutes{Verdicts: []pag.Verdict{forged}}).Pending, name)
 		require.Equal(t, genesis, l.Root(), name)
 	}
 
-	both := Minutes{Verdicts: []pag.Verdict{w.cheating, w.silent}}
-	require.True(t, w.tell(t, l, clerk, 11, both).Pending)
+	both := Minutes{Verdicts: []pag.Verdict{w.cheating, w.unresponsive}}
+	require.True(t, w.submit(t, l, clerk, 11, both).Pending)
 	leaving := l.Root()
 	require.NotEqual(t, genesis, leaving)
-	require.Empty(t, w.tell(t, l, clerk+3, 1<<40, both).Epochs, "two clerks, one of whom lies about its round")
-	w.tell(t, l, clerk, 11, Minutes{})
-	w.tell(t, l, clerk, 9, Minutes{})
-	require.Len(t, l.now.Epochs, 1, "one clerk has one voice")
+	require.Empty(t, w.submit(t, l, clerk+3, 1<<40, both).Epochs, "two clerks, one with a false round")
+	w.submit(t, l, clerk, 11, Minutes{})
+	w.submit(t, l, clerk, 9, Minutes{})
+	require.Len(t, l.state.Epochs, 1, "each clerk counts once")
 	forged := Minutes{Clerk: clerk + 2, Round: 12}
 	l.Apply(forged.Operation(w.auth(clerk)), nil)
-	require.Len(t, l.now.Epochs, 1, "signed by another one")
-	d := w.tell(t, l, clerk+1, 12, Minutes{})
+	require.Len(t, l.state.Epochs, 1, "signed by another clerk")
+	d := w.submit(t, l, clerk+1, 12, Minutes{})
 	require.False(t, d.Pending)
 	require.Len(t, d.Epochs, 1)
 	e := d.Epochs[0]
@@ -164,101 +164,102 @@ func TestEviction(t *testing.T) {
 	require.Equal(t, []protocols.NodeID{0, 1, 2, 4, 6, 7, 8, 9, 10, 11}, e.Members)
 	require.Equal(t, w.cfg.Gossip.Genesis.Seed, e.Seed)
 	after := l.Root()
-	w.tell(t, l, clerk+2, 13, both)
+	w.submit(t, l, clerk+2, 13, both)
 	require.Equal(t, after, l.Root(), "a verdict counts once")
 
-	// Node 5 comes back, node 3 does not, and nobody else can ask for them.
-	w.tell(t, l, clerk, 14, w.petition(3, 1, false))
-	w.tell(t, l, clerk, 14, w.petition(5, 0, false))
+	// Node 5 can rejoin, but only with its own signed petition. Node 3 is barred.
+	w.submit(t, l, clerk, 14, w.petition(3, 1, false))
+	w.submit(t, l, clerk, 14, w.petition(5, 0, false))
 	stolen := w.petition(5, 1, false)
 	stolen.Petitions[0].Signature = w.petition(6, 1, false).Petitions[0].Signature
-	w.tell(t, l, clerk, 14, stolen)
+	w.submit(t, l, clerk, 14, stolen)
 	require.Equal(t, after, l.Root())
 	back := w.petition(5, 1, false)
-	require.True(t, w.tell(t, l, clerk, 20, back).Pending)
-	w.tell(t, l, clerk+1, 12, Minutes{})
-	require.True(t, w.tell(t, l, clerk+2, 0, Minutes{}).Pending, "somebody repeats what clerks said long ago")
-	w.tell(t, l, clerk+1, 20, Minutes{})
-	w.tell(t, l, clerk+2, 20, Minutes{})
-	require.Equal(t, []protocols.NodeID{0, 1, 2, 4, 5, 6, 7, 8, 9, 10, 11}, l.now.last().Members)
+	require.True(t, w.submit(t, l, clerk, 20, back).Pending)
+	w.submit(t, l, clerk+1, 12, Minutes{})
+	require.True(t, w.submit(t, l, clerk+2, 0, Minutes{}).Pending, "replayed rounds do not count")
+	w.submit(t, l, clerk+1, 20, Minutes{})
+	w.submit(t, l, clerk+2, 20, Minutes{})
+	require.Equal(t, []protocols.NodeID{0, 1, 2, 4, 5, 6, 7, 8, 9, 10, 11}, l.state.latestEpoch().Members)
 	after = l.Root()
-	w.tell(t, l, clerk, 30, both)
-	w.tell(t, l, clerk, 31, back)
-	require.Equal(t, after, l.Root(), "neither the old verdict nor the old petition is of use again")
+	w.submit(t, l, clerk, 30, both)
+	w.submit(t, l, clerk, 31, back)
+	require.Equal(t, after, l.Root(), "replayed verdicts and petitions have no effect")
 
-	// Node 6 leaves by its own wish.
-	require.True(t, w.tell(t, l, clerk, 40, w.petition(6, 2, true)).Pending)
+	// Node 6 leaves voluntarily.
+	require.True(t, w.submit(t, l, clerk, 40, w.petition(6, 2, true)).Pending)
 }
 
-// Who cheats and leaves at once does not come back: the proof bars it while it is leaving, when it is gone, and when it
-// is in again.
-func TestNobodyLeavesBeforeTheProof(t *testing.T) {
-	w := newWorld(t)
+// A proof of cheating bars a node whether it arrives while the node is leaving, after it has left, or after it has
+// rejoined.
+func TestCheaterCannotEvadeBanByLeaving(t *testing.T) {
+	w := newFixture(t)
 	proof := Minutes{Verdicts: []pag.Verdict{w.cheating}}
 	for _, after := range []int{0, 1, 2} { // epochs until the proof comes
 		l := w.ledger()
 		round := uint64(10)
 		next := func(m Minutes) {
 			for i := range protocols.NodeID(3) {
-				w.tell(t, l, clerk+i, round, m)
+				w.submit(t, l, clerk+i, round, m)
 			}
 			round += 10
 		}
-		w.tell(t, l, clerk, 9, w.petition(3, 0, true))
+		w.submit(t, l, clerk, 9, w.petition(3, 0, true))
 		if after > 0 {
 			next(Minutes{})
-			require.False(t, l.now.has(3))
+			require.False(t, l.state.has(3))
 		}
 		if after > 1 {
 			next(w.petition(3, 1, false))
-			require.True(t, l.now.has(3))
+			require.True(t, l.state.has(3))
 		}
 		next(proof)
-		require.False(t, l.now.has(3), "%d epochs", after)
+		require.False(t, l.state.has(3), "%d epochs", after)
 		before := l.Root()
 		next(proof)
-		next(w.petition(3, l.now.last().Number, false))
+		next(w.petition(3, l.state.latestEpoch().Number, false))
 		require.Equal(t, before, l.Root(), "%d epochs", after)
 	}
 }
 
-// What clerks told for somebody who was barred then is old when the next one wants something: no epoch begins in the past.
-func TestOldRoundsDoNotCount(t *testing.T) {
-	w := newWorld(t)
+// Rounds that clerks reported for a cancelled change are not reused for the next change, so no epoch begins in the
+// past.
+func TestStaleClerkRoundsAreDiscarded(t *testing.T) {
+	w := newFixture(t)
 	l := w.ledger()
 	next := func(round uint64, m Minutes) {
 		for i := range protocols.NodeID(3) {
-			w.tell(t, l, clerk+i, round, m)
+			w.submit(t, l, clerk+i, round, m)
 		}
 	}
 	next(10, w.petition(3, 0, true))
-	w.tell(t, l, clerk, 20, w.petition(3, 1, false))
-	w.tell(t, l, clerk+1, 20, Minutes{})
-	require.False(t, w.tell(t, l, clerk+2, 20, Minutes{Verdicts: []pag.Verdict{w.cheating}}).Pending)
-	require.True(t, w.tell(t, l, clerk+2, 500, w.petition(7, 1, true)).Pending)
+	w.submit(t, l, clerk, 20, w.petition(3, 1, false))
+	w.submit(t, l, clerk+1, 20, Minutes{})
+	require.False(t, w.submit(t, l, clerk+2, 20, Minutes{Verdicts: []pag.Verdict{w.cheating}}).Pending)
+	require.True(t, w.submit(t, l, clerk+2, 500, w.petition(7, 1, true)).Pending)
 	next(501, Minutes{})
-	require.Equal(t, uint64(501+DefaultLead), l.now.last().First)
+	require.Equal(t, uint64(501+DefaultLead), l.state.latestEpoch().First)
 }
 
-// Who comes and goes all the time brings about one epoch after another, but none before the last one has begun.
-func TestRestlessMember(t *testing.T) {
-	w := newWorld(t)
+// A member that petitions in every round causes no new epoch before the previous epoch has begun.
+func TestChurnCannotAccelerateEpochs(t *testing.T) {
+	w := newFixture(t)
 	l := w.ledger()
 	for round := uint64(1); round <= 40; round++ {
-		last := l.now.last()
+		last := l.state.latestEpoch()
 		for i := range protocols.NodeID(3) {
-			w.tell(t, l, clerk+i, round, w.petition(7, last.Number, false))
+			w.submit(t, l, clerk+i, round, w.petition(7, last.Number, false))
 		}
-		if e := l.now.last(); e != last {
+		if e := l.state.latestEpoch(); e != last {
 			require.LessOrEqual(t, last.First, round)
 		}
 	}
-	require.Len(t, l.now.Epochs, 1+40/DefaultLead)
+	require.Len(t, l.state.Epochs, 1+40/DefaultLead)
 }
 
-// A clerk tells each proof of cheating once, also about a member that has left.
-func TestClerkTellsOfThoseWhoLeft(t *testing.T) {
-	w := newWorld(t)
+// A clerk submits each proof of cheating once, even if the accused has left.
+func TestClerkSubmitsProofAgainstFormerMember(t *testing.T) {
+	w := newFixture(t)
 	l := w.ledger()
 	var results [][]byte
 	proofs := 0
@@ -268,37 +269,38 @@ func TestClerkTellsOfThoseWhoLeft(t *testing.T) {
 		proofs += len(m.Verdicts)
 		results = append(results, l.Apply(op, nil))
 	}, nil)
-	c.Start(&desk{auth: w.auth(clerk)})
-	c.state.Epochs = append(c.state.Epochs, c.state.last().Next(5, []protocols.NodeID{3, 5}, nil))
+	c.Start(&stubEnv{auth: w.auth(clerk)})
+	c.state.Epochs = append(c.state.Epochs, c.state.latestEpoch().Next(5, []protocols.NodeID{3, 5}, nil))
 	for round := range uint64(3) {
 		c.OnVerdict(1, &w.cheating)
-		c.OnVerdict(1, &w.silent)
+		c.OnVerdict(1, &w.unresponsive)
 		c.Round(round)
 		for _, r := range results {
 			c.Result(r)
 		}
 		results = nil
-		require.Len(t, l.now.Barred, 1)
+		require.Len(t, l.state.Barred, 1)
 	}
 	require.Equal(t, 1, proofs)
-	require.Empty(t, c.ignored)
+	require.Empty(t, c.ignoredSenders)
 	c.OnPetition(3, &w.petition(3, 1, false).Petitions[0])
-	require.Empty(t, c.petitions)
+	require.Empty(t, c.queue.petitions)
 }
 
-// desk is what a clerk needs of an Env.
-type desk struct {
+// stubEnv implements the Env methods that a clerk uses.
+type stubEnv struct {
 	protocols.Env
 	auth protocols.Auth
 }
 
-func (d *desk) Self() protocols.NodeID                           { return clerk }
-func (d *desk) Auth() protocols.Auth                             { return d.auth }
-func (d *desk) Multicast(protocols.Group, protocols.WireMessage) {}
+func (d *stubEnv) Self() protocols.NodeID                           { return clerk }
+func (d *stubEnv) Auth() protocols.Auth                             { return d.auth }
+func (d *stubEnv) Multicast(protocols.Group, protocols.WireMessage) {}
 
-// Whatever is taken back, released, written and read, the ledger is where the operations lead.
-func TestLedgerIsAnApplication(t *testing.T) {
-	w := newWorld(t)
+// After any sequence of rollbacks, releases and snapshot restores, the ledger equals a replay of the remaining
+// operations.
+func TestLedgerRollbackAndRestoreMatchReplay(t *testing.T) {
+	w := newFixture(t)
 	ops := [][]byte{[]byte("operation"), []byte(magic + "nonsense")}
 	round := uint64(1)
 	add := func(m Minutes) {
@@ -309,7 +311,7 @@ func TestLedgerIsAnApplication(t *testing.T) {
 		round++
 	}
 	add(Minutes{Verdicts: []pag.Verdict{w.cheating}})
-	add(Minutes{Verdicts: []pag.Verdict{w.silent}})
+	add(Minutes{Verdicts: []pag.Verdict{w.unresponsive}})
 	add(w.petition(7, 0, true))
 	add(w.petition(7, 1, false))
 	add(w.petition(5, 1, false))
@@ -318,7 +320,7 @@ func TestLedgerIsAnApplication(t *testing.T) {
 		var done [][]byte
 		released := 0
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
-			switch rapid.IntRange(0, 6).Draw(t, "what") {
+			switch rapid.IntRange(0, 6).Draw(t, "action") {
 			default:
 				op := rapid.SampledFrom(ops).Draw(t, "operation")
 				l.Apply(op, nil)
@@ -348,9 +350,9 @@ func TestLedgerIsAnApplication(t *testing.T) {
 	})
 }
 
-// Reads of the application keep their proofs, and the membership has one.
+// Proven queries link both the application's results and the membership to the ledger's root.
 func TestProvenQuery(t *testing.T) {
-	w := newWorld(t)
+	w := newFixture(t)
 	l := w.ledger()
 	l.Apply([]byte("operation"), nil)
 	inside, result, err := Open(l.Root(), l.Query(ProvenQuery([]byte("q"))))
@@ -362,24 +364,24 @@ func TestProvenQuery(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, w.cfg.Gossip.Genesis.Members, e.Members)
 	for i := range answer {
-		lie := slices.Clone(answer)
-		lie[i] ^= 1
-		_, err := OpenEpoch(l.Root(), lie)
+		forged := slices.Clone(answer)
+		forged[i] ^= 1
+		_, err := OpenEpoch(l.Root(), forged)
 		require.Error(t, err, "byte %d of %d", i, len(answer))
 	}
 }
 
 func FuzzLedger(f *testing.F) {
-	w := newWorld(f)
-	m := Minutes{Clerk: clerk, Round: 1, Verdicts: []pag.Verdict{w.silent}}
+	w := newFixture(f)
+	m := Minutes{Clerk: clerk, Round: 1, Verdicts: []pag.Verdict{w.unresponsive}}
 	f.Add(m.Operation(w.auth(clerk)))
 	f.Add([]byte(magic))
 	f.Fuzz(func(t *testing.T, op []byte) {
 		l := w.ledger()
 		before := l.Root()
 		l.Apply(op, nil)
-		for _, id := range l.now.Leaving {
-			require.Contains(t, []protocols.NodeID{3, 5}, id, "nobody else was convicted")
+		for _, id := range l.state.Leaving {
+			require.Contains(t, []protocols.NodeID{3, 5}, id, "only nodes 3 and 5 were convicted")
 		}
 		require.NoError(t, l.Rollback(0))
 		require.Equal(t, before, l.Root())
@@ -387,20 +389,20 @@ func FuzzLedger(f *testing.F) {
 	})
 }
 
-// Members that were away are out for an epoch. After an outage of the network nearly all were: they begin anew
-// together, or there would never be an epoch again.
-func TestMembersThatWereAway(t *testing.T) {
-	w := newWorld(t)
+// An inactive member is left out for one epoch. If nearly all members were inactive, they are readmitted together,
+// because no valid epoch could be formed without them.
+func TestInactiveMembersRejoin(t *testing.T) {
+	w := newFixture(t)
 	ask := func(l *Ledger, round uint64, ids ...protocols.NodeID) *pag.Epoch {
 		var all Minutes
 		for _, id := range ids {
-			all.Petitions = append(all.Petitions, w.petition(id, l.now.last().Number, false).Petitions...)
+			all.Petitions = append(all.Petitions, w.petition(id, l.state.latestEpoch().Number, false).Petitions...)
 		}
 		for i := range protocols.NodeID(3) {
-			w.tell(t, l, clerk+i, round, all)
+			w.submit(t, l, clerk+i, round, all)
 		}
-		require.False(t, l.now.pending())
-		return l.now.last()
+		require.False(t, l.state.changePending())
+		return l.state.latestEpoch()
 	}
 	l := w.ledger()
 	e := ask(l, 5, 4, 7)
@@ -415,10 +417,10 @@ func TestMembersThatWereAway(t *testing.T) {
 	require.EqualValues(t, protocols.Replicas(members), e.Members)
 	require.EqualValues(t, nearly, e.Joined)
 
-	// One that cheats is out all the same, even if it has asked before.
+	// A cheater is removed even if it has already asked to rejoin.
 	l = w.ledger()
-	w.tell(t, l, clerk, 9, w.petition(3, 0, false))
-	w.tell(t, l, clerk, 10, Minutes{Verdicts: []pag.Verdict{w.cheating}})
+	w.submit(t, l, clerk, 9, w.petition(3, 0, false))
+	w.submit(t, l, clerk, 10, Minutes{Verdicts: []pag.Verdict{w.cheating}})
 	e = ask(l, 11, nearly...)
 	require.NotContains(t, e.Members, protocols.NodeID(3))
 	require.Len(t, e.Members, members-1)

@@ -29,26 +29,26 @@ const (
 	TagPetition
 )
 
-// Bounds of what one operation carries. What exceeds them goes with the next one.
+// Bounds of the verdicts and petitions in one operation. The rest wait for the next operation.
 const (
 	MaxVerdicts  = 64
 	MaxPetitions = 64
 )
 
-// Minutes is the operation by which a clerk tells the ledger what it knows.
+// Minutes is the operation with which a clerk submits verdicts, petitions and its current round to the ledger.
 type Minutes struct {
-	// Clerk is the agent that signed, Round the one that it is in. It grows with each operation.
+	// Clerk is the signer. Round is its current gossip round, which increases with each operation.
 	Clerk protocols.NodeID
 	Round uint64
-	// Known is the number of the latest epoch that the clerk knows.
+	// Known is the number of the clerk's latest epoch.
 	Known     uint64
 	Verdicts  []pag.Verdict `msg:",limit=64"`
 	Petitions []Petition    `msg:",limit=64"`
 	Signature []byte        `msg:",zerocopy,limit=64"`
 }
 
-// Petition (PETITION) is the signed wish of a node to join or to leave. Epoch is the number of the
-// present one, so that nobody can use it again later.
+// Petition (PETITION) is a node's signed request to join or leave. Epoch is the number of the current epoch, which
+// prevents later replay.
 type Petition struct {
 	Node      protocols.NodeID
 	Epoch     uint64
@@ -58,34 +58,33 @@ type Petition struct {
 
 // Decision is the result of Minutes.
 type Decision struct {
-	// Epochs that the clerk did not know, in their order; more may follow.
+	// Epochs lists the epochs after Minutes.Known, oldest first. The list may be truncated.
 	Epochs []*pag.Epoch `msg:",limit=8"`
-	// Pending says that somebody joins or leaves, and that the next epoch waits for clerks to tell
-	// their round.
+	// Pending is set while a membership change waits for the clerks to report their rounds.
 	Pending bool
 }
 
-// Barred is a node that was convicted, of what and in which round of the gossip.
+// Barred records a convicted node, its offence, and the gossip round of the offence.
 type Barred struct {
 	Node    protocols.NodeID
 	Offence pag.Offence
 	Round   uint64
 }
 
-// Reading is the last round that a clerk told.
+// Reading is the latest round that a clerk has reported.
 type Reading struct {
 	Round uint64
-	// Fresh says that it was told since somebody waits for an epoch.
+	// Fresh is set if the round was reported while the current membership change was pending.
 	Fresh bool
 }
 
-// State is what is replicated beside the application.
+// State is the roster's part of the replicated state.
 type State struct {
-	// Epochs are the latest, at most keptEpochs.
+	// Epochs holds the most recent epochs, at most retainedEpochs.
 	Epochs []*pag.Epoch `msg:",limit=64"`
-	// Barred may not come back, in ascending order.
+	// Barred lists the nodes that may never rejoin, in ascending order.
 	Barred []Barred `msg:",limit=65536"`
-	// Leaving and Joining wait for the next epoch, in ascending order.
+	// Leaving and Joining list the nodes to remove and to add in the next epoch, in ascending order.
 	Leaving  []protocols.NodeID `msg:",limit=65536"`
 	Joining  []protocols.NodeID `msg:",limit=65536"`
 	Readings []Reading          `msg:",limit=16384"`
@@ -93,8 +92,7 @@ type State struct {
 
 // Proven is the answer to a query by ProvenQuery.
 type Proven struct {
-	// Roster is the digest of what this package adds to the state, Inside the root of the
-	// application.
+	// Roster is the digest of the roster's State, and Inside is the root of the wrapped application.
 	Roster, Inside protocols.Digest
 	Result         []byte `msg:",zerocopy,limit=1048576"`
 }

@@ -12,23 +12,23 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// victim is a round of a node with three predecessors, and what an attacker who knows all
-// updates would like to learn: which of them the third one sent.
+// victim is one round of a node with three predecessors. The attacker has all updates, and tries to find out which of
+// them the third predecessor sent.
 type victim struct {
-	scheme     Scheme
-	keys       Keys
-	dictionary []Element
-	secret     []int
-	// attested is what travels in clear, lifts is what all monitors see.
+	scheme        Scheme
+	keys          Keys
+	dictionary    []Element
+	targetUpdates []int
+	// attested holds the hashes that are sent unencrypted, and lifts the hashes that all monitors see.
 	attested, lifts []Hash
 }
 
 func newVictim(t *testing.T, s Scheme) *victim {
-	v := &victim{scheme: s, keys: s.Draw(rand.NewPCG(11, 0), 3), secret: []int{7}}
+	v := &victim{scheme: s, keys: s.Draw(rand.NewPCG(11, 0), 3), targetUpdates: []int{7}}
 	for i := range 40 {
-		v.dictionary = append(v.dictionary, s.Element(update(i)))
+		v.dictionary = append(v.dictionary, s.Element(updateDigest(i)))
 	}
-	r := received{{{v.dictionary[1], 1}, {v.dictionary[2], 1}}, {{v.dictionary[3], 2}}, {{v.dictionary[v.secret[0]], 1}}}
+	r := receivedSets{{{v.dictionary[1], 1}, {v.dictionary[2], 1}}, {{v.dictionary[3], 2}}, {{v.dictionary[v.targetUpdates[0]], 1}}}
 	for j, set := range r {
 		v.attested = append(v.attested, hash(t, s, v.keys.Shares[j].Secret, set))
 	}
@@ -36,8 +36,8 @@ func newVictim(t *testing.T, s Scheme) *victim {
 	return v
 }
 
-// test returns the updates of the dictionary whose hash under e is h.
-func (v *victim) test(e Exponent, h Hash) (found []int) {
+// dictionaryAttack returns the indices of the updates whose hash under e is h.
+func (v *victim) dictionaryAttack(e Exponent, h Hash) (found []int) {
 	for i, x := range v.dictionary {
 		if guess, err := v.scheme.Hash(x, e); err == nil && guess.Equal(h) {
 			found = append(found, i)
@@ -46,9 +46,9 @@ func (v *victim) test(e Exponent, h Hash) (found []int) {
 	return found
 }
 
-// TestTwoMonitors: the greatest common divisor of two cofactors gives two monitors the key,
-// with which they test what everybody sent. The published scheme claims to resist them.
-func TestTwoMonitors(t *testing.T) {
+// Two monitors recover the key from the greatest common divisor of their cofactors, and can then test guesses about
+// each predecessor's updates. The published scheme claims to resist this coalition.
+func TestTwoMonitorsRecoverModexpKey(t *testing.T) {
 	for name, broken := range map[string]bool{"modexp-1024": true, "pooled-modexp-512": true, "ristretto255": false} {
 		t.Run(name, func(t *testing.T) {
 			s, err := New(name)
@@ -63,36 +63,35 @@ func TestTwoMonitors(t *testing.T) {
 			size := s.Sizes().Key(3)
 			if !broken {
 				key.Mod(key, new(big.Int).Lsh(one, uint(8*size)))
-				require.Empty(t, v.test(key.FillBytes(make([]byte, size)), v.lifts[2]))
+				require.Empty(t, v.dictionaryAttack(key.FillBytes(make([]byte, size)), v.lifts[2]))
 				return
 			}
-			require.Equal(t, v.secret, v.test(key.FillBytes(make([]byte, size)), v.lifts[2]))
+			require.Equal(t, v.targetUpdates, v.dictionaryAttack(key.FillBytes(make([]byte, size)), v.lifts[2]))
 		})
 	}
 }
 
-// TestMonitorAndSuccessor: a successor knows the key, a monitor the lifts. No group helps.
-func TestMonitorAndSuccessor(t *testing.T) {
-	each(t, groups, func(t *testing.T, s Scheme) {
+// A successor has the key and a monitor has the lifts, so together they break privacy in every scheme.
+func TestMonitorAndSuccessorBreakPrivacy(t *testing.T) {
+	forEachScheme(t, fastSchemes, func(t *testing.T, s Scheme) {
 		v := newVictim(t, s)
-		require.Equal(t, v.secret, v.test(v.keys.Key, v.lifts[2]))
+		require.Equal(t, v.targetUpdates, v.dictionaryAttack(v.keys.Key, v.lifts[2]))
 	})
 }
 
-// TestMonitorAndPredecessor: with three predecessors, one of them divides the cofactor of
-// another one by its own secret.
-func TestMonitorAndPredecessor(t *testing.T) {
+// With three predecessors, dividing the second one's cofactor by the first one's secret reveals the third secret.
+func TestMonitorAndPredecessorBreakPrivacy(t *testing.T) {
 	s, err := New("modexp-512")
 	require.NoError(t, err)
 	v := newVictim(t, s)
 	p1 := new(big.Int).SetBytes(v.keys.Shares[0].Secret)
 	p3 := new(big.Int).Quo(new(big.Int).SetBytes(v.keys.Shares[1].Cofactor), p1)
-	require.Equal(t, v.secret, v.test(p3.Bytes(), v.attested[2]))
+	require.Equal(t, v.targetUpdates, v.dictionaryAttack(p3.Bytes(), v.attested[2]))
 }
 
-// TestKnownFactors: a receiver that knows the factors of the modulus gets rid of updates by
-// cofactors that pass every check. So 512 bits are for comparisons only.
-func TestKnownFactors(t *testing.T) {
+// A receiver that has the factors of the modulus can erase forwarding obligations with cofactors that pass every check.
+// modexp-512 is therefore for comparisons only.
+func TestKnownFactorsEraseObligations(t *testing.T) {
 	s := newModexp("modexp-512", rsa155)
 	p, _ := new(big.Int).SetString("102639592829741105772054196573991675900716567808038066803341933521790711307779", 10)
 	q, _ := new(big.Int).SetString("106603488380168454820927220360012878679207958575989291522270608237193062808643", 10)
@@ -106,7 +105,7 @@ func TestKnownFactors(t *testing.T) {
 
 	const k = 3
 	keys := s.Draw(rand.NewPCG(2, 0), k)
-	// long returns t*x+offset of the length of a cofactor, with t of the given parity.
+	// long returns a cofactor-sized number t*x+offset, where t has the given parity.
 	long := func(x, offset *big.Int, parity uint) Exponent {
 		factor := new(big.Int).Quo(new(big.Int).Lsh(one, primeBits*(k-1)), x)
 		factor.Sub(factor, big.NewInt(2))
@@ -124,7 +123,7 @@ func TestKnownFactors(t *testing.T) {
 
 	t.Run("a multiple of the order is even", func(t *testing.T) {
 		c := long(lambda, new(big.Int), 1)
-		require.Equal(t, nothing, lift([]Term{{s.Element(update(1)), 1}}, c))
+		require.Equal(t, nothing, lift([]Term{{s.Element(updateDigest(1)), 1}}, c))
 		require.ErrorContains(t, s.CheckCofactor(c, k, nil, nil), "is even")
 	})
 	t.Run("its odd part erases every fourth set", func(t *testing.T) {
@@ -132,7 +131,7 @@ func TestKnownFactors(t *testing.T) {
 		require.NoError(t, s.CheckCofactor(c, k, nil, nil))
 		erased := 0
 		for i := range 400 {
-			x := s.Element(update(i))
+			x := s.Element(updateDigest(i))
 			if lift([]Term{{x, 1}}, c).Equal(nothing) {
 				erased++
 			}
@@ -142,11 +141,11 @@ func TestKnownFactors(t *testing.T) {
 		}
 		require.InDelta(t, 100, erased, 35) // four standard deviations
 	})
-	t.Run("the inverse cancels what another one sent too", func(t *testing.T) {
+	t.Run("the inverse cancels an update sent by two predecessors", func(t *testing.T) {
 		honest := new(big.Int).SetBytes(keys.Shares[1].Cofactor)
 		c := long(lambda, honest.Neg(honest), 0)
 		require.NoError(t, s.CheckCofactor(c, k, nil, nil))
-		x, common := s.Element(update(1)), s.Element(update(2))
+		x, common := s.Element(updateDigest(1)), s.Element(updateDigest(2))
 		first, err := s.Lift(hash(t, s, keys.Shares[0].Secret, []Term{{x, 1}, {common, 1}}), keys.Shares[0].Cofactor)
 		require.NoError(t, err)
 		owed := combine(t, s, first, lift([]Term{{common, 1}}, c))
@@ -154,9 +153,9 @@ func TestKnownFactors(t *testing.T) {
 	})
 }
 
-// TestCancellingWeights: in a group of known order a receiver can choose the cofactor of one
-// predecessor so that it takes away what another one sent too. The commitments betray it.
-func TestCancellingWeights(t *testing.T) {
+// In a group of known order, a receiver can choose a cofactor that cancels an update sent by two predecessors. The
+// commitments expose it.
+func TestCommitmentsDetectCancellingCofactor(t *testing.T) {
 	s := ristretto{}
 	keys := s.Draw(rand.NewPCG(4, 0), 2)
 	r1, err := decodeScalar(keys.Shares[0].Secret)
@@ -169,9 +168,9 @@ func TestCancellingWeights(t *testing.T) {
 	c2.Multiply(c2, r1).Multiply(c2, c1).Negate(c2)
 	cofactors := []Exponent{keys.Shares[0].Cofactor, c2.Bytes()}
 
-	x, common := s.Element(update(1)), s.Element(update(2))
+	x, common := s.Element(updateDigest(1)), s.Element(updateDigest(2))
 	var lifts []Hash
-	for j, set := range (received{{{x, 1}, {common, 1}}, {{common, 1}}}) {
+	for j, set := range (receivedSets{{{x, 1}, {common, 1}}, {{common, 1}}}) {
 		l, err := s.Lift(hash(t, s, keys.Shares[j].Secret, set), cofactors[j])
 		require.NoError(t, err)
 		lifts = append(lifts, l)
@@ -185,9 +184,9 @@ func TestCancellingWeights(t *testing.T) {
 	require.ErrorIs(t, check(1), errCommitment)
 }
 
-// TestChecksReject tries values that the checks have to find.
-func TestChecksReject(t *testing.T) {
-	each(t, []string{"modexp-1024", "ristretto255", "modelled-ristretto255"}, func(t *testing.T, s Scheme) {
+// The Check methods reject malformed and mismatched exponents and commitments.
+func TestChecksRejectInvalidValues(t *testing.T) {
+	forEachScheme(t, []string{"modexp-1024", "ristretto255", "modelled-ristretto255"}, func(t *testing.T, s Scheme) {
 		a, b := s.Draw(rand.NewPCG(1, 0), 3), s.Draw(rand.NewPCG(2, 0), 3)
 		share := a.Shares[0]
 		changed := func(e []byte, f func(e []byte)) []byte {
@@ -227,7 +226,7 @@ func TestChecksReject(t *testing.T) {
 		require.Error(t, s.CheckSecret(share.Secret, []byte{1}, nil))
 		require.Error(t, s.CheckCofactor(share.Cofactor, 3, nil, []byte{1}))
 		require.Error(t, s.CheckKey(a.Key, 3, []byte{1}))
-		require.Error(t, s.CheckKey(a.Key, 2, nil), "as many predecessors as are expected")
+		require.Error(t, s.CheckKey(a.Key, 2, nil), "the key must match the number of predecessors")
 		require.Error(t, s.CheckCofactor(share.Cofactor, 4, nil, nil))
 		composite := new(big.Int).SetBytes(share.Secret)
 		composite.Add(composite, big.NewInt(2))
@@ -242,7 +241,7 @@ func TestToyVector(t *testing.T) {
 	e := func(x int64) Exponent { return encodeFactors(big.NewInt(x), 1) }
 	value := func(h Hash) int64 { return new(big.Int).SetBytes(h).Int64() }
 
-	sets := received{{u(0, 1)}, {u(1, 1), u(2, 1)}, {u(2, 1), u(3, 1)}}
+	sets := receivedSets{{u(0, 1)}, {u(1, 1), u(2, 1)}, {u(2, 1), u(3, 1)}}
 	var lifts []Hash
 	for j, want := range []struct{ secret, hash, cofactor, lift int64 }{
 		{7, 1317, 143, 2567},

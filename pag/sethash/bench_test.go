@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// BenchmarkScheme measures what a node does per round and predecessor, with sets of 48 updates:
-// the load of a stream of 300 kbit/s at f = 3.
+// BenchmarkScheme measures a node's operations per round and predecessor, with sets of 48 updates. This is the load of
+// a 300 kbit/s stream at f = 3.
 //
 //	go test ./pag/sethash -run '^$' -bench Scheme
 func BenchmarkScheme(b *testing.B) {
@@ -23,7 +23,7 @@ func BenchmarkScheme(b *testing.B) {
 		share := keys.Shares[0]
 		var set []Term
 		for i := range updates {
-			set = append(set, Term{s.Element(update(i)), 1})
+			set = append(set, Term{s.Element(updateDigest(i)), 1})
 		}
 		h := hash(b, s, share.Secret, set)
 		lifts := []Hash{h, h, h}
@@ -31,7 +31,7 @@ func BenchmarkScheme(b *testing.B) {
 			name string
 			run  func()
 		}{
-			{"element", func() { s.Element(update(1)) }},
+			{"element", func() { s.Element(updateDigest(1)) }},
 			{"product", func() { s.Product(set) }},
 			{"hash-secret", func() { _, err = s.Hash(set[0].Element, share.Secret) }},
 			{"hash-key", func() { _, err = s.Hash(set[0].Element, keys.Key) }},
@@ -54,7 +54,7 @@ func BenchmarkScheme(b *testing.B) {
 func BenchmarkBuffermap(b *testing.B) {
 	s, err := New("ristretto255")
 	require.NoError(b, err)
-	u := Update{update(1), s.Element(update(1))}
+	u := Update{updateDigest(1), s.Element(updateDigest(1))}
 	p := s.Draw(rand.NewPCG(1, 2), 1).Shares[0].Secret
 	for _, name := range BufferNames() {
 		m, err := NewBuffermap(name, s)

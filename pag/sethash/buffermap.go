@@ -10,9 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Buffermap says which updates its owner has, to someone who has them too and knows the
-// secret of the exchange. It is a sequence of entries of one size, in the order of the
-// updates. Others, and whoever lacks an update, learn only how many there are.
+// Buffermap encodes the list of updates that a node has, as one fixed-size entry per update. Recognising an entry
+// requires both the update and the secret of the exchange. Without them, the list reveals only its length.
 type Buffermap interface {
 	// Name is one of BufferNames.
 	Name() string
@@ -22,43 +21,42 @@ type Buffermap interface {
 	Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error)
 }
 
-// Update is an update in a buffermap. Digest covers its whole content, so an entry cannot be
-// made from an id alone, and Element is what Scheme.Element gives for that digest.
+// Update is the input for a buffermap entry. Digest covers the update's whole content, so an entry cannot be computed
+// from an id alone. Element is the result of Scheme.Element for that digest.
 type Update struct {
 	Digest  protocols.Digest
 	Element Element
 }
 
-// BufferNames lists the buffermaps that NewBuffermap knows, in an order that does not change.
+// BufferNames returns the names that NewBuffermap accepts, in a stable order.
 func BufferNames() []string { return []string{"mac", "hash"} }
 
-// NewBuffermap returns the buffermap with this name. "mac" is a short keyed hash: two
-// updates of a node are confused with a chance of 2^-128. "hash" is that of the paper, the
-// homomorphic hash of each update alone; it costs one exponentiation and as many bytes as a
-// hash for each update, and has no advantage.
+// NewBuffermap returns the buffermap with this name. "mac" uses a short keyed hash; two updates collide with
+// probability 2^-128. "hash" is the paper's buffermap, with the homomorphic hash of each update. It costs an
+// exponentiation and a full-size hash per update, and has no advantage.
 func NewBuffermap(name string, s Scheme) (Buffermap, error) {
 	switch name {
 	case "mac":
 		if _, ok := s.(*modelled); ok {
-			return modelledBuffer{}, nil
+			return modelledBuffermap{}, nil
 		}
-		return macBuffer{}, nil
+		return macBuffermap{}, nil
 	case "hash":
-		return hashBuffer{s}, nil
+		return hashBuffermap{s}, nil
 	}
 	return nil, fmt.Errorf("unknown buffermap %q; choose one of %v", name, BufferNames())
 }
 
-type macBuffer struct{}
+type macBuffermap struct{}
 
 // macSize is the size of an entry, in bytes.
 const macSize = 16
 
-func (macBuffer) Name() string   { return "mac" }
-func (macBuffer) EntrySize() int { return macSize }
+func (macBuffermap) Name() string   { return "mac" }
+func (macBuffermap) EntrySize() int { return macSize }
 
-// Append hashes key and content together. Both have a fixed size, so that is a MAC.
-func (macBuffer) Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error) {
+// Append hashes the key followed by each update's digest. Both have a fixed size, so this is a secure MAC.
+func (macBuffermap) Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error) {
 	key := sha256.Sum256(append([]byte("edgebft/pag/buffermap/"), secret...))
 	var in [2 * sha256.Size]byte
 	copy(in[:], key[:])
@@ -70,10 +68,11 @@ func (macBuffer) Append(dst []byte, secret Exponent, updates ...Update) ([]byte,
 	return dst, nil
 }
 
-// modelledBuffer has entries of the same size that hide nothing and cost nearly nothing.
-type modelledBuffer struct{ macBuffer }
+// modelledBuffermap is a fast substitute for macBuffermap in simulations. Its entries have the same size but provide no
+// privacy.
+type modelledBuffermap struct{ macBuffermap }
 
-func (modelledBuffer) Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error) {
+func (modelledBuffermap) Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error) {
 	var key protocols.Digest
 	copy(key[:], secret)
 	a, b := mix(binary.LittleEndian.Uint64(key[:])), mix(binary.LittleEndian.Uint64(key[8:]))
@@ -86,12 +85,12 @@ func (modelledBuffer) Append(dst []byte, secret Exponent, updates ...Update) ([]
 	return dst, nil
 }
 
-type hashBuffer struct{ scheme Scheme }
+type hashBuffermap struct{ scheme Scheme }
 
-func (b hashBuffer) Name() string   { return "hash" }
-func (b hashBuffer) EntrySize() int { return b.scheme.Sizes().Hash }
+func (b hashBuffermap) Name() string   { return "hash" }
+func (b hashBuffermap) EntrySize() int { return b.scheme.Sizes().Hash }
 
-func (b hashBuffer) Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error) {
+func (b hashBuffermap) Append(dst []byte, secret Exponent, updates ...Update) ([]byte, error) {
 	for i := range updates {
 		h, err := b.scheme.Hash(updates[i].Element, secret)
 		if err != nil {
@@ -102,16 +101,15 @@ func (b hashBuffer) Append(dst []byte, secret Exponent, updates ...Update) ([]by
 	return dst, nil
 }
 
-// Match looks up updates in a buffermap that somebody sent. own holds the entries of the
-// updates under the same secret; the result has, for each, its index in theirs, or -1. If an
-// entry occurs twice there, the first one counts.
+// Match looks up the entries of own in the received buffermap theirs. Both must use the same secret. For each entry of
+// own, it returns the first matching index in theirs, or -1.
 func Match(b Buffermap, theirs, own []byte) ([]int, error) {
 	size := b.EntrySize()
 	if len(theirs)%size != 0 {
 		return nil, fmt.Errorf("a buffermap of %d bytes: must be a multiple of %d", len(theirs), size)
 	}
 	found := make([]int, len(own)/size)
-	if size == macSize { // without a string for each entry
+	if size == macSize { // array keys avoid allocating a string per entry
 		index := make(map[[macSize]byte]int32, len(theirs)/size)
 		for i := len(theirs)/size - 1; i >= 0; i-- {
 			index[[macSize]byte(theirs[i*size:])] = int32(i)

@@ -10,10 +10,10 @@ import (
 )
 
 func TestBuffermapFindsCommonUpdates(t *testing.T) {
-	each(t, groups, func(t *testing.T, s Scheme) {
+	forEachScheme(t, fastSchemes, func(t *testing.T, s Scheme) {
 		var all []Update
 		for i := range 6 {
-			all = append(all, Update{update(i), s.Element(update(i))})
+			all = append(all, Update{updateDigest(i), s.Element(updateDigest(i))})
 		}
 		keys := s.Draw(rand.NewPCG(3, 0), 2)
 		for _, name := range BufferNames() {
@@ -34,7 +34,7 @@ func TestBuffermapFindsCommonUpdates(t *testing.T) {
 			require.NoError(t, err)
 			found, err = Match(b, theirs, other)
 			require.NoError(t, err)
-			require.Equal(t, []int{-1, -1, -1, -1, -1, -1}, found, "nobody without the secret of the exchange may read it")
+			require.Equal(t, []int{-1, -1, -1, -1, -1, -1}, found, "entries under another secret must not match")
 
 			_, err = Match(b, theirs[1:], own)
 			require.ErrorContains(t, err, "must be a multiple")

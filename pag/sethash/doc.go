@@ -3,6 +3,8 @@
 // Package sethash implements the homomorphic multiset hash with which PAG verifies forwarding without revealing the
 // updates ("PAG: Private and Accountable Gossip", ICDCS 2016), and the buffermap with which it avoids duplicates.
 //
+// Callers obtain a [Scheme] from [New], and a [Buffermap] for it from [NewBuffermap].
+//
 // # The algebra
 //
 // An update u is mapped to an element x(u) of a commutative group, a multiset to the
@@ -16,7 +18,7 @@
 //
 // A node B that expects k predecessors in a round draws k secrets p_1..p_k, one for
 // each, and a key K (Scheme.Draw). Predecessor j attests H(S_j) under p_j. The cofactor
-// c_j lifts that to H(S_j) under K, so the monitors of B, who combine all lifts, know the
+// c_j lifts that to H(S_j) under K, so the monitors of B, by combining all lifts, obtain the
 // hash that every successor of B has to acknowledge under K in the next round:
 //
 //	product over j of (H(S_j)_(p_j))^(c_j)  =  H(union of all S_j)_K
@@ -41,7 +43,7 @@
 //   - ristretto255: a prime-order group, with scalars as secrets and an independent K. An attacker could choose weights
 //     that cancel in this group, so commitments to the secrets and the key are mandatory, and the checks above verify
 //     them.
-//   - Modelled: 128-bit arithmetic that tells equal sets from different ones and charges
+//   - Modelled: 128-bit arithmetic that distinguishes different sets and has
 //     the sizes of another scheme. It hides nothing and is for large simulations.
 //
 // The published scheme hides less than its paper claims; see package disclosure. Arithmetic is not constant time:

@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzDecode gives everything that takes bytes of others any bytes. Whatever is accepted is
-// canonical: it is what the scheme itself makes of it.
+// FuzzDecode passes arbitrary bytes to every method that takes untrusted input. Any accepted hash must be canonically
+// encoded.
 func FuzzDecode(f *testing.F) {
 	var schemes []Scheme
-	for i, name := range groups {
+	for i, name := range fastSchemes {
 		s, err := New(name)
 		require.NoError(f, err)
 		schemes = append(schemes, s)
 		keys := s.Draw(rand.NewPCG(1, 0), 2)
 		share := keys.Shares[0]
-		h, err := s.Hash(s.Element(update(1)), share.Secret)
+		h, err := s.Hash(s.Element(updateDigest(1)), share.Secret)
 		require.NoError(f, err)
 		f.Add(uint8(i), []byte(h), []byte(share.Secret), []byte(share.Commitment), []byte(keys.Commitment))
 		f.Add(uint8(i), []byte(h), []byte(share.Cofactor), []byte(share.Commitment), []byte(keys.Commitment))
@@ -28,7 +28,7 @@ func FuzzDecode(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, i uint8, h, e, share, key []byte) {
 		if len(e) > 256 {
-			return // callers know the length before they compute, see Sizes
+			return // callers check the length against Sizes first
 		}
 		s := schemes[int(i)%len(schemes)]
 		if same, err := s.Combine(h); err == nil {

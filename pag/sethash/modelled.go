@@ -11,10 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Modelled returns a stand-in for s that is some thousand times as fast and has the same
-// sizes. Its group is the integers modulo 2^128 under addition, its exponents are odd.
-// Different multisets have different hashes but for a chance of about 2^-96, so verdicts are
-// as real as with s; but a node that has a hash and its exponent can compute everything else.
+// Modelled returns a much faster substitute for s with the same wire sizes. Its group is the integers modulo 2^128
+// under addition, and its exponents are odd. Different multisets collide with a probability of about 2^-96, so nodes
+// reach the same verdicts as with s. It provides no privacy, because a hash is easy to invert.
 func Modelled(s Scheme) Scheme {
 	return &modelled{name: ModelledPrefix + s.Name(), sizes: s.Sizes()}
 }
@@ -24,49 +23,48 @@ type modelled struct {
 	sizes Sizes
 }
 
-// word is a number modulo 2^128.
-type word struct{ hi, lo uint64 }
+// uint128 is an integer modulo 2^128.
+type uint128 struct{ hi, lo uint64 }
 
-// wordSize is the size in bytes of an encoded word; zeros fill up the size charged.
-const wordSize = 16
+// uint128Size is the size of a uint128 in bytes. Encodings are padded with zeros to the modelled size.
+const uint128Size = 16
 
-func (a word) add(b word) word {
+func (a uint128) add(b uint128) uint128 {
 	lo, carry := bits.Add64(a.lo, b.lo, 0)
-	return word{hi: a.hi + b.hi + carry, lo: lo}
+	return uint128{hi: a.hi + b.hi + carry, lo: lo}
 }
 
-func (a word) mul(b word) word {
+func (a uint128) mul(b uint128) uint128 {
 	hi, lo := bits.Mul64(a.lo, b.lo)
-	return word{hi: hi + a.hi*b.lo + a.lo*b.hi, lo: lo}
+	return uint128{hi: hi + a.hi*b.lo + a.lo*b.hi, lo: lo}
 }
 
-func (a word) encode(size int) []byte {
+func (a uint128) encode(size int) []byte {
 	b := make([]byte, size)
 	binary.BigEndian.PutUint64(b, a.hi)
 	binary.BigEndian.PutUint64(b[8:], a.lo)
 	return b
 }
 
-// decodeWord reads the encoding that encode gives for the size.
-func decodeWord(what string, b []byte, size int) (word, error) {
+// decodeUint128 is the inverse of uint128.encode.
+func decodeUint128(what string, b []byte, size int) (uint128, error) {
 	if len(b) != size {
-		return word{}, fmt.Errorf("%s has %d bytes, want %d", what, len(b), size)
+		return uint128{}, fmt.Errorf("%s has %d bytes, want %d", what, len(b), size)
 	}
-	for _, x := range b[wordSize:] {
+	for _, x := range b[uint128Size:] {
 		if x != 0 {
-			return word{}, fmt.Errorf("%s %x: all bytes after the first %d must be zero", what, b, wordSize)
+			return uint128{}, fmt.Errorf("%s %x: all bytes after the first %d must be zero", what, b, uint128Size)
 		}
 	}
-	return word{hi: binary.BigEndian.Uint64(b), lo: binary.BigEndian.Uint64(b[8:])}, nil
+	return uint128{hi: binary.BigEndian.Uint64(b), lo: binary.BigEndian.Uint64(b[8:])}, nil
 }
 
 func (m *modelled) Name() string { return m.name }
 func (m *modelled) Sizes() Sizes { return m.sizes }
 
-// Element mixes the digest, which may be a modelled one too, so that sums of digests have
-// no structure.
+// Element scrambles the digest, which may itself be modelled, so that sums of elements do not collide systematically.
 func (m *modelled) Element(d protocols.Digest) Element {
-	var x word
+	var x uint128
 	for i := 0; i < len(d); i += 8 {
 		v := binary.LittleEndian.Uint64(d[i:])
 		x.hi = mix(x.hi ^ v)
@@ -84,33 +82,33 @@ func mix(x uint64) uint64 {
 }
 
 func (m *modelled) Product(set []Term) Element {
-	var sum word
+	var sum uint128
 	for _, t := range set {
-		sum = sum.add(t.Element.(word).mul(word{lo: uint64(t.Count)}))
+		sum = sum.add(t.Element.(uint128).mul(uint128{lo: uint64(t.Count)}))
 	}
 	return sum
 }
 
 func (m *modelled) Hash(x Element, e Exponent) (Hash, error) {
-	w, err := m.exponent(e)
+	w, err := m.decodeExponent(e)
 	if err != nil {
 		return nil, err
 	}
-	return x.(word).mul(w).encode(m.sizes.Hash), nil
+	return x.(uint128).mul(w).encode(m.sizes.Hash), nil
 }
 
 func (m *modelled) Draw(src rand.Source, k int) Keys {
 	keys := Keys{Shares: make([]Share, k)}
-	product := word{lo: 1}
-	secrets := make([]word, k)
+	product := uint128{lo: 1}
+	secrets := make([]uint128, k)
 	for i := range secrets {
-		secrets[i] = word{hi: src.Uint64(), lo: src.Uint64() | 1}
+		secrets[i] = uint128{hi: src.Uint64(), lo: src.Uint64() | 1}
 		product = product.mul(secrets[i])
 	}
 	keys.Key = m.encodeExponent(product, m.sizes.Key(k))
 	keys.Commitment = m.commit(product)
 	for i, s := range secrets {
-		cofactor := word{lo: 1}
+		cofactor := uint128{lo: 1}
 		for j, o := range secrets {
 			if j != i {
 				cofactor = cofactor.mul(o)
@@ -125,56 +123,56 @@ func (m *modelled) Draw(src rand.Source, k int) Keys {
 	return keys
 }
 
-func (m *modelled) encodeExponent(w word, size int) Exponent {
+func (m *modelled) encodeExponent(w uint128, size int) Exponent {
 	if size == 0 {
 		return Exponent{}
 	}
 	return w.encode(size)
 }
 
-// exponent reads a secret, a key or a cofactor of any number of predecessors.
-func (m *modelled) exponent(e Exponent) (word, error) {
+// decodeExponent decodes a secret, a key or a cofactor, for any number of predecessors.
+func (m *modelled) decodeExponent(e Exponent) (uint128, error) {
 	size := m.sizes.Secret
 	if m.sizes.Grows {
 		if len(e) == 0 {
-			return word{lo: 1}, nil
+			return uint128{lo: 1}, nil
 		}
 		size = max(1, len(e)/size) * size
 	}
-	w, err := decodeWord("exponent", e, size)
+	w, err := decodeUint128("exponent", e, size)
 	if err == nil && w.lo&1 == 0 {
 		err = fmt.Errorf("exponent %x is even", []byte(e))
 	}
 	return w, err
 }
 
-// commit gives the exponent itself where the scheme in place has commitments.
-func (m *modelled) commit(w word) Commitment {
+// commit returns the exponent itself as its commitment, or nil if the modelled scheme has no commitments.
+func (m *modelled) commit(w uint128) Commitment {
 	if m.sizes.Commitment == 0 {
 		return nil
 	}
 	return w.encode(m.sizes.Commitment)
 }
 
-// check checks an exponent of the given size, and that factor times it is what the
-// commitment says.
-func (m *modelled) check(e Exponent, size int, factor, committed Commitment) error {
+// checkExponent checks that e is a valid exponent of the given size. If the scheme has commitments, it also checks that
+// e, multiplied by factor if that is set, equals the committed value.
+func (m *modelled) checkExponent(e Exponent, size int, factor, committed Commitment) error {
 	if len(e) != size {
 		return fmt.Errorf("exponent has %d bytes, want %d", len(e), size)
 	}
-	w, err := m.exponent(e)
+	w, err := m.decodeExponent(e)
 	if err != nil {
 		return err
 	}
 	if m.sizes.Commitment == 0 {
-		return noCommitment(factor, committed)
+		return checkNoCommitments(factor, committed)
 	}
-	want, err := m.committed(committed)
+	want, err := m.decodeCommitment(committed)
 	if err != nil {
 		return err
 	}
 	if factor != nil {
-		f, err := m.committed(factor)
+		f, err := m.decodeCommitment(factor)
 		if err != nil {
 			return err
 		}
@@ -186,8 +184,8 @@ func (m *modelled) check(e Exponent, size int, factor, committed Commitment) err
 	return nil
 }
 
-func (m *modelled) committed(c Commitment) (word, error) {
-	w, err := decodeWord("commitment", c, m.sizes.Commitment)
+func (m *modelled) decodeCommitment(c Commitment) (uint128, error) {
+	w, err := decodeUint128("commitment", c, m.sizes.Commitment)
 	if err == nil && w.lo&1 == 0 {
 		err = fmt.Errorf("commitment %x is even", []byte(c))
 	}
@@ -196,28 +194,28 @@ func (m *modelled) committed(c Commitment) (word, error) {
 
 func (m *modelled) CheckSecret(p Exponent, share, key Commitment) error {
 	if m.sizes.Commitment != 0 {
-		if _, err := m.committed(key); err != nil {
+		if _, err := m.decodeCommitment(key); err != nil {
 			return err
 		}
-	} else if err := noCommitment(key); err != nil {
+	} else if err := checkNoCommitments(key); err != nil {
 		return err
 	}
-	return m.check(p, m.sizes.Secret, nil, share)
+	return m.checkExponent(p, m.sizes.Secret, nil, share)
 }
 
 func (m *modelled) CheckCofactor(c Exponent, k int, share, key Commitment) error {
 	if k < 1 {
-		return errNobody
+		return errNoPredecessor
 	}
-	return m.check(c, m.sizes.Cofactor(k), share, key)
+	return m.checkExponent(c, m.sizes.Cofactor(k), share, key)
 }
 
 func (m *modelled) CheckKey(key Exponent, k int, commitment Commitment) error {
-	return m.check(key, m.sizes.Key(k), nil, commitment)
+	return m.checkExponent(key, m.sizes.Key(k), nil, commitment)
 }
 
 func (m *modelled) Lift(h Hash, c Exponent) (Hash, error) {
-	x, err := decodeWord("hash", h, m.sizes.Hash)
+	x, err := decodeUint128("hash", h, m.sizes.Hash)
 	if err != nil {
 		return nil, err
 	}
@@ -225,9 +223,9 @@ func (m *modelled) Lift(h Hash, c Exponent) (Hash, error) {
 }
 
 func (m *modelled) Combine(hashes ...Hash) (Hash, error) {
-	var sum word
+	var sum uint128
 	for _, h := range hashes {
-		x, err := decodeWord("hash", h, m.sizes.Hash)
+		x, err := decodeUint128("hash", h, m.sizes.Hash)
 		if err != nil {
 			return nil, err
 		}

@@ -11,16 +11,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The moduli are numbers of the RSA Factoring Challenge. RSA Laboratories, which made them in 1991 and
-// 2001, says that it kept no factors, and for RSA-2048 nobody ever claimed the prize of 200,000 US
-// dollars. A modulus made for this project would ask for the same trust without that evidence.
+// The moduli come from the RSA Factoring Challenge. RSA Laboratories generated them in 1991 and 2001 and states that it
+// discarded the factors; the prize of 200,000 US dollars for RSA-2048 was never claimed. A modulus generated for this
+// project would need the same trust without that evidence.
 //
-//   - 512 bits (RSA-155) was factored in 1999, and everybody can look up the factors. A node
-//     that knows them can make obligations vanish undetectably. For comparisons of cost.
-//   - 1024 bits (RSA-1024) is not known to be factored, but within reach of those with much
-//     money. Hashes have the size published for PAG.
-//   - 2048 bits (RSA-2048) is for real use, as far as one trusts RSA Laboratories to have
-//     kept no copy. The alternative is ristretto255, which needs no set-up at all.
+//   - 512 bits (RSA-155) was factored in 1999. With the public factors, a node can erase its forwarding obligations
+//     undetected. Use it only to compare costs.
+//   - 1024 bits (RSA-1024) has no known factorisation, but is within reach of a well-funded attacker. Its hashes have
+//     the size published for PAG.
+//   - 2048 bits (RSA-2048) is for real use, provided that RSA Laboratories kept no copy of the factors. The alternative
+//     is ristretto255, which needs no trusted setup.
 const (
 	rsa155 = "d0ea1aba978df0065b2009f75c846f28b04ed5143b237b3fc24272245ade837e" +
 		"fe0271e1a2854e0c81ba9f70a83ad86d47b0eacd062bc15bc61a99dc83124ec9"
@@ -42,8 +42,8 @@ const (
 type modexp struct {
 	name string
 	m    *big.Int
-	// pool is nil where every secret is drawn afresh.
-	pool *pool
+	// pool, if set, supplies precomputed primes. Otherwise each secret is a newly generated prime.
+	pool *primePool
 }
 
 func newModexp(name, modulus string) *modexp {
@@ -62,13 +62,13 @@ func (s *modexp) Sizes() Sizes {
 
 var one = big.NewInt(1)
 
-// Element is a full-domain hash into [2, M-2]. A number in there that is not coprime to M
-// would be a factor of M.
+// Element is a full-domain hash into [2, M-2]. It does not test for coprimality with M, because finding a
+// counterexample would factor M.
 func (s *modexp) Element(d protocols.Digest) Element {
 	h := sha3.NewSHAKE256()
 	_, _ = h.Write([]byte("edgebft/pag/modexp/")) // a hash never fails
 	_, _ = h.Write(d[:])
-	wide := make([]byte, s.Sizes().Hash+16) // 128 bits more than M, so that no remainder is preferred
+	wide := make([]byte, s.Sizes().Hash+16) // 128 bits more than M make the modulo bias negligible
 	_, _ = h.Read(wide)
 	x := new(big.Int).SetBytes(wide)
 	x.Mod(x, new(big.Int).Sub(s.m, big.NewInt(3)))
@@ -92,7 +92,7 @@ func (s *modexp) Hash(x Element, e Exponent) (Hash, error) {
 	if len(e)%(primeBits/8) != 0 {
 		return nil, fmt.Errorf("exponent has %d bytes, must be a multiple of %d", len(e), primeBits/8)
 	}
-	exponent := one // the empty exponent
+	exponent := one // an empty exponent encodes 1
 	if len(e) > 0 {
 		exponent = new(big.Int).SetBytes(e)
 	}
@@ -115,12 +115,12 @@ func (s *modexp) decode(h Hash) (*big.Int, error) {
 }
 
 func (s *modexp) Draw(src rand.Source, k int) Keys {
-	gen := generator(src)
+	gen := newSecureRand(src)
 	var primes []*big.Int
 	if s.pool != nil {
 		primes = s.pool.draw(gen, k)
 	} else {
-		for len(primes) < k { // two equal ones are as likely as a broken secret
+		for len(primes) < k { // a duplicate is as unlikely as guessing a secret
 			primes = append(primes, drawPrime(gen))
 		}
 	}
@@ -136,7 +136,7 @@ func (s *modexp) Draw(src rand.Source, k int) Keys {
 	return keys
 }
 
-// encodeFactors encodes a product of so many secrets.
+// encodeFactors encodes x, which is the product of the given number of primes.
 func encodeFactors(x *big.Int, factors int) Exponent {
 	if factors == 0 {
 		return Exponent{}
@@ -146,7 +146,7 @@ func encodeFactors(x *big.Int, factors int) Exponent {
 
 // CheckSecret costs a test for primality, or a look-up where the primes come from a pool.
 func (s *modexp) CheckSecret(p Exponent, share, key Commitment) error {
-	if err := noCommitment(share, key); err != nil {
+	if err := checkNoCommitments(share, key); err != nil {
 		return err
 	}
 	if err := checkRange("secret", p, 1); err != nil {
@@ -163,22 +163,22 @@ func (s *modexp) CheckSecret(p Exponent, share, key Commitment) error {
 
 func (s *modexp) CheckCofactor(c Exponent, k int, share, key Commitment) error {
 	if k < 1 {
-		return errNobody
+		return errNoPredecessor
 	}
-	if err := noCommitment(share, key); err != nil {
+	if err := checkNoCommitments(share, key); err != nil {
 		return err
 	}
 	return checkRange("cofactor", c, k-1)
 }
 
 func (s *modexp) CheckKey(key Exponent, k int, commitment Commitment) error {
-	if err := noCommitment(commitment); err != nil {
+	if err := checkNoCommitments(commitment); err != nil {
 		return err
 	}
 	return checkRange("key", key, k)
 }
 
-// checkRange checks that e may be the product of so many secrets.
+// checkRange checks that e is odd and has the right size for a product of the given number of primes.
 func checkRange(what string, e Exponent, factors int) error {
 	if want := factors * primeBits / 8; len(e) != want {
 		return fmt.Errorf("%s has %d bytes, want %d for %d primes of %d bits", what, len(e), want, factors, primeBits)

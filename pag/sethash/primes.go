@@ -12,10 +12,9 @@ import (
 // primeBits is the length of the secrets of modexp.
 const primeBits = 512
 
-// generator returns a strong generator seeded from src. A protocol gives its Env.Rand, which
-// may be a weak one with a secret seed: from secrets made of its output directly others could
-// compute the next ones.
-func generator(src rand.Source) *rand.ChaCha8 {
+// newSecureRand returns a cryptographic generator seeded from src. Protocols pass Env.Rand, which may be a weak
+// generator with a secret seed. Secrets taken directly from its output would let peers predict later secrets.
+func newSecureRand(src rand.Source) *rand.ChaCha8 {
 	var seed [32]byte
 	for i := 0; i < len(seed); i += 8 {
 		binary.LittleEndian.PutUint64(seed[i:], src.Uint64())
@@ -23,8 +22,8 @@ func generator(src rand.Source) *rand.ChaCha8 {
 	return rand.NewChaCha8(seed)
 }
 
-// fill fills b with random bytes.
-func fill(gen *rand.ChaCha8, b []byte) []byte {
+// fillRandom fills b with random bytes and returns it.
+func fillRandom(gen *rand.ChaCha8, b []byte) []byte {
 	_, _ = gen.Read(b) // never fails
 	return b
 }
@@ -32,27 +31,27 @@ func fill(gen *rand.ChaCha8, b []byte) []byte {
 // drawPrime returns a random prime of primeBits bits.
 func drawPrime(gen *rand.ChaCha8) *big.Int {
 	for {
-		start := primeStart(fill(gen, make([]byte, primeBits/8)))
+		start := primeCandidate(fillRandom(gen, make([]byte, primeBits/8)))
 		if gap, ok := nextPrime(start); ok {
 			return start.Add(start, big.NewInt(int64(gap)))
 		}
 	}
 }
 
-// primeStart makes an odd number of primeBits bits.
-func primeStart(b []byte) *big.Int {
+// primeCandidate turns random bytes into an odd number of exactly primeBits bits.
+func primeCandidate(b []byte) *big.Int {
 	b[0] |= 0x80
 	b[len(b)-1] |= 1
 	return new(big.Int).SetBytes(b)
 }
 
-// window is how far nextPrime looks; one number in 355 of this size is prime.
-const window = 1 << 14
+// sieveWindow is the length of the range that nextPrime searches. About one in 355 numbers of this size is prime.
+const sieveWindow = 1 << 14
 
-// nextPrime returns the distance from start, which is odd, to the next prime. It fails, with a
-// negligible probability, if there is none in the window or none of this length.
+// nextPrime returns the distance from the odd number start to the next prime. ok is false in the unlikely case that
+// sieveWindow contains no prime of primeBits bits.
 func nextPrime(start *big.Int) (gap int, ok bool) {
-	var composite [window / 2]bool // of start, start+2, ...
+	var composite [sieveWindow / 2]bool // index i stands for start+2i
 	rest, divisor := new(big.Int), new(big.Int)
 	for _, q := range smallPrimes {
 		r := int(rest.Mod(start, divisor.SetInt64(int64(q))).Int64())
@@ -80,7 +79,7 @@ func nextPrime(start *big.Int) (gap int, ok bool) {
 	return 0, false
 }
 
-// smallPrimes are the odd ones below 4096. More of them would save less than they cost.
+// smallPrimes holds the odd primes below 4096. Sieving with more primes would cost more than it saves.
 var smallPrimes = func() (primes []int) {
 	for n := 3; n < 4096; n += 2 {
 		prime := true
@@ -100,31 +99,31 @@ var smallPrimes = func() (primes []int) {
 	return primes
 }()
 
-// pool is a fixed set of primes. Drawing from it is some hundred times as fast as looking for new
-// ones, and as good for every measurement but that of privacy: everybody knows them.
-type pool struct {
-	primes []*big.Int
-	known  map[string]bool
+// primePool is a fixed set of primes, which is much faster than generating new ones. The primes are public, so the pool
+// suits all measurements except those of privacy.
+type primePool struct {
+	primes    []*big.Int
+	encodings map[string]bool
 }
 
-func newPool() *pool {
-	p := &pool{known: make(map[string]bool)}
+func newPrimePool() *primePool {
+	p := &primePool{encodings: make(map[string]bool)}
 	for i, gap := range poolGaps {
 		prime := poolStart(i)
 		prime.Add(prime, big.NewInt(int64(gap)))
 		p.primes = append(p.primes, prime)
-		p.known[string(prime.Bytes())] = true
+		p.encodings[string(prime.Bytes())] = true
 	}
 	return p
 }
 
-// poolStart returns the number from which on the i-th prime of the pool is the next one.
+// poolStart returns the number at which the search for the pool's i-th prime starts.
 func poolStart(i int) *big.Int {
-	return primeStart(fill(generator(rand.NewPCG(uint64(i), 0)), make([]byte, primeBits/8)))
+	return primeCandidate(fillRandom(newSecureRand(rand.NewPCG(uint64(i), 0)), make([]byte, primeBits/8)))
 }
 
 // draw returns k different primes.
-func (p *pool) draw(gen *rand.ChaCha8, k int) []*big.Int {
+func (p *primePool) draw(gen *rand.ChaCha8, k int) []*big.Int {
 	if k > len(p.primes) {
 		panic(fmt.Sprintf("%d predecessors in one round: the pool has %d primes", k, len(p.primes)))
 	}
@@ -135,15 +134,15 @@ func (p *pool) draw(gen *rand.ChaCha8, k int) []*big.Int {
 	return primes
 }
 
-func (p *pool) check(secret Exponent) error {
-	if !p.known[string(secret)] {
+func (p *primePool) check(secret Exponent) error {
+	if !p.encodings[string(secret)] {
 		return fmt.Errorf("secret %x is not in the pool of primes", []byte(secret))
 	}
 	return nil
 }
 
-// poolGaps are the distances from poolStart to the next prime. The test of the pool finds them
-// again.
+// poolGaps holds the distance from poolStart(i) to the next prime. TestPoolHasDistinctPrimes checks the resulting
+// primes.
 var poolGaps = [...]uint16{
 	380, 264, 332, 1430, 330, 458, 56, 1076, 1514, 184, 548, 672, 126, 354, 1258, 1516,
 	108, 40, 184, 26, 346, 236, 110, 572, 426, 86, 36, 2804, 48, 576, 218, 676,

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestPool: what the table of the pool gives are different primes of the right length.
-func TestPool(t *testing.T) {
-	p := newPool()
-	require.Len(t, p.known, len(p.primes))
+// poolGaps yields distinct primes of the right length.
+func TestPoolHasDistinctPrimes(t *testing.T) {
+	p := newPrimePool()
+	require.Len(t, p.encodings, len(p.primes))
 	for i, prime := range p.primes {
 		require.NoError(t, (&modexp{}).CheckSecret(prime.Bytes(), nil, nil), "gap %d", i)
 	}

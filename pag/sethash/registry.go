@@ -8,13 +8,12 @@ import (
 )
 
 const (
-	// ModelledPrefix begins the names of schemes that only cost what others do.
+	// ModelledPrefix is the name prefix of the simulation-only substitutes that Modelled returns.
 	ModelledPrefix = "modelled-"
 	pooledPrefix   = "pooled-"
 )
 
-// schemes lists what there is. New makes a fresh one, so that nobody pays for what another one
-// uses.
+// schemes lists the constructors of the real schemes. A scheme is constructed only when New is asked for it.
 var schemes = []struct {
 	name string
 	new  func(name string) Scheme
@@ -25,10 +24,9 @@ var schemes = []struct {
 	{"modexp-2048", func(name string) Scheme { return newModexp(name, rsa2048) }},
 }
 
-// Names lists the schemes that New knows, in an order that does not change, for an option of a
-// protocol. With "modelled-" before its name each is replaced by Modelled. With "pooled-" the
-// modexp ones take their secrets from a fixed set of primes that everybody knows, because
-// finding new ones takes most of the time of a simulation; nothing else changes.
+// Names returns the names that New accepts, in a stable order. The prefix "modelled-" selects the substitute that
+// Modelled returns. The prefix "pooled-" makes a modexp scheme take its secrets from a fixed, public set of primes,
+// because generating primes would dominate a simulation's run time.
 func Names() []string {
 	var names []string
 	for _, prefix := range []string{"", pooledPrefix, ModelledPrefix} {
@@ -57,7 +55,7 @@ func New(name string) (Scheme, error) {
 			return s, nil
 		}
 		if m, ok := s.(*modexp); ok {
-			m.pool = newPool()
+			m.pool = newPrimePool()
 			m.name = name
 			return m, nil
 		}

@@ -13,10 +13,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ristretto is the scheme over the group of RFC 9496, written additively: the hash of a set
-// is a scalar times the sum of its points. Its order is a known prime, so exponents have inverses:
-// a node could choose the cofactor of one predecessor so that it cancels what another one sent
-// too. The commitments r*G of every secret r and of the key rule that out.
+// ristretto is the scheme over the group of RFC 9496, written additively: the hash of a set is a scalar times the sum
+// of its points. The group order is a known prime, so exponents have inverses. A node could therefore choose one
+// predecessor's cofactor to cancel an update that a second predecessor also sent. Commitments r*G to each secret r and
+// to the key prevent this.
 type ristretto struct{}
 
 const ristrettoSize = 32 // of a point and of a scalar, in bytes
@@ -31,7 +31,7 @@ func (ristretto) Element(d protocols.Digest) Element {
 	wide := sha512.Sum512(append([]byte("edgebft/pag/ristretto255/"), d[:]...))
 	x, err := ristretto255.NewIdentityElement().SetUniformBytes(wide[:])
 	if err != nil {
-		panic(err) // only for another length
+		panic(err) // cannot fail with 64 bytes of input
 	}
 	return x
 }
@@ -41,15 +41,15 @@ func (ristretto) Product(set []Term) Element {
 	for _, t := range set {
 		x := t.Element.(*ristretto255.Element)
 		if t.Count != 1 {
-			x = times(t.Count, x)
+			x = multiplyByCount(t.Count, x)
 		}
 		sum.Add(sum, x)
 	}
 	return sum
 }
 
-// times adds x to itself. Counts are small, and so this is faster than with a scalar.
-func times(count uint32, x *ristretto255.Element) *ristretto255.Element {
+// multiplyByCount returns count*x by double-and-add, which is faster than scalar multiplication for small counts.
+func multiplyByCount(count uint32, x *ristretto255.Element) *ristretto255.Element {
 	sum, power := ristretto255.NewIdentityElement(), ristretto255.NewIdentityElement().Set(x)
 	for ; count != 0; count >>= 1 {
 		if count&1 != 0 {
@@ -69,7 +69,7 @@ func (ristretto) Hash(x Element, e Exponent) (Hash, error) {
 }
 
 func (ristretto) Draw(src rand.Source, k int) Keys {
-	gen := generator(src)
+	gen := newSecureRand(src)
 	key := drawScalar(gen)
 	keys := Keys{Key: key.Bytes(), Commitment: commit(key), Shares: make([]Share, k)}
 	for i := range keys.Shares {
@@ -83,9 +83,9 @@ func (ristretto) Draw(src rand.Source, k int) Keys {
 
 func drawScalar(gen *rand.ChaCha8) *ristretto255.Scalar {
 	for {
-		s, err := ristretto255.NewScalar().SetUniformBytes(fill(gen, make([]byte, 64)))
+		s, err := ristretto255.NewScalar().SetUniformBytes(fillRandom(gen, make([]byte, 64)))
 		if err != nil {
-			panic(err) // only for another length
+			panic(err) // cannot fail with 64 bytes of input
 		}
 		if !isZero(s) {
 			return s
@@ -136,7 +136,7 @@ func (s ristretto) CheckSecret(p Exponent, share, key Commitment) error {
 
 func (ristretto) CheckCofactor(c Exponent, k int, share, key Commitment) error {
 	if k < 1 {
-		return errNobody
+		return errNoPredecessor
 	}
 	scalar, err := decodeScalar(c)
 	if err != nil {

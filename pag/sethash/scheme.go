@@ -11,42 +11,39 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Scheme is a homomorphic hash. It has no state that changes; one value may serve all
-// nodes of a simulation.
+// Scheme is a homomorphic multiset hash. It is immutable, so all nodes of a simulation may share one value.
 type Scheme interface {
-	// Name is the one that New knows.
+	// Name returns the name under which New finds the scheme.
 	Name() string
-	// Sizes tells how many bytes things have.
+	// Sizes returns the wire sizes of the scheme's values.
 	Sizes() Sizes
 
 	// Element maps an update to the group. d is a collision-resistant digest of the whole
 	// update: id, round and payload.
 	Element(d protocols.Digest) Element
-	// Product is the element of a multiset; the product of nothing is the identity. It is
-	// cheap beside Hash: for a set under several exponents, take it once.
+	// Product returns the group element of a multiset, which is the identity for the empty set. It is much cheaper than
+	// Hash, and its result can be hashed under several exponents.
 	Product(set []Term) Element
-	// Hash returns the hash under e, a secret or a key, of the multiset whose product is x.
+	// Hash returns the hash of the multiset whose product is x. The exponent e is a secret or a key.
 	Hash(x Element, e Exponent) (Hash, error)
 
-	// Draw returns the secrets of one round for k expected predecessors, 0 allowed. Equal
-	// states of src give equal secrets. They tell nothing about what src gives later, even
-	// if src is a weak generator with a secret seed.
+	// Draw returns one round's secrets for k >= 0 expected predecessors. They are a deterministic function of src, but
+	// reveal nothing about its later output, even if src is a weak generator with a secret seed.
 	Draw(src rand.Source, k int) Keys
-	// CheckSecret is what a predecessor checks before it uses the secret p that it was
-	// given with two commitments: its share and that of the key.
+	// CheckSecret validates the secret p, the commitment to it (share) and the commitment to the round key (key). A
+	// predecessor calls it before using p.
 	CheckSecret(p Exponent, share, key Commitment) error
-	// CheckCofactor is what the designated monitor checks; k is the public number of
-	// expected predecessors. A cofactor that passes may still be wrong: with commitments it
-	// is not, without them the hashes of the next round will disagree.
+	// CheckCofactor validates a cofactor at the designated monitor. k is the public number of expected predecessors. In
+	// a scheme without commitments, a wrong cofactor can pass; the hashes of the next round then disagree.
 	CheckCofactor(c Exponent, k int, share, key Commitment) error
-	// CheckKey is what a successor checks; k is the number of predecessors that the sender
-	// expected in the round of the key.
+	// CheckKey validates a round key at a successor. k is the number of predecessors that the sender expected in the
+	// key's round.
 	CheckKey(key Exponent, k int, commitment Commitment) error
 
-	// Lift returns the hash under e*c of what h is the hash of under e.
+	// Lift converts the hash of a multiset under an exponent e into its hash under e*c.
 	Lift(h Hash, c Exponent) (Hash, error)
-	// Combine returns the hash of the union of multisets, counts added, from their hashes
-	// under one exponent; without any it is that of the empty set.
+	// Combine takes the hashes of multisets under one exponent, and returns the hash of their union with the counts
+	// added. Without arguments, it returns the hash of the empty set.
 	Combine(hashes ...Hash) (Hash, error)
 }
 
@@ -54,15 +51,14 @@ type Scheme interface {
 // not be given to another: that is a programming error and panics.
 type Element any
 
-// Term is an element of a multiset with its multiplicity. Count 0 is no member.
+// Term is an element of a multiset with its multiplicity. A term with Count 0 has no effect.
 type Term struct {
 	Element Element
 	Count   uint32
 }
 
-// Exponent is a secret, a key or a cofactor. One that came from somebody else has to pass
-// the check for its role before it is used. The empty exponent stands for 1 where the
-// size grows with the number of predecessors.
+// Exponent is a secret, a key or a cofactor. A received exponent must pass the corresponding Check method before use.
+// If Sizes.Grows is set, the empty exponent encodes 1.
 type Exponent []byte
 
 // Hash is the hash of a multiset.
@@ -71,19 +67,18 @@ type Hash []byte
 // Equal reports whether two hashes under one exponent are of equal multisets.
 func (h Hash) Equal(o Hash) bool { return bytes.Equal(h, o) }
 
-// Commitment binds its signer to an exponent without showing it. It is empty in schemes
-// that have none. All shares of a node and round must come with the same commitment of the
-// key; to compare them is up to the monitors.
+// Commitment binds its signer to an exponent without revealing it. It is empty in schemes without commitments. Monitors
+// must check that all shares of a node and round come with the same key commitment.
 type Commitment []byte
 
-// errCommitment says that a node cheats, or that two rounds were mixed up.
+// errCommitment indicates a cheating node, or values from different rounds.
 var errCommitment = errors.New("the exponent does not match its signer's commitment")
 
-// errNobody says that a cofactor is used where nobody can have been given one.
-var errNobody = errors.New("there is a cofactor, but no predecessor in that round")
+// errNoPredecessor rejects a cofactor for a round without predecessors.
+var errNoPredecessor = errors.New("there is a cofactor, but no predecessor in that round")
 
-// noCommitment is the check of schemes without commitments.
-func noCommitment(cs ...Commitment) error {
+// checkNoCommitments returns an error unless all commitments are empty, as schemes without commitments require.
+func checkNoCommitments(cs ...Commitment) error {
 	for _, c := range cs {
 		if len(c) != 0 {
 			return fmt.Errorf("a commitment of %d bytes, want none: the scheme has no commitments", len(c))
@@ -94,26 +89,26 @@ func noCommitment(cs ...Commitment) error {
 
 // Keys are the secrets of a node for one round.
 type Keys struct {
-	// Key is enclosed to the successors, who acknowledge under it.
+	// Key is the round key. It is sent to the successors, which hash their acknowledgements under it.
 	Key Exponent
-	// Commitment is that of Key, to be published with every share.
+	// Commitment is the commitment to Key. It accompanies every share.
 	Commitment Commitment
-	// Shares are those of the expected predecessors.
+	// Shares has one entry per expected predecessor.
 	Shares []Share
 }
 
-// Share is what concerns one predecessor. Secret and Commitment are for it, Cofactor is for
-// the monitor designated for the exchange.
+// Share holds the values for one exchange. Secret and Commitment go to the predecessor, and Cofactor goes to the
+// designated monitor.
 type Share struct {
 	Secret, Cofactor Exponent
 	Commitment       Commitment
 }
 
-// Sizes are the sizes in bytes of what travels.
+// Sizes holds the wire sizes of a scheme's values, in bytes.
 type Sizes struct {
 	Secret, Hash, Commitment int
-	// Grows says that a key is as long as the secrets of all predecessors together, and a
-	// cofactor as those of all but one. Otherwise both have the size of a secret.
+	// Grows is set if, for k predecessors, a key has the size of k secrets and a cofactor the size of k-1 secrets.
+	// Otherwise both have the size of one secret.
 	Grows bool
 }
 
@@ -125,7 +120,7 @@ func (s Sizes) Key(k int) int {
 	return s.Secret
 }
 
-// Cofactor is the size of a cofactor for k expected predecessors, at least 1.
+// Cofactor returns the size of a cofactor for k >= 1 expected predecessors.
 func (s Sizes) Cofactor(k int) int {
 	if s.Grows {
 		return (k - 1) * s.Secret

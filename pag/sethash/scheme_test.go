@@ -14,13 +14,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// update returns the digest of the i-th update of a test.
-func update(i int) protocols.Digest {
+// updateDigest returns the digest of a test's i-th update.
+func updateDigest(i int) protocols.Digest {
 	return sha256.Sum256(binary.BigEndian.AppendUint64([]byte("update"), uint64(i)))
 }
 
-// each runs a test under the schemes with these names.
-func each(t *testing.T, names []string, f func(t *testing.T, s Scheme)) {
+// forEachScheme runs a subtest for each named scheme.
+func forEachScheme(t *testing.T, names []string, f func(t *testing.T, s Scheme)) {
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			s, err := New(name)
@@ -31,15 +31,14 @@ func each(t *testing.T, names []string, f func(t *testing.T, s Scheme)) {
 	}
 }
 
-// groups has a scheme for each implementation of the arithmetic, the fastest ones.
-var groups = []string{"ristretto255", "pooled-modexp-512", "modelled-ristretto255", "modelled-modexp-1024"}
+// fastSchemes names the fastest scheme of each implementation.
+var fastSchemes = []string{"ristretto255", "pooled-modexp-512", "modelled-ristretto255", "modelled-modexp-1024"}
 
-// received is what the predecessors of a node sent it in a round.
-type received [][]Term
+// receivedSets holds the multiset that each predecessor sent to a node in one round.
+type receivedSets [][]Term
 
-// lifts plays predecessors and designated monitors: every set is attested under its secret,
-// and lifted by its cofactor.
-func (r received) lifts(t require.TestingT, s Scheme, keys Keys) []Hash {
+// lifts hashes each set under its secret and lifts it with its cofactor, as predecessors and designated monitors do.
+func (r receivedSets) lifts(t require.TestingT, s Scheme, keys Keys) []Hash {
 	require.Len(t, keys.Shares, len(r))
 	var lifts []Hash
 	for j, share := range keys.Shares {
@@ -67,14 +66,14 @@ func combine(t require.TestingT, s Scheme, hashes ...Hash) Hash {
 	return h
 }
 
-// TestRound plays a round with 0 to 3 predecessors under every scheme.
+// TestRound runs one round with 0 to 3 predecessors under every scheme.
 func TestRound(t *testing.T) {
-	each(t, Names(), func(t *testing.T, s Scheme) {
+	forEachScheme(t, Names(), func(t *testing.T, s Scheme) {
 		var x []Element
 		for i := range 4 {
-			x = append(x, s.Element(update(i)))
+			x = append(x, s.Element(updateDigest(i)))
 		}
-		all := received{{{x[0], 1}}, {{x[1], 1}, {x[2], 1}}, {{x[2], 1}, {x[3], 1}}}
+		all := receivedSets{{{x[0], 1}}, {{x[1], 1}, {x[2], 1}}, {{x[2], 1}, {x[3], 1}}}
 		unions := [][]Term{nil, all[0], {{x[0], 1}, {x[1], 1}, {x[2], 1}}, {{x[3], 1}, {x[2], 2}, {x[1], 1}, {x[0], 1}}}
 		for k, union := range unions {
 			keys := s.Draw(rand.NewPCG(uint64(k), 1), k)
@@ -90,7 +89,7 @@ func TestRound(t *testing.T) {
 
 			owed := combine(t, s, all[:k].lifts(t, s, keys)...)
 			require.True(t, owed.Equal(hash(t, s, keys.Key, union)))
-			require.Equal(t, k == 0, owed.Equal(combine(t, s)), "only nothing has the hash of nothing")
+			require.Equal(t, k == 0, owed.Equal(combine(t, s)), "only the empty set hashes to the identity")
 			if k > 0 {
 				require.False(t, owed.Equal(hash(t, s, keys.Key, union[1:])))
 			}
@@ -98,17 +97,16 @@ func TestRound(t *testing.T) {
 	})
 }
 
-// TestMonitorsEquation: the lifts of what a node received combine to the hash of what it has
-// to forward, and to that of no other multiset.
+// The combined lifts equal the hash of the multiset that the node must forward, and differ if any count changes.
 func TestMonitorsEquation(t *testing.T) {
-	each(t, groups, func(t *testing.T, s Scheme) {
+	forEachScheme(t, fastSchemes, func(t *testing.T, s Scheme) {
 		const updates = 12
 		elements := make([]Element, updates)
 		for i := range elements {
-			elements[i] = s.Element(update(i))
+			elements[i] = s.Element(updateDigest(i))
 		}
 		rapid.Check(t, func(t *rapid.T) {
-			r := make(received, rapid.IntRange(0, 8).Draw(t, "predecessors"))
+			r := make(receivedSets, rapid.IntRange(0, 8).Draw(t, "predecessors"))
 			keys := s.Draw(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0), len(r))
 			var counts [updates]uint32
 			for j := range r {
@@ -140,15 +138,15 @@ func TestMonitorsEquation(t *testing.T) {
 	})
 }
 
-// TestHashesMultiply: hashes under one exponent multiply like the sets, one by one or together.
+// Combining the hashes of single terms gives the hash of the whole multiset.
 func TestHashesMultiply(t *testing.T) {
-	each(t, groups, func(t *testing.T, s Scheme) {
+	forEachScheme(t, fastSchemes, func(t *testing.T, s Scheme) {
 		p := s.Draw(rand.NewPCG(5, 0), 1).Shares[0].Secret
 		rapid.Check(t, func(t *rapid.T) {
 			var set []Term
 			var single []Hash
 			for _, i := range rapid.SliceOfN(rapid.IntRange(0, 5), 0, 6).Draw(t, "set") {
-				term := Term{s.Element(update(i)), rapid.Uint32Range(0, 4).Draw(t, "count")}
+				term := Term{s.Element(updateDigest(i)), rapid.Uint32Range(0, 4).Draw(t, "count")}
 				set = append(set, term)
 				single = append(single, hash(t, s, p, []Term{term}))
 			}
@@ -157,7 +155,7 @@ func TestHashesMultiply(t *testing.T) {
 	})
 }
 
-func TestNames(t *testing.T) {
+func TestNewRejectsUnknownNames(t *testing.T) {
 	for _, name := range []string{"", "modexp", "pooled-ristretto255", "modelled-pooled-modexp-512", "pooled-modelled-modexp-512"} {
 		_, err := New(name)
 		require.ErrorContains(t, err, "ristretto255, modexp-512", name)

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// partsOf appends the signatures of a message.
-func partsOf(dst []protocols.Part, h protocols.Hasher, path string, m protocols.WireMessage) []protocols.Part {
+// appendSignedParts appends the signatures of a message, for verification.
+func appendSignedParts(dst []protocols.Part, h protocols.Hasher, path string, m protocols.WireMessage) []protocols.Part {
 	add := func(signer protocols.NodeID, t protocols.Tag, d protocols.Digest, proof []byte) {
 		dst = append(dst, protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: d, Proof: proof})
 	}
@@ -34,16 +34,16 @@ func partsOf(dst []protocols.Part, h protocols.Hasher, path string, m protocols.
 	case *Answer:
 		add(m.Exchange.To, TagAnswer, m.digest(h), m.Signature)
 	case *Idle:
-		return partsOf(dst, h, path, &m.Receipt)
+		return appendSignedParts(dst, h, path, &m.Receipt)
 	case *Withheld:
-		return partsOf(dst, h, path, &m.Ack)
+		return appendSignedParts(dst, h, path, &m.Ack)
 	case *Statement:
 		add(m.By, TagStatement, m.digest(h), m.Signature)
 	}
 	return dst
 }
 
-// MessageTypes returns the types of PAG.
+// MessageTypes returns the message types of PAG.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	gossip := func(tag protocols.Tag, name string, seal protocols.Seal, mk func() wire, phase uint8, mutations ...protocols.Mutation) protocols.MessageType {
@@ -57,9 +57,10 @@ func MessageTypes() []protocols.MessageType {
 				}
 			},
 		}
-		if tag != TagEpoch && tag != TagAsk && tag != TagJoin && tag != TagVerdict { // verdicts are proved by their handler
+		// EPOCH, ASK and JOIN are unsigned, and the handler of VERDICT verifies its signatures.
+		if tag != TagEpoch && tag != TagAsk && tag != TagJoin && tag != TagVerdict {
 			t.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
-				return partsOf(dst, h, e.Path, m)
+				return appendSignedParts(dst, h, e.Path, m)
 			}
 		}
 		return t
@@ -94,7 +95,7 @@ func MessageTypes() []protocols.MessageType {
 	}
 }
 
-// mutate is a lie that does not depend on chance.
+// mutate returns a deterministic mutation that adversaries can apply to a copy of a message.
 func mutate[M any, P interface {
 	*M
 	protocols.WireMessage
@@ -105,4 +106,49 @@ func mutate[M any, P interface {
 		change(&changed)
 		return P(&changed)
 	}}
+}
+
+// roundOf returns the round that a message is about.
+func roundOf(m protocols.Message) uint64 {
+	switch m := m.(type) {
+	case *Report:
+		return m.Round
+	case *Join:
+		return m.Round
+	}
+	if x := exchangeOf(m); x != nil {
+		return x.Round
+	}
+	return 0
+}
+
+// exchangeOf returns the exchange that a message is about, or nil.
+func exchangeOf(m protocols.Message) *Exchange {
+	switch m := m.(type) {
+	case *KeyRequest:
+		return &m.Exchange
+	case *KeyResponse:
+		return &m.Exchange
+	case *Serve:
+		return &m.Attestation.Exchange
+	case *Ack:
+		return &m.Exchange
+	case *Receipt:
+		return &m.Ack.Exchange
+	case *Lift:
+		return &m.Exchange
+	case *Ask:
+		return &m.Exchange
+	case *Accuse:
+		return &m.Exchange
+	case *Answer:
+		return &m.Exchange
+	case *Idle:
+		return &m.Receipt.Ack.Exchange
+	case *Withheld:
+		return &m.Ack.Exchange
+	case *Statement:
+		return &m.Exchange
+	}
+	return nil
 }

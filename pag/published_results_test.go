@@ -13,73 +13,73 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The tests in this file reproduce what is known of PAG. With 1,000 nodes, the size that was
-// published, they take minutes:
+// The tests in this file compare PAG with published and analytical results. With 1,000 nodes, the published size, they
+// take minutes:
 //
 //	go test ./pag -run TestDelivery -v -pag.nodes 1000
 var nodes = flag.Int("pag.nodes", 100, "nodes in the tests that compare with published numbers")
 
-// few leaves out settings that differ little from others, unless somebody takes the time.
-func few[T any](settings []T) []T {
+// sampleSettings returns all settings if -pag.nodes is at least 1,000, and otherwise only the first few.
+func sampleSettings[T any](settings []T) []T {
 	if *nodes < 1000 {
 		return settings[:testenv.Size(1, 3)]
 	}
 	return settings
 }
 
-// Updates reach the share of the nodes that an epidemic reaches: s = 1 - e^(-f W s).
+// The share s of nodes that receive an update matches the epidemic model s = 1 - e^(-f W s).
 func TestDelivery(t *testing.T) {
-	long(t)
-	for _, c := range few([]struct {
+	skipIfShort(t)
+	for _, c := range sampleSettings([]struct {
 		f, window int
 		regular   bool
 		want, tol float64
 	}{
 		{3, 2, false, 0.9975, 0.004},
-		{3, 1, false, 0.940, 0.02}, // would be 0.9975 too if the window did nothing
+		{3, 1, false, 0.940, 0.02}, // a shorter window must lower delivery
 		{3, 1, true, 0.965, 0.02},
 		{3, 2, true, 0.9999, 0.001},
 		{5, 1, false, 0.993, 0.004},
 	}) {
 		t.Run(fmt.Sprintf("f=%d W=%d regular=%v", c.f, c.window, c.regular), func(t *testing.T) {
-			w := reference(t, *nodes)
-			w.updates, w.size = 10, 20
+			w := paperSimulation(t, *nodes)
+			w.updatesPerRound, w.updateSize = 10, 20
 			w.config.Successors, w.config.Window, w.config.Regular = c.f, c.window, c.regular
 			w.run(32)
 			require.Empty(t, w.events)
-			got := w.delivery(10, 24, nil)
-			t.Logf("delivery %.4f, expected %.4f; 99 %% after %d rounds", got, c.want, w.coverage(10, 24, 0.99))
+			got := w.deliveryRatio(10, 24, nil)
+			t.Logf("delivery %.4f, expected %.4f; 99 %% after %d rounds", got, c.want, w.roundsToReach(10, 24, 0.99))
 			require.InDelta(t, c.want, got, c.tol)
 		})
 	}
 }
 
-// coverage returns after how many rounds a share of the nodes has an update, on average over
-// the updates of some rounds; 0 if it never does.
-func (w *world) coverage(from, to int, share float64) int {
+// roundsToReach returns the number of rounds until the updates created in rounds [from, to) have reached, on average,
+// the given share of the nodes. It returns 0 if they never do.
+func (w *simulation) roundsToReach(from, to int, share float64) int {
 	for rounds := 1; rounds <= w.config.Expiry+1; rounds++ {
 		got := 0
-		for _, list := range w.got {
-			for u := from * w.updates; u < min(to*w.updates, len(list)); u++ {
+		for _, list := range w.deliveryDelay {
+			for u := from * w.updatesPerRound; u < min(to*w.updatesPerRound, len(list)); u++ {
 				if list[u] > 0 && int(list[u]) <= rounds {
 					got++
 				}
 			}
 		}
-		if float64(got) >= share*float64((to-from)*w.updates*w.n) {
+		if float64(got) >= share*float64((to-from)*w.updatesPerRound*w.n) {
 			return rounds
 		}
 	}
 	return 0
 }
 
-// What nodes send, in the sizes of the authors' simulator, is what that sent.
+// With the field sizes of the PAG authors' simulator, the upload matches that simulator's results.
 func TestBandwidth(t *testing.T) {
-	long(t)
-	for _, c := range few([]struct {
+	skipIfShort(t)
+	for _, c := range sampleSettings([]struct {
 		f, updates, size int
 		kbps, tolerance  float64
-		sizes            *Sizes // of today's signatures, groups and buffermaps; nil is as published
+		sizes            *Sizes // nil selects PublishedSizes
 	}{
 		{3, 40, 938, 1057, 0.15, nil},
 		{3, 40, 938, 630, 0.11, &Sizes{Header: 52, Update: 18, Count: 32, Prime: 256, Hash: 256, Signature: 512, Entry: 128}},
@@ -91,20 +91,20 @@ func TestBandwidth(t *testing.T) {
 		{7, 40, 938, 2405, 0.20, nil},
 	}) {
 		t.Run(fmt.Sprintf("f=%d %dx%d published=%v", c.f, c.updates, c.size, c.sizes == nil), func(t *testing.T) {
-			w := reference(t, *nodes)
-			w.updates, w.size = c.updates, c.size
+			w := paperSimulation(t, *nodes)
+			w.updatesPerRound, w.updateSize = c.updates, c.size
 			if c.sizes != nil {
 				w.config.Sizes = c.sizes
 			}
 			w.config.Successors, w.config.Monitors, w.config.Targets = c.f, c.f, c.f
 			w.run(10)
 			var before, after Traffic
-			w.total(&before)
+			w.sumTraffic(&before)
 			w.run(16)
-			w.total(&after)
+			w.sumTraffic(&after)
 			kbps := func(b, a uint64) float64 { return float64(a-b) / 6 / float64(w.n) / 1000 }
 			got := kbps(before.Published(), after.Published())
-			t.Logf("%.0f kbps, expected %.0f: payload %.0f, buffermap %.0f, exchange %.0f, monitoring %.0f; beside that %.0f", got, c.kbps,
+			t.Logf("%.0f kbps, expected %.0f: payload %.0f, buffermap %.0f, exchange %.0f, monitoring %.0f; extra %.0f", got, c.kbps,
 				kbps(before.Payload, after.Payload), kbps(before.Buffermap, after.Buffermap), kbps(before.Exchange, after.Exchange),
 				kbps(before.Monitoring, after.Monitoring), kbps(before.Extra, after.Extra))
 			require.InEpsilon(t, c.kbps, got, c.tolerance)
@@ -112,8 +112,8 @@ func TestBandwidth(t *testing.T) {
 	}
 }
 
-// total adds up what all members have sent.
-func (w *world) total(sum *Traffic) {
+// sumTraffic adds the traffic of all members to sum.
+func (w *simulation) sumTraffic(sum *Traffic) {
 	for _, n := range w.nodes[:w.n] {
 		t := n.Traffic()
 		sum.Payload += t.Payload
@@ -124,9 +124,9 @@ func (w *world) total(sum *Traffic) {
 	}
 }
 
-// Free riders harm all others; when verdicts evict them, everything is as before.
+// Free riders lower the delivery to correct members, and evicting them restores it.
 func TestFreeRiders(t *testing.T) {
-	long(t)
+	skipIfShort(t)
 	for _, c := range []struct {
 		attack  string
 		percent int
@@ -144,21 +144,22 @@ func TestFreeRiders(t *testing.T) {
 			if *nodes < 1000 && (c.percent != 10 || !c.evict) {
 				testenv.Campaign(t)
 			}
-			w := reference(t, *nodes)
-			w.updates, w.size, w.evict = 10, 20, c.evict
+			w := paperSimulation(t, *nodes)
+			w.updatesPerRound, w.updateSize, w.evict = 10, 20, c.evict
 			rides := func(id protocols.NodeID) bool { return int(id)*37%100 < c.percent }
 			riders := 0
 			for i := range protocols.NodeID(w.n) {
 				if rides(i) {
-					w.adversary(i, c.attack)
+					w.setAttack(i, c.attack)
 					riders++
 				}
 			}
 			w.run(30)
-			// An update whose first holders all keep it reaches nobody, which the formula leaves out.
+			// Skip updates that were injected only into free riders. They never spread, and the model excludes this
+			// case.
 			got, spread := 0.0, 0
 			for r := 14; r < 22; r++ {
-				if d := w.delivery(r, r+1, func(id protocols.NodeID) bool { return !rides(id) }); d > 0.25 {
+				if d := w.deliveryRatio(r, r+1, func(id protocols.NodeID) bool { return !rides(id) }); d > 0.25 {
 					got += d
 					spread++
 				}
@@ -169,7 +170,7 @@ func TestFreeRiders(t *testing.T) {
 				require.True(t, rides(v.Accused), "%v of %d", v.Kind, v.Accused)
 				last = max(last, v.Round)
 			}
-			t.Logf("delivery %.4f, expected %.4f; %d of 8 rounds spread; %d of %d riders convicted, of what they did up to round %d", got, c.want, spread, len(w.registrar.Verdicts), riders, last)
+			t.Logf("delivery %.4f, expected %.4f; %d of 8 rounds spread; %d of %d riders convicted, for offences up to round %d", got, c.want, spread, len(w.registrar.Verdicts), riders, last)
 			require.Len(t, w.registrar.Verdicts, riders)
 			require.InDelta(t, c.want, got, 0.01+float64(c.percent)/2000)
 		})

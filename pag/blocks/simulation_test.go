@@ -28,28 +28,28 @@ const (
 	firstEdge      = protocols.FirstAgent + 1000
 )
 
-// world is a committee of PBFT with edge nodes.
-type world struct {
+// simulation is a simulated PBFT committee with edge nodes.
+type simulation struct {
 	*cluster.World
-	cfg        *Config
-	edges      []*Edge
-	validators []*Validator
-	reached    map[protocols.NodeID]map[uint64]protocols.Time // when an edge node had which state
-	certified  map[uint64]protocols.Time                      // when the first replica had a certificate
-	suspects   map[string]int
+	cfg         *Config
+	edges       []*Edge
+	validators  []*Validator
+	appliedAt   map[protocols.NodeID]map[uint64]protocols.Time // by edge node and ledger position
+	certifiedAt map[uint64]protocols.Time                      // time of the first certificate, by position
+	suspects    map[string]int
 }
 
 type setup struct {
 	cluster.Setup
-	edges  int
-	block  uint64
-	liars  map[protocols.NodeID]protocols.Adversary // agents and edge nodes
-	config func(*Config)
+	edges       int
+	block       uint64
+	adversaries map[protocols.NodeID]protocols.Adversary // agents and edge nodes
+	config      func(*Config)
 }
 
-func newWorld(t testing.TB, s setup) *world {
+func newSimulation(t testing.TB, s setup) *simulation {
 	t.Helper()
-	w := &world{reached: map[protocols.NodeID]map[uint64]protocols.Time{}, certified: map[uint64]protocols.Time{}, suspects: map[string]int{}}
+	w := &simulation{appliedAt: map[protocols.NodeID]map[uint64]protocols.Time{}, certifiedAt: map[uint64]protocols.Time{}, suspects: map[string]int{}}
 	scheme, err := sethash.New("modelled-ristretto255")
 	require.NoError(t, err)
 	buffermap, err := sethash.NewBuffermap("mac", scheme)
@@ -87,10 +87,10 @@ func newWorld(t testing.TB, s setup) *world {
 			Round: 250 * time.Millisecond, Start: protocols.Time(250 * time.Millisecond),
 		},
 		Applied: func(node protocols.NodeID, now protocols.Time, c *smr.Certificate) {
-			if w.reached[node] == nil {
-				w.reached[node] = map[uint64]protocols.Time{}
+			if w.appliedAt[node] == nil {
+				w.appliedAt[node] = map[uint64]protocols.Time{}
 			}
-			w.reached[node][c.Applied] = now
+			w.appliedAt[node][c.Applied] = now
 		},
 	}
 	if s.config != nil {
@@ -104,7 +104,7 @@ func newWorld(t testing.TB, s setup) *world {
 			types = append(types, *mt)
 		}
 		c.Table = protocols.NewMessageTable(types, pag.MessageTypes(), MessageTypes(), roster.MessageTypes())
-		c.Observers = append(c.Observers, listener{w})
+		c.Observers = append(c.Observers, eventRecorder{w})
 		if more != nil {
 			more(c)
 		}
@@ -115,7 +115,7 @@ func newWorld(t testing.TB, s setup) *world {
 	add := func(id protocols.NodeID, mk func() protocols.Node) {
 		host, err := w.Sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		_, err = w.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: s.liars[id], New: func() []protocols.Node { return []protocols.Node{mk()} }})
+		_, err = w.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: s.adversaries[id], New: func() []protocols.Node { return []protocols.Node{mk()} }})
 		require.NoError(t, err)
 	}
 	w.validators, w.edges = make([]*Validator, s.N), make([]*Edge, s.edges)
@@ -123,7 +123,7 @@ func newWorld(t testing.TB, s setup) *world {
 		host, err := w.Sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
 		id := s.Readers[i]
-		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: s.liars[id], New: func(protocols.NodeID) protocols.Client {
+		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: s.adversaries[id], New: func(protocols.NodeID) protocols.Client {
 			c := protocols.Config{Cluster: cluster.ID, Self: id, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: options}
 			w.validators[i] = NewValidator(w.cfg, i, s.Entry.NewClient(&c))
 			return w.validators[i]
@@ -135,11 +135,11 @@ func newWorld(t testing.TB, s setup) *world {
 	return w
 }
 
-type listener struct{ w *world }
+type eventRecorder struct{ w *simulation }
 
-func (l listener) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
-	if _, known := l.w.certified[e.Index]; e.Note == smr.Certified && !known {
-		l.w.certified[e.Index] = at
+func (l eventRecorder) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
+	if _, known := l.w.certifiedAt[e.Index]; e.Note == smr.Certified && !known {
+		l.w.certifiedAt[e.Index] = at
 	}
 	if e.Kind == protocols.EventSuspect || e.Kind == protocols.EventProtocol && node >= protocols.FirstClient {
 		l.w.suspects[fmt.Sprintf("%v %d: %s", e.Kind, e.Peer, e.Note)]++
@@ -147,25 +147,25 @@ func (l listener) Observe(at protocols.Time, node protocols.NodeID, e *protocols
 }
 
 // Exceeded implements protocols.BoundObserver.
-func (l listener) Exceeded(_ protocols.Time, node protocols.NodeID, b protocols.Bound) {
+func (l eventRecorder) Exceeded(_ protocols.Time, node protocols.NodeID, b protocols.Bound) {
 	panic(fmt.Sprintf("node %d has %d %s, more than %d", node, b.Value, b.Quantity, b.Max))
 }
 
-func (listener) Finish(protocols.Time) []protocols.Violation { return nil }
+func (eventRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// rounds is how many rounds after a block was certified the last of the edge nodes that count had
-// its state, and how many never did.
-func (w *world) rounds(applied uint64, counts func(i int) bool) (last, missing int) {
+// deliveryRounds returns the rounds from a block's certification until the last selected edge node applied it, and the
+// number of selected nodes that never did.
+func (w *simulation) deliveryRounds(applied uint64, counts func(i int) bool) (last, missing int) {
 	for i := range w.edges {
 		if counts != nil && !counts(i) {
 			continue
 		}
-		x, ok := w.reached[firstEdge+protocols.NodeID(i)][applied]
+		x, ok := w.appliedAt[firstEdge+protocols.NodeID(i)][applied]
 		if !ok {
 			missing++
 			continue
 		}
-		last = max(last, int(x.Sub(w.certified[applied])/w.cfg.Gossip.Round))
+		last = max(last, int(x.Sub(w.certifiedAt[applied])/w.cfg.Gossip.Round))
 	}
 	return last, missing
 }

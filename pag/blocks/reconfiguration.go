@@ -14,12 +14,12 @@ import (
 type Members struct {
 	// Founding is the record of the first epoch, whose validators are Config.Validators.
 	Founding *epoch.Record
-	// Validators are the agents beside all replicas that can become members, by the numbers of these.
+	// Validators lists the agents of all replicas that can ever join the committee, indexed by replica id.
 	Validators protocols.Group
 }
 
-// in returns the configuration in the epoch of a record.
-func (c *Config) in(r *epoch.Record) *Config {
+// forEpoch returns a copy of the configuration with the committee of an epoch record.
+func (c *Config) forEpoch(r *epoch.Record) *Config {
 	own := *c
 	own.N, own.F, own.Validators = len(r.Members), int(r.F), nil
 	for _, id := range r.Group() {
@@ -28,21 +28,23 @@ func (c *Config) in(r *epoch.Record) *Config {
 	return &own
 }
 
-// Prepare tells the roster in an application whose clerks count in the epoch of a record. It is the epoch.Options.Prepare of the replicas.
+// Prepare sets the active clerks of the application's roster to the committee of an epoch record. Replicas use it as
+// epoch.Options.Prepare.
 func (c *Config) Prepare(app protocols.Application, r *epoch.Record) {
-	own := c.in(r)
+	own := c.forEpoch(r)
 	roster.Seat(app, own.Validators, own.F)
 }
 
 func (e *Edge) onEpoch(r *epoch.Record, _ []epoch.Link) {
 	if e.cfg.Members != nil {
-		e.cfg = e.cfg.in(r)
+		e.cfg = e.cfg.forEpoch(r)
 		e.gossip.Seat(e.cfg.Validators, e.cfg.F)
 	}
 }
 
-// turns returns the configuration by which validators take turns now. One that has joined has none until it is a source.
-func (v *Validator) turns() *Config {
+// injectorConfig returns the configuration whose Validators currently take turns to inject. It omits a new validator
+// until that has become a gossip source.
+func (v *Validator) injectorConfig() *Config {
 	if v.cfg.Members == nil {
 		return v.cfg
 	}
@@ -52,10 +54,10 @@ func (v *Validator) turns() *Config {
 	return &own
 }
 
-// watchMembers asks the replica beside a validator for later links, once a round.
-func (v *Validator) watchMembers() {
-	v.outer.Sub(epoch.Path).Send(v.replica, v.follower.Trail().Ask())
-	v.env.SetTimer(v.cfg.Gossip.Round, timerMembers, 0)
+// pollEpochs asks the validator's own replica for new epoch links, once per round.
+func (v *Validator) pollEpochs() {
+	v.rootEnv.Sub(epoch.Path).Send(v.replica, v.follower.Trail().Ask())
+	v.env.SetTimer(v.cfg.Gossip.Round, timerPollEpochs, 0)
 }
 
 // onEpoch starts a validator's work when its replica has become a member, and ends it when the replica has left.
@@ -63,14 +65,14 @@ func (v *Validator) onEpoch(r *epoch.Record, _ []epoch.Link) {
 	if v.cfg.Members == nil {
 		return
 	}
-	v.cfg, v.index = v.cfg.in(r), r.Group().Index(v.replica)
+	v.cfg, v.index = v.cfg.forEpoch(r), r.Group().Index(v.replica)
 	v.gossip.Seat(v.cfg.Validators, v.cfg.F)
 	switch {
 	case v.index < 0:
-		v.open = nil
-	case !v.begun:
-		v.begin()
-		// Its client knows the founders only, and they may be gone.
-		v.Agent.Receive(&protocols.Envelope{From: v.replica, To: v.outer.Self(), Path: epoch.Path}, v.follower.Trail().Answer(new(epoch.Ask)), protocols.Verdicts{})
+		v.injections = nil
+	case !v.activated:
+		v.activate()
+		// Pass the epoch links to the agent's client, which starts with the founding replicas. These may all have left.
+		v.Agent.Receive(&protocols.Envelope{From: v.replica, To: v.rootEnv.Self(), Path: epoch.Path}, v.follower.Trail().Answer(new(epoch.Ask)), protocols.Verdicts{})
 	}
 }
