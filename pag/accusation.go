@@ -67,7 +67,10 @@ func (n *Node) answerAccusation(monitor protocols.NodeID, x *roundState, j int, 
 			return // the accusation refers to a KeyResponse that this node never signed
 		}
 		if !n.decryptServe(k, m, s) {
-			in.verdict = &Verdict{Kind: BadBox, Accused: m.Exchange.From, Round: x.number, Responses: []KeyResponse{*k}, Accuses: []Accuse{*m}}
+			in.verdict = &Verdict{
+				Kind: BadBox, Accused: m.Exchange.From, Round: x.number, Responses: []KeyResponse{*k},
+				Accuses: []Accuse{*m},
+			}
 			n.publishVerdict(in.verdict)
 			n.send(monitor, in.verdict)
 			return
@@ -84,12 +87,16 @@ func (n *Node) answerAccusation(monitor protocols.NodeID, x *roundState, j int, 
 // in a second ACCUSE.
 func (n *Node) onAnswer(from protocols.NodeID, m *Answer) {
 	if x, o := n.findOutbound(&m.Exchange); o != nil {
-		if !n.allowsLateExchange(x) || o.accuse == nil || o.serve != nil || o.ack != nil || o.verdict != nil || m.Accuse != o.accuse.digest(n.auth) {
+		if !n.allowsLateExchange(x) || o.accuse == nil || o.serve != nil || o.ack != nil || o.verdict != nil ||
+			m.Accuse != o.accuse.digest(n.auth) {
 			return
 		}
 		k := new(KeyResponse)
 		if !n.decryptAnswer(o.ephemeralKey, m, k) {
-			o.verdict = &Verdict{Kind: BadAnswer, Accused: o.to, Round: x.number, Accuses: []Accuse{*o.accuse}, Answers: []Answer{*m}, Private: o.ephemeralKey}
+			o.verdict = &Verdict{
+				Kind: BadAnswer, Accused: o.to, Round: x.number, Accuses: []Accuse{*o.accuse}, Answers: []Answer{*m},
+				Private: o.ephemeralKey,
+			}
 			n.publishVerdict(o.verdict)
 			return
 		}

@@ -50,7 +50,10 @@ func TestJoinAndLeave(t *testing.T) {
 	w.updatesPerRound, w.updateSize = 5, 50
 	w.config.Genesis.Members = protocols.Replicas(11)
 	// Node 6 crashes, and restarts before the epoch that removes it is announced.
-	w.net.Faults = []netsim.Fault{{Kind: netsim.FaultCrash, At: w.config.Start.Add(2 * w.config.Round), For: 3 * w.config.Round, Nodes: []protocols.NodeID{6}}}
+	w.net.Faults = []netsim.Fault{{
+		Kind: netsim.FaultCrash, At: w.config.Start.Add(2 * w.config.Round), For: 3 * w.config.Round,
+		Nodes: []protocols.NodeID{6},
+	}}
 	w.run(6)
 	require.Equal(t, []string{"6 unresponsive in 2"}, w.verdicts())
 	w.events = nil
@@ -72,7 +75,9 @@ func TestJoinAndLeave(t *testing.T) {
 	require.Greater(t, w.deliveryRatio(9, 12, func(id protocols.NodeID) bool { return id == 11 }), 0.9)
 	require.Greater(t, w.deliveryRatio(0, 4, func(id protocols.NodeID) bool { return id == 3 }), 0.9)
 	require.Zero(t, w.deliveryRatio(9, 12, func(id protocols.NodeID) bool { return id == 3 }))
-	require.Greater(t, w.deliveryRatio(0, 12, func(id protocols.NodeID) bool { return id != 3 && id != 6 && id != 11 }), 0.99)
+	require.Greater(t, w.deliveryRatio(0, 12, func(id protocols.NodeID) bool {
+		return id != 3 && id != 6 && id != 11
+	}), 0.99)
 }
 
 // The real hash schemes and the published buffermap lead to the same verdict as the modelled ones.

@@ -54,7 +54,8 @@ func (n *Node) onAsk(from protocols.NodeID, m *Ask) {
 			}
 		}
 	case AskAck, AskService:
-		if x, w, i := n.findWatchedSender(e); w != nil && w.outbound[i].ack != nil && x.plan.Monitors(e.From).Index(from) >= 0 {
+		if x, w, i := n.findWatchedSender(e); w != nil && w.outbound[i].ack != nil &&
+			x.plan.Monitors(e.From).Index(from) >= 0 {
 			n.send(from, w.outbound[i].ack)
 			return
 		}
@@ -69,7 +70,8 @@ func (n *Node) onAsk(from protocols.NodeID, m *Ask) {
 			n.send(from, o.accuse)
 		}
 	case AskLift:
-		if x, w, j := n.findWatchedReceiver(e); w != nil && w.inbound[j].liftSent && x.plan.Monitors(e.To).Index(from) >= 0 {
+		if x, w, j := n.findWatchedReceiver(e); w != nil && w.inbound[j].liftSent &&
+			x.plan.Monitors(e.To).Index(from) >= 0 {
 			n.send(from, w.inbound[j].lift)
 		}
 	}

@@ -12,42 +12,44 @@ import (
 
 // Attacks returns the behaviours of selfish and Byzantine nodes. They cover every Offence except Unresponsive.
 func Attacks() []protocols.Attack {
+	type wire = protocols.WireMessage
 	return []protocols.Attack{
-		newAttack("drop", "forwards all but one update of each round", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("drop", "forwards all but one update of each round", func(d *attacker, m wire) wire {
 			if w := d.batchToForward(m); w != nil && len(w.items) > 0 {
 				w.items = w.items[1:]
 			}
 			return m
 		}),
-		newAttack("hoard", "sends empty SERVE messages", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("hoard", "sends empty SERVE messages", func(d *attacker, m wire) wire {
 			if w := d.batchToForward(m); w != nil {
 				w.items = nil
 			}
 			return m
 		}),
-		newAttack("inflate", "forwards an update with a higher count than it received", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("inflate", "forwards an update with a higher count than it received", func(d *attacker, m wire) wire {
 			if w := d.batchToForward(m); w != nil && len(w.items) > 0 {
 				w.items[0].count++
 			}
 			return m
 		}),
-		newAttack("mute", "never contacts a successor", func(_ *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("mute", "never contacts a successor", func(_ *attacker, m wire) wire {
 			switch m.(type) {
 			case *KeyRequest, *Accuse:
 				return nil
 			}
 			return m
 		}),
-		newAttack("skip", "does not contact the first of its successors", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("skip", "does not contact the first of its successors", func(d *attacker, m wire) wire {
 			switch m.(type) {
 			case *KeyRequest, *Accuse:
-				if x := exchangeOf(m); x.From == d.node.self && d.node.findRound(x.Round).graph.Successors(x.From)[0] == x.To {
+				if x := exchangeOf(m); x.From == d.node.self &&
+					d.node.findRound(x.Round).graph.Successors(x.From)[0] == x.To {
 					return nil
 				}
 			}
 			return m
 		}),
-		newAttack("refuse", "refuses to receive updates", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("refuse", "refuses to receive updates", func(d *attacker, m wire) wire {
 			switch m.(type) {
 			case *KeyResponse, *Answer, *Receipt:
 				return nil
@@ -56,13 +58,13 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("no-ack", "acknowledges only when its monitors ask", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("no-ack", "acknowledges only when its monitors ask", func(d *attacker, m wire) wire {
 			if _, ok := m.(*Ack); ok {
 				return d.dropIf(m, exchangeOf(m).To == d.node.self)
 			}
 			return m
 		}),
-		newAttack("false-ack", "acknowledges a different set than it received", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("false-ack", "acknowledges a different set than it received", func(d *attacker, m wire) wire {
 			a, ok := m.(*Ack)
 			if !ok || a.Exchange.To != d.node.self || d.node.isEmptyAck(a) {
 				return m
@@ -75,7 +77,7 @@ func Attacks() []protocols.Attack {
 			forged.Signature = d.node.auth.Sign(TagAck, forged.digest(d.node.auth))
 			return &forged
 		}),
-		newAttack("hide", "hides its first predecessor's updates from its monitors", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("hide", "hides its first predecessor's updates from its monitors", func(d *attacker, m wire) wire {
 			first := func(r uint64) protocols.NodeID {
 				if p := d.node.findRound(r).graph.Predecessors(d.node.self); len(p) > 0 {
 					return p[0]
@@ -84,7 +86,8 @@ func Attacks() []protocols.Attack {
 			}
 			switch m := m.(type) {
 			case *Receipt:
-				return d.dropIf(m, m.Ack.Exchange.To == d.node.self && m.Ack.Exchange.From == first(m.Ack.Exchange.Round))
+				x := &m.Ack.Exchange
+				return d.dropIf(m, x.To == d.node.self && x.From == first(x.Round))
 			case *Report:
 				if m.Node != d.node.self || len(m.Received) == 0 {
 					return m
@@ -99,7 +102,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("cofactor", "sends a cofactor that does not match the secret", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("cofactor", "sends a cofactor that does not match the secret", func(d *attacker, m wire) wire {
 			k, ok := m.(*KeyResponse)
 			if !ok {
 				return m
@@ -112,7 +115,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("short-cofactor", "sends a cofactor of the wrong size", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("short-cofactor", "sends a cofactor of the wrong size", func(d *attacker, m wire) wire {
 			if k, ok := m.(*KeyResponse); ok {
 				s := d.node.findRound(k.Exchange.Round).keys.Shares
 				for j := range s {
@@ -121,7 +124,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("secret", "sends an invalid secret", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("secret", "sends an invalid secret", func(d *attacker, m wire) wire {
 			k, ok := m.(*KeyResponse)
 			if !ok {
 				return m
@@ -131,24 +134,25 @@ func Attacks() []protocols.Attack {
 			forged.Signature = d.node.auth.Sign(TagKeyResponse, forged.digest(d.node.auth))
 			return &forged
 		}),
-		newAttack("split-key", "gives each predecessor a different key, so that it can choose which updates count", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
-			k, ok := m.(*KeyResponse)
-			if !ok {
-				return m
-			}
-			x, j := d.node.findInbound(&k.Exchange)
-			if x.inbound[j].response != k { // the response has already been replaced
-				return m
-			}
-			keep := x.keys.Commitment
-			other := d.node.Scheme.Draw(d.node.env.Rand(), len(x.inbound))
-			x.keys.Shares[j], x.keys.Commitment = other.Shares[j], other.Commitment
-			x.inbound[j].response = nil
-			forged := d.node.keyResponseFor(x, j)
-			x.keys.Commitment = keep
-			return forged
-		}),
-		newAttack("wrong-key", "gives its first successor the wrong key for the round", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("split-key", "gives each predecessor a different key, so that it can choose which updates count",
+			func(d *attacker, m wire) wire {
+				k, ok := m.(*KeyResponse)
+				if !ok {
+					return m
+				}
+				x, j := d.node.findInbound(&k.Exchange)
+				if x.inbound[j].response != k { // the response has already been replaced
+					return m
+				}
+				keep := x.keys.Commitment
+				other := d.node.Scheme.Draw(d.node.env.Rand(), len(x.inbound))
+				x.keys.Shares[j], x.keys.Commitment = other.Shares[j], other.Commitment
+				x.inbound[j].response = nil
+				forged := d.node.keyResponseFor(x, j)
+				x.keys.Commitment = keep
+				return forged
+			}),
+		newAttack("wrong-key", "gives its first successor the wrong key for the round", func(d *attacker, m wire) wire {
 			s, ok := m.(*Serve)
 			if !ok {
 				return m
@@ -168,7 +172,7 @@ func Attacks() []protocols.Attack {
 			a.Signature = d.node.auth.Sign(TagAttestation, o.attestationDigest)
 			return s
 		}),
-		newAttack("repeat", "replays the previous round's SERVE", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("repeat", "replays the previous round's SERVE", func(d *attacker, m wire) wire {
 			if s, ok := m.(*Serve); ok {
 				old := d.previousServe
 				d.previousServe = s
@@ -178,45 +182,48 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("stranger-serve", "sends SERVE to a node that is not its successor, without a key request", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
-			s, ok := m.(*Serve)
-			if !ok {
-				return m
-			}
-			forged := *s
-			forged.Attestation.Exchange.To = d.nonSuccessor(s.Attestation.Exchange.Round)
-			forged.Attestation.Signature = d.node.auth.Sign(TagAttestation, forged.Attestation.digest(d.node.auth))
-			d.sendDirect(forged.Attestation.Exchange.To, &forged)
-			return m
-		}),
-		newAttack("garbled-answer", "sends its secret only through monitors, as undecryptable data", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
-			switch m := m.(type) {
-			case *KeyResponse:
-				return nil
-			case *Answer:
-				forged := *m
-				forged.Box = []byte("garbled")
-				forged.Signature = d.node.auth.Sign(TagAnswer, forged.digest(d.node.auth))
-				return &forged
-			}
-			return m
-		}),
-		newAttack("garbled-box", "serves only through monitors, with undecryptable data", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
-			switch m := m.(type) {
-			case *Serve:
-				return nil
-			case *Accuse:
-				if m.Exchange.From != d.node.self || len(m.Box) == 0 {
+		newAttack("stranger-serve", "sends SERVE to a node that is not its successor, without a key request",
+			func(d *attacker, m wire) wire {
+				s, ok := m.(*Serve)
+				if !ok {
 					return m
 				}
-				forged := *m
-				forged.Box = []byte("garbled")
-				forged.Signature = d.node.auth.Sign(TagAccuse, forged.digest(d.node.auth))
-				return &forged
-			}
-			return m
-		}),
-		newAttack("forge", "changes an update that it forwards", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+				forged := *s
+				forged.Attestation.Exchange.To = d.nonSuccessor(s.Attestation.Exchange.Round)
+				forged.Attestation.Signature = d.node.auth.Sign(TagAttestation, forged.Attestation.digest(d.node.auth))
+				d.sendDirect(forged.Attestation.Exchange.To, &forged)
+				return m
+			}),
+		newAttack("garbled-answer", "sends its secret only through monitors, as undecryptable data",
+			func(d *attacker, m wire) wire {
+				switch m := m.(type) {
+				case *KeyResponse:
+					return nil
+				case *Answer:
+					forged := *m
+					forged.Box = []byte("garbled")
+					forged.Signature = d.node.auth.Sign(TagAnswer, forged.digest(d.node.auth))
+					return &forged
+				}
+				return m
+			}),
+		newAttack("garbled-box", "serves only through monitors, with undecryptable data",
+			func(d *attacker, m wire) wire {
+				switch m := m.(type) {
+				case *Serve:
+					return nil
+				case *Accuse:
+					if m.Exchange.From != d.node.self || len(m.Box) == 0 {
+						return m
+					}
+					forged := *m
+					forged.Box = []byte("garbled")
+					forged.Signature = d.node.auth.Sign(TagAccuse, forged.digest(d.node.auth))
+					return &forged
+				}
+				return m
+			}),
+		newAttack("forge", "changes an update that it forwards", func(d *attacker, m wire) wire {
 			if w := d.batchToForward(m); w != nil && len(w.items) > 0 {
 				u := *w.items[0].Update
 				u.Payload = append(slices.Clone(u.Payload), 1)
@@ -224,28 +231,30 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("idle", "does nothing as a designated monitor", func(_ *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("idle", "does nothing as a designated monitor", func(_ *attacker, m wire) wire {
 			if _, ok := m.(*Lift); ok {
 				return nil
 			}
 			return m
 		}),
-		newAttack("withhold", "as a designated monitor, sends LIFT but withholds acknowledgements", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
-			switch m := m.(type) {
-			case *Ack:
-				return d.dropIf(m, m.Exchange.To != d.node.self)
-			case *Withheld:
-				return nil
-			}
-			return m
-		}),
-		newAttack("false-lift", "sends the other monitors a wrong hash", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("withhold", "as a designated monitor, sends LIFT but withholds acknowledgements",
+			func(d *attacker, m wire) wire {
+				switch m := m.(type) {
+				case *Ack:
+					return d.dropIf(m, m.Exchange.To != d.node.self)
+				case *Withheld:
+					return nil
+				}
+				return m
+			}),
+		newAttack("false-lift", "sends the other monitors a wrong hash", func(d *attacker, m wire) wire {
 			l, ok := m.(*Lift)
 			if !ok {
 				return m
 			}
 			forged := *l
-			for _, r := range d.node.findRound(l.Exchange.Round).watched { // substitute the lifted hash of another exchange
+			// Substitute the lifted hash of another exchange.
+			for _, r := range d.node.findRound(l.Exchange.Round).watched {
 				for j := range r.inbound {
 					if v := r.inbound[j].liftedHash; v != nil && !v.Equal(l.Value) {
 						forged.Value = v
@@ -258,18 +267,19 @@ func Attacks() []protocols.Attack {
 			forged.Signature = d.node.auth.Sign(TagLift, forged.digest(d.node.auth))
 			return &forged
 		}),
-		newAttack("stranger", "starts an exchange with a node that is not its successor", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
-			k, ok := m.(*KeyRequest)
-			if !ok {
+		newAttack("stranger", "starts an exchange with a node that is not its successor",
+			func(d *attacker, m wire) wire {
+				k, ok := m.(*KeyRequest)
+				if !ok {
+					return m
+				}
+				forged := *k
+				forged.Exchange.To = d.nonSuccessor(k.Exchange.Round)
+				forged.Signature = d.node.auth.Sign(TagKeyRequest, forged.digest(d.node.auth))
+				d.sendDirect(forged.Exchange.To, &forged)
 				return m
-			}
-			forged := *k
-			forged.Exchange.To = d.nonSuccessor(k.Exchange.Round)
-			forged.Signature = d.node.auth.Sign(TagKeyRequest, forged.digest(d.node.auth))
-			d.sendDirect(forged.Exchange.To, &forged)
-			return m
-		}),
-		newAttack("false-accuser", "accuses all successors, whatever they do", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+			}),
+		newAttack("false-accuser", "accuses all successors, whatever they do", func(d *attacker, m wire) wire {
 			if r, ok := m.(*Report); ok && r.Node == d.node.self && r.Round == d.node.round {
 				x := d.node.findRound(r.Round)
 				for i := range x.outbound {
@@ -279,7 +289,7 @@ func Attacks() []protocols.Attack {
 			}
 			return m
 		}),
-		newAttack("two-reports", "sends each monitor a different report", func(d *attacker, m protocols.WireMessage) protocols.WireMessage {
+		newAttack("two-reports", "sends each monitor a different report", func(d *attacker, m wire) wire {
 			if r, ok := m.(*Report); ok && r.Node == d.node.self && len(r.Sent) > 0 {
 				forged := *r
 				forged.Sent = slices.Clone(r.Sent)
@@ -350,7 +360,9 @@ type Member interface {
 
 // newAttack returns an attack that applies change to every outgoing message. The attacked node must be a Node or a
 // Member.
-func newAttack(name, doc string, change func(d *attacker, m protocols.WireMessage) protocols.WireMessage) protocols.Attack {
+func newAttack(
+	name, doc string, change func(d *attacker, m protocols.WireMessage) protocols.WireMessage,
+) protocols.Attack {
 	table := func() *protocols.MessageTable { return protocols.NewMessageTable(MessageTypes()) }
 	a := adversary.Own(name, doc, nil, table, nil)
 	a.New = func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {

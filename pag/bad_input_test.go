@@ -100,9 +100,11 @@ func TestInvalidMessagesIdentifyTheirSender(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w := paperSimulation(t, 20)
 			w.updatesPerRound, w.updateSize = 4, 40
-			o, err := protocols.ResolveOptions(newAttack("x", "", nil).Options, map[string]int64{"after": int64(w.config.Round) * 6})
+			o, err := protocols.ResolveOptions(newAttack("x", "", nil).Options,
+				map[string]int64{"after": int64(w.config.Round) * 6})
 			require.NoError(t, err)
-			w.adversaries[7] = newAttack("x", "", c.change).New(&protocols.Config{Self: 7, N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
+			cfg := &protocols.Config{Self: 7, N: w.n, Replicas: protocols.Replicas(w.n)}
+			w.adversaries[7] = newAttack("x", "", c.change).New(cfg, o, nil)
 			w.run(12)
 			if c.want != "" {
 				require.Len(t, w.verdicts(), 1)
@@ -171,7 +173,8 @@ func TestCorruptedMessagesConvictNoCorrectNode(t *testing.T) {
 		}
 		w.run(12)
 		for _, v := range w.registrar.Verdicts {
-			require.True(t, v.Accused == 7 || victims.Index(v.Accused) >= 0 || !v.Kind.Cheating(), "%v of %d", v.Kind, v.Accused)
+			require.True(t, v.Accused == 7 || victims.Index(v.Accused) >= 0 || !v.Kind.Cheating(),
+				"%v of %d", v.Kind, v.Accused)
 		}
 	}
 }

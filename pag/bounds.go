@@ -13,11 +13,23 @@ func (n *Node) Bounds(dst []protocols.Bound) []protocols.Bound {
 	most := uint64(len(last.Sources) * MaxUpdates * (n.Expiry + 2))
 	return append(
 		dst,
-		protocols.Bound{Quantity: "updates that may still be forwarded", Value: uint64(len(n.updates.byArrival)), Max: most},
-		protocols.Bound{Quantity: "messages of a round that has not begun", Value: uint64(len(n.earlyMessages)), Max: maxEarlyMessages},
-		protocols.Bound{Quantity: "statements that are repeated", Value: uint64(len(n.ownStatements)), Max: maxOwnStatements},
-		protocols.Bound{Quantity: "convicted nodes", Value: uint64(len(n.convictions.convictedAt)), Max: uint64(len(first.Members)+len(last.Members)+len(last.Sources)) + 1},
+		protocols.Bound{
+			Quantity: "updates that may still be forwarded", Value: uint64(len(n.updates.byArrival)), Max: most,
+		},
+		protocols.Bound{
+			Quantity: "messages of a round that has not begun", Value: uint64(len(n.earlyMessages)),
+			Max: maxEarlyMessages,
+		},
+		protocols.Bound{
+			Quantity: "statements that are repeated", Value: uint64(len(n.ownStatements)), Max: maxOwnStatements,
+		},
+		protocols.Bound{
+			Quantity: "convicted nodes", Value: uint64(len(n.convictions.convictedAt)),
+			Max: uint64(len(first.Members)+len(last.Members)+len(last.Sources)) + 1,
+		},
 		protocols.Bound{Quantity: "epochs", Value: uint64(len(n.plans)), Max: maxEpochs},
-		protocols.Bound{Quantity: "announced epochs", Value: uint64(len(n.announcements)), Max: uint64(len(n.Committee))},
+		protocols.Bound{
+			Quantity: "announced epochs", Value: uint64(len(n.announcements)), Max: uint64(len(n.Committee)),
+		},
 	)
 }

@@ -51,7 +51,10 @@ type leaveAndRejoin struct {
 // randomSchedule draws a schedule within PAG's assumptions: clock skew of up to 1/20 of a round, up to 1 % message
 // loss, and some nodes that crash, pause or leave.
 func randomSchedule(t require.TestingT, seed uint64, attackers int) *schedule {
-	s := &schedule{rng: rand.New(rand.NewPCG(seed, 8)), outages: map[protocols.NodeID]string{}, attackers: map[protocols.NodeID]string{}}
+	s := &schedule{
+		rng: rand.New(rand.NewPCG(seed, 8)), outages: map[protocols.NodeID]string{},
+		attackers: map[protocols.NodeID]string{},
+	}
 	between := func(a, b int) int { return a + s.rng.IntN(b-a+1) }
 	n := between(20, 100)
 	w := paperSimulation(t, n)
@@ -75,7 +78,9 @@ func randomSchedule(t require.TestingT, seed uint64, attackers int) *schedule {
 	require.NoError(t, err)
 	w.setLoss([]int64{0, 1000, 10_000}[s.rng.IntN(3)])
 	for range n {
-		w.clocks = append(w.clocks, netsim.ClockSpec{Offset: int64(between(-20, 20)) * 1e6, Drift: int64(between(-200_000, 200_000))})
+		w.clocks = append(w.clocks, netsim.ClockSpec{
+			Offset: int64(between(-20, 20)) * 1e6, Drift: int64(between(-200_000, 200_000)),
+		})
 	}
 	s.drawFaults(between)
 	for range attackers {
@@ -92,7 +97,9 @@ func randomSchedule(t require.TestingT, seed uint64, attackers int) *schedule {
 func (s *schedule) drawFaults(between func(a, b int) int) {
 	for range between(0, s.n/10) {
 		id := protocols.NodeID(between(0, s.n-1))
-		f := netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{id}, At: protocols.Time(between(1500, 16000)) * 1e6}
+		f := netsim.Fault{
+			Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{id}, At: protocols.Time(between(1500, 16000)) * 1e6,
+		}
 		if s.hasFault(id) {
 			continue
 		}
@@ -116,13 +123,16 @@ func (s *schedule) drawFaults(between func(a, b int) int) {
 
 // hasFault reports whether the schedule already has an outage, an attack or a departure for a node.
 func (s *schedule) hasFault(id protocols.NodeID) bool {
-	return s.outages[id] != "" || s.attackers[id] != "" || slices.ContainsFunc(s.changes, func(c leaveAndRejoin) bool { return c.node == id })
+	return s.outages[id] != "" || s.attackers[id] != "" ||
+		slices.ContainsFunc(s.changes, func(c leaveAndRejoin) bool { return c.node == id })
 }
 
 func (s *schedule) String() string {
 	c := &s.config
-	return fmt.Sprintf("seed %d: n=%d %+v W=%d RTE=%d BMW=%d %s %s loss=%d away=%v attackers=%v changes=%v\nverdicts %v\n%s",
-		s.net.Seed, s.n, c.Relations, c.Window, c.Expiry, c.Memory, c.Scheme.Name(), c.Buffermap.Name(), s.net.Topology.Paths[0][0].LossPPM,
+	return fmt.Sprintf("seed %d: n=%d %+v W=%d RTE=%d BMW=%d %s %s loss=%d "+
+		"away=%v attackers=%v changes=%v\nverdicts %v\n%s",
+		s.net.Seed, s.n, c.Relations, c.Window, c.Expiry, c.Memory, c.Scheme.Name(), c.Buffermap.Name(),
+		s.net.Topology.Paths[0][0].LossPPM,
 		s.outages, s.attackers, s.changes, s.verdicts(), strings.Join(s.events[:min(len(s.events), 40)], "\n"))
 }
 
@@ -219,7 +229,8 @@ func TestCampaignByzantine(t *testing.T) {
 			default:
 				require.Equal(t, offenceByAttack[name], v.Kind.String(), "%d in %d", v.Accused, v.Round)
 			}
-			require.LessOrEqual(t, s.convictedAt[v.Accused], s.proofDeadline(v), "%v of %d in %d", v.Kind, v.Accused, v.Round)
+			require.LessOrEqual(t, s.convictedAt[v.Accused], s.proofDeadline(v), "%v of %d in %d", v.Kind, v.Accused,
+				v.Round)
 		}
 		for id, name := range s.attackers {
 			require.Equal(t, offenceByAttack[name] != "", guilty[id], "%d: %s", id, name)

@@ -100,10 +100,12 @@ func (c *Config) Check() error {
 		return fmt.Errorf("pag: window of %d rounds; must be 1 to %d", c.Window, maxWindow)
 	}
 	if c.Expiry <= c.Window || c.Expiry > maxExpiry {
-		return fmt.Errorf("pag: expiry after %d rounds; with a window of %d it must be %d to %d", c.Expiry, c.Window, c.Window+1, maxExpiry)
+		return fmt.Errorf("pag: expiry after %d rounds; with a window of %d it must be %d to %d", c.Expiry, c.Window,
+			c.Window+1, maxExpiry)
 	}
 	if c.Memory < 1 || c.Memory > c.Expiry {
-		return fmt.Errorf("pag: memory of %d rounds; with an expiry of %d it must be 1 to %d", c.Memory, c.Expiry, c.Expiry)
+		return fmt.Errorf("pag: memory of %d rounds; with an expiry of %d it must be 1 to %d", c.Memory, c.Expiry,
+			c.Expiry)
 	}
 	if c.Round < time.Millisecond {
 		return fmt.Errorf("pag: rounds of %v; must be at least 1ms", c.Round)

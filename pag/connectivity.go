@@ -46,6 +46,7 @@ func (n *Node) probeConnectivity(x *roundState) {
 // noPartnerAnswered reports whether the round has seen neither a KEY-RESPONSE from a successor nor a SERVE from a
 // predecessor.
 func (x *roundState) noPartnerAnswered() bool {
-	return !slices.ContainsFunc(x.outbound, func(o outboundExchange) bool { return o.response != nil || o.ack != nil || o.verdict != nil }) &&
-		!slices.ContainsFunc(x.inbound, func(i inboundExchange) bool { return i.receipt != nil || i.verdict != nil })
+	responded := func(o outboundExchange) bool { return o.response != nil || o.ack != nil || o.verdict != nil }
+	served := func(i inboundExchange) bool { return i.receipt != nil || i.verdict != nil }
+	return !slices.ContainsFunc(x.outbound, responded) && !slices.ContainsFunc(x.inbound, served)
 }

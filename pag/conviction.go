@@ -38,7 +38,10 @@ func (t *convictionTable) beginEpoch(p *Plan, retainedRounds uint64) {
 
 // badServeVerdict returns the proof that predecessor j sent an invalid Serve.
 func (n *Node) badServeVerdict(x *roundState, j int, m *Serve) *Verdict {
-	v := &Verdict{Kind: BadServe, Accused: m.Attestation.Exchange.From, Round: x.number, Responses: []KeyResponse{*n.keyResponseFor(x, j)}, Serves: []Serve{*m}}
+	v := &Verdict{
+		Kind: BadServe, Accused: m.Attestation.Exchange.From, Round: x.number,
+		Responses: []KeyResponse{*n.keyResponseFor(x, j)}, Serves: []Serve{*m},
+	}
 	for _, place := range m.references() {
 		if int64(place) < int64(len(x.buffermap)) {
 			v.Owned = append(v.Owned, x.buffermap[place].Update)
@@ -49,10 +52,15 @@ func (n *Node) badServeVerdict(x *roundState, j int, m *Serve) *Verdict {
 
 // badAckVerdict returns the proof that a successor sent a wrong Ack.
 func (n *Node) badAckVerdict(x *roundState, o *outboundExchange, m *Ack) *Verdict {
-	v := &Verdict{Kind: BadAck, Accused: o.to, Round: x.number, Responses: []KeyResponse{*o.response}, Serves: []Serve{*o.serve}, Acks: []Ack{*m}}
+	v := &Verdict{
+		Kind: BadAck, Accused: o.to, Round: x.number, Responses: []KeyResponse{*o.response}, Serves: []Serve{*o.serve},
+		Acks: []Ack{*m},
+	}
 	for _, place := range o.serve.references() {
 		for i := range o.serve.Batches {
-			if j := slices.IndexFunc(o.serve.Batches[i].Items, func(it Item) bool { return it.Update == nil && it.Owned == place }); j >= 0 {
+			if j := slices.IndexFunc(o.serve.Batches[i].Items, func(it Item) bool {
+				return it.Update == nil && it.Owned == place
+			}); j >= 0 {
 				v.Owned = append(v.Owned, x.dueBatches[i].items[j].Update)
 				break
 			}
@@ -72,7 +80,9 @@ func (n *Node) publishVerdict(v *Verdict) {
 		return
 	}
 	n.convict(v)
-	for _, to := range []protocols.Group{n.Committee, n.plan(n.round).Monitors(v.Accused), n.plan(n.round).Monitors(n.self)} {
+	for _, to := range []protocols.Group{
+		n.Committee, n.plan(n.round).Monitors(v.Accused), n.plan(n.round).Monitors(n.self),
+	} {
 		if len(to) > 0 {
 			n.multicast(to, v)
 		}
@@ -91,7 +101,8 @@ func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
 		return // a self-accusation would end the sender's monitoring without reaching the committee
 	}
 	_, ignored := n.convictions.ignoredSenders[from]
-	if p := n.plan(n.round); ignored || v.Accused == n.self || p == nil || !p.Has(from) || n.isExempt(v.Accused, n.round) {
+	if p := n.plan(n.round); ignored || v.Accused == n.self || p == nil || !p.Has(from) ||
+		n.isExempt(v.Accused, n.round) {
 		return
 	}
 	if n.verifyVerdict(v) != nil {

@@ -32,13 +32,15 @@ func (r *Relations) check(e *Epoch) error {
 			return fmt.Errorf("pag: %d %s; must be 1 to %d", x.n, x.name, MaxRelations)
 		}
 		if x.n >= len(e.Members) {
-			return fmt.Errorf("pag: epoch %d has %d members; with %d %s it needs at least %d", e.Number, len(e.Members), x.n, x.name, x.n+1)
+			return fmt.Errorf("pag: epoch %d has %d members; with %d %s it needs at least %d", e.Number,
+				len(e.Members), x.n, x.name, x.n+1)
 		}
 	}
 	for i, list := range [][]protocols.NodeID{e.Members, e.Sources, e.Joined} {
 		for j := 1; j < len(list); j++ {
 			if list[j-1] >= list[j] {
-				return fmt.Errorf("pag: epoch %d: %s are not in ascending order at index %d: %d, %d", e.Number, [...]string{"members", "sources", "joined nodes"}[i], j, list[j-1], list[j])
+				return fmt.Errorf("pag: epoch %d: %s are not in ascending order at index %d: %d, %d", e.Number,
+					[...]string{"members", "sources", "joined nodes"}[i], j, list[j-1], list[j])
 			}
 		}
 	}
@@ -59,6 +61,7 @@ func (r *Relations) check(e *Epoch) error {
 }
 
 func (e *Epoch) equal(o *Epoch) bool {
-	return e == o || e.Number == o.Number && e.First == o.First && e.Seed == o.Seed && slices.Equal(e.Members, o.Members) && slices.Equal(e.Sources, o.Sources) &&
+	return e == o || e.Number == o.Number && e.First == o.First && e.Seed == o.Seed &&
+		slices.Equal(e.Members, o.Members) && slices.Equal(e.Sources, o.Sources) &&
 		slices.Equal(e.Joined, o.Joined)
 }

@@ -89,7 +89,9 @@ func (n *Node) onKeyRequest(m *KeyRequest) {
 	switch {
 	case x == nil:
 	case j < 0:
-		n.publishVerdict(&Verdict{Kind: Stranger, Accused: m.Exchange.From, Round: x.number, Requests: []KeyRequest{*m}})
+		n.publishVerdict(&Verdict{
+			Kind: Stranger, Accused: m.Exchange.From, Round: x.number, Requests: []KeyRequest{*m},
+		})
 	case n.allowsDirectExchange(x):
 		n.send(m.Exchange.From, n.keyResponseFor(x, j))
 	}
@@ -100,14 +102,18 @@ func (n *Node) keyResponseFor(x *roundState, j int) *KeyResponse {
 	in := &x.inbound[j]
 	if in.response == nil {
 		s := &x.keys.Shares[j]
-		m := &KeyResponse{Exchange: x.exchange(x.graph.Predecessors(n.self)[j], n.self), Secret: s.Secret, Share: s.Commitment, Key: x.keys.Commitment}
+		m := &KeyResponse{
+			Exchange: x.exchange(x.graph.Predecessors(n.self)[j], n.self), Secret: s.Secret, Share: s.Commitment,
+			Key: x.keys.Commitment,
+		}
 		list := scratchPool.Get().(*scratchLists)
 		defer list.release()
 		for _, h := range x.buffermap {
 			list.updates = append(list.updates, h.buffermapInput(n.auth, n.Scheme))
 		}
 		// Append cannot fail with a secret that this node drew.
-		m.Owned, _ = n.Buffermap.Append(make([]byte, 0, len(x.buffermap)*n.Buffermap.EntrySize()), s.Secret, list.updates...)
+		m.Owned, _ = n.Buffermap.Append(make([]byte, 0, len(x.buffermap)*n.Buffermap.EntrySize()), s.Secret,
+			list.updates...)
 		m.Signature = n.auth.Sign(TagKeyResponse, m.digest(n.auth))
 		in.response = m
 	}
@@ -117,7 +123,8 @@ func (n *Node) keyResponseFor(x *roundState, j int) *KeyResponse {
 // onKeyResponse checks the secret and serves the successor.
 func (n *Node) onKeyResponse(m *KeyResponse) {
 	x, o := n.findOutbound(&m.Exchange)
-	if o == nil || o.response != nil || o.ack != nil || o.verdict != nil || !n.allowsDirectExchange(x) || !n.acceptKeyResponse(x, o, m) {
+	if o == nil || o.response != nil || o.ack != nil || o.verdict != nil || !n.allowsDirectExchange(x) ||
+		!n.acceptKeyResponse(x, o, m) {
 		return
 	}
 	n.send(o.to, o.serve)
@@ -165,7 +172,10 @@ func (n *Node) buildServe(x *roundState, k *KeyResponse) *Serve {
 	binary.BigEndian.PutUint64(m.Salt[8:], n.env.Rand().Uint64())
 	for i, w := range x.dueBatches {
 		b := &m.Batches[i]
-		*b = Batch{Round: w.round, Late: w.late, Key: w.keys.Key, Commitment: w.keys.Commitment, Items: make([]Item, len(w.items))}
+		*b = Batch{
+			Round: w.round, Late: w.late, Key: w.keys.Key, Commitment: w.keys.Commitment,
+			Items: make([]Item, len(w.items)),
+		}
 		for j, it := range w.items {
 			t := sethash.Term{Element: list.updates[next].Element, Count: it.count}
 			next++
@@ -196,7 +206,9 @@ func (n *Node) onServe(m *Serve) {
 	switch {
 	case x == nil:
 	case j < 0:
-		n.publishVerdict(&Verdict{Kind: Stranger, Accused: m.Attestation.Exchange.From, Round: x.number, Serves: []Serve{*m}})
+		n.publishVerdict(&Verdict{
+			Kind: Stranger, Accused: m.Attestation.Exchange.From, Round: x.number, Serves: []Serve{*m},
+		})
 	case x.inbound[j].receipt != nil:
 		n.send(m.Attestation.Exchange.From, &x.inbound[j].receipt.Ack)
 	case n.allowsDirectExchange(x) && x.inbound[j].verdict == nil:
@@ -254,7 +266,8 @@ func (n *Node) acceptServe(x *roundState, j int, m *Serve) bool {
 	}
 	cofactor := x.keys.Shares[j].Cofactor
 	r := &Receipt{Attestation: m.Attestation, Cofactor: cofactor, Ack: Ack{
-		Exchange: m.Attestation.Exchange, Attestation: m.Attestation.digest(n.auth), Cofactor: cofactorDigest(n.auth, cofactor), Late: late, Sums: sums,
+		Exchange: m.Attestation.Exchange, Attestation: m.Attestation.digest(n.auth),
+		Cofactor: cofactorDigest(n.auth, cofactor), Late: late, Sums: sums,
 	}}
 	in := &x.inbound[j]
 	in.ackDigest = r.Ack.digest(n.auth)
@@ -275,7 +288,8 @@ func (n *Node) storeUpdate(w *forwardBatch, u *Update, count uint32) {
 	if !n.mustForward(u, w.round) {
 		return
 	}
-	if h.batchPosition > 0 && h.batchPosition <= len(w.items) && w.items[h.batchPosition-1].storedUpdate == h && w.items[h.batchPosition-1].count <= math.MaxUint32-count {
+	if h.batchPosition > 0 && h.batchPosition <= len(w.items) && w.items[h.batchPosition-1].storedUpdate == h &&
+		w.items[h.batchPosition-1].count <= math.MaxUint32-count {
 		w.items[h.batchPosition-1].count += count
 		return
 	}
@@ -289,7 +303,8 @@ func (n *Node) storeUpdate(w *forwardBatch, u *Update, count uint32) {
 func (n *Node) onAck(m *Ack) {
 	n.recordAck(m)
 	x, o := n.findOutbound(&m.Exchange)
-	if o == nil || o.serve == nil || o.ack != nil || m.Attestation != o.attestationDigest || !n.allowsDirectExchange(x) && !n.allowsLateExchange(x) {
+	if o == nil || o.serve == nil || o.ack != nil || m.Attestation != o.attestationDigest ||
+		!n.allowsDirectExchange(x) && !n.allowsLateExchange(x) {
 		return
 	}
 	if !slices.EqualFunc(m.Sums, x.expectedSums, Sum.equal) {

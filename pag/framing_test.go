@@ -49,7 +49,8 @@ func TestNewcomerRejectsBackdatedUpdate(t *testing.T) {
 		u := &Update{Source: signer, Created: 9}
 		u.Proof = a.Sign(TagUpdate, u.digest(a))
 		r := &verifier{Config: c, auth: a, plans: []*Plan{plan}}
-		err := r.checkUpdate(&Exchange{Round: 10, From: 1}, &Batch{}, &Item{Update: u}, &evidenceBuffermap{verifier: r, response: &KeyResponse{}})
+		err := r.checkUpdate(&Exchange{Round: 10, From: 1}, &Batch{}, &Item{Update: u},
+			&evidenceBuffermap{verifier: r, response: &KeyResponse{}})
 		require.Equal(t, signer == sourceID, err == nil, "%v", err)
 	}
 }
@@ -66,7 +67,9 @@ func TestSelfAccusationDoesNotEndMonitoring(t *testing.T) {
 			other.Sent = make([]protocols.Digest, len(r.Sent))
 			other.Signature = d.node.auth.Sign(TagReport, other.digest(d.node.auth))
 			for _, to := range d.node.plan(r.Round).Monitors(r.Node) {
-				d.sendDirect(to, &Verdict{Kind: TwoReports, Accused: r.Node, Round: r.Round, Reports: []Report{r, other}})
+				d.sendDirect(to, &Verdict{
+					Kind: TwoReports, Accused: r.Node, Round: r.Round, Reports: []Report{r, other},
+				})
 			}
 		}
 		return m

@@ -17,7 +17,9 @@ func (acceptAllSignatures) VerifyPart(*protocols.Part, int, int) bool { return t
 // Prove does not panic on any decodable verdict.
 func FuzzProve(f *testing.F) {
 	var w *simulation
-	for _, attack := range []string{"drop", "skip", "forge", "false-ack", "false-lift", "hide", "garbled-box", "garbled-answer"} {
+	for _, attack := range []string{
+		"drop", "skip", "forge", "false-ack", "false-lift", "hide", "garbled-box", "garbled-answer",
+	} {
 		w = paperSimulation(f, 14)
 		w.updatesPerRound, w.updateSize = 2, 20
 		w.setAttack(7, attack)

@@ -25,7 +25,7 @@ type memberStatus struct {
 	convicted     bool   // the node was convicted after that change
 	banned        bool
 	remove, admit bool // the change to make in the next epoch
-	wantsRejoin   bool // the node is removed only for having been inactive
+	wantsRejoin   bool // the pending removal is due to inactivity, and the node has asked to return
 }
 
 // minAbsenceRounds is the minimum time between a node's removal and its readmission. Monitors review a round for this
@@ -97,7 +97,9 @@ func (m *Membership) Next(first uint64, r *Relations) *Epoch {
 	e := m.latest.Next(first, out, in)
 	if r.check(e) != nil {
 		// Nearly all members were inactive, as after a network outage. Readmit them together without a waiting period.
-		rejoining := slices.DeleteFunc(slices.Clone(out), func(id protocols.NodeID) bool { return !m.nodes[id].wantsRejoin })
+		rejoining := slices.DeleteFunc(slices.Clone(out), func(id protocols.NodeID) bool {
+			return !m.nodes[id].wantsRejoin
+		})
 		out = slices.DeleteFunc(out, func(id protocols.NodeID) bool { return m.nodes[id].wantsRejoin })
 		in = append(in, rejoining...)
 		slices.Sort(in)

@@ -9,9 +9,13 @@ import (
 )
 
 // appendSignedParts appends the signatures of a message, for verification.
-func appendSignedParts(dst []protocols.Part, h protocols.Hasher, path string, m protocols.WireMessage) []protocols.Part {
+func appendSignedParts(
+	dst []protocols.Part, h protocols.Hasher, path string, m protocols.WireMessage,
+) []protocols.Part {
 	add := func(signer protocols.NodeID, t protocols.Tag, d protocols.Digest, proof []byte) {
-		dst = append(dst, protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: d, Proof: proof})
+		dst = append(dst, protocols.Part{
+			Kind: protocols.PartSignature, Signer: signer, Path: path, Type: t, Digest: d, Proof: proof,
+		})
 	}
 	switch m := m.(type) {
 	case *KeyRequest:
@@ -46,7 +50,9 @@ func appendSignedParts(dst []protocols.Part, h protocols.Hasher, path string, m 
 // MessageTypes returns the message types of PAG.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
-	gossip := func(tag protocols.Tag, name string, seal protocols.Seal, mk func() wire, phase uint8, mutations ...protocols.Mutation) protocols.MessageType {
+	gossip := func(tag protocols.Tag, name string, seal protocols.Seal, mk func() wire, phase uint8,
+		mutations ...protocols.Mutation,
+	) protocols.MessageType {
 		t := protocols.MessageType{
 			Tag: tag, Name: name, Class: protocols.ClassGossip, Seal: seal, New: mk, Mutations: mutations,
 			Round: func(m wire) protocols.Round { return protocols.Round{Seq: roundOf(m), Phase: phase} },

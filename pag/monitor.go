@@ -145,8 +145,11 @@ func (n *Node) onLift(m *Lift) {
 
 // compareLift publishes a verdict against a designated monitor whose lift does not match the receipt.
 func (n *Node) compareLift(r *watchedInbound) {
-	if l := r.lift; l != nil && r.receipt != nil && l.Ack == r.ackDigest && (!r.liftedHash.Equal(l.Value) || !bytes.Equal(r.keyCommitment, l.Key)) {
-		n.publishVerdict(&Verdict{Kind: BadLift, Accused: l.By, Round: l.Exchange.Round, Receipts: []Receipt{*r.receipt}, Lifts: []Lift{*l}})
+	if l := r.lift; l != nil && r.receipt != nil && l.Ack == r.ackDigest &&
+		(!r.liftedHash.Equal(l.Value) || !bytes.Equal(r.keyCommitment, l.Key)) {
+		n.publishVerdict(&Verdict{
+			Kind: BadLift, Accused: l.By, Round: l.Exchange.Round, Receipts: []Receipt{*r.receipt}, Lifts: []Lift{*l},
+		})
 	}
 }
 
@@ -159,10 +162,13 @@ func (n *Node) recordAck(m *Ack) {
 			w.outbound[i].ack, w.outbound[i].ackDigest = m, d
 		}
 	}
-	if _, w, j := n.findWatchedReceiver(&m.Exchange); w != nil && w.report != nil && !m.Late && w.inbound[j].receipt == nil {
+	if _, w, j := n.findWatchedReceiver(&m.Exchange); w != nil && w.report != nil && !m.Late &&
+		w.inbound[j].receipt == nil {
 		// The watched node signed this acknowledgement, so its report must list it.
 		if w.report.Received[j] != m.digest(n.auth) {
-			n.publishVerdict(&Verdict{Kind: Unlisted, Accused: w.node, Round: m.Exchange.Round, Acks: []Ack{*m}, Reports: []Report{*w.report}})
+			n.publishVerdict(&Verdict{
+				Kind: Unlisted, Accused: w.node, Round: m.Exchange.Round, Acks: []Ack{*m}, Reports: []Report{*w.report},
+			})
 		}
 	}
 }
@@ -174,7 +180,8 @@ func (n *Node) reportedAck(w *watchedNode, number uint64, i int) (d protocols.Di
 		d = w.report.Sent[i]
 	}
 	if d.IsZero() {
-		if _, next := n.findWatched(w.node, number+1); next != nil && next.report != nil && len(next.report.LateSent) > 0 {
+		if _, next := n.findWatched(w.node, number+1); next != nil && next.report != nil &&
+			len(next.report.LateSent) > 0 {
 			d = next.report.LateSent[i]
 		}
 	}
@@ -250,16 +257,16 @@ func (n *Node) reviewRounds() {
 	}
 }
 
-// checkWatched checks a watched node's exchanges of round x, and reports whether all are verified. second is true in
-// round x+2, when the late exchanges have been reported.
-func (n *Node) checkWatched(x *roundState, w *watchedNode, second bool) bool {
+// checkWatched checks a watched node's exchanges of round x, and reports whether all are verified. finalPass is true
+// two rounds after x, when the late exchanges have been reported.
+func (n *Node) checkWatched(x *roundState, w *watchedNode, finalPass bool) bool {
 	e := x.exchange(w.node, w.node)
 	if w.report == nil {
 		if !n.sendAsk(w.node, AskReport, e, &w.reportRequests) {
 			n.issueStatement(x, w, AskReport, e, w.node)
 		}
 		for j := range w.inbound {
-			if w.inbound[j].mediation != nil && !second {
+			if w.inbound[j].mediation != nil && !finalPass {
 				n.mediate(x, w, j)
 			} else {
 				n.reportFailedMediation(x, w, j)
@@ -277,7 +284,7 @@ func (n *Node) checkWatched(x *roundState, w *watchedNode, second bool) bool {
 		switch {
 		case !d.IsZero():
 			ok = n.checkInbound(x, w, j, d) && ok
-		case !second:
+		case !finalPass:
 			n.mediate(x, w, j)
 			ok = false
 		default:
@@ -286,7 +293,7 @@ func (n *Node) checkWatched(x *roundState, w *watchedNode, second bool) bool {
 		}
 	}
 	for i := range w.outbound {
-		ok = n.checkOutbound(x, w, i, n.reportedAck(w, x.number, i), second) && ok
+		ok = n.checkOutbound(x, w, i, n.reportedAck(w, x.number, i), finalPass) && ok
 	}
 	return ok
 }
@@ -333,12 +340,14 @@ func (n *Node) accuseUnlisted(x *roundState, w *watchedNode, m *Receipt) {
 		}
 		r = next.report
 	}
-	n.publishVerdict(&Verdict{Kind: Unlisted, Accused: w.node, Round: x.number, Acks: []Ack{m.Ack}, Reports: []Report{*r}})
+	n.publishVerdict(&Verdict{
+		Kind: Unlisted, Accused: w.node, Round: x.number, Acks: []Ack{m.Ack}, Reports: []Report{*r},
+	})
 }
 
 // checkOutbound reports whether successor i acknowledged all updates that the watched node had to forward, and pursues
 // any discrepancy. d is the digest of the acknowledgement in the node's report, or zero.
-func (n *Node) checkOutbound(x *roundState, w *watchedNode, i int, d protocols.Digest, second bool) bool {
+func (n *Node) checkOutbound(x *roundState, w *watchedNode, i int, d protocols.Digest, finalPass bool) bool {
 	s := &w.outbound[i]
 	to := x.graph.Successors(w.node)[i]
 	e := x.exchange(w.node, to)
@@ -348,9 +357,9 @@ func (n *Node) checkOutbound(x *roundState, w *watchedNode, i int, d protocols.D
 			if !n.sendAsk(w.node, AskAck, e, &s.ackRequests) {
 				n.issueStatement(x, w, AskAck, e, w.node)
 			}
-		case second && len(s.complaints) >= n.majority():
+		case finalPass && len(s.complaints) >= n.majority():
 			n.issueStatement(x, w, AskService, e, w.node)
-		case second && n.step == len(stepOffsets)-1:
+		case finalPass && n.step == len(stepOffsets)-1:
 			return true // too few of the successor's monitors blame the watched node
 		}
 		return false
@@ -365,7 +374,7 @@ func (n *Node) checkOutbound(x *roundState, w *watchedNode, i int, d protocols.D
 		return known
 	case !d.IsZero():
 		n.accuseUnbalanced(x, w, s.ack, batch)
-	case second && !n.isExempt(to, x.number):
+	case finalPass && !n.isExempt(to, x.number):
 		// The watched node must either accept this acknowledgement or prove that it is wrong.
 		if !n.sendAsk(w.node, AskAck, e, &s.ackRequests) {
 			n.issueStatement(x, w, AskAck, e, w.node)
@@ -448,13 +457,16 @@ func (n *Node) checkSingleKey(x *roundState, w *watchedNode, list []protocols.Di
 		}
 		for _, i := range [...]int{first, j} {
 			if r := &w.inbound[i]; r.receipt == nil {
-				if e := x.exchange(x.graph.Predecessors(w.node)[i], w.node); !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequests) {
+				e := x.exchange(x.graph.Predecessors(w.node)[i], w.node)
+				if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequests) {
 					n.issueStatement(x, w, AskReceipt, e, w.node)
 				}
 			}
 		}
 		if a.receipt != nil && b.receipt != nil {
-			n.publishVerdict(&Verdict{Kind: SplitKey, Accused: w.node, Round: x.number, Receipts: []Receipt{*a.receipt, *b.receipt}})
+			n.publishVerdict(&Verdict{
+				Kind: SplitKey, Accused: w.node, Round: x.number, Receipts: []Receipt{*a.receipt, *b.receipt},
+			})
 		}
 		return false
 	}
@@ -477,7 +489,8 @@ func (n *Node) reportedInbound(x *roundState, w *watchedNode, late int) []protoc
 		}
 		return w.report.Received
 	}
-	if _, next := n.findWatched(w.node, x.number+1); next != nil && next.report != nil && len(next.report.LateReceived) > 0 {
+	if _, next := n.findWatched(w.node, x.number+1); next != nil && next.report != nil &&
+		len(next.report.LateReceived) > 0 {
 		return next.report.LateReceived
 	}
 	return nil
@@ -525,7 +538,10 @@ func (n *Node) accuseUnbalanced(x *roundState, w *watchedNode, a *Ack, batch *Su
 		_, next := n.findWatched(w.node, x.number+1)
 		accepted = next.report
 	}
-	n.publishVerdict(&Verdict{Kind: Unbalanced, Accused: w.node, Round: x.number, Acks: []Ack{*a}, Receipts: receipts, Reports: []Report{*received, *accepted}})
+	n.publishVerdict(&Verdict{
+		Kind: Unbalanced, Accused: w.node, Round: x.number, Acks: []Ack{*a}, Receipts: receipts,
+		Reports: []Report{*received, *accepted},
+	})
 }
 
 type batchKey struct {

@@ -107,7 +107,9 @@ func (n *Node) onWithheld(from protocols.NodeID, m *Withheld) {
 	switch {
 	case w == nil:
 	case from == designated:
-		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool { return i.receipt == nil && i.withheld.Exchange == *e })
+		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool {
+			return i.receipt == nil && i.withheld.Exchange == *e
+		})
 	default:
 		w.addDuty(monitorDuty{withheld: &m.Ack})
 	}
@@ -116,6 +118,8 @@ func (n *Node) onWithheld(from protocols.NodeID, m *Withheld) {
 // clearLiftDuty removes a designated monitor's pending duty when its Lift arrives.
 func (n *Node) clearLiftDuty(m *Lift) {
 	if _, w := n.findWatched(m.By, m.Exchange.Round); w != nil {
-		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool { return i.receipt != nil && i.receipt.Ack.Exchange == m.Exchange })
+		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool {
+			return i.receipt != nil && i.receipt.Ack.Exchange == m.Exchange
+		})
 	}
 }

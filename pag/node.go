@@ -15,6 +15,7 @@ import (
 // members.
 type Node struct {
 	verifier
+
 	env  protocols.Env
 	self protocols.NodeID
 
@@ -184,7 +185,10 @@ func (n *Node) dispatch(from protocols.NodeID, m protocols.Message) {
 	switch m.(type) {
 	case *KeyRequest, *KeyResponse, *Serve: // valid only in their own round; late exchanges go through monitors
 		if r := roundOf(m); r < n.round {
-			n.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: from, Note: fmt.Sprintf("it sends again what belongs to round %d", r)})
+			n.env.Emit(protocols.Event{
+				Kind: protocols.EventProtocol, Peer: from,
+				Note: fmt.Sprintf("it sends again what belongs to round %d", r),
+			})
 			return
 		}
 	}

@@ -42,10 +42,31 @@ func (w *simulation) setAttack(id protocols.NodeID, name string) {
 
 // offenceByAttack maps each attack to the expected offence, or to "" if it leads to no conviction.
 var offenceByAttack = map[string]string{
-	"drop": "unbalanced", "hoard": "unbalanced", "inflate": "unbalanced", "mute": "refusal", "skip": "refusal", "refuse": "refusal",
-	"no-ack": "", "false-ack": "bad-ack", "hide": "unlisted", "cofactor": "bad-cofactor", "short-cofactor": "bad-cofactor", "secret": "bad-secret",
-	"forge": "bad-serve", "idle": "refusal", "withhold": "refusal", "false-lift": "bad-lift", "stranger": "stranger", "false-accuser": "", "two-reports": "two-reports",
-	"garbled-answer": "bad-answer", "garbled-box": "bad-box", "split-key": "split-key", "wrong-key": "refusal", "repeat": "", "stranger-serve": "stranger",
+	"drop":           "unbalanced",
+	"hoard":          "unbalanced",
+	"inflate":        "unbalanced",
+	"mute":           "refusal",
+	"skip":           "refusal",
+	"refuse":         "refusal",
+	"no-ack":         "",
+	"false-ack":      "bad-ack",
+	"hide":           "unlisted",
+	"cofactor":       "bad-cofactor",
+	"short-cofactor": "bad-cofactor",
+	"secret":         "bad-secret",
+	"forge":          "bad-serve",
+	"idle":           "refusal",
+	"withhold":       "refusal",
+	"false-lift":     "bad-lift",
+	"stranger":       "stranger",
+	"false-accuser":  "",
+	"two-reports":    "two-reports",
+	"garbled-answer": "bad-answer",
+	"garbled-box":    "bad-box",
+	"split-key":      "split-key",
+	"wrong-key":      "refusal",
+	"repeat":         "",
+	"stranger-serve": "stranger",
 }
 
 // Each attack leads to the expected verdict in time, and no other node is convicted.
@@ -145,7 +166,12 @@ func TestCrashedNodesAreConvictedAsUnresponsive(t *testing.T) {
 		crashed := func(id protocols.NodeID) bool { return id%10 == 3 }
 		for i := range protocols.NodeID(w.n) {
 			if crashed(i) {
-				w.net.Faults = append(w.net.Faults, netsim.Fault{Kind: netsim.FaultCrash, At: w.config.Start.Add(10*w.config.Round + time.Duration(i)*w.config.Round/time.Duration(w.n)), Nodes: []protocols.NodeID{i}})
+				w.net.Faults = append(w.net.Faults,
+					netsim.Fault{
+						Kind:  netsim.FaultCrash,
+						At:    w.config.Start.Add(10*w.config.Round + time.Duration(i)*w.config.Round/time.Duration(w.n)),
+						Nodes: []protocols.NodeID{i},
+					})
 			}
 		}
 		w.run(25)
@@ -168,7 +194,9 @@ func TestMonitorsRelayAcrossBrokenLinks(t *testing.T) {
 	for i := range protocols.NodeID(30) {
 		for _, to := range []protocols.NodeID{(i + 1) % 30, (i + 7) % 30} {
 			if p.Monitors(i).Index(to) < 0 && p.Monitors(to).Index(i) < 0 {
-				w.net.Faults = append(w.net.Faults, netsim.Fault{Kind: netsim.FaultPartition, Nodes: []protocols.NodeID{i}, Peers: []protocols.NodeID{to}})
+				w.net.Faults = append(w.net.Faults, netsim.Fault{
+					Kind: netsim.FaultPartition, Nodes: []protocols.NodeID{i}, Peers: []protocols.NodeID{to},
+				})
 			}
 		}
 	}
@@ -214,7 +242,9 @@ func TestDeterminism(t *testing.T) {
 	trace, events := run(func(*simulation) {})
 	require.Contains(t, events[0], "7 refusal")
 	for name, change := range map[string]func(w *simulation){
-		"again": func(*simulation) {}, "wire": func(w *simulation) { w.net.Wire = true }, "real": func(w *simulation) { w.net.Wire, w.net.RealCrypto = true, true },
+		"again": func(*simulation) {}, "wire": func(w *simulation) { w.net.Wire = true }, "real": func(w *simulation) {
+			w.net.Wire, w.net.RealCrypto = true, true
+		},
 	} {
 		if name == "real" && !testenv.All() {
 			continue // real signatures take seconds
@@ -251,15 +281,22 @@ func TestRandomSchedules(t *testing.T) {
 				continue
 			}
 			faulty[id] = true
-			f := netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{id}, At: protocols.Time(rapid.IntRange(2000, 9000).Draw(t, "at")) * 1e6}
+			f := netsim.Fault{
+				Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{id},
+				At: protocols.Time(rapid.IntRange(2000, 9000).Draw(t, "at")) * 1e6,
+			}
 			switch rapid.IntRange(0, 3).Draw(t, "fault") {
 			case 0:
 				f.For = time.Duration(rapid.IntRange(1, 4000).Draw(t, "for")) * time.Millisecond
 			case 1:
-				f.Kind, f.For = netsim.FaultPause, time.Duration(rapid.IntRange(1, 4000).Draw(t, "for"))*time.Millisecond
+				f.Kind = netsim.FaultPause
+				f.For = time.Duration(rapid.IntRange(1, 4000).Draw(t, "for")) * time.Millisecond
 			case 2:
 				f = netsim.Fault{}
-				generic := []string{"mutate", "equivocate", "double-vote", "selective", "silent", "silent-to", "delay", "bad-macs", "byzzfuzz", "stale", "replay"}
+				generic := []string{
+					"mutate", "equivocate", "double-vote", "selective", "silent", "silent-to", "delay", "bad-macs",
+					"byzzfuzz", "stale", "replay",
+				}
 				if rapid.Bool().Draw(t, "generic") {
 					w.setAttack(id, rapid.SampledFrom(generic).Draw(t, "attack"))
 				} else {
@@ -272,7 +309,8 @@ func TestRandomSchedules(t *testing.T) {
 		}
 		w.run(12)
 		for _, v := range w.registrar.Verdicts {
-			require.True(t, faulty[v.Accused] || !v.Kind.Cheating() && loss > 10_000, "%v of %d in %d", v.Kind, v.Accused, v.Round)
+			require.True(t, faulty[v.Accused] || !v.Kind.Cheating() && loss > 10_000,
+				"%v of %d in %d", v.Kind, v.Accused, v.Round)
 			if w.adversaries[v.Accused] == nil {
 				require.False(t, v.Kind.Cheating(), "%v of %d in %d", v.Kind, v.Accused, v.Round)
 			}

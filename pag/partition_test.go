@@ -54,7 +54,8 @@ func TestPartitionedMemberRejoins(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/%d+%d", name, at, lasts), func(t *testing.T) {
 					w := smallSimulation(t)
 					f := links
-					f.Kind, f.At, f.For = netsim.FaultPartition, w.config.Start.Add(at*time.Millisecond), lasts*time.Millisecond
+					f.Kind = netsim.FaultPartition
+					f.At, f.For = w.config.Start.Add(at*time.Millisecond), lasts*time.Millisecond
 					w.net.Faults = []netsim.Fault{f}
 					w.run(24)
 					for _, v := range w.registrar.Verdicts {
@@ -75,7 +76,10 @@ func TestGossipResumesAfterNetworkOutage(t *testing.T) {
 		for _, lasts := range []time.Duration{1000, 2000, 5000} {
 			t.Run(fmt.Sprintf("%d/%d", isolated, lasts), func(t *testing.T) {
 				w := smallSimulation(t)
-				f := netsim.Fault{Kind: netsim.FaultPartition, At: w.config.Start.Add(2300 * time.Millisecond), For: lasts * time.Millisecond}
+				f := netsim.Fault{
+					Kind: netsim.FaultPartition, At: w.config.Start.Add(2300 * time.Millisecond),
+					For: lasts * time.Millisecond,
+				}
 				f.Groups = [][]protocols.NodeID{{sourceID, sourceID + 1}}
 				for i := range protocols.NodeID(w.n) {
 					if int(i) < isolated {
@@ -102,8 +106,14 @@ func TestNodeRecoversFromMissedEpoch(t *testing.T) {
 			w := smallSimulation(t)
 			start := w.config.Start
 			w.net.Faults = []netsim.Fault{
-				{Kind: netsim.FaultCrash, At: start.Add(2500 * time.Millisecond), For: time.Second, Nodes: []protocols.NodeID{9}},
-				{Kind: netsim.FaultPartition, At: start, For: 9 * time.Second, Nodes: []protocols.NodeID{id}, Peers: []protocols.NodeID{sourceID + 1}},
+				{
+					Kind: netsim.FaultCrash, At: start.Add(2500 * time.Millisecond), For: time.Second,
+					Nodes: []protocols.NodeID{9},
+				},
+				{
+					Kind: netsim.FaultPartition, At: start, For: 9 * time.Second, Nodes: []protocols.NodeID{id},
+					Peers: []protocols.NodeID{sourceID + 1},
+				},
 			}
 			w.run(8)
 			require.NotZero(t, w.registrar.Epoch().Number)
@@ -120,7 +130,10 @@ func TestNodeStaysActiveWhenItsPartnersAreDown(t *testing.T) {
 	p := mustPlan(t, w.config.Relations, w.config.Genesis)
 	const member, round = 6, 3
 	partners := slices.Concat(p.Round(round).Successors(member), p.Round(round).Predecessors(member))
-	w.net.Faults = []netsim.Fault{{Kind: netsim.FaultPartition, At: w.config.Start.Add(round*w.config.Round - time.Millisecond), For: w.config.Round, Nodes: []protocols.NodeID{member}, Peers: partners}}
+	w.net.Faults = []netsim.Fault{{
+		Kind: netsim.FaultPartition, At: w.config.Start.Add(round*w.config.Round - time.Millisecond),
+		For: w.config.Round, Nodes: []protocols.NodeID{member}, Peers: partners,
+	}}
 	w.run(round)
 	require.NoError(t, w.sim.Run(w.config.Start.Add(round*w.config.Round+840*time.Millisecond)))
 	require.True(t, w.nodes[member].findRound(round).noPartnerAnswered())
@@ -135,7 +148,10 @@ func TestNodeStaysActiveWhenItsPartnersAreDown(t *testing.T) {
 func TestShortPauseCausesNoEviction(t *testing.T) {
 	for _, lasts := range []time.Duration{700, 920, 1000} {
 		w := smallSimulation(t)
-		w.net.Faults = []netsim.Fault{{Kind: netsim.FaultPause, At: w.config.Start.Add(2960 * time.Millisecond), For: lasts * time.Millisecond, Nodes: []protocols.NodeID{6}}}
+		w.net.Faults = []netsim.Fault{{
+			Kind: netsim.FaultPause, At: w.config.Start.Add(2960 * time.Millisecond), For: lasts * time.Millisecond,
+			Nodes: []protocols.NodeID{6},
+		}}
 		w.run(12)
 		require.Empty(t, w.verdicts(), "%d", lasts)
 		require.Zero(t, w.registrar.Epoch().Number, "%d", lasts)

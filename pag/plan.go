@@ -148,7 +148,9 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 			d := newRandomStream(drawRing, &e.Seed, uint64(k), uint32(id))
 			ring[i] = place{uint64(d.next())<<32 | uint64(d.next()), int32(i)}
 		}
-		slices.SortFunc(ring, func(a, b place) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.member, b.member)) })
+		slices.SortFunc(ring, func(a, b place) int {
+			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.member, b.member))
+		})
 		for i, x := range ring {
 			next := i
 			for {
@@ -242,7 +244,10 @@ func (p *Plan) Round(number uint64) *Round {
 
 func (p *Plan) computeRound(number uint64) *Round {
 	n, f := len(p.Members), p.relations.Successors
-	r := &Round{plan: p, Number: number, successors: make([]protocols.NodeID, 0, n*f), monitorRotation: make([]uint8, n), predOffsets: make([]int32, n+1)}
+	r := &Round{
+		plan: p, Number: number, successors: make([]protocols.NodeID, 0, n*f), monitorRotation: make([]uint8, n),
+		predOffsets: make([]int32, n+1),
+	}
 	succ := make([]int32, 0, n*f)
 	var order, place, shifts []int32
 	if p.relations.Regular {

@@ -53,7 +53,8 @@ func TestPlanAssignsConsistentRelations(t *testing.T) {
 				require.True(t, p.Has(s))
 				served[s] = append(served[s], id)
 			}
-			require.Len(t, served[succ[0]], len(slices.Compact(slices.Sorted(slices.Values(served[succ[0]])))), "a node serves each successor once")
+			require.Len(t, served[succ[0]], len(slices.Compact(slices.Sorted(slices.Values(served[succ[0]])))),
+				"a node serves each successor once")
 		}
 		for _, id := range e.Members {
 			slices.Sort(served[id])

@@ -82,7 +82,9 @@ func TestBandwidth(t *testing.T) {
 		sizes            *Sizes // nil selects PublishedSizes
 	}{
 		{3, 40, 938, 1057, 0.15, nil},
-		{3, 40, 938, 630, 0.11, &Sizes{Header: 52, Update: 18, Count: 32, Prime: 256, Hash: 256, Signature: 512, Entry: 128}},
+		{3, 40, 938, 630, 0.11, &Sizes{
+			Header: 52, Update: 18, Count: 32, Prime: 256, Hash: 256, Signature: 512, Entry: 128,
+		}},
 		{3, 10, 3750, 694, 0.15, nil},
 		{4, 40, 938, 1378, 0.15, nil},
 		{3, 100, 376, 1792, 0.15, nil},
@@ -104,8 +106,10 @@ func TestBandwidth(t *testing.T) {
 			w.sumTraffic(&after)
 			kbps := func(b, a uint64) float64 { return float64(a-b) / 6 / float64(w.n) / 1000 }
 			got := kbps(before.Published(), after.Published())
-			t.Logf("%.0f kbps, expected %.0f: payload %.0f, buffermap %.0f, exchange %.0f, monitoring %.0f; extra %.0f", got, c.kbps,
-				kbps(before.Payload, after.Payload), kbps(before.Buffermap, after.Buffermap), kbps(before.Exchange, after.Exchange),
+			t.Logf("%.0f kbps, expected %.0f: payload %.0f, buffermap %.0f, exchange %.0f, monitoring %.0f; extra %.0f",
+				got, c.kbps,
+				kbps(before.Payload, after.Payload), kbps(before.Buffermap, after.Buffermap),
+				kbps(before.Exchange, after.Exchange),
 				kbps(before.Monitoring, after.Monitoring), kbps(before.Extra, after.Extra))
 			require.InEpsilon(t, c.kbps, got, c.tolerance)
 		})
@@ -170,7 +174,9 @@ func TestFreeRiders(t *testing.T) {
 				require.True(t, rides(v.Accused), "%v of %d", v.Kind, v.Accused)
 				last = max(last, v.Round)
 			}
-			t.Logf("delivery %.4f, expected %.4f; %d of 8 rounds spread; %d of %d riders convicted, for offences up to round %d", got, c.want, spread, len(w.registrar.Verdicts), riders, last)
+			t.Logf("delivery %.4f, expected %.4f; %d of 8 rounds spread; "+
+				"%d of %d riders convicted, for offences up to round %d",
+				got, c.want, spread, len(w.registrar.Verdicts), riders, last)
 			require.Len(t, w.registrar.Verdicts, riders)
 			require.InDelta(t, c.want, got, 0.01+float64(c.percent)/2000)
 		})

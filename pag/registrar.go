@@ -27,7 +27,9 @@ type Registrar struct {
 
 // NewRegistrar returns a Registrar, which must be the only member of Config.Committee.
 func NewRegistrar(c *Config, evict bool) *Registrar {
-	return &Registrar{verifier: verifier{Config: c}, evict: evict, Membership: NewMembership(c.Genesis), epochs: []*Epoch{c.Genesis}}
+	return &Registrar{
+		verifier: verifier{Config: c}, evict: evict, Membership: NewMembership(c.Genesis), epochs: []*Epoch{c.Genesis},
+	}
 }
 
 // Epochs returns the recent epochs, oldest first. The last one may not have begun. The Registrar keeps more epochs than
@@ -66,7 +68,8 @@ func (g *Registrar) Receive(e *protocols.Envelope, m protocols.Message, _ protoc
 
 func (g *Registrar) onVerdict(v *Verdict) {
 	i := slices.IndexFunc(g.Verdicts, func(o *Verdict) bool { return o.Accused == v.Accused })
-	if i >= 0 && g.Verdicts[i].Kind == v.Kind && g.Verdicts[i].Round == v.Round || g.verifyVerdict(v) != nil || !g.Convict(v) {
+	if i >= 0 && g.Verdicts[i].Kind == v.Kind && g.Verdicts[i].Round == v.Round || g.verifyVerdict(v) != nil ||
+		!g.Convict(v) {
 		return
 	}
 	if i < 0 {

@@ -104,7 +104,9 @@ func (n *Node) beginRound() {
 		}
 		x.buffermap = n.updates.recent(n.round, uint64(n.Memory), uint64(n.Expiry))
 		// Shuffle the buffermap so that it does not reveal which updates arrived together.
-		n.env.Rand().Shuffle(len(x.buffermap), func(i, j int) { x.buffermap[i], x.buffermap[j] = x.buffermap[j], x.buffermap[i] })
+		n.env.Rand().Shuffle(len(x.buffermap), func(i, j int) {
+			x.buffermap[i], x.buffermap[j] = x.buffermap[j], x.buffermap[i]
+		})
 	}
 	for _, w := range x.dueBatches {
 		x.expectedSums = append(x.expectedSums, Sum{Round: w.round, Late: w.late, Hash: w.hash})
@@ -141,7 +143,8 @@ func (n *Node) openRound(number uint64) *roundState {
 		x.received[i] = forwardBatch{round: number, late: i == 1, keys: &x.keys}
 	}
 	for _, id := range plan.Watched(n.self) {
-		x.watched = append(x.watched, watchedNode{node: id, inbound: make([]watchedInbound, len(x.graph.Predecessors(id))), outbound: make([]watchedOutbound, n.Successors)})
+		x.watched = append(x.watched, watchedNode{node: id, inbound: make([]watchedInbound,
+			len(x.graph.Predecessors(id))), outbound: make([]watchedOutbound, n.Successors)})
 	}
 	return x
 }
@@ -152,7 +155,9 @@ func (n *Node) finalizeBatch(w *forwardBatch) *forwardBatch {
 		list := scratchPool.Get().(*scratchLists)
 		defer list.release()
 		for i := range w.items {
-			list.all = append(list.all, sethash.Term{Element: w.items[i].element(n.auth, n.Scheme), Count: w.items[i].count})
+			list.all = append(list.all, sethash.Term{
+				Element: w.items[i].element(n.auth, n.Scheme), Count: w.items[i].count,
+			})
 		}
 		w.hash, _ = n.Scheme.Hash(n.Scheme.Product(list.all), w.keys.Key) // cannot fail with this node's own key
 	}

@@ -46,12 +46,16 @@ func paperSimulation(t require.TestingT, n int) *simulation {
 	require.NoError(t, err)
 	buffermap, err := sethash.NewBuffermap("mac", scheme)
 	require.NoError(t, err)
-	w := &simulation{t: t, n: n, updatesPerRound: 40, updateSize: 938, adversaries: map[protocols.NodeID]protocols.Adversary{}, convictedAt: map[protocols.NodeID]protocols.Time{}}
+	w := &simulation{
+		t: t, n: n, updatesPerRound: 40, updateSize: 938, adversaries: map[protocols.NodeID]protocols.Adversary{},
+		convictedAt: map[protocols.NodeID]protocols.Time{},
+	}
 	w.config = Config{
 		Relations: Relations{Successors: 3, Monitors: 3, Targets: 3},
 		Genesis:   &Epoch{Members: protocols.Replicas(n), Sources: []protocols.NodeID{sourceID}},
 		Scheme:    scheme, Buffermap: buffermap, Window: 2, Expiry: 8, Memory: 4,
-		Round: time.Second, Start: protocols.Time(time.Second), Committee: protocols.Group{sourceID + 1}, Sizes: PublishedSizes(),
+		Round: time.Second, Start: protocols.Time(time.Second), Committee: protocols.Group{sourceID + 1},
+		Sizes: PublishedSizes(),
 	}
 	place := topology.Path{Floor: int64(10 * time.Millisecond)}
 	w.net = netsim.Config{
@@ -99,7 +103,9 @@ func (w *simulation) start() {
 		}
 		host, err := sim.AddHost(spec)
 		require.NoError(w.t, err)
-		require.NoError(w.t, errorOf(sim.AddNode(netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{mk()} }, Adversary: w.adversaries[id]})))
+		require.NoError(w.t, errorOf(sim.AddNode(netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node {
+			return []protocols.Node{mk()}
+		}, Adversary: w.adversaries[id]})))
 	}
 	w.nodes = make([]*Node, w.n+1)
 	for i := range w.n + 1 {
@@ -162,7 +168,8 @@ func (l eventRecorder) Observe(at protocols.Time, node protocols.NodeID, e *prot
 		l.w.convictedAt[e.Peer] = at
 	}
 	if len(l.w.events) < 1000 {
-		l.w.events = append(l.w.events, fmt.Sprintf("%v: %d: %v %d: %s", time.Duration(at), node, e.Kind, e.Peer, e.Note))
+		l.w.events = append(l.w.events, fmt.Sprintf("%v: %d: %v %d: %s", time.Duration(at), node, e.Kind, e.Peer,
+			e.Note))
 	}
 }
 

@@ -19,7 +19,8 @@ func (n *Node) issueStatement(x *roundState, w *watchedNode, what uint8, e Excha
 		return // the caller retries at the next step
 	}
 	m := &Statement{What: what, Exchange: e, Accused: accused, By: n.self}
-	if n.isExempt(accused, x.number) || len(n.ownStatements) == maxOwnStatements || slices.ContainsFunc(n.ownStatements, func(o ownStatement) bool { return o.sameSubject(m) }) {
+	if n.isExempt(accused, x.number) || len(n.ownStatements) == maxOwnStatements ||
+		slices.ContainsFunc(n.ownStatements, func(o ownStatement) bool { return o.sameSubject(m) }) {
 		return
 	}
 	m.Signature = n.auth.Sign(TagStatement, m.digest(n.auth))
@@ -39,7 +40,9 @@ const maxOwnStatements = 1024
 
 // sendStatements prunes this node's old statements and sends the others, up to maxResends+1 times each.
 func (n *Node) sendStatements() {
-	n.ownStatements = slices.DeleteFunc(n.ownStatements, func(s ownStatement) bool { return s.Exchange.Round+3 < n.round })
+	n.ownStatements = slices.DeleteFunc(n.ownStatements, func(s ownStatement) bool {
+		return s.Exchange.Round+3 < n.round
+	})
 	for i := range n.ownStatements {
 		if s := &n.ownStatements[i]; s.sendCount <= maxResends && len(s.recipients) > 0 {
 			s.sendCount++
@@ -59,12 +62,14 @@ func (n *Node) onStatement(m *Statement) {
 		return
 	}
 	if x.plan.Monitors(m.Accused).Index(m.By) >= 0 {
-		if len(w.statements) < maxStatements && !slices.ContainsFunc(w.statements, func(o *Statement) bool { return o.By == m.By && o.sameSubject(m) }) {
+		if len(w.statements) < maxStatements &&
+			!slices.ContainsFunc(w.statements, func(o *Statement) bool { return o.By == m.By && o.sameSubject(m) }) {
 			w.statements = append(w.statements, m)
 			w.done = false
 		}
 	}
-	if _, _, i := n.findWatchedSender(&m.Exchange); i >= 0 && m.What == AskService && m.Accused == m.Exchange.From && x.plan.Monitors(m.Exchange.To).Index(m.By) >= 0 {
+	if _, _, i := n.findWatchedSender(&m.Exchange); i >= 0 && m.What == AskService && m.Accused == m.Exchange.From &&
+		x.plan.Monitors(m.Exchange.To).Index(m.By) >= 0 {
 		s := &w.outbound[i]
 		if !slices.ContainsFunc(s.complaints, func(o *Statement) bool { return o.By == m.By }) {
 			s.complaints = append(s.complaints, m)
@@ -108,7 +113,9 @@ func (n *Node) decideOmissions(x *roundState, w *watchedNode) {
 		}
 		slices.SortFunc(agree, func(a, b Statement) int { return int(a.By) - int(b.By) })
 		if _, last := n.findWatched(w.node, x.number+2); last != nil && last.report != nil {
-			n.publishVerdict(&Verdict{Kind: Refusal, Accused: w.node, Round: x.number, Statements: agree, Reports: []Report{*last.report}})
+			n.publishVerdict(&Verdict{
+				Kind: Refusal, Accused: w.node, Round: x.number, Statements: agree, Reports: []Report{*last.report},
+			})
 			return
 		}
 		if n.round > x.number+2 {

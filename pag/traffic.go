@@ -23,7 +23,9 @@ type Sizes struct {
 
 // PublishedSizes returns the sizes that the PAG authors' simulator uses.
 func PublishedSizes() *Sizes {
-	return &Sizes{Header: 52, Update: 18, Count: 32, Prime: 512, Hash: 1024, Signature: 1024, Entry: 1024, SkipEmpty: true}
+	return &Sizes{
+		Header: 52, Update: 18, Count: 32, Prime: 512, Hash: 1024, Signature: 1024, Entry: 1024, SkipEmpty: true,
+	}
 }
 
 // Traffic counts the bits that a node has sent, by cause. It uses either Config.Sizes or the encoded sizes, and
@@ -113,7 +115,7 @@ func EncodedBits(m msgp.Marshaler) uint64 {
 	buffer := bufferPool.Get().(*digestInput)
 	b, err := m.MarshalMsg((*buffer)[:0])
 	if err != nil {
-		panic(err) // the host could not send it either
+		panic(err) // generated codecs do not fail
 	}
 	if cap(b) <= maxPooledBuffer {
 		*buffer = b

@@ -53,7 +53,10 @@ func (u *Update) buffermapInput(h protocols.Hasher, s sethash.Scheme) sethash.Up
 }
 
 func (u *Update) signedPart(h protocols.Hasher, path string) protocols.Part {
-	return protocols.Part{Kind: protocols.PartSignature, Signer: u.Source, Path: path, Type: TagUpdate, Digest: u.digest(h), Proof: u.Proof}
+	return protocols.Part{
+		Kind: protocols.PartSignature, Signer: u.Source, Path: path, Type: TagUpdate, Digest: u.digest(h),
+		Proof: u.Proof,
+	}
 }
 
 // digestWithProof returns the digest that a source signs if Certified.Signed is set.

@@ -19,7 +19,10 @@ func TestSignedContent(t *testing.T) {
 	anything := func() func(protocols.Auth, []byte, []byte) error {
 		return func(protocols.Auth, []byte, []byte) error { return nil }
 	}
-	r := &verifier{Config: &Config{Certified: &Certified{Signed: true, Judge: anything}}, auth: auth.New(ring.Keys(member), "", nil)}
+	r := &verifier{
+		Config: &Config{Certified: &Certified{Signed: true, Judge: anything}},
+		auth:   auth.New(ring.Keys(member), "", nil),
+	}
 	made := func(by protocols.NodeID, signed, sent string) *Update {
 		a, u := auth.New(ring.Keys(by), "", nil), &Update{Source: source, Payload: []byte("content")}
 		u.Proof = slices.Concat([]byte(sent), a.Sign(TagUpdate, u.digestWithProof(a, []byte(signed))))

@@ -159,7 +159,8 @@ func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 			return 0, 0, err
 		}
 		x, y := &a.Ack.Exchange, &b.Ack.Exchange
-		return x.To, x.Round, innocentUnless(x.To == y.To && x.Round == y.Round && string(a.Attestation.Key) != string(b.Attestation.Key))
+		return x.To, x.Round, innocentUnless(x.To == y.To && x.Round == y.Round &&
+			string(a.Attestation.Key) != string(b.Attestation.Key))
 	case Unlisted:
 		return r.proveUnlisted(&v.Acks[0], &v.Reports[0])
 	case TwoReports:
@@ -167,7 +168,8 @@ func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
 			return 0, 0, err
 		}
-		return a.Node, a.Round, innocentUnless(a.Node == b.Node && a.Round == b.Round && a.digest(r.auth) != b.digest(r.auth))
+		return a.Node, a.Round, innocentUnless(a.Node == b.Node && a.Round == b.Round &&
+			a.digest(r.auth) != b.digest(r.auth))
 	case Unbalanced:
 		return r.proveUnbalanced(v)
 	case BadBox:
@@ -177,7 +179,8 @@ func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
 			return 0, 0, err
 		}
-		ours := a.Exchange == b.Exchange && b.Accuse == a.digest(r.auth) && len(a.Public) > 0 && string(publicKeyOf(v.Private)) == string(a.Public)
+		ours := a.Exchange == b.Exchange && b.Accuse == a.digest(r.auth) && len(a.Public) > 0 &&
+			string(publicKeyOf(v.Private)) == string(a.Public)
 		return b.Exchange.To, b.Exchange.Round, innocentUnless(ours && !r.decryptAnswer(v.Private, b, new(KeyResponse)))
 	default:
 		return r.proveOmission(v)
@@ -277,7 +280,8 @@ func (r *verifier) newEvidenceBuffermap(k *KeyResponse, s *Serve, owned []*Updat
 		if int64(place+1)*int64(size) > int64(len(k.Owned)) {
 			continue
 		}
-		if len(owned) == 0 || owned[0] == nil || !r.isAuthentic(owned[0]) || e.entry(owned[0]) != string(k.Owned[int(place)*size:int(place+1)*size]) {
+		if len(owned) == 0 || owned[0] == nil || !r.isAuthentic(owned[0]) ||
+			e.entry(owned[0]) != string(k.Owned[int(place)*size:int(place+1)*size]) {
 			return nil, fmt.Errorf("position %d of the buffermap does not match the supplied update", place)
 		}
 		e.byIndex[place], owned = owned[0], owned[1:]
@@ -326,7 +330,8 @@ func (r *verifier) proveBadServeOrAck(v *Verdict) (protocols.NodeID, uint64, err
 	if err := r.checkPlannedAndSigned(a); err != nil {
 		return 0, 0, err
 	}
-	return x.To, x.Round, innocentUnless(a.Attestation == s.Attestation.digest(r.auth) && !slices.EqualFunc(a.Sums, sums, Sum.equal))
+	return x.To, x.Round, innocentUnless(a.Attestation == s.Attestation.digest(r.auth) &&
+		!slices.EqualFunc(a.Sums, sums, Sum.equal))
 }
 
 func (r *verifier) proveBadLift(m *Receipt, l *Lift) (protocols.NodeID, uint64, error) {
@@ -339,7 +344,8 @@ func (r *verifier) proveBadLift(m *Receipt, l *Lift) (protocols.NodeID, uint64, 
 	if err != nil {
 		return 0, 0, err
 	}
-	same := *x == l.Exchange && l.Ack == m.Ack.digest(r.auth) && at.Designated(x.To, slices.Index(at.Predecessors(x.To), x.From)) == l.By
+	same := *x == l.Exchange && l.Ack == m.Ack.digest(r.auth) &&
+		at.Designated(x.To, slices.Index(at.Predecessors(x.To), x.From)) == l.By
 	return l.By, x.Round, innocentUnless(same && (!value.Equal(l.Value) || string(l.Key) != string(m.Attestation.Key)))
 }
 
@@ -354,14 +360,16 @@ func (r *verifier) proveUnlisted(a *Ack, m *Report) (protocols.NodeID, uint64, e
 		list, round = m.LateReceived, x.Round+1
 	}
 	j := slices.Index(at.Predecessors(x.To), x.From)
-	return x.To, x.Round, innocentUnless(m.Node == x.To && m.Round == round && (len(list) == 0 || list[j] != a.digest(r.auth)))
+	return x.To, x.Round, innocentUnless(m.Node == x.To && m.Round == round &&
+		(len(list) == 0 || list[j] != a.digest(r.auth)))
 }
 
 // proveUnbalanced recomputes the hash of one batch from the accused's receipts, and compares it with an acknowledgement
 // that the accused reported.
 func (r *verifier) proveUnbalanced(v *Verdict) (protocols.NodeID, uint64, error) {
 	a, received, accepted := &v.Acks[0], &v.Reports[0], &v.Reports[1]
-	if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(received), r.checkPlannedAndSigned(accepted)); err != nil {
+	if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(received),
+		r.checkPlannedAndSigned(accepted)); err != nil {
 		return 0, 0, err
 	}
 	x := &a.Exchange
@@ -382,7 +390,8 @@ func (r *verifier) proveUnbalanced(v *Verdict) (protocols.NodeID, uint64, error)
 		window++
 	}
 	p := r.plan(batch.Round)
-	if received.Node != x.From || x.Round <= received.Round || x.Round > batch.Round+window || p == nil || !p.Has(x.From) {
+	if received.Node != x.From || x.Round <= received.Round || x.Round > batch.Round+window || p == nil ||
+		!p.Has(x.From) {
 		return 0, 0, errors.New("the report is not of a round that was due")
 	}
 	preds := p.Round(batch.Round).Predecessors(x.From)
@@ -400,7 +409,9 @@ func (r *verifier) proveUnbalanced(v *Verdict) (protocols.NodeID, uint64, error)
 		if err := errors.Join(r.checkPlannedAndSigned(m), r.checkCofactor(m)); err != nil {
 			return 0, 0, err
 		}
-		if m.Ack.digest(r.auth) != d || m.Ack.Exchange != (Exchange{Epoch: p.Number, Round: batch.Round, From: preds[j], To: x.From}) || m.Ack.Late != batch.Late {
+		if m.Ack.digest(r.auth) != d || m.Ack.Exchange != (Exchange{
+			Epoch: p.Number, Round: batch.Round, From: preds[j], To: x.From,
+		}) || m.Ack.Late != batch.Late {
 			return 0, 0, errors.New("the report lacks the receipt")
 		}
 		l, err := r.liftHash(m)
@@ -430,7 +441,8 @@ func (r *verifier) proveBadBox(k *KeyResponse, m *Accuse) (protocols.NodeID, uin
 
 // decryptServe decrypts an accusation's Box into s, and reports whether s is a correctly signed reply to k.
 func (r *verifier) decryptServe(k *KeyResponse, m *Accuse, s *Serve) bool {
-	return decryptMessage(r.serveEncryptionKey(k), m.Box, s) && r.serveMatchesResponse(k, s) && r.checkSignatures(s) == nil
+	return decryptMessage(r.serveEncryptionKey(k), m.Box, s) && r.serveMatchesResponse(k, s) &&
+		r.checkSignatures(s) == nil
 }
 
 func (r *verifier) proveOmission(v *Verdict) (protocols.NodeID, uint64, error) {
@@ -439,7 +451,8 @@ func (r *verifier) proveOmission(v *Verdict) (protocols.NodeID, uint64, error) {
 	}
 	first := &v.Statements[0]
 	p := r.plan(first.Exchange.Round)
-	if p == nil || p.Number != first.Exchange.Epoch || !p.Has(first.Accused) || first.What == 0 || first.What >= askLimit {
+	if p == nil || p.Number != first.Exchange.Epoch || !p.Has(first.Accused) || first.What == 0 ||
+		first.What >= askLimit {
 		return 0, 0, errors.New("the statement is about an exchange that is not in the plan")
 	}
 	for i := range v.Statements {
@@ -457,7 +470,8 @@ func (r *verifier) proveOmission(v *Verdict) (protocols.NodeID, uint64, error) {
 			return 0, 0, err
 		}
 		if m.Node != first.Accused || m.Round != first.Exchange.Round+2 {
-			return 0, 0, errors.New("the report predates the monitors' request, so it does not prove that the node was alive")
+			return 0, 0, errors.New("the report predates the monitors' request, " +
+				"so it does not prove that the node was alive")
 		}
 	}
 	return first.Accused, first.Exchange.Round, nil

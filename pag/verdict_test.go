@@ -130,7 +130,9 @@ func TestRandomEvidenceCannotFrameCorrectNode(t *testing.T) {
 			}
 			return m
 		}
-		v := &Verdict{Kind: Offence(rapid.IntRange(1, int(offenceLimit)-1).Draw(t, "kind")), Accused: victim, Round: round}
+		v := &Verdict{
+			Kind: Offence(rapid.IntRange(1, int(offenceLimit)-1).Draw(t, "kind")), Accused: victim, Round: round,
+		}
 		n := requiredEvidence[v.Kind]
 		count := func(i int) int {
 			if n[i] == anyNumber {
@@ -220,7 +222,10 @@ func TestCraftedEvidenceCannotFrameCorrectNode(t *testing.T) {
 		return sent[i]
 	}
 	report := func(victim protocols.NodeID, round uint64) Report {
-		return *find(TagReport, func(m protocols.WireMessage) bool { r := m.(*Report); return r.Node == victim && r.Round == round }).(*Report)
+		return *find(TagReport, func(m protocols.WireMessage) bool {
+			r := m.(*Report)
+			return r.Node == victim && r.Round == round
+		}).(*Report)
 	}
 	tried := 0
 	for victim := range protocols.NodeID(12) {
@@ -242,7 +247,10 @@ func TestCraftedEvidenceCannotFrameCorrectNode(t *testing.T) {
 			return x.Round == 5 && x.From == victim && x.To == to
 		}).(*Ack)
 		proof := func(a Ack, r []Receipt) *Verdict {
-			return &Verdict{Kind: Unbalanced, Accused: victim, Round: 5, Acks: []Ack{a}, Receipts: r, Reports: []Report{report(victim, 4), report(victim, 5)}}
+			return &Verdict{
+				Kind: Unbalanced, Accused: victim, Round: 5, Acks: []Ack{a}, Receipts: r,
+				Reports: []Report{report(victim, 4), report(victim, 5)},
+			}
 		}
 		require.ErrorContains(t, check(proof(ack, receipts)), errInnocent.Error(), "complete, unmodified evidence")
 		require.ErrorContains(t, check(proof(ack, receipts[1:])), "receipt", "one predecessor left out")
@@ -251,30 +259,47 @@ func TestCraftedEvidenceCannotFrameCorrectNode(t *testing.T) {
 		forged.Sums[0].Hash = slices.Clone(forged.Sums[0].Hash)
 		forged.Sums[0].Hash[0] ^= 1
 		signAgain(&forged, victim, ring)
-		require.ErrorContains(t, check(proof(forged, receipts)), "did not accept", "the successor signs a different hash")
+		require.ErrorContains(t, check(proof(forged, receipts)), "did not accept",
+			"the successor signs a different hash")
 		// A predecessor signs a different attestation afterwards.
 		other := slices.Clone(receipts)
 		other[0].Attestation.Forward = slices.Clone(other[0].Attestation.Forward)
 		other[0].Attestation.Forward[0] ^= 1
-		other[0].Attestation.Signature = auth.New(ring.Keys(preds[0]), "", nil).Sign(TagAttestation, other[0].Attestation.digest(h))
+		other[0].Attestation.Signature = auth.New(ring.Keys(preds[0]), "", nil).Sign(TagAttestation,
+			other[0].Attestation.digest(h))
 		require.ErrorContains(t, check(proof(ack, other)), "belong together")
-		require.Error(t, check(&Verdict{Kind: Unlisted, Accused: victim, Round: 4, Acks: []Ack{receipts[0].Ack}, Reports: []Report{report(victim, 4)}}))
-		require.Error(t, check(&Verdict{Kind: Unlisted, Accused: victim, Round: 4, Acks: []Ack{receipts[0].Ack}, Reports: []Report{report(victim, 5)}}))
+		require.Error(t, check(&Verdict{
+			Kind: Unlisted, Accused: victim, Round: 4, Acks: []Ack{receipts[0].Ack},
+			Reports: []Report{report(victim, 4)},
+		}))
+		require.Error(t, check(&Verdict{
+			Kind: Unlisted, Accused: victim, Round: 4, Acks: []Ack{receipts[0].Ack},
+			Reports: []Report{report(victim, 5)},
+		}))
 
 		// The statements come from nodes that are not the victim's monitors.
 		var statements []Statement
 		for i := range protocols.NodeID(12) {
 			if i != victim && p.Monitors(victim).Index(i) < 0 && len(statements) < 2 {
-				s := Statement{What: AskReport, Exchange: Exchange{Round: 4, From: victim, To: victim}, Accused: victim, By: i}
+				s := Statement{
+					What: AskReport, Exchange: Exchange{Round: 4, From: victim, To: victim}, Accused: victim, By: i,
+				}
 				s.Signature = auth.New(ring.Keys(i), "", nil).Sign(TagStatement, s.digest(h))
 				statements = append(statements, s)
 			}
 		}
-		require.ErrorContains(t, check(&Verdict{Kind: Unresponsive, Accused: victim, Round: 4, Statements: statements}), "different monitors")
+		require.ErrorContains(t, check(&Verdict{
+			Kind: Unresponsive, Accused: victim, Round: 4, Statements: statements,
+		}), "different monitors")
 		// Both statements come from the same monitor.
-		one := Statement{What: AskReport, Exchange: Exchange{Round: 4, From: victim, To: victim}, Accused: victim, By: p.Monitors(victim)[0]}
+		one := Statement{
+			What: AskReport, Exchange: Exchange{Round: 4, From: victim, To: victim}, Accused: victim,
+			By: p.Monitors(victim)[0],
+		}
 		one.Signature = auth.New(ring.Keys(one.By), "", nil).Sign(TagStatement, one.digest(h))
-		require.ErrorContains(t, check(&Verdict{Kind: Unresponsive, Accused: victim, Round: 4, Statements: []Statement{one, one}}), "different monitors")
+		require.ErrorContains(t, check(&Verdict{
+			Kind: Unresponsive, Accused: victim, Round: 4, Statements: []Statement{one, one},
+		}), "different monitors")
 	}
 	require.Greater(t, tried, 3)
 }

@@ -131,7 +131,8 @@ func (r *verifier) checkServe(k *KeyResponse, s *Serve, own buffermapView) ([]Su
 // serveMatchesResponse reports whether a Serve answers the KeyResponse k and matches its own attestation. Only then
 // does the attestation's signature make the sender accountable for the content.
 func (r *verifier) serveMatchesResponse(k *KeyResponse, s *Serve) bool {
-	return s.Attestation.Exchange == k.Exchange && s.Response == k.digest(r.auth) && s.Attestation.Content == s.digest(r.auth)
+	return s.Attestation.Exchange == k.Exchange && s.Response == k.digest(r.auth) &&
+		s.Attestation.Content == s.digest(r.auth)
 }
 
 // checkBatches checks that all batches are from the forwarding window, are distinct, and have valid keys, and that
@@ -148,7 +149,8 @@ func (r *verifier) checkBatches(x *Exchange, list []Batch) error {
 			window, before, late = window+1, max(x.Round, 1)-1, true
 		}
 		if b.Late != late || b.Round >= before || b.Round+window < x.Round || b.Late && len(b.Items) == 0 {
-			return fmt.Errorf("batch %d is of round %d, late: %v, with %d items, in round %d", i, b.Round, b.Late, len(b.Items), x.Round)
+			return fmt.Errorf("batch %d is of round %d, late: %v, with %d items, in round %d", i, b.Round, b.Late,
+				len(b.Items), x.Round)
 		}
 		before = b.Round
 		k, ok := r.predecessorCount(x.From, b.Round)
@@ -173,7 +175,8 @@ func (r *verifier) checkUpdate(x *Exchange, b *Batch, it *Item, own buffermapVie
 	switch {
 	case it.Owned != 0:
 		return errors.New("an item has both content and a buffermap position")
-	case u.Created > x.Round || u.Created == x.Round && u.Source != x.From || r.Certified != nil && !r.plan(x.Round).Has(x.From) && u.Created != x.Round:
+	case u.Created > x.Round || u.Created == x.Round && u.Source != x.From ||
+		r.Certified != nil && !r.plan(x.Round).Has(x.From) && u.Created != x.Round:
 		return fmt.Errorf("an update of round %d in round %d", u.Created, x.Round)
 	case end < x.Round:
 		return fmt.Errorf("an update of round %d, which expired, in round %d", u.Created, x.Round)
@@ -197,7 +200,8 @@ func (r *verifier) isAuthentic(u *Update) bool {
 		proof := r.Certified.ProofOf(u)
 		if r.Certified.Signed {
 			p := u.signedPart(r.auth, r.path)
-			if p.Digest, p.Proof = u.digestWithProof(r.auth, proof), u.Proof[len(proof):]; !r.auth.VerifyPart(&p, 0, 0) {
+			if p.Digest, p.Proof = u.digestWithProof(r.auth, proof), u.Proof[len(proof):]; !r.auth.VerifyPart(&p, 0,
+				0) {
 				return false
 			}
 		}
@@ -210,7 +214,8 @@ func (r *verifier) isAuthentic(u *Update) bool {
 // receiptIsConsistent reports whether a Receipt's Ack refers to the Receipt's attestation and cofactor. It verifies
 // neither the signatures nor the cofactor's value.
 func (r *verifier) receiptIsConsistent(m *Receipt) bool {
-	return m.Attestation.Exchange == m.Ack.Exchange && m.Ack.Attestation == m.Attestation.digest(r.auth) && m.Ack.Cofactor == cofactorDigest(r.auth, m.Cofactor)
+	return m.Attestation.Exchange == m.Ack.Exchange && m.Ack.Attestation == m.Attestation.digest(r.auth) &&
+		m.Ack.Cofactor == cofactorDigest(r.auth, m.Cofactor)
 }
 
 // checkCofactor validates the cofactor of a receipt.

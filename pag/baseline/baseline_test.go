@@ -81,9 +81,12 @@ func (w simulation) run(t *testing.T) disseminationStats {
 	for _, id := range append(protocols.Replicas(w.n), sourceID) {
 		host, err := sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		spec := netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node { return []protocols.Node{w.newNode(config)} }}
+		spec := netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node {
+			return []protocols.Node{w.newNode(config)}
+		}}
 		if id != sourceID && int(id)*37%100 < w.freeRiderPercent {
-			spec.Adversary = ride.New(&protocols.Config{Self: id, N: w.n, Replicas: protocols.Replicas(w.n)}, options, nil)
+			spec.Adversary = ride.New(&protocols.Config{Self: id, N: w.n, Replicas: protocols.Replicas(w.n)}, options,
+				nil)
 		}
 		_, err = sim.AddNode(spec)
 		require.NoError(t, err)
@@ -138,7 +141,9 @@ func TestPushMatchesEpidemicModel(t *testing.T) {
 		{1000, 5, 2, 1, 5.0, 2.03},
 	}, 1) {
 		t.Run(fmt.Sprintf("n=%d f=%d W=%d", c.n, c.f, c.window), func(t *testing.T) {
-			got := simulation{n: c.n, f: c.f, window: c.window, rounds: 15, updateSize: 10_000, newNode: newOfferPush}.run(t)
+			got := simulation{
+				n: c.n, f: c.f, window: c.window, rounds: 15, updateSize: 10_000, newNode: newOfferPush,
+			}.run(t)
 			t.Logf("%+v", got)
 			require.EqualValues(t, 1, got.spreadShare)
 			require.InDelta(t, c.delivery, got.delivery, 0.01)
@@ -156,7 +161,9 @@ func TestPushMatchesEpidemicModel(t *testing.T) {
 // never spread are excluded.
 func TestFreeRiders(t *testing.T) {
 	for _, riders := range testenv.Sample([]int{10, 20, 30, 50}, 1) {
-		got := simulation{n: 1000, f: 3, window: 2, rounds: 20, updateSize: 10, freeRiderPercent: riders, newNode: newPlainPush}.run(t)
+		got := simulation{
+			n: 1000, f: 3, window: 2, rounds: 20, updateSize: 10, freeRiderPercent: riders, newNode: newPlainPush,
+		}.run(t)
 		want := 1.0
 		for range 100 { // s = 1 - e^(-f W s (1-x))
 			want = 1 - math.Exp(-6*want*float64(100-riders)/100)

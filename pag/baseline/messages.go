@@ -65,7 +65,9 @@ func (*Ask) Tag() protocols.Tag { return TagAsk }
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	gossip := func(tag protocols.Tag, name string, mk func() wire) protocols.MessageType {
-		return protocols.MessageType{Tag: tag, Name: name, Class: protocols.ClassGossip, Seal: protocols.SealNone, New: mk}
+		return protocols.MessageType{
+			Tag: tag, Name: name, Class: protocols.ClassGossip, Seal: protocols.SealNone, New: mk,
+		}
 	}
 	return []protocols.MessageType{
 		gossip(TagPush, "PUSH", func() wire { return new(Push) }),

@@ -131,7 +131,8 @@ func (n *node) digest(u *pag.Update) protocols.Digest {
 
 func (n *node) isAuthentic(u *pag.Update) bool {
 	return n.env.Auth().VerifyPart(&protocols.Part{
-		Kind: protocols.PartSignature, Signer: u.Source, Path: n.env.Path(), Type: TagPush, Digest: n.digest(u), Proof: u.Proof,
+		Kind: protocols.PartSignature, Signer: u.Source, Path: n.env.Path(), Type: TagPush, Digest: n.digest(u),
+		Proof: u.Proof,
 	}, 0, 0)
 }
 

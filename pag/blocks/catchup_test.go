@@ -30,9 +30,15 @@ func TestCatchUp(t *testing.T) {
 		state bool
 	}{{"blocks", 50, false}, {"state", 10, true}}, 1) {
 		t.Run(c.name, func(t *testing.T) {
-			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: c.block, adversaries: map[protocols.NodeID]protocols.Adversary{}}
+			s := setup{
+				Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: c.block,
+				adversaries: map[protocols.NodeID]protocols.Adversary{},
+			}
 			s.Config = func(cfg *netsim.Config) {
-				cfg.Faults = append(cfg.Faults, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(50 * time.Millisecond), For: 3 * time.Second, Nodes: []protocols.NodeID{firstEdge + 3}})
+				cfg.Faults = append(cfg.Faults, netsim.Fault{
+					Kind: netsim.FaultCrash, At: protocols.Time(50 * time.Millisecond), For: 3 * time.Second,
+					Nodes: []protocols.NodeID{firstEdge + 3},
+				})
 			}
 			for i := range protocols.NodeID(5) { // five peers corrupt their responses
 				s.adversaries[firstEdge+10+i] = responseCorrupter{}
@@ -134,7 +140,9 @@ func TestReadReturnsVerifiableProof(t *testing.T) {
 	r := &reader{to: firstEdge + 2, query: roster.ProvenQuery(account)}
 	host, err := w.Sim.AddHost(netsim.HostSpec{})
 	require.NoError(t, err)
-	_, err = w.Sim.AddNode(netsim.NodeSpec{ID: protocols.FirstAgent + 500, Host: host, New: func() []protocols.Node { return []protocols.Node{r} }})
+	_, err = w.Sim.AddNode(netsim.NodeSpec{ID: protocols.FirstAgent + 500, Host: host, New: func() []protocols.Node {
+		return []protocols.Node{r}
+	}})
 	require.NoError(t, err)
 	require.True(t, w.Answered(t, time.Minute, 100))
 	w.Run(t, 10*time.Second)
@@ -188,7 +196,10 @@ func TestReadReturnsVerifiableProof(t *testing.T) {
 // gossip.
 func TestCommitteeRestarts(t *testing.T) {
 	const edges, block, total = 12, 20, 800
-	s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 100, Options: map[string]int64{"snapshot_every": 50, "checkpoint": 4}}, edges: edges, block: block}
+	s := setup{Setup: cluster.Setup{
+		Clients: 4, PerClient: total / 4, OpBytes: 100,
+		Options: map[string]int64{"snapshot_every": 50, "checkpoint": 4},
+	}, edges: edges, block: block}
 	s.Config = func(cfg *netsim.Config) {
 		f := netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(3 * time.Second), For: 100 * time.Millisecond}
 		for i := range protocols.NodeID(4) {

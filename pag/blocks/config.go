@@ -49,13 +49,16 @@ func (c *Config) Check() error {
 	case c.Gossip == nil || c.Gossip.Genesis == nil || c.NewApplication == nil:
 		return fmt.Errorf("blocks: Config needs Gossip with a Genesis, and NewApplication")
 	case c.F < 0 || c.N <= c.F || len(c.Validators) != c.N:
-		return fmt.Errorf("blocks: %d validators for %d replicas of which %d may be faulty; each replica needs one validator", len(c.Validators), c.N, c.F)
+		return fmt.Errorf("blocks: %d validators for %d replicas of which %d may be faulty; "+
+			"each replica needs one validator", len(c.Validators), c.N, c.F)
 	case c.Block < 1 || c.Block > 1<<30:
-		return fmt.Errorf("blocks: %d operations per block; must be 1 to %d, with a protocol that certifies blocks", c.Block, 1<<30)
+		return fmt.Errorf("blocks: %d operations per block; must be 1 to %d, with a protocol that certifies blocks",
+			c.Block, 1<<30)
 	case c.Piece != 0 && (c.Piece < MinPiece || c.Piece > MaxPiece):
 		return fmt.Errorf("blocks: pieces of %d bytes; must be %d to %d", c.Piece, MinPiece, MaxPiece)
 	case c.Members != nil && (c.Roster == nil || c.Members.Founding == nil || len(c.Members.Founding.Members) != c.N):
-		return fmt.Errorf("blocks: Members needs a Roster to add and remove validators, and the genesis record of the %d replicas", c.N)
+		return fmt.Errorf("blocks: Members needs a Roster to add and remove validators, "+
+			"and the genesis record of the %d replicas", c.N)
 	case c.Patience < 0 || c.Patience > 1000:
 		return fmt.Errorf("blocks: Patience is %d rounds; must be 0 to 1000", c.Patience)
 	}
@@ -77,13 +80,16 @@ func (c *Config) Check() error {
 			r.Clerks = c.Members.Validators
 		}
 	}
-	c.Gossip.Certified = &pag.Certified{Signed: c.Members != nil, Judge: func() func(protocols.Auth, []byte, []byte) error {
-		j := &pieceVerifier{cfg: c, pathOnly: c.Members != nil}
-		return func(a protocols.Auth, payload, proof []byte) error {
-			_, _, err := j.verifyPiece(a, payload, proof)
-			return err
-		}
-	}}
+	c.Gossip.Certified = &pag.Certified{
+		Signed: c.Members != nil,
+		Judge: func() func(protocols.Auth, []byte, []byte) error {
+			j := &pieceVerifier{cfg: c, pathOnly: c.Members != nil}
+			return func(a protocols.Auth, payload, proof []byte) error {
+				_, _, err := j.verifyPiece(a, payload, proof)
+				return err
+			}
+		},
+	}
 	return c.Gossip.Check()
 }
 

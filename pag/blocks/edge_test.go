@@ -70,7 +70,10 @@ func TestEdgesFollow(t *testing.T) {
 	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			rides := func(i int) bool { return c.riders != "" && i%5 == 2 }
-			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: block, adversaries: map[protocols.NodeID]protocols.Adversary{}}
+			s := setup{
+				Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: block,
+				adversaries: map[protocols.NodeID]protocols.Adversary{},
+			}
 			if c.byzantine != nil {
 				s.adversaries[firstValidator+2] = c.byzantine
 			}
@@ -81,7 +84,8 @@ func TestEdgesFollow(t *testing.T) {
 			}
 			if c.dead {
 				s.Config = func(cfg *netsim.Config) {
-					cfg.Faults = append(cfg.Faults, netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{2, firstValidator + 2}})
+					cfg.Faults = append(cfg.Faults,
+						netsim.Fault{Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{2, firstValidator + 2}})
 				}
 			}
 			w := newSimulation(t, s)

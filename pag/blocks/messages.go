@@ -123,7 +123,9 @@ func (*Answer) Tag() protocols.Tag { return TagAnswer }
 // MessageTypes returns the message types of this package and of block repair. A node also needs pag.MessageTypes.
 func MessageTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
-	kind := func(tag protocols.Tag, name string, mk func() wire, about func(m wire) (uint64, uint64), mutations ...protocols.Mutation) protocols.MessageType {
+	kind := func(tag protocols.Tag, name string, mk func() wire, about func(m wire) (uint64, uint64),
+		mutations ...protocols.Mutation,
+	) protocols.MessageType {
 		return protocols.MessageType{
 			Tag: tag, Name: name, Class: protocols.ClassGossip, Seal: protocols.SealMAC, New: mk, Mutations: mutations,
 			Round: func(m wire) protocols.Round { a, _ := about(m); return protocols.Round{Seq: a} },
@@ -137,15 +139,49 @@ func MessageTypes() []protocols.MessageType {
 		return b
 	}
 	return append([]protocols.MessageType{
-		kind(TagFetch, "FETCH", func() wire { return new(Fetch) }, func(m wire) (uint64, uint64) { f := m.(*Fetch); return f.Applied, uint64(f.From) }),
-		kind(TagPiece, "PIECE", func() wire { return new(Piece) }, func(m wire) (uint64, uint64) { p := m.(*Piece); return uint64(len(p.Payload)), uint64(len(p.Proof)) },
-			protocols.Mutation{Name: "payload", Apply: func(m wire, r *rand.Rand) wire { p := *m.(*Piece); p.Payload = flip(p.Payload, r); return &p }},
-			protocols.Mutation{Name: "proof", Apply: func(m wire, r *rand.Rand) wire { p := *m.(*Piece); p.Proof = flip(p.Proof, r); return &p }}),
-		kind(TagFetchState, "FETCH-STATE", func() wire { return new(FetchState) }, func(m wire) (uint64, uint64) { f := m.(*FetchState); return f.After, uint64(f.Chunk) }),
-		kind(TagState, "STATE", func() wire { return new(State) }, func(m wire) (uint64, uint64) { s := m.(*State); return s.Certificate.Applied, uint64(s.Chunk) },
-			protocols.Mutation{Name: "data", Apply: func(m wire, r *rand.Rand) wire { s := *m.(*State); s.Data = flip(s.Data, r); return &s }}),
-		kind(TagRead, "READ", func() wire { return new(Read) }, func(m wire) (uint64, uint64) { r := m.(*Read); return r.ID, uint64(len(r.Query)) }),
-		kind(TagAnswer, "ANSWER", func() wire { return new(Answer) }, func(m wire) (uint64, uint64) { a := m.(*Answer); return a.ID, a.Certificate.Applied },
-			protocols.Mutation{Name: "result", Apply: func(m wire, r *rand.Rand) wire { a := *m.(*Answer); a.Result = flip(a.Result, r); return &a }}),
+		kind(TagFetch, "FETCH", func() wire { return new(Fetch) }, func(m wire) (uint64, uint64) {
+			f := m.(*Fetch)
+			return f.Applied, uint64(f.From)
+		}),
+		kind(TagPiece, "PIECE", func() wire { return new(Piece) }, func(m wire) (uint64, uint64) {
+			p := m.(*Piece)
+			return uint64(len(p.Payload)), uint64(len(p.Proof))
+		},
+			protocols.Mutation{Name: "payload", Apply: func(m wire, r *rand.Rand) wire {
+				p := *m.(*Piece)
+				p.Payload = flip(p.Payload, r)
+				return &p
+			}},
+			protocols.Mutation{Name: "proof", Apply: func(m wire, r *rand.Rand) wire {
+				p := *m.(*Piece)
+				p.Proof = flip(p.Proof, r)
+				return &p
+			}}),
+		kind(TagFetchState, "FETCH-STATE", func() wire { return new(FetchState) }, func(m wire) (uint64, uint64) {
+			f := m.(*FetchState)
+			return f.After, uint64(f.Chunk)
+		}),
+		kind(TagState, "STATE", func() wire { return new(State) }, func(m wire) (uint64, uint64) {
+			s := m.(*State)
+			return s.Certificate.Applied, uint64(s.Chunk)
+		},
+			protocols.Mutation{Name: "data", Apply: func(m wire, r *rand.Rand) wire {
+				s := *m.(*State)
+				s.Data = flip(s.Data, r)
+				return &s
+			}}),
+		kind(TagRead, "READ", func() wire { return new(Read) }, func(m wire) (uint64, uint64) {
+			r := m.(*Read)
+			return r.ID, uint64(len(r.Query))
+		}),
+		kind(TagAnswer, "ANSWER", func() wire { return new(Answer) }, func(m wire) (uint64, uint64) {
+			a := m.(*Answer)
+			return a.ID, a.Certificate.Applied
+		},
+			protocols.Mutation{Name: "result", Apply: func(m wire, r *rand.Rand) wire {
+				a := *m.(*Answer)
+				a.Result = flip(a.Result, r)
+				return &a
+			}}),
 	}, follow.MessageTypes()...)
 }

@@ -21,7 +21,11 @@ func TestPartitionedEdgesRejoin(t *testing.T) {
 			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 100}, edges: edges, block: 50}
 			s.Config = func(cfg *netsim.Config) {
 				for i := range protocols.NodeID(isolated) {
-					cfg.Faults = append(cfg.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(900 * time.Millisecond), For: 2 * time.Second, Nodes: []protocols.NodeID{firstEdge + i}})
+					cfg.Faults = append(cfg.Faults,
+						netsim.Fault{
+							Kind: netsim.FaultPartition, At: protocols.Time(900 * time.Millisecond),
+							For: 2 * time.Second, Nodes: []protocols.NodeID{firstEdge + i},
+						})
 				}
 			}
 			w := newSimulation(t, s)

@@ -93,7 +93,8 @@ func (j *pieceVerifier) verifyCertificate(a protocols.Auth, c *smr.Certificate) 
 		return nil
 	}
 	if c.Applied%j.cfg.Block != 0 {
-		return fmt.Errorf("certificate at %d is not at a block boundary; blocks have %d operations", c.Applied, j.cfg.Block)
+		return fmt.Errorf("certificate at %d is not at a block boundary; blocks have %d operations", c.Applied,
+			j.cfg.Block)
 	}
 	if !j.pathOnly {
 		if err := smr.VerifyCertificate(c, a, smr.SignedAt(a, ""), j.cfg.N, j.cfg.F); err != nil {
@@ -121,7 +122,8 @@ func decodePiece(payload, proof []byte) (*Content, *Proof, error) {
 		return nil, nil, errors.Join(errProof, err)
 	}
 	if c.Applied != p.Certificate.Applied {
-		return nil, nil, fmt.Errorf("a piece of the block at %d with a certificate at %d", c.Applied, p.Certificate.Applied)
+		return nil, nil, fmt.Errorf("a piece of the block at %d with a certificate at %d", c.Applied,
+			p.Certificate.Applied)
 	}
 	return &c, &p, nil
 }

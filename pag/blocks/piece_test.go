@@ -18,10 +18,15 @@ import (
 )
 
 // certifiedBlock returns a block with a certificate from the given signers.
-func certifiedBlock(ring *auth.Ring, applied uint64, root protocols.Digest, requests []protocols.Request, signers ...protocols.NodeID) *block {
+func certifiedBlock(
+	ring *auth.Ring, applied uint64, root protocols.Digest, requests []protocols.Request, signers ...protocols.NodeID,
+) *block {
 	h := auth.New(ring.Keys(0), "", nil)
 	b := &block{requests: requests}
-	b.Certificate = smr.Certificate{Applied: applied, Root: root, Block: smr.NewBlockTree(h, smr.RequestDigests(h, requests)).Root(), Signers: signers}
+	b.Certificate = smr.Certificate{
+		Applied: applied, Root: root, Block: smr.NewBlockTree(h, smr.RequestDigests(h, requests)).Root(),
+		Signers: signers,
+	}
 	for _, s := range signers {
 		b.Signatures = append(b.Signatures, auth.New(ring.Keys(s), "", nil).Sign(smr.TagCertify, b.Digest(h)))
 	}
@@ -31,7 +36,9 @@ func certifiedBlock(ring *auth.Ring, applied uint64, root protocols.Digest, requ
 func operations(n, size int) []protocols.Request {
 	list := make([]protocols.Request, n)
 	for i := range list {
-		list[i] = protocols.Request{Client: protocols.FirstClient, Timestamp: uint64(i) + 1, Op: []byte(fmt.Sprintf("%0*d", size, i))}
+		list[i] = protocols.Request{
+			Client: protocols.FirstClient, Timestamp: uint64(i) + 1, Op: []byte(fmt.Sprintf("%0*d", size, i)),
+		}
 	}
 	return list
 }
@@ -82,18 +89,28 @@ func TestModifiedPiecesAreRejected(t *testing.T) {
 		change func(c *Content, p *Proof)
 		want   string
 	}{
-		"nothing":            {func(*Content, *Proof) {}, ""},
-		"an operation":       {func(c *Content, _ *Proof) { c.Operations[1].Op[0]++ }, "does not match its certificate"},
-		"a timestamp":        {func(c *Content, _ *Proof) { c.Operations[0].Timestamp++ }, "does not match its certificate"},
-		"a client":           {func(c *Content, _ *Proof) { c.Operations[0].Client++ }, "does not match its certificate"},
-		"the order":          {func(c *Content, _ *Proof) { slices.Reverse(c.Operations) }, "does not match its certificate"},
+		"nothing": {func(*Content, *Proof) {}, ""},
+		"an operation": {func(c *Content, _ *Proof) {
+			c.Operations[1].Op[0]++
+		}, "does not match its certificate"},
+		"a timestamp": {func(c *Content, _ *Proof) {
+			c.Operations[0].Timestamp++
+		}, "does not match its certificate"},
+		"a client": {func(c *Content, _ *Proof) {
+			c.Operations[0].Client++
+		}, "does not match its certificate"},
+		"the order": {func(c *Content, _ *Proof) {
+			slices.Reverse(c.Operations)
+		}, "does not match its certificate"},
 		"one operation less": {func(c *Content, _ *Proof) { c.Operations = c.Operations[1:] }, "path"},
 		"no operation":       {func(c *Content, _ *Proof) { c.Operations = nil }, "requests 4 to 3"},
 		"another offset":     {func(c *Content, _ *Proof) { c.From += 4 }, "path"},
 		"beyond the block":   {func(c *Content, _ *Proof) { c.From = 1 << 31 }, "of 20"},
 		"the path":           {func(_ *Content, p *Proof) { p.Path[0][0] ^= 1 }, "does not match its certificate"},
 		"a shorter path":     {func(_ *Content, p *Proof) { p.Path = p.Path[1:] }, "path"},
-		"a signature":        {func(_ *Content, p *Proof) { p.Certificate.Signatures[1] = make([]byte, 64) }, "does not verify"},
+		"a signature": {func(_ *Content, p *Proof) {
+			p.Certificate.Signatures[1] = make([]byte, 64)
+		}, "does not verify"},
 		"one signer": {func(_ *Content, p *Proof) {
 			p.Certificate.Signers, p.Certificate.Signatures = p.Certificate.Signers[1:], p.Certificate.Signatures[1:]
 		}, "f+1"},
@@ -146,7 +163,10 @@ func TestInjectionTurnsAreDistinctAndBalanced(t *testing.T) {
 
 func TestInvalidConfigIsRejected(t *testing.T) {
 	good := func() *Config {
-		return &Config{N: 4, F: 1, Block: 10, Validators: protocols.Replicas(4), Gossip: &pag.Config{Genesis: &pag.Epoch{}}, NewApplication: func() protocols.Application { return nil }}
+		return &Config{
+			N: 4, F: 1, Block: 10, Validators: protocols.Replicas(4), Gossip: &pag.Config{Genesis: &pag.Epoch{}},
+			NewApplication: func() protocols.Application { return nil },
+		}
 	}
 	for want, change := range map[string]func(c *Config){
 		"needs Gossip":                      func(c *Config) { c.Gossip = nil },

@@ -56,7 +56,9 @@ func (m *Answer) Verify(a protocols.Auth, n, f int, check func(root protocols.Di
 
 // VerifyBy is Verify for a reconfigurable committee. If it returns epoch.ErrLater, send Trail.Ask to the edge node to
 // obtain the missing epoch links.
-func (m *Answer) VerifyBy(t *epoch.Trail, a protocols.Auth, check func(root protocols.Digest, result []byte) error) error {
+func (m *Answer) VerifyBy(
+	t *epoch.Trail, a protocols.Auth, check func(root protocols.Digest, result []byte) error,
+) error {
 	if err := t.Certified(&m.Certificate, a); err != nil {
 		return err
 	}

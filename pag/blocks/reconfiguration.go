@@ -49,7 +49,9 @@ func (v *Validator) injectorConfig() *Config {
 		return v.cfg
 	}
 	own, sources := *v.cfg, v.gossip.Sources()
-	own.Validators = slices.DeleteFunc(slices.Clone(own.Validators), func(id protocols.NodeID) bool { return !slices.Contains(sources, id) })
+	own.Validators = slices.DeleteFunc(slices.Clone(own.Validators), func(id protocols.NodeID) bool {
+		return !slices.Contains(sources, id)
+	})
 	own.N = len(own.Validators)
 	return &own
 }
@@ -73,6 +75,7 @@ func (v *Validator) onEpoch(r *epoch.Record, _ []epoch.Link) {
 	case !v.activated:
 		v.activate()
 		// Pass the epoch links to the agent's client, which starts with the founding replicas. These may all have left.
-		v.Agent.Receive(&protocols.Envelope{From: v.replica, To: v.rootEnv.Self(), Path: epoch.Path}, v.follower.Trail().Answer(new(epoch.Ask)), protocols.Verdicts{})
+		v.Agent.Receive(&protocols.Envelope{From: v.replica, To: v.rootEnv.Self(), Path: epoch.Path},
+			v.follower.Trail().Answer(new(epoch.Ask)), protocols.Verdicts{})
 	}
 }

@@ -49,7 +49,10 @@ type setup struct {
 
 func newSimulation(t testing.TB, s setup) *simulation {
 	t.Helper()
-	w := &simulation{appliedAt: map[protocols.NodeID]map[uint64]protocols.Time{}, certifiedAt: map[uint64]protocols.Time{}, suspects: map[string]int{}}
+	w := &simulation{
+		appliedAt: map[protocols.NodeID]map[uint64]protocols.Time{}, certifiedAt: map[uint64]protocols.Time{},
+		suspects: map[string]int{},
+	}
 	scheme, err := sethash.New("modelled-ristretto255")
 	require.NoError(t, err)
 	buffermap, err := sethash.NewBuffermap("mac", scheme)
@@ -115,7 +118,11 @@ func newSimulation(t testing.TB, s setup) *simulation {
 	add := func(id protocols.NodeID, mk func() protocols.Node) {
 		host, err := w.Sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		_, err = w.Sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: s.adversaries[id], New: func() []protocols.Node { return []protocols.Node{mk()} }})
+		_, err = w.Sim.AddNode(netsim.NodeSpec{
+			ID: id, Host: host, Adversary: s.adversaries[id], New: func() []protocols.Node {
+				return []protocols.Node{mk()}
+			},
+		})
 		require.NoError(t, err)
 	}
 	w.validators, w.edges = make([]*Validator, s.N), make([]*Edge, s.edges)
@@ -123,11 +130,16 @@ func newSimulation(t testing.TB, s setup) *simulation {
 		host, err := w.Sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
 		id := s.Readers[i]
-		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: s.adversaries[id], New: func(protocols.NodeID) protocols.Client {
-			c := protocols.Config{Cluster: cluster.ID, Self: id, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: options}
-			w.validators[i] = NewValidator(w.cfg, i, s.Entry.NewClient(&c))
-			return w.validators[i]
-		}}))
+		require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
+			Host: host, First: id, Count: 1,
+			Adversary: s.adversaries[id], New: func(protocols.NodeID) protocols.Client {
+				c := protocols.Config{
+					Cluster: cluster.ID, Self: id, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: options,
+				}
+				w.validators[i] = NewValidator(w.cfg, i, s.Entry.NewClient(&c))
+				return w.validators[i]
+			},
+		}))
 	}
 	for i := range w.edges {
 		add(members[i], func() protocols.Node { w.edges[i] = NewEdge(w.cfg); return w.edges[i] })

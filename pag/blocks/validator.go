@@ -68,7 +68,8 @@ var (
 func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator {
 	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), askQuota: make(quota)}
 	following := follow.Config{
-		Ledger: cfg.ledger(), Reader: true, Beside: v.replica, Retain: maxRetained, OnBlock: v.onBlock, OnEpoch: v.onEpoch,
+		Ledger: cfg.ledger(), Reader: true, Beside: v.replica, Retain: maxRetained, OnBlock: v.onBlock,
+		OnEpoch: v.onEpoch,
 	}
 	if cfg.Protocol != nil {
 		following.Machine = cfg.newMachine()
@@ -183,7 +184,8 @@ func (v *Validator) onBlock(_ protocols.Time, c *smr.Certificate, pieces [][]byt
 
 // ownAttempt returns the number of validators whose turn to inject a piece comes before this validator's.
 func (v *Validator) ownAttempt(x *injection, piece int) int {
-	return (x.injectors.Validators.Index(v.env.Self()) - x.injectors.Turn(x.applied, piece, 0) + x.injectors.N) % x.injectors.N
+	c := x.injectors
+	return (c.Validators.Index(v.env.Self()) - c.Turn(x.applied, piece, 0) + c.N) % c.N
 }
 
 // produce returns the pieces that this validator injects in a round.
@@ -197,7 +199,8 @@ func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece)
 		x.firstRound = max(x.firstRound, 1) // the block may have arrived before the first round
 		for i, p := range x.pieces {
 			a := v.ownAttempt(x, i)
-			if x.done[i] || a > v.cfg.F || round < x.firstRound+uint64(a*v.cfg.Patience) || len(list) == pag.MaxUpdates {
+			if x.done[i] || a > v.cfg.F || round < x.firstRound+uint64(a*v.cfg.Patience) ||
+				len(list) == pag.MaxUpdates {
 				continue
 			}
 			x.done[i], x.earlierUpdates[i] = true, nil
@@ -229,7 +232,10 @@ func (v *Validator) possibleEarlierUpdates(x *injection, piece, attempts int, p 
 	for a := range attempts {
 		turn := x.firstRound + uint64(a*v.cfg.Patience)
 		for round := max(turn, maxRoundSkew) - maxRoundSkew; round <= turn+maxRoundSkew; round++ {
-			list = append(list, &pag.Update{Source: x.injectors.Validators[x.injectors.Turn(x.applied, piece, a)], Created: round, Index: uint32(piece), Payload: p.Payload})
+			list = append(list, &pag.Update{
+				Source: x.injectors.Validators[x.injectors.Turn(x.applied, piece, a)], Created: round,
+				Index: uint32(piece), Payload: p.Payload,
+			})
 		}
 	}
 	return list

@@ -63,8 +63,10 @@ const maxPredecessors = 64
 // returns the number of interactions disclosed under each model.
 func Estimate(n Neighbourhood, perMille, interactions int, r *rand.Rand) ([NumModels]int, error) {
 	var found [NumModels]int
-	if n.Successors < 1 || n.Successors > maxPredecessors || n.Monitors < 1 || n.Monitors > 64 || n.Nodes != 0 && n.Nodes < n.Successors+2 {
-		return found, fmt.Errorf("a neighbourhood of %+v: successors and monitors must be 1 to 64, nodes 0 or at least successors+2", n)
+	if n.Successors < 1 || n.Successors > maxPredecessors || n.Monitors < 1 || n.Monitors > 64 ||
+		n.Nodes != 0 && n.Nodes < n.Successors+2 {
+		return found, fmt.Errorf("a neighbourhood of %+v: successors and monitors must be 1 to 64, "+
+			"nodes 0 or at least successors+2", n)
 	}
 	if perMille < 0 || perMille > 1000 {
 		return found, fmt.Errorf("a coalition of %d per mille of the nodes: must be 0 to 1000", perMille)
@@ -184,9 +186,13 @@ type Claim struct{ Coalition, Found float64 }
 func Published(monitors int) []Claim {
 	switch monitors {
 	case 3:
-		return []Claim{{1, 2.0}, {5, 10.0}, {10, 20.6}, {15, 31.9}, {20, 43.3}, {30, 64.3}, {40, 79.9}, {50, 89.3}, {60, 94.1}}
+		return []Claim{
+			{1, 2.0}, {5, 10.0}, {10, 20.6}, {15, 31.9}, {20, 43.3}, {30, 64.3}, {40, 79.9}, {50, 89.3}, {60, 94.1},
+		}
 	case 5:
-		return []Claim{{1, 2.0}, {5, 9.8}, {10, 19.1}, {15, 28.1}, {20, 37.1}, {30, 54.9}, {40, 71.4}, {50, 84.5}, {60, 92.7}}
+		return []Claim{
+			{1, 2.0}, {5, 9.8}, {10, 19.1}, {15, 28.1}, {20, 37.1}, {30, 54.9}, {40, 71.4}, {50, 84.5}, {60, 92.7},
+		}
 	}
 	return nil
 }

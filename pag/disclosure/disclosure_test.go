@@ -71,9 +71,15 @@ func TestMinimalCoalitions(t *testing.T) {
 		{"a predecessor and its own monitor", 0b010, 0b010, false, [NumModels]bool{Faithful: true, Independent: true}},
 		{"a predecessor and the monitor of a third predecessor", 0b010, 0b100, false, [NumModels]bool{Faithful: true}},
 		{"a predecessor and the monitor of the target", 0b010, 0b001, false, [NumModels]bool{}},
-		{"two other predecessors and a successor", 0b110, 0, true, [NumModels]bool{Faithful: true, Independent: true, Proof: true}},
+		{
+			"two other predecessors and a successor", 0b110, 0, true,
+			[NumModels]bool{Faithful: true, Independent: true, Proof: true},
+		},
 	} {
-		x := coalition{predecessors: 3, otherPredecessors: c.members, monitors: c.monitors, designated: c.monitors, hasSuccessor: c.successor}
+		x := coalition{
+			predecessors: 3, otherPredecessors: c.members, monitors: c.monitors, designated: c.monitors,
+			hasSuccessor: c.successor,
+		}
 		for m := range NumModels {
 			require.Equal(t, c.want[m], x.discloses(m), "%s, %v", c.name, m)
 		}
@@ -82,7 +88,13 @@ func TestMinimalCoalitions(t *testing.T) {
 
 func TestEstimateRejectsInvalidParameters(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))
-	for _, n := range []Neighbourhood{{}, {Successors: 3}, {Successors: 3, Monitors: 65}, {Successors: 65, Monitors: 3}, {Successors: 3, Monitors: 3, Nodes: 4}} {
+	for _, n := range []Neighbourhood{
+		{},
+		{Successors: 3},
+		{Successors: 3, Monitors: 65},
+		{Successors: 65, Monitors: 3},
+		{Successors: 3, Monitors: 3, Nodes: 4},
+	} {
 		_, err := Estimate(n, 10, 1, r)
 		require.ErrorContains(t, err, "must be 1 to 64")
 	}

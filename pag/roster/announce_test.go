@@ -72,7 +72,8 @@ func TestAnnouncementsToTenThousandMembers(t *testing.T) {
 					node.Receive(&protocols.Envelope{From: from}, m, protocols.Verdicts{})
 				}
 			}
-			node.Start(&countingEnv{stubEnv: stubEnv{auth: w.auth(member)}, self: member, deliver: deliver}, protocols.Boot{})
+			node.Start(&countingEnv{stubEnv: stubEnv{auth: w.auth(member)}, self: member, deliver: deliver},
+				protocols.Boot{})
 			for i, id := range w.cfg.Clerks[:c.clerks] {
 				agents[i] = &Agent{clerk: NewClerk(w.cfg, func([]byte) {}, nil)}
 				wires[i] = &countingEnv{stubEnv: stubEnv{auth: w.auth(id)}, self: id, deliver: deliver}

@@ -87,7 +87,8 @@ func (c *Clerk) Start(env protocols.Env) { c.env = env }
 func (c *Clerk) OnVerdict(from protocols.NodeID, v *pag.Verdict) {
 	_, ignored := c.ignoredSenders[from]
 	unresponsive := v.Kind == pag.Unresponsive
-	if ignored || len(c.queue.verdicts) == maxQueued || unresponsive && !c.state.verdictIsCurrent(v) || c.isBarred(v.Accused) ||
+	if ignored || len(c.queue.verdicts) == maxQueued || unresponsive && !c.state.verdictIsCurrent(v) ||
+		c.isBarred(v.Accused) ||
 		slices.ContainsFunc(c.queue.verdicts, func(o *pag.Verdict) bool {
 			return o.Accused == v.Accused && (unresponsive || o.Kind != pag.Unresponsive)
 		}) {
@@ -100,7 +101,9 @@ func (c *Clerk) OnVerdict(from protocols.NodeID, v *pag.Verdict) {
 		return
 	}
 	if size := v.Msgsize(); size > maxVerdictBytes {
-		c.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: v.Accused, Note: "a proof that is too large to be ordered"})
+		c.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, Peer: v.Accused, Note: "a proof that is too large to be ordered",
+		})
 		return
 	}
 	if i := slices.IndexFunc(c.convicted, func(b Barred) bool { return b.Node == v.Accused }); i < 0 {
@@ -113,7 +116,9 @@ func (c *Clerk) OnVerdict(from protocols.NodeID, v *pag.Verdict) {
 
 // isBarred reports whether the clerk has verified an offence other than Unresponsive against a node.
 func (c *Clerk) isBarred(id protocols.NodeID) bool {
-	return slices.ContainsFunc(c.convicted, func(b Barred) bool { return b.Node == id && b.Offence != pag.Unresponsive })
+	return slices.ContainsFunc(c.convicted, func(b Barred) bool {
+		return b.Node == id && b.Offence != pag.Unresponsive
+	})
 }
 
 // OnPetition handles PETITION. If the petition names an outdated epoch, the clerk replies with the current epoch, and
@@ -126,7 +131,8 @@ func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
 		c.sendEpoch(from, p.Epoch)
 		return
 	}
-	if c.state.petitionApplies(p) && len(c.queue.petitions) < maxQueued && !slices.ContainsFunc(c.queue.petitions, func(o *Petition) bool { return o.Node == p.Node }) {
+	if c.state.petitionApplies(p) && len(c.queue.petitions) < maxQueued &&
+		!slices.ContainsFunc(c.queue.petitions, func(o *Petition) bool { return o.Node == p.Node }) {
 		c.queue.petitions = append(c.queue.petitions, p)
 	}
 }
@@ -136,7 +142,8 @@ func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
 func (c *Clerk) Round(round uint64) {
 	c.round = round
 	c.remind()
-	due := len(c.queue.verdicts)+len(c.queue.petitions) > 0 || c.changePending || (round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idlePollRounds == 0
+	due := len(c.queue.verdicts)+len(c.queue.petitions) > 0 || c.changePending ||
+		(round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idlePollRounds == 0
 	if c.busy || !due {
 		return
 	}
@@ -169,6 +176,8 @@ func (c *Clerk) Result(result []byte) {
 		}
 	}
 	if len(d.Epochs) > 0 {
-		c.queue.verdicts = slices.DeleteFunc(c.queue.verdicts, func(v *pag.Verdict) bool { return v.Kind == pag.Unresponsive && !c.state.verdictIsCurrent(v) })
+		c.queue.verdicts = slices.DeleteFunc(c.queue.verdicts, func(v *pag.Verdict) bool {
+			return v.Kind == pag.Unresponsive && !c.state.verdictIsCurrent(v)
+		})
 	}
 }

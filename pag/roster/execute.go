@@ -46,7 +46,9 @@ func decodeMinutes(op []byte) (*Minutes, error) {
 }
 
 func (c *Config) validSignature(signer protocols.NodeID, t protocols.Tag, d protocols.Digest, signature []byte) bool {
-	return c.Judge.VerifyPart(&protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: c.Path, Type: t, Digest: d, Proof: signature}, 0, 0)
+	return c.Judge.VerifyPart(&protocols.Part{
+		Kind: protocols.PartSignature, Signer: signer, Path: c.Path, Type: t, Digest: d, Proof: signature,
+	}, 0, 0)
 }
 
 // applyMinutes executes a clerk's operation and reports whether the state changed. s is a shallow copy, so its slices
@@ -110,7 +112,8 @@ func (s *State) memberSince(id protocols.NodeID) (round uint64) {
 func (c *Config) applyVerdict(s *State, v *pag.Verdict) bool {
 	i, barred := slices.BinarySearchFunc(s.Barred, v.Accused, compareBarredNode)
 	leaving := slices.Contains(s.Leaving, v.Accused)
-	if barred || v.Kind == pag.Unresponsive && (leaving || !s.verdictIsCurrent(v)) || pag.Prove(c.Gossip, s.Epochs, c.Judge, c.Path, v) != nil {
+	if barred || v.Kind == pag.Unresponsive && (leaving || !s.verdictIsCurrent(v)) ||
+		pag.Prove(c.Gossip, s.Epochs, c.Judge, c.Path, v) != nil {
 		return false
 	}
 	if !leaving && s.has(v.Accused) {
@@ -118,7 +121,9 @@ func (c *Config) applyVerdict(s *State, v *pag.Verdict) bool {
 	}
 	if v.Kind != pag.Unresponsive {
 		s.Barred = slices.Insert(slices.Clone(s.Barred), i, Barred{v.Accused, v.Kind, v.Round})
-		s.Joining = slices.DeleteFunc(slices.Clone(s.Joining), func(id protocols.NodeID) bool { return id == v.Accused })
+		s.Joining = slices.DeleteFunc(slices.Clone(s.Joining), func(id protocols.NodeID) bool {
+			return id == v.Accused
+		})
 	}
 	return true
 }
@@ -140,7 +145,8 @@ func (c *Config) applyPetition(s *State, p *Petition) bool {
 		list = &s.Leaving
 	}
 	_, barred := slices.BinarySearchFunc(s.Barred, p.Node, compareBarredNode)
-	if p.Epoch != s.latestEpoch().Number || !s.petitionApplies(p) || barred || c.isInactiveClerk(p.Node) || slices.Contains(*list, p.Node) || !c.validSignature(p.Node, TagPetition, p.digest(), p.Signature) {
+	if p.Epoch != s.latestEpoch().Number || !s.petitionApplies(p) || barred || c.isInactiveClerk(p.Node) ||
+		slices.Contains(*list, p.Node) || !c.validSignature(p.Node, TagPetition, p.digest(), p.Signature) {
 		return false
 	}
 	*list = insertSorted(*list, p.Node)
@@ -158,7 +164,8 @@ func insertSorted(list []protocols.NodeID, id protocols.NodeID) []protocols.Node
 // reports. No epoch is scheduled until the previous one has begun, so churn causes at most one epoch per Lead rounds.
 func (c *Config) recordClerkRound(s *State, m *Minutes) bool {
 	i := c.Clerks.Index(m.Clerk)
-	if i < 0 || c.isInactiveClerk(m.Clerk) || m.Round <= s.Readings[i].Round || !c.validSignature(m.Clerk, TagMinutes, m.digest(), m.Signature) {
+	if i < 0 || c.isInactiveClerk(m.Clerk) || m.Round <= s.Readings[i].Round ||
+		!c.validSignature(m.Clerk, TagMinutes, m.digest(), m.Signature) {
 		return false
 	}
 	s.Readings = slices.Clone(s.Readings)
@@ -206,7 +213,9 @@ func (c *Config) nextEpoch(s *State, first uint64, together bool) *pag.Epoch {
 		return member && slices.Contains(s.Joining, id)
 	}
 	gone := func(id protocols.NodeID) bool { return slices.Contains(s.Leaving, id) || away(id) }
-	e.Joined = slices.DeleteFunc(slices.Clone(s.Joining), func(id protocols.NodeID) bool { return !together && away(id) || c.isInactiveClerk(id) })
+	e.Joined = slices.DeleteFunc(slices.Clone(s.Joining), func(id protocols.NodeID) bool {
+		return !together && away(id) || c.isInactiveClerk(id)
+	})
 	e.Members = slices.DeleteFunc(slices.Clone(last.Members), gone)
 	e.Sources = slices.DeleteFunc(slices.Clone(last.Sources), gone)
 	for _, id := range e.Joined {
@@ -241,7 +250,8 @@ const maxEpochsPerDecision = 8
 func DecodeDecision(result []byte) (*Decision, error) {
 	b, ok := bytes.CutPrefix(result, []byte(magic))
 	if !ok {
-		return nil, errors.New("roster: an operation did not result in a decision: " + string(result[:min(len(result), 100)]))
+		return nil, errors.New("roster: an operation did not result in a decision: " + string(result[:min(len(result),
+			100)]))
 	}
 	d := new(Decision)
 	if rest, err := d.UnmarshalMsg(b); err != nil || len(rest) > 0 || slices.Contains(d.Epochs, nil) {

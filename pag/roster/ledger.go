@@ -88,7 +88,11 @@ type Ledger struct {
 
 // NewLedger returns the ledger around an application at genesis.
 func NewLedger(cfg *Config, inside protocols.Application) protocols.Application {
-	l := &Ledger{Application: inside, cfg: cfg, state: &State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}, Readings: make([]Reading, len(cfg.Clerks))}}
+	l := &Ledger{
+		Application: inside, cfg: cfg, state: &State{
+			Epochs: []*pag.Epoch{cfg.Gossip.Genesis}, Readings: make([]Reading, len(cfg.Clerks)),
+		},
+	}
 	if a, ok := inside.(protocols.Auditor); ok {
 		return &auditedLedger{l, a}
 	}
@@ -146,7 +150,9 @@ func (l *Ledger) Version() uint64 { return l.undoLog.Version() }
 
 // Rollback implements protocols.Application.
 func (l *Ledger) Rollback(v uint64) error {
-	if err := l.undoLog.Rollback(v, l.Application, func(before *State) { l.state, l.stateDigest = before, protocols.Digest{} }); err != nil {
+	if err := l.undoLog.Rollback(v, l.Application, func(before *State) {
+		l.state, l.stateDigest = before, protocols.Digest{}
+	}); err != nil {
 		return fmt.Errorf("roster: %w", err)
 	}
 	return nil
@@ -194,7 +200,8 @@ func (l *Ledger) Restore(r io.Reader) error {
 		return fmt.Errorf("roster: snapshot: %w", err)
 	}
 	s := new(State)
-	if rest, err := s.UnmarshalMsg(b.Bytes()); err != nil || len(rest) > 0 || len(s.Epochs) == 0 || slices.Contains(s.Epochs, nil) || len(s.Readings) != len(l.cfg.Clerks) {
+	if rest, err := s.UnmarshalMsg(b.Bytes()); err != nil || len(rest) > 0 || len(s.Epochs) == 0 ||
+		slices.Contains(s.Epochs, nil) || len(s.Readings) != len(l.cfg.Clerks) {
 		return errors.Join(errors.New("roster: the roster in the snapshot is malformed"), err)
 	}
 	l.state, l.stateDigest = s, protocols.Digest{}

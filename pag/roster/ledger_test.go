@@ -60,8 +60,13 @@ func newFixture(t testing.TB) *fixture {
 	require.NoError(t, gossip.Check())
 	sim, err := netsim.New(netsim.Config{
 		Seed: 1, Cluster: 7, Table: protocols.NewMessageTable(pag.MessageTypes()),
-		Topology: &topology.Topology{Places: []topology.Place{{Name: "here"}}, Paths: [][]topology.Path{{{Floor: int64(10 * time.Millisecond), Burst: 1}}}},
-		Faults:   []netsim.Fault{{Kind: netsim.FaultCrash, At: protocols.Time(3 * time.Second), Nodes: []protocols.NodeID{5}}},
+		Topology: &topology.Topology{
+			Places: []topology.Place{{Name: "here"}},
+			Paths:  [][]topology.Path{{{Floor: int64(10 * time.Millisecond), Burst: 1}}},
+		},
+		Faults: []netsim.Fault{{
+			Kind: netsim.FaultCrash, At: protocols.Time(3 * time.Second), Nodes: []protocols.NodeID{5},
+		}},
 	})
 	require.NoError(t, err)
 	attacks := pag.Attacks()
@@ -71,7 +76,9 @@ func newFixture(t testing.TB) *fixture {
 	add := func(id protocols.NodeID, n protocols.Node, behaviour protocols.Adversary) {
 		host, err := sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
-		_, err = sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: behaviour, New: func() []protocols.Node { return []protocols.Node{n} }})
+		_, err = sim.AddNode(netsim.NodeSpec{ID: id, Host: host, Adversary: behaviour, New: func() []protocols.Node {
+			return []protocols.Node{n}
+		}})
 		require.NoError(t, err)
 	}
 	for id := range protocols.NodeID(members) {
@@ -95,7 +102,10 @@ func newFixture(t testing.TB) *fixture {
 	w.cheating, w.unresponsive = find(3), find(5)
 	require.Equal(t, pag.Unbalanced, w.cheating.Kind)
 	require.Equal(t, pag.Unresponsive, w.unresponsive.Kind)
-	w.cfg = &Config{Gossip: gossip, Clerks: protocols.Group{clerk, clerk + 1, clerk + 2, clerk + 3}, Faulty: 1, Judge: auth.New(w.ring.Keys(0), "", nil)}
+	w.cfg = &Config{
+		Gossip: gossip, Clerks: protocols.Group{clerk, clerk + 1, clerk + 2, clerk + 3}, Faulty: 1,
+		Judge: auth.New(w.ring.Keys(0), "", nil),
+	}
 	return w
 }
 

@@ -28,7 +28,9 @@ func newVictim(t *testing.T, s Scheme) *victim {
 	for i := range 40 {
 		v.dictionary = append(v.dictionary, s.Element(updateDigest(i)))
 	}
-	r := receivedSets{{{v.dictionary[1], 1}, {v.dictionary[2], 1}}, {{v.dictionary[3], 2}}, {{v.dictionary[v.targetUpdates[0]], 1}}}
+	r := receivedSets{
+		{{v.dictionary[1], 1}, {v.dictionary[2], 1}}, {{v.dictionary[3], 2}}, {{v.dictionary[v.targetUpdates[0]], 1}},
+	}
 	for j, set := range r {
 		v.attested = append(v.attested, hash(t, s, v.keys.Shares[j].Secret, set))
 	}

@@ -39,7 +39,9 @@ func BenchmarkScheme(b *testing.B) {
 			{"combine", func() { _, err = s.Combine(lifts...) }},
 			{"draw", func() { s.Draw(src, predecessors) }},
 			{"check-secret", func() { err = s.CheckSecret(share.Secret, share.Commitment, keys.Commitment) }},
-			{"check-cofactor", func() { err = s.CheckCofactor(share.Cofactor, predecessors, share.Commitment, keys.Commitment) }},
+			{"check-cofactor", func() {
+				err = s.CheckCofactor(share.Cofactor, predecessors, share.Commitment, keys.Commitment)
+			}},
 		} {
 			b.Run(name+"/"+op.name, func(b *testing.B) {
 				for b.Loop() {

@@ -191,7 +191,8 @@ func checkRange(what string, e Exponent, factors int) error {
 		return fmt.Errorf("%s %x is even", what, []byte(e))
 	}
 	if least := (primeBits - 1) * factors; x.BitLen() <= least {
-		return fmt.Errorf("%s %x is below 2^%d: not a product of %d primes of %d bits", what, []byte(e), least, factors, primeBits)
+		return fmt.Errorf("%s %x is below 2^%d: not a product of %d primes of %d bits", what, []byte(e), least,
+			factors, primeBits)
 	}
 	return nil
 }

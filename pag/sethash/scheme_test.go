@@ -156,7 +156,9 @@ func TestHashesMultiply(t *testing.T) {
 }
 
 func TestNewRejectsUnknownNames(t *testing.T) {
-	for _, name := range []string{"", "modexp", "pooled-ristretto255", "modelled-pooled-modexp-512", "pooled-modelled-modexp-512"} {
+	for _, name := range []string{
+		"", "modexp", "pooled-ristretto255", "modelled-pooled-modexp-512", "pooled-modelled-modexp-512",
+	} {
 		_, err := New(name)
 		require.ErrorContains(t, err, "ristretto255, modexp-512", name)
 	}
