@@ -16,7 +16,7 @@ const (
 	rosterSigned = "signed"
 
 	maxRelays = 128
-	// maxLeavesPerRelay is half of the peers that a relay serves, because each leaf also polls a second relay.
+	// maxLeavesPerRelay is half of the 512 subscribers that a relay accepts, so a scenario never fills all relays.
 	maxLeavesPerRelay = 256
 	// rosterWarmup is three terms of a signed roster, in rounds. Relays join PAG within that time.
 	rosterWarmup = 3 * 8

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/baseline"
-	"github.com/edgebft/edgebft/pag/blocks"
+	"github.com/edgebft/edgebft/pag/blocks" //lint:ignore SA1019 roster: ledger is still supported
 	"github.com/edgebft/edgebft/pag/sethash"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -32,13 +32,13 @@ type Gossip struct {
 	Nodes   int    `key:"nodes" min:"1" max:"16384" doc:"number of members: m0, m1, ...; with roster: signed these are the relays, at most 128"`
 	Content string `key:"content" enum:"stream,blocks" doc:"stream: a dedicated source produces updates continuously; blocks: members follow the blocks of the committee"`
 	Leaves  int    `key:"leaves" later:"1" min:"0" max:"16384" doc:"followers that pull blocks from a relay and do not gossip; numbered after the relays (blocks)"`
-	Roster  string `key:"roster" later:"1" enum:"ledger,signed" doc:"signed: members are the relays of a real cluster, whose validators sign the member list; ledger: the list is replicated state, which is the default for way: pag without leaves in mode: sim (blocks)"`
+	Roster  string `key:"roster" later:"1" enum:"ledger,signed" doc:"signed: members are the relays of a real cluster, whose validators sign the member list; ledger (deprecated, simulator only): the list is replicated state; it is still the default for way: pag without leaves in mode: sim (blocks)"`
 
 	Updates     int             `key:"updates" min:"1" max:"4096" doc:"updates that the source makes in each round (stream)"`
 	UpdateBytes strict.Bytes    `key:"update_bytes" min:"8" max:"1000000" doc:"size of an update (stream)"`
 	Round       strict.Duration `key:"round" min:"1000000" max:"3600000000000" doc:"length of a round, by default 1 s for a stream, 250 ms with roster: ledger, and for relays 500 ms on topology lan and 2 s elsewhere; the first begins one round after the start of the run"`
 
-	PieceBytes strict.Bytes `key:"piece_bytes" min:"1024" max:"1048576" doc:"size of the pieces in which a block travels (roster: ledger)"`
+	PieceBytes strict.Bytes `key:"piece_bytes" min:"1024" max:"1048576" doc:"size of the pieces in which a block travels (only for the deprecated roster: ledger)"`
 	Deadline   int          `key:"deadline" min:"1" max:"1000" doc:"rounds after its certificate in which a member should have a block (blocks)"`
 
 	Successors int  `key:"successors" min:"1" max:"16" doc:"members that each member serves in a round"`

@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 deprecated together with this package
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/test/cluster"

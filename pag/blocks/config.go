@@ -7,7 +7,7 @@ import (
 	"math/bits"
 
 	"github.com/edgebft/edgebft/pag"
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 deprecated together with this package
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -57,4 +57,7 @@
 //
 // The committee orders membership changes; see package roster. Edge nodes that were evicted as unresponsive ask to
 // rejoin (Edge.requestRejoin).
+//
+// Deprecated: This block gossip runs only in the simulator. Deployed clusters use relays and leaves instead
+// (docs/concepts/followers.md). Select them in a scenario with gossip.roster: signed.
 package blocks

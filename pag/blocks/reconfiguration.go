@@ -5,7 +5,7 @@ package blocks
 import (
 	"slices"
 
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 deprecated together with this package
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )

@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/pag"
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 deprecated together with this package
 	"github.com/edgebft/edgebft/pag/sethash"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"

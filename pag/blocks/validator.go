@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/internal/announce"
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 deprecated together with this package
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"

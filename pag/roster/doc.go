@@ -41,4 +41,7 @@
 //   - A proof that exceeds the size of an operation (1 MiB) cannot be ordered. Only proofs that contain
 //     a whole Serve can be so large.
 //   - The simulator charges a replica for applying the bytes of a verdict, not for its signatures.
+//
+// Deprecated: Only the simulator-only package blocks uses this roster. Deployed relays use signed rosters instead
+// (docs/concepts/followers.md). Select them in a scenario with gossip.roster: signed.
 package roster

@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/pag"
-	"github.com/edgebft/edgebft/pag/blocks"
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/blocks" //lint:ignore SA1019 roster: ledger is still supported
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 roster: ledger is still supported
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
-	"github.com/edgebft/edgebft/pag/blocks"
+	"github.com/edgebft/edgebft/pag/blocks" //lint:ignore SA1019 roster: ledger is still supported
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )

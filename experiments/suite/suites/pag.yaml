@@ -77,6 +77,7 @@ runs:
         idle: {adversaries: [{nodes: [m7], attack: idle, options: {after: 12s}}]}
         false-lift: {adversaries: [{nodes: [m7], attack: false-lift, options: {after: 12s}}]}
   # Members follow the marketplace of the committee; the first fifth of them forwards nothing.
+  # This run uses the deprecated roster: ledger. The suite edge-scale measures the deployed relays.
   - name: blocks
     set: {workload: {app: market, kind: open, rate: 200/s}, clients: 200, options.block: 50, gossip.content: blocks, gossip.nodes: 200, gossip.round: 250ms, gossip.free_riders: 20%, window.measure: 10s}
     matrix:
