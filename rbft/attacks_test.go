@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// attackers makes nodes of a cluster with f faults attack together.
+// attackers returns colluding adversaries that run the named attack on the given nodes.
 func attackers(t *testing.T, f int, name string, set map[string]int64, who ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
 	m := make(map[protocols.NodeID]protocols.Adversary)
 	for _, a := range Attacks() {
@@ -33,9 +33,9 @@ func attackers(t *testing.T, f int, name string, set map[string]int64, who ...pr
 	return m
 }
 
-// What the attacks achieve in a small cluster. Their floods really reach the others, which
-// refuse them; how much throughput they cost is for the suite rbft to say.
-func TestAttacks(t *testing.T) {
+// Each attack causes the expected number of instance changes, and floods reach the correct nodes, which reject them.
+// The suite rbft measures the loss of throughput.
+func TestAttacksCauseExpectedInstanceChanges(t *testing.T) {
 	for name, c := range map[string]struct {
 		attack  string
 		f       int
@@ -48,20 +48,20 @@ func TestAttacks(t *testing.T) {
 		"a correct master, f = 2": {"worst-attack-1", 2, []protocols.NodeID{5, 6}, nil, true, 0},
 		"a slow master":           {"worst-attack-2", 1, []protocols.NodeID{0}, map[string]int64{"propose": 5}, true, 1},
 		"a slow master, f = 2":    {"worst-attack-2", 2, []protocols.NodeID{0, 6}, map[string]int64{"propose": 5}, true, 1},
-		// Each client waits for an answer before it asks again, so that no backup can order more;
-		// latency shows it.
-		"a slow master that clients wait for": {"worst-attack-2", 1, []protocols.NodeID{0}, map[string]int64{"propose": 400}, true, 1},
-		"one as fast as it may be":            {"worst-attack-2", 1, []protocols.NodeID{0}, map[string]int64{"propose": 1 << 30}, true, 0},
-		"a hardly unfair master":              {"unfair-primary", 1, []protocols.NodeID{0}, map[string]int64{"client": 2, "by": int64(2 * ms)}, false, 0},
-		"an unfair master":                    {"unfair-primary", 1, []protocols.NodeID{0}, map[string]int64{"client": 2}, false, 1},
-		"a very unfair master":                {"unfair-primary", 1, []protocols.NodeID{0}, map[string]int64{"client": 2, "by": int64(1500 * ms)}, false, 1},
-		"a boosted backup":                    {"boost", 1, []protocols.NodeID{1}, nil, false, 0},
+		// With closed-loop clients no backup can order more than the master, so only the latency test detects this
+		// attack.
+		"a slow master with closed-loop clients": {"worst-attack-2", 1, []protocols.NodeID{0}, map[string]int64{"propose": 400}, true, 1},
+		"an attacking master at full speed":      {"worst-attack-2", 1, []protocols.NodeID{0}, map[string]int64{"propose": 1 << 30}, true, 0},
+		"a slightly unfair master":               {"unfair-primary", 1, []protocols.NodeID{0}, map[string]int64{"client": 2, "by": int64(2 * ms)}, false, 0},
+		"an unfair master":                       {"unfair-primary", 1, []protocols.NodeID{0}, map[string]int64{"client": 2}, false, 1},
+		"a very unfair master":                   {"unfair-primary", 1, []protocols.NodeID{0}, map[string]int64{"client": 2, "by": int64(1500 * ms)}, false, 1},
+		"a boosted backup":                       {"boost", 1, []protocols.NodeID{1}, nil, false, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if name != "a slow master" {
 				testenv.Campaign(t)
 			}
-			w, n := play(t, cluster.Setup{F: c.f, Clients: 8, PerClient: 400, Liars: attackers(t, c.f, c.attack, c.set, c.who...)})
+			w, n := newCluster(t, cluster.Setup{F: c.f, Clients: 8, PerClient: 400, Liars: attackers(t, c.f, c.attack, c.set, c.who...)})
 			w.Finish(t, time.Minute)
 			for i := range w.N {
 				if id := protocols.NodeID(i); w.Liars[id] == nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// The state can be copied for a backup under load, and another cluster goes on from it.
-func TestCopies(t *testing.T) {
+// A backup of the state can be taken under load, and a new cluster can start from it.
+func TestBackupUnderLoadRestoresNewCluster(t *testing.T) {
 	e := Protocol()
 	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 100, Keepers: protocols.Group{protocols.FirstAgent}})
 	judge := auth.New(auth.NewModelled(cluster.ID, w.Seed+1).Keys(protocols.FirstClient), "", nil)

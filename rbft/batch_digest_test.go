@@ -20,7 +20,7 @@ func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
 	digestOf := func(id Ident) protocols.Digest {
 		h, x := scripted.NewHost(testRing.Keys(0), Messages(), 4), newInstance(testConfig(t, 0), 0)
 		x.Start(h.Env(""), protocols.Boot{})
-		x.onDispatched(dispatch([]Ident{id}))
+		x.onDispatched(newDispatchPost([]Ident{id}))
 		h.Advance(x, x.resend)
 		return scripted.Sent[*pbft.PrePrepare](h)[0].Digest
 	}
@@ -29,15 +29,15 @@ func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
 		for i, id := range []Ident{identOf(1), second, identOf(3)} {
 			slot := uint64(i + 1)
 			r, d := signedRequest(c0, slot), digestOf(identOf(slot))
-			exec.post(&ready{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
-			master.post(dispatch([]Ident{identOf(slot)}))
+			exec.post(&readyPost{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
+			master.post(newDispatchPost([]Ident{identOf(slot)}))
 			master.Deliver(master.node, 0, "i0", &pbft.PrePrepare{Seq: slot, Digest: d, Requests: []protocols.Request{id.request()}})
 			for _, from := range []protocols.NodeID{1, 3} {
 				master.Deliver(master.node, from, "i0", &pbft.Prepare{Seq: slot, Digest: d})
 				master.Deliver(master.node, from, "i0", &pbft.Commit{Seq: slot, Digest: d})
 			}
 		}
-		for _, m := range postedTo[*delivered](master.Host, laneExecution) {
+		for _, m := range postedTo[*deliverPost](master.Host, laneExecution) {
 			exec.post(m)
 		}
 		for _, e := range exec.Events {
@@ -62,9 +62,9 @@ func TestInstancesAcceptTheReleasedBatchDigestOnlyInLegacyEpochs(t *testing.T) {
 				lanes[laneExecution].(*execution).Follow(&smr.Changes{LegacyBatchDigest: legacy})
 				return lanes[laneInstances+k]
 			})
-			l.post(dispatch([]Ident{id}))
+			l.post(newDispatchPost([]Ident{id}))
 			m := &pbft.PrePrepare{Seq: 1, Digest: released, Requests: []protocols.Request{id.request()}}
-			l.Deliver(l.node, protocols.NodeID(k), label(k), m)
+			l.Deliver(l.node, protocols.NodeID(k), instancePath(k), m)
 			require.Equal(t, legacy, len(scripted.Sent[*pbft.Prepare](l.Host)) > 0, "instance %d", k)
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// Agents get certified blocks from the execution lane, which knows bodies and no identifiers.
-func TestReaders(t *testing.T) {
+// Readers receive certified blocks that contain request bodies, not identifiers.
+func TestReadersReceiveCertifiedBlocks(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{
 		Entry: Protocol(), Clients: 4, PerClient: 30, Options: map[string]int64{"block": 10}, Readers: cluster.AgentsOf(4),
 	})
@@ -31,7 +31,7 @@ func TestReaders(t *testing.T) {
 	}
 }
 
-// A reader that was away gets the state behind the blocks that are gone.
+// A reader that needs pruned blocks receives a snapshot instead.
 func TestALateReaderGetsTheState(t *testing.T) {
 	w := cluster.New(t, cluster.Setup{
 		Entry: Protocol(), Clients: 4, PerClient: 50, Options: map[string]int64{"block": 1}, Readers: cluster.AgentsOf(1),

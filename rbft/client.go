@@ -12,43 +12,42 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// client sends signed requests to all nodes, several at a time, and takes a result that f+1
-// of them agree on.
+// client sends signed requests to all nodes, several at a time, and accepts a result once f+1 replies match.
 //
-// Nodes cannot refuse what is queued on the path to them, so the client limits its open requests as TCP limits its
-// segments: a request whose probes go unanswered halves the limit, and others raise it by one if more are waiting.
-// A master that is only slow does not lower the limit, since the nodes still answer probes.
+// Nodes cannot refuse requests that are still queued in the network, so the client keeps a congestion window as TCP
+// does. A request whose probes go unanswered halves the limit on open requests. Any other request raises it by one if
+// more requests are waiting. A slow master does not lower the limit, since the nodes still answer probes.
 type client struct {
 	cfg    *protocols.Config
 	env    protocols.Env
 	quorum int
 
 	timeout, maxTimeout time.Duration // options client_timeout and client_timeout_max
-	minLatency          time.Duration // of all requests; 0 before the first reply
+	minLatency          time.Duration // lowest latency of any request; 0 before the first reply
 
-	counter uint64 // incarnation in the upper half
-	oldest  uint64 // no request below it is open
-	open    map[uint64]*asked
-	queue   []*asked       // not sent yet: the nodes remember window requests of a client
-	limit   int            // of the open requests
-	idle    []*probe.Retry // of finished requests, with the latency that they measured; at most window
+	lastTimestamp uint64 // last timestamp issued; its upper 32 bits are the incarnation
+	oldestOpen    uint64 // lower bound on the timestamps of open requests
+	open          map[uint64]*openRequest
+	queue         []*openRequest // not sent yet, because of limit or clientWindow
+	limit         int            // maximum number of open requests
+	idleRetries   []*probe.Retry // kept for reuse with their latency estimates; at most clientWindow
 }
 
-// asked is an open request.
-type asked struct {
-	id      uint64
-	message *Signed
-	replies []answer // per node
-	retry   *probe.Retry
-	sentAt  protocols.Time
-	resent  int
-	late    bool // it has lowered the limit
+// openRequest is a request for which the client has no result yet.
+type openRequest struct {
+	id              uint64
+	message         *Signed
+	replies         []nodeReply // indexed by node
+	retry           *probe.Retry
+	sentAt          protocols.Time
+	retransmissions int
+	timedOut        bool // its probes went unanswered, which halved client.limit
 }
 
-type answer struct {
-	given  bool
-	view   uint64
-	result []byte
+type nodeReply struct {
+	received bool
+	view     uint64
+	result   []byte
 }
 
 const timerClient uint32 = 0x0540
@@ -62,7 +61,7 @@ const Outstanding = 64
 func newClient(c *protocols.Config) *client {
 	timeout := c.Options.Duration("client_timeout")
 	return &client{
-		cfg: c, quorum: protocols.WeakQuorum(c.F), open: make(map[uint64]*asked), limit: initialLimit,
+		cfg: c, quorum: protocols.WeakQuorum(c.F), open: make(map[uint64]*openRequest), limit: initialLimit,
 		timeout: timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
 	}
 }
@@ -70,34 +69,35 @@ func newClient(c *protocols.Config) *client {
 // Start implements protocols.Node.
 func (x *client) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
-	x.counter = boot.Timestamp()
-	x.oldest = x.counter + 1
+	x.lastTimestamp = boot.Timestamp()
+	x.oldestOpen = x.lastTimestamp + 1
 }
 
 // Invoke implements protocols.Client.
 func (x *client) Invoke(id uint64, op []byte) {
-	x.counter++
-	x.Resume(id, x.counter, op)
+	x.lastTimestamp++
+	x.Resume(id, x.lastTimestamp, op)
 }
 
-// Resume asks for an operation under its timestamp: package epoch hands on what was open when the members changed, oldest first.
+// Resume submits an operation with a given timestamp. After a reconfiguration, package epoch calls it for each request
+// that was still open, oldest first.
 func (x *client) Resume(id, timestamp uint64, op []byte) {
-	x.oldest = min(x.oldest, timestamp)
+	x.oldestOpen = min(x.oldestOpen, timestamp)
 	auth := x.env.Auth()
 	r := protocols.Request{Client: x.env.Self(), Timestamp: timestamp, Op: op, Signed: true}
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
 	m := &Signed{Request: r}
 	m.MACs = auth.MACs(TagSigned, x.cfg.Replicas, m.digest(auth))
-	q := &asked{id: id, message: m, replies: make([]answer, x.cfg.N)}
+	q := &openRequest{id: id, message: m, replies: make([]nodeReply, x.cfg.N)}
 	x.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: d})
 	x.queue = append(x.queue, q)
-	x.send()
+	x.sendQueued()
 }
 
-// send sends what the window allows.
-func (x *client) send() {
-	for len(x.queue) > 0 && len(x.open) < x.limit && x.queue[0].message.Request.Timestamp-x.oldest < window {
+// sendQueued sends queued requests as far as limit and clientWindow allow.
+func (x *client) sendQueued() {
+	for len(x.queue) > 0 && len(x.open) < x.limit && x.queue[0].message.Request.Timestamp-x.oldestOpen < clientWindow {
 		q := x.queue[0]
 		x.queue = x.queue[1:]
 		t := q.message.Request.Timestamp
@@ -110,9 +110,9 @@ func (x *client) send() {
 
 // takeRetry returns the Retry that was used last, or a new one if all are in use.
 func (x *client) takeRetry() *probe.Retry {
-	if n := len(x.idle); n > 0 {
-		r := x.idle[n-1]
-		x.idle = x.idle[:n-1]
+	if n := len(x.idleRetries); n > 0 {
+		r := x.idleRetries[n-1]
+		x.idleRetries = x.idleRetries[:n-1]
 		return r
 	}
 	r := probe.NewRetry(x.env, probe.Config{
@@ -131,7 +131,7 @@ func (x *client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 		}
 	case *probe.Busy:
 		if q := x.open[m.Timestamp]; q != nil && q.retry.OnBusy(e.From, m) {
-			q.resent++
+			q.retransmissions++
 			x.env.Send(e.From, q.message)
 		}
 	}
@@ -143,10 +143,10 @@ func (x *client) onReply(r *protocols.Reply) {
 	if q == nil {
 		return
 	}
-	q.replies[r.Replica] = answer{true, r.View, r.Result}
+	q.replies[r.Replica] = nodeReply{true, r.View, r.Result}
 	equal, view := 0, r.View
 	for i := range q.replies {
-		if a := &q.replies[i]; a.given && bytes.Equal(a.result, r.Result) {
+		if a := &q.replies[i]; a.received && bytes.Equal(a.result, r.Result) {
 			equal++
 			view = min(view, a.view)
 		}
@@ -155,32 +155,35 @@ func (x *client) onReply(r *protocols.Reply) {
 		return
 	}
 	q.retry.Stop(true)
-	x.idle = append(x.idle, q.retry)
+	x.idleRetries = append(x.idleRetries, q.retry)
 	x.adaptLimit(q, r.Replica)
 	delete(x.open, r.Timestamp)
-	for x.oldest <= x.counter && x.open[x.oldest] == nil && (len(x.queue) == 0 || x.oldest < x.queue[0].message.Request.Timestamp) {
-		x.oldest++
+	for x.oldestOpen <= x.lastTimestamp && x.open[x.oldestOpen] == nil && (len(x.queue) == 0 || x.oldestOpen < x.queue[0].message.Request.Timestamp) {
+		x.oldestOpen++
 	}
-	x.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: view, Client: r.Client, Timestamp: r.Timestamp, Digest: q.message.Request.Known(x.env.Auth())})
-	x.env.Complete(protocols.Completion{ID: q.id, Result: r.Result, View: view, Retransmissions: q.resent})
-	x.send()
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventAccepted, View: view, Client: r.Client, Timestamp: r.Timestamp,
+		Digest: q.message.Request.Known(x.env.Auth()),
+	})
+	x.env.Complete(protocols.Completion{ID: q.id, Result: r.Result, View: view, Retransmissions: q.retransmissions})
+	x.sendQueued()
 }
 
-// adaptLimit adjusts the limit when a reply has completed a request. A high latency alone may be that of a long path.
-// It indicates overload if it has grown, or if the client's own messages are queued. On a shared channel, more open
-// requests would then take the airtime that ordering needs.
-func (x *client) adaptLimit(q *asked, from protocols.NodeID) {
+// adaptLimit adjusts the limit on open requests when a request completes. High latency alone may only mean a long
+// network path. It indicates overload if it has grown, or if the client's own messages are queued. On a shared radio
+// channel, more open requests would then take the airtime that ordering needs.
+func (x *client) adaptLimit(q *openRequest, from protocols.NodeID) {
 	latency := x.env.Now().Sub(q.sentAt)
 	x.minLatency = min(cmp.Or(x.minLatency, latency), latency)
 	slow := latency >= x.maxTimeout/4
 	switch {
-	case q.late || len(x.queue) == 0:
+	case q.timedOut || len(x.queue) == 0:
 	case slow && protocols.QueueDelay(x.env, from) > 0:
 		x.limit = max(x.limit-1, 1)
 	case !slow:
-		x.limit = min(x.limit+1, window)
-	case latency <= x.minLatency*5/4: // a long path, on which each doubling takes long
-		x.limit = min(x.limit+2, window)
+		x.limit = min(x.limit+1, clientWindow)
+	case latency <= x.minLatency*5/4: // the path is long but not congested, so grow faster
+		x.limit = min(x.limit+2, clientWindow)
 	}
 }
 
@@ -190,13 +193,13 @@ func (x *client) Timeout(t protocols.Timer) {
 	if t.Kind != timerClient || q == nil {
 		return
 	}
-	if oldest := x.open[x.oldest]; oldest == nil || !q.retry.Postpone(oldest.retry) {
+	if oldest := x.open[x.oldestOpen]; oldest == nil || !q.retry.Postpone(oldest.retry) {
 		if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
-			q.resent++
+			q.retransmissions++
 			x.env.Multicast(to, q.message)
 		}
 	}
-	if !q.late && q.retry.Unanswered() {
-		q.late, x.limit = true, max(min(x.limit, len(x.open))/2, 1)
+	if !q.timedOut && q.retry.Unanswered() {
+		q.timedOut, x.limit = true, max(min(x.limit, len(x.open))/2, 1)
 	}
 }

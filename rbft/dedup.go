@@ -8,56 +8,57 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// marks remembers which requests are done, of each client the window latest ones by timestamp. It
-// serves to save work; what is executed is decided by the clients' table, which is the same on all nodes.
-// So it judges by the rule of that table: a request that is not among them will never be executed if
-// there are window later ones, and only then. Timestamps alone say nothing: those of a client that
-// restarted are far above those of its requests that are still under way.
-type marks map[protocols.NodeID]*mark
+// requestSet records the completed requests of each client: the clientWindow highest timestamps. It only avoids
+// redundant work. The replicated client table decides which requests are executed.
+//
+// The set follows the table's rule: an unrecorded request is obsolete, and will never be executed, if and only if
+// clientWindow later requests are recorded. The distance between timestamps is irrelevant, because a restarted client
+// uses timestamps far above those of its earlier requests that are still in flight.
+type requestSet map[protocols.NodeID]*timestampSet
 
-type mark struct {
-	runs  []run  // ascending, with gaps between them
-	count int    // of timestamps in them
-	first [1]run // backs runs until there are two, which saves a cache miss in each lookup
+type timestampSet struct {
+	ranges []timestampRange  // ascending, neither overlapping nor adjacent
+	count  int               // total number of timestamps in ranges
+	inline [1]timestampRange // storage for a single range, which saves a cache miss per lookup
 }
 
-func newMark() *mark {
-	c := new(mark)
-	c.runs = c.first[:0]
+func newTimestampSet() *timestampSet {
+	c := new(timestampSet)
+	c.ranges = c.inline[:0]
 	return c
 }
 
-// run holds timestamps without a gap, both ends included.
-type run struct{ first, last uint64 }
+// timestampRange is a range of consecutive timestamps, both ends included.
+type timestampRange struct{ first, last uint64 }
 
 // has reports whether the request is done, or will never be executed.
-func (m marks) has(k protocols.RequestKey) bool {
+func (m requestSet) has(k protocols.RequestKey) bool {
 	c := m[k.Client]
 	if c == nil {
 		return false
 	}
 	i, found := c.search(k.Timestamp)
-	return found || i == 0 && c.count == window
+	return found || i == 0 && c.count == clientWindow
 }
 
-func (m marks) add(k protocols.RequestKey) {
+func (m requestSet) add(k protocols.RequestKey) {
 	c := m[k.Client]
 	if c == nil {
-		c = newMark()
+		c = newTimestampSet()
 		m[k.Client] = c
 	}
 	c.add(k.Timestamp)
 }
 
-// merge adds what another one knows.
-func (m marks) merge(other marks) {
-	for id, c := range other { //lint:allow determinism each client's marks are merged by themselves
+// merge adds all requests of other to the set.
+func (m requestSet) merge(other requestSet) {
+	for id, c := range other { //lint:allow determinism each client's set is merged independently
 		own := m[id]
 		if own == nil {
-			m[id] = &mark{runs: slices.Clone(c.runs), count: c.count}
+			m[id] = &timestampSet{ranges: slices.Clone(c.ranges), count: c.count}
 			continue
 		}
-		for _, r := range c.runs {
+		for _, r := range c.ranges {
 			for i := range r.last - r.first + 1 {
 				own.add(r.first + i)
 			}
@@ -65,40 +66,40 @@ func (m marks) merge(other marks) {
 	}
 }
 
-// search returns the first run that does not end before t, and whether t is in it. Most requests
-// are among the latest.
-func (c *mark) search(t uint64) (i int, found bool) {
-	i = len(c.runs)
-	for i > 0 && c.runs[i-1].last >= t {
+// search returns the index of the first range that ends at or after t, and whether that range contains t. It scans
+// backwards because most lookups are for recent requests.
+func (c *timestampSet) search(t uint64) (i int, found bool) {
+	i = len(c.ranges)
+	for i > 0 && c.ranges[i-1].last >= t {
 		i--
 	}
-	return i, i < len(c.runs) && c.runs[i].first <= t
+	return i, i < len(c.ranges) && c.ranges[i].first <= t
 }
 
-func (c *mark) add(t uint64) {
+func (c *timestampSet) add(t uint64) {
 	i, found := c.search(t)
-	if found || i == 0 && c.count == window {
+	if found || i == 0 && c.count == clientWindow {
 		return
 	}
-	below := i > 0 && c.runs[i-1].last+1 == t
-	above := i < len(c.runs) && t+1 == c.runs[i].first
+	below := i > 0 && c.ranges[i-1].last+1 == t
+	above := i < len(c.ranges) && t+1 == c.ranges[i].first
 	switch {
 	case below && above:
-		c.runs[i-1].last = c.runs[i].last
-		c.runs = slices.Delete(c.runs, i, i+1)
+		c.ranges[i-1].last = c.ranges[i].last
+		c.ranges = slices.Delete(c.ranges, i, i+1)
 	case below:
-		c.runs[i-1].last = t
+		c.ranges[i-1].last = t
 	case above:
-		c.runs[i].first = t
+		c.ranges[i].first = t
 	default:
-		c.runs = slices.Insert(c.runs, i, run{t, t})
+		c.ranges = slices.Insert(c.ranges, i, timestampRange{t, t})
 	}
-	if c.count++; c.count > window {
+	if c.count++; c.count > clientWindow {
 		c.count--
-		if oldest := &c.runs[0]; oldest.first < oldest.last {
+		if oldest := &c.ranges[0]; oldest.first < oldest.last {
 			oldest.first++
 		} else {
-			c.runs = slices.Delete(c.runs, 0, 1)
+			c.ranges = slices.Delete(c.ranges, 0, 1)
 		}
 	}
 }

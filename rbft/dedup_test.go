@@ -14,21 +14,20 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// A client that restarts goes on with much higher timestamps, while the requests of its earlier lives are
-// still being ordered. Marks say of each what the clients' table says, in whatever order they come, and also
-// if they were gathered in two places.
-func TestMarksJudgeAsTheTableDoes(t *testing.T) {
+// A restarted client uses much higher timestamps while requests of its earlier incarnations are still being ordered.
+// requestSet must agree with the client table for any arrival order, and also after a merge.
+func TestRequestSetAgreesWithClientTable(t *testing.T) {
 	for seed := range uint64(40) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		table, all, parts := smr.NewClientTable(window), make(marks), [2]marks{make(marks), make(marks)}
-		keys := make([]protocols.RequestKey, 0, 3*window)
+		table, all, parts := smr.NewClientTable(clientWindow), make(requestSet), [2]requestSet{make(requestSet), make(requestSet)}
+		keys := make([]protocols.RequestKey, 0, 3*clientWindow)
 		for life := range uint64(3) {
-			for i := range uint64(window) {
+			for i := range uint64(clientWindow) {
 				keys = append(keys, protocols.RequestKey{Client: c0, Timestamp: life<<32 + i*(1+seed%3) + 1})
 			}
 		}
 		r.Shuffle(len(keys), func(i, j int) {
-			if j >= i-int(seed)*16 { // from nearly sorted to anyhow
+			if j >= i-int(seed)*16 { // higher seeds shuffle more thoroughly
 				keys[i], keys[j] = keys[j], keys[i]
 			}
 		})
@@ -50,10 +49,10 @@ func TestMarksJudgeAsTheTableDoes(t *testing.T) {
 	}
 }
 
-// A new primary that lags may propose what its client is a window past. Nobody needs or has copies of that any more,
-// and nobody waits for them.
-func TestReadyWithoutCopiesOfWhatIsLongDone(t *testing.T) {
-	w, _ := play(t, cluster.Setup{Clients: 1, PerClient: window + 20})
+// A new primary that lags may propose an obsolete request. No node has copies of it any more, so instances must not
+// wait for them.
+func TestObsoleteRequestIsReadyWithoutCopies(t *testing.T) {
+	w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: clientWindow + 20})
 	w.Finish(t, time.Minute)
 	for node := range protocols.NodeID(4) {
 		for k := range 2 {
@@ -61,7 +60,7 @@ func TestReadyWithoutCopiesOfWhatIsLongDone(t *testing.T) {
 			for _, c := range []struct {
 				timestamp uint64
 				ready     bool
-			}{{1, true}, {20, true}, {window + 20, true}, {window + 21, false}} {
+			}{{1, true}, {20, true}, {clientWindow + 20, true}, {clientWindow + 21, false}} {
 				r := Ident{Client: c0, Timestamp: c.timestamp}.request()
 				require.Equal(t, c.ready, x.Ready(&r, false), "node %d, instance %d, request %d", node, k, c.timestamp)
 			}

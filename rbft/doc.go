@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package rbft implements RBFT: Aublin, Ben Mokhtar, Quéma, "RBFT: Redundant Byzantine Fault Tolerance", ICDCS 2013.
+//
+// Select it as protocol "rbft" in a scenario or cluster, or pass [Protocol] to a host. [Options] lists its settings,
+// and [Attacks] returns the attacks of the paper.
+//
 // Each node runs f+1 PBFT instances that order the same requests concurrently. Only the master instance's order is
 // executed. The backup instances are a performance reference: when the master is slower than the best backup, all
 // instances change their primaries together. If the master's primary is faulty, at least one backup has a correct
@@ -12,13 +16,13 @@
 // # The paper's steps
 //
 //	1 REQUEST                 client.Invoke, verification.onRequest
-//	2 PROPAGATE               propagation.onAccepted, onPropagate, onHave, copy
+//	2 PROPAGATE               propagation.onRequest, onPropagate, onHave, countCopy
 //	3 PRE-PREPARE             monitor.onReady, instance.onDispatched, pbft.Orderer
-//	4 PREPARE                 instance.Ready holds it back until f+1 copies are here
+//	4 PREPARE                 instance.Ready delays it until the node has f+1 copies
 //	5 COMMIT                  pbft.Orderer, instance.Deliver
 //	6 REPLY                   execution, smr.Replica, client.onReply
-//	monitoring (Δ, Λ, Ω)      monitor.onOrdered, endPeriod, timeRequest, checkAges
-//	INSTANCE_CHANGE           monitor.vote, onInstanceChange, change, votes
+//	monitoring (Δ, Λ, Ω)      monitor.onOrdered, endPeriod, recordLatency, checkAges
+//	INSTANCE_CHANGE           monitor.vote, onInstanceChange, changeView
 //	blacklisting              verification.blacklist
 //
 // Each module runs in its own lane, on its own core if available. The lanes are execution, verification, propagation,
@@ -26,32 +30,34 @@
 //
 // # Decisions
 //
-// Where the paper is silent or contradicts itself:
+// The paper is silent or contradicts itself on the following points.
 //
-//  1. The master is compared with the best backup, not with the average: f-1 of the
-//     backups may be led by accomplices.
-//  2. A request is ready with f+1 copies, including the node's own: it has verified the body and sent PROPAGATE. Copies
+// Safety of requests and state:
+//
+//  1. A request is ready with f+1 copies, including the node's own: it has verified the body and sent PROPAGATE. Copies
 //     are matched by client, timestamp and the digest of the request without its signature. Two bodies with one
 //     timestamp are two requests, and both may be ordered. The first in the master's order is executed; the client
 //     table discards the second at execution time.
-//  3. An invalid signature inside PROPAGATE is attributed to the sending node. A blacklisted client's messages are
+//  2. An invalid signature inside PROPAGATE is attributed to the sending node. A blacklisted client's messages are
 //     ignored, but its requests are still accepted from other nodes, which may have received a valid signature.
 //     Blacklisting expires (option blacklist).
-//  4. A PRE-PREPARE is held until all its requests are ready locally, and the node fetches the missing ones. Unlike in
+//  3. A PRE-PREPARE is held until all its requests are ready locally, and the node fetches the missing ones. Unlike in
 //     plain PBFT, PREPAREs from other nodes are no substitute (pbft.OrdererConfig.StrictReady).
-//  5. A batch is invalid if it repeats a request ordered in the same view. Repeats across views are allowed, because
+//  4. A batch is invalid if it repeats a request ordered in the same view. Repeats across views are allowed, because
 //     the new primary may have missed the first. The request is counted and executed once.
-//  6. A request counts when it is ordered, whatever its execution results in. A backup gets no
-//     credit for requests that the master ordered in an earlier period: after a stall the backup
-//     would look faster than it is.
-//  7. Throughput is compared only if the best backup ordered at least 72 requests in the period. For small samples, Δ
-//     is relaxed by three standard deviations of the ratio and by one batch at the period's boundary (monitor.limit).
-//     At 20,000 requests the limit equals option delta.
-//  8. Λ applies only to requests that a backup has ordered, and is checked both while they wait and when the master
-//     orders them. Ω compares a client's mean latency in the master and in the best backup, after 20 requests. Option
-//     omega_ratio, also in the published prototype, compares latencies per client and overall: with closed-loop clients
-//     the master paces all instances, so their throughputs do not differ. A master with twice the backup's latency in
-//     two consecutive windows is replaced.
+//  5. The master's checkpoints cover the service state. A backup's checkpoint is the digest of its order, and a lagging
+//     backup skips to it. A backup keeps a request in memory for at most two more stable checkpoints.
+//  6. With n > 3f+1, quorum sizes are computed from n and f as in package pbft.
+//  7. Reconfiguration uses package epoch and follows the master's order: all instances stop, and f+1 empty instances
+//     start. Requests that only a backup had ordered are ordered again. A new member votes in all instances
+//     immediately, and executes after its state transfer.
+//  8. A node verifies a client's signature once for both verification and propagation, because the host caches valid
+//     signatures by signer and digest (auth.Known). A different body has a different digest, and invalid signatures are
+//     never cached. A signature inside the operation does not replace the client's: it covers neither the client nor
+//     the timestamp, so a Byzantine node could use it to consume another client's timestamps.
+//
+// Liveness: instance changes and recovery:
+//
 //  9. The view number is also the instance change counter, and is shared by a node's instances. Votes are counted
 //     separately for each of the next 8 views. A node that lags further follows 2f+1 nodes whose latest votes match, or
 //     an instance that has accepted a NEW-VIEW.
@@ -64,54 +70,60 @@
 //     suspects the master force instance changes, but each change doubles the timeout. A node that no longer suspects
 //     the master withdraws its vote, unless another node has already left the view: that node may have counted the vote
 //     and cannot return.
-//  12. Instances are not throttled individually. While execution lags, nodes accept no new client requests, so the
-//     backpressure slows all instances equally.
-//  13. The master's checkpoints cover the service state. A backup's checkpoint is the digest of its order, and a
-//     lagging backup skips to it. A backup keeps a request in memory for at most two more stable checkpoints.
-//  14. A node prunes the body of an executed request after two stable checkpoints. A node that needs a body which all
+//  12. A node prunes the body of an executed request after two stable checkpoints. A node that needs a body which all
 //     others have pruned uses state transfer.
-//  15. Disk loss affects all instances: the execution lane logs the loss, then each instance resumes as a PBFT learner.
+//  13. Disk loss affects all instances: the execution lane logs the loss, then each instance resumes as a PBFT learner.
 //     A learner proposes nothing and recovers only while others propose. If it leads an instance, all nodes therefore
 //     vote for a view in which it leads none. A node can cause one such change before it leads again.
-//  16. PROPAGATE carries a request body once. Missing copies are requested and counted by identifier (HAVE-REQUESTS). A
+//  14. PROPAGATE carries a request body once. Missing copies are requested and counted by identifier (HAVE-REQUESTS). A
 //     missing body is requested from f+1 nodes at a time.
-//  17. With n > 3f+1 quorums follow n and f as in package pbft.
-//  18. Reconfiguration uses package epoch and follows the master's order: all instances stop, and f+1 empty instances
-//     start. Requests that only a backup had ordered are ordered again. A new member votes in all instances
-//     immediately, and executes after its state transfer.
-//  19. A node verifies a client's signature once for both verification and propagation, because the host caches valid
-//     signatures by signer and digest (auth.Known). A different body has a different digest, and invalid signatures are
-//     never cached. A signature inside the operation does not replace the client's: it covers neither the client nor the
-//     timestamp, so a Byzantine node could use it to consume another client's timestamps.
 //
-// # Overload and thin links
+// Tuning of the monitoring:
+//
+//  15. The master is compared with the best backup, not with the average, because f-1 backups may have colluding
+//     primaries.
+//  16. A request counts when it is ordered, regardless of its execution result. A backup gets no credit for requests
+//     that the master ordered in an earlier period: after a stall the backup would look faster than it is.
+//  17. Throughput is compared only if the best backup ordered at least 72 requests in the period. For small samples, Δ
+//     is relaxed by three standard deviations of the ratio and by one batch at the period's boundary (minRatio). At
+//     20,000 requests the limit equals option delta.
+//  18. Λ applies only to requests that a backup has ordered, and is checked both while they wait and when the master
+//     orders them. Ω compares a client's mean latency in the master and in the best backup, after 20 requests. Option
+//     omega_ratio, also in the published prototype, compares latencies per client and overall: with closed-loop clients
+//     the master paces all instances, so their throughputs do not differ. A master with twice the backup's latency in
+//     two consecutive windows is replaced.
+//  19. Instances are not throttled individually. While execution lags, nodes accept no new client requests, so the
+//     backpressure slows all instances equally.
+//
+// # Tuning for overload and slow links
 //
 // These rules only decide when a node or client sends or votes, so safety does not depend on them. Every wait is
 // bounded.
 //
-//   - The options lambda, omega and period are lower bounds (pace.go). Λ is at least twice what a backup took for the
+//   - The options lambda, omega and period are lower bounds (pace.go). Λ is at least twice a backup's latency for the
 //     request, plus four of that backup's usual pauses between decisions; Ω is at least the backup's latency; a period
-//     lasts at least 32 pauses. The master's own latency raises none of them, and one backup has a correct primary while
-//     the master's is faulty. So censorship and a slow master are detected at any load, and a long queue is not.
+//     lasts at least 32 pauses. The master's own latency raises none of them, and one backup has a correct primary
+//     while the master's is faulty. So censorship and a slow master are detected at any load, and long queues cause no
+//     vote.
 //   - A master that misses Δ by less than the requests of one resend period gets two such periods to catch up
 //     (mayCatchUp). It still has to reach Δ over the whole time, so a slow master is only replaced that much later.
 //   - If no instance orders anything, the cause is the network rather than f primaries. A node then waits four usual
 //     pauses, and longer while copies keep arriving or its send queues are long, up to 64 times new_view_timeout.
 //   - Proposals and votes wait behind propagated requests. So that wait is also at least four times the delay of the
-//     node's own link. And while that link has a backlog and the open requests fill an instance's pipeline twice, a node
-//     parks the requests of clients (linkBusy). Only a backlog to more than f peers counts, which a slow master cannot
-//     cause, so the backups still get the requests with which they outrun it.
+//     node's own link. And while that link has a backlog and the open requests fill an instance's pipeline twice, a
+//     node parks the requests of clients (linkBusy). Only a backlog to more than f peers counts, which a slow master
+//     cannot cause, so the backups still get the requests with which they outrun it.
 //   - Under load, PROPAGATE collects requests for a 32nd of their latency, at most an eighth of a resend period
-//     (fillTime). The wait precedes all instances, so it does not affect their comparison.
+//     (batchDelay). The wait precedes all instances, so it does not affect their comparison.
 //   - A missing body is first queried by identifier (QUERY-REQUESTS). The answer is queued after the peer's PROPAGATE,
 //     so a node fetches only bodies that are not in flight (fetch.go). Peers of an older release get FETCH-REQUESTS
 //     from the fourth attempt on. Queries and votes are repeated at the measured pace, and never while the previous
 //     copy is queued.
 //   - A client probes instead of retransmitting (package probe). A node that holds a request gets it ordered or votes
-//     against the master, so only nodes that lack it get the body again. A node that holds pending_max requests or
-//     256 MiB refuses more with BUSY (intake.go).
-//   - A client with several requests to make starts with one open request, and adapts that limit (type client).
-//     While no node answers its probes, it probes only for its oldest request.
+//     against the master, so only nodes that lack it get the body again. A node that holds pending_max requests or 256
+//     MiB refuses more with BUSY (intake.go).
+//   - A client with several requests to make starts with one open request, and adapts that limit (type client). While
+//     no node answers its probes, it probes only for its oldest request.
 //
 // Not implemented: separate network interfaces (hosts give each peer its own queue and budget instead), and changing
 // which instance is the master.

@@ -11,65 +11,99 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// given are the options of PBFT that have one value here: no instance suspects its primary by
-// itself. Their timeouts only bound the backoff of their retransmissions.
-var given = map[string]int64{
+// fixedOptions are the PBFT options that RBFT users cannot set. An instance never starts a view change by itself, so
+// the view change timeouts only bound the backoff of retransmissions.
+var fixedOptions = map[string]int64{
 	"view_change_timeout": int64(time.Minute), "view_change_timeout_max": int64(10 * time.Minute), "fairness": 8, "batch_bytes": 16 << 20, "ask_all": 0, "idle_delay": 0,
 }
 
-// Options are those of the protocol, and of PBFT for its instances.
+// Options returns the options of RBFT, including the PBFT options that apply to its instances.
 func Options() []protocols.Option {
 	list := slices.DeleteFunc(pbft.Options(), func(o protocols.Option) bool {
-		_, ok := given[o.Name]
+		_, ok := fixedOptions[o.Name]
 		return ok
 	})
 	ms, hour := int64(time.Millisecond), int64(time.Hour)
 	for i := range list {
 		switch o := &list[i]; o.Name {
 		case "pending_max":
-			o.Min = window // what one client may have open
+			o.Min = clientWindow // enough for all open requests of one client
 			o.Doc = "maximum number of pending client requests per node"
 		case "resend":
-			o.Min = 4 * ms // what instances send again shares one link
+			o.Min = 4 * ms // the retransmissions of all instances share one link
 		}
 	}
 	return append(list, []protocols.Option{
-		{Name: "instances", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 64, Weakens: true, Doc: "number of parallel instances; 0 means f+1, and 1 is a control with no backup to compare with"},
-		{Name: "delta", Kind: protocols.OptionInt, Default: 970, Min: 0, Max: 1000, Doc: "minimum throughput of the master, in thousandths of the best backup's; relaxed when a period has few requests"},
-		{Name: "lambda", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms / 1000, Max: hour, Hops: 8, Doc: "maximum latency of a request in the master; raised to twice a backup's latency if that is longer"},
-		{Name: "omega", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms / 1000, Max: hour, Hops: 4, Doc: "maximum amount by which a client's mean latency in the master may exceed its mean latency in a backup"},
-		{Name: "omega_ratio", Kind: protocols.OptionInt, Default: 2000, Min: 1000, Max: 1 << 20, Doc: "maximum mean latency of the master, per client and overall, in thousandths of the best backup's"},
-		{Name: "period", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: hour, Hops: 8, Doc: "interval between throughput and latency comparisons"},
-		{Name: "grace", Kind: protocols.OptionDuration, Default: 5000 * ms, Min: 0, Max: hour, Hops: 16, Doc: "time after an instance change in which the new master is not compared"},
-		{Name: "new_view_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: hour, Hops: 16, Doc: "timeout for replacing a new master that orders nothing, or any master that f+1 nodes keep voting against; doubles"},
-		{Name: "vote_expiry", Kind: protocols.OptionDuration, Default: 10 * 60000 * ms, Min: 10 * ms, Max: 24 * hour, Memory: true, Doc: "lifetime of an INSTANCE_CHANGE vote that is not repeated"},
-		{Name: "blacklist", Kind: protocols.OptionDuration, Default: 60000 * ms, Min: 0, Max: 24 * hour, Doc: "how long a client is ignored after sending an invalid signature"},
-		{Name: "propagate_delay", Kind: protocols.OptionDuration, Default: ms / 20, Min: 1, Max: 1000 * ms, Tune: []int64{ms / 20, ms, 5 * ms}, Doc: "how long requests are collected for one PROPAGATE; under load, up to a 32nd of the request latency"},
+		{
+			Name: "instances", Kind: protocols.OptionInt, Default: 0, Min: 0, Max: 64, Weakens: true,
+			Doc: "number of parallel instances; 0 means f+1, and 1 is a control with no backup to compare with",
+		},
+		{
+			Name: "delta", Kind: protocols.OptionInt, Default: 970, Min: 0, Max: 1000,
+			Doc: "minimum throughput of the master, in thousandths of the best backup's; relaxed when a period has few requests",
+		},
+		{
+			Name: "lambda", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms / 1000, Max: hour, Hops: 8,
+			Doc: "maximum latency of a request in the master; raised to twice a backup's latency if that is longer",
+		},
+		{
+			Name: "omega", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms / 1000, Max: hour, Hops: 4,
+			Doc: "maximum amount by which a client's mean latency in the master may exceed its mean latency in a backup",
+		},
+		{
+			Name: "omega_ratio", Kind: protocols.OptionInt, Default: 2000, Min: 1000, Max: 1 << 20,
+			Doc: "maximum mean latency of the master, per client and overall, in thousandths of the best backup's",
+		},
+		{
+			Name: "period", Kind: protocols.OptionDuration, Default: 1000 * ms, Min: ms, Max: hour, Hops: 8,
+			Doc: "interval between throughput and latency comparisons",
+		},
+		{
+			Name: "grace", Kind: protocols.OptionDuration, Default: 5000 * ms, Min: 0, Max: hour, Hops: 16,
+			Doc: "time after an instance change in which the new master is not compared",
+		},
+		{
+			Name: "new_view_timeout", Kind: protocols.OptionDuration, Default: 2000 * ms, Min: ms, Max: hour, Hops: 16,
+			Doc: "timeout for replacing a new master that orders nothing, or any master that f+1 nodes keep voting against; doubles",
+		},
+		{
+			Name: "vote_expiry", Kind: protocols.OptionDuration, Default: 10 * 60000 * ms, Min: 10 * ms, Max: 24 * hour,
+			Memory: true, Doc: "lifetime of an INSTANCE_CHANGE vote that is not repeated",
+		},
+		{
+			Name: "blacklist", Kind: protocols.OptionDuration, Default: 60000 * ms, Min: 0, Max: 24 * hour,
+			Doc: "how long a client is ignored after sending an invalid signature",
+		},
+		{
+			Name: "propagate_delay", Kind: protocols.OptionDuration, Default: ms / 20, Min: 1, Max: 1000 * ms,
+			Tune: []int64{ms / 20, ms, 5 * ms},
+			Doc:  "how long requests are collected for one PROPAGATE; under load, up to a 32nd of the request latency",
+		},
 	}...)
 }
 
-// instances is the number of parallel instances.
-func instances(c *protocols.Config) int {
+// instanceCount returns the number of parallel instances.
+func instanceCount(c *protocols.Config) int {
 	if n := c.Options.Int("instances"); n > 0 {
 		return min(n, c.N)
 	}
 	return min(c.F+1, 64, c.N)
 }
 
-// configure returns the configuration for the constructors of PBFT.
-func configure(c *protocols.Config) *protocols.Config {
+// pbftConfig returns a copy of c with the options that package pbft expects.
+func pbftConfig(c *protocols.Config) *protocols.Config {
 	in := *c
-	in.Options = c.Options.Nested("", pbft.Options(), given)
+	in.Options = c.Options.Nested("", pbft.Options(), fixedOptions)
 	return &in
 }
 
-// orderer configures the orderer of an instance.
-func orderer(c *protocols.Config, instance int) pbft.OrdererConfig {
-	oc := pbft.Configure(configure(c))
+// ordererConfig returns the configuration of an instance's orderer.
+func ordererConfig(c *protocols.Config, instance int) pbft.OrdererConfig {
+	oc := pbft.Configure(pbftConfig(c))
 	oc.Primary = func(view uint64) protocols.NodeID { return primary(c, instance, view) }
 	oc.ExternalTrigger, oc.StrictReady = true, true
-	// What waits is bounded by propagation, for all instances alike: whatever that hands out
-	// has to be ordered.
+	// The propagation lane bounds the pending requests for all instances equally. An orderer must not drop any request
+	// that is dispatched to it.
 	oc.PendingMax, oc.PendingPerClient = 1<<30, 1<<30
 	return oc
 }
@@ -83,11 +117,11 @@ func Protocol() protocols.Entry {
 		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,
 		Throughput:  protocols.ThroughputShare{AfterGST: 60, Byzantine: 30},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
-		Lanes:       lanes,
+		Lanes:       laneNames,
 		Outstanding: Outstanding,
 		Options:     Options(),
 		Messages:    Messages,
-		Points:      points(),
+		Points:      failpoints(),
 		Observers:   observers,
 		Attacks:     Attacks(),
 		NewReplica:  newReplica,
@@ -95,19 +129,19 @@ func Protocol() protocols.Entry {
 	}
 }
 
-// absent are points in what is not used here: relaying to a primary, the client, batches in place of states, and the timers
-// with which a primary is suspected, of PBFT.
-var absent = []string{"smr/relay-now", "smr/whole-state", "smr/forget-reply", "smr/impatient-client", "pbft/suspect-early"}
+// unusedFailpoints belong to the parts of PBFT and package smr that RBFT does not use: relaying to the primary, the
+// client, logging batches instead of snapshots, and the view change timers.
+var unusedFailpoints = []string{"smr/relay-now", "smr/whole-state", "smr/forget-reply", "smr/impatient-client", "pbft/suspect-early"}
 
-func points() []protocols.Point {
-	return slices.DeleteFunc(append(smr.Points(), pbft.Points()...), func(p protocols.Point) bool { return slices.Contains(absent, p.Name) })
+func failpoints() []protocols.Point {
+	return slices.DeleteFunc(append(smr.Points(), pbft.Points()...), func(p protocols.Point) bool { return slices.Contains(unusedFailpoints, p.Name) })
 }
 
-// observers judge each instance of PBFT by itself.
+// observers returns the checker of RBFT's own invariant and a separate PBFT checker for each instance.
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
-	list := []protocols.Observer{newReasons(c, correct)}
-	for k := range instances(c) {
-		list = append(list, pbft.Judge(orderer(c, k), label(k), correct))
+	list := []protocols.Observer{newJustificationChecker(c, correct)}
+	for k := range instanceCount(c) {
+		list = append(list, pbft.Judge(ordererConfig(c, k), instancePath(k), correct))
 	}
 	return list
 }
@@ -116,7 +150,7 @@ func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []proto
 func newReplica(c *protocols.Config) []protocols.Node {
 	x := newExecution(c)
 	nodes := []protocols.Node{x, newVerification(c), newPropagation(c), newMonitor(c)}
-	for k := range instances(c) {
+	for k := range instanceCount(c) {
 		x.instances = append(x.instances, newInstance(c, k))
 		nodes = append(nodes, x.instances[k])
 	}

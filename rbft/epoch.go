@@ -11,28 +11,30 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Follow lets the members change (package epoch). The master's order decides where an epoch ends, so the execution alone knows of it.
+// Follow enables reconfiguration (package epoch). The master's order determines where an epoch ends, so only the
+// execution lane tracks it.
 func (x *execution) Follow(c *smr.Changes) {
 	x.changes = c
 	x.Replica.Follow(c)
 	if c.LegacyBatchDigest {
 		for k, in := range x.instances {
-			oc := orderer(x.cfg, k)
+			oc := ordererConfig(x.cfg, k)
 			oc.LegacyBatchDigest = true
 			in.orderer = pbft.NewOrderer(oc)
 		}
 	}
 }
 
-// AwaitState holds back what the master orders until Jump brings a state. The instances need none to vote.
-func (r *remote) AwaitState() { r.awaits = true }
+// AwaitState holds back ordered batches until Jump reports the initial state. The instances vote meanwhile, since
+// voting needs no application state.
+func (r *masterProxy) AwaitState() { r.awaitingState = true }
 
-// Settle hears that the last request of an epoch was executed. The log has all that leads there: the master's order, and each body from
-// the moment at which the execution got it.
-func (r *remote) Settle() { r.over = true }
+// Settle is called after the last request of an epoch was executed. Nothing more has to be logged: the log already
+// holds the master's order, and each body was logged when it was passed to the execution lane.
+func (r *masterProxy) Settle() { r.epochEnded = true }
 
 // EachPending calls f for every request that is ready and not executed.
-func (r *remote) EachPending(f func(*protocols.Request)) {
+func (r *masterProxy) EachPending(f func(*protocols.Request)) {
 	for _, id := range slices.SortedFunc(maps.Keys(r.bodies), func(a, b Ident) int { return compareKeys(a.key(), b.key()) }) {
 		f(r.bodies[id])
 	}

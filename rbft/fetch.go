@@ -7,165 +7,185 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// This file recovers missing copies and bodies. Most of what a node misses is only late, and no timer can tell that
-// from a loss. So nodes exchange names first, which travel behind the bodies on the same connection: a node that gets
-// HAVE-REQUESTS for a body that it lacks knows that this body is not under way from that peer, and only then fetches it.
+// This file recovers missing copies and bodies of requests. Most of them are only delayed, and a timer cannot
+// distinguish delay from loss. Nodes therefore exchange identifiers first, which are queued after the bodies on the
+// same connection. If HAVE-REQUESTS lists a body that the receiver lacks, that body cannot still be in flight from the
+// sender, and only then is it fetched.
 
 const (
-	// maxBackoff and maxLag bound, in resend periods, the doubling of the wait between two questions and the measured
-	// wait for copies.
-	maxBackoff = 64
-	maxLag     = 256
-	// queryTries is how often a node sends only QUERY-REQUESTS to a peer that may be of an older release.
+	// maxBackoff bounds the wait between two queries, and maxCopyDelay bounds fetchState.copyDelay. Both are in resend
+	// periods.
+	maxBackoff   = 64
+	maxCopyDelay = 256
+	// queryTries is the number of QUERY-REQUESTS attempts after which a peer that may run an older release is also sent
+	// FETCH-REQUESTS.
 	queryTries = 3
 )
 
-// inquiry is when a node last asked about a request, and how often it has.
-type inquiry struct {
-	at    protocols.Time
-	tries uint
+// fetchState tracks the missing copies and bodies of requests, and limits the responses to other nodes' fetches.
+//
+// Invariant: haveTimer runs while awaitingCopies is not empty, and queries has at most maxOpenQueries entries.
+type fetchState struct {
+	awaitingCopies []*poolEntry // propagated requests that may still lack f+1 copies, oldest first
+	haveTimer      protocols.TimerID
+	copyDelay      time.Duration        // decaying maximum of the time that requests waited for f+1 copies
+	queries        map[Ident]retryState // missing bodies for which peers were queried
+	supportsQuery  smr.Bitset           // peers that are known to answer QUERY-REQUESTS
+
+	lastServed []protocols.Time // when each peer's FETCH-REQUESTS was last answered
+	budget     *budget.Budget   // limits the response bytes per peer
 }
 
-// stillQueued reports whether a message that was sent to a peer at a time has not left this host yet.
+// retryState holds the time of the last query for a request and the number of attempts.
+type retryState struct {
+	lastAt protocols.Time
+	tries  uint
+}
+
+// stillQueued reports whether a message sent to the peer at the given time is still in this host's send queue.
 func stillQueued(env protocols.Env, to protocols.NodeID, sent protocols.Time) bool {
 	d := protocols.QueueDelay(env, to)
 	return d > 0 && d >= env.Now().Sub(sent)
 }
 
-// congestion returns the age of the send queues of more than f peers. Faulty peers alone cannot raise it.
+// congestion returns the queueing delay that the links to more than f peers reach. Faulty peers alone cannot raise it.
 func congestion(env protocols.Env, c *protocols.Config) time.Duration {
 	return backoff.Congestion(env, c.Replicas, c.F, 1)
 }
 
-// due reports whether it is time for the next question, and if so counts it. The last one must have left the send
-// queues, whose age is given.
-func (x *propagation) due(i *inquiry, queued time.Duration) bool {
+// retryDue reports whether the next query is due, and if so records the attempt. queued is the current delay of the
+// send queues, which the previous query must have left.
+func (x *propagation) retryDue(i *retryState, queued time.Duration) bool {
 	now := x.env.Now()
-	wait := backoff.Doubled(max(x.resend, 2*x.lag), i.tries, maxBackoff*x.resend)
-	if now.Sub(i.at) < max(wait, 2*queued) {
+	wait := backoff.Doubled(max(x.resend, 2*x.fetch.copyDelay), i.tries, maxBackoff*x.resend)
+	if now.Sub(i.lastAt) < max(wait, 2*queued) {
 		return false
 	}
-	i.at, i.tries = now, min(i.tries+1, 32)
+	i.lastAt, i.tries = now, min(i.tries+1, 32)
 	return true
 }
 
 // onNotice ends the backoff when the host reports a real loss.
-func (x *propagation) onNotice(n *protocols.Notice) {
+func (f *fetchState) onNotice(n *protocols.Notice) {
 	if n.Kind != protocols.Lost || !n.Peer.IsReplica() {
 		return
 	}
-	x.lag = 0
-	for _, q := range x.waiting {
-		q.reminded.tries = 0
+	f.copyDelay = 0
+	for _, q := range f.awaitingCopies {
+		q.retry.tries = 0
 	}
-	for id, i := range x.fetched {
-		i.at = never
-		x.fetched[id] = i
-	}
-}
-
-// remindLater sets the timer for requests that lack copies.
-func (x *propagation) remindLater() {
-	if x.late == 0 && len(x.waiting) > 0 {
-		x.late = x.env.SetTimer(x.resend, timerLate, 0)
+	for id, i := range f.queries {
+		i.lastAt = never
+		f.queries[id] = i
 	}
 }
 
-// remind names to the others the requests that have waited too long for their copies.
-func (x *propagation) remind() {
-	x.waiting = slices.DeleteFunc(x.waiting, func(q *request) bool { return q.ready })
-	if len(x.waiting) == 0 {
+// armHaveTimer sets the timer for requests that lack copies.
+func (x *propagation) armHaveTimer() {
+	if x.fetch.haveTimer == 0 && len(x.fetch.awaitingCopies) > 0 {
+		x.fetch.haveTimer = x.env.SetTimer(x.resend, timerResendHave, 0)
+	}
+}
+
+// resendHave sends HAVE-REQUESTS for the requests that have waited too long for f+1 copies.
+func (x *propagation) resendHave() {
+	x.fetch.awaitingCopies = slices.DeleteFunc(x.fetch.awaitingCopies, func(q *poolEntry) bool { return q.ready })
+	if len(x.fetch.awaitingCopies) == 0 {
 		return
 	}
 	var late []Ident
 	queued := congestion(x.env, x.cfg)
-	for _, q := range x.waiting {
-		if x.due(&q.reminded, queued) {
+	for _, q := range x.fetch.awaitingCopies {
+		if x.retryDue(&q.retry, queued) {
 			late = append(late, q.id)
 		}
 	}
 	for part := range slices.Chunk(late, propagateMax) {
-		x.name(x.others, &Have{Idents: part})
+		x.sendHave(x.others, &Have{Idents: part})
 	}
-	x.remindLater()
+	x.armHaveTimer()
 }
 
-// name sends HAVE-REQUESTS, after the bodies that wait for the next PROPAGATE.
-func (x *propagation) name(to protocols.Group, m *Have) {
+// sendHave sends HAVE-REQUESTS. It flushes the pending PROPAGATE first, so that identifiers never overtake their
+// bodies.
+func (x *propagation) sendHave(to protocols.Group, m *Have) {
 	x.flush()
 	x.env.Multicast(to, m)
 }
 
-// onHave handles HAVE-REQUESTS: it counts the copies of what this node has too, says so, and fetches the rest.
+// onHave handles HAVE-REQUESTS. For requests that this node also holds, it counts the sender's copy and replies with
+// their identifiers. It fetches the other requests.
 func (x *propagation) onHave(from int, m *Have) {
 	if len(m.Idents) == 0 {
-		x.queried.Add(from)
+		x.fetch.supportsQuery.Add(from)
 	}
 	var own, missing []Ident
 	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
-		if !id.Client.IsClient() || x.done.has(id.key()) {
+		if !id.Client.IsClient() || x.pool.done.has(id.key()) {
 			continue
 		}
-		_, asked := x.fetched[id]
-		if q := x.get(id); q != nil && q.body != nil {
+		_, asked := x.fetch.queries[id]
+		if q := x.pool.get(id); q != nil && q.body != nil {
 			own = append(own, id)
-			x.copy(q, from)
-		} else if q != nil || asked || x.room(id.Client) {
+			x.countCopy(q, from)
+		} else if q != nil || asked || x.hasCapacity(id.Client) {
 			missing = append(missing, id)
 		}
 	}
 	if len(own) > 0 && !m.Again {
-		x.name(protocols.Group{protocols.NodeID(from)}, &Have{Again: true, Idents: own})
+		x.sendHave(protocols.Group{protocols.NodeID(from)}, &Have{Again: true, Idents: own})
 	}
 	if len(missing) > 0 {
 		x.env.Send(protocols.NodeID(from), &Fetch{Idents: missing})
 	}
 }
 
-// onQuery handles QUERY-REQUESTS. The answer is no larger than the question.
+// onQuery handles QUERY-REQUESTS. The response is no larger than the query.
 func (x *propagation) onQuery(from protocols.NodeID, m *query) {
-	x.queried.Add(int(from))
+	x.fetch.supportsQuery.Add(int(from))
 	var own []Ident
 	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
-		if q := x.get(id); q != nil && q.body != nil {
+		if q := x.pool.get(id); q != nil && q.body != nil {
 			own = append(own, id)
 		}
 	}
-	x.name(protocols.Group{from}, &Have{Again: true, Idents: own})
+	x.sendHave(protocols.Group{from}, &Have{Again: true, Idents: own})
 }
 
-// onWanted supplies what an instance or the execution lacks, or asks the other nodes.
-func (x *propagation) onWanted(m *wanted) {
+// onMissing supplies the requests that an instance or the execution lane lacks, or queries other nodes for them.
+func (x *propagation) onMissing(m *missingPost) {
 	var ask, overdue []Ident
 	queued := congestion(x.env, x.cfg)
 	for _, id := range m.idents {
-		q := x.get(id)
-		if m.order {
+		q := x.pool.get(id)
+		if m.ordered {
 			if q == nil {
-				q = x.add(id)
+				q = x.pool.add(id)
 			}
-			q.wanted = true
+			q.ordered = true
 			if q.body != nil {
-				x.supply(q)
+				x.supplyBody(q)
 				continue
 			}
-		} else if q != nil && (q.ready || q.body != nil) || x.done.has(id.key()) { // remind asks for missing copies
+		} else if q != nil && (q.ready || q.body != nil) || x.pool.done.has(id.key()) {
 			continue
 		}
-		last, again := x.fetched[id]
+		last, again := x.fetch.queries[id]
 		if !again {
-			last.at = never
+			last.lastAt = never
 		}
-		if !x.due(&last, queued) {
+		if !x.retryDue(&last, queued) {
 			continue
 		}
-		if len(x.fetched) >= fetchedMax {
-			clear(x.fetched)
+		if len(x.fetch.queries) >= maxOpenQueries {
+			clear(x.fetch.queries)
 		}
-		x.fetched[id] = last
+		x.fetch.queries[id] = last
 		if ask = append(ask, id); last.tries > queryTries {
 			overdue = append(overdue, id)
 		}
@@ -173,12 +193,12 @@ func (x *propagation) onWanted(m *wanted) {
 	if len(ask) == 0 {
 		return
 	}
-	// Of f+1 nodes one is correct; other ones are asked each time.
+	// Query f+1 nodes, so that at least one is correct. Each attempt chooses them at random.
 	first := x.env.Rand().IntN(len(x.others))
 	var some, unknown protocols.Group
-	for i := range min(x.weak, len(x.others)) {
+	for i := range min(x.weakQuorum, len(x.others)) {
 		peer := x.others[(first+i)%len(x.others)]
-		if some = append(some, peer); !x.queried.Has(int(peer)) {
+		if some = append(some, peer); !x.fetch.supportsQuery.Has(int(peer)) {
 			unknown = append(unknown, peer)
 		}
 	}
@@ -187,5 +207,31 @@ func (x *propagation) onWanted(m *wanted) {
 	}
 	for part := range slices.Chunk(overdue, propagateMax) {
 		x.env.Multicast(unknown, &Fetch{Idents: part})
+	}
+}
+
+// onFetch handles FETCH-REQUESTS, at most once per peer in a sixteenth of a resend period. The response is a PROPAGATE,
+// so it also counts as this node's copy.
+func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
+	now := x.env.Now()
+	if now.Sub(x.fetch.lastServed[from]) < x.resend/16 {
+		x.fetch.budget.Refused(from)
+		return
+	}
+	x.fetch.lastServed[from] = now
+	var out []protocols.Request
+	size := 0
+	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
+		if q := x.pool.get(id); q != nil && q.body != nil {
+			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*propagateBytes {
+				break
+			}
+			if x.fetch.budget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
+				out = append(out, *q.body)
+			}
+		}
+	}
+	if len(out) > 0 {
+		x.env.Send(from, &Propagate{Requests: out})
 	}
 }

@@ -14,11 +14,10 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// Nodes that lose their disks one after the other take part again in all instances, whoever led them,
-// although nobody asks for anything.
-func TestIdleClusterTakesNodesBack(t *testing.T) {
+// In an idle cluster, nodes that lose their disks in sequence rejoin all instances, whether or not they were primaries.
+func TestWipedNodesRejoinIdleCluster(t *testing.T) {
 	for first := range protocols.NodeID(4) {
-		w, _ := play(t, cluster.Setup{Clients: 2, PerClient: 20, Options: map[string]int64{"checkpoint": 8}, Seed: uint64(first)})
+		w, _ := newCluster(t, cluster.Setup{Clients: 2, PerClient: 20, Options: map[string]int64{"checkpoint": 8}, Seed: uint64(first)})
 		w.Finish(t, time.Minute)
 		for i := range protocols.NodeID(4) {
 			who := (first + i) % 4
@@ -35,29 +34,29 @@ func TestIdleClusterTakesNodesBack(t *testing.T) {
 	}
 }
 
-// doubter is a monitor that wants to leave its view once the test says so, with the next message that it gets.
-type doubter struct {
+// triggeredVoter is a monitor that votes for an instance change on the first message after the test has set *trigger.
+type triggeredVoter struct {
 	*monitor
-	wants *bool
-	did   bool
+	trigger *bool
+	voted   bool
 }
 
-func (d *doubter) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (d *triggeredVoter) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	d.monitor.Receive(e, m, v)
-	if *d.wants && !d.did {
-		d.did = true
-		d.vote("the test wants to")
+	if *d.trigger && !d.voted {
+		d.voted = true
+		d.vote("triggered by the test")
 	}
 }
 
-// The nodes change to a view in which one leads that lost its disk a moment ago, when it led nobody. It sends no
-// NEW-VIEW, and takes part again all the same.
-func TestNodeThatLearnsIsLeftLater(t *testing.T) {
-	for _, who := range testenv.Sample([]protocols.NodeID{1, 2}, 1) { // they lead the master and the other instance in view 1
+// The nodes change to a view in which a primary has just lost its disk. That primary sends no NEW-VIEW, but must still
+// rejoin all instances.
+func TestWipedPrimaryOfNextViewRejoins(t *testing.T) {
+	for _, who := range testenv.Sample([]protocols.NodeID{1, 2}, 1) { // the primaries of view 1
 		wants := false
-		w, _ := play(t, cluster.Setup{Clients: 2, PerClient: 1000, Options: map[string]int64{"checkpoint": 8}, Replica: func(cfg *protocols.Config) []protocols.Node {
+		w, _ := newCluster(t, cluster.Setup{Clients: 2, PerClient: 1000, Options: map[string]int64{"checkpoint": 8}, Replica: func(cfg *protocols.Config) []protocols.Node {
 			lanes := newReplica(cfg)
-			lanes[laneMonitor] = &doubter{monitor: lanes[laneMonitor].(*monitor), wants: &wants, did: cfg.Self == who}
+			lanes[laneMonitor] = &triggeredVoter{monitor: lanes[laneMonitor].(*monitor), trigger: &wants, voted: cfg.Self == who}
 			return lanes
 		}})
 		w.Run(t, 10*ms)

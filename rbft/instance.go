@@ -11,57 +11,55 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// instance is one of the f+1 instances of PBFT at this node: an orderer of identifiers, and its
-// shell. Number 0 is the master, whose order is executed; of the others a checkpoint is the
-// digest of their order.
+// instance is this node's replica of one of the f+1 PBFT instances. It is the shell of an orderer of request
+// identifiers. Instance 0 is the master, whose order is executed. A backup instance has no application state, so its
+// checkpoints are digests of its order.
 type instance struct {
-	cfg     *protocols.Config
-	number  int
-	orderer *pbft.Orderer
-	env     protocols.Env
-	inner   string // path of the orderer
-	log     bool
-	boot    protocols.Boot // until begun
-	begun   bool
-	learns  bool                // the orderer has said that it may not vote yet
-	early   []protocols.Message // posts that came before
-	every   uint64              // slots between two checkpoints
-	resend  time.Duration
+	cfg                *protocols.Config
+	number             int
+	orderer            *pbft.Orderer
+	env                protocols.Env
+	ordererPath        string
+	durable            bool           // option log
+	boot               protocols.Boot // kept until the orderer starts
+	started            bool
+	isLearner          bool                // the orderer started as a learner, which may not vote yet
+	earlyPosts         []protocols.Message // received from other lanes before the orderer started
+	checkpointInterval uint64              // slots between two checkpoints
+	resend             time.Duration
 
-	held map[protocols.RequestKey][]Ident // f+1 copies are here, and it is not ordered yet
-	done marks
-	// recent has the batches above the last stable checkpoint. view indexes recent[:indexed]; it is filled on demand,
-	// because a request is rarely proposed twice.
-	indexed int
-	view    map[Ident]uint64
-	recent  []*OrderedRecord
+	ready  map[protocols.RequestKey][]Ident // requests with f+1 copies that are not ordered yet
+	done   requestSet
+	recent recentOrder
 
-	place   PlaceRecord // the last stable slot, and what the execution's saved state lacks
-	chain   protocols.Digest
-	last    uint64  // slot delivered
-	missing []Ident // proposed, and not held
-	timer   protocols.TimerID
+	checkpoint    PlaceRecord // last stable checkpoint, and the master's batches since the last snapshot
+	orderDigest   protocols.Digest
+	lastDelivered uint64  // last slot delivered
+	missing       []Ident // proposed requests that lack f+1 copies at this node
+	fetchTimer    protocols.TimerID
 }
 
 const timerMissing uint32 = 0x0520
 
-// missingMax bounds what an instance asks for at a time.
+// missingMax bounds the number of missing requests that an instance fetches at a time.
 const missingMax = 4096
 
 func newInstance(c *protocols.Config, number int) *instance {
-	oc := orderer(c, number)
+	oc := ordererConfig(c, number)
 	return &instance{
-		cfg: c, number: number, orderer: pbft.NewOrderer(oc), log: oc.Log, every: uint64(oc.Interval), resend: oc.Resend,
-		held: make(map[protocols.RequestKey][]Ident), done: make(marks), view: make(map[Ident]uint64),
+		cfg: c, number: number, orderer: pbft.NewOrderer(oc), durable: oc.Log, checkpointInterval: uint64(oc.Interval), resend: oc.Resend,
+		ready: make(map[protocols.RequestKey][]Ident), done: make(requestSet),
+		recent: recentOrder{lastView: make(map[Ident]uint64)},
 	}
 }
 
-// Backlog implements protocols.Queued. What the master orders is executed; the other instances order the same requests.
+// Backlog implements protocols.Queued. Only the master reports its pending requests, since the backups order the same
+// ones.
 func (x *instance) Backlog() int {
 	if x.number > 0 {
 		return 0
 	}
-	return len(x.held)
+	return len(x.ready)
 }
 
 // primary is the node that leads an instance in a view: no node leads two.
@@ -69,18 +67,18 @@ func primary(c *protocols.Config, instance int, view uint64) protocols.NodeID {
 	return protocols.NodeID((view%uint64(c.N) + uint64(instance)) % uint64(c.N))
 }
 
-// Start implements protocols.Node. After a restart the execution says how to go on: a disk is
-// lost for all instances or for none.
+// Start implements protocols.Node. After a restart the instance waits for resumePost, because the execution lane
+// determines for all instances whether the disk was lost.
 func (x *instance) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.boot = env, boot
 	if boot.Kind == protocols.Fresh {
-		x.begin(false)
+		x.startOrderer(false)
 	}
 }
 
-// begin takes up the log. What that holds of the master's order goes to the execution, which
-// knows what it has executed.
-func (x *instance) begin(lost bool) {
+// startOrderer replays the log and starts the orderer. The master posts its logged batches to the execution lane, which
+// skips those that it has already executed.
+func (x *instance) startOrderer(lost bool) {
 	env, boot := x.env, x.boot
 	x.boot = protocols.Boot{}
 	if lost {
@@ -89,69 +87,69 @@ func (x *instance) begin(lost bool) {
 	for _, r := range boot.For(env.Path()).Records {
 		switch m := r.Message.(type) {
 		case *PlaceRecord:
-			x.place.Slot, x.place.Digest = m.Slot, m.Digest
+			x.checkpoint.Slot, x.checkpoint.Digest = m.Slot, m.Digest
 			if len(m.Ordered) > 0 {
-				x.place.Ordered = m.Ordered
+				x.checkpoint.Ordered = m.Ordered
 			}
 		case *OrderedRecord:
-			x.place.Ordered = append(x.place.Ordered, *m)
+			x.checkpoint.Ordered = append(x.checkpoint.Ordered, *m)
 		}
 	}
-	x.chain, x.last = x.place.Digest, x.place.Slot
-	x.place.Ordered = x.before(x.place.Slot)
-	for _, m := range x.place.Ordered {
-		x.env.Post(laneExecution, &delivered{&m})
+	x.orderDigest, x.lastDelivered = x.checkpoint.Digest, x.checkpoint.Slot
+	x.checkpoint.Ordered = x.recordsUpTo(x.checkpoint.Slot)
+	for _, m := range x.checkpoint.Ordered {
+		x.env.Post(laneExecution, &deliverPost{&m})
 	}
-	if x.place.Slot > 0 && x.number == 0 {
-		x.env.Post(laneExecution, &stable{x.place.Slot, x.place.Digest})
+	if x.checkpoint.Slot > 0 && x.number == 0 {
+		x.env.Post(laneExecution, &stablePost{x.checkpoint.Slot, x.checkpoint.Digest})
 	}
-	x.orderer.Begin(x, x.place.Slot, x.place.Digest)
-	sub := env.Sub(label(x.number))
-	x.inner = sub.Path()
-	x.orderer.Start(watched{sub, x}, boot.For(x.inner))
-	x.begun = true
+	x.orderer.Begin(x, x.checkpoint.Slot, x.checkpoint.Digest)
+	sub := env.Sub(instancePath(x.number))
+	x.ordererPath = sub.Path()
+	x.orderer.Start(ordererEnv{sub, x}, boot.For(x.ordererPath))
+	x.started = true
 	if lost {
-		x.env.Post(laneExecution, &noted{x.number})
+		x.env.Post(laneExecution, &lossLoggedPost{x.number})
 	}
-	if boot.Kind != protocols.Fresh && !x.learns {
-		x.env.Post(laneExecution, &able{})
+	if boot.Kind != protocols.Fresh && !x.isLearner {
+		x.env.Post(laneExecution, &canVotePost{})
 	}
-	x.tell(x.orderer.View(), true)
-	for _, m := range x.early {
-		x.receive(m)
+	x.reportView(x.orderer.View(), true)
+	for _, m := range x.earlyPosts {
+		x.onPost(m)
 	}
-	x.early = nil
+	x.earlyPosts = nil
 }
 
-// before returns a record of each slot up to one: the log may hold what a life before has
-// delivered again, and the orderer delivers the rest anew.
-func (x *instance) before(slot uint64) []OrderedRecord {
-	list := slices.DeleteFunc(x.place.Ordered, func(m OrderedRecord) bool { return m.Slot > slot })
+// recordsUpTo returns one record for each logged slot up to the given slot. Earlier incarnations may have logged a slot
+// twice. Later slots are dropped, because the orderer delivers them again.
+func (x *instance) recordsUpTo(slot uint64) []OrderedRecord {
+	list := slices.DeleteFunc(x.checkpoint.Ordered, func(m OrderedRecord) bool { return m.Slot > slot })
 	slices.SortStableFunc(list, func(a, b OrderedRecord) int { return cmp.Compare(a.Slot, b.Slot) })
 	return slices.CompactFunc(list, func(a, b OrderedRecord) bool { return a.Slot == b.Slot })
 }
 
 // Receive implements protocols.Node.
 func (x *instance) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	switch b, ok := m.(*begin); {
+	switch b, ok := m.(*resumePost); {
 	case ok && e.Local:
-		x.begin(b.lost)
-	case !x.begun: // what other nodes say now is lost, as if it had come a moment earlier
+		x.startOrderer(b.diskLost)
+	case !x.started: // drop network messages, as if the node were still down
 		if e.Local {
-			x.early = append(x.early, m)
+			x.earlyPosts = append(x.earlyPosts, m)
 		}
-	case e.Path == x.inner:
-		if identifiers(m) {
+	case e.Path == x.ordererPath:
+		if hasOnlyIdentifiers(m) {
 			x.orderer.Receive(e, m, v)
 		}
 	case e.Path == x.env.Path() && e.Local:
-		x.receive(m)
+		x.onPost(m)
 	}
 }
 
-// identifiers reports whether all requests in a message are identifiers. With bodies a faulty
+// hasOnlyIdentifiers reports whether all requests in a message are identifiers. If bodies were accepted, a faulty
 // primary could fill the memory of all nodes.
-func identifiers(m protocols.Message) bool {
+func hasOnlyIdentifiers(m protocols.Message) bool {
 	var list []protocols.Request
 	switch m := m.(type) {
 	case *pbft.PrePrepare:
@@ -164,30 +162,30 @@ func identifiers(m protocols.Message) bool {
 	})
 }
 
-// receive handles what other lanes say.
-func (x *instance) receive(m protocols.Message) {
+// onPost handles a message from another lane.
+func (x *instance) onPost(m protocols.Message) {
 	switch m := m.(type) {
-	case *dispatched:
+	case *dispatchPost:
 		x.onDispatched(m)
-	case *released:
+	case *prunePost:
 		for _, id := range m.idents {
 			x.done.add(id.key())
-			delete(x.held, id.key())
+			delete(x.ready, id.key())
 		}
-	case *known:
+	case *restoredPost:
 		x.done.merge(m.done)
-	case *leave:
+	case *changeViewPost:
 		x.orderer.Leave(m.view)
-	case *reached:
-		x.onReached(m)
-	case *stuck:
+	case *checkpointPost:
+		x.onCheckpointDigest(m)
+	case *fetchFailedPost:
 		if c, holders := x.orderer.Proven(m.slot); c.Seq > 0 {
-			x.env.Post(laneExecution, &behind{slot: c.Seq, digest: c.Digest, holders: holders})
+			x.env.Post(laneExecution, &transferPost{slot: c.Seq, digest: c.Digest, holders: holders})
 		}
-	case *saved:
-		x.onSaved(m.slot)
-	case *jump:
-		x.jump(m.slot, m.digest)
+	case *snapshotSavedPost:
+		x.onSnapshotSaved(m.slot)
+	case *skipPost:
+		x.skipTo(m.slot, m.digest)
 	case *protocols.Notice:
 		x.orderer.Receive(&protocols.Envelope{Local: true}, m, protocols.Verdicts{})
 	}
@@ -195,136 +193,118 @@ func (x *instance) receive(m protocols.Message) {
 
 // Timeout implements protocols.Node.
 func (x *instance) Timeout(t protocols.Timer) {
-	if t.Path == x.inner {
+	if t.Path == x.ordererPath {
 		x.orderer.Timeout(t)
 		return
 	}
-	x.timer = 0
+	x.fetchTimer = 0
 	missing := x.missing[:0]
 	for _, id := range x.missing {
-		if !x.holds(id) && !x.done.has(id.key()) {
+		if !x.isReady(id) && !x.done.has(id.key()) {
 			missing = append(missing, id)
 		}
 	}
 	if x.missing = nil; len(missing) > 0 {
-		x.env.Post(lanePropagation, &wanted{idents: missing})
-		x.orderer.Recheck() // notes what is missing still
+		x.env.Post(lanePropagation, &missingPost{idents: missing})
+		x.orderer.Recheck() // calls Ready, which refills x.missing
 	}
 }
 
-func (x *instance) onDispatched(m *dispatched) {
+func (x *instance) onDispatched(m *dispatchPost) {
 	for i := range m.idents {
 		k := m.idents[i].key()
-		held := x.held[k]
+		held := x.ready[k]
 		if x.done.has(k) || slices.Contains(held, m.idents[i]) {
 			continue
 		}
-		x.held[k] = append(m.idents[i:i+1:i+1], held...) // copies only if the client has signed several bodies
+		x.ready[k] = append(m.idents[i:i+1:i+1], held...) // copies only if the client has signed several bodies
 		x.orderer.Submit(&m.requests[i])
 	}
 	x.orderer.Recheck()
 }
 
-func (x *instance) holds(id Ident) bool { return slices.Contains(x.held[id.key()], id) }
+func (x *instance) isReady(id Ident) bool { return slices.Contains(x.ready[id.key()], id) }
 
-// Ready implements smr.Shell: PREPARE waits for f+1 copies of the request at this node
-// (step 4). What was ordered in an earlier view may come again, by a new primary that lags, and
-// needs no body: it is not executed again. In one view it comes once.
+// Ready implements smr.Shell: PREPARE waits for f+1 copies of the request at this node (step 4). A new primary that
+// lags may propose a request that was ordered in an earlier view. Such a request needs no body, because it is not
+// executed again. A repeat within one view is rejected.
 func (x *instance) Ready(r *protocols.Request, _ bool) bool {
 	if len(r.Ident) != protocols.DigestSize || len(r.Op) != 0 || !r.Client.IsClient() {
 		return false
 	}
 	id := Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}
 	if x.done.has(id.key()) {
-		return !x.orderedIn(x.orderer.View(), id)
+		return !x.recent.orderedIn(x.orderer.View(), id)
 	}
-	if x.holds(id) {
+	if x.isReady(id) {
 		return true
 	}
 	if len(x.missing) < missingMax && !slices.Contains(x.missing, id) {
 		x.missing = append(x.missing, id)
 	}
-	if x.timer == 0 {
-		x.timer = x.env.SetTimer(x.resend, timerMissing, 0)
+	if x.fetchTimer == 0 {
+		x.fetchTimer = x.env.SetTimer(x.resend, timerMissing, 0)
 	}
 	return false
-}
-
-// orderedIn reports whether a request above the last stable checkpoint was last ordered in this view.
-func (x *instance) orderedIn(view uint64, id Ident) bool {
-	for _, m := range x.recent[x.indexed:] {
-		for _, id := range m.Idents {
-			x.view[id] = m.View
-		}
-	}
-	x.indexed = len(x.recent)
-	last, ordered := x.view[id]
-	return ordered && last == view
 }
 
 // Accepted implements smr.Shell.
 func (x *instance) Accepted(uint64, protocols.Digest, []protocols.Request) {}
 
-// Deliver implements smr.Shell: the batch is counted, and executed if this is the master.
+// Deliver implements smr.Shell. It posts the batch to the monitor, and the master also posts it to the execution lane.
 func (x *instance) Deliver(slot, view uint64, digest protocols.Digest, batch []protocols.Request) {
-	x.last = slot
+	x.lastDelivered = slot
 	m := &OrderedRecord{Slot: slot, View: view, Digest: digest, Idents: make([]Ident, 0, len(batch))}
 	for i := range batch {
 		r := &batch[i]
 		id := Ident{r.Client, r.Timestamp, r.Known(x.env.Auth())}
 		m.Idents = append(m.Idents, id)
 		x.done.add(id.key())
-		delete(x.held, id.key())
+		delete(x.ready, id.key())
 	}
-	x.recent = append(x.recent, m)
-	x.env.Post(laneMonitor, &ordered{x.number, slot, m.Idents})
+	x.recent.batches = append(x.recent.batches, m)
+	x.env.Post(laneMonitor, &orderedPost{x.number, slot, m.Idents})
 	if x.number > 0 {
-		x.chain = x.env.Auth().Digest(append(append(make([]byte, 0, 2*len(digest)), x.chain[:]...), digest[:]...))
+		x.orderDigest = x.env.Auth().Digest(append(append(make([]byte, 0, 2*len(digest)), x.orderDigest[:]...), digest[:]...))
 		return
 	}
-	if x.log {
+	if x.durable {
 		x.env.LogLazily(m)
 	}
-	x.place.Ordered = append(x.place.Ordered, *m)
-	x.env.Post(laneExecution, &delivered{m})
+	x.checkpoint.Ordered = append(x.checkpoint.Ordered, *m)
+	x.env.Post(laneExecution, &deliverPost{m})
 }
 
-// CheckpointDue implements smr.Shell. The master's answer comes from the execution.
+// CheckpointDue implements smr.Shell. For the master, the execution lane supplies the digest in a checkpointPost.
 func (x *instance) CheckpointDue(slot uint64) {
 	if x.number > 0 {
-		x.orderer.Checkpoint(slot, x.chain)
+		x.orderer.Checkpoint(slot, x.orderDigest)
 	}
 }
 
-// onReached hears how far the execution is.
-func (x *instance) onReached(m *reached) {
-	if m.moved && m.slot >= x.orderer.Least() {
-		x.jump(m.slot, m.digest)
+// onCheckpointDigest passes a state digest from the execution lane to the orderer. After a state transfer it skips to
+// that slot.
+func (x *instance) onCheckpointDigest(m *checkpointPost) {
+	if m.transferred && m.slot >= x.orderer.Least() {
+		x.skipTo(m.slot, m.digest)
 		return
 	}
 	x.orderer.Checkpoint(m.slot, m.digest)
 }
 
-// Stable implements smr.Shell. What the instance had to do up to this slot is to order, and
-// that is in the log.
+// Stable implements smr.Shell. It always returns true: an instance's only state is its order, which is already logged.
 func (x *instance) Stable(slot uint64, digest protocols.Digest) bool {
-	x.settle(slot, digest)
+	x.recordStable(slot, digest)
 	if x.number == 0 {
-		x.env.Post(laneExecution, &stable{slot, digest})
+		x.env.Post(laneExecution, &stablePost{slot, digest})
 	}
 	return true
 }
 
-func (x *instance) settle(slot uint64, digest protocols.Digest) {
-	n := 0
-	for n < len(x.recent) && x.recent[n].Slot <= slot {
-		n++
-	}
-	clear(x.view)
-	x.indexed = 0
-	x.recent = append(x.recent[:0], x.recent[n:]...)
-	x.place.Slot, x.place.Digest = slot, digest
-	if !x.log {
+func (x *instance) recordStable(slot uint64, digest protocols.Digest) {
+	x.recent.prune(slot)
+	x.checkpoint.Slot, x.checkpoint.Digest = slot, digest
+	if !x.durable {
 		return
 	}
 	rec := &PlaceRecord{Slot: slot, Digest: digest}
@@ -335,44 +315,44 @@ func (x *instance) settle(slot uint64, digest protocols.Digest) {
 	}
 }
 
-// onSaved forgets what a durable state of the service covers.
-func (x *instance) onSaved(slot uint64) {
+// onSnapshotSaved prunes the batches that a durable snapshot covers.
+func (x *instance) onSnapshotSaved(slot uint64) {
 	n := 0
-	for n < len(x.place.Ordered) && x.place.Ordered[n].Slot <= slot {
+	for n < len(x.checkpoint.Ordered) && x.checkpoint.Ordered[n].Slot <= slot {
 		n++
 	}
-	x.place.Ordered = append(make([]OrderedRecord, 0, len(x.place.Ordered)-n), x.place.Ordered[n:]...)
-	if x.log {
-		rec := x.place
+	x.checkpoint.Ordered = append(make([]OrderedRecord, 0, len(x.checkpoint.Ordered)-n), x.checkpoint.Ordered[n:]...)
+	if x.durable {
+		rec := x.checkpoint
 		x.env.Compact(&rec)
 	}
 }
 
 // Save implements smr.Shell.
-func (x *instance) Save(slot uint64) bool { return slot <= x.place.Slot }
+func (x *instance) Save(slot uint64) bool { return slot <= x.checkpoint.Slot }
 
-// Behind implements smr.Shell: the master needs the state, a backup nothing but its place.
+// Behind implements smr.Shell. The master needs a state transfer, whereas a backup simply skips to the checkpoint.
 func (x *instance) Behind(slot uint64, digest protocols.Digest, holders []int) {
 	if x.number == 0 {
-		m := &behind{slot: slot, digest: digest, holders: slices.Clone(holders)}
-		if least := x.orderer.Least(); least <= x.last {
-			m.wrong = least
+		m := &transferPost{slot: slot, digest: digest, holders: slices.Clone(holders)}
+		if least := x.orderer.Least(); least <= x.lastDelivered {
+			m.divergedAt = least
 		}
 		x.env.Post(laneExecution, m)
 		return
 	}
-	x.env.Post(laneInstances+x.number, &jump{slot, digest})
+	x.env.Post(laneInstances+x.number, &skipPost{slot, digest})
 }
 
-func (x *instance) jump(slot uint64, digest protocols.Digest) {
+func (x *instance) skipTo(slot uint64, digest protocols.Digest) {
 	if slot < x.orderer.Least() {
 		return
 	}
-	x.chain, x.last = digest, slot
+	x.orderDigest, x.lastDelivered = digest, slot
 	if x.number == 0 {
-		x.place.Ordered = slices.DeleteFunc(x.place.Ordered, func(m OrderedRecord) bool { return m.Slot <= slot })
+		x.checkpoint.Ordered = slices.DeleteFunc(x.checkpoint.Ordered, func(m OrderedRecord) bool { return m.Slot <= slot })
 	}
-	x.settle(slot, digest)
+	x.recordStable(slot, digest)
 	x.orderer.Jump(slot, digest)
 }
 
@@ -385,50 +365,82 @@ func (x *instance) MayPropose(*protocols.Request) bool { return true }
 // Abandoned implements smr.Shell.
 func (x *instance) Abandoned([]protocols.Request) {}
 
-// tell says in which view the orderer is.
-func (x *instance) tell(view uint64, active bool) {
-	x.env.Post(laneMonitor, &entered{x.number, view, active})
+// reportView reports the orderer's view to the monitor.
+func (x *instance) reportView(view uint64, active bool) {
+	x.env.Post(laneMonitor, &viewStatusPost{x.number, view, active})
 }
 
-// watched is the environment of the orderer; the monitor has to know of its views.
-type watched struct {
+// ordererEnv wraps the orderer's environment to report its view changes to the monitor.
+type ordererEnv struct {
 	protocols.Env
-	x *instance
+	instance *instance
 }
 
 // Emit implements protocols.Env.
-func (w watched) Emit(ev protocols.Event) {
-	if ev.Note == protocols.NoteRecovered { // the execution reports it for the whole node
-		w.x.env.Post(laneExecution, &able{recovered: true})
+func (w ordererEnv) Emit(ev protocols.Event) {
+	if ev.Note == protocols.NoteRecovered { // the execution lane emits one such event for the whole node
+		w.instance.env.Post(laneExecution, &canVotePost{recovered: true})
 		return
 	}
 	if ev.Kind == protocols.EventNewView || ev.Kind == protocols.EventViewChange {
-		ev.Index = uint64(w.x.number)
+		ev.Index = uint64(w.instance.number)
 	}
 	w.Env.Emit(ev)
 	switch ev.Kind {
 	case protocols.EventViewChange:
 		if ev.Note == protocols.NoteLearns {
-			w.x.learns = true
-			break // that changes nothing for the other instances
+			w.instance.isLearner = true
+			break // becoming a learner does not affect the other instances
 		}
-		w.x.tell(ev.View, false)
+		w.instance.reportView(ev.View, false)
 	case protocols.EventNewView:
-		w.x.tell(ev.View, true)
+		w.instance.reportView(ev.View, true)
 	case protocols.EventSuspect:
 		if ev.Note == protocols.NoteLost {
-			w.x.env.Post(laneMonitor, &lostPrimary{w.x.number, ev.View})
+			w.instance.env.Post(laneMonitor, &lostPrimaryPost{w.instance.number, ev.View})
 		}
 	}
 }
 
 // Points implements protocols.PointEnv.
-func (w watched) Points() *protocols.Points { return protocols.PointsOf(w.Env) }
+func (w ordererEnv) Points() *protocols.Points { return protocols.PointsOf(w.Env) }
 
 // NewState implements protocols.StateEnv.
-func (w watched) NewState() protocols.State { return protocols.NewState(w.Env) }
+func (w ordererEnv) NewState() protocols.State { return protocols.NewState(w.Env) }
 
 // QueueDelay implements protocols.QueueEnv.
-func (w watched) QueueDelay(to protocols.NodeID) time.Duration {
+func (w ordererEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(w.Env, to)
+}
+
+// recentOrder detects a request that is proposed twice in one view (decision 4).
+//
+// Invariant: lastView indexes batches[:indexed]. The index is built on demand, because repeated proposals are rare.
+type recentOrder struct {
+	batches  []*OrderedRecord // ordered after the last stable checkpoint
+	lastView map[Ident]uint64 // view in which each request was last ordered
+	indexed  int
+}
+
+// prune drops the batches up to a stable checkpoint.
+func (r *recentOrder) prune(slot uint64) {
+	n := 0
+	for n < len(r.batches) && r.batches[n].Slot <= slot {
+		n++
+	}
+	clear(r.lastView)
+	r.indexed = 0
+	r.batches = append(r.batches[:0], r.batches[n:]...)
+}
+
+// orderedIn reports whether a request above the last stable checkpoint was last ordered in this view.
+func (r *recentOrder) orderedIn(view uint64, id Ident) bool {
+	for _, m := range r.batches[r.indexed:] {
+		for _, id := range m.Idents {
+			r.lastView[id] = m.View
+		}
+	}
+	r.indexed = len(r.batches)
+	last, ordered := r.lastView[id]
+	return ordered && last == view
 }

@@ -21,18 +21,18 @@ func TestInstanceChangeNeedsAQuorumAndIsDurable(t *testing.T) {
 		l.Deliver(l.node, 3, "other", m)
 		require.Empty(t, l.Posts, "two valid votes against view %d", view)
 		l.receive(3, m)
-		require.Equal(t, []*leave{{view + 1}}, postedTo[*leave](l.Host, laneInstances))
+		require.Equal(t, []*changeViewPost{{view + 1}}, postedTo[*changeViewPost](l.Host, laneInstances))
 		l.restart()
-		require.Equal(t, []*leave{{view + 1}}, postedTo[*leave](l.Host, laneInstances))
+		require.Equal(t, []*changeViewPost{{view + 1}}, postedTo[*changeViewPost](l.Host, laneInstances))
 	}
 }
 
 func TestVoteAndItsWithdrawalAreDurable(t *testing.T) {
 	l := startLane(t, newMonitor)
-	l.post(&lostPrimary{})
+	l.post(&lostPrimaryPost{})
 	l.restart()
 	require.Equal(t, []*InstanceChange{{CPI: 0}}, scripted.Sent[*InstanceChange](l.Host))
-	l.node.votes.masterDoesWell()
+	l.node.votes.withdraw()
 	l.restart()
 	require.Empty(t, l.Sends)
 }
@@ -41,9 +41,9 @@ func TestMasterHasToOrderOnlyOneBodyPerTimestamp(t *testing.T) {
 	bodies := []Ident{identOf(1), {Client: c0, Timestamp: 1}}
 	for count, votes := range []bool{true, false} {
 		l := startLane(t, newMonitor)
-		l.post(&ready{idents: bodies})
-		l.post(&ordered{slot: 1, idents: bodies[:count]})
-		l.Advance(l.node, 2*l.node.limits.stall)
+		l.post(&readyPost{idents: bodies})
+		l.post(&orderedPost{slot: 1, idents: bodies[:count]})
+		l.Advance(l.node, 2*l.node.limits.newViewTimeout)
 		require.Equal(t, votes, len(l.Sends) > 0, "%d ordered", count)
 	}
 }
@@ -55,10 +55,10 @@ func TestCongestionExcusesOnlyTheSilenceOfMoreThanFInstances(t *testing.T) {
 			c.Options = c.Options.With(map[string]int64{"instances": count})
 			return newMonitor(c)
 		})
-		l.post(&ready{idents: []Ident{identOf(1)}})
+		l.post(&readyPost{idents: []Ident{identOf(1)}})
 		for range 4 {
-			l.post(&receiving{})
-			l.Advance(l.node, l.node.limits.stall/2)
+			l.post(&copiesArrivingPost{})
+			l.Advance(l.node, l.node.limits.newViewTimeout/2)
 		}
 		require.Equal(t, votes, len(l.Sends) > 0, "%d instances", count)
 	}
@@ -76,13 +76,13 @@ func TestMasterMustBeginAViewSoonAfterABackup(t *testing.T) {
 		"both instances": {begun: []int{1, 0}},
 	} {
 		l := startLane(t, newMonitor)
-		l.post(&ready{idents: []Ident{identOf(1)}})
-		l.post(&entered{view: 1})
+		l.post(&readyPost{idents: []Ident{identOf(1)}})
+		l.post(&viewStatusPost{view: 1})
 		l.Advance(l.node, c.after)
 		for _, instance := range c.begun {
-			l.post(&entered{instance: instance, view: 1, active: true})
+			l.post(&viewStatusPost{instance: instance, view: 1, active: true})
 		}
-		l.Advance(l.node, l.node.limits.stall*3/4-c.after)
-		require.Equal(t, c.votes, l.node.votes.voted, name)
+		l.Advance(l.node, l.node.limits.newViewTimeout*3/4-c.after)
+		require.Equal(t, c.votes, l.node.votes.own.voted, name)
 	}
 }

@@ -7,25 +7,39 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 const (
-	// intakeBytes bounds the operations of the open requests, as option pending_max bounds their number.
-	intakeBytes = 256 << 20
-	// handedMax requests of other nodes find room where those of clients find none.
-	handedMax = 16 * window
+	// maxOpenBytes bounds the total size of the open requests' operations. Option pending_max bounds their number.
+	maxOpenBytes = 256 << 20
+	// propagatedReserve is extra capacity, in requests, that only requests propagated by other nodes may use.
+	propagatedReserve = 16 * clientWindow
 )
 
-// onAccepted handles a request that the client itself has sent (step 2).
-func (x *propagation) onAccepted(r *protocols.Request) {
+// intakeState is the admission control for requests that come directly from clients.
+//
+// Invariant: the timer runs whenever requests are parked and the intake is not throttled.
+type intakeState struct {
+	maxOpen    int          // option pending_max
+	targetOpen int          // number of open requests that fills an instance's pipeline twice
+	throttled  bool         // execution lags behind ordering
+	parked     *smr.Pending // requests that arrived while the intake was throttled or the link was busy
+	congested  bool         // the link had a backlog at sampledAt
+	sampledAt  protocols.Time
+	timer      protocols.TimerID
+}
+
+// onRequest handles a request that the client itself has sent (step 2).
+func (x *propagation) onRequest(r *protocols.Request) {
 	id := ident(r, x.env.Auth())
-	q := x.get(id)
+	q := x.pool.get(id)
 	switch {
-	case x.done.has(r.Key()) || q != nil && q.executed > 0:
+	case x.pool.done.has(r.Key()) || q != nil && q.executedSlot > 0:
 		x.onProbe(r.Key(), 0)
-	case q != nil && q.body != nil: // remind asks for the missing copies
-	case q == nil && (x.throttled || x.parked.Len() > 0 || x.linkBusy()):
-		if !x.parked.Add(r, x.env.Now()) && x.parked.Get(r.Key()) == nil {
+	case q != nil && q.body != nil: // resendHave collects any missing copies
+	case q == nil && (x.intake.throttled || x.intake.parked.Len() > 0 || x.linkBusy()):
+		if !x.intake.parked.Add(r, x.env.Now()) && x.intake.parked.Get(r.Key()) == nil {
 			x.refuse(r)
 		}
 		x.admitLater()
@@ -34,39 +48,41 @@ func (x *propagation) onAccepted(r *protocols.Request) {
 	}
 }
 
-// admit propagates a request of a client, if there is room for it.
-func (x *propagation) admit(id Ident, q *request, r *protocols.Request) {
-	if q == nil && (x.open >= x.most || x.bytes >= intakeBytes || x.clients[r.Client] >= window) {
-		x.refuse(r) // others hand it on if they have room
+// admit propagates a client's request, or refuses it if the node is full.
+func (x *propagation) admit(id Ident, q *poolEntry, r *protocols.Request) {
+	if q == nil && (x.pool.open >= x.intake.maxOpen || x.pool.openBytes >= maxOpenBytes || x.pool.openByClient[r.Client] >= clientWindow) {
+		x.refuse(r) // nodes with spare capacity still propagate it
 		return
 	}
-	x.verified(id, q, r)
+	x.storeVerified(id, q, r)
 }
 
-// intakeTick is the period at which a node with many open requests samples its link.
+// intakeTick returns the interval at which a loaded node measures its send queues and admits parked requests.
 func (x *propagation) intakeTick() time.Duration { return x.resend / 8 }
 
-// linkBusy reports whether another PROPAGATE would only delay the votes behind it: the instances have enough to order,
-// and the link has a backlog.
+// linkBusy reports whether the instances' pipelines are full and the link has a backlog. Another PROPAGATE would then
+// only delay the votes that are queued after it.
 func (x *propagation) linkBusy() bool {
-	if x.open < x.enough {
+	if x.pool.open < x.intake.targetOpen {
 		return false
 	}
-	if now := x.env.Now(); now.Sub(x.sampled) >= x.intakeTick() {
-		x.sampled, x.congested = now, congestion(x.env, x.cfg) >= x.intakeTick()
+	if now := x.env.Now(); now.Sub(x.intake.sampledAt) >= x.intakeTick() {
+		x.intake.sampledAt, x.intake.congested = now, congestion(x.env, x.cfg) >= x.intakeTick()
 	}
-	return x.congested
+	return x.intake.congested
 }
 
-// admitParked admits parked requests until the instances have enough to order, and at most so many more.
-func (x *propagation) admitParked(more int) {
-	for !x.throttled && x.parked.Len() > 0 && (x.open < x.enough || more > 0 && !x.linkBusy()) {
-		r := x.parked.Oldest()
-		x.parked.Remove(r.Key())
+// admitParked admits parked requests until the instances' pipelines are full. While the link is not busy, it continues
+// until it has admitted quota requests.
+func (x *propagation) admitParked(quota int) {
+	for !x.intake.throttled && x.intake.parked.Len() > 0 && (x.pool.open < x.intake.targetOpen || quota > 0 && !x.linkBusy()) {
+		r := x.intake.parked.Oldest()
+		x.intake.parked.Remove(r.Key())
 		id := ident(r, x.env.Auth())
-		if q := x.get(id); !x.done.has(r.Key()) && (q == nil || q.body == nil) { // not handed on by others meanwhile
+		if q := x.pool.get(id); !x.pool.done.has(r.Key()) && (q == nil || q.body == nil) {
+			// Not received in a PROPAGATE meanwhile.
 			x.admit(id, q, r)
-			more--
+			quota--
 		}
 	}
 	x.admitLater()
@@ -75,34 +91,54 @@ func (x *propagation) admitParked(more int) {
 // admitLater sets the timer for parked requests. They must not depend on the master's progress alone, or the backups
 // could not show that they are faster.
 func (x *propagation) admitLater() {
-	if x.intake == 0 && x.parked.Len() > 0 && !x.throttled {
-		x.intake = x.env.SetTimer(x.intakeTick(), timerIntake, 0)
+	if x.intake.timer == 0 && x.intake.parked.Len() > 0 && !x.intake.throttled {
+		x.intake.timer = x.env.SetTimer(x.intakeTick(), timerIntake, 0)
 	}
 }
 
-// refuse tells a client that the queue is full, so that it backs off.
+// refuse sends BUSY to a client whose request does not fit, so that the client backs off.
 func (x *propagation) refuse(r *protocols.Request) {
 	x.env.Send(r.Client, &probe.Busy{Timestamp: r.Timestamp, Full: true})
 }
 
-// room reports whether the node takes another request that others hand on. Others may have taken
-// it: there is much more room than for what clients send here.
-func (x *propagation) room(client protocols.NodeID) bool {
-	return x.open < 2*x.most+handedMax && x.bytes < 2*intakeBytes && x.clients[client] < 2*window
+// hasCapacity reports whether the node can store another of the client's requests that a peer has propagated. The
+// limits are much higher than for direct requests, because other nodes may already have admitted the request.
+func (x *propagation) hasCapacity(client protocols.NodeID) bool {
+	return x.pool.open < 2*x.intake.maxOpen+propagatedReserve && x.pool.openBytes < 2*maxOpenBytes &&
+		x.pool.openByClient[client] < 2*clientWindow
 }
 
-// onProbe handles PROBE. A node that holds a request propagates it and monitors the master for it, so another copy would
-// change nothing, whether or not the master makes progress. The reply to an executed request is repeated, unless the
-// first one is still queued.
+// onProbe handles PROBE. A node that holds a request propagates it and monitors the master for it, so another copy
+// would change nothing, whether or not the master makes progress. The reply to an executed request is repeated, unless
+// the first one is still queued.
 func (x *propagation) onProbe(k protocols.RequestKey, round uint32) {
-	held, executed := x.parked.Get(k) != nil, x.done.has(k)
-	for q := x.requests[k]; q != nil; q = q.other {
+	held, executed := x.intake.parked.Get(k) != nil, x.pool.done.has(k)
+	for q := x.pool.entries[k]; q != nil; q = q.next {
 		held = held || q.body != nil
-		executed = executed || q.executed > 0 && !stillQueued(x.env, k.Client, q.sent)
+		executed = executed || q.executedSlot > 0 && !stillQueued(x.env, k.Client, q.sentAt)
 	}
 	if executed {
-		x.env.Post(laneExecution, &repeat{k})
+		x.env.Post(laneExecution, &resendReplyPost{k})
 		return
 	}
 	x.env.Send(k.Client, &probe.Busy{Timestamp: k.Timestamp, Round: round, Held: held, Final: held, Stalled: !held})
+}
+
+// backpressure is the part of the monitor that pauses the intake of client requests while execution lags. Slow
+// operations then slow all instances equally. Otherwise they would slow only the master, whose checkpoints need the
+// application state.
+//
+// Invariant: on is set exactly while orderedSlot exceeds executedSlot by more than maxLag.
+type backpressure struct {
+	orderedSlot, executedSlot uint64
+	maxLag                    uint64
+	on                        bool
+}
+
+// update stops the intake while too many ordered slots wait to be executed.
+func (b *backpressure) update(env protocols.Env) {
+	if on := b.orderedSlot > b.executedSlot+b.maxLag; on != b.on {
+		b.on = on
+		env.Post(lanePropagation, &throttlePost{on})
+	}
 }

@@ -12,58 +12,59 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// reasonsInvariant is the one that the observer of this package checks.
+// reasonsInvariant is the name of the invariant that justificationChecker checks.
 const reasonsInvariant = "reasons"
 
-// reasons checks, from what was really sent and ordered, that correct nodes vote only for requests that
-// other nodes have, and blame a master or a client only with a reason:
+// justificationChecker observes messages and events, and checks that the actions of correct nodes are justified:
 //
-//   - PREPARE rests on copies of each request from f other nodes;
-//   - all instances leave a view when 2f+1 nodes have voted for leaving it, or when others have;
-//   - a master is accused of its latency only after it has ordered enough requests;
-//   - no node blames a client that does nothing wrong.
-type reasons struct {
+//   - a node sends PREPARE only if f other nodes have propagated each request;
+//   - a node leaves a view only after 2f+1 votes, or after another correct node has left it;
+//   - a node suspects the master of high latency only after enough samples;
+//   - a node never suspects a correct client.
+type justificationChecker struct {
 	f       int
 	quorum  int
 	correct func(protocols.NodeID) bool
 
-	votes   map[uint64]*smr.Bitset // the nodes that want to leave a view; nil once there were too many to remember
-	reached uint64                 // highest view that a correct node has changed to
+	votes       map[uint64]*smr.Bitset // voters against each view; nil after more than maxTracked views
+	highestView uint64                 // highest view that a correct node has changed to
 
-	// What was proposed, the last batches and those before, and how many requests of the master each
-	// node has ordered since its last change.
-	young, old map[protocols.Digest]*proposed
-	ordered    []int
-	// The nodes that have handed on a request, likewise, and the last one of each client that any node has ordered.
-	copies, earlier map[protocols.RequestKey]*smr.Bitset
-	last            map[protocols.NodeID]uint64
+	// Proposed batches are kept in two generations to bound memory. ordered counts, per node, the requests that the
+	// master has ordered since the node's last instance change.
+	batches, oldBatches map[protocols.Digest]*proposedBatch
+	ordered             []int
+	// The nodes that have propagated each request are also kept in two generations. lastOrdered is each client's
+	// highest timestamp that any node has ordered.
+	copies, oldCopies map[protocols.RequestKey]*smr.Bitset
+	lastOrdered       map[protocols.NodeID]uint64
 
-	found []protocols.Violation
+	violations []protocols.Violation
 }
 
-type proposed struct {
+type proposedBatch struct {
 	keys    []protocols.RequestKey
-	ordered bool // by any node
+	ordered bool // at least one node has ordered the batch
 }
 
-// Bounds of what is remembered: views, and in each of two generations batches and requests.
+// maxTracked bounds the checker's views and its batches per generation. maxTrackedRequests bounds its requests per
+// generation.
 const (
-	reasonsKept = 1 << 12
-	copiesKept  = 1 << 15
+	maxTracked         = 1 << 12
+	maxTrackedRequests = 1 << 15
 )
 
-var _ protocols.SendObserver = (*reasons)(nil)
+var _ protocols.SendObserver = (*justificationChecker)(nil)
 
-func newReasons(c *protocols.Config, correct func(protocols.NodeID) bool) *reasons {
-	return &reasons{
+func newJustificationChecker(c *protocols.Config, correct func(protocols.NodeID) bool) *justificationChecker {
+	return &justificationChecker{
 		f: c.F, quorum: protocols.Quorum(c.N, c.F), correct: correct,
-		votes: make(map[uint64]*smr.Bitset), young: make(map[protocols.Digest]*proposed), ordered: make([]int, c.N),
-		copies: make(map[protocols.RequestKey]*smr.Bitset), last: make(map[protocols.NodeID]uint64),
+		votes: make(map[uint64]*smr.Bitset), batches: make(map[protocols.Digest]*proposedBatch), ordered: make([]int, c.N),
+		copies: make(map[protocols.RequestKey]*smr.Bitset), lastOrdered: make(map[protocols.NodeID]uint64),
 	}
 }
 
 // Sent implements protocols.SendObserver.
-func (x *reasons) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
+func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *InstanceChange:
 		if x.votes == nil || m.Stays {
@@ -71,7 +72,7 @@ func (x *reasons) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *pr
 		}
 		v := x.votes[m.CPI]
 		if v == nil {
-			if len(x.votes) == reasonsKept {
+			if len(x.votes) == maxTracked {
 				x.votes = nil
 				return
 			}
@@ -81,27 +82,27 @@ func (x *reasons) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *pr
 		v.Add(int(node))
 	case *Propagate:
 		for i := range m.Requests {
-			x.copied(m.Requests[i].Key(), node)
+			x.recordCopy(m.Requests[i].Key(), node)
 		}
 	case *Have:
 		for _, id := range m.Idents {
-			x.copied(id.key(), node)
+			x.recordCopy(id.key(), node)
 		}
 	case *pbft.PrePrepare:
 		if x.batch(m.Digest) != nil || !x.correct(node) && !matchesDigest(m) {
 			return
 		}
-		if len(x.young) == reasonsKept {
-			x.old, x.young = x.young, make(map[protocols.Digest]*proposed)
+		if len(x.batches) == maxTracked {
+			x.oldBatches, x.batches = x.batches, make(map[protocols.Digest]*proposedBatch)
 		}
-		b := &proposed{keys: make([]protocols.RequestKey, len(m.Requests))}
+		b := &proposedBatch{keys: make([]protocols.RequestKey, len(m.Requests))}
 		for i := range b.keys {
 			b.keys[i] = m.Requests[i].Key()
 		}
-		x.young[m.Digest] = b
+		x.batches[m.Digest] = b
 	case *pbft.Prepare:
 		if x.correct(node) {
-			x.prepared(at, node, x.batch(m.Digest))
+			x.checkPrepare(at, node, x.batch(m.Digest))
 		}
 	}
 }
@@ -114,36 +115,37 @@ func matchesDigest(m *pbft.PrePrepare) bool {
 	return matches(auth.NewModelled(0, 0)) || matches(auth.NewReal(0, nil))
 }
 
-func (x *reasons) batch(d protocols.Digest) *proposed {
-	if b := x.young[d]; b != nil {
+func (x *justificationChecker) batch(d protocols.Digest) *proposedBatch {
+	if b := x.batches[d]; b != nil {
 		return b
 	}
-	return x.old[d]
+	return x.oldBatches[d]
 }
 
-// copied notes that a node has handed on a request.
-func (x *reasons) copied(k protocols.RequestKey, node protocols.NodeID) {
+// recordCopy records that a node has propagated a request.
+func (x *justificationChecker) recordCopy(k protocols.RequestKey, node protocols.NodeID) {
 	c := x.copies[k]
 	if c == nil {
-		if c = x.earlier[k]; c == nil {
+		if c = x.oldCopies[k]; c == nil {
 			c = new(smr.Bitset)
 		}
-		if len(x.copies) == copiesKept {
-			x.earlier, x.copies = x.copies, make(map[protocols.RequestKey]*smr.Bitset)
+		if len(x.copies) == maxTrackedRequests {
+			x.oldCopies, x.copies = x.copies, make(map[protocols.RequestKey]*smr.Bitset)
 		}
 		x.copies[k] = c
 	}
 	c.Add(int(node))
 }
 
-// prepared judges PREPARE for a batch. What was ordered before needs no copies any more, nor what its
-// client is past. Once requests were forgotten, nothing is known of those without copies.
-func (x *reasons) prepared(at protocols.Time, node protocols.NodeID, b *proposed) {
-	if b == nil || b.ordered || x.earlier != nil {
+// checkPrepare checks that f other nodes have propagated each request of a batch for which a node sends PREPARE. A
+// request is exempt once it, or a later request of its client, has been ordered. The check stops after the first
+// generation of requests, since a missing entry may then have been evicted.
+func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.NodeID, b *proposedBatch) {
+	if b == nil || b.ordered || x.oldCopies != nil {
 		return
 	}
 	for _, k := range b.keys {
-		if k.Timestamp <= x.last[k.Client] {
+		if k.Timestamp <= x.lastOrdered[k.Client] {
 			continue
 		}
 		others := 0
@@ -153,33 +155,35 @@ func (x *reasons) prepared(at protocols.Time, node protocols.NodeID, b *proposed
 			}
 		}
 		if others < x.f {
-			x.blame(at, node, "sends PREPARE for request %d of client %s, which only %d other nodes have propagated", k.Timestamp, k.Client.Name(), others)
+			x.reportViolation(at, node, "sends PREPARE for request %d of client %s, which only %d other nodes have propagated", k.Timestamp, k.Client.Name(), others)
 			return
 		}
 	}
 }
 
-func (x *reasons) blame(at protocols.Time, node protocols.NodeID, format string, args ...any) {
-	x.found = append(x.found, protocols.Violation{Invariant: reasonsInvariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...)})
+func (x *justificationChecker) reportViolation(at protocols.Time, node protocols.NodeID, format string, args ...any) {
+	x.violations = append(x.violations, protocols.Violation{
+		Invariant: reasonsInvariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
+	})
 }
 
 // Observe implements protocols.Observer.
-func (x *reasons) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (x *justificationChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	if !node.IsReplica() || int(node) >= len(x.ordered) {
 		return
 	}
 	if ev.Kind == protocols.EventCommitted {
 		b := x.batch(ev.Digest)
 		switch {
-		case b == nil: // forgotten
-			x.ordered[node] += leastLatencies
-		case ev.Path == label(0):
+		case b == nil: // the batch was evicted, so assume that it was large enough
+			x.ordered[node] += minLatencySamples
+		case ev.Path == instancePath(0):
 			x.ordered[node] += len(b.keys)
 		}
 		if b != nil && !b.ordered {
 			b.ordered = true
 			for _, k := range b.keys {
-				x.last[k.Client] = max(x.last[k.Client], k.Timestamp)
+				x.lastOrdered[k.Client] = max(x.lastOrdered[k.Client], k.Timestamp)
 			}
 		}
 		return
@@ -189,21 +193,22 @@ func (x *reasons) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 	}
 	switch {
 	case ev.Kind == protocols.EventSuspect && ev.Peer.IsClient() && x.correct(ev.Peer):
-		x.blame(at, node, "blames client %s, which is correct: %s", ev.Peer.Name(), ev.Note)
-	case ev.Kind == protocols.EventSuspect && (ev.Note == noteSlow || ev.Note == noteUnfair) && x.ordered[node] < leastLatencies:
-		x.blame(at, node, "suspects the master of high latency after only %d requests", x.ordered[node])
+		x.reportViolation(at, node, "blames client %s, which is correct: %s", ev.Peer.Name(), ev.Note)
+	case ev.Kind == protocols.EventSuspect && (ev.Note == noteSlow || ev.Note == noteUnfair) &&
+		x.ordered[node] < minLatencySamples:
+		x.reportViolation(at, node, "suspects the master of high latency after only %d requests", x.ordered[node])
 	case ev.Kind == protocols.EventProtocol && ev.Note == NoteChange:
 		x.ordered[node] = 0
-		if ev.View > x.reached && x.votes != nil && !x.voted(ev.View-1, node) {
-			x.blame(at, node, "changes to view %d without the votes of a quorum for leaving view %d", ev.View, ev.View-1)
+		if ev.View > x.highestView && x.votes != nil && !x.hasVoteQuorum(ev.View-1, node) {
+			x.reportViolation(at, node, "changes to view %d without the votes of a quorum for leaving view %d", ev.View, ev.View-1)
 		}
-		x.reached = max(x.reached, ev.View)
+		x.highestView = max(x.highestView, ev.View)
 	}
 }
 
-// voted reports whether a node can have counted a quorum for leaving a view. Its own vote may be on its
-// way still.
-func (x *reasons) voted(view uint64, node protocols.NodeID) bool {
+// hasVoteQuorum reports whether a node can have counted a quorum for leaving a view. Its own vote is assumed, since it
+// may not have been sent yet.
+func (x *justificationChecker) hasVoteQuorum(view uint64, node protocols.NodeID) bool {
 	v := x.votes[view]
 	if v == nil {
 		return false
@@ -216,19 +221,21 @@ func (x *reasons) voted(view uint64, node protocols.NodeID) bool {
 }
 
 // Finish implements protocols.Observer.
-func (x *reasons) Finish(protocols.Time) []protocols.Violation { return x.found }
+func (x *justificationChecker) Finish(protocols.Time) []protocols.Violation { return x.violations }
 
-// Bounds implements protocols.Bounded. A master that passes over a request for long is accused at the
-// next look at it.
+// Bounds implements protocols.Bounded. It checks that the monitor has voted against the master if any request was
+// overdue at the last tick.
 func (x *monitor) Bounds(dst []protocols.Bound) []protocols.Bound {
 	passed := uint64(0)
-	if !x.votes.voted && !x.changing && x.looked >= x.grace {
-		for _, k := range x.pending[:min(len(x.pending), 64)] {
-			t := x.requests[k]
-			if t != nil && t.by&1 == 0 && t.overdue(x.looked) && !x.master.has(k) {
+	if !x.votes.own.voted && !x.view.changing && x.lastTick >= x.view.graceUntil {
+		for _, k := range x.tracker.pending[:min(len(x.tracker.pending), 64)] {
+			t := x.tracker.requests[k]
+			if t != nil && !t.masterOrdered() && t.overdue(x.lastTick) && !x.tracker.masterDone.has(k) {
 				passed++
 			}
 		}
 	}
-	return append(dst, protocols.Bound{Quantity: "requests that the master passes over unaccused", Value: passed, Max: 0})
+	return append(dst, protocols.Bound{
+		Quantity: "requests that the master passes over unaccused", Value: passed, Max: 0,
+	})
 }

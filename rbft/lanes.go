@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Lanes of a node. Each module of the paper has one; the instances follow.
+// Lane numbers. Each module of the paper has its own lane, and instance k runs in lane laneInstances+k.
 const (
 	laneExecution = iota
 	laneVerification
@@ -17,122 +17,125 @@ const (
 	laneInstances
 )
 
-// lanes names them.
-func lanes(c *protocols.Config) []string {
+// laneNames returns the names of a node's lanes.
+func laneNames(c *protocols.Config) []string {
 	list := []string{"execution", "verification", "propagation", "monitoring"}
-	for k := range instances(c) {
+	for k := range instanceCount(c) {
 		list = append(list, "instance "+strconv.Itoa(k))
 	}
 	return list
 }
 
-// What lanes tell each other. A post is handled after all that its sender posted to the same
-// lane before; nothing orders the posts of different lanes.
+// Posts are the messages between the lanes of a node. They are delivered in FIFO order for each pair of lanes. Posts
+// from different senders are not ordered.
 type (
-	// accepted, from verification to propagation: the client itself has sent this request,
-	// and the signature is good.
-	accepted struct{ request *protocols.Request }
-	// probed, from verification to propagation: a client still waits for the result of this request.
-	probed struct {
+	// requestPost (verification to propagation) carries a request that came directly from its client and has a valid
+	// signature.
+	requestPost struct{ request *protocols.Request }
+	// probePost (verification to propagation) reports that a client still waits for the result of a request.
+	probePost struct {
 		key   protocols.RequestKey
 		round uint32
 	}
-	// begin, from execution to every instance: go on with the log, or without it.
-	begin struct{ lost bool }
-	// noted, from an instance to execution: it will remember the loss.
-	noted struct{ instance int }
-	// able, from an instance to execution: it has not lost its disk, or has recovered from that.
-	able struct{ recovered bool }
-	// repeat, from propagation to execution: a client asks again for what was executed.
-	repeat struct{ key protocols.RequestKey }
-	// ready, from propagation to execution and monitoring: of these there are f+1 copies, or
-	// an instance has ordered them.
-	ready struct {
+	// resumePost (execution to every instance) starts the instance after a restart: from its log, unless the disk was
+	// lost.
+	resumePost struct{ diskLost bool }
+	// lossLoggedPost (instance to execution) confirms that the instance has logged the disk loss.
+	lossLoggedPost struct{ instance int }
+	// canVotePost (instance to execution) reports that the instance can vote: its log is intact, or it has recovered
+	// from a disk loss.
+	canVotePost struct{ recovered bool }
+	// resendReplyPost (propagation to execution) requests that the cached reply to an executed request be sent again.
+	resendReplyPost struct{ key protocols.RequestKey }
+	// readyPost (propagation to execution and monitoring) carries requests that have f+1 copies or are already ordered.
+	readyPost struct {
 		idents   []Ident
 		requests []*protocols.Request
 	}
-	// receiving, from propagation to monitoring: copies of open requests keep arriving.
-	receiving struct{}
-	// dispatched, from monitoring to every instance: order these.
-	dispatched struct {
+	// copiesArrivingPost (propagation to monitoring) reports that copies of open requests keep arriving.
+	copiesArrivingPost struct{}
+	// dispatchPost (monitoring to every instance) carries ready requests for the instance to order.
+	dispatchPost struct {
 		idents   []Ident
-		requests []protocols.Request // the same in identifier form, shared by the instances
+		requests []protocols.Request // idents in the form that orderers accept, shared by the instances
 	}
-	// wanted, from instances and execution to propagation: these are missing here.
-	wanted struct {
-		idents []Ident
-		order  bool // they are ordered, and have to be executed
+	// missingPost (instances and execution to propagation) lists requests that the sending lane lacks.
+	missingPost struct {
+		idents  []Ident
+		ordered bool // the master has ordered them, so execution needs their bodies
 	}
-	// ordered, from an instance to monitoring.
-	ordered struct {
+	// orderedPost (instance to monitoring) lists the requests that the instance has ordered in a slot.
+	orderedPost struct {
 		instance int
 		slot     uint64
 		idents   []Ident
 	}
-	// delivered, from the master to execution: the batch of a slot.
-	delivered struct{ *OrderedRecord }
-	// stable, from the master to execution: the state at this slot is proven.
-	stable struct {
+	// deliverPost (master to execution) carries an ordered batch.
+	deliverPost struct{ *OrderedRecord }
+	// stablePost (master to execution, and from there to propagation) reports a stable checkpoint.
+	stablePost struct {
 		slot   uint64
 		digest protocols.Digest
 	}
-	// behind, from the master to execution: the state at slot is vouched for, and ordering
-	// does not lead there. If wrong is not 0, the own state has been so from that slot on.
-	behind struct {
-		slot    uint64
-		digest  protocols.Digest
-		holders []int
-		wrong   uint64
+	// transferPost (master to execution) requests a state transfer to a proven checkpoint that the master cannot reach
+	// by ordering. A non-zero divergedAt is the slot from which the local state is wrong.
+	transferPost struct {
+		slot       uint64
+		digest     protocols.Digest
+		holders    []int
+		divergedAt uint64
 	}
-	// stuck, from execution to the master: a body of this slot is not to be had.
-	stuck struct{ slot uint64 }
-	// reached, from execution to the master: the digest of the state at a slot. moved says
-	// that it came from others.
-	reached struct {
-		slot   uint64
-		digest protocols.Digest
-		moved  bool
+	// fetchFailedPost (execution to master) reports that a request body for this slot could not be fetched.
+	fetchFailedPost struct{ slot uint64 }
+	// checkpointPost (execution to master) carries the state digest at a slot. transferred is set if the master should
+	// skip to that slot, as after a state transfer.
+	checkpointPost struct {
+		slot        uint64
+		digest      protocols.Digest
+		transferred bool
 	}
-	// executed, from execution to propagation and monitoring: everything up to this slot is.
-	executed struct {
+	// executedPost (execution to propagation and monitoring) reports that all slots up to this one are executed.
+	executedPost struct {
 		slot   uint64
 		idents []Ident
 	}
-	// throttle, from monitoring to propagation: the execution is behind, or no more.
-	throttle struct{ on bool }
-	// saved, from execution to propagation and the master: the state at this slot is durable.
-	saved struct{ slot uint64 }
-	// known, from execution to all others: what the clients' table says was executed, after a
-	// start or a state that came from others.
-	known struct {
-		done marks
-		slot uint64 // that the state is of
+	// throttlePost (monitoring to propagation) pauses the intake of client requests while execution lags, or resumes
+	// it.
+	throttlePost struct{ on bool }
+	// snapshotSavedPost (execution to propagation and master) reports that the state at this slot is durable.
+	snapshotSavedPost struct{ slot uint64 }
+	// restoredPost (execution to propagation, monitoring and instances) carries the executed requests from the client
+	// table, after a restart or a state transfer.
+	restoredPost struct {
+		done requestSet
+		slot uint64 // slot of the restored state
 	}
-	// released, from propagation to all others: nobody needs these any more.
-	released struct{ idents []Ident }
-	// leave, from monitoring to every instance: view was voted for.
-	leave struct{ view uint64 }
-	// entered, from an instance to monitoring: it is in this view, or on its way there.
-	entered struct {
+	// prunePost (propagation to execution, monitoring and instances) lists requests that the receiver can prune.
+	prunePost struct{ idents []Ident }
+	// changeViewPost (monitoring to every instance) starts the change to the given view.
+	changeViewPost struct{ view uint64 }
+	// viewStatusPost (instance to monitoring) reports the instance's view. active is false while the view change is in
+	// progress.
+	viewStatusPost struct {
 		instance int
 		view     uint64
 		active   bool
 	}
-	// lostPrimary, from an instance to monitoring: the primary of its view has lost its disk, and does
-	// not know that it leads.
-	lostPrimary struct {
+	// lostPrimaryPost (instance to monitoring) reports that the instance's primary has lost its disk and cannot
+	// propose.
+	lostPrimaryPost struct {
 		instance int
 		view     uint64
 	}
-	// jump, from a backup to itself: its place is vouched for.
-	jump struct {
+	// skipPost (backup instance to itself) makes the instance skip to a proven checkpoint.
+	skipPost struct {
 		slot   uint64
 		digest protocols.Digest
 	}
 )
 
-func dispatch(idents []Ident) *dispatched {
-	m := &dispatched{idents, make([]protocols.Request, len(idents))}
+func newDispatchPost(idents []Ident) *dispatchPost {
+	m := &dispatchPost{idents, make([]protocols.Request, len(idents))}
 	for i := range idents {
 		m.requests[i] = idents[i].request()
 	}
@@ -140,31 +143,31 @@ func dispatch(idents []Ident) *dispatched {
 }
 
 // Tag implements protocols.Message.
-func (*accepted) Tag() protocols.Tag    { return 0 }
-func (*probed) Tag() protocols.Tag      { return 0 }
-func (*receiving) Tag() protocols.Tag   { return 0 }
-func (*begin) Tag() protocols.Tag       { return 0 }
-func (*noted) Tag() protocols.Tag       { return 0 }
-func (*able) Tag() protocols.Tag        { return 0 }
-func (*repeat) Tag() protocols.Tag      { return 0 }
-func (*ready) Tag() protocols.Tag       { return 0 }
-func (*dispatched) Tag() protocols.Tag  { return 0 }
-func (*wanted) Tag() protocols.Tag      { return 0 }
-func (*ordered) Tag() protocols.Tag     { return 0 }
-func (*delivered) Tag() protocols.Tag   { return 0 }
-func (*stable) Tag() protocols.Tag      { return 0 }
-func (*behind) Tag() protocols.Tag      { return 0 }
-func (*stuck) Tag() protocols.Tag       { return 0 }
-func (*reached) Tag() protocols.Tag     { return 0 }
-func (*executed) Tag() protocols.Tag    { return 0 }
-func (*throttle) Tag() protocols.Tag    { return 0 }
-func (*saved) Tag() protocols.Tag       { return 0 }
-func (*known) Tag() protocols.Tag       { return 0 }
-func (*released) Tag() protocols.Tag    { return 0 }
-func (*leave) Tag() protocols.Tag       { return 0 }
-func (*entered) Tag() protocols.Tag     { return 0 }
-func (*lostPrimary) Tag() protocols.Tag { return 0 }
-func (*jump) Tag() protocols.Tag        { return 0 }
+func (*requestPost) Tag() protocols.Tag        { return 0 }
+func (*probePost) Tag() protocols.Tag          { return 0 }
+func (*copiesArrivingPost) Tag() protocols.Tag { return 0 }
+func (*resumePost) Tag() protocols.Tag         { return 0 }
+func (*lossLoggedPost) Tag() protocols.Tag     { return 0 }
+func (*canVotePost) Tag() protocols.Tag        { return 0 }
+func (*resendReplyPost) Tag() protocols.Tag    { return 0 }
+func (*readyPost) Tag() protocols.Tag          { return 0 }
+func (*dispatchPost) Tag() protocols.Tag       { return 0 }
+func (*missingPost) Tag() protocols.Tag        { return 0 }
+func (*orderedPost) Tag() protocols.Tag        { return 0 }
+func (*deliverPost) Tag() protocols.Tag        { return 0 }
+func (*stablePost) Tag() protocols.Tag         { return 0 }
+func (*transferPost) Tag() protocols.Tag       { return 0 }
+func (*fetchFailedPost) Tag() protocols.Tag    { return 0 }
+func (*checkpointPost) Tag() protocols.Tag     { return 0 }
+func (*executedPost) Tag() protocols.Tag       { return 0 }
+func (*throttlePost) Tag() protocols.Tag       { return 0 }
+func (*snapshotSavedPost) Tag() protocols.Tag  { return 0 }
+func (*restoredPost) Tag() protocols.Tag       { return 0 }
+func (*prunePost) Tag() protocols.Tag          { return 0 }
+func (*changeViewPost) Tag() protocols.Tag     { return 0 }
+func (*viewStatusPost) Tag() protocols.Tag     { return 0 }
+func (*lostPrimaryPost) Tag() protocols.Tag    { return 0 }
+func (*skipPost) Tag() protocols.Tag           { return 0 }
 
-// window is how many requests a client may have open, and how many replies are kept for it.
-const window = 256
+// clientWindow is how many requests a client may have open, and how many replies are kept for it.
+const clientWindow = 256

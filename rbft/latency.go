@@ -8,90 +8,117 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// latencies is how long the instances take for the requests of one client, or of all. Clients that
-// wait for their answers slow all instances alike, so that this shows what throughput hides.
+// latencyWindows holds each instance's ordering latency for one client, or for all clients. Closed-loop clients give
+// all instances the same throughput, so only latency reveals a slow master.
 //
-// They are averaged over windows of a period, or more where requests are few or take long anyway.
-// Whatever holds up one window may be chance: a connection that breaks delays every request that is
-// open just then.
-type latencies struct {
-	began     protocols.Time // of the present window
-	now, last []latency      // of each instance, in the present window and in the one before
-	slow      bool           // the master was, in the one before
+// Latencies are averaged over windows of one monitoring period, or longer if requests are rare or slow. A single slow
+// window may be chance: a broken connection delays every request that is open at that moment.
+type latencyWindows struct {
+	start             protocols.Time // start of the current window
+	current, previous []latencySum   // the last two windows, indexed by instance
+	wasSlow           bool           // the master was too slow in the previous window
 }
 
-type latency struct {
+type latencySum struct {
 	sum   time.Duration
 	count int64
 }
 
-func (a latency) plus(b latency) latency { return latency{a.sum + b.sum, a.count + b.count} }
-func (a latency) value() time.Duration   { return a.sum / time.Duration(a.count) }
+func (a latencySum) add(b latencySum) latencySum {
+	return latencySum{a.sum + b.sum, a.count + b.count}
+}
+func (a latencySum) mean() time.Duration { return a.sum / time.Duration(a.count) }
 
-// leastLatencies is the smallest number of requests that says anything about latency: in two
-// windows together, so half of it in each.
-const leastLatencies = 20
+// minLatencySamples is the minimum number of requests for a latency comparison over two windows. A single window needs
+// half as many.
+const minLatencySamples = 20
 
-func newLatencies(instances int, now protocols.Time) *latencies {
-	return &latencies{began: now, now: make([]latency, instances), last: make([]latency, instances)}
+func newLatencyWindows(instances int, now protocols.Time) *latencyWindows {
+	return &latencyWindows{start: now, current: make([]latencySum, instances), previous: make([]latencySum, instances)}
 }
 
-// compare returns the averages of the master and of the fastest backup over at least so many
-// requests. A backup that has ordered much less than the master is no yardstick: its primary could
-// choose the requests that are quick.
-func compare(least int64, of func(instance int) latency, instances int) (master, backup time.Duration, ok bool) {
-	m := of(0)
-	if m.count < least {
+// meanLatencies returns the mean latencies of the master and of the fastest backup, each over at least minSamples
+// requests. It ignores a backup that has ordered far fewer requests than the master, because that backup's primary
+// could have picked the fast ones.
+func meanLatencies(minSamples int64, sumOf func(instance int) latencySum, instances int) (master, backup time.Duration, ok bool) {
+	m := sumOf(0)
+	if m.count < minSamples {
 		return 0, 0, false
 	}
 	for k := 1; k < instances; k++ {
-		if a := of(k); a.count >= least && 4*a.count >= 3*m.count && (!ok || a.value() < backup) {
-			backup, ok = a.value(), true
+		if a := sumOf(k); a.count >= minSamples && 4*a.count >= 3*m.count && (!ok || a.mean() < backup) {
+			backup, ok = a.mean(), true
 		}
 	}
-	return m.value(), backup, ok
+	return m.mean(), backup, ok
 }
 
-// timeRequest compares how long the instances take (Ω), for one client and for all.
-func (x *monitor) timeRequest(c protocols.NodeID, instance int, took time.Duration, now protocols.Time) {
-	x.time(x.everybody, instance, took, now, noteSlow)
-	l := x.clients[c]
+// recordLatency records an instance's latency for a request and runs the Ω test, for the request's client and for all
+// clients.
+func (x *monitor) recordLatency(c protocols.NodeID, instance int, took time.Duration, now protocols.Time) {
+	x.checkLatency(x.overallLatency, instance, took, now, noteSlow)
+	l := x.clientLatency[c]
 	if l == nil {
-		if len(x.clients) >= clientsMax {
+		if len(x.clientLatency) >= clientsMax {
 			return
 		}
-		l = newLatencies(x.instances, now)
-		x.clients[c] = l
+		l = newLatencyWindows(x.instances, now)
+		x.clientLatency[c] = l
 	}
-	x.time(l, instance, took, now, noteUnfair)
+	x.checkLatency(l, instance, took, now, noteUnfair)
 }
 
-func (x *monitor) time(l *latencies, instance int, took time.Duration, now protocols.Time, why string) {
-	l.now[instance] = l.now[instance].plus(latency{took, 1})
+func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Duration, now protocols.Time, why string) {
+	l.current[instance] = l.current[instance].add(latencySum{took, 1})
 	if instance != 0 {
 		return
 	}
-	both := func(k int) latency { return l.now[k].plus(l.last[k]) }
-	if master, backup, ok := compare(leastLatencies, both, x.instances); ok && master-backup > x.omega(backup) {
+	both := func(k int) latencySum { return l.current[k].add(l.previous[k]) }
+	if master, backup, ok := meanLatencies(minLatencySamples, both, x.instances); ok &&
+		master-backup > x.omega(backup) {
 		x.suspect(why)
 	}
-	if l.now[0].count < leastLatencies/2 || now.Sub(l.began) < x.limits.period {
+	if l.current[0].count < minLatencySamples/2 || now.Sub(l.start) < x.limits.period {
 		return
 	}
-	master, backup, ok := compare(leastLatencies/2, func(k int) latency { return l.now[k] }, x.instances)
-	if ok && now.Sub(l.began) < 10*backup {
+	master, backup, ok := meanLatencies(minLatencySamples/2, func(k int) latencySum { return l.current[k] }, x.instances)
+	if ok && now.Sub(l.start) < 10*backup {
 		return
 	}
-	slow := ok && master > backup/1000*x.limits.ratio
-	if slow && l.slow {
+	slow := ok && master > backup/1000*x.limits.omegaRatio
+	if slow && l.wasSlow {
 		x.suspect(why)
-		if x.votes.voted { // until the next window can say so again, which takes a client with few requests long
-			x.doubted = max(x.doubted, now.Add(now.Sub(l.began)))
+		if x.votes.own.voted { // keep the vote until the next window ends, which takes long for a slow client
+			x.suspectedUntil = max(x.suspectedUntil, now.Add(now.Sub(l.start)))
 		}
-	} else if ok && !slow && l == x.everybody {
-		x.masterDoesWell(now)
+	} else if ok && !slow && l == x.overallLatency {
+		x.clearSuspicion(now)
 	}
-	l.slow, l.began = slow, now
-	l.now, l.last = l.last, l.now
-	clear(l.now)
+	l.wasSlow, l.start = slow, now
+	l.current, l.previous = l.previous, l.current
+	clear(l.current)
+}
+
+// checkAges suspects the master if a request that a backup has ordered has waited longer than Λ.
+func (x *monitor) checkAges(now protocols.Time) {
+	keep := x.tracker.pending[:0]
+	for i, k := range x.tracker.pending {
+		t := x.tracker.requests[k]
+		if t == nil || t.masterOrdered() {
+			continue
+		}
+		if x.tracker.masterDone.has(k) { // executed or obsolete, so the master need not order it
+			x.tracker.remove(k)
+			continue
+		}
+		if now.Sub(t.start) <= x.limits.lambda {
+			keep = append(keep, x.tracker.pending[i:]...)
+			break
+		}
+		if t.overdue(now) {
+			x.suspect("the master passes over a request")
+		}
+		keep = append(keep, k)
+	}
+	x.tracker.pending = keep
 }

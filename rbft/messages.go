@@ -40,8 +40,8 @@ const (
 	TagLoss           protocols.Tag = 0x0514
 )
 
-// Ident names the body of a request: two bodies that a client gives one timestamp are two
-// requests here, of which one is executed. The client's signature is no part of it.
+// Ident identifies a request body. Two bodies with the same client and timestamp have different identifiers, and only
+// one of them is executed. The digest does not cover the client's signature.
 type Ident struct {
 	Client    protocols.NodeID
 	Timestamp uint64
@@ -56,14 +56,14 @@ func (i Ident) key() protocols.RequestKey {
 	return protocols.RequestKey{Client: i.Client, Timestamp: i.Timestamp}
 }
 
-// request is the identifier in the form that the instances order. Signed makes them wait for
-// it: the node has checked the signature.
+// request returns the identifier in the form that the instances order. It is marked as signed, since the node has
+// verified the signature, so the orderers expect their primary to propose it.
 func (i Ident) request() protocols.Request {
 	return protocols.Request{Client: i.Client, Timestamp: i.Timestamp, Ident: i.Digest[:], Signed: true}
 }
 
-// Signed (REQUEST) is a client's signed request under an authenticator for all nodes. The
-// authenticator covers the signature, so that a flood of bad signatures costs a MAC each.
+// Signed (REQUEST) is a client's signed request with a MAC for each node. The MACs also cover the signature, so a node
+// can reject a forged request without verifying its signature.
 type Signed struct {
 	Request protocols.Request
 	MACs    []byte `msg:",zerocopy,limit=262144"`
@@ -74,9 +74,9 @@ func (m *Signed) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 	return append(dst, m.Request.Key())
 }
 
-// Propagate (PROPAGATE) hands on signed requests that its sender has checked.
+// Propagate (PROPAGATE) forwards signed requests that its sender has verified.
 type Propagate struct {
-	// Again has no meaning any more: HAVE-REQUESTS names what was handed on before.
+	// Again is unused and not encoded. Retransmissions use HAVE-REQUESTS.
 	Again    bool                `msg:"-"`
 	Requests []protocols.Request `msg:",limit=4096"`
 }
@@ -86,9 +86,8 @@ func (m *Propagate) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 	return protocols.AppendKeys(dst, m.Requests)
 }
 
-// Have (HAVE-REQUESTS) names requests that its sender has handed on before: however large they
-// are, a copy can be counted again and again for a few bytes. Again says that it is an answer, and
-// needs none.
+// Have (HAVE-REQUESTS) lists requests that its sender has already propagated. The receiver can count the sender's copy
+// without another transfer of the body. Again marks a response, which is not answered.
 type Have struct {
 	Again  bool
 	Idents []Ident `msg:",limit=4096"`
@@ -100,13 +99,14 @@ type Fetch struct {
 	Idents []Ident `msg:",limit=4096"`
 }
 
-// query (QUERY-REQUESTS) asks which of these requests the receiver has. The answer is a HAVE-REQUESTS, also if it has none.
+// query (QUERY-REQUESTS) asks which of these requests the receiver has. The response is a HAVE-REQUESTS, possibly
+// empty.
 type query struct {
 	Idents []Ident `msg:",limit=4096"`
 }
 
-// InstanceChange (INSTANCE_CHANGE) says that its sender is at CPI and wants to leave it, or
-// Again, that it has left it, or Stays, that it thinks better of it.
+// InstanceChange (INSTANCE_CHANGE) is a vote to leave view CPI, the paper's instance change counter. Again means that
+// the sender has already left that view. Stays withdraws the sender's vote.
 type InstanceChange struct {
 	CPI          uint64
 	Again, Stays bool
@@ -117,28 +117,28 @@ type BodiesRecord struct {
 	Requests []protocols.Request
 }
 
-// VoteRecord says where the node is, and whether it wants to leave it.
+// VoteRecord logs the node's current view and whether the node has voted to leave it.
 type VoteRecord struct {
 	CPI   uint64
 	Voted bool
 }
 
-// OrderedRecord is a batch that the master has ordered, for the execution.
+// OrderedRecord logs a batch that the master has ordered, so that it can be executed after a restart.
 type OrderedRecord struct {
 	Slot, View uint64
 	Digest     protocols.Digest
 	Idents     []Ident
 }
 
-// PlaceRecord says that an instance has ordered everything up to a slot, whose checkpoint has
-// this digest. Of the master it may hold what the saved state of the service lacks.
+// PlaceRecord logs the slot and digest of an instance's last stable checkpoint. For the master, Ordered may hold the
+// batches that the last durable snapshot does not cover.
 type PlaceRecord struct {
 	Slot    uint64
 	Digest  protocols.Digest
 	Ordered []OrderedRecord
 }
 
-// LossRecord says that the node lost its disk. Over says that all instances have noted it.
+// LossRecord logs that the node lost its disk. Over is set once every instance has logged the loss itself.
 type LossRecord struct {
 	Over bool
 }
@@ -176,7 +176,7 @@ func (*OrderedRecord) Tag() protocols.Tag { return TagOrdered }
 // Tag implements protocols.Message.
 func (*PlaceRecord) Tag() protocols.Tag { return TagPlace }
 
-// digest is what the authenticator covers: the request and its signature.
+// digest returns the digest that the MACs authenticate. It covers the request and its signature.
 func (m *Signed) digest(h protocols.Hasher) protocols.Digest {
 	d := m.Request.Digest(h)
 	b := append(make([]byte, 0, len(d)+len(m.Request.Auth)), d[:]...)

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// thin returns a LAN with links of 600 kbit/s.
-func thin(t *testing.T) *topology.Topology {
+// slowLAN returns a LAN with links of 600 kbit/s.
+func slowLAN(t *testing.T) *topology.Topology {
 	lan, err := topology.Load("lan")
 	require.NoError(t, err)
 	lan.Places[0].Link.Up, lan.Places[0].Link.Down = 600_000, 600_000
@@ -26,20 +26,20 @@ func thin(t *testing.T) *topology.Topology {
 }
 
 // A round of requests takes many times as long as every timeout.
-func TestThinLinksCarryEachBodyOnce(t *testing.T) {
-	w, n := play(t, cluster.Setup{Clients: 6, PerClient: 6, OpBytes: 17_000, Topology: thin(t)})
+func TestSlowLinksCarryEachBodyOnce(t *testing.T) {
+	w, n := newCluster(t, cluster.Setup{Clients: 6, PerClient: 6, OpBytes: 17_000, Topology: slowLAN(t)})
 	w.Finish(t, 45*time.Second)
 	require.Empty(t, n.changes)
 	stats := w.Sim.Stats()
 	require.EqualValues(t, w.Want()*w.N*(w.N-1), stats.Type("PROPAGATE").Sent)
-	require.Less(t, int(stats.Type("REQUEST").Sent), w.Want()*w.N*5/4, "only while a client has not heard from a node")
+	require.Less(t, int(stats.Type("REQUEST").Sent), w.Want()*w.N*5/4, "clients retransmit only to silent nodes")
 }
 
 func TestMissingBodyIsFetched(t *testing.T) {
-	for name, older := range map[string]bool{"after a query": false, "from peers that do not know queries": true} {
+	for name, older := range map[string]bool{"after a query": false, "from peers without query support": true} {
 		t.Run(name, func(t *testing.T) {
 			asked := make(map[protocols.NodeID]bool)
-			w, n := play(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch tag := m.Tag(); {
 				case tag == TagFetch:
 					asked[to] = true
@@ -56,9 +56,9 @@ func TestMissingBodyIsFetched(t *testing.T) {
 	}
 }
 
-func TestProbes(t *testing.T) {
+func TestProbesAvoidNeedlessRetransmissions(t *testing.T) {
 	for name, c := range map[string]struct {
-		lost     protocols.Tag // for the first 100 ms
+		lost     protocols.Tag // messages of this type are dropped for the first 100 ms
 		crash    bool
 		requests int
 	}{
@@ -72,7 +72,7 @@ func TestProbes(t *testing.T) {
 				faults = append(faults, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{0}})
 			}
 			requests := 0
-			w, _ := play(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if m.Tag() == c.lost && time.Duration(env.Now()) < 100*ms {
 					return nil
 				}
@@ -89,8 +89,8 @@ func TestProbes(t *testing.T) {
 
 func TestFullNodesTellClientsToBackOff(t *testing.T) {
 	refused := 0
-	w, n := play(t, cluster.Setup{
-		Clients: window + 8, PerClient: 1, Options: map[string]int64{"pending_max": window},
+	w, n := newCluster(t, cluster.Setup{
+		Clients: clientWindow + 8, PerClient: 1, Options: map[string]int64{"pending_max": clientWindow},
 		Taps: taps(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if b, ok := m.(*probe.Busy); ok && b.Full {
 				refused++
@@ -103,7 +103,7 @@ func TestFullNodesTellClientsToBackOff(t *testing.T) {
 	require.Empty(t, n.suspects)
 }
 
-// addBusyClient adds a client that always has so many large requests to make, and counts their results.
+// addBusyClient adds a client that keeps the given number of large requests outstanding, and counts their results.
 func addBusyClient(t *testing.T, sim *netsim.Sim, requests int) (x *client, done *int) {
 	host, err := sim.AddHost(netsim.HostSpec{})
 	require.NoError(t, err)
@@ -126,7 +126,7 @@ func addBusyClient(t *testing.T, sim *netsim.Sim, requests int) (x *client, done
 
 func TestClientProbesOnlyForItsOldestRequestWhileNoNodeAnswers(t *testing.T) {
 	probes := func(requests int) int {
-		w, _ := play(t, cluster.Setup{}, netsim.Fault{Kind: netsim.FaultPause, For: time.Hour, Nodes: protocols.Replicas(4)})
+		w, _ := newCluster(t, cluster.Setup{}, netsim.Fault{Kind: netsim.FaultPause, For: time.Hour, Nodes: protocols.Replicas(4)})
 		x, _ := addBusyClient(t, w.Sim, requests)
 		x.limit = requests
 		w.Run(t, 2*time.Second)
@@ -140,7 +140,7 @@ func TestClientProbesOnlyForItsOldestRequestWhileNoNodeAnswers(t *testing.T) {
 
 // One client has 64 requests to make, and the links need a minute for them.
 func TestClientLimitsItsOpenRequests(t *testing.T) {
-	w, n := play(t, cluster.Setup{Topology: thin(t)})
+	w, n := newCluster(t, cluster.Setup{Topology: slowLAN(t)})
 	x, done := addBusyClient(t, w.Sim, Outstanding)
 	for range 30 {
 		w.Run(t, time.Second)
@@ -152,21 +152,22 @@ func TestClientLimitsItsOpenRequests(t *testing.T) {
 
 // A backup has ordered 1,000 requests in a second, and option resend is 100 ms.
 func TestMasterMayCatchUpOnceAfterAShortStall(t *testing.T) {
-	x := monitor{votes: votes{resend: 100 * ms}, counts: []uint64{800}}
+	p := throughputPeriod{counts: []uint64{800}}
 	at := protocols.Time(time.Second)
-	require.False(t, x.mayCatchUp(at, 1000), "200 ms behind")
-	x.counts[0] = 940
-	require.True(t, x.mayCatchUp(at, 1000))
-	require.True(t, x.mayCatchUp(at.Add(199*ms), 1000))
-	require.False(t, x.mayCatchUp(at.Add(200*ms), 1000))
+	require.False(t, p.mayCatchUp(at, 1000, 100*ms), "200 ms behind")
+	p.counts[0] = 940
+	require.True(t, p.mayCatchUp(at, 1000, 100*ms))
+	require.True(t, p.mayCatchUp(at.Add(199*ms), 1000, 100*ms))
+	require.False(t, p.mayCatchUp(at.Add(200*ms), 1000, 100*ms))
 }
 
 func TestPropagateWaitsLongerOnlyUnderLoad(t *testing.T) {
 	for _, c := range []struct {
 		open          int
 		latency, want time.Duration
-	}{{fillShare - 1, time.Second, ms}, {fillShare, 2 * ms, ms}, {fillShare, 160 * ms, 5 * ms}, {fillShare, time.Hour, 10 * ms}} {
-		x := propagation{delay: ms, resend: 80 * ms, open: c.open, latency: c.latency}
-		require.Equal(t, c.want, x.fillTime(), "%+v", c)
+	}{{batchDelayDivisor - 1, time.Second, ms}, {batchDelayDivisor, 2 * ms, ms}, {batchDelayDivisor, 160 * ms, 5 * ms}, {batchDelayDivisor, time.Hour, 10 * ms}} {
+		x := propagation{resend: 80 * ms, pool: requestPool{open: c.open}}
+		x.outbox = outbox{minDelay: ms, meanLatency: c.latency}
+		require.Equal(t, c.want, x.batchDelay(), "%+v", c)
 	}
 }

@@ -3,8 +3,6 @@
 package rbft
 
 import (
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
@@ -12,105 +10,85 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// propagation exchanges PROPAGATE with the other nodes, counts copies, and keeps the bodies
-// until nobody needs them any more.
+// propagation is the lane that exchanges PROPAGATE with the other nodes, counts the copies of each request, and stores
+// request bodies until they can be pruned.
 type propagation struct {
-	cfg    *protocols.Config
-	env    protocols.Env
-	weak   int // f+1
-	others protocols.Group
-	log    bool
-	// delay is how long PROPAGATE waits to fill, resend how long a request waits for its
-	// copies before it is sent again.
-	delay, resend time.Duration
-	most          int // requests that are not executed
+	cfg        *protocols.Config
+	env        protocols.Env
+	weakQuorum int // f+1
+	others     protocols.Group
+	durable    bool          // option log
+	resend     time.Duration // minimum wait for copies before a retransmission
 
-	requests map[protocols.RequestKey]*request
-	open     int                      // of them, those that are not executed
-	clients  map[protocols.NodeID]int // likewise, by client
-	bytes    int                      // of their operations
-	done     marks
+	pool   requestPool
+	intake intakeState
+	outbox outbox
+	fetch  fetchState
 
-	announced ready // by the current handler
+	newlyReady       readyPost      // requests that became ready in the current handler
+	copiesReportedAt protocols.Time // time of the last copiesArrivingPost
+	badSignatures    []uint64       // number of invalid client signatures that each peer has propagated
 
-	out      []protocols.Request // of the next PROPAGATE
-	outBytes int
-	timer    protocols.TimerID // of that
-	waiting  []*request        // for copies, oldest first
-	late     protocols.TimerID
-	fetched  map[Ident]inquiry
-	lag      time.Duration    // how long requests have recently waited for their copies, at most
-	latency  time.Duration    // moving average of the time from propagation to execution
-	reported protocols.Time   // when the monitor was last told that copies arrive
-	queried  smr.Bitset       // nodes that are known to answer QUERY-REQUESTS
-	answered []protocols.Time // FETCH-REQUESTS of each node
-	budget   *budget.Budget   // for the answers
-
-	passed []executed // in order, not released yet
-	stable uint64     // last state that all can be at
-	blames []uint64   // requests with bad signatures, by the node that handed them on
-
-	throttled bool         // the execution is behind
-	parked    *smr.Pending // what clients have sent since, or while the link is busy
-	enough    int          // open requests that fill the pipeline of an instance twice
-	congested bool         // the link, when it was sampled
-	sampled   protocols.Time
-	intake    protocols.TimerID
-	hold      bool // until the execution has said what is done
-	recovered []protocols.Request
+	unpruned     []executedPost      // executed requests whose bodies are still stored, in slot order
+	stableSlot   uint64              // last stable checkpoint
+	restoring    bool                // set after a restart until restoredPost arrives; prevents log compaction
+	loggedBodies []protocols.Request // read from the log and held until restoredPost arrives
 }
 
-// request is what the node knows of a request. A client that signs several bodies for one
-// timestamp has several of them, of which at most one is executed.
-type request struct {
-	id       Ident
-	body     *protocols.Request // nil while only the name is known
-	other    *request           // body for the same timestamp
-	copies   smr.Bitset
-	size     int            // what it counts for in propagation.bytes
-	sent     protocols.Time // when this node propagated it, or the reply once it is executed
-	reminded inquiry
-	ready    bool
-	logged   bool
-	wanted   bool // the master has ordered it
-	executed uint64
+// outbox batches requests for the next PROPAGATE.
+//
+// Invariant: between handlers, the timer runs exactly while requests is not empty.
+type outbox struct {
+	requests    []protocols.Request
+	bytes       int
+	timer       protocols.TimerID
+	minDelay    time.Duration // option propagate_delay
+	meanLatency time.Duration // moving average of the time from propagation to execution
 }
 
 const (
-	timerPropagate uint32 = 0x0501
-	timerLate      uint32 = 0x0502
-	timerIntake    uint32 = 0x0503
+	timerPropagate  uint32 = 0x0501
+	timerResendHave uint32 = 0x0502
+	timerIntake     uint32 = 0x0503
 
 	// propagateMax bounds PROPAGATE and FETCH-REQUESTS in requests, propagateBytes in bytes.
 	propagateMax   = 256
 	propagateBytes = 64 << 10
-	fetchedMax     = 1 << 14
-	// recordMax and recordBytes bound what one record holds.
+	maxOpenQueries = 1 << 14
+	// recordMax and recordBytes bound a BodiesRecord in requests and in bytes.
 	recordMax   = 1 << 12
 	recordBytes = 4 << 20
 )
 
 func newPropagation(c *protocols.Config) *propagation {
+	o := c.Options
 	return &propagation{
-		cfg: c, weak: protocols.WeakQuorum(c.F), others: c.Replicas.Without(c.Self), log: c.Options.Bool("log"),
-		delay: c.Options.Duration("propagate_delay"), resend: c.Options.Duration("resend"), most: c.Options.Int("pending_max"),
-		requests: make(map[protocols.RequestKey]*request), clients: make(map[protocols.NodeID]int), done: make(marks),
-		enough:  2 * c.Options.Int("pipeline") * c.Options.Int("batch_max"),
-		parked:  smr.NewPending(c.Options.Int("pending_max"), window),
-		fetched: make(map[Ident]inquiry), answered: make([]protocols.Time, c.N), blames: make([]uint64, c.N),
+		cfg: c, weakQuorum: protocols.WeakQuorum(c.F), others: c.Replicas.Without(c.Self),
+		durable: o.Bool("log"), resend: o.Duration("resend"),
+		pool: requestPool{
+			entries: make(map[protocols.RequestKey]*poolEntry), openByClient: make(map[protocols.NodeID]int),
+			done: make(requestSet),
+		},
+		intake: intakeState{
+			maxOpen: o.Int("pending_max"), targetOpen: 2 * o.Int("pipeline") * o.Int("batch_max"),
+			parked: smr.NewPending(o.Int("pending_max"), clientWindow),
+		},
+		outbox:        outbox{minDelay: o.Duration("propagate_delay")},
+		fetch:         fetchState{queries: make(map[Ident]retryState), lastServed: make([]protocols.Time, c.N)},
+		badSignatures: make([]uint64, c.N),
 	}
 }
 
 // Start implements protocols.Node.
 func (x *propagation) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.budget = env, budget.New(env, x.cfg.N, x.resend)
-	for i := range x.answered {
-		x.answered[i] = never
+	x.env, x.fetch.budget = env, budget.New(env, x.cfg.N, x.resend)
+	for i := range x.fetch.lastServed {
+		x.fetch.lastServed[i] = never
 	}
-	x.hold = boot.Kind != protocols.Fresh
+	x.restoring = boot.Kind != protocols.Fresh
 	for _, rec := range boot.For(env.Path()).Records {
 		if b, ok := rec.Message.(*BodiesRecord); ok {
-			x.recovered = append(x.recovered, b.Requests...)
+			x.loggedBodies = append(x.loggedBodies, b.Requests...)
 		}
 	}
 }
@@ -130,410 +108,196 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 	case *query:
 		x.onQuery(e.From, m)
 	case *protocols.Notice:
-		x.onNotice(m)
-	case *probed:
+		x.fetch.onNotice(m)
+	case *probePost:
 		x.onProbe(m.key, m.round)
-	case *accepted:
-		x.onAccepted(m.request)
-	case *wanted:
-		x.onWanted(m)
-	case *executed:
+	case *requestPost:
+		x.onRequest(m.request)
+	case *missingPost:
+		x.onMissing(m)
+	case *executedPost:
 		x.onExecuted(m)
 		x.admitParked(0)
-	case *stable:
+	case *stablePost:
 		x.onStable(m.slot)
-	case *saved:
-		x.onSaved(m.slot)
-	case *known:
-		x.onKnown(m)
-	case *throttle:
-		x.throttled = m.on
-		x.admitParked(x.parked.Len())
+	case *snapshotSavedPost:
+		x.onSnapshotSaved(m.slot)
+	case *restoredPost:
+		x.onRestored(m)
+	case *throttlePost:
+		x.intake.throttled = m.on
+		x.admitParked(x.intake.parked.Len())
 	}
-	x.postAnnounced()
+	x.postReady()
 }
 
 // Timeout implements protocols.Node.
 func (x *propagation) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerPropagate:
-		x.timer = 0
+		x.outbox.timer = 0
 		x.flush()
-	case timerLate:
-		x.late = 0
-		x.remind()
+	case timerResendHave:
+		x.fetch.haveTimer = 0
+		x.resendHave()
 	case timerIntake:
-		x.intake = 0
-		x.admitParked(1 + x.enough/8)
+		x.intake.timer = 0
+		x.admitParked(1 + x.intake.targetOpen/8)
 	}
-	x.postAnnounced()
+	x.postReady()
 }
 
-func (x *propagation) get(id Ident) *request {
-	q := x.requests[id.key()]
-	for q != nil && q.id != id {
-		q = q.other
-	}
-	return q
-}
-
-func (x *propagation) add(id Ident) *request {
-	k := id.key()
-	q := &request{id: id, other: x.requests[k]}
-	x.requests[k] = q
-	x.open++
-	x.clients[id.Client]++
-	return q
-}
-
-// closed notes that a request does not count as open any more.
-func (x *propagation) closed(q *request) {
-	x.open--
-	x.bytes -= q.size
-	if x.clients[q.id.Client]--; x.clients[q.id.Client] == 0 {
-		delete(x.clients, q.id.Client)
-	}
-}
-
-// drop forgets all bodies of a request that was executed, and appends their names.
-func (x *propagation) drop(k protocols.RequestKey, dst []Ident) []Ident {
-	for q := x.requests[k]; q != nil; q = q.other {
-		if q.executed == 0 {
-			x.closed(q)
-		}
-		q.ready = true // waits for nothing
-		dst = append(dst, q.id)
-	}
-	delete(x.requests, k)
-	x.done.add(k)
-	return dst
-}
-
-// verified notes a body with a good signature: this node has a copy, and tells the others.
-func (x *propagation) verified(id Ident, q *request, r *protocols.Request) *request {
+// storeVerified stores a body with a valid signature, propagates it, and counts this node's copy.
+func (x *propagation) storeVerified(id Ident, q *poolEntry, r *protocols.Request) *poolEntry {
 	if q == nil {
-		q = x.add(id)
+		q = x.pool.add(id)
 	}
-	x.setBody(q, r)
-	q.sent, q.reminded.at = x.env.Now(), x.env.Now()
+	x.pool.setBody(q, r)
+	q.sentAt, q.retry.lastAt = x.env.Now(), x.env.Now()
 	x.propagate(q)
-	x.waiting = append(x.waiting, q)
-	x.remindLater()
-	if q.wanted {
-		x.supply(q)
+	x.fetch.awaitingCopies = append(x.fetch.awaitingCopies, q)
+	x.armHaveTimer()
+	if q.ordered {
+		x.supplyBody(q)
 	}
-	x.copy(q, int(x.cfg.Self))
+	x.countCopy(q, int(x.cfg.Self))
 	return q
 }
 
-func (x *propagation) setBody(q *request, r *protocols.Request) {
-	if q.body == nil && q.executed == 0 {
-		q.size = len(r.Op)
-		x.bytes += q.size
-	}
-	q.body = r
-}
-
-// copy counts a node that has the request. With f+1, this node among them, it goes to the
-// instances, once.
-func (x *propagation) copy(q *request, node int) {
-	if now := x.env.Now(); !q.copies.Has(node) && q.executed == 0 && now.Sub(x.reported) >= x.resend {
-		x.reported = now
-		x.env.Post(laneMonitor, &receiving{})
+// countCopy records that a node has the request. At f+1 copies, including this node's, the request becomes ready and is
+// dispatched exactly once.
+func (x *propagation) countCopy(q *poolEntry, node int) {
+	if now := x.env.Now(); !q.copies.Has(node) && q.executedSlot == 0 && now.Sub(x.copiesReportedAt) >= x.resend {
+		x.copiesReportedAt = now
+		x.env.Post(laneMonitor, &copiesArrivingPost{})
 	}
 	q.copies.Add(node)
-	if q.ready || q.body == nil || q.copies.Len() < x.weak {
+	if q.ready || q.body == nil || q.copies.Len() < x.weakQuorum {
 		return
 	}
 	q.ready = true
-	x.lag = min(max(x.env.Now().Sub(q.sent), x.lag-x.lag/32), maxLag*x.resend)
-	delete(x.fetched, q.id)
-	x.keep(q)
-	x.announce(q)
+	x.fetch.copyDelay = min(max(x.env.Now().Sub(q.sentAt), x.fetch.copyDelay-x.fetch.copyDelay/32), maxCopyDelay*x.resend)
+	delete(x.fetch.queries, q.id)
+	x.logBody(q)
+	x.queueReady(q)
 }
 
-// keep logs a body, once. The next promise that rests on it makes it durable: the log is one sequence.
-func (x *propagation) keep(q *request) {
-	if x.log && !q.logged {
+// logBody logs a request body once, without a sync. All lanes share one log, so the next vote that depends on the body
+// makes it durable.
+func (x *propagation) logBody(q *poolEntry) {
+	if x.durable && !q.logged {
 		q.logged = true
 		x.env.LogLazily(&BodiesRecord{Requests: []protocols.Request{*q.body}})
 	}
 }
 
-// supply gives the execution a body that the master has ordered, with or without f+1 copies here. A node that signs the end of an epoch
-// must come to that end again from its log alone.
-func (x *propagation) supply(q *request) {
+// supplyBody passes a body that the master has ordered to the execution lane, even without f+1 copies. The body is
+// logged first: a node that signs the end of an epoch must be able to reach it again from its log alone.
+func (x *propagation) supplyBody(q *poolEntry) {
 	if !q.ready {
-		x.keep(q)
+		x.logBody(q)
 	}
-	x.env.Post(laneExecution, &ready{idents: []Ident{q.id}, requests: []*protocols.Request{q.body}})
+	x.env.Post(laneExecution, &readyPost{idents: []Ident{q.id}, requests: []*protocols.Request{q.body}})
 }
 
-// announce passes a request to the execution and the instances at the end of the current handler.
-func (x *propagation) announce(q *request) {
-	x.announced.idents, x.announced.requests = append(x.announced.idents, q.id), append(x.announced.requests, q.body)
+// queueReady queues a ready request, which is posted to the execution and monitoring lanes at the end of the current
+// handler.
+func (x *propagation) queueReady(q *poolEntry) {
+	x.newlyReady.idents, x.newlyReady.requests = append(x.newlyReady.idents, q.id), append(x.newlyReady.requests, q.body)
 }
 
-func (x *propagation) postAnnounced() {
-	if len(x.announced.idents) > 0 {
-		m := x.announced
-		x.announced = ready{}
+func (x *propagation) postReady() {
+	if len(x.newlyReady.idents) > 0 {
+		m := x.newlyReady
+		x.newlyReady = readyPost{}
 		x.env.Post(laneExecution, &m)
 		x.env.Post(laneMonitor, &m)
 	}
 }
 
 // propagate puts a request into the next PROPAGATE.
-func (x *propagation) propagate(q *request) {
-	x.out = append(x.out, *q.body)
-	x.outBytes += len(q.body.Op) + len(q.body.Auth)
-	if len(x.out) >= propagateMax || x.outBytes >= propagateBytes {
+func (x *propagation) propagate(q *poolEntry) {
+	x.outbox.requests = append(x.outbox.requests, *q.body)
+	x.outbox.bytes += len(q.body.Op) + len(q.body.Auth)
+	if len(x.outbox.requests) >= propagateMax || x.outbox.bytes >= propagateBytes {
 		x.flush()
-	} else if x.timer == 0 {
-		x.timer = x.env.SetTimer(x.fillTime(), timerPropagate, 0)
+	} else if x.outbox.timer == 0 {
+		x.outbox.timer = x.env.SetTimer(x.batchDelay(), timerPropagate, 0)
 	}
 }
 
-// fillShare is the inverse of the share of a request's latency that PROPAGATE may take to fill.
-const fillShare = 32
+// batchDelayDivisor limits the batching delay of PROPAGATE to the mean request latency divided by this number.
+const batchDelayDivisor = 32
 
-// fillTime is how long the next PROPAGATE collects requests. A longer wait pays only if further requests are likely to
-// arrive during it, which by Little's law takes fillShare open requests.
-func (x *propagation) fillTime() time.Duration {
-	if x.open < fillShare {
-		return x.delay
+// batchDelay returns how long the next PROPAGATE collects requests. A longer wait helps only if more requests are
+// likely to arrive during it, which by Little's law requires batchDelayDivisor open requests.
+func (x *propagation) batchDelay() time.Duration {
+	if x.pool.open < batchDelayDivisor {
+		return x.outbox.minDelay
 	}
-	return max(x.delay, min(x.latency/fillShare, x.resend/8))
+	return max(x.outbox.minDelay, min(x.outbox.meanLatency/batchDelayDivisor, x.resend/8))
 }
 
 func (x *propagation) flush() {
-	x.env.CancelTimer(x.timer)
-	x.timer = 0
-	if len(x.out) > 0 {
-		x.env.Multicast(x.others, &Propagate{Requests: x.out})
-		x.out, x.outBytes = nil, 0
+	x.env.CancelTimer(x.outbox.timer)
+	x.outbox.timer = 0
+	if len(x.outbox.requests) > 0 {
+		x.env.Multicast(x.others, &Propagate{Requests: x.outbox.requests})
+		x.outbox.requests, x.outbox.bytes = nil, 0
 	}
 }
 
-// onPropagate handles PROPAGATE (step 2): a copy of each request counts for the sender, and
-// new ones are checked and handed on. A node that sends one again, after a restart, lacks copies, and
-// is told of this node's.
+// onPropagate handles PROPAGATE (step 2). It counts the sender's copy of each request, and verifies and propagates new
+// requests. A sender that repeats a request, as after a restart, lacks copies and is answered with HAVE-REQUESTS.
 func (x *propagation) onPropagate(from int, m *Propagate) {
 	var again []Ident
 	for i := range m.Requests {
 		r := &m.Requests[i]
-		if !r.Client.IsClient() || len(r.Ident) != 0 || !r.Signed || x.done.has(r.Key()) {
+		if !r.Client.IsClient() || len(r.Ident) != 0 || !r.Signed || x.pool.done.has(r.Key()) {
 			continue
 		}
 		id := ident(r, x.env.Auth())
-		q := x.get(id)
-		if q == nil && !x.room(r.Client) {
-			if _, asked := x.fetched[id]; !asked { // by an instance, which waits for it
+		q := x.pool.get(id)
+		if q == nil && !x.hasCapacity(r.Client) {
+			if _, asked := x.fetch.queries[id]; !asked { // only requests that an instance needs may exceed the limit
 				continue
 			}
 		}
 		if q == nil || q.body == nil {
-			if !signed(x.env, r) {
-				// The client has not signed it: whoever hands it on is to blame.
-				x.blame(from)
+			if !validSignature(x.env, r) {
+				// An invalid signature is the fault of the forwarding node, not of the client.
+				x.reportBadSignature(from)
 				continue
 			}
-			q = x.verified(id, q, r)
+			q = x.storeVerified(id, q, r)
 		} else if q.copies.Has(from) && len(again) < propagateMax {
 			again = append(again, id)
 		}
-		x.copy(q, from)
+		x.countCopy(q, from)
 	}
 	if len(again) > 0 {
 		x.env.Send(protocols.NodeID(from), &Have{Again: true, Idents: again})
 	}
 }
 
-func (x *propagation) blame(from int) {
-	if x.blames[from]++; x.blames[from]&(x.blames[from]-1) == 0 { // 1, 2, 4, 8, ...
-		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.blames[from], Note: "forwards requests with bad signatures"})
+func (x *propagation) reportBadSignature(from int) {
+	if x.badSignatures[from]++; x.badSignatures[from]&(x.badSignatures[from]-1) == 0 { // report only at powers of two
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.badSignatures[from],
+			Note: "forwards requests with bad signatures",
+		})
 	}
-}
-
-// onFetch handles FETCH-REQUESTS, once per node in a sixteenth of a resend period. The answer is
-// this node's copy, too.
-func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
-	now := x.env.Now()
-	if now.Sub(x.answered[from]) < x.resend/16 {
-		x.budget.Refused(from)
-		return
-	}
-	x.answered[from] = now
-	var out []protocols.Request
-	size := 0
-	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
-		if q := x.get(id); q != nil && q.body != nil {
-			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*propagateBytes {
-				break
-			}
-			if x.budget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
-				out = append(out, *q.body)
-			}
-		}
-	}
-	if len(out) > 0 {
-		x.env.Send(from, &Propagate{Requests: out})
-	}
-}
-
-func (x *propagation) onExecuted(m *executed) {
-	for _, id := range m.idents {
-		if q := x.get(id); q != nil && q.executed == 0 {
-			if q.sent != 0 {
-				x.latency += (x.env.Now().Sub(q.sent) - x.latency) / 16
-			}
-			q.executed, q.sent = m.slot, x.env.Now()
-			if q.body != nil {
-				x.budget.Ordered(*q.body)
-			}
-			x.closed(q)
-		}
-	}
-	if len(m.idents) > 0 {
-		x.passed = append(x.passed, *m)
-	}
-}
-
-// onStable forgets what was executed before the last but one state that is proven: until then
-// others may ask for it, and instances that are slower than the master may order it.
-func (x *propagation) onStable(slot uint64) {
-	if slot <= x.stable {
-		return
-	}
-	before := x.stable
-	x.stable = slot
-	var out []Ident
-	n := 0
-	for ; n < len(x.passed) && x.passed[n].slot <= before; n++ {
-		for _, id := range x.passed[n].idents {
-			out = x.drop(id.key(), out)
-		}
-	}
-	x.passed = append(x.passed[:0], x.passed[n:]...)
-	for _, k := range x.overtaken() {
-		out = x.drop(k, out)
-	}
-	x.tell(out)
-}
-
-// overtaken lists requests that will never be executed, since their clients are a window past
-// them. A client that wants to fill the nodes with them gets no further than that.
-func (x *propagation) overtaken() []protocols.RequestKey {
-	var list []protocols.RequestKey
-	for k, q := range x.requests {
-		if q.executed == 0 && x.done.has(k) {
-			list = append(list, k)
-		}
-	}
-	slices.SortFunc(list, compareKeys)
-	return list
-}
-
-func compareKeys(a, b protocols.RequestKey) int {
-	return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Timestamp, b.Timestamp))
-}
-
-// tell says to all lanes that nobody needs these any more.
-func (x *propagation) tell(idents []Ident) {
-	if len(idents) == 0 {
-		return
-	}
-	m := &released{idents}
-	x.env.Post(laneExecution, m)
-	x.env.Post(laneMonitor, m)
-	for k := range instances(x.cfg) {
-		x.env.Post(laneInstances+k, m)
-	}
-}
-
-// onSaved compacts the log: what was executed before a durable state is in that.
-func (x *propagation) onSaved(slot uint64) {
-	if !x.log || x.hold {
-		return
-	}
-	rec, size, first := new(BodiesRecord), 0, true
-	write := func() {
-		if first {
-			x.env.Compact(rec)
-		} else {
-			x.env.Log(rec)
-		}
-		rec, size, first = new(BodiesRecord), 0, false
-	}
-	for _, k := range x.keys() {
-		for q := x.requests[k]; q != nil; q = q.other {
-			if (q.ready || q.logged) && q.body != nil && (q.executed == 0 || q.executed > slot) {
-				if size > 0 && (size+len(q.body.Op) > recordBytes || len(rec.Requests) >= recordMax) {
-					write()
-				}
-				size += len(q.body.Op) + len(q.body.Auth)
-				rec.Requests = append(rec.Requests, *q.body)
-			}
-		}
-	}
-	write()
-}
-
-// onKnown learns what was executed, and goes on with the rest of what the log holds. Bodies of
-// what was executed stay for others, as if it had been just now.
-func (x *propagation) onKnown(m *known) {
-	x.done.merge(m.done)
-	x.hold = false
-	list := x.recovered
-	x.recovered = nil
-	for i := range list {
-		r := &list[i]
-		r.Digest(x.env.Auth())
-		id := ident(r, x.env.Auth())
-		q := x.get(id)
-		if q != nil && q.ready {
-			continue
-		}
-		if q == nil {
-			q = x.add(id)
-		}
-		x.setBody(q, r)
-		q.ready = true
-		q.copies.Add(int(x.cfg.Self))
-		if !x.done.has(r.Key()) {
-			x.announce(q)
-		}
-	}
-	for i := range x.passed { // a state that came from others may be an earlier one
-		x.passed[i].slot = min(x.passed[i].slot, m.slot)
-	}
-	past := executed{slot: m.slot}
-	for _, k := range x.keys() {
-		for q := x.requests[k]; q != nil && x.done.has(k); q = q.other {
-			q.ready = true // waits for nothing
-			if q.executed == 0 {
-				past.idents = append(past.idents, q.id)
-			}
-		}
-	}
-	x.onExecuted(&past)
-	x.tell(past.idents)
-}
-
-// keys lists what is known, in an order that does not depend on a map.
-func (x *propagation) keys() []protocols.RequestKey {
-	list := make([]protocols.RequestKey, 0, len(x.requests))
-	for k := range x.requests {
-		list = append(list, k)
-	}
-	slices.SortFunc(list, compareKeys)
-	return list
 }
 
 // Bounds implements protocols.Bounded.
 func (x *propagation) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
-		protocols.Bound{Quantity: "requests that nodes were asked for", Value: uint64(len(x.fetched)), Max: fetchedMax},
-		protocols.Bound{Quantity: "requests that wait for the execution or the link", Value: uint64(x.parked.Len()), Max: uint64(x.most)},
+		protocols.Bound{
+			Quantity: "requests that nodes were asked for", Value: uint64(len(x.fetch.queries)), Max: maxOpenQueries,
+		},
+		protocols.Bound{
+			Quantity: "requests that wait for the execution or the link", Value: uint64(x.intake.parked.Len()),
+			Max: uint64(x.intake.maxOpen),
+		},
 	)
 }

@@ -17,10 +17,10 @@ func TestDiskLossIsDurableUntilAllInstancesHaveLoggedIt(t *testing.T) {
 		l := startLane(t, newExecution)
 		l.boot(protocols.Boot{Kind: protocols.Wiped})
 		for k := range logged {
-			l.post(&noted{k})
+			l.post(&lossLoggedPost{k})
 		}
 		l.restart()
-		require.Equal(t, []*begin{{lost}}, postedTo[*begin](l.Host, laneInstances), "%d instances", logged)
+		require.Equal(t, []*resumePost{{lost}}, postedTo[*resumePost](l.Host, laneInstances), "%d instances", logged)
 	}
 }
 
@@ -28,12 +28,12 @@ func TestExecutionSkipsSlotsThatAreDeliveredAgain(t *testing.T) {
 	l := startLane(t, newExecution)
 	order := func(slots ...uint64) {
 		for _, slot := range slots {
-			l.post(&delivered{&OrderedRecord{Slot: slot, Idents: []Ident{identOf(slot)}}})
+			l.post(&deliverPost{&OrderedRecord{Slot: slot, Idents: []Ident{identOf(slot)}}})
 		}
 	}
 	supply := func(slot uint64) {
 		r := signedRequest(c0, slot)
-		l.post(&ready{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
+		l.post(&readyPost{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
 	}
 	order(1, 1, 2)
 	supply(1)
@@ -46,11 +46,11 @@ func TestExecutionSkipsSlotsThatAreDeliveredAgain(t *testing.T) {
 
 func TestBackupInstanceResumesAtItsStableCheckpoint(t *testing.T) {
 	l := startInstance(t, 1)
-	require.True(t, l.node.Stable(l.node.every, protocols.Digest{1}))
+	require.True(t, l.node.Stable(l.node.checkpointInterval, protocols.Digest{1}))
 	l.restart()
-	l.post(&begin{})
-	require.Equal(t, l.node.every+1, l.node.orderer.Least())
-	require.Equal(t, protocols.Digest{1}, l.node.chain)
+	l.post(&resumePost{})
+	require.Equal(t, l.node.checkpointInterval+1, l.node.orderer.Least())
+	require.Equal(t, protocols.Digest{1}, l.node.orderDigest)
 }
 
 func TestMasterReplaysOnlyTheOrderAfterTheSavedState(t *testing.T) {
@@ -59,27 +59,27 @@ func TestMasterReplaysOnlyTheOrderAfterTheSavedState(t *testing.T) {
 		l.node.Deliver(slot, 0, protocols.Digest{}, []protocols.Request{identOf(slot).request()})
 	}
 	l.node.Stable(2, protocols.Digest{1})
-	l.post(&saved{1})
+	l.post(&snapshotSavedPost{1})
 	l.restart()
-	l.post(&begin{})
+	l.post(&resumePost{})
 	want := &OrderedRecord{Slot: 2, Idents: []Ident{identOf(2)}}
-	require.Equal(t, []*delivered{{want}}, postedTo[*delivered](l.Host, laneExecution))
+	require.Equal(t, []*deliverPost{{want}}, postedTo[*deliverPost](l.Host, laneExecution))
 }
 
 func TestCompactionKeepsExactlyTheBodiesAfterTheSavedState(t *testing.T) {
 	const open = recordMax + 1 // more than one record holds
 	l, m := startLane(t, newPropagation), propagateOf(1)
 	for i := range open {
-		m.Requests = append(m.Requests, signedRequest(c0+1+protocols.NodeID(i/window), uint64(i)))
+		m.Requests = append(m.Requests, signedRequest(c0+1+protocols.NodeID(i/clientWindow), uint64(i)))
 	}
 	for part := range slices.Chunk(m.Requests, propagateMax) {
 		l.receive(1, &Propagate{Requests: part})
 	}
-	l.post(&executed{1, []Ident{identOf(1)}})
-	l.post(&saved{1})
+	l.post(&executedPost{1, []Ident{identOf(1)}})
+	l.post(&snapshotSavedPost{1})
 	l.restart()
-	l.post(&known{slot: 1})
-	recovered := postedTo[*ready](l.Host, laneExecution)[0].idents
+	l.post(&restoredPost{slot: 1})
+	recovered := postedTo[*readyPost](l.Host, laneExecution)[0].idents
 	require.Equal(t, open, len(recovered))
 	require.False(t, slices.Contains(recovered, identOf(1)))
 }

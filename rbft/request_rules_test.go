@@ -15,7 +15,7 @@ import (
 func requestVariants() map[string]protocols.Request {
 	valid := signedRequest(c0, 1)
 	unsigned, forged, identifier := valid, valid, identOf(1).request()
-	unsigned.Signed, forged.Auth, identifier.Auth = false, flip(valid.Auth), valid.Auth
+	unsigned.Signed, forged.Auth, identifier.Auth = false, flipBit(valid.Auth), valid.Auth
 	return map[string]protocols.Request{
 		"valid": valid, "not marked as signed": unsigned, "forged": forged, "identifier": identifier,
 		"replica as client": signedRequest(1, 1),
@@ -49,7 +49,7 @@ func TestVerificationChecksTheSender(t *testing.T) {
 	l.receive(c0, withMACs(requestVariants()["forged"]))
 	l.receive(c0, m)
 	require.Empty(t, l.Posts, "blacklisted")
-	l.Advance(l.node, l.node.ban)
+	l.Advance(l.node, l.node.banDuration)
 	l.receive(c0, m)
 	require.Len(t, l.Posts, 1)
 }
@@ -60,14 +60,14 @@ func TestPropagationCountsOnlyCopiesOfMembers(t *testing.T) {
 	} {
 		l := startLane(t, newPropagation)
 		l.node.Receive(e, propagateOf(1), protocols.Verdicts{})
-		require.Equal(t, name == "valid", len(postedTo[*ready](l.Host, laneMonitor)) > 0, name)
+		require.Equal(t, name == "valid", len(postedTo[*readyPost](l.Host, laneMonitor)) > 0, name)
 	}
 }
 
 func TestPropagationIgnoresRequestsThatCannotBeExecuted(t *testing.T) {
-	l, done := startLane(t, newPropagation), make(marks)
+	l, done := startLane(t, newPropagation), make(requestSet)
 	done.add(identOf(1).key())
-	l.post(&known{done: done, slot: 1})
+	l.post(&restoredPost{done: done, slot: 1})
 	l.Posts = nil
 	l.receive(1, propagateOf(1))
 	require.Empty(t, l.Posts)
@@ -76,15 +76,15 @@ func TestPropagationIgnoresRequestsThatCannotBeExecuted(t *testing.T) {
 }
 
 func TestPropagationExceedsTheClientLimitOnlyForProposedRequests(t *testing.T) {
-	const limit = 2 * window
+	const limit = 2 * clientWindow
 	l := startLane(t, newPropagation)
 	for timestamp := range uint64(limit + 1) {
 		l.receive(1, propagateOf(timestamp))
 	}
-	require.Len(t, postedTo[*ready](l.Host, laneMonitor), limit)
-	l.post(&wanted{idents: []Ident{identOf(limit)}})
+	require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), limit)
+	l.post(&missingPost{idents: []Ident{identOf(limit)}})
 	l.receive(1, propagateOf(limit))
-	require.Len(t, postedTo[*ready](l.Host, laneMonitor), limit+1)
+	require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), limit+1)
 }
 
 func TestFetchIsRateLimitedPerPeer(t *testing.T) {
@@ -105,11 +105,11 @@ func TestFetchIsRateLimitedPerPeer(t *testing.T) {
 func TestBodyIsReleasedAtTheSecondStableCheckpoint(t *testing.T) {
 	l, idents := startLane(t, newPropagation), []Ident{identOf(1)}
 	l.receive(1, propagateOf(1))
-	l.post(&executed{1, idents})
-	l.post(&stable{slot: 1})
-	require.Empty(t, postedTo[*released](l.Host, laneExecution))
-	l.post(&stable{slot: 2})
-	require.Equal(t, []*released{{idents}}, postedTo[*released](l.Host, laneExecution))
+	l.post(&executedPost{1, idents})
+	l.post(&stablePost{slot: 1})
+	require.Empty(t, postedTo[*prunePost](l.Host, laneExecution))
+	l.post(&stablePost{slot: 2})
+	require.Equal(t, []*prunePost{{idents}}, postedTo[*prunePost](l.Host, laneExecution))
 }
 
 func TestInstanceVouchesOnlyForWellFormedIdentifiers(t *testing.T) {
@@ -120,11 +120,11 @@ func TestInstanceVouchesOnlyForWellFormedIdentifiers(t *testing.T) {
 		"replica as client": func(r *protocols.Request) { r.Client = 1 },
 	} {
 		l, r := startInstance(t, 0), identOf(1).request()
-		l.post(dispatch([]Ident{identOf(1)}))
+		l.post(newDispatchPost([]Ident{identOf(1)}))
 		spoil(&r)
 		require.Equal(t, name == "valid", l.node.Ready(&r, false), name)
 		l.Advance(l.node, l.node.resend)
-		require.Empty(t, postedTo[*wanted](l.Host, lanePropagation), name)
+		require.Empty(t, postedTo[*missingPost](l.Host, lanePropagation), name)
 	}
 }
 

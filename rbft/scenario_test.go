@@ -19,23 +19,23 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// Scenarios that need whole nodes. Those of monitoring and votes are in monitor_test.go, those
-// of the orderer alone in package pbft. Observers replay the order on a service of their own.
+// These tests run complete nodes. Monitoring and voting are tested in monitor_test.go, and the orderer in package pbft.
+// Observers replay the order on a separate copy of the application.
 
-// notebook collects what nodes say of themselves.
-type notebook struct {
+// eventRecorder collects the events that the nodes emit.
+type eventRecorder struct {
 	suspects []protocols.Event
-	changes  map[protocols.NodeID]uint64 // the last one
+	changes  map[protocols.NodeID]uint64 // view after each node's last instance change
 	executed map[protocols.NodeID]int
 	ordered  map[string]int // slots by instance, all nodes together
 }
 
-func newNotebook() *notebook {
-	return &notebook{changes: make(map[protocols.NodeID]uint64), executed: make(map[protocols.NodeID]int), ordered: make(map[string]int)}
+func newEventRecorder() *eventRecorder {
+	return &eventRecorder{changes: make(map[protocols.NodeID]uint64), executed: make(map[protocols.NodeID]int), ordered: make(map[string]int)}
 }
 
 // Observe implements protocols.Observer.
-func (n *notebook) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (n *eventRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventSuspect:
 		n.suspects = append(n.suspects, *ev)
@@ -51,11 +51,11 @@ func (n *notebook) Observe(_ protocols.Time, node protocols.NodeID, ev *protocol
 }
 
 // Finish implements protocols.Observer.
-func (n *notebook) Finish(protocols.Time) []protocols.Violation { return nil }
+func (n *eventRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// play makes a cluster of RBFT with a notebook.
-func play(t *testing.T, s cluster.Setup, faults ...netsim.Fault) (*cluster.World, *notebook) {
-	n := newNotebook()
+// newCluster returns an RBFT cluster and the recorder of its events.
+func newCluster(t *testing.T, s cluster.Setup, faults ...netsim.Fault) (*cluster.World, *eventRecorder) {
+	n := newEventRecorder()
 	if s.Entry.Name == "" {
 		s.Entry = Protocol()
 	}
@@ -66,7 +66,7 @@ func play(t *testing.T, s cluster.Setup, faults ...netsim.Fault) (*cluster.World
 	return cluster.New(t, s), n
 }
 
-// taps puts one hook around several nodes.
+// taps installs the same hook on several nodes.
 func taps(h cluster.Hook, who ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
 	m := make(map[protocols.NodeID]protocols.Adversary)
 	for _, id := range who {
@@ -75,10 +75,10 @@ func taps(h cluster.Hook, who ...protocols.NodeID) map[protocols.NodeID]protocol
 	return m
 }
 
-var everybody = []protocols.NodeID{0, 1, 2, 3, 4, 5, 6}
+var allNodes = []protocols.NodeID{0, 1, 2, 3, 4, 5, 6}
 
-// 1: no node leads two instances, and the master goes around.
-func TestPlacement(t *testing.T) {
+// No node leads two instances, and the master's primary rotates through all nodes.
+func TestNoNodeLeadsTwoInstances(t *testing.T) {
 	for f := 1; f <= 3; f++ {
 		c := &protocols.Config{N: 3*f + 1, F: f}
 		for view := range uint64(3 * c.N) {
@@ -92,11 +92,11 @@ func TestPlacement(t *testing.T) {
 	}
 }
 
-// The common case: six delays, and in each instance the messages of PBFT for a batch.
-func TestCommonCase(t *testing.T) {
+// Without faults a request takes six message delays, and each instance sends the messages of one PBFT round.
+func TestNormalCaseLatencyAndMessageCounts(t *testing.T) {
 	for f := 1; f <= 3; f++ {
 		const requests = 50
-		w, _ := play(t, cluster.Setup{F: f, Clients: 1, PerClient: requests, Options: map[string]int64{"propagate_delay": 1}})
+		w, _ := newCluster(t, cluster.Setup{F: f, Clients: 1, PerClient: requests, Options: map[string]int64{"propagate_delay": 1}})
 		w.Finish(t, time.Minute)
 		for _, s := range w.Samples {
 			require.Equal(t, 6*cluster.Hop, s.Finished.Sub(s.Sent).Truncate(time.Microsecond))
@@ -114,7 +114,7 @@ func TestCommonCase(t *testing.T) {
 	}
 }
 
-// 2: f+1 copies make a request ready, the own one among them, and it is ready once.
+// A request becomes ready exactly once, at f+1 copies including the node's own.
 func TestReadyWithEnoughCopies(t *testing.T) {
 	for _, c := range []struct{ f, peers, ready int }{{1, 0, 0}, {1, 1, 1}, {1, 3, 1}, {2, 1, 0}, {2, 2, 1}} {
 		const requests = 3
@@ -128,13 +128,13 @@ func TestReadyWithEnoughCopies(t *testing.T) {
 			return m
 		}
 		ready := 0
-		w, _ := play(t, cluster.Setup{
-			F: c.f, Clients: 1, PerClient: requests, Taps: taps(drop, everybody[:3*c.f+1]...),
+		w, _ := newCluster(t, cluster.Setup{
+			F: c.f, Clients: 1, PerClient: requests, Taps: taps(drop, allNodes[:3*c.f+1]...),
 			Replica: func(cfg *protocols.Config) []protocols.Node {
 				lanes := newReplica(cfg)
 				if cfg.Self == 0 {
 					lanes[laneMonitor] = spy{lanes[laneMonitor], func(m protocols.Message) {
-						if m, ok := m.(*readied); ok {
+						if m, ok := m.(*readyPost); ok {
 							ready += len(m.idents)
 						}
 					}}
@@ -148,25 +148,22 @@ func TestReadyWithEnoughCopies(t *testing.T) {
 	}
 }
 
-type readied = ready
-
-// spy sees what a lane is told.
+// spy passes each message that a lane receives to a callback.
 type spy struct {
 	protocols.Node
-	see func(protocols.Message)
+	onMessage func(protocols.Message)
 }
 
 // Receive implements protocols.Node.
 func (s spy) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	s.see(m)
+	s.onMessage(m)
 	s.Node.Receive(e, m, v)
 }
 
-// 3 and 4: a client that speaks to one correct node only is served by all, each of which checks
-// its signature once and hands the request on once.
-func TestReluctantClient(t *testing.T) {
+// A request sent to only one correct node is served by all. Each node verifies and propagates it once.
+func TestRequestSentToOneNodeIsServed(t *testing.T) {
 	const requests = 10
-	w, _ := play(t, cluster.Setup{Clients: 1, PerClient: requests, Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: requests, Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if to == 2 {
 			return m
 		}
@@ -185,18 +182,18 @@ func TestReluctantClient(t *testing.T) {
 	}
 }
 
-// changed returns a copy of a client's REQUEST with another request in it.
-func changed(env protocols.Env, m *Signed, change func(*protocols.Request)) *Signed {
+// alteredRequest returns a copy of a REQUEST with change applied and fresh MACs.
+func alteredRequest(env protocols.Env, m *Signed, change func(*protocols.Request)) *Signed {
 	c := &Signed{Request: *m.Request.Clone()}
 	change(&c.Request)
 	c.MACs = env.Auth().MACs(TagSigned, protocols.Replicas(4), c.digest(env.Auth()))
 	return c
 }
 
-// 5: a bad authenticator costs a MAC: no signature is checked for it, and nobody is blacklisted.
+// An invalid authenticator costs only a MAC check. It causes no signature verification and no blacklisting.
 func TestBadAuthenticator(t *testing.T) {
 	const requests = 200
-	w, n := play(t, cluster.Setup{Clients: 2, PerClient: requests, Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 2, PerClient: requests, Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if s, ok := m.(*Signed); ok && to == 0 {
 			return &Signed{Request: s.Request, MACs: flipAll(s.MACs)}
 		}
@@ -219,15 +216,15 @@ func flipAll(b []byte) []byte {
 	return b
 }
 
-// 6: a client that signs badly under a good authenticator is not heard any more, where it did so,
-// and served all the same, since the others hand on what it asks for.
+// A node blacklists a client that sends an invalid signature under a valid MAC. It still executes the client's
+// requests, because the other nodes propagate them.
 func TestBlacklistedClient(t *testing.T) {
 	const requests = 10
 	first := true
-	w, n := play(t, cluster.Setup{Clients: 1, PerClient: requests, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: requests, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if s, ok := m.(*Signed); ok && to == 0 && first {
 			first = false
-			return changed(env, s, func(r *protocols.Request) { r.Auth = flip(r.Auth) })
+			return alteredRequest(env, s, func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })
 		}
 		return m
 	}, c0)})
@@ -239,41 +236,41 @@ func TestBlacklistedClient(t *testing.T) {
 	require.Equal(t, requests, n.executed[0])
 }
 
-// 7: who hands on a request with a bad signature is to blame, not the client.
-func TestFramedClient(t *testing.T) {
+// An invalid signature in a PROPAGATE is attributed to the sending node, not to the client.
+func TestForgedPropagateIsBlamedOnSender(t *testing.T) {
 	frame := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if p, ok := m.(*Propagate); ok {
 			p = &Propagate{Requests: slices.Clone(p.Requests)}
 			for i := range p.Requests {
 				p.Requests[i] = *p.Requests[i].Clone()
-				p.Requests[i].Auth = flip(p.Requests[i].Auth)
-				p.Requests[i].Timestamp += 1 << 20 // nobody knows it yet
+				p.Requests[i].Auth = flipBit(p.Requests[i].Auth)
+				p.Requests[i].Timestamp += 1 << 20 // a new request, so that its signature is verified
 			}
 			return p
 		}
 		return m
 	})
-	w, n := play(t, cluster.Setup{Clients: 1, PerClient: 10, Liars: map[protocols.NodeID]protocols.Adversary{3: frame}})
+	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 10, Liars: map[protocols.NodeID]protocols.Adversary{3: frame}})
 	w.Finish(t, time.Minute)
 	require.NotEmpty(t, n.suspects)
 	for _, ev := range n.suspects {
 		require.Equal(t, protocols.NodeID(3), ev.Peer, "%+v", ev)
 	}
-	w, _ = play(t, cluster.Setup{
-		Clients: 1, PerClient: 10, Liars: map[protocols.NodeID]protocols.Adversary{3: frame}, Replica: mistaken(framedClients),
+	w, _ = newCluster(t, cluster.Setup{
+		Clients: 1, PerClient: 10, Liars: map[protocols.NodeID]protocols.Adversary{3: frame}, Replica: withBug(bugBlameClient),
 	})
 	w.Answered(t, time.Minute, 10)
 	found := w.Sim.Finish()
-	require.NotEmpty(t, found, "the mistake is of no consequence")
+	require.NotEmpty(t, found, "the injected bug had no effect")
 	require.Equal(t, reasonsInvariant, found[0].Invariant)
 }
 
-// 8: of two bodies for one timestamp one is executed, everywhere the same.
+// If a client signs two bodies for one timestamp, all nodes execute the same one.
 func TestTwoBodiesForOneTimestamp(t *testing.T) {
-	w, n := play(t, cluster.Setup{Clients: 2, PerClient: 10, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 2, PerClient: 10, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if s, ok := m.(*Signed); ok && to > 1 {
-			return changed(env, s, func(r *protocols.Request) {
-				r.Op = flip(r.Op)
+			return alteredRequest(env, s, func(r *protocols.Request) {
+				r.Op = flipBit(r.Op)
 				r.Auth = env.Auth().Sign(protocols.TagRequest, r.Digest(env.Auth()))
 			})
 		}
@@ -288,12 +285,11 @@ func TestTwoBodiesForOneTimestamp(t *testing.T) {
 	require.LessOrEqual(t, n.executed[0], 20, "each at most once")
 }
 
-// 9: a request that comes again after its reply is answered again, and neither ordered nor
-// executed again.
-func TestReplay(t *testing.T) {
+// A replayed request gets the cached reply, and is neither ordered nor executed again.
+func TestReplayedRequestGetsCachedReply(t *testing.T) {
 	const copies = 99
 	var kept *Signed
-	w, n := play(t, cluster.Setup{Clients: 1, PerClient: 2, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 2, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if kept == nil {
 			kept = m.(*Signed)
 		} else if m != kept {
@@ -316,7 +312,7 @@ func TestReplay(t *testing.T) {
 	}
 }
 
-// 11: PREPARE waits for f+1 copies of the request.
+// PREPARE waits for f+1 copies of the request.
 func TestPrepareWaitsForCopies(t *testing.T) {
 	for _, mistake := range []bool{false, true} {
 		held, prepared, proposed := true, 0, 0
@@ -337,10 +333,11 @@ func TestPrepareWaitsForCopies(t *testing.T) {
 			}
 			return m
 		}
-		w, _ := play(t, cluster.Setup{
+		w, _ := newCluster(t, cluster.Setup{
 			Clients: 1, PerClient: 1, Taps: taps(tap, 0, 1, 2, 3, c0), Options: map[string]int64{"resend": int64(time.Second)},
-			Replica: map[bool]func(*protocols.Config) []protocols.Node{false: newReplica, true: mistaken(unready)}[mistake],
-		}, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{3}}) // so that the others need it
+			Replica: map[bool]func(*protocols.Config) []protocols.Node{false: newReplica, true: withBug(bugPrepareUnready)}[mistake],
+			// Quorums now need node 2.
+		}, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{3}})
 		w.Run(t, 900*ms)
 		require.Equal(t, 2, proposed)
 		if mistake {
@@ -349,14 +346,14 @@ func TestPrepareWaitsForCopies(t *testing.T) {
 		}
 		require.Zero(t, prepared)
 		held = false
-		w.Run(t, 400*ms) // it has asked for the request meanwhile
+		w.Run(t, 400*ms) // node 2 fetches the request
 		require.GreaterOrEqual(t, prepared, 2*3, "to three nodes in two instances")
 	}
 }
 
-// 13: what the backups order changes nothing.
+// Requests that only the backup instances order are not executed.
 func TestBackupsDoNotExecute(t *testing.T) {
-	w, n := play(t, cluster.Setup{
+	w, n := newCluster(t, cluster.Setup{
 		Clients: 3, PerClient: 1, Options: map[string]int64{"lambda": int64(time.Hour), "new_view_timeout": int64(time.Hour)},
 		Taps: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if _, ok := m.(*pbft.Commit); ok && env.Path() == "i0" {
@@ -372,13 +369,13 @@ func TestBackupsDoNotExecute(t *testing.T) {
 	require.Empty(t, w.Samples)
 }
 
-// 15: a backup whose primary proposes nothing costs nothing: no change, and no memory.
+// A backup whose primary proposes nothing causes no instance change and no memory growth.
 func TestSilentBackup(t *testing.T) {
 	requests := testenv.Size(500, 4000)
 	if testing.Short() {
 		requests = 500
 	}
-	w, n := play(t, cluster.Setup{
+	w, n := newCluster(t, cluster.Setup{
 		Clients: 8, PerClient: requests / 8, Options: map[string]int64{"checkpoint": 16, "propagate_delay": 1},
 		Liars: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if _, ok := m.(*pbft.PrePrepare); ok && env.Path() == "i1" {
@@ -394,18 +391,17 @@ func TestSilentBackup(t *testing.T) {
 		lanes := w.Nodes[i]
 		p, m, x := lanes[lanePropagation].(*propagation), lanes[laneMonitor].(*monitor), lanes[laneInstances+1].(*instance)
 		for what, size := range map[string]int{
-			"bodies": len(p.requests), "batches to release": len(p.passed), "timed requests": len(m.requests),
-			"held identifiers": len(x.held), "bodies to execute": len(lanes[laneExecution].(*execution).bodies),
+			"bodies": len(p.pool.entries), "batches to release": len(p.unpruned), "timed requests": len(m.tracker.requests),
+			"held identifiers": len(x.ready), "bodies to execute": len(lanes[laneExecution].(*execution).bodies),
 		} {
 			require.Less(t, size, 400, "%s at node %d after %d requests", what, i, requests)
 		}
 	}
 }
 
-// 17: when the master's primary crashes, the instances change, and everything that waits is
-// executed once.
+// A crash of the master's primary causes an instance change, after which each pending request is executed once.
 func TestMasterCrash(t *testing.T) {
-	w, n := play(t, cluster.Setup{Clients: 8, PerClient: 600}, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(time.Second), For: time.Hour, Nodes: []protocols.NodeID{0}})
+	w, n := newCluster(t, cluster.Setup{Clients: 8, PerClient: 600}, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(time.Second), For: time.Hour, Nodes: []protocols.NodeID{0}})
 	w.Finish(t, time.Minute)
 	require.Equal(t, map[protocols.NodeID]uint64{1: 1, 2: 1, 3: 1}, n.changes)
 	worst := time.Duration(0)
@@ -416,8 +412,8 @@ func TestMasterCrash(t *testing.T) {
 	require.Equal(t, 8*600, n.executed[1])
 }
 
-// 22: clients come and go without anybody being accused.
-func TestDynamicLoad(t *testing.T) {
+// Clients that join and leave cause no suspicion.
+func TestDynamicLoadCausesNoInstanceChange(t *testing.T) {
 	testenv.Campaign(t)
 	var plan []cluster.Shift
 	for i := range 50 {
@@ -430,27 +426,27 @@ func TestDynamicLoad(t *testing.T) {
 		}
 		plan = append(plan, cluster.Shift{Begin: time.Duration(min(i, 10)) * 200 * ms, Ops: ops})
 	}
-	w, n := play(t, cluster.Setup{Plan: plan})
+	w, n := newCluster(t, cluster.Setup{Plan: plan})
 	w.Finish(t, time.Minute)
 	require.Empty(t, n.suspects)
 	require.Empty(t, n.changes)
 }
 
-// 23 and 24: what the execution makes of requests, and how long it takes, is nobody's fault.
-func TestExecutionIsNotMeasured(t *testing.T) {
+// Neither rejected operations nor slow execution count against the master.
+func TestExecutionDoesNotCountAgainstMaster(t *testing.T) {
 	perClient := testenv.Size(25, 60)
 	for name, c := range map[string]struct {
 		app  func() protocols.Application
 		cost time.Duration
 	}{
-		"everything is rejected": {app: func() protocols.Application { return rejecting{micro.New(micro.Config{})} }},
+		"everything is rejected": {app: func() protocols.Application { return rejectingApp{micro.New(micro.Config{})} }},
 		"a millisecond each":     {cost: ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if c.cost == 0 {
 				testenv.Campaign(t)
 			}
-			n := newNotebook()
+			n := newEventRecorder()
 			w := cluster.New(t, cluster.Setup{
 				Entry: Protocol(), Clients: 100, PerClient: perClient, App: c.app, Options: map[string]int64{"checkpoint": 16},
 				Config: func(k *netsim.Config) {
@@ -467,12 +463,12 @@ func TestExecutionIsNotMeasured(t *testing.T) {
 	}
 }
 
-type rejecting struct{ *micro.App }
+type rejectingApp struct{ *micro.App }
 
 // Apply implements protocols.Application.
-func (rejecting) Apply([]byte, protocols.Verify) []byte { return []byte("refused") }
+func (rejectingApp) Apply([]byte, protocols.Verify) []byte { return []byte("refused") }
 
-// 28: a node that was cut off during a change is in the same views as the others afterwards.
+// A node that was partitioned during an instance change catches up with the view in all instances.
 func TestLaggardFollowsChange(t *testing.T) {
 	testenv.Campaign(t)
 	silent := func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -481,7 +477,7 @@ func TestLaggardFollowsChange(t *testing.T) {
 		}
 		return m
 	}
-	w, n := play(t, cluster.Setup{Clients: 4, PerClient: 1500, Taps: taps(silent, 0)},
+	w, n := newCluster(t, cluster.Setup{Clients: 4, PerClient: 1500, Taps: taps(silent, 0)},
 		netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(500 * ms), For: 6 * time.Second, Nodes: []protocols.NodeID{3}, Peers: []protocols.NodeID{0, 1, 2, c0, c0 + 1, c0 + 2, c0 + 3}})
 	w.Finish(t, time.Minute)
 	w.Run(t, 5*time.Second)
@@ -496,22 +492,22 @@ func TestLaggardFollowsChange(t *testing.T) {
 	require.Equal(t, 4*1500, n.executed[0])
 }
 
-// 31: nodes that restart after they have voted go on with the change.
+// Nodes that restart after voting complete the instance change.
 func TestRestartWhileVoting(t *testing.T) {
-	w, n := play(t, cluster.Setup{Clients: 4, PerClient: 300, Options: map[string]int64{"period": int64(100 * ms)}},
+	w, n := newCluster(t, cluster.Setup{Clients: 4, PerClient: 300, Options: map[string]int64{"period": int64(100 * ms)}},
 		netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(500 * ms), For: time.Hour, Nodes: []protocols.NodeID{0}},
-		// Lambda is over at 1.5 s, when each of the others votes; none hears of it.
+		// Λ expires at 1.5 s and the remaining nodes vote, but the partition drops their votes.
 		netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(1400 * ms), For: 300 * ms, Groups: [][]protocols.NodeID{{1}, {2}, {3}}},
 		netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(1600 * ms), For: 50 * ms, Nodes: []protocols.NodeID{1, 2, 3}})
 	w.Finish(t, time.Minute)
 	require.Equal(t, map[protocols.NodeID]uint64{1: 1, 2: 1, 3: 1}, n.changes)
 }
 
-// What faulty clients and nodes can make a correct one keep, send or believe is bounded.
-func TestNodesAreNotFlattened(t *testing.T) {
+// Faulty clients and nodes cannot make a correct node store or send unbounded data, or skip a signature check.
+func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 	t.Run("one request many times in a message", func(t *testing.T) {
 		answered := 0
-		w, _ := play(t, cluster.Setup{
+		w, _ := newCluster(t, cluster.Setup{
 			Clients: 1, PerClient: 3,
 			Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if p, ok := m.(*Propagate); ok && to == 0 {
@@ -533,17 +529,17 @@ func TestNodesAreNotFlattened(t *testing.T) {
 	})
 
 	// A client signs a request far ahead and then many old ones, which will never be executed.
-	t.Run("requests that their client is past", func(t *testing.T) {
+	t.Run("obsolete requests", func(t *testing.T) {
 		testenv.Campaign(t)
 		sent := make(map[protocols.NodeID]int)
-		w, n := play(t, cluster.Setup{
+		w, n := newCluster(t, cluster.Setup{
 			Clients: 3, PerClient: 900, Options: map[string]int64{"checkpoint": 8},
 			Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if m.Tag() != TagSigned {
 					return m
 				}
 				at := func(timestamp uint64) *Signed {
-					return changed(env, m.(*Signed), func(r *protocols.Request) {
+					return alteredRequest(env, m.(*Signed), func(r *protocols.Request) {
 						r.Timestamp = timestamp
 						r.Auth = env.Auth().Sign(protocols.TagRequest, r.Digest(env.Auth()))
 					})
@@ -559,42 +555,41 @@ func TestNodesAreNotFlattened(t *testing.T) {
 		})
 		w.Finish(t, time.Minute)
 		require.Greater(t, sent[0], 1)
-		require.Empty(t, n.changes, "nobody is blamed for what cannot be ordered")
+		require.Empty(t, n.changes, "obsolete requests must not cause an instance change")
 		for i := range w.N {
 			lanes := w.Nodes[protocols.NodeID(i)]
-			require.Zero(t, lanes[lanePropagation].(*propagation).clients[c0], "node %d", i)
-			require.Zero(t, lanes[laneMonitor].(*monitor).open, "node %d", i)
+			require.Zero(t, lanes[lanePropagation].(*propagation).pool.openByClient[c0], "node %d", i)
+			require.Zero(t, lanes[laneMonitor].(*monitor).tracker.open, "node %d", i)
 		}
 	})
 
-	// A signature that was good is none for the next copy.
+	// A cached verification must not cover the same request with a different signature.
 	t.Run("another signature for a request that was checked", func(t *testing.T) {
-		w, _ := play(t, cluster.Setup{Clients: 1, PerClient: 3, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: 3, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if to != 0 || m.Tag() != TagSigned {
 				return m
 			}
 			env.Send(to, m)
-			return changed(env, m.(*Signed), func(r *protocols.Request) { r.Auth = flip(r.Auth) })
+			return alteredRequest(env, m.(*Signed), func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })
 		}, c0)})
 		w.Run(t, time.Second)
 		w.Finish(t, time.Minute)
 		require.True(t, w.Nodes[0][laneVerification].(*verification).isBanned(c0))
 	})
 
-	require.True(t, identifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: c0}.request()}}))
+	require.True(t, hasOnlyIdentifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: c0}.request()}}))
 	for _, r := range []protocols.Request{{}, {Ident: make([]byte, 32), Op: []byte{1}}, {Ident: make([]byte, 32), Auth: []byte{1}}} {
-		require.False(t, identifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: c0}.request(), r}}))
-		require.False(t, identifiers(&pbft.Batch{Requests: []protocols.Request{r}}))
+		require.False(t, hasOnlyIdentifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: c0}.request(), r}}))
+		require.False(t, hasOnlyIdentifiers(&pbft.Batch{Requests: []protocols.Request{r}}))
 	}
 }
 
-// Large requests keep a network busy for longer than nodes wait for copies. Each node sends them to each
-// other one once all the same.
+// Each node sends a large request to each peer only once, even if the transfer takes longer than the wait for copies.
 func TestLargeRequestsAreSentOnce(t *testing.T) {
 	narrow, err := topology.Load("lan")
 	require.NoError(t, err)
 	narrow.Places[0].Link.Up, narrow.Places[0].Link.Down = 100_000_000, 100_000_000
-	w, n := play(t, cluster.Setup{Clients: 8, PerClient: 2, OpBytes: 500_000, Topology: narrow})
+	w, n := newCluster(t, cluster.Setup{Clients: 8, PerClient: 2, OpBytes: 500_000, Topology: narrow})
 	w.Finish(t, time.Minute)
 	require.Empty(t, n.changes)
 	for _, mt := range w.Sim.Stats().Types {

@@ -9,31 +9,31 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// verification is the module that clients talk to: blacklist, MAC, signature, in this order.
+// verification is the lane that receives client requests. It checks the blacklist, the MAC and the signature, in that
+// order.
 type verification struct {
 	cfg *protocols.Config
 	env protocols.Env
-	// For how long the requests of a client with a bad signature are ignored.
-	ban    time.Duration
-	banned map[protocols.NodeID]protocols.Time // until when
-	bans   []protocols.NodeID                  // in the order in which they end
-	// The digests of the requests that were checked last, so that a retransmission costs no
-	// second check.
-	recent map[protocols.RequestKey]protocols.Digest
-	ring   []protocols.RequestKey
-	next   int
+	// banDuration is how long a client is ignored after it has sent an invalid signature.
+	banDuration time.Duration
+	bannedUntil map[protocols.NodeID]protocols.Time // expiry time of each ban
+	banQueue    []protocols.NodeID                  // banned clients, earliest expiry first
+	// verified caches the digests of recently verified requests, so that a retransmission is not verified again.
+	verified     map[protocols.RequestKey]protocols.Digest
+	evictionRing []protocols.RequestKey
+	nextEviction int
 }
 
-// Bounds of the verification.
+// Maximum sizes of the cache of verified requests and of the blacklist.
 const (
-	recentMax = 1 << 14
-	bannedMax = 1 << 12
+	verifiedMax = 1 << 14
+	bannedMax   = 1 << 12
 )
 
 func newVerification(c *protocols.Config) *verification {
 	return &verification{
-		cfg: c, ban: c.Options.Duration("blacklist"),
-		banned: make(map[protocols.NodeID]protocols.Time), recent: make(map[protocols.RequestKey]protocols.Digest),
+		cfg: c, banDuration: c.Options.Duration("blacklist"),
+		bannedUntil: make(map[protocols.NodeID]protocols.Time), verified: make(map[protocols.RequestKey]protocols.Digest),
 	}
 }
 
@@ -53,7 +53,7 @@ func (x *verification) Receive(e *protocols.Envelope, m protocols.Message, v pro
 		x.onRequest(e.From, m, v.OK(0))
 	case *probe.Probe: // takes the same path as the request, so that it cannot overtake it
 		if e.From.IsClient() && !x.isBanned(e.From) {
-			x.env.Post(lanePropagation, &probed{protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}, m.Round})
+			x.env.Post(lanePropagation, &probePost{protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}, m.Round})
 		}
 	}
 }
@@ -61,65 +61,71 @@ func (x *verification) Receive(e *protocols.Envelope, m protocols.Message, v pro
 // onRequest handles REQUEST (step 1).
 func (x *verification) onRequest(from protocols.NodeID, m *Signed, authentic bool) {
 	r := &m.Request
-	if from != r.Client || !r.Client.IsClient() || len(r.Ident) != 0 || !r.Signed || x.isBanned(r.Client) || !authentic {
+	if from != r.Client || !r.Client.IsClient() || len(r.Ident) != 0 || !r.Signed || x.isBanned(r.Client) ||
+		!authentic {
 		return
 	}
-	k, d := r.Key(), m.digest(x.env.Auth()) // with the signature: another one is checked again
-	if known, ok := x.recent[k]; !ok || known != d {
-		if !signed(x.env, r) {
+	k, d := r.Key(), m.digest(x.env.Auth()) // d covers the signature, so a different signature misses the cache
+	if known, ok := x.verified[k]; !ok || known != d {
+		if !validSignature(x.env, r) {
 			x.blacklist(r.Client)
 			return
 		}
-		x.remember(k, d)
+		x.cacheVerified(k, d)
 	}
-	x.env.Post(lanePropagation, &accepted{r})
+	x.env.Post(lanePropagation, &requestPost{r})
 }
 
-// signed checks the client's signature.
-func signed(env protocols.Env, r *protocols.Request) bool {
-	p := signature(env.Auth(), env.Path(), r)
+// validSignature reports whether the client's signature on r is valid.
+func validSignature(env protocols.Env, r *protocols.Request) bool {
+	p := signaturePart(env.Auth(), env.Path(), r)
 	return env.Auth().VerifyPart(&p, 0, 0)
 }
 
-func signature(h protocols.Hasher, path string, r *protocols.Request) protocols.Part {
-	return protocols.Part{Kind: protocols.PartSignature, Signer: r.Client, Path: path, Type: protocols.TagRequest, Digest: r.Known(h), Proof: r.Auth}
+func signaturePart(h protocols.Hasher, path string, r *protocols.Request) protocols.Part {
+	return protocols.Part{
+		Kind: protocols.PartSignature, Signer: r.Client, Path: path, Type: protocols.TagRequest, Digest: r.Known(h),
+		Proof: r.Auth,
+	}
 }
 
 func (x *verification) isBanned(c protocols.NodeID) bool {
-	until, ok := x.banned[c]
+	until, ok := x.bannedUntil[c]
 	return ok && x.env.Now() < until
 }
 
-// blacklist ignores a client from now on. Requests that other nodes hand on for it still count: the client
-// may have signed well for them, and an instance may need them.
+// blacklist ignores a client's messages for banDuration. Its requests are still accepted from other nodes: they may
+// have received a valid signature, and an instance may need the request.
 func (x *verification) blacklist(c protocols.NodeID) {
 	now := x.env.Now()
-	for len(x.bans) > 0 && (len(x.bans) >= bannedMax || x.banned[x.bans[0]] <= now) {
-		delete(x.banned, x.bans[0])
-		x.bans = x.bans[1:]
+	for len(x.banQueue) > 0 && (len(x.banQueue) >= bannedMax || x.bannedUntil[x.banQueue[0]] <= now) {
+		delete(x.bannedUntil, x.banQueue[0])
+		x.banQueue = x.banQueue[1:]
 	}
-	x.banned[c] = now.Add(x.ban)
-	x.bans = append(x.bans, c)
-	x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: c, Note: "bad signature under a good MAC: blacklisted"})
+	x.bannedUntil[c] = now.Add(x.banDuration)
+	x.banQueue = append(x.banQueue, c)
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventSuspect, Peer: c, Note: "bad signature under a good MAC: blacklisted",
+	})
 }
 
-func (x *verification) remember(k protocols.RequestKey, d protocols.Digest) {
-	if _, ok := x.recent[k]; !ok {
-		if len(x.ring) < recentMax {
-			x.ring = append(x.ring, k)
+func (x *verification) cacheVerified(k protocols.RequestKey, d protocols.Digest) {
+	if _, ok := x.verified[k]; !ok {
+		if len(x.evictionRing) < verifiedMax {
+			x.evictionRing = append(x.evictionRing, k)
 		} else {
-			delete(x.recent, x.ring[x.next])
-			x.ring[x.next] = k
-			x.next = (x.next + 1) % recentMax
+			delete(x.verified, x.evictionRing[x.nextEviction])
+			x.evictionRing[x.nextEviction] = k
+			x.nextEviction = (x.nextEviction + 1) % verifiedMax
 		}
 	}
-	x.recent[k] = d
+	x.verified[k] = d
 }
 
 // Bounds implements protocols.Bounded.
 func (x *verification) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
-		protocols.Bound{Quantity: "remembered checks of requests", Value: uint64(len(x.recent)), Max: recentMax},
-		protocols.Bound{Quantity: "blacklisted clients", Value: uint64(len(x.banned)), Max: bannedMax},
+		protocols.Bound{Quantity: "remembered checks of requests", Value: uint64(len(x.verified)), Max: verifiedMax},
+		protocols.Bound{Quantity: "blacklisted clients", Value: uint64(len(x.bannedUntil)), Max: bannedMax},
 	)
 }

@@ -10,33 +10,33 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// Mistakes are RBFT with one rule broken, each by a change to what the lanes of a correct node are told
-// or know after a step.
+// Mistakes returns variants of RBFT with one injected bug each. A variant alters the messages that a lane receives, or
+// the lane's state after a step.
 func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "rbft-unready", Wrong: "PREPARE does not wait for f+1 copies of the requests",
-			Breaks: "reasons", NewReplica: mistaken(unready),
+			Breaks: "reasons", NewReplica: withBug(bugPrepareUnready),
 		},
 		{
 			Name: "rbft-pooled-votes", Wrong: "votes to leave different views are counted together",
-			Breaks: "reasons", NewReplica: mistaken(pooledVotes),
+			Breaks: "reasons", NewReplica: withBug(bugPoolVotes),
 		},
 		{
 			Name: "rbft-framed", Wrong: "a client is blacklisted for an invalid signature on a request that another node propagated",
-			Breaks: "reasons", NewReplica: mistaken(framedClients),
+			Breaks: "reasons", NewReplica: withBug(bugBlameClient),
 		},
 		{
 			Name: "rbft-hasty", Wrong: "the master is accused of latency after a single request",
-			Breaks: "reasons", NewReplica: mistaken(hasty),
+			Breaks: "reasons", NewReplica: withBug(bugSingleSample),
 		},
 		{
 			Name: "rbft-blind", Wrong: "requests that the master does not order are not monitored",
-			Breaks: "bounds", NewReplica: mistaken(blind),
+			Breaks: "bounds", NewReplica: withBug(bugIgnorePending),
 		},
 		{
 			Name: "rbft-average", Wrong: "the master is compared with the average of the backups, not with the best",
-			Breaks: "throughput", NewReplica: mistaken(average),
+			Breaks: "throughput", NewReplica: withBug(bugAverageBackups),
 			Hidden: "test clients run in a closed loop, so no backup gets far enough ahead to fail the throughput comparison",
 		},
 	}
@@ -46,8 +46,8 @@ func Mistakes() []zoo.Mistake {
 	return all
 }
 
-// mistaken returns a constructor of replicas to whose lanes a rule is applied.
-func mistaken(apply func(lanes []protocols.Node)) func(*protocols.Config) []protocols.Node {
+// withBug returns a replica constructor that injects a bug into the lanes.
+func withBug(apply func(lanes []protocols.Node)) func(*protocols.Config) []protocols.Node {
 	return func(c *protocols.Config) []protocols.Node {
 		lanes := newReplica(c)
 		apply(lanes)
@@ -59,35 +59,35 @@ func decorate(lanes []protocols.Node, lane int, r zoo.Rule) {
 	lanes[lane] = zoo.Replica(r, lanes[lane])[0]
 }
 
-func unready(lanes []protocols.Node) {
+func bugPrepareUnready(lanes []protocols.Node) {
 	for k := laneInstances; k < len(lanes); k++ {
 		x := lanes[k].(*instance)
 		decorate(lanes, k, zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 			p, ok := m.(*pbft.PrePrepare)
-			if !ok || !x.begun || !identifiers(m) {
+			if !ok || !x.started || !hasOnlyIdentifiers(m) {
 				next(m)
 				return
 			}
 			var added []Ident
 			for i := range p.Requests {
 				r := &p.Requests[i]
-				if id := (Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}); !x.holds(id) {
-					x.held[id.key()] = append(x.held[id.key()], id)
+				if id := (Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}); !x.isReady(id) {
+					x.ready[id.key()] = append(x.ready[id.key()], id)
 					added = append(added, id)
 				}
 			}
 			next(m)
 			for _, id := range added {
-				rest := slices.DeleteFunc(x.held[id.key()], func(held Ident) bool { return held == id })
-				if x.held[id.key()] = rest; len(rest) == 0 {
-					delete(x.held, id.key())
+				rest := slices.DeleteFunc(x.ready[id.key()], func(held Ident) bool { return held == id })
+				if x.ready[id.key()] = rest; len(rest) == 0 {
+					delete(x.ready, id.key())
 				}
 			}
 		}})
 	}
 }
 
-func pooledVotes(lanes []protocols.Node) {
+func bugPoolVotes(lanes []protocols.Node) {
 	x := lanes[laneMonitor].(*monitor)
 	decorate(lanes, laneMonitor, zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		if c, ok := m.(*InstanceChange); ok && c.CPI > x.votes.cpi && c.CPI-x.votes.cpi <= votesAhead {
@@ -97,17 +97,16 @@ func pooledVotes(lanes []protocols.Node) {
 	}})
 }
 
-// framed, from propagation to verification, names a client whose signature was bad under what another
-// node handed on.
-type framed struct{ client protocols.NodeID }
+// blacklistPost (propagation to verification) names a client whose signature was invalid in another node's PROPAGATE.
+type blacklistPost struct{ client protocols.NodeID }
 
 // Tag implements protocols.Message.
-func (*framed) Tag() protocols.Tag { return 0 }
+func (*blacklistPost) Tag() protocols.Tag { return 0 }
 
-func framedClients(lanes []protocols.Node) {
+func bugBlameClient(lanes []protocols.Node) {
 	v, p := lanes[laneVerification].(*verification), lanes[lanePropagation].(*propagation)
 	decorate(lanes, laneVerification, zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
-		if f, ok := m.(*framed); ok {
+		if f, ok := m.(*blacklistPost); ok {
 			v.blacklist(f.client)
 			return
 		}
@@ -116,8 +115,9 @@ func framedClients(lanes []protocols.Node) {
 	decorate(lanes, lanePropagation, zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		if m, ok := m.(*Propagate); ok {
 			for i := range m.Requests {
-				if r := &m.Requests[i]; r.Client.IsClient() && r.Signed && len(r.Ident) == 0 && !signed(p.env, r) {
-					p.env.Post(laneVerification, &framed{r.Client})
+				if r := &m.Requests[i]; r.Client.IsClient() && r.Signed && len(r.Ident) == 0 &&
+					!validSignature(p.env, r) {
+					p.env.Post(laneVerification, &blacklistPost{r.Client})
 				}
 			}
 		}
@@ -125,44 +125,46 @@ func framedClients(lanes []protocols.Node) {
 	}})
 }
 
-func hasty(lanes []protocols.Node) {
+func bugSingleSample(lanes []protocols.Node) {
 	x := lanes[laneMonitor].(*monitor)
 	decorate(lanes, laneMonitor, zoo.Rule{After: func() {
-		l := x.everybody
+		l := x.overallLatency
 		if l == nil {
 			return
 		}
-		master, backup, ok := compare(1, func(k int) latency { return l.now[k].plus(l.last[k]) }, x.instances)
+		master, backup, ok := meanLatencies(1, func(k int) latencySum { return l.current[k].add(l.previous[k]) }, x.instances)
 		if ok && master-backup > x.limits.omega {
 			x.suspect(noteSlow)
 		}
 	}})
 }
 
-func blind(lanes []protocols.Node) { lanes[laneMonitor] = &blindMonitor{lanes[laneMonitor].(*monitor)} }
+func bugIgnorePending(lanes []protocols.Node) {
+	lanes[laneMonitor] = &blindMonitor{lanes[laneMonitor].(*monitor)}
+}
 
-// blindMonitor has forgotten what the master has not ordered whenever it looks at that.
+// blindMonitor hides the pending requests from the monitor's timers, so that their age is never checked.
 type blindMonitor struct{ *monitor }
 
 // Timeout implements protocols.Node.
 func (b *blindMonitor) Timeout(t protocols.Timer) {
-	x, pending := b.monitor, b.pending
-	x.pending = nil
+	x, pending := b.monitor, b.tracker.pending
+	x.tracker.pending = nil
 	x.Timeout(t)
-	x.pending = slices.DeleteFunc(pending, func(k protocols.RequestKey) bool {
-		t := x.requests[k]
-		return t == nil || t.by&1 != 0
+	x.tracker.pending = slices.DeleteFunc(pending, func(k protocols.RequestKey) bool {
+		t := x.tracker.requests[k]
+		return t == nil || t.masterOrdered()
 	})
 }
 
-func average(lanes []protocols.Node) {
+func bugAverageBackups(lanes []protocols.Node) {
 	x := lanes[laneMonitor].(*monitor)
 	decorate(lanes, laneMonitor, zoo.Rule{After: func() {
-		backups, sum := x.counts[1:], uint64(0)
+		backups, sum := x.period.counts[1:], uint64(0)
 		for _, n := range backups {
 			sum += n
 		}
-		for i := range backups { // rounded up at first, so that none is lost
+		for i := range backups { // round up first, so that the sum is preserved
 			backups[i] = (sum + uint64(len(backups)-i) - 1) / uint64(len(backups)-i)
 			sum -= backups[i]
 		}

@@ -14,10 +14,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// label is the path of an instance inside of RBFT.
-func label(k int) string { return "i" + strconv.Itoa(k) }
+// instancePath returns the path of instance k relative to the node.
+func instancePath(k int) string { return "i" + strconv.Itoa(k) }
 
-// laneOf gives messages of an instance to its lane.
+// laneOf returns the lane of the instance that a message is addressed to, or -1 if the path is invalid.
 func laneOf(e *protocols.Envelope, _ protocols.Message) int {
 	last := e.Path[strings.LastIndexByte(e.Path, '/')+1:]
 	k, err := strconv.Atoi(strings.TrimPrefix(last, "i"))
@@ -27,20 +27,20 @@ func laneOf(e *protocols.Envelope, _ protocols.Message) int {
 	return laneInstances + k
 }
 
-func on(lane int) func(*protocols.Envelope, protocols.Message) int {
+func fixedLane(lane int) func(*protocols.Envelope, protocols.Message) int {
 	return func(*protocols.Envelope, protocols.Message) int { return lane }
 }
 
-// Messages returns the table of RBFT: its own types, those of PBFT for the instances, and
-// those of package smr for the execution.
+// Messages returns RBFT's message table: its own types, the PBFT types for the instances, and the smr types for the
+// execution lane.
 func Messages() *protocols.MessageTable {
-	types := own()
+	types := rbftMessageTypes()
 	for _, t := range smr.MessageTypes() {
 		switch t.Tag {
 		case protocols.TagRequest, probe.TagOffer: // requests come as Signed, and PROPAGATE relays them
 			continue
 		case probe.TagProbe:
-			t.Lane = on(laneVerification)
+			t.Lane = fixedLane(laneVerification)
 		}
 		types = append(types, t)
 	}
@@ -49,7 +49,7 @@ func Messages() *protocols.MessageTable {
 			t.Lane = laneOf
 		}
 		if t.Tag == pbft.TagPrePrepare {
-			t.Parts = nil // identifiers: the node has checked the clients' signatures
+			t.Parts = nil // proposals hold only identifiers, and the node has verified the clients' signatures
 			t.Questions = proposalQuestions
 		}
 		types = append(types, t)
@@ -57,7 +57,7 @@ func Messages() *protocols.MessageTable {
 	return protocols.NewMessageTable(types)
 }
 
-func own() []protocols.MessageType {
+func rbftMessageTypes() []protocols.MessageType {
 	requests := func(list []protocols.Request, t protocols.TraceHash) {
 		t.U64(uint64(len(list)))
 		for i := range list {
@@ -69,15 +69,18 @@ func own() []protocols.MessageType {
 	}
 	return []protocols.MessageType{
 		{
-			Tag: TagSigned, Name: "REQUEST", Class: protocols.ClassClient, Seal: protocols.SealNone, Asks: true, Lane: on(laneVerification),
+			Tag: TagSigned, Name: "REQUEST", Class: protocols.ClassClient, Seal: protocols.SealNone, Asks: true, Lane: fixedLane(laneVerification),
 			New: func() protocols.WireMessage { return new(Signed) },
-			// The client's MAC only: its signature is checked if that is good.
+			// Admission checks only the client's MAC. The signature is verified later, and only if the MAC is valid.
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				s := m.(*Signed)
-				return append(dst, protocols.Part{Kind: protocols.PartMAC, Signer: s.Request.Client, Path: e.Path, Type: TagSigned, Digest: s.digest(h), Proof: s.MACs})
+				return append(dst, protocols.Part{
+					Kind: protocols.PartMAC, Signer: s.Request.Client, Path: e.Path, Type: TagSigned,
+					Digest: s.digest(h), Proof: s.MACs,
+				})
 			},
 			Likely: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
-				return append(dst, signature(h, e.Path, &m.(*Signed).Request))
+				return append(dst, signaturePart(h, e.Path, &m.(*Signed).Request))
 			},
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{Seq: m.(*Signed).Request.Timestamp}
@@ -89,13 +92,13 @@ func own() []protocols.MessageType {
 					r.Op = append(append([]byte(nil), r.Op...), 1)
 					s.Request = *r
 				})},
-				{Name: "signature", Apply: mutate(func(s *Signed, _ *rand.Rand) { s.Request.Auth = flip(s.Request.Auth) })},
+				{Name: "signature", Apply: mutate(func(s *Signed, _ *rand.Rand) { s.Request.Auth = flipBit(s.Request.Auth) })},
 			},
 		},
 		{
-			Tag: TagPropagate, Name: "PROPAGATE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: on(lanePropagation),
+			Tag: TagPropagate, Name: "PROPAGATE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New: func() protocols.WireMessage { return new(Propagate) },
-			// Requests are hashed here; their signatures are checked by the nodes that do not know them yet.
+			// Admission only hashes the requests. onPropagate verifies the signatures of new ones.
 			Parts: func(dst []protocols.Part, h protocols.Hasher, _ *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				p := m.(*Propagate)
 				for i := range p.Requests {
@@ -105,7 +108,7 @@ func own() []protocols.MessageType {
 			},
 			Likely: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				for p, i := m.(*Propagate), 0; i < len(p.Requests); i++ {
-					dst = append(dst, signature(h, e.Path, &p.Requests[i]))
+					dst = append(dst, signaturePart(h, e.Path, &p.Requests[i]))
 				}
 				return dst
 			},
@@ -116,9 +119,9 @@ func own() []protocols.MessageType {
 				return protocols.Round{}
 			},
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { requests(m.(*Propagate).Requests, t) },
-			Once:  shown,
+			Once:  observeOnly,
 			Mutations: []protocols.Mutation{
-				{Name: "signature", Apply: mutateEach(func(r *protocols.Request) { r.Auth = flip(r.Auth) })},
+				{Name: "signature", Apply: mutateEach(func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })},
 				{Name: "unsigned", Apply: mutateEach(func(r *protocols.Request) { r.Signed = false })},
 				{Name: "client+1", Apply: mutateEach(func(r *protocols.Request) { r.Client++ })},
 				{Name: "timestamp+1", Apply: mutateEach(func(r *protocols.Request) { r.Timestamp++ })},
@@ -129,38 +132,38 @@ func own() []protocols.MessageType {
 			},
 		},
 		{
-			Tag: TagFetch, Name: "FETCH-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: on(lanePropagation),
+			Tag: TagFetch, Name: "FETCH-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New:   func() protocols.WireMessage { return new(Fetch) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*Fetch).Idents))) },
 			Mutations: []protocols.Mutation{
-				{Name: "digest", Apply: mutate(func(f *Fetch, _ *rand.Rand) { f.Idents = others(f.Idents) })},
+				{Name: "digest", Apply: mutate(func(f *Fetch, _ *rand.Rand) { f.Idents = corruptDigests(f.Idents) })},
 			},
 		},
 		{
-			// It has the class of PROPAGATE, and so has its answer, which therefore follows the bodies that are under way.
-			Tag: tagQuery, Name: "QUERY-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: on(lanePropagation), Since: 2,
+			// The query and its response share PROPAGATE's traffic class, so they cannot overtake bodies in flight.
+			Tag: tagQuery, Name: "QUERY-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation), Since: 2,
 			New:   func() protocols.WireMessage { return new(query) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*query).Idents))) },
 			Mutations: []protocols.Mutation{
-				{Name: "digest", Apply: mutate(func(q *query, _ *rand.Rand) { q.Idents = others(q.Idents) })},
+				{Name: "digest", Apply: mutate(func(q *query, _ *rand.Rand) { q.Idents = corruptDigests(q.Idents) })},
 			},
 		},
 		{
-			Tag: TagHave, Name: "HAVE-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: on(lanePropagation),
+			Tag: TagHave, Name: "HAVE-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New:   func() protocols.WireMessage { return new(Have) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*Have).Idents))) },
-			Once:  shown,
+			Once:  observeOnly,
 			Mutations: []protocols.Mutation{
 				{Name: "again", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Again = !h.Again })},
-				{Name: "digest", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Idents = others(h.Idents) })},
+				{Name: "digest", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Idents = corruptDigests(h.Idents) })},
 			},
 		},
 		{
-			Tag: TagInstanceChange, Name: "INSTANCE_CHANGE", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Lane: on(laneMonitor),
+			Tag: TagInstanceChange, Name: "INSTANCE_CHANGE", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Lane: fixedLane(laneMonitor),
 			New:   func() protocols.WireMessage { return new(InstanceChange) },
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*InstanceChange).CPI} },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(m.(*InstanceChange).CPI) },
-			Once:  shown,
+			Once:  observeOnly,
 			Mutations: []protocols.Mutation{
 				{Name: "cpi+1", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI++ })},
 				{Name: "cpi far", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI += 1 << 40 })},
@@ -175,10 +178,10 @@ func own() []protocols.MessageType {
 	}
 }
 
-// shown has observers see a message that promises nothing.
-func shown(protocols.WireMessage) protocols.Round { return protocols.Round{} }
+// observeOnly is a value for MessageType.Once that shows a message to observers without checking it for equivocation.
+func observeOnly(protocols.WireMessage) protocols.Round { return protocols.Round{} }
 
-func flip(b []byte) []byte {
+func flipBit(b []byte) []byte {
 	b = append([]byte(nil), b...)
 	if len(b) > 0 {
 		b[0] ^= 1
@@ -186,8 +189,8 @@ func flip(b []byte) []byte {
 	return b
 }
 
-// others names other bodies for the same timestamps.
-func others(idents []Ident) []Ident {
+// corruptDigests returns a copy of idents in which every digest is changed.
+func corruptDigests(idents []Ident) []Ident {
 	idents = slices.Clone(idents)
 	for i := range idents {
 		idents[i].Digest[0] ^= 1
@@ -195,7 +198,7 @@ func others(idents []Ident) []Ident {
 	return idents
 }
 
-// mutateEach makes a mutation of PROPAGATE out of a change to each of its requests.
+// mutateEach returns a mutation that applies change to each request of a PROPAGATE.
 func mutateEach(change func(*protocols.Request)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
 	return mutate(func(p *Propagate, _ *rand.Rand) {
 		list := make([]protocols.Request, len(p.Requests))
@@ -208,7 +211,7 @@ func mutateEach(change func(*protocols.Request)) func(protocols.WireMessage, *ra
 	})
 }
 
-// mutate makes a mutation out of a change to a shallow copy.
+// mutate returns a mutation that applies change to a shallow copy of a message.
 func mutate[M any, P interface {
 	*M
 	protocols.WireMessage
@@ -218,4 +221,15 @@ func mutate[M any, P interface {
 		change(&c, r)
 		return P(&c)
 	}
+}
+
+// proposalQuestions returns the FETCH-REQUESTS for the bodies of all requests in a PRE-PREPARE.
+func proposalQuestions(m protocols.WireMessage, _ int) []protocols.Question {
+	fetch := new(Fetch)
+	for _, r := range m.(*pbft.PrePrepare).Requests {
+		if len(r.Ident) == protocols.DigestSize {
+			fetch.Idents = append(fetch.Idents, Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)})
+		}
+	}
+	return []protocols.Question{{Message: fetch, Outer: true}}
 }

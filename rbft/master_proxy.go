@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// masterProxy implements smr.Orderer in the execution lane on behalf of the master instance. It replaces the
+// identifiers in ordered batches with request bodies, and delivers the batches to the shell in slot order.
+type masterProxy struct {
+	cfg                *protocols.Config
+	env                protocols.Env
+	shell              smr.Shell
+	checkpointInterval uint64 // slots between two checkpoints
+	durable            bool   // option log
+	// unlogged instances have not noted yet that the disk was lost; losses is where that is
+	// written.
+	// replica is the same object as shell. It gives access to the client table.
+	replica       *smr.Replica
+	changes       *smr.Changes // nil if reconfiguration is disabled
+	awaitingState bool         // this new member has not received its initial state yet
+	epochEnded    bool         // a reconfiguration request has been executed
+
+	nextSlot          uint64 // next slot to deliver to the shell
+	divergedAt        uint64 // slot from which the local state is known to be wrong, or 0
+	view              uint64
+	queue             []*OrderedRecord // undelivered batches by slot; there may be a gap before the first
+	bodies            map[Ident]*protocols.Request
+	lastFetchSlot     uint64 // value of nextSlot when the fetch timer last fired
+	fetchTimer        protocols.TimerID
+	provenCheckpoints []stablePost // recent checkpoints that other nodes vouch for
+
+	executing    []executedPost // delivered to the shell, but not yet reported as executed
+	reportedSlot uint64
+	savedSlot    uint64
+}
+
+// postRestored posts the set of executed requests to the other lanes. It must precede all posts that depend on the
+// restored state.
+func (x *masterProxy) postRestored() {
+	done := make(requestSet)
+	x.replica.Executor().EachExecuted(func(k protocols.RequestKey) { done.add(k) })
+	m := &restoredPost{done, x.reportedSlot}
+	x.env.Post(lanePropagation, m)
+	x.env.Post(laneMonitor, m)
+	for k := range instanceCount(x.cfg) {
+		x.env.Post(laneInstances+k, m)
+	}
+	place := &executedPost{slot: x.reportedSlot}
+	x.env.Post(lanePropagation, place)
+	x.env.Post(laneMonitor, place)
+}
+
+func (r *masterProxy) onDelivered(m *OrderedRecord) {
+	if m.Slot < r.nextSlot || len(r.queue) > 0 && m.Slot <= r.queue[len(r.queue)-1].Slot {
+		return
+	}
+	r.queue = append(r.queue, m)
+	r.deliverQueued()
+}
+
+// deliverQueued delivers queued batches to the shell while all their bodies are available, and fetches missing bodies.
+func (r *masterProxy) deliverQueued() {
+	if r.awaitingState {
+		if len(r.queue) > 0 { // the other nodes are progressing and may have pruned the initial state
+			r.fetchBodies()
+		}
+		return
+	}
+	for len(r.queue) > 0 && r.queue[0].Slot == r.nextSlot {
+		m := r.queue[0]
+		batch := make([]protocols.Request, 0, len(m.Idents))
+		for _, id := range m.Idents {
+			if b := r.bodies[id]; b != nil {
+				batch = append(batch, *b)
+			} else if r.isExecuted(id) {
+				batch = append(batch, id.request()) // a duplicate is skipped, so it needs no body
+			}
+		}
+		if len(batch) < len(m.Idents) {
+			if r.replica.Waiting() == 0 { // otherwise they may duplicate requests that await execution
+				r.fetchBodies()
+			}
+			return
+		}
+		r.queue = r.queue[1:]
+		for _, id := range m.Idents {
+			delete(r.bodies, id)
+		}
+		r.view = m.View
+		r.nextSlot++
+		r.executing = append(r.executing, executedPost{m.Slot, m.Idents})
+		r.shell.Deliver(m.Slot, m.View, m.Digest, batch)
+		if m.Slot%r.checkpointInterval == 0 {
+			r.shell.CheckpointDue(m.Slot)
+		}
+	}
+}
+
+func (r *masterProxy) isExecuted(id Ident) bool {
+	_, _, done := r.replica.Executor().Lookup(id.key())
+	return done
+}
+
+// fetchBodies requests the missing bodies of the queued batches, at most once per quarter of a resend period.
+func (r *masterProxy) fetchBodies() {
+	if r.fetchTimer != 0 {
+		return
+	}
+	var missing []Ident
+	for _, m := range r.queue {
+		for _, id := range m.Idents {
+			if r.bodies[id] == nil && !r.isExecuted(id) {
+				missing = append(missing, id)
+			}
+		}
+		if len(missing) >= propagateMax {
+			break
+		}
+	}
+	if len(missing) > 0 {
+		r.env.Post(lanePropagation, &missingPost{missing, true})
+	}
+	r.fetchTimer = r.env.SetTimer(r.cfg.Options.Duration("resend")/4, timerFetchBodies, 0)
+}
+
+// onStable passes a stable checkpoint to the shell, or starts a state transfer if slots before it are missing.
+func (r *masterProxy) onStable(m *stablePost) {
+	r.addProven(*m)
+	if m.slot >= r.nextSlot && (len(r.queue) == 0 || r.queue[0].Slot > r.nextSlot) {
+		all := make([]int, r.cfg.N)
+		for i := range all {
+			all[i] = i
+		}
+		r.shell.Behind(m.slot, m.digest, all)
+		return
+	}
+	if r.shell.Stable(m.slot, m.digest) && m.slot > r.savedSlot {
+		r.postSnapshotSaved(m.slot)
+	}
+	r.env.Post(lanePropagation, &stablePost{m.slot, m.digest})
+}
+
+func (r *masterProxy) postSnapshotSaved(slot uint64) {
+	r.savedSlot = slot
+	r.env.Post(laneInstances, &snapshotSavedPost{slot})
+	r.env.Post(lanePropagation, &snapshotSavedPost{slot})
+}
+
+func (r *masterProxy) addProven(s stablePost) {
+	if !slices.Contains(r.provenCheckpoints, s) {
+		if len(r.provenCheckpoints) == maxProvenCheckpoints {
+			r.provenCheckpoints = r.provenCheckpoints[1:]
+		}
+		r.provenCheckpoints = append(r.provenCheckpoints, s)
+	}
+}
+
+// Begin implements smr.Orderer.
+func (r *masterProxy) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
+	r.shell, r.nextSlot, r.reportedSlot, r.savedSlot = shell, slot+1, slot, slot
+}
+
+// Start implements protocols.Node. It does nothing, because the master instance starts in its own lane.
+func (r *masterProxy) Start(protocols.Env, protocols.Boot) {}
+
+// Receive implements protocols.Node. It forwards notices of lost messages to the instances and the propagation lane.
+func (r *masterProxy) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	if n, ok := m.(*protocols.Notice); ok {
+		for k := range instanceCount(r.cfg) {
+			r.env.Post(laneInstances+k, n)
+		}
+		r.env.Post(lanePropagation, n)
+	}
+}
+
+// Timeout implements protocols.Node.
+func (r *masterProxy) Timeout(protocols.Timer) {}
+
+// Submit implements smr.Orderer. It does nothing, because the propagation lane supplies the requests.
+func (r *masterProxy) Submit(*protocols.Request) {}
+
+// Pending implements smr.Orderer.
+func (r *masterProxy) Pending(protocols.RequestKey) *protocols.Request { return nil }
+
+// Recheck implements smr.Orderer.
+func (r *masterProxy) Recheck() {}
+
+// Checkpoint implements smr.Orderer.
+func (r *masterProxy) Checkpoint(slot uint64, digest protocols.Digest) {
+	r.env.Post(laneInstances, &checkpointPost{slot, digest, false})
+}
+
+// Vouched implements smr.Orderer.
+func (r *masterProxy) Vouched(slot uint64, digest protocols.Digest) bool {
+	return slices.Contains(r.provenCheckpoints, stablePost{slot, digest})
+}
+
+// Least implements smr.Orderer.
+func (r *masterProxy) Least() uint64 {
+	if r.awaitingState {
+		return 0
+	}
+	if r.divergedAt > 0 && r.divergedAt < r.nextSlot {
+		return r.divergedAt
+	}
+	return r.nextSlot
+}
+
+// Jump implements smr.Orderer. It is called once a transferred state is installed and durable.
+func (r *masterProxy) Jump(slot uint64, digest protocols.Digest) {
+	r.nextSlot, r.divergedAt, r.reportedSlot, r.awaitingState = slot+1, 0, slot, false
+	r.executing = r.executing[:0]
+	for len(r.queue) > 0 && r.queue[0].Slot <= slot {
+		r.queue = r.queue[1:]
+	}
+	r.postRestored()
+	if slot > 0 { // slot 0 is the initial state, for which the master has no checkpoint
+		r.env.Post(laneInstances, &checkpointPost{slot, digest, true})
+		r.postSnapshotSaved(slot)
+	}
+	r.deliverQueued()
+}
+
+// View implements smr.Orderer.
+func (r *masterProxy) View() uint64 { return r.view }
+
+// Primary implements smr.Orderer.
+func (r *masterProxy) Primary() protocols.NodeID { return primary(r.cfg, 0, r.view) }

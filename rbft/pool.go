@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// requestPool stores the requests of the propagation lane. A request is open until it is executed or dropped.
+//
+// Invariant: open, openByClient and openBytes count the entries whose executedSlot is 0.
+type requestPool struct {
+	entries      map[protocols.RequestKey]*poolEntry
+	open         int
+	openByClient map[protocols.NodeID]int
+	openBytes    int        // total size of the open requests' operations
+	done         requestSet // requests that were dropped, or that a restored state covers
+}
+
+// poolEntry is the propagation state of one request body. If a client signs several bodies for one timestamp, their
+// entries form a linked list, and at most one is executed.
+type poolEntry struct {
+	id           Ident
+	body         *protocols.Request // nil while only the identifier is known
+	next         *poolEntry         // another body with the same client and timestamp
+	copies       smr.Bitset
+	size         int            // contribution to requestPool.openBytes
+	sentAt       protocols.Time // when PROPAGATE was sent; after execution, when the reply was sent
+	retry        retryState     // backoff of HAVE-REQUESTS
+	ready        bool
+	logged       bool
+	ordered      bool   // the master has ordered it, and the execution lane needs the body
+	executedSlot uint64 // 0 until the request is executed
+}
+
+func (p *requestPool) get(id Ident) *poolEntry {
+	q := p.entries[id.key()]
+	for q != nil && q.id != id {
+		q = q.next
+	}
+	return q
+}
+
+func (p *requestPool) add(id Ident) *poolEntry {
+	k := id.key()
+	q := &poolEntry{id: id, next: p.entries[k]}
+	p.entries[k] = q
+	p.open++
+	p.openByClient[id.Client]++
+	return q
+}
+
+func (p *requestPool) setBody(q *poolEntry, r *protocols.Request) {
+	if q.body == nil && q.executedSlot == 0 {
+		q.size = len(r.Op)
+		p.openBytes += q.size
+	}
+	q.body = r
+}
+
+// markClosed removes a request from the counts of open requests.
+func (p *requestPool) markClosed(q *poolEntry) {
+	p.open--
+	p.openBytes -= q.size
+	if p.openByClient[q.id.Client]--; p.openByClient[q.id.Client] == 0 {
+		delete(p.openByClient, q.id.Client)
+	}
+}
+
+// drop removes all bodies of an executed or obsolete request, and appends their identifiers to dst.
+func (p *requestPool) drop(k protocols.RequestKey, dst []Ident) []Ident {
+	for q := p.entries[k]; q != nil; q = q.next {
+		if q.executedSlot == 0 {
+			p.markClosed(q)
+		}
+		q.ready = true // stop collecting copies
+		dst = append(dst, q.id)
+	}
+	delete(p.entries, k)
+	p.done.add(k)
+	return dst
+}
+
+// obsolete lists the requests that will never be executed because clientWindow later requests of their client have
+// been. Pruning them keeps a faulty client from filling the node's memory.
+func (p *requestPool) obsolete() []protocols.RequestKey {
+	var list []protocols.RequestKey
+	for k, q := range p.entries {
+		if q.executedSlot == 0 && p.done.has(k) {
+			list = append(list, k)
+		}
+	}
+	slices.SortFunc(list, compareKeys)
+	return list
+}
+
+// sortedKeys returns the keys of all stored requests in a deterministic order.
+func (p *requestPool) sortedKeys() []protocols.RequestKey {
+	list := make([]protocols.RequestKey, 0, len(p.entries))
+	for k := range p.entries {
+		list = append(list, k)
+	}
+	slices.SortFunc(list, compareKeys)
+	return list
+}
+
+func compareKeys(a, b protocols.RequestKey) int {
+	return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.Timestamp, b.Timestamp))
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+// This file prunes request bodies after checkpoints, compacts their log, and restores them after a restart.
+
+func (x *propagation) onExecuted(m *executedPost) {
+	for _, id := range m.idents {
+		if q := x.pool.get(id); q != nil && q.executedSlot == 0 {
+			if q.sentAt != 0 {
+				x.outbox.meanLatency += (x.env.Now().Sub(q.sentAt) - x.outbox.meanLatency) / 16
+			}
+			q.executedSlot, q.sentAt = m.slot, x.env.Now()
+			if q.body != nil {
+				x.fetch.budget.Ordered(*q.body)
+			}
+			x.pool.markClosed(q)
+		}
+	}
+	if len(m.idents) > 0 {
+		x.unpruned = append(x.unpruned, *m)
+	}
+}
+
+// onStable prunes the requests that were executed up to the previous stable checkpoint. They are kept that long because
+// peers may fetch them, and slower backup instances may still order them.
+func (x *propagation) onStable(slot uint64) {
+	if slot <= x.stableSlot {
+		return
+	}
+	before := x.stableSlot
+	x.stableSlot = slot
+	var out []Ident
+	n := 0
+	for ; n < len(x.unpruned) && x.unpruned[n].slot <= before; n++ {
+		for _, id := range x.unpruned[n].idents {
+			out = x.pool.drop(id.key(), out)
+		}
+	}
+	x.unpruned = append(x.unpruned[:0], x.unpruned[n:]...)
+	for _, k := range x.pool.obsolete() {
+		out = x.pool.drop(k, out)
+	}
+	x.postPrune(out)
+}
+
+// postPrune notifies the other lanes that they can prune these requests.
+func (x *propagation) postPrune(idents []Ident) {
+	if len(idents) == 0 {
+		return
+	}
+	m := &prunePost{idents}
+	x.env.Post(laneExecution, m)
+	x.env.Post(laneMonitor, m)
+	for k := range instanceCount(x.cfg) {
+		x.env.Post(laneInstances+k, m)
+	}
+}
+
+// onSnapshotSaved compacts the log, dropping the bodies that the durable snapshot at slot covers.
+func (x *propagation) onSnapshotSaved(slot uint64) {
+	if !x.durable || x.restoring {
+		return
+	}
+	rec, size, first := new(BodiesRecord), 0, true
+	write := func() {
+		if first {
+			x.env.Compact(rec)
+		} else {
+			x.env.Log(rec)
+		}
+		rec, size, first = new(BodiesRecord), 0, false
+	}
+	for _, k := range x.pool.sortedKeys() {
+		for q := x.pool.entries[k]; q != nil; q = q.next {
+			if (q.ready || q.logged) && q.body != nil && (q.executedSlot == 0 || q.executedSlot > slot) {
+				if size > 0 && (size+len(q.body.Op) > recordBytes || len(rec.Requests) >= recordMax) {
+					write()
+				}
+				size += len(q.body.Op) + len(q.body.Auth)
+				rec.Requests = append(rec.Requests, *q.body)
+			}
+		}
+	}
+	write()
+}
+
+// onRestored merges the executed requests of a restored state, and dispatches the logged bodies that are not among
+// them. Executed bodies stay available to peers, as if they had just been executed.
+func (x *propagation) onRestored(m *restoredPost) {
+	x.pool.done.merge(m.done)
+	x.restoring = false
+	list := x.loggedBodies
+	x.loggedBodies = nil
+	for i := range list {
+		r := &list[i]
+		r.Digest(x.env.Auth())
+		id := ident(r, x.env.Auth())
+		q := x.pool.get(id)
+		if q != nil && q.ready {
+			continue
+		}
+		if q == nil {
+			q = x.pool.add(id)
+		}
+		x.pool.setBody(q, r)
+		q.ready = true
+		q.copies.Add(int(x.cfg.Self))
+		if !x.pool.done.has(r.Key()) {
+			x.queueReady(q)
+		}
+	}
+	for i := range x.unpruned { // a transferred state may be older than the local one
+		x.unpruned[i].slot = min(x.unpruned[i].slot, m.slot)
+	}
+	past := executedPost{slot: m.slot}
+	for _, k := range x.pool.sortedKeys() {
+		for q := x.pool.entries[k]; q != nil && x.pool.done.has(k); q = q.next {
+			q.ready = true // stop collecting copies
+			if q.executedSlot == 0 {
+				past.idents = append(past.idents, q.id)
+			}
+		}
+	}
+	x.onExecuted(&past)
+	x.postPrune(past.idents)
+}

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// requestTracker records which instances have ordered each request.
+//
+// Invariant: open is the number of dispatched requests that the master has not ordered, and lead[k] is the number of
+// requests that backup k has ordered and the master has not. Both count only entries of requests.
+type requestTracker struct {
+	requests map[protocols.RequestKey]*trackedRequest
+	open     int
+	lead     []int
+
+	// pending lists the open requests, oldest first. Ordered requests are removed lazily.
+	pending []protocols.RequestKey
+	// awaitingBackups lists the requests that the master has ordered in this period, and expiring those of the previous
+	// period.
+	awaitingBackups, expiring []protocols.RequestKey
+
+	done       requestSet // requests that are no longer tracked
+	masterDone requestSet // requests that the master has ordered or may skip as obsolete
+}
+
+// trackedRequest records the progress of one request through the instances.
+type trackedRequest struct {
+	start           protocols.Time // when the request was dispatched; until then, when it was first ordered
+	dispatched      bool           // the request has been passed to the instances
+	orderedBy       uint64         // bit k is set once instance k has ordered the request
+	masterOrderedAt protocols.Time // when the master ordered the request
+	maxLatency      time.Duration  // how long the master may take; 0 until a backup has ordered it
+}
+
+func (t *trackedRequest) masterOrdered() bool { return t.orderedBy&1 != 0 }
+
+// overdue reports whether a request that a backup has ordered has waited longer than Λ.
+func (t *trackedRequest) overdue(now protocols.Time) bool {
+	return t.maxLatency > 0 && now.Sub(t.start) > t.maxLatency
+}
+
+// reduceLead removes a request from the lead of every backup that has ordered it.
+func (r *requestTracker) reduceLead(t *trackedRequest) {
+	for k := range r.lead {
+		if k > 0 && t.orderedBy&(1<<k) != 0 {
+			r.lead[k]--
+		}
+	}
+}
+
+// remove stops tracking a request that all instances have ordered, or that they will never order.
+func (r *requestTracker) remove(k protocols.RequestKey) {
+	if t := r.requests[k]; t != nil {
+		if !t.masterOrdered() {
+			r.reduceLead(t)
+			if t.dispatched {
+				r.open--
+			}
+		}
+		delete(r.requests, k)
+	}
+	r.done.add(k)
+}
+
+// expire stops tracking the requests that the master ordered in the previous period, so that a stalled backup holds no
+// memory.
+func (r *requestTracker) expire() {
+	for _, k := range r.expiring {
+		if t := r.requests[k]; t != nil && t.masterOrdered() {
+			r.remove(k)
+		}
+	}
+	r.expiring, r.awaitingBackups = r.awaitingBackups, r.expiring[:0]
+}
