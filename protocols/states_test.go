@@ -21,7 +21,7 @@ func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
 	exempt := map[string]bool{
 		"../netsim/observe.watchedEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
 		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.tap.NewState": true, // nor have agents
-		"../protocols/smr.alone.QueueDelay": true, // sends nothing
+		"../protocols/smr.hostlessEnv.QueueDelay": true, // sends nothing
 	}
 	root, decorators, passing := "..", map[string]string{}, map[string]bool{}
 	require.NoError(t, filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

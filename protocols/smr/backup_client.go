@@ -11,12 +11,12 @@ import (
 )
 
 // Copier is the backup client: it copies the state of a running cluster, with a certificate. It must be listed in
-// protocols.Config.Keepers. See copying for the replica side.
+// protocols.Config.Keepers. backup_server.go has the replica side. A copy has three phases:
 //
-//	look    ask all replicas how far they are, twice, to see how fast they go
-//	sign    ask them to sign the state at a position that all of them have yet to reach, or are at if nothing moves, and one of
-//	        them, the holder, to keep it; f+1 equal answers are the certificate
-//	fetch   get the state from the holder (Transfer)
+//	poll   query the position of all replicas twice, to estimate their execution rate
+//	sign   have them sign the state at a future position (the current one if they are idle), and have one replica,
+//	       the holder, keep a snapshot; f+1 matching signatures form the certificate
+//	fetch  transfer the snapshot from the holder
 //
 // If no replica is Byzantine, the copy includes every request that was answered before the Copier started. If a phase
 // times out, the Copier restarts with another source replica and a longer timeout. From the second attempt on, f+1
@@ -35,52 +35,53 @@ type Copier struct {
 	// Tell, if not nil, is called with the number of bytes received.
 	Tell func(bytes int64)
 
-	env      protocols.Env
-	phase    copyPhase
-	attempt  int
-	exact    bool      // see signExact
-	stalled  bool      // the last two looks found the same position
-	expected int       // answers that end a look: n-f, or the number of survivors
-	said     []Certify // by replica; those that have not answered have no signature
-	asked    protocols.Time
-	first    uint64 // how far they were at the first look, at firstAt
-	firstAt  protocols.Time
-	at       uint64
-	timer    protocols.TimerID
-	cert     Certificate
-	transfer *Transfer
-	came     bool // something did since the timer was set
-	next     *FetchState
-	fetched  protocols.Time // when the last one was sent
+	env            protocols.Env
+	phase          copyPhase
+	attempt        int
+	allowTentative bool      // request states that may not be final; see signExact
+	stalled        bool      // the last two polls reported the same position
+	answersNeeded  int       // number of answers that ends a poll: n-f, or the number of survivors
+	answers        []Certify // indexed by replica; Signature is nil until the replica answers
+	requestedAt    protocols.Time
+	firstPosition  uint64 // position that the first poll reported
+	firstPollAt    protocols.Time
+	targetPosition uint64
+	timer          protocols.TimerID
+	cert           Certificate
+	transfer       *Transfer
+	progressed     bool // a chunk has arrived since the timer was set
+	delayedFetch   *FetchState
+	lastFetchAt    protocols.Time // when chunks were last requested
 }
 
 type copyPhase uint8
 
 const (
-	copyLook copyPhase = iota
-	copyLookAgain
+	copyFirstPoll copyPhase = iota
+	copySecondPoll
 	copySign
 	copyFetch
 	copyDone
 )
 
-// Timers of a Copier; the second is for the next FETCH-STATE.
+// Timers of a Copier: the timeout of the current phase, and the delay of the next FETCH-STATE.
 const (
 	timerCopy uint32 = 0x5305 + iota
-	timerPace
+	timerNextFetch
 )
 
-// pace is the least time between two requests for chunksPerFetch chunks: a state comes with at most 16 MiB/s, so that processor, disk and
-// network of the holder have time for what they are there for.
-const pace = chunksPerFetch * chunkSize * time.Second / (16 << 20)
+// backupFetchInterval is the minimum time between two requests for chunks. It limits a backup to 16 MiB/s, which leaves
+// the source enough CPU, disk and bandwidth to serve clients.
+const backupFetchInterval = chunksPerFetch * chunkSize * time.Second / (16 << 20)
 
-// lookApart is the time between two looks, and copyPatience how long replicas may be silent. To write its state a holder has
-// holderPatience at first, and between two pieces of it always, since it may have to write a GB to a slow disk for itself.
+// pollInterval is the time between two polls, and pollTimeout is the wait for their answers. holderTimeout is the
+// initial wait for the holder to write its snapshot. It also applies between chunks, since the holder may be writing a
+// large snapshot of its own to a slow disk.
 const (
-	lookApart      = 50 * time.Millisecond
-	copyPatience   = 3 * time.Second
-	holderPatience = 30 * time.Second
-	maxAttempts    = 6 // after so many, patience does not grow
+	pollInterval  = 50 * time.Millisecond
+	pollTimeout   = 3 * time.Second
+	holderTimeout = 30 * time.Second
+	maxAttempts   = 6 // timeouts stop doubling after this many attempts
 )
 
 var _ protocols.Client = (*Copier)(nil)
@@ -88,7 +89,7 @@ var _ protocols.Client = (*Copier)(nil)
 // Start implements protocols.Node.
 func (c *Copier) Start(env protocols.Env, _ protocols.Boot) {
 	c.env = env
-	c.look(copyLook)
+	c.poll(copyFirstPoll)
 }
 
 // Invoke implements protocols.Client.
@@ -101,26 +102,27 @@ func (c *Copier) Again() {
 		c.transfer = nil
 	}
 	// The two kinds of attempt alternate, because replicas of older releases ignore signExact.
-	c.exact = !c.exact && (c.phase == copyLook && c.answers() <= c.Config.F || c.phase == copySign && c.stalled && c.attempt > 0)
+	c.allowTentative = !c.allowTentative && (c.phase == copyFirstPoll && c.answerCount() <= c.Config.F || c.phase == copySign && c.stalled && c.attempt > 0)
 	c.attempt = min(c.attempt+1, maxAttempts)
 	c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
-	c.look(copyLook)
+	c.poll(copyFirstPoll)
 }
 
-func (c *Copier) look(phase copyPhase) {
-	if phase == copyLook {
-		c.expected = c.Config.N - c.Config.F
+func (c *Copier) poll(phase copyPhase) {
+	if phase == copyFirstPoll {
+		c.answersNeeded = c.Config.N - c.Config.F
 	}
-	c.ask(phase, 0)
-	c.wait(copyPatience)
+	c.requestSignatures(phase, 0)
+	c.setTimeout(pollTimeout)
 }
 
-// ask asks all replicas to sign at a position, and in phase copySign the holder to keep the state.
-func (c *Copier) ask(phase copyPhase, at uint64) {
-	c.phase, c.at, c.asked = phase, at, c.env.Now()
-	c.said = make([]Certify, c.Config.N)
+// requestSignatures asks all replicas to sign their state at a position. In phase copySign it also asks the holder to
+// keep a snapshot.
+func (c *Copier) requestSignatures(phase copyPhase, at uint64) {
+	c.phase, c.targetPosition, c.requestedAt = phase, at, c.env.Now()
+	c.answers = make([]Certify, c.Config.N)
 	sign, keep := uint32(signState), uint32(keepState)
-	if c.exact {
+	if c.allowTentative {
 		sign, keep = signExact, keepExact
 	}
 	for _, r := range c.Config.Replicas {
@@ -132,9 +134,9 @@ func (c *Copier) ask(phase copyPhase, at uint64) {
 	}
 }
 
-func (c *Copier) wait(d time.Duration) {
+func (c *Copier) setTimeout(d time.Duration) {
 	c.env.CancelTimer(c.timer)
-	c.timer, c.came = c.env.SetTimer(d, timerCopy, 0), false
+	c.timer, c.progressed = c.env.SetTimer(d, timerCopy, 0), false
 }
 
 // Receive implements protocols.Node.
@@ -153,120 +155,124 @@ func (c *Copier) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 }
 
 func (c *Copier) onCertify(from protocols.NodeID, m *Certify) {
-	if c.phase >= copyFetch || c.phase == copySign && m.Applied < c.at {
+	if c.phase >= copyFetch || c.phase == copySign && m.Applied < c.targetPosition {
 		return
 	}
-	c.said[from] = *m
+	c.answers[from] = *m
 	if c.phase == copySign {
-		c.certify()
+		c.tryStartTransfer()
 		return
 	}
-	if c.answers() >= c.expected {
-		c.endLook()
+	if c.answerCount() >= c.answersNeeded {
+		c.endPoll()
 	}
 }
 
-// endLook evaluates the heights that the replicas have reported.
-func (c *Copier) endLook() {
+// endPoll evaluates the positions that the replicas have reported, and starts the next phase.
+func (c *Copier) endPoll() {
 	heights := []uint64{}
-	for i := range c.said {
-		if c.said[i].Signature != nil {
-			heights = append(heights, c.said[i].Applied)
+	for i := range c.answers {
+		if c.answers[i].Signature != nil {
+			heights = append(heights, c.answers[i].Applied)
 		}
 	}
 	slices.Sort(heights)
-	// Of the f+1 replicas that answered the last request, one at least is among these, and it may be the only one that has got that far. But a liar can
-	// name a position that nobody will reach. Then the next attempt takes one where a correct replica has been for certain.
+	// The answers include at least one of the f+1 replicas that replied to the last client request, but perhaps only
+	// one, so the first attempt uses the highest position. A Byzantine replica can report a position that is never
+	// reached. Later attempts therefore use a position that a correct replica has certainly reached.
 	top := heights[len(heights)-1]
 	if c.attempt > 0 {
 		top = heights[len(heights)-protocols.WeakQuorum(c.Config.F)]
 	}
 	now := c.env.Now()
-	if c.phase == copyLook {
-		c.first, c.firstAt, c.phase = top, now, copyDone // until the next look
+	if c.phase == copyFirstPoll {
+		c.firstPosition, c.firstPollAt, c.phase = top, now, copyDone // ignore answers until the next poll
 		c.env.CancelTimer(c.timer)
-		c.timer = c.env.SetTimer(lookApart, timerCopy, 1)
+		c.timer = c.env.SetTimer(pollInterval, timerCopy, 1)
 		return
 	}
-	// The question has to be everywhere before the position is reached.
-	lead := (2*now.Sub(c.asked) + lookApart/2) << c.attempt
+	// Choose a position far enough ahead that the request reaches every replica in time.
+	lead := (2*now.Sub(c.requestedAt) + pollInterval/2) << c.attempt
 	ahead := uint64(0)
-	if gone := now.Sub(c.firstAt); top > c.first && gone > 0 {
-		ahead = (top-c.first)*uint64(lead/time.Microsecond)/uint64(gone/time.Microsecond+1) + 1
+	if elapsed := now.Sub(c.firstPollAt); top > c.firstPosition && elapsed > 0 {
+		ahead = (top-c.firstPosition)*uint64(lead/time.Microsecond)/uint64(elapsed/time.Microsecond+1) + 1
 	}
-	c.exact = c.exact && ahead == 0
+	c.allowTentative = c.allowTentative && ahead == 0
 	c.stalled = ahead == 0
-	if c.expected < c.Config.N-c.Config.F || c.exact { // the holder must be a survivor that has reached the position
-		for c.said[c.Holder].Signature == nil || c.said[c.Holder].Applied < top {
+	if c.answersNeeded < c.Config.N-c.Config.F || c.allowTentative {
+		// The holder must be a survivor that has reached the position.
+		for c.answers[c.Holder].Signature == nil || c.answers[c.Holder].Applied < top {
 			c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 		}
 	}
-	c.ask(copySign, top+ahead)
-	c.wait(copyPatience/4 + 8*lead)
+	c.requestSignatures(copySign, top+ahead)
+	c.setTimeout(pollTimeout/4 + 8*lead)
 }
 
 // useSurvivors continues with the replicas that have answered, which are fewer than a quorum but enough to sign.
 func (c *Copier) useSurvivors() {
-	c.expected = c.answers()
-	c.endLook()
+	c.answersNeeded = c.answerCount()
+	c.endPoll()
 }
 
-// answers is how many replicas have answered.
-func (c *Copier) answers() (n int) {
-	for i := range c.said {
-		if c.said[i].Signature != nil {
+// answerCount returns the number of replicas that have answered.
+func (c *Copier) answerCount() (n int) {
+	for i := range c.answers {
+		if c.answers[i].Signature != nil {
 			n++
 		}
 	}
 	return n
 }
 
-// holds reports whether only the holder is missing, which may be writing its state.
-func (c *Copier) holds() bool {
-	return c.phase == copySign && c.said[c.Holder].Signature == nil && c.answers() >= c.expected-1 &&
-		c.env.Now().Sub(c.asked) < holderPatience<<c.attempt
+// awaitingHolder reports whether only the holder's answer is missing and the holder may still be writing its snapshot.
+func (c *Copier) awaitingHolder() bool {
+	return c.phase == copySign && c.answers[c.Holder].Signature == nil && c.answerCount() >= c.answersNeeded-1 &&
+		c.env.Now().Sub(c.requestedAt) < holderTimeout<<c.attempt
 }
 
-// certify fetches the state when f others agree with the holder on it.
-func (c *Copier) certify() {
-	m := &c.said[c.Holder]
+// tryStartTransfer builds the certificate and starts the transfer once f other replicas have signed the same state as
+// the holder.
+func (c *Copier) tryStartTransfer() {
+	m := &c.answers[c.Holder]
 	if m.Signature == nil {
 		return
 	}
-	if m.State == (protocols.Digest{}) { // it has to do too much of that
+	if m.State == (protocols.Digest{}) { // the holder could not take a snapshot, usually because of its rate limit
 		c.Again()
 		return
 	}
 	cert := Certificate{Epoch: m.Epoch, Applied: m.Applied, Root: m.Root, State: m.State}
-	for i := range c.said {
-		if s := &c.said[i]; s.Signature != nil && s.Applied == m.Applied && s.Root == m.Root && s.State == m.State && s.Epoch == m.Epoch {
+	for i := range c.answers {
+		if s := &c.answers[i]; s.Signature != nil && s.Applied == m.Applied && s.Root == m.Root &&
+			s.State == m.State && s.Epoch == m.Epoch {
 			cert.Signers = append(cert.Signers, protocols.NodeID(i))
 			cert.Signatures = append(cert.Signatures, s.Signature)
 		}
 	}
 	if len(cert.Signers) < protocols.WeakQuorum(c.Config.F) {
-		if c.answers() == c.Config.N { // they had passed the position when they were asked
+		if c.answerCount() == c.Config.N { // the replicas had already passed the position, and signed different states
 			c.Again()
 		}
 		return
 	}
 	c.phase, c.cert = copyFetch, cert
-	c.transfer = NewTransfer(&unhurried{c.env, c}, holderPatience, func() uint64 { return cert.Applied })
+	c.transfer = NewTransfer(&rateLimitedEnv{c.env, c}, holderTimeout, func() uint64 { return cert.Applied })
 	c.transfer.StoreLarge()
 	c.transfer.Fetch(cert.Applied, cert.State, []int{int(c.Holder)})
-	// There is one holder only, however large its state and slow the way to it, and it goes to a disk.
-	c.transfer.limit, c.transfer.patience = maxChunks, math.MaxInt
-	c.wait(holderPatience)
+	// Lift the limits on size and duration: there is no other source, and the state is written to disk.
+	c.transfer.sources.chunkLimit, c.transfer.sources.maxSlowPeriods = maxChunks, math.MaxInt
+	c.setTimeout(holderTimeout)
 }
 
 func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 	if c.phase != copyFetch || from != c.Holder {
 		return
 	}
-	c.came = true
+	c.progressed = true
 	_, _, state := c.transfer.OnState(from, m)
-	if c.Tell != nil && c.transfer.state != nil {
-		c.Tell(c.transfer.state.Size())
+	if c.Tell != nil && c.transfer.download.state != nil {
+		c.Tell(c.transfer.download.state.Size())
 	}
 	if state == nil {
 		return
@@ -278,7 +284,7 @@ func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 	stored := state.stored
 	if stored == nil {
 		stored = c.NewState()
-		_, _ = stored.Write(state.bytes()) // whoever reads it hears of an error
+		_, _ = stored.Write(state.bytes()) // a write error is reported when the state is read
 	}
 	cert := c.cert
 	c.Done(&cert, stored)
@@ -289,52 +295,53 @@ func (c *Copier) Timeout(t protocols.Timer) {
 	switch {
 	case t.Kind == timerTransfer && c.transfer != nil:
 		c.transfer.OnTimeout()
-	case t.Kind == timerPace:
-		c.fetch()
+	case t.Kind == timerNextFetch:
+		c.sendFetch()
 	case t.Kind != timerCopy || t.ID != c.timer:
 	case t.Arg == 1:
-		c.look(copyLookAgain)
-	case c.phase == copyFetch && c.came:
-		c.wait(holderPatience)
-	case c.phase == copyLook && c.attempt > 0 && c.answers() > c.Config.F:
+		c.poll(copySecondPoll)
+	case c.phase == copyFetch && c.progressed:
+		c.setTimeout(holderTimeout)
+	case c.phase == copyFirstPoll && c.attempt > 0 && c.answerCount() > c.Config.F:
 		c.useSurvivors()
-	case c.holds():
-		c.wait(copyPatience / 4)
+	case c.awaitingHolder():
+		c.setTimeout(pollTimeout / 4)
 	default:
 		c.Again()
 	}
 }
 
-// fetch asks the holder for more of its state.
-func (c *Copier) fetch() {
-	if c.next != nil && c.phase == copyFetch {
-		c.env.Send(c.Holder, c.next)
-		c.fetched = c.env.Now()
+// sendFetch sends the delayed FETCH-STATE, if there is one, to the holder.
+func (c *Copier) sendFetch() {
+	if c.delayedFetch != nil && c.phase == copyFetch {
+		c.env.Send(c.Holder, c.delayedFetch)
+		c.lastFetchAt = c.env.Now()
 	}
-	c.next = nil
+	c.delayedFetch = nil
 }
 
-// unhurried is the Env of the transfer: it keeps the pace, and has the caller's place for states.
-type unhurried struct {
+// rateLimitedEnv is the Env of a Copier's transfer. It rate-limits FETCH-STATE and stores the state through
+// Copier.NewState.
+type rateLimitedEnv struct {
 	protocols.Env
 	c *Copier
 }
 
 // NewState implements protocols.StateEnv.
-func (e *unhurried) NewState() protocols.State { return e.c.NewState() }
+func (e *rateLimitedEnv) NewState() protocols.State { return e.c.NewState() }
 
 // QueueDelay implements protocols.QueueEnv.
-func (e *unhurried) QueueDelay(to protocols.NodeID) time.Duration {
+func (e *rateLimitedEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(e.Env, to)
 }
 
 // Send implements protocols.Env. A transfer sends nothing but FETCH-STATE, to its holder.
-func (e *unhurried) Send(_ protocols.NodeID, m protocols.WireMessage) {
-	c, waits := e.c, e.c.next != nil
-	c.next = m.(*FetchState)
-	if rest := pace - c.env.Now().Sub(c.fetched); rest <= 0 {
-		c.fetch()
+func (e *rateLimitedEnv) Send(_ protocols.NodeID, m protocols.WireMessage) {
+	c, waits := e.c, e.c.delayedFetch != nil
+	c.delayedFetch = m.(*FetchState)
+	if rest := backupFetchInterval - c.env.Now().Sub(c.lastFetchAt); rest <= 0 {
+		c.sendFetch()
 	} else if !waits {
-		c.env.SetTimer(rest, timerPace, 0)
+		c.env.SetTimer(rest, timerNextFetch, 0)
 	}
 }

@@ -25,21 +25,21 @@ func newTestCopier() *testCopier {
 	return c
 }
 
-// answer delivers matching statements on the state at a position.
+// answer delivers a matching CERTIFY for the given position from each of the replicas.
 func (c *testCopier) answer(applied uint64, from ...protocols.NodeID) {
 	for _, id := range from {
 		c.host.Deliver(c, id, "", certifyBy(id, Certify{Applied: applied, State: digest(1)}))
 	}
 }
 
-// reportIdle answers both looks with position 10.
+// reportIdle answers both polls with position 10.
 func (c *testCopier) reportIdle() {
 	c.answer(10, 0, 1, 2)
-	c.host.Advance(c, lookApart)
+	c.host.Advance(c, pollInterval)
 	c.answer(10, 0, 1, 2)
 }
 
-// recipients waits, and returns the replicas that have been sent m.
+// recipients advances the clock by wait, and returns the replicas that have been sent m.
 func (c *testCopier) recipients(wait time.Duration, m FetchState) (to protocols.Group) {
 	c.host.Advance(c, wait)
 	for _, s := range c.host.Sends {
@@ -69,7 +69,7 @@ func TestCopierFetchesOnlyACertifiedState(t *testing.T) {
 		c.reportIdle()
 		c.answer(10, 0)
 		c.Receive(&row.envelope, certifyBy(1, row.second), row.verdicts)
-		require.Equal(t, name == "valid", len(c.recipients(pace, FetchState{Slot: 10})) > 0, name)
+		require.Equal(t, name == "valid", len(c.recipients(backupFetchInterval, FetchState{Slot: 10})) > 0, name)
 	}
 }
 
@@ -77,14 +77,14 @@ func TestCopierRejectsAnOlderStateThanRequested(t *testing.T) {
 	c := newTestCopier()
 	c.reportIdle()
 	c.answer(9, 0, 1)
-	require.Empty(t, c.recipients(pace, FetchState{Slot: 9}))
+	require.Empty(t, c.recipients(backupFetchInterval, FetchState{Slot: 9}))
 }
 
 func TestCopierRequestsTentativeStatesOnlyWithoutAWeakQuorum(t *testing.T) {
 	for answers, exact := range []bool{true, true, false} {
 		c := newTestCopier()
 		c.answer(10, protocols.Replicas(4)[:answers]...)
-		require.Equal(t, exact, len(c.recipients(copyPatience, FetchState{Chunk: signExact})) > 0, "%d answers", answers)
+		require.Equal(t, exact, len(c.recipients(pollTimeout, FetchState{Chunk: signExact})) > 0, "%d answers", answers)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestCopierRetriesWithAWeakQuorumOfSurvivors(t *testing.T) {
 		"f+1": {protocols.Group{2, 3}, protocols.Group{2}},
 	} {
 		c := newTestCopier()
-		for _, wait := range []time.Duration{copyPatience, copyPatience + lookApart, 0} {
+		for _, wait := range []time.Duration{pollTimeout, pollTimeout + pollInterval, 0} {
 			c.answer(10, row.survivors...)
 			c.host.Advance(c, wait)
 		}
@@ -108,12 +108,12 @@ func TestOnlyChunksOfTheHolderExtendTheCopierTimeout(t *testing.T) {
 		c.reportIdle()
 		c.answer(10, 0, 1)
 		c.host.Deliver(c, from, "", &StateChunk{Slot: 10, Digest: digest(1), Chunks: 2, Data: make([]byte, chunkSize)})
-		c.host.Advance(c, holderPatience)
+		c.host.Advance(c, holderTimeout)
 		require.Equal(t, from == 0, c.Holder == 0, "from %d", from)
 	}
 }
 
-func TestKeeperGetsOnlyTheStateKeptForIt(t *testing.T) {
+func TestBackupClientGetsOnlyItsOwnSnapshot(t *testing.T) {
 	x := newTestReplica(0, ReplicaOptions{})
 	x.commit(request(0, 1))
 	require.Empty(t, x.handle(keeperID, &FetchState{Slot: 1}), "not kept")

@@ -9,19 +9,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A keeper (protocols.Config.Keepers) takes a copy of the whole state for a backup, whenever it wants one. Certificates of blocks
-// come too seldom for that: in a quiet cluster days may pass between two that cover the whole state. So replicas sign on demand:
+// This file serves backup clients, called keepers (protocols.Config.Keepers), which may copy the whole state at any
+// time. Block certificates are too rare for that: in a quiet cluster, days may pass between two that cover the whole
+// state. Replicas therefore sign on demand. Special values of FetchState.Chunk select the operation:
 //
-//	FETCH-STATE, chunk signState   sign the state after Slot requests, or the present one if that is later
-//	FETCH-STATE, chunk keepState   the same, and keep it
-//	CERTIFY                        the answer; its Block is zero, since no block has to end there
-//	FETCH-STATE, another chunk     send pieces of the state that was kept
-//	FETCH-STATE, chunk dropState   it is not needed any more
+//	FETCH-STATE, signState     sign the state after Slot requests, or the current state if that is later
+//	FETCH-STATE, keepState     sign it and keep a snapshot
+//	CERTIFY                    the response; Block is zero, since the state need not be at a block boundary
+//	FETCH-STATE, chunk number  send chunks of the snapshot
+//	FETCH-STATE, dropState     release the snapshot
 //
-// A replica signs a state once it is final. A stalled cluster may have no final state that f+1 replicas are in, or that
-// includes all acknowledged requests. So with signExact and keepExact, a replica returns to the state after Slot requests
-// if it can, and does not wait for finality. A speculative replica leaves the root out of such a statement, which
-// therefore proves nothing to a reader. While no keeper asks, none of this costs anything.
+// A replica signs a state once it is final. A stalled cluster may have no final state that f+1 replicas share, or none
+// that includes all acknowledged requests. With signExact and keepExact, a replica therefore rebuilds the state after
+// Slot requests if it can, and does not wait for finality. A speculative replica omits the root from such a CERTIFY, so
+// that a reader cannot accept it as proof. The mechanism costs nothing while no backup runs.
 const (
 	signState = 1<<32 - 1 - iota
 	keepState
@@ -30,90 +31,96 @@ const (
 	keepExact
 )
 
-// signMost is how many states a replica signs for a keeper in one TransferTimeout: each costs about as much as a request.
-const signMost = 16
+// maxBackupSignatures is the maximum number of states that a replica signs for one backup client per TransferTimeout.
+// Each signature costs about as much as a request.
+const maxBackupSignatures = 16
 
-// copyKept is how long a state is kept that its keeper does not ask for any more. A MiB may take long on a thin link.
-const copyKept = 5 * time.Minute
+// backupRetention is how long a snapshot is kept after its backup client's last request. It is long because one
+// response may take minutes on a slow link.
+const backupRetention = 5 * time.Minute
 
-// copying is what a replica does for one keeper.
-type copying struct {
-	at     uint64 // the position to sign at, 0 for none
-	keep   bool   // and to keep the state
-	exact  bool
-	signed int // states since began
-	began  protocols.Time
-	wanted protocols.Time // when at was set
+// backupSession is a replica's state for one backup client.
+type backupSession struct {
+	position       uint64 // position of the state to sign; 0 if no request is pending
+	keepSnapshot   bool   // also keep a snapshot of that state
+	allowTentative bool
+	signCount      int // signing requests since windowStart
+	windowStart    protocols.Time
+	requestedAt    protocols.Time // when position was set
 
-	// The state that was kept, and when the keeper asked for a piece last.
-	applied  uint64
-	digest   protocols.Digest
-	snapshot *State
-	asked    protocols.Time
+	// The retained snapshot, and the time of the last request for it.
+	applied     uint64
+	digest      protocols.Digest
+	snapshot    *State
+	lastFetchAt protocols.Time
 }
 
-// onKeeperFetchState handles FETCH-STATE from keeper i.
+// onKeeperFetchState handles FETCH-STATE from the backup client at index i of Config.Keepers.
 func (x *notary) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState) {
-	if x.copies == nil {
-		x.copies = make([]copying, len(x.cfg.Keepers))
+	if x.backups == nil {
+		x.backups = make([]backupSession, len(x.cfg.Keepers))
 	}
-	c, now := &x.copies[i], x.env.Now()
+	c, now := &x.backups[i], x.env.Now()
 	switch m.Chunk {
 	case signState, keepState, signExact, keepExact:
-		if now.Sub(c.began) > x.opt.TransferTimeout {
-			c.began, c.signed = now, 0
+		if now.Sub(c.windowStart) > x.opt.TransferTimeout {
+			c.windowStart, c.signCount = now, 0
 		}
-		if c.signed++; c.signed > signMost {
+		if c.signCount++; c.signCount > maxBackupSignatures {
 			return
 		}
-		c.keep, c.exact = m.Chunk == keepState || m.Chunk == keepExact, m.Chunk == signExact || m.Chunk == keepExact
-		if c.at = max(m.Slot, x.exec.Executed()); c.exact && m.Slot > 0 && x.exec.reaches(m.Slot) {
-			c.at = m.Slot
+		c.keepSnapshot, c.allowTentative = m.Chunk == keepState || m.Chunk == keepExact, m.Chunk == signExact || m.Chunk == keepExact
+		if c.position = max(m.Slot, x.exec.Executed()); c.allowTentative && m.Slot > 0 && x.exec.canRewindTo(m.Slot) {
+			c.position = m.Slot
 		}
-		c.wanted = now
-		x.copyDue()
+		c.requestedAt = now
+		x.signDueBackups()
 	case dropState:
-		c.drop()
+		c.releaseSnapshot()
 	default:
-		if c.snapshot == nil || m.Slot != c.applied || !x.budget.AllowState(from, c.applied, m.Chunk, c.snapshot.Size()) {
+		if c.snapshot == nil || m.Slot != c.applied ||
+			!x.budget.AllowState(from, c.applied, m.Chunk, c.snapshot.Size()) {
 			return
 		}
-		c.asked = now
+		c.lastFetchAt = now
 		if err := x.transfer.SendState(from, m.Chunk, c.applied, c.digest, c.snapshot); err != nil {
-			x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.applied, Note: fmt.Sprintf("the state for a backup cannot be read: %v", err)})
-			c.drop()
+			x.env.Emit(protocols.Event{
+				Kind: protocols.EventProtocol, Index: c.applied,
+				Note: fmt.Sprintf("the state for a backup cannot be read: %v", err),
+			})
+			c.releaseSnapshot()
 		}
 	}
 }
 
-// copyDue signs the states that keepers have asked for, as far as they are reached and final.
-func (x *notary) copyDue() {
-	for i := range x.copies {
-		c, limit := &x.copies[i], x.final()
-		if c.exact {
+// signDueBackups signs each state that a backup client has requested, once that state is executed and final.
+func (x *notary) signDueBackups() {
+	for i := range x.backups {
+		c, limit := &x.backups[i], x.finalCount()
+		if c.allowTentative {
 			limit = x.exec.Executed()
 		}
-		if c.at == 0 || c.at > limit || x.lacksState() || x.over {
+		if c.position == 0 || c.position > limit || x.lacksState() || x.epochEnded {
 			continue
 		}
-		at := c.at
-		if c.at = 0; !x.exec.reaches(at) { // a state transfer has skipped it
+		at := c.position
+		if c.position = 0; !x.exec.canRewindTo(at) { // a state transfer has skipped it
 			at = limit
 		}
-		if err := x.exec.visit(at, func() { x.signCopy(i) }); err != nil {
+		if err := x.exec.withStateAt(at, func() { x.signBackup(i) }); err != nil {
 			x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: at, Note: err.Error()})
 		}
 	}
 }
 
-// signCopy signs the current state for keeper i. If the state was to be kept and cannot be, State is zero in the answer,
-// so that the keeper turns to another replica.
-func (x *notary) signCopy(i int) {
-	c, m := &x.copies[i], &Certify{Applied: x.exec.Executed()}
-	if m.State, m.Root = x.exec.Digest(); c.exact && x.speculative {
+// signBackup signs the current state for backup client i. If a requested snapshot cannot be taken, State is zero in the
+// answer, so that the client tries another replica.
+func (x *notary) signBackup(i int) {
+	c, m := &x.backups[i], &Certify{Applied: x.exec.Executed()}
+	if m.State, m.Root = x.exec.Digest(); c.allowTentative && x.speculative {
 		m.Root = protocols.Digest{}
 	}
-	if c.keep && !x.keepCopy(c, m) {
+	if c.keepSnapshot && !x.snapshotForBackup(c, m) {
 		m.State = protocols.Digest{}
 	}
 	auth := x.env.Auth()
@@ -121,36 +128,37 @@ func (x *notary) signCopy(i int) {
 	x.env.Send(x.cfg.Keepers[i], m)
 }
 
-func (x *notary) keepCopy(c *copying, m *Certify) bool {
+func (x *notary) snapshotForBackup(c *backupSession, m *Certify) bool {
 	now := x.env.Now()
 	if c.snapshot != nil && c.digest == m.State {
-		c.asked = now
+		c.lastFetchAt = now
 		return true
 	}
-	if now.Sub(x.made) < makeEvery*x.opt.TransferTimeout {
+	if now.Sub(x.lastSnapshotAt) < minSnapshotPeriods*x.opt.TransferTimeout {
 		return false
 	}
-	x.made = now
+	x.lastSnapshotAt = now
 	snapshot, err := x.exec.snapshot(x.env)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: m.Applied, Note: err.Error()})
 		return false
 	}
-	c.drop()
-	c.applied, c.digest, c.snapshot, c.asked = m.Applied, m.State, snapshot, now
+	c.releaseSnapshot()
+	c.applied, c.digest, c.snapshot, c.lastFetchAt = m.Applied, m.State, snapshot, now
 	return true
 }
 
-func (c *copying) drop() {
+func (c *backupSession) releaseSnapshot() {
 	c.snapshot.Release()
 	c.snapshot = nil
 }
 
-// forgetCopies releases what keepers have not asked for in a while: they may be gone.
-func (x *notary) forgetCopies(now protocols.Time) {
-	for i := range x.copies {
-		if c := &x.copies[i]; c.snapshot != nil && now.Sub(c.asked) > copyKept {
-			c.drop()
+// expireBackups releases the snapshots that have not been requested for backupRetention, since their clients may have
+// stopped.
+func (x *notary) expireBackups(now protocols.Time) {
+	for i := range x.backups {
+		if c := &x.backups[i]; c.snapshot != nil && now.Sub(c.lastFetchAt) > backupRetention {
+			c.releaseSnapshot()
 		}
 	}
 }

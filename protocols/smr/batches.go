@@ -11,59 +11,72 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A replica that lacks the last batches only gets these in place of a whole state. Where a state takes longer to send than the orderers' logs reach back,
-// nobody could catch up under load otherwise.
+// This file lets a replica that lacks only recent batches fetch them instead of a snapshot. Otherwise a replica could
+// never catch up under load if a snapshot transfer takes longer than the orderers retain their logs.
 //
-//	FETCH-STATE, withBatches   the batches of a span, or else a state behind its beginning
-//	STATE                      pieces of the batches, or of that state. Slot and digest are those of the checkpoint at the end, which f+1 replicas vouch for
+//	FETCH-STATE, withBatches  requests the batches of a slot range, or else a snapshot from after its start
+//	STATE                     carries chunks of either; Slot and Digest identify the resulting checkpoint,
+//	                          for which f+1 replicas must vouch
 //
-// The receiver executes the batches. If that does not lead to the digest, it takes them back and turns to another holder. Releases that do not know
-// withBatches answer nothing; then the same holder is asked once more without it.
+// The receiver executes the batches. If the resulting digest differs, it rolls them back and tries another source.
+// Releases without support for withBatches do not respond, so a silent source is retried once without the flag.
 
 // Hasty is implemented by applications that expose a request as soon as it is executed. They must never execute
 // unverified batches from a possibly Byzantine peer, so their replicas catch up only by full snapshots.
 type Hasty interface{ ActsAtOnce() }
 
-// withBatches marks the chunk of a FETCH-STATE whose slot is a span.
-const withBatches = 1 << 31
-
-// span is the slots after one up to another.
-type span struct{ after, to uint64 }
-
-// spanShift is where the length of a span is in the slot of a FETCH-STATE, above its beginning.
-const spanShift = 40
-
-// slot returns the span as a number, 0 if it has none.
-func (s span) slot() uint64 {
-	if s.to <= s.after || s.to >= 1<<spanShift || s.to-s.after >= 1<<(64-spanShift) {
-		return 0
-	}
-	return s.after | (s.to-s.after)<<spanShift
+// batchCatchUp is a replica's state for catching up with fetched batches.
+//
+// Invariant: replayBuffer is empty once the log has been replayed.
+type batchCatchUp struct {
+	failedSources int                 // sources whose batches failed since the last successful transfer
+	replayBuffer  []protocols.Request // requests of the sequence of BatchesRecords being replayed
+	tornTail      bool                // the log ends with an incomplete sequence of BatchesRecords
 }
 
-func spanOf(slot uint64) span {
-	after := slot & (1<<spanShift - 1)
-	return span{after, after + slot>>spanShift}
+// withBatches is a flag in FetchState.Chunk that requests batches. FetchState.Slot then holds an encoded slotRange.
+const withBatches = 1 << 31
+
+// slotRange is the half-open interval of slots (after, to].
+type slotRange struct{ after, to uint64 }
+
+// rangeLengthShift is the bit offset of the length in an encoded slotRange. The lower bits hold the start.
+const rangeLengthShift = 40
+
+// encode packs the range into a value for FetchState.Slot. It returns 0 if the range is empty or does not fit.
+func (s slotRange) encode() uint64 {
+	if s.to <= s.after || s.to >= 1<<rangeLengthShift || s.to-s.after >= 1<<(64-rangeLengthShift) {
+		return 0
+	}
+	return s.after | (s.to-s.after)<<rangeLengthShift
+}
+
+func decodeSlotRange(slot uint64) slotRange {
+	after := slot & (1<<rangeLengthShift - 1)
+	return slotRange{after, after + slot>>rangeLengthShift}
 }
 
 // First is the lowest slot whose state, or batch, is still useful.
 func (m *FetchState) First() uint64 {
 	if m.Chunk&withBatches != 0 && m.Chunk < dropState {
-		return spanOf(m.Slot).after + 1
+		return decodeSlotRange(m.Slot).after + 1
 	}
 	return m.Slot
 }
 
-// batchesMagic begins batches where a state has snapshotMagic.
+// batchesMagic is the prefix that distinguishes transferred batches from a snapshot.
 const batchesMagic = "edgebftB"
 
-// requestHead is what a request has before its operation, among batches: client u32, timestamp u64, lengths of Ident u8 and of the operation u32.
-const requestHead = 4 + 8 + 1 + 4
+// requestHeaderSize is the size of a request's header in transferred batches: client u32, timestamp u64, length of
+// Ident u8, length of the operation u32.
+const requestHeaderSize = 4 + 8 + 1 + 4
 
-func sizeAmong(r *protocols.Request) int { return requestHead + len(r.Ident) + len(r.Op) }
+func encodedRequestSize(r *protocols.Request) int {
+	return requestHeaderSize + len(r.Ident) + len(r.Op)
+}
 
-// appendAmong appends a request to batches, without its authenticator.
-func appendAmong(b []byte, r *protocols.Request) []byte {
+// appendRequest appends the transfer encoding of a request, which omits the authenticator.
+func appendRequest(b []byte, r *protocols.Request) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(r.Client))
 	b = binary.BigEndian.AppendUint64(b, r.Timestamp)
 	b = append(b, byte(len(r.Ident)))
@@ -71,8 +84,9 @@ func appendAmong(b []byte, r *protocols.Request) []byte {
 	return append(append(b, r.Ident...), r.Op...)
 }
 
-// sendBatches sends some chunks of the batches of a span. It reports whether it has them, and no state that is smaller.
-func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s span) bool {
+// sendBatches sends the batches of a slot range, starting at chunk first. It returns false if the caller should send a
+// snapshot instead, because the batches are unavailable or the snapshot is smaller.
+func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s slotRange) bool {
 	list, ok := x.recent.between(s.after, s.to)
 	if !ok || len(list) == 0 || list[len(list)-1].digest == (protocols.Digest{}) {
 		return false
@@ -80,35 +94,36 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s span) bool {
 	size := len(batchesMagic) + 8
 	for i := range list {
 		for j := range list[i].requests {
-			size += sizeAmong(&list[i].requests[j])
+			size += encodedRequestSize(&list[i].requests[j])
 		}
 	}
-	if have := x.transfer.snapshot; first == 0 && have != nil && x.transfer.slot > s.after && have.Size() < int64(size) {
+	if have := x.transfer.served.snapshot; first == 0 && have != nil && x.transfer.served.slot > s.after &&
+		have.Size() < int64(size) {
 		return false
 	}
 	if !x.budget.AllowState(to, s.to, first, int64(size)) {
 		return true
 	}
-	x.transfer.askedAt = x.env.Now()
+	x.transfer.served.lastFetchAt = x.env.Now()
 	begin, at := int(first)*chunkSize, len(batchesMagic)+8
 	end := min(size, begin+chunksPerFetch*chunkSize)
 	if end > begin+chunkSize && x.points.Hit(&pointServeLess) {
 		end = begin + chunkSize
 	}
 	var b []byte
-	from := 0 // where b begins
+	from := 0 // offset of b in the complete encoding
 	if first == 0 {
 		b = binary.BigEndian.AppendUint64([]byte(batchesMagic), s.after)
 	}
 	for i := 0; i < len(list) && at < end; i++ {
 		for j := range list[i].requests {
 			r := &list[i].requests[j]
-			next := at + sizeAmong(r)
+			next := at + encodedRequestSize(r)
 			if next > begin && at < end {
 				if b == nil {
 					from = at
 				}
-				b = appendAmong(b, r)
+				b = appendRequest(b, r)
 			}
 			at = next
 		}
@@ -122,93 +137,105 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s span) bool {
 	return true
 }
 
-var errBatches = errors.New("batches: invalid format, or more batches than replicas retain")
+var errInvalidBatches = errors.New("batches: invalid format, or more batches than replicas retain")
 
-// readBatches returns requests that others sent, and the slot that they follow on. most bounds what they take in memory.
-func readBatches(s *State, most int) (after uint64, requests []protocols.Request, err error) {
-	b, err := s.piece(0, s.Size())
+// readBatches decodes transferred batches, and returns the slot that precedes them and their requests. maxBytes bounds
+// the memory of the decoded requests.
+func readBatches(s *State, maxBytes int) (after uint64, requests []protocols.Request, err error) {
+	b, err := s.readRange(0, s.Size())
 	if err != nil {
 		return 0, nil, err
 	}
 	if len(b) < len(batchesMagic)+8 {
-		return 0, nil, errBatches
+		return 0, nil, errInvalidBatches
 	}
 	after, b = binary.BigEndian.Uint64(b[len(batchesMagic):]), b[len(batchesMagic)+8:]
 	for len(b) > 0 {
-		if len(b) < requestHead {
-			return 0, nil, errBatches
+		if len(b) < requestHeaderSize {
+			return 0, nil, errInvalidBatches
 		}
-		r := protocols.Request{Client: protocols.NodeID(binary.BigEndian.Uint32(b)), Timestamp: binary.BigEndian.Uint64(b[4:])}
+		r := protocols.Request{
+			Client: protocols.NodeID(binary.BigEndian.Uint32(b)), Timestamp: binary.BigEndian.Uint64(b[4:]),
+		}
 		ident, op := int(b[12]), int64(binary.BigEndian.Uint32(b[13:]))
-		if b = b[requestHead:]; ident > protocols.DigestSize || op > protocols.MaxOperation || int64(len(b)) < int64(ident)+op {
-			return 0, nil, errBatches
+		if b = b[requestHeaderSize:]; ident > protocols.DigestSize || op > protocols.MaxOperation ||
+			int64(len(b)) < int64(ident)+op {
+			return 0, nil, errInvalidBatches
 		}
 		if ident > 0 {
 			r.Ident = b[:ident:ident]
 		}
 		r.Op, b = b[ident:ident+int(op):ident+int(op)], b[ident+int(op):]
-		if most -= len(r.Op) + overhead; most < 0 {
-			return 0, nil, errBatches
+		if maxBytes -= len(r.Op) + requestOverhead; maxBytes < 0 {
+			return 0, nil, errInvalidBatches
 		}
 		requests = append(requests, r)
 	}
 	return after, requests, nil
 }
 
-// catchUp executes batches that others sent, up to the checkpoint that they lead to, and makes that durable. If it fails, nothing has changed.
-func (x *Replica) catchUp(s *State, slot uint64, digest protocols.Digest) error {
-	after, requests, err := readBatches(s, recentBusy*x.recent.most)
+// applyFetchedBatches executes fetched batches up to the given checkpoint and makes the result durable. On error the
+// state is unchanged.
+func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Digest) error {
+	after, requests, err := readBatches(s, transferRetentionFactor*x.recent.targetBytes)
 	if err != nil {
 		return err
 	}
 	if slices.ContainsFunc(requests, hasIdentifier) {
-		return errBatches
+		return errInvalidBatches
 	}
-	if after > x.slot || slot <= x.slot || x.lacksState() {
-		return fmt.Errorf("batches: they start after slot %d and end at slot %d, but the last local slot is %d", after, slot, x.slot)
+	if after > x.lastDelivered || slot <= x.lastDelivered || x.lacksState() {
+		return fmt.Errorf("batches: they start after slot %d and end at slot %d, but the last local slot is %d", after, slot, x.lastDelivered)
 	}
-	var all []protocols.Request // with those that are delivered, and not executed
-	for i := x.head; i < len(x.queue); i++ {
-		all = append(all, x.queue[i].batch...)
+	var all []protocols.Request // delivered requests that await execution, then the fetched ones
+	for i := x.queue.head; i < len(x.queue.batches); i++ {
+		all = append(all, x.queue.batches[i].batch...)
 	}
 	all = append(all, requests...)
 	begin := x.exec.Executed()
 	if err := x.exec.replay(all, digest); err != nil {
 		return err
 	}
-	x.work += uint64(len(all))
-	if known, ok := x.recent.between(x.savedSlot, x.executedSlot()); ok && x.work-x.saved < x.opt.SnapshotEvery {
+	x.checkpoints.logLength += uint64(len(all))
+	if known, ok := x.recent.between(x.checkpoints.savedSlot, x.executedSlot()); ok &&
+		x.checkpoints.logLength-x.checkpoints.savedLength < x.opt.SnapshotEvery {
 		x.logBatches(known, all, slot, digest)
-		x.savedSlot = slot
+		x.checkpoints.savedSlot = slot
 	} else if s, err := x.exec.snapshot(x.env); err == nil {
-		x.adopt(checkpoint{slot: slot, digest: digest, index: x.exec.Executed(), work: x.work, known: true, snapshot: s})
+		x.persistSnapshot(checkpoint{
+			slot: slot, digest: digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+			snapshot: s,
+		})
 	} else {
 		return errors.Join(err, x.exec.rewind(begin))
 	}
-	x.remember(slot, all)
-	x.recent.mark(slot, digest)
+	x.retainBatch(slot, all)
+	x.recent.setDigest(slot, digest)
 	return nil
 }
 
-// lacks returns the last slot that was delivered here; ok is false if batches after it are of no use. What was executed so far has to be right: if more
-// than f holders sent batches that did not lead where they should, it is not.
-func (x *Replica) lacks() (after uint64, ok bool) {
-	return x.slot, !x.lacksState() && x.orderer.Least() == x.slot+1 && x.astray <= x.cfg.F
+// batchCatchUpStart returns the last delivered slot, and whether the replica can catch up with the batches after it.
+// That requires a correct local state. The state must be wrong if the batches of more than f sources have led to a
+// wrong digest.
+func (x *Replica) batchCatchUpStart() (after uint64, ok bool) {
+	return x.lastDelivered, !x.lacksState() && x.orderer.Least() == x.lastDelivered+1 &&
+		x.catchUp.failedSources <= x.cfg.F
 }
 
 // executedSlot is the last slot that was executed.
 func (x *Replica) executedSlot() uint64 {
-	if x.head < len(x.queue) {
-		return x.queue[x.head].slot - 1
+	if x.queue.len() > 0 {
+		return x.queue.batches[x.queue.head].slot - 1
 	}
-	return x.slot
+	return x.lastDelivered
 }
 
-// logBatches logs what leads from the durable state to another one: batches that are known, and the requests after them.
+// logBatches logs the requests between the last durable state and the given checkpoint: first the locally executed
+// batches in known, then requests.
 func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, slot uint64, digest protocols.Digest) {
-	if x.torn {
+	if x.catchUp.tornTail {
 		x.env.Log(&BatchesRecord{})
-		x.torn = false
+		x.catchUp.tornTail = false
 	}
 	var list []protocols.Request
 	size := 0
@@ -216,7 +243,7 @@ func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, 
 		for i := range more {
 			r := more[i]
 			r.Signed, r.Auth = false, nil
-			if size += len(r.Op); size > pieceBytes && len(list) > 0 || len(list) == maxPiece {
+			if size += len(r.Op); size > maxPieceBytes && len(list) > 0 || len(list) == maxRecordRequests {
 				x.env.Log(&BatchesRecord{Requests: list})
 				list, size = nil, len(r.Op)
 			}
@@ -230,30 +257,36 @@ func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, 
 	x.env.Log(&BatchesRecord{Slot: slot, Digest: digest, Requests: list})
 }
 
-// maxPiece is the most requests in a BatchesRecord.
-const maxPiece = 4096
+// maxRecordRequests is the maximum number of requests in a BatchesRecord.
+const maxRecordRequests = 4096
 
-// recall executes what logBatches has logged, when its last piece is read. It reports whether it could.
-func (x *Replica) recall(m *BatchesRecord) bool {
-	x.logged = append(x.logged, m.Requests...)
+// replayBatchesRecord replays a record of logBatches. It buffers the requests and executes them at the last record of
+// the sequence. It returns false if the logged state cannot be reproduced.
+func (x *Replica) replayBatchesRecord(m *BatchesRecord) bool {
+	x.catchUp.replayBuffer = append(x.catchUp.replayBuffer, m.Requests...)
 	if m.Slot == 0 {
 		if len(m.Requests) == 0 {
-			x.logged = nil
+			x.catchUp.replayBuffer = nil
 		}
 		return true
 	}
-	if x.cfg.Inherited != nil && !x.stable.known && !x.inherit() {
+	if x.cfg.Inherited != nil && !x.checkpoints.stable.reached && !x.inherit() {
 		return false
 	}
-	if err := x.exec.replay(x.logged, m.Digest); err != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: m.Slot, Note: fmt.Sprintf("the state at slot %d cannot be reached: %v", m.Slot, err)})
+	if err := x.exec.replay(x.catchUp.replayBuffer, m.Digest); err != nil {
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventUnfit, Seq: m.Slot,
+			Note: fmt.Sprintf("the state at slot %d cannot be reached: %v", m.Slot, err),
+		})
 		return false
 	}
 	x.exec.Release(x.exec.Executed())
-	x.work += uint64(len(x.logged))
-	x.remember(m.Slot, x.logged)
-	x.recent.mark(m.Slot, m.Digest)
-	x.logged, x.savedSlot = nil, m.Slot
-	x.stable = checkpoint{slot: m.Slot, digest: m.Digest, index: x.exec.Executed(), work: x.work, known: true}
+	x.checkpoints.logLength += uint64(len(x.catchUp.replayBuffer))
+	x.retainBatch(m.Slot, x.catchUp.replayBuffer)
+	x.recent.setDigest(m.Slot, m.Digest)
+	x.catchUp.replayBuffer, x.checkpoints.savedSlot = nil, m.Slot
+	x.checkpoints.stable = checkpoint{
+		slot: m.Slot, digest: m.Digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+	}
 	return true
 }

@@ -11,19 +11,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func TestSpans(t *testing.T) {
-	for _, s := range []span{{0, 1}, {1, 2}, {1000, 1 << 20}, {1<<spanShift - 2, 1<<spanShift - 1}} {
-		require.NotZero(t, s.slot())
-		require.Equal(t, s, spanOf(s.slot()))
+func TestSlotRangeEncodingRoundTrips(t *testing.T) {
+	for _, s := range []slotRange{{0, 1}, {1, 2}, {1000, 1 << 20}, {1<<rangeLengthShift - 2, 1<<rangeLengthShift - 1}} {
+		require.NotZero(t, s.encode())
+		require.Equal(t, s, decodeSlotRange(s.encode()))
 	}
-	for _, s := range []span{{}, {5, 5}, {6, 5}, {1, 1 << spanShift}, {0, 1 << (64 - spanShift)}} {
-		require.Zero(t, s.slot(), "%v", s)
+	for _, s := range []slotRange{{}, {5, 5}, {6, 5}, {1, 1 << rangeLengthShift}, {0, 1 << (64 - rangeLengthShift)}} {
+		require.Zero(t, s.encode(), "%v", s)
 	}
 }
 
-// Batches are found between any slots at which one ended, however many have been dropped.
-func TestRecent(t *testing.T) {
-	x := recent{limit: 1 << 20, most: 1 << 20, base: 7}
+// between succeeds exactly when both bounds are at the boundaries of retained entries.
+func TestRecentBatchesReturnsOnlyRetainedRanges(t *testing.T) {
+	x := recentBatches{maxBytes: 1 << 20, targetBytes: 1 << 20, base: 7}
 	for slot := uint64(8); slot < 40; slot++ {
 		x.add(slot, make([]protocols.Request, slot%3))
 	}
@@ -38,28 +38,28 @@ func TestRecent(t *testing.T) {
 			}
 		}
 	}
-	x.add(50, nil) // of ten slots
+	x.add(50, nil) // one entry that covers slots 40 to 50
 	_, ok := x.between(39, 50)
 	require.True(t, ok)
 	_, ok = x.between(39, 45)
 	require.False(t, ok)
 }
 
-// FuzzBatches reads batches of liars: they decode to what would be written again, and take no more memory than they may.
+// FuzzBatches checks that accepted input re-encodes to the same bytes and stays within the memory limit.
 func FuzzBatches(f *testing.F) {
 	head := binary.BigEndian.AppendUint64([]byte(batchesMagic), 5)
 	f.Add(head)
-	f.Add(appendAmong(appendAmong(head[:len(head):len(head)], request(1, 2)), &protocols.Request{Client: 9, Timestamp: 1, Ident: make([]byte, 32)}))
+	f.Add(appendRequest(appendRequest(head[:len(head):len(head)], request(1, 2)), &protocols.Request{Client: 9, Timestamp: 1, Ident: make([]byte, 32)}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const most = 2000
 		after, requests, err := readBatches(inMemory(b), most)
 		if err != nil {
 			return
 		}
-		require.LessOrEqual(t, len(requests), most/overhead)
+		require.LessOrEqual(t, len(requests), most/requestOverhead)
 		again := binary.BigEndian.AppendUint64(append([]byte(nil), b[:len(batchesMagic)]...), after)
 		for i := range requests {
-			again = appendAmong(again, &requests[i])
+			again = appendRequest(again, &requests[i])
 		}
 		require.Equal(t, b, again)
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// A checkpoint after 128 requests of 1,024 clients.
+// Measures the digest of a table of 1,024 clients after 128 new requests.
 func BenchmarkClientTableDigest(b *testing.B) {
 	h := auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", nil)
 	table := NewClientTable(1)

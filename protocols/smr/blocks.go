@@ -11,31 +11,31 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// pieceBytes is how much of operations a BLOCK has, but for the last one of them.
-const pieceBytes = 256 << 10
+// maxPieceBytes bounds the total size of the operations in one BLOCK or BatchesRecord. A single larger operation is
+// sent alone.
+const maxPieceBytes = 256 << 10
 
-// blockLog keeps the requests of the last blocks for readers: as many as a replica keeps
-// certificates, and those that may still get one. Memory: the requests of at most that many blocks
-// and of one that is not finished.
+// blockLog retains the requests of recent blocks for readers: one block per retained certificate, plus the blocks that
+// may still be certified. It holds at most maxBlocks complete blocks and one open block.
 type blockLog struct {
-	every uint64 // requests per block; 0 is none
-	most  int    // complete blocks kept
-	off   bool
-	kept  []keptBlock // ascending
-	open  keptBlock   // not finished; end is how far it goes
+	blockSize uint64 // requests per block; 0 disables blocks
+	maxBlocks int    // maximum length of kept
+	disabled  bool
+	kept      []keptBlock // complete blocks, oldest first
+	open      keptBlock   // the unfinished block
 }
 
 type keptBlock struct {
-	end      uint64 // number of requests of the history up to here
+	end      uint64 // position of the block's last request in the history
 	requests []protocols.Request
-	said     *Certify // by this replica, at the end of the block; nil if it got the block with a certificate
+	ownVote  *Certify // this replica's CERTIFY; nil if the block was restored with a certificate
 }
 
-// extend appends a request to the open block, or opens a block with its first request. A block that a state transfer has
-// interrupted is not kept; another replica has it.
+// extend appends a request to the open block, or opens a block with its first request. A block that a state transfer
+// has interrupted is not kept; another replica has it.
 func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
-	if first && !b.off {
-		b.open = keptBlock{end: executed - 1, requests: make([]protocols.Request, 0, min(b.every, 1024))}
+	if first && !b.disabled {
+		b.open = keptBlock{end: executed - 1, requests: make([]protocols.Request, 0, min(b.blockSize, 1024))}
 	}
 	if b.open.requests == nil || b.open.end+1 != executed {
 		b.open = keptBlock{}
@@ -46,49 +46,50 @@ func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
 	b.open.requests, b.open.end = append(b.open.requests, plain), executed
 }
 
-// keptPerBlock limits the history of coalesced blocks, which is logged with every snapshot, to so many requests for each
-// block that may be kept.
-const keptPerBlock = 4
+// retainedRequestsPerBlock limits the retained coalesced blocks to this many requests per block of blockLog.maxBlocks,
+// because they are logged with every snapshot.
+const retainedRequestsPerBlock = 4
 
-// finish keeps the open block, if there is one.
+// finish moves the open block, if there is one, to the complete blocks.
 func (b *blockLog) finish() {
 	if b.open.requests == nil {
 		return
 	}
-	// After a transfer a replica may execute once more what it had executed.
+	// After a state transfer a replica may execute blocks again. Drop their earlier copies.
 	n := len(b.kept)
 	for n > 0 && b.kept[n-1].end >= b.open.end {
 		n--
 	}
 	clear(b.kept[n:])
-	b.kept = pushOut(b.kept[:n], b.most, b.open)
-	for uint64(len(b.open.requests)) > b.every && b.open.end-b.kept[0].end > keptPerBlock*uint64(b.most) {
+	b.kept = appendBounded(b.kept[:n], b.maxBlocks, b.open)
+	for uint64(len(b.open.requests)) > b.blockSize && b.open.end-b.kept[0].end > retainedRequestsPerBlock*uint64(b.maxBlocks) {
 		b.kept[0], b.kept = keptBlock{}, b.kept[1:]
 	}
 	b.open = keptBlock{}
 }
 
-// note keeps what this replica says of the block that has just ended.
-func (b *blockLog) note(m *Certify) {
+// setOwnVote stores this replica's CERTIFY with the block that has just ended.
+func (b *blockLog) setOwnVote(m *Certify) {
 	if n := len(b.kept); n > 0 && b.kept[n-1].end == m.Applied {
-		b.kept[n-1].said = m
+		b.kept[n-1].ownVote = m
 	}
 }
 
-func (b *blockLog) at(end uint64) []protocols.Request {
-	if i := sort.Search(len(b.kept), func(i int) bool { return b.kept[i].end >= end }); i < len(b.kept) && b.kept[i].end == end {
+func (b *blockLog) endingAt(end uint64) []protocols.Request {
+	if i := sort.Search(len(b.kept), func(i int) bool { return b.kept[i].end >= end }); i < len(b.kept) &&
+		b.kept[i].end == end {
 		return b.kept[i].requests
 	}
 	return nil
 }
 
-// blocksUpTo returns the certified blocks up to an index of the history, and the requests of the one
-// that it is in, to be logged. Where an epoch ends, the votes for its last blocks come too late. Those blocks have a certificate without
-// signers then, and the members of the next epoch sign them.
-func (x *notary) blocksUpTo(index uint64, ends bool) (list []Block) {
+// blocksUpTo returns the blocks to log with the state at index: the certified blocks up to index, and the partial block
+// that contains it. At the end of an epoch, the votes for the last blocks arrive too late. With withUnsigned, such
+// blocks are included with a certificate without signers, so that the next epoch's members can sign them.
+func (x *notary) blocksUpTo(index uint64, withUnsigned bool) (list []Block) {
 	add := func(c Certificate, requests []protocols.Request) {
 		for from := 0; from < len(requests); {
-			n := fitting(requests[from:], pieceBytes)
+			n := countFitting(requests[from:], maxPieceBytes)
 			list = append(list, Block{Certificate: c, From: uint32(from), Requests: requests[from : from+n]})
 			from += n
 		}
@@ -98,7 +99,7 @@ func (x *notary) blocksUpTo(index uint64, ends bool) (list []Block) {
 		begin := k.end - uint64(len(k.requests))
 		if c := x.certs.at(k.end); k.end <= index && c != nil {
 			add(*c, k.requests)
-		} else if m := k.said; ends && m != nil && k.end <= index && k.end > x.certs.last() {
+		} else if m := k.ownVote; withUnsigned && m != nil && k.end <= index && k.end > x.certs.lastCertified() {
 			add(Certificate{Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}, k.requests)
 		} else if begin < index && index < k.end || k.end == index {
 			add(Certificate{}, k.requests[:index-begin])
@@ -107,13 +108,13 @@ func (x *notary) blocksUpTo(index uint64, ends bool) (list []Block) {
 	return list
 }
 
-// recallBlocks takes back what was logged.
-func (x *notary) recallBlocks(list []Block) {
+// restoreBlocks reloads the blocks and certificates that blocksUpTo returned for the log.
+func (x *notary) restoreBlocks(list []Block) {
 	b := &x.blocks
-	if b.off {
+	if b.disabled {
 		return
 	}
-	*b = blockLog{every: b.every, most: b.most}
+	*b = blockLog{blockSize: b.blockSize, maxBlocks: b.maxBlocks}
 	for i := range list {
 		m := &list[i]
 		if m.From == 0 {
@@ -123,26 +124,26 @@ func (x *notary) recallBlocks(list []Block) {
 		c := m.Certificate
 		if c.Applied == 0 {
 			b.open.end = x.exec.Executed()
-		} else if b.open.end = c.Applied; uint64(len(b.open.requests)) >= b.every {
+		} else if b.open.end = c.Applied; uint64(len(b.open.requests)) >= b.blockSize {
 			b.kept, b.open = append(b.kept, b.open), keptBlock{}
 			if len(c.Signers) > 0 {
 				x.certs.kept = append(x.certs.kept, c)
 				continue
 			}
 			m := &Certify{Applied: c.Applied, Block: c.Block, Root: c.Root, State: c.State}
-			b.note(m)
-			x.replayed = pushOut(x.replayed, int(x.certs.span()), m)
+			b.setOwnVote(m)
+			x.replayed = appendBounded(x.replayed, int(x.certs.voteWindow()), m)
 		}
 	}
-	if n := uint64(len(b.open.requests)); n > 0 && n >= b.every { // complete, without a certificate yet
+	if n := uint64(len(b.open.requests)); n > 0 && n >= b.blockSize { // complete, without a certificate yet
 		b.kept, b.open = append(b.kept, b.open), keptBlock{}
 	}
 }
 
-// onFetchBlock answers a reader with the oldest block in question that this replica has together
-// with its certificate. If it has the certificate only, it sends that, so that the reader asks another
-// replica. If nothing is certified it does not answer. A client that reads gets the blocks behind that one, too, as soon as
-// they are certified: somebody waits for the transactions in them.
+// onFetchBlock handles FETCH-BLOCK. It sends the oldest certified block after the requested position. If this replica
+// has only a certificate, it sends that, so that the reader tries another replica. If no later block is certified, it
+// does not respond. A reader that is a client is also sent the following blocks as soon as they are certified, because
+// its users are waiting for their transactions.
 func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	i := x.cfg.Readers.Index(from)
 	switch {
@@ -150,8 +151,8 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	case m.After == padding.Query:
 		x.onPaddingQuery(from)
 	case from.IsClient() && m.From == 0:
-		x.streams[i] = stream{sent: m.After, most: m.After + streamAhead*x.opt.Block}
-		x.stream(i)
+		x.streams[i] = blockStream{sentUpTo: m.After, limit: m.After + streamAhead*x.opt.Block}
+		x.pushBlocks(i)
 	default:
 		if answer := x.blockAfter(m.After, m.From); answer.Certificate.Applied > 0 {
 			x.sendBlock(from, &answer)
@@ -159,14 +160,14 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	}
 }
 
-// sendBlock sends a piece of a block if the budget of the reader allows it, and reports whether it did. Pieces that
-// begin close to each other count as the same item.
+// sendBlock sends a piece of a block if the reader's budget allows it, and reports whether it did. The budget treats
+// pieces with nearby offsets as repeats of one piece.
 func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
-	requests, offset := x.blocks.at(m.Certificate.Applied), 0
+	requests, offset := x.blocks.endingAt(m.Certificate.Applied), 0
 	for i := range min(uint64(m.From), uint64(len(requests))) {
 		offset += len(requests[i].Op)
 	}
-	item := budget.Item{Tag: TagBlock, A: m.Certificate.Applied, B: uint64(offset / (pieceBytes / 2))}
+	item := budget.Item{Tag: TagBlock, A: m.Certificate.Applied, B: uint64(offset / (maxPieceBytes / 2))}
 	ok := x.budget.AllowReader(to, item, m.Msgsize())
 	if ok {
 		x.env.Send(to, m)
@@ -174,13 +175,13 @@ func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
 	return ok
 }
 
-// blockAfter returns the oldest block that ends after so many requests, from one of its requests on, or a certificate without
-// requests, or nothing.
+// blockAfter returns a piece of the oldest certified block that ends after the given position, starting at request
+// from. If no such block is retained, it returns only a certificate, or the zero value if there is none.
 func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 	kept := x.certs.kept
 	for i := sort.Search(len(kept), func(i int) bool { return kept[i].Applied > after }); i < len(kept); i++ {
 		c := &kept[i]
-		requests := x.blocks.at(c.Applied)
+		requests := x.blocks.endingAt(c.Applied)
 		if requests == nil {
 			answer.Certificate = *c
 			continue
@@ -188,49 +189,49 @@ func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 		answer = Block{Certificate: *c, From: from}
 		if int64(from) < int64(len(requests)) {
 			answer.Requests = requests[from:]
-			answer.Requests = answer.Requests[:fitting(answer.Requests, pieceBytes)]
+			answer.Requests = answer.Requests[:countFitting(answer.Requests, maxPieceBytes)]
 		}
 		break
 	}
 	return answer
 }
 
-// stream is what a client that reads is still to get.
-type stream struct {
-	sent, most uint64 // requests of the history
+// blockStream is a reading client's subscription to newly certified blocks.
+type blockStream struct {
+	sentUpTo, limit uint64 // positions in the history
 }
 
-// streamAhead is how many blocks a client gets before it has to ask again.
+// streamAhead is the number of blocks that are pushed to a client per FETCH-BLOCK.
 const streamAhead = 256
 
-// stream sends a client the blocks that have been certified.
-func (x *notary) stream(i int) {
-	for s := &x.streams[i]; s.sent < s.most; {
-		b := x.blockAfter(s.sent, 0)
+// pushBlocks sends newly certified blocks to reader i.
+func (x *notary) pushBlocks(i int) {
+	for s := &x.streams[i]; s.sentUpTo < s.limit; {
+		b := x.blockAfter(s.sentUpTo, 0)
 		at := b.Certificate.Applied
-		if at == 0 || len(b.Requests) == 0 && at > x.final() {
-			return // until there is more
+		if at == 0 || len(b.Requests) == 0 && at > x.finalCount() {
+			return // the next block is not available yet
 		}
 		if !x.sendBlock(x.cfg.Readers[i], &b) {
-			return // the next certificate or question resumes the stream
+			return // the next certificate or FETCH-BLOCK resumes the stream
 		}
-		if uint64(len(b.Requests)) < x.opt.Block { // it asks for the rest, or another replica
-			s.most = 0
+		if uint64(len(b.Requests)) < x.opt.Block { // the reader must fetch the rest of this block itself
+			s.limit = 0
 		}
-		s.sent = at
+		s.sentUpTo = at
 	}
 }
 
-// streamAll tells all clients that read of a new certificate.
-func (x *notary) streamAll() {
+// pushBlocksToAll sends newly certified blocks to all subscribed readers.
+func (x *notary) pushBlocksToAll() {
 	for i := range x.streams {
-		x.stream(i)
+		x.pushBlocks(i)
 	}
 }
 
-// fitting is how many of the requests, one at least, have no more than so many bytes of
-// operations.
-func fitting(requests []protocols.Request, limit int) int {
+// countFitting returns the length of the longest prefix of requests whose operations fit in limit bytes. The first
+// request always counts.
+func countFitting(requests []protocols.Request, limit int) int {
 	n := 0
 	for size := 0; n < len(requests); n++ {
 		if size += len(requests[n].Op); size > limit && n > 0 {
@@ -240,7 +241,7 @@ func fitting(requests []protocols.Request, limit int) int {
 	return n
 }
 
-var errOtherBlock = errors.New("block: its requests do not match the certificate")
+var errBlockMismatch = errors.New("block: its requests do not match the certificate")
 
 // RequestDigests returns the leaves of a BlockTree. A forged request that could have the digest of an inner node gets
 // a leaf that is in no block.
@@ -249,7 +250,7 @@ func RequestDigests(h protocols.Hasher, requests []protocols.Request) []protocol
 	for i := range requests {
 		leaves[i] = requests[i].Digest(h)
 		if requests[i].Client == blockDomainClient {
-			leaves[i] = blockNode(h, new(protocols.Digest), &leaves[i])
+			leaves[i] = hashInnerNode(h, new(protocols.Digest), &leaves[i])
 		}
 	}
 	return leaves

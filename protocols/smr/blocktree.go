@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// The digest of a block is the root of a Merkle tree over the digests of its requests in
-// their order, so that some of them can be proved to belong to it without the others. The
-// left subtree of a node is the largest one of 2^k leaves that leaves something to the right.
+// The digest of a block is the root of a Merkle tree over the digests of its requests, in order. A range of requests
+// can thus be proven without the rest of the block. In a tree with n leaves, the left subtree has the largest power of
+// two below n.
 
 const (
 	blockDomain = "edgebft/block/v2"
@@ -20,55 +20,55 @@ const (
 	blockDomainClient protocols.NodeID = 'e'<<24 | 'd'<<16 | 'g'<<8 | 'e'
 )
 
-func blockNode(h protocols.Hasher, left, right *protocols.Digest) protocols.Digest {
+func hashInnerNode(h protocols.Hasher, left, right *protocols.Digest) protocols.Digest {
 	var stack [len(blockDomain) + 2*protocols.DigestSize]byte
 	b := append(stack[:0], blockDomain...)
 	return h.Digest(append(append(b, left[:]...), right[:]...))
 }
 
-// peak is the root of a full subtree of the block that is being executed; below is the one to
-// its left, which is larger. Peaks do not change, so that an executor can go back to one.
-type peak struct {
+// merklePeak is the root of a perfect subtree of the open block. The peaks form a list from the smallest, rightmost
+// subtree to the largest. They are immutable, so a rollback only has to restore a pointer.
+type merklePeak struct {
 	digest protocols.Digest
 	size   uint64
-	below  *peak
+	left   *merklePeak
 }
 
-// grow returns the peaks after one more leaf.
-func (p *peak) grow(h protocols.Hasher, leaf protocols.Digest) *peak {
-	top := peak{leaf, 1, p}
-	for top.below != nil && top.below.size == top.size {
-		top = peak{blockNode(h, &top.below.digest, &top.digest), 2 * top.size, top.below.below}
+// appendLeaf returns the peaks after one more leaf.
+func (p *merklePeak) appendLeaf(h protocols.Hasher, leaf protocols.Digest) *merklePeak {
+	top := merklePeak{leaf, 1, p}
+	for top.left != nil && top.left.size == top.size {
+		top = merklePeak{hashInnerNode(h, &top.left.digest, &top.digest), 2 * top.size, top.left.left}
 	}
 	return &top
 }
 
 // root is the digest of the block so far, zero if it is empty.
-func (p *peak) root(h protocols.Hasher) (d protocols.Digest) {
+func (p *merklePeak) root(h protocols.Hasher) (d protocols.Digest) {
 	if p == nil {
 		return d
 	}
 	d = p.digest
-	for q := p.below; q != nil; q = q.below {
-		d = blockNode(h, &q.digest, &d)
+	for q := p.left; q != nil; q = q.left {
+		d = hashInnerNode(h, &q.digest, &d)
 	}
 	return d
 }
 
 // appendPeaks appends the digests of the peaks, the largest first. Their sizes follow from
 // the number of leaves.
-func (p *peak) appendPeaks(dst []byte) []byte {
+func (p *merklePeak) appendPeaks(dst []byte) []byte {
 	if p == nil {
 		return dst
 	}
-	return append(p.below.appendPeaks(dst), p.digest[:]...)
+	return append(p.left.appendPeaks(dst), p.digest[:]...)
 }
 
-// readPeaks is the inverse for so many leaves; b has one digest for each bit that is set in it.
-func readPeaks(leaves uint64, b []byte) (p *peak) {
+// readPeaks is the inverse of appendPeaks. b holds one digest for each set bit of leaves.
+func readPeaks(leaves uint64, b []byte) (p *merklePeak) {
 	for leaves > 0 {
 		size := uint64(1) << (bits.Len64(leaves) - 1)
-		p = &peak{protocols.Digest(b), size, p}
+		p = &merklePeak{protocols.Digest(b), size, p}
 		b, leaves = b[protocols.DigestSize:], leaves-size
 	}
 	return p
@@ -77,7 +77,7 @@ func readPeaks(leaves uint64, b []byte) (p *peak) {
 // BlockTree is a Merkle tree that proves that requests belong to a block. It takes about 64 bytes for each of them.
 type BlockTree struct {
 	h      protocols.Hasher
-	levels [][]protocols.Digest // of full subtrees; level 0 are the requests
+	levels [][]protocols.Digest // levels[k] holds the roots of the subtrees with 2^k leaves
 }
 
 // NewBlockTree returns the tree over the digests of all requests of a block, at least one.
@@ -86,7 +86,7 @@ func NewBlockTree(h protocols.Hasher, requests []protocols.Digest) *BlockTree {
 	for last := requests; len(last) > 1; {
 		next := make([]protocols.Digest, len(last)/2)
 		for i := range next {
-			next[i] = blockNode(h, &last[2*i], &last[2*i+1])
+			next[i] = hashInnerNode(h, &last[2*i], &last[2*i+1])
 		}
 		t.levels = append(t.levels, next)
 		last = next
@@ -94,21 +94,21 @@ func NewBlockTree(h protocols.Hasher, requests []protocols.Digest) *BlockTree {
 	return t
 }
 
-// split is the number of leaves on the left of a tree with n > 1.
-func split(n int) int { return 1 << (bits.Len(uint(n-1)) - 1) }
+// leftSubtreeSize returns the number of leaves in the left subtree of a tree with n > 1 leaves.
+func leftSubtreeSize(n int) int { return 1 << (bits.Len(uint(n-1)) - 1) }
 
-func (t *BlockTree) of(from, n int) protocols.Digest {
-	if n&(n-1) == 0 { // full, and from is a multiple of n
+func (t *BlockTree) subtreeRoot(from, n int) protocols.Digest {
+	if n&(n-1) == 0 { // a perfect subtree, so from is a multiple of n
 		k := bits.Len(uint(n)) - 1
 		return t.levels[k][from>>k]
 	}
-	left := split(n)
-	a, b := t.of(from, left), t.of(from+left, n-left)
-	return blockNode(t.h, &a, &b)
+	left := leftSubtreeSize(n)
+	a, b := t.subtreeRoot(from, left), t.subtreeRoot(from+left, n-left)
+	return hashInnerNode(t.h, &a, &b)
 }
 
 // Root is the digest of the block.
-func (t *BlockTree) Root() protocols.Digest { return t.of(0, len(t.levels[0])) }
+func (t *BlockTree) Root() protocols.Digest { return t.subtreeRoot(0, len(t.levels[0])) }
 
 // Path returns the Merkle proof for a range of count requests: the digests of the subtrees that contain none of these
 // requests, from left to right. There are fewer than twice the logarithm of the number of requests.
@@ -118,9 +118,9 @@ func (t *BlockTree) Path(from, count int) []protocols.Digest {
 	walk = func(at, n int) {
 		switch {
 		case at+n <= from || at >= from+count:
-			path = append(path, t.of(at, n))
+			path = append(path, t.subtreeRoot(at, n))
 		case at < from || at+n > from+count:
-			left := split(n)
+			left := leftSubtreeSize(n)
 			walk(at, left)
 			walk(at+left, n-left)
 		}
@@ -129,7 +129,7 @@ func (t *BlockTree) Path(from, count int) []protocols.Digest {
 	return path
 }
 
-// MaxBlockPath bounds a path: a block has less than 2^31 requests.
+// MaxBlockPath is the maximum length of a Merkle path. A block has fewer than 2^31 requests.
 const MaxBlockPath = 64
 
 // BlockRoot computes the digest of a block of n requests from a range of them, starting at index from, and the range's
@@ -156,10 +156,10 @@ func BlockRoot(h protocols.Hasher, n, from int, requests, path []protocols.Diges
 		if n == 1 {
 			return requests[at-from]
 		}
-		left := split(n)
+		left := leftSubtreeSize(n)
 		a := walk(at, left)
 		b := walk(at+left, n-left)
-		return blockNode(h, &a, &b)
+		return hashInnerNode(h, &a, &b)
 	}
 	root := walk(0, n)
 	if short || len(path) > 0 {

@@ -14,7 +14,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// Requests prove to belong to their place in a block, and to no other place or block.
+// A Merkle path verifies only for the original requests at their original position.
 func TestBlockPath(t *testing.T) {
 	h := auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", nil)
 	rapid.Check(t, func(t *rapid.T) {
@@ -24,7 +24,7 @@ func TestBlockPath(t *testing.T) {
 			leaves[i] = protocols.Digest{byte(i), 1}
 		}
 		tree := NewBlockTree(h, leaves)
-		want := merkle(h, leaves)
+		want := merkleRoot(h, leaves)
 		require.Equal(t, want, tree.Root())
 		from := rapid.IntRange(0, n-1).Draw(t, "from")
 		count := rapid.IntRange(1, n-from).Draw(t, "count")

@@ -10,23 +10,23 @@ var _ protocols.Bounded = (*Replica)(nil)
 // awaiting execution are bounded by the orderer's watermarks. During log replay only the log bounds them, so they are
 // omitted.
 func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
-	add := func(quantity string, value, most int) {
-		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(most)})
+	add := func(quantity string, value, limit int) {
+		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(limit)})
 	}
 	table := x.exec.clients
 	add("clients in the client table", table.Len(), table.maxClients)
 	add("bytes of cached replies", table.bytes, table.maxBytes)
 	add("retransmissions that wait to be relayed", len(x.relays.waiting), relayMax)
-	add("clients that have to sign", max(len(x.mustSign), len(x.signFIFO)), mustSignMax)
+	add("clients that have to sign", max(len(x.mustSign.until), len(x.mustSign.order)), mustSignMax)
 	dst = x.bounds(dst)
-	add("bytes of the last batches", x.recent.bytes, x.recent.limit*recentBusy)
-	add("aims of a state transfer", len(x.transfer.aims), maxAims)
-	add("chunks of a state being fetched", len(x.transfer.chunks), maxChunks)
-	waiting := len(x.queue) - x.head
-	if slots := x.opt.Ahead; slots > 0 && (waiting == 0 || !x.queue[x.head].replayed) {
+	add("bytes of the last batches", x.recent.bytes, x.recent.maxBytes*transferRetentionFactor)
+	add("aims of a state transfer", len(x.transfer.target.accepted), maxTargets)
+	add("chunks of a state being fetched", len(x.transfer.download.chunks), maxChunks)
+	waiting := x.queue.len()
+	if slots := x.opt.Ahead; slots > 0 && (waiting == 0 || !x.queue.batches[x.queue.head].replayed) {
 		add("ordered batches that wait for their execution", waiting, slots)
-		add("own checkpoints that are not stable", len(x.checkpoints), slots)
-		add("executed requests that could be taken back", len(x.exec.undo), slots*x.opt.BatchMax+int(x.heldForReaders()))
+		add("own checkpoints that are not stable", len(x.checkpoints.unstable), slots)
+		add("executed requests that could be taken back", len(x.exec.undo), slots*x.opt.BatchMax+int(x.readerUndoLimit()))
 	}
 	if o, ok := x.orderer.(protocols.Bounded); ok {
 		dst = o.Bounds(dst)

@@ -20,23 +20,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Domain separators for certificate signatures. The plain one is used in the first epoch when there is no State.
+// Domain separators for certificate signatures. isPlain selects between them.
 const (
 	certificateDomain      = "edgebft/certificate/v2"
 	plainCertificateDomain = "edgebft/certificate/v1"
 )
 
-// stateEvery is in how many certificates one covers the checkpoint digest: to hash which requests of which clients
-// were executed costs as much as some of the requests.
-const stateEvery = 16
+// stateCertInterval is the interval, in blocks, between certificates that include the checkpoint digest. That digest is
+// too expensive for every block, because it hashes the client table.
+const stateCertInterval = 16
 
-// phaseCertify is the phase of CERTIFY, after all others of a request.
+// phaseCertify is the Round.Phase of CERTIFY. It follows all ordering phases.
 const phaseCertify = 10
 
-// Certify (CERTIFY) is a replica's signed statement that its state after Applied requests has this Root and that the
-// block of requests which ends there has the digest Block. State, set in one of every stateEvery blocks, is the
-// checkpoint digest there (see Executor.Digest): it covers, with the root, which requests of which clients were
-// executed, so that a node can resume from the state.
+// Certify (CERTIFY) is a replica's signed statement about its state after Applied requests. Root is the application's
+// root, and Block is the digest of the block that ends there. In one of every stateCertInterval blocks, State is the
+// checkpoint digest (see Executor.Digest). It also covers the client table, so that a node can resume from the state.
 type Certify struct {
 	// Epoch is the replica's current membership epoch.
 	Epoch              uint64
@@ -48,17 +47,17 @@ type Certify struct {
 // Tag implements protocols.Message.
 func (*Certify) Tag() protocols.Tag { return TagCertify }
 
-// Digest is what the signature covers.
+// Digest returns the digest that the replica signs.
 func (m *Certify) Digest(h protocols.Hasher) protocols.Digest {
 	return certificateDigest(h, m.Epoch, m.Applied, m.Block, m.Root, m.State)
 }
 
-// Certificate proves, to anyone who knows the replicas' keys, that the state of
-// the service after Applied requests has this Root and, as a whole, the checkpoint digest State if that
-// is not zero, and that the block of requests which ends there has the digest Block: more than f replicas signed that. Signers
-// ascend and Signatures (protocols.SignatureSize bytes each) are in their order, so
-// that equal sets of signatures give equal bytes. A certificate must not be
-// modified.
+// Certificate consists of the matching Certify signatures of more than f replicas, and can be verified with their
+// public keys alone. It proves the application's Root after Applied requests, the digest Block of the block that ends
+// there, and the checkpoint digest State unless that is zero.
+//
+// Signers are in ascending order, and Signatures (protocols.SignatureSize bytes each) are in the same order, so that
+// the encoding is canonical. A certificate must not be modified.
 type Certificate struct {
 	Applied     uint64
 	Block, Root protocols.Digest
@@ -69,7 +68,7 @@ type Certificate struct {
 	State protocols.Digest
 }
 
-// Digest is what each signature covers.
+// Digest returns the digest that each signer has signed.
 func (c *Certificate) Digest(h protocols.Hasher) protocols.Digest {
 	return certificateDigest(h, c.Epoch, c.Applied, c.Block, c.Root, c.State)
 }
@@ -92,7 +91,7 @@ func certificateDigest(h protocols.Hasher, epoch, applied uint64, block, root, s
 	return h.Digest(b)
 }
 
-// isPlain reports whether a certificate has the fields of the first release only.
+// isPlain reports whether a certificate uses the version 1 format, which has no epoch and no checkpoint digest.
 func isPlain(epoch uint64, state protocols.Digest) bool {
 	return epoch == 0 && state == protocols.Digest{}
 }
@@ -142,8 +141,8 @@ func SignedAt(a protocols.Auth, path string) func(signer protocols.NodeID, d pro
 	}
 }
 
-// DecodeCertificate decodes the canonical encoding of a certificate, which fills b.
-// It does not verify it.
+// DecodeCertificate decodes a canonically encoded certificate and rejects trailing bytes. It does not verify the
+// signatures.
 func DecodeCertificate(b []byte) (Certificate, error) {
 	var c Certificate
 	rest, err := c.UnmarshalMsg(b)
@@ -163,8 +162,8 @@ func DecodeCertificate(b []byte) (Certificate, error) {
 	return c, nil
 }
 
-// certifyType is the table entry of CERTIFY. It has no seal: its part is the
-// signature, which goes into certificates.
+// certifyType returns the message table entry of CERTIFY. The message needs no MAC, because admission verifies the
+// signature that it carries for the certificate.
 func certifyType() protocols.MessageType {
 	change := func(name string, f func(*Certify, *rand.Rand)) protocols.Mutation {
 		return protocols.Mutation{Name: name, Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
@@ -192,7 +191,7 @@ func certifyType() protocols.MessageType {
 			t.Digest(c.Root)
 			t.Digest(c.State)
 		},
-		// Without the key to sign again with, all of these fail admission.
+		// All of these fail admission unless the adversary signs the changed message.
 		Mutations: []protocols.Mutation{
 			change("applied+1", func(c *Certify, _ *rand.Rand) { c.Applied++ }),
 			change("applied*2", func(c *Certify, _ *rand.Rand) { c.Applied *= 2 }),

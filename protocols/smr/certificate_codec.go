@@ -19,7 +19,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// wholeCertificate is how a certificate is encoded.
+// wholeCertificate is the wire format of a certificate with an epoch or a checkpoint digest.
 type wholeCertificate struct {
 	Epoch              uint64
 	Applied            uint64
@@ -28,7 +28,7 @@ type wholeCertificate struct {
 	Signatures         [][]byte           `msg:",limit=16384"`
 }
 
-// plainCertificate is how a certificate without epoch and State is encoded, as in the first release.
+// plainCertificate is the version 1 wire format, for a certificate with neither an epoch nor a checkpoint digest.
 type plainCertificate struct {
 	Applied     uint64
 	Block, Root protocols.Digest

@@ -16,7 +16,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// executorEnv is as much of an Env as an Executor uses.
+// executorEnv implements only the Env methods that an Executor calls.
 type executorEnv struct {
 	protocols.Env
 	auth *auth.Auth
@@ -30,7 +30,7 @@ func newExecutor(block uint64) *Executor {
 	return NewExecutor(env, func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) }, 2, true, block)
 }
 
-// blockDigest is the definition, computed from the whole history.
+// blockDigest is a reference implementation that computes the block digest from the whole history.
 func blockDigest(h protocols.Hasher, history []*protocols.Request, block uint64) (d protocols.Digest, end bool) {
 	n := uint64(len(history))
 	if block == 0 || n == 0 {
@@ -40,10 +40,10 @@ func blockDigest(h protocols.Hasher, history []*protocols.Request, block uint64)
 	for _, r := range history[(n-1)/block*block:] {
 		leaves = append(leaves, r.Clone().Digest(h))
 	}
-	return merkle(h, leaves), n%block == 0
+	return merkleRoot(h, leaves), n%block == 0
 }
 
-func merkle(h protocols.Hasher, leaves []protocols.Digest) protocols.Digest {
+func merkleRoot(h protocols.Hasher, leaves []protocols.Digest) protocols.Digest {
 	if len(leaves) == 1 {
 		return leaves[0]
 	}
@@ -51,13 +51,12 @@ func merkle(h protocols.Hasher, leaves []protocols.Digest) protocols.Digest {
 	for 2*left < len(leaves) {
 		left *= 2
 	}
-	a, b := merkle(h, leaves[:left]), merkle(h, leaves[left:])
+	a, b := merkleRoot(h, leaves[:left]), merkleRoot(h, leaves[left:])
 	return h.Digest(slices.Concat([]byte("edgebft/block/v2"), a[:], b[:]))
 }
 
-// Whatever is taken back, done again, written and read on the way: the block digest
-// is that of the history, and the checkpoint digest that of an executor which went
-// there directly.
+// After any sequence of rollbacks, snapshots and restores, the block digest and the checkpoint digest depend only on
+// the resulting history.
 func TestBlockDigestFollowsTheHistory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		block := rapid.Uint64Range(0, 5).Draw(t, "block")
@@ -123,7 +122,7 @@ func TestBlockDigestFollowsTheHistory(t *testing.T) {
 	})
 }
 
-// The checkpoint digest vouches for the block digest in a snapshot.
+// The checkpoint digest covers the block digest in a snapshot.
 func TestSnapshotWithAnotherBlockIsRefused(t *testing.T) {
 	x := newExecutor(4)
 	x.Apply(request(0, 1), nil)
@@ -137,15 +136,15 @@ func TestSnapshotWithAnotherBlockIsRefused(t *testing.T) {
 	require.ErrorContains(t, newExecutor(4).Restore(snapshot[:len(snapshotMagic)+8+4], d), "truncated in the block")
 }
 
-// Snapshots of the former format have the same digest.
-func TestFormatsOfSnapshots(t *testing.T) {
+// A version 4 snapshot restores to the same state and digest as the current format.
+func TestRestoreAcceptsVersion4Snapshots(t *testing.T) {
 	x := newExecutor(4)
 	x.Apply(request(0, 1), nil)
 	snapshot, err := x.Snapshot()
 	require.NoError(t, err)
 	d, _ := x.Digest()
 	epoch := len(snapshotMagic) + 8
-	former := slices.Concat([]byte(formerSnapshotMagic), snapshot[len(snapshotMagic):epoch], snapshot[epoch+4:])
+	former := slices.Concat([]byte(snapshotMagicV4), snapshot[len(snapshotMagic):epoch], snapshot[epoch+4:])
 	other := newExecutor(4)
 	require.NoError(t, other.Restore(former, d))
 	again, err := other.Snapshot()
@@ -155,7 +154,7 @@ func TestFormatsOfSnapshots(t *testing.T) {
 	require.ErrorContains(t, other.Restore(snapshot, d), "exceeds the size limit")
 }
 
-// A state names the epoch of members that it belongs to. A request that begins another one is the last, unless it is taken back.
+// A snapshot includes its membership epoch. A reconfiguration request ends the epoch, and a rollback reopens it.
 func TestEpochIsPartOfTheState(t *testing.T) {
 	executor := func(own string) *Executor {
 		x := newExecutor(4)
@@ -189,8 +188,8 @@ func TestEpochIsPartOfTheState(t *testing.T) {
 	}
 }
 
-// signed returns a CERTIFY of a replica and the ring that judges it.
-func signed(ring *auth.Ring, path string, signer protocols.NodeID, applied uint64, block, root byte) *Certify {
+// signedCertify returns a CERTIFY signed with a replica's key from ring.
+func signedCertify(ring *auth.Ring, path string, signer protocols.NodeID, applied uint64, block, root byte) *Certify {
 	a := auth.New(ring.Keys(signer), path, nil)
 	m := &Certify{Applied: applied, Block: digest(block), Root: digest(root), State: digest(3)}
 	m.Signature = a.Sign(TagCertify, m.Digest(a))
@@ -199,17 +198,17 @@ func signed(ring *auth.Ring, path string, signer protocols.NodeID, applied uint6
 
 func TestVerifyCertificate(t *testing.T) {
 	ring := auth.NewReal(7, []byte("secret"))
-	judge := auth.New(ring.Keys(protocols.FirstClient), "", nil)
+	verifier := auth.New(ring.Keys(protocols.FirstClient), "", nil)
 	good := func(signers ...protocols.NodeID) *Certificate {
 		c := &Certificate{Applied: 20, Block: digest(1), Root: digest(2), State: digest(3)}
 		for _, s := range signers {
 			c.Signers = append(c.Signers, s)
-			c.Signatures = append(c.Signatures, signed(ring, "p", s, 20, 1, 2).Signature)
+			c.Signatures = append(c.Signatures, signedCertify(ring, "p", s, 20, 1, 2).Signature)
 		}
 		return c
 	}
 	verify := func(c *Certificate, n, f int) error {
-		return VerifyCertificate(c, judge, SignedAt(judge, "p"), n, f)
+		return VerifyCertificate(c, verifier, SignedAt(verifier, "p"), n, f)
 	}
 	for _, c := range []*Certificate{good(0, 3), good(1, 2, 3), good(0, 1, 2, 3)} {
 		require.NoError(t, verify(c, 4, 1))
@@ -232,24 +231,24 @@ func TestVerifyCertificate(t *testing.T) {
 			c.Signers[0], c.Signers[1] = c.Signers[1], c.Signers[0]
 			c.Signatures[0], c.Signatures[1] = c.Signatures[1], c.Signatures[0]
 		}, "ascend"},
-		"signature of another": {4, 1, func(c *Certificate) { c.Signatures[0] = c.Signatures[1] }, "does not verify"},
+		"signature of another signer": {4, 1, func(c *Certificate) { c.Signatures[0] = c.Signatures[1] }, "does not verify"},
 		"swapped signatures": {4, 1, func(c *Certificate) {
 			c.Signatures[0], c.Signatures[1] = c.Signatures[1], c.Signatures[0]
 		}, "does not verify"},
-		"short signature": {4, 1, func(c *Certificate) { c.Signatures[1] = c.Signatures[1][:63] }, "63 bytes"},
-		"no signature":    {4, 1, func(c *Certificate) { c.Signatures[1] = nil }, "0 bytes"},
-		"one less":        {4, 1, func(c *Certificate) { c.Signatures = c.Signatures[:1] }, "one per signer"},
-		"one more":        {4, 1, func(c *Certificate) { c.Signatures = append(c.Signatures, c.Signatures[0]) }, "one per signer"},
-		"nobody":          {4, 1, func(c *Certificate) { c.Signers, c.Signatures = nil, nil }, "0 signers"},
-		"other applied":   {4, 1, func(c *Certificate) { c.Applied++ }, "does not verify"},
-		"applied 0":       {4, 1, func(c *Certificate) { c.Applied = 0 }, "0 applied"},
-		"other block":     {4, 1, func(c *Certificate) { c.Block[31] ^= 1 }, "does not verify"},
-		"other root":      {4, 1, func(c *Certificate) { c.Root[0] ^= 1 }, "does not verify"},
-		"other state":     {4, 1, func(c *Certificate) { c.State[0] ^= 1 }, "does not verify"},
-		"no state":        {4, 1, func(c *Certificate) { c.State = protocols.Digest{} }, "does not verify"},
-		"other epoch":     {4, 1, func(c *Certificate) { c.Epoch++ }, "does not verify"},
-		"block and root":  {4, 1, func(c *Certificate) { c.Block, c.Root = c.Root, c.Block }, "does not verify"},
-		"a bad third": {4, 1, func(c *Certificate) {
+		"short signature":        {4, 1, func(c *Certificate) { c.Signatures[1] = c.Signatures[1][:63] }, "63 bytes"},
+		"no signature":           {4, 1, func(c *Certificate) { c.Signatures[1] = nil }, "0 bytes"},
+		"missing signature":      {4, 1, func(c *Certificate) { c.Signatures = c.Signatures[:1] }, "one per signer"},
+		"extra signature":        {4, 1, func(c *Certificate) { c.Signatures = append(c.Signatures, c.Signatures[0]) }, "one per signer"},
+		"no signers":             {4, 1, func(c *Certificate) { c.Signers, c.Signatures = nil, nil }, "0 signers"},
+		"other applied":          {4, 1, func(c *Certificate) { c.Applied++ }, "does not verify"},
+		"applied 0":              {4, 1, func(c *Certificate) { c.Applied = 0 }, "0 applied"},
+		"other block":            {4, 1, func(c *Certificate) { c.Block[31] ^= 1 }, "does not verify"},
+		"other root":             {4, 1, func(c *Certificate) { c.Root[0] ^= 1 }, "does not verify"},
+		"other state":            {4, 1, func(c *Certificate) { c.State[0] ^= 1 }, "does not verify"},
+		"no state":               {4, 1, func(c *Certificate) { c.State = protocols.Digest{} }, "does not verify"},
+		"other epoch":            {4, 1, func(c *Certificate) { c.Epoch++ }, "does not verify"},
+		"block and root swapped": {4, 1, func(c *Certificate) { c.Block, c.Root = c.Root, c.Block }, "does not verify"},
+		"invalid third signature": {4, 1, func(c *Certificate) {
 			c.Signers, c.Signatures = append(c.Signers[:1:1], 1, 3), append(c.Signatures[:1:1], make([]byte, 64), c.Signatures[1])
 		}, "signature of 1 does not verify"},
 	} {
@@ -259,22 +258,22 @@ func TestVerifyCertificate(t *testing.T) {
 		}
 		require.ErrorContains(t, verify(cert, c.n, c.f), c.want, name)
 	}
-	require.ErrorContains(t, VerifyCertificate(good(0, 3), judge, SignedAt(judge, ""), 4, 1), "does not verify", "another path")
+	require.ErrorContains(t, VerifyCertificate(good(0, 3), verifier, SignedAt(verifier, ""), 4, 1), "does not verify", "another path")
 	other := auth.New(auth.NewReal(8, []byte("secret")).Keys(protocols.FirstClient), "", nil)
 	require.ErrorContains(t, VerifyCertificate(good(0, 3), other, SignedAt(other, "p"), 4, 1), "does not verify", "another cluster")
 }
 
-// Certificates without epoch and State are those that the first release signed and logged.
+// A certificate without an epoch and State is signed and encoded in the version 1 format.
 func TestPlainCertificate(t *testing.T) {
 	ring := auth.NewReal(7, []byte("secret"))
-	judge := auth.New(ring.Keys(protocols.FirstClient), "", nil)
+	verifier := auth.New(ring.Keys(protocols.FirstClient), "", nil)
 	c := Certificate{Applied: 20, Block: digest(1), Root: digest(2)}
-	signed := judge.Digest(slices.Concat([]byte("edgebft/certificate/v1"), []byte{7: 20}, c.Block[:], c.Root[:]))
+	signed := verifier.Digest(slices.Concat([]byte("edgebft/certificate/v1"), []byte{7: 20}, c.Block[:], c.Root[:]))
 	for _, s := range []protocols.NodeID{0, 3} {
 		c.Signers = append(c.Signers, s)
 		c.Signatures = append(c.Signatures, auth.New(ring.Keys(s), "p", nil).Sign(TagCertify, signed))
 	}
-	require.NoError(t, VerifyCertificate(&c, judge, SignedAt(judge, "p"), 4, 1))
+	require.NoError(t, VerifyCertificate(&c, verifier, SignedAt(verifier, "p"), 4, 1))
 	b, err := c.MarshalMsg(nil)
 	require.NoError(t, err)
 	require.Equal(t, byte(0x95), b[0], "an array of five")
@@ -294,7 +293,7 @@ func FuzzDecodeCertificate(f *testing.F) {
 		f.Add(append(b, 0))
 		f.Add(b[:len(b)/2])
 	}
-	judge := auth.New(auth.NewModelled(1, 1).Keys(0), "", nil)
+	verifier := auth.New(auth.NewModelled(1, 1).Keys(0), "", nil)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := DecodeCertificate(b)
 		if err != nil {
@@ -303,23 +302,21 @@ func FuzzDecodeCertificate(f *testing.F) {
 		again, err := c.MarshalMsg(nil)
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(b, again))
-		require.Error(t, VerifyCertificate(&c, judge, SignedAt(judge, ""), 4, 1), "nobody has signed anything")
+		require.Error(t, VerifyCertificate(&c, verifier, SignedAt(verifier, ""), 4, 1), "fuzzed input cannot have valid signatures")
 	})
 }
 
-// A Byzantine replica signs what it likes, as often as it likes and as far ahead as
-// it likes: nothing but what correct replicas signed gets certified, memory stays
-// within its bounds, and every block that enough correct replicas sign while it is in
-// the window is certified.
-func TestOnlyTheTruthIsCertified(t *testing.T) {
+// Byzantine replicas send arbitrary votes. Only content signed by correct replicas may be certified, memory must stay
+// bounded, and f+1 correct votes within the window must yield a certificate.
+func TestCertifierToleratesByzantineVotes(t *testing.T) {
 	const n, f, block = 7, 2, 10
 	ring := auth.NewModelled(7, 1)
-	judge := auth.New(ring.Keys(0), "", nil)
+	verifier := auth.New(ring.Keys(0), "", nil)
 	rapid.Check(t, func(t *rapid.T) {
-		c := certifier{every: block, need: f + 1, self: 0, most: rapid.SampledFrom([]int{0, 20}).Draw(t, "certificates")}
-		span := c.span()
+		c := certifier{blockSize: block, quorum: f + 1, self: 0, maxKept: rapid.SampledFrom([]int{0, 20}).Draw(t, "certificates")}
+		span := c.voteWindow()
 		truth := map[uint64]map[protocols.NodeID]bool{} // correct signers of each block, while in the window
-		reached := [n]uint64{}                          // blocks, per correct replica
+		reached := [n]uint64{}                          // number of blocks that each correct replica has signed
 		for range rapid.IntRange(1, 120).Draw(t, "votes") {
 			signer := protocols.NodeID(rapid.IntRange(0, n-1).Draw(t, "signer"))
 			executed := reached[0]*block + rapid.Uint64Range(0, block-1).Draw(t, "more")
@@ -329,11 +326,11 @@ func TestOnlyTheTruthIsCertified(t *testing.T) {
 					0, 1, executed, executed + block, executed / block * block, (executed/block + 2) * block,
 					(executed/block + span) * block, (executed/block + span + 1) * block, 1 << 40 * block, ^uint64(0),
 				}).Draw(t, "applied")
-				m = signed(ring, "", signer, at, 1, 66)
+				m = signedCertify(ring, "", signer, at, 1, 66)
 			} else {
 				reached[signer]++
 				at := reached[signer] * block
-				m = signed(ring, "", signer, at, 1, 2)
+				m = signedCertify(ring, "", signer, at, 1, 2)
 				if signer == 0 {
 					executed = at
 				}
@@ -344,43 +341,43 @@ func TestOnlyTheTruthIsCertified(t *testing.T) {
 					truth[at][signer] = true
 				}
 			}
-			before := c.last()
+			before := c.lastCertified()
 			cert := c.add(signer, m, executed)
 			require.LessOrEqual(t, len(c.pending), 2*int(span))
-			require.LessOrEqual(t, len(c.kept), c.limit())
+			require.LessOrEqual(t, len(c.kept), c.capacity())
 			for i := range c.pending {
-				require.Greater(t, c.pending[i].applied, c.last())
+				require.Greater(t, c.pending[i].applied, c.lastCertified())
 				require.True(t, i == 0 || c.pending[i-1].applied < c.pending[i].applied)
 			}
 			if cert != nil {
 				require.Equal(t, Certificate{Applied: m.Applied, Block: digest(1), Root: digest(2), State: digest(3), Signers: cert.Signers, Signatures: cert.Signatures}, *cert)
 				require.Greater(t, cert.Applied, before)
 				require.Len(t, cert.Signers, f+1)
-				require.NoError(t, VerifyCertificate(cert, judge, SignedAt(judge, ""), n, f))
+				require.NoError(t, VerifyCertificate(cert, verifier, SignedAt(verifier, ""), n, f))
 				require.Equal(t, cert, c.at(cert.Applied))
 			}
 			if s := truth[m.Applied]; len(s) == f+1 && s[signer] {
-				require.GreaterOrEqual(t, c.last(), m.Applied, "enough correct replicas have signed")
+				require.GreaterOrEqual(t, c.lastCertified(), m.Applied, "enough correct replicas have signed")
 			}
 		}
 	})
 }
 
-func TestOwnLastVoteAndOthersFirstVoteCount(t *testing.T) {
+func TestCertifierReplacesOnlyItsOwnVote(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
-	vote := func(s protocols.NodeID, root byte) *Certify { return signed(ring, "", s, 10, 1, root) }
-	c := certifier{every: 10, need: 2, self: 0}
+	vote := func(s protocols.NodeID, root byte) *Certify { return signedCertify(ring, "", s, 10, 1, root) }
+	c := certifier{blockSize: 10, quorum: 2, self: 0}
 	require.Nil(t, c.add(0, vote(0, 9), 10), "a state that turns out to be wrong")
 	require.Nil(t, c.add(3, vote(3, 8), 10))
-	require.Nil(t, c.add(3, vote(3, 9), 10), "its second vote")
+	require.Nil(t, c.add(3, vote(3, 9), 10), "a peer's second vote is ignored")
 	require.Nil(t, c.add(0, vote(0, 2), 10))
-	require.Nil(t, c.add(1, vote(1, 9), 10), "the own vote for it was replaced")
+	require.Nil(t, c.add(1, vote(1, 9), 10), "replica 0 has replaced its vote for this root")
 	cert := c.add(2, vote(2, 2), 10)
 	require.NotNil(t, cert)
 	require.Equal(t, []protocols.NodeID{0, 2}, cert.Signers)
 	require.Equal(t, digest(2), cert.Root)
 	require.Empty(t, c.pending)
 
-	off := certifier{need: 1}
-	require.Nil(t, off.add(0, vote(0, 2), 10), "block 0 is off")
+	off := certifier{quorum: 1}
+	require.Nil(t, off.add(0, vote(0, 2), 10), "block size 0 disables certificates")
 }

@@ -11,42 +11,39 @@ import (
 // CertificatesKept is the default number of certificates that a replica retains.
 const CertificatesKept = 8
 
-// certifier collects CERTIFY votes into certificates. The zero value, with every 0,
-// collects none.
+// certifier collects CERTIFY votes into certificates. The zero value ignores all votes.
 //
-// The last certificates are kept, limit() of them. Votes are kept for blocks that end up to span()
-// blocks below or above the one that this replica is in, so for at most 2*span() of them, whatever
-// others send; others are dropped. Only its own execution moves that window, so no vote of a faulty
-// replica can push out those of correct ones. Where blocks are as short as a request, replicas are
-// many of them apart, since they execute a batch at once: the window grows with the limit.
+// It accepts votes only for blocks within voteWindow() blocks of this replica's position. Only local execution moves
+// that window, so faulty replicas cannot evict the votes of correct ones. The window grows with the number of retained
+// certificates: with very small blocks, a single batch puts replicas many blocks apart.
 //
-// Memory: at most one vote per replica for each of 2*span() blocks, and limit() certificates.
+// Memory: one vote per replica for each block of the window, and capacity() certificates.
 type certifier struct {
-	every   uint64 // block size B in requests; 0 is off
-	need    int    // f+1
-	most    int    // certificates kept; less than CertificatesKept stands for that
-	minSpan uint64 // lower bound of span, which counts requests if blocks are coalesced
-	lag     uint64 // further blocks by which replicas may differ because they learn of finality at different times
-	self    protocols.NodeID
-	pending []certifyVotes // ascending, above the last certificate
-	kept    []Certificate  // ascending
-	whole   Certificate    // the last one that covers the checkpoint digest
+	blockSize     uint64 // requests per block; 0 disables certificates
+	quorum        int    // f+1
+	maxKept       int    // number of certificates to retain; raised to CertificatesKept
+	minWindow     uint64 // lower bound of voteWindow, which counts requests if blocks are coalesced
+	finalityLag   uint64 // extra blocks in the window, because replicas reach finality at different times
+	self          protocols.NodeID
+	pending       []certifyVotes // blocks after the last certificate, oldest first
+	kept          []Certificate  // oldest first
+	lastStateCert Certificate    // the latest certificate that includes a checkpoint digest
 }
 
-// limit is how many certificates are kept.
-func (c *certifier) limit() int { return max(c.most, CertificatesKept) }
+// capacity returns the maximum number of retained certificates.
+func (c *certifier) capacity() int { return max(c.maxKept, CertificatesKept) }
 
-// span is how many blocks away from this replica votes are kept.
-func (c *certifier) span() uint64 { return max(uint64(c.limit()/2), c.minSpan) }
+// voteWindow returns the maximum distance, in blocks, between an accepted vote and this replica's position.
+func (c *certifier) voteWindow() uint64 { return max(uint64(c.capacity()/2), c.minWindow) }
 
-// certifyVotes are the votes for the block that ends at applied. Each replica is in
-// one of the choices, once.
+// certifyVotes holds the votes for the block that ends at applied. Each replica has at most one vote across all
+// choices.
 type certifyVotes struct {
 	applied uint64
 	choices []certifyChoice
 }
 
-// certifyChoice is what some replicas agree on.
+// certifyChoice groups the votes that have identical content.
 type certifyChoice struct {
 	epoch              uint64
 	block, root, state protocols.Digest
@@ -58,8 +55,8 @@ type certifyVote struct {
 	signature []byte
 }
 
-// last is the number of requests that the latest certificate covers, 0 for none.
-func (c *certifier) last() uint64 {
+// lastCertified is the number of requests that the latest certificate covers, 0 for none.
+func (c *certifier) lastCertified() uint64 {
 	if len(c.kept) == 0 {
 		return 0
 	}
@@ -68,26 +65,26 @@ func (c *certifier) last() uint64 {
 
 // at returns the certificate for a number of applied requests, if it is still kept.
 func (c *certifier) at(applied uint64) *Certificate {
-	if i := sort.Search(len(c.kept), func(i int) bool { return c.kept[i].Applied >= applied }); i < len(c.kept) && c.kept[i].Applied == applied {
+	if i := sort.Search(len(c.kept), func(i int) bool { return c.kept[i].Applied >= applied }); i < len(c.kept) &&
+		c.kept[i].Applied == applied {
 		return &c.kept[i]
 	}
 	return nil
 }
 
-// add counts a vote whose signature is good; executed is the number of requests this
-// replica has executed. It returns the certificate if the vote completes one. The
-// first vote of another replica for a block counts, but the last vote of this replica:
-// after it has replaced a wrong state by that of another replica, it votes again.
+// add counts a vote with a verified signature, and returns the certificate if the vote completes one. executed is this
+// replica's position. Only a peer's first vote for a block counts. This replica's own vote replaces its earlier one,
+// because it votes again after a state transfer has repaired a diverged state.
 func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *Certificate {
-	if c.every == 0 || m.Applied%c.every != 0 || m.Applied <= c.last() {
+	if c.blockSize == 0 || m.Applied%c.blockSize != 0 || m.Applied <= c.lastCertified() {
 		return nil
 	}
-	number, now, span := m.Applied/c.every, executed/c.every, c.span()+c.lag
+	number, now, span := m.Applied/c.blockSize, executed/c.blockSize, c.voteWindow()+c.finalityLag
 	if number > now+span || number+span <= now {
 		return nil
 	}
 	stale := 0
-	for stale < len(c.pending) && c.pending[stale].applied/c.every+span <= now {
+	for stale < len(c.pending) && c.pending[stale].applied/c.blockSize+span <= now {
 		stale++
 	}
 	c.drop(stale)
@@ -98,13 +95,13 @@ func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *C
 		return nil
 	}
 	votes := v.add(m, certifyVote{signer, m.Signature})
-	if len(votes) < c.need {
+	if len(votes) < c.quorum {
 		return nil
 	}
 	return c.certify(m, votes)
 }
 
-// votes returns the entry of the block that ends at applied, made if necessary.
+// votes returns the entry of the block that ends at applied, creating it if necessary.
 func (c *certifier) votes(applied uint64) *certifyVotes {
 	i := sort.Search(len(c.pending), func(i int) bool { return c.pending[i].applied >= applied })
 	if i == len(c.pending) || c.pending[i].applied != applied {
@@ -115,7 +112,7 @@ func (c *certifier) votes(applied uint64) *certifyVotes {
 	return &c.pending[i]
 }
 
-// certify makes a certificate of the votes, and forgets all others up to there.
+// certify builds a certificate from the votes, and discards the pending votes up to its block.
 func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 	sort.Slice(votes, func(i, j int) bool { return votes[i].signer < votes[j].signer })
 	cert := Certificate{Epoch: m.Epoch, Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}
@@ -124,28 +121,28 @@ func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 		cert.Signatures = append(cert.Signatures, v.signature)
 	}
 	if m.State != (protocols.Digest{}) {
-		c.whole = cert
+		c.lastStateCert = cert
 	}
 	done := 0
 	for done < len(c.pending) && c.pending[done].applied <= m.Applied {
 		done++
 	}
 	c.drop(done)
-	c.kept = pushOut(c.kept, c.limit(), cert)
+	c.kept = appendBounded(c.kept, c.capacity(), cert)
 	return &c.kept[len(c.kept)-1]
 }
 
-// pushOut appends to a list of at most so many, from whose front the oldest one goes. What lies
-// before the front is left behind when append moves the rest: at most as much as the list itself.
-func pushOut[T any](list []T, most int, x T) []T {
-	if len(list) >= most {
-		clear(list[:len(list)-most+1])
-		list = list[len(list)-most+1:]
+// appendBounded appends x to list and evicts the oldest elements beyond limit. Their slots are freed when append
+// reallocates, so the wasted space is at most the size of the list.
+func appendBounded[T any](list []T, limit int, x T) []T {
+	if len(list) >= limit {
+		clear(list[:len(list)-limit+1])
+		list = list[len(list)-limit+1:]
 	}
 	return append(list, x)
 }
 
-// drop forgets the first n pending blocks.
+// drop discards the votes for the first n pending blocks.
 func (c *certifier) drop(n int) {
 	left := copy(c.pending, c.pending[n:])
 	clear(c.pending[left:])
@@ -175,7 +172,7 @@ func (v *certifyVotes) remove(signer protocols.NodeID) {
 	}
 }
 
-// add returns all votes for the same content.
+// add records a vote and returns all votes with the same content.
 func (v *certifyVotes) add(m *Certify, vote certifyVote) []certifyVote {
 	for i := range v.choices {
 		if ch := &v.choices[i]; ch.epoch == m.Epoch && ch.block == m.Block && ch.root == m.Root && ch.state == m.State {
@@ -194,7 +191,9 @@ const Certified = "certified"
 // addToBlock adds the request that was just executed to the open block.
 func (x *notary) addToBlock(r *protocols.Request, first bool) {
 	if x.speculative {
-		x.tentative = append(x.tentative, tentative{request: r, index: x.exec.Executed(), first: first, at: x.env.Now()})
+		x.tentative = append(x.tentative, tentativeRequest{
+			request: r, index: x.exec.Executed(), startsBlock: first, executedAt: x.env.Now(),
+		})
 	} else {
 		x.blocks.extend(r, x.exec.Executed(), first)
 	}
@@ -203,57 +202,63 @@ func (x *notary) addToBlock(r *protocols.Request, first bool) {
 // endBlock ends a block of size requests with the request that was just executed.
 func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
-	// An epoch may add followers or enable the blocks of a speculative protocol. Readers then need a state to start from.
+	// An epoch may add followers or enable the blocks of a speculative protocol. Readers then need a state to start
+	// from.
 	c, start := x.changes, m.Applied-size
 	first := c != nil && c.Epoch > 0 && (x.speculative && start == c.Applied || c.HasFollowers && start <= c.Applied)
-	if first || m.Applied%(stateEvery*x.opt.Block) < size {
+	if first || m.Applied%(stateCertInterval*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
 	} else {
 		m.Root = x.exec.Application().Root()
 	}
 	if x.speculative {
-		x.tentative[len(x.tentative)-1].ends = m
+		x.tentative[len(x.tentative)-1].blockEnd = m
 	} else {
 		x.certifyBlock(m, replayed)
 	}
 }
 
-// certifyBlock signs a final block and sends CERTIFY. Blocks that are replayed from the log are left to certifyReplayed.
+// certifyBlock signs a final block and sends CERTIFY. Blocks that are replayed from the log are left to
+// certifyReplayed.
 func (x *notary) certifyBlock(m *Certify, replayed bool) {
 	x.blocks.finish()
-	if c := x.certs.at(m.Applied); c != nil && (c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: m.Applied, Digest: m.Root, Note: protocols.NoteWrongBlock})
+	if c := x.certs.at(m.Applied); c != nil &&
+		(c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, Index: m.Applied, Digest: m.Root, Note: protocols.NoteWrongBlock,
+		})
 	}
-	x.blocks.note(m)
+	x.blocks.setOwnVote(m)
 	if replayed {
-		x.replayed = pushOut(x.replayed, int(x.certs.span()), m)
+		x.replayed = appendBounded(x.replayed, int(x.certs.voteWindow()), m)
 		return
 	}
 	x.certifyReplayed()
 	x.certify(m, true)
 }
 
-// certify signs a block, and sends CERTIFY if others are to hear of it.
-func (x *notary) certify(m *Certify, others bool) {
+// certify signs a block and counts this replica's vote. If broadcast is set, it also sends CERTIFY to the other
+// replicas.
+func (x *notary) certify(m *Certify, broadcast bool) {
 	if x.changes != nil {
 		m.Epoch = x.changes.Epoch
 	}
 	auth := x.env.Auth()
 	m.Signature = auth.Sign(TagCertify, m.Digest(auth))
-	if others {
+	if broadcast {
 		x.env.Multicast(x.cfg.Replicas, m)
 	}
 	x.countCertify(x.env.Self(), m)
 }
 
-// certifyReplayed signs the last blocks of a log that was replayed. Nobody counts votes for earlier ones,
-// and where each request is a block there are thousands. CERTIFY is sent again only if readers want the
-// certificates, since all replicas may have been down.
+// certifyReplayed signs the last blocks of a replayed log. Earlier blocks are skipped: they are outside the peers' vote
+// windows, and there may be thousands. CERTIFY is resent only if the cluster has readers, which need the certificates
+// even after all replicas have restarted.
 func (x *notary) certifyReplayed() {
 	list := x.replayed
 	x.replayed = nil
 	for _, m := range list {
-		x.certify(m, !x.blocks.off)
+		x.certify(m, !x.blocks.disabled)
 	}
 }
 
@@ -265,17 +270,16 @@ func (x *notary) onCertify(from protocols.NodeID, m *Certify, authentic bool) {
 }
 
 func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
-	if c := x.certs.add(signer, m, x.final()); c != nil {
+	if c := x.certs.add(signer, m, x.finalCount()); c != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
 	}
-	x.streamAll()
+	x.pushBlocksToAll()
 }
 
-// Certificate returns the certificate of the longest certified prefix that this
-// replica knows, if it knows any. The prefix may be longer than what it has
-// executed itself.
+// Certificate returns this replica's latest certificate, if it has one. The certificate may cover requests that the
+// replica has not executed yet.
 func (x *Replica) Certificate() (Certificate, bool) {
-	if x.certs.last() == 0 {
+	if x.certs.lastCertified() == 0 {
 		return Certificate{}, false
 	}
 	return x.certs.kept[len(x.certs.kept)-1], true

@@ -15,22 +15,22 @@ import (
 type ClientOptions struct {
 	// Quorum is the number of matching replies from different replicas that complete a request.
 	Quorum int
-	// Timeout is the minimum wait before the first retransmission, in addition to SendTime; it doubles up to
-	// MaxTimeout, with jitter. A client whose requests usually take long waits four times as long: retransmissions are
-	// signed, and a service that is just overloaded would spend its time on checking them.
+	// Timeout is the minimum wait before the first retransmission, in addition to SendTime. It doubles up to
+	// MaxTimeout, with jitter. If requests are usually slow, the client waits four times their usual latency:
+	// retransmissions are signed, and verifying them would add to an overload.
 	Timeout, MaxTimeout time.Duration
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
 	Primary func(view uint64) protocols.NodeID
 	AskAll  bool
-	// Moves is for protocols in which any replica accepts requests. Primary then receives the number of replicas that
-	// the client has left instead of a view.
+	// Moves is for protocols in which any replica accepts requests. The argument of Primary is then not a view, but the
+	// number of times that the client has switched replicas.
 	Moves bool
 	// Sign makes the client sign every request, not only retransmissions.
 	Sign bool
 	// Trusting leaves authenticators out: see ReplicaOptions.
 	Trusting bool
-	// Probe makes the client ask whether the cluster is only busy before it retransmits. The protocol's message table
-	// must contain MessageTypes, and its replicas should be of type Replica, which answers.
+	// Probe makes the client check whether the cluster is only busy before it retransmits. The protocol's message table
+	// must contain MessageTypes, and its replicas should answer PROBE, as Replica does.
 	Probe bool
 }
 
@@ -42,16 +42,16 @@ type Client struct {
 	env   protocols.Env
 	retry probe.Retry
 
-	view    uint64
-	moves   uint64
-	counter uint64 // incarnation in the upper half
+	view            uint64
+	replicaSwitches uint64
+	lastTimestamp   uint64 // last timestamp issued; its upper 32 bits are the incarnation
 
-	id      uint64
-	current *protocols.Request
-	votes   []replyVote // of the replicas that have answered
-	resent  int
-	moved   bool // for this request
-	home    homeWatch
+	id              uint64
+	current         *protocols.Request
+	votes           []replyVote // latest reply of each replica to the current request
+	retransmissions int
+	switched        bool // the current request has already caused a switch of replica
+	home            homeProbe
 }
 
 // SendTime returns the extra client timeout for a request of the given size: 4 µs per byte. All replicas have to get
@@ -80,13 +80,13 @@ func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	if c.opt.Probe {
 		cfg.Need, cfg.Reports = c.opt.Quorum, true
 	}
-	c.env, c.retry, c.counter = env, probe.NewRetry(env, cfg), boot.Timestamp()
+	c.env, c.retry, c.lastTimestamp = env, probe.NewRetry(env, cfg), boot.Timestamp()
 }
 
 // Invoke implements protocols.Client.
 func (c *Client) Invoke(id uint64, op []byte) {
-	c.counter++
-	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.counter, Op: op}
+	c.lastTimestamp++
+	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.lastTimestamp, Op: op}
 	auth := c.env.Auth()
 	d := r.Digest(auth)
 	switch {
@@ -95,8 +95,8 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	case !c.opt.Trusting:
 		r.Auth = auth.MACs(protocols.TagRequest, c.cfg.Replicas, d)
 	}
-	c.id, c.current, c.resent, c.moved = id, r, 0, false
-	c.home = homeWatch{}
+	c.id, c.current, c.retransmissions, c.switched = id, r, 0, false
+	c.home = homeProbe{}
 	clear(c.votes)
 	c.votes = c.votes[:0]
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: c.env.Self(), Timestamp: r.Timestamp, Digest: d})
@@ -105,7 +105,7 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	case c.opt.AskAll:
 		c.env.Multicast(c.cfg.Replicas, r)
 	case c.opt.Moves:
-		to = c.opt.Primary(c.moves)
+		to = c.opt.Primary(c.replicaSwitches)
 		c.env.Send(to, r)
 	default:
 		to = c.opt.Primary(c.view)
@@ -123,15 +123,15 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 		}
 	case *probe.Busy:
 		if c.retry.OnBusy(e.From, m) {
-			c.resent++
+			c.retransmissions++
 			c.env.Send(e.From, c.current)
 		}
-		c.watchHome(e.From, m)
+		c.recordProbeAnswer(e.From, m)
 	}
 }
 
-// onReply handles REPLY. A replica may correct itself: a replica that restarted
-// may answer again from a later view; its last answer counts.
+// onReply handles REPLY. Only a replica's latest reply counts, since a restarted replica may reply again from a later
+// view.
 func (c *Client) onReply(r *protocols.Reply) {
 	if c.current == nil || r.Client != c.env.Self() || r.Timestamp != c.current.Timestamp {
 		return
@@ -153,24 +153,26 @@ func (c *Client) onReply(r *protocols.Reply) {
 	if equal < c.opt.Quorum {
 		return
 	}
-	// The smallest view in a set that holds a correct replica cannot be inflated
-	// by a faulty one.
+	// Use the lowest view of the quorum, which a faulty replica cannot inflate.
 	low := views[0]
 	for _, v := range views {
 		low = min(low, v)
 	}
 	c.view = max(c.view, low)
 	c.retry.Stop(true)
-	c.env.Emit(protocols.Event{Kind: protocols.EventAccepted, View: c.view, Client: c.env.Self(), Timestamp: c.current.Timestamp, Digest: c.current.Known(c.env.Auth())})
+	c.env.Emit(protocols.Event{
+		Kind: protocols.EventAccepted, View: c.view, Client: c.env.Self(), Timestamp: c.current.Timestamp,
+		Digest: c.current.Known(c.env.Auth()),
+	})
 	c.current = nil
-	c.env.Complete(protocols.Completion{ID: c.id, Result: r.Result, View: c.view, Retransmissions: c.resent})
+	c.env.Complete(protocols.Completion{ID: c.id, Result: r.Result, View: c.view, Retransmissions: c.retransmissions})
 }
 
 // Timeout implements protocols.Node: unless the cluster is only busy, it retransmits to all replicas. The
 // retransmission is signed, so that it is valid at every replica or none.
 func (c *Client) Timeout(t protocols.Timer) {
 	if t.Kind == timerHome {
-		c.leaveHome(t.Arg)
+		c.switchHomeReplica(t.Arg)
 		return
 	}
 	if c.home.probedAt == 0 {
@@ -186,8 +188,8 @@ func (c *Client) Timeout(t protocols.Timer) {
 		r.Auth = c.env.Auth().Sign(protocols.TagRequest, r.Known(c.env.Auth()))
 		c.current = &r
 	}
-	if c.resent++; !c.moved {
-		c.moves, c.moved = c.moves+1, true
+	if c.retransmissions++; !c.switched {
+		c.replicaSwitches, c.switched = c.replicaSwitches+1, true
 	}
 	c.env.Multicast(to, c.current)
 }

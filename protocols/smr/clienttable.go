@@ -24,51 +24,53 @@ const (
 	MaxReplies = 256 << 20
 )
 
-// ClientTable records per client which requests were executed and the replies to the last ones: it makes execution
-// exactly-once and answers retransmissions. One entry exists per client that ever had a request executed; each keeps
-// the replies to the window latest requests, by timestamp. An older request was executed long ago or never will be: a
-// correct client with at most window outstanding requests has abandoned it. The table is part of the replicated state:
-// it changes only when requests are executed. Its bounds are MaxClients and MaxReplies.
+// ClientTable records the executed requests of each client and caches their replies. It makes execution exactly-once
+// and answers retransmissions. It is part of the replicated state, and is bounded by MaxClients and MaxReplies.
+//
+// A client's entry is never removed, and holds a window of the requests with the highest timestamps. A request below a
+// full window has been executed or never will be: a correct client, which keeps at most one window of requests
+// outstanding, has abandoned it.
 type ClientTable struct {
 	window, maxClients, maxBytes int
 
-	clients int
-	last    *clientEntry               // found last: a request is looked up before it is recorded
-	buckets [tableBuckets]*tableBucket // nil is empty: most clusters have few clients
-	// The cached replies in the order of execution, and their bytes.
+	clients    int
+	lastLookup *clientEntry               // caches the last lookup, which Record usually repeats
+	buckets    [tableBuckets]*tableBucket // allocated on demand, since most clusters have few clients
+	// The cached replies form a list in execution order. bytes is the total size of their results.
 	oldest, newest *reply
 	bytes          int
-	// What Digest hashes last, kept for the next time.
-	scratch, sums, top []byte
+	// Buffers that Digest reuses.
+	entryBuf, bucketBuf, rootBuf []byte
 }
 
-// tableBuckets is the number of parts whose digests are kept: a checkpoint costs a
-// hash of the entries that changed and of the buckets that they are in.
+// tableBuckets is the number of buckets, each of which caches its digest. A checkpoint rehashes only the changed
+// entries and their buckets.
 const tableBuckets = 1024
 
 type tableBucket struct {
-	ids     []protocols.NodeID // ascending
-	entries []*clientEntry     // of these
-	sum     protocols.Digest
-	good    bool // sum is up to date
+	ids         []protocols.NodeID // ascending
+	entries     []*clientEntry     // parallel to ids
+	digest      protocols.Digest
+	digestValid bool
 }
 
-// clientEntry fills 64 bytes in this order. A simulation has one for each client at each replica.
+// clientEntry holds one client's executed requests. The field order packs it into 64 bytes, which matters because a
+// simulation has one entry per client and replica.
 type clientEntry struct {
-	id   protocols.NodeID
-	good bool
-	done []*reply // ascending timestamps, 1 to window
-	sum  protocols.Digest
+	id          protocols.NodeID
+	digestValid bool
+	replies     []*reply // between 1 and window entries, by ascending timestamp
+	digest      protocols.Digest
 }
 
 type reply struct {
 	client     protocols.NodeID
 	timestamp  uint64
-	at         uint64 // number of the request in the order of execution
+	index      uint64 // position of the request in the execution order
 	result     []byte
 	cached     bool
-	sum        *protocols.Digest // of a long result, once it was needed
-	prev, next *reply            // among the cached ones
+	digest     *protocols.Digest // digest of a long result, computed on demand
+	prev, next *reply            // neighbours in the list of cached replies
 }
 
 // NewClientTable returns an empty table that keeps window replies per client
@@ -83,28 +85,28 @@ func (t *ClientTable) Executed(k protocols.RequestKey) (result []byte, cached, d
 	if e == nil {
 		return nil, false, t.clients >= t.maxClients
 	}
-	for i := len(e.done) - 1; i >= 0; i-- {
-		if r := e.done[i]; r.timestamp == k.Timestamp {
+	for i := len(e.replies) - 1; i >= 0; i-- {
+		if r := e.replies[i]; r.timestamp == k.Timestamp {
 			return r.result, r.cached, true
 		}
 	}
-	return nil, false, len(e.done) == t.window && k.Timestamp < e.done[0].timestamp
+	return nil, false, len(e.replies) == t.window && k.Timestamp < e.replies[0].timestamp
 }
 
 // ExecutedAt returns a request's index in the execution order, or 0 if it was not executed or is older than its
 // client's retained entries.
 func (t *ClientTable) ExecutedAt(k protocols.RequestKey) uint64 {
 	if e := t.entry(k.Client); e != nil {
-		for i := len(e.done) - 1; i >= 0; i-- {
-			if e.done[i].timestamp == k.Timestamp {
-				return e.done[i].at
+		for i := len(e.replies) - 1; i >= 0; i-- {
+			if e.replies[i].timestamp == k.Timestamp {
+				return e.replies[i].index
 			}
 		}
 	}
 	return 0
 }
 
-// each calls f for every request that is kept, by client and timestamp.
+// each calls f for every retained request, ordered by client and timestamp.
 func (t *ClientTable) each(f func(protocols.RequestKey)) {
 	ids := make([]protocols.NodeID, 0, t.clients)
 	for _, b := range t.buckets {
@@ -114,7 +116,7 @@ func (t *ClientTable) each(f func(protocols.RequestKey)) {
 	}
 	slices.Sort(ids)
 	for _, id := range ids {
-		for _, r := range t.entry(id).done {
+		for _, r := range t.entry(id).replies {
 			f(protocols.RequestKey{Client: id, Timestamp: r.timestamp})
 		}
 	}
@@ -122,16 +124,16 @@ func (t *ClientTable) each(f func(protocols.RequestKey)) {
 
 // entry returns the entry of a client, or nil.
 func (t *ClientTable) entry(id protocols.NodeID) *clientEntry {
-	if t.last != nil && t.last.id == id {
-		return t.last
+	if t.lastLookup != nil && t.lastLookup.id == id {
+		return t.lastLookup
 	}
-	t.last = nil
+	t.lastLookup = nil
 	if b := t.buckets[uint32(id)%tableBuckets]; b != nil {
 		if i, ok := slices.BinarySearch(b.ids, id); ok {
-			t.last = b.entries[i]
+			t.lastLookup = b.entries[i]
 		}
 	}
-	return t.last
+	return t.lastLookup
 }
 
 // insert adds the entry of a client that has none.
@@ -142,16 +144,17 @@ func (t *ClientTable) insert(e *clientEntry) {
 	t.clients++
 }
 
-// recorded says how to take a Record back. The reply that it added is the newest one then.
-type recorded struct {
+// tableUndo holds the data needed to undo a call of record. It omits the added reply, which is ClientTable.newest at
+// the time of the undo.
+type tableUndo struct {
 	evicted *reply
-	dropped *droppedReply // the last one
+	dropped *droppedReply // results dropped to stay within maxBytes, latest first
 }
 
 type droppedReply struct {
 	*reply
-	result []byte
-	before *droppedReply
+	result  []byte
+	earlier *droppedReply
 }
 
 // Record marks a request as executed at index at, which must increase from call to call. Executed must have returned
@@ -160,25 +163,25 @@ func (t *ClientTable) Record(k protocols.RequestKey, at uint64, result []byte) {
 	t.record(k, at, result)
 }
 
-func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) recorded {
+func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) tableUndo {
 	e := t.entry(k.Client)
 	if e == nil {
 		e = &clientEntry{id: k.Client}
 		t.insert(e)
 	}
-	t.touch(k.Client, e)
-	r := &reply{client: k.Client, timestamp: k.Timestamp, at: at, result: result, cached: true}
-	var u recorded
-	i := len(e.done)
-	for i > 0 && e.done[i-1].timestamp > k.Timestamp {
+	t.invalidateDigest(k.Client, e)
+	r := &reply{client: k.Client, timestamp: k.Timestamp, index: at, result: result, cached: true}
+	var u tableUndo
+	i := len(e.replies)
+	for i > 0 && e.replies[i-1].timestamp > k.Timestamp {
 		i--
 	}
-	if len(e.done) < t.window {
-		e.done = slices.Insert(e.done, i, r)
-	} else { // i > 0: what is older than all that is kept is not executed
-		u.evicted = e.done[0]
-		copy(e.done[:i-1], e.done[1:i])
-		e.done[i-1] = r
+	if len(e.replies) < t.window {
+		e.replies = slices.Insert(e.replies, i, r)
+	} else { // i > 0, because a request older than the whole window is never executed
+		u.evicted = e.replies[0]
+		copy(e.replies[:i-1], e.replies[1:i])
+		e.replies[i-1] = r
 		if u.evicted.cached {
 			t.unlink(u.evicted)
 		}
@@ -190,43 +193,43 @@ func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) r
 		t.unlink(o)
 		u.dropped = &droppedReply{o, o.result, u.dropped}
 		o.result, o.cached = nil, false
-		t.touch(o.client, t.entry(o.client))
+		t.invalidateDigest(o.client, t.entry(o.client))
 	}
 	return u
 }
 
-// undo takes back the last record that was not taken back yet.
-func (t *ClientTable) undo(u recorded) {
-	for d := u.dropped; d != nil; d = d.before {
+// undo reverts the most recent call of record that has not been reverted.
+func (t *ClientTable) undo(u tableUndo) {
+	for d := u.dropped; d != nil; d = d.earlier {
 		d.reply.result, d.cached = d.result, true
 		t.link(d.reply)
-		t.touch(d.client, t.entry(d.client))
+		t.invalidateDigest(d.client, t.entry(d.client))
 	}
 	r := t.newest
 	t.unlink(r)
 	e := t.entry(r.client)
-	t.touch(r.client, e)
-	i := slices.Index(e.done, r)
+	t.invalidateDigest(r.client, e)
+	i := slices.Index(e.replies, r)
 	switch {
 	case u.evicted != nil:
-		copy(e.done[1:i+1], e.done[:i])
-		e.done[0] = u.evicted
+		copy(e.replies[1:i+1], e.replies[:i])
+		e.replies[0] = u.evicted
 		if u.evicted.cached {
 			t.link(u.evicted)
 		}
-	case len(e.done) > 1:
-		e.done = slices.Delete(e.done, i, i+1)
+	case len(e.replies) > 1:
+		e.replies = slices.Delete(e.replies, i, i+1)
 	default:
 		t.clients--
-		t.last = nil
+		t.lastLookup = nil
 		b := t.bucket(r.client)
 		i, _ := slices.BinarySearch(b.ids, r.client)
 		b.ids, b.entries = slices.Delete(b.ids, i, i+1), slices.Delete(b.entries, i, i+1)
 	}
 }
 
-// link puts r between its neighbours; unlink takes it out, but r still refers to them, so that it
-// can be linked again when all later changes have been taken back.
+// link inserts r between r.prev and r.next. unlink leaves those pointers intact, so r can be relinked once all later
+// changes are undone.
 func (t *ClientTable) link(r *reply) {
 	if r.prev != nil {
 		r.prev.next = r
@@ -263,44 +266,45 @@ func (t *ClientTable) bucket(c protocols.NodeID) *tableBucket {
 	return *b
 }
 
-// touch says that the entry of a client changes.
-func (t *ClientTable) touch(c protocols.NodeID, e *clientEntry) {
-	e.good, t.bucket(c).good = false, false
+// invalidateDigest marks the cached digests of a client's entry and bucket as stale.
+func (t *ClientTable) invalidateDigest(c protocols.NodeID, e *clientEntry) {
+	e.digestValid, t.bucket(c).digestValid = false, false
 }
 
 // Len is the number of clients in the table.
 func (t *ClientTable) Len() int { return t.clients }
 
-// Digest is a digest of the whole table. It hashes what has changed since the last call, and at most 34 KiB more.
+// Digest returns a digest of the whole table. It hashes the entries that have changed since the last call, and at most
+// 34 KiB more.
 func (t *ClientTable) Digest(h protocols.Hasher) protocols.Digest {
-	top := append(t.top[:0], "edgebft/clients/v1"...)
-	short := t.short(h)
+	top := append(t.rootBuf[:0], "edgebft/clients/v1"...)
+	abbreviate := t.resultAbbreviator(h)
 	for i, b := range t.buckets {
 		if b == nil || len(b.ids) == 0 {
 			continue
 		}
-		if !b.good {
-			sums := t.sums[:0]
+		if !b.digestValid {
+			sums := t.bucketBuf[:0]
 			for _, e := range b.entries {
-				if !e.good {
-					t.scratch = e.appendTo(t.scratch[:0], short)
-					e.sum, e.good = h.Digest(t.scratch), true
+				if !e.digestValid {
+					t.entryBuf = e.appendTo(t.entryBuf[:0], abbreviate)
+					e.digest, e.digestValid = h.Digest(t.entryBuf), true
 				}
-				sums = append(sums, e.sum[:]...)
+				sums = append(sums, e.digest[:]...)
 			}
-			b.sum, b.good = h.Digest(sums), true
-			t.sums = sums
+			b.digest, b.digestValid = h.Digest(sums), true
+			t.bucketBuf = sums
 		}
 		top = binary.BigEndian.AppendUint16(top, uint16(i))
-		top = append(top, b.sum[:]...)
+		top = append(top, b.digest[:]...)
 	}
-	t.top = top
+	t.rootBuf = top
 	return h.Digest(top)
 }
 
-// short returns what stands for a reply in the digest of an entry. Where an entry has many
-// of them, a long one is hashed once, and not with each that is new.
-func (t *ClientTable) short(h protocols.Hasher) func(*reply) []byte {
+// resultAbbreviator returns a function that replaces a long result by its cached digest, so that a new reply does not
+// rehash the client's earlier results. It returns nil if the table keeps only one reply per client.
+func (t *ClientTable) resultAbbreviator(h protocols.Hasher) func(*reply) []byte {
 	if t.window == 1 {
 		return nil
 	}
@@ -308,29 +312,28 @@ func (t *ClientTable) short(h protocols.Hasher) func(*reply) []byte {
 		if len(r.result) <= 2*protocols.DigestSize {
 			return r.result
 		}
-		if r.sum == nil {
+		if r.digest == nil {
 			d := h.Digest(r.result)
-			r.sum = &d
+			r.digest = &d
 		}
-		return r.sum[:]
+		return r.digest[:]
 	}
 }
 
-// appendTo appends the canonical encoding of one entry, with the results as they are or in
-// short.
-func (e *clientEntry) appendTo(b []byte, short func(*reply) []byte) []byte {
+// appendTo appends the canonical encoding of one entry. If abbreviate is not nil, its output replaces each result.
+func (e *clientEntry) appendTo(b []byte, abbreviate func(*reply) []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(e.id))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(e.done)))
-	for _, r := range e.done {
+	b = binary.BigEndian.AppendUint32(b, uint32(len(e.replies)))
+	for _, r := range e.replies {
 		b = binary.BigEndian.AppendUint64(b, r.timestamp)
-		b = binary.BigEndian.AppendUint64(b, r.at)
+		b = binary.BigEndian.AppendUint64(b, r.index)
 		if !r.cached {
 			b = binary.BigEndian.AppendUint32(b, replyDropped)
 			continue
 		}
 		b = binary.BigEndian.AppendUint32(b, uint32(len(r.result)))
-		if short != nil {
-			b = append(b, short(r)...)
+		if abbreviate != nil {
+			b = append(b, abbreviate(r)...)
 		} else {
 			b = append(b, r.result...)
 		}
@@ -338,13 +341,13 @@ func (e *clientEntry) appendTo(b []byte, short func(*reply) []byte) []byte {
 	return b
 }
 
-// replyDropped stands in place of the length of a reply that is not cached any more.
+// replyDropped is encoded as the length of a result that has been evicted from the cache.
 const replyDropped = 1<<32 - 1
 
-// AppendTo appends the canonical encoding: equal tables give equal bytes. It begins
-// with the number of clients and goes by bucket, then by id.
+// AppendTo appends the canonical encoding of the table: the number of clients, then their entries ordered by bucket and
+// ID.
 func (t *ClientTable) AppendTo(b []byte) []byte {
-	const entryBytes = 8 + 20 // with one reply, without its result
+	const entryBytes = 8 + 20 // size of an entry with one reply, excluding the result
 	b = slices.Grow(b, 4+t.clients*entryBytes+t.bytes)
 	b = binary.BigEndian.AppendUint32(b, uint32(t.clients))
 	for _, bucket := range t.buckets {
@@ -358,10 +361,9 @@ func (t *ClientTable) AppendTo(b []byte) []byte {
 	return b
 }
 
-var errTable = errors.New("client table is malformed")
+var errMalformedTable = errors.New("client table is malformed")
 
-// readClientTable reads what AppendTo wrote. Allocation is bounded by the bytes
-// read.
+// readClientTable decodes the output of AppendTo. Allocation is bounded by the bytes read.
 func readClientTable(r io.Reader, window int) (*ClientTable, error) {
 	t := NewClientTable(window)
 	var cached []*reply
@@ -381,17 +383,17 @@ func readClientTable(r io.Reader, window int) (*ClientTable, error) {
 		}
 		b := uint32(id) % tableBuckets
 		if id < 0 || b < at || b == at && int64(id) <= last {
-			return nil, errTable
+			return nil, errMalformedTable
 		}
 		at, last = b, int64(id)
 		t.insert(e)
-		for _, r := range e.done {
+		for _, r := range e.replies {
 			if r.cached {
 				cached = append(cached, r)
 			}
 		}
 	}
-	sort.Slice(cached, func(i, j int) bool { return cached[i].at < cached[j].at })
+	sort.Slice(cached, func(i, j int) bool { return cached[i].index < cached[j].index })
 	for _, r := range cached {
 		r.prev = t.newest
 		t.link(r)
@@ -413,11 +415,11 @@ func (t *ClientTable) readEntry(r io.Reader) (protocols.NodeID, *clientEntry, er
 		if _, err := io.ReadFull(r, buf[:]); err != nil {
 			return 0, nil, fmt.Errorf("client table: %w", err)
 		}
-		d := &reply{client: id, timestamp: binary.BigEndian.Uint64(buf[:]), at: binary.BigEndian.Uint64(buf[8:])}
+		d := &reply{client: id, timestamp: binary.BigEndian.Uint64(buf[:]), index: binary.BigEndian.Uint64(buf[8:])}
 		size := binary.BigEndian.Uint32(buf[16:])
 		if size != replyDropped && size > protocols.MaxOperation ||
-			len(e.done) > 0 && e.done[len(e.done)-1].timestamp >= d.timestamp {
-			return 0, nil, errTable
+			len(e.replies) > 0 && e.replies[len(e.replies)-1].timestamp >= d.timestamp {
+			return 0, nil, errMalformedTable
 		}
 		if size != replyDropped {
 			d.cached, d.result = true, make([]byte, size)
@@ -425,7 +427,7 @@ func (t *ClientTable) readEntry(r io.Reader) (protocols.NodeID, *clientEntry, er
 				return 0, nil, fmt.Errorf("client table: %w", err)
 			}
 		}
-		e.done = append(e.done, d)
+		e.replies = append(e.replies, d)
 	}
 	return id, e, nil
 }

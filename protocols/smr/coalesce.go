@@ -11,22 +11,24 @@ import "github.com/edgebft/edgebft/protocols"
 // A coalesced block always fits one BLOCK message. A reader takes its length from that message, and the Merkle root in
 // the certificate authenticates it.
 
-// coalescer is an application whose readers may accept coalesced blocks. Readers of earlier releases do not. The answer
-// must depend only on the replicated state. Wrappers do not forward it, because gossip needs blocks of one size.
+// coalescer is an application that reports whether its readers accept coalesced blocks, which readers of earlier
+// releases do not. The result must depend only on the replicated state. Application wrappers do not forward the method,
+// because gossip needs blocks of a fixed size.
 type coalescer interface{ CoalescesBlocks() bool }
 
-// maxCoalesced bounds the requests of a coalesced block. Like pieceBytes, it must be the same on all replicas.
+// maxCoalesced bounds the requests of a coalesced block. Like maxPieceBytes, it must be the same on all replicas.
 const maxCoalesced = 64
 
-// coalesced is the block that is being executed.
-type coalesced struct {
-	tree            *peak
+// coalescedBlock accumulates the executed requests of the current batch that will form one block.
+type coalescedBlock struct {
+	tree            *merklePeak
 	requests, bytes int
 }
 
-// makeRoom ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of blocks.
-func (x *notary) makeRoom(r *protocols.Request, replayed bool) {
-	if x.coalesced.bytes+len(r.Op) > pieceBytes {
+// endBlockIfFull ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of
+// blocks.
+func (x *notary) endBlockIfFull(r *protocols.Request, replayed bool) {
+	if x.coalesced.bytes+len(r.Op) > maxPieceBytes {
 		if _, _, duplicate := x.exec.Lookup(r.Key()); !duplicate {
 			x.endCoalesced(replayed)
 		}
@@ -35,12 +37,12 @@ func (x *notary) makeRoom(r *protocols.Request, replayed bool) {
 
 // extendBlock adds the request that was just executed to its block, and certifies the block if it ends there.
 func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
-	x.copyDue()
+	x.signDueBackups()
 	if x.opt.Block == 0 {
 		return
 	}
 	if x.opt.Block > 1 {
-		x.noOps.note(r.Op, x.exec.Executed())
+		x.noOps.record(r.Op, x.exec.Executed())
 		x.addToBlock(r, (x.exec.Executed()-1)%x.opt.Block == 0)
 		if digest, end := x.exec.Block(); end {
 			x.endBlock(digest, x.opt.Block, replayed)
@@ -49,11 +51,11 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 	}
 	c, auth := &x.coalesced, x.env.Auth()
 	x.addToBlock(r, c.requests == 0)
-	c.tree, c.requests, c.bytes = c.tree.grow(auth, r.Known(auth)), c.requests+1, c.bytes+len(r.Op)
+	c.tree, c.requests, c.bytes = c.tree.appendLeaf(auth, r.Known(auth)), c.requests+1, c.bytes+len(r.Op)
 	app, ok := x.exec.Application().(coalescer)
 	coalesces := ok && app.CoalescesBlocks()
 	if coalesces {
-		x.certs.minSpan = 2 * maxCoalesced
+		x.certs.minWindow = 2 * maxCoalesced
 	}
 	if !coalesces || c.requests == maxCoalesced || x.exec.Ended() {
 		x.endCoalesced(replayed)
@@ -63,7 +65,7 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 // endCoalesced certifies the coalesced block, unless it is empty.
 func (x *notary) endCoalesced(replayed bool) {
 	if c := x.coalesced; c.requests > 0 {
-		x.coalesced = coalesced{}
+		x.coalesced = coalescedBlock{}
 		x.endBlock(c.tree.root(x.env.Auth()), uint64(c.requests), replayed)
 	}
 }

@@ -10,8 +10,9 @@ import (
 )
 
 // Speculation describes a protocol to its Notary. Checkpoints alone would leave the last requests of an idle cluster
-// without a certificate. So while a block or a backup waits, the notaries exchange CONFIRM: a history is final once all
-// witnesses of one term have it. The protocol must guarantee that such a history is a prefix of all later ones.
+// without a certificate, so the notaries exchange CONFIRM while a block or a backup waits. A term is a view or an
+// instance, and its witnesses are the replicas that must confirm a history. A history is final once all witnesses of
+// one term have it. The protocol must guarantee that such a history is a prefix of all later ones.
 type Speculation struct {
 	// Term returns the current view or instance, its witnesses, and the length of this replica's durable history in it.
 	// There are no witnesses while the replica takes part in no term.
@@ -22,7 +23,8 @@ type Speculation struct {
 	// OnStall ends the term. It is called when a block has waited for Timeout in this term, or eight times as long if
 	// the network is congested.
 	OnStall func()
-	// RoundTrip, if set, returns a round trip that faulty replicas cannot inflate. Timeout is raised to 64 of them.
+	// RoundTrip, if set, returns a round-trip time that faulty replicas cannot inflate. Timeout is raised to 64 round
+	// trips.
 	RoundTrip func() time.Duration
 	// Resend is the first interval between retransmissions.
 	Resend, Timeout time.Duration
@@ -30,87 +32,88 @@ type Speculation struct {
 
 // confirmations is the state of the exchange of CONFIRM.
 type confirmations struct {
-	term           uint64
-	peers          []witness
-	sent           uint64         // position of the last own CONFIRM in term
-	since          protocols.Time // of the last progress, or the start of the wait
-	began          protocols.Time // the start of the wait
-	congestedUntil protocols.Time // see untilStall
-	waits          bool
-	queued         bool // timerConfirm is set
-	armed          bool // timerReconfirm is set
+	term              uint64
+	peers             []witness
+	sentPosition      uint64         // position of this replica's last CONFIRM in the term
+	lastProgress      protocols.Time // when finality last advanced, or waitStart if that is later
+	waitStart         protocols.Time // when the current wait for finality began
+	congestedUntil    protocols.Time // the stall timeout is extended until this time
+	waiting           bool
+	confirmTimerSet   bool
+	reconfirmTimerSet bool
 }
 
-// witness is what one replica has confirmed in the current term.
+// witness tracks one replica's CONFIRMs in the current term.
 type witness struct {
-	position  uint64     // up to which its history is this replica's
-	unreached []*Confirm // in order of arrival; at the bound the newest is replaced
-	answered  protocols.Time
+	position       uint64     // its history matches the local one up to this position
+	pending        []*Confirm // not yet compared with the local history; when full, the newest is replaced
+	lastAnsweredAt protocols.Time
 }
 
 const (
-	maxUnreached = 64
+	maxPendingConfirms = 64
 
 	timerConfirm   uint32 = 0x5307
 	timerReconfirm uint32 = 0x5308
 )
 
-// term calls Speculation.Term, and discards the CONFIRMs of another term.
-func (n *Notary) term() (witnesses protocols.Group, head uint64) {
+// syncTerm calls Speculation.Term, and discards the CONFIRMs of another term.
+func (n *Notary) syncTerm() (witnesses protocols.Group, head uint64) {
 	c := &n.confirms
 	term, witnesses, head := n.protocol.Term()
 	if term != c.term || c.peers == nil {
-		c.term, c.peers, c.sent, c.since = term, make([]witness, n.cfg.N), 0, n.env.Now()
-		c.began = c.since
+		c.term, c.peers, c.sentPosition, c.lastProgress = term, make([]witness, n.cfg.N), 0, n.env.Now()
+		c.waitStart = c.lastProgress
 	}
 	return witnesses, head
 }
 
-// blockWaits reports whether a complete block is not final yet.
-func (n *Notary) blockWaits() bool {
+// blockAwaitsFinality reports whether a complete block is not final yet.
+func (n *Notary) blockAwaitsFinality() bool {
 	return n.opt.Block > 0 && n.exec.Executed()/n.opt.Block > n.finalIndex/n.opt.Block
 }
 
-// backupWaits reports whether a keeper has recently asked for a state that is executed but not final.
-func (n *Notary) backupWaits() bool {
-	for i := range n.copies {
-		if c := &n.copies[i]; c.at > 0 && c.at <= n.exec.Executed() && n.env.Now().Sub(c.wanted) < holderPatience {
+// backupAwaitsFinality reports whether a backup client has recently requested a state that is executed but not final.
+func (n *Notary) backupAwaitsFinality() bool {
+	for i := range n.backups {
+		if c := &n.backups[i]; c.position > 0 && c.position <= n.exec.Executed() &&
+			n.env.Now().Sub(c.requestedAt) < holderTimeout {
 			return true
 		}
 	}
 	return false
 }
 
-// Flush signs what has become final, and schedules this replica's CONFIRM.
+// Flush signs the blocks and states that have become final, and schedules this replica's CONFIRM.
 func (n *Notary) Flush() {
 	if n.replaying {
-		n.replaying, n.logged = false, nil
+		n.replaying, n.loggedBlocks = false, nil
 		n.certifyReplayed()
 	}
-	c, waited := &n.confirms, n.confirms.waits
-	if c.waits = !n.over && (n.blockWaits() || n.backupWaits()); !c.waits {
+	c, waited := &n.confirms, n.confirms.waiting
+	if c.waiting = !n.epochEnded && (n.blockAwaitsFinality() || n.backupAwaitsFinality()); !c.waiting {
 		return
 	}
-	witnesses, head := n.term()
-	if c.waits = len(witnesses) > 0; !c.waits {
+	witnesses, head := n.syncTerm()
+	if c.waiting = len(witnesses) > 0; !c.waiting {
 		return
 	}
 	if !waited {
-		c.since, c.began = n.env.Now(), n.env.Now()
+		c.lastProgress, c.waitStart = n.env.Now(), n.env.Now()
 	}
-	if head > c.sent && !c.queued && witnesses.Index(n.env.Self()) >= 0 {
-		c.queued = true
+	if head > c.sentPosition && !c.confirmTimerSet && witnesses.Index(n.env.Self()) >= 0 {
+		c.confirmTimerSet = true
 		n.env.SetTimer(1, timerConfirm, 0) // one CONFIRM covers all messages that are already queued
 	}
-	if !c.armed {
-		c.armed = true
+	if !c.reconfirmTimerSet {
+		c.reconfirmTimerSet = true
 		n.env.SetTimer(n.protocol.Resend, timerReconfirm, 0)
 	}
-	n.tally(witnesses, head)
+	n.finalizeConfirmed(witnesses, head)
 }
 
-// tally makes the longest history final that all witnesses have confirmed.
-func (n *Notary) tally(witnesses protocols.Group, head uint64) {
+// finalizeConfirmed finalizes the longest history that all witnesses have confirmed.
+func (n *Notary) finalizeConfirmed(witnesses protocols.Group, head uint64) {
 	position := head
 	for _, id := range witnesses {
 		if id != n.env.Self() {
@@ -126,7 +129,7 @@ func (n *Notary) tally(witnesses protocols.Group, head uint64) {
 // confirmedBy returns the position up to which a replica has confirmed this replica's history.
 func (n *Notary) confirmedBy(id protocols.NodeID, head uint64) uint64 {
 	w := &n.confirms.peers[id]
-	w.unreached = slices.DeleteFunc(w.unreached, func(m *Confirm) bool {
+	w.pending = slices.DeleteFunc(w.pending, func(m *Confirm) bool {
 		if m.Position > head {
 			return false
 		}
@@ -140,19 +143,19 @@ func (n *Notary) confirmedBy(id protocols.NodeID, head uint64) uint64 {
 
 // onConfirm handles CONFIRM.
 func (n *Notary) onConfirm(from protocols.NodeID, m *Confirm) {
-	witnesses, head := n.term()
+	witnesses, head := n.syncTerm()
 	if !from.IsReplica() || int(from) >= n.cfg.N || m.Term != n.confirms.term || len(witnesses) == 0 {
 		return
 	}
 	w, now := &n.confirms.peers[from], n.env.Now()
-	w.unreached = append(w.unreached[:min(len(w.unreached), maxUnreached-1)], m)
-	if m.Ask && witnesses.Index(n.env.Self()) >= 0 && now.Sub(w.answered) >= n.protocol.Resend/2 {
-		w.answered = now
-		n.confirm(protocols.Group{from}, min(head, m.Position), false)
+	w.pending = append(w.pending[:min(len(w.pending), maxPendingConfirms-1)], m)
+	if m.Ask && witnesses.Index(n.env.Self()) >= 0 && now.Sub(w.lastAnsweredAt) >= n.protocol.Resend/2 {
+		w.lastAnsweredAt = now
+		n.sendConfirm(protocols.Group{from}, min(head, m.Position), false)
 	}
 }
 
-func (n *Notary) confirm(to protocols.Group, position uint64, ask bool) {
+func (n *Notary) sendConfirm(to protocols.Group, position uint64, ask bool) {
 	if history, _, ok := n.protocol.At(position); ok {
 		for _, id := range to {
 			if id != n.env.Self() {
@@ -167,37 +170,37 @@ func (n *Notary) Timeout(t protocols.Timer) bool {
 	c := &n.confirms
 	switch t.Kind {
 	case timerConfirm:
-		c.queued = false
-		if witnesses, head := n.term(); witnesses.Index(n.env.Self()) >= 0 {
-			c.sent = head
-			n.confirm(n.cfg.Replicas, head, false)
+		c.confirmTimerSet = false
+		if witnesses, head := n.syncTerm(); witnesses.Index(n.env.Self()) >= 0 {
+			c.sentPosition = head
+			n.sendConfirm(n.cfg.Replicas, head, false)
 		}
 	case timerReconfirm:
-		c.armed = false
-		n.reconfirm()
+		c.reconfirmTimerSet = false
+		n.requestOverdueConfirms()
 	default:
 		return false
 	}
 	return true
 }
 
-// reconfirm asks for the CONFIRMs that are overdue, with exponential backoff, and ends a term that has stalled.
-func (n *Notary) reconfirm() {
+// requestOverdueConfirms requests the overdue CONFIRMs, with exponential backoff, and ends a term that has stalled.
+func (n *Notary) requestOverdueConfirms() {
 	c := &n.confirms
-	witnesses, head := n.term()
-	if !c.waits || len(witnesses) == 0 {
+	witnesses, head := n.syncTerm()
+	if !c.waiting || len(witnesses) == 0 {
 		return
 	}
-	waited := n.env.Now().Sub(c.since)
+	waited := n.env.Now().Sub(c.lastProgress)
 	if waited >= n.protocol.Resend {
 		current := func(id protocols.NodeID) bool { return n.confirmedBy(id, head) >= head }
-		n.confirm(slices.DeleteFunc(slices.Clone(witnesses), current), head, true)
+		n.sendConfirm(slices.DeleteFunc(slices.Clone(witnesses), current), head, true)
 	}
-	next, left := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), n.untilStall(witnesses, head)
+	next, left := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), n.timeUntilStall(witnesses, head)
 	if left > 0 {
 		next = min(next, left)
 	}
-	c.armed = true
+	c.reconfirmTimerSet = true
 	n.env.SetTimer(next, timerReconfirm, 0)
 	if left <= 0 {
 		n.protocol.OnStall()

@@ -14,22 +14,22 @@ import (
 // maxCongestedAge bounds the age of a waiting block on a congested network, in multiples of Speculation.Timeout.
 const maxCongestedAge = 8
 
-// untilStall returns how much longer the oldest block may wait in this term. Progress does not extend the deadline,
+// timeUntilStall returns how much longer the oldest block may wait in this term. Progress does not extend the deadline,
 // because a Byzantine witness could otherwise confirm one position per timeout and fall behind without bound.
-func (n *Notary) untilStall(witnesses protocols.Group, head uint64) time.Duration {
+func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Duration {
 	c, now, timeout := &n.confirms, n.env.Now(), n.protocol.Timeout
-	i := slices.IndexFunc(n.tentative, func(t tentative) bool { return t.index%n.opt.Block == 0 })
-	if i < 0 { // only a backup waits
+	i := slices.IndexFunc(n.tentative, func(t tentativeRequest) bool { return t.index%n.opt.Block == 0 })
+	if i < 0 { // no complete block is waiting, only a backup
 		return timeout
 	}
 	if n.protocol.RoundTrip != nil {
 		timeout = probe.Bound(timeout, n.protocol.RoundTrip())
 	}
 	oldest := &n.tentative[i]
-	age := now.Sub(max(oldest.at, c.began))
+	age := now.Sub(max(oldest.executedAt, c.waitStart))
 	// More than f slow peers include a correct one, so ending the term would not help.
 	if backoff.Congestion(n.env, n.cfg.Replicas, n.cfg.F, timeout/8) > 0 ||
-		age >= timeout/2 && n.unconfirmed(witnesses, head, oldest.index) > n.cfg.F {
+		age >= timeout/2 && n.countUnconfirmed(witnesses, head, oldest.index) > n.cfg.F {
 		c.congestedUntil = now.Add(maxCongestedAge * timeout)
 	}
 	if now < c.congestedUntil {
@@ -38,10 +38,11 @@ func (n *Notary) untilStall(witnesses protocols.Group, head uint64) time.Duratio
 	return timeout - age
 }
 
-// unconfirmed returns the number of other witnesses that have not confirmed the first index requests.
-func (n *Notary) unconfirmed(witnesses protocols.Group, head, index uint64) (count int) {
+// countUnconfirmed returns the number of other witnesses that have not confirmed the first index requests.
+func (n *Notary) countUnconfirmed(witnesses protocols.Group, head, index uint64) (count int) {
 	for _, id := range witnesses {
-		if _, confirmed, ok := n.protocol.At(n.confirmedBy(id, head)); id != n.env.Self() && (!ok || confirmed < index) {
+		if _, confirmed, ok := n.protocol.At(n.confirmedBy(id, head)); id != n.env.Self() &&
+			(!ok || confirmed < index) {
 			count++
 		}
 	}

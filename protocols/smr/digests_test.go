@@ -13,7 +13,7 @@ import (
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {
-	require.Empty(t, fields.Unbound(blockNode))
+	require.Empty(t, fields.Unbound(hashInnerNode))
 	require.Empty(t, fields.Unbound((*Certify).Digest, "0.Signature"))
 	require.Empty(t, fields.Unbound((*Certificate).Digest, "0.Signers", "0.Signatures"))
 }
@@ -41,8 +41,8 @@ func TestCheckpointDigestBindsTheWholeState(t *testing.T) {
 		Epoch, Reply []byte
 	}
 	require.Empty(t, fields.Unbound(func(s state) protocols.Digest {
-		x := &Executor{env: hashingEnv{}, app: s.App, ordered: s.Ordered, epoch: s.Epoch, clients: NewClientTable(1)}
-		x.block = &peak{digest: s.Block, size: 1}
+		x := &Executor{env: hashingEnv{}, app: s.App, executed: s.Ordered, epoch: s.Epoch, clients: NewClientTable(1)}
+		x.block = &merklePeak{digest: s.Block, size: 1}
 		x.clients.Record(s.Request, 1, s.Reply)
 		digest, _ := x.Digest()
 		return digest

@@ -4,6 +4,15 @@
 // counting, the queue of pending requests, the client table with its reply cache, the executor with undo, checkpoints,
 // state transfer, the client, and the replica shell that joins them to an [Orderer].
 //
+// To build a protocol, implement [Orderer], wrap it with [NewReplica], add [MessageTypes] to its message table, and
+// create its clients with [NewClient]. A request then passes through these functions:
+//
+//	REQUEST         Client.Invoke, Replica.onRequest, Orderer.Submit
+//	execution       Replica.Deliver, Replica.execute, Executor.Apply
+//	REPLY           Replica.reply, Client.onReply
+//	checkpoint      Replica.takeCheckpoint, Replica.Stable
+//	state transfer  Replica.Behind, Replica.onFetchState, Replica.onState
+//
 // # Orderer and shell
 //
 // A total-order protocol is an [Orderer]: it assigns opaque requests to numbered slots and does not execute them. It
@@ -48,23 +57,10 @@
 //
 // # Decisions
 //
-//   - Exactly-once execution is decided at execution, by the client table, never at
-//     ordering: a duplicate that gets ordered is skipped on every replica alike.
-//   - A client authenticates a request with a MAC vector, and a retransmission with a signature. A MAC vector may be
-//     valid at only some replicas; a signature is valid at all or none. A backup therefore forwards an unsigned request
-//     to the primary and keeps it for the proposal, but suspects the primary only if a signed request is not ordered.
-//     Otherwise a client could discredit a correct primary by sending it an invalid MAC. A MAC vector that is valid
-//     only at the primary blocks a slot. A replica whose proposal was abandoned requires signatures from that
-//     proposal's clients for a period (Replica.mustSign, ReplicaOptions.SignFor), so such a client causes at most one
-//     view change per primary and period.
-//   - Overload causes backpressure and is not treated as a failure. After half of its timeout a client sends PROBE,
-//     which names the request without its body. A replica that is executing requests in order answers BUSY. After f+1
-//     such answers, the client backs off instead of retransmitting. At least one of these replicas is correct, so a
-//     faulty primary cannot silence a client alone, and the deferral is bounded. A replica whose queue is full
-//     (pending_max requests or 256 MiB) sends BUSY at once; admitted requests stay admitted, except that a signed one
-//     displaces an unsigned one. Backups announce retransmitted requests to the primary in an OFFER and send a body
-//     only if it is wanted or the request stays unordered. All this changes only when requests are sent, never what is
-//     executed; internal/consensus/probe has the details.
+// Safety:
+//
+//   - Exactly-once execution is decided at execution, by the client table, never at ordering: a duplicate that gets
+//     ordered is skipped on every replica alike.
 //   - A client has at most window outstanding requests (ReplicaOptions.Window). Once that many newer requests of the
 //     client have been executed, an older request is considered abandoned: it is neither executed nor waited for.
 //   - The checkpoint digest covers the application's root, the client table and the number of applied operations,
@@ -73,6 +69,27 @@
 //     earlier incarnation. A CERTIFY cannot: it reports the unique state that results from the decided requests,
 //     computed from genesis or from a checkpoint that f+1 replicas vouch for, so signing a block twice gives the same
 //     content. A replica whose state has diverged does sign a wrong state, and counts among the f faulty replicas.
+//
+// Liveness:
+//
+//   - A client authenticates a request with a MAC vector, and a retransmission with a signature. A MAC vector may be
+//     valid at only some replicas; a signature is valid at all or none. A backup therefore forwards an unsigned request
+//     to the primary and keeps it for the proposal, but suspects the primary only if a signed request is not ordered.
+//     Otherwise a client could discredit a correct primary by sending it an invalid MAC. A MAC vector that is valid
+//     only at the primary blocks a slot. A replica whose proposal was abandoned requires signatures from that
+//     proposal's clients for a period (Replica.mustSign, ReplicaOptions.SignFor), so such a client causes at most one
+//     view change per primary and period.
+//
+// Tuning:
+//
+//   - Overload causes backpressure and is not treated as a failure. After half of its timeout a client sends PROBE,
+//     which names the request without its body. A replica that is executing requests in order answers BUSY. After f+1
+//     such answers, the client backs off instead of retransmitting. At least one of these replicas is correct, so a
+//     faulty primary cannot silence a client alone, and the deferral is bounded. A replica whose queue is full
+//     (pending_max requests or 256 MiB) sends BUSY at once; admitted requests stay admitted, except that a signed one
+//     displaces an unsigned one. Backups announce retransmitted requests to the primary in an OFFER and send a body
+//     only if it is wanted or the request stays unordered. All this changes only when requests are sent, never what is
+//     executed; internal/consensus/probe has the details.
 //
 // The package contains no ordering protocol and no application.
 package smr

@@ -22,26 +22,26 @@ func (c *counters) Add(op protocols.Op, size int) {
 	c.Bytes[op] += uint64(size)
 }
 
-// asking is an application whose operations carry signatures; what Checks announces
-// and what Apply asks for are up to the test.
-type asking struct {
+// verifyingApp is an application that verifies a fixed set of signatures per operation. Checks lists only the announced
+// signatures, whereas Apply also verifies the unannounced ones.
+type verifyingApp struct {
 	protocols.Application
-	announced, hidden []protocols.SigCheck
-	result            []byte
-	stuck             bool // Rollback refuses
+	announced, unannounced []protocols.SigCheck
+	result                 []byte
+	failRollback           bool
 }
 
-func (a *asking) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck {
+func (a *verifyingApp) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck {
 	return append(dst, a.announced...)
 }
 
-func (a *asking) Apply(op []byte, verify protocols.Verify) []byte {
+func (a *verifyingApp) Apply(op []byte, verify protocols.Verify) []byte {
 	r := a.Application.Apply(op, verify)
 	if a.result != nil {
 		return a.result
 	}
 	scratch := make([]byte, 4)
-	for _, list := range [][]protocols.SigCheck{a.announced, a.hidden} {
+	for _, list := range [][]protocols.SigCheck{a.announced, a.unannounced} {
 		for _, c := range list {
 			copy(scratch, c.Message)
 			ok := verify(protocols.SigCheck{Key: c.Key, Message: scratch[:len(c.Message)], Signature: c.Signature})
@@ -51,28 +51,27 @@ func (a *asking) Apply(op []byte, verify protocols.Verify) []byte {
 	return r
 }
 
-func (a *asking) Rollback(v uint64) error {
-	if a.stuck {
+func (a *verifyingApp) Rollback(v uint64) error {
+	if a.failRollback {
 		return errors.New("stuck")
 	}
 	return a.Application.Rollback(v)
 }
 
-func newAsking(a *asking, undo bool) (*Executor, *counters) {
+func newVerifyingExecutor(a *verifyingApp, undo bool) (*Executor, *counters) {
 	ops := new(counters)
 	env := &executorEnv{auth: auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", ops.Add)}
 	a.Application = micro.New(micro.Config{ReplyBytes: 8})
 	return NewExecutor(env, func() protocols.Application { return a }, 1, undo, 0), ops
 }
 
-// Executing again what came after a checkpoint costs no signature check, announced
-// or not, and has the same results.
+// Re-executing the requests after a checkpoint verifies no signature again and gives the same results.
 func TestSnapshotAtChecksNoSignatureAgain(t *testing.T) {
-	app := &asking{
-		announced: []protocols.SigCheck{{Message: []byte("one")}, {Message: []byte("two")}},
-		hidden:    []protocols.SigCheck{{Message: []byte("tri")}},
+	app := &verifyingApp{
+		announced:   []protocols.SigCheck{{Message: []byte("one")}, {Message: []byte("two")}},
+		unannounced: []protocols.SigCheck{{Message: []byte("tri")}},
 	}
-	x, ops := newAsking(app, true)
+	x, ops := newVerifyingExecutor(app, true)
 	batch := []protocols.Request{*request(0, 1), *request(1, 1)}
 	known := NewPrechecked(app, batch)
 	known.Answer([]int{1, 3})
@@ -91,8 +90,8 @@ func TestSnapshotAtChecksNoSignatureAgain(t *testing.T) {
 }
 
 // The digest of a request was computed, and charged for, at admission.
-func TestExecutionChargesNoHashThatNobodyComputes(t *testing.T) {
-	x, ops := newAsking(&asking{}, true)
+func TestApplyDoesNotChargeForCachedDigest(t *testing.T) {
+	x, ops := newVerifyingExecutor(&verifyingApp{}, true)
 	r := request(0, 1)
 	r.Op = make([]byte, 4096)
 	r.Digest(x.env.Auth())
@@ -101,16 +100,16 @@ func TestExecutionChargesNoHashThatNobodyComputes(t *testing.T) {
 	require.Equal(t, admission, ops.Bytes[protocols.OpDigest])
 }
 
-// A result that no REPLY and no snapshot could carry is replaced.
+// A result that is too large for a REPLY or a snapshot is replaced.
 func TestResultIsBounded(t *testing.T) {
 	for _, size := range []int{protocols.MaxOperation, protocols.MaxOperation + 1} {
-		app := &asking{result: make([]byte, size)}
-		x, _ := newAsking(app, false)
+		app := &verifyingApp{result: make([]byte, size)}
+		x, _ := newVerifyingExecutor(app, false)
 		got := x.Apply(request(0, 1), nil).Reply
 		if size <= protocols.MaxOperation {
 			require.Len(t, got, size)
 		} else {
-			require.Equal(t, tooLong, string(got))
+			require.Equal(t, resultTooLong, string(got))
 		}
 		snapshot, err := x.Snapshot()
 		require.NoError(t, err)
@@ -121,39 +120,39 @@ func TestResultIsBounded(t *testing.T) {
 
 // A rollback that the application refuses changes nothing.
 func TestRollbackIsAllOrNothing(t *testing.T) {
-	app := &asking{}
-	x, _ := newAsking(app, true)
+	app := &verifyingApp{}
+	x, _ := newVerifyingExecutor(app, true)
 	for ts := range 3 {
 		x.Apply(request(0, ts+1), nil)
 	}
 	before, _ := x.Digest()
-	app.stuck = true
+	app.failRollback = true
 	require.ErrorContains(t, x.Rollback(1), "stuck")
 	_, err := x.SnapshotAt(1)
 	require.ErrorContains(t, err, "stuck")
 	after, _ := x.Digest()
 	require.Equal(t, before, after)
-	app.stuck = false
+	app.failRollback = false
 	require.NoError(t, x.Rollback(1))
 	require.Equal(t, uint64(1), x.Executed())
 }
 
-// What others executed is executed again with the same answers to signature checks, or not at all.
-func TestReplay(t *testing.T) {
+// replay reaches the original state with both valid and invalid signatures, and changes nothing if the digest differs.
+func TestReplayReachesDigestOrRollsBack(t *testing.T) {
 	public, private, err := ed25519.GenerateKey(nil)
 	require.NoError(t, err)
 	for _, signed := range []string{"one", "two"} {
-		app := func() *asking {
-			return &asking{announced: []protocols.SigCheck{{Key: [32]byte(public), Message: []byte("one"), Signature: ed25519.Sign(private, []byte(signed))}}}
+		app := func() *verifyingApp {
+			return &verifyingApp{announced: []protocols.SigCheck{{Key: [32]byte(public), Message: []byte("one"), Signature: ed25519.Sign(private, []byte(signed))}}}
 		}
 		batch := []protocols.Request{*request(0, 1), *request(1, 1), *request(0, 1)}
-		first, _ := newAsking(app(), true)
+		first, _ := newVerifyingExecutor(app(), true)
 		for i := range batch {
 			first.Apply(&batch[i], nil)
 		}
 		want, _ := first.Digest()
 
-		x, _ := newAsking(app(), true)
+		x, _ := newVerifyingExecutor(app(), true)
 		before, _ := x.Digest()
 		require.Error(t, x.replay(batch[:1], want))
 		after, _ := x.Digest()

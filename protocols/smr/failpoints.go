@@ -6,15 +6,33 @@ import "github.com/edgebft/edgebft/protocols"
 
 // Failpoints of replicas and clients.
 var (
-	pointRelayNow      = protocols.Point{Name: "smr/relay-now", Doc: "a retransmission is relayed to the primary at once"}
-	pointSnapshotEarly = protocols.Point{Name: "smr/snapshot-early", Doc: "the state at a checkpoint is made durable although no snapshot is due"}
-	pointForgetChecks  = protocols.Point{Name: "smr/forget-checks", Doc: "the signature verification results of a batch are dropped and recomputed at execution"}
-	pointForgetReply   = protocols.Point{Name: "smr/forget-reply", Doc: "a retransmission of an executed request gets no reply, so the client retries"}
-	pointServeLater    = protocols.Point{Name: "smr/serve-later", Doc: "a replica ignores a state transfer request"}
-	pointServeLess     = protocols.Point{Name: "smr/serve-less", Doc: "a replica sends only the first of the requested state chunks"}
-	pointWholeState    = protocols.Point{Name: "smr/whole-state", Doc: "a replica that lacks only recent batches receives a full snapshot"}
-	pointNextHolder    = protocols.Point{Name: "smr/next-holder", Doc: "a state transfer abandons its source after the first chunk and restarts with another replica"}
-	pointImpatient     = protocols.Point{Name: "smr/impatient-client", Doc: "a client retransmits after a quarter of its timeout"}
+	pointRelayNow = protocols.Point{
+		Name: "smr/relay-now", Doc: "a retransmission is relayed to the primary at once",
+	}
+	pointSnapshotEarly = protocols.Point{
+		Name: "smr/snapshot-early", Doc: "the state at a checkpoint is made durable although no snapshot is due",
+	}
+	pointForgetChecks = protocols.Point{
+		Name: "smr/forget-checks",
+		Doc:  "the signature verification results of a batch are dropped and recomputed at execution",
+	}
+	pointForgetReply = protocols.Point{
+		Name: "smr/forget-reply", Doc: "a retransmission of an executed request gets no reply, so the client retries",
+	}
+	pointServeLater = protocols.Point{Name: "smr/serve-later", Doc: "a replica ignores a state transfer request"}
+	pointServeLess  = protocols.Point{
+		Name: "smr/serve-less", Doc: "a replica sends only the first of the requested state chunks",
+	}
+	pointWholeState = protocols.Point{
+		Name: "smr/whole-state", Doc: "a replica that lacks only recent batches receives a full snapshot",
+	}
+	pointNextHolder = protocols.Point{
+		Name: "smr/next-holder",
+		Doc:  "a state transfer abandons its source after the first chunk and restarts with another replica",
+	}
+	pointImpatient = protocols.Point{
+		Name: "smr/impatient-client", Doc: "a client retransmits after a quarter of its timeout",
+	}
 )
 
 // Points lists the failpoints of Replica and Client, for the entries of the protocols that use them.

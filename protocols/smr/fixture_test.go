@@ -63,7 +63,7 @@ func certifyBy(signer protocols.NodeID, m Certify) *Certify {
 
 // stubOrderer queues requests under primary 0. The test decides their order.
 type stubOrderer struct {
-	listening
+	recordingOrderer
 	queue    *Pending
 	proposed protocols.RequestKey
 	slot     uint64
@@ -137,4 +137,16 @@ func (x *testReplica) requireRateLimited(t *testing.T, from protocols.NodeID, m 
 		x.handle(from, m)
 	}
 	require.Empty(t, x.handle(from, m))
+}
+
+func digest(b byte) protocols.Digest { return protocols.Digest{b} }
+
+func request(client, ts int) *protocols.Request {
+	return &protocols.Request{Client: protocols.FirstClient + protocols.NodeID(client), Timestamp: uint64(ts)}
+}
+
+func withSignature(r *protocols.Request) *protocols.Request {
+	c := r.Clone()
+	c.Signed = true
+	return c
 }

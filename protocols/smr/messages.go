@@ -41,16 +41,16 @@ const (
 	tagBlocks      protocols.Tag = 0x010a
 )
 
-// chunkSize is the size of one piece of a snapshot on the wire, in bytes;
-// chunksPerFetch how many of them one FETCH-STATE asks for.
+// chunkSize is the size of one snapshot chunk in bytes, and chunksPerFetch is the number of chunks that one FETCH-STATE
+// requests.
 const (
 	chunkSize      = budget.StateChunk
 	chunksPerFetch = budget.StateChunks
 	maxSnapshot    = 1 << 31
 )
 
-// FetchState (FETCH-STATE) asks a replica for the oldest state at or above Slot that it has, starting at a given chunk.
-// With withBatches in its chunk it asks for batches, and backup clients use further flags (see copying).
+// FetchState (FETCH-STATE) requests a replica's oldest state at or above Slot, starting at the given chunk. The flag
+// withBatches in Chunk requests batches instead. Backup clients use further special values (see signState).
 type FetchState struct {
 	Slot  uint64
 	Chunk uint32
@@ -73,7 +73,7 @@ type StateRecord struct {
 	// Blocks are the most recent blocks up to this state, for readers, and the partial next block.
 	Blocks []Block
 
-	deferred Attachment `msg:"-"` // a deferredState, of which Snapshot is the placeholder
+	deferred Attachment `msg:"-"` // in a simulation, the deferredState for which Snapshot is a placeholder
 }
 
 // StoredState is the log record of a replica's last stable state, if the host stores the state.
@@ -118,9 +118,8 @@ type FetchBlock struct {
 	From  uint32
 }
 
-// Block (BLOCK) is a piece of a certified block: its requests from From on, without their
-// authenticators. It has none if the replica does not have the block. A reader that has all pieces
-// can check them.
+// Block (BLOCK) is a piece of a certified block: the requests starting at index From, without their authenticators.
+// Requests is empty if the replica lacks the block. A reader verifies the block once it has all pieces.
 type Block struct {
 	Certificate Certificate
 	From        uint32
@@ -153,7 +152,7 @@ type BlocksRecord struct {
 // Tag implements protocols.Message.
 func (*BlocksRecord) Tag() protocols.Tag { return tagBlocks }
 
-// NotaryMessageTypes returns the types of a Notary and of state transfer.
+// NotaryMessageTypes returns the message types that a Notary and its state transfers use.
 func NotaryMessageTypes() []protocols.MessageType {
 	var shared []protocols.MessageType
 	for _, t := range MessageTypes() {
@@ -263,7 +262,7 @@ func MessageTypes() []protocols.MessageType {
 	}, probe.MessageTypes()...)
 }
 
-// StateRecordTypes returns the types of the records that a replica may begin with: see Changes.
+// StateRecordTypes returns the types of the log records that can hold the initial state of an epoch; see Changes.
 func StateRecordTypes() []protocols.MessageType {
 	return []protocols.MessageType{
 		{

@@ -10,50 +10,55 @@ import (
 // notary is the part of a replica that certifies blocks and states, and serves them to readers and backup clients.
 // Replica and Notary build on it.
 type notary struct {
-	cfg     *protocols.Config
-	opt     ReplicaOptions
-	changes *Changes // nil without reconfiguration
-	over    bool     // the epoch has ended
+	cfg        *protocols.Config
+	opt        ReplicaOptions
+	changes    *Changes // nil without reconfiguration
+	epochEnded bool
 
-	env      protocols.Env
-	exec     *Executor
-	transfer Transfer
-	budget   *budget.Budget // for states, blocks and cached replies
-	made     protocols.Time // when a snapshot was last made on request
+	env            protocols.Env
+	exec           *Executor
+	transfer       Transfer
+	budget         *budget.Budget // limits the bytes of states, blocks and cached replies sent to each peer
+	lastSnapshotAt protocols.Time // when a snapshot was last taken on request
 
-	certs      certifier
-	blocks     blockLog
-	coalesced  coalesced
-	noOps      noOps
-	replayed   []*Certify // blocks of the log that are not signed yet: see certifyReplayed
-	forReaders readerState
-	streams    []stream  // by reader
-	copies     []copying // by keeper; nil before one has asked
+	certs          certifier
+	blocks         blockLog
+	coalesced      coalescedBlock
+	noOps          noOpRun
+	replayed       []*Certify // replayed blocks that certifyReplayed has yet to sign
+	readerSnapshot readerSnapshot
+	streams        []blockStream   // indexed like Config.Readers
+	backups        []backupSession // indexed like Config.Keepers; nil until the first request
 
 	speculative bool
-	finalIndex  uint64      // if speculative
-	tentative   []tentative // above finalIndex, ascending
+	finalIndex  uint64             // number of final requests; used only if speculative
+	tentative   []tentativeRequest // executed requests after finalIndex, in order
 }
 
-// tentative is an executed request that enters its block once it is final.
-type tentative struct {
-	request *protocols.Request
-	index   uint64
-	at      protocols.Time // of its execution
-	first   bool           // of its block
-	ends    *Certify       // unsigned; nil if the block continues
+// tentativeRequest is an executed request that enters its block once it is final.
+type tentativeRequest struct {
+	request     *protocols.Request
+	index       uint64
+	executedAt  protocols.Time
+	startsBlock bool
+	blockEnd    *Certify // unsigned CERTIFY if the request ends its block, otherwise nil
 }
 
 func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
-	certs := certifier{every: opt.Block, need: protocols.WeakQuorum(cfg.F), most: opt.Certificates, self: cfg.Self}
+	certs := certifier{
+		blockSize: opt.Block, quorum: protocols.WeakQuorum(cfg.F), maxKept: opt.Certificates, self: cfg.Self,
+	}
 	return notary{
-		cfg: cfg, opt: opt, made: longAgo, certs: certs, streams: make([]stream, len(cfg.Readers)),
-		blocks: blockLog{every: opt.Block, most: certs.limit() + int(certs.span()), off: len(cfg.Readers) == 0},
+		cfg: cfg, opt: opt, lastSnapshotAt: longAgo, certs: certs, streams: make([]blockStream, len(cfg.Readers)),
+		blocks: blockLog{
+			blockSize: opt.Block, maxBlocks: certs.capacity() + int(certs.voteWindow()),
+			disabled: len(cfg.Readers) == 0,
+		},
 	}
 }
 
-// final returns the number of executed requests that cannot be rolled back.
-func (x *notary) final() uint64 {
+// finalCount returns the number of executed requests that cannot be rolled back.
+func (x *notary) finalCount() uint64 {
 	if x.speculative {
 		return x.finalIndex
 	}
@@ -80,25 +85,31 @@ func (x *notary) receive(from protocols.NodeID, m protocols.Message, v protocols
 	return true
 }
 
-// release frees the undo records up to a stable checkpoint, unless readers need them, and unused snapshots.
+// release frees the undo records up to a stable checkpoint, unless readers need them. It also releases expired
+// snapshots.
 func (x *notary) release(index uint64) {
-	x.exec.Release(x.released(index))
-	x.forReaders.forget(x.env.Now(), x)
-	x.forgetCopies(x.env.Now())
+	x.exec.Release(x.releasableIndex(index))
+	x.readerSnapshot.expire(x.env.Now(), x)
+	x.expireBackups(x.env.Now())
 }
 
 // close releases all snapshots.
 func (x *notary) close() {
-	x.forReaders.snapshot.Release()
-	x.forReaders = readerState{}
-	for i := range x.copies {
-		x.copies[i].drop()
+	x.readerSnapshot.snapshot.Release()
+	x.readerSnapshot = readerSnapshot{}
+	for i := range x.backups {
+		x.backups[i].releaseSnapshot()
 	}
 }
 
 func (x *notary) bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
-		protocols.Bound{Quantity: "blocks with votes for a certificate", Value: uint64(len(x.certs.pending)), Max: 2 * (x.certs.span() + x.certs.lag)},
-		protocols.Bound{Quantity: "certificates", Value: uint64(len(x.certs.kept)), Max: uint64(x.certs.limit())},
-		protocols.Bound{Quantity: "blocks for readers", Value: uint64(len(x.blocks.kept)), Max: uint64(x.blocks.most)})
+		protocols.Bound{
+			Quantity: "blocks with votes for a certificate", Value: uint64(len(x.certs.pending)),
+			Max: 2 * (x.certs.voteWindow() + x.certs.finalityLag),
+		},
+		protocols.Bound{Quantity: "certificates", Value: uint64(len(x.certs.kept)), Max: uint64(x.certs.capacity())},
+		protocols.Bound{
+			Quantity: "blocks for readers", Value: uint64(len(x.blocks.kept)), Max: uint64(x.blocks.maxBlocks),
+		})
 }

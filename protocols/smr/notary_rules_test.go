@@ -30,10 +30,10 @@ func TestCertificateNeedsValidVotesAtABlockBoundary(t *testing.T) {
 	}
 }
 
-// certifiedReplica returns a replica with stateEvery certified blocks of two requests.
+// certifiedReplica returns a replica with stateCertInterval certified blocks of two requests.
 func certifiedReplica() *testReplica {
-	x := newTestReplica(0, ReplicaOptions{Block: 2, Certificates: stateEvery})
-	for i := range 2 * stateEvery {
+	x := newTestReplica(0, ReplicaOptions{Block: 2, Certificates: stateCertInterval})
+	for i := range 2 * stateCertInterval {
 		x.commit(&protocols.Request{Client: clientID, Timestamp: uint64(i + 1), Op: []byte("op")})
 		for _, m := range takeSent[*Certify](x.host) {
 			x.handle(1, certifyBy(1, *m))
@@ -47,8 +47,8 @@ func TestReplicaServesCertifiedDataOnlyToReaders(t *testing.T) {
 	require.NotEmpty(t, x.handle(readerID, &FetchBlock{}))
 	require.Empty(t, x.handle(1, &FetchBlock{}), "a replica")
 	require.Empty(t, x.handle(clientID, &FetchBlock{}), "a client")
-	require.Empty(t, x.handle(readerID, &FetchState{Slot: 2*stateEvery + 1}), "a state that is not certified")
-	x.requireRateLimited(t, readerID, &FetchState{Slot: 2 * stateEvery})
+	require.Empty(t, x.handle(readerID, &FetchState{Slot: 2*stateCertInterval + 1}), "a state that is not certified")
+	x.requireRateLimited(t, readerID, &FetchState{Slot: 2 * stateCertInterval})
 }
 
 func newNotaryHost() *scripted.Host {
@@ -69,7 +69,7 @@ func newTestNotary(t *testing.T, h *scripted.Host) *Notary {
 	})
 }
 
-func TestNotarySignsOnlyWhatAllWitnessesConfirm(t *testing.T) {
+func TestNotarySignsOnlyAfterAllWitnessesConfirm(t *testing.T) {
 	valid := Confirm{Term: 3, Position: 1, History: digest(1)}
 	for name, c := range map[string]struct {
 		from    protocols.NodeID

@@ -13,13 +13,13 @@ import (
 // state only through the Notary, reports which requests are final, and calls Flush at the end of every handler. The
 // Notary records each block when it is executed, and signs it when it is final.
 //
-// Memory: one entry for each request that the executor can roll back, and maxUnreached CONFIRMs for each replica.
+// Memory: one entry for each request that the executor can roll back, and maxPendingConfirms CONFIRMs for each replica.
 type Notary struct {
 	notary
-	protocol  Speculation
-	confirms  confirmations
-	replaying bool          // until the first Flush
-	logged    *BlocksRecord // until its state is restored; Applied is 0 for the first state of an epoch
+	protocol     Speculation
+	confirms     confirmations
+	replaying    bool          // true until the first Flush
+	loggedBlocks *BlocksRecord // blocks from the log, held until Restore; Applied is 0 for the first state of an epoch
 }
 
 // maxFinalityLag is the number of requests by which the final prefixes of two replicas may differ without losing votes.
@@ -28,8 +28,14 @@ const maxFinalityLag = 8192
 // NotaryOptions returns the options that a protocol with a Notary must declare.
 func NotaryOptions() []protocols.Option {
 	return []protocols.Option{
-		{Name: "block", Kind: protocols.OptionInt, Min: 0, Max: 1 << 30, Doc: "final requests per certified block; 0 certifies states only for backups"},
-		{Name: "certificates", Kind: protocols.OptionInt, Default: CertificatesKept, Min: CertificatesKept, Max: 16384, Doc: "certificates, and blocks for readers, that a replica retains"},
+		{
+			Name: "block", Kind: protocols.OptionInt, Min: 0, Max: 1 << 30,
+			Doc: "final requests per certified block; 0 certifies states only for backups",
+		},
+		{
+			Name: "certificates", Kind: protocols.OptionInt, Default: CertificatesKept, Min: CertificatesKept,
+			Max: 16384, Doc: "certificates, and blocks for readers, that a replica retains",
+		},
 	}
 }
 
@@ -45,9 +51,12 @@ func StateBlock(block uint64, speculative bool) uint64 {
 // NewNotary returns a notary whose executor is at genesis and keeps one reply per client. changes may be nil. records
 // are the replica's own log records, which it replays before the first Flush.
 func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, records []protocols.Record, s Speculation) *Notary {
-	opt := ReplicaOptions{TransferTimeout: 2 * s.Resend, Block: uint64(cfg.Options.Int("block")), Certificates: cfg.Options.Int("certificates")}
+	opt := ReplicaOptions{
+		TransferTimeout: 2 * s.Resend, Block: uint64(cfg.Options.Int("block")),
+		Certificates: cfg.Options.Int("certificates"),
+	}
 	n := &Notary{notary: newNotary(cfg, opt), protocol: s, replaying: true}
-	n.env, n.changes, n.speculative, n.certs.lag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
+	n.env, n.changes, n.speculative, n.certs.finalityLag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
 	n.transfer, n.budget = Transfer{env: env}, budget.New(env, cfg.N, opt.TransferTimeout)
 	n.exec = NewExecutor(env, cfg.NewApplication, 1, true, StateBlock(opt.Block, true))
 	if changes != nil {
@@ -56,11 +65,11 @@ func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, recor
 	for _, r := range records {
 		switch m := r.Message.(type) {
 		case *BlocksRecord:
-			n.logged = m
+			n.loggedBlocks = m
 		case *StateRecord:
-			n.logged = &BlocksRecord{Blocks: m.Blocks}
+			n.loggedBlocks = &BlocksRecord{Blocks: m.Blocks}
 		case *StoredState:
-			n.logged = &BlocksRecord{Blocks: m.Blocks}
+			n.loggedBlocks = &BlocksRecord{Blocks: m.Blocks}
 		}
 	}
 	return n
@@ -84,9 +93,9 @@ func (n *Notary) Inherit() bool {
 	return true
 }
 
-// Apply is Executor.Apply.
+// Apply calls Executor.Apply and adds the request to its block.
 func (n *Notary) Apply(r *protocols.Request, known *Prechecked) Result {
-	n.makeRoom(r, false)
+	n.endBlockIfFull(r, false)
 	result := n.exec.Apply(r, known)
 	if !result.Duplicate {
 		n.extendBlock(r, false)
@@ -98,25 +107,25 @@ func (n *Notary) Apply(r *protocols.Request, known *Prechecked) Result {
 // no rollback or checkpoint may divide a batch.
 func (n *Notary) EndBatch() { n.endCoalesced(false) }
 
-// Rollback is Executor.Rollback.
+// Rollback calls Executor.Rollback and discards the tentative blocks above index.
 func (n *Notary) Rollback(index uint64) error {
 	if err := n.exec.Rollback(index); err != nil {
 		return err
 	}
-	n.tentative = slices.DeleteFunc(n.tentative, func(t tentative) bool { return t.index > index })
-	n.finalIndex = min(n.finalIndex, index) // only beyond the fault model
+	n.tentative = slices.DeleteFunc(n.tentative, func(t tentativeRequest) bool { return t.index > index })
+	n.finalIndex = min(n.finalIndex, index) // final requests are rolled back only if the fault model is violated
 	return nil
 }
 
-// Restore is Executor.RestoreFrom, for a final state.
+// Restore installs a final state with Executor.RestoreFrom.
 func (n *Notary) Restore(s *State, want protocols.Digest) error {
 	if err := n.exec.RestoreFrom(s, want); err != nil {
 		return err
 	}
 	n.tentative, n.finalIndex = nil, n.exec.Executed()
-	if l := n.logged; l != nil && (l.Applied == 0 || l.Applied == n.finalIndex) {
-		n.logged = nil
-		n.recallBlocks(l.Blocks)
+	if l := n.loggedBlocks; l != nil && (l.Applied == 0 || l.Applied == n.finalIndex) {
+		n.loggedBlocks = nil
+		n.restoreBlocks(l.Blocks)
 	}
 	return nil
 }
@@ -126,16 +135,16 @@ func (n *Notary) Final(index uint64) {
 	if index <= n.finalIndex {
 		return
 	}
-	n.confirms.since = n.env.Now()
+	n.confirms.lastProgress = n.env.Now()
 	for len(n.tentative) > 0 && n.tentative[0].index <= index {
 		t := n.tentative[0]
-		n.tentative[0], n.tentative, n.finalIndex = tentative{}, n.tentative[1:], t.index
-		if n.blocks.extend(t.request, t.index, t.first); t.ends != nil {
-			n.certifyBlock(t.ends, n.replaying)
+		n.tentative[0], n.tentative, n.finalIndex = tentativeRequest{}, n.tentative[1:], t.index
+		if n.blocks.extend(t.request, t.index, t.startsBlock); t.blockEnd != nil {
+			n.certifyBlock(t.blockEnd, n.replaying)
 		}
 	}
 	n.finalIndex = index
-	n.copyDue()
+	n.signDueBackups()
 }
 
 // Release is Final followed by Executor.Release.
@@ -171,5 +180,7 @@ func (n *Notary) Close() { n.close() }
 
 // Bounds implements protocols.Bounded.
 func (n *Notary) Bounds(dst []protocols.Bound) []protocols.Bound {
-	return append(n.bounds(dst), protocols.Bound{Quantity: "requests that wait for their block", Value: uint64(len(n.tentative)), Max: uint64(len(n.exec.undo))})
+	return append(n.bounds(dst), protocols.Bound{
+		Quantity: "requests that wait for their block", Value: uint64(len(n.tentative)), Max: uint64(len(n.exec.undo)),
+	})
 }

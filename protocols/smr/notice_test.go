@@ -10,28 +10,28 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// nested is the Env of a replica inside another protocol.
-type nested struct{ protocols.Env }
+// nestedEnv is the Env of a replica inside another protocol.
+type nestedEnv struct{ protocols.Env }
 
-func (nested) Path() string { return "backup" }
+func (nestedEnv) Path() string { return "backup" }
 
-// listening is an orderer that notes what it is told.
-type listening struct {
+// recordingOrderer is an orderer that records the messages that it receives.
+type recordingOrderer struct {
 	Orderer
-	heard []protocols.Message
+	received []protocols.Message
 }
 
-func (o *listening) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
-	o.heard = append(o.heard, m)
+func (o *recordingOrderer) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	o.received = append(o.received, m)
 }
 
-// The host tells the node that messages were lost, at no path. The orderer hears of it also where the replica is a part of another protocol: in an
-// idle cluster nothing else makes it ask.
+// A notice of lost messages has no path, but must reach the orderer of a nested replica. In an idle cluster, nothing
+// else would trigger a retransmission.
 func TestNoticesReachANestedOrderer(t *testing.T) {
-	o := new(listening)
-	x := &Replica{notary: notary{env: nested{}}, inner: "backup/" + OrdererPath, orderer: o}
+	o := new(recordingOrderer)
+	x := &Replica{notary: notary{env: nestedEnv{}}, ordererPath: "backup/" + OrdererPath, orderer: o}
 	lost := &protocols.Notice{Kind: protocols.Lost, Peer: 1}
 	x.Receive(&protocols.Envelope{Local: true}, lost, protocols.Verdicts{})
 	x.Receive(&protocols.Envelope{From: 1}, new(Certify), protocols.Verdicts{})
-	require.Equal(t, []protocols.Message{lost}, o.heard)
+	require.Equal(t, []protocols.Message{lost}, o.received)
 }

@@ -16,9 +16,9 @@ type Orderer interface {
 	// Begin is called before Start with the shell and the slot of the shell's recovered durable state (0 at genesis).
 	// That is the latest state that Stable or Save persisted or that a state transfer installed.
 	Begin(shell Shell, slot uint64, digest protocols.Digest)
-	// Submit offers an authentic request for ordering that is not Done. Repeating it is harmless. Only a signed one may
-	// count against a primary that does not order it: an authenticator that is valid at this replica may be invalid at
-	// the primary.
+	// Submit offers an authentic request that is not Done for ordering. Repeated calls are harmless. The orderer may
+	// suspect its primary only for ignoring a signed request, because a MAC vector that is valid here may be invalid
+	// there.
 	Submit(r *protocols.Request)
 	// Pending returns the request with this key that waits to be ordered, or nil.
 	Pending(k protocols.RequestKey) *protocols.Request
@@ -41,8 +41,8 @@ type Orderer interface {
 
 // Shell hosts an Orderer and executes the requests that it orders.
 type Shell interface {
-	// Ready reports whether this replica may vouch for the request by its vote. sealed is admission's verdict on the
-	// client's authenticator.
+	// Ready reports whether this replica may vote for the request. sealed is true if the host found the client's
+	// authenticator valid.
 	Ready(r *protocols.Request, sealed bool) bool
 	// Accepted announces a batch that will probably be delivered at slot, so that
 	// its signature checks can begin.
@@ -54,8 +54,8 @@ type Shell interface {
 	// the answer is Orderer.Checkpoint, now or later.
 	CheckpointDue(slot uint64)
 	// Stable signals that the checkpoint at slot is proven. It reports whether the state at that slot has been made
-	// durable: only then may the orderer compact its log up to it. It may prune its in-memory data in any case. The
-	// slot may be below one whose state came by transfer.
+	// durable: only then may the orderer compact its log up to it. It may prune its in-memory data in any case. A state
+	// transfer may already have taken the shell beyond slot.
 	Stable(slot uint64, digest protocols.Digest) bool
 	// Save asks for the state at the last stable slot to be made durable, because the
 	// orderer's log has grown, and reports whether it is.
@@ -63,14 +63,14 @@ type Shell interface {
 	// Behind signals that the state at slot is vouched for by the holders (replica numbers) and that this replica
 	// cannot reach it by ordering.
 	Behind(slot uint64, digest protocols.Digest, holders []int)
-	// Done reports whether a request needs no ordering any longer: it was delivered, executed or not, or it can never
-	// be executed. A request can also become Done while it waits to be ordered, for example when its client's next one
-	// is executed: an orderer asks again before it proposes a request or suspects a primary for it.
+	// Done reports whether a request no longer needs ordering: it has been delivered, or it can never be executed. A
+	// pending request can become Done, for example when its client's next request is executed. An orderer must
+	// therefore check again before it proposes the request or suspects a primary for it.
 	Done(k protocols.RequestKey) bool
 	// MayPropose reports whether this replica may propose the request as primary. If not, the orderer drops the request
 	// until the client resends it in an acceptable form.
 	MayPropose(r *protocols.Request) bool
-	// Abandoned signals that this replica, as primary, proposed the batch in a view that was left before it was
+	// Abandoned signals that this replica proposed the batch as primary, but the view changed before the batch was
 	// prepared.
 	Abandoned(batch []protocols.Request)
 }

@@ -7,12 +7,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// noOps is the latest run of no-ops, at the positions from after+1 to end. It is a hint, and is not replicated.
-type noOps struct{ after, end uint64 }
+// noOpRun is the latest run of consecutive no-ops, at the positions (after, end]. It is a local hint and is not
+// replicated.
+type noOpRun struct{ after, end uint64 }
 
-func (n *noOps) note(op []byte, position uint64) {
+func (n *noOpRun) record(op []byte, position uint64) {
 	if string(op) != padding.NoOp {
-		*n = noOps{}
+		*n = noOpRun{}
 		return
 	}
 	if n.end != position-1 {
@@ -21,9 +22,9 @@ func (n *noOps) note(op []byte, position uint64) {
 	n.end = position
 }
 
-// onPaddingQuery reports how many operations the unfinished block lacks. A block of only no-ops is not reported, so
-// surplus padding does not cause more padding. The exception is a replica that lacks the previous block, as after the
-// enrolment of the first readers, because readers learn of a state only from a whole block.
+// onPaddingQuery replies with the number of no-ops that would complete the open block. It does not reply if the block
+// holds only no-ops, so that surplus padding causes no further padding. The exception is a replica that lacks the
+// previous block, as after the first readers have enrolled: readers need one complete block to discover a state.
 func (x *notary) onPaddingQuery(from protocols.NodeID) {
 	if x.opt.Block <= 1 {
 		return
@@ -32,7 +33,7 @@ func (x *notary) onPaddingQuery(from protocols.NodeID) {
 	open := executed % x.opt.Block
 	start := executed - open
 	hasOperations := open > 0 && (x.noOps.end != executed || x.noOps.after > start)
-	if hasOperations || start > 0 && start <= x.final() && x.blocks.at(start) == nil {
+	if hasOperations || start > 0 && start <= x.finalCount() && x.blocks.endingAt(start) == nil {
 		x.env.Send(from, &Block{From: uint32(x.opt.Block - open)})
 	}
 }

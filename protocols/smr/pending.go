@@ -14,48 +14,50 @@ import "github.com/edgebft/edgebft/protocols"
 // methods except Each take constant time.
 type Pending struct {
 	maxTotal, maxPerClient int
-	clients                map[protocols.NodeID]chain
-	later                  map[protocols.RequestKey]int32 // -> index into items, of those that are not their client's first
-	all                    chain
-	byKind                 [2]chain // not awaited, awaited
-	items                  []pendingRequest
-	free                   []int32
-	bytes                  int // of the operations
+	clients                map[protocols.NodeID]indexList
+	// Index into items of each request that is not first in its client's list.
+	indexByKey map[protocols.RequestKey]int32
+	all        indexList
+	byKind     [2]indexList // unsigned requests, then signed requests
+	items      []pendingRequest
+	free       []int32
+	bytes      int // total size of the queued operations
 
-	reserve int                         // places beyond maxTotal, for requests that come again
+	reserve int                         // capacity beyond maxTotal for retransmissions of refused requests
 	refused map[protocols.NodeID]uint64 // the timestamp of each client's last request that found the queue full
 }
 
-// Bounds of a fair queue: its reserve in requests, and the clients whose refusal it remembers. With one client more it forgets them all.
+// pendingReserve is the reserve of a fair queue, in requests. refusedMax bounds Pending.refused, which is cleared when
+// it is full.
 const (
 	pendingReserve = 16
 	refusedMax     = 4096
 )
 
-// pendingBytes bounds the operations in a queue, apart from its reserve.
-const pendingBytes = 256 << 20
+// maxPendingBytes bounds the operations in a queue, apart from its reserve.
+const maxPendingBytes = 256 << 20
 
-// pendingRequest is an element of three chains: of all requests, of those of its
-// kind, of those of its client.
+// pendingRequest is an element of three lists: all requests, the signed or the unsigned requests, and its client's
+// requests.
 type pendingRequest struct {
 	req       *protocols.Request
-	timestamp uint64 // of req, which is far away in memory
+	timestamp uint64 // copy of req.Timestamp, to avoid a cache miss
 	since     protocols.Time
-	links     [numChains]link
+	links     [numLists]link
 }
 
 const (
-	chainAll = iota
-	chainKind
-	chainClient
-	numChains
+	listAll = iota
+	listKind
+	listClient
+	numLists
 )
 
 // link holds the neighbours' indices plus 1; 0 is none.
 type link struct{ prev, next int32 }
 
-// chain is a doubly linked list through items.
-type chain struct {
+// indexList is a doubly linked list through items.
+type indexList struct {
 	first, last int32 // indices plus 1; 0 is none
 	len         int
 }
@@ -64,13 +66,12 @@ type chain struct {
 func NewPending(maxTotal, maxPerClient int) *Pending {
 	return &Pending{
 		maxTotal: maxTotal, maxPerClient: maxPerClient,
-		later: make(map[protocols.RequestKey]int32), clients: make(map[protocols.NodeID]chain),
+		indexByKey: make(map[protocols.RequestKey]int32), clients: make(map[protocols.NodeID]indexList),
 	}
 }
 
-// NewFairPending returns a queue that, when it is full, still admits a few requests that it has refused before. Without
-// that a client starves whose retransmissions always come just after another request, as they do under any load with
-// the same period.
+// NewFairPending returns a queue that, when full, still admits a few requests that it has refused before. Otherwise a
+// periodic load could starve a client by always taking the free slot just before the client retransmits.
 func NewFairPending(maxTotal, maxPerClient int) *Pending {
 	p := NewPending(maxTotal, maxPerClient)
 	p.reserve, p.refused = pendingReserve, make(map[protocols.NodeID]uint64)
@@ -91,13 +92,13 @@ func (p *Pending) Awaited() int { return p.byKind[1].len }
 func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 	k, c := r.Key(), p.clients[r.Client]
 	if i, ok := p.find(c, k); ok {
-		if !r.Signed || p.items[i].req.Signed || len(r.Op) > len(p.items[i].req.Op) && p.bytes > pendingBytes {
+		if !r.Signed || p.items[i].req.Signed || len(r.Op) > len(p.items[i].req.Op) && p.bytes > maxPendingBytes {
 			return false
 		}
-		p.unlink(&p.byKind[0], chainKind, i)
+		p.unlink(&p.byKind[0], listKind, i)
 		p.bytes += len(r.Op) - len(p.items[i].req.Op)
 		p.items[i].req, p.items[i].since = r, now
-		p.push(&p.byKind[1], chainKind, i)
+		p.push(&p.byKind[1], listKind, i)
 		return true
 	}
 	before := p.all.len
@@ -106,19 +107,20 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 		if oldest.Timestamp > r.Timestamp {
 			return false
 		}
-		p.Remove(oldest.Key()) // a correct client has given it up
+		p.Remove(oldest.Key()) // a correct client has abandoned it
 	}
-	if over := p.bytes + len(r.Op) - pendingBytes; over > 0 && (over > p.reserve*protocols.MaxOperation || !p.reserved(r)) {
+	if over := p.bytes + len(r.Op) - maxPendingBytes; over > 0 &&
+		(over > p.reserve*protocols.MaxOperation || !p.tryReserve(r)) {
 		return false
 	}
 	if p.all.len >= p.maxTotal {
 		if r.Signed && p.byKind[0].len > 0 {
 			p.Remove(p.items[p.byKind[0].first-1].req.Key())
-		} else if !p.reserved(r) {
+		} else if !p.tryReserve(r) {
 			return false
 		}
 	}
-	if p.all.len < before { // what was dropped may have been of this client
+	if p.all.len < before { // an eviction may have changed this client's list
 		c = p.clients[r.Client]
 	}
 	i := int32(len(p.items))
@@ -130,28 +132,30 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 	p.items[i].req, p.items[i].timestamp, p.items[i].since = r, r.Timestamp, now
 	p.bytes += len(r.Op)
 	if c.len > 0 {
-		p.later[k] = i
+		p.indexByKey[k] = i
 	}
-	p.push(&p.all, chainAll, i)
-	p.push(p.kind(r), chainKind, i)
-	p.push(&c, chainClient, i)
+	p.push(&p.all, listAll, i)
+	p.push(p.kindList(r), listKind, i)
+	p.push(&c, listClient, i)
 	p.clients[r.Client] = c
 	return true
 }
 
-// find returns the index of a request, given the chain of its client. Most clients have one request, which takes no second map.
-func (p *Pending) find(c chain, k protocols.RequestKey) (i int32, ok bool) {
+// find returns the index of a request, given its client's list. Most clients have one request, which is found without
+// another map lookup.
+func (p *Pending) find(c indexList, k protocols.RequestKey) (i int32, ok bool) {
 	switch {
 	case c.len > 0 && p.items[c.first-1].timestamp == k.Timestamp:
 		return c.first - 1, true
 	case c.len > 1:
-		i, ok = p.later[k]
+		i, ok = p.indexByKey[k]
 	}
 	return i, ok
 }
 
-// reserved reports whether a request that finds the queue full gets a place of the reserve. If not, it may the next time.
-func (p *Pending) reserved(r *protocols.Request) bool {
+// tryReserve reports whether a request may use the reserve of a full queue. A first attempt is refused and recorded, so
+// that its retransmission qualifies.
+func (p *Pending) tryReserve(r *protocols.Request) bool {
 	if p.reserve == 0 {
 		return false
 	}
@@ -166,14 +170,14 @@ func (p *Pending) reserved(r *protocols.Request) bool {
 	return false
 }
 
-func (p *Pending) kind(r *protocols.Request) *chain {
+func (p *Pending) kindList(r *protocols.Request) *indexList {
 	if r.Signed {
 		return &p.byKind[1]
 	}
 	return &p.byKind[0]
 }
 
-func (p *Pending) push(c *chain, which int, i int32) {
+func (p *Pending) push(c *indexList, which int, i int32) {
 	p.items[i].links[which] = link{prev: c.last}
 	if c.last != 0 {
 		p.items[c.last-1].links[which].next = i + 1
@@ -184,7 +188,7 @@ func (p *Pending) push(c *chain, which int, i int32) {
 	c.len++
 }
 
-func (p *Pending) unlink(c *chain, which int, i int32) {
+func (p *Pending) unlink(c *indexList, which int, i int32) {
 	l := p.items[i].links[which]
 	if l.prev != 0 {
 		p.items[l.prev-1].links[which].next = l.next
@@ -206,16 +210,16 @@ func (p *Pending) Remove(k protocols.RequestKey) {
 	if !ok {
 		return
 	}
-	p.unlink(&p.all, chainAll, i)
-	p.unlink(p.kind(p.items[i].req), chainKind, i)
+	p.unlink(&p.all, listAll, i)
+	p.unlink(p.kindList(p.items[i].req), listKind, i)
 	first := i == c.first-1
-	if p.unlink(&c, chainClient, i); c.len == 0 {
+	if p.unlink(&c, listClient, i); c.len == 0 {
 		delete(p.clients, k.Client)
 	} else {
-		if first { // the next one takes its place
+		if first { // the next request becomes the first, so remove it from the index instead
 			k.Timestamp = p.items[c.first-1].timestamp
 		}
-		delete(p.later, k)
+		delete(p.indexByKey, k)
 		p.clients[k.Client] = c
 	}
 	p.bytes -= len(p.items[i].req.Op)
@@ -249,7 +253,7 @@ func (p *Pending) OldestAwaited() (*protocols.Request, protocols.Time) {
 // f may remove the request it is called for, and no other.
 func (p *Pending) Each(f func(r *protocols.Request) bool) {
 	for i := p.all.first; i != 0; {
-		next := p.items[i-1].links[chainAll].next
+		next := p.items[i-1].links[listAll].next
 		if !f(p.items[i-1].req) {
 			return
 		}

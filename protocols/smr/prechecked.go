@@ -14,7 +14,7 @@ import (
 type Prechecked struct {
 	checks []protocols.SigCheck
 	bad    Bitset
-	next   int
+	cursor int
 
 	// senders has the client of each check that Executor.Precheck collected.
 	senders []protocols.NodeID
@@ -61,9 +61,9 @@ func (p *Prechecked) Answer(bad []int) {
 	}
 }
 
-// learn records the answer to a check that was not announced.
-func (p *Prechecked) learn(c protocols.SigCheck, ok bool) {
-	c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // they may be scratch
+// record stores the result of a check that Application.Checks did not list.
+func (p *Prechecked) record(c protocols.SigCheck, ok bool) {
+	c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // the caller may reuse them
 	if !ok {
 		p.bad.Add(len(p.checks))
 	}
@@ -74,29 +74,31 @@ func (p *Prechecked) lookup(c protocols.SigCheck) (ok, found bool) {
 	if p == nil {
 		return false, false
 	}
-	// The application asks in the order in which it announced, so the answer is
-	// almost always the next one.
+	// The application verifies signatures in the order in which it listed them, so the next entry almost always
+	// matches.
 	for range p.checks {
-		if p.next >= len(p.checks) {
-			p.next = 0
+		if p.cursor >= len(p.checks) {
+			p.cursor = 0
 		}
-		i := p.next
-		p.next++
+		i := p.cursor
+		p.cursor++
 		q := &p.checks[i]
-		if q.Key == c.Key && q.Cofactored == c.Cofactored && bytes.Equal(q.Signature, c.Signature) && bytes.Equal(q.Message, c.Message) {
+		if q.Key == c.Key && q.Cofactored == c.Cofactored && bytes.Equal(q.Signature, c.Signature) &&
+			bytes.Equal(q.Message, c.Message) {
 			return !p.bad.Has(i), true
 		}
 	}
 	return false, false
 }
 
-// forgers counts, for each client that sent an invalid signature, how many of its next signatures are suspect. It is not
-// replicated, and affects only costs.
+// forgers counts, for each client that sent an invalid signature, how many of its next signatures are suspect. It is
+// not replicated, and affects only costs.
 type forgers map[protocols.NodeID]int
 
 const (
-	// probation is the number of signatures verified singly after a forgery. It limits how often a client forces a bisection.
-	probation = 1024
+	// probationSignatures is the number of signatures verified singly after a forgery. It limits how often a client
+	// forces a bisection.
+	probationSignatures = 1024
 	// maxForgers bounds the table, which is emptied when it is full.
 	maxForgers = 1 << 14
 )
@@ -105,7 +107,7 @@ func (f *forgers) add(client protocols.NodeID) {
 	if *f == nil || len(*f) >= maxForgers {
 		*f = make(forgers)
 	}
-	(*f)[client] = probation
+	(*f)[client] = probationSignatures
 }
 
 // suspect reports whether the next signature of a client is suspect.

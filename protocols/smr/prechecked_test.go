@@ -10,19 +10,19 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func TestForgerIsKeptOutOfBatches(t *testing.T) {
-	x, _ := newAsking(&asking{announced: []protocols.SigCheck{{}}}, true)
+func TestForgerIsExcludedFromBatchVerification(t *testing.T) {
+	x, _ := newVerifyingExecutor(&verifyingApp{announced: []protocols.SigCheck{{}}}, true)
 	batch := []protocols.Request{*request(0, 1), *request(1, 1)}
 	x.Precheck(batch).Answer([]int{1})
-	for range probation {
+	for range probationSignatures {
 		require.Equal(t, []protocols.SigCheck{{}, {Suspect: true}}, x.Precheck(batch).Checks())
 	}
 	require.Equal(t, []protocols.SigCheck{{}, {}}, x.Precheck(batch).Checks())
 	require.Empty(t, x.forgers)
 }
 
-// The ledger's rules can be raised between the verification of a batch and its execution.
-func TestVerdictOfAnotherRuleIsNotReused(t *testing.T) {
+// The ledger's signature rules can be upgraded between the verification of a batch and its execution.
+func TestPrecheckedResultIsNotReusedAcrossSignatureRules(t *testing.T) {
 	p := &Prechecked{checks: []protocols.SigCheck{{Suspect: true}}}
 	_, found := p.lookup(protocols.SigCheck{})
 	require.True(t, found)

@@ -13,18 +13,18 @@ import (
 // queries its preferred replica, and the others for blocks that this replica skipped because it was down or lacks a
 // certificate. Every block is verified, so any replica can serve it.
 //
-// Blocks come in ascending order. There is a gap where no replica has a block any more, or the reader was offline for
-// longer than replicas keep them; with Restore it gets the state after the gap.
+// Blocks are delivered in ascending order. There is a gap if all replicas have pruned a block, for example because the
+// reader was offline for too long. If Restore is set, the reader then fetches a snapshot from after the gap.
 type Reader struct {
-	// Config of the cluster, Block the number of requests of a block. With Block 1, replicas may coalesce the requests
-	// of a batch into one block.
+	// Config is the cluster's configuration, and Block is the number of requests per block. With Block 1, replicas may
+	// coalesce the requests of a batch into one block.
 	Config *protocols.Config
 	Block  uint64
 	// Beside is the replica that is asked first.
 	Beside protocols.NodeID
 	// Every is the polling interval while there are no new blocks.
 	Every time.Duration
-	// Deliver gets each block with the tree that proves its requests. They may be kept.
+	// Deliver is called with each block and its Merkle tree. It may retain its arguments.
 	Deliver func(c *Certificate, requests []protocols.Request, tree *BlockTree)
 	// Restore, if not nil, receives the application as it is after c.Applied requests, when the blocks up to that point
 	// have been pruned. It is made by Config.NewApplication; Window is how many operations a client may have
@@ -38,71 +38,82 @@ type Reader struct {
 	Verify func(c *Certificate) error
 
 	env      protocols.Env
-	after    uint64
-	at       protocols.NodeID // the replica that is asked now
-	asked    int              // questions in all, but for pieces
-	passed   int              // replicas that did not have the next block
-	offer    uint64           // end of the first later block that one of them had
-	offerer  protocols.NodeID
-	tried    Bitset       // replicas whose offer was taken and has brought no block
-	settled  bool         // for that one
-	found    *Certificate // of the block that is being fetched
+	position uint64
+	source   protocols.NodeID // the replica currently being queried
+	polls    int              // number of polls after a timeout
+	search   blockSearch
+	cert     *Certificate // verified certificate of the block being fetched
 	requests []protocols.Request
 	timer    protocols.TimerID
-	late     latecomer
-	// A client is told of blocks that it did not ask for: told is where it asked last, and heard says that one came since.
-	told  uint64
-	heard bool
+	catchUp  readerCatchUp
+	// Replicas push blocks to a reader that is a client. subscribedAt is the position in the last FETCH-BLOCK, and
+	// receivedPush is set if a block has arrived since the timer was set.
+	subscribedAt uint64
+	receivedPush bool
 }
+
+// blockSearch tracks a Reader's round of queries for the next block. The reader skips a gap only after it has tried
+// every replica.
+type blockSearch struct {
+	misses       int              // replicas that did not supply the next block in this round
+	laterBlock   uint64           // end position of the earliest later block that was offered, or 0
+	laterSource  protocols.NodeID // the replica that offered laterBlock
+	skippingGap  bool             // the reader is fetching laterBlock instead of the next block
+	failedOffers Bitset           // replicas that offered a later block and have not delivered it
+}
+
+// restart begins a new round. It keeps failedOffers, so that a Byzantine replica cannot win every round.
+func (s *blockSearch) restart() { s.misses, s.laterBlock, s.skippingGap = 0, 0, false }
 
 const timerReader uint32 = 0x5304
 
 // Start starts reading after the given position in the history.
 func (r *Reader) Start(env protocols.Env, after uint64) {
-	r.env, r.after, r.at = env, after, r.Beside
-	r.ask()
+	r.env, r.position, r.source = env, after, r.Beside
+	r.sendFetch()
 }
 
 // After returns the position in the history up to which blocks have been delivered.
-func (r *Reader) After() uint64 { return r.after }
+func (r *Reader) After() uint64 { return r.position }
 
-func (r *Reader) ask() {
-	r.env.Send(r.at, &FetchBlock{After: r.after, From: uint32(len(r.requests))})
-	r.told, r.heard = r.after, false
+func (r *Reader) sendFetch() {
+	r.env.Send(r.source, &FetchBlock{After: r.position, From: uint32(len(r.requests))})
+	r.subscribedAt, r.receivedPush = r.position, false
 	r.env.CancelTimer(r.timer)
 	r.timer = r.env.SetTimer(r.Every, timerReader, 0)
 }
 
-// again begins anew with a replica.
-func (r *Reader) again(at protocols.NodeID) {
-	r.at, r.found, r.requests = at, nil, nil
-	r.ask()
+// fetchFrom discards any partial block and queries the given replica.
+func (r *Reader) fetchFrom(at protocols.NodeID) {
+	r.source, r.cert, r.requests = at, nil, nil
+	r.sendFetch()
 }
 
-// pass goes on to the next replica, and settles for a later block if none has the next one.
-func (r *Reader) pass() {
-	r.passed++
+// nextSource tries the next replica. If no replica has the next block, it fetches a snapshot or skips to the earliest
+// later block.
+func (r *Reader) nextSource() {
+	r.search.misses++
 	switch {
-	case r.settled:
-		r.begin((r.at + 1) % protocols.NodeID(r.Config.N))
-	case r.passed < r.Config.N:
-		r.again((r.at + 1) % protocols.NodeID(r.Config.N))
-	case r.offer > 0 && r.Restore != nil:
-		r.catchUp(r.offerer)
-	case r.offer > 0:
-		r.settled = true
-		r.tried.Add(int(r.offerer))
-		r.again(r.offerer)
+	case r.search.skippingGap:
+		r.startSearch((r.source + 1) % protocols.NodeID(r.Config.N))
+	case r.search.misses < r.Config.N:
+		r.fetchFrom((r.source + 1) % protocols.NodeID(r.Config.N))
+	case r.search.laterBlock > 0 && r.Restore != nil:
+		r.startCatchUp(r.search.laterSource)
+	case r.search.laterBlock > 0:
+		r.search.skippingGap = true
+		r.search.failedOffers.Add(int(r.search.laterSource))
+		r.fetchFrom(r.search.laterSource)
 	default:
-		r.tried.Clear()
-		r.passed = 0 // until the timer runs out
+		r.search.failedOffers.Clear()
+		r.search.misses = 0 // retry at the next timeout
 	}
 }
 
-// begin looks for the next block.
-func (r *Reader) begin(at protocols.NodeID) {
-	r.passed, r.offer, r.settled = 0, 0, false
-	r.again(at)
+// startSearch starts looking for the next block, beginning with the given replica.
+func (r *Reader) startSearch(at protocols.NodeID) {
+	r.search.restart()
+	r.fetchFrom(at)
 }
 
 // Timeout handles a timer of the node and reports whether it belonged to the reader.
@@ -110,8 +121,8 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 	if t.Path != r.env.Path() {
 		return false
 	}
-	if t.Kind == timerTransfer && r.late.transfer != nil {
-		r.late.transfer.OnTimeout()
+	if t.Kind == timerTransfer && r.catchUp.transfer != nil {
+		r.catchUp.transfer.OnTimeout()
 		return true
 	}
 	if t.Kind != timerReader {
@@ -120,35 +131,35 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 	if t.ID != r.timer {
 		return true
 	}
-	if r.late.on {
-		r.lateTime()
+	if r.catchUp.active {
+		r.onCatchUpTimeout()
 		return true
 	}
-	if r.passed > 0 && !r.settled {
-		r.pass()
+	if r.search.misses > 0 && !r.search.skippingGap {
+		r.nextSource()
 		return true
 	}
-	if r.heard { // and more may be on its way
-		r.heard = false
+	if r.receivedPush { // the source is still pushing blocks
+		r.receivedPush = false
 		r.timer = r.env.SetTimer(r.Every, timerReader, 0)
 		return true
 	}
-	// A silent replica has nothing new, or is down: every fourth question goes to another one.
-	r.asked++
+	// A silent replica either has no new block or is down, so every fourth poll goes to another replica.
+	r.polls++
 	at := r.Beside
-	if n := r.Config.N; r.asked%4 == 0 && n > 1 {
-		at = (at + 1 + protocols.NodeID(r.asked/4%(n-1))) % protocols.NodeID(n)
+	if n := r.Config.N; r.polls%4 == 0 && n > 1 {
+		at = (at + 1 + protocols.NodeID(r.polls/4%(n-1))) % protocols.NodeID(n)
 	}
-	r.begin(at)
+	r.startSearch(at)
 	return true
 }
 
 // OnBlock handles BLOCK.
 func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	c := &m.Certificate
-	if r.late.on {
-		if from == r.at {
-			r.certified(c)
+	if r.catchUp.active {
+		if from == r.source {
+			r.onStateCertificate(c)
 		}
 		return
 	}
@@ -156,46 +167,48 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	if size == 1 { // the block may be coalesced
 		size = uint64(max(1, len(m.Requests)))
 	}
-	// Clients are told of new blocks by all replicas that they asked (see Replica.stream); the first one will do. A later block than the
-	// next one may be meant for an earlier life of this client, and does not show that its sender lacks anything.
-	if from != r.at {
-		if r.found == nil && c.Applied <= r.after+size && from.IsReplica() && r.env.Self().IsClient() {
+	// Every replica that a client has queried pushes new blocks to it (see notary.pushBlocks), and the first copy is
+	// used. A block beyond the next one may be meant for an earlier incarnation of the client, so it is no evidence of
+	// a gap.
+	if from != r.source {
+		if r.cert == nil && c.Applied <= r.position+size && from.IsReplica() && r.env.Self().IsClient() {
 			r.onStreamed(from, m)
 		}
 		return
 	}
-	if c.Applied <= r.after || int(m.From) != len(r.requests) {
+	if c.Applied <= r.position || int(m.From) != len(r.requests) {
 		return
 	}
-	if r.found == nil || r.found.Applied != c.Applied || r.found.Block != c.Block {
+	if r.cert == nil || r.cert.Applied != c.Applied || r.cert.Block != c.Block {
 		if err := r.verify(c); err != nil {
-			r.refuse(from, c, err)
+			r.rejectSource(from, c, err)
 			return
 		}
-		if len(r.requests) > 0 { // it went on to a later block
-			r.pass()
+		if len(r.requests) > 0 { // the source switched to another block before completing this one
+			r.nextSource()
 			return
 		}
-		r.found = c
+		r.cert = c
 	}
-	c = r.found // the certificates of later pieces are not verified
-	if !r.settled && (len(m.Requests) == 0 || c.Applied > r.after+size) {
-		if len(m.Requests) > 0 && !r.tried.Has(int(from)) && (r.offer == 0 || c.Applied < r.offer) {
-			r.offer, r.offerer = c.Applied, from
+	c = r.cert // the certificates of later pieces are not verified
+	if !r.search.skippingGap && (len(m.Requests) == 0 || c.Applied > r.position+size) {
+		if len(m.Requests) > 0 && !r.search.failedOffers.Has(int(from)) &&
+			(r.search.laterBlock == 0 || c.Applied < r.search.laterBlock) {
+			r.search.laterBlock, r.search.laterSource = c.Applied, from
 		}
-		r.pass()
+		r.nextSource()
 		return
 	}
 	if len(m.Requests) == 0 {
-		return // until the timer runs out
+		return // retry at the next timeout
 	}
 	r.requests = append(r.requests, m.Requests...)
 	if uint64(len(r.requests)) < r.Block {
-		r.ask()
+		r.sendFetch()
 		return
 	}
 	if err := r.accept(from, c, r.requests); err != nil {
-		r.refuse(from, c, err)
+		r.rejectSource(from, c, err)
 	}
 }
 
@@ -203,7 +216,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 // reader's state, so that a Byzantine replica cannot divert it from a correct source.
 func (r *Reader) onStreamed(from protocols.NodeID, m *Block) {
 	c := &m.Certificate
-	if c.Applied <= r.after || m.From != 0 || uint64(len(m.Requests)) < r.Block {
+	if c.Applied <= r.position || m.From != 0 || uint64(len(m.Requests)) < r.Block {
 		return
 	}
 	err := r.verify(c)
@@ -220,21 +233,22 @@ func (r *Reader) accept(from protocols.NodeID, c *Certificate, requests []protoc
 	auth := r.env.Auth()
 	tree := NewBlockTree(auth, RequestDigests(auth, requests))
 	if tree.Root() != c.Block || slices.ContainsFunc(requests, hasIdentifier) {
-		return errOtherBlock
+		return errBlockMismatch
 	}
-	r.at, r.after = from, c.Applied
-	r.tried.Clear()
-	if r.env.Self().IsClient() && r.after-r.told < streamAhead/2*r.Block {
-		r.found, r.requests, r.heard = nil, nil, true
-		r.passed, r.offer, r.settled = 0, 0, false
+	r.source, r.position = from, c.Applied
+	r.search.failedOffers.Clear()
+	if r.env.Self().IsClient() && r.position-r.subscribedAt < streamAhead/2*r.Block {
+		r.cert, r.requests, r.receivedPush = nil, nil, true
+		r.search.restart()
 	} else {
-		r.begin(from) // it may have more
+		r.startSearch(from) // the same replica may have further blocks
 	}
 	r.Deliver(c, slices.Clip(requests), tree)
 	return nil
 }
 
-// hasIdentifier reports whether a request names its own digest, which then proves nothing about its other fields.
+// hasIdentifier reports whether a request carries a precomputed digest in Ident. Such a digest does not authenticate
+// the request's other fields.
 func hasIdentifier(r protocols.Request) bool { return len(r.Ident) != 0 }
 
 func (r *Reader) verify(c *Certificate) error {
@@ -245,8 +259,8 @@ func (r *Reader) verify(c *Certificate) error {
 	return VerifyCertificate(c, auth, SignedAt(auth, r.env.Path()), r.Config.N, r.Config.F)
 }
 
-// refuse blames the replica that sent something bad, and asks another one.
-func (r *Reader) refuse(from protocols.NodeID, c *Certificate, err error) {
+// rejectSource reports a replica that sent an invalid block or certificate, and tries the next replica.
+func (r *Reader) rejectSource(from protocols.NodeID, c *Certificate, err error) {
 	r.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Index: c.Applied, Note: err.Error()})
-	r.pass()
+	r.nextSource()
 }

@@ -22,8 +22,8 @@ func (n readerTimers) Timeout(t protocols.Timer) { n.reader.Timeout(t) }
 
 func (r *testReader) tick() { r.host.Advance(readerTimers{reader: &r.Reader}, r.Every) }
 
-// newLateReader returns a reader that has asked replica 0 for a state, and the certificate of such a state.
-func newLateReader() (*testReader, Certificate) {
+// newLaggingReader returns a reader that has asked replica 0 for a state, and the certificate of such a state.
+func newLaggingReader() (*testReader, Certificate) {
 	r, source := newTestReader(), certifiedReplica()
 	r.Restore = func(*Certificate, protocols.Application) {}
 	r.reportGap(source.blockAfter(4, 0))
@@ -47,15 +47,15 @@ func TestOnlyACompleteNextBlockChangesTheSourceOfAReader(t *testing.T) {
 		spoil(&m)
 		r.OnBlock(2, &m)
 		require.Equal(t, name == "valid", len(r.delivered) > 0, name)
-		require.Equal(t, name == "valid", r.at != 0, name)
+		require.Equal(t, name == "valid", r.source != 0, name)
 		require.Equal(t, name == "forged root" || name == "forged request", emitted(r.host, protocols.EventSuspect), name)
 		require.Empty(t, r.host.Sends, name)
 	}
 }
 
-func TestLateReaderIgnoresBlocksOfOtherReplicas(t *testing.T) {
+func TestLaggingReaderIgnoresBlocksOfOtherReplicas(t *testing.T) {
 	for _, after := range []uint64{0, 2} {
-		r, c := newLateReader()
+		r, c := newLaggingReader()
 		m := certifiedReplica().blockAfter(after, 0)
 		r.OnBlock(2, &m)
 		r.OnBlock(2, &Block{Certificate: c})
@@ -71,10 +71,10 @@ func TestReaderLeavesASourceThatAbandonsABlock(t *testing.T) {
 	first.Requests = first.Requests[:1]
 	r.OnBlock(0, &first)
 	r.OnBlock(0, &other)
-	require.EqualValues(t, 1, r.at)
+	require.EqualValues(t, 1, r.source)
 }
 
-func TestReaderSkipsAnOfferThatWasNotKept(t *testing.T) {
+func TestReaderSkipsSourceThatWithholdsOfferedBlock(t *testing.T) {
 	source := certifiedReplica()
 	bait, later := source.blockAfter(4, 0), source.blockAfter(6, 0)
 	bait.Requests = later.Requests
@@ -82,9 +82,9 @@ func TestReaderSkipsAnOfferThatWasNotKept(t *testing.T) {
 		r := newTestReader()
 		for range 10 { // two rounds of offers, each followed by a fetch
 			switch {
-			case r.at != 0:
-				r.OnBlock(r.at, &later)
-			case silent && r.settled:
+			case r.source != 0:
+				r.OnBlock(r.source, &later)
+			case silent && r.search.skippingGap:
 				r.tick()
 			default:
 				r.OnBlock(0, &bait)
@@ -94,35 +94,35 @@ func TestReaderSkipsAnOfferThatWasNotKept(t *testing.T) {
 	}
 }
 
-func TestLateReaderLeavesASourceThatMakesNoProgress(t *testing.T) {
+func TestLaggingReaderLeavesASourceThatMakesNoProgress(t *testing.T) {
 	data := make([]byte, chunkSize)
 	for name, send := range map[string]func(r *testReader, m StateChunk, tick uint32){
 		"silence":                 func(*testReader, StateChunk, uint32) {},
 		"junk":                    func(r *testReader, _ StateChunk, _ uint32) { r.OnState(0, &StateChunk{}) },
 		"junk of another replica": func(r *testReader, m StateChunk, _ uint32) { r.OnState(2, &m) },
 		"duplicates":              func(r *testReader, m StateChunk, _ uint32) { r.OnState(0, &m) },
-		"trickle":                 func(r *testReader, m StateChunk, tick uint32) { m.Chunk = tick / idleMost; r.OnState(0, &m) },
+		"trickle":                 func(r *testReader, m StateChunk, tick uint32) { m.Chunk = tick / maxIdlePolls; r.OnState(0, &m) },
 	} {
-		r, c := newLateReader()
+		r, c := newLaggingReader()
 		r.OnBlock(0, &Block{Certificate: c})
-		for tick := uint32(0); r.at == 0; tick++ {
-			require.Less(t, int(tick), 2*leastPatience*idleMost, name)
-			send(r, StateChunk{Slot: c.Applied, Digest: c.State, Chunks: leastLimit, Data: data}, tick)
+		for tick := uint32(0); r.source == 0; tick++ {
+			require.Less(t, int(tick), 2*initialSlowPeriods*maxIdlePolls, name)
+			send(r, StateChunk{Slot: c.Applied, Digest: c.State, Chunks: initialChunkLimit, Data: data}, tick)
 			r.tick()
 		}
 	}
 }
 
-func TestLateReaderEventuallyAcceptsALargeState(t *testing.T) {
-	r, c := newLateReader()
-	m := &StateChunk{Slot: c.Applied, Digest: c.State, Chunks: 8 * leastLimit, Data: make([]byte, chunkSize)}
-	for range 20 * idleMost {
+func TestLaggingReaderEventuallyAcceptsALargeState(t *testing.T) {
+	r, c := newLaggingReader()
+	m := &StateChunk{Slot: c.Applied, Digest: c.State, Chunks: 8 * initialChunkLimit, Data: make([]byte, chunkSize)}
+	for range 20 * maxIdlePolls {
 		for _, asked := range takeSent[*FetchState](r.host) {
 			if asked.Chunk > 0 {
 				return
 			}
-			r.OnBlock(r.at, &Block{Certificate: c})
-			r.OnState(r.at, m)
+			r.OnBlock(r.source, &Block{Certificate: c})
+			r.OnState(r.source, m)
 		}
 		r.tick()
 	}
@@ -132,5 +132,5 @@ func TestLateReaderEventuallyAcceptsALargeState(t *testing.T) {
 func TestClientCannotBecomeTheSourceOfAReader(t *testing.T) {
 	r, m := newTestReader(), certifiedReplica().blockAfter(2, 0)
 	r.OnBlock(clientID, &m)
-	require.Zero(t, r.at)
+	require.Zero(t, r.source)
 }

@@ -75,7 +75,7 @@ func TestEmptyPieceDoesNotExtendTheReaderTimeout(t *testing.T) {
 	require.Len(t, r.delivered, 1)
 }
 
-func TestLateReaderFetchesOnlyAStateThatItCanResumeFrom(t *testing.T) {
+func TestLaggingReaderFetchesOnlyAStateThatItCanResumeFrom(t *testing.T) {
 	later := certifiedReplica().blockAfter(4, 0)
 	for name, m := range map[string]Certify{
 		"valid":               {Applied: 32, Block: digest(1), State: digest(2)},
@@ -94,7 +94,7 @@ func TestLateReaderFetchesOnlyAStateThatItCanResumeFrom(t *testing.T) {
 	}
 }
 
-func TestLateReaderRestoresTheStateOfItsSource(t *testing.T) {
+func TestLaggingReaderRestoresTheStateOfItsSource(t *testing.T) {
 	r, source := newTestReader(), certifiedReplica()
 	var root protocols.Digest
 	r.Restore = func(_ *Certificate, app protocols.Application) { root = app.Root() }
@@ -105,5 +105,5 @@ func TestLateReaderRestoresTheStateOfItsSource(t *testing.T) {
 	require.Zero(t, root, "not from the source")
 	r.OnState(0, answer[1].(*StateChunk))
 	require.Equal(t, source.Executor().Application().Root(), root)
-	require.EqualValues(t, 2*stateEvery, r.After())
+	require.EqualValues(t, 2*stateCertInterval, r.After())
 }

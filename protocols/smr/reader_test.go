@@ -10,19 +10,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// reading is the Env of a client that reads, and keeps what it sends.
-type reading struct {
-	patient
+// readerEnv is the Env of a reading client. It records the sent messages.
+type readerEnv struct {
+	timerEnv
 	sent []protocols.WireMessage
 }
 
-func (*reading) Self() protocols.NodeID { return protocols.FirstClient }
+func (*readerEnv) Self() protocols.NodeID { return protocols.FirstClient }
 
-func (e *reading) Send(_ protocols.NodeID, m protocols.WireMessage) { e.sent = append(e.sent, m) }
+func (e *readerEnv) Send(_ protocols.NodeID, m protocols.WireMessage) { e.sent = append(e.sent, m) }
 
-// Replicas go on sending new blocks to a reader that has started again at an earlier one. That does not say that they lack the one that it asks for.
-func TestBlocksForAnEarlierLifeAreNoGap(t *testing.T) {
-	env := new(reading)
+// Replicas keep pushing new blocks to a reader that has restarted at an earlier position. The reader must not conclude
+// that its next block is pruned.
+func TestRestartedReaderIgnoresPushedLaterBlocks(t *testing.T) {
+	env := new(readerEnv)
 	r := &Reader{
 		Config: &protocols.Config{N: 4, F: 1}, Block: 1,
 		Verify: func(*Certificate) error { return nil }, Restore: func(*Certificate, protocols.Application) {},
@@ -34,26 +35,26 @@ func TestBlocksForAnEarlierLifeAreNoGap(t *testing.T) {
 	require.Equal(t, []protocols.WireMessage{&FetchBlock{After: 20}}, env.sent)
 }
 
-// The last blocks of an epoch have no certificate when it ends. The next replica keeps them for readers, and signs them.
+// The last blocks of an epoch have no certificate when it ends. The next epoch's replicas retain and sign them.
 func TestLastBlocksOfAnEpochAreSignedAgain(t *testing.T) {
 	replica := func() *Replica {
 		return NewReplica(&protocols.Config{N: 4, F: 1, Readers: protocols.Group{protocols.FirstClient}}, nil, ReplicaOptions{Block: 1})
 	}
 	old, next := replica(), replica()
-	var said []*Certify
+	var votes []*Certify
 	for applied := uint64(1); applied <= 3; applied++ {
-		said = append(said, &Certify{Applied: applied, Block: protocols.Digest{byte(applied)}, Root: protocols.Digest{9, byte(applied)}})
+		votes = append(votes, &Certify{Applied: applied, Block: protocols.Digest{byte(applied)}, Root: protocols.Digest{9, byte(applied)}})
 		old.blocks.extend(&protocols.Request{Timestamp: applied}, applied, true)
 		old.blocks.finish()
-		old.blocks.note(said[applied-1])
+		old.blocks.setOwnVote(votes[applied-1])
 	}
 	old.certs.kept = []Certificate{{Applied: 1, Signers: []protocols.NodeID{0, 1}}}
 	next.exec = newExecutor(1)
-	next.recallBlocks(old.blocksUpTo(3, true))
+	next.restoreBlocks(old.blocksUpTo(3, true))
 	require.Equal(t, old.certs.kept, next.certs.kept)
-	require.Equal(t, said[1:], next.replayed)
+	require.Equal(t, votes[1:], next.replayed)
 	for applied := uint64(1); applied <= 3; applied++ {
-		require.Equal(t, []protocols.Request{{Timestamp: applied}}, next.blocks.at(applied))
+		require.Equal(t, []protocols.Request{{Timestamp: applied}}, next.blocks.endingAt(applied))
 	}
 }
 
@@ -68,24 +69,24 @@ func TestReaderAuthenticatesCoalescedBlocks(t *testing.T) {
 			Config: &protocols.Config{N: 4, F: 1}, Block: 1, Verify: func(*Certificate) error { return nil },
 			Deliver: func(_ *Certificate, requests []protocols.Request, _ *BlockTree) { got = requests },
 		}
-		r.Start(&hashing{auth: hasher}, 20)
+		r.Start(&hashingReaderEnv{auth: hasher}, 20)
 		r.OnBlock(0, &Block{Certificate: cert, Requests: requests})
 		require.Equal(t, i == 0, got != nil, i)
 	}
 }
 
-type hashing struct {
-	reading
+type hashingReaderEnv struct {
+	readerEnv
 	auth protocols.Auth
 }
 
-func (h *hashing) Auth() protocols.Auth { return h.auth }
-func (*hashing) Emit(protocols.Event)   {}
+func (h *hashingReaderEnv) Auth() protocols.Auth { return h.auth }
+func (*hashingReaderEnv) Emit(protocols.Event)   {}
 
 func TestCertifiedStateOfLargeBlocksIsHeldForReaders(t *testing.T) {
 	const block = 1024
 	x := newNotary(&protocols.Config{Readers: protocols.Group{protocols.FirstClient}}, ReplicaOptions{Block: block})
-	x.certs.whole.Applied = stateEvery * block
-	require.EqualValues(t, stateEvery*block, x.released(2*stateEvery*block))
-	require.EqualValues(t, 3*stateEvery*block, x.released(3*stateEvery*block), "the hold is bounded")
+	x.certs.lastStateCert.Applied = stateCertInterval * block
+	require.EqualValues(t, stateCertInterval*block, x.releasableIndex(2*stateCertInterval*block))
+	require.EqualValues(t, 3*stateCertInterval*block, x.releasableIndex(3*stateCertInterval*block), "the hold is bounded")
 }

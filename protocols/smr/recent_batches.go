@@ -9,65 +9,70 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// recentBusy is by how much more is kept while somebody fetches a state, and recentKept how long that lasts after the last piece: reading a GB takes a while.
+// While a peer fetches a state, transferRetentionFactor times as many bytes of batches are retained. This continues for
+// transferRetentionTime after the last chunk, because restoring a large state is slow.
 const (
-	recentBusy = 8
-	recentKept = time.Minute
+	transferRetentionFactor = 8
+	transferRetentionTime   = time.Minute
 )
 
-// leastRecent is how many bytes are kept in any case: those who fetch a state need what came meanwhile.
-const leastRecent = 1 << 20
+// minRecentBytes is the minimum retention even for a small state. A replica that fetches a state needs the batches
+// ordered during the transfer.
+const minRecentBytes = 1 << 20
 
-// recent keeps the batches that a replica executed last, as many as its state is large: a smaller state is sent whole.
-type recent struct {
-	limit int    // bytes, however large the state is; 0 keeps nothing
-	most  int    // bytes in usual times
-	base  uint64 // the slot before the first batch
-	list  []recentBatch
-	head  int // those before it are gone
-	bytes int
+// recentBatches retains the most recently executed batches for lagging replicas. Their total size is limited to the
+// size of the state, beyond which a snapshot is cheaper to send.
+type recentBatches struct {
+	maxBytes    int    // ReplicaOptions.Recent; 0 disables retention
+	targetBytes int    // bytes to retain while no peer fetches a state
+	base        uint64 // the slot before the first batch
+	list        []recentBatch
+	head        int // index of the oldest retained batch in list
+	bytes       int
 }
 
-// recentBatch has the requests of the slots after the batch before it, up to its own: usually one slot.
+// recentBatch holds the requests executed after the previous entry, up to slot. It usually covers one slot.
 type recentBatch struct {
 	slot     uint64
 	requests []protocols.Request
 	bytes    int
-	// digest is that of the checkpoint there, if one was taken.
+	// digest is the checkpoint digest at slot, or zero if no checkpoint was taken.
 	digest protocols.Digest
 }
 
-// overhead is what a request takes in memory besides its operation and authenticator, about.
-const overhead = 160
+// requestOverhead is the approximate memory of a request in bytes, excluding its operation and authenticator.
+const requestOverhead = 160
 
-// begin forgets all batches: the state was replaced by that at a slot.
-func (x *recent) begin(slot uint64) { *x = recent{limit: x.limit, most: x.most, base: slot} }
+// reset discards all batches after the state at slot has been installed.
+func (x *recentBatches) reset(slot uint64) {
+	*x = recentBatches{maxBytes: x.maxBytes, targetBytes: x.targetBytes, base: slot}
+}
 
-// fit goes by the size of the present state.
-func (x *recent) fit(s *State) {
+// resizeFor adapts the retention to the size of the latest snapshot.
+func (x *recentBatches) resizeFor(s *State) {
 	if s != nil {
-		x.most = min(x.limit, max(leastRecent, int(s.Size())))
+		x.targetBytes = min(x.maxBytes, max(minRecentBytes, int(s.Size())))
 	}
 }
 
-func (x *recent) add(slot uint64, requests []protocols.Request) {
-	b := recentBatch{slot: slot, requests: requests, bytes: overhead}
+func (x *recentBatches) add(slot uint64, requests []protocols.Request) {
+	b := recentBatch{slot: slot, requests: requests, bytes: requestOverhead}
 	for i := range requests {
-		b.bytes += len(requests[i].Op) + len(requests[i].Auth) + overhead
+		b.bytes += len(requests[i].Op) + len(requests[i].Auth) + requestOverhead
 	}
 	x.list, x.bytes = append(x.list, b), x.bytes+b.bytes
 }
 
-// mark notes the digest of the state after the last batch.
-func (x *recent) mark(slot uint64, digest protocols.Digest) {
+// setDigest records the checkpoint digest after the last batch.
+func (x *recentBatches) setDigest(slot uint64, digest protocols.Digest) {
 	if n := len(x.list); n > x.head && x.list[n-1].slot == slot {
 		x.list[n-1].digest = digest
 	}
 }
 
-// trim drops the oldest batches beyond so many bytes.
-func (x *recent) trim(most int) {
-	for x.bytes > most {
+// trim drops the oldest batches until at most maxBytes remain.
+func (x *recentBatches) trim(maxBytes int) {
+	for x.bytes > maxBytes {
 		b := &x.list[x.head]
 		x.base, x.bytes = b.slot, x.bytes-b.bytes
 		*b = recentBatch{}
@@ -80,10 +85,11 @@ func (x *recent) trim(most int) {
 	}
 }
 
-// between returns the batches after a slot up to another one; ok is false if some are not here, or not apart.
-func (x *recent) between(after, to uint64) (list []recentBatch, ok bool) {
+// between returns the batches of the slots (after, to]. ok is false if some are not retained, or if either bound falls
+// inside an entry.
+func (x *recentBatches) between(after, to uint64) (list []recentBatch, ok bool) {
 	live := x.list[x.head:]
-	find := func(slot uint64) int { // the index behind its batch, -1 if none ends there
+	find := func(slot uint64) int { // returns the index after the entry that ends at slot, or -1
 		if slot == x.base {
 			return 0
 		}
@@ -94,28 +100,28 @@ func (x *recent) between(after, to uint64) (list []recentBatch, ok bool) {
 		return i + 1
 	}
 	i, j := find(after), find(to)
-	if x.limit == 0 || i < 0 || j < i {
+	if x.maxBytes == 0 || i < 0 || j < i {
 		return nil, false
 	}
 	return live[i:j], true
 }
 
-// covers reports whether a replica with the state at a slot can go on from there with the batches.
-func (x *recent) covers(slot uint64) bool {
+// covers reports whether all batches after slot are retained.
+func (x *recentBatches) covers(slot uint64) bool {
 	_, ok := x.between(slot, slot)
 	return ok
 }
 
-// remember keeps requests that were executed, up to a slot.
-func (x *Replica) remember(slot uint64, requests []protocols.Request) {
-	if x.recent.limit == 0 {
+// retainBatch adds the requests executed up to slot to the recent batches.
+func (x *Replica) retainBatch(slot uint64, requests []protocols.Request) {
+	if x.recent.maxBytes == 0 {
 		return
 	}
 	x.recent.add(slot, requests)
-	if most := x.recent.most; x.recent.bytes > most {
-		if x.env.Now().Sub(x.transfer.askedAt) < recentKept {
-			most *= recentBusy
+	if maxBytes := x.recent.targetBytes; x.recent.bytes > maxBytes {
+		if x.env.Now().Sub(x.transfer.served.lastFetchAt) < transferRetentionTime {
+			maxBytes *= transferRetentionFactor
 		}
-		x.recent.trim(most)
+		x.recent.trim(maxBytes)
 	}
 }

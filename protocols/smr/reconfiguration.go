@@ -56,7 +56,8 @@ type End struct {
 	// Applied is the number of requests executed, the last one included, and Digest the checkpoint digest there.
 	Applied uint64
 	Digest  protocols.Digest
-	// Record is what the next replica finds in its log: a state at slot 0. It is nil if the state could not be written.
+	// Record is the first log record of the next epoch: the state at slot 0. It is nil if the state could not be
+	// written.
 	Record protocols.WireMessage
 	// Next is the record of the next epoch.
 	Next []byte
@@ -64,7 +65,7 @@ type End struct {
 
 // End returns the initial state of the next epoch.
 func (x *Executor) End() End {
-	e := End{Applied: x.ordered, Next: x.epoch}
+	e := End{Applied: x.executed, Next: x.epoch}
 	var root protocols.Digest
 	e.Digest, root = x.Digest()
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: e.Applied, Digest: root, Root: true})
@@ -79,7 +80,7 @@ func (x *Executor) End() End {
 // Follow installs the reconfiguration hooks. Call it before Start.
 func (x *Replica) Follow(c *Changes) {
 	x.changes = c
-	if o, ok := x.orderer.(ender); ok && c != nil && c.EndSigned {
+	if o, ok := x.orderer.(epochEnder); ok && c != nil && c.EndSigned {
 		o.EndEpoch()
 	}
 }
@@ -87,61 +88,61 @@ func (x *Replica) Follow(c *Changes) {
 // Close releases the snapshots that the replica retains for peers. The replica must receive no further calls.
 func (x *Replica) Close() {
 	x.transfer.serve(0, protocols.Digest{}, nil)
-	x.transfer.dropOlder()
-	x.transfer.expect(0, protocols.Digest{}, 0)
-	for _, c := range x.checkpoints {
-		c.snapshot.Release()
-	}
-	x.checkpoints = nil
+	x.transfer.served.dropPrevious()
+	x.transfer.resetDownload(0, protocols.Digest{}, 0)
+	x.checkpoints.dropUnstable()
 	x.close()
 }
 
-// awaiter is an Orderer that can begin without a state of its shell: it delivers nothing before Jump brings one, perhaps that of slot 0.
-type awaiter interface{ AwaitState() }
+// stateAwaiter is an Orderer that can start before its shell has a state. It delivers nothing until Jump, whose slot
+// may be 0.
+type stateAwaiter interface{ AwaitState() }
 
-// CheckJoin returns an error if the replica cannot join a running cluster, because its Orderer has no method AwaitState.
+// CheckJoin returns an error if the replica cannot join a running cluster, because its Orderer has no method
+// AwaitState.
 func (x *Replica) CheckJoin() error {
-	if _, ok := x.orderer.(awaiter); !ok {
+	if _, ok := x.orderer.(stateAwaiter); !ok {
 		return fmt.Errorf("the orderer %T has no method AwaitState(), which a new member needs; "+
 			"add it as smr.Orderer describes, or build the protocol on package kit", x.orderer)
 	}
 	return nil
 }
 
-// settler is an Orderer that logs what it has decided only when it is asked to: others remind it otherwise, but not of the last request.
-type settler interface{ Settle() }
+// decisionLogger is an Orderer that logs its decisions only on demand. After a restart it normally recovers them from
+// its peers, which is not possible for the last request of an epoch.
+type decisionLogger interface{ Settle() }
 
-// ender is an Orderer that keeps deciding empty slots after the end of its epoch, and must let no learner recover there.
-type ender interface{ EndEpoch() }
+// epochEnder is an Orderer that keeps deciding empty slots after its epoch has ended. It must be notified of the end,
+// so that no replica that lost its disk resumes voting in that epoch.
+type epochEnder interface{ EndEpoch() }
 
-// waiter is an Orderer that knows which requests wait to be ordered.
-type waiter interface {
+// pendingLister is an Orderer that can list the requests waiting to be ordered.
+type pendingLister interface {
 	EachPending(f func(*protocols.Request))
 }
 
-// end ends the work behind request number next-1 of a batch.
-func (x *Replica) end(d *delivered, next int) {
+// endEpochInBatch ends the epoch after the first next requests of batch d, and reports the clients of all unexecuted
+// requests to Changes.Late.
+func (x *Replica) endEpochInBatch(d *deliveredBatch, next int) {
 	var late []protocols.NodeID
 	for i := range d.batch[next:] {
 		late = append(late, d.batch[next+i].Client)
 	}
-	for i := x.head + 1; i < len(x.queue); i++ {
-		for j := range x.queue[i].batch {
-			late = append(late, x.queue[i].batch[j].Client)
+	for i := x.queue.head + 1; i < len(x.queue.batches); i++ {
+		for j := range x.queue.batches[i].batch {
+			late = append(late, x.queue.batches[i].batch[j].Client)
 		}
 	}
-	if w, ok := x.orderer.(waiter); ok {
+	if w, ok := x.orderer.(pendingLister); ok {
 		w.EachPending(func(r *protocols.Request) { late = append(late, r.Client) })
 	}
-	if o, ok := x.orderer.(settler); ok {
+	if o, ok := x.orderer.(decisionLogger); ok {
 		o.Settle()
 	}
-	if o, ok := x.orderer.(ender); ok {
+	if o, ok := x.orderer.(epochEnder); ok {
 		o.EndEpoch()
 	}
-	clear(x.queue)
-	x.queue, x.head = x.queue[:0], 0
-	clear(x.ordered)
+	x.queue.reset()
 
 	x.endEpoch()
 	for _, c := range late {
@@ -149,9 +150,9 @@ func (x *Replica) end(d *delivered, next int) {
 	}
 }
 
-// endEpoch hands over the current state, with the blocks that readers may still need.
+// endEpoch passes the current state to Changes.Ended, with the blocks that readers may still need.
 func (x *notary) endEpoch() {
-	x.over = true
+	x.epochEnded = true
 	last := *x.exec
 	if x.changes.Migrate != nil {
 		if app := x.changes.Migrate(last.app, last.epoch); app != nil {
@@ -184,7 +185,7 @@ func (m *StateRecord) state() *State {
 	return inMemory(m.Snapshot)
 }
 
-// HoldsState reports whether a record of the log of a Replica has a state.
+// HoldsState reports whether a Replica's log record contains a state.
 func HoldsState(m protocols.Message) bool {
 	switch m.(type) {
 	case *StateRecord, *StoredState:
@@ -200,7 +201,7 @@ func Given(m protocols.Message) bool {
 	return batches || HoldsState(m)
 }
 
-// StateOf returns the state of such a record, and its checkpoint digest; nil for others.
+// StateOf returns the state in a log record and its checkpoint digest, or nil if the record holds no state.
 func StateOf(m protocols.Message) (*State, protocols.Digest) {
 	switch m := m.(type) {
 	case *StateRecord:
@@ -211,5 +212,5 @@ func StateOf(m protocols.Message) (*State, protocols.Digest) {
 	return nil, protocols.Digest{}
 }
 
-// lacksState reports whether this replica waits for the state to begin with.
+// lacksState reports whether this replica is still waiting for its initial state.
 func (x *notary) lacksState() bool { return x.changes != nil && x.changes.Missing != nil }

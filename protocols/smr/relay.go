@@ -8,41 +8,41 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A request that a client sends to a backup has to reach the primary. One with a MAC vector, sent by a client that takes
-// this replica for the primary, is relayed at once. A signed one is a retransmission, which its client sends to all: the
-// primary probably has it, and receiving and verifying n copies instead of one is what turns an overloaded primary into
-// a useless one. So if it still waits after ReplicaOptions.RelayAfter, the backup names it in an OFFER, and the primary
-// asks for it if it has to.
+// This file relays client requests from a backup to the primary. A request with a MAC vector comes from a client that
+// mistakes this replica for the primary, and is relayed at once. A signed request is a retransmission to all replicas,
+// so the primary probably has it, and verifying n copies would only worsen an overload. If a signed request is still
+// pending after ReplicaOptions.RelayAfter, the backup lists it in an OFFER, and the primary requests the body if
+// needed.
 //
-// An OFFER may be lost, and a primary of an older release does not get it. Before the backup blames the primary for a
-// request, it therefore relays the request itself: the oldest offered one, when that has stayed the oldest for half of
-// the timeout. That wait doubles until a request is executed without it.
+// An OFFER may be lost, and a primary of an older release does not receive it. The backup therefore relays a full
+// request before it suspects the primary: the oldest offered request, once that has been the oldest for half of the
+// progress timeout. This wait doubles until a request is executed without being relayed.
 
 const timerRelay uint32 = 0x5303
 
-// relayMax bounds the requests that wait to be relayed; what exceeds it is relayed at once. It also bounds the requests
-// that a primary remembers having asked for.
+// relayMax bounds the relay queue; further requests are relayed at once. It also bounds relayQueue.wanted.
 const relayMax = 1 << 16
 
-type relay struct {
+type relayEntry struct {
 	key protocols.RequestKey
 	due protocols.Time
 }
 
-type relays struct {
-	waiting []relay          // ascending due
-	offered int              // the first so many have been offered
-	to      protocols.NodeID // to this primary
-	oldest  relay            // the first offered one, and when it is relayed in full
-	waits   backoff.Interval
+type relayQueue struct {
+	waiting   []relayEntry     // ordered by due time
+	offered   int              // waiting[:offered] have been offered
+	offeredTo protocols.NodeID // the primary that received those offers
+	oldest    relayEntry       // the oldest offered request, and when to relay its body
+	backoff   backoff.Interval
 
-	wanted   map[protocols.RequestKey]bool // at the primary: asked for since wantedAt, so that one backup sends each
+	// Requested by this primary since wantedAt, so that only one backup sends each.
+	wanted   map[protocols.RequestKey]bool
 	wantedAt protocols.Time
 }
 
-// relay sees to it that the primary learns of a request of its client.
+// relay forwards a client's request to the primary, or queues it for an OFFER.
 func (x *Replica) relay(r *protocols.Request) {
-	if x.opt.NoRelay || x.leads() {
+	if x.opt.NoRelay || x.isSoleProposer() {
 		return
 	}
 	q := &x.relays
@@ -50,21 +50,22 @@ func (x *Replica) relay(r *protocols.Request) {
 		x.env.Send(x.orderer.Primary(), r)
 		return
 	}
-	q.waiting = append(q.waiting, relay{r.Key(), x.env.Now().Add(x.opt.RelayAfter)})
+	q.waiting = append(q.waiting, relayEntry{r.Key(), x.env.Now().Add(x.opt.RelayAfter)})
 	if len(q.waiting) == 1 {
 		x.env.SetTimer(x.opt.RelayAfter, timerRelay, 0)
 	}
 }
 
-// onRelayTime runs once per period while requests wait to be relayed.
-func (x *Replica) onRelayTime() {
+// onRelayTimeout sends the offers and requests that are due. It runs every RelayAfter while the relay queue is not
+// empty.
+func (x *Replica) onRelayTimeout() {
 	q, now, primary := &x.relays, x.env.Now(), x.orderer.Primary()
-	if x.leads() {
+	if x.isSoleProposer() {
 		q.waiting, q.offered = nil, 0
 		return
 	}
-	if q.to != primary {
-		q.to, q.offered = primary, 0
+	if q.offeredTo != primary {
+		q.offeredTo, q.offered = primary, 0
 	}
 	var keys []probe.Key
 	for ; q.offered < len(q.waiting) && q.waiting[q.offered].due <= now.Add(x.opt.RelayAfter/2); q.offered++ {
@@ -79,15 +80,15 @@ func (x *Replica) onRelayTime() {
 		k := q.waiting[0].key
 		r := x.orderer.Pending(k)
 		if r == nil {
-			q.waits.Reset()
+			q.backoff.Reset()
 			continue
 		}
 		if k != q.oldest.key {
 			wait := 2 * x.opt.RelayAfter
-			if w, ok := x.orderer.(watcher); ok {
+			if w, ok := x.orderer.(progressWatcher); ok {
 				wait = w.ProgressTimeout() / 2
 			}
-			q.oldest = relay{k, now.Add(q.waits.Next(x.env.Rand(), wait, 4*wait) - x.opt.RelayAfter)}
+			q.oldest = relayEntry{k, now.Add(q.backoff.Next(x.env.Rand(), wait, 4*wait) - x.opt.RelayAfter)}
 		}
 		if now < q.oldest.due || protocols.QueueDelay(x.env, primary) >= x.opt.RelayAfter {
 			break
@@ -96,7 +97,7 @@ func (x *Replica) onRelayTime() {
 	}
 	if len(q.waiting) == 0 {
 		q.waiting = nil
-		q.waits.Reset()
+		q.backoff.Reset()
 		return
 	}
 	x.env.SetTimer(x.opt.RelayAfter, timerRelay, 0)
@@ -107,14 +108,15 @@ func (x *Replica) onOffer(from protocols.NodeID, m *probe.Offer) {
 	switch {
 	case !from.IsReplica() || int(from) >= x.cfg.N || x.opt.NoRelay:
 	case !m.Want:
-		x.want(from, m.Keys)
+		x.requestOffered(from, m.Keys)
 	case from == x.orderer.Primary():
-		x.hand(from, m.Keys)
+		x.sendWanted(from, m.Keys)
 	}
 }
 
-// want asks a backup for the offered requests that this replica lacks and has not just asked another backup for.
-func (x *Replica) want(from protocols.NodeID, offered []probe.Key) {
+// requestOffered requests the offered requests that this replica lacks, unless it has just requested them from another
+// backup.
+func (x *Replica) requestOffered(from protocols.NodeID, offered []probe.Key) {
 	q, now := &x.relays, x.env.Now()
 	if q.wanted == nil || now.Sub(q.wantedAt) > x.opt.RelayAfter || len(q.wanted) >= relayMax {
 		q.wanted, q.wantedAt = make(map[protocols.RequestKey]bool), now
@@ -130,8 +132,9 @@ func (x *Replica) want(from protocols.NodeID, offered []probe.Key) {
 	}
 }
 
-// hand sends the primary the offered requests that it asks for. Each leaves the list, so a primary gets it only once.
-func (x *Replica) hand(primary protocols.NodeID, wanted []probe.Key) {
+// sendWanted sends the primary the offered requests that it wants. Each is removed from the queue, so it is sent only
+// once.
+func (x *Replica) sendWanted(primary protocols.NodeID, wanted []probe.Key) {
 	asked := make(map[protocols.RequestKey]bool, len(wanted))
 	for _, k := range wanted {
 		asked[protocols.RequestKey(k)] = true

@@ -8,53 +8,78 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// checkpoint is a state of this replica that others can agree with.
+// checkpoint describes the replicated state at a slot.
 type checkpoint struct {
-	slot     uint64
-	digest   protocols.Digest
-	index    uint64 // requests executed
-	work     uint64 // Replica.work
-	known    bool   // this replica has been there
-	snapshot *State // taken because a durable one was due or somebody asked, or nil
-	due      bool   // to be made durable when it is stable
+	slot      uint64
+	digest    protocols.Digest
+	index     uint64 // number of executed requests
+	logLength uint64 // value of checkpointState.logLength at this slot
+	reached   bool   // this replica has been in this state, so index and logLength are valid
+	snapshot  *State // nil unless the state is to be persisted or a peer requested it
+	persist   bool   // make the snapshot durable once the checkpoint is stable
+}
+
+// checkpointState tracks a replica's checkpoints and decides which of them become durable.
+//
+// Invariant: unstable is in slot order and above stable. At most two of its entries have a snapshot: one to be
+// persisted, and one that a peer requested.
+type checkpointState struct {
+	unstable []checkpoint
+	stable   checkpoint // the last stable checkpoint, which this replica may not have reached yet
+
+	logLength   uint64 // requests ordered in this incarnation; a null batch counts as one
+	savedLength uint64 // value of logLength at the last durable snapshot
+	savedSlot   uint64 // slot of the last durable state
+}
+
+// dropUnstable discards the unstable checkpoints and releases their snapshots.
+func (s *checkpointState) dropUnstable() {
+	for _, c := range s.unstable {
+		c.snapshot.Release()
+	}
+	s.unstable = nil
 }
 
 func (x *Replica) takeCheckpoint(slot uint64) {
 	digest, root := x.exec.Digest()
-	x.recent.mark(slot, digest)
-	c := checkpoint{slot: slot, digest: digest, index: x.exec.Executed(), work: x.work, known: true}
+	x.recent.setDigest(slot, digest)
+	c := checkpoint{
+		slot: slot, digest: digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: slot, Index: c.index, Digest: root, Root: true})
-	if slot <= x.stable.slot { // others were faster, or a log is being replayed
-		if slot == x.stable.slot && digest == x.stable.digest {
-			x.settle(c)
+	if slot <= x.checkpoints.stable.slot { // already stable: the peers were faster, or the log is being replayed
+		if slot == x.checkpoints.stable.slot && digest == x.checkpoints.stable.digest {
+			x.markStable(c)
 		}
 		return
 	}
-	if (c.work-x.saved >= x.opt.SnapshotEvery || x.points.Hit(&pointSnapshotEarly)) && !slices.ContainsFunc(x.checkpoints, func(c checkpoint) bool { return c.due }) {
+	if (c.logLength-x.checkpoints.savedLength >= x.opt.SnapshotEvery || x.points.Hit(&pointSnapshotEarly)) &&
+		!slices.ContainsFunc(x.checkpoints.unstable, func(c checkpoint) bool { return c.persist }) {
 		var err error
 		if c.snapshot, err = x.exec.snapshot(x.env); err != nil {
 			x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: slot, Note: err.Error()})
 		}
-		c.due = err == nil
+		c.persist = err == nil
 	}
-	x.checkpoints = append(x.checkpoints, c)
+	x.checkpoints.unstable = append(x.checkpoints.unstable, c)
 	x.orderer.Checkpoint(slot, digest)
 }
 
 // Stable implements Shell.
 func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
-	if x.stable.known && slot <= x.stable.slot { // by transfer the state got ahead
-		return slot <= x.savedSlot
+	if x.checkpoints.stable.reached && slot <= x.checkpoints.stable.slot {
+		// A state transfer has already passed this slot.
+		return slot <= x.checkpoints.savedSlot
 	}
-	x.stable = checkpoint{slot: slot, digest: digest}
+	x.checkpoints.stable = checkpoint{slot: slot, digest: digest}
 	durable := false
-	keep := x.checkpoints[:0]
-	for _, c := range x.checkpoints {
+	keep := x.checkpoints.unstable[:0]
+	for _, c := range x.checkpoints.unstable {
 		if c.slot == slot && c.digest == digest {
-			x.settle(c)
+			x.markStable(c)
 			switch {
-			case c.due:
-				x.adopt(c)
+			case c.persist:
+				x.persistSnapshot(c)
 				durable = true
 			case c.snapshot != nil:
 				x.transfer.serve(slot, digest, c.snapshot)
@@ -66,12 +91,12 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 			keep = append(keep, c)
 		}
 	}
-	clear(x.checkpoints[len(keep):])
-	x.checkpoints = keep
+	clear(x.checkpoints.unstable[len(keep):])
+	x.checkpoints.unstable = keep
 	// Checks of batches that a view change replaced are not needed any more.
-	for d, c := range x.checks {
+	for d, c := range x.checks.byDigest {
 		if c.slot <= slot && !c.pending {
-			delete(x.checks, d)
+			delete(x.checks.byDigest, d)
 		}
 	}
 	return durable
@@ -79,27 +104,28 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 
 // Save implements Shell.
 func (x *Replica) Save(slot uint64) bool {
-	if slot > x.savedSlot && x.stable.known && x.stable.slot == slot {
-		c := x.stable
+	if slot > x.checkpoints.savedSlot && x.checkpoints.stable.reached && x.checkpoints.stable.slot == slot {
+		c := x.checkpoints.stable
 		if c.snapshot = x.snapshotAt(c); c.snapshot != nil {
-			x.adopt(c)
+			x.persistSnapshot(c)
 		}
 	}
-	return slot <= x.savedSlot
+	return slot <= x.checkpoints.savedSlot
 }
 
-// settle notes that the stable checkpoint is a state this replica has been in:
-// nothing at or below it will be taken back.
-func (x *Replica) settle(c checkpoint) {
-	x.stable = checkpoint{slot: c.slot, digest: c.digest, index: c.index, work: c.work, known: true}
+// markStable records a stable checkpoint that this replica has reached, and frees the undo records up to it.
+func (x *Replica) markStable(c checkpoint) {
+	x.checkpoints.stable = checkpoint{
+		slot: c.slot, digest: c.digest, index: c.index, logLength: c.logLength, reached: true,
+	}
 	x.release(c.index)
 }
 
-// adopt makes a stable state durable, and serves it.
-func (x *Replica) adopt(c checkpoint) {
-	x.saved, x.savedSlot = c.work, c.slot
+// persistSnapshot makes a stable state durable and offers it to peers.
+func (x *Replica) persistSnapshot(c checkpoint) {
+	x.checkpoints.savedLength, x.checkpoints.savedSlot = c.logLength, c.slot
 	x.transfer.serve(c.slot, c.digest, c.snapshot)
-	x.recent.fit(c.snapshot)
+	x.recent.resizeFor(c.snapshot)
 	blocks := x.blocksUpTo(c.index, false)
 	x.env.Compact(recordOf(c, blocks))
 }

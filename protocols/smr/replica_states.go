@@ -16,11 +16,11 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 		return
 	}
 	if chunk != m.Chunk {
-		s := spanOf(m.Slot)
+		s := decodeSlotRange(m.Slot)
 		if (chunk > 0 || !x.points.Hit(&pointWholeState)) && x.sendBatches(from, chunk, s) {
 			return
 		}
-		if least = s.after + 1; chunk > 0 { // they are gone
+		if least = s.after + 1; chunk > 0 { // the batches were pruned mid-transfer, so start a snapshot
 			chunk = 0
 		}
 	}
@@ -28,58 +28,61 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 	if c.snapshot == nil || !x.budget.AllowState(from, c.slot, chunk, c.snapshot.Size()) {
 		return
 	}
-	x.transfer.asked, x.transfer.askedAt = c.slot, x.env.Now()
+	x.transfer.served.lastFetchSlot, x.transfer.served.lastFetchAt = c.slot, x.env.Now()
 	if err := x.transfer.SendState(from, chunk, c.slot, c.digest, c.snapshot); err != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.slot, Note: fmt.Sprintf("the state at slot %d cannot be read: %v", c.slot, err)})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, Seq: c.slot,
+			Note: fmt.Sprintf("the state at slot %d cannot be read: %v", c.slot, err),
+		})
 	}
 }
 
-// makeEvery is the least time between two snapshots that are made because somebody
-// asks, in TransferTimeouts: the replica executes again what came after them.
-const makeEvery = 5
+// minSnapshotPeriods is the minimum time between two snapshots taken on request, in multiples of TransferTimeout. They
+// are expensive, because the replica rolls back and re-executes all later requests.
+const minSnapshotPeriods = 5
 
-// stateFrom returns the oldest state at or above a slot with its snapshot, or without one if there
-// is none. A missing snapshot is made, but not more often than makeEvery allows. States that are
-// not stable yet are served, too: after a view change other replicas may need one, and can vouch
-// for it, before 2f+1 have it.
+// stateFrom returns the oldest available state at or above slot. Its snapshot is nil if there is none. A missing
+// snapshot is taken on demand, subject to minSnapshotPeriods. Unstable checkpoints are also served: after a view
+// change, a peer may need and be able to verify one before 2f+1 replicas have reached it.
 func (x *Replica) stateFrom(slot uint64) checkpoint {
 	t := &x.transfer
-	if t.older.snapshot != nil && t.older.slot >= slot && (x.opt.Recent == 0 || x.recent.covers(t.older.slot)) {
-		return t.older
+	if t.served.previous.snapshot != nil && t.served.previous.slot >= slot &&
+		(x.opt.Recent == 0 || x.recent.covers(t.served.previous.slot)) {
+		return t.served.previous
 	}
-	if t.slot >= slot {
-		return checkpoint{slot: t.slot, digest: t.digest, snapshot: t.snapshot}
+	if t.served.slot >= slot {
+		return checkpoint{slot: t.served.slot, digest: t.served.digest, snapshot: t.served.snapshot}
 	}
-	if x.stable.known && x.stable.slot >= slot {
-		if snapshot := x.snapshotAt(x.stable); snapshot != nil {
-			t.serve(x.stable.slot, x.stable.digest, snapshot)
-			return checkpoint{slot: t.slot, digest: t.digest, snapshot: snapshot}
+	if x.checkpoints.stable.reached && x.checkpoints.stable.slot >= slot {
+		if snapshot := x.snapshotAt(x.checkpoints.stable); snapshot != nil {
+			t.serve(x.checkpoints.stable.slot, x.checkpoints.stable.digest, snapshot)
+			return checkpoint{slot: t.served.slot, digest: t.served.digest, snapshot: snapshot}
 		}
 		return checkpoint{}
 	}
-	i := slices.IndexFunc(x.checkpoints, func(c checkpoint) bool { return c.slot >= slot })
+	i := slices.IndexFunc(x.checkpoints.unstable, func(c checkpoint) bool { return c.slot >= slot })
 	if i < 0 {
 		return checkpoint{}
 	}
-	if c := &x.checkpoints[i]; c.snapshot == nil {
+	if c := &x.checkpoints.unstable[i]; c.snapshot == nil {
 		if c.snapshot = x.snapshotAt(*c); c.snapshot != nil {
-			for j := range x.checkpoints {
-				if other := &x.checkpoints[j]; j != i && !other.due {
+			for j := range x.checkpoints.unstable {
+				if other := &x.checkpoints.unstable[j]; j != i && !other.persist {
 					other.snapshot.Release()
 					other.snapshot = nil
 				}
 			}
 		}
 	}
-	return x.checkpoints[i]
+	return x.checkpoints.unstable[i]
 }
 
 func (x *Replica) snapshotAt(c checkpoint) *State {
 	now := x.env.Now()
-	if now.Sub(x.made) < makeEvery*x.opt.TransferTimeout {
+	if now.Sub(x.lastSnapshotAt) < minSnapshotPeriods*x.opt.TransferTimeout {
 		return nil
 	}
-	x.made = now
+	x.lastSnapshotAt = now
 	snapshot, err := x.exec.SnapshotTo(x.env, c.index)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.slot, Note: err.Error()})
@@ -108,10 +111,10 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 		x.transfer.Done()
 		return
 	}
-	batches := x.transfer.span.to > 0
+	batches := x.transfer.batches.slots.to > 0
 	var err error
 	if batches {
-		err = x.catchUp(snapshot, slot, digest)
+		err = x.applyFetchedBatches(snapshot, slot, digest)
 		snapshot.Release()
 	} else if err = x.exec.RestoreFrom(snapshot, digest); err != nil {
 		snapshot.Release()
@@ -119,40 +122,41 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Seq: slot, Note: err.Error()})
 		if batches {
-			x.astray++
+			x.catchUp.failedSources++
 		}
 		x.transfer.Next()
 		return
 	}
-	x.astray = 0
+	x.catchUp.failedSources = 0
 	x.transfer.Done()
 	if x.lacksState() {
 		x.changes.Missing = nil
 	}
-	clear(x.queue)
-	x.queue, x.head = x.queue[:0], 0
-	clear(x.ordered)
-	clear(x.checks)
-	clear(x.checkIDs)
-	for _, c := range x.checkpoints {
-		c.snapshot.Release()
+	x.queue.reset()
+	clear(x.checks.byDigest)
+	clear(x.checks.byID)
+	x.checkpoints.dropUnstable()
+	x.lastDelivered = slot
+	c := checkpoint{
+		slot: slot, digest: digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
 	}
-	x.checkpoints = x.checkpoints[:0]
-	x.slot = slot
-	c := checkpoint{slot: slot, digest: digest, index: x.exec.Executed(), work: x.work, known: true}
-	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Seq: slot, Index: x.exec.Executed(), Peer: from, Digest: digest})
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventTransfer, Seq: slot, Index: x.exec.Executed(), Peer: from, Digest: digest,
+	})
 	x.emitRoot(slot)
-	if x.settle(c); !batches {
-		x.recent.begin(slot)
+	if x.markStable(c); !batches {
+		x.recent.reset(slot)
 		c.snapshot = snapshot
-		x.adopt(c)
+		x.persistSnapshot(c)
 	}
 	x.orderer.Jump(slot, digest)
 }
 
-// emitRoot tells observers the root of a state that was transferred: it must equal that of the
-// replicas that executed the requests.
+// emitRoot reports the root of a restored state to the observers, which compare it with the replicas that executed the
+// requests.
 func (x *Replica) emitRoot(slot uint64) {
 	_, root := x.exec.Digest()
-	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: slot, Index: x.exec.Executed(), Digest: root, Root: true})
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventFinal, Seq: slot, Index: x.exec.Executed(), Digest: root, Root: true,
+	})
 }

@@ -73,7 +73,7 @@ func TestOrderedRequestWaitsOnlyForItsSignatureChecks(t *testing.T) {
 	x.commit(request(0, 1))
 	require.Len(t, takeSent[*protocols.Reply](x.host), 1, "no signatures to check")
 
-	x.exec.app = &asking{Application: x.exec.app, announced: []protocols.SigCheck{{Message: []byte("one")}}}
+	x.exec.app = &verifyingApp{Application: x.exec.app, announced: []protocols.SigCheck{{Message: []byte("one")}}}
 	x.commit(request(0, 2))
 	require.Empty(t, x.handle(clientID, authenticated(request(0, 2))))
 	require.Zero(t, x.stub.queue.Len(), "a retransmission is not ordered again")
@@ -84,16 +84,16 @@ func TestOrderedRequestWaitsOnlyForItsSignatureChecks(t *testing.T) {
 }
 
 func TestExecutorRejectsUnannouncedForgery(t *testing.T) {
-	x, _ := newAsking(&asking{hidden: []protocols.SigCheck{{Message: []byte("one")}}}, false)
+	x, _ := newVerifyingExecutor(&verifyingApp{unannounced: []protocols.SigCheck{{Message: []byte("one")}}}, false)
 	require.Equal(t, []byte{0}, x.Apply(request(0, 1), nil).Reply[8:], "the verdict that the application received")
 }
 
 func TestReplicaRoutesMessagesByPath(t *testing.T) {
 	x, m := newTestReplica(0, ReplicaOptions{}), &probe.Probe{Timestamp: 1}
 	x.host.Deliver(x, clientID, "other", m)
-	require.Empty(t, x.stub.heard)
+	require.Empty(t, x.stub.received)
 	x.host.Deliver(x, clientID, OrdererPath, m)
-	require.Len(t, x.stub.heard, 1)
+	require.Len(t, x.stub.received, 1)
 	require.Empty(t, x.host.Sends)
 }
 
@@ -107,7 +107,7 @@ func TestProbeReportsTheStatusOfARequest(t *testing.T) {
 	require.IsType(t, &protocols.Reply{}, x.handle(clientID, m)[0], "executed")
 
 	var late protocols.Group
-	x.over, x.changes = true, &Changes{Late: func(id protocols.NodeID) { late = append(late, id) }}
+	x.epochEnded, x.changes = true, &Changes{Late: func(id protocols.NodeID) { late = append(late, id) }}
 	require.NotEmpty(t, x.handle(clientID, m), "executed before the epoch ended")
 	require.Empty(t, x.handle(clientID+1, m), "left to the next epoch")
 	require.Equal(t, protocols.Group{clientID + 1}, late)
@@ -139,7 +139,7 @@ func TestPendingBoundsTheBytesOfSignedReplacements(t *testing.T) {
 		r.Op = op
 		p.Add(r, 0)
 	}
-	require.InDelta(t, pendingBytes/len(op), p.Awaited(), 1)
+	require.InDelta(t, maxPendingBytes/len(op), p.Awaited(), 1)
 	require.True(t, p.Add(withSignature(request(299, 1)), 0), "a replacement of the same size")
 }
 

@@ -9,17 +9,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// inherit begins with the state of another cluster (protocols.Config.Inherited): its application, client table and position in the
-// history. Slots begin anew. It reports whether it could.
+// inherit loads the state of another cluster (protocols.Config.Inherited): its application, client table and position
+// in the history. Slot numbers restart. It reports whether it succeeded.
 func (x *notary) inherit() bool {
 	stored, digest, err := x.cfg.Inherited()
 	if err == nil {
 		err = x.exec.RestoreFrom(&State{stored: stored}, digest)
-		x.exec.epoch = nil // of the other cluster
+		x.exec.epoch = nil // the other cluster's epoch does not apply here
 		stored.Release()
 	}
 	if err != nil {
-		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: fmt.Sprintf("the state that the ledger goes on from cannot be restored: %v", err)})
+		x.env.Emit(protocols.Event{
+			Kind: protocols.EventUnfit,
+			Note: fmt.Sprintf("the state that the ledger goes on from cannot be restored: %v", err),
+		})
 	}
 	return err == nil
 }
@@ -27,7 +30,7 @@ func (x *notary) inherit() bool {
 // Export returns the current state of a stopped replica, with a certificate that only this replica has signed. Its Root
 // is zero, because the state may not be final.
 func (x *Executor) Export() (*Certificate, []byte, error) {
-	c, auth := &Certificate{Applied: x.ordered, Signers: []protocols.NodeID{x.env.Self()}}, x.env.Auth()
+	c, auth := &Certificate{Applied: x.executed, Signers: []protocols.NodeID{x.env.Self()}}, x.env.Auth()
 	c.State, _ = x.Digest()
 	c.Signatures = [][]byte{auth.Sign(TagCertify, c.Digest(auth))}
 	state, err := x.Snapshot()
@@ -38,15 +41,15 @@ func (x *Executor) Export() (*Certificate, []byte, error) {
 // needs no host, and is for verifying or reading the copy. outstanding is the protocol's Entry.Outstanding. The state
 // is read once, sequentially, and the caller retains ownership.
 func Revive(auth protocols.Auth, cfg *protocols.Config, outstanding int, state protocols.State, digest protocols.Digest) (*Executor, error) {
-	x := NewExecutor(&alone{auth: auth}, cfg.NewApplication, readerWindow(outstanding), false, uint64(cfg.Options.Int("block")))
+	x := NewExecutor(&hostlessEnv{auth: auth}, cfg.NewApplication, readerWindow(outstanding), false, uint64(cfg.Options.Int("block")))
 	if err := x.RestoreFrom(&State{stored: state}, digest); err != nil {
 		return nil, err
 	}
 	return x, nil
 }
 
-// readerWindow is the window of an executor that only reads states. Tables of one reply per client have digests of their own kind; for
-// others any bound will do.
+// readerWindow returns the client window for an executor that only decodes states. A window of 1 has its own digest
+// format. All larger windows give the same digest, so the exact value is not needed.
 func readerWindow(outstanding int) int {
 	if outstanding > 1 {
 		return math.MaxInt32
@@ -54,17 +57,17 @@ func readerWindow(outstanding int) int {
 	return 1
 }
 
-// alone is the Env of an executor without a host.
-type alone struct {
+// hostlessEnv is the Env of an executor without a host.
+type hostlessEnv struct {
 	protocols.Env
 	auth protocols.Auth
 }
 
 // Auth implements protocols.Env.
-func (a *alone) Auth() protocols.Auth { return a.auth }
+func (a *hostlessEnv) Auth() protocols.Auth { return a.auth }
 
 // NewState implements protocols.StateEnv: there is no disk.
-func (*alone) NewState() protocols.State { return nil }
+func (*hostlessEnv) NewState() protocols.State { return nil }
 
 // Emit implements protocols.Env.
-func (*alone) Emit(protocols.Event) {}
+func (*hostlessEnv) Emit(protocols.Event) {}

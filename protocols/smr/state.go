@@ -12,20 +12,20 @@ import (
 // State is a snapshot, held in memory or, if it is large and the host has storage, on disk. It is written sequentially
 // and is then read-only. Its owner must release it; nil means no state.
 type State struct {
-	// env is asked for a place when the state becomes large; nil keeps it in memory.
+	// env supplies storage once the state becomes large. If it is nil, the state stays in memory.
 	env    protocols.Env
 	memory bytes.Buffer
 	stored protocols.State // nil while it is in memory
-	// expected is the likely size, which saves growing a large state in memory step by step.
-	expected int
+	// sizeHint is the expected size, which avoids repeated reallocation of the buffer.
+	sizeHint int
 }
 
 // largeState is the size from which a state is written to the host, in bytes.
 const largeState = 1 << 20
 
-// NewState creates an empty state. A large state is stored by the host of place, if that host has storage; if place is
-// nil, it stays in memory.
-func NewState(place protocols.Env) *State { return &State{env: place} }
+// NewState returns an empty state. It stays in memory unless it grows large and storage is an Env whose host can store
+// states.
+func NewState(storage protocols.Env) *State { return &State{env: storage} }
 
 // inMemory returns a state that consists of these bytes, which must not be changed any more.
 func inMemory(snapshot []byte) *State { return &State{memory: *bytes.NewBuffer(snapshot)} }
@@ -45,13 +45,13 @@ func (s *State) Write(b []byte) (int, error) {
 	if s.stored != nil {
 		return s.stored.Write(b)
 	}
-	if s.env == nil && s.expected > s.memory.Cap() {
-		s.memory.Grow(s.expected - s.memory.Len())
+	if s.env == nil && s.sizeHint > s.memory.Cap() {
+		s.memory.Grow(s.sizeHint - s.memory.Len())
 	}
 	return s.memory.Write(b)
 }
 
-// bytes returns a state that lies in memory.
+// bytes returns the contents of an in-memory state.
 func (s *State) bytes() []byte {
 	if s == nil {
 		return nil
@@ -67,8 +67,8 @@ func (s *State) Size() int64 {
 	return int64(s.memory.Len())
 }
 
-// piece returns up to n bytes from at on, which nobody changes.
-func (s *State) piece(at, n int64) ([]byte, error) {
+// readRange returns up to n bytes starting at offset at. The caller must not modify them.
+func (s *State) readRange(at, n int64) ([]byte, error) {
 	n = min(n, s.Size()-at)
 	if s.stored == nil {
 		return s.bytes()[at : at+n], nil
@@ -78,7 +78,7 @@ func (s *State) piece(at, n int64) ([]byte, error) {
 	return b, err
 }
 
-// stateReader reads a state from its beginning; Len is what is left.
+// stateReader reads a state sequentially. Len returns the number of unread bytes.
 type stateReader interface {
 	io.Reader
 	Len() int

@@ -9,7 +9,8 @@ import (
 	"io"
 )
 
-// deferringWriter lets a simulated application pass its snapshot by reference. Most snapshots are logged and never read.
+// deferringWriter lets a simulated application pass its snapshot by reference. Most snapshots are logged and never
+// read.
 type deferringWriter struct{ *State }
 
 // WriteDeferred ends the state with size bytes, which write produces if the state is ever read. zeros returns read-only
@@ -23,7 +24,7 @@ func (w deferringWriter) WriteDeferred(size int, write func(io.Writer) error, ze
 	return nil
 }
 
-// deferredState is a protocols.State whose end is encoded at the first read.
+// deferredState is a protocols.State whose application data is encoded only when it is first read.
 type deferredState struct {
 	data      []byte
 	writeRest func(io.Writer) error // nil once data is complete

@@ -16,22 +16,22 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// onDisk is an Env with a place for states.
-type onDisk struct {
+// diskEnv is an Env that stores large states in temporary files.
+type diskEnv struct {
 	executorEnv
 	t    *testing.T
-	open int // states that nobody released
+	open int // number of unreleased states
 	sent []*StateChunk
 }
 
-func newOnDisk(t *testing.T) *onDisk {
-	e := &onDisk{t: t}
+func newDiskEnv(t *testing.T) *diskEnv {
+	e := &diskEnv{t: t}
 	e.auth = auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", nil)
 	return e
 }
 
 // NewState implements protocols.StateEnv.
-func (e *onDisk) NewState() protocols.State {
+func (e *diskEnv) NewState() protocols.State {
 	f, err := os.CreateTemp(e.t.TempDir(), "")
 	require.NoError(e.t, err)
 	e.open++
@@ -39,13 +39,13 @@ func (e *onDisk) NewState() protocols.State {
 }
 
 // Now implements protocols.Env.
-func (e *onDisk) Now() protocols.Time { return 0 }
+func (e *diskEnv) Now() protocols.Time { return 0 }
 
 // CancelTimer implements protocols.Env.
-func (e *onDisk) CancelTimer(protocols.TimerID) {}
+func (e *diskEnv) CancelTimer(protocols.TimerID) {}
 
-// Send implements protocols.Env: it notes the chunks of states.
-func (e *onDisk) Send(_ protocols.NodeID, m protocols.WireMessage) {
+// Send implements protocols.Env by recording state chunks.
+func (e *diskEnv) Send(_ protocols.NodeID, m protocols.WireMessage) {
 	if c, ok := m.(*StateChunk); ok {
 		e.sent = append(e.sent, c)
 	}
@@ -53,7 +53,7 @@ func (e *onDisk) Send(_ protocols.NodeID, m protocols.WireMessage) {
 
 type fileState struct {
 	*os.File
-	env *onDisk
+	env *diskEnv
 }
 
 func (s *fileState) Size() int64 {
@@ -67,14 +67,14 @@ func (s *fileState) Release() {
 	require.NoError(s.env.t, s.Close())
 }
 
-// bulky is an application with a state of a size.
-type bulky struct {
+// paddedApp is an application whose snapshots are padded with size bytes.
+type paddedApp struct {
 	protocols.Application
 	seed uint64
 	size int
 }
 
-func (b *bulky) Snapshot(w io.Writer) error {
+func (b *paddedApp) Snapshot(w io.Writer) error {
 	rng, rest := rand.New(rand.NewPCG(b.seed, 1)), b.size
 	for rest > 0 {
 		p := bytes.Repeat([]byte{byte(rest)}, min(rest, 1+rng.IntN(200_000)))
@@ -86,20 +86,19 @@ func (b *bulky) Snapshot(w io.Writer) error {
 	return b.Application.Snapshot(w)
 }
 
-func (b *bulky) Restore(r io.Reader) error {
+func (b *paddedApp) Restore(r io.Reader) error {
 	if _, err := io.CopyN(io.Discard, r, int64(b.size)); err != nil {
 		return err
 	}
 	return b.Application.Restore(r)
 }
 
-// TestStateInMemoryAndOnDisk has snapshots of many sizes written, sent in chunks that come in any order,
-// received and restored, with a disk and without: every byte of them is equal.
+// Snapshots of many sizes survive a transfer with reordered chunks byte for byte, both in memory and on disk.
 func TestStateInMemoryAndOnDisk(t *testing.T) {
 	for seed, size := range []int{0, 1000, largeState - 500, largeState, largeState + 1, 40*chunkSize - 90, 5 << 20} {
-		env := newOnDisk(t)
+		env := newDiskEnv(t)
 		x := NewExecutor(env, func() protocols.Application {
-			return &bulky{micro.New(micro.Config{ReplyBytes: 8}), uint64(seed), size}
+			return &paddedApp{micro.New(micro.Config{ReplyBytes: 8}), uint64(seed), size}
 		}, 1, true, 4)
 		for ts := range 7 {
 			x.Apply(request(0, ts+1), nil)
@@ -108,10 +107,10 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 		want, err := x.Snapshot()
 		require.NoError(t, err)
 		require.Zero(t, env.open)
-		for _, place := range []protocols.Env{nil, env} {
-			s, err := x.snapshot(place)
+		for _, storage := range []protocols.Env{nil, env} {
+			s, err := x.snapshot(storage)
 			require.NoError(t, err)
-			require.Equal(t, place != nil && len(want) >= largeState, s.stored != nil)
+			require.Equal(t, storage != nil && len(want) >= largeState, s.stored != nil)
 			got, err := io.ReadAll(s.reader())
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(want, got))
@@ -124,12 +123,16 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 			chunks := env.sent
 			env.sent = nil
 			rng := rand.New(rand.NewPCG(uint64(seed), 2))
-			to := &Transfer{env: env, place: place, least: func() uint64 { return 0 }, holders: []int{1}, limit: maxChunks, aims: []aim{{5, digest}}}
+			to := &Transfer{
+				env: env, storage: storage, minUsefulSlot: func() uint64 { return 0 },
+				sources: transferSources{ids: []int{1}, chunkLimit: maxChunks},
+				target:  transferTarget{accepted: []checkpointID{{5, digest}}},
+			}
 			var received *State
 			for len(chunks) > 0 {
 				require.Nil(t, received)
 				i := 0
-				if to.got != 0 { // it begins with the first
+				if to.download.slot != 0 { // chunk 0 is always delivered first
 					i = rng.IntN(min(len(chunks), chunksPerFetch))
 				}
 				_, _, received = to.OnState(1, chunks[i])
@@ -146,20 +149,24 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 	}
 }
 
-// TestChunksThatWait shows that a holder cannot fill the memory with chunks of which the first is missing.
-func TestChunksThatWait(t *testing.T) {
-	env := newOnDisk(t)
-	x := &Transfer{env: env, place: env, least: func() uint64 { return 0 }, holders: []int{1}, limit: maxChunks, aims: []aim{{5, protocols.Digest{}}}}
+// A source cannot exhaust memory by withholding the first chunk and sending all others.
+func TestTransferBoundsOutOfOrderChunks(t *testing.T) {
+	env := newDiskEnv(t)
+	x := &Transfer{
+		env: env, storage: env, minUsefulSlot: func() uint64 { return 0 },
+		sources: transferSources{ids: []int{1}, chunkLimit: maxChunks},
+		target:  transferTarget{accepted: []checkpointID{{5, protocols.Digest{}}}},
+	}
 	for c := uint32(2000); c > 0; c-- {
 		x.OnState(1, &StateChunk{Slot: 5, Chunk: c, Chunks: 3000, Data: make([]byte, chunkSize)})
 	}
 	waiting := 0
-	for _, c := range x.chunks {
+	for _, c := range x.download.chunks {
 		if len(c) > 0 {
 			waiting++
 		}
 	}
-	require.Equal(t, maxApart, waiting)
+	require.Equal(t, maxOutOfOrderChunks, waiting)
 	x.Done()
 	require.Zero(t, env.open)
 }

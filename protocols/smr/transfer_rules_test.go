@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// newTestTransfer returns a transfer from replica 1 for which the states at slots 4 to 6 are vouched for, and those
-// from slot 5 on are useful.
+// newTestTransfer returns a transfer from replica 1 that has the checkpoints 4 to 6 as targets and needs at least slot
+// 5.
 func newTestTransfer() (*Transfer, *scripted.Host) {
 	h, _ := newHost(0)
 	x := NewTransfer(h.Env(""), time.Second, func() uint64 { return 5 })
@@ -77,20 +77,20 @@ func TestFailpointSwitchesTheSourceOfATransfer(t *testing.T) {
 // The set of sources that have answered is a bitmap, in which the ID of a client would take up to 128 MiB.
 func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
 	x, _ := newTestTransfer()
-	x.lacks = func() (uint64, bool) { return 4, true }
+	x.batches.start = func() (uint64, bool) { return 4, true }
 	for range 3 { // after a backoff, late chunks of earlier sources count as answers
 		x.Next()
 	}
 	for _, from := range []protocols.NodeID{1, 2, clientID} {
 		x.OnState(from, &StateChunk{})
 	}
-	require.Equal(t, []int{1, 2}, x.answered.AppendMembers(nil))
+	require.Equal(t, []int{1, 2}, x.batches.supportedBy.AppendMembers(nil))
 }
 
-func TestFetchStateFirstDecodesOnlySpans(t *testing.T) {
+func TestFetchStateFirstDecodesOnlySlotRanges(t *testing.T) {
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: 1}).First())
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: signState}).First())
-	require.EqualValues(t, 5, (&FetchState{Slot: span{4, 9}.slot(), Chunk: withBatches}).First())
+	require.EqualValues(t, 5, (&FetchState{Slot: slotRange{4, 9}.encode(), Chunk: withBatches}).First())
 }
 
 func TestDurableCheckpointIsServedAfterACrash(t *testing.T) {
@@ -106,14 +106,14 @@ func TestDurableCheckpointIsServedAfterACrash(t *testing.T) {
 	x.requireRateLimited(t, 1, &FetchState{Slot: 1})
 }
 
-var catchUpOptions = ReplicaOptions{Recent: leastRecent, SnapshotEvery: 100}
+var catchUpOptions = ReplicaOptions{Recent: minRecentBytes, SnapshotEvery: 100}
 
 // caughtUpReplica returns a replica that has fetched two batches, each of which fills a log record.
 func caughtUpReplica(t *testing.T) *testReplica {
 	t.Helper()
 	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
 	for timestamp := range uint64(2) {
-		source.commit(&protocols.Request{Client: clientID, Timestamp: timestamp + 1, Op: make([]byte, pieceBytes)})
+		source.commit(&protocols.Request{Client: clientID, Timestamp: timestamp + 1, Op: make([]byte, maxPieceBytes)})
 	}
 	source.stabilize()
 	x.Behind(2, source.stateDigest(), []int{1})
@@ -188,7 +188,7 @@ func TestTornBatchRecordsAreNotPartOfTheNextSequence(t *testing.T) {
 	require.Equal(t, source.stateDigest(), x.stateDigest())
 }
 
-// The checkpoint digest does not expose an identifier whose operation has no lasting effect.
+// The checkpoint digest cannot detect that a request without a lasting effect was replaced by its identifier.
 func TestFetchedBatchesMustContainBodies(t *testing.T) {
 	body := &protocols.Request{Client: clientID, Timestamp: 1}
 	for name, r := range map[string]*protocols.Request{"body": body, "identifier": identifierOf(body)} {

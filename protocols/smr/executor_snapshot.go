@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math/bits"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Snapshot returns the current state as bytes; equal states give equal bytes.
+func (x *Executor) Snapshot() ([]byte, error) {
+	s, err := x.snapshot(nil)
+	return s.bytes(), err
+}
+
+// snapshot encodes the current state. If storage is not nil, a large state is written to that Env's host.
+func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
+	s := &State{env: storage, sizeHint: x.snapshotSize + x.snapshotSize/4}
+	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.executed)
+	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.epoch))), x.epoch...)
+	_, err := s.Write(x.clients.AppendTo(x.block.appendPeaks(head)))
+	if err == nil && storage != nil {
+		err = x.app.Snapshot(deferringWriter{s})
+	} else if err == nil {
+		err = x.app.Snapshot(s)
+	}
+	if err != nil {
+		s.Release()
+		return nil, fmt.Errorf("snapshot: %w", err)
+	}
+	x.snapshotSize = int(s.Size())
+	x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
+	return s, nil
+}
+
+// SnapshotAt returns the state at an earlier index that was not released. It rolls back the later requests and executes
+// them again, without replies or events.
+func (x *Executor) SnapshotAt(index uint64) ([]byte, error) {
+	s, err := x.SnapshotTo(nil, index)
+	return s.bytes(), err
+}
+
+// SnapshotTo is like SnapshotAt, but returns a State. If storage is not nil, a large state is written to that Env's
+// host instead of memory.
+func (x *Executor) SnapshotTo(storage protocols.Env, index uint64) (s *State, err error) {
+	if err := x.withStateAt(index, func() { s, err = x.snapshot(storage) }); err != nil {
+		return nil, err
+	}
+	return s, err
+}
+
+// withStateAt rolls back to index, calls read, and executes the later requests again, without replies or events.
+func (x *Executor) withStateAt(index uint64, read func()) error {
+	if !x.canRewindTo(index) {
+		return fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.executed, len(x.undo))
+	}
+	redo := slices.Clone(x.undo[uint64(len(x.undo))-(x.executed-index):])
+	if err := x.rewind(index); err != nil {
+		return err
+	}
+	read()
+	ignoreReconfig := x.ignoreReconfig
+	for _, u := range redo {
+		x.ignoreReconfig = u.ignoreReconfig
+		x.execute(u.request, u.prechecked)
+	}
+	x.ignoreReconfig = ignoreReconfig
+	return nil
+}
+
+// snapshotMagic begins every snapshot, and its last character is the format version. Version 4 has no epoch record, and
+// is read as a state of the first epoch.
+const (
+	snapshotMagic   = "edgebft5"
+	snapshotMagicV4 = "edgebft4"
+)
+
+// Restore replaces the state by a snapshot if that is well formed and has this checkpoint digest; otherwise it leaves
+// the state unchanged and returns an error.
+func (x *Executor) Restore(snapshot []byte, want protocols.Digest) error {
+	return x.RestoreFrom(inMemory(snapshot), want)
+}
+
+// RestoreFrom is Restore for a state that may be in the host's storage. The caller retains ownership.
+func (x *Executor) RestoreFrom(s *State, want protocols.Digest) error {
+	return x.restoreVerified(s, func(fresh *Executor) error {
+		if got, _ := fresh.Digest(); got != want {
+			return fmt.Errorf("snapshot: digest %v, want %v", got, want)
+		}
+		return nil
+	})
+}
+
+// restoreVerified replaces the state by a snapshot, unless verify rejects the decoded snapshot.
+func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error) error {
+	if s == nil {
+		return errors.New("snapshot: missing")
+	}
+	x.env.Auth().Charge(protocols.OpSnapshot, int(s.Size()))
+	r := s.reader()
+	var head [len(snapshotMagic) + 8]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return errors.New("snapshot: unknown format")
+	}
+	var epoch []byte
+	switch string(head[:len(snapshotMagic)]) {
+	case snapshotMagicV4:
+	case snapshotMagic:
+		var size [4]byte
+		if _, err := io.ReadFull(r, size[:]); err != nil {
+			return errors.New("snapshot: truncated in the epoch record")
+		}
+		n := binary.BigEndian.Uint32(size[:])
+		if n > protocols.MaxOperation {
+			return fmt.Errorf("snapshot: an epoch record of %d bytes exceeds the size limit", n)
+		}
+		epoch = make([]byte, n)
+		if _, err := io.ReadFull(r, epoch); err != nil {
+			return errors.New("snapshot: truncated in the epoch record")
+		}
+	default:
+		return errors.New("snapshot: unknown format")
+	}
+	ordered := binary.BigEndian.Uint64(head[len(snapshotMagic):])
+	leaves := x.blockLenAt(ordered)
+	peaks := make([]byte, bits.OnesCount64(leaves)*protocols.DigestSize)
+	if _, err := io.ReadFull(r, peaks); err != nil {
+		return errors.New("snapshot: truncated in the block")
+	}
+	clients, err := readClientTable(r, x.window)
+	if err != nil {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	app := x.newApp()
+	if err := app.Restore(r); err != nil {
+		return fmt.Errorf("snapshot: %w", err)
+	}
+	if r.Len() != 0 {
+		return fmt.Errorf("snapshot: %d bytes after the state", r.Len())
+	}
+	fresh := Executor{
+		env: x.env, app: app, newApp: x.newApp, window: x.window, clients: clients, undoEnabled: x.undoEnabled, blockSize: x.blockSize,
+		executed: ordered, block: readPeaks(leaves, peaks), checkReconfig: x.checkReconfig, ownEpoch: x.ownEpoch, epoch: epoch,
+	}
+	if err := verify(&fresh); err != nil {
+		return err
+	}
+	fresh.verify = x.verify // keep the method value bound to x, not to fresh
+	*x = fresh
+	return nil
+}

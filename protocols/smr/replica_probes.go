@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package smr
+
+import (
+	"math"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// requestHolder is implemented by an Orderer whose Pending leaves out the requests that it has proposed.
+type requestHolder interface {
+	// Holds reports whether a request waits to be ordered, proposed or not.
+	Holds(k protocols.RequestKey) bool
+}
+
+// progressWatcher is implemented by an Orderer that suspects its leader after a time without progress.
+type progressWatcher interface {
+	// ProgressTimeout returns how long the orderer waits for progress before it suspects its leader.
+	ProgressTimeout() time.Duration
+}
+
+// activityReporter is implemented by an Orderer that can distinguish a long round from a stall.
+type activityReporter interface {
+	// Working reports whether a slow decision is in progress and not yet overdue.
+	Working() bool
+}
+
+// holds reports whether this replica has a request that is not executed yet.
+func (x *Replica) holds(k protocols.RequestKey) bool {
+	if h, ok := x.orderer.(requestHolder); ok && h.Holds(k) {
+		return true
+	}
+	return x.orderer.Pending(k) != nil || x.queue.keys[k] > 0
+}
+
+// isSoleProposer reports whether this replica is the primary of a protocol in which only the primary proposes.
+func (x *Replica) isSoleProposer() bool { return !x.opt.NoRelay && x.orderer.Primary() == x.env.Self() }
+
+// rejectedAsFull reports whether the orderer dropped a request that was just submitted. It always returns false unless
+// the orderer is a requestHolder.
+func (x *Replica) rejectedAsFull(k protocols.RequestKey) bool {
+	_, known := x.orderer.(requestHolder)
+	return known && (x.opt.NoRelay || x.isSoleProposer()) && !x.holds(k) && !x.Done(k)
+}
+
+// onProbe handles PROBE. If the request is executed, it resends the reply. Otherwise it sends BUSY, which reports
+// whether the replica is making progress.
+func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
+	if !client.IsClient() {
+		return
+	}
+	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
+	_, _, done := x.exec.Lookup(k)
+	if done && protocols.QueueDelay(x.env, client) == 0 { // otherwise the first reply may still be queued
+		x.Repeat(k)
+		return
+	}
+	if x.epochEnded && !done {
+		x.changes.Late(client)
+		return
+	}
+	timeout := time.Duration(math.MaxInt64)
+	if w, ok := x.orderer.(progressWatcher); ok {
+		timeout = w.ProgressTimeout()
+	}
+	r, held := x.orderer.Pending(k), x.holds(k)
+	final := held && (r == nil || r.Signed || x.opt.Trusting)
+	b := x.progress.Report(x.env.Now(), m, timeout, done || held, x.isSoleProposer(), final)
+	if w, ok := x.orderer.(activityReporter); ok && w.Working() {
+		b.Stalled = false // the client limits how long BUSY can defer its retransmission
+	}
+	x.env.Send(client, b)
+}
