@@ -42,6 +42,7 @@ type compareSide struct {
 	path    string
 	records []*store.Record
 	groups  []*stats.Group
+	suite   string // name of the suite, if the side is a whole results directory
 	claims  []stats.ClaimVerdict
 }
 
@@ -82,6 +83,7 @@ func readSide(w IO, path string) (*compareSide, error) {
 	if s.records, s.groups, err = x.groups(); err != nil {
 		return nil, err
 	}
+	s.suite = x.suite.Name
 	s.claims, _, err = stats.Evaluate(x.suite, s.groups)
 	s.groups = stats.Distinct(s.groups)
 	return s, err
@@ -316,7 +318,7 @@ func compare(a, b *compareSide, match stats.Matching, metrics []stats.Metric, to
 	for _, where := range gaps {
 		c.LeftOut = append(c.LeftOut, fmt.Sprintf("omitted because no request was answered or the metric was not measured: %s of %s", strings.Join(missing[where], ", "), where))
 	}
-	verdicts, failed := compareClaims(a.claims, b.claims)
+	verdicts, failed := compareClaims(a.claims, b.claims, a.suite == b.suite)
 	c.Verdicts, c.Regressions = append(c.Verdicts, verdicts...), append(c.Regressions, failed...)
 	return c
 }
@@ -388,32 +390,38 @@ func newFailures(p stats.Pair, label string) (out []string) {
 	return out
 }
 
-// compareClaims gives one sentence for each claim, and those that no longer hold.
-func compareClaims(a, b []stats.ClaimVerdict) (sentences, failed []string) {
-	find := func(list []stats.ClaimVerdict, id string) *stats.ClaimVerdict {
-		if i := slices.IndexFunc(list, func(v stats.ClaimVerdict) bool { return v.Claim.ID == id }); i >= 0 {
-			return &list[i]
+// compareClaims returns one sentence for each claim, and the sentences of the claims that no longer hold. Within one
+// suite, the id and metric identify a claim, so its text can be reworded. Different suites may reuse an id, so their
+// texts must match too.
+func compareClaims(a, b []stats.ClaimVerdict, sameSuite bool) (sentences, failed []string) {
+	find := func(list []stats.ClaimVerdict, wanted stats.ClaimVerdict) *stats.ClaimVerdict {
+		for i := range list {
+			x, y := &list[i].Claim, &wanted.Claim
+			sameMetric := x.Check.Ratio == y.Check.Ratio && x.Check.Value == y.Check.Value
+			if x.ID == y.ID && (x.Text == y.Text || sameSuite && sameMetric) {
+				return &list[i]
+			}
 		}
 		return nil
 	}
 	for _, va := range a {
-		vb := find(b, va.Claim.ID)
-		if vb == nil || vb.Claim.Text != va.Claim.Text {
+		vb := find(b, va)
+		if vb == nil {
 			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in A and is not made in B: %s", va.Claim.ID, va.Claim.Text, is(va.Verdict), va.Sentence))
 			continue
 		}
 		if va.Verdict == vb.Verdict {
-			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in both: %s; in B %s", va.Claim.ID, va.Claim.Text, is(va.Verdict), va.Sentence, vb.Sentence))
+			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in both: %s; in B %s", vb.Claim.ID, vb.Claim.Text, is(va.Verdict), va.Sentence, vb.Sentence))
 			continue
 		}
-		line := fmt.Sprintf("claim %s (%s) %s in A and %s in B: %s; in B %s", va.Claim.ID, va.Claim.Text, is(va.Verdict), is(vb.Verdict), va.Sentence, vb.Sentence)
+		line := fmt.Sprintf("claim %s (%s) %s in A and %s in B: %s; in B %s", vb.Claim.ID, vb.Claim.Text, is(va.Verdict), is(vb.Verdict), va.Sentence, vb.Sentence)
 		sentences = append(sentences, line)
 		if vb.Verdict == stats.Fails {
 			failed = append(failed, line)
 		}
 	}
 	for _, vb := range b {
-		if va := find(a, vb.Claim.ID); va == nil || va.Claim.Text != vb.Claim.Text {
+		if find(a, vb) == nil {
 			sentences = append(sentences, fmt.Sprintf("claim %s (%s) %s in B and is not made in A: %s", vb.Claim.ID, vb.Claim.Text, is(vb.Verdict), vb.Sentence))
 		}
 	}

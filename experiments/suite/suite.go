@@ -229,8 +229,8 @@ func (p Profiles) JSONSchema() map[string]any {
 
 // Claim is a sentence that the results are to support.
 type Claim struct {
-	ID    string `key:"id"`
-	Text  string `key:"text"`
+	ID    string `key:"id" doc:"stable name, by which compare matches the claim across revisions of the suite"`
+	Text  string `key:"text" doc:"the claim as a sentence that can be read alone"`
 	Check Check  `key:"check"`
 }
 

@@ -123,11 +123,11 @@ claims:
     text: "with requests of 4 kB Chain has more throughput than PBFT (published: Aliph's throughput is up to 360 % above that of earlier protocols)"
     check: {ratio: throughput, of: {run: large, variant: chain, workload.request_bytes: 4096B}, to: {run: large, variant: pbft, workload.request_bytes: 4096B}, min: 1}
   - id: peak-n4
-    text: with empty requests and 4 replicas the peak of Chain is above that of PBFT
+    text: "with empty requests and 4 replicas, Chain's peak throughput exceeds PBFT's"
     check: {ratio: peak_tput, of: {run: peak, variant: chain, f: 1}, to: {run: peak, variant: pbft, f: 1}, min: 1}
   - id: peak-n7
-    text: the same with 7 replicas
+    text: "with empty requests and 7 replicas, Chain's peak throughput exceeds PBFT's"
     check: {ratio: peak_tput, of: {run: peak, variant: chain, f: 2}, to: {run: peak, variant: pbft, f: 2}, min: 1}
   - id: peak-n10
-    text: the same with 10 replicas
+    text: "with empty requests and 10 replicas, Chain's peak throughput exceeds PBFT's"
     check: {ratio: peak_tput, of: {run: peak, variant: chain, f: 3}, to: {run: peak, variant: pbft, f: 3}, min: 1}

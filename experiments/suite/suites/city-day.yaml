@@ -42,5 +42,5 @@ claims:
     text: "money is conserved, and all other invariants of the ledger hold, at every checkpoint and at the end of the day"
     check: {value: audit, min: 1}
   - id: taken
-    text: the ledger refuses no transaction
+    text: "the ledger rejects no transaction"
     check: {value: rejected, max: 0}

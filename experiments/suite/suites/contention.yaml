@@ -99,22 +99,22 @@ figures:
   - {kind: metric-clients, name: markets, by: workload.app, where: {run: markets}, y: abort_rate, band: conflict, names: {charging: charging, supply-chain: supply-chain, energy: energy}, title: "Quorum aborts per transaction in three markets, with 8 ms of jitter"}
 claims:
   - id: follows-15ms
-    text: "the abort rate of Quorum follows the formula: with 4 replicas and 15 ms of jitter it is within 15 % of it"
+    text: "with 4 replicas and 15 ms of jitter, Quorum's abort rate is within 15 % of the predicted rate"
     check: {value: abort_rate_to_expected, where: {run: formula, topology: jitter-15ms, f: 1}, min: 0.85, max: 1.15}
   - id: follows-15ms-n7
-    text: the same with 7 replicas
+    text: "with 7 replicas and 15 ms of jitter, Quorum's abort rate is within 15 % of the predicted rate"
     check: {value: abort_rate_to_expected, where: {run: formula, topology: jitter-15ms, f: 2}, min: 0.85, max: 1.15}
   - id: follows-3ms
-    text: with 4 replicas and 3 ms of jitter it is within 30 %, for fewer aborts to count
+    text: "with 4 replicas and 3 ms of jitter, where aborts are rare, Quorum's abort rate is within 30 % of the predicted rate"
     check: {value: abort_rate_to_expected, where: {run: formula, topology: jitter-3ms, f: 1}, min: 0.7, max: 1.3}
   - id: alone
-    text: one client is never aborted
+    text: "Quorum never aborts with a single client"
     check: {value: abort_rate, where: {run: ladder, variant: 1 client, topology: jitter-15ms}, max: 0}
   - id: token
-    text: nor are clients that take turns
+    text: "Quorum never aborts if clients take turns"
     check: {value: abort_rate, where: {run: rungs, workload.options.rung: k0}, max: 0}
   - id: commute
-    text: "Quorum aborts where nothing is in conflict: in a market for energy with 8 clients for more than one transaction in a hundred"
+    text: "Quorum aborts even if transactions commute: at least once per 100 transactions in an energy market with 8 clients"
     check: {value: abort_rate, where: {run: markets, workload.app: energy, variant: 8 clients}, min: 0.01}
 published:
   - text: "Share of requests in different orders at 50 requests per second, as derived for two requests and normal jitter of 0.05, 0.2, 3, 8 and 15 ms; these links have longer tails, and more than two requests meet"

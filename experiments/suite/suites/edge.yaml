@@ -65,17 +65,17 @@ claims:
     text: four Raspberry Pi 4 on private 50 Mbit/s links order at least 2,000 transactions per second with PBFT
     check: {value: throughput, where: {run: "", variant: pbft, topology: t1-site, clients: 512}, min: 2k/s}
   - id: idle
-    text: "boards mostly use energy for being there: 16 times as many devices take less than a quarter of it per transaction (PBFT, T1)"
+    text: "idle power dominates: with 16 times as many devices, PBFT on t1-site uses at most a quarter of the energy per transaction"
     check: {ratio: energy_j_per_req, of: {run: "", variant: pbft, topology: t1-site, clients: 512}, to: {run: "", variant: pbft, topology: t1-site, clients: 32}, max: 0.25}
   - id: group
-    text: "where two replicas are enough, one site and the cloud are: XPaxos answers sooner than PBFT at T3"
+    text: "on t3-edge-cloud, the median latency of XPaxos, which needs only two replicas, is at least 10 % below PBFT's"
     check: {ratio: latency_p50, of: {run: "", variant: xpaxos, topology: t3-edge-cloud, clients: 128}, to: {run: "", variant: pbft, topology: t3-edge-cloud, clients: 128}, max: 0.9}
   - id: radio
-    text: "a device behind a gateway sends and hears one message instead of those of all replicas: a third of the cost less at T2 with PBFT"
+    text: "a gateway, which spares devices the messages to and from every replica, cuts PBFT's cost per transaction on t2-metro by at least a third"
     check: {ratio: cpct_usd, of: {run: gateways, variant: transparent, protocol: pbft, topology: t2-metro}, to: {run: gateways, variant: direct, protocol: pbft, topology: t2-metro}, max: 0.67}
   - id: retention
-    text: "where traffic is free, what replicas keep is what costs: anchoring readings saves four fifths of it at T1"
+    text: "on t1-site, where traffic is free and storage dominates, anchoring readings cuts PBFT's cost per transaction by at least 80 %"
     check: {ratio: cpct_usd, of: {run: gateways, variant: anchored, protocol: pbft, topology: t1-site}, to: {run: gateways, variant: direct, protocol: pbft, topology: t1-site}, max: 0.2}
   - id: signatures
-    text: "one signature per batch instead of one per reading and replica: less than half of RBFT's CPU time at T1"
+    text: "anchoring, with one signature per batch instead of one per reading, at least halves RBFT's CPU time per transaction on t1-site"
     check: {ratio: cpu_ms_per_req, of: {run: gateways, variant: anchored, protocol: rbft, topology: t1-site}, to: {run: gateways, variant: direct, protocol: rbft, topology: t1-site}, max: 0.5}

@@ -159,25 +159,25 @@ published:
     values: {"3": 0.996, "4": 1, "5": 1, "6": 1, "7": 1}
 claims:
   - id: delivery
-    text: "a member gets 99.5 % of the updates"
+    text: "with 3 successors, members receive at least 99.5 % of the updates"
     check: {value: delivery, where: {run: "", gossip.successors: 3}, min: 0.995}
   - id: window
-    text: "that takes two rounds of forwarding: with one it is 94 %"
+    text: "with one round of forwarding instead of two, members receive at most 96 % of the updates"
     check: {value: delivery, where: {run: window, variant: one round}, max: 0.96}
   - id: price
-    text: "with today's groups, signatures and short buffermaps it costs at most 700 kbit/s for a stream of 300"
+    text: "with modern cryptography and short buffermaps, each of 1,000 members uploads at most 700 kbit/s for a 300 kbit/s stream"
     check: {value: upload_messages, where: {run: members, gossip.nodes: 1000}, max: 700}
   - id: riders
-    text: "half of the members may be free riders: once they are excluded, the others get 99 %"
+    text: "if half of the members are free riders and are evicted, correct members receive at least 99 % of the updates"
     check: {value: delivery, where: {run: riders, gossip.free_riders: 50%, gossip.evict: true}, min: 0.99}
   - id: impunity
-    text: "where they are not, everybody gets less"
+    text: "if half of the members are free riders and are not evicted, correct members receive at most 97 % of the updates"
     check: {value: delivery, where: {run: riders, gossip.free_riders: 50%, gossip.evict: false}, max: 0.97}
   - id: blocks
-    text: "every honest member has every block within 12 rounds of its certificate, whatever one validator does"
+    text: "every correct member receives every block within 12 rounds of its certificate, even with a Byzantine validator"
     check: {value: delivery_least, where: {run: blocks}, for_each: [variant], min: 1}
   - id: crash
-    text: "members that crash are not missed, and end as unresponsive"
+    text: "if a tenth of the members crash, the others still receive at least 99 % of the updates"
     check: {value: delivery, where: {run: crash, variant: a tenth crashes}, min: 0.99}
 thresholds:
   - {metric: verdicts_wrong, max: 0}

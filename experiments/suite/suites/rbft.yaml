@@ -147,29 +147,29 @@ published:
     values: {control: 0.13}
 claims:
   - id: worst-attack-1
-    text: "with a correct master primary the attack costs at most 3 % (published: about 3 % in the worst case)"
+    text: "with f = 1 and a correct master primary, worst-attack-1 costs at most 3 % of the throughput (published: about 3 % in the worst case)"
     check: {ratio: throughput, of: {run: "", variant: worst-attack-1}, to: {run: "", variant: none}, min: 0.97}
   - id: worst-attack-1-f2
-    text: "the same with f = 2"
+    text: "with f = 2 and a correct master primary, worst-attack-1 costs at most 3 % of the throughput"
     check: {ratio: throughput, of: {run: f2, variant: worst-attack-1}, to: {run: f2, variant: none}, min: 0.97}
   - id: worst-attack-2
-    text: "calibrated: a primary that proposes 98 % of a light open load takes at most 3 %"
+    text: "calibrated: with f = 1, a master primary that proposes 98 % of a light open load costs at most 3 % of the throughput"
     check: {ratio: throughput, of: {run: "", variant: worst-attack-2}, to: {run: "", variant: none}, min: 0.97}
   - id: worst-attack-2-f2
-    text: "the same with f = 2"
+    text: "calibrated: with f = 2, worst-attack-2 costs at most 3 % of the throughput of a light open load"
     check: {ratio: throughput, of: {run: f2, variant: worst-attack-2}, to: {run: f2, variant: none}, min: 0.97}
   - id: beyond-the-limit
-    text: one that takes more is replaced, and what waited is served
+    text: "a master primary that exceeds the slowdown limit is replaced, and queued requests complete"
     check: {ratio: throughput, of: {run: "", variant: beyond the limit}, to: {run: "", variant: none}, min: 0.97}
   - id: control
-    text: "with one instance the same attack takes what it likes (published for other protocols: 78 to 99 %)"
+    text: "without backup instances, a slow primary costs at least 40 % of the throughput (published for other protocols: 78 to 99 %)"
     check: {ratio: throughput, of: {run: "", variant: control}, to: {run: "", variant: none}, max: 0.6}
   - id: dynamic
-    text: "under a load that changes worst-attack-1 costs at most 3 %"
+    text: "under a varying load, worst-attack-1 costs at most 3 % of the throughput"
     check: {ratio: throughput, of: {run: dynamic, variant: worst-attack-1}, to: {run: dynamic, variant: none}, min: 0.97}
   - id: dynamic-2
-    text: "calibrated: under a load that changes worst-attack-2 costs at most 3 %"
+    text: "calibrated: under a varying load, worst-attack-2 costs at most 3 % of the throughput"
     check: {ratio: throughput, of: {run: dynamic, variant: worst-attack-2}, to: {run: dynamic, variant: none}, min: 0.97}
   - id: redundancy
-    text: "with enough cores the second instance costs less than a tenth of the peak"
+    text: "with enough cores, the backup instance costs at most 10 % of RBFT's peak throughput"
     check: {ratio: peak_tput, of: {run: peak, variant: rbft}, to: {run: peak, variant: one instance}, min: 0.9}

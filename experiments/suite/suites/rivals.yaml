@@ -98,11 +98,11 @@ published:
     values: {spinning: 0.01}
 claims:
   - id: spinning
-    text: a primary that stays below S_timeout takes more than three quarters of Spinning's throughput
+    text: "a slow primary that stays below S_timeout costs Spinning at least 75 % of its throughput"
     check: {ratio: throughput, of: {run: spinning, variant: spinning}, to: {run: spinning, variant: none}, max: 0.25}
   - id: aardvark-steady
-    text: "under a steady load Aardvark keeps three quarters (published: at least 76 %)"
+    text: "with a slow primary and a steady load, Aardvark keeps at least 76 % of its throughput, as published"
     check: {ratio: throughput, of: {run: aardvark, variant: aardvark}, to: {run: aardvark, variant: none}, min: 0.76}
   - id: aardvark-rising
-    text: "when the load rises it keeps less than a fifth (published: 13 %)"
+    text: "with a slow primary and a rising load, Aardvark keeps at most 20 % of its throughput (published: 13 %)"
     check: {ratio: throughput, of: {run: aardvark-rising, variant: aardvark}, to: {run: aardvark-rising, variant: none}, max: 0.2}

@@ -292,20 +292,20 @@ claims:
     text: overload causes no election in Raft after the first
     check: {value: view_changes, where: {run: ["", open], protocol: etcd-raft}, for_each: [protocol], max: 1}
   - id: thin
-    text: on thin links the default timeouts give 80 % of what very long ones give
+    text: "on thin links, derived timeouts give at least 80 % of the throughput with very long timeouts"
     check: {ratio: throughput, of: {run: thin, timing: derived}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
   - id: thin-measured
-    text: on thin links nodes that start from the timeouts of a LAN reach 80 % of what very long ones give
+    text: "on thin links, nodes that adapt from LAN timeouts reach at least 80 % of the throughput with very long timeouts"
     check: {ratio: throughput, of: {run: thin, timing: fixed}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
   - id: spike
-    text: after the spike latency is back to normal within three times the time that the backlog needs at the peak rate
+    text: "after a load spike, the backlog drains at a third of the peak rate or faster"
     check: {ratio: spike_drain, of: {run: spike}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], except: [{protocol: quorum}], min: 0.334}
   # Quorum exceeds its Backup only while the clients of a closed loop happen to stay in step.
   - id: spike-quorum
-    text: the same holds for Quorum at the peak rate of PBFT, which serves it under contention
+    text: "after a load spike, Quorum's backlog drains at a third of the peak rate of PBFT, its Backup, or faster"
     check: {ratio: spike_drain, of: {run: spike, protocol: quorum}, over: peak_tput, to: {run: spike-peak, protocol: pbft}, for_each: [protocol], min: 0.334}
   - id: spike-size
-    text: the spike is at least 10 times the peak
+    text: "the load spike offers at least 10 times the peak throughput"
     check: {ratio: spike_rate, of: {run: spike}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], except: [{protocol: quorum}], min: 10}
   - id: dead
     text: with any one replica dead a protocol keeps 70 % of its fault-free rate

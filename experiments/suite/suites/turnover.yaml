@@ -38,8 +38,8 @@ figures:
   - {kind: latency-tail, name: seven, by: variant, where: {run: seven}, title: "Latency during reconfiguration of a seven-replica cluster"}
 claims:
   - id: replace-leader
-    text: another replica takes the place of the leader in less than a tenth of the time that clients lose when the leader fails
+    text: "with 4 replicas, replacing the leader by reconfiguration delays requests at most a tenth as long as a leader crash"
     check: {ratio: latency_max, of: {run: "", variant: replace-leader}, to: {run: "", variant: leader-crash}, max: 0.1}
   - id: replace-leader-n7
-    text: the same with 7 replicas
+    text: "with 7 replicas, replacing the leader by reconfiguration delays requests at most a tenth as long as a leader crash"
     check: {ratio: latency_max, of: {run: seven, variant: replace-leader}, to: {run: seven, variant: leader-crash}, max: 0.1}

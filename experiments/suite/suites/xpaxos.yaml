@@ -238,41 +238,41 @@ published:
     values: {CA and VA: 88ms, CA and JP: 120ms, VA and JP: 267ms}
 claims:
   - id: paxos
-    text: "XPaxos has at least 0.7 times the peak of Raft with as many active replicas (published for Paxos: 0.83 to 0.93)"
+    text: "with 1 kB requests and t = 1, XPaxos has at least 0.7 times the peak throughput of Raft with as many active replicas (published for Paxos: 0.83 to 0.93)"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 1, workload.request_bytes: 1024B}, to: {run: t followers, variant: "1 kB, t = 1"}, min: 0.7}
   - id: paxos-4kb
-    text: the same with requests of 4 kB
+    text: "with 4 kB requests and t = 1, XPaxos has at least 0.7 times the peak throughput of Raft with as many active replicas"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 1, workload.request_bytes: 4096B}, to: {run: t followers, variant: "4 kB, t = 1"}, min: 0.7}
   - id: paxos-t2
-    text: the same with two faults
+    text: "with 1 kB requests and t = 2, XPaxos has at least 0.7 times the peak throughput of Raft with as many active replicas"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 2}, to: {run: t followers, variant: "1 kB, t = 2"}, min: 0.7}
   - id: pbft
-    text: "XPaxos has at least 1.4 times the peak of PBFT (published: 1.4 to 2.2)"
+    text: "with 1 kB requests and t = 1, XPaxos has at least 1.4 times the peak throughput of PBFT (published: 1.4 to 2.2)"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 1, workload.request_bytes: 1024B}, to: {run: "", variant: PBFT, f: 1, workload.request_bytes: 1024B}, min: 1.4}
   - id: pbft-4kb
-    text: the same with requests of 4 kB
+    text: "with 4 kB requests and t = 1, XPaxos has at least 1.4 times the peak throughput of PBFT"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 1, workload.request_bytes: 4096B}, to: {run: "", variant: PBFT, f: 1, workload.request_bytes: 4096B}, min: 1.4}
   - id: pbft-t2
-    text: the same with two faults
+    text: "with 1 kB requests and t = 2, XPaxos has at least 1.4 times the peak throughput of PBFT"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 2}, to: {run: "", variant: PBFT, f: 2}, min: 1.4}
   - id: azyzzyva
-    text: "XPaxos has at least twice the peak of AZyzzyva (published for Zyzzyva: 2.1 to 2.6)"
+    text: "with 1 kB requests and t = 1, XPaxos has at least twice the peak throughput of AZyzzyva (published for Zyzzyva: 2.1 to 2.6)"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 1, workload.request_bytes: 1024B}, to: {run: "", variant: AZyzzyva, f: 1, workload.request_bytes: 1024B}, min: 2}
   - id: azyzzyva-4kb
-    text: the same with requests of 4 kB
+    text: "with 4 kB requests and t = 1, XPaxos has at least twice the peak throughput of AZyzzyva"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 1, workload.request_bytes: 4096B}, to: {run: "", variant: AZyzzyva, f: 1, workload.request_bytes: 4096B}, min: 2}
   - id: azyzzyva-t2
-    text: the same with two faults
+    text: "with 1 kB requests and t = 2, XPaxos has at least twice the peak throughput of AZyzzyva"
     check: {ratio: peak_tput, of: {run: "", variant: XPaxos, f: 2}, to: {run: "", variant: AZyzzyva, f: 2}, min: 2}
   - id: gap-1
-    text: "Virginia crashes: XPaxos serves again within 10 s (published: less than 10 s for each change)"
+    text: "XPaxos resumes within 10 s after the replica in Virginia crashes (published: under 10 s for each view change)"
     check: {value: "outage[1]", where: {run: crashes}, max: 10s}
   - id: gap-2
-    text: the same when California does
+    text: "XPaxos resumes within 10 s after the replica in California crashes"
     check: {value: "outage[2]", where: {run: crashes}, max: 10s}
   - id: gap-3
-    text: and Tokyo
+    text: "XPaxos resumes within 10 s after the replica in Tokyo crashes"
     check: {value: "outage[3]", where: {run: crashes}, max: 10s}
   - id: order
-    text: "each crash costs one view change: after CA and VA come CA and JP, VA and JP, and CA and VA again"
+    text: "the three crashes cause exactly three view changes"
     check: {value: view_changes, where: {run: crashes}, min: 3, max: 3}
