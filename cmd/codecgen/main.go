@@ -5,7 +5,8 @@
 //
 //	//go:generate go run github.com/edgebft/edgebft/cmd/codecgen
 //
-// In another module, first record the generator's dependencies; "edgebft new protocol --byzantine" does so too:
+// In another module, first record the generator's dependencies; "edgebft new instance" and
+// "edgebft new protocol --byzantine" do so too:
 //
 //	go mod edit -tool github.com/edgebft/edgebft/cmd/codecgen && go mod tidy
 //

@@ -43,6 +43,8 @@ type listed struct {
 	// Question belongs to suites only.
 	Question string   `json:"question,omitempty"`
 	Options  []option `json:"options,omitempty"`
+	// Keys belong to faults only.
+	Keys []faultKey `json:"keys,omitempty"`
 	// Source of a topology or profile is its file, to be changed and given back.
 	Source string `json:"source,omitempty"`
 }
@@ -78,19 +80,16 @@ func List(w IO, what, name string) error {
 	case "protocols":
 		all = listProtocols(w.catalog().Registry)
 	case "attacks":
-		for _, a := range w.catalog().Attacks {
-			all = append(all, listed{Name: a.Name, Doc: a.Doc, Options: options(a.Options)})
+		var err error
+		if all, name, err = listAttacks(w.catalog(), name); err != nil {
+			return err
 		}
 	case "member-attacks":
 		for _, g := range []scenario.Gossip{{Way: scenario.WayPAG, Roster: "signed"}, {Way: scenario.WayPush}} {
-			for _, a := range g.Attacks() {
-				all = append(all, listed{Name: a.Name, Doc: a.Doc, Options: options(a.Options)})
-			}
+			all = append(all, describeAttacks(g.Attacks())...)
 		}
 	case "faults":
-		for _, k := range scenario.FaultKinds() {
-			all = append(all, listed{Name: k.Name, Doc: k.Doc})
-		}
+		all = listFaults()
 	case "points":
 		all = listPoints(w.catalog())
 	case "mistakes":
@@ -264,6 +263,9 @@ func detail(w IO, l listed) error {
 	if l.Paper != "" {
 		fmt.Fprintf(w.Out, "%s; %s replicas, fault model %s, %s finality\n", l.Paper, l.Replicas, l.FaultModel, l.Finality)
 		fmt.Fprintf(w.Out, "throughput: %s\n", protocols.ThroughputShare(*cmp.Or(l.Throughput, new(throughputShare))))
+	}
+	if len(l.Keys) > 0 {
+		return sweep.WriteTable(w.Out, []string{"key", "required", "description"}, faultKeyRows(l.Keys))
 	}
 	if len(l.Options) == 0 {
 		return nil

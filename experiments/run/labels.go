@@ -3,8 +3,6 @@
 package run
 
 import (
-	"strings"
-
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/result"
 )
@@ -18,7 +16,7 @@ func profilesOf(c *assembly.Costs) []result.Profile {
 	return list
 }
 
-// labelsOf tells which CPU costs of replicas are measured, and which are assumed.
+// labelsOf reports which CPU costs of replicas are measured, and which are assumed.
 func labelsOf(c *assembly.Costs) []string {
 	var list []string
 	for _, p := range c.Used[:c.Replicas] {
@@ -26,7 +24,7 @@ func labelsOf(c *assembly.Costs) []string {
 		case p.Origin != "measured":
 			list = append(list, "CPU costs of "+p.Name+" "+p.Origin)
 		case len(p.Assumed) > 0:
-			list = append(list, "CPU costs of "+p.Name+" measured, but "+strings.Join(p.Assumed, ", ")+" assumed")
+			list = append(list, "CPU costs of "+p.Name+" partly measured, partly assumed")
 		}
 	}
 	return list

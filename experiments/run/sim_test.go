@@ -172,7 +172,7 @@ func TestHostsHaveTheProfilesOfTheirPlaces(t *testing.T) {
 	server := simulate(t, text+", costs: server}", Options{}).Result
 	require.Equal(t, []string{"server"}, names(server))
 	require.Greater(t, own.Cost.CPUMSPerReq.Float(), 2.5*server.Cost.CPUMSPerReq.Float())
-	require.Contains(t, server.Labels, "CPU costs of server measured, but step, ops.apply, ops.snapshot assumed")
+	require.Contains(t, server.Labels, "CPU costs of server partly measured, partly assumed")
 
 	pi := simulate(t, text+", costs: pi5}", Options{}).Result
 	require.Equal(t, []string{"pi5", "server of clients"}, names(pi))

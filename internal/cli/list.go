@@ -19,6 +19,8 @@ func listCommand(c *common) *cobra.Command {
 			}
 			return nil
 		},
+		Example: "  edgebft list protocols rbft\n  edgebft list faults partition\n  edgebft list attacks rbft\n" +
+			"  edgebft list attacks rbft/worst-attack-2",
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := ""
 			if len(args) == 2 {

@@ -15,6 +15,8 @@ import (
 	"runtime/debug"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 )
@@ -37,20 +39,27 @@ type moduleOptions struct {
 	edgebft string
 }
 
+func (o *moduleOptions) addSourceFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.edgebft, "edgebft", "",
+		"edgebft version to depend on, or the directory of a clone (default: this binary's source)")
+}
+
 // moduleTemplate describes one kind of generated module.
 type moduleTemplate struct {
 	// kind is the subcommand of "new".
 	kind string
 	// files are copied without the suffix .txt, and with the module's name in place of the word "example".
 	files fs.FS
+	// codecs is set if the module generates message codecs.
+	codecs bool
 	// summary completes the sentence "DIR: a module with".
 	summary string
 	// next lists the commands to run after the build.
 	next []string
 }
 
-// newModule writes a module with a protocol of that name, and prints the next steps.
-func newModule(c *common, o moduleOptions) error {
+// checkProtocolName returns an error if a program cannot register a protocol of that name.
+func checkProtocolName(c *common, name string) error {
 	named := catalog.Own{}
 	if c.own != nil {
 		named = *c.own
@@ -60,14 +69,23 @@ func newModule(c *common, o moduleOptions) error {
 		return err
 	}
 	mine := *e
-	mine.Name = o.name
+	mine.Name = name
 	named.Protocols = append(named.Protocols[:len(named.Protocols):len(named.Protocols)], mine)
 	if err := named.Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
+	return nil
+}
+
+// newModule writes a module with a protocol of that name, and prints the next steps.
+func newModule(c *common, o moduleOptions) error {
+	err := checkProtocolName(c, o.name)
+	if err != nil {
+		return err
+	}
 	run, dir := "./"+o.name, "module/crash"
 	t := moduleTemplate{
-		kind: "protocol", summary: "the protocol " + o.name + " in protocol.go",
+		kind: "protocol", codecs: o.byzantine, summary: "the protocol " + o.name + " in protocol.go",
 		next: []string{run + " sim --protocol " + o.name, run + " check --protocol " + o.name + " --seeds 10000"},
 	}
 	if o.byzantine {
@@ -127,7 +145,7 @@ func moduleFiles(o moduleOptions, t moduleTemplate) (files map[string][]byte, ti
 		use = builtFrom()
 	}
 	head := fmt.Sprintf("module example.org/%s\n\ngo %s\n\n", o.name, oldestGo)
-	if o.byzantine { // so that "go mod tidy" keeps the generator's dependencies
+	if t.codecs { // so that "go mod tidy" keeps the generator's dependencies
 		head += "tool " + modulePath + "/cmd/codecgen\n\n"
 	}
 	files = map[string][]byte{}

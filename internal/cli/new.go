@@ -22,8 +22,8 @@ PBFT and Simplex. See docs/research/bft-tutorial.md.`,
 			return newModule(c, o)
 		},
 	}
-	protocol.Flags().StringVar(&o.edgebft, "edgebft", "", "edgebft version to depend on, or the directory of a clone (default: this binary's source)")
+	o.addSourceFlag(protocol)
 	protocol.Flags().BoolVar(&o.byzantine, "byzantine", false, "generate a Byzantine fault tolerant protocol")
-	cmd.AddCommand(newApplicationCommand(c), protocol)
+	cmd.AddCommand(newApplicationCommand(c), newInstanceCommand(c), protocol)
 	return cmd
 }

@@ -26,8 +26,7 @@ adds the store to edgebft. The module is ready to simulate, check and deploy on 
 			return newApplication(c, o)
 		},
 	}
-	cmd.Flags().StringVar(&o.edgebft, "edgebft", "",
-		"edgebft version to depend on, or the directory of a clone (default: this binary's source)")
+	o.addSourceFlag(cmd)
 	return cmd
 }
 

@@ -39,14 +39,38 @@ func applyDiff(t *testing.T, dir, diff string) {
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
 }
 
-// The tutorial's commands and edits work as printed, in a module outside the repository.
 func TestByzantineTutorial(t *testing.T) {
+	followTutorial(t, "research/bft-tutorial.md", map[string]string{
+		"./broken check": `agreement`,
+		"member replace": `epoch [1-9]`,
+		"./mine sweep":   `report\.html`,
+		"go generate":    `ANNOUNCE`,
+	})
+}
+
+func TestInstanceTutorial(t *testing.T) {
+	module := followTutorial(t, "research/instance-tutorial.md", map[string]string{
+		"new instance":   `(?s)max +3\.\d+,.*mine 100\.0 %, backup 0\.0 %`,
+		"kind: crash":    `(?s)mine -> backup.*backup -> mine`,
+		"over: hotstuff": `quorum -> mine`,
+		"./broken check": `commit order`,
+		"--clients 1 ":   `(?s)max +5\.\d+,.*mine 100\.0 %`,
+		"./mine sweep":   `mine 100 %`,
+	})
+	// The template's codec is what the generator writes.
+	generate := exec.Command("sh", "-ec", "cp messages_gen.go template; go generate .; diff template messages_gen.go")
+	generate.Dir = module
+	out, err := generate.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+// followTutorial runs a page's commands and edits as printed, in a module outside the repository, and returns the
+// module's directory. wanted maps a part of a command to a pattern that the output of its block must match.
+func followTutorial(t *testing.T, page string, wanted map[string]string) string {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("it builds programs")
 	}
-	page, err := os.ReadFile("../../docs/research/bft-tutorial.md")
-	require.NoError(t, err)
 	path := filepath.Dir(binary(t)) + string(os.PathListSeparator) + os.Getenv("PATH")
 	dir := t.TempDir()
 	module := filepath.Join(dir, "mine")
@@ -57,13 +81,7 @@ func TestByzantineTutorial(t *testing.T) {
 		return cmd.CombinedOutput()
 	}
 	t.Cleanup(func() { _, _ = shell("./mine cluster down edge --purge") }) // in case of a failure
-	wanted := map[string]string{
-		"./broken check": `agreement`,
-		"member replace": `epoch [1-9]`,
-		"./mine sweep":   `report\.html`,
-		"go generate":    `ANNOUNCE`,
-	}
-	for _, block := range blocks.FindAllStringSubmatch(string(page), -1) {
+	for _, block := range blocks.FindAllStringSubmatch(readPage(t, page), -1) {
 		if block[1] == "diff" {
 			applyDiff(t, dir, block[2])
 			continue
@@ -82,4 +100,5 @@ func TestByzantineTutorial(t *testing.T) {
 	report, err := os.ReadFile(filepath.Join(module, "results", "comparison", "report.html"))
 	require.NoError(t, err)
 	require.Contains(t, string(report), "<svg")
+	return module
 }

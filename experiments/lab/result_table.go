@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/experiments/sweep"
+)
+
+func printResult(w IO, r *result.Result) error {
+	if w.JSON {
+		b, err := r.Encode()
+		if err != nil {
+			return err
+		}
+		_, err = w.Out.Write(b)
+		return err
+	}
+	costs := r.Costs
+	if costs == "topology" {
+		costs = "CPU and disk costs of its machines"
+	}
+	rows := [][]string{
+		{"protocol", fmt.Sprintf("%s, n=%d, f=%d", r.Protocol, r.N, r.F)},
+		{"workload", fmt.Sprintf("%s, %s loop, %d clients", r.Workload, r.Load, r.Clients)},
+		{"topology, costs", r.Topology + ", " + costs},
+		{"committed", fmt.Sprintf("%d in %s s (%d rejected by the application, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},
+		{"throughput", short(r.ThroughputTPS) + " requests/s"},
+	}
+	if st := r.Steady; st.Attempts > 0 {
+		rows = append(rows, []string{"adaptive window", fmt.Sprintf("%s s after a warm-up of %s s; goodput within %.1f %%",
+			r.DurationS, st.WarmupS, 100*st.Interval.Float())})
+	}
+	rows = append(rows, usefulWork(r)...)
+	rows = append(rows, [][]string{
+		{"latency p50, p95, p99, max", fmt.Sprintf("%s, %s, %s, %s ms", short(r.LatencyMS.P50), short(r.LatencyMS.P95), short(r.LatencyMS.P99), short(r.LatencyMS.Max))},
+		{"checks", checks(&r.Safety)},
+		{"view changes", fmt.Sprint(r.ViewChanges)},
+	}...)
+	if r.LongestOutageMS > 0 && (r.ViewChanges > 0 || r.InstanceChanges > 0) {
+		rows = append(rows, []string{"longest outage", short(r.LongestOutageMS) + " ms"})
+	}
+	rows = append(rows, contentionRows(r.Contention)...)
+	rows = append(rows, instances(r)...)
+	rows = append(rows, gossipRows(r.Gossip)...)
+	if c := r.Counters; c["gateway_requests"] > 0 {
+		rows = append(rows, []string{"gateways", fmt.Sprintf("%d transactions in %d requests; devices timed out %d times, had %d replies verified and detected %d false replies",
+			c["gateway_transactions"], c["gateway_requests"], c["gateway_silent"], c["gateway_checks"], c["gateway_lies"])})
+	}
+	rows = append(rows, [][]string{
+		{"messages, bytes per request", short(r.Cost.MsgsPerReq) + ", " + short(r.Cost.BytesPerReq)},
+		{"MACs per request, busiest replica", short(r.Cost.MACOpsBottleneckPerReq)},
+		{"signatures, verifications per request", short(r.Cost.SignPerReq) + ", " + short(r.Cost.VerifyPerReq)},
+	}...)
+	rows = append(rows, channelRows(r.Channels)...)
+	rows = append(rows, price(&r.Cost)...)
+	if r.Sim != nil {
+		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", short(r.Sim.VirtualS), short(r.Sim.WallS), short(r.Sim.EventsPerS))},
+			[]string{"trace hash", r.Sim.TraceHash})
+	}
+	if x := r.Real; x != nil {
+		fsync := x.Fsync
+		if x.LogFS != "" { // it is not known of replicas on other machines
+			fsync += " (" + x.LogFS + ")"
+		}
+		rows = append(rows, []string{"fsync, MACs", fsync + ", " + x.MAC},
+			[]string{"machine busy, by others", fmt.Sprintf("%s, %s of %d cores; %d threads per replica", percent(x.HostPermille), percent(x.OthersPermille), x.Cores, x.Threads)},
+			[]string{"executions compared", fmt.Sprintf("%d of %d positions", x.Compared, x.Positions)})
+		if r.Cost.CPUMSPerReq != nil {
+			rows = append(rows, []string{"CPU time of replicas per request", short(r.Cost.CPUMSPerReq) + " ms"})
+		}
+		if r.Cost.WrittenBytesPerReq != nil {
+			rows = append(rows, []string{"written to the disk of a replica per request", short(r.Cost.WrittenBytesPerReq) + " bytes"})
+		}
+	}
+	if r.Committed == 0 {
+		rows = append(rows, []string{"note", "no request was answered in the measured window, so latency and cost are undefined"})
+	}
+	for _, key := range slices.Sorted(maps.Keys(r.Derived)) {
+		rows = append(rows, []string{"derived from the topology", key + ": " + r.Derived[key]})
+	}
+	for _, l := range r.Labels {
+		rows = append(rows, []string{"note", l})
+	}
+	for _, warning := range r.Warnings {
+		rows = append(rows, []string{"warning", warning})
+	}
+	rows = append(rows, explainRows(r)...)
+	return sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows)
+}
+
+// contentionRows describes how the requests of different clients overlapped. It omits shares that were not measured.
+func contentionRows(c *result.Contention) [][]string {
+	if c == nil {
+		return nil
+	}
+	rows := [][]string{{"concurrent clients", fmt.Sprintf("%.4g on average", c.Overlap.Float())}}
+	if p := c.Divergence; p != nil {
+		rows = append(rows, []string{"reordered requests", fmt.Sprintf("%.4g %% reached replicas in different orders", 100*p.Float())})
+	}
+	if p := c.Conflict; p != nil {
+		rows = append(rows, []string{"conflicts", fmt.Sprintf("%.4g %% of requests were sent during a data conflict", 100*p.Float())})
+	}
+	return rows
+}
+
+// usefulWork returns the rows on the work that the application accepted. A workload that has no outcomes and no
+// rejected requests, such as micro, needs none.
+func usefulWork(r *result.Result) (rows [][]string) {
+	if r.Committed > 0 && (len(r.Outcomes) > 0 || r.Rejected > 0) {
+		rows = append(rows, []string{"goodput", fmt.Sprintf("%s requests/s (%.3g %% rejected)", short(r.GoodputTPS), 100*r.RejectedShare().Float())})
+	}
+	for _, o := range r.Outcomes {
+		rows = append(rows, []string{strings.ReplaceAll(o.Name, "_", " "), fmt.Sprintf("%d (%s/s)", o.Count, short(o.PerS))})
+	}
+	if r.Validity.GeneratorLimited {
+		rows = append(rows, []string{"limited by", "the workload, which left clients idle; the protocol may be faster"})
+	}
+	return rows
+}
+
+// short rounds a number for people; --json has all digits.
+func short(v interface{ Float() float64 }) string { return stats.Number(v.Float()) }
+
+// checks lists the verdicts on a run, the broken ones first.
+func checks(s *result.Safety) string {
+	by, skipped := map[result.Verdict][]string{}, ""
+	for _, c := range []struct {
+		name string
+		v    result.Verdict
+	}{
+		{"agreement", s.Agreement},
+		{"integrity", s.Integrity},
+		{"validity", s.Validity},
+		{"linearizability", s.Linearizable},
+		{"state roots", s.Root},
+		{"application", s.Application},
+		{"liveness", s.Liveness},
+	} {
+		if c.name == "application" && c.v == result.Undecided {
+			skipped = "; no application invariants were checked"
+			continue
+		}
+		by[c.v] = append(by[c.v], c.name)
+	}
+	var parts []string
+	for _, v := range []struct {
+		v    result.Verdict
+		text string
+	}{{result.Fail, "BROKEN"}, {result.Pass, "ok"}, {result.Undecided, "undecided"}} {
+		if len(by[v.v]) > 0 {
+			parts = append(parts, v.text+": "+strings.Join(by[v.v], ", "))
+		}
+	}
+	return strings.Join(parts, "; ") + skipped
+}
+
+// price describes the energy of a transaction and the cost of a million.
+func price(c *result.Cost) [][]string {
+	if c.CPCTUSD == nil {
+		if c.CPUMSPerReq != nil {
+			return [][]string{{"cost", "- (no transaction was confirmed)"}}
+		}
+		return [][]string{{"cost", "unknown without CPU costs"}}
+	}
+	var rows [][]string
+	if c.EnergyJPerReq != nil {
+		rows = append(rows, []string{"energy per transaction", short(c.EnergyJPerReq) + " J"})
+	}
+	million := func(d result.Dollars) string { return fmt.Sprintf("%.4g", d.Float()*1e6) }
+	p := c.CPCTParts
+	return append(rows, []string{"cost per million transactions", fmt.Sprintf("%s USD (hosts %s, energy %s, network %s, storage %s)",
+		million(*c.CPCTUSD), million(p.HostsUSD), million(p.EnergyUSD), million(p.NetworkUSD), million(p.StorageUSD))})
+}
+
+// shownSwitches bounds the printed switches; the result has more.
+const shownSwitches = 8
+
+// instances describes which instances of a composition served, and when they changed.
+func instances(r *result.Result) [][]string {
+	if len(r.Instances) == 0 {
+		return nil
+	}
+	var served, shares []string
+	for _, k := range r.Instances {
+		served = append(served, fmt.Sprintf("%s %d", k.Kind, k.Committed))
+		if k.Share != nil {
+			shares = append(shares, fmt.Sprintf("%s %.1f %%", k.Kind, 100*k.Share.Float()))
+		}
+	}
+	var rows [][]string
+	if len(shares) > 0 {
+		rows = append(rows, []string{"share served in the window", strings.Join(shares, ", ")})
+	}
+	rows = append(rows,
+		[]string{"requests served in the whole run", strings.Join(served, ", ")}, []string{"switches", fmt.Sprint(r.InstanceChanges)})
+	for _, s := range r.Switches[:min(len(r.Switches), shownSwitches)] {
+		took := "nothing committed after it"
+		if s.TookMS != nil {
+			took = "next commit after " + s.TookMS.String() + " ms"
+		}
+		rows = append(rows, []string{"  at " + s.AtS.String() + " s", fmt.Sprintf("%s -> %s (%s), %s", s.From, s.To, s.Reason, took)})
+	}
+	return rows
+}
+
+// percent writes thousandths as per cent; -1 is unknown.
+func percent(permille int) string {
+	if permille < 0 {
+		return "unknown"
+	}
+	return fmt.Sprintf("%d.%d %%", permille/10, permille%10)
+}
+
+// channelRows describes the use of shared channels.
+func channelRows(channels []result.Channel) (rows [][]string) {
+	for _, c := range channels {
+		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); stations: %d, device radios: %d",
+			100*c.Utilization.Float(), 100*c.Collisions.Float(), 100*c.Neighbours.Float(), c.Stations, c.DeviceRadios)})
+		if c.AirtimeMSPerReq != nil {
+			rows = append(rows, []string{"airtime of " + c.Name + " per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", short(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
+		}
+	}
+	return rows
+}

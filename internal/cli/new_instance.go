@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"io/fs"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/experiments/exit"
+)
+
+func newInstanceCommand(c *common) *cobra.Command {
+	var o moduleOptions
+	cmd := &cobra.Command{
+		Use: "instance NAME [DIR]", Short: "generate a Go module with an Abstract instance to start from",
+		Long: `Generates a module with a speculative instance of the Abstract framework, composed with a PBFT Backup into
+the protocol NAME. It has tests, and a suite that adds the protocol to the marketplace benchmark's figure.
+DIR defaults to NAME. See docs/research/instance-tutorial.md.`,
+		Example: "  edgebft new instance mine",
+		Args:    cobra.RangeArgs(1, 2),
+		RunE: func(_ *cobra.Command, args []string) error {
+			o.name, o.dir = args[0], args[len(args)-1]
+			return newInstance(c, o)
+		},
+	}
+	o.addSourceFlag(cmd)
+	return cmd
+}
+
+// newInstance writes a module with an instance and a protocol of that name, and prints the next steps.
+func newInstance(c *common, o moduleOptions) error {
+	if slices.Contains(composition.Kinds(), o.name) {
+		return exit.Errorf(exit.Usage, "instance %q: the name is already registered; choose another", o.name)
+	}
+	if err := checkProtocolName(c, o.name); err != nil {
+		return err
+	}
+	files, err := fs.Sub(templates, "module/instance")
+	if err != nil {
+		return err
+	}
+	run, flag := "./"+o.name, " --protocol "+o.name
+	return writeModule(c, o, moduleTemplate{
+		kind: "instance", files: files, codecs: true, summary: "the instance " + o.name + " in instance.go",
+		next: []string{run + " sim" + flag, run + " check" + flag + " --seeds 10000", run + " sweep suite.yaml"},
+	})
+}
