@@ -16,9 +16,10 @@
 //	./mine cluster up --protocol mine && ./mine load --duration 10s && ./mine cluster down --purge
 //
 // A [Program] can also add applications, topologies and protocol instances for the Abstract framework. To replicate
-// an application, implement the three methods of [StateMachine], or begin with a generated key-value store:
+// an application, implement the three methods of [StateMachine]. These commands generate starting points:
 //
 //	edgebft new application store
+//	edgebft new instance mine
 //
 // [Run] simulates a scenario and returns its result, which is the same on every machine:
 //
@@ -28,6 +29,8 @@
 // # Packages to build on
 //
 //   - protocols: the interfaces that a protocol implements, and the protocol registry
+//   - protocols/kit: votes, log, checkpoints and recovery for a new BFT protocol
+//   - protocols/kit/blockchain: a block tree, views and certificates on top of the kit
 //   - protocols/smr: shared components for state machine replication
 //   - protocols/auth: MACs and signatures
 //   - abstract: the Abstract framework, which composes abortable protocol instances
@@ -38,6 +41,7 @@
 //   - experiments/scenario: the configuration of a run
 //   - experiments/result: the measurements and check results of a run
 //   - experiments/explore: the randomised search for invariant violations
+//   - client: calls the application of a running cluster
 //   - portal/client: the client of the marketplace's HTTP API
 //
 // The remaining packages implement the included protocols and commands. Most extensions do not need them.

@@ -19,7 +19,7 @@ func benchCommand(c *common) *cobra.Command {
 real processes with TLS on loopback. The output shows both medians, the median ratio within a pair of runs, the
 target ratio, and the replicas' CPU time per operation. All runs are recorded.
 
-A missed target does not fail the command. Use an idle machine; the full set takes less than ten minutes.`,
+A missed target does not fail the command. Use an idle machine; the full set takes about twelve minutes.`,
 		Example: "  edgebft bench --list\n  edgebft bench pbft-raft chain-pbft --profile",
 	}
 	f := cmd.Flags()

@@ -13,10 +13,15 @@ func portalCommand(c *common) *cobra.Command {
 docs/marketplace/setup.md.`,
 		Example: "  edgebft portal genesis new shop\n  edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys",
 	}
-	cmd.AddCommand(portalKeyCommand(c), portalGenesisCommand(c), portalServeCommand(c), portalDeviceCommand(c), portalBuyCommand(c),
-		portalInviteCommand(c), portalEnrolCommand(c), portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
-		portalVerifyCommand(c), portalStakeCommand(c), portalMakerCommand(c),
-		portalAccountCommand(c), portalChargerCommand(c), portalChargeCommand(c), portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalCoverCommand(c),
-		portalChannelCommand(c), portalParamCommand(c), portalClockCommand(c), portalCompareCommand(c), portalDemoCommand(c))
+	addGroup(cmd, "Operator", portalDemoCommand(c), portalGenesisCommand(c), portalServeCommand(c),
+		portalClockCommand(c), portalInviteCommand(c), portalEnrolCommand(c), portalParamCommand(c),
+		portalCompareCommand(c))
+	addGroup(cmd, "Account", portalKeyCommand(c), portalAccountCommand(c), portalStakeCommand(c))
+	addGroup(cmd, "Sensor Data", portalDeviceCommand(c), portalMakerCommand(c), portalBuyCommand(c),
+		portalChannelCommand(c))
+	addGroup(cmd, "Verified Service", portalServiceCommand(c), portalProvideCommand(c), portalAuditCommand(c),
+		portalVerifyCommand(c))
+	addGroup(cmd, "Charging, Energy, Shipment and Insurance", portalChargerCommand(c), portalChargeCommand(c),
+		portalSlotsCommand(c), portalMeterCommand(c), portalParcelCommand(c), portalCoverCommand(c))
 	return cmd
 }
