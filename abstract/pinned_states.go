@@ -63,11 +63,8 @@ func (x *Replica) unpin(of protocols.NodeID) {
 
 // onFetchState handles FETCH-STATE by sending part of the snapshot at the requested checkpoint.
 func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
-	p := x.pin(from, m.Slot)
-	if p == nil || !x.budget.AllowState(from, p.Position, m.Chunk, p.snapshot.Size()) {
-		return
-	}
-	if err := x.transfer.SendState(from, m.Chunk, p.Position, p.State, p.snapshot); err != nil {
-		x.reportSuspect(protocols.Nobody, err)
+	if p := x.pin(from, m.Slot); p != nil {
+		offer := budget.Snapshot[*smr.State]{Slot: p.Position, Digest: p.State, State: p.snapshot}
+		_, _ = offer.Serve(x.budget, x.transfer, from, m.Chunk) // a peer that gets no answer asks another replica
 	}
 }

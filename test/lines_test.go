@@ -42,7 +42,7 @@ func linesOf(t *testing.T, dir string) int {
 // rounded is what the documentation says of a count.
 func rounded(n int) int {
 	step := 50
-	if n > 1000 {
+	if n > 2000 {
 		step = 500
 	}
 	return (n + step - 1) / step * step

@@ -3,9 +3,9 @@
 package xpaxos
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -140,17 +140,11 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
 			}
 		}
 	}
-	if !x.budget.AllowState(from, x.served.proof.Seq, m.Chunk, x.served.snapshot.Size()) {
-		return
+	offer := budget.Snapshot[*smr.State]{Slot: x.served.proof.Seq, Digest: x.served.proof.Digest, State: x.served.snapshot}
+	if offer.Slot > 0 { // the requester may only have the proof of a different checkpoint
+		offer.SendProof = func() { x.send(from, &LazyCheckpoint{Proof: x.served.proof}) }
 	}
-	x.served.requestedAt = now
-	if m.Chunk == 0 && x.served.proof.Seq > 0 { // the requester may only have the proof of a different checkpoint
-		x.send(from, &LazyCheckpoint{Proof: x.served.proof})
-	}
-	if err := x.fetch.transfer.SendState(from, m.Chunk, x.served.proof.Seq, x.served.proof.Digest, x.served.snapshot); err != nil {
-		x.env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, Seq: x.served.proof.Seq,
-			Note: fmt.Sprintf("the state at slot %d cannot be read: %v", x.served.proof.Seq, err),
-		})
+	if allowed, _ := offer.Serve(x.budget, x.fetch.transfer, from, m.Chunk); allowed {
+		x.served.requestedAt = now
 	}
 }

@@ -149,6 +149,11 @@ func checks(s *result.Safety) string {
 		}
 		by[c.v] = append(by[c.v], c.name)
 	}
+	for _, v := range s.Violations { // invariants of the protocol itself have no verdict of their own
+		if !slices.Contains(by[result.Fail], v.Invariant) && v.Invariant != "linearizable" && v.Invariant != "root" {
+			by[result.Fail] = append(by[result.Fail], v.Invariant)
+		}
+	}
 	var parts []string
 	for _, v := range []struct {
 		v    result.Verdict

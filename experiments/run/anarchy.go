@@ -56,9 +56,9 @@ func (x *run) excuse(r *result.Result, found []protocols.Violation) {
 	broken := slices.DeleteFunc(slices.Clone(s.Excused), func(name string) bool {
 		return !slices.ContainsFunc(found, func(v protocols.Violation) bool { return v.Invariant == name })
 	})
-	label := fmt.Sprintf("anarchy: the protocol promises nothing from %s s on", since)
+	label := fmt.Sprintf("anarchy: no guarantee holds from %s s on", since)
 	if len(broken) > 0 {
-		label += ", and then broke " + strings.Join(broken, ", ")
+		label += "; invariants violated since then: " + strings.Join(broken, ", ")
 	}
 	r.Labels = append(r.Labels, label)
 }

@@ -34,7 +34,7 @@ func TestAnarchyOfARun(t *testing.T) {
 		{
 			"too much is faulty for a while", "pbft", lie + ", faults: [{kind: crash, nodes: [1], at: 1s, for: 500ms}]",
 			[]result.Anarchy{{FromS: 1e9, ToS: 15e8, Crashed: 1, NonCrash: 1}},
-			true, "", result.OK, "anarchy: the protocol promises nothing from 1 s on",
+			true, "", result.OK, "anarchy: no guarantee holds from 1 s on",
 		},
 		{"consistency is lost outside", "unordered", lie, nil, false, "", result.Violated, ""},
 		{
@@ -45,7 +45,7 @@ func TestAnarchyOfARun(t *testing.T) {
 		{
 			"inside", "unordered", lie + ", faults: [{kind: crash, nodes: [1], at: 0s, for: 500ms}]",
 			[]result.Anarchy{{FromS: 0, ToS: 5e8, Crashed: 1, NonCrash: 1}},
-			true, "agreement", result.OK, "and then broke agreement",
+			true, "agreement", result.OK, "violated since then: agreement",
 		},
 	} {
 		t.Run(x.name, func(t *testing.T) {

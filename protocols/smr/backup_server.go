@@ -3,9 +3,9 @@
 package smr
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -78,16 +78,15 @@ func (x *notary) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState)
 	case dropState:
 		c.releaseSnapshot()
 	default:
-		if c.snapshot == nil || m.Slot != c.applied ||
-			!x.budget.AllowState(from, c.applied, m.Chunk, c.snapshot.Size()) {
+		if c.snapshot == nil || m.Slot != c.applied {
 			return
 		}
-		c.lastFetchAt = now
-		if err := x.transfer.SendState(from, m.Chunk, c.applied, c.digest, c.snapshot); err != nil {
-			x.env.Emit(protocols.Event{
-				Kind: protocols.EventProtocol, Index: c.applied,
-				Note: fmt.Sprintf("the state for a backup cannot be read: %v", err),
-			})
+		offer := budget.Snapshot[*State]{Slot: c.applied, Digest: c.digest, State: c.snapshot}
+		allowed, err := offer.Serve(x.budget, &x.transfer, from, m.Chunk)
+		if allowed {
+			c.lastFetchAt = now
+		}
+		if err != nil {
 			c.releaseSnapshot()
 		}
 	}

@@ -4,9 +4,9 @@ package smr
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -38,19 +38,12 @@ func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 		s.snapshot.Release()
 		*s = readerSnapshot{cert: c, snapshot: snapshot}
 	}
-	index := s.cert.Applied
-	if !x.budget.AllowState(from, index, m.Chunk, s.snapshot.Size()) {
-		return
+	offer := budget.Snapshot[*State]{
+		Slot: s.cert.Applied, Digest: s.cert.stateDigest(), State: s.snapshot,
+		SendProof: func() { x.env.Send(from, &Block{Certificate: s.cert}) },
 	}
-	s.lastFetchAt = now
-	if m.Chunk == 0 {
-		x.env.Send(from, &Block{Certificate: s.cert})
-	}
-	if err := x.transfer.SendState(from, m.Chunk, index, s.cert.stateDigest(), s.snapshot); err != nil {
-		x.env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, Index: index,
-			Note: fmt.Sprintf("the state for readers cannot be read: %v", err),
-		})
+	if allowed, _ := offer.Serve(x.budget, &x.transfer, from, m.Chunk); allowed {
+		s.lastFetchAt = now
 	}
 }
 

@@ -3,9 +3,9 @@
 package smr
 
 import (
-	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -25,15 +25,12 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 		}
 	}
 	c := x.stateFrom(least)
-	if c.snapshot == nil || !x.budget.AllowState(from, c.slot, chunk, c.snapshot.Size()) {
+	if c.snapshot == nil {
 		return
 	}
-	x.transfer.served.lastFetchSlot, x.transfer.served.lastFetchAt = c.slot, x.env.Now()
-	if err := x.transfer.SendState(from, chunk, c.slot, c.digest, c.snapshot); err != nil {
-		x.env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, Seq: c.slot,
-			Note: fmt.Sprintf("the state at slot %d cannot be read: %v", c.slot, err),
-		})
+	offer, now := budget.Snapshot[*State]{Slot: c.slot, Digest: c.digest, State: c.snapshot}, x.env.Now()
+	if allowed, _ := offer.Serve(x.budget, &x.transfer, from, chunk); allowed {
+		x.transfer.served.lastFetchSlot, x.transfer.served.lastFetchAt = c.slot, now
 	}
 }
 

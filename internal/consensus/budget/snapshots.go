@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package budget
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Snapshot is a state that a replica offers to a peer. S is *smr.State, which this package cannot import.
+type Snapshot[S interface{ Size() int64 }] struct {
+	Slot   uint64
+	Digest protocols.Digest
+	State  S
+	// SendProof, if set, is called before the first chunk is sent, for a peer that cannot verify Digest otherwise.
+	SendProof func()
+}
+
+// chunkSender is implemented by smr.Transfer.
+type chunkSender[S any] interface {
+	SendState(to protocols.NodeID, first uint32, slot uint64, digest protocols.Digest, state S) error
+}
+
+// Serve answers a FETCH-STATE of any protocol: it sends the chunks from first on if the peer's budget allows that.
+// If the state cannot be read, Serve emits an event and returns the error too. Protocols only select the snapshot,
+// because they differ in which checkpoints a peer can verify.
+func (s Snapshot[S]) Serve(b *Budget, sender chunkSender[S], to protocols.NodeID, first uint32) (allowed bool, err error) {
+	if !b.AllowState(to, s.Slot, first, s.State.Size()) {
+		return false, nil
+	}
+	if first == 0 && s.SendProof != nil {
+		s.SendProof()
+	}
+	if err = sender.SendState(to, first, s.Slot, s.Digest, s.State); err != nil {
+		note := fmt.Sprintf("the state at slot %d cannot be read: %v", s.Slot, err)
+		b.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: s.Slot, Note: note})
+	}
+	return true, err
+}
