@@ -15,9 +15,9 @@ const maxStoppedInstances = 8
 // so one signed ABORT serves all clients.
 type retainedInstance struct {
 	StoppedInstance
-	abort      *Abort
-	peerResend resendThrottle // limits how often the ABORT is sent to other replicas
-	throttle   *abortThrottle
+	abort              *Abort
+	peerResendThrottle resendThrottle // limits how often the ABORT is sent to other replicas
+	clientThrottle     *abortThrottle
 }
 
 // Stop permanently stops the current instance at this replica, which then executes no more requests in it and answers
@@ -26,12 +26,13 @@ func (x *Replica) Stop(r Reason) {
 	if x.current.stopped || x.current.number == 0 || x.epoch.ended {
 		return
 	}
-	x.drainPipeline() // this replica may already have forwarded the pending requests
+	// Pending requests must be in the ABORT, because this replica may already have forwarded them.
+	x.drainPipeline()
 	if !x.adaptive() {
 		x.skipShortBackups()
 	} else if !x.inBackup() && x.current.startedAt != distantPast &&
 		x.env.Now().Sub(x.current.startedAt) >= x.maxHoldTime() {
-		x.current.streak = 0
+		x.current.backupStreak = 0
 	}
 	if r = x.instance().Why(r); r == LowLoad && x.otherClientsWaiting() {
 		r = Panicked // other clients are waiting, so the load is not low
@@ -53,7 +54,7 @@ func (x *Replica) stop(r Reason) {
 
 // abortContents returns the contents of the current instance's ABORT for the given history and reason.
 func (x *Replica) abortContents(h History, r Reason) StoppedInstance {
-	return StoppedInstance{Instance: x.current.number, History: h, Reason: r, Streak: x.current.streak}
+	return StoppedInstance{Instance: x.current.number, History: h, Reason: r, Streak: x.current.backupStreak}
 }
 
 // recordStop logs r and marks the current instance as stopped. If r has a history, the replica retains it for its
@@ -70,7 +71,8 @@ func (x *Replica) recordStop(r *StoppedRecord) {
 		x.stoppedInstances = slices.Delete(x.stoppedInstances, 0, 1)
 	}
 	x.stoppedInstances = append(x.stoppedInstances, retainedInstance{
-		StoppedInstance: r.StoppedInstance, peerResend: x.newResendThrottle(), throttle: x.newAbortThrottle(&r.History),
+		StoppedInstance: r.StoppedInstance, peerResendThrottle: x.newResendThrottle(),
+		clientThrottle: x.newAbortThrottle(&r.History),
 	})
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: r.Instance, Index: r.History.Len(),
@@ -87,7 +89,7 @@ func (x *Replica) stopSuperseded(proof []Abort, ih *History) {
 	case !x.inBackup():
 		x.Stop(Overtaken)
 	case proof[0].Instance == x.current.number:
-		x.current.streak = weakQuorumValue(proof, x.cfg.F, streakOf)
+		x.current.backupStreak = weakQuorumValue(proof, x.cfg.F, streakOf)
 		x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(*ih, Complete)})
 	default:
 		x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(History{}, Overtaken)})
@@ -109,7 +111,8 @@ func (x *Replica) currentIfStopped() *retainedInstance {
 func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 	i := slices.IndexFunc(x.stoppedInstances, func(f retainedInstance) bool { return f.Instance == instance })
 	switch {
-	case x.adaptive(): // replicas start the next instance, so clients need no history
+	case x.adaptive():
+		// The replicas start the next instance themselves, so the client does not need the abort history.
 		if instance < x.current.number || x.currentIfStopped() != nil {
 			x.redirect(to)
 		}
@@ -118,10 +121,10 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 	case i >= 0:
 		f := &x.stoppedInstances[i]
 		// The client still lacks a proof, so a lagging replica may need this ABORT in order to sign its own.
-		if x.kindOf(instance).Final && f.peerResend.allow(x) {
+		if x.kindOf(instance).Final && f.peerResendThrottle.allow(x) {
 			x.env.Multicast(x.cfg.Replicas, x.signedAbort(f))
 		}
-		if !f.throttle.shouldDefer(x, to, f) {
+		if !f.clientThrottle.shouldDefer(x, to, f) {
 			x.budget.Send(to, x.signedAbort(f), instance, 0)
 		}
 		// Send HERE as well, or the client might get a quorum of neither ABORTs nor HEREs.
@@ -129,7 +132,7 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 			x.redirect(to)
 		}
 	case instance+1 < x.provenInstance() && len(x.admission.clients) > 0 &&
-		x.env.Now().Sub(x.panics.byClient[to].firstAt) < maxTimeoutFactor*x.opt.maxClientTimeout:
+		x.env.Now().Sub(x.panics.byClient[to].firstPanicAt) < maxTimeoutFactor*x.opt.maxClientTimeout:
 		// f+1 correct replicas are past that instance, so HERE suffices unless some have lost their disks. Proofs for
 		// many clients would fill the network.
 		x.redirect(to)
@@ -179,7 +182,7 @@ func (x *Replica) onBackupAbort(from protocols.NodeID, m *Abort) {
 		x.current.number, x.current.proof = m.Instance, nil
 	}
 	x.cancelAdoption()
-	x.current.streak = m.Streak
+	x.current.backupStreak = m.Streak
 	x.recordStop(&StoppedRecord{StoppedInstance: x.abortContents(m.History, m.Reason)})
 	x.retryDeferred()
 }

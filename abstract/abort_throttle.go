@@ -19,15 +19,17 @@ import (
 // the same ones. The other clients wait for HERE. Carriers may crash or be Byzantine, so growing groups of waiting
 // clients get the ABORT until the next instance starts.
 type abortThrottle struct {
-	groupSize    int                // size of the first or next group of carriers
-	preferred    []protocols.NodeID // clients from the history that get the ABORT immediately
-	lowestRanked protocols.NodeID   // lowest-ranked client among the preferred ones and the requesters, or 0
-	carriers     map[protocols.NodeID]struct{}
-	waiting      map[protocols.NodeID]struct{}
-	interval     time.Duration  // delay before the next group gets the ABORT
-	grownAt      protocols.Time // when the throttle was created, or shouldDefer last grew the group
-	timer        protocols.TimerID
-	slowLink     bool // an ABORT was delayed in the send queue
+	groupSize        int                // number of clients that get the ABORT in the next group
+	preferredClients []protocols.NodeID // clients from the history that get the ABORT immediately
+	// lowestRankedClient has the lowest rank among the preferred clients and the clients that have asked. It is 0 if
+	// there are none.
+	lowestRankedClient protocols.NodeID
+	proofCarriers      map[protocols.NodeID]struct{}
+	waitingClients     map[protocols.NodeID]struct{}
+	groupInterval      time.Duration  // delay before the next group gets the ABORT
+	groupGrownAt       protocols.Time // when the throttle was created, or shouldDefer last grew the group
+	timer              protocols.TimerID
+	slowLink           bool // set once an ABORT has been delayed in the send queue
 }
 
 const (
@@ -35,14 +37,16 @@ const (
 	initialCarriers = 8
 	// slowLinkCarriers is the number of preferred clients on a slow link.
 	slowLinkCarriers = 2
-	// maxLowestRankCarriers is the number of carriers from which the lowest rank no longer gives priority. Byzantine
-	// clients could otherwise all become carriers by asking in descending order of rank.
+	// maxLowestRankCarriers limits the priority of low ranks: once there are this many carriers, the lowest-ranked
+	// client waits like any other. Byzantine clients could otherwise all become carriers by asking in descending order
+	// of rank.
 	maxLowestRankCarriers = 64
 	// initialEntryBudget is the total number of history entries, about 50 bytes each, to send to the first carriers. A
 	// short history therefore gets more than initialCarriers.
 	initialEntryBudget = 2048
-	// entriesPerInterval is the number of history entries for which one more resend interval is allowed.
-	entriesPerInterval = 512
+	// entriesPerResendInterval scales timeouts with the length of a history. A timeout grows by one resend interval for
+	// each multiple of this many entries.
+	entriesPerResendInterval = 512
 	// maxTrackedClients bounds each table of waiting clients.
 	maxTrackedClients  = 1 << 16
 	timerAbortThrottle = uint32(0x4104)
@@ -55,9 +59,10 @@ func (x *Replica) newAbortThrottle(h *History) *abortThrottle {
 	// A carrier sends up to 2f+1 histories to n replicas, so its cost grows with n². The constants are for n = 4.
 	scaled := func(clients int) int { return max(1, clients*16/max(16, x.cfg.N*x.cfg.N)) }
 	c := &abortThrottle{
-		groupSize: scaled(max(initialCarriers, initialEntryBudget/(len(h.Entries)+1))),
-		interval:  x.opt.resend * time.Duration(1+len(h.Entries)/entriesPerInterval), grownAt: x.env.Now(),
-		carriers: make(map[protocols.NodeID]struct{}), waiting: make(map[protocols.NodeID]struct{}),
+		groupSize:     scaled(max(initialCarriers, initialEntryBudget/(len(h.Entries)+1))),
+		groupInterval: x.opt.resendInterval * time.Duration(1+len(h.Entries)/entriesPerResendInterval),
+		groupGrownAt:  x.env.Now(),
+		proofCarriers: make(map[protocols.NodeID]struct{}), waitingClients: make(map[protocols.NodeID]struct{}),
 	}
 	ids := make([]protocols.NodeID, len(h.Entries))
 	for i := range h.Entries {
@@ -65,44 +70,47 @@ func (x *Replica) newAbortThrottle(h *History) *abortThrottle {
 	}
 	slices.SortFunc(ids, compareClientRank)
 	ids = slices.Compact(ids)
-	c.preferred = slices.Clone(ids[:min(len(ids), scaled(initialCarriers))])
+	c.preferredClients = slices.Clone(ids[:min(len(ids), scaled(initialCarriers))])
 	if len(ids) > 0 {
-		c.lowestRanked = ids[0]
+		c.lowestRankedClient = ids[0]
 	}
 	return c
 }
 
 // shouldDefer reports whether a client must wait for the ABORT. If not, the client is recorded as a carrier.
 func (c *abortThrottle) shouldDefer(x *Replica, to protocols.NodeID, f *retainedInstance) bool {
-	if _, ok := c.carriers[to]; ok || len(c.carriers)+len(c.waiting) >= maxTrackedClients {
+	if _, ok := c.proofCarriers[to]; ok || len(c.proofCarriers)+len(c.waitingClients) >= maxTrackedClients {
 		return false
 	}
-	if !c.slowLink && len(c.carriers) > 0 && protocols.QueueDelay(x.env, to) > 0 {
-		c.slowLink, c.groupSize, c.preferred = true, 1, c.preferred[:min(len(c.preferred), slowLinkCarriers)]
+	if !c.slowLink && len(c.proofCarriers) > 0 && protocols.QueueDelay(x.env, to) > 0 {
+		c.slowLink, c.groupSize, c.preferredClients = true, 1, c.preferredClients[:min(len(c.preferredClients),
+			slowLinkCarriers)]
 	}
 	// If histories have diverged, replicas may prefer different clients, and none would collect 2f+1 ABORTs. So every
 	// replica also serves each client that has the lowest rank so far. Among c clients, this adds about ln c carriers.
-	ranksLowest := f.Instance == x.current.number && !x.kindOf(f.Instance).Final && len(c.carriers) < maxLowestRankCarriers &&
-		(c.lowestRanked == 0 || compareClientRank(to, c.lowestRanked) < 0)
+	ranksLowest := f.Instance == x.current.number && !x.kindOf(f.Instance).Final &&
+		len(c.proofCarriers) < maxLowestRankCarriers &&
+		(c.lowestRankedClient == 0 || compareClientRank(to, c.lowestRankedClient) < 0)
 	if ranksLowest {
-		c.lowestRanked = to
+		c.lowestRankedClient = to
 	}
 	if !protocols.PointsOf(x.env).Hit(&pointThrottleAbort) &&
-		(len(c.carriers) < c.groupSize || slices.Contains(c.preferred, to) || ranksLowest) {
-		delete(c.waiting, to)
-		c.carriers[to] = struct{}{}
+		(len(c.proofCarriers) < c.groupSize || slices.Contains(c.preferredClients, to) || ranksLowest) {
+		delete(c.waitingClients, to)
+		c.proofCarriers[to] = struct{}{}
 		return false
 	}
-	if f.Instance < x.current.number { // the client is not queued: it follows HERE or asks again
-		if now := x.env.Now(); now.Sub(c.grownAt) >= c.interval && !x.congested(c.grownAt) {
-			c.grownAt = now
+	if f.Instance < x.current.number {
+		// A later instance has started, so do not queue the client. It will follow HERE or ask again.
+		if now := x.env.Now(); now.Sub(c.groupGrownAt) >= c.groupInterval && !x.congested(c.groupGrownAt) {
+			c.groupGrownAt = now
 			c.growGroup(x)
 		}
 		return true
 	}
-	c.waiting[to] = struct{}{}
+	c.waitingClients[to] = struct{}{}
 	if c.timer == 0 {
-		c.timer = x.env.SetTimer(c.interval, timerAbortThrottle, f.Instance)
+		c.timer = x.env.SetTimer(c.groupInterval, timerAbortThrottle, f.Instance)
 	}
 	return true
 }
@@ -112,9 +120,9 @@ func (c *abortThrottle) shouldDefer(x *Replica, to protocols.NodeID, f *retained
 func (c *abortThrottle) growGroup(x *Replica) {
 	c.groupSize = min(2*c.groupSize, maxTrackedClients)
 	if c.slowLink {
-		c.interval = backoff.Doubled(c.interval, 2, maxTimeoutFactor*x.opt.maxClientTimeout)
+		c.groupInterval = backoff.Doubled(c.groupInterval, 2, maxTimeoutFactor*x.opt.maxClientTimeout)
 	} else {
-		c.interval = backoff.Doubled(c.interval, 1, 64*x.opt.resend)
+		c.groupInterval = backoff.Doubled(c.groupInterval, 1, 64*x.opt.resendInterval)
 	}
 }
 
@@ -125,16 +133,16 @@ func compareClientRank(a, b protocols.NodeID) int {
 	return cmp.Compare(golden*uint32(a), golden*uint32(b))
 }
 
-// takeWaiting removes and returns up to n waiting clients, lowest rank first.
-func (c *abortThrottle) takeWaiting(n int) protocols.Group {
-	ids := make(protocols.Group, 0, len(c.waiting))
-	for id := range c.waiting {
+// takeWaitingClients removes and returns up to n waiting clients, lowest rank first.
+func (c *abortThrottle) takeWaitingClients(n int) protocols.Group {
+	ids := make(protocols.Group, 0, len(c.waitingClients))
+	for id := range c.waitingClients {
 		ids = append(ids, id)
 	}
 	slices.SortFunc(ids, compareClientRank)
 	ids = ids[:min(n, len(ids))]
 	for _, id := range ids {
-		delete(c.waiting, id)
+		delete(c.waitingClients, id)
 	}
 	return ids
 }
@@ -145,24 +153,24 @@ func (x *Replica) onAbortThrottleTimer(instance uint64) {
 	if i < 0 {
 		return
 	}
-	f, c := &x.stoppedInstances[i], x.stoppedInstances[i].throttle
+	f, c := &x.stoppedInstances[i], x.stoppedInstances[i].clientThrottle
 	c.timer = 0
-	if limit := maxTimeoutFactor * x.opt.maxClientTimeout; c.slowLink && c.interval < limit &&
+	if limit := maxTimeoutFactor * x.opt.maxClientTimeout; c.slowLink && c.groupInterval < limit &&
 		x.congested(x.env.Now()) {
 		// The link is still congested, and the carriers need about as long again to forward the proof.
-		c.interval = min(2*c.interval, limit)
-		c.timer = x.env.SetTimer(c.interval, timerAbortThrottle, instance)
+		c.groupInterval = min(2*c.groupInterval, limit)
+		c.timer = x.env.SetTimer(c.groupInterval, timerAbortThrottle, instance)
 		return
 	}
-	ids := c.takeWaiting(c.groupSize)
+	ids := c.takeWaitingClients(c.groupSize)
 	for _, id := range ids {
-		c.carriers[id] = struct{}{}
+		c.proofCarriers[id] = struct{}{}
 	}
 	if len(ids) > 0 {
 		x.env.Multicast(ids, x.signedAbort(f))
 	}
 	c.growGroup(x)
-	if len(c.waiting) > 0 {
-		c.timer = x.env.SetTimer(c.interval, timerAbortThrottle, instance)
+	if len(c.waitingClients) > 0 {
+		c.timer = x.env.SetTimer(c.groupInterval, timerAbortThrottle, instance)
 	}
 }

@@ -12,12 +12,12 @@ import (
 
 func TestAbortThrottlePicksClientsOfDifferentHosts(t *testing.T) {
 	const hosts, perHost = 64, 128
-	c := abortThrottle{waiting: make(map[protocols.NodeID]struct{})}
+	c := abortThrottle{waitingClients: make(map[protocols.NodeID]struct{})}
 	for i := range protocols.NodeID(hosts * perHost) {
-		c.waiting[protocols.FirstClient+i] = struct{}{}
+		c.waitingClients[protocols.FirstClient+i] = struct{}{}
 	}
 	seen := make(map[protocols.NodeID]bool)
-	for _, id := range c.takeWaiting(initialCarriers) {
+	for _, id := range c.takeWaitingClients(initialCarriers) {
 		seen[id/perHost] = true
 	}
 	require.Len(t, seen, initialCarriers)

@@ -6,7 +6,7 @@ package abstract
 //go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict adaptive_messages_gen.go
 
 //msgp:tuple ping
-//msgp:tuple standBy
+//msgp:tuple standBySenders
 //msgp:tuple ready
 //msgp:tuple endCertificate
 //msgp:tuple syncPoint
@@ -39,8 +39,8 @@ type ping struct{ Reply bool }
 // Tag implements protocols.Message.
 func (*ping) Tag() protocols.Tag { return tagPing }
 
-// standBy (STAND-BY) notifies a client that Instance has stopped. HERE will follow, so the client need not probe or
-// panic.
+// standBySenders (STAND-BY) notifies a client that Instance has stopped. HERE will follow, so the client need not probe
+// or panic.
 type standBy struct{ Instance uint64 }
 
 // Tag implements protocols.Message.

@@ -35,8 +35,8 @@ func TestAdaptiveScenarios(t *testing.T) {
 	}
 }
 
-// devices returns n clients that each wake up once, one per interval.
-func devices(n int, interval time.Duration) (plan []clientPlan) {
+// devicePlans returns plans for n clients that each wake up once, one per interval.
+func devicePlans(n int, interval time.Duration) (plan []clientPlan) {
 	for i := range n {
 		plan = append(plan, clientPlan{Begin: time.Duration(i+1) * interval, Ops: 1})
 	}
@@ -56,7 +56,9 @@ func (w *testCluster) maxLatency(after time.Duration) (d time.Duration) {
 // Each device starts in instance 1, whose leader is down, while the other devices keep the Backup busy.
 func TestSleepingDeviceFindsTheInstance(t *testing.T) {
 	for _, e := range []protocols.Entry{chainBackup(), azyzzyva()} {
-		w := newTestCluster(t, setup{Entry: e, Plan: devices(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0)})
+		w := newTestCluster(t, setup{
+			Entry: e, Plan: devicePlans(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0),
+		})
 		w.finish(t, time.Minute)
 		require.Less(t, w.maxLatency(8*time.Second), 2*time.Second, e.Name)
 	}
@@ -67,7 +69,8 @@ func TestAdaptiveBackupLastsWhileAReplicaIsDown(t *testing.T) {
 		for _, down := range []nodes{{0}, {2}, {0, 1}, {3, 6}}[:testenv.Size(1, 4)] {
 			t.Run(fmt.Sprint(e.Name, down), func(t *testing.T) {
 				w := newTestCluster(t, setup{
-					Entry: e, F: len(down), Plan: devices(200, 200*time.Millisecond), Config: crash(time.Second, 29*time.Second, down...),
+					Entry: e, F: len(down), Plan: devicePlans(200, 200*time.Millisecond),
+					Config: crash(time.Second, 29*time.Second, down...),
 				})
 				w.Run(t, 30*time.Second)
 				backup, up := uint64(len(e.Instances)), protocols.NodeID(w.N-3)
@@ -97,7 +100,9 @@ func TestAdaptiveHoldTimeLimitsForcedSwitches(t *testing.T) {
 		}
 		return m
 	})
-	w := newTestCluster(t, setup{Entry: chainBackup(), Plan: devices(600, 200*time.Millisecond), Liars: adversaries{2: blocks}})
+	w := newTestCluster(t, setup{
+		Entry: chainBackup(), Plan: devicePlans(600, 200*time.Millisecond), Liars: adversaries{2: blocks},
+	})
 	w.finish(t, 3*time.Minute)
 	require.EqualValues(t, 2*9, w.replica(0).Number(), "Backups of at least 0.8, 1.6, 3.2, 6.4, 12.8 and then 24 s")
 	require.Less(t, w.maxLatency(0), 2*time.Second)
@@ -139,7 +144,7 @@ func TestAdaptiveReplicaJoinsALongBackup(t *testing.T) {
 			})
 			w.Run(t, 14*time.Second)
 			for _, b := range w.replica(0).Bounds(nil) {
-				if b.Quantity == "requests of the local history that are remembered" {
+				if b.Quantity == "retained requests of the local history" {
 					require.LessOrEqual(t, b.Value, uint64(2048+128))
 				}
 			}

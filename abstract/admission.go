@@ -15,22 +15,22 @@ import (
 //
 // Invariant: clients and members contain the same ids, at most maxTrackedClients.
 type admissionQueue struct {
-	clients protocols.Group
-	members map[protocols.NodeID]struct{}
+	clients   protocols.Group
+	clientSet map[protocols.NodeID]struct{}
 
-	groupSize     int            // size of the next group; doubles with each admission
-	unusedSlots   int            // capacity left in the last group
-	admittedAt    protocols.Time // time of the last admission
-	timer         protocols.TimerID
-	ticks         int    // timer expirations since clients were last admitted
-	handledAtTick uint64 // value of loadStats.handled at the last tick
-	peakHandled   uint64 // maximum requests handled per tick since the last admission
+	groupSize           int            // size of the next group; doubles with each admission
+	unusedSlots         int            // how many more clients fit into the last admitted group
+	admittedAt          protocols.Time // time of the last admission
+	timer               protocols.TimerID
+	ticksSinceAdmission int    // timer expirations since clients were last admitted
+	requestsAtLastTick  uint64 // loadStats.handledRequests when the timer was last set
+	peakRequestsPerTick uint64 // maximum requests handled per tick since the last admission
 }
 
 const (
-	// minAdmitted and maxAdmitted bound the size of an admitted group. The minimum is enough to reveal contention; the
-	// maximum is half of the default quota's cap.
-	minAdmitted, maxAdmitted = 32, 1024
+	// minAdmissionGroup and maxAdmissionGroup bound the size of an admitted group. The minimum is enough to reveal
+	// contention; the maximum is half of the default quota's cap.
+	minAdmissionGroup, maxAdmissionGroup = 32, 1024
 	// maxAdmissionTicks bounds the time between two admissions.
 	maxAdmissionTicks = 16
 
@@ -38,7 +38,7 @@ const (
 )
 
 func (l *admissionQueue) has(client protocols.NodeID) bool {
-	_, ok := l.members[client]
+	_, ok := l.clientSet[client]
 	return ok
 }
 
@@ -50,10 +50,10 @@ func (l *admissionQueue) add(client protocols.NodeID) bool {
 	if len(l.clients) >= maxTrackedClients {
 		return false
 	}
-	if l.members == nil {
-		l.members = make(map[protocols.NodeID]struct{})
+	if l.clientSet == nil {
+		l.clientSet = make(map[protocols.NodeID]struct{})
 	}
-	l.clients, l.members[client] = append(l.clients, client), struct{}{}
+	l.clients, l.clientSet[client] = append(l.clients, client), struct{}{}
 	return true
 }
 
@@ -61,7 +61,7 @@ func (l *admissionQueue) add(client protocols.NodeID) bool {
 // if the current group is full, or if a switch is in progress.
 func (x *Replica) redirect(client protocols.NodeID) {
 	l := &x.admission
-	if len(l.clients) == 0 && l.unusedSlots <= 0 && x.env.Now().Sub(l.admittedAt) >= 2*x.opt.resend {
+	if len(l.clients) == 0 && l.unusedSlots <= 0 && x.env.Now().Sub(l.admittedAt) >= 2*x.opt.resendInterval {
 		x.admitNextGroup() // clients that arrive one by one need not wait for a group
 	}
 	open := len(l.clients) == 0 && !x.isSwitching() && (l.unusedSlots > 0 || x.current.stopped || x.inBackup())
@@ -94,8 +94,8 @@ func (x *Replica) isSwitching() bool {
 	if !x.current.stopped || len(x.stoppedInstances) == 0 {
 		return false
 	}
-	c := x.stoppedInstances[len(x.stoppedInstances)-1].throttle
-	return len(c.carriers) > 0 && x.env.Now().Sub(c.grownAt) < c.interval
+	c := x.stoppedInstances[len(x.stoppedInstances)-1].clientThrottle
+	return len(c.proofCarriers) > 0 && x.env.Now().Sub(c.groupGrownAt) < c.groupInterval
 }
 
 // restartAdmission is called when an instance starts or stops. It moves the clients that wait for an earlier instance's
@@ -103,7 +103,7 @@ func (x *Replica) isSwitching() bool {
 func (x *Replica) restartAdmission() {
 	for i := range x.stoppedInstances {
 		if f := &x.stoppedInstances[i]; f.Instance < x.current.number {
-			for _, client := range f.throttle.takeWaiting(maxTrackedClients) {
+			for _, client := range f.clientThrottle.takeWaitingClients(maxTrackedClients) {
 				x.admission.add(client) // if the queue is full, the client asks again later
 			}
 		}
@@ -112,11 +112,12 @@ func (x *Replica) restartAdmission() {
 	case kind.Final && x.adaptive():
 		x.admission.groupSize = maxTrackedClients
 	case kind.Final && x.backup.quota != nil:
-		x.admission.groupSize = int(min(x.backup.quota(), maxAdmitted))
-	case kind.Queues: // enough clients to reach a checkpoint, which admits the next group
-		x.admission.groupSize = int(min(x.opt.checkpointInterval, maxAdmitted))
+		x.admission.groupSize = int(min(x.backup.quota(), maxAdmissionGroup))
+	case kind.Queues:
+		// Admit enough clients to reach a checkpoint. The next group is admitted when that checkpoint is stable.
+		x.admission.groupSize = int(min(x.opt.checkpointInterval, maxAdmissionGroup))
 	default:
-		x.admission.groupSize = minAdmitted
+		x.admission.groupSize = minAdmissionGroup
 	}
 	if x.current.stopped || x.expectsContention() {
 		x.resetAdmissionTimer()
@@ -126,28 +127,28 @@ func (x *Replica) restartAdmission() {
 }
 
 // expectsContention reports whether the current instance would abort because of contention: it tolerates none, and
-// either more than maxAdmitted clients are waiting or the preceding Backup has just seen contention. Running it would
-// only produce a long abort history.
+// either more than maxAdmissionGroup clients are waiting or the preceding Backup has just seen contention. Running it
+// would only produce a long abort history.
 func (x *Replica) expectsContention() bool {
 	kind := x.kindOf(x.current.number)
 	contended := x.env.Now().Sub(x.endVoting.contendedAt) < x.votePeriod() && !x.kindOf(x.current.number+1).Final
-	return !kind.Final && !kind.Queues && (len(x.admission.clients) > maxAdmitted || contended)
+	return !kind.Final && !kind.Queues && (len(x.admission.clients) > maxAdmissionGroup || contended)
 }
 
 // admitNextGroup sends HERE to the clients that have waited longest.
 func (x *Replica) admitNextGroup() {
 	l := &x.admission
-	group := max(l.groupSize, minAdmitted)
+	group := max(l.groupSize, minAdmissionGroup)
 	n := min(len(l.clients), group)
-	l.groupSize, l.unusedSlots, l.admittedAt = min(2*group, maxAdmitted), group-n, x.env.Now()
+	l.groupSize, l.unusedSlots, l.admittedAt = min(2*group, maxAdmissionGroup), group-n, x.env.Now()
 	if n == 0 {
 		return
 	}
 	clients := l.clients[:n:n]
 	for _, client := range clients {
-		delete(l.members, client)
+		delete(l.clientSet, client)
 	}
-	l.clients, l.ticks, l.peakHandled = l.clients[n:], 0, 0
+	l.clients, l.ticksSinceAdmission, l.peakRequestsPerTick = l.clients[n:], 0, 0
 	x.sendHere(clients)
 	x.resetAdmissionTimer()
 }
@@ -158,22 +159,24 @@ func (x *Replica) resetAdmissionTimer() {
 	if l.timer != 0 {
 		x.env.CancelTimer(l.timer)
 	}
-	if l.timer, l.handledAtTick = 0, x.load.handled; len(l.clients) > 0 && !(x.adaptive() && x.isSwitching()) {
-		l.timer = x.env.SetTimer(2*x.opt.resend, timerAdmission, 0)
+	if l.timer, l.requestsAtLastTick = 0, x.load.handledRequests; len(l.clients) > 0 &&
+		!(x.adaptive() && x.isSwitching()) {
+		l.timer = x.env.SetTimer(2*x.opt.resendInterval, timerAdmission, 0)
 	}
 }
 
 // onAdmissionTimer admits more clients if those that were admitted no longer keep the cluster busy.
 func (x *Replica) onAdmissionTimer() {
 	l := &x.admission
-	done := x.load.handled - l.handledAtTick
-	l.timer, l.ticks, l.peakHandled = 0, l.ticks+1, max(l.peakHandled, done)
-	idle := done <= l.peakHandled/4
+	done := x.load.handledRequests - l.requestsAtLastTick
+	l.timer, l.ticksSinceAdmission, l.peakRequestsPerTick = 0, l.ticksSinceAdmission+1, max(l.peakRequestsPerTick, done)
+	idle := done <= l.peakRequestsPerTick/4
 	// More requests would only add delay while the instance is stopped or stale requests fill the link.
 	if !x.inBackup() {
-		idle = (idle || !x.current.stopped) && time.Duration(l.ticks)*2*x.opt.resend >= x.remainingStaleDelay()
+		idle = (idle || !x.current.stopped) &&
+			time.Duration(l.ticksSinceAdmission)*2*x.opt.resendInterval >= x.remainingStaleDelay()
 	}
-	if idle || l.ticks >= maxAdmissionTicks {
+	if idle || l.ticksSinceAdmission >= maxAdmissionTicks {
 		x.admitNextGroup()
 		return
 	}

@@ -15,7 +15,7 @@ import (
 // Invariant: at most one adoption is in progress, and its history comes from a verified proof or from f+1 matching
 // SYNC-POINTs. Fetched data is accepted only if it matches a digest in that history.
 type catchUpState struct {
-	adoption      *adoption      // nil if none is in progress
+	adoption      *adoption      // nil unless an init history is being adopted
 	bodies        bodyCache      // fetched and rolled-back requests
 	whereThrottle resendThrottle // limits how often WHERE is sent
 }
@@ -23,7 +23,9 @@ type catchUpState struct {
 // adoption is an init history that the replica cannot install yet. The replica is fetching request bodies, or the state
 // at the history's last stable checkpoint.
 type adoption struct {
-	instance      uint64 // the instance that the proof starts, or its predecessor (see awaitsBackup)
+	// instance is the instance that the proof starts. If the replica only adopts the history in preparation for a
+	// Backup, it is the preceding instance; see awaitsBackup.
+	instance      uint64
 	proof         []Abort
 	history       History
 	retryInterval time.Duration
@@ -33,8 +35,8 @@ type adoption struct {
 
 // bodyCache is a FIFO cache of requests, keyed by digest.
 type bodyCache struct {
-	byDigest map[protocols.Digest]*protocols.Request
-	order    []protocols.Digest
+	byDigest      map[protocols.Digest]*protocols.Request
+	evictionOrder []protocols.Digest
 }
 
 // put adds a request, evicting the oldest one if the cache already holds limit requests.
@@ -45,22 +47,22 @@ func (b *bodyCache) put(d protocols.Digest, r *protocols.Request, limit int) {
 	if r == nil || b.byDigest[d] != nil {
 		return
 	}
-	if len(b.order) >= limit {
-		delete(b.byDigest, b.order[0])
-		b.order = b.order[1:]
+	if len(b.evictionOrder) >= limit {
+		delete(b.byDigest, b.evictionOrder[0])
+		b.evictionOrder = b.evictionOrder[1:]
 	}
-	b.byDigest[d], b.order = r, append(b.order, d)
+	b.byDigest[d], b.evictionOrder = r, append(b.evictionOrder, d)
 }
 
 const (
 	timerAdoption    uint32 = 0x4101
 	timerBarrier     uint32 = 0x4102
-	maxFetchRequests        = 1024 // requests in one FETCH or FETCHED
+	maxFetchRequests        = 1024 // maximum number of requests in one FETCH or FETCHED
 	maxFetchBytes           = 4 << 20
 )
 
-// adopt starts the adoption of an init history.
-func (x *Replica) adopt(proof []Abort, ih History) {
+// adoptInitHistory starts the adoption of an init history.
+func (x *Replica) adoptInitHistory(proof []Abort, ih History) {
 	x.startAdoption(&adoption{instance: proof[0].Next, proof: proof, history: ih})
 }
 
@@ -72,7 +74,7 @@ func (x *Replica) startAdoption(a *adoption) {
 	if a.stateHolders == nil {
 		a.stateHolders = x.otherReplicas()
 	}
-	x.catchUp.adoption, a.retryInterval = a, x.opt.resend
+	x.catchUp.adoption, a.retryInterval = a, x.opt.resendInterval
 	if !x.tryAdopt() {
 		x.env.SetTimer(x.catchUp.adoption.retryInterval, timerAdoption, x.catchUp.adoption.instance)
 		x.scheduleHandover(0)
@@ -122,9 +124,9 @@ func (x *Replica) tryAdopt() bool {
 		return false
 	}
 	x.catchUp.adoption = nil
-	rec := &InitRecord{Instance: a.instance, Init: a.proof, Ordered: x.backup.cursor.ordered}
+	rec := &InitRecord{Instance: a.instance, Init: a.proof, Ordered: x.backup.cursor.position}
 	if rec.Instance == 1 {
-		rec.Instance = 0 // see InitRecord
+		rec.Instance = 0 // instance 1 is logged as 0; see InitRecord
 	}
 	for p := shared + 1; p <= a.history.Len(); p++ {
 		rec.Bodies = append(rec.Bodies, *x.findBody(a.history.At(p)))
@@ -151,10 +153,10 @@ func (x *Replica) findBody(e *Entry) *protocols.Request {
 	if r := x.catchUp.bodies.byDigest[e.Digest]; r != nil {
 		return r
 	}
-	return bodyIn(x.history.items, e)
+	return findBodyIn(x.history.items, e)
 }
 
-func bodyIn(items []historyItem, e *Entry) *protocols.Request {
+func findBodyIn(items []historyItem, e *Entry) *protocols.Request {
 	// Search backwards, because only requests above the last stable checkpoint are fetched.
 	for i := len(items) - 1; i >= 0; i-- {
 		if items[i].Digest == e.Digest {
@@ -168,7 +170,7 @@ func bodyIn(items []historyItem, e *Entry) *protocols.Request {
 // after that prefix. Requests beyond initLength belong to a running Backup and are final.
 func (x *Replica) installHistory(ih *History, bodies []protocols.Request, initLength uint64) {
 	shared := ih.Len() - uint64(len(bodies))
-	_, index := x.history.at(shared)
+	_, index := x.history.digestAndCountAt(shared)
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.current.number, Index: shared, Note: NoteReturns})
 	for _, i := range x.history.truncate(shared) {
 		x.catchUp.bodies.put(i.Digest, i.request, int(x.opt.historyMax))
@@ -194,7 +196,7 @@ func (x *Replica) restoreSnapshot(ih *History, snapshot *smr.State) error {
 		return err
 	}
 	if x.epoch.awaitsInitialState() {
-		x.epoch.changes.Missing = nil
+		x.epoch.hooks.Missing = nil
 	}
 	auth := x.env.Auth()
 	for i := range x.history.items {
@@ -206,15 +208,18 @@ func (x *Replica) restoreSnapshot(ih *History, snapshot *smr.State) error {
 	}
 	x.history.stableIndex = len(x.history.checkpoints) - 1
 	last := x.history.lastStable()
-	last.index, last.hasState, last.root = x.exec.Executed(), true, x.exec.Application().Root()
+	last.executedCount, last.hasState, last.stateRoot = x.exec.Executed(), true, x.exec.Application().Root()
 	d := ih.Stable[0].History
 	for p := ih.Start() + 1; p <= base.Position; p++ {
 		e := ih.At(p)
 		d = extendDigest(auth, d, e)
-		x.history.items = append(x.history.items, historyItem{Entry: *e, history: d, index: last.index})
+		x.history.items = append(x.history.items,
+			historyItem{Entry: *e, historyDigest: d, executedCount: last.executedCount})
 	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Seq: base.Position, Index: x.exec.Executed()})
-	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: last.index, Root: true, Digest: last.root})
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventFinal, Index: last.executedCount, Root: true, Digest: last.stateRoot,
+	})
 	return nil
 }
 
@@ -224,8 +229,8 @@ func (x *Replica) onAdoptionTimer(instance uint64) {
 	if a == nil || a.instance != instance || x.tryAdopt() {
 		return
 	}
-	x.sendWhere(protocols.FirstClient) // there may be a later instance by now
-	a.retryInterval = min(2*a.retryInterval, 64*x.opt.resend)
+	x.requestLaterProof(protocols.FirstClient) // there may be a later instance by now
+	a.retryInterval = min(2*a.retryInterval, 64*x.opt.resendInterval)
 	x.env.SetTimer(a.retryInterval, timerAdoption, instance)
 }
 
@@ -234,8 +239,8 @@ func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 	out, size := &Fetched{}, 0
 	for i := range m.Entries {
 		r := x.findBody(&m.Entries[i])
-		if p := x.pins[from]; r == nil && p != nil {
-			r = bodyIn(p.items, &m.Entries[i])
+		if p := x.pinnedStates[from]; r == nil && p != nil {
+			r = findBodyIn(p.items, &m.Entries[i])
 		}
 		if r != nil && size < maxFetchBytes &&
 			x.budget.Allow(from, budget.Of(TagFetched, m.Entries[i].Digest), r.Msgsize()) {
@@ -261,7 +266,8 @@ func (x *Replica) onFetched(m *Fetched) {
 	progressed := false
 	for i := range m.Requests {
 		r := &m.Requests[i]
-		if len(r.Ident) != 0 { // such a request carries only a claimed digest, not the operation
+		if len(r.Ident) != 0 {
+			// The request carries only a claimed digest instead of its operation, so it cannot be verified.
 			continue
 		}
 		if d := r.Digest(x.env.Auth()); wanted[d] && x.catchUp.bodies.byDigest[d] == nil {
@@ -302,6 +308,7 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 	x.transfer.Done()
 	rec := &RestoredRecord{History: a.history}
 	rec.Snapshot, rec.Attachment = snapshot.Attach()
-	x.log(rec) // later records depend on this state, whichever instance starts next
+	// Log the state now. Later records depend on it, whichever instance starts next.
+	x.log(rec)
 	x.tryAdopt()
 }

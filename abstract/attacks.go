@@ -13,7 +13,9 @@ import (
 func attacks(table func() *protocols.MessageTable) []protocols.Attack {
 	return []protocols.Attack{
 		adversary.Own("other-inits", "starts an instance with one init history and sends a replica a different one with a valid proof; its own ABORT breaks the tie where correct replicas ordered requests differently", nil, table,
-			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour { return &initEquivocator{f: c.F} }),
+			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
+				return &initEquivocator{maxFaults: c.F}
+			}),
 		adversary.Own("other-bodies", "signs histories in which the operations of clients' requests are altered, and serves the altered requests when they are fetched", nil, table,
 			func(*protocols.Config, protocols.Options) adversary.Behaviour { return new(bodyForger) }),
 	}
@@ -22,17 +24,17 @@ func attacks(table func() *protocols.MessageTable) []protocols.Attack {
 // bodyForger implements the attack other-bodies.
 type bodyForger struct {
 	adversary.Honest
-	forged *Abort // the most recent forged ABORT
-	bodies []protocols.Request
+	forgedAbort *Abort // the most recent forged ABORT
+	bodies      []protocols.Request
 }
 
 // Send implements adversary.Behaviour.
 func (t *bodyForger) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if original, ok := m.(*Abort); ok && original.Replica == a.Self() {
-		if t.forged == nil || t.forged.Instance != original.Instance {
+		if t.forgedAbort == nil || t.forgedAbort.Instance != original.Instance {
 			t.forge(e.Auth(), original)
 		}
-		m = t.forged
+		m = t.forgedAbort
 	}
 	a.Pass(e, to, m)
 }
@@ -48,7 +50,7 @@ func (t *bodyForger) forge(auth protocols.Auth, original *Abort) {
 		t.bodies = append(t.bodies, r)
 	}
 	forged.Signature = auth.Sign(TagAbort, forged.Digest(auth))
-	t.forged = &forged
+	t.forgedAbort = &forged
 }
 
 // Receive implements adversary.Behaviour.
@@ -62,12 +64,12 @@ func (t *bodyForger) Receive(a *adversary.Actor, e *protocols.Envelope, m protoc
 // HEREs with conflicting proofs.
 type initEquivocator struct {
 	adversary.Honest
-	f            int
+	maxFaults    int
 	lastInstance uint64 // the latest instance attacked
 }
 
-// initOf returns the instance that a message names and the proof that it carries, if any.
-func initOf(m protocols.WireMessage) (uint64, []Abort) {
+// instanceAndProofOf returns the instance that a message names and the proof that it carries, if any.
+func instanceAndProofOf(m protocols.WireMessage) (uint64, []Abort) {
 	switch m := m.(type) {
 	case *Req:
 		return m.Instance, m.Init
@@ -84,9 +86,9 @@ func initOf(m protocols.WireMessage) (uint64, []Abort) {
 // Receive implements adversary.Behaviour. It sends a conflicting proof to one peer, which uses that proof if it arrives
 // first.
 func (t *initEquivocator) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
-	instance, proof := initOf(m)
+	instance, proof := instanceAndProofOf(m)
 	env := a.Env(e.Path)
-	if instance <= t.lastInstance || len(proof) != standardProofRules.size(t.f) || proof[0].Next != instance ||
+	if instance <= t.lastInstance || len(proof) != standardProofRules.size(t.maxFaults) || proof[0].Next != instance ||
 		env == nil {
 		return
 	}
@@ -104,7 +106,7 @@ func (t *initEquivocator) Receive(a *adversary.Actor, e *protocols.Envelope, m p
 // none, another peer's.
 func (t *initEquivocator) conflictingProof(env protocols.Env, proof []Abort) []Abort {
 	auth := env.Auth()
-	original, err := standardProofRules.extractVerified(auth, proof, t.f)
+	original, err := standardProofRules.extractVerified(auth, proof, t.maxFaults)
 	if err != nil {
 		return nil
 	}
@@ -128,7 +130,7 @@ func (t *initEquivocator) conflictingProof(env protocols.Env, proof []Abort) []A
 			other[out] = forged
 			slices.SortFunc(other, func(a, b Abort) int { return int(a.Replica - b.Replica) })
 			other = compactProof(auth, other)
-			if h, err := standardProofRules.extractVerified(auth, other, t.f); err == nil &&
+			if h, err := standardProofRules.extractVerified(auth, other, t.maxFaults); err == nil &&
 				h.Len() == original.Len() && !h.equal(&original) {
 				return other
 			}

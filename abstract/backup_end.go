@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// endVoting is the state of the READY votes that end an adaptive Backup. It affects only when END is submitted; every
-// replica verifies the votes again when END is ordered.
-type endVoting struct {
+// backupEndVoting is the state of the READY votes that end an adaptive Backup. It affects only when END is submitted;
+// every replica verifies the votes again when END is ordered.
+type backupEndVoting struct {
 	lastClient     protocols.NodeID // client of the last executed request
 	lastExecutedAt protocols.Time   // when that request was executed
 	contendedAt    protocols.Time   // when contention was last observed
@@ -20,25 +20,25 @@ type endVoting struct {
 	// previousLength and latestLength are the history's lengths in the last two voting periods. A voter counts as
 	// lagging if it is a checkpoint interval behind previousLength.
 	previousLength, latestLength uint64
-	votes                        []ready          // latest vote of each replica; coordinator only
+	votes                        []ready          // each replica's latest vote; only the coordinator collects votes
 	receivedAt                   []protocols.Time // arrival time of each vote
 }
 
-// overlapDivisor defines contention in a Backup: requests from two clients contend if they are executed within
-// delta/overlapDivisor of each other, or while other requests are queued.
-const overlapDivisor = 16
+// contentionWindowDivisor defines contention in a Backup: requests from two clients contend if they are executed within
+// delta/contentionWindowDivisor of each other, or while other requests are queued.
+const contentionWindowDivisor = 16
 
-func (x *Replica) votePeriod() time.Duration { return 4 * x.opt.resend }
+func (x *Replica) votePeriod() time.Duration { return 4 * x.opt.resendInterval }
 
-// maxHoldTime bounds holdTime. A fast instance that lasts this long resets the count of consecutive Backups.
+// maxHoldTime bounds backupHoldTime. A fast instance that lasts this long resets the count of consecutive Backups.
 func (x *Replica) maxHoldTime() time.Duration { return 3 * x.opt.maxClientTimeout }
 
-// holdTime is the minimum duration of the current Backup. It doubles with each consecutive Backup.
-func (x *Replica) holdTime() time.Duration {
+// backupHoldTime is the minimum duration of the current Backup. It doubles with each consecutive Backup.
+func (x *Replica) backupHoldTime() time.Duration {
 	if x.Reasoned(LowLoad) {
 		return 0
 	}
-	return backoff.Doubled(min(8*x.opt.delta, x.maxHoldTime()), uint(x.current.streak), x.maxHoldTime())
+	return backoff.Doubled(min(8*x.opt.delta, x.maxHoldTime()), uint(x.current.backupStreak), x.maxHoldTime())
 }
 
 // mayEndBackup reports whether this replica may vote to end the current Backup.
@@ -48,14 +48,14 @@ func (x *Replica) mayEndBackup() bool {
 	if !x.kindOf(x.current.number+1).Queues && x.kindOf(x.current.number+2).Final {
 		since = max(since, x.endVoting.contendedAt)
 	}
-	return len(x.kinds) > 1 && x.rejoin == nil && x.env.Now().Sub(since) >= x.holdTime()
+	return len(x.kinds) > 1 && x.rejoin == nil && x.env.Now().Sub(since) >= x.backupHoldTime()
 }
 
 // voteToEndBackup tracks contention and sends READY when a vote is due. It is called for each request that a Backup
 // executes, so an idle cluster sends no votes.
 func (x *Replica) voteToEndBackup(client protocols.NodeID) {
 	r, now := &x.endVoting, x.env.Now()
-	if client != r.lastClient && (now.Sub(r.lastExecutedAt) < x.opt.delta/overlapDivisor || x.Backlog() > 1) {
+	if client != r.lastClient && (now.Sub(r.lastExecutedAt) < x.opt.delta/contentionWindowDivisor || x.Backlog() > 1) {
 		r.contendedAt = now
 	}
 	if r.lastClient, r.lastExecutedAt = client, now; now < r.nextVoteAt {

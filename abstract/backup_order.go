@@ -9,25 +9,27 @@ import (
 
 // backupState is a replica's progress through the total order that all Backups share.
 //
-// Invariant: unlogged is flushed before any other record of this package is logged, and before Receive or Timeout
+// Invariant: unloggedBatch is flushed before any other record of this package is logged, and before Receive or Timeout
 // returns, so the log lists requests in execution order.
 type backupState struct {
-	cursor         orderCursor
-	loggedPosition uint64 // cursor.ordered in the latest ExecutedRecord, whether written or buffered
-	unlogged       unloggedRequests
+	cursor orderCursor
+	// loggedPosition is the position in the total order that the latest ExecutedRecord covers. That record may still be
+	// buffered.
+	loggedPosition uint64
+	unloggedBatch  unloggedRequests
 	quota          func() uint64    // returns the current Backup's quota
 	startedAt      protocols.Time   // when the latest Backup started at this replica
 	lastHistory    committedHistory // the history of the last finished Backup
 	peerAborts     []*Abort         // each replica's latest ABORT for a Backup that this replica has not finished
 }
 
-// orderCursor is a replica's position in the total order of the Backups. ordered counts all requests handled so far,
-// and fresh counts those that the current instance executed.
-type orderCursor struct{ ordered, fresh uint64 }
+// orderCursor is a replica's position in the total order of the Backups. position counts all requests handled so far,
+// and freshRequests counts those that the current instance executed.
+type orderCursor struct{ position, freshRequests uint64 }
 
-// maxUnlogged bounds how many requests may be ordered without a log record, as duplicates and stale requests are. A
-// restarted replica resumes at the logged position, which the inner protocol must still retain.
-const maxUnlogged = 1024
+// maxUnloggedRequests bounds how many requests may be ordered without a log record. Duplicates and stale requests
+// produce no record. A restarted replica resumes at the logged position, which the inner protocol must still retain.
+const maxUnloggedRequests = 1024
 
 // Ordered handles the request r that a Backup's total order delivers at position number. instance is the request's
 // target, and init is the optional proof that starts it. All correct replicas receive the same requests in the same
@@ -55,21 +57,21 @@ func (x *Replica) OrderedVerified(
 		x.missedBackupRequests() && instance <= x.current.number {
 		return false
 	}
-	if x.backup.cursor.ordered >= x.backup.loggedPosition+maxUnlogged {
+	if x.backup.cursor.position >= x.backup.loggedPosition+maxUnloggedRequests {
 		x.logExecuted(nil)
 	}
 	if instance == 0 || !x.kindOf(instance).Final {
-		x.backup.cursor.ordered = number
+		x.backup.cursor.position = number
 		return true
 	}
 	if instance > x.current.number && len(init) > 0 && init[0].Next == instance {
-		x.backup.cursor.ordered = number - 1 // the request counts as handled only after the instance has started
+		x.backup.cursor.position = number - 1 // the request counts as handled only after the instance has started
 		x.initInstance(init)
 		if x.catchUp.adoption != nil && x.catchUp.adoption.instance == instance {
 			return false
 		}
 	}
-	x.backup.cursor.ordered = number
+	x.backup.cursor.position = number
 	if instance > x.current.number { // requests are ignored until a valid proof starts their instance
 		return true
 	}
@@ -81,7 +83,7 @@ func (x *Replica) OrderedVerified(
 	}
 	x.Enough(quota)
 	if instance < x.current.number || x.current.stopped {
-		x.load.handled++
+		x.load.handledRequests++
 		x.load.recordStale(r, x.env.Now())
 		if !x.resendCommittedReply(r.Key()) {
 			x.sendAbort(r.Client, instance, false)
@@ -98,7 +100,7 @@ func (x *Replica) OrderedVerified(
 		x.Respond(&d, true)
 	}
 	if !done { // only fresh requests count towards the quota
-		x.backup.cursor.fresh++
+		x.backup.cursor.freshRequests++
 		requests := []*protocols.Request{r}
 		x.logOrdered(r)
 		x.Respond(&x.execute(requests, x.verdictsOf(r, verify))[0], false)
@@ -123,24 +125,24 @@ type unloggedRequests struct {
 // logOrdered logs a request of a Backup. The inner protocol has made it durable, and delivers it again after a crash,
 // so an adaptive Backup logs lazily, with one record per batch.
 func (x *Replica) logOrdered(r *protocols.Request) {
-	if !x.adaptive() || !x.opt.log {
+	if !x.adaptive() || !x.opt.logEnabled {
 		x.logExecuted([]*protocols.Request{r})
 		return
 	}
-	u := &x.backup.unlogged
-	u.requests, u.bytes, x.backup.loggedPosition = append(u.requests, *r), u.bytes+len(r.Op), x.backup.cursor.ordered
-	if len(u.requests) == maxPending || u.bytes >= protocols.MaxOperation {
+	u := &x.backup.unloggedBatch
+	u.requests, u.bytes, x.backup.loggedPosition = append(u.requests, *r), u.bytes+len(r.Op), x.backup.cursor.position
+	if len(u.requests) == maxPendingRequests || u.bytes >= protocols.MaxOperation {
 		x.flushOrdered()
 	}
 }
 
 // flushOrdered logs the buffered requests of a Backup. It must be called before any other record is logged.
 func (x *Replica) flushOrdered() {
-	if len(x.backup.unlogged.requests) > 0 {
+	if len(x.backup.unloggedBatch.requests) > 0 {
 		x.env.LogLazily(&ExecutedRecord{
-			Instance: x.current.number, Requests: x.backup.unlogged.requests, Ordered: x.backup.loggedPosition,
+			Instance: x.current.number, Requests: x.backup.unloggedBatch.requests, Ordered: x.backup.loggedPosition,
 		})
-		x.backup.unlogged = unloggedRequests{}
+		x.backup.unloggedBatch = unloggedRequests{}
 	}
 }
 
@@ -157,13 +159,13 @@ func (x *Replica) onCommand(from protocols.NodeID, r *protocols.Request) {
 // Enough stops a Backup that has committed its quota. Call it after a restart too, because the replica may have crashed
 // between the last request and the stop.
 func (x *Replica) Enough(quota func() uint64) {
-	if !x.adaptive() && !x.current.stopped && !x.epoch.ended && x.backup.cursor.fresh >= quota() {
+	if !x.adaptive() && !x.current.stopped && !x.epoch.ended && x.backup.cursor.freshRequests >= quota() {
 		x.Stop(Complete)
 	}
 }
 
 // Place returns the position of the last request that Ordered handled.
-func (x *Replica) Place() uint64 { return x.backup.cursor.ordered }
+func (x *Replica) Place() uint64 { return x.backup.cursor.position }
 
 // Begins reports whether instance is a Backup and proof is a valid proof that starts it.
 func (x *Replica) Begins(instance uint64, proof []Abort) bool {

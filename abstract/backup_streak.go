@@ -9,11 +9,12 @@ import (
 )
 
 // Streak is the number of consecutive Backup instances before this one.
-func (x *Replica) Streak() uint32 { return x.current.streak }
+func (x *Replica) Streak() uint32 { return x.current.backupStreak }
 
 func streakOf(a *Abort) uint32 { return a.Streak }
 
-// streakAfter returns the number of consecutive Backups before the instance that the proof starts; see decision 6.
+// streakAfter returns the number of consecutive Backups before the instance that the proof starts; see decision 6 in
+// doc.go.
 func (x *Replica) streakAfter(proof []Abort) uint32 {
 	s := weakQuorumValue(proof, x.cfg.F, streakOf)
 	if x.kindOf(proof[0].Instance).Final {
@@ -34,7 +35,7 @@ func (x *Replica) skipShortBackups() {
 		clients[x.history.items[i].Client] = struct{}{}
 	}
 	if len(clients) > 1 {
-		x.current.streak = max(x.current.streak, uint32(2*bits.Len(uint(len(clients)-1))))
+		x.current.backupStreak = max(x.current.backupStreak, uint32(2*bits.Len(uint(len(clients)-1))))
 	}
 }
 
@@ -43,7 +44,7 @@ func (x *Replica) skipShortBackups() {
 // stable checkpoint alone is not enough, because a Byzantine replica can confirm checkpoints while it withholds or
 // forges replies. Each Backup would then commit a single request, of a client that the attacker chooses.
 func (x *Replica) resetStreakIfServing() {
-	if !x.adaptive() && x.current.streak > 0 && x.current.clientServedTwice && !x.anyClientWaiting() {
-		x.current.streak = 0
+	if !x.adaptive() && x.current.backupStreak > 0 && x.current.clientServedTwice && !x.anyClientWaiting() {
+		x.current.backupStreak = 0
 	}
 }

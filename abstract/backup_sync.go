@@ -10,16 +10,17 @@ import (
 )
 
 // backupSync is the state of the SYNC exchange, by which a replica joins an adaptive Backup after missing part of it.
-// The replica adopts a sync point only when f+1 entries of pointDigests match.
+// The replica adopts a sync point only when f+1 entries of syncPointDigests match.
 type backupSync struct {
-	pointDigests []protocols.Digest // digest of each replica's latest SYNC-POINT
-	answeredAt   []protocols.Time   // when each replica's SYNC was last answered
-	progressed   bool               // data for the adoption has arrived since the last timeout
-	// A Byzantine source can feign progress, so the transfer restarts when timeouts reaches maxTimeouts, which then
-	// doubles.
-	timeouts, maxTimeouts int
-	retryInterval         time.Duration
-	timer                 protocols.TimerID
+	syncPointDigests []protocols.Digest // digest of each replica's latest SYNC-POINT
+	answeredAt       []protocols.Time   // when each replica's SYNC was last answered
+	// progressed is set if a state chunk or request body has arrived since the last timeout.
+	progressed bool
+	// A Byzantine source can feign progress, so the transfer restarts when timeoutCount reaches maxTimeouts. Each such
+	// restart doubles maxTimeouts.
+	timeoutCount, maxTimeouts int
+	retryInterval             time.Duration
+	timer                     protocols.TimerID
 }
 
 const timerSync uint32 = 0x4107
@@ -50,7 +51,7 @@ func (x *Replica) scheduleSync() {
 		return
 	}
 	s.retryInterval, s.progressed = 2*x.votePeriod(), x.catchUp.adoption != nil
-	s.timeouts, s.maxTimeouts = 0, 64
+	s.timeoutCount, s.maxTimeouts = 0, 64
 	s.timer = x.env.SetTimer(1, timerSync, 0)
 }
 
@@ -60,14 +61,15 @@ func (x *Replica) onSyncTimer() {
 	if s.timer = 0; instance == 0 {
 		return
 	}
-	if s.timeouts++; s.timeouts >= s.maxTimeouts {
+	if s.timeoutCount++; s.timeoutCount >= s.maxTimeouts {
 		s.progressed, s.maxTimeouts = false, 2*s.maxTimeouts
 	}
 	if !s.progressed && !x.barrier.polling {
 		x.adaptiveBackup.Submit(commandSync, instance, nil, nil)
-		x.sendWhere(protocols.FirstClient) // the Backup may have ended
+		x.requestLaterProof(protocols.FirstClient) // the Backup may have ended
 		limit := x.opt.maxClientTimeout
-		if x.catchUp.adoption != nil { // each SYNC restarts the transfer, whose chunks may be slow
+		if x.catchUp.adoption != nil {
+			// Each SYNC restarts the state transfer. Back off further, so that a slow transfer can finish.
 			limit *= maxTimeoutFactor
 		}
 		s.retryInterval = backoff.Doubled(s.retryInterval, 1, limit)
@@ -79,30 +81,30 @@ func (x *Replica) onSyncTimer() {
 // state so that the peer can fetch it.
 func (x *Replica) onSyncCommand(from protocols.NodeID) {
 	last, now := &x.backupSync.answeredAt[from], x.env.Now()
-	if from == x.env.Self() || *last != 0 && now.Sub(*last) < x.opt.resend {
+	if from == x.env.Self() || *last != 0 && now.Sub(*last) < x.opt.resendInterval {
 		return
 	}
 	x.markStable(x.history.len(), true)
-	if *last = now; x.pin(from, x.Stable()) == nil {
+	if *last = now; x.pinState(from, x.Stable()) == nil {
 		return
 	}
 	m := &syncPoint{
-		Instance: x.current.number, Ordered: x.backup.cursor.ordered, Begun: x.current.initLength,
+		Instance: x.current.number, Ordered: x.backup.cursor.position, Begun: x.current.initLength,
 		History: x.history.export(x.history.stableIndex), Init: x.current.proof,
 	}
-	x.pins[from].copySuffix(&x.history)
+	x.pinnedStates[from].copySuffix(&x.history)
 	x.budget.Send(from, m, m.Instance, m.History.Len())
 }
 
 // onSyncPoint handles SYNC-POINT. With f+1 equal ones, the replica adopts their history.
 func (x *Replica) onSyncPoint(from protocols.NodeID, m *syncPoint) {
-	if m.Instance == 0 || m.Instance != x.backupToSync() || m.Ordered <= x.backup.cursor.ordered {
+	if m.Instance == 0 || m.Instance != x.backupToSync() || m.Ordered <= x.backup.cursor.position {
 		return
 	}
 	if a := x.catchUp.adoption; a != nil && a.syncPoint != nil && a.syncPoint.Ordered >= m.Ordered {
 		return
 	}
-	points := x.backupSync.pointDigests
+	points := x.backupSync.syncPointDigests
 	points[from] = x.env.Auth().Digest(encode(m))
 	var holders []int
 	for i := range points {
@@ -122,13 +124,13 @@ func (x *Replica) onSyncPoint(from protocols.NodeID, m *syncPoint) {
 // joinBackup continues a Backup from a sync point. bodies are the requests of its history that this replica lacks.
 func (x *Replica) joinBackup(m *syncPoint, bodies []protocols.Request) {
 	x.installHistory(&m.History, bodies, m.Begun)
-	x.current.proof, x.current.stopped, x.current.streak = m.Init, false, 0
-	x.backup.cursor = orderCursor{ordered: m.Ordered}
+	x.current.proof, x.current.stopped, x.current.backupStreak = m.Init, false, 0
+	x.backup.cursor = orderCursor{position: m.Ordered}
 	if len(m.Init) > 0 {
-		x.current.streak = x.streakAfter(m.Init)
+		x.current.backupStreak = x.streakAfter(m.Init)
 	}
 	// Skip the Backup's hold time here; the other replicas enforce it.
-	x.current.initLength, x.current.initIndex, x.current.startedAt = m.Begun, 0, distantPast
+	x.current.initLength, x.current.initExecutedCount, x.current.startedAt = m.Begun, 0, distantPast
 	clear(x.current.lastExecuted)
 	clear(x.checkpoints.peers)
 	x.finalize()
@@ -143,8 +145,8 @@ func (x *Replica) pruneBackup() {
 	keep := min(x.opt.historyMax/2, 16*x.opt.checkpointInterval)
 	current := 1
 	for i := range x.checkpoints.peers {
-		if x.checkpoints.peers[i].matched+keep+x.opt.checkpointInterval >= x.history.len() &&
-			x.checkpoints.peers[i].matched > 0 {
+		if x.checkpoints.peers[i].matchedPosition+keep+x.opt.checkpointInterval >= x.history.len() &&
+			x.checkpoints.peers[i].matchedPosition > 0 {
 			current++
 		}
 	}
@@ -152,6 +154,6 @@ func (x *Replica) pruneBackup() {
 		keep *= 16
 	}
 	if x.history.len() > keep && x.history.prune(x.history.len()-keep) > 0 && x.history.checkpoints[0].hasState {
-		x.notary.Release(x.history.checkpoints[0].index)
+		x.notary.Release(x.history.checkpoints[0].executedCount)
 	}
 }

@@ -7,7 +7,7 @@ import "github.com/edgebft/edgebft/protocols"
 // Batch collects the requests that arrive while the head or primary is busy, up to a maximum size. Instance.Flush
 // orders them together.
 type Batch struct {
-	x             *Replica
+	replica       *Replica
 	maxSize       int
 	pending       []Req
 	lastTimestamp map[protocols.NodeID]uint64 // timestamp of each client's last pending request
@@ -15,7 +15,7 @@ type Batch struct {
 
 // NewBatch returns an empty batch. maxSize must be at least 1.
 func NewBatch(x *Replica, maxSize int) Batch {
-	return Batch{x: x, maxSize: maxSize, lastTimestamp: make(map[protocols.NodeID]uint64)}
+	return Batch{replica: x, maxSize: maxSize, lastTimestamp: make(map[protocols.NodeID]uint64)}
 }
 
 // Reset discards the queued requests.
@@ -26,15 +26,15 @@ func (b *Batch) Reset() {
 
 // Add adds a fresh request, unless its client has a later one in the batch. A full batch is flushed at once.
 func (b *Batch) Add(m *Req) {
-	b.x.batch = b
+	b.replica.batch = b
 	if r := &m.Request; r.Timestamp > b.lastTimestamp[r.Client] {
 		b.lastTimestamp[r.Client] = r.Timestamp
 		b.pending = append(b.pending, Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth})
 	}
 	if len(b.pending) >= b.maxSize {
-		b.x.instance().Flush()
+		b.replica.instance().Flush()
 	} else if len(b.pending) == 1 {
-		b.x.Later()
+		b.replica.Later()
 	}
 }
 
@@ -45,14 +45,14 @@ func (b *Batch) Take() ([]Req, []Done) {
 	if len(waits) == 0 {
 		return nil, nil
 	}
-	return waits, b.x.ExecuteAll(waits)
+	return waits, b.replica.ExecuteAll(waits)
 }
 
 // Append empties the batch, passes its requests to Replica.Append, and returns them.
 func (b *Batch) Append(onExecuted func([]Done)) []Req {
 	waits := b.pending
 	b.Reset()
-	b.x.AppendAll(waits, onExecuted)
+	b.replica.AppendAll(waits, onExecuted)
 	return waits
 }
 

@@ -18,22 +18,22 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	history := 2*int(x.opt.historyMax) + maxBatchRequests
 	add("messages of replicas that wait for an instance or a checkpoint", len(x.deferred.messages), maxDeferredMessages)
 	add("requests that wait for an instance or a checkpoint", x.deferred.requests.len(), maxQueuedRequests)
-	add("requests that wait for the verification of their signatures", x.pipeline.requests, history)
+	add("requests that wait for the verification of their signatures", x.pipeline.requestCount, history)
 	for i := range x.stoppedInstances {
-		add("clients that got a history or wait for it", len(x.stoppedInstances[i].throttle.carriers)+len(x.stoppedInstances[i].throttle.waiting), maxTrackedClients)
+		add("clients that received or await an ABORT", len(x.stoppedInstances[i].clientThrottle.proofCarriers)+len(x.stoppedInstances[i].clientThrottle.waitingClients), maxTrackedClients)
 	}
-	add("clients that wait to be told of the current instance", len(x.admission.clients), maxTrackedClients)
-	add("clients that panicked and wait for a place", len(x.panics.byClient), maxTrackedClients)
+	add("clients in the admission queue", len(x.admission.clients), maxTrackedClients)
+	add("clients with a recorded PANIC", len(x.panics.byClient), maxTrackedClients)
 	add("histories of stopped instances", len(x.stoppedInstances), maxStoppedInstances)
-	add("requests of the local history that are remembered", len(x.history.items), 4*history)
-	add("requests that were taken back and are kept for others", len(x.catchUp.bodies.order), 4*history)
+	add("retained requests of the local history", len(x.history.items), 4*history)
+	add("cached request bodies", len(x.catchUp.bodies.evictionOrder), 4*history)
 	for i := range x.checkpoints.peers {
-		if n := len(x.checkpoints.peers[i].future); n > 0 {
+		if n := len(x.checkpoints.peers[i].futureCheckpoints); n > 0 {
 			add("checkpoints of a replica that this one has not reached", n, maxFutureCheckpoints)
 		}
 	}
-	if x.innerIndex >= 0 {
-		if b, ok := x.instances[x.innerIndex].(protocols.Bounded); ok {
+	if x.backupKindIndex >= 0 {
+		if b, ok := x.instances[x.backupKindIndex].(protocols.Bounded); ok {
 			dst = b.Bounds(dst)
 		}
 	}
@@ -44,8 +44,8 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 // inner protocol.
 func (x *Replica) Backlog() int {
 	n := x.deferred.requests.len()
-	if x.innerIndex >= 0 {
-		if b, ok := x.instances[x.innerIndex].(protocols.Queued); ok {
+	if x.backupKindIndex >= 0 {
+		if b, ok := x.instances[x.backupKindIndex].(protocols.Queued); ok {
 			n += b.Backlog()
 		}
 	}

@@ -21,7 +21,7 @@ func TestMissingBodyEvictsNothing(t *testing.T) {
 }
 
 func TestPanicTableIsBounded(t *testing.T) {
-	table, opt := panicTable{byClient: make(map[protocols.NodeID]pendingPanic)}, &options{resend: time.Second}
+	table, opt := panicTable{byClient: make(map[protocols.NodeID]pendingPanic)}, &options{resendInterval: time.Second}
 	for i := range protocols.NodeID(maxTrackedClients + 1) {
 		table.record(protocols.RequestKey{Client: protocols.FirstClient + i, Timestamp: 1}, 1, 0, opt)
 	}

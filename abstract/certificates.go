@@ -7,9 +7,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// speculation returns the callbacks from which the notary determines when a fast instance's history is final; see
-// decision 22.
-func (x *Replica) speculation() smr.Speculation {
+// finalityRule returns the callbacks that the block certifier (smr.Notary) uses to determine when a fast instance's
+// history is final; see decision 22 in doc.go.
+func (x *Replica) finalityRule() smr.Speculation {
 	return smr.Speculation{
 		Term: func() (uint64, protocols.Group, uint64) {
 			if x.Stopped() || x.isBarredFrom(x.current.number) || x.inBackup() {
@@ -21,11 +21,11 @@ func (x *Replica) speculation() smr.Speculation {
 			if position < x.history.start() {
 				return protocols.Digest{}, 0, false
 			}
-			history, index := x.history.at(position)
+			history, index := x.history.digestAndCountAt(position)
 			return history, index, true
 		},
 		OnStall: func() { x.Stop(Panicked) },
-		Resend:  x.opt.resend, Timeout: x.opt.maxClientTimeout,
+		Resend:  x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 
 // checkpointVotes tracks the CHECKPOINTs of the current instance.
 //
-// Invariant: in a fast instance, peers[i].matched is 0 or a position at which replica i announced the same checkpoint
-// as this replica. So the minimum over all replicas is stable.
+// Invariant: in a fast instance, peers[i].matchedPosition is 0 or a position at which replica i announced the same
+// checkpoint as this replica. So the minimum over all replicas is stable.
 type checkpointVotes struct {
 	peers    []peerCheckpoints // indexed by replica, including this one
 	stableAt protocols.Time    // when a checkpoint last became stable in this instance
@@ -28,10 +28,10 @@ func (c *checkpointVotes) recordLocal(self protocols.NodeID, m Mark) {
 	for i := range c.peers {
 		p := &c.peers[i]
 		if protocols.NodeID(i) == self {
-			p.matched = m.Position
-		} else if j := slices.Index(p.future, m); j >= 0 {
-			p.matched = m.Position
-			p.future = slices.Delete(p.future, 0, j+1)
+			p.matchedPosition = m.Position
+		} else if j := slices.Index(p.futureCheckpoints, m); j >= 0 {
+			p.matchedPosition = m.Position
+			p.futureCheckpoints = slices.Delete(p.futureCheckpoints, 0, j+1)
 		}
 	}
 }
@@ -39,11 +39,11 @@ func (c *checkpointVotes) recordLocal(self protocols.NodeID, m Mark) {
 // watermarks returns the highest position at which all replicas' checkpoints match, and the highest position that is
 // stable at all replicas. localStable is this replica's last stable position.
 func (c *checkpointVotes) watermarks(self protocols.NodeID, localStable uint64) (matched, stableAtAll uint64) {
-	matched, stableAtAll = c.peers[0].matched, localStable
+	matched, stableAtAll = c.peers[0].matchedPosition, localStable
 	for i := range c.peers {
-		matched = min(matched, c.peers[i].matched)
+		matched = min(matched, c.peers[i].matchedPosition)
 		if protocols.NodeID(i) != self {
-			stableAtAll = min(stableAtAll, c.peers[i].stable)
+			stableAtAll = min(stableAtAll, c.peers[i].stablePosition)
 		}
 	}
 	return matched, stableAtAll
@@ -51,12 +51,12 @@ func (c *checkpointVotes) watermarks(self protocols.NodeID, localStable uint64) 
 
 // peerCheckpoints summarises the CHECKPOINTs that one replica has sent in the current instance.
 type peerCheckpoints struct {
-	matched uint64 // highest position at which the peer's checkpoint equals the local one
-	stable  uint64 // highest position that the peer reports as stable
-	future  []Mark // the peer's checkpoints beyond the local history, ascending
+	matchedPosition   uint64 // highest position at which the peer's checkpoint equals the local one
+	stablePosition    uint64 // highest position that the peer reports as stable
+	futureCheckpoints []Mark // the peer's checkpoints beyond the local history, ascending
 }
 
-// maxFutureCheckpoints bounds peerCheckpoints.future. At the bound, the oldest checkpoint is evicted.
+// maxFutureCheckpoints bounds peerCheckpoints.futureCheckpoints. At the bound, the oldest checkpoint is evicted.
 const maxFutureCheckpoints = 64
 
 // takeCheckpointIfDue records and returns a new checkpoint if the history's length is a multiple of the checkpoint
@@ -67,9 +67,10 @@ func (x *Replica) takeCheckpointIfDue() *localCheckpoint {
 		return nil
 	}
 	state, root := x.exec.Digest()
-	history, _ := x.history.at(n)
+	history, _ := x.history.digestAndCountAt(n)
 	x.history.checkpoints = append(x.history.checkpoints, localCheckpoint{
-		Mark: Mark{Position: n, State: state, History: history}, index: x.exec.Executed(), hasState: true, root: root,
+		Mark: Mark{Position: n, State: state, History: history}, executedCount: x.exec.Executed(), hasState: true,
+		stateRoot: root,
 	})
 	return &x.history.checkpoints[len(x.history.checkpoints)-1]
 }
@@ -79,8 +80,8 @@ func (x *Replica) takeCheckpointIfDue() *localCheckpoint {
 func (x *Replica) sendCheckpoint(m *localCheckpoint) {
 	if !x.wal.replaying {
 		x.env.Multicast(x.cfg.Replicas, &Checkpoint{
-			Instance: x.current.number, Mark: m.Mark, Stable: x.Stable(), Ordered: x.backup.cursor.ordered,
-			Fresh: x.backup.cursor.fresh,
+			Instance: x.current.number, Mark: m.Mark, Stable: x.Stable(), Ordered: x.backup.cursor.position,
+			Fresh: x.backup.cursor.freshRequests,
 		})
 	}
 	if x.inBackup() {
@@ -92,31 +93,31 @@ func (x *Replica) sendCheckpoint(m *localCheckpoint) {
 
 // onCheckpoint handles CHECKPOINT.
 func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
-	if p := x.pins[from]; p != nil && m.Instance == x.current.number && m.Mark.Position > p.Position {
-		x.unpin(from)
+	if p := x.pinnedStates[from]; p != nil && m.Instance == x.current.number && m.Mark.Position > p.Position {
+		x.unpinState(from)
 	}
 	if m.Instance != x.current.number || x.current.stopped || m.Mark.Position%x.opt.checkpointInterval != 0 {
 		return
 	}
 	p := &x.checkpoints.peers[from]
 	if x.inBackup() {
-		p.matched = max(p.matched, m.Mark.Position) // pruneBackup uses this to count lagging peers
+		p.matchedPosition = max(p.matchedPosition, m.Mark.Position) // pruneBackup uses this to count lagging peers
 		return
 	}
-	p.stable = max(p.stable, m.Stable)
+	p.stablePosition = max(p.stablePosition, m.Stable)
 	switch own := x.history.checkpointAt(m.Mark.Position); {
 	case own != nil && own.Mark == m.Mark:
-		p.matched = max(p.matched, m.Mark.Position)
+		p.matchedPosition = max(p.matchedPosition, m.Mark.Position)
 	case own != nil && !x.kindOf(x.current.number).Queues:
 		// The histories have diverged, so nothing can commit any more. The clients' PANICs may be queued behind
 		// thousands of requests, each of which would lengthen every ABORT.
 		x.Stop(Panicked)
 		return
 	case own == nil && m.Mark.Position > x.history.len():
-		if len(p.future) == maxFutureCheckpoints {
-			p.future = slices.Delete(p.future, 0, 1)
+		if len(p.futureCheckpoints) == maxFutureCheckpoints {
+			p.futureCheckpoints = slices.Delete(p.futureCheckpoints, 0, 1)
 		}
-		p.future = append(p.future, m.Mark)
+		p.futureCheckpoints = append(p.futureCheckpoints, m.Mark)
 	}
 	x.advanceStableCheckpoint()
 }
@@ -158,10 +159,10 @@ func (x *Replica) markStable(position uint64, keep bool) {
 		return
 	}
 	if !keep {
-		x.notary.Release(m.index)
+		x.notary.Release(m.executedCount)
 	}
 	if m.Position != before {
-		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: m.index, Root: true, Digest: m.root})
+		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: m.executedCount, Root: true, Digest: m.stateRoot})
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventCheckpoint, View: x.current.number, Seq: m.Position, Digest: m.State,
 		})

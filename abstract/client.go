@@ -19,9 +19,9 @@ type Client struct {
 	proofRules proofRules
 	env        protocols.Env
 
-	kinds      []Kind
-	callers    []Caller // the client side of each kind
-	innerIndex int      // index of the kind with an inner protocol, or -1
+	kinds           []Kind
+	callers         []Caller // the client side of each kind of instance, indexed like kinds
+	backupKindIndex int      // index of the Backup in kinds, or -1 if there is no Backup
 
 	timestamp uint64 // the latest request's timestamp; the upper 32 bits are the incarnation
 	current   clientInstance
@@ -31,7 +31,7 @@ type Client struct {
 	latencies latencies
 
 	reportedInstances   []uint64         // the highest instance that each replica has reported in HERE
-	silent              []bool           // replicas that have sent nothing since this client last entered a Backup
+	replicaSilent       []bool           // replicas that have sent nothing since this client last entered a Backup
 	primaryHint         protocols.NodeID // the replica that claims to be the inner protocol's new primary, or 0
 	switchesSinceCommit int
 	// backupsHaveQuota is set by the first ABORT, which shows that switching is not adaptive. A Backup may then end
@@ -47,44 +47,47 @@ type pendingRequest struct {
 	request         *protocols.Request
 	invokedAt       protocols.Time
 	retransmissions int
-	backupReplies   Answers // replies from Backups other than the current instance (decision 13)
+	// backupReplies collects replies from Backups other than the current instance; see decision 13 in doc.go.
+	backupReplies Answers
 }
 
 // attempt is the submission of the pending request to one instance.
 //
 // Invariant: aborts[i] is nil or a well-formed ABORT for req.Instance, signed by replica i.
 type attempt struct {
-	req          *Req
-	startedAt    protocols.Time
-	lastSentAt   protocols.Time // time of the last PANIC, or startedAt if there was none
-	panicked     bool
-	contactedAll bool // a probe or a conditional PANIC has been sent to the replicas
-	aborts       []*Abort
-	proofSent    []bool          // replicas whose WHERE has been answered since the last PANIC
-	standBy      protocols.Group // replicas that have sent STAND-BY
+	req            *Req
+	startedAt      protocols.Time
+	lastSentAt     protocols.Time // time of the last PANIC, or startedAt if there was none
+	panicked       bool
+	contactedAll   bool // set once a probe or a conditional PANIC has been sent
+	aborts         []*Abort
+	proofSent      []bool          // replicas whose WHERE has been answered since the last PANIC
+	standBySenders protocols.Group // replicas that have sent STAND-BY
 }
 
 // start begins a new attempt to commit req.
 func (a *attempt) start(req *Req, now protocols.Time) {
 	a.req, a.startedAt, a.lastSentAt = req, now, now
-	a.panicked, a.contactedAll, a.standBy = false, false, a.standBy[:0]
+	a.panicked, a.contactedAll, a.standBySenders = false, false, a.standBySenders[:0]
 	clear(a.aborts)
 }
 
 func newClient(c *protocols.Config, kinds []Kind) *Client {
 	x := &Client{
-		cfg: c, kinds: kinds, innerIndex: -1, proofRules: standardProofRules,
+		cfg: c, kinds: kinds, backupKindIndex: -1, proofRules: standardProofRules,
 		delta: c.Options.Duration("delta"), maxTimeout: c.Options.Duration("client_timeout_max"),
-		current:           clientInstance{number: 1},
-		pending:           pendingRequest{backupReplies: NewAnswers(c.N, protocols.WeakQuorum(c.F))},
-		attempt:           attempt{aborts: make([]*Abort, c.N), proofSent: make([]bool, c.N)},
-		latencies:         latencies{smoothed: make([]time.Duration, len(kinds)), answered: make([]bool, c.N)},
+		current: clientInstance{number: 1},
+		pending: pendingRequest{backupReplies: NewAnswers(c.N, protocols.WeakQuorum(c.F))},
+		attempt: attempt{aborts: make([]*Abort, c.N), proofSent: make([]bool, c.N)},
+		latencies: latencies{
+			smoothedByKind: make([]time.Duration, len(kinds)), probeAnsweredBy: make([]bool, c.N),
+		},
 		reportedInstances: make([]uint64, c.N),
-		silent:            make([]bool, c.N),
+		replicaSilent:     make([]bool, c.N),
 	}
 	for i := range kinds {
 		if kinds[i].Inner != nil {
-			x.innerIndex = i
+			x.backupKindIndex = i
 		}
 		x.callers = append(x.callers, kinds[i].NewCaller(x))
 	}
@@ -142,11 +145,11 @@ func (c *Client) sendRequest() {
 func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	replica := e.From.IsReplica() && int(e.From) < c.cfg.N
 	if replica {
-		c.silent[e.From] = false
+		c.replicaSilent[e.From] = false
 	}
 	if e.Path != c.env.Path() {
-		if c.innerIndex >= 0 {
-			c.handleOutcome(c.callers[c.innerIndex].Receive(e, m, v))
+		if c.backupKindIndex >= 0 {
+			c.handleOutcome(c.callers[c.backupKindIndex].Receive(e, m, v))
 		}
 		return
 	}
@@ -186,8 +189,8 @@ func (c *Client) handleOutcome(o Outcome) {
 	}
 }
 
-// onResp handles RESP from the current instance, or from a finished Backup that has committed the request (decision
-// 13).
+// onResp handles RESP from the current instance, or from a finished Backup that has committed the request (see decision
+// 13 in doc.go).
 func (c *Client) onResp(e *protocols.Envelope, m *Resp, v protocols.Verdicts) {
 	switch {
 	case c.pending.request == nil || m.Instance == 0:
@@ -223,8 +226,8 @@ func (c *Client) commit(o Outcome, instance uint64) {
 // Timeout implements protocols.Node.
 func (c *Client) Timeout(t protocols.Timer) {
 	if t.Path != c.env.Path() {
-		if c.innerIndex >= 0 {
-			c.callers[c.innerIndex].InnerTimeout(t)
+		if c.backupKindIndex >= 0 {
+			c.callers[c.backupKindIndex].InnerTimeout(t)
 		}
 		return
 	}

@@ -43,7 +43,7 @@ func TestClientBuildsProofFromValidAborts(t *testing.T) {
 		"wrong successor":        func(a *abstract.Abort) { a.Next = 4; sign(a) },
 		"second of one replica":  func(a *abstract.Abort) { a.Replica, a.Streak = 0, 1; sign(a) },
 	} {
-		c, proof := startClient(t, threeKinds()), proofFor(2, empty)
+		c, proof := startClient(t, threeKindProtocol()), proofFor(2, empty)
 		invalid := proof[2]
 		spoil(&invalid)
 		for _, a := range []*abstract.Abort{&proof[0], &proof[1], &invalid} {
@@ -57,7 +57,7 @@ func TestClientBuildsProofFromValidAborts(t *testing.T) {
 }
 
 func TestClientFollowsOnlyValidProofOfLaterInstance(t *testing.T) {
-	c, empty := startClient(t, threeKinds()), emptyHistory(t)
+	c, empty := startClient(t, threeKindProtocol()), emptyHistory(t)
 	c.deliver(0, &abstract.Here{Instance: 4, Init: proofFor(4, empty)[:2]})
 	require.EqualValues(t, 1, c.lastRequest().Instance)
 	c.deliver(0, hereWithProof(4, empty))

@@ -13,9 +13,12 @@ import (
 //
 // Invariant: number only increases, and only with a valid proof or with reports from f+1 replicas.
 type clientInstance struct {
-	number    uint64
-	proof     []Abort // the ABORTs that start the instance; nil in instance 1, or if the client followed f+1 reports
-	committed bool    // a request has committed in the instance, so the proof is no longer attached
+	number uint64
+	// proof holds the ABORTs that start the instance. It is nil in instance 1, and if the client switched because f+1
+	// replicas reported the instance.
+	proof []Abort
+	// committed is set once a request has committed in the instance. Later requests do not carry the proof.
+	committed bool
 }
 
 // sendPanic asks all replicas to stop the current instance, and sets a timer to repeat the PANIC. The first PANIC omits
@@ -49,7 +52,7 @@ func (c *Client) sendPanic(urgent bool) {
 	clear(c.attempt.proofSent)
 	c.attempt.panicked, c.attempt.lastSentAt = true, c.env.Now()
 	c.timers.stop(c.env)
-	c.timers.id = c.env.SetTimer(wait, timerPanic, c.pending.request.Timestamp)
+	c.timers.timerID = c.env.SetTimer(wait, timerPanic, c.pending.request.Timestamp)
 }
 
 // panicEarly sends the first PANIC without waiting for the timeout, unless the current instance is a Backup.
@@ -117,12 +120,14 @@ func (c *Client) onHere(from protocols.NodeID, m *Here) {
 // onStandBy handles STAND-BY. With f+1 of them the instance has stopped, and probes and PANICs would only delay the
 // switch.
 func (c *Client) onStandBy(from protocols.NodeID, m *standBy) {
-	if c.pending.request == nil || m.Instance < c.current.number || slices.Contains(c.attempt.standBy, from) {
+	if c.pending.request == nil || m.Instance < c.current.number || slices.Contains(c.attempt.standBySenders, from) {
 		return
 	}
-	if c.attempt.standBy = append(c.attempt.standBy, from); len(c.attempt.standBy) == protocols.WeakQuorum(c.cfg.F) {
+	if c.attempt.standBySenders = append(c.attempt.standBySenders,
+		from); len(c.attempt.standBySenders) == protocols.WeakQuorum(c.cfg.F) {
 		c.timers.stop(c.env)
-		c.timers.id = c.env.SetTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic, c.pending.request.Timestamp)
+		c.timers.timerID = c.env.SetTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic,
+			c.pending.request.Timestamp)
 	}
 }
 
@@ -153,10 +158,10 @@ func (c *Client) switchTo(instance uint64, proof []Abort) {
 	c.current = clientInstance{number: instance, proof: proof}
 	c.switchesSinceCommit++
 	if c.kind().Final {
-		for i := range c.silent {
-			c.silent[i] = true
+		for i := range c.replicaSilent {
+			c.replicaSilent[i] = true
 		}
-	} else if slices.Contains(c.silent, true) {
+	} else if slices.Contains(c.replicaSilent, true) {
 		// A replica seems to be down, so send a conditional PANIC (one without a timestamp).
 		c.env.Multicast(c.cfg.Replicas, &Panic{Instance: instance, Init: proof})
 	}

@@ -21,12 +21,12 @@ const (
 	// bytesPerTimeout is the operation size that the base timeout covers. A larger operation, such as a gateway's
 	// batch, takes longer to send to all replicas and to verify, and gets one more timeout for each multiple.
 	bytesPerTimeout = 32 << 10
-	// A correct fast instance serves at least requestsPerDelta queued requests in delta, or answers within
-	// plausibleRoundTrips round trips.
+	// A correct fast instance serves at least requestsPerDelta queued requests within the expected one-way delay
+	// (option delta), or answers within plausibleRoundTrips round trips.
 	requestsPerDelta, plausibleRoundTrips = 8, 64
-	// A link carries at least one TCP segment of bytesPerTrip per round trip. At most maxTransmissionTrips round trips
-	// are attributed to transmission.
-	bytesPerTrip, maxTransmissionTrips = 1460, 128
+	// A link carries at least one TCP segment (bytesPerRoundTrip bytes) per round trip. At most maxTransmissionTrips
+	// round trips are attributed to transmission.
+	bytesPerRoundTrip, maxTransmissionTrips = 1460, 128
 
 	timerResend uint32 = 0x4111
 	timerPanic  uint32 = 0x4112
@@ -34,15 +34,16 @@ const (
 
 // requestTimers drives the timeouts of an attempt. The client first probes the replicas, then retransmits, then panics.
 //
-// Invariant: retry runs only while probing is set.
+// Invariant: the retry timer runs only while the probing flag is set.
 type requestTimers struct {
-	retry        probe.Retry
-	id           protocols.TimerID // the PANIC timer or, while probing, the timer of an extended round
-	panicTimeout time.Duration     // delay before the first PANIC, and then between PANICs
+	retry probe.Retry
+	// timerID identifies the PANIC timer. While the client is probing, it identifies the timer that extends a round.
+	timerID      protocols.TimerID
+	panicTimeout time.Duration // delay before the first PANIC, and then between PANICs
 
 	probing            bool
-	probeSent          bool // a probe has been sent in the current round of retry
-	roundExtended      bool // a round has been extended to wait for slow replies
+	probeSent          bool // set if a probe has been sent in the current retry round
+	roundExtended      bool // set once a round has been extended to wait for slow replies
 	leaderLacksRequest bool // the leader has reported that it does not hold the request
 	unansweredProbes   int  // probes that at most f replicas answered
 }
@@ -53,48 +54,48 @@ func (t *requestTimers) stop(env protocols.Env) {
 		t.probing = false
 		t.retry.Stop(false)
 	}
-	if t.id != 0 {
-		env.CancelTimer(t.id)
-		t.id = 0
+	if t.timerID != 0 {
+		env.CancelTimer(t.timerID)
+		t.timerID = 0
 	}
 }
 
 // latencies holds the measurements from which a client derives its timeouts.
 type latencies struct {
-	smoothed     []time.Duration // request latency, indexed like Client.kinds
-	lastPosition uint64          // history position of the last measured request
-	// backup holds the inner protocol's last two latencies. Their minimum is the estimate for instances that have not
-	// committed since, which on a slow network would otherwise always time out before being measured. One sample is not
-	// enough, because it may include a view change.
-	backup [2]time.Duration
+	smoothedByKind []time.Duration // request latency, indexed like Client.kinds
+	lastPosition   uint64          // history position of the last measured request
+	// backupSamples holds the inner protocol's last two latencies. Their minimum is the estimate for instances that
+	// have not committed since. On a slow network, those instances would otherwise always time out before being
+	// measured. One sample is not enough, because it may include a view change.
+	backupSamples [2]time.Duration
 
 	// roundTrip is the time that f+1 replicas took to answer a probe, so f faulty replicas cannot inflate it. It
 	// includes queueing on the links, and is available before anything commits.
 	roundTrip time.Duration
 	// lastRoundTrip is like roundTrip, but is not reset when a fast instance commits.
 	lastRoundTrip time.Duration
-	// These fields describe the probe being timed. timestamp is 0 if there is none.
-	timestamp uint64
-	round     uint32
-	probedAt  protocols.Time
-	answered  []bool
+	// These fields describe the probe being timed. probeTimestamp is 0 if there is none.
+	probeTimestamp  uint64
+	probeRound      uint32
+	probedAt        protocols.Time
+	probeAnsweredBy []bool
 }
 
 // recordProbe starts a measurement of the round trip, unless one is under way for this request.
 func (l *latencies) recordProbe(now protocols.Time, timestamp uint64, round uint32) {
-	if l.timestamp != timestamp || round < l.round { // probe rounds are renumbered in each instance
-		l.timestamp, l.round, l.probedAt = timestamp, round, now
-		clear(l.answered)
+	if l.probeTimestamp != timestamp || round < l.probeRound { // probe rounds are renumbered in each instance
+		l.probeTimestamp, l.probeRound, l.probedAt = timestamp, round, now
+		clear(l.probeAnsweredBy)
 	}
 }
 
-// recordProbeReply counts a replica's reply to a probe. The measurement ends when need replicas have replied.
+// recordProbeReply counts a replica's reply to a probe. need is the number of replies that ends the measurement.
 func (l *latencies) recordProbeReply(now protocols.Time, from protocols.NodeID, m *probe.Busy, need int) {
-	if m.Timestamp != l.timestamp || m.Timestamp == 0 || m.Round < l.round {
+	if m.Timestamp != l.probeTimestamp || m.Timestamp == 0 || m.Round < l.probeRound {
 		return
 	}
-	l.answered[from] = true
-	for _, answered := range l.answered {
+	l.probeAnsweredBy[from] = true
+	for _, answered := range l.probeAnsweredBy {
 		if answered {
 			need--
 		}
@@ -103,7 +104,7 @@ func (l *latencies) recordProbeReply(now protocols.Time, from protocols.NodeID, 
 		return
 	}
 	// Discard the sample if the reply is to a later probe, because it would include the timeout after a loss.
-	if l.timestamp = 0; m.Round == l.round {
+	if l.probeTimestamp = 0; m.Round == l.probeRound {
 		sample := now.Sub(l.probedAt)
 		l.roundTrip = min(max(l.roundTrip, sample), maxTimeoutFactor*sample)
 		l.lastRoundTrip = l.roundTrip
@@ -119,16 +120,16 @@ func (c *Client) timeoutCap() time.Duration {
 func (c *Client) expectedLatency() time.Duration {
 	l := &c.latencies
 	network := c.kind().baseTimeout(c.cfg, l.roundTrip/2)
-	estimate := max(l.smoothed[c.kindIndex()], min(l.backup[0], l.backup[1]), network)
+	estimate := max(l.smoothedByKind[c.kindIndex()], min(l.backupSamples[0], l.backupSamples[1]), network)
 	return min(estimate, maxTimeoutFactor*c.timeoutCap()/latencyMargin)
 }
 
 // NoteInnerLatency records how long the inner protocol took to order a request, even one that was too late for its
 // instance.
 func (c *Client) NoteInnerLatency(d time.Duration) {
-	c.latencies.backup = [2]time.Duration{c.latencies.backup[1], d}
-	if c.pending.request != nil && c.kindIndex() == c.innerIndex && !c.backupsHaveQuota && !c.timers.probing &&
-		!c.attempt.panicked && len(c.attempt.standBy) <= c.cfg.F {
+	c.latencies.backupSamples = [2]time.Duration{c.latencies.backupSamples[1], d}
+	if c.pending.request != nil && c.kindIndex() == c.backupKindIndex && !c.backupsHaveQuota && !c.timers.probing &&
+		!c.attempt.panicked && len(c.attempt.standBySenders) <= c.cfg.F {
 		c.startProbing() // the request has been ordered, so a missing RESP now indicates a problem
 	}
 }
@@ -146,7 +147,7 @@ func (c *Client) recordLatency(position uint64) {
 		if c.pending.retransmissions == 0 {
 			latency = now.Sub(c.pending.invokedAt)
 		}
-		l.smoothed[kind] = max(latency, l.smoothed[kind]-l.smoothed[kind]/4)
+		l.smoothedByKind[kind] = max(latency, l.smoothedByKind[kind]-l.smoothedByKind[kind]/4)
 		return
 	}
 	// An abort is costly and radio links have long tails, so the estimate falls slowly unless the latency is far below
@@ -156,7 +157,8 @@ func (c *Client) recordLatency(position uint64) {
 	} else if before > 0 {
 		latency = (before + latency) / 2
 	}
-	l.smoothed[kind], l.backup, l.roundTrip = min(latency, c.plausibleLatency(served)), [2]time.Duration{}, 0
+	l.smoothedByKind[kind], l.backupSamples, l.roundTrip = min(latency,
+		c.plausibleLatency(served)), [2]time.Duration{}, 0
 }
 
 // plausibleLatency returns the highest latency that the network and the given number of queued requests can account
@@ -165,8 +167,9 @@ func (c *Client) recordLatency(position uint64) {
 func (c *Client) plausibleLatency(queued uint64) time.Duration {
 	size, trip := uint64(1+len(c.pending.request.Op)/bytesPerTimeout), c.latencies.lastRoundTrip
 	trips := uint64(plausibleRoundTrips)
-	if trip > 2*c.delta { // delta is too short for this network, so add the time to transmit the queued requests
-		trips += min(queued*uint64(len(c.pending.request.Op)/bytesPerTrip), maxTransmissionTrips)
+	if trip > 2*c.delta {
+		// The option delta is too short for this network, so add the time to transmit the queued requests.
+		trips += min(queued*uint64(len(c.pending.request.Op)/bytesPerRoundTrip), maxTransmissionTrips)
 	}
 	return c.delta/requestsPerDelta*time.Duration(min(queued*size, maxTrackedClients)) + time.Duration(trips)*trip
 }
@@ -181,7 +184,7 @@ func (c *Client) timeouts() (resend, panicAfter time.Duration) {
 
 // startTimers sets the timers of a request that has just been sent to the current instance.
 func (c *Client) startTimers() {
-	if c.kindIndex() != c.innerIndex || c.backupsHaveQuota {
+	if c.kindIndex() != c.backupKindIndex || c.backupsHaveQuota {
 		c.startProbing()
 		return
 	}
@@ -189,7 +192,7 @@ func (c *Client) startTimers() {
 	c.timers.stop(c.env)
 	_, panicAfter := c.timeouts()
 	c.timers.panicTimeout = max(panicAfter, 2*c.timeoutCap())
-	c.timers.id = c.env.SetTimer(c.timers.panicTimeout, timerPanic, c.pending.request.Timestamp)
+	c.timers.timerID = c.env.SetTimer(c.timers.panicTimeout, timerPanic, c.pending.request.Timestamp)
 }
 
 // startProbing sets the timer after which the client probes, retransmits and panics.
@@ -219,12 +222,12 @@ func (c *Client) startProbing() {
 
 // onBusy handles BUSY.
 func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
-	measuring := c.latencies.timestamp != 0
+	measuring := c.latencies.probeTimestamp != 0
 	c.latencies.recordProbeReply(c.env.Now(), from, m, protocols.WeakQuorum(c.cfg.F))
 	// The round trip has been measured, and the remaining replies should arrive within one more.
-	if c.timers.probing && c.timers.id != 0 && measuring && c.latencies.timestamp == 0 {
-		c.env.CancelTimer(c.timers.id)
-		c.timers.id = c.env.SetTimer(c.latencies.lastRoundTrip, timerResend, c.pending.request.Timestamp)
+	if c.timers.probing && c.timers.timerID != 0 && measuring && c.latencies.probeTimestamp == 0 {
+		c.env.CancelTimer(c.timers.timerID)
+		c.timers.timerID = c.env.SetTimer(c.latencies.lastRoundTrip, timerResend, c.pending.request.Timestamp)
 	}
 	switch {
 	case m.Leads:
@@ -234,7 +237,9 @@ func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 	case from == 0 && c.kind().Queues:
 		c.timers.leaderLacksRequest = m.Timestamp == c.pending.request.Timestamp && m.Stalled && !m.Held &&
 			c.timers.probeSent
-	default: // only progress counts: no replica holds the request of a client that awaits admission
+	default:
+		// Count only whether the replica reports progress, and ignore Held. While a client awaits admission, no replica
+		// holds its request.
 		c.timers.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
 	}
 }
@@ -256,10 +261,10 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 	if !c.timers.probing {
 		return
 	}
-	if c.timers.id = 0; c.timers.probeSent && c.latencies.timestamp != 0 && !c.timers.roundExtended {
+	if c.timers.timerID = 0; c.timers.probeSent && c.latencies.probeTimestamp != 0 && !c.timers.roundExtended {
 		// The network is slower than the timeout, and further probes would only queue behind this one.
 		extension := min(unansweredWaitFactor*c.env.Now().Sub(c.attempt.startedAt), 2*c.timeoutCap())
-		c.timers.roundExtended, c.timers.id = true, c.env.SetTimer(extension, timerResend, t.Arg)
+		c.timers.roundExtended, c.timers.timerID = true, c.env.SetTimer(extension, timerResend, t.Arg)
 		return
 	}
 	to, now := c.timers.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
@@ -272,7 +277,7 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 	resend, panicAfter := c.timeouts()
 	switch waited := now.Sub(c.attempt.startedAt); {
 	case len(to) == 0 || waited < (latencyMargin-1)*c.expectedLatency():
-	case c.latencies.timestamp != 0 && c.timers.unansweredProbes < maxUnansweredProbes:
+	case c.latencies.probeTimestamp != 0 && c.timers.unansweredProbes < maxUnansweredProbes:
 		c.timers.unansweredProbes++
 	default:
 		c.timers.stop(c.env)
@@ -280,7 +285,7 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 			c.pending.retransmissions++
 			c.callers[c.kindIndex()].Call(c.attempt.req, true)
 		}
-		c.timers.id = c.env.SetTimer(max(panicAfter-resend, waited/(latencyMargin-1)), timerPanic, t.Arg)
+		c.timers.timerID = c.env.SetTimer(max(panicAfter-resend, waited/(latencyMargin-1)), timerPanic, t.Arg)
 	}
 }
 
@@ -290,14 +295,14 @@ func (c *Client) onPanicTimer() {
 		waited := min(c.env.Now().Sub(c.attempt.startedAt), c.timeoutCap())
 		c.timers.panicTimeout = max(c.timers.panicTimeout, latencyMargin*c.expectedLatency(), waited)
 		if left := latencyMargin*c.expectedLatency() - c.env.Now().Sub(c.attempt.startedAt); left > 0 {
-			c.timers.id = c.env.SetTimer(left, timerPanic, c.pending.request.Timestamp)
+			c.timers.timerID = c.env.SetTimer(left, timerPanic, c.pending.request.Timestamp)
 			return
 		}
 	}
 	c.sendPanic(false)
 }
 
-// uncongestedReplicas returns the replicas whose send queue holds no message sent at or before since.
+// uncongestedReplicas returns the replicas whose send queue holds no message sent at or before the given time.
 func (c *Client) uncongestedReplicas(since protocols.Time) protocols.Group {
 	return slices.DeleteFunc(slices.Clone(c.cfg.Replicas), func(id protocols.NodeID) bool {
 		d := protocols.QueueDelay(c.env, id)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestRoundTripCountsOnlyAnswersToCurrentProbe(t *testing.T) {
-	l, answer := latencies{answered: make([]bool, 4)}, &probe.Busy{Timestamp: 7, Round: 2}
+	l, answer := latencies{probeAnsweredBy: make([]bool, 4)}, &probe.Busy{Timestamp: 7, Round: 2}
 	l.recordProbe(0, 7, 2)
 	l.recordProbeReply(10, 0, answer, 2)
 	l.recordProbeReply(20, 1, &probe.Busy{Timestamp: 6, Round: 2}, 2)

@@ -36,8 +36,8 @@ func quorumBackup() protocols.Entry {
 	return abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.DefaultQuota))
 }
 
-// shortBackups is quorumBackup with Backups of one request, so that contending clients keep returning to Quorum.
-func shortBackups() protocols.Entry {
+// shortBackupProtocol is quorumBackup with Backups of one request, so that contending clients keep returning to Quorum.
+func shortBackupProtocol() protocols.Entry {
 	return abstract.Compose("quorum-backup", "", "", quorum.Kind(), backup.Over(pbft.Protocol(), backup.Quota{First: 1, Growth: 1, Cap: 1}))
 }
 

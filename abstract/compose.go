@@ -144,8 +144,8 @@ func messageTable(kinds []Kind) *protocols.MessageTable {
 			}
 		}
 	}
-	// The notary's types come last, so that an inner protocol's declaration, which may have an older wire version,
-	// takes precedence.
+	// The inner protocol may also declare the message types of block certification, with an older wire version. They
+	// are added last here, so that its declaration takes precedence.
 	for _, t := range smr.NotaryMessageTypes() {
 		add(t)
 	}

@@ -18,7 +18,7 @@ type crashDetector struct {
 	quorumReplied bool
 	// clients lists the clients that probed during detection. If the instance stops, they are redirected without having
 	// to ask again.
-	clients protocols.Group
+	probingClients protocols.Group
 }
 
 const timerDetector uint32 = 0x4108
@@ -37,8 +37,8 @@ func (x *Replica) detectCrash(client protocols.NodeID, waited time.Duration) {
 		x.env.Multicast(x.cfg.Replicas, &ping{})
 		x.env.SetTimer(d.timeout/2, timerDetector, x.current.number)
 	}
-	if len(d.clients) < maxTrackedClients {
-		d.clients = append(d.clients, client)
+	if len(d.probingClients) < maxTrackedClients {
+		d.probingClients = append(d.probingClients, client)
 	}
 }
 

@@ -33,8 +33,8 @@ func (d *deferredInput) add(e *protocols.Envelope, m protocols.Message, v protoc
 
 // retryDeferred resumes the Backup and handles the deferred messages and requests again.
 func (x *Replica) retryDeferred() {
-	if x.innerIndex >= 0 {
-		x.instances[x.innerIndex].Resume()
+	if x.backupKindIndex >= 0 {
+		x.instances[x.backupKindIndex].Resume()
 	}
 	held := x.deferred.messages
 	x.deferred.messages = nil
@@ -51,7 +51,9 @@ func (x *Replica) retryDeferred() {
 }
 
 // mustDeferRequests reports whether the history or the pipeline is too full to accept a client request.
-func (x *Replica) mustDeferRequests() bool { return x.Full() || x.pipeline.requests >= maxPending }
+func (x *Replica) mustDeferRequests() bool {
+	return x.Full() || x.pipeline.requestCount >= maxPendingRequests
+}
 
 // Full reports whether the history is too long to accept another client request. It counts requests that are not yet
 // stable, and those retained for replicas that have not seen them become stable.

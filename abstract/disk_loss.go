@@ -12,7 +12,9 @@ import "github.com/edgebft/edgebft/protocols"
 // replicas signed ABORTs for i-1, and one of them is among those peers. So it cannot have started an instance beyond
 // the successor of the highest reported one.
 type diskLossBarrier struct {
-	polling       bool   // the peers' reports are incomplete, so all instances are barred
+	// polling is set until enough peers have reported their instance. Meanwhile the replica abstains from all
+	// instances.
+	polling       bool
 	barredThrough uint64 // the last instance from which the replica abstains
 	peerInstances map[protocols.NodeID]uint64
 }
@@ -26,7 +28,7 @@ func (x *Replica) isBarredFrom(instance uint64) bool {
 func (x *Replica) pollPeerInstances() {
 	if x.barrier.polling {
 		x.env.Multicast(x.cfg.Replicas, &Where{})
-		x.env.SetTimer(x.opt.resend, timerBarrier, 0)
+		x.env.SetTimer(x.opt.resendInterval, timerBarrier, 0)
 	}
 }
 
@@ -50,7 +52,8 @@ func (x *Replica) onBarrierHere(from protocols.NodeID, m *Here) {
 	x.barrier = diskLossBarrier{barredThrough: latest + 1}
 	x.log(&LostRecord{Barred: x.barrier.barredThrough})
 	if x.adaptive() && x.current.number == 0 && latest == 1 {
-		x.Lose(1) // if instance 1 is a Backup, it has no BEGIN command, so the replica must join it with SYNC
+		// If instance 1 is a Backup, no BEGIN command starts it. The replica must therefore join it with SYNC.
+		x.Lose(1)
 	}
 	x.retryDeferred()
 }

@@ -62,7 +62,7 @@ func TestChainWithDifferentInitHistoriesCommitsNothing(t *testing.T) {
 		c.Observers = append(c.Observers, b)
 	}
 	w := newTestCluster(t, s)
-	b.w = w
+	b.cluster = w
 	w.finish(t, time.Minute)
 	require.Len(t, b.digests[2], 2, "instance 2 began with one history only: %v", w.instanceEvents(1))
 	require.Zero(t, w.commitsByInstance()[2], "Chain committed despite different init histories")

@@ -38,7 +38,7 @@
 //	stop, ABORT                Replica.Stop, recordStop, sendAbort
 //	abort history from 2f+1    Client.onAbort, Extract
 //	Invoke with init history   Client.switchTo, sendRequest
-//	init                       Replica.initInstance, adopt, installHistory, startInstance
+//	init                       Replica.initInstance, adoptInitHistory, installHistory, startInstance
 //	missing requests           Replica.tryAdopt, onFetch, onFetched
 //	lightweight checkpoint     Replica.sendCheckpoint, onCheckpoint, advanceStableCheckpoint
 //	Backup                     Replica.Ordered

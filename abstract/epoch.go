@@ -14,35 +14,35 @@ import (
 // reach a Backup. If a Byzantine replica orders such a request in a fast instance, it is executed as an unknown
 // operation.
 type epochState struct {
-	changes *smr.Changes // the reconfiguration hooks, or nil if membership is static
-	ended   bool         // the last request of the epoch has been executed
+	hooks *smr.Changes // the reconfiguration hooks, or nil if membership is static
+	ended bool         // set once the last request of the epoch has been executed
 }
 
 // Follow installs the reconfiguration hooks. Call it before Start.
-func (x *Replica) Follow(c *smr.Changes) { x.epoch.changes = c }
+func (x *Replica) Follow(c *smr.Changes) { x.epoch.hooks = c }
 
 // Close releases the replica's snapshots.
 func (x *Replica) Close() {
 	x.transfer.Done()
 	for _, id := range x.cfg.Replicas {
-		x.unpin(id)
+		x.unpinState(id)
 	}
 	x.notary.Close()
 }
 
 // isReconfiguration reports whether a request changes the configuration. Only a Backup executes such requests.
 func (e *epochState) isReconfiguration(r *protocols.Request) bool {
-	if e.changes == nil {
+	if e.hooks == nil {
 		return false
 	}
-	answer, _ := e.changes.Judge(r.Op)
+	answer, _ := e.hooks.Judge(r.Op)
 	return answer != nil
 }
 
 // deferClient reports to the reconfiguration hooks that a client must wait for the next epoch.
 func (e *epochState) deferClient(client protocols.NodeID) {
 	if client.IsClient() {
-		e.changes.Late(client)
+		e.hooks.Late(client)
 	}
 }
 
@@ -60,15 +60,15 @@ func (x *Replica) endEpoch() {
 // awaitsInitialState reports whether this replica is still fetching the epoch's initial state. Until then it takes part
 // only in the inner protocol.
 func (e *epochState) awaitsInitialState() bool {
-	return e.changes != nil && e.changes.Missing != nil
+	return e.hooks != nil && e.hooks.Missing != nil
 }
 
 // resetHistory starts an empty local history at the current state of the service.
 func (x *Replica) resetHistory() {
 	state, root := x.exec.Digest()
-	x.current.initIndex = x.exec.Executed()
+	x.current.initExecutedCount = x.exec.Executed()
 	x.history = localHistory{
-		checkpoints: []localCheckpoint{{Mark: Mark{State: state}, index: x.current.initIndex, hasState: true, root: root}},
+		checkpoints: []localCheckpoint{{Mark: Mark{State: state}, executedCount: x.current.initExecutedCount, hasState: true, stateRoot: root}},
 	}
 }
 
@@ -77,32 +77,33 @@ func (x *Replica) restoreEpochState(state *smr.State, digest protocols.Digest) e
 	if err := x.notary.Restore(state, digest); err != nil {
 		return err
 	}
-	x.epoch.changes.Missing = nil
+	x.epoch.hooks.Missing = nil
 	x.resetHistory()
-	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.current.initIndex})
+	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.current.initExecutedCount})
 	x.env.Emit(protocols.Event{
-		Kind: protocols.EventFinal, Index: x.current.initIndex, Root: true, Digest: x.history.checkpoints[0].root,
+		Kind: protocols.EventFinal, Index: x.current.initExecutedCount, Root: true,
+		Digest: x.history.checkpoints[0].stateRoot,
 	})
 	return nil
 }
 
 // onInitialState installs the epoch's initial state, fetched from a peer, and starts the first instance.
 func (x *Replica) onInitialState(from protocols.NodeID, snapshot *smr.State) {
-	first := History{Stable: []Mark{{State: x.epoch.changes.Missing.State}}}
+	first := History{Stable: []Mark{{State: x.epoch.hooks.Missing.State}}}
 	if err := x.restoreSnapshot(&first, snapshot); err != nil {
 		x.reportSuspect(from, err)
 		x.transfer.Next()
 		return
 	}
 	x.transfer.Done()
-	x.current.initIndex = x.exec.Executed()
+	x.current.initExecutedCount = x.exec.Executed()
 	rec := &RestoredRecord{History: first}
 	rec.Snapshot, rec.Attachment = snapshot.Attach()
 	x.log(rec)
 	if x.current.number == 0 && !x.barrier.polling && x.barrier.barredThrough == 0 {
 		x.startFirstInstance()
 	}
-	x.sendWhere(protocols.FirstClient) // the peers may be in a later instance
+	x.requestLaterProof(protocols.FirstClient) // the peers may be in a later instance
 	x.retryDeferred()
 }
 

@@ -18,7 +18,7 @@ type Done struct {
 // replyPosition is the history position and digest that a replica reports in its reply to a request.
 type replyPosition struct {
 	timestamp, position uint64
-	history             protocols.Digest
+	historyDigest       protocols.Digest
 }
 
 // Repeated detects duplicates. done reports that the request is in the local history or is superseded by a later
@@ -28,7 +28,7 @@ func (x *Replica) Repeated(r *protocols.Request) (d Done, again, done bool) {
 	reply, cached, done := x.exec.Lookup(k)
 	if done && cached {
 		a, ok := x.replyPositionOf(k)
-		return Done{Request: r, Position: a.position, History: a.history, Reply: reply}, ok, true
+		return Done{Request: r, Position: a.position, History: a.historyDigest, Reply: reply}, ok, true
 	}
 	latest, pending := x.pipeline.lastTimestamp[r.Client]
 	return Done{}, false, done || pending && r.Timestamp <= latest
@@ -40,7 +40,7 @@ func (x *Replica) replyPositionOf(k protocols.RequestKey) (replyPosition, bool) 
 	if a, ok := x.current.lastExecuted[k.Client]; ok && a.timestamp == k.Timestamp {
 		return a, true
 	}
-	if at := x.exec.ExecutedAt(k); at != 0 && at <= x.current.initIndex {
+	if at := x.exec.ExecutedAt(k); at != 0 && at <= x.current.initExecutedCount {
 		return replyPosition{k.Timestamp, x.current.initLength, x.current.initDigest}, true
 	}
 	return replyPosition{}, false
@@ -58,7 +58,7 @@ func (x *Replica) Execute(requests ...*protocols.Request) []Done {
 func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request {
 	rec := &ExecutedRecord{
 		Instance: x.current.number, Requests: make([]protocols.Request, len(requests)),
-		Ordered: x.backup.cursor.ordered,
+		Ordered: x.backup.cursor.position,
 	}
 	for i, r := range requests {
 		rec.Requests[i] = *r
@@ -71,7 +71,9 @@ func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request
 // execute executes requests that are already logged. The pipeline must be empty.
 func (x *Replica) execute(requests []*protocols.Request, verdicts *smr.Prechecked) []Done {
 	done, tookCheckpoint := x.executeItems(x.itemsOf(requests), verdicts)
-	if tookCheckpoint { // only after the whole batch: log compaction would drop its unexecuted requests
+	if tookCheckpoint {
+		// This must wait until the whole batch is executed. It may compact the log, which would drop the batch's
+		// unexecuted requests.
 		x.advanceStableCheckpoint()
 	}
 	return done
@@ -82,7 +84,7 @@ func (x *Replica) itemsOf(requests []*protocols.Request) []historyItem {
 	items, history := make([]historyItem, len(requests)), x.History()
 	for i, r := range requests {
 		items[i] = x.itemAfter(history, r)
-		history = items[i].history
+		history = items[i].historyDigest
 	}
 	return items
 }
@@ -90,7 +92,7 @@ func (x *Replica) itemsOf(requests []*protocols.Request) []historyItem {
 func (x *Replica) itemAfter(history protocols.Digest, r *protocols.Request) historyItem {
 	auth := x.env.Auth()
 	e := entryOf(r, auth)
-	return historyItem{Entry: e, request: r, history: extendDigest(auth, history, &e)}
+	return historyItem{Entry: e, request: r, historyDigest: extendDigest(auth, history, &e)}
 }
 
 // executeItems executes requests in the current instance, and reports whether it took a checkpoint.
@@ -100,9 +102,9 @@ func (x *Replica) executeItems(items []historyItem, verdicts *smr.Prechecked) (d
 	for i, it := range items {
 		r := it.request
 		reply := x.apply(it, final, verdicts)
-		done[i] = Done{Request: r, Position: x.history.len(), History: it.history, Reply: reply}
+		done[i] = Done{Request: r, Position: x.history.len(), History: it.historyDigest, Reply: reply}
 		x.load.progress.Served(x.env.Now(), r.Client, len(r.Op))
-		x.load.handled++
+		x.load.handledRequests++
 		x.current.recordExecuted(&done[i])
 		if final {
 			x.finalize()
@@ -127,9 +129,9 @@ func (x *Replica) apply(it historyItem, final bool, verdicts *smr.Prechecked) []
 	x.budget.Ordered(*it.request)
 	result := x.notary.Apply(it.request, verdicts)
 	x.notary.EndBatch() // each request is its own batch, because batch boundaries differ between replicas
-	it.index = x.exec.Executed()
+	it.executedCount = x.exec.Executed()
 	x.history.items = append(x.history.items, it)
-	x.wal.executed++
+	x.wal.executedCount++
 	return result.Reply
 }
 

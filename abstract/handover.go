@@ -38,8 +38,8 @@ type handover struct {
 
 	instance      uint64         // the instance being handed over
 	firstSentAt   protocols.Time // when this replica first sent its ABORT
-	requestedAt   protocols.Time // when it last requested the missing ABORTs
-	hasQuorum     bool           // 2f+1 ABORTs have arrived
+	requestedAt   protocols.Time // when this replica last requested the missing ABORTs
+	hasQuorum     bool           // set once 2f+1 ABORTs have arrived
 	deadline      protocols.Time // when to retransmit, or to skip the next instance
 	retryInterval time.Duration  // delay between retransmissions
 	timer         protocols.TimerID
@@ -63,12 +63,13 @@ func (x *Replica) onPeerAbort(from protocols.NodeID, m *Abort) {
 		return
 	}
 	x.handover.aborts[from] = m
-	if last != nil && last.Instance == m.Instance { // a retransmission: the sender lacks ABORTs
+	if last != nil && last.Instance == m.Instance {
+		// The peer has retransmitted its ABORT, so it still lacks ABORTs from other replicas.
 		x.onWhere(from, &Where{Instance: m.Instance})
 		x.onBackupAbort(from, m)
 	}
 	if x.handOver(); m.Instance > x.current.number {
-		x.sendWhere(from)
+		x.requestLaterProof(from)
 	}
 }
 
@@ -102,7 +103,7 @@ func (x *Replica) handOver() {
 		return
 	}
 	h, now := &x.handover, x.env.Now()
-	firstWait := 4 * x.opt.resend * time.Duration(1+len(own.History.Entries)/entriesPerInterval)
+	firstWait := 4 * x.opt.resendInterval * time.Duration(1+len(own.History.Entries)/entriesPerResendInterval)
 	if h.instance != x.current.number {
 		h.aborts[x.env.Self()] = x.signedAbort(own)
 		h.instance, h.firstSentAt, h.hasQuorum, h.deadline = x.current.number, now, false, now
@@ -113,24 +114,26 @@ func (x *Replica) handOver() {
 	if h.deadline == h.firstSentAt || !enough && now >= h.deadline {
 		x.retransmit(func() { x.env.Multicast(x.cfg.Replicas, x.signedAbort(own)) })
 	}
-	for _, client := range x.detector.clients {
+	for _, client := range x.detector.probingClients {
 		x.redirect(client)
 	}
-	x.detector.clients = nil
+	x.detector.probingClients = nil
 	if enough && !h.hasQuorum {
 		h.retryInterval = min(h.retryInterval, 2*firstWait)
 		h.hasQuorum, h.deadline = true, now.Add(x.handoverDelay(aborts)+1)
 	}
 	switch {
-	case !enough: // ABORT retransmissions back off, so poll with a small PANIC to notice a healed partition quickly
-		if now.Sub(h.firstSentAt) >= firstWait && now.Sub(h.requestedAt) >= x.opt.resend &&
+	case !enough:
+		// Retransmissions of the ABORT back off. To notice a healed partition quickly, also poll the missing replicas
+		// with PANIC, which is a small message.
+		if now.Sub(h.firstSentAt) >= firstWait && now.Sub(h.requestedAt) >= x.opt.resendInterval &&
 			!x.congested(h.requestedAt) {
 			h.requestedAt = now
 			x.env.Multicast(slices.DeleteFunc(slices.Clone(x.cfg.Replicas), func(id protocols.NodeID) bool {
 				return slices.Contains(aborts, h.aborts[id])
 			}), &Panic{Instance: x.current.number})
 		}
-		x.scheduleHandover(x.opt.resend)
+		x.scheduleHandover(x.opt.resendInterval)
 		return
 	case x.kindOf(next).Final:
 		if now >= h.deadline {
@@ -165,13 +168,14 @@ func (x *Replica) retransmit(send func()) {
 func (x *Replica) handoverDelay(aborts []*Abort) time.Duration {
 	exchange := min(x.env.Now().Sub(x.handover.firstSentAt), x.opt.maxClientTimeout)
 	switch {
-	case x.kindOf(x.current.number + 1).Final: // one BEGIN suffices, so the signers submit it in turn
+	case x.kindOf(x.current.number + 1).Final:
+		// One BEGIN command suffices, so the signers of the ABORTs take turns to submit it.
 		turn := slices.IndexFunc(aborts, func(a *Abort) bool { return a.Replica == x.env.Self() })
 		return time.Duration(turn) * x.handover.retryInterval
 	case x.inBackup(): // all replicas have just sent READY, but some may execute END later than others
 		return x.votePeriod() + exchange
 	}
-	return 2 * (x.opt.resend + exchange)
+	return 2 * (x.opt.resendInterval + exchange)
 }
 
 // buildProof builds a proof from the shortest histories, so that a Byzantine replica cannot make it too large to order.

@@ -69,9 +69,9 @@ func (h *History) check() error {
 	return nil
 }
 
-// connects reports whether hashing the entries between two checkpoints leads from the first digest to the second. If
-// hash is nil, as in historyChecker, it checks only that the history spans both checkpoints.
-func (h *History) connects(hash protocols.Hasher, from, to *Mark) bool {
+// linksCheckpoints reports whether hashing the entries between two checkpoints leads from the first digest to the
+// second. If hash is nil, as in historyChecker, it checks only that the history spans both checkpoints.
+func (h *History) linksCheckpoints(hash protocols.Hasher, from, to *Mark) bool {
 	if from.Position < h.Start() || to.Position > h.Len() {
 		return false
 	}
@@ -95,8 +95,8 @@ func (h *History) connects(hash protocols.Hasher, from, to *Mark) bool {
 //
 // A committed request is in every correct replica's history, hence in at least f+1 of the inputs and in the result.
 // With exactly 2f+1 inputs, at most one entry per position has f+1 votes. The result starts at the lowest checkpoint
-// that f+1 histories report as stable, not at the base, so that the histories of the next instance also overlap
-// (decision 3).
+// that f+1 histories report as stable, not at the base, so that the histories of the next instance also overlap (see
+// decision 3 in doc.go).
 func extract(hash protocols.Hasher, histories []*History, f int) (History, error) {
 	type claim struct {
 		mark  Mark
@@ -134,7 +134,7 @@ func extract(hash protocols.Hasher, histories []*History, f int) (History, error
 		ah.Stable = append(ah.Stable, claims[i].mark)
 	}
 	first, base := ah.Stable[0], ah.Last()
-	i := slices.IndexFunc(histories, func(h *History) bool { return h.connects(hash, &first, &base) })
+	i := slices.IndexFunc(histories, func(h *History) bool { return h.linksCheckpoints(hash, &first, &base) })
 	if i < 0 {
 		return History{}, fmt.Errorf("no history leads from the mark at %d to the mark at %d", first.Position, base.Position)
 	}

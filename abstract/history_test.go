@@ -60,8 +60,8 @@ func TestExtractIgnoresForgedEntriesBelowStableCheckpoint(t *testing.T) {
 	require.EqualValues(t, 3, got.Len())
 }
 
-// sequences returns all strings of up to three of the given letters. If repeat is false, no letter occurs twice.
-func sequences(letters string, repeat bool) (out []string) {
+// letterSequences returns all strings of up to three of the given letters. If repeat is false, no letter occurs twice.
+func letterSequences(letters string, repeat bool) (out []string) {
 	out = []string{""}
 	for i := 0; i < len(out); i++ {
 		for _, x := range letters {
@@ -76,7 +76,7 @@ func sequences(letters string, repeat bool) (out []string) {
 // An exhaustive enumeration of short histories shows that the committed history is a prefix of every abort history, and
 // that smaller quorums break this property.
 func TestExtractPreservesCommittedPrefix(t *testing.T) {
-	plain, lies := sequences("abc", false), sequences("abcz", true)
+	plain, lies := letterSequences("abc", false), letterSequences("abcz", true)
 	require.Len(t, plain, 16)
 	require.Len(t, lies, 85)
 	histories := make(map[string]*History)
@@ -130,7 +130,8 @@ func TestExtractPreservesCommittedPrefix(t *testing.T) {
 	check(2805, 2424)
 	for _, h := range plain[1:] {
 		for _, a := range extending(h) {
-			for _, b := range plain { // a commit with only 3f replies leaves this replica's history arbitrary
+			for _, b := range plain {
+				// If a request could commit with only 3f replies, this replica could have any history.
 				for _, z := range lies {
 					try(h, a, b, z)
 				}

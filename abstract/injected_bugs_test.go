@@ -65,7 +65,9 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 			return setup{Entry: quorumBackup(), Clients: 1, PerClient: 10, Config: faults(delayLinks(5*hop, nodes{c0}, nodes{2}))}
 		}, abstract.CommitOrder},
 		{"few-aborts", func() setup {
-			return setup{Entry: shortBackups(), Plan: []clientPlan{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: adversaries{0: deny}}
+			return setup{
+				Entry: shortBackupProtocol(), Plan: []clientPlan{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: adversaries{0: deny},
+			}
 		}, abstract.AbortOrder},
 		{"longest", func() setup {
 			return setup{Entry: azyzzyva(), Plan: []clientPlan{{Ops: 40}, {Begin: 20 * hop, Ops: 10}}, Liars: adversaries{0: hook(

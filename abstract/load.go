@@ -12,8 +12,8 @@ import (
 // loadStats measures a replica's load, so that it can distinguish a busy instance from a stalled one. A request is
 // stale if it arrives after its instance has stopped. These measurements affect only timing, not safety.
 type loadStats struct {
-	progress probe.Progress
-	handled  uint64 // executed requests, plus stale requests that a Backup ordered
+	progress        probe.Progress
+	handledRequests uint64 // executed requests, plus stale requests that a Backup ordered
 	// staleBytes is the total size of recent stale requests. It is halved when a Backup starts, and reset by a stable
 	// checkpoint in a fast instance.
 	staleBytes  int
@@ -23,8 +23,8 @@ type loadStats struct {
 // bytesPerPanic is the amount of operation data that takes as long to handle as one PANIC.
 const bytesPerPanic = 200
 
-// panicsPerDelta is the number of PANICs that a replica is assumed to handle within delta. With a delta of 100 ms, it
-// allows 200 µs for each.
+// panicsPerDelta is the number of PANICs that a replica is assumed to handle within the expected one-way delay (option
+// delta). With a delta of 100 ms, it allows 200 µs for each.
 const panicsPerDelta = 500
 
 // recordStale records a request that arrived after its instance had stopped.

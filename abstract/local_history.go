@@ -13,7 +13,7 @@ import (
 //
 // Invariant: after Replica.Start there is at least one checkpoint, and items[i] has position start()+i+1.
 type localHistory struct {
-	checkpoints []localCheckpoint // ascending; the history is pruned below the first
+	checkpoints []localCheckpoint // sorted by position; requests before the first one are pruned
 	stableIndex int               // index of the last stable checkpoint
 	items       []historyItem     // the requests after the first checkpoint
 }
@@ -21,30 +21,31 @@ type localHistory struct {
 // localCheckpoint is a checkpoint of the local history.
 type localCheckpoint struct {
 	Mark
-	index    uint64 // the executor's request count, which excludes duplicates
-	hasState bool   // this replica has held the state, so index and root are valid
-	root     protocols.Digest
+	executedCount uint64 // number of requests executed up to here, without duplicates
+	// hasState is set if this replica has held the checkpoint's state. Only then are executedCount and stateRoot valid.
+	hasState  bool
+	stateRoot protocols.Digest
 }
 
 // historyItem is a request in the local history.
 type historyItem struct {
 	Entry
-	request *protocols.Request // nil if a state transfer skipped the request
-	history protocols.Digest   // digest of the history up to and including this item
-	index   uint64             // the executor's request count after this item
+	request       *protocols.Request // nil if a state transfer skipped the request
+	historyDigest protocols.Digest   // digest of the history up to and including this item
+	executedCount uint64             // the executor's request count after this item
 }
 
 func (l *localHistory) start() uint64                { return l.checkpoints[0].Position }
 func (l *localHistory) len() uint64                  { return l.start() + uint64(len(l.items)) }
 func (l *localHistory) lastStable() *localCheckpoint { return &l.checkpoints[l.stableIndex] }
 
-// at returns the history digest and the executor's request count at a position between start() and len().
-func (l *localHistory) at(position uint64) (history protocols.Digest, index uint64) {
+// digestAndCountAt returns the history digest and the executor's request count at a position between start() and len().
+func (l *localHistory) digestAndCountAt(position uint64) (history protocols.Digest, index uint64) {
 	if position == l.start() {
-		return l.checkpoints[0].History, l.checkpoints[0].index
+		return l.checkpoints[0].History, l.checkpoints[0].executedCount
 	}
 	i := &l.items[position-l.start()-1]
-	return i.history, i.index
+	return i.historyDigest, i.executedCount
 }
 
 // export returns the History to sign in an ABORT: the stable checkpoints starting at index from, and all requests after
@@ -121,7 +122,7 @@ func (l *localHistory) commonPrefix(hash protocols.Hasher, h *History) (uint64, 
 		if p < low {
 			continue
 		}
-		if own, _ := l.at(p); own != d {
+		if own, _ := l.digestAndCountAt(p); own != d {
 			break
 		}
 		best, found = p, true

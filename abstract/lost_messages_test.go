@@ -34,7 +34,7 @@ func linkDown(until time.Duration, peer protocols.NodeID) hook {
 
 // serveDevices runs devices for 5 s, and requires that each gets its reply within 4 s.
 func serveDevices(t *testing.T, e protocols.Entry, taps adversaries) *testCluster {
-	w := newTestCluster(t, setup{Entry: e, Plan: devices(250, 20*time.Millisecond), Taps: taps})
+	w := newTestCluster(t, setup{Entry: e, Plan: devicePlans(250, 20*time.Millisecond), Taps: taps})
 	w.finish(t, time.Minute)
 	require.Less(t, w.maxLatency(-1), 4*time.Second)
 	return w

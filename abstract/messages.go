@@ -290,14 +290,14 @@ func (*ExecutedRecord) Tag() protocols.Tag { return TagExecuted }
 // InitRecord logs the start of an instance. Bodies holds the requests of the init history that are not yet in the log.
 // Snapshot is set only in logs of older releases, where it holds a fetched state at the last stable checkpoint.
 //
-// If Init holds the ABORTs of Instance itself, the replica has only adopted the history (decision 23). Instance 1 is
-// then logged as 0, because releases up to acca9340 ignore the contents of a record of instance 1.
+// If Init holds the ABORTs of Instance itself, the replica has only adopted the history (see decision 23 in doc.go).
+// Instance 1 is then logged as 0, because releases up to acca9340 ignore the contents of a record of instance 1.
 type InitRecord struct {
 	Instance uint64
 	Init     []Abort             `msg:",limit=16384"`
 	Bodies   []protocols.Request `msg:",limit=65536"`
 	Snapshot []byte              `msg:",limit=2147483648"`
-	Ordered  uint64              // as in ExecutedRecord
+	Ordered  uint64              // position in the total order of the Backups
 }
 
 // Tag implements protocols.Message.
@@ -364,7 +364,7 @@ type Summary struct {
 	Former   []StoppedInstance   `msg:",limit=64"`
 	// Begun is the length of the init history. Ordered and Fresh are defined as in Checkpoint.
 	Begun, Ordered, Fresh uint64
-	Barred                uint64 // as in LostRecord
+	Barred                uint64 // see LostRecord.Barred
 
 	smr.Attachment `msg:"-"` // holds a snapshot that is too large for Snapshot
 }

@@ -36,7 +36,7 @@ const (
 	maxObservedTail        = 1 << 16 // uncommitted requests per replica
 	maxObservedInstances   = maxStoppedInstances
 	maxObservedAborts      = 4 // ABORTs per Byzantine replica and instance
-	maxObservedInvocations = 4 // per client
+	maxObservedInvocations = 4 // invocations kept per client
 	maxObservedStates      = 1 << 8
 )
 
@@ -65,26 +65,26 @@ type committedEntry struct {
 	instance uint64
 }
 
-// observedReplica is the checker's copy of a correct replica's history. The first matched requests equal the commit
-// history, and tail holds the rest.
+// observedReplica is the checker's copy of a correct replica's history. Its prefix of length matchedLength equals the
+// commit history, and tail holds the remaining requests.
 type observedReplica struct {
-	lostDisk bool   // the replica lost its disk and abstains from instances that it may have started
-	instance uint64 // the last instance started, or 0 if unknown
-	stopped  bool
-	matched  uint64
-	tail     []requestID
-	// appended is the length of the history including logged but unexecuted requests. The replica executes those before
-	// it leaves the instance, and they are checked then.
-	appended uint64
+	lostDisk      bool   // the replica lost its disk and abstains from instances that it may have started
+	instance      uint64 // the last instance started, or 0 if unknown
+	stopped       bool
+	matchedLength uint64
+	tail          []requestID
+	// appendedLength is the length of the history including logged but unexecuted requests. The replica executes those
+	// before it leaves the instance, and they are checked then.
+	appendedLength uint64
 }
 
-// hasPrefix reports whether the replica has the first length committed requests, or may have them among those that it
-// has not executed yet.
+// hasPrefix reports whether the replica has the committed prefix of the given length, or may have it among the requests
+// that it has not executed yet.
 func (r *observedReplica) hasPrefix(length uint64) bool {
-	return r.matched >= length || len(r.tail) == 0 && r.appended >= length
+	return r.matchedLength >= length || len(r.tail) == 0 && r.appendedLength >= length
 }
 
-func (r *observedReplica) len() uint64 { return r.matched + uint64(len(r.tail)) }
+func (r *observedReplica) len() uint64 { return r.matchedLength + uint64(len(r.tail)) }
 
 // instanceAborts holds the ABORTs of one instance, by replica. A Byzantine replica may have signed several.
 type instanceAborts struct {
@@ -95,19 +95,19 @@ type instanceAborts struct {
 // historyChecker is the observer that checks the invariants of a composition. It reconstructs the correct replicas'
 // histories from their events, and the committed prefix from the clients' events.
 type historyChecker struct {
-	n, f    int
-	kinds   []Kind
-	correct func(protocols.NodeID) bool
+	n, f      int
+	kinds     []Kind
+	isCorrect func(protocols.NodeID) bool
 
-	pruned         uint64 // number of committed positions that are pruned and assumed to match
-	log            []committedEntry
-	replicas       []observedReplica
-	aborted        []instanceAborts // sorted by instance
-	invocations    map[protocols.NodeID][]requestID
-	earlierEpoch   map[requestID]bool // invocations from an earlier epoch, which may have been executed there
-	states         map[uint64]protocols.Digest
-	statePositions []uint64
-	violations     []protocols.Violation
+	prunedLength          uint64 // number of committed positions that are pruned and assumed to match
+	log                   []committedEntry
+	replicas              []observedReplica
+	abortsByInstance      []instanceAborts // sorted by instance
+	invocations           map[protocols.NodeID][]requestID
+	invokedInEarlierEpoch map[requestID]bool // invocations from an earlier epoch, which may have been executed there
+	stateDigests          map[uint64]protocols.Digest
+	statePositions        []uint64
+	violations            []protocols.Violation
 	// uncheckedCommits counts the commits whose history could not be reconstructed from any replica.
 	uncheckedCommits int
 }
@@ -116,9 +116,9 @@ var _ protocols.SendObserver = (*historyChecker)(nil)
 
 func newHistoryChecker(c *protocols.Config, kinds []Kind, correct func(protocols.NodeID) bool) *historyChecker {
 	return &historyChecker{
-		n: c.N, f: c.F, kinds: kinds, correct: correct, replicas: make([]observedReplica, c.N),
-		invocations: make(map[protocols.NodeID][]requestID), earlierEpoch: make(map[requestID]bool),
-		states: make(map[uint64]protocols.Digest),
+		n: c.N, f: c.F, kinds: kinds, isCorrect: correct, replicas: make([]observedReplica, c.N),
+		invocations: make(map[protocols.NodeID][]requestID), invokedInEarlierEpoch: make(map[requestID]bool),
+		stateDigests: make(map[uint64]protocols.Digest),
 	}
 }
 
@@ -131,18 +131,18 @@ func (o *historyChecker) reportViolation(invariant string, at protocols.Time, no
 }
 
 // len returns the length of the longest commit history.
-func (o *historyChecker) len() uint64 { return o.pruned + uint64(len(o.log)) }
+func (o *historyChecker) len() uint64 { return o.prunedLength + uint64(len(o.log)) }
 
-func (o *historyChecker) at(position uint64) *committedEntry {
-	if position <= o.pruned || position > o.len() {
+func (o *historyChecker) entryAt(position uint64) *committedEntry {
+	if position <= o.prunedLength || position > o.len() {
 		return nil
 	}
-	return &o.log[position-o.pruned-1]
+	return &o.log[position-o.prunedLength-1]
 }
 
-// committedThrough returns the number of requests committed up to and including an instance.
-func (o *historyChecker) committedThrough(instance uint64) uint64 {
-	return o.pruned + uint64(sort.Search(len(o.log), func(i int) bool { return o.log[i].instance > instance }))
+// committedLengthThrough returns the number of requests committed up to and including an instance.
+func (o *historyChecker) committedLengthThrough(instance uint64) uint64 {
+	return o.prunedLength + uint64(sort.Search(len(o.log), func(i int) bool { return o.log[i].instance > instance }))
 }
 
 func (o *historyChecker) isFinal(instance uint64) bool {
@@ -151,7 +151,7 @@ func (o *historyChecker) isFinal(instance uint64) bool {
 
 // Observe implements protocols.Observer.
 func (o *historyChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Path != "" || !o.correct(node) {
+	if ev.Path != "" || !o.isCorrect(node) {
 		return
 	}
 	if node.IsClient() {
@@ -164,7 +164,7 @@ func (o *historyChecker) Observe(at protocols.Time, node protocols.NodeID, ev *p
 			call := requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}
 			o.invocations[node] = append(calls, call)
 			if ev.Note == protocols.NoteEarlier {
-				o.earlierEpoch[call] = true
+				o.invokedInEarlierEpoch[call] = true
 			}
 		case protocols.EventAccepted:
 			o.onCommitted(at, node, ev)
@@ -181,24 +181,24 @@ func (o *historyChecker) Observe(at protocols.Time, node protocols.NodeID, ev *p
 	case protocols.EventDuplicate: // a duplicate still occupies a position in the history
 		o.onExecuted(at, node, requestID{ev.Client, ev.Timestamp, 0})
 	case protocols.EventTransfer:
-		*r = observedReplica{instance: r.instance, matched: ev.Seq, lostDisk: r.lostDisk}
+		*r = observedReplica{instance: r.instance, matchedLength: ev.Seq, lostDisk: r.lostDisk}
 	case protocols.EventCheckpoint:
 		o.onStableCheckpoint(at, node, ev)
 	case protocols.EventProtocol:
 		switch {
-		case ev.Note == noteAppended:
-			r.appended = ev.Index
+		case ev.Note == appendedNote:
+			r.appendedLength = ev.Index
 		case ev.Note == NoteReturns:
 			r.stopped = false
-			if ev.Index < r.matched {
-				r.matched, r.tail = ev.Index, r.tail[:0]
+			if ev.Index < r.matchedLength {
+				r.matchedLength, r.tail = ev.Index, r.tail[:0]
 			} else {
-				r.tail = r.tail[:min(ev.Index-r.matched, uint64(len(r.tail)))]
+				r.tail = r.tail[:min(ev.Index-r.matchedLength, uint64(len(r.tail)))]
 			}
 		case strings.HasPrefix(ev.Note, NoteBegins):
 			o.onInstanceStarted(at, node, ev.View)
 		case strings.HasPrefix(ev.Note, NoteStops):
-			r.stopped, r.appended = true, 0
+			r.stopped, r.appendedLength = true, 0
 		case ev.Note == NoteLost:
 			r.lostDisk = true
 		}
@@ -230,22 +230,22 @@ func (o *historyChecker) onExecuted(at protocols.Time, node protocols.NodeID, s 
 func (o *historyChecker) matchTail(at protocols.Time, node protocols.NodeID) {
 	r := &o.replicas[node]
 	n := 0
-	for ; n < len(r.tail) && r.matched < o.len(); n++ {
-		c := o.at(r.matched + 1)
+	for ; n < len(r.tail) && r.matchedLength < o.len(); n++ {
+		c := o.entryAt(r.matchedLength + 1)
 		if c != nil && !c.matches(r.tail[n]) {
 			if r.instance >= c.instance {
-				o.reportViolation(CommitOrder, at, node, "has request %v at position %d in instance %d, where %v was committed in instance %d", r.tail[n], r.matched+1, r.instance, c.requestID, c.instance)
+				o.reportViolation(CommitOrder, at, node, "has request %v at position %d in instance %d, where %v was committed in instance %d", r.tail[n], r.matchedLength+1, r.instance, c.requestID, c.instance)
 			}
 			break
 		}
-		r.matched++
+		r.matchedLength++
 	}
 	r.tail = slices.Delete(r.tail, 0, n)
 }
 
 // checkInvoked checks that a request attributed to a correct client was invoked by that client.
 func (o *historyChecker) checkInvoked(at protocols.Time, node protocols.NodeID, s requestID) {
-	if !o.correct(s.client) {
+	if !o.isCorrect(s.client) {
 		return
 	}
 	calls := o.invocations[s.client]
@@ -255,26 +255,27 @@ func (o *historyChecker) checkInvoked(at protocols.Time, node protocols.NodeID, 
 	}
 	for _, c := range calls {
 		if c.timestamp == s.timestamp && !c.matches(s) {
-			o.reportViolation(HistoryValidity, at, node, "has another request %v in its history than was invoked", s)
+			o.reportViolation(HistoryValidity, at, node,
+				"has request %v in its history with a different operation than the client invoked", s)
 		}
 	}
 }
 
-// requiredPrefix returns how many committed requests a replica in the given instance must have. These are the commits
-// of all earlier instances and, except in a Backup, where f+1 replies suffice, of the instance itself.
-func (o *historyChecker) requiredPrefix(instance uint64) uint64 {
+// requiredPrefixLength returns how many committed requests a replica in the given instance must have. These are the
+// commits of all earlier instances and, except in a Backup, where f+1 replies suffice, of the instance itself.
+func (o *historyChecker) requiredPrefixLength(instance uint64) uint64 {
 	if o.isFinal(instance) {
 		instance--
 	}
-	return o.committedThrough(instance)
+	return o.committedLengthThrough(instance)
 }
 
 func (o *historyChecker) onInstanceStarted(at protocols.Time, node protocols.NodeID, instance uint64) {
 	r := &o.replicas[node]
 	r.instance, r.stopped, r.lostDisk = instance, false, r.lostDisk && o.isFinal(instance)
 	o.matchTail(at, node)
-	if need := o.requiredPrefix(instance); r.matched < need {
-		o.reportViolation(InitOrder, at, node, "begins instance %d with a history that has the first %d of %d committed requests", instance, r.matched, need)
+	if need := o.requiredPrefixLength(instance); r.matchedLength < need {
+		o.reportViolation(InitOrder, at, node, "begins instance %d with a history that has the first %d of %d committed requests", instance, r.matchedLength, need)
 	}
 }
 
@@ -286,32 +287,32 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 		o.uncheckedCommits++
 		return
 	}
-	for p := length; p > o.pruned && o.at(p).instance > instance; p-- {
-		o.at(p).instance = instance
+	for p := length; p > o.prunedLength && o.entryAt(p).instance > instance; p-- {
+		o.entryAt(p).instance = instance
 	}
-	own, in := requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, o.pruned > 0
-	in = in || o.earlierEpoch[own]
-	for p := length; p > o.pruned && !in; p-- {
-		in = o.at(p).matches(own)
+	own, in := requestID{node, ev.Timestamp, truncateDigest(ev.Digest)}, o.prunedLength > 0
+	in = in || o.invokedInEarlierEpoch[own]
+	for p := length; p > o.prunedLength && !in; p-- {
+		in = o.entryAt(p).matches(own)
 	}
 	if !in {
-		o.reportViolation(CommitOrder, at, node, "accepts a result for request %v with a history of %d requests, which does not have it", own, length)
+		o.reportViolation(CommitOrder, at, node, "accepts a result for request %v with a history of %d requests, which does not contain that request", own, length)
 	}
 	for i := range o.replicas {
 		r, id := &o.replicas[i], protocols.NodeID(i)
 		// A replica that lost its disk is exempt, because the commit may rest on a reply from before the loss.
-		if !o.correct(id) || r.instance == 0 || r.lostDisk && r.instance < instance {
+		if !o.isCorrect(id) || r.instance == 0 || r.lostDisk && r.instance < instance {
 			continue
 		}
 		o.matchTail(at, id)
 		if (r.instance > instance || !o.isFinal(instance)) && !r.hasPrefix(length) {
-			o.reportViolation(CommitOrder, at, node, "accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, has the first %d", instance, length, i, r.instance, r.matched)
+			o.reportViolation(CommitOrder, at, node, "accepts a result in instance %d with a history of %d requests, of which replica %d, in instance %d, has the first %d", instance, length, i, r.instance, r.matchedLength)
 		}
 	}
-	for i := range o.aborted {
-		if e := &o.aborted[i]; e.instance >= instance {
+	for i := range o.abortsByInstance {
+		if e := &o.abortsByInstance[i]; e.instance >= instance {
 			for j, list := range e.aborts {
-				if id := protocols.NodeID(j); len(list) > 0 && o.correct(id) {
+				if id := protocols.NodeID(j); len(list) > 0 && o.isCorrect(id) {
 					o.checkAbortHistory(at, id, e.instance, &list[0].History, "signed")
 				}
 			}
@@ -320,7 +321,7 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 	}
 	if len(o.log) >= 2*minObservedCommits {
 		n := len(o.log) - minObservedCommits
-		o.pruned += uint64(n)
+		o.prunedLength += uint64(n)
 		o.log = append(o.log[:0], o.log[n:]...)
 	}
 }
@@ -331,7 +332,8 @@ func (o *historyChecker) extendCommitted(instance, length uint64) bool {
 	best := -1
 	for i := range o.replicas {
 		r := &o.replicas[i]
-		if o.correct(protocols.NodeID(i)) && r.instance >= instance && r.matched == o.len() && r.len() >= length &&
+		if o.isCorrect(protocols.NodeID(i)) && r.instance >= instance && r.matchedLength == o.len() &&
+			r.len() >= length &&
 			(best < 0 || r.instance < o.replicas[best].instance) {
 			best = i
 		}
@@ -347,17 +349,18 @@ func (o *historyChecker) extendCommitted(instance, length uint64) bool {
 
 // onStableCheckpoint checks that all correct replicas have the same state at a checkpoint.
 func (o *historyChecker) onStableCheckpoint(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if have, ok := o.states[ev.Seq]; ok {
+	if have, ok := o.stateDigests[ev.Seq]; ok {
 		if have != ev.Digest {
-			o.reportViolation(StableState, at, node, "has another state after %d requests than other replicas", ev.Seq)
+			o.reportViolation(StableState, at, node,
+				"has a state after %d requests that differs from the state of other replicas", ev.Seq)
 		}
 		return
 	}
 	if len(o.statePositions) == maxObservedStates {
-		delete(o.states, o.statePositions[0])
+		delete(o.stateDigests, o.statePositions[0])
 		o.statePositions = slices.Delete(o.statePositions, 0, 1)
 	}
-	o.states[ev.Seq], o.statePositions = ev.Digest, append(o.statePositions, ev.Seq)
+	o.stateDigests[ev.Seq], o.statePositions = ev.Digest, append(o.statePositions, ev.Seq)
 }
 
 // Sent implements protocols.SendObserver.
@@ -367,30 +370,30 @@ func (o *historyChecker) Sent(at protocols.Time, node protocols.NodeID, path str
 		a.History.check() != nil {
 		return
 	}
-	i := sort.Search(len(o.aborted), func(i int) bool { return o.aborted[i].instance >= a.Instance })
-	if i == len(o.aborted) || o.aborted[i].instance != a.Instance {
-		if len(o.aborted) == maxObservedInstances {
+	i := sort.Search(len(o.abortsByInstance), func(i int) bool { return o.abortsByInstance[i].instance >= a.Instance })
+	if i == len(o.abortsByInstance) || o.abortsByInstance[i].instance != a.Instance {
+		if len(o.abortsByInstance) == maxObservedInstances {
 			if i == 0 {
 				return
 			}
-			o.aborted = slices.Delete(o.aborted, 0, 1)
+			o.abortsByInstance = slices.Delete(o.abortsByInstance, 0, 1)
 			i--
 		}
-		if !o.correct(node) && i == len(o.aborted) {
+		if !o.isCorrect(node) && i == len(o.abortsByInstance) {
 			return // a Byzantine replica must not evict tracked instances by inventing later ones
 		}
-		o.aborted = slices.Insert(o.aborted, i, instanceAborts{a.Instance, make([][]*Abort, o.n)})
+		o.abortsByInstance = slices.Insert(o.abortsByInstance, i, instanceAborts{a.Instance, make([][]*Abort, o.n)})
 	}
-	e := &o.aborted[i]
+	e := &o.abortsByInstance[i]
 	limit := maxObservedAborts
-	if o.correct(node) {
+	if o.isCorrect(node) {
 		limit = 1 // MessageType.Once already checks that a correct replica repeats the same ABORT
 	}
 	if len(e.aborts[node]) >= limit || slices.Contains(e.aborts[node], a) {
 		return
 	}
 	e.aborts[node] = append(e.aborts[node], a)
-	if o.correct(node) {
+	if o.isCorrect(node) {
 		o.checkAbortHistory(at, node, a.Instance, &a.History, "signed")
 	}
 	o.checkExtractions(at, e, int(node))
@@ -399,13 +402,13 @@ func (o *historyChecker) Sent(at protocols.Time, node protocols.NodeID, path str
 // checkAbortHistory checks that an abort history contains all committed requests, no duplicates and no invented
 // requests.
 func (o *historyChecker) checkAbortHistory(at protocols.Time, node protocols.NodeID, instance uint64, h *History, how string) {
-	need := o.committedThrough(instance)
+	need := o.committedLengthThrough(instance)
 	if h.Len() < need {
 		o.reportViolation(AbortOrder, at, node, "an abort history of instance %d that was %s has %d requests; %d are committed", instance, how, h.Len(), need)
 		return
 	}
-	for p := max(h.Start(), o.pruned) + 1; p <= need; p++ {
-		if c := o.at(p); !c.matches(requestIDOf(h.At(p))) {
+	for p := max(h.Start(), o.prunedLength) + 1; p <= need; p++ {
+		if c := o.entryAt(p); !c.matches(requestIDOf(h.At(p))) {
 			o.reportViolation(AbortOrder, at, node, "an abort history of instance %d that was %s has request %v at position %d, where %v was committed in instance %d", instance, how, requestIDOf(h.At(p)), p, c.requestID, c.instance)
 			return
 		}
@@ -458,7 +461,7 @@ func (o *historyChecker) checkExtraction(at protocols.Time, e *instanceAborts, s
 	for _, i := range set {
 		list := e.aborts[i]
 		more = more || variant+1 < len(list)
-		if h := &list[min(variant, len(list)-1)].History; o.correct(protocols.NodeID(i)) {
+		if h := &list[min(variant, len(list)-1)].History; o.isCorrect(protocols.NodeID(i)) {
 			correct = append(correct, h)
 		} else {
 			byzantine = append(byzantine, h)
@@ -468,7 +471,8 @@ func (o *historyChecker) checkExtraction(at protocols.Time, e *instanceAborts, s
 	// first history that spans them.
 	ah, err := extract(nil, append(correct, byzantine...), o.f)
 	if err != nil {
-		o.reportViolation(AbortOrder, at, protocols.Nobody, "the ABORTs %v of instance %d give no history: %v", set, e.instance, err)
+		o.reportViolation(AbortOrder, at, protocols.Nobody, "the ABORTs %v of instance %d yield no abort history: %v",
+			set, e.instance, err)
 		return more
 	}
 	o.checkAbortHistory(at, protocols.Nobody, e.instance, &ah, fmt.Sprintf("extracted from %v", set))

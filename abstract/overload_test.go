@@ -18,9 +18,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// longQueue returns a cluster whose first replica orders a request every few hops and has 40 clients, which wait
+// longQueueSetup returns a cluster whose first replica orders a request every few hops and has 40 clients, which wait
 // several times as long as their timeout.
-func longQueue(e protocols.Entry) setup {
+func longQueueSetup(e protocols.Entry) setup {
 	return setup{
 		Entry: e, Clients: 40, PerClient: 3,
 		Options: map[string]int64{"delta": int64(8 * hop), "checkpoint": 1, "history_max": 2},
@@ -29,7 +29,7 @@ func longQueue(e protocols.Entry) setup {
 
 func TestLongQueueCausesNoRetransmissionOrSwitch(t *testing.T) {
 	for _, e := range []protocols.Entry{chainBackup(), azyzzyva()} {
-		s := longQueue(e)
+		s := longQueueSetup(e)
 		if e.Name == "azyzzyva" {
 			s.Options["zlight_batch"] = 1
 		} else {

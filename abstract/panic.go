@@ -14,13 +14,13 @@ import (
 type panicTable struct {
 	byClient       map[protocols.NodeID]pendingPanic
 	sweepThreshold int            // size at which expired entries are removed
-	sweptAt        protocols.Time // when they were last removed
+	sweptAt        protocols.Time // when expired entries were last removed
 }
 
 // pendingPanic describes a request whose client has sent PANIC.
 type pendingPanic struct {
 	instance, timestamp uint64
-	firstAt             protocols.Time // arrival of the first PANIC for this request and instance
+	firstPanicAt        protocols.Time // arrival of the first PANIC for this request and instance
 	expiresAt           protocols.Time // the client is presumed gone unless it panics again by this time
 }
 
@@ -30,7 +30,7 @@ func (t *panicTable) record(
 	k protocols.RequestKey, instance uint64, now protocols.Time, opt *options,
 ) (p pendingPanic, first bool) {
 	p, known := t.byClient[k.Client]
-	if !known && len(t.byClient) >= t.sweepThreshold && now.Sub(t.sweptAt) >= opt.resend {
+	if !known && len(t.byClient) >= t.sweepThreshold && now.Sub(t.sweptAt) >= opt.resendInterval {
 		maps.DeleteFunc(t.byClient, func(_ protocols.NodeID, p pendingPanic) bool { return p.expiresAt < now })
 		t.sweepThreshold, t.sweptAt = max(64, 2*len(t.byClient)), now
 	}
@@ -38,7 +38,7 @@ func (t *panicTable) record(
 		return pendingPanic{}, true
 	}
 	if first = !known || p.timestamp != k.Timestamp || p.instance != instance; first {
-		p = pendingPanic{instance: instance, timestamp: k.Timestamp, firstAt: now}
+		p = pendingPanic{instance: instance, timestamp: k.Timestamp, firstPanicAt: now}
 	}
 	p.expiresAt = now.Add(2 * opt.maxClientTimeout)
 	t.byClient[k.Client] = p
@@ -106,11 +106,11 @@ func (x *Replica) stopOnPanic(from protocols.NodeID, m *Panic, p *pendingPanic) 
 		return false
 	case m.Instance > x.current.number:
 		if x.kindOf(m.Instance).Final {
-			x.sendWhere(from)
+			x.requestLaterProof(from)
 			return false
 		}
 		if len(m.Init) == 0 {
-			x.sendWhere(from)
+			x.requestLaterProof(from)
 			x.env.Send(from, &Where{Instance: x.current.number})
 			return false
 		}
@@ -118,7 +118,9 @@ func (x *Replica) stopOnPanic(from protocols.NodeID, m *Panic, p *pendingPanic) 
 			return false
 		}
 		if x.staleTrafficDelay() > x.opt.delta && p != nil && x.shouldDeferPanic(m.Instance, p) {
-			return false // wait for the leader's proof: replicas that use different proofs may commit nothing
+			// Wait for the leader's proof. If replicas started the instance with different proofs, it might commit
+			// nothing.
+			return false
 		}
 		ih, err := x.verifyProof(m.Init)
 		if err != nil {
@@ -127,7 +129,7 @@ func (x *Replica) stopOnPanic(from protocols.NodeID, m *Panic, p *pendingPanic) 
 		}
 		x.stopSuperseded(m.Init, &ih)
 		x.cancelAdoption()
-		x.current.number, x.current.proof, x.current.streak = m.Instance, m.Init, x.streakAfter(m.Init)
+		x.current.number, x.current.proof, x.current.backupStreak = m.Instance, m.Init, x.streakAfter(m.Init)
 		x.recordStop(&StoppedRecord{x.abortContents(ih, Panicked), m.Init})
 		x.retryDeferred()
 	case m.Instance == x.current.number && !x.current.stopped && !x.inBackup():
@@ -149,8 +151,8 @@ func (x *Replica) shouldDeferPanic(instance uint64, p *pendingPanic) bool {
 	if !kind.Queues || p.timestamp == 0 {
 		return false
 	}
-	waited := now.Sub(p.firstAt)
-	if instance == x.current.number && x.monitored() && waited < 4*timeout+staleDelay &&
+	waited := now.Sub(p.firstPanicAt)
+	if instance == x.current.number && x.isInstanceMonitored() && waited < 4*timeout+staleDelay &&
 		x.drainsBacklog(waited, timeout) {
 		return true
 	}
@@ -161,9 +163,9 @@ func (x *Replica) shouldDeferPanic(instance uint64, p *pendingPanic) bool {
 		now.Sub(x.current.startedAt) < staleDelay
 }
 
-// monitored reports whether the replicas themselves abort the current instance if it is slow or unfair, so that they
-// can defer PANICs for longer. An Instance reports this with an optional method.
-func (x *Replica) monitored() bool {
+// isInstanceMonitored reports whether the replicas themselves abort the current instance if it is slow or unfair, so
+// that they can defer PANICs for longer. An Instance reports this with an optional method.
+func (x *Replica) isInstanceMonitored() bool {
 	instance, ok := x.instance().(interface{ Monitored() bool })
 	return ok && instance.Monitored()
 }

@@ -23,11 +23,11 @@ func (p *pinnedState) copySuffix(lh *localHistory) {
 	p.items = slices.Clone(lh.items[p.Position-lh.start():])
 }
 
-// pin returns the state at a position and keeps it for a replica. It returns nil if that state is not available.
-func (x *Replica) pin(to protocols.NodeID, position uint64) *pinnedState {
+// pinState returns the state at a position and keeps it for a replica. It returns nil if that state is not available.
+func (x *Replica) pinState(to protocols.NodeID, position uint64) *pinnedState {
 	at := x.history.checkpointAt(position)
 	var p *pinnedState
-	for _, other := range x.pins {
+	for _, other := range x.pinnedStates {
 		if other != nil && other.Position == position && (at == nil || at.Mark == other.Mark) {
 			p = other
 		}
@@ -36,34 +36,35 @@ func (x *Replica) pin(to protocols.NodeID, position uint64) *pinnedState {
 		// Taking a snapshot is charged to the peer's budget. Otherwise it could force one per request by alternating
 		// between checkpoints.
 		if at == nil || !at.hasState || x.epoch.awaitsInitialState() ||
-			x.pinnedSize > 0 && !x.budget.Allow(to, budget.Item{Tag: smr.TagFetchState, A: position}, x.pinnedSize) {
+			x.lastSnapshotBytes > 0 && !x.budget.Allow(to, budget.Item{Tag: smr.TagFetchState, A: position},
+				x.lastSnapshotBytes) {
 			return nil
 		}
-		snapshot, err := x.exec.SnapshotTo(x.env, at.index)
+		snapshot, err := x.exec.SnapshotTo(x.env, at.executedCount)
 		if err != nil { // the state has been released; the peer needs the state of a later instance
 			return nil
 		}
-		p, x.pinnedSize = &pinnedState{Mark: at.Mark, snapshot: snapshot}, int(snapshot.Size())
+		p, x.lastSnapshotBytes = &pinnedState{Mark: at.Mark, snapshot: snapshot}, int(snapshot.Size())
 		p.copySuffix(&x.history)
 	}
-	if x.pins[to] != p {
-		x.unpin(to)
-		x.pins[to] = p
+	if x.pinnedStates[to] != p {
+		x.unpinState(to)
+		x.pinnedStates[to] = p
 	}
 	return p
 }
 
-// unpin releases the state that is kept for a replica.
-func (x *Replica) unpin(of protocols.NodeID) {
-	p := x.pins[of]
-	if x.pins[of] = nil; p != nil && !slices.Contains(x.pins, p) {
+// unpinState releases the state that is kept for a replica.
+func (x *Replica) unpinState(of protocols.NodeID) {
+	p := x.pinnedStates[of]
+	if x.pinnedStates[of] = nil; p != nil && !slices.Contains(x.pinnedStates, p) {
 		p.snapshot.Release()
 	}
 }
 
 // onFetchState handles FETCH-STATE by sending part of the snapshot at the requested checkpoint.
 func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
-	if p := x.pin(from, m.Slot); p != nil {
+	if p := x.pinState(from, m.Slot); p != nil {
 		offer := budget.Snapshot[*smr.State]{Slot: p.Position, Digest: p.State, State: p.snapshot}
 		_, _ = offer.Serve(x.budget, x.transfer, from, m.Chunk) // a peer that gets no answer asks another replica
 	}

@@ -9,19 +9,19 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// noteAppended is the note of an event whose Index is the length of the local history, including the requests that are
+// appendedNote is the note of an event whose Index is the length of the local history, including the requests that are
 // logged but not executed yet.
-const noteAppended = "appended"
+const appendedNote = "appended"
 
 const (
-	// maxChunk bounds the signatures of one Env.Check. The host divides them among its cores.
-	maxChunk = 128
-	// maxVerifying bounds the signatures queued at the host. The host authenticates incoming messages on the same
-	// cores, so a long queue would delay them.
-	maxVerifying = 384
-	// maxPending is the number of unexecuted requests at which further client requests are deferred. It limits the
-	// abort history and the work that Stop has to finish.
-	maxPending = 256
+	// maxChunkSignatures bounds the signatures of one Env.Check. The host divides them among its cores.
+	maxChunkSignatures = 128
+	// maxSignaturesInFlight bounds the signatures queued at the host. The host authenticates incoming messages on the
+	// same cores, so a long queue would delay them.
+	maxSignaturesInFlight = 384
+	// maxPendingRequests is the number of unexecuted requests at which further client requests are deferred. It limits
+	// the abort history and the work that Stop has to finish.
+	maxPendingRequests = 256
 )
 
 // pipeline holds the tail of the local history: batches that wait for the verification of the signatures in their
@@ -30,28 +30,28 @@ const (
 // Invariant: batches are logged before they enter the pipeline, and are executed in order before the instance stops.
 type pipeline struct {
 	batches       []*pendingBatch
-	requests      int                         // total number of requests in batches
+	requestCount  int                         // total number of requests in batches
 	lastTimestamp map[protocols.NodeID]uint64 // timestamp of each client's last request in batches
 
-	chunks    map[uint64]signatureChunk // verifications in progress, keyed by the id passed to Env.Check
-	verifying int                       // total number of signatures in chunks
-	lastID    uint64
+	chunks             map[uint64]signatureChunk // verifications in progress, keyed by the id passed to Env.Check
+	signaturesInFlight int                       // total number of signatures in chunks
+	lastCheckID        uint64
 
 	executing bool // guards executeVerified against reentry
-	flushDue  bool // Instance.Flush waits until batches is empty
+	flushDue  bool // set if Instance.Flush must be called once the pipeline is empty
 }
 
 type pendingBatch struct {
-	items      []historyItem // historyItem.index is not set until execution
+	items      []historyItem // their executedCount is not set until execution
 	requests   []protocols.Request
 	onExecuted func([]Done)
 	// verdicts is nil until the verification begins. It is complete when all its checks are answered.
-	verdicts             *smr.Prechecked
-	submitted, completed int
+	verdicts                         *smr.Prechecked
+	submittedChecks, completedChecks int
 }
 
 func (b *pendingBatch) verified() bool {
-	return b.verdicts != nil && b.completed == len(b.verdicts.Checks())
+	return b.verdicts != nil && b.completedChecks == len(b.verdicts.Checks())
 }
 
 // signatureChunk is the part of a batch's checks that one Env.Check covers.
@@ -70,11 +70,11 @@ func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done))
 	}
 	p := &x.pipeline
 	b := &pendingBatch{requests: x.logExecuted(requests), items: x.itemsOf(requests), onExecuted: onExecuted}
-	p.batches, p.requests = append(p.batches, b), p.requests+len(requests)
+	p.batches, p.requestCount = append(p.batches, b), p.requestCount+len(requests)
 	x.verifyAhead()
 	if len(p.batches) > 1 || !b.verified() {
 		x.env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, View: x.current.number, Index: x.Length(), Note: noteAppended,
+			Kind: protocols.EventProtocol, View: x.current.number, Index: x.Length(), Note: appendedNote,
 		})
 	}
 	for _, r := range requests {
@@ -82,23 +82,24 @@ func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done))
 	}
 }
 
-// verifyAhead passes signatures to the host, oldest first, up to maxVerifying.
+// verifyAhead passes signatures to the host, oldest first, up to maxSignaturesInFlight.
 func (x *Replica) verifyAhead() {
 	p := &x.pipeline
 	for _, b := range p.batches {
-		if p.verifying >= maxVerifying {
+		if p.signaturesInFlight >= maxSignaturesInFlight {
 			return
 		}
-		if b.verdicts == nil { // as late as possible: the checks depend on the state
+		if b.verdicts == nil {
+			// The signatures to check depend on the application state, so determine them as late as possible.
 			b.verdicts = x.exec.Precheck(b.requests)
 		}
 		checks := b.verdicts.Checks()
-		for b.submitted < len(checks) && p.verifying < maxVerifying {
-			size := min(maxChunk, len(checks)-b.submitted)
-			p.lastID++
-			p.chunks[p.lastID] = signatureChunk{b, b.submitted, size}
-			x.env.Check(p.lastID, checks[b.submitted:b.submitted+size])
-			b.submitted, p.verifying = b.submitted+size, p.verifying+size
+		for b.submittedChecks < len(checks) && p.signaturesInFlight < maxSignaturesInFlight {
+			size := min(maxChunkSignatures, len(checks)-b.submittedChecks)
+			p.lastCheckID++
+			p.chunks[p.lastCheckID] = signatureChunk{b, b.submittedChecks, size}
+			x.env.Check(p.lastCheckID, checks[b.submittedChecks:b.submittedChecks+size])
+			b.submittedChecks, p.signaturesInFlight = b.submittedChecks+size, p.signaturesInFlight+size
 		}
 	}
 }
@@ -116,7 +117,7 @@ func (x *Replica) onChecked(m *protocols.Checked) {
 		bad[i] += c.first
 	}
 	c.batch.verdicts.Answer(bad)
-	c.batch.completed, p.verifying = c.batch.completed+c.size, p.verifying-c.size
+	c.batch.completedChecks, p.signaturesInFlight = c.batch.completedChecks+c.size, p.signaturesInFlight-c.size
 	x.verifyAhead()
 }
 
@@ -128,11 +129,11 @@ func (x *Replica) executeVerified() {
 	}
 	p.executing = true
 	for len(p.batches) > 0 && p.batches[0].verified() {
-		congested := p.requests >= maxPending
+		congested := p.requestCount >= maxPendingRequests
 		if x.executeNext() {
 			x.advanceStableCheckpoint()
 		}
-		if congested && p.requests < maxPending {
+		if congested && p.requestCount < maxPendingRequests {
 			x.retryDeferred()
 		}
 	}
@@ -152,14 +153,14 @@ func (x *Replica) drainPipeline() {
 		x.executeNext()
 	}
 	clear(p.chunks)
-	p.verifying = 0
+	p.signaturesInFlight = 0
 }
 
 // executeNext executes the oldest batch, and reports whether the history passed a checkpoint.
 func (x *Replica) executeNext() (tookCheckpoint bool) {
 	p := &x.pipeline
 	b := p.batches[0]
-	p.batches, p.requests = slices.Delete(p.batches, 0, 1), p.requests-len(b.items)
+	p.batches, p.requestCount = slices.Delete(p.batches, 0, 1), p.requestCount-len(b.items)
 	for i := range b.items {
 		if e := &b.items[i].Entry; p.lastTimestamp[e.Client] == e.Timestamp {
 			delete(p.lastTimestamp, e.Client)

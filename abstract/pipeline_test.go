@@ -51,34 +51,34 @@ func (a signedApp) Apply(op []byte, verify protocols.Verify) []byte {
 // verifies on its own lane.
 type slowVerifier struct {
 	protocols.Node
-	env     protocols.Env
-	delay   func() time.Duration
-	delayed []func()
-	inline  *int
+	env                 protocols.Env
+	delay               func() time.Duration
+	delayedDeliveries   []func()
+	inlineVerifications *int
 }
 
 const timerVerdicts = 0xffff
 
 type countingEnv struct {
 	protocols.Env
-	inline *int
+	inlineVerifications *int
 }
 
-func (e countingEnv) Auth() protocols.Auth { return countingAuth{e.Env.Auth(), e.inline} }
+func (e countingEnv) Auth() protocols.Auth { return countingAuth{e.Env.Auth(), e.inlineVerifications} }
 
 type countingAuth struct {
 	protocols.Auth
-	inline *int
+	inlineVerifications *int
 }
 
 func (a countingAuth) VerifyApp(c protocols.SigCheck) bool {
-	*a.inline++
+	*a.inlineVerifications++
 	return a.Auth.VerifyApp(c)
 }
 
 func (s *slowVerifier) Start(env protocols.Env, boot protocols.Boot) {
 	s.env = env
-	s.Node.Start(countingEnv{env, s.inline}, boot)
+	s.Node.Start(countingEnv{env, s.inlineVerifications}, boot)
 }
 
 func (s *slowVerifier) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
@@ -87,13 +87,13 @@ func (s *slowVerifier) Receive(e *protocols.Envelope, m protocols.Message, v pro
 		return
 	}
 	envelope := *e
-	s.env.SetTimer(s.delay(), timerVerdicts, uint64(len(s.delayed)))
-	s.delayed = append(s.delayed, func() { s.Node.Receive(&envelope, m, v) })
+	s.env.SetTimer(s.delay(), timerVerdicts, uint64(len(s.delayedDeliveries)))
+	s.delayedDeliveries = append(s.delayedDeliveries, func() { s.Node.Receive(&envelope, m, v) })
 }
 
 func (s *slowVerifier) Timeout(t protocols.Timer) {
 	if t.Kind == timerVerdicts {
-		s.delayed[t.Arg]()
+		s.delayedDeliveries[t.Arg]()
 		return
 	}
 	s.Node.Timeout(t)
@@ -107,7 +107,7 @@ func newSignedCluster(t *testing.T, s setup, delay func(replica protocols.NodeID
 		own := *c
 		own.NewApplication = func() protocols.Application { return signedApp{c.NewApplication(), t, scheme} }
 		node := s.Entry.NewReplica(&own)[0]
-		return []protocols.Node{&slowVerifier{Node: node, inline: inline, delay: func() time.Duration { return delay(c.Self) }}}
+		return []protocols.Node{&slowVerifier{Node: node, inlineVerifications: inline, delay: func() time.Duration { return delay(c.Self) }}}
 	}
 	return newTestCluster(t, s), inline
 }

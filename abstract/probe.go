@@ -16,7 +16,7 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 		x.redirect(client)
 	}
 	held := x.holdsRequest(k) && !x.needsRetransmission(k)
-	stalled := !x.isWaitingItsTurn(client, m, held)
+	stalled := !x.isClientQueued(client, m, held)
 	if stalled {
 		x.detectCrash(client, time.Duration(m.Waited))
 	}
@@ -56,9 +56,9 @@ func (x *Replica) holdsRequest(k protocols.RequestKey) bool {
 		x.batch != nil && !x.current.stopped && x.batch.lastTimestamp[k.Client] >= k.Timestamp
 }
 
-// isWaitingItsTurn reports whether a probing client is merely queued: for admission, for an ABORT, or in an instance
-// that serves requests in order. If the request has been executed, it also resends the reply.
-func (x *Replica) isWaitingItsTurn(client protocols.NodeID, m *probe.Probe, held bool) bool {
+// isClientQueued reports whether a probing client is merely queued: for admission, for an ABORT, or in an instance that
+// serves requests in order. If the request has been executed, it also resends the reply.
+func (x *Replica) isClientQueued(client protocols.NodeID, m *probe.Probe, held bool) bool {
 	if x.epoch.ended || x.current.number == 0 {
 		return false
 	}
@@ -75,7 +75,8 @@ func (x *Replica) isWaitingItsTurn(client protocols.NodeID, m *probe.Probe, held
 			x.Respond(&d, true)
 		}
 	}
-	if idle && held && kind.Final { // if the repeated replies do not match, the request must be ordered again
+	if idle && held && kind.Final {
+		// The repeated replies may not match. Report a stall, so that the client has its request ordered again.
 		return false
 	}
 	// The request may be queued behind stale requests for earlier instances.
@@ -95,6 +96,6 @@ func (x *Replica) awaitsAbort(client protocols.NodeID) bool {
 	if len(x.stoppedInstances) == 0 {
 		return false
 	}
-	_, waits := x.stoppedInstances[len(x.stoppedInstances)-1].throttle.waiting[client]
+	_, waits := x.stoppedInstances[len(x.stoppedInstances)-1].clientThrottle.waitingClients[client]
 	return waits
 }

@@ -15,29 +15,29 @@ import (
 // Invariant: while replaying is set, the replica neither appends its records to the log nor compacts it.
 type walState struct {
 	replaying         bool
-	executed          uint64 // requests executed since the process started
-	executedAtSummary uint64 // value of executed at the last compaction
+	executedCount     uint64 // requests executed since the process started
+	executedAtSummary uint64 // value of executedCount at the last compaction
 }
 
 // Start implements protocols.Node. A replica that restarts with its log resumes where it stopped. A replica that lost
-// its log abstains from the instances in which it may have replied (decision 11).
+// its log abstains from the instances in which it may have replied (see decision 11 in doc.go).
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resend)
+	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resendInterval)
 	own := boot.For(env.Path()).Records
-	x.notary = smr.NewNotary(env, x.cfg, x.epoch.changes, own, x.speculation())
+	x.notary = smr.NewNotary(env, x.cfg, x.epoch.hooks, own, x.finalityRule())
 	x.exec = x.notary.Executor()
 	if (len(own) == 0 || own[0].Message.Tag() != TagSummary) && !x.notary.Inherit() {
 		return
 	}
 	x.resetHistory()
-	x.transfer = smr.NewTransfer(env, 2*x.opt.resend, func() uint64 {
+	x.transfer = smr.NewTransfer(env, 2*x.opt.resendInterval, func() uint64 {
 		if x.catchUp.adoption == nil {
 			return 0
 		}
 		return x.catchUp.adoption.history.Last().Position
 	})
 	x.transfer.StoreLarge()
-	lost := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.log
+	lost := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.logEnabled
 	x.wal.replaying = true
 	for _, r := range own {
 		if err := x.replay(r.Message); err != nil {
@@ -52,7 +52,8 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if x.exec.Ended() {
 		x.endEpoch()
 	}
-	if lost { // log the loss first: after another crash, any other record would make the log look intact
+	if lost {
+		// Log the disk loss before any other record. Otherwise the log would look intact after another crash.
 		x.barrier.polling = true
 		x.log(&LostRecord{})
 	}
@@ -65,12 +66,13 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if x.barrier.polling || x.barrier.barredThrough > 0 {
 		env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: NoteLost})
 	}
-	for _, s := range x.instances { // after the replay, because the inner protocol may deliver requests immediately
+	for _, s := range x.instances {
+		// Instances start only after the replay, because the inner protocol may deliver requests immediately.
 		s.Start(env, boot)
 	}
 	x.startRejoin()
 	if x.epoch.awaitsInitialState() {
-		x.transfer.Fetch(0, x.epoch.changes.Missing.State, x.epoch.changes.Missing.Holders)
+		x.transfer.Fetch(0, x.epoch.hooks.Missing.State, x.epoch.hooks.Missing.Holders)
 	}
 	switch {
 	case x.barrier.polling:
@@ -85,7 +87,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		// Report the stopped instance, so that the host marks the replica as ready. The next instance may not start
 		// until a client sends a request.
 		env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, View: x.current.number, Note: noteRestartsStopped,
+			Kind: protocols.EventProtocol, View: x.current.number, Note: restartedWhileStoppedNote,
 			Numbers: protocols.InstanceBegun{Instance: x.current.number, Out: x.isBarredFrom(x.current.number)},
 		})
 	}
@@ -125,11 +127,11 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
 		x.installHistory(&ih, m.Bodies, ih.Len())
-		x.current.number, x.current.proof, x.current.streak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
+		x.current.number, x.current.proof, x.current.backupStreak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
 		x.current.stopped = x.awaitsBackup()
 		x.current.setInitHistory(x.history.len(), x.History(), x.exec.Executed())
 		x.recordPrecedingBackup()
-		x.backup.cursor = orderCursor{ordered: m.Ordered}
+		x.backup.cursor = orderCursor{position: m.Ordered}
 	case *RestoredRecord:
 		if err := m.History.check(); err != nil {
 			return err
@@ -138,20 +140,20 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		defer snapshot.Release()
 		return x.restoreSnapshot(&m.History, snapshot)
 	case *ExecutedRecord:
-		x.backup.cursor.ordered = m.Ordered
+		x.backup.cursor.position = m.Ordered
 		requests := make([]*protocols.Request, len(m.Requests))
 		for i := range m.Requests {
 			requests[i] = &m.Requests[i]
 		}
 		if x.inBackup() {
-			x.backup.cursor.fresh += uint64(len(requests))
+			x.backup.cursor.freshRequests += uint64(len(requests))
 		}
 		x.execute(requests, nil)
 	case *StoppedRecord:
 		if m.Instance != x.current.number {
 			x.current.number, x.current.proof = m.Instance, m.Init
 		}
-		x.current.streak = m.Streak
+		x.current.backupStreak = m.Streak
 		x.recordStop(m)
 	case *StableRecord:
 		x.markStable(m.Position, false)
@@ -166,27 +168,27 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 
 // compactLogIfDue compacts the log every snapshot_every requests.
 func (x *Replica) compactLogIfDue() {
-	if x.wal.executed-x.wal.executedAtSummary >= x.opt.snapshotInterval {
+	if x.wal.executedCount-x.wal.executedAtSummary >= x.opt.snapshotInterval {
 		x.compactLog()
 	}
 }
 
 // compactLog replaces the log with a Summary.
 func (x *Replica) compactLog() {
-	if !x.opt.log || x.wal.replaying || x.exec.Ended() {
+	if !x.opt.logEnabled || x.wal.replaying || x.exec.Ended() {
 		return
 	}
 	x.flushOrdered()
 	base := x.history.lastStable()
-	snapshot, err := x.exec.SnapshotTo(x.env, base.index)
+	snapshot, err := x.exec.SnapshotTo(x.env, base.executedCount)
 	if err != nil {
 		x.reportSuspect(protocols.Nobody, err)
 		return
 	}
 	s := &Summary{
-		Instance: x.current.number, Init: x.current.proof, Stopped: x.current.stopped, Streak: x.current.streak,
+		Instance: x.current.number, Init: x.current.proof, Stopped: x.current.stopped, Streak: x.current.backupStreak,
 		History: x.history.export(0),
-		Begun:   x.current.initLength, Ordered: x.backup.cursor.ordered, Fresh: x.backup.cursor.fresh,
+		Begun:   x.current.initLength, Ordered: x.backup.cursor.position, Fresh: x.backup.cursor.freshRequests,
 		Barred: x.barrier.barredThrough,
 	}
 	s.Snapshot, s.Attachment = snapshot.Attach()
@@ -200,9 +202,9 @@ func (x *Replica) compactLog() {
 		s.Former = append(s.Former, x.stoppedInstances[i].StoppedInstance)
 	}
 	x.env.Compact(s)
-	x.notary.Compacted(base.index)
+	x.notary.Compacted(base.executedCount)
 	snapshot.Release()
-	x.wal.executedAtSummary = x.wal.executed
+	x.wal.executedAtSummary = x.wal.executedCount
 }
 
 // replaySummary restores the replica from a Summary record.
@@ -215,7 +217,7 @@ func (x *Replica) replaySummary(s *Summary) error {
 	if err := x.restoreSnapshot(&s.History, snapshot); err != nil {
 		return err
 	}
-	x.current.number, x.current.proof, x.current.stopped, x.current.streak = s.Instance, s.Init, s.Stopped, s.Streak
+	x.current.number, x.current.proof, x.current.stopped, x.current.backupStreak = s.Instance, s.Init, s.Stopped, s.Streak
 	x.backup.cursor, x.barrier.barredThrough = orderCursor{s.Ordered, s.Fresh}, s.Barred
 	for i := range s.Bodies {
 		x.executeRecorded(&s.Bodies[i], x.inBackup() && x.history.len() >= s.Begun)
@@ -224,19 +226,19 @@ func (x *Replica) replaySummary(s *Summary) error {
 	x.stoppedInstances = x.stoppedInstances[:0]
 	for i := range s.Former {
 		x.stoppedInstances = append(x.stoppedInstances, retainedInstance{
-			StoppedInstance: s.Former[i], peerResend: x.newResendThrottle(),
-			throttle: x.newAbortThrottle(&s.Former[i].History),
+			StoppedInstance: s.Former[i], peerResendThrottle: x.newResendThrottle(),
+			clientThrottle: x.newAbortThrottle(&s.Former[i].History),
 		})
 	}
 	x.current.initLength, x.current.startedAt = s.Begun, x.env.Now()
 	if s.Begun >= x.history.start() {
-		x.current.initDigest, x.current.initIndex = x.history.at(s.Begun)
+		x.current.initDigest, x.current.initExecutedCount = x.history.digestAndCountAt(s.Begun)
 		x.recordPrecedingBackup()
 	}
 	for i := range x.history.items {
 		it, position := &x.history.items[i], x.history.start()+uint64(i)+1
 		if position > s.Begun {
-			x.current.lastExecuted[it.Client] = replyPosition{it.Timestamp, position, it.history}
+			x.current.lastExecuted[it.Client] = replyPosition{it.Timestamp, position, it.historyDigest}
 		}
 	}
 	return nil

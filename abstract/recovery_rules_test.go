@@ -58,7 +58,7 @@ func TestReplayRejectsInconsistentLog(t *testing.T) {
 		"summary":                      {log{&abstract.Summary{Instance: 1, History: two, Snapshot: state}}, true},
 		"init without history":         {log: log{begin(abstract.History{}, nil, nil)}},
 		"init with corrupt snapshot":   {log: log{begin(two, bodies, state[1:])}},
-		"init without common prefix":   {log: log{begin(pruned(two), bodies, nil)}},
+		"init without common prefix":   {log: log{begin(withoutFirstInterval(two), bodies, nil)}},
 		"init below stable checkpoint": {log: log{restored, begin(empty, nil, nil)}},
 		"init with missing body":       {log: log{begin(two, bodies[1:], nil)}},
 		"state without history":        {log: log{&abstract.RestoredRecord{Snapshot: state}}},

@@ -16,7 +16,7 @@ import (
 // A host marks a replica as ready once it has reported an instance. An idle cluster may stay between two instances
 // indefinitely, so a replica that restarts then must report the stopped instance.
 func TestRestartBetweenInstancesReportsInstance(t *testing.T) {
-	w := newTestCluster(t, setup{Entry: shortBackups(), Clients: 1, PerClient: 2, Config: crash(0, 0, 3)})
+	w := newTestCluster(t, setup{Entry: shortBackupProtocol(), Clients: 1, PerClient: 2, Config: crash(0, 0, 3)})
 	require.True(t, w.Answered(t, time.Minute, w.Want()))
 	require.NoError(t, w.Sim.Run(w.Sim.Now().Add(time.Second)))
 	require.Equal(t, []uint64{1}, w.backupLengths(0), "the Backup has stopped: %v", w.instanceEvents(0))

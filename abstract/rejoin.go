@@ -4,12 +4,12 @@ package abstract
 
 import "github.com/edgebft/edgebft/protocols"
 
-// rejoinState is the state of a replica from a disk loss until its recovery; see decision 23.
+// rejoinState is the state of a replica from a disk loss until its recovery; see decision 23 in doc.go.
 type rejoinState struct {
 	instance uint64   // the latest known instance
-	proof    []Abort  // the proof that starts it
-	history  History  // its init history
-	aborts   []*Abort // its ABORTs, indexed by replica
+	proof    []Abort  // the proof that starts the latest known instance
+	history  History  // the init history that the proof yields
+	aborts   []*Abort // the ABORTs that stop the latest known instance, indexed by replica
 }
 
 // innerRecoverer is an Instance whose inner protocol has its own recovery from a disk loss.
@@ -19,11 +19,12 @@ type innerRecoverer interface {
 	Recovery() (recovering, ready bool)
 }
 
-// rejoined is a message that a replica posts to itself. The host delivers it once the recovery's log record is durable.
-type rejoined struct{}
+// rejoinedSignal is a message that a replica posts to itself. The host delivers it once the recovery's log record is
+// durable.
+type rejoinedSignal struct{}
 
 // Tag implements protocols.Message.
-func (*rejoined) Tag() protocols.Tag { return 0 }
+func (*rejoinedSignal) Tag() protocols.Tag { return 0 }
 
 const timerRejoin uint32 = 0x4110
 
@@ -32,8 +33,8 @@ const timerRejoin uint32 = 0x4110
 const notBarred = 1
 
 func (x *Replica) innerRecovery() (recovering, ready bool) {
-	if x.innerIndex >= 0 {
-		if l, ok := x.instances[x.innerIndex].(innerRecoverer); ok {
+	if x.backupKindIndex >= 0 {
+		if l, ok := x.instances[x.backupKindIndex].(innerRecoverer); ok {
 			return l.Recovery()
 		}
 	}
@@ -51,7 +52,7 @@ func (x *Replica) startRejoin() {
 		x.env.Emit(protocols.Event{Kind: protocols.EventViewChange, Peer: protocols.Nobody, Note: protocols.NoteLearns})
 	}
 	x.rejoin = &rejoinState{instance: 1, aborts: make([]*Abort, x.cfg.N)}
-	x.env.SetTimer(x.opt.resend, timerRejoin, 0)
+	x.env.SetTimer(x.opt.resendInterval, timerRejoin, 0)
 }
 
 // mayRejoin reports whether the replica is recovering, has finished polling its peers, and has a ready inner protocol.
@@ -76,7 +77,7 @@ func (x *Replica) tryRejoin() {
 	}
 	x.rejoin, x.barrier = nil, diskLossBarrier{}
 	x.log(&LostRecord{Barred: notBarred})
-	x.env.Post(x.env.Lane(), &rejoined{})
+	x.env.Post(x.env.Lane(), &rejoinedSignal{})
 }
 
 func (x *Replica) onRejoinTimer() {
@@ -84,7 +85,7 @@ func (x *Replica) onRejoinTimer() {
 		return
 	}
 	x.advanceRejoin()
-	x.env.SetTimer(x.opt.resend, timerRejoin, 0)
+	x.env.SetTimer(x.opt.resendInterval, timerRejoin, 0)
 }
 
 // advanceRejoin adopts the init history of the latest instance, or asks the others to stop that instance if this

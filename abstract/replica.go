@@ -19,19 +19,19 @@ type Replica struct {
 	proofRules proofRules
 	env        protocols.Env
 
-	kinds      []Kind
-	instances  []Instance // the replica side of each kind
-	innerIndex int        // index of the kind with an inner protocol, or -1
+	kinds           []Kind
+	instances       []Instance // the replica side of each kind of instance, indexed like kinds
+	backupKindIndex int        // index of the Backup in kinds, or -1 if there is no Backup
 
 	// Normal case.
 	current     currentInstance
 	history     localHistory // the executed part of the local history
-	pipeline    pipeline     // the logged but unexecuted part
+	pipeline    pipeline     // requests that are logged but not executed yet
 	batch       *Batch       // the batch to which a request was last added
 	deferred    deferredInput
 	checkpoints checkpointVotes
 	backup      backupState
-	notary      *smr.Notary // applies all changes to exec, and certifies blocks
+	notary      *smr.Notary // performs all writes to the application state, and certifies blocks
 	exec        *smr.Executor
 
 	// Aborting and switching.
@@ -45,15 +45,15 @@ type Replica struct {
 	adaptiveBackup adaptiveBackup // nil unless switching is adaptive
 	detector       crashDetector
 	handover       handover
-	endVoting      endVoting
+	endVoting      backupEndVoting
 	backupSync     backupSync
 
 	// Fetching data from peers, and serving it to them.
-	catchUp    catchUpState
-	transfer   *smr.Transfer
-	budget     *budget.Budget // limits the bytes that each node can request
-	pins       []*pinnedState // the snapshot that each replica is fetching
-	pinnedSize int            // size of the last snapshot taken for a peer
+	catchUp           catchUpState
+	transfer          *smr.Transfer
+	budget            *budget.Budget // limits the bytes that each node can request
+	pinnedStates      []*pinnedState // the snapshot that each replica is fetching
+	lastSnapshotBytes int            // size of the last snapshot taken for a peer
 
 	// Recovery and reconfiguration.
 	wal     walState
@@ -64,27 +64,27 @@ type Replica struct {
 
 // options holds the values of the framework's options; see Options.
 type options struct {
-	checkpointInterval uint64 // in requests
+	checkpointInterval uint64 // number of requests between checkpoints
 	historyMax         uint64 // maximum requests above the last stable checkpoint
 	delta              time.Duration
-	resend             time.Duration
+	resendInterval     time.Duration
 	maxClientTimeout   time.Duration // maximum time between two PANICs of a client
 	snapshotInterval   uint64
-	log                bool
+	logEnabled         bool
 }
 
 func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 	o := c.Options
 	x := &Replica{
-		cfg: c, kinds: kinds, innerIndex: -1, proofRules: standardProofRules,
+		cfg: c, kinds: kinds, backupKindIndex: -1, proofRules: standardProofRules,
 		opt: options{
 			checkpointInterval: uint64(o.Int("checkpoint")),
 			historyMax:         uint64(max(o.Int("history_max"), 2*o.Int("checkpoint"))),
 			delta:              o.Duration("delta"),
-			resend:             o.Duration("resend"),
+			resendInterval:     o.Duration("resend"),
 			maxClientTimeout:   o.Duration("client_timeout_max"),
 			snapshotInterval:   uint64(o.Int("snapshot_every")),
-			log:                o.Bool("log"),
+			logEnabled:         o.Bool("log"),
 		},
 		current:        currentInstance{lastExecuted: make(map[protocols.NodeID]replyPosition)},
 		checkpoints:    checkpointVotes{peers: make([]peerCheckpoints, c.N), stableAt: distantPast},
@@ -95,19 +95,19 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 	x.pipeline = pipeline{lastTimestamp: make(map[protocols.NodeID]uint64), chunks: make(map[uint64]signatureChunk)}
 	for i := range kinds {
 		if kinds[i].Inner != nil {
-			x.innerIndex = i
+			x.backupKindIndex = i
 		}
 		x.instances = append(x.instances, kinds[i].NewInstance(x))
 		if b, ok := x.instances[i].(adaptiveBackup); ok && b.Adaptive() {
 			x.adaptiveBackup = b
 		}
 	}
-	x.pins, x.handover.aborts = make([]*pinnedState, c.N), make([]*Abort, c.N)
-	x.endVoting = endVoting{
+	x.pinnedStates, x.handover.aborts = make([]*pinnedState, c.N), make([]*Abort, c.N)
+	x.endVoting = backupEndVoting{
 		lastExecutedAt: distantPast, contendedAt: distantPast, votes: make([]ready, c.N),
 		receivedAt: make([]protocols.Time, c.N),
 	}
-	x.backupSync = backupSync{pointDigests: make([]protocols.Digest, c.N), answeredAt: make([]protocols.Time, c.N)}
+	x.backupSync = backupSync{syncPointDigests: make([]protocols.Digest, c.N), answeredAt: make([]protocols.Time, c.N)}
 	return x
 }
 
@@ -126,15 +126,15 @@ func (x *Replica) Number() uint64 { return x.current.number }
 func (x *Replica) Proof() []Abort { return x.current.proof }
 
 // Length is the number of requests in the local history, from genesis, whether executed or only appended.
-func (x *Replica) Length() uint64 { return x.history.len() + uint64(x.pipeline.requests) }
+func (x *Replica) Length() uint64 { return x.history.len() + uint64(x.pipeline.requestCount) }
 
 // History returns the digest of the local history, D(LH) in the paper.
 func (x *Replica) History() protocols.Digest {
 	if pending := x.pipeline.batches; len(pending) > 0 {
 		items := pending[len(pending)-1].items
-		return items[len(items)-1].history
+		return items[len(items)-1].historyDigest
 	}
-	h, _ := x.history.at(x.history.len())
+	h, _ := x.history.digestAndCountAt(x.history.len())
 	return h
 }
 
@@ -162,7 +162,7 @@ func (x *Replica) instance() Instance { return x.instances[x.kindIndex(x.current
 
 func (x *Replica) log(m protocols.WireMessage) {
 	x.flushOrdered()
-	if x.opt.log && !x.wal.replaying {
+	if x.opt.logEnabled && !x.wal.replaying {
 		x.env.Log(m)
 	}
 }
@@ -181,8 +181,8 @@ func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocol
 		x.lastReceivedAt[e.From] = x.env.Now()
 	}
 	if e.Path != x.env.Path() {
-		if x.innerIndex >= 0 {
-			x.instances[x.innerIndex].Inner(e, m, v)
+		if x.backupKindIndex >= 0 {
+			x.instances[x.backupKindIndex].Inner(e, m, v)
 		}
 		return
 	}
@@ -205,7 +205,7 @@ func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocol
 		} else if e.From.IsReplica() && int(e.From) < x.cfg.N {
 			x.onPeerPanic(e.From, m)
 		}
-	case *rejoined:
+	case *rejoinedSignal:
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventProtocol, View: x.current.number, Note: protocols.NoteRecovered,
 		})
@@ -218,8 +218,8 @@ func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocol
 	case *protocols.Checked:
 		x.onChecked(m)
 	case *protocols.Notice:
-		if x.innerIndex >= 0 {
-			x.instances[x.innerIndex].Inner(e, m, v)
+		if x.backupKindIndex >= 0 {
+			x.instances[x.backupKindIndex].Inner(e, m, v)
 		}
 	default:
 		if e.From.IsReplica() && int(e.From) < x.cfg.N {
@@ -279,8 +279,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	defer x.executeVerified()
 	switch {
 	case t.Path != x.env.Path():
-		if x.innerIndex >= 0 {
-			x.instances[x.innerIndex].InnerTimeout(t)
+		if x.backupKindIndex >= 0 {
+			x.instances[x.backupKindIndex].InnerTimeout(t)
 		}
 	case x.notary.Timeout(t):
 	case x.transfer.IsTimer(t):
@@ -302,7 +302,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	case t.Kind == timerBarrier:
 		x.pollPeerInstances()
 	case t.Kind == timerFlush && t.Arg == x.current.number && !x.current.stopped:
-		if x.pipeline.flushDue = x.pipeline.requests > 0; !x.pipeline.flushDue {
+		if x.pipeline.flushDue = x.pipeline.requestCount > 0; !x.pipeline.flushDue {
 			x.instance().Flush()
 		}
 	}
@@ -337,7 +337,7 @@ func (x *Replica) enterInstance(e *protocols.Envelope, m protocols.Message, v pr
 		case len(init) > 0 && init[0].Next == instance:
 			x.initFastInstance(init)
 		case x.catchUp.adoption == nil || x.catchUp.adoption.instance < instance:
-			x.sendWhere(e.From)
+			x.requestLaterProof(e.From)
 		}
 		if x.catchUp.adoption != nil && x.catchUp.adoption.instance == instance {
 			x.deferred.add(e, m, v)

@@ -7,20 +7,20 @@ import "github.com/edgebft/edgebft/protocols"
 // Answers collects the RESPs to one request. The request commits when enough replicas have sent matching replies, at
 // least one with the full result. Call Reset before each request.
 type Answers struct {
-	quorum int
-	votes  []*Resp // latest reply of each replica
+	quorum  int
+	replies []*Resp // latest reply of each replica
 }
 
 // NewAnswers returns an empty collection for n replicas, which commits with need matching replies.
-func NewAnswers(n, need int) Answers { return Answers{quorum: need, votes: make([]*Resp, n)} }
+func NewAnswers(n, need int) Answers { return Answers{quorum: need, replies: make([]*Resp, n)} }
 
 // Reset discards all answers.
-func (a *Answers) Reset() { clear(a.votes) }
+func (a *Answers) Reset() { clear(a.replies) }
 
 // Missing returns the replicas that have not answered.
 func (a *Answers) Missing() protocols.Group {
 	var missing protocols.Group
-	for id, v := range a.votes {
+	for id, v := range a.replies {
 		if v == nil {
 			missing = append(missing, protocols.NodeID(id))
 		}
@@ -34,18 +34,18 @@ func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req
 		m.Short && len(m.Result) != protocols.DigestSize {
 		return Outcome{}
 	}
-	a.votes[from] = m
+	a.replies[from] = m
 	// Find the largest group of matching replies.
 	maxMatching, silent := 0, 0
 	var result *Resp
-	for i, v := range a.votes {
+	for i, v := range a.replies {
 		if v == nil {
 			silent++
 			continue
 		}
 		equal := 0
 		var full *Resp
-		for _, w := range a.votes {
+		for _, w := range a.replies {
 			if w != nil && repliesMatch(h, v, w) {
 				equal++
 				if !w.Short {
@@ -56,7 +56,7 @@ func (a *Answers) Add(h protocols.Hasher, from protocols.NodeID, m *Resp, r *Req
 		if maxMatching = max(maxMatching, equal); equal >= a.quorum && full != nil && result == nil {
 			result = full
 		}
-		if equal+silent == len(a.votes) && i == 0 { // no two answers differ
+		if equal+silent == len(a.replies) && i == 0 { // no two answers differ
 			break
 		}
 	}

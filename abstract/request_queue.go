@@ -7,11 +7,12 @@ import "github.com/edgebft/edgebft/protocols"
 // requestQueue is a FIFO queue of deferred client requests, with at most one entry per client. Otherwise
 // retransmissions could crowd out the requests of other clients, which would then abort the instance.
 type requestQueue struct {
-	list    []deferredMessage // list[head:] are the queued requests
-	head    int
-	offset  int                      // number of entries removed from the front of list
-	indexOf map[protocols.NodeID]int // each client's index in list, plus offset
-	bytes   int                      // total size of the queued messages
+	list   []deferredMessage // list[head:] are the queued requests
+	head   int
+	offset int // number of entries removed from the front of list
+	// indexOf locates each client's request, which is at list[indexOf[client]-offset].
+	indexOf map[protocols.NodeID]int
+	bytes   int // total size of the queued messages
 }
 
 // maxQueuedRequests and maxQueuedBytes bound the queue. Further requests are dropped, and their clients retransmit

@@ -28,10 +28,11 @@ func TestReplicaExecutesOnlyValidRequests(t *testing.T) {
 	forged.Auth[protocols.MACSize] ^= 1
 	onlySent[*abstract.Resp](t, startReplica(t, reconfigurable).deliver(c0, valid))
 	for name, m := range map[string]*abstract.Req{
-		"invalid MAC":                      forged,
-		"request of another client":        requestOf(c0+1, 1, 1),
-		"identifier form":                  authenticated(1, identifierOf(valid.Request)),
-		"reconfiguration outside a Backup": authenticated(1, protocols.Request{Client: c0, Timestamp: 1, Op: []byte("reconfigure")}),
+		"invalid MAC":               forged,
+		"request of another client": requestOf(c0+1, 1, 1),
+		"identifier form":           authenticatedReq(1, identifierOf(valid.Request)),
+		"reconfiguration outside a Backup": authenticatedReq(1,
+			protocols.Request{Client: c0, Timestamp: 1, Op: []byte("reconfigure")}),
 	} {
 		r := startReplica(t, reconfigurable)
 		require.Empty(t, r.deliver(c0, m).Sends, name)
@@ -84,20 +85,20 @@ func TestRequestCommittedByBackupIsAnsweredInLaterInstances(t *testing.T) {
 	require.EqualValues(t, 3, onlySent[*abstract.Resp](t, r.deliver(c0, &probe.Probe{Timestamp: 1})).Instance)
 }
 
-// constantReply is an application that returns the same result for every operation.
-type constantReply struct {
+// constantReplyApp is an application that returns the same result for every operation.
+type constantReplyApp struct {
 	protocols.Application
 	result []byte
 }
 
-func (a constantReply) Apply(op []byte, verify protocols.Verify) []byte {
+func (a constantReplyApp) Apply(op []byte, verify protocols.Verify) []byte {
 	a.Application.Apply(op, verify)
 	return a.result
 }
 
 func TestEvictedReplyIsNotResent(t *testing.T) {
 	r := startReplica(t, func(r *scriptedReplica) {
-		app := constantReply{r.config.NewApplication(), make([]byte, protocols.MaxOperation)}
+		app := constantReplyApp{r.config.NewApplication(), make([]byte, protocols.MaxOperation)}
 		r.config.NewApplication = func() protocols.Application { return app }
 	}).execute(1)
 	r.deliver(0, hereWithProof(4, r.abortHistory()))
@@ -116,7 +117,7 @@ func (r *scriptedReplica) reportsStalled(client protocols.NodeID) bool {
 // deliverStaleRequest delivers a request for the stopped instance 1 that is large enough to occupy the link for twice
 // delta.
 func (r *scriptedReplica) deliverStaleRequest() {
-	r.deliver(c0+1, authenticated(1, protocols.Request{Client: c0 + 1, Timestamp: 1, Op: make([]byte, 200_000)}))
+	r.deliver(c0+1, authenticatedReq(1, protocols.Request{Client: c0 + 1, Timestamp: 1, Op: make([]byte, 200_000)}))
 }
 
 func TestProbeReportsProgressToClientAwaitingAdmission(t *testing.T) {
@@ -147,5 +148,5 @@ func TestLongAbortHistoryGoesToFirstClientsOnly(t *testing.T) {
 	require.Empty(t, r.deliver(c0+carriers+1, m).Sends)
 	require.False(t, r.reportsStalled(c0+carriers+1), "the client is queued for the history")
 	require.True(t, r.reportsStalled(c0+1))
-	onlySent[*abstract.Abort](t, r.deliver(c0+1, m)) // a carrier may have lost its copy
+	onlySent[*abstract.Abort](t, r.deliver(c0+1, m)) // the ABORT is resent in case it was lost
 }

@@ -209,7 +209,8 @@ func TestStoppedInstanceRepeatsTheSameAbort(t *testing.T) {
 		return m
 	})
 	w := newTestCluster(t, setup{
-		Entry: shortBackups(), Clients: 2, PerClient: 20, Taps: adversaries{0: answer, 1: answer, 2: answer, 3: answer},
+		Entry: shortBackupProtocol(), Clients: 2, PerClient: 20,
+		Taps: adversaries{0: answer, 1: answer, 2: answer, 3: answer},
 		// From its fifth request on, the client keeps sending PANICs and requests to instance 1.
 		Liars: adversaries{c0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if r, ok := m.(*abstract.Req); ok && r.Request.Timestamp >= 5 {
@@ -242,7 +243,7 @@ func TestStoppedReplicaIgnoresLateBatches(t *testing.T) {
 
 // initHistoryRecorder records the digests of the init histories with which replicas start each instance.
 type initHistoryRecorder struct {
-	w       *testCluster
+	cluster *testCluster
 	digests map[uint64]map[protocols.Digest]bool
 }
 
@@ -251,7 +252,7 @@ func (b *initHistoryRecorder) Observe(_ protocols.Time, node protocols.NodeID, e
 		if b.digests[ev.View] == nil {
 			b.digests[ev.View] = make(map[protocols.Digest]bool)
 		}
-		b.digests[ev.View][b.w.replica(node).History()] = true
+		b.digests[ev.View][b.cluster.replica(node).History()] = true
 	}
 }
 
@@ -274,7 +275,7 @@ func TestDifferentInitHistoriesLoseNoRequest(t *testing.T) {
 				after(delayLinks(100*time.Millisecond, nodes{3}, nodes{c0 + 1})), after(delayLinks(100*time.Millisecond, nodes{0}, nodes{c0 + 2})))
 		},
 	})
-	b.w = w
+	b.cluster = w
 	w.finish(t, time.Minute)
 	require.Equal(t, 6, w.commitsByInstance()[1])
 	require.Greater(t, len(b.digests[2]), 1, "instance 2 began with one history only: %v", w.instanceEvents(0))

@@ -20,12 +20,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-var ring = auth.NewModelled(1, 1)
+var keyRing = auth.NewModelled(1, 1)
 
-func authOf(id protocols.NodeID) protocols.Auth { return auth.New(ring.Keys(id), "", nil) }
+func authOf(id protocols.NodeID) protocols.Auth { return auth.New(keyRing.Keys(id), "", nil) }
 
-// threeKinds has Quorum as instances 1 and 4, ZLight as 2 and 5, and a Backup as 3 and 6.
-func threeKinds() protocols.Entry {
+// threeKindProtocol has Quorum as instances 1 and 4, ZLight as 2 and 5, and a Backup as 3 and 6.
+func threeKindProtocol() protocols.Entry {
 	return abstract.Compose("three", "", "", quorum.Kind(), zlight.Kind(), backup.Over(pbft.Protocol(), backup.DefaultQuota))
 }
 
@@ -33,7 +33,7 @@ func threeKinds() protocols.Entry {
 func hostFor(t *testing.T, e *protocols.Entry, self protocols.NodeID) (*scripted.Host, *protocols.Config) {
 	options, err := protocols.ResolveOptions(e.Options, withSwitching(t, e, map[string]int64{"checkpoint": 2, "snapshot_every": 6}))
 	require.NoError(t, err)
-	h := scripted.NewHost(ring.Keys(self), e.Messages(), 4)
+	h := scripted.NewHost(keyRing.Keys(self), e.Messages(), 4)
 	h.Now = protocols.Time(time.Hour)
 	return h, &protocols.Config{
 		Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
@@ -51,9 +51,9 @@ type scriptedReplica struct {
 	changes *smr.Changes
 }
 
-// startReplica starts a fresh replica of threeKinds, after applying the changes to its setup.
+// startReplica starts a fresh replica of threeKindProtocol, after applying the changes to its setup.
 func startReplica(t *testing.T, changes ...func(*scriptedReplica)) *scriptedReplica {
-	r := &scriptedReplica{t: t, entry: threeKinds()}
+	r := &scriptedReplica{t: t, entry: threeKindProtocol()}
 	r.host, r.config = hostFor(t, &r.entry, 1)
 	for _, change := range changes {
 		change(r)
@@ -113,10 +113,10 @@ func onlySent[M protocols.WireMessage](t *testing.T, h *scripted.Host) M {
 }
 
 func requestOf(client protocols.NodeID, instance, timestamp uint64) *abstract.Req {
-	return authenticated(instance, protocols.Request{Client: client, Timestamp: timestamp, Op: []byte("operation")})
+	return authenticatedReq(instance, protocols.Request{Client: client, Timestamp: timestamp, Op: []byte("operation")})
 }
 
-func authenticated(instance uint64, r protocols.Request) *abstract.Req {
+func authenticatedReq(instance uint64, r protocols.Request) *abstract.Req {
 	m, a := &abstract.Req{Instance: instance, Request: r}, authOf(r.Client)
 	m.Auth = a.MACs(abstract.TagReq, protocols.Replicas(4), m.Digest(a))
 	return m

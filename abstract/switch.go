@@ -16,23 +16,24 @@ const (
 	// NoteStaysOut reports that the replica abstains from this instance, because it may have taken part in it before it
 	// lost its disk.
 	NoteStaysOut = "stays out"
-	// noteRestartsStopped: the replica restarted after it had stopped this instance.
-	noteRestartsStopped = "restarts between instances"
+	// restartedWhileStoppedNote reports that the replica restarted after it had stopped this instance.
+	restartedWhileStoppedNote = "restarts between instances"
 )
 
 // currentInstance is the latest instance that a replica has started or stopped.
 //
 // Invariant: once the replica has signed an ABORT for the instance, it executes no more requests in it.
 type currentInstance struct {
-	number    uint64  // 0 before the first instance
-	proof     []Abort // the ABORTs that started the instance; see awaitsBackup for an exception
-	stopped   bool
-	streak    uint32 // the number of consecutive Backups before this instance (decision 6)
-	startedAt protocols.Time
+	number  uint64  // the instance number, or 0 before the first instance starts
+	proof   []Abort // the ABORTs that started the instance; see awaitsBackup for an exception
+	stopped bool
+	// backupStreak is the number of consecutive Backups before this instance; see decision 6 in doc.go.
+	backupStreak uint32
+	startedAt    protocols.Time
 
-	initLength uint64           // length of the init history
-	initDigest protocols.Digest // digest of the init history
-	initIndex  uint64           // the executor's request count at the end of the init history
+	initLength        uint64           // length of the init history
+	initDigest        protocols.Digest // digest of the init history
+	initExecutedCount uint64           // the executor's request count at the end of the init history
 
 	lastExecuted      map[protocols.NodeID]replyPosition // each client's latest request in this instance
 	clientServedTwice bool                               // some client has had two requests executed in this instance
@@ -47,7 +48,7 @@ func (c *currentInstance) recordExecuted(d *Done) {
 
 // setInitHistory records the init history's length, digest and executor count, and clears the executed requests.
 func (c *currentInstance) setInitHistory(length uint64, digest protocols.Digest, index uint64) {
-	c.initLength, c.initDigest, c.initIndex = length, digest, index
+	c.initLength, c.initDigest, c.initExecutedCount = length, digest, index
 	c.clientServedTwice = false
 	clear(c.lastExecuted)
 }
@@ -78,24 +79,25 @@ func (x *Replica) initInstance(proof []Abort) {
 		return
 	}
 	x.stopSuperseded(proof, &ih)
-	x.adopt(proof, ih)
+	x.adoptInitHistory(proof, ih)
 }
 
 // startInstance makes the proof's instance current. Its init history must already be installed.
 func (x *Replica) startInstance(proof []Abort) {
 	after := x.kindOf(proof[0].Instance)
 	x.current.number, x.current.proof, x.current.stopped = proof[0].Next, proof, false
-	x.current.streak = x.streakAfter(proof)
+	x.current.backupStreak = x.streakAfter(proof)
 	x.current.setInitHistory(x.history.len(), x.History(), x.exec.Executed())
 	x.recordPrecedingBackup()
-	x.backup.cursor.fresh, x.current.startedAt = 0, x.env.Now()
+	x.backup.cursor.freshRequests, x.current.startedAt = 0, x.env.Now()
 	x.checkpoints.reset()
-	x.catchUp.whereThrottle.resetBackoff(x.opt.resend)
+	x.catchUp.whereThrottle.resetBackoff(x.opt.resendInterval)
 	if after.Final || x.inBackup() {
 		// All correct replicas enter and leave a Backup with the same history, so that history is final.
 		x.finalize()
 	}
-	if x.Full() { // the instance cannot order requests, so it gets no start-up grace period for PANICs
+	if x.Full() {
+		// The history is full, so the instance cannot order requests. Do not defer PANICs while it starts.
 		x.current.startedAt = distantPast
 	}
 	if x.inBackup() {
@@ -135,9 +137,9 @@ func (x *Replica) Reasoned(r Reason) bool {
 	return n >= protocols.WeakQuorum(x.cfg.F)
 }
 
-// sendWhere requests the proof of a later instance from a peer that appears to be ahead. If peer is a client, it asks
-// all replicas. It is rate-limited.
-func (x *Replica) sendWhere(peer protocols.NodeID) {
+// requestLaterProof requests the proof of a later instance from a peer that appears to be ahead. If peer is a client,
+// it asks all replicas. It is rate-limited.
+func (x *Replica) requestLaterProof(peer protocols.NodeID) {
 	if !x.catchUp.whereThrottle.allow(x) {
 		return
 	}

@@ -41,8 +41,8 @@ func (r *scriptedReplica) stateSource() protocols.NodeID {
 	return r.host.Sends[i].To[0]
 }
 
-// pruned returns a history without its first checkpoint interval.
-func pruned(h abstract.History) abstract.History {
+// withoutFirstInterval returns a history without its first checkpoint interval.
+func withoutFirstInterval(h abstract.History) abstract.History {
 	return abstract.History{Stable: h.Stable[1:], Entries: h.Entries[2:]}
 }
 
@@ -53,11 +53,11 @@ func TestTransferredStateIsVerifiedAndDurable(t *testing.T) {
 	corrupt.Data = slices.Clone(valid.Data)
 	corrupt.Data[len(corrupt.Data)-1] ^= 1
 
-	r.deliver(0, hereWithProof(2, pruned(source.abortHistory())))
+	r.deliver(0, hereWithProof(2, withoutFirstInterval(source.abortHistory())))
 	r.deliver(r.stateSource(), &corrupt)
 	require.Zero(t, r.Length())
 	next := r.stateSource()
-	r.deliver(next, &smr.StateChunk{}) // must not cancel the transfer
+	r.deliver(next, &smr.StateChunk{}) // an invalid chunk must not cancel the transfer
 	r.deliver(next, valid)
 	r.restart()
 	require.EqualValues(t, 2, r.Number())
@@ -82,10 +82,10 @@ func TestInitialStateOfNewMemberIsDurable(t *testing.T) {
 
 func TestStatesBelowTransferredStateAreNotServed(t *testing.T) {
 	r, source := startReplica(t), startReplica(t).stabilize().stabilize()
-	r.deliver(0, hereWithProof(2, pruned(source.abortHistory())))
+	r.deliver(0, hereWithProof(2, withoutFirstInterval(source.abortHistory())))
 	r.deliver(r.stateSource(), source.fetchState(4)[0])
 	require.NotEmpty(t, r.fetchState(4))
-	for range 32 { // neither answered nor charged to the peer's budget
+	for range 32 { // these requests are neither answered nor charged to the peer's budget
 		r.host.Now++
 		require.Empty(t, r.fetchState(2))
 	}

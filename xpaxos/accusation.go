@@ -85,9 +85,10 @@ func confirmedByAll(list []Confirm, view uint64, g *Groups) bool {
 	return true
 }
 
-// contradiction compares the prepare log in m with a commit log entry, and returns the kind of accusation or 0. ForkII
-// is only a suspicion. It applies even if the sender of m did not sign the entry; the other kinds need its signature.
-func contradiction(m *ViewChange, e *Entry) uint8 {
+// contradictionKind compares the prepare log in m with a commit log entry, and returns the kind of accusation or 0.
+// ForkII is only a suspicion. It applies even if the sender of m did not sign the entry; the other kinds need its
+// signature.
+func contradictionKind(m *ViewChange, e *Entry) uint8 {
 	if e.Seq <= m.Stable.Seq {
 		return 0
 	}
@@ -101,7 +102,8 @@ func contradiction(m *ViewChange, e *Entry) uint8 {
 		return 0
 	case p == nil:
 		return StateLoss
-	// The paper compares with the new view, which would accuse benign replicas.
+	// The prepare log's view is compared with the entry's view. The paper compares it with the new view, but that would
+	// accuse benign replicas.
 	case m.Pre < e.View || p.Digest != e.Digest:
 		return ForkI
 	}
@@ -111,7 +113,9 @@ func contradiction(m *ViewChange, e *Entry) uint8 {
 // findFaults looks for faulty senders in a set of VIEW-CHANGEs that is sorted by sender. For each sender it returns any
 // equivocations, at most one other proven fault, and at most one suspected FORK-II.
 func findFaults(view uint64, set []*ViewChange) (proven, suspected []Accusation) {
-	base := uint64(0) // the highest checkpoint; up to it a FORK-II is harmless, and its evidence is pruned
+	// base is the slot of the highest checkpoint. A FORK-II at or below it is harmless, and the evidence for it has
+	// been pruned.
+	base := uint64(0)
 	for _, m := range set {
 		base = max(base, m.Stable.Seq)
 	}
@@ -128,7 +132,7 @@ func findFaults(view uint64, set []*ViewChange) (proven, suspected []Accusation)
 		for _, o := range set {
 			kind, at := uint8(0), uint64(0)
 			for j := range o.Log {
-				k := contradiction(m, &o.Log[j])
+				k := contradictionKind(m, &o.Log[j])
 				if k == ForkII && !forkSuspected && o.Log[j].Seq > base {
 					forkSuspected = true
 					suspected = append(suspected, Accusation{
@@ -222,7 +226,7 @@ func (a *Accusation) Verify(h protocols.Hasher, path string, check func(*protoco
 		return nil
 	}
 	for i := range o.Log {
-		if o.Log[i].Seq == a.Seq && contradiction(m, &o.Log[i]) == a.Kind && a.Kind != 0 {
+		if o.Log[i].Seq == a.Seq && contradictionKind(m, &o.Log[i]) == a.Kind && a.Kind != 0 {
 			return nil
 		}
 	}
@@ -257,7 +261,7 @@ func (a *Accusation) verifyFork(
 	if !ok {
 		return errors.New("accusation: the VC-FINALs do not match the confirmed set")
 	}
-	if !chosen.forkedBy(m, a.Seq) {
+	if !chosen.contradictedBy(m, a.Seq) {
 		return fmt.Errorf("accusation: slot %d of the prepare log matches the initial log of its view", a.Seq)
 	}
 	return nil
@@ -266,7 +270,7 @@ func (a *Accusation) verifyFork(
 // recomputeSelection returns the initial log of a view, given its VC-FINALs, and whether the result matches the
 // confirmed digest. The VC-FINALs do not show which replica, if any, was excluded for FORK-II, so each suspect is
 // tried.
-func recomputeSelection(h protocols.Hasher, finals []*VCFinal, confirmed protocols.Digest) (*selection, bool) {
+func recomputeSelection(h protocols.Hasher, finals []*VCFinal, confirmed protocols.Digest) (*selectedLog, bool) {
 	set, digests := unionOfFinals(h, finals)
 	proven, suspected := findFaults(finals[0].View, set)
 	accused := make(map[protocols.NodeID]bool)
@@ -284,14 +288,16 @@ func recomputeSelection(h protocols.Hasher, finals []*VCFinal, confirmed protoco
 	return selectLog(rest), d == confirmed
 }
 
-// forkedBy reports whether the prepare log in m deviates at slot seq from s, the initial log of its view.
-func (s *selection) forkedBy(m *ViewChange, seq uint64) bool {
-	if seq > s.base.Seq+uint64(len(s.batches)) || seq <= m.Stable.Seq {
+// contradictedBy reports whether the prepare log in m deviates at slot seq from s, the initial log of its view.
+func (s *selectedLog) contradictedBy(m *ViewChange, seq uint64) bool {
+	if seq > s.checkpoint.Seq+uint64(len(s.batchDigests)) || seq <= m.Stable.Seq {
 		return false
 	}
-	if seq <= s.base.Seq { // a correct replica makes that checkpoint stable before it adopts the view
+	if seq <= s.checkpoint.Seq {
+		// A correct replica makes the initial log's checkpoint stable before it adopts the view. Its prepare log
+		// therefore cannot start below that checkpoint.
 		return true
 	}
 	p := m.prepareAt(seq)
-	return p == nil || p.Digest != s.batches[seq-s.base.Seq-1]
+	return p == nil || p.Digest != s.batchDigests[seq-s.checkpoint.Seq-1]
 }

@@ -22,17 +22,19 @@ func attacks() []protocols.Attack {
 	return []protocols.Attack{
 		attack("confide", "commits proposals but withholds its votes; in a view change, sends its commit log to only one replica",
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &confideAttack{recipient: protocols.NodeID(o.Int("to") % c.N)}
+				return &selectiveLogAttack{recipient: protocols.NodeID(o.Int("to") % c.N)}
 			},
 			protocols.Option{Name: "to", Kind: protocols.OptionInt, Min: 0, Max: protocols.MaxReplicas - 1, Doc: "index of the replica that receives the log, modulo n"}),
 		attack("alarm", "sends only SUSPECTs, before 2Δ elapse: for the current view, even if passive, and for the next view in which it is active",
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
 				o := newOptions(c.Options)
-				return &alarmAttack{period: 3 * o.delta / 2, groups: Groups{N: c.N, T: c.F, Rotate: o.rotate}}
+				return &falseSuspectAttack{
+					period: 3 * o.delta / 2, groups: Groups{N: c.N, T: c.F, Rotate: o.rotatePrimary},
+				}
 			}),
 		attack("replace", "periodically ends the view and, as primary, starts new views with empty batches in place of committed ones",
 			func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
-				return &replaceAttack{period: o.Duration("period")}
+				return &replaceBatchesAttack{period: o.Duration("period")}
 			}, period),
 		{
 			Name:    "forget",
@@ -40,29 +42,32 @@ func attacks() []protocols.Attack {
 			Options: []protocols.Option{period, {Name: "first", Kind: protocols.OptionInt, Default: 1, Min: 1, Max: protocols.MaxReplicas - 1, Doc: "first ignored replica, as an offset from the attacker"}},
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return nodeWrapper(func(n protocols.Node) protocols.Node {
-					return &forgetAttack{Node: n, cfg: c, period: o.Duration("period"), firstIgnored: o.Int("first")}
+					return &stateLossAttack{
+						Node: n, cfg: c, period: o.Duration("period"), firstIgnoredOffset: o.Int("first"),
+					}
 				})
 			},
 		},
 	}
 }
 
-// confideAttack implements "confide". It tests that a VIEW-CHANGE sent to only one active replica reaches all of them.
-type confideAttack struct {
+// selectiveLogAttack implements "confide". It tests that a VIEW-CHANGE sent to only one active replica reaches all of
+// them.
+type selectiveLogAttack struct {
 	adversary.Honest
 	recipient protocols.NodeID
 }
 
 // Send implements adversary.Behaviour.
-func (c *confideAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (c *selectiveLogAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	if m.Tag() == TagViewChange && slices.Contains(to, c.recipient) {
 		a.Pass(e, protocols.Group{c.recipient}, m)
 	}
 }
 
-// alarmAttack implements "alarm". It tests that only an active replica can end a view, and that a SUSPECT for a future
-// view skips no views.
-type alarmAttack struct {
+// falseSuspectAttack implements "alarm". It tests that only an active replica can end a view, and that a SUSPECT for a
+// future view skips no views.
+type falseSuspectAttack struct {
 	adversary.Honest
 	period time.Duration
 	groups Groups
@@ -70,20 +75,20 @@ type alarmAttack struct {
 }
 
 // Start implements adversary.Behaviour.
-func (l *alarmAttack) Start(a *adversary.Actor) { a.SetTimer(l.period, 0) }
+func (l *falseSuspectAttack) Start(a *adversary.Actor) { a.SetTimer(l.period, 0) }
 
 // Send implements adversary.Behaviour.
-func (l *alarmAttack) Send(_ *adversary.Actor, _ protocols.Env, _ protocols.Group, m protocols.WireMessage) {
+func (l *falseSuspectAttack) Send(_ *adversary.Actor, _ protocols.Env, _ protocols.Group, m protocols.WireMessage) {
 	l.trackView(m)
 }
 
 // Receive implements adversary.Behaviour.
-func (l *alarmAttack) Receive(_ *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
+func (l *falseSuspectAttack) Receive(_ *adversary.Actor, _ *protocols.Envelope, m protocols.WireMessage) {
 	l.trackView(m)
 }
 
 // trackView infers the cluster's current view from a message.
-func (l *alarmAttack) trackView(m protocols.WireMessage) {
+func (l *falseSuspectAttack) trackView(m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *ViewChange:
 		l.view = max(l.view, m.View)
@@ -93,7 +98,7 @@ func (l *alarmAttack) trackView(m protocols.WireMessage) {
 }
 
 // Timeout implements adversary.Behaviour.
-func (l *alarmAttack) Timeout(a *adversary.Actor, _ uint64) {
+func (l *falseSuspectAttack) Timeout(a *adversary.Actor, _ uint64) {
 	if e := a.Env(""); e != nil {
 		to, _ := a.Split(a.Config().Replicas, a.Outsider)
 		next := l.view + 1
@@ -113,18 +118,19 @@ func signedSuspect(e protocols.Env, view uint64) *Suspect {
 	return s
 }
 
-// replaceAttack implements "replace". It tests that every active replica checks NEW-VIEW against its own selection.
-type replaceAttack struct {
+// replaceBatchesAttack implements "replace". It tests that every active replica checks NEW-VIEW against its own
+// selection.
+type replaceBatchesAttack struct {
 	adversary.Honest
 	period time.Duration
 	view   uint64
 }
 
 // Start implements adversary.Behaviour.
-func (u *replaceAttack) Start(a *adversary.Actor) { a.SetTimer(u.period, 0) }
+func (u *replaceBatchesAttack) Start(a *adversary.Actor) { a.SetTimer(u.period, 0) }
 
 // Timeout implements adversary.Behaviour. The wrapped replica receives the SUSPECT when its peers forward it.
-func (u *replaceAttack) Timeout(a *adversary.Actor, _ uint64) {
+func (u *replaceBatchesAttack) Timeout(a *adversary.Actor, _ uint64) {
 	if e := a.Env(""); e != nil {
 		a.Pass(e, a.Config().Replicas.Without(a.Self()), signedSuspect(e, u.view))
 		a.SetTimer(u.period, 0)
@@ -132,7 +138,7 @@ func (u *replaceAttack) Timeout(a *adversary.Actor, _ uint64) {
 }
 
 // Send implements adversary.Behaviour.
-func (u *replaceAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
+func (u *replaceBatchesAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	switch v := m.(type) {
 	case *ViewChange:
 		u.view = max(u.view, v.View)
@@ -158,31 +164,31 @@ func (nodeWrapper) Env(_ int, inner protocols.Env) protocols.Env { return inner 
 // Node implements protocols.Adversary.
 func (f nodeWrapper) Node(_ int, inner protocols.Node) protocols.Node { return f(inner) }
 
-// forgetAttack implements "forget". It tests that a view change recovers the requests that the attacker helped to
+// stateLossAttack implements "forget". It tests that a view change recovers the requests that the attacker helped to
 // commit from other replicas, even if those are slow.
-type forgetAttack struct {
+type stateLossAttack struct {
 	protocols.Node
-	cfg          *protocols.Config
-	period       time.Duration
-	firstIgnored int
+	cfg                *protocols.Config
+	period             time.Duration
+	firstIgnoredOffset int
 
 	env, timerEnv protocols.Env
 	view          uint64
 	incarnation   uint64
-	// While armed is set, the attacker discards its state right after its next commit, which few replicas have yet.
-	// committed is set when the wrapped replica sends COMMIT or REPLY.
-	armed, committed bool
+	// While discardAfterCommit is set, the attacker discards its state right after its next commit. At that moment few
+	// replicas hold the commit. committed is set when the wrapped replica sends COMMIT or REPLY.
+	discardAfterCommit, committed bool
 }
 
 // Start implements protocols.Node.
-func (x *forgetAttack) Start(env protocols.Env, boot protocols.Boot) {
+func (x *stateLossAttack) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.timerEnv = env, env.Sub("forget")
 	x.timerEnv.SetTimer(x.period, 0, 0)
 	x.Node.Start(&incarnationEnv{env, x, 0}, boot)
 }
 
 // Receive implements protocols.Node.
-func (x *forgetAttack) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (x *stateLossAttack) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	switch msg := m.(type) {
 	case *protocols.Checked:
 		if msg.ID>>32 != x.incarnation { // an earlier incarnation requested this check
@@ -195,32 +201,32 @@ func (x *forgetAttack) Receive(e *protocols.Envelope, m protocols.Message, v pro
 		x.view = max(x.view, msg.View+1)
 	case *ViewChange:
 		x.view = max(x.view, msg.View)
-		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.firstIgnored+2*n)%n < x.cfg.F {
+		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.firstIgnoredOffset+2*n)%n < x.cfg.F {
 			return
 		}
 	}
 	x.committed = false
 	x.Node.Receive(e, m, v)
-	if x.armed && x.committed {
+	if x.discardAfterCommit && x.committed {
 		x.discardState()
 	}
 }
 
 // Timeout implements protocols.Node.
-func (x *forgetAttack) Timeout(t protocols.Timer) {
+func (x *stateLossAttack) Timeout(t protocols.Timer) {
 	if t.Path != x.timerEnv.Path() {
 		x.Node.Timeout(t)
 		return
 	}
 	x.timerEnv.SetTimer(x.period, 0, 0)
-	if x.armed { // no commit occurred for a whole period
+	if x.discardAfterCommit { // no commit occurred for a whole period
 		x.discardState()
 	}
-	x.armed = x.cfg.Age(0) >= 0
+	x.discardAfterCommit = x.cfg.Age(0) >= 0
 }
 
-func (x *forgetAttack) discardState() {
-	x.armed = false
+func (x *stateLossAttack) discardState() {
+	x.discardAfterCommit = false
 	x.incarnation++
 	x.Node = NewReplica(x.cfg)
 	x.Node.Start(&incarnationEnv{x.env, x, x.incarnation}, protocols.Boot{})
@@ -230,7 +236,7 @@ func (x *forgetAttack) discardState() {
 // incarnationEnv is the Env of one incarnation of the attacker's replica. Only the first incarnation writes to the log.
 type incarnationEnv struct {
 	protocols.Env
-	attack      *forgetAttack
+	attack      *stateLossAttack
 	incarnation uint64
 }
 

@@ -22,7 +22,7 @@ func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 	out, size := &Fetched{}, 0
 	for _, d := range m.Digests {
 		batch := x.log.requests(d)
-		if c := x.change; c != nil && batch == nil {
+		if c := x.viewChange; c != nil && batch == nil {
 			batch = c.attachedBatches[d]
 		}
 		b := Batch{Requests: batch}
@@ -56,17 +56,17 @@ func (x *Replica) onFetched(m *Fetched) {
 	if stored {
 		x.catchUp.progressCount++
 		x.tryAdoptNewView()
-		x.advance()
+		x.commitAndExecute()
 		x.continueDiskRecovery(false)
 	}
 }
 
 // lastSlotNeeding returns the highest slot that refers to a batch, or 0 if there is none.
 func (x *Replica) lastSlotNeeding(d protocols.Digest) uint64 {
-	if c := x.change; c != nil && c.selection != nil && x.phase == changingView {
-		for i := len(c.selection.batches) - 1; i >= 0; i-- {
-			if c.selection.batches[i] == d {
-				return c.selection.base.Seq + uint64(i) + 1
+	if c := x.viewChange; c != nil && c.selection != nil && x.phase == changingView {
+		for i := len(c.selection.batchDigests) - 1; i >= 0; i-- {
+			if c.selection.batchDigests[i] == d {
+				return c.selection.checkpoint.Seq + uint64(i) + 1
 			}
 		}
 	}

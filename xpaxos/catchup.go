@@ -19,13 +19,13 @@ type catchUpState struct {
 	progressCount     uint64           // incremented whenever the replica makes progress
 	lastProgressCount uint64           // progressCount when the timer last fired
 	stalledChecks     uint             // consecutive checks without progress
-	forcedStatuses    int              // how many more STATUS messages to send even if no data seems to be missing
+	forcedStatusCount int              // how many more STATUS messages to send even if no data seems to be missing
 	lastStatusAt      protocols.Time   // when the timer last triggered STATUS
 	lastSentAt        []protocols.Time // per replica: when allowCatchUp last allowed a message
 }
 
-// longAgo is a time so far in the past that every rate limit has expired.
-const longAgo = protocols.Time(-1 << 62)
+// distantPast is a time so far in the past that every rate limit has expired.
+const distantPast = protocols.Time(-1 << 62)
 
 // mayBeBehind reports whether other replicas may have data that this replica lacks. This is always true for a passive
 // replica, because the follower that replicates to it may be faulty and XPaxos has no heartbeat.
@@ -34,13 +34,14 @@ func (x *Replica) mayBeBehind() bool { return !x.active() || x.expectsData() }
 // expectsData reports whether this replica is waiting for specific messages, or is required to send STATUS.
 func (x *Replica) expectsData() bool {
 	switch {
-	case x.catchUp.forcedStatuses > 0 || x.diskLoss.recovering() || len(x.views.future) > 0:
+	case x.catchUp.forcedStatusCount > 0 || x.diskLoss.recovering() || len(x.views.futureSuspects) > 0:
 		return true
 	case x.active():
-		return x.phase != running || x.log.prepared > x.log.committed || len(x.normal.outOfOrder) > 0 ||
+		return x.phase != running || x.log.lastPrepared > x.log.lastCommitted || len(x.normal.earlyPrepares) > 0 ||
 			len(x.checkpoints.local) > 0 && x.checkpoints.local[0].committed
 	}
-	return x.checkpoints.target.Seq > x.log.executed || x.log.stable.Seq+uint64(len(x.log.slots)) > x.log.executed
+	return x.checkpoints.highestProof.Seq > x.log.lastExecuted ||
+		x.log.stable.Seq+uint64(len(x.log.slots)) > x.log.lastExecuted
 }
 
 // armStatusTimer schedules a check for stalls if the replica may be behind.
@@ -53,9 +54,10 @@ func (x *Replica) armStatusTimer() {
 // statusPeriod returns the interval between checks for stalls. It adapts to the usual time between executions, backs
 // off while there is no progress, and allows several attempts before a view times out.
 func (x *Replica) statusPeriod() time.Duration {
-	period := max(x.opt.resendInterval, 2*x.timing.meter.Trip())
-	if x.catchUp.forcedStatuses == 0 && !x.diskLoss.recovering() && x.phase == running && len(x.views.future) == 0 {
-		period = max(period, min(2*x.timing.adaptive.Usual(), x.requestTimeout()/4))
+	period := max(x.opt.resendInterval, 2*x.timing.roundTripMeter.Trip())
+	if x.catchUp.forcedStatusCount == 0 && !x.diskLoss.recovering() && x.phase == running &&
+		len(x.views.futureSuspects) == 0 {
+		period = max(period, min(2*x.timing.adaptiveTimeout.Usual(), x.requestTimeout()/4))
 	}
 	if x.catchUp.stalledChecks == 0 {
 		return period
@@ -82,7 +84,7 @@ func (x *Replica) entryInTransit(to protocols.NodeID, s *slot) bool {
 func (x *Replica) onStatusTimeout() {
 	if x.catchUp.lastProgressCount != x.catchUp.progressCount {
 		x.catchUp.lastProgressCount, x.catchUp.stalledChecks = x.catchUp.progressCount, 0
-		if x.catchUp.forcedStatuses == 0 && !x.diskLoss.recovering() {
+		if x.catchUp.forcedStatusCount == 0 && !x.diskLoss.recovering() {
 			return
 		}
 	}
@@ -101,10 +103,10 @@ func (x *Replica) onStatusTimeout() {
 		}
 		return
 	}
-	defer x.timing.meter.Measure() // deferred so that ECHO does not delay STATUS
-	x.catchUp.forcedStatuses = max(x.catchUp.forcedStatuses-1, 0)
+	defer x.timing.roundTripMeter.Measure() // deferred so that ECHO does not delay STATUS
+	x.catchUp.forcedStatusCount = max(x.catchUp.forcedStatusCount-1, 0)
 	switch {
-	case x.active() && x.phase == running && x.catchUp.forcedStatuses == 0 && len(x.views.future) == 0:
+	case x.active() && x.phase == running && x.catchUp.forcedStatusCount == 0 && len(x.views.futureSuspects) == 0:
 		x.multicast(x.group.Members, s)
 	default:
 		x.multicast(x.cfg.Replicas, s)
@@ -112,30 +114,30 @@ func (x *Replica) onStatusTimeout() {
 	x.fetchBatches()
 	x.continueDiskRecovery(true)
 	// The other replicas have pruned the missing entries.
-	if !x.active() && x.checkpoints.target.Seq > x.log.executed && x.catchUp.stalledChecks > 1 {
-		x.fetchState(&x.checkpoints.target)
+	if !x.active() && x.checkpoints.highestProof.Seq > x.log.lastExecuted && x.catchUp.stalledChecks > 1 {
+		x.fetchState(&x.checkpoints.highestProof)
 	}
-	if c := x.change; x.active() && c != nil && c.selection != nil {
+	if c := x.viewChange; x.active() && c != nil && c.selection != nil {
 		x.tryAdoptNewView()
 	}
 }
 
 func (x *Replica) status() *Status {
 	s := &Status{
-		View: x.view, Stable: x.log.stable.Seq, Committed: x.log.committed, Prepared: x.log.prepared,
+		View: x.view, Stable: x.log.stable.Seq, Committed: x.log.lastCommitted, Prepared: x.log.lastPrepared,
 		Forgot: x.diskLoss.recovering(),
 	}
 	if s.Forgot {
 		s.Changes = x.missingRecalls()
 	}
-	if c := x.change; c != nil && x.active() && x.phase == changingView {
+	if c := x.viewChange; c != nil && x.active() && x.phase == changingView {
 		for i, m := range c.vcSet {
-			if m == nil && c.ownFinal == nil {
+			if m == nil && c.ownVCFinal == nil {
 				s.Changes = append(s.Changes, protocols.NodeID(i))
 			}
 		}
-		for i, f := range c.finals {
-			if f == nil || c.union != nil && c.confirms[i] == nil {
+		for i, f := range c.vcFinals {
+			if f == nil || c.mergedViewChanges != nil && c.confirms[i] == nil {
 				s.Finals = append(s.Finals, x.group.Members[i])
 			}
 		}
@@ -186,13 +188,13 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 	if m.View < x.view || x.diskLoss.viewUnknown {
 		return
 	}
-	if c := x.change; c != nil && x.group.Has(from) && !x.stillQueued(from, c.sentAt) {
+	if c := x.viewChange; c != nil && x.group.Has(from) && !x.stillQueued(from, c.sentAt) {
 		self := x.env.Self()
 		if slices.Contains(m.Changes, self) {
 			x.sendBudgeted(from, x.withBatches(c.ownViewChange), x.view, 0)
 		}
-		if slices.Contains(m.Finals, self) && c.ownFinal != nil {
-			x.sendBudgeted(from, c.ownFinal, x.view, 0)
+		if slices.Contains(m.Finals, self) && c.ownVCFinal != nil {
+			x.sendBudgeted(from, c.ownVCFinal, x.view, 0)
 			if c.ownConfirm != nil {
 				x.sendBudgeted(from, c.ownConfirm, x.view, 0)
 			}
@@ -211,11 +213,12 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 
 // sendEntries sends the commit log above a slot.
 func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
-	// On a thin link a full answer would block the commits for minutes, and its receiver may lack only the first entry.
-	l, size, limit := &Lazy{}, 0, maxCatchUpBytes/max(int(minTimeoutRoundTrips*x.timing.meter.Trip()/x.opt.requestTimeout), 1)
+	// The size limit shrinks on a slow link. A full answer would block commits there for minutes, although the receiver
+	// may lack only the first entry.
+	l, size, limit := &Lazy{}, 0, maxCatchUpBytes/max(int(minTimeoutRoundTrips*x.timing.roundTripMeter.Trip()/x.opt.requestTimeout), 1)
 	for seq := max(above, x.log.stable.Seq) + 1; size <= limit; seq++ {
-		s := x.log.at(seq)
-		if s == nil || s.entry == nil || !x.log.hasBatch(s.entry.Digest) || x.active() && seq > x.log.committed ||
+		s := x.log.slotAt(seq)
+		if s == nil || s.entry == nil || !x.log.hasBatch(s.entry.Digest) || x.active() && seq > x.log.lastCommitted ||
 			x.entryInTransit(to, s) {
 			break
 		}
@@ -236,13 +239,13 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 // retransmitVotes resends the PREPAREs, COMMITs, PRECHKs and CHKPTs that another active replica may have missed.
 func (x *Replica) retransmitVotes(to protocols.NodeID, m *Status) {
 	size := 0
-	first := max(min(m.Committed, x.log.prepared), x.log.stable.Seq) + 1
-	for seq := first; seq <= x.log.prepared && size < maxCatchUpBytes; seq++ {
-		s := x.log.at(seq)
+	first := max(min(m.Committed, x.log.lastPrepared), x.log.stable.Seq) + 1
+	for seq := first; seq <= x.log.lastPrepared && size < maxCatchUpBytes; seq++ {
+		s := x.log.slotAt(seq)
 		if x.stillQueued(to, s.preparedAt) {
 			break
 		}
-		if x.isPrimary() && seq > m.Prepared && seq > x.log.lastSelected {
+		if x.isPrimary() && seq > m.Prepared && seq > x.log.initialLogEnd {
 			p := &Prepare{
 				View: x.view, Seq: seq, Digest: s.digest, Primary: x.env.Self(), Signature: s.primarySig,
 				Requests: x.log.requests(s.digest),
@@ -263,8 +266,8 @@ func (x *Replica) retransmitVotes(to protocols.NodeID, m *Status) {
 	for i := range x.checkpoints.local {
 		if k := &x.checkpoints.local[i]; k.committed && k.seq > m.Stable {
 			x.send(to, &PreCheck{View: x.view, Seq: k.seq, Digest: k.digest})
-			if t := x.checkpoints.votes[k.seq]; t != nil && t.signed[self] != nil {
-				x.send(to, t.signed[self])
+			if t := x.checkpoints.votes[k.seq]; t != nil && t.signedVotes[self] != nil {
+				x.send(to, t.signedVotes[self])
 			}
 		}
 	}

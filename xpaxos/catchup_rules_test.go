@@ -47,15 +47,15 @@ func TestPassiveReplicaComparesItsStateWithCheckpoints(t *testing.T) {
 	f := passiveAtSlot2(t)
 	require.False(t, f.reacts(0, proofOf(1, protocols.Digest{1})), "no local checkpoint at that slot")
 	sentOnce[*smr.FetchState](f.receive(0, proofOf(2, protocols.Digest{1})))
-	require.Zero(t, f.x.log.stable.Seq)
+	require.Zero(t, f.replica.log.stable.Seq)
 }
 
 func TestStableCheckpointIsNotATransferTarget(t *testing.T) {
 	f := passiveAtSlot2(t).stabilize()
 	f.boot(f.Crash())
-	require.False(t, f.reacts(0, &LazyCheckpoint{Proof: f.x.log.stable}))
-	require.Zero(t, f.x.checkpoints.target)
-	require.EqualValues(t, 4, f.receive(0, proofOf(4, protocols.Digest{1})).x.checkpoints.target.Seq)
+	require.False(t, f.reacts(0, &LazyCheckpoint{Proof: f.replica.log.stable}))
+	require.Zero(t, f.replica.checkpoints.highestProof)
+	require.EqualValues(t, 4, f.receive(0, proofOf(4, protocols.Digest{1})).replica.checkpoints.highestProof.Seq)
 }
 
 func TestStateIsServedUpToTheCheckpointWithinABudget(t *testing.T) {
@@ -71,12 +71,12 @@ func TestStateIsRestoredOnlyWithItsProof(t *testing.T) {
 	chunk := sentOnce[*smr.StateChunk](source.receive(2, &smr.FetchState{}))
 	for _, evicted := range []bool{false, true} {
 		f := newFixture(t, 2, 3)
-		f.x.fetchState(&source.x.log.stable)
+		f.replica.fetchState(&source.replica.log.stable)
 		if evicted {
-			f.x.fetch.targets = nil
+			f.replica.fetch.targets = nil
 		}
 		f.receive(f.Sends[0].To[0], chunk)
-		require.Equal(t, evicted, f.x.exec.Executed() == 0)
+		require.Equal(t, evicted, f.replica.exec.Executed() == 0)
 	}
 }
 
@@ -85,28 +85,28 @@ func TestPassiveReplicaIgnoresInvalidEntries(t *testing.T) {
 	forged := entryOf(0, 3, digestOf(3), 1, 1)
 	forged.Signers[0] = 0
 	start := func(t *testing.T) *fixture { return passiveAtSlot2(t).stabilize() }
-	requireIgnored(t, start, 1, lazyOf(committedAt(3), batchOf(3)), messageCases{
+	requireIgnored(t, start, 1, lazyOf(committedEntryAt(3), batchOf(3)), messageCases{
 		"forged signature":     lazyOf(forged, batchOf(3)),
 		"without the primary":  lazyOf(entryOf(0, 3, digestOf(3), 1, 1), batchOf(3)),
-		"below the checkpoint": lazyOf(committedAt(2), batchOf(2)),
+		"below the checkpoint": lazyOf(committedEntryAt(2), batchOf(2)),
 	})
-	requireIgnored(t, start, 1, lazyOf(committedAt(far), batchOf(far)), messageCases{
-		"other batch":                       lazyOf(committedAt(far), batchOf(3)),
+	requireIgnored(t, start, 1, lazyOf(committedEntryAt(far), batchOf(far)), messageCases{
+		"other batch":                       lazyOf(committedEntryAt(far), batchOf(3)),
 		"malformed batch for an empty slot": lazyOf(entryOf(0, far, protocols.Digest{}, 0, 1), []protocols.Request{{}}),
 	})
 }
 
 func TestActiveReplicaBuffersNoEntries(t *testing.T) {
 	for id, buffered := range map[protocols.NodeID]int{1: 0, 2: 1} {
-		x := newFixture(t, id, 3).x
-		x.onLazy(0, lazyOf(committedAt(fixtureHighWatermark+1), batchOf(fixtureHighWatermark+1)))
+		x := newFixture(t, id, 3).replica
+		x.onLazy(0, lazyOf(committedEntryAt(fixtureHighWatermark+1), batchOf(fixtureHighWatermark+1)))
 		require.Len(t, x.lazyBuffer.entries, buffered, "replica %d", id)
 	}
 }
 
 func TestReplicaStoresOnlyMissingBatches(t *testing.T) {
 	start := func(t *testing.T) *fixture {
-		return passiveAtSlot2(t).receive(1, &Lazy{Entries: []Entry{committedAt(3)}})
+		return passiveAtSlot2(t).receive(1, &Lazy{Entries: []Entry{committedEntryAt(3)}})
 	}
 	fetched := func(batches ...[]protocols.Request) *Fetched {
 		m := new(Fetched)

@@ -7,36 +7,37 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// speculation returns the notary's finality rule: a slot is final once all active replicas of one view have committed
-// it in that view. The notary's CONFIRM needs no digest, because all of these replicas sign every entry.
-func (x *Replica) speculation() smr.Speculation {
+// finalityRule returns the finality rule for block certification (smr.Notary): a slot is final once all active replicas
+// of one view have committed it in that view. The CONFIRM message of smr.Notary needs no digest, because all of these
+// replicas sign every entry.
+func (x *Replica) finalityRule() smr.Speculation {
 	return smr.Speculation{
 		Term: func() (uint64, protocols.Group, uint64) {
 			if x.phase == changingView || x.epoch.awaitsState() || x.diskLoss.recovering() ||
 				x.diskLoss.barredFrom(x.view) && x.group.Has(x.env.Self()) {
 				return x.view, nil, 0
 			}
-			return x.view, x.group.Members, x.committedInView()
+			return x.view, x.group.Members, x.lastSlotCommittedInView()
 		},
 		At: func(seq uint64) (protocols.Digest, uint64, bool) {
-			if s := x.log.at(seq); s != nil {
-				return protocols.Digest{}, s.endIndex, true
+			if s := x.log.slotAt(seq); s != nil {
+				return protocols.Digest{}, s.executedCount, true
 			}
-			return protocols.Digest{}, x.log.stableIndex, true
+			return protocols.Digest{}, x.log.stableRequestCount, true
 		},
 		OnStall: func() {
 			if x.active() {
 				x.suspect("an active replica does not confirm its commits", protocols.Nobody)
 			}
 		},
-		RoundTrip: x.timing.meter.Trip, Resend: x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
+		RoundTrip: x.timing.roundTripMeter.Trip, Resend: x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
 	}
 }
 
-// committedInView returns the slot up to which this replica has executed entries of the current view.
-func (x *Replica) committedInView() uint64 {
+// lastSlotCommittedInView returns the slot up to which this replica has executed entries of the current view.
+func (x *Replica) lastSlotCommittedInView() uint64 {
 	for _, s := range x.log.slots {
-		if s.seq > x.log.committed || !s.executed || s.entry == nil || s.entry.View != x.view ||
+		if s.seq > x.log.lastCommitted || !s.executed || s.entry == nil || s.entry.View != x.view ||
 			s.entry.Digest != s.executedDigest {
 			return s.seq - 1
 		}

@@ -13,22 +13,23 @@ import (
 // Invariant: local is sorted by slot and covers only executed slots above the stable checkpoint. votes holds only
 // messages of the current view.
 type checkpointState struct {
-	local  []localCheckpoint
-	votes  map[uint64]*checkpointVotes // keyed by slot
-	target Proof                       // the highest proven checkpoint that this replica received while passive
+	local        []localCheckpoint
+	votes        map[uint64]*checkpointVotes // keyed by slot
+	highestProof Proof                       // the highest proven checkpoint that this replica received while passive
 }
 
 // localCheckpoint identifies this replica's state at a checkpoint slot that is not stable yet.
 type localCheckpoint struct {
-	seq, index   uint64
-	digest, root protocols.Digest
-	committed    bool // the slot is committed in the current view, so PRECHK may be sent
+	seq, executedCount uint64
+	digest, root       protocols.Digest
+	// committed is set once the slot is committed in the current view. Only then may PRECHK be sent.
+	committed bool
 }
 
 // checkpointVotes holds the current view's PRECHK digests and CHKPTs for one slot, indexed like Group.Members.
 type checkpointVotes struct {
-	preChecks []*protocols.Digest
-	signed    []*Checkpoint
+	preChecks   []*protocols.Digest
+	signedVotes []*Checkpoint
 }
 
 func (c *checkpointState) localAt(seq uint64) *localCheckpoint {
@@ -56,10 +57,10 @@ func (x *Replica) takeCheckpoint(s *slot) {
 	}
 	digest, root := x.exec.Digest()
 	x.checkpoints.local = append(x.checkpoints.local, localCheckpoint{
-		seq: s.seq, index: s.endIndex, digest: digest, root: root,
+		seq: s.seq, executedCount: s.executedCount, digest: digest, root: root,
 	})
-	if x.checkpoints.target.Seq == s.seq {
-		x.compareWithCheckpoint(x.checkpoints.target)
+	if x.checkpoints.highestProof.Seq == s.seq {
+		x.compareWithCheckpoint(x.checkpoints.highestProof)
 	}
 }
 
@@ -70,7 +71,9 @@ func (x *Replica) announceCheckpoint(seq uint64) {
 		return
 	}
 	m.committed = true
-	if x.exec.Ended() && !x.wal.replaying { // after the epoch's last request, timer_req no longer detects a stall
+	if x.exec.Ended() && !x.wal.replaying {
+		// After the epoch's last request, timer_req no longer detects a stall. The last checkpoint therefore gets its
+		// own timer.
 		x.env.SetTimer(x.requestTimeout(), timerEpochEnd, x.view)
 	}
 	x.sendPreCheck(m)
@@ -85,14 +88,14 @@ func (x *Replica) sendPreCheck(m *localCheckpoint) {
 // checkpointVotesAt returns the votes for a slot, or nil if the slot is outside the log window or cannot be a
 // checkpoint.
 func (x *Replica) checkpointVotesAt(seq uint64) *checkpointVotes {
-	if seq%x.opt.checkpointInterval != 0 && x.epoch.changes == nil || seq <= x.log.stable.Seq ||
+	if seq%x.opt.checkpointInterval != 0 && x.epoch.hooks == nil || seq <= x.log.stable.Seq ||
 		seq > x.highWatermark() {
 		return nil
 	}
 	t := x.checkpoints.votes[seq]
 	if t == nil {
 		n := len(x.group.Members)
-		t = &checkpointVotes{preChecks: make([]*protocols.Digest, n), signed: make([]*Checkpoint, n)}
+		t = &checkpointVotes{preChecks: make([]*protocols.Digest, n), signedVotes: make([]*Checkpoint, n)}
 		x.checkpoints.votes[seq] = t
 	}
 	return t
@@ -115,7 +118,7 @@ func (x *Replica) onCheckpoint(c *Checkpoint) {
 	if !x.active() || k < 0 || t == nil {
 		return
 	}
-	t.signed[k] = c
+	t.signedVotes[k] = c
 	x.countCheckpointVotes(c.Seq)
 }
 
@@ -138,11 +141,11 @@ func (x *Replica) countCheckpointVotes(seq uint64) {
 			same++
 		}
 	}
-	if same == len(t.preChecks) && t.signed[self] == nil {
+	if same == len(t.preChecks) && t.signedVotes[self] == nil {
 		x.sendCheckpoint(m, t)
 	}
 	p := Proof{View: x.view, Seq: seq, Digest: m.digest}
-	for _, c := range t.signed {
+	for _, c := range t.signedVotes {
 		if c == nil || c.Digest != m.digest {
 			return
 		}
@@ -158,7 +161,7 @@ func (x *Replica) sendCheckpoint(m *localCheckpoint, t *checkpointVotes) {
 	auth := x.env.Auth()
 	c := &Checkpoint{View: x.view, Seq: m.seq, Digest: m.digest, Replica: x.env.Self()}
 	c.Signature = auth.Sign(TagCheckpoint, checkpointDigest(auth, c.View, c.Seq, c.Digest))
-	t.signed[x.group.Members.Index(c.Replica)] = c
+	t.signedVotes[x.group.Members.Index(c.Replica)] = c
 	x.multicast(x.group.Members, c)
 }
 
@@ -174,10 +177,12 @@ func (p *Proof) valid(g *Groups) bool {
 func (x *Replica) makeStable(p *Proof) {
 	m := x.checkpoints.localAt(p.Seq)
 	x.logRecord(&LazyCheckpoint{Proof: *p})
-	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: m.seq, Index: m.index, Digest: m.root, Root: true})
+	x.env.Emit(protocols.Event{
+		Kind: protocols.EventFinal, Seq: m.seq, Index: m.executedCount, Digest: m.root, Root: true,
+	})
 	x.env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, View: p.View, Seq: m.seq, Digest: m.digest})
-	x.pruneTo(p, m.index)
-	x.notary.Release(x.log.stableIndex)
+	x.pruneTo(p, m.executedCount)
+	x.notary.Release(x.log.stableRequestCount)
 	x.compactIfDue()
 	x.tryEndEpoch()
 }
@@ -187,12 +192,12 @@ func (x *Replica) pruneTo(p *Proof, index uint64) {
 	x.log.pruneTo(p, index)
 	x.checkpoints.pruneTo(p)
 	x.views.pruneTo(p)
-	for seq := range x.normal.outOfOrder {
+	for seq := range x.normal.earlyPrepares {
 		if seq <= p.Seq {
-			delete(x.normal.outOfOrder, seq)
+			delete(x.normal.earlyPrepares, seq)
 		}
 	}
-	x.detection.origins = slices.DeleteFunc(x.detection.origins, func(o Origin) bool {
+	x.detection.viewOrigins = slices.DeleteFunc(x.detection.viewOrigins, func(o Origin) bool {
 		return o.View != x.log.prepareView && o.View != x.view && o.End <= p.Seq
 	})
 	x.catchUp.progressCount++
@@ -209,7 +214,7 @@ func (x *Replica) onLazyCheckpoint(p *Proof) {
 	if p.Seq <= x.log.stable.Seq {
 		return
 	}
-	if p.Seq > x.log.executed && !x.active() && !x.wal.replaying {
+	if p.Seq > x.log.lastExecuted && !x.active() && !x.wal.replaying {
 		x.lazyBuffer.addProof(p)
 	}
 	if x.epoch.awaitsState() {
@@ -224,10 +229,10 @@ func (x *Replica) onLazyCheckpoint(p *Proof) {
 		}
 		return
 	}
-	if p.Seq > x.checkpoints.target.Seq {
-		x.checkpoints.target = *p
+	if p.Seq > x.checkpoints.highestProof.Seq {
+		x.checkpoints.highestProof = *p
 	}
-	if x.log.executed >= p.Seq {
+	if x.log.lastExecuted >= p.Seq {
 		x.compareWithCheckpoint(*p)
 	} else if x.fetch.running {
 		x.fetchState(p)

@@ -27,7 +27,7 @@ func checkpointEvery(slots int64) map[string]int64 {
 func TestLogIsPrunedOnlyWithACheckpointProof(t *testing.T) {
 	for f := 1; f <= 3; f++ {
 		held := true
-		w := newWorld(t, setup{F: f, Clients: 1, PerClient: 12, Options: checkpointEvery(8), Taps: adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		w := newTestCluster(t, setup{F: f, Clients: 1, PerClient: 12, Options: checkpointEvery(8), Taps: adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if held && (m.Tag() == TagCheckpoint || m.Tag() == TagLazyCheckpoint) {
 				return nil
 			}
@@ -58,7 +58,7 @@ func TestLogIsPrunedOnlyWithACheckpointProof(t *testing.T) {
 // ends when the log window is full.
 func TestCheckpointMismatchEndsTheView(t *testing.T) {
 	for why, tag := range map[string]protocols.Tag{"states differ at a checkpoint": TagPreCheck, "a request took too long": TagCheckpoint} {
-		w := newWorld(t, setup{Clients: 1, PerClient: 50, Options: checkpointEvery(8), Liars: adversaries{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		w := newTestCluster(t, setup{Clients: 1, PerClient: 50, Options: checkpointEvery(8), Liars: adversaries{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			switch m := m.(type) {
 			case *PreCheck:
 				if tag == TagPreCheck {
@@ -120,9 +120,9 @@ func TestForgedProofsAreIgnored(t *testing.T) {
 			env.Multicast(protocols.Replicas(3), proofs[len(proofs)-1])
 		}
 	}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 1, PerClient: 100, Options: checkpointEvery(32),
-		Liars: adversaries{0: script{
+		Liars: adversaries{0: scriptedAdversary{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if v, ok := m.(*ViewChange); ok && v.View == 1 {
 					altered := *v
@@ -136,13 +136,13 @@ func TestForgedProofsAreIgnored(t *testing.T) {
 	})
 	w.Run(t, 52*hop+hop/2)
 	for i := protocols.NodeID(1); i < 3; i++ {
-		require.Zero(t, w.replica(i).checkpoints.target.Seq)
+		require.Zero(t, w.replica(i).checkpoints.highestProof.Seq)
 		require.Zero(t, w.replica(i).log.stable.Seq)
 	}
 	w.Run(t, 3*hop)
-	require.Nil(t, w.replica(2).change.vcSet[0])
+	require.Nil(t, w.replica(2).viewChange.vcSet[0])
 	w.finish(t, time.Minute)
-	require.Zero(t, w.sent("FETCH-STATE"))
+	require.Zero(t, w.sentCount("FETCH-STATE"))
 }
 
 // An active replica crashes right after it has pruned its log, possibly before the others have. No acknowledged request
@@ -151,12 +151,13 @@ func TestViewChangeAfterGarbageCollection(t *testing.T) {
 	for f := 1; f <= 2; f++ {
 		for who := range protocols.NodeID(f + 1) {
 			for nth := range uint64(3) {
-				w := newWorld(t, setup{F: f, Clients: 4, PerClient: 60, Options: checkpointEvery(8)}, netsim.Fault{
-					Kind: netsim.FaultCrash,
-					On:   &netsim.Trigger{Event: protocols.EventCheckpoint, Node: who, Nth: nth + 1}, Nodes: nodes{who},
-				})
+				w := newTestCluster(t, setup{F: f, Clients: 4, PerClient: 60, Options: checkpointEvery(8)},
+					netsim.Fault{
+						Kind: netsim.FaultCrash,
+						On:   &netsim.Trigger{Event: protocols.EventCheckpoint, Node: who, Nth: nth + 1}, Nodes: nodes{who},
+					})
 				w.finish(t, time.Minute)
-				require.NotEmpty(t, w.viewStarted, "t=%d, s%d crashes at its checkpoint %d", f, who, nth+1)
+				require.NotEmpty(t, w.viewStartedAt, "t=%d, s%d crashes at its checkpoint %d", f, who, nth+1)
 			}
 		}
 	}
@@ -178,13 +179,13 @@ func TestPassiveReplicaBecomesActive(t *testing.T) {
 			// A long resend interval keeps the replica from fetching the state before the view ends.
 			options := checkpointEvery(8)
 			options["resend"] = int64(10 * time.Second)
-			w := newWorld(t, setup{F: f, Clients: 1, PerClient: 200, Options: options}, faults...)
+			w := newTestCluster(t, setup{F: f, Clients: 1, PerClient: 200, Options: options}, faults...)
 			w.Run(t, 300*hop)
-			require.LessOrEqual(t, w.replica(next).log.executed, uint64(3))
+			require.LessOrEqual(t, w.replica(next).log.lastExecuted, uint64(3))
 			require.GreaterOrEqual(t, w.replica(0).log.stable.Seq, uint64(40))
 			w.finish(t, time.Minute)
-			require.Contains(t, w.viewStarted, uint64(1))
-			require.NotZero(t, w.sent("STATE"))
+			require.Contains(t, w.viewStartedAt, uint64(1))
+			require.NotZero(t, w.sentCount("STATE"))
 			require.Equal(t, w.replica(0).exec.Executed(), w.replica(next).exec.Executed())
 		}
 	}
@@ -199,17 +200,17 @@ func collectionSizes(x *Replica) map[string]int {
 	return map[string]int{
 		"log.slots":         len(x.log.slots),
 		"log.batches":       len(x.log.batches),
-		"log.checks":        len(x.log.checks),
-		"views.chain":       len(x.views.chain),
-		"views.future":      len(x.views.future),
+		"log.checks":        len(x.log.batchByCheckID),
+		"views.chain":       len(x.views.suspectChain),
+		"views.future":      len(x.views.futureSuspects),
 		"resends.byClient":  len(x.resends.byClient),
-		"resends.order":     len(x.resends.order),
+		"resends.order":     len(x.resends.evictionOrder),
 		"normal.inFlight":   len(x.normal.inFlight),
-		"normal.outOfOrder": len(x.normal.outOfOrder),
+		"normal.outOfOrder": len(x.normal.earlyPrepares),
 		"checkpoints.local": len(x.checkpoints.local),
 		"checkpoints.votes": len(x.checkpoints.votes),
 		"deferred.messages": len(x.deferred.messages),
-		"detection.origins": len(x.detection.origins),
+		"detection.origins": len(x.detection.viewOrigins),
 		"declared bounds":   declared,
 	}
 }
@@ -225,7 +226,7 @@ func TestMemoryIsFlat(t *testing.T) {
 					x.(*Replica).suspect("forced by the test", protocols.Nobody)
 				}})
 			}
-			taps[id] = script{actions: acts, hook: func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			taps[id] = scriptedAdversary{actions: acts, hook: func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if r, ok := m.(*Reply); ok && r.Timestamp%64 == 0 {
 					return nil
 				}
@@ -233,7 +234,7 @@ func TestMemoryIsFlat(t *testing.T) {
 			}}
 		}
 		options := map[string]int64{"checkpoint": 4, "batch_max": 2, "snapshot_every": 100, "detect": detect, "client_timeout": int64(30 * hop)}
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			Clients: 3, PerClient: 2400, Options: options, Taps: taps,
 			Config: func(c *netsim.Config) { c.Log = 1000 },
 		})
@@ -251,7 +252,7 @@ func TestMemoryIsFlat(t *testing.T) {
 		}
 		require.Greater(t, w.replica(0).log.stable.Seq, uint64(1000))
 		require.Greater(t, w.replica(0).view, uint64(20))
-		require.NotZero(t, w.sent("RE-SEND"))
+		require.NotZero(t, w.sentCount("RE-SEND"))
 		for name, n := range peak[1] {
 			require.LessOrEqual(t, n, peak[0][name]+peak[0][name]/2+2, "%s, detection %d: %v", name, detect, peak)
 		}
@@ -274,7 +275,7 @@ func TestKillAndRestart(t *testing.T) {
 			length := time.Duration(rapid.Int64Range(int64(hop), int64(2*time.Second)).Draw(r, "length"))
 			faults = append(faults, crash(at, length, protocols.NodeID(rapid.IntRange(0, 2*f).Draw(r, "who"))))
 		}
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			F: f, Clients: 3, PerClient: 40, Options: options, Seed: rapid.Uint64().Draw(r, "seed"),
 			Config: func(c *netsim.Config) { c.Profile, c.Wire = pi, true },
 		}, faults...)

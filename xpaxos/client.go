@@ -22,12 +22,12 @@ type client struct {
 
 	invocationID    uint64
 	request         *protocols.Request
-	replies         []*Reply // indexed by replica; used if t >= 2
+	replies         []*Reply // each replica's latest REPLY; used only if t >= 2
 	retransmissions int
 	sentInView      uint64 // the client's view when it sent the request
-	// For the outstanding request: the number of timeouts, whether any replica and whether the primary has answered a
-	// PROBE, and the replicas that were sent RE-SEND.
-	timeouts                       int
+	// The following fields describe the outstanding request. probeAnswered is set once any replica has answered a
+	// PROBE, and primaryAnswered once the primary has. resentTo lists the replicas that were sent RE-SEND.
+	timeoutCount                   int
 	probeAnswered, primaryAnswered bool
 	resentTo                       protocols.Group
 }
@@ -36,7 +36,9 @@ const timerClient uint32 = 0x0610
 
 func newClient(c *protocols.Config) *client {
 	opt := newOptions(c.Options)
-	return &client{cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotate}, replies: make([]*Reply, c.N)}
+	return &client{
+		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotatePrimary}, replies: make([]*Reply, c.N),
+	}
 }
 
 // Start implements protocols.Node.
@@ -56,7 +58,7 @@ func (c *client) Invoke(id uint64, op []byte) {
 	d := r.Digest(auth)
 	r.Auth = auth.Sign(protocols.TagRequest, d)
 	c.invocationID, c.request, c.retransmissions, c.sentInView = id, r, 0, c.view
-	c.timeouts, c.resentTo, c.probeAnswered, c.primaryAnswered = 0, nil, false, false
+	c.timeoutCount, c.resentTo, c.probeAnswered, c.primaryAnswered = 0, nil, false, false
 	clear(c.replies)
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: d})
 	primary := c.groups.At(c.view).Primary
@@ -75,7 +77,7 @@ func (c *client) redirect() {
 
 // Timeout implements protocols.Node: it sends PROBE, and RE-SEND unless the cluster is only busy.
 func (c *client) Timeout(t protocols.Timer) {
-	c.timeouts++
+	c.timeoutCount++
 	if to := c.retry.OnTimeout(t, c.resendTargets()); len(to) > 0 {
 		c.retransmissions++
 		for _, id := range to {
@@ -89,13 +91,13 @@ func (c *client) Timeout(t protocols.Timer) {
 
 // resendTargets returns the replicas that may get RE-SEND. The first RE-SEND goes to the active replicas, and later
 // ones to all replicas, since the client's view may be out of date. A replica's answer to PROBE indicates whether it
-// needs one.
+// needs a RE-SEND.
 func (c *client) resendTargets() protocols.Group {
 	const twoRounds = 4 // the timer fires twice per retry round
 	switch g := c.groups.At(c.view); {
 	case c.resentTo == nil && !c.probeAnswered:
 		return g.Members
-	case c.resentTo == nil && !c.primaryAnswered && c.timeouts <= twoRounds:
+	case c.resentTo == nil && !c.primaryAnswered && c.timeoutCount <= twoRounds:
 		// The primary is down or has not got through its inbox yet. A second copy would help in neither case.
 		return c.cfg.Replicas.Without(g.Primary)
 	}
@@ -125,7 +127,8 @@ func (c *client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		if c.request != nil && m.Timestamp == c.request.Timestamp {
 			c.probeAnswered, c.primaryAnswered = true, c.primaryAnswered || e.From == c.groups.At(c.view).Primary
 		}
-		// Only a primary that lacks the request gets it: a follower would forward another copy.
+		// Resend the request only to a primary that lacks it. A follower would just forward another copy to the
+		// primary.
 		if c.retry.OnBusy(e.From, m) && m.Leads {
 			c.retransmissions++
 			c.env.Send(e.From, c.request)
@@ -186,8 +189,8 @@ func (c *client) onSignedReply(m *SignedReply) {
 // accept completes the outstanding request. seq is 0 if the result came by SIGNED-REPLY.
 func (c *client) accept(view, seq uint64, result []byte) {
 	c.view = max(c.view, view)
-	// A latency that includes SIGNED-REPLY or a view change measures a fault, and would delay the detection of the
-	// next.
+	// A latency that includes SIGNED-REPLY or a view change is caused by a fault. It is not sampled, because a raised
+	// timeout would delay the detection of the next fault.
 	c.retry.Stop(seq > 0 && view <= c.sentInView)
 	c.env.Emit(protocols.Event{
 		Kind: protocols.EventAccepted, View: view, Seq: seq, Client: c.env.Self(), Timestamp: c.request.Timestamp,

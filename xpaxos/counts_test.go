@@ -22,7 +22,7 @@ func TestCostOfABatch(t *testing.T) {
 				each = 1000
 			}
 			t.Run(fmt.Sprintf("t=%d, batch %d", f, batch), func(t *testing.T) {
-				w := newWorld(t, setup{
+				w := newTestCluster(t, setup{
 					F: f, Clients: batch, PerClient: each,
 					Options: map[string]int64{"batch_max": int64(batch), "checkpoint": 4096, "pipeline": 1},
 				})
@@ -36,7 +36,7 @@ func TestCostOfABatch(t *testing.T) {
 					}
 				}
 				requests := each * batch
-				batches := w.sent("PREPARE") / f
+				batches := w.sentCount("PREPARE") / f
 				if batch == 1 {
 					require.Equal(t, each, batches)
 				} else {
@@ -62,9 +62,12 @@ func TestCostOfABatch(t *testing.T) {
 				group := groupsOf(f).At(0)
 				for _, r := range group.Members {
 					require.Equal(t, batches, ops(r, protocols.OpSign), "signatures of s%d", r)
-					verified := batches // the PREPARE, or where t = 1 the only COMMIT
+					// For each batch, a replica verifies the PREPARE or, if t = 1, the only COMMIT.
+					verified := batches
 					if f > 1 {
-						verified = f * batches // the PREPARE and t-1 COMMITs, or t COMMITs at the primary
+						// For each batch, a follower verifies the PREPARE and t-1 COMMITs, and the primary verifies t
+						// COMMITs.
+						verified = f * batches
 					}
 					require.Equal(t, requests+verified, ops(r, protocols.OpVerify), "signatures that s%d checks", r)
 					macs := requests
@@ -85,7 +88,7 @@ func TestCostOfABatch(t *testing.T) {
 					}
 				}
 				for i := range w.N { // all replicas execute the same order
-					require.Equal(t, w.orders[0], w.orders[protocols.NodeID(i)], "s%d", i)
+					require.Equal(t, w.executionOrders[0], w.executionOrders[protocols.NodeID(i)], "s%d", i)
 				}
 			})
 		}
@@ -96,16 +99,16 @@ func TestCostOfABatch(t *testing.T) {
 // VC-FINAL, NEW-VIEW and COMMIT. Every replica forwards the SUSPECT to all others.
 func TestCostOfAViewChange(t *testing.T) {
 	for f := 1; f <= 3; f++ {
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			F: f, Clients: 1, PerClient: 5,
-			Taps: adversaries{0: script{actions: []action{{30 * hop, forceViewChange}}}},
+			Taps: adversaries{0: scriptedAdversary{actions: []action{{30 * hop, forceViewChange}}}},
 		})
 		w.finish(t, time.Minute)
 		w.Run(t, 50*hop)
-		require.Equal(t, protocols.Time(35*hop), w.viewStarted[1])
+		require.Equal(t, protocols.Time(35*hop), w.viewStartedAt[1])
 		n := 2*f + 1
 		for name, want := range map[string]int{"SUSPECT": n * (n - 1), "VIEW-CHANGE": (n - 1) * (f + 1), "VC-FINAL": f * (f + 1), "NEW-VIEW": f, "SUSPECT chain": 0} {
-			require.Equal(t, want, w.sent(name), "%s, t=%d", name, f)
+			require.Equal(t, want, w.sentCount(name), "%s, t=%d", name, f)
 		}
 	}
 }

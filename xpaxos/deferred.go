@@ -39,8 +39,8 @@ func (q *deferredQueue) takeAll() []deferredMessage {
 }
 
 // acceptOrDefer reports whether a message of the given view can be handled now. If the view is over, the sender gets
-// the SUSPECT chain. The message is deferred if it belongs to a later view, if it needsNewView and the view change is
-// incomplete, or if this replica will be active in the view once it has recovered from disk loss.
+// the SUSPECT chain. The message is deferred if it belongs to a later view, if needsNewView is set and the view change
+// is incomplete, or if this replica will be active in the view once it has recovered from disk loss.
 func (x *Replica) acceptOrDefer(
 	e *protocols.Envelope, m protocols.Message, v protocols.Verdicts, view uint64, needsNewView bool,
 ) bool {
@@ -53,7 +53,7 @@ func (x *Replica) acceptOrDefer(
 		needsNewView && x.phase == changingView && x.active():
 		x.deferred.add(e, m, v)
 		if view > x.view {
-			x.catchUp.forcedStatuses = max(x.catchUp.forcedStatuses, 1)
+			x.catchUp.forcedStatusCount = max(x.catchUp.forcedStatusCount, 1)
 		}
 		return false
 	}

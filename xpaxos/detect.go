@@ -10,9 +10,9 @@ import (
 
 // faultDetection holds the evidence that fault detection keeps across views.
 //
-// Invariant: origins has at most one element per view, and the origin of the prepare log's view is never evicted.
+// Invariant: viewOrigins has at most one element per view, and the origin of the prepare log's view is never evicted.
 type faultDetection struct {
-	origins     []Origin               // oldest first
+	viewOrigins []Origin               // oldest first
 	accusations map[accusationKey]bool // the accusations that this replica has broadcast
 }
 
@@ -42,7 +42,7 @@ func (x *Replica) collectBatches(m *ViewChange) bool {
 	}
 	for _, d := range need {
 		if attached[d] != nil {
-			x.change.attachedBatches[d] = attached[d]
+			x.viewChange.attachedBatches[d] = attached[d]
 		}
 	}
 	return true
@@ -51,9 +51,9 @@ func (x *Replica) collectBatches(m *ViewChange) bool {
 // detectFaults runs fault detection on the union of all VC-FINALs. If it suspects a FORK-II, it sends FORK-II-QUERY and
 // waits 2Δ for answers before it sends VC-CONFIRM.
 func (x *Replica) detectFaults() {
-	c := x.change
-	c.union, c.digests = unionOfFinals(x.env.Auth(), c.finals)
-	proven, suspected := findFaults(x.view, c.union)
+	c := x.viewChange
+	c.mergedViewChanges, c.mergedDigests = unionOfFinals(x.env.Auth(), c.vcFinals)
+	proven, suspected := findFaults(x.view, c.mergedViewChanges)
 	c.accused = make(map[protocols.NodeID]bool)
 	for i := range proven {
 		c.accused[proven[i].Accused] = true
@@ -79,12 +79,12 @@ func (x *Replica) detectFaults() {
 
 // sendConfirm sends VC-CONFIRM.
 func (x *Replica) sendConfirm() {
-	c := x.change
-	if c == nil || c.unaccused != nil || c.union == nil || x.phase != changingView {
+	c := x.viewChange
+	if c == nil || c.unaccusedViewChanges != nil || c.mergedViewChanges == nil || x.phase != changingView {
 		return
 	}
 	auth := x.env.Auth()
-	rest, d := withoutAccused(auth, c.union, c.digests, c.accused)
+	rest, d := withoutAccused(auth, c.mergedViewChanges, c.mergedDigests, c.accused)
 	intact := 0
 	for _, m := range rest {
 		if !m.Forgot {
@@ -95,7 +95,7 @@ func (x *Replica) sendConfirm() {
 		x.suspect("too few VIEW-CHANGEs of replicas that are not accused", protocols.Nobody)
 		return
 	}
-	c.unaccused = rest
+	c.unaccusedViewChanges = rest
 	if c.ownConfirm != nil && c.ownConfirm.Digest != d {
 		x.suspect("an earlier life has confirmed something else", protocols.Nobody)
 		return
@@ -104,8 +104,8 @@ func (x *Replica) sendConfirm() {
 	m.Signature = auth.Sign(TagConfirm, m.digest(auth))
 	c.ownConfirm = m
 	chosen := selectLog(rest)
-	o := Origin{View: x.view, End: chosen.base.Seq + uint64(len(chosen.batches))}
-	for _, f := range c.finals {
+	o := Origin{View: x.view, End: chosen.checkpoint.Seq + uint64(len(chosen.batchDigests))}
+	for _, f := range c.vcFinals {
 		o.Finals = append(o.Finals, *f)
 	}
 	x.storeOrigin(&o)
@@ -117,8 +117,8 @@ func (x *Replica) sendConfirm() {
 
 // onConfirm handles VC-CONFIRM.
 func (x *Replica) onConfirm(m *Confirm) {
-	c, k := x.change, x.group.Members.Index(m.Replica)
-	if !x.opt.detect || !x.active() || c == nil || x.phase != changingView || k < 0 || c.confirms[k] != nil {
+	c, k := x.viewChange, x.group.Members.Index(m.Replica)
+	if !x.opt.detectFaults || !x.active() || c == nil || x.phase != changingView || k < 0 || c.confirms[k] != nil {
 		return
 	}
 	c.confirms[k] = m
@@ -128,8 +128,8 @@ func (x *Replica) onConfirm(m *Confirm) {
 
 // trySelectConfirmed selects the initial log once all active replicas have sent matching VC-CONFIRMs.
 func (x *Replica) trySelectConfirmed() {
-	c := x.change
-	if c.unaccused == nil || c.selection != nil {
+	c := x.viewChange
+	if c.unaccusedViewChanges == nil || c.selection != nil {
 		return
 	}
 	own := c.confirms[x.group.Members.Index(x.env.Self())]
@@ -142,7 +142,7 @@ func (x *Replica) trySelectConfirmed() {
 			return
 		}
 	}
-	c.selection = selectLog(c.unaccused)
+	c.selection = selectLog(c.unaccusedViewChanges)
 	x.onLogSelected()
 }
 
@@ -153,26 +153,28 @@ const maxOrigins = 64
 // storeOrigin keeps the origin of a view for FORK-II queries. It is called when VC-CONFIRM is sent, because the primary
 // can collect all VC-CONFIRMs and claim that the view started without ever sending NEW-VIEW.
 func (x *Replica) storeOrigin(o *Origin) {
-	x.detection.origins = slices.DeleteFunc(x.detection.origins, func(p Origin) bool { return p.View == o.View })
-	if len(x.detection.origins) == maxOrigins {
+	x.detection.viewOrigins = slices.DeleteFunc(x.detection.viewOrigins,
+		func(p Origin) bool { return p.View == o.View })
+	if len(x.detection.viewOrigins) == maxOrigins {
 		oldest := 0
-		if x.detection.origins[0].View == x.log.prepareView { // needed to justify this replica's prepare log
+		if x.detection.viewOrigins[0].View == x.log.prepareView {
+			// Keep this origin, because it proves that this replica's prepare log is valid.
 			oldest = 1
 		}
-		x.detection.origins = slices.Delete(x.detection.origins, oldest, oldest+1)
+		x.detection.viewOrigins = slices.Delete(x.detection.viewOrigins, oldest, oldest+1)
 	}
-	x.detection.origins = append(x.detection.origins, *o)
+	x.detection.viewOrigins = append(x.detection.viewOrigins, *o)
 }
 
 // setConfirms adds the VC-CONFIRMs of all active replicas to the origin of a view.
 func (d *faultDetection) setConfirms(view uint64, confirms []Confirm) {
 	if i := d.originIndex(view); i >= 0 {
-		d.origins[i].Confirms = confirms
+		d.viewOrigins[i].Confirms = confirms
 	}
 }
 
 func (d *faultDetection) originIndex(view uint64) int {
-	return slices.IndexFunc(d.origins, func(o Origin) bool { return o.View == view })
+	return slices.IndexFunc(d.viewOrigins, func(o Origin) bool { return o.View == view })
 }
 
 // onForkQuery handles FORK-II-QUERY. A replica that was active in the prepare log's view recomputes the initial log of
@@ -182,22 +184,24 @@ func (x *Replica) onForkQuery(from protocols.NodeID, q *ForkQuery) {
 		return
 	}
 	i := x.detection.originIndex(q.Change.Pre)
-	if i < 0 || len(x.detection.origins[i].Finals) == 0 || !q.Change.valid(&x.groups) ||
+	if i < 0 || len(x.detection.viewOrigins[i].Finals) == 0 || !q.Change.valid(&x.groups) ||
 		!q.Change.validPrepares(&x.groups) {
 		return
 	}
-	o := &x.detection.origins[i]
+	o := &x.detection.viewOrigins[i]
 	finals := make([]*VCFinal, len(o.Finals))
 	for i := range o.Finals {
 		finals[i] = &o.Finals[i]
 	}
 	s, ok := recomputeSelection(x.env.Auth(), finals, q.Change.Confirms[0].Digest)
-	if ok && s.forkedBy(&q.Change, q.Seq) {
+	if ok && s.contradictedBy(&q.Change, q.Seq) {
 		a := &Accusation{
 			Kind: ForkII, View: q.View, Accused: q.Change.Replica, Seq: q.Seq, Changes: []ViewChange{q.Change},
 			Confirms: q.Change.Confirms, Finals: o.Finals,
 		}
-		if !x.accuse(a) { // the earlier broadcast may have arrived before the querying replica could use it
+		if !x.accuse(a) {
+			// The accusation was broadcast earlier, possibly before the querying replica could use it. Send it to that
+			// replica again.
 			x.sendBudgeted(from, a, a.View, uint64(a.Accused))
 		}
 	}
@@ -216,7 +220,7 @@ const maxAccusations = 1 << 12
 // accuse broadcasts a proven fault unless it was broadcast before, and reports whether it sent it.
 func (x *Replica) accuse(a *Accusation) bool {
 	if x.excludesReplica(a) {
-		x.change.accused[a.Accused] = true
+		x.viewChange.accused[a.Accused] = true
 	}
 	k := accusationKey{a.Accused, a.Kind, a.View}
 	if x.wal.replaying || x.detection.accusations[k] || len(x.detection.accusations) == maxAccusations {
@@ -225,27 +229,28 @@ func (x *Replica) accuse(a *Accusation) bool {
 	x.detection.accusations[k] = true
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: a.View, Seq: a.Seq, Peer: a.Accused,
-		Note: noteAccuses + AccusationName(a.Kind),
+		Note: accusationNotePrefix + AccusationName(a.Kind),
 	})
 	x.multicast(x.cfg.Replicas, a)
 	return true
 }
 
 // excludesReplica reports whether an accusation, if valid, removes another replica from the current view change. Only
-// FORK-II does. The other kinds are derived from the union that all active replicas share, so a replica that proves its
-// own fault to only one of them cannot make them disagree.
+// FORK-II does. The other kinds are derived from the union of the VC-FINALs, which all active replicas share. So a
+// replica that proves its own fault to only one of them cannot make them disagree.
 func (x *Replica) excludesReplica(a *Accusation) bool {
-	c := x.change
-	return c != nil && c.accused != nil && c.unaccused == nil && !c.accused[a.Accused] && a.View == x.view &&
-		a.Kind == ForkII && len(a.Changes) > 0 && slices.Contains(c.digests, a.Changes[0].digest(x.env.Auth()))
+	c := x.viewChange
+	return c != nil && c.accused != nil && c.unaccusedViewChanges == nil && !c.accused[a.Accused] && a.View == x.view &&
+		a.Kind == ForkII && len(a.Changes) > 0 && slices.Contains(c.mergedDigests, a.Changes[0].digest(x.env.Auth()))
 }
 
-// noteAccuses is the prefix of the Note of an accusation event. The event's Peer is the accused replica.
-const noteAccuses = "accuses: "
+// accusationNotePrefix is the prefix of the Note of an accusation event. The event's Peer is the accused replica.
+const accusationNotePrefix = "accuses: "
 
 // onAccusation handles STATE-LOSS, FORK-I and FORK-II from other replicas.
 func (x *Replica) onAccusation(a *Accusation) {
-	if !x.opt.detect || x.detection.accusations[accusationKey{a.Accused, a.Kind, a.View}] && !x.excludesReplica(a) {
+	if !x.opt.detectFaults || x.detection.accusations[accusationKey{a.Accused, a.Kind, a.View}] &&
+		!x.excludesReplica(a) {
 		return
 	}
 	auth := x.env.Auth()

@@ -15,21 +15,21 @@ func confirmOf(id protocols.NodeID, view uint64, d protocols.Digest) *Confirm {
 	return signAs(id, &Confirm{View: view, Digest: d, Replica: id})
 }
 
-// changeAfterSlot1 returns the VIEW-CHANGE of a replica that has prepared and committed batch 1 in view 0.
-func changeAfterSlot1(id protocols.NodeID, view uint64) *ViewChange {
-	return signAs(id, viewChangeOf(id, view, committedAt(1)), func(m *ViewChange) {
+// viewChangeAfterSlot1 returns the VIEW-CHANGE of a replica that has prepared and committed batch 1 in view 0.
+func viewChangeAfterSlot1(id protocols.NodeID, view uint64) *ViewChange {
+	return signAs(id, viewChangeOf(id, view, committedEntryAt(1)), func(m *ViewChange) {
 		m.Prepares = newViewOf(0, 0, 1).Chosen
 	})
 }
 
 // witnessOfView1 returns replica 2 of three after it has confirmed that view 1 begins with batch 1.
 func witnessOfView1(t *testing.T) *fixture {
-	return newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(changeAfterSlot1(0, 1),
-		changeAfterSlot1(1, 1))
+	return newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(viewChangeAfterSlot1(0, 1),
+		viewChangeAfterSlot1(1, 1))
 }
 
-// forkedChange returns a VIEW-CHANGE for view 2, in which replica 0 claims that view 1 began with batch 7.
-func forkedChange(t *testing.T, edits ...func(*ViewChange)) *ViewChange {
+// forkedViewChange returns a VIEW-CHANGE for view 2, in which replica 0 claims that view 1 began with batch 7.
+func forkedViewChange(t *testing.T, edits ...func(*ViewChange)) *ViewChange {
 	c := sentOnce[*Confirm](witnessOfView1(t))
 	return signAs(0, &ViewChange{
 		View: 2, Pre: 1, Prepares: newViewOf(0, 1, 7).Chosen, Batches: []Batch{{Requests: batchOf(7)}},
@@ -40,7 +40,7 @@ func forkedChange(t *testing.T, edits ...func(*ViewChange)) *ViewChange {
 func queryOf(m *ViewChange) *ForkQuery { return &ForkQuery{View: m.View, Seq: 1, Change: *m} }
 
 func forkAccusation(t *testing.T) *Accusation {
-	return sentOnce[*Accusation](witnessOfView1(t).receive(1, queryOf(forkedChange(t))))
+	return sentOnce[*Accusation](witnessOfView1(t).receive(1, queryOf(forkedViewChange(t))))
 }
 
 // primaryOfView2 returns replica 1 of three, which has committed batch 1 in view 0 and was passive in view 1.
@@ -63,18 +63,18 @@ func TestInvalidPrepareLogIsIgnored(t *testing.T) {
 			m.Confirms = []Confirm{*confirmOf(1, 2, protocols.Digest{}), *confirmOf(2, 2, protocols.Digest{})}
 		},
 	} {
-		m := forkedChange(t, edit)
+		m := forkedViewChange(t, edit)
 		changes["VIEW-CHANGE, "+name], queries["query, "+name] = m, queryOf(m)
 	}
-	requireIgnored(t, primaryOfView2, 0, forkedChange(t), changes)
-	requireIgnored(t, witnessOfView1, 1, queryOf(forkedChange(t)), queries)
+	requireIgnored(t, primaryOfView2, 0, forkedViewChange(t), changes)
+	requireIgnored(t, witnessOfView1, 1, queryOf(forkedViewChange(t)), queries)
 }
 
 func TestForkQueryWithoutAForkIsIgnored(t *testing.T) {
-	requireIgnored(t, witnessOfView1, 1, queryOf(forkedChange(t)), messageCases{
-		"other view":  &ForkQuery{View: 3, Seq: 1, Change: *forkedChange(t)},
-		"correct log": queryOf(forkedChange(t, func(m *ViewChange) { m.Prepares = newViewOf(0, 1, 1).Chosen })),
-		"log pruned at a checkpoint": queryOf(forkedChange(t, func(m *ViewChange) {
+	requireIgnored(t, witnessOfView1, 1, queryOf(forkedViewChange(t)), messageCases{
+		"other view":  &ForkQuery{View: 3, Seq: 1, Change: *forkedViewChange(t)},
+		"correct log": queryOf(forkedViewChange(t, func(m *ViewChange) { m.Prepares = newViewOf(0, 1, 1).Chosen })),
+		"log pruned at a checkpoint": queryOf(forkedViewChange(t, func(m *ViewChange) {
 			m.Stable, m.Prepares = proofOf(2, protocols.Digest{1}).Proof, nil
 		})),
 	})
@@ -82,15 +82,15 @@ func TestForkQueryWithoutAForkIsIgnored(t *testing.T) {
 
 // A replica that has recovered from a lost disk has the VC-CONFIRMs of a view, but not its VC-FINALs.
 func TestForkQueryNeedsTheFinals(t *testing.T) {
-	f, m := newFixture(t, 2, 3, withDetection), forkedChange(t)
-	f.x.storeOrigin(&Origin{View: 1, Confirms: m.Confirms})
+	f, m := newFixture(t, 2, 3, withDetection), forkedViewChange(t)
+	f.replica.storeOrigin(&Origin{View: 1, Confirms: m.Confirms})
 	require.False(t, f.reacts(1, queryOf(m)))
 }
 
 // beginView2 runs the view change between the two correct replicas, given the forked VIEW-CHANGE of replica 0.
 func beginView2(primary, witness *fixture, fork *ViewChange) *NewView {
-	query := sentOnce[*ForkQuery](primary.exchangeViewChanges(fork, witness.x.change.ownViewChange))
-	witness.exchangeViewChanges(fork, primary.x.change.ownViewChange).receive(1, query)
+	query := sentOnce[*ForkQuery](primary.exchangeViewChanges(fork, witness.replica.viewChange.ownViewChange))
+	witness.exchangeViewChanges(fork, primary.replica.viewChange.ownViewChange).receive(1, query)
 	for _, a := range scripted.Sent[*Accusation](witness.Host) {
 		primary.receive(2, a)
 	}
@@ -99,10 +99,10 @@ func beginView2(primary, witness *fixture, fork *ViewChange) *NewView {
 
 // A Byzantine replica must not get its fork selected by having the accusation made before it is needed.
 func TestForkIsExcludedDespiteAnEarlierAccusation(t *testing.T) {
-	fork := forkedChange(t)
+	fork := forkedViewChange(t)
 	for name, early := range map[string]*ViewChange{
 		"same VIEW-CHANGE":  fork,
-		"other VIEW-CHANGE": forkedChange(t, func(m *ViewChange) { m.Prepares = nil }),
+		"other VIEW-CHANGE": forkedViewChange(t, func(m *ViewChange) { m.Prepares = nil }),
 	} {
 		t.Run(name, func(t *testing.T) {
 			witness, primary := witnessOfView1(t).enterView(2), primaryOfView2(t)
@@ -120,7 +120,7 @@ func TestForkBelowTheInitialCheckpointIsExcluded(t *testing.T) {
 	witness := newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(shown,
 		sentOnce[*ViewChange](primary.enterView(1)))
 	c := sentOnce[*Confirm](witness)
-	fork := forkedChange(t, func(m *ViewChange) { m.Confirms = []Confirm{*confirmOf(0, 1, c.Digest), *c} })
+	fork := forkedViewChange(t, func(m *ViewChange) { m.Confirms = []Confirm{*confirmOf(0, 1, c.Digest), *c} })
 	require.Equal(t, newViewOf(1, 2, 1, 2), beginView2(primary.enterView(2), witness.enterView(2), fork))
 }
 
@@ -163,15 +163,15 @@ func TestAccusationIsVerifiedAndForwardedOnce(t *testing.T) {
 	signAs(1, &forged.Changes[0])
 	require.False(t, f.reacts(1, forged))
 	a := sentOnce[*Accusation](f.receive(1, forkAccusation(t)))
-	f.keys.verified = 0
+	f.keys.verifications = 0
 	require.False(t, f.reacts(1, a))
-	require.Zero(t, f.keys.verified)
-	sentOnce[*Accusation](f.receive(1, queryOf(forkedChange(t))))
+	require.Zero(t, f.keys.verifications)
+	sentOnce[*Accusation](f.receive(1, queryOf(forkedViewChange(t))))
 	require.Equal(t, protocols.Group{1}, f.Sends[0].To, "only the sender of a later query gets it again")
 }
 
 func TestRepeatedAccusationWithoutEvidenceIsIgnored(t *testing.T) {
-	f := primaryOfView2(t).receive(2, forkAccusation(t)).exchangeViewChanges(forkedChange(t), viewChangeOf(2, 2))
+	f := primaryOfView2(t).receive(2, forkAccusation(t)).exchangeViewChanges(forkedViewChange(t), viewChangeOf(2, 2))
 	require.False(t, f.reacts(0, &Accusation{Kind: ForkII, View: 2}))
 }
 
@@ -185,9 +185,10 @@ func TestReplicaIgnoresUnauthorizedConfirms(t *testing.T) {
 }
 
 func TestConfirmNeedsAQuorumThatIsNotAccused(t *testing.T) {
-	stateLoss := func(id protocols.NodeID) *ViewChange { return viewChangeOf(id, 1, committedAt(1)) }
-	sentOnce[*Confirm](newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0), changeAfterSlot1(1, 1)))
+	stateLoss := func(id protocols.NodeID) *ViewChange { return viewChangeOf(id, 1, committedEntryAt(1)) }
+	sentOnce[*Confirm](newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0),
+		viewChangeAfterSlot1(1, 1)))
 	f := newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0), stateLoss(1))
 	require.Empty(t, scripted.Sent[*Confirm](f.Host))
-	require.EqualValues(t, 2, f.x.view)
+	require.EqualValues(t, 2, f.replica.view)
 }

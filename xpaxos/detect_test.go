@@ -21,17 +21,17 @@ import (
 
 // Fault detection.
 
-// detectionWorld is a cluster with fault detection in which replica 0 is Byzantine. It collects the accusations that
+// detectionCluster is a cluster with fault detection in which replica 0 is Byzantine. It collects the accusations that
 // the correct replicas send.
-type detectionWorld struct {
-	*world
+type detectionCluster struct {
+	*testCluster
 	accusations []*Accusation
 }
 
-// newDetectionWorld creates a detectionWorld with real cryptography.
-func newDetectionWorld(t testing.TB, s setup, faults ...netsim.Fault) *detectionWorld {
+// newDetectionCluster creates a detectionCluster with real cryptography.
+func newDetectionCluster(t testing.TB, s setup, faults ...netsim.Fault) *detectionCluster {
 	t.Helper()
-	r := new(detectionWorld)
+	r := new(detectionCluster)
 	options := map[string]int64{"detect": 1, "checkpoint": 128} // keep the logs unpruned
 	for name, v := range s.Options {
 		options[name] = v
@@ -43,7 +43,7 @@ func newDetectionWorld(t testing.TB, s setup, faults ...netsim.Fault) *detection
 		if s.Liars[i] != nil {
 			continue
 		}
-		tap, _ := taps[i].(script)
+		tap, _ := taps[i].(scriptedAdversary)
 		tap.hook = func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if a, ok := m.(*Accusation); ok && !slices.Contains(r.accusations, a) {
 				r.accusations = append(r.accusations, a)
@@ -52,7 +52,7 @@ func newDetectionWorld(t testing.TB, s setup, faults ...netsim.Fault) *detection
 		}
 		s.Taps[i] = tap
 	}
-	r.world = newWorld(t, s, faults...)
+	r.testCluster = newTestCluster(t, s, faults...)
 	return r
 }
 
@@ -65,8 +65,8 @@ type auditor struct {
 	verdicts map[string]bool
 }
 
-func (r *detectionWorld) newAuditor() *auditor {
-	secret := binary.LittleEndian.AppendUint64(nil, r.Seed+1) // as the simulator derives it
+func (r *detectionCluster) newAuditor() *auditor {
+	secret := binary.LittleEndian.AppendUint64(nil, r.Seed+1) // the simulator derives its key secret in the same way
 	ring := auth.NewReal(cluster.ID, secret)
 	return &auditor{auth.New(ring.Keys(1<<30), "", nil), ring, r.N, groupsOf(r.F), make(map[string]bool)}
 }
@@ -85,7 +85,7 @@ func (s *auditor) accepts(a *Accusation) bool { return a.Verify(s, "", s.check, 
 
 // requireAccusation requires that every correct replica has exactly one accusation, against replica 0 and with the
 // given kind and view, and that an auditor accepts it.
-func (r *detectionWorld) requireAccusation(t testing.TB, kind uint8, view uint64) *Accusation {
+func (r *detectionCluster) requireAccusation(t testing.TB, kind uint8, view uint64) *Accusation {
 	t.Helper()
 	require.NotEmpty(t, r.accusations)
 	s := r.newAuditor()
@@ -134,7 +134,7 @@ func forkSlot(seq uint64) func(protocols.Auth, *Replica) {
 		for _, s := range x.log.slots {
 			s.entry = nil
 		}
-		s := x.log.at(seq)
+		s := x.log.slotAt(seq)
 		s.digest = protocols.Digest{}
 		s.primarySig = auth.Sign(TagPrepare, prepareDigest(auth, s.view, seq, s.digest))
 	}
@@ -144,26 +144,28 @@ func forkSlot(seq uint64) func(protocols.Auth, *Replica) {
 // that were only prepared, so r3 comes last and s1 rolls nothing back. When s0 hides r3 in the next view change, the
 // commit log of s2 proves the state loss.
 func TestPublishedExampleWithDetection(t *testing.T) {
-	w := newDetectionWorld(t, setup{
+	w := newDetectionCluster(t, setup{
 		Options: map[string]int64{"batch_max": 1, "resend": int64(time.Minute)},
 		Plan:    []clientPlan{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: detectionTime + 3*delta, Ops: 1}},
-		Liars:   adversaries{0: script{actions: []action{corruptAt(detectionTime+5*delta, dropSlotsAbove(3))}}},
+		Liars: adversaries{
+			0: scriptedAdversary{actions: []action{corruptAt(detectionTime+5*delta, dropSlotsAbove(3))}},
+		},
 	}, partition(3*hop+hop/2, detectionTime+3*delta, nodes{1}))
 	w.Run(t, 10*hop)
-	require.Equal(t, []string{"0/1", "1/1", "2/1"}, w.orders[1])
+	require.Equal(t, []string{"0/1", "1/1", "2/1"}, w.executionOrders[1])
 	w.Run(t, detectionTime+3*delta-20*hop)
-	require.EqualValues(t, 3, w.replica(2).log.lastSelected, "length of the initial log of view 1")
+	require.EqualValues(t, 3, w.replica(2).log.initialLogEnd, "length of the initial log of view 1")
 	w.Run(t, delta+20*hop)
 	order := []string{"0/1", "1/1", "2/1", "3/1"}
-	require.Equal(t, order, w.orders[2])
+	require.Equal(t, order, w.executionOrders[2])
 	require.Empty(t, w.accusations)
 	// Skip the anarchy check. The oracle treats s0 as Byzantine throughout, but s0 was correct during the partition.
 	w.World.Finish(t, time.Minute)
 	w.Run(t, 5*delta)
-	require.Contains(t, w.viewStarted, uint64(2))
-	require.Equal(t, order, w.orders[1])
-	require.Equal(t, order, w.orders[2])
-	require.Zero(t, w.rolledBack)
+	require.Contains(t, w.viewStartedAt, uint64(2))
+	require.Equal(t, order, w.executionOrders[1])
+	require.Equal(t, order, w.executionOrders[2])
+	require.Zero(t, w.rolledBackRequests)
 	a := w.requireAccusation(t, StateLoss, 2)
 	require.EqualValues(t, 4, a.Seq)
 	require.EqualValues(t, 2, a.Changes[1].Replica)
@@ -171,7 +173,7 @@ func TestPublishedExampleWithDetection(t *testing.T) {
 
 // The primary loses both logs and conceals the loss.
 func TestConcealedStateLossIsDetected(t *testing.T) {
-	w := newDetectionWorld(t, setup{Clients: 2, PerClient: 50, Liars: adversaries{0: script{actions: []action{{100 * hop, func(env protocols.Env, x protocols.Node) {
+	w := newDetectionCluster(t, setup{Clients: 2, PerClient: 50, Liars: adversaries{0: scriptedAdversary{actions: []action{{100 * hop, func(env protocols.Env, x protocols.Node) {
 		r := x.(*Replica)
 		*r = *NewReplica(r.cfg)
 		r.Start(env, protocols.Boot{})
@@ -185,12 +187,12 @@ func TestConcealedStateLossIsDetected(t *testing.T) {
 // its view. Here view 1 never started, and its primary s0 cannot replace commits with an invented log.
 func TestUnconfirmedPrepareLogIsIgnored(t *testing.T) {
 	for confirms := range 3 {
-		w := newDetectionWorld(t, setup{Clients: 2, PerClient: 50, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: script{actions: []action{
+		w := newDetectionCluster(t, setup{Clients: 2, PerClient: 50, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: scriptedAdversary{actions: []action{
 			{20 * hop, forceViewChange},
 			corruptAt(21*hop, func(auth protocols.Auth, x *Replica) {
 				c := Confirm{View: 1}
 				c.Signature = auth.Sign(TagConfirm, c.digest(auth))
-				x.log.prepareView, x.detection.origins = 1, []Origin{{View: 1, Confirms: slices.Repeat([]Confirm{c}, confirms)}}
+				x.log.prepareView, x.detection.viewOrigins = 1, []Origin{{View: 1, Confirms: slices.Repeat([]Confirm{c}, confirms)}}
 				for _, s := range x.log.slots {
 					s.view = 1
 					forkSlot(s.seq)(auth, x)
@@ -198,8 +200,8 @@ func TestUnconfirmedPrepareLogIsIgnored(t *testing.T) {
 			}),
 		}}}})
 		w.finish(t, time.Minute)
-		require.NotContains(t, w.viewStarted, uint64(1))
-		require.Contains(t, w.viewStarted, uint64(2))
+		require.NotContains(t, w.viewStartedAt, uint64(1))
+		require.Contains(t, w.viewStartedAt, uint64(2))
 	}
 }
 
@@ -214,21 +216,23 @@ func TestForkOfAViewThatNeverBegan(t *testing.T) {
 		return m
 	}
 	for _, faults := range [][]netsim.Fault{nil, {crash(26*hop, 2*hop, 2)}} {
-		w := newDetectionWorld(t, setup{Clients: 2, PerClient: 30, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: script{
+		w := newDetectionCluster(t, setup{Clients: 2, PerClient: 30, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: scriptedAdversary{
 			hook: silent, actions: []action{{20 * hop, forceViewChange}, corruptAt(34*hop+hop/2, forkSlot(2))},
 		}}}, faults...)
 		w.World.Finish(t, time.Minute) // no anarchy check: s0 misbehaves only after s2 has restarted
 		require.EqualValues(t, 2, w.requireAccusation(t, ForkII, 2).Seq)
-		require.NotContains(t, w.viewStarted, uint64(1))
+		require.NotContains(t, w.viewStartedAt, uint64(1))
 	}
-	w := newDetectionWorld(t, setup{
+	w := newDetectionCluster(t, setup{
 		Clients: 2, PerClient: 100, Options: map[string]int64{"batch_max": 1},
-		Liars: adversaries{0: script{hook: silent, actions: []action{{10 * hop, forceViewChange}, {12*hop + hop/2, forceViewChange}, corruptAt(104*hop+hop/2, forkSlot(9))}}},
-		Taps:  adversaries{1: script{actions: []action{{100 * hop, forceViewChange}}}},
+		Liars: adversaries{
+			0: scriptedAdversary{hook: silent, actions: []action{{10 * hop, forceViewChange}, {12*hop + hop/2, forceViewChange}, corruptAt(104*hop+hop/2, forkSlot(9))}},
+		},
+		Taps: adversaries{1: scriptedAdversary{actions: []action{{100 * hop, forceViewChange}}}},
 	})
 	w.Run(t, 100*hop-1)
 	require.Equal(t, []uint64{1, 2}, w.views[1])
-	require.EqualValues(t, 2, w.replica(1).log.at(9).entry.View)
+	require.EqualValues(t, 2, w.replica(1).log.slotAt(9).entry.View)
 	w.finish(t, time.Minute)
 	require.EqualValues(t, 9, w.requireAccusation(t, ForkII, 4).Seq)
 }
@@ -240,8 +244,8 @@ func TestOriginOfThePrepareLogIsNeverEvicted(t *testing.T) {
 		x.storeOrigin(&Origin{View: view})
 	}
 	x.detection.setConfirms(3, []Confirm{{View: 3}})
-	require.Len(t, x.detection.origins, maxOrigins)
-	require.Equal(t, []Confirm{{View: 3}}, x.detection.origins[x.detection.originIndex(3)].Confirms)
+	require.Len(t, x.detection.viewOrigins, maxOrigins)
+	require.Equal(t, []Confirm{{View: 3}}, x.detection.viewOrigins[x.detection.originIndex(3)].Confirms)
 	require.NotEqual(t, -1, x.detection.originIndex(199))
 }
 
@@ -249,8 +253,8 @@ func TestOriginOfThePrepareLogIsNeverEvicted(t *testing.T) {
 func TestProposalWithoutABatchDoesNotBlockViewChange(t *testing.T) {
 	for f := 1; f <= 2; f++ {
 		for _, above := range testenv.Sample([]uint64{1, 100, 10_000}, 2) {
-			w := newDetectionWorld(t, setup{F: f, Clients: 2, PerClient: 30, Liars: adversaries{0: script{actions: []action{corruptAt(20*hop, func(auth protocols.Auth, x *Replica) {
-				s := x.log.extendTo(x.log.prepared + above)
+			w := newDetectionCluster(t, setup{F: f, Clients: 2, PerClient: 30, Liars: adversaries{0: scriptedAdversary{actions: []action{corruptAt(20*hop, func(auth protocols.Auth, x *Replica) {
+				s := x.log.extendTo(x.log.lastPrepared + above)
 				s.proposed, s.view, s.digest = true, x.view, protocols.Digest{7}
 				s.primarySig = auth.Sign(TagPrepare, prepareDigest(auth, s.view, s.seq, s.digest))
 			})}}}})
@@ -263,16 +267,18 @@ func TestProposalWithoutABatchDoesNotBlockViewChange(t *testing.T) {
 // faultScenarios has, for each kind of accusation, a run in which replica 0 commits that fault.
 var faultScenarios = map[uint8]func(t testing.TB) (*auditor, *Accusation){
 	StateLoss: func(t testing.TB) (*auditor, *Accusation) {
-		w := newDetectionWorld(t, setup{
+		w := newDetectionCluster(t, setup{
 			Clients: 2, PerClient: 10,
-			Liars: adversaries{0: script{actions: []action{corruptAt(20*hop, dropSlotsAbove(0))}}},
+			Liars: adversaries{0: scriptedAdversary{actions: []action{corruptAt(20*hop, dropSlotsAbove(0))}}},
 		})
 		w.finish(t, time.Minute)
 		return w.newAuditor(), w.requireAccusation(t, StateLoss, 1)
 	},
 	ForkI: func(t testing.TB) (*auditor, *Accusation) {
-		w := newDetectionWorld(t, setup{
-			Clients: 2, PerClient: 10, Liars: adversaries{0: script{actions: []action{corruptAt(20*hop, forkSlot(2))}}},
+		w := newDetectionCluster(t, setup{
+			Clients: 2, PerClient: 10, Liars: adversaries{
+				0: scriptedAdversary{actions: []action{corruptAt(20*hop, forkSlot(2))}},
+			},
 		})
 		w.finish(t, time.Minute)
 		a := w.requireAccusation(t, ForkI, 1)
@@ -282,17 +288,17 @@ var faultScenarios = map[uint8]func(t testing.TB) (*auditor, *Accusation){
 	// View 1 ends right after its primary has sent NEW-VIEW (four message delays after the SUSPECT), so it commits
 	// nothing. Only its active replicas can recompute its initial log.
 	ForkII: func(t testing.TB) (*auditor, *Accusation) {
-		w := newDetectionWorld(t, setup{F: 2, Clients: 2, PerClient: 10, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: script{
+		w := newDetectionCluster(t, setup{F: 2, Clients: 2, PerClient: 10, Options: map[string]int64{"batch_max": 1}, Liars: adversaries{0: scriptedAdversary{
 			actions: []action{{20 * hop, forceViewChange}, corruptAt(24*hop+hop/2, forkSlot(2))},
 		}}})
 		w.finish(t, time.Minute)
 		a := w.requireAccusation(t, ForkII, 2)
 		require.EqualValues(t, 2, a.Seq)
-		require.NotZero(t, w.sent("FORK-II-QUERY"))
+		require.NotZero(t, w.sentCount("FORK-II-QUERY"))
 		return w.newAuditor(), a
 	},
 	Equivocation: func(t testing.TB) (*auditor, *Accusation) {
-		w := newDetectionWorld(t, setup{Clients: 2, PerClient: 10, Liars: adversaries{0: script{
+		w := newDetectionCluster(t, setup{Clients: 2, PerClient: 10, Liars: adversaries{0: scriptedAdversary{
 			hook: func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if v, ok := m.(*ViewChange); ok && v.View == 2 && to == 2 {
 					other := *v
@@ -402,7 +408,7 @@ func TestForgedAccusationIsRejected(t *testing.T) {
 	}}
 	altered := ViewChange{View: victim.View, Log: []Entry{e}}
 	altered.Signature = own.Sign(TagViewChange, altered.digest(own))
-	require.Equal(t, StateLoss, contradiction(&victim, &e))
+	require.Equal(t, StateLoss, contradictionKind(&victim, &e))
 	require.ErrorContains(t, (&Accusation{Kind: StateLoss, View: victim.View, Accused: victim.Replica, Seq: 1000, Changes: []ViewChange{victim, altered}}).Verify(s, "", s.check, s.groups),
 		"invalid signature in VIEW-CHANGE 1")
 }
@@ -439,7 +445,7 @@ func TestContradictionClassifiesFaults(t *testing.T) {
 		{"a checkpoint has passed the slot", collected, committed(3, 5), 0},
 		{"sender did not sign the entry", prepared(3, batch(6)), &Entry{View: 3, Seq: 5, Digest: batch(5), Signers: []protocols.NodeID{0, 2}}, 0},
 	} {
-		require.Equal(t, AccusationName(c.want), AccusationName(contradiction(c.m, c.e)), c.why)
+		require.Equal(t, AccusationName(c.want), AccusationName(contradictionKind(c.m, c.e)), c.why)
 	}
 
 	// findFaults compares all pairs of VIEW-CHANGEs, and reports one contradiction per sender.
@@ -472,7 +478,7 @@ func TestWrongAccusationsAreReported(t *testing.T) {
 	o := observers(&protocols.Config{N: 3, F: 1, Options: options}, func(id protocols.NodeID) bool { return id != 2 })[0]
 	accuse := func(who, whom protocols.NodeID) []protocols.Violation {
 		o.Observe(0, who, &protocols.Event{
-			Kind: protocols.EventProtocol, Note: noteAccuses + AccusationName(ForkI), Peer: whom,
+			Kind: protocols.EventProtocol, Note: accusationNotePrefix + AccusationName(ForkI), Peer: whom,
 		})
 		return o.Finish(0)
 	}
@@ -502,13 +508,13 @@ func TestNoBenignReplicaIsAccused(t *testing.T) {
 			x.At, x.For = protocols.Time(upTo(400*hop)), upTo(200*hop)
 			faults = append(faults, x)
 		}
-		w := newWorld(t, setup{F: f, Seed: seed, Clients: 2, PerClient: 50, Options: map[string]int64{
+		w := newTestCluster(t, setup{F: f, Seed: seed, Clients: 2, PerClient: 50, Options: map[string]int64{
 			"detect": 1, "checkpoint": 4, "batch_max": 1, "delta": int64(10 * hop), "client_timeout": int64(20 * hop), "request_timeout": int64(20 * hop),
 			"view_change_timeout": int64(100 * hop), "resend": int64(10 * hop),
 		}}, faults...)
 		w.finish(t, time.Hour)
-		checkpoints += w.sent("CHKPT")
-		views += len(w.viewStarted)
+		checkpoints += w.sentCount("CHKPT")
+		views += len(w.viewStartedAt)
 	}
 	if testenv.All() {
 		require.Greater(t, checkpoints, 10*seeds)
@@ -518,7 +524,7 @@ func TestNoBenignReplicaIsAccused(t *testing.T) {
 
 // An active replica sends a VC-CONFIRM with a different digest.
 func TestConfirmMismatchEndsTheView(t *testing.T) {
-	w := newDetectionWorld(t, setup{Clients: 2, PerClient: 30, Liars: adversaries{0: script{
+	w := newDetectionCluster(t, setup{Clients: 2, PerClient: 30, Liars: adversaries{0: scriptedAdversary{
 		hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*Confirm); ok {
 				altered := *c
@@ -532,7 +538,7 @@ func TestConfirmMismatchEndsTheView(t *testing.T) {
 	}}})
 	w.finish(t, time.Minute)
 	require.Contains(t, w.suspects, "replica 2, view 1: VC-CONFIRMs differ")
-	require.NotContains(t, w.viewStarted, uint64(1))
-	require.Contains(t, w.viewStarted, uint64(2))
+	require.NotContains(t, w.viewStartedAt, uint64(1))
+	require.Contains(t, w.viewStartedAt, uint64(2))
 	require.Empty(t, w.accusations)
 }

@@ -19,7 +19,7 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound(batchDigest, "1.Signed"))
 	// The next parameter is the digest of the request.
 	require.Empty(t, fields.Unbound(merkleLeaf, "1.Op", "1.Ident", "1.Signed", "1.Auth"))
-	// Replica selects the key.
+	// The digest need not cover the Replica field, because that field selects the verification key.
 	require.Empty(t, fields.Unbound((*Signed).digest, "0.Replica", "0.Signature"))
 	require.Empty(t, fields.Unbound((*Suspect).digest, "0.Replica", "0.Signature"))
 	require.Empty(t, fields.Unbound((*Confirm).digest, "0.Replica", "0.Signature"))

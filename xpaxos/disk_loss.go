@@ -25,10 +25,10 @@ import (
 // Recovery needs no client load, because the others answer from their current state. If more than t replicas lose their
 // disks, complete recovery is impossible, and the replica settles for the answers of all others.
 type diskLoss struct {
-	viewUnknown   bool      // firstSafeView has not been determined yet
-	logIncomplete bool      // the commit log may lack entries
+	viewUnknown   bool      // set until firstSafeView has been determined
+	logIncomplete bool      // set while the commit log may lack entries
 	firstSafeView uint64    // the first view in which the replica may sign
-	recalls       []*Recall // the answers from the current view, indexed by replica
+	recalls       []*Recall // the RECALLs received in the current view, indexed by replica
 	// legacyLog is set while replaying the log of an old release, which joined views before recovery was complete.
 	legacyLog bool
 }
@@ -88,7 +88,7 @@ func (l *diskLoss) lastPossibleView(g *Group, n int) (view uint64, exact bool) {
 
 // startDiskRecovery marks the disk as lost and logs that fact.
 func (x *Replica) startDiskRecovery() {
-	x.diskLoss, x.change, x.phase = diskLoss{viewUnknown: true, logIncomplete: true, firstSafeView: x.diskLoss.firstSafeView}, nil, running
+	x.diskLoss, x.viewChange, x.phase = diskLoss{viewUnknown: true, logIncomplete: true, firstSafeView: x.diskLoss.firstSafeView}, nil, running
 	x.logRecord(x.diskLoss.record())
 }
 
@@ -96,7 +96,7 @@ func (x *Replica) startDiskRecovery() {
 // complete.
 func (x *Replica) finishLegacyReplay() {
 	if x.diskLoss.legacyLog && x.diskLoss.recovering() {
-		x.diskLoss.firstSafeView, x.change, x.phase = x.view+1, nil, running
+		x.diskLoss.firstSafeView, x.viewChange, x.phase = x.view+1, nil, running
 		x.logRecord(x.diskLoss.record())
 	}
 	x.diskLoss.legacyLog = false
@@ -145,7 +145,8 @@ func (x *Replica) onRecall(from protocols.NodeID, r *Recall) {
 }
 
 // continueDiskRecovery advances the recovery after a RECALL, a batch or a state has arrived. Until the status timer
-// fires (timedOut), a passive replica waits for outstanding RECALLs, which may bar it from one view fewer.
+// fires (timedOut), a passive replica waits for outstanding RECALLs. With those, it may be allowed to sign one view
+// earlier.
 func (x *Replica) continueDiskRecovery(timedOut bool) {
 	l := &x.diskLoss
 	if !l.recovering() || !l.hasQuorum(x.cfg) {
@@ -199,13 +200,13 @@ func (x *Replica) mergeRecalls() bool {
 			if r.Change.Log[i].Seq > x.highWatermark() {
 				return false
 			}
-			x.learnEntry(protocols.NodeID(from), &r.Change.Log[i])
+			x.storePeerEntry(protocols.NodeID(from), &r.Change.Log[i])
 		}
 	}
-	if x.opt.detect {
+	if x.opt.detectFaults {
 		x.adoptPrepareLog()
 	}
-	x.advance()
+	x.commitAndExecute()
 	return len(x.missingBatches()) == 0
 }
 
@@ -215,7 +216,7 @@ func (x *Replica) adoptPrepareLog() {
 	var best *ViewChange
 	for _, r := range x.diskLoss.recalls {
 		if r != nil && (best == nil || r.Change.Pre > best.Pre ||
-			r.Change.Pre == best.Pre && r.Change.lastPrepared() > best.lastPrepared()) {
+			r.Change.Pre == best.Pre && r.Change.lastPreparedSlot() > best.lastPreparedSlot()) {
 			best = &r.Change
 		}
 	}
@@ -242,27 +243,27 @@ func (x *Replica) adoptPrepareLog() {
 	}
 	x.log.prepareView = best.Pre
 	if best.Pre > 0 {
-		x.storeOrigin(&Origin{View: best.Pre, End: best.lastPrepared(), Confirms: best.Confirms})
+		x.storeOrigin(&Origin{View: best.Pre, End: best.lastPreparedSlot(), Confirms: best.Confirms})
 	}
 }
 
-// lastPrepared returns the last slot of the prepare log, or the stable checkpoint's slot if that log is empty.
-func (m *ViewChange) lastPrepared() uint64 {
+// lastPreparedSlot returns the last slot of the prepare log, or the stable checkpoint's slot if that log is empty.
+func (m *ViewChange) lastPreparedSlot() uint64 {
 	if n := len(m.Prepares); n > 0 {
 		return m.Prepares[n-1].Seq
 	}
 	return m.Stable.Seq
 }
 
-// rejoined is posted by a replica to itself, and arrives when its recovery is durable.
-type rejoined struct{}
+// rejoinedSignal is a message that a replica posts to itself. It arrives once the recovery from disk loss is durable.
+type rejoinedSignal struct{}
 
 // Tag implements protocols.Message.
-func (*rejoined) Tag() protocols.Tag { return 0 }
+func (*rejoinedSignal) Tag() protocols.Tag { return 0 }
 
 // rejoin makes this replica a full member again.
 func (x *Replica) rejoin() {
-	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableIndex)
+	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableRequestCount)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
 		return
@@ -275,7 +276,7 @@ func (x *Replica) rejoin() {
 		x.startViewChange(m)
 	}
 	x.writeSummary(snapshot)
-	x.env.Post(x.env.Lane(), &rejoined{})
+	x.env.Post(x.env.Lane(), &rejoinedSignal{})
 	if x.phase == running {
 		x.emitView()
 	}

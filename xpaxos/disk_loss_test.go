@@ -20,9 +20,9 @@ import (
 // the primary of the view after that. This goes beyond the XFT model, in which it would count as Byzantine forever.
 func TestReplicaRejoinsAfterDiskLoss(t *testing.T) {
 	var signed []string
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 2, PerClient: 500, Options: checkpointEvery(8),
-		Taps: adversaries{0: script{actions: []action{{20*hop + hop/2, func(_ protocols.Env, x protocols.Node) { x.(*Replica).retransmitVotes(1, new(Status)) }}}}, 1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: adversaries{0: scriptedAdversary{actions: []action{{20*hop + hop/2, func(_ protocols.Env, x protocols.Node) { x.(*Replica).retransmitVotes(1, new(Status)) }}}}, 1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if env.Now() < protocols.Time(20*hop) {
 				return m
 			}
@@ -39,21 +39,21 @@ func TestReplicaRejoinsAfterDiskLoss(t *testing.T) {
 	}, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(10 * hop), For: 10 * hop, Nodes: nodes{1}, Wipe: true})
 	w.Run(t, 1500*hop)
 	require.Equal(t, []string{"SUSPECT 0"}, slices.Compact(signed))
-	require.Contains(t, w.viewStarted, uint64(1))
+	require.Contains(t, w.viewStartedAt, uint64(1))
 	require.Equal(t, diskLoss{firstSafeView: 2}, w.replica(1).diskLoss)
 	require.NoError(t, w.Sim.Inject(crashNow(w, 0)))
 	w.World.Finish(t, time.Minute)
-	require.Contains(t, w.viewStarted, uint64(2))
+	require.Contains(t, w.viewStartedAt, uint64(2))
 	require.True(t, w.replica(1).isPrimary())
 }
 
 // crashNow returns a fault that crashes replicas immediately and permanently.
-func crashNow(w *world, who ...protocols.NodeID) netsim.Fault {
+func crashNow(w *testCluster, who ...protocols.NodeID) netsim.Fault {
 	return crash(time.Duration(w.Sim.Now()), 0, who...)
 }
 
 // wipe crashes a replica and restarts it with an empty disk after the given time.
-func (w *world) wipe(t testing.TB, who protocols.NodeID, length time.Duration) {
+func (w *testCluster) wipe(t testing.TB, who protocols.NodeID, length time.Duration) {
 	t.Helper()
 	require.NoError(t, w.Sim.Inject(netsim.Fault{
 		Kind: netsim.FaultCrash, At: w.Sim.Now(), For: length, Nodes: nodes{who}, Wipe: true,
@@ -62,7 +62,7 @@ func (w *world) wipe(t testing.TB, who protocols.NodeID, length time.Duration) {
 }
 
 // awaitRecovery runs until a replica has recovered from disk loss.
-func (w *world) awaitRecovery(t testing.TB, who protocols.NodeID) {
+func (w *testCluster) awaitRecovery(t testing.TB, who protocols.NodeID) {
 	t.Helper()
 	for range 200 {
 		if !w.replica(who).diskLoss.recovering() {
@@ -105,7 +105,7 @@ func TestDiskRecoveryNeedsNoLoad(t *testing.T) {
 		for _, who := range all {
 			for i, down := range subsets(nodes(all.Without(who)), f) {
 				for ops := range 3 { // no requests, less than a checkpoint interval, and more
-					w := newWorld(t, setup{
+					w := newTestCluster(t, setup{
 						F: f, Taps: taps, Options: map[string]int64{"detect": int64(i+ops) % 2, "batch_max": 1},
 						Plan: []clientPlan{{Ops: 3 * ops}, {Begin: late, Ops: 20}},
 					})
@@ -135,7 +135,7 @@ func TestRollingDiskLossLosesNoRequest(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 27))
 		f := 1 + r.IntN(2)
 		all := protocols.Replicas(2*f + 1)
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			F: f, Seed: seed, Clients: 2, PerClient: 1 << 20,
 			Options: map[string]int64{"checkpoint": 1 << r.IntN(6), "detect": int64(r.IntN(2)), "batch_max": 4, "snapshot_every": 50},
 		})

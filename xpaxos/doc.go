@@ -20,7 +20,7 @@
 //
 //	REPLICATE    the client sends a signed request               client.Invoke, onReplicate
 //	PREPARE      the primary orders a batch                      propose, onPrepare
-//	COMMIT       followers vote; if t = 1, after executing       sendCommit, onCommit, advance
+//	COMMIT       followers vote; if t = 1, after executing       sendCommit, onCommit, commitAndExecute
 //	REPLY        active replicas reply; if t = 1, the primary    sendReplies, client.onReply
 //	RE-SEND      active replicas sign their replies              onReSend, signReply, onSigned
 //	(lazy)       followers replicate to passive replicas         commit, onLazy
@@ -105,7 +105,7 @@
 //     can make nearly all groups fail.
 //   - The paper has no heartbeat. Replicas request missing data with STATUS: active replicas only when they stall,
 //     passive replicas periodically. The crash of an active replica is detected when a client times out. A PROBE that
-//     finds no progress makes each replica ping the others (type pings). If an active replica does not answer within
+//     finds no progress makes each replica ping the others (pingState). If an active replica does not answer within
 //     2Δ, timer_req counts from the last progress, and the groups that include it are skipped at once.
 //   - A passive replica buffers up to 64 MiB of entries beyond the end of its log (type lazyBuffer). It catches up
 //     under load if no more than that is committed during its state transfer. A concurrent view change may force
@@ -136,7 +136,7 @@
 //     After three times as long it also ends the view if the primary is slow, and after 48 times as long in any case
 //     (onRequestTimeout). Time that the replica's own queues explain does not count, up to 8 timer_req.
 //   - timer_req and timer_vc stay raised after a view change while progress is slow, and grow with the delay of the
-//     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleLag).
+//     replica's own link. A primary cannot raise them by being slow (backoff.Timeout, sampleQueueDelay).
 //   - timer_req is at least eight measured round trips to t other replicas, and the period of STATUS at least two
 //     (probe.Meter).
 //   - The primary limits a batch to the bytes that its link carries in a quarter of timer_req. STATUS backs off, and

@@ -11,12 +11,12 @@ import (
 
 // options are the resolved options.
 type options struct {
-	delta, requestTimeout, viewChangeTimeout, maxTimeout time.Duration
-	clientTimeout, maxClientTimeout                      time.Duration
-	resendInterval, batchDelay                           time.Duration
-	batchMax, batchBytes, pendingMax                     int
-	pipeline, checkpointInterval, window, snapshotEvery  uint64
-	rotate, log, detect                                  bool
+	delta, requestTimeout, viewChangeTimeout, maxTimeout        time.Duration
+	clientTimeout, maxClientTimeout                             time.Duration
+	resendInterval, batchDelay                                  time.Duration
+	batchMax, batchBytes, pendingMax                            int
+	pipelineDepth, checkpointInterval, logWindow, snapshotEvery uint64
+	rotatePrimary, logEnabled, detectFaults                     bool
 }
 
 func newOptions(o protocols.Options) options {
@@ -31,15 +31,15 @@ func newOptions(o protocols.Options) options {
 		batchMax:           o.Int("batch_max"),
 		batchBytes:         o.Int("batch_bytes"),
 		pendingMax:         o.Int("pending_max"),
-		pipeline:           uint64(o.Int("pipeline")),
+		pipelineDepth:      uint64(o.Int("pipeline")),
 		checkpointInterval: uint64(o.Int("checkpoint")),
 		snapshotEvery:      uint64(o.Int("snapshot_every")),
-		rotate:             o.Choice("primary") == "rotating",
-		log:                o.Bool("log"),
-		detect:             o.Bool("detect"),
+		rotatePrimary:      o.Choice("primary") == "rotating",
+		logEnabled:         o.Bool("log"),
+		detectFaults:       o.Bool("detect"),
 	}
 	x.maxClientTimeout = max(x.clientTimeout, o.Duration("client_timeout_max"))
-	x.window = min(x.checkpointInterval*uint64(o.Int("windows")), MaxWindow)
+	x.logWindow = min(x.checkpointInterval*uint64(o.Int("windows")), MaxWindow)
 	return x
 }
 

@@ -10,7 +10,7 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 	if s.executed {
 		return s.executedDigest == d
 	}
-	if s.seq != x.log.executed+1 || !x.log.hasBatch(d) || x.exec.Ended() || x.epoch.awaitsState() {
+	if s.seq != x.log.lastExecuted+1 || !x.log.hasBatch(d) || x.exec.Ended() || x.epoch.awaitsState() {
 		return false
 	}
 	b := x.log.batches[d]
@@ -39,19 +39,19 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 			delete(x.normal.inFlight, r.Key())
 			if x.exec.Ended() { // the remaining requests must wait for the next epoch
 				for j := range b.requests[i+1:] {
-					x.epoch.changes.Late(b.requests[i+1+j].Client)
+					x.epoch.hooks.Late(b.requests[i+1+j].Client)
 				}
 				break
 			}
 		}
 		x.notary.EndBatch()
 		s.replyTree = merkleTree(auth, leaves)
-		x.wal.executed += uint64(len(b.requests))
+		x.wal.executedCount += uint64(len(b.requests))
 	}
-	if s.endIndex = x.exec.Executed(); s.endIndex > before {
+	if s.executedCount = x.exec.Executed(); s.executedCount > before {
 		x.noteProgress()
 	}
-	x.log.executed = s.seq
+	x.log.lastExecuted = s.seq
 	x.catchUp.progressCount++
 	x.takeCheckpoint(s)
 	return true
@@ -59,18 +59,18 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 
 // rollback undoes the execution of all slots above seq.
 func (x *Replica) rollback(seq uint64) {
-	if seq >= x.log.executed {
+	if seq >= x.log.lastExecuted {
 		return
 	}
-	index := x.log.stableIndex
-	if s := x.log.at(seq); s != nil {
-		index = s.endIndex
+	index := x.log.stableRequestCount
+	if s := x.log.slotAt(seq); s != nil {
+		index = s.executedCount
 	}
 	if err := x.notary.Rollback(index); err != nil {
 		panic("xpaxos: " + err.Error()) // unreachable: all slots above the stable checkpoint are reversible
 	}
-	for ; x.log.executed > seq; x.log.executed-- {
-		s := x.log.at(x.log.executed)
+	for ; x.log.lastExecuted > seq; x.log.lastExecuted-- {
+		s := x.log.slotAt(x.log.lastExecuted)
 		s.executed, s.replyTree = false, nil
 		x.log.releaseBatch(s.executedDigest)
 	}
@@ -88,7 +88,7 @@ func (x *Replica) sendReplies(s *slot) {
 	batch := x.log.requests(s.digest)
 	// A new view commits up to a whole log window again. The slots that had left the pipeline were answered before, and
 	// repeating those replies would delay the clients that still wait.
-	answered := s.seq+2*x.opt.pipeline <= x.log.lastSelected
+	answered := s.seq+2*x.opt.pipelineDepth <= x.log.initialLogEnd
 	for i := range batch {
 		if (!x.singleFollower() || x.isPrimary()) && (!answered || x.resends.contains(batch[i].Key())) {
 			x.sendReply(s, i, false)
@@ -120,12 +120,13 @@ func (x *Replica) sendReply(s *slot, i int, repeated bool) {
 // client has to send RE-SEND to the active replicas.
 func (x *Replica) repeatReply(k protocols.RequestKey) {
 	index := x.exec.ExecutedAt(k)
-	if !x.active() || x.phase == changingView || x.singleFollower() && !x.isPrimary() || index <= x.log.stableIndex {
+	if !x.active() || x.phase == changingView || x.singleFollower() && !x.isPrimary() ||
+		index <= x.log.stableRequestCount {
 		return
 	}
-	for seq := x.log.stable.Seq + 1; seq <= x.log.committed; seq++ {
-		s := x.log.at(seq)
-		if s.endIndex < index {
+	for seq := x.log.stable.Seq + 1; seq <= x.log.lastCommitted; seq++ {
+		s := x.log.slotAt(seq)
+		if s.executedCount < index {
 			continue
 		}
 		for i := range x.log.requests(s.digest) {

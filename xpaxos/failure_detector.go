@@ -19,17 +19,18 @@ import (
 // suspicions expire after one cycle through all groups, and the next cycle doubles the timeouts. If more than t
 // replicas appear absent, the network is assumed to be slow and no group is skipped.
 type failureDetector struct {
-	latestView   []uint64 // per replica: the highest view that its messages have referred to
-	requiredView uint64   // a replica whose latestView is lower than this is absent; 0 if unset
-	// missedFinal holds, per replica, the latest view that timed out waiting for its VC-FINAL, or 0.
-	missedFinal []uint64
+	latestView []uint64 // per replica: the highest view that its messages have referred to
+	// A replica counts as absent if its latestView is below absentBelowView. The value 0 marks no replica as absent.
+	absentBelowView uint64
+	// missedVCFinalView holds, per replica, the latest view that timed out waiting for its VC-FINAL, or 0.
+	missedVCFinalView []uint64
 	// expiresAt is when all suspicions expire. They carry over only between views that follow each other within 2Δ.
 	// After a longer gap an absent replica may have recovered without having had a reason to send a message.
 	expiresAt protocols.Time
 }
 
 func newFailureDetector(n int) failureDetector {
-	return failureDetector{latestView: make([]uint64, n), missedFinal: make([]uint64, n)}
+	return failureDetector{latestView: make([]uint64, n), missedVCFinalView: make([]uint64, n)}
 }
 
 // noteView records that a message from a replica referred to a view.
@@ -42,16 +43,16 @@ func (l *failureDetector) noteView(peer protocols.NodeID, view uint64) {
 // onEnterView clears expired suspicions, and keeps the others for another 2Δ.
 func (l *failureDetector) onEnterView(now protocols.Time, delta time.Duration) {
 	if now > l.expiresAt {
-		l.requiredView = 0
-		clear(l.missedFinal)
+		l.absentBelowView = 0
+		clear(l.missedVCFinalView)
 	}
 	l.expiresAt = now.Add(2 * delta)
 }
 
 // absent reports whether a replica is considered absent in a view. period is the number of groups.
 func (l *failureDetector) absent(peer protocols.NodeID, view, period uint64) bool {
-	return l.latestView[peer] < l.requiredView && view-l.requiredView < period ||
-		l.missedFinal[peer] > 0 && view-l.missedFinal[peer] < period
+	return l.latestView[peer] < l.absentBelowView && view-l.absentBelowView < period ||
+		l.missedVCFinalView[peer] > 0 && view-l.missedVCFinalView[peer] < period
 }
 
 // onSilenceTimeout marks as absent the replicas that have sent no message for the current view. If silenceTimeout has
@@ -61,17 +62,17 @@ func (x *Replica) onSilenceTimeout() {
 		x.env.SetTimer(left, timerSilence, x.view)
 		return
 	}
-	x.detector.requiredView, x.detector.expiresAt = x.view, x.env.Now().Add(2*x.opt.delta)
+	x.detector.absentBelowView, x.detector.expiresAt = x.view, x.env.Now().Add(2*x.opt.delta)
 	x.suspectIfMemberAbsent()
 }
 
-// noteMissingFinals records the active replicas whose VC-FINAL did not arrive before timer_vc expired.
-func (x *Replica) noteMissingFinals() {
-	if c := x.change; c != nil && c.ownFinal != nil && x.phase == changingView {
+// recordMissingVCFinals records the active replicas whose VC-FINAL did not arrive before timer_vc expired.
+func (x *Replica) recordMissingVCFinals() {
+	if c := x.viewChange; c != nil && c.ownVCFinal != nil && x.phase == changingView {
 		x.detector.expiresAt = x.env.Now().Add(2 * x.opt.delta)
-		for i, f := range c.finals {
+		for i, f := range c.vcFinals {
 			if f == nil {
-				x.detector.missedFinal[x.group.Members[i]] = x.view
+				x.detector.missedVCFinalView[x.group.Members[i]] = x.view
 			}
 		}
 	}

@@ -43,7 +43,7 @@ func TestGroupsWithAnAbsentReplicaAreSkipped(t *testing.T) {
 			{"answers only pings", adversaries{0: sendOnly(probe.TagEcho)}, nil, detectionTime + 2*delta + 2*delta},
 			{"without VC-FINAL", adversaries{0: sendOnly(TagViewChange, TagStatus, probe.TagEcho)}, nil, detectionTime + time.Duration(min(f, 2))*change},
 		} {
-			w := newWorld(t,
+			w := newTestCluster(t,
 				setup{F: f, Clients: 1, PerClient: 100, Liars: c.liars, Options: map[string]int64{"view_change_timeout": int64(change)}},
 				c.faults...)
 			w.finish(t, time.Minute)
@@ -59,9 +59,9 @@ func TestGroupsWithAnAbsentReplicaAreSkipped(t *testing.T) {
 func TestViewChangeSkipsToTheLastGroup(t *testing.T) {
 	for f := 1; f <= 4; f++ {
 		last := int(binomial(2*f+1, f+1)) - 1
-		w := newWorld(t, setup{F: f, Clients: 1, PerClient: 100}, crash(50*hop, 0, protocols.Replicas(f)...))
+		w := newTestCluster(t, setup{F: f, Clients: 1, PerClient: 100}, crash(50*hop, 0, protocols.Replicas(f)...))
 		w.finish(t, time.Minute)
-		require.Contains(t, w.viewStarted, uint64(last))
+		require.Contains(t, w.viewStartedAt, uint64(last))
 		gap := w.outages(testTimeout)
 		require.Len(t, gap, 1)
 		require.InDelta(t, crashDetectionTime+2*delta, gap[0], float64(time.Duration(3*last+20)*hop), "f = %d", f)
@@ -71,13 +71,13 @@ func TestViewChangeSkipsToTheLastGroup(t *testing.T) {
 // With t = 2, s0 is down while the cluster finds a group without it. Then s0 restarts and s1 and s2 crash. The only
 // working group includes s0 and is reached in the next cycle.
 func TestRestartedReplicaIsNoLongerAbsent(t *testing.T) {
-	w := newWorld(t, setup{F: 2, Plan: []clientPlan{{Ops: 50}, {Begin: 10 * time.Second, Ops: 50}}},
+	w := newTestCluster(t, setup{F: 2, Plan: []clientPlan{{Ops: 50}, {Begin: 10 * time.Second, Ops: 50}}},
 		crash(50*hop, 5*time.Second, 0), crash(9*time.Second, 0, 1, 2))
 	w.Run(t, 9*time.Second)
-	require.Contains(t, w.viewStarted, uint64(6))
+	require.Contains(t, w.viewStartedAt, uint64(6))
 	w.finish(t, time.Minute)
-	require.Contains(t, w.viewStarted, uint64(10+5), "the group of s0, s3 and s4")
-	require.Less(t, w.viewStarted[15], protocols.Time(13*time.Second),
+	require.Contains(t, w.viewStartedAt, uint64(10+5), "the group of s0, s3 and s4")
+	require.Less(t, w.viewStartedAt[15], protocols.Time(13*time.Second),
 		"the eight preceding groups are skipped without a timeout")
 }
 
@@ -90,7 +90,9 @@ func TestProgressDespiteASlowLinkInEveryGroup(t *testing.T) {
 			faults = append(faults, delayLinks(3*delta/2, nodes{i}, nodes{far}))
 		}
 	}
-	w := newWorld(t, setup{F: 2, Clients: 1, PerClient: 20, Options: map[string]int64{"client_timeout": int64(10 * delta), "request_timeout": int64(10 * delta)}},
+	w := newTestCluster(t, setup{
+		F: 2, Clients: 1, PerClient: 20, Options: map[string]int64{"client_timeout": int64(10 * delta), "request_timeout": int64(10 * delta)},
+	},
 		append(faults, crash(20*hop, 500*hop, 0))...)
 	w.finish(t, 5*time.Minute)
 }
@@ -101,7 +103,7 @@ func TestFailureDetectorSuspicionsExpire(t *testing.T) {
 	l := newFailureDetector(3)
 	l.onEnterView(100, 50)
 	require.False(t, l.absent(1, 0, period))
-	l.requiredView = 4
+	l.absentBelowView = 4
 	l.noteView(2, 4)
 	l.noteView(protocols.FirstClient, 9)
 	require.True(t, l.absent(1, 13, period))
@@ -109,10 +111,10 @@ func TestFailureDetectorSuspicionsExpire(t *testing.T) {
 	require.False(t, l.absent(2, 4, period))
 	l.noteView(1, 5)
 	require.False(t, l.absent(1, 5, period))
-	l.missedFinal[1] = 5
+	l.missedVCFinalView[1] = 5
 	require.True(t, l.absent(1, 14, period), "other messages do not excuse a missing VC-FINAL")
 	require.False(t, l.absent(1, 15, period))
-	l.requiredView = 15
+	l.absentBelowView = 15
 	l.onEnterView(200, 50)
 	require.True(t, l.absent(2, 15, period))
 	l.onEnterView(301, 50)

@@ -28,19 +28,19 @@ var (
 
 type fixture struct {
 	*scripted.Host
-	t    *testing.T
-	x    *Replica
-	keys *countingKeys
+	t       *testing.T
+	replica *Replica
+	keys    *countingKeys
 }
 
 // countingKeys counts signature verifications.
 type countingKeys struct {
 	auth.Keys
-	verified int
+	verifications int
 }
 
 func (k *countingKeys) CheckSignature(s auth.Scope, id protocols.NodeID, d protocols.Digest, proof []byte) bool {
-	k.verified++
+	k.verifications++
 	return k.Keys.CheckSignature(s, id, d, proof)
 }
 
@@ -58,19 +58,19 @@ func newFixture(t *testing.T, self protocols.NodeID, n int, configure ...func(*R
 	keys := &countingKeys{Keys: fixtureRing.Keys(self)}
 	f := &fixture{scripted.NewHost(keys, fixtureTable, n), t, NewReplica(fixtureConfig(t, self, n)), keys}
 	for _, c := range configure {
-		c(f.x)
+		c(f.replica)
 	}
-	f.x.Start(f.Env(""), protocols.Boot{})
+	f.replica.Start(f.Env(""), protocols.Boot{})
 	return f
 }
 
-func withDetection(x *Replica) { x.opt.detect = true }
+func withDetection(x *Replica) { x.opt.detectFaults = true }
 
 // boot replaces the replica with a new incarnation.
 func (f *fixture) boot(b protocols.Boot) *fixture {
-	x := NewReplica(f.x.cfg)
-	x.opt, x.epoch.changes = f.x.opt, f.x.epoch.changes
-	f.x, f.Timers = x, nil
+	x := NewReplica(f.replica.cfg)
+	x.opt, x.epoch.hooks = f.replica.opt, f.replica.epoch.hooks
+	f.replica, f.Timers = x, nil
 	x.Start(f.Env(""), b)
 	return f
 }
@@ -79,31 +79,31 @@ func (f *fixture) boot(b protocols.Boot) *fixture {
 func (f *fixture) receive(from protocols.NodeID, messages ...protocols.WireMessage) *fixture {
 	f.Sends = nil
 	for _, m := range messages {
-		f.Deliver(f.x, from, "", m)
+		f.Deliver(f.replica, from, "", m)
 	}
 	return f
 }
 
 // reacts delivers a message and reports whether the replica sent, logged or stored anything.
 func (f *fixture) reacts(from protocols.NodeID, m protocols.WireMessage) bool {
-	records, progress, sizes := len(f.Records), f.x.catchUp.progressCount, f.x.Bounds(nil)
+	records, progress, sizes := len(f.Records), f.replica.catchUp.progressCount, f.replica.Bounds(nil)
 	f.receive(from, m)
-	return len(f.Sends) > 0 || len(f.Records) != records || f.x.catchUp.progressCount != progress ||
-		!slices.Equal(sizes, f.x.Bounds(nil))
+	return len(f.Sends) > 0 || len(f.Records) != records || f.replica.catchUp.progressCount != progress ||
+		!slices.Equal(sizes, f.replica.Bounds(nil))
 }
 
 // enterView ends all views before the given view.
 func (f *fixture) enterView(view uint64) *fixture {
-	for v := f.x.view; v < view; v++ {
-		f.receive(c0, suspectOf(f.x.groups.At(v).Primary, v))
+	for v := f.replica.view; v < view; v++ {
+		f.receive(c0, suspectOf(f.replica.groups.At(v).Primary, v))
 	}
-	require.Equal(f.t, view, f.x.view)
+	require.Equal(f.t, view, f.replica.view)
 	return f
 }
 
 // waitTwoDelta lets the wait for VIEW-CHANGEs, or for answers to FORK-II-QUERY, expire.
 func (f *fixture) waitTwoDelta() *fixture {
-	f.Advance(f.x, 2*f.x.opt.delta)
+	f.Advance(f.replica, 2*f.replica.opt.delta)
 	return f
 }
 
@@ -202,8 +202,8 @@ func entryOf(view, seq uint64, d protocols.Digest, signers ...protocols.NodeID) 
 	return e
 }
 
-// committedAt returns the entry with which view 0 of three replicas commits batch seq at slot seq.
-func committedAt(seq uint64) Entry { return entryOf(0, seq, digestOf(seq), 0, 1) }
+// committedEntryAt returns the entry with which view 0 of three replicas commits batch seq at slot seq.
+func committedEntryAt(seq uint64) Entry { return entryOf(0, seq, digestOf(seq), 0, 1) }
 
 func lazyOf(e Entry, batch []protocols.Request) *Lazy {
 	return &Lazy{Entries: []Entry{e}, Batches: []Batch{{Requests: batch}}}
@@ -246,18 +246,19 @@ func followerAtSlot2(t *testing.T) *fixture {
 
 // passiveAtSlot2 returns replica 2 of three after it has executed the same batches.
 func passiveAtSlot2(t *testing.T) *fixture {
-	return newFixture(t, 2, 3).receive(1, lazyOf(committedAt(1), batchOf(1)), lazyOf(committedAt(2), batchOf(2)))
+	return newFixture(t, 2, 3).receive(1, lazyOf(committedEntryAt(1), batchOf(1)),
+		lazyOf(committedEntryAt(2), batchOf(2)))
 }
 
 // stabilize makes the state of the replica at slot 2 a stable checkpoint.
 func (f *fixture) stabilize() *fixture {
-	state, _ := f.x.exec.Digest()
-	for _, id := range f.x.group.Members.Without(f.x.cfg.Self) {
+	state, _ := f.replica.exec.Digest()
+	for _, id := range f.replica.group.Members.Without(f.replica.cfg.Self) {
 		f.receive(id, &PreCheck{Seq: 2, Digest: state}, signAs(id, &Checkpoint{Seq: 2, Digest: state, Replica: id}))
 	}
-	if !f.x.active() {
+	if !f.replica.active() {
 		f.receive(0, proofOf(2, state))
 	}
-	require.EqualValues(f.t, 2, f.x.log.stable.Seq)
+	require.EqualValues(f.t, 2, f.replica.log.stable.Seq)
 	return f
 }

@@ -29,7 +29,7 @@ type Groups struct {
 	N, T   int
 	Rotate bool
 
-	period uint64 // number of groups; 0 before the first use
+	period uint64 // the number of groups, computed on first use
 	cache  [8]*Group
 }
 

@@ -92,7 +92,7 @@ func TestLongestRunOfFaultyGroups(t *testing.T) {
 		}
 		g := groupsOf(threshold)
 		period := int(g.Period())
-		members := make([]int, period) // one bit set per view
+		members := make([]int, period) // for each view, a bitset of the group's members
 		for view := range members {
 			for _, id := range g.At(uint64(view)).Members {
 				members[view] |= 1 << id

@@ -41,13 +41,14 @@ func (x *Replica) onLazy(from protocols.NodeID, m *Lazy) {
 		}
 	}
 	for i := range m.Entries {
-		x.learnEntry(from, &m.Entries[i])
+		x.storePeerEntry(from, &m.Entries[i])
 	}
-	x.advance()
+	x.commitAndExecute()
 }
 
-// learnEntry stores an entry at a passive replica, unless its slot already has an entry of the same or a later view.
-func (x *Replica) learnEntry(from protocols.NodeID, e *Entry) {
+// storePeerEntry stores an entry at a passive replica, unless its slot already has an entry of the same or a later
+// view.
+func (x *Replica) storePeerEntry(from protocols.NodeID, e *Entry) {
 	if e.View > x.view {
 		x.sendStatus(from)
 	}
@@ -62,41 +63,41 @@ func (x *Replica) learnEntry(from protocols.NodeID, e *Entry) {
 	if s.executed && s.executedDigest != e.Digest {
 		x.rollback(e.Seq - 1)
 	}
-	x.logLearnedEntry(s)
-	if e.Seq == x.log.executed+1 { // entries after a gap cannot be executed, so they are not progress
+	x.logPeerEntry(s)
+	if e.Seq == x.log.lastExecuted+1 { // entries after a gap cannot be executed, so they are not progress
 		x.catchUp.progressCount++
 	}
 }
 
-// logLearnedEntry logs an entry from another replica, with its batch if available. It does not wait for a sync, because
-// no signed message depends on the record.
-func (x *Replica) logLearnedEntry(s *slot) {
-	if x.opt.log && !x.wal.replaying {
+// logPeerEntry logs an entry from another replica, with its batch if available. It does not wait for a sync, because no
+// signed message depends on the record.
+func (x *Replica) logPeerEntry(s *slot) {
+	if x.opt.logEnabled && !x.wal.replaying {
 		x.env.LogLazily(&CommittedRecord{Entry: *s.entry, Batches: x.log.batchList(s.entry.Digest)})
 	}
 }
 
-// executeLearned executes the commit log at a passive replica. A view that commits a slot has also committed all
+// executePeerEntries executes the commit log at a passive replica. A view that commits a slot has also committed all
 // earlier slots, so a preceding entry of an older view may have been replaced. In that case execution stops and
-// log.committed is lowered, so that the next STATUS requests those entries again.
-func (x *Replica) executeLearned() {
+// log.lastCommitted is lowered, so that the next STATUS requests those entries again.
+func (x *Replica) executePeerEntries() {
 	for {
-		s := x.log.at(x.log.executed + 1)
+		s := x.log.slotAt(x.log.lastExecuted + 1)
 		if s == nil || s.entry == nil {
 			break
 		}
-		confirmed := x.log.executed
-		for p := x.log.at(confirmed); p != nil && (p.entry == nil || p.entry.View < s.entry.View); {
+		confirmed := x.log.lastExecuted
+		for p := x.log.slotAt(confirmed); p != nil && (p.entry == nil || p.entry.View < s.entry.View); {
 			confirmed--
-			p = x.log.at(confirmed)
+			p = x.log.slotAt(confirmed)
 		}
-		if confirmed < x.log.executed {
-			x.log.committed = confirmed
+		if confirmed < x.log.lastExecuted {
+			x.log.lastCommitted = confirmed
 			return
 		}
 		if s.batchUnlogged && x.log.hasBatch(s.entry.Digest) { // log the batch before any checkpoint that depends on it
 			s.batchUnlogged = false
-			x.logLearnedEntry(s)
+			x.logPeerEntry(s)
 		}
 		if !x.execute(s, s.entry.Digest) {
 			break
@@ -105,11 +106,11 @@ func (x *Replica) executeLearned() {
 			x.onServed(r.Key())
 		}
 		if s.entry.View == x.view { // the current view makes progress
-			x.views.failures = 0
+			x.views.changesSinceCommit = 0
 		}
 		if s.seq > x.log.stable.Seq {
 			x.emitCommit(s)
 		}
 	}
-	x.log.committed = x.log.executed
+	x.log.lastCommitted = x.log.lastExecuted
 }

@@ -90,15 +90,15 @@ func (x *Replica) drainLazyBuffer() {
 			*a = lazyBuffer{}
 		case x.epoch.awaitsState():
 			return
-		case len(a.proofs) > 0 && a.proofs[0].Seq <= x.log.executed:
+		case len(a.proofs) > 0 && a.proofs[0].Seq <= x.log.lastExecuted:
 			p := a.proofs[0]
 			a.proofs = a.proofs[1:]
 			x.onLazyCheckpoint(&p)
 		case len(a.entries) > 0 && a.entries[0].Seq <= x.highWatermark():
 			if e := a.popEntry(); e.Seq > x.log.stable.Seq {
 				x.storeBatch(e.Digest, e.requests, e.Seq)
-				x.learnEntry(e.from, &e.Entry)
-				x.advance()
+				x.storePeerEntry(e.from, &e.Entry)
+				x.commitAndExecute()
 			}
 		default:
 			return

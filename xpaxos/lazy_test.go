@@ -31,7 +31,7 @@ func TestPassiveReplicaRejectsForgedBatches(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			forged := 0
-			w := newWorld(t, setup{Clients: 4, PerClient: 20, Liars: adversaries{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w := newTestCluster(t, setup{Clients: 4, PerClient: 20, Liars: adversaries{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if l, ok := m.(*Lazy); ok {
 					c := *l
 					c.mutateRequests(func(r *protocols.Request) { forge(env.Auth(), r) })
@@ -43,10 +43,10 @@ func TestPassiveReplicaRejectsForgedBatches(t *testing.T) {
 			w.finish(t, time.Minute)
 			require.Positive(t, forged)
 			w.Run(t, 10*time.Second) // time to fetch from another replica
-			require.Len(t, w.orders[2], len(w.orders[0]))
-			for i, r := range w.orders[2] {
+			require.Len(t, w.executionOrders[2], len(w.executionOrders[0]))
+			for i, r := range w.executionOrders[2] {
 				// A "?" marks a request covered by a state transfer.
-				require.Contains(t, []string{"?", w.orders[0][i]}, r)
+				require.Contains(t, []string{"?", w.executionOrders[0][i]}, r)
 			}
 		})
 	}
@@ -62,10 +62,10 @@ func TestCatchingUpUnderLoad(t *testing.T) {
 			Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64),
 		}
 	}
-	// With interval 1 the transfer also outlasts its fetch targets.
+	// With a checkpoint interval of 1, the transfer's target is also evicted before the transfer ends.
 	for _, interval := range testenv.Sample([]int64{1, 4}, 1) {
 		log = nil
-		w := newWorld(t,
+		w := newTestCluster(t,
 			setup{Clients: 4, PerClient: 1 << 20, App: app, Options: map[string]int64{"checkpoint": interval, "batch_max": 1}, Config: log.Watch},
 			wiped)
 		w.Run(t, 2*time.Second)
@@ -73,7 +73,7 @@ func TestCatchingUpUnderLoad(t *testing.T) {
 		require.Len(t, log.Of(protocols.EventTransfer).At(2), 2, "the empty state at restart, and one state transfer")
 		passive, primary := w.replica(2), w.replica(0)
 		require.Zero(t, primary.view)
-		require.InDelta(t, primary.log.executed, passive.log.executed, 8)
+		require.InDelta(t, primary.log.lastExecuted, passive.log.lastExecuted, 8)
 		require.Zero(t, passive.lazyBuffer.bytes)
 	}
 }

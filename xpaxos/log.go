@@ -10,31 +10,31 @@ import (
 // slotLog holds the paper's PrepareLog and CommitLog above the last stable checkpoint, and their batches.
 //
 // Invariant: slots[i] has the sequence number stable.Seq+i+1. The application state is the state at the stable
-// checkpoint plus the slots up to executed, all of which can be rolled back. prepared, committed and executed are at
-// least stable.Seq.
+// checkpoint plus the slots up to lastExecuted, all of which can be rolled back. lastPreparedSlot, lastCommitted and
+// lastExecuted are at least stable.Seq.
 type slotLog struct {
-	stable      Proof  // the last stable checkpoint
-	stableIndex uint64 // the number of requests executed up to the stable checkpoint
-	slots       []*slot
+	stable             Proof  // the last stable checkpoint
+	stableRequestCount uint64 // the number of requests executed up to the stable checkpoint
+	slots              []*slot
 
-	prepareView  uint64 // the view of the prepare log (pre in the paper)
-	lastSelected uint64 // the last slot of that view's initial log
-	prepared     uint64 // the last prepared slot (sn in the paper)
-	executed     uint64 // the last executed slot (ex in the paper)
-	// committed is the last slot that an active replica has committed in prepareView. A passive replica requests the
-	// entries above committed.
-	committed uint64
+	prepareView   uint64 // the view of the prepare log (pre in the paper)
+	initialLogEnd uint64 // the last slot of the initial log of prepareView
+	lastPrepared  uint64 // the last prepared slot (sn in the paper)
+	lastExecuted  uint64 // the last executed slot (ex in the paper)
+	// lastCommitted is the last slot that an active replica has committed in prepareView. A passive replica requests
+	// the entries above this slot.
+	lastCommitted uint64
 
-	batches     map[protocols.Digest]*storedBatch
-	checks      map[uint64]*storedBatch // batches that await signature checks, keyed by the ID passed to Env.Check
-	lastCheckID uint64
+	batches        map[protocols.Digest]*storedBatch
+	batchByCheckID map[uint64]*storedBatch // batches that await signature checks, keyed by the ID passed to Env.Check
+	lastCheckID    uint64
 }
 
 // slot holds the prepare log entry, the commit log entry and the execution result of one sequence number.
 type slot struct {
 	seq uint64
-	// PrepareLog[seq]: the PREPARE with the highest view, if proposed is set. primarySig is the primary's signature on
-	// it.
+	// If proposed is set, these fields hold the slot's PREPARE with the highest view (PrepareLog[seq] in the paper).
+	// primarySig is the primary's signature on it.
 	proposed   bool
 	view       uint64
 	digest     protocols.Digest
@@ -42,15 +42,16 @@ type slot struct {
 	// votes holds one COMMIT per follower. They belong to the PREPARE's view, or to the current view if they arrived
 	// before the PREPARE.
 	votes         []*Commit
-	entry         *Entry // CommitLog[seq]: the entry with the highest view
-	batchUnlogged bool   // the entry was written to the durable log without its batch
-	// When the PREPARE and the commit log entry were stored. The messages that they trigger are queued at those times.
+	entry         *Entry // the commit log entry with the highest view (CommitLog[seq] in the paper)
+	batchUnlogged bool   // set if the entry was written to the durable log without its batch
+	// preparedAt and committedAt are the times at which the PREPARE and the commit log entry were stored. The messages
+	// that they trigger are queued at those times.
 	preparedAt, committedAt protocols.Time
-	// If executed is set: the digest of the executed batch, the total number of requests executed up to its end, and,
-	// for t = 1, the Merkle tree of its replies.
+	// If executed is set, executedDigest identifies the executed batch, and executedCount is the total number of
+	// requests executed up to its end. For t = 1, replyTree is the Merkle tree of its replies.
 	executed       bool
 	executedDigest protocols.Digest
-	endIndex       uint64
+	executedCount  uint64
 	replyTree      [][]protocols.Digest
 }
 
@@ -75,16 +76,16 @@ func (s *slot) checkVotes() (all, differs bool) {
 	return all, differs
 }
 
-// storedBatch is a batch that at least one slot refers to. seq is the highest such slot.
+// storedBatch is a batch that at least one slot refers to. highestSlot is the highest such slot.
 type storedBatch struct {
-	requests   []protocols.Request
-	seq        uint64
-	prechecked *smr.Prechecked
-	verifying  bool // the signatures inside its operations are still being verified
+	requests    []protocols.Request
+	highestSlot uint64
+	prechecked  *smr.Prechecked
+	verifying   bool // set while the signatures inside the operations are being verified
 }
 
-// at returns the slot with the given sequence number, or nil if it is not in the log.
-func (l *slotLog) at(seq uint64) *slot {
+// slotAt returns the slot with the given sequence number, or nil if it is not in the log.
+func (l *slotLog) slotAt(seq uint64) *slot {
 	if seq <= l.stable.Seq || seq-l.stable.Seq > uint64(len(l.slots)) {
 		return nil
 	}
@@ -96,7 +97,7 @@ func (l *slotLog) extendTo(seq uint64) *slot {
 	for l.stable.Seq+uint64(len(l.slots)) < seq {
 		l.slots = append(l.slots, &slot{seq: l.stable.Seq + uint64(len(l.slots)) + 1})
 	}
-	return l.at(seq)
+	return l.slotAt(seq)
 }
 
 func (l *slotLog) hasBatch(d protocols.Digest) bool { return d.IsZero() || l.batches[d] != nil }
@@ -125,7 +126,7 @@ func (l *slotLog) releaseBatch(d protocols.Digest) {
 	for i := len(l.slots) - 1; i >= 0; i-- {
 		if s := l.slots[i]; s.proposed && s.digest == d || s.entry != nil && s.entry.Digest == d ||
 			s.executed && s.executedDigest == d {
-			b.seq = s.seq
+			b.highestSlot = s.seq
 			return
 		}
 	}
@@ -139,18 +140,19 @@ func (l *slotLog) pruneTo(p *Proof, index uint64) {
 	n := copy(l.slots, l.slots[cut:])
 	clear(l.slots[n:])
 	l.slots = l.slots[:n]
-	l.stable, l.stableIndex = *p, index
+	l.stable, l.stableRequestCount = *p, index
 	for d, b := range l.batches { // iteration order is irrelevant: only the map changes
-		if b.seq <= p.Seq {
+		if b.highestSlot <= p.Seq {
 			delete(l.batches, d)
 		}
 	}
-	l.prepared, l.committed, l.executed = max(l.prepared, p.Seq), max(l.committed, p.Seq), max(l.executed, p.Seq)
+	l.lastPrepared, l.lastCommitted, l.lastExecuted = max(l.lastPrepared, p.Seq), max(l.lastCommitted,
+		p.Seq), max(l.lastExecuted, p.Seq)
 }
 
 // highWatermark returns the highest slot that the replica stores. It allows for two log windows, because other replicas
 // may already have a later stable checkpoint.
-func (x *Replica) highWatermark() uint64 { return x.log.stable.Seq + 2*x.opt.window }
+func (x *Replica) highWatermark() uint64 { return x.log.stable.Seq + 2*x.opt.logWindow }
 
 // setProposal stores a PREPARE in a slot, and keeps the COMMITs that arrived before it.
 func (x *Replica) setProposal(s *slot, view uint64, d protocols.Digest, signature []byte) {
@@ -180,10 +182,10 @@ func (x *Replica) storeBatch(d protocols.Digest, batch []protocols.Request, seq 
 		return
 	}
 	if b := x.log.batches[d]; b != nil {
-		b.seq = max(b.seq, seq)
+		b.highestSlot = max(b.highestSlot, seq)
 		return
 	}
-	b := &storedBatch{requests: batch, seq: seq}
+	b := &storedBatch{requests: batch, highestSlot: seq}
 	x.log.batches[d] = b
 	if x.wal.replaying {
 		return
@@ -191,16 +193,16 @@ func (x *Replica) storeBatch(d protocols.Digest, batch []protocols.Request, seq 
 	if known := x.exec.Precheck(batch); len(known.Checks()) > 0 {
 		x.log.lastCheckID++
 		b.prechecked, b.verifying = known, true
-		x.log.checks[x.log.lastCheckID] = b
+		x.log.batchByCheckID[x.log.lastCheckID] = b
 		x.env.Check(x.log.lastCheckID, known.Checks())
 	}
 }
 
 func (x *Replica) onChecked(m *protocols.Checked) {
-	if b := x.log.checks[m.ID]; b != nil {
-		delete(x.log.checks, m.ID)
+	if b := x.log.batchByCheckID[m.ID]; b != nil {
+		delete(x.log.batchByCheckID, m.ID)
 		b.verifying = false
 		b.prechecked.Answer(m.Bad)
-		x.advance()
+		x.commitAndExecute()
 	}
 }

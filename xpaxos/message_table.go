@@ -18,7 +18,7 @@ const (
 	phaseCheckpoint
 	phaseSuspect
 	phaseViewChange
-	phaseFinal
+	phaseVCFinal
 	phaseConfirm
 	phaseNewView
 	phaseRepair
@@ -40,7 +40,8 @@ func requestParts(dst []protocols.Part, h protocols.Hasher, path string, batch [
 // parts appends the signatures of an entry. The first signer is the primary.
 func (e *Entry) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	if len(e.Signers) != len(e.Signatures) || len(e.Signers) == 0 {
-		return append(dst, signaturePart(protocols.Nobody, path, TagPrepare, protocols.Digest{}, nil)) // never verifies
+		// The entry is malformed, so append a signature that never verifies.
+		return append(dst, signaturePart(protocols.Nobody, path, TagPrepare, protocols.Digest{}, nil))
 	}
 	signed := prepareDigest(h, e.View, e.Seq, e.Digest)
 	dst = append(dst, signaturePart(e.Signers[0], path, TagPrepare, signed, e.Signatures[0]))
@@ -55,7 +56,7 @@ func (e *Entry) parts(dst []protocols.Part, h protocols.Hasher, path string) []p
 
 func (p *Proof) parts(dst []protocols.Part, h protocols.Hasher, path string) []protocols.Part {
 	if len(p.Signers) != len(p.Signatures) {
-		// Never verifies.
+		// The proof is malformed, so append a signature that never verifies.
 		return append(dst, signaturePart(protocols.Nobody, path, TagCheckpoint, protocols.Digest{}, nil))
 	}
 	if len(p.Signers) > 0 {
@@ -262,7 +263,7 @@ func MessageTypes() []protocols.MessageType {
 				f := m.(*VCFinal)
 				return append(dst, signaturePart(f.Replica, e.Path, TagVCFinal, f.digest(h), f.Signature))
 			},
-			func(m wire) protocols.Round { return at(m.(*VCFinal).View, 0, phaseFinal) },
+			func(m wire) protocols.Round { return at(m.(*VCFinal).View, 0, phaseVCFinal) },
 			func(m wire, t trace) {
 				f := m.(*VCFinal)
 				t.U64(f.View)
@@ -358,7 +359,8 @@ func MessageTypes() []protocols.MessageType {
 		in(order(TagLazy, "lazy replication", func() wire { return new(Lazy) },
 			func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 				l := m.(*Lazy)
-				for i := range l.Entries { // the signers of an entry have verified its client signatures
+				for i := range l.Entries {
+					// Client signatures are not verified here, because the signers of the entry have verified them.
 					dst = l.Entries[i].parts(dst, h, e.Path)
 				}
 				for i := range l.Batches {

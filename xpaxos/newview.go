@@ -8,20 +8,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// selection is the initial log of a view: a checkpoint, and a batch for each slot after it.
-type selection struct {
-	base    Proof
-	batches []protocols.Digest
+// selectedLog is the initial log of a view: a checkpoint, and a batch for each slot after it.
+type selectedLog struct {
+	checkpoint   Proof
+	batchDigests []protocols.Digest
 }
 
 // selectLog computes the initial log of a view from VIEW-CHANGEs: the highest proven checkpoint, and for each later
 // slot the commit log entry with the highest view. With fault detection, a prepare log of a strictly higher view takes
 // precedence. A slot that is in no log gets an empty batch.
-func selectLog(set []*ViewChange) *selection {
-	s := new(selection)
+func selectLog(set []*ViewChange) *selectedLog {
+	s := new(selectedLog)
 	for _, m := range set {
-		if p := &m.Stable; p.Seq > s.base.Seq || p.Seq == s.base.Seq && p.View > s.base.View {
-			s.base = *p
+		if p := &m.Stable; p.Seq > s.checkpoint.Seq || p.Seq == s.checkpoint.Seq && p.View > s.checkpoint.View {
+			s.checkpoint = *p
 		}
 	}
 	type candidate struct {
@@ -32,10 +32,10 @@ func selectLog(set []*ViewChange) *selection {
 	}
 	var best []candidate
 	offer := func(seq uint64, c candidate) {
-		if seq <= s.base.Seq || seq-s.base.Seq > 2*MaxWindow {
+		if seq <= s.checkpoint.Seq || seq-s.checkpoint.Seq > 2*MaxWindow {
 			return
 		}
-		at := int(seq - s.base.Seq - 1)
+		at := int(seq - s.checkpoint.Seq - 1)
 		for len(best) <= at {
 			best = append(best, candidate{})
 		}
@@ -54,24 +54,24 @@ func selectLog(set []*ViewChange) *selection {
 			offer(m.Prepares[j].Seq, candidate{true, true, m.Pre, m.Prepares[j].Digest})
 		}
 	}
-	s.batches = make([]protocols.Digest, len(best))
+	s.batchDigests = make([]protocols.Digest, len(best))
 	for i := range best {
-		s.batches[i] = best[i].digest
+		s.batchDigests[i] = best[i].digest
 	}
 	return s
 }
 
 // tryMergeFinals selects the initial log, or starts fault detection, once all active replicas have sent VC-FINAL.
 func (x *Replica) tryMergeFinals() {
-	c := x.change
-	if c.selection != nil || c.union != nil || slices.Contains(c.finals, nil) {
+	c := x.viewChange
+	if c.selection != nil || c.mergedViewChanges != nil || slices.Contains(c.vcFinals, nil) {
 		return
 	}
-	if x.opt.detect {
+	if x.opt.detectFaults {
 		x.detectFaults()
 		return
 	}
-	set, _ := unionOfFinals(x.env.Auth(), c.finals)
+	set, _ := unionOfFinals(x.env.Auth(), c.vcFinals)
 	c.selection = selectLog(set)
 	x.onLogSelected()
 }
@@ -79,16 +79,16 @@ func (x *Replica) tryMergeFinals() {
 // onLogSelected stores the selected batches that arrived with VIEW-CHANGEs, builds NEW-VIEW at the primary, and tries
 // to adopt it.
 func (x *Replica) onLogSelected() {
-	c := x.change
-	for i, d := range c.selection.batches {
+	c := x.viewChange
+	for i, d := range c.selection.batchDigests {
 		if batch := c.attachedBatches[d]; batch != nil {
-			x.storeBatch(d, batch, c.selection.base.Seq+uint64(i)+1)
+			x.storeBatch(d, batch, c.selection.checkpoint.Seq+uint64(i)+1)
 		}
 	}
 	if x.isPrimary() {
 		auth := x.env.Auth()
-		m := &NewView{View: x.view, Primary: x.env.Self(), Base: c.selection.base.Seq}
-		for i, d := range c.selection.batches {
+		m := &NewView{View: x.view, Primary: x.env.Self(), Base: c.selection.checkpoint.Seq}
+		for i, d := range c.selection.batchDigests {
 			seq := m.Base + uint64(i) + 1
 			m.Chosen = append(m.Chosen, Chosen{
 				Seq: seq, Digest: d, Signature: auth.Sign(TagPrepare, prepareDigest(auth, x.view, seq, d)),
@@ -101,7 +101,7 @@ func (x *Replica) onLogSelected() {
 
 // onNewView handles NEW-VIEW.
 func (x *Replica) onNewView(m *NewView) {
-	c := x.change
+	c := x.viewChange
 	if !x.active() || x.isPrimary() || c == nil || x.phase != changingView || m.Primary != x.group.Primary ||
 		c.newView != nil {
 		return
@@ -112,12 +112,12 @@ func (x *Replica) onNewView(m *NewView) {
 }
 
 // matches reports whether a NEW-VIEW proposes exactly the selected log.
-func (m *NewView) matches(s *selection) bool {
-	if m.Base != s.base.Seq || len(m.Chosen) != len(s.batches) {
+func (m *NewView) matches(s *selectedLog) bool {
+	if m.Base != s.checkpoint.Seq || len(m.Chosen) != len(s.batchDigests) {
 		return false
 	}
 	for i := range m.Chosen {
-		if m.Chosen[i].Seq != m.Base+uint64(i)+1 || m.Chosen[i].Digest != s.batches[i] {
+		if m.Chosen[i].Seq != m.Base+uint64(i)+1 || m.Chosen[i].Digest != s.batchDigests[i] {
 			return false
 		}
 	}
@@ -127,7 +127,7 @@ func (m *NewView) matches(s *selection) bool {
 // tryAdoptNewView checks NEW-VIEW against this replica's selection and adopts it. If the checkpoint's state or a batch
 // is missing, it requests the missing data instead.
 func (x *Replica) tryAdoptNewView() {
-	c := x.change
+	c := x.viewChange
 	if c == nil || c.selection == nil || c.newView == nil || x.phase != changingView || !x.active() {
 		return
 	}
@@ -135,8 +135,8 @@ func (x *Replica) tryAdoptNewView() {
 		x.suspect("NEW-VIEW proposes something else", protocols.Nobody)
 		return
 	}
-	if base := &c.selection.base; base.Seq > x.log.stable.Seq {
-		if m := x.checkpoints.localAt(base.Seq); m == nil || m.digest != base.Digest || x.log.executed < base.Seq {
+	if base := &c.selection.checkpoint; base.Seq > x.log.stable.Seq {
+		if m := x.checkpoints.localAt(base.Seq); m == nil || m.digest != base.Digest || x.log.lastExecuted < base.Seq {
 			x.fetchState(base)
 			return
 		}
@@ -153,8 +153,8 @@ func (x *Replica) tryAdoptNewView() {
 // it also returns the missing batches of the commit and prepare logs.
 func (x *Replica) missingBatches() []protocols.Digest {
 	var out []protocols.Digest
-	if c := x.change; c != nil && c.selection != nil && x.phase == changingView {
-		for _, d := range c.selection.batches {
+	if c := x.viewChange; c != nil && c.selection != nil && x.phase == changingView {
+		for _, d := range c.selection.batchDigests {
 			if !x.log.hasBatch(d) {
 				out = append(out, d)
 			}
@@ -165,7 +165,7 @@ func (x *Replica) missingBatches() []protocols.Digest {
 			if s.entry != nil && !x.log.hasBatch(s.entry.Digest) {
 				out = append(out, s.entry.Digest)
 			}
-			if x.opt.detect && s.proposed && s.view == x.log.prepareView && !x.log.hasBatch(s.digest) {
+			if x.opt.detectFaults && s.proposed && s.view == x.log.prepareView && !x.log.hasBatch(s.digest) {
 				out = append(out, s.digest)
 			}
 		}
@@ -175,12 +175,12 @@ func (x *Replica) missingBatches() []protocols.Digest {
 
 // adoptNewView logs and installs NEW-VIEW, and starts to commit its slots again.
 func (x *Replica) adoptNewView() {
-	c := x.change
+	c := x.viewChange
 	rec := &AdoptedRecord{NewView: *c.newView, Stable: x.log.stable}
 	for i := range c.newView.Chosen {
 		rec.Batches = append(rec.Batches, Batch{Requests: x.log.requests(c.newView.Chosen[i].Digest)})
 	}
-	if x.opt.detect {
+	if x.opt.detectFaults {
 		for _, m := range c.confirms {
 			rec.Confirms = append(rec.Confirms, *m)
 		}
@@ -189,15 +189,16 @@ func (x *Replica) adoptNewView() {
 	x.logRecord(rec)
 	c.sentAt = x.env.Now()
 	x.installNewView(c.newView)
-	if x.isPrimary() { // sent after logging, so that the prepare log has every signed entry even after a crash
+	if x.isPrimary() {
+		// NEW-VIEW is sent only after it is logged. The prepare log then has every signed entry, even after a crash.
 		x.multicast(x.group.Followers, c.newView)
 	}
 	if !x.singleFollower() && !x.isPrimary() {
-		for seq := x.log.stable.Seq + 1; seq <= x.log.lastSelected; seq++ {
-			x.sendCommit(x.log.at(seq))
+		for seq := x.log.stable.Seq + 1; seq <= x.log.initialLogEnd; seq++ {
+			x.sendCommit(x.log.slotAt(seq))
 		}
 	}
-	x.advance()
+	x.commitAndExecute()
 	x.tryFinishViewChange()
 	x.handleDeferred()
 	x.catchUp.progressCount++
@@ -212,8 +213,8 @@ func (x *Replica) installNewView(m *NewView) {
 	}
 	end := x.log.stable.Seq + uint64(len(chosen))
 	same := x.log.stable.Seq
-	for ; same < min(end, x.log.executed); same++ {
-		if s := x.log.at(same + 1); s == nil || s.executedDigest != chosen[same-x.log.stable.Seq].Digest {
+	for ; same < min(end, x.log.lastExecuted); same++ {
+		if s := x.log.slotAt(same + 1); s == nil || s.executedDigest != chosen[same-x.log.stable.Seq].Digest {
 			break
 		}
 	}
@@ -222,11 +223,11 @@ func (x *Replica) installNewView(m *NewView) {
 		s := x.log.extendTo(chosen[i].Seq)
 		s.votes = nil
 		if b := x.log.batches[chosen[i].Digest]; b != nil {
-			b.seq = max(b.seq, s.seq)
+			b.highestSlot = max(b.highestSlot, s.seq)
 		}
 		x.setProposal(s, m.View, chosen[i].Digest, chosen[i].Signature)
 	}
-	x.phase, x.log.prepareView, x.log.prepared, x.log.committed, x.log.lastSelected = recommitting, m.View, end, x.log.stable.Seq, end
+	x.phase, x.log.prepareView, x.log.lastPrepared, x.log.lastCommitted, x.log.initialLogEnd = recommitting, m.View, end, x.log.stable.Seq, end
 	clear(x.normal.inFlight)
 	for i := range x.checkpoints.local {
 		x.checkpoints.local[i].committed = false
@@ -234,7 +235,8 @@ func (x *Replica) installNewView(m *NewView) {
 	dropped := slices.Clone(x.log.slots[end-x.log.stable.Seq:])
 	clear(x.log.slots[end-x.log.stable.Seq:])
 	x.log.slots = x.log.slots[:end-x.log.stable.Seq]
-	for _, s := range dropped { // these slots were not committed; the new primary requeues the requests that it has
+	for _, s := range dropped {
+		// This slot was not committed. If the new primary has the batch, it queues the requests again.
 		if b := x.log.batches[s.digest]; b != nil && s.proposed && x.isPrimary() {
 			for i := range b.requests {
 				x.normal.pending.Add(&b.requests[i], x.env.Now())
@@ -247,7 +249,7 @@ func (x *Replica) installNewView(m *NewView) {
 // tryFinishViewChange resumes the normal case once all selected slots have been committed again.
 func (x *Replica) tryFinishViewChange() {
 	if x.phase != recommitting ||
-		x.log.committed < x.log.lastSelected && !(x.exec.Ended() && x.log.committed == x.log.executed) {
+		x.log.lastCommitted < x.log.initialLogEnd && !(x.exec.Ended() && x.log.lastCommitted == x.log.lastExecuted) {
 		return
 	}
 	x.phase = running

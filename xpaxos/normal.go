@@ -12,13 +12,15 @@ import (
 // normalCase holds the requests and proposals that are on their way through the normal case.
 //
 // Invariant: a request moves from pending to inFlight when this replica proposes it, and leaves both when it is
-// executed. NEW-VIEW empties inFlight. outOfOrder holds only verified PREPAREs of the current view.
+// executed. NEW-VIEW empties inFlight. earlyPrepares holds only verified PREPAREs of the current view.
 type normalCase struct {
-	pending    *smr.Pending // the primary's queue
+	pending    *smr.Pending // requests that the primary has not proposed yet
 	inFlight   map[protocols.RequestKey]bool
-	batchTimer protocols.TimerID   // runs while a partial batch waits for batch_delay
-	pacer      backoff.Pacer       // limits the batch size on slow links
-	outOfOrder map[uint64]*Prepare // at a follower: PREPAREs that arrived before their predecessor, keyed by slot
+	batchTimer protocols.TimerID // runs while a partial batch waits for batch_delay
+	pacer      backoff.Pacer     // limits the batch size on slow links
+	// earlyPrepares holds the PREPAREs that reached a follower before the PREPARE of the preceding slot. It is keyed by
+	// slot.
+	earlyPrepares map[uint64]*Prepare
 }
 
 // contains reports whether a request is pending, or was proposed by this replica and is not executed yet.
@@ -80,9 +82,10 @@ func (x *Replica) submit(r *protocols.Request) {
 // flight or batch_delay has expired.
 func (x *Replica) propose(delayExpired bool) {
 	for !x.wal.replaying && x.isPrimary() && x.phase == running && !x.exec.Ended() && x.normal.pending.Len() > 0 &&
-		x.log.prepared-x.log.committed < x.opt.pipeline && x.log.prepared < x.log.stable.Seq+x.opt.window {
+		x.log.lastPrepared-x.log.lastCommitted < x.opt.pipelineDepth &&
+		x.log.lastPrepared < x.log.stable.Seq+x.opt.logWindow {
 		if x.normal.pending.Len() < x.opt.batchMax && x.opt.batchDelay > 0 && !delayExpired &&
-			x.log.prepared > x.log.committed {
+			x.log.lastPrepared > x.log.lastCommitted {
 			if x.normal.batchTimer == 0 {
 				x.normal.batchTimer = x.env.SetTimer(x.opt.batchDelay, timerBatch, 0)
 			}
@@ -94,13 +97,13 @@ func (x *Replica) propose(delayExpired bool) {
 		}
 		auth := x.env.Auth()
 		p := &Prepare{
-			View: x.view, Seq: x.log.prepared + 1, Digest: batchDigest(auth, batch), Primary: x.env.Self(),
+			View: x.view, Seq: x.log.lastPrepared + 1, Digest: batchDigest(auth, batch), Primary: x.env.Self(),
 			Requests: batch,
 		}
 		p.Signature = auth.Sign(TagPrepare, prepareDigest(auth, p.View, p.Seq, p.Digest))
 		x.prepare(p)
 		x.multicast(x.group.Followers, p)
-		x.advance()
+		x.commitAndExecute()
 	}
 }
 
@@ -131,13 +134,13 @@ func (x *Replica) nextBatch() []protocols.Request {
 	return batch
 }
 
-// prepare logs the pair (req, PREPARE) of the next slot.
+// prepare logs and stores the PREPARE of the next slot, together with its batch.
 func (x *Replica) prepare(p *Prepare) {
 	x.logRecord(p)
 	x.storeBatch(p.Digest, p.Requests, p.Seq)
 	s := x.log.extendTo(p.Seq)
 	x.setProposal(s, p.View, p.Digest, p.Signature)
-	x.log.prepared = p.Seq
+	x.log.lastPrepared = p.Seq
 	x.catchUp.progressCount++
 }
 
@@ -154,25 +157,25 @@ func (x *Replica) onPrepare(p *Prepare, v protocols.Verdicts) {
 		return
 	}
 	switch {
-	case p.Seq <= x.log.prepared:
-		if s := x.log.at(p.Seq); s != nil && s.digest != p.Digest {
+	case p.Seq <= x.log.lastPrepared:
+		if s := x.log.slotAt(p.Seq); s != nil && s.digest != p.Digest {
 			x.suspect("two proposals for one slot", protocols.Nobody)
 		}
 		return
-	case p.Seq > x.log.prepared+1: // reordering by the network is not a fault
+	case p.Seq > x.log.lastPrepared+1: // reordering by the network is not a fault
 		if p.Seq <= x.highWatermark() {
-			x.normal.outOfOrder[p.Seq] = p
+			x.normal.earlyPrepares[p.Seq] = p
 		}
 		return
 	}
-	for ; p != nil && p.Seq <= x.highWatermark(); p = x.normal.outOfOrder[x.log.prepared+1] {
-		delete(x.normal.outOfOrder, p.Seq)
+	for ; p != nil && p.Seq <= x.highWatermark(); p = x.normal.earlyPrepares[x.log.lastPrepared+1] {
+		delete(x.normal.earlyPrepares, p.Seq)
 		x.prepare(p)
 		if !x.singleFollower() {
-			x.sendCommit(x.log.at(p.Seq))
+			x.sendCommit(x.log.slotAt(p.Seq))
 		}
 	}
-	x.advance()
+	x.commitAndExecute()
 }
 
 // batchMatchesDigest reports whether a PREPARE carries the batch that the primary signed. A mismatch is no evidence
@@ -214,20 +217,20 @@ func (x *Replica) onCommit(c *Commit) {
 	}
 	if s.votes[k] == nil {
 		s.votes[k] = c
-		x.advance()
+		x.commitAndExecute()
 	}
 }
 
-// advance commits, executes and answers as many slots as possible, in order.
-func (x *Replica) advance() {
+// commitAndExecute commits, executes and answers as many slots as possible, in order.
+func (x *Replica) commitAndExecute() {
 	if !x.active() {
-		x.executeLearned()
+		x.executePeerEntries()
 		return
 	}
-	before := x.log.committed
+	before := x.log.lastCommitted
 	for x.phase != changingView {
-		s := x.log.at(x.log.committed + 1)
-		if s == nil || !s.proposed || s.view != x.view || s.seq > x.log.prepared {
+		s := x.log.slotAt(x.log.lastCommitted + 1)
+		if s == nil || !s.proposed || s.view != x.view || s.seq > x.log.lastPrepared {
 			break
 		}
 		if x.singleFollower() && !x.isPrimary() { // the follower executes and commits before the primary
@@ -254,17 +257,17 @@ func (x *Replica) advance() {
 			x.suspect("the follower has signed other replies", protocols.Nobody)
 			return
 		}
-		x.log.committed = s.seq
+		x.log.lastCommitted = s.seq
 		x.catchUp.progressCount++
 		x.emitCommit(s)
 		x.sendReplies(s)
 		x.announceCheckpoint(s.seq)
 	}
-	if x.log.committed == before {
+	if x.log.lastCommitted == before {
 		return
 	}
-	if x.log.committed > x.log.lastSelected {
-		x.views.failures = 0
+	if x.log.lastCommitted > x.log.initialLogEnd {
+		x.views.changesSinceCommit = 0
 	}
 	if x.phase == recommitting { // recommitting counts as progress, although it executes no new request
 		x.timing.progressAt = x.env.Now()
@@ -275,13 +278,13 @@ func (x *Replica) advance() {
 
 // emitCommit reports an executed commit log entry to the observers.
 func (x *Replica) emitCommit(s *slot) {
-	before := x.log.stableIndex
-	if p := x.log.at(s.seq - 1); p != nil {
-		before = p.endIndex
+	before := x.log.stableRequestCount
+	if p := x.log.slotAt(s.seq - 1); p != nil {
+		before = p.executedCount
 	}
 	x.env.Emit(protocols.Event{
-		Kind: protocols.EventProtocol, Note: noteCommits, View: s.entry.View, Seq: s.seq, Digest: s.entry.Digest,
-		Index: s.endIndex, Timestamp: before,
+		Kind: protocols.EventProtocol, Note: commitNote, View: s.entry.View, Seq: s.seq, Digest: s.entry.Digest,
+		Index: s.executedCount, Timestamp: before,
 	})
 }
 
@@ -301,7 +304,7 @@ func (x *Replica) commit(s *slot) {
 	}
 	if to := x.group.lazyReceivers(x.env.Self()); len(to) > 0 && !x.wal.replaying {
 		l := &Lazy{Entries: []Entry{*e}}
-		if s.seq > x.log.lastSelected { // passive replicas already have most batches that a view change selects
+		if s.seq > x.log.initialLogEnd { // passive replicas already have most batches that a view change selects
 			l.Batches = []Batch{{Requests: x.log.requests(s.digest)}}
 		}
 		x.multicast(to, l)

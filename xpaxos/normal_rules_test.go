@@ -84,7 +84,7 @@ func TestReplicaChecksTheRoleOfTheSender(t *testing.T) {
 }
 
 func TestEmptyBatchHasTheDigestOfAFilledSlot(t *testing.T) {
-	filled := selectLog([]*ViewChange{viewChangeOf(0, 1, committedAt(2))}).batches[0]
+	filled := selectLog([]*ViewChange{viewChangeOf(0, 1, committedEntryAt(2))}).batchDigests[0]
 	require.Equal(t, filled, batchDigest(authOf(0), nil))
 }
 
@@ -122,8 +122,8 @@ func TestSignedReplyCannotStopTheRequestTimer(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, 1, 3).receive(c0, resendOf(requestOf(c0, 1)))
-			f.x.resends.order = slices.Repeat(nodes{c0}, maxResends)
-			f.receive(0, m).Advance(f.x, 2*f.x.opt.requestTimeout)
+			f.replica.resends.evictionOrder = slices.Repeat(nodes{c0}, maxResends)
+			f.receive(0, m).Advance(f.replica, 2*f.replica.opt.requestTimeout)
 			require.Contains(t, f.notes(protocols.EventSuspect), "a request took too long")
 		})
 	}

@@ -25,7 +25,7 @@ func TestClientNeedsAReplyFromEachActiveReplica(t *testing.T) {
 			func(r *Reply) *Reply { r.Seq++; return r },
 			func(r *Reply) *Reply { r.Short, r.Result = true, make([]byte, protocols.DigestSize); return r },
 		} {
-			w := newWorld(t, setup{F: 2, Clients: 1, PerClient: 3, Liars: adversaries{missing: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w := newTestCluster(t, setup{F: 2, Clients: 1, PerClient: 3, Liars: adversaries{missing: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if r, ok := m.(*Reply); ok {
 					altered := *r
 					if r := change(&altered); r != nil {
@@ -65,7 +65,7 @@ func TestLatencyBetweenRegions(t *testing.T) {
 			}))
 		}
 		const requests = 2000
-		w := newWorld(t, setup{
+		w := newTestCluster(t, setup{
 			Topology: ec2, Clients: 1, PerClient: requests,
 			Options: map[string]int64{"delta": int64(1250 * time.Millisecond), "client_timeout": int64(time.Minute), "client_timeout_max": int64(time.Minute)},
 		})
@@ -82,7 +82,7 @@ func TestLatencyBetweenRegions(t *testing.T) {
 // correct result, signed by both replicas.
 func TestClientRejectsAReplyAlteredByThePrimary(t *testing.T) {
 	wrong := func(b []byte) []byte { return append(slices.Clone(b), 1) }
-	w := newWorld(t, setup{Clients: 2, PerClient: 5, Liars: adversaries{0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w := newTestCluster(t, setup{Clients: 2, PerClient: 5, Liars: adversaries{0: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		switch m := m.(type) {
 		case *Reply:
 			altered := *m
@@ -96,7 +96,7 @@ func TestClientRejectsAReplyAlteredByThePrimary(t *testing.T) {
 		return m
 	})}})
 	w.finish(t, time.Minute)
-	require.GreaterOrEqual(t, w.sent("SIGNED-REPLY"), 10)
+	require.GreaterOrEqual(t, w.sentCount("SIGNED-REPLY"), 10)
 	for _, s := range w.Samples { // the client's timeout does not grow
 		require.Equal(t, testTimeout+4*hop, s.Finished.Sub(s.Sent),
 			"timeout, RE-SEND, signed REPLY of each, SIGNED-REPLY")
@@ -106,7 +106,7 @@ func TestClientRejectsAReplyAlteredByThePrimary(t *testing.T) {
 // If the follower signs different replies, the primary sends no REPLY and ends the view.
 func TestWrongReplyRootEndsTheView(t *testing.T) {
 	answered := 0
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 2, PerClient: 5,
 		Liars: adversaries{1: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*Commit); ok {
@@ -133,7 +133,7 @@ func TestWrongReplyRootEndsTheView(t *testing.T) {
 // view, and each is committed once in the next view.
 func TestEquivocatingPrimary(t *testing.T) {
 	var first *Prepare
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		F: 2, Clients: 2, PerClient: 1, Options: map[string]int64{"batch_max": 1},
 		Liars: adversaries{0: hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			p, ok := m.(*Prepare)
@@ -152,10 +152,10 @@ func TestEquivocatingPrimary(t *testing.T) {
 	})
 	w.finish(t, time.Minute)
 	require.Contains(t, w.suspects[0], "COMMITs for different batches")
-	require.Contains(t, w.viewStarted, uint64(1))
-	require.NotContains(t, w.viewStarted, uint64(2))
-	slices.Sort(w.orders[1])
-	require.Equal(t, []string{"0/1", "1/1"}, w.orders[1])
+	require.Contains(t, w.viewStartedAt, uint64(1))
+	require.NotContains(t, w.viewStartedAt, uint64(2))
+	slices.Sort(w.executionOrders[1])
+	require.Equal(t, []string{"0/1", "1/1"}, w.executionOrders[1])
 }
 
 // A SUSPECT ends a view only if it names the current view and is signed by one of its active replicas.
@@ -170,23 +170,27 @@ func TestOnlyAnActiveReplicaEndsTheView(t *testing.T) {
 			}
 		}}
 	}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Plan: []clientPlan{{Ops: 1000}, {Ops: 1}}, Options: map[string]int64{"checkpoint": 4096},
 		Liars: adversaries{
-			2:      script{actions: []action{tell(100*hop, 0, 2), tell(200*hop, 0, 1), tell(300*hop, 2, 2), {1400 * hop, func(env protocols.Env, _ protocols.Node) { env.Send(0, old) }}}},
-			c0 + 1: script{actions: []action{tell(150*hop, 0, c0+1), tell(250*hop, 0, 0)}},
+			2: scriptedAdversary{
+				actions: []action{tell(100*hop, 0, 2), tell(200*hop, 0, 1), tell(300*hop, 2, 2), {1400 * hop, func(env protocols.Env, _ protocols.Node) { env.Send(0, old) }}},
+			},
+			c0 + 1: scriptedAdversary{actions: []action{tell(150*hop, 0, c0+1), tell(250*hop, 0, 0)}},
 		},
-		Taps: adversaries{0: script{actions: []action{{500 * hop, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("forced by the test", protocols.Nobody) }}}}},
+		Taps: adversaries{
+			0: scriptedAdversary{actions: []action{{500 * hop, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("forced by the test", protocols.Nobody) }}}},
+		},
 	})
 	w.Run(t, 499*hop)
 	for i := range protocols.NodeID(2) {
 		require.Empty(t, w.views[i],
 			"SUSPECTs from passive replicas or clients, forged or for later views, end no view")
-		require.Contains(t, w.replica(i).views.future, uint64(2), "the SUSPECT for view 2 is buffered")
+		require.Contains(t, w.replica(i).views.futureSuspects, uint64(2), "the SUSPECT for view 2 is buffered")
 	}
 	w.Run(t, 800*hop)
 	require.Equal(t, []uint64{1}, w.views[0], "a valid SUSPECT ends the view")
-	old = &w.replica(0).views.chain[0]
+	old = &w.replica(0).views.suspectChain[0]
 	require.Equal(t, Suspect{View: 0, Replica: 0, Signature: old.Signature}, *old)
 	w.Run(t, 1000*hop)
 	require.Equal(t, []uint64{1}, w.views[0], "a replayed SUSPECT is ignored")
@@ -197,7 +201,7 @@ func TestOnlyAnActiveReplicaEndsTheView(t *testing.T) {
 // to receive it.
 func TestClientForwardsSuspectToTheNextGroup(t *testing.T) {
 	var forwardedTo []string
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 1, PerClient: 20, Options: map[string]int64{"resend": int64(time.Minute)},
 		Taps: adversaries{
 			0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -217,14 +221,14 @@ func TestClientForwardsSuspectToTheNextGroup(t *testing.T) {
 	w.finish(t, time.Minute)
 	require.Equal(t, []string{"view 0, s0", "view 0, s2"}, forwardedTo)
 	require.Equal(t, []uint64{1}, w.views[2])
-	require.Len(t, w.orders[2], 20, "no request is executed twice")
+	require.Len(t, w.executionOrders[2], 20, "no request is executed twice")
 }
 
 // A primary that proposes a request without a valid client signature is suspected at once, and the request is not
 // executed.
 func TestForgedRequestEndsTheView(t *testing.T) {
 	for f := 1; f <= 2; f++ {
-		w := newWorld(t, setup{F: f, Clients: 1, PerClient: 5, Liars: adversaries{0: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		w := newTestCluster(t, setup{F: f, Clients: 1, PerClient: 5, Liars: adversaries{0: hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if p, ok := m.(*Prepare); ok {
 				altered := *p
 				altered.Requests = []protocols.Request{*p.Requests[0].Clone()}
@@ -261,7 +265,7 @@ func TestBatchDelayAndSizeLimits(t *testing.T) {
 		{map[string]int64{"batch_delay": int64(time.Minute), "batch_bytes": 100}, map[int]bool{1: true}, 9*hop + hop/4},
 	} {
 		clear(sizes)
-		w := newWorld(t, setup{Plan: plan, Options: c.options, Taps: adversaries{0: watch}})
+		w := newTestCluster(t, setup{Plan: plan, Options: c.options, Taps: adversaries{0: watch}})
 		w.finish(t, time.Minute)
 		require.Equal(t, c.sizes, sizes, "%v", c.options)
 		last := slices.MaxFunc(w.Samples, func(a, b protocols.Sample) int { return int(a.Sent - b.Sent) })
@@ -287,9 +291,9 @@ func TestPassiveReplicaCannotFrameThePrimary(t *testing.T) {
 			})
 		}
 	}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 1, PerClient: 50, Options: map[string]int64{"checkpoint": 128},
-		Liars: adversaries{2: script{actions: []action{{30 * hop, steal}}}},
+		Liars: adversaries{2: scriptedAdversary{actions: []action{{30 * hop, steal}}}},
 		Taps: adversaries{1: hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if l, ok := m.(*Lazy); ok {
 				known = l
@@ -300,10 +304,12 @@ func TestPassiveReplicaCannotFrameThePrimary(t *testing.T) {
 	w.finish(t, time.Minute)
 	require.Empty(t, w.views)
 
-	w = newWorld(t, setup{
+	w = newTestCluster(t, setup{
 		Clients: 1, PerClient: 50,
-		Liars: adversaries{1: script{actions: []action{{21*hop + hop/2, func(env protocols.Env, _ protocols.Node) { env.Send(2, &NewView{View: 1, Base: 99}) }}}}},
-		Taps:  adversaries{0: script{actions: []action{{20 * hop, forceViewChange}}}},
+		Liars: adversaries{
+			1: scriptedAdversary{actions: []action{{21*hop + hop/2, func(env protocols.Env, _ protocols.Node) { env.Send(2, &NewView{View: 1, Base: 99}) }}}},
+		},
+		Taps: adversaries{0: scriptedAdversary{actions: []action{{20 * hop, forceViewChange}}}},
 	})
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[2])
@@ -320,14 +326,14 @@ func TestInventedSignedRepliesCannotPreventAViewChange(t *testing.T) {
 			env.Send(1, m)
 		}})
 	}
-	w := newWorld(t, setup{Clients: 1, PerClient: 5, Liars: adversaries{0: script{actions: acts, hook: func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w := newTestCluster(t, setup{Clients: 1, PerClient: 5, Liars: adversaries{0: scriptedAdversary{actions: acts, hook: func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if m.Tag() == TagSigned {
 			return m
 		}
 		return nil
 	}}}})
 	w.finish(t, time.Minute)
-	require.Contains(t, w.viewStarted, uint64(2))
+	require.Contains(t, w.viewStartedAt, uint64(2))
 }
 
 // An executed request that is repeatedly sent to all replicas gets the same reply each time and is not executed again.
@@ -356,7 +362,7 @@ func TestRepeatedRequestIsExecutedOnce(t *testing.T) {
 		for i := range 2*f + 1 {
 			taps[protocols.NodeID(i)] = watch
 		}
-		storm := script{hook: func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		storm := scriptedAdversary{hook: func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if r, ok := m.(*protocols.Request); ok {
 				last = r
 			}
@@ -371,15 +377,15 @@ func TestRepeatedRequestIsExecutedOnce(t *testing.T) {
 			}})
 		}
 		taps[c0] = storm
-		w := newWorld(t, setup{F: f, Clients: 1, PerClient: 10, Taps: taps})
+		w := newTestCluster(t, setup{F: f, Clients: 1, PerClient: 10, Taps: taps})
 		w.Run(t, 99*time.Second)
 		require.Len(t, w.Samples, 10)
-		before := slices.Clone(w.orders[0])
+		before := slices.Clone(w.executionOrders[0])
 		w.Run(t, 20*time.Second)
 		w.finish(t, 0)
 		require.Len(t, results, 1)
 		require.Greater(t, repeats, storms*each)
-		require.Equal(t, before, w.orders[0])
+		require.Equal(t, before, w.executionOrders[0])
 		require.Empty(t, w.views)
 	}
 }
@@ -392,8 +398,8 @@ func TestClusterSettlesDespiteConstantSuspects(t *testing.T) {
 			x.(*Replica).suspect("forced by the test", protocols.Nobody)
 		}})
 	}
-	w := newWorld(t, setup{Clients: 1, PerClient: 2000, Liars: adversaries{0: script{actions: acts}}})
+	w := newTestCluster(t, setup{Clients: 1, PerClient: 2000, Liars: adversaries{0: scriptedAdversary{actions: acts}}})
 	w.finish(t, time.Hour)
 	require.Equal(t, []uint64{1, 2}, w.views[1])
-	require.Greater(t, w.Sim.Now(), w.viewStarted[2].Add(5*time.Second))
+	require.Greater(t, w.Sim.Now(), w.viewStartedAt[2].Add(5*time.Second))
 }

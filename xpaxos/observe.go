@@ -22,9 +22,9 @@ const (
 	Accuracy = "accuracy"
 )
 
-// noteCommits is the Note of the event for a commit log entry. View, Seq and Digest describe the entry. Timestamp and
+// commitNote is the Note of the event for a commit log entry. View, Seq and Digest describe the entry. Timestamp and
 // Index are the numbers of executed requests before and after its batch.
-const noteCommits = "commits"
+const commitNote = "commits"
 
 // The observer's memory bounds: slots, executed requests per replica, and accepted requests.
 const (
@@ -33,34 +33,35 @@ const (
 	maxObservedAccepted = 1 << 15
 )
 
-// executedRequest is one request in a replica's execution order. view is the view in which it was committed plus one,
-// or 0 if it is not committed yet.
+// executedRequest is one request in a replica's execution order. viewPlusOne is one more than the view that committed
+// the request, or 0 if it is not committed yet.
 type executedRequest struct {
-	key  protocols.RequestKey
-	view uint64
+	key         protocols.RequestKey
+	viewPlusOne uint64
 }
 
-// executedLog is the tail of a correct replica's execution order. The first offset requests are not stored.
+// executedLog is the tail of a correct replica's execution order. prunedCount is the number of earlier requests that
+// are not stored.
 type executedLog struct {
-	offset   uint64
-	requests []executedRequest
+	prunedCount uint64
+	requests    []executedRequest
 	// lostDisk is set from a disk loss until the replica is next active. Meanwhile it may lack requests that it helped
 	// to commit.
 	lostDisk bool
 }
 
 func (l *executedLog) at(index uint64) *executedRequest {
-	if index <= l.offset || index > l.offset+uint64(len(l.requests)) {
+	if index <= l.prunedCount || index > l.prunedCount+uint64(len(l.requests)) {
 		return nil
 	}
-	return &l.requests[index-l.offset-1]
+	return &l.requests[index-l.prunedCount-1]
 }
 
 func (l *executedLog) truncate(index uint64) {
-	if index < l.offset {
-		l.offset, l.requests = index, nil
+	if index < l.prunedCount {
+		l.prunedCount, l.requests = index, nil
 	}
-	l.requests = l.requests[:min(index-l.offset, uint64(len(l.requests)))]
+	l.requests = l.requests[:min(index-l.prunedCount, uint64(len(l.requests)))]
 }
 
 // slotCommits records the batches that replicas committed in one slot and view.
@@ -68,8 +69,8 @@ type slotCommits struct {
 	view           uint64
 	digest         protocols.Digest // the batch that correct replicas committed, if hasDigest is set
 	byReplica      map[protocols.NodeID]protocols.Digest
-	hasDigest      bool // at least one correct replica has committed
-	groupCommitted bool // all honest active replicas of the view have committed
+	hasDigest      bool // set once a correct replica has committed
+	groupCommitted bool // set once all honest active replicas of the view have committed
 }
 
 // acceptedRequest is a request whose result a client has accepted.
@@ -79,13 +80,15 @@ type acceptedRequest struct {
 }
 
 type observer struct {
-	groups    Groups
-	correct   func(protocols.NodeID) bool
-	byzantine func(protocols.NodeID) bool
+	groups      Groups
+	isCorrect   func(protocols.NodeID) bool
+	isByzantine func(protocols.NodeID) bool
 
-	slots        map[uint64][]slotCommits
-	slotFIFO     []uint64
-	views        []uint64 // per replica; later commits in lower views do not count, since its VIEW-CHANGE lacked them
+	slots    map[uint64][]slotCommits
+	slotFIFO []uint64
+	// highestViews holds the highest view that each replica has entered. If the replica then commits in a lower view,
+	// that commit does not count, because its VIEW-CHANGE did not include it.
+	highestViews []uint64
 	replicas     []executedLog
 	accepted     map[uint64]acceptedRequest // keyed by position in the execution order
 	acceptedFIFO []uint64
@@ -94,14 +97,15 @@ type observer struct {
 
 func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []protocols.Observer {
 	return []protocols.Observer{&observer{
-		groups: Groups{N: c.N, T: c.F, Rotate: newOptions(c.Options).rotate}, correct: correct,
-		byzantine: func(id protocols.NodeID) bool { return !correct(id) },
-		slots:     make(map[uint64][]slotCommits), views: make([]uint64, c.N), replicas: make([]executedLog, c.N),
+		groups: Groups{N: c.N, T: c.F, Rotate: newOptions(c.Options).rotatePrimary}, isCorrect: correct,
+		isByzantine: func(id protocols.NodeID) bool { return !correct(id) },
+		slots:       make(map[uint64][]slotCommits), highestViews: make([]uint64, c.N),
+		replicas: make([]executedLog, c.N),
 		accepted: make(map[uint64]acceptedRequest),
 	}}
 }
 
-func (o *observer) violate(invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any) {
+func (o *observer) reportViolation(invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any) {
 	if len(o.violations) < 32 {
 		o.violations = append(o.violations, protocols.Violation{
 			Invariant: invariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
@@ -110,7 +114,7 @@ func (o *observer) violate(invariant string, at protocols.Time, node protocols.N
 }
 
 // Liars implements protocols.LiarObserver.
-func (o *observer) Liars(byzantine func(protocols.NodeID) bool) { o.byzantine = byzantine }
+func (o *observer) Liars(byzantine func(protocols.NodeID) bool) { o.isByzantine = byzantine }
 
 // Stopped returns the first violation as a reason to stop the run, or "" if there is none.
 func (o *observer) Stopped() string {
@@ -138,8 +142,8 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	if ev.Path != "" {
 		return
 	}
-	if !o.correct(node) {
-		if node.IsReplica() && !o.byzantine(node) && ev.Kind == protocols.EventProtocol && ev.Note == noteCommits {
+	if !o.isCorrect(node) {
+		if node.IsReplica() && !o.isByzantine(node) && ev.Kind == protocols.EventProtocol && ev.Note == commitNote {
 			c := o.commitsFor(ev)
 			c.byReplica[node] = ev.Digest
 			c.groupCommitted = c.groupCommitted || o.committedByGroup(c)
@@ -158,12 +162,12 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 	l := &o.replicas[node]
 	switch ev.Kind {
 	case protocols.EventViewChange:
-		o.views[node] = max(o.views[node], ev.View)
+		o.highestViews[node] = max(o.highestViews[node], ev.View)
 	case protocols.EventExecuted:
 		l.truncate(ev.Index - 1)
 		if len(l.requests) >= maxObservedExecuted {
 			l.requests = append(l.requests[:0], l.requests[maxObservedExecuted/2:]...)
-			l.offset += maxObservedExecuted / 2
+			l.prunedCount += maxObservedExecuted / 2
 		}
 		l.requests = append(l.requests, executedRequest{
 			key: protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp},
@@ -172,20 +176,21 @@ func (o *observer) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 		l.truncate(ev.Index)
 	case protocols.EventFinal:
 		if ev.Seq == 0 && len(l.requests) == 0 { // an epoch continues the request count of earlier epochs
-			l.offset = ev.Index
+			l.prunedCount = ev.Index
 		}
 	case protocols.EventTransfer:
-		*l = executedLog{offset: ev.Index, lostDisk: l.lostDisk}
+		*l = executedLog{prunedCount: ev.Index, lostDisk: l.lostDisk}
 	case protocols.EventNewView:
 		l.lostDisk = false
 	case protocols.EventProtocol:
 		switch {
-		case ev.Note == noteCommits:
+		case ev.Note == commitNote:
 			o.onCommitted(at, node, ev)
 		case ev.Note == protocols.NoteLost:
 			l.lostDisk = true
-		case strings.HasPrefix(ev.Note, noteAccuses) && o.correct(ev.Peer):
-			o.violate(Accuracy, at, node, "%s replica %d, which is correct, at slot %d of the change to view %d",
+		case strings.HasPrefix(ev.Note, accusationNotePrefix) && o.isCorrect(ev.Peer):
+			o.reportViolation(Accuracy, at, node,
+				"%s replica %d, which is correct, at slot %d of the change to view %d",
 				ev.Note, ev.Peer, ev.Seq, ev.View)
 		}
 	}
@@ -219,11 +224,11 @@ func (o *observer) onCommitted(at protocols.Time, node protocols.NodeID, ev *pro
 		c.digest, c.hasDigest = ev.Digest, true
 	}
 	if c.digest != ev.Digest {
-		o.violate(CommitOrder, at, node, "commits %v in slot %d of view %d, another replica %v",
+		o.reportViolation(CommitOrder, at, node, "commits %v in slot %d of view %d, another replica %v",
 			ev.Digest, ev.Seq, ev.View, c.digest)
 		return
 	}
-	if o.views[node] <= ev.View {
+	if o.highestViews[node] <= ev.View {
 		c.byReplica[node] = ev.Digest
 		c.groupCommitted = c.groupCommitted || o.committedByGroup(c)
 	}
@@ -232,7 +237,7 @@ func (o *observer) onCommitted(at protocols.Time, node protocols.NodeID, ev *pro
 		a := &list[i]
 		if early, late := min(a.view, c.view), max(a.view, c.view); a.hasDigest && a.digest != c.digest &&
 			(a.groupCommitted && a.view == early || c.groupCommitted && c.view == early) {
-			o.violate(CommitOrder, at, node,
+			o.reportViolation(CommitOrder, at, node,
 				"slot %d: all active replicas of view %d committed one batch, but view %d commits a different batch",
 				ev.Seq, early, late)
 		}
@@ -240,7 +245,7 @@ func (o *observer) onCommitted(at protocols.Time, node protocols.NodeID, ev *pro
 	l := &o.replicas[node]
 	for i := ev.Timestamp + 1; i <= ev.Index; i++ {
 		if s := l.at(i); s != nil {
-			s.view = ev.View + 1
+			s.viewPlusOne = ev.View + 1
 			o.checkPreserved(at, node, i, s)
 		}
 	}
@@ -251,7 +256,7 @@ func (o *observer) onCommitted(at protocols.Time, node protocols.NodeID, ev *pro
 // batch could be lost if another replica is slow.
 func (o *observer) committedByGroup(c *slotCommits) bool {
 	for _, r := range o.groups.At(c.view).Members {
-		if d, ok := c.byReplica[r]; !o.byzantine(r) && (!ok || d != c.digest) {
+		if d, ok := c.byReplica[r]; !o.isByzantine(r) && (!ok || d != c.digest) {
 			return false
 		}
 	}
@@ -261,9 +266,9 @@ func (o *observer) committedByGroup(c *slotCommits) bool {
 // checkPreserved reports a violation if a replica committed a request at a position where a client accepted a different
 // request.
 func (o *observer) checkPreserved(at protocols.Time, node protocols.NodeID, index uint64, s *executedRequest) {
-	if a, ok := o.accepted[index]; ok && s.view > a.view && s.key != a.key {
-		o.violate(Preserved, at, node, "commits request %s/%d at index %d in view %d, but request %s/%d was acknowledged at that index in view %d",
-			s.key.Client.Name(), s.key.Timestamp, index, s.view-1, a.key.Client.Name(), a.key.Timestamp, a.view)
+	if a, ok := o.accepted[index]; ok && s.viewPlusOne > a.view && s.key != a.key {
+		o.reportViolation(Preserved, at, node, "commits request %s/%d at index %d in view %d, but request %s/%d was acknowledged at that index in view %d",
+			s.key.Client.Name(), s.key.Timestamp, index, s.viewPlusOne-1, a.key.Client.Name(), a.key.Timestamp, a.view)
 	}
 }
 
@@ -272,28 +277,28 @@ func (o *observer) onAccepted(at protocols.Time, client protocols.NodeID, ev *pr
 	key, index := protocols.RequestKey{Client: client, Timestamp: ev.Timestamp}, uint64(0)
 	for _, r := range o.groups.At(ev.View).Members {
 		l := &o.replicas[r]
-		if !o.correct(r) || l.lostDisk || l.offset > 0 && len(l.requests) == 0 {
+		if !o.isCorrect(r) || l.lostDisk || l.prunedCount > 0 && len(l.requests) == 0 {
 			continue
 		}
 		found := uint64(0)
 		for i := len(l.requests) - 1; i >= 0; i-- {
 			if l.requests[i].key == key {
-				found = l.offset + uint64(i) + 1
+				found = l.prunedCount + uint64(i) + 1
 				break
 			}
 		}
 		switch {
-		case found == 0 && l.offset > 0:
+		case found == 0 && l.prunedCount > 0:
 			continue // the request may be in the pruned prefix
 		case found == 0:
-			o.violate(Preserved, at, client,
+			o.reportViolation(Preserved, at, client,
 				"accepts a result for timestamp %d in view %d, where replica %d has not executed it", ev.Timestamp,
 				ev.View, r)
 			return
 		case index == 0:
 			index = found
 		case index != found:
-			o.violate(Preserved, at, client,
+			o.reportViolation(Preserved, at, client,
 				"timestamp %d has index %d at one active replica of view %d and %d at replica %d", ev.Timestamp, index,
 				ev.View, found, r)
 			return
@@ -308,7 +313,7 @@ func (o *observer) onAccepted(at protocols.Time, client protocols.NodeID, ev *pr
 	}
 	o.accepted[index], o.acceptedFIFO = acceptedRequest{key, ev.View}, append(o.acceptedFIFO, index)
 	for r := range o.replicas {
-		if s := o.replicas[r].at(index); s != nil && o.correct(protocols.NodeID(r)) {
+		if s := o.replicas[r].at(index); s != nil && o.isCorrect(protocols.NodeID(r)) {
 			o.checkPreserved(at, protocols.NodeID(r), index, s)
 		}
 	}

@@ -12,13 +12,13 @@ func withQuestions(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		if tag := types[i].Tag; tag == TagPrepare || tag == TagLazy || tag == TagLazyCheckpoint ||
 			tag == TagCheckpoint {
-			types[i].Questions = questions
+			types[i].Questions = dataRequestsFor
 		}
 	}
 	return types
 }
 
-func questions(m protocols.WireMessage, _ int) []protocols.Question {
+func dataRequestsFor(m protocols.WireMessage, _ int) []protocols.Question {
 	slot := func(view uint64, d protocols.Digest) []protocols.Question {
 		return []protocols.Question{{Message: &Status{View: view}}, {Message: &Fetch{Digests: []protocols.Digest{d}}}}
 	}

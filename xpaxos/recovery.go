@@ -18,13 +18,13 @@ import (
 // Invariant: while replaying is set, the replica neither logs records nor sends protocol messages.
 type walState struct {
 	replaying         bool
-	executed          uint64 // the number of requests that this incarnation has executed
-	executedAtSummary uint64 // the value of executed at the last Summary
+	executedCount     uint64 // the number of requests that this incarnation has executed
+	executedAtSummary uint64 // the value of executedCount at the last Summary
 }
 
 // logRecord appends a record to the durable log, unless logging is disabled or the log is being replayed.
 func (x *Replica) logRecord(m protocols.WireMessage) {
-	if x.opt.log && !x.wal.replaying {
+	if x.opt.logEnabled && !x.wal.replaying {
 		x.env.Log(m)
 	}
 }
@@ -34,16 +34,16 @@ func (x *Replica) logRecord(m protocols.WireMessage) {
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
 	x.budget = budget.New(env, x.cfg.N, x.opt.resendInterval)
-	x.timing.meter = probe.NewMeter(env, probe.MeterConfig{
+	x.timing.roundTripMeter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.requestTimeout / minTimeoutRoundTrips,
 		Max: x.opt.maxTimeout - x.opt.requestTimeout,
 	})
 	own := boot.For(env.Path()).Records
-	x.notary = smr.NewNotary(env, x.cfg, x.epoch.changes, own, x.speculation())
+	x.notary = smr.NewNotary(env, x.cfg, x.epoch.hooks, own, x.finalityRule())
 	x.exec = x.notary.Executor()
 	x.group, x.phase = x.groups.At(0), running
 	for i := range x.catchUp.lastSentAt {
-		x.catchUp.lastSentAt[i] = longAgo
+		x.catchUp.lastSentAt[i] = distantPast
 	}
 	x.fetch.transfer = smr.NewTransfer(env, 2*x.opt.resendInterval, func() uint64 {
 		if x.epoch.awaitsState() {
@@ -52,14 +52,14 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		return x.log.stable.Seq + 1
 	})
 	x.fetch.transfer.StoreLarge()
-	lostDisk := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.log
+	lostDisk := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.logEnabled
 	if boot.Kind != protocols.Fresh {
 		env.Emit(protocols.Event{Kind: protocols.EventTransfer})
 	}
 	if !slices.ContainsFunc(own, hasState) && !x.notary.Inherit() {
 		return
 	}
-	x.log.stableIndex, x.wal.replaying = x.exec.Executed(), true
+	x.log.stableRequestCount, x.wal.replaying = x.exec.Executed(), true
 	for _, r := range own {
 		err := x.replay(r.Message)
 		if errors.Is(err, errMissingBatch) {
@@ -77,7 +77,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		x.startDiskRecovery()
 	}
 	if boot.Kind != protocols.Fresh {
-		x.catchUp.forcedStatuses = 3
+		x.catchUp.forcedStatusCount = 3
 	}
 	if x.epoch.awaitsState() {
 		x.fetchInitialState()
@@ -124,24 +124,24 @@ func (x *Replica) roleNote() string {
 
 // resumeAfterReplay restarts the timers and the protocol step that the restart interrupted.
 func (x *Replica) resumeAfterReplay() {
-	c := x.change
+	c := x.viewChange
 	if c == nil || !x.active() || x.phase != changingView {
 		if x.phase == recommitting {
 			x.startViewChangeTimer()
 		}
-		x.advance()
+		x.commitAndExecute()
 		x.tryFinishViewChange()
 		x.propose(false)
 		return
 	}
 	x.env.SetTimer(2*x.opt.delta, timerNet, x.view)
 	x.timing.netTimerStart = x.env.Now()
-	if f := c.ownFinal; f != nil {
-		x.setOwnFinal(f)
+	if f := c.ownVCFinal; f != nil {
+		x.setOwnVCFinal(f)
 		return
 	}
-	if n := len(x.views.chain); n > 0 { // the replica may have crashed before it broadcast the SUSPECT
-		x.broadcastSuspects(x.views.chain[n-1:])
+	if n := len(x.views.suspectChain); n > 0 { // the replica may have crashed before it broadcast the SUSPECT
+		x.broadcastSuspects(x.views.suspectChain[n-1:])
 	}
 	x.onViewChange(c.ownViewChange)
 }
@@ -158,15 +158,15 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 	case *Summary:
 		return x.replaySummary(m)
 	case *Prepare:
-		if m.View != x.view || m.Seq != x.log.prepared+1 {
+		if m.View != x.view || m.Seq != x.log.lastPrepared+1 {
 			return fmt.Errorf("PREPARE of view %d and slot %d after view %d and slot %d",
-				m.View, m.Seq, x.view, x.log.prepared)
+				m.View, m.Seq, x.view, x.log.lastPrepared)
 		}
 		x.prepare(m)
 		if x.singleFollower() && !x.isPrimary() {
-			x.advance()
+			x.commitAndExecute()
 		} else if !x.isPrimary() {
-			x.sendCommit(x.log.at(m.Seq))
+			x.sendCommit(x.log.slotAt(m.Seq))
 		}
 	case *CommittedRecord:
 		x.replayCommitted(m)
@@ -184,21 +184,21 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		}
 		x.detection.setConfirms(m.NewView.View, m.Confirms)
 		x.installNewView(&m.NewView)
-		if c := x.change; c != nil {
+		if c := x.viewChange; c != nil {
 			c.newView = &m.NewView
 		}
 		if !x.singleFollower() && !x.isPrimary() {
-			for seq := x.log.stable.Seq + 1; seq <= x.log.lastSelected; seq++ {
-				x.sendCommit(x.log.at(seq))
+			for seq := x.log.stable.Seq + 1; seq <= x.log.initialLogEnd; seq++ {
+				x.sendCommit(x.log.slotAt(seq))
 			}
 		}
-		x.advance()
+		x.commitAndExecute()
 		x.tryFinishViewChange()
 	case *LazyCheckpoint:
-		if !x.active() && x.log.executed < m.Proof.Seq { // an earlier checkpoint may have unblocked logged entries
-			x.executeLearned()
+		if !x.active() && x.log.lastExecuted < m.Proof.Seq { // an earlier checkpoint may have unblocked logged entries
+			x.executePeerEntries()
 		}
-		if s := x.log.at(x.log.executed + 1); s != nil && s.seq <= m.Proof.Seq && s.batchUnlogged {
+		if s := x.log.slotAt(x.log.lastExecuted + 1); s != nil && s.seq <= m.Proof.Seq && s.batchUnlogged {
 			return errMissingBatch
 		}
 		k := x.checkpoints.localAt(m.Proof.Seq)
@@ -235,16 +235,16 @@ func (x *Replica) replayCommitted(m *CommittedRecord) {
 			}
 		}
 	}
-	x.advance()
+	x.commitAndExecute()
 }
 
 // replayView restores the entry into a view, or the VC-FINAL or VC-CONFIRM that the replica sent in it.
 func (x *Replica) replayView(m *ViewRecord) {
 	switch {
 	case len(m.Final)+len(m.Confirm) > 0:
-		if c := x.change; c != nil && x.active() {
+		if c := x.viewChange; c != nil && x.active() {
 			for i := range m.Final {
-				c.ownFinal = &m.Final[i]
+				c.ownVCFinal = &m.Final[i]
 			}
 			for i := range m.Confirm {
 				c.ownConfirm = &m.Confirm[i]
@@ -255,15 +255,15 @@ func (x *Replica) replayView(m *ViewRecord) {
 		}
 		return
 	case m.Proof.Seq > 0:
-		x.views.chain, x.views.chainStart = nil, m.Proof
+		x.views.suspectChain, x.views.chainStart = nil, m.Proof
 	}
-	x.views.chain = append(x.views.chain, m.Suspects...)
-	x.view, x.group, x.phase, x.change = m.View, x.groups.At(m.View), running, nil
+	x.views.suspectChain = append(x.views.suspectChain, m.Suspects...)
+	x.view, x.group, x.phase, x.viewChange = m.View, x.groups.At(m.View), running, nil
 	clear(x.checkpoints.votes)
 	if len(m.Change) > 0 {
 		own := m.Change[0]
 		x.diskLoss.legacyLog = x.diskLoss.legacyLog || own.Forgot
-		x.change = x.newViewChangeState(&own)
+		x.viewChange = x.newViewChangeState(&own)
 		if x.active() {
 			x.phase = changingView
 		}
@@ -272,10 +272,10 @@ func (x *Replica) replayView(m *ViewRecord) {
 
 // compactIfDue compacts the durable log if snapshot_every requests have been executed since the last Summary.
 func (x *Replica) compactIfDue() {
-	if !x.opt.log || x.wal.replaying || x.wal.executed-x.wal.executedAtSummary < x.opt.snapshotEvery {
+	if !x.opt.logEnabled || x.wal.replaying || x.wal.executedCount-x.wal.executedAtSummary < x.opt.snapshotEvery {
 		return
 	}
-	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableIndex)
+	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableRequestCount)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
 		return
@@ -286,17 +286,17 @@ func (x *Replica) compactIfDue() {
 
 // writeSummary replaces the durable log with a Summary. snapshot is the state at the stable checkpoint.
 func (x *Replica) writeSummary(snapshot *smr.State) {
-	if !x.opt.log || x.wal.replaying {
+	if !x.opt.logEnabled || x.wal.replaying {
 		return
 	}
-	x.wal.executedAtSummary = x.wal.executed
+	x.wal.executedAtSummary = x.wal.executedCount
 	stable := x.log.stable
 	if stable.Seq == 0 {
-		stable.Digest = x.epoch.initialState
+		stable.Digest = x.epoch.initialStateDigest
 	}
 	s := &Summary{
-		View: x.view, Stable: stable, Chain: slices.Clone(x.views.chain), Pre: x.log.prepareView,
-		Resumed: x.log.lastSelected, Origins: slices.Clone(x.detection.origins),
+		View: x.view, Stable: stable, Chain: slices.Clone(x.views.suspectChain), Pre: x.log.prepareView,
+		Resumed: x.log.initialLogEnd, Origins: slices.Clone(x.detection.viewOrigins),
 	}
 	s.Snapshot, s.Attachment = snapshot.Attach()
 	for _, l := range x.log.slots {
@@ -309,10 +309,10 @@ func (x *Replica) writeSummary(snapshot *smr.State) {
 			})
 		}
 	}
-	if c := x.change; c != nil {
+	if c := x.viewChange; c != nil {
 		s.Change = []ViewChange{*c.ownViewChange}
-		if c.ownFinal != nil {
-			s.Final = []VCFinal{*c.ownFinal}
+		if c.ownVCFinal != nil {
+			s.Final = []VCFinal{*c.ownVCFinal}
 		}
 		if c.ownConfirm != nil {
 			s.Confirm = []Confirm{*c.ownConfirm}
@@ -325,7 +325,7 @@ func (x *Replica) writeSummary(snapshot *smr.State) {
 		s.Lost = []LostRecord{*x.diskLoss.record()}
 	}
 	x.env.Compact(s)
-	x.notary.Compacted(x.log.stableIndex)
+	x.notary.Compacted(x.log.stableRequestCount)
 }
 
 // replaySummary restores the replica from a Summary.
@@ -350,15 +350,15 @@ func (x *Replica) replaySummary(s *Summary) error {
 	if len(s.Final) > 0 {
 		x.replayView(&ViewRecord{View: s.View, Final: s.Final, Confirm: s.Confirm})
 	}
-	if c := x.change; c != nil && len(s.NewView) > 0 {
+	if c := x.viewChange; c != nil && len(s.NewView) > 0 {
 		c.newView = &s.NewView[0]
 	}
-	x.log.prepareView, x.log.lastSelected, x.detection.origins = s.Pre, s.Resumed, s.Origins
+	x.log.prepareView, x.log.initialLogEnd, x.detection.viewOrigins = s.Pre, s.Resumed, s.Origins
 	begun := x.active() && x.log.prepareView == x.view
 	if begun {
 		x.phase = recommitting
 	}
-	x.log.prepared, x.log.committed = x.log.stable.Seq, x.log.stable.Seq
+	x.log.lastPrepared, x.log.lastCommitted = x.log.stable.Seq, x.log.stable.Seq
 	for i := range s.Prepared {
 		p := &s.Prepared[i]
 		x.storeBatch(p.Digest, p.Requests, p.Seq)
@@ -366,15 +366,15 @@ func (x *Replica) replaySummary(s *Summary) error {
 		if !begun {
 			continue
 		}
-		x.log.prepared = p.Seq
+		x.log.lastPrepared = p.Seq
 		if !x.singleFollower() && !x.isPrimary() {
-			x.sendCommit(x.log.at(p.Seq))
+			x.sendCommit(x.log.slotAt(p.Seq))
 		}
 	}
 	for i := range s.Log {
 		x.replayCommitted(&s.Log[i])
 	}
-	x.advance()
+	x.commitAndExecute()
 	x.tryFinishViewChange()
 	return nil
 }

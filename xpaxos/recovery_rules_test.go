@@ -35,16 +35,16 @@ func TestWipedReplicaNeedsAQuorumInItsView(t *testing.T) {
 	f := wipedPassive(t).receive(0, recallOf(0, 1)).receive(1, recallOf(1, 1))
 	require.False(t, f.reacts(1, recallOf(1, 1)), "second RECALL")
 	sentOnce[*Status](f.receive(2, recallOf(2, 2)))
-	f.Advance(f.x, time.Second)
+	f.Advance(f.replica, time.Second)
 	require.Empty(t, f.Posts)
 	require.Len(t, f.receive(2, recallOf(2, 1)).Posts, 1)
 	require.NotContains(t, f.notes(protocols.EventProtocol), protocols.NoteRecovered, "the log is not durable yet")
-	f.x.Receive(&protocols.Envelope{Local: true}, f.Posts[0].Message, protocols.Verdicts{})
+	f.replica.Receive(&protocols.Envelope{Local: true}, f.Posts[0].Message, protocols.Verdicts{})
 	require.Contains(t, f.notes(protocols.EventProtocol), protocols.NoteRecovered)
 }
 
 func TestReplayRejectsInconsistentRecords(t *testing.T) {
-	source := followerAtSlot2(t).stabilize().x
+	source := followerAtSlot2(t).stabilize().replica
 	state, err := source.exec.Snapshot()
 	require.NoError(t, err)
 	good, bad := source.log.stable, Proof{Seq: 2, Digest: protocols.Digest{1}}
@@ -72,9 +72,9 @@ func TestReplayRejectsInconsistentRecords(t *testing.T) {
 func TestReplaySkipsEntriesBelowTheCheckpoint(t *testing.T) {
 	f := passiveAtSlot2(t).stabilize()
 	for seq := uint64(2); seq <= 3; seq++ {
-		f.Env("").Log(&CommittedRecord{Entry: committedAt(seq), Batches: []Batch{{Requests: batchOf(seq)}}})
+		f.Env("").Log(&CommittedRecord{Entry: committedEntryAt(seq), Batches: []Batch{{Requests: batchOf(seq)}}})
 	}
-	require.EqualValues(t, 3, f.boot(f.Crash()).x.exec.Executed())
+	require.EqualValues(t, 3, f.boot(f.Crash()).replica.exec.Executed())
 }
 
 func TestRestartedReplicaRepeatsItsViewChangeAndFinal(t *testing.T) {

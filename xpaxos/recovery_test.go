@@ -16,10 +16,10 @@ import (
 
 // logRecorder captures the log records of all incarnations of a replica.
 type logRecorder struct {
-	records []protocols.Record
-	sent    int
-	events  []protocols.Event
-	actions []action
+	records   []protocols.Record
+	sentCount int
+	events    []protocols.Event
+	actions   []action
 }
 
 // Env implements protocols.Adversary.
@@ -53,11 +53,11 @@ func (e recordingEnv) Compact(m protocols.WireMessage) {
 // isolatedEnv records a replica's output without passing it to the simulator.
 type isolatedEnv struct {
 	recordingEnv
-	timers int
+	timerCount int
 }
 
-func (e *isolatedEnv) Send(protocols.NodeID, protocols.WireMessage)     { e.recorder.sent++ }
-func (e *isolatedEnv) Multicast(protocols.Group, protocols.WireMessage) { e.recorder.sent++ }
+func (e *isolatedEnv) Send(protocols.NodeID, protocols.WireMessage)     { e.recorder.sentCount++ }
+func (e *isolatedEnv) Multicast(protocols.Group, protocols.WireMessage) { e.recorder.sentCount++ }
 func (e *isolatedEnv) Emit(ev protocols.Event) {
 	e.recorder.events = append(e.recorder.events, ev)
 }
@@ -72,8 +72,8 @@ func (e *isolatedEnv) Log(m protocols.WireMessage) {
 }
 
 func (e *isolatedEnv) SetTimer(time.Duration, uint32, uint64) protocols.TimerID {
-	e.timers++
-	return protocols.TimerID(e.timers)
+	e.timerCount++
+	return protocols.TimerID(e.timerCount)
 }
 
 // restartIsolated starts a copy of a replica from the given records, in an isolatedEnv.
@@ -86,11 +86,11 @@ func restartIsolated(env protocols.Env, x protocols.Node, records []protocols.Re
 
 // runWithLateBatches runs a cluster in which s1 receives commit log entries before their batches: it misses the last
 // proposals of view 0, which view 1 then commits. A checkpoint follows.
-func runWithLateBatches(t *testing.T, d *logRecorder) *world {
-	w := newWorld(t, setup{
+func runWithLateBatches(t *testing.T, d *logRecorder) *testCluster {
+	w := newTestCluster(t, setup{
 		Plan:    []clientPlan{{Ops: 12}, {Begin: 2 * time.Second, Ops: 20}},
 		Options: map[string]int64{"detect": 1, "batch_max": 1, "checkpoint": 8},
-		Taps: adversaries{1: d, 0: script{actions: []action{{50 * hop, forceViewChange}}, hook: func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: adversaries{1: d, 0: scriptedAdversary{actions: []action{{50 * hop, forceViewChange}}, hook: func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if p, ok := m.(*Prepare); ok && to == 1 && p.View == 0 && p.Seq > 10 {
 				return nil
 			}
@@ -165,8 +165,8 @@ func TestMismatchedLogIsRejected(t *testing.T) {
 		require.Equal(t, protocols.EventUnfit, last.Kind)
 		require.Equal(t, "the state at slot 8 does not match its checkpoint", last.Note)
 		require.Equal(t, records, e.recorder.records)
-		require.Zero(t, e.recorder.sent)
-		require.Zero(t, e.timers)
+		require.Zero(t, e.recorder.sentCount)
+		require.Zero(t, e.timerCount)
 		done = true
 	}}}
 	runWithLateBatches(t, d)
@@ -189,7 +189,7 @@ func TestLegacyDiskLossLogIsReplayed(t *testing.T) {
 		records, b = append(records, protocols.Record{Message: m}), b[n:]
 	}
 	barred, recovered := 0, 0
-	newWorld(t, setup{Clients: 1, PerClient: 1, Options: checkpointEvery(8), Taps: adversaries{0: script{actions: []action{{hop, func(env protocols.Env, x protocols.Node) {
+	newTestCluster(t, setup{Clients: 1, PerClient: 1, Options: checkpointEvery(8), Taps: adversaries{0: scriptedAdversary{actions: []action{{hop, func(env protocols.Env, x protocols.Node) {
 		for i := range records {
 			fresh, e := restartIsolated(env, x, records[:i+1])
 			require.False(t, slices.ContainsFunc(e.recorder.events, func(ev protocols.Event) bool {

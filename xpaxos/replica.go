@@ -25,12 +25,12 @@ type Replica struct {
 	opt    options
 	groups Groups
 	env    protocols.Env
-	notary *smr.Notary    // every change to the application state goes through the notary
-	exec   *smr.Executor  // the notary's executor, for reads
+	notary *smr.Notary    // performs all writes to the application state, and certifies blocks
+	exec   *smr.Executor  // used only to read the application state and the client table
 	budget *budget.Budget // limits the data that each peer can request
 
 	view  uint64
-	group *Group // the synchronous group of view
+	group *Group // the synchronous group of the current view
 	phase phase
 
 	// Normal case and checkpoints.
@@ -41,21 +41,21 @@ type Replica struct {
 	checkpoints  checkpointState
 
 	// View change.
-	views     viewHistory
-	change    *viewChangeState // nil if this replica has no VIEW-CHANGE for the current view
-	deferred  deferredQueue
-	detection faultDetection
+	views      viewHistory
+	viewChange *viewChangeState // nil if this replica has no VIEW-CHANGE for the current view
+	deferred   deferredQueue
+	detection  faultDetection
 
 	// Timeouts and detection of absent replicas.
 	timing   timingState
 	detector failureDetector
-	pings    pings
+	pings    pingState
 
 	// Catch-up and state transfer.
-	catchUp    catchUpState
-	lazyBuffer lazyBuffer
-	fetch      stateFetch
-	served     servedSnapshot
+	catchUp     catchUpState
+	lazyBuffer  lazyBuffer
+	fetch       stateFetch
+	servedState servedSnapshot
 
 	// Recovery and reconfiguration.
 	wal      walState
@@ -72,30 +72,30 @@ const (
 	timerStatus
 	timerForkQuery // the wait of 2Δ for answers to FORK-II-QUERY
 	timerEpochEnd  // the deadline for the last checkpoint of an epoch
-	timerSilence   // the rest of silenceTimeout, if that is longer than 2Δ
+	timerSilence   // extends the wait for silent replicas if silenceTimeout exceeds 2Δ
 )
 
 // NewReplica returns a replica.
 func NewReplica(c *protocols.Config) *Replica {
 	opt := newOptions(c.Options)
 	return &Replica{
-		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotate},
-		log: slotLog{batches: make(map[protocols.Digest]*storedBatch), checks: make(map[uint64]*storedBatch)},
+		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotatePrimary},
+		log: slotLog{batches: make(map[protocols.Digest]*storedBatch), batchByCheckID: make(map[uint64]*storedBatch)},
 		normal: normalCase{
-			pending:    smr.NewFairPending(opt.pendingMax, 1),
-			inFlight:   make(map[protocols.RequestKey]bool),
-			outOfOrder: make(map[uint64]*Prepare),
+			pending:       smr.NewFairPending(opt.pendingMax, 1),
+			inFlight:      make(map[protocols.RequestKey]bool),
+			earlyPrepares: make(map[uint64]*Prepare),
 		},
 		resends:     resendTable{byClient: make(map[protocols.NodeID]*resentRequest)},
 		checkpoints: checkpointState{votes: make(map[uint64]*checkpointVotes)},
-		views:       viewHistory{future: make(map[uint64]*Suspect), peerViews: make([]uint64, c.N)},
+		views:       viewHistory{futureSuspects: make(map[uint64]*Suspect), peerViews: make([]uint64, c.N)},
 		deferred:    deferredQueue{perSender: make([]int, c.N)},
 		detection:   faultDetection{accusations: make(map[accusationKey]bool)},
 		timing: timingState{
-			adaptive: backoff.Timeout{Base: opt.requestTimeout, Max: max(opt.requestTimeout, opt.maxTimeout)},
+			adaptiveTimeout: backoff.Timeout{Base: opt.requestTimeout, Max: max(opt.requestTimeout, opt.maxTimeout)},
 		},
 		detector: newFailureDetector(c.N),
-		pings:    pings{unansweredSince: make([]protocols.Time, c.N)},
+		pings:    pingState{unansweredSince: make([]protocols.Time, c.N)},
 		catchUp:  catchUpState{lastSentAt: make([]protocols.Time, c.N)},
 	}
 }
@@ -129,7 +129,7 @@ func (x *Replica) multicast(to protocols.Group, m protocols.WireMessage) {
 // Receive implements protocols.Node.
 func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if e.Path == x.env.Path() {
-		x.pings.received(e.From)
+		x.pings.recordMessage(e.From)
 		if !x.notary.Receive(e.From, m, v) {
 			x.handle(e, m, v)
 		}
@@ -154,7 +154,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *probe.Probe:
 		x.onProbe(e.From, m)
 		return
-	case *rejoined:
+	case *rejoinedSignal:
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventProtocol, View: x.view, Seq: x.log.stable.Seq, Note: protocols.NoteRecovered,
 		})
@@ -214,7 +214,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Accusation:
 		x.onAccusation(m)
 	case *ForkQuery:
-		if v.All() && x.opt.detect {
+		if v.All() && x.opt.detectFaults {
 			x.onForkQuery(e.From, m)
 		}
 	case *PreCheck:
@@ -264,13 +264,13 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	if t.Path != x.env.Path() {
 		return
 	}
-	x.sampleLag()
+	x.sampleQueueDelay()
 	switch {
 	case x.notary.Timeout(t):
 	case x.fetch.transfer.IsTimer(t):
 		x.fetch.transfer.OnTimeout()
-	case t.Kind == timerNet && t.Arg == x.view && x.change != nil:
-		x.change.netTimerExpired = true
+	case t.Kind == timerNet && t.Arg == x.view && x.viewChange != nil:
+		x.viewChange.netTimerExpired = true
 		x.onSilenceTimeout()
 		x.trySendVCFinal()
 	case t.Kind == timerSilence && t.Arg == x.view:

@@ -15,41 +15,44 @@ import (
 const (
 	// ticksPerTimeout is how many times per timer_req a replica checks its waiting requests.
 	ticksPerTimeout = 4
-	// Both are multiples of timer_req. After slowAfter, a waiting request ends the view if the primary is slow. After
-	// maxWait, it ends the view in any case.
-	slowAfter, maxWait = 3, 48
-	// maxGrace bounds, in multiples of timer_req, how much longer a replica waits because of its own queues.
-	maxGrace = 8
+	// A request that has waited slowPrimaryFactor times timer_req ends the view if the primary is slow. After
+	// maxWaitFactor times timer_req, it ends the view in any case.
+	slowPrimaryFactor, maxWaitFactor = 3, 48
+	// maxGraceFactor bounds, in multiples of timer_req, how much longer a replica waits because of its own queues.
+	maxGraceFactor = 8
 )
 
 // requestTimer implements timer_req for all re-sent requests with a single host timer.
 //
-// Invariant: a request is in waiting exactly if its timerElem is set, and then it has its body.
+// Invariant: a request is in waitingRequests exactly if its timerElem is set. The body of such a request is always
+// stored.
 type requestTimer struct {
-	waiting  list.List // *resentRequest, longest wait first
-	timer    protocols.TimerID
-	deadline protocols.Time   // when the timer should fire
-	lateness time.Duration    // the timer's accumulated lateness; decays while there is progress
-	refused  []*resentRequest // at the primary: requests that found the queue full, oldest first
+	waitingRequests list.List // holds *resentRequest values, longest wait first
+	timer           protocols.TimerID
+	deadline        protocols.Time // when the timer should fire
+	// lateness sums how long after its deadlines the timer has fired. It decays while the view makes progress.
+	lateness time.Duration
+	// refusedRequests holds the requests that did not fit into the primary's queue, oldest first.
+	refusedRequests []*resentRequest
 }
 
 // relayState records whether a follower has offered or forwarded a request to the primary.
 type relayState uint8
 
 const (
-	unoffered relayState = iota
-	offered
-	forwarded
+	relayNone relayState = iota
+	relayOffered
+	relayForwarded
 )
 
 // startRequestTimer starts timer_req for a request, or restarts it.
 func (x *Replica) startRequestTimer(q *resentRequest) {
 	w := &x.requestTimer
 	if q.waitingSince = x.env.Now(); q.timerElem != nil {
-		w.waiting.MoveToBack(q.timerElem)
+		w.waitingRequests.MoveToBack(q.timerElem)
 		return
 	}
-	q.timerElem, q.relay = w.waiting.PushBack(q), unoffered
+	q.timerElem, q.relay = w.waitingRequests.PushBack(q), relayNone
 	if w.timer == 0 {
 		w.lateness = 0
 		x.armRequestTimer(x.requestTimeout() / ticksPerTimeout)
@@ -62,7 +65,7 @@ func (x *Replica) armRequestTimer(d time.Duration) {
 
 // onEcho handles ECHO, and restarts the timer if it was set for a slower network.
 func (x *Replica) onEcho(from protocols.NodeID, m *probe.Echo) {
-	if x.timing.meter.OnEcho(from, m) && x.requestTimer.timer != 0 {
+	if x.timing.roundTripMeter.OnEcho(from, m) && x.requestTimer.timer != 0 {
 		x.env.CancelTimer(x.requestTimer.timer)
 		x.armRequestTimer(0)
 	}
@@ -70,14 +73,14 @@ func (x *Replica) onEcho(from protocols.NodeID, m *probe.Echo) {
 
 // stopAll stops timer_req for all requests, so that each view gets a full timeout to serve them.
 func (t *requestTimer) stopAll() {
-	for l := &t.waiting; l.Len() > 0; {
+	for l := &t.waitingRequests; l.Len() > 0; {
 		t.stop(l.Front().Value.(*resentRequest))
 	}
 }
 
 func (t *requestTimer) stop(q *resentRequest) {
 	if q.timerElem != nil {
-		t.waiting.Remove(q.timerElem)
+		t.waitingRequests.Remove(q.timerElem)
 		q.timerElem = nil
 	}
 }
@@ -91,12 +94,12 @@ func (x *Replica) gracePeriod(timeout time.Duration) time.Duration {
 	if x.isPrimary() {
 		d += backoff.Congestion(x.env, x.group.Followers, 0, timeout/8)
 	}
-	return min(d, maxGrace*timeout)
+	return min(d, maxGraceFactor*timeout)
 }
 
 // oldestWaiting returns the request that has waited longest, or nil. It drops requests that the view cannot serve.
 func (x *Replica) oldestWaiting() *resentRequest {
-	for e := x.requestTimer.waiting.Front(); e != nil; e = x.requestTimer.waiting.Front() {
+	for e := x.requestTimer.waitingRequests.Front(); e != nil; e = x.requestTimer.waitingRequests.Front() {
 		q := e.Value.(*resentRequest)
 		if _, cached, done := x.exec.Lookup(q.request.Key()); done && !cached { // a later request superseded it
 			x.dropResent(q)
@@ -122,24 +125,28 @@ func (x *Replica) onRequestTimeout() {
 	if q == nil {
 		return
 	}
-	x.timing.meter.NoteRequest(len(q.request.Op))
-	x.timing.meter.Measure()
+	x.timing.roundTripMeter.NoteRequest(len(q.request.Op))
+	x.timing.roundTripMeter.Measure()
 	now, timeout := x.env.Now(), x.requestTimeout()
 	waited, grace := now.Sub(q.waitingSince), x.gracePeriod(timeout)
 	overdue := min(waited, now.Sub(x.timing.progressAt)) - grace
-	if x.hasAbsentMember(x.unresponsive) { // the time before RE-SEND counts too, but the view gets one tick to react
+	if x.hasAbsentMember(x.unresponsive) {
+		// An active replica does not answer pings, so the stall before the RE-SEND counts too. The view still gets one
+		// timer tick to serve the request.
 		overdue = min(waited+timeout-timeout/ticksPerTimeout, now.Sub(x.timing.progressAt)) - grace
 	}
 	if x.timing.progress.Overtaken(now, waited) {
 		overdue = waited
 	}
-	slow := waited >= slowAfter*timeout && x.timing.progress.Slow(now, timeout+grace, x.opt.batchMax)
-	if overdue >= timeout || slow || waited >= maxWait*timeout {
+	slow := waited >= slowPrimaryFactor*timeout && x.timing.progress.Slow(now, timeout+grace, x.opt.batchMax)
+	if overdue >= timeout || slow || waited >= maxWaitFactor*timeout {
 		x.suspect("a request took too long", q.client)
 		return
 	}
 	x.sendOffers()
-	if overdue >= timeout/2 { // OFFER may be lost, and a primary of an older release does not get it
+	if overdue >= timeout/2 {
+		// Forward the whole request before suspecting the primary. The OFFER may have been lost, and a primary of an
+		// older release gets no OFFERs.
 		x.forward(q)
 	}
 	x.armRequestTimer(min(timeout/ticksPerTimeout, timeout-overdue))
@@ -152,9 +159,9 @@ func (x *Replica) sendOffers() {
 		return
 	}
 	var keys []probe.Key
-	for e := x.requestTimer.waiting.Front(); e != nil; e = e.Next() {
-		if q := e.Value.(*resentRequest); q.relay == unoffered && !x.isExecuted(q.request.Key()) {
-			q.relay, keys = offered, append(keys, probe.Key(q.request.Key()))
+	for e := x.requestTimer.waitingRequests.Front(); e != nil; e = e.Next() {
+		if q := e.Value.(*resentRequest); q.relay == relayNone && !x.isExecuted(q.request.Key()) {
+			q.relay, keys = relayOffered, append(keys, probe.Key(q.request.Key()))
 		}
 	}
 	for some := range slices.Chunk(keys, probe.MaxKeys) {
@@ -164,10 +171,10 @@ func (x *Replica) sendOffers() {
 
 // forward sends a request to the primary, once per view, and reports whether it did.
 func (x *Replica) forward(q *resentRequest) bool {
-	if q.relay == forwarded || x.isPrimary() || x.isExecuted(q.request.Key()) {
+	if q.relay == relayForwarded || x.isPrimary() || x.isExecuted(q.request.Key()) {
 		return false
 	}
-	q.relay = forwarded
+	q.relay = relayForwarded
 	x.send(x.group.Primary, q.request)
 	return true
 }
@@ -200,21 +207,21 @@ func (x *Replica) onOffer(from protocols.NodeID, m *probe.Offer) {
 // because the view would end if newer requests overtook it.
 func (x *Replica) enqueueResent(q *resentRequest) {
 	k := q.request.Key()
-	if x.submit(q.request); !q.refused && !x.normal.contains(k) && !x.isExecuted(k) &&
-		len(x.requestTimer.refused) < maxResends {
-		q.refused, x.requestTimer.refused = true, append(x.requestTimer.refused, q)
+	if x.submit(q.request); !q.awaitsQueueSpace && !x.normal.contains(k) && !x.isExecuted(k) &&
+		len(x.requestTimer.refusedRequests) < maxResends {
+		q.awaitsQueueSpace, x.requestTimer.refusedRequests = true, append(x.requestTimer.refusedRequests, q)
 	}
 }
 
 // enqueueRefused moves refused requests into the primary's queue while it has space.
 func (x *Replica) enqueueRefused() {
-	for w := &x.requestTimer; len(w.refused) > 0; w.refused = w.refused[1:] {
-		q := w.refused[0]
+	for w := &x.requestTimer; len(w.refusedRequests) > 0; w.refusedRequests = w.refusedRequests[1:] {
+		q := w.refusedRequests[0]
 		if r := q.request; q.timerElem != nil && !x.normal.contains(r.Key()) && !x.normal.pending.Add(r, x.env.Now()) &&
 			x.normal.pending.Len() > 0 {
 			return
 		}
-		q.refused, w.refused[0] = false, nil
+		q.awaitsQueueSpace, w.refusedRequests[0] = false, nil
 	}
 }
 
@@ -227,7 +234,8 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	}
 	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
 	result, _, done := x.exec.Lookup(k)
-	if done && protocols.QueueDelay(x.env, client) == 0 && x.budget.AllowReply(k, result) { // the first one has left
+	if done && protocols.QueueDelay(x.env, client) == 0 && x.budget.AllowReply(k, result) {
+		// The send queue is empty, so the first REPLY has been transmitted and may have been lost.
 		x.repeatReply(k)
 	}
 	watched := x.tracksResends() && x.resends.contains(k)
@@ -235,7 +243,8 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	final := !x.tracksResends() || watched && !done
 	now, timeout := x.env.Now(), x.requestTimeout()
 	b := x.timing.progress.Report(now, m, timeout, held, x.isPrimary(), final)
-	// Otherwise the client's adaptive timeout would tolerate a primary that slows down gradually.
+	// Report a slow primary as stalled. Otherwise the client's adaptive timeout would tolerate a primary that slows
+	// down gradually.
 	b.Stalled = b.Stalled || time.Duration(m.Waited) >= timeout && x.timing.progress.Slow(now, timeout, x.opt.batchMax)
 	x.send(client, b)
 	if b.Stalled {

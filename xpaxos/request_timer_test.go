@@ -61,16 +61,16 @@ func TestLongQueueKeepsTheView(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			options := serialOptions()
 			options["pending_max"] = c.pending
-			w := newWorld(t, setup{F: c.f, Clients: clients, PerClient: 2, Options: options, Taps: c.taps})
+			w := newTestCluster(t, setup{F: c.f, Clients: clients, PerClient: 2, Options: options, Taps: c.taps})
 			w.finish(t, time.Minute)
 			require.Empty(t, w.suspects)
 			if c.pending < clients {
 				return
 			}
-			require.Equal(t, w.Want(), w.sent("REPLICATE"), "no follower forwards a body")
-			require.Less(t, w.sent("SIGNED-REPLY"), clients/10)
+			require.Equal(t, w.Want(), w.sentCount("REPLICATE"), "no follower forwards a body")
+			require.Less(t, w.sentCount("SIGNED-REPLY"), clients/10)
 			if c.taps == nil {
-				require.Less(t, w.sent("RE-SEND"), clients/10)
+				require.Less(t, w.sentCount("RE-SEND"), clients/10)
 			}
 		})
 	}
@@ -94,7 +94,7 @@ func (c censor) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 func TestCensorshipUnderLoadEndsTheView(t *testing.T) {
 	liars := adversaries{0: nodeWrapper(func(n protocols.Node) protocols.Node { return censor{n, c0} })}
 	plan := append([]clientPlan{{Ops: 1}}, slices.Repeat([]clientPlan{{Ops: 30}}, 5)...)
-	w := newWorld(t, setup{Plan: plan, Options: serialOptions(), Liars: liars})
+	w := newTestCluster(t, setup{Plan: plan, Options: serialOptions(), Liars: liars})
 	w.Run(t, 100*hop)
 	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
 	require.Less(t, len(w.Samples), w.Want()/2, "while others were served")
@@ -106,7 +106,7 @@ func TestSlowPrimaryEndsTheView(t *testing.T) {
 	options := serialOptions()
 	options["batch_max"], options["batch_bytes"] = 64, 1
 	late := delayLinks(8*hop, nodes{0}, nodes{1})
-	w := newWorld(t, setup{Clients: 50, PerClient: 1, Options: options}, late)
+	w := newTestCluster(t, setup{Clients: 50, PerClient: 1, Options: options}, late)
 	w.Run(t, 160*hop)
 	require.Contains(t, w.suspects, "replica 1, view 0: a request took too long")
 	w.finish(t, time.Minute)
@@ -122,10 +122,10 @@ func TestFollowerForwardsRequestsThatThePrimaryLacks(t *testing.T) {
 			}
 			return m
 		})
-		w := newWorld(t, setup{Clients: 1, PerClient: 3, Taps: taps})
+		w := newTestCluster(t, setup{Clients: 1, PerClient: 3, Taps: taps})
 		w.finish(t, time.Minute)
 		require.Empty(t, w.suspects)
-		require.Equal(t, 3, w.sent("REPLICATE"))
+		require.Equal(t, 3, w.sentCount("REPLICATE"))
 	}
 }
 
@@ -134,7 +134,7 @@ func TestBurstOfRequestsKeepsTheView(t *testing.T) {
 	pi, err := profile.Load("pi4")
 	require.NoError(t, err)
 	options := map[string]int64{"batch_max": 16, "client_timeout": int64(12 * hop), "request_timeout": int64(24 * hop)}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 256, PerClient: 2, Options: options, Config: func(c *netsim.Config) { c.Profile = pi },
 	})
 	w.finish(t, time.Minute)
@@ -151,7 +151,9 @@ func TestTimeoutsAdaptToASlowLink(t *testing.T) {
 		thin.Places[0].Link = topology.Link{Up: c.rate, Down: c.rate, Queue: 4 << 20}
 		takes := func(options map[string]int64) int64 {
 			options["checkpoint"] = 128
-			w := newWorld(t, setup{Clients: 12, PerClient: 20, OpBytes: c.bytes, Topology: thin, Options: options})
+			w := newTestCluster(t, setup{
+				Clients: 12, PerClient: 20, OpBytes: c.bytes, Topology: thin, Options: options,
+			})
 			w.finish(t, time.Hour)
 			return int64(w.Samples[len(w.Samples)-1].Finished)
 		}

@@ -10,30 +10,32 @@ import (
 
 // resentRequest tracks the latest re-sent request of one client, and the signed replies to it.
 type resentRequest struct {
-	client       protocols.NodeID
-	timestamp    uint64
-	request      *protocols.Request // nil once served, or if only other replicas received the RE-SEND
-	seenReSend   bool               // a RE-SEND for this request has arrived
-	needsSigning bool               // the ordinary REPLY did not suffice, so signed replies are required
-	view         uint64             // the view of the signed replies
-	selfSigned   bool               // this replica has signed its own reply
-	delivered    bool               // SIGNED-REPLY has been sent to the client
-	signed       []*Signed          // indexed like Group.Members
+	client    protocols.NodeID
+	timestamp uint64
+	// request is the body. It is nil once the request is served, or if only other replicas received the RE-SEND.
+	request         *protocols.Request
+	seenReSend      bool      // a RE-SEND for this request has arrived
+	needsSigning    bool      // the ordinary REPLY did not suffice, so signed replies are required
+	view            uint64    // the view of the signed replies
+	ownReplySigned  bool      // this replica has signed its own reply
+	signedReplySent bool      // SIGNED-REPLY has been sent to the client
+	signedReplies   []*Signed // one per active replica, indexed like Group.Members
 
-	// While timer_req runs for the request: its element in requestTimer.waiting, and the start of its wait.
+	// While timer_req runs for the request, timerElem is its element in requestTimer.waitingRequests, and waitingSince
+	// is the start of its wait.
 	timerElem    *list.Element
 	waitingSince protocols.Time
 	relay        relayState
-	// refused is set while the entry is in requestTimer.refused.
-	refused bool
+	// awaitsQueueSpace is set while the entry is in requestTimer.refusedRequests.
+	awaitsQueueSpace bool
 }
 
 // resendTable holds one entry for each client that has re-sent a request.
 //
-// Invariant: order lists the keys of byClient, oldest first, and has at most maxResends elements.
+// Invariant: evictionOrder lists the keys of byClient, oldest first, and has at most maxResends elements.
 type resendTable struct {
-	byClient map[protocols.NodeID]*resentRequest
-	order    []protocols.NodeID
+	byClient      map[protocols.NodeID]*resentRequest
+	evictionOrder []protocols.NodeID
 }
 
 // maxResends bounds the clients in resendTable. At the bound, the oldest entry is evicted.
@@ -46,21 +48,21 @@ func (x *Replica) resendEntry(k protocols.RequestKey, fromReplica bool) *resentR
 	l := &x.resends
 	q := l.byClient[k.Client]
 	switch {
-	case q == nil && fromReplica && len(l.order) == maxResends:
+	case q == nil && fromReplica && len(l.evictionOrder) == maxResends:
 		return nil
 	case q != nil && q.request == nil && k.Timestamp < q.timestamp && (!fromReplica || q.view != x.view):
-		*q = resentRequest{client: k.Client, refused: q.refused}
+		*q = resentRequest{client: k.Client, awaitsQueueSpace: q.awaitsQueueSpace}
 	case q != nil && q.request != nil && fromReplica && k.Timestamp > q.timestamp:
 		return nil
 	}
 	if q == nil {
-		if len(l.order) == maxResends {
-			x.requestTimer.stop(l.byClient[l.order[0]])
-			delete(l.byClient, l.order[0])
-			l.order = l.order[1:]
+		if len(l.evictionOrder) == maxResends {
+			x.requestTimer.stop(l.byClient[l.evictionOrder[0]])
+			delete(l.byClient, l.evictionOrder[0])
+			l.evictionOrder = l.evictionOrder[1:]
 		}
 		q = &resentRequest{client: k.Client}
-		l.byClient[k.Client], l.order = q, append(l.order, k.Client)
+		l.byClient[k.Client], l.evictionOrder = q, append(l.evictionOrder, k.Client)
 	}
 	if k.Timestamp < q.timestamp {
 		return nil
@@ -72,10 +74,10 @@ func (x *Replica) resendEntry(k protocols.RequestKey, fromReplica bool) *resentR
 func (x *Replica) refreshResend(q *resentRequest, timestamp uint64) {
 	if timestamp > q.timestamp {
 		x.requestTimer.stop(q)
-		*q = resentRequest{client: q.client, timestamp: timestamp, refused: q.refused}
+		*q = resentRequest{client: q.client, timestamp: timestamp, awaitsQueueSpace: q.awaitsQueueSpace}
 	}
-	if q.view != x.view || q.signed == nil {
-		q.view, q.selfSigned, q.signed = x.view, false, make([]*Signed, len(x.group.Members))
+	if q.view != x.view || q.signedReplies == nil {
+		q.view, q.ownReplySigned, q.signedReplies = x.view, false, make([]*Signed, len(x.group.Members))
 	}
 }
 
@@ -86,7 +88,8 @@ func (x *Replica) onReSend(m *ReSend) {
 	if !wellFormed(r) {
 		return
 	}
-	// A replica that tracks the request reports the view in its REPLY instead.
+	// Send the SUSPECT chain to a client in an old view. A replica that tracks the request skips this, because its
+	// REPLY will report the view.
 	if m.View < x.view && !x.tracksResends() {
 		x.sendChain(r.Client, m.View)
 	}
@@ -101,13 +104,14 @@ func (x *Replica) onReSend(m *ReSend) {
 	first := !q.seenReSend
 	q.seenReSend = true
 	if x.isExecuted(r.Key()) {
-		// A busy primary handles the first RE-SEND late, when the REPLY is on its way. It signs if a follower asks.
+		// A busy primary handles the first RE-SEND late, when the REPLY is already on its way. It therefore signs its
+		// reply only if a follower sends a signed REPLY.
 		if first && x.isPrimary() || !x.active() {
 			return
 		}
 		q.needsSigning = true
 	}
-	if q.selfSigned, q.delivered = false, false; q.request == nil {
+	if q.ownReplySigned, q.signedReplySent = false, false; q.request == nil {
 		q.request = r
 	}
 	x.serveResent(q)
@@ -115,7 +119,7 @@ func (x *Replica) onReSend(m *ReSend) {
 
 // tracksResends reports whether this replica stores re-sent requests. A passive replica stores them while views are
 // failing, because it may be active in the next view long before the client retries.
-func (x *Replica) tracksResends() bool { return x.active() || x.views.failures > 0 }
+func (x *Replica) tracksResends() bool { return x.active() || x.views.changesSinceCommit > 0 }
 
 // contains reports whether the table holds the body of a re-sent request.
 func (t *resendTable) contains(k protocols.RequestKey) bool {
@@ -148,7 +152,7 @@ func (x *Replica) serveResent(q *resentRequest) {
 
 // resumeResent serves all waiting re-sent requests after a view change.
 func (x *Replica) resumeResent() {
-	for _, c := range x.resends.order {
+	for _, c := range x.resends.evictionOrder {
 		q := x.resends.byClient[c]
 		x.requestTimer.stop(q)
 		if q.request == nil || !x.active() {
@@ -183,16 +187,16 @@ func (x *Replica) dropResent(q *resentRequest) {
 func (x *Replica) signReply(q *resentRequest) {
 	k := protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}
 	result, cached, _ := x.exec.Lookup(k)
-	settled := x.log.stableIndex
-	if s := x.log.at(x.log.committed); s != nil {
-		settled = s.endIndex
+	settled := x.log.stableRequestCount
+	if s := x.log.slotAt(x.log.lastCommitted); s != nil {
+		settled = s.executedCount
 	}
 	index := x.exec.ExecutedAt(k)
 	if !cached || !x.active() || x.phase == changingView || index > settled {
 		return
 	}
 	x.refreshResend(q, q.timestamp)
-	if q.selfSigned {
+	if q.ownReplySigned {
 		return
 	}
 	auth := x.env.Auth()
@@ -201,8 +205,8 @@ func (x *Replica) signReply(q *resentRequest) {
 		Replica: x.env.Self(),
 	}
 	m.Signature = auth.Sign(TagSigned, m.digest(auth))
-	q.selfSigned = true
-	q.signed[x.group.Members.Index(m.Replica)] = m
+	q.ownReplySigned = true
+	q.signedReplies[x.group.Members.Index(m.Replica)] = m
 	x.multicast(x.group.Members, m)
 	x.trySendSignedReply(q)
 }
@@ -218,8 +222,8 @@ func (x *Replica) onSigned(m *Signed) {
 		return
 	}
 	x.refreshResend(q, m.Timestamp)
-	q.signed[i], q.needsSigning = m, true
-	if !q.selfSigned {
+	q.signedReplies[i], q.needsSigning = m, true
+	if !q.ownReplySigned {
 		x.signReply(q)
 	} else {
 		x.trySendSignedReply(q)
@@ -228,12 +232,12 @@ func (x *Replica) onSigned(m *Signed) {
 
 // trySendSignedReply sends SIGNED-REPLY to the client once all active replicas have signed the same reply.
 func (x *Replica) trySendSignedReply(q *resentRequest) {
-	if q.delivered || !q.selfSigned {
+	if q.signedReplySent || !q.ownReplySigned {
 		return
 	}
-	own := q.signed[x.group.Members.Index(x.env.Self())]
+	own := q.signedReplies[x.group.Members.Index(x.env.Self())]
 	out := &SignedReply{View: own.View, Index: own.Index, Client: own.Client, Timestamp: own.Timestamp}
-	for _, m := range q.signed {
+	for _, m := range q.signedReplies {
 		if m == nil || m.Index != own.Index || m.Reply != own.Reply {
 			return
 		}
@@ -244,7 +248,7 @@ func (x *Replica) trySendSignedReply(q *resentRequest) {
 		return
 	}
 	out.Result = result
-	q.delivered = true
+	q.signedReplySent = true
 	x.dropResent(q)
 	if x.budget.AllowReply(protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}, result) {
 		x.send(q.client, out)

@@ -14,16 +14,16 @@ func TestSelectLogPrefersACommitToAPrepareOfTheSameView(t *testing.T) {
 	committed := &ViewChange{Log: []Entry{{View: 3, Seq: 1, Digest: protocols.Digest{2}}}}
 	prepared := &ViewChange{Pre: 3, Prepares: []Chosen{{Seq: 1, Digest: protocols.Digest{1}}}}
 	for _, set := range [][]*ViewChange{{committed, prepared}, {prepared, committed}} {
-		require.Equal(t, []protocols.Digest{{2}}, selectLog(set).batches)
+		require.Equal(t, []protocols.Digest{{2}}, selectLog(set).batchDigests)
 	}
 }
 
 func TestStoreBatchRetainsABatchUntilItsHighestSlot(t *testing.T) {
 	d := protocols.Digest{1}
-	x := &Replica{log: slotLog{batches: map[protocols.Digest]*storedBatch{d: {seq: 5}}}}
+	x := &Replica{log: slotLog{batches: map[protocols.Digest]*storedBatch{d: {highestSlot: 5}}}}
 	x.storeBatch(d, nil, 9)
 	x.storeBatch(d, nil, 7)
-	require.EqualValues(t, 9, x.log.batches[d].seq)
+	require.EqualValues(t, 9, x.log.batches[d].highestSlot)
 }
 
 func TestWipedReplicaAbstainsBeyondTheHighestReportedView(t *testing.T) {

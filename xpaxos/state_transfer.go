@@ -15,7 +15,7 @@ import (
 // Invariant: every target is a verified checkpoint proof or names the epoch's initial state. A snapshot is restored
 // only if it matches a target or a proof in the lazyBuffer.
 type stateFetch struct {
-	transfer *smr.Transfer // also sends the chunks of the servedSnapshot
+	transfer *smr.Transfer // receives snapshot chunks, and also sends chunks to peers
 	targets  []Proof       // the checkpoints whose state has been requested
 	running  bool
 }
@@ -57,8 +57,9 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 	if snapshot == nil {
 		return
 	}
-	defer snapshot.Release()                                      // by then the durable log has its own reference
-	proofs := slices.Concat(x.fetch.targets, x.lazyBuffer.proofs) // a long transfer may outlast its entry in targets
+	defer snapshot.Release() // the durable log takes its own reference to the snapshot
+	// Search the buffered proofs too, because the target of a long transfer may have been evicted.
+	proofs := slices.Concat(x.fetch.targets, x.lazyBuffer.proofs)
 	i := slices.IndexFunc(proofs, func(p Proof) bool { return p.Seq == seq && p.Digest == digest })
 	if i < 0 || seq <= x.log.stable.Seq && !x.epoch.awaitsState() {
 		x.fetch.stop()
@@ -81,10 +82,10 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 	x.writeSummary(snapshot) // replaying the earlier records would not reproduce this state
 	if x.active() {
 		x.tryAdoptNewView()
-		x.advance() // execution may have been waiting for the epoch's initial state
+		x.commitAndExecute() // execution may have been waiting for the epoch's initial state
 		return
 	}
-	x.executeLearned()
+	x.executePeerEntries()
 	x.continueDiskRecovery(false)
 }
 
@@ -93,14 +94,14 @@ func (x *Replica) onStateRestored(p *Proof) {
 	for _, s := range x.log.slots { // these slots were executed on the replaced state
 		s.executed, s.replyTree = false, nil
 	}
-	x.checkpoints.local, x.log.executed = x.checkpoints.local[:0], p.Seq
+	x.checkpoints.local, x.log.lastExecuted = x.checkpoints.local[:0], p.Seq
 	_, root := x.exec.Digest()
 	index := x.exec.Executed()
 	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Seq: p.Seq, Index: index, Digest: p.Digest})
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: p.Seq, Index: index, Digest: root, Root: true})
 	x.pruneTo(p, index)
 	if x.epoch.awaitsState() {
-		x.epoch.changes.Missing = nil
+		x.epoch.hooks.Missing = nil
 	}
 	x.tryEndEpoch()
 }
@@ -114,37 +115,37 @@ type servedSnapshot struct {
 	requestedAt protocols.Time // when a chunk was last served
 }
 
-// snapshotRetention is how long the served snapshot is kept after its last request, in multiples of the option resend.
-// Without it, no transfer would complete if checkpoints were more frequent than transfers.
-const snapshotRetention = 16
+// snapshotRetentionFactor is how long the served snapshot is kept after its last request, in multiples of the resend
+// interval. Without it, no transfer would complete if checkpoints were more frequent than transfers.
+const snapshotRetentionFactor = 16
 
 // onFetchState handles FETCH-STATE. It serves the state at the stable checkpoint, or an older snapshot that is still
 // being fetched.
 func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
 	now := x.env.Now()
-	if x.served.snapshot == nil || m.Slot > x.served.proof.Seq ||
-		now.Sub(x.served.requestedAt) > snapshotRetention*x.opt.resendInterval {
-		if m.Slot > x.log.stable.Seq || x.log.stable.Seq == 0 && x.epoch.initialState.IsZero() ||
+	if x.servedState.snapshot == nil || m.Slot > x.servedState.proof.Seq ||
+		now.Sub(x.servedState.requestedAt) > snapshotRetentionFactor*x.opt.resendInterval {
+		if m.Slot > x.log.stable.Seq || x.log.stable.Seq == 0 && x.epoch.initialStateDigest.IsZero() ||
 			x.epoch.awaitsState() {
 			return
 		}
-		if x.served.snapshot == nil || x.served.proof.Seq != x.log.stable.Seq {
-			snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableIndex)
+		if x.servedState.snapshot == nil || x.servedState.proof.Seq != x.log.stable.Seq {
+			snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableRequestCount)
 			if err != nil {
 				x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
 				return
 			}
-			x.served.snapshot.Release()
-			if x.served.proof, x.served.snapshot = x.log.stable, snapshot; x.log.stable.Seq == 0 {
-				x.served.proof.Digest = x.epoch.initialState
+			x.servedState.snapshot.Release()
+			if x.servedState.proof, x.servedState.snapshot = x.log.stable, snapshot; x.log.stable.Seq == 0 {
+				x.servedState.proof.Digest = x.epoch.initialStateDigest
 			}
 		}
 	}
-	offer := budget.Snapshot[*smr.State]{Slot: x.served.proof.Seq, Digest: x.served.proof.Digest, State: x.served.snapshot}
+	offer := budget.Snapshot[*smr.State]{Slot: x.servedState.proof.Seq, Digest: x.servedState.proof.Digest, State: x.servedState.snapshot}
 	if offer.Slot > 0 { // the requester may only have the proof of a different checkpoint
-		offer.SendProof = func() { x.send(from, &LazyCheckpoint{Proof: x.served.proof}) }
+		offer.SendProof = func() { x.send(from, &LazyCheckpoint{Proof: x.servedState.proof}) }
 	}
 	if allowed, _ := offer.Serve(x.budget, x.fetch.transfer, from, m.Chunk); allowed {
-		x.served.requestedAt = now
+		x.servedState.requestedAt = now
 	}
 }

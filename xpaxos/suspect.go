@@ -13,19 +13,20 @@ const maxFutureViews = 1024
 
 // viewHistory holds the SUSPECTs that lead from one view to the next.
 //
-// Invariant: chain holds one SUSPECT per view, without gaps, and ends with the view before the current view. It is
-// shortened only when a checkpoint proof lets a lagging replica skip the earlier views.
+// Invariant: suspectChain holds one SUSPECT per view, without gaps, and ends with the view before the current view. It
+// is shortened only when a checkpoint proof lets a lagging replica skip the earlier views.
 type viewHistory struct {
-	chainStart Proof // a checkpoint proof, which shows that its view started
-	chain      []Suspect
-	future     map[uint64]*Suspect // SUSPECTs for views that this replica has not reached, keyed by view
-	peerViews  []uint64            // per replica: the highest view that it is known to have entered
-	failures   uint64              // the number of view changes since the last new commit
+	// chainStart is a checkpoint proof from the view at which the chain starts. It proves that this view started.
+	chainStart         Proof
+	suspectChain       []Suspect
+	futureSuspects     map[uint64]*Suspect // SUSPECTs for views that this replica has not reached, keyed by view
+	peerViews          []uint64            // per replica: the highest view that it is known to have entered
+	changesSinceCommit uint64              // the number of view changes since the last new commit
 }
 
 // pruneTo drops the SUSPECTs before the view of a stable checkpoint, whose proof lets a lagging replica skip them.
 func (h *viewHistory) pruneTo(p *Proof) {
-	h.chain = slices.DeleteFunc(h.chain, func(s Suspect) bool { return s.View < p.View })
+	h.suspectChain = slices.DeleteFunc(h.suspectChain, func(s Suspect) bool { return s.View < p.View })
 	if p.View >= h.chainStart.View {
 		h.chainStart = *p
 	}
@@ -42,18 +43,20 @@ func (x *Replica) suspect(reason string, client protocols.NodeID) {
 	s.Signature = auth.Sign(TagSuspect, s.digest(auth))
 	x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: x.view, Peer: x.group.Primary, Note: reason})
 	x.onSuspect(x.env.Self(), s)
-	if client.IsClient() { // sent last: the signer must have left the view even if it crashes now; see diskLoss
+	if client.IsClient() {
+		// The client gets the SUSPECT only after the view change is logged. The signer has then left the view even if
+		// it crashes now, which recovery from disk loss relies on; see diskLoss.
 		x.send(client, s)
 	}
 }
 
 // onSuspect handles SUSPECT. A SUSPECT for a future view is buffered, and never makes the replica skip a view.
 func (x *Replica) onSuspect(from protocols.NodeID, s *Suspect) {
-	if s.View < x.view || s.View-x.view > maxFutureViews || x.views.future[s.View] != nil ||
+	if s.View < x.view || s.View-x.view > maxFutureViews || x.views.futureSuspects[s.View] != nil ||
 		!x.groups.At(s.View).Has(s.Replica) {
 		return
 	}
-	x.views.future[s.View] = s
+	x.views.futureSuspects[s.View] = s
 	if s.View > x.view {
 		x.multicast(x.cfg.Replicas, s)
 		if from.IsReplica() {
@@ -66,12 +69,12 @@ func (x *Replica) onSuspect(from protocols.NodeID, s *Suspect) {
 // advanceView moves to the next view for as long as there is a SUSPECT for the current view.
 func (x *Replica) advanceView() {
 	rec := &ViewRecord{}
-	for s := x.views.future[x.view]; s != nil; s = x.views.future[x.view] {
-		delete(x.views.future, x.view)
+	for s := x.views.futureSuspects[x.view]; s != nil; s = x.views.futureSuspects[x.view] {
+		delete(x.views.futureSuspects, x.view)
 		rec.Suspects = append(rec.Suspects, *s)
-		x.views.chain = append(x.views.chain, *s)
+		x.views.suspectChain = append(x.views.suspectChain, *s)
 		x.view++
-		x.views.failures++
+		x.views.changesSinceCommit++
 	}
 	if len(rec.Suspects) > 0 {
 		x.enterView(rec)
@@ -106,7 +109,7 @@ func (x *Replica) notePeerView(peer protocols.NodeID, view uint64) {
 	x.detector.noteView(peer, view)
 	x.suspectIfBarred()
 	x.suspectIfMemberAbsent()
-	if c := x.change; c != nil && c.netTimerExpired && !c.vcTimerStarted {
+	if c := x.viewChange; c != nil && c.netTimerExpired && !c.vcTimerStarted {
 		x.trySendVCFinal()
 	}
 }
@@ -133,12 +136,12 @@ func (x *Replica) sendChainIfBehind(peer protocols.NodeID, view uint64) {
 // checkpoint proof that lets the receiver skip to the start of the chain.
 func (x *Replica) sendChain(to protocols.NodeID, view uint64) {
 	m := &Chain{}
-	i := slices.IndexFunc(x.views.chain, func(s Suspect) bool { return s.View >= view })
+	i := slices.IndexFunc(x.views.suspectChain, func(s Suspect) bool { return s.View >= view })
 	if x.views.chainStart.View > view {
 		m.Proof = x.views.chainStart
 	}
 	if i >= 0 {
-		m.Suspects = slices.Clone(x.views.chain[i:])
+		m.Suspects = slices.Clone(x.views.suspectChain[i:])
 	}
 	if m.Proof.Seq > 0 || len(m.Suspects) > 0 {
 		x.sendBudgeted(to, m, x.view, 0)
@@ -153,9 +156,9 @@ func (x *Replica) onChain(m *Chain) {
 	}
 	for i := range m.Suspects {
 		s := &m.Suspects[i]
-		if s.View >= x.view && s.View-x.view <= maxFutureViews && x.views.future[s.View] == nil &&
+		if s.View >= x.view && s.View-x.view <= maxFutureViews && x.views.futureSuspects[s.View] == nil &&
 			x.groups.At(s.View).Has(s.Replica) {
-			x.views.future[s.View] = s
+			x.views.futureSuspects[s.View] = s
 		}
 	}
 	x.advanceView()
@@ -163,15 +166,15 @@ func (x *Replica) onChain(m *Chain) {
 
 // skipToView enters the view of a checkpoint proof, which shows that the view has started.
 func (x *Replica) skipToView(p *Proof) {
-	x.view, x.views.chain, x.views.chainStart, x.group = p.View, nil, *p, x.groups.At(p.View)
-	for v := range x.views.future {
+	x.view, x.views.suspectChain, x.views.chainStart, x.group = p.View, nil, *p, x.groups.At(p.View)
+	for v := range x.views.futureSuspects {
 		if v < x.view {
-			delete(x.views.future, v)
+			delete(x.views.futureSuspects, v)
 		}
 	}
-	x.phase, x.change, x.diskLoss.recalls = running, nil, nil
+	x.phase, x.viewChange, x.diskLoss.recalls = running, nil, nil
 	clear(x.checkpoints.votes)
-	clear(x.normal.outOfOrder)
+	clear(x.normal.earlyPrepares)
 	x.logRecord(&ViewRecord{View: x.view, Proof: *p})
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventViewChange, View: x.view, Peer: x.group.Primary, Note: x.roleNote(),

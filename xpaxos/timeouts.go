@@ -15,12 +15,13 @@ import (
 
 // timingState holds the measurements from which the timeouts are computed. It affects only liveness.
 type timingState struct {
-	adaptive   backoff.Timeout // timer_req, adapted to the time between executions
-	meter      probe.Meter     // measures round trips to the other replicas
-	progress   probe.Progress  // tracks the order and rate at which requests are served
-	progressAt protocols.Time  // when a new request was last executed
-	lag        time.Duration   // the longest delay in this replica's send queues since a view failed; see sampleLag
-	lagAt      protocols.Time  // when lag last changed
+	adaptiveTimeout backoff.Timeout // timer_req, adapted to the time between executions
+	roundTripMeter  probe.Meter     // measures round trips to the other replicas
+	progress        probe.Progress  // tracks the order and rate at which requests are served
+	progressAt      protocols.Time  // when a new request was last executed
+	// queueDelay is the longest delay in this replica's send queues since a view failed; see sampleQueueDelay.
+	queueDelay          time.Duration
+	queueDelayChangedAt protocols.Time // when queueDelay last changed
 
 	netTimerStart, vcTimerStart protocols.Time // when timer_net and timer_vc of the current view started
 }
@@ -28,17 +29,17 @@ type timingState struct {
 // withBackoff doubles the timeout d for each full cycle of groups that committed nothing new. It does not double per
 // view, because t faulty replicas can make nearly all groups fail.
 func (x *Replica) withBackoff(d time.Duration) time.Duration {
-	return min(d<<min(x.views.failures/x.groups.Period(), 16), max(d, x.opt.maxTimeout))
+	return min(d<<min(x.views.changesSinceCommit/x.groups.Period(), 16), max(d, x.opt.maxTimeout))
 }
 
-// withBackoffAndLag returns withBackoff(d) plus lagFactor times the delay of this replica's send queues.
-func (x *Replica) withBackoffAndLag(d time.Duration, lagFactor time.Duration) time.Duration {
-	return x.withBackoff(d) + lagFactor*min(x.timing.lag, x.opt.maxTimeout)
+// withBackoffAndQueueDelay returns withBackoff(d) plus delayFactor times the delay of this replica's send queues.
+func (x *Replica) withBackoffAndQueueDelay(d time.Duration, delayFactor time.Duration) time.Duration {
+	return x.withBackoff(d) + delayFactor*min(x.timing.queueDelay, x.opt.maxTimeout)
 }
 
 // requestTimeout returns timer_req: how long the view may go without progress while a re-sent request waits.
 func (x *Replica) requestTimeout() time.Duration {
-	return x.withBackoffAndLag(x.timing.baseRequestTimeout(), 4)
+	return x.withBackoffAndQueueDelay(x.timing.baseRequestTimeout(), 4)
 }
 
 // minTimeoutRoundTrips is the minimum of timer_req in measured round trips.
@@ -46,12 +47,12 @@ const minTimeoutRoundTrips = 8
 
 // baseRequestTimeout returns the option request_timeout, raised for a slow network.
 func (t *timingState) baseRequestTimeout() time.Duration {
-	return t.adaptive.AtLeast(minTimeoutRoundTrips * t.meter.Trip())
+	return t.adaptiveTimeout.AtLeast(minTimeoutRoundTrips * t.roundTripMeter.Trip())
 }
 
 // silenceTimeout returns the time within which every correct replica should send a message for a new view.
 func (x *Replica) silenceTimeout() time.Duration {
-	return x.withBackoffAndLag(2*max(x.opt.delta, x.timing.meter.Trip()), 4)
+	return x.withBackoffAndQueueDelay(2*max(x.opt.delta, x.timing.roundTripMeter.Trip()), 4)
 }
 
 // viewChangeTimeout returns timer_vc. One replica may receive all VIEW-CHANGEs at once, while another enters the view Δ
@@ -60,27 +61,28 @@ func (x *Replica) silenceTimeout() time.Duration {
 // by twice as much.
 func (x *Replica) viewChangeTimeout() time.Duration {
 	minimum := 7 * x.opt.delta
-	if x.opt.detect {
+	if x.opt.detectFaults {
 		minimum += 3 * x.opt.delta
 	}
-	return x.withBackoffAndLag(max(x.opt.viewChangeTimeout, minimum)+2*(x.timing.baseRequestTimeout()-x.opt.requestTimeout), 8)
+	return x.withBackoffAndQueueDelay(max(x.opt.viewChangeTimeout,
+		minimum)+2*(x.timing.baseRequestTimeout()-x.opt.requestTimeout), 8)
 }
 
-// lagHalfLife is the half-life of the measured send queue delay, as a multiple of that delay.
-const lagHalfLife = 128
+// queueDelayHalfLife is the half-life of the measured send queue delay, as a multiple of that delay.
+const queueDelayHalfLife = 128
 
-// sampleLag measures the delay of this replica's send queues between the end of a view and the next progress. A view
-// change sends whole logs, which on a slow link takes longer than timer_vc, and each failed attempt would queue more
-// logs. A view that was so costly to start also deserves a longer timer_req. Only a delay of at least Δ to more than t
-// peers counts, so faulty replicas cannot cause it.
-func (x *Replica) sampleLag() {
+// sampleQueueDelay measures the delay of this replica's send queues between the end of a view and the next progress. A
+// view change sends whole logs, which on a slow link takes longer than timer_vc, and each failed attempt would queue
+// more logs. A view that was so costly to start also deserves a longer timer_req. Only a delay of at least Δ to more
+// than t peers counts, so faulty replicas cannot cause it.
+func (x *Replica) sampleQueueDelay() {
 	now := x.env.Now()
-	for x.timing.lag > 0 && now.Sub(x.timing.lagAt)/lagHalfLife >= x.timing.lag {
-		x.timing.lag, x.timing.lagAt = x.timing.lag/2, x.timing.lagAt.Add(lagHalfLife*x.timing.lag)
+	for x.timing.queueDelay > 0 && now.Sub(x.timing.queueDelayChangedAt)/queueDelayHalfLife >= x.timing.queueDelay {
+		x.timing.queueDelay, x.timing.queueDelayChangedAt = x.timing.queueDelay/2, x.timing.queueDelayChangedAt.Add(queueDelayHalfLife*x.timing.queueDelay)
 	}
-	if x.views.failures > 0 {
-		if d := backoff.Congestion(x.env, x.cfg.Replicas, x.cfg.F, x.opt.delta); d > x.timing.lag {
-			x.timing.lag, x.timing.lagAt = d, now
+	if x.views.changesSinceCommit > 0 {
+		if d := backoff.Congestion(x.env, x.cfg.Replicas, x.cfg.F, x.opt.delta); d > x.timing.queueDelay {
+			x.timing.queueDelay, x.timing.queueDelayChangedAt = d, now
 		}
 	}
 }
@@ -92,12 +94,12 @@ func (x *Replica) noteProgress() {
 		return
 	}
 	now := x.env.Now()
-	if x.timing.adaptive.Get() > x.opt.requestTimeout &&
+	if x.timing.adaptiveTimeout.Get() > x.opt.requestTimeout &&
 		backoff.Congestion(x.env, x.cfg.Replicas, x.cfg.F, x.opt.delta/8) > 0 {
 		// This replica's link is slow, not only the primary, so the ceiling must not decay.
-		x.timing.adaptive.Raise(now, x.timing.adaptive.Get())
+		x.timing.adaptiveTimeout.Raise(now, x.timing.adaptiveTimeout.Get())
 	}
-	x.timing.adaptive.Progress(now, now.Sub(x.timing.progressAt))
-	x.timing.meter.NoteProgress()
+	x.timing.adaptiveTimeout.Progress(now, now.Sub(x.timing.progressAt))
+	x.timing.roundTripMeter.NoteProgress()
 	x.timing.progressAt = now
 }

@@ -7,35 +7,36 @@ import "github.com/edgebft/edgebft/protocols"
 // viewChangeState holds the messages of the change to the current view. Passive replicas collect none from others.
 //
 // Invariant: the replica signs at most one VIEW-CHANGE, VC-FINAL and VC-CONFIRM per view, and logs each before sending
-// it. vcSet does not change once ownFinal is set.
+// it. vcSet does not change once ownVCFinal is set.
 type viewChangeState struct {
 	ownViewChange   *ViewChange
 	sentAt          protocols.Time            // when this replica last sent a message of the view change
 	netTimerExpired bool                      // timer_net (2Δ) has expired
 	vcTimerStarted  bool                      // timer_vc has been started
-	vcSet           []*ViewChange             // VCSet, by sender
-	verified        map[protocols.Digest]bool // digests of the VIEW-CHANGEs that passed verification
-	ownFinal        *VCFinal                  // the VC-FINAL that this replica sent
-	finals          []*VCFinal                // indexed like Group.Members
-	selection       *selection
+	vcSet           []*ViewChange             // the received VIEW-CHANGEs, indexed by sender (VCSet in the paper)
+	verifiedDigests map[protocols.Digest]bool // digests of the VIEW-CHANGEs that passed verification
+	ownVCFinal      *VCFinal                  // the VC-FINAL that this replica sent
+	vcFinals        []*VCFinal                // one per active replica, indexed like Group.Members
+	selection       *selectedLog
 	newView         *NewView
 	// attachedBatches holds the batches that arrived with VIEW-CHANGEs.
 	attachedBatches map[protocols.Digest][]protocols.Request
-	// The remaining fields are for fault detection. union holds the VIEW-CHANGEs of all VC-FINALs, and digests their
-	// digests. unaccused is union without the accused senders; it is set when VC-CONFIRM is sent.
-	union      []*ViewChange
-	digests    []protocols.Digest
-	accused    map[protocols.NodeID]bool
-	unaccused  []*ViewChange
-	ownConfirm *Confirm   // possibly sent by an earlier incarnation
-	confirms   []*Confirm // indexed like Group.Members
+	// The remaining fields are for fault detection. mergedViewChanges holds the VIEW-CHANGEs of all VC-FINALs, and
+	// mergedDigests holds their digests. unaccusedViewChanges is the same list without the accused senders; it is set
+	// when VC-CONFIRM is sent.
+	mergedViewChanges    []*ViewChange
+	mergedDigests        []protocols.Digest
+	accused              map[protocols.NodeID]bool
+	unaccusedViewChanges []*ViewChange
+	ownConfirm           *Confirm   // this replica's VC-CONFIRM, possibly from before a restart
+	confirms             []*Confirm // one per active replica, indexed like Group.Members
 }
 
 // enterView starts the change to x.view: it logs rec and sends VIEW-CHANGE to the view's active replicas.
 func (x *Replica) enterView(rec *ViewRecord) {
 	x.group = x.groups.At(x.view)
 	x.phase = running
-	x.timing.adaptive.Raise(x.env.Now(), 2*x.requestTimeout())
+	x.timing.adaptiveTimeout.Raise(x.env.Now(), 2*x.requestTimeout())
 	x.requestTimer.stopAll()
 	x.env.CancelTimer(x.normal.batchTimer)
 	x.normal.batchTimer = 0
@@ -43,8 +44,8 @@ func (x *Replica) enterView(rec *ViewRecord) {
 		x.fetch.stop()
 	}
 	clear(x.checkpoints.votes)
-	clear(x.normal.outOfOrder)
-	rec.View, x.change, x.diskLoss.recalls = x.view, nil, nil
+	clear(x.normal.earlyPrepares)
+	rec.View, x.viewChange, x.diskLoss.recalls = x.view, nil, nil
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventViewChange, View: x.view, Peer: x.group.Primary, Note: x.roleNote(),
 	})
@@ -72,7 +73,7 @@ func (x *Replica) buildViewChange(view uint64) *ViewChange {
 			m.Log = append(m.Log, *s.entry)
 		}
 	}
-	if x.opt.detect {
+	if x.opt.detectFaults {
 		x.addPrepareLog(m)
 	}
 	return m
@@ -102,13 +103,13 @@ func (x *Replica) addPrepareLog(m *ViewChange) {
 		}
 	}
 	if i := x.detection.originIndex(x.log.prepareView); i >= 0 {
-		m.Confirms = x.detection.origins[i].Confirms
+		m.Confirms = x.detection.viewOrigins[i].Confirms
 	}
 }
 
 // startViewChange initializes the view change state and starts timer_net.
 func (x *Replica) startViewChange(own *ViewChange) {
-	x.change = x.newViewChangeState(own)
+	x.viewChange = x.newViewChangeState(own)
 	if x.active() {
 		x.phase = changingView
 	}
@@ -122,8 +123,9 @@ func (x *Replica) newViewChangeState(own *ViewChange) *viewChangeState {
 	n := len(x.group.Members)
 	return &viewChangeState{
 		ownViewChange: own, sentAt: x.env.Now(), vcSet: make([]*ViewChange, x.cfg.N),
-		verified: make(map[protocols.Digest]bool), attachedBatches: make(map[protocols.Digest][]protocols.Request),
-		finals: make([]*VCFinal, n), confirms: make([]*Confirm, n),
+		verifiedDigests: make(map[protocols.Digest]bool),
+		attachedBatches: make(map[protocols.Digest][]protocols.Request),
+		vcFinals:        make([]*VCFinal, n), confirms: make([]*Confirm, n),
 	}
 }
 
@@ -145,21 +147,23 @@ func (m *ViewChange) valid(g *Groups) bool {
 
 // validViewChange reports whether a correct replica could send m under this cluster's options.
 func (x *Replica) validViewChange(m *ViewChange) bool {
-	if !x.opt.detect { // selectLog would prefer an unverified prepare log to committed entries
+	if !x.opt.detectFaults {
+		// Without fault detection, prepare logs are not validated. Reject them, because selectLog would prefer them to
+		// committed entries.
 		return m.valid(&x.groups) && len(m.Prepares) == 0
 	}
-	return m.valid(&x.groups) && m.validPrepares(&x.groups) && uint64(len(m.Prepares)) <= 2*x.opt.window
+	return m.valid(&x.groups) && m.validPrepares(&x.groups) && uint64(len(m.Prepares)) <= 2*x.opt.logWindow
 }
 
 // onViewChange handles VIEW-CHANGE.
 func (x *Replica) onViewChange(m *ViewChange) {
-	c := x.change
-	if !x.active() || c == nil || x.phase != changingView || c.ownFinal != nil || int(m.Replica) >= x.cfg.N ||
+	c := x.viewChange
+	if !x.active() || c == nil || x.phase != changingView || c.ownVCFinal != nil || int(m.Replica) >= x.cfg.N ||
 		c.vcSet[m.Replica] != nil || !x.validViewChange(m) || !x.collectBatches(m) {
 		return
 	}
 	c.vcSet[m.Replica] = m
-	c.verified[m.digestWithSignature(x.env.Auth())] = true
+	c.verifiedDigests[m.digestWithSignature(x.env.Auth())] = true
 	x.catchUp.progressCount++
 	x.trySendVCFinal()
 }
@@ -168,8 +172,8 @@ func (x *Replica) onViewChange(m *ViewChange) {
 // is needed for safety: the only correct and synchronous replica that holds a committed request may not be among the
 // first n-t. A replica that lost its disk does not count towards n-t.
 func (x *Replica) trySendVCFinal() {
-	c := x.change
-	if c == nil || c.ownFinal != nil || !x.active() || x.phase != changingView {
+	c := x.viewChange
+	if c == nil || c.ownVCFinal != nil || !x.active() || x.phase != changingView {
 		return
 	}
 	all, intact := 0, 0
@@ -198,22 +202,22 @@ func (x *Replica) trySendVCFinal() {
 	}
 	f.Signature = auth.Sign(TagVCFinal, f.digest(auth))
 	x.logRecord(&ViewRecord{View: x.view, Final: []VCFinal{*f}})
-	x.setOwnFinal(f)
+	x.setOwnVCFinal(f)
 	c.sentAt = x.env.Now()
 	x.multicast(x.group.Members, f)
 	x.tryMergeFinals()
 }
 
-// setOwnFinal stores this replica's VC-FINAL and starts timer_vc.
-func (x *Replica) setOwnFinal(f *VCFinal) {
-	c := x.change
-	c.ownFinal, c.finals[x.group.Members.Index(f.Replica)] = f, f
+// setOwnVCFinal stores this replica's VC-FINAL and starts timer_vc.
+func (x *Replica) setOwnVCFinal(f *VCFinal) {
+	c := x.viewChange
+	c.ownVCFinal, c.vcFinals[x.group.Members.Index(f.Replica)] = f, f
 	x.startViewChangeTimer()
 }
 
 // startViewChangeTimer starts timer_vc, unless it is already running.
 func (x *Replica) startViewChangeTimer() {
-	if c := x.change; c != nil {
+	if c := x.viewChange; c != nil {
 		if c.vcTimerStarted {
 			return
 		}
@@ -230,22 +234,22 @@ func (x *Replica) onViewChangeTimeout() {
 		x.env.SetTimer(left, timerViewChange, x.view)
 		return
 	}
-	x.noteMissingFinals()
+	x.recordMissingVCFinals()
 	x.suspect("the view change took too long", protocols.Nobody)
 }
 
 // onVCFinal handles VC-FINAL.
 func (x *Replica) onVCFinal(f *VCFinal) {
 	k := x.group.Members.Index(f.Replica)
-	c := x.change
-	if !x.active() || c == nil || x.phase != changingView || k < 0 || c.finals[k] != nil {
+	c := x.viewChange
+	if !x.active() || c == nil || x.phase != changingView || k < 0 || c.vcFinals[k] != nil {
 		return
 	}
 	if why := x.vcFinalDefect(f); why != "" {
 		x.suspect(why, protocols.Nobody)
 		return
 	}
-	c.finals[k], x.detector.missedFinal[f.Replica] = f, 0
+	c.vcFinals[k], x.detector.missedVCFinalView[f.Replica] = f, 0
 	x.catchUp.progressCount++
 	x.tryMergeFinals()
 }
@@ -277,7 +281,7 @@ func (x *Replica) vcFinalDefect(f *VCFinal) string {
 func (x *Replica) verifyNestedViewChange(m *ViewChange) bool {
 	auth := x.env.Auth()
 	d := m.digestWithSignature(auth)
-	if x.change.verified[d] {
+	if x.viewChange.verifiedDigests[d] {
 		return true
 	}
 	if !x.validViewChange(m) {
@@ -289,6 +293,6 @@ func (x *Replica) verifyNestedViewChange(m *ViewChange) bool {
 			return false
 		}
 	}
-	x.change.verified[d] = true
+	x.viewChange.verifiedDigests[d] = true
 	return true
 }

@@ -20,7 +20,7 @@ func followerOfView1(t *testing.T) *fixture { return newFixture(t, 2, 3).enterVi
 // replica's own.
 func (f *fixture) exchangeViewChanges(a, b *ViewChange) *fixture {
 	final := *sentOnce[*VCFinal](f.receive(a.Replica, a).receive(b.Replica, b))
-	final.Replica = f.x.group.Members.Without(final.Replica)[0]
+	final.Replica = f.replica.group.Members.Without(final.Replica)[0]
 	return f.receive(final.Replica, signAs(final.Replica, &final))
 }
 
@@ -43,14 +43,14 @@ func TestReplicaIgnoresInvalidSuspects(t *testing.T) {
 }
 
 func TestReplicaIgnoresInvalidViewChanges(t *testing.T) {
-	unsigned := committedAt(1)
+	unsigned := committedEntryAt(1)
 	unsigned.Signatures = unsigned.Signatures[:1]
-	requireIgnored(t, followerOfView1, 0, viewChangeOf(0, 1, committedAt(1), committedAt(2)), messageCases{
+	requireIgnored(t, followerOfView1, 0, viewChangeOf(0, 1, committedEntryAt(1), committedEntryAt(2)), messageCases{
 		"forged signature":              signAs(1, viewChangeOf(0, 1)),
 		"not a member":                  viewChangeOf(3, 1),
-		"second of a replica":           viewChangeOf(2, 1, committedAt(1)),
-		"repeated slot":                 viewChangeOf(0, 1, committedAt(1), committedAt(1)),
-		"slot beyond any window":        viewChangeOf(0, 1, committedAt(2*MaxWindow+1)),
+		"second of a replica":           viewChangeOf(2, 1, committedEntryAt(1)),
+		"repeated slot":                 viewChangeOf(0, 1, committedEntryAt(1), committedEntryAt(1)),
+		"slot beyond any window":        viewChangeOf(0, 1, committedEntryAt(2*MaxWindow+1)),
 		"entry of the new view":         viewChangeOf(0, 1, entryOf(1, 1, digestOf(1), 0, 2)),
 		"entry of another group":        viewChangeOf(0, 1, entryOf(0, 1, digestOf(1), 0, 2)),
 		"entry without a signature":     viewChangeOf(0, 1, unsigned),
@@ -64,7 +64,7 @@ func TestPrepareLogCannotReplaceCommitsWithoutDetection(t *testing.T) {
 	invented := signAs(1, &ViewChange{View: 1, Replica: 1, Pre: 9, Primary: 1, Prepares: newViewOf(1, 9, 2).Chosen})
 	f := passiveAtSlot2(t).enterView(1)
 	f.receive(1, invented).receive(0, viewChangeOf(0, 1), vcFinalOf(0, 1, viewChangeOf(0, 1), viewChangeOf(1, 1))).waitTwoDelta()
-	require.Equal(t, []protocols.Digest{digestOf(1), digestOf(2)}, f.x.change.selection.batches)
+	require.Equal(t, []protocols.Digest{digestOf(1), digestOf(2)}, f.replica.viewChange.selection.batchDigests)
 
 	f = followerOfView1(t).receive(0, vcFinalOf(0, 1, viewChangeOf(0, 1), invented))
 	require.Equal(t, []string{"a VC-FINAL with an invalid VIEW-CHANGE"}, f.notes(protocols.EventSuspect))
@@ -82,7 +82,7 @@ func TestReplicaIgnoresUnauthorizedFinals(t *testing.T) {
 
 func TestInvalidFinalEndsTheView(t *testing.T) {
 	a, b := viewChangeOf(0, 1), viewChangeOf(1, 1)
-	require.EqualValues(t, 1, followerOfView1(t).receive(0, vcFinalOf(0, 1, a, b)).x.view)
+	require.EqualValues(t, 1, followerOfView1(t).receive(0, vcFinalOf(0, 1, a, b)).replica.view)
 	for name, set := range map[string][]*ViewChange{
 		"other view":              {a, viewChangeOf(1, 2)},
 		"repeated replica":        {a, a},
@@ -93,13 +93,13 @@ func TestInvalidFinalEndsTheView(t *testing.T) {
 		"forged VIEW-CHANGE":      {a, signAs(0, viewChangeOf(1, 1))},
 		"malformed VIEW-CHANGE":   {a, viewChangeOf(1, 1, entryOf(0, 1, digestOf(1), 0))},
 	} {
-		require.EqualValues(t, 2, followerOfView1(t).receive(0, vcFinalOf(0, 1, set...)).x.view, name)
+		require.EqualValues(t, 2, followerOfView1(t).receive(0, vcFinalOf(0, 1, set...)).replica.view, name)
 	}
 }
 
 func TestViewChangeIsVerifiedOnce(t *testing.T) {
 	f := followerOfView1(t).exchangeViewChanges(viewChangeOf(0, 1), viewChangeOf(1, 1))
-	require.Equal(t, 4, f.keys.verified, "SUSPECT, two VIEW-CHANGEs and VC-FINAL")
+	require.Equal(t, 4, f.keys.verifications, "SUSPECT, two VIEW-CHANGEs and VC-FINAL")
 }
 
 func TestFollowerIgnoresUnauthorizedNewViews(t *testing.T) {

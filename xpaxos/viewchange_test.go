@@ -28,17 +28,17 @@ const crashDetectionTime = testTimeout + hop + testTimeout/ticksPerTimeout
 
 // The follower crashes. The next view starts 2Δ plus a few message delays after the SUSPECT.
 func TestFollowerCrashCausesOneViewChange(t *testing.T) {
-	w := newWorld(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 1))
+	w := newTestCluster(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 1))
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
 	require.Equal(t, []uint64{1}, w.views[2])
-	// SUSPECT, VC-FINAL, NEW-VIEW and COMMIT, then PREPARE, COMMIT and REPLY.
+	// The message delays are SUSPECT, VC-FINAL, NEW-VIEW and COMMIT, followed by PREPARE, COMMIT and REPLY.
 	require.Equal(t, []time.Duration{crashDetectionTime + 2*delta + 7*hop}, w.outages(testTimeout))
 }
 
 // The primary crashes. The next group also contains it, and is skipped without a wait.
 func TestPrimaryCrashSkipsItsNextGroup(t *testing.T) {
-	w := newWorld(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 0))
+	w := newTestCluster(t, setup{Clients: 1, PerClient: 200}, crash(100*hop, 0, 0))
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1, 2}, w.views[1])
 	require.Equal(t, []uint64{1, 2}, w.views[2])
@@ -53,7 +53,9 @@ func TestRollingCrashesAcrossRegions(t *testing.T) {
 	ec2, err := topology.Load("ec2")
 	require.NoError(t, err)
 	const s = time.Second
-	w := newWorld(t, setup{Topology: ec2, Clients: 2, PerClient: 8000, Options: map[string]int64{"delta": int64(1250 * time.Millisecond), "client_timeout": int64(1500 * time.Millisecond)}},
+	w := newTestCluster(t, setup{
+		Topology: ec2, Clients: 2, PerClient: 8000, Options: map[string]int64{"delta": int64(1250 * time.Millisecond), "client_timeout": int64(1500 * time.Millisecond)},
+	},
 		crash(180*s, 20*s, 1), crash(300*s, 20*s, 0), crash(420*s, 20*s, 2))
 	w.Run(t, 179*s)
 	require.Empty(t, w.views)
@@ -73,11 +75,11 @@ func TestRollingCrashesAcrossRegions(t *testing.T) {
 // group with its first PROBE.
 func TestIdleClientCatchesUpManyViews(t *testing.T) {
 	const late = time.Hour
-	w := newWorld(t, setup{F: 2, Plan: []clientPlan{{Ops: 50}, {Begin: late, Ops: 20}}}, crash(50*hop, 0, 0, 1))
+	w := newTestCluster(t, setup{F: 2, Plan: []clientPlan{{Ops: 50}, {Begin: late, Ops: 20}}}, crash(50*hop, 0, 0, 1))
 	w.Run(t, late-time.Second)
 	require.Len(t, w.Samples, 50)
-	require.Len(t, w.viewStarted, 1)
-	require.Contains(t, w.viewStarted, uint64(9))
+	require.Len(t, w.viewStartedAt, 1)
+	require.Contains(t, w.viewStartedAt, uint64(9))
 	w.finish(t, time.Minute)
 	require.Equal(t, testTimeout/2+6*hop, w.Samples[50].Finished.Sub(w.Samples[50].Sent),
 		"PROBE, BUSY, REPLICATE, PREPARE, COMMIT, REPLY")
@@ -107,7 +109,7 @@ func TestSafetyUnderDelaysAndCrashes(t *testing.T) {
 			faults = append(faults,
 				crash(time.Duration(r.Int64N(int64(25*time.Second))), time.Duration(1+r.Int64N(int64(5*time.Second))), all[r.IntN(len(all))]))
 		}
-		w := newWorld(t,
+		w := newTestCluster(t,
 			setup{F: f, Seed: seed, Clients: 3, PerClient: 60, Options: map[string]int64{"checkpoint": 8, "view_change_timeout_max": int64(10 * time.Second)}},
 			faults...)
 		w.finish(t, time.Hour)
@@ -116,9 +118,9 @@ func TestSafetyUnderDelaysAndCrashes(t *testing.T) {
 
 // Acknowledged requests may be lost in anarchy. The oracle reports anarchy before any violation occurs.
 func TestOracleReportsAnarchyBeforeDataLoss(t *testing.T) {
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Plan: []clientPlan{{Ops: 20}, {Begin: 2 * time.Second, Ops: 20}}, Options: map[string]int64{"checkpoint": 128},
-		Liars: adversaries{0: script{actions: []action{{time.Second, func(env protocols.Env, x protocols.Node) {
+		Liars: adversaries{0: scriptedAdversary{actions: []action{{time.Second, func(env protocols.Env, x protocols.Node) {
 			r := x.(*Replica)
 			*r = *NewReplica(r.cfg) // discard all state and conceal the loss
 			r.Start(env, protocols.Boot{})
@@ -132,7 +134,7 @@ func TestOracleReportsAnarchyBeforeDataLoss(t *testing.T) {
 		})},
 	}, partition(990*time.Millisecond, 4*time.Second, nodes{1}))
 	w.Run(t, 10*time.Second)
-	require.Contains(t, w.viewStarted, uint64(1))
+	require.Contains(t, w.viewStartedAt, uint64(1))
 	found := w.Sim.Finish()
 	require.NotEmpty(t, found)
 	void, ok := w.oracle.Void()
@@ -149,16 +151,16 @@ func TestOracleReportsAnarchyBeforeDataLoss(t *testing.T) {
 func TestPublishedExample(t *testing.T) {
 	w := publishedExample(t, nil)
 	w.Run(t, 10*hop)
-	require.Equal(t, []string{"0/1", "1/1", "2/1"}, w.orders[1])
+	require.Equal(t, []string{"0/1", "1/1", "2/1"}, w.executionOrders[1])
 	w.Run(t, detectionTime+3*delta)
-	require.Contains(t, w.viewStarted, uint64(1))
-	require.Equal(t, []string{"0/1", "3/1"}, w.orders[2])
+	require.Contains(t, w.viewStartedAt, uint64(1))
+	require.Equal(t, []string{"0/1", "3/1"}, w.executionOrders[2])
 	w.World.Finish(t, time.Minute)
 	want := []string{"0/1", "3/1", "2/1", "1/1"}
-	require.Equal(t, want, w.orders[1])
-	require.Equal(t, want, w.orders[2])
-	require.Equal(t, 2, w.rolledBack)
-	require.Contains(t, w.viewStarted, uint64(2))
+	require.Equal(t, want, w.executionOrders[1])
+	require.Equal(t, want, w.executionOrders[2])
+	require.Equal(t, 2, w.rolledBackRequests)
+	require.Contains(t, w.viewStartedAt, uint64(2))
 }
 
 // The Byzantine s0 sends its SUSPECT and an empty log only to s2. s2 must forward the SUSPECT to s1, which holds the
@@ -180,9 +182,9 @@ func TestSuspectSentToOneReplicaIsForwarded(t *testing.T) {
 		}
 		return m
 	}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Plan: []clientPlan{{Ops: 5}, {Begin: 3 * time.Second, Ops: 5}},
-		Liars: adversaries{0: script{hook: tap, actions: []action{corruptAt(21*hop, func(_ protocols.Auth, x *Replica) {
+		Liars: adversaries{0: scriptedAdversary{hook: tap, actions: []action{corruptAt(21*hop, func(_ protocols.Auth, x *Replica) {
 			turned = true
 			dropSlotsAbove(0)(nil, x)
 		})}}},
@@ -201,10 +203,10 @@ func TestSuspectSentToOneReplicaIsForwarded(t *testing.T) {
 // Δ/2, because it may be the only correct replica with an acknowledged request. Here s0 misses the end of view 0, view
 // 1 cannot start without it, and then s1 hides its log.
 func TestLaggingReplicaAnswersWithinTwoDelta(t *testing.T) {
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Plan:    []clientPlan{{Ops: 5}, {Begin: 3 * time.Second, Ops: 5}},
 		Options: map[string]int64{"resend": int64(time.Minute)},
-		Taps: adversaries{1: script{
+		Taps: adversaries{1: scriptedAdversary{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch m := m.(type) {
 				case *Lazy:
@@ -232,33 +234,33 @@ func TestLaggingReplicaAnswersWithinTwoDelta(t *testing.T) {
 		}},
 	}, partition(650*hop, 150*hop, nodes{0}), delayLinks(60*hop, nodes{0}, nodes{1, 2}), delayLinks(60*hop, nodes{1, 2}, nodes{0}))
 	w.World.Finish(t, time.Minute)
-	require.Contains(t, w.viewStarted, uint64(2))
-	require.NotContains(t, w.viewStarted, uint64(1))
+	require.Contains(t, w.viewStartedAt, uint64(2))
+	require.NotContains(t, w.viewStartedAt, uint64(1))
 }
 
 // A passive replica may hold batches that were replaced while it was partitioned. When it receives entries of a later
 // view, it first requests the preceding entries again.
 func TestPassiveReplicaHasTheSameOrder(t *testing.T) {
 	const back = detectionTime + 4*delta
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Options: map[string]int64{"checkpoint": 128},
 		Plan:    []clientPlan{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: back - 50*hop, Ops: 1}, {Begin: back + 50*hop, Ops: 20}},
 	}, partition(3*hop+hop/2, back-3*hop, nodes{1}))
 	w.Run(t, 10*hop)
-	require.Len(t, w.orders[1], 3)
+	require.Len(t, w.executionOrders[1], 3)
 	w.finish(t, time.Minute)
 	w.Run(t, 10*time.Second)
-	require.Equal(t, w.orders[0], w.orders[1])
-	require.Len(t, w.orders[1], 24)
+	require.Equal(t, w.executionOrders[0], w.executionOrders[1])
+	require.Len(t, w.executionOrders[1], 24)
 }
 
-func publishedExample(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
+func publishedExample(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
 	healed := false
-	return newWorld(t, setup{
+	return newTestCluster(t, setup{
 		Replica: replica,
 		Options: map[string]int64{"batch_max": 1, "resend": int64(time.Minute)},
 		Plan:    []clientPlan{{Ops: 1}, {Begin: 2 * hop, Ops: 1}, {Begin: 2*hop + hop/4, Ops: 1}, {Begin: detectionTime + delta, Ops: 1}},
-		Taps: adversaries{0: script{
+		Taps: adversaries{0: scriptedAdversary{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch m := m.(type) {
 				case *Prepare:
@@ -291,9 +293,9 @@ func TestViewChangeWithAForgedEntryIsRejected(t *testing.T) {
 		}
 		return signAgain(env, &v).(*ViewChange)
 	}
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: 1, PerClient: 300,
-		Liars: adversaries{0: script{
+		Liars: adversaries{0: scriptedAdversary{
 			hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch m := m.(type) {
 				case *ViewChange:
@@ -313,11 +315,11 @@ func TestViewChangeWithAForgedEntryIsRejected(t *testing.T) {
 	})
 	w.Run(t, 102*hop+hop/2)
 	require.Equal(t, uint64(1), w.replica(2).view)
-	require.Nil(t, w.replica(2).change.vcSet[0])
-	require.NotNil(t, w.replica(2).change.vcSet[1])
+	require.Nil(t, w.replica(2).viewChange.vcSet[0])
+	require.NotNil(t, w.replica(2).viewChange.vcSet[1])
 	w.finish(t, time.Minute)
 	require.Contains(t, w.suspects, "replica 2, view 1: a VC-FINAL with an invalid VIEW-CHANGE")
-	require.NotContains(t, w.viewStarted, uint64(1))
+	require.NotContains(t, w.viewStartedAt, uint64(1))
 }
 
 // Five replicas stay safe and live with up to two Byzantine or partitioned replicas, for which BFT would need seven. A
@@ -330,7 +332,7 @@ func TestFiveReplicasTolerateTwoFaults(t *testing.T) {
 			acts = append(acts,
 				action{time.Duration(i+1) * 100 * time.Millisecond, func(_ protocols.Env, x protocols.Node) { x.(*Replica).suspect("forced by the test", protocols.Nobody) }})
 		}
-		return script{actions: acts}
+		return scriptedAdversary{actions: acts}
 	}
 	for _, c := range []struct {
 		name    string
@@ -344,7 +346,7 @@ func TestFiveReplicasTolerateTwoFaults(t *testing.T) {
 		{"two Byzantine, one partitioned", adversaries{3: silent, 4: silent}, []netsim.Fault{partition(10*hop, 0, nodes{2}, 0, 1, 3, 4)}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t, setup{F: 2, Clients: 2, PerClient: 50, Liars: c.liars}, c.faults...)
+			w := newTestCluster(t, setup{F: 2, Clients: 2, PerClient: 50, Liars: c.liars}, c.faults...)
 			if !c.anarchy {
 				w.finish(t, time.Hour)
 				return
@@ -360,12 +362,13 @@ func TestFiveReplicasTolerateTwoFaults(t *testing.T) {
 
 // A replica that has only its own VIEW-CHANGE after 2Δ waits indefinitely for n-t of them.
 func TestVCFinalWaitsForAQuorum(t *testing.T) {
-	w := newWorld(t, setup{Clients: 1, PerClient: 50}, crash(50*hop, 0, 1), partition(60*hop, time.Minute, nodes{2}))
+	w := newTestCluster(t, setup{Clients: 1, PerClient: 50}, crash(50*hop, 0, 1),
+		partition(60*hop, time.Minute, nodes{2}))
 	w.Run(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
-	require.Zero(t, w.sent("VC-FINAL"))
-	require.Nil(t, w.replica(0).change.ownFinal)
-	require.True(t, w.replica(0).change.netTimerExpired)
+	require.Zero(t, w.sentCount("VC-FINAL"))
+	require.Nil(t, w.replica(0).viewChange.ownVCFinal)
+	require.True(t, w.replica(0).viewChange.netTimerExpired)
 	w.finish(t, time.Minute)
 	require.Equal(t, []uint64{1}, w.views[0])
 }
@@ -373,19 +376,19 @@ func TestVCFinalWaitsForAQuorum(t *testing.T) {
 // The new view commits the requests of all 100 clients again, but these clients already have their replies.
 func TestNewViewRepeatsOnlyRecentReplies(t *testing.T) {
 	const clients, pipeline = 100, 2
-	w := newWorld(t, setup{
+	w := newTestCluster(t, setup{
 		Clients: clients, PerClient: 1, Plan: []clientPlan{{Begin: 2 * time.Second, Ops: 1}},
 		Options: map[string]int64{"checkpoint": 128, "batch_max": 1, "pipeline": pipeline},
 	}, crash(time.Second, 0, 0))
 	w.finish(t, time.Minute)
-	require.Equal(t, clients+2*pipeline+1, w.sent("REPLY"))
+	require.Equal(t, clients+2*pipeline+1, w.sentCount("REPLY"))
 }
 
 // A follower crashes, and then the primary, right after it has answered the request that waited through the first
 // outage.
 func TestOutageDoesNotRaiseTheClientTimeout(t *testing.T) {
 	const second = crashDetectionTime + 2*delta + 6*hop + hop/2
-	w := newWorld(t, setup{F: 2, Plan: []clientPlan{{Begin: time.Second, Ops: 20}}},
+	w := newTestCluster(t, setup{F: 2, Plan: []clientPlan{{Begin: time.Second, Ops: 20}}},
 		crash(hop, 0, 2), crash(time.Second+second, 0, 0))
 	w.finish(t, time.Minute)
 	require.Greater(t, w.Samples[1].Finished.Sub(w.Samples[1].Sent), testTimeout)

@@ -32,15 +32,15 @@ type (
 	adversaries = map[protocols.NodeID]protocols.Adversary
 )
 
-// world is a simulated cluster with an event journal and an anarchy oracle.
-type world struct {
+// testCluster is a simulated cluster with an event journal and an anarchy oracle.
+type testCluster struct {
 	*cluster.World
-	*journal
+	*eventJournal
 	oracle *observe.Anarchy
 }
 
-// newWorld creates a simulated XPaxos cluster.
-func newWorld(t testing.TB, s setup, faults ...netsim.Fault) *world {
+// newTestCluster creates a simulated XPaxos cluster.
+func newTestCluster(t testing.TB, s setup, faults ...netsim.Fault) *testCluster {
 	t.Helper()
 	if s.Entry.Name == "" {
 		s.Entry = Protocol()
@@ -51,8 +51,10 @@ func newWorld(t testing.TB, s setup, faults ...netsim.Fault) *world {
 		options[name] = v
 	}
 	s.Options = options
-	w := &world{
-		journal: &journal{views: make(map[protocols.NodeID][]uint64), viewStarted: make(map[uint64]protocols.Time), orders: make(map[protocols.NodeID][]string)},
+	w := &testCluster{
+		eventJournal: &eventJournal{
+			views: make(map[protocols.NodeID][]uint64), viewStartedAt: make(map[uint64]protocols.Time), executionOrders: make(map[protocols.NodeID][]string),
+		},
 	}
 	f, n := max(s.F, 1), s.N
 	if n == 0 {
@@ -66,7 +68,7 @@ func newWorld(t testing.TB, s setup, faults ...netsim.Fault) *world {
 	require.NoError(t, err)
 	config := s.Config
 	s.Config = func(c *netsim.Config) {
-		c.Observers = append(c.Observers, w.journal, w.oracle)
+		c.Observers = append(c.Observers, w.eventJournal, w.oracle)
 		c.Faults = append(c.Faults, faults...)
 		if config != nil {
 			config(c)
@@ -78,7 +80,7 @@ func newWorld(t testing.TB, s setup, faults ...netsim.Fault) *world {
 
 // finish runs until all operations are answered, for at most d. It requires that no invariant was violated and that the
 // cluster was never in anarchy.
-func (w *world) finish(t testing.TB, d time.Duration) {
+func (w *testCluster) finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	if !w.Answered(t, d, w.Want()) {
 		w.dump(t)
@@ -89,18 +91,18 @@ func (w *world) finish(t testing.TB, d time.Duration) {
 }
 
 // dump logs the progress of all replicas.
-func (w *world) dump(t testing.TB) {
+func (w *testCluster) dump(t testing.TB) {
 	t.Helper()
 	for i := range protocols.NodeID(w.N) {
 		x := w.replica(i)
 		t.Logf("replica %d: view %d phase %d, prepared %d executed %d committed %d, base %d, lost %+v",
-			i, x.view, x.phase, x.log.prepared, x.log.executed, x.log.committed, x.log.stable.Seq, x.diskLoss)
+			i, x.view, x.phase, x.log.lastPrepared, x.log.lastExecuted, x.log.lastCommitted, x.log.stable.Seq, x.diskLoss)
 	}
 	t.Log(w.suspects)
 }
 
 // violatedInvariants returns the names of the invariants that the run violated.
-func (w *world) violatedInvariants() (names []string) {
+func (w *testCluster) violatedInvariants() (names []string) {
 	for _, v := range w.Sim.Finish() {
 		if !slices.Contains(names, v.Invariant) {
 			names = append(names, v.Invariant)
@@ -109,16 +111,16 @@ func (w *world) violatedInvariants() (names []string) {
 	return names
 }
 
-func (w *world) replica(id protocols.NodeID) *Replica { return replicaOf(w.Nodes[id][0]) }
+func (w *testCluster) replica(id protocols.NodeID) *Replica { return replicaOf(w.Nodes[id][0]) }
 
-// sent returns how many messages of a type all nodes have sent.
-func (w *world) sent(name string) int {
+// sentCount returns how many messages of a type all nodes have sent.
+func (w *testCluster) sentCount(name string) int {
 	s := w.Sim.Stats()
 	return int(s.Type(name).Sent)
 }
 
 // outages returns the gaps longer than threshold between consecutive answers to any client.
-func (w *world) outages(threshold time.Duration) (gaps []time.Duration) {
+func (w *testCluster) outages(threshold time.Duration) (gaps []time.Duration) {
 	last := protocols.Time(0)
 	for _, s := range w.Samples {
 		if d := s.Finished.Sub(last); d > threshold {
@@ -129,40 +131,41 @@ func (w *world) outages(threshold time.Duration) (gaps []time.Duration) {
 	return gaps
 }
 
-// journal records the events that nodes emit.
-type journal struct {
-	suspects    []string // the replica, view and reason of each suspicion
-	views       map[protocols.NodeID][]uint64
-	viewStarted map[uint64]protocols.Time // per view: when its last active replica completed the view change
-	orders      map[protocols.NodeID][]string
-	rolledBack  int // the number of requests rolled back
+// eventJournal records the events that nodes emit.
+type eventJournal struct {
+	suspects           []string // the replica, view and reason of each suspicion
+	views              map[protocols.NodeID][]uint64
+	viewStartedAt      map[uint64]protocols.Time // per view: when its last active replica completed the view change
+	executionOrders    map[protocols.NodeID][]string
+	rolledBackRequests int // the number of requests rolled back
 }
 
 // Observe implements protocols.Observer.
-func (j *journal) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+func (j *eventJournal) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	switch ev.Kind {
 	case protocols.EventSuspect:
 		j.suspects = append(j.suspects, fmt.Sprintf("replica %d, view %d: %s", node, ev.View, ev.Note))
 	case protocols.EventViewChange:
 		j.views[node] = append(j.views[node], ev.View)
 	case protocols.EventNewView:
-		j.viewStarted[ev.View] = at
+		j.viewStartedAt[ev.View] = at
 	case protocols.EventExecuted:
-		j.orders[node] = append(j.orders[node][:ev.Index-1], fmt.Sprintf("%d/%d", ev.Client-c0, ev.Timestamp))
+		j.executionOrders[node] = append(j.executionOrders[node][:ev.Index-1],
+			fmt.Sprintf("%d/%d", ev.Client-c0, ev.Timestamp))
 	case protocols.EventRolledBack:
-		j.rolledBack += len(j.orders[node]) - int(ev.Index)
-		j.orders[node] = j.orders[node][:ev.Index]
+		j.rolledBackRequests += len(j.executionOrders[node]) - int(ev.Index)
+		j.executionOrders[node] = j.executionOrders[node][:ev.Index]
 	case protocols.EventTransfer:
-		o := j.orders[node]
+		o := j.executionOrders[node]
 		for len(o) < int(ev.Index) {
 			o = append(o, "?")
 		}
-		j.orders[node] = o[:ev.Index]
+		j.executionOrders[node] = o[:ev.Index]
 	}
 }
 
 // Finish implements protocols.Observer.
-func (j *journal) Finish(protocols.Time) []protocols.Violation { return nil }
+func (j *eventJournal) Finish(protocols.Time) []protocols.Violation { return nil }
 
 // partition disconnects nodes from the given peers, or from all other nodes if no peers are given.
 func partition(from, length time.Duration, who nodes, peers ...protocols.NodeID) netsim.Fault {
@@ -185,14 +188,15 @@ type action struct {
 	do func(env protocols.Env, x protocols.Node)
 }
 
-// script is an adversary that runs timed actions and rewrites outgoing messages. It has only its node's keys.
-type script struct {
+// scriptedAdversary is an adversary that runs timed actions and rewrites outgoing messages. It has only its node's
+// keys.
+type scriptedAdversary struct {
 	hook    hook
 	actions []action
 }
 
 // Env implements protocols.Adversary.
-func (l script) Env(lane int, inner protocols.Env) protocols.Env {
+func (l scriptedAdversary) Env(lane int, inner protocols.Env) protocols.Env {
 	if l.hook == nil {
 		return inner
 	}
@@ -200,7 +204,7 @@ func (l script) Env(lane int, inner protocols.Env) protocols.Env {
 }
 
 // Node implements protocols.Adversary.
-func (l script) Node(_ int, inner protocols.Node) protocols.Node {
+func (l scriptedAdversary) Node(_ int, inner protocols.Node) protocols.Node {
 	a := &scriptedNode{Node: inner, actions: l.actions}
 	if c, ok := inner.(protocols.Client); ok {
 		return &scriptedClient{a, c}

@@ -62,7 +62,7 @@ func withBug(rule func(x *Replica) zoo.Rule) func(*protocols.Config) []protocols
 
 func skipTwoDeltaWait(x *Replica) zoo.Rule {
 	return zoo.Rule{After: func() {
-		if c := x.change; c != nil && !c.netTimerExpired {
+		if c := x.viewChange; c != nil && !c.netTimerExpired {
 			c.netTimerExpired = true
 			x.trySendVCFinal()
 			x.armStatusTimer()
@@ -97,8 +97,8 @@ func acceptPassiveSuspect(x *Replica) zoo.Rule {
 		}
 		for i := range suspects {
 			if s := &suspects[i]; s.View >= x.view && s.View-x.view <= maxFutureViews &&
-				x.views.future[s.View] == nil && x.verifySuspect(s) {
-				x.views.future[s.View] = s
+				x.views.futureSuspects[s.View] == nil && x.verifySuspect(s) {
+				x.views.futureSuspects[s.View] = s
 			}
 		}
 		next(m)
@@ -142,14 +142,14 @@ func holdAndRewrite(
 func skipNewViewCheck(x *Replica) zoo.Rule {
 	return holdAndRewrite(x, TagNewView, func(m protocols.Message) bool {
 		n := m.(*NewView)
-		return n.View < x.view || n.View == x.view && x.change != nil && x.change.selection != nil
+		return n.View < x.view || n.View == x.view && x.viewChange != nil && x.viewChange.selection != nil
 	}, func(m protocols.Message) protocols.Message {
 		if n := m.(*NewView); n.View == x.view {
-			c := &selection{base: x.change.selection.base}
+			c := &selectedLog{checkpoint: x.viewChange.selection.checkpoint}
 			for i := range n.Chosen {
-				c.batches = append(c.batches, n.Chosen[i].Digest)
+				c.batchDigests = append(c.batchDigests, n.Chosen[i].Digest)
 			}
-			x.change.selection = c
+			x.viewChange.selection = c
 		}
 		return m
 	})
@@ -159,7 +159,7 @@ func skipNewViewCheck(x *Replica) zoo.Rule {
 func rewriteFinals(x *Replica, change func(f *VCFinal)) zoo.Rule {
 	return holdAndRewrite(x, TagVCFinal, func(m protocols.Message) bool {
 		f := m.(*VCFinal)
-		return f.View < x.view || f.View == x.view && x.change != nil && x.change.ownFinal != nil
+		return f.View < x.view || f.View == x.view && x.viewChange != nil && x.viewChange.ownVCFinal != nil
 	}, func(m protocols.Message) protocols.Message {
 		f := *m.(*VCFinal)
 		if f.View == x.view {
@@ -171,7 +171,7 @@ func rewriteFinals(x *Replica, change func(f *VCFinal)) zoo.Rule {
 
 func skipUnionOfFinals(x *Replica) zoo.Rule {
 	return rewriteFinals(x, func(f *VCFinal) {
-		own := x.change.ownFinal.Set
+		own := x.viewChange.ownVCFinal.Set
 		f.Set = slices.DeleteFunc(slices.Clone(f.Set), func(m ViewChange) bool {
 			return m.Replica != f.Replica &&
 				!slices.ContainsFunc(own, func(o ViewChange) bool { return o.Replica == m.Replica })
@@ -181,12 +181,12 @@ func skipUnionOfFinals(x *Replica) zoo.Rule {
 
 func skipRollback(x *Replica) zoo.Rule {
 	keep := func(seq uint64, d protocols.Digest) { // pretends that batch d was executed in the slot
-		if s := x.log.at(seq); s != nil && s.executed {
+		if s := x.log.slotAt(seq); s != nil && s.executed {
 			s.executedDigest = d
 		}
 	}
 	r := rewriteFinals(x, func(f *VCFinal) {
-		all := slices.Clone(x.change.finals)
+		all := slices.Clone(x.viewChange.vcFinals)
 		if k := x.group.Members.Index(f.Replica); k >= 0 {
 			all[k] = f
 		}
@@ -195,8 +195,8 @@ func skipRollback(x *Replica) zoo.Rule {
 		}
 		set, _ := unionOfFinals(x.env.Auth(), all)
 		selected := selectLog(set)
-		for i, d := range selected.batches {
-			keep(selected.base.Seq+uint64(i)+1, d)
+		for i, d := range selected.batchDigests {
+			keep(selected.checkpoint.Seq+uint64(i)+1, d)
 		}
 	})
 	receive := r.Receive
@@ -204,7 +204,7 @@ func skipRollback(x *Replica) zoo.Rule {
 		if l, ok := m.(*Lazy); ok && !x.active() {
 			for i := range l.Entries {
 				n := &l.Entries[i]
-				if s := x.log.at(n.Seq); s != nil && (s.entry == nil || s.entry.View < n.View) && x.verifyEntry(n) {
+				if s := x.log.slotAt(n.Seq); s != nil && (s.entry == nil || s.entry.View < n.View) && x.verifyEntry(n) {
 					keep(n.Seq, n.Digest)
 				}
 			}

@@ -26,13 +26,13 @@ func buggyReplicas(rule func(x *Replica) zoo.Rule) func(*protocols.Config) []pro
 // wrappedReplica is a decorated node together with the replica inside it.
 type wrappedReplica struct {
 	protocols.Node
-	x *Replica
+	replica *Replica
 }
 
 // replicaOf returns the replica inside a node.
 func replicaOf(n protocols.Node) *Replica {
 	if k, ok := n.(wrappedReplica); ok {
-		return k.x
+		return k.replica
 	}
 	return n.(*Replica)
 }
@@ -65,7 +65,7 @@ func TestClientRejectsTheReplyToAnotherClient(t *testing.T) {
 				return table
 			}
 			first := make(map[uint64]*Reply)
-			w := newWorld(t, setup{Entry: e, Clients: 2, PerClient: 10, Liars: adversaries{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w := newTestCluster(t, setup{Entry: e, Clients: 2, PerClient: 10, Liars: adversaries{0: hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if r, ok := m.(*Reply); ok {
 					if asked[r.Request] = to; first[r.Timestamp] == nil {
 						first[r.Timestamp] = r
@@ -79,7 +79,7 @@ func TestClientRejectsTheReplyToAnotherClient(t *testing.T) {
 				require.NotEmpty(t, w.violatedInvariants())
 			} else {
 				w.finish(t, time.Minute)
-				require.NotZero(t, w.sent("SIGNED-REPLY"))
+				require.NotZero(t, w.sentCount("SIGNED-REPLY"))
 			}
 		}
 	}
@@ -91,30 +91,32 @@ func TestInjectedBugsAreCaught(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		bug  func(x *Replica) zoo.Rule
-		run  func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world
+		run  func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster
 		// turnsByzantine is set if a replica becomes Byzantine during the run, which the oracle cannot model.
 		turnsByzantine bool
 		violated       string // the violated invariant, or "" if the clients stall
 	}{
 		// s0 hides an acknowledged request. s1 also holds the request, and its links are slow but within Δ. A request
 		// takes 29 hops, and reaches s2 only later.
-		{name: "VC-FINAL without the wait for 2 delta", bug: skipTwoDeltaWait, violated: Preserved, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
-			return newWorld(t,
-				setup{Clients: 1, PerClient: 20, Replica: replica, Liars: adversaries{0: script{actions: []action{corruptAt(3*29*hop+2*hop, dropSlotsAbove(0))}}}},
+		{name: "VC-FINAL without the wait for 2 delta", bug: skipTwoDeltaWait, violated: Preserved, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
+			return newTestCluster(t,
+				setup{
+					Clients: 1, PerClient: 20, Replica: replica, Liars: adversaries{0: scriptedAdversary{actions: []action{corruptAt(3*29*hop+2*hop, dropSlotsAbove(0))}}},
+				},
 				delayLinks(25*hop, nodes{1}, nodes{0}), delayLinks(50*hop, nodes{1}, nodes{2}))
 		}},
 		// s0 answers no client, and makes the others skip the only group without it.
-		{name: "a SUSPECT for a future view skips views", bug: jumpToFutureSuspect, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
-			return newWorld(t, setup{
+		{name: "a SUSPECT for a future view skips views", bug: jumpToFutureSuspect, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
+			return newTestCluster(t, setup{
 				Clients: 1, PerClient: 20, Replica: replica, Liars: adversaries{0: newAttack(t, "alarm", 0, nil)},
 			})
 		}},
-		{name: "no rollback", bug: skipRollback, turnsByzantine: true, violated: Preserved, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
+		{name: "no rollback", bug: skipRollback, turnsByzantine: true, violated: Preserved, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
 			return publishedExample(t, replica)
 		}},
 		// s0 leads view 1, too, and proposes an empty batch in the place of one that was committed.
-		{name: "NEW-VIEW without comparison", bug: skipNewViewCheck, violated: CommitOrder, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
-			return newWorld(t, setup{Clients: 1, PerClient: 20, Replica: replica, Liars: adversaries{0: script{
+		{name: "NEW-VIEW without comparison", bug: skipNewViewCheck, violated: CommitOrder, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
+			return newTestCluster(t, setup{Clients: 1, PerClient: 20, Replica: replica, Liars: adversaries{0: scriptedAdversary{
 				hook: func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 					if v, ok := m.(*NewView); ok {
 						altered := *v
@@ -129,15 +131,15 @@ func TestInjectedBugsAreCaught(t *testing.T) {
 		}},
 		// s1 commits the proposals of s0 but withholds its votes, and sends its commit log only to s0. s2 must take
 		// that log from the VC-FINAL of s0; otherwise the two select different logs in every view change.
-		{name: "selection ignores other replicas' VC-FINALs", bug: skipUnionOfFinals, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
-			return newWorld(t, setup{
+		{name: "selection ignores other replicas' VC-FINALs", bug: skipUnionOfFinals, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
+			return newTestCluster(t, setup{
 				Clients: 1, PerClient: 20, Replica: replica, Options: map[string]int64{"checkpoint": 128},
 				Liars: adversaries{1: newAttack(t, "confide", 1, nil)},
 			})
 		}},
 		// s2 ends view after view, though it is not active in all of them.
-		{name: "a SUSPECT of a replica that is not active", bug: acceptPassiveSuspect, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *world {
-			return newWorld(t, setup{
+		{name: "a SUSPECT of a replica that is not active", bug: acceptPassiveSuspect, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
+			return newTestCluster(t, setup{
 				Clients: 1, PerClient: 500, Replica: replica, Liars: adversaries{2: newAttack(t, "alarm", 2, nil)},
 			})
 		}},
@@ -175,7 +177,7 @@ func newAttack(t testing.TB, name string, self protocols.NodeID, set map[string]
 func TestClusterToleratesEachAttack(t *testing.T) {
 	for _, a := range attacks() {
 		for _, attacker := range protocols.Replicas(3) {
-			w := newWorld(t, setup{
+			w := newTestCluster(t, setup{
 				Clients: 2, PerClient: 100, Options: map[string]int64{"detect": int64(attacker) % 2},
 				Liars: adversaries{attacker: newAttack(t, a.Name, attacker, nil)},
 			})

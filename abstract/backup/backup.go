@@ -34,8 +34,10 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 		Name: "backup", Doc: "commits a number of requests through " + inner.Name + ", even under faults, and then aborts",
 		Delays: func(int, int) int { return 10 },
 		Final:  true, Inner: &inner, Points: inner.Points,
-		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{x: x, inner: &inner, quota: q} },
-		NewCaller:   func(c *abstract.Client) abstract.Caller { return newCaller(c, &inner) },
+		NewInstance: func(x *abstract.Replica) abstract.Instance {
+			return &instance{replica: x, innerProtocol: &inner, quota: q}
+		},
+		NewCaller: func(c *abstract.Client) abstract.Caller { return newCaller(c, &inner) },
 	}
 	if q == DefaultQuota {
 		k.Options = append(k.Options, switchingOption())
@@ -73,25 +75,25 @@ func innerConfig(c *protocols.Config, inner *protocols.Entry, app func() protoco
 // of its total order. A new inner protocol per Backup would have to replace a crashed primary every time.
 type instance struct {
 	abstract.Plain
-	x     *abstract.Replica
-	inner *protocols.Entry
-	quota Quota
-	node  protocols.Node
-	log   *orderLog // the log from which requests are delivered
-	// newestLog is the log that the inner protocol created last. It replaces log when the inner protocol reports a
-	// state transfer.
+	replica       *abstract.Replica
+	innerProtocol *protocols.Entry
+	quota         Quota
+	innerReplica  protocols.Node
+	log           *orderLog // the log from which requests are delivered
+	// newestLog is the log that the inner protocol created last. It becomes the current log when the inner protocol
+	// reports a state transfer.
 	newestLog  *orderLog
 	delivering bool
 	// hasView is set once the inner protocol has reported a view. recovering is set while it recovers from a disk loss.
 	hasView, recovering bool
 	isNewPrimary        bool
 
-	// env, config and table belong to the inner protocol. table is nil unless switching is adaptive.
-	env         protocols.Env
-	config      *protocols.Config
-	table       *protocols.MessageTable
-	lastCommand submission
-	outbox      outbox
+	// env, config and innerMessages belong to the inner protocol. innerMessages is nil unless switching is adaptive.
+	env           protocols.Env
+	config        *protocols.Config
+	innerMessages *protocols.MessageTable
+	lastCommand   submittedCommand
+	outbox        outbox
 }
 
 // onInnerEvent receives the events of the inner protocol.
@@ -113,42 +115,42 @@ func (b *instance) Leads() bool { return b.isNewPrimary }
 // Recovery reports whether the inner protocol is recovering from a disk loss, and whether it is ready: it votes again
 // and has executed all delivered requests.
 func (b *instance) Recovery() (recovering, ready bool) {
-	shell, ok := b.node.(interface{ Waiting() int })
+	shell, ok := b.innerReplica.(interface{ Waiting() int })
 	return b.recovering, b.hasView && !b.recovering && (!ok || shell.Waiting() == 0)
 }
 
 // Start implements abstract.Instance.
 func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
-	b.config = innerConfig(b.x.Config(), b.inner, func() protocols.Application {
+	b.config = innerConfig(b.replica.Config(), b.innerProtocol, func() protocols.Application {
 		b.newestLog = &orderLog{
 			onAppend: b.deliverOrdered, startsInstance: b.startsInstance, signatureChecks: b.signatureChecks,
 		}
 		return b.newestLog
 	})
-	b.node = multiplexLanes(b.inner, b.inner.NewReplica(b.config))
+	b.innerReplica = multiplexLanes(b.innerProtocol, b.innerProtocol.NewReplica(b.config))
 	if b.env = b.newEnv(env.Sub(abstract.InnerPath)); b.Adaptive() {
-		b.table = b.inner.Messages()
+		b.innerMessages = b.innerProtocol.Messages()
 	}
-	b.node.Start(b.env, boot)
+	b.innerReplica.Start(b.env, boot)
 }
 
 // Inner implements abstract.Instance.
 func (b *instance) Inner(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if b.table != nil {
-		e, v = proxy.Admit(b.env.Auth(), b.table, b.config.N, e, m, v)
+	if b.innerMessages != nil {
+		e, v = proxy.Admit(b.env.Auth(), b.innerMessages, b.config.N, e, m, v)
 	}
 	b.outbox.buffering = true
-	b.node.Receive(e, m, v)
+	b.innerReplica.Receive(e, m, v)
 	b.outbox.buffering = false
 	b.flushOutbox()
 }
 
 // InnerTimeout implements abstract.Instance.
-func (b *instance) InnerTimeout(t protocols.Timer) { b.node.Timeout(t) }
+func (b *instance) InnerTimeout(t protocols.Timer) { b.innerReplica.Timeout(t) }
 
 // Bounds implements protocols.Bounded.
 func (b *instance) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if inner, ok := b.node.(protocols.Bounded); ok {
+	if inner, ok := b.innerReplica.(protocols.Bounded); ok {
 		dst = inner.Bounds(dst)
 	}
 	return dst
@@ -156,7 +158,7 @@ func (b *instance) Bounds(dst []protocols.Bound) []protocols.Bound {
 
 // Backlog implements protocols.Queued.
 func (b *instance) Backlog() int {
-	if inner, ok := b.node.(protocols.Queued); ok {
+	if inner, ok := b.innerReplica.(protocols.Queued); ok {
 		return inner.Backlog()
 	}
 	return 0
@@ -165,7 +167,7 @@ func (b *instance) Backlog() int {
 // Begin implements abstract.Instance.
 func (b *instance) Begin(resumed bool) {
 	if resumed {
-		b.x.Enough(b.currentQuota)
+		b.replica.Enough(b.currentQuota)
 	}
 }
 
@@ -192,23 +194,23 @@ func decode(op []byte) (m Ask, ok bool) {
 	return m, true
 }
 
-// startsInstance reports whether op carries a valid proof for a Backup later than after, and returns that Backup's
-// number. The result depends only on signatures, so it is the same at all replicas.
+// startsInstance reports whether op carries a valid proof for a Backup whose number exceeds the argument after, and
+// returns that Backup's number. The result depends only on signatures, so it is the same at all replicas.
 func (b *instance) startsInstance(after uint64, op []byte) (uint64, bool) {
 	m, ok := decode(op)
 	if !ok || m.Instance <= after {
 		return 0, false
 	}
-	return m.Instance, b.x.Begins(m.Instance, m.Init)
+	return m.Instance, b.replica.Begins(m.Instance, m.Init)
 }
 
 // signatureChecks appends the signature checks of a request, unless its instance has ended.
 func (b *instance) signatureChecks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	m, ok := decode(op)
-	if !ok || m.Instance < b.x.Number() || m.Instance == b.x.Number() && b.x.Stopped() {
+	if !ok || m.Instance < b.replica.Number() || m.Instance == b.replica.Number() && b.replica.Stopped() {
 		return dst
 	}
-	return b.x.Executor().Application().Checks(dst, m.Op)
+	return b.replica.Executor().Application().Checks(dst, m.Op)
 }
 
 // deliverOrdered passes the log entries that the replica has not handled yet to Replica.OrderedVerified.
@@ -221,32 +223,32 @@ func (b *instance) deliverOrdered(o *orderLog) {
 		return
 	}
 	b.delivering = true
-	defer func() { b.delivering, o.hasUnread = false, b.table != nil && b.x.Place() < o.version }()
-	next := b.x.Place() + 1
-	if p := o.last(); o.at(next) == nil && next <= o.version {
+	defer func() { b.delivering, o.hasUnread = false, b.innerMessages != nil && b.replica.Place() < o.version }()
+	next := b.replica.Place() + 1
+	if p := o.lastState(); o.entryAt(next) == nil && next <= o.version {
 		// A state transfer has skipped some requests. If the log still contains the start of a Backup that this replica
 		// has not entered, resume there. Otherwise the replica has missed part of the latest Backup.
-		if next = o.version - uint64(len(o.entries)) + 1; p.instance > b.x.Number() && p.startPosition >= next {
+		if next = o.version - uint64(len(o.entries)) + 1; p.instance > b.replica.Number() && p.startPosition >= next {
 			next = p.startPosition
-		} else if last := max(p.instance, 1); last >= b.x.Number() { // instance 1 starts without a proof
-			b.x.Lose(last)
+		} else if last := max(p.instance, 1); last >= b.replica.Number() { // instance 1 starts without a proof
+			b.replica.Lose(last)
 		}
 	}
 	for ; next <= o.version; next++ {
-		a := o.at(next)
+		a := o.entryAt(next)
 		m, whole := decode(a.op) // a malformed request gets instance 0 and is ignored
-		if known := true; !whole && b.table != nil {
-			if m, known = o.reassemble(next); !known && m.Instance == b.x.Number() {
-				b.x.Lose(m.Instance)
+		if known := true; !whole && b.innerMessages != nil {
+			if m, known = o.reassemble(next); !known && m.Instance == b.replica.Number() {
+				b.replica.Lose(m.Instance)
 			}
 		}
 		r := &protocols.Request{Client: a.client, Timestamp: m.Timestamp, Op: m.Op}
-		r.Digest(b.x.Env().Auth())
-		if !b.x.OrderedVerified(next, r, m.Instance, m.Init, b.currentQuota, o.verify) {
+		r.Digest(b.replica.Env().Auth())
+		if !b.replica.OrderedVerified(next, r, m.Instance, m.Init, b.currentQuota, o.verify) {
 			// The replica cannot handle the request yet. If a later Backup has started, skip to its start, which does
 			// not depend on earlier entries.
-			p := o.last()
-			if p.instance <= m.Instance || p.startPosition <= next || o.at(p.startPosition) == nil {
+			p := o.lastState()
+			if p.instance <= m.Instance || p.startPosition <= next || o.entryAt(p.startPosition) == nil {
 				return
 			}
 			next = p.startPosition - 1
@@ -256,10 +258,10 @@ func (b *instance) deliverOrdered(o *orderLog) {
 
 // currentQuota returns the current Backup's quota (k in the paper), which depends only on its starting proof.
 func (b *instance) currentQuota() uint64 {
-	if b.x.Reasoned(abstract.LowLoad) {
+	if b.replica.Reasoned(abstract.LowLoad) {
 		return 1
 	}
-	return b.quota.forStreak(b.x.Streak())
+	return b.quota.forStreak(b.replica.Streak())
 }
 
 // Check returns an error if the quota is invalid.

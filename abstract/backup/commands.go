@@ -21,11 +21,11 @@ func switchingOption() protocols.Option {
 
 // Adaptive reports whether replicas start and end the Backups.
 func (b *instance) Adaptive() bool {
-	return b.quota == DefaultQuota && b.x.Config().Options.Choice("switching") == "adaptive"
+	return b.quota == DefaultQuota && b.replica.Config().Options.Choice("switching") == "adaptive"
 }
 
-// submission caches a submitted command for retransmission.
-type submission struct {
+// submittedCommand caches a submitted command for retransmission.
+type submittedCommand struct {
 	op         []byte
 	logVersion uint64 // length of the order log at submission
 	timestamp  uint64
@@ -42,7 +42,7 @@ func (b *instance) Submit(command, instance uint64, payload []byte, init []abstr
 	if version != s.logVersion || !bytes.Equal(op, s.op) {
 		// The log grows with each ordered command, so its length yields a new timestamp even after a disk loss.
 		s.op, s.logVersion, s.timestamp = op, version, max(s.timestamp, version<<16)+1
-		s.request = proxy.Request(b.env, b.inner, *b.config, s.timestamp, op)
+		s.request = proxy.Request(b.env, b.innerProtocol, *b.config, s.timestamp, op)
 	}
 	b.env.Multicast(b.config.Replicas, s.request)
 	b.env.Send(b.env.Self(), s.request)

@@ -11,5 +11,5 @@ import (
 )
 
 func TestDigestsBindTheirInputs(t *testing.T) {
-	require.Empty(t, fields.Unbound(extendChain))
+	require.Empty(t, fields.Unbound(extendHashChain))
 }

@@ -55,8 +55,8 @@ func (q innerEnv) NewState() protocols.State { return protocols.NewState(q.Env) 
 // replicaEnv is the environment of an inner replica.
 type replicaEnv struct {
 	innerEnv
-	b    *instance
-	auth protocols.Auth
+	backup *instance
+	auth   protocols.Auth
 }
 
 func (b *instance) newEnv(env protocols.Env) *replicaEnv {
@@ -75,12 +75,12 @@ func (b *instance) newEnv(env protocols.Env) *replicaEnv {
 func (e *replicaEnv) Auth() protocols.Auth { return e.auth }
 
 // Sub implements protocols.Env.
-func (e *replicaEnv) Sub(label string) protocols.Env { return e.b.newEnv(e.Env.Sub(label)) }
+func (e *replicaEnv) Sub(label string) protocols.Env { return e.backup.newEnv(e.Env.Sub(label)) }
 
-// Send implements protocols.Env. It drops replies to proxies.
+// Send implements protocols.Env. It drops replies to proxies, the client ids under which replicas submit commands.
 func (e *replicaEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	if _, ok := proxy.Replica(to); !ok {
-		e.Env.Send(to, e.b.outbox.merge(to, m))
+		e.Env.Send(to, e.backup.outbox.merge(to, m))
 	}
 }
 

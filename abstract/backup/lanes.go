@@ -69,7 +69,7 @@ func (f *laneMux) Start(env protocols.Env, boot protocols.Boot) {
 func laneLogLabel(lane int) string { return "lane" + strconv.Itoa(lane) }
 
 func (f *laneMux) newLaneEnv(i int) protocols.Env {
-	return &laneEnv{Env: f.env, log: f.env.Sub(laneLogLabel(i)), mux: f, lane: i}
+	return &laneEnv{Env: f.env, logEnv: f.env.Sub(laneLogLabel(i)), mux: f, lane: i}
 }
 
 // Receive implements protocols.Node.
@@ -124,9 +124,9 @@ func (f *laneMux) Backlog() (n int) {
 // laneEnv is the environment of an inner lane.
 type laneEnv struct {
 	protocols.Env
-	log  protocols.Env
-	mux  *laneMux
-	lane int
+	logEnv protocols.Env
+	mux    *laneMux
+	lane   int
 }
 
 // Lane implements protocols.Env.
@@ -158,17 +158,17 @@ func (e *laneEnv) Check(id uint64, checks []protocols.SigCheck) {
 }
 
 // Log implements protocols.Env.
-func (e *laneEnv) Log(m protocols.WireMessage) { e.log.Log(m) }
+func (e *laneEnv) Log(m protocols.WireMessage) { e.logEnv.Log(m) }
 
 // LogLazily implements protocols.Env.
-func (e *laneEnv) LogLazily(m protocols.WireMessage) { e.log.LogLazily(m) }
+func (e *laneEnv) LogLazily(m protocols.WireMessage) { e.logEnv.LogLazily(m) }
 
 // Compact implements protocols.Env.
-func (e *laneEnv) Compact(m protocols.WireMessage) { e.log.Compact(m) }
+func (e *laneEnv) Compact(m protocols.WireMessage) { e.logEnv.Compact(m) }
 
 // Sub implements protocols.Env.
 func (e *laneEnv) Sub(label string) protocols.Env {
-	return &laneEnv{Env: e.Env.Sub(label), log: e.log.Sub(label), mux: e.mux, lane: e.lane}
+	return &laneEnv{Env: e.Env.Sub(label), logEnv: e.logEnv.Sub(label), mux: e.mux, lane: e.lane}
 }
 
 // Points implements protocols.PointEnv.

@@ -36,14 +36,14 @@ func splitRequest(a Ask) [][]byte {
 // reassemble returns the split request whose tail is at the given position, or a zero Ask if there is none. known is
 // false if the head may be among the pruned entries.
 func (o *orderLog) reassemble(number uint64) (m Ask, known bool) {
-	tail := o.at(number)
+	tail := o.entryAt(number)
 	rest, err := m.UnmarshalMsg(tail.op)
 	if err != nil || !slices.Equal(rest, []byte{tailMark}) || len(m.Init) > 0 ||
 		len(m.Op) > protocols.MaxOperation-headSize {
 		return Ask{}, true
 	}
 	for i := number - 1; i > 0 && number-i <= maxHeadDistance; i-- {
-		a := o.at(i)
+		a := o.entryAt(i)
 		if a == nil {
 			return m, false
 		}

@@ -24,21 +24,23 @@ const retainedRequests = 4096
 // instance. So the inner protocol can restore, replay and transfer it independently.
 type orderLog struct {
 	onAppend func(*orderLog)
-	// startsInstance reports whether op carries a valid proof for a Backup later than after.
+	// startsInstance reports whether op carries a valid proof for a Backup whose number exceeds the argument after.
 	startsInstance func(after uint64, op []byte) (instance uint64, ok bool)
 	// signatureChecks appends the signature checks of a request's operation, so that the inner protocol verifies them
 	// ahead. verify returns their verdicts while ApplyFrom runs. Neither affects the log's state.
 	signatureChecks func(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	verify          protocols.Verify
 
-	// hasUnread is set while the replica waits for a state, after which it will need the requests ordered meanwhile.
+	// hasUnread is set while the replica waits for a state transfer. The requests ordered meanwhile are not pruned,
+	// because the replica will need them afterwards.
 	hasUnread   bool
 	unreadBytes int
 
-	version  uint64
-	released uint64
-	base     logState   // the state before entries[0]
-	entries  []logEntry // the most recent requests; the last has position version
+	version         uint64
+	releasedVersion uint64
+	baseState       logState // the state before entries[0]
+	// entries holds the most recent requests. The position of the last entry equals the log's version.
+	entries []logEntry
 }
 
 // logState is the state of the order log at one position: the hash chain over all requests, the latest Backup that has
@@ -63,9 +65,9 @@ var (
 // ActsAtOnce implements smr.Hasty, because ApplyFrom delivers each request to the outer replica immediately.
 func (*orderLog) ActsAtOnce() {}
 
-func (o *orderLog) last() logState {
+func (o *orderLog) lastState() logState {
 	if len(o.entries) == 0 {
-		return o.base
+		return o.baseState
 	}
 	return o.entries[len(o.entries)-1].logState
 }
@@ -73,27 +75,27 @@ func (o *orderLog) last() logState {
 // ApplyFrom implements protocols.Attributed. The result is empty, because the outer replica sends the reply.
 func (o *orderLog) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.Verify) []byte {
 	o.version++
-	p := o.last()
-	p.hashChain = extendChain(p.hashChain, client, op)
+	p := o.lastState()
+	p.hashChain = extendHashChain(p.hashChain, client, op)
 	if i, ok := o.startsInstance(p.instance, op); ok {
 		p.instance, p.startPosition = i, o.version
 	}
 	o.entries = append(o.entries, logEntry{client, op, p})
-	o.verify, o.unreadBytes = verify, o.unreadBytes+o.at(o.version).size()
+	o.verify, o.unreadBytes = verify, o.unreadBytes+o.entryAt(o.version).size()
 	o.onAppend(o)
 	o.verify = nil
 	return nil
 }
 
-func extendChain(chain protocols.Digest, client protocols.NodeID, op []byte) protocols.Digest {
+func extendHashChain(chain protocols.Digest, client protocols.NodeID, op []byte) protocols.Digest {
 	d := sha256.Sum256(op)
 	b := make([]byte, 0, 2*protocols.DigestSize+4)
 	b = append(binary.BigEndian.AppendUint32(append(b, chain[:]...), uint32(client)), d[:]...)
 	return sha256.Sum256(b)
 }
 
-// at returns the entry at a position, or nil if the log does not hold it.
-func (o *orderLog) at(number uint64) *logEntry {
+// entryAt returns the entry at a position, or nil if the log does not hold it.
+func (o *orderLog) entryAt(number uint64) *logEntry {
 	if first := o.version - uint64(len(o.entries)); number > first && number <= o.version {
 		return &o.entries[number-first-1]
 	}
@@ -121,8 +123,8 @@ func (o *orderLog) Version() uint64 { return o.version }
 
 // Rollback implements protocols.Application.
 func (o *orderLog) Rollback(v uint64) error {
-	if v > o.version || v < o.released {
-		return fmt.Errorf("rollback to %d: the valid range is %d to %d", v, o.released, o.version)
+	if v > o.version || v < o.releasedVersion {
+		return fmt.Errorf("rollback to %d: the valid range is %d to %d", v, o.releasedVersion, o.version)
 	}
 	o.entries = o.entries[:len(o.entries)-int(o.version-v)]
 	o.version = v
@@ -131,14 +133,14 @@ func (o *orderLog) Rollback(v uint64) error {
 
 // Release implements protocols.Application.
 func (o *orderLog) Release(v uint64) {
-	o.released = max(o.released, min(v, o.version))
-	keep := int(o.version-o.released) + retainedRequests
+	o.releasedVersion = max(o.releasedVersion, min(v, o.version))
+	keep := int(o.version-o.releasedVersion) + retainedRequests
 	if o.hasUnread && o.unreadBytes < maxUnreadBytes {
 		return
 	}
 	o.unreadBytes = 0
 	if extra := len(o.entries) - keep; extra >= retainedRequests { // prune in bulk, because pruning copies the entries
-		o.base = o.entries[extra-1].logState
+		o.baseState = o.entries[extra-1].logState
 		o.entries = append([]logEntry(nil), o.entries[extra:]...)
 	}
 }
@@ -151,8 +153,8 @@ func (a *logEntry) size() int { return len(a.op) + 2*logStateSize }
 
 // prepend copies the earlier entries of the log that o replaces, if there is no gap between the two logs.
 func (o *orderLog) prepend(older *orderLog) {
-	if first := o.version - uint64(len(o.entries)); older.at(first) != nil && older.unreadBytes < maxUnreadBytes {
-		o.base = older.base
+	if first := o.version - uint64(len(o.entries)); older.entryAt(first) != nil && older.unreadBytes < maxUnreadBytes {
+		o.baseState = older.baseState
 		o.entries = slices.Concat(older.entries[:len(older.entries)-int(older.version-first)], o.entries)
 		for i := range o.entries {
 			o.unreadBytes += o.entries[i].size()
@@ -166,12 +168,12 @@ func (p logState) append(b []byte) []byte {
 }
 
 // Root implements protocols.Application.
-func (o *orderLog) Root() protocols.Digest { return sha256.Sum256(o.last().append(nil)) }
+func (o *orderLog) Root() protocols.Digest { return sha256.Sum256(o.lastState().append(nil)) }
 
 // Snapshot implements protocols.Application. It writes the retained requests and the state before them.
 func (o *orderLog) Snapshot(w io.Writer) error {
 	n := max(0, len(o.entries)-retainedRequests)
-	first := o.base
+	first := o.baseState
 	if n > 0 {
 		first = o.entries[n-1].logState
 	}
@@ -188,7 +190,7 @@ func (o *orderLog) Snapshot(w io.Writer) error {
 	return err
 }
 
-var errMalformedSnapshot = errors.New("snapshot of an order is malformed")
+var errMalformedSnapshot = errors.New("order log snapshot is malformed")
 
 const logStateSize = protocols.DigestSize + 16
 
@@ -204,21 +206,22 @@ func readLogState(b []byte) logState {
 func (o *orderLog) Restore(r io.Reader) error {
 	var head [8 + logStateSize + 4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return fmt.Errorf("snapshot of an order: %w", err)
+		return fmt.Errorf("order log snapshot: %w", err)
 	}
 	in := orderLog{
 		onAppend: o.onAppend, startsInstance: o.startsInstance, signatureChecks: o.signatureChecks,
-		version: binary.BigEndian.Uint64(head[:]), base: readLogState(head[8:]),
+		version: binary.BigEndian.Uint64(head[:]), baseState: readLogState(head[8:]),
 	}
 	n := binary.BigEndian.Uint32(head[8+logStateSize:])
-	if uint64(n) != min(in.version, retainedRequests) || in.version > 1<<62 { // Root does not authenticate n
+	if uint64(n) != min(in.version, retainedRequests) || in.version > 1<<62 {
+		// The state root does not cover the number of entries, so that number is checked here.
 		return errMalformedSnapshot
 	}
-	in.released = in.version
+	in.releasedVersion = in.version
 	for range n {
 		var size [8]byte
 		if _, err := io.ReadFull(r, size[:]); err != nil {
-			return fmt.Errorf("snapshot of an order: %w", err)
+			return fmt.Errorf("order log snapshot: %w", err)
 		}
 		client, length := protocols.NodeID(binary.BigEndian.Uint32(size[:])), binary.BigEndian.Uint32(size[4:])
 		if length > protocols.MaxOperation {
@@ -226,10 +229,10 @@ func (o *orderLog) Restore(r io.Reader) error {
 		}
 		b := make([]byte, length+logStateSize)
 		if _, err := io.ReadFull(r, b); err != nil {
-			return fmt.Errorf("snapshot of an order: %w", err)
+			return fmt.Errorf("order log snapshot: %w", err)
 		}
 		a := logEntry{client, b[:length:length], readLogState(b[length:])}
-		if a.hashChain != extendChain(in.last().hashChain, client, a.op) {
+		if a.hashChain != extendHashChain(in.lastState().hashChain, client, a.op) {
 			return errMalformedSnapshot
 		}
 		in.entries = append(in.entries, a)

@@ -42,7 +42,7 @@ func TestOrderLogSurvivesRestoreAndRollback(t *testing.T) {
 		for range rapid.IntRange(0, 60).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0:
-				v := rapid.Uint64Range(o.released, o.version).Draw(t, "back to")
+				v := rapid.Uint64Range(o.releasedVersion, o.version).Draw(t, "back to")
 				require.NoError(t, o.Rollback(v))
 				ops = ops[:v]
 			case 1:
@@ -65,7 +65,7 @@ func TestOrderLogSurvivesRestoreAndRollback(t *testing.T) {
 		require.Equal(t, clean.Root(), o.Root())
 		require.Equal(t, clean.Version(), o.Version())
 		for v := o.version - uint64(len(o.entries)) + 1; v <= o.version; v++ {
-			require.Equal(t, clean.at(v).op, o.at(v).op)
+			require.Equal(t, clean.entryAt(v).op, o.entryAt(v).op)
 		}
 	})
 }
@@ -78,8 +78,8 @@ func TestOrderLogPrunesOldRequests(t *testing.T) {
 		o.Release(o.version)
 		require.Less(t, len(o.entries), 2*retainedRequests+1)
 	}
-	require.NotNil(t, o.at(o.version-retainedRequests+1))
-	require.Nil(t, o.at(1))
+	require.NotNil(t, o.entryAt(o.version-retainedRequests+1))
+	require.Nil(t, o.entryAt(1))
 	other := newOrderLog()
 	require.NoError(t, other.Restore(bytes.NewReader(snapshotOf(t, o))))
 	require.Len(t, other.entries, retainedRequests)
@@ -136,7 +136,7 @@ func TestRestoreRejectsOmittedRequests(t *testing.T) {
 	o.ApplyFrom(protocols.FirstClient, []byte{2}, nil)
 	root := o.Root()
 	require.NoError(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, o))))
-	o.base, o.entries = o.entries[0].logState, o.entries[1:]
+	o.baseState, o.entries = o.entries[0].logState, o.entries[1:]
 	require.Equal(t, root, o.Root())
 	require.ErrorIs(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, o))), errMalformedSnapshot)
 }

@@ -20,7 +20,7 @@ const (
 // outbox holds back a RESP so that it can be merged into the inner protocol's reply to the same client. It is flushed
 // when the inner protocol's handler returns.
 type outbox struct {
-	buffering bool // a handler of the inner protocol is running
+	buffering bool // set while a handler of the inner protocol is running
 	client    protocols.NodeID
 	resp      *abstract.Resp
 }
@@ -35,7 +35,7 @@ func (b *instance) Reply(client protocols.NodeID, m *abstract.Resp) {
 
 func (b *instance) flushOutbox() {
 	if o := &b.outbox; o.resp != nil {
-		b.x.Env().Send(o.client, o.resp)
+		b.replica.Env().Send(o.client, o.resp)
 		o.resp = nil
 	}
 }
@@ -55,8 +55,9 @@ func (o *outbox) merge(to protocols.NodeID, m protocols.WireMessage) protocols.W
 	return &merged
 }
 
-// unmerge reverses merge. resp is nil if the message contains none.
-func unmerge(m protocols.Message) (inner protocols.Message, resp *abstract.Resp) {
+// splitMergedReply separates the inner protocol's REPLY from the RESP that outbox.merge added to it. resp is nil if the
+// message contains no RESP.
+func splitMergedReply(m protocols.Message) (inner protocols.Message, resp *abstract.Resp) {
 	reply, ok := m.(*protocols.Reply)
 	if !ok || len(reply.Result) == 0 {
 		return m, nil

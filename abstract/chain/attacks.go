@@ -15,18 +15,18 @@ func attacks() []protocols.Attack {
 		[]protocols.Option{adversary.Rate(500, "CHAIN messages attacked per 1,000")},
 		func() *protocols.MessageTable { return protocols.NewMessageTable(messages()) },
 		func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
-			return &forger{n: c.N, f: c.F, rate: o.Int("rate")}
+			return &forger{n: c.N, f: c.F, ratePerMille: o.Int("rate")}
 		})}
 }
 
 type forger struct {
 	adversary.Honest
-	n, f, rate int
+	n, f, ratePerMille int
 }
 
 // Send implements adversary.Behaviour.
 func (t *forger) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if c, ok := m.(*Chain); ok && len(c.Items) > 0 && a.Chance(t.rate) {
+	if c, ok := m.(*Chain); ok && len(c.Items) > 0 && a.Chance(t.ratePerMille) {
 		forged := *c
 		forged.Items = slices.Clone(c.Items)
 		r := forged.Items[0].Request.Request.Clone()

@@ -21,9 +21,11 @@ func Kind(lowLoad time.Duration) abstract.Kind {
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			o := x.Config().Options
-			return &instance{x: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoadPeriod: o.Duration("low_load")}
+			return &instance{
+				replica: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoadPeriod: o.Duration("low_load"),
+			}
 		},
-		NewCaller: func(c *abstract.Client) abstract.Caller { return &caller{c: c} },
+		NewCaller: func(c *abstract.Client) abstract.Caller { return &caller{client: c} },
 	}
 }
 
@@ -36,17 +38,17 @@ func predecessors(j, f int) (from, to int) { return max(0, j-f-1), j - 1 }
 
 type instance struct {
 	abstract.Plain
-	x             *abstract.Replica
+	replica       *abstract.Replica
 	n, f          int
 	batch         abstract.Batch // the requests for the head's next CHAIN
 	lowLoadPeriod time.Duration
-	soleClient    soleClient
+	soleClient    soleClientRun
 	// lastRetransmitted holds, per client, the timestamp of the last duplicate that this replica forwarded.
 	lastRetransmitted map[protocols.NodeID]uint64
 }
 
-// soleClient tracks the latest run of requests from a single client, for the low-load rule.
-type soleClient struct {
+// soleClientRun tracks the latest run of requests from a single client, for the low-load rule.
+type soleClientRun struct {
 	client         protocols.NodeID
 	since          protocols.Time
 	firstTimestamp uint64
@@ -56,23 +58,23 @@ type soleClient struct {
 // Begin implements abstract.Instance.
 func (c *instance) Begin(bool) {
 	c.batch.Reset()
-	c.soleClient, c.lastRetransmitted = soleClient{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
+	c.soleClient, c.lastRetransmitted = soleClientRun{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
 }
 
 // NeedsRetransmission reports whether an executed request gets no further reply unless its client resends it. Either
 // the tail has already sent RESP, or the request is in the init history and the head has not received it in this
 // instance.
 func (c *instance) NeedsRetransmission(k protocols.RequestKey) bool {
-	d, known, _ := c.x.Repeated(&protocols.Request{Client: k.Client, Timestamp: k.Timestamp})
-	passed := !known || d.Position > c.x.Begun() || c.lastRetransmitted[k.Client] == k.Timestamp
-	self := int(c.x.Env().Self())
+	d, known, _ := c.replica.Repeated(&protocols.Request{Client: k.Client, Timestamp: k.Timestamp})
+	passed := !known || d.Position > c.replica.Begun() || c.lastRetransmitted[k.Client] == k.Timestamp
+	self := int(c.replica.Env().Self())
 	return self == c.n-1 && passed || self == 0 && !passed
 }
 
 // trackLoad records an ordered request for the low-load rule.
 func (c *instance) trackLoad(r *protocols.Request) {
 	if r.Client != c.soleClient.client {
-		c.soleClient = soleClient{client: r.Client, since: c.x.Env().Now(), firstTimestamp: r.Timestamp}
+		c.soleClient = soleClientRun{client: r.Client, since: c.replica.Env().Now(), firstTimestamp: r.Timestamp}
 	} else if r.Timestamp != c.soleClient.firstTimestamp {
 		c.soleClient.servedTwice = true
 	}
@@ -80,7 +82,8 @@ func (c *instance) trackLoad(r *protocols.Request) {
 
 // isLowLoad reports whether Chain has successfully served one client, and no other, for the low-load period.
 func (c *instance) isLowLoad() bool {
-	return c.lowLoadPeriod > 0 && c.soleClient.servedTwice && c.x.Env().Now().Sub(c.soleClient.since) >= c.lowLoadPeriod
+	return c.lowLoadPeriod > 0 && c.soleClient.servedTwice &&
+		c.replica.Env().Now().Sub(c.soleClient.since) >= c.lowLoadPeriod
 }
 
 // Why implements abstract.Instance.
@@ -93,26 +96,27 @@ func (c *instance) Why(r abstract.Reason) abstract.Reason {
 
 // Request handles REQ, which clients send to the head.
 func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
-	if c.x.Env().Self() != 0 || len(m.Auth) != (c.f+1)*protocols.MACSize {
+	if c.replica.Env().Self() != 0 || len(m.Auth) != (c.f+1)*protocols.MACSize {
 		return
 	}
 	if c.isLowLoad() {
-		c.x.Stop(abstract.LowLoad)
-		c.x.Receive(e, m, protocols.Verdicts{}) // the stopped replica now answers the request with ABORT
+		c.replica.Stop(abstract.LowLoad)
+		c.replica.Receive(e, m, protocols.Verdicts{}) // the stopped replica now answers the request with ABORT
 		return
 	}
 	req := abstract.Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth[protocols.MACSize:]}
-	if d, again, done := c.x.Repeated(&m.Request); done {
+	if d, again, done := c.replica.Repeated(&m.Request); done {
 		if again {
 			c.lastRetransmitted[m.Request.Client] = m.Request.Timestamp
 			out := Chain{
 				Instance: m.Instance, Position: d.Position, History: d.History, Again: true,
 				Items: []Item{{Request: req}},
 			}
-			if d.Position == c.x.Begun() && len(m.Init) > 0 { // the successors may get the proof from no other message
-				out.Init = c.x.Proof()
+			if d.Position == c.replica.Begun() && len(m.Init) > 0 {
+				// Attach the proof, because this may be the only message that brings it to the successors.
+				out.Init = c.replica.Proof()
 			}
-			c.forward(&out, out.Digest(c.x.Env().Auth()), nil)
+			c.forward(&out, out.Digest(c.replica.Env().Auth()), nil)
 		}
 		return
 	}
@@ -121,9 +125,9 @@ func (c *instance) Request(e *protocols.Envelope, m *abstract.Req) {
 
 // Flush appends the head's batch to its history and forwards it.
 func (c *instance) Flush() {
-	m := &Chain{Instance: c.x.Number(), Position: c.x.Length(), History: c.x.History()}
-	if m.Position == c.x.Begun() {
-		m.Init = c.x.Proof()
+	m := &Chain{Instance: c.replica.Number(), Position: c.replica.Length(), History: c.replica.History()}
+	if m.Position == c.replica.Begun() {
+		m.Init = c.replica.Proof()
 	}
 	requests := c.batch.Append(nil)
 	if len(requests) == 0 {
@@ -135,17 +139,17 @@ func (c *instance) Flush() {
 		m.Items[i].Request = requests[i]
 		c.trackLoad(&requests[i].Request)
 	}
-	c.forward(m, m.Digest(c.x.Env().Auth()), nil)
+	c.forward(m, m.Digest(c.replica.Env().Auth()), nil)
 }
 
 // Receive handles CHAIN from the predecessor.
 func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v protocols.Verdicts) {
 	m, ok := message.(*Chain)
-	self := int(c.x.Env().Self())
+	self := int(c.replica.Env().Self())
 	if !ok || self == 0 || int(e.From) != self-1 || len(m.Items) == 0 || !v.All() {
 		return
 	}
-	digest := m.Digest(c.x.Env().Auth())
+	digest := m.Digest(c.replica.Env().Auth())
 	rest, ok := c.check(m, digest, self)
 	if !ok {
 		return
@@ -161,7 +165,7 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 		}
 	}
 	if m.Again {
-		if d, again, _ := c.x.Repeated(&m.Items[0].Request.Request); again && d.Position == m.Position &&
+		if d, again, _ := c.replica.Repeated(&m.Items[0].Request.Request); again && d.Position == m.Position &&
 			d.History == m.History {
 			c.lastRetransmitted[d.Request.Client] = d.Request.Timestamp
 			c.authenticateReply(&out.Items[0], &d, self)
@@ -169,14 +173,14 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 		}
 		return
 	}
-	if m.Position != c.x.Length() || m.History != c.x.History() {
+	if m.Position != c.replica.Length() || m.History != c.replica.History() {
 		return
 	}
 	batch := make([]abstract.Req, len(m.Items))
 	for i := range m.Items {
 		batch[i] = m.Items[i].Request
 	}
-	if !c.x.Fresh(batch) {
+	if !c.replica.Fresh(batch) {
 		return
 	}
 	for i := range batch {
@@ -184,11 +188,11 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	}
 	// This replica's MACs cover no result, so it forwards the batch before executing it.
 	if !c.authenticatesReplies(self) {
-		c.x.AppendAll(batch, nil)
+		c.replica.AppendAll(batch, nil)
 		c.forward(&out, digest, rest)
 		return
 	}
-	c.x.AppendAll(batch, func(done []abstract.Done) {
+	c.replica.AppendAll(batch, func(done []abstract.Done) {
 		for i := range done {
 			c.authenticateReply(&out.Items[i], &done[i], self)
 		}
@@ -207,7 +211,7 @@ func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []by
 	if len(m.MACs) < mine || len(m.Items) != 1 && m.Again {
 		return nil, false
 	}
-	auth, path := c.x.Env().Auth(), c.x.Env().Path()
+	auth, path := c.replica.Env().Auth(), c.replica.Env().Path()
 	for s := from; s <= to; s++ {
 		p := protocols.Part{
 			Kind: protocols.PartMAC, Signer: protocols.NodeID(s), Path: path, Type: TagChain, Digest: digest,
@@ -219,7 +223,8 @@ func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []by
 	}
 	for i := range m.Items {
 		r := &m.Items[i].Request
-		if len(r.Request.Ident) != 0 { // replacing the operation with its digest would leave all MACs valid
+		if len(r.Request.Ident) != 0 {
+			// Reject a request that carries only its digest. The MACs would not reveal that its operation was removed.
 			return nil, false
 		}
 		// The host has verified the client's MAC if there is one, so only the number of MACs is checked here.
@@ -236,14 +241,15 @@ func (c *instance) authenticateReply(i *Item, d *abstract.Done, self int) {
 	if !c.authenticatesReplies(self) {
 		return
 	}
-	env := c.x.Env()
+	env := c.replica.Env()
 	auth, r := env.Auth(), d.Request
-	digest := answerDigest(auth, c.x.Number(), r.Timestamp, d.Position, d.History, d.Reply)
+	digest := answerDigest(auth, c.replica.Number(), r.Timestamp, d.Position, d.History, d.Reply)
 	i.Answer = append(i.Answer[:len(i.Answer):len(i.Answer)], auth.MACs(TagResp, protocols.Group{r.Client}, digest)...)
 	if self == c.n-1 {
 		env.Send(r.Client, &Resp{
-			Instance: c.x.Number(), Timestamp: r.Timestamp, Position: d.Position, History: d.History, Result: d.Reply,
-			MACs: i.Answer,
+			Instance: c.replica.Number(), Timestamp: r.Timestamp, Position: d.Position, History: d.History,
+			Result: d.Reply,
+			MACs:   i.Answer,
 		})
 	}
 }
@@ -251,13 +257,13 @@ func (c *instance) authenticateReply(i *Item, d *abstract.Done, self int) {
 // forward adds this replica's MACs to the chain authenticator and sends CHAIN to the successor. others are the MACs of
 // predecessors for replicas further on.
 func (c *instance) forward(m *Chain, digest protocols.Digest, others []byte) {
-	env := c.x.Env()
+	env := c.replica.Env()
 	self := int(env.Self())
 	if self == c.n-1 {
 		return
 	}
 	from, to := successors(self, c.n, c.f)
-	own := env.Auth().MACs(TagChain, c.x.Config().Replicas[from:to+1], digest)
+	own := env.Auth().MACs(TagChain, c.replica.Config().Replicas[from:to+1], digest)
 	m.MACs = make([]byte, 0, len(others)+len(own))
 	for t := from; t <= to; t++ {
 		first, _ := predecessors(t, c.f)
@@ -272,13 +278,13 @@ func (c *instance) forward(m *Chain, digest protocols.Digest, others []byte) {
 
 type caller struct {
 	abstract.PlainCaller
-	c       *abstract.Client
+	client  *abstract.Client
 	request *abstract.Req
 }
 
 // Call sends REQ to the head, with MACs for the first f+1 replicas.
 func (c *caller) Call(m *abstract.Req, again bool) {
-	env, config := c.c.Env(), c.c.Config()
+	env, config := c.client.Env(), c.client.Config()
 	if !again {
 		m.Auth = env.Auth().MACs(abstract.TagReq, config.Replicas[:config.F+1], m.Digest(env.Auth()))
 		c.request = m
@@ -292,7 +298,7 @@ func (c *caller) Receive(_ *protocols.Envelope, message protocols.Message, _ pro
 	if !ok || m.Instance != c.request.Instance || m.Timestamp != c.request.Request.Timestamp {
 		return abstract.Outcome{}
 	}
-	env, config := c.c.Env(), c.c.Config()
+	env, config := c.client.Env(), c.client.Config()
 	auth := env.Auth()
 	digest := answerDigest(auth, m.Instance, m.Timestamp, m.Position, m.History, m.Result)
 	for i := range config.F + 1 {

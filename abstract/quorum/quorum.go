@@ -27,32 +27,33 @@ func Kind() abstract.Kind {
 		Name: "quorum", Doc: "clients send to all replicas and compare the replies: two message delays without contention",
 		Delays:      func(int, int) int { return 2 },
 		Responds:    true,
-		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{x: x} },
+		NewInstance: func(x *abstract.Replica) abstract.Instance { return &instance{replica: x} },
 		NewCaller: func(c *abstract.Client) abstract.Caller {
 			n := c.Config().N
-			return &caller{c: c, answers: abstract.NewAnswers(n, n)}
+			return &caller{client: c, answers: abstract.NewAnswers(n, n)}
 		},
 	}
 }
 
 type instance struct {
 	abstract.Plain
-	x *abstract.Replica
+	replica *abstract.Replica
 }
 
 // Request handles REQ: execute in the order of arrival, and answer.
 func (q *instance) Request(_ *protocols.Envelope, m *abstract.Req) {
-	switch d, again, done := q.x.Repeated(&m.Request); {
+	switch d, again, done := q.replica.Repeated(&m.Request); {
 	case again:
-		q.x.Respond(&d, true)
+		q.replica.Respond(&d, true)
 	case !done:
-		q.x.Append([]*protocols.Request{&m.Request}, func(done []abstract.Done) { q.x.Respond(&done[0], false) })
+		q.replica.Append([]*protocols.Request{&m.Request},
+			func(done []abstract.Done) { q.replica.Respond(&done[0], false) })
 	}
 }
 
 type caller struct {
 	abstract.PlainCaller
-	c       *abstract.Client
+	client  *abstract.Client
 	answers abstract.Answers
 	request *abstract.Req
 }
@@ -61,19 +62,19 @@ type caller struct {
 func (q *caller) Call(m *abstract.Req, again bool) {
 	if !again {
 		q.answers.Reset()
-		auth := q.c.Env().Auth()
-		m.Auth = auth.MACs(abstract.TagReq, q.c.Config().Replicas, m.Digest(auth))
+		auth := q.client.Env().Auth()
+		m.Auth = auth.MACs(abstract.TagReq, q.client.Config().Replicas, m.Digest(auth))
 		q.request = m
-		q.c.Env().Multicast(q.c.Config().Replicas, m)
+		q.client.Env().Multicast(q.client.Config().Replicas, m)
 		return
 	}
-	q.c.Env().Multicast(q.answers.Missing(), m)
+	q.client.Env().Multicast(q.answers.Missing(), m)
 }
 
 // Receive handles RESP.
 func (q *caller) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) abstract.Outcome {
 	if r, ok := m.(*abstract.Resp); ok {
-		return q.answers.Add(q.c.Env().Auth(), e.From, r, q.request)
+		return q.answers.Add(q.client.Env().Auth(), e.From, r, q.request)
 	}
 	return abstract.Outcome{}
 }

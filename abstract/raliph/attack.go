@@ -11,8 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// slowHead returns the attack that motivates R-Aliph: a head that delays requests, but not until clients time out.
-func slowHead(table func() *protocols.MessageTable) protocols.Attack {
+// slowHeadAttack returns the attack that motivates R-Aliph: a head that delays requests, but not until clients time
+// out.
+func slowHeadAttack(table func() *protocols.MessageTable) protocols.Attack {
 	return adversary.Own("slow-head", "in Chain, forwards requests late but before clients time out, and is otherwise correct",
 		[]protocols.Option{{Name: "by", Kind: protocols.OptionDuration, Default: int64(200 * time.Millisecond), Min: 1, Max: int64(time.Hour), Doc: "how late"}},
 		table, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
@@ -23,14 +24,14 @@ func slowHead(table func() *protocols.MessageTable) protocols.Attack {
 // chainDelayer implements the attack slow-head.
 type chainDelayer struct {
 	adversary.Honest
-	delay time.Duration
-	held  []delayedMessage // oldest first; history_max bounds them
+	delay        time.Duration
+	heldMessages []delayedMessage // oldest first; bounded by the option history_max
 }
 
 type delayedMessage struct {
-	env protocols.Env
-	to  protocols.Group
-	m   protocols.WireMessage
+	env     protocols.Env
+	to      protocols.Group
+	message protocols.WireMessage
 }
 
 // Send implements adversary.Behaviour.
@@ -39,13 +40,13 @@ func (l *chainDelayer) Send(a *adversary.Actor, e protocols.Env, to protocols.Gr
 		a.Pass(e, to, m)
 		return
 	}
-	l.held = append(l.held, delayedMessage{e, slices.Clone(to), m})
+	l.heldMessages = append(l.heldMessages, delayedMessage{e, slices.Clone(to), m})
 	a.SetTimer(l.delay, 0)
 }
 
 // Timeout implements adversary.Behaviour.
 func (l *chainDelayer) Timeout(a *adversary.Actor, _ uint64) {
-	p := l.held[0]
-	l.held = l.held[1:]
-	a.Pass(p.env, p.to, p.m)
+	p := l.heldMessages[0]
+	l.heldMessages = l.heldMessages[1:]
+	a.Pass(p.env, p.to, p.message)
 }

@@ -12,10 +12,10 @@ import (
 // caller wraps the client side of Quorum or Chain, and sends FEEDBACK.
 type caller struct {
 	abstract.Caller
-	c                   *abstract.Client
-	instance, timestamp uint64 // identify the last request
+	client              *abstract.Client
+	instance, timestamp uint64 // the instance and timestamp of the last request
 	sentAt              protocols.Time
-	waited              time.Duration // total latency since the last reported reply
+	unreportedLatency   time.Duration // total latency since the last reported reply
 }
 
 // Call implements abstract.Caller.
@@ -23,10 +23,10 @@ func (c *caller) Call(m *abstract.Req, again bool) {
 	c.Caller.Call(m, again)
 	first := m.Instance != c.instance
 	if first {
-		c.waited = 0
+		c.unreportedLatency = 0
 	}
 	if !again {
-		c.instance, c.timestamp, c.sentAt = m.Instance, m.Request.Timestamp, c.c.Env().Now()
+		c.instance, c.timestamp, c.sentAt = m.Instance, m.Request.Timestamp, c.client.Env().Now()
 	}
 	if first && c.skipChain(m) {
 		return
@@ -45,7 +45,7 @@ func (c *caller) skipChain(m *abstract.Req) bool {
 			complete++
 		}
 	}
-	if complete < protocols.WeakQuorum(c.c.Config().F) {
+	if complete < protocols.WeakQuorum(c.client.Config().F) {
 		return false
 	}
 	c.broadcast(&abstract.Panic{Instance: m.Instance, Timestamp: c.timestamp, Init: m.Init, Again: true})
@@ -56,11 +56,11 @@ func (c *caller) skipChain(m *abstract.Req) bool {
 func (c *caller) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) abstract.Outcome {
 	o := c.Caller.Receive(e, m, v)
 	if o.Committed {
-		if c.waited += c.c.Env().Now().Sub(c.sentAt); c.feedbackDue() {
+		if c.unreportedLatency += c.client.Env().Now().Sub(c.sentAt); c.feedbackDue() {
 			c.broadcast(&Feedback{
-				Instance: c.instance, Timestamp: c.timestamp, Answered: true, Waited: uint64(c.waited),
+				Instance: c.instance, Timestamp: c.timestamp, Answered: true, Waited: uint64(c.unreportedLatency),
 			})
-			c.waited = 0
+			c.unreportedLatency = 0
 		}
 	}
 	return o
@@ -69,7 +69,9 @@ func (c *caller) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 // feedbackDue is true for every fifth request. The phase depends on the client's id, so that a pool of clients spreads
 // its feedback evenly.
 func (c *caller) feedbackDue() bool {
-	return (c.timestamp+uint64(c.c.Env().Self()))%feedbackInterval == 0
+	return (c.timestamp+uint64(c.client.Env().Self()))%feedbackInterval == 0
 }
 
-func (c *caller) broadcast(m protocols.WireMessage) { c.c.Env().Multicast(c.c.Config().Replicas, m) }
+func (c *caller) broadcast(m protocols.WireMessage) {
+	c.client.Env().Multicast(c.client.Config().Replicas, m)
+}

@@ -28,7 +28,7 @@ type testCluster struct {
 	*cluster.World
 	findings             []finding
 	startedAt, stoppedAt map[uint64]time.Duration
-	served               map[uint64]int // client commits by instance
+	commitsByInstance    map[uint64]int // client commits by instance
 }
 
 type finding struct {
@@ -38,7 +38,9 @@ type finding struct {
 }
 
 func newTestCluster(t *testing.T, s cluster.Setup) *testCluster {
-	w := &testCluster{startedAt: make(map[uint64]time.Duration), stoppedAt: make(map[uint64]time.Duration), served: make(map[uint64]int)}
+	w := &testCluster{
+		startedAt: make(map[uint64]time.Duration), stoppedAt: make(map[uint64]time.Duration), commitsByInstance: make(map[uint64]int),
+	}
 	if s.Entry.Name == "" {
 		s.Entry = Protocol()
 	}
@@ -52,7 +54,7 @@ type observer struct{ *testCluster }
 func (w observer) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	switch {
 	case ev.Kind == protocols.EventAccepted:
-		w.served[ev.View]++
+		w.commitsByInstance[ev.View]++
 	case ev.Kind == protocols.EventSuspect && slices.Contains([]string{NoteSlow, NoteStuck, NoteStarved, NoteUnfair, NoteTrial}, ev.Note):
 		w.findings = append(w.findings, finding{time.Duration(at), ev.View, ev.Note})
 	case node == 1:
@@ -75,14 +77,14 @@ func (w *testCluster) requirePanic(t *testing.T, note string, chain uint64) time
 	f := w.findings[0]
 	require.Equal(t, finding{f.at, chain, note}, f)
 	require.LessOrEqual(t, w.stoppedAt[chain], f.at+cluster.Hop)
-	require.Positive(t, w.served[chain+1])
+	require.Positive(t, w.commitsByInstance[chain+1])
 	return f.at - w.startedAt[chain]
 }
 
 // slowHeadFrom makes replica 0 delay its CHAIN messages, starting at the given time.
 func slowHeadFrom(t *testing.T, after, by time.Duration) adversaries {
 	e := Protocol()
-	a := slowHead(e.Messages)
+	a := slowHeadAttack(e.Messages)
 	o, err := protocols.ResolveOptions(a.Options, optionValues{"after": int64(after), "by": int64(by)})
 	require.NoError(t, err)
 	return adversaries{0: a.New(&protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4)}, o, protocols.Group{0})}

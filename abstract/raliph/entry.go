@@ -34,7 +34,7 @@ func Protocol() protocols.Entry {
 	inner := aardvark.Protocol()
 	e := compose(kinds(inner, new(backupSequence)))
 	e.Options = append(e.Options, options()...)
-	e.Attacks = append(e.Attacks, slowHead(e.Messages), aardvark.SlowPrimary(inner.Name+"_"))
+	e.Attacks = append(e.Attacks, slowHeadAttack(e.Messages), aardvark.SlowPrimary(inner.Name+"_"))
 	e.NewReplica = func(c *protocols.Config) []protocols.Node {
 		r := newBackupSequence(c.Options) // one per replica, shared by its instances
 		x := compose(kinds(inner, r)).NewReplica(c)[0].(*abstract.Replica)
@@ -71,6 +71,6 @@ func isChain(instance uint64) bool { return instance%3 == 2 }
 func withMonitoring(k abstract.Kind, r *backupSequence) abstract.Kind {
 	instance, client := k.NewInstance, k.NewCaller
 	k.NewInstance = func(x *abstract.Replica) abstract.Instance { return &monitoredInstance{instance(x), x, r} }
-	k.NewCaller = func(c *abstract.Client) abstract.Caller { return &caller{Caller: client(c), c: c} }
+	k.NewCaller = func(c *abstract.Client) abstract.Caller { return &caller{Caller: client(c), client: c} }
 	return k
 }

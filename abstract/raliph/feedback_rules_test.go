@@ -16,13 +16,13 @@ import (
 
 const client = protocols.FirstClient
 
-var ring = auth.NewModelled(1, 1)
+var keyRing = auth.NewModelled(1, 1)
 
 // hostFor returns the host and configuration of a node in a cluster of four replicas.
 func hostFor(t *testing.T, e *protocols.Entry, self protocols.NodeID) (*scripted.Host, *protocols.Config) {
 	options, err := protocols.ResolveOptions(e.Options, nil)
 	require.NoError(t, err)
-	return scripted.NewHost(ring.Keys(self), e.Messages(), 4), &protocols.Config{
+	return scripted.NewHost(keyRing.Keys(self), e.Messages(), 4), &protocols.Config{
 		Self: self, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options,
 		NewApplication: func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) },
 	}
@@ -64,7 +64,7 @@ func TestClientSkipsChainOnWeakQuorumOfCompleteAborts(t *testing.T) {
 			if int(id) < complete {
 				m.Reason = abstract.Complete
 			}
-			a := auth.New(ring.Keys(id), "", nil)
+			a := auth.New(keyRing.Keys(id), "", nil)
 			m.Signature, h.Sends = a.Sign(abstract.TagAbort, m.Digest(a)), nil
 			h.Deliver(c, id, "", m)
 		}

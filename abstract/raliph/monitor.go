@@ -11,16 +11,17 @@ import (
 
 // limits are the options of the monitors.
 type limits struct {
-	requiredShare, fairnessBand                 uint64 // in thousandths
-	expectedRate                                uint64 // requests per 1,000 s
-	checkpointInterval                          uint64 // requests between checkpoints
-	grace, checkpointTimeout, starvationTimeout time.Duration
+	requiredRatePerMille, fairnessBand                uint64 // the options required and band, in thousandths
+	expectedRate                                      uint64 // requests per 1,000 s
+	checkpointInterval                                uint64 // requests between checkpoints
+	gracePeriod, checkpointTimeout, starvationTimeout time.Duration
 }
 
 func limitsOf(o protocols.Options) limits {
 	return limits{
-		requiredShare: uint64(o.Int("required")), fairnessBand: uint64(o.Int("band")), expectedRate: 1000 * uint64(o.Int("expected")), checkpointInterval: uint64(o.Int("checkpoint")),
-		grace: o.Duration("grace"), checkpointTimeout: o.Duration("checkpoint_timeout"), starvationTimeout: o.Duration("starvation"),
+		requiredRatePerMille: uint64(o.Int("required")), fairnessBand: uint64(o.Int("band")), expectedRate: 1000 * uint64(o.Int("expected")), checkpointInterval: uint64(o.Int("checkpoint")),
+		gracePeriod: o.Duration("grace"), checkpointTimeout: o.Duration("checkpoint_timeout"),
+		starvationTimeout: o.Duration("starvation"),
 	}
 }
 
@@ -33,9 +34,9 @@ const (
 	toleratedDeviations = 4
 	// minMeanReports is the mean number of reports per busy client that the fairness check requires.
 	minMeanReports = 10
-	// checkpointTrips and starvationTrips are lower bounds on the checkpoint and starvation timeouts, in measured round
-	// trips.
-	checkpointTrips, starvationTrips = 32, 16
+	// checkpointRoundTrips and starvationRoundTrips are lower bounds on the checkpoint and starvation timeouts, in
+	// measured round trips.
+	checkpointRoundTrips, starvationRoundTrips = 32, 16
 )
 
 // monitor checks the throughput, checkpoints and fairness of one fast instance, using client feedback.
@@ -46,18 +47,18 @@ type monitor struct {
 	isExecuted      func(protocols.RequestKey) bool
 	lastFeedbackAt  protocols.Time
 	firstFeedbackAt protocols.Time
-	roundTrip       time.Duration // measured between replicas; 0 on a fast network
+	roundTrip       time.Duration // round-trip time between replicas, or 0 on a fast network
 	initialLength   uint64        // length of the history at the first feedback
 
 	periodStart       protocols.Time // start of the current throughput period
-	periodReplies     uint64         // replies reported in that period
+	periodReplies     uint64         // replies that clients have reported since periodStart
 	periodStartLength uint64         // length of the history at periodStart
 
-	stable             uint64         // position of the last stable checkpoint
+	stablePosition     uint64         // position of the last stable checkpoint
 	checkpointDueSince protocols.Time // the last time at which no checkpoint was outstanding
 
-	outstanding []reportedRequest // oldest first
-	starved     bool
+	outstanding        []reportedRequest // oldest first
+	starvationDetected bool
 
 	fairnessStart protocols.Time // start of the current fairness period
 	clients       map[protocols.NodeID]*clientStats
@@ -65,22 +66,22 @@ type monitor struct {
 
 // reportedRequest is a request that a client has announced in FEEDBACK.
 type reportedRequest struct {
-	key protocols.RequestKey
-	at  protocols.Time
+	key        protocols.RequestKey
+	reportedAt protocols.Time
 }
 
 // clientStats summarises the replies that one client has reported.
 type clientStats struct {
-	timestamp  uint64 // timestamp of the last reported request
-	reportedAt protocols.Time
-	reports    uint64 // number of reports in the current fairness period
-	waited     time.Duration
+	timestamp    uint64 // timestamp of the last reported request
+	reportedAt   protocols.Time
+	reportCount  uint64 // number of reports in the current fairness period
+	totalLatency time.Duration
 }
 
 func newMonitor(l limits, instance uint64, now protocols.Time, requiredRate uint64, executed func(protocols.RequestKey) bool) *monitor {
 	return &monitor{
 		limits: l, instance: instance, requiredRate: requiredRate, isExecuted: executed,
-		firstFeedbackAt: now, lastFeedbackAt: now, periodStart: now.Add(l.grace), checkpointDueSince: now,
+		firstFeedbackAt: now, lastFeedbackAt: now, periodStart: now.Add(l.gracePeriod), checkpointDueSince: now,
 		fairnessStart: now, clients: make(map[protocols.NodeID]*clientStats),
 	}
 }
@@ -116,21 +117,21 @@ func (w *monitor) recordReplies(k protocols.RequestKey, waited time.Duration, no
 		a = new(clientStats)
 		w.clients[k.Client] = a
 	} else if w.isStarving(a.reportedAt) {
-		w.starved = true
+		w.starvationDetected = true
 	}
-	a.timestamp, a.reportedAt, a.reports, a.waited = k.Timestamp, now, a.reports+1, a.waited+waited
+	a.timestamp, a.reportedAt, a.reportCount, a.totalLatency = k.Timestamp, now, a.reportCount+1, a.totalLatency+waited
 }
 
-// verdict returns the reason to abort the instance, or "" if there is none. length is the length of the history, and
-// stable is the position of its last stable checkpoint.
-func (w *monitor) verdict(now protocols.Time, length, stable uint64) string {
-	checkpoint := stable != w.stable
-	if w.stable = stable; checkpoint || length < stable+w.checkpointInterval {
+// abortReason returns the reason to abort the instance, or "" if there is none. length is the length of the history,
+// and stable is the position of its last stable checkpoint.
+func (w *monitor) abortReason(now protocols.Time, length, stable uint64) string {
+	checkpoint := stable != w.stablePosition
+	if w.stablePosition = stable; checkpoint || length < stable+w.checkpointInterval {
 		w.checkpointDueSince = now
 	}
 	switch {
-	case now.Sub(w.lastFeedbackAt) >= w.grace: // the clients are idle
-	case w.starved:
+	case now.Sub(w.lastFeedbackAt) >= w.gracePeriod: // the clients are idle
+	case w.starvationDetected:
 		return NoteStarved
 	case w.checkpointOverdue():
 		return NoteStuck
@@ -142,17 +143,17 @@ func (w *monitor) verdict(now protocols.Time, length, stable uint64) string {
 	return ""
 }
 
-// isStarving reports whether an unexecuted request was already overdue at since. The caller passes the time of another
-// client's previous report, so that client has received five replies in the meantime.
+// isStarving reports whether an unexecuted request was already overdue at the given time. The caller passes the time of
+// another client's previous report, so that client has received five replies in the meantime.
 func (w *monitor) isStarving(since protocols.Time) bool {
 	w.pruneExecuted()
 	return len(w.outstanding) > 0 &&
-		since.Sub(w.outstanding[0].at) >= max(w.starvationTimeout, starvationTrips*w.roundTrip)
+		since.Sub(w.outstanding[0].reportedAt) >= max(w.starvationTimeout, starvationRoundTrips*w.roundTrip)
 }
 
 // checkpointOverdue reports whether a checkpoint has stayed unstable for too long while clients were active.
 func (w *monitor) checkpointOverdue() bool {
-	return w.lastFeedbackAt.Sub(w.checkpointDueSince) >= max(w.checkpointTimeout, checkpointTrips*w.roundTrip)
+	return w.lastFeedbackAt.Sub(w.checkpointDueSince) >= max(w.checkpointTimeout, checkpointRoundTrips*w.roundTrip)
 }
 
 // detectSlowdown evaluates the throughput period if it is complete, and reports whether throughput was too low. A
@@ -162,10 +163,11 @@ func (w *monitor) detectSlowdown(checkpoint bool, length uint64) bool {
 	if period <= 0 {
 		w.periodStartLength = length
 	}
-	if period < w.grace/periodsPerGrace || !checkpoint && period < w.checkpointTimeout {
+	if period < w.gracePeriod/periodsPerGrace || !checkpoint && period < w.checkpointTimeout {
 		return false
 	}
-	got := min(w.periodReplies, length-w.periodStartLength) // a client can inflate its count by skipping timestamps
+	// Cap the count at the growth of the history, because a client can inflate its reports by skipping timestamps.
+	got := min(w.periodReplies, length-w.periodStartLength)
 	if rateOf(got, period) >= w.requiredRate {
 		w.periodStart, w.periodReplies, w.periodStartLength = w.lastFeedbackAt, 0, length
 		return false
@@ -184,19 +186,19 @@ func ceilSqrt(n uint64) uint64 {
 // deviated too far from the mean.
 func (w *monitor) detectUnfairness() bool {
 	period := w.lastFeedbackAt.Sub(w.fairnessStart)
-	if period < w.grace {
+	if period < w.gracePeriod {
 		return false
 	}
 	busy, sum, minReports, maxReports := uint64(0), uint64(0), ^uint64(0), uint64(0)
 	for id, a := range w.clients { //lint:allow determinism sums and extremes do not depend on the order
-		if a.waited >= period*3/4 {
-			busy, sum = busy+1, sum+a.reports
-			minReports, maxReports = min(minReports, a.reports), max(maxReports, a.reports)
+		if a.totalLatency >= period*3/4 {
+			busy, sum = busy+1, sum+a.reportCount
+			minReports, maxReports = min(minReports, a.reportCount), max(maxReports, a.reportCount)
 		}
-		if a.reports == 0 {
+		if a.reportCount == 0 {
 			delete(w.clients, id)
 		}
-		a.reports, a.waited = 0, 0
+		a.reportCount, a.totalLatency = 0, 0
 	}
 	w.fairnessStart = w.lastFeedbackAt
 	if w.fairnessBand == 0 || busy == 0 || sum < minMeanReports*busy {

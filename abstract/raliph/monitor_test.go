@@ -12,9 +12,12 @@ import (
 )
 
 // firstVerdict feeds a monitor two seconds of feedback and returns its first verdict. Client i reports once every
-// gaps[i], with the latency that waits returns. Each report extends the history by grows requests.
+// gaps[i], with the latency that waits returns. grows is the number of requests by which each report extends the
+// history.
 func firstVerdict(requiredRate uint64, gaps []time.Duration, waits func(client int, gap time.Duration) time.Duration, grows uint64) string {
-	l := limits{fairnessBand: 500, checkpointInterval: 1, grace: 500 * ms, checkpointTimeout: time.Hour, starvationTimeout: time.Hour}
+	l := limits{
+		fairnessBand: 500, checkpointInterval: 1, gracePeriod: 500 * ms, checkpointTimeout: time.Hour, starvationTimeout: time.Hour,
+	}
 	w := newMonitor(l, 2, 0, 1000*requiredRate, func(protocols.RequestKey) bool { return true })
 	length := uint64(0)
 	for at := ms; at <= 2*time.Second; at += ms {
@@ -24,7 +27,7 @@ func firstVerdict(requiredRate uint64, gaps []time.Duration, waits func(client i
 			}
 			length += grows
 			w.recordReplies(protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(i), Timestamp: feedbackInterval * uint64(at/gap)}, waits(i, gap), protocols.Time(at))
-			if note := w.verdict(protocols.Time(at), length, length); note != "" {
+			if note := w.abortReason(protocols.Time(at), length, length); note != "" {
 				return note
 			}
 		}

@@ -26,7 +26,7 @@ type replica struct {
 	sequence          *backupSequence
 	limits            limits
 	monitor           *monitor // nil until the current instance gets its first feedback
-	meter             probe.Meter
+	roundTripMeter    probe.Meter
 	nextMeasurementAt protocols.Time
 }
 
@@ -42,7 +42,7 @@ const (
 // Start implements protocols.Node.
 func (r *replica) Start(env protocols.Env, boot protocols.Boot) {
 	c := r.Config()
-	r.meter = probe.NewMeter(env, probe.MeterConfig{
+	r.roundTripMeter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: c.Replicas, F: c.F, Min: slowRoundTrip, Max: time.Minute, Symmetric: true,
 	})
 	r.Replica.Start(env, boot)
@@ -64,7 +64,7 @@ func (r *replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		if !here {
 			r.Replica.Receive(e, m, v)
 		} else if e.From.IsReplica() && int(e.From) < r.Config().N {
-			r.meter.OnEcho(e.From, m)
+			r.roundTripMeter.OnEcho(e.From, m)
 		}
 	default:
 		r.Replica.Receive(e, m, v)
@@ -94,19 +94,19 @@ func (r *replica) onFeedback(e *protocols.Envelope, m *Feedback) {
 		return
 	}
 	now, k := r.Env().Now(), protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}
-	if w := r.monitor; w == nil || w.instance != m.Instance || now.Sub(w.lastFeedbackAt) >= r.limits.grace {
+	if w := r.monitor; w == nil || w.instance != m.Instance || now.Sub(w.lastFeedbackAt) >= r.limits.gracePeriod {
 		r.monitor = newMonitor(r.limits, m.Instance, now, r.requiredRate(), r.isExecuted)
 		r.monitor.initialLength = r.Length()
 	}
 	if isChain(m.Instance) && now >= r.nextMeasurementAt {
-		r.meter.Measure()
-		r.nextMeasurementAt = now.Add(r.limits.grace / periodsPerGrace)
+		r.roundTripMeter.Measure()
+		r.nextMeasurementAt = now.Add(r.limits.gracePeriod / periodsPerGrace)
 	}
 	if !m.Answered {
 		r.monitor.recordRequest(k, now)
 		return
 	}
-	r.monitor.recordReplies(k, time.Duration(min(m.Waited, uint64(r.limits.grace))), now)
+	r.monitor.recordReplies(k, time.Duration(min(m.Waited, uint64(r.limits.gracePeriod))), now)
 }
 
 func (r *replica) isExecuted(k protocols.RequestKey) bool {
@@ -120,12 +120,12 @@ func (r *replica) requiredRate() uint64 {
 	if !ok {
 		rate = r.limits.expectedRate
 	}
-	return rate * r.limits.requiredShare / 1000
+	return rate * r.limits.requiredRatePerMille / 1000
 }
 
 // needsTrial reports whether the throughput check is enabled but has neither a measured nor a configured baseline.
 func (r *replica) needsTrial() bool {
-	return r.limits.requiredShare > 0 && r.limits.expectedRate == 0 && r.sequence.lastBackup == 0
+	return r.limits.requiredRatePerMille > 0 && r.limits.expectedRate == 0 && r.sequence.lastBackup == 0
 }
 
 // trialDue reports whether Chain must abort so that Aardvark can be measured. On a slow network, the trial is postponed
@@ -134,7 +134,7 @@ func (r *replica) trialDue(w *monitor) bool {
 	if w.lastFeedbackAt < w.periodStart || !isChain(w.instance) || !r.needsTrial() {
 		return false
 	}
-	served, age := r.Length()-w.initialLength, w.lastFeedbackAt.Sub(w.firstFeedbackAt)-r.limits.grace
+	served, age := r.Length()-w.initialLength, w.lastFeedbackAt.Sub(w.firstFeedbackAt)-r.limits.gracePeriod
 	return served >= trialDelayFactor*r.sequence.quotaPerBackup ||
 		age >= time.Duration(served+trialDelayFactor)*time.Duration(r.Config().N)*w.roundTrip
 }
@@ -145,12 +145,12 @@ func (r *replica) runMonitors() {
 	if w == nil || !r.isRunningFastInstance(w.instance) {
 		r.monitor = nil
 		if r.Number() > 0 && isBackup(r.Number()) {
-			r.sequence.measure(r.Replica, r.limits.grace)
+			r.sequence.measure(r.Replica, r.limits.gracePeriod)
 		}
 		return
 	}
-	w.roundTrip = r.meter.Trip()
-	note := w.verdict(r.Env().Now(), r.Length(), r.Stable())
+	w.roundTrip = r.roundTripMeter.Trip()
+	note := w.abortReason(r.Env().Now(), r.Length(), r.Stable())
 	if note == "" && r.trialDue(w) {
 		note = NoteTrial
 	}
@@ -170,7 +170,9 @@ func (r *replica) onPanic(m *Panic) {
 	if !r.isRunningFastInstance(m.Instance) {
 		return
 	}
-	if m.Trial && r.needsTrial() { // only before the first measurement, or a Byzantine replica could shorten Backups
+	if m.Trial && r.needsTrial() {
+		// Accept a trial only before the first measurement. Otherwise a Byzantine replica could use trials to shorten
+		// the Backup sequences.
 		r.sequence.trialBackup = m.Instance + 1
 	}
 	r.Stop(abstract.Panicked)
@@ -182,7 +184,9 @@ func (r *replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if w := r.monitor; w != nil {
 		dst = append(dst,
 			protocols.Bound{Quantity: "clients that gave feedback", Value: uint64(len(w.clients)), Max: maxTrackedClients},
-			protocols.Bound{Quantity: "requests that clients have told of", Value: uint64(len(w.outstanding)), Max: maxTrackedClients})
+			protocols.Bound{
+				Quantity: "requests announced in client feedback", Value: uint64(len(w.outstanding)), Max: maxTrackedClients,
+			})
 	}
 	return dst
 }

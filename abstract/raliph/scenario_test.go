@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-// shortPeriods returns options with short monitoring periods and a small quota, overridden by more.
-func shortPeriods(more optionValues) optionValues {
+// shortPeriodOptions returns options with short monitoring periods and a small quota, overridden by more.
+func shortPeriodOptions(more optionValues) optionValues {
 	o := optionValues{"grace": int64(300 * ms), "checkpoint": 16, "quota": 100}
 	for name, v := range more {
 		o[name] = v
@@ -26,7 +26,7 @@ func shortPeriods(more optionValues) optionValues {
 // abortFirstChain makes a monitor abort the first Chain after 50 ms, so that Aardvark is measured.
 func (w *testCluster) abortFirstChain(t *testing.T) {
 	w.Run(t, 50*ms)
-	w.Nodes[3][0].(*replica).monitor.starved = true
+	w.Nodes[3][0].(*replica).monitor.starvationDetected = true
 }
 
 func TestSingleClientGetsQuorumLatency(t *testing.T) {
@@ -47,7 +47,7 @@ func TestSingleClientGetsQuorumLatency(t *testing.T) {
 // A correct Chain is not aborted under steady load, when the load ends, or when it resumes after a pause.
 func TestNoSwitchWithoutCause(t *testing.T) {
 	plan := []cluster.Shift{{Ops: 300}, {Ops: 300}, {Ops: 300}, {Begin: time.Minute, Ops: 150}, {Begin: time.Minute, Ops: 150}, {Begin: time.Minute, Ops: 150}}
-	w := newTestCluster(t, cluster.Setup{Plan: plan, Options: shortPeriods(nil), Taps: forceChain()})
+	w := newTestCluster(t, cluster.Setup{Plan: plan, Options: shortPeriodOptions(nil), Taps: forceChain()})
 	w.abortFirstChain(t)
 	w.Run(t, 2*time.Minute)
 	w.Finish(t, 0)
@@ -75,7 +75,7 @@ func TestSlowHeadIsDetectedAfterGracePeriod(t *testing.T) {
 		most       time.Duration
 	}{"at a stable checkpoint": {16, 300*ms + 3*16*25*ms/3}, "without one": {2048, 300*ms + 500*ms + 100*ms}} {
 		t.Run(name, func(t *testing.T) {
-			o := shortPeriods(optionValues{"checkpoint": c.checkpoint, "checkpoint_timeout": int64(500 * ms)})
+			o := shortPeriodOptions(optionValues{"checkpoint": c.checkpoint, "checkpoint_timeout": int64(500 * ms)})
 			w := newTestCluster(t, cluster.Setup{Clients: 3, PerClient: 150, Options: o, Taps: forceChain(), Liars: slowHeadFrom(t, 100*ms, 20*ms)})
 			w.abortFirstChain(t)
 			w.Finish(t, time.Minute)
@@ -89,16 +89,20 @@ func TestSlowHeadIsDetectedAfterGracePeriod(t *testing.T) {
 
 // A head that is slow from the start cannot prevent the measurement of Aardvark. The trial lasts for one Backup.
 func TestTrialMeasuresAardvarkDespiteSlowHead(t *testing.T) {
-	w := newTestCluster(t, cluster.Setup{Clients: 25, PerClient: 100, Options: shortPeriods(optionValues{"quota": 2050}), Taps: forceChain(), Liars: slowHeadFrom(t, 0, 20*ms)})
+	w := newTestCluster(t, cluster.Setup{
+		Clients: 25, PerClient: 100, Options: shortPeriodOptions(optionValues{"quota": 2050}), Taps: forceChain(), Liars: slowHeadFrom(t, 0, 20*ms),
+	})
 	w.Finish(t, time.Minute)
 	require.InDelta(t, 300*ms, w.requirePanic(t, NoteTrial, 2), float64(30*ms), "the grace period, less the head's delay")
-	require.Positive(t, w.served[5])
+	require.Positive(t, w.commitsByInstance[5])
 	w.findings = slices.DeleteFunc(w.findings, func(f finding) bool { return f.instance == 2 })
 	w.requirePanic(t, NoteSlow, 5)
 }
 
 func TestOptionExpectedReplacesTheTrial(t *testing.T) {
-	w := newTestCluster(t, cluster.Setup{Clients: 3, PerClient: 50, Options: shortPeriods(optionValues{"expected": 500}), Taps: forceChain(), Liars: slowHeadFrom(t, 0, 20*ms)})
+	w := newTestCluster(t, cluster.Setup{
+		Clients: 3, PerClient: 50, Options: shortPeriodOptions(optionValues{"expected": 500}), Taps: forceChain(), Liars: slowHeadFrom(t, 0, 20*ms),
+	})
 	w.Finish(t, time.Minute)
 	w.requirePanic(t, NoteSlow, 2)
 }
@@ -110,7 +114,9 @@ func TestChainAbortsWithoutStableCheckpoint(t *testing.T) {
 		}
 		return m
 	})}
-	w := newTestCluster(t, cluster.Setup{Clients: 3, PerClient: 120, Options: shortPeriods(optionValues{"checkpoint_timeout": int64(400 * ms), "required": 0}), Taps: forceChain(), Liars: mute})
+	w := newTestCluster(t, cluster.Setup{
+		Clients: 3, PerClient: 120, Options: shortPeriodOptions(optionValues{"checkpoint_timeout": int64(400 * ms), "required": 0}), Taps: forceChain(), Liars: mute,
+	})
 	w.Finish(t, time.Minute)
 	require.InDelta(t, 430*ms, w.requirePanic(t, NoteStuck, 2), float64(30*ms))
 }
@@ -139,13 +145,13 @@ func TestChainAbortsWhenAClientStarves(t *testing.T) {
 // delayedClient delays its REQs to Chain, which simulates an unfair head.
 type delayedClient struct {
 	protocols.Client
-	env  protocols.Env
-	held *abstract.Req
+	env         protocols.Env
+	heldRequest *abstract.Req
 }
 
 type delayingEnv struct {
 	protocols.Env
-	d *delayedClient
+	client *delayedClient
 }
 
 const timerDelayed = 0x0FFF
@@ -157,7 +163,7 @@ func (d *delayedClient) Start(env protocols.Env, boot protocols.Boot) {
 
 func (e delayingEnv) Send(to protocols.NodeID, m wire) {
 	if r, ok := m.(*abstract.Req); ok {
-		e.d.held = r
+		e.client.heldRequest = r
 		e.SetTimer(15*ms, timerDelayed, 0)
 		return
 	}
@@ -166,7 +172,7 @@ func (e delayingEnv) Send(to protocols.NodeID, m wire) {
 
 func (d *delayedClient) Timeout(t protocols.Timer) {
 	if t.Kind == timerDelayed {
-		d.env.Send(0, d.held)
+		d.env.Send(0, d.heldRequest)
 		return
 	}
 	d.Client.Timeout(t)
@@ -182,7 +188,9 @@ func TestChainAbortsWhenServiceIsUnfair(t *testing.T) {
 		}
 		return usual(c)
 	}
-	w := newTestCluster(t, cluster.Setup{Entry: e, Plan: []cluster.Shift{{Ops: 150}, {Ops: 150}, {Ops: 50}}, Options: shortPeriods(optionValues{"grace": int64(500 * ms), "required": 0}), Taps: forceChain()})
+	w := newTestCluster(t, cluster.Setup{
+		Entry: e, Plan: []cluster.Shift{{Ops: 150}, {Ops: 150}, {Ops: 50}}, Options: shortPeriodOptions(optionValues{"grace": int64(500 * ms), "required": 0}), Taps: forceChain(),
+	})
 	w.Finish(t, time.Minute)
 	require.InDelta(t, 510*ms, w.requirePanic(t, NoteUnfair, 2), float64(20*ms))
 }
@@ -199,7 +207,9 @@ func TestPanicFloodDoesNotShortenBackups(t *testing.T) {
 	})
 	plan := []cluster.Shift{{Ops: 1 << 20}, {Ops: 200}, {Ops: 200}}
 	t.Run("with a short quota each round costs a retransmission at most", func(t *testing.T) {
-		w := newTestCluster(t, cluster.Setup{Plan: plan, Options: shortPeriods(nil), Liars: adversaries{protocols.FirstClient: flood}})
+		w := newTestCluster(t, cluster.Setup{
+			Plan: plan, Options: shortPeriodOptions(nil), Liars: adversaries{protocols.FirstClient: flood},
+		})
 		w.Finish(t, time.Minute)
 		require.Greater(t, len(w.startedAt), 9)
 		for _, s := range w.Samples {
@@ -218,16 +228,17 @@ func TestBackupSequenceSkipsFastInstances(t *testing.T) {
 	w := newTestCluster(t, cluster.Setup{Clients: 25, PerClient: 100, Options: optionValues{"quota": 2050}, Taps: forceChain()})
 	w.abortFirstChain(t)
 	w.Finish(t, time.Minute)
-	require.Zero(t, w.served[4]+w.served[5])
-	require.InDelta(t, 2050, w.served[3]+w.served[6], 25, "the quota, plus requests in flight at the start")
-	require.Positive(t, w.served[8])
+	require.Zero(t, w.commitsByInstance[4]+w.commitsByInstance[5])
+	require.InDelta(t, 2050, w.commitsByInstance[3]+w.commitsByInstance[6], 25,
+		"the quota, plus requests in flight at the start")
+	require.Positive(t, w.commitsByInstance[8])
 }
 
 func TestBackupSequenceDoesNotWaitForCrashedHead(t *testing.T) {
 	w := newTestCluster(t, cluster.Setup{Clients: 25, PerClient: 50, Options: optionValues{"quota": 2050}})
 	require.NoError(t, w.Sim.Crash(0))
 	w.Finish(t, time.Minute)
-	require.Positive(t, w.served[6])
+	require.Positive(t, w.commitsByInstance[6])
 	for _, s := range w.Samples {
 		if time.Duration(s.Finished) > w.stoppedAt[3] {
 			require.Less(t, s.Finished.Sub(s.Sent), 30*ms)

@@ -35,19 +35,19 @@ func Kind() abstract.Kind {
 			{Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Tune: []int64{4, 16, 64, 128, 400, 1024}, Doc: "maximum requests per ORDER; 1 disables batching"},
 		},
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
-			return &instance{x: x, batch: abstract.NewBatch(x, x.Config().Options.Int("zlight_batch"))}
+			return &instance{replica: x, batch: abstract.NewBatch(x, x.Config().Options.Int("zlight_batch"))}
 		},
 		NewCaller: func(c *abstract.Client) abstract.Caller {
 			n := c.Config().N
-			return &caller{c: c, answers: abstract.NewAnswers(n, n)}
+			return &caller{client: c, answers: abstract.NewAnswers(n, n)}
 		},
 	}
 }
 
 type instance struct {
 	abstract.Plain
-	x     *abstract.Replica
-	batch abstract.Batch // the requests for the primary's next ORDER
+	replica *abstract.Replica
+	batch   abstract.Batch // the requests for the primary's next ORDER
 }
 
 // Begin implements abstract.Instance.
@@ -55,47 +55,47 @@ func (z *instance) Begin(bool) { z.batch.Reset() }
 
 // Request handles REQ. The primary batches a new request, and any replica resends the reply to a duplicate.
 func (z *instance) Request(_ *protocols.Envelope, m *abstract.Req) {
-	d, again, done := z.x.Repeated(&m.Request)
+	d, again, done := z.replica.Repeated(&m.Request)
 	switch {
 	case again:
-		if self := z.x.Env().Self(); self == primary && d.Position == z.x.Begun() {
+		if self := z.replica.Env().Self(); self == primary && d.Position == z.replica.Begun() {
 			o := &Order{
 				Instance: m.Instance, Position: d.Position, Again: true,
 				Requests: []abstract.Req{{Instance: m.Instance, Request: m.Request, Auth: m.Auth}},
 			}
 			if len(m.Init) > 0 { // the other replicas may lack the instance's proof
-				o.Init = z.x.Proof()
+				o.Init = z.replica.Proof()
 			}
-			z.x.Env().Multicast(z.x.Config().Replicas, o)
+			z.replica.Env().Multicast(z.replica.Config().Replicas, o)
 		}
-		z.x.Respond(&d, true)
-	case !done && z.x.Env().Self() == primary:
+		z.replica.Respond(&d, true)
+	case !done && z.replica.Env().Self() == primary:
 		z.batch.Add(m)
 	}
 }
 
 // Flush sends ORDER to the other replicas.
 func (z *instance) Flush() {
-	m := &Order{Instance: z.x.Number(), Position: z.x.Length()}
-	if m.Position == z.x.Begun() {
-		m.Init = z.x.Proof()
+	m := &Order{Instance: z.replica.Number(), Position: z.replica.Length()}
+	if m.Position == z.replica.Begun() {
+		m.Init = z.replica.Proof()
 	}
 	if m.Requests = z.batch.Append(z.respond); len(m.Requests) > 0 {
-		z.x.Env().Multicast(z.x.Config().Replicas, m)
+		z.replica.Env().Multicast(z.replica.Config().Replicas, m)
 	}
 }
 
 // respond sends RESP for executed requests.
 func (z *instance) respond(done []abstract.Done) {
 	for i := range done {
-		z.x.Respond(&done[i], false)
+		z.replica.Respond(&done[i], false)
 	}
 }
 
 // Receive handles ORDER from the primary.
 func (z *instance) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	o, ok := m.(*Order)
-	if !ok || e.From != primary || z.x.Env().Self() == primary || !v.All() {
+	if !ok || e.From != primary || z.replica.Env().Self() == primary || !v.All() {
 		return
 	}
 	for i := range o.Requests {
@@ -105,28 +105,28 @@ func (z *instance) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 	}
 	if o.Again {
 		for i := range o.Requests {
-			if d, again, _ := z.x.Repeated(&o.Requests[i].Request); again {
-				z.x.Respond(&d, true)
+			if d, again, _ := z.replica.Repeated(&o.Requests[i].Request); again {
+				z.replica.Respond(&d, true)
 			}
 		}
 		return
 	}
-	if o.Position != z.x.Length() || !z.x.Fresh(o.Requests) {
+	if o.Position != z.replica.Length() || !z.replica.Fresh(o.Requests) {
 		return
 	}
-	z.x.AppendAll(o.Requests, z.respond)
+	z.replica.AppendAll(o.Requests, z.respond)
 }
 
 type caller struct {
 	abstract.PlainCaller
-	c       *abstract.Client
+	client  *abstract.Client
 	answers abstract.Answers
 	request *abstract.Req
 }
 
 // Call sends REQ to the primary. A retransmission goes to all replicas.
 func (z *caller) Call(m *abstract.Req, again bool) {
-	env, replicas := z.c.Env(), z.c.Config().Replicas
+	env, replicas := z.client.Env(), z.client.Config().Replicas
 	if again {
 		env.Multicast(replicas, m)
 		return
@@ -140,7 +140,7 @@ func (z *caller) Call(m *abstract.Req, again bool) {
 // Receive handles RESP.
 func (z *caller) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) abstract.Outcome {
 	if r, ok := m.(*abstract.Resp); ok {
-		return z.answers.Add(z.c.Env().Auth(), e.From, r, z.request)
+		return z.answers.Add(z.client.Env().Auth(), e.From, r, z.request)
 	}
 	return abstract.Outcome{}
 }

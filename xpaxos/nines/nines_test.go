@@ -26,7 +26,7 @@ func TestOf(t *testing.T) {
 		p    string
 		want int
 	}{
-		{"0.999", 3}, // two in binary floating point
+		{"0.999", 3}, // binary floating point would yield two nines
 		{"0.9989999", 2},
 		{"0.9999", 4},
 		{"0.99999999999999999999999", 23},
