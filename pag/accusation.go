@@ -129,9 +129,9 @@ type mediation struct {
 	// Numbers of messages sent so far: ASK to the sender, ACCUSE to the receiver, and ANSWER to the sender.
 	asksSent, accusationsRelayed, answersRelayed int
 	closed                                       bool
-	// unanswered is AskService if the sender ignored all retransmissions, and AskReception if the receiver did. The
-	// node may only be paused, so it can still answer until statements are due.
-	unanswered uint8
+	// unansweredAskKind is AskService if the sender ignored all retransmissions, and AskReception if the receiver did.
+	// The node may only be paused, so it can still answer until statements are due.
+	unansweredAskKind uint8
 }
 
 // mediate sends the next message of the relayed exchange between a watched node and its predecessor j.
@@ -159,18 +159,18 @@ func (n *Node) mediate(x *roundState, w *watchedNode, j int) {
 	case n.round > x.number+1:
 	case c.accuse == nil:
 		if !n.sendAsk(e.From, AskService, e, &c.asksSent) {
-			c.unanswered = AskService
+			c.unansweredAskKind = AskService
 		}
 	case len(c.accuse.Box) == 0 && c.answer != nil:
 		if c.answersRelayed > maxResends {
-			c.unanswered = AskService
+			c.unansweredAskKind = AskService
 			return
 		}
 		c.answersRelayed++
 		n.send(e.From, c.answer)
 	default:
 		if c.accusationsRelayed > maxResends {
-			c.unanswered = AskReception
+			c.unansweredAskKind = AskReception
 			return
 		}
 		c.accusationsRelayed++
@@ -185,7 +185,7 @@ func (n *Node) reportFailedMediation(x *roundState, w *watchedNode, j int) {
 		return
 	}
 	e := x.exchange(x.graph.Predecessors(w.node)[j], w.node)
-	switch c.unanswered {
+	switch c.unansweredAskKind {
 	case AskService:
 		n.issueStatement(x, w, AskService, e, e.From)
 	case AskReception:

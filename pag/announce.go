@@ -42,8 +42,8 @@ func (n *Node) onEpoch(from protocols.NodeID, m *Epoch) {
 	}
 }
 
-// onChange handles EPOCH-CHANGE as the announcement of the epoch that it describes.
-func (n *Node) onChange(from protocols.NodeID, m *announce.Change) {
+// onEpochChange handles EPOCH-CHANGE as the announcement of the epoch that it describes.
+func (n *Node) onEpochChange(from protocols.NodeID, m *announce.Change) {
 	last := n.Epoch()
 	if n.Committee.Index(from) < 0 || m.Number != last.Number+1 {
 		n.requestEpoch(from, m.Number)

@@ -20,8 +20,9 @@ func (n *Node) sendAsk(to protocols.NodeID, what uint8, e Exchange, asked *int) 
 }
 
 // maxAskRetries returns how often a request about round R is repeated. The node may have been partitioned for most of
-// round R+1, so in round R+2 it is asked at every step until statementStep. After that the normal limit applies. This
-// leaves time for statements about omissions that are discovered late; otherwise a node could escape by reporting late.
+// round R+1, so in round R+2 it is asked at every step until statementStep. After that the normal limit applies, which
+// leaves time for statements about omissions that are discovered late. Without that time, a node could escape
+// conviction by reporting late.
 func (n *Node) maxAskRetries(number uint64) int {
 	if n.round >= number+2 && n.step < statementStep {
 		return maxResends + statementStep
@@ -38,7 +39,7 @@ func (n *Node) onAsk(from protocols.NodeID, m *Ask) {
 		if x == nil || x.plan.Monitors(e.From).Index(from) < 0 {
 			return
 		}
-		if _, w := n.findWatched(e.From, e.Round); w != nil && w.report != nil {
+		if _, w := n.findWatchedNode(e.From, e.Round); w != nil && w.report != nil {
 			n.send(from, w.report)
 		} else if e.From == n.self && x.report != nil {
 			n.send(from, x.report)

@@ -254,7 +254,7 @@ func Attacks() []protocols.Attack {
 			}
 			forged := *l
 			// Substitute the lifted hash of another exchange.
-			for _, r := range d.node.findRound(l.Exchange.Round).watched {
+			for _, r := range d.node.findRound(l.Exchange.Round).watchedNodes {
 				for j := range r.inbound {
 					if v := r.inbound[j].liftedHash; v != nil && !v.Equal(l.Value) {
 						forged.Value = v
@@ -347,7 +347,7 @@ func (*attacker) dropIf(m protocols.WireMessage, drop bool) protocols.WireMessag
 // that round. Otherwise it returns nil.
 func (d *attacker) batchToForward(m protocols.WireMessage) *forwardBatch {
 	if r, ok := m.(*Report); ok && r.Node == d.node.self && r.Round == d.node.round {
-		return &d.node.findRound(r.Round).received[0]
+		return &d.node.findRound(r.Round).receivedBatches[0]
 	}
 	return nil
 }
@@ -366,7 +366,7 @@ func newAttack(
 	table := func() *protocols.MessageTable { return protocols.NewMessageTable(MessageTypes()) }
 	a := adversary.Own(name, doc, nil, table, nil)
 	a.New = func(c *protocols.Config, o protocols.Options, peers protocols.Group) protocols.Adversary {
-		t := new(nodeBinder)
+		t := new(nodeBindingAdversary)
 		begin := func(*protocols.Config, protocols.Options) adversary.Behaviour {
 			t.attacker = &attacker{tamper: change}
 			return t.attacker
@@ -377,14 +377,14 @@ func newAttack(
 	return a
 }
 
-// nodeBinder is an adversary that gives its attacker access to the decorated Node.
-type nodeBinder struct {
+// nodeBindingAdversary is an adversary that gives its attacker access to the decorated Node.
+type nodeBindingAdversary struct {
 	protocols.Adversary
 	attacker *attacker
 }
 
 // Node implements protocols.Adversary.
-func (t *nodeBinder) Node(lane int, inner protocols.Node) protocols.Node {
+func (t *nodeBindingAdversary) Node(lane int, inner protocols.Node) protocols.Node {
 	if m, ok := inner.(Member); ok {
 		t.attacker.node = m.Gossip()
 	} else {

@@ -103,7 +103,7 @@ func TestInvalidMessagesIdentifyTheirSender(t *testing.T) {
 			o, err := protocols.ResolveOptions(newAttack("x", "", nil).Options,
 				map[string]int64{"after": int64(w.config.Round) * 6})
 			require.NoError(t, err)
-			cfg := &protocols.Config{Self: 7, N: w.n, Replicas: protocols.Replicas(w.n)}
+			cfg := &protocols.Config{Self: 7, N: w.memberCount, Replicas: protocols.Replicas(w.memberCount)}
 			w.adversaries[7] = newAttack("x", "", c.change).New(cfg, o, nil)
 			w.run(12)
 			if c.want != "" {

@@ -24,7 +24,7 @@ func (n *Node) Bounds(dst []protocols.Bound) []protocols.Bound {
 			Quantity: "statements that are repeated", Value: uint64(len(n.ownStatements)), Max: maxOwnStatements,
 		},
 		protocols.Bound{
-			Quantity: "convicted nodes", Value: uint64(len(n.convictions.convictedAt)),
+			Quantity: "convicted nodes", Value: uint64(len(n.convictions.convictionRounds)),
 			Max: uint64(len(first.Members)+len(last.Members)+len(last.Sources)) + 1,
 		},
 		protocols.Bound{Quantity: "epochs", Value: uint64(len(n.plans)), Max: maxEpochs},

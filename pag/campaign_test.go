@@ -95,8 +95,8 @@ func randomSchedule(t require.TestingT, seed uint64, attackers int) *schedule {
 
 // drawFaults makes up to a tenth of the nodes crash or pause, and up to another tenth leave and rejoin.
 func (s *schedule) drawFaults(between func(a, b int) int) {
-	for range between(0, s.n/10) {
-		id := protocols.NodeID(between(0, s.n-1))
+	for range between(0, s.memberCount/10) {
+		id := protocols.NodeID(between(0, s.memberCount-1))
 		f := netsim.Fault{
 			Kind: netsim.FaultCrash, Nodes: []protocols.NodeID{id}, At: protocols.Time(between(1500, 16000)) * 1e6,
 		}
@@ -112,8 +112,8 @@ func (s *schedule) drawFaults(between func(a, b int) int) {
 		s.outages[id] = fmt.Sprintf("%v at %v for %v", f.Kind, time.Duration(f.At), f.For)
 		s.net.Faults = append(s.net.Faults, f)
 	}
-	for range between(0, s.n/10) {
-		id := protocols.NodeID(between(0, s.n-1))
+	for range between(0, s.memberCount/10) {
+		id := protocols.NodeID(between(0, s.memberCount-1))
 		if !s.hasFault(id) {
 			out := between(1, 14)
 			s.changes = append(s.changes, leaveAndRejoin{node: id, leaveRound: out, rejoinRound: out + between(1, 10)})
@@ -131,7 +131,7 @@ func (s *schedule) String() string {
 	c := &s.config
 	return fmt.Sprintf("seed %d: n=%d %+v W=%d RTE=%d BMW=%d %s %s loss=%d "+
 		"away=%v attackers=%v changes=%v\nverdicts %v\n%s",
-		s.net.Seed, s.n, c.Relations, c.Window, c.Expiry, c.Memory, c.Scheme.Name(), c.Buffermap.Name(),
+		s.net.Seed, s.memberCount, c.Relations, c.Window, c.Expiry, c.Memory, c.Scheme.Name(), c.Buffermap.Name(),
 		s.net.Topology.Paths[0][0].LossPPM,
 		s.outages, s.attackers, s.changes, s.verdicts(), strings.Join(s.events[:min(len(s.events), 40)], "\n"))
 }

@@ -6,9 +6,11 @@ import "slices"
 
 // connectivity holds one round's evidence on whether this node is partitioned. Its flags are only ever set.
 type connectivity struct {
-	probed      bool // probeConnectivity has sent its requests
-	reachable   bool // a probe was answered, or a pause left no time for answers
-	longSilence bool // at some step, no message had arrived for the length of a round
+	probed bool // probeConnectivity has sent its requests
+	// reachable is set if a peer answered a probe. It is also set if this node paused and so gave its peers no time to
+	// answer.
+	reachable          bool
+	silentForFullRound bool // at some step, no message had arrived for the length of a round
 }
 
 // isIsolated reports whether no peer answered this node in the closing round, because the node is partitioned or missed
@@ -24,7 +26,7 @@ func (n *Node) isIsolated() bool {
 		return false
 	}
 	if x.plan.Has(n.self) {
-		return !x.connectivity.reachable || x.connectivity.longSilence
+		return !x.connectivity.reachable || x.connectivity.silentForFullRound
 	}
 	return !x.connectivity.reachable && before != nil && before.noPartnerAnswered()
 }
@@ -37,8 +39,8 @@ func (n *Node) probeConnectivity(x *roundState) {
 		return
 	}
 	x.connectivity.probed = true
-	for i := range before.watched {
-		id := before.watched[i].node
+	for i := range before.watchedNodes {
+		id := before.watchedNodes[i].node
 		n.send(id, &Ask{What: AskReport, Exchange: before.exchange(id, id)})
 	}
 }

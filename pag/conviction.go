@@ -8,17 +8,17 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// convictionTable records the misbehaviour that this node has observed. A node enters convictedAt only through a
+// convictionTable records the misbehaviour that this node has observed. A node enters convictionRounds only through a
 // verified verdict. The other two maps cover only the current epoch.
 type convictionTable struct {
-	convictedAt          map[protocols.NodeID]uint64   // round in which the verdict was verified
-	unfoundedAccusations map[protocols.NodeID]uint32   // by accuser; see Node.Void
+	convictionRounds     map[protocols.NodeID]uint64   // round in which the verdict was verified
+	unfoundedAccusations map[protocols.NodeID]uint32   // count per accuser; see Node.Void
 	ignoredSenders       map[protocols.NodeID]struct{} // nodes that sent an invalid verdict
 }
 
 func newConvictionTable() convictionTable {
 	return convictionTable{
-		convictedAt:          make(map[protocols.NodeID]uint64),
+		convictionRounds:     make(map[protocols.NodeID]uint64),
 		unfoundedAccusations: make(map[protocols.NodeID]uint32),
 		ignoredSenders:       make(map[protocols.NodeID]struct{}),
 	}
@@ -27,9 +27,9 @@ func newConvictionTable() convictionTable {
 // beginEpoch resets the table for a new epoch. It keeps the convictions of the last retainedRounds, because a later
 // epoch will evict these nodes, but drops the convictions of nodes that this epoch readmits.
 func (t *convictionTable) beginEpoch(p *Plan, retainedRounds uint64) {
-	for id, round := range t.convictedAt { //lint:allow determinism the entries are independent
+	for id, round := range t.convictionRounds { //lint:allow determinism the entries are independent
 		if slices.Contains(p.Joined, id) || round+retainedRounds <= p.First {
-			delete(t.convictedAt, id)
+			delete(t.convictionRounds, id)
 		}
 	}
 	clear(t.unfoundedAccusations)
@@ -90,7 +90,7 @@ func (n *Node) publishVerdict(v *Verdict) {
 }
 
 func (n *Node) convict(v *Verdict) {
-	n.convictions.convictedAt[v.Accused] = n.round
+	n.convictions.convictionRounds[v.Accused] = n.round
 	n.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Seq: v.Round, Peer: v.Accused, Note: v.Kind.String()})
 }
 
@@ -98,7 +98,9 @@ func (n *Node) convict(v *Verdict) {
 // verdicts for the rest of the epoch.
 func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
 	if from == v.Accused {
-		return // a self-accusation would end the sender's monitoring without reaching the committee
+		// Ignore self-accusations. A node could send one only to its monitors, which would stop checking it although
+		// the committee never evicts it.
+		return
 	}
 	_, ignored := n.convictions.ignoredSenders[from]
 	if p := n.plan(n.round); ignored || v.Accused == n.self || p == nil || !p.Has(from) ||
@@ -116,7 +118,7 @@ func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
 // convicted, evicted or readmitted.
 func (n *Node) isExempt(id protocols.NodeID, number uint64) bool {
 	p := n.plan(n.round)
-	if _, guilty := n.convictions.convictedAt[id]; guilty || !p.Has(id) && !slices.Contains(p.Sources, id) {
+	if _, guilty := n.convictions.convictionRounds[id]; guilty || !p.Has(id) && !slices.Contains(p.Sources, id) {
 		return true
 	}
 	for i := len(n.plans) - 1; i >= 0 && n.plans[i].First > number; i-- {

@@ -33,9 +33,9 @@
 //
 //	ASK              a monitor requests a missing message                 sendAsk, onAsk
 //	ACCUSE, ANSWER   B's monitors relay a failed exchange                 accuse, answerAccusation, mediate
-//	IDLE             WB's monitors demand a missing LIFT                  reportIdle, onIdle
-//	WITHHELD         WB's monitors demand a missing ACK                   reportWithheld, onWithheld
-//	STATEMENT        a monitor certifies that it got no answer            issueStatement, decideOmissions
+//	IDLE             WB's monitors demand a missing LIFT                  reportIdleMonitor, onIdle
+//	WITHHELD         WB's monitors demand a missing ACK                   reportWithheldAck, onWithheld
+//	STATEMENT        a monitor certifies that it got no answer            issueStatement, enforceDutiesAndConvict
 //	VERDICT          a node publishes the proof of an offence             publishVerdict, onVerdict, Prove
 //	JOIN, EPOCH      the membership changes                               beginRound, onEpoch, Node.Announce
 //

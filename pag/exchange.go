@@ -253,9 +253,9 @@ func (n *Node) acceptServe(x *roundState, j int, m *Serve) bool {
 		return false
 	}
 	late := x.report != nil
-	w := &x.received[0]
+	w := &x.receivedBatches[0]
 	if late {
-		w = &x.received[1]
+		w = &x.receivedBatches[1]
 	}
 	for i := range m.Batches {
 		for k := range m.Batches[i].Items {
@@ -313,7 +313,8 @@ func (n *Node) onAck(m *Ack) {
 		return
 	}
 	o.ack, o.ackDigest = m, m.digest(n.auth)
-	o.response, o.serve, o.accuse, o.ephemeralKey = nil, nil, nil, nil // needed only for disputes
+	// The exchange is complete, so free the state that only a dispute would need.
+	o.response, o.serve, o.accuse, o.ephemeralKey = nil, nil, nil, nil
 }
 
 func (s Sum) equal(o Sum) bool {
@@ -368,7 +369,7 @@ func (n *Node) closeRound() {
 }
 
 // lateAcks returns the digests of the acknowledgements that were completed after the round's report, by predecessor and
-// by successor. A list without any is nil.
+// by successor. A list is nil if it would contain no acknowledgement.
 func (x *roundState) lateAcks() (received, sent []protocols.Digest) {
 	for j := range x.inbound {
 		if d := x.inbound[j].ackDigest; d != x.report.Received[j] {

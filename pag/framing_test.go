@@ -80,9 +80,9 @@ func TestSelfAccusationDoesNotEndMonitoring(t *testing.T) {
 	require.Equal(t, Unbalanced, w.registrar.Verdicts[0].Kind)
 }
 
-// deviate makes member 0 run an attack from the start.
+// attackFromStart makes member 0 run an attack from the start.
 func (w *simulation) attackFromStart(a protocols.Attack) {
 	o, err := protocols.ResolveOptions(a.Options, map[string]int64{"after": 0})
 	require.NoError(w.t, err)
-	w.adversaries[0] = a.New(&protocols.Config{N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
+	w.adversaries[0] = a.New(&protocols.Config{N: w.memberCount, Replicas: protocols.Replicas(w.memberCount)}, o, nil)
 }

@@ -43,7 +43,7 @@ func TestLateReportDoesNotEvadeConviction(t *testing.T) {
 						}
 					}
 					return m
-				}).New(&protocols.Config{Self: byzantine, N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
+				}).New(&protocols.Config{Self: byzantine, N: w.memberCount, Replicas: protocols.Replicas(w.memberCount)}, o, nil)
 			w.run(after + 6)
 			require.Len(t, w.verdicts(), 1)
 			require.Equal(t, protocols.NodeID(byzantine), w.registrar.Verdicts[0].Accused)

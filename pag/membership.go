@@ -15,17 +15,18 @@ import (
 // readmitted on request. A cheater that leaves one round before its conviction and returns thus saves one round of
 // forwarding, but misses the updates of minAbsenceRounds.
 type Membership struct {
-	latest *Epoch
-	nodes  map[protocols.NodeID]*memberStatus // nodes that were convicted or asked to join or leave
+	latestEpoch *Epoch
+	nodes       map[protocols.NodeID]*memberStatus // nodes that were convicted or asked to join or leave
 }
 
 // memberStatus holds a node's convictions and its pending membership change.
 type memberStatus struct {
-	changedAt     uint64 // first round of the epoch that last added or removed the node
-	convicted     bool   // the node was convicted after that change
-	banned        bool
-	remove, admit bool // the change to make in the next epoch
-	wantsRejoin   bool // the pending removal is due to inactivity, and the node has asked to return
+	lastChangeRound uint64 // first round of the epoch that last added or removed the node
+	convicted       bool   // the node was convicted after it was last added or removed
+	banned          bool
+	remove, admit   bool // the change to make in the next epoch
+	// wantsRejoin is set if the node is being removed for inactivity and has asked to return.
+	wantsRejoin bool
 }
 
 // minAbsenceRounds is the minimum time between a node's removal and its readmission. Monitors review a round for this
@@ -34,7 +35,7 @@ const minAbsenceRounds = 3
 
 // NewMembership returns a Membership whose latest epoch is e.
 func NewMembership(e *Epoch) *Membership {
-	return &Membership{latest: e, nodes: make(map[protocols.NodeID]*memberStatus)}
+	return &Membership{latestEpoch: e, nodes: make(map[protocols.NodeID]*memberStatus)}
 }
 
 func (m *Membership) statusOf(id protocols.NodeID) *memberStatus {
@@ -50,11 +51,11 @@ func (m *Membership) statusOf(id protocols.NodeID) *memberStatus {
 func (m *Membership) Convict(v *Verdict) bool {
 	s := m.statusOf(v.Accused)
 	unresponsive := v.Kind == Unresponsive
-	if s.banned || unresponsive && (s.convicted || v.Round < s.changedAt || !m.latest.has(v.Accused)) {
+	if s.banned || unresponsive && (s.convicted || v.Round < s.lastChangeRound || !m.latestEpoch.has(v.Accused)) {
 		return false
 	}
 	s.convicted, s.banned = true, !unresponsive
-	s.remove, s.admit, s.wantsRejoin = m.latest.has(v.Accused), false, s.wantsRejoin && unresponsive
+	s.remove, s.admit, s.wantsRejoin = m.latestEpoch.has(v.Accused), false, s.wantsRejoin && unresponsive
 	return true
 }
 
@@ -62,10 +63,10 @@ func (m *Membership) Convict(v *Verdict) bool {
 func (m *Membership) Join(id protocols.NodeID, round uint64) {
 	s := m.statusOf(id)
 	switch {
-	case s.banned || round < s.changedAt: // banned, or the request predates the node's last change
-	case slices.Contains(m.latest.Sources, id):
+	case s.banned || round < s.lastChangeRound: // banned, or the request predates the node's last change
+	case slices.Contains(m.latestEpoch.Sources, id):
 		s.admit = true // a source owes no updates, so it can rejoin at once
-	case m.latest.has(id):
+	case m.latestEpoch.has(id):
 		s.remove, s.wantsRejoin = true, true // remove the inactive member first; it repeats its request
 	default:
 		s.admit = true
@@ -75,7 +76,7 @@ func (m *Membership) Join(id protocols.NodeID, round uint64) {
 // Leave records a node's request to leave.
 func (m *Membership) Leave(id protocols.NodeID) {
 	s := m.statusOf(id)
-	s.remove, s.admit, s.wantsRejoin = m.latest.has(id), false, false
+	s.remove, s.admit, s.wantsRejoin = m.latestEpoch.has(id), false, false
 }
 
 // Next applies the pending changes and returns the epoch that begins in round first. It returns nil if nothing changes
@@ -86,7 +87,7 @@ func (m *Membership) Next(first uint64, r *Relations) *Epoch {
 		switch {
 		case s.remove:
 			out = append(out, id)
-		case s.admit && (first >= s.changedAt+minAbsenceRounds || s.changedAt == 0):
+		case s.admit && (first >= s.lastChangeRound+minAbsenceRounds || s.lastChangeRound == 0):
 			in = append(in, id)
 		}
 	}
@@ -94,7 +95,7 @@ func (m *Membership) Next(first uint64, r *Relations) *Epoch {
 		return nil
 	}
 	slices.Sort(in)
-	e := m.latest.Next(first, out, in)
+	e := m.latestEpoch.Next(first, out, in)
 	if r.check(e) != nil {
 		// Nearly all members were inactive, as after a network outage. Readmit them together without a waiting period.
 		rejoining := slices.DeleteFunc(slices.Clone(out), func(id protocols.NodeID) bool {
@@ -103,20 +104,20 @@ func (m *Membership) Next(first uint64, r *Relations) *Epoch {
 		out = slices.DeleteFunc(out, func(id protocols.NodeID) bool { return m.nodes[id].wantsRejoin })
 		in = append(in, rejoining...)
 		slices.Sort(in)
-		if e = m.latest.Next(first, out, in); r.check(e) != nil {
+		if e = m.latestEpoch.Next(first, out, in); r.check(e) != nil {
 			return nil
 		}
 	}
 	for _, id := range append(out, in...) {
 		s := m.nodes[id]
-		s.changedAt, s.remove, s.admit, s.wantsRejoin, s.convicted = first, false, false, false, false
+		s.lastChangeRound, s.remove, s.admit, s.wantsRejoin, s.convicted = first, false, false, false, false
 	}
-	m.latest = e
+	m.latestEpoch = e
 	return e
 }
 
-// Next returns the successor of e, with the same seed. It removes the nodes in out and admits the nodes in in, which
-// are new members or returning sources and must be in ascending order.
+// Next returns the successor of e, with the same seed. The argument out lists the nodes to remove. The last argument
+// lists the nodes to admit, which are new members or returning sources and must be in ascending order.
 func (e *Epoch) Next(first uint64, out, in []protocols.NodeID) *Epoch {
 	gone := func(id protocols.NodeID) bool { return slices.Contains(out, id) }
 	n := &Epoch{Number: e.Number + 1, First: first, Seed: e.Seed, Joined: in}

@@ -231,7 +231,7 @@ const (
 	AskLift
 	// AskPass requests the Ack that the exchange's designated monitor must forward.
 	AskPass
-	askLimit
+	askKindLimit
 )
 
 // Ask is a monitor's request for a missing message.

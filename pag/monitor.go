@@ -14,12 +14,12 @@ import (
 type watchedNode struct {
 	node           protocols.NodeID
 	report         *Report
-	inbound        []watchedInbound  // by predecessor
-	outbound       []watchedOutbound // by successor
+	inbound        []watchedInbound  // one entry per predecessor
+	outbound       []watchedOutbound // one entry per successor
 	reportRequests int               // number of ASK messages sent for the report
-	// sums holds the hashes of the node's on-time batch (index 0) and late batch (index 1), once all lifts have
+	// batchHashes holds the hashes of the node's on-time batch (index 0) and late batch (index 1), once all lifts have
 	// arrived.
-	sums          [2]sethash.Hash
+	batchHashes   [2]sethash.Hash
 	statements    []*Statement  // signed by the node's monitors, including this one
 	pendingDuties []monitorDuty // tasks that the node neglected as a designated monitor
 	done          bool          // the round needs no further review
@@ -44,19 +44,20 @@ type watchedOutbound struct {
 	ack              *Ack
 	ackDigest        protocols.Digest
 	ackRequests      int
-	withheldReported bool         // WITHHELD was sent about the successor's designated monitor
-	complaints       []*Statement // statements by the successor's monitors that it was not served
+	withheldReported bool // WITHHELD was sent about the successor's designated monitor
+	// complaints holds the statements in which the successor's monitors claim that the successor was not served.
+	complaints []*Statement
 }
 
-// findWatched returns this monitor's record of a node in the given round, or nil if it has none.
-func (n *Node) findWatched(id protocols.NodeID, number uint64) (*roundState, *watchedNode) {
+// findWatchedNode returns this monitor's record of a node in the given round, or nil if it has none.
+func (n *Node) findWatchedNode(id protocols.NodeID, number uint64) (*roundState, *watchedNode) {
 	x := n.findRound(number)
 	if x == nil {
 		return nil, nil
 	}
-	for i := range x.watched {
-		if x.watched[i].node == id {
-			return x, &x.watched[i]
+	for i := range x.watchedNodes {
+		if x.watchedNodes[i].node == id {
+			return x, &x.watchedNodes[i]
 		}
 	}
 	return nil, nil
@@ -65,7 +66,7 @@ func (n *Node) findWatched(id protocols.NodeID, number uint64) (*roundState, *wa
 // findWatchedReceiver returns this monitor's record of an exchange's receiver, and the sender's index among the
 // receiver's predecessors. It returns nil if there is no such record or exchange.
 func (n *Node) findWatchedReceiver(e *Exchange) (*roundState, *watchedNode, int) {
-	x, w := n.findWatched(e.To, e.Round)
+	x, w := n.findWatchedNode(e.To, e.Round)
 	if w == nil || x.plan.Number != e.Epoch {
 		return nil, nil, -1
 	}
@@ -78,7 +79,7 @@ func (n *Node) findWatchedReceiver(e *Exchange) (*roundState, *watchedNode, int)
 // findWatchedSender returns this monitor's record of an exchange's sender, and the receiver's index among the sender's
 // successors. It returns nil if there is no such record or exchange.
 func (n *Node) findWatchedSender(e *Exchange) (*roundState, *watchedNode, int) {
-	x, w := n.findWatched(e.From, e.Round)
+	x, w := n.findWatchedNode(e.From, e.Round)
 	if w == nil || x.plan.Number != e.Epoch {
 		return nil, nil, -1
 	}
@@ -107,7 +108,7 @@ func (n *Node) onReceipt(m *Receipt) {
 	r := &w.inbound[j]
 	if r.receipt == nil {
 		r.receipt, r.ackDigest, r.liftedHash, r.keyCommitment = m, m.Ack.digest(n.auth), value, m.Attestation.Key
-		w.sums = [2]sethash.Hash{}
+		w.batchHashes = [2]sethash.Hash{}
 		n.compareLift(r)
 	}
 	if x.graph.Designated(e.To, j) == n.self && !r.liftSent {
@@ -158,7 +159,7 @@ func (n *Node) compareLift(r *watchedInbound) {
 func (n *Node) recordAck(m *Ack) {
 	if _, w, i := n.findWatchedSender(&m.Exchange); w != nil {
 		// A Byzantine successor may sign several acknowledgements. Prefer the one that the watched node reported.
-		if d := m.digest(n.auth); w.outbound[i].ack == nil || d == n.reportedAck(w, m.Exchange.Round, i) {
+		if d := m.digest(n.auth); w.outbound[i].ack == nil || d == n.reportedAckDigest(w, m.Exchange.Round, i) {
 			w.outbound[i].ack, w.outbound[i].ackDigest = m, d
 		}
 	}
@@ -173,14 +174,14 @@ func (n *Node) recordAck(m *Ack) {
 	}
 }
 
-// reportedAck returns the digest of the acknowledgement that a watched node reported for successor i, or zero if no
-// report lists one.
-func (n *Node) reportedAck(w *watchedNode, number uint64, i int) (d protocols.Digest) {
+// reportedAckDigest returns the digest of the acknowledgement that a watched node reported for successor i, or zero if
+// no report lists one.
+func (n *Node) reportedAckDigest(w *watchedNode, number uint64, i int) (d protocols.Digest) {
 	if w.report != nil {
 		d = w.report.Sent[i]
 	}
 	if d.IsZero() {
-		if _, next := n.findWatched(w.node, number+1); next != nil && next.report != nil &&
+		if _, next := n.findWatchedNode(w.node, number+1); next != nil && next.report != nil &&
 			len(next.report.LateSent) > 0 {
 			d = next.report.LateSent[i]
 		}
@@ -190,7 +191,7 @@ func (n *Node) reportedAck(w *watchedNode, number uint64, i int) (d protocols.Di
 
 // onReport handles REPORT (message 13). Two different reports of one round prove the offence TwoReports.
 func (n *Node) onReport(m *Report) {
-	x, w := n.findWatched(m.Node, m.Round)
+	x, w := n.findWatchedNode(m.Node, m.Round)
 	if w == nil || m.Epoch != x.plan.Number || !n.reportMatchesPlan(m) {
 		return
 	}
@@ -236,30 +237,30 @@ func (n *Node) reviewRounds() {
 		if x == nil || age == 1 && n.step == 0 {
 			continue // messages of that round may still be in flight
 		}
-		for i := range x.watched {
-			w := &x.watched[i]
+		for i := range x.watchedNodes {
+			w := &x.watchedNodes[i]
 			if w.done || n.isExempt(w.node, x.number) {
 				continue
 			}
-			w.done = n.checkWatched(x, w, age == 2)
-			n.decideOmissions(x, w)
+			w.done = n.checkWatchedNode(x, w, age == 2)
+			n.enforceDutiesAndConvict(x, w)
 		}
 	}
 	if n.step > 0 || n.round < 3 {
 		return
 	}
 	if x := n.findRound(n.round - 3); x != nil { // convict the nodes that are still silent as unresponsive
-		for i := range x.watched {
-			if w := &x.watched[i]; !w.done && !n.isExempt(w.node, x.number) {
-				n.decideOmissions(x, w)
+		for i := range x.watchedNodes {
+			if w := &x.watchedNodes[i]; !w.done && !n.isExempt(w.node, x.number) {
+				n.enforceDutiesAndConvict(x, w)
 			}
 		}
 	}
 }
 
-// checkWatched checks a watched node's exchanges of round x, and reports whether all are verified. finalPass is true
-// two rounds after x, when the late exchanges have been reported.
-func (n *Node) checkWatched(x *roundState, w *watchedNode, finalPass bool) bool {
+// checkWatchedNode checks a watched node's exchanges of round x, and reports whether all are verified. finalPass is
+// true two rounds after x, when the late exchanges have been reported.
+func (n *Node) checkWatchedNode(x *roundState, w *watchedNode, finalPass bool) bool {
 	e := x.exchange(w.node, w.node)
 	if w.report == nil {
 		if !n.sendAsk(w.node, AskReport, e, &w.reportRequests) {
@@ -274,7 +275,7 @@ func (n *Node) checkWatched(x *roundState, w *watchedNode, finalPass bool) bool 
 		}
 		return false
 	}
-	late := n.reportedInbound(x, w, 1)
+	late := n.reportedInboundAckDigests(x, w, 1)
 	ok := true
 	for j := range w.inbound {
 		d := w.report.Received[j]
@@ -283,7 +284,7 @@ func (n *Node) checkWatched(x *roundState, w *watchedNode, finalPass bool) bool 
 		}
 		switch {
 		case !d.IsZero():
-			ok = n.checkInbound(x, w, j, d) && ok
+			ok = n.checkInboundExchange(x, w, j, d) && ok
 		case !finalPass:
 			n.mediate(x, w, j)
 			ok = false
@@ -293,14 +294,14 @@ func (n *Node) checkWatched(x *roundState, w *watchedNode, finalPass bool) bool 
 		}
 	}
 	for i := range w.outbound {
-		ok = n.checkOutbound(x, w, i, n.reportedAck(w, x.number, i), finalPass) && ok
+		ok = n.checkOutboundExchange(x, w, i, n.reportedAckDigest(w, x.number, i), finalPass) && ok
 	}
 	return ok
 }
 
-// checkInbound reports whether the monitor has the lifted hash of the exchange with predecessor j, and requests it
-// otherwise. d is the digest of the acknowledgement in the watched node's report.
-func (n *Node) checkInbound(x *roundState, w *watchedNode, j int, d protocols.Digest) bool {
+// checkInboundExchange reports whether the monitor has the lifted hash of the exchange with predecessor j, and requests
+// it otherwise. d is the digest of the acknowledgement in the watched node's report.
+func (n *Node) checkInboundExchange(x *roundState, w *watchedNode, j int, d protocols.Digest) bool {
 	r := &w.inbound[j]
 	e := x.exchange(x.graph.Predecessors(w.node)[j], w.node)
 	designated := x.graph.Designated(w.node, j)
@@ -308,12 +309,12 @@ func (n *Node) checkInbound(x *roundState, w *watchedNode, j int, d protocols.Di
 		// If the receipt had to be requested and the lift never arrived, report the designated monitor.
 		if r.lift == nil && !r.idleReported && designated != n.self && r.receiptRequests > 0 {
 			r.idleReported = true
-			n.reportIdle(x, designated, r.receipt)
+			n.reportIdleMonitor(x, designated, r.receipt)
 		}
 		return true
 	}
 	if r.receipt != nil { // the node signed this receipt but reported a different acknowledgement
-		n.accuseUnlisted(x, w, r.receipt)
+		n.accuseOfUnlistedAck(x, w, r.receipt)
 		return false
 	}
 	if r.liftedHash != nil { // the lift refers to a different acknowledgement; only the receipt can settle this
@@ -330,11 +331,11 @@ func (n *Node) checkInbound(x *roundState, w *watchedNode, j int, d protocols.Di
 	return false
 }
 
-// accuseUnlisted publishes a verdict against a node whose reports omit an acknowledgement that it signed.
-func (n *Node) accuseUnlisted(x *roundState, w *watchedNode, m *Receipt) {
+// accuseOfUnlistedAck publishes a verdict against a node whose reports omit an acknowledgement that it signed.
+func (n *Node) accuseOfUnlistedAck(x *roundState, w *watchedNode, m *Receipt) {
 	r := w.report
 	if m.Ack.Late {
-		_, next := n.findWatched(w.node, x.number+1)
+		_, next := n.findWatchedNode(w.node, x.number+1)
 		if next == nil || next.report == nil {
 			return
 		}
@@ -345,9 +346,9 @@ func (n *Node) accuseUnlisted(x *roundState, w *watchedNode, m *Receipt) {
 	})
 }
 
-// checkOutbound reports whether successor i acknowledged all updates that the watched node had to forward, and pursues
-// any discrepancy. d is the digest of the acknowledgement in the node's report, or zero.
-func (n *Node) checkOutbound(x *roundState, w *watchedNode, i int, d protocols.Digest, finalPass bool) bool {
+// checkOutboundExchange reports whether successor i acknowledged all updates that the watched node had to forward, and
+// pursues any discrepancy. d is the digest of the acknowledgement in the node's report, or zero.
+func (n *Node) checkOutboundExchange(x *roundState, w *watchedNode, i int, d protocols.Digest, finalPass bool) bool {
 	s := &w.outbound[i]
 	to := x.graph.Successors(w.node)[i]
 	e := x.exchange(w.node, to)
@@ -366,14 +367,14 @@ func (n *Node) checkOutbound(x *roundState, w *watchedNode, i int, d protocols.D
 	}
 	if s.ackRequests > 0 && !s.withheldReported && !s.ack.Late { // the Ack arrived only on request
 		s.withheldReported = true
-		n.reportWithheld(x, s.ack)
+		n.reportWithheldAck(x, s.ack)
 	}
 	batch, known := n.compareBatches(x, w, s.ack)
 	switch {
 	case batch == nil:
 		return known
 	case !d.IsZero():
-		n.accuseUnbalanced(x, w, s.ack, batch)
+		n.accuseOfUnforwardedBatch(x, w, s.ack, batch)
 	case finalPass && !n.isExempt(to, x.number):
 		// The watched node must either accept this acknowledgement or prove that it is wrong.
 		if !n.sendAsk(w.node, AskAck, e, &s.ackRequests) {
@@ -393,7 +394,7 @@ func (n *Node) compareBatches(x *roundState, w *watchedNode, a *Ack) (differs *S
 	for _, late := range [...]int{0, 1} {
 		for age := uint64(1 + late); age <= uint64(n.Window+late) && age <= x.number; age++ {
 			at := x.number - age
-			old, seen := n.findWatched(w.node, at)
+			old, seen := n.findWatchedNode(w.node, at)
 			if seen == nil {
 				continue // this monitor did not watch the node in that round
 			}
@@ -413,11 +414,11 @@ func (n *Node) compareBatches(x *roundState, w *watchedNode, a *Ack) (differs *S
 // expectedHash returns the hash of the batch that a watched node received on time (late = 0) or late (late = 1) in a
 // round. ok is false if a report or lift is missing. due is false if no such batch was reported.
 func (n *Node) expectedHash(x *roundState, w *watchedNode, late int) (h sethash.Hash, ok, due bool) {
-	list := n.reportedInbound(x, w, late)
+	list := n.reportedInboundAckDigests(x, w, late)
 	if list == nil {
 		return nil, late == 1 && w.report != nil && n.lateExchangesKnown(x, w), false
 	}
-	if w.sums[late] == nil {
+	if w.batchHashes[late] == nil {
 		all := make([]sethash.Hash, 0, len(list))
 		for j, d := range list {
 			if d.IsZero() {
@@ -435,9 +436,9 @@ func (n *Node) expectedHash(x *roundState, w *watchedNode, late int) (h sethash.
 		if err != nil {
 			return nil, false, true
 		}
-		w.sums[late] = sum
+		w.batchHashes[late] = sum
 	}
-	return w.sums[late], true, true
+	return w.batchHashes[late], true, true
 }
 
 // checkSingleKey reports whether a watched node committed to the same round key with all its predecessors, and collects
@@ -476,35 +477,35 @@ func (n *Node) checkSingleKey(x *roundState, w *watchedNode, list []protocols.Di
 // lateExchangesKnown reports whether the monitor has stopped waiting for the next round's report, which lists the late
 // exchanges of round x.
 func (n *Node) lateExchangesKnown(x *roundState, w *watchedNode) bool {
-	_, next := n.findWatched(w.node, x.number+1)
+	_, next := n.findWatchedNode(w.node, x.number+1)
 	return next == nil || next.report != nil
 }
 
-// reportedInbound returns the acknowledgement digests that a watched node reported for its on-time (late = 0) or late
-// (late = 1) exchanges with predecessors, or nil.
-func (n *Node) reportedInbound(x *roundState, w *watchedNode, late int) []protocols.Digest {
+// reportedInboundAckDigests returns the acknowledgement digests that a watched node reported for its on-time (late = 0)
+// or late (late = 1) exchanges with predecessors, or nil.
+func (n *Node) reportedInboundAckDigests(x *roundState, w *watchedNode, late int) []protocols.Digest {
 	if late == 0 {
 		if w.report == nil {
 			return nil
 		}
 		return w.report.Received
 	}
-	if _, next := n.findWatched(w.node, x.number+1); next != nil && next.report != nil &&
+	if _, next := n.findWatchedNode(w.node, x.number+1); next != nil && next.report != nil &&
 		len(next.report.LateReceived) > 0 {
 		return next.report.LateReceived
 	}
 	return nil
 }
 
-// accuseUnbalanced publishes a verdict against a node that did not forward a batch. A designated monitor may have sent
-// a false lift, so it first recomputes all lifts from the receipts that the node signed.
-func (n *Node) accuseUnbalanced(x *roundState, w *watchedNode, a *Ack, batch *Sum) {
+// accuseOfUnforwardedBatch publishes a verdict against a node that did not forward a batch. A designated monitor may
+// have sent a false lift, so it first recomputes all lifts from the receipts that the node signed.
+func (n *Node) accuseOfUnforwardedBatch(x *roundState, w *watchedNode, a *Ack, batch *Sum) {
 	late := 0
 	if batch.Late {
 		late = 1
 	}
-	old, seen := n.findWatched(w.node, batch.Round)
-	list := n.reportedInbound(old, seen, late)
+	old, seen := n.findWatchedNode(w.node, batch.Round)
+	list := n.reportedInboundAckDigests(old, seen, late)
 	var receipts []Receipt
 	complete := true
 	for j, d := range list {
@@ -530,12 +531,12 @@ func (n *Node) accuseUnbalanced(x *roundState, w *watchedNode, a *Ack, batch *Su
 	}
 	received := seen.report
 	if batch.Late {
-		_, next := n.findWatched(w.node, batch.Round+1)
+		_, next := n.findWatchedNode(w.node, batch.Round+1)
 		received = next.report
 	}
 	accepted := w.report
 	if d := a.digest(n.auth); !slices.Contains(accepted.Sent, d) {
-		_, next := n.findWatched(w.node, x.number+1)
+		_, next := n.findWatchedNode(w.node, x.number+1)
 		accepted = next.report
 	}
 	n.publishVerdict(&Verdict{

@@ -27,8 +27,8 @@ func (i *monitorDuty) exchange() *Exchange {
 // maxPendingDuties bounds the neglected duties that a monitor tracks per watched node and round.
 const maxPendingDuties = 32
 
-// reportIdle sends IDLE to the monitors of a designated monitor that has not sent its Lift.
-func (n *Node) reportIdle(x *roundState, designated protocols.NodeID, r *Receipt) {
+// reportIdleMonitor sends IDLE to the monitors of a designated monitor that has not sent its Lift.
+func (n *Node) reportIdleMonitor(x *roundState, designated protocols.NodeID, r *Receipt) {
 	if r == nil || n.isExempt(designated, x.number) {
 		return
 	}
@@ -57,7 +57,7 @@ func (n *Node) onIdle(from protocols.NodeID, m *Idle) {
 	if j < 0 || !n.receiptIsConsistent(&m.Receipt) || n.checkCofactor(&m.Receipt) != nil {
 		return
 	}
-	if _, w := n.findWatched(at.Designated(e.To, j), e.Round); w != nil {
+	if _, w := n.findWatchedNode(at.Designated(e.To, j), e.Round); w != nil {
 		w.addDuty(monitorDuty{receipt: &m.Receipt})
 	}
 }
@@ -72,9 +72,9 @@ func (w *watchedNode) addDuty(d monitorDuty) {
 	}
 }
 
-// reportWithheld sends WITHHELD to the monitors of a designated monitor that did not forward an acknowledgement. The
+// reportWithheldAck sends WITHHELD to the monitors of a designated monitor that did not forward an acknowledgement. The
 // acknowledgement may simply have been lost, so the designated monitor only has to send it on request.
-func (n *Node) reportWithheld(x *roundState, a *Ack) {
+func (n *Node) reportWithheldAck(x *roundState, a *Ack) {
 	e := &a.Exchange
 	designated := x.graph.Designated(e.To, slices.Index(x.graph.Predecessors(e.To), e.From))
 	if designated != n.self && !n.isExempt(designated, x.number) {
@@ -103,7 +103,7 @@ func (n *Node) onWithheld(from protocols.NodeID, m *Withheld) {
 		}
 		return
 	}
-	_, w := n.findWatched(designated, e.Round)
+	_, w := n.findWatchedNode(designated, e.Round)
 	switch {
 	case w == nil:
 	case from == designated:
@@ -117,7 +117,7 @@ func (n *Node) onWithheld(from protocols.NodeID, m *Withheld) {
 
 // clearLiftDuty removes a designated monitor's pending duty when its Lift arrives.
 func (n *Node) clearLiftDuty(m *Lift) {
-	if _, w := n.findWatched(m.By, m.Exchange.Round); w != nil {
+	if _, w := n.findWatchedNode(m.By, m.Exchange.Round); w != nil {
 		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool {
 			return i.receipt != nil && i.receipt.Ack.Exchange == m.Exchange
 		})

@@ -34,8 +34,8 @@ type Node struct {
 	convictions     convictionTable
 	ownStatements   []ownStatement
 	announcements   []announcement // epochs that still lack a quorum
-	modelledTraffic Traffic        // counted with Config.Sizes
-	encodedTraffic  Traffic        // counted by encoded size
+	modelledTraffic Traffic        // sent traffic, measured with Config.Sizes
+	encodedTraffic  Traffic        // sent traffic, measured by encoded size
 	emptyHash       sethash.Hash   // hash of the empty set
 }
 
@@ -95,7 +95,7 @@ func (c *Config) stepTime(round uint64, step int) protocols.Time {
 // Timeout implements protocols.Node: it begins a step.
 func (n *Node) Timeout(protocols.Timer) {
 	now := n.env.Clock()
-	if !n.inactive && now.Sub(n.stepTime(n.round, 0)) > n.Round*maxPauseTenths/10 {
+	if !n.inactive && now.Sub(n.stepTime(n.round, 0)) > n.Round*maxPauseInTenthsOfRound/10 {
 		// The pause was too long, so monitors will state that this node did not answer. Any further report would prove
 		// it alive and turn the verdict from Unresponsive into Refusal.
 		n.inactive = true
@@ -115,11 +115,12 @@ func (n *Node) Timeout(protocols.Timer) {
 	if x := n.findRound(n.round); x != nil {
 		c := &x.connectivity
 		c.reachable = c.reachable || behind
-		c.longSilence = c.longSilence || !behind && n.lastReceivedAt != 0 && now.Sub(n.lastReceivedAt) >= n.Round
+		c.silentForFullRound = c.silentForFullRound || !behind && n.lastReceivedAt != 0 &&
+			now.Sub(n.lastReceivedAt) >= n.Round
 	}
 	if n.step == closingStep && !n.inactive {
-		// A partitioned node cannot make up for the messages that it missed. As after a long pause, it sends no report,
-		// which would prove it alive and get it convicted of Refusal.
+		// A partitioned node cannot make up for the messages that it missed. As after a long pause, it sends no report.
+		// A report would prove it alive and get it convicted of Refusal.
 		if n.inactive = n.isIsolated(); !n.inactive {
 			n.closeRound()
 		}
@@ -131,9 +132,9 @@ func (n *Node) Timeout(protocols.Timer) {
 	n.scheduleNextStep()
 }
 
-// maxPauseTenths is the longest pause from which a node can catch up without being convicted. It is measured from the
-// start of a round, in tenths of a round.
-const maxPauseTenths = 12
+// maxPauseInTenthsOfRound is the longest pause from which a node can catch up without being convicted. It is measured
+// from the start of a round, in tenths of a round.
+const maxPauseInTenthsOfRound = 12
 
 // earlyMessage is a message of a round that has not yet begun at this node.
 type earlyMessage struct {
@@ -152,7 +153,7 @@ func (n *Node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 		n.onEpoch(e.From, m)
 		return
 	case *announce.Change:
-		n.onChange(e.From, m)
+		n.onEpochChange(e.From, m)
 		return
 	case *announce.Latest:
 		n.requestEpoch(e.From, m.Number)

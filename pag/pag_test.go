@@ -33,7 +33,7 @@ func (w *simulation) setAttack(id protocols.NodeID, name string) {
 		if a.Name == name {
 			o, err := protocols.ResolveOptions(a.Options, map[string]int64{"after": int64(w.config.Round) * 7})
 			require.NoError(w.t, err)
-			w.adversaries[id] = a.New(&protocols.Config{Self: id, N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
+			w.adversaries[id] = a.New(&protocols.Config{Self: id, N: w.memberCount, Replicas: protocols.Replicas(w.memberCount)}, o, nil)
 			return
 		}
 	}
@@ -115,7 +115,7 @@ func TestSilentReceiverIsConvictedOfRefusal(t *testing.T) {
 	})
 	o, err := protocols.ResolveOptions(silent.Options, map[string]int64{"after": int64(w.config.Round) * 7})
 	require.NoError(t, err)
-	w.adversaries[7] = silent.New(&protocols.Config{Self: 7, N: w.n, Replicas: protocols.Replicas(w.n)}, o, nil)
+	w.adversaries[7] = silent.New(&protocols.Config{Self: 7, N: w.memberCount, Replicas: protocols.Replicas(w.memberCount)}, o, nil)
 	w.run(14)
 	require.Len(t, w.verdicts(), 1)
 	require.Contains(t, w.verdicts()[0], "7 refusal")
@@ -164,18 +164,18 @@ func TestCrashedNodesAreConvictedAsUnresponsive(t *testing.T) {
 		w.updatesPerRound, w.evict = 10, true
 		w.config.Successors, w.config.Monitors, w.config.Targets = f, f, f
 		crashed := func(id protocols.NodeID) bool { return id%10 == 3 }
-		for i := range protocols.NodeID(w.n) {
+		for i := range protocols.NodeID(w.memberCount) {
 			if crashed(i) {
 				w.net.Faults = append(w.net.Faults,
 					netsim.Fault{
 						Kind:  netsim.FaultCrash,
-						At:    w.config.Start.Add(10*w.config.Round + time.Duration(i)*w.config.Round/time.Duration(w.n)),
+						At:    w.config.Start.Add(10*w.config.Round + time.Duration(i)*w.config.Round/time.Duration(w.memberCount)),
 						Nodes: []protocols.NodeID{i},
 					})
 			}
 		}
 		w.run(25)
-		require.Len(t, w.verdicts(), w.n/10)
+		require.Len(t, w.verdicts(), w.memberCount/10)
 		for _, v := range w.registrar.Verdicts {
 			require.True(t, crashed(v.Accused), "%v of %d", v.Kind, v.Accused)
 			require.Equal(t, Unresponsive, v.Kind)

@@ -26,7 +26,7 @@ func smallSimulation(t require.TestingT) *simulation {
 // that start at from.
 func (w *simulation) requireAllActive(t require.TestingT, from int) {
 	last := w.registrar.Epoch()
-	require.EqualValues(t, protocols.Replicas(w.n), last.Members)
+	require.EqualValues(t, protocols.Replicas(w.memberCount), last.Members)
 	for _, n := range w.nodes {
 		require.Equal(t, last.Number, n.Epoch().Number, "%d", n.self)
 		require.False(t, n.Away(), "%d", n.self)
@@ -81,7 +81,7 @@ func TestGossipResumesAfterNetworkOutage(t *testing.T) {
 					For: lasts * time.Millisecond,
 				}
 				f.Groups = [][]protocols.NodeID{{sourceID, sourceID + 1}}
-				for i := range protocols.NodeID(w.n) {
+				for i := range protocols.NodeID(w.memberCount) {
 					if int(i) < isolated {
 						f.Groups = append(f.Groups, []protocols.NodeID{i})
 					} else {
@@ -117,7 +117,7 @@ func TestNodeRecoversFromMissedEpoch(t *testing.T) {
 			}
 			w.run(8)
 			require.NotZero(t, w.registrar.Epoch().Number)
-			require.Zero(t, w.nodes[min(int(id), w.n)].Epoch().Number)
+			require.Zero(t, w.nodes[min(int(id), w.memberCount)].Epoch().Number)
 			w.run(30)
 			w.requireAllActive(t, 24)
 		})

@@ -18,10 +18,13 @@ import (
 // immutable and safe for concurrent use.
 type Plan struct {
 	*Epoch
-	relations      Relations
-	contiguousIDs  bool               // the ids of the members have no gaps
-	monitors       []protocols.NodeID // relations.Monitors consecutive entries per member
-	watched        []protocols.NodeID // member i watches the nodes from index watchedOffsets[i] on
+	relations     Relations
+	contiguousIDs bool // the ids of the members have no gaps
+	// monitors concatenates the members' monitor lists. Each list has the length relations.Monitors.
+	monitors []protocols.NodeID
+	// watchedNodes concatenates the lists of nodes that each member monitors. Member i's list starts at
+	// watchedOffsets[i].
+	watchedNodes   []protocols.NodeID
 	watchedOffsets []int32
 
 	mu     sync.Mutex
@@ -66,10 +69,10 @@ func (p *Plans) Of(e *Epoch) (*Plan, error) {
 
 // Domain separators for the random streams that are derived from an epoch's seed.
 const (
-	drawSuccessors byte = iota + 1
-	drawTargets
-	drawOrder
-	drawRing
+	streamSuccessors byte = iota + 1
+	streamSourceTargets
+	streamMemberOrder
+	streamMonitorRing
 )
 
 // randomStream generates pseudorandom 32-bit words from SHA-256 over a purpose, a seed, a round, a node id and a
@@ -110,7 +113,7 @@ func (d *randomStream) uniform(n uint32) uint32 {
 	}
 }
 
-// sample appends count distinct random indices below n. It excludes the index self, unless that is -1.
+// sample appends the given number of distinct random indices below n. It excludes the index self, unless that is -1.
 func (d *randomStream) sample(dst []int32, count, n, self int) []int32 {
 	from := len(dst)
 	if self >= 0 {
@@ -145,7 +148,7 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 	ring := make([]place, n)
 	for k := range r.Monitors {
 		for i, id := range e.Members {
-			d := newRandomStream(drawRing, &e.Seed, uint64(k), uint32(id))
+			d := newRandomStream(streamMonitorRing, &e.Seed, uint64(k), uint32(id))
 			ring[i] = place{uint64(d.next())<<32 | uint64(d.next()), int32(i)}
 		}
 		slices.SortFunc(ring, func(a, b place) int {
@@ -172,11 +175,11 @@ func newPlan(e *Epoch, r Relations) (*Plan, error) {
 	for i := range n {
 		p.watchedOffsets[i+1] += p.watchedOffsets[i]
 	}
-	p.watched = make([]protocols.NodeID, len(p.monitors))
+	p.watchedNodes = make([]protocols.NodeID, len(p.monitors))
 	fill := slices.Clone(p.watchedOffsets)
 	for x, list := range found {
 		for _, w := range list {
-			p.watched[fill[w]] = e.Members[x]
+			p.watchedNodes[fill[w]] = e.Members[x]
 			fill[w]++
 		}
 	}
@@ -217,18 +220,21 @@ func (p *Plan) Watched(id protocols.NodeID) []protocols.NodeID {
 	if i < 0 {
 		return nil
 	}
-	return p.watched[p.watchedOffsets[i]:p.watchedOffsets[i+1]:p.watchedOffsets[i+1]]
+	return p.watchedNodes[p.watchedOffsets[i]:p.watchedOffsets[i+1]:p.watchedOffsets[i+1]]
 }
 
 // Round is the gossip graph of one round: the successors and predecessors of every node. It is immutable.
 type Round struct {
-	plan            *Plan
-	Number          uint64
-	successors      []protocols.NodeID // relations.Successors consecutive entries per member
-	targets         []protocols.NodeID // relations.Targets consecutive entries per source
-	predecessors    []protocols.NodeID // member i's predecessors start at predOffsets[i]
-	predOffsets     []int32
-	monitorRotation []uint8 // per member, the index of the monitor designated for its first predecessor
+	plan   *Plan
+	Number uint64
+	// successors concatenates the members' successor lists. Each list has the length relations.Successors.
+	successors []protocols.NodeID
+	// targets concatenates the sources' target lists. Each list has the length relations.Targets.
+	targets []protocols.NodeID
+	// predecessors concatenates the members' predecessor lists. Member i's list starts at predecessorOffsets[i].
+	predecessors       []protocols.NodeID
+	predecessorOffsets []int32
+	monitorRotation    []uint8 // per member, the index of the monitor designated for its first predecessor
 }
 
 // Round returns the gossip graph of a round of the epoch.
@@ -246,7 +252,7 @@ func (p *Plan) computeRound(number uint64) *Round {
 	n, f := len(p.Members), p.relations.Successors
 	r := &Round{
 		plan: p, Number: number, successors: make([]protocols.NodeID, 0, n*f), monitorRotation: make([]uint8, n),
-		predOffsets: make([]int32, n+1),
+		predecessorOffsets: make([]int32, n+1),
 	}
 	succ := make([]int32, 0, n*f)
 	var order, place, shifts []int32
@@ -254,7 +260,7 @@ func (p *Plan) computeRound(number uint64) *Round {
 		order, place, shifts = p.regularGraph(number)
 	}
 	for i, id := range p.Members {
-		d := newRandomStream(drawSuccessors, &p.Seed, number, uint32(id))
+		d := newRandomStream(streamSuccessors, &p.Seed, number, uint32(id))
 		r.monitorRotation[i] = uint8(d.uniform(uint32(p.relations.Monitors)))
 		if p.relations.Regular {
 			for _, s := range shifts {
@@ -266,19 +272,19 @@ func (p *Plan) computeRound(number uint64) *Round {
 	}
 	var targets []int32
 	for _, id := range p.Sources {
-		d := newRandomStream(drawTargets, &p.Seed, number, uint32(id))
+		d := newRandomStream(streamSourceTargets, &p.Seed, number, uint32(id))
 		targets = d.sample(targets, p.relations.Targets, n, -1)
 	}
 	for _, list := range [][]int32{succ, targets} {
 		for _, i := range list {
-			r.predOffsets[i+1]++
+			r.predecessorOffsets[i+1]++
 		}
 	}
 	for i := range n {
-		r.predOffsets[i+1] += r.predOffsets[i]
+		r.predecessorOffsets[i+1] += r.predecessorOffsets[i]
 	}
 	r.predecessors = make([]protocols.NodeID, len(succ)+len(targets))
-	fill := slices.Clone(r.predOffsets[:n])
+	fill := slices.Clone(r.predecessorOffsets[:n])
 	for at, i := range succ {
 		r.successors = append(r.successors, p.Members[i])
 		r.predecessors[fill[i]] = p.Members[at/f]
@@ -288,7 +294,7 @@ func (p *Plan) computeRound(number uint64) *Round {
 		r.targets = append(r.targets, p.Members[i])
 		r.predecessors[fill[i]] = p.Sources[at/p.relations.Targets]
 		fill[i]++
-		slices.Sort(r.predecessors[r.predOffsets[i]:fill[i]])
+		slices.Sort(r.predecessors[r.predecessorOffsets[i]:fill[i]])
 	}
 	return r
 }
@@ -298,7 +304,7 @@ func (p *Plan) computeRound(number uint64) *Round {
 // successor and one predecessor.
 func (p *Plan) regularGraph(number uint64) (order, place, shifts []int32) {
 	n := len(p.Members)
-	d := newRandomStream(drawOrder, &p.Seed, number, 0)
+	d := newRandomStream(streamMemberOrder, &p.Seed, number, 0)
 	order, place = make([]int32, n), make([]int32, n)
 	for i := range order {
 		j := int(d.uniform(uint32(i + 1)))
@@ -332,7 +338,7 @@ func (r *Round) Predecessors(id protocols.NodeID) []protocols.NodeID {
 	if i < 0 {
 		return nil
 	}
-	return r.predecessors[r.predOffsets[i]:r.predOffsets[i+1]:r.predOffsets[i+1]]
+	return r.predecessors[r.predecessorOffsets[i]:r.predecessorOffsets[i+1]:r.predecessorOffsets[i+1]]
 }
 
 // Designated returns the monitor that gets a member's Receipt for the exchange with predecessor j. The member cannot

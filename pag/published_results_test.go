@@ -66,7 +66,7 @@ func (w *simulation) roundsToReach(from, to int, share float64) int {
 				}
 			}
 		}
-		if float64(got) >= share*float64((to-from)*w.updatesPerRound*w.n) {
+		if float64(got) >= share*float64((to-from)*w.updatesPerRound*w.memberCount) {
 			return rounds
 		}
 	}
@@ -104,7 +104,7 @@ func TestBandwidth(t *testing.T) {
 			w.sumTraffic(&before)
 			w.run(16)
 			w.sumTraffic(&after)
-			kbps := func(b, a uint64) float64 { return float64(a-b) / 6 / float64(w.n) / 1000 }
+			kbps := func(b, a uint64) float64 { return float64(a-b) / 6 / float64(w.memberCount) / 1000 }
 			got := kbps(before.Published(), after.Published())
 			t.Logf("%.0f kbps, expected %.0f: payload %.0f, buffermap %.0f, exchange %.0f, monitoring %.0f; extra %.0f",
 				got, c.kbps,
@@ -118,7 +118,7 @@ func TestBandwidth(t *testing.T) {
 
 // sumTraffic adds the traffic of all members to sum.
 func (w *simulation) sumTraffic(sum *Traffic) {
-	for _, n := range w.nodes[:w.n] {
+	for _, n := range w.nodes[:w.memberCount] {
 		t := n.Traffic()
 		sum.Payload += t.Payload
 		sum.Buffermap += t.Buffermap
@@ -152,7 +152,7 @@ func TestFreeRiders(t *testing.T) {
 			w.updatesPerRound, w.updateSize, w.evict = 10, 20, c.evict
 			rides := func(id protocols.NodeID) bool { return int(id)*37%100 < c.percent }
 			riders := 0
-			for i := range protocols.NodeID(w.n) {
+			for i := range protocols.NodeID(w.memberCount) {
 				if rides(i) {
 					w.setAttack(i, c.attack)
 					riders++

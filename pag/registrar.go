@@ -85,7 +85,7 @@ func (g *Registrar) Timeout(protocols.Timer) {
 	g.env.SetTimer(g.Config.Round/4, 0, 0)
 	if g.pendingEpoch == nil && g.evict {
 		now := uint64(max(g.env.Clock().Sub(g.Config.Start), 0) / time.Duration(g.Config.Round))
-		before := g.latest
+		before := g.latestEpoch
 		if g.pendingEpoch = g.Next(now+announceLeadRounds, &g.Relations); g.pendingEpoch != nil {
 			g.prepareAnnouncement(before)
 		}
@@ -99,7 +99,7 @@ func (g *Registrar) Timeout(protocols.Timer) {
 	}
 }
 
-// prepareAnnouncement records the pending epoch and addresses it to its own nodes and to those of the previous epoch.
+// prepareAnnouncement records the pending epoch and addresses it to the nodes of both that epoch and the previous one.
 func (g *Registrar) prepareAnnouncement(before *Epoch) {
 	p, err := g.Plans.Of(g.pendingEpoch)
 	if err != nil {

@@ -16,18 +16,18 @@ type roundState struct {
 	plan   *Plan
 	graph  *Round
 
-	keys         sethash.Keys
-	buffermap    []*storedUpdate    // updates advertised to predecessors
-	inbound      []inboundExchange  // by predecessor
-	received     [2]forwardBatch    // updates received on time (index 0) and late (index 1)
-	outbound     []outboundExchange // by successor
-	dueBatches   []*forwardBatch    // batches to serve in this round
-	expectedSums []Sum              // hashes that successors must acknowledge
-	report       *Report
+	keys            sethash.Keys
+	buffermap       []*storedUpdate    // updates advertised to predecessors
+	inbound         []inboundExchange  // one entry per predecessor
+	receivedBatches [2]forwardBatch    // updates received on time (index 0) and late (index 1)
+	outbound        []outboundExchange // one entry per successor
+	dueBatches      []*forwardBatch    // batches to serve in this round
+	expectedSums    []Sum              // hashes that successors must acknowledge
+	report          *Report
 
 	connectivity connectivity
 
-	watched []watchedNode // one record for each node that this node monitors
+	watchedNodes []watchedNode // one record for each node that this node monitors
 }
 
 // forwardBatch holds the updates that a node received in one round and must forward.
@@ -87,19 +87,19 @@ func (n *Node) beginRound() {
 	// Free the batches that are no longer due. A late batch is due for Window+1 rounds, and a late exchange can serve
 	// it one round after that.
 	if old := n.findRound(n.round - uint64(n.Window) - 3); old != nil && n.round >= uint64(n.Window)+3 {
-		old.received = [2]forwardBatch{}
+		old.receivedBatches = [2]forwardBatch{}
 	}
 	if source {
 		n.produceUpdates(x)
 	} else {
 		for a := uint64(1); a <= uint64(n.Window) && a <= n.round; a++ {
 			if old := n.findRound(n.round - a); old != nil {
-				x.dueBatches = append(x.dueBatches, n.finalizeBatch(&old.received[0]))
+				x.dueBatches = append(x.dueBatches, n.finalizeBatch(&old.receivedBatches[0]))
 			}
 		}
 		for a := uint64(2); a <= uint64(n.Window)+1 && a <= n.round; a++ {
-			if old := n.findRound(n.round - a); old != nil && len(old.received[1].items) > 0 {
-				x.dueBatches = append(x.dueBatches, n.finalizeBatch(&old.received[1]))
+			if old := n.findRound(n.round - a); old != nil && len(old.receivedBatches[1].items) > 0 {
+				x.dueBatches = append(x.dueBatches, n.finalizeBatch(&old.receivedBatches[1]))
 			}
 		}
 		x.buffermap = n.updates.recent(n.round, uint64(n.Memory), uint64(n.Expiry))
@@ -139,11 +139,11 @@ func (n *Node) openRound(number uint64) *roundState {
 	*x = roundState{number: number, valid: true, plan: plan, graph: plan.Round(number)}
 	x.inbound = make([]inboundExchange, len(x.graph.Predecessors(n.self)))
 	x.keys = n.Scheme.Draw(n.env.Rand(), len(x.inbound))
-	for i := range x.received {
-		x.received[i] = forwardBatch{round: number, late: i == 1, keys: &x.keys}
+	for i := range x.receivedBatches {
+		x.receivedBatches[i] = forwardBatch{round: number, late: i == 1, keys: &x.keys}
 	}
 	for _, id := range plan.Watched(n.self) {
-		x.watched = append(x.watched, watchedNode{node: id, inbound: make([]watchedInbound,
+		x.watchedNodes = append(x.watchedNodes, watchedNode{node: id, inbound: make([]watchedInbound,
 			len(x.graph.Predecessors(id))), outbound: make([]watchedOutbound, n.Successors)})
 	}
 	return x
@@ -166,7 +166,7 @@ func (n *Node) finalizeBatch(w *forwardBatch) *forwardBatch {
 
 // produceUpdates creates a source's updates for a round. They are due to its targets in the same round.
 func (n *Node) produceUpdates(x *roundState) {
-	w := &x.received[0]
+	w := &x.receivedBatches[0]
 	if n.Certified != nil {
 		for _, p := range n.Certified.Produce(n.self, x.number) {
 			u := &Update{Source: n.self, Created: x.number, Index: p.Index, Payload: p.Payload, Proof: p.Proof}

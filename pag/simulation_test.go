@@ -19,21 +19,23 @@ import (
 
 // simulation is a simulated PAG deployment with one source and a Registrar.
 type simulation struct {
-	t      require.TestingT
-	n      int
-	config Config
-	net    netsim.Config
-	evict  bool
-	clocks []netsim.ClockSpec // by member; members without an entry have exact clocks
+	t           require.TestingT
+	memberCount int
+	config      Config
+	net         netsim.Config
+	evict       bool
+	clocks      []netsim.ClockSpec // by member; members without an entry have exact clocks
 	// adversaries holds the behaviour of each Byzantine node.
 	adversaries     map[protocols.NodeID]protocols.Adversary
 	updatesPerRound int
 	updateSize      int // in bytes
 
-	sim           *netsim.Sim
-	nodes         []*Node
-	registrar     *Registrar
-	deliveryDelay [][]uint8 // by node and update: 1 + the rounds until delivery, or 0 if undelivered
+	sim       *netsim.Sim
+	nodes     []*Node
+	registrar *Registrar
+	// deliveryDelay[node][update] is one more than the number of rounds until delivery, or 0 if the update was not
+	// delivered.
+	deliveryDelay [][]uint8
 	events        []string
 	convictedAt   map[protocols.NodeID]protocols.Time // time of the first verdict against each node
 }
@@ -47,7 +49,8 @@ func paperSimulation(t require.TestingT, n int) *simulation {
 	buffermap, err := sethash.NewBuffermap("mac", scheme)
 	require.NoError(t, err)
 	w := &simulation{
-		t: t, n: n, updatesPerRound: 40, updateSize: 938, adversaries: map[protocols.NodeID]protocols.Adversary{},
+		t: t, memberCount: n, updatesPerRound: 40, updateSize: 938,
+		adversaries: map[protocols.NodeID]protocols.Adversary{},
 		convictedAt: map[protocols.NodeID]protocols.Time{},
 	}
 	w.config = Config{
@@ -83,7 +86,7 @@ func (w *simulation) start() {
 		}
 		return list
 	}
-	w.deliveryDelay = make([][]uint8, w.n)
+	w.deliveryDelay = make([][]uint8, w.memberCount)
 	c.Deliver = func(node protocols.NodeID, _ protocols.Time, round uint64, u *Update) {
 		at := int(u.Created)*w.updatesPerRound + int(u.Index)
 		for len(w.deliveryDelay[node]) <= at {
@@ -107,10 +110,10 @@ func (w *simulation) start() {
 			return []protocols.Node{mk()}
 		}, Adversary: w.adversaries[id]})))
 	}
-	w.nodes = make([]*Node, w.n+1)
-	for i := range w.n + 1 {
+	w.nodes = make([]*Node, w.memberCount+1)
+	for i := range w.memberCount + 1 {
 		id := protocols.NodeID(i)
-		if i == w.n {
+		if i == w.memberCount {
 			id = sourceID
 		}
 		add(id, func() protocols.Node {
@@ -133,7 +136,7 @@ func (w *simulation) run(until int) {
 }
 
 // deliveryRatio returns the share of the updates created in rounds [from, to) that were delivered, averaged over the
-// nodes that counts selects. A nil function selects all nodes.
+// nodes for which the given function returns true. A nil function selects all nodes.
 func (w *simulation) deliveryRatio(from, to int, counts func(protocols.NodeID) bool) float64 {
 	got, all := 0, 0
 	for i, list := range w.deliveryDelay {
@@ -161,21 +164,21 @@ func (w *simulation) verdicts() []string {
 }
 
 // eventRecorder records the nodes' events and the time of each first conviction.
-type eventRecorder struct{ w *simulation }
+type eventRecorder struct{ sim *simulation }
 
 func (l eventRecorder) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
-	if _, known := l.w.convictedAt[e.Peer]; e.Kind == protocols.EventSuspect && !known {
-		l.w.convictedAt[e.Peer] = at
+	if _, known := l.sim.convictedAt[e.Peer]; e.Kind == protocols.EventSuspect && !known {
+		l.sim.convictedAt[e.Peer] = at
 	}
-	if len(l.w.events) < 1000 {
-		l.w.events = append(l.w.events, fmt.Sprintf("%v: %d: %v %d: %s", time.Duration(at), node, e.Kind, e.Peer,
+	if len(l.sim.events) < 1000 {
+		l.sim.events = append(l.sim.events, fmt.Sprintf("%v: %d: %v %d: %s", time.Duration(at), node, e.Kind, e.Peer,
 			e.Note))
 	}
 }
 
 // Exceeded implements protocols.BoundObserver.
 func (l eventRecorder) Exceeded(_ protocols.Time, node protocols.NodeID, b protocols.Bound) {
-	require.Fail(l.w.t, "bound", "node %d has %d %s, more than %d", node, b.Value, b.Quantity, b.Max)
+	require.Fail(l.sim.t, "bound", "node %d has %d %s, more than %d", node, b.Value, b.Quantity, b.Max)
 }
 
 func (eventRecorder) Finish(protocols.Time) []protocols.Violation { return nil }

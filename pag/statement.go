@@ -35,7 +35,7 @@ type ownStatement struct {
 	sendCount  int
 }
 
-// maxOwnStatements bounds the statements of its own that a node retains.
+// maxOwnStatements bounds the length of Node.ownStatements.
 const maxOwnStatements = 1024
 
 // sendStatements prunes this node's old statements and sends the others, up to maxResends+1 times each.
@@ -57,8 +57,8 @@ const maxStatements = 64
 // onStatement handles STATEMENT about a watched node. It accepts statements from that node's monitors, and from the
 // monitors of a successor that the node failed to serve.
 func (n *Node) onStatement(m *Statement) {
-	x, w := n.findWatched(m.Accused, m.Exchange.Round)
-	if w == nil || m.What == 0 || m.What >= askLimit || m.Exchange.Epoch != x.plan.Number {
+	x, w := n.findWatchedNode(m.Accused, m.Exchange.Round)
+	if w == nil || m.What == 0 || m.What >= askKindLimit || m.Exchange.Epoch != x.plan.Number {
 		return
 	}
 	if x.plan.Monitors(m.Accused).Index(m.By) >= 0 {
@@ -82,10 +82,10 @@ func (m *Statement) sameSubject(o *Statement) bool {
 	return m.What == o.What && m.Exchange == o.Exchange && m.Accused == o.Accused
 }
 
-// decideOmissions demands a watched node's pending duties, and convicts the node once a majority of its monitors have
-// stated that it did not answer. The offence is Refusal if the node's report of round x+2 proves that it was alive, and
-// Unresponsive if that round ends without a report.
-func (n *Node) decideOmissions(x *roundState, w *watchedNode) {
+// enforceDutiesAndConvict demands a watched node's pending duties, and convicts the node once a majority of its
+// monitors have stated that it did not answer. The offence is Refusal if the node's report of round x+2 proves that it
+// was alive, and Unresponsive if that round ends without a report.
+func (n *Node) enforceDutiesAndConvict(x *roundState, w *watchedNode) {
 	for i := range w.pendingDuties {
 		switch d := &w.pendingDuties[i]; {
 		case d.requestsSent <= n.maxAskRetries(x.number) && d.receipt != nil:
@@ -112,7 +112,7 @@ func (n *Node) decideOmissions(x *roundState, w *watchedNode) {
 			continue
 		}
 		slices.SortFunc(agree, func(a, b Statement) int { return int(a.By) - int(b.By) })
-		if _, last := n.findWatched(w.node, x.number+2); last != nil && last.report != nil {
+		if _, last := n.findWatchedNode(w.node, x.number+2); last != nil && last.report != nil {
 			n.publishVerdict(&Verdict{
 				Kind: Refusal, Accused: w.node, Round: x.number, Statements: agree, Reports: []Report{*last.report},
 			})

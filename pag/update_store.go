@@ -12,7 +12,9 @@ import (
 type storedUpdate struct {
 	*Update
 	lastReceivedRound uint64 // last round in which the full update was received
-	batchPosition     int    // 1 + the update's index in the forwardBatch that it was last added to, or 0
+	// batchPosition is the update's one-based index in the forwardBatch that it was last added to. It is 0 if the
+	// update is in no batch.
+	batchPosition int
 }
 
 // updateStore holds the received updates that can still appear in an exchange. Both fields contain the same updates.
@@ -32,7 +34,8 @@ func (s *updateStore) add(d protocols.Digest, u *Update) (stored *storedUpdate, 
 	return stored, true
 }
 
-// recent returns the unexpired updates that were received at most memory rounds before the given round.
+// recent returns the unexpired updates that were received recently. The argument memory is the maximum time since
+// reception, in rounds.
 func (s *updateStore) recent(round, memory, expiry uint64) []*storedUpdate {
 	list := make([]*storedUpdate, 0, len(s.byArrival))
 	for _, u := range s.byArrival {

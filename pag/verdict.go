@@ -67,8 +67,8 @@ func (o Offence) Cheating() bool { return o < Refusal }
 // evidenceCounts holds the lengths of a Verdict's evidence fields, from Requests to Statements.
 type evidenceCounts [12]int
 
-// anyNumber marks an evidence field of variable length in requiredEvidence.
-const anyNumber = -1
+// anyEvidenceCount marks an evidence field of variable length in requiredEvidence.
+const anyEvidenceCount = -1
 
 func (v *Verdict) evidenceCounts() evidenceCounts {
 	return evidenceCounts{
@@ -79,20 +79,20 @@ func (v *Verdict) evidenceCounts() evidenceCounts {
 
 // requiredEvidence lists the evidence that each offence needs. Stranger needs either a KeyRequest or a Serve.
 var requiredEvidence = [offenceLimit]evidenceCounts{
-	Stranger:     {anyNumber, 0, anyNumber},
+	Stranger:     {anyEvidenceCount, 0, anyEvidenceCount},
 	BadSecret:    {0, 1},
-	BadServe:     {0, 1, 1, anyNumber},
-	BadAck:       {0, 1, 1, anyNumber, 1},
+	BadServe:     {0, 1, 1, anyEvidenceCount},
+	BadAck:       {0, 1, 1, anyEvidenceCount, 1},
 	BadCofactor:  {0, 0, 0, 0, 0, 1},
 	BadLift:      {0, 0, 0, 0, 0, 1, 1},
 	SplitKey:     {0, 0, 0, 0, 0, 2},
 	Unlisted:     {0, 0, 0, 0, 1, 0, 0, 1},
 	TwoReports:   {0, 0, 0, 0, 0, 0, 0, 2},
-	Unbalanced:   {0, 0, 0, 0, 1, anyNumber, 0, 2},
+	Unbalanced:   {0, 0, 0, 0, 1, anyEvidenceCount, 0, 2},
 	BadBox:       {0, 1, 0, 0, 0, 0, 0, 0, 1},
 	BadAnswer:    {0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 32},
-	Refusal:      {0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, anyNumber},
-	Unresponsive: {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, anyNumber},
+	Refusal:      {0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, anyEvidenceCount},
+	Unresponsive: {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, anyEvidenceCount},
 }
 
 var errInnocent = errors.New("the messages signed by the accused show no offence")
@@ -118,7 +118,7 @@ func (r *verifier) verifyVerdict(v *Verdict) error {
 	}
 	have, want := v.evidenceCounts(), requiredEvidence[v.Kind]
 	for i := range have {
-		if want[i] != anyNumber && have[i] != want[i] {
+		if want[i] != anyEvidenceCount && have[i] != want[i] {
 			return fmt.Errorf("a proof of %v needs %v pieces, got %v", v.Kind, want, have)
 		}
 	}
@@ -452,7 +452,7 @@ func (r *verifier) proveOmission(v *Verdict) (protocols.NodeID, uint64, error) {
 	first := &v.Statements[0]
 	p := r.plan(first.Exchange.Round)
 	if p == nil || p.Number != first.Exchange.Epoch || !p.Has(first.Accused) || first.What == 0 ||
-		first.What >= askLimit {
+		first.What >= askKindLimit {
 		return 0, 0, errors.New("the statement is about an exchange that is not in the plan")
 	}
 	for i := range v.Statements {

@@ -135,7 +135,7 @@ func TestRandomEvidenceCannotFrameCorrectNode(t *testing.T) {
 		}
 		n := requiredEvidence[v.Kind]
 		count := func(i int) int {
-			if n[i] == anyNumber {
+			if n[i] == anyEvidenceCount {
 				return rapid.IntRange(0, 4).Draw(t, "count")
 			}
 			return n[i]

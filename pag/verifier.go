@@ -155,7 +155,7 @@ func (r *verifier) checkBatches(x *Exchange, list []Batch) error {
 		before = b.Round
 		k, ok := r.predecessorCount(x.From, b.Round)
 		if !ok {
-			continue // a newcomer lacks that round's epoch
+			continue // a node that joined recently lacks that round's epoch, so it cannot check the key
 		}
 		if err := r.Scheme.CheckKey(b.Key, k, b.Commitment); err != nil {
 			return err
@@ -181,7 +181,9 @@ func (r *verifier) checkUpdate(x *Exchange, b *Batch, it *Item, own buffermapVie
 	case end < x.Round:
 		return fmt.Errorf("an update of round %d, which expired, in round %d", u.Created, x.Round)
 	case u.Index >= MaxUpdates || p != nil && !slices.Contains(p.Sources, u.Source) ||
-		p == nil && r.plan(x.Round).Has(u.Source): // a newcomer would be convicted of forwarding it
+		p == nil && r.plan(x.Round).Has(u.Source):
+		// A node that joined recently may lack the update's epoch, so it rejects any update created by a current
+		// member. Its successors have that epoch and would convict it for forwarding the update.
 		return fmt.Errorf("update %d of node %d, which is not a source of such updates", u.Index, u.Source)
 	case own.contains(u):
 		return errors.New("served content is already in the buffermap")

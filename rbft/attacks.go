@@ -30,8 +30,8 @@ func Attacks() []protocols.Attack {
 			},
 		), Messages, func(_ *protocols.Config, o protocols.Options) adversary.Behaviour {
 			w := &worstAttack{
-				isAttack2: second, floodInterval: o.Duration("every"), junk: make([]byte, o.Int("size")),
-				floodsLeft: o.Int("limit"),
+				isWorstAttack2: second, floodInterval: o.Duration("every"), floodPayload: make([]byte, o.Int("size")),
+				floodMessagesLeft: o.Int("limit"),
 			}
 			if second {
 				w.proposeRate, w.stallFor, w.serveFor = o.Int("propose"), o.Duration("stall"), o.Duration("serve")
@@ -97,7 +97,7 @@ func Attacks() []protocols.Attack {
 					if lane != lanePropagation {
 						return n
 					}
-					return &backupBooster{Node: n, instances: instanceCount(c)}
+					return &earlyBackupDispatcher{Node: n, instanceCount: instanceCount(c)}
 				})
 			},
 		},
@@ -107,29 +107,30 @@ func Attacks() []protocols.Attack {
 // worstAttack is the behaviour of one lane of a Byzantine node in worst-attack-1 or worst-attack-2.
 type worstAttack struct {
 	adversary.Honest
-	isAttack2     bool
-	victim        protocols.NodeID
-	floodInterval time.Duration
-	junk          []byte
-	floodsLeft    int
+	isWorstAttack2    bool
+	victim            protocols.NodeID
+	floodInterval     time.Duration
+	floodPayload      []byte
+	floodMessagesLeft int
 
-	proposeRate int            // requests proposed per second
-	held        []proposal     // delayed proposals, oldest first
-	nextSendAt  protocols.Time // earliest time at which the next proposal may be sent
+	proposeRate   int            // requests proposed per second
+	heldProposals []heldProposal // delayed proposals, oldest first
+	nextSendAt    protocols.Time // earliest time at which the next proposal may be sent
 
-	serveFor, stallFor time.Duration // the primary alternates between proposing and stalling
+	// The primary alternates between proposing for the duration serveFor and stalling for the duration stallFor.
+	serveFor, stallFor time.Duration
 	propagates         bool
 }
 
-type proposal struct {
-	env protocols.Env
-	to  protocols.Group
-	m   *pbft.PrePrepare
+type heldProposal struct {
+	env        protocols.Env
+	to         protocols.Group
+	prePrepare *pbft.PrePrepare
 }
 
 const (
-	argFlood = iota
-	argPropose
+	timerArgFlood = iota
+	timerArgPropose
 	maxHeldProposals = 1 << 10
 	maxRateCredit    = 100 * time.Millisecond
 )
@@ -140,7 +141,7 @@ func (w *worstAttack) floodPath(a *adversary.Actor) (string, bool) {
 	switch k := lane - laneInstances; {
 	case lane == lanePropagation:
 		return "", true
-	case k >= 0 && w.isAttack2 == (k > 0):
+	case k >= 0 && w.isWorstAttack2 == (k > 0):
 		return instancePath(k), true
 	}
 	return "", false
@@ -152,34 +153,34 @@ func (w *worstAttack) Start(a *adversary.Actor) {
 		return
 	}
 	if _, ok := w.floodPath(a); ok {
-		a.SetTimer(w.floodInterval, argFlood)
+		a.SetTimer(w.floodInterval, timerArgFlood)
 	}
 }
 
 // Timeout implements adversary.Behaviour.
 func (w *worstAttack) Timeout(a *adversary.Actor, arg uint64) {
-	if arg == argPropose {
+	if arg == timerArgPropose {
 		w.propose(a)
 		return
 	}
 	path, _ := w.floodPath(a)
 	e, ok := a.Env(path).(protocols.Tamper)
-	if ok && w.floodsLeft > 0 {
-		w.floodsLeft--
+	if ok && w.floodMessagesLeft > 0 {
+		w.floodMessagesLeft--
 		to := protocols.Group{w.victim}
-		if w.isAttack2 || path != "" {
+		if w.isWorstAttack2 || path != "" {
 			to, _ = a.Split(a.Config().Replicas, a.Outsider)
 		}
 		all := func(protocols.NodeID) bool { return true }
-		junk := []protocols.Request{{Op: w.junk}}
+		junk := []protocols.Request{{Op: w.floodPayload}}
 		if path == "" {
 			e.MulticastBad(to, &Propagate{Requests: junk}, all)
 		} else {
 			e.MulticastBad(to, &pbft.Batch{Requests: junk}, all)
 		}
 	}
-	if w.floodsLeft > 0 {
-		a.SetTimer(w.floodInterval, argFlood)
+	if w.floodMessagesLeft > 0 {
+		a.SetTimer(w.floodInterval, timerArgFlood)
 	}
 }
 
@@ -187,12 +188,12 @@ func (w *worstAttack) Timeout(a *adversary.Actor, arg uint64) {
 func (w *worstAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	k := e.Lane() - laneInstances
 	switch p, proposes := m.(*pbft.PrePrepare); {
-	case m.Tag() == TagPropagate && !w.propagates, k >= 0 && w.isAttack2 == (k > 0):
+	case m.Tag() == TagPropagate && !w.propagates, k >= 0 && w.isWorstAttack2 == (k > 0):
 	case k == 0 && proposes:
-		if len(w.held) < maxHeldProposals {
-			w.held = append(w.held, proposal{e, slices.Clone(to), p})
+		if len(w.heldProposals) < maxHeldProposals {
+			w.heldProposals = append(w.heldProposals, heldProposal{e, slices.Clone(to), p})
 		}
-		if len(w.held) == 1 {
+		if len(w.heldProposals) == 1 {
 			w.propose(a)
 		}
 	default:
@@ -208,14 +209,14 @@ func (w *worstAttack) propose(a *adversary.Actor) {
 	if phase := now.Sub(0) % cycle; phase >= w.serveFor {
 		w.nextSendAt = max(w.nextSendAt, now.Add(cycle-phase))
 	}
-	for len(w.held) > 0 && w.nextSendAt <= now {
-		p := w.held[0]
-		w.held = w.held[1:]
-		a.Pass(p.env, p.to, p.m)
-		w.nextSendAt = w.nextSendAt.Add(time.Duration(len(p.m.Requests)) * time.Second / time.Duration(w.proposeRate))
+	for len(w.heldProposals) > 0 && w.nextSendAt <= now {
+		p := w.heldProposals[0]
+		w.heldProposals = w.heldProposals[1:]
+		a.Pass(p.env, p.to, p.prePrepare)
+		w.nextSendAt = w.nextSendAt.Add(time.Duration(len(p.prePrepare.Requests)) * time.Second / time.Duration(w.proposeRate))
 	}
-	if len(w.held) > 0 {
-		a.SetTimer(w.nextSendAt.Sub(now), argPropose)
+	if len(w.heldProposals) > 0 {
+		a.SetTimer(w.nextSendAt.Sub(now), timerArgPropose)
 	}
 }
 
@@ -231,19 +232,19 @@ func (f laneWrapper) Node(lane int, inner protocols.Node) protocols.Node { retur
 // unfairPrimary wraps the master instance and delays one client's requests on their way to it.
 type unfairPrimary struct {
 	protocols.Node
-	cfg     *protocols.Config
-	client  protocols.NodeID
-	delay   time.Duration
-	startAt time.Duration
-	env     protocols.Env
-	delayed []Ident
+	cfg             *protocols.Config
+	client          protocols.NodeID
+	delay           time.Duration
+	startAt         time.Duration
+	env             protocols.Env
+	delayedRequests []Ident
 }
 
-const timerUnfair uint32 = 0x0550
+const timerReleaseDelayed uint32 = 0x0550
 
 // Start implements protocols.Node.
 func (u *unfairPrimary) Start(env protocols.Env, boot protocols.Boot) {
-	u.env, u.delayed = env, nil
+	u.env, u.delayedRequests = env, nil
 	u.Node.Start(env, boot)
 }
 
@@ -256,8 +257,8 @@ func (u *unfairPrimary) Receive(e *protocols.Envelope, m protocols.Message, v pr
 				fair = append(fair, id)
 				continue
 			}
-			u.delayed = append(u.delayed, id)
-			u.env.SetTimer(u.delay, timerUnfair, 0)
+			u.delayedRequests = append(u.delayedRequests, id)
+			u.env.SetTimer(u.delay, timerReleaseDelayed, 0)
 		}
 		m = newDispatchPost(fair)
 	}
@@ -266,33 +267,33 @@ func (u *unfairPrimary) Receive(e *protocols.Envelope, m protocols.Message, v pr
 
 // Timeout implements protocols.Node.
 func (u *unfairPrimary) Timeout(t protocols.Timer) {
-	if t.Kind != timerUnfair {
+	if t.Kind != timerReleaseDelayed {
 		u.Node.Timeout(t)
 		return
 	}
-	id := u.delayed[0]
-	u.delayed = u.delayed[1:]
+	id := u.delayedRequests[0]
+	u.delayedRequests = u.delayedRequests[1:]
 	u.Node.Receive(&protocols.Envelope{Local: true, Path: u.env.Path()}, newDispatchPost([]Ident{id}), protocols.Verdicts{})
 }
 
-// backupBooster wraps the propagation lane and dispatches requests to the backup instances before any other node has a
-// copy.
-type backupBooster struct {
+// earlyBackupDispatcher wraps the propagation lane and dispatches requests to the backup instances before any other
+// node has a copy.
+type earlyBackupDispatcher struct {
 	protocols.Node
-	instances int
-	env       protocols.Env
+	instanceCount int
+	env           protocols.Env
 }
 
 // Start implements protocols.Node.
-func (b *backupBooster) Start(env protocols.Env, boot protocols.Boot) {
+func (b *earlyBackupDispatcher) Start(env protocols.Env, boot protocols.Boot) {
 	b.env = env
 	b.Node.Start(env, boot)
 }
 
 // Receive implements protocols.Node.
-func (b *backupBooster) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+func (b *earlyBackupDispatcher) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if a, ok := m.(*requestPost); ok {
-		for k := 1; k < b.instances; k++ {
+		for k := 1; k < b.instanceCount; k++ {
 			b.env.Post(laneInstances+k, newDispatchPost([]Ident{ident(a.request, b.env.Auth())}))
 		}
 	}

@@ -65,7 +65,7 @@ func TestAttacksCauseExpectedInstanceChanges(t *testing.T) {
 			w.Finish(t, time.Minute)
 			for i := range w.N {
 				if id := protocols.NodeID(i); w.Liars[id] == nil {
-					require.Equal(t, c.changes, n.changes[id], "node %d", i)
+					require.Equal(t, c.changes, n.viewByNode[id], "node %d", i)
 				}
 			}
 			refused := uint64(0)

@@ -18,17 +18,17 @@ import (
 func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
 	// The digest of a batch is taken from the proposal of a correct primary.
 	digestOf := func(id Ident) protocols.Digest {
-		h, x := scripted.NewHost(testRing.Keys(0), Messages(), 4), newInstance(testConfig(t, 0), 0)
+		h, x := scripted.NewHost(testKeyRing.Keys(0), Messages(), 4), newInstance(testConfig(t, 0), 0)
 		x.Start(h.Env(""), protocols.Boot{})
 		x.onDispatched(newDispatchPost([]Ident{id}))
-		h.Advance(x, x.resend)
+		h.Advance(x, x.resendInterval)
 		return scripted.Sent[*pbft.PrePrepare](h)[0].Digest
 	}
 	run := func(second Ident) (history []uint64) {
 		master, exec := startInstance(t, 0), startLane(t, newExecution)
 		for i, id := range []Ident{identOf(1), second, identOf(3)} {
 			slot := uint64(i + 1)
-			r, d := signedRequest(c0, slot), digestOf(identOf(slot))
+			r, d := signedRequest(firstClient, slot), digestOf(identOf(slot))
 			exec.post(&readyPost{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
 			master.post(newDispatchPost([]Ident{identOf(slot)}))
 			master.Deliver(master.node, 0, "i0", &pbft.PrePrepare{Seq: slot, Digest: d, Requests: []protocols.Request{id.request()}})
@@ -47,7 +47,7 @@ func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
 		}
 		return history
 	}
-	correct, victim := run(identOf(2)), run(Ident{c0, 1, identOf(2).Digest})
+	correct, victim := run(identOf(2)), run(Ident{firstClient, 1, identOf(2).Digest})
 	require.Equal(t, []uint64{1, 2, 3}, correct)
 	require.Equal(t, correct[:len(victim)], victim)
 }

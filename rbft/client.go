@@ -25,12 +25,14 @@ type client struct {
 	timeout, maxTimeout time.Duration // options client_timeout and client_timeout_max
 	minLatency          time.Duration // lowest latency of any request; 0 before the first reply
 
-	lastTimestamp uint64 // last timestamp issued; its upper 32 bits are the incarnation
-	oldestOpen    uint64 // lower bound on the timestamps of open requests
-	open          map[uint64]*openRequest
-	queue         []*openRequest // not sent yet, because of limit or clientWindow
-	limit         int            // maximum number of open requests
-	idleRetries   []*probe.Retry // kept for reuse with their latency estimates; at most clientWindow
+	lastTimestamp       uint64 // last timestamp issued; its upper 32 bits are the incarnation
+	oldestOpenTimestamp uint64 // lower bound on the timestamps of open requests
+	openRequests        map[uint64]*openRequest
+	// queue holds the requests that cannot be sent yet without exceeding openRequestLimit or clientWindow.
+	queue            []*openRequest
+	openRequestLimit int // maximum number of open requests
+	// idleRetries holds up to clientWindow unused retry timers. Reusing them preserves their latency estimates.
+	idleRetries []*probe.Retry
 }
 
 // openRequest is a request for which the client has no result yet.
@@ -41,7 +43,8 @@ type openRequest struct {
 	retry           *probe.Retry
 	sentAt          protocols.Time
 	retransmissions int
-	timedOut        bool // its probes went unanswered, which halved client.limit
+	// timedOut is set once the request's probes have gone unanswered and the client has halved openRequestLimit.
+	timedOut bool
 }
 
 type nodeReply struct {
@@ -52,8 +55,8 @@ type nodeReply struct {
 
 const timerClient uint32 = 0x0540
 
-// initialLimit is the limit of open requests with which a client starts.
-const initialLimit = 1
+// initialOpenRequestLimit is the limit of open requests with which a client starts.
+const initialOpenRequestLimit = 1
 
 // Outstanding is how many requests a client may have open.
 const Outstanding = 64
@@ -61,8 +64,9 @@ const Outstanding = 64
 func newClient(c *protocols.Config) *client {
 	timeout := c.Options.Duration("client_timeout")
 	return &client{
-		cfg: c, quorum: protocols.WeakQuorum(c.F), open: make(map[uint64]*openRequest), limit: initialLimit,
-		timeout: timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
+		cfg: c, quorum: protocols.WeakQuorum(c.F), openRequests: make(map[uint64]*openRequest),
+		openRequestLimit: initialOpenRequestLimit,
+		timeout:          timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
 	}
 }
 
@@ -70,7 +74,7 @@ func newClient(c *protocols.Config) *client {
 func (x *client) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
 	x.lastTimestamp = boot.Timestamp()
-	x.oldestOpen = x.lastTimestamp + 1
+	x.oldestOpenTimestamp = x.lastTimestamp + 1
 }
 
 // Invoke implements protocols.Client.
@@ -82,7 +86,7 @@ func (x *client) Invoke(id uint64, op []byte) {
 // Resume submits an operation with a given timestamp. After a reconfiguration, package epoch calls it for each request
 // that was still open, oldest first.
 func (x *client) Resume(id, timestamp uint64, op []byte) {
-	x.oldestOpen = min(x.oldestOpen, timestamp)
+	x.oldestOpenTimestamp = min(x.oldestOpenTimestamp, timestamp)
 	auth := x.env.Auth()
 	r := protocols.Request{Client: x.env.Self(), Timestamp: timestamp, Op: op, Signed: true}
 	d := r.Digest(auth)
@@ -95,13 +99,14 @@ func (x *client) Resume(id, timestamp uint64, op []byte) {
 	x.sendQueued()
 }
 
-// sendQueued sends queued requests as far as limit and clientWindow allow.
+// sendQueued sends queued requests as far as openRequestLimit and clientWindow allow.
 func (x *client) sendQueued() {
-	for len(x.queue) > 0 && len(x.open) < x.limit && x.queue[0].message.Request.Timestamp-x.oldestOpen < clientWindow {
+	for len(x.queue) > 0 && len(x.openRequests) < x.openRequestLimit &&
+		x.queue[0].message.Request.Timestamp-x.oldestOpenTimestamp < clientWindow {
 		q := x.queue[0]
 		x.queue = x.queue[1:]
 		t := q.message.Request.Timestamp
-		x.open[t], q.sentAt = q, x.env.Now()
+		x.openRequests[t], q.sentAt = q, x.env.Now()
 		x.env.Multicast(x.cfg.Replicas, q.message)
 		q.retry = x.takeRetry()
 		q.retry.Start(t, protocols.Nobody, smr.SendTime(len(q.message.Request.Op)))
@@ -130,7 +135,7 @@ func (x *client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 			x.onReply(m)
 		}
 	case *probe.Busy:
-		if q := x.open[m.Timestamp]; q != nil && q.retry.OnBusy(e.From, m) {
+		if q := x.openRequests[m.Timestamp]; q != nil && q.retry.OnBusy(e.From, m) {
 			q.retransmissions++
 			x.env.Send(e.From, q.message)
 		}
@@ -139,7 +144,7 @@ func (x *client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 
 // onReply handles REPLY (step 6).
 func (x *client) onReply(r *protocols.Reply) {
-	q := x.open[r.Timestamp]
+	q := x.openRequests[r.Timestamp]
 	if q == nil {
 		return
 	}
@@ -157,9 +162,10 @@ func (x *client) onReply(r *protocols.Reply) {
 	q.retry.Stop(true)
 	x.idleRetries = append(x.idleRetries, q.retry)
 	x.adaptLimit(q, r.Replica)
-	delete(x.open, r.Timestamp)
-	for x.oldestOpen <= x.lastTimestamp && x.open[x.oldestOpen] == nil && (len(x.queue) == 0 || x.oldestOpen < x.queue[0].message.Request.Timestamp) {
-		x.oldestOpen++
+	delete(x.openRequests, r.Timestamp)
+	for x.oldestOpenTimestamp <= x.lastTimestamp && x.openRequests[x.oldestOpenTimestamp] == nil &&
+		(len(x.queue) == 0 || x.oldestOpenTimestamp < x.queue[0].message.Request.Timestamp) {
+		x.oldestOpenTimestamp++
 	}
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventAccepted, View: view, Client: r.Client, Timestamp: r.Timestamp,
@@ -179,27 +185,27 @@ func (x *client) adaptLimit(q *openRequest, from protocols.NodeID) {
 	switch {
 	case q.timedOut || len(x.queue) == 0:
 	case slow && protocols.QueueDelay(x.env, from) > 0:
-		x.limit = max(x.limit-1, 1)
+		x.openRequestLimit = max(x.openRequestLimit-1, 1)
 	case !slow:
-		x.limit = min(x.limit+1, clientWindow)
+		x.openRequestLimit = min(x.openRequestLimit+1, clientWindow)
 	case latency <= x.minLatency*5/4: // the path is long but not congested, so grow faster
-		x.limit = min(x.limit+2, clientWindow)
+		x.openRequestLimit = min(x.openRequestLimit+2, clientWindow)
 	}
 }
 
 // Timeout implements protocols.Node: it probes, or retransmits to the nodes that may lack the request.
 func (x *client) Timeout(t protocols.Timer) {
-	q := x.open[t.Arg]
+	q := x.openRequests[t.Arg]
 	if t.Kind != timerClient || q == nil {
 		return
 	}
-	if oldest := x.open[x.oldestOpen]; oldest == nil || !q.retry.Postpone(oldest.retry) {
+	if oldest := x.openRequests[x.oldestOpenTimestamp]; oldest == nil || !q.retry.Postpone(oldest.retry) {
 		if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
 			q.retransmissions++
 			x.env.Multicast(to, q.message)
 		}
 	}
 	if !q.timedOut && q.retry.Unanswered() {
-		q.timedOut, x.limit = true, max(min(x.limit, len(x.open))/2, 1)
+		q.timedOut, x.openRequestLimit = true, max(min(x.openRequestLimit, len(x.openRequests))/2, 1)
 	}
 }

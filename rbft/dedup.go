@@ -17,14 +17,14 @@ import (
 type requestSet map[protocols.NodeID]*timestampSet
 
 type timestampSet struct {
-	ranges []timestampRange  // ascending, neither overlapping nor adjacent
-	count  int               // total number of timestamps in ranges
-	inline [1]timestampRange // storage for a single range, which saves a cache miss per lookup
+	ranges        []timestampRange  // ascending, neither overlapping nor adjacent
+	count         int               // total number of timestamps in ranges
+	inlineStorage [1]timestampRange // storage for a single range, which saves a cache miss per lookup
 }
 
 func newTimestampSet() *timestampSet {
 	c := new(timestampSet)
-	c.ranges = c.inline[:0]
+	c.ranges = c.inlineStorage[:0]
 	return c
 }
 

@@ -23,7 +23,7 @@ func TestRequestSetAgreesWithClientTable(t *testing.T) {
 		keys := make([]protocols.RequestKey, 0, 3*clientWindow)
 		for life := range uint64(3) {
 			for i := range uint64(clientWindow) {
-				keys = append(keys, protocols.RequestKey{Client: c0, Timestamp: life<<32 + i*(1+seed%3) + 1})
+				keys = append(keys, protocols.RequestKey{Client: firstClient, Timestamp: life<<32 + i*(1+seed%3) + 1})
 			}
 		}
 		r.Shuffle(len(keys), func(i, j int) {
@@ -61,7 +61,7 @@ func TestObsoleteRequestIsReadyWithoutCopies(t *testing.T) {
 				timestamp uint64
 				ready     bool
 			}{{1, true}, {20, true}, {clientWindow + 20, true}, {clientWindow + 21, false}} {
-				r := Ident{Client: c0, Timestamp: c.timestamp}.request()
+				r := Ident{Client: firstClient, Timestamp: c.timestamp}.request()
 				require.Equal(t, c.ready, x.Ready(&r, false), "node %d, instance %d, request %d", node, k, c.timestamp)
 			}
 		}

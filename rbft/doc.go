@@ -21,7 +21,7 @@
 //	4 PREPARE                 instance.Ready delays it until the node has f+1 copies
 //	5 COMMIT                  pbft.Orderer, instance.Deliver
 //	6 REPLY                   execution, smr.Replica, client.onReply
-//	monitoring (Δ, Λ, Ω)      monitor.onOrdered, endPeriod, recordLatency, checkAges
+//	monitoring (Δ, Λ, Ω)      monitor.onOrdered, endPeriod, recordLatency, checkRequestAges
 //	INSTANCE_CHANGE           monitor.vote, onInstanceChange, changeView
 //	blacklisting              verification.blacklist
 //
@@ -63,7 +63,7 @@
 //     an instance that has accepted a NEW-VIEW.
 //  10. The grace period after an instance change suspends comparisons, but not the progress timeout, which doubles with
 //     each failed view. Once a backup has begun the view, the master must begin it within half of that timeout, or four
-//     times the backup's time if longer (beginTimeout).
+//     times the backup's time if longer (viewStartTimeout).
 //  11. If f+1 nodes keep voting for the length of that timeout, the others join them. Without this addition to the
 //     paper, a faulty primary that serves only f+1 correct nodes would never be replaced: no quorum suspects it, and
 //     its accomplices may stop answering clients. The rule lets f Byzantine nodes and one correct node that wrongly
@@ -101,14 +101,15 @@
 // bounded.
 //
 //   - The options lambda, omega and period are lower bounds (pace.go). Λ is at least twice a backup's latency for the
-//     request, plus four of that backup's usual pauses between decisions; Ω is at least the backup's latency; a period
-//     lasts at least 32 pauses. The master's own latency raises none of them, and one backup has a correct primary
-//     while the master's is faulty. So censorship and a slow master are detected at any load, and long queues cause no
-//     vote.
+//     request, plus four of that backup's usual intervals between decisions; Ω is at least the backup's latency; a
+//     period lasts at least 32 such intervals. The master's own latency raises none of them, and one backup has a
+//     correct primary while the master's is faulty. So censorship and a slow master are detected at any load, and long
+//     queues cause no vote.
 //   - A master that misses Δ by less than the requests of one resend period gets two such periods to catch up
 //     (mayCatchUp). It still has to reach Δ over the whole time, so a slow master is only replaced that much later.
 //   - If no instance orders anything, the cause is the network rather than f primaries. A node then waits four usual
-//     pauses, and longer while copies keep arriving or its send queues are long, up to 64 times new_view_timeout.
+//     decision intervals, and longer while copies keep arriving or its send queues are long, up to 64 times
+//     new_view_timeout.
 //   - Proposals and votes wait behind propagated requests. So that wait is also at least four times the delay of the
 //     node's own link. And while that link has a backlog and the open requests fill an instance's pipeline twice, a
 //     node parks the requests of clients (linkBusy). Only a backlog to more than f peers counts, which a slow master

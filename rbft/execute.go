@@ -13,8 +13,9 @@ import (
 type execution struct {
 	*smr.Replica
 	*masterProxy
-	instances []*instance // for Follow, which runs before their lanes start
-	loss      diskLoss
+	// instances lets Follow configure the instances before their lanes start.
+	instances []*instance
+	diskLoss  diskLoss
 }
 
 const (
@@ -70,21 +71,21 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	case *canVotePost:
 		x.onCanVote(m)
 	case *lossLoggedPost:
-		if x.loss.unlogged--; x.loss.unlogged == 0 {
-			x.loss.log.Compact(&LossRecord{Over: true})
+		if x.diskLoss.instancesYetToLog--; x.diskLoss.instancesYetToLog == 0 {
+			x.diskLoss.log.Compact(&LossRecord{Over: true})
 		}
 	case *deliverPost:
 		x.onDelivered(m.OrderedRecord)
-	case *stablePost:
+	case *stableCheckpointPost:
 		x.onStable(m)
-	case *transferPost:
+	case *stateTransferPost:
 		x.divergedAt = m.divergedAt
-		x.addProven(stablePost{m.slot, m.digest})
+		x.addProvenCheckpoint(stableCheckpointPost{m.slot, m.digest})
 		if m.slot < x.nextSlot && m.divergedAt == 0 { // execution has already passed this checkpoint
 			x.env.Post(laneInstances, &checkpointPost{m.slot, m.digest, true})
 			break
 		}
-		x.shell.Behind(m.slot, m.digest, m.holders)
+		x.replicaCallbacks.Behind(m.slot, m.digest, m.holders)
 	default:
 		x.Replica.Receive(e, m, v)
 		x.deliverQueued()
@@ -116,10 +117,10 @@ func (x *execution) reportExecuted() {
 	x.reportedSlot = done
 	var idents []Ident
 	n := 0
-	for ; n < len(x.executing) && x.executing[n].slot <= done; n++ {
-		idents = append(idents, x.executing[n].idents...)
+	for ; n < len(x.executingBatches) && x.executingBatches[n].slot <= done; n++ {
+		idents = append(idents, x.executingBatches[n].idents...)
 	}
-	x.executing = append(x.executing[:0], x.executing[n:]...)
+	x.executingBatches = append(x.executingBatches[:0], x.executingBatches[n:]...)
 	m := &executedPost{done, idents}
 	x.env.Post(lanePropagation, m)
 	x.env.Post(laneMonitor, m)

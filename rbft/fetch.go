@@ -18,33 +18,33 @@ import (
 // sender, and only then is it fetched.
 
 const (
-	// maxBackoff bounds the wait between two queries, and maxCopyDelay bounds fetchState.copyDelay. Both are in resend
-	// periods.
-	maxBackoff   = 64
-	maxCopyDelay = 256
-	// queryTries is the number of QUERY-REQUESTS attempts after which a peer that may run an older release is also sent
-	// FETCH-REQUESTS.
-	queryTries = 3
+	// maxBackoffPeriods bounds the wait between two queries, and maxCopyDelayPeriods bounds fetchState.copyDelay. Both
+	// are in resend periods.
+	maxBackoffPeriods   = 64
+	maxCopyDelayPeriods = 256
+	// maxQueriesBeforeFetch is the number of QUERY-REQUESTS attempts after which a peer that may run an older release
+	// is also sent FETCH-REQUESTS.
+	maxQueriesBeforeFetch = 3
 )
 
 // fetchState tracks the missing copies and bodies of requests, and limits the responses to other nodes' fetches.
 //
-// Invariant: haveTimer runs while awaitingCopies is not empty, and queries has at most maxOpenQueries entries.
+// Invariant: resendHaveTimer runs while awaitingCopies is not empty, and queries has at most maxOpenQueries entries.
 type fetchState struct {
-	awaitingCopies []*poolEntry // propagated requests that may still lack f+1 copies, oldest first
-	haveTimer      protocols.TimerID
-	copyDelay      time.Duration        // decaying maximum of the time that requests waited for f+1 copies
-	queries        map[Ident]retryState // missing bodies for which peers were queried
-	supportsQuery  smr.Bitset           // peers that are known to answer QUERY-REQUESTS
+	awaitingCopies    []*poolEntry // propagated requests that may still lack f+1 copies, oldest first
+	resendHaveTimer   protocols.TimerID
+	copyDelay         time.Duration        // decaying maximum of the time that requests waited for f+1 copies
+	queries           map[Ident]retryState // missing bodies for which peers were queried
+	queryCapablePeers smr.Bitset           // peers that are known to answer QUERY-REQUESTS
 
-	lastServed []protocols.Time // when each peer's FETCH-REQUESTS was last answered
-	budget     *budget.Budget   // limits the response bytes per peer
+	lastFetchServedAt []protocols.Time // when each peer's FETCH-REQUESTS was last answered
+	budget            *budget.Budget   // limits the response bytes per peer
 }
 
 // retryState holds the time of the last query for a request and the number of attempts.
 type retryState struct {
-	lastAt protocols.Time
-	tries  uint
+	lastAttemptAt protocols.Time
+	tries         uint
 }
 
 // stillQueued reports whether a message sent to the peer at the given time is still in this host's send queue.
@@ -53,24 +53,25 @@ func stillQueued(env protocols.Env, to protocols.NodeID, sent protocols.Time) bo
 	return d > 0 && d >= env.Now().Sub(sent)
 }
 
-// congestion returns the queueing delay that the links to more than f peers reach. Faulty peers alone cannot raise it.
-func congestion(env protocols.Env, c *protocols.Config) time.Duration {
+// sendQueueDelay returns the (f+1)-th longest delay among the send queues to the peers. Faulty peers alone cannot raise
+// it.
+func sendQueueDelay(env protocols.Env, c *protocols.Config) time.Duration {
 	return backoff.Congestion(env, c.Replicas, c.F, 1)
 }
 
-// retryDue reports whether the next query is due, and if so records the attempt. queued is the current delay of the
-// send queues, which the previous query must have left.
+// retryDue reports whether the next query is due, and if so records the attempt. The argument queued is the current
+// delay of the send queues. It extends the wait, so that a query is not repeated while it is still queued.
 func (x *propagation) retryDue(i *retryState, queued time.Duration) bool {
 	now := x.env.Now()
-	wait := backoff.Doubled(max(x.resend, 2*x.fetch.copyDelay), i.tries, maxBackoff*x.resend)
-	if now.Sub(i.lastAt) < max(wait, 2*queued) {
+	wait := backoff.Doubled(max(x.resendInterval, 2*x.fetch.copyDelay), i.tries, maxBackoffPeriods*x.resendInterval)
+	if now.Sub(i.lastAttemptAt) < max(wait, 2*queued) {
 		return false
 	}
-	i.lastAt, i.tries = now, min(i.tries+1, 32)
+	i.lastAttemptAt, i.tries = now, min(i.tries+1, 32)
 	return true
 }
 
-// onNotice ends the backoff when the host reports a real loss.
+// onNotice ends the backoff when the host reports that messages were lost.
 func (f *fetchState) onNotice(n *protocols.Notice) {
 	if n.Kind != protocols.Lost || !n.Peer.IsReplica() {
 		return
@@ -80,15 +81,15 @@ func (f *fetchState) onNotice(n *protocols.Notice) {
 		q.retry.tries = 0
 	}
 	for id, i := range f.queries {
-		i.lastAt = never
+		i.lastAttemptAt = never
 		f.queries[id] = i
 	}
 }
 
 // armHaveTimer sets the timer for requests that lack copies.
 func (x *propagation) armHaveTimer() {
-	if x.fetch.haveTimer == 0 && len(x.fetch.awaitingCopies) > 0 {
-		x.fetch.haveTimer = x.env.SetTimer(x.resend, timerResendHave, 0)
+	if x.fetch.resendHaveTimer == 0 && len(x.fetch.awaitingCopies) > 0 {
+		x.fetch.resendHaveTimer = x.env.SetTimer(x.resendInterval, timerResendHave, 0)
 	}
 }
 
@@ -99,14 +100,14 @@ func (x *propagation) resendHave() {
 		return
 	}
 	var late []Ident
-	queued := congestion(x.env, x.cfg)
+	queued := sendQueueDelay(x.env, x.cfg)
 	for _, q := range x.fetch.awaitingCopies {
 		if x.retryDue(&q.retry, queued) {
 			late = append(late, q.id)
 		}
 	}
-	for part := range slices.Chunk(late, propagateMax) {
-		x.sendHave(x.others, &Have{Idents: part})
+	for part := range slices.Chunk(late, maxPropagateRequests) {
+		x.sendHave(x.peers, &Have{Idents: part})
 	}
 	x.armHaveTimer()
 }
@@ -122,11 +123,11 @@ func (x *propagation) sendHave(to protocols.Group, m *Have) {
 // their identifiers. It fetches the other requests.
 func (x *propagation) onHave(from int, m *Have) {
 	if len(m.Idents) == 0 {
-		x.fetch.supportsQuery.Add(from)
+		x.fetch.queryCapablePeers.Add(from)
 	}
 	var own, missing []Ident
-	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
-		if !id.Client.IsClient() || x.pool.done.has(id.key()) {
+	for _, id := range m.Idents[:min(len(m.Idents), maxPropagateRequests)] {
+		if !id.Client.IsClient() || x.pool.doneRequests.has(id.key()) {
 			continue
 		}
 		_, asked := x.fetch.queries[id]
@@ -147,9 +148,9 @@ func (x *propagation) onHave(from int, m *Have) {
 
 // onQuery handles QUERY-REQUESTS. The response is no larger than the query.
 func (x *propagation) onQuery(from protocols.NodeID, m *query) {
-	x.fetch.supportsQuery.Add(int(from))
+	x.fetch.queryCapablePeers.Add(int(from))
 	var own []Ident
-	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
+	for _, id := range m.Idents[:min(len(m.Idents), maxPropagateRequests)] {
 		if q := x.pool.get(id); q != nil && q.body != nil {
 			own = append(own, id)
 		}
@@ -158,9 +159,9 @@ func (x *propagation) onQuery(from protocols.NodeID, m *query) {
 }
 
 // onMissing supplies the requests that an instance or the execution lane lacks, or queries other nodes for them.
-func (x *propagation) onMissing(m *missingPost) {
+func (x *propagation) onMissing(m *missingRequestsPost) {
 	var ask, overdue []Ident
-	queued := congestion(x.env, x.cfg)
+	queued := sendQueueDelay(x.env, x.cfg)
 	for _, id := range m.idents {
 		q := x.pool.get(id)
 		if m.ordered {
@@ -172,12 +173,12 @@ func (x *propagation) onMissing(m *missingPost) {
 				x.supplyBody(q)
 				continue
 			}
-		} else if q != nil && (q.ready || q.body != nil) || x.pool.done.has(id.key()) {
+		} else if q != nil && (q.ready || q.body != nil) || x.pool.doneRequests.has(id.key()) {
 			continue
 		}
 		last, again := x.fetch.queries[id]
 		if !again {
-			last.lastAt = never
+			last.lastAttemptAt = never
 		}
 		if !x.retryDue(&last, queued) {
 			continue
@@ -186,7 +187,7 @@ func (x *propagation) onMissing(m *missingPost) {
 			clear(x.fetch.queries)
 		}
 		x.fetch.queries[id] = last
-		if ask = append(ask, id); last.tries > queryTries {
+		if ask = append(ask, id); last.tries > maxQueriesBeforeFetch {
 			overdue = append(overdue, id)
 		}
 	}
@@ -194,18 +195,18 @@ func (x *propagation) onMissing(m *missingPost) {
 		return
 	}
 	// Query f+1 nodes, so that at least one is correct. Each attempt chooses them at random.
-	first := x.env.Rand().IntN(len(x.others))
+	first := x.env.Rand().IntN(len(x.peers))
 	var some, unknown protocols.Group
-	for i := range min(x.weakQuorum, len(x.others)) {
-		peer := x.others[(first+i)%len(x.others)]
-		if some = append(some, peer); !x.fetch.supportsQuery.Has(int(peer)) {
+	for i := range min(x.weakQuorum, len(x.peers)) {
+		peer := x.peers[(first+i)%len(x.peers)]
+		if some = append(some, peer); !x.fetch.queryCapablePeers.Has(int(peer)) {
 			unknown = append(unknown, peer)
 		}
 	}
-	for part := range slices.Chunk(ask, propagateMax) {
+	for part := range slices.Chunk(ask, maxPropagateRequests) {
 		x.env.Multicast(some, &query{Idents: part})
 	}
-	for part := range slices.Chunk(overdue, propagateMax) {
+	for part := range slices.Chunk(overdue, maxPropagateRequests) {
 		x.env.Multicast(unknown, &Fetch{Idents: part})
 	}
 }
@@ -214,16 +215,16 @@ func (x *propagation) onMissing(m *missingPost) {
 // so it also counts as this node's copy.
 func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 	now := x.env.Now()
-	if now.Sub(x.fetch.lastServed[from]) < x.resend/16 {
+	if now.Sub(x.fetch.lastFetchServedAt[from]) < x.resendInterval/16 {
 		x.fetch.budget.Refused(from)
 		return
 	}
-	x.fetch.lastServed[from] = now
+	x.fetch.lastFetchServedAt[from] = now
 	var out []protocols.Request
 	size := 0
-	for _, id := range m.Idents[:min(len(m.Idents), propagateMax)] {
+	for _, id := range m.Idents[:min(len(m.Idents), maxPropagateRequests)] {
 		if q := x.pool.get(id); q != nil && q.body != nil {
-			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*propagateBytes {
+			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*maxPropagateBytes {
 				break
 			}
 			if x.fetch.budget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {

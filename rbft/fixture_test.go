@@ -13,9 +13,9 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-var testRing = auth.NewModelled(7, 1)
+var testKeyRing = auth.NewModelled(7, 1)
 
-func authOf(id protocols.NodeID) *auth.Auth { return auth.New(testRing.Keys(id), "", nil) }
+func authOf(id protocols.NodeID) *auth.Auth { return auth.New(testKeyRing.Keys(id), "", nil) }
 
 // testLane is one lane of replica 2, which leads no instance in view 0, on a scripted host.
 type testLane[N protocols.Node] struct {
@@ -37,7 +37,7 @@ func testConfig(t *testing.T, self protocols.NodeID) *protocols.Config {
 func startLane[N protocols.Node](t *testing.T, build func(*protocols.Config) N) *testLane[N] {
 	t.Helper()
 	cfg := testConfig(t, 2)
-	l := &testLane[N]{Host: scripted.NewHost(testRing.Keys(2), Messages(), 4), build: func() N { return build(cfg) }}
+	l := &testLane[N]{Host: scripted.NewHost(testKeyRing.Keys(2), Messages(), 4), build: func() N { return build(cfg) }}
 	l.boot(protocols.Boot{})
 	return l
 }
@@ -79,12 +79,12 @@ func signedRequest(client protocols.NodeID, timestamp uint64) protocols.Request 
 	return r
 }
 
-// identOf returns the identifier of signedRequest(c0, timestamp).
+// identOf returns the identifier of signedRequest(firstClient, timestamp).
 func identOf(timestamp uint64) Ident {
-	r := signedRequest(c0, timestamp)
-	return ident(&r, authOf(c0))
+	r := signedRequest(firstClient, timestamp)
+	return ident(&r, authOf(firstClient))
 }
 
 func propagateOf(timestamp uint64) *Propagate {
-	return &Propagate{Requests: []protocols.Request{signedRequest(c0, timestamp)}}
+	return &Propagate{Requests: []protocols.Request{signedRequest(firstClient, timestamp)}}
 }

@@ -11,45 +11,50 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// instance is this node's replica of one of the f+1 PBFT instances. It is the shell of an orderer of request
-// identifiers. Instance 0 is the master, whose order is executed. A backup instance has no application state, so its
-// checkpoints are digests of its order.
+// instance is this node's replica of one of the f+1 PBFT instances. It runs an orderer of request identifiers and
+// implements that orderer's callbacks (smr.Shell). Instance 0 is the master, whose order is executed. A backup instance
+// has no application state, so its checkpoints are digests of its order.
 type instance struct {
-	cfg                *protocols.Config
-	number             int
-	orderer            *pbft.Orderer
-	env                protocols.Env
-	ordererPath        string
-	durable            bool           // option log
-	boot               protocols.Boot // kept until the orderer starts
-	started            bool
-	isLearner          bool                // the orderer started as a learner, which may not vote yet
-	earlyPosts         []protocols.Message // received from other lanes before the orderer started
-	checkpointInterval uint64              // slots between two checkpoints
-	resend             time.Duration
+	cfg         *protocols.Config
+	number      int
+	orderer     *pbft.Orderer
+	env         protocols.Env
+	ordererPath string
+	// durable is set if the option "log" enables the write-ahead log.
+	durable   bool
+	boot      protocols.Boot // the argument of Start, saved for startOrderer
+	started   bool
+	isLearner bool // the orderer started as a learner, which may not vote yet
+	// earlyPosts holds the messages that other lanes sent before the orderer started.
+	earlyPosts         []protocols.Message
+	checkpointInterval uint64 // slots between two checkpoints
+	resendInterval     time.Duration
 
-	ready  map[protocols.RequestKey][]Ident // requests with f+1 copies that are not ordered yet
-	done   requestSet
-	recent recentOrder
+	readyRequests map[protocols.RequestKey][]Ident // requests with f+1 copies that are not ordered yet
+	doneRequests  requestSet
+	recentOrder   recentOrder
 
-	checkpoint    PlaceRecord // last stable checkpoint, and the master's batches since the last snapshot
-	orderDigest   protocols.Digest
-	lastDelivered uint64  // last slot delivered
-	missing       []Ident // proposed requests that lack f+1 copies at this node
-	fetchTimer    protocols.TimerID
+	// checkpoint is the last stable checkpoint. In the master, it also holds the batches ordered since the last
+	// snapshot.
+	checkpoint        PlaceRecord
+	orderDigest       protocols.Digest
+	lastDeliveredSlot uint64  // last slot delivered
+	missingRequests   []Ident // proposed requests that lack f+1 copies at this node
+	fetchTimer        protocols.TimerID
 }
 
-const timerMissing uint32 = 0x0520
+const timerFetchMissing uint32 = 0x0520
 
-// missingMax bounds the number of missing requests that an instance fetches at a time.
-const missingMax = 4096
+// maxMissingRequests bounds the number of missing requests that an instance fetches at a time.
+const maxMissingRequests = 4096
 
 func newInstance(c *protocols.Config, number int) *instance {
 	oc := ordererConfig(c, number)
 	return &instance{
-		cfg: c, number: number, orderer: pbft.NewOrderer(oc), durable: oc.Log, checkpointInterval: uint64(oc.Interval), resend: oc.Resend,
-		ready: make(map[protocols.RequestKey][]Ident), done: make(requestSet),
-		recent: recentOrder{lastView: make(map[Ident]uint64)},
+		cfg: c, number: number, orderer: pbft.NewOrderer(oc), durable: oc.Log, checkpointInterval: uint64(oc.Interval),
+		resendInterval: oc.Resend,
+		readyRequests:  make(map[protocols.RequestKey][]Ident), doneRequests: make(requestSet),
+		recentOrder: recentOrder{lastView: make(map[Ident]uint64)},
 	}
 }
 
@@ -59,10 +64,10 @@ func (x *instance) Backlog() int {
 	if x.number > 0 {
 		return 0
 	}
-	return len(x.ready)
+	return len(x.readyRequests)
 }
 
-// primary is the node that leads an instance in a view: no node leads two.
+// primary returns the node that leads an instance in a view. No node leads two instances in the same view.
 func primary(c *protocols.Config, instance int, view uint64) protocols.NodeID {
 	return protocols.NodeID((view%uint64(c.N) + uint64(instance)) % uint64(c.N))
 }
@@ -95,13 +100,13 @@ func (x *instance) startOrderer(lost bool) {
 			x.checkpoint.Ordered = append(x.checkpoint.Ordered, *m)
 		}
 	}
-	x.orderDigest, x.lastDelivered = x.checkpoint.Digest, x.checkpoint.Slot
+	x.orderDigest, x.lastDeliveredSlot = x.checkpoint.Digest, x.checkpoint.Slot
 	x.checkpoint.Ordered = x.recordsUpTo(x.checkpoint.Slot)
 	for _, m := range x.checkpoint.Ordered {
 		x.env.Post(laneExecution, &deliverPost{&m})
 	}
 	if x.checkpoint.Slot > 0 && x.number == 0 {
-		x.env.Post(laneExecution, &stablePost{x.checkpoint.Slot, x.checkpoint.Digest})
+		x.env.Post(laneExecution, &stableCheckpointPost{x.checkpoint.Slot, x.checkpoint.Digest})
 	}
 	x.orderer.Begin(x, x.checkpoint.Slot, x.checkpoint.Digest)
 	sub := env.Sub(instancePath(x.number))
@@ -169,22 +174,22 @@ func (x *instance) onPost(m protocols.Message) {
 		x.onDispatched(m)
 	case *prunePost:
 		for _, id := range m.idents {
-			x.done.add(id.key())
-			delete(x.ready, id.key())
+			x.doneRequests.add(id.key())
+			delete(x.readyRequests, id.key())
 		}
 	case *restoredPost:
-		x.done.merge(m.done)
+		x.doneRequests.merge(m.executedRequests)
 	case *changeViewPost:
 		x.orderer.Leave(m.view)
 	case *checkpointPost:
 		x.onCheckpointDigest(m)
 	case *fetchFailedPost:
 		if c, holders := x.orderer.Proven(m.slot); c.Seq > 0 {
-			x.env.Post(laneExecution, &transferPost{slot: c.Seq, digest: c.Digest, holders: holders})
+			x.env.Post(laneExecution, &stateTransferPost{slot: c.Seq, digest: c.Digest, holders: holders})
 		}
 	case *snapshotSavedPost:
 		x.onSnapshotSaved(m.slot)
-	case *skipPost:
+	case *skipToCheckpointPost:
 		x.skipTo(m.slot, m.digest)
 	case *protocols.Notice:
 		x.orderer.Receive(&protocols.Envelope{Local: true}, m, protocols.Verdicts{})
@@ -198,14 +203,14 @@ func (x *instance) Timeout(t protocols.Timer) {
 		return
 	}
 	x.fetchTimer = 0
-	missing := x.missing[:0]
-	for _, id := range x.missing {
-		if !x.isReady(id) && !x.done.has(id.key()) {
+	missing := x.missingRequests[:0]
+	for _, id := range x.missingRequests {
+		if !x.isReady(id) && !x.doneRequests.has(id.key()) {
 			missing = append(missing, id)
 		}
 	}
-	if x.missing = nil; len(missing) > 0 {
-		x.env.Post(lanePropagation, &missingPost{idents: missing})
+	if x.missingRequests = nil; len(missing) > 0 {
+		x.env.Post(lanePropagation, &missingRequestsPost{idents: missing})
 		x.orderer.Recheck() // calls Ready, which refills x.missing
 	}
 }
@@ -213,17 +218,18 @@ func (x *instance) Timeout(t protocols.Timer) {
 func (x *instance) onDispatched(m *dispatchPost) {
 	for i := range m.idents {
 		k := m.idents[i].key()
-		held := x.ready[k]
-		if x.done.has(k) || slices.Contains(held, m.idents[i]) {
+		held := x.readyRequests[k]
+		if x.doneRequests.has(k) || slices.Contains(held, m.idents[i]) {
 			continue
 		}
-		x.ready[k] = append(m.idents[i:i+1:i+1], held...) // copies only if the client has signed several bodies
+		// This append allocates only if the client has signed several bodies for one timestamp.
+		x.readyRequests[k] = append(m.idents[i:i+1:i+1], held...)
 		x.orderer.Submit(&m.requests[i])
 	}
 	x.orderer.Recheck()
 }
 
-func (x *instance) isReady(id Ident) bool { return slices.Contains(x.ready[id.key()], id) }
+func (x *instance) isReady(id Ident) bool { return slices.Contains(x.readyRequests[id.key()], id) }
 
 // Ready implements smr.Shell: PREPARE waits for f+1 copies of the request at this node (step 4). A new primary that
 // lags may propose a request that was ordered in an earlier view. Such a request needs no body, because it is not
@@ -233,17 +239,17 @@ func (x *instance) Ready(r *protocols.Request, _ bool) bool {
 		return false
 	}
 	id := Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}
-	if x.done.has(id.key()) {
-		return !x.recent.orderedIn(x.orderer.View(), id)
+	if x.doneRequests.has(id.key()) {
+		return !x.recentOrder.orderedIn(x.orderer.View(), id)
 	}
 	if x.isReady(id) {
 		return true
 	}
-	if len(x.missing) < missingMax && !slices.Contains(x.missing, id) {
-		x.missing = append(x.missing, id)
+	if len(x.missingRequests) < maxMissingRequests && !slices.Contains(x.missingRequests, id) {
+		x.missingRequests = append(x.missingRequests, id)
 	}
 	if x.fetchTimer == 0 {
-		x.fetchTimer = x.env.SetTimer(x.resend, timerMissing, 0)
+		x.fetchTimer = x.env.SetTimer(x.resendInterval, timerFetchMissing, 0)
 	}
 	return false
 }
@@ -253,16 +259,16 @@ func (x *instance) Accepted(uint64, protocols.Digest, []protocols.Request) {}
 
 // Deliver implements smr.Shell. It posts the batch to the monitor, and the master also posts it to the execution lane.
 func (x *instance) Deliver(slot, view uint64, digest protocols.Digest, batch []protocols.Request) {
-	x.lastDelivered = slot
+	x.lastDeliveredSlot = slot
 	m := &OrderedRecord{Slot: slot, View: view, Digest: digest, Idents: make([]Ident, 0, len(batch))}
 	for i := range batch {
 		r := &batch[i]
 		id := Ident{r.Client, r.Timestamp, r.Known(x.env.Auth())}
 		m.Idents = append(m.Idents, id)
-		x.done.add(id.key())
-		delete(x.ready, id.key())
+		x.doneRequests.add(id.key())
+		delete(x.readyRequests, id.key())
 	}
-	x.recent.batches = append(x.recent.batches, m)
+	x.recentOrder.batches = append(x.recentOrder.batches, m)
 	x.env.Post(laneMonitor, &orderedPost{x.number, slot, m.Idents})
 	if x.number > 0 {
 		x.orderDigest = x.env.Auth().Digest(append(append(make([]byte, 0, 2*len(digest)), x.orderDigest[:]...), digest[:]...))
@@ -296,13 +302,13 @@ func (x *instance) onCheckpointDigest(m *checkpointPost) {
 func (x *instance) Stable(slot uint64, digest protocols.Digest) bool {
 	x.recordStable(slot, digest)
 	if x.number == 0 {
-		x.env.Post(laneExecution, &stablePost{slot, digest})
+		x.env.Post(laneExecution, &stableCheckpointPost{slot, digest})
 	}
 	return true
 }
 
 func (x *instance) recordStable(slot uint64, digest protocols.Digest) {
-	x.recent.prune(slot)
+	x.recentOrder.prune(slot)
 	x.checkpoint.Slot, x.checkpoint.Digest = slot, digest
 	if !x.durable {
 		return
@@ -334,21 +340,21 @@ func (x *instance) Save(slot uint64) bool { return slot <= x.checkpoint.Slot }
 // Behind implements smr.Shell. The master needs a state transfer, whereas a backup simply skips to the checkpoint.
 func (x *instance) Behind(slot uint64, digest protocols.Digest, holders []int) {
 	if x.number == 0 {
-		m := &transferPost{slot: slot, digest: digest, holders: slices.Clone(holders)}
-		if least := x.orderer.Least(); least <= x.lastDelivered {
+		m := &stateTransferPost{slot: slot, digest: digest, holders: slices.Clone(holders)}
+		if least := x.orderer.Least(); least <= x.lastDeliveredSlot {
 			m.divergedAt = least
 		}
 		x.env.Post(laneExecution, m)
 		return
 	}
-	x.env.Post(laneInstances+x.number, &skipPost{slot, digest})
+	x.env.Post(laneInstances+x.number, &skipToCheckpointPost{slot, digest})
 }
 
 func (x *instance) skipTo(slot uint64, digest protocols.Digest) {
 	if slot < x.orderer.Least() {
 		return
 	}
-	x.orderDigest, x.lastDelivered = digest, slot
+	x.orderDigest, x.lastDeliveredSlot = digest, slot
 	if x.number == 0 {
 		x.checkpoint.Ordered = slices.DeleteFunc(x.checkpoint.Ordered, func(m OrderedRecord) bool { return m.Slot <= slot })
 	}
@@ -357,9 +363,10 @@ func (x *instance) skipTo(slot uint64, digest protocols.Digest) {
 }
 
 // Done implements smr.Shell.
-func (x *instance) Done(k protocols.RequestKey) bool { return x.done.has(k) }
+func (x *instance) Done(k protocols.RequestKey) bool { return x.doneRequests.has(k) }
 
-// MayPropose implements smr.Shell: the node has checked the signature.
+// MayPropose implements smr.Shell. It always returns true, because the node has already verified the client's
+// signature.
 func (x *instance) MayPropose(*protocols.Request) bool { return true }
 
 // Abandoned implements smr.Shell.
@@ -397,7 +404,7 @@ func (w ordererEnv) Emit(ev protocols.Event) {
 		w.instance.reportView(ev.View, true)
 	case protocols.EventSuspect:
 		if ev.Note == protocols.NoteLost {
-			w.instance.env.Post(laneMonitor, &lostPrimaryPost{w.instance.number, ev.View})
+			w.instance.env.Post(laneMonitor, &primaryDiskLostPost{w.instance.number, ev.View})
 		}
 	}
 }
@@ -413,13 +420,14 @@ func (w ordererEnv) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(w.Env, to)
 }
 
-// recentOrder detects a request that is proposed twice in one view (decision 4).
+// recentOrder detects a request that is proposed twice in one view (see decision 4 in doc.go).
 //
-// Invariant: lastView indexes batches[:indexed]. The index is built on demand, because repeated proposals are rare.
+// Invariant: lastView indexes batches[:indexedBatchCount]. The index is built on demand, because repeated proposals are
+// rare.
 type recentOrder struct {
-	batches  []*OrderedRecord // ordered after the last stable checkpoint
-	lastView map[Ident]uint64 // view in which each request was last ordered
-	indexed  int
+	batches           []*OrderedRecord // batches ordered after the last stable checkpoint
+	lastView          map[Ident]uint64 // view in which each request was last ordered
+	indexedBatchCount int
 }
 
 // prune drops the batches up to a stable checkpoint.
@@ -429,18 +437,18 @@ func (r *recentOrder) prune(slot uint64) {
 		n++
 	}
 	clear(r.lastView)
-	r.indexed = 0
+	r.indexedBatchCount = 0
 	r.batches = append(r.batches[:0], r.batches[n:]...)
 }
 
 // orderedIn reports whether a request above the last stable checkpoint was last ordered in this view.
 func (r *recentOrder) orderedIn(view uint64, id Ident) bool {
-	for _, m := range r.batches[r.indexed:] {
+	for _, m := range r.batches[r.indexedBatchCount:] {
 		for _, id := range m.Idents {
 			r.lastView[id] = m.View
 		}
 	}
-	r.indexed = len(r.batches)
+	r.indexedBatchCount = len(r.batches)
 	last, ordered := r.lastView[id]
 	return ordered && last == view
 }

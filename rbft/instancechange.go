@@ -4,35 +4,38 @@ package rbft
 
 import "github.com/edgebft/edgebft/protocols"
 
-// viewProgress tracks whether the instances make progress in the current view, for the timeouts in checkSilence.
+// viewProgress tracks whether the instances make progress in the current view, for the timeouts in
+// checkProgressTimeout.
 //
 // Invariant: changing is set from an instance change until the master has begun the new view. Throughput and latency
 // comparisons cause no vote during that time or before graceUntil.
 type viewProgress struct {
-	changing      bool
-	changedAt     protocols.Time // when this node left the previous view
-	beginDeadline protocols.Time // deadline for the master to begin the view; 0 until a backup has begun it
-	graceUntil    protocols.Time
+	changing          bool
+	changedAt         protocols.Time // when this node left the previous view
+	viewStartDeadline protocols.Time // deadline for the master to begin the view; 0 until a backup has begun it
+	graceUntil        protocols.Time
 
-	masterIdleSince  protocols.Time // since when the master has ordered nothing despite pending requests
-	allIdleSince     protocols.Time // since when no instance has ordered anything despite pending requests
+	// masterIdleSince is the start of the current interval in which requests are pending and the master orders none.
+	masterIdleSince protocols.Time
+	// allIdleSince is the start of the current interval in which requests are pending and no instance orders any.
+	allIdleSince     protocols.Time
 	lastCopyAt       protocols.Time // when a copy of an open request last arrived
 	masterProgressed bool           // false from an instance change until the master orders a request
 	failedViews      uint           // consecutive views in which the master ordered nothing
 }
 
-// checkSilence votes for an instance change if a new master orders nothing, or if no instance has ordered anything for
-// a long time. The timeout doubles with each failed view.
-func (x *monitor) checkSilence(now protocols.Time) {
-	if x.tracker.open > 0 && now.Sub(x.view.allIdleSince) >= x.limits.newViewTimeout/2 {
-		x.pace.linkDelay = max(x.pace.linkDelay, congestion(x.env, x.cfg))
+// checkProgressTimeout votes for an instance change if a new master orders nothing, or if no instance has ordered
+// anything for a long time. The timeout doubles with each failed view.
+func (x *monitor) checkProgressTimeout(now protocols.Time) {
+	if x.tracker.openCount > 0 && now.Sub(x.view.allIdleSince) >= x.limits.newViewTimeout/2 {
+		x.pace.linkDelay = max(x.pace.linkDelay, sendQueueDelay(x.env, x.cfg))
 	}
-	if x.view.changing && x.tracker.open > 0 && x.view.beginDeadline > 0 && now >= x.view.beginDeadline {
+	if x.view.changing && x.tracker.openCount > 0 && x.view.viewStartDeadline > 0 && now >= x.view.viewStartDeadline {
 		x.vote("the master does not begin a view that a backup has begun")
 		return
 	}
-	wait := x.silenceTimeout()
-	if x.tracker.open == 0 || now.Sub(x.view.masterIdleSince) < wait ||
+	wait := x.progressTimeout()
+	if x.tracker.openCount == 0 || now.Sub(x.view.masterIdleSince) < wait ||
 		x.view.masterProgressed && now.Sub(x.view.allIdleSince) < wait || x.congested(now) {
 		return
 	}
@@ -41,7 +44,7 @@ func (x *monitor) checkSilence(now protocols.Time) {
 			x.tracker.remove(k)
 		}
 	}
-	if x.tracker.open > 0 {
+	if x.tracker.openCount > 0 {
 		x.vote("the master orders nothing")
 	}
 }
@@ -58,27 +61,27 @@ func (x *monitor) vote(why string) {
 	x.suspectedUntil = max(x.suspectedUntil, x.env.Now())
 	if !x.votes.own.voted {
 		x.env.Emit(protocols.Event{
-			Kind: protocols.EventSuspect, View: x.votes.cpi, Peer: primary(x.cfg, 0, x.votes.cpi), Note: why,
+			Kind: protocols.EventSuspect, View: x.votes.view, Peer: primary(x.cfg, 0, x.votes.view), Note: why,
 		})
 	}
 	x.votes.vote()
 	if x.votes.hasQuorum(0) {
-		x.changeView(x.votes.cpi + 1)
+		x.changeView(x.votes.view + 1)
 	}
 }
 
 // clearSuspicion withdraws this node's vote after the master has passed a test, unless another test failed recently.
 func (x *monitor) clearSuspicion(now protocols.Time) {
-	if now.Sub(x.suspectedUntil) > x.limits.period+x.limits.lambda {
+	if now.Sub(x.suspectedUntil) > x.limits.period+x.limits.maxRequestLatency {
 		x.votes.withdraw()
 	}
 }
 
-// onLostPrimary votes to leave a view in which an instance's primary has lost its disk. That node proposes nothing
+// onPrimaryDiskLost votes to leave a view in which an instance's primary has lost its disk. That node proposes nothing
 // until it has recovered, and recovers only while another node proposes. In an idle cluster, monitoring would not
 // detect this. The vote skips to the first view in which the node leads no instance.
-func (x *monitor) onLostPrimary(m *lostPrimaryPost) {
-	if m.view != x.votes.cpi {
+func (x *monitor) onPrimaryDiskLost(m *primaryDiskLostPost) {
+	if m.view != x.votes.view {
 		return
 	}
 	if m.instance == 0 {
@@ -86,7 +89,7 @@ func (x *monitor) onLostPrimary(m *lostPrimaryPost) {
 		return
 	}
 	x.votes.voteToSkip(m.instance)
-	if m.instance <= votesAhead && x.votes.hasQuorum(m.instance) {
+	if m.instance <= maxViewsAhead && x.votes.hasQuorum(m.instance) {
 		x.changeView(m.view + uint64(m.instance) + 1)
 	}
 }
@@ -94,11 +97,11 @@ func (x *monitor) onLostPrimary(m *lostPrimaryPost) {
 // onInstanceChange handles INSTANCE_CHANGE. The sender of a vote for an old view has missed votes, so this node replies
 // that it has already left that view.
 func (x *monitor) onInstanceChange(from int, m *InstanceChange) {
-	if m.Stays && m.CPI >= x.votes.cpi {
+	if m.Stays && m.CPI >= x.votes.view {
 		x.votes.remove(from, m.CPI)
 		return
 	}
-	if last := x.votes.cpi; m.CPI < last && !m.Again {
+	if last := x.votes.view; m.CPI < last && !m.Again {
 		x.env.Send(protocols.NodeID(from), &InstanceChange{CPI: m.CPI, Again: true})
 		if m.CPI < last-1 {
 			x.env.Send(protocols.NodeID(from), &InstanceChange{CPI: last - 1, Again: true})
@@ -123,7 +126,7 @@ func (x *monitor) changeView(cpi uint64) {
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: cpi, Peer: primary(x.cfg, 0, cpi), Note: NoteChange,
 	})
-	x.view.changing, x.view.masterProgressed, x.view.changedAt, x.view.beginDeadline = true, false, now, 0
+	x.view.changing, x.view.masterProgressed, x.view.changedAt, x.view.viewStartDeadline = true, false, now, 0
 	x.resetMeasurements(now)
 	x.postView()
 	x.armTick()
@@ -133,7 +136,7 @@ func (x *monitor) changeView(cpi uint64) {
 func (x *monitor) resetMeasurements(now protocols.Time) {
 	x.period.restart(now)
 	clear(x.clientLatency)
-	x.overallLatency = newLatencyWindows(x.instances, now)
+	x.overallLatency = newLatencyWindows(x.instanceCount, now)
 	x.view.masterIdleSince, x.view.allIdleSince, x.suspectedUntil = now, now, now
 	for _, k := range x.tracker.pending {
 		if t := x.tracker.requests[k]; t != nil && !t.masterOrdered() {
@@ -143,8 +146,8 @@ func (x *monitor) resetMeasurements(now protocols.Time) {
 }
 
 func (x *monitor) postView() {
-	for k := range x.instances {
-		x.env.Post(laneInstances+k, &changeViewPost{x.votes.cpi})
+	for k := range x.instanceCount {
+		x.env.Post(laneInstances+k, &changeViewPost{x.votes.view})
 	}
 }
 
@@ -152,14 +155,14 @@ func (x *monitor) postView() {
 // change, from f+1 nodes or a NEW-VIEW, so all instances follow it.
 func (x *monitor) onViewStatus(m *viewStatusPost) {
 	switch {
-	case m.view > x.votes.cpi:
+	case m.view > x.votes.view:
 		x.changeView(m.view)
-	case m.view < x.votes.cpi:
-		x.env.Post(laneInstances+m.instance, &changeViewPost{x.votes.cpi})
+	case m.view < x.votes.view:
+		x.env.Post(laneInstances+m.instance, &changeViewPost{x.votes.view})
 		return
 	}
-	if m.instance > 0 && m.active && x.view.changing && x.view.beginDeadline == 0 {
-		x.view.beginDeadline = x.view.changedAt.Add(x.beginTimeout(x.env.Now().Sub(x.view.changedAt)))
+	if m.instance > 0 && m.active && x.view.changing && x.view.viewStartDeadline == 0 {
+		x.view.viewStartDeadline = x.view.changedAt.Add(x.viewStartTimeout(x.env.Now().Sub(x.view.changedAt)))
 	}
 	if m.instance == 0 && m.active && x.view.changing {
 		now := x.env.Now()

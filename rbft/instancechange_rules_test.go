@@ -13,9 +13,9 @@ import (
 )
 
 func TestInstanceChangeNeedsAQuorumAndIsDurable(t *testing.T) {
-	for _, view := range []uint64{0, votesAhead, votesAhead + 1} {
+	for _, view := range []uint64{0, maxViewsAhead, maxViewsAhead + 1} {
 		l, m := startLane(t, newMonitor), &InstanceChange{CPI: view}
-		for _, from := range []protocols.NodeID{0, 1, 1, 4, c0} {
+		for _, from := range []protocols.NodeID{0, 1, 1, 4, firstClient} {
 			l.receive(from, m)
 		}
 		l.Deliver(l.node, 3, "other", m)
@@ -29,7 +29,7 @@ func TestInstanceChangeNeedsAQuorumAndIsDurable(t *testing.T) {
 
 func TestVoteAndItsWithdrawalAreDurable(t *testing.T) {
 	l := startLane(t, newMonitor)
-	l.post(&lostPrimaryPost{})
+	l.post(&primaryDiskLostPost{})
 	l.restart()
 	require.Equal(t, []*InstanceChange{{CPI: 0}}, scripted.Sent[*InstanceChange](l.Host))
 	l.node.votes.withdraw()
@@ -38,7 +38,7 @@ func TestVoteAndItsWithdrawalAreDurable(t *testing.T) {
 }
 
 func TestMasterHasToOrderOnlyOneBodyPerTimestamp(t *testing.T) {
-	bodies := []Ident{identOf(1), {Client: c0, Timestamp: 1}}
+	bodies := []Ident{identOf(1), {Client: firstClient, Timestamp: 1}}
 	for count, votes := range []bool{true, false} {
 		l := startLane(t, newMonitor)
 		l.post(&readyPost{idents: bodies})

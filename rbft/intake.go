@@ -13,21 +13,22 @@ import (
 const (
 	// maxOpenBytes bounds the total size of the open requests' operations. Option pending_max bounds their number.
 	maxOpenBytes = 256 << 20
-	// propagatedReserve is extra capacity, in requests, that only requests propagated by other nodes may use.
-	propagatedReserve = 16 * clientWindow
+	// propagatedRequestReserve is extra capacity, in requests, that only requests propagated by other nodes may use.
+	propagatedRequestReserve = 16 * clientWindow
 )
 
 // intakeState is the admission control for requests that come directly from clients.
 //
 // Invariant: the timer runs whenever requests are parked and the intake is not throttled.
 type intakeState struct {
-	maxOpen    int          // option pending_max
-	targetOpen int          // number of open requests that fills an instance's pipeline twice
-	throttled  bool         // execution lags behind ordering
-	parked     *smr.Pending // requests that arrived while the intake was throttled or the link was busy
-	congested  bool         // the link had a backlog at sampledAt
-	sampledAt  protocols.Time
-	timer      protocols.TimerID
+	maxOpenRequests    int // option pending_max
+	targetOpenRequests int // number of open requests that fills an instance's pipeline twice
+	// throttled is set while execution lags behind ordering.
+	throttled      bool
+	parkedRequests *smr.Pending // requests that arrived while the intake was throttled or the link was busy
+	congested      bool         // the link had a backlog at sampledAt
+	sampledAt      protocols.Time
+	timer          protocols.TimerID
 }
 
 // onRequest handles a request that the client itself has sent (step 2).
@@ -35,11 +36,11 @@ func (x *propagation) onRequest(r *protocols.Request) {
 	id := ident(r, x.env.Auth())
 	q := x.pool.get(id)
 	switch {
-	case x.pool.done.has(r.Key()) || q != nil && q.executedSlot > 0:
+	case x.pool.doneRequests.has(r.Key()) || q != nil && q.executedSlot > 0:
 		x.onProbe(r.Key(), 0)
 	case q != nil && q.body != nil: // resendHave collects any missing copies
-	case q == nil && (x.intake.throttled || x.intake.parked.Len() > 0 || x.linkBusy()):
-		if !x.intake.parked.Add(r, x.env.Now()) && x.intake.parked.Get(r.Key()) == nil {
+	case q == nil && (x.intake.throttled || x.intake.parkedRequests.Len() > 0 || x.linkBusy()):
+		if !x.intake.parkedRequests.Add(r, x.env.Now()) && x.intake.parkedRequests.Get(r.Key()) == nil {
 			x.refuse(r)
 		}
 		x.admitLater()
@@ -50,37 +51,40 @@ func (x *propagation) onRequest(r *protocols.Request) {
 
 // admit propagates a client's request, or refuses it if the node is full.
 func (x *propagation) admit(id Ident, q *poolEntry, r *protocols.Request) {
-	if q == nil && (x.pool.open >= x.intake.maxOpen || x.pool.openBytes >= maxOpenBytes || x.pool.openByClient[r.Client] >= clientWindow) {
-		x.refuse(r) // nodes with spare capacity still propagate it
+	if q == nil && (x.pool.openCount >= x.intake.maxOpenRequests || x.pool.openBytes >= maxOpenBytes ||
+		x.pool.openByClient[r.Client] >= clientWindow) {
+		// The request is not necessarily lost: other nodes with spare capacity still propagate it.
+		x.refuse(r)
 		return
 	}
 	x.storeVerified(id, q, r)
 }
 
-// intakeTick returns the interval at which a loaded node measures its send queues and admits parked requests.
-func (x *propagation) intakeTick() time.Duration { return x.resend / 8 }
+// intakeInterval returns the interval at which a loaded node measures its send queues and admits parked requests.
+func (x *propagation) intakeInterval() time.Duration { return x.resendInterval / 8 }
 
 // linkBusy reports whether the instances' pipelines are full and the link has a backlog. Another PROPAGATE would then
 // only delay the votes that are queued after it.
 func (x *propagation) linkBusy() bool {
-	if x.pool.open < x.intake.targetOpen {
+	if x.pool.openCount < x.intake.targetOpenRequests {
 		return false
 	}
-	if now := x.env.Now(); now.Sub(x.intake.sampledAt) >= x.intakeTick() {
-		x.intake.sampledAt, x.intake.congested = now, congestion(x.env, x.cfg) >= x.intakeTick()
+	if now := x.env.Now(); now.Sub(x.intake.sampledAt) >= x.intakeInterval() {
+		x.intake.sampledAt, x.intake.congested = now, sendQueueDelay(x.env, x.cfg) >= x.intakeInterval()
 	}
 	return x.intake.congested
 }
 
 // admitParked admits parked requests until the instances' pipelines are full. While the link is not busy, it continues
-// until it has admitted quota requests.
+// until the number of admitted requests reaches the given quota.
 func (x *propagation) admitParked(quota int) {
-	for !x.intake.throttled && x.intake.parked.Len() > 0 && (x.pool.open < x.intake.targetOpen || quota > 0 && !x.linkBusy()) {
-		r := x.intake.parked.Oldest()
-		x.intake.parked.Remove(r.Key())
+	for !x.intake.throttled && x.intake.parkedRequests.Len() > 0 &&
+		(x.pool.openCount < x.intake.targetOpenRequests || quota > 0 && !x.linkBusy()) {
+		r := x.intake.parkedRequests.Oldest()
+		x.intake.parkedRequests.Remove(r.Key())
 		id := ident(r, x.env.Auth())
-		if q := x.pool.get(id); !x.pool.done.has(r.Key()) && (q == nil || q.body == nil) {
-			// Not received in a PROPAGATE meanwhile.
+		if q := x.pool.get(id); !x.pool.doneRequests.has(r.Key()) && (q == nil || q.body == nil) {
+			// No PROPAGATE has delivered the request while it was parked.
 			x.admit(id, q, r)
 			quota--
 		}
@@ -88,11 +92,11 @@ func (x *propagation) admitParked(quota int) {
 	x.admitLater()
 }
 
-// admitLater sets the timer for parked requests. They must not depend on the master's progress alone, or the backups
-// could not show that they are faster.
+// admitLater sets the timer for parked requests. Without the timer, they would be admitted only as fast as the master
+// orders requests. The backups could then never outperform a slow master.
 func (x *propagation) admitLater() {
-	if x.intake.timer == 0 && x.intake.parked.Len() > 0 && !x.intake.throttled {
-		x.intake.timer = x.env.SetTimer(x.intakeTick(), timerIntake, 0)
+	if x.intake.timer == 0 && x.intake.parkedRequests.Len() > 0 && !x.intake.throttled {
+		x.intake.timer = x.env.SetTimer(x.intakeInterval(), timerIntake, 0)
 	}
 }
 
@@ -104,15 +108,16 @@ func (x *propagation) refuse(r *protocols.Request) {
 // hasCapacity reports whether the node can store another of the client's requests that a peer has propagated. The
 // limits are much higher than for direct requests, because other nodes may already have admitted the request.
 func (x *propagation) hasCapacity(client protocols.NodeID) bool {
-	return x.pool.open < 2*x.intake.maxOpen+propagatedReserve && x.pool.openBytes < 2*maxOpenBytes &&
+	return x.pool.openCount < 2*x.intake.maxOpenRequests+propagatedRequestReserve &&
+		x.pool.openBytes < 2*maxOpenBytes &&
 		x.pool.openByClient[client] < 2*clientWindow
 }
 
-// onProbe handles PROBE. A node that holds a request propagates it and monitors the master for it, so another copy
-// would change nothing, whether or not the master makes progress. The reply to an executed request is repeated, unless
-// the first one is still queued.
+// onProbe handles PROBE. A node that holds the request already propagates it and checks that the master orders it. The
+// node therefore never asks for a retransmission of that request, even if the master has stalled. The reply to an
+// executed request is repeated, unless the first one is still queued.
 func (x *propagation) onProbe(k protocols.RequestKey, round uint32) {
-	held, executed := x.intake.parked.Get(k) != nil, x.pool.done.has(k)
+	held, executed := x.intake.parkedRequests.Get(k) != nil, x.pool.doneRequests.has(k)
 	for q := x.pool.entries[k]; q != nil; q = q.next {
 		held = held || q.body != nil
 		executed = executed || q.executedSlot > 0 && !stillQueued(x.env, k.Client, q.sentAt)
@@ -128,17 +133,17 @@ func (x *propagation) onProbe(k protocols.RequestKey, round uint32) {
 // operations then slow all instances equally. Otherwise they would slow only the master, whose checkpoints need the
 // application state.
 //
-// Invariant: on is set exactly while orderedSlot exceeds executedSlot by more than maxLag.
+// Invariant: throttled is set exactly while orderedSlot exceeds executedSlot by more than maxLagSlots.
 type backpressure struct {
 	orderedSlot, executedSlot uint64
-	maxLag                    uint64
-	on                        bool
+	maxLagSlots               uint64
+	throttled                 bool
 }
 
 // update stops the intake while too many ordered slots wait to be executed.
 func (b *backpressure) update(env protocols.Env) {
-	if on := b.orderedSlot > b.executedSlot+b.maxLag; on != b.on {
-		b.on = on
+	if on := b.orderedSlot > b.executedSlot+b.maxLagSlots; on != b.throttled {
+		b.throttled = on
 		env.Post(lanePropagation, &throttlePost{on})
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// reasonsInvariant is the name of the invariant that justificationChecker checks.
-const reasonsInvariant = "reasons"
+// justificationInvariantName is the name of the invariant that justificationChecker checks.
+const justificationInvariantName = "reasons"
 
 // justificationChecker observes messages and events, and checks that the actions of correct nodes are justified:
 //
@@ -22,21 +22,23 @@ const reasonsInvariant = "reasons"
 //   - a node suspects the master of high latency only after enough samples;
 //   - a node never suspects a correct client.
 type justificationChecker struct {
-	f       int
-	quorum  int
-	correct func(protocols.NodeID) bool
+	maxFaulty int
+	quorum    int
+	isCorrect func(protocols.NodeID) bool
 
-	votes       map[uint64]*smr.Bitset // voters against each view; nil after more than maxTracked views
-	highestView uint64                 // highest view that a correct node has changed to
+	// votersByView holds the nodes that voted to leave each view. It is set to nil, which disables the vote check, when
+	// it would exceed maxTrackedEntries views.
+	votersByView map[uint64]*smr.Bitset
+	highestView  uint64 // highest view that a correct node has changed to
 
-	// Proposed batches are kept in two generations to bound memory. ordered counts, per node, the requests that the
-	// master has ordered since the node's last instance change.
+	// Proposed batches are kept in two generations to bound memory. masterOrderedCounts holds, per node, the number of
+	// requests that the master has ordered since the node's last instance change.
 	batches, oldBatches map[protocols.Digest]*proposedBatch
-	ordered             []int
-	// The nodes that have propagated each request are also kept in two generations. lastOrdered is each client's
-	// highest timestamp that any node has ordered.
-	copies, oldCopies map[protocols.RequestKey]*smr.Bitset
-	lastOrdered       map[protocols.NodeID]uint64
+	masterOrderedCounts []int
+	// The nodes that have propagated each request are also kept in two generations. lastOrderedTimestamp is each
+	// client's highest timestamp that any node has ordered.
+	copySenders, oldCopySenders map[protocols.RequestKey]*smr.Bitset
+	lastOrderedTimestamp        map[protocols.NodeID]uint64
 
 	violations []protocols.Violation
 }
@@ -46,10 +48,10 @@ type proposedBatch struct {
 	ordered bool // at least one node has ordered the batch
 }
 
-// maxTracked bounds the checker's views and its batches per generation. maxTrackedRequests bounds its requests per
-// generation.
+// maxTrackedEntries bounds the checker's views and its batches per generation. maxTrackedRequests bounds its requests
+// per generation.
 const (
-	maxTracked         = 1 << 12
+	maxTrackedEntries  = 1 << 12
 	maxTrackedRequests = 1 << 15
 )
 
@@ -57,9 +59,11 @@ var _ protocols.SendObserver = (*justificationChecker)(nil)
 
 func newJustificationChecker(c *protocols.Config, correct func(protocols.NodeID) bool) *justificationChecker {
 	return &justificationChecker{
-		f: c.F, quorum: protocols.Quorum(c.N, c.F), correct: correct,
-		votes: make(map[uint64]*smr.Bitset), batches: make(map[protocols.Digest]*proposedBatch), ordered: make([]int, c.N),
-		copies: make(map[protocols.RequestKey]*smr.Bitset), lastOrdered: make(map[protocols.NodeID]uint64),
+		maxFaulty: c.F, quorum: protocols.Quorum(c.N, c.F), isCorrect: correct,
+		votersByView: make(map[uint64]*smr.Bitset), batches: make(map[protocols.Digest]*proposedBatch),
+		masterOrderedCounts:  make([]int, c.N),
+		copySenders:          make(map[protocols.RequestKey]*smr.Bitset),
+		lastOrderedTimestamp: make(map[protocols.NodeID]uint64),
 	}
 }
 
@@ -67,17 +71,17 @@ func newJustificationChecker(c *protocols.Config, correct func(protocols.NodeID)
 func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
 	switch m := m.(type) {
 	case *InstanceChange:
-		if x.votes == nil || m.Stays {
+		if x.votersByView == nil || m.Stays {
 			return
 		}
-		v := x.votes[m.CPI]
+		v := x.votersByView[m.CPI]
 		if v == nil {
-			if len(x.votes) == maxTracked {
-				x.votes = nil
+			if len(x.votersByView) == maxTrackedEntries {
+				x.votersByView = nil
 				return
 			}
 			v = new(smr.Bitset)
-			x.votes[m.CPI] = v
+			x.votersByView[m.CPI] = v
 		}
 		v.Add(int(node))
 	case *Propagate:
@@ -89,10 +93,10 @@ func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ 
 			x.recordCopy(id.key(), node)
 		}
 	case *pbft.PrePrepare:
-		if x.batch(m.Digest) != nil || !x.correct(node) && !matchesDigest(m) {
+		if x.findBatch(m.Digest) != nil || !x.isCorrect(node) && !matchesDigest(m) {
 			return
 		}
-		if len(x.batches) == maxTracked {
+		if len(x.batches) == maxTrackedEntries {
 			x.oldBatches, x.batches = x.batches, make(map[protocols.Digest]*proposedBatch)
 		}
 		b := &proposedBatch{keys: make([]protocols.RequestKey, len(m.Requests))}
@@ -101,8 +105,8 @@ func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ 
 		}
 		x.batches[m.Digest] = b
 	case *pbft.Prepare:
-		if x.correct(node) {
-			x.checkPrepare(at, node, x.batch(m.Digest))
+		if x.isCorrect(node) {
+			x.checkPrepare(at, node, x.findBatch(m.Digest))
 		}
 	}
 }
@@ -115,7 +119,7 @@ func matchesDigest(m *pbft.PrePrepare) bool {
 	return matches(auth.NewModelled(0, 0)) || matches(auth.NewReal(0, nil))
 }
 
-func (x *justificationChecker) batch(d protocols.Digest) *proposedBatch {
+func (x *justificationChecker) findBatch(d protocols.Digest) *proposedBatch {
 	if b := x.batches[d]; b != nil {
 		return b
 	}
@@ -124,37 +128,37 @@ func (x *justificationChecker) batch(d protocols.Digest) *proposedBatch {
 
 // recordCopy records that a node has propagated a request.
 func (x *justificationChecker) recordCopy(k protocols.RequestKey, node protocols.NodeID) {
-	c := x.copies[k]
+	c := x.copySenders[k]
 	if c == nil {
-		if c = x.oldCopies[k]; c == nil {
+		if c = x.oldCopySenders[k]; c == nil {
 			c = new(smr.Bitset)
 		}
-		if len(x.copies) == maxTrackedRequests {
-			x.oldCopies, x.copies = x.copies, make(map[protocols.RequestKey]*smr.Bitset)
+		if len(x.copySenders) == maxTrackedRequests {
+			x.oldCopySenders, x.copySenders = x.copySenders, make(map[protocols.RequestKey]*smr.Bitset)
 		}
-		x.copies[k] = c
+		x.copySenders[k] = c
 	}
 	c.Add(int(node))
 }
 
 // checkPrepare checks that f other nodes have propagated each request of a batch for which a node sends PREPARE. A
-// request is exempt once it, or a later request of its client, has been ordered. The check stops after the first
-// generation of requests, since a missing entry may then have been evicted.
+// request is exempt once it, or a later request of its client, has been ordered. The check is disabled after
+// maxTrackedRequests requests. From then on entries are evicted, so a missing entry proves nothing.
 func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.NodeID, b *proposedBatch) {
-	if b == nil || b.ordered || x.oldCopies != nil {
+	if b == nil || b.ordered || x.oldCopySenders != nil {
 		return
 	}
 	for _, k := range b.keys {
-		if k.Timestamp <= x.lastOrdered[k.Client] {
+		if k.Timestamp <= x.lastOrderedTimestamp[k.Client] {
 			continue
 		}
 		others := 0
-		if c := x.copies[k]; c != nil {
+		if c := x.copySenders[k]; c != nil {
 			if others = c.Len(); c.Has(int(node)) {
 				others--
 			}
 		}
-		if others < x.f {
+		if others < x.maxFaulty {
 			x.reportViolation(at, node, "sends PREPARE for request %d of client %s, which only %d other nodes have propagated", k.Timestamp, k.Client.Name(), others)
 			return
 		}
@@ -163,43 +167,44 @@ func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.No
 
 func (x *justificationChecker) reportViolation(at protocols.Time, node protocols.NodeID, format string, args ...any) {
 	x.violations = append(x.violations, protocols.Violation{
-		Invariant: reasonsInvariant, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
+		Invariant: justificationInvariantName, At: at, Node: node, Detail: fmt.Sprintf(format, args...),
 	})
 }
 
 // Observe implements protocols.Observer.
 func (x *justificationChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if !node.IsReplica() || int(node) >= len(x.ordered) {
+	if !node.IsReplica() || int(node) >= len(x.masterOrderedCounts) {
 		return
 	}
 	if ev.Kind == protocols.EventCommitted {
-		b := x.batch(ev.Digest)
+		b := x.findBatch(ev.Digest)
 		switch {
 		case b == nil: // the batch was evicted, so assume that it was large enough
-			x.ordered[node] += minLatencySamples
+			x.masterOrderedCounts[node] += minLatencySamples
 		case ev.Path == instancePath(0):
-			x.ordered[node] += len(b.keys)
+			x.masterOrderedCounts[node] += len(b.keys)
 		}
 		if b != nil && !b.ordered {
 			b.ordered = true
 			for _, k := range b.keys {
-				x.lastOrdered[k.Client] = max(x.lastOrdered[k.Client], k.Timestamp)
+				x.lastOrderedTimestamp[k.Client] = max(x.lastOrderedTimestamp[k.Client], k.Timestamp)
 			}
 		}
 		return
 	}
-	if !x.correct(node) {
+	if !x.isCorrect(node) {
 		return
 	}
 	switch {
-	case ev.Kind == protocols.EventSuspect && ev.Peer.IsClient() && x.correct(ev.Peer):
-		x.reportViolation(at, node, "blames client %s, which is correct: %s", ev.Peer.Name(), ev.Note)
-	case ev.Kind == protocols.EventSuspect && (ev.Note == noteSlow || ev.Note == noteUnfair) &&
-		x.ordered[node] < minLatencySamples:
-		x.reportViolation(at, node, "suspects the master of high latency after only %d requests", x.ordered[node])
+	case ev.Kind == protocols.EventSuspect && ev.Peer.IsClient() && x.isCorrect(ev.Peer):
+		x.reportViolation(at, node, "suspects correct client %s: %s", ev.Peer.Name(), ev.Note)
+	case ev.Kind == protocols.EventSuspect && (ev.Note == reasonSlowMaster || ev.Note == reasonUnfairMaster) &&
+		x.masterOrderedCounts[node] < minLatencySamples:
+		x.reportViolation(at, node, "suspects the master of high latency after only %d requests",
+			x.masterOrderedCounts[node])
 	case ev.Kind == protocols.EventProtocol && ev.Note == NoteChange:
-		x.ordered[node] = 0
-		if ev.View > x.highestView && x.votes != nil && !x.hasVoteQuorum(ev.View-1, node) {
+		x.masterOrderedCounts[node] = 0
+		if ev.View > x.highestView && x.votersByView != nil && !x.hasVoteQuorum(ev.View-1, node) {
 			x.reportViolation(at, node, "changes to view %d without the votes of a quorum for leaving view %d", ev.View, ev.View-1)
 		}
 		x.highestView = max(x.highestView, ev.View)
@@ -209,7 +214,7 @@ func (x *justificationChecker) Observe(at protocols.Time, node protocols.NodeID,
 // hasVoteQuorum reports whether a node can have counted a quorum for leaving a view. Its own vote is assumed, since it
 // may not have been sent yet.
 func (x *justificationChecker) hasVoteQuorum(view uint64, node protocols.NodeID) bool {
-	v := x.votes[view]
+	v := x.votersByView[view]
 	if v == nil {
 		return false
 	}
@@ -236,6 +241,6 @@ func (x *monitor) Bounds(dst []protocols.Bound) []protocols.Bound {
 		}
 	}
 	return append(dst, protocols.Bound{
-		Quantity: "requests that the master passes over unaccused", Value: passed, Max: 0,
+		Quantity: "overdue requests without a vote against the master", Value: passed, Max: 0,
 	})
 }

@@ -56,13 +56,14 @@ type (
 	copiesArrivingPost struct{}
 	// dispatchPost (monitoring to every instance) carries ready requests for the instance to order.
 	dispatchPost struct {
-		idents   []Ident
-		requests []protocols.Request // idents in the form that orderers accept, shared by the instances
+		idents []Ident
+		// requests holds the same identifiers in the form that orderers accept. All instances share the slice.
+		requests []protocols.Request
 	}
-	// missingPost (instances and execution to propagation) lists requests that the sending lane lacks.
-	missingPost struct {
+	// missingRequestsPost (instances and execution to propagation) lists requests that the sending lane lacks.
+	missingRequestsPost struct {
 		idents  []Ident
-		ordered bool // the master has ordered them, so execution needs their bodies
+		ordered bool // the master has ordered the requests, so execution needs their bodies
 	}
 	// orderedPost (instance to monitoring) lists the requests that the instance has ordered in a slot.
 	orderedPost struct {
@@ -72,14 +73,14 @@ type (
 	}
 	// deliverPost (master to execution) carries an ordered batch.
 	deliverPost struct{ *OrderedRecord }
-	// stablePost (master to execution, and from there to propagation) reports a stable checkpoint.
-	stablePost struct {
+	// stableCheckpointPost (master to execution, and from there to propagation) reports a stable checkpoint.
+	stableCheckpointPost struct {
 		slot   uint64
 		digest protocols.Digest
 	}
-	// transferPost (master to execution) requests a state transfer to a proven checkpoint that the master cannot reach
-	// by ordering. A non-zero divergedAt is the slot from which the local state is wrong.
-	transferPost struct {
+	// stateTransferPost (master to execution) requests a state transfer to a proven checkpoint that the master cannot
+	// reach by ordering. A non-zero divergedAt is the slot from which the local state is wrong.
+	stateTransferPost struct {
 		slot       uint64
 		digest     protocols.Digest
 		holders    []int
@@ -101,14 +102,14 @@ type (
 	}
 	// throttlePost (monitoring to propagation) pauses the intake of client requests while execution lags, or resumes
 	// it.
-	throttlePost struct{ on bool }
+	throttlePost struct{ throttled bool }
 	// snapshotSavedPost (execution to propagation and master) reports that the state at this slot is durable.
 	snapshotSavedPost struct{ slot uint64 }
 	// restoredPost (execution to propagation, monitoring and instances) carries the executed requests from the client
 	// table, after a restart or a state transfer.
 	restoredPost struct {
-		done requestSet
-		slot uint64 // slot of the restored state
+		executedRequests requestSet
+		slot             uint64 // slot of the restored state
 	}
 	// prunePost (propagation to execution, monitoring and instances) lists requests that the receiver can prune.
 	prunePost struct{ idents []Ident }
@@ -121,14 +122,14 @@ type (
 		view     uint64
 		active   bool
 	}
-	// lostPrimaryPost (instance to monitoring) reports that the instance's primary has lost its disk and cannot
+	// primaryDiskLostPost (instance to monitoring) reports that the instance's primary has lost its disk and cannot
 	// propose.
-	lostPrimaryPost struct {
+	primaryDiskLostPost struct {
 		instance int
 		view     uint64
 	}
-	// skipPost (backup instance to itself) makes the instance skip to a proven checkpoint.
-	skipPost struct {
+	// skipToCheckpointPost (backup instance to itself) makes the instance skip to a proven checkpoint.
+	skipToCheckpointPost struct {
 		slot   uint64
 		digest protocols.Digest
 	}
@@ -143,31 +144,31 @@ func newDispatchPost(idents []Ident) *dispatchPost {
 }
 
 // Tag implements protocols.Message.
-func (*requestPost) Tag() protocols.Tag        { return 0 }
-func (*probePost) Tag() protocols.Tag          { return 0 }
-func (*copiesArrivingPost) Tag() protocols.Tag { return 0 }
-func (*resumePost) Tag() protocols.Tag         { return 0 }
-func (*lossLoggedPost) Tag() protocols.Tag     { return 0 }
-func (*canVotePost) Tag() protocols.Tag        { return 0 }
-func (*resendReplyPost) Tag() protocols.Tag    { return 0 }
-func (*readyPost) Tag() protocols.Tag          { return 0 }
-func (*dispatchPost) Tag() protocols.Tag       { return 0 }
-func (*missingPost) Tag() protocols.Tag        { return 0 }
-func (*orderedPost) Tag() protocols.Tag        { return 0 }
-func (*deliverPost) Tag() protocols.Tag        { return 0 }
-func (*stablePost) Tag() protocols.Tag         { return 0 }
-func (*transferPost) Tag() protocols.Tag       { return 0 }
-func (*fetchFailedPost) Tag() protocols.Tag    { return 0 }
-func (*checkpointPost) Tag() protocols.Tag     { return 0 }
-func (*executedPost) Tag() protocols.Tag       { return 0 }
-func (*throttlePost) Tag() protocols.Tag       { return 0 }
-func (*snapshotSavedPost) Tag() protocols.Tag  { return 0 }
-func (*restoredPost) Tag() protocols.Tag       { return 0 }
-func (*prunePost) Tag() protocols.Tag          { return 0 }
-func (*changeViewPost) Tag() protocols.Tag     { return 0 }
-func (*viewStatusPost) Tag() protocols.Tag     { return 0 }
-func (*lostPrimaryPost) Tag() protocols.Tag    { return 0 }
-func (*skipPost) Tag() protocols.Tag           { return 0 }
+func (*requestPost) Tag() protocols.Tag          { return 0 }
+func (*probePost) Tag() protocols.Tag            { return 0 }
+func (*copiesArrivingPost) Tag() protocols.Tag   { return 0 }
+func (*resumePost) Tag() protocols.Tag           { return 0 }
+func (*lossLoggedPost) Tag() protocols.Tag       { return 0 }
+func (*canVotePost) Tag() protocols.Tag          { return 0 }
+func (*resendReplyPost) Tag() protocols.Tag      { return 0 }
+func (*readyPost) Tag() protocols.Tag            { return 0 }
+func (*dispatchPost) Tag() protocols.Tag         { return 0 }
+func (*missingRequestsPost) Tag() protocols.Tag  { return 0 }
+func (*orderedPost) Tag() protocols.Tag          { return 0 }
+func (*deliverPost) Tag() protocols.Tag          { return 0 }
+func (*stableCheckpointPost) Tag() protocols.Tag { return 0 }
+func (*stateTransferPost) Tag() protocols.Tag    { return 0 }
+func (*fetchFailedPost) Tag() protocols.Tag      { return 0 }
+func (*checkpointPost) Tag() protocols.Tag       { return 0 }
+func (*executedPost) Tag() protocols.Tag         { return 0 }
+func (*throttlePost) Tag() protocols.Tag         { return 0 }
+func (*snapshotSavedPost) Tag() protocols.Tag    { return 0 }
+func (*restoredPost) Tag() protocols.Tag         { return 0 }
+func (*prunePost) Tag() protocols.Tag            { return 0 }
+func (*changeViewPost) Tag() protocols.Tag       { return 0 }
+func (*viewStatusPost) Tag() protocols.Tag       { return 0 }
+func (*primaryDiskLostPost) Tag() protocols.Tag  { return 0 }
+func (*skipToCheckpointPost) Tag() protocols.Tag { return 0 }
 
 // clientWindow is how many requests a client may have open, and how many replies are kept for it.
 const clientWindow = 256

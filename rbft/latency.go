@@ -56,16 +56,16 @@ func meanLatencies(minSamples int64, sumOf func(instance int) latencySum, instan
 // recordLatency records an instance's latency for a request and runs the Ω test, for the request's client and for all
 // clients.
 func (x *monitor) recordLatency(c protocols.NodeID, instance int, took time.Duration, now protocols.Time) {
-	x.checkLatency(x.overallLatency, instance, took, now, noteSlow)
+	x.checkLatency(x.overallLatency, instance, took, now, reasonSlowMaster)
 	l := x.clientLatency[c]
 	if l == nil {
-		if len(x.clientLatency) >= clientsMax {
+		if len(x.clientLatency) >= maxMonitoredClients {
 			return
 		}
-		l = newLatencyWindows(x.instances, now)
+		l = newLatencyWindows(x.instanceCount, now)
 		x.clientLatency[c] = l
 	}
-	x.checkLatency(l, instance, took, now, noteUnfair)
+	x.checkLatency(l, instance, took, now, reasonUnfairMaster)
 }
 
 func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Duration, now protocols.Time, why string) {
@@ -74,21 +74,23 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 		return
 	}
 	both := func(k int) latencySum { return l.current[k].add(l.previous[k]) }
-	if master, backup, ok := meanLatencies(minLatencySamples, both, x.instances); ok &&
-		master-backup > x.omega(backup) {
+	if master, backup, ok := meanLatencies(minLatencySamples, both, x.instanceCount); ok &&
+		master-backup > x.latencyGapLimit(backup) {
 		x.suspect(why)
 	}
 	if l.current[0].count < minLatencySamples/2 || now.Sub(l.start) < x.limits.period {
 		return
 	}
-	master, backup, ok := meanLatencies(minLatencySamples/2, func(k int) latencySum { return l.current[k] }, x.instances)
+	master, backup, ok := meanLatencies(minLatencySamples/2, func(k int) latencySum { return l.current[k] },
+		x.instanceCount)
 	if ok && now.Sub(l.start) < 10*backup {
 		return
 	}
-	slow := ok && master > backup/1000*x.limits.omegaRatio
+	slow := ok && master > backup/1000*x.limits.maxLatencyPerMille
 	if slow && l.wasSlow {
 		x.suspect(why)
-		if x.votes.own.voted { // keep the vote until the next window ends, which takes long for a slow client
+		// Keep the vote until the next window is expected to end. A client with few requests has long windows.
+		if x.votes.own.voted {
 			x.suspectedUntil = max(x.suspectedUntil, now.Add(now.Sub(l.start)))
 		}
 	} else if ok && !slow && l == x.overallLatency {
@@ -99,19 +101,20 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	clear(l.current)
 }
 
-// checkAges suspects the master if a request that a backup has ordered has waited longer than Λ.
-func (x *monitor) checkAges(now protocols.Time) {
+// checkRequestAges suspects the master if a request that a backup has ordered has waited longer than Λ.
+func (x *monitor) checkRequestAges(now protocols.Time) {
 	keep := x.tracker.pending[:0]
 	for i, k := range x.tracker.pending {
 		t := x.tracker.requests[k]
 		if t == nil || t.masterOrdered() {
 			continue
 		}
-		if x.tracker.masterDone.has(k) { // executed or obsolete, so the master need not order it
+		// The master need not order a request that is already executed or obsolete.
+		if x.tracker.masterDone.has(k) {
 			x.tracker.remove(k)
 			continue
 		}
-		if now.Sub(t.start) <= x.limits.lambda {
+		if now.Sub(t.start) <= x.limits.maxRequestLatency {
 			keep = append(keep, x.tracker.pending[i:]...)
 			break
 		}

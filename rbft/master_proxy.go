@@ -10,33 +10,34 @@ import (
 )
 
 // masterProxy implements smr.Orderer in the execution lane on behalf of the master instance. It replaces the
-// identifiers in ordered batches with request bodies, and delivers the batches to the shell in slot order.
+// identifiers in ordered batches with request bodies, and delivers the batches to the replica in slot order.
 type masterProxy struct {
 	cfg                *protocols.Config
 	env                protocols.Env
-	shell              smr.Shell
+	replicaCallbacks   smr.Shell
 	checkpointInterval uint64 // slots between two checkpoints
-	durable            bool   // option log
-	// unlogged instances have not noted yet that the disk was lost; losses is where that is
-	// written.
-	// replica is the same object as shell. It gives access to the client table.
+	// durable is set if the option "log" enables the write-ahead log.
+	durable bool
+	// replica is the same object as replicaCallbacks. It gives access to the client table.
 	replica       *smr.Replica
 	changes       *smr.Changes // nil if reconfiguration is disabled
 	awaitingState bool         // this new member has not received its initial state yet
 	epochEnded    bool         // a reconfiguration request has been executed
 
-	nextSlot          uint64 // next slot to deliver to the shell
-	divergedAt        uint64 // slot from which the local state is known to be wrong, or 0
-	view              uint64
-	queue             []*OrderedRecord // undelivered batches by slot; there may be a gap before the first
+	nextSlot   uint64 // next slot to deliver to the replica
+	divergedAt uint64 // slot from which the local state is known to be wrong, or 0
+	view       uint64
+	// queue holds the undelivered batches in slot order. Its first slot may be higher than nextSlot.
+	queue             []*OrderedRecord
 	bodies            map[Ident]*protocols.Request
 	lastFetchSlot     uint64 // value of nextSlot when the fetch timer last fired
 	fetchTimer        protocols.TimerID
-	provenCheckpoints []stablePost // recent checkpoints that other nodes vouch for
+	provenCheckpoints []stableCheckpointPost // recent checkpoints that other nodes vouch for
 
-	executing    []executedPost // delivered to the shell, but not yet reported as executed
-	reportedSlot uint64
-	savedSlot    uint64
+	// executingBatches holds the batches that were delivered to the replica but not yet reported as executed.
+	executingBatches []executedPost
+	reportedSlot     uint64
+	snapshotSlot     uint64
 }
 
 // postRestored posts the set of executed requests to the other lanes. It must precede all posts that depend on the
@@ -63,7 +64,8 @@ func (r *masterProxy) onDelivered(m *OrderedRecord) {
 	r.deliverQueued()
 }
 
-// deliverQueued delivers queued batches to the shell while all their bodies are available, and fetches missing bodies.
+// deliverQueued delivers queued batches to the replica while all their bodies are available, and fetches missing
+// bodies.
 func (r *masterProxy) deliverQueued() {
 	if r.awaitingState {
 		if len(r.queue) > 0 { // the other nodes are progressing and may have pruned the initial state
@@ -82,7 +84,9 @@ func (r *masterProxy) deliverQueued() {
 			}
 		}
 		if len(batch) < len(m.Idents) {
-			if r.replica.Waiting() == 0 { // otherwise they may duplicate requests that await execution
+			// Do not fetch while earlier batches await execution. The missing requests may be duplicates of requests in
+			// those batches, and then need no bodies.
+			if r.replica.Waiting() == 0 {
 				r.fetchBodies()
 			}
 			return
@@ -93,10 +97,10 @@ func (r *masterProxy) deliverQueued() {
 		}
 		r.view = m.View
 		r.nextSlot++
-		r.executing = append(r.executing, executedPost{m.Slot, m.Idents})
-		r.shell.Deliver(m.Slot, m.View, m.Digest, batch)
+		r.executingBatches = append(r.executingBatches, executedPost{m.Slot, m.Idents})
+		r.replicaCallbacks.Deliver(m.Slot, m.View, m.Digest, batch)
 		if m.Slot%r.checkpointInterval == 0 {
-			r.shell.CheckpointDue(m.Slot)
+			r.replicaCallbacks.CheckpointDue(m.Slot)
 		}
 	}
 }
@@ -118,40 +122,40 @@ func (r *masterProxy) fetchBodies() {
 				missing = append(missing, id)
 			}
 		}
-		if len(missing) >= propagateMax {
+		if len(missing) >= maxPropagateRequests {
 			break
 		}
 	}
 	if len(missing) > 0 {
-		r.env.Post(lanePropagation, &missingPost{missing, true})
+		r.env.Post(lanePropagation, &missingRequestsPost{missing, true})
 	}
 	r.fetchTimer = r.env.SetTimer(r.cfg.Options.Duration("resend")/4, timerFetchBodies, 0)
 }
 
-// onStable passes a stable checkpoint to the shell, or starts a state transfer if slots before it are missing.
-func (r *masterProxy) onStable(m *stablePost) {
-	r.addProven(*m)
+// onStable passes a stable checkpoint to the replica, or starts a state transfer if slots before it are missing.
+func (r *masterProxy) onStable(m *stableCheckpointPost) {
+	r.addProvenCheckpoint(*m)
 	if m.slot >= r.nextSlot && (len(r.queue) == 0 || r.queue[0].Slot > r.nextSlot) {
 		all := make([]int, r.cfg.N)
 		for i := range all {
 			all[i] = i
 		}
-		r.shell.Behind(m.slot, m.digest, all)
+		r.replicaCallbacks.Behind(m.slot, m.digest, all)
 		return
 	}
-	if r.shell.Stable(m.slot, m.digest) && m.slot > r.savedSlot {
+	if r.replicaCallbacks.Stable(m.slot, m.digest) && m.slot > r.snapshotSlot {
 		r.postSnapshotSaved(m.slot)
 	}
-	r.env.Post(lanePropagation, &stablePost{m.slot, m.digest})
+	r.env.Post(lanePropagation, &stableCheckpointPost{m.slot, m.digest})
 }
 
 func (r *masterProxy) postSnapshotSaved(slot uint64) {
-	r.savedSlot = slot
+	r.snapshotSlot = slot
 	r.env.Post(laneInstances, &snapshotSavedPost{slot})
 	r.env.Post(lanePropagation, &snapshotSavedPost{slot})
 }
 
-func (r *masterProxy) addProven(s stablePost) {
+func (r *masterProxy) addProvenCheckpoint(s stableCheckpointPost) {
 	if !slices.Contains(r.provenCheckpoints, s) {
 		if len(r.provenCheckpoints) == maxProvenCheckpoints {
 			r.provenCheckpoints = r.provenCheckpoints[1:]
@@ -162,7 +166,7 @@ func (r *masterProxy) addProven(s stablePost) {
 
 // Begin implements smr.Orderer.
 func (r *masterProxy) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
-	r.shell, r.nextSlot, r.reportedSlot, r.savedSlot = shell, slot+1, slot, slot
+	r.replicaCallbacks, r.nextSlot, r.reportedSlot, r.snapshotSlot = shell, slot+1, slot, slot
 }
 
 // Start implements protocols.Node. It does nothing, because the master instance starts in its own lane.
@@ -197,7 +201,7 @@ func (r *masterProxy) Checkpoint(slot uint64, digest protocols.Digest) {
 
 // Vouched implements smr.Orderer.
 func (r *masterProxy) Vouched(slot uint64, digest protocols.Digest) bool {
-	return slices.Contains(r.provenCheckpoints, stablePost{slot, digest})
+	return slices.Contains(r.provenCheckpoints, stableCheckpointPost{slot, digest})
 }
 
 // Least implements smr.Orderer.
@@ -214,7 +218,7 @@ func (r *masterProxy) Least() uint64 {
 // Jump implements smr.Orderer. It is called once a transferred state is installed and durable.
 func (r *masterProxy) Jump(slot uint64, digest protocols.Digest) {
 	r.nextSlot, r.divergedAt, r.reportedSlot, r.awaitingState = slot+1, 0, slot, false
-	r.executing = r.executing[:0]
+	r.executingBatches = r.executingBatches[:0]
 	for len(r.queue) > 0 && r.queue[0].Slot <= slot {
 		r.queue = r.queue[1:]
 	}

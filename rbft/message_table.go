@@ -37,7 +37,8 @@ func Messages() *protocols.MessageTable {
 	types := rbftMessageTypes()
 	for _, t := range smr.MessageTypes() {
 		switch t.Tag {
-		case protocols.TagRequest, probe.TagOffer: // requests come as Signed, and PROPAGATE relays them
+		// RBFT does not use these types: clients send Signed messages, and nodes relay requests in PROPAGATE.
+		case protocols.TagRequest, probe.TagOffer:
 			continue
 		case probe.TagProbe:
 			t.Lane = fixedLane(laneVerification)
@@ -50,7 +51,7 @@ func Messages() *protocols.MessageTable {
 		}
 		if t.Tag == pbft.TagPrePrepare {
 			t.Parts = nil // proposals hold only identifiers, and the node has verified the clients' signatures
-			t.Questions = proposalQuestions
+			t.Questions = fetchesForProposal
 		}
 		types = append(types, t)
 	}
@@ -223,8 +224,8 @@ func mutate[M any, P interface {
 	}
 }
 
-// proposalQuestions returns the FETCH-REQUESTS for the bodies of all requests in a PRE-PREPARE.
-func proposalQuestions(m protocols.WireMessage, _ int) []protocols.Question {
+// fetchesForProposal returns the FETCH-REQUESTS for the bodies of all requests in a PRE-PREPARE.
+func fetchesForProposal(m protocols.WireMessage, _ int) []protocols.Question {
 	fetch := new(Fetch)
 	for _, r := range m.(*pbft.PrePrepare).Requests {
 		if len(r.Ident) == protocols.DigestSize {

@@ -56,8 +56,8 @@ func (i Ident) key() protocols.RequestKey {
 	return protocols.RequestKey{Client: i.Client, Timestamp: i.Timestamp}
 }
 
-// request returns the identifier in the form that the instances order. It is marked as signed, since the node has
-// verified the signature, so the orderers expect their primary to propose it.
+// request returns the identifier in the form that the instances order. The node has verified the client's signature, so
+// the result is marked as signed. This mark makes the orderers expect their primary to propose the request.
 func (i Ident) request() protocols.Request {
 	return protocols.Request{Client: i.Client, Timestamp: i.Timestamp, Ident: i.Digest[:], Signed: true}
 }

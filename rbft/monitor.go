@@ -11,10 +11,10 @@ import (
 // monitor is the lane that dispatches ready requests to the instances and measures their throughput and latency. It
 // votes for an instance change when the master performs worse than the backups.
 type monitor struct {
-	cfg       *protocols.Config
-	env       protocols.Env
-	instances int
-	limits    masterLimits
+	cfg           *protocols.Config
+	env           protocols.Env
+	instanceCount int
+	limits        masterLimits
 
 	tracker        requestTracker
 	period         throughputPeriod
@@ -25,17 +25,23 @@ type monitor struct {
 	votes          instanceChangeVotes
 	backpressure   backpressure
 
-	tickTimer      protocols.TimerID
-	lastTick       protocols.Time
-	suspectedUntil protocols.Time // end of the latest suspicion, which delays withdrawing the vote
+	tickTimer protocols.TimerID
+	lastTick  protocols.Time
+	// suspectedUntil is the time until which the master counts as suspected. The node keeps its vote for a while after
+	// that time; see clearSuspicion.
+	suspectedUntil protocols.Time
 }
 
 // masterLimits are the configured limits that the master instance must meet.
 type masterLimits struct {
-	delta                         uint64 // minimum throughput, in thousandths of the best backup's
-	lambda, omega                 time.Duration
-	omegaRatio                    time.Duration // maximum latency, in thousandths of the best backup's
-	maxLead                       int           // maximum number of requests by which a backup may stay ahead
+	// minThroughputPerMille is the paper's Δ: the master's minimum throughput relative to the best backup.
+	minThroughputPerMille uint64
+	// maxRequestLatency is the paper's Λ. maxLatencyGap is its Ω: the amount by which a client's mean latency in the
+	// master may exceed its mean latency in the best backup.
+	maxRequestLatency, maxLatencyGap time.Duration
+	// maxLatencyPerMille is the master's maximum mean latency relative to the best backup (option omega_ratio).
+	maxLatencyPerMille            time.Duration
+	maxBackupLead                 int // maximum number of requests by which a backup may stay ahead
 	period, grace, newViewTimeout time.Duration
 }
 
@@ -43,7 +49,7 @@ type masterLimits struct {
 const (
 	// minThroughputSamples is the minimum number of requests per period for a throughput comparison.
 	minThroughputSamples = 72
-	clientsMax           = 1 << 14
+	maxMonitoredClients  = 1 << 14
 	timerTick            = uint32(0x0510)
 	timerVote            = uint32(0x0511)
 	timerJoin            = uint32(0x0512)
@@ -53,28 +59,29 @@ func newMonitor(c *protocols.Config) *monitor {
 	o := c.Options
 	n := instanceCount(c)
 	return &monitor{
-		cfg: c, instances: n,
+		cfg: c, instanceCount: n,
 		limits: masterLimits{
-			delta: uint64(o.Int("delta")), lambda: o.Duration("lambda"), omega: o.Duration("omega"),
-			omegaRatio: time.Duration(o.Int("omega_ratio")), maxLead: o.Int("pending_max") / 2,
+			minThroughputPerMille: uint64(o.Int("delta")), maxRequestLatency: o.Duration("lambda"),
+			maxLatencyGap:      o.Duration("omega"),
+			maxLatencyPerMille: time.Duration(o.Int("omega_ratio")), maxBackupLead: o.Int("pending_max") / 2,
 			period: o.Duration("period"), grace: o.Duration("grace"), newViewTimeout: o.Duration("new_view_timeout"),
 		},
 		tracker: requestTracker{
-			requests: make(map[protocols.RequestKey]*trackedRequest),
-			done:     make(requestSet), masterDone: make(requestSet), lead: make([]int, n),
+			requests:     make(map[protocols.RequestKey]*trackedRequest),
+			doneRequests: make(requestSet), masterDone: make(requestSet), backupLead: make([]int, n),
 		},
-		period:        throughputPeriod{counts: make([]uint64, n)},
+		period:        throughputPeriod{orderedCounts: make([]uint64, n)},
 		clientLatency: make(map[protocols.NodeID]*latencyWindows),
 		pace:          paceEstimates{instances: make([]decisionPace, n)},
 		votes:         newVotes(c),
-		backpressure:  backpressure{maxLag: uint64(max(1, o.Int("checkpoint")*(o.Int("windows")-1)/2))},
+		backpressure:  backpressure{maxLagSlots: uint64(max(1, o.Int("checkpoint")*(o.Int("windows")-1)/2))},
 	}
 }
 
 // Start implements protocols.Node.
 func (x *monitor) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
-	x.overallLatency = newLatencyWindows(x.instances, env.Now())
+	x.overallLatency = newLatencyWindows(x.instanceCount, env.Now())
 	x.votes.start(env, boot.For(env.Path()))
 	x.period.start, x.view.masterIdleSince, x.view.allIdleSince = env.Now(), env.Now(), env.Now()
 	x.view.masterProgressed = true
@@ -106,11 +113,11 @@ func (x *monitor) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		x.backpressure.update(x.env)
 	case *viewStatusPost:
 		x.onViewStatus(m)
-	case *lostPrimaryPost:
-		x.onLostPrimary(m)
+	case *primaryDiskLostPost:
+		x.onPrimaryDiskLost(m)
 	case *restoredPost:
-		x.tracker.done.merge(m.done)
-		x.tracker.masterDone.merge(m.done)
+		x.tracker.doneRequests.merge(m.executedRequests)
+		x.tracker.masterDone.merge(m.executedRequests)
 	case *prunePost:
 		for _, id := range m.idents {
 			x.tracker.remove(id.key())
@@ -139,7 +146,7 @@ func (x *monitor) onReady(idents []Ident) {
 	for _, id := range idents {
 		k := id.key()
 		t := x.tracker.requests[k]
-		if t == nil && !x.tracker.done.has(k) {
+		if t == nil && !x.tracker.doneRequests.has(k) {
 			t = &trackedRequest{}
 			x.tracker.requests[k] = t
 		}
@@ -148,15 +155,15 @@ func (x *monitor) onReady(idents []Ident) {
 		}
 		t.start, t.dispatched = now, true
 		if !t.masterOrdered() {
-			if x.tracker.open == 0 {
+			if x.tracker.openCount == 0 {
 				x.view.masterIdleSince, x.view.allIdleSince = now, now
 			}
 			x.tracker.pending = append(x.tracker.pending, k)
-			x.tracker.open++
+			x.tracker.openCount++
 		}
 	}
 	m := newDispatchPost(idents)
-	for k := range x.instances {
+	for k := range x.instanceCount {
 		x.env.Post(laneInstances+k, m)
 	}
 	x.armTick()
@@ -166,7 +173,7 @@ func (x *monitor) onReady(idents []Ident) {
 // regardless of the body and of the execution result.
 func (x *monitor) onOrdered(m *orderedPost) {
 	now, bit := x.env.Now(), uint64(1)<<m.instance
-	x.measurePause(m, now)
+	x.recordDecisionInterval(m, now)
 	x.view.allIdleSince = now
 	if m.instance == 0 {
 		x.backpressure.orderedSlot = m.slot
@@ -177,24 +184,25 @@ func (x *monitor) onOrdered(m *orderedPost) {
 		k := id.key()
 		t := x.tracker.requests[k]
 		if t == nil {
-			if x.tracker.done.has(k) {
+			if x.tracker.doneRequests.has(k) {
 				continue
 			}
-			t = &trackedRequest{start: now} // ordered before this node had f+1 copies
+			// The instance ordered the request before this node had f+1 copies of it.
+			t = &trackedRequest{start: now}
 			x.tracker.requests[k] = t
 		}
 		if t.orderedBy&bit != 0 {
 			continue
 		}
 		if m.instance == 0 && t.dispatched {
-			x.tracker.open--
+			x.tracker.openCount--
 		}
 		t.orderedBy |= bit
 		took := now.Sub(t.start)
 		if m.instance == 0 {
 			x.tracker.reduceLead(t)
 			x.tracker.masterDone.add(k)
-			x.period.counts[0]++
+			x.period.orderedCounts[0]++
 			t.masterOrderedAt = now
 			x.view.masterIdleSince, x.view.masterProgressed, x.view.failedViews = now, true, 0
 			x.tracker.awaitingBackups = append(x.tracker.awaitingBackups, k)
@@ -203,19 +211,21 @@ func (x *monitor) onOrdered(m *orderedPost) {
 			}
 		} else {
 			if !t.masterOrdered() {
-				x.tracker.lead[m.instance]++
+				x.tracker.backupLead[m.instance]++
 			}
-			if limit := x.lambda(m.instance, took); t.maxLatency == 0 || limit < t.maxLatency {
+			if limit := x.requestLatencyLimit(m.instance, took); t.maxLatency == 0 || limit < t.maxLatency {
 				t.maxLatency = limit
 			}
-			if !t.masterOrdered() || t.masterOrderedAt >= x.period.start { // no credit for an old backlog (decision 16)
-				x.period.counts[m.instance]++
+			// A backup gets no credit for a request that the master ordered in an earlier period; see decision 16 in
+			// doc.go.
+			if !t.masterOrdered() || t.masterOrderedAt >= x.period.start {
+				x.period.orderedCounts[m.instance]++
 			}
 		}
 		if t.dispatched { // latency is measured from dispatch
 			x.recordLatency(id.Client, m.instance, took, now)
 		}
-		if t.orderedBy == 1<<x.instances-1 {
+		if t.orderedBy == 1<<x.instanceCount-1 {
 			x.tracker.remove(k)
 		}
 	}
@@ -224,18 +234,19 @@ func (x *monitor) onOrdered(m *orderedPost) {
 
 // armTick keeps the monitoring timer running while any request is tracked.
 func (x *monitor) armTick() {
-	if x.tickTimer == 0 && (x.tracker.open > 0 || len(x.tracker.requests) > 0) {
-		x.tickTimer = x.env.SetTimer(min(x.limits.period, max(x.limits.lambda/4, time.Millisecond)), timerTick, 0)
+	if x.tickTimer == 0 && (x.tracker.openCount > 0 || len(x.tracker.requests) > 0) {
+		x.tickTimer = x.env.SetTimer(min(x.limits.period, max(x.limits.maxRequestLatency/4, time.Millisecond)),
+			timerTick, 0)
 	}
 }
 
 func (x *monitor) onTick() {
 	now := x.env.Now()
 	x.lastTick = now
-	x.votes.repeatInterval = x.votePeriod(now)
-	x.checkAges(now)
-	x.checkSilence(now)
-	if now.Sub(x.period.start) >= max(x.limits.period, minPeriodPauses*x.backupPause()) {
+	x.votes.repeatInterval = x.voteRepeatInterval(now)
+	x.checkRequestAges(now)
+	x.checkProgressTimeout(now)
+	if now.Sub(x.period.start) >= max(x.limits.period, minDecisionIntervalsPerPeriod*x.backupDecisionInterval()) {
 		x.endPeriod(now)
 	}
 	x.armTick()
@@ -247,6 +258,6 @@ const (
 	NoteRatio  = "master against the best backup"
 	NoteChange = "instance change"
 
-	noteSlow   = "the master takes much longer than a backup"
-	noteUnfair = "the master keeps a client waiting longer than others"
+	reasonSlowMaster   = "the master takes much longer than a backup"
+	reasonUnfairMaster = "the master keeps a client waiting longer than others"
 )

@@ -25,11 +25,11 @@ func slowLAN(t *testing.T) *topology.Topology {
 	return lan
 }
 
-// A round of requests takes many times as long as every timeout.
+// The links are so slow that one round of requests takes many times longer than any timeout.
 func TestSlowLinksCarryEachBodyOnce(t *testing.T) {
 	w, n := newCluster(t, cluster.Setup{Clients: 6, PerClient: 6, OpBytes: 17_000, Topology: slowLAN(t)})
 	w.Finish(t, 45*time.Second)
-	require.Empty(t, n.changes)
+	require.Empty(t, n.viewByNode)
 	stats := w.Sim.Stats()
 	require.EqualValues(t, w.Want()*w.N*(w.N-1), stats.Type("PROPAGATE").Sent)
 	require.Less(t, int(stats.Type("REQUEST").Sent), w.Want()*w.N*5/4, "clients retransmit only to silent nodes")
@@ -39,7 +39,7 @@ func TestMissingBodyIsFetched(t *testing.T) {
 	for name, older := range map[string]bool{"after a query": false, "from peers without query support": true} {
 		t.Run(name, func(t *testing.T) {
 			asked := make(map[protocols.NodeID]bool)
-			w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				switch tag := m.Tag(); {
 				case tag == TagFetch:
 					asked[to] = true
@@ -47,11 +47,11 @@ func TestMissingBodyIsFetched(t *testing.T) {
 					return nil
 				}
 				return m
-			}, 0, 1, 2, 3, c0)})
+			}, 0, 1, 2, 3, firstClient)})
 			w.Run(t, 300*ms)
-			require.Equal(t, !older, n.executed[3] == 1)
+			require.Equal(t, !older, n.executedCounts[3] == 1)
 			w.Run(t, 3*time.Second)
-			require.Equal(t, 1, n.executed[3])
+			require.Equal(t, 1, n.executedCounts[3])
 		})
 	}
 }
@@ -72,7 +72,7 @@ func TestProbesAvoidNeedlessRetransmissions(t *testing.T) {
 				faults = append(faults, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{0}})
 			}
 			requests := 0
-			w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: 1, Taps: hookAdversaries(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if m.Tag() == c.lost && time.Duration(env.Now()) < 100*ms {
 					return nil
 				}
@@ -80,7 +80,7 @@ func TestProbesAvoidNeedlessRetransmissions(t *testing.T) {
 					requests++
 				}
 				return m
-			}, 0, 1, 2, 3, c0)}, faults...)
+			}, 0, 1, 2, 3, firstClient)}, faults...)
 			w.Finish(t, 1500*ms)
 			require.Equal(t, c.requests, requests)
 		})
@@ -91,7 +91,7 @@ func TestFullNodesTellClientsToBackOff(t *testing.T) {
 	refused := 0
 	w, n := newCluster(t, cluster.Setup{
 		Clients: clientWindow + 8, PerClient: 1, Options: map[string]int64{"pending_max": clientWindow},
-		Taps: taps(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: hookAdversaries(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if b, ok := m.(*probe.Busy); ok && b.Full {
 				refused++
 			}
@@ -115,9 +115,9 @@ func addBusyClient(t *testing.T, sim *netsim.Sim, requests int) (x *client, done
 	require.NoError(t, err)
 	options, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
-	x, done = newClient(&protocols.Config{Cluster: cluster.ID, Self: c0, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}), new(int)
+	x, done = newClient(&protocols.Config{Cluster: cluster.ID, Self: firstClient, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}), new(int)
 	require.NoError(t, sim.AddClients(netsim.ClientsSpec{
-		Host: host, First: c0, Count: 1, Outstanding: Outstanding, Load: closed,
+		Host: host, First: firstClient, Count: 1, Outstanding: Outstanding, Load: closed,
 		New:    func(protocols.NodeID) protocols.Client { return x },
 		Record: func(protocols.Sample) { *done++ },
 	}))
@@ -128,7 +128,7 @@ func TestClientProbesOnlyForItsOldestRequestWhileNoNodeAnswers(t *testing.T) {
 	probes := func(requests int) int {
 		w, _ := newCluster(t, cluster.Setup{}, netsim.Fault{Kind: netsim.FaultPause, For: time.Hour, Nodes: protocols.Replicas(4)})
 		x, _ := addBusyClient(t, w.Sim, requests)
-		x.limit = requests
+		x.openRequestLimit = requests
 		w.Run(t, 2*time.Second)
 		stats := w.Sim.Stats()
 		return int(stats.Type("PROBE").Sent)
@@ -144,18 +144,18 @@ func TestClientLimitsItsOpenRequests(t *testing.T) {
 	x, done := addBusyClient(t, w.Sim, Outstanding)
 	for range 30 {
 		w.Run(t, time.Second)
-		require.LessOrEqual(t, len(x.open), 16)
+		require.LessOrEqual(t, len(x.openRequests), 16)
 	}
 	require.Greater(t, *done, 20, "the links allow 32, and some are still open")
-	require.Empty(t, n.changes)
+	require.Empty(t, n.viewByNode)
 }
 
 // A backup has ordered 1,000 requests in a second, and option resend is 100 ms.
 func TestMasterMayCatchUpOnceAfterAShortStall(t *testing.T) {
-	p := throughputPeriod{counts: []uint64{800}}
+	p := throughputPeriod{orderedCounts: []uint64{800}}
 	at := protocols.Time(time.Second)
 	require.False(t, p.mayCatchUp(at, 1000, 100*ms), "200 ms behind")
-	p.counts[0] = 940
+	p.orderedCounts[0] = 940
 	require.True(t, p.mayCatchUp(at, 1000, 100*ms))
 	require.True(t, p.mayCatchUp(at.Add(199*ms), 1000, 100*ms))
 	require.False(t, p.mayCatchUp(at.Add(200*ms), 1000, 100*ms))
@@ -166,7 +166,7 @@ func TestPropagateWaitsLongerOnlyUnderLoad(t *testing.T) {
 		open          int
 		latency, want time.Duration
 	}{{batchDelayDivisor - 1, time.Second, ms}, {batchDelayDivisor, 2 * ms, ms}, {batchDelayDivisor, 160 * ms, 5 * ms}, {batchDelayDivisor, time.Hour, 10 * ms}} {
-		x := propagation{resend: 80 * ms, pool: requestPool{open: c.open}}
+		x := propagation{resendInterval: 80 * ms, pool: requestPool{openCount: c.open}}
 		x.outbox = outbox{minDelay: ms, meanLatency: c.latency}
 		require.Equal(t, c.want, x.batchDelay(), "%+v", c)
 	}

@@ -14,11 +14,11 @@ import (
 // primary, so the master cannot gain time by being slow.
 
 const (
-	// timeoutFactor is the ratio of a timeout to the usual pause between decisions.
+	// timeoutFactor is the ratio of a timeout to the usual interval between decisions.
 	timeoutFactor = 4
-	// minPeriodPauses is the minimum length of a period, in usual pauses between decisions. It limits the effect of a
-	// burst at the period's boundary.
-	minPeriodPauses = 32
+	// minDecisionIntervalsPerPeriod is the minimum length of a period, in usual intervals between decisions. It limits
+	// the effect of a burst at the period's boundary.
+	minDecisionIntervalsPerPeriod = 32
 	// maxStallFactor bounds, in multiples of option new_view_timeout, the wait for any decision.
 	maxStallFactor = 64
 	// busyStallFactor multiplies the wait for a decision while copies of requests keep arriving.
@@ -28,30 +28,31 @@ const (
 // paceEstimates holds the measurements from which the monitor derives its timeouts. They survive instance changes.
 type paceEstimates struct {
 	instances []decisionPace
-	overall   decisionPace // counts only the first instance to order each request
+	// overall is the pace of all instances together. A request counts only when the first instance orders it.
+	overall decisionPace
 	// linkDelay is the longest send queue delay seen while no instance ordered anything. A decision lowers it to the
-	// usual pause.
+	// usual decision interval.
 	linkDelay time.Duration
 }
 
-// decisionPace measures the pauses between decisions while requests wait.
+// decisionPace measures the intervals between decisions while requests wait.
 type decisionPace struct {
-	lastDecision protocols.Time
-	pauses       backoff.Timeout
+	lastDecision      protocols.Time
+	intervalEstimator backoff.Timeout
 }
 
 // record records a decision. waited is the age of its oldest request.
 func (p *decisionPace) record(now protocols.Time, waited time.Duration) {
-	p.pauses.Max = time.Hour
-	p.pauses.Progress(now, min(now.Sub(p.lastDecision), waited))
+	p.intervalEstimator.Max = time.Hour
+	p.intervalEstimator.Progress(now, min(now.Sub(p.lastDecision), waited))
 	p.lastDecision = now
 }
 
-func (p *decisionPace) usualPause() time.Duration { return p.pauses.Usual() }
+func (p *decisionPace) usualInterval() time.Duration { return p.intervalEstimator.Usual() }
 
-// measurePause records a decision in the pace of its instance. If no other instance has ordered one of its requests,
-// the decision also counts for the overall pace.
-func (x *monitor) measurePause(m *orderedPost, now protocols.Time) {
+// recordDecisionInterval records a decision in the pace of its instance. If the decision contains a request that no
+// other instance has ordered, it also counts for the overall pace.
+func (x *monitor) recordDecisionInterval(m *orderedPost, now protocols.Time) {
 	var own, first time.Duration
 	for _, id := range m.idents {
 		if t := x.tracker.requests[id.key()]; t != nil && t.orderedBy&(1<<m.instance) == 0 {
@@ -65,62 +66,68 @@ func (x *monitor) measurePause(m *orderedPost, now protocols.Time) {
 	}
 	if first > 0 {
 		x.pace.overall.record(now, first)
-		x.pace.linkDelay = min(x.pace.linkDelay, x.pace.overall.usualPause())
+		x.pace.linkDelay = min(x.pace.linkDelay, x.pace.overall.usualInterval())
 	}
 }
 
-// backupPause returns the usual pause of the backup that has ordered most in this period, or 0 if none has ordered
-// anything.
-func (x *monitor) backupPause() (pause time.Duration) {
+// backupDecisionInterval returns the usual decision interval of the backup that has ordered most in this period, or 0
+// if none has ordered anything.
+func (x *monitor) backupDecisionInterval() (pause time.Duration) {
 	most := uint64(0)
-	for k := 1; k < x.instances; k++ {
-		if x.period.counts[k] > most {
-			most, pause = x.period.counts[k], x.pace.instances[k].usualPause()
+	for k := 1; k < x.instanceCount; k++ {
+		if x.period.orderedCounts[k] > most {
+			most, pause = x.period.orderedCounts[k], x.pace.instances[k].usualInterval()
 		}
 	}
 	return pause
 }
 
-// lambda returns Λ for a request that the given backup ordered with latency took.
-func (x *monitor) lambda(backup int, took time.Duration) time.Duration {
-	return max(x.limits.lambda, 2*took+timeoutFactor*x.pace.instances[backup].usualPause())
+// requestLatencyLimit returns Λ for a request from the time that the given backup took to order it.
+func (x *monitor) requestLatencyLimit(backup int, took time.Duration) time.Duration {
+	return max(x.limits.maxRequestLatency, 2*took+timeoutFactor*x.pace.instances[backup].usualInterval())
 }
 
-// omega returns Ω for a client, given the client's mean latency in the best backup.
-func (x *monitor) omega(backup time.Duration) time.Duration { return max(x.limits.omega, backup) }
-
-// silenceTimeout returns how long a node waits for a decision. It doubles with each view that fails.
-func (x *monitor) silenceTimeout() time.Duration {
-	return backoff.Doubled(max(x.limits.newViewTimeout, timeoutFactor*x.pace.linkDelay, min(timeoutFactor*x.pace.overall.usualPause(), x.maxSilence())), x.view.failedViews, x.maxSilence())
+// latencyGapLimit returns Ω for a client, given the client's mean latency in the best backup.
+func (x *monitor) latencyGapLimit(backup time.Duration) time.Duration {
+	return max(x.limits.maxLatencyGap, backup)
 }
 
-// beginTimeout returns how long the master may take to begin a view, given the time that the fastest backup took. That
-// time reflects the current load, so the timeout can be shorter than silenceTimeout.
-func (x *monitor) beginTimeout(backup time.Duration) time.Duration {
-	return backoff.Doubled(max(x.limits.newViewTimeout/2, timeoutFactor*backup), x.view.failedViews, x.maxSilence())
+// progressTimeout returns how long a node waits for a decision. It doubles with each view that fails.
+func (x *monitor) progressTimeout() time.Duration {
+	return backoff.Doubled(max(x.limits.newViewTimeout, timeoutFactor*x.pace.linkDelay,
+		min(timeoutFactor*x.pace.overall.usualInterval(), x.maxProgressTimeout())), x.view.failedViews,
+		x.maxProgressTimeout())
 }
 
-// maxSilence bounds the wait for any decision. It grows with the link delay, because on a slow link votes are queued
-// after all propagated requests.
-func (x *monitor) maxSilence() time.Duration {
+// viewStartTimeout returns how long the master may take to begin a view, given the time that the fastest backup took.
+// That time reflects the current load, so the timeout can be shorter than progressTimeout.
+func (x *monitor) viewStartTimeout(backup time.Duration) time.Duration {
+	return backoff.Doubled(max(x.limits.newViewTimeout/2, timeoutFactor*backup), x.view.failedViews,
+		x.maxProgressTimeout())
+}
+
+// maxProgressTimeout bounds the wait for any decision. It grows with the link delay, because on a slow link votes are
+// queued after all propagated requests.
+func (x *monitor) maxProgressTimeout() time.Duration {
 	return max(maxStallFactor*x.limits.newViewTimeout, timeoutFactor*x.pace.linkDelay)
 }
 
 // congested reports whether long queues explain why no instance orders anything. f faulty nodes cannot silence f+1
 // instances, so an instance change would rarely help, and would add to the queues.
 func (x *monitor) congested(now protocols.Time) bool {
-	silence, wait := now.Sub(x.view.allIdleSince), x.silenceTimeout()
-	if x.instances <= x.cfg.F || silence < wait || silence >= x.maxSilence() {
+	silence, wait := now.Sub(x.view.allIdleSince), x.progressTimeout()
+	if x.instanceCount <= x.cfg.F || silence < wait || silence >= x.maxProgressTimeout() {
 		return false
 	}
-	return congestion(x.env, x.cfg) > wait/busyStallFactor ||
+	return sendQueueDelay(x.env, x.cfg) > wait/busyStallFactor ||
 		now.Sub(x.view.lastCopyAt) < wait && silence < busyStallFactor*wait
 }
 
-// votePeriod returns the time between two repetitions of a vote: the usual pause, as long as the master makes progress.
-func (x *monitor) votePeriod(now protocols.Time) time.Duration {
-	if now.Sub(x.view.masterIdleSince) >= x.silenceTimeout() {
+// voteRepeatInterval returns the time between two repetitions of a vote: the usual decision interval, as long as the
+// master makes progress.
+func (x *monitor) voteRepeatInterval(now protocols.Time) time.Duration {
+	if now.Sub(x.view.masterIdleSince) >= x.progressTimeout() {
 		return x.pace.linkDelay
 	}
-	return x.pace.overall.usualPause()
+	return x.pace.overall.usualInterval()
 }

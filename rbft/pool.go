@@ -12,13 +12,13 @@ import (
 
 // requestPool stores the requests of the propagation lane. A request is open until it is executed or dropped.
 //
-// Invariant: open, openByClient and openBytes count the entries whose executedSlot is 0.
+// Invariant: openCount, openByClient and openBytes count the entries whose executedSlot is 0.
 type requestPool struct {
 	entries      map[protocols.RequestKey]*poolEntry
-	open         int
+	openCount    int
 	openByClient map[protocols.NodeID]int
 	openBytes    int        // total size of the open requests' operations
-	done         requestSet // requests that were dropped, or that a restored state covers
+	doneRequests requestSet // requests that were dropped, or that a restored state covers
 }
 
 // poolEntry is the propagation state of one request body. If a client signs several bodies for one timestamp, their
@@ -27,13 +27,13 @@ type poolEntry struct {
 	id           Ident
 	body         *protocols.Request // nil while only the identifier is known
 	next         *poolEntry         // another body with the same client and timestamp
-	copies       smr.Bitset
-	size         int            // contribution to requestPool.openBytes
+	copySenders  smr.Bitset
+	opBytes      int            // contribution to requestPool.openBytes
 	sentAt       protocols.Time // when PROPAGATE was sent; after execution, when the reply was sent
 	retry        retryState     // backoff of HAVE-REQUESTS
 	ready        bool
 	logged       bool
-	ordered      bool   // the master has ordered it, and the execution lane needs the body
+	ordered      bool   // the master has ordered the request, and the execution lane needs the body
 	executedSlot uint64 // 0 until the request is executed
 }
 
@@ -49,23 +49,23 @@ func (p *requestPool) add(id Ident) *poolEntry {
 	k := id.key()
 	q := &poolEntry{id: id, next: p.entries[k]}
 	p.entries[k] = q
-	p.open++
+	p.openCount++
 	p.openByClient[id.Client]++
 	return q
 }
 
 func (p *requestPool) setBody(q *poolEntry, r *protocols.Request) {
 	if q.body == nil && q.executedSlot == 0 {
-		q.size = len(r.Op)
-		p.openBytes += q.size
+		q.opBytes = len(r.Op)
+		p.openBytes += q.opBytes
 	}
 	q.body = r
 }
 
 // markClosed removes a request from the counts of open requests.
 func (p *requestPool) markClosed(q *poolEntry) {
-	p.open--
-	p.openBytes -= q.size
+	p.openCount--
+	p.openBytes -= q.opBytes
 	if p.openByClient[q.id.Client]--; p.openByClient[q.id.Client] == 0 {
 		delete(p.openByClient, q.id.Client)
 	}
@@ -81,16 +81,16 @@ func (p *requestPool) drop(k protocols.RequestKey, dst []Ident) []Ident {
 		dst = append(dst, q.id)
 	}
 	delete(p.entries, k)
-	p.done.add(k)
+	p.doneRequests.add(k)
 	return dst
 }
 
-// obsolete lists the requests that will never be executed because clientWindow later requests of their client have
-// been. Pruning them keeps a faulty client from filling the node's memory.
-func (p *requestPool) obsolete() []protocols.RequestKey {
+// obsoleteKeys lists the requests that will never be executed, because a full window (clientWindow) of later requests
+// from the same client has been executed. Pruning them keeps a faulty client from filling the node's memory.
+func (p *requestPool) obsoleteKeys() []protocols.RequestKey {
 	var list []protocols.RequestKey
 	for k, q := range p.entries {
-		if q.executedSlot == 0 && p.done.has(k) {
+		if q.executedSlot == 0 && p.doneRequests.has(k) {
 			list = append(list, k)
 		}
 	}

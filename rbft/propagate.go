@@ -16,23 +16,26 @@ type propagation struct {
 	cfg        *protocols.Config
 	env        protocols.Env
 	weakQuorum int // f+1
-	others     protocols.Group
-	durable    bool          // option log
-	resend     time.Duration // minimum wait for copies before a retransmission
+	peers      protocols.Group
+	// durable is set if the option "log" enables the write-ahead log.
+	durable        bool
+	resendInterval time.Duration // minimum wait for copies before a retransmission
 
 	pool   requestPool
 	intake intakeState
 	outbox outbox
 	fetch  fetchState
 
-	newlyReady       readyPost      // requests that became ready in the current handler
-	copiesReportedAt protocols.Time // time of the last copiesArrivingPost
-	badSignatures    []uint64       // number of invalid client signatures that each peer has propagated
+	newlyReady         readyPost      // requests that became ready in the current handler
+	copiesReportedAt   protocols.Time // time of the last copiesArrivingPost
+	badSignatureCounts []uint64       // number of invalid client signatures that each peer has propagated
 
-	unpruned     []executedPost      // executed requests whose bodies are still stored, in slot order
-	stableSlot   uint64              // last stable checkpoint
-	restoring    bool                // set after a restart until restoredPost arrives; prevents log compaction
-	loggedBodies []protocols.Request // read from the log and held until restoredPost arrives
+	unprunedBatches []executedPost // executed requests whose bodies are still stored, in slot order
+	stableSlot      uint64         // last stable checkpoint
+	// restoring is set from a restart until restoredPost arrives. The log is not compacted during that time.
+	restoring bool
+	// loggedBodies holds the requests that were read from the log, until restoredPost arrives.
+	loggedBodies []protocols.Request
 }
 
 // outbox batches requests for the next PROPAGATE.
@@ -51,39 +54,40 @@ const (
 	timerResendHave uint32 = 0x0502
 	timerIntake     uint32 = 0x0503
 
-	// propagateMax bounds PROPAGATE and FETCH-REQUESTS in requests, propagateBytes in bytes.
-	propagateMax   = 256
-	propagateBytes = 64 << 10
-	maxOpenQueries = 1 << 14
-	// recordMax and recordBytes bound a BodiesRecord in requests and in bytes.
-	recordMax   = 1 << 12
-	recordBytes = 4 << 20
+	// maxPropagateRequests bounds the requests in one PROPAGATE or FETCH-REQUESTS. A PROPAGATE is also sent as soon as
+	// its size reaches maxPropagateBytes.
+	maxPropagateRequests = 256
+	maxPropagateBytes    = 64 << 10
+	maxOpenQueries       = 1 << 14
+	// maxRecordRequests and maxRecordBytes bound a BodiesRecord in requests and in bytes.
+	maxRecordRequests = 1 << 12
+	maxRecordBytes    = 4 << 20
 )
 
 func newPropagation(c *protocols.Config) *propagation {
 	o := c.Options
 	return &propagation{
-		cfg: c, weakQuorum: protocols.WeakQuorum(c.F), others: c.Replicas.Without(c.Self),
-		durable: o.Bool("log"), resend: o.Duration("resend"),
+		cfg: c, weakQuorum: protocols.WeakQuorum(c.F), peers: c.Replicas.Without(c.Self),
+		durable: o.Bool("log"), resendInterval: o.Duration("resend"),
 		pool: requestPool{
 			entries: make(map[protocols.RequestKey]*poolEntry), openByClient: make(map[protocols.NodeID]int),
-			done: make(requestSet),
+			doneRequests: make(requestSet),
 		},
 		intake: intakeState{
-			maxOpen: o.Int("pending_max"), targetOpen: 2 * o.Int("pipeline") * o.Int("batch_max"),
-			parked: smr.NewPending(o.Int("pending_max"), clientWindow),
+			maxOpenRequests: o.Int("pending_max"), targetOpenRequests: 2 * o.Int("pipeline") * o.Int("batch_max"),
+			parkedRequests: smr.NewPending(o.Int("pending_max"), clientWindow),
 		},
-		outbox:        outbox{minDelay: o.Duration("propagate_delay")},
-		fetch:         fetchState{queries: make(map[Ident]retryState), lastServed: make([]protocols.Time, c.N)},
-		badSignatures: make([]uint64, c.N),
+		outbox:             outbox{minDelay: o.Duration("propagate_delay")},
+		fetch:              fetchState{queries: make(map[Ident]retryState), lastFetchServedAt: make([]protocols.Time, c.N)},
+		badSignatureCounts: make([]uint64, c.N),
 	}
 }
 
 // Start implements protocols.Node.
 func (x *propagation) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.fetch.budget = env, budget.New(env, x.cfg.N, x.resend)
-	for i := range x.fetch.lastServed {
-		x.fetch.lastServed[i] = never
+	x.env, x.fetch.budget = env, budget.New(env, x.cfg.N, x.resendInterval)
+	for i := range x.fetch.lastFetchServedAt {
+		x.fetch.lastFetchServedAt[i] = never
 	}
 	x.restoring = boot.Kind != protocols.Fresh
 	for _, rec := range boot.For(env.Path()).Records {
@@ -113,20 +117,20 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onProbe(m.key, m.round)
 	case *requestPost:
 		x.onRequest(m.request)
-	case *missingPost:
+	case *missingRequestsPost:
 		x.onMissing(m)
 	case *executedPost:
 		x.onExecuted(m)
 		x.admitParked(0)
-	case *stablePost:
+	case *stableCheckpointPost:
 		x.onStable(m.slot)
 	case *snapshotSavedPost:
 		x.onSnapshotSaved(m.slot)
 	case *restoredPost:
 		x.onRestored(m)
 	case *throttlePost:
-		x.intake.throttled = m.on
-		x.admitParked(x.intake.parked.Len())
+		x.intake.throttled = m.throttled
+		x.admitParked(x.intake.parkedRequests.Len())
 	}
 	x.postReady()
 }
@@ -138,11 +142,11 @@ func (x *propagation) Timeout(t protocols.Timer) {
 		x.outbox.timer = 0
 		x.flush()
 	case timerResendHave:
-		x.fetch.haveTimer = 0
+		x.fetch.resendHaveTimer = 0
 		x.resendHave()
 	case timerIntake:
 		x.intake.timer = 0
-		x.admitParked(1 + x.intake.targetOpen/8)
+		x.admitParked(1 + x.intake.targetOpenRequests/8)
 	}
 	x.postReady()
 }
@@ -153,7 +157,7 @@ func (x *propagation) storeVerified(id Ident, q *poolEntry, r *protocols.Request
 		q = x.pool.add(id)
 	}
 	x.pool.setBody(q, r)
-	q.sentAt, q.retry.lastAt = x.env.Now(), x.env.Now()
+	q.sentAt, q.retry.lastAttemptAt = x.env.Now(), x.env.Now()
 	x.propagate(q)
 	x.fetch.awaitingCopies = append(x.fetch.awaitingCopies, q)
 	x.armHaveTimer()
@@ -167,16 +171,18 @@ func (x *propagation) storeVerified(id Ident, q *poolEntry, r *protocols.Request
 // countCopy records that a node has the request. At f+1 copies, including this node's, the request becomes ready and is
 // dispatched exactly once.
 func (x *propagation) countCopy(q *poolEntry, node int) {
-	if now := x.env.Now(); !q.copies.Has(node) && q.executedSlot == 0 && now.Sub(x.copiesReportedAt) >= x.resend {
+	if now := x.env.Now(); !q.copySenders.Has(node) && q.executedSlot == 0 &&
+		now.Sub(x.copiesReportedAt) >= x.resendInterval {
 		x.copiesReportedAt = now
 		x.env.Post(laneMonitor, &copiesArrivingPost{})
 	}
-	q.copies.Add(node)
-	if q.ready || q.body == nil || q.copies.Len() < x.weakQuorum {
+	q.copySenders.Add(node)
+	if q.ready || q.body == nil || q.copySenders.Len() < x.weakQuorum {
 		return
 	}
 	q.ready = true
-	x.fetch.copyDelay = min(max(x.env.Now().Sub(q.sentAt), x.fetch.copyDelay-x.fetch.copyDelay/32), maxCopyDelay*x.resend)
+	x.fetch.copyDelay = min(max(x.env.Now().Sub(q.sentAt), x.fetch.copyDelay-x.fetch.copyDelay/32),
+		maxCopyDelayPeriods*x.resendInterval)
 	delete(x.fetch.queries, q.id)
 	x.logBody(q)
 	x.queueReady(q)
@@ -219,7 +225,7 @@ func (x *propagation) postReady() {
 func (x *propagation) propagate(q *poolEntry) {
 	x.outbox.requests = append(x.outbox.requests, *q.body)
 	x.outbox.bytes += len(q.body.Op) + len(q.body.Auth)
-	if len(x.outbox.requests) >= propagateMax || x.outbox.bytes >= propagateBytes {
+	if len(x.outbox.requests) >= maxPropagateRequests || x.outbox.bytes >= maxPropagateBytes {
 		x.flush()
 	} else if x.outbox.timer == 0 {
 		x.outbox.timer = x.env.SetTimer(x.batchDelay(), timerPropagate, 0)
@@ -230,19 +236,20 @@ func (x *propagation) propagate(q *poolEntry) {
 const batchDelayDivisor = 32
 
 // batchDelay returns how long the next PROPAGATE collects requests. A longer wait helps only if more requests are
-// likely to arrive during it, which by Little's law requires batchDelayDivisor open requests.
+// likely to arrive during it. By Little's law, this is the case once the number of open requests reaches
+// batchDelayDivisor.
 func (x *propagation) batchDelay() time.Duration {
-	if x.pool.open < batchDelayDivisor {
+	if x.pool.openCount < batchDelayDivisor {
 		return x.outbox.minDelay
 	}
-	return max(x.outbox.minDelay, min(x.outbox.meanLatency/batchDelayDivisor, x.resend/8))
+	return max(x.outbox.minDelay, min(x.outbox.meanLatency/batchDelayDivisor, x.resendInterval/8))
 }
 
 func (x *propagation) flush() {
 	x.env.CancelTimer(x.outbox.timer)
 	x.outbox.timer = 0
 	if len(x.outbox.requests) > 0 {
-		x.env.Multicast(x.others, &Propagate{Requests: x.outbox.requests})
+		x.env.Multicast(x.peers, &Propagate{Requests: x.outbox.requests})
 		x.outbox.requests, x.outbox.bytes = nil, 0
 	}
 }
@@ -253,7 +260,7 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 	var again []Ident
 	for i := range m.Requests {
 		r := &m.Requests[i]
-		if !r.Client.IsClient() || len(r.Ident) != 0 || !r.Signed || x.pool.done.has(r.Key()) {
+		if !r.Client.IsClient() || len(r.Ident) != 0 || !r.Signed || x.pool.doneRequests.has(r.Key()) {
 			continue
 		}
 		id := ident(r, x.env.Auth())
@@ -270,7 +277,7 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 				continue
 			}
 			q = x.storeVerified(id, q, r)
-		} else if q.copies.Has(from) && len(again) < propagateMax {
+		} else if q.copySenders.Has(from) && len(again) < maxPropagateRequests {
 			again = append(again, id)
 		}
 		x.countCopy(q, from)
@@ -281,9 +288,10 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 }
 
 func (x *propagation) reportBadSignature(from int) {
-	if x.badSignatures[from]++; x.badSignatures[from]&(x.badSignatures[from]-1) == 0 { // report only at powers of two
+	// Report only at powers of two.
+	if x.badSignatureCounts[from]++; x.badSignatureCounts[from]&(x.badSignatureCounts[from]-1) == 0 {
 		x.env.Emit(protocols.Event{
-			Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.badSignatures[from],
+			Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.badSignatureCounts[from],
 			Note: "forwards requests with bad signatures",
 		})
 	}
@@ -293,11 +301,11 @@ func (x *propagation) reportBadSignature(from int) {
 func (x *propagation) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
 		protocols.Bound{
-			Quantity: "requests that nodes were asked for", Value: uint64(len(x.fetch.queries)), Max: maxOpenQueries,
+			Quantity: "open queries for missing requests", Value: uint64(len(x.fetch.queries)), Max: maxOpenQueries,
 		},
 		protocols.Bound{
-			Quantity: "requests that wait for the execution or the link", Value: uint64(x.intake.parked.Len()),
-			Max: uint64(x.intake.maxOpen),
+			Quantity: "requests that wait for the execution or the link", Value: uint64(x.intake.parkedRequests.Len()),
+			Max: uint64(x.intake.maxOpenRequests),
 		},
 	)
 }

@@ -18,7 +18,7 @@ func (x *propagation) onExecuted(m *executedPost) {
 		}
 	}
 	if len(m.idents) > 0 {
-		x.unpruned = append(x.unpruned, *m)
+		x.unprunedBatches = append(x.unprunedBatches, *m)
 	}
 }
 
@@ -32,13 +32,13 @@ func (x *propagation) onStable(slot uint64) {
 	x.stableSlot = slot
 	var out []Ident
 	n := 0
-	for ; n < len(x.unpruned) && x.unpruned[n].slot <= before; n++ {
-		for _, id := range x.unpruned[n].idents {
+	for ; n < len(x.unprunedBatches) && x.unprunedBatches[n].slot <= before; n++ {
+		for _, id := range x.unprunedBatches[n].idents {
 			out = x.pool.drop(id.key(), out)
 		}
 	}
-	x.unpruned = append(x.unpruned[:0], x.unpruned[n:]...)
-	for _, k := range x.pool.obsolete() {
+	x.unprunedBatches = append(x.unprunedBatches[:0], x.unprunedBatches[n:]...)
+	for _, k := range x.pool.obsoleteKeys() {
 		out = x.pool.drop(k, out)
 	}
 	x.postPrune(out)
@@ -74,7 +74,7 @@ func (x *propagation) onSnapshotSaved(slot uint64) {
 	for _, k := range x.pool.sortedKeys() {
 		for q := x.pool.entries[k]; q != nil; q = q.next {
 			if (q.ready || q.logged) && q.body != nil && (q.executedSlot == 0 || q.executedSlot > slot) {
-				if size > 0 && (size+len(q.body.Op) > recordBytes || len(rec.Requests) >= recordMax) {
+				if size > 0 && (size+len(q.body.Op) > maxRecordBytes || len(rec.Requests) >= maxRecordRequests) {
 					write()
 				}
 				size += len(q.body.Op) + len(q.body.Auth)
@@ -88,7 +88,7 @@ func (x *propagation) onSnapshotSaved(slot uint64) {
 // onRestored merges the executed requests of a restored state, and dispatches the logged bodies that are not among
 // them. Executed bodies stay available to peers, as if they had just been executed.
 func (x *propagation) onRestored(m *restoredPost) {
-	x.pool.done.merge(m.done)
+	x.pool.doneRequests.merge(m.executedRequests)
 	x.restoring = false
 	list := x.loggedBodies
 	x.loggedBodies = nil
@@ -105,17 +105,17 @@ func (x *propagation) onRestored(m *restoredPost) {
 		}
 		x.pool.setBody(q, r)
 		q.ready = true
-		q.copies.Add(int(x.cfg.Self))
-		if !x.pool.done.has(r.Key()) {
+		q.copySenders.Add(int(x.cfg.Self))
+		if !x.pool.doneRequests.has(r.Key()) {
 			x.queueReady(q)
 		}
 	}
-	for i := range x.unpruned { // a transferred state may be older than the local one
-		x.unpruned[i].slot = min(x.unpruned[i].slot, m.slot)
+	for i := range x.unprunedBatches { // a transferred state may be older than the local one
+		x.unprunedBatches[i].slot = min(x.unprunedBatches[i].slot, m.slot)
 	}
 	past := executedPost{slot: m.slot}
 	for _, k := range x.pool.sortedKeys() {
-		for q := x.pool.entries[k]; q != nil && x.pool.done.has(k); q = q.next {
+		for q := x.pool.entries[k]; q != nil && x.pool.doneRequests.has(k); q = q.next {
 			q.ready = true // stop collecting copies
 			if q.executedSlot == 0 {
 				past.idents = append(past.idents, q.id)

@@ -4,30 +4,30 @@ package rbft
 
 import "github.com/edgebft/edgebft/protocols"
 
-// diskLoss coordinates the instances' recovery from a lost disk (decision 13).
+// diskLoss coordinates the instances' recovery from a lost disk (see decision 13 in doc.go).
 //
-// Invariant: while unlogged is positive, the log holds a LossRecord whose Over is false.
+// Invariant: while instancesYetToLog is positive, the log holds a LossRecord whose Over is false.
 type diskLoss struct {
-	log             protocols.Env // log scope of the LossRecord
-	unlogged        int           // number of instances that have not logged the loss yet
-	votingInstances int           // number of instances that have sent canVotePost
-	recovered       bool          // at least one instance has recovered from a disk loss
+	log               protocols.Env // log scope of the LossRecord
+	instancesYetToLog int           // number of instances that have not logged the loss yet
+	votingInstances   int           // number of instances that have sent canVotePost
+	recovered         bool          // at least one instance has recovered from a disk loss
 }
 
 // resumeInstances starts all instances after a restart, either from their logs or as having lost the disk. After a disk
 // loss, the host treats the log as intact as soon as it holds one durable record. A LossRecord is therefore written
 // before any record of an instance, and stays in force until every instance has logged the loss.
 func (x *execution) resumeInstances(boot protocols.Boot) {
-	x.loss.log = x.env.Sub("loss")
+	x.diskLoss.log = x.env.Sub("loss")
 	lost := boot.Kind == protocols.Wiped
-	for _, r := range boot.For(x.loss.log.Path()).Records {
+	for _, r := range boot.For(x.diskLoss.log.Path()).Records {
 		if m, ok := r.Message.(*LossRecord); ok {
 			lost = !m.Over
 		}
 	}
 	if lost && x.durable {
-		x.loss.log.Compact(&LossRecord{})
-		x.loss.unlogged = instanceCount(x.cfg)
+		x.diskLoss.log.Compact(&LossRecord{})
+		x.diskLoss.instancesYetToLog = instanceCount(x.cfg)
 	}
 	for k := range instanceCount(x.cfg) {
 		x.env.Post(laneInstances+k, &resumePost{lost})
@@ -37,11 +37,11 @@ func (x *execution) resumeInstances(boot protocols.Boot) {
 // onCanVote reports the recovery from a disk loss once all instances can vote. The master resumes voting only after a
 // stable checkpoint, so the application state has been restored by then.
 func (x *execution) onCanVote(m *canVotePost) {
-	x.loss.recovered = x.loss.recovered || m.recovered
-	if x.loss.votingInstances++; x.loss.votingInstances != instanceCount(x.cfg) {
+	x.diskLoss.recovered = x.diskLoss.recovered || m.recovered
+	if x.diskLoss.votingInstances++; x.diskLoss.votingInstances != instanceCount(x.cfg) {
 		return
 	}
-	if x.loss.recovered {
+	if x.diskLoss.recovered {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.reportedSlot, Note: protocols.NoteRecovered})
 	}
 	if x.changes != nil {

@@ -32,7 +32,7 @@ func TestExecutionSkipsSlotsThatAreDeliveredAgain(t *testing.T) {
 		}
 	}
 	supply := func(slot uint64) {
-		r := signedRequest(c0, slot)
+		r := signedRequest(firstClient, slot)
 		l.post(&readyPost{[]Ident{identOf(slot)}, []*protocols.Request{&r}})
 	}
 	order(1, 1, 2)
@@ -67,12 +67,12 @@ func TestMasterReplaysOnlyTheOrderAfterTheSavedState(t *testing.T) {
 }
 
 func TestCompactionKeepsExactlyTheBodiesAfterTheSavedState(t *testing.T) {
-	const open = recordMax + 1 // more than one record holds
+	const open = maxRecordRequests + 1 // too many requests for a single log record
 	l, m := startLane(t, newPropagation), propagateOf(1)
 	for i := range open {
-		m.Requests = append(m.Requests, signedRequest(c0+1+protocols.NodeID(i/clientWindow), uint64(i)))
+		m.Requests = append(m.Requests, signedRequest(firstClient+1+protocols.NodeID(i/clientWindow), uint64(i)))
 	}
-	for part := range slices.Chunk(m.Requests, propagateMax) {
+	for part := range slices.Chunk(m.Requests, maxPropagateRequests) {
 		l.receive(1, &Propagate{Requests: part})
 	}
 	l.post(&executedPost{1, []Ident{identOf(1)}})

@@ -13,7 +13,7 @@ import (
 
 // requestVariants returns a request named "valid", and malformed variants of it.
 func requestVariants() map[string]protocols.Request {
-	valid := signedRequest(c0, 1)
+	valid := signedRequest(firstClient, 1)
 	unsigned, forged, identifier := valid, valid, identOf(1).request()
 	unsigned.Signed, forged.Auth, identifier.Auth = false, flipBit(valid.Auth), valid.Auth
 	return map[string]protocols.Request{
@@ -39,24 +39,25 @@ func TestOnlySignedBodiesOfClientsAreAccepted(t *testing.T) {
 }
 
 func TestVerificationChecksTheSender(t *testing.T) {
-	l, m := startLane(t, newVerification), withMACs(signedRequest(c0, 1))
-	l.receive(c0+1, m)
+	l, m := startLane(t, newVerification), withMACs(signedRequest(firstClient, 1))
+	l.receive(firstClient+1, m)
 	require.Empty(t, l.Posts, "replayed by another client")
-	l.receive(c0, &Signed{Request: m.Request, MACs: flipAll(m.MACs)})
+	l.receive(firstClient, &Signed{Request: m.Request, MACs: flipAll(m.MACs)})
 	require.Empty(t, l.Posts, "invalid MAC")
-	l.node.Receive(&protocols.Envelope{From: c0, Path: "other"}, m, protocols.Verdicts{})
+	l.node.Receive(&protocols.Envelope{From: firstClient, Path: "other"}, m, protocols.Verdicts{})
 	require.Empty(t, l.Posts, "other path")
-	l.receive(c0, withMACs(requestVariants()["forged"]))
-	l.receive(c0, m)
+	l.receive(firstClient, withMACs(requestVariants()["forged"]))
+	l.receive(firstClient, m)
 	require.Empty(t, l.Posts, "blacklisted")
 	l.Advance(l.node, l.node.banDuration)
-	l.receive(c0, m)
+	l.receive(firstClient, m)
 	require.Len(t, l.Posts, 1)
 }
 
 func TestPropagationCountsOnlyCopiesOfMembers(t *testing.T) {
 	for name, e := range map[string]*protocols.Envelope{
-		"valid": {From: 1}, "client": {From: c0}, "not a member": {From: 4}, "other path": {From: 1, Path: "other"},
+		"valid": {From: 1}, "client": {From: firstClient}, "not a member": {From: 4},
+		"other path": {From: 1, Path: "other"},
 	} {
 		l := startLane(t, newPropagation)
 		l.node.Receive(e, propagateOf(1), protocols.Verdicts{})
@@ -67,7 +68,7 @@ func TestPropagationCountsOnlyCopiesOfMembers(t *testing.T) {
 func TestPropagationIgnoresRequestsThatCannotBeExecuted(t *testing.T) {
 	l, done := startLane(t, newPropagation), make(requestSet)
 	done.add(identOf(1).key())
-	l.post(&restoredPost{done: done, slot: 1})
+	l.post(&restoredPost{executedRequests: done, slot: 1})
 	l.Posts = nil
 	l.receive(1, propagateOf(1))
 	require.Empty(t, l.Posts)
@@ -82,7 +83,7 @@ func TestPropagationExceedsTheClientLimitOnlyForProposedRequests(t *testing.T) {
 		l.receive(1, propagateOf(timestamp))
 	}
 	require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), limit)
-	l.post(&missingPost{idents: []Ident{identOf(limit)}})
+	l.post(&missingRequestsPost{idents: []Ident{identOf(limit)}})
 	l.receive(1, propagateOf(limit))
 	require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), limit+1)
 }
@@ -98,7 +99,7 @@ func TestFetchIsRateLimitedPerPeer(t *testing.T) {
 	require.True(t, answered(1))
 	require.False(t, answered(1))
 	require.True(t, answered(3))
-	l.Advance(l.node, l.node.resend/16)
+	l.Advance(l.node, l.node.resendInterval/16)
 	require.True(t, answered(1))
 }
 
@@ -106,9 +107,9 @@ func TestBodyIsReleasedAtTheSecondStableCheckpoint(t *testing.T) {
 	l, idents := startLane(t, newPropagation), []Ident{identOf(1)}
 	l.receive(1, propagateOf(1))
 	l.post(&executedPost{1, idents})
-	l.post(&stablePost{slot: 1})
+	l.post(&stableCheckpointPost{slot: 1})
 	require.Empty(t, postedTo[*prunePost](l.Host, laneExecution))
-	l.post(&stablePost{slot: 2})
+	l.post(&stableCheckpointPost{slot: 2})
 	require.Equal(t, []*prunePost{{idents}}, postedTo[*prunePost](l.Host, laneExecution))
 }
 
@@ -123,8 +124,8 @@ func TestInstanceVouchesOnlyForWellFormedIdentifiers(t *testing.T) {
 		l.post(newDispatchPost([]Ident{identOf(1)}))
 		spoil(&r)
 		require.Equal(t, name == "valid", l.node.Ready(&r, false), name)
-		l.Advance(l.node, l.node.resend)
-		require.Empty(t, postedTo[*missingPost](l.Host, lanePropagation), name)
+		l.Advance(l.node, l.node.resendInterval)
+		require.Empty(t, postedTo[*missingRequestsPost](l.Host, lanePropagation), name)
 	}
 }
 
@@ -139,17 +140,17 @@ func TestClientNeedsAWeakQuorumOfMatchingReplies(t *testing.T) {
 		from   protocols.NodeID
 		second protocols.Reply
 	}{
-		"valid":        {1, protocols.Reply{Replica: 1, Client: c0, Timestamp: 1}},
-		"same replica": {0, protocols.Reply{Replica: 0, Client: c0, Timestamp: 1}},
-		"impersonated": {0, protocols.Reply{Replica: 1, Client: c0, Timestamp: 1}},
-		"not a member": {4, protocols.Reply{Replica: 4, Client: c0, Timestamp: 1}},
-		"other client": {1, protocols.Reply{Replica: 1, Client: c0 + 1, Timestamp: 1}},
-		"other result": {1, protocols.Reply{Replica: 1, Client: c0, Timestamp: 1, Result: []byte{1}}},
+		"valid":        {1, protocols.Reply{Replica: 1, Client: firstClient, Timestamp: 1}},
+		"same replica": {0, protocols.Reply{Replica: 0, Client: firstClient, Timestamp: 1}},
+		"impersonated": {0, protocols.Reply{Replica: 1, Client: firstClient, Timestamp: 1}},
+		"not a member": {4, protocols.Reply{Replica: 4, Client: firstClient, Timestamp: 1}},
+		"other client": {1, protocols.Reply{Replica: 1, Client: firstClient + 1, Timestamp: 1}},
+		"other result": {1, protocols.Reply{Replica: 1, Client: firstClient, Timestamp: 1, Result: []byte{1}}},
 	} {
-		h, x := scripted.NewHost(testRing.Keys(c0), Messages(), 4), newClient(testConfig(t, c0))
+		h, x := scripted.NewHost(testKeyRing.Keys(firstClient), Messages(), 4), newClient(testConfig(t, firstClient))
 		x.Start(h.Env(""), protocols.Boot{})
 		x.Invoke(1, nil)
-		h.Deliver(x, 0, "", &protocols.Reply{Replica: 0, Client: c0, Timestamp: 1})
+		h.Deliver(x, 0, "", &protocols.Reply{Replica: 0, Client: firstClient, Timestamp: 1})
 		h.Deliver(x, c.from, "", &c.second)
 		require.Equal(t, name == "valid", len(h.Completions) > 0, name)
 	}

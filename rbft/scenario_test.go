@@ -24,14 +24,14 @@ import (
 
 // eventRecorder collects the events that the nodes emit.
 type eventRecorder struct {
-	suspects []protocols.Event
-	changes  map[protocols.NodeID]uint64 // view after each node's last instance change
-	executed map[protocols.NodeID]int
-	ordered  map[string]int // slots by instance, all nodes together
+	suspects          []protocols.Event
+	viewByNode        map[protocols.NodeID]uint64 // view after each node's last instance change
+	executedCounts    map[protocols.NodeID]int
+	orderedSlotCounts map[string]int // ordered slots per instance, summed over all nodes
 }
 
 func newEventRecorder() *eventRecorder {
-	return &eventRecorder{changes: make(map[protocols.NodeID]uint64), executed: make(map[protocols.NodeID]int), ordered: make(map[string]int)}
+	return &eventRecorder{viewByNode: make(map[protocols.NodeID]uint64), executedCounts: make(map[protocols.NodeID]int), orderedSlotCounts: make(map[string]int)}
 }
 
 // Observe implements protocols.Observer.
@@ -40,12 +40,12 @@ func (n *eventRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *pro
 	case protocols.EventSuspect:
 		n.suspects = append(n.suspects, *ev)
 	case protocols.EventExecuted:
-		n.executed[node]++
+		n.executedCounts[node]++
 	case protocols.EventCommitted:
-		n.ordered[ev.Path]++
+		n.orderedSlotCounts[ev.Path]++
 	case protocols.EventProtocol:
 		if ev.Note == NoteChange {
-			n.changes[node] = ev.View
+			n.viewByNode[node] = ev.View
 		}
 	}
 }
@@ -66,8 +66,8 @@ func newCluster(t *testing.T, s cluster.Setup, faults ...netsim.Fault) (*cluster
 	return cluster.New(t, s), n
 }
 
-// taps installs the same hook on several nodes.
-func taps(h cluster.Hook, who ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
+// hookAdversaries installs the same hook on several nodes.
+func hookAdversaries(h cluster.Hook, who ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
 	m := make(map[protocols.NodeID]protocols.Adversary)
 	for _, id := range who {
 		m[id] = h
@@ -129,7 +129,7 @@ func TestReadyWithEnoughCopies(t *testing.T) {
 		}
 		ready := 0
 		w, _ := newCluster(t, cluster.Setup{
-			F: c.f, Clients: 1, PerClient: requests, Taps: taps(drop, allNodes[:3*c.f+1]...),
+			F: c.f, Clients: 1, PerClient: requests, Taps: hookAdversaries(drop, allNodes[:3*c.f+1]...),
 			Replica: func(cfg *protocols.Config) []protocols.Node {
 				lanes := newReplica(cfg)
 				if cfg.Self == 0 {
@@ -163,12 +163,12 @@ func (s spy) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Ver
 // A request sent to only one correct node is served by all. Each node verifies and propagates it once.
 func TestRequestSentToOneNodeIsServed(t *testing.T) {
 	const requests = 10
-	w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: requests, Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: requests, Taps: hookAdversaries(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if to == 2 {
 			return m
 		}
 		return nil
-	}, c0)})
+	}, firstClient)})
 	w.Finish(t, time.Minute)
 	w.Run(t, time.Second)
 	stats := w.Sim.Stats()
@@ -193,17 +193,17 @@ func alteredRequest(env protocols.Env, m *Signed, change func(*protocols.Request
 // An invalid authenticator costs only a MAC check. It causes no signature verification and no blacklisting.
 func TestBadAuthenticator(t *testing.T) {
 	const requests = 200
-	w, n := newCluster(t, cluster.Setup{Clients: 2, PerClient: requests, Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 2, PerClient: requests, Taps: hookAdversaries(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if s, ok := m.(*Signed); ok && to == 0 {
 			return &Signed{Request: s.Request, MACs: flipAll(s.MACs)}
 		}
 		return m
-	}, c0, c0+1)})
+	}, firstClient, firstClient+1)})
 	w.Finish(t, time.Minute)
 	require.Empty(t, n.suspects)
 	stats := w.Sim.Stats()
 	for i := range w.N {
-		require.Equal(t, 2*requests, n.executed[protocols.NodeID(i)])
+		require.Equal(t, 2*requests, n.executedCounts[protocols.NodeID(i)])
 		require.EqualValues(t, 2*requests, stats.Node(protocols.NodeID(i)).Ops[protocols.OpVerify], "node %d", i)
 	}
 }
@@ -221,19 +221,19 @@ func flipAll(b []byte) []byte {
 func TestBlacklistedClient(t *testing.T) {
 	const requests = 10
 	first := true
-	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: requests, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: requests, Liars: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if s, ok := m.(*Signed); ok && to == 0 && first {
 			first = false
 			return alteredRequest(env, s, func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })
 		}
 		return m
-	}, c0)})
+	}, firstClient)})
 	w.Run(t, time.Second)
 	w.Finish(t, time.Minute)
 	require.Len(t, n.suspects, 1)
-	require.Equal(t, c0, n.suspects[0].Peer)
-	require.True(t, w.Nodes[0][laneVerification].(*verification).isBanned(c0))
-	require.Equal(t, requests, n.executed[0])
+	require.Equal(t, firstClient, n.suspects[0].Peer)
+	require.True(t, w.Nodes[0][laneVerification].(*verification).isBanned(firstClient))
+	require.Equal(t, requests, n.executedCounts[0])
 }
 
 // An invalid signature in a PROPAGATE is attributed to the sending node, not to the client.
@@ -262,12 +262,12 @@ func TestForgedPropagateIsBlamedOnSender(t *testing.T) {
 	w.Answered(t, time.Minute, 10)
 	found := w.Sim.Finish()
 	require.NotEmpty(t, found, "the injected bug had no effect")
-	require.Equal(t, reasonsInvariant, found[0].Invariant)
+	require.Equal(t, justificationInvariantName, found[0].Invariant)
 }
 
 // If a client signs two bodies for one timestamp, all nodes execute the same one.
 func TestTwoBodiesForOneTimestamp(t *testing.T) {
-	w, n := newCluster(t, cluster.Setup{Clients: 2, PerClient: 10, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 2, PerClient: 10, Liars: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if s, ok := m.(*Signed); ok && to > 1 {
 			return alteredRequest(env, s, func(r *protocols.Request) {
 				r.Op = flipBit(r.Op)
@@ -275,21 +275,21 @@ func TestTwoBodiesForOneTimestamp(t *testing.T) {
 			})
 		}
 		return m
-	}, c0)})
+	}, firstClient)})
 	w.Finish(t, time.Minute)
 	w.Run(t, time.Second)
 	for i := range w.N {
-		require.Equal(t, n.executed[0], n.executed[protocols.NodeID(i)])
+		require.Equal(t, n.executedCounts[0], n.executedCounts[protocols.NodeID(i)])
 	}
-	require.Greater(t, n.executed[0], 10)
-	require.LessOrEqual(t, n.executed[0], 20, "each at most once")
+	require.Greater(t, n.executedCounts[0], 10)
+	require.LessOrEqual(t, n.executedCounts[0], 20, "each at most once")
 }
 
 // A replayed request gets the cached reply, and is neither ordered nor executed again.
 func TestReplayedRequestGetsCachedReply(t *testing.T) {
 	const copies = 99
 	var kept *Signed
-	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 2, Taps: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+	w, n := newCluster(t, cluster.Setup{Clients: 1, PerClient: 2, Taps: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if kept == nil {
 			kept = m.(*Signed)
 		} else if m != kept {
@@ -298,13 +298,13 @@ func TestReplayedRequestGetsCachedReply(t *testing.T) {
 			}
 		}
 		return m
-	}, c0)})
+	}, firstClient)})
 	w.Finish(t, time.Minute)
 	w.Run(t, time.Second)
 	for i := range w.N {
-		require.Equal(t, 2, n.executed[protocols.NodeID(i)])
+		require.Equal(t, 2, n.executedCounts[protocols.NodeID(i)])
 	}
-	require.Equal(t, map[string]int{"i0": 2 * w.N, "i1": 2 * w.N}, n.ordered)
+	require.Equal(t, map[string]int{"i0": 2 * w.N, "i1": 2 * w.N}, n.orderedSlotCounts)
 	for _, mt := range w.Sim.Stats().Types {
 		if mt.Name == "REPLY" {
 			require.EqualValues(t, (2+copies)*w.N, mt.Sent)
@@ -334,7 +334,8 @@ func TestPrepareWaitsForCopies(t *testing.T) {
 			return m
 		}
 		w, _ := newCluster(t, cluster.Setup{
-			Clients: 1, PerClient: 1, Taps: taps(tap, 0, 1, 2, 3, c0), Options: map[string]int64{"resend": int64(time.Second)},
+			Clients: 1, PerClient: 1, Taps: hookAdversaries(tap, 0, 1, 2, 3, firstClient),
+			Options: map[string]int64{"resend": int64(time.Second)},
 			Replica: map[bool]func(*protocols.Config) []protocols.Node{false: newReplica, true: withBug(bugPrepareUnready)}[mistake],
 			// Quorums now need node 2.
 		}, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{3}})
@@ -355,7 +356,7 @@ func TestPrepareWaitsForCopies(t *testing.T) {
 func TestBackupsDoNotExecute(t *testing.T) {
 	w, n := newCluster(t, cluster.Setup{
 		Clients: 3, PerClient: 1, Options: map[string]int64{"lambda": int64(time.Hour), "new_view_timeout": int64(time.Hour)},
-		Taps: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Taps: hookAdversaries(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if _, ok := m.(*pbft.Commit); ok && env.Path() == "i0" {
 				return nil
 			}
@@ -363,9 +364,9 @@ func TestBackupsDoNotExecute(t *testing.T) {
 		}, 0, 1, 2, 3),
 	})
 	w.Run(t, 10*time.Second)
-	require.Empty(t, n.executed)
-	require.Zero(t, n.ordered["i0"])
-	require.Positive(t, n.ordered["i1"])
+	require.Empty(t, n.executedCounts)
+	require.Zero(t, n.orderedSlotCounts["i0"])
+	require.Positive(t, n.orderedSlotCounts["i1"])
 	require.Empty(t, w.Samples)
 }
 
@@ -377,7 +378,7 @@ func TestSilentBackup(t *testing.T) {
 	}
 	w, n := newCluster(t, cluster.Setup{
 		Clients: 8, PerClient: requests / 8, Options: map[string]int64{"checkpoint": 16, "propagate_delay": 1},
-		Liars: taps(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		Liars: hookAdversaries(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if _, ok := m.(*pbft.PrePrepare); ok && env.Path() == "i1" {
 				return nil
 			}
@@ -386,13 +387,15 @@ func TestSilentBackup(t *testing.T) {
 	})
 	w.Finish(t, time.Minute)
 	require.Empty(t, n.suspects)
-	require.Empty(t, n.changes)
+	require.Empty(t, n.viewByNode)
 	for _, i := range []protocols.NodeID{0, 2, 3} {
 		lanes := w.Nodes[i]
 		p, m, x := lanes[lanePropagation].(*propagation), lanes[laneMonitor].(*monitor), lanes[laneInstances+1].(*instance)
 		for what, size := range map[string]int{
-			"bodies": len(p.pool.entries), "batches to release": len(p.unpruned), "timed requests": len(m.tracker.requests),
-			"held identifiers": len(x.ready), "bodies to execute": len(lanes[laneExecution].(*execution).bodies),
+			"bodies": len(p.pool.entries), "batches to release": len(p.unprunedBatches),
+			"timed requests":    len(m.tracker.requests),
+			"held identifiers":  len(x.readyRequests),
+			"bodies to execute": len(lanes[laneExecution].(*execution).bodies),
 		} {
 			require.Less(t, size, 400, "%s at node %d after %d requests", what, i, requests)
 		}
@@ -403,13 +406,13 @@ func TestSilentBackup(t *testing.T) {
 func TestMasterCrash(t *testing.T) {
 	w, n := newCluster(t, cluster.Setup{Clients: 8, PerClient: 600}, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(time.Second), For: time.Hour, Nodes: []protocols.NodeID{0}})
 	w.Finish(t, time.Minute)
-	require.Equal(t, map[protocols.NodeID]uint64{1: 1, 2: 1, 3: 1}, n.changes)
+	require.Equal(t, map[protocols.NodeID]uint64{1: 1, 2: 1, 3: 1}, n.viewByNode)
 	worst := time.Duration(0)
 	for _, s := range w.Samples {
 		worst = max(worst, s.Finished.Sub(s.Sent))
 	}
 	require.Less(t, worst, 3*time.Second, "two periods and the change")
-	require.Equal(t, 8*600, n.executed[1])
+	require.Equal(t, 8*600, n.executedCounts[1])
 }
 
 // Clients that join and leave cause no suspicion.
@@ -429,7 +432,7 @@ func TestDynamicLoadCausesNoInstanceChange(t *testing.T) {
 	w, n := newCluster(t, cluster.Setup{Plan: plan})
 	w.Finish(t, time.Minute)
 	require.Empty(t, n.suspects)
-	require.Empty(t, n.changes)
+	require.Empty(t, n.viewByNode)
 }
 
 // Neither rejected operations nor slow execution count against the master.
@@ -457,8 +460,8 @@ func TestExecutionDoesNotCountAgainstMaster(t *testing.T) {
 			})
 			w.Finish(t, time.Minute)
 			require.Empty(t, n.suspects)
-			require.Empty(t, n.changes)
-			require.Equal(t, 100*perClient, n.executed[0])
+			require.Empty(t, n.viewByNode)
+			require.Equal(t, 100*perClient, n.executedCounts[0])
 		})
 	}
 }
@@ -477,19 +480,20 @@ func TestLaggardFollowsChange(t *testing.T) {
 		}
 		return m
 	}
-	w, n := newCluster(t, cluster.Setup{Clients: 4, PerClient: 1500, Taps: taps(silent, 0)},
-		netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(500 * ms), For: 6 * time.Second, Nodes: []protocols.NodeID{3}, Peers: []protocols.NodeID{0, 1, 2, c0, c0 + 1, c0 + 2, c0 + 3}})
+	w, n := newCluster(t, cluster.Setup{Clients: 4, PerClient: 1500, Taps: hookAdversaries(silent, 0)},
+		netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(500 * ms), For: 6 * time.Second, Nodes: []protocols.NodeID{3}, Peers: []protocols.NodeID{0, 1, 2, firstClient, firstClient + 1, firstClient + 2, firstClient + 3}})
 	w.Finish(t, time.Minute)
 	w.Run(t, 5*time.Second)
-	require.Positive(t, n.changes[0])
+	require.Positive(t, n.viewByNode[0])
 	for i := range w.N {
 		lanes := w.Nodes[protocols.NodeID(i)]
-		require.Equal(t, n.changes[0], lanes[laneMonitor].(*monitor).votes.cpi, "node %d", i)
+		require.Equal(t, n.viewByNode[0], lanes[laneMonitor].(*monitor).votes.view, "node %d", i)
 		for k := range 2 {
-			require.Equal(t, n.changes[0], lanes[laneInstances+k].(*instance).orderer.View(), "node %d, instance %d", i, k)
+			require.Equal(t, n.viewByNode[0], lanes[laneInstances+k].(*instance).orderer.View(), "node %d, instance %d",
+				i, k)
 		}
 	}
-	require.Equal(t, 4*1500, n.executed[0])
+	require.Equal(t, 4*1500, n.executedCounts[0])
 }
 
 // Nodes that restart after voting complete the instance change.
@@ -500,7 +504,7 @@ func TestRestartWhileVoting(t *testing.T) {
 		netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(1400 * ms), For: 300 * ms, Groups: [][]protocols.NodeID{{1}, {2}, {3}}},
 		netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(1600 * ms), For: 50 * ms, Nodes: []protocols.NodeID{1, 2, 3}})
 	w.Finish(t, time.Minute)
-	require.Equal(t, map[protocols.NodeID]uint64{1: 1, 2: 1, 3: 1}, n.changes)
+	require.Equal(t, map[protocols.NodeID]uint64{1: 1, 2: 1, 3: 1}, n.viewByNode)
 }
 
 // Faulty clients and nodes cannot make a correct node store or send unbounded data, or skip a signature check.
@@ -509,14 +513,14 @@ func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 		answered := 0
 		w, _ := newCluster(t, cluster.Setup{
 			Clients: 1, PerClient: 3,
-			Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			Liars: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if p, ok := m.(*Propagate); ok && to == 0 {
 					env.Send(to, p)
 					return &Propagate{Requests: slices.Repeat(p.Requests[:1], 4096)}
 				}
 				return m
 			}, 3),
-			Taps: taps(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			Taps: hookAdversaries(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if h, ok := m.(*Have); ok && to == 3 && h.Again {
 					answered = max(answered, len(h.Idents))
 				}
@@ -525,7 +529,7 @@ func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 		})
 		w.Finish(t, time.Minute)
 		require.Positive(t, answered)
-		require.LessOrEqual(t, answered, propagateMax)
+		require.LessOrEqual(t, answered, maxPropagateRequests)
 	})
 
 	// A client signs a request far ahead and then many old ones, which will never be executed.
@@ -534,7 +538,7 @@ func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 		sent := make(map[protocols.NodeID]int)
 		w, n := newCluster(t, cluster.Setup{
 			Clients: 3, PerClient: 900, Options: map[string]int64{"checkpoint": 8},
-			Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			Liars: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 				if m.Tag() != TagSigned {
 					return m
 				}
@@ -551,35 +555,35 @@ func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 					env.Send(to, at(i+1))
 				}
 				return nil
-			}, c0),
+			}, firstClient),
 		})
 		w.Finish(t, time.Minute)
 		require.Greater(t, sent[0], 1)
-		require.Empty(t, n.changes, "obsolete requests must not cause an instance change")
+		require.Empty(t, n.viewByNode, "obsolete requests must not cause an instance change")
 		for i := range w.N {
 			lanes := w.Nodes[protocols.NodeID(i)]
-			require.Zero(t, lanes[lanePropagation].(*propagation).pool.openByClient[c0], "node %d", i)
-			require.Zero(t, lanes[laneMonitor].(*monitor).tracker.open, "node %d", i)
+			require.Zero(t, lanes[lanePropagation].(*propagation).pool.openByClient[firstClient], "node %d", i)
+			require.Zero(t, lanes[laneMonitor].(*monitor).tracker.openCount, "node %d", i)
 		}
 	})
 
 	// A cached verification must not cover the same request with a different signature.
 	t.Run("another signature for a request that was checked", func(t *testing.T) {
-		w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: 3, Liars: taps(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: 3, Liars: hookAdversaries(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if to != 0 || m.Tag() != TagSigned {
 				return m
 			}
 			env.Send(to, m)
 			return alteredRequest(env, m.(*Signed), func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })
-		}, c0)})
+		}, firstClient)})
 		w.Run(t, time.Second)
 		w.Finish(t, time.Minute)
-		require.True(t, w.Nodes[0][laneVerification].(*verification).isBanned(c0))
+		require.True(t, w.Nodes[0][laneVerification].(*verification).isBanned(firstClient))
 	})
 
-	require.True(t, hasOnlyIdentifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: c0}.request()}}))
+	require.True(t, hasOnlyIdentifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: firstClient}.request()}}))
 	for _, r := range []protocols.Request{{}, {Ident: make([]byte, 32), Op: []byte{1}}, {Ident: make([]byte, 32), Auth: []byte{1}}} {
-		require.False(t, hasOnlyIdentifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: c0}.request(), r}}))
+		require.False(t, hasOnlyIdentifiers(&pbft.PrePrepare{Requests: []protocols.Request{Ident{Client: firstClient}.request(), r}}))
 		require.False(t, hasOnlyIdentifiers(&pbft.Batch{Requests: []protocols.Request{r}}))
 	}
 }
@@ -591,7 +595,7 @@ func TestLargeRequestsAreSentOnce(t *testing.T) {
 	narrow.Places[0].Link.Up, narrow.Places[0].Link.Down = 100_000_000, 100_000_000
 	w, n := newCluster(t, cluster.Setup{Clients: 8, PerClient: 2, OpBytes: 500_000, Topology: narrow})
 	w.Finish(t, time.Minute)
-	require.Empty(t, n.changes)
+	require.Empty(t, n.viewByNode)
 	for _, mt := range w.Sim.Stats().Types {
 		if mt.Name == "PROPAGATE" {
 			require.EqualValues(t, w.Want()*w.N*(w.N-1), mt.Sent)

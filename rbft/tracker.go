@@ -10,21 +10,21 @@ import (
 
 // requestTracker records which instances have ordered each request.
 //
-// Invariant: open is the number of dispatched requests that the master has not ordered, and lead[k] is the number of
-// requests that backup k has ordered and the master has not. Both count only entries of requests.
+// Invariant: openCount is the number of dispatched requests that the master has not ordered, and backupLead[k] is the
+// number of requests that backup k has ordered and the master has not. Both count only entries of the requests map.
 type requestTracker struct {
-	requests map[protocols.RequestKey]*trackedRequest
-	open     int
-	lead     []int
+	requests   map[protocols.RequestKey]*trackedRequest
+	openCount  int
+	backupLead []int
 
 	// pending lists the open requests, oldest first. Ordered requests are removed lazily.
 	pending []protocols.RequestKey
-	// awaitingBackups lists the requests that the master has ordered in this period, and expiring those of the previous
-	// period.
-	awaitingBackups, expiring []protocols.RequestKey
+	// awaitingBackups lists the requests that the master has ordered in this period. expiringRequests lists the
+	// requests that it ordered in the previous period.
+	awaitingBackups, expiringRequests []protocols.RequestKey
 
-	done       requestSet // requests that are no longer tracked
-	masterDone requestSet // requests that the master has ordered or may skip as obsolete
+	doneRequests requestSet // requests that are no longer tracked
+	masterDone   requestSet // requests that the master has ordered or may skip as obsolete
 }
 
 // trackedRequest records the progress of one request through the instances.
@@ -33,7 +33,9 @@ type trackedRequest struct {
 	dispatched      bool           // the request has been passed to the instances
 	orderedBy       uint64         // bit k is set once instance k has ordered the request
 	masterOrderedAt protocols.Time // when the master ordered the request
-	maxLatency      time.Duration  // how long the master may take; 0 until a backup has ordered it
+	// maxLatency is the time that the master may take to order the request. It is 0 until a backup has ordered the
+	// request.
+	maxLatency time.Duration
 }
 
 func (t *trackedRequest) masterOrdered() bool { return t.orderedBy&1 != 0 }
@@ -45,9 +47,9 @@ func (t *trackedRequest) overdue(now protocols.Time) bool {
 
 // reduceLead removes a request from the lead of every backup that has ordered it.
 func (r *requestTracker) reduceLead(t *trackedRequest) {
-	for k := range r.lead {
+	for k := range r.backupLead {
 		if k > 0 && t.orderedBy&(1<<k) != 0 {
-			r.lead[k]--
+			r.backupLead[k]--
 		}
 	}
 }
@@ -58,21 +60,21 @@ func (r *requestTracker) remove(k protocols.RequestKey) {
 		if !t.masterOrdered() {
 			r.reduceLead(t)
 			if t.dispatched {
-				r.open--
+				r.openCount--
 			}
 		}
 		delete(r.requests, k)
 	}
-	r.done.add(k)
+	r.doneRequests.add(k)
 }
 
 // expire stops tracking the requests that the master ordered in the previous period, so that a stalled backup holds no
 // memory.
 func (r *requestTracker) expire() {
-	for _, k := range r.expiring {
+	for _, k := range r.expiringRequests {
 		if t := r.requests[k]; t != nil && t.masterOrdered() {
 			r.remove(k)
 		}
 	}
-	r.expiring, r.awaitingBackups = r.awaitingBackups, r.expiring[:0]
+	r.expiringRequests, r.awaitingBackups = r.awaitingBackups, r.expiringRequests[:0]
 }

@@ -18,22 +18,23 @@ type verification struct {
 	banDuration time.Duration
 	bannedUntil map[protocols.NodeID]protocols.Time // expiry time of each ban
 	banQueue    []protocols.NodeID                  // banned clients, earliest expiry first
-	// verified caches the digests of recently verified requests, so that a retransmission is not verified again.
-	verified     map[protocols.RequestKey]protocols.Digest
-	evictionRing []protocols.RequestKey
-	nextEviction int
+	// verifiedDigests caches the digests of recently verified requests, so that a retransmission is not verified again.
+	verifiedDigests map[protocols.RequestKey]protocols.Digest
+	evictionRing    []protocols.RequestKey
+	nextEviction    int
 }
 
 // Maximum sizes of the cache of verified requests and of the blacklist.
 const (
-	verifiedMax = 1 << 14
-	bannedMax   = 1 << 12
+	maxVerifiedDigests = 1 << 14
+	maxBannedClients   = 1 << 12
 )
 
 func newVerification(c *protocols.Config) *verification {
 	return &verification{
 		cfg: c, banDuration: c.Options.Duration("blacklist"),
-		bannedUntil: make(map[protocols.NodeID]protocols.Time), verified: make(map[protocols.RequestKey]protocols.Digest),
+		bannedUntil:     make(map[protocols.NodeID]protocols.Time),
+		verifiedDigests: make(map[protocols.RequestKey]protocols.Digest),
 	}
 }
 
@@ -51,7 +52,8 @@ func (x *verification) Receive(e *protocols.Envelope, m protocols.Message, v pro
 	switch m := m.(type) {
 	case *Signed:
 		x.onRequest(e.From, m, v.OK(0))
-	case *probe.Probe: // takes the same path as the request, so that it cannot overtake it
+	// A probe passes through the same lanes as its request, so that it cannot overtake the request.
+	case *probe.Probe:
 		if e.From.IsClient() && !x.isBanned(e.From) {
 			x.env.Post(lanePropagation, &probePost{protocols.RequestKey{Client: e.From, Timestamp: m.Timestamp}, m.Round})
 		}
@@ -66,7 +68,7 @@ func (x *verification) onRequest(from protocols.NodeID, m *Signed, authentic boo
 		return
 	}
 	k, d := r.Key(), m.digest(x.env.Auth()) // d covers the signature, so a different signature misses the cache
-	if known, ok := x.verified[k]; !ok || known != d {
+	if known, ok := x.verifiedDigests[k]; !ok || known != d {
 		if !validSignature(x.env, r) {
 			x.blacklist(r.Client)
 			return
@@ -98,7 +100,7 @@ func (x *verification) isBanned(c protocols.NodeID) bool {
 // have received a valid signature, and an instance may need the request.
 func (x *verification) blacklist(c protocols.NodeID) {
 	now := x.env.Now()
-	for len(x.banQueue) > 0 && (len(x.banQueue) >= bannedMax || x.bannedUntil[x.banQueue[0]] <= now) {
+	for len(x.banQueue) > 0 && (len(x.banQueue) >= maxBannedClients || x.bannedUntil[x.banQueue[0]] <= now) {
 		delete(x.bannedUntil, x.banQueue[0])
 		x.banQueue = x.banQueue[1:]
 	}
@@ -110,22 +112,22 @@ func (x *verification) blacklist(c protocols.NodeID) {
 }
 
 func (x *verification) cacheVerified(k protocols.RequestKey, d protocols.Digest) {
-	if _, ok := x.verified[k]; !ok {
-		if len(x.evictionRing) < verifiedMax {
+	if _, ok := x.verifiedDigests[k]; !ok {
+		if len(x.evictionRing) < maxVerifiedDigests {
 			x.evictionRing = append(x.evictionRing, k)
 		} else {
-			delete(x.verified, x.evictionRing[x.nextEviction])
+			delete(x.verifiedDigests, x.evictionRing[x.nextEviction])
 			x.evictionRing[x.nextEviction] = k
-			x.nextEviction = (x.nextEviction + 1) % verifiedMax
+			x.nextEviction = (x.nextEviction + 1) % maxVerifiedDigests
 		}
 	}
-	x.verified[k] = d
+	x.verifiedDigests[k] = d
 }
 
 // Bounds implements protocols.Bounded.
 func (x *verification) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
-		protocols.Bound{Quantity: "remembered checks of requests", Value: uint64(len(x.verified)), Max: verifiedMax},
-		protocols.Bound{Quantity: "blacklisted clients", Value: uint64(len(x.bannedUntil)), Max: bannedMax},
+		protocols.Bound{Quantity: "cached request verifications", Value: uint64(len(x.verifiedDigests)), Max: maxVerifiedDigests},
+		protocols.Bound{Quantity: "blacklisted clients", Value: uint64(len(x.bannedUntil)), Max: maxBannedClients},
 	)
 }

@@ -10,24 +10,27 @@ import (
 
 // instanceChangeVotes sends this node's INSTANCE_CHANGE votes and counts the votes of all nodes.
 //
-// Invariant: cpi never decreases, and each node has at most one vote per view.
+// Invariant: the view never decreases, and each node has at most one vote per view.
 type instanceChangeVotes struct {
 	cfg                *protocols.Config
 	env                protocols.Env
 	quorum, weakQuorum int
-	durable            bool // option log
-	resend, expiry     time.Duration
+	// durable is set if the option "log" enables the write-ahead log.
+	durable                bool
+	resendInterval, expiry time.Duration
 
-	cpi uint64 // the paper's instance change counter, which is also the view
-	// tallies[d][node] is the time of the node's last vote to leave view cpi+d, or never.
-	tallies [votesAhead + 1][]protocols.Time
-	// latestVote is the view that each node last voted to enter. It lets this node catch up by more than votesAhead
+	view uint64 // the current view, which is also the paper's instance change counter (cpi)
+	// tallies[d][node] is the time of the node's last vote to leave the d-th view after the current one. It is the
+	// constant never if there is no such vote.
+	tallies [maxViewsAhead + 1][]protocols.Time
+	// latestVote is the view that each node last voted to enter. It lets this node catch up by more than maxViewsAhead
 	// views.
 	latestVote []uint64
 
-	own            ownVote
-	castAt         protocols.Time // when this node last sent its vote
-	repeatInterval time.Duration  // time between retransmissions of the vote, if longer than resend
+	own    ownVote
+	castAt protocols.Time // when this node last sent its vote
+	// repeatInterval is the time between retransmissions of the vote. It applies only if it exceeds resendInterval.
+	repeatInterval time.Duration
 	resendTimer    protocols.TimerID
 	join           joinBackoff
 }
@@ -37,30 +40,35 @@ type ownVote struct {
 	voted      bool // this node has voted to leave the view
 	suspecting bool // the reason for the vote persists, so the vote is retransmitted
 	skipViews  int  // number of following views that this node also votes to leave
-	joined     bool // the vote supports f+1 other voters, and is not withdrawn while they keep voting
-	binding    bool // another node may have left the view with this vote, so it cannot be withdrawn
-	withdrawn  bool // this node has withdrawn a vote
+	// joinedOtherVoters is set if this node voted to support f+1 other voters. It does not withdraw such a vote while
+	// they keep voting.
+	joinedOtherVoters bool
+	// irrevocable is set if another node may have counted this vote and left the view. The vote can then no longer be
+	// withdrawn.
+	irrevocable bool
+	withdrawn   bool // this node has withdrawn a vote
 }
 
-// joinBackoff sets how long f+1 nodes must keep voting before this node joins them (decision 11).
+// joinBackoff sets how long f+1 nodes must keep voting before this node joins them (see decision 11 in doc.go).
 type joinBackoff struct {
-	timer   protocols.TimerID
-	timeout time.Duration  // option new_view_timeout
-	count   uint           // number of recent joins; each doubles the timeout
-	lastAt  protocols.Time // time of the last join
+	timer      protocols.TimerID
+	timeout    time.Duration  // option new_view_timeout
+	count      uint           // number of recent joins; each doubles the timeout
+	lastJoinAt protocols.Time // time of the last join
 }
 
-// votesAhead is the number of future views for which votes are counted.
-const votesAhead = 8
+// maxViewsAhead is the number of future views for which votes are counted.
+const maxViewsAhead = 8
 
 const never protocols.Time = -1 << 62
 
 func newVotes(c *protocols.Config) instanceChangeVotes {
 	v := instanceChangeVotes{
 		cfg: c, quorum: protocols.Quorum(c.N, c.F), durable: c.Options.Bool("log"),
-		weakQuorum: protocols.WeakQuorum(c.F),
-		join:       joinBackoff{timeout: c.Options.Duration("new_view_timeout"), lastAt: never},
-		resend:     c.Options.Duration("resend"), expiry: c.Options.Duration("vote_expiry"), latestVote: make([]uint64, c.N),
+		weakQuorum:     protocols.WeakQuorum(c.F),
+		join:           joinBackoff{timeout: c.Options.Duration("new_view_timeout"), lastJoinAt: never},
+		resendInterval: c.Options.Duration("resend"), expiry: c.Options.Duration("vote_expiry"),
+		latestVote: make([]uint64, c.N),
 	}
 	for i := range v.tallies {
 		v.tallies[i] = make([]protocols.Time, c.N)
@@ -75,13 +83,13 @@ func (v *instanceChangeVotes) clearTally(i int) {
 	}
 }
 
-// start restores the view and this node's vote from the log. A restored vote is not binding: it is withdrawn if the
+// start restores the view and this node's vote from the log. A restored vote is not irrevocable: it is withdrawn if the
 // master performs well.
 func (v *instanceChangeVotes) start(env protocols.Env, boot protocols.Boot) {
 	v.env = env
 	for _, r := range boot.Records {
 		if m, ok := r.Message.(*VoteRecord); ok {
-			v.cpi, v.own.voted = m.CPI, m.Voted
+			v.view, v.own.voted = m.CPI, m.Voted
 		}
 	}
 	if v.own.voted {
@@ -97,7 +105,7 @@ func (v *instanceChangeVotes) vote() {
 	if first {
 		v.own.voted = true
 		if v.durable {
-			v.env.Log(&VoteRecord{CPI: v.cpi, Voted: true})
+			v.env.Log(&VoteRecord{CPI: v.view, Voted: true})
 		}
 	}
 	if first || v.resendTimer == 0 {
@@ -105,9 +113,9 @@ func (v *instanceChangeVotes) vote() {
 	}
 }
 
-// voteToSkip votes to leave the next skip views as well as the current one.
+// voteToSkip votes to leave the current view and the given number of following views.
 func (v *instanceChangeVotes) voteToSkip(skip int) {
-	if skip > v.own.skipViews && skip <= votesAhead {
+	if skip > v.own.skipViews && skip <= maxViewsAhead {
 		v.own.skipViews = skip
 		v.cast()
 	}
@@ -117,14 +125,14 @@ func (v *instanceChangeVotes) cast() {
 	v.castAt = v.env.Now()
 	if v.own.voted && v.own.suspecting {
 		v.tallies[0][v.cfg.Self] = v.env.Now()
-		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.cpi})
+		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view})
 	}
 	if v.own.skipViews > 0 {
 		v.tallies[v.own.skipViews][v.cfg.Self] = v.env.Now()
-		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.cpi + uint64(v.own.skipViews)})
+		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view + uint64(v.own.skipViews)})
 	}
 	if v.resendTimer == 0 {
-		v.resendTimer = v.env.SetTimer(v.resend, timerVote, 0)
+		v.resendTimer = v.env.SetTimer(v.resendInterval, timerVote, 0)
 	}
 }
 
@@ -133,8 +141,8 @@ func (v *instanceChangeVotes) onResendTimeout() {
 	v.resendTimer = 0
 	switch {
 	case !(v.own.voted && v.own.suspecting) && v.own.skipViews == 0:
-	case v.env.Now().Sub(v.castAt) < max(v.repeatInterval, 2*congestion(v.env, v.cfg)):
-		v.resendTimer = v.env.SetTimer(v.resend, timerVote, 0)
+	case v.env.Now().Sub(v.castAt) < max(v.repeatInterval, 2*sendQueueDelay(v.env, v.cfg)):
+		v.resendTimer = v.env.SetTimer(v.resendInterval, timerVote, 0)
 	default:
 		v.cast()
 	}
@@ -143,34 +151,34 @@ func (v *instanceChangeVotes) onResendTimeout() {
 // withdraw withdraws this node's vote after the master has passed a throughput or latency test. Otherwise votes caused
 // by unrelated incidents at different times could accumulate into a quorum.
 func (v *instanceChangeVotes) withdraw() {
-	if v.own.joined && v.hasWeakQuorum() {
+	if v.own.joinedOtherVoters && v.hasWeakQuorum() {
 		return // the vote supports other nodes and never depended on local measurements
 	}
 	v.own.suspecting = false
-	if !v.own.voted || v.own.binding {
+	if !v.own.voted || v.own.irrevocable {
 		return
 	}
-	v.own.voted, v.own.joined, v.own.withdrawn = false, false, true
+	v.own.voted, v.own.joinedOtherVoters, v.own.withdrawn = false, false, true
 	v.tallies[0][v.cfg.Self] = never
 	if v.durable {
-		v.env.Log(&VoteRecord{CPI: v.cpi})
+		v.env.Log(&VoteRecord{CPI: v.view})
 	}
-	v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.cpi, Stays: true})
+	v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view, Stays: true})
 }
 
 // reinstate is called when another node has left view cpi. It reports whether this node must cast a withdrawn vote
 // again: the other node may have counted that vote, and would be alone in the next view.
 func (v *instanceChangeVotes) reinstate(cpi uint64) bool {
-	if cpi != v.cpi || !v.own.withdrawn {
+	if cpi != v.view || !v.own.withdrawn {
 		return false
 	}
-	v.own.withdrawn, v.own.binding = false, true
+	v.own.withdrawn, v.own.irrevocable = false, true
 	return true
 }
 
 // remove removes a vote that another node has withdrawn.
 func (v *instanceChangeVotes) remove(node int, cpi uint64) {
-	if d := cpi - v.cpi; d <= votesAhead {
+	if d := cpi - v.view; d <= maxViewsAhead {
 		v.tallies[d][node] = never
 	}
 	v.latestVote[node] = cpi // the node has left all views below cpi
@@ -178,11 +186,11 @@ func (v *instanceChangeVotes) remove(node int, cpi uint64) {
 
 // add counts another node's vote. If a quorum has voted to leave that view, it returns the view and true.
 func (v *instanceChangeVotes) add(node int, cpi uint64) (leave uint64, ok bool) {
-	if cpi < v.cpi || cpi == ^uint64(0) {
+	if cpi < v.view || cpi == ^uint64(0) {
 		return 0, false
 	}
 	v.latestVote[node] = cpi + 1
-	if d := cpi - v.cpi; d <= votesAhead {
+	if d := cpi - v.view; d <= maxViewsAhead {
 		v.tallies[d][node] = v.env.Now()
 		return cpi, v.hasQuorum(int(d))
 	}
@@ -201,7 +209,7 @@ func (v *instanceChangeVotes) add(node int, cpi uint64) (leave uint64, ok bool) 
 func (v *instanceChangeVotes) hasWeakQuorum() bool {
 	count, now := 0, v.env.Now()
 	for node, at := range v.tallies[0] {
-		if node != int(v.cfg.Self) && at != never && now.Sub(at) < 8*max(v.resend, v.repeatInterval) {
+		if node != int(v.cfg.Self) && at != never && now.Sub(at) < 8*max(v.resendInterval, v.repeatInterval) {
 			count++
 		}
 	}
@@ -209,10 +217,10 @@ func (v *instanceChangeVotes) hasWeakQuorum() bool {
 }
 
 // armJoinTimer starts the timer after which this node joins f+1 voters. A faulty primary can serve f+1 correct nodes
-// and starve the other f, so that no quorum ever suspects it (decision 11).
+// and starve the other f, so that no quorum ever suspects it (see decision 11 in doc.go).
 func (v *instanceChangeVotes) armJoinTimer() {
 	if v.join.timer == 0 && !v.own.voted && v.hasWeakQuorum() {
-		if v.env.Now().Sub(v.join.lastAt) > 64*v.join.timeout {
+		if v.env.Now().Sub(v.join.lastJoinAt) > 64*v.join.timeout {
 			v.join.count = 0
 		}
 		v.join.timer = v.env.SetTimer(v.join.timeout<<min(v.join.count, 6), timerJoin, 0)
@@ -226,11 +234,11 @@ func (v *instanceChangeVotes) onJoinTimeout() bool {
 		return false
 	}
 	v.join.count++
-	v.join.lastAt, v.own.joined = v.env.Now(), true
+	v.join.lastJoinAt, v.own.joinedOtherVoters = v.env.Now(), true
 	return true
 }
 
-// hasQuorum reports whether there is a quorum of unexpired votes to leave view cpi+d.
+// hasQuorum reports whether there is a quorum of unexpired votes to leave the d-th view after the current one.
 func (v *instanceChangeVotes) hasQuorum(d int) bool {
 	count, now := 0, v.env.Now()
 	for _, at := range v.tallies[d] {
@@ -243,14 +251,14 @@ func (v *instanceChangeVotes) hasQuorum(d int) bool {
 
 // advance moves to a higher view and discards the votes for earlier views.
 func (v *instanceChangeVotes) advance(cpi uint64) {
-	d := min(cpi-v.cpi, votesAhead+1)
+	d := min(cpi-v.view, maxViewsAhead+1)
 	for range d { // shift the tallies by one view at a time; d is small
 		first := v.tallies[0]
 		copy(v.tallies[:], v.tallies[1:])
-		v.tallies[votesAhead] = first
-		v.clearTally(votesAhead)
+		v.tallies[maxViewsAhead] = first
+		v.clearTally(maxViewsAhead)
 	}
-	v.cpi, v.own = cpi, ownVote{}
+	v.view, v.own = cpi, ownVote{}
 	v.env.CancelTimer(v.resendTimer)
 	v.env.CancelTimer(v.join.timer)
 	v.resendTimer, v.join.timer = 0, 0

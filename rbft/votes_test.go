@@ -16,30 +16,30 @@ func (s *monitorCluster) monitor(node protocols.NodeID) *monitor {
 	return s.Nodes[node][laneMonitor].(*monitor)
 }
 
-// silent returns a stub monitor that sends nothing.
-func silent() *stubLane { return &stubLane{} }
+// silentMonitor returns a stub monitor that sends nothing.
+func silentMonitor() *stubLane { return &stubLane{} }
 
 // A client with one request per second fills a latency window only every ten seconds, and the nodes' windows need not
 // be aligned. Their votes against an unfair master must still form a quorum.
 func TestVoteLastsUntilNextLatencyWindow(t *testing.T) {
-	const slow = c0 + 7
+	const slow = firstClient + 7
 	s := newMonitorCluster(t, loadScript{
-		arrive: constantRate(1), clients: 1000, options: map[string]int64{"omega_ratio": 2000},
-		hold: func(k int, view uint64, id Ident) time.Duration {
+		arrivalCount: constantRate(1), clients: 1000, options: map[string]int64{"omega_ratio": 2000},
+		orderingDelay: func(k int, view uint64, id Ident) time.Duration {
 			if k == 0 && view == 0 && id.Client == slow {
 				return 3 * ms
 			}
 			return 0
 		},
-	}, nil, map[int]*stubLane{0: silent()})
+	}, nil, map[int]*stubLane{0: silentMonitor()})
 	for node := range protocols.NodeID(3) {
 		s.Run(t, 3500*ms)
 		if node > 0 {
-			delete(s.monitor(node).clientLatency, slow) // as a restart does
+			delete(s.monitor(node).clientLatency, slow) // reset the latency window, as a restart would
 		}
 	}
 	s.Run(t, 20*time.Second)
-	require.Positive(t, s.reasons[noteUnfair])
+	require.Positive(t, s.reasons[reasonUnfairMaster])
 	for node := range protocols.NodeID(3) {
 		require.Len(t, s.changes[node+1], 1, "node %d; votes %v", node+1, s.votes)
 	}
@@ -65,7 +65,7 @@ func TestWithdrawnVotesForLaterViews(t *testing.T) {
 // return, so one more crash would stop the cluster.
 func TestWithdrawnVoteIsReinstatedWhenPeerChangesView(t *testing.T) {
 	s := newMonitorCluster(t, loadScript{
-		arrive: constantRate(1), clients: 20,
+		arrivalCount: constantRate(1), clients: 20,
 		suspectAt: map[protocols.NodeID]time.Duration{1: 500 * ms, 2: 2900 * ms, 3: 3100 * ms},
 	}, nil, nil)
 	late := netsim.Fault{Kind: netsim.FaultDelay, Nodes: []protocols.NodeID{1}, Peers: []protocols.NodeID{3}, OneWay: true, Delay: 200 * ms}
@@ -74,17 +74,18 @@ func TestWithdrawnVoteIsReinstatedWhenPeerChangesView(t *testing.T) {
 	require.Len(t, s.changes, 1, "node 3 changes view before node 1's withdrawal arrives")
 	s.Run(t, time.Second)
 	for node := range protocols.NodeID(4) {
-		require.EqualValues(t, 1, s.monitor(node).votes.cpi, "node %d", node)
+		require.EqualValues(t, 1, s.monitor(node).votes.view, "node %d", node)
 	}
 }
 
 // Nodes join f+1 persistent voters at different times. They keep their votes until a quorum forms, although the master
 // passes their own tests.
 func TestJoinedVoteIsKeptWhileWeakQuorumVotes(t *testing.T) {
-	insists := func() *stubLane { return voterAmong(7, 0, forever, 0) }
-	s := newMonitorCluster(t, loadScript{f: 2, arrive: constantRate(1), clients: 20}, nil, map[int]*stubLane{2: silent(), 3: silent(), 4: insists(), 5: insists(), 6: insists()})
+	insists := func() *stubLane { return votingMonitorForNodes(7, 0, forever, 0) }
+	s := newMonitorCluster(t, loadScript{maxFaulty: 2, arrivalCount: constantRate(1), clients: 20}, nil,
+		map[int]*stubLane{2: silentMonitor(), 3: silentMonitor(), 4: insists(), 5: insists(), 6: insists()})
 	s.Run(t, ms)
-	s.monitor(1).votes.join.count, s.monitor(1).votes.join.lastAt = 3, 0 // lengthen its join timeout
+	s.monitor(1).votes.join.count, s.monitor(1).votes.join.lastJoinAt = 3, 0 // lengthen its join timeout
 	s.Run(t, 17*time.Second)
 	for node := range protocols.NodeID(2) {
 		require.Len(t, s.changes[node], 1, "node %d; votes %v", node, s.votes)

@@ -20,7 +20,7 @@ func Mistakes() []zoo.Mistake {
 		},
 		{
 			Name: "rbft-pooled-votes", Wrong: "votes to leave different views are counted together",
-			Breaks: "reasons", NewReplica: withBug(bugPoolVotes),
+			Breaks: "reasons", NewReplica: withBug(bugMergeVotesAcrossViews),
 		},
 		{
 			Name: "rbft-framed", Wrong: "a client is blacklisted for an invalid signature on a request that another node propagated",
@@ -72,26 +72,26 @@ func bugPrepareUnready(lanes []protocols.Node) {
 			for i := range p.Requests {
 				r := &p.Requests[i]
 				if id := (Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}); !x.isReady(id) {
-					x.ready[id.key()] = append(x.ready[id.key()], id)
+					x.readyRequests[id.key()] = append(x.readyRequests[id.key()], id)
 					added = append(added, id)
 				}
 			}
 			next(m)
 			for _, id := range added {
-				rest := slices.DeleteFunc(x.ready[id.key()], func(held Ident) bool { return held == id })
-				if x.ready[id.key()] = rest; len(rest) == 0 {
-					delete(x.ready, id.key())
+				rest := slices.DeleteFunc(x.readyRequests[id.key()], func(held Ident) bool { return held == id })
+				if x.readyRequests[id.key()] = rest; len(rest) == 0 {
+					delete(x.readyRequests, id.key())
 				}
 			}
 		}})
 	}
 }
 
-func bugPoolVotes(lanes []protocols.Node) {
+func bugMergeVotesAcrossViews(lanes []protocols.Node) {
 	x := lanes[laneMonitor].(*monitor)
 	decorate(lanes, laneMonitor, zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
-		if c, ok := m.(*InstanceChange); ok && c.CPI > x.votes.cpi && c.CPI-x.votes.cpi <= votesAhead {
-			m = &InstanceChange{CPI: x.votes.cpi, Again: c.Again, Stays: c.Stays}
+		if c, ok := m.(*InstanceChange); ok && c.CPI > x.votes.view && c.CPI-x.votes.view <= maxViewsAhead {
+			m = &InstanceChange{CPI: x.votes.view, Again: c.Again, Stays: c.Stays}
 		}
 		next(m)
 	}})
@@ -132,22 +132,23 @@ func bugSingleSample(lanes []protocols.Node) {
 		if l == nil {
 			return
 		}
-		master, backup, ok := meanLatencies(1, func(k int) latencySum { return l.current[k].add(l.previous[k]) }, x.instances)
-		if ok && master-backup > x.limits.omega {
-			x.suspect(noteSlow)
+		master, backup, ok := meanLatencies(1, func(k int) latencySum { return l.current[k].add(l.previous[k]) },
+			x.instanceCount)
+		if ok && master-backup > x.limits.maxLatencyGap {
+			x.suspect(reasonSlowMaster)
 		}
 	}})
 }
 
 func bugIgnorePending(lanes []protocols.Node) {
-	lanes[laneMonitor] = &blindMonitor{lanes[laneMonitor].(*monitor)}
+	lanes[laneMonitor] = &ageIgnoringMonitor{lanes[laneMonitor].(*monitor)}
 }
 
-// blindMonitor hides the pending requests from the monitor's timers, so that their age is never checked.
-type blindMonitor struct{ *monitor }
+// ageIgnoringMonitor hides the pending requests from the monitor's timers, so that their age is never checked.
+type ageIgnoringMonitor struct{ *monitor }
 
 // Timeout implements protocols.Node.
-func (b *blindMonitor) Timeout(t protocols.Timer) {
+func (b *ageIgnoringMonitor) Timeout(t protocols.Timer) {
 	x, pending := b.monitor, b.tracker.pending
 	x.tracker.pending = nil
 	x.Timeout(t)
@@ -160,7 +161,7 @@ func (b *blindMonitor) Timeout(t protocols.Timer) {
 func bugAverageBackups(lanes []protocols.Node) {
 	x := lanes[laneMonitor].(*monitor)
 	decorate(lanes, laneMonitor, zoo.Rule{After: func() {
-		backups, sum := x.period.counts[1:], uint64(0)
+		backups, sum := x.period.orderedCounts[1:], uint64(0)
 		for _, n := range backups {
 			sum += n
 		}

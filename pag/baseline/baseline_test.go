@@ -20,21 +20,21 @@ import (
 
 // simulation describes a run in which one source sends one update per round to n members.
 type simulation struct {
-	n, f, window, rounds int
-	updateSize           int // of an update in bytes
-	lossPPM              int64
-	freeRiderPercent     int // per cent of the members that forward nothing
-	newNode              func(c *pag.Config) protocols.Node
+	memberCount, fanout, window, rounds int
+	updateSize                          int // in bytes
+	lossPPM                             int64
+	freeRiderPercent                    int // per cent of the members that forward nothing
+	newNode                             func(c *pag.Config) protocols.Node
 }
 
 // disseminationStats is the result of a simulation, which runs until all updates have expired.
 type disseminationStats struct {
-	spreadShare     float64 // share of the updates that more than a tenth of the members got
-	delivery        float64 // mean share of the members that got such an update
-	roundsTo99      float64 // mean rounds to reach 99 % of the members, over the updates that did so
-	shareReaching99 float64 // share of the updates that reached 99 % of the members
-	copies          float64 // copies sent per update and member
-	latency         float64 // mean time from creation to delivery, in seconds
+	shareOfUpdatesSpread   float64 // share of the updates that more than a tenth of the members got
+	deliveryRatio          float64 // mean share of the members reached, over the updates that spread
+	roundsToReach99Percent float64 // mean rounds to reach 99 % of the members, over the updates that did so
+	shareReaching99Percent float64 // share of the updates that reached 99 % of the members
+	copiesPerMember        float64 // copies sent per update and member
+	latency                float64 // mean time from creation to delivery, in seconds
 }
 
 const (
@@ -51,8 +51,8 @@ func (w simulation) run(t *testing.T) disseminationStats {
 	var waited time.Duration
 	var config *pag.Config
 	config = &pag.Config{
-		Relations: pag.Relations{Successors: w.f, Monitors: 1, Targets: w.f},
-		Genesis:   &pag.Epoch{Members: protocols.Replicas(w.n), Sources: []protocols.NodeID{sourceID}},
+		Relations: pag.Relations{Successors: w.fanout, Monitors: 1, Targets: w.fanout},
+		Genesis:   &pag.Epoch{Members: protocols.Replicas(w.memberCount), Sources: []protocols.NodeID{sourceID}},
 		Scheme:    scheme, Buffermap: buffermap, Window: w.window, Expiry: expiry, Memory: 4,
 		Round: time.Second, Start: protocols.Time(time.Second),
 		Produce: func(_ protocols.NodeID, round uint64) [][]byte {
@@ -78,14 +78,14 @@ func (w simulation) run(t *testing.T) disseminationStats {
 	ride := FreeRide()
 	options, err := protocols.ResolveOptions(ride.Options, nil)
 	require.NoError(t, err)
-	for _, id := range append(protocols.Replicas(w.n), sourceID) {
+	for _, id := range append(protocols.Replicas(w.memberCount), sourceID) {
 		host, err := sim.AddHost(netsim.HostSpec{})
 		require.NoError(t, err)
 		spec := netsim.NodeSpec{ID: id, Host: host, New: func() []protocols.Node {
 			return []protocols.Node{w.newNode(config)}
 		}}
 		if id != sourceID && int(id)*37%100 < w.freeRiderPercent {
-			spec.Adversary = ride.New(&protocols.Config{Self: id, N: w.n, Replicas: protocols.Replicas(w.n)}, options,
+			spec.Adversary = ride.New(&protocols.Config{Self: id, N: w.memberCount, Replicas: protocols.Replicas(w.memberCount)}, options,
 				nil)
 		}
 		_, err = sim.AddNode(spec)
@@ -98,26 +98,26 @@ func (w simulation) run(t *testing.T) disseminationStats {
 	for _, list := range took {
 		have := 0
 		for rounds, members := range list {
-			if have*100 < w.n*99 && (have+members)*100 >= w.n*99 {
-				s.roundsTo99 += float64(rounds)
-				s.shareReaching99++
+			if have*100 < w.memberCount*99 && (have+members)*100 >= w.memberCount*99 {
+				s.roundsToReach99Percent += float64(rounds)
+				s.shareReaching99Percent++
 			}
 			have += members
 		}
 		all += have
-		if have*10 > w.n {
+		if have*10 > w.memberCount {
 			got += have
-			s.spreadShare++
+			s.shareOfUpdatesSpread++
 		}
 	}
-	s.delivery = float64(got) / (float64(w.n) * s.spreadShare)
-	s.spreadShare /= float64(w.rounds)
-	s.roundsTo99 /= s.shareReaching99
-	s.shareReaching99 /= float64(w.rounds)
+	s.deliveryRatio = float64(got) / (float64(w.memberCount) * s.shareOfUpdatesSpread)
+	s.shareOfUpdatesSpread /= float64(w.rounds)
+	s.roundsToReach99Percent /= s.shareReaching99Percent
+	s.shareReaching99Percent /= float64(w.rounds)
 	s.latency = waited.Seconds() / float64(all)
 	for _, m := range sim.Stats().Types {
 		if m.Name == "PUSH" {
-			s.copies = float64(m.Bytes) / float64(w.updateSize*w.n*w.rounds)
+			s.copiesPerMember = float64(m.Bytes) / float64(w.updateSize*w.memberCount*w.rounds)
 		}
 	}
 	return s
@@ -131,7 +131,7 @@ func newFabric(c *pag.Config) protocols.Node    { return NewLedger(c, Fabric()) 
 func TestPushMatchesEpidemicModel(t *testing.T) {
 	for _, c := range testenv.Sample([]struct {
 		n, f, window     int
-		delivery, rounds float64 // 0 rounds: 99 % are never reached
+		delivery, rounds float64 // rounds is 0 if updates never reach 99 % of the members
 		copies           float64
 	}{
 		{432, 3, 2, 0.997, 6.2, 1.56},
@@ -142,17 +142,17 @@ func TestPushMatchesEpidemicModel(t *testing.T) {
 	}, 1) {
 		t.Run(fmt.Sprintf("n=%d f=%d W=%d", c.n, c.f, c.window), func(t *testing.T) {
 			got := simulation{
-				n: c.n, f: c.f, window: c.window, rounds: 15, updateSize: 10_000, newNode: newOfferPush,
+				memberCount: c.n, fanout: c.f, window: c.window, rounds: 15, updateSize: 10_000, newNode: newOfferPush,
 			}.run(t)
 			t.Logf("%+v", got)
-			require.EqualValues(t, 1, got.spreadShare)
-			require.InDelta(t, c.delivery, got.delivery, 0.01)
-			require.InDelta(t, c.copies, got.copies, 0.1)
+			require.EqualValues(t, 1, got.shareOfUpdatesSpread)
+			require.InDelta(t, c.delivery, got.deliveryRatio, 0.01)
+			require.InDelta(t, c.copies, got.copiesPerMember, 0.1)
 			if c.rounds == 0 {
-				require.Zero(t, got.shareReaching99)
+				require.Zero(t, got.shareReaching99Percent)
 				return
 			}
-			require.InDelta(t, c.rounds, got.roundsTo99, 1)
+			require.InDelta(t, c.rounds, got.roundsToReach99Percent, 1)
 		})
 	}
 }
@@ -162,20 +162,21 @@ func TestPushMatchesEpidemicModel(t *testing.T) {
 func TestFreeRiders(t *testing.T) {
 	for _, riders := range testenv.Sample([]int{10, 20, 30, 50}, 1) {
 		got := simulation{
-			n: 1000, f: 3, window: 2, rounds: 20, updateSize: 10, freeRiderPercent: riders, newNode: newPlainPush,
+			memberCount: 1000, fanout: 3, window: 2, rounds: 20, updateSize: 10, freeRiderPercent: riders,
+			newNode: newPlainPush,
 		}.run(t)
 		want := 1.0
 		for range 100 { // s = 1 - e^(-f W s (1-x))
 			want = 1 - math.Exp(-6*want*float64(100-riders)/100)
 		}
 		t.Logf("%d %%: %+v, want %.4f", riders, got, want)
-		require.InDelta(t, want, got.delivery, 0.01)
+		require.InDelta(t, want, got.deliveryRatio, 0.01)
 	}
 }
 
 // A single push misses some members, as gossip with f = 3 and W = 1 does. They get the update much later by pulling.
 func TestLedgerPullRepairsMissedPushes(t *testing.T) {
-	w := simulation{n: 300, f: 3, window: 2, rounds: 20, updateSize: 10_000}
+	w := simulation{memberCount: 300, fanout: 3, window: 2, rounds: 20, updateSize: 10_000}
 	w.newNode = func(c *pag.Config) protocols.Node {
 		l := Fabric()
 		l.Every = time.Hour
@@ -187,21 +188,21 @@ func TestLedgerPullRepairsMissedPushes(t *testing.T) {
 	w.lossPPM = 50_000
 	lossy := w.run(t)
 	t.Logf("push alone %+v\nand pull %+v\nwith loss %+v", pushed, repaired, lossy)
-	require.InDelta(t, 0.94, pushed.delivery, 0.02)
+	require.InDelta(t, 0.94, pushed.deliveryRatio, 0.02)
 	require.Less(t, pushed.latency, 0.2, "six hops of 20 ms")
-	require.EqualValues(t, 1, repaired.delivery)
-	require.Less(t, repaired.copies, pushed.copies+0.1)
+	require.EqualValues(t, 1, repaired.deliveryRatio)
+	require.Less(t, repaired.copiesPerMember, pushed.copiesPerMember+0.1)
 	require.Greater(t, repaired.latency, pushed.latency+0.05, "one in 17 waits for seconds")
-	require.Greater(t, lossy.delivery, 0.9999)
+	require.Greater(t, lossy.deliveryRatio, 0.9999)
 }
 
 // With unicast, the source sends one copy per member, and losses are not repaired.
 func TestUnicast(t *testing.T) {
-	w := simulation{n: 300, f: 3, window: 2, rounds: 20, updateSize: 10_000, newNode: NewUnicast}
+	w := simulation{memberCount: 300, fanout: 3, window: 2, rounds: 20, updateSize: 10_000, newNode: NewUnicast}
 	got := w.run(t)
-	require.EqualValues(t, 1, got.delivery)
-	require.InDelta(t, 1, got.copies, 0.02)
+	require.EqualValues(t, 1, got.deliveryRatio)
+	require.InDelta(t, 1, got.copiesPerMember, 0.02)
 	require.InDelta(t, 0.01, got.latency, 0.001)
 	w.lossPPM = 50_000
-	require.InDelta(t, 0.95, w.run(t).delivery, 0.01)
+	require.InDelta(t, 0.95, w.run(t).deliveryRatio, 0.01)
 }

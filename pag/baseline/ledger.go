@@ -14,7 +14,7 @@ import (
 type Ledger struct {
 	// Peers is the number of members to which a member pushes each new update.
 	Peers int
-	// A member buffers new updates until it has Burst of them or Delay has passed.
+	// A member buffers new updates until their number reaches Burst or their waiting time reaches Delay.
 	Burst int
 	Delay time.Duration
 	// Every is the interval between pulls, and Asked is the number of peers that each pull contacts.
@@ -32,8 +32,8 @@ func Fabric() Ledger {
 type pushPullNode struct {
 	node
 	Ledger
-	burst []*pag.Update
-	timer protocols.TimerID
+	bufferedUpdates []*pag.Update
+	timer           protocols.TimerID
 	// requested holds the updates requested since the current pull began.
 	requested map[Ref]bool
 }
@@ -78,10 +78,10 @@ func (l *pushPullNode) Receive(e *protocols.Envelope, m protocols.Message, _ pro
 			return
 		}
 		for _, u := range fresh {
-			if len(l.burst) == 0 {
+			if len(l.bufferedUpdates) == 0 {
 				l.timer = l.env.SetTimer(l.Delay, burstTimer, 0)
 			}
-			if l.burst = append(l.burst, u); len(l.burst) == l.Burst {
+			if l.bufferedUpdates = append(l.bufferedUpdates, u); len(l.bufferedUpdates) == l.Burst {
 				l.flush()
 			}
 		}
@@ -104,11 +104,11 @@ func (l *pushPullNode) Receive(e *protocols.Envelope, m protocols.Message, _ pro
 
 func (l *pushPullNode) flush() {
 	l.env.CancelTimer(l.timer)
-	l.multicast(l.randomPeers(l.Peers), &Push{Updates: l.burst})
-	l.burst = nil
+	l.multicast(l.randomPeers(l.Peers), &Push{Updates: l.bufferedUpdates})
+	l.bufferedUpdates = nil
 }
 
-// randomPeers returns up to count distinct random members other than this node.
+// randomPeers returns up to the given number of distinct random members other than this node.
 func (l *pushPullNode) randomPeers(count int) protocols.Group {
 	var g protocols.Group
 	for count = min(count, len(l.plan.Members)-1); len(g) < count; {

@@ -10,13 +10,13 @@ import (
 // pushNode forwards the updates of the last Window rounds to its successors in each round.
 type pushNode struct {
 	node
-	offers bool
+	sendsOffers bool
 }
 
 // NewPush returns a member or source of PAG's gossip without privacy and accountability. With offers, a member sends
 // only the updates that its successor lacks, as with a buffermap. Without offers, each update arrives about f*W times.
 func NewPush(c *pag.Config, offers bool) protocols.Node {
-	return &pushNode{node: node{Config: c}, offers: offers}
+	return &pushNode{node: node{Config: c}, sendsOffers: offers}
 }
 
 // Start implements protocols.Node.
@@ -32,7 +32,7 @@ func (p *pushNode) Timeout(protocols.Timer) {
 		return
 	}
 	var m protocols.WireMessage = &Push{Updates: list}
-	if p.offers && !p.isSource {
+	if p.sendsOffers && !p.isSource {
 		m = newOffer(list)
 	}
 	p.multicast(p.plan.Round(round).Successors(p.env.Self()), m)

@@ -83,7 +83,7 @@ func (c *Config) Check() error {
 	c.Gossip.Certified = &pag.Certified{
 		Signed: c.Members != nil,
 		Judge: func() func(protocols.Auth, []byte, []byte) error {
-			j := &pieceVerifier{cfg: c, pathOnly: c.Members != nil}
+			j := &pieceVerifier{cfg: c, merklePathOnly: c.Members != nil}
 			return func(a protocols.Auth, payload, proof []byte) error {
 				_, _, err := j.verifyPiece(a, payload, proof)
 				return err
@@ -93,10 +93,10 @@ func (c *Config) Check() error {
 	return c.Gossip.Check()
 }
 
-// Turn returns the index of the validator that makes the given attempt to inject a piece of the block ending at
-// applied. Attempt 0 takes place in the first round after the validator's replica has the certificate. Each further
-// attempt follows Patience rounds later, unless the piece has spread. There are F+1 attempts, so at least one validator
-// is correct.
+// Turn returns the index of the validator that makes the given attempt to inject a piece of the block ending at the
+// given ledger position. Attempt 0 takes place in the first round after the validator's replica has the certificate.
+// Each further attempt follows Patience rounds later, unless the piece has spread. There are F+1 attempts, so at least
+// one validator is correct.
 func (c *Config) Turn(applied uint64, piece, attempt int) int {
 	return int((applied/c.Block + uint64(piece) + uint64(attempt)) % uint64(c.N))
 }

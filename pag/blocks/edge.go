@@ -49,7 +49,7 @@ func NewEdge(cfg *Config) *Edge {
 	e := &Edge{cfg: cfg, readQuota: make(quota), machine: cfg.newMachine()}
 	e.follower = follow.New(follow.Config{
 		Ledger: cfg.ledger(), Machine: e.machine, Peers: e.repairPeers, OnBlock: e.onBlock, OnEpoch: e.onEpoch,
-		Retain: int(min(max(cfg.Block*retainedPerOperation, minRetained), maxRetained)),
+		Retain: int(min(max(cfg.Block*retainedBytesPerOperation, minRetainedBytes), maxRetainedBytes)),
 	})
 	e.follower.SetPatience(pullDelayRounds * cfg.Gossip.Round)
 	gossip := *cfg.Gossip

@@ -31,7 +31,7 @@ type corruptingValidator struct{ *Validator }
 func (l *corruptingValidator) Timeout(t protocols.Timer) {
 	for _, x := range l.injections {
 		for i, p := range x.pieces {
-			if !x.done[i] {
+			if !x.pieceInjected[i] {
 				bad := *p
 				bad.Payload = slices.Clone(p.Payload)
 				bad.Payload[len(bad.Payload)/2] ^= 1

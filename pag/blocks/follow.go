@@ -11,15 +11,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Bytes of blocks that nodes retain for repair. Validators retain maxRetained. Edge nodes retain less, because a
-// simulation has thousands of them: retainedPerOperation times the length of a block, within the two bounds.
+// Bytes of blocks that nodes retain for repair. Validators retain maxRetainedBytes. Edge nodes retain less, because a
+// simulation has thousands of them: retainedBytesPerOperation times the length of a block, within the two bounds.
 const (
-	minRetained, maxRetained = 256 << 10, 64 << 20
-	retainedPerOperation     = 16 << 10
+	minRetainedBytes, maxRetainedBytes = 256 << 10, 64 << 20
+	retainedBytesPerOperation          = 16 << 10
 )
 
-// An edge node repairs from peerSample random members, which it draws again every peerRounds rounds.
-const peerSample, peerRounds = 16, 16
+// An edge node pulls missed blocks from a random sample of members. These constants are the size of the sample and the
+// number of rounds after which it is drawn again.
+const repairPeerCount, peerRedrawRounds = 16, 16
 
 // ledger describes the committee to a follower.
 func (c *Config) ledger() *follow.Ledger {
@@ -51,18 +52,18 @@ func (c *Config) newMachine() follow.Machine {
 
 // repairState selects the nodes from which an edge node pulls missed blocks.
 type repairState struct {
-	peers           protocols.Group // at most peerSample distinct members
+	peers           protocols.Group // at most repairPeerCount distinct members
 	pollsValidators bool            // this node polls the validators while no blocks arrive
-	nextDrawTick    uint64          // tick at which the two fields above are drawn again
+	nextDrawTick    uint64          // tick at which peers and pollsValidators are drawn again
 	lastBlockTick   uint64          // tick at which the last block was applied
 	fallbackUpTo    uint64          // ledger position up to which the node may pull from validators
 }
 
 // drawPeers picks random members as peers, and decides whether this node polls the validators.
 func (r *repairState) drawPeers(env protocols.Env, members []protocols.NodeID, tick uint64) {
-	r.peers, r.nextDrawTick = nil, tick+peerRounds
-	r.pollsValidators = env.Rand().IntN(len(members)) < peerSample
-	for len(r.peers) < min(peerSample, len(members)) {
+	r.peers, r.nextDrawTick = nil, tick+peerRedrawRounds
+	r.pollsValidators = env.Rand().IntN(len(members)) < repairPeerCount
+	for len(r.peers) < min(repairPeerCount, len(members)) {
 		if id := members[env.Rand().IntN(len(members))]; !slices.Contains(r.peers, id) {
 			r.peers = append(r.peers, id)
 		}
@@ -71,7 +72,7 @@ func (r *repairState) drawPeers(env protocols.Env, members []protocols.NodeID, t
 
 // repairPeers implements follow.Config.Peers. It offers the validators as a fallback only if no block has been applied
 // for the duration of all F+1 injection attempts. If no later block is known, as on an idle ledger, only about
-// peerSample edge nodes poll the validators at a time.
+// repairPeerCount edge nodes poll the validators at a time.
 func (e *Edge) repairPeers(*epoch.Record) (preferred, fallback protocols.Group) {
 	r := &e.repair
 	if e.tick >= r.nextDrawTick {

@@ -28,14 +28,14 @@ type block struct {
 	tree     *smr.BlockTree // nil until it is needed
 }
 
-// encodePiece returns the payload and proof of the piece that starts at operation from, and the index at which the next
-// piece starts.
+// encodePiece returns the payload and proof of the piece that starts at the given operation index, and the index at
+// which the next piece starts.
 func (b *block) encodePiece(h protocols.Hasher, from, size int) (payload, proof []byte, next int) {
 	c := Content{Applied: b.Applied, From: uint32(from)}
 	next = from
 	for n := 0; next < len(b.requests); next++ {
 		r := &b.requests[next]
-		if n += operationHeader + len(r.Op); n > size && next > from {
+		if n += operationHeaderBytes + len(r.Op); n > size && next > from {
 			break
 		}
 		c.Operations = append(c.Operations, Operation{Client: r.Client, Timestamp: r.Timestamp, Op: r.Op})
@@ -52,17 +52,18 @@ func (b *block) encodePiece(h protocols.Hasher, from, size int) (payload, proof 
 // sizeBytes returns the total size of the block's operations.
 func (b *block) sizeBytes() (total int) {
 	for i := range b.requests {
-		total += operationHeader + len(b.requests[i].Op)
+		total += operationHeaderBytes + len(b.requests[i].Op)
 	}
 	return total
 }
 
-// operationHeader is the encoding overhead of an operation, in bytes.
-const operationHeader = 20
+// operationHeaderBytes is the encoding overhead of an operation, in bytes.
+const operationHeaderBytes = 20
 
 // split divides a block into pieces deterministically. It enlarges the pieces if there would be more than MaxPieces.
 func (b *block) split(h protocols.Hasher, size int) (all []*Piece) {
-	size = max(size, b.sizeBytes()/(MaxPieces/2)) // any two adjacent pieces together exceed size
+	// Any two adjacent pieces together exceed the piece size. This minimum size therefore limits the number of pieces.
+	size = max(size, b.sizeBytes()/(MaxPieces/2))
 	for at := 0; at < len(b.requests); {
 		var p Piece
 		p.Payload, p.Proof, at = b.encodePiece(h, at, size)
@@ -74,10 +75,10 @@ func (b *block) split(h protocols.Hasher, size int) (all []*Piece) {
 // pieceVerifier verifies pieces. All pieces of a block carry its certificate, so it caches the digests of the last
 // certificateCacheSize valid certificates.
 type pieceVerifier struct {
-	cfg      *Config
-	verified []protocols.Digest
-	// pathOnly skips the certificates' signatures; see Reconfiguration in the package comment.
-	pathOnly bool
+	cfg                  *Config
+	verifiedCertificates []protocols.Digest
+	// merklePathOnly skips the certificates' signatures; see Reconfiguration in the package comment.
+	merklePathOnly bool
 }
 
 const certificateCacheSize = 64
@@ -89,28 +90,28 @@ func (j *pieceVerifier) verifyCertificate(a protocols.Auth, c *smr.Certificate) 
 		return err
 	}
 	d := a.Digest(b)
-	if slices.Contains(j.verified, d) {
+	if slices.Contains(j.verifiedCertificates, d) {
 		return nil
 	}
 	if c.Applied%j.cfg.Block != 0 {
 		return fmt.Errorf("certificate at %d is not at a block boundary; blocks have %d operations", c.Applied,
 			j.cfg.Block)
 	}
-	if !j.pathOnly {
+	if !j.merklePathOnly {
 		if err := smr.VerifyCertificate(c, a, smr.SignedAt(a, ""), j.cfg.N, j.cfg.F); err != nil {
 			return err
 		}
 	}
-	if len(j.verified) == certificateCacheSize {
-		j.verified = append(j.verified[:0], j.verified[1:]...)
+	if len(j.verifiedCertificates) == certificateCacheSize {
+		j.verifiedCertificates = append(j.verifiedCertificates[:0], j.verifiedCertificates[1:]...)
 	}
-	j.verified = append(j.verified, d)
+	j.verifiedCertificates = append(j.verifiedCertificates, d)
 	return nil
 }
 
-var errProof = errors.New("malformed proof")
+var errMalformedProof = errors.New("malformed proof")
 
-var errPath = errors.New("the piece's Merkle path does not match its certificate")
+var errMerklePathMismatch = errors.New("the piece's Merkle path does not match its certificate")
 
 func decodePiece(payload, proof []byte) (*Content, *Proof, error) {
 	var c Content
@@ -119,7 +120,7 @@ func decodePiece(payload, proof []byte) (*Content, *Proof, error) {
 		return nil, nil, errors.Join(errors.New("the payload is not a piece of a block"), err)
 	}
 	if rest, err := p.UnmarshalMsg(proof); err != nil || len(rest) > 0 {
-		return nil, nil, errors.Join(errProof, err)
+		return nil, nil, errors.Join(errMalformedProof, err)
 	}
 	if c.Applied != p.Certificate.Applied {
 		return nil, nil, fmt.Errorf("a piece of the block at %d with a certificate at %d", c.Applied,
@@ -146,7 +147,7 @@ func (j *pieceVerifier) verifyPiece(a protocols.Auth, payload, proof []byte) (*C
 		return nil, nil, err
 	}
 	if root != p.Certificate.Block {
-		return nil, nil, errPath
+		return nil, nil, errMerklePathMismatch
 	}
 	return c, &p.Certificate, nil
 }

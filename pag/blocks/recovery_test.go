@@ -36,7 +36,8 @@ func TestAllEdgesRecoverFromARestartAfter300Blocks(t *testing.T) {
 			s := setup{Setup: cluster.Setup{Clients: 8, PerClient: total / 8, OpBytes: 10}, edges: edges, block: block}
 			s.Config = func(cfg *netsim.Config) {
 				if cfg.Faults = append(cfg.Faults, outage(time.Second, firstEdge, edges)); c.state {
-					cfg.Faults = append(cfg.Faults, outage(9*time.Second, firstValidator, 4)) // they lose their blocks
+					// The validators lose their blocks.
+					cfg.Faults = append(cfg.Faults, outage(9*time.Second, firstValidator, 4))
 				}
 			}
 			if c.withoutProtocol {

@@ -147,14 +147,14 @@ func newSimulation(t testing.TB, s setup) *simulation {
 	return w
 }
 
-type eventRecorder struct{ w *simulation }
+type eventRecorder struct{ sim *simulation }
 
 func (l eventRecorder) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
-	if _, known := l.w.certifiedAt[e.Index]; e.Note == smr.Certified && !known {
-		l.w.certifiedAt[e.Index] = at
+	if _, known := l.sim.certifiedAt[e.Index]; e.Note == smr.Certified && !known {
+		l.sim.certifiedAt[e.Index] = at
 	}
 	if e.Kind == protocols.EventSuspect || e.Kind == protocols.EventProtocol && node >= protocols.FirstClient {
-		l.w.suspects[fmt.Sprintf("%v %d: %s", e.Kind, e.Peer, e.Note)]++
+		l.sim.suspects[fmt.Sprintf("%v %d: %s", e.Kind, e.Peer, e.Note)]++
 	}
 }
 

@@ -42,11 +42,13 @@ type Validator struct {
 
 // injection is a block whose pieces are being injected.
 type injection struct {
-	applied    uint64
-	firstRound uint64 // round of the first injection attempt
-	pieces     []*Piece
-	injectors  *Config // its Validators take turns to inject the pieces
-	done       []bool  // per piece: injected by this validator, or seen in a buffermap
+	blockEndPosition uint64
+	firstRound       uint64 // round of the first injection attempt
+	pieces           []*Piece
+	// injectorConfig lists the validators that take turns to inject the pieces.
+	injectorConfig *Config
+	// pieceInjected[i] is set once this validator has injected piece i or has seen it in a buffermap.
+	pieceInjected []bool
 	// earlierUpdates holds, per piece, the updates to look for in buffermaps. See possibleEarlierUpdates. Entries are
 	// computed on first use.
 	earlierUpdates [][]*pag.Update
@@ -68,7 +70,7 @@ var (
 func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator {
 	v := &Validator{cfg: cfg, index: replica, replica: protocols.NodeID(replica), askQuota: make(quota)}
 	following := follow.Config{
-		Ledger: cfg.ledger(), Reader: true, Beside: v.replica, Retain: maxRetained, OnBlock: v.onBlock,
+		Ledger: cfg.ledger(), Reader: true, Beside: v.replica, Retain: maxRetainedBytes, OnBlock: v.onBlock,
 		OnEpoch: v.onEpoch,
 	}
 	if cfg.Protocol != nil {
@@ -170,22 +172,22 @@ func (v *Validator) onBlock(_ protocols.Time, c *smr.Certificate, pieces [][]byt
 		_, _ = p.UnmarshalMsg(encoded) // the follower has just encoded it
 		b.requests = append(b.requests, p.Requests...)
 	}
-	x := &injection{applied: c.Applied, firstRound: v.nextRound, pieces: b.split(v.env.Auth(), v.cfg.Piece)}
+	x := &injection{blockEndPosition: c.Applied, firstRound: v.nextRound, pieces: b.split(v.env.Auth(), v.cfg.Piece)}
 	v.pieceCount += uint64(len(x.pieces))
-	if x.injectors = v.injectorConfig(); x.injectors.Validators.Index(v.env.Self()) < 0 {
+	if x.injectorConfig = v.injectorConfig(); x.injectorConfig.Validators.Index(v.env.Self()) < 0 {
 		return
 	}
-	x.done, x.earlierUpdates = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
+	x.pieceInjected, x.earlierUpdates = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
 	if len(v.injections) == maxInjections {
 		v.injections = slices.Delete(v.injections, 0, 1)
 	}
 	v.injections = append(v.injections, x)
 }
 
-// ownAttempt returns the number of validators whose turn to inject a piece comes before this validator's.
-func (v *Validator) ownAttempt(x *injection, piece int) int {
-	c := x.injectors
-	return (c.Validators.Index(v.env.Self()) - c.Turn(x.applied, piece, 0) + c.N) % c.N
+// ownAttemptIndex returns the number of validators whose turn to inject a piece comes before this validator's.
+func (v *Validator) ownAttemptIndex(x *injection, piece int) int {
+	c := x.injectorConfig
+	return (c.Validators.Index(v.env.Self()) - c.Turn(x.blockEndPosition, piece, 0) + c.N) % c.N
 }
 
 // produce returns the pieces that this validator injects in a round.
@@ -198,12 +200,12 @@ func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece)
 	for _, x := range v.injections {
 		x.firstRound = max(x.firstRound, 1) // the block may have arrived before the first round
 		for i, p := range x.pieces {
-			a := v.ownAttempt(x, i)
-			if x.done[i] || a > v.cfg.F || round < x.firstRound+uint64(a*v.cfg.Patience) ||
+			a := v.ownAttemptIndex(x, i)
+			if x.pieceInjected[i] || a > v.cfg.F || round < x.firstRound+uint64(a*v.cfg.Patience) ||
 				len(list) == pag.MaxUpdates {
 				continue
 			}
-			x.done[i], x.earlierUpdates[i] = true, nil
+			x.pieceInjected[i], x.earlierUpdates[i] = true, nil
 			list = append(list, pag.Piece{Index: uint32(i), Payload: p.Payload, Proof: p.Proof})
 		}
 	}
@@ -214,27 +216,28 @@ func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece)
 func (v *Validator) markSpreadPieces(m *pag.KeyResponse) {
 	for _, x := range v.injections {
 		for i, p := range x.pieces {
-			a := v.ownAttempt(x, i)
-			if x.done[i] || a == 0 || a > v.cfg.F {
+			a := v.ownAttemptIndex(x, i)
+			if x.pieceInjected[i] || a == 0 || a > v.cfg.F {
 				continue
 			}
 			if x.earlierUpdates[i] == nil {
 				x.earlierUpdates[i] = v.possibleEarlierUpdates(x, i, a, p)
 			}
-			x.done[i] = slices.Contains(v.gossip.Lists(m, x.earlierUpdates[i]), true)
+			x.pieceInjected[i] = slices.Contains(v.gossip.Lists(m, x.earlierUpdates[i]), true)
 		}
 	}
 }
 
-// possibleEarlierUpdates returns every update as which an earlier validator could have injected a piece: one per
-// attempt and plausible round.
+// possibleEarlierUpdates returns the updates that earlier validators may have created when they injected a piece. There
+// is one update per attempt and plausible round.
 func (v *Validator) possibleEarlierUpdates(x *injection, piece, attempts int, p *Piece) (list []*pag.Update) {
 	for a := range attempts {
 		turn := x.firstRound + uint64(a*v.cfg.Patience)
 		for round := max(turn, maxRoundSkew) - maxRoundSkew; round <= turn+maxRoundSkew; round++ {
 			list = append(list, &pag.Update{
-				Source: x.injectors.Validators[x.injectors.Turn(x.applied, piece, a)], Created: round,
-				Index: uint32(piece), Payload: p.Payload,
+				Source:  x.injectorConfig.Validators[x.injectorConfig.Turn(x.blockEndPosition, piece, a)],
+				Created: round,
+				Index:   uint32(piece), Payload: p.Payload,
 			})
 		}
 	}

@@ -85,39 +85,39 @@ func Estimate(n Neighbourhood, perMille, interactions int, r *rand.Rand) ([NumMo
 // coalition records which nodes around one interaction A -> B belong to the coalition. The uint64 fields are bit sets.
 type coalition struct {
 	hasEndpoint bool // A or B is in the coalition
-	// predecessors is the number of B's predecessors, and target is A's index among them.
-	predecessors, target int
-	otherPredecessors    uint64 // B's other predecessors that are in the coalition
-	monitors             uint64 // B's monitors that are in the coalition
-	designated           uint64 // predecessors whose designated monitor is in the coalition
-	hasSuccessor         bool   // a successor of B is in the coalition
+	// predecessorCount is the number of B's predecessors, and targetIndex is A's index among them.
+	predecessorCount, targetIndex int
+	otherPredecessorMask          uint64 // B's other predecessors that are in the coalition
+	monitorMask                   uint64 // B's monitors that are in the coalition
+	designatedMonitorMask         uint64 // predecessors whose designated monitor is in the coalition
+	hasSuccessor                  bool   // a successor of B is in the coalition
 }
 
 func randomCoalition(n Neighbourhood, perMille int, r *rand.Rand) coalition {
 	member := func() bool { return r.IntN(1000) < perMille }
-	c := coalition{predecessors: n.Successors}
+	c := coalition{predecessorCount: n.Successors}
 	if n.Nodes > 0 {
-		c.predecessors = 1
+		c.predecessorCount = 1
 		for range n.Nodes - 2 {
-			if r.IntN(n.Nodes-1) < n.Successors && c.predecessors < maxPredecessors {
-				c.predecessors++
+			if r.IntN(n.Nodes-1) < n.Successors && c.predecessorCount < maxPredecessors {
+				c.predecessorCount++
 			}
 		}
 	}
-	c.target = r.IntN(c.predecessors)
+	c.targetIndex = r.IntN(c.predecessorCount)
 	a, b := member(), member()
 	c.hasEndpoint = a || b
 	for i := range n.Monitors {
 		if member() {
-			c.monitors |= 1 << i
+			c.monitorMask |= 1 << i
 		}
 	}
-	for j := range c.predecessors {
-		if j != c.target && member() {
-			c.otherPredecessors |= 1 << j
+	for j := range c.predecessorCount {
+		if j != c.targetIndex && member() {
+			c.otherPredecessorMask |= 1 << j
 		}
-		if c.monitors>>(j%n.Monitors)&1 != 0 {
-			c.designated |= 1 << j
+		if c.monitorMask>>(j%n.Monitors)&1 != 0 {
+			c.designatedMonitorMask |= 1 << j
 		}
 	}
 	for range n.Successors {
@@ -132,11 +132,11 @@ func (c *coalition) discloses(m Model) bool {
 	switch m {
 	case Faithful:
 		secret, key := c.recoverableExponents()
-		return secret || key && c.monitors != 0
+		return secret || key && c.monitorMask != 0
 	case Independent:
 		// A secret and its cofactor reveal the key, and every monitor has the lifted hash.
-		key := c.hasSuccessor || c.otherPredecessors&c.designated != 0
-		return key && c.monitors != 0 || c.learnsByElimination()
+		key := c.hasSuccessor || c.otherPredecessorMask&c.designatedMonitorMask != 0
+		return key && c.monitorMask != 0 || c.learnsByElimination()
 	case Proof:
 		return c.learnsByElimination()
 	}
@@ -146,15 +146,15 @@ func (c *coalition) discloses(m Model) bool {
 // learnsByElimination reports whether the coalition has all other predecessors and a successor, and can thus subtract
 // their sets.
 func (c *coalition) learnsByElimination() bool {
-	return c.hasSuccessor && bits.OnesCount64(c.otherPredecessors) == c.predecessors-1
+	return c.hasSuccessor && bits.OnesCount64(c.otherPredecessorMask) == c.predecessorCount-1
 }
 
 // recoverableExponents reports whether the coalition can compute the interaction's secret and B's key. It holds
 // products of distinct primes, which are modelled as sets. Division and greatest common divisors give it all
 // differences, intersections and unions of these sets.
 func (c *coalition) recoverableExponents() (secret, key bool) {
-	all := ^uint64(0) >> (64 - c.predecessors)
-	target := uint64(1) << c.target
+	all := ^uint64(0) >> (64 - c.predecessorCount)
+	target := uint64(1) << c.targetIndex
 	together, smallest := uint64(0), all // smallest is the smallest derivable set that contains the target
 	know := func(set uint64) {
 		together |= set
@@ -164,11 +164,11 @@ func (c *coalition) recoverableExponents() (secret, key bool) {
 			smallest &^= set
 		}
 	}
-	for j := range c.predecessors {
-		if c.otherPredecessors>>j&1 != 0 {
+	for j := range c.predecessorCount {
+		if c.otherPredecessorMask>>j&1 != 0 {
 			know(1 << j)
 		}
-		if c.designated>>j&1 != 0 {
+		if c.designatedMonitorMask>>j&1 != 0 {
 			know(all &^ (1 << j))
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// rates returns the estimates in per cent.
+// disclosurePercent returns the estimates in per cent.
 func disclosurePercent(t *testing.T, n Neighbourhood, perMille int) (out [NumModels]float64) {
 	const interactions = 20_000 // a standard deviation of at most 0.35 points
 	found, err := Estimate(n, perMille, interactions, rand.New(rand.NewPCG(7, uint64(perMille))))
@@ -77,8 +77,9 @@ func TestMinimalCoalitions(t *testing.T) {
 		},
 	} {
 		x := coalition{
-			predecessors: 3, otherPredecessors: c.members, monitors: c.monitors, designated: c.monitors,
-			hasSuccessor: c.successor,
+			predecessorCount: 3, otherPredecessorMask: c.members, monitorMask: c.monitors,
+			designatedMonitorMask: c.monitors,
+			hasSuccessor:          c.successor,
 		}
 		for m := range NumModels {
 			require.Equal(t, c.want[m], x.discloses(m), "%s, %v", c.name, m)

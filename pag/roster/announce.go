@@ -10,8 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxAnswered bounds the nodes whose requests for an epoch are answered in one round. The others repeat their request.
-const maxAnswered = protocols.MaxReplicas
+// maxAnsweredNodes bounds the nodes whose requests for an epoch are answered in one round. The others repeat their
+// request.
+const maxAnsweredNodes = protocols.MaxReplicas
 
 // announcement holds the message and the recipients for announcing the latest epoch.
 type announcement struct {
@@ -23,7 +24,7 @@ type announcement struct {
 // announcements, so only 2*Faulty+1 of the sources send one.
 func (c *Clerk) announce(previous, e *pag.Epoch) {
 	c.announcement = announcement{recipients: slices.Concat(e.Members, e.Sources)}
-	clear(c.answered)
+	clear(c.answeredNodes)
 	if previous == nil {
 		return
 	}
@@ -40,22 +41,23 @@ func (c *Clerk) announce(previous, e *pag.Epoch) {
 	}
 }
 
-// remind sends the number of an epoch that has not begun, so that a member that missed the announcement requests it.
-func (c *Clerk) remind() {
-	clear(c.answered)
+// sendEpochReminder sends the number of an epoch that has not begun, so that a member that missed the announcement
+// requests it.
+func (c *Clerk) sendEpochReminder() {
+	clear(c.answeredNodes)
 	if e := c.state.latestEpoch(); e.First >= c.round && len(c.announcement.recipients) > 0 {
 		c.env.Multicast(c.announcement.recipients, &announce.Latest{Number: e.Number})
 	}
 }
 
-// sendEpoch sends the latest epoch to a node that has only the epochs up to number known, at most once per round. It
-// sends the full member list only if the node cannot use the difference.
+// sendEpoch sends the latest epoch to a node, at most once per round. The argument known is the number of the node's
+// latest epoch. It sends the full member list only if the node cannot use the difference.
 func (c *Clerk) sendEpoch(to protocols.NodeID, known uint64) {
 	e := c.state.latestEpoch()
-	if known >= e.Number || c.answered[to] || len(c.answered) == maxAnswered {
+	if known >= e.Number || c.answeredNodes[to] || len(c.answeredNodes) == maxAnsweredNodes {
 		return
 	}
-	c.answered[to] = true
+	c.answeredNodes[to] = true
 	if known+1 == e.Number && c.announcement.change != nil {
 		c.env.Send(to, c.announcement.change)
 	} else {

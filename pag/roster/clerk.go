@@ -19,7 +19,8 @@ type Clerk struct {
 	// onEpoch, if set, is called with each new epoch.
 	onEpoch func(e *pag.Epoch)
 
-	state          State // local copy of the ledger's epochs; the other fields are unused
+	// state holds a local copy of the ledger's epochs. Only its Epochs field is used.
+	state          State
 	queue          submissionQueue
 	ignoredSenders map[protocols.NodeID]struct{}
 	convicted      []Barred // one entry per node with a verified verdict
@@ -27,7 +28,7 @@ type Clerk struct {
 	busy           bool // an operation is outstanding
 	changePending  bool // a membership change is waiting for the clerks to report their rounds
 	announcement   announcement
-	answered       map[protocols.NodeID]bool // nodes that were sent an epoch in this round
+	answeredNodes  map[protocols.NodeID]bool // nodes that were sent an epoch in this round
 }
 
 // submissionQueue holds verdicts and petitions until the ledger has ordered them. The outstanding operation always
@@ -62,7 +63,7 @@ func (q *submissionQueue) dropSubmitted() {
 
 // Bounds of the clerk's queues. Excess verdicts and petitions are dropped, because nodes send them again.
 const (
-	maxQueued = 1 << 12
+	maxQueueLength = 1 << 12
 	// maxVerdictBytes bounds the total size of the verdicts in one operation.
 	maxVerdictBytes = protocols.MaxOperation - 1<<16
 )
@@ -75,7 +76,7 @@ const idlePollRounds = 8
 func NewClerk(cfg *Config, submit func(op []byte), learned func(e *pag.Epoch)) *Clerk {
 	return &Clerk{
 		cfg: cfg, submit: submit, onEpoch: learned, ignoredSenders: make(map[protocols.NodeID]struct{}),
-		state: State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}}, answered: make(map[protocols.NodeID]bool),
+		state: State{Epochs: []*pag.Epoch{cfg.Gossip.Genesis}}, answeredNodes: make(map[protocols.NodeID]bool),
 	}
 }
 
@@ -87,7 +88,7 @@ func (c *Clerk) Start(env protocols.Env) { c.env = env }
 func (c *Clerk) OnVerdict(from protocols.NodeID, v *pag.Verdict) {
 	_, ignored := c.ignoredSenders[from]
 	unresponsive := v.Kind == pag.Unresponsive
-	if ignored || len(c.queue.verdicts) == maxQueued || unresponsive && !c.state.verdictIsCurrent(v) ||
+	if ignored || len(c.queue.verdicts) == maxQueueLength || unresponsive && !c.state.verdictIsCurrent(v) ||
 		c.isBarred(v.Accused) ||
 		slices.ContainsFunc(c.queue.verdicts, func(o *pag.Verdict) bool {
 			return o.Accused == v.Accused && (unresponsive || o.Kind != pag.Unresponsive)
@@ -131,7 +132,7 @@ func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
 		c.sendEpoch(from, p.Epoch)
 		return
 	}
-	if c.state.petitionApplies(p) && len(c.queue.petitions) < maxQueued &&
+	if c.state.petitionApplies(p) && len(c.queue.petitions) < maxQueueLength &&
 		!slices.ContainsFunc(c.queue.petitions, func(o *Petition) bool { return o.Node == p.Node }) {
 		c.queue.petitions = append(c.queue.petitions, p)
 	}
@@ -141,7 +142,7 @@ func (c *Clerk) OnPetition(from protocols.NodeID, p *Petition) {
 // epoch.
 func (c *Clerk) Round(round uint64) {
 	c.round = round
-	c.remind()
+	c.sendEpochReminder()
 	due := len(c.queue.verdicts)+len(c.queue.petitions) > 0 || c.changePending ||
 		(round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idlePollRounds == 0
 	if c.busy || !due {

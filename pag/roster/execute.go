@@ -68,8 +68,10 @@ func (c *Config) applyMinutes(s *State, m *Minutes) (changed bool) {
 	if s.changePending() {
 		return c.recordClerkRound(s, m) || changed
 	}
-	if changed { // all applicants were barred; the rounds reported so far would be stale for the next change
-		s.invalidateReadings()
+	// If the state changed but no membership change is pending, all nodes that asked to join have been barred. Discard
+	// the reported rounds, which would be stale by the next change.
+	if changed {
+		s.invalidateReportedRounds()
 	}
 	return changed
 }
@@ -81,8 +83,8 @@ func (c *Config) isInactiveClerk(id protocols.NodeID) bool {
 
 func (s *State) latestEpoch() *pag.Epoch { return s.Epochs[len(s.Epochs)-1] }
 
-// invalidateReadings requires all clerks to report their rounds again before the next epoch is scheduled.
-func (s *State) invalidateReadings() {
+// invalidateReportedRounds requires all clerks to report their rounds again before the next epoch is scheduled.
+func (s *State) invalidateReportedRounds() {
 	s.Readings = slices.Clone(s.Readings)
 	for i := range s.Readings {
 		s.Readings[i].Fresh = false
@@ -194,17 +196,17 @@ func (c *Config) scheduleEpoch(s *State, first uint64) {
 	if _, err := c.Gossip.Plans.Of(e); err != nil {
 		e = c.nextEpoch(s, first, true)
 		if _, err := c.Gossip.Plans.Of(e); err != nil {
-			s.invalidateReadings() // the reported rounds may be stale by the time enough nodes join
+			s.invalidateReportedRounds() // the reported rounds may be stale by the time enough nodes join
 			return
 		}
 	}
 	s.Epochs = append(slices.Clone(s.Epochs[max(len(s.Epochs)-retainedEpochs+1, 0):]), e)
 	s.Leaving, s.Joining = nil, nil
-	s.invalidateReadings()
+	s.invalidateReportedRounds()
 }
 
 // nextEpoch returns the epoch that results from the pending changes. It includes current members that asked to rejoin
-// only if together is set.
+// only if the argument together is true.
 func (c *Config) nextEpoch(s *State, first uint64, together bool) *pag.Epoch {
 	last := s.latestEpoch()
 	e := &pag.Epoch{Number: last.Number + 1, First: max(first, last.First+1), Seed: last.Seed}
@@ -231,7 +233,7 @@ func (c *Config) nextEpoch(s *State, first uint64, together bool) *pag.Epoch {
 	return e
 }
 
-// decision returns the encoded Decision for a clerk that has the epochs up to number known.
+// decision returns the encoded Decision for a clerk whose latest epoch has the given number.
 func (s *State) decision(known uint64) []byte {
 	d := Decision{Pending: s.changePending()}
 	for _, e := range s.Epochs {

@@ -194,7 +194,8 @@ func (l *Ledger) Restore(r io.Reader) error {
 	if _, err := io.ReadFull(r, head[:]); err != nil || string(head[:len(magic)]) != magic {
 		return errors.New("roster: the snapshot has no roster")
 	}
-	var b bytes.Buffer // grows with the data read, because size is untrusted
+	// The declared size is untrusted, so the buffer grows only as data is read.
+	var b bytes.Buffer
 	size := binary.BigEndian.Uint32(head[len(magic)+8:])
 	if _, err := io.CopyN(&b, r, int64(size)); err != nil {
 		return fmt.Errorf("roster: snapshot: %w", err)

@@ -19,8 +19,9 @@ type victim struct {
 	keys          Keys
 	dictionary    []Element
 	targetUpdates []int
-	// attested holds the hashes that are sent unencrypted, and lifts the hashes that all monitors see.
-	attested, lifts []Hash
+	// attestedHashes holds the hashes that are sent unencrypted, and liftedHashes holds the hashes that all monitors
+	// see.
+	attestedHashes, liftedHashes []Hash
 }
 
 func newVictim(t *testing.T, s Scheme) *victim {
@@ -32,9 +33,9 @@ func newVictim(t *testing.T, s Scheme) *victim {
 		{{v.dictionary[1], 1}, {v.dictionary[2], 1}}, {{v.dictionary[3], 2}}, {{v.dictionary[v.targetUpdates[0]], 1}},
 	}
 	for j, set := range r {
-		v.attested = append(v.attested, hash(t, s, v.keys.Shares[j].Secret, set))
+		v.attestedHashes = append(v.attestedHashes, hash(t, s, v.keys.Shares[j].Secret, set))
 	}
-	v.lifts = r.lifts(t, s, v.keys)
+	v.liftedHashes = r.lifts(t, s, v.keys)
 	return v
 }
 
@@ -65,10 +66,10 @@ func TestTwoMonitorsRecoverModexpKey(t *testing.T) {
 			size := s.Sizes().Key(3)
 			if !broken {
 				key.Mod(key, new(big.Int).Lsh(one, uint(8*size)))
-				require.Empty(t, v.dictionaryAttack(key.FillBytes(make([]byte, size)), v.lifts[2]))
+				require.Empty(t, v.dictionaryAttack(key.FillBytes(make([]byte, size)), v.liftedHashes[2]))
 				return
 			}
-			require.Equal(t, v.targetUpdates, v.dictionaryAttack(key.FillBytes(make([]byte, size)), v.lifts[2]))
+			require.Equal(t, v.targetUpdates, v.dictionaryAttack(key.FillBytes(make([]byte, size)), v.liftedHashes[2]))
 		})
 	}
 }
@@ -77,7 +78,7 @@ func TestTwoMonitorsRecoverModexpKey(t *testing.T) {
 func TestMonitorAndSuccessorBreakPrivacy(t *testing.T) {
 	forEachScheme(t, fastSchemes, func(t *testing.T, s Scheme) {
 		v := newVictim(t, s)
-		require.Equal(t, v.targetUpdates, v.dictionaryAttack(v.keys.Key, v.lifts[2]))
+		require.Equal(t, v.targetUpdates, v.dictionaryAttack(v.keys.Key, v.liftedHashes[2]))
 	})
 }
 
@@ -88,7 +89,7 @@ func TestMonitorAndPredecessorBreakPrivacy(t *testing.T) {
 	v := newVictim(t, s)
 	p1 := new(big.Int).SetBytes(v.keys.Shares[0].Secret)
 	p3 := new(big.Int).Quo(new(big.Int).SetBytes(v.keys.Shares[1].Cofactor), p1)
-	require.Equal(t, v.targetUpdates, v.dictionaryAttack(p3.Bytes(), v.attested[2]))
+	require.Equal(t, v.targetUpdates, v.dictionaryAttack(p3.Bytes(), v.attestedHashes[2]))
 }
 
 // A receiver that has the factors of the modulus can erase forwarding obligations with cofactors that pass every check.
@@ -97,7 +98,7 @@ func TestKnownFactorsEraseObligations(t *testing.T) {
 	s := newModexp("modexp-512", rsa155)
 	p, _ := new(big.Int).SetString("102639592829741105772054196573991675900716567808038066803341933521790711307779", 10)
 	q, _ := new(big.Int).SetString("106603488380168454820927220360012878679207958575989291522270608237193062808643", 10)
-	require.Zero(t, new(big.Int).Mul(p, q).Cmp(s.m), "published in 1999")
+	require.Zero(t, new(big.Int).Mul(p, q).Cmp(s.modulus), "published in 1999")
 	p.Sub(p, one)
 	q.Sub(q, one)
 	lambda := new(big.Int).Mul(p, q) // the order of every element divides (p-1)(q-1)/gcd

@@ -37,7 +37,7 @@ func BufferNames() []string { return []string{"mac", "hash"} }
 func NewBuffermap(name string, s Scheme) (Buffermap, error) {
 	switch name {
 	case "mac":
-		if _, ok := s.(*modelled); ok {
+		if _, ok := s.(*modelledScheme); ok {
 			return modelledBuffermap{}, nil
 		}
 		return macBuffermap{}, nil
@@ -101,8 +101,8 @@ func (b hashBuffermap) Append(dst []byte, secret Exponent, updates ...Update) ([
 	return dst, nil
 }
 
-// Match looks up the entries of own in the received buffermap theirs. Both must use the same secret. For each entry of
-// own, it returns the first matching index in theirs, or -1.
+// Match looks up the entries of the local buffermap (own) in a received buffermap (theirs). Both must use the same
+// secret. For each local entry, it returns the index of the first matching received entry, or -1.
 func Match(b Buffermap, theirs, own []byte) ([]int, error) {
 	size := b.EntrySize()
 	if len(theirs)%size != 0 {

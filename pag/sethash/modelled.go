@@ -15,10 +15,10 @@ import (
 // under addition, and its exponents are odd. Different multisets collide with a probability of about 2^-96, so nodes
 // reach the same verdicts as with s. It provides no privacy, because a hash is easy to invert.
 func Modelled(s Scheme) Scheme {
-	return &modelled{name: ModelledPrefix + s.Name(), sizes: s.Sizes()}
+	return &modelledScheme{name: ModelledPrefix + s.Name(), sizes: s.Sizes()}
 }
 
-type modelled struct {
+type modelledScheme struct {
 	name  string
 	sizes Sizes
 }
@@ -59,11 +59,11 @@ func decodeUint128(what string, b []byte, size int) (uint128, error) {
 	return uint128{hi: binary.BigEndian.Uint64(b), lo: binary.BigEndian.Uint64(b[8:])}, nil
 }
 
-func (m *modelled) Name() string { return m.name }
-func (m *modelled) Sizes() Sizes { return m.sizes }
+func (m *modelledScheme) Name() string { return m.name }
+func (m *modelledScheme) Sizes() Sizes { return m.sizes }
 
 // Element scrambles the digest, which may itself be modelled, so that sums of elements do not collide systematically.
-func (m *modelled) Element(d protocols.Digest) Element {
+func (m *modelledScheme) Element(d protocols.Digest) Element {
 	var x uint128
 	for i := 0; i < len(d); i += 8 {
 		v := binary.LittleEndian.Uint64(d[i:])
@@ -81,7 +81,7 @@ func mix(x uint64) uint64 {
 	return x ^ x>>31
 }
 
-func (m *modelled) Product(set []Term) Element {
+func (m *modelledScheme) Product(set []Term) Element {
 	var sum uint128
 	for _, t := range set {
 		sum = sum.add(t.Element.(uint128).mul(uint128{lo: uint64(t.Count)}))
@@ -89,7 +89,7 @@ func (m *modelled) Product(set []Term) Element {
 	return sum
 }
 
-func (m *modelled) Hash(x Element, e Exponent) (Hash, error) {
+func (m *modelledScheme) Hash(x Element, e Exponent) (Hash, error) {
 	w, err := m.decodeExponent(e)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (m *modelled) Hash(x Element, e Exponent) (Hash, error) {
 	return x.(uint128).mul(w).encode(m.sizes.Hash), nil
 }
 
-func (m *modelled) Draw(src rand.Source, k int) Keys {
+func (m *modelledScheme) Draw(src rand.Source, k int) Keys {
 	keys := Keys{Shares: make([]Share, k)}
 	product := uint128{lo: 1}
 	secrets := make([]uint128, k)
@@ -123,7 +123,7 @@ func (m *modelled) Draw(src rand.Source, k int) Keys {
 	return keys
 }
 
-func (m *modelled) encodeExponent(w uint128, size int) Exponent {
+func (m *modelledScheme) encodeExponent(w uint128, size int) Exponent {
 	if size == 0 {
 		return Exponent{}
 	}
@@ -131,7 +131,7 @@ func (m *modelled) encodeExponent(w uint128, size int) Exponent {
 }
 
 // decodeExponent decodes a secret, a key or a cofactor, for any number of predecessors.
-func (m *modelled) decodeExponent(e Exponent) (uint128, error) {
+func (m *modelledScheme) decodeExponent(e Exponent) (uint128, error) {
 	size := m.sizes.Secret
 	if m.sizes.Grows {
 		if len(e) == 0 {
@@ -147,7 +147,7 @@ func (m *modelled) decodeExponent(e Exponent) (uint128, error) {
 }
 
 // commit returns the exponent itself as its commitment, or nil if the modelled scheme has no commitments.
-func (m *modelled) commit(w uint128) Commitment {
+func (m *modelledScheme) commit(w uint128) Commitment {
 	if m.sizes.Commitment == 0 {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (m *modelled) commit(w uint128) Commitment {
 
 // checkExponent checks that e is a valid exponent of the given size. If the scheme has commitments, it also checks that
 // e, multiplied by factor if that is set, equals the committed value.
-func (m *modelled) checkExponent(e Exponent, size int, factor, committed Commitment) error {
+func (m *modelledScheme) checkExponent(e Exponent, size int, factor, committed Commitment) error {
 	if len(e) != size {
 		return fmt.Errorf("exponent has %d bytes, want %d", len(e), size)
 	}
@@ -184,7 +184,7 @@ func (m *modelled) checkExponent(e Exponent, size int, factor, committed Commitm
 	return nil
 }
 
-func (m *modelled) decodeCommitment(c Commitment) (uint128, error) {
+func (m *modelledScheme) decodeCommitment(c Commitment) (uint128, error) {
 	w, err := decodeUint128("commitment", c, m.sizes.Commitment)
 	if err == nil && w.lo&1 == 0 {
 		err = fmt.Errorf("commitment %x is even", []byte(c))
@@ -192,7 +192,7 @@ func (m *modelled) decodeCommitment(c Commitment) (uint128, error) {
 	return w, err
 }
 
-func (m *modelled) CheckSecret(p Exponent, share, key Commitment) error {
+func (m *modelledScheme) CheckSecret(p Exponent, share, key Commitment) error {
 	if m.sizes.Commitment != 0 {
 		if _, err := m.decodeCommitment(key); err != nil {
 			return err
@@ -203,18 +203,18 @@ func (m *modelled) CheckSecret(p Exponent, share, key Commitment) error {
 	return m.checkExponent(p, m.sizes.Secret, nil, share)
 }
 
-func (m *modelled) CheckCofactor(c Exponent, k int, share, key Commitment) error {
+func (m *modelledScheme) CheckCofactor(c Exponent, k int, share, key Commitment) error {
 	if k < 1 {
 		return errNoPredecessor
 	}
 	return m.checkExponent(c, m.sizes.Cofactor(k), share, key)
 }
 
-func (m *modelled) CheckKey(key Exponent, k int, commitment Commitment) error {
+func (m *modelledScheme) CheckKey(key Exponent, k int, commitment Commitment) error {
 	return m.checkExponent(key, m.sizes.Key(k), nil, commitment)
 }
 
-func (m *modelled) Lift(h Hash, c Exponent) (Hash, error) {
+func (m *modelledScheme) Lift(h Hash, c Exponent) (Hash, error) {
 	x, err := decodeUint128("hash", h, m.sizes.Hash)
 	if err != nil {
 		return nil, err
@@ -222,7 +222,7 @@ func (m *modelled) Lift(h Hash, c Exponent) (Hash, error) {
 	return m.Hash(x, c)
 }
 
-func (m *modelled) Combine(hashes ...Hash) (Hash, error) {
+func (m *modelledScheme) Combine(hashes ...Hash) (Hash, error) {
 	var sum uint128
 	for _, h := range hashes {
 		x, err := decodeUint128("hash", h, m.sizes.Hash)

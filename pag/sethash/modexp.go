@@ -40,8 +40,8 @@ const (
 
 // modexp is the published scheme: u^p mod M, without padding. Its secrets are primes.
 type modexp struct {
-	name string
-	m    *big.Int
+	name    string
+	modulus *big.Int
 	// pool, if set, supplies precomputed primes. Otherwise each secret is a newly generated prime.
 	pool *primePool
 }
@@ -51,13 +51,13 @@ func newModexp(name, modulus string) *modexp {
 	if !ok {
 		panic("the modulus of " + name + " is not a valid number")
 	}
-	return &modexp{name: name, m: m}
+	return &modexp{name: name, modulus: m}
 }
 
 func (s *modexp) Name() string { return s.name }
 
 func (s *modexp) Sizes() Sizes {
-	return Sizes{Secret: primeBits / 8, Hash: (s.m.BitLen() + 7) / 8, Grows: true}
+	return Sizes{Secret: primeBits / 8, Hash: (s.modulus.BitLen() + 7) / 8, Grows: true}
 }
 
 var one = big.NewInt(1)
@@ -71,7 +71,7 @@ func (s *modexp) Element(d protocols.Digest) Element {
 	wide := make([]byte, s.Sizes().Hash+16) // 128 bits more than M make the modulo bias negligible
 	_, _ = h.Read(wide)
 	x := new(big.Int).SetBytes(wide)
-	x.Mod(x, new(big.Int).Sub(s.m, big.NewInt(3)))
+	x.Mod(x, new(big.Int).Sub(s.modulus, big.NewInt(3)))
 	return x.Add(x, big.NewInt(2))
 }
 
@@ -80,10 +80,10 @@ func (s *modexp) Product(set []Term) Element {
 	for _, t := range set {
 		x := t.Element.(*big.Int)
 		if t.Count != 1 {
-			x = power.Exp(x, power.SetUint64(uint64(t.Count)), s.m)
+			x = power.Exp(x, power.SetUint64(uint64(t.Count)), s.modulus)
 		}
 		product.Mul(product, x)
-		product.Mod(product, s.m)
+		product.Mod(product, s.modulus)
 	}
 	return product
 }
@@ -96,7 +96,7 @@ func (s *modexp) Hash(x Element, e Exponent) (Hash, error) {
 	if len(e) > 0 {
 		exponent = new(big.Int).SetBytes(e)
 	}
-	return s.encode(new(big.Int).Exp(x.(*big.Int), exponent, s.m)), nil
+	return s.encode(new(big.Int).Exp(x.(*big.Int), exponent, s.modulus)), nil
 }
 
 func (s *modexp) encode(x *big.Int) Hash {
@@ -108,7 +108,7 @@ func (s *modexp) decode(h Hash) (*big.Int, error) {
 		return nil, fmt.Errorf("hash has %d bytes, want %d", len(h), want)
 	}
 	x := new(big.Int).SetBytes(h)
-	if x.Sign() == 0 || x.Cmp(s.m) >= 0 {
+	if x.Sign() == 0 || x.Cmp(s.modulus) >= 0 {
 		return nil, fmt.Errorf("hash %x is not between 1 and the modulus", []byte(h))
 	}
 	return x, nil
@@ -213,7 +213,7 @@ func (s *modexp) Combine(hashes ...Hash) (Hash, error) {
 			return nil, err
 		}
 		product.Mul(product, x)
-		product.Mod(product, s.m)
+		product.Mod(product, s.modulus)
 	}
 	return s.encode(product), nil
 }

@@ -32,7 +32,7 @@ func fillRandom(gen *rand.ChaCha8, b []byte) []byte {
 func drawPrime(gen *rand.ChaCha8) *big.Int {
 	for {
 		start := primeCandidate(fillRandom(gen, make([]byte, primeBits/8)))
-		if gap, ok := nextPrime(start); ok {
+		if gap, ok := distanceToNextPrime(start); ok {
 			return start.Add(start, big.NewInt(int64(gap)))
 		}
 	}
@@ -45,12 +45,13 @@ func primeCandidate(b []byte) *big.Int {
 	return new(big.Int).SetBytes(b)
 }
 
-// sieveWindow is the length of the range that nextPrime searches. About one in 355 numbers of this size is prime.
+// sieveWindow is the length of the range that distanceToNextPrime searches. About one in 355 numbers of this size is
+// prime.
 const sieveWindow = 1 << 14
 
-// nextPrime returns the distance from the odd number start to the next prime. ok is false in the unlikely case that
-// sieveWindow contains no prime of primeBits bits.
-func nextPrime(start *big.Int) (gap int, ok bool) {
+// distanceToNextPrime returns the distance from the odd number start to the next prime. ok is false in the unlikely
+// case that sieveWindow contains no prime of primeBits bits.
+func distanceToNextPrime(start *big.Int) (gap int, ok bool) {
 	var composite [sieveWindow / 2]bool // index i stands for start+2i
 	rest, divisor := new(big.Int), new(big.Int)
 	for _, q := range smallPrimes {
@@ -108,8 +109,8 @@ type primePool struct {
 
 func newPrimePool() *primePool {
 	p := &primePool{encodings: make(map[string]bool)}
-	for i, gap := range poolGaps {
-		prime := poolStart(i)
+	for i, gap := range poolPrimeOffsets {
+		prime := poolSearchStart(i)
 		prime.Add(prime, big.NewInt(int64(gap)))
 		p.primes = append(p.primes, prime)
 		p.encodings[string(prime.Bytes())] = true
@@ -117,8 +118,8 @@ func newPrimePool() *primePool {
 	return p
 }
 
-// poolStart returns the number at which the search for the pool's i-th prime starts.
-func poolStart(i int) *big.Int {
+// poolSearchStart returns the number at which the search for the pool's i-th prime starts.
+func poolSearchStart(i int) *big.Int {
 	return primeCandidate(fillRandom(newSecureRand(rand.NewPCG(uint64(i), 0)), make([]byte, primeBits/8)))
 }
 
@@ -141,9 +142,9 @@ func (p *primePool) check(secret Exponent) error {
 	return nil
 }
 
-// poolGaps holds the distance from poolStart(i) to the next prime. TestPoolHasDistinctPrimes checks the resulting
-// primes.
-var poolGaps = [...]uint16{
+// poolPrimeOffsets holds the distance from poolSearchStart(i) to the next prime. TestPoolHasDistinctPrimes checks the
+// resulting primes.
+var poolPrimeOffsets = [...]uint16{
 	380, 264, 332, 1430, 330, 458, 56, 1076, 1514, 184, 548, 672, 126, 354, 1258, 1516,
 	108, 40, 184, 26, 346, 236, 110, 572, 426, 86, 36, 2804, 48, 576, 218, 676,
 	1286, 450, 1262, 418, 30, 250, 300, 546, 502, 482, 518, 42, 84, 288, 1650, 132,

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// poolGaps yields distinct primes of the right length.
+// poolPrimeOffsets yields distinct primes of the right length.
 func TestPoolHasDistinctPrimes(t *testing.T) {
 	p := newPrimePool()
 	require.Len(t, p.encodings, len(p.primes))
@@ -18,17 +18,17 @@ func TestPoolHasDistinctPrimes(t *testing.T) {
 	}
 }
 
-// TestNextPrime compares with a search without a sieve.
+// TestNextPrime compares the sieve with a plain search for the next prime.
 func TestNextPrime(t *testing.T) {
-	start := poolStart(6)
-	gap, ok := nextPrime(start)
+	start := poolSearchStart(6)
+	gap, ok := distanceToNextPrime(start)
 	require.True(t, ok)
-	require.EqualValues(t, poolGaps[6], gap)
+	require.EqualValues(t, poolPrimeOffsets[6], gap)
 	for i := 0; i < gap; i += 2 {
 		require.False(t, new(big.Int).Add(start, big.NewInt(int64(i))).ProbablyPrime(1))
 	}
 
 	last := new(big.Int).Lsh(one, primeBits)
-	_, ok = nextPrime(last.Sub(last, one)) // a multiple of 3, and nothing follows
+	_, ok = distanceToNextPrime(last.Sub(last, one)) // the largest number of this length, which is a multiple of 3
 	require.False(t, ok)
 }

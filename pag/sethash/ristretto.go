@@ -19,7 +19,7 @@ import (
 // to the key prevent this.
 type ristretto struct{}
 
-const ristrettoSize = 32 // of a point and of a scalar, in bytes
+const ristrettoSize = 32 // size of an encoded point or scalar, in bytes
 
 func (ristretto) Name() string { return "ristretto255" }
 

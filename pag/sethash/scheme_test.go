@@ -66,8 +66,8 @@ func combine(t require.TestingT, s Scheme, hashes ...Hash) Hash {
 	return h
 }
 
-// TestRound runs one round with 0 to 3 predecessors under every scheme.
-func TestRound(t *testing.T) {
+// TestRoundWithEveryScheme runs one round with 0 to 3 predecessors under every scheme.
+func TestRoundWithEveryScheme(t *testing.T) {
 	forEachScheme(t, Names(), func(t *testing.T, s Scheme) {
 		var x []Element
 		for i := range 4 {
