@@ -52,7 +52,7 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 	if !v.All() {
 		s.types[pl.typeIndex].BadParts++
 	} else if n := p.stats.Ops[protocols.OpVerify] - verified; n > 0 {
-		s.refundSignatures(p, int64(n))
+		s.discountSignatureCost(p, int64(n))
 	}
 	return v, true
 }
@@ -60,16 +60,16 @@ func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verd
 // verifierState models the batching and caching of signature verification in a process. It affects costs, never
 // verdicts.
 type verifierState struct {
-	batch waitingBatch
+	batch queuedSignatureBatch
 	// lastSigner and lastDigest identify the last signature that a client process verified.
 	lastSigner protocols.NodeID
 	lastDigest protocols.Digest
 }
 
-// refundSignatures lowers the charge for the n valid signatures in s.scratch.parts to their cost on the real TCP host.
-// That host verifies the signatures of a message in one batch, and verifies a reply signature only once for all clients
-// of a process.
-func (s *Sim) refundSignatures(p *proc, n int64) {
+// discountSignatureCost lowers the charge for the n valid signatures in s.scratch.parts to their cost on the real TCP
+// host. That host verifies the signatures of a message in one batch, and verifies a reply signature only once for all
+// clients of a process.
+func (s *Sim) discountSignatureCost(p *proc, n int64) {
 	prof := s.current.host.profile
 	if prof == nil || prof.Ed25519.Single == 0 {
 		return
@@ -96,7 +96,7 @@ func (s *Sim) chargeSeal(k protocols.Seal, covered int) {
 	}
 }
 
-// authOf is the Auth that admission uses for an endpoint.
+// authOf returns the Auth that admission uses for an endpoint.
 func (s *Sim) authOf(p *proc, ep int32) *auth.Auth {
 	if p.pool != nil {
 		return p.pool.envs[s.endpoints[ep].clientIndex].auth
@@ -159,10 +159,10 @@ func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool
 	v, ok := s.admit(pl, it.src, it.endpoint, it.flags)
 	core := h.cpu.leastBusyCore()
 	begin := max(it.readyAt, h.cpu.busyUntil[core])
-	end := s.workEnd(h, begin, s.current.workPicos)
+	end := s.cpuWorkEndTime(h, begin, s.current.workPicos)
 	cost := end - begin
-	if pl.edges != nil {
-		pl.edges[it.endpoint].Verification = cost
+	if pl.causalEdges != nil {
+		pl.causalEdges[it.endpoint].Verification = cost
 	}
 	h.cpu.busyUntil[core] = end
 	p.sched.awakeUntil = max(p.sched.awakeUntil, end)
@@ -175,8 +175,9 @@ func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool
 		return false
 	}
 	// Preserve the order per sender and class, even if another core finishes a later message first.
-	last := s.connectionCell(&s.conns.lastAdmission, pl, it.endpoint)
-	if end <= h.cpu.lastAdmissionEnd && end <= *last { // the first test avoids a likely cache miss
+	last := s.connectionBusyUntil(&s.conns.lastAdmission, pl, it.endpoint)
+	// Compare with the host-wide time first, because reading *last is likely to miss the CPU cache.
+	if end <= h.cpu.lastAdmissionEnd && end <= *last {
 		end = *last + 1
 	}
 	*last = end
@@ -191,7 +192,8 @@ func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool
 	return true
 }
 
-// takeVerdicts returns the verdicts that an item carries.
+// takeVerdicts returns the verdicts that parallel admission stored for an inbox item, and frees them. gen is the item's
+// generation field.
 func (s *Sim) takeVerdicts(gen uint32) (v protocols.Verdicts) {
 	if gen > 0 {
 		x := s.slabs.verdicts.get(gen - 1)
@@ -224,7 +226,7 @@ func (s *Sim) roundTripCodec(ref uint32, dst int32, flags uint32) uint32 {
 		return ref
 	}
 	if flags&flagCorrupt != 0 {
-		u := s.draw(drawCorrupt, pl.src, dst, ^pl.counter)
+		u := s.draw(drawCorrupt, pl.src, dst, ^pl.sendNumber)
 		frame[4+uniformBelow(u, uint64(len(frame)-4))] ^= 1 << (u & 7)
 		_, _ = protocols.DecodeFrame(s.cfg.Table, frame[4:]) // only checks that decoding does not panic
 		return ref
@@ -236,7 +238,7 @@ func (s *Sim) roundTripCodec(ref uint32, dst int32, flags uint32) uint32 {
 	}
 	decodedRef, x := s.slabs.payloads.take()
 	*x = *pl
-	x.msg, x.refs = f.Message, 1
+	x.msg, x.refCount = f.Message, 1
 	s.releasePayload(ref)
 	return decodedRef
 }

@@ -20,9 +20,9 @@ func (p *proc) byzantine() bool {
 	return p.spec != nil && p.spec.Adversary != nil
 }
 
-// intentRecorder wraps the adversary's Env in runs with a trace sink. It records the message that the protocol intends
-// to send, so that the trace can show how the adversary altered it.
-type intentRecorder struct {
+// intendedSendRecorder wraps the adversary's Env in runs with a trace sink. It records the message that the protocol
+// intends to send, so that the trace can show how the adversary altered it.
+type intendedSendRecorder struct {
 	protocols.Env // the adversary's Env
 	sim           *Sim
 }
@@ -31,34 +31,34 @@ func (s *Sim) recordIntent(e protocols.Env) protocols.Env {
 	if s.cfg.Sink == nil {
 		return e
 	}
-	return &intentRecorder{Env: e, sim: s}
+	return &intendedSendRecorder{Env: e, sim: s}
 }
 
-func (o *intentRecorder) Send(to protocols.NodeID, m protocols.WireMessage) {
+func (o *intendedSendRecorder) Send(to protocols.NodeID, m protocols.WireMessage) {
 	before := o.sim.trace.intendedMessage
 	o.sim.trace.intendedMessage = m
 	o.Env.Send(to, m)
 	o.sim.trace.intendedMessage = before
 }
 
-func (o *intentRecorder) Multicast(to protocols.Group, m protocols.WireMessage) {
+func (o *intendedSendRecorder) Multicast(to protocols.Group, m protocols.WireMessage) {
 	before := o.sim.trace.intendedMessage
 	o.sim.trace.intendedMessage = m
 	o.Env.Multicast(to, m)
 	o.sim.trace.intendedMessage = before
 }
 
-func (o *intentRecorder) Sub(label string) protocols.Env {
-	return &intentRecorder{Env: o.Env.Sub(label), sim: o.sim}
+func (o *intendedSendRecorder) Sub(label string) protocols.Env {
+	return &intendedSendRecorder{Env: o.Env.Sub(label), sim: o.sim}
 }
 
 // QueueDelay implements protocols.QueueEnv.
-func (o *intentRecorder) QueueDelay(to protocols.NodeID) time.Duration {
+func (o *intendedSendRecorder) QueueDelay(to protocols.NodeID) time.Duration {
 	return protocols.QueueDelay(o.Env, to)
 }
 
 // Points implements protocols.PointEnv.
-func (o *intentRecorder) Points() *protocols.Points {
+func (o *intendedSendRecorder) Points() *protocols.Points {
 	if e, ok := o.Env.(protocols.PointEnv); ok {
 		return e.Points()
 	}
@@ -66,7 +66,7 @@ func (o *intentRecorder) Points() *protocols.Points {
 }
 
 // NewState implements protocols.StateEnv.
-func (o *intentRecorder) NewState() protocols.State { return protocols.NewState(o.Env) }
+func (o *intendedSendRecorder) NewState() protocols.State { return protocols.NewState(o.Env) }
 
 // compareWithIntended reports whether a Byzantine node's message differs from the message that its protocol is sending.
 // If both have the same type, it also describes the fields that differ.

@@ -7,14 +7,15 @@ import "math"
 // alarm is a timer of the packet model that can only be moved to an earlier time. If the deadline has been postponed,
 // the handler sets the alarm again, so a deadline that changes with every packet costs few events.
 type alarm struct {
-	at  int64
-	set bool
+	at    int64
+	armed bool
 }
 
 // setAlarm schedules an event unless the alarm is due earlier. Alarms fire after all other events of their instant, in
-// the order of their kinds: a flush then includes all simultaneous messages, and a reply can carry the acknowledgement.
+// the order of their kinds. As a result, a flush includes all simultaneous messages, and a reply can carry the
+// acknowledgement.
 func (s *Sim) setAlarm(a *alarm, at int64, kind, ref uint32) {
-	if a.set && a.at <= at || at >= endOfTime {
+	if a.armed && a.at <= at || at >= endOfTime {
 		return
 	}
 	*a = alarm{at, true}
@@ -28,40 +29,41 @@ func (s *Sim) pushInOrder(e event) {
 	s.queue.push(e)
 }
 
-// fires reports whether the alarm is due, and clears it if so.
-func (a *alarm) fires(now int64) bool {
-	due := a.set && a.at == now
-	a.set = a.set && !due
+// clearIfDue reports whether the alarm is due, and clears it if so.
+func (a *alarm) clearIfDue(now int64) bool {
+	due := a.armed && a.at == now
+	a.armed = a.armed && !due
 	return due
 }
 
 func (s *Sim) onAlarm(e *event) {
 	switch e.kind {
 	case evFlush:
-		if f := s.tcp.flows.get(e.ref); f.flushTimer.fires(s.now) {
+		if f := s.tcp.flows.get(e.ref); f.flushTimer.clearIfDue(s.now) {
 			s.scheduleFlow(f)
-			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.busyUntil), evPort, uint32(f.from.host.id))
+			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.busyUntil), evPortReady,
+				uint32(f.from.host.id))
 		}
-	case evPort:
-		if h := s.hosts[e.ref]; h.port.timer.fires(s.now) {
+	case evPortReady:
+		if h := s.hosts[e.ref]; h.port.timer.clearIfDue(s.now) {
 			s.servePort(h)
 		}
 	case evAck:
-		if f := s.tcp.flows.get(e.ref); f.ackTimer.fires(s.now) && !f.closed {
+		if f := s.tcp.flows.get(e.ref); f.ackTimer.clearIfDue(s.now) && !f.closed {
 			s.onAckTimer(f)
 		}
-	case evProbe:
-		if f := s.tcp.flows.get(e.ref); f.probeTimer.fires(s.now) && !f.closed {
+	case evProbeTimer:
+		if f := s.tcp.flows.get(e.ref); f.probeTimer.clearIfDue(s.now) && !f.closed {
 			s.onProbeTimer(f)
 		}
-	case evBus:
-		if h := s.hosts[e.ref]; h.station.bus.timer.fires(s.now) {
-			s.onBus(h)
+	case evBusTransferDone:
+		if h := s.hosts[e.ref]; h.station.bus.timer.clearIfDue(s.now) {
+			s.onBusTransferDone(h)
 		}
 	case evChannel:
-		if c := s.tcp.channels[e.ref]; c.timer.fires(s.now) {
+		if c := s.tcp.channels[e.ref]; c.timer.clearIfDue(s.now) {
 			c.Advance(s.now)
-			s.armChannel(c)
+			s.setChannelAlarm(c)
 		}
 	}
 }

@@ -21,7 +21,8 @@ type signatureCheck struct {
 	incarnation uint32
 	path        string
 	seq         uint32
-	edge        *critical.Edge // nil unless critical paths are recorded
+	// causalEdge links the check to the step that requested it. It is nil unless critical paths are recorded.
+	causalEdge *critical.Edge
 }
 
 // Check implements protocols.Env.
@@ -30,7 +31,7 @@ func (e *env) Check(id uint64, checks []protocols.SigCheck) {
 		return
 	}
 	s := e.sim
-	s.current.outputHash = fold(fold(s.current.outputHash, id), uint64(len(checks)))
+	s.current.outputHash = foldHash(foldHash(s.current.outputHash, id), uint64(len(checks)))
 	ref, x := s.slabs.checks.take()
 	*x = signatureCheck{
 		id: id, checks: append(x.checks[:0], checks...), endpoint: e.endpoint, lane: e.lane.id,
@@ -55,10 +56,10 @@ func (s *Sim) beginCheck(l *lane, ref uint32, at int64) {
 	})
 }
 
-// waitingBatch is the last batch of signatures that a process has booked on a core.
-type waitingBatch struct {
-	begin int64
-	size  int
+// queuedSignatureBatch is the last batch of signatures that a process has booked on a core.
+type queuedSignatureBatch struct {
+	startTime      int64
+	signatureCount int
 }
 
 // onCheck runs a check on the least busy cores. As on the TCP host, a large check is shared between the cores, and a
@@ -85,15 +86,16 @@ func (s *Sim) onCheck(ref uint32) {
 	for i := range shares {
 		from, to, core := i*n/shares, (i+1)*n/shares, h.cpu.leastBusyCore()
 		begin := max(s.now, h.cpu.busyUntil[core])
-		if p.verifier.batch.begin <= s.now || p.verifier.batch.size+to-from > edverify.MaxBatch {
-			p.verifier.batch = waitingBatch{begin: begin}
+		if p.verifier.batch.startTime <= s.now || p.verifier.batch.signatureCount+to-from > edverify.MaxBatch {
+			p.verifier.batch = queuedSignatureBatch{startTime: begin}
 		}
-		h.cpu.busyUntil[core] = s.workEnd(h, begin, c.cost(h.profile, from, to, bad, p.verifier.batch.size > 0))
-		p.verifier.batch.size += to - from
+		h.cpu.busyUntil[core] = s.cpuWorkEndTime(h, begin,
+			c.costPicos(h.profile, from, to, bad, p.verifier.batch.signatureCount > 0))
+		p.verifier.batch.signatureCount += to - from
 		p.stats.AdmissionCPU += h.cpu.busyUntil[core] - begin
 		p.stats.CPU += h.cpu.busyUntil[core] - begin
-		if c.edge != nil && h.cpu.busyUntil[core] > end {
-			c.edge.Verification = h.cpu.busyUntil[core] - begin
+		if c.causalEdge != nil && h.cpu.busyUntil[core] > end {
+			c.causalEdge.Verification = h.cpu.busyUntil[core] - begin
 		}
 		end = max(end, h.cpu.busyUntil[core])
 	}
@@ -109,22 +111,23 @@ func (s *Sim) runCheck(l *lane, it *inboxItem) {
 	bad := s.verifyAll(c)
 	for from := 0; from < len(c.checks); from += edverify.MaxBatch {
 		to, batch := min(from+edverify.MaxBatch, len(c.checks)), &l.proc.verifier.batch
-		if batch.begin < it.readyAt || batch.size+to-from > edverify.MaxBatch {
-			*batch = waitingBatch{begin: s.current.start}
+		if batch.startTime < it.readyAt || batch.signatureCount+to-from > edverify.MaxBatch {
+			*batch = queuedSignatureBatch{startTime: s.current.start}
 		}
-		s.current.workPicos = min(s.current.workPicos+c.cost(l.host.profile, from, to, bad, batch.size > 0), endOfTime)
-		batch.size += to - from
+		s.current.workPicos = min(s.current.workPicos+c.costPicos(l.host.profile, from, to, bad,
+			batch.signatureCount > 0), endOfTime)
+		batch.signatureCount += to - from
 	}
-	end := s.workEnd(l.host, s.current.start, s.current.workPicos)
-	if c.edge != nil {
-		c.edge.Verification = end - s.current.start
+	end := s.cpuWorkEndTime(l.host, s.current.start, s.current.workPicos)
+	if c.causalEdge != nil {
+		c.causalEdge.Verification = end - s.current.start
 	}
 	s.deliverCheckResult(l, it.ref, bad, end)
 }
 
-// cost is the work for a range of the signatures, in picoseconds. joins indicates that the fixed cost of the batch has
-// been paid.
-func (c *signatureCheck) cost(prof *profile.Profile, from, to int, bad []int, joins bool) int64 {
+// costPicos returns the CPU time to verify c.checks[from:to]. joins is true if these signatures join a queued batch,
+// whose fixed cost has already been charged.
+func (c *signatureCheck) costPicos(prof *profile.Profile, from, to int, bad []int, joins bool) int64 {
 	if prof == nil {
 		return 0
 	}
@@ -141,8 +144,9 @@ func (c *signatureCheck) cost(prof *profile.Profile, from, to int, bad []int, jo
 	if price.Batched == 0 || batched < edverify.MinBatch && !joins {
 		return int64(to-from) * single
 	}
-	// Bisection takes one sum per level for each forgery. It passes over the batch about once each time the number of
-	// forgeries doubles.
+	// A failed batch is bisected to find the forged signatures. Each forgery costs one batch verification per level of
+	// the bisection. The per-signature cost is paid again in several passes, whose number grows with the logarithm of
+	// the number of forgeries.
 	sums := min(forged*int64(bits.Len64(uint64(batched/2))), batched)
 	passes := 1 + int64(bits.Len64(uint64(forged))+1)/2
 	if !joins {
@@ -151,7 +155,7 @@ func (c *signatureCheck) cost(prof *profile.Profile, from, to int, bad []int, jo
 	return (int64(to-from)-batched)*single + sums*price.Batch + passes*batched*price.Batched
 }
 
-// verifyAll counts the signatures and returns the invalid ones. The caller charges for them.
+// verifyAll returns the indices of the invalid signatures and updates the statistics. The caller charges the CPU time.
 func (s *Sim) verifyAll(c *signatureCheck) []int {
 	s.current.proc.stats.Ops[protocols.OpAppVerify] += uint64(len(c.checks))
 	var bad []int
@@ -166,10 +170,10 @@ func (s *Sim) verifyAll(c *signatureCheck) []int {
 // deliverCheckResult puts the result of a signature check into the lane's inbox.
 func (s *Sim) deliverCheckResult(l *lane, ref uint32, bad []int, at int64) {
 	c := s.slabs.checks.get(ref)
-	lref, lo := s.slabs.locals.take()
+	lref, lo := s.slabs.localMessages.take()
 	*lo = localMessage{
 		msg: &protocols.Checked{ID: c.id, Bad: bad}, fromLane: -1, endpoint: c.endpoint, incarnation: c.incarnation,
-		path: c.path, edge: c.edge,
+		path: c.path, causalEdge: c.causalEdge,
 	}
 	l.inbox.insert(inboxItem{
 		readyAt: at, key: s.tieKey(l.id, l.id, saltCheck+1, at, c.seq), kind: itemLocal, endpoint: c.endpoint, src: -1,

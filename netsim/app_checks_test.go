@@ -41,7 +41,7 @@ func TestCostOfApplicationSignatures(t *testing.T) {
 				Key: s.AppScheme().Public([32]byte{}), Signature: signature[:], Cofactored: c.cofactored,
 			}
 			var answered protocols.Time
-			s.addOn(s.addHost(HostSpec{Cores: 2}), 0, &stubNode{
+			s.addStubNodeOnHost(s.addHost(HostSpec{Cores: 2}), 0, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) {
 					for _, n := range c.calls {
 						checks := slices.Repeat([]protocols.SigCheck{valid}, n)
@@ -67,7 +67,7 @@ func TestRefundForProtocolSignatures(t *testing.T) {
 	refund := func(p *proc, n int, digest byte) int64 {
 		s := Sim{current: stepState{host: &host{profile: prof}}}
 		s.scratch.parts = slices.Repeat([]protocols.Part{{Digest: protocols.Digest{digest}}}, n)
-		s.refundSignatures(p, int64(n))
+		s.discountSignatureCost(p, int64(n))
 		return -s.current.workPicos
 	}
 	replica, clients := new(proc), &proc{pool: new(clientPool)}

@@ -16,8 +16,8 @@ func saturatingAdd(at, d int64) int64 {
 	return at + d
 }
 
-// scaled returns ps*permille/1000 for non-negative values.
-func scaled(ps, permille int64) int64 {
+// scaleByPermille returns ps*permille/1000 for non-negative values.
+func scaleByPermille(ps, permille int64) int64 {
 	if permille == 1000 {
 		return ps
 	}

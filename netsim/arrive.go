@@ -7,8 +7,9 @@ import (
 )
 
 func (s *Sim) scheduleArrival(ref uint32, pl *payload, dst int32, at int64, flags, seq uint32) {
-	if s.cfg.Transport == Datagram { // datagrams sent at different times may arrive simultaneously
-		seq = uint32(pl.counter)
+	// Datagrams sent at different times may arrive simultaneously, so they need a number that never restarts.
+	if s.cfg.Transport == Datagram {
+		seq = uint32(pl.sendNumber)
 	}
 	key := s.tieKey(pl.src, dst, saltArrive+uint64(pl.msgType.Class), at, seq)
 	if s.scheduler != nil && flags&flagLoopback == 0 {
@@ -18,7 +19,8 @@ func (s *Sim) scheduleArrival(ref uint32, pl *payload, dst int32, at int64, flag
 	if s.trackCopies {
 		s.endpoints[dst].proc.inboundCopies++
 	}
-	if s.trackCopies && flags&flagLoopback == 0 && s.cfg.Transport != TCP { // depart resets the list per copy
+	// Sim.depart clears newArrivals before each copy. TCP does not call it, so the list would only grow.
+	if s.trackCopies && flags&flagLoopback == 0 && s.cfg.Transport != TCP {
 		s.inFlight.newArrivals = append(s.inFlight.newArrivals, copyID{key, pl.src, dst})
 	}
 	s.push(s.endpoints[dst].host, event{at: at, key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref})
@@ -52,9 +54,9 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 			begin = max(begin, h.rx.busyUntil)
 			rx = h.rx.serve(s.now, pl.rxTime, pl.rxRemainder)
 		}
-		if pl.packetSpan > 0 {
+		if pl.firstToLastPacketTime > 0 {
 			q, _ := serialisationTime(min(pl.wireBytes, h.maxPacketBytes), h.rx.rate)
-			if last := min(s.now+pl.packetSpan+int64(q), endOfTime); last > rx {
+			if last := min(s.now+pl.firstToLastPacketTime+int64(q), endOfTime); last > rx {
 				rx = last
 				if h.rx.rate > 0 {
 					h.rx.busyUntil, h.rx.remainder = rx, 0
@@ -66,7 +68,7 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 		s.scratch.record = Record{
 			Kind: RecordReceive, At: protocols.Time(begin), End: protocols.Time(rx), Ready: protocols.Time(s.now),
 			Process: int(to.proc.id), Node: to.id, Peer: pl.from, Type: pl.msgType, Path: pl.path, Size: int(pl.size),
-			Key: key, Message: messageID(pl.src, pl.counter), Content: pl.contentHash,
+			Key: key, Message: messageID(pl.src, pl.sendNumber), Content: pl.contentHash,
 		}
 		s.writeToSink()
 	}
@@ -82,12 +84,12 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 	s.deliverToLane(ref, pl, src, dst, key, flags, rx)
 }
 
-// canHandleEarly reports whether a run with faults may now handle a message that is fully received at rx and whose step
-// begins at start. No fault may begin or end before start, no loss notice may reach the process meanwhile, and the lane
-// must not be about to wake anyway.
+// canHandleEarly reports whether a message can be handled ahead of time in a run with faults. rx is when its reception
+// completes, and start is when its step would begin. No fault may begin or end before the step, no loss notice may
+// reach the process meanwhile, and the lane must not be about to wake anyway.
 func (s *Sim) canHandleEarly(l *lane, rx, start int64) bool {
 	p := l.proc
-	return start < s.faults.stableUntil && !p.pause.active && !p.disk.writeFailed && p.notices.pending == 0 &&
+	return start < s.faults.stableUntil && !p.pause.active && !p.disk.writeFailed && p.notices.pendingCount == 0 &&
 		(s.cfg.Transport == Datagram || s.faults.lossless && !s.inFlight.mayReportLoss()) &&
 		(rx > s.now || len(l.wakeTimes) == 0 || rx < l.wakeTimes[len(l.wakeTimes)-1])
 }
@@ -153,32 +155,32 @@ func (s *Sim) deliverToLane(ref uint32, pl *payload, src, dst int32, key uint64,
 		}
 		pl = s.slabs.payloads.get(ref)
 	}
-	if pl.edges != nil {
-		pl.edges[dst].Arrived = rx
+	if pl.causalEdges != nil {
+		pl.causalEdges[dst].Arrived = rx
 	}
 	it := inboxItem{readyAt: rx, key: key, kind: itemMessage, flags: flags, endpoint: dst, src: src, ref: ref}
 	if h.parallelAdmission {
 		if !s.admitInParallel(&it, pl, p, h) {
 			return
 		}
-	} else if h.mayRunEarly && l.inbox.count == 0 && l.held.localCount == 0 && l.belowEarlyStepLimit(s) &&
+	} else if h.mayRunEarly && l.inbox.count == 0 && l.heldOutputs.localCount == 0 && l.belowEarlyStepLimit(s) &&
 		!l.blockedOnDisk(s) {
 		// At a NIC without a rate limit, a later message may be complete before this one.
-		if (rx == s.now || h.rx.rate > 0) && (l.timers.len() == 0 || l.timers.min() > rx) {
-			if start := s.earliestStart(l, &it); start < s.until && (h.fastMode || s.canHandleEarly(l, rx, start)) {
+		if (rx == s.now || h.rx.rate > 0) && (l.timers.len() == 0 || l.timers.earliestDeadline() > rx) {
+			if start := s.earliestStart(l, &it); start < s.runUntil && (h.fastMode || s.canHandleEarly(l, rx, start)) {
 				core := -1
 				if h.profile != nil {
 					core = 0
 				}
 				l.earlyStepCount++
 				if s.observers.canStop && start > s.now && !s.windows.enabled {
-					l.earlySteps.push(earlyStep{start: start, hashBefore: p.chain.hash}, s.now)
+					l.earlySteps.push(earlyStep{start: start, hashBefore: p.hashChain.hash}, s.now)
 				}
 				s.step(l, &it, start, core)
 				if l.inbox.count > 0 {
 					s.runLane(l)
 				} else if l.timers.len() > 0 {
-					s.scheduleWake(l, max(l.timers.min(), s.now))
+					s.scheduleWake(l, max(l.timers.earliestDeadline(), s.now))
 				}
 				return
 			}
@@ -199,7 +201,7 @@ func (s *Sim) deliverLocal(from *lane, o *output, at int64) {
 	l := s.lanes[o.to]
 	l.inbox.insert(inboxItem{
 		readyAt: at, key: s.tieKey(from.id, l.id, saltLocal, at, o.seq), kind: itemLocal,
-		endpoint: s.slabs.locals.get(o.ref).endpoint, src: -1, ref: o.ref,
+		endpoint: s.slabs.localMessages.get(o.ref).endpoint, src: -1, ref: o.ref,
 	})
 	if l != s.current.lane || !s.current.active {
 		s.scheduleWake(l, max(at, l.busyUntil, s.now))
@@ -223,7 +225,7 @@ func (s *Sim) dropCopy(ref uint32, pl *payload, dst int32, reason DropReason) {
 		s.scratch.record = Record{
 			Kind: RecordDrop, At: now, End: now, Ready: now, Process: int(s.endpoints[dst].proc.id),
 			Node: s.endpoints[dst].id, Peer: pl.from, Type: pl.msgType, Path: pl.path, Size: int(pl.size), Drop: reason,
-			Message: messageID(pl.src, pl.counter), Content: pl.contentHash,
+			Message: messageID(pl.src, pl.sendNumber), Content: pl.contentHash,
 		}
 		s.writeToSink()
 	}

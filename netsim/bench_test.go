@@ -14,15 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// holdIncrement draws the time increment for the hold model of queue benchmarks: 60 % LAN, 35 % WAN, 5 % timers.
-func holdIncrement(u uint64) int64 {
+// randomEventDelay draws the time increment for the hold model of queue benchmarks: 60 % LAN, 35 % WAN, 5 % timers.
+func randomEventDelay(u uint64) int64 {
 	switch p := uniformBelow(u, 100); {
 	case p < 60:
-		return 250_000 + int64(uniformBelow(mix(u), 500_000))
+		return 250_000 + int64(uniformBelow(mix64(u), 500_000))
 	case p < 95:
-		return 20_000_000 + int64(uniformBelow(mix(u), 180_000_000))
+		return 20_000_000 + int64(uniformBelow(mix64(u), 180_000_000))
 	default:
-		return 1_000_000_000 + int64(uniformBelow(mix(u), 1_000_000_000))
+		return 1_000_000_000 + int64(uniformBelow(mix64(u), 1_000_000_000))
 	}
 }
 
@@ -37,13 +37,13 @@ func BenchmarkQueue(b *testing.B) {
 				}
 				u := uint64(1)
 				for i := range pending {
-					u = mix(u + 1)
-					q.push(event{at: holdIncrement(u), key: u, src: int32(i)})
+					u = mix64(u + 1)
+					q.push(event{at: randomEventDelay(u), key: u, src: int32(i)})
 				}
-				for range 2 * pending { // steady state
+				for range 2 * pending { // warm the queue up to its steady state
 					e := q.pop()
-					u = mix(u + 1)
-					e.at += holdIncrement(u)
+					u = mix64(u + 1)
+					e.at += randomEventDelay(u)
 					e.key = u
 					q.push(e)
 				}
@@ -52,8 +52,8 @@ func BenchmarkQueue(b *testing.B) {
 				from := cpuTime()
 				for range b.N {
 					e := q.pop()
-					u = mix(u + 1)
-					e.at += holdIncrement(u)
+					u = mix64(u + 1)
+					e.at += randomEventDelay(u)
 					e.key = u
 					q.push(e)
 				}
@@ -105,7 +105,7 @@ func BenchmarkPBFTPattern(b *testing.B) {
 				}
 				s, err := newPBFTSim(cfg, c.n, max(1, 16/c.n), nil)
 				require.NoError(b, err)
-				s.load.max = uint64(max(2, 200_000/(c.n*c.n)))
+				s.load.maxOps = uint64(max(2, 200_000/(c.n*c.n)))
 				b.StartTimer()
 				from := cpuTime()
 				require.NoError(b, s.Run(protocols.Time(1000*time.Second)))
@@ -143,7 +143,7 @@ func BenchmarkSmallRun(b *testing.B) {
 		s, err := newPBFTSim(Config{Seed: uint64(i), Table: table, Topology: jitteredTopology(1, 100*us, 50*us, 0), Faults: []Fault{{Kind: FaultPause, At: protocols.Time(ms), For: ms, Nodes: ids(2)}}},
 			4, 1, nil)
 		require.NoError(b, err)
-		s.load.max = 10
+		s.load.maxOps = 10
 		require.NoError(b, s.Run(protocols.Time(20*ms)))
 		require.Len(b, s.samples, 10)
 	}

@@ -12,21 +12,21 @@ const DefaultBoundsEvery = 1024
 // watchBounds enables bounds checks for a lane that has just started, if its node declares memory bounds and a
 // BoundObserver exists. Byzantine nodes are not checked.
 func (s *Sim) watchBounds(l *lane) {
-	l.bounded, l.stepsSinceBoundsCheck = nil, 0
-	if len(s.observers.ofBounds) > 0 {
-		l.bounded, _ = l.node.(protocols.Bounded)
+	l.boundedNode, l.stepsSinceBoundsCheck = nil, 0
+	if len(s.observers.boundObservers) > 0 {
+		l.boundedNode, _ = l.node.(protocols.Bounded)
 	}
 }
 
 // checkBounds reports to observers each memory bound that a lane's node exceeds. at is the time of the report.
 func (s *Sim) checkBounds(l *lane, at int64) {
 	l.stepsSinceBoundsCheck = 0
-	s.scratch.bounds = l.bounded.Bounds(s.scratch.bounds[:0])
+	s.scratch.bounds = l.boundedNode.Bounds(s.scratch.bounds[:0])
 	for i := range s.scratch.bounds {
 		if s.scratch.bounds[i].Value <= s.scratch.bounds[i].Max {
 			continue
 		}
-		for _, o := range s.observers.ofBounds {
+		for _, o := range s.observers.boundObservers {
 			o.Exceeded(protocols.Time(at), s.endpoints[l.endpoint].id, s.scratch.bounds[i])
 			if st, ok := o.(Stopper); ok {
 				if why := st.Stopped(); why != "" {
@@ -41,7 +41,7 @@ func (s *Sim) checkBounds(l *lane, at int64) {
 func (s *Sim) checkAllBounds() {
 	for _, p := range s.procs {
 		for _, l := range p.lanes {
-			if l.bounded != nil && !p.down {
+			if l.boundedNode != nil && !p.down {
 				s.checkBounds(l, s.now)
 			}
 		}

@@ -5,17 +5,18 @@ package netsim
 // broadcastStream represents the remaining copies of a broadcast to one place. It takes a single queue entry, and
 // yields the copies in departure order.
 type broadcastStream struct {
-	ref                     uint32
+	payloadRef              uint32
 	recipients              groupIter
 	nic                     nic // private copy of the sender's NIC state, to compute departure times
 	workDoneAt, offsetPicos int64
 	copyPicos               int64
-	sent                    int64 // copies of the whole broadcast that precede the next copy
-	notBefore               int64
-	dst                     int32
-	remaining               int
-	departure               int64
-	jittered                bool
+	// sentCopies counts the copies of the broadcast, to any place, that precede this stream's next copy.
+	sentCopies      int64
+	notBefore       int64
+	dst             int32
+	remainingCopies int
+	departureTime   int64
+	jittered        bool
 }
 
 // streamBroadcast queues a broadcast as one stream per destination place. It returns false if the copies need
@@ -26,7 +27,7 @@ func (s *Sim) streamBroadcast(o *output, pl *payload, h *host, it groupIter, not
 		return false
 	}
 	first := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos), notBefore)
-	if span := int64(pl.txTime+1) * int64(o.copies); max(h.tx.busyUntil-first, 0)+span > h.maxTxBacklog {
+	if span := int64(pl.txTime+1) * int64(o.recipientCount); max(h.tx.busyUntil-first, 0)+span > h.maxTxBacklog {
 		return false
 	}
 	n := h.tx
@@ -45,10 +46,10 @@ func (s *Sim) streamBroadcast(o *output, pl *payload, h *host, it groupIter, not
 		if m -= ownEndpoints; m > 0 {
 			ref, st := s.slabs.streams.take()
 			*st = broadcastStream{
-				ref: o.ref, recipients: it, nic: n, workDoneAt: o.workDoneAt, offsetPicos: o.offsetPicos,
-				copyPicos: o.copyPicos, sent: k, notBefore: notBefore, remaining: m,
+				payloadRef: o.ref, recipients: it, nic: n, workDoneAt: o.workDoneAt, offsetPicos: o.offsetPicos,
+				copyPicos: o.copyPicos, sentCopies: k, notBefore: notBefore, remainingCopies: m,
 			}
-			st.jittered = s.paths.initial[h.place*s.paths.places+seg.place].Jitter != nil
+			st.jittered = s.paths.initialPaths[h.place*s.paths.placeCount+seg.place].Jitter != nil
 			s.advanceStream(ref)
 			if o.copyPicos == 0 {
 				n.serve(first, pl.txTime, pl.txRemainder)
@@ -74,31 +75,33 @@ func (s *Sim) streamBroadcast(o *output, pl *payload, h *host, it groupIter, not
 // advanceStream schedules the next copy of a stream.
 func (s *Sim) advanceStream(ref uint32) {
 	st := s.slabs.streams.get(ref)
-	pl := s.slabs.payloads.get(st.ref)
+	pl := s.slabs.payloads.get(st.payloadRef)
 	st.dst = st.recipients.nextMember()
 	for s.endpoints[st.dst].id == st.recipients.sender {
 		st.dst = st.recipients.nextMember()
 	}
-	st.sent++
-	st.remaining--
-	st.departure = st.nic.serve(max(st.workDoneAt+ceilNanos(st.offsetPicos+st.sent*st.copyPicos), st.notBefore),
+	st.sentCopies++
+	st.remainingCopies--
+	st.departureTime = st.nic.serve(max(st.workDoneAt+ceilNanos(st.offsetPicos+st.sentCopies*st.copyPicos),
+		st.notBefore),
 		pl.txTime, pl.txRemainder)
-	at := st.departure - pl.packetSpan + s.path(pl.src, st.dst).Floor
+	at := st.departureTime - pl.firstToLastPacketTime + s.path(pl.src, st.dst).Floor
 	salt := saltArrive + uint64(pl.msgType.Class)
 	if st.jittered {
 		at--
 		salt = saltPropagate + uint64(pl.msgType.Class)
 	}
 	s.push(s.endpoints[pl.src].host, event{
-		at: at, key: s.tieKey(pl.src, st.dst, salt, at, pl.seq), src: pl.src, dst: st.dst, kind: evStream, ref: ref,
+		at: at, key: s.tieKey(pl.src, st.dst, salt, at, pl.seq), src: pl.src, dst: st.dst, kind: evBroadcastStream,
+		ref: ref,
 	})
 }
 
-// onStream yields one copy of a stream.
-func (s *Sim) onStream(e *event) {
+// onBroadcastStream yields one copy of a stream.
+func (s *Sim) onBroadcastStream(e *event) {
 	st := s.slabs.streams.get(e.ref)
-	ref, dst, jittered := st.ref, st.dst, st.jittered
-	if st.remaining > 0 {
+	ref, dst, jittered := st.payloadRef, st.dst, st.jittered
+	if st.remainingCopies > 0 {
 		s.advanceStream(e.ref)
 	} else {
 		s.slabs.streams.put(e.ref)

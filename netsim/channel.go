@@ -28,20 +28,22 @@ type channel struct {
 // station is the Wi-Fi interface of a host.
 type station struct {
 	*wifi.Station[*packet]
-	channel   *channel
-	sendTimes container.FIFO[int64] // the send time of each packet that has not reached the access point
-	bus       bus
+	channel *channel
+	// sendTimes holds the send time of each packet that has not yet reached the access point.
+	sendTimes container.FIFO[int64]
+	bus       radioBus
 }
 
 // full reports whether the radio accepts no further data. A wired host has a nil station.
 func (st *station) full() bool { return st != nil && st.sendTimes.Len() >= radioQueueLimit }
 
-// bus connects a host to its radio. It carries one packet at a time, and alternates between the directions.
-type bus struct {
-	rate       uint64 // bit/s; 0 is unlimited
-	out, in    container.FIFO[*packet]
-	current    *packet
-	addedBytes int64 // bytes that were added to packets after their transfer began
+// radioBus connects a host to its radio. It carries one packet at a time, and alternates between the directions.
+type radioBus struct {
+	rate              uint64 // bit/s; 0 is unlimited
+	outbound, inbound container.FIFO[*packet]
+	currentPacket     *packet
+	// addedBytes counts the bytes appended to packets after their transfer began. The next transfer pays for them.
+	addedBytes int64
 	busyTime   int64 // total transfer time in ns
 	timer      alarm
 }
@@ -73,12 +75,12 @@ func (s *Sim) openChannels() {
 		random := func(radio int32, counter uint64) uint64 { return s.draw(drawBackoff, int32(i), radio, counter) }
 		c := &channel{Channel: wifi.New(spec, random, s.forwardPacket), index: uint32(i)}
 		s.tcp.channels = append(s.tcp.channels, c)
-		s.armChannel(c)
+		s.setChannelAlarm(c)
 	}
 }
 
-// associate connects a host to the channel of its place, if that has one.
-func (s *Sim) associate(h *host) error {
+// joinWiFiChannel connects a host to the channel of its place, if that has one.
+func (s *Sim) joinWiFiChannel(h *host) error {
 	i := s.cfg.Topology.ChannelOf(h.place)
 	if i < 0 {
 		return nil
@@ -96,7 +98,7 @@ func (s *Sim) associate(h *host) error {
 	return nil
 }
 
-func (s *Sim) armChannel(c *channel) { s.setAlarm(&c.timer, c.Next(), evChannel, c.index) }
+func (s *Sim) setChannelAlarm(c *channel) { s.setAlarm(&c.timer, c.Next(), evChannel, c.index) }
 
 // enterChannel queues a packet in a station, or in the access point for that station.
 func (s *Sim) enterChannel(st *station, p *packet) {
@@ -105,7 +107,7 @@ func (s *Sim) enterChannel(st *station, p *packet) {
 	} else if !st.channel.Downlink(s.now, st.Station, p) {
 		s.dropPacket(p)
 	}
-	s.armChannel(st.channel)
+	s.setChannelAlarm(st.channel)
 }
 
 // chargeAddedBytes charges the sender's link and bus for bytes that were added to a packet in its station.
@@ -114,7 +116,7 @@ func (s *Sim) chargeAddedBytes(p *packet, bytes int64) {
 	f.from.stats.Sent[f.class].Wire += uint64(bytes)
 	q, r := serialisationTime(bytes, h.tx.rate)
 	h.tx.serve(s.now, q, r)
-	if b := &h.station.bus; p.hop > hopBusOut || p == b.current {
+	if b := &h.station.bus; p.hop > hopBusOut || p == b.currentPacket {
 		b.addedBytes += bytes
 	}
 }
@@ -123,34 +125,34 @@ func (s *Sim) enterBus(h *host, p *packet) {
 	switch b := &h.station.bus; {
 	case b.rate == 0:
 		s.forwardPacket(p)
-	case b.current == nil:
-		s.startBus(h, p)
+	case b.currentPacket == nil:
+		s.startBusTransfer(h, p)
 	case p.hop == hopBusOut:
-		b.out.Push(p)
-	case b.in.Len() < busQueueLimit:
-		b.in.Push(p)
+		b.outbound.Push(p)
+	case b.inbound.Len() < busQueueLimit:
+		b.inbound.Push(p)
 	default:
 		s.dropPacket(p)
 	}
 }
 
-func (s *Sim) startBus(h *host, p *packet) {
+func (s *Sim) startBusTransfer(h *host, p *packet) {
 	b := &h.station.bus
 	took, _ := serialisationTime(p.size()+b.addedBytes, b.rate)
-	b.current, b.addedBytes = p, 0
+	b.currentPacket, b.addedBytes = p, 0
 	b.busyTime += int64(took)
-	s.setAlarm(&b.timer, saturatingAdd(s.now, int64(took)), evBus, uint32(h.id))
+	s.setAlarm(&b.timer, saturatingAdd(s.now, int64(took)), evBusTransferDone, uint32(h.id))
 }
 
-// onBus ends a transfer and starts the next.
-func (s *Sim) onBus(h *host) {
+// onBusTransferDone ends a transfer and starts the next.
+func (s *Sim) onBusTransferDone(h *host) {
 	b := &h.station.bus
-	done := b.current
-	b.current = nil
-	if b.in.Len() > 0 && (done.hop == hopBusOut || b.out.Len() == 0) {
-		s.startBus(h, b.in.Pop())
-	} else if b.out.Len() > 0 {
-		s.startBus(h, b.out.Pop())
+	done := b.currentPacket
+	b.currentPacket = nil
+	if b.inbound.Len() > 0 && (done.hop == hopBusOut || b.outbound.Len() == 0) {
+		s.startBusTransfer(h, b.inbound.Pop())
+	} else if b.outbound.Len() > 0 {
+		s.startBusTransfer(h, b.outbound.Pop())
 	}
 	s.forwardPacket(done)
 }

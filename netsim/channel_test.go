@@ -43,7 +43,7 @@ func TestChannelBulkGoodput(t *testing.T) {
 			s := newTestSim(t, Config{
 				Transport: TCP, Topology: top, Profile: &profile.Profile{StepBase: 1000, WiFiBus: c.bus},
 			})
-			var a arrivals
+			var a arrivalRecorder
 			bulk := &msg{tag: tagPrepare, Data: make([]byte, 100_000)}
 			for i := range 2 * c.pairs {
 				p, spec := &stubNode{receive: a.receive}, HostSpec{}
@@ -57,15 +57,15 @@ func TestChannelBulkGoodput(t *testing.T) {
 				if i%2 == 1 && c.wired {
 					spec.Link = new(topology.Link)
 				}
-				s.addOn(s.addHost(spec), i, p)
+				s.addStubNodeOnHost(s.addHost(spec), i, p)
 			}
 			window := time.Duration(c.pairs) * 10 * time.Second
 			s.run(window)
-			before := len(a.at)
+			before := len(a.times)
 			air := s.run(2 * window).Channels[0]
-			require.InEpsilon(t, c.mbps, float64(len(a.at)-before)*0.8/window.Seconds(), 0.15)
+			require.InEpsilon(t, c.mbps, float64(len(a.times)-before)*0.8/window.Seconds(), 0.15)
 			require.LessOrEqual(t, air.Airtime+air.Neighbours, int64(2*window))
-			require.Less(t, s.tcp.packets.allocated, uint32(8000), "queues are bounded under overload")
+			require.Less(t, s.tcp.packets.handleCount, uint32(8000), "queues are bounded under overload")
 		})
 	}
 }
@@ -75,7 +75,7 @@ func TestQueueDelayIncludesTheWaitForTheChannel(t *testing.T) {
 	for others, queued := range map[int]bool{0: false, 20: true} {
 		s := newTestSim(t, Config{Transport: TCP, Topology: loadTopology(t, "site-2.4ghz")})
 		var longest time.Duration
-		s.add(0, &stubNode{
+		s.addStubNode(0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 			timeout: func(p *stubNode, _ protocols.Timer) {
 				longest = max(longest, protocols.QueueDelay(p.env, 1))
@@ -83,9 +83,9 @@ func TestQueueDelayIncludesTheWaitForTheChannel(t *testing.T) {
 				p.env.SetTimer(5*ms, 0, 0)
 			},
 		})
-		s.add(1, new(stubNode))
+		s.addStubNode(1, new(stubNode))
 		for i := range others {
-			s.add(2+i, flood(10, 10, ms, 1, 200_000))
+			s.addStubNode(2+i, newBurstSender(10, 10, ms, 1, 200_000))
 		}
 		s.run(10 * time.Second)
 		require.Equal(t, queued, longest > 0, "%d other stations", others)

@@ -35,10 +35,10 @@ func (a *loggingClient) Receive(_ *protocols.Envelope, m protocols.Message, _ pr
 
 // restartableLoad keeps one operation outstanding per client, and logs every callback.
 type restartableLoad struct {
-	env    protocols.LoadEnv
-	lastID uint64
-	open   map[int]uint64
-	log    []string
+	env            protocols.LoadEnv
+	lastID         uint64
+	openOpByClient map[int]uint64
+	log            []string
 }
 
 func (u *restartableLoad) record(what string, x any) {
@@ -47,17 +47,17 @@ func (u *restartableLoad) record(what string, x any) {
 
 func (u *restartableLoad) invoke(client int) {
 	u.lastID++
-	u.open[client] = u.lastID
+	u.openOpByClient[client] = u.lastID
 	u.env.Invoke(client, u.lastID, nil)
 }
 
 func (u *restartableLoad) Start(env protocols.LoadEnv, clients int) {
-	u.env, u.open = env, make(map[int]uint64)
+	u.env, u.openOpByClient = env, make(map[int]uint64)
 	u.record("start", clients)
 	for c := range clients {
 		u.invoke(c)
 	}
-	env.WakeAt(protocols.Time(3 * ms)) // in the middle of the outage
+	env.WakeAt(protocols.Time(3 * ms)) // this wake-up is due while the client process is down
 }
 
 func (u *restartableLoad) Wake(protocols.Time) { u.record("wake", u.lastID) }
@@ -70,8 +70,8 @@ func (u *restartableLoad) Completed(client int, c protocols.Completion) {
 }
 
 func (u *restartableLoad) Restarted() error {
-	u.record("restart", len(u.open))
-	for c := range len(u.open) {
+	u.record("restart", len(u.openOpByClient))
+	for c := range len(u.openOpByClient) {
 		u.invoke(c)
 	}
 	return nil
@@ -85,7 +85,7 @@ func TestLoadResumesAfterClientProcessCrash(t *testing.T) {
 			Wire:   wire,
 			Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(2500 * us), For: 2 * ms, Nodes: ids(protocols.FirstClient + 1)}},
 		})
-		s.add(0, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
+		s.addStubNode(0, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 			if x, ok := m.(*msg); ok {
 				p.send(e.From, x.Seq, 0)
 			}
@@ -148,8 +148,8 @@ func TestAmnesiaBootsAsFresh(t *testing.T) {
 	again.At, again.Wipe, again.Amnesia = protocols.Time(7500*us), false, false
 	s := newTestSim(t, Config{Faults: []Fault{crash, again}})
 	l := newLoggingNode(ms, 0)
-	s.add(0, l.stubNode)
-	s.add(1, &stubNode{})
+	s.addStubNode(0, l.stubNode)
+	s.addStubNode(1, &stubNode{})
 	s.run(20 * ms)
 	require.Equal(t, []string{"fresh 0", "fresh 0", "recovered 2"}, describeBoots(l.boots))
 	require.Zero(t, l.boots[1].Incarnation)

@@ -53,7 +53,7 @@ func (s *Sim) AddClients(spec ClientsSpec) error {
 	if spec.Outstanding == 0 {
 		spec.Outstanding = 1
 	}
-	p := &proc{id: int32(len(s.procs)), host: h, node: spec.First, disk: procDisk{maxLogBytes: unlimited}}
+	p := &proc{id: int32(len(s.procs)), host: h, node: spec.First, disk: procDisk{maxLogBytes: unlimitedLogBytes}}
 	pool := &clientPool{
 		sim: s, proc: p, spec: spec, load: spec.Load,
 		operations: protocols.Turns{Outstanding: spec.Outstanding, Open: make([]int32, spec.Count)},
@@ -144,8 +144,8 @@ func (c *clientPool) onCompleted(client int, done protocols.Completion) {
 			cur.workPicos += cur.host.profile.Ledger.Client
 		}
 	}
-	if s := c.sim; s.causes != nil {
-		s.lastCriticalPath = s.causes.Complete(c.spec.First+protocols.NodeID(client), done.ID)
+	if s := c.sim; s.causalGraph != nil {
+		s.lastCriticalPath = s.causalGraph.Complete(c.spec.First+protocols.NodeID(client), done.ID)
 	}
 	if c.spec.OnComplete != nil {
 		c.spec.OnComplete(protocols.Time(c.sim.current.start), c.spec.First+protocols.NodeID(client), done)
@@ -160,16 +160,16 @@ func (c *clientPool) invoke(client int, id uint64, op []byte) {
 	if cur.host.profile != nil {
 		cur.workPicos += cur.host.profile.StepBase
 	}
-	cur.outputHash = fold(fold(cur.outputHash, uint64(client)), id)
+	cur.outputHash = foldHash(foldHash(cur.outputHash, uint64(client)), id)
 	cur.endpoint = c.proc.endpoints[client]
-	if c.sim.causes != nil {
-		c.sim.causes.Invoke(c.spec.First+protocols.NodeID(client), id)
+	if c.sim.causalGraph != nil {
+		c.sim.causalGraph.Invoke(c.spec.First+protocols.NodeID(client), id)
 	}
 	c.client(client).Invoke(id, op)
 }
 
-// client returns the client to invoke: the decorated one if the decoration is a
-// Client, too.
+// client returns the adversary's or tap's wrapper of client i if it implements protocols.Client, and otherwise the
+// client itself.
 func (c *clientPool) client(i int) protocols.Client {
 	if x, ok := c.nodes[i].(protocols.Client); ok {
 		return x
@@ -204,7 +204,7 @@ func (c *clientPool) Scheme() protocols.AppScheme { return c.sim.keyring.App() }
 
 // Stream implements protocols.LoadEnv.
 func (c *clientPool) Stream(purpose string) (uint64, uint64) {
-	return c.sim.seedFor(drawStream, int32(c.spec.First), 0, purpose)
+	return c.sim.seedFor(drawLoadSeed, int32(c.spec.First), 0, purpose)
 }
 
 // Record implements protocols.LoadEnv.

@@ -28,7 +28,7 @@ const (
 // clock. Env.Now is never affected.
 type ClockSpec struct {
 	Shape ClockShape
-	// Offset in ns, Drift in parts per billion.
+	// Offset is in ns, and Drift is in parts per billion.
 	Offset, Drift int64
 	// Amplitude and Period are in ns. ClockLinear ignores them.
 	Amplitude, Period int64
@@ -36,9 +36,9 @@ type ClockSpec struct {
 
 type clock struct {
 	ClockSpec
-	sim   *Sim
-	host  int32
-	since int64 // when the spec took effect
+	sim           *Sim
+	host          int32
+	specStartTime int64 // when the spec took effect
 }
 
 // Bounds of clock errors.
@@ -60,13 +60,13 @@ func (c *clock) set(s *Sim, host int32, spec ClockSpec) error {
 	case spec.Shape != ClockLinear && spec.Period < 64:
 		return fmt.Errorf("clock period of %d ns; this shape needs at least 64", spec.Period)
 	}
-	*c = clock{ClockSpec: spec, sim: s, host: host, since: s.now}
+	*c = clock{ClockSpec: spec, sim: s, host: host, specStartTime: s.now}
 	return nil
 }
 
 // read returns the wall clock reading at virtual time now.
 func (c *clock) read(now int64) int64 {
-	t := now - c.since
+	t := now - c.specStartTime
 	err := c.Offset + signedMulDiv(t, c.Drift, 1_000_000_000)
 	switch c.Shape {
 	case ClockPeriodic:
@@ -97,8 +97,8 @@ func abs(a int64) uint64 {
 	return uint64(a)
 }
 
-// quarterSine holds sin(i*pi/64)*2^15 for i = 0..32: floats would differ between
-// architectures.
+// quarterSine holds sin(i*pi/64)*2^15 for i = 0..32. A table is used because floating-point results would differ
+// between architectures.
 var quarterSine = [33]int64{
 	0, 1608, 3212, 4808, 6393, 7962, 9512, 11039, 12539, 14010, 15446, 16846, 18204, 19519, 20787, 22005, 23170, 24279,
 	25329, 26319, 27245, 28105, 28898, 29621, 30273, 30852, 31356, 31785, 32137, 32412, 32609, 32728, 32767,
@@ -106,7 +106,8 @@ var quarterSine = [33]int64{
 
 // sine returns amplitude*sin(2*pi*t/period).
 func sine(t, period, amplitude int64) int64 {
-	const steps = 128 << 8 // per period: 128 table steps of 256 parts
+	// A period is divided into 128 table intervals, each with 256 interpolation steps.
+	const steps = 128 << 8
 	x := int64(arith.MulDiv(uint64(t%period), steps, uint64(period)))
 	neg := x >= steps/2
 	if neg {

@@ -35,7 +35,7 @@ func TestLaneWaitMatchesMD1Queue(t *testing.T) {
 				return time.Duration(rng.ExpFloat64() * float64(service) / c.rho)
 			}
 			n, last := 0, protocols.Time(0)
-			s.addOn(free, 0, &stubNode{
+			s.addStubNodeOnHost(free, 0, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(gap(), 0, 0) },
 				timeout: func(p *stubNode, _ protocols.Timer) {
 					last = p.env.Now()
@@ -46,7 +46,7 @@ func TestLaneWaitMatchesMD1Queue(t *testing.T) {
 				},
 			})
 			wait, got := time.Duration(0), 0
-			s.addOn(busy, 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+			s.addStubNodeOnHost(busy, 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 				wait += p.env.Now().Sub(protocols.Time(m.(*msg).Seq).Add(time.Millisecond))
 				got++
 			}})
@@ -69,22 +69,22 @@ func TestBroadcastLeavesCopyByCopy(t *testing.T) {
 	for _, size := range []int{100, 1 << 20} {
 		for _, fwd := range []Forward{Cut, Store} {
 			s := newTestSim(t, Config{Topology: flatTopology(1, delay, rate), Forward: fwd})
-			s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+			s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 				p.env.Multicast(protocols.Replicas(copies+1), &msg{tag: tagPrepare, Data: make([]byte, size)})
 			}})
-			var a arrivals
+			var a arrivalRecorder
 			for i := 1; i <= copies; i++ {
-				s.add(i, &stubNode{receive: a.receive})
+				s.addStubNode(i, &stubNode{receive: a.receive})
 			}
 			s.run(time.Second)
-			sort.Slice(a.at, func(i, j int) bool { return a.at[i] < a.at[j] })
-			require.Len(t, a.at, copies)
+			sort.Slice(a.times, func(i, j int) bool { return a.times[i] < a.times[j] })
+			require.Len(t, a.times, copies)
 			wire := wireSize(size)
 			tail := min(wire, 1538)
 			if fwd == Store {
 				tail = wire
 			}
-			for k, at := range a.at {
+			for k, at := range a.times {
 				want := float64(k+1)*float64(wire)*8e9/float64(rate) + float64(delay) + float64(tail)*8e9/float64(rate)
 				require.InDelta(t, want, float64(at), 2, "size %d, copy %d", size, k)
 			}
@@ -98,24 +98,24 @@ func TestFairBroadcast(t *testing.T) {
 	const rate, delay, copies, size = int64(1e9), 2 * time.Millisecond, 9, 1 << 20
 	for _, size := range []int{100, size} {
 		s := newTestSim(t, Config{Topology: flatTopology(1, delay, rate), Sched: Fair})
-		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Multicast(protocols.Replicas(copies+1), &msg{tag: tagPrepare, Data: make([]byte, size)})
 			p.send(1, 1, 0) // queued after the whole broadcast
 		}})
-		var a arrivals
+		var a arrivalRecorder
 		for i := 1; i <= copies; i++ {
-			s.add(i, &stubNode{receive: a.receive})
+			s.addStubNode(i, &stubNode{receive: a.receive})
 		}
 		s.run(time.Second)
-		require.Len(t, a.at, copies+1)
+		require.Len(t, a.times, copies+1)
 		whole := float64(copies) * float64(wireSize(size)) * 8e9 / float64(rate)
 		if size > 1500 {
-			for _, at := range a.at[:copies] {
+			for _, at := range a.times[:copies] {
 				require.InDelta(t, whole+float64(delay), float64(at), float64((copies+1)*13_000),
 					"within a round of packets")
 			}
 		}
-		require.InDelta(t, whole+float64(delay)+2*float64(wireSize(0))*8, float64(a.at[copies]), 13_000)
+		require.InDelta(t, whole+float64(delay)+2*float64(wireSize(0))*8, float64(a.times[copies]), 13_000)
 	}
 	_, err := New(Config{Table: testTable(), Topology: flatTopology(1, delay, rate), Sched: Fair, Forward: Store})
 	require.ErrorContains(t, err, "FIFO")
@@ -124,12 +124,12 @@ func TestFairBroadcast(t *testing.T) {
 // With Sched Fair, enabling fault injection does not change the trace, with or without CPU costs. A crash during a
 // broadcast loses all its copies.
 func TestFairBroadcastWithFaults(t *testing.T) {
-	const rate, delay, copies, size = int64(1e9), 2 * time.Millisecond, 5, 100_000 // 4.2 ms
-	play := func(cfg Config) (string, []arrivals) {
+	const rate, delay, copies, size = int64(1e9), 2 * time.Millisecond, 5, 100_000 // a broadcast takes 4.2 ms
+	play := func(cfg Config) (string, []arrivalRecorder) {
 		cfg.Topology, cfg.Sched = flatTopology(1, delay, rate), Fair
 		s := newTestSim(t, cfg)
 		n := uint64(0)
-		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) }, timeout: func(p *stubNode, _ protocols.Timer) {
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) }, timeout: func(p *stubNode, _ protocols.Timer) {
 			for range 2 {
 				n++
 				p.env.Multicast(protocols.Replicas(copies+1), &msg{tag: tagPrepare, Seq: n, Data: make([]byte, size)})
@@ -139,9 +139,9 @@ func TestFairBroadcastWithFaults(t *testing.T) {
 				p.env.SetTimer(10*ms, 0, 0)
 			}
 		}})
-		received := make([]arrivals, copies)
+		received := make([]arrivalRecorder, copies)
 		for i := range copies {
-			s.add(i+1, &stubNode{receive: received[i].receive})
+			s.addStubNode(i+1, &stubNode{receive: received[i].receive})
 		}
 		s.run(time.Second)
 		requireNoLeaks(t, s.Sim)
@@ -152,8 +152,8 @@ func TestFairBroadcastWithFaults(t *testing.T) {
 		got, _ := play(Config{Profile: prof, Interactive: true})
 		require.Equal(t, want, got)
 		for at, sent := range map[time.Duration][]uint64{
-			14 * ms: {1, 2, 102},    // during the third broadcast
-			17 * ms: {1, 2, 102, 3}, // during the fourth broadcast
+			14 * ms: {1, 2, 102},    // a crash during the third broadcast
+			17 * ms: {1, 2, 102, 3}, // a crash during the fourth broadcast
 		} {
 			_, received := play(Config{
 				Profile: prof, Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(at), Nodes: ids(0)}},
@@ -165,7 +165,7 @@ func TestFairBroadcastWithFaults(t *testing.T) {
 						want = append(want, x)
 					}
 				}
-				require.Equal(t, want, received[i].seq, "node %d, crash at %v", i+1, at)
+				require.Equal(t, want, received[i].seqs, "node %d, crash at %v", i+1, at)
 			}
 		}
 	}
@@ -203,8 +203,8 @@ func TestLatencyIsOneDelayPerPhase(t *testing.T) {
 	}
 }
 
-// A leader under a free network is limited by its CPU, under a free CPU by its
-// link: throughput is min(1/CPU per request, rate/bytes per request).
+// A leader is limited by its CPU if the network costs nothing, and by its link if the CPU costs nothing. Its throughput
+// is min(1/CPU per request, rate/bytes per request).
 func TestSaturatedLeader(t *testing.T) {
 	const size, per = 1000, 20 * time.Microsecond
 	for _, rate := range []int64{50e6, 10e9} {
@@ -212,22 +212,22 @@ func TestSaturatedLeader(t *testing.T) {
 		s := newTestSim(t, Config{Topology: topology})
 		src := s.addHost(HostSpec{Link: &topology.Places[0].Link})
 		leader := s.addHost(HostSpec{Profile: &profile.Profile{StepBase: int64(per) * 1000}, Link: symmetricLink(rate)})
-		s.addOn(src, 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNodeOnHost(src, 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			for i := range 5000 {
 				p.send(1, uint64(i), size)
 			}
 		}})
-		s.addOn(leader, 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+		s.addStubNodeOnHost(leader, 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 			p.send(2, m.(*msg).Seq, size)
 		}})
-		var a arrivals
-		s.addOn(src, 2, &stubNode{receive: a.receive})
+		var a arrivalRecorder
+		s.addStubNodeOnHost(src, 2, &stubNode{receive: a.receive})
 		s.run(10 * time.Second)
-		require.Len(t, a.at, 5000)
-		got := float64(a.at[4999]-a.at[999]) / 4000
+		require.Len(t, a.times, 5000)
+		got := float64(a.times[4999]-a.times[999]) / 4000
 		want := math.Max(float64(per), float64(wireSize(size))*8e9/float64(rate))
 		require.InEpsilon(t, want, got, 0.002)
-		require.IsIncreasing(t, a.seq)
+		require.IsIncreasing(t, a.seqs)
 	}
 }
 

@@ -15,11 +15,10 @@ import (
 // Mode chooses how many queue events a message takes.
 type Mode uint8
 
-// Modes. Traces of Exact and Fast are equal wherever Fast is allowed, as long as no
-// bounded queue overflows.
+// Simulation modes. Traces of Exact and Fast are equal wherever Fast is allowed, as long as no bounded queue overflows.
 const (
-	// Auto uses Fast on each host where it gives the same result as Exact; in runs with faults, only while no fault can
-	// interfere. It uses Exact elsewhere, and always with a Sink or an Inbox below the default.
+	// Auto uses Fast on each host where it gives the same result as Exact. In runs with faults, it does so only while
+	// no fault can interfere. It uses Exact elsewhere, and always with a Sink or an Inbox below the default.
 	Auto Mode = iota
 	// Exact: a message waits in the inbox of its lane until the lane is free.
 	Exact
@@ -122,7 +121,7 @@ type Config struct {
 	Forward   Forward
 	Sched     Sched
 
-	// Datagram impairs single messages; only with Transport Datagram.
+	// Datagram configures the duplication and reordering of messages. It requires Transport Datagram.
 	Datagram Impairments
 
 	// Wire encodes and decodes every message and every log record.
@@ -189,7 +188,7 @@ type windowsMode uint8
 const (
 	windowsAuto windowsMode = iota
 	windowsNever
-	windowsAlways // in every run that permits windows, however small
+	windowsAlways // use windows whenever they are permitted, even with few hosts
 )
 
 // Impairments are probabilities per message, in parts per million.

@@ -28,14 +28,17 @@ const (
 
 // schedState is the CPU scheduling state of a process.
 type schedState struct {
-	state          uint8
-	core           int
-	sliceStart     int64
-	ranStep        bool         // the process has run a step in this time slice
-	unpaidWakeCost int64        // charged to the first step of the slice, in picoseconds
-	generation     uint32       // identifies the valid evRunProcess; a crash makes the pending event stale
-	awakeUntil     int64        // end of the process's latest CPU work
-	lastReads      []socketRead // direct-mapped by sender
+	state      uint8
+	core       int
+	sliceStart int64
+	ranStep    bool // the process has run a step in this time slice
+	// unpaidWakeCost is the CPU time, in picoseconds, of waking the process. The first step of the time slice pays it.
+	unpaidWakeCost int64
+	// generation numbers the latest evRunProcess event. A crash increments it, which invalidates the pending event.
+	generation uint32
+	awakeUntil int64 // end of the process's latest CPU work
+	// lastReads holds the latest read from each peer, indexed by the peer's process id modulo flushSlots.
+	lastReads []socketRead
 }
 
 // socketRead records when a process last read from a peer process.
@@ -52,8 +55,8 @@ func (s *Sim) earliestStart(l *lane, it *inboxItem) int64 {
 	return max(it.readyAt, l.busyUntil)
 }
 
-// wakeCost returns the unscaled CPU cost, in picoseconds, of waking the process for input that arrives at ready. It is
-// 0 if the process is awake.
+// wakeCost returns the unscaled CPU cost, in picoseconds, of waking the process for input that arrives at the time
+// ready. It is 0 if the process is awake.
 func (p *proc) wakeCost(ready int64) int64 {
 	t := &p.sched
 	if p.host.sched.enabled {
@@ -62,14 +65,14 @@ func (p *proc) wakeCost(ready int64) int64 {
 		return debt
 	}
 	if t.awakeUntil < ready {
-		p.stats.CPU += ceilNanos(scaled(p.host.wakeCosts.After, p.host.cpu.scale))
+		p.stats.CPU += ceilNanos(scaleByPermille(p.host.wakeCosts.After, p.host.cpu.scalePermille))
 		return p.host.wakeCosts.Work + p.host.wakeCosts.Idle
 	}
 	return 0
 }
 
-// needsRead reports whether a flush that arrived at ready needs a new socket read, and if so records that read at time
-// at. A read takes all data that has arrived from the peer.
+// needsRead reports whether a flush that arrived at the time ready needs a new socket read, and if so records that read
+// at time at. A read takes all data that has arrived from the peer.
 func (p *proc) needsRead(from int32, ready, at int64) bool {
 	t := &p.sched
 	if t.lastReads == nil {
@@ -170,7 +173,7 @@ func (s *Sim) onRunProcess(p *proc, count uint32) {
 		s.scheduleNextWake(l)
 	}
 	if s.assignCores(h); h.sched.running[core] == nil { // no other process needs the core, so the core sleeps too
-		h.cpu.busyUntil[core] = min(s.workEnd(h, s.now, h.wakeCosts.After), endOfTime)
+		h.cpu.busyUntil[core] = min(s.cpuWorkEndTime(h, s.now, h.wakeCosts.After), endOfTime)
 		p.stats.CPU += h.cpu.busyUntil[core] - s.now
 	}
 }

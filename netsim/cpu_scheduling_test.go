@@ -22,9 +22,9 @@ func TestSleepingProcessPaysWakeUpCosts(t *testing.T) {
 	}
 	for _, mode := range []Mode{Exact, Fast} {
 		s := newTestSim(t, Config{Mode: mode})
-		var a arrivals
-		s.addOn(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{receive: a.receive})
-		s.add(1, &stubNode{
+		var a arrivalRecorder
+		s.addStubNodeOnHost(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{receive: a.receive})
+		s.addStubNode(1, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) {
 				for i := range 4 {
 					p.env.SetTimer([]time.Duration{ms, ms + 40*us, ms + 55*us, 2 * ms}[i], 0, uint64(i))
@@ -36,7 +36,7 @@ func TestSleepingProcessPaysWakeUpCosts(t *testing.T) {
 		first := protocols.Time(2*ms + 50*us) // sent at 1 ms, plus 1 ms of delay and the wake-up latency
 		require.Equal(t,
 			[]protocols.Time{first, first + protocols.Time(16*us), first + protocols.Time(26*us), first + protocols.Time(ms)},
-			a.at, mode)
+			a.times, mode)
 		// The second message shares the read of the first. The third arrives too late for that read.
 		require.EqualValues(t, 2*5*us+4*10*us+3*us, st.Nodes[0].CPU, mode)
 	}
@@ -62,11 +62,11 @@ func TestCoresAreTimeSliced(t *testing.T) {
 		var order []int
 		var at []protocols.Time
 		for i := range 2 {
-			s.addOn(h, i, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) {
+			s.addStubNodeOnHost(h, i, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) {
 				order, at = append(order, i), append(at, p.env.Now())
 			}})
 		}
-		s.add(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNode(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.SetTimer(ms, 0, 0)
 			p.env.SetTimer(ms+us, 0, 1)
 		}, timeout: func(p *stubNode, timer protocols.Timer) {
@@ -97,20 +97,20 @@ func TestCrashOrPauseReleasesTheCore(t *testing.T) {
 		}
 		s := newTestSim(t, Config{Faults: []Fault{{Kind: kind, Nodes: ids(0), At: protocols.Time(2500 * us), For: 100 * ms}}})
 		h := s.addHost(HostSpec{Cores: 1, Profile: prof})
-		var a, b arrivals
-		s.addOn(h, 0, &stubNode{receive: a.receive})
-		s.addOn(h, 1, &stubNode{receive: b.receive})
-		s.add(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		var a, b arrivalRecorder
+		s.addStubNodeOnHost(h, 0, &stubNode{receive: a.receive})
+		s.addStubNodeOnHost(h, 1, &stubNode{receive: b.receive})
+		s.addStubNode(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.SetTimer(us, 0, 0)
 			for i := range uint64(10) {
 				p.send(0, i, 0)
 			}
 		}, timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 0, 0) }})
 		s.run(time.Second)
-		require.Len(t, b.at, 1, kind)
-		require.Less(t, b.at[0], protocols.Time(4*ms), kind)
+		require.Len(t, b.times, 1, kind)
+		require.Less(t, b.times[0], protocols.Time(4*ms), kind)
 		if kind == FaultPause {
-			require.Len(t, a.at, 10)
+			require.Len(t, a.times, 10)
 		}
 	}
 }

@@ -26,9 +26,9 @@ func TestProcessesShareHostCores(t *testing.T) {
 		h := s.addHost(HostSpec{Cores: c.cores, Profile: stepProfile(ms)})
 		last := protocols.Time(0)
 		for i := range 4 {
-			s.addOn(h, i, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) { last = max(last, p.env.Now()) }})
+			s.addStubNodeOnHost(h, i, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) { last = max(last, p.env.Now()) }})
 		}
-		s.add(4, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNode(4, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			for i := range 4 {
 				p.send(protocols.NodeID(i), 1, 0)
 				p.send(protocols.NodeID(i), 2, 0)
@@ -46,10 +46,10 @@ func TestProcessesShareHostCores(t *testing.T) {
 func TestLanesRunInParallel(t *testing.T) {
 	for _, cores := range []int{1, 3} {
 		s := newTestSim(t, Config{Profile: stepProfile(ms), Table: lanesTable()})
-		var a [3]arrivals
-		s.addOn(s.addHost(HostSpec{Cores: cores}), 0, &stubNode{receive: a[0].receive},
+		var a [3]arrivalRecorder
+		s.addStubNodeOnHost(s.addHost(HostSpec{Cores: cores}), 0, &stubNode{receive: a[0].receive},
 			&stubNode{receive: a[1].receive}, &stubNode{receive: a[2].receive})
-		s.addOn(s.addHost(HostSpec{Profile: &profile.Profile{}}), 1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNodeOnHost(s.addHost(HostSpec{Profile: &profile.Profile{}}), 1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			for i := range uint64(30) {
 				p.send(0, i, 0)
 			}
@@ -57,9 +57,9 @@ func TestLanesRunInParallel(t *testing.T) {
 		st := s.run(time.Second)
 		last := protocols.Time(0)
 		for i := range a {
-			require.Len(t, a[i].at, 10)
-			require.IsIncreasing(t, a[i].seq)
-			last = max(last, a[i].at[9])
+			require.Len(t, a[i].times, 10)
+			require.IsIncreasing(t, a[i].seqs)
+			last = max(last, a[i].times[9])
 		}
 		want := ms + 29*ms
 		if cores == 3 {
@@ -81,7 +81,7 @@ func TestPostsKeepOrder(t *testing.T) {
 	for _, p := range []*profile.Profile{nil, testProfile()} {
 		s := newTestSim(t, Config{Profile: p})
 		var got []uint64
-		s.addOn(s.addHost(HostSpec{Cores: 2}), 0, &stubNode{
+		s.addStubNodeOnHost(s.addHost(HostSpec{Cores: 2}), 0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) {
 				for i := range uint64(1000) {
 					p.env.Post(1, record(i))
@@ -107,14 +107,14 @@ func TestAdmissionInParallel(t *testing.T) {
 	prof.Ops[protocols.OpMACVerify].A = int64(10*us) * 1000
 	for _, cores := range []int{1, 4} {
 		s := newTestSim(t, Config{Topology: flatTopology(1, ms, 0)})
-		var a arrivals
+		var a arrivalRecorder
 		from := map[protocols.NodeID][]uint64{}
-		s.addOn(s.addHost(HostSpec{Cores: cores, Profile: prof}), 0, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
+		s.addStubNodeOnHost(s.addHost(HostSpec{Cores: cores, Profile: prof}), 0, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 			a.receive(p, e, m)
 			from[e.From] = append(from[e.From], m.(*msg).Seq)
 		}})
 		for i := 1; i <= 4; i++ {
-			s.add(i, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+			s.addStubNode(i, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 				for k := range uint64(20) {
 					tag := tagCommit
 					if k%2 == 1 {
@@ -127,7 +127,7 @@ func TestAdmissionInParallel(t *testing.T) {
 		st := s.run(time.Minute)
 		work := 40*ms + 40*10*us
 		require.InDelta(t, int64(work), st.Nodes[0].CPU, 10)
-		last := time.Duration(a.at[len(a.at)-1]) - ms
+		last := time.Duration(a.times[len(a.times)-1]) - ms
 		if cores == 1 {
 			require.Zero(t, st.Nodes[0].AdmissionCPU)
 			require.Less(t, last, work)
@@ -160,7 +160,7 @@ func TestEnvCheckReportsInvalidSignatures(t *testing.T) {
 			var got []protocols.Checked
 			var path string
 			var at protocols.Time
-			s.addOn(s.addHost(HostSpec{Cores: cores}), 0, &stubNode{
+			s.addStubNodeOnHost(s.addHost(HostSpec{Cores: cores}), 0, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) {
 					p.env.Sub("inner").Check(42, []protocols.SigCheck{good, bad, good, bad})
 				},
@@ -188,7 +188,7 @@ func TestMessagesToOnePeerShareAFlush(t *testing.T) {
 		Recv: profile.IO{Flush: 2_000_000, Message: 1000},
 	}
 	s := newTestSim(t, Config{Profile: prof})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for i := range uint64(20) {
 			p.send(1, i, 0) // two flushes: 16 + 4
 		}
@@ -199,7 +199,7 @@ func TestMessagesToOnePeerShareAFlush(t *testing.T) {
 		p.env.Multicast(protocols.Replicas(3), &msg{tag: tagPrepare, Data: []byte{}}) // two flushes: a new group
 	}})
 	for i := 1; i < 4; i++ {
-		s.add(i, &stubNode{})
+		s.addStubNode(i, &stubNode{})
 	}
 	st := s.run(time.Second)
 	messages := int64(20 + 1 + 3 + 3 + 1 + 2)
@@ -213,7 +213,7 @@ func TestRoundingOncePerStep(t *testing.T) {
 	prof := &profile.Profile{}
 	prof.Ops[protocols.OpApply].A = 100 // a tenth of a nanosecond
 	s := newTestSim(t, Config{Profile: prof})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for range 25 {
 			p.env.Auth().Charge(protocols.OpApply, 10)
 		}
@@ -238,8 +238,8 @@ func TestEnvMisuseFailsTheRun(t *testing.T) {
 		"a message with tag 0xf106": func(p *stubNode) { p.env.Send(1, record(1)) },
 	} {
 		s := newTestSim(t, Config{})
-		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { kept = p.env }})
-		s.add(1, &stubNode{
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { kept = p.env }})
+		s.addStubNode(1, &stubNode{
 			start:   func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) },
 			timeout: func(p *stubNode, _ protocols.Timer) { do(p) },
 		})
@@ -253,21 +253,21 @@ func TestWaitingForACoreDoesNotExtendAFlush(t *testing.T) {
 	prof.Ops[protocols.OpApply].A = int64(ms) * 1000
 	s := newTestSim(t, Config{Profile: prof})
 	h := s.addHost(HostSpec{Cores: 1})
-	s.addOn(h, 0, &stubNode{
+	s.addStubNodeOnHost(h, 0, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) {
 			p.send(2, 1, 0)
 			p.env.SetTimer(2*ms, 0, 0)
 		},
 		timeout: func(p *stubNode, _ protocols.Timer) { p.send(2, 2, 0) },
 	})
-	s.addOn(h, 1, &stubNode{ // has the core from 1.5 to 2.5 ms
+	s.addStubNodeOnHost(h, 1, &stubNode{ // this node occupies the core from 1.5 to 2.5 ms
 		start:   func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(1500*us, 0, 0) },
 		timeout: func(p *stubNode, _ protocols.Timer) { p.env.Auth().Charge(protocols.OpApply, 0) },
 	})
-	var a arrivals
-	s.addOn(s.addHost(HostSpec{Profile: &profile.Profile{}}), 2, &stubNode{receive: a.receive})
+	var a arrivalRecorder
+	s.addStubNodeOnHost(s.addHost(HostSpec{Profile: &profile.Profile{}}), 2, &stubNode{receive: a.receive})
 	st := s.run(time.Second)
-	require.Equal(t, protocols.Time(ms+2500*us+2*us), a.at[1], "the step must have waited for the core")
+	require.Equal(t, protocols.Time(ms+2500*us+2*us), a.times[1], "the step must have waited for the core")
 	require.EqualValues(t, 2*us, st.Nodes[0].CPU)
 	require.Equal(t, 2*uint64(wireSize(0)), st.Nodes[0].Sent[protocols.ClassOrder].Wire)
 }
@@ -276,13 +276,13 @@ func TestWaitingForACoreDoesNotExtendAFlush(t *testing.T) {
 func TestDatagramsShareNoFlush(t *testing.T) {
 	prof := &profile.Profile{Send: profile.IO{Flush: int64(us) * 1000}, Recv: profile.IO{Flush: 2 * int64(us) * 1000}}
 	s := newTestSim(t, Config{Transport: Datagram, Profile: prof})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for i := range uint64(10) {
 			p.send(1, i, 0)
 			p.env.Multicast(protocols.Replicas(2), &msg{tag: tagPrepare})
 		}
 	}})
-	s.add(1, &stubNode{})
+	s.addStubNode(1, &stubNode{})
 	st := s.run(time.Second)
 	require.EqualValues(t, 20*us, st.Nodes[0].CPU)
 	require.EqualValues(t, 40*us, st.Nodes[1].CPU)
@@ -294,8 +294,8 @@ func TestDatagramsShareNoFlush(t *testing.T) {
 	}
 	for transport, want := range map[Transport][2]time.Duration{Datagram: {3 * us, us}, Stream: {us, 2 * us}} {
 		s := newTestSim(t, Config{Transport: transport, Profile: &udp})
-		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 0) }})
-		s.add(1, &stubNode{})
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 0) }})
+		s.addStubNode(1, &stubNode{})
 		st := s.run(time.Second)
 		require.EqualValues(t, want[0], st.Nodes[0].CPU, transport)
 		require.EqualValues(t, want[1], st.Nodes[1].CPU, transport)

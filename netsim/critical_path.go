@@ -25,76 +25,76 @@ func (s *Sim) CriticalPath() CriticalPath {
 	}
 }
 
-// copyEdges holds the edge of each copy of a message, by destination endpoint.
-type copyEdges map[int32]*critical.Edge
+// causalEdgesByRecipient holds the causal graph's edge for each copy of a message, by destination endpoint.
+type causalEdgesByRecipient map[int32]*critical.Edge
 
-// recordTrigger begins a step in the graph of causes.
+// recordTrigger adds a step to the causal graph, with an edge from the step that triggered it.
 func (s *Sim) recordTrigger(l *lane, it *inboxItem, start int64) {
 	var trigger *critical.Edge
 	switch it.kind {
 	case itemMessage:
-		trigger = s.slabs.payloads.get(it.ref).edges[it.endpoint]
+		trigger = s.slabs.payloads.get(it.ref).causalEdges[it.endpoint]
 	case itemLocal:
-		trigger = s.slabs.locals.get(it.ref).edge
+		trigger = s.slabs.localMessages.get(it.ref).causalEdge
 	case itemTimer:
-		trigger = &critical.Edge{Kind: critical.Timer, From: l.timers.slots[it.ref].setBy, Arrived: it.readyAt}
+		trigger = &critical.Edge{Kind: critical.Timer, From: l.timers.slots[it.ref].creatingStep, Arrived: it.readyAt}
 		if l.proc.pool != nil {
 			trigger.Kind = critical.ClientTimer
 		}
 	}
-	s.causes.Prune(s.globalTime())
-	s.causes.Begin(l.id, start, trigger)
+	s.causalGraph.Prune(s.globalTime())
+	s.causalGraph.Begin(l.id, start, trigger)
 }
 
-// recordOutputs ends a step in the graph of causes, and attaches an edge to each of its outputs.
+// recordOutputs ends a step in the causal graph, and attaches an edge to each of its outputs.
 func (s *Sim) recordOutputs(end int64) {
-	s.causes.Current.End = end
+	s.causalGraph.Current.End = end
 	for i := range s.outputs {
 		switch o := &s.outputs[i]; o.kind {
 		case outCheck:
-			s.slabs.checks.get(o.ref).edge = &critical.Edge{
-				Kind: critical.Check, From: s.causes.Current, Sent: o.workDoneAt,
+			s.slabs.checks.get(o.ref).causalEdge = &critical.Edge{
+				Kind: critical.Check, From: s.causalGraph.Current, Sent: o.workDoneAt,
 			}
 		case outLocal:
-			lo := s.slabs.locals.get(o.ref)
-			lo.edge = new(s.causes.Send(critical.Post, s.endpoints[lo.endpoint].id, lo.msg))
-			lo.edge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos)
+			lo := s.slabs.localMessages.get(o.ref)
+			lo.causalEdge = new(s.causalGraph.Send(critical.Post, s.endpoints[lo.endpoint].id, lo.msg))
+			lo.causalEdge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos)
 		default:
-			s.recordCopies(o, end)
+			s.recordMessageEdges(o, end)
 		}
 	}
 }
 
-func (s *Sim) recordCopies(o *output, end int64) {
+func (s *Sim) recordMessageEdges(o *output, end int64) {
 	pl := s.slabs.payloads.get(o.ref)
-	if pl.edges == nil {
-		pl.edges = make(copyEdges, o.copies)
+	if pl.causalEdges == nil {
+		pl.causalEdges = make(causalEdgesByRecipient, o.recipientCount)
 	}
-	edge := s.causes.Send(critical.Message, pl.from, pl.msg)
+	edge := s.causalGraph.Send(critical.Message, pl.from, pl.msg)
 	var group groupIter
-	if o.kind == outGroup {
+	if o.kind == outMulticast {
 		group = s.iterateGroup(o.group, pl)
 	}
-	for k := range int64(o.copies) {
+	for k := range int64(o.recipientCount) {
 		dst := o.to
-		if o.kind == outGroup {
+		if o.kind == outMulticast {
 			dst, _ = group.next(s)
 		}
 		edge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos+(k+1)*o.copyPicos)
 		if s.cfg.Transport == TCP && s.endpoints[dst].host != s.current.host {
 			edge.Sent = end // the messages of a step are written together
 		}
-		pl.edges[dst] = new(edge)
+		pl.causalEdges[dst] = new(edge)
 	}
 }
 
 // recordDurable records that an output no longer waits for the disk.
 func (s *Sim) recordDurable(o *output) {
 	if o.kind == outLocal {
-		s.slabs.locals.get(o.ref).edge.Durable = s.now
+		s.slabs.localMessages.get(o.ref).causalEdge.Durable = s.now
 		return
 	}
-	for _, edge := range s.slabs.payloads.get(o.ref).edges { //lint:allow determinism every entry gets the same value
+	for _, edge := range s.slabs.payloads.get(o.ref).causalEdges { //lint:allow determinism every entry gets the same value
 		edge.Durable = s.now
 	}
 }

@@ -11,19 +11,19 @@ func (s *Sim) propagateDatagram(ref uint32, pl *payload, dst int32, path *pathIn
 		s.dropCopy(ref, pl, dst, DropLoss)
 		return
 	}
-	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.counter)
+	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.sendNumber)
 	d := &s.cfg.Datagram
-	if u := s.draw(drawReorder, pl.src, dst, pl.counter); chance(u, d.ReorderPPM) ||
-		s.inFlight.effects.reorderPPM > 0 && chance(mix(u), s.inFlight.effects.reorderPPM) {
+	if u := s.draw(drawReorder, pl.src, dst, pl.sendNumber); occursWithPPM(u, d.ReorderPPM) ||
+		s.inFlight.effects.reorderPPM > 0 && occursWithPPM(mix64(u), s.inFlight.effects.reorderPPM) {
 		window := max(int64(d.Window), s.inFlight.effects.reorderWindow)
-		at = saturatingAdd(at, 1+int64(uniformBelow(mix(u+1), uint64(window))))
+		at = saturatingAdd(at, 1+int64(uniformBelow(mix64(u+1), uint64(window))))
 	}
 	s.scheduleArrival(ref, pl, dst, at, flags, seq)
-	if u := s.draw(drawDuplicate, pl.src, dst, pl.counter); chance(u, d.DuplicatePPM) ||
-		s.inFlight.effects.duplicatePPM > 0 && chance(mix(u), s.inFlight.effects.duplicatePPM) {
-		pl.refs++
+	if u := s.draw(drawDuplicate, pl.src, dst, pl.sendNumber); occursWithPPM(u, d.DuplicatePPM) ||
+		s.inFlight.effects.duplicatePPM > 0 && occursWithPPM(mix64(u), s.inFlight.effects.duplicatePPM) {
+		pl.refCount++
 		window := max(int64(d.Window), s.inFlight.effects.reorderWindow)
-		s.scheduleArrival(ref, pl, dst, saturatingAdd(at, 1+int64(uniformBelow(mix(u+1), uint64(window)))),
+		s.scheduleArrival(ref, pl, dst, saturatingAdd(at, 1+int64(uniformBelow(mix64(u+1), uint64(window)))),
 			flags|flagDuplicate, seq)
 	}
 }
@@ -32,7 +32,7 @@ func (s *Sim) propagateDatagram(ref uint32, pl *payload, dst int32, path *pathIn
 func (s *Sim) isDatagramLost(pl *payload, dst int32, path *pathInfo) bool {
 	lost := false
 	if s.inFlight.effects.lossPPM > 0 &&
-		chance(s.draw(drawLoss, pl.src, dst, ^pl.counter), s.inFlight.effects.lossPPM) {
+		occursWithPPM(s.draw(drawLoss, pl.src, dst, ^pl.sendNumber), s.inFlight.effects.lossPPM) {
 		lost = true
 	}
 	if path.LossPPM == 0 {
@@ -42,7 +42,7 @@ func (s *Sim) isDatagramLost(pl *payload, dst int32, path *pathInfo) bool {
 	key := packPair(s.endpoints[pl.src].proc.id, s.endpoints[dst].proc.id)
 	bad := s.conns.inLossBurst[key]
 	for i := range packets {
-		bad = path.drops(bad, s.draw(drawBurst, pl.src, dst, pl.counter<<16+uint64(i)))
+		bad = path.dropsPacket(bad, s.draw(drawLossBurst, pl.src, dst, pl.sendNumber<<16+uint64(i)))
 		lost = lost || bad
 	}
 	s.conns.inLossBurst[key] = bad

@@ -12,25 +12,26 @@ import (
 // disk is the log device of a host. It runs one sync at a time, which makes durable all records that the syncing
 // process had appended when it began (group commit).
 type disk struct {
-	syncing      *proc
-	waiting      []*proc
-	syncCount    uint64 // syncs started so far; keys the random draws of their durations
-	baseSyncTime int64  // duration of the current sync without faults
-	syncEnd      int64  // completion time of the current sync
+	syncingProc  *proc
+	waitingProcs []*proc
+	// syncCount counts the syncs started so far. It is the counter for the random draws of their durations.
+	syncCount    uint64
+	baseSyncTime int64 // duration of the current sync without faults
+	syncEnd      int64 // completion time of the current sync
 
-	// Slow-disk faults multiply the sync time by scale/1000, and add extraDelay and up to maxJitter.
-	scale, extraDelay, maxJitter int64
+	// Slow-disk faults multiply the sync time by syncScalePermille/1000, and add extraDelay and up to maxJitter.
+	syncScalePermille, extraDelay, maxJitter int64
 }
 
 // procDisk is the disk state of one process. Once writeFailed is set, no further sync of that incarnation takes effect.
 type procDisk struct {
 	lastPosition  uint64 // last logRecord.position assigned
-	syncRequested bool   // the process is syncing, or is in disk.waiting
+	syncRequested bool   // the process is syncing, or is in disk.waitingProcs
 	wiped         bool   // the log was erased, and no record has become durable since
 	writeFailed   bool   // a write of this incarnation has failed
 	causedCrash   bool   // the process is down because of a failed write
 
-	// applyDiskFaults derives these fields from the active faults.
+	// applyDiskFaults derives the next three fields from the active faults.
 	writesFail   bool
 	maxLogBytes  int64
 	misdirectPPM int64
@@ -46,19 +47,20 @@ type heldOutputs struct {
 // laneLog is the durable log of one lane. Records are numbered from 1 in the
 // order they were logged.
 type laneLog struct {
-	records        []logRecord // durable and pending records that no summary has replaced
-	logged         uint64      // sequence number of the last record logged
-	required       uint64      // last record that outputs wait for
-	appended       uint64      // last record that reached the disk's queue
-	syncRequested  uint64      // last appended record that requires a sync
-	syncing        uint64      // last record that the current sync includes
-	durable        uint64      // last durable record
-	stepRecords    []logRecord // records logged by the current step
-	pendingAppends []logStep   // one entry per pending evAppend, in order
+	records          []logRecord // durable and pending records that no summary has replaced
+	loggedSeq        uint64      // sequence number of the last record logged
+	requiredSeq      uint64      // last record that must be durable before new outputs may leave
+	appendedSeq      uint64      // last record that reached the disk's queue
+	syncRequestedSeq uint64      // last appended record that requires a sync
+	syncingSeq       uint64      // last record that the current sync includes
+	durableSeq       uint64      // last durable record
+	stepRecords      []logRecord // records logged by the current step
+	// pendingAppends has an entry for each step whose records have not yet reached the disk's queue, oldest first.
+	pendingAppends []pendingAppend
 }
 
-// logStep holds laneLog.logged and laneLog.required as they were at the end of a step.
-type logStep struct{ logged, required uint64 }
+// pendingAppend holds laneLog.loggedSeq and laneLog.requiredSeq as they were at the end of a step.
+type pendingAppend struct{ loggedSeq, requiredSeq uint64 }
 
 // logRecord is an entry of a laneLog. It is kept small, because a protocol can log tens of thousands of records between
 // compactions.
@@ -104,17 +106,17 @@ func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
 	s.scratch.body = body[:0]
 	l := e.lane
 	g := &l.log
-	g.logged++
+	g.loggedSeq++
 	l.keepOutputSeq = true
-	r := logRecord{seq: g.logged, env: e, content: m, size: int32(len(body)), kind: kind}
+	r := logRecord{seq: g.loggedSeq, env: e, content: m, size: int32(len(body)), kind: kind}
 	if s.cfg.Wire {
 		r.content = &rawRecord{msgType: mt, body: append([]byte(nil), body...)}
 	}
 	g.stepRecords = append(g.stepRecords, r)
 	if kind != logLazy {
-		g.required = g.logged
+		g.requiredSeq = g.loggedSeq
 	}
-	s.current.outputHash = fold(s.current.outputHash, s.contentHash(l.proc, mt, m, len(body))+uint64(kind))
+	s.current.outputHash = foldHash(s.current.outputHash, s.contentHash(l.proc, mt, m, len(body))+uint64(kind))
 	l.proc.stats.Records++
 	l.proc.stats.LogBytes += uint64(len(body))
 }
@@ -130,15 +132,16 @@ func (s *Sim) scheduleAppend(l *lane, done int64) {
 			l.proc.node, l.index, s.cfg.Log))
 		return
 	}
-	g.pendingAppends = append(g.pendingAppends, logStep{g.logged, g.required})
+	g.pendingAppends = append(g.pendingAppends, pendingAppend{g.loggedSeq, g.requiredSeq})
 	if done <= s.now {
 		s.onAppend(l, l.proc.incarnation)
 		return
 	}
-	// The small key orders the append before the other events at done. A step that was executed early then gives the
-	// same order as one that was not.
+	// The small tie key orders the append before the other events of its instant. This makes the order independent of
+	// whether the step was executed early.
 	s.push(l.host, event{
-		at: done, key: 1<<40 + g.logged&(1<<seqBits-1), src: l.id, dst: int32(l.proc.incarnation), kind: evAppend,
+		at: done, key: 1<<40 + g.loggedSeq&(1<<tieKeySeqBits-1), src: l.id, dst: int32(l.proc.incarnation),
+		kind: evAppend,
 	})
 }
 
@@ -148,20 +151,20 @@ func (s *Sim) onAppend(l *lane, inc uint32) {
 	if inc != p.incarnation || p.down {
 		return
 	}
-	g.appended, g.syncRequested = g.pendingAppends[0].logged, g.pendingAppends[0].required
+	g.appendedSeq, g.syncRequestedSeq = g.pendingAppends[0].loggedSeq, g.pendingAppends[0].requiredSeq
 	g.pendingAppends = append(g.pendingAppends[:0], g.pendingAppends[1:]...)
 	if len(p.lanes) > 1 {
 		p.disk.assignPositions(g)
 	}
-	if p.disk.maxLogBytes < unlimited && p.logBytes() > p.disk.maxLogBytes {
+	if p.disk.maxLogBytes < unlimitedLogBytes && p.logBytes() > p.disk.maxLogBytes {
 		s.scheduleDiskFailure(p)
 	}
-	if g.syncRequested <= g.durable || p.disk.writeFailed {
+	if g.syncRequestedSeq <= g.durableSeq || p.disk.writeFailed {
 		return
 	}
 	if prof := p.host.profile; prof == nil ||
 		prof.Fsync == 0 && prof.PerRecord == 0 && prof.DiskPerByte == 0 && len(prof.SlowSyncs) == 0 {
-		if h := p.host; h.disk.scale == 1000 && h.disk.extraDelay == 0 && h.disk.maxJitter == 0 {
+		if h := p.host; h.disk.syncScalePermille == 1000 && h.disk.extraDelay == 0 && h.disk.maxJitter == 0 {
 			p.stats.Fsyncs++
 			if p.disk.writesFail {
 				s.scheduleDiskFailure(p)
@@ -184,15 +187,15 @@ func (d *procDisk) assignPositions(g *laneLog) {
 	for first > 0 && g.records[first-1].position == 0 && !g.records[first-1].durable {
 		first--
 	}
-	for i := first; i < len(g.records) && g.records[i].seq <= g.appended; i++ {
+	for i := first; i < len(g.records) && g.records[i].seq <= g.appendedSeq; i++ {
 		d.lastPosition++
 		g.records[i].position = d.lastPosition
 	}
 }
 
-// drawTearPosition picks the last unsynced record that survives a torn write in a multi-lane process. It returns the
-// record's position, or 0 if none survives.
-func (s *Sim) drawTearPosition(p *proc) uint64 {
+// drawTornWritePosition picks the last unsynced record that survives a torn write in a multi-lane process. It returns
+// the record's position, or 0 if none survives.
+func (s *Sim) drawTornWritePosition(p *proc) uint64 {
 	var list []uint64
 	for _, l := range p.lanes {
 		g := &l.log
@@ -203,7 +206,7 @@ func (s *Sim) drawTearPosition(p *proc) uint64 {
 		}
 	}
 	slices.Sort(list)
-	k := uniformBelow(s.draw(drawTorn, p.id, 0, uint64(p.incarnation)), uint64(len(list))+1)
+	k := uniformBelow(s.draw(drawTornWrite, p.id, 0, uint64(p.incarnation)), uint64(len(list))+1)
 	if k == 0 {
 		return 0
 	}
@@ -218,7 +221,7 @@ func (g *laneLog) lastSeqUpTo(position uint64) uint64 {
 			return r.seq
 		}
 	}
-	return g.durable
+	return g.durableSeq
 }
 
 func (s *Sim) requestSync(p *proc) {
@@ -227,8 +230,8 @@ func (s *Sim) requestSync(p *proc) {
 		return
 	}
 	p.disk.syncRequested = true
-	if d.syncing != nil {
-		d.waiting = append(d.waiting, p)
+	if d.syncingProc != nil {
+		d.waitingProcs = append(d.waitingProcs, p)
 		return
 	}
 	s.beginSync(p)
@@ -237,13 +240,13 @@ func (s *Sim) requestSync(p *proc) {
 func (s *Sim) beginSync(p *proc) {
 	h := p.host
 	d := &h.disk
-	d.syncing = p
+	d.syncingProc = p
 	var records, bytes int64
 	s.selectRecordsToSync(p)
 	for _, l := range p.lanes {
 		g := &l.log
 		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-			if g.records[i].seq <= g.syncing {
+			if g.records[i].seq <= g.syncingSeq {
 				records++
 				bytes += int64(g.records[i].size) // includes snapshots, which are stored inside records
 			}
@@ -252,7 +255,7 @@ func (s *Sim) beginSync(p *proc) {
 	p.stats.Fsyncs++
 	d.baseSyncTime = 0
 	if h.profile != nil {
-		// Destination 0 keys the jitter of a slow-disk fault.
+		// This draw uses 1 as its destination argument, because syncDuration uses 0 for the jitter of slow-disk faults.
 		quantile := uniformBelow(s.draw(drawFsync, h.id, 1, d.syncCount), 1_000_000)
 		d.baseSyncTime = ceilNanos(h.profile.SyncTime(records, bytes, int64(quantile)))
 	}
@@ -263,11 +266,11 @@ func (s *Sim) beginSync(p *proc) {
 // onSynced completes the current sync and starts the next requested one.
 func (s *Sim) onSynced(h *host) {
 	d := &h.disk
-	if d.syncing == nil || s.now != d.syncEnd {
+	if d.syncingProc == nil || s.now != d.syncEnd {
 		return // stale event: the sync completed early when a slow-disk fault ended
 	}
-	p := d.syncing
-	d.syncing = nil
+	p := d.syncingProc
+	d.syncingProc = nil
 	p.disk.syncRequested = false
 	again := false
 	if p.disk.writesFail && !p.down && p.hasSyncingRecords() {
@@ -276,16 +279,16 @@ func (s *Sim) onSynced(h *host) {
 	if !p.down && !p.disk.writeFailed {
 		for _, l := range p.lanes {
 			s.markDurable(l)
-			again = again || l.log.syncRequested > l.log.durable
+			again = again || l.log.syncRequestedSeq > l.log.durableSeq
 		}
 	}
 	if again {
 		p.disk.syncRequested = true
-		d.waiting = append(d.waiting, p)
+		d.waitingProcs = append(d.waitingProcs, p)
 	}
-	if len(d.waiting) > 0 {
-		next := d.waiting[0]
-		d.waiting = append(d.waiting[:0], d.waiting[1:]...)
+	if len(d.waitingProcs) > 0 {
+		next := d.waitingProcs[0]
+		d.waitingProcs = append(d.waitingProcs[:0], d.waitingProcs[1:]...)
 		s.beginSync(next)
 	}
 }
@@ -294,52 +297,52 @@ func (s *Sim) onSynced(h *host) {
 // outputs that waited for the sync.
 func (s *Sim) markDurable(l *lane) {
 	g := &l.log
-	if g.syncing <= g.durable {
+	if g.syncingSeq <= g.durableSeq {
 		return
 	}
 	compact := false
 	for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-		if r := &g.records[i]; r.seq <= g.syncing {
+		if r := &g.records[i]; r.seq <= g.syncingSeq {
 			r.durable = true
 			compact = compact || r.kind == logCompact
 			if ppm := l.proc.disk.misdirectPPM; ppm > 0 &&
-				chance(s.draw(drawMisdirect, l.proc.id, int32(l.index), r.seq<<1), ppm) {
+				occursWithPPM(s.draw(drawMisdirect, l.proc.id, int32(l.index), r.seq<<1), ppm) {
 				s.misdirectWrite(l, i)
 			}
 		}
 	}
-	g.durable = g.syncing
+	g.durableSeq = g.syncingSeq
 	l.proc.disk.wiped = false // the next restart can recover from the log
 	if compact {
 		g.compact()
 	}
-	n := l.held.head
-	for n < len(l.held.outputs) && l.held.outputs[n].requiredRecord <= g.durable {
-		o := &l.held.outputs[n]
-		if s.causes != nil {
+	n := l.heldOutputs.head
+	for n < len(l.heldOutputs.outputs) && l.heldOutputs.outputs[n].requiredRecord <= g.durableSeq {
+		o := &l.heldOutputs.outputs[n]
+		if s.causalGraph != nil {
 			s.recordDurable(o)
 		}
 		switch {
 		case o.kind == outLocal:
-			l.held.localCount--
+			l.heldOutputs.localCount--
 			s.deliverLocal(l, o, max(o.workDoneAt+ceilNanos(o.offsetPicos), s.now))
 		default:
 			s.sendCopies(l, o, s.now)
 		}
 		n++
 	}
-	if n-l.held.head > 0 && l.blockedOnDisk(s) && (l.inbox.count > 0 || l.timers.len() > 0) {
+	if n-l.heldOutputs.head > 0 && l.blockedOnDisk(s) && (l.inbox.count > 0 || l.timers.len() > 0) {
 		s.scheduleWake(l, max(s.now, l.busyUntil))
 	}
-	if n == len(l.held.outputs) {
-		clear(l.held.outputs)
-		l.held.outputs, l.held.head = l.held.outputs[:0], 0
+	if n == len(l.heldOutputs.outputs) {
+		clear(l.heldOutputs.outputs)
+		l.heldOutputs.outputs, l.heldOutputs.head = l.heldOutputs.outputs[:0], 0
 	} else {
-		l.held.head = n
-		if n > 64 && n > len(l.held.outputs)/2 {
-			k := copy(l.held.outputs, l.held.outputs[n:])
-			clear(l.held.outputs[k:])
-			l.held.outputs, l.held.head = l.held.outputs[:k], 0
+		l.heldOutputs.head = n
+		if n > 64 && n > len(l.heldOutputs.outputs)/2 {
+			k := copy(l.heldOutputs.outputs, l.heldOutputs.outputs[n:])
+			clear(l.heldOutputs.outputs[k:])
+			l.heldOutputs.outputs, l.heldOutputs.head = l.heldOutputs.outputs[:k], 0
 		}
 	}
 }
@@ -376,10 +379,12 @@ func (g *laneLog) crash(lastSurviving uint64, wipe bool) {
 		}
 	}
 	clear(g.records[len(keep):])
-	// Sequence numbers continue, so that records of different incarnations cannot be confused. All marks advance to the
-	// last number, because lost records are no longer pending.
-	d := g.logged
-	*g = laneLog{records: keep, logged: d, required: d, appended: d, syncRequested: d, syncing: d, durable: d}
+	// Sequence numbers continue, so that records of different incarnations cannot be confused. All progress counters
+	// advance to the last sequence number, because lost records are no longer pending.
+	d := g.loggedSeq
+	*g = laneLog{
+		records: keep, loggedSeq: d, requiredSeq: d, appendedSeq: d, syncRequestedSeq: d, syncingSeq: d, durableSeq: d,
+	}
 	g.compact()
 }
 
@@ -405,10 +410,12 @@ func (s *Sim) bootRecords(l *lane, ep int32) []protocols.Record {
 }
 
 // blockedOnDisk reports whether the lane has reached its limit of outputs that wait for the disk.
-func (l *lane) blockedOnDisk(s *Sim) bool { return len(l.held.outputs)-l.held.head >= s.cfg.Inbox }
+func (l *lane) blockedOnDisk(s *Sim) bool {
+	return len(l.heldOutputs.outputs)-l.heldOutputs.head >= s.cfg.Inbox
+}
 
-// selectRecordsToSync includes all appended records of a process in the sync that is starting. The lazyTail failpoint
-// excludes trailing lazy records.
+// selectRecordsToSync includes all appended records of a process in the sync that is starting. The lazyTailFailpoint
+// failpoint excludes trailing lazy records.
 func (s *Sim) selectRecordsToSync(p *proc) {
 	if len(p.lanes) == 1 {
 		s.selectLaneRecordsToSync(p.lanes[0])
@@ -418,7 +425,7 @@ func (s *Sim) selectRecordsToSync(p *proc) {
 	for _, l := range p.lanes {
 		g := &l.log
 		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
-			if r := &g.records[i]; r.seq <= g.syncRequested {
+			if r := &g.records[i]; r.seq <= g.syncRequestedSeq {
 				forced = max(forced, r.position)
 				break
 			}
@@ -426,12 +433,12 @@ func (s *Sim) selectRecordsToSync(p *proc) {
 	}
 	for _, l := range p.lanes {
 		g := &l.log
-		g.syncing = g.appended
-		lazy = lazy || g.lastSeqUpTo(forced) < g.appended
+		g.syncingSeq = g.appendedSeq
+		lazy = lazy || g.lastSeqUpTo(forced) < g.appendedSeq
 	}
-	if s.failpoints != nil && lazy && forced > 0 && s.hitFailpoint(p.lanes[0].endpoint, &lazyTail) {
+	if s.failpoints != nil && lazy && forced > 0 && s.hitFailpoint(p.lanes[0].endpoint, &lazyTailFailpoint) {
 		for _, l := range p.lanes {
-			l.log.syncing = l.log.lastSeqUpTo(forced)
+			l.log.syncingSeq = l.log.lastSeqUpTo(forced)
 		}
 	}
 }
@@ -439,9 +446,9 @@ func (s *Sim) selectRecordsToSync(p *proc) {
 // selectLaneRecordsToSync is selectRecordsToSync for a process with one lane.
 func (s *Sim) selectLaneRecordsToSync(l *lane) {
 	g := &l.log
-	g.syncing = g.appended
-	if s.failpoints != nil && g.appended > g.syncRequested && g.syncRequested > g.durable &&
-		s.hitFailpoint(l.endpoint, &lazyTail) {
-		g.syncing = g.syncRequested
+	g.syncingSeq = g.appendedSeq
+	if s.failpoints != nil && g.appendedSeq > g.syncRequestedSeq && g.syncRequestedSeq > g.durableSeq &&
+		s.hitFailpoint(l.endpoint, &lazyTailFailpoint) {
+		g.syncingSeq = g.syncRequestedSeq
 	}
 }

@@ -32,8 +32,8 @@ func recordSeqs(b protocols.Boot) []uint64 {
 func TestOutputsWaitForTheLog(t *testing.T) {
 	for _, mode := range []Mode{Exact, Fast} {
 		s := newTestSim(t, Config{Mode: mode, Profile: diskProfile()})
-		var a arrivals
-		s.add(0, &stubNode{
+		var a arrivalRecorder
+		s.addStubNode(0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) {
 				p.send(1, 1, 0)
 				p.env.Log(record(1))
@@ -42,15 +42,15 @@ func TestOutputsWaitForTheLog(t *testing.T) {
 				p.send(1, 3, 0)
 				p.env.SetTimer(50*us, 0, 0)
 			},
-			timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 4, 0) }, // waits with the others
+			timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 4, 0) }, // this message also waits for the sync
 		})
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		st := s.run(time.Second)
-		require.Equal(t, []uint64{1, 2, 3, 4}, a.seq)
+		require.Equal(t, []uint64{1, 2, 3, 4}, a.seqs)
 		ms := protocols.Time(time.Millisecond)
 		durable := protocols.Time(100*us + 2*us) // both records are in the sync
-		require.Equal(t, ms, a.at[0])
-		for _, at := range a.at[1:] {
+		require.Equal(t, ms, a.times[0])
+		for _, at := range a.times[1:] {
 			require.Equal(t, ms+durable, at)
 		}
 		require.EqualValues(t, 1, st.Nodes[0].Fsyncs)
@@ -61,8 +61,8 @@ func TestOutputsWaitForTheLog(t *testing.T) {
 // Records appended before a sync begins share it.
 func TestGroupCommit(t *testing.T) {
 	s := newTestSim(t, Config{Profile: diskProfile()})
-	var a arrivals
-	s.add(0, &stubNode{
+	var a arrivalRecorder
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) {
 			for i := range 10 {
 				p.env.SetTimer(time.Duration(i)*10*us, 0, uint64(i))
@@ -73,26 +73,26 @@ func TestGroupCommit(t *testing.T) {
 			p.send(1, tm.Arg, 0)
 		},
 	})
-	s.add(1, &stubNode{receive: a.receive})
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	st := s.run(time.Second)
 	require.EqualValues(t, 2, st.Nodes[0].Fsyncs, "the first record alone, the other nine together")
-	require.Equal(t, protocols.Time(time.Millisecond+101*us+1), a.at[0])
-	for _, at := range a.at[1:] {
+	require.Equal(t, protocols.Time(time.Millisecond+101*us+1), a.times[0])
+	for _, at := range a.times[1:] {
 		require.Equal(t, protocols.Time(time.Millisecond+101*us+109*us+1), at)
 	}
 }
 
 // sendRecorder records the calls to SendObserver.Sent.
 type sendRecorder struct {
-	seq []uint64
-	at  []protocols.Time
+	seqs      []uint64
+	sendTimes []protocols.Time
 }
 
 func (o *sendRecorder) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
 func (o *sendRecorder) Finish(protocols.Time) []protocols.Violation                { return nil }
 func (o *sendRecorder) Sent(at protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage) {
-	o.seq = append(o.seq, m.(*msg).Seq)
-	o.at = append(o.at, at)
+	o.seqs = append(o.seqs, m.(*msg).Seq)
+	o.sendTimes = append(o.sendTimes, at)
 }
 
 // A vote is reported when it leaves its lane. A vote that still waits for the disk when its node crashes is never
@@ -105,7 +105,7 @@ func TestSendObserverSeesOnlyReleasedMessages(t *testing.T) {
 		Profile: diskProfile(), Table: table, Observers: []protocols.Observer{o},
 		Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(150 * us), For: time.Millisecond, Nodes: []protocols.NodeID{0}}},
 	})
-	s.add(0, &stubNode{
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, b protocols.Boot) {
 			if b.Kind != protocols.Fresh {
 				p.send(1, 5, 0)
@@ -113,22 +113,22 @@ func TestSendObserverSeesOnlyReleasedMessages(t *testing.T) {
 			}
 			p.send(1, 1, 0)
 			p.env.Log(record(1))
-			p.send(1, 2, 0) // durable at 101 us
+			p.send(1, 2, 0) // leaves at 101 us, when the preceding record is durable
 			p.env.Multicast(protocols.Replicas(3), &msg{tag: tagCommit, Seq: 9})
 			p.env.SetTimer(110*us, 0, 0)
 		},
 		timeout: func(p *stubNode, _ protocols.Timer) {
 			p.env.Multicast(protocols.Replicas(3), &msg{tag: tagPrepare, Seq: 3})
 			p.env.Log(record(2))
-			p.send(1, 4, 0) // never leaves
+			p.send(1, 4, 0) // is still waiting for the disk when the node crashes
 		},
 	})
-	s.add(1, new(stubNode))
-	s.add(2, new(stubNode))
+	s.addStubNode(1, new(stubNode))
+	s.addStubNode(2, new(stubNode))
 	s.run(time.Second)
-	require.Equal(t, []uint64{1, 2, 3, 5}, o.seq)
+	require.Equal(t, []uint64{1, 2, 3, 5}, o.seqs)
 	at := func(d time.Duration) protocols.Time { return protocols.Time(d) }
-	require.Equal(t, []protocols.Time{0, at(101 * us), at(110 * us), at(1150 * us)}, o.at)
+	require.Equal(t, []protocols.Time{0, at(101 * us), at(110 * us), at(1150 * us)}, o.sendTimes)
 }
 
 // A crash loses exactly the non-durable records, and the messages that waited for them are never sent.
@@ -136,8 +136,8 @@ func TestCrashLosesOnlyNonDurableRecords(t *testing.T) {
 	for _, wire := range []bool{false, true} {
 		for _, c := range []struct {
 			crash time.Duration
-			want  []uint64 // records found
-			sent  []uint64 // messages that left
+			want  []uint64 // records that the node reads after the restart
+			sent  []uint64 // messages that left the node
 		}{
 			{50 * us, nil, nil},
 			{150 * us, []uint64{1}, []uint64{1}},
@@ -148,8 +148,8 @@ func TestCrashLosesOnlyNonDurableRecords(t *testing.T) {
 				Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(c.crash), For: time.Millisecond, Nodes: []protocols.NodeID{0}}},
 			})
 			var boots []protocols.Boot
-			var a arrivals
-			s.add(0, &stubNode{
+			var a arrivalRecorder
+			s.addStubNode(0, &stubNode{
 				start: func(p *stubNode, b protocols.Boot) {
 					boots = append(boots, b)
 					if b.Kind == protocols.Fresh {
@@ -168,13 +168,13 @@ func TestCrashLosesOnlyNonDurableRecords(t *testing.T) {
 					p.send(1, 3, 0)
 				},
 			})
-			s.add(1, &stubNode{receive: a.receive})
+			s.addStubNode(1, &stubNode{receive: a.receive})
 			s.run(time.Second)
 			require.Len(t, boots, 2)
 			require.Equal(t, protocols.Recovered, boots[1].Kind)
 			require.EqualValues(t, 1, boots[1].Incarnation)
 			require.Equal(t, c.want, recordSeqs(boots[1]), "crash at %v", c.crash)
-			require.Equal(t, c.sent, a.seq, "crash at %v", c.crash)
+			require.Equal(t, c.sent, a.seqs, "crash at %v", c.crash)
 		}
 	}
 }
@@ -191,7 +191,7 @@ func TestCompactAndWipe(t *testing.T) {
 			{Kind: FaultRecover, At: protocols.Time(4 * time.Millisecond), Nodes: []protocols.NodeID{0}},
 		}})
 		var boots []protocols.Boot
-		s.add(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 			boots = append(boots, b)
 			if b.Kind != protocols.Fresh {
 				return
@@ -223,7 +223,7 @@ func TestCompactAndWipe(t *testing.T) {
 // A node that never compacts exceeds the log limit, and the error names Env.Compact.
 func TestLogIsBounded(t *testing.T) {
 	s := newTestSim(t, Config{Log: 10})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for i := range uint64(11) {
 			p.env.Log(record(i))
 		}
@@ -235,24 +235,24 @@ func TestLogIsBounded(t *testing.T) {
 func TestProcessesShareTheDisk(t *testing.T) {
 	s := newTestSim(t, Config{Profile: diskProfile()})
 	h := s.addHost(HostSpec{})
-	var a arrivals
+	var a arrivalRecorder
 	for i := range 2 {
-		s.addOn(h, i, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNodeOnHost(h, i, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Log(record(1))
 			p.send(2, uint64(i), 0)
 		}})
 	}
-	s.add(2, &stubNode{receive: a.receive})
+	s.addStubNode(2, &stubNode{receive: a.receive})
 	s.run(time.Second)
 	require.Equal(t,
-		[]protocols.Time{protocols.Time(time.Millisecond + 101*us), protocols.Time(time.Millisecond + 202*us)}, a.at)
+		[]protocols.Time{protocols.Time(time.Millisecond + 101*us), protocols.Time(time.Millisecond + 202*us)}, a.times)
 }
 
 // Posts wait for the log like messages, so the input of other lanes depends only on durable records.
 func TestPostsWaitForTheLog(t *testing.T) {
 	s := newTestSim(t, Config{Profile: diskProfile()})
 	var at []protocols.Time
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		p.env.Post(1, record(7))
 		p.env.Log(record(1))
 		p.env.Post(1, record(8))
@@ -282,14 +282,14 @@ func TestPausedOutputsWaitForTheDiskAndThePause(t *testing.T) {
 				Profile: prof,
 				Faults:  []Fault{{Kind: FaultPause, At: protocols.Time(2 * ms), For: 18 * ms, Nodes: ids(0)}},
 			})
-			var a arrivals
+			var a arrivalRecorder
 			send := func(p *stubNode) {
 				p.send(1, 1, 0)
 				p.env.Log(record(1))
 				p.send(1, 2, 0)
 				p.send(1, 3, 0)
 			}
-			s.add(0, &stubNode{
+			s.addStubNode(0, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) {
 					if first < 0 {
 						send(p)
@@ -299,13 +299,13 @@ func TestPausedOutputsWaitForTheDiskAndThePause(t *testing.T) {
 				},
 				timeout: func(p *stubNode, _ protocols.Timer) { send(p) },
 			})
-			s.add(1, &stubNode{receive: a.receive})
+			s.addStubNode(1, &stubNode{receive: a.receive})
 			s.run(time.Second)
-			require.Equal(t, []uint64{1, 2, 3}, a.seq)
+			require.Equal(t, []uint64{1, 2, 3}, a.seqs)
 			if first > 0 {
-				require.Equal(t, protocols.Time(21*ms), a.at[0])
+				require.Equal(t, protocols.Time(21*ms), a.times[0])
 			}
-			require.GreaterOrEqual(t, a.at[1], protocols.Time(21*ms))
+			require.GreaterOrEqual(t, a.times[1], protocols.Time(21*ms))
 		})
 	}
 }
@@ -313,9 +313,9 @@ func TestPausedOutputsWaitForTheDiskAndThePause(t *testing.T) {
 // When Config.Inbox outputs wait for the disk, the lane and its timers block until the sync completes.
 func TestLaneBlocksAtHeldOutputLimit(t *testing.T) {
 	s := newTestSim(t, Config{Inbox: 16, Profile: diskProfile()})
-	var a arrivals
+	var a arrivalRecorder
 	var fired protocols.Time
-	s.add(0, &stubNode{
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Log(record(1))
 			for i := range uint64(20) {
@@ -325,9 +325,9 @@ func TestLaneBlocksAtHeldOutputLimit(t *testing.T) {
 		},
 		timeout: func(p *stubNode, _ protocols.Timer) { fired = p.env.Now() },
 	})
-	s.add(1, &stubNode{receive: a.receive})
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	s.run(time.Second)
-	require.Len(t, a.seq, 20)
+	require.Len(t, a.seqs, 20)
 	require.Equal(t, protocols.Time(101*us), fired)
 }
 
@@ -340,7 +340,7 @@ func TestBootIsWipedUntilARecordIsDurable(t *testing.T) {
 		{Kind: FaultCrash, At: protocols.Time(4*ms + 150*us), For: ms, Nodes: ids(0)},
 	}})
 	var boots []protocols.Boot
-	s.add(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 		boots = append(boots, b)
 		p.env.Log(record(uint64(len(boots))))
 	}})
@@ -361,7 +361,7 @@ func TestTornCrashAfterWipeBootsAsWiped(t *testing.T) {
 			{Kind: FaultCrash, At: protocols.Time(ms + 50*us), For: ms, Torn: true, Nodes: ids(0)},
 		}})
 		var boots []protocols.Boot
-		s.add(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 			boots = append(boots, b)
 			p.env.Log(record(uint64(len(boots))))
 		}})

@@ -25,9 +25,9 @@ type recordState uint8
 
 const (
 	recordIntact      recordState = iota
-	recordCorrupt                 // fails its checksum
-	recordMissing                 // was written to the wrong position; its own position holds old data
-	recordOverwritten             // was replaced by a misdirected record
+	recordCorrupt                 // the record fails its checksum
+	recordMissing                 // the record was written elsewhere, so its position holds old data
+	recordOverwritten             // a misdirected write has replaced the record
 )
 
 func (r recordState) String() string {
@@ -50,7 +50,8 @@ func (s *Sim) misdirectWrite(l *lane, i int) {
 func (s *Sim) corruptRecords(p *proc, ppm int64) {
 	for _, l := range p.lanes {
 		for i := range l.log.records {
-			if r := &l.log.records[i]; r.durable && chance(s.draw(drawDiskCorrupt, p.id, int32(l.index), r.seq), ppm) {
+			if r := &l.log.records[i]; r.durable &&
+				occursWithPPM(s.draw(drawDiskCorrupt, p.id, int32(l.index), r.seq), ppm) {
 				r.state = recordCorrupt
 			}
 		}
@@ -69,8 +70,8 @@ func (p *proc) firstUnreadableRecord() *logRecord {
 	return nil
 }
 
-// typeName names the type of a record.
-func (s *Sim) typeName(r *logRecord) string {
+// logRecordTypeName names the type of a record.
+func (s *Sim) logRecordTypeName(r *logRecord) string {
 	if raw, ok := r.content.(*rawRecord); ok {
 		return raw.msgType.Name
 	}
@@ -82,7 +83,7 @@ func (p *proc) logBytes() int64 {
 	sum := int64(0)
 	for _, l := range p.lanes {
 		for i := range l.log.records {
-			if r := &l.log.records[i]; r.seq <= l.log.appended {
+			if r := &l.log.records[i]; r.seq <= l.log.appendedSeq {
 				sum += int64(r.size)
 			}
 		}
@@ -93,7 +94,7 @@ func (p *proc) logBytes() int64 {
 // hasSyncingRecords reports whether the current sync includes any record of the process.
 func (p *proc) hasSyncingRecords() bool {
 	for _, l := range p.lanes {
-		if l.log.syncing > l.log.durable {
+		if l.log.syncingSeq > l.log.durableSeq {
 			return true
 		}
 	}
@@ -102,7 +103,7 @@ func (p *proc) hasSyncingRecords() bool {
 
 // applyDiskFaults recomputes the disk state of a process from the active faults.
 func (s *Sim) applyDiskFaults(p *proc) {
-	p.disk.writesFail, p.disk.maxLogBytes, p.disk.misdirectPPM = false, unlimited, 0
+	p.disk.writesFail, p.disk.maxLogBytes, p.disk.misdirectPPM = false, unlimitedLogBytes, 0
 	for _, x := range s.faults.all {
 		if !x.active {
 			continue
@@ -121,7 +122,7 @@ func (s *Sim) applyDiskFaults(p *proc) {
 	}
 }
 
-const unlimited = int64(1)<<62 - 1
+const unlimitedLogBytes = int64(1)<<62 - 1
 
 // scheduleDiskFailure stops a process that cannot write its log. Outputs that wait for the log are never sent. The
 // crash is a separate event, because a disk can fail in the middle of a step.
@@ -151,7 +152,7 @@ func (s *Sim) onDiskFailure(p *proc, inc uint32) {
 func (s *Sim) endDiskFault(x *faultState) {
 	for _, p := range x.procs {
 		s.applyDiskFaults(p)
-		if p.down && p.disk.causedCrash && !p.disk.writesFail && p.disk.maxLogBytes == unlimited {
+		if p.down && p.disk.causedCrash && !p.disk.writesFail && p.disk.maxLogBytes == unlimitedLogBytes {
 			s.recoverProc(p, false, false)
 		}
 	}

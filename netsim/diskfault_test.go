@@ -59,8 +59,8 @@ func TestTornLogKeepsAPrefix(t *testing.T) {
 			Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(150 * us), For: ms, Torn: true, Nodes: ids(0)}},
 		})
 		var boots []protocols.Boot
-		var a arrivals
-		s.add(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
+		var a arrivalRecorder
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 			boots = append(boots, b)
 			if b.Kind == protocols.Fresh {
 				p.env.Log(record(1)) // durable at 101 us
@@ -74,9 +74,9 @@ func TestTornLogKeepsAPrefix(t *testing.T) {
 			p.env.Log(record(tm.Arg))
 			p.send(1, tm.Arg, 0)
 		}})
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
-		require.Equal(t, []uint64{1}, a.seq)
+		require.Equal(t, []uint64{1}, a.seqs)
 		require.Len(t, boots, 2)
 		require.Equal(t, protocols.Recovered, boots[1].Kind)
 		found := recordSeqs(boots[1])
@@ -112,8 +112,8 @@ func TestCorruptRecordCausesWipedBoot(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newTestSim(t, Config{Faults: c.faults})
 			l := newLoggingNode(ms, c.compact)
-			s.add(0, l.stubNode)
-			s.add(1, &stubNode{})
+			s.addStubNode(0, l.stubNode)
+			s.addStubNode(1, &stubNode{})
 			s.run(20 * ms)
 			require.Equal(t, c.want, describeBoots(l.boots))
 		})
@@ -157,12 +157,12 @@ func TestMisdirectedWriteCausesWipedBoot(t *testing.T) {
 			t.Run(name+" "+disk, func(t *testing.T) {
 				s := newTestSim(t, Config{Profile: p, Faults: c.faults})
 				l := newLoggingNode(ms, c.compact)
-				var a arrivals
-				s.add(0, l.stubNode)
-				s.add(1, &stubNode{receive: a.receive})
+				var a arrivalRecorder
+				s.addStubNode(0, l.stubNode)
+				s.addStubNode(1, &stubNode{receive: a.receive})
 				s.run(15 * ms)
 				require.Equal(t, c.want, describeBoots(l.boots))
-				require.Greater(t, len(a.seq), 9, "messages leave when the disk reports success")
+				require.Greater(t, len(a.seqs), 9, "messages leave when the disk reports success")
 			})
 		}
 	}
@@ -178,8 +178,8 @@ func TestMisdirectedWriteMayOverwriteARecord(t *testing.T) {
 			Faults: []Fault{{Kind: FaultDiskMisdirect, At: protocols.Time(2*ms + 500*us), For: ms, PPM: 1_000_000, Nodes: ids(0)}},
 		})
 		l := newLoggingNode(ms, 0)
-		s.add(0, l.stubNode)
-		s.add(1, &stubNode{})
+		s.addStubNode(0, l.stubNode)
+		s.addStubNode(1, &stubNode{})
 		s.run(5*ms + 1)
 		lost := make(map[recordState]int)
 		for i, r := range s.procs[0].lanes[0].log.records {
@@ -248,12 +248,12 @@ func TestDiskFailureStopsTheProcess(t *testing.T) {
 			t.Run(name+" "+disk, func(t *testing.T) {
 				s := newTestSim(t, Config{Profile: p, Faults: c.faults})
 				l := newLoggingNode(ms, 0)
-				var a arrivals
-				s.add(0, l.stubNode)
-				s.add(1, &stubNode{receive: a.receive})
+				var a arrivalRecorder
+				s.addStubNode(0, l.stubNode)
+				s.addStubNode(1, &stubNode{receive: a.receive})
 				s.run(12 * ms)
 				require.Equal(t, c.want, describeBoots(l.boots))
-				require.Equal(t, c.sent, a.seq)
+				require.Equal(t, c.sent, a.seqs)
 			})
 		}
 	}
@@ -265,11 +265,11 @@ func TestCompactionFreesDiskSpace(t *testing.T) {
 	require.NoError(t, err)
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultDiskFull, At: protocols.Time(500 * us), Room: 5 * int64(len(size)), Nodes: ids(0)}}})
 	l := newLoggingNode(ms, 4)
-	var a arrivals
-	s.add(0, l.stubNode)
-	s.add(1, &stubNode{receive: a.receive})
+	var a arrivalRecorder
+	s.addStubNode(0, l.stubNode)
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	s.run(20*ms + 1)
-	require.Len(t, a.seq, 19)
+	require.Len(t, a.seqs, 19)
 }
 
 // All messages of a node share its capacity limit and are queued in order. Messages that overflow the queue are dropped
@@ -298,22 +298,22 @@ func TestCapacityFaultQueuesAndDrops(t *testing.T) {
 	sender, back, third := burst(1, 2), burst(0), &stubNode{}
 	for i, p := range []*stubNode{sender, back, third} {
 		p.receive = h[i].receive
-		s.add(i, p)
+		s.addStubNode(i, p)
 	}
 	st := s.run(time.Second)
-	require.Len(t, h[0].seq, 30, "the other direction is not limited")
-	for _, at := range h[0].at {
+	require.Len(t, h[0].seqs, 30, "the other direction is not limited")
+	for _, at := range h[0].times {
 		require.Equal(t, protocols.Time(11*ms), at)
 	}
-	at := append(append([]protocols.Time(nil), h[1].at...), h[2].at...)
+	at := append(append([]protocols.Time(nil), h[1].times...), h[2].times...)
 	slices.Sort(at)
 	require.InDelta(t, 22, len(at), 1, "one in transmission, 20 queued, and one accepted exactly at the limit")
 	require.InDelta(t, int64(12*ms), int64(at[0]), float64(10*us))
 	for i := 1; i < len(at); i++ { // messages that join a flush are slightly smaller
 		require.InDelta(t, int64(900*us), int64(at[i]-at[i-1]), float64(100*us), "message %d", i)
 	}
-	require.IsIncreasing(t, h[1].seq)
-	require.IsIncreasing(t, h[2].seq)
+	require.IsIncreasing(t, h[1].seqs)
+	require.IsIncreasing(t, h[2].seqs)
 	lost := uint64(30 - len(at))
 	require.Equal(t, lost,
 		st.Nodes[0].Drops[DropSendQueue]+st.Nodes[1].Drops[DropSendQueue]+st.Nodes[2].Drops[DropSendQueue])

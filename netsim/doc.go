@@ -44,7 +44,8 @@
 // plus TLS, TCP and Ethernet overhead (WireBytes). The MTU of the sender's link determines the payload per packet.
 // Times saturate at 36 years. Outputs leave when the work of the step is done, never during the handler.
 //
-// protocols.QueueDelay is estimated from the bytes that the process has sent and the rate of its link (type uplink).
+// protocols.QueueDelay is estimated from the bytes that the process has sent and the rate of its link (see
+// uplinkEstimator).
 //
 // Work of one step is never preempted. If a step must wait for a core, the simulator calls its handler immediately,
 // with Now set to the end of the wait; no other event can intervene. A host's cores are shared by all lanes and

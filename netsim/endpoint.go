@@ -14,14 +14,14 @@ type endpoint struct {
 	clientIndex int32 // index in the client pool
 	proc        *proc
 	host        *host
-	pathRow     int32 // offset in pathTable.initial of the paths that start at this place
+	pathRow     int32 // offset in pathTable.initialPaths of the paths that start at this place
 	place       int32 // copy of host.place
 	hostID      int32 // copy of host.id, which saves a cache miss
 }
 
 func (s *Sim) newEndpoint(id protocols.NodeID, p *proc, sub int32) endpoint {
 	return endpoint{
-		id: id, clientIndex: sub, proc: p, host: p.host, pathRow: int32(p.host.place * s.paths.places),
+		id: id, clientIndex: sub, proc: p, host: p.host, pathRow: int32(p.host.place * s.paths.placeCount),
 		place: int32(p.host.place), hostID: p.host.id,
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// env is the Env of one lane (or client) at one path.
+// env implements protocols.Env for one lane or client. Each nested protocol has its own env, identified by its path.
 type env struct {
 	sim         *Sim
 	lane        *lane
@@ -21,8 +21,9 @@ type env struct {
 	auth        *auth.Auth
 	rand        *rand.Rand
 	incarnation uint32
-	children    map[string]*env // results of Sub by label; the protocol bounds the number of labels
-	keys        auth.Keys
+	// children caches the results of Sub by label. It stays small because a protocol uses a bounded number of labels.
+	children map[string]*env
+	keys     auth.Keys
 }
 
 var (
@@ -51,7 +52,7 @@ func (e *env) Clock() protocols.Time {
 
 func (e *env) Rand() *rand.Rand {
 	if e.rand == nil {
-		a, b := e.sim.seedFor(drawNode, e.endpoint, int32(e.lane.index), e.path)
+		a, b := e.sim.seedFor(drawNodeSeed, e.endpoint, int32(e.lane.index), e.path)
 		e.rand = rand.New(rand.NewPCG(a, b+uint64(e.incarnation)))
 	}
 	return e.rand
@@ -95,7 +96,7 @@ func (e *env) Post(lane int, m protocols.Message) {
 		e.sim.fail(fmt.Errorf("netsim: node %d posts to lane %d; it has lanes 0 to %d", e.self, lane, len(p.lanes)-1))
 		return
 	}
-	e.sim.current.outputHash = fold(fold(e.sim.current.outputHash, uint64(lane)), uint64(m.Tag()))
+	e.sim.current.outputHash = foldHash(foldHash(e.sim.current.outputHash, uint64(lane)), uint64(m.Tag()))
 	e.sim.sendLocal(e, p.lanes[lane], localMessage{
 		msg: m, fromLane: int32(e.lane.index), endpoint: e.endpoint, path: e.path,
 	})
@@ -111,13 +112,13 @@ func (e *env) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.Timer
 	if at < c.start { // overflow
 		at = 1<<63 - 1
 	}
-	c.outputHash = fold(fold(fold(c.outputHash, uint64(d)), uint64(kind)), arg)
+	c.outputHash = foldHash(foldHash(foldHash(c.outputHash, uint64(d)), uint64(kind)), arg)
 	return e.lane.timers.set(e, at, kind, arg)
 }
 
 func (e *env) CancelTimer(id protocols.TimerID) {
 	if e.checkInHandler("CancelTimer") && e.lane.timers.cancel(id) {
-		e.sim.current.outputHash = fold(e.sim.current.outputHash, 0xca)
+		e.sim.current.outputHash = foldHash(e.sim.current.outputHash, 0xca)
 	}
 }
 
@@ -143,7 +144,8 @@ func (e *env) Emit(ev protocols.Event) {
 	if e.checkInHandler("Emit") {
 		ev.Path = e.path
 		e.sim.emit(e, &ev)
-		if ev.Kind == protocols.EventUnfit { // fatal, since this same binary wrote all simulated state
+		// A node that cannot use its stored state reveals a bug here, because this same binary wrote that state.
+		if ev.Kind == protocols.EventUnfit {
 			failure := "cannot start"
 			if !e.sim.status.booting {
 				failure = "cannot continue"
@@ -164,7 +166,7 @@ func (e *env) Complete(c protocols.Completion) {
 		e.sim.fail(fmt.Errorf("netsim: node %d completes operation %d but is not a client", e.self, c.ID))
 		return
 	}
-	e.sim.current.outputHash = fold(fold(e.sim.current.outputHash, c.ID), uint64(len(c.Result)))
+	e.sim.current.outputHash = foldHash(foldHash(e.sim.current.outputHash, c.ID), uint64(len(c.Result)))
 	pool.complete(e.sim, e.endpoint, c)
 }
 

@@ -9,22 +9,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// PointPPM is the probability, in parts per million, that an enabled failpoint fires when it is reached. Exploration
-// chooses the failpoints.
+// PointPPM is the probability, in parts per million, that an enabled failpoint fires when it is reached. Config.Points
+// selects the enabled failpoints.
 const PointPPM = 250_000
 
-// lazyTail is the failpoint of the simulated disk.
-var lazyTail = protocols.Point{
+// lazyTailFailpoint is the failpoint of the simulated disk.
+var lazyTailFailpoint = protocols.Point{
 	Name: "netsim/lazy-tail", Doc: "a sync skips trailing log records that were not required to be durable",
 }
 
 // Points lists the failpoints of the simulator's own hosts.
-func Points() []protocols.Point { return []protocols.Point{lazyTail} }
+func Points() []protocols.Point { return []protocols.Point{lazyTailFailpoint} }
 
 // PointStats holds the counters of a failpoint in a run.
 type PointStats struct {
 	Name string `json:"name"`
-	// How often any node reached the failpoint, and how often it fired.
+	// Passes counts how often any node reached the failpoint, and Fired how often it fired.
 	Passes uint64 `json:"passes"`
 	Fired  uint64 `json:"fired"`
 }
@@ -32,8 +32,8 @@ type PointStats struct {
 // failpoint is the state of an enabled failpoint.
 type failpoint struct {
 	PointStats
-	key    int32            // hash of the name, for random draws
-	passes map[int32]uint64 // how often each endpoint has reached the failpoint
+	nameHash         int32            // hash of the name, for random draws
+	passesByEndpoint map[int32]uint64 // how often each endpoint has reached the failpoint
 }
 
 // enableFailpoints enables the named failpoints.
@@ -49,7 +49,7 @@ func (s *Sim) enableFailpoints(names []string) error {
 		h := fnv.New32a()
 		_, _ = h.Write([]byte(name)) // never fails
 		s.failpoints[name] = &failpoint{
-			PointStats: PointStats{Name: name}, key: int32(h.Sum32()), passes: make(map[int32]uint64),
+			PointStats: PointStats{Name: name}, nameHash: int32(h.Sum32()), passesByEndpoint: make(map[int32]uint64),
 		}
 	}
 	return nil
@@ -62,8 +62,8 @@ func (s *Sim) hitFailpoint(ep int32, at *protocols.Point) bool {
 		return false
 	}
 	p.Passes++
-	p.passes[ep]++
-	if !chance(s.draw(drawFailpoint, ep, p.key, p.passes[ep]), PointPPM) {
+	p.passesByEndpoint[ep]++
+	if !occursWithPPM(s.draw(drawFailpoint, ep, p.nameHash, p.passesByEndpoint[ep]), PointPPM) {
 		return false
 	}
 	p.Fired++

@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	firstPoint  = protocols.Point{Name: "test/here"}
-	secondPoint = protocols.Point{Name: "test/there"}
+	firstFailpoint  = protocols.Point{Name: "test/here"}
+	secondFailpoint = protocols.Point{Name: "test/there"}
 )
 
 // newFailpointNode returns a node that reaches the given failpoints every millisecond, and the list of those that
@@ -33,14 +33,15 @@ func newFailpointNode(points ...*protocols.Point) (*stubNode, *[]string) {
 	}, &fired
 }
 
-// runFailpoints runs one node that reaches the given failpoints 1,000 times. on lists the enabled failpoints.
+// runFailpoints runs one node that reaches the given failpoints 1,000 times. The argument on lists the enabled
+// failpoints.
 func runFailpoints(t *testing.T, id int, on []string, points ...*protocols.Point) ([]string, *testSim) {
 	s := newTestSim(t, Config{Seed: 5, Points: on})
 	p, fired := newFailpointNode(points...)
 	for other := range id { // gives the node a different endpoint
-		s.add(other, &stubNode{})
+		s.addStubNode(other, &stubNode{})
 	}
-	s.add(id, p)
+	s.addStubNode(id, p)
 	s.run(1000*ms + 1)
 	return *fired, s
 }
@@ -48,27 +49,27 @@ func runFailpoints(t *testing.T, id int, on []string, points ...*protocols.Point
 // An enabled failpoint fires a quarter of the time, independently of other nodes and other failpoints. A disabled
 // failpoint never fires.
 func TestFailpointsFireIndependently(t *testing.T) {
-	alone, s := runFailpoints(t, 0, []string{"test/here"}, &firstPoint)
+	alone, s := runFailpoints(t, 0, []string{"test/here"}, &firstFailpoint)
 	require.InDelta(t, 250, len(alone), 40)
 	require.Equal(t, []PointStats{{Name: "test/here", Passes: 1000, Fired: uint64(len(alone))}}, s.PointStats())
 
-	both, s := runFailpoints(t, 0, []string{"test/there", "test/here"}, &secondPoint, &firstPoint)
+	both, s := runFailpoints(t, 0, []string{"test/there", "test/here"}, &secondFailpoint, &firstFailpoint)
 	var of []string
 	for _, x := range both {
-		if x[len(x)-len(firstPoint.Name):] == firstPoint.Name {
+		if x[len(x)-len(firstFailpoint.Name):] == firstFailpoint.Name {
 			of = append(of, x)
 		}
 	}
 	require.Equal(t, alone, of, "a second failpoint must not change when the first fires")
 	require.NotEqual(t, s.PointStats()[0].Fired, s.PointStats()[1].Fired)
 
-	other, _ := runFailpoints(t, 1, []string{"test/here"}, &firstPoint)
+	other, _ := runFailpoints(t, 1, []string{"test/here"}, &firstFailpoint)
 	require.NotEqual(t, alone, other)
 
-	off, s := runFailpoints(t, 0, []string{"test/there"}, &firstPoint)
+	off, s := runFailpoints(t, 0, []string{"test/there"}, &firstFailpoint)
 	require.Empty(t, off)
 	require.Equal(t, []PointStats{{Name: "test/there"}}, s.PointStats())
-	off, s = runFailpoints(t, 0, nil, &firstPoint)
+	off, s = runFailpoints(t, 0, nil, &firstFailpoint)
 	require.Empty(t, off)
 	require.Empty(t, s.PointStats())
 
@@ -82,7 +83,7 @@ func TestFailpointsFireIndependently(t *testing.T) {
 func TestByzantineEnvHasNoFailpoints(t *testing.T) {
 	type decorated struct{ protocols.Env }
 	s := newTestSim(t, Config{Points: []string{"test/here"}})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		require.NotNil(t, protocols.PointsOf(p.env))
 		require.Nil(t, protocols.PointsOf(decorated{p.env}))
 	}})
@@ -93,24 +94,24 @@ func TestByzantineEnvHasNoFailpoints(t *testing.T) {
 func TestDisabledFailpointDoesNotAllocate(t *testing.T) {
 	var off *protocols.Points
 	require.Zero(t, testing.AllocsPerRun(100, func() {
-		if off.Hit(&firstPoint) {
+		if off.Hit(&firstFailpoint) {
 			t.Fail()
 		}
 	}))
 }
 
-// When the lazyTail failpoint fires, a sync skips the lazy records at the end of the log and no others. The node
-// restarts without them.
+// When the lazyTailFailpoint failpoint fires, a sync skips the lazy records at the end of the log and no others. The
+// node restarts without them.
 func TestLazyTailSkipsOnlyTrailingLazyRecords(t *testing.T) {
 	lost := make(map[string]int)
 	for seed := range uint64(40) {
-		for name, on := range map[string][]string{"on": {lazyTail.Name}, "off": nil} {
+		for name, on := range map[string][]string{"on": {lazyTailFailpoint.Name}, "off": nil} {
 			var boots []protocols.Boot
 			s := newTestSim(t, Config{
 				Seed: seed, Points: on, Profile: diskProfile(),
 				Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(ms), For: ms, Nodes: ids(0)}},
 			})
-			s.add(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
+			s.addStubNode(0, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 				boots = append(boots, b)
 				if b.Kind == protocols.Fresh {
 					p.env.LogLazily(record(1))

@@ -11,7 +11,7 @@ import (
 )
 
 // Leader is a placeholder in the Nodes, Peers and Groups of a fault for the replica that leads when the fault begins,
-// according to Config.Leader. If that replica is also listed by id, the position of Leader takes precedence.
+// according to Config.Leader. If that replica is also listed by id, the entry with its id is ignored.
 const Leader protocols.NodeID = -2
 
 // Fault is one entry of the fault plan. It is plain data, so that it can be recorded, replayed and shrunk.
@@ -24,9 +24,10 @@ type Fault struct {
 	// On starts the fault at an event instead of a fixed time.
 	On *Trigger
 
-	// Nodes are the affected nodes or, for link faults, one end of the links (none = all).
+	// Nodes are the affected nodes or, for link faults, one end of the links. For link faults, an empty list means all
+	// nodes.
 	Nodes []protocols.NodeID
-	// Peers are the other ends of links; none = all other nodes.
+	// Peers are the other ends of the affected links. An empty list means all other nodes.
 	Peers []protocols.NodeID
 	// OneWay restricts the fault to messages from Nodes to Peers.
 	OneWay bool
@@ -36,13 +37,13 @@ type Fault struct {
 	// Groups are the sets of a partition.
 	Groups [][]protocols.NodeID
 
-	// Wipe and Torn select the effect of a crash on the disk. Torn: only a suffix of the records being written is lost,
-	// and the restart truncates the torn record. Amnesia: a wiped node boots as if it had never run; it counts as
-	// Byzantine.
+	// Wipe and Torn select the effect of a crash on the disk. With Torn, only a suffix of the records being written is
+	// lost, and the restart truncates the torn record. With Amnesia, a wiped node boots as if it had never run; it
+	// counts as Byzantine.
 	Wipe, Torn    bool
 	Amnesia       bool
-	Room          int64 // bytes
-	Rate          int64 // bit/s
+	Room          int64 // free log space in bytes, for FaultDiskFull
+	Rate          int64 // rate limit in bit/s, for FaultCapacity
 	Delay, Jitter time.Duration
 	PPM           int64
 	Permille      int64
@@ -67,7 +68,7 @@ func (f *Fault) mayRestartProcess() bool {
 	return f.Kind == FaultCrash || f.Kind == FaultRecover || f.Kind == FaultDiskError || f.Kind == FaultDiskFull
 }
 
-func (f *Fault) isLink() bool {
+func (f *Fault) isLinkFault() bool {
 	return f.Kind >= FaultPartition && f.Kind <= FaultClog || f.Kind == FaultCapacity
 }
 
@@ -77,9 +78,9 @@ func (f *Fault) String() string {
 	switch {
 	case len(f.Groups) > 0:
 		s += fmt.Sprintf(" between %v", f.Groups)
-	case f.isLink() && f.OneWay:
+	case f.isLinkFault() && f.OneWay:
 		s += fmt.Sprintf(" from %s to %s", formatNodes(f.Nodes), formatNodes(f.Peers))
-	case f.isLink():
+	case f.isLinkFault():
 		s += fmt.Sprintf(" between %s and %s", formatNodes(f.Nodes), formatNodes(f.Peers))
 	default:
 		s += " of " + formatNodes(f.Nodes)
@@ -114,7 +115,7 @@ func formatNodes(ids []protocols.NodeID) string {
 
 // check validates the fault, except for its node ids, which compileFault checks.
 func (f *Fault) check(t Transport) error {
-	if f.Kind == 0 || f.Kind >= lastFault {
+	if f.Kind == 0 || f.Kind >= faultKindLimit {
 		return fmt.Errorf("fault kind %d; allowed are %v", f.Kind, FaultKinds())
 	}
 	bad := func(format string, args ...any) error {
@@ -126,10 +127,10 @@ func (f *Fault) check(t Transport) error {
 	if o := f.On; o != nil && (o.Nth == 0 || o.Event == 0) {
 		return bad("the trigger needs an event kind and Nth of at least 1")
 	}
-	if !f.isLink() && len(f.Nodes) == 0 {
+	if !f.isLinkFault() && len(f.Nodes) == 0 {
 		return bad("it names no node")
 	}
-	if !f.isLink() && (len(f.Peers) > 0 || f.OneWay) {
+	if !f.isLinkFault() && (len(f.Peers) > 0 || f.OneWay) {
 		return bad("peers and one-way belong to faults of links")
 	}
 	if f.Kind != FaultPartition && len(f.Groups) > 0 {

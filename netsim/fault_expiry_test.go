@@ -51,7 +51,7 @@ func TestExpiredFaultHasNoEffect(t *testing.T) {
 			s := newTestSim(t, Config{Transport: c.transport, Faults: []Fault{c.fault}})
 			n := uint64(0)
 			answered := make(map[uint64]protocols.Time)
-			s.add(0, &stubNode{
+			s.addStubNode(0, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 				timeout: func(p *stubNode, _ protocols.Timer) {
 					n++
@@ -64,7 +64,7 @@ func TestExpiredFaultHasNoEffect(t *testing.T) {
 					}
 				},
 			})
-			s.addOn(s.addHost(HostSpec{Profile: busy}), 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+			s.addStubNodeOnHost(s.addHost(HostSpec{Profile: busy}), 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 				if x, ok := m.(*msg); ok {
 					p.env.Log(record(x.Seq))
 					p.send(0, x.Seq, 0)
@@ -96,26 +96,26 @@ func TestOverlappingLinkFaults(t *testing.T) {
 			{Kind: FaultDelay, At: protocols.Time(ms), For: 20 * ms, Delay: time.Minute, Nodes: ids(0)},
 			{Kind: FaultDelay, At: protocols.Time(ms), For: time.Minute, Delay: 3 * ms, Nodes: ids(0)},
 		}})
-		s.add(0, ticker(10*ms, 1))
+		s.addStubNode(0, newPeriodicSender(10*ms, 1))
 		var h arrivalsAndNotices
-		s.add(1, &stubNode{receive: h.receive})
+		s.addStubNode(1, &stubNode{receive: h.receive})
 		s.run(100 * ms)
-		require.Len(t, h.at, 9)
-		require.Equal(t, protocols.Time(25*ms), h.at[0], "held until 21 ms, plus 3 ms of fault and 1 ms of path delay")
-		require.Equal(t, protocols.Time(34*ms), h.at[2])
+		require.Len(t, h.times, 9)
+		require.Equal(t, protocols.Time(25*ms), h.times[0], "held until 21 ms, plus 3 ms of fault and 1 ms of path delay")
+		require.Equal(t, protocols.Time(34*ms), h.times[2])
 	})
 	t.Run("a narrow link behind a wider one", func(t *testing.T) {
 		narrow := Fault{Kind: FaultCapacity, Rate: 10_000, Nodes: ids(0), Peers: ids(1), OneWay: true}
 		wide := Fault{Kind: FaultCapacity, Rate: 1_000_000, Nodes: ids(0), OneWay: true}
 		for _, faults := range [][]Fault{{wide, narrow}, {narrow, wide}} {
 			s := newTestSim(t, Config{Faults: faults})
-			s.add(0, ticker(10*ms, 1, 2))
+			s.addStubNode(0, newPeriodicSender(10*ms, 1, 2))
 			var h [2]arrivalsAndNotices
-			s.add(1, &stubNode{receive: h[0].receive})
-			s.add(2, &stubNode{receive: h[1].receive})
+			s.addStubNode(1, &stubNode{receive: h[0].receive})
+			s.addStubNode(2, &stubNode{receive: h[1].receive})
 			s.run(time.Second)
-			require.Greater(t, h[0].at[0], protocols.Time(100*ms))
-			require.Less(t, h[1].at[0], protocols.Time(15*ms), "the narrow link must not delay other destinations")
+			require.Greater(t, h[0].times[0], protocols.Time(100*ms))
+			require.Less(t, h[1].times[0], protocols.Time(15*ms), "the narrow link must not delay other destinations")
 		}
 	})
 	t.Run("a clog behind a narrow link", func(t *testing.T) {
@@ -123,15 +123,15 @@ func TestOverlappingLinkFaults(t *testing.T) {
 			{Kind: FaultCapacity, Rate: 1_000_000, Nodes: ids(0), OneWay: true},
 			{Kind: FaultClog, For: 50 * ms, Nodes: ids(0), Peers: ids(1)},
 		}})
-		s.add(0, ticker(10*ms, 1, 2))
+		s.addStubNode(0, newPeriodicSender(10*ms, 1, 2))
 		var h [2]arrivalsAndNotices
-		s.add(1, &stubNode{receive: h[0].receive})
-		s.add(2, &stubNode{receive: h[1].receive})
+		s.addStubNode(1, &stubNode{receive: h[0].receive})
+		s.addStubNode(2, &stubNode{receive: h[1].receive})
 		s.run(100 * ms)
-		require.NotEmpty(t, h[0].at)
-		require.NotEmpty(t, h[1].at)
-		require.GreaterOrEqual(t, h[0].at[0], protocols.Time(51*ms))
-		require.Less(t, h[1].at[0], protocols.Time(15*ms))
+		require.NotEmpty(t, h[0].times)
+		require.NotEmpty(t, h[1].times)
+		require.GreaterOrEqual(t, h[0].times[0], protocols.Time(51*ms))
+		require.Less(t, h[1].times[0], protocols.Time(15*ms))
 	})
 }
 
@@ -148,18 +148,18 @@ func TestSlowCPUEndsWithinAStep(t *testing.T) {
 		{115 * ms, []time.Duration{111 * ms, 115*ms + 600*us}}, // the last copy: 4 ms slow, 600 µs fast
 	} {
 		s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultSlowCPU, For: c.end, Permille: 10_000, Nodes: ids(0)}}})
-		s.addOn(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{
+		s.addStubNodeOnHost(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 			timeout: func(p *stubNode, _ protocols.Timer) {
 				p.send(1, 1, 0)
 				p.send(1, 2, 0)
 			},
 		})
-		var a arrivals
-		s.add(1, &stubNode{receive: a.receive})
+		var a arrivalRecorder
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
 		var got []time.Duration
-		for _, at := range a.at {
+		for _, at := range a.times {
 			got = append(got, time.Duration(at)-ms)
 		}
 		require.Equal(t, c.want, got, "%v", c.end)
@@ -171,11 +171,11 @@ func TestSlowCPUEndsWithinABroadcast(t *testing.T) {
 	prof := &profile.Profile{Send: profile.IO{Message: int64(ms) * 1000}}
 	handed := func(end time.Duration) (at [3]protocols.Time) {
 		s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultSlowCPU, For: end, Permille: 10_000, Nodes: ids(0)}}})
-		s.addOn(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNodeOnHost(s.addHost(HostSpec{Profile: prof}), 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Multicast(protocols.Replicas(4), &msg{tag: tagPrepare})
 		}})
 		for i := range at {
-			s.add(i+1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) { at[i] = p.env.Now().Add(-ms) }})
+			s.addStubNode(i+1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) { at[i] = p.env.Now().Add(-ms) }})
 		}
 		s.run(time.Second)
 		slices.Sort(at[:])

@@ -14,30 +14,34 @@ import (
 // faultPlan holds the faults of a run. Invariant: no fault begins, ends or stops a process between now and stableUntil,
 // so work in that period can be processed early.
 type faultPlan struct {
-	all             []*faultState
-	activeOnLinks   []*faultState // active link faults, sorted by descending Rate
-	stableUntil     int64         // 0 if a fault can occur at any time
-	lossless        bool          // all processes are up, and no partition or capacity limit is active
-	awaitingTrigger bool          // at least one fault waits for its trigger event
+	all              []*faultState
+	activeLinkFaults []*faultState // active link faults, sorted by descending Rate
+	// stableUntil is the earliest time at which a fault can begin or end, or 0 if that can happen at any time.
+	stableUntil int64
+	// lossless is set while all processes are up and no partition or capacity limit is active.
+	lossless        bool
+	awaitingTrigger bool // at least one fault waits for its trigger event
 }
 
 // faultState is a Fault resolved to processes, with its progress in the run.
 type faultState struct {
 	Fault
-	triggerCount     uint64 // matching events so far
+	triggerCount     uint64 // events that have matched Fault.On so far
 	scheduled        bool
 	begin            int64
 	end              int64
-	group            []int32 // partition group of each process, counted from 1; 0 for none
-	from             []bool  // by process id: whether the process is on the Nodes side
-	to               []bool  // by process id: whether the process is on the Peers side
+	partitionGroup   []int32 // partition group of each process, counted from 1; 0 for none
+	inNodes          []bool  // whether Fault.Nodes selects each process, indexed by id
+	inPeers          []bool  // whether Fault.Peers selects each process, indexed by id
 	procs            []*proc // affected processes, unless this is a link fault
 	began            bool
 	ended            bool
 	active           bool
-	leaderUnresolved bool    // the fault refers to Leader and has not begun
-	maxLogBytes      []int64 // FaultDiskFull: log size limit for each entry of procs
-	bottlenecks      []nic   // FaultCapacity: the rate-limited link of each sending process
+	leaderUnresolved bool // the fault refers to Leader and has not begun
+	// maxLogBytes is the log size limit that a FaultDiskFull sets for each process in procs.
+	maxLogBytes []int64
+	// bottlenecks holds the rate-limited link that a FaultCapacity gives each sending process.
+	bottlenecks []nic
 }
 
 // compileFault validates a fault and resolves its node ids to processes.
@@ -70,15 +74,15 @@ func (s *Sim) compileFault(f Fault) (*faultState, error) {
 		return nil
 	}
 	n := len(s.procs)
-	x.from, x.to = make([]bool, n), make([]bool, n)
-	if err := errors.Join(mark(f.Nodes, x.from), mark(f.Peers, x.to)); err != nil {
+	x.inNodes, x.inPeers = make([]bool, n), make([]bool, n)
+	if err := errors.Join(mark(f.Nodes, x.inNodes), mark(f.Peers, x.inPeers)); err != nil {
 		return nil, err
 	}
 	if f.On != nil && f.On.Node != protocols.Nobody && len(s.directory.lookup(f.On.Node)) == 0 {
 		return nil, fmt.Errorf("%s: its trigger watches node %d, which does not exist", f.Kind, f.On.Node)
 	}
 	for i, p := range s.procs {
-		if !f.isLink() && x.from[i] {
+		if !f.isLinkFault() && x.inNodes[i] {
 			if f.Kind == FaultSlowCPU && hasNoCPUCosts(p.host.profile) {
 				return nil, fmt.Errorf("%s: the host of node %d has no CPU costs that could grow; give it a profile",
 					f.Kind, p.node)
@@ -91,28 +95,28 @@ func (s *Sim) compileFault(f Fault) (*faultState, error) {
 			}
 			x.procs = append(x.procs, p)
 		}
-		if f.isLink() && len(f.Nodes) == 0 {
-			x.from[i] = true
+		if f.isLinkFault() && len(f.Nodes) == 0 {
+			x.inNodes[i] = true
 		}
 	}
-	if f.isLink() && len(f.Peers) == 0 {
-		for i := range x.to {
-			x.to[i] = len(f.Nodes) == 0 || !x.from[i]
+	if f.isLinkFault() && len(f.Peers) == 0 {
+		for i := range x.inPeers {
+			x.inPeers[i] = len(f.Nodes) == 0 || !x.inNodes[i]
 		}
 	}
 	if len(f.Groups) > 0 {
-		x.group = make([]int32, n)
+		x.partitionGroup = make([]int32, n)
 		for g, ids := range f.Groups {
 			set := make([]bool, n)
 			if err := mark(ids, set); err != nil {
 				return nil, err
 			}
 			for i, in := range set {
-				if in && x.group[i] != 0 {
+				if in && x.partitionGroup[i] != 0 {
 					return nil, fmt.Errorf("%s: node %d is in two groups", f.Kind, s.procs[i].node)
 				}
 				if in {
-					x.group[i] = int32(g + 1)
+					x.partitionGroup[i] = int32(g + 1)
 				}
 			}
 		}
@@ -152,7 +156,7 @@ func (s *Sim) resolveLeader(x *faultState) error {
 	}
 	if len(f.Nodes) == 0 && len(x.Nodes) > 0 || len(f.Peers) == 0 && len(x.Peers) > 0 {
 		// The fault covers only links from the leader to itself. An empty list would wrongly mean all nodes.
-		clear(x.from)
+		clear(x.inNodes)
 		x.leaderUnresolved = false
 		return nil
 	}
@@ -160,7 +164,8 @@ func (s *Sim) resolveLeader(x *faultState) error {
 	if err != nil {
 		return err
 	}
-	x.Fault, x.from, x.to, x.group, x.procs, x.leaderUnresolved = f, y.from, y.to, y.group, y.procs, false
+	x.Fault, x.inNodes, x.inPeers, x.partitionGroup, x.procs, x.leaderUnresolved = f, y.inNodes, y.inPeers,
+		y.partitionGroup, y.procs, false
 	return nil
 }
 

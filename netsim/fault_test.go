@@ -18,8 +18,8 @@ const ms = time.Millisecond
 
 func ids(x ...protocols.NodeID) []protocols.NodeID { return x }
 
-// ticker sends a numbered message to each of the given nodes every period.
-func ticker(period time.Duration, to ...protocols.NodeID) *stubNode {
+// newPeriodicSender sends a numbered message to each of the given nodes every period.
+func newPeriodicSender(period time.Duration, to ...protocols.NodeID) *stubNode {
 	n := uint64(0)
 	return &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(period, 0, 0) },
@@ -34,7 +34,7 @@ func ticker(period time.Duration, to ...protocols.NodeID) *stubNode {
 }
 
 type arrivalsAndNotices struct {
-	arrivals
+	arrivalRecorder
 	notices     []protocols.Notice
 	noticeTimes []protocols.Time
 }
@@ -45,14 +45,14 @@ func (h *arrivalsAndNotices) receive(p *stubNode, e *protocols.Envelope, m proto
 		h.noticeTimes = append(h.noticeTimes, p.env.Now())
 		return
 	}
-	h.arrivals.receive(p, e, m)
+	h.arrivalRecorder.receive(p, e, m)
 }
 
 func TestPartitionDropsAndNotifies(t *testing.T) {
 	part := Fault{Kind: FaultPartition, At: protocols.Time(10 * ms), For: 20 * ms}
 	for name, c := range map[string]struct {
 		change            func(*Fault)
-		forward, backward int // messages lost 0->1 and 1->0
+		forward, backward int // messages lost from node 0 to node 1, and in the other direction
 		toThird           int
 	}{
 		"groups":  {func(f *Fault) { f.Groups = [][]protocols.NodeID{ids(0), ids(1, 2)} }, 20, 20, 20},
@@ -66,17 +66,17 @@ func TestPartitionDropsAndNotifies(t *testing.T) {
 			c.change(&f)
 			s := newTestSim(t, Config{Faults: []Fault{f}})
 			h := make([]arrivalsAndNotices, 3)
-			for i, p := range []*stubNode{ticker(ms, 1, 2), ticker(ms, 0), {}} {
+			for i, p := range []*stubNode{newPeriodicSender(ms, 1, 2), newPeriodicSender(ms, 0), {}} {
 				p.receive = h[i].receive
-				s.add(i, p)
+				s.addStubNode(i, p)
 			}
 			st := s.run(100*ms + ms + 1)
-			require.Len(t, h[1].seq, 100-c.forward)
-			require.Len(t, h[0].seq, 100-c.backward)
-			require.Len(t, h[2].seq, 100-c.toThird)
+			require.Len(t, h[1].seqs, 100-c.forward)
+			require.Len(t, h[0].seqs, 100-c.backward)
+			require.Len(t, h[2].seqs, 100-c.toThird)
 			require.EqualValues(t, c.forward+c.backward+c.toThird,
 				st.Nodes[0].Drops[DropPartition]+st.Nodes[1].Drops[DropPartition]+st.Nodes[2].Drops[DropPartition])
-			require.IsIncreasing(t, h[1].seq)
+			require.IsIncreasing(t, h[1].seqs)
 			// The sender is notified of the first loss immediately, and the receiver of all losses when the next
 			// message arrives. The remaining losses are reported a second later.
 			require.Equal(t, protocols.Notice{Kind: protocols.Lost, Peer: 1, Count: 1}, h[0].notices[0])
@@ -103,10 +103,10 @@ func TestPartitionDropsAndNotifies(t *testing.T) {
 func TestNoticesAreRateLimited(t *testing.T) {
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultPartition, Nodes: ids(0)}}})
 	var h arrivalsAndNotices
-	p := ticker(100*ms, 1)
+	p := newPeriodicSender(100*ms, 1)
 	p.receive = h.receive
-	s.add(0, p)
-	s.add(1, &stubNode{})
+	s.addStubNode(0, p)
+	s.addStubNode(1, &stubNode{})
 	s.run(3500 * ms)
 	total := uint64(0)
 	for i, n := range h.notices {
@@ -122,44 +122,44 @@ func TestNoticesAreRateLimited(t *testing.T) {
 func TestClogReleasesABurstInOrder(t *testing.T) {
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultClog, At: protocols.Time(10 * ms), For: 20 * ms, Nodes: ids(0), Peers: ids(1)}}})
 	var h arrivalsAndNotices
-	s.add(0, ticker(ms, 1))
-	s.add(1, &stubNode{receive: h.receive})
+	s.addStubNode(0, newPeriodicSender(ms, 1))
+	s.addStubNode(1, &stubNode{receive: h.receive})
 	s.run(100*ms + ms + 1)
-	require.Len(t, h.seq, 100)
-	require.IsIncreasing(t, h.seq)
+	require.Len(t, h.seqs, 100)
+	require.IsIncreasing(t, h.seqs)
 	require.Empty(t, h.notices)
-	for i := 9; i < 30; i++ { // sent from 10 ms on, arrive after 30 ms
-		require.InDelta(t, int64(31*ms), int64(h.at[i]), 100, "message %d", i+1)
+	for i := 9; i < 30; i++ { // the messages sent from 10 ms on arrive after 30 ms
+		require.InDelta(t, int64(31*ms), int64(h.times[i]), 100, "message %d", i+1)
 	}
 }
 
 func TestDelayFaultKeepsOrder(t *testing.T) {
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultDelay, At: protocols.Time(10 * ms), For: 20 * ms, Delay: 5 * ms, Jitter: 3 * ms, Nodes: ids(0), OneWay: true}}})
 	var there, back arrivalsAndNotices
-	a, b := ticker(ms, 1), ticker(ms, 0)
+	a, b := newPeriodicSender(ms, 1), newPeriodicSender(ms, 0)
 	a.receive, b.receive = back.receive, there.receive
-	s.add(0, a)
-	s.add(1, b)
+	s.addStubNode(0, a)
+	s.addStubNode(1, b)
 	s.run(200 * ms)
-	require.IsIncreasing(t, there.seq)
-	require.Len(t, there.seq, 199-1)
-	slow := there.at[19].Sub(protocols.Time(20 * ms))
+	require.IsIncreasing(t, there.seqs)
+	require.Len(t, there.seqs, 199-1)
+	slow := there.times[19].Sub(protocols.Time(20 * ms))
 	require.GreaterOrEqual(t, slow, 6*ms)
 	require.LessOrEqual(t, slow, 9*ms+us)
-	require.Equal(t, 10*ms+ms, time.Duration(back.at[9]), "the reverse direction is not affected")
+	require.Equal(t, 10*ms+ms, time.Duration(back.times[9]), "the reverse direction is not affected")
 }
 
 // If the sender crashes, only fully transmitted messages arrive. If the receiver crashes, messages in flight to it are
 // lost, even if it has restarted by then.
 func TestCrashDropsUnsentAndInboundMessages(t *testing.T) {
-	// 1 MB at 1 Gb/s takes 8 ms; the crash comes after 4.
+	// 1 MB at 1 Gb/s takes 8 ms; the crash comes after 4 ms.
 	s := newTestSim(t, Config{Topology: flatTopology(1, ms, 1e9), Faults: []Fault{
 		{Kind: FaultCrash, At: protocols.Time(5 * ms), For: ms / 2, Nodes: ids(0)},
 		{Kind: FaultCrash, At: protocols.Time(20 * ms), For: ms / 2, Nodes: ids(1)},
 	}})
 	var h arrivalsAndNotices
 	sent := 0
-	s.add(0, &stubNode{
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, b protocols.Boot) {
 			if b.Kind == protocols.Fresh {
 				p.env.SetTimer(ms, 1, 0)
@@ -177,23 +177,23 @@ func TestCrashDropsUnsentAndInboundMessages(t *testing.T) {
 			p.send(1, 4, 0) // in flight while node 1 crashes and restarts
 		},
 	})
-	s.add(1, &stubNode{receive: h.receive})
+	s.addStubNode(1, &stubNode{receive: h.receive})
 	st := s.run(time.Second)
-	require.Equal(t, []uint64{1}, h.seq)
+	require.Equal(t, []uint64{1}, h.seqs)
 	require.Equal(t, 1, sent)
 	require.EqualValues(t, 2, st.Nodes[0].Drops[DropCrash])
 	require.EqualValues(t, 1, st.Nodes[1].Drops[DropDown])
 }
 
 // restartRecorder records emitted events and restarts in order.
-type restartRecorder struct{ seen []string }
+type restartRecorder struct{ eventLog []string }
 
 func (l *restartRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	l.seen = append(l.seen, fmt.Sprintf("%d in view %d", node, ev.View))
+	l.eventLog = append(l.eventLog, fmt.Sprintf("%d in view %d", node, ev.View))
 }
 
 func (l *restartRecorder) Restarted(node protocols.NodeID) {
-	l.seen = append(l.seen, fmt.Sprintf("%d again", node))
+	l.eventLog = append(l.eventLog, fmt.Sprintf("%d again", node))
 }
 func (l *restartRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
@@ -205,12 +205,12 @@ func TestObserversAreNotifiedOfRestarts(t *testing.T) {
 		{Kind: FaultPause, At: protocols.Time(12 * ms), For: ms, Nodes: ids(0)},
 	}})
 	for id := range 2 {
-		s.add(id, &stubNode{start: func(p *stubNode, b protocols.Boot) {
+		s.addStubNode(id, &stubNode{start: func(p *stubNode, b protocols.Boot) {
 			p.env.Emit(protocols.Event{Kind: protocols.EventNewView, View: uint64(b.Incarnation)})
 		}})
 	}
 	s.run(time.Second)
-	require.Equal(t, []string{"0 in view 0", "1 in view 0", "1 again", "1 in view 1", "1 again", "1 in view 2"}, l.seen)
+	require.Equal(t, []string{"0 in view 0", "1 in view 0", "1 again", "1 in view 1", "1 again", "1 in view 2"}, l.eventLog)
 }
 
 func TestPauseAndResume(t *testing.T) {
@@ -220,8 +220,8 @@ func TestPauseAndResume(t *testing.T) {
 	})
 	var h, back arrivalsAndNotices
 	var timeouts []protocols.Time
-	s.add(0, &stubNode{start: ticker(ms, 1).start, timeout: ticker(ms, 1).timeout, receive: back.receive})
-	s.add(1, &stubNode{
+	s.addStubNode(0, &stubNode{start: newPeriodicSender(ms, 1).start, timeout: newPeriodicSender(ms, 1).timeout, receive: back.receive})
+	s.addStubNode(1, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(7*ms, 0, 0) },
 		receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 			h.receive(p, e, m)
@@ -230,16 +230,16 @@ func TestPauseAndResume(t *testing.T) {
 		timeout: func(p *stubNode, _ protocols.Timer) { timeouts = append(timeouts, p.env.Now()) },
 	})
 	s.run(30 * ms)
-	require.IsIncreasing(t, h.seq)
-	for _, at := range append(h.at, timeouts...) {
+	require.IsIncreasing(t, h.seqs)
+	for _, at := range append(h.times, timeouts...) {
 		require.False(t, at > protocols.Time(5*ms+50*us) && at < protocols.Time(15*ms+50*us),
 			"handled at %d during the pause", at)
 	}
 	require.Len(t, timeouts, 1)
 	// The step that was running when the pause began completes, but its reply leaves after the pause.
-	require.Equal(t, protocols.Time(5*ms), h.at[3])
-	require.GreaterOrEqual(t, back.at[3], protocols.Time(16*ms))
-	require.IsIncreasing(t, back.seq)
+	require.Equal(t, protocols.Time(5*ms), h.times[3])
+	require.GreaterOrEqual(t, back.times[3], protocols.Time(16*ms))
+	require.IsIncreasing(t, back.seqs)
 }
 
 func TestSlowCPUAndDisk(t *testing.T) {
@@ -249,9 +249,9 @@ func TestSlowCPUAndDisk(t *testing.T) {
 		{Kind: FaultSlowCPU, At: protocols.Time(10 * ms), For: 10 * ms, Permille: 5000, Nodes: ids(0)},
 		{Kind: FaultSlowDisk, At: protocols.Time(30 * ms), For: 10 * ms, Permille: 2000, Delay: us, Nodes: ids(0)},
 	}})
-	var a arrivals
+	var a arrivalRecorder
 	n := uint64(0)
-	s.add(0, &stubNode{
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(5*ms, 0, 0) },
 		timeout: func(p *stubNode, _ protocols.Timer) {
 			n++
@@ -260,10 +260,10 @@ func TestSlowCPUAndDisk(t *testing.T) {
 			p.env.SetTimer(10*ms, 0, 0)
 		},
 	})
-	s.add(1, &stubNode{receive: a.receive})
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	s.run(50 * ms)
 	var took []time.Duration
-	for i, at := range a.at {
+	for i, at := range a.times {
 		took = append(took, at.Sub(protocols.Time(5*ms+time.Duration(i)*10*ms+ms)))
 	}
 	require.Equal(t, []time.Duration{201 * us, 601 * us, 201 * us, 303 * us}, took[:4])
@@ -281,15 +281,15 @@ func TestSlowDiskWithoutCosts(t *testing.T) {
 	} {
 		c.fault.Kind, c.fault.Nodes = FaultSlowDisk, ids(0)
 		s := newTestSim(t, Config{Faults: []Fault{c.fault}})
-		var a arrivals
-		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		var a arrivalRecorder
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Log(record(1))
 			p.send(1, 1, 0)
 		}})
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
-		require.Len(t, a.at, 1)
-		took := a.at[0].Sub(protocols.Time(ms))
+		require.Len(t, a.times, 1)
+		took := a.times[0].Sub(protocols.Time(ms))
 		require.GreaterOrEqual(t, took, c.min)
 		require.LessOrEqual(t, took, c.max)
 	}
@@ -338,7 +338,7 @@ func TestLeaderIsResolvedWhenAFaultBegins(t *testing.T) {
 			var last [3][3]uint64
 			for i := range 3 {
 				n := uint64(0)
-				s.add(i, &stubNode{
+				s.addStubNode(i, &stubNode{
 					start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 					receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 						if x, ok := m.(*msg); ok {
@@ -399,13 +399,13 @@ func TestClockErrorShapes(t *testing.T) {
 		Faults: []Fault{{Kind: FaultClock, At: protocols.Time(10 * ms), For: 10 * ms, Nodes: ids(0), Clock: ClockSpec{Offset: int64(time.Second), Drift: 1e6}}},
 	})
 	var read []time.Duration
-	p := ticker(10 * ms)
+	p := newPeriodicSender(10 * ms)
 	tick := p.timeout
 	p.timeout = func(p *stubNode, tm protocols.Timer) {
 		read = append(read, p.env.Clock().Sub(p.env.Now().Add(time.Hour)))
 		tick(p, tm)
 	}
-	s.addOn(s.addHost(HostSpec{Clock: ClockSpec{Offset: 5}}), 0, &stubNode{
+	s.addStubNodeOnHost(s.addHost(HostSpec{Clock: ClockSpec{Offset: 5}}), 0, &stubNode{
 		start:   func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(5*ms, 0, 0) },
 		timeout: p.timeout,
 	})
@@ -417,7 +417,7 @@ func TestClockErrorShapes(t *testing.T) {
 func TestTriggeredFault(t *testing.T) {
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultCrash, On: &Trigger{Event: protocols.EventExecuted, Node: protocols.Nobody, Nth: 3}, At: protocols.Time(500 * us), Nodes: ids(0)}}})
 	n := 0
-	s.add(0, &stubNode{
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 		timeout: func(p *stubNode, _ protocols.Timer) {
 			n++
@@ -437,12 +437,12 @@ func TestCorruptionFailsAdmission(t *testing.T) {
 				Wire: wire, RealCrypto: real, Faults: []Fault{{Kind: FaultCorrupt, PPM: 300_000}},
 			})
 			var h arrivalsAndNotices
-			s.add(0, ticker(ms, 1))
-			s.add(1, &stubNode{receive: h.receive})
+			s.addStubNode(0, newPeriodicSender(ms, 1))
+			s.addStubNode(1, &stubNode{receive: h.receive})
 			st := s.run(1000 * ms)
 			bad := st.Nodes[1].Drops[DropBadSeal]
 			require.InDelta(t, 300, bad, 60)
-			require.EqualValues(t, 998, int(bad)+len(h.seq))
+			require.EqualValues(t, 998, int(bad)+len(h.seqs))
 			require.Equal(t, protocols.Notice{Kind: protocols.BadSeal, Peer: 0, Count: 1}, h.notices[0])
 		}
 	}
@@ -455,20 +455,20 @@ func TestBadSealsReachOnlySelectedRecipients(t *testing.T) {
 			for _, tag := range []protocols.Tag{tagPrepare, tagCommit} { // MAC, signature
 				s := newTestSim(t, Config{Wire: wire, RealCrypto: real, Profile: testProfile()})
 				h := make([]arrivalsAndNotices, 4)
-				s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+				s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 					p.env.(protocols.Tamper).MulticastBad(protocols.Replicas(4), &msg{tag: tag, Seq: 5}, func(to protocols.NodeID) bool { return to == 2 })
 				}})
 				for i := 1; i < 4; i++ {
-					s.add(i, &stubNode{receive: h[i].receive})
+					s.addStubNode(i, &stubNode{receive: h[i].receive})
 				}
 				st := s.run(time.Second)
 				for i := 1; i < 4; i++ {
 					if i == 2 {
-						require.Empty(t, h[i].seq)
+						require.Empty(t, h[i].seqs)
 						require.Equal(t, []protocols.Notice{{Kind: protocols.BadSeal, Peer: 0, Count: 1}}, h[i].notices)
 						continue
 					}
-					require.Equal(t, []uint64{5}, h[i].seq)
+					require.Equal(t, []uint64{5}, h[i].seqs)
 					require.Empty(t, h[i].notices)
 				}
 				verify := protocols.OpMACVerify
@@ -526,7 +526,7 @@ func TestInvalidFaultsAreRejected(t *testing.T) {
 				return err
 			}
 			st := &testSim{s, t}
-			st.add(0, &stubNode{})
+			st.addStubNode(0, &stubNode{})
 			return s.Run(10)
 		}()
 		require.ErrorContains(t, err, c.want)
@@ -543,7 +543,7 @@ func TestInvalidFaultsAreRejected(t *testing.T) {
 	})
 	require.ErrorContains(t, err, "minimum delay")
 	s := newTestSim(t, Config{})
-	s.add(0, &stubNode{})
+	s.addStubNode(0, &stubNode{})
 	s.run(10)
 	require.ErrorContains(t, s.Crash(0), "Interactive")
 	require.ErrorContains(t, s.Run(5), "already")
@@ -553,8 +553,8 @@ func TestInvalidFaultsAreRejected(t *testing.T) {
 func TestFaultsCanBeInjectedDuringARun(t *testing.T) {
 	s := newTestSim(t, Config{Interactive: true})
 	var h arrivalsAndNotices
-	s.add(0, ticker(ms, 1))
-	s.add(1, &stubNode{receive: h.receive})
+	s.addStubNode(0, newPeriodicSender(ms, 1))
+	s.addStubNode(1, &stubNode{receive: h.receive})
 	s.run(10*ms + 1)
 	require.NoError(t, s.Partition(5*ms, ids(0), ids(1)))
 	s.run(20*ms + 1)
@@ -565,10 +565,10 @@ func TestFaultsCanBeInjectedDuringARun(t *testing.T) {
 	require.Error(t, s.Crash(7))
 	// The partition drops 11 to 15. Message 20 is in flight when node 1 crashes, and 21 to 30 are sent while it is
 	// down.
-	require.Equal(t, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 16, 17, 18, 19, 31, 32, 33, 34, 35, 36, 37, 38, 39}, h.seq)
+	require.Equal(t, []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 16, 17, 18, 19, 31, 32, 33, 34, 35, 36, 37, 38, 39}, h.seqs)
 }
 
-// Splitting a run changes nothing.
+// Splitting a run into several Run calls does not change its result.
 func TestSplittingARunKeepsTheTrace(t *testing.T) {
 	for _, mode := range []Mode{Exact, Fast} {
 		cfg := Config{Seed: 4, Mode: mode, Profile: testProfile(), Topology: jitteredTopology(2, 100*us, 50*us, 1e9)}
@@ -587,17 +587,17 @@ func TestPauseDefersAdmission(t *testing.T) {
 	prof := &profile.Profile{}
 	prof.Ops[protocols.OpMACVerify].A = int64(10*us) * 1000
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultPause, At: protocols.Time(5*ms + ms/2), For: 10 * ms, Nodes: ids(1)}}})
-	s.add(0, ticker(ms, 1))
+	s.addStubNode(0, newPeriodicSender(ms, 1))
 	var h arrivalsAndNotices
-	s.addOn(s.addHost(HostSpec{Cores: 4, Profile: prof}), 1, &stubNode{receive: h.receive})
+	s.addStubNodeOnHost(s.addHost(HostSpec{Cores: 4, Profile: prof}), 1, &stubNode{receive: h.receive})
 	st := s.run(15 * ms)
 	require.EqualValues(t, 4*10*us, st.Nodes[1].AdmissionCPU, "only the messages that arrived from 2 to 5 ms")
 	st = s.run(30 * ms)
-	require.Len(t, h.seq, 28)
-	require.IsIncreasing(t, h.seq)
+	require.Len(t, h.seqs, 28)
+	require.IsIncreasing(t, h.seqs)
 	require.EqualValues(t, 28*10*us, st.Nodes[1].AdmissionCPU)
-	require.Equal(t, protocols.Time(15*ms+ms/2+20*us), h.at[4], "when a core is free")
-	require.LessOrEqual(t, h.at[13], protocols.Time(15*ms+ms/2+40*us), "four cores caught up")
+	require.Equal(t, protocols.Time(15*ms+ms/2+20*us), h.times[4], "when a core is free")
+	require.LessOrEqual(t, h.times[13], protocols.Time(15*ms+ms/2+40*us), "four cores caught up")
 }
 
 // A paused process gets the result of Env.Check only after the pause.
@@ -610,7 +610,7 @@ func TestPauseDefersSignatureChecks(t *testing.T) {
 	}})
 	var at []protocols.Time
 	for i := range 2 {
-		s.addOn(s.addHost(HostSpec{Cores: 2}), i, &stubNode{
+		s.addStubNodeOnHost(s.addHost(HostSpec{Cores: 2}), i, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 			timeout: func(p *stubNode, _ protocols.Timer) { // the step lasts until 2 ms
 				p.env.Check(1, []protocols.SigCheck{{}})
@@ -623,7 +623,7 @@ func TestPauseDefersSignatureChecks(t *testing.T) {
 	s.run(20 * ms)
 	require.Equal(t, []protocols.Time{protocols.Time(8 * ms), protocols.Time(11*ms + ms/2)}, at,
 		"the crashed node repeats its check")
-	require.Zero(t, s.slabs.checks.live)
+	require.Zero(t, s.slabs.checks.liveCount)
 }
 
 // A crash during a pause loses the held messages. The next incarnation receives the later ones.
@@ -634,14 +634,14 @@ func TestCrashOfAPausedProcess(t *testing.T) {
 		{Kind: FaultPause, At: protocols.Time(5*ms + ms/2), For: 10 * ms, Nodes: ids(1)},
 		{Kind: FaultCrash, At: protocols.Time(8*ms + ms/2), For: ms, Nodes: ids(1)},
 	}})
-	s.add(0, ticker(ms, 1))
+	s.addStubNode(0, newPeriodicSender(ms, 1))
 	var h arrivalsAndNotices
-	s.addOn(s.addHost(HostSpec{Cores: 4, Profile: prof}), 1, &stubNode{receive: h.receive})
+	s.addStubNodeOnHost(s.addHost(HostSpec{Cores: 4, Profile: prof}), 1, &stubNode{receive: h.receive})
 	st := s.run(20 * ms)
-	require.Equal(t, []uint64{1, 2, 3, 4}, h.seq[:4])
-	require.EqualValues(t, 10, h.seq[4])
+	require.Equal(t, []uint64{1, 2, 3, 4}, h.seqs[:4])
+	require.EqualValues(t, 10, h.seqs[4])
 	require.EqualValues(t, 5, st.Nodes[1].Drops[DropDown], "three held by the pause, two lost in the outage")
-	require.Equal(t, 1, s.slabs.payloads.live, "one message is still in flight")
+	require.Equal(t, 1, s.slabs.payloads.liveCount, "one message is still in flight")
 }
 
 // After either end restarts, new messages do not wait for messages that a fault delayed on the old connection.
@@ -656,33 +656,33 @@ func TestRestartResetsConnections(t *testing.T) {
 				{Kind: FaultCrash, At: protocols.Time(3 * time.Second), For: time.Second, Nodes: ids(down)},
 			}})
 			var h arrivalsAndNotices
-			s.add(0, ticker(500*ms, 1))
-			s.add(1, &stubNode{receive: h.receive})
+			s.addStubNode(0, newPeriodicSender(500*ms, 1))
+			s.addStubNode(1, &stubNode{receive: h.receive})
 			s.run(10 * time.Second)
 			first := 0
-			for first < len(h.at) && h.at[first] < protocols.Time(4*time.Second) {
+			for first < len(h.times) && h.times[first] < protocols.Time(4*time.Second) {
 				first++
 			}
-			require.Greater(t, len(h.at), first, "no message arrived after the restart of %d", down)
-			require.LessOrEqual(t, h.at[first], protocols.Time(4501*ms))
+			require.Greater(t, len(h.times), first, "no message arrived after the restart of %d", down)
+			require.LessOrEqual(t, h.times[first], protocols.Time(4501*ms))
 		}
 	}
 	// Slow start also restarts: the second 100 kB take two round trips again.
 	s := newTestSim(t, Config{
 		Transport: TCP, Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(20 * ms), For: ms, Nodes: ids(1)}},
 	})
-	s.add(0, flood(2, 1, 50*ms, 1, 100_000))
-	var a arrivals
-	s.add(1, &stubNode{receive: a.receive})
+	s.addStubNode(0, newBurstSender(2, 1, 50*ms, 1, 100_000))
+	var a arrivalRecorder
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	s.run(time.Second)
-	require.Equal(t, []protocols.Time{protocols.Time(5*ms + 1), protocols.Time(55*ms + 1)}, a.at)
+	require.Equal(t, []protocols.Time{protocols.Time(5*ms + 1), protocols.Time(55*ms + 1)}, a.times)
 
-	c := connTable{procs: maxDenseProcs + 1} // the hashed representation
-	*c.at(3, 4, 1, 0), *c.at(4, 3, 1, 0), *c.at(5, 6, 1, 0) = 100, 100, 100
+	c := connTable{procCount: maxDenseProcs + 1} // this many processes select the hash table
+	*c.busyUntil(3, 4, 1, 0), *c.busyUntil(4, 3, 1, 0), *c.busyUntil(5, 6, 1, 0) = 100, 100, 100
 	c.resetProcess(3)
-	require.Negative(t, *c.at(3, 4, 1, 0))
-	require.Negative(t, *c.at(4, 3, 1, 0))
-	require.EqualValues(t, 100, *c.at(5, 6, 1, 0))
+	require.Negative(t, *c.busyUntil(3, 4, 1, 0))
+	require.Negative(t, *c.busyUntil(4, 3, 1, 0))
+	require.EqualValues(t, 100, *c.busyUntil(5, 6, 1, 0))
 }
 
 // Times that would overflow saturate at endOfTime instead of causing a panic.
@@ -702,7 +702,7 @@ func TestTimesSaturate(t *testing.T) {
 			Clock: ClockSpec{Offset: 7, Drift: 1000},
 		},
 	}})
-	s.add(0, &stubNode{
+	s.addStubNode(0, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) {
 			p.env.Log(record(1))
 			p.env.SetTimer(time.Minute, 0, 0)
@@ -711,11 +711,11 @@ func TestTimesSaturate(t *testing.T) {
 		timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 1, 1<<20) },
 	})
 	var read time.Duration
-	s.add(1, &stubNode{
+	s.addStubNode(1, &stubNode{
 		start:   func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(time.Hour, 0, 0) },
 		timeout: func(p *stubNode, _ protocols.Timer) { read = p.env.Clock().Sub(p.env.Now()) },
 	})
-	s.add(2, &stubNode{})
+	s.addStubNode(2, &stubNode{})
 	s.run(1000 * time.Hour)
 	require.Equal(t, 7+3599*us, read)
 	require.ErrorContains(t, s.Run(protocols.Time(ever)), "36 years")
@@ -750,18 +750,18 @@ func TestOverlappingPauses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestSim(t, Config{Faults: c.faults})
-			s.add(0, ticker(ms, 1))
+			s.addStubNode(0, newPeriodicSender(ms, 1))
 			var h arrivalsAndNotices
-			s.add(1, &stubNode{receive: h.receive})
+			s.addStubNode(1, &stubNode{receive: h.receive})
 			s.run(30 * ms)
 			var resumed []uint64 // in whole milliseconds
-			for i := 1; i < len(h.at); i++ {
-				if h.at[i].Sub(h.at[i-1]) > ms+ms/2 {
-					resumed = append(resumed, uint64(h.at[i]/protocols.Time(ms)))
+			for i := 1; i < len(h.times); i++ {
+				if h.times[i].Sub(h.times[i-1]) > ms+ms/2 {
+					resumed = append(resumed, uint64(h.times[i]/protocols.Time(ms)))
 				}
 			}
 			require.Equal(t, c.want, resumed)
-			require.Len(t, h.seq, 28)
+			require.Len(t, h.seqs, 28)
 		})
 	}
 }
@@ -779,7 +779,7 @@ func TestTriggerOfAStepThatWaitedForACore(t *testing.T) {
 		}})
 		h := s.addHost(HostSpec{Cores: 1})
 		for i := range 2 {
-			s.addOn(h, i, &stubNode{ // both timers expire at 1 ms; the second step waits for the core until 2 ms
+			s.addStubNodeOnHost(h, i, &stubNode{ // both timers expire at 1 ms; the second step waits for the core until 2 ms
 				start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 				timeout: func(p *stubNode, _ protocols.Timer) {
 					if p.env.Now() == protocols.Time(2*ms) {
@@ -789,7 +789,7 @@ func TestTriggerOfAStepThatWaitedForACore(t *testing.T) {
 			})
 		}
 		var boots []protocols.Time
-		s.add(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		s.addStubNode(2, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 			boots = append(boots, p.env.Now())
 			p.env.SetTimer(10*ms, 0, 0) // the next event in the queue
 		}})
@@ -812,7 +812,7 @@ func TestCrashInTheMiddleOfADatagram(t *testing.T) {
 			s := newTestSim(t, Config{Transport: Datagram, Topology: flatTopology(1, 20*ms, 1e9), Faults: []Fault{
 				c.fault, {Kind: FaultCrash, At: protocols.Time(6 * ms), Nodes: ids(0)},
 			}})
-			s.add(0, &stubNode{
+			s.addStubNode(0, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) {
 					p.env.SetTimer(us, 1, 0)
 					p.env.SetTimer(4*ms, 2, 0)
@@ -820,11 +820,11 @@ func TestCrashInTheMiddleOfADatagram(t *testing.T) {
 				timeout: func(p *stubNode, tm protocols.Timer) { p.send(1, uint64(tm.Kind), 500_000) }, // takes 4 ms
 			})
 			var h arrivalsAndNotices
-			s.add(1, &stubNode{receive: h.receive})
+			s.addStubNode(1, &stubNode{receive: h.receive})
 			s.run(time.Second)
-			require.Equal(t, c.want, h.seq)
-			require.Empty(t, s.inFlight.aborted)
-			require.Zero(t, s.slabs.payloads.live)
+			require.Equal(t, c.want, h.seqs)
+			require.Empty(t, s.inFlight.abortedCopies)
+			require.Zero(t, s.slabs.payloads.liveCount)
 		})
 	}
 }
@@ -833,14 +833,14 @@ func TestCrashInTheMiddleOfADatagram(t *testing.T) {
 func TestBadSealsWithFairScheduling(t *testing.T) {
 	s := newTestSim(t, Config{Sched: Fair, Topology: flatTopology(1, ms, 1e9)})
 	h := make([]arrivalsAndNotices, 4)
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		p.env.(protocols.Tamper).MulticastBad(protocols.Replicas(4), &msg{tag: tagPrepare, Seq: 5, Data: make([]byte, 20_000)}, func(to protocols.NodeID) bool { return to == 2 })
 	}})
 	for i := 1; i < 4; i++ {
-		s.add(i, &stubNode{receive: h[i].receive})
+		s.addStubNode(i, &stubNode{receive: h[i].receive})
 	}
 	s.run(time.Second)
-	require.Equal(t, []uint64{5}, h[1].seq)
-	require.Empty(t, h[2].seq)
-	require.Equal(t, []uint64{5}, h[3].seq)
+	require.Equal(t, []uint64{5}, h[1].seqs)
+	require.Empty(t, h[2].seqs)
+	require.Equal(t, []uint64{5}, h[3].seqs)
 }

@@ -31,25 +31,26 @@ const (
 	// FaultDelay slows the links between Nodes and Peers by Delay, and up to
 	// Jitter more.
 	FaultDelay
-	// FaultLoss loses PPM of the messages (datagram) or segments (tcp).
+	// FaultLoss drops each datagram or TCP segment with probability Fault.PPM.
 	FaultLoss
-	// FaultDuplicate delivers PPM of the datagrams twice, within Jitter.
+	// FaultDuplicate delivers a datagram twice with probability Fault.PPM, at most Fault.Jitter apart.
 	FaultDuplicate
-	// FaultReorder holds PPM of the datagrams back by up to Jitter.
+	// FaultReorder delays a datagram by up to Fault.Jitter with probability Fault.PPM.
 	FaultReorder
-	// FaultCorrupt corrupts PPM of the messages; they fail admission.
+	// FaultCorrupt corrupts a message with probability Fault.PPM. Corrupt messages fail admission.
 	FaultCorrupt
-	// FaultClog stops the links; messages sent meanwhile arrive in a burst at the end. Needs For.
+	// FaultClog stops the links; messages sent meanwhile arrive in a burst when the fault ends. It requires a duration
+	// (Fault.For).
 	FaultClog
-	// FaultSlowCPU multiplies the CPU costs of the hosts of Nodes by Permille.
+	// FaultSlowCPU multiplies the CPU costs of the hosts of Nodes by Fault.Permille/1000.
 	FaultSlowCPU
 	// FaultSlowDisk multiplies the duration of syncs on the hosts of Nodes by Permille and adds Delay, and up to Jitter
 	// more.
 	FaultSlowDisk
 	// FaultClock applies the error in Fault.Clock to the wall clock of each host of Nodes.
 	FaultClock
-	// FaultDiskCorrupt corrupts PPM of the records that are on the disks of Nodes at that moment (bit rot). A process
-	// detects this when it reads its log at startup, and boots as Wiped.
+	// FaultDiskCorrupt corrupts, with probability Fault.PPM, each record that is on the disks of Nodes at that moment
+	// (bit rot). A process detects this when it reads its log at startup, and boots as Wiped.
 	FaultDiskCorrupt
 	// FaultDiskError fails every log write of Nodes. A process stops at the first failure; with For, it restarts from
 	// its durable state when the fault ends.
@@ -61,11 +62,11 @@ const (
 	// are queued up to the queue size of the host's link, then dropped with a notice. A message is forwarded once it
 	// has passed the bottleneck completely.
 	FaultCapacity
-	// FaultDiskMisdirect sends PPM of the record writes of Nodes to the wrong position in the log while the disk
-	// reports success: the record is missing where it belongs, and another may be overwritten by it. A process detects
-	// this when it reads its log at startup, and boots as Wiped.
+	// FaultDiskMisdirect sends, with probability Fault.PPM, each record that Nodes write to the wrong position in the
+	// log while the disk reports success: the record is missing where it belongs, and another may be overwritten by it.
+	// A process detects this when it reads its log at startup, and boots as Wiped.
 	FaultDiskMisdirect
-	lastFault
+	faultKindLimit
 )
 
 var faultNames = [...]string{

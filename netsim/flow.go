@@ -19,24 +19,29 @@ type flow struct {
 	reverse  *flow
 	stream   tcp.Stream
 
-	// messages holds the written but undelivered messages. The first f.departed messages have entered the stream, and
-	// arrivedBytes of their bytes have reached the receiver.
-	messages     container.FIFO[flowMessage]
-	departed     int
-	arrivedBytes int64
-	queuedBytes  int64   // total size of the messages that have not entered the stream
-	tail         *packet // the latest segment, while it waits for the sender's radio and can still grow
+	// messages holds the written but undelivered messages. departedCount is the number of them that have entered the
+	// TCP stream, and arrivedBytes is how many of their bytes have reached the receiver.
+	messages      container.FIFO[flowMessage]
+	departedCount int
+	arrivedBytes  int64
+	queuedBytes   int64 // total size of the messages that have not entered the stream
+	// growablePacket is the latest segment while it waits for the sender's radio. Until it is sent, data can be
+	// appended to it.
+	growablePacket *packet
 
-	scheduled bool // in the queue of the sender's port
-	blocked   bool // data waits for the window
-	lossy     bool // a segment or acknowledgement was lost; other flows need no retransmission timer
-	closed    bool // one end has crashed
+	scheduled       bool // the flow is queued at the sender's egress port
+	blockedByWindow bool // the flow has data to send, but its TCP window is full
+	// hadPacketLoss is set once a segment or acknowledgement is lost. Until then the flow needs no retransmission
+	// timer.
+	hadPacketLoss bool
+	closed        bool // one end has crashed
 
 	flushTimer, ackTimer, probeTimer alarm
 
-	packetsSent uint64 // keys the random draws for each packet
-	inTransit   int
-	route       routeState
+	// packetsSent counts the flow's packets. It is the counter for the random draws of their loss and jitter.
+	packetsSent      uint64
+	packetsInTransit int
+	route            routeState
 }
 
 // flowMessage is a copy of a message in a flow.
@@ -44,26 +49,26 @@ type flowMessage struct {
 	ref, flags uint32
 	dst        int32
 	bytes      int32
-	order      int64 // position among all messages that the host has written
+	writeSeq   int64 // position among all messages that the host has written
 	sentAt     int64 // when the node called Send
 	writtenAt  int64 // when the message reached the flow, after its CPU and disk time
 	faultDelay int64 // delay that faults add
 	faultEnd   int64 // when the last delaying fault ends
 }
 
-// firstUnsent returns the oldest message that is not completely in segments, or nil.
+// firstUnsent returns the oldest message that still has unsent bytes, or nil.
 func (f *flow) firstUnsent() *flowMessage {
 	switch {
 	case f.closed:
 	case f.stream.Unsent() > 0:
-		return f.messages.At(f.departed - 1)
-	case f.departed < f.messages.Len():
-		return f.messages.At(f.departed)
+		return f.messages.At(f.departedCount - 1)
+	case f.departedCount < f.messages.Len():
+		return f.messages.At(f.departedCount)
 	}
 	return nil
 }
 
-func (f *flow) addQueued(bytes int64) {
+func (f *flow) addQueuedBytes(bytes int64) {
 	f.queuedBytes += bytes
 	f.from.host.port.queuedBytes += bytes
 }
@@ -78,8 +83,8 @@ func (s *Sim) flowOf(from, to *proc, class protocols.Class) *flow {
 		return f
 	}
 	mtu := min(from.host.link.MTU, to.host.link.MTU)
-	rtt := s.pathAt(from.endpoints[0], to.endpoints[0], s.now).median +
-		s.pathAt(to.endpoints[0], from.endpoints[0], s.now).median
+	rtt := s.pathAt(from.endpoints[0], to.endpoints[0], s.now).medianDelay +
+		s.pathAt(to.endpoints[0], from.endpoints[0], s.now).medianDelay
 	open := func(from, to *proc) *flow {
 		ref, f := s.tcp.flows.take()
 		*f = flow{ref: ref, from: from, to: to, class: class, stream: tcp.NewStream(Payload(TCP, mtu), rtt)}
@@ -103,22 +108,23 @@ func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 	}
 	f, port := s.flowOf(from, to, pl.msgType.Class), &from.host.port
 	backlog := f.firstUnsent() != nil
-	// Each connection keeps its share of a full queue, so that a stalled one does not affect the others.
+	// When the host's queue is full, only connections that exceed an equal share of it drop messages. A stalled
+	// connection therefore does not affect the others.
 	if limit := from.host.link.Queue; port.queuedBytes > limit && f.queuedBytes > limit/int64(len(from.flows)) {
 		s.dropCopy(ref, pl, dst, DropSendQueue)
 		return
 	}
-	port.lastOrder++
-	f.addQueued(int64(pl.tlsBytes))
+	port.lastServiceSeq++
+	f.addQueuedBytes(int64(pl.tlsBytes))
 	f.messages.Push(flowMessage{
-		ref: ref, flags: flags, dst: dst, bytes: pl.tlsBytes, order: port.lastOrder, sentAt: pl.sentAt,
+		ref: ref, flags: flags, dst: dst, bytes: pl.tlsBytes, writeSeq: port.lastServiceSeq, sentAt: pl.sentAt,
 		writtenAt: s.now,
 	})
 	if backlog {
 		return
 	}
 	flushAt := max(pl.flushAt, s.now)
-	if p := f.tail; p != nil && !pl.opensFlush { // the messages of one flush share packets
+	if p := f.growablePacket; p != nil && !pl.opensFlush { // the messages of one flush share packets
 		s.fillStream(f)
 		s.chargeAddedBytes(p, f.stream.Extend(&p.segment))
 	}
@@ -130,16 +136,16 @@ func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 // fillStream moves queued messages into the TCP stream until it has a full segment. Link faults apply to a message at
 // this point.
 func (s *Sim) fillStream(f *flow) {
-	for f.stream.Unsent() < f.stream.MSS() && f.departed < f.messages.Len() {
-		m := f.messages.At(f.departed)
-		f.addQueued(-int64(m.bytes))
+	for f.stream.Unsent() < f.stream.MSS() && f.departedCount < f.messages.Len() {
+		m := f.messages.At(f.departedCount)
+		f.addQueuedBytes(-int64(m.bytes))
 		if fx, at, ok := s.applyLinkFaults(m.ref, s.slabs.payloads.get(m.ref), m.dst, &m.flags); ok {
 			m.faultDelay, m.faultEnd = at-s.now, fx.delayEnd
 			f.from.stats.SendQueued += s.now - m.writtenAt
 			f.stream.Write(int64(m.bytes))
-			f.departed++
+			f.departedCount++
 		} else {
-			f.messages.Remove(f.departed)
+			f.messages.Remove(f.departedCount)
 		}
 	}
 }
@@ -152,7 +158,7 @@ func (s *Sim) sendSegment(f *flow) {
 	first := *f.firstUnsent()
 	if s.fillStream(f); f.stream.Unsent() > 0 {
 		if p := s.sendPacket(f, f.stream.Send(s.now), first.sentAt); f.from.host.station != nil {
-			f.tail = p
+			f.growablePacket = p
 		}
 	}
 }
@@ -163,9 +169,9 @@ func (s *Sim) receivePacket(p *packet) {
 	f.to.stats.Received[f.class].Wire += uint64(p.size() + etherOverhead)
 	if p.segment.Bytes > 0 {
 		f.arrivedBytes += f.stream.Receive(s.now, p.segment)
-		for f.departed > 0 && int64(f.messages.At(0).bytes) <= f.arrivedBytes {
+		for f.departedCount > 0 && int64(f.messages.At(0).bytes) <= f.arrivedBytes {
 			m := f.messages.Pop()
-			f.departed--
+			f.departedCount--
 			f.arrivedBytes -= int64(m.bytes)
 			s.deliverFromFlow(m)
 		}
@@ -175,8 +181,8 @@ func (s *Sim) receivePacket(p *packet) {
 		for seg, ok := r.stream.Retransmit(s.now); ok; seg, ok = r.stream.Retransmit(s.now) {
 			s.sendPacket(r, seg, s.now)
 		}
-		s.armProbe(r)
-		if r.blocked {
+		s.setProbeAlarm(r)
+		if r.blockedByWindow {
 			s.scheduleFlow(r)
 			s.servePort(r.from.host)
 		}
@@ -187,15 +193,17 @@ func (s *Sim) receivePacket(p *packet) {
 // deliverFromFlow passes a complete message to its process.
 func (s *Sim) deliverFromFlow(m flowMessage) {
 	pl, h := s.slabs.payloads.get(m.ref), s.endpoints[m.dst].host
-	at := max(s.now, min(saturatingAdd(s.now, m.faultDelay), saturatingAdd(m.faultEnd, s.path(pl.src, m.dst).median)))
+	at := max(s.now, min(saturatingAdd(s.now, m.faultDelay),
+		saturatingAdd(m.faultEnd, s.path(pl.src, m.dst).medianDelay)))
 	if s.cfg.Forward == Store && pl.wireBytes > h.maxPacketBytes {
 		rest, _ := serialisationTime(pl.wireBytes-h.maxPacketBytes, h.rx.rate)
 		at = saturatingAdd(at, int64(rest))
 	}
-	s.scheduleArrival(m.ref, pl, m.dst, s.orderedArrival(pl, m.dst, at), m.flags, pl.seq)
+	s.scheduleArrival(m.ref, pl, m.dst, s.inOrderArrivalTime(pl, m.dst, at), m.flags, pl.seq)
 }
 
-// onAckTimer acknowledges the segments of a flow, unless reverse data has done so.
+// onAckTimer acknowledges the segments of a flow, unless a packet in the reverse direction has already carried the
+// acknowledgement.
 func (s *Sim) onAckTimer(f *flow) {
 	switch at := f.stream.AckDeadline(); {
 	case at > s.now:
@@ -205,12 +213,12 @@ func (s *Sim) onAckTimer(f *flow) {
 	}
 }
 
-func (s *Sim) armProbe(f *flow) {
-	if !f.lossy {
+func (s *Sim) setProbeAlarm(f *flow) {
+	if !f.hadPacketLoss {
 		return
 	}
 	if at := f.stream.ProbeDeadline(); at > 0 {
-		s.setAlarm(&f.probeTimer, max(at, s.now), evProbe, f.ref)
+		s.setAlarm(&f.probeTimer, max(at, s.now), evProbeTimer, f.ref)
 	}
 }
 
@@ -218,7 +226,7 @@ func (s *Sim) onProbeTimer(f *flow) {
 	if at := f.stream.ProbeDeadline(); at > 0 && at <= s.now {
 		s.sendPacket(f, f.stream.Probe(s.now), s.now)
 	}
-	s.armProbe(f)
+	s.setProbeAlarm(f)
 }
 
 // resetBackoff lets the connections that a loss fault has affected retransmit within one timeout.
@@ -227,7 +235,7 @@ func (s *Sim) resetBackoff(x *faultState) {
 		for _, f := range p.flows {
 			if x.affectsLink(f.from, f.to) || x.affectsLink(f.to, f.from) {
 				f.stream.ResetBackoff()
-				s.armProbe(f)
+				s.setProbeAlarm(f)
 			}
 		}
 	}
@@ -240,10 +248,10 @@ func (s *Sim) closeFlows(p *proc) {
 		for _, f := range []*flow{out, out.reverse} {
 			delete(s.tcp.openFlows, flowKey(f.from, f.to, f.class))
 			f.closed = true
-			f.addQueued(-f.queuedBytes)
+			f.addQueuedBytes(-f.queuedBytes)
 		}
 		s.dropMessages(out.reverse, DropDown)
-		if out.inTransit == 0 {
+		if out.packetsInTransit == 0 {
 			s.dropMessages(out, DropCrash)
 		}
 	}
@@ -251,7 +259,7 @@ func (s *Sim) closeFlows(p *proc) {
 }
 
 func (s *Sim) dropMessages(f *flow, reason DropReason) {
-	for f.departed = 0; f.messages.Len() > 0; {
+	for f.departedCount = 0; f.messages.Len() > 0; {
 		m := f.messages.Pop()
 		s.dropCopy(m.ref, s.slabs.payloads.get(m.ref), m.dst, reason)
 	}

@@ -18,12 +18,12 @@ import (
 func transferTime(t *testing.T, cfg Config, count, size int) (time.Duration, Stats) {
 	cfg.Transport = TCP
 	s := newTestSim(t, cfg)
-	s.add(0, flood(count, count, ms, 1, size))
-	var a arrivals
-	s.add(1, &stubNode{receive: a.receive})
+	s.addStubNode(0, newBurstSender(count, count, ms, 1, size))
+	var a arrivalRecorder
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	st := s.run(5 * time.Minute)
-	require.Len(t, a.at, count)
-	return a.at[count-1].Sub(0), st
+	require.Len(t, a.times, count)
+	return a.times[count-1].Sub(0), st
 }
 
 // 300 kB are 208 segments, which take five windows: 10, 20, 40, 80 and the rest.
@@ -43,7 +43,7 @@ func TestTCPSlowStartOverlapsTransmission(t *testing.T) {
 func TestTCPRecoversWithoutTimeoutInASteadyStream(t *testing.T) {
 	top := flatTopology(1, 10*ms, 10e6)
 	top.Paths[0][0].LossPPM = 10_000
-	d := delaysOf(t, Config{Transport: TCP, Topology: top}, 10_000, 10*ms)
+	d := measureOneWayDelays(t, Config{Transport: TCP, Topology: top}, 10_000, 10*ms)
 	require.Greater(t, d[9950], 30*ms, "a loss costs a round trip")
 	require.Less(t, d[9950], 100*ms)
 }
@@ -58,7 +58,7 @@ func TestTCPBurstsKeepTheMeanLoss(t *testing.T) {
 		sent, received := st.Nodes[0].Sent[protocols.ClassOrder].Wire, st.Nodes[1].Received[protocols.ClassOrder].Wire
 		require.InEpsilon(t, 0.02, float64(sent-received)/float64(sent), 0.3, "burst %d", burst)
 
-		d := delaysOf(t, Config{Transport: TCP, Topology: top}, 5000, 5*time.Second)
+		d := measureOneWayDelays(t, Config{Transport: TCP, Topology: top}, 5000, 5*time.Second)
 		require.Less(t, d[len(d)-1], 2*time.Second, "a burst does not span retransmission timeouts")
 	}
 	require.Less(t, took[5], took[1]*9/10, "a burst reduces the window once")
@@ -73,18 +73,18 @@ func TestTCPResumesSoonAfterALongOutage(t *testing.T) {
 func TestTCPMessagesOfAStepShareSegments(t *testing.T) {
 	_, st := transferTime(t, Config{Profile: &profile.Profile{Send: profile.IO{Message: int64(10*us) * 1000}}}, 10, 10)
 	sent := st.Nodes[0].Sent[protocols.ClassOrder]
-	require.Equal(t, sent.Bytes+tlsOverhead+tcpHeaders+etherOverhead, sent.Wire)
+	require.Equal(t, sent.Bytes+tlsOverhead+tcpHeaderBytes+etherOverhead, sent.Wire)
 }
 
 func TestTCPFollowsTheNICSchedule(t *testing.T) {
 	for sched, want := range map[Sched]float64{FIFO: 0.5, Fair: 1} {
 		s := newTestSim(t, Config{Transport: TCP, Sched: sched, Topology: flatTopology(1, ms, 10e6)})
-		s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 0, 500_000); p.send(2, 0, 500_000) }})
-		var a arrivals
-		s.add(1, &stubNode{receive: a.receive})
-		s.add(2, &stubNode{receive: a.receive})
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 0, 500_000); p.send(2, 0, 500_000) }})
+		var a arrivalRecorder
+		s.addStubNode(1, &stubNode{receive: a.receive})
+		s.addStubNode(2, &stubNode{receive: a.receive})
 		s.run(time.Minute)
-		require.InDelta(t, want, float64(a.at[0])/float64(a.at[1]), 0.02)
+		require.InDelta(t, want, float64(a.times[0])/float64(a.times[1]), 0.02)
 	}
 }
 
@@ -111,37 +111,37 @@ func TestTCPAccountsForEveryMessage(t *testing.T) {
 			})
 		}
 		s := newTestSim(t, cfg)
-		var got [4]arrivals
+		var got [4]arrivalRecorder
 		for i := range got {
-			p := flood(60, 2, rapid.SampledFrom([]time.Duration{10 * us, 3 * ms}).Draw(rt, "period"),
+			p := newBurstSender(60, 2, rapid.SampledFrom([]time.Duration{10 * us, 3 * ms}).Draw(rt, "period"),
 				protocols.NodeID(i^1), rapid.IntRange(0, 20_000).Draw(rt, "size"))
 			p.receive = got[i].receive
-			s.addOn(s.addHost(HostSpec{Place: i % 2}), i, p)
+			s.addStubNodeOnHost(s.addHost(HostSpec{Place: i % 2}), i, p)
 		}
 		var sent, delivered, dropped uint64
 		for i, n := range s.run(time.Hour).Nodes {
-			require.IsIncreasing(rt, got[i].seq)
+			require.IsIncreasing(rt, got[i].seqs)
 			require.Zero(rt, s.hosts[i].port.queuedBytes)
-			sent, delivered = sent+n.Sent[protocols.ClassOrder].Messages, delivered+uint64(len(got[i].seq))
+			sent, delivered = sent+n.Sent[protocols.ClassOrder].Messages, delivered+uint64(len(got[i].seqs))
 			for _, d := range n.Drops {
 				dropped += d
 			}
 		}
 		require.Equal(rt, sent, delivered+dropped)
 		require.True(rt, dropped == 0 || queue > 0 || len(cfg.Faults) > 0)
-		require.Zero(rt, s.slabs.payloads.live+s.tcp.packets.live+s.queue.len())
+		require.Zero(rt, s.slabs.payloads.liveCount+s.tcp.packets.liveCount+s.queue.len())
 	})
 }
 
 func TestTCPStalledConnectionDoesNotAffectOthers(t *testing.T) {
 	s := newTestSim(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 1_000_000, Nodes: ids(2)}}})
-	s.addOn(s.addHost(HostSpec{Link: &topology.Link{Queue: 100_000}}), 0, flood(300, 3, ms, 1, 100),
-		flood(100, 1, ms, 2, 50_000))
-	var a arrivals
-	s.add(1, &stubNode{receive: a.receive})
-	s.add(2, new(stubNode))
+	s.addStubNodeOnHost(s.addHost(HostSpec{Link: &topology.Link{Queue: 100_000}}), 0, newBurstSender(300, 3, ms, 1, 100),
+		newBurstSender(100, 1, ms, 2, 50_000))
+	var a arrivalRecorder
+	s.addStubNode(1, &stubNode{receive: a.receive})
+	s.addStubNode(2, new(stubNode))
 	require.Greater(t, s.run(time.Second).Nodes[0].Drops[DropSendQueue], uint64(90))
-	require.Len(t, a.seq, 300)
+	require.Len(t, a.seqs, 300)
 }
 
 func TestTCPClogOverlapsLossRecovery(t *testing.T) {

@@ -15,7 +15,7 @@ const flushSlots = 64
 // sequence of steps without idle time between them.
 type flushTable struct {
 	busyPeriod uint32       // number of the current busy period
-	unicast    []flushState // direct-mapped by peer process
+	unicast    []flushState // indexed by the peer's process id modulo flushSlots
 	multicast  [2]groupFlush
 }
 

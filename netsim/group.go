@@ -26,27 +26,27 @@ type groupKey struct {
 	length int
 }
 
-// groupCache holds the groupInfo of at most maxGroups groups, and a shortcut to the last group used.
+// groupCache holds the groupInfo of at most maxCachedGroups groups, and a shortcut to the last group used.
 type groupCache struct {
 	byKey   map[groupKey]*groupInfo
 	lastKey groupKey
 	last    *groupInfo
 }
 
-func (s *Sim) groupOf(g protocols.Group) *groupInfo {
+func (s *Sim) groupInfoOf(g protocols.Group) *groupInfo {
 	k := groupKey{&g[0], len(g)}
 	if k == s.groups.lastKey {
 		return s.groups.last
 	}
 	gi := s.groups.byKey[k]
 	if gi == nil {
-		if len(s.groups.byKey) >= maxGroups {
+		if len(s.groups.byKey) >= maxCachedGroups {
 			clear(s.groups.byKey) // eviction does not affect results
 		}
 		gi = &groupInfo{members: g}
 		at := make([]int, len(s.cfg.Topology.Places))
 		for _, id := range g {
-			gi.hash = fold(gi.hash, uint64(uint32(id)))
+			gi.hash = foldHash(gi.hash, uint64(uint32(id)))
 			for _, ep := range s.directory.lookup(id) {
 				place := s.endpoints[ep].proc.host.place
 				if at[place] == 0 {
@@ -65,7 +65,7 @@ func (s *Sim) groupOf(g protocols.Group) *groupInfo {
 	return gi
 }
 
-const maxGroups = 1 << 12
+const maxCachedGroups = 1 << 12
 
 // has reports whether id is a member. For speed, it searches only groups of up to 16 members; in a larger group it
 // finds only a member whose index equals its id.
@@ -87,19 +87,19 @@ func (gi *groupInfo) countEndpointsOf(s *Sim, id protocols.NodeID) int {
 // groupIter visits the recipients of a broadcast in sending order, place by place. The first place, and the first
 // member in each place, are drawn at random per message, so that no member is always last.
 type groupIter struct {
-	group                 *groupInfo
-	sender                protocols.NodeID
-	segment, segmentsLeft int
-	pos, membersLeft      int
-	endpoints             []int32 // members of the current segment
-	rotation              uint64  // random value that selects the first member of each segment
+	group                    *groupInfo
+	sender                   protocols.NodeID
+	segment, segmentsLeft    int
+	memberIndex, membersLeft int
+	endpoints                []int32 // members of the current segment
+	startDraw                uint64  // random value that selects the first member of each segment
 }
 
 func (s *Sim) iterateGroup(gi *groupInfo, pl *payload) groupIter {
-	u := s.draw(drawRotate, pl.src, 0, pl.counter)
+	u := s.draw(drawBroadcastOrder, pl.src, 0, pl.sendNumber)
 	n := len(gi.segments)
 	it := groupIter{
-		group: gi, sender: pl.from, segment: int(uniformBelow(u, uint64(n))), segmentsLeft: n, rotation: mix(u),
+		group: gi, sender: pl.from, segment: int(uniformBelow(u, uint64(n))), segmentsLeft: n, startDraw: mix64(u),
 	}
 	it.enterSegment(s)
 	return it
@@ -107,14 +107,15 @@ func (s *Sim) iterateGroup(gi *groupInfo, pl *payload) groupIter {
 
 func (it *groupIter) enterSegment(s *Sim) {
 	eps := it.group.segments[it.segment].endpoints
-	u := it.rotation
-	// Redraw if the start is the sender, which is skipped: its successor would be first twice as often.
+	u := it.startDraw
+	// Draw again if the starting member is the sender. The sender is skipped, so its successor would otherwise be first
+	// twice as often as the other members.
 	for range 8 {
-		it.pos = int(uniformBelow(u, uint64(len(eps))))
-		if s.endpoints[eps[it.pos]].id != it.sender {
+		it.memberIndex = int(uniformBelow(u, uint64(len(eps))))
+		if s.endpoints[eps[it.memberIndex]].id != it.sender {
 			break
 		}
-		u = mix(u + 1)
+		u = mix64(u + 1)
 	}
 	it.endpoints, it.membersLeft = eps, len(eps)
 }
@@ -134,9 +135,9 @@ func (it *groupIter) next(s *Sim) (ep int32, ok bool) {
 
 // nextMember returns the next endpoint of the current segment.
 func (it *groupIter) nextMember() int32 {
-	ep := it.endpoints[it.pos]
-	if it.pos++; it.pos == len(it.endpoints) {
-		it.pos = 0
+	ep := it.endpoints[it.memberIndex]
+	if it.memberIndex++; it.memberIndex == len(it.endpoints) {
+		it.memberIndex = 0
 	}
 	it.membersLeft--
 	return ep

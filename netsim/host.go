@@ -23,7 +23,7 @@ type host struct {
 	cpu       hostCPU
 	sched     coreScheduler
 
-	// Sim.start derives these modes from the configuration.
+	// Sim.start derives the next four flags from the configuration.
 	fastMode          bool // messages are handled when they reach the NIC, with no check for faults
 	mayRunEarly       bool // messages may be handled early while no fault can interfere
 	parallelAdmission bool // admission runs on any core, outside the lanes
@@ -33,8 +33,8 @@ type host struct {
 	maxTxBacklog, maxRxBacklog int64 // limits of the NIC's queues, in ns
 	maxPacketBytes             int64 // MTU plus Ethernet overhead
 	egress                     egressState
-	port                       port     // used only with TCP
-	station                    *station // nil for a wired host
+	port                       egressPort // used only with TCP
+	station                    *station   // nil for a wired host
 
 	disk      disk
 	clock     clock
@@ -43,13 +43,13 @@ type host struct {
 	laneCount int
 }
 
-// hostCPU holds the cores of a host. scale equals baseScale unless a slow-CPU fault is active.
+// hostCPU holds the cores of a host. scalePermille equals baseScalePermille unless a slow-CPU fault is active.
 type hostCPU struct {
-	busyUntil        []int64 // when each core becomes free
-	scale            int64   // factor on every CPU cost, in per mille
-	baseScale        int64   // the profile's factor
-	scaleUntil       int64   // earliest end of an active slow-CPU fault, or MaxInt64
-	lastAdmissionEnd int64   // latest completion time of a parallel admission
+	busyUntil         []int64 // when each core becomes free
+	scalePermille     int64   // factor on every CPU cost, in per mille
+	baseScalePermille int64   // the profile's cost factor, without faults
+	scaleValidUntil   int64   // earliest end of an active slow-CPU fault, or MaxInt64
+	lastAdmissionEnd  int64   // latest completion time of a parallel admission
 }
 
 // AddHost adds a machine and returns its id.
@@ -61,7 +61,8 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 	}
 	h := &host{
 		id: int32(len(s.hosts)), name: spec.Name, place: spec.Place, link: t.Places[spec.Place].Link,
-		profile: spec.Profile, cpu: hostCPU{scale: 1000, scaleUntil: math.MaxInt64}, disk: disk{scale: 1000},
+		profile: spec.Profile, cpu: hostCPU{scalePermille: 1000, scaleValidUntil: math.MaxInt64},
+		disk: disk{syncScalePermille: 1000},
 	}
 	if h.name == "" {
 		h.name = fmt.Sprintf("host%d", h.id)
@@ -96,7 +97,7 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 			h.name, l.Up, l.Down, l.Queue, l.MTU, defaultMTU, minMTU, maxMTU)
 	}
 	if spec.Link == nil {
-		if err := s.associate(h); err != nil {
+		if err := s.joinWiFiChannel(h); err != nil {
 			return 0, err
 		}
 	}
@@ -122,13 +123,13 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 				h.profile.ScalePermille)
 		}
 		if h.profile.ScalePermille > 0 {
-			h.cpu.scale = h.profile.ScalePermille
+			h.cpu.scalePermille = h.profile.ScalePermille
 		}
 	}
 	if err := h.clock.set(s, h.id, spec.Clock); err != nil {
 		return 0, fmt.Errorf("netsim: host %q: %w", h.name, err)
 	}
-	h.cpu.baseScale, h.baseClock = h.cpu.scale, spec.Clock
+	h.cpu.baseScalePermille, h.baseClock = h.cpu.scalePermille, spec.Clock
 	s.hosts = append(s.hosts, h)
 	return HostID(h.id), nil
 }

@@ -10,8 +10,8 @@ import (
 
 // applyHostFaults recomputes the CPU speed, disk speed and clock error of a host from the active faults.
 func (s *Sim) applyHostFaults(h *host) {
-	h.cpu.scale, h.cpu.scaleUntil = s.faults.cpuScaleAt(h, s.now)
-	h.disk.scale, h.disk.extraDelay, h.disk.maxJitter = 1000, 0, 0
+	h.cpu.scalePermille, h.cpu.scaleValidUntil = s.faults.cpuScaleAt(h, s.now)
+	h.disk.syncScalePermille, h.disk.extraDelay, h.disk.maxJitter = 1000, 0, 0
 	spec, since := h.baseClock, int64(0)
 	for _, x := range s.faults.all {
 		if !x.active || !x.affectsHost(h) {
@@ -20,7 +20,7 @@ func (s *Sim) applyHostFaults(h *host) {
 		switch x.Kind {
 		case FaultSlowDisk:
 			if x.Permille > 0 {
-				h.disk.scale = scaled(h.disk.scale, x.Permille)
+				h.disk.syncScalePermille = scaleByPermille(h.disk.syncScalePermille, x.Permille)
 			}
 			h.disk.extraDelay = saturatingAdd(h.disk.extraDelay, int64(x.Delay))
 			h.disk.maxJitter = saturatingAdd(h.disk.maxJitter, int64(x.Jitter))
@@ -28,7 +28,7 @@ func (s *Sim) applyHostFaults(h *host) {
 			spec, since = x.Clock, x.begin
 		}
 	}
-	h.clock.ClockSpec, h.clock.since = spec, since
+	h.clock.ClockSpec, h.clock.specStartTime = spec, since
 	s.shortenSync(h)
 }
 
@@ -45,25 +45,25 @@ func (x *faultState) affectsHost(h *host) bool {
 // cpuScaleAt returns a host's CPU cost factor, in per mille, at a current or future time, and until when the factor
 // holds. It considers the currently active faults that have not ended by that time.
 func (plan *faultPlan) cpuScaleAt(h *host, at int64) (permille, until int64) {
-	permille, until = h.cpu.baseScale, math.MaxInt64
+	permille, until = h.cpu.baseScalePermille, math.MaxInt64
 	for _, x := range plan.all {
 		if x.Kind == FaultSlowCPU && x.active && x.endTime() > at && x.affectsHost(h) {
-			permille = max(scaled(permille, x.Permille), 1)
+			permille = max(scaleByPermille(permille, x.Permille), 1)
 			until = min(until, x.endTime())
 		}
 	}
 	return permille, until
 }
 
-// workEnd returns the completion time of ps picoseconds of unscaled CPU work that starts at time at. If a slow-CPU
-// fault ends meanwhile, the remaining work runs at the restored speed.
-func (s *Sim) workEnd(h *host, at, ps int64) int64 {
-	if done := at + ceilNanos(scaled(ps, h.cpu.scale)); done <= h.cpu.scaleUntil {
+// cpuWorkEndTime returns the completion time of ps picoseconds of unscaled CPU work that starts at time at. If a
+// slow-CPU fault ends meanwhile, the remaining work runs at the restored speed.
+func (s *Sim) cpuWorkEndTime(h *host, at, ps int64) int64 {
+	if done := at + ceilNanos(scaleByPermille(ps, h.cpu.scalePermille)); done <= h.cpu.scaleValidUntil {
 		return done
 	}
 	for {
 		permille, until := s.faults.cpuScaleAt(h, at)
-		if done := at + ceilNanos(scaled(ps, permille)); done <= until {
+		if done := at + ceilNanos(scaleByPermille(ps, permille)); done <= until {
 			return done
 		}
 		ps -= int64(arith.MulDiv(uint64(until-at), 1_000_000, uint64(permille)))
@@ -81,15 +81,16 @@ func (s *Sim) rescaleSendCost(h *host, o *output, done, offset int64) {
 	pl := s.slabs.payloads.get(o.ref)
 	at := done + ceilNanos(offset)
 	permille, until := s.faults.cpuScaleAt(h, at)
-	if o.copyPicos = copyCost(h, pl, permille); at+ceilNanos(o.copyPicos*int64(o.copies)) > until {
-		end := s.workEnd(h, at, copyCost(h, pl, 1000)*int64(o.copies))
-		o.copyPicos = ((end-done)*1000 - offset) / int64(o.copies)
+	if o.copyPicos = sendPicosPerCopy(h, pl, permille); at+ceilNanos(o.copyPicos*int64(o.recipientCount)) > until {
+		end := s.cpuWorkEndTime(h, at, sendPicosPerCopy(h, pl, 1000)*int64(o.recipientCount))
+		o.copyPicos = ((end-done)*1000 - offset) / int64(o.recipientCount)
 	}
 }
 
 // syncDuration returns the duration of the host's current sync under the active faults.
 func (s *Sim) syncDuration(h *host) int64 {
-	took := saturatingAdd(min(scaled(h.disk.baseSyncTime, h.disk.scale), endOfTime), h.disk.extraDelay)
+	took := saturatingAdd(min(scaleByPermille(h.disk.baseSyncTime, h.disk.syncScalePermille), endOfTime),
+		h.disk.extraDelay)
 	if h.disk.maxJitter > 0 {
 		took = saturatingAdd(took,
 			int64(uniformBelow(s.draw(drawFsync, h.id, 0, h.disk.syncCount-1), uint64(h.disk.maxJitter)+1)))
@@ -97,9 +98,10 @@ func (s *Sim) syncDuration(h *host) int64 {
 	return max(took, 1)
 }
 
-// shortenSync makes the current sync end no later than a new sync would, for when a slow-disk fault ends.
+// shortenSync makes the current sync end no later than a new sync would. This speeds up a sync that is in progress when
+// a slow-disk fault ends.
 func (s *Sim) shortenSync(h *host) {
-	if d := &h.disk; d.syncing != nil {
+	if d := &h.disk; d.syncingProc != nil {
 		if at := saturatingAdd(s.now, s.syncDuration(h)); at < d.syncEnd {
 			s.scheduleSyncEnd(h, at)
 		}

@@ -25,19 +25,19 @@ const (
 	tagResult  protocols.Tag = 0xF114
 )
 
-const hotStuffBatch = 400
+const hotStuffBatchSize = 400
 
 type hotStuffNode struct {
-	env       protocols.Env
-	n         int
-	self      int
-	mempool   []uint64 // command ids in order of arrival
-	proposed  map[uint64]bool
-	blocks    map[uint64][]uint64
-	votes     map[uint64]int
-	view      uint64 // view in which this node may propose, or 0
-	replySize int
-	all       protocols.Group
+	env          protocols.Env
+	replicaCount int
+	self         int
+	mempool      []uint64 // command ids in order of arrival
+	proposed     map[uint64]bool
+	blocks       map[uint64][]uint64
+	votes        map[uint64]int
+	view         uint64 // view in which this node may propose, or 0
+	replySize    int
+	replicas     protocols.Group
 }
 
 func (r *hotStuffNode) Start(env protocols.Env, _ protocols.Boot) {
@@ -61,32 +61,32 @@ func (r *hotStuffNode) Receive(_ *protocols.Envelope, x protocols.Message, _ pro
 	case tagBlock:
 		r.accept(m)
 	case tagVote:
-		if r.votes[m.Seq]++; r.votes[m.Seq] == protocols.Quorum(r.n, protocols.MaxByzantine(r.n)) {
+		if r.votes[m.Seq]++; r.votes[m.Seq] == protocols.Quorum(r.replicaCount, protocols.MaxByzantine(r.replicaCount)) {
 			r.view = m.Seq + 1
-			delete(r.votes, m.Seq-uint64(r.n))
+			delete(r.votes, m.Seq-uint64(r.replicaCount))
 			r.propose()
 		}
 	}
 }
 
 func (r *hotStuffNode) propose() {
-	if r.view == 0 || len(r.mempool) < hotStuffBatch {
+	if r.view == 0 || len(r.mempool) < hotStuffBatchSize {
 		return
 	}
-	data := make([]byte, 0, hotStuffBatch*32)
-	for _, c := range r.mempool[:hotStuffBatch] {
+	data := make([]byte, 0, hotStuffBatchSize*32)
+	for _, c := range r.mempool[:hotStuffBatchSize] {
 		data = binary.BigEndian.AppendUint64(data, c)
 		data = append(data, make([]byte, 24)...) // pad to the length of a hash
 	}
 	p := &msg{tag: tagBlock, Seq: r.view, Data: data}
 	r.view = 0
-	r.env.Multicast(r.all, p)
+	r.env.Multicast(r.replicas, p)
 	r.accept(p)
 }
 
 func (r *hotStuffNode) accept(p *msg) {
-	names := make([]uint64, 0, hotStuffBatch)
-	in := make(map[uint64]bool, hotStuffBatch)
+	names := make([]uint64, 0, hotStuffBatchSize)
+	in := make(map[uint64]bool, hotStuffBatchSize)
 	for i := 0; i < len(p.Data); i += 32 {
 		c := binary.BigEndian.Uint64(p.Data[i:])
 		names = append(names, c)
@@ -105,7 +105,7 @@ func (r *hotStuffNode) accept(p *msg) {
 		r.proposed[c] = true
 	}
 	r.blocks[p.Seq] = names
-	next := protocols.NodeID((p.Seq + 1) % uint64(r.n))
+	next := protocols.NodeID((p.Seq + 1) % uint64(r.replicaCount))
 	r.env.Send(next, &msg{tag: tagVote, Seq: p.Seq})
 	if p.Seq > 3 {
 		for _, c := range r.blocks[p.Seq-3] {
@@ -118,12 +118,12 @@ func (r *hotStuffNode) accept(p *msg) {
 }
 
 type hotStuffClient struct {
-	env     protocols.Env
-	f       int
-	self    uint64
-	replies map[uint64]int
-	all     protocols.Group
-	size    int
+	env         protocols.Env
+	maxFaulty   int
+	self        uint64
+	replies     map[uint64]int
+	replicas    protocols.Group
+	payloadSize int
 }
 
 func (c *hotStuffClient) Start(env protocols.Env, _ protocols.Boot) { c.env = env }
@@ -131,7 +131,7 @@ func (c *hotStuffClient) Timeout(protocols.Timer)                   {}
 func (c *hotStuffClient) Invoke(id uint64, _ []byte) {
 	name := c.self<<40 | id
 	c.replies[name] = 0
-	c.env.Multicast(c.all, &msg{tag: tagCommand, Seq: name, Data: make([]byte, c.size)})
+	c.env.Multicast(c.replicas, &msg{tag: tagCommand, Seq: name, Data: make([]byte, c.payloadSize)})
 }
 
 func (c *hotStuffClient) Receive(_ *protocols.Envelope, x protocols.Message, _ protocols.Verdicts) {
@@ -140,7 +140,7 @@ func (c *hotStuffClient) Receive(_ *protocols.Envelope, x protocols.Message, _ p
 	if !open {
 		return
 	}
-	if k+1 <= c.f {
+	if k+1 <= c.maxFaulty {
 		c.replies[m.Seq] = k + 1
 		return
 	}
@@ -152,15 +152,15 @@ func (c *hotStuffClient) Receive(_ *protocols.Envelope, x protocols.Message, _ p
 type hotStuffLoad struct {
 	env         protocols.LoadEnv
 	outstanding int
-	next        []uint64
-	sent        []map[uint64]protocols.Time
+	idCounters  []uint64
+	sendTimes   []map[uint64]protocols.Time
 }
 
 func (l *hotStuffLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env = env
-	l.next = make([]uint64, clients)
+	l.idCounters = make([]uint64, clients)
 	for c := range clients {
-		l.sent = append(l.sent, map[uint64]protocols.Time{})
+		l.sendTimes = append(l.sendTimes, map[uint64]protocols.Time{})
 		for range l.outstanding {
 			l.issue(c)
 		}
@@ -168,14 +168,14 @@ func (l *hotStuffLoad) Start(env protocols.LoadEnv, clients int) {
 }
 
 func (l *hotStuffLoad) issue(c int) {
-	l.next[c]++
-	l.sent[c][l.next[c]] = l.env.Now()
-	l.env.Invoke(c, l.next[c], nil)
+	l.idCounters[c]++
+	l.sendTimes[c][l.idCounters[c]] = l.env.Now()
+	l.env.Invoke(c, l.idCounters[c], nil)
 }
 func (l *hotStuffLoad) Wake(protocols.Time) {}
 func (l *hotStuffLoad) Completed(c int, done protocols.Completion) {
-	l.env.Record(protocols.Sample{Sent: l.sent[c][done.ID], Finished: l.env.Now()})
-	delete(l.sent[c], done.ID)
+	l.env.Record(protocols.Sample{Sent: l.sendTimes[c][done.ID], Finished: l.env.Now()})
+	delete(l.sendTimes[c], done.ID)
 	l.issue(c)
 }
 
@@ -196,7 +196,7 @@ func runHotStuff(t testing.TB, cfg Config, n, outstanding, payload int, warm, d 
 	for i := range n {
 		h := s.addHost(HostSpec{Place: 0})
 		_, err := s.AddNode(NodeSpec{ID: protocols.NodeID(i), Host: h, New: func() []protocols.Node {
-			return []protocols.Node{&hotStuffNode{n: n, self: i, proposed: map[uint64]bool{}, blocks: map[uint64][]uint64{}, votes: map[uint64]int{}, all: protocols.Replicas(n), replySize: payload}}
+			return []protocols.Node{&hotStuffNode{replicaCount: n, self: i, proposed: map[uint64]bool{}, blocks: map[uint64][]uint64{}, votes: map[uint64]int{}, replicas: protocols.Replicas(n), replySize: payload}}
 		}})
 		require.NoError(t, err)
 	}
@@ -209,8 +209,8 @@ func runHotStuff(t testing.TB, cfg Config, n, outstanding, payload int, warm, d 
 			Host: h, First: protocols.FirstClient + protocols.NodeID(8*k), Count: 8, Load: &hotStuffLoad{outstanding: outstanding}, Outstanding: outstanding,
 			New: func(id protocols.NodeID) protocols.Client {
 				return &hotStuffClient{
-					f: protocols.MaxByzantine(n), self: uint64(id - protocols.FirstClient), replies: map[uint64]int{},
-					all: protocols.Replicas(n), size: payload,
+					maxFaulty: protocols.MaxByzantine(n), self: uint64(id - protocols.FirstClient), replies: map[uint64]int{},
+					replicas: protocols.Replicas(n), payloadSize: payload,
 				}
 			},
 			Record: func(x protocols.Sample) {

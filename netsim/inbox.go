@@ -4,14 +4,16 @@ package netsim
 
 // inboxItem is an input that waits for a lane to handle it.
 type inboxItem struct {
-	readyAt    int64
-	key        uint64 // orders items with equal readyAt; see Sim.tieKey
-	kind       itemKind
-	flags      uint32
-	endpoint   int32  // receiving endpoint
-	src        int32  // sending endpoint of a network message
-	ref        uint32 // handle of the payload, local message, timer slot or signature check
-	generation uint32 // for a timer, its generation; for a message, 1 + the handle of its verdicts, or 0
+	readyAt  int64
+	key      uint64 // orders items with equal readyAt; see Sim.tieKey
+	kind     itemKind
+	flags    uint32
+	endpoint int32  // receiving endpoint
+	src      int32  // sending endpoint of a network message
+	ref      uint32 // handle of the payload, local message, timer slot or signature check
+	// generation is the generation of a timer's slot. For a message, it is instead 1 plus the handle of the message's
+	// verdicts, or 0 if none are stored.
+	generation uint32
 }
 
 type itemKind uint8
@@ -21,7 +23,7 @@ const (
 	itemLocal
 	itemTimer
 	itemStart
-	itemLoad
+	itemLoadTimer
 	itemCheck
 )
 

@@ -128,7 +128,7 @@ func (s *Sim) onFault(i uint32, phase int32) {
 		}
 		x.maxLogBytes = x.maxLogBytes[:0]
 		for _, p := range x.procs {
-			x.maxLogBytes = append(x.maxLogBytes, min(p.logBytes()+x.Room, unlimited-1))
+			x.maxLogBytes = append(x.maxLogBytes, min(p.logBytes()+x.Room, unlimitedLogBytes-1))
 			s.applyDiskFaults(p)
 		}
 	case FaultLoss:
@@ -157,16 +157,16 @@ func (s *Sim) onFault(i uint32, phase int32) {
 			s.applyHostFaults(p.host)
 		}
 	}
-	s.faults.activeOnLinks = s.faults.activeOnLinks[:0]
+	s.faults.activeLinkFaults = s.faults.activeLinkFaults[:0]
 	for _, y := range s.faults.all {
-		if y.active && y.isLink() {
-			s.faults.activeOnLinks = append(s.faults.activeOnLinks, y)
+		if y.active && y.isLinkFault() {
+			s.faults.activeLinkFaults = append(s.faults.activeLinkFaults, y)
 		}
 	}
 	// Apply capacity limits from the highest rate to the lowest, regardless of their order in the plan. Messages that
 	// wait for a slow link then do not delay other messages on a faster link.
-	slices.SortStableFunc(s.faults.activeOnLinks, func(a, b *faultState) int { return cmp.Compare(b.Rate, a.Rate) })
-	if len(s.observers.ofSystem) > 0 && (!begin || x.Kind == FaultResume) {
+	slices.SortStableFunc(s.faults.activeLinkFaults, func(a, b *faultState) int { return cmp.Compare(b.Rate, a.Rate) })
+	if len(s.observers.systemObservers) > 0 && (!begin || x.Kind == FaultResume) {
 		s.reportHealedLinks(x)
 	}
 }

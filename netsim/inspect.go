@@ -20,7 +20,7 @@ type Transit struct {
 	Size             int // size of the encoded frame in bytes
 }
 
-func (s *Sim) transit(pl *payload, dst int32) Transit {
+func (s *Sim) describeTransit(pl *payload, dst int32) Transit {
 	twin := func(ep int32) bool { spec := s.endpoints[ep].proc.spec; return spec != nil && spec.Twin }
 	return Transit{
 		At: protocols.Time(s.now), From: pl.from, To: s.endpoints[dst].id, FromTwin: twin(pl.src), ToTwin: twin(dst),
@@ -31,7 +31,7 @@ func (s *Sim) transit(pl *payload, dst int32) Transit {
 func (s *Sim) reportStep(it *inboxItem, received bool) {
 	t := Transit{To: s.endpoints[it.endpoint].id}
 	if received {
-		t = s.transit(s.slabs.payloads.get(it.ref), it.endpoint)
+		t = s.describeTransit(s.slabs.payloads.get(it.ref), it.endpoint)
 	}
 	t.At = protocols.Time(s.current.start)
 	s.cfg.OnStep(t)

@@ -15,12 +15,12 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// delaysOf sends one small message per period, and returns their sorted one-way delays.
-func delaysOf(t *testing.T, cfg Config, count int, period time.Duration) (delays []time.Duration) {
+// measureOneWayDelays sends one small message per period, and returns their sorted one-way delays.
+func measureOneWayDelays(t *testing.T, cfg Config, count int, period time.Duration) (delays []time.Duration) {
 	cfg.NoRing = true
 	s := newTestSim(t, cfg)
-	s.add(0, flood(count, 1, period, 1, 0))
-	s.add(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+	s.addStubNode(0, newBurstSender(count, 1, period, 1, 0))
+	s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 		delays = append(delays, p.env.Now().Sub(1)-time.Duration(m.(*msg).Seq-1)*period)
 	}})
 	s.run(time.Duration(count)*period + time.Hour)
@@ -46,7 +46,7 @@ func TestDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 				count  int
 			}{{20 * p99, 50_000}, {p99 / 4, 200_000}, {p99 / 40, 1_500_000}} {
 				t.Run(fmt.Sprint(name, " ", transport, " ", c.period), func(t *testing.T) {
-					d := delaysOf(t, Config{Transport: transport, Topology: top}, c.count, c.period)
+					d := measureOneWayDelays(t, Config{Transport: transport, Topology: top}, c.count, c.period)
 					t.Logf("median %v of %v, p99 %v of %v", d[len(d)/2], median, d[len(d)*99/100], p99)
 					require.InEpsilon(t, median, d[len(d)/2], 0.1)
 					require.InEpsilon(t, p99, d[len(d)*99/100], 0.2)
@@ -57,7 +57,7 @@ func TestDelayKeepsItsQuantilesAtEveryRate(t *testing.T) {
 }
 
 func TestInjectedJitterKeepsItsMedianAtAHighRate(t *testing.T) {
-	d := delaysOf(t, Config{Faults: []Fault{{Kind: FaultDelay, Jitter: 100 * ms}}}, 100_000, 2*ms)
+	d := measureOneWayDelays(t, Config{Faults: []Fault{{Kind: FaultDelay, Jitter: 100 * ms}}}, 100_000, 2*ms)
 	require.InEpsilon(t, 51*ms, d[len(d)/2], 0.15)
 }
 
@@ -66,13 +66,13 @@ func TestOnlyIndependentJitterReordersCloseDatagrams(t *testing.T) {
 		top := jitteredTopology(1, ms, 10*ms, 0)
 		top.IndependentJitter = independent
 		s := newTestSim(t, Config{Transport: Datagram, Topology: top})
-		s.add(0, flood(1000, 1, 1, 1, 0))
-		var a arrivals
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(0, newBurstSender(1000, 1, 1, 1, 0))
+		var a arrivalRecorder
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		s.run(time.Second)
 		inversions := 0
 		for i := 1; i < 1000; i++ {
-			if a.seq[i] < a.seq[i-1] {
+			if a.seqs[i] < a.seqs[i-1] {
 				inversions++
 			}
 		}

@@ -18,25 +18,27 @@ type lane struct {
 	node     protocols.Node
 	env      protocols.Env
 
-	bounded               protocols.Bounded // the node, if its memory bounds are checked; otherwise nil
+	boundedNode           protocols.Bounded // the node, if its memory bounds are checked; otherwise nil
 	stepsSinceBoundsCheck int
 
 	busyUntil      int64
 	inbox          inbox
-	earlyStepCount int           // steps executed early since the lane was last found idle
-	earlySteps     earlyStepRing // maintained only if an observer can stop the run
-	timers         timerHeap
-	wakeTimes      []int64 // times of the pending evWake events, latest first
+	earlyStepCount int // steps executed early since the lane was last found idle
+	// earlySteps lets rewindTrace undo early steps. It is maintained only if an observer can stop the run.
+	earlySteps earlyStepRing
+	timers     timerHeap
+	wakeTimes  []int64 // times of the pending evWake events, latest first
 
-	// outputSeq orders simultaneous outputs. It restarts after lastOutputAt, unless keepOutputSeq is set because
-	// outputs of an earlier step may still leave later: the lane has logged a record or restarted.
+	// outputSeq orders simultaneous outputs. It is reset when a step starts after lastOutputAt. keepOutputSeq disables
+	// the reset once the lane has logged a record or restarted, because outputs of earlier steps may then still be
+	// waiting.
 	outputSeq     uint32
 	lastOutputAt  int64
 	keepOutputSeq bool
 
-	held    heldOutputs
-	flushes flushTable
-	log     laneLog
+	heldOutputs heldOutputs
+	flushes     flushTable
+	log         laneLog
 }
 
 // belowEarlyStepLimit reports whether the lane may handle another message early. Such messages bypass the inbox, so
@@ -124,7 +126,7 @@ func (s *Sim) runLane(l *lane) {
 // cancelled ones.
 func (s *Sim) hasDueItem(l *lane) bool {
 	for !l.blockedOnDisk(s) {
-		for l.timers.len() > 0 && l.timers.min() <= s.now {
+		for l.timers.len() > 0 && l.timers.earliestDeadline() <= s.now {
 			s.enqueueExpiredTimer(l)
 		}
 		if l.inbox.count == 0 {
@@ -134,7 +136,7 @@ func (s *Sim) hasDueItem(l *lane) bool {
 		if s.earliestStart(l, f) > s.now {
 			break
 		}
-		if (f.kind == itemTimer || f.kind == itemLoad) && !l.timers.isLive(f.ref, f.generation) {
+		if (f.kind == itemTimer || f.kind == itemLoadTimer) && !l.timers.isLive(f.ref, f.generation) {
 			l.inbox.popFront() // the timer was cancelled while it waited in the inbox
 			continue
 		}
@@ -146,11 +148,13 @@ func (s *Sim) hasDueItem(l *lane) bool {
 // scheduleNextWake schedules a wake-up for the lane's next timer or inbox item.
 func (s *Sim) scheduleNextWake(l *lane) {
 	if l.blockedOnDisk(s) {
-		return // markDurable wakes the lane; an expired timer would otherwise wake it endlessly at this instant
+		// markDurable wakes the lane when the sync completes. Scheduling a wake-up for an expired timer here would wake
+		// the blocked lane endlessly at this instant.
+		return
 	}
 	next := int64(math.MaxInt64)
 	if l.timers.len() > 0 {
-		next = l.timers.min()
+		next = l.timers.earliestDeadline()
 	}
 	if l.inbox.count > 0 {
 		next = min(next, s.earliestStart(l, l.inbox.front()))
@@ -165,5 +169,3 @@ func (s *Sim) onWake(l *lane) {
 	l.wakeTimes = l.wakeTimes[:len(l.wakeTimes)-1]
 	s.runLane(l)
 }
-
-// timer is an entry of a timerHeap.

@@ -31,7 +31,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 	p.inboundCopies = 0
 	tearPosition := uint64(0) // position of the last unsynced record that survives
 	if torn && len(p.lanes) > 1 {
-		tearPosition = s.drawTearPosition(p)
+		tearPosition = s.drawTornWritePosition(p)
 	}
 	for _, l := range p.lanes {
 		for l.inbox.count > 0 {
@@ -42,44 +42,44 @@ func (s *Sim) crash(p *proc, torn bool) {
 				s.releasePayload(it.ref)
 				s.takeVerdicts(it.generation)
 			case itemLocal:
-				*s.slabs.locals.get(it.ref) = localMessage{}
-				s.slabs.locals.put(it.ref)
+				*s.slabs.localMessages.get(it.ref) = localMessage{}
+				s.slabs.localMessages.put(it.ref)
 			case itemCheck:
 				*s.slabs.checks.get(it.ref) = signatureCheck{}
 				s.slabs.checks.put(it.ref)
 			}
 		}
-		for i := l.held.head; i < len(l.held.outputs); i++ {
-			o := &l.held.outputs[i]
+		for i := l.heldOutputs.head; i < len(l.heldOutputs.outputs); i++ {
+			o := &l.heldOutputs.outputs[i]
 			if o.kind == outLocal {
-				*s.slabs.locals.get(o.ref) = localMessage{}
-				s.slabs.locals.put(o.ref)
+				*s.slabs.localMessages.get(o.ref) = localMessage{}
+				s.slabs.localMessages.put(o.ref)
 				continue
 			}
-			p.stats.Drops[DropCrash] += uint64(o.copies)
-			s.releasePayloadN(o.ref, o.copies)
+			p.stats.Drops[DropCrash] += uint64(o.recipientCount)
+			s.releasePayloadN(o.ref, o.recipientCount)
 		}
-		clear(l.held.outputs)
-		l.held.outputs, l.held.head, l.held.localCount = l.held.outputs[:0], 0, 0
+		clear(l.heldOutputs.outputs)
+		l.heldOutputs.outputs, l.heldOutputs.head, l.heldOutputs.localCount = l.heldOutputs.outputs[:0], 0, 0
 		l.timers.clear()
-		lastSurviving := l.log.durable
-		switch pending := l.log.appended - l.log.durable; {
-		case !torn || l.log.appended <= l.log.durable:
+		lastSurviving := l.log.durableSeq
+		switch pending := l.log.appendedSeq - l.log.durableSeq; {
+		case !torn || l.log.appendedSeq <= l.log.durableSeq:
 		case len(p.lanes) > 1:
 			lastSurviving = l.log.lastSeqUpTo(tearPosition)
-			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durable
+			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durableSeq
 		default:
-			lastSurviving += uniformBelow(s.draw(drawTorn, p.id, int32(l.index), uint64(p.incarnation)), pending+1)
-			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durable
+			lastSurviving += uniformBelow(s.draw(drawTornWrite, p.id, int32(l.index), uint64(p.incarnation)), pending+1)
+			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durableSeq
 		}
 		l.log.crash(lastSurviving, false)
 		l.busyUntil, l.lastOutputAt = s.now, s.now
-		l.node, l.env, l.bounded = nil, nil, nil
+		l.node, l.env, l.boundedNode = nil, nil, nil
 	}
 	stalled := p.pause.heldJobs
 	p.pause.heldJobs = nil
 	for _, ref := range stalled {
-		s.runJob(ref) // drops the remaining copies, because the process is down
+		s.runSendJob(ref) // drops the remaining copies, because the process is down
 	}
 	for i := range p.pause.heldEvents {
 		switch e := &p.pause.heldEvents[i]; e.kind & 0xff {
@@ -93,7 +93,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 		}
 	}
 	p.pause.heldEvents = nil
-	p.notices.byKey, p.notices.list, p.notices.pending = nil, nil, 0
+	p.notices.byKey, p.notices.list, p.notices.pendingCount = nil, nil, 0
 	s.disconnect(p)
 	if p.pool != nil {
 		p.pool.crash()
@@ -102,13 +102,13 @@ func (s *Sim) crash(p *proc, torn bool) {
 	for i := range h.egress.transmissions {
 		t := &h.egress.transmissions[i]
 		if t.lastPacketAt > s.now && s.endpoints[t.src].proc == p {
-			for _, c := range t.copies[:t.copyCount] {
+			for _, c := range t.arrivalIDs[:t.arrivalCount] {
 				s.abortCopy(c)
 			}
-			t.copyCount = 0
+			t.arrivalCount = 0
 		}
 	}
-	p.uplink = uplink{}
+	p.uplink = uplinkEstimator{}
 	if len(h.procs) == 1 {
 		if s.cfg.Transport != TCP { // with TCP, closeFlows has already emptied the queues
 			h.tx.busyUntil, h.tx.remainder = min(h.tx.busyUntil, s.now), 0
@@ -142,7 +142,7 @@ func (s *Sim) abortCopy(c copyID) {
 			return
 		}
 	}
-	s.inFlight.aborted[c] = struct{}{}
+	s.inFlight.abortedCopies[c] = struct{}{}
 }
 
 // recoverProc restarts a process that is down. wipe erases its log; with amnesia, a wiped process boots as Fresh.
@@ -153,7 +153,8 @@ func (s *Sim) recoverProc(p *proc, wipe, amnesia bool) {
 	if r := p.firstUnreadableRecord(); r != nil && !wipe {
 		wipe = true
 		s.traceFault(p.node,
-			fmt.Sprintf("node %d finds its record %s %s and starts without its log", p.node, s.typeName(r), r.state))
+			fmt.Sprintf("node %d finds its record %s %s and starts without its log", p.node, s.logRecordTypeName(r),
+				r.state))
 	}
 	p.down, p.disk.causedCrash = false, false
 	p.disk.wiped = p.disk.wiped || wipe // cleared by markDurable
@@ -222,8 +223,8 @@ func (s *Sim) resume(p *proc) {
 	stalled := p.pause.heldJobs
 	p.pause.heldJobs = nil
 	for _, ref := range stalled {
-		s.slabs.jobs.get(ref).notBefore = s.now
-		s.runJob(ref)
+		s.slabs.sendJobs.get(ref).notBefore = s.now
+		s.runSendJob(ref)
 	}
 	for _, l := range p.lanes {
 		l.busyUntil = max(l.busyUntil, s.now)

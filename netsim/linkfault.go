@@ -12,16 +12,17 @@ import (
 
 // inFlightFaults tracks the consequences of faults for the copies in flight. It is used only with Sim.trackCopies.
 type inFlightFaults struct {
-	effects          linkEffects         // effects on the copy that is departing; zero between departures
+	// effects holds the effects of link faults on the copy that is departing. It is zero between departures.
+	effects          linkEffects
 	newArrivals      []copyID            // arrivals scheduled for the copy that is departing
 	staleCopies      int                 // copies in flight that a crash may have invalidated
-	aborted          map[copyID]struct{} // copies whose sender crashed while transmitting them
+	abortedCopies    map[copyID]struct{} // copies whose sender crashed while transmitting them
 	unreportedLosses map[uint64]uint64   // losses not yet reported to the receiver, by pair of endpoints
 }
 
 // mayReportLoss reports whether an earlier fault can still cause a loss notice.
 func (f *inFlightFaults) mayReportLoss() bool {
-	return f.staleCopies != 0 || len(f.unreportedLosses) > 0 || len(f.aborted) > 0
+	return f.staleCopies != 0 || len(f.unreportedLosses) > 0 || len(f.abortedCopies) > 0
 }
 
 // linkEffects is the combined effect of the active link faults on one message.
@@ -40,9 +41,9 @@ type linkEffects struct {
 	rateLimited   bool // a FaultCapacity applies
 }
 
-// effectsOn combines the active link faults that apply to a message between two processes.
-func (plan *faultPlan) effectsOn(src, dst *proc, mt *protocols.MessageType) (fx linkEffects) {
-	for _, x := range plan.activeOnLinks {
+// linkEffectsBetween combines the active link faults that apply to a message between two processes.
+func (plan *faultPlan) linkEffectsBetween(src, dst *proc, mt *protocols.MessageType) (fx linkEffects) {
+	for _, x := range plan.activeLinkFaults {
 		if !x.affectsLink(src, dst) || len(x.Messages) > 0 && !slices.Contains(x.Messages, mt.Name) {
 			continue
 		}
@@ -76,11 +77,11 @@ func (plan *faultPlan) effectsOn(src, dst *proc, mt *protocols.MessageType) (fx 
 
 // affectsLink reports whether a link fault applies to messages from src to dst.
 func (x *faultState) affectsLink(src, dst *proc) bool {
-	if x.group != nil {
-		a, b := x.group[src.id], x.group[dst.id]
+	if x.partitionGroup != nil {
+		a, b := x.partitionGroup[src.id], x.partitionGroup[dst.id]
 		return a != 0 && b != 0 && a != b
 	}
-	return x.from[src.id] && x.to[dst.id] || !x.OneWay && x.from[dst.id] && x.to[src.id]
+	return x.inNodes[src.id] && x.inPeers[dst.id] || !x.OneWay && x.inNodes[dst.id] && x.inPeers[src.id]
 }
 
 // endTime returns when the fault ends, or endOfTime if it is permanent.
@@ -95,7 +96,7 @@ func (x *faultState) endTime() int64 {
 // last link, or false if a queue is full. Copies that are still queued when a fault ends are released at that time.
 func (s *Sim) applyCapacityLimits(pl *payload, dst int32, at int64) (int64, bool) {
 	src := s.endpoints[pl.src].proc
-	for _, x := range s.faults.activeOnLinks {
+	for _, x := range s.faults.activeLinkFaults {
 		if x.Kind != FaultCapacity || at >= x.endTime() || !x.affectsLink(src, s.endpoints[dst].proc) {
 			continue
 		}
@@ -113,9 +114,10 @@ func (s *Sim) applyCapacityLimits(pl *payload, dst int32, at int64) (int64, bool
 // transmission is a multi-packet copy that a NIC is sending. A crash of the sender aborts it.
 type transmission struct {
 	src, dst     int32
-	lastPacketAt int64     // departure time of the last packet
-	copies       [2]copyID // its scheduled arrivals: none if it is lost, two if it is duplicated
-	copyCount    int
+	lastPacketAt int64 // departure time of the last packet
+	// arrivalIDs identifies the copy's scheduled arrivals. A lost copy has none, and a duplicated copy has two.
+	arrivalIDs   [2]copyID
+	arrivalCount int
 }
 
 // copyID identifies the scheduled arrival of a copy.
@@ -153,13 +155,14 @@ func (s *Sim) tryDepartEarly(ref uint32, pl *payload, dst int32, dep int64, flag
 		s.cfg.Sink != nil || s.cfg.Mode != Auto {
 		return false
 	}
-	if s.trace.ring != nil && s.cfg.Transport == Datagram { // the ring must record a loss at its true time
+	// A datagram may be lost, and the trace ring must record that loss at the actual departure time.
+	if s.trace.ring != nil && s.cfg.Transport == Datagram {
 		return false
 	}
 	var fx linkEffects
 	at := dep
-	if len(s.faults.activeOnLinks) > 0 {
-		if fx = s.faults.effectsOn(src, to, pl.msgType); fx.partitioned || fx.rateLimited {
+	if len(s.faults.activeLinkFaults) > 0 {
+		if fx = s.faults.linkEffectsBetween(src, to, pl.msgType); fx.partitioned || fx.rateLimited {
 			return false
 		}
 		at = s.delayAndCorrupt(&fx, pl, dst, dep, &flags)
@@ -168,13 +171,14 @@ func (s *Sim) tryDepartEarly(ref uint32, pl *payload, dst int32, dep int64, flag
 	return true
 }
 
-// depart sends a copy along its path. The copy leaves the NIC at dep, and link faults hold it until at.
+// depart sends a copy along its path. The copy leaves the NIC at the time dep. The argument at is when it enters the
+// path, after any delay by link faults.
 func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx linkEffects, dep, at int64, flags, seq uint32) {
 	flags = flags&^(0xff<<16) | (s.endpoints[dst].proc.incarnation&0xff)<<16
 	fx.postponed = at > dep
 	s.inFlight.effects = fx
 	s.inFlight.newArrivals = s.inFlight.newArrivals[:0]
-	src, gap := pl.src, pl.packetSpan
+	src, gap := pl.src, pl.firstToLastPacketTime
 	path := s.pathAt(src, dst, at)
 	s.propagate(ref, pl, dst, path, at+path.Floor, flags, seq)
 	s.inFlight.effects = linkEffects{}
@@ -183,7 +187,7 @@ func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx linkEffects, dep, at
 		h.egress.transmissions = slices.DeleteFunc(h.egress.transmissions,
 			func(t transmission) bool { return t.lastPacketAt <= s.now })
 		t := transmission{src: src, dst: dst, lastPacketAt: saturatingAdd(dep, gap)}
-		t.copyCount = copy(t.copies[:], s.inFlight.newArrivals)
+		t.arrivalCount = copy(t.arrivalIDs[:], s.inFlight.newArrivals)
 		h.egress.transmissions = append(h.egress.transmissions, t)
 	}
 }
@@ -191,20 +195,21 @@ func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx linkEffects, dep, at
 // applyLinkFaults applies the link faults to a copy that departs now. It returns when the copy enters its path, or
 // false if the copy was dropped.
 func (s *Sim) applyLinkFaults(ref uint32, pl *payload, dst int32, flags *uint32) (fx linkEffects, at int64, ok bool) {
-	if s.cfg.Filter != nil && !s.cfg.Filter(s.transit(pl, dst)) {
+	if s.cfg.Filter != nil && !s.cfg.Filter(s.describeTransit(pl, dst)) {
 		s.dropCopy(ref, pl, dst, DropPartition)
 		return fx, 0, false
 	}
-	if len(s.faults.activeOnLinks) == 0 {
+	if len(s.faults.activeLinkFaults) == 0 {
 		return fx, s.now, true
 	}
-	fx = s.faults.effectsOn(s.endpoints[pl.src].proc, s.endpoints[dst].proc, pl.msgType)
+	fx = s.faults.linkEffectsBetween(s.endpoints[pl.src].proc, s.endpoints[dst].proc, pl.msgType)
 	if fx.partitioned {
 		s.dropCopy(ref, pl, dst, DropPartition)
 		return fx, 0, false
 	}
 	at = s.now
-	if fx.rateLimited { // applied before a clog, so that clogged messages do not occupy the limited link
+	// Rate limits apply before clogs, so that messages held by a clog do not occupy the rate-limited link.
+	if fx.rateLimited {
 		if at, ok = s.applyCapacityLimits(pl, dst, at); !ok {
 			s.dropCopy(ref, pl, dst, DropSendQueue)
 			return fx, 0, false
@@ -220,7 +225,7 @@ func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64,
 	if fx.hasDelay {
 		at = s.applyDelayFaults(fx.jitter, pl, dst, at)
 	}
-	if fx.corruptPPM > 0 && chance(s.draw(drawCorrupt, pl.src, dst, pl.counter), fx.corruptPPM) {
+	if fx.corruptPPM > 0 && occursWithPPM(s.draw(drawCorrupt, pl.src, dst, pl.sendNumber), fx.corruptPPM) {
 		*flags |= flagCorrupt
 	}
 	return at
@@ -231,11 +236,11 @@ func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64,
 func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64) int64 {
 	var drawn int64
 	if d := jitter.Uniform(maxJitter); s.cfg.Topology.IndependentJitter {
-		drawn = d.Sample(s.draw(drawDelay, pl.src, dst, pl.counter))
+		drawn = d.Sample(s.draw(drawDelay, pl.src, dst, pl.sendNumber))
 	} else if d > 0 {
 		drawn = jitter.Delay(d, s.draw(drawDelay, s.endpoints[pl.src].hostID, s.endpoints[dst].hostID, 0), at)
 	}
-	for _, x := range s.faults.activeOnLinks {
+	for _, x := range s.faults.activeLinkFaults {
 		if x.Kind != FaultDelay || !x.affectsLink(s.endpoints[pl.src].proc, s.endpoints[dst].proc) {
 			continue
 		}
@@ -257,19 +262,19 @@ func (s *Sim) applyLoopbackFaults(ref uint32, pl *payload, dst int32, key uint64
 	if !ok {
 		return false
 	}
-	seq := uint32(key) & (1<<seqBits - 1)
+	seq := uint32(key) & (1<<tieKeySeqBits - 1)
 	s.inFlight.effects = fx
 	switch {
 	case s.cfg.Transport == Datagram:
 		s.propagateDatagram(ref, pl, dst, &loopbackPath, at, *flags|flagFaultsApplied, seq)
 		s.inFlight.effects = linkEffects{}
 		return false
-	case s.cfg.Transport == TCP && chance(s.draw(drawTCP, pl.src, dst, pl.counter), fx.lossPPM):
+	case s.cfg.Transport == TCP && occursWithPPM(s.draw(drawTCPLoss, pl.src, dst, pl.sendNumber), fx.lossPPM):
 		at = saturatingAdd(at, tcp.MinRTO) // connections within a host are not modelled by packet
 	}
 	s.inFlight.effects = linkEffects{}
-	if at > s.now || *s.connectionCell(&s.conns.lastArrival, pl, dst) >= at {
-		s.scheduleArrival(ref, pl, dst, s.orderedArrival(pl, dst, at), *flags|flagFaultsApplied, seq)
+	if at > s.now || *s.connectionBusyUntil(&s.conns.lastArrival, pl, dst) >= at {
+		s.scheduleArrival(ref, pl, dst, s.inOrderArrivalTime(pl, dst, at), *flags|flagFaultsApplied, seq)
 		return false
 	}
 	return true
@@ -278,10 +283,10 @@ func (s *Sim) applyLoopbackFaults(ref uint32, pl *payload, dst int32, key uint64
 // acceptArrival drops a copy and returns false if a crash of the sender or receiver has invalidated it. Otherwise it
 // notifies the receiver of earlier losses from the same sender.
 func (s *Sim) acceptArrival(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32) bool {
-	if len(s.inFlight.aborted) > 0 {
+	if len(s.inFlight.abortedCopies) > 0 {
 		k := copyID{key, src, dst}
-		if _, gone := s.inFlight.aborted[k]; gone {
-			delete(s.inFlight.aborted, k)
+		if _, gone := s.inFlight.abortedCopies[k]; gone {
+			delete(s.inFlight.abortedCopies, k)
 			s.dropCopy(ref, pl, dst, DropCrash)
 			return false
 		}

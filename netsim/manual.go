@@ -46,7 +46,7 @@ func (s *Sim) Held() []Held {
 		x := &s.scheduler.awaitingRelease[i]
 		pl := s.slabs.payloads.get(x.ref)
 		out = append(out, Held{
-			ID: uint64(x.number), From: pl.from, To: s.endpoints[x.dst].id, Path: pl.path, Type: pl.msgType,
+			ID: uint64(x.sendNumber), From: pl.from, To: s.endpoints[x.dst].id, Path: pl.path, Type: pl.msgType,
 			Message: pl.msg,
 		})
 	}
@@ -55,7 +55,7 @@ func (s *Sim) Held() []Held {
 
 // Release lets a held message arrive at the current time: the next Run delivers it.
 func (s *Sim) Release(id uint64) error {
-	x, err := s.takeHeld(id)
+	x, err := s.takeHeldMessage(id)
 	if err != nil {
 		return err
 	}
@@ -66,17 +66,17 @@ func (s *Sim) Release(id uint64) error {
 
 // Discard drops a held message without a notice.
 func (s *Sim) Discard(id uint64) error {
-	x, err := s.takeHeld(id)
+	x, err := s.takeHeldMessage(id)
 	if err == nil {
 		s.releasePayload(x.ref)
 	}
 	return err
 }
 
-func (s *Sim) takeHeld(id uint64) (x heldCopy, err error) {
+func (s *Sim) takeHeldMessage(id uint64) (x heldCopy, err error) {
 	if s.scheduler != nil {
 		list := s.scheduler.awaitingRelease
-		if i := slices.IndexFunc(list, func(x heldCopy) bool { return uint64(x.number) == id }); i >= 0 {
+		if i := slices.IndexFunc(list, func(x heldCopy) bool { return uint64(x.sendNumber) == id }); i >= 0 {
 			x = list[i]
 			s.scheduler.awaitingRelease = slices.Delete(list, i, i+1)
 			return x, nil

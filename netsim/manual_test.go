@@ -14,15 +14,15 @@ import (
 // The caller can deliver held messages in an order that no delay would produce, and can discard them.
 func TestManualDeliveryReordersAndDiscards(t *testing.T) {
 	s := newTestSim(t, Config{Manual: true})
-	got := new(arrivals)
-	s.add(0, &stubNode{receive: got.receive})
-	s.add(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	got := new(arrivalRecorder)
+	s.addStubNode(0, &stubNode{receive: got.receive})
+	s.addStubNode(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for seq := range uint64(3) {
 			p.send(0, seq, 0)
 		}
 	}})
 	s.run(time.Second)
-	require.Empty(t, got.seq, "nothing arrives by itself")
+	require.Empty(t, got.seqs, "nothing arrives by itself")
 	held := s.Held()
 	require.Len(t, held, 3)
 	require.Equal(t, protocols.NodeID(1), held[2].From)
@@ -32,8 +32,8 @@ func TestManualDeliveryReordersAndDiscards(t *testing.T) {
 	require.NoError(t, s.Discard(held[0].ID))
 	require.NoError(t, s.Release(held[1].ID))
 	s.run(3 * time.Second)
-	require.Equal(t, []uint64{2, 1}, got.seq)
-	require.Equal(t, []protocols.Time{protocols.Time(time.Second), protocols.Time(2 * time.Second)}, got.at)
+	require.Equal(t, []uint64{2, 1}, got.seqs)
+	require.Equal(t, []protocols.Time{protocols.Time(time.Second), protocols.Time(2 * time.Second)}, got.times)
 	require.Empty(t, s.Held())
 	require.ErrorContains(t, s.Release(held[0].ID), "no message with id 1 is held")
 }

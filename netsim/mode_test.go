@@ -51,7 +51,7 @@ func TestModesGiveTheSameTrace(t *testing.T) {
 					if jit > 0 {
 						base.Topology = jitteredTopology(3, 250*time.Microsecond, jit, 1e9)
 					}
-					tune := func(r *pbftNode) { r.log = logs }
+					tune := func(r *pbftNode) { r.logsRecords = logs }
 					run := func(change func(*Config)) (string, uint64) {
 						cfg := base
 						change(&cfg)
@@ -107,11 +107,11 @@ func TestModesAgreeOnMessageOrder(t *testing.T) {
 		add func(s *testSim)
 	}{
 		"classes on a lossy path": {Config{Transport: Datagram, Topology: lossy}, func(s *testSim) {
-			s.add(0, every(ms, func(p *stubNode) {
+			s.addStubNode(0, every(ms, func(p *stubNode) {
 				p.env.Send(1, &msg{tag: tagRequest})
 				p.env.Send(1, &msg{tag: tagPrepare})
 			}))
-			s.add(1, &stubNode{})
+			s.addStubNode(1, &stubNode{})
 		}},
 		"a broadcast to clients of one process": {Config{Topology: jitteredTopology(1, 250*us, 200*us, 0)}, func(s *testSim) {
 			g := replicasAndClients(0, 9)
@@ -119,16 +119,16 @@ func TestModesAgreeOnMessageOrder(t *testing.T) {
 				Host: s.addHost(HostSpec{}), First: g[0], Count: len(g),
 				New: func(protocols.NodeID) protocols.Client { return &pbftClient{} },
 			}))
-			s.add(0, every(ms, func(p *stubNode) { p.env.Multicast(g, &msg{tag: tagPrepare}) }))
+			s.addStubNode(0, every(ms, func(p *stubNode) { p.env.Multicast(g, &msg{tag: tagPrepare}) }))
 		}},
 		"a short message behind a long one at a NIC without rate": {Config{Topology: mixed}, func(s *testSim) {
-			s.add(0, &stubNode{})
-			s.addOn(s.addHost(HostSpec{Place: 1}), 1, every(ms, func(p *stubNode) { p.send(0, 1, 9000) }))
-			s.addOn(s.addHost(HostSpec{Place: 1}), 2, every(ms+100*us, func(p *stubNode) { p.send(0, 2, 0) }))
+			s.addStubNode(0, &stubNode{})
+			s.addStubNodeOnHost(s.addHost(HostSpec{Place: 1}), 1, every(ms, func(p *stubNode) { p.send(0, 1, 9000) }))
+			s.addStubNodeOnHost(s.addHost(HostSpec{Place: 1}), 2, every(ms+100*us, func(p *stubNode) { p.send(0, 2, 0) }))
 		}},
 		"many messages in a nanosecond": {Config{Topology: flatTopology(1, 250*us, 1e13)}, func(s *testSim) {
-			s.add(0, flood(2000, 40, 1, 1, 0))
-			s.add(1, &stubNode{})
+			s.addStubNode(0, newBurstSender(2000, 40, 1, 1, 0))
+			s.addStubNode(1, &stubNode{})
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -172,8 +172,8 @@ func requireSameTraceInAllModes(t *testing.T, base Config, run func(Config) stri
 // randomNode is a lane that randomly sends, posts, logs, checks signatures and sets timers.
 type randomNode struct {
 	env         protocols.Env
-	all         protocols.Group
-	lanes       int
+	allNodes    protocols.Group
+	laneCount   int
 	actionsLeft int
 	timer       protocols.TimerID
 }
@@ -183,21 +183,21 @@ func (c *randomNode) Start(env protocols.Env, _ protocols.Boot) {
 	c.timer = env.SetTimer(time.Duration(1+env.Rand().IntN(300_000)), 0, 0)
 }
 
-func (c *randomNode) Timeout(protocols.Timer) { c.act() }
+func (c *randomNode) Timeout(protocols.Timer) { c.performRandomActions() }
 
 func (c *randomNode) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if x, ok := m.(*msg); ok {
 		c.env.Auth().Digest(x.Data)
 	}
 	if c.env.Rand().IntN(3) == 0 {
-		c.act()
+		c.performRandomActions()
 	}
 }
 
 // Invoke implements protocols.Client.
 func (c *randomNode) Invoke(uint64, []byte) {}
 
-func (c *randomNode) act() {
+func (c *randomNode) performRandomActions() {
 	if c.actionsLeft--; c.actionsLeft < 0 {
 		return
 	}
@@ -211,11 +211,11 @@ func (c *randomNode) act() {
 	for range 1 + r.IntN(3) {
 		switch r.IntN(9) {
 		case 0, 1:
-			c.env.Multicast(c.all, m)
+			c.env.Multicast(c.allNodes, m)
 		case 2:
-			c.env.Send(c.all[r.IntN(len(c.all))], m)
+			c.env.Send(c.allNodes[r.IntN(len(c.allNodes))], m)
 		case 3:
-			c.env.Post(r.IntN(c.lanes), m)
+			c.env.Post(r.IntN(c.laneCount), m)
 		case 4:
 			c.env.CancelTimer(c.timer)
 			c.timer = c.env.SetTimer(time.Duration(1+r.IntN(500_000)), 1, 2)
@@ -226,14 +226,14 @@ func (c *randomNode) act() {
 		case 7:
 			c.env.Check(m.Seq, make([]protocols.SigCheck, r.IntN(3)))
 		case 8:
-			c.env.Sub("inner").Multicast(c.all, m)
+			c.env.Sub("inner").Multicast(c.allNodes, m)
 		}
 	}
 	c.env.SetTimer(time.Duration(1+r.IntN(200_000)), 0, 0)
 }
 
-// drawWake draws random wake-up costs, or nil.
-func drawWake(t *rapid.T) *profile.Wake {
+// drawWakeCosts draws random wake-up costs, or nil.
+func drawWakeCosts(t *rapid.T) *profile.Wake {
 	if !rapid.Bool().Draw(t, "wake") {
 		return nil
 	}
@@ -264,7 +264,7 @@ func addRandomClients(s *Sim, all protocols.Group, clients int) error {
 	}
 	replicas := all[:len(all)-clients]
 	return s.AddClients(ClientsSpec{Host: h, First: protocols.FirstClient, Count: clients, New: func(protocols.NodeID) protocols.Client {
-		return &randomNode{all: replicas, lanes: 1, actionsLeft: 15}
+		return &randomNode{allNodes: replicas, laneCount: 1, actionsLeft: 15}
 	}})
 }
 
@@ -280,7 +280,7 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 		down := rapid.SampledFrom([]int64{rate, 0, 1e9}).Draw(t, "down at the first place")
 		jitter := rapid.SampledFrom([]time.Duration{0, 1, 10 * us, 3 * ms}).Draw(t, "jitter")
 		costs := rapid.SampledFrom([]int{0, 1, 2}).Draw(t, "costs")
-		wake := drawWake(t)
+		wake := drawWakeCosts(t)
 		seed := rapid.Uint64().Draw(t, "seed")
 		clients := rapid.IntRange(0, 3).Draw(t, "clients")
 		all := replicasAndClients(n, clients)
@@ -312,7 +312,7 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 				if _, err := s.AddNode(NodeSpec{ID: protocols.NodeID(i), Host: h, New: func() []protocols.Node {
 					var out []protocols.Node
 					for range lanes {
-						out = append(out, &randomNode{all: all, lanes: lanes, actionsLeft: 15})
+						out = append(out, &randomNode{allNodes: all, laneCount: lanes, actionsLeft: 15})
 					}
 					return out
 				}}); err != nil {
@@ -354,17 +354,17 @@ func TestModesAgreeOnRandomPrograms(t *testing.T) {
 // requireNoLeaks checks that a quiescent run holds no events, messages or timers.
 func requireNoLeaks(t require.TestingT, s *Sim) {
 	require.Zero(t, s.queue.len(), "events")
-	require.Zero(t, s.slabs.payloads.live, "payloads")
-	require.Zero(t, s.slabs.locals.live, "local messages")
-	require.Zero(t, s.slabs.jobs.live, "jobs")
-	require.Zero(t, s.slabs.streams.live, "streams")
-	require.Zero(t, s.slabs.checks.live, "checks")
-	require.Zero(t, s.slabs.verdicts.live, "verdicts")
+	require.Zero(t, s.slabs.payloads.liveCount, "payloads")
+	require.Zero(t, s.slabs.localMessages.liveCount, "local messages")
+	require.Zero(t, s.slabs.sendJobs.liveCount, "jobs")
+	require.Zero(t, s.slabs.streams.liveCount, "streams")
+	require.Zero(t, s.slabs.checks.liveCount, "checks")
+	require.Zero(t, s.slabs.verdicts.liveCount, "verdicts")
 	for _, l := range s.lanes {
 		require.Zero(t, l.inbox.count, "inbox")
-		require.Zero(t, l.held.localCount, "pending")
+		require.Zero(t, l.heldOutputs.localCount, "pending")
 		require.Empty(t, l.wakeTimes)
-		require.Zero(t, len(l.held.outputs)-l.held.head, "held outputs")
+		require.Zero(t, len(l.heldOutputs.outputs)-l.heldOutputs.head, "held outputs")
 		require.Zero(t, l.timers.len())
 	}
 }
@@ -380,7 +380,7 @@ func TestRandomFaults(t *testing.T) {
 		down := rapid.SampledFrom([]int64{rate, 0, 1e9}).Draw(t, "down at the first place")
 		jitter := rapid.SampledFrom([]time.Duration{0, 1, 50 * us}).Draw(t, "jitter")
 		costs := rapid.IntRange(0, 2).Draw(t, "costs")
-		wake := drawWake(t)
+		wake := drawWakeCosts(t)
 		seed := rapid.Uint64().Draw(t, "seed")
 		transport := rapid.SampledFrom([]Transport{Stream, Datagram, TCP}).Draw(t, "transport")
 		clients := rapid.IntRange(0, 3).Draw(t, "clients")
@@ -388,7 +388,7 @@ func TestRandomFaults(t *testing.T) {
 		var faults []Fault
 		for range rapid.IntRange(1, 6).Draw(t, "faults") {
 			f := Fault{
-				Kind: FaultKind(rapid.IntRange(1, int(lastFault)-1).Draw(t, "kind")),
+				Kind: FaultKind(rapid.IntRange(1, int(faultKindLimit)-1).Draw(t, "kind")),
 				At:   protocols.Time(rapid.Int64Range(0, int64(3*ms)).Draw(t, "at")),
 				For:  time.Duration(rapid.Int64Range(1, int64(2*ms)).Draw(t, "for")),
 			}
@@ -449,7 +449,7 @@ func TestRandomFaults(t *testing.T) {
 				_, err = s.AddNode(NodeSpec{ID: protocols.NodeID(i), Host: h, New: func() []protocols.Node {
 					var out []protocols.Node
 					for range lanes {
-						out = append(out, &randomNode{all: all, lanes: lanes, actionsLeft: 15})
+						out = append(out, &randomNode{allNodes: all, laneCount: lanes, actionsLeft: 15})
 					}
 					return out
 				}})
@@ -500,7 +500,7 @@ func TestEarlyProcessingMatchesExactUnderFaults(t *testing.T) {
 			modes(t, func(m Mode) string {
 				s := newTestSim(t, Config{Mode: m, Topology: flatTopology(1, 5*ms, 1e7), Faults: []Fault{f}})
 				// Node 0 is receiving a long message while its own messages are in flight to node 2.
-				s.add(0, &stubNode{
+				s.addStubNode(0, &stubNode{
 					start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 					timeout: func(p *stubNode, _ protocols.Timer) {
 						for i := range 9 {
@@ -508,8 +508,8 @@ func TestEarlyProcessingMatchesExactUnderFaults(t *testing.T) {
 						}
 					},
 				})
-				s.add(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(0, 1, 10_000) }})
-				s.add(2, &stubNode{})
+				s.addStubNode(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(0, 1, 10_000) }})
+				s.addStubNode(2, &stubNode{})
 				return s.run(time.Second).TraceHash
 			})
 		})
@@ -520,8 +520,8 @@ func TestEarlyProcessingMatchesExactUnderFaults(t *testing.T) {
 				s := newTestSim(t, Config{
 					Seed: seed, Mode: m, Profile: testProfile(), Faults: []Fault{{Kind: FaultCrash, Nodes: ids(0)}},
 				})
-				s.add(0, &stubNode{})
-				s.add(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+				s.addStubNode(0, &stubNode{})
+				s.addStubNode(1, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 					p.send(0, 1, 0)
 					p.env.Post(0, &msg{tag: tagRequest})
 				}})
@@ -537,16 +537,18 @@ func TestEarlyProcessingMatchesExactUnderFaults(t *testing.T) {
 	})
 }
 
-// stopAfter ends a run at the nth event.
-type stopAfter struct {
-	n    int
-	seen int
+// eventCountStopper ends a run at the nth event.
+type eventCountStopper struct {
+	eventLimit int
+	eventCount int
 }
 
-func (o *stopAfter) Observe(protocols.Time, protocols.NodeID, *protocols.Event) { o.seen++ }
-func (o *stopAfter) Finish(protocols.Time) []protocols.Violation                { return nil }
-func (o *stopAfter) Stopped() string {
-	if o.seen >= o.n {
+func (o *eventCountStopper) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {
+	o.eventCount++
+}
+func (o *eventCountStopper) Finish(protocols.Time) []protocols.Violation { return nil }
+func (o *eventCountStopper) Stopped() string {
+	if o.eventCount >= o.eventLimit {
 		return "enough"
 	}
 	return ""
@@ -562,7 +564,7 @@ func TestModesAgreeOnStoppedRuns(t *testing.T) {
 		} {
 			run := func(change func(*Config)) (string, protocols.Time) {
 				cfg := cfg
-				cfg.Observers = []protocols.Observer{&stopAfter{n: n}}
+				cfg.Observers = []protocols.Observer{&eventCountStopper{eventLimit: n}}
 				change(&cfg)
 				s, err := newPBFTSim(cfg, 7, 9, nil)
 				require.NoError(t, err)
@@ -593,7 +595,7 @@ func TestModesAgreeOnStoppedRuns(t *testing.T) {
 	}
 	// After a Stop between two calls to Run, no further step runs.
 	s := newTestSim(t, Config{})
-	s.add(0, ticker(ms))
+	s.addStubNode(0, newPeriodicSender(ms))
 	steps := s.run(10 * ms).Steps
 	s.Stop("by hand")
 	require.Equal(t, steps, s.run(20*ms).Steps)
@@ -611,9 +613,9 @@ func TestModesAgreeAtTheInboxLimit(t *testing.T) {
 				Inbox: inbox, Mode: mode, Transport: Datagram, Topology: jitteredTopology(1, ms, jitter+1, rate),
 			})
 			free := HostSpec{Profile: &profile.Profile{}}
-			s.addOn(s.addHost(free), 0, flood(300, burst, 7*ms, 2, 100))
-			s.addOn(s.addHost(free), 1, flood(300, burst, 5*ms, 2, 10))
-			s.addOn(s.addHost(HostSpec{Profile: stepProfile(step)}), 2, &stubNode{})
+			s.addStubNodeOnHost(s.addHost(free), 0, newBurstSender(300, burst, 7*ms, 2, 100))
+			s.addStubNodeOnHost(s.addHost(free), 1, newBurstSender(300, burst, 5*ms, 2, 10))
+			s.addStubNodeOnHost(s.addHost(HostSpec{Profile: stepProfile(step)}), 2, &stubNode{})
 			st := s.run(time.Second)
 			return st.TraceHash, st.Nodes[2].Drops[DropInbox]
 		}

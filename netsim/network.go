@@ -20,19 +20,21 @@ type egressState struct {
 	pendingJobs       int            // unfinished send jobs
 	pendingDepartures int            // scheduled evDepart events
 	transmissions     []transmission // multi-packet copies that a crash could still abort
-	seq               uint32         // last transmitSeq of a shared NIC; otherwise the last departureSeq
-	seqTime           int64          // instant whose departures departureSeq is numbering
+	// seq is the last number issued by transmitSeq if several lanes share the NIC, and otherwise by departureSeq.
+	seq uint32
+	// seqTime is the time of the latest departure. departureSeq restarts its numbering when that time advances.
+	seqTime int64
 }
 
 // sendJob is an output whose copies reach the NIC by separate events, each when its CPU work is done.
 type sendJob struct {
 	output
 	recipients groupIter
-	sent       int64 // copies transmitted so far
+	sentCopies int64 // copies transmitted so far
 	lane       int32
 	notBefore  int64 // earliest time at which a copy may leave
 	dst        int32 // recipient of the next copy
-	fair       bool  // all copies are sent together by transmitRoundRobin
+	roundRobin bool  // all copies are sent together by transmitRoundRobin
 }
 
 // dispatchOutput sends an output that does not have to wait for the disk.
@@ -40,7 +42,7 @@ func (s *Sim) dispatchOutput(l *lane, o *output) {
 	switch o.kind {
 	case outLocal:
 		s.deliverLocal(l, o, max(o.workDoneAt+ceilNanos(o.offsetPicos), s.current.start))
-	case outUnicast, outGroup:
+	case outUnicast, outMulticast:
 		s.sendCopies(l, o, 0)
 	}
 }
@@ -48,12 +50,12 @@ func (s *Sim) dispatchOutput(l *lane, o *output) {
 // sendCopies sends the copies of an output over the network, no earlier than notBefore.
 func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
 	pl := s.slabs.payloads.get(o.ref)
-	if len(s.observers.ofSends) > 0 && (pl.msgType.Once != nil || pl.msgType.Evidence != nil) {
+	if len(s.observers.sendObservers) > 0 && (pl.msgType.Once != nil || pl.msgType.Evidence != nil) {
 		s.reportSent(pl, o.workDoneAt)
 	}
 	h := l.host
-	last := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos*int64(o.copies)), notBefore)
-	fair := o.kind == outGroup && s.cfg.Sched == Fair && pl.packetSpan > 0
+	last := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos*int64(o.recipientCount)), notBefore)
+	fair := o.kind == outMulticast && s.cfg.Sched == Fair && pl.firstToLastPacketTime > 0
 	ready := last
 	if fair { // the copies leave together, as soon as the first is ready
 		ready = max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos), notBefore)
@@ -62,9 +64,9 @@ func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
 	// outputs that it already holds.
 	if (s.trackCopies || h.sharedNIC) && (ready > s.now || l.proc.pause.active) && !s.canTransmitEarly(l, last) {
 		h.egress.pendingJobs++
-		ref, j := s.slabs.jobs.take()
-		*j = sendJob{output: *o, lane: l.id, notBefore: notBefore, dst: o.to, fair: fair}
-		if o.kind == outGroup {
+		ref, j := s.slabs.sendJobs.take()
+		*j = sendJob{output: *o, lane: l.id, notBefore: notBefore, dst: o.to, roundRobin: fair}
+		if o.kind == outMulticast {
 			j.recipients = s.iterateGroup(o.group, pl)
 			all := j.recipients
 			j.dst, _ = j.recipients.next(s)
@@ -72,7 +74,7 @@ func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
 				j.recipients = all
 			}
 		}
-		s.runJob(ref)
+		s.runSendJob(ref)
 		return
 	}
 	class := pl.msgType.Class
@@ -117,8 +119,8 @@ func (s *Sim) canTransmitEarly(l *lane, last int64) bool {
 func (s *Sim) transmitRoundRobin(o *output, pl *payload, h *host, it groupIter, notBefore int64) {
 	q, r := serialisationTime(h.maxPacketBytes, h.tx.rate)
 	// rest is the time to send all packets after the first round. Every copy spans that time.
-	rest := int64(min(arith.MulDiv(uint64(pl.packetSpan), uint64(o.copies), 1), uint64(endOfTime)))
-	pl.packetSpan = rest
+	rest := int64(min(arith.MulDiv(uint64(pl.firstToLastPacketTime), uint64(o.recipientCount), 1), uint64(endOfTime)))
+	pl.firstToLastPacketTime = rest
 	for k := int64(1); ; k++ {
 		dst, ok := it.next(s)
 		if !ok {
@@ -134,23 +136,23 @@ func (s *Sim) transmitRoundRobin(o *output, pl *payload, h *host, it groupIter, 
 	h.tx.busyUntil = saturatingAdd(h.tx.busyUntil, rest)
 }
 
-// runJob transmits the copies of a job that are ready and waits for the rest.
-func (s *Sim) runJob(ref uint32) {
-	j := s.slabs.jobs.get(ref)
+// runSendJob transmits the copies of a job that are ready and waits for the rest.
+func (s *Sim) runSendJob(ref uint32) {
+	j := s.slabs.sendJobs.get(ref)
 	l := s.lanes[j.lane]
 	p := l.proc
 	for {
 		if p.incarnation != j.incarnation || p.down { // the sender crashed before the remaining copies left
 			pl := s.slabs.payloads.get(j.ref)
-			n := j.copies - int32(j.sent)
+			n := j.recipientCount - int32(j.sentCopies)
 			p.stats.Drops[DropCrash] += uint64(n)
-			pl.refs -= n - 1
+			pl.refCount -= n - 1
 			s.releasePayload(j.ref)
-			s.slabs.jobs.put(ref)
+			s.slabs.sendJobs.put(ref)
 			l.host.egress.pendingJobs--
 			return
 		}
-		ready := max(j.workDoneAt+ceilNanos(j.offsetPicos+(j.sent+1)*j.copyPicos), j.notBefore)
+		ready := max(j.workDoneAt+ceilNanos(j.offsetPicos+(j.sentCopies+1)*j.copyPicos), j.notBefore)
 		// Even a paused process waits until the copy is ready, so that its held jobs stay in sending order.
 		if ready > s.now {
 			pl := s.slabs.payloads.get(j.ref)
@@ -165,17 +167,17 @@ func (s *Sim) runJob(ref uint32) {
 			return
 		}
 		pl := s.slabs.payloads.get(j.ref)
-		if j.fair {
+		if j.roundRobin {
 			s.transmitRoundRobin(&j.output, pl, l.host, j.recipients, j.notBefore)
-			s.slabs.jobs.put(ref)
+			s.slabs.sendJobs.put(ref)
 			l.host.egress.pendingJobs--
 			return
 		}
 		s.transmit(j.ref, pl, j.dst, s.now)
-		j = s.slabs.jobs.get(ref)
-		j.sent++
-		if j.sent == int64(j.copies) {
-			s.slabs.jobs.put(ref)
+		j = s.slabs.sendJobs.get(ref)
+		j.sentCopies++
+		if j.sentCopies == int64(j.recipientCount) {
+			s.slabs.sendJobs.put(ref)
 			l.host.egress.pendingJobs--
 			return
 		}
@@ -189,7 +191,8 @@ func (s *Sim) transmit(ref uint32, pl *payload, dst int32, ready int64) {
 	flags := s.flagsOf(pl, dst)
 	if s.endpoints[dst].host == h {
 		at, seq := max(ready, s.now), s.transmitSeq(h, pl)
-		if s.cfg.Transport == Datagram && !s.trackCopies { // otherwise applyLoopbackFaults propagates the datagram
+		// In runs that track copies, applyLoopbackFaults calls propagateDatagram instead.
+		if s.cfg.Transport == Datagram && !s.trackCopies {
 			s.propagateDatagram(ref, pl, dst, &loopbackPath, at, flags|flagLoopback, seq)
 			return
 		}
@@ -252,7 +255,7 @@ func (h *host) transmitSeqOf(pl *payload, e *event) uint32 {
 // scheduleDeparture sends a copy, whose last packet departs at dep, over its path.
 func (s *Sim) scheduleDeparture(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) {
 	h := s.endpoints[pl.src].host
-	at := dep - pl.packetSpan
+	at := dep - pl.firstToLastPacketTime
 	if s.trackCopies {
 		at = max(at, s.now)
 		if s.tryDepartEarly(ref, pl, dst, at, flags, seq) {
@@ -284,12 +287,12 @@ func (s *Sim) propagate(ref uint32, pl *payload, dst int32, path *pathInfo, at i
 		s.propagateDatagram(ref, pl, dst, path, at, flags, seq)
 		return
 	}
-	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.counter)
+	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.sendNumber)
 	switch {
 	case path.Jitter != nil || s.inFlight.effects.postponed || s.paths.phases != nil:
-		at = s.orderedArrival(pl, dst, at)
-	case s.trackCopies && *s.connectionCell(&s.conns.lastArrival, pl, dst) >= at: // a fault has delayed an earlier copy
-		at = s.orderedArrival(pl, dst, at)
+		at = s.inOrderArrivalTime(pl, dst, at)
+	case s.trackCopies && *s.connectionBusyUntil(&s.conns.lastArrival, pl, dst) >= at: // a fault has delayed an earlier copy
+		at = s.inOrderArrivalTime(pl, dst, at)
 	}
 	s.scheduleArrival(ref, pl, dst, at, flags, seq)
 }

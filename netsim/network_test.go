@@ -16,8 +16,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// flood sends numbered messages, several at a time.
-func flood(count, burst int, period time.Duration, to protocols.NodeID, size int) *stubNode {
+// newBurstSender sends numbered messages, several at a time.
+func newBurstSender(count, burst int, period time.Duration, to protocols.NodeID, size int) *stubNode {
 	n := uint64(0)
 	return &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(1, 0, 0) },
@@ -38,12 +38,12 @@ func TestConnectionsKeepOrderUnderJitter(t *testing.T) {
 	for _, transport := range []Transport{Stream, TCP} {
 		for _, rate := range []int64{0, 1e9} {
 			s := newTestSim(t, Config{Transport: transport, Topology: jitteredTopology(1, ms, 10*ms, rate)})
-			s.add(0, flood(5000, 3, 100*us, 1, 500))
-			var a arrivals
-			s.add(1, &stubNode{receive: a.receive})
+			s.addStubNode(0, newBurstSender(5000, 3, 100*us, 1, 500))
+			var a arrivalRecorder
+			s.addStubNode(1, &stubNode{receive: a.receive})
 			s.run(time.Second)
-			require.Len(t, a.seq, 5001)
-			require.IsIncreasing(t, a.seq)
+			require.Len(t, a.seqs, 5001)
+			require.IsIncreasing(t, a.seqs)
 		}
 	}
 }
@@ -57,15 +57,15 @@ func TestDatagramLossDuplicationAndReordering(t *testing.T) {
 	}
 	s := newTestSim(t, cfg)
 	const count = 40_000
-	s.add(0, flood(count, 1, 100*us, 1, 0))
+	s.addStubNode(0, newBurstSender(count, 1, 100*us, 1, 0))
 	var h arrivalsAndNotices
-	s.add(1, &stubNode{receive: h.receive})
+	s.addStubNode(1, &stubNode{receive: h.receive})
 	st := s.run(time.Minute)
 	seen := map[uint64]int{}
 	disorder := 0
-	for i, q := range h.seq {
+	for i, q := range h.seqs {
 		seen[q]++
-		if i > 0 && q < h.seq[i-1] {
+		if i > 0 && q < h.seqs[i-1] {
 			disorder++
 		}
 	}
@@ -93,16 +93,16 @@ func TestDatagramLossDuplicationAndReordering(t *testing.T) {
 func TestLossFault(t *testing.T) {
 	for _, transport := range []Transport{Datagram, TCP} {
 		s := newTestSim(t, Config{Transport: transport, Faults: []Fault{{Kind: FaultLoss, PPM: 100_000}}})
-		s.add(0, flood(2000, 1, ms, 1, 0))
-		var a arrivals
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(0, newBurstSender(2000, 1, ms, 1, 0))
+		var a arrivalRecorder
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		s.run(time.Hour)
 		if transport == Datagram {
-			require.InDelta(t, 1800, len(a.seq), 60)
+			require.InDelta(t, 1800, len(a.seqs), 60)
 			continue
 		}
-		require.Len(t, a.seq, 2000)
-		require.IsIncreasing(t, a.seq)
+		require.Len(t, a.seqs, 2000)
+		require.IsIncreasing(t, a.seqs)
 	}
 }
 
@@ -113,8 +113,8 @@ func TestTCPSlowStart(t *testing.T) {
 	for _, c := range []struct{ size, rounds int }{{1000, 0}, {14_000, 0}, {100_000, 2}, {1_000_000, 6}} {
 		s := newTestSim(t, Config{Transport: TCP, Topology: flatTopology(1, delay, 0)})
 		sent := []time.Duration{0, 130 * ms, 2 * time.Second}
-		var a arrivals
-		s.add(0, &stubNode{
+		var a arrivalRecorder
+		s.addStubNode(0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) {
 				for _, d := range sent {
 					p.env.SetTimer(d+1, 0, 0)
@@ -122,10 +122,10 @@ func TestTCPSlowStart(t *testing.T) {
 			},
 			timeout: func(p *stubNode, _ protocols.Timer) { p.send(1, 0, c.size) },
 		})
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		s.run(10 * time.Second)
 		var took []int
-		for i, at := range a.at {
+		for i, at := range a.times {
 			took = append(took, int(math.Round(float64(at.Sub(protocols.Time(sent[i]))-delay)/float64(2*delay))))
 		}
 		require.Equal(t, c.rounds, took[0], "%d bytes, cold", c.size)
@@ -139,12 +139,12 @@ func TestTCPThroughputUnderLoss(t *testing.T) {
 	top := flatTopology(1, 60*ms, 1e9)
 	top.Paths[0][0].LossPPM = 10_000
 	s := newTestSim(t, Config{Transport: TCP, Topology: top})
-	s.add(0, flood(3000, 1, ms, 1, 1300))
-	var a arrivals
-	s.add(1, &stubNode{receive: a.receive})
+	s.addStubNode(0, newBurstSender(3000, 1, ms, 1, 1300))
+	var a arrivalRecorder
+	s.addStubNode(1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
-	require.Len(t, a.at, 3000)
-	rate := float64(2000*(1300+60)) / a.at[2999].Sub(a.at[999]).Seconds()
+	require.Len(t, a.times, 3000)
+	rate := float64(2000*(1300+60)) / a.times[2999].Sub(a.times[999]).Seconds()
 	require.InEpsilon(t, 147_000, rate, 0.15)
 }
 
@@ -159,15 +159,15 @@ func TestNICQueueIsBounded(t *testing.T) {
 			narrow, wide = wide, &topology.Link{Down: 1e6, Queue: 50_000}
 		}
 		a, b := arrivalsAndNotices{}, arrivalsAndNotices{}
-		p := flood(100, 100, ms, 1, 1000)
+		p := newBurstSender(100, 100, ms, 1, 1000)
 		p.receive = a.receive
-		s.addOn(s.addHost(HostSpec{Link: narrow}), 0, p)
-		s.addOn(s.addHost(HostSpec{Link: wide}), 1, &stubNode{receive: b.receive})
+		s.addStubNodeOnHost(s.addHost(HostSpec{Link: narrow}), 0, p)
+		s.addStubNodeOnHost(s.addHost(HostSpec{Link: wide}), 1, &stubNode{receive: b.receive})
 		st := s.run(time.Minute)
 		lost := st.Nodes[0].Drops[DropSendQueue] + st.Nodes[1].Drops[DropRecvQueue]
 		require.InDelta(t, 100-44, lost, 4)
-		require.EqualValues(t, 100, len(b.seq)+int(lost))
-		require.IsIncreasing(t, b.seq)
+		require.EqualValues(t, 100, len(b.seqs)+int(lost))
+		require.IsIncreasing(t, b.seqs)
 		for _, h := range []arrivalsAndNotices{a, b} {
 			total := uint64(0)
 			for _, n := range h.notices {
@@ -182,13 +182,13 @@ func TestNICQueueIsBounded(t *testing.T) {
 func TestInboxIsBounded(t *testing.T) {
 	for _, mode := range []Mode{Exact, Fast} {
 		s := newTestSim(t, Config{Inbox: 20, Mode: mode, Profile: &profile.Profile{StepBase: int64(ms) * 1000}})
-		s.addOn(s.addHost(HostSpec{Profile: &profile.Profile{}}), 0, flood(100, 100, ms, 1, 0))
+		s.addStubNodeOnHost(s.addHost(HostSpec{Profile: &profile.Profile{}}), 0, newBurstSender(100, 100, ms, 1, 0))
 		var h arrivalsAndNotices
-		s.add(1, &stubNode{receive: h.receive})
+		s.addStubNode(1, &stubNode{receive: h.receive})
 		st := s.run(time.Minute)
 		accepted := map[Mode]int{Exact: 21, Fast: 40}[mode]
 		require.EqualValues(t, 100-accepted, st.Nodes[1].Drops[DropInbox], mode)
-		require.Len(t, h.seq, accepted)
+		require.Len(t, h.seqs, accepted)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestBroadcastsRotate(t *testing.T) {
 				}
 			}
 		}
-		s.addOn(s.addHost(HostSpec{Place: i % 3}), i, p)
+		s.addStubNodeOnHost(s.addHost(HostSpec{Place: i % 3}), i, p)
 	}
 	s.run(time.Minute)
 	require.Len(t, got, rounds)
@@ -246,9 +246,9 @@ func TestIndependentJitterDistribution(t *testing.T) {
 	top.Paths[0][0].Jitter, top.IndependentJitter = q, true
 	s := newTestSim(t, Config{Transport: Datagram, Topology: top})
 	const count = 50_000
-	s.add(0, flood(count, 1, 100*us, 1, 0))
+	s.addStubNode(0, newBurstSender(count, 1, 100*us, 1, 0))
 	var d []int64
-	s.add(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+	s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 		d = append(d, int64(p.env.Now())-int64(m.(*msg).Seq-1)*int64(100*us)-1-int64(ms))
 	}})
 	s.run(time.Minute)
@@ -267,36 +267,36 @@ func TestLoopbackBypassesTheNIC(t *testing.T) {
 		Topology: flatTopology(1, ms, 1e6), Profile: &profile.Profile{Send: profile.IO{Message: 5e6}, StepBase: 7e6},
 	})
 	h := s.addHost(HostSpec{})
-	s.addOn(h, 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 1000) }})
-	var a arrivals
-	s.addOn(h, 1, &stubNode{receive: a.receive})
+	s.addStubNodeOnHost(h, 0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 1000) }})
+	var a arrivalRecorder
+	s.addStubNodeOnHost(h, 1, &stubNode{receive: a.receive})
 	st := s.run(time.Second)
-	require.Equal(t, []protocols.Time{5000}, a.at)
+	require.Equal(t, []protocols.Time{5000}, a.times)
 	require.EqualValues(t, 5000, st.Nodes[0].CPU)
 	require.EqualValues(t, 7000, st.Nodes[1].CPU)
 
 	// Loopback messages leak no state in a run with faults.
 	s = newTestSim(t, Config{Interactive: true})
 	h = s.addHost(HostSpec{})
-	s.addOn(h, 0, flood(1000, 1, ms, 1, 0))
-	s.addOn(h, 1, &stubNode{})
+	s.addStubNodeOnHost(h, 0, newBurstSender(1000, 1, ms, 1, 0))
+	s.addStubNodeOnHost(h, 1, &stubNode{})
 	s.run(2 * time.Second)
 	require.LessOrEqual(t, len(s.inFlight.newArrivals), 2)
-	require.Zero(t, s.slabs.payloads.live)
+	require.Zero(t, s.slabs.payloads.liveCount)
 }
 
 // Twins share a node id, and messages to that id reach both.
 func TestTwinsBothReceiveMessages(t *testing.T) {
 	s := newTestSim(t, Config{})
-	var a, b arrivals
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	var a, b arrivalRecorder
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		p.send(1, 1, 0)
 		p.env.Multicast(protocols.Replicas(2), &msg{tag: tagPrepare, Seq: 2})
 	}})
 	one := &stubNode{receive: a.receive, start: func(p *stubNode, _ protocols.Boot) {
 		p.env.Multicast(protocols.Replicas(2), &msg{tag: tagPrepare, Seq: 3})
 	}}
-	s.add(1, one)
+	s.addStubNode(1, one)
 	h := s.addHost(HostSpec{})
 	_, err := s.AddNode(NodeSpec{
 		ID: 1, Host: h, New: func() []protocols.Node { return []protocols.Node{&stubNode{receive: b.receive}} },
@@ -308,8 +308,8 @@ func TestTwinsBothReceiveMessages(t *testing.T) {
 	})
 	require.NoError(t, err)
 	s.run(time.Second)
-	require.ElementsMatch(t, []uint64{1, 2}, a.seq)
-	require.ElementsMatch(t, []uint64{1, 2}, b.seq)
+	require.ElementsMatch(t, []uint64{1, 2}, a.seqs)
+	require.ElementsMatch(t, []uint64{1, 2}, b.seqs)
 }
 
 // The messages of one flush are framed as one byte stream: 16 messages of 1,000 B take twelve TCP segments and one TLS
@@ -337,12 +337,12 @@ func TestAFlushIsOneStreamOfBytes(t *testing.T) {
 
 	// In a run: 20 messages of one step are a flush of 16 and one of 4.
 	s := newTestSim(t, Config{})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for i := range uint64(20) {
 			p.send(1, i, 900)
 		}
 	}})
-	s.add(1, &stubNode{})
+	s.addStubNode(1, &stubNode{})
 	sent := s.run(time.Second).Nodes[0].Sent[protocols.ClassOrder]
 	frame := int(sent.Bytes) / 20
 	require.Equal(t, uint64(WireBytes(Stream, 1500, 0, 16*frame)+WireBytes(Stream, 1500, 0, 4*frame)), sent.Wire)
@@ -359,8 +359,8 @@ func TestMTUDeterminesHeadersAndLoss(t *testing.T) {
 		top.Paths[0][0].LossPPM, top.Paths[0][0].Burst = 100_000, 1
 		s := newTestSim(t, Config{Transport: Datagram, Topology: top})
 		// A message takes six packets with an MTU of 1500, and one with 9000.
-		s.addOn(s.addHost(HostSpec{Link: &topology.Link{MTU: mtu}}), 0, flood(1000, 1, ms, 1, 8000))
-		s.add(1, &stubNode{})
+		s.addStubNodeOnHost(s.addHost(HostSpec{Link: &topology.Link{MTU: mtu}}), 0, newBurstSender(1000, 1, ms, 1, 8000))
+		s.addStubNode(1, &stubNode{})
 		require.InDelta(t, loss, int(s.run(time.Minute).Nodes[1].Drops[DropLoss]), 60)
 	}
 	s := newTestSim(t, Config{})
@@ -381,12 +381,12 @@ func TestTCPThroughputOnLTEM(t *testing.T) {
 	rtt := 2 * p.Quantile(500_000)
 	s := newTestSim(t, Config{Transport: TCP, Topology: top})
 	wide := HostSpec{Link: &topology.Link{}}
-	s.addOn(s.addHost(wide), 0, flood(3000, 1, ms, 1, 1300))
-	var a arrivals
-	s.addOn(s.addHost(wide), 1, &stubNode{receive: a.receive})
+	s.addStubNodeOnHost(s.addHost(wide), 0, newBurstSender(3000, 1, ms, 1, 1300))
+	var a arrivalRecorder
+	s.addStubNodeOnHost(s.addHost(wide), 1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
-	require.Len(t, a.at, 3000)
-	rate := float64(2000*(1300+60)) / a.at[2999].Sub(a.at[999]).Seconds()
+	require.Len(t, a.times, 3000)
+	rate := float64(2000*(1300+60)) / a.times[2999].Sub(a.times[999]).Seconds()
 	ceiling := 1.22 * 1448 / (float64(rtt) / 1e9 * math.Sqrt(float64(p.LossPPM)/1e6))
 	require.InEpsilon(t, ceiling, rate, 0.2)
 }
@@ -398,11 +398,11 @@ func TestDatagramsWithinAHost(t *testing.T) {
 		cfg.Transport = Datagram
 		s := newTestSim(t, cfg)
 		h := s.addHost(HostSpec{})
-		s.addOn(h, 0, flood(count, 1, 100*us, 1, 0))
-		var a arrivals
-		s.addOn(h, 1, &stubNode{receive: a.receive})
+		s.addStubNodeOnHost(h, 0, newBurstSender(count, 1, 100*us, 1, 0))
+		var a arrivalRecorder
+		s.addStubNodeOnHost(h, 1, &stubNode{receive: a.receive})
 		st = s.run(time.Second)
-		return a.seq, st
+		return a.seqs, st
 	}
 	disorder := func(seq []uint64) (n int) {
 		for i := 1; i < len(seq); i++ {
@@ -429,13 +429,13 @@ func TestDatagramsWithinAHost(t *testing.T) {
 
 	s := newTestSim(t, Config{Transport: TCP, Faults: []Fault{{Kind: FaultLoss, PPM: 50_000}}})
 	h := s.addHost(HostSpec{})
-	s.addOn(h, 0, flood(100, 1, time.Second, 1, 0))
-	var a arrivals
-	s.addOn(h, 1, &stubNode{receive: a.receive})
+	s.addStubNodeOnHost(h, 0, newBurstSender(100, 1, time.Second, 1, 0))
+	var a arrivalRecorder
+	s.addStubNodeOnHost(h, 1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
-	require.Len(t, a.seq, 100)
+	require.Len(t, a.seqs, 100)
 	late := 0
-	for i, at := range a.at {
+	for i, at := range a.times {
 		if at >= protocols.Time(time.Duration(i)*time.Second)+tcp.MinRTO {
 			late++
 		}

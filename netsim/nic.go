@@ -12,7 +12,7 @@ type nic struct {
 	remainder uint64 // fraction of a nanosecond after busyUntil, in units of 1/rate
 }
 
-const bitNanos = 8e9 // bits per byte times nanoseconds per second
+const bitsPerByteTimesNanosPerSecond = 8e9 // bits per byte times nanoseconds per second
 
 // serialisationTime returns bytes*8e9/rate, in ns, as quotient and remainder, saturating at endOfTime. The product
 // needs 128 bits above 2.3 GB. With a rate limit the result is at least 1 ns, so that even terabit links transmit in
@@ -21,7 +21,7 @@ func serialisationTime(bytes int64, rate uint64) (q, r uint64) {
 	if rate == 0 {
 		return 0, 0
 	}
-	hi, lo := bits.Mul64(uint64(bytes), bitNanos)
+	hi, lo := bits.Mul64(uint64(bytes), bitsPerByteTimesNanosPerSecond)
 	if hi == 0 {
 		if lo < rate {
 			return 1, 0
@@ -37,8 +37,8 @@ func serialisationTime(bytes int64, rate uint64) (q, r uint64) {
 	return q, r
 }
 
-// serve queues a transmission that can start at ready and takes q + r/rate ns. It returns the completion time, rounded
-// down.
+// serve queues a transmission that can start at the time ready and takes q + r/rate ns. It returns the completion time,
+// rounded down.
 func (n *nic) serve(ready int64, q, r uint64) int64 {
 	if ready > n.busyUntil {
 		n.busyUntil, n.remainder = ready, 0

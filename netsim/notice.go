@@ -16,9 +16,9 @@ const maxNotices = 1 << 12
 
 // noticeTable rate-limits the notices of one incarnation of a process. byKey and list hold the same entries.
 type noticeTable struct {
-	byKey   map[noticeKey]*noticeState
-	list    []*noticeState
-	pending int // entries with a scheduled evNotice
+	byKey        map[noticeKey]*noticeState
+	list         []*noticeState
+	pendingCount int // entries with a scheduled evNotice
 }
 
 type noticeKey struct {
@@ -70,7 +70,7 @@ func (s *Sim) notifyN(ep int32, peer protocols.NodeID, kind protocols.NoticeKind
 	}
 	if !st.pending {
 		st.pending = true
-		p.notices.pending++
+		p.notices.pendingCount++
 		s.push(p.host, event{
 			at: st.notBefore, key: s.tieKey(p.id, 0, saltNotice, st.notBefore, st.index), src: p.id,
 			dst: int32(p.incarnation), kind: evNotice, ref: st.index,
@@ -86,12 +86,12 @@ func (s *Sim) onNotice(e *event) {
 	}
 	st := p.notices.list[e.ref]
 	st.pending = false
-	p.notices.pending--
+	p.notices.pendingCount--
 	s.deliverNotice(p, st, s.now)
 }
 
 func (s *Sim) deliverNotice(p *proc, st *noticeState, now int64) {
-	ref, lo := s.slabs.locals.take()
+	ref, lo := s.slabs.localMessages.take()
 	*lo = localMessage{
 		msg: &protocols.Notice{Kind: st.kind, Peer: st.peer, Count: st.count}, fromLane: -1, endpoint: st.endpoint,
 		incarnation: p.incarnation,

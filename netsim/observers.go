@@ -17,13 +17,13 @@ type Restarter interface {
 
 // observerSet groups Config.Observers by the optional interfaces that they implement. The lists are fixed by New.
 type observerSet struct {
-	stoppers   []Stopper // parallel to Config.Observers; nil for an observer that is not a Stopper
-	canStop    bool      // at least one observer is a Stopper
-	ofSends    []sendObserver
-	ofBounds   []protocols.BoundObserver
-	ofSystem   []systemObserver
-	ofRequests []protocols.RequestObserver
-	eventTime  int64 // time of the event being reported, which Stop uses as the end of the run
+	stoppers         []Stopper // parallel to Config.Observers; nil for an observer that is not a Stopper
+	canStop          bool      // at least one observer is a Stopper
+	sendObservers    []sendObserver
+	boundObservers   []protocols.BoundObserver
+	systemObservers  []systemObserver
+	requestObservers []protocols.RequestObserver
+	eventTime        int64 // time of the event being reported, which Stop uses as the end of the run
 }
 
 func (set *observerSet) add(o protocols.Observer) {
@@ -31,16 +31,16 @@ func (set *observerSet) add(o protocols.Observer) {
 	set.stoppers = append(set.stoppers, stopper)
 	set.canStop = set.canStop || stopper != nil
 	if w, ok := o.(protocols.SendObserver); ok {
-		set.ofSends = append(set.ofSends, sendObserver{w, stopper})
+		set.sendObservers = append(set.sendObservers, sendObserver{w, stopper})
 	}
 	if w, ok := o.(protocols.BoundObserver); ok {
-		set.ofBounds = append(set.ofBounds, w)
+		set.boundObservers = append(set.boundObservers, w)
 	}
 	if w, ok := o.(protocols.SystemObserver); ok {
-		set.ofSystem = append(set.ofSystem, systemObserver{w, stopper})
+		set.systemObservers = append(set.systemObservers, systemObserver{w, stopper})
 	}
 	if w, ok := o.(protocols.RequestObserver); ok {
-		set.ofRequests = append(set.ofRequests, w)
+		set.requestObservers = append(set.requestObservers, w)
 	}
 }
 
@@ -56,20 +56,22 @@ func (s *Sim) reportRestart(node protocols.NodeID) {
 // emit adds an event of the current step to the trace, and reports it to observers now or at the step's start time.
 func (s *Sim) emit(e *env, ev *protocols.Event) {
 	c := &s.current
-	h := fold(c.outputHash, uint64(ev.Kind)<<32^ev.View<<40^ev.Seq)
-	h = fold(h, ev.Index^ev.Timestamp<<20^uint64(uint32(ev.Client))<<40)
+	h := foldHash(c.outputHash, uint64(ev.Kind)<<32^ev.View<<40^ev.Seq)
+	h = foldHash(h, ev.Index^ev.Timestamp<<20^uint64(uint32(ev.Client))<<40)
 	if !ev.Digest.IsZero() {
-		h = fold(h, c.proc.digests.number(&ev.Digest))
+		h = foldHash(h, c.proc.digests.numberOf(&ev.Digest))
 	}
 	c.outputHash = h
-	if s.causes != nil {
-		s.causes.Observe(ev)
+	if s.causalGraph != nil {
+		s.causalGraph.Observe(ev)
 	}
 	if len(s.cfg.Observers) == 0 && !s.trace.hasSink && !s.faults.awaitingTrigger {
 		return
 	}
 	if c.start > s.now || s.windows.enabled {
-		s.deferred.add(eventBatch{at: c.start, endpoint: e.endpoint, incarnation: e.incarnation, node: e.self}, ev)
+		s.deferredEvents.add(eventBatch{
+			at: c.start, endpoint: e.endpoint, incarnation: e.incarnation, node: e.self,
+		}, ev)
 		return
 	}
 	s.scratch.event = *ev
@@ -85,8 +87,8 @@ type sendObserver struct {
 // reportSent reports to observers that a binding message, such as a vote, leaves its lane.
 func (s *Sim) reportSent(pl *payload, at int64) {
 	s.observers.eventTime = max(at, s.now)
-	for i := range s.observers.ofSends {
-		x := &s.observers.ofSends[i]
+	for i := range s.observers.sendObservers {
+		x := &s.observers.sendObservers[i]
 		x.Sent(protocols.Time(s.observers.eventTime), pl.from, pl.path, pl.msgType, pl.msg)
 		if x.stopper != nil {
 			if why := x.stopper.Stopped(); why != "" {
@@ -99,10 +101,10 @@ func (s *Sim) reportSent(pl *payload, at int64) {
 // reportDeferredEvents passes the deferred events up to time now to observers, but none after the stop time. It reports
 // whether any event was due.
 func (s *Sim) reportDeferredEvents(now int64) (reported bool) {
-	for len(s.deferred.heap) > 0 && s.deferred.heap[0].at <= now &&
-		(!s.status.stopped || s.deferred.heap[0].at <= s.status.stopAt) {
+	for len(s.deferredEvents.heap) > 0 && s.deferredEvents.heap[0].at <= now &&
+		(!s.status.stopped || s.deferredEvents.heap[0].at <= s.status.stopAt) {
 		reported = true
-		x := s.deferred.pop(&s.scratch.event)
+		x := s.deferredEvents.pop(&s.scratch.event)
 		p := s.endpoints[x.endpoint].proc
 		if x.incarnation != p.incarnation || p.down {
 			continue // the node crashed before the step's start time

@@ -28,47 +28,47 @@ const (
 
 // packet is a TCP segment or a pure acknowledgement in transit.
 type packet struct {
-	ref     uint32
-	hop     hop
-	flow    *flow
-	segment tcp.Segment // zero for a pure acknowledgement
-	ack     int64       // acknowledgement for the reverse flow
-	counter uint64      // number of the packet within its flow
+	ref       uint32
+	hop       hop
+	flow      *flow
+	segment   tcp.Segment // zero for a pure acknowledgement
+	ack       int64       // acknowledgement for the reverse flow
+	seqInFlow uint64      // number of the packet within its flow
 }
 
-func (p *packet) size() int64 { return p.segment.Bytes + tcpHeaders }
+func (p *packet) size() int64 { return p.segment.Bytes + tcpHeaderBytes }
 
 // Seal implements wifi.Packet.
 func (p *packet) Seal() int64 {
-	if p.flow.tail == p {
-		p.flow.tail = nil
+	if p.flow.growablePacket == p {
+		p.flow.growablePacket = nil
 	}
 	return p.size()
 }
 
 // routeState describes the previous packet of a flow on its path.
 type routeState struct {
-	departure, arrival int64
-	inBurst            bool
+	lastDeparture, lastArrival int64
+	inLossBurst                bool
 }
 
 // sendPacket puts a packet on the sender's uplink. sentAt is the time at which the node sent its first byte.
 func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 	ref, p := s.tcp.packets.take()
 	f.packetsSent++
-	f.inTransit++
-	*p = packet{ref: ref, flow: f, segment: seg, ack: f.reverse.stream.Ack(), counter: f.packetsSent}
+	f.packetsInTransit++
+	*p = packet{ref: ref, flow: f, segment: seg, ack: f.reverse.stream.Ack(), seqInFlow: f.packetsSent}
 	h, wire := f.from.host, p.size()+etherOverhead
 	f.from.stats.Sent[f.class].Wire += uint64(wire)
 	q, r := serialisationTime(wire, h.tx.rate)
 	done := h.tx.serve(s.now, q, r)
 	if seg.Bytes > 0 {
-		f.tail = nil
+		f.growablePacket = nil
 		h.port.sendingSince, h.port.sendingUntil = sentAt, done
-		s.armProbe(f)
+		s.setProbeAlarm(f)
 	}
 	if h.station == nil {
-		s.crossPath(p, done)
+		s.propagatePacket(p, done)
 		return p
 	}
 	h.station.sendTimes.Push(sentAt)
@@ -93,7 +93,7 @@ func (s *Sim) forwardPacket(p *packet) {
 		s.enterChannel(from.station, p)
 	case hopPath:
 		from.station.sendTimes.Pop()
-		s.crossPath(p, s.now)
+		s.propagatePacket(p, s.now)
 		s.servePort(from)
 	case hopChannelDown:
 		s.enterChannel(to.station, p)
@@ -113,35 +113,36 @@ func (s *Sim) forwardPacketAt(p *packet, at int64) {
 	s.pushInOrder(event{at: at, key: key, kind: evPacket, ref: p.ref})
 }
 
-// crossPath applies the loss and the delay of the path between two places. The packets of a flow stay in order.
-func (s *Sim) crossPath(p *packet, departure int64) {
+// propagatePacket applies the loss and the delay of the path between two places. The packets of a flow stay in order.
+func (s *Sim) propagatePacket(p *packet, departure int64) {
 	f := p.flow
 	src, dst, route := f.from.endpoints[0], f.to.endpoints[0], &f.route
-	path, counter := s.pathAt(src, dst, departure), p.counter<<8+uint64(f.class)
+	path, counter := s.pathAt(src, dst, departure), p.seqInFlow<<8+uint64(f.class)
 	switch {
 	case path.LossPPM == 0:
-		route.inBurst = false
-	case departure-route.departure > path.median:
+		route.inLossBurst = false
+	case departure-route.lastDeparture > path.medianDelay:
 		// A loss burst ends when the flow is idle. Otherwise it would drop successive retransmissions, seconds apart.
-		route.inBurst = chance(s.draw(drawBurst, src, dst, counter), path.LossPPM)
+		route.inLossBurst = occursWithPPM(s.draw(drawLossBurst, src, dst, counter), path.LossPPM)
 	default:
-		route.inBurst = path.drops(route.inBurst, s.draw(drawBurst, src, dst, counter))
+		route.inLossBurst = path.dropsPacket(route.inLossBurst, s.draw(drawLossBurst, src, dst, counter))
 	}
-	route.departure = departure
-	if route.inBurst ||
-		len(s.faults.activeOnLinks) > 0 && chance(s.draw(drawTCP, src, dst, counter), s.faults.packetLossPPM(p)) {
+	route.lastDeparture = departure
+	if route.inLossBurst ||
+		len(s.faults.activeLinkFaults) > 0 &&
+			occursWithPPM(s.draw(drawTCPLoss, src, dst, counter), s.faults.packetLossPPM(p)) {
 		s.dropPacket(p)
 		return
 	}
 	p.hop = hopPath
-	route.arrival = max(route.arrival,
+	route.lastArrival = max(route.lastArrival,
 		saturatingAdd(departure, path.Floor+s.jitter(path, src, dst, departure, counter)))
-	s.forwardPacketAt(p, route.arrival)
+	s.forwardPacketAt(p, route.lastArrival)
 }
 
 // packetLossPPM returns the probability in parts per million that the active faults drop a packet.
 func (plan *faultPlan) packetLossPPM(p *packet) (ppm int64) {
-	for _, x := range plan.activeOnLinks {
+	for _, x := range plan.activeLinkFaults {
 		if x.Kind == FaultLoss && x.affectsLink(p.flow.from, p.flow.to) {
 			ppm += x.PPM
 		}
@@ -167,16 +168,16 @@ func (s *Sim) dropPacket(p *packet) {
 	if p.segment.Bytes > 0 {
 		f.stream.Lose(p.segment)
 	}
-	f.lossy, f.reverse.lossy = true, true
-	s.armProbe(f)
-	s.armProbe(f.reverse)
+	f.hadPacketLoss, f.reverse.hadPacketLoss = true, true
+	s.setProbeAlarm(f)
+	s.setProbeAlarm(f.reverse)
 	s.freePacket(p)
 }
 
 func (s *Sim) freePacket(p *packet) {
 	f := p.flow
 	s.tcp.packets.put(p.ref)
-	if f.inTransit--; f.closed && f.inTransit == 0 {
+	if f.packetsInTransit--; f.closed && f.packetsInTransit == 0 {
 		s.dropMessages(f, DropCrash)
 	}
 }

@@ -13,47 +13,47 @@ import (
 
 // pathTable holds the paths between all places, indexed by source*places + destination. It is immutable after load.
 type pathTable struct {
-	initial  []pathInfo
-	places   int
-	maxDelay int64         // longest delay of any path at any time, including jitter
-	phases   [][]pathPhase // changes of each path in time order; nil if no path changes
+	initialPaths []pathInfo
+	placeCount   int
+	maxDelay     int64         // longest delay of any path at any time, including jitter
+	phases       [][]pathPhase // changes of each path in time order; nil if no path changes
 }
 
 // pathInfo is a path of the topology with the values derived from it.
 type pathInfo struct {
 	topology.Path
-	median        int64
+	medianDelay   int64
 	jitterProcess jitter.Process
 }
 
 // pathPhase holds the properties that a path has from a given time until its next change.
 type pathPhase struct {
-	from int64
-	path pathInfo
+	startTime int64
+	path      pathInfo
 }
 
 // load copies the paths of the topology and their changes.
 func (table *pathTable) load(t *topology.Topology) {
 	derive := func(p topology.Path) pathInfo {
 		table.maxDelay = max(table.maxDelay, p.Quantile(1_000_000))
-		info := pathInfo{Path: p, median: p.Quantile(500_000)}
+		info := pathInfo{Path: p, medianDelay: p.Quantile(500_000)}
 		if p.Jitter != nil {
 			info.jitterProcess = jitter.New(p.Jitter)
 		}
 		return info
 	}
-	table.places = len(t.Places)
+	table.placeCount = len(t.Places)
 	for _, row := range t.Paths {
 		for _, p := range row {
-			table.initial = append(table.initial, derive(p))
+			table.initialPaths = append(table.initialPaths, derive(p))
 		}
 	}
 	if len(t.Changes) == 0 {
 		return
 	}
-	table.phases = make([][]pathPhase, len(table.initial))
+	table.phases = make([][]pathPhase, len(table.initialPaths))
 	for _, c := range t.Changes {
-		at := c.From*table.places + c.To
+		at := c.From*table.placeCount + c.To
 		table.phases[at] = append(table.phases[at], pathPhase{c.At, derive(c.Path)})
 	}
 }
@@ -63,7 +63,7 @@ func (table *pathTable) load(t *topology.Topology) {
 func (s *Sim) pathAt(src, dst int32, at int64) *pathInfo {
 	if s.paths.phases != nil {
 		all := s.paths.phases[s.endpoints[src].pathRow+s.endpoints[dst].place]
-		if n := sort.Search(len(all), func(i int) bool { return all[i].from > at }); n > 0 {
+		if n := sort.Search(len(all), func(i int) bool { return all[i].startTime > at }); n > 0 {
 			return &all[n-1].path
 		}
 	}
@@ -79,20 +79,20 @@ func (s *Sim) jitter(path *pathInfo, src, dst int32, departure int64, counter ui
 	case s.cfg.Topology.IndependentJitter:
 		return path.Jitter.Sample(s.draw(drawJitter, src, dst, counter))
 	}
-	key := mix(s.jitterSeed ^ packPair(s.endpoints[src].hostID, s.endpoints[dst].hostID))
+	key := mix64(s.jitterSeed ^ packPair(s.endpoints[src].hostID, s.endpoints[dst].hostID))
 	return path.Jitter.Sample(path.jitterProcess.Quantile(key, departure))
 }
 
-// drops reports whether a packet is lost under draw u, given whether the previous one was. This is a Gilbert model: a
-// burst lasts Burst packets on average, and bursts cover LossPPM of all packets.
-func (p *pathInfo) drops(previous bool, u uint64) bool {
+// dropsPacket reports whether a packet is lost, given the random value u and whether the previous packet was lost. This
+// is a Gilbert model: a burst lasts Burst packets on average, and bursts cover LossPPM of all packets.
+func (p *pathInfo) dropsPacket(previous bool, u uint64) bool {
 	switch {
 	case p.Burst <= 1:
-		return chance(u, p.LossPPM)
+		return occursWithPPM(u, p.LossPPM)
 	case previous:
-		return !chance(u, 1_000_000/p.Burst)
+		return !occursWithPPM(u, 1_000_000/p.Burst)
 	}
-	return chance(u, p.LossPPM*1_000_000/(p.Burst*(1_000_000-p.LossPPM)))
+	return occursWithPPM(u, p.LossPPM*1_000_000/(p.Burst*(1_000_000-p.LossPPM)))
 }
 
 // checkPath validates the path between two places.
@@ -122,5 +122,5 @@ func (c *Config) checkPath(from, to int, p *topology.Path) error {
 }
 
 func (s *Sim) path(src, dst int32) *pathInfo {
-	return &s.paths.initial[s.endpoints[src].pathRow+s.endpoints[dst].place]
+	return &s.paths.initialPaths[s.endpoints[src].pathRow+s.endpoints[dst].place]
 }

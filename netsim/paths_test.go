@@ -34,7 +34,7 @@ func TestPathChangesApplyAtDeparture(t *testing.T) {
 	for _, transport := range []Transport{Stream, TCP} {
 		s := newTestSim(t, Config{Transport: transport, Topology: changingTopology(0)})
 		var sent, arrived []protocols.Time
-		s.add(0, &stubNode{
+		s.addStubNode(0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) { p.env.SetTimer(ms, 0, 0) },
 			timeout: func(p *stubNode, _ protocols.Timer) {
 				sent = append(sent, p.env.Now())
@@ -42,7 +42,7 @@ func TestPathChangesApplyAtDeparture(t *testing.T) {
 				p.env.SetTimer(2*ms, 0, 0) // so that TCP's initial window suffices
 			},
 		})
-		s.addOn(s.addHost(HostSpec{Place: 1}), 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+		s.addStubNodeOnHost(s.addHost(HostSpec{Place: 1}), 1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 			arrived = append(arrived, p.env.Now())
 			require.Equal(t, uint64(len(arrived)), m.(*msg).Seq, "in order")
 		}})

@@ -82,16 +82,16 @@ func testTable() *protocols.MessageTable {
 // pbftNode has the message pattern of fault-free PBFT: the client sends a request to node 0, which proposes it; all
 // nodes then prepare, commit and reply.
 type pbftNode struct {
-	env      protocols.Env
-	all      protocols.Group
-	n, f     int
-	nextSeq  uint64
-	slots    map[uint64]*pbftSlot
-	log      bool
-	timer    protocols.TimerID
-	handled  int
-	onBoot   func(protocols.Boot)
-	executed uint64
+	env                     protocols.Env
+	replicas                protocols.Group
+	replicaCount, maxFaulty int
+	nextSeq                 uint64
+	slots                   map[uint64]*pbftSlot
+	logsRecords             bool
+	timer                   protocols.TimerID
+	handledCount            int
+	onBoot                  func(protocols.Boot)
+	executed                uint64
 }
 
 type pbftSlot struct {
@@ -102,7 +102,7 @@ type pbftSlot struct {
 
 func newPBFTNode(n int) *pbftNode {
 	return &pbftNode{
-		n: n, f: protocols.MaxByzantine(n), all: protocols.Replicas(n), slots: map[uint64]*pbftSlot{}, nextSeq: 1,
+		replicaCount: n, maxFaulty: protocols.MaxByzantine(n), replicas: protocols.Replicas(n), slots: map[uint64]*pbftSlot{}, nextSeq: 1,
 	}
 }
 
@@ -127,13 +127,13 @@ func (r *pbftNode) Receive(e *protocols.Envelope, x protocols.Message, _ protoco
 	if !ok {
 		return
 	}
-	r.handled++
+	r.handledCount++
 	switch m.tag {
 	case tagRequest:
 		p := &msg{tag: tagPropose, Seq: r.nextSeq, Data: append([]byte(nil), m.Data...)}
 		p.Hash = r.env.Auth().Digest(p.Data)
 		r.nextSeq++
-		r.env.Multicast(r.all, p)
+		r.env.Multicast(r.replicas, p)
 		r.propose(p)
 	case tagPropose:
 		r.env.Auth().Digest(m.Data)
@@ -154,32 +154,32 @@ func (r *pbftNode) propose(m *msg) {
 	r.timer = r.env.SetTimer(time.Second, 1, m.Seq)
 	if r.env.Self() != 0 {
 		s.prepares++
-		r.env.Multicast(r.all, &msg{tag: tagPrepare, Seq: m.Seq, Hash: m.Hash})
+		r.env.Multicast(r.replicas, &msg{tag: tagPrepare, Seq: m.Seq, Hash: m.Hash})
 	}
 	r.advance(m.Seq)
 }
 
 func (r *pbftNode) advance(seq uint64) {
 	s := r.slot(seq)
-	if s.proposal != nil && !s.committing && s.prepares >= 2*r.f {
+	if s.proposal != nil && !s.committing && s.prepares >= 2*r.maxFaulty {
 		s.committing = true
 		s.commits++
-		if r.log {
+		if r.logsRecords {
 			r.env.Log(&msg{tag: tagRecord, Seq: seq, Hash: s.proposal.Hash})
 		}
-		r.env.Multicast(r.all, &msg{tag: tagCommit, Seq: seq, Hash: s.proposal.Hash})
+		r.env.Multicast(r.replicas, &msg{tag: tagCommit, Seq: seq, Hash: s.proposal.Hash})
 	}
-	if s.committing && !s.done && s.commits >= protocols.Quorum(r.n, r.f) {
+	if s.committing && !s.done && s.commits >= protocols.Quorum(r.replicaCount, r.maxFaulty) {
 		s.done = true
 		r.executed++
 		r.env.Emit(protocols.Event{Kind: protocols.EventExecuted, Seq: seq, Digest: s.proposal.Hash})
 		client := protocols.FirstClient + protocols.NodeID(s.proposal.Data[0])
 		r.env.Send(client, &msg{tag: tagReply, Seq: seq, Hash: s.proposal.Hash, Data: s.proposal.Data})
-		if r.log && seq%16 == 0 {
+		if r.logsRecords && seq%16 == 0 {
 			r.env.Compact(&msg{tag: tagRecord, Seq: seq})
 		}
 	}
-	if s.done && s.prepares >= r.n-1 && s.commits >= r.n {
+	if s.done && s.prepares >= r.replicaCount-1 && s.commits >= r.replicaCount {
 		delete(r.slots, seq)
 	}
 }
@@ -188,15 +188,15 @@ func (r *pbftNode) Timeout(protocols.Timer) {}
 
 // pbftClient sends a request and waits for f+1 replies.
 type pbftClient struct {
-	env     protocols.Env
-	f       int
-	id      uint64
-	replies int
+	env        protocols.Env
+	maxFaulty  int
+	id         uint64
+	replyCount int
 }
 
 func (c *pbftClient) Start(env protocols.Env, _ protocols.Boot) { c.env = env }
 func (c *pbftClient) Invoke(id uint64, op []byte) {
-	c.id, c.replies = id, 0
+	c.id, c.replyCount = id, 0
 	c.env.Send(0, &msg{tag: tagRequest, Seq: id, Data: op})
 }
 
@@ -205,42 +205,42 @@ func (c *pbftClient) Receive(_ *protocols.Envelope, x protocols.Message, _ proto
 	if !ok || m.tag != tagReply || len(m.Data) < 2 || uint64(m.Data[1]) != c.id&0xff {
 		return
 	}
-	if c.replies++; c.replies == c.f+1 {
+	if c.replyCount++; c.replyCount == c.maxFaulty+1 {
 		c.env.Complete(protocols.Completion{ID: c.id, Result: m.Data})
 	}
 }
 func (c *pbftClient) Timeout(protocols.Timer) {}
 
-// closedLoop keeps one operation open per client.
-type closedLoop struct {
-	env  protocols.LoadEnv
-	next uint64
-	sent []protocols.Time
-	size int
-	max  uint64
+// closedLoopLoad keeps one operation open per client.
+type closedLoopLoad struct {
+	env       protocols.LoadEnv
+	idCounter uint64
+	sendTimes []protocols.Time
+	opSize    int
+	maxOps    uint64
 }
 
-func (l *closedLoop) Start(env protocols.LoadEnv, clients int) {
+func (l *closedLoopLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env = env
-	l.sent = make([]protocols.Time, clients)
+	l.sendTimes = make([]protocols.Time, clients)
 	for i := range clients {
 		l.issue(i)
 	}
 }
 
-func (l *closedLoop) issue(client int) {
-	if l.max > 0 && l.next >= l.max {
+func (l *closedLoopLoad) issue(client int) {
+	if l.maxOps > 0 && l.idCounter >= l.maxOps {
 		return
 	}
-	l.next++
-	op := make([]byte, max(l.size, 2))
-	op[0], op[1] = byte(client), byte(l.next)
-	l.sent[client] = l.env.Now()
-	l.env.Invoke(client, l.next, op)
+	l.idCounter++
+	op := make([]byte, max(l.opSize, 2))
+	op[0], op[1] = byte(client), byte(l.idCounter)
+	l.sendTimes[client] = l.env.Now()
+	l.env.Invoke(client, l.idCounter, op)
 }
-func (l *closedLoop) Wake(protocols.Time) {}
-func (l *closedLoop) Completed(client int, c protocols.Completion) {
-	l.env.Record(protocols.Sample{Intended: l.sent[client], Sent: l.sent[client], Finished: l.env.Now()})
+func (l *closedLoopLoad) Wake(protocols.Time) {}
+func (l *closedLoopLoad) Completed(client int, c protocols.Completion) {
+	l.env.Record(protocols.Sample{Intended: l.sendTimes[client], Sent: l.sendTimes[client], Finished: l.env.Now()})
 	l.issue(client)
 }
 
@@ -282,7 +282,7 @@ func jitteredTopology(places int, delay, jitter time.Duration, rate int64) *topo
 type pbftSim struct {
 	*Sim
 	nodes   []*pbftNode
-	load    *closedLoop
+	load    *closedLoopLoad
 	samples []protocols.Sample
 }
 
@@ -295,7 +295,7 @@ func newPBFTSim(cfg Config, n, clients int, tune func(*pbftNode)) (*pbftSim, err
 	if err != nil {
 		return nil, err
 	}
-	sh := &pbftSim{Sim: s, load: &closedLoop{size: 32}}
+	sh := &pbftSim{Sim: s, load: &closedLoopLoad{opSize: 32}}
 	for i := range n {
 		h, err := s.AddHost(HostSpec{Place: i % len(cfg.Topology.Places)})
 		if err != nil {
@@ -323,7 +323,7 @@ func newPBFTSim(cfg Config, n, clients int, tune func(*pbftNode)) (*pbftSim, err
 	}
 	return sh, s.AddClients(ClientsSpec{
 		Host: h, First: protocols.FirstClient, Count: clients, Load: sh.load,
-		New:    func(protocols.NodeID) protocols.Client { return &pbftClient{f: protocols.MaxByzantine(n)} },
+		New:    func(protocols.NodeID) protocols.Client { return &pbftClient{maxFaulty: protocols.MaxByzantine(n)} },
 		Record: func(x protocols.Sample) { sh.samples = append(sh.samples, x) },
 	})
 }

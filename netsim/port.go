@@ -9,13 +9,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// port shares a host's uplink among its TCP flows. Data stays in its flow until the link can take it, so small messages
-// share segments under load. Acknowledgements and retransmissions bypass the port.
-type port struct {
-	flows       container.Heap[*flow] // flows with data and an open window, in service order
-	lastOrder   int64
-	queuedBytes int64 // bytes of messages that have not departed
-	timer       alarm
+// egressPort shares a host's uplink among its TCP flows. Data stays in its flow until the link can take it, so small
+// messages share segments under load. Acknowledgements and retransmissions bypass the port.
+type egressPort struct {
+	flows          container.Heap[*flow] // flows with data and an open window, in service order
+	lastServiceSeq int64
+	queuedBytes    int64 // bytes of messages that have not departed
+	timer          alarm
 	// The latest segment occupies the link until sendingUntil. The node sent its first byte at sendingSince.
 	sendingSince, sendingUntil int64
 }
@@ -26,13 +26,13 @@ func (s *Sim) scheduleFlow(f *flow) {
 	if m == nil || f.scheduled {
 		return
 	}
-	if f.blocked = !f.stream.WindowOpen(); f.blocked {
+	if f.blockedByWindow = !f.stream.WindowOpen(); f.blockedByWindow {
 		return
 	}
-	order := m.order
+	order := m.writeSeq
 	if s.cfg.Sched == Fair {
-		port.lastOrder++
-		order = port.lastOrder
+		port.lastServiceSeq++
+		order = port.lastServiceSeq
 	}
 	f.scheduled = true
 	port.flows.Push(order, f)
@@ -42,7 +42,7 @@ func (s *Sim) scheduleFlow(f *flow) {
 func (s *Sim) servePort(h *host) {
 	for h.port.flows.Len() > 0 && !h.station.full() {
 		if h.tx.busyUntil > s.now {
-			s.setAlarm(&h.port.timer, h.tx.busyUntil, evPort, uint32(h.id))
+			s.setAlarm(&h.port.timer, h.tx.busyUntil, evPortReady, uint32(h.id))
 			return
 		}
 		f := h.port.flows.Pop()
@@ -52,9 +52,9 @@ func (s *Sim) servePort(h *host) {
 	}
 }
 
-// portDelay implements protocols.QueueEnv for TCP. It returns the age of the oldest message that waits in a flow to the
-// peer, for the host's link, or for its radio.
-func (s *Sim) portDelay(p *proc, to protocols.NodeID) time.Duration {
+// tcpQueueDelay implements protocols.QueueEnv for TCP. It returns the age of the oldest message that waits in a flow to
+// the peer, for the host's link, or for its radio.
+func (s *Sim) tcpQueueDelay(p *proc, to protocols.NodeID) time.Duration {
 	h, oldest := p.host, s.current.start
 	consider := func(f *flow) {
 		if f != nil && f.firstUnsent() != nil {

@@ -13,10 +13,10 @@ import (
 
 // Priorities orders deliveries by random priorities instead of delays (PCTCP). The messages in flight are partitioned
 // online into chains of the happened-before order: at most w(w+1)/2 chains if at most w messages are unordered. Every
-// chain has a random priority, and of the messages that may be delivered the one whose chain has the highest goes
-// first. Depth-1 messages, drawn among the first Messages, lower their chain below all others when it is their turn. So
-// a bug that needs Depth messages in a certain order, regardless of the others, is found with a probability of at least
-// 1/(w(w+1)/2 * Messages^(Depth-1)).
+// chain has a random priority, and the deliverable message with the highest chain priority goes first. Among the first
+// Priorities.Messages messages, Depth-1 are drawn as change points. When a change point is next to be delivered, the
+// priority of its chain drops below all others. So a bug that needs Depth messages in a certain order, regardless of
+// the others, is found with a probability of at least 1/(w(w+1)/2 * Messages^(Depth-1)).
 //
 // One message is delivered per Tick. Timers, disk syncs and clients keep their timing, so a Tick much shorter than the
 // timeouts lets a burst of messages finish before a timer fires, and a long Tick interleaves them. Connections stay in
@@ -40,14 +40,14 @@ type Priorities struct {
 // increment.
 const MaxDepth = 8
 
-// maxHeld bounds the messages that the priority scheduler holds.
-const maxHeld = 512
+// maxHeldMessages bounds the messages that the priority scheduler holds.
+const maxHeldMessages = 512
 
 // Tie keys of the scheduler's events, which order them after simultaneous faults and before messages. Constants suffice
 // because at most one event of each kind is pending.
 const (
-	keyPick = 1<<42 + iota
-	keyEndPriorities
+	tieKeyNextDelivery = 1<<42 + iota
+	tieKeyEndPriorities
 )
 
 func (p *Priorities) check(c *Config) error {
@@ -92,7 +92,7 @@ func (s *Sim) startPriorities() error {
 		}
 	}
 	c := &deliveryScheduler{
-		Priorities: *p, clocks: make([][]uint32, len(s.endpoints)), conns: make(map[connIncarnation]*connOrder),
+		Priorities: *p, vectorClocks: make([][]uint32, len(s.endpoints)), conns: make(map[connIncarnation]*connOrder),
 		lastDeliveryAt: s.now,
 	}
 	for i := uint64(0); len(c.changePoints) < p.Depth-1; i++ {
@@ -102,23 +102,24 @@ func (s *Sim) startPriorities() error {
 		}
 	}
 	s.scheduler = c
-	s.queue.push(event{at: int64(p.Until), key: keyEndPriorities, kind: evEndPriorities})
+	s.queue.push(event{at: int64(p.Until), key: tieKeyEndPriorities, kind: evEndPriorities})
 	return nil
 }
 
 // deliveryScheduler holds in-flight messages until their priority, or Sim.Release, selects them for delivery.
 type deliveryScheduler struct {
 	Priorities
-	chains          []causalChain
-	partition       chainPartition
-	changePoints    []int      // numbers of the messages that lower their chain's priority; 0 once used
-	clocks          [][]uint32 // vector clock of each endpoint; clocks are replaced, never modified
-	conns           map[connIncarnation]*connOrder
-	held            int
-	totalHeld       int // messages ever held
-	lastDeliveryAt  int64
-	pickScheduled   bool
-	awaitingRelease []heldCopy // held messages of a run with Config.Manual
+	chains    []causalChain
+	partition chainPartition
+	// changePoints holds the send numbers of the messages that lower their chain's priority. Used entries are set to 0.
+	changePoints      []int
+	vectorClocks      [][]uint32 // vector clock of each endpoint; clocks are replaced, never modified
+	conns             map[connIncarnation]*connOrder
+	heldCount         int
+	totalHeld         int // messages ever held
+	lastDeliveryAt    int64
+	deliveryScheduled bool
+	awaitingRelease   []heldCopy // held messages of a run with Config.Manual
 }
 
 // causalChain is a chain of messages in happened-before order. It stores only the undelivered messages.
@@ -130,14 +131,15 @@ type causalChain struct {
 
 // heldCopy is an in-flight copy that the scheduler holds.
 type heldCopy struct {
-	key      uint64
-	src, dst int32
-	ref      uint32
-	flags    uint32
-	number   int // position in the global sending order, from 1
-	connSeq  uint32
-	clock    []uint32 // vector clock: per chain, the number of messages that precede or equal this one
-	conn     *connOrder
+	key        uint64
+	src, dst   int32
+	ref        uint32
+	flags      uint32
+	sendNumber int // position in the global sending order, from 1
+	connSeq    uint32
+	// vectorClock counts, for each chain, the messages that happened before this message, including itself.
+	vectorClock []uint32
+	conn        *connOrder
 }
 
 // connIncarnation identifies a connection between specific incarnations of two processes.
@@ -148,8 +150,8 @@ type connIncarnation struct {
 
 // connOrder keeps a connection in order.
 type connOrder struct {
-	sent, delivered uint32
-	clock           []uint32 // vector clock of the last message sent
+	sentCount, deliveredCount uint32
+	vectorClock               []uint32 // vector clock of the last message sent
 }
 
 // holdCopy passes a departing copy to the scheduler instead of scheduling its arrival.
@@ -158,20 +160,20 @@ func (s *Sim) holdCopy(e event, pl *payload) {
 	x := heldCopy{key: e.key, src: e.src, dst: e.dst, ref: e.ref, flags: e.kind &^ 0xff}
 	if s.cfg.Manual {
 		c.totalHeld++
-		x.number = c.totalHeld
+		x.sendNumber = c.totalHeld
 		c.awaitingRelease = append(c.awaitingRelease, x)
 		return
 	}
-	before := c.clocks[e.src]
+	before := c.vectorClocks[e.src]
 	if s.cfg.Transport != Datagram {
 		k := connIncarnation{s.connectionKey(pl, e.dst), x.flags >> 16}
 		if x.conn = c.conns[k]; x.conn == nil {
 			x.conn = new(connOrder)
 			c.conns[k] = x.conn
 		}
-		x.conn.sent++
-		x.connSeq = x.conn.sent
-		before = mergeClocks(before, x.conn.clock, len(c.chains))
+		x.conn.sentCount++
+		x.connSeq = x.conn.sentCount
+		before = mergeClocks(before, x.conn.vectorClock, len(c.chains))
 	}
 	i := c.partition.assignChain(before, func(chain int) uint32 { return c.chains[chain].count })
 	if i == len(c.chains) {
@@ -180,20 +182,20 @@ func (s *Sim) holdCopy(e event, pl *payload) {
 	}
 	ch := &c.chains[i]
 	ch.count++
-	x.clock = mergeClocks(before, nil, i+1)
-	x.clock[i] = ch.count
+	x.vectorClock = mergeClocks(before, nil, i+1)
+	x.vectorClock[i] = ch.count
 	if x.conn != nil {
-		x.conn.clock = x.clock
+		x.conn.vectorClock = x.vectorClock
 	}
 	c.totalHeld++
-	c.held++
-	x.number = c.totalHeld
+	c.heldCount++
+	x.sendNumber = c.totalHeld
 	ch.queue = append(ch.queue, x)
-	if c.held > maxHeld {
+	if c.heldCount > maxHeldMessages {
 		s.endPriorities()
 		return
 	}
-	s.schedulePick()
+	s.scheduleNextDelivery()
 }
 
 // mergeClocks returns the element-wise maximum of two vector clocks, in a new slice of at least n entries.
@@ -206,36 +208,38 @@ func mergeClocks(a, b []uint32, n int) []uint32 {
 	return out
 }
 
-// schedulePick schedules the next delivery. It never uses the current instant, whose remaining steps may still send a
-// message with a higher priority.
-func (s *Sim) schedulePick() {
+// scheduleNextDelivery schedules the next delivery. It never uses the current instant, whose remaining steps may still
+// send a message with a higher priority.
+func (s *Sim) scheduleNextDelivery() {
 	c := s.scheduler
-	if c.pickScheduled {
+	if c.deliveryScheduled {
 		return
 	}
-	c.pickScheduled = true
-	s.queue.push(event{at: max(s.now+1, saturatingAdd(c.lastDeliveryAt, int64(c.Tick))), key: keyPick, kind: evPick})
+	c.deliveryScheduled = true
+	s.queue.push(event{
+		at: max(s.now+1, saturatingAdd(c.lastDeliveryAt, int64(c.Tick))), key: tieKeyNextDelivery, kind: evNextDelivery,
+	})
 }
 
-// onPick delivers the deliverable message with the highest priority.
-func (s *Sim) onPick() {
+// onNextDelivery delivers the deliverable message with the highest priority.
+func (s *Sim) onNextDelivery() {
 	c := s.scheduler
-	if c == nil || c.held == 0 {
+	if c == nil || c.heldCount == 0 {
 		return // priority scheduling has already ended
 	}
-	c.pickScheduled = false
+	c.deliveryScheduled = false
 	i := c.chooseChain()
 	ch := &c.chains[i]
 	x := ch.queue[0]
 	ch.queue = slices.Delete(ch.queue, 0, 1)
 	if x.conn != nil {
-		x.conn.delivered++
+		x.conn.deliveredCount++
 	}
-	c.clocks[x.dst] = mergeClocks(c.clocks[x.dst], x.clock, 0)
-	c.held--
+	c.vectorClocks[x.dst] = mergeClocks(c.vectorClocks[x.dst], x.vectorClock, 0)
+	c.heldCount--
 	c.lastDeliveryAt = s.now
-	if c.held > 0 {
-		s.schedulePick()
+	if c.heldCount > 0 {
+		s.scheduleNextDelivery()
 	}
 	s.onArrive(x.ref, x.src, x.dst, x.key, x.flags)
 }
@@ -250,12 +254,12 @@ func (c *deliveryScheduler) chooseChain() int {
 			if len(ch.queue) == 0 || best >= 0 && ch.priority <= c.chains[best].priority {
 				continue
 			}
-			if x := &ch.queue[0]; x.conn == nil || x.connSeq == x.conn.delivered+1 {
+			if x := &ch.queue[0]; x.conn == nil || x.connSeq == x.conn.deliveredCount+1 {
 				best = i
 			}
 		}
 		ch := &c.chains[best]
-		p := slices.Index(c.changePoints, ch.queue[0].number)
+		p := slices.Index(c.changePoints, ch.queue[0].sendNumber)
 		if p < 0 {
 			return best
 		}
@@ -275,16 +279,16 @@ func (s *Sim) endPriorities() {
 	for i := range c.chains {
 		all = append(all, c.chains[i].queue...)
 	}
-	slices.SortFunc(all, func(a, b heldCopy) int { return a.number - b.number })
+	slices.SortFunc(all, func(a, b heldCopy) int { return a.sendNumber - b.sendNumber })
 	for i := range all {
 		x := &all[i]
 		pl := s.slabs.payloads.get(x.ref)
 		path := s.pathAt(x.src, x.dst, s.now)
-		at := saturatingAdd(s.now, path.Floor+s.jitter(path, x.src, x.dst, s.now, pl.counter))
+		at := saturatingAdd(s.now, path.Floor+s.jitter(path, x.src, x.dst, s.now, pl.sendNumber))
 		if s.cfg.Transport != Datagram {
-			at = s.orderedArrival(pl, x.dst, at)
+			at = s.inOrderArrivalTime(pl, x.dst, at)
 		}
-		s.scheduleArrival(x.ref, pl, x.dst, at, x.flags, uint32(x.key)&(1<<seqBits-1))
+		s.scheduleArrival(x.ref, pl, x.dst, at, x.flags, uint32(x.key)&(1<<tieKeySeqBits-1))
 	}
 }
 
@@ -292,7 +296,7 @@ func (s *Sim) endPriorities() {
 // Invariant: the i-th set, counted from 1, has at most i chains, whose last elements are pairwise unordered. An order
 // of width w therefore needs only the first w sets, or w(w+1)/2 chains.
 type chainPartition struct {
-	sets       [][]int
+	chainSets  [][]int
 	chainCount int
 }
 
@@ -301,10 +305,10 @@ type chainPartition struct {
 // that chain.
 func (a *chainPartition) assignChain(before []uint32, count func(chain int) uint32) int {
 	for i := 0; ; i++ {
-		if i == len(a.sets) {
-			a.sets = append(a.sets, nil)
+		if i == len(a.chainSets) {
+			a.chainSets = append(a.chainSets, nil)
 		}
-		set := a.sets[i]
+		set := a.chainSets[i]
 		at := slices.IndexFunc(set, func(c int) bool { return c < len(before) && before[c] >= count(c) })
 		if at < 0 && len(set) > i {
 			continue
@@ -318,9 +322,9 @@ func (a *chainPartition) assignChain(before []uint32, count func(chain int) uint
 		}
 		// No chain in set i-1 ends in a predecessor of the element, so adding its chain preserves the invariant.
 		if i == 0 {
-			a.sets[0] = append(set, chosen)
+			a.chainSets[0] = append(set, chosen)
 		} else {
-			a.sets[i-1], a.sets[i] = set, append(a.sets[i-1], chosen)
+			a.chainSets[i-1], a.chainSets[i] = set, append(a.chainSets[i-1], chosen)
 		}
 		return chosen
 	}

@@ -49,7 +49,7 @@ func TestOnlineChainPartition(t *testing.T) {
 				require.True(t, below[i][chains[c][m-1]], "%d behind %d", i, chains[c][m-1])
 			}
 			chains[c] = append(chains[c], i)
-			for k, set := range a.sets {
+			for k, set := range a.chainSets {
 				require.LessOrEqual(t, len(set), k+1)
 				for _, c := range set {
 					for _, d := range set {
@@ -98,10 +98,10 @@ func orderWidth(below [][]bool) int {
 // and sixth replies of node 2's exchange with node 1.
 func triggersDepthTwoBug(t *testing.T, seed uint64, top *topology.Topology, p *Priorities) bool {
 	s := newTestSim(t, Config{Seed: seed, Topology: top, Priorities: p})
-	s.add(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(2, 0, 0) }})
-	s.add(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) { p.send(2, m.(*msg).Seq, 0) }})
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.send(2, 0, 0) }})
+	s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) { p.send(2, m.(*msg).Seq, 0) }})
 	lastReply, found := uint64(0), false
-	s.add(2, &stubNode{
+	s.addStubNode(2, &stubNode{
 		start: func(p *stubNode, _ protocols.Boot) { p.send(1, 1, 0) },
 		receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 			if seq := m.(*msg).Seq; seq == 0 {
@@ -157,17 +157,17 @@ func TestPrioritiesKeepOrderAndLoseNothing(t *testing.T) {
 					Seed: seed, Topology: top, useBinaryHeap: heap,
 					Priorities: &Priorities{Depth: 3, Messages: 100, Tick: ms, Until: until},
 				})
-				var a arrivals
-				s.add(0, flood(count, 3, 3*ms/2, 2, 10))
-				s.add(1, flood(count, 3, 3*ms/2, 2, 10))
-				s.add(2, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
+				var a arrivalRecorder
+				s.addStubNode(0, newBurstSender(count, 3, 3*ms/2, 2, 10))
+				s.addStubNode(1, newBurstSender(count, 3, 3*ms/2, 2, 10))
+				s.addStubNode(2, &stubNode{receive: func(p *stubNode, e *protocols.Envelope, m protocols.Message) {
 					if a.receive(p, e, m); e.From == 0 {
-						a.seq[len(a.seq)-1] |= 1 << 32
+						a.seqs[len(a.seqs)-1] |= 1 << 32
 					}
 				}})
 				s.run(20 * ms)
 				require.LessOrEqual(t, len(s.scheduler.chains), 3, "two connections")
-				return s.run(10 * time.Second), a.seq, a.at
+				return s.run(10 * time.Second), a.seqs, a.times
 			}
 			st, seq, at := run(1, false)
 			var from [2][]uint64
@@ -199,7 +199,7 @@ func TestCausallyOrderedMessagesFormOneChain(t *testing.T) {
 	})
 	for i := range 6 {
 		next := protocols.NodeID((i + 1) % 6)
-		s.add(i, &stubNode{
+		s.addStubNode(i, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) {
 				if i == 0 {
 					p.send(next, 1, 0)
@@ -223,13 +223,13 @@ func TestPrioritiesSurviveCrashes(t *testing.T) {
 			},
 			Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(25 * ms), For: ms, Nodes: []protocols.NodeID{1}}},
 		})
-		s.add(0, flood(12, 6, 30*ms, 1, 10))
-		var a arrivals
-		s.add(1, &stubNode{receive: a.receive})
+		s.addStubNode(0, newBurstSender(12, 6, 30*ms, 1, 10))
+		var a arrivalRecorder
+		s.addStubNode(1, &stubNode{receive: a.receive})
 		st := s.run(2 * time.Second)
-		require.Equal(t, []uint64{1, 2, 7, 8, 9, 10, 11, 12}, a.seq[:8])
+		require.Equal(t, []uint64{1, 2, 7, 8, 9, 10, 11, 12}, a.seqs[:8])
 		require.EqualValues(t, 4, st.Nodes[1].Drops[DropDown])
-		if a.at[2] < protocols.Time(70*ms) { // the four lost messages would be picked at 30 to 60 ms
+		if a.times[2] < protocols.Time(70*ms) { // the four lost messages would be picked at 30 to 60 ms
 			overtaken++
 		}
 	}
@@ -260,7 +260,7 @@ func TestInvalidPrioritiesAreRejected(t *testing.T) {
 		s, err := New(c)
 		if err == nil {
 			st := &testSim{s, t}
-			st.add(0, &stubNode{})
+			st.addStubNode(0, &stubNode{})
 			err = s.Run(oneMillisecond)
 		}
 		require.ErrorContains(t, err, want)

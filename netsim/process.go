@@ -15,7 +15,7 @@ type proc struct {
 	id            int32
 	host          *host
 	node          protocols.NodeID // id of the node, or of the first client
-	spec          *NodeSpec        // nil for clients
+	spec          *NodeSpec        // nil for a client process
 	lanes         []*lane
 	endpoints     []int32
 	keys          auth.Keys
@@ -26,22 +26,23 @@ type proc struct {
 
 	incarnation uint32 // incremented by every crash
 	down        bool
-	bootedWiped bool // value of disk.wiped at the last restart, so that all lanes get the same boot kind
+	// bootedWiped is the value of disk.wiped at the last restart. It is saved so that all lanes get the same boot kind.
+	bootedWiped bool
 	amnesia     bool // the process boots as Fresh instead of Wiped
 	pause       pauseState
 	verifier    verifierState
 
 	sendCount     uint64 // messages sent so far; a broadcast counts once
 	arrivalBound  arrivalBound
-	uplink        uplink
+	uplink        uplinkEstimator
 	flows         []*flow // open outgoing TCP flows
 	inboundCopies int     // copies in flight to this incarnation; maintained only with Sim.trackCopies
 
-	digests digestTable
-	chain   hashChain
-	stats   NodeStats
-	notices noticeTable
-	disk    procDisk
+	digests   digestTable
+	hashChain hashChain
+	stats     NodeStats
+	notices   noticeTable
+	disk      procDisk
 }
 
 // AddNode puts a replica or an agent on a host. It starts when the run reaches the current time.
@@ -66,7 +67,7 @@ func (s *Sim) AddNode(spec NodeSpec) (Endpoint, error) {
 	}
 	p := &proc{
 		id: int32(len(s.procs)), host: h, node: spec.ID, spec: &spec, authIndex: int(spec.ID),
-		disk: procDisk{maxLogBytes: unlimited},
+		disk: procDisk{maxLogBytes: unlimitedLogBytes},
 	}
 	if spec.Index != nil {
 		p.authIndex = *spec.Index

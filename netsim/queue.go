@@ -18,7 +18,7 @@ type event struct {
 }
 
 // seq returns the sequence number in the event's tie key.
-func (e *event) seq() uint32 { return uint32(e.key) & (1<<seqBits - 1) }
+func (e *event) seq() uint32 { return uint32(e.key) & (1<<tieKeySeqBits - 1) }
 
 // compare orders two events of one instant. Equal events are a kernel bug: they
 // would make the order depend on insertion.
@@ -48,46 +48,48 @@ type queue interface {
 	len() int
 }
 
-// pageLen makes a page of events about 4 KiB.
-const pageLen = 127
+// eventsPerPage makes a page of events about 4 KiB.
+const eventsPerPage = 127
 
-type page struct {
-	next   *page
+type eventPage struct {
+	next   *eventPage
 	count  int
-	events [pageLen]event
+	events [eventsPerPage]event
 }
 
 // radixHeap is a radix heap over monotone times, with four-bit digits. An event's level is the highest digit in which
-// its time differs from refTime, and its bucket is the value of that digit. Buckets are lists of pooled pages, so
+// its time differs from lastPopTime, and its bucket is the value of that digit. Buckets are lists of pooled pages, so
 // memory use is proportional to the number of pending events.
 type radixHeap struct {
-	count        int
-	refTime      int64               // time of the last popped event
-	levelMask    uint32              // non-empty levels
-	bucketMasks  [radixLevels]uint16 // non-empty buckets of a level
-	buckets      [radixLevels][16]bucket
-	current      []event // events at refTime, sorted by tie key; current[head] is next
-	head         int
-	lateArrivals []event // binary heap of the events at refTime that were pushed after current was sorted
-	free         *page
-	freePages    int
-	totalPages   int
+	count       int
+	lastPopTime int64               // time of the last popped event
+	levelMask   uint32              // bit set of the non-empty levels
+	bucketMasks [radixLevels]uint16 // bit set of the non-empty buckets of each level
+	buckets     [radixLevels][16]radixBucket
+	// currentEvents holds the events at lastPopTime, sorted by tie key. head is the index of the next one.
+	currentEvents []event
+	head          int
+	// pushedAfterSort is a binary heap of the events at lastPopTime that were pushed after currentEvents was sorted.
+	pushedAfterSort []event
+	freeList        *eventPage
+	freePages       int
+	totalPages      int
 }
 
-type bucket struct {
-	pages   *page
+type radixBucket struct {
+	pages   *eventPage
 	minTime int64
 }
 
 func (q *radixHeap) len() int { return q.count }
 
 func (q *radixHeap) push(e event) {
-	if e.at < q.refTime {
-		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.refTime, e))
+	if e.at < q.lastPopTime {
+		panic(fmt.Sprintf("netsim: event at %d ns inserted before the current time %d ns: %+v", e.at, q.lastPopTime, e))
 	}
 	q.count++
-	if e.at == q.refTime {
-		q.lateArrivals = heapPush(q.lateArrivals, e)
+	if e.at == q.lastPopTime {
+		q.pushedAfterSort = heapPush(q.pushedAfterSort, e)
 		return
 	}
 	q.addToBucket(&e)
@@ -96,11 +98,11 @@ func (q *radixHeap) push(e event) {
 const radixLevels = 16
 
 func (q *radixHeap) addToBucket(e *event) {
-	level := (bits.Len64(uint64(e.at^q.refTime)) - 1) >> 2
+	level := (bits.Len64(uint64(e.at^q.lastPopTime)) - 1) >> 2
 	digit := uint64(e.at) >> (4 * level) & 15
 	b := &q.buckets[level][digit]
 	p := b.pages
-	if p == nil || p.count == pageLen {
+	if p == nil || p.count == eventsPerPage {
 		if p == nil {
 			q.levelMask |= 1 << level
 			q.bucketMasks[level] |= 1 << digit
@@ -117,20 +119,20 @@ func (q *radixHeap) addToBucket(e *event) {
 	}
 }
 
-func (q *radixHeap) allocPage() *page {
-	if p := q.free; p != nil {
-		q.free = p.next
+func (q *radixHeap) allocPage() *eventPage {
+	if p := q.freeList; p != nil {
+		q.freeList = p.next
 		q.freePages--
 		p.count = 0
 		return p
 	}
 	q.totalPages++
-	return new(page)
+	return new(eventPage)
 }
 
 func (q *radixHeap) peek() (int64, bool) {
-	if q.head < len(q.current) || len(q.lateArrivals) > 0 {
-		return q.refTime, true
+	if q.head < len(q.currentEvents) || len(q.pushedAfterSort) > 0 {
+		return q.lastPopTime, true
 	}
 	if q.levelMask == 0 {
 		return 0, false
@@ -140,21 +142,22 @@ func (q *radixHeap) peek() (int64, bool) {
 }
 
 func (q *radixHeap) pop() event {
-	if q.head == len(q.current) && len(q.lateArrivals) == 0 {
+	if q.head == len(q.currentEvents) && len(q.pushedAfterSort) == 0 {
 		q.refill()
 	}
 	q.count--
-	if len(q.lateArrivals) > 0 && (q.head == len(q.current) || q.lateArrivals[0].compare(&q.current[q.head]) < 0) {
+	if len(q.pushedAfterSort) > 0 && (q.head == len(q.currentEvents) ||
+		q.pushedAfterSort[0].compare(&q.currentEvents[q.head]) < 0) {
 		var e event
-		e, q.lateArrivals = heapPop(q.lateArrivals)
+		e, q.pushedAfterSort = heapPop(q.pushedAfterSort)
 		return e
 	}
-	e := q.current[q.head]
+	e := q.currentEvents[q.head]
 	q.head++
 	return e
 }
 
-// refill advances refTime to the earliest pending time, and redistributes the events of that bucket.
+// refill advances lastPopTime to the earliest pending time, and redistributes the events of that bucket.
 func (q *radixHeap) refill() {
 	if q.levelMask == 0 {
 		panic("netsim: pop of an empty queue")
@@ -162,22 +165,22 @@ func (q *radixHeap) refill() {
 	level := bits.TrailingZeros32(q.levelMask)
 	digit := bits.TrailingZeros16(q.bucketMasks[level])
 	b := &q.buckets[level][digit]
-	q.refTime = b.minTime
+	q.lastPopTime = b.minTime
 	if q.bucketMasks[level] &^= 1 << digit; q.bucketMasks[level] == 0 {
 		q.levelMask &^= 1 << level
 	}
-	if cap(q.current) > 1<<14 && len(q.current) < cap(q.current)/4 {
-		q.current = nil // release the memory that a burst allocated
+	if cap(q.currentEvents) > 1<<14 && len(q.currentEvents) < cap(q.currentEvents)/4 {
+		q.currentEvents = nil // release the memory that a burst allocated
 	}
-	if cap(q.lateArrivals) > 1<<14 {
-		q.lateArrivals = nil
+	if cap(q.pushedAfterSort) > 1<<14 {
+		q.pushedAfterSort = nil
 	}
-	q.current, q.head = q.current[:0], 0
+	q.currentEvents, q.head = q.currentEvents[:0], 0
 	for p := b.pages; p != nil; {
 		for k := range p.events[:p.count] {
 			e := &p.events[k]
-			if e.at == q.refTime {
-				q.current = append(q.current, *e)
+			if e.at == q.lastPopTime {
+				q.currentEvents = append(q.currentEvents, *e)
 			} else {
 				q.addToBucket(e)
 			}
@@ -187,23 +190,23 @@ func (q *radixHeap) refill() {
 		p = next
 	}
 	b.pages = nil
-	if n := len(q.current); n > 1 {
+	if n := len(q.currentEvents); n > 1 {
 		if n < 12 {
-			insertionSort(q.current)
+			insertionSort(q.currentEvents)
 		} else {
-			slices.SortFunc(q.current, func(a, b event) int { return a.compare(&b) })
+			slices.SortFunc(q.currentEvents, func(a, b event) int { return a.compare(&b) })
 		}
 	}
 }
 
 // freePage returns a page to the pool, unless the pool already exceeds both 64 pages and the number of pages in use.
-func (q *radixHeap) freePage(p *page) {
+func (q *radixHeap) freePage(p *eventPage) {
 	if q.freePages > 64 && q.freePages > q.totalPages-q.freePages {
 		q.totalPages--
 		return
 	}
-	p.next = q.free
-	q.free = p
+	p.next = q.freeList
+	q.freeList = p
 	q.freePages++
 }
 
@@ -220,7 +223,7 @@ func heapPush(h []event, e event) []event {
 	i := len(h) - 1
 	for i > 0 {
 		up := (i - 1) / 2
-		if !earlier(&h[i], &h[up]) {
+		if !eventPrecedes(&h[i], &h[up]) {
 			break
 		}
 		h[i], h[up] = h[up], h[i]
@@ -239,10 +242,10 @@ func heapPop(h []event) (event, []event) {
 		if c >= n {
 			return top, h
 		}
-		if c+1 < n && earlier(&h[c+1], &h[c]) {
+		if c+1 < n && eventPrecedes(&h[c+1], &h[c]) {
 			c++
 		}
-		if !earlier(&h[c], &h[i]) {
+		if !eventPrecedes(&h[c], &h[i]) {
 			return top, h
 		}
 		h[i], h[c] = h[c], h[i]
@@ -250,7 +253,7 @@ func heapPop(h []event) (event, []event) {
 	}
 }
 
-func earlier(a, b *event) bool {
+func eventPrecedes(a, b *event) bool {
 	if a.at != b.at {
 		return a.at < b.at
 	}

@@ -24,7 +24,7 @@ func TestRadixAgainstBinaryHeap(t *testing.T) {
 				spread := rapid.SampledFrom([]int64{1, 4, 1000, 1 << 20, 1 << 40}).Draw(t, "spread")
 				at := now + rapid.Int64Range(0, spread-1).Draw(t, "d")
 				serial++
-				e := event{at: at, key: mix(serial) &^ 7, src: int32(serial)}
+				e := event{at: at, key: mix64(serial) &^ 7, src: int32(serial)}
 				r.push(e)
 				b.push(e)
 			} else {
@@ -63,7 +63,7 @@ func TestQueuePanics(t *testing.T) {
 	}, "equal time and key")
 }
 
-// peek does not advance refTime, so an event may still be pushed before the peeked event.
+// peek does not advance lastPopTime, so an event may still be pushed before the peeked event.
 func TestPeekAllowsEarlierPushes(t *testing.T) {
 	var q radixHeap
 	q.push(event{at: 1000, key: 1})
@@ -76,33 +76,33 @@ func TestPeekAllowsEarlierPushes(t *testing.T) {
 func TestRadixReleasesStorage(t *testing.T) {
 	var q radixHeap
 	for i := 0; i < 1_000_000; i++ {
-		q.push(event{at: int64(mix(uint64(i)) >> 34), key: uint64(i)})
+		q.push(event{at: int64(mix64(uint64(i)) >> 34), key: uint64(i)})
 	}
 	for q.len() > 1 {
 		q.pop()
 	}
-	for i := 0; i < 10_000; i++ { // steady state
+	for i := 0; i < 10_000; i++ { // keep the queue in its steady state
 		e := q.pop()
 		e.at += 1 + int64(i%1000)
 		q.push(e)
 	}
 	require.Less(t, q.totalPages, 200)
-	require.LessOrEqual(t, cap(q.current), 1<<15)
+	require.LessOrEqual(t, cap(q.currentEvents), 1<<15)
 }
 
 // The dense and hashed connection tables agree on all unexpired entries.
 func TestDenseAndHashedConnTablesAgree(t *testing.T) {
-	dense, hashed := connTable{procs: 40}, connTable{procs: maxDenseProcs + 1}
+	dense, hashed := connTable{procCount: 40}, connTable{procCount: maxDenseProcs + 1}
 	now := int64(0)
 	for i := range uint64(200_000) {
-		u := mix(i)
-		src, dst := int32(uniformBelow(u, 40)), int32(uniformBelow(mix(u), 40))
+		u := mix64(i)
+		src, dst := int32(uniformBelow(u, 40)), int32(uniformBelow(mix64(u), 40))
 		class := protocols.Class(u % uint64(protocols.NumClasses))
-		a, b := dense.at(src, dst, class, now), hashed.at(src, dst, class, now)
+		a, b := dense.busyUntil(src, dst, class, now), hashed.busyUntil(src, dst, class, now)
 		require.Equal(t, max(*a, now-1), max(*b, now-1))
 		v := now + int64(u%5000)
 		*a, *b = v, v
 		now += int64(u % 50)
 	}
-	require.LessOrEqual(t, len(hashed.cells), 4096)
+	require.LessOrEqual(t, len(hashed.hashEntries), 4096)
 }

@@ -104,7 +104,7 @@ type TraceIntroducer interface {
 type traceOutput struct {
 	ring            *recordRing // nil with Config.NoRing
 	hasSink         bool
-	intendedMessage protocols.WireMessage // message that a Byzantine node's protocol is sending; see intentRecorder
+	intendedMessage protocols.WireMessage // message that a Byzantine node's protocol intends to send
 }
 
 // writeToSink passes s.scratch.record to Config.Sink if the record is within the sink's time window.
@@ -118,7 +118,7 @@ func (s *Sim) writeToSink() {
 }
 
 // messageID returns the non-zero id of one Send, for Record.Message.
-func messageID(src int32, counter uint64) uint64 { return mix(uint64(uint32(src))<<40^counter) | 1 }
+func messageID(src int32, counter uint64) uint64 { return mix64(uint64(uint32(src))<<40^counter) | 1 }
 
 // String renders a record as readable text.
 func (r *Record) String() string {

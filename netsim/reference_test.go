@@ -18,58 +18,58 @@ import (
 // done), servers with explicit queues. The kernel's one or two events per
 // message must give the same completion times.
 
-type refEvent struct {
-	at   int64
-	rank uint64 // creation order, which breaks ties
-	do   func()
+type referenceEvent struct {
+	at          int64
+	creationSeq uint64 // creation order, which breaks ties
+	action      func()
 }
 
-type refHeap []refEvent
+type referenceEventHeap []referenceEvent
 
-func (h refHeap) Len() int { return len(h) }
-func (h refHeap) Less(i, j int) bool {
-	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].rank < h[j].rank
+func (h referenceEventHeap) Len() int { return len(h) }
+func (h referenceEventHeap) Less(i, j int) bool {
+	return h[i].at < h[j].at || h[i].at == h[j].at && h[i].creationSeq < h[j].creationSeq
 }
-func (h refHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
-func (h *refHeap) Push(x any)   { *h = append(*h, x.(refEvent)) }
-func (h *refHeap) Pop() any {
+func (h referenceEventHeap) Swap(i, j int) { h[i], h[j] = h[j], h[i] }
+func (h *referenceEventHeap) Push(x any)   { *h = append(*h, x.(referenceEvent)) }
+func (h *referenceEventHeap) Pop() any {
 	x := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return x
 }
 
 type referenceSim struct {
-	events refHeap
-	rank   uint64
-	now    int64
+	events      referenceEventHeap
+	creationSeq uint64
+	now         int64
 }
 
 func (r *referenceSim) schedule(at int64, do func()) {
-	r.rank++
-	heap.Push(&r.events, refEvent{at, r.rank, do})
+	r.creationSeq++
+	heap.Push(&r.events, referenceEvent{at, r.creationSeq, do})
 }
 
 func (r *referenceSim) run() {
 	for len(r.events) > 0 {
-		e := heap.Pop(&r.events).(refEvent)
+		e := heap.Pop(&r.events).(referenceEvent)
 		r.now = e.at
-		e.do()
+		e.action()
 	}
 }
 
-// refServer is a FIFO server. When a job starts, it returns its end time and a function to call at that time.
-type refServer struct {
+// referenceServer is a FIFO server. When a job starts, it returns its end time and a function to call at that time.
+type referenceServer struct {
 	sim   *referenceSim
 	busy  bool
 	queue []func(start int64) (end int64, then func())
 }
 
-func (s *refServer) add(job func(int64) (int64, func())) {
+func (s *referenceServer) add(job func(int64) (int64, func())) {
 	s.queue = append(s.queue, job)
 	s.startNext()
 }
 
-func (s *refServer) startNext() {
+func (s *referenceServer) startNext() {
 	if s.busy || len(s.queue) == 0 {
 		return
 	}
@@ -86,10 +86,10 @@ func (s *refServer) startNext() {
 	})
 }
 
-// fanOut returns the messages that a node sends in response to a message. It is deterministic, and sensitive to the
-// order of arrival.
-func fanOut(self int, count int, seq uint64, n int) (to []int, sizes []int, next []uint64) {
-	u := mix(seq ^ uint64(self)<<40 ^ uint64(count)<<20)
+// responsesTo returns the messages that a node sends in response to a message. It is deterministic, and sensitive to
+// the order of arrival.
+func responsesTo(self int, count int, seq uint64, n int) (to []int, sizes []int, next []uint64) {
+	u := mix64(seq ^ uint64(self)<<40 ^ uint64(count)<<20)
 	if seq&0xff == 0 {
 		return nil, nil, nil
 	}
@@ -100,10 +100,10 @@ func fanOut(self int, count int, seq uint64, n int) (to []int, sizes []int, next
 		k = 0
 	}
 	for i := range k {
-		v := mix(u + uint64(i))
+		v := mix64(u + uint64(i))
 		to = append(to, (self+1+int(v%uint64(n-1)))%n)
-		sizes = append(sizes, int(mix(v)%3000))
-		next = append(next, (mix(v+1)&^0xff)|(seq&0xff-1))
+		sizes = append(sizes, int(mix64(v)%3000))
+		next = append(next, (mix64(v+1)&^0xff)|(seq&0xff-1))
 	}
 	return to, sizes, next
 }
@@ -115,12 +115,12 @@ type handledMessage struct {
 }
 
 const (
-	refNodes           = 6
-	refRate            = int64(25e9) // serialisation times have a fractional part
-	refInitialMessages = 15
+	referenceNodeCount       = 6
+	referenceLinkRate        = int64(25e9) // serialisation times have a fractional part
+	referenceInitialMessages = 15
 )
 
-var refProfile = &profile.Profile{
+var referenceProfile = &profile.Profile{
 	StepBase: 1_234_567, Send: profile.IO{Flush: 700_001, Message: 33_333, Byte: 123},
 	Recv: profile.IO{Flush: 400_007, Message: 55_555, Byte: 77},
 }
@@ -131,24 +131,24 @@ func TestCostModelMatchesReferenceSimulation(t *testing.T) {
 	run := func(mode Mode, variant uint64) []handledMessage {
 		var got []handledMessage
 		s := newTestSim(t, Config{
-			Seed: 9, Mode: mode, Profile: refProfile, Topology: flatTopology(1, 50*time.Microsecond, refRate),
+			Seed: 9, Mode: mode, Profile: referenceProfile, Topology: flatTopology(1, 50*time.Microsecond, referenceLinkRate),
 		})
-		for i := range refNodes {
+		for i := range referenceNodeCount {
 			count := 0
-			s.add(i, &stubNode{
+			s.addStubNode(i, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) {
 					p.env.SetTimer(time.Duration(1+7919*i), 0, 0)
 				},
 				timeout: func(p *stubNode, _ protocols.Timer) {
-					for k := range refInitialMessages {
-						p.send(protocols.NodeID((i+1+k%(refNodes-1))%refNodes), refInitialSeq(k, variant), k*7)
+					for k := range referenceInitialMessages {
+						p.send(protocols.NodeID((i+1+k%(referenceNodeCount-1))%referenceNodeCount), referenceInitialSeq(k, variant), k*7)
 					}
 				},
 				receive: func(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 					seq := m.(*msg).Seq
 					got = append(got, handledMessage{i, int64(p.env.Now()), seq})
 					count++
-					to, sizes, next := fanOut(i, count, seq, refNodes)
+					to, sizes, next := responsesTo(i, count, seq, referenceNodeCount)
 					for k := range to {
 						p.send(protocols.NodeID(to[k]), next[k], sizes[k])
 					}
@@ -182,13 +182,15 @@ func TestCostModelMatchesReferenceSimulation(t *testing.T) {
 	}
 }
 
-func refInitialSeq(k int, variant uint64) uint64 { return mix(uint64(k)+variant<<32)&^0xff | 30 }
+func referenceInitialSeq(k int, variant uint64) uint64 {
+	return mix64(uint64(k)+variant<<32)&^0xff | 30
+}
 
 func runReference(variant uint64) (out []handledMessage, ties bool) {
 	seen := map[handledMessage]bool{}
 	r := &referenceSim{}
 	type node struct {
-		cpu, tx, rx refServer
+		cpu, tx, rx referenceServer
 		txFree      int64
 		txFrac      uint64
 		rxFree      int64
@@ -196,9 +198,10 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 		count       int
 		lastEnd     int64
 		run         int
-		flushes     map[int][3]int // per peer: run, messages and bytes in the open flush
+		// flushes holds each peer's open flush as its busy period, message count and byte count.
+		flushes map[int][3]int
 	}
-	nodes := make([]*node, refNodes)
+	nodes := make([]*node, referenceNodeCount)
 	for i := range nodes {
 		nodes[i] = &node{flushes: map[int][3]int{}, lastEnd: -1}
 		nodes[i].cpu.sim, nodes[i].tx.sim, nodes[i].rx.sim = r, r, r
@@ -209,8 +212,8 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 			*frac = 0
 		}
 		total := uint64(bytes)*8_000_000_000 + *frac
-		*free = start + int64(total/uint64(refRate))
-		*frac = total % uint64(refRate)
+		*free = start + int64(total/uint64(referenceLinkRate))
+		*frac = total % uint64(referenceLinkRate)
 		return *free
 	}
 	type flight struct {
@@ -236,9 +239,9 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 			}
 			n.flushes[f.to] = [3]int{n.run, fl[1] + 1, fl[2] + f.frame}
 			f.wire = WireBytes(Stream, 1500, int64(fl[2]), f.frame)
-			cost := refProfile.Send.Message + refProfile.Send.Byte*int64(f.frame)
+			cost := referenceProfile.Send.Message + referenceProfile.Send.Byte*int64(f.frame)
 			if f.opens {
-				cost += refProfile.Send.Flush
+				cost += referenceProfile.Send.Flush
 			}
 			ps += cost
 			out := done + (ps+999)/1000
@@ -252,12 +255,12 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 		return done + (ps+999)/1000
 	}
 	deliver = func(f flight) {
-		// The last packet departs now; the first departed gap earlier.
+		// The last packet departs now. gap is the time since the first packet departed.
 		n := nodes[f.to]
 		gap := int64(0)
 		if f.wire > 1538 {
-			q, _ := serialisationTime(f.wire, uint64(refRate))
-			m, _ := serialisationTime(1538, uint64(refRate))
+			q, _ := serialisationTime(f.wire, uint64(referenceLinkRate))
+			m, _ := serialisationTime(1538, uint64(referenceLinkRate))
 			gap = int64(q - m)
 		}
 		first := r.now - gap + 50_000
@@ -268,7 +271,7 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 		r.schedule(first, func() {
 			n.rx.add(func(start int64) (int64, func()) {
 				end := serve(start, &n.rxFree, &n.rxFrac, f.wire)
-				q, _ := serialisationTime(min(f.wire, 1538), uint64(refRate))
+				q, _ := serialisationTime(min(f.wire, 1538), uint64(referenceLinkRate))
 				if gap > 0 && last+int64(q) > end {
 					end = last + int64(q)
 					n.rxFree, n.rxFrac = end, 0
@@ -281,10 +284,10 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 						}
 						out = append(out, handledMessage{f.to, start, f.seq})
 						n.count++
-						to, sizes, next := fanOut(f.to, n.count, f.seq, refNodes)
-						ps := refProfile.StepBase + refProfile.Recv.Message + refProfile.Recv.Byte*int64(f.frame)
+						to, sizes, next := responsesTo(f.to, n.count, f.seq, referenceNodeCount)
+						ps := referenceProfile.StepBase + referenceProfile.Recv.Message + referenceProfile.Recv.Byte*int64(f.frame)
 						if f.opens {
-							ps += refProfile.Recv.Flush
+							ps += referenceProfile.Recv.Flush
 						}
 						var msgs []flight
 						for k := range to {
@@ -296,15 +299,15 @@ func runReference(variant uint64) (out []handledMessage, ties bool) {
 			})
 		})
 	}
-	for i := range refNodes {
+	for i := range referenceNodeCount {
 		// Start steps cost nothing, so the reference begins with the first timer.
 		r.schedule(int64(1+7919*i), func() {
 			nodes[i].cpu.add(func(start int64) (int64, func()) {
 				nodes[i].run++
 				var msgs []flight
-				for k := range refInitialMessages {
+				for k := range referenceInitialMessages {
 					msgs = append(msgs, flight{
-						to: (i + 1 + k%(refNodes-1)) % refNodes, seq: refInitialSeq(k, variant), size: k * 7,
+						to: (i + 1 + k%(referenceNodeCount-1)) % referenceNodeCount, seq: referenceInitialSeq(k, variant), size: k * 7,
 					})
 				}
 				return send(i, start, start, msgs), nil

@@ -45,7 +45,7 @@ func (s *Sim) newPayload(
 	p.sendCount++
 	*pl = payload{
 		msg: m, msgType: mt, hasBadSeal: bad, path: e.path, from: e.self, src: e.endpoint, lane: int32(l.index),
-		counter: p.sendCount, seq: s.nextOutputSeq(l), size: int32(size), bodyBytes: int32(len(body)),
+		sendNumber: p.sendCount, seq: s.nextOutputSeq(l), size: int32(size), bodyBytes: int32(len(body)),
 		typeIndex: typ, opensFlush: before == 0, previousDeparture: math.MaxInt64,
 		wireBytes: WireBytes(s.cfg.Transport, l.host.link.MTU, before, size),
 	}
@@ -57,7 +57,7 @@ func (s *Sim) newPayload(
 		pl.txTime, pl.txRemainder = serialisationTime(pl.wireBytes, rate)
 		if packet := l.host.maxPacketBytes; s.cfg.Forward == Cut && pl.wireBytes > packet && rate > 0 {
 			first, _ := serialisationTime(packet, rate)
-			pl.packetSpan = int64(pl.txTime - first)
+			pl.firstToLastPacketTime = int64(pl.txTime - first)
 		}
 		p.uplink.add(s.current.start, int64(min(arith.MulDiv(pl.txTime, n, 1), uint64(endOfTime))), l.host.maxTxBacklog)
 	}
@@ -92,7 +92,7 @@ func (s *Sim) newPayload(
 		at := protocols.Time(s.current.start)
 		s.scratch.record = Record{
 			Kind: RecordSend, At: at, End: at, Ready: at, Process: int(p.id), Node: e.self, Lane: l.index, Peer: to,
-			Type: mt, Path: e.path, Size: size, Message: messageID(e.endpoint, pl.counter), Content: pl.contentHash,
+			Type: mt, Path: e.path, Size: size, Message: messageID(e.endpoint, pl.sendNumber), Content: pl.contentHash,
 			Copies: copies,
 		}
 		if mt.Round != nil {
@@ -138,8 +138,8 @@ func (s *Sim) nextOutputSeq(l *lane) uint32 {
 	return l.outputSeq
 }
 
-// copyCost returns the CPU time in picoseconds to send one copy, multiplied by permille/1000.
-func copyCost(h *host, pl *payload, permille int64) int64 {
+// sendPicosPerCopy returns the CPU time in picoseconds to send one copy, multiplied by permille/1000.
+func sendPicosPerCopy(h *host, pl *payload, permille int64) int64 {
 	if h.profile == nil {
 		return 0
 	}
@@ -148,7 +148,7 @@ func copyCost(h *host, pl *payload, permille int64) int64 {
 	if pl.opensFlush {
 		c += io.Flush
 	}
-	return scaled(c, permille)
+	return scaleByPermille(c, permille)
 }
 
 func (s *Sim) send(e *env, to protocols.NodeID, m protocols.WireMessage, bad func(protocols.NodeID) bool) {
@@ -161,21 +161,21 @@ func (s *Sim) send(e *env, to protocols.NodeID, m protocols.WireMessage, bad fun
 		e.lane.proc.stats.Drops[DropUnknown]++
 		return
 	}
-	s.current.outputHash = fold(s.current.outputHash, uint64(uint32(to)))
+	s.current.outputHash = foldHash(s.current.outputHash, uint64(uint32(to)))
 	ref, pl := s.newPayload(e, to, m, len(eps), bad,
 		e.lane.flushes.joinUnicast(s.cfg.Transport, s.endpoints[eps[0]].proc.id, to))
 	if pl == nil {
 		return
 	}
-	s.current.outputHash = fold(s.current.outputHash, pl.contentHash)
-	if len(s.observers.ofSystem) > 0 {
+	s.current.outputHash = foldHash(s.current.outputHash, pl.contentHash)
+	if len(s.observers.systemObservers) > 0 {
 		s.reportReplicaSends(pl, eps)
 	}
-	pl.refs = int32(len(eps))
-	c := copyCost(e.lane.host, pl, e.lane.host.cpu.scale)
+	pl.refCount = int32(len(eps))
+	c := sendPicosPerCopy(e.lane.host, pl, e.lane.host.cpu.scalePermille)
 	for _, ep := range eps {
 		s.outputs = append(s.outputs, output{
-			kind: outUnicast, to: ep, ref: ref, copies: 1, copyPicos: c, requiredRecord: e.lane.log.required,
+			kind: outUnicast, to: ep, ref: ref, recipientCount: 1, copyPicos: c, requiredRecord: e.lane.log.requiredSeq,
 			incarnation: e.incarnation,
 		})
 	}
@@ -185,27 +185,28 @@ func (s *Sim) multicast(e *env, g protocols.Group, m protocols.WireMessage, bad 
 	if len(g) == 0 {
 		return
 	}
-	gi := s.groupOf(g)
+	gi := s.groupInfoOf(g)
 	n := gi.endpointCount - gi.countEndpointsOf(s, e.self)
 	if n == 0 {
 		return
 	}
-	s.current.outputHash = fold(fold(s.current.outputHash, uint64(len(g))), gi.hash)
+	s.current.outputHash = foldHash(foldHash(s.current.outputHash, uint64(len(g))), gi.hash)
 	ref, pl := s.newPayload(e, protocols.Nobody, m, n, bad, e.lane.flushes.joinMulticast(s.cfg.Transport, gi))
 	if pl == nil {
 		return
 	}
-	s.current.outputHash = fold(s.current.outputHash, pl.contentHash)
-	if len(s.observers.ofSystem) > 0 {
+	s.current.outputHash = foldHash(s.current.outputHash, pl.contentHash)
+	if len(s.observers.systemObservers) > 0 {
 		for i := range gi.segments {
 			s.reportReplicaSends(pl, gi.segments[i].endpoints)
 		}
 	}
-	pl.refs = int32(n)
+	pl.refCount = int32(n)
 	s.outputs = append(s.outputs, output{
-		kind: outGroup, ref: ref, group: gi, copies: int32(n),
-		copyPicos: copyCost(e.lane.host, pl, e.lane.host.cpu.scale), requiredRecord: e.lane.log.required,
-		incarnation: e.incarnation,
+		kind: outMulticast, ref: ref, group: gi, recipientCount: int32(n),
+		copyPicos:      sendPicosPerCopy(e.lane.host, pl, e.lane.host.cpu.scalePermille),
+		requiredRecord: e.lane.log.requiredSeq,
+		incarnation:    e.incarnation,
 	})
 }
 
@@ -249,17 +250,17 @@ func (s *Sim) sendSelf(e *env, m protocols.WireMessage) {
 		}
 		to = e.lane.proc.lanes[i]
 	}
-	s.current.outputHash = fold(s.current.outputHash, s.contentHash(e.lane.proc, mt, m, len(body)))
+	s.current.outputHash = foldHash(s.current.outputHash, s.contentHash(e.lane.proc, mt, m, len(body)))
 	s.sendLocal(e, to, lo)
 }
 
 // sendLocal queues a local message as an output of the step.
 func (s *Sim) sendLocal(e *env, to *lane, lo localMessage) {
 	lo.incarnation = e.incarnation
-	ref, x := s.slabs.locals.take()
+	ref, x := s.slabs.localMessages.take()
 	*x = lo
 	s.outputs = append(s.outputs, output{
-		kind: outLocal, to: to.id, ref: ref, requiredRecord: e.lane.log.required, incarnation: e.incarnation,
+		kind: outLocal, to: to.id, ref: ref, requiredRecord: e.lane.log.requiredSeq, incarnation: e.incarnation,
 		seq: s.nextOutputSeq(e.lane),
 	})
 }

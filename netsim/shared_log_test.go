@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// loggingLanes returns the lanes of one node, which perform the log actions in turns round-robin. found collects the
-// records that all lanes read after a restart.
+// loggingLanes returns the lanes of one node, which share the given log actions round-robin. The argument found
+// collects the records that all lanes read after a restart.
 func loggingLanes(found *[]uint64, boots *[]protocols.BootKind, lanes int, turns ...func(protocols.Env)) []*stubNode {
 	var list []*stubNode
 	for lane := range lanes {
@@ -51,7 +51,7 @@ func TestTornLogOfSeveralLanes(t *testing.T) {
 		})
 		found := []uint64{}
 		var boots []protocols.BootKind
-		s.add(0,
+		s.addStubNode(0,
 			loggingLanes(&found, &boots, 3, logAction(1), logAction(2), logAction(3), logAction(4), logAction(5))...)
 		s.run(time.Second)
 		slices.Sort(found)
@@ -66,12 +66,12 @@ func TestLazyTailOfSeveralLanes(t *testing.T) {
 	short := 0
 	for seed := range uint64(40) {
 		s := newTestSim(t, Config{
-			Seed: seed, Points: []string{lazyTail.Name}, Profile: diskProfile(),
+			Seed: seed, Points: []string{lazyTailFailpoint.Name}, Profile: diskProfile(),
 			Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(ms), For: ms, Nodes: ids(0)}},
 		})
 		found := []uint64{}
 		var boots []protocols.BootKind
-		s.add(0, loggingLanes(&found, &boots, 2, lazyLogAction(1), logAction(2), lazyLogAction(3))...)
+		s.addStubNode(0, loggingLanes(&found, &boots, 2, lazyLogAction(1), logAction(2), lazyLogAction(3))...)
 		s.run(5 * ms)
 		slices.Sort(found)
 		require.Equal(t, []uint64{1, 2, 3}[:len(found)], found, "seed %d", seed)
@@ -94,7 +94,7 @@ func TestLanesAreWipedTogether(t *testing.T) {
 			do(p.env)
 		}}
 	}
-	s.addOn(s.addHost(HostSpec{Cores: 1, Profile: prof}), 0,
+	s.addStubNodeOnHost(s.addHost(HostSpec{Cores: 1, Profile: prof}), 0,
 		lane(func(e protocols.Env) { e.Log(record(1)) }),
 		lane(func(e protocols.Env) { e.Auth().Sign(tagPrepare, protocols.Digest{1}) }),
 		lane(func(protocols.Env) {}))

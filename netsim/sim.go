@@ -15,29 +15,29 @@ import (
 // Kinds of event. Each comment also gives the meaning of the event's fields ref, src and dst, where it depends on the
 // kind.
 const (
-	evArrive        = iota + 1 // the first packet of a copy reaches the receiver's NIC; ref: payload
-	evReceived                 // a copy has been fully received and goes to admission; ref: payload
-	evWake                     // a lane checks its inbox and timers; dst: lane
-	evSendReady                // the next copy of a send job is ready for the NIC; ref: job
-	evDepart                   // the first packet of a copy departs; ref: payload
-	evPropagate                // the jitter of a copy is drawn, just before its earliest arrival; ref: payload
-	evStream                   // the next copy of a broadcast stream is due; ref: stream
-	evAppend                   // log records reach the disk's queue; src: lane, dst: incarnation
-	evSynced                   // a disk sync completes; src: host
-	evCheck                    // a signature check reaches the cores; ref: check
-	evFault                    // a fault begins (dst 0) or ends (dst 1); ref: fault
-	evNotice                   // a rate-limited notice is due; src: process, ref: notice
-	evDiskFailure              // a process whose disk failed stops; src: process, dst: incarnation
-	evPick                     // the priority scheduler picks the next message to deliver
-	evEndPriorities            // priority scheduling ends
-	evRunProcess               // a process that holds a core runs its next step; dst: process, ref: generation
-	evPacket                   // a packet completes a hop; ref: packet
-	evFlush                    // alarm: a flow has new data; ref: flow
-	evPort                     // alarm: a link can take the next segment; ref: host
-	evAck                      // alarm: an acknowledgement is due; ref: flow
-	evProbe                    // alarm: a retransmission timer expires; ref: flow
-	evBus                      // alarm: a packet has crossed a Wi-Fi bus; ref: host
-	evChannel                  // alarm: a Wi-Fi transmission begins or ends; ref: channel
+	evArrive          = iota + 1 // the first packet of a copy reaches the receiver's NIC; ref: payload
+	evReceived                   // a copy has been fully received and goes to admission; ref: payload
+	evWake                       // a lane checks its inbox and timers; dst: lane
+	evSendReady                  // the next copy of a send job is ready for the NIC; ref: job
+	evDepart                     // the first packet of a copy departs; ref: payload
+	evPropagate                  // the jitter of a copy is drawn, just before its earliest arrival; ref: payload
+	evBroadcastStream            // the next copy of a broadcast stream is due; ref: stream
+	evAppend                     // log records reach the disk's queue; src: lane, dst: incarnation
+	evSynced                     // a disk sync completes; src: host
+	evCheck                      // a signature check reaches the cores; ref: check
+	evFault                      // a fault begins (dst 0) or ends (dst 1); ref: fault
+	evNotice                     // a rate-limited notice is due; src: process, ref: notice
+	evDiskFailure                // a process whose disk failed stops; src: process, dst: incarnation
+	evNextDelivery               // the priority scheduler picks the next message to deliver
+	evEndPriorities              // priority scheduling ends
+	evRunProcess                 // a process that holds a core runs its next step; dst: process, ref: generation
+	evPacket                     // a packet completes a hop; ref: packet
+	evFlush                      // alarm: a flow has new data; ref: flow
+	evPortReady                  // alarm: a link can take the next segment; ref: host
+	evAck                        // alarm: an acknowledgement is due; ref: flow
+	evProbeTimer                 // alarm: a retransmission timer expires; ref: flow
+	evBusTransferDone            // alarm: a packet has crossed a Wi-Fi bus; ref: host
+	evChannel                    // alarm: a Wi-Fi transmission begins or ends; ref: channel
 )
 
 // Salts for Sim.tieKey, one per kind of event source.
@@ -66,12 +66,12 @@ type Sim struct {
 	keyring    *auth.Ring
 
 	// The event loop.
-	queue   queue
-	windows windowQueues // replaces queue in large runs without faults
-	now     int64
-	until   int64 // end of the current Run call, exclusive
-	status  runStatus
-	counts  struct{ events, steps, deliveries uint64 }
+	queue    queue
+	windows  windowQueues // per-host queues, which replace Sim.queue in large runs without faults
+	now      int64
+	runUntil int64 // end of the current Run call, exclusive
+	status   runStatus
+	counts   struct{ events, steps, deliveries uint64 }
 
 	// trackCopies is set if faults, a scheduler or TCP can affect individual copies of a message in flight.
 	trackCopies bool
@@ -79,7 +79,8 @@ type Sim struct {
 
 	// The simulated system. Hosts, processes, lanes and endpoints are indexed by their ids.
 	hosts []*host
-	// lastProfile lets hosts of one kind share a derived profile, which keeps it in the CPU cache.
+	// lastProfile caches the profile derived for the last host added. Hosts of one kind then share a single copy, which
+	// stays in the CPU cache.
 	lastProfile struct{ given, derived *profile.Profile }
 	procs       []*proc
 	lanes       []*lane
@@ -110,9 +111,9 @@ type Sim struct {
 
 	// Observation.
 	observers        observerSet
-	deferred         deferredEvents
+	deferredEvents   deferredEvents
 	trace            traceOutput
-	causes           *critical.Recorder // nil without Config.CriticalPathHorizon
+	causalGraph      *critical.Recorder // nil without Config.CriticalPathHorizon
 	lastCriticalPath critical.Split
 }
 
@@ -131,7 +132,8 @@ type runStatus struct {
 // use.
 type scratchSpace struct {
 	envelope protocols.Envelope // passed to Node.Receive
-	// admissionEnvelope is passed to MessageType.Lane and Parts. Lane can be called while a handler uses envelope.
+	// admissionEnvelope is passed to MessageType.Lane and Parts. It is separate from the envelope field, because Lane
+	// can be called while a handler is using that field.
 	admissionEnvelope protocols.Envelope
 
 	body, frame     []byte
@@ -158,14 +160,14 @@ func New(cfg Config) (*Sim, error) {
 	}
 	s := &Sim{
 		cfg:       cfg,
-		seed:      mix(cfg.Seed + 0x5851f42d4c957f2d),
+		seed:      mix64(cfg.Seed + 0x5851f42d4c957f2d),
 		directory: nodeDirectory{byID: make(map[protocols.NodeID][]int32)},
 		groups:    groupCache{byKey: make(map[groupKey]*groupInfo)},
-		inFlight:  inFlightFaults{aborted: make(map[copyID]struct{}), unreportedLosses: make(map[uint64]uint64)},
+		inFlight:  inFlightFaults{abortedCopies: make(map[copyID]struct{}), unreportedLosses: make(map[uint64]uint64)},
 		tcp:       packetModel{openFlows: make(map[uint64]*flow)},
 		conns:     connectionState{inLossBurst: make(map[uint64]bool)},
 	}
-	s.tieSeed, s.jitterSeed = s.draw(drawTie, 0, 0, 0), s.draw(drawJitter, -1, -1, 0)
+	s.tieSeed, s.jitterSeed = s.draw(drawTieBreak, 0, 0, 0), s.draw(drawJitter, -1, -1, 0)
 	s.queue = new(radixHeap)
 	if cfg.useBinaryHeap {
 		s.queue = new(binaryHeap)
@@ -191,7 +193,7 @@ func New(cfg Config) (*Sim, error) {
 		return nil, err
 	}
 	if cfg.CriticalPathHorizon > 0 {
-		s.causes = critical.NewRecorder(cfg.CriticalPathHorizon)
+		s.causalGraph = critical.NewRecorder(cfg.CriticalPathHorizon)
 	}
 	if !cfg.NoRing {
 		s.trace.ring = newRecordRing(RingRecords)
@@ -265,9 +267,10 @@ func (s *Sim) start() error {
 			}
 		}
 	}
-	s.conns.lastArrival.procs, s.conns.lastAdmission.procs = len(s.procs), len(s.procs)
+	s.conns.lastArrival.procCount, s.conns.lastAdmission.procCount = len(s.procs), len(s.procs)
 	s.trackCopies = len(s.cfg.Faults) > 0 || s.cfg.Interactive || s.cfg.Manual || s.cfg.Priorities != nil
-	if s.cfg.Transport == TCP { // acknowledgements and channels affect a host at any time, so no work is done early
+	// With TCP, acknowledgements and Wi-Fi channels can affect a host at any time. No work can therefore be done early.
+	if s.cfg.Transport == TCP {
 		s.trackCopies, s.cfg.Mode = true, Exact
 	}
 	for _, h := range s.hosts {
@@ -345,7 +348,7 @@ func (s *Sim) Run(until protocols.Time) error {
 	if int64(until) > endOfTime {
 		return fmt.Errorf("netsim: Run until %d ns; a run ends at %d ns (36 years) at the latest", until, endOfTime)
 	}
-	s.until = int64(until)
+	s.runUntil = int64(until)
 	if !s.status.started {
 		s.status.started = true
 		if err := s.start(); err != nil {
@@ -364,7 +367,7 @@ func (s *Sim) Run(until protocols.Time) error {
 		s.rewindTrace()
 		return s.status.err
 	}
-	s.now = s.until
+	s.now = s.runUntil
 	return s.status.err
 }
 
@@ -379,9 +382,9 @@ func (s *Sim) loop() {
 		} else {
 			at, ok = s.queue.peek()
 		}
-		more := ok && at < s.until
-		if len(s.deferred.heap) > 0 {
-			next := s.until - 1
+		more := ok && at < s.runUntil
+		if len(s.deferredEvents.heap) > 0 {
+			next := s.runUntil - 1
 			if more {
 				next = at
 			}
@@ -414,7 +417,7 @@ func (s *Sim) rewindTrace() {
 			if x.start <= s.status.stopAt {
 				continue
 			}
-			c := &l.proc.chain
+			c := &l.proc.hashChain
 			c.hash = x.hashBefore
 			c.steps -= uint64(r.count - i)
 			for len(c.checkpoints) > 0 && c.checkpoints[len(c.checkpoints)-1].Steps > c.steps {
@@ -434,14 +437,14 @@ func (s *Sim) dispatch(e *event) {
 		s.onReceived(e)
 	case evWake:
 		s.onWake(s.lanes[e.dst])
-	case evStream:
-		s.onStream(e)
+	case evBroadcastStream:
+		s.onBroadcastStream(e)
 	case evPropagate:
 		pl := s.slabs.payloads.get(e.ref)
 		s.propagate(e.ref, pl, e.dst, s.path(pl.src, e.dst), e.at+1, e.kind&^0xff,
 			s.endpoints[e.src].host.transmitSeqOf(pl, e))
 	case evSendReady:
-		s.runJob(e.ref)
+		s.runSendJob(e.ref)
 	case evDepart:
 		s.onDepart(e)
 	case evAppend:
@@ -454,15 +457,15 @@ func (s *Sim) dispatch(e *event) {
 		s.onFault(e.ref, e.dst)
 	case evNotice:
 		s.onNotice(e)
-	case evPick:
-		s.onPick()
+	case evNextDelivery:
+		s.onNextDelivery()
 	case evEndPriorities:
 		s.endPriorities()
 	case evRunProcess:
 		s.onRunProcess(s.procs[e.dst], e.ref)
 	case evPacket:
 		s.forwardPacket(s.tcp.packets.get(e.ref))
-	case evFlush, evPort, evAck, evProbe, evBus, evChannel:
+	case evFlush, evPortReady, evAck, evProbeTimer, evBusTransferDone, evChannel:
 		s.onAlarm(e)
 	case evDiskFailure:
 		s.onDiskFailure(s.procs[e.src], uint32(e.dst))

@@ -226,8 +226,8 @@ func (s *Sim) TraceHash() string {
 	var b [20]byte
 	for _, p := range s.procs {
 		binary.BigEndian.PutUint32(b[:], uint32(p.node))
-		binary.BigEndian.PutUint64(b[4:], p.chain.steps)
-		binary.BigEndian.PutUint64(b[12:], p.chain.hash)
+		binary.BigEndian.PutUint64(b[4:], p.hashChain.steps)
+		binary.BigEndian.PutUint64(b[12:], p.hashChain.hash)
 		h.Write(b[:])
 	}
 	return hex.EncodeToString(h.Sum(nil))

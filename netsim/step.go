@@ -39,7 +39,7 @@ type output struct {
 	to             int32  // destination endpoint, or lane for outLocal
 	ref            uint32 // handle of the payload, local message or signature check
 	group          *groupInfo
-	copies         int32
+	recipientCount int32
 	seq            uint32
 	copyPicos      int64  // CPU time to send one copy, after scaling
 	requiredRecord uint64 // log record of the lane that must be durable before the output leaves
@@ -52,7 +52,7 @@ type outputKind uint8
 
 const (
 	outUnicast outputKind = iota
-	outGroup
+	outMulticast
 	outLocal
 	outCheck
 )
@@ -63,16 +63,17 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	c := &s.current
 	c.lane, c.proc, c.host = l, p, h
 	c.active, c.endpoint, c.start, c.workPicos, c.outputHash = true, it.endpoint, start, 0, 0
-	// If the previous step ended before this item was ready, the lane was idle and a new busy period begins. The test
-	// cannot use start, because waiting for a core does not count as idle time.
+	// If the previous step ended before this item was ready, the lane was idle and a new busy period begins. The
+	// comparison uses the ready time rather than the start time, because waiting for a core does not count as idle
+	// time.
 	if l.busyUntil <= it.readyAt {
 		l.flushes.busyPeriod++
 	}
 	s.outputs = s.outputs[:0]
 	if s.windows.enabled && s.observers.canStop {
-		l.earlySteps.push(earlyStep{start: start, hashBefore: p.chain.hash}, s.windows.start)
+		l.earlySteps.push(earlyStep{start: start, hashBefore: p.hashChain.hash}, s.windows.start)
 	}
-	if s.causes != nil {
+	if s.causalGraph != nil {
 		s.recordTrigger(l, it, start)
 	}
 	s.counts.steps++
@@ -93,7 +94,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	case itemMessage:
 		pl := s.slabs.payloads.get(it.ref)
 		peer, size, typ, content = it.src, pl.size, pl.typeIndex, pl.contentHash
-		path, message = pl.path, messageID(pl.src, pl.counter)
+		path, message = pl.path, messageID(pl.src, pl.sendNumber)
 		if prof != nil {
 			io := &h.ioCosts.Recv
 			c.workPicos += prof.StepBase + io.Message + io.Byte*int64(size)
@@ -118,7 +119,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 		s.counts.deliveries++
 		p.stats.Received[pl.msgType.Class].add(int64(size), s.wireBytes(pl))
 		s.types[pl.typeIndex].Delivered++
-		if len(s.observers.ofSystem) > 0 {
+		if len(s.observers.systemObservers) > 0 {
 			s.reportReplicaMessage(protocols.SystemReceive, pl, it.endpoint)
 		}
 		if pl.msgType.Asks {
@@ -130,7 +131,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 		}
 		s.handler(l, it.endpoint).Receive(&s.scratch.envelope, pl.msg, v)
 	case itemLocal:
-		lo := s.slabs.locals.get(it.ref)
+		lo := s.slabs.localMessages.get(it.ref)
 		kind, content = stepLocal, uint64(lo.msg.Tag())
 		if prof != nil {
 			c.workPicos += prof.StepBase
@@ -142,7 +143,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 		}
 		m := lo.msg
 		*lo = localMessage{}
-		s.slabs.locals.put(it.ref)
+		s.slabs.localMessages.put(it.ref)
 		s.handler(l, it.endpoint).Receive(&s.scratch.envelope, m, protocols.Verdicts{})
 	case itemTimer:
 		sl := &l.timers.slots[it.ref]
@@ -151,7 +152,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 			Arg: sl.arg,
 		}
 		l.timers.freeSlot(it.ref)
-		kind, content = stepTimer, fold(uint64(t.Kind), t.Arg)
+		kind, content = stepTimer, foldHash(uint64(t.Kind), t.Arg)
 		if prof != nil {
 			c.workPicos += prof.StepTimer
 		}
@@ -159,7 +160,7 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	case itemStart:
 		kind = stepStart
 		s.startNode(l, it)
-	case itemLoad:
+	case itemLoadTimer:
 		l.timers.freeSlot(it.ref)
 		kind = stepLoad
 		if prof != nil {
@@ -184,30 +185,30 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	if core >= 0 {
 		h.cpu.busyUntil[core] = end
 	}
-	p.chain.add(start, it.key, kind, content, c.outputHash)
+	p.hashChain.add(start, it.key, kind, content, c.outputHash)
 	node := s.endpoints[it.endpoint].id
 	if s.trace.ring != nil {
-		s.trace.ring.add(recordKinds[kind], l.index, start, end, node, s.idOf(peer), typ, size, 0)
+		s.trace.ring.add(recordKinds[kind], l.index, start, end, node, s.nodeIDOf(peer), typ, size, 0)
 	}
 	if s.trace.hasSink {
 		s.scratch.record = Record{
 			Kind: recordKinds[kind], At: protocols.Time(start), End: protocols.Time(end),
-			Ready: protocols.Time(it.readyAt), Process: int(p.id), Node: node, Lane: l.index, Peer: s.idOf(peer),
+			Ready: protocols.Time(it.readyAt), Process: int(p.id), Node: node, Lane: l.index, Peer: s.nodeIDOf(peer),
 			Type: s.types[typ].msgType, Path: path, Size: int(size), Key: it.key, Message: message, Content: content,
 			Waiting: l.inbox.count, Sending: protocols.Time(h.tx.busyUntil),
 		}
 		s.writeToSink()
 	}
 	c.active = false
-	if l.bounded != nil {
+	if l.boundedNode != nil {
 		if l.stepsSinceBoundsCheck++; l.stepsSinceBoundsCheck >= s.cfg.BoundsEvery {
 			s.checkBounds(l, start)
 		}
 	}
 }
 
-// idOf returns the node at an endpoint, Nobody for -1.
-func (s *Sim) idOf(ep int32) protocols.NodeID {
+// nodeIDOf returns the node at an endpoint, Nobody for -1.
+func (s *Sim) nodeIDOf(ep int32) protocols.NodeID {
 	if ep < 0 {
 		return protocols.Nobody
 	}
@@ -229,7 +230,7 @@ func (s *Sim) finishStep(it *inboxItem) int64 {
 	l, p, h := c.lane, c.proc, c.host
 	done := c.start
 	if h.profile != nil {
-		done = s.workEnd(h, done, c.workPicos)
+		done = s.cpuWorkEndTime(h, done, c.workPicos)
 	}
 	if len(l.log.stepRecords) > 0 {
 		s.scheduleAppend(l, done)
@@ -237,31 +238,32 @@ func (s *Sim) finishStep(it *inboxItem) int64 {
 	offset := int64(0)
 	for i := range s.outputs {
 		o := &s.outputs[i]
-		if h.cpu.scaleUntil < math.MaxInt64 && done+ceilNanos(offset+o.copyPicos*int64(o.copies)) > h.cpu.scaleUntil {
+		if h.cpu.scaleValidUntil < math.MaxInt64 &&
+			done+ceilNanos(offset+o.copyPicos*int64(o.recipientCount)) > h.cpu.scaleValidUntil {
 			s.rescaleSendCost(h, o, done, offset)
 		}
 		o.workDoneAt, o.offsetPicos = done, offset
-		offset += o.copyPicos * int64(o.copies)
+		offset += o.copyPicos * int64(o.recipientCount)
 		if o.kind == outCheck {
 			s.beginCheck(l, o.ref, done)
 			continue
 		}
-		if o.requiredRecord > l.log.durable || len(l.held.outputs) > l.held.head {
+		if o.requiredRecord > l.log.durableSeq || len(l.heldOutputs.outputs) > l.heldOutputs.head {
 			if o.kind == outLocal {
-				l.held.localCount++
+				l.heldOutputs.localCount++
 			}
-			l.held.outputs = append(l.held.outputs, *o)
+			l.heldOutputs.outputs = append(l.heldOutputs.outputs, *o)
 			continue
 		}
 		s.dispatchOutput(l, o)
 	}
 	end := done + ceilNanos(offset)
-	if s.causes != nil {
+	if s.causalGraph != nil {
 		s.recordOutputs(end)
 	}
 	if s.cfg.Transport == TCP { // the messages of a step are written together
 		for i := range s.outputs {
-			if o := &s.outputs[i]; o.kind == outUnicast || o.kind == outGroup {
+			if o := &s.outputs[i]; o.kind == outUnicast || o.kind == outMulticast {
 				s.slabs.payloads.get(o.ref).flushAt = end
 			}
 		}

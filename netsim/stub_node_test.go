@@ -67,11 +67,11 @@ func (s *testSim) addHost(spec HostSpec) HostID {
 	return h
 }
 
-func (s *testSim) add(id int, lanes ...*stubNode) *stubNode {
-	return s.addOn(s.addHost(HostSpec{}), id, lanes...)
+func (s *testSim) addStubNode(id int, lanes ...*stubNode) *stubNode {
+	return s.addStubNodeOnHost(s.addHost(HostSpec{}), id, lanes...)
 }
 
-func (s *testSim) addOn(h HostID, id int, lanes ...*stubNode) *stubNode {
+func (s *testSim) addStubNodeOnHost(h HostID, id int, lanes ...*stubNode) *stubNode {
 	s.t.Helper()
 	_, err := s.AddNode(NodeSpec{ID: protocols.NodeID(id), Host: h, New: func() []protocols.Node {
 		var out []protocols.Node
@@ -90,16 +90,16 @@ func (s *testSim) run(d time.Duration) Stats {
 	return s.Stats()
 }
 
-// arrivals records when messages were handled.
-type arrivals struct {
-	at  []protocols.Time
-	seq []uint64
+// arrivalRecorder records when messages were handled.
+type arrivalRecorder struct {
+	times []protocols.Time
+	seqs  []uint64
 }
 
-func (a *arrivals) receive(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
+func (a *arrivalRecorder) receive(p *stubNode, _ *protocols.Envelope, m protocols.Message) {
 	if x, ok := m.(*msg); ok {
-		a.at = append(a.at, p.env.Now())
-		a.seq = append(a.seq, x.Seq)
+		a.times = append(a.times, p.env.Now())
+		a.seqs = append(a.seqs, x.Seq)
 	}
 }
 

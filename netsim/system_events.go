@@ -18,8 +18,8 @@ type systemObserver struct {
 func (s *Sim) reportSystemEvent(at int64, ev protocols.SystemEvent) {
 	ev.At, ev.Now = protocols.Time(at), protocols.Time(s.globalTime())
 	s.scratch.systemEvent = ev
-	for i := range s.observers.ofSystem {
-		x := &s.observers.ofSystem[i]
+	for i := range s.observers.systemObservers {
+		x := &s.observers.systemObservers[i]
 		x.System(&s.scratch.systemEvent)
 		if x.stopper != nil {
 			s.observers.eventTime = max(at, s.now)
@@ -46,13 +46,13 @@ func (s *Sim) reportReplicaMessage(kind protocols.SystemEventKind, pl *payload, 
 		return
 	}
 	s.reportSystemEvent(s.current.start, protocols.SystemEvent{
-		Kind: kind, Node: pl.from, Peer: to, Message: pl.counter,
+		Kind: kind, Node: pl.from, Peer: to, Message: pl.sendNumber,
 	})
 }
 
 // reportLifecycle reports that a replica crashes or restarts now.
 func (s *Sim) reportLifecycle(kind protocols.SystemEventKind, p *proc) {
-	if len(s.observers.ofSystem) > 0 && p.node.IsReplica() {
+	if len(s.observers.systemObservers) > 0 && p.node.IsReplica() {
 		s.reportSystemEvent(s.now, protocols.SystemEvent{
 			Kind: kind, Node: p.node, Peer: protocols.Nobody, Boot: p.bootKind(),
 		})
@@ -82,7 +82,7 @@ func (x *faultState) impedes(a, b *proc) bool {
 	case FaultSlowCPU, FaultSlowDisk:
 		return slices.ContainsFunc(x.procs, func(p *proc) bool { return p.host == a.host || p.host == b.host })
 	}
-	return x.isLink() && x.affectsLink(a, b)
+	return x.isLinkFault() && x.affectsLink(a, b)
 }
 
 // anyImpedes reports whether any active fault can delay or drop messages from a to b.
@@ -91,27 +91,28 @@ func (plan *faultPlan) anyImpedes(a, b *proc) bool {
 		return true
 	}
 	return slices.ContainsFunc(plan.all, func(x *faultState) bool {
-		return x.active && x.Kind != FaultPause && x.impedes(a, b) // FaultResume can end a pause whose fault is active
+		// Pauses were checked above by process state, because FaultResume can end a pause whose fault is still active.
+		return x.active && x.Kind != FaultPause && x.impedes(a, b)
 	})
 }
 
 // reportRequest reports that a replica handles a client's request. If replica is Nobody, it instead reports that the
 // client sends the request, timed at the end of the client's CPU work so far.
 func (s *Sim) reportRequest(pl *payload, replica protocols.NodeID, copies int) {
-	if len(s.observers.ofRequests) == 0 || !pl.from.IsClient() {
+	if len(s.observers.requestObservers) == 0 || !pl.from.IsClient() {
 		return
 	}
 	s.scratch.requestEvent = protocols.RequestEvent{
 		At: protocols.Time(s.current.start), Now: protocols.Time(s.globalTime()), Client: pl.from,
-		Replica: replica, Copies: copies, Message: pl.counter, Type: pl.msgType,
+		Replica: replica, Copies: copies, Message: pl.sendNumber, Type: pl.msgType,
 	}
 	if h := s.current.host; replica == protocols.Nobody && h.profile != nil {
-		s.scratch.requestEvent.At = protocols.Time(s.workEnd(h, s.current.start, s.current.workPicos))
+		s.scratch.requestEvent.At = protocols.Time(s.cpuWorkEndTime(h, s.current.start, s.current.workPicos))
 	}
 	if pl.msgType.Round != nil {
 		s.scratch.requestEvent.Round = pl.msgType.Round(pl.msg)
 	}
-	for _, x := range s.observers.ofRequests {
+	for _, x := range s.observers.requestObservers {
 		x.Request(&s.scratch.requestEvent)
 	}
 }

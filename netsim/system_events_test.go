@@ -138,9 +138,9 @@ func TestSystemEvents(t *testing.T) {
 						}
 					},
 				}
-				s.add(id, talker)
+				s.addStubNode(id, talker)
 			}
-			s.add(2, &stubNode{})
+			s.addStubNode(2, &stubNode{})
 			s.run(30 * ms)
 			var got []string
 			sent := map[string]protocols.Time{}

@@ -7,6 +7,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
+// timer is an entry of a timerHeap.
 type timer struct {
 	at   int64
 	seq  uint32
@@ -22,20 +23,20 @@ type timerSlot struct {
 	heapIndex  int32 // -1 once the timer has expired
 	used       bool
 
-	setBy *critical.Step // nil unless critical paths are recorded
+	creatingStep *critical.Step // the step that set the timer; nil unless critical paths are recorded
 }
 
 // timerHeap holds the timers of a lane. Only the earliest timer needs a wake-up in the event queue, so cancelled timers
 // do not accumulate there.
 type timerHeap struct {
-	heap  []timer
-	slots []timerSlot
-	free  []uint32
-	seq   uint32
+	heap      []timer
+	slots     []timerSlot
+	freeSlots []uint32
+	seq       uint32
 }
 
-func (t *timerHeap) len() int   { return len(t.heap) }
-func (t *timerHeap) min() int64 { return t.heap[0].at }
+func (t *timerHeap) len() int                { return len(t.heap) }
+func (t *timerHeap) earliestDeadline() int64 { return t.heap[0].at }
 
 func (t *timerHeap) isLive(slot, gen uint32) bool {
 	s := &t.slots[slot]
@@ -44,17 +45,17 @@ func (t *timerHeap) isLive(slot, gen uint32) bool {
 
 func (t *timerHeap) set(e *env, at int64, kind uint32, arg uint64) protocols.TimerID {
 	var i uint32
-	if n := len(t.free); n > 0 {
-		i = t.free[n-1]
-		t.free = t.free[:n-1]
+	if n := len(t.freeSlots); n > 0 {
+		i = t.freeSlots[n-1]
+		t.freeSlots = t.freeSlots[:n-1]
 	} else {
 		i = uint32(len(t.slots))
 		t.slots = append(t.slots, timerSlot{generation: 1})
 	}
 	s := &t.slots[i]
 	s.env, s.kind, s.arg, s.used = e, kind, arg, true
-	if e != nil && e.sim.causes != nil {
-		s.setBy = e.sim.causes.Current
+	if e != nil && e.sim.causalGraph != nil {
+		s.creatingStep = e.sim.causalGraph.Current
 	}
 	t.seq++
 	t.heap = append(t.heap, timer{at: at, seq: t.seq, slot: i})
@@ -77,8 +78,8 @@ func (t *timerHeap) cancel(id protocols.TimerID) bool {
 func (t *timerHeap) freeSlot(i uint32) {
 	s := &t.slots[i]
 	s.generation++
-	s.used, s.env, s.setBy = false, nil, nil
-	t.free = append(t.free, i)
+	s.used, s.env, s.creatingStep = false, nil, nil
+	t.freeSlots = append(t.freeSlots, i)
 }
 
 // clear cancels all timers. Slot generations keep increasing, so old timer ids stay invalid.
@@ -155,7 +156,7 @@ func (s *Sim) enqueueExpiredTimer(l *lane) {
 		generation: sl.generation,
 	}
 	if sl.env == nil {
-		it.kind, it.endpoint = itemLoad, l.endpoint
+		it.kind, it.endpoint = itemLoadTimer, l.endpoint
 	} else {
 		it.endpoint = sl.env.endpoint
 	}

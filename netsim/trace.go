@@ -29,11 +29,11 @@ type Checkpoint struct {
 }
 
 func (c *hashChain) add(start int64, key uint64, kind, content, out uint64) {
-	h := fold(c.hash, uint64(start))
-	h = fold(h, key)
-	h = fold(h, kind)
-	h = fold(h, content)
-	c.hash = fold(h, out)
+	h := foldHash(c.hash, uint64(start))
+	h = foldHash(h, key)
+	h = foldHash(h, kind)
+	h = foldHash(h, content)
+	c.hash = foldHash(h, out)
 	c.steps++
 	if c.checkpointInterval == 0 {
 		c.checkpointInterval = CheckpointEvery
@@ -59,7 +59,7 @@ func (s *Sim) Checkpoints(id protocols.NodeID) []Checkpoint {
 	if len(eps) == 0 {
 		return nil
 	}
-	return append([]Checkpoint(nil), s.endpoints[eps[0]].proc.chain.checkpoints...)
+	return append([]Checkpoint(nil), s.endpoints[eps[0]].proc.hashChain.checkpoints...)
 }
 
 // contentHasher hashes the fields that identify a message in the trace.
@@ -68,13 +68,13 @@ type contentHasher struct {
 	digests *digestTable
 }
 
-func (t *contentHasher) U64(v uint64)              { t.hash = fold(t.hash, v) }
-func (t *contentHasher) Digest(d protocols.Digest) { t.hash = fold(t.hash, t.digests.number(&d)) }
+func (t *contentHasher) U64(v uint64)              { t.hash = foldHash(t.hash, v) }
+func (t *contentHasher) Digest(d protocols.Digest) { t.hash = foldHash(t.hash, t.digests.numberOf(&d)) }
 
 // contentHash returns the trace hash of a message, using the sender's numbering of digests.
 func (s *Sim) contentHash(p *proc, mt *protocols.MessageType, m protocols.WireMessage, body int) uint64 {
 	t := &s.scratch.hasher
-	t.hash, t.digests = fold(uint64(mt.Tag), uint64(body)), &p.digests
+	t.hash, t.digests = foldHash(uint64(mt.Tag), uint64(body)), &p.digests
 	switch {
 	case mt.Trace != nil:
 		mt.Trace(m, t)
@@ -100,9 +100,10 @@ type digestSlot struct {
 	number uint64 // 0 marks an empty slot
 }
 
-const digestLimit = 1 << 8 // 20 kB per node
+// digestLimit bounds the entries of a digestTable, which then takes 20 kB per node.
+const digestLimit = 1 << 8
 
-func (t *digestTable) number(d *protocols.Digest) uint64 {
+func (t *digestTable) numberOf(d *protocols.Digest) uint64 {
 	if len(t.slots) == 0 {
 		t.grow()
 	}
@@ -123,7 +124,7 @@ func (t *digestTable) number(d *protocols.Digest) uint64 {
 // find returns the slot of a digest, or the empty one where it belongs.
 func (t *digestTable) find(d *protocols.Digest) *digestSlot {
 	mask := uint64(len(t.slots) - 1)
-	for i := mix(binary.LittleEndian.Uint64(d[:])) & mask; ; i = (i + 1) & mask {
+	for i := mix64(binary.LittleEndian.Uint64(d[:])) & mask; ; i = (i + 1) & mask {
 		if x := &t.slots[i]; x.number == 0 || x.digest == *d {
 			return x
 		}
@@ -143,7 +144,7 @@ func (t *digestTable) grow() {
 		if old[k].number == 0 {
 			continue
 		}
-		i := mix(binary.LittleEndian.Uint64(old[k].digest[:])) & mask
+		i := mix64(binary.LittleEndian.Uint64(old[k].digest[:])) & mask
 		for t.slots[i].number != 0 {
 			i = (i + 1) & mask
 		}
@@ -154,11 +155,11 @@ func (t *digestTable) grow() {
 func hashBytes(b []byte) uint64 {
 	h := uint64(len(b))
 	for len(b) >= 8 {
-		h = fold(h, binary.LittleEndian.Uint64(b))
+		h = foldHash(h, binary.LittleEndian.Uint64(b))
 		b = b[8:]
 	}
 	for _, c := range b {
-		h = fold(h, uint64(c))
+		h = foldHash(h, uint64(c))
 	}
 	return h
 }

@@ -27,16 +27,16 @@ func mapOrderSender(n int) *stubNode {
 	}}
 }
 
-func traceOf(t testing.TB, fault bool) string {
+func traceHashOfRun(t testing.TB, fault bool) string {
 	const n = 16
 	s := newTestSim(t, Config{Seed: 1, Topology: flatTopology(1, ms, 1e9)})
 	if fault {
-		s.add(0, mapOrderSender(n))
+		s.addStubNode(0, mapOrderSender(n))
 	} else {
-		s.add(0, flood(100, 7, ms, 3, 10))
+		s.addStubNode(0, newBurstSender(100, 7, ms, 3, 10))
 	}
 	for i := 1; i < n; i++ {
-		s.add(i, &stubNode{})
+		s.addStubNode(i, &stubNode{})
 	}
 	return s.run(time.Second).TraceHash
 }
@@ -49,11 +49,11 @@ func TestTraceChild(t *testing.T) {
 		t.Skip("started by TestTraceAcrossProcesses")
 	}
 	if what == "shape" {
-		_, st := runPBFTPattern(t, Config{Seed: 8, Profile: testProfile(), Topology: jitteredTopology(3, 100*us, 80*us, 1e9)}, 7, 10, 10*ms, func(r *pbftNode) { r.log = true })
+		_, st := runPBFTPattern(t, Config{Seed: 8, Profile: testProfile(), Topology: jitteredTopology(3, 100*us, 80*us, 1e9)}, 7, 10, 10*ms, func(r *pbftNode) { r.logsRecords = true })
 		fmt.Println("trace", st.TraceHash)
 		return
 	}
-	fmt.Println("trace", traceOf(t, what == "fault"))
+	fmt.Println("trace", traceHashOfRun(t, what == "fault"))
 }
 
 func traceInChildProcess(t *testing.T, what string, env ...string) string {
@@ -81,7 +81,7 @@ func TestTraceAcrossProcesses(t *testing.T) {
 	require.Greater(t, len(hashes), 1, "a map range in a node went unnoticed")
 	hashes = map[string]bool{}
 	for range 4 {
-		hashes[traceOf(t, true)] = true
+		hashes[traceHashOfRun(t, true)] = true
 	}
 	require.Greater(t, len(hashes), 1, "a map range in a node went unnoticed within one process")
 }
@@ -90,7 +90,7 @@ type sinkFunc func(*Record)
 
 func (f sinkFunc) Record(r *Record) { f(r) }
 
-// The sink sees sends, deliveries and events of its window, joined by message.
+// The sink receives the sends, deliveries and events of its time window. Record.Message links deliveries to sends.
 func TestSinkReceivesItsTimeWindow(t *testing.T) {
 	sends, got, events := map[uint64]int{}, map[uint64]int{}, 0
 	cfg := Config{
@@ -132,8 +132,8 @@ func TestSinkReceivesItsTimeWindow(t *testing.T) {
 func TestRecordRingKeepsLatestRecords(t *testing.T) {
 	s := newTestSim(t, Config{})
 	s.trace.ring = newRecordRing(5000)
-	s.add(0, flood(20_000, 1, us, 1, 0))
-	s.add(1, &stubNode{})
+	s.addStubNode(0, newBurstSender(20_000, 1, us, 1, 0))
+	s.addStubNode(1, &stubNode{})
 	s.run(time.Second)
 	require.GreaterOrEqual(t, s.trace.ring.count, 5000)
 	require.Less(t, s.trace.ring.count, 5000+2*ringChunkBytes/8)
@@ -153,7 +153,7 @@ func TestRecordRingKeepsLatestRecords(t *testing.T) {
 	require.Contains(t, last[0].String(), "PREPARE from 0")
 }
 
-// Checkpoints of the chain localise a difference; their number is bounded.
+// The checkpoints of the hash chain show where two runs diverge; their number is bounded.
 func TestCheckpointsLocateDivergence(t *testing.T) {
 	var a, b hashChain
 	for i := range uint64(50_000) {
@@ -190,13 +190,13 @@ func TestDigestNumbers(t *testing.T) {
 		return &x
 	}
 	for i := range digestLimit {
-		require.EqualValues(t, i+1, d.number(mk(i)))
+		require.EqualValues(t, i+1, d.numberOf(mk(i)))
 	}
 	for i := range digestLimit {
-		require.EqualValues(t, i+1, d.number(mk(i)))
+		require.EqualValues(t, i+1, d.numberOf(mk(i)))
 	}
 	for i := range 1 << 20 {
-		d.number(mk(i))
+		d.numberOf(mk(i))
 	}
 	require.LessOrEqual(t, len(d.slots), 4*digestLimit)
 }
@@ -204,11 +204,11 @@ func TestDigestNumbers(t *testing.T) {
 // A run that is ten times longer takes about the same memory.
 func TestMemoryDoesNotGrow(t *testing.T) {
 	sizes := func(d time.Duration) []int {
-		s, _ := runPBFTPattern(t, Config{Seed: 3, Profile: testProfile(), Topology: jitteredTopology(3, 100*us, 100*us, 1e9)}, 4, 8, d, func(r *pbftNode) { r.log = true })
+		s, _ := runPBFTPattern(t, Config{Seed: 3, Profile: testProfile(), Topology: jitteredTopology(3, 100*us, 100*us, 1e9)}, 4, 8, d, func(r *pbftNode) { r.logsRecords = true })
 		q := s.queue.(*radixHeap)
 		out := []int{
-			q.totalPages, len(s.conns.lastArrival.dense[protocols.ClassOrder]), int(s.slabs.payloads.allocated),
-			int(s.slabs.locals.allocated), len(s.tcp.openFlows), len(s.groups.byKey),
+			q.totalPages, len(s.conns.lastArrival.denseByClass[protocols.ClassOrder]), int(s.slabs.payloads.handleCount),
+			int(s.slabs.localMessages.handleCount), len(s.tcp.openFlows), len(s.groups.byKey),
 		}
 		for _, l := range s.lanes {
 			out = append(out, len(l.inbox.ring), cap(l.timers.slots), len(l.log.records))

@@ -11,12 +11,14 @@ import (
 // queueDelayResolution is the resolution of QueueDelay.
 const queueDelayResolution = int64(time.Millisecond)
 
-// uplink estimates which messages of a process still wait for the NIC. All modes must give the same trace, but they
-// update the NIC at different moments, so the estimate uses only the process's steps and the link rate. It ignores
+// uplinkEstimator estimates which messages of a process still wait for the NIC. All modes must give the same trace, but
+// they update the NIC at different moments, so the estimate uses only the process's steps and the link rate. It ignores
 // waits for the disk, other processes on the host, and link faults.
-type uplink struct {
-	idleAt int64         // when everything sent so far has left
-	queued []uplinkEntry // oldest first; at most one entry per queueDelayResolution of backlog
+type uplinkEstimator struct {
+	idleAt int64 // when everything sent so far has left
+	// queued holds the waiting messages, oldest first. They are merged into at most one entry per queueDelayResolution
+	// of backlog.
+	queued []uplinkEntry
 }
 
 // uplinkEntry represents consecutive messages that occupy the link from txStart to txEnd. The oldest was sent at
@@ -24,8 +26,8 @@ type uplink struct {
 type uplinkEntry struct{ sentAt, txStart, txEnd int64 }
 
 // add records a message that occupies the link for txTime. limit is the NIC's maximum backlog in ns.
-func (u *uplink) add(now, txTime, limit int64) {
-	if u.idleAt-now > limit { // the NIC drops it
+func (u *uplinkEstimator) add(now, txTime, limit int64) {
+	if u.idleAt-now > limit { // the NIC's queue is full, so the message is dropped
 		return
 	}
 	begins := max(u.idleAt, now)
@@ -41,7 +43,7 @@ func (u *uplink) add(now, txTime, limit int64) {
 	u.queued = append(u.queued, uplinkEntry{now, begins, u.idleAt})
 }
 
-func (u *uplink) prune(now int64) {
+func (u *uplinkEstimator) prune(now int64) {
 	for len(u.queued) > 0 && u.queued[0].txEnd <= now {
 		u.queued = u.queued[1:]
 	}
@@ -50,7 +52,7 @@ func (u *uplink) prune(now int64) {
 // QueueDelay implements protocols.QueueEnv. Without TCP, a host has one queue for all peers.
 func (e *env) QueueDelay(to protocols.NodeID) time.Duration {
 	if e.sim.cfg.Transport == TCP {
-		return e.sim.portDelay(e.lane.proc, to)
+		return e.sim.tcpQueueDelay(e.lane.proc, to)
 	}
 	u, now := &e.lane.proc.uplink, e.sim.current.start
 	if u.prune(now); len(u.queued) == 0 {

@@ -18,7 +18,7 @@ func TestQueueDelayIsTheAgeOfTheOldestQueuedMessage(t *testing.T) {
 	for _, mode := range []Mode{Exact, Fast} {
 		s := newTestSim(t, Config{Mode: mode})
 		var got []time.Duration
-		s.addOn(s.addHost(HostSpec{Link: &topology.Link{Up: wireSize(size) * 80, MTU: 1500}}), 0, &stubNode{
+		s.addStubNodeOnHost(s.addHost(HostSpec{Link: &topology.Link{Up: wireSize(size) * 80, MTU: 1500}}), 0, &stubNode{
 			start: func(p *stubNode, _ protocols.Boot) {
 				p.send(1, 1, size)
 				p.env.SetTimer(30*ms, 0, 0)
@@ -30,7 +30,7 @@ func TestQueueDelayIsTheAgeOfTheOldestQueuedMessage(t *testing.T) {
 				p.env.SetTimer(30*ms, 0, 0)
 			},
 		})
-		s.add(1, new(stubNode))
+		s.addStubNode(1, new(stubNode))
 		s.run(220 * ms)
 		require.Equal(t, []time.Duration{30 * ms, 60 * ms, 90 * ms, 90 * ms, 120 * ms, 150 * ms, 0}, got, mode)
 	}

@@ -23,8 +23,8 @@ const minHostsForWindows = 64
 // minLookahead is the shortest window, in ns, that pays off.
 const minLookahead = 10_000
 
-// windowQueues holds one event queue per host. Invariant: all events before start have been processed, and no host
-// schedules an event before end for another host.
+// windowQueues holds one event queue per host. Invariant: all events before the current window have been processed, and
+// no host schedules an event inside the window for another host.
 type windowQueues struct {
 	enabled     bool
 	lookahead   int64     // minimum delay between two hosts
@@ -43,17 +43,17 @@ type windowQueues struct {
 	stopReason string
 }
 
-const never = math.MaxInt64
+const noEventTime = math.MaxInt64
 
 // planWindows decides whether hosts are simulated in windows, before anything is queued.
 func (s *Sim) planWindows() {
 	if s.cfg.windows == windowsNever || s.trackCopies || s.cfg.Transport != Stream || s.cfg.Sink != nil ||
 		s.paths.phases != nil ||
 		s.cfg.Mode != Auto || s.cfg.Streams != StreamsAuto || s.queue.len() > 0 ||
-		len(s.procs) > maxDenseProcs { // the sparse connTable would have to hold every copy of a broadcast at once
+		len(s.procs) > maxDenseProcs { // the hashed connTable would need an entry for every copy of a broadcast
 		return
 	}
-	lookahead, pools := int64(never), 0
+	lookahead, pools := int64(noEventTime), 0
 	for _, p := range s.procs {
 		if p.pool != nil {
 			pools++
@@ -71,7 +71,7 @@ func (s *Sim) planWindows() {
 		if s.observers.canStop && a.laneCount > len(a.procs) {
 			return
 		}
-		for _, p := range s.paths.initial[a.place*s.paths.places:][:s.paths.places] {
+		for _, p := range s.paths.initialPaths[a.place*s.paths.placeCount:][:s.paths.placeCount] {
 			lookahead = min(lookahead, p.Floor)
 		}
 	}
@@ -80,8 +80,9 @@ func (s *Sim) planWindows() {
 	}
 	s.useStreams = false // copies go directly into the queues of their receivers
 	s.windows = windowQueues{
-		enabled: true, lookahead: lookahead, currentHost: -1, nextEventAt: slices.Repeat([]int64{never}, len(s.hosts)),
-		heaps: make([][]event, len(s.hosts)),
+		enabled: true, lookahead: lookahead, currentHost: -1,
+		nextEventAt: slices.Repeat([]int64{noEventTime}, len(s.hosts)),
+		heaps:       make([][]event, len(s.hosts)),
 	}
 }
 
@@ -98,9 +99,9 @@ func (s *Sim) push(h *host, e event) {
 	a.count++
 	heap := &a.heaps[h.id]
 	if h.id == a.currentHost {
-		if a.hasNext && earlier(&e, &a.next) {
+		if a.hasNext && eventPrecedes(&e, &a.next) {
 			e, a.next = a.next, e
-		} else if !a.hasNext && (len(*heap) == 0 || earlier(&e, &(*heap)[0])) {
+		} else if !a.hasNext && (len(*heap) == 0 || eventPrecedes(&e, &(*heap)[0])) {
 			a.next, a.hasNext = e, true
 			return
 		}
@@ -143,14 +144,14 @@ func (s *Sim) loopInWindows() {
 	a := &s.windows
 	for s.status.err == nil {
 		at := slices.Min(a.nextEventAt)
-		more := at < s.until
+		more := at < s.runUntil
 		a.currentHost, a.end = -1, 0
-		if len(s.deferred.heap) > 0 {
-			next := s.until - 1
+		if len(s.deferredEvents.heap) > 0 {
+			next := s.runUntil - 1
 			if more {
 				next = at
 			}
-			s.now = max(a.start, min(next, s.deferred.heap[0].at))
+			s.now = max(a.start, min(next, s.deferredEvents.heap[0].at))
 			if s.reportDeferredEvents(next) {
 				continue
 			}
@@ -159,7 +160,7 @@ func (s *Sim) loopInWindows() {
 			s.now = a.start
 			return
 		}
-		a.start, a.end = at, min(saturatingAdd(at, a.lookahead), s.until)
+		a.start, a.end = at, min(saturatingAdd(at, a.lookahead), s.runUntil)
 		if s.status.stopped {
 			a.end = min(a.end, s.status.stopAt+1)
 		}
@@ -191,7 +192,7 @@ func (s *Sim) runWindow(h int32) {
 			a.nextEventAt[h] = a.next.at
 			return
 		case len(heap) == 0:
-			a.nextEventAt[h] = never
+			a.nextEventAt[h] = noEventTime
 			return
 		case heap[0].at >= a.end:
 			a.nextEventAt[h] = heap[0].at

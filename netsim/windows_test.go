@@ -57,7 +57,7 @@ func TestLossNoticesWithLookaheadWindows(t *testing.T) {
 		})
 		var reported [2]uint64
 		for i := range reported {
-			s.add(i, &stubNode{
+			s.addStubNode(i, &stubNode{
 				start: func(p *stubNode, _ protocols.Boot) {
 					for k := range uint64(200) {
 						p.send(protocols.NodeID(1-i), k, 0)

@@ -49,12 +49,12 @@ type format interface {
 
 // cappedWriter writes whole records until a size limit is reached.
 type cappedWriter struct {
-	w              *bufio.Writer
+	writer         *bufio.Writer
 	buf            []byte // the record being written
 	bytesWritten   int64
 	limit          int64
 	recordsWritten int64
-	omitted        int64
+	omittedRecords int64
 	err            error
 }
 
@@ -71,7 +71,7 @@ func (o *cappedWriter) flushRecord() {
 		o.limit = 0
 	}
 	if o.full() {
-		o.omitted++
+		o.omittedRecords++
 	} else {
 		o.flushUncapped()
 		o.recordsWritten++
@@ -82,7 +82,7 @@ func (o *cappedWriter) flushRecord() {
 // flushUncapped writes buf regardless of the size limit.
 func (o *cappedWriter) flushUncapped() {
 	if o.err == nil {
-		n, err := o.w.Write(o.buf)
+		n, err := o.writer.Write(o.buf)
 		o.bytesWritten += int64(n)
 		o.err = err
 	}
@@ -102,21 +102,21 @@ func newExporter(w io.Writer, o Options, f format) *exporter {
 	if o.Limit <= 0 {
 		o.Limit = DefaultLimit
 	}
-	e := &exporter{format: f, out: cappedWriter{w: bufio.NewWriterSize(w, 64<<10), limit: o.Limit}}
+	e := &exporter{format: f, out: cappedWriter{writer: bufio.NewWriterSize(w, 64<<10), limit: o.Limit}}
 	f.begin(&e.out)
 	e.out.flushUncapped()
 	return e
 }
 
-// maxPending bounds the records that are held until the record of their step arrives.
-const maxPending = 1 << 14
+// maxPendingRecords bounds the records that are held until the record of their step arrives.
+const maxPendingRecords = 1 << 14
 
 // Record implements netsim.TraceSink.
 func (e *exporter) Record(r *netsim.Record) {
 	if e.closed {
 		return
 	}
-	if len(e.pending) > 0 && (e.pending[0].Step != r.Step || len(e.pending) >= maxPending) {
+	if len(e.pending) > 0 && (e.pending[0].Step != r.Step || len(e.pending) >= maxPendingRecords) {
 		e.writePending()
 	}
 	switch {
@@ -161,7 +161,7 @@ func (e *exporter) write(r *netsim.Record) {
 }
 
 // Omitted implements Exporter.
-func (e *exporter) Omitted() int64 { return e.out.omitted }
+func (e *exporter) Omitted() int64 { return e.out.omittedRecords }
 
 // Close implements Exporter.
 func (e *exporter) Close() error {
@@ -173,7 +173,7 @@ func (e *exporter) Close() error {
 	e.format.end(&e.out)
 	e.out.flushUncapped()
 	if e.out.err == nil {
-		e.out.err = e.out.w.Flush()
+		e.out.err = e.out.writer.Flush()
 	}
 	return e.out.err
 }
@@ -200,7 +200,7 @@ func Create(path string, o Options) (*File, error) {
 	case strings.HasSuffix(path, ".html"):
 		newFormat = Page
 	default:
-		return nil, fmt.Errorf("trace %s: the name must end in .html, .jsonl, .json (Perfetto) or .shiviz, with .zst behind the last three to compress", path)
+		return nil, fmt.Errorf("trace %s: the name must end in .html, .jsonl, .json (Perfetto) or .shiviz; append .zst to any of the last three to compress", path)
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {

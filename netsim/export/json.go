@@ -90,7 +90,7 @@ func (j *jsonLines) appendNodes(b []byte) []byte {
 func (j *jsonLines) end(o *cappedWriter) {
 	o.buf = append(o.buf, `{"end":true`...)
 	o.buf = appendIntField(o.buf, "records", o.recordsWritten)
-	o.buf = appendIntField(o.buf, "omitted", o.omitted)
+	o.buf = appendIntField(o.buf, "omitted", o.omittedRecords)
 	o.buf = append(o.buf, "}\n"...)
 }
 

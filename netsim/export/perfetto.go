@@ -21,7 +21,7 @@ import (
 func Perfetto(w io.Writer, o Options) Exporter {
 	return newExporter(w, o, &perfetto{
 		title: o.Title, namedTracks: map[[2]int64]bool{}, inboxLengths: map[[2]int64]int{},
-		nicBusyUntil: map[int]protocols.Time{}, origins: newInFlightTable[origin](),
+		nicBusyUntil: map[int]protocols.Time{}, origins: newInFlightTable[messageOrigin](),
 		receptions: newInFlightTable[reception](), receptionEnds: map[int][]protocols.Time{},
 	})
 }
@@ -32,7 +32,7 @@ type perfetto struct {
 	inboxLengths map[[2]int64]int       // last counter value written, by process and lane
 	nicBusyUntil map[int]protocols.Time // end of the last slice on the NIC thread, by process
 	namedTracks  map[[2]int64]bool
-	origins      *inFlightTable[origin]
+	origins      *inFlightTable[messageOrigin]
 	// receptions holds the copies that a NIC has received but no lane has handled yet, by Record.Key.
 	receptions    *inFlightTable[reception]
 	receptionEnds map[int][]protocols.Time // end times of the unfinished receptions, by process
@@ -40,8 +40,8 @@ type perfetto struct {
 	needsComma    bool
 }
 
-// origin is the time, process and lane at which a message was sent.
-type origin struct {
+// messageOrigin is the time, process and lane at which a message was sent.
+type messageOrigin struct {
 	at            protocols.Time
 	process, lane int
 }
@@ -60,7 +60,7 @@ func (p *perfetto) end(o *cappedWriter) {
 	o.buf = append(o.buf, "\n],\"otherData\":{\"title\":"...)
 	o.buf = appendString(o.buf, p.title)
 	o.buf = appendKey(o.buf, "omitted_records")
-	o.buf = appendString(o.buf, strconv.FormatInt(o.omitted, 10))
+	o.buf = appendString(o.buf, strconv.FormatInt(o.omittedRecords, 10))
 	o.buf = append(o.buf, "}}\n"...)
 }
 
@@ -110,8 +110,8 @@ func (p *perfetto) appendTrackNames(b []byte, r *netsim.Record, tid int, thread 
 // nicThread is the thread ID for a NIC's transmissions. Lower IDs belong to lanes, of which a node has at most 256.
 const nicThread = 256
 
-// appendQueues appends the inbox length and the NIC activity that the record of a step reports.
-func (p *perfetto) appendQueues(b []byte, r *netsim.Record) []byte {
+// appendQueueEvents appends the inbox length and the NIC activity that the record of a step reports.
+func (p *perfetto) appendQueueEvents(b []byte, r *netsim.Record) []byte {
 	b = p.finishReceptions(b, r, r.At)
 	lane := [2]int64{int64(r.Process), int64(r.Lane)}
 	if old := p.inboxLengths[lane]; old != r.Waiting && len(p.inboxLengths) < maxTracks {
@@ -186,7 +186,7 @@ func (p *perfetto) record(o *cappedWriter, r *netsim.Record) {
 	b := o.buf
 	switch r.Kind {
 	case netsim.RecordSend:
-		p.origins.put(r.Message, r.Copies, origin{r.At, r.Process, r.Lane})
+		p.origins.put(r.Message, r.Copies, messageOrigin{r.At, r.Process, r.Lane})
 		return // a send appears only as the start of its flows
 	case netsim.RecordEvent, netsim.RecordDrop, netsim.RecordFault:
 		name := recordName(r)
@@ -244,7 +244,7 @@ func (p *perfetto) record(o *cappedWriter, r *netsim.Record) {
 	case netsim.RecordReceive:
 		b = p.enqueueReception(b, r)
 	default:
-		b = p.appendQueues(b, r)
+		b = p.appendQueueEvents(b, r)
 	}
 	o.buf = b
 }

@@ -37,9 +37,9 @@ func (s *shiviz) begin(o *cappedWriter) { o.buf = append(o.buf, ShiVizPattern+"\
 
 // end reports the number of omitted records, as an event of an extra host named "trace".
 func (s *shiviz) end(o *cappedWriter) {
-	if o.omitted > 0 {
+	if o.omittedRecords > 0 {
 		o.buf = append(o.buf, "trace {\"trace\":1}\ncapped: "...)
-		o.buf = strconv.AppendInt(o.buf, o.omitted, 10)
+		o.buf = strconv.AppendInt(o.buf, o.omittedRecords, 10)
 		o.buf = append(o.buf, " records omitted\n"...)
 	}
 }
@@ -80,7 +80,7 @@ func (s *shiviz) record(o *cappedWriter, r *netsim.Record) {
 	}
 	h := s.hostIndex(r)
 	if h < 0 || o.full() {
-		o.omitted++
+		o.omittedRecords++
 		return
 	}
 	clock := s.clocks[h]

@@ -73,31 +73,33 @@ type AnarchyInterval struct {
 //
 // Memory is bounded by the unhandled messages of the last Delta, and 4,096 intervals.
 type Anarchy struct {
-	cfg          AnarchyConfig
-	delta        protocols.Time
-	grace        protocols.Time
-	links        []directedLink // indexed by sender*N + receiver
-	down         uint64         // bit set of crashed replicas, as of the latest event
-	nonCrash     uint64
-	nextScanAt   protocols.Time // when to next check for overdue messages
-	pending      []faultChange  // changes that are recorded but not yet applied to state
-	appliedUntil protocols.Time // all changes before this time are applied
-	state        faultState     // the state at appliedUntil
-	faults       SystemFaults
-	intervals    []AnarchyInterval
-	inAnarchy    bool // the last interval is still open
-	voidFrom     protocols.Time
-	finished     bool
+	cfg                AnarchyConfig
+	delta              protocols.Time
+	gracePeriod        protocols.Time
+	links              []directedLink // indexed by sender*N + receiver
+	crashedMask        uint64         // bit set of crashed replicas, as of the latest event
+	nonCrashFaultyMask uint64
+	nextScanAt         protocols.Time // when to next check for overdue messages
+	pendingChanges     []faultChange  // fault changes that are not yet applied to Anarchy.state
+	appliedUntil       protocols.Time // all changes before this time are applied
+	state              faultState     // the state at appliedUntil
+	faults             SystemFaults
+	intervals          []AnarchyInterval
+	inAnarchy          bool // the last interval is still open
+	guaranteesVoidFrom protocols.Time
+	finished           bool
 }
 
 var _ protocols.SystemObserver = (*Anarchy)(nil)
 
 // directedLink tracks the timeliness of the messages from one replica to another.
 type directedLink struct {
-	inFlight    []trackedMessage // in send order; the entries before first are resolved
-	first       int
-	untimely    bool           // a message was overdue, and no later message was timely
-	lastOverdue protocols.Time // the send time of the last overdue message
+	// inFlight holds the messages in send order. Those before firstUnresolved are already classified as timely or
+	// overdue.
+	inFlight          []trackedMessage
+	firstUnresolved   int
+	untimely          bool           // a message was overdue, and no later message was timely
+	lastOverdueSentAt protocols.Time // the send time of the last overdue message
 }
 
 // trackedMessage is a message in flight. The end of an injected link fault is recorded as a timely message.
@@ -110,7 +112,7 @@ type trackedMessage struct {
 type timeliness uint8
 
 const (
-	unknown timeliness = iota
+	timelinessUnknown timeliness = iota
 	timely
 	overdue
 )
@@ -124,7 +126,8 @@ type faultChange struct {
 
 type changeKind uint8
 
-const ( // within one instant, the ends of faults sort before their starts
+// Kinds of fault change. Their order makes the ends of faults sort before the starts within one instant.
+const (
 	linkHeals changeKind = iota
 	nodeStarts
 	nodeRecovers
@@ -135,10 +138,12 @@ const ( // within one instant, the ends of faults sort before their starts
 
 // faultState is the state of all replicas and links at one instant.
 type faultState struct {
-	n              int
-	down, nonCrash uint64
-	untimely       []int32 // indexed by sender*n + receiver; positive while the link is untimely
-	// When the last fault of each link and replica ended, or -1.
+	replicaCount                    int
+	crashedMask, nonCrashFaultyMask uint64
+	// linkFaultCounts is positive for each link that is currently untimely. It is indexed by sender*replicaCount +
+	// receiver.
+	linkFaultCounts []int32
+	// linkHealedAt and restartedAt hold when the last fault of each link and of each replica ended, or -1 if none has.
 	linkHealedAt, restartedAt []protocols.Time
 }
 
@@ -146,7 +151,7 @@ type faultState struct {
 func NewAnarchy(cfg AnarchyConfig) (*Anarchy, error) {
 	switch {
 	case cfg.N < 1 || cfg.N > MaxAnarchyReplicas:
-		return nil, fmt.Errorf("observe: %d replicas; anarchy is recognised among 1 to %d", cfg.N, MaxAnarchyReplicas)
+		return nil, fmt.Errorf("observe: %d replicas; the anarchy observer supports 1 to %d", cfg.N, MaxAnarchyReplicas)
 	case cfg.T < 0 || cfg.T >= cfg.N:
 		return nil, fmt.Errorf("observe: a fault threshold of %d; it must be 0 to %d with %d replicas",
 			cfg.T, cfg.N-1, cfg.N)
@@ -157,12 +162,12 @@ func NewAnarchy(cfg AnarchyConfig) (*Anarchy, error) {
 		cfg.Grace = 8 * cfg.Delta
 	}
 	a := &Anarchy{
-		cfg: cfg, delta: protocols.Time(cfg.Delta), grace: protocols.Time(cfg.Grace),
-		links: make([]directedLink, cfg.N*cfg.N), voidFrom: -1, state: newFaultState(cfg.N),
+		cfg: cfg, delta: protocols.Time(cfg.Delta), gracePeriod: protocols.Time(cfg.Grace),
+		links: make([]directedLink, cfg.N*cfg.N), guaranteesVoidFrom: -1, state: newFaultState(cfg.N),
 	}
 	for i := range cfg.N {
 		if cfg.Adversary != nil && cfg.Adversary(protocols.NodeID(i)) {
-			a.markNonCrash(0, uint8(i))
+			a.markNonCrashFaulty(0, uint8(i))
 		}
 	}
 	return a, nil
@@ -177,7 +182,7 @@ func (a *Anarchy) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 		return
 	}
 	x := uint8(node)
-	a.nonCrash &^= 1 << x
+	a.nonCrashFaultyMask &^= 1 << x
 	a.recordChange(at, nodeRecovers, x, 0)
 }
 
@@ -186,37 +191,37 @@ func (a *Anarchy) System(ev *protocols.SystemEvent) {
 	if int(ev.Node) >= a.cfg.N || int(ev.Peer) >= a.cfg.N {
 		return
 	}
-	a.advance(ev.Now)
+	a.applySettledChanges(ev.Now)
 	x := uint8(ev.Node)
 	switch ev.Kind {
 	case protocols.SystemCrash:
-		a.down |= 1 << x
+		a.crashedMask |= 1 << x
 		for i := range a.cfg.N { // the crash may lose any message in flight
 			a.link(x, uint8(i)).reset()
 			a.link(uint8(i), x).reset()
 		}
 		a.recordChange(ev.At, nodeStops, x, 0)
 	case protocols.SystemRestart:
-		a.down &^= 1 << x
+		a.crashedMask &^= 1 << x
 		a.recordChange(ev.At, nodeStarts, x, 0)
 		if ev.Boot != protocols.Recovered || a.cfg.Volatile {
-			a.markNonCrash(ev.At, x)
+			a.markNonCrashFaulty(ev.At, x)
 		}
 	default:
 		y := uint8(ev.Peer)
-		if a.nonCrash>>x&1 != 0 || a.nonCrash>>y&1 != 0 {
+		if a.nonCrashFaultyMask>>x&1 != 0 || a.nonCrashFaultyMask>>y&1 != 0 {
 			return // links of non-crash-faulty replicas are irrelevant
 		}
 		switch c := a.link(x, y); ev.Kind {
 		case protocols.SystemSend:
-			if a.down>>y&1 != 0 {
+			if a.crashedMask>>y&1 != 0 {
 				return
 			}
 			c.inFlight = append(c.inFlight, trackedMessage{number: ev.Message, sentAt: ev.At})
 		case protocols.SystemReceive:
-			if f := c.find(ev.Message); f != nil && f.status == unknown && ev.At-f.sentAt <= a.delta {
+			if f := c.find(ev.Message); f != nil && f.status == timelinessUnknown && ev.At-f.sentAt <= a.delta {
 				f.status = timely
-				a.resolveLink(ev.Now, x, y)
+				a.updateLinkTimeliness(ev.Now, x, y)
 			}
 		case protocols.SystemHeal:
 			number := uint64(0)
@@ -224,23 +229,23 @@ func (a *Anarchy) System(ev *protocols.SystemEvent) {
 				number = c.inFlight[n-1].number
 			}
 			c.inFlight = append(c.inFlight, trackedMessage{number: number, sentAt: ev.At, status: timely})
-			a.resolveLink(ev.Now, x, y)
+			a.updateLinkTimeliness(ev.Now, x, y)
 		}
 	}
 }
 
 func (a *Anarchy) link(from, to uint8) *directedLink { return &a.links[int(from)*a.cfg.N+int(to)] }
 
-func (a *Anarchy) markNonCrash(at protocols.Time, x uint8) {
-	if a.nonCrash>>x&1 == 0 {
-		a.nonCrash |= 1 << x
+func (a *Anarchy) markNonCrashFaulty(at protocols.Time, x uint8) {
+	if a.nonCrashFaultyMask>>x&1 == 0 {
+		a.nonCrashFaultyMask |= 1 << x
 		a.recordChange(at, nodeTurnsByzantine, x, 0)
 	}
 }
 
 // find returns the unresolved message with the given number, or nil.
 func (c *directedLink) find(number uint64) *trackedMessage {
-	on := c.inFlight[c.first:]
+	on := c.inFlight[c.firstUnresolved:]
 	i, ok := slices.BinarySearchFunc(on, number, func(f trackedMessage, number uint64) int {
 		return cmp.Compare(f.number, number)
 	})
@@ -250,97 +255,98 @@ func (c *directedLink) find(number uint64) *trackedMessage {
 	return &on[i]
 }
 
-// resolveLink records the link faults from x to y. It processes messages in send order, and stops at the first whose
-// timeliness is still unknown.
-func (a *Anarchy) resolveLink(now protocols.Time, x, y uint8) {
+// updateLinkTimeliness records the link faults from x to y. It processes messages in send order, and stops at the first
+// whose timeliness is still unknown.
+func (a *Anarchy) updateLinkTimeliness(now protocols.Time, x, y uint8) {
 	c := a.link(x, y)
-	defer c.trim()
-	for ; c.first < len(c.inFlight); c.first++ {
-		f := &c.inFlight[c.first]
-		if f.status == unknown && now-f.sentAt > a.delta {
+	defer c.dropResolvedMessages()
+	for ; c.firstUnresolved < len(c.inFlight); c.firstUnresolved++ {
+		f := &c.inFlight[c.firstUnresolved]
+		if f.status == timelinessUnknown && now-f.sentAt > a.delta {
 			f.status = overdue
 		}
 		switch {
-		case f.status == unknown:
+		case f.status == timelinessUnknown:
 			return
 		case f.status == overdue:
-			if c.lastOverdue = max(c.lastOverdue, f.sentAt); !c.untimely {
+			if c.lastOverdueSentAt = max(c.lastOverdueSentAt, f.sentAt); !c.untimely {
 				c.untimely = true
 				a.recordChange(f.sentAt, linkFails, x, y)
 			}
-		case c.untimely && f.sentAt > c.lastOverdue:
+		case c.untimely && f.sentAt > c.lastOverdueSentAt:
 			c.untimely = false
 			a.recordChange(f.sentAt, linkHeals, x, y)
 		}
 	}
 }
 
-// trim drops the resolved messages once they make up more than half of the list.
-func (c *directedLink) trim() {
-	if c.first > len(c.inFlight)/2 {
-		c.inFlight = append(c.inFlight[:0], c.inFlight[c.first:]...)
-		c.first = 0
+// dropResolvedMessages drops the resolved messages once they make up more than half of the list.
+func (c *directedLink) dropResolvedMessages() {
+	if c.firstUnresolved > len(c.inFlight)/2 {
+		c.inFlight = append(c.inFlight[:0], c.inFlight[c.firstUnresolved:]...)
+		c.firstUnresolved = 0
 	}
 }
 
-func (c *directedLink) reset() { c.inFlight, c.first = c.inFlight[:0], 0 }
+func (c *directedLink) reset() { c.inFlight, c.firstUnresolved = c.inFlight[:0], 0 }
 
 func (a *Anarchy) recordChange(at protocols.Time, kind changeKind, x, y uint8) {
-	a.pending = append(a.pending, faultChange{at: max(at, a.appliedUntil), kind: kind, node: x, peer: y})
+	a.pendingChanges = append(a.pendingChanges, faultChange{at: max(at, a.appliedUntil), kind: kind, node: x, peer: y})
 }
 
-// advance applies the changes that are older than Delta, for which the timeliness of every message is known. All events
-// before now must have been reported.
-func (a *Anarchy) advance(now protocols.Time) {
+// applySettledChanges applies the fault changes that are more than Delta old. They are final, because every message of
+// that age is known to be timely or overdue. All events before now must have been reported.
+func (a *Anarchy) applySettledChanges(now protocols.Time) {
 	if now < a.nextScanAt {
 		return
 	}
 	a.nextScanAt = now + a.delta
-	a.resolveAllLinks(now)
-	a.applyUntil(now - a.delta)
+	a.updateTimelinessOfAllLinks(now)
+	a.applyChangesBefore(now - a.delta)
 }
 
-func (a *Anarchy) resolveAllLinks(now protocols.Time) {
+func (a *Anarchy) updateTimelinessOfAllLinks(now protocols.Time) {
 	for i := range a.links {
-		a.resolveLink(now, uint8(i/a.cfg.N), uint8(i%a.cfg.N))
+		a.updateLinkTimeliness(now, uint8(i/a.cfg.N), uint8(i%a.cfg.N))
 	}
 }
 
-// applyUntil applies the pending changes before end, in chronological order.
-func (a *Anarchy) applyUntil(end protocols.Time) {
+// applyChangesBefore applies the pending changes before end, in chronological order.
+func (a *Anarchy) applyChangesBefore(end protocols.Time) {
 	if end <= a.appliedUntil {
 		return
 	}
-	slices.SortStableFunc(a.pending, func(x, y faultChange) int {
+	slices.SortStableFunc(a.pendingChanges, func(x, y faultChange) int {
 		return cmp.Or(cmp.Compare(x.at, y.at), cmp.Compare(x.kind, y.kind))
 	})
 	i := 0
-	for i < len(a.pending) && a.pending[i].at < end {
-		at, worse := a.pending[i].at, false
-		for ; i < len(a.pending) && a.pending[i].at == at; i++ {
-			worse = a.state.apply(&a.pending[i]) || worse
+	for i < len(a.pendingChanges) && a.pendingChanges[i].at < end {
+		at, worse := a.pendingChanges[i].at, false
+		for ; i < len(a.pendingChanges) && a.pendingChanges[i].at == at; i++ {
+			worse = a.state.apply(&a.pendingChanges[i]) || worse
 		}
-		a.evaluate(at, worse)
+		a.updateAnarchyStatus(at, worse)
 	}
-	a.pending = append(a.pending[:0], a.pending[i:]...)
+	a.pendingChanges = append(a.pendingChanges[:0], a.pendingChanges[i:]...)
 	a.appliedUntil = end
 }
 
-// evaluate updates the fault counts and anarchy intervals after the changes of one instant. worse is set if a fault
-// started.
-func (a *Anarchy) evaluate(at protocols.Time, worse bool) {
-	if a.state.nonCrash == 0 && a.cfg.Changed == nil && !a.inAnarchy {
+// updateAnarchyStatus updates the fault counts and anarchy intervals after the changes of one instant. worse is set if
+// a fault started.
+func (a *Anarchy) updateAnarchyStatus(at protocols.Time, worse bool) {
+	if a.state.nonCrashFaultyMask == 0 && a.cfg.Changed == nil && !a.inAnarchy {
 		return
 	}
-	f := a.state.faults(at, 0)
+	f := a.state.countFaults(at, 0)
 	if f != a.faults {
 		a.faults = f
 		if a.cfg.Changed != nil {
 			a.cfg.Changed(at, f)
 		}
 	}
-	if a.voidFrom < 0 && worse && a.state.nonCrash != 0 && a.state.faults(at, a.grace).Anarchy(a.cfg.T) {
-		a.voidFrom = at
+	if a.guaranteesVoidFrom < 0 && worse && a.state.nonCrashFaultyMask != 0 &&
+		a.state.countFaults(at, a.gracePeriod).Anarchy(a.cfg.T) {
+		a.guaranteesVoidFrom = at
 	}
 	last := len(a.intervals) - 1
 	switch in := f.Anarchy(a.cfg.T); {
@@ -361,8 +367,8 @@ func (a *Anarchy) evaluate(at protocols.Time, worse bool) {
 func (a *Anarchy) Finish(at protocols.Time) []protocols.Violation {
 	if !a.finished {
 		a.finished = true
-		a.resolveAllLinks(at)
-		a.applyUntil(at + 1)
+		a.updateTimelinessOfAllLinks(at)
+		a.applyChangesBefore(at + 1)
 		if a.inAnarchy {
 			a.intervals[len(a.intervals)-1].To = at
 		}
@@ -382,11 +388,13 @@ func (a *Anarchy) Intervals() []AnarchyInterval { return a.intervals }
 // Byzantine before then, the effect is the same as if both faults overlapped. Crashes and network faults therefore
 // count for AnarchyConfig.Grace after they end. This is equivalent to extending them by half of Grace at both ends, but
 // needs no lookahead.
-func (a *Anarchy) Void() (protocols.Time, bool) { return a.voidFrom, a.voidFrom >= 0 }
+func (a *Anarchy) Void() (protocols.Time, bool) {
+	return a.guaranteesVoidFrom, a.guaranteesVoidFrom >= 0
+}
 
 func newFaultState(n int) faultState {
 	c := faultState{
-		n: n, untimely: make([]int32, n*n), linkHealedAt: make([]protocols.Time, n*n),
+		replicaCount: n, linkFaultCounts: make([]int32, n*n), linkHealedAt: make([]protocols.Time, n*n),
 		restartedAt: make([]protocols.Time, n),
 	}
 	for i := range c.linkHealedAt {
@@ -400,37 +408,37 @@ func newFaultState(n int) faultState {
 
 // apply applies one change, and reports whether it is the start of a fault.
 func (c *faultState) apply(x *faultChange) (worse bool) {
-	link := int(x.node)*c.n + int(x.peer)
+	link := int(x.node)*c.replicaCount + int(x.peer)
 	switch x.kind {
 	case linkHeals:
-		c.untimely[link]--
+		c.linkFaultCounts[link]--
 		c.linkHealedAt[link] = x.at
 	case nodeStarts:
-		c.down &^= 1 << x.node
+		c.crashedMask &^= 1 << x.node
 		c.restartedAt[x.node] = x.at
 	case nodeRecovers: // the replica has caught up, so its crash needs no grace period
-		c.nonCrash &^= 1 << x.node
+		c.nonCrashFaultyMask &^= 1 << x.node
 		c.restartedAt[x.node] = -1
 	case linkFails:
-		c.untimely[link]++
+		c.linkFaultCounts[link]++
 	case nodeStops:
-		c.down |= 1 << x.node
+		c.crashedMask |= 1 << x.node
 	case nodeTurnsByzantine:
-		c.nonCrash |= 1 << x.node
+		c.nonCrashFaultyMask |= 1 << x.node
 	}
 	return x.kind >= linkFails
 }
 
-// faults counts the faults at a given time, including those that ended less than grace earlier.
-func (c *faultState) faults(at, grace protocols.Time) SystemFaults {
+// countFaults counts the faults at a given time, including those that ended within the preceding grace period.
+func (c *faultState) countFaults(at, grace protocols.Time) SystemFaults {
 	recent := func(since protocols.Time) bool { return since >= 0 && at-since < grace }
 	var f SystemFaults
 	correct := uint64(0)
-	for i := range c.n {
+	for i := range c.replicaCount {
 		switch {
-		case c.nonCrash>>i&1 != 0:
+		case c.nonCrashFaultyMask>>i&1 != 0:
 			f.NonCrash++
-		case c.down>>i&1 != 0 || recent(c.restartedAt[i]):
+		case c.crashedMask>>i&1 != 0 || recent(c.restartedAt[i]):
 			f.Crashed++
 		default:
 			correct |= 1 << i
@@ -438,13 +446,13 @@ func (c *faultState) faults(at, grace protocols.Time) SystemFaults {
 		}
 	}
 	var storage [MaxAnarchyReplicas]uint64
-	timely := storage[:c.n]
+	timely := storage[:c.replicaCount]
 	for i := range timely {
 		timely[i] = correct &^ (1 << i)
 	}
-	for i := range c.untimely {
-		if c.untimely[i] > 0 || recent(c.linkHealedAt[i]) {
-			x, y := i/c.n, i%c.n
+	for i := range c.linkFaultCounts {
+		if c.linkFaultCounts[i] > 0 || recent(c.linkHealedAt[i]) {
+			x, y := i/c.replicaCount, i%c.replicaCount
 			timely[x] &^= 1 << y
 			timely[y] &^= 1 << x
 		}

@@ -74,7 +74,7 @@ func TestSystemFaults(t *testing.T) {
 					x.apply(&faultChange{kind: linkFails, node: uint8(p[0]), peer: uint8(p[1])})
 				}
 			}
-			f := x.faults(0, 0)
+			f := x.countFaults(0, 0)
 			require.Equal(t, SystemFaults{Crashed: c.crashed, NonCrash: c.nonCrash, Partitioned: c.partitioned}, f)
 			require.Equal(t, c.anarchy, f.Anarchy(c.t))
 		})
@@ -120,7 +120,7 @@ func TestMaxCliqueSize(t *testing.T) {
 
 func TestAnarchyConfig(t *testing.T) {
 	for want, cfg := range map[string]AnarchyConfig{
-		"among 1 to 64":          {N: 65, T: 1, Delta: ms},
+		"supports 1 to 64":          {N: 65, T: 1, Delta: ms},
 		"must be 0 to 2":         {N: 3, T: 3, Delta: ms},
 		"Delta must be positive": {N: 3, T: 1},
 	} {
@@ -132,9 +132,9 @@ func TestAnarchyConfig(t *testing.T) {
 // anarchyFixture feeds system events to an Anarchy with three replicas and a Delta of 10.
 type anarchyFixture struct {
 	*Anarchy
-	t       *testing.T
-	number  uint64
-	changes []string
+	t              *testing.T
+	messageCounter uint64
+	changes        []string
 }
 
 func newAnarchyFixture(t *testing.T, cfg AnarchyConfig) *anarchyFixture {
@@ -155,9 +155,9 @@ func (s *anarchyFixture) emit(at protocols.Time, ev protocols.SystemEvent) {
 }
 
 func (s *anarchyFixture) send(at protocols.Time, from, to protocols.NodeID) uint64 {
-	s.number++
-	s.emit(at, protocols.SystemEvent{Kind: protocols.SystemSend, Node: from, Peer: to, Message: s.number})
-	return s.number
+	s.messageCounter++
+	s.emit(at, protocols.SystemEvent{Kind: protocols.SystemSend, Node: from, Peer: to, Message: s.messageCounter})
+	return s.messageCounter
 }
 
 func (s *anarchyFixture) receive(at protocols.Time, from, to protocols.NodeID, number uint64) {
@@ -177,7 +177,9 @@ func TestAnarchyMeasuresLinkTimeliness(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		events func(s *anarchyFixture)
-		want   []string // time: crashed, non-crash, partitioned
+		// want lists each change as its time, followed by the numbers of crashed, non-crash-faulty and partitioned
+		// replicas.
+		want []string
 	}{
 		{"in time", func(s *anarchyFixture) { s.receive(110, 0, 1, s.send(100, 0, 1)) }, nil},
 		{"too late", func(s *anarchyFixture) {
@@ -261,7 +263,7 @@ func TestAnarchyMemoryIsBounded(t *testing.T) {
 		before = next
 	}
 	require.Less(t, cap(s.link(0, 1).inFlight), 100)
-	require.Less(t, cap(s.pending), 100)
+	require.Less(t, cap(s.pendingChanges), 100)
 	require.Len(t, s.changes, 2*99)
 }
 
@@ -327,22 +329,22 @@ func TestAnarchyIntervalsAndVoid(t *testing.T) {
 	}
 }
 
-// beacon is a replica that broadcasts a heartbeat every millisecond.
-type beacon struct {
-	env protocols.Env
-	all protocols.Group
+// heartbeatNode is a replica that broadcasts a heartbeat every millisecond.
+type heartbeatNode struct {
+	env      protocols.Env
+	replicas protocols.Group
 }
 
-func (b *beacon) Start(env protocols.Env, _ protocols.Boot) {
+func (b *heartbeatNode) Start(env protocols.Env, _ protocols.Boot) {
 	b.env = env
 	env.SetTimer(ms, 0, 0)
 }
 
-func (b *beacon) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
+func (b *heartbeatNode) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
 
-func (b *beacon) Timeout(protocols.Timer) {
+func (b *heartbeatNode) Timeout(protocols.Timer) {
 	b.env.Log(&protocols.Reply{})
-	b.env.Multicast(b.all, &protocols.Reply{})
+	b.env.Multicast(b.replicas, &protocols.Reply{})
 	b.env.SetTimer(ms, 0, 0)
 }
 
@@ -356,7 +358,9 @@ func TestAnarchyInTheSimulator(t *testing.T) {
 		name  string
 		cfg   netsim.Config
 		fault netsim.Fault
-		want  string // crashed, non-crash, partitioned in the middle of every 4 ms
+		// want gives the numbers of crashed, non-crash-faulty and partitioned replicas in the middle of each 4 ms
+		// period.
+		want string
 	}{
 		{"nothing", netsim.Config{}, netsim.Fault{Kind: netsim.FaultClock, Nodes: one}, "000 000 000 000 000 000 000"},
 		{"crash", netsim.Config{}, netsim.Fault{Kind: netsim.FaultCrash, Nodes: one}, "000 000 100 100 100 000 000"},
@@ -375,7 +379,7 @@ func TestAnarchyInTheSimulator(t *testing.T) {
 		{"slow disk", netsim.Config{}, netsim.Fault{Kind: netsim.FaultSlowDisk, Nodes: one, Delay: 4 * ms}, "000 000 001 001 000 000 000"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			var faults [28]SystemFaults // at every ms
+			var faults [28]SystemFaults // the fault counts at each millisecond
 			a, err := NewAnarchy(AnarchyConfig{N: 3, T: 1, Delta: 3 * ms, Changed: func(at protocols.Time, f SystemFaults) {
 				for i := range faults {
 					if protocols.Time(i)*protocols.Time(ms) >= at {
@@ -399,7 +403,7 @@ func TestAnarchyInTheSimulator(t *testing.T) {
 				require.NoError(t, err)
 				_, err = sim.AddNode(netsim.NodeSpec{
 					ID: id, Host: host,
-					New: func() []protocols.Node { return []protocols.Node{&beacon{all: protocols.Replicas(3)}} },
+					New: func() []protocols.Node { return []protocols.Node{&heartbeatNode{replicas: protocols.Replicas(3)}} },
 				})
 				require.NoError(t, err)
 			}

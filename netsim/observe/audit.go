@@ -6,11 +6,12 @@ import "github.com/edgebft/edgebft/protocols"
 
 // auditState tracks the audits of the correct replicas' applications.
 type auditState struct {
-	findings       *findings
-	now            protocols.Time // the time of the last event
-	apps           []*auditedApp  // per replica: the application that most recently executed an operation
-	auditedVersion uint64         // the greatest version that was audited
-	gap            uint64         // see Config.AuditGap
+	findings *findings
+	now      protocols.Time // the time of the last event
+	// apps holds, for each replica, the application instance that most recently executed an operation.
+	apps                []*auditedApp
+	auditedVersion      uint64 // the greatest version that was audited
+	minOpsBetweenAudits uint64 // the value of Config.AuditGap
 }
 
 // auditedApp wraps a replica's application. It audits the application when its root is computed after new operations,
@@ -58,7 +59,7 @@ func (a *auditedApp) Apply(op []byte, verify protocols.Verify) []byte {
 // state, or else the root check reports a violation.
 func (a *auditedApp) Root() protocols.Digest {
 	if v := a.Version(); a.dirty && v > a.audits.auditedVersion &&
-		(a.audits.auditedVersion == 0 || v-a.audits.auditedVersion >= a.audits.gap) {
+		(a.audits.auditedVersion == 0 || v-a.audits.auditedVersion >= a.audits.minOpsBetweenAudits) {
 		a.audits.auditedVersion = v
 		a.audit()
 	}
@@ -69,7 +70,7 @@ func (a *auditedApp) audit() {
 	a.dirty = false
 	a.audits.findings.markChecked(Application)
 	if err := a.auditor.Audit(); err != nil {
-		a.audits.findings.violate(Application, a.audits.now, a.node, "after %d operations: %v", a.Version(), err)
+		a.audits.findings.addViolation(Application, a.audits.now, a.node, "after %d operations: %v", a.Version(), err)
 	}
 }
 

@@ -11,13 +11,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// failingApp is an application whose invariant fails from version failsAt on. It records the versions at which it is
-// audited.
+// failingApp is an application whose invariant fails from version failsAtVersion on. It records the versions at which
+// it is audited.
 type failingApp struct {
-	register
-	applied uint64
-	failsAt uint64
-	audited *[]uint64
+	registerApp
+	applied         uint64
+	failsAtVersion  uint64
+	auditedVersions *[]uint64
 }
 
 func (p *failingApp) Apply([]byte, protocols.Verify) []byte {
@@ -30,8 +30,8 @@ func (p *failingApp) Version() uint64 { return p.applied }
 func (p *failingApp) Root() protocols.Digest { return protocols.Digest{byte(p.applied)} }
 
 func (p *failingApp) Audit() error {
-	*p.audited = append(*p.audited, p.applied)
-	if p.failsAt > 0 && p.applied >= p.failsAt {
+	*p.auditedVersions = append(*p.auditedVersions, p.applied)
+	if p.failsAtVersion > 0 && p.applied >= p.failsAtVersion {
 		return errors.New("money from nothing")
 	}
 	return nil
@@ -107,13 +107,15 @@ func TestApplicationsAreAudited(t *testing.T) {
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			r := newRun(Config{
+			r := newCheckerFixture(Config{
 				N: 2, AuditGap: c.gap, Correct: func(id protocols.NodeID) bool { return !c.byzantine || id != 0 },
 			})
 			var auditedAt []uint64
-			fresh := func() protocols.Application { return &failingApp{failsAt: c.failsAt, audited: &auditedAt} }
+			fresh := func() protocols.Application {
+				return &failingApp{failsAtVersion: c.failsAt, auditedVersions: &auditedAt}
+			}
 			c.play([]protocols.Application{r.Audit(0, fresh)(), r.Audit(1, fresh)()})
-			require.Equal(t, c.want, r.end())
+			require.Equal(t, c.want, r.finishAndListViolations())
 			require.Equal(t, c.auditedAt, auditedAt)
 			rep := r.Report()
 			require.Equal(t, c.verdict, rep.Application)
@@ -123,7 +125,7 @@ func TestApplicationsAreAudited(t *testing.T) {
 }
 
 func TestApplicationsWithoutInvariantsAreNotWrapped(t *testing.T) {
-	app := new(register)
-	got := newRun(Config{}).Audit(0, func() protocols.Application { return app })()
+	app := new(registerApp)
+	got := newCheckerFixture(Config{}).Audit(0, func() protocols.Application { return app })()
 	require.Same(t, app, got)
 }

@@ -30,11 +30,11 @@ type Config struct {
 	// reads the whole state. The first checkpoint and the final states are always audited. 0 audits every checkpoint.
 	AuditGap uint64
 
-	// Deadline: operations invoked before it by correct clients must be accepted
-	// by the end. 0 switches the check off.
+	// Deadline is the time before which every operation that a correct client invokes must be answered by the end of
+	// the run. 0 switches the check off.
 	Deadline protocols.Time
-	// Stall is the longest time after Calm for which correct clients may wait without any of them being answered. 0
-	// disables the check.
+	// Stall is the longest time after GST (Config.Calm) for which correct clients may wait without any of them being
+	// answered. 0 disables the check.
 	Stall time.Duration
 	// Calm is the global stabilization time (GST), when the last fault ends.
 	Calm protocols.Time
@@ -54,7 +54,7 @@ type Checker struct {
 	liveness       *livenessChecker
 	reportedBounds map[boundKey]bool
 	audits         *auditState
-	held           heldEvents // used only if the cluster has a single replica
+	heldEvents     heldEvents // used only if the cluster has a single replica
 	finished       bool
 }
 
@@ -85,11 +85,11 @@ func New(cfg Config) *Checker {
 	c.slots = newSlotChecker(cfg.Window, c.findings)
 	c.equivocation = newEquivocationChecker(cfg.N, c.findings)
 	if cfg.Table != nil {
-		c.equivocation.excludes = exclusions(cfg.Table)
+		c.equivocation.exclusiveTypes = mutuallyExclusiveTypes(cfg.Table)
 	}
 	c.reportedBounds = make(map[boundKey]bool)
 	c.liveness = newLivenessChecker(&c.cfg, c.findings)
-	c.audits = &auditState{findings: c.findings, apps: make([]*auditedApp, cfg.N), gap: cfg.AuditGap}
+	c.audits = &auditState{findings: c.findings, apps: make([]*auditedApp, cfg.N), minOpsBetweenAudits: cfg.AuditGap}
 	if cfg.History != nil {
 		cfg.History.bind(c.findings, &c.cfg)
 		c.order.listener = cfg.History
@@ -127,7 +127,7 @@ func (c *Checker) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 			c.cfg.History.assignTimestamp(node, ev)
 		}
 	case protocols.EventAccepted:
-		c.checkHeld(c.held.countThrough(node, ev.Timestamp))
+		c.checkHeldEvents(c.heldEvents.countUpToExecution(node, ev.Timestamp))
 		c.order.onAccepted(at, node, ev)
 		c.liveness.onAccepted(at, node, ev.Timestamp)
 	}
@@ -149,7 +149,7 @@ func (c *Checker) Exceeded(at protocols.Time, node protocols.NodeID, b protocols
 		return
 	}
 	c.reportedBounds[k] = true
-	c.findings.violate(Bounds, at, node, "holds %d %s; its bound is %d", b.Value, b.Quantity, b.Max)
+	c.findings.addViolation(Bounds, at, node, "holds %d %s; its bound is %d", b.Value, b.Quantity, b.Max)
 }
 
 // onReplicaEvent checks an event of a correct replica.
@@ -170,7 +170,7 @@ func (c *Checker) onReplicaEvent(at protocols.Time, node protocols.NodeID, ev *p
 
 // Restarted records that a replica has restarted.
 func (c *Checker) Restarted(node protocols.NodeID) {
-	c.held = c.held[:0]
+	c.heldEvents = c.heldEvents[:0]
 	if c.isCorrect(node) && node.IsReplica() {
 		c.order.onRestarted(node)
 	}
@@ -188,7 +188,7 @@ func (c *Checker) Stopped() string {
 func (c *Checker) Finish(at protocols.Time) []protocols.Violation {
 	if !c.finished {
 		c.finished = true
-		c.checkHeld(len(c.held))
+		c.checkHeldEvents(len(c.heldEvents))
 		c.liveness.finish(at)
 		c.audits.finish(at)
 		if c.cfg.History != nil {
@@ -202,4 +202,4 @@ func (c *Checker) Finish(at protocols.Time) []protocols.Violation {
 func (c *Checker) Report() Report { return c.findings.report() }
 
 // Executed returns the length of the agreed order.
-func (c *Checker) Executed() uint64 { return c.order.length }
+func (c *Checker) Executed() uint64 { return c.order.agreedLength }

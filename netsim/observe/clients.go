@@ -8,9 +8,9 @@ import (
 
 // clientState holds one client's executed timestamps and open requests.
 type clientState struct {
-	executed intervals
-	open     []openRequest
-	// evictedUpTo is the highest timestamp evicted from open. Validity cannot be checked for evicted requests.
+	executedTimestamps intervalSet
+	openRequests       []openRequest
+	// evictedUpTo is the highest timestamp evicted from openRequests. Validity cannot be checked for evicted requests.
 	evictedUpTo uint64
 }
 
@@ -21,8 +21,8 @@ type openRequest struct {
 	executed, accepted bool
 }
 
-// maxOpen bounds the open requests of one client; the oldest are evicted.
-const maxOpen = 1 << 12
+// maxOpenRequests bounds the open requests of one client; the oldest are evicted.
+const maxOpenRequests = 1 << 12
 
 func (o *orderChecker) client(id protocols.NodeID) *clientState {
 	c := o.clients[id]
@@ -33,9 +33,9 @@ func (o *orderChecker) client(id protocols.NodeID) *clientState {
 	return c
 }
 
-func (c *clientState) find(timestamp uint64) int {
-	for i := len(c.open) - 1; i >= 0; i-- {
-		if c.open[i].timestamp == timestamp {
+func (c *clientState) openRequestIndex(timestamp uint64) int {
+	for i := len(c.openRequests) - 1; i >= 0; i-- {
+		if c.openRequests[i].timestamp == timestamp {
 			return i
 		}
 	}
@@ -43,81 +43,81 @@ func (c *clientState) find(timestamp uint64) int {
 }
 
 func (c *clientState) closeIfDone(i int) {
-	if r := &c.open[i]; r.executed && r.accepted {
-		c.open = append(c.open[:i], c.open[i+1:]...)
+	if r := &c.openRequests[i]; r.executed && r.accepted {
+		c.openRequests = append(c.openRequests[:i], c.openRequests[i+1:]...)
 	}
 }
 
 // checkRequest checks that a request entering the agreed order is not a duplicate and matches its client's invocation.
-func (o *orderChecker) checkRequest(at protocols.Time, node protocols.NodeID, index uint64, e *entry) {
+func (o *orderChecker) checkRequest(at protocols.Time, node protocols.NodeID, index uint64, e *orderEntry) {
 	c := o.client(e.client)
-	if !c.executed.add(e.timestamp) {
-		o.findings.violate(Integrity, at, node, "request %s/%d is executed a second time, at index %d",
+	if !c.executedTimestamps.add(e.timestamp) {
+		o.findings.addViolation(Integrity, at, node, "request %s/%d is executed a second time, at index %d",
 			e.client.Name(), e.timestamp, index)
 		return
 	}
 	if !o.cfg.Correct(e.client) {
 		return
 	}
-	i := c.find(e.timestamp)
+	i := c.openRequestIndex(e.timestamp)
 	if i < 0 && e.timestamp <= c.evictedUpTo {
 		return
 	}
 	if i < 0 {
-		o.findings.violate(Validity, at, node, "request %s/%d at index %d was never invoked by that client",
+		o.findings.addViolation(Validity, at, node, "request %s/%d at index %d was never invoked by that client",
 			e.client.Name(), e.timestamp, index)
 		return
 	}
-	if c.open[i].digest != e.digest {
-		o.findings.violate(Validity, at, node, "request %s/%d at index %d has digest %s, the client invoked %s",
-			e.client.Name(), e.timestamp, index, e.digest, c.open[i].digest)
+	if c.openRequests[i].digest != e.digest {
+		o.findings.addViolation(Validity, at, node, "request %s/%d at index %d has digest %s, the client invoked %s",
+			e.client.Name(), e.timestamp, index, e.digest, c.openRequests[i].digest)
 	}
-	c.open[i].executed = true
+	c.openRequests[i].executed = true
 	c.closeIfDone(i)
 }
 
 func (o *orderChecker) onInvoked(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	c := o.client(node)
-	if c.find(ev.Timestamp) >= 0 || c.executed.has(ev.Timestamp) {
-		o.findings.violate(Integrity, at, node, "invokes timestamp %d a second time", ev.Timestamp)
+	if c.openRequestIndex(ev.Timestamp) >= 0 || c.executedTimestamps.has(ev.Timestamp) {
+		o.findings.addViolation(Integrity, at, node, "invokes timestamp %d a second time", ev.Timestamp)
 		return
 	}
-	if len(c.open) >= maxOpen {
+	if len(c.openRequests) >= maxOpenRequests {
 		o.findings.giveUp(Validity, "a client has more than 4,096 open requests")
-		c.evictedUpTo = max(c.evictedUpTo, c.open[0].timestamp)
-		c.open = append(c.open[:0], c.open[1:]...)
+		c.evictedUpTo = max(c.evictedUpTo, c.openRequests[0].timestamp)
+		c.openRequests = append(c.openRequests[:0], c.openRequests[1:]...)
 	}
-	c.open = append(c.open, openRequest{timestamp: ev.Timestamp, digest: ev.Digest})
+	c.openRequests = append(c.openRequests, openRequest{timestamp: ev.Timestamp, digest: ev.Digest})
 }
 
 func (o *orderChecker) onAccepted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	o.findings.markChecked(Validity)
 	c := o.client(node)
-	i := c.find(ev.Timestamp)
+	i := c.openRequestIndex(ev.Timestamp)
 	if i < 0 && ev.Timestamp <= c.evictedUpTo {
 		return
 	}
-	if i < 0 || c.open[i].accepted {
-		o.findings.violate(Validity, at, node,
+	if i < 0 || c.openRequests[i].accepted {
+		o.findings.addViolation(Validity, at, node,
 			"accepts a result for timestamp %d, which it did not invoke or had accepted before", ev.Timestamp)
 		return
 	}
-	r := &c.open[i]
+	r := &c.openRequests[i]
 	if r.digest != ev.Digest {
-		o.findings.violate(Validity, at, node, "accepts a result for timestamp %d with digest %s, but invoked %s",
+		o.findings.addViolation(Validity, at, node, "accepts a result for timestamp %d with digest %s, but invoked %s",
 			ev.Timestamp, ev.Digest, r.digest)
 	}
 	if !r.executed && o.cfg.Finality == protocols.Immediate {
-		o.findings.violate(Validity, at, node,
+		o.findings.addViolation(Validity, at, node,
 			"accepts a result for timestamp %d, which no correct replica has executed", ev.Timestamp)
 	}
 	r.accepted = true
 	c.closeIfDone(i)
 }
 
-// intervals is a set of numbers, stored as sorted disjoint ranges. A correct client's timestamps form one range per
+// intervalSet is a set of numbers, stored as sorted disjoint ranges. A correct client's timestamps form one range per
 // incarnation.
-type intervals struct{ list []interval }
+type intervalSet struct{ list []interval }
 
 type interval struct{ lo, hi uint64 }
 
@@ -126,7 +126,7 @@ type interval struct{ lo, hi uint64 }
 const maxIntervals = 1 << 10
 
 // search returns the position of the first range that ends at or after v.
-func (s *intervals) search(v uint64) int {
+func (s *intervalSet) search(v uint64) int {
 	lo, hi := 0, len(s.list)
 	for lo < hi {
 		m := (lo + hi) / 2
@@ -139,13 +139,13 @@ func (s *intervals) search(v uint64) int {
 	return lo
 }
 
-func (s *intervals) has(v uint64) bool {
+func (s *intervalSet) has(v uint64) bool {
 	i := s.search(v)
 	return i < len(s.list) && s.list[i].lo <= v
 }
 
 // add adds v and reports whether it was new.
-func (s *intervals) add(v uint64) bool {
+func (s *intervalSet) add(v uint64) bool {
 	i := s.search(v)
 	if i < len(s.list) && s.list[i].lo <= v {
 		return false

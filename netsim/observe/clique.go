@@ -7,33 +7,33 @@ import "math/bits"
 // cliqueSearch finds the size of a maximum clique by branch and bound. The bound comes from greedy colouring: nodes
 // that can be coloured with k colours contain no clique larger than k.
 type cliqueSearch struct {
-	adjacent []uint64 // per node: the bit set of its neighbours
-	best     int
+	neighbourMasks []uint64 // per node: the bit set of its neighbours
+	bestSize       int
 }
 
 // maxCliqueSize returns the size of a maximum clique within the bit set candidates.
 func maxCliqueSize(adjacent []uint64, candidates uint64) int {
-	c := cliqueSearch{adjacent: adjacent}
+	c := cliqueSearch{neighbourMasks: adjacent}
 	c.grow(candidates, 0)
-	return c.best
+	return c.bestSize
 }
 
 // grow extends a clique of the given size with nodes from candidates, all of which are adjacent to the whole clique.
 func (c *cliqueSearch) grow(candidates uint64, size int) {
-	c.best = max(c.best, size)
+	c.bestSize = max(c.bestSize, size)
 	var order, colours [64]uint8
 	n := 0
 	for left, colour := candidates, uint8(1); left != 0; colour++ {
 		for same := left; same != 0; n++ {
 			v := bits.TrailingZeros64(same)
-			same &^= 1<<v | c.adjacent[v]
+			same &^= 1<<v | c.neighbourMasks[v]
 			left &^= 1 << v
 			order[n], colours[n] = uint8(v), colour
 		}
 	}
-	for n--; n >= 0 && size+int(colours[n]) > c.best; n-- {
+	for n--; n >= 0 && size+int(colours[n]) > c.bestSize; n-- {
 		v := order[n]
-		c.grow(candidates&c.adjacent[v], size+1)
+		c.grow(candidates&c.neighbourMasks[v], size+1)
 		candidates &^= 1 << v
 	}
 }

@@ -15,12 +15,12 @@ import (
 type equivocationChecker struct {
 	findings       *findings
 	generationSize int
-	nodes          map[protocols.NodeID]*sentMessages
-	excludes       map[protocols.Tag][]*protocols.MessageType
+	sentByNode     map[protocols.NodeID]*sentMessages
+	exclusiveTypes map[protocols.Tag][]*protocols.MessageType
 }
 
 // sentMessages maps the subjects of one node's messages to their contents, both as 64-bit hashes. It has two
-// generations: when current is full, it replaces previous.
+// generations: when the current map is full, it replaces the previous one.
 type sentMessages struct{ current, previous map[uint64]uint64 }
 
 // Bounds on the size of a generation of sentMessages. Within the per-node limits, all nodes together keep about
@@ -33,7 +33,7 @@ const (
 
 func newEquivocationChecker(n int, f *findings) *equivocationChecker {
 	keep := max(minSubjectsPerNode, min(maxSubjectsPerNode, maxSubjectsTotal/max(n, 1)))
-	return &equivocationChecker{findings: f, generationSize: keep, nodes: make(map[protocols.NodeID]*sentMessages)}
+	return &equivocationChecker{findings: f, generationSize: keep, sentByNode: make(map[protocols.NodeID]*sentMessages)}
 }
 
 func (p *equivocationChecker) onSent(
@@ -55,23 +55,26 @@ func (p *equivocationChecker) onSent(
 			body.U64(uint64(b))
 		}
 	}
-	if !p.consistent(node, subjectHash(uint64(mt.Tag), path, round), body.h) {
-		p.findings.violate(Promise, at, node, "contradicts itself: a second, different %s%s about view %d, slot %d",
+	if !p.recordAndCheckContent(node, subjectHash(uint64(mt.Tag), path, round), body.sum) {
+		p.findings.addViolation(Promise, at, node,
+			"contradicts itself: a second, different %s%s about view %d, slot %d",
 			mt.Name, pathSuffix(path), round.View, round.Seq)
 	}
-	// Two types that exclude each other share one more subject, whose content is the type.
+	// A node may send only one of two mutually exclusive message types. To check this, treat the pair as one more
+	// subject, and the type that was sent as its content.
 	round.Phase = 0
-	for _, other := range p.excludes[mt.Tag] {
+	for _, other := range p.exclusiveTypes[mt.Tag] {
 		pair := 1<<32 | uint64(min(mt.Tag, other.Tag))<<16 | uint64(max(mt.Tag, other.Tag))
-		if !p.consistent(node, subjectHash(pair, path, round), uint64(mt.Tag)) {
-			p.findings.violate(Promise, at, node, "contradicts itself: %s after %s%s about view %d, slot %d",
+		if !p.recordAndCheckContent(node, subjectHash(pair, path, round), uint64(mt.Tag)) {
+			p.findings.addViolation(Promise, at, node, "contradicts itself: %s after %s%s about view %d, slot %d",
 				mt.Name, other.Name, pathSuffix(path), round.View, round.Seq)
 		}
 	}
 }
 
-// exclusions returns MessageType.Excludes in both directions.
-func exclusions(table *protocols.MessageTable) map[protocols.Tag][]*protocols.MessageType {
+// mutuallyExclusiveTypes maps each message type to the types that it excludes or that exclude it
+// (MessageType.Excludes).
+func mutuallyExclusiveTypes(table *protocols.MessageTable) map[protocols.Tag][]*protocols.MessageType {
 	all := make(map[protocols.Tag][]*protocols.MessageType)
 	for _, mt := range table.Types() {
 		for _, tag := range mt.Excludes {
@@ -97,15 +100,16 @@ func subjectHash(kind uint64, path string, round protocols.Round) uint64 {
 	k.U64(round.View)
 	k.U64(round.Seq)
 	k.U64(uint64(round.Phase))
-	return k.h
+	return k.sum
 }
 
-// consistent records a message, and reports whether its content equals the node's first message on the subject.
-func (p *equivocationChecker) consistent(node protocols.NodeID, subject, content uint64) bool {
-	s := p.nodes[node]
+// recordAndCheckContent records a message, and reports whether its content equals the node's first message on the
+// subject.
+func (p *equivocationChecker) recordAndCheckContent(node protocols.NodeID, subject, content uint64) bool {
+	s := p.sentByNode[node]
 	if s == nil {
 		s = &sentMessages{current: make(map[uint64]uint64)}
-		p.nodes[node] = s
+		p.sentByNode[node] = s
 	}
 	before, known := s.current[subject]
 	if !known {
@@ -122,16 +126,16 @@ func (p *equivocationChecker) consistent(node protocols.NodeID, subject, content
 }
 
 // contentHash is a protocols.TraceHash that hashes digests by value.
-type contentHash struct{ h uint64 }
+type contentHash struct{ sum uint64 }
 
-func newContentHash(seed uint64) contentHash { return contentHash{mix(seed + 1)} }
+func newContentHash(seed uint64) contentHash { return contentHash{mix64(seed + 1)} }
 
 // U64 implements protocols.TraceHash.
-func (c *contentHash) U64(v uint64) { c.h = mix(c.h ^ v) }
+func (c *contentHash) U64(v uint64) { c.sum = mix64(c.sum ^ v) }
 
 // Digest implements protocols.TraceHash.
 func (c *contentHash) Digest(d protocols.Digest) {
 	for i := 0; i < protocols.DigestSize; i += 8 {
-		c.h = mix(c.h ^ binary.LittleEndian.Uint64(d[i:]))
+		c.sum = mix64(c.sum ^ binary.LittleEndian.Uint64(d[i:]))
 	}
 }

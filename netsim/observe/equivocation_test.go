@@ -45,21 +45,21 @@ func TestEquivocationIsDetected(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := newRun(Config{Correct: func(id protocols.NodeID) bool { return id != 3 }, StopAtFirst: true})
+			r := newCheckerFixture(Config{Correct: func(id protocols.NodeID) bool { return id != 3 }, StopAtFirst: true})
 			for i, s := range tt.send {
 				require.Empty(t, r.Stopped())
 				m := &protocols.Reply{View: s.view, Timestamp: s.seq, Result: []byte{s.value}}
 				r.Sent(protocols.Time(i), s.node, s.path, voteType(), m)
 			}
 			require.Equal(t, len(tt.want) > 0, r.Stopped() != "")
-			require.Equal(t, tt.want, r.end())
+			require.Equal(t, tt.want, r.finishAndListViolations())
 		})
 	}
 }
 
 // Old subjects are evicted, while recent subjects are still checked.
 func TestEquivocationMemoryIsBounded(t *testing.T) {
-	r := newRun(Config{N: 1})
+	r := newCheckerFixture(Config{N: 1})
 	keep := r.equivocation.generationSize
 	send := func(seq int, value byte) {
 		r.Sent(1, 0, "", voteType(), &protocols.Reply{Timestamp: uint64(seq), Result: []byte{value}})
@@ -67,9 +67,9 @@ func TestEquivocationMemoryIsBounded(t *testing.T) {
 	for seq := range 5 * keep {
 		send(seq, 1)
 	}
-	s := r.equivocation.nodes[0]
+	s := r.equivocation.sentByNode[0]
 	require.LessOrEqual(t, len(s.current)+len(s.previous), 2*keep)
 	send(4*keep, 2)
 	send(0, 2) // a subject that is not stored
-	require.Len(t, r.end(), 1)
+	require.Len(t, r.finishAndListViolations(), 1)
 }

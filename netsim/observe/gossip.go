@@ -32,8 +32,9 @@ type GossipConfig struct {
 	// Start is when round 0 begins, and Round is the length of a round.
 	Start protocols.Time
 	Round time.Duration
-	// Each member forwards an update to Successors members per round, for Window rounds, and has Monitors monitors. An
-	// update expires after Expiry rounds.
+	// Successors is the number of members to which an update is forwarded per round, and Window the number of rounds
+	// for which it is forwarded. Monitors is the number of monitors per member. Expiry is an update's lifetime in
+	// rounds.
 	Successors, Monitors, Window, Expiry int
 	// Members are the members of the first epoch. Seed is the public seed of all epochs.
 	Members []protocols.NodeID
@@ -75,8 +76,8 @@ type GossipState struct {
 type Gossip struct {
 	cfg            GossipConfig
 	findings       *findings
-	convicted      map[protocols.NodeID][]conviction
-	delivered      map[delivery]bool
+	convictions    map[protocols.NodeID][]conviction
+	delivered      map[deliveryKey]bool
 	deliveryCounts map[uint64]int // deliveries to fault-free members, keyed by the update's round
 	faultFree      map[protocols.NodeID]bool
 }
@@ -87,7 +88,7 @@ type conviction struct {
 	at    protocols.Time
 }
 
-type delivery struct {
+type deliveryKey struct {
 	node  protocols.NodeID
 	round uint64
 	index uint32
@@ -96,8 +97,8 @@ type delivery struct {
 // NewGossip returns an observer.
 func NewGossip(cfg GossipConfig) *Gossip {
 	g := &Gossip{
-		cfg: cfg, findings: newFindings(), convicted: make(map[protocols.NodeID][]conviction),
-		delivered:      make(map[delivery]bool),
+		cfg: cfg, findings: newFindings(), convictions: make(map[protocols.NodeID][]conviction),
+		delivered:      make(map[deliveryKey]bool),
 		deliveryCounts: make(map[uint64]int), faultFree: make(map[protocols.NodeID]bool),
 	}
 	for _, id := range cfg.Members {
@@ -125,11 +126,11 @@ const recoveryRounds = 14
 
 // Observe implements protocols.Observer.
 func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	// A source convicts members too.
+	// The convicting node need not be a member, because the source of the updates also convicts.
 	if ev.Kind != protocols.EventSuspect || !slices.Contains(g.cfg.Members, ev.Peer) || g.cfg.Liar(node) {
 		return
 	}
-	known := slices.ContainsFunc(g.convicted[ev.Peer], func(c conviction) bool {
+	known := slices.ContainsFunc(g.convictions[ev.Peer], func(c conviction) bool {
 		return c.kind == ev.Note && c.round == ev.Seq
 	})
 	if known {
@@ -137,16 +138,17 @@ func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 	}
 	g.findings.markChecked(Innocence)
 	c := conviction{ev.Note, ev.Seq, at}
-	g.convicted[ev.Peer] = append(g.convicted[ev.Peer], c)
+	g.convictions[ev.Peer] = append(g.convictions[ev.Peer], c)
 	if g.cfg.Liar(ev.Peer) {
 		return
 	}
 	switch {
 	case !isOmission(c.kind):
-		g.findings.violate(Innocence, at, ev.Peer, "the member is correct, but %d convicts it of %s in round %d",
+		g.findings.addViolation(Innocence, at, ev.Peer, "the member is correct, but %d convicts it of %s in round %d",
 			node, c.kind, c.round)
 	case !g.mayAppearSilent(ev.Peer, c.round):
-		g.findings.violate(Innocence, at, ev.Peer, "the member was reachable, but %d convicts it of %s in round %d",
+		g.findings.addViolation(Innocence, at, ev.Peer,
+			"the member was reachable, but %d convicts it of %s in round %d",
 			node, c.kind, c.round)
 	}
 }
@@ -168,7 +170,7 @@ func (g *Gossip) mayAppearSilent(id protocols.NodeID, round uint64) bool {
 		}
 	}
 	lost := 0
-	for _, m := range monitors(g.cfg.Seed, members, g.cfg.Monitors, id) {
+	for _, m := range monitorsOf(g.cfg.Seed, members, g.cfg.Monitors, id) {
 		if g.cfg.Liar(m) || g.hadFault(m, from, to) {
 			lost++
 		}
@@ -182,16 +184,17 @@ func (g *Gossip) Delivered(at protocols.Time, node protocols.NodeID, created uin
 		return
 	}
 	g.findings.markChecked(Content)
-	d := delivery{node, created, index}
+	d := deliveryKey{node, created, index}
 	made := g.cfg.Make(created)
 	switch {
 	case int(index) >= len(made) || !bytes.Equal(made[index], payload):
-		g.findings.violate(Content, at, node, "update %d of round %d differs from the source's update", index, created)
+		g.findings.addViolation(Content, at, node, "update %d of round %d differs from the source's update", index,
+			created)
 	case at > g.roundStart(created+uint64(g.cfg.Expiry)+3):
-		g.findings.violate(Content, at, node, "update %d of round %d comes %s after it was made",
+		g.findings.addViolation(Content, at, node, "update %d of round %d comes %s after it was made",
 			index, created, at.Sub(g.roundStart(created)))
 	case g.delivered[d]:
-		g.findings.violate(Content, at, node, "update %d of round %d is delivered a second time", index, created)
+		g.findings.addViolation(Content, at, node, "update %d of round %d is delivered a second time", index, created)
 	}
 	g.delivered[d] = true
 	if g.faultFree[node] {
@@ -232,26 +235,27 @@ func (g *Gossip) checkAccountability(at protocols.Time) {
 		return // the run is too short: a node may not have had an update to withhold
 	}
 	for _, id := range g.cfg.Members {
-		if !g.cfg.Liar(id) || !g.cfg.Shows(id) || g.hadFault(id, 0, at) || g.unmonitored(id) {
+		if !g.cfg.Liar(id) || !g.cfg.Shows(id) || g.hadFault(id, 0, at) || g.lacksCorrectMonitorMajority(id) {
 			continue
 		}
-		list := g.convicted[id]
+		list := g.convictions[id]
 		if len(list) == 0 {
-			g.findings.violate(Accountability, at, id, "the member deviates and is never convicted")
+			g.findings.addViolation(Accountability, at, id, "the member deviates and is never convicted")
 			continue
 		}
 		if first := list[0]; first.at > g.roundStart(first.round+3).Add(g.cfg.Round/10) {
-			g.findings.violate(Accountability, first.at, id,
+			g.findings.addViolation(Accountability, first.at, id,
 				"its offence in round %d is proved in the round that began at %s", first.round,
 				time.Duration(g.roundStart(uint64(first.at.Sub(g.cfg.Start)/g.cfg.Round))))
 		}
 	}
 }
 
-// unmonitored reports whether at least half of a node's monitors were Byzantine or had a fault at some time.
-func (g *Gossip) unmonitored(id protocols.NodeID) bool {
+// lacksCorrectMonitorMajority reports whether at least half of a node's monitors were Byzantine or had a fault at some
+// time.
+func (g *Gossip) lacksCorrectMonitorMajority(id protocols.NodeID) bool {
 	lost := 0
-	for _, m := range monitors(g.cfg.Seed, g.cfg.Members, g.cfg.Monitors, id) {
+	for _, m := range monitorsOf(g.cfg.Seed, g.cfg.Members, g.cfg.Monitors, id) {
 		if g.cfg.Liar(m) || g.hadFault(m, 0, math.MaxInt64) {
 			lost++
 		}
@@ -265,36 +269,37 @@ func (g *Gossip) checkMembership(at protocols.Time) {
 	for i := 1; i < len(epochs); i++ {
 		a, b := &epochs[i-1], &epochs[i]
 		if b.Number != a.Number+1 || b.First < a.First {
-			g.findings.violate(Membership, at, protocols.Nobody,
+			g.findings.addViolation(Membership, at, protocols.Nobody,
 				"epoch %d from round %d on follows epoch %d from round %d on", b.Number, b.First, a.Number, a.First)
 		}
 		for _, id := range a.Members {
-			if !slices.Contains(b.Members, id) && len(g.convicted[id]) == 0 &&
+			if !slices.Contains(b.Members, id) && len(g.convictions[id]) == 0 &&
 				!g.hadFault(id, 0, g.roundStart(b.First)) {
-				g.findings.violate(Membership, at, id, "epoch %d excludes the member without cause", b.Number)
+				g.findings.addViolation(Membership, at, id, "epoch %d excludes the member without cause", b.Number)
 			}
 		}
 		for _, id := range b.Members {
-			if !slices.Contains(a.Members, id) && g.banned(id, a.First) {
-				g.findings.violate(Membership, at, id, "epoch %d readmits a member that was convicted of %s",
-					b.Number, g.convicted[id][0].kind)
+			if !slices.Contains(a.Members, id) && g.isBanned(id, a.First) {
+				g.findings.addViolation(Membership, at, id, "epoch %d readmits a member that was convicted of %s",
+					b.Number, g.convictions[id][0].kind)
 			}
 		}
 	}
 	last := epochs[len(epochs)-1]
 	for _, id := range g.cfg.Members {
 		quiet := !g.hadFault(id, at.Add(-recoveryRounds*g.cfg.Round), at)
-		if g.cfg.Liar(id) || !quiet || g.banned(id, math.MaxInt64) && !g.onlyPartitioned(id) {
+		if g.cfg.Liar(id) || !quiet || g.isBanned(id, math.MaxInt64) && !g.onlyPartitioned(id) {
 			continue
 		}
 		s := g.cfg.State(id)
 		switch {
 		case !slices.Contains(last.Members, id):
-			g.findings.violate(Membership, at, id, "the node has been fault-free for %d rounds but is not a member",
+			g.findings.addViolation(Membership, at, id,
+				"the node has been fault-free for %d rounds but is not a member",
 				recoveryRounds)
 		case s.Away || s.Epoch.Number != last.Number || !slices.Equal(s.Epoch.Members, last.Members):
-			g.findings.violate(Membership, at, id,
-				"the member is in epoch %d (standing aside: %v); the current epoch is %d", s.Epoch.Number, s.Away,
+			g.findings.addViolation(Membership, at, id,
+				"the member is in epoch %d (suspended: %v); the current epoch is %d", s.Epoch.Number, s.Away,
 				last.Number)
 		}
 	}
@@ -314,9 +319,9 @@ func (g *Gossip) onlyPartitioned(id protocols.NodeID) bool {
 	return cut
 }
 
-// banned reports whether a node was convicted, before the given round, of an offence other than being unresponsive.
-func (g *Gossip) banned(id protocols.NodeID, before uint64) bool {
-	return slices.ContainsFunc(g.convicted[id], func(c conviction) bool {
+// isBanned reports whether a node was convicted, before the given round, of an offence other than being unresponsive.
+func (g *Gossip) isBanned(id protocols.NodeID, before uint64) bool {
+	return slices.ContainsFunc(g.convictions[id], func(c conviction) bool {
 		return c.kind != "unresponsive" && c.round < before
 	})
 }
@@ -349,7 +354,7 @@ func (g *Gossip) checkDelivery(at protocols.Time) {
 	}
 	g.findings.markChecked(Delivery)
 	if share := 1000 * got / due; share < expected-coverageTolerance {
-		g.findings.violate(Delivery, at, protocols.Nobody,
+		g.findings.addViolation(Delivery, at, protocols.Nobody,
 			"%d per mille of the updates created after GST reached the fault-free members; %d are expected", share,
 			expected)
 	}

@@ -11,13 +11,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// ringDomain is the domain separator of the hash that positions members on a ring.
-const ringDomain = 4
+// ringHashDomainSeparator is the domain separator of the hash that positions members on a ring.
+const ringHashDomainSeparator = 4
 
-// monitors returns the monitors of a member, which any node can compute. There is one hash ring per monitor, on which
+// monitorsOf returns the monitors of a member, which any node can compute. There is one hash ring per monitor, on which
 // members are positioned by a hash of the public seed, the ring's number and their ID. Each ring contributes the
 // member's first successor that is not already one of its monitors.
-func monitors(
+func monitorsOf(
 	seed protocols.Digest, members []protocols.NodeID, count int, member protocols.NodeID,
 ) []protocols.NodeID {
 	type place struct {
@@ -28,7 +28,7 @@ func monitors(
 	for k := range uint64(count) {
 		var all []place
 		for _, id := range members {
-			text := append([]byte{ringDomain}, seed[:]...)
+			text := append([]byte{ringHashDomainSeparator}, seed[:]...)
 			text = binary.BigEndian.AppendUint64(text, k)
 			text = binary.BigEndian.AppendUint32(text, uint32(id))
 			all = append(all, place{sha256.Sum256(binary.BigEndian.AppendUint32(text, 0)), id})

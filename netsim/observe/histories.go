@@ -9,12 +9,12 @@ import "github.com/edgebft/edgebft/protocols"
 type Histories struct {
 	windows  *Windows
 	findings *findings
-	open     map[invocation]*operation
+	openOps  map[invocationKey]*operation
 }
 
 // NewHistories returns a checker that uses w.
 func NewHistories(w *Windows) *Histories {
-	h := &Histories{windows: w, findings: newFindings(), open: make(map[invocation]*operation)}
+	h := &Histories{windows: w, findings: newFindings(), openOps: make(map[invocationKey]*operation)}
 	w.bind(h.findings)
 	return h
 }
@@ -23,18 +23,18 @@ func NewHistories(w *Windows) *Histories {
 func (h *Histories) Invoked(at protocols.Time, client protocols.NodeID, id uint64, op []byte) {
 	h.findings.markChecked(Linearizable)
 	o := &operation{client: client, id: id, op: op, invokedAt: at}
-	h.open[invocation{client, id}] = o
+	h.openOps[invocationKey{client, id}] = o
 	h.windows.onInvoked(o)
 }
 
 // Completed records the result of an operation. at must not be earlier than the actual completion.
 func (h *Histories) Completed(at protocols.Time, client protocols.NodeID, id uint64, result []byte) {
-	key := invocation{client, id}
-	o := h.open[key]
+	key := invocationKey{client, id}
+	o := h.openOps[key]
 	if o == nil {
 		return
 	}
-	delete(h.open, key)
+	delete(h.openOps, key)
 	o.answered, o.completedAt, o.result = true, at, result
 	h.windows.onCompleted(o)
 }

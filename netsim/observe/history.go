@@ -37,47 +37,47 @@ type HistoryConfig struct {
 // request is executed its effect is unknown, so replies are no longer compared, and the verdict is undecided unless a
 // violation is found.
 type History struct {
-	cfg        HistoryConfig
-	findings   *findings
-	checkerCfg *Config
-	app        protocols.Application
-	latestCall protocols.Time // the latest invocation time of any ordered operation
-	// unstamped holds each client's operations that have no timestamp yet, in order of invocation. An operation moves
-	// to open when it gets its timestamp.
-	unstamped     map[protocols.NodeID][]*operation
-	open          map[protocols.RequestKey]*operation
-	byID          map[invocation]*operation
-	replayStopped bool // replies are no longer compared
+	cfg                  HistoryConfig
+	findings             *findings
+	checkerCfg           *Config
+	app                  protocols.Application
+	latestInvocationTime protocols.Time // the latest invocation time of any ordered operation
+	// opsWithoutTimestamp holds each client's operations that have no timestamp yet, in order of invocation. An
+	// operation moves to openOps when it gets its timestamp.
+	opsWithoutTimestamp map[protocols.NodeID][]*operation
+	openOps             map[protocols.RequestKey]*operation
+	opsByID             map[invocationKey]*operation
+	replayStopped       bool // replies are no longer compared
 }
 
-type invocation struct {
+type invocationKey struct {
 	client protocols.NodeID
 	id     uint64
 }
 
 // operation is one operation of a correct client.
 type operation struct {
-	client                 protocols.NodeID
-	id                     uint64
-	timestamp              uint64
-	hasTimestamp           bool
-	op                     []byte
-	invokedAt, completedAt protocols.Time
-	answered               bool
-	result                 []byte
-	ordered                bool
-	latestPriorCall        protocols.Time // the latest invocation time of the operations ordered before this one
-	expected               []byte
-	hasExpected            bool
-	index                  uint64
+	client                    protocols.NodeID
+	id                        uint64
+	timestamp                 uint64
+	hasTimestamp              bool
+	op                        []byte
+	invokedAt, completedAt    protocols.Time
+	answered                  bool
+	result                    []byte
+	ordered                   bool
+	latestPriorInvocationTime protocols.Time // the latest invocation time of the operations ordered before this one
+	expectedResult            []byte
+	hasExpectedResult         bool
+	index                     uint64
 }
 
 // NewHistory returns a History to be put into Config.History. Clients are driven
 // by the Load that History.Load returns, or report through Invoked and Completed.
 func NewHistory(cfg HistoryConfig) *History {
 	h := &History{
-		cfg: cfg, unstamped: make(map[protocols.NodeID][]*operation),
-		open: make(map[protocols.RequestKey]*operation), byID: make(map[invocation]*operation),
+		cfg: cfg, opsWithoutTimestamp: make(map[protocols.NodeID][]*operation),
+		openOps: make(map[protocols.RequestKey]*operation), opsByID: make(map[invocationKey]*operation),
 	}
 	if cfg.NewApplication != nil {
 		h.app = cfg.NewApplication()
@@ -118,7 +118,7 @@ func (h *History) Invoked(at protocols.Time, client protocols.NodeID, id uint64,
 	h.findings.markChecked(Linearizable)
 	o := h.addOperation(at, client, op)
 	o.id = id
-	h.byID[invocation{client, id}] = o
+	h.opsByID[invocationKey{client, id}] = o
 	if h.cfg.Windows != nil {
 		h.cfg.Windows.onInvoked(o)
 	}
@@ -132,18 +132,18 @@ func (h *History) Beside(at protocols.Time, client protocols.NodeID, op []byte) 
 
 func (h *History) addOperation(at protocols.Time, client protocols.NodeID, op []byte) *operation {
 	o := &operation{client: client, op: op, invokedAt: at}
-	h.unstamped[client] = append(h.unstamped[client], o)
+	h.opsWithoutTimestamp[client] = append(h.opsWithoutTimestamp[client], o)
 	return o
 }
 
 // Completed records the result of an operation.
 func (h *History) Completed(at protocols.Time, client protocols.NodeID, id uint64, result []byte) {
-	key := invocation{client, id}
-	o := h.byID[key]
+	key := invocationKey{client, id}
+	o := h.opsByID[key]
 	if o == nil {
 		return
 	}
-	delete(h.byID, key)
+	delete(h.opsByID, key)
 	o.answered, o.completedAt, o.result = true, at, result
 	if h.cfg.Windows != nil {
 		h.cfg.Windows.onCompleted(o)
@@ -154,15 +154,15 @@ func (h *History) Completed(at protocols.Time, client protocols.NodeID, id uint6
 // Restarted records that a client has restarted. It drops the operations without an EventInvoked, which were never
 // sent.
 func (h *History) Restarted(client protocols.NodeID) {
-	for _, o := range h.unstamped[client] {
-		delete(h.byID, invocation{client, o.id})
+	for _, o := range h.opsWithoutTimestamp[client] {
+		delete(h.opsByID, invocationKey{client, o.id})
 	}
-	delete(h.unstamped, client)
+	delete(h.opsWithoutTimestamp, client)
 }
 
 // assignTimestamp gives the timestamp of an EventInvoked to the client's oldest matching operation.
 func (h *History) assignTimestamp(client protocols.NodeID, ev *protocols.Event) {
-	list := h.unstamped[client]
+	list := h.opsWithoutTimestamp[client]
 	if len(list) == 0 {
 		return // this client's operations are not recorded
 	}
@@ -180,28 +180,28 @@ func (h *History) assignTimestamp(client protocols.NodeID, ev *protocols.Event) 
 		}
 	}
 	o := list[k]
-	h.unstamped[client] = append(list[:0], list[k+1:]...)
+	h.opsWithoutTimestamp[client] = append(list[:0], list[k+1:]...)
 	o.timestamp, o.hasTimestamp = ev.Timestamp, true
-	h.open[protocols.RequestKey{Client: client, Timestamp: ev.Timestamp}] = o
+	h.openOps[protocols.RequestKey{Client: client, Timestamp: ev.Timestamp}] = o
 }
 
 // onAgreed implements orderListener.
 func (h *History) onAgreed(
 	at protocols.Time, index uint64, client protocols.NodeID, timestamp uint64, _ protocols.Digest,
 ) {
-	o := h.open[protocols.RequestKey{Client: client, Timestamp: timestamp}]
+	o := h.openOps[protocols.RequestKey{Client: client, Timestamp: timestamp}]
 	if o == nil {
 		h.onUnknownRequest()
 		return
 	}
-	o.ordered, o.index, o.latestPriorCall = true, index, h.latestCall
-	h.latestCall = max(h.latestCall, o.invokedAt)
+	o.ordered, o.index, o.latestPriorInvocationTime = true, index, h.latestInvocationTime
+	h.latestInvocationTime = max(h.latestInvocationTime, o.invokedAt)
 	if !h.replayStopped {
 		if h.cfg.Prepare != nil {
 			h.cfg.Prepare(h.app, index)
 		}
-		o.expected = append([]byte(nil), h.app.Apply(o.op, h.cfg.Verify)...)
-		o.hasExpected = true
+		o.expectedResult = append([]byte(nil), h.app.Apply(o.op, h.cfg.Verify)...)
+		o.hasExpectedResult = true
 		h.app.Release(h.app.Version())
 	}
 	h.checkIfComplete(at, o)
@@ -224,19 +224,21 @@ func (h *History) checkIfComplete(at protocols.Time, o *operation) {
 	if !o.answered || !o.ordered {
 		return
 	}
-	delete(h.open, protocols.RequestKey{Client: o.client, Timestamp: o.timestamp})
-	if o.completedAt < o.latestPriorCall {
-		h.findings.violate(Linearizable, at, o.client, "operation %s/%d at index %d was answered at %s, before an operation was invoked (at %s) that precedes it in the order",
-			o.client.Name(), o.timestamp, o.index, time.Duration(o.completedAt), time.Duration(o.latestPriorCall))
+	delete(h.openOps, protocols.RequestKey{Client: o.client, Timestamp: o.timestamp})
+	if o.completedAt < o.latestPriorInvocationTime {
+		h.findings.addViolation(Linearizable, at, o.client,
+			"operation %s/%d at index %d was answered at %s, before an operation was invoked (at %s) that precedes it in the order",
+			o.client.Name(), o.timestamp, o.index, time.Duration(o.completedAt),
+			time.Duration(o.latestPriorInvocationTime))
 	}
-	if o.hasExpected && string(o.expected) != string(o.result) {
-		h.findings.violate(Linearizable, at, o.client,
+	if o.hasExpectedResult && string(o.expectedResult) != string(o.result) {
+		h.findings.addViolation(Linearizable, at, o.client,
 			"operation %s/%d at index %d was answered %x, the order gives %x", o.client.Name(), o.timestamp, o.index,
-			clip(o.result), clip(o.expected))
+			truncateForDisplay(o.result), truncateForDisplay(o.expectedResult))
 	}
 }
 
-func clip(b []byte) []byte { return b[:min(len(b), 32)] }
+func truncateForDisplay(b []byte) []byte { return b[:min(len(b), 32)] }
 
 // onRoot implements orderListener. It compares a replica's state root with the root of the replay.
 func (h *History) onRoot(at protocols.Time, node protocols.NodeID, index uint64, root protocols.Digest) {
@@ -244,15 +246,15 @@ func (h *History) onRoot(at protocols.Time, node protocols.NodeID, index uint64,
 		return
 	}
 	if own := h.app.Root(); own != root {
-		h.findings.violate(Root, at, node, "state root at index %d is %s, replaying the order gives %s",
+		h.findings.addViolation(Root, at, node, "state root at index %d is %s, replaying the order gives %s",
 			index, root, own)
 	}
 }
 
 func (h *History) finish(at protocols.Time) {
 	if h.checkerCfg.Finality == protocols.Immediate {
-		for _, o := range h.answeredUnordered() {
-			h.findings.violate(Linearizable, at, o.client, "operation %s/%d was answered but is not in the order",
+		for _, o := range h.answeredButUnorderedOps() {
+			h.findings.addViolation(Linearizable, at, o.client, "operation %s/%d was answered but is not in the order",
 				o.client.Name(), o.timestamp)
 		}
 	}
@@ -261,11 +263,11 @@ func (h *History) finish(at protocols.Time) {
 	}
 }
 
-// answeredUnordered returns the operations that were answered and never executed
+// answeredButUnorderedOps returns the operations that were answered and never executed
 // by a correct replica, in order of client and timestamp.
-func (h *History) answeredUnordered() []*operation {
+func (h *History) answeredButUnorderedOps() []*operation {
 	var out []*operation
-	for _, o := range h.open {
+	for _, o := range h.openOps {
 		if o.answered && !o.ordered {
 			out = append(out, o)
 		}

@@ -35,17 +35,19 @@ func (w *recordingClient) Invoke(id uint64, op []byte) {
 // recordingEnv is the Env of a recordingClient. It records completions.
 type recordingEnv struct {
 	protocols.Env
-	w *recordingClient
+	client *recordingClient
 }
 
 // Complete implements protocols.Env.
 func (e *recordingEnv) Complete(c protocols.Completion) {
-	e.w.history.Completed(e.Now(), e.w.id, c.ID, c.Result)
+	e.client.history.Completed(e.Now(), e.client.id, c.ID, c.Result)
 	e.Env.Complete(c)
 }
 
 // Sub implements protocols.Env.
-func (e *recordingEnv) Sub(label string) protocols.Env { return &recordingEnv{e.Env.Sub(label), e.w} }
+func (e *recordingEnv) Sub(label string) protocols.Env {
+	return &recordingEnv{e.Env.Sub(label), e.client}
+}
 
 // QueueDelay implements protocols.QueueEnv.
 func (e *recordingEnv) QueueDelay(to protocols.NodeID) time.Duration {

@@ -15,12 +15,12 @@ import (
 type livenessChecker struct {
 	cfg      *Config
 	findings *findings
-	// open holds the unanswered requests by client.
-	open    map[protocols.NodeID][]waitingRequest
-	waiting int
+	// openRequests holds the unanswered requests by client.
+	openRequests map[protocols.NodeID][]waitingRequest
+	openCount    int
 	// waitingSince is the time of the last answer, or of the invocation that ended an idle period.
-	waitingSince protocols.Time
-	stalled      bool
+	waitingSince  protocols.Time
+	stallReported bool
 }
 
 type waitingRequest struct {
@@ -29,37 +29,37 @@ type waitingRequest struct {
 }
 
 func newLivenessChecker(cfg *Config, f *findings) *livenessChecker {
-	return &livenessChecker{cfg: cfg, findings: f, open: make(map[protocols.NodeID][]waitingRequest)}
+	return &livenessChecker{cfg: cfg, findings: f, openRequests: make(map[protocols.NodeID][]waitingRequest)}
 }
 
-// incarnation returns the client incarnation that issued a timestamp.
-func incarnation(timestamp uint64) uint64 { return timestamp >> 32 }
+// incarnationOf returns the client incarnation that issued a timestamp.
+func incarnationOf(timestamp uint64) uint64 { return timestamp >> 32 }
 
 func (l *livenessChecker) onInvoked(at protocols.Time, node protocols.NodeID, timestamp uint64) {
 	l.checkStall(at)
-	list := l.open[node]
+	list := l.openRequests[node]
 	// A restarted client no longer waits for the requests of its earlier incarnations.
 	keep := list[:0]
 	for _, w := range list {
-		if incarnation(w.timestamp) >= incarnation(timestamp) {
+		if incarnationOf(w.timestamp) >= incarnationOf(timestamp) {
 			keep = append(keep, w)
 		}
 	}
-	l.waiting -= len(list) - len(keep)
-	if l.waiting == 0 {
+	l.openCount -= len(list) - len(keep)
+	if l.openCount == 0 {
 		l.waitingSince = at
 	}
-	l.open[node] = append(keep, waitingRequest{timestamp, at})
-	l.waiting++
+	l.openRequests[node] = append(keep, waitingRequest{timestamp, at})
+	l.openCount++
 }
 
 func (l *livenessChecker) onAccepted(at protocols.Time, node protocols.NodeID, timestamp uint64) {
 	l.checkStall(at)
-	list := l.open[node]
+	list := l.openRequests[node]
 	for i, w := range list {
 		if w.timestamp == timestamp {
-			l.open[node] = append(list[:i], list[i+1:]...)
-			l.waiting--
+			l.openRequests[node] = append(list[:i], list[i+1:]...)
+			l.openCount--
 			l.waitingSince = at
 			return
 		}
@@ -68,15 +68,15 @@ func (l *livenessChecker) onAccepted(at protocols.Time, node protocols.NodeID, t
 
 // checkStall reports a violation if no client has been answered for longer than Config.Stall.
 func (l *livenessChecker) checkStall(now protocols.Time) {
-	if l.cfg.Stall <= 0 || l.waiting == 0 || l.stalled {
+	if l.cfg.Stall <= 0 || l.openCount == 0 || l.stallReported {
 		return
 	}
 	from := max(l.waitingSince, l.cfg.Calm)
 	if now.Sub(from) > l.cfg.Stall {
-		l.stalled = true
-		l.findings.violate(Liveness, now, protocols.Nobody,
+		l.stallReported = true
+		l.findings.addViolation(Liveness, now, protocols.Nobody,
 			"no client was answered for %s without an active fault while %d requests were open", now.Sub(from),
-			l.waiting)
+			l.openCount)
 	}
 }
 
@@ -94,8 +94,8 @@ func (l *livenessChecker) finish(at protocols.Time) {
 			fmt.Sprintf("the run ended at %s, before the deadline %s", time.Duration(at), time.Duration(l.cfg.Deadline)))
 		return
 	}
-	ids := make([]protocols.NodeID, 0, len(l.open))
-	for id := range l.open {
+	ids := make([]protocols.NodeID, 0, len(l.openRequests))
+	for id := range l.openRequests {
 		ids = append(ids, id)
 	}
 	sort.Slice(ids, func(i, j int) bool { return ids[i] < ids[j] })
@@ -103,7 +103,7 @@ func (l *livenessChecker) finish(at protocols.Time) {
 	count := 0
 	first := protocols.Nobody
 	for _, id := range ids {
-		for _, w := range l.open[id] {
+		for _, w := range l.openRequests[id] {
 			if w.at >= l.cfg.Deadline {
 				continue
 			}
@@ -121,6 +121,6 @@ func (l *livenessChecker) finish(at protocols.Time) {
 	if count > len(late) {
 		late = append(late, "...")
 	}
-	l.findings.violate(Liveness, at, first, "%d requests invoked before %s were never answered: %s",
+	l.findings.addViolation(Liveness, at, first, "%d requests invoked before %s were never answered: %s",
 		count, time.Duration(l.cfg.Deadline), strings.Join(late, ", "))
 }

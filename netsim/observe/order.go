@@ -8,23 +8,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// entry is one request of the agreed order.
-type entry struct {
+// orderEntry is one request of the agreed order.
+type orderEntry struct {
 	digest    protocols.Digest
 	timestamp uint64
 	client    protocols.NodeID
-	chain     uint64 // the hash chain of the order up to and including this entry
+	chainHash uint64 // the hash chain of the order up to and including this entry
 }
 
-func (e *entry) same(o *entry) bool {
+func (e *orderEntry) sameRequest(o *orderEntry) bool {
 	return e.client == o.client && e.timestamp == o.timestamp && e.digest == o.digest
 }
 
-// chainInterval is the number of requests between the chain hashes that are kept for the whole run.
-const chainInterval = 1024
+// chainHashInterval is the number of requests between the chain hashes that are kept for the whole run.
+const chainHashInterval = 1024
 
-// maxSpeculative bounds the requests of one replica that are not final.
-const maxSpeculative = 1 << 16
+// maxSpeculativeRequests bounds the requests of one replica that are not final.
+const maxSpeculativeRequests = 1 << 16
 
 // maxRoots bounds the state roots that are kept.
 const maxRoots = 4096
@@ -40,16 +40,16 @@ type orderListener interface {
 
 // replicaState is one replica's position in the order.
 type replicaState struct {
-	last  uint64 // the last executed index
-	final uint64 // the last final index
-	// tentative holds final+1..last with speculative finality.
-	tentative []entry
-	// chain is the hash chain of the replica's order up to final. chainKnown is false after a jump to an index whose
-	// hash is not available.
-	chain       uint64
-	chainKnown  bool
-	diverged    bool // a disagreement has been reported, and is not reported again
-	justStarted bool // the replica has just started, so it may execute index 1
+	lastExecuted uint64 // the last executed index
+	lastFinal    uint64 // the last final index
+	// tentativeEntries holds the requests that were executed speculatively and are not yet final.
+	tentativeEntries []orderEntry
+	// chainHash is the hash chain of the replica's order up to lastFinal. chainHashKnown is false after a jump to an
+	// index whose hash is not available.
+	chainHash      uint64
+	chainHashKnown bool
+	diverged       bool // a disagreement has been reported, and is not reported again
+	justStarted    bool // the replica has just started, so it may execute index 1
 }
 
 // orderChecker checks agreement, integrity, validity and roots.
@@ -59,14 +59,15 @@ type orderChecker struct {
 	replicas []replicaState
 	listener orderListener
 
-	length    uint64  // the length of the agreed order
-	window    []entry // ring: index i is at i % len
-	chains    []uint64
-	lastChain uint64 // chain hash at length
+	agreedLength uint64 // the length of the agreed order
+	// recentEntries is a ring buffer of the latest agreed entries. Index i is stored at i modulo its length.
+	recentEntries       []orderEntry
+	periodicChainHashes []uint64
+	lastChainHash       uint64 // the chain hash of the whole agreed order
 
 	clients     map[protocols.NodeID]*clientState
 	roots       map[uint64]reportedRoot
-	rootIndices []uint64 // indices of roots, oldest first
+	rootIndices []uint64 // the keys of the roots map, oldest first
 }
 
 type reportedRoot struct {
@@ -80,90 +81,91 @@ func newOrderChecker(cfg *Config, f *findings) *orderChecker {
 		clients: make(map[protocols.NodeID]*clientState), roots: make(map[uint64]reportedRoot),
 	}
 	for i := range o.replicas {
-		o.replicas[i] = replicaState{chainKnown: true, justStarted: true}
+		o.replicas[i] = replicaState{chainHashKnown: true, justStarted: true}
 	}
 	return o
 }
 
-func mix(h uint64) uint64 {
+func mix64(h uint64) uint64 {
 	h ^= h >> 31
 	h *= 0x9e3779b97f4a7c15
 	return h ^ h>>29
 }
 
-func extendChain(chain uint64, e *entry) uint64 {
-	h := mix(chain ^ uint64(uint32(e.client)))
-	h = mix(h ^ e.timestamp)
+func extendChainHash(chain uint64, e *orderEntry) uint64 {
+	h := mix64(chain ^ uint64(uint32(e.client)))
+	h = mix64(h ^ e.timestamp)
 	for i := 0; i < protocols.DigestSize; i += 8 {
-		h = mix(h ^ binary.LittleEndian.Uint64(e.digest[i:]))
+		h = mix64(h ^ binary.LittleEndian.Uint64(e.digest[i:]))
 	}
 	return h
 }
 
-// at returns the agreed entry of an index, nil if it is not kept.
-func (o *orderChecker) at(i uint64) *entry {
-	if i == 0 || i > o.length || i+uint64(len(o.window)) <= o.length {
+// entryAt returns the agreed entry of an index, nil if it is not kept.
+func (o *orderChecker) entryAt(i uint64) *orderEntry {
+	if i == 0 || i > o.agreedLength || i+uint64(len(o.recentEntries)) <= o.agreedLength {
 		return nil
 	}
-	return &o.window[i%uint64(len(o.window))]
+	return &o.recentEntries[i%uint64(len(o.recentEntries))]
 }
 
-// put appends an entry to the agreed order.
-func (o *orderChecker) put(e entry) *entry {
-	if n := uint64(len(o.window)); n < uint64(o.cfg.Window) && o.length >= n {
-		o.grow()
+// appendEntry appends an entry to the agreed order.
+func (o *orderChecker) appendEntry(e orderEntry) *orderEntry {
+	if n := uint64(len(o.recentEntries)); n < uint64(o.cfg.Window) && o.agreedLength >= n {
+		o.growRing()
 	}
-	o.length++
-	e.chain = extendChain(o.lastChain, &e)
-	o.lastChain = e.chain
-	if o.length%chainInterval == 0 {
-		o.chains = append(o.chains, e.chain)
+	o.agreedLength++
+	e.chainHash = extendChainHash(o.lastChainHash, &e)
+	o.lastChainHash = e.chainHash
+	if o.agreedLength%chainHashInterval == 0 {
+		o.periodicChainHashes = append(o.periodicChainHashes, e.chainHash)
 	}
-	slot := &o.window[o.length%uint64(len(o.window))]
+	slot := &o.recentEntries[o.agreedLength%uint64(len(o.recentEntries))]
 	*slot = e
 	return slot
 }
 
-// grow doubles the ring, up to the window.
-func (o *orderChecker) grow() {
-	bigger := make([]entry, min(max(2*len(o.window), 64), o.cfg.Window))
-	for i := o.length; i > 0 && i+uint64(len(o.window)) > o.length; i-- {
-		bigger[i%uint64(len(bigger))] = o.window[i%uint64(len(o.window))]
+// growRing doubles the size of recentEntries, up to Config.Window.
+func (o *orderChecker) growRing() {
+	bigger := make([]orderEntry, min(max(2*len(o.recentEntries), 64), o.cfg.Window))
+	for i := o.agreedLength; i > 0 && i+uint64(len(o.recentEntries)) > o.agreedLength; i-- {
+		bigger[i%uint64(len(bigger))] = o.recentEntries[i%uint64(len(o.recentEntries))]
 	}
-	o.window = bigger
+	o.recentEntries = bigger
 }
 
-// chainAt returns the chain hash at an index if it is still known.
-func (o *orderChecker) chainAt(i uint64) (uint64, bool) {
-	if e := o.at(i); e != nil {
-		return e.chain, true
+// chainHashAt returns the chain hash at an index if it is still known.
+func (o *orderChecker) chainHashAt(i uint64) (uint64, bool) {
+	if e := o.entryAt(i); e != nil {
+		return e.chainHash, true
 	}
 	if i == 0 {
 		return 0, true
 	}
-	if k := i / chainInterval; i%chainInterval == 0 && k <= uint64(len(o.chains)) {
-		return o.chains[k-1], true
+	if k := i / chainHashInterval; i%chainHashInterval == 0 && k <= uint64(len(o.periodicChainHashes)) {
+		return o.periodicChainHashes[k-1], true
 	}
 	return 0, false
 }
 
 func (o *orderChecker) onRestarted(node protocols.NodeID) { o.replicas[node].justStarted = true }
 
-// advance moves a replica to index, and reports a violation if the replica skips or repeats an index.
-func (o *orderChecker) advance(at protocols.Time, node protocols.NodeID, index uint64) {
+// advanceReplica moves a replica to index, and reports a violation if the replica skips or repeats an index.
+func (o *orderChecker) advanceReplica(at protocols.Time, node protocols.NodeID, index uint64) {
 	r := &o.replicas[node]
 	switch {
-	case index == r.last+1:
+	case index == r.lastExecuted+1:
 	case index == 1 && (r.justStarted || !o.cfg.Restarts):
-		*r = replicaState{chainKnown: true, diverged: r.diverged}
+		*r = replicaState{chainHashKnown: true, diverged: r.diverged}
 	default:
-		o.findings.violate(Integrity, at, node, "executes index %d after %d", index, r.last)
-		chain, known := o.chainAt(index - 1)
+		o.findings.addViolation(Integrity, at, node, "executes index %d after %d", index, r.lastExecuted)
+		chain, known := o.chainHashAt(index - 1)
 		*r = replicaState{
-			last: index - 1, final: index - 1, chain: chain, chainKnown: known && index > 0, diverged: r.diverged,
+			lastExecuted: index - 1, lastFinal: index - 1, chainHash: chain, chainHashKnown: known && index > 0,
+			diverged: r.diverged,
 		}
 	}
-	r.last = index
+	r.lastExecuted = index
 	r.justStarted = false
 }
 
@@ -172,99 +174,103 @@ func (o *orderChecker) onExecuted(at protocols.Time, node protocols.NodeID, ev *
 	o.findings.markChecked(Integrity)
 	o.findings.markChecked(Validity)
 	if ev.Index == 0 {
-		o.findings.violate(Integrity, at, node, "executes index 0; the order begins at 1")
+		o.findings.addViolation(Integrity, at, node, "executes index 0; the order begins at 1")
 		return
 	}
-	o.advance(at, node, ev.Index)
+	o.advanceReplica(at, node, ev.Index)
 	r := &o.replicas[node]
-	e := entry{client: ev.Client, timestamp: ev.Timestamp, digest: ev.Digest}
+	e := orderEntry{client: ev.Client, timestamp: ev.Timestamp, digest: ev.Digest}
 	if o.cfg.Finality == protocols.Speculative {
-		if len(r.tentative) >= maxSpeculative {
+		if len(r.tentativeEntries) >= maxSpeculativeRequests {
 			o.findings.giveUp(Agreement, "a replica has more than 65,536 requests that are not final")
 			return
 		}
-		r.tentative = append(r.tentative, e)
+		r.tentativeEntries = append(r.tentativeEntries, e)
 		if o.listener != nil && !o.cfg.Correct(e.client) {
 			o.listener.onUnknownRequest()
 		}
 		return
 	}
 	o.checkFinalEntry(at, node, ev.Index, &e)
-	r.final = ev.Index
+	r.lastFinal = ev.Index
 }
 
 // checkFinalEntry compares a replica's final entry with the agreed order. The first replica to reach an index extends
 // the order.
-func (o *orderChecker) checkFinalEntry(at protocols.Time, node protocols.NodeID, index uint64, e *entry) {
+func (o *orderChecker) checkFinalEntry(at protocols.Time, node protocols.NodeID, index uint64, e *orderEntry) {
 	r := &o.replicas[node]
-	if index == o.length+1 {
+	if index == o.agreedLength+1 {
 		o.checkRequest(at, node, index, e)
-		r.chain, r.chainKnown = o.put(*e).chain, true
+		r.chainHash, r.chainHashKnown = o.appendEntry(*e).chainHash, true
 		if o.listener != nil {
 			o.listener.onAgreed(at, index, e.client, e.timestamp, e.digest)
 		}
 		return
 	}
-	if index > o.length+1 {
+	if index > o.agreedLength+1 {
 		// The replica jumped beyond the agreed order, which has already been reported. The order cannot be extended
 		// across the gap.
-		r.chainKnown = false
+		r.chainHashKnown = false
 		return
 	}
-	if have := o.at(index); have != nil {
-		if !have.same(e) && !r.diverged {
+	if have := o.entryAt(index); have != nil {
+		if !have.sameRequest(e) && !r.diverged {
 			r.diverged = true
-			o.findings.violate(Agreement, at, node, "executes request %s/%d (%s) at index %d, where others executed %s/%d (%s)",
+			o.findings.addViolation(Agreement, at, node,
+				"executes request %s/%d (%s) at index %d, where others executed %s/%d (%s)",
 				e.client.Name(), e.timestamp, e.digest, index, have.client.Name(), have.timestamp, have.digest)
 		}
-		r.chain, r.chainKnown = have.chain, true
+		r.chainHash, r.chainHashKnown = have.chainHash, true
 		return
 	}
 	// Entries older than the window can only be checked against the hash chain.
-	if !r.chainKnown {
+	if !r.chainHashKnown {
 		return
 	}
-	r.chain = extendChain(r.chain, e)
-	if want, ok := o.chainAt(index); ok && want != r.chain && !r.diverged {
+	r.chainHash = extendChainHash(r.chainHash, e)
+	if want, ok := o.chainHashAt(index); ok && want != r.chainHash && !r.diverged {
 		r.diverged = true
-		o.findings.violate(Agreement, at, node, "its order up to index %d differs from that of others", index)
+		o.findings.addViolation(Agreement, at, node, "its order up to index %d differs from the agreed order", index)
 	}
 }
 
 func (o *orderChecker) onRolledBack(at protocols.Time, node protocols.NodeID, index uint64) {
 	r := &o.replicas[node]
 	switch {
-	case index > r.last:
-		o.findings.violate(Integrity, at, node, "rolls back to index %d but has executed %d only", index, r.last)
-	case o.cfg.Finality == protocols.Immediate && index < r.last:
-		o.findings.violate(Integrity, at, node, "rolls back from %d to %d although execution is final", r.last, index)
-		r.chain, r.chainKnown = o.chainAt(index)
-		r.last, r.final = index, index
-	case index < r.final:
-		o.findings.violate(Integrity, at, node, "rolls back to %d although %d was final", index, r.final)
-		r.chain, r.chainKnown = o.chainAt(index)
-		r.last, r.final, r.tentative = index, index, r.tentative[:0]
+	case index > r.lastExecuted:
+		o.findings.addViolation(Integrity, at, node, "rolls back to index %d but has executed %d only", index,
+			r.lastExecuted)
+	case o.cfg.Finality == protocols.Immediate && index < r.lastExecuted:
+		o.findings.addViolation(Integrity, at, node, "rolls back from %d to %d although execution is final",
+			r.lastExecuted, index)
+		r.chainHash, r.chainHashKnown = o.chainHashAt(index)
+		r.lastExecuted, r.lastFinal = index, index
+	case index < r.lastFinal:
+		o.findings.addViolation(Integrity, at, node, "rolls back to %d although %d was final", index, r.lastFinal)
+		r.chainHash, r.chainHashKnown = o.chainHashAt(index)
+		r.lastExecuted, r.lastFinal, r.tentativeEntries = index, index, r.tentativeEntries[:0]
 	default:
-		r.last = index
+		r.lastExecuted = index
 		if o.cfg.Finality == protocols.Speculative {
-			r.tentative = r.tentative[:min(uint64(len(r.tentative)), index-r.final)]
+			r.tentativeEntries = r.tentativeEntries[:min(uint64(len(r.tentativeEntries)), index-r.lastFinal)]
 		}
 	}
 }
 
 func (o *orderChecker) onFinal(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	r := &o.replicas[node]
-	if ev.Index > r.last {
-		o.findings.violate(Integrity, at, node, "calls index %d final but has executed %d only", ev.Index, r.last)
+	if ev.Index > r.lastExecuted {
+		o.findings.addViolation(Integrity, at, node, "calls index %d final but has executed %d only", ev.Index,
+			r.lastExecuted)
 		return
 	}
-	if o.cfg.Finality == protocols.Speculative && ev.Index > r.final {
-		n := min(ev.Index-r.final, uint64(len(r.tentative)))
+	if o.cfg.Finality == protocols.Speculative && ev.Index > r.lastFinal {
+		n := min(ev.Index-r.lastFinal, uint64(len(r.tentativeEntries)))
 		for i := range n {
-			o.checkFinalEntry(at, node, r.final+1+i, &r.tentative[i])
+			o.checkFinalEntry(at, node, r.lastFinal+1+i, &r.tentativeEntries[i])
 		}
-		r.tentative = append(r.tentative[:0], r.tentative[n:]...)
-		r.final = ev.Index
+		r.tentativeEntries = append(r.tentativeEntries[:0], r.tentativeEntries[n:]...)
+		r.lastFinal = ev.Index
 	}
 	if !ev.Root {
 		return
@@ -272,7 +278,7 @@ func (o *orderChecker) onFinal(at protocols.Time, node protocols.NodeID, ev *pro
 	o.findings.markChecked(Root)
 	if have, ok := o.roots[ev.Index]; ok {
 		if have.digest != ev.Digest {
-			o.findings.violate(Root, at, node, "state root at index %d is %s, at replica %d it is %s",
+			o.findings.addViolation(Root, at, node, "state root at index %d is %s, at replica %d it is %s",
 				ev.Index, ev.Digest, have.node, have.digest)
 		}
 		return
@@ -293,10 +299,13 @@ func (o *orderChecker) onFinal(at protocols.Time, node protocols.NodeID, ev *pro
 
 func (o *orderChecker) onTransfer(at protocols.Time, node protocols.NodeID, index uint64) {
 	r := &o.replicas[node]
-	if index > o.length && o.cfg.Finality == protocols.Immediate {
-		o.findings.violate(Agreement, at, node, "adopts a state at index %d, but correct replicas executed %d only",
-			index, o.length)
+	if index > o.agreedLength && o.cfg.Finality == protocols.Immediate {
+		o.findings.addViolation(Agreement, at, node,
+			"adopts a state at index %d, but correct replicas executed %d only",
+			index, o.agreedLength)
 	}
-	chain, known := o.chainAt(index)
-	*r = replicaState{last: index, final: index, chain: chain, chainKnown: known, diverged: r.diverged}
+	chain, known := o.chainHashAt(index)
+	*r = replicaState{
+		lastExecuted: index, lastFinal: index, chainHash: chain, chainHashKnown: known, diverged: r.diverged,
+	}
 }

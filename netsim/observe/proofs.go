@@ -20,14 +20,15 @@ type proofChecker struct {
 	hasher       protocols.Hasher
 	correct      func(protocols.NodeID) bool
 	decidingTags []protocols.Tag
-	// senders holds, for each statement and replica, the Needs of every different message that made the statement.
-	senders map[statement]map[protocols.NodeID][][]protocols.Proof
-	paths   map[string]bool // the instances that use message types with Evidence
-	// latest holds the highest view and slot of correct replicas, and restarts its value at each replica's last
-	// restart.
-	latest     protocols.Round
-	restarts   map[protocols.NodeID]protocols.Round
-	violations []protocols.Violation
+	// requiredProofs records which replicas have made each statement. For each distinct message of a replica, it holds
+	// the proofs that the message requires (Evidence.Needs).
+	requiredProofs    map[statement]map[protocols.NodeID][][]protocols.Proof
+	pathsWithEvidence map[string]bool // the instances that use message types with Evidence
+	// highestRound holds the highest view and slot in any message of a correct replica. roundAtRestart holds its value
+	// at each replica's last restart.
+	highestRound   protocols.Round
+	roundAtRestart map[protocols.NodeID]protocols.Round
+	violations     []protocols.Violation
 }
 
 type statement struct {
@@ -37,16 +38,17 @@ type statement struct {
 }
 
 // NewProofs returns an observer that reports the first action of a correct replica for which the messages that
-// MessageType.Evidence requires were not sent. The hasher must compute the same digests as the replicas.
-// A decision needs quorum votes.
+// MessageType.Evidence requires were not sent. The hasher must compute the same digests as the replicas. quorum is the
+// number of votes that a decision needs.
 func NewProofs(
 	c *protocols.Config, quorum int, table *protocols.MessageTable, h protocols.Hasher,
 	correct func(protocols.NodeID) bool,
 ) protocols.SendObserver {
 	p := &proofChecker{
 		cfg: c, quorum: quorum, table: table, hasher: h, correct: correct,
-		senders: make(map[statement]map[protocols.NodeID][][]protocols.Proof), paths: make(map[string]bool),
-		restarts: make(map[protocols.NodeID]protocols.Round),
+		requiredProofs:    make(map[statement]map[protocols.NodeID][][]protocols.Proof),
+		pathsWithEvidence: make(map[string]bool),
+		roundAtRestart:    make(map[protocols.NodeID]protocols.Round),
 	}
 	for _, mt := range table.Types() {
 		if mt.Evidence != nil && mt.Evidence.Decides {
@@ -57,7 +59,7 @@ func NewProofs(
 }
 
 func (p *proofChecker) shouldCheck(node protocols.NodeID) bool {
-	return node.IsReplica() && len(p.violations) == 0 && len(p.senders) < maxStatements
+	return node.IsReplica() && len(p.violations) == 0 && len(p.requiredProofs) < maxStatements
 }
 
 // Sent implements protocols.SendObserver.
@@ -72,14 +74,15 @@ func (p *proofChecker) Sent(
 		needs = mt.Evidence.Needs(p.cfg, p.hasher, m)
 	}
 	s := statement{path, mt.Tag, mt.Evidence.States(p.hasher, m)}
-	if p.paths[path] = true; p.senders[s] == nil {
-		p.senders[s] = make(map[protocols.NodeID][][]protocols.Proof)
+	if p.pathsWithEvidence[path] = true; p.requiredProofs[s] == nil {
+		p.requiredProofs[s] = make(map[protocols.NodeID][][]protocols.Proof)
 	}
-	if slices.ContainsFunc(p.senders[s][node], func(old []protocols.Proof) bool { return slices.Equal(old, needs) }) {
+	if slices.ContainsFunc(p.requiredProofs[s][node],
+		func(old []protocols.Proof) bool { return slices.Equal(old, needs) }) {
 		return
 	}
-	if p.senders[s][node] = append(p.senders[s][node], needs); p.correct(node) {
-		p.latest.View, p.latest.Seq = max(p.latest.View, s.View), max(p.latest.Seq, s.Seq)
+	if p.requiredProofs[s][node] = append(p.requiredProofs[s][node], needs); p.correct(node) {
+		p.highestRound.View, p.highestRound.Seq = max(p.highestRound.View, s.View), max(p.highestRound.Seq, s.Seq)
 		p.report(at, node, p.missingProof(protocols.Nobody, path, needs, true), func() string {
 			return "sends " + p.describe(s)
 		})
@@ -88,7 +91,8 @@ func (p *proofChecker) Sent(
 
 // Observe implements protocols.Observer.
 func (p *proofChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if ev.Kind != protocols.EventCommitted || !p.paths[ev.Path] || !p.shouldCheck(node) || !p.correct(node) {
+	if ev.Kind != protocols.EventCommitted || !p.pathsWithEvidence[ev.Path] || !p.shouldCheck(node) ||
+		!p.correct(node) {
 		return
 	}
 	for _, tag := range p.decidingTags {
@@ -107,7 +111,7 @@ func (p *proofChecker) missingProof(actor protocols.NodeID, path string, needs [
 	for _, need := range needs {
 		s := statement{path, need.Type, need.Statement}
 		sent := func(id protocols.NodeID) bool {
-			return id == actor || !p.correct(id) || p.mayHaveLogged(id, s) || p.senders[s][id] != nil
+			return id == actor || !p.correct(id) || p.mayHaveLogged(id, s) || p.requiredProofs[s][id] != nil
 		}
 		if need.Count > 0 {
 			if have := slices.DeleteFunc(slices.Clone(p.cfg.Replicas), func(id protocols.NodeID) bool { return !sent(id) }); len(have) < need.Count {
@@ -118,7 +122,7 @@ func (p *proofChecker) missingProof(actor protocols.NodeID, path string, needs [
 		if !sent(need.From) {
 			return fmt.Sprintf("replica %d has not sent %s", need.From, p.describe(s))
 		}
-		variants := p.senders[s][need.From]
+		variants := p.requiredProofs[s][need.From]
 		if inherit && len(variants) > 0 &&
 			!slices.ContainsFunc(variants, func(v []protocols.Proof) bool { return p.missingProof(actor, path, v, false) == "" }) {
 			return p.missingProof(actor, path, variants[0], false)
@@ -144,11 +148,11 @@ func (p *proofChecker) report(at protocols.Time, node protocols.NodeID, missing 
 }
 
 // Restarted implements netsim.Restarter.
-func (p *proofChecker) Restarted(node protocols.NodeID) { p.restarts[node] = p.latest }
+func (p *proofChecker) Restarted(node protocols.NodeID) { p.roundAtRestart[node] = p.highestRound }
 
 // mayHaveLogged reports whether a replica may have crashed between logging a statement and sending it.
 func (p *proofChecker) mayHaveLogged(id protocols.NodeID, s statement) bool {
-	then, restarted := p.restarts[id]
+	then, restarted := p.roundAtRestart[id]
 	return restarted && s.View <= then.View+1 && s.Seq <= then.Seq+1
 }
 

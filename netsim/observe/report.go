@@ -77,18 +77,20 @@ const MaxViolations = 32
 
 // findings collects the violations of a run, and records which checks ran or gave up.
 type findings struct {
-	violations []protocols.Violation
-	suppressed int
-	violated   map[string]bool
-	gaveUp     map[string]string
-	checked    map[string]bool
+	violations    []protocols.Violation
+	suppressed    int
+	violated      map[string]bool
+	giveUpReasons map[string]string
+	checked       map[string]bool
 }
 
 func newFindings() *findings {
-	return &findings{violated: map[string]bool{}, gaveUp: map[string]string{}, checked: map[string]bool{}}
+	return &findings{violated: map[string]bool{}, giveUpReasons: map[string]string{}, checked: map[string]bool{}}
 }
 
-func (f *findings) violate(invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any) {
+func (f *findings) addViolation(
+	invariant string, at protocols.Time, node protocols.NodeID, format string, args ...any,
+) {
 	f.violated[invariant] = true
 	if len(f.violations) >= MaxViolations {
 		f.suppressed++
@@ -101,8 +103,8 @@ func (f *findings) violate(invariant string, at protocols.Time, node protocols.N
 
 // giveUp marks a property as undecidable. Only the first reason is kept.
 func (f *findings) giveUp(invariant, reason string) {
-	if _, ok := f.gaveUp[invariant]; !ok {
-		f.gaveUp[invariant] = reason
+	if _, ok := f.giveUpReasons[invariant]; !ok {
+		f.giveUpReasons[invariant] = reason
 	}
 }
 
@@ -113,7 +115,7 @@ func (f *findings) verdict(invariant string) Verdict {
 	switch {
 	case f.violated[invariant]:
 		return False
-	case !f.checked[invariant] || f.gaveUp[invariant] != "":
+	case !f.checked[invariant] || f.giveUpReasons[invariant] != "":
 		return Undecided
 	default:
 		return True
@@ -132,7 +134,7 @@ func (f *findings) report() Report {
 			r.Unchecked = append(r.Unchecked, name)
 		}
 	}
-	for name, why := range f.gaveUp {
+	for name, why := range f.giveUpReasons {
 		r.Notes = append(r.Notes, name+": "+why)
 	}
 	sort.Strings(r.Notes)

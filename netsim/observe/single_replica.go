@@ -14,8 +14,9 @@ type timedEvent struct {
 	ev protocols.Event
 }
 
-// countThrough returns the number of events up to and including the execution of a request, or 0 if it is not held.
-func (a heldEvents) countThrough(client protocols.NodeID, timestamp uint64) int {
+// countUpToExecution returns the number of events up to and including the execution of a request, or 0 if it is not
+// held.
+func (a heldEvents) countUpToExecution(client protocols.NodeID, timestamp uint64) int {
 	for i := len(a) - 1; i >= 0; i-- {
 		if ev := &a[i].ev; ev.Kind == protocols.EventExecuted && ev.Client == client && ev.Timestamp == timestamp {
 			return i + 1
@@ -30,18 +31,19 @@ func (c *Checker) holdEvent(at protocols.Time, ev *protocols.Event) {
 	if ev.Kind == protocols.EventCommitted {
 		return
 	}
-	if len(c.held) == c.cfg.Window { // the results of the older half have reached their clients by now
-		c.checkHeld(c.cfg.Window / 2)
+	// When the buffer is full, check its older half. The results of those requests have reached their clients by now.
+	if len(c.heldEvents) == c.cfg.Window {
+		c.checkHeldEvents(c.cfg.Window / 2)
 	}
-	c.held = append(c.held, timedEvent{at, *ev})
+	c.heldEvents = append(c.heldEvents, timedEvent{at, *ev})
 }
 
-// checkHeld checks and removes the first n held events.
-func (c *Checker) checkHeld(n int) {
-	for i := range c.held[:n] {
-		h := &c.held[i]
+// checkHeldEvents checks and removes the first n held events.
+func (c *Checker) checkHeldEvents(n int) {
+	for i := range c.heldEvents[:n] {
+		h := &c.heldEvents[i]
 		c.audits.now = h.at
 		c.onReplicaEvent(h.at, 0, &h.ev)
 	}
-	c.held = append(c.held[:0], c.held[n:]...)
+	c.heldEvents = append(c.heldEvents[:0], c.heldEvents[n:]...)
 }

@@ -9,61 +9,61 @@ import (
 // slotChecker checks that correct replicas never decide different values in the same slot of an instance. This includes
 // one replica before and after a restart.
 type slotChecker struct {
-	findings *findings
-	window   int
-	paths    map[string]*slotRing
-	pathFIFO []string
+	findings         *findings
+	windowSize       int
+	ringsByPath      map[string]*slotRing
+	pathsOldestFirst []string
 }
 
-// maxPaths bounds the tracked instances; the oldest are evicted.
-const maxPaths = 1024
+// maxTrackedInstances bounds the tracked instances; the oldest are evicted.
+const maxTrackedInstances = 1024
 
-// slotRing keeps the decisions of the last window slots of an instance.
-type slotRing struct{ ring []slot }
+// slotRing keeps the decisions of an instance's latest slots, at most Config.Window of them.
+type slotRing struct{ ring []decidedSlot }
 
-type slot struct {
-	seq    uint64
-	digest protocols.Digest
-	node   protocols.NodeID
-	set    bool
+type decidedSlot struct {
+	seq      uint64
+	digest   protocols.Digest
+	node     protocols.NodeID
+	occupied bool
 }
 
 func newSlotChecker(window int, f *findings) *slotChecker {
-	return &slotChecker{findings: f, window: window, paths: make(map[string]*slotRing)}
+	return &slotChecker{findings: f, windowSize: window, ringsByPath: make(map[string]*slotRing)}
 }
 
 func (s *slotChecker) onCommitted(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 	s.findings.markChecked(Agreement)
-	p := s.paths[ev.Path]
+	p := s.ringsByPath[ev.Path]
 	if p == nil {
-		if len(s.pathFIFO) >= maxPaths {
-			delete(s.paths, s.pathFIFO[0])
-			s.pathFIFO = append(s.pathFIFO[:0], s.pathFIFO[1:]...)
+		if len(s.pathsOldestFirst) >= maxTrackedInstances {
+			delete(s.ringsByPath, s.pathsOldestFirst[0])
+			s.pathsOldestFirst = append(s.pathsOldestFirst[:0], s.pathsOldestFirst[1:]...)
 		}
-		p = &slotRing{ring: make([]slot, min(64, s.window))}
-		s.paths[ev.Path] = p
-		s.pathFIFO = append(s.pathFIFO, ev.Path)
+		p = &slotRing{ring: make([]decidedSlot, min(64, s.windowSize))}
+		s.ringsByPath[ev.Path] = p
+		s.pathsOldestFirst = append(s.pathsOldestFirst, ev.Path)
 	}
-	x := p.at(ev.Seq, s.window)
+	x := p.entryFor(ev.Seq, s.windowSize)
 	switch {
-	case !x.set || x.seq < ev.Seq:
-		*x = slot{seq: ev.Seq, digest: ev.Digest, node: node, set: true}
+	case !x.occupied || x.seq < ev.Seq:
+		*x = decidedSlot{seq: ev.Seq, digest: ev.Digest, node: node, occupied: true}
 	case x.seq == ev.Seq && x.digest != ev.Digest:
-		s.findings.violate(Agreement, at, node, "decides %s in slot %d%s (view %d), replica %d decided %s",
+		s.findings.addViolation(Agreement, at, node, "decides %s in slot %d%s (view %d), replica %d decided %s",
 			ev.Digest, ev.Seq, pathSuffix(ev.Path), ev.View, x.node, x.digest)
 	}
 }
 
-// at returns the ring element for a slot. On a collision the ring doubles, until it has window elements.
-func (p *slotRing) at(seq uint64, window int) *slot {
+// entryFor returns the ring element for a slot. On a collision the ring doubles, up to the given window size.
+func (p *slotRing) entryFor(seq uint64, window int) *decidedSlot {
 	for {
 		x := &p.ring[seq%uint64(len(p.ring))]
-		if !x.set || x.seq == seq || len(p.ring) >= window {
+		if !x.occupied || x.seq == seq || len(p.ring) >= window {
 			return x
 		}
-		bigger := make([]slot, min(2*len(p.ring), window))
+		bigger := make([]decidedSlot, min(2*len(p.ring), window))
 		for _, old := range p.ring {
-			if y := &bigger[old.seq%uint64(len(bigger))]; old.set && (!y.set || y.seq < old.seq) {
+			if y := &bigger[old.seq%uint64(len(bigger))]; old.occupied && (!y.occupied || y.seq < old.seq) {
 				*y = old
 			}
 		}

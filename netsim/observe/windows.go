@@ -23,8 +23,8 @@ type Model struct {
 	Key func(op []byte) (string, bool)
 	// Init returns the initial state of an object. States are compared with ==.
 	Init func(key string) any
-	// Step reports whether an operation may give this result in this state, and
-	// the state after it. A nil result is unknown: any is allowed.
+	// Step reports whether an operation may give this result in this state, and the state after it. A nil result means
+	// that the result is unknown, so it matches any result.
 	Step func(state any, op, result []byte) (bool, any)
 	// After returns the object's state after an operation, if the operation and its result alone determine that state.
 	// A history can be split into windows only after such an operation.
@@ -33,14 +33,14 @@ type Model struct {
 
 // Limits of Windows.
 const (
-	// minWindow is the minimum number of operations before a history is split.
-	minWindow = 64
-	// maxWindow bounds the operations in one window of one object.
-	maxWindow = 4096
-	// maxMemory bounds the bytes that the search of one window may use. Each step stores a bit set of the operations
-	// and a state, which is estimated at stepMemory bytes.
-	maxMemory  = 256 << 20
-	stepMemory = 128
+	// minWindowOps is the minimum number of operations before a history is split.
+	minWindowOps = 64
+	// maxWindowOps bounds the operations in one window of one object.
+	maxWindowOps = 4096
+	// maxSearchBytes bounds the bytes that the search of one window may use. Each step stores a bit set of the
+	// operations and a state, which is estimated at bytesPerSearchStep bytes.
+	maxSearchBytes     = 256 << 20
+	bytesPerSearchStep = 128
 )
 
 // Windows checks per-object histories for linearizability against a Model, without trusting the application or the
@@ -52,25 +52,25 @@ const (
 // porcupine searches for another order. The search is exponential in the window's concurrency, and has a timeout and a
 // memory limit. Giving up makes the verdict undecided, never true.
 type Windows struct {
-	model         Model
-	windowTimeout time.Duration
-	budget        time.Duration
-	findings      *findings
-	objects       map[string]*objectWindow
-	gaveUp        bool
-	checked       int
-	memoryLimit   int // bytes per window
-	candidate     []*operation
+	model          Model
+	windowTimeout  time.Duration
+	timeBudget     time.Duration
+	findings       *findings
+	objects        map[string]*objectWindow
+	gaveUp         bool
+	checkedCount   int
+	memoryLimit    int // bytes that the search of one window may use
+	candidateOrder []*operation
 }
 
 // objectWindow is the current window of one object's history.
 type objectWindow struct {
-	key            string
-	state          any
-	ops            []*operation
-	open           int
-	lastCompletion protocols.Time // the latest completion time so far
-	lastIsIsolated bool           // all other operations were answered before the last one was invoked
+	key                string
+	state              any
+	ops                []*operation
+	openCount          int
+	lastCompletion     protocols.Time // the latest completion time so far
+	lastOpOverlapsNone bool           // all other operations were answered before the last one was invoked
 }
 
 // NewWindows returns a checker with a timeout per window and a time budget for the whole run. Zero values mean 10 s and
@@ -83,7 +83,7 @@ func NewWindows(m Model, perWindow, budget time.Duration) *Windows {
 		budget = time.Minute
 	}
 	return &Windows{
-		model: m, windowTimeout: perWindow, budget: budget, memoryLimit: maxMemory,
+		model: m, windowTimeout: perWindow, timeBudget: budget, memoryLimit: maxSearchBytes,
 		objects: make(map[string]*objectWindow),
 	}
 }
@@ -91,7 +91,7 @@ func NewWindows(m Model, perWindow, budget time.Duration) *Windows {
 func (w *Windows) bind(f *findings) { w.findings = f }
 
 // Checked is the number of windows that were checked.
-func (w *Windows) Checked() int { return w.checked }
+func (w *Windows) Checked() int { return w.checkedCount }
 
 func (w *Windows) giveUp(reason string) {
 	w.gaveUp = true
@@ -120,19 +120,19 @@ func (w *Windows) onInvoked(o *operation) {
 		x = &objectWindow{key: key, state: w.model.Init(key)}
 		w.objects[key] = x
 	}
-	if len(x.ops) >= minWindow && x.open == 0 && x.lastIsIsolated {
+	if len(x.ops) >= minWindowOps && x.openCount == 0 && x.lastOpOverlapsNone {
 		w.closeWindow(x)
 		if w.gaveUp {
 			return
 		}
 	}
-	if len(x.ops) >= maxWindow {
-		w.giveUp(fmt.Sprintf("object %q had no quiescent point in %d operations", key, maxWindow))
+	if len(x.ops) >= maxWindowOps {
+		w.giveUp(fmt.Sprintf("object %q had no quiescent point in %d operations", key, maxWindowOps))
 		return
 	}
-	x.lastIsIsolated = x.open == 0 && x.lastCompletion <= o.invokedAt
+	x.lastOpOverlapsNone = x.openCount == 0 && x.lastCompletion <= o.invokedAt
 	x.ops = append(x.ops, o)
-	x.open++
+	x.openCount++
 }
 
 func (w *Windows) onCompleted(o *operation) {
@@ -141,7 +141,7 @@ func (w *Windows) onCompleted(o *operation) {
 	}
 	key, _ := w.model.Key(o.op)
 	x := w.objects[key]
-	x.open--
+	x.openCount--
 	x.lastCompletion = max(x.lastCompletion, o.completedAt)
 }
 
@@ -184,7 +184,7 @@ func (w *Windows) check(x *objectWindow, at protocols.Time) {
 		return
 	}
 	if w.tryWitnessOrder(x) {
-		w.checked++
+		w.checkedCount++
 		return
 	}
 	history := make([]porcupine.Operation, len(x.ops))
@@ -201,7 +201,7 @@ func (w *Windows) check(x *objectWindow, at protocols.Time) {
 	// At the memory limit every further step fails, which ends the search. The counter is atomic because the search
 	// runs on its own goroutine.
 	var left atomic.Int64
-	left.Store(int64(w.memoryLimit / (stepMemory + len(history)/8)))
+	left.Store(int64(w.memoryLimit / (bytesPerSearchStep + len(history)/8)))
 	model := porcupine.Model{
 		Init: func() any { return state },
 		Step: func(s, in, _ any) (bool, any) {
@@ -213,22 +213,22 @@ func (w *Windows) check(x *objectWindow, at protocols.Time) {
 			return ok, next
 		},
 	}
-	limit := min(w.windowTimeout, w.budget)
+	limit := min(w.windowTimeout, w.timeBudget)
 	if limit <= 0 {
 		w.giveUp("the time budget of the check is exhausted")
 		return
 	}
 	spent := stopwatch()
 	verdict := porcupine.CheckOperationsTimeout(model, history, limit)
-	w.budget -= spent()
-	w.checked++
+	w.timeBudget -= spent()
+	w.checkedCount++
 	if left.Load() < 0 {
 		w.giveUp(fmt.Sprintf("%d operations on %q were too many to search in %d MiB", len(history), x.key, w.memoryLimit>>20))
 		return
 	}
 	switch verdict {
 	case porcupine.Illegal:
-		w.findings.violate(Linearizable, at, protocols.Nobody,
+		w.findings.addViolation(Linearizable, at, protocols.Nobody,
 			"porcupine: no order of the %d operations on %q up to %s explains their results", len(history), x.key,
 			time.Duration(at))
 	case porcupine.Unknown:
@@ -241,13 +241,13 @@ func (w *Windows) check(x *objectWindow, at protocols.Time) {
 // need not be trusted. Operations that are neither answered nor ordered are omitted, since they need not have taken
 // effect.
 func (w *Windows) tryWitnessOrder(x *objectWindow) bool {
-	candidate := w.candidate[:0]
+	candidate := w.candidateOrder[:0]
 	for _, o := range x.ops {
 		if o.answered || o.ordered {
 			candidate = append(candidate, o)
 		}
 	}
-	w.candidate = candidate
+	w.candidateOrder = candidate
 	defer clear(candidate)
 	slices.SortFunc(candidate, func(a, b *operation) int {
 		switch {
@@ -260,7 +260,7 @@ func (w *Windows) tryWitnessOrder(x *objectWindow) bool {
 		}
 		return cmp.Compare(a.completedAt, b.completedAt)
 	})
-	state, latest := x.state, protocols.Time(math.MinInt64) // latest call so far
+	state, latest := x.state, protocols.Time(math.MinInt64) // latest is the latest invocation time so far
 	for _, o := range candidate {
 		latest = max(latest, o.invokedAt)
 		ok, next := w.model.Step(state, o.op, o.result)

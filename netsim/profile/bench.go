@@ -34,17 +34,17 @@ var (
 )
 
 const (
-	smallMessage        = 64
-	largeMessage        = 256 << 10
+	smallMessageBytes   = 64
+	largeMessageBytes   = 256 << 10
 	messagesPerBatch    = 16
 	recordsPerLargeSync = 64
-	connections         = 8
+	connectionCount     = 8
 	frameSize           = 128
 	recordSize          = 200
 )
 
 // multiConnectionTask names the task that measures a round trip on several connections at once.
-var multiConnectionTask = fmt.Sprintf("exchange/64 on %d", connections)
+var multiConnectionTask = fmt.Sprintf("exchange/64 on %d", connectionCount)
 
 // batchSizes are the numbers of signatures, each with its own key, to which the cost of a batch is fitted.
 var batchSizes = [2]int{edverify.MinBatch, edverify.MinShare}
@@ -160,24 +160,24 @@ func (b *bench) tasks() []task {
 	for _, size := range snapshotSizes {
 		add(fmt.Sprintf("snapshot/%d", size), timeLoop(func(int) { b.takeSnapshot(size) }))
 	}
-	small, large := make([]byte, smallMessage), make([]byte, largeMessage)
-	add("send/64", func(n int) (time.Duration, error) { return b.link.send(n, 1, small) })
-	add("send/16x64", func(n int) (time.Duration, error) { return b.link.send(n, messagesPerBatch, small) })
-	add("exchange/64", func(n int) (time.Duration, error) { return b.exchange(n, 1, small) })
-	add("exchange/16x64", func(n int) (time.Duration, error) { return b.exchange(n, messagesPerBatch, small) })
-	add("exchange/262144", func(n int) (time.Duration, error) { return b.exchange(n, 1, large) })
+	small, large := make([]byte, smallMessageBytes), make([]byte, largeMessageBytes)
+	add("send/64", func(n int) (time.Duration, error) { return b.link.measureSends(n, 1, small) })
+	add("send/16x64", func(n int) (time.Duration, error) { return b.link.measureSends(n, messagesPerBatch, small) })
+	add("exchange/64", func(n int) (time.Duration, error) { return b.measureRoundTrips(n, 1, small) })
+	add("exchange/16x64", func(n int) (time.Duration, error) { return b.measureRoundTrips(n, messagesPerBatch, small) })
+	add("exchange/262144", func(n int) (time.Duration, error) { return b.measureRoundTrips(n, 1, large) })
 	if r := b.options.Real; r != nil {
 		add(multiConnectionTask, func(n int) (time.Duration, error) {
-			_, cpu, err := r.Exchange(false, connections, smallMessage, n)
+			_, cpu, err := r.Exchange(false, connectionCount, smallMessageBytes, n)
 			return cpu, err
 		})
 		ts = append(ts,
 			task{name: "apart", useMedian: true, run: func(n int) (time.Duration, error) {
-				_, cpu, err := r.Exchange(true, 1, smallMessage, n)
+				_, cpu, err := r.Exchange(true, 1, smallMessageBytes, n)
 				return cpu, err
 			}},
 			task{name: "apart, time", useMedian: true, run: func(n int) (time.Duration, error) {
-				wall, _, err := r.Exchange(true, 1, smallMessage, n)
+				wall, _, err := r.Exchange(true, 1, smallMessageBytes, n)
 				return wall, err
 			}})
 	}
@@ -188,17 +188,17 @@ func (b *bench) tasks() []task {
 	}
 	add("timer", measureTimers)
 	ts = append(ts,
-		task{name: "fsync/1", useMedian: true, run: func(n int) (time.Duration, error) { return b.sync(n, 1) }},
-		task{name: fmt.Sprintf("fsync/%d", recordsPerLargeSync), useMedian: true, run: func(n int) (time.Duration, error) { return b.sync(n, recordsPerLargeSync) }})
+		task{name: "fsync/1", useMedian: true, run: func(n int) (time.Duration, error) { return b.measureSyncs(n, 1) }},
+		task{name: fmt.Sprintf("fsync/%d", recordsPerLargeSync), useMedian: true, run: func(n int) (time.Duration, error) { return b.measureSyncs(n, recordsPerLargeSync) }})
 	return ts
 }
 
-func (b *bench) exchange(n, batch int, message []byte) (time.Duration, error) {
+func (b *bench) measureRoundTrips(n, batch int, message []byte) (time.Duration, error) {
 	if r := b.options.Real; r != nil {
 		_, cpu, err := r.Exchange(false, 1, batch*len(message), n)
 		return cpu, err
 	}
-	return b.link.exchange(n, batch, message)
+	return b.link.measureRoundTrips(n, batch, message)
 }
 
 func (b *bench) apply(op []byte) {
@@ -221,9 +221,9 @@ func (b *bench) takeSnapshot(size int) {
 	b.digestCounts[sha256.Sum256(out)]++
 }
 
-// sync measures n rounds of appending records in one write and syncing them. It first truncates and syncs the file,
-// because an append must allocate blocks and commit the file size, which an overwrite would skip.
-func (b *bench) sync(n, records int) (time.Duration, error) {
+// measureSyncs measures n rounds of appending records in one write and syncing them. It first truncates and syncs the
+// file, because an append must allocate blocks and commit the file size, which an overwrite would skip.
+func (b *bench) measureSyncs(n, records int) (time.Duration, error) {
 	if err := b.log.Truncate(0); err != nil {
 		return 0, err
 	}
@@ -384,9 +384,9 @@ func flush(w *bufio.Writer, batch int, message []byte) error {
 // size.
 const maxUnreadBytes = 32 << 10
 
-// send returns the sending thread's CPU time for n flushes of small messages. The other end reads only between groups
-// of flushes, so that the sender neither blocks nor competes for the CPU.
-func (l *loopback) send(n, batch int, message []byte) (time.Duration, error) {
+// measureSends returns the sending thread's CPU time for n flushes of small messages. The other end reads only between
+// groups of flushes, so that the sender neither blocks nor competes for the CPU.
+func (l *loopback) measureSends(n, batch int, message []byte) (time.Duration, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	w := bufio.NewWriterSize(l.client, 64<<10)
@@ -410,8 +410,8 @@ func (l *loopback) send(n, batch int, message []byte) (time.Duration, error) {
 	return spent, nil
 }
 
-// exchange returns the process's CPU time for n round trips, each of two flushes and two reads.
-func (l *loopback) exchange(n, batch int, message []byte) (time.Duration, error) {
+// measureRoundTrips returns the process's CPU time for n round trips, each of two flushes and two reads.
+func (l *loopback) measureRoundTrips(n, batch int, message []byte) (time.Duration, error) {
 	answered := make(chan error, 1)
 	turn := func(c net.Conn, first bool) error {
 		w, r, in := bufio.NewWriterSize(c, 64<<10), bufio.NewReaderSize(c, 64<<10), make([]byte, len(message))

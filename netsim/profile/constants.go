@@ -22,8 +22,9 @@ type Constant struct {
 	Note  string `json:"note,omitempty"`
 }
 
-// source is an entry in a file's "sources" list. Each key names a constant or a group of constants, such as "disk".
-type source struct {
+// constantSource is an entry in a file's "sources" list. Each key names a constant or a group of constants, such as
+// "disk".
+type constantSource struct {
 	keys        []string
 	basis, note string
 }
@@ -49,9 +50,9 @@ func (p *Profile) Constants() []Constant {
 
 func (p *Profile) basis(key string) (basis, note string) {
 	longest := 0
-	for _, s := range append(slices.Clone(p.sources), source{keys: p.Assumed, basis: "assumed"}) {
+	for _, s := range append(slices.Clone(p.sources), constantSource{keys: p.Assumed, basis: "assumed"}) {
 		for _, group := range s.keys {
-			if covers(group, key) && len(group) > longest {
+			if groupContainsKey(group, key) && len(group) > longest {
 				basis, note, longest = s.basis, s.note, len(group)
 			}
 		}
@@ -60,16 +61,18 @@ func (p *Profile) basis(key string) (basis, note string) {
 	case longest > 0:
 		return basis, note
 	case p.Origin == "assumed", p.Origin == "measured" &&
-		!slices.ContainsFunc(uncalibrated, func(g string) bool { return covers(g, key) }):
+		!slices.ContainsFunc(uncalibratedKeys, func(g string) bool { return groupContainsKey(g, key) }):
 		return p.Origin, ""
 	}
 	return "unstated", ""
 }
 
-// uncalibrated lists the keys that Measure does not write. In a measured profile, they were added afterwards.
-var uncalibrated = []string{"tls", "disk.per_byte", "disk.slow", "wifi", "price"}
+// uncalibratedKeys lists the keys that Measure does not write. In a measured profile, they were added afterwards.
+var uncalibratedKeys = []string{"tls", "disk.per_byte", "disk.slow", "wifi", "price"}
 
-func covers(group, key string) bool { return key == group || strings.HasPrefix(key, group+".") }
+func groupContainsKey(group, key string) bool {
+	return key == group || strings.HasPrefix(key, group+".")
+}
 
 // constantValue is the formatted value of a constant. used is false if the constant is optional and the profile omits
 // it.
@@ -99,7 +102,7 @@ func (p *Profile) values() []constantValue {
 	add("wake.latency", wake.Latency, p.Wake != nil)
 	add("wake.after", wake.After, p.Wake != nil)
 	add("wake.slice", wake.Slice, p.Wake != nil)
-	add("wake.rested", orZero(wake.Rested).encode(), !wake.Rested.free())
+	add("wake.rested", orZero(wake.Rested).encode(), !wake.Rested.isZero())
 	add("step.base", p.StepBase, true)
 	add("step.timer", p.StepTimer, true)
 	optional("step.client", p.StepClient)
@@ -136,13 +139,13 @@ func (p *Profile) parseSources(v strict.Cursor) {
 	}
 	for _, e := range v.List(0, len(known)) {
 		m := e.Map("keys", "basis", "note")
-		s := source{basis: m.Need("basis").OneOf("measured", "published", "assumed")}
+		s := constantSource{basis: m.Need("basis").OneOf("measured", "published", "assumed")}
 		if note := m.Get("note"); note.Present() {
 			s.note = note.Text()
 		}
 		for _, k := range m.Need("keys").List(1, len(known)) {
 			group := k.Text()
-			if !slices.ContainsFunc(known, func(key string) bool { return covers(group, key) }) {
+			if !slices.ContainsFunc(known, func(key string) bool { return groupContainsKey(group, key) }) {
 				k.Failf("unknown constant %q%s", group, protocols.Suggest(group, known))
 			}
 			if slices.Contains(seen, group) {

@@ -24,8 +24,9 @@ type Ledger struct {
 // Costs in percent of one verification by crypto/ed25519, measured on amd64. The signature costs were measured without
 // assembly, because arm64 has none.
 const (
-	singlePercent, batchPercent, batchedPercent = 40, 65, 30
-	ledgerPercentPerKB                          = 150 // without hashing
+	singleVerifyPercent, batchOverheadPercent, batchedVerifyPercent = 40, 65, 30
+
+	ledgerPercentPerKB = 150 // cost of applying 1 kB of transactions, excluding hashing
 )
 
 // ledgerHashedBytes is how many bytes the state tree hashes for each byte of a transaction.
@@ -40,13 +41,14 @@ func (p *Profile) Derived() *Profile {
 	}
 	d, percent := *p, p.Ops[protocols.OpAppVerify].At(0)/100
 	if d.Ed25519 == (Ed25519{}) {
-		d.Ed25519 = Ed25519{Batch: batchPercent * percent, Batched: batchedPercent * percent}
+		d.Ed25519 = Ed25519{Batch: batchOverheadPercent * percent, Batched: batchedVerifyPercent * percent}
 		if p.Origin == "emulated" {
-			d.Ed25519.Single = p.Ops[protocols.OpVerify].At(0) / 100 * singlePercent
+			d.Ed25519.Single = p.Ops[protocols.OpVerify].At(0) / 100 * singleVerifyPercent
 		}
 	}
 	if d.Ledger == (Ledger{}) {
-		d.Ledger.Apply = min((ledgerPercentPerKB*percent+ledgerHashedBytes*p.Ops[protocols.OpDigest].At(1000))/1000, maxPerByte)
+		d.Ledger.Apply = min((ledgerPercentPerKB*percent+ledgerHashedBytes*p.Ops[protocols.OpDigest].At(1000))/1000,
+			maxCostPerByte)
 	}
 	return &d
 }

@@ -43,7 +43,7 @@ func (p *Profile) parseDisk(v strict.Cursor) {
 	m := v.Map("fsync", "per_record", "per_byte", "slow")
 	p.Fsync, p.PerRecord = m.Need("fsync").Int(0, maxCost), m.Need("per_record").Int(0, maxCost)
 	if e := m.Get("per_byte"); e.Present() {
-		p.DiskPerByte = e.Int(0, maxPerByte)
+		p.DiskPerByte = e.Int(0, maxCostPerByte)
 	}
 	slow := m.Get("slow")
 	if !slow.Present() {

@@ -18,11 +18,11 @@ import (
 )
 
 //go:embed data/*.yaml
-var embedded embed.FS
+var embeddedFiles embed.FS
 
 // Names returns the embedded profiles in ascending order.
 func Names() []string {
-	entries, err := embedded.ReadDir("data")
+	entries, err := embeddedFiles.ReadDir("data")
 	if err != nil {
 		panic("profile: embedded data: " + err.Error())
 	}
@@ -30,7 +30,8 @@ func Names() []string {
 	for i, e := range entries {
 		names[i] = strings.TrimSuffix(e.Name(), ".yaml")
 	}
-	slices.Sort(names) // "pi4-18.yaml" sorts before "pi4.yaml"
+	// ReadDir sorts by file name, which would put "pi4-18" before "pi4".
+	slices.Sort(names)
 	return names
 }
 
@@ -38,7 +39,7 @@ func Names() []string {
 // argument has an extension or a directory in it.
 func Load(nameOrFile string) (*Profile, error) {
 	if filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
-		data, err := embedded.ReadFile(path.Join("data", nameOrFile+".yaml"))
+		data, err := embeddedFiles.ReadFile(path.Join("data", nameOrFile+".yaml"))
 		if err != nil {
 			return nil, fmt.Errorf("unknown profile %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
 		}
@@ -53,7 +54,7 @@ func Load(nameOrFile string) (*Profile, error) {
 
 // Source returns the file of the embedded profile of this name.
 func Source(name string) ([]byte, error) {
-	data, err := embedded.ReadFile(path.Join("data", name+".yaml"))
+	data, err := embeddedFiles.ReadFile(path.Join("data", name+".yaml"))
 	if err != nil {
 		return nil, fmt.Errorf("unknown profile %q%s", name, protocols.Suggest(name, Names()))
 	}
@@ -62,13 +63,13 @@ func Source(name string) ([]byte, error) {
 
 // Limits on the values in a file. Their products fit in 63 bits.
 const (
-	maxCost    = 1e15 // picoseconds: 1,000 s
-	maxPerByte = 1e9  // picoseconds: 1 ms
-	maxBytes   = 1 << 30
-	maxScale   = 1e6 // a thousand times slower
-	maxCores   = 4096
-	maxTable   = 1024
-	maxPrice   = 1e9 // thousandths of a US dollar, or milliwatts
+	maxCost         = 1e15 // 1,000 s in picoseconds
+	maxCostPerByte  = 1e9  // 1 ms in picoseconds
+	maxBytes        = 1 << 30
+	maxScale        = 1e6 // in per mille, so a host is at most a thousand times slower
+	maxCores        = 4096
+	maxTableEntries = 1024
+	maxPrice        = 1e9 // thousandths of a US dollar, or milliwatts
 
 	minBusRate, maxBusRate = 1e3, 1e12 // bit/s
 )
@@ -128,7 +129,7 @@ func Parse(file string, data []byte) (*Profile, error) {
 		p.UDP = &udp
 	}
 	if v := top.Get("tls"); v.Present() {
-		p.TLSPerByte = v.Map("per_byte").Need("per_byte").Int(0, maxPerByte)
+		p.TLSPerByte = v.Map("per_byte").Need("per_byte").Int(0, maxCostPerByte)
 	}
 	if v := top.Get("wake"); v.Present() {
 		m := v.Map("work", "idle", "latency", "after", "slice", "rested")
@@ -158,7 +159,7 @@ func Parse(file string, data []byte) (*Profile, error) {
 	}
 	if v := top.Get("ledger"); v.Present() {
 		m := v.Map("apply", "client")
-		p.Ledger = Ledger{m.Need("apply").Int(0, maxPerByte), m.Need("client").Int(0, maxCost)}
+		p.Ledger = Ledger{m.Need("apply").Int(0, maxCostPerByte), m.Need("client").Int(0, maxCost)}
 	}
 	if v := top.Get("price"); v.Present() {
 		m := v.Map("month", "idle", "load", "energy")
@@ -224,8 +225,8 @@ func parseSockets(v strict.Cursor) Sockets {
 
 func parseIO(v strict.Cursor) IO {
 	n := v.Ints(3, 0, maxCost)
-	if n[2] > maxPerByte {
-		v.Failf("%d per byte; at most %d", n[2], int64(maxPerByte))
+	if n[2] > maxCostPerByte {
+		v.Failf("%d per byte; at most %d", n[2], int64(maxCostPerByte))
 	}
 	return IO{Flush: n[0], Message: n[1], Byte: n[2]}
 }
@@ -238,12 +239,12 @@ func parseCost(v strict.Cursor) (c Cost) {
 		v.Failf("wants exactly one of linear: [a, b] and table: [[size, cost], ...]")
 	case linear.Present():
 		n := linear.Ints(2, 0, maxCost)
-		if n[1] > maxPerByte {
-			linear.Failf("%d per byte; at most %d", n[1], int64(maxPerByte))
+		if n[1] > maxCostPerByte {
+			linear.Failf("%d per byte; at most %d", n[1], int64(maxCostPerByte))
 		}
 		c.A, c.B = n[0], n[1]
 	default:
-		for i, e := range table.List(1, maxTable) {
+		for i, e := range table.List(1, maxTableEntries) {
 			n := e.Ints(2, 0, maxCost)
 			if n[0] > maxBytes {
 				e.Failf("size is %d; at most %d", n[0], maxBytes)
@@ -300,7 +301,7 @@ func (p *Profile) Encode() []byte {
 	}
 	if w := p.Wake; w != nil {
 		fmt.Fprintf(&b, "wake: {work: %d, idle: %d, latency: %d, after: %d, slice: %d", w.Work, w.Idle, w.Latency, w.After, w.Slice)
-		if !w.Rested.free() {
+		if !w.Rested.isZero() {
 			fmt.Fprintf(&b, ", rested: %s", w.Rested.encode())
 		}
 		b.WriteString("}\n")

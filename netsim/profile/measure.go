@@ -99,7 +99,7 @@ func Measure(o Options) (*Profile, error) {
 		return nil, err
 	}
 	defer b.close()
-	results, err := interleave(b.tasks(), o.Rounds, o.Slice, o.Progress)
+	results, err := sampleTasksInterleaved(b.tasks(), o.Rounds, o.Slice, o.Progress)
 	if err != nil {
 		return nil, err
 	}
@@ -140,10 +140,10 @@ type task struct {
 	run       func(n int) (time.Duration, error)
 }
 
-// interleave samples all tasks once per round. A trial run first chooses each task's n so that a sample takes about
-// slice.
-func interleave(tasks []task, rounds int, slice time.Duration, progress func(round, rounds int)) ([]result, error) {
-	results := make([]result, len(tasks))
+// sampleTasksInterleaved samples all tasks once per round. A trial run first chooses each task's n so that a sample
+// takes about the duration slice.
+func sampleTasksInterleaved(tasks []task, rounds int, slice time.Duration, progress func(round, rounds int)) ([]taskSamples, error) {
+	results := make([]taskSamples, len(tasks))
 	sizes := make([]int, len(tasks))
 	for i, t := range tasks {
 		results[i].task = t
@@ -176,13 +176,13 @@ func interleave(tasks []task, rounds int, slice time.Duration, progress func(rou
 	return results, nil
 }
 
-// result holds the samples of a task in picoseconds per operation.
-type result struct {
+// taskSamples holds the samples of a task in picoseconds per operation.
+type taskSamples struct {
 	task
 	samples []int64
 }
 
-func (r *result) measurement() Measurement {
+func (r *taskSamples) measurement() Measurement {
 	s := slices.Clone(r.samples)
 	slices.Sort(s)
 	median := s[len(s)/2]
@@ -192,7 +192,7 @@ func (r *result) measurement() Measurement {
 	return Measurement{Name: r.name, Min: s[0], Median: median, Rounds: len(s)}
 }
 
-func checkSpread(results []result) error {
+func checkSpread(results []taskSamples) error {
 	var noisy []string
 	for i := range results {
 		m := results[i].measurement()
@@ -215,7 +215,7 @@ func (e *SpreadError) Error() string {
 }
 
 // profileFromResults turns measurements into costs.
-func profileFromResults(results []result, real bool) *Profile {
+func profileFromResults(results []taskSamples, real bool) *Profile {
 	p := new(Profile)
 	at := func(name string) int64 {
 		for i := range results {
@@ -252,7 +252,7 @@ func profileFromResults(results []result, real bool) *Profile {
 
 	trip, sleep := at("exchange/64"), int64(0)
 	if real {
-		p.Wake, sleep = fitWake(trip, at(multiConnectionTask), at("apart"), at("apart, time"))
+		p.Wake, sleep = fitWakeCosts(trip, at(multiConnectionTask), at("apart"), at("apart, time"))
 		p.Assumed = append(p.Assumed, "wake.slice")
 	}
 	p.Send, p.Recv = fitIO(at("send/64"), at("send/16x64"), trip-sleep, at("exchange/16x64")-sleep, at("exchange/262144")-sleep)
@@ -273,14 +273,15 @@ func fitLine(sizes [2]int, small, large int64) Cost {
 // assumedTimeSlice approximates the Linux scheduler's time slice on a contended core, in picoseconds.
 const assumedTimeSlice = 3_000_000_000
 
-// fitWake separates the cost of waking a process from the cost of its messages. A round trip wakes each of the two
-// processes once, regardless of the number of connections. one and many are its CPU times on a shared core, with one
-// and with several connections. The result sleep is the part of one that is not spent on messages.
+// fitWakeCosts separates the cost of waking a process from the cost of its messages. A round trip wakes each of the two
+// processes once, regardless of the number of connections. The arguments one and many are its CPU times on a shared
+// core, with one and with several connections. The result sleep is the part of the single-connection time that is not
+// spent on messages.
 //
 // twoCoreCPU and twoCoreWall are the times with a core per process, where each core sleeps with its process. One
 // process then goes to sleep while the other already works, so the wall time can be less than the CPU time.
-func fitWake(one, many, twoCoreCPU, twoCoreWall int64) (w *Wake, sleep int64) {
-	perConnection := max(many-one, 0) / (connections - 1)
+func fitWakeCosts(one, many, twoCoreCPU, twoCoreWall int64) (w *Wake, sleep int64) {
+	perConnection := max(many-one, 0) / (connectionCount - 1)
 	sleep = max(one-perConnection, 0)
 	idle := max(twoCoreCPU-one, 0) / 2
 	after := min(max(twoCoreCPU-twoCoreWall, 0)/2, idle)
@@ -301,7 +302,7 @@ func (p *Profile) measureWakeAfterIdle(exchange func(time.Duration, int, int) (t
 			if i > 0 {
 				pause = idlePauses[i-1]
 			}
-			d, err := exchange(pause, smallMessage, trips)
+			d, err := exchange(pause, smallMessageBytes, trips)
 			if err != nil {
 				return err
 			}
@@ -310,9 +311,9 @@ func (p *Profile) measureWakeAfterIdle(exchange func(time.Duration, int, int) (t
 	}
 	table := [][2]int64{{0, 0}}
 	for i, pause := range idlePauses {
-		r := result{task: task{name: fmt.Sprintf("exchange/%d after %v", smallMessage, pause)}, samples: took[i+1]}
+		r := taskSamples{task: task{name: fmt.Sprintf("exchange/%d after %v", smallMessageBytes, pause)}, samples: took[i+1]}
 		p.Measurements = append(p.Measurements, r.measurement())
-		base := result{samples: took[0]}
+		base := taskSamples{samples: took[0]}
 		more := max(r.measurement().Median-base.measurement().Median, table[i][1])
 		table = append(table, [2]int64{pause.Microseconds(), more})
 	}
@@ -324,10 +325,10 @@ func (p *Profile) measureWakeAfterIdle(exchange func(time.Duration, int, int) (t
 // receives, so a receive, including the receiver's wake-up, costs half a round trip minus a send. Each side copies the
 // bytes once, so their cost is split evenly.
 func fitIO(send, sendBatch, trip, tripBatch, tripLarge int64) (out, in IO) {
-	perByte := max(tripLarge-trip, 0) / (4 * (largeMessage - smallMessage))
+	perByte := max(tripLarge-trip, 0) / (4 * (largeMessageBytes - smallMessageBytes))
 	solve := func(one, batch int64) IO {
-		perMessage := max(batch-one-perByte*smallMessage*(messagesPerBatch-1), 0) / (messagesPerBatch - 1)
-		return IO{Flush: max(one-perMessage-perByte*smallMessage, 0), Message: perMessage, Byte: perByte}
+		perMessage := max(batch-one-perByte*smallMessageBytes*(messagesPerBatch-1), 0) / (messagesPerBatch - 1)
+		return IO{Flush: max(one-perMessage-perByte*smallMessageBytes, 0), Message: perMessage, Byte: perByte}
 	}
 	return solve(send, sendBatch), solve(max(trip/2-send, 0), max(tripBatch/2-sendBatch, 0))
 }

@@ -42,8 +42,8 @@ func (c *Cost) interpolate(size int64) int64 {
 	return lo[1] + rise
 }
 
-// free reports whether the cost is nil or zero at every size.
-func (c *Cost) free() bool {
+// isZero reports whether the cost is nil or zero at every size.
+func (c *Cost) isZero() bool {
 	return c == nil || c.A == 0 && c.B == 0 && (len(c.Table) == 0 || c.Table[len(c.Table)-1][1] == 0)
 }
 
@@ -65,8 +65,9 @@ type Sockets struct{ Send, Recv IO }
 type Wake struct {
 	// Work is the CPU time for resuming a process and suspending it again, charged each time it gets a core.
 	Work int64
-	// These apply in addition if the core was asleep too. Idle is extra CPU time for waking. Latency is a delay before
-	// the process runs; it is not CPU time and is not scaled. After is the CPU time for going back to sleep.
+	// Idle, Latency and After apply in addition to Work if the core was asleep too. Idle is extra CPU time for waking.
+	// Latency is a delay before the process runs; it is not CPU time and is not scaled. After is the CPU time for going
+	// back to sleep.
 	Idle, Latency, After int64
 	// Rested, if set, is added to Latency. It is a function of the microseconds for which the core slept.
 	Rested *Cost
@@ -132,7 +133,7 @@ type Profile struct {
 	// Hash identifies the content in results: 16 hex digits.
 	Hash string
 
-	sources []source
+	sources []constantSource
 }
 
 // Host describes the machine on which a profile was measured. All fields except CPU and Arch may be empty.
@@ -162,10 +163,11 @@ func (m Measurement) SpreadPermille() int64 {
 func (p *Profile) Free() bool {
 	free := p.Send == IO{} && p.Recv == IO{} && (p.UDP == nil || *p.UDP == Sockets{}) && p.StepBase == 0 &&
 		p.StepTimer == 0 && p.StepClient == 0 && p.Fsync == 0 && p.PerRecord == 0 &&
-		(p.Wake == nil || p.Wake.Work == 0 && p.Wake.Idle == 0 && p.Wake.Latency == 0 && p.Wake.After == 0 && p.Wake.Rested.free())
+		(p.Wake == nil || p.Wake.Work == 0 && p.Wake.Idle == 0 && p.Wake.Latency == 0 && p.Wake.After == 0 &&
+			p.Wake.Rested.isZero())
 	free = free && p.TLSPerByte == 0 && p.DiskPerByte == 0 && len(p.SlowSyncs) == 0
 	for i := range p.Ops {
-		free = free && p.Ops[i].free()
+		free = free && p.Ops[i].isZero()
 	}
 	return free && p.Ed25519 == Ed25519{} && p.Ledger == Ledger{}
 }

@@ -52,13 +52,13 @@ func TestCostTableInterpolatesAndSaturates(t *testing.T) {
 	require.Equal(t, int64(100), one.At(1000))
 	steep := Cost{Table: [][2]int64{{0, 0}, {1, maxCost}}}
 	require.Equal(t, int64(costCeiling), steep.At(1<<30))
-	expensive := Cost{A: maxCost, B: maxPerByte}
+	expensive := Cost{A: maxCost, B: maxCostPerByte}
 	require.Equal(t, expensive.At(1<<30), expensive.At(math.MaxInt32), "more than 1 GiB costs the same")
 }
 
 func drawCost(t *rapid.T) (c Cost) {
 	if rapid.Bool().Draw(t, "linear") {
-		return Cost{A: rapid.Int64Range(0, maxCost).Draw(t, "a"), B: rapid.Int64Range(0, maxPerByte).Draw(t, "b")}
+		return Cost{A: rapid.Int64Range(0, maxCost).Draw(t, "a"), B: rapid.Int64Range(0, maxCostPerByte).Draw(t, "b")}
 	}
 	size, cost := int64(0), int64(0)
 	for range rapid.IntRange(1, 5).Draw(t, "rows") {
@@ -74,7 +74,7 @@ func TestEncodeParseRoundTrip(t *testing.T) {
 		p := &Profile{Name: "x", Origin: "measured", ScalePermille: rapid.Int64Range(1, maxScale).Draw(t, "scale"), Cores: 3}
 		p.Doc = rapid.StringMatching(`[ -~]{0,20}`).Draw(t, "doc")
 		p.Host = Host{CPU: rapid.StringMatching(`[ -~]{1,20}`).Draw(t, "cpu"), Arch: "arm64", Governor: rapid.StringMatching(`[a-z]{0,5}`).Draw(t, "governor")}
-		p.Send = IO{1, 2, rapid.Int64Range(0, maxPerByte).Draw(t, "byte")}
+		p.Send = IO{1, 2, rapid.Int64Range(0, maxCostPerByte).Draw(t, "byte")}
 		p.StepBase, p.Fsync = 4, rapid.Int64Range(0, maxCost).Draw(t, "fsync")
 		for op := range p.Ops {
 			p.Ops[op] = drawCost(t)
@@ -102,7 +102,7 @@ func TestCostIsMonotoneInSize(t *testing.T) {
 }
 
 func TestInvalidProfilesAreRejected(t *testing.T) {
-	good, err := embedded.ReadFile("data/server.yaml")
+	good, err := embeddedFiles.ReadFile("data/server.yaml")
 	require.NoError(t, err)
 	for _, c := range []struct{ old, new, want string }{
 		{"schema: 1", "schema: 2", `x.yaml:3:9: schema: is 2; allowed is 1 to 1`},
@@ -137,7 +137,7 @@ func TestInvalidProfilesAreRejected(t *testing.T) {
 
 func FuzzParse(f *testing.F) {
 	for _, name := range Names() {
-		data, err := embedded.ReadFile("data/" + name + ".yaml")
+		data, err := embeddedFiles.ReadFile("data/" + name + ".yaml")
 		require.NoError(f, err)
 		f.Add(data)
 	}
@@ -168,7 +168,7 @@ func scriptedTask(name string, useMedian bool, perOp ...time.Duration) task {
 
 func TestInterleaveReportsMinimumMedianAndSpread(t *testing.T) {
 	var order []int
-	results, err := interleave([]task{
+	results, err := sampleTasksInterleaved([]task{
 		scriptedTask("a", false, 5, 4, 6, 9),
 		scriptedTask("b", true, 100, 300, 200, 400),
 	}, 4, time.Second, func(r, of int) { order = append(order, r, of) })
@@ -188,7 +188,7 @@ func TestFitsRecoverKnownCosts(t *testing.T) {
 	trip := func(messages, bytes int64) int64 {
 		return 2*price(send, messages, bytes) + 2*price(recv, messages, bytes)
 	}
-	out, in := fitIO(price(send, 1, 64), price(send, 16, 1024), trip(1, 64), trip(16, 1024), trip(1, largeMessage))
+	out, in := fitIO(price(send, 1, 64), price(send, 16, 1024), trip(1, 64), trip(16, 1024), trip(1, largeMessageBytes))
 	require.Equal(t, []IO{send, recv}, []IO{out, in})
 }
 
@@ -251,7 +251,7 @@ func TestMeasureSeparatesWakeUpCosts(t *testing.T) {
 	require.Equal(t, int64(each)*1000/2-send, p.Recv.Flush+p.Recv.Message)
 	require.Contains(t, p.Doc, "TLS")
 	// CPU time in excess of the wall time is attributed to going back to sleep.
-	w, sleep := fitWake(100, 100+7*40, 180, 150)
+	w, sleep := fitWakeCosts(100, 100+7*40, 180, 150)
 	require.EqualValues(t, 60, sleep)
 	require.Equal(t, &Wake{Work: 30, Idle: 25, After: 15, Slice: assumedTimeSlice}, w)
 

@@ -33,7 +33,7 @@ const MaxStations = 2007
 const (
 	minChannelRate, maxChannelRate = 100e3, 100e9
 	maxPreamble                    = time.Millisecond
-	maxNeighbours                  = 950_000
+	maxNeighboursPPM               = 950_000
 	defaultPreamble                = 36 * time.Microsecond
 	defaultChannelQueue            = 4 << 20
 )
@@ -54,8 +54,8 @@ func (c *Channel) Check() error {
 	}{
 		{"Rate", c.Rate, minChannelRate, maxChannelRate},
 		{"Preamble", c.Preamble, 0, int64(maxPreamble)},
-		{"NeighboursPPM", c.NeighboursPPM, 0, maxNeighbours},
-		{"Queue", c.Queue, maxMTU, maxQueue},
+		{"NeighboursPPM", c.NeighboursPPM, 0, maxNeighboursPPM},
+		{"Queue", c.Queue, maxMTU, maxQueueBytes},
 	} {
 		if f.value < f.min || f.value > f.max {
 			return fmt.Errorf("channel %q: %s is %d; the allowed range is %d to %d", c.Name, f.name, f.value, f.min, f.max)
@@ -64,7 +64,7 @@ func (c *Channel) Check() error {
 	return nil
 }
 
-func (p *parser) channel(name string, v strict.Cursor) Channel {
+func (p *parser) parseChannel(name string, v strict.Cursor) Channel {
 	m := v.Map("rate", "preamble", "neighbours", "queue")
 	c := Channel{Name: name, Preamble: int64(defaultPreamble), Queue: defaultChannelQueue}
 	if name == "" {
@@ -82,13 +82,14 @@ func (p *parser) channel(name string, v strict.Cursor) Channel {
 	}
 	if e := m.Get("neighbours"); e.Present() {
 		var share strict.PPM
-		if err := share.ParseScalar(e.Text()); err != nil || share < 0 || share > maxNeighbours {
-			e.Failf("is %q; give a share of the airtime from 0%% to %s, for example 30%%", e.Text(), strict.PPM(maxNeighbours))
+		if err := share.ParseScalar(e.Text()); err != nil || share < 0 || share > maxNeighboursPPM {
+			e.Failf("is %q; give a share of the airtime from 0%% to %s, for example 30%%", e.Text(),
+				strict.PPM(maxNeighboursPPM))
 		}
 		c.NeighboursPPM = int64(share)
 	}
 	if e := m.Get("queue"); e.Present() {
-		c.Queue = e.Int(maxMTU, maxQueue)
+		c.Queue = e.Int(maxMTU, maxQueueBytes)
 	}
 	return c
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const withChannel = `schema: 1
+const channelTopologyYAML = `schema: 1
 name: hall
 doc: one channel
 links: {radio: {up: unlimited, down: unlimited}}
@@ -22,12 +22,12 @@ clients: [hall]
 `
 
 func TestParseReadsChannels(t *testing.T) {
-	top, err := Parse("hall.yaml", []byte(withChannel))
+	top, err := Parse("hall.yaml", []byte(channelTopologyYAML))
 	require.NoError(t, err)
 	require.Equal(t, []Channel{{Name: "wifi", Rate: 43_300_000, Preamble: 36_000, NeighboursPPM: 300_000, Queue: 4 << 20}}, top.Channels)
 	require.Equal(t, []int{0, -1}, []int{top.ChannelOf(0), top.ChannelOf(1)})
 	for from, to := range map[string]string{"30%": "31%", "rack, link": "rack, channel: wifi, link", "within": "jitter: independent\nwithin"} {
-		other, err := Parse("hall.yaml", []byte(strings.Replace(withChannel, from, to, 1)))
+		other, err := Parse("hall.yaml", []byte(strings.Replace(channelTopologyYAML, from, to, 1)))
 		require.NoError(t, err)
 		require.NotEqual(t, top.Hash, other.Hash, to)
 	}
@@ -44,7 +44,7 @@ func TestParseRejectsInvalidChannels(t *testing.T) {
 		{"30%", "100%", `hall.yaml:5.*to 95%`},
 		{"neighbours", "neighbors", `hall.yaml:5.*neighbours`},
 	} {
-		_, err := Parse("hall.yaml", []byte(strings.Replace(withChannel, c.from, c.to, 1)))
+		_, err := Parse("hall.yaml", []byte(strings.Replace(channelTopologyYAML, c.from, c.to, 1)))
 		require.Error(t, err, c.to)
 		require.Regexp(t, c.want, err.Error())
 	}

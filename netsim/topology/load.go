@@ -21,11 +21,11 @@ import (
 )
 
 //go:embed data/*.yaml
-var embedded embed.FS
+var embeddedFiles embed.FS
 
 // Names returns the embedded topologies in ascending order.
 func Names() []string {
-	entries, err := embedded.ReadDir("data")
+	entries, err := embeddedFiles.ReadDir("data")
 	if err != nil {
 		panic("topology: embedded data: " + err.Error())
 	}
@@ -41,7 +41,7 @@ func Names() []string {
 func Load(nameOrFile string) (*Topology, error) {
 	if slices.Contains(Names(), nameOrFile) ||
 		filepath.Ext(nameOrFile) == "" && !strings.ContainsAny(nameOrFile, `/\`) {
-		data, err := embedded.ReadFile(path.Join("data", nameOrFile+".yaml"))
+		data, err := embeddedFiles.ReadFile(path.Join("data", nameOrFile+".yaml"))
 		if err != nil {
 			return nil, fmt.Errorf("unknown topology %q%s (a file needs an extension or a directory in its name)", nameOrFile, protocols.Suggest(nameOrFile, Names()))
 		}
@@ -60,7 +60,7 @@ func Load(nameOrFile string) (*Topology, error) {
 
 // Source returns the file of the embedded topology of this name.
 func Source(name string) ([]byte, error) {
-	data, err := embedded.ReadFile(path.Join("data", name+".yaml"))
+	data, err := embeddedFiles.ReadFile(path.Join("data", name+".yaml"))
 	if err != nil {
 		return nil, fmt.Errorf("unknown topology %q%s", name, protocols.Suggest(name, Names()))
 	}
@@ -72,12 +72,12 @@ const (
 	maxPlaces           = 64
 	maxDelay            = 10 * time.Minute
 	minDelay            = time.Microsecond
-	maxQueue            = 1 << 40
+	maxQueueBytes       = 1 << 40
 	maxRate             = 1e15 // bit/s
 	maxPlacementEntries = 1024
 	minMTU              = 256
 	maxMTU              = 65536
-	maxLoss             = 900_000
+	maxLossPPM          = 900_000
 	maxBurst            = 1000
 	maxPrice            = 1e9 // thousandths of a US dollar
 
@@ -117,8 +117,8 @@ const (
 // the median. "spike: 1s" adds rare delay spikes of that length (see the package comment). Two entries for the same
 // direction are an error. mtu defaults to 1500 bytes and queue to 67108864.
 func Parse(file string, data []byte) (*Topology, error) {
-	p := parser{reader: strict.NewReader(file, data), tables: make(map[[3]int64]*Quantiles)}
-	t := p.topology()
+	p := parser{reader: strict.NewReader(file, data), jitterTables: make(map[[3]int64]*Quantiles)}
+	t := p.parseTopology()
 	if err := p.reader.Err(); err != nil {
 		return nil, err
 	}
@@ -127,12 +127,12 @@ func Parse(file string, data []byte) (*Topology, error) {
 }
 
 type parser struct {
-	reader *strict.Reader
-	places []string
-	tables map[[3]int64]*Quantiles // equal paths share one table
+	reader       *strict.Reader
+	places       []string
+	jitterTables map[[3]int64]*Quantiles // equal paths share one table
 }
 
-func (p *parser) topology() *Topology {
+func (p *parser) parseTopology() *Topology {
 	t := new(Topology)
 	top := p.reader.Root().Map("schema", "name", "doc", "links", "channels", "jitter", "places", "within", "default", "paths", "changes", "replicas", "clients", "gateways", "devices")
 	top.Need("schema").Int(1, 1)
@@ -141,12 +141,12 @@ func (p *parser) topology() *Topology {
 	links := make(map[string]Link)
 	lm := top.Need("links").AnyMap()
 	for _, name := range lm.Keys() {
-		links[name] = p.link(lm.Get(name))
+		links[name] = p.parseLink(lm.Get(name))
 	}
 	if v := top.Get("channels"); v.Present() {
 		m := v.AnyMap()
 		for _, name := range m.Keys() {
-			t.Channels = append(t.Channels, p.channel(name, m.Get(name)))
+			t.Channels = append(t.Channels, p.parseChannel(name, m.Get(name)))
 		}
 	}
 	if v := top.Get("jitter"); v.Present() {
@@ -174,27 +174,27 @@ func (p *parser) topology() *Topology {
 			top.Get("channels").AnyMap().Get(c.Name).Failf("no place uses this channel; add channel: %s to a place, or remove it", c.Name)
 		}
 	}
-	p.paths(t, top)
-	p.changes(t, top)
-	t.Replicas, t.Clients = p.placeList(top.Need("replicas")), p.placeList(top.Need("clients"))
+	p.parsePaths(t, top)
+	p.parseChanges(t, top)
+	t.Replicas, t.Clients = p.parsePlaceList(top.Need("replicas")), p.parsePlaceList(top.Need("clients"))
 	t.Gateways, t.Devices = t.Replicas, t.Clients
 	if v := top.Get("gateways"); v.Present() {
-		t.Gateways = p.placeList(v)
+		t.Gateways = p.parsePlaceList(v)
 	}
 	if v := top.Get("devices"); v.Present() {
-		t.Devices = p.placeList(v)
+		t.Devices = p.parsePlaceList(v)
 	}
 	return t
 }
 
-func (p *parser) link(v strict.Cursor) Link {
+func (p *parser) parseLink(v strict.Cursor) Link {
 	m := v.Map("up", "down", "mtu", "queue", "usd_gb")
 	l := Link{Up: parseRate(m.Need("up")), Down: parseRate(m.Need("down")), MTU: 1500, Queue: 64 << 20}
 	if e := m.Get("mtu"); e.Present() {
 		l.MTU = e.Int(minMTU, maxMTU)
 	}
 	if e := m.Get("queue"); e.Present() {
-		l.Queue = e.Int(maxMTU, maxQueue)
+		l.Queue = e.Int(maxMTU, maxQueueBytes)
 	}
 	if e := m.Get("usd_gb"); e.Present() {
 		l.GB = e.Milli(0, maxPrice)
@@ -216,7 +216,7 @@ func parseRate(v strict.Cursor) int64 {
 	return int64(r)
 }
 
-func (p *parser) paths(t *Topology, top strict.Fields) {
+func (p *parser) parsePaths(t *Topology, top strict.Fields) {
 	k := len(t.Places)
 	given := make([][]bool, k)
 	t.Paths = make([][]Path, k)
@@ -226,8 +226,8 @@ func (p *parser) paths(t *Topology, top strict.Fields) {
 	if v := top.Get("paths"); v.Present() {
 		for _, e := range v.List(0, maxPlaces*maxPlaces) {
 			m := e.Map("between", "from", "to", "delay", "rtt", "spike", "loss_ppm", "burst")
-			path := p.path(e, m)
-			for _, d := range p.directions(e, m) {
+			path := p.parsePath(e, m)
+			for _, d := range p.parseDirections(e, m) {
 				if given[d[0]][d[1]] {
 					e.Failf("the path from %s to %s is given twice", p.places[d[0]], p.places[d[1]])
 				}
@@ -253,7 +253,7 @@ func (p *parser) paths(t *Topology, top strict.Fields) {
 						top.Need("within")
 						return
 					}
-					one := p.path(v, v.Map("delay", "rtt", "spike", "loss_ppm", "burst"))
+					one := p.parsePath(v, v.Map("delay", "rtt", "spike", "loss_ppm", "burst"))
 					path = &one
 				}
 				t.Paths[i][j] = *path
@@ -264,8 +264,9 @@ func (p *parser) paths(t *Topology, top strict.Fields) {
 	fill("default", func(i, j int) bool { return i != j })
 }
 
-// changes parses the scheduled path changes. A change replaces the whole path, so omitting the loss resets it to zero.
-func (p *parser) changes(t *Topology, top strict.Fields) {
+// parseChanges parses the scheduled path changes. A change replaces the whole path, so omitting the loss resets it to
+// zero.
+func (p *parser) parseChanges(t *Topology, top strict.Fields) {
 	v := top.Get("changes")
 	if !v.Present() {
 		return
@@ -274,8 +275,8 @@ func (p *parser) changes(t *Topology, top strict.Fields) {
 	for _, e := range v.List(1, maxChanges) {
 		m := e.Map("at", "between", "from", "to", "delay", "rtt", "spike", "loss_ppm", "burst")
 		at := int64(m.Need("at").Duration(time.Nanosecond, maxChangeTime))
-		path := p.path(e, m)
-		for _, d := range p.directions(e, m) {
+		path := p.parsePath(e, m)
+		for _, d := range p.parseDirections(e, m) {
 			key := [3]int64{at, int64(d[0]), int64(d[1])}
 			if seen[key] {
 				e.Failf("the path from %s to %s changes twice at %s", p.places[d[0]], p.places[d[1]], time.Duration(at))
@@ -287,15 +288,15 @@ func (p *parser) changes(t *Topology, top strict.Fields) {
 	sort.SliceStable(t.Changes, func(i, j int) bool { return t.Changes[i].At < t.Changes[j].At })
 }
 
-// directions returns the (from, to) pairs of places to which an entry applies.
-func (p *parser) directions(v strict.Cursor, m strict.Fields) [][2]int {
+// parseDirections returns the (from, to) pairs of places to which an entry applies.
+func (p *parser) parseDirections(v strict.Cursor, m strict.Fields) [][2]int {
 	between, from, to := m.Get("between"), m.Get("from"), m.Get("to")
 	if between.Present() == from.Present() || from.Present() != to.Present() {
 		v.Failf("wants either between: [a, b] or from: a and to: b")
 		return nil
 	}
 	if from.Present() {
-		i, j := p.place(from), p.place(to)
+		i, j := p.parsePlace(from), p.parsePlace(to)
 		if i < 0 || j < 0 {
 			return nil
 		}
@@ -305,7 +306,7 @@ func (p *parser) directions(v strict.Cursor, m strict.Fields) [][2]int {
 	if ends == nil {
 		return nil
 	}
-	i, j := p.place(ends[0]), p.place(ends[1])
+	i, j := p.parsePlace(ends[0]), p.parsePlace(ends[1])
 	switch {
 	case i < 0 || j < 0:
 		return nil
@@ -316,18 +317,18 @@ func (p *parser) directions(v strict.Cursor, m strict.Fields) [][2]int {
 	}
 }
 
-// place parses the name of a place and returns its index, or -1 after an error.
-func (p *parser) place(v strict.Cursor) int { return slices.Index(p.places, v.OneOf(p.places...)) }
+// parsePlace parses the name of a place and returns its index, or -1 after an error.
+func (p *parser) parsePlace(v strict.Cursor) int { return slices.Index(p.places, v.OneOf(p.places...)) }
 
-func (p *parser) placeList(v strict.Cursor) []int {
+func (p *parser) parsePlaceList(v strict.Cursor) []int {
 	var out []int
 	for _, e := range v.List(1, maxPlacementEntries) {
-		out = append(out, p.place(e))
+		out = append(out, p.parsePlace(e))
 	}
 	return out
 }
 
-func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
+func (p *parser) parsePath(v strict.Cursor, m strict.Fields) (path Path) {
 	delay, rtt := m.Get("delay"), m.Get("rtt")
 	if delay.Present() == rtt.Present() {
 		v.Failf("wants either delay (one way) or rtt (both ways)")
@@ -359,7 +360,7 @@ func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
 	}
 	path.Burst = 1
 	if e := m.Get("loss_ppm"); e.Present() {
-		path.LossPPM = e.Int(0, maxLoss)
+		path.LossPPM = e.Int(0, maxLossPPM)
 	}
 	if e := m.Get("burst"); e.Present() {
 		path.Burst = e.Int(1, maxBurst)
@@ -386,11 +387,11 @@ func (p *parser) path(v strict.Cursor, m strict.Fields) (path Path) {
 
 func (p *parser) jitterTable(median, p99, spike int64) *Quantiles {
 	key := [3]int64{median, p99, spike}
-	q := p.tables[key]
+	q := p.jitterTables[key]
 	if q == nil {
 		q = logNormalJitter(median, p99)
 		q.addSpike(spike)
-		p.tables[key] = q
+		p.jitterTables[key] = q
 	}
 	return q
 }

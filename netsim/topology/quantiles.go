@@ -42,32 +42,32 @@ func (q *Quantiles) At(ppm int64) int64 {
 //go:embed shapes/*.bin
 var shapeFiles embed.FS
 
-const normalFile = "normal.bin"
+const normalTableFile = "normal.bin"
 
-// shape is the generated jitter table for a delay with median 1, in units of 2^-32.
-type shape struct {
+// jitterShape is the generated jitter table for a delay with median 1, in units of 2^-32.
+type jitterShape struct {
 	p99    uint64 // 99th percentile of the whole delay: the floor of 1/2 plus the jitter
 	values []uint64
 }
 
 const (
-	fixedOne  = 1 << 32
-	fixedHalf = fixedOne / 2
+	fixedPointOne  = 1 << 32
+	fixedPointHalf = fixedPointOne / 2
 )
 
-// shapes returns the generated shapes in ascending order of their 99th percentile, preceded by a constant shape.
-var shapes = sync.OnceValue(func() []shape {
+// jitterShapes returns the generated shapes in ascending order of their 99th percentile, preceded by a constant shape.
+var jitterShapes = sync.OnceValue(func() []jitterShape {
 	entries, err := shapeFiles.ReadDir("shapes") // sorted by name, hence by ratio
 	if err != nil {
 		panic("topology: embedded shapes: " + err.Error())
 	}
-	flat := shape{p99: fixedOne, values: make([]uint64, Entries)}
+	flat := jitterShape{p99: fixedPointOne, values: make([]uint64, Entries)}
 	for i := range flat.values {
-		flat.values[i] = fixedHalf
+		flat.values[i] = fixedPointHalf
 	}
-	out := []shape{flat}
+	out := []jitterShape{flat}
 	for _, e := range entries {
-		if e.Name() == normalFile {
+		if e.Name() == normalTableFile {
 			continue
 		}
 		data, err := shapeFiles.ReadFile(path.Join("shapes", e.Name()))
@@ -86,13 +86,13 @@ var shapes = sync.OnceValue(func() []shape {
 // standardNormalTable returns the quantiles of the standard normal distribution, shifted to start at 0, in units of
 // 2^-32.
 var standardNormalTable = sync.OnceValue(func() []uint64 {
-	data, err := shapeFiles.ReadFile(path.Join("shapes", normalFile))
+	data, err := shapeFiles.ReadFile(path.Join("shapes", normalTableFile))
 	if err != nil {
 		panic("topology: embedded shapes: " + err.Error())
 	}
 	s, err := decodeShape(data)
 	if err != nil {
-		panic("topology: embedded shape " + normalFile + ": " + err.Error())
+		panic("topology: embedded shape " + normalTableFile + ": " + err.Error())
 	}
 	return s.values
 })
@@ -101,12 +101,12 @@ var standardNormalTable = sync.OnceValue(func() []uint64 {
 func normalJitter(deviation int64) (q *Quantiles, below int64) {
 	q = &Quantiles{Values: make([]int64, Entries)}
 	for i, v := range standardNormalTable() {
-		q.Values[i] = int64(arith.MulDiv(v, uint64(deviation), fixedOne))
+		q.Values[i] = int64(arith.MulDiv(v, uint64(deviation), fixedPointOne))
 	}
 	return q, q.At(500_000)
 }
 
-func decodeShape(data []byte) (s shape, err error) {
+func decodeShape(data []byte) (s jitterShape, err error) {
 	last := uint64(0)
 	for len(data) > 0 {
 		d, n := binary.Uvarint(data)
@@ -123,7 +123,7 @@ func decodeShape(data []byte) (s shape, err error) {
 	for i, v := range s.values {
 		q.Values[i] = int64(v)
 	}
-	s.p99 = fixedHalf + uint64(q.At(990_000))
+	s.p99 = fixedPointHalf + uint64(q.At(990_000))
 	return s, nil
 }
 
@@ -133,26 +133,27 @@ const MaxRatio = 22
 // logNormalJitter returns the jitter table of a delay with the given median and 99th percentile, above a floor of half
 // the median. It requires median <= p99 <= MaxRatio*median.
 func logNormalJitter(median, p99 int64) *Quantiles {
-	want := arith.MulDiv(uint64(p99), fixedOne, uint64(median))
-	all := shapes()
+	want := arith.MulDiv(uint64(p99), fixedPointOne, uint64(median))
+	all := jitterShapes()
 	i := 1
 	for i < len(all)-1 && all[i].p99 < want {
 		i++
 	}
 	lo, hi := &all[i-1], &all[i]
 	want = min(want, hi.p99)
-	weight := arith.MulDiv(want-lo.p99, fixedOne, hi.p99-lo.p99) // weight of hi in the blend, in units of 2^-32
+	weight := arith.MulDiv(want-lo.p99, fixedPointOne, hi.p99-lo.p99) // weight of hi in the blend, in units of 2^-32
 	q := &Quantiles{Values: make([]int64, Entries)}
 	for j := range q.Values {
-		v := arith.MulDiv(lo.values[j], fixedOne-weight, fixedOne) + arith.MulDiv(hi.values[j], weight, fixedOne)
-		q.Values[j] = int64(arith.MulDiv(v, uint64(median), fixedOne))
+		v := arith.MulDiv(lo.values[j], fixedPointOne-weight, fixedPointOne) +
+			arith.MulDiv(hi.values[j], weight, fixedPointOne)
+		q.Values[j] = int64(arith.MulDiv(v, uint64(median), fixedPointOne))
 	}
 	return q
 }
 
-// spikeRamp holds the heights of a table's last entries, in thousandths of the spike. They are chosen so that the
-// 99.99th percentile of a round trip (two draws, either of which may spike) contains exactly the full spike.
-var spikeRamp = [...]int64{975, 983, 992, 1003}
+// spikeHeightsPermille holds the heights of a table's last entries, in thousandths of the spike. They are chosen so
+// that the 99.99th percentile of a round trip (two draws, either of which may spike) contains exactly the full spike.
+var spikeHeightsPermille = [...]int64{975, 983, 992, 1003}
 
 // addSpike delays about one draw in 1,200 by d. It raises the last entries to the median plus d, unless they are
 // already higher.
@@ -160,8 +161,8 @@ func (q *Quantiles) addSpike(d int64) {
 	if d == 0 {
 		return
 	}
-	top, median := len(q.Values)-len(spikeRamp), q.Values[len(q.Values)/2]
-	for i, permille := range spikeRamp {
+	top, median := len(q.Values)-len(spikeHeightsPermille), q.Values[len(q.Values)/2]
+	for i, permille := range spikeHeightsPermille {
 		q.Values[top+i] = max(q.Values[top+i], median+d/1000*permille)
 	}
 }

@@ -46,7 +46,7 @@ func JSONSchema() map[string]any {
 			"delay":    delay("delay in one direction"),
 			"rtt":      delay("round trip, of which half is used in each direction; instead of delay"),
 			"spike":    duration("length of rare delay spikes, which cover about 1/1,200 of the time"),
-			"loss_ppm": integer(0, maxLoss, "packet loss in parts per million"),
+			"loss_ppm": integer(0, maxLossPPM, "packet loss in parts per million"),
 			"burst":    integer(1, maxBurst, "mean length of a burst of losses, in packets"),
 		}
 		for key, v := range more {
@@ -74,14 +74,15 @@ func JSONSchema() map[string]any {
 			"up":     rate("uplink rate of a host, for example 100Mbit/s, or unlimited"),
 			"down":   rate("downlink rate of a host"),
 			"mtu":    integer(minMTU, maxMTU, "bytes of a packet; 1500 if left out"),
-			"queue":  integer(maxMTU, maxQueue, "queue size in bytes in each direction; 67108864 if left out"),
+			"queue":  integer(maxMTU, maxQueueBytes, "queue size in bytes in each direction; 67108864 if left out"),
 			"usd_gb": object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
 		}, "up", "down")},
 		"channels": object{"type": "object", "description": "shared Wi-Fi channels by name, each with one access point and up to 2007 stations", "additionalProperties": closedObject(object{
 			"rate":       object{"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`, "description": "physical bit rate of every radio, 100kbit/s to 100Gbit/s"},
 			"preamble":   duration("fixed time before each transmission, at most 1ms; 36us if left out"),
 			"neighbours": text("share of the airtime that other networks take, at most 95%; 0% if left out"),
-			"queue":      integer(maxMTU, maxQueue, "queue size of the access point in bytes; 4194304 if left out"),
+			"queue": integer(maxMTU, maxQueueBytes,
+				"queue size of the access point in bytes; 4194304 if left out"),
 		}, "rate")},
 		"jitter": object{"enum": []string{"correlated", "independent"}, "description": "correlated (if left out): a path's delay varies over time; independent: each message draws its own delay, which reorders more but grows with the message rate"},
 		"places": list(closedObject(object{

@@ -265,7 +265,7 @@ func TestDecodeShapeRejectsCorruptData(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(example))
 	for _, name := range []string{"ec2", "t7-heterogeneous"} {
-		data, err := embedded.ReadFile("data/" + name + ".yaml")
+		data, err := embeddedFiles.ReadFile("data/" + name + ".yaml")
 		require.NoError(f, err)
 		f.Add(data)
 	}

@@ -5,30 +5,30 @@ package container
 
 // FIFO is a queue in a ring buffer.
 type FIFO[T any] struct {
-	items   []T // the length is 0 or a power of two
-	head, n int
+	items       []T // the length is 0 or a power of two
+	head, count int
 }
 
 // maxIdleCapacity is the largest buffer that an empty FIFO keeps.
 const maxIdleCapacity = 1024
 
 // Len returns the number of items.
-func (q *FIFO[T]) Len() int { return q.n }
+func (q *FIFO[T]) Len() int { return q.count }
 
 // At returns the item at position i from the front. The pointer is valid until the queue changes.
 func (q *FIFO[T]) At(i int) *T { return &q.items[(q.head+i)&(len(q.items)-1)] }
 
 // Back returns the newest item.
-func (q *FIFO[T]) Back() *T { return q.At(q.n - 1) }
+func (q *FIFO[T]) Back() *T { return q.At(q.count - 1) }
 
 // Push appends an item.
 func (q *FIFO[T]) Push(x T) {
-	if q.n == len(q.items) {
-		items := make([]T, max(2, 2*q.n))
+	if q.count == len(q.items) {
+		items := make([]T, max(2, 2*q.count))
 		copy(items[copy(items, q.items[q.head:]):], q.items[:q.head])
 		q.items, q.head = items, 0
 	}
-	q.n++
+	q.count++
 	*q.Back() = x
 }
 
@@ -36,7 +36,7 @@ func (q *FIFO[T]) Push(x T) {
 func (q *FIFO[T]) Pop() (x T) {
 	x, q.items[q.head] = q.items[q.head], x
 	q.head = (q.head + 1) & (len(q.items) - 1)
-	if q.n--; q.n == 0 && len(q.items) > maxIdleCapacity {
+	if q.count--; q.count == 0 && len(q.items) > maxIdleCapacity {
 		*q = FIFO[T]{}
 	}
 	return x

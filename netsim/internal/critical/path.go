@@ -34,14 +34,14 @@ type Step struct {
 	Start, End int64
 
 	trigger     Edge
-	accepted    *acceptance // set if a client accepted a result in this step
-	checkResult *Step       // the step that received the result of this step's signature check
+	accepted    *acceptedRequest // set if a client accepted a result in this step
+	checkResult *Step            // the step that received the result of this step's signature check
 }
 
-// acceptance is the critical path of a completed request.
-type acceptance struct {
-	invoked int64
-	split   Split
+// acceptedRequest is the critical path of a completed request.
+type acceptedRequest struct {
+	invokedAt int64
+	split     Split
 }
 
 // Kind is the type of an Edge.
@@ -66,21 +66,21 @@ type Edge struct {
 	// Verification is the CPU time between Arrived and the triggered step.
 	Verification int64
 
-	requests []*request // the requests that the message or post refers to
-	forwards bool       // the edge is a message with whole requests, not just references
+	requests             []*request // the requests that the message or post refers to
+	carriesWholeRequests bool       // the edge is a message with whole requests, not just references
 }
 
 // request tracks either a protocol request or an operation of the load generator. Each operation is carried by a
 // protocol request, which its own client or a gateway sends.
 type request struct {
-	invoked  *Step   // nil once it has completed or expired
-	receipts []*Step // the first step of each lane that received it
+	invokingStep   *Step   // nil once the request has completed or expired
+	receivingSteps []*Step // for each lane, the first step that received the request
 }
 
-func (r *request) isOpen() bool { return r != nil && r.invoked != nil }
+func (r *request) isOpen() bool { return r != nil && r.invokingStep != nil }
 
-func (r *request) receipt(lane int32) *Step {
-	for _, s := range r.receipts {
+func (r *request) receivingStep(lane int32) *Step {
+	for _, s := range r.receivingSteps {
 		if s.Lane == lane {
 			return s
 		}
@@ -88,21 +88,22 @@ func (r *request) receipt(lane int32) *Step {
 	return nil
 }
 
-// walk moves backwards in time from a completion. Each nanosecond between floor and the initial cursor is charged once.
-type walk struct {
-	split         Split
-	cursor, floor int64
+// backwardWalk moves backwards in time from a completion. Each nanosecond between the invocation and the completion is
+// charged to exactly one Part.
+type backwardWalk struct {
+	split                      Split
+	cursorTime, invocationTime int64
 }
 
 // charge moves the cursor back to the time to, and adds the interval to part p.
-func (w *walk) charge(p Part, to int64) {
-	to = min(max(to, w.floor), w.cursor)
-	w.split[p] += w.cursor - to
-	w.cursor = to
+func (w *backwardWalk) charge(p Part, to int64) {
+	to = min(max(to, w.invocationTime), w.cursorTime)
+	w.split[p] += w.cursorTime - to
+	w.cursorTime = to
 }
 
 // followTrigger charges the trigger of a step and returns the previous step, or nil if there is none.
-func (w *walk) followTrigger(s *Step) *Step {
+func (w *backwardWalk) followTrigger(s *Step) *Step {
 	e := &s.trigger
 	if e.From == nil {
 		return nil
@@ -123,9 +124,9 @@ func (w *walk) followTrigger(s *Step) *Step {
 	return e.From
 }
 
-// chargeHolding charges the time for which a lane held a request, and returns the step at which the path continues.
-func (w *walk) chargeHolding(p Part, receipt *Step) *Step {
-	if c := receipt.checkResult; c != nil && c.Start <= w.cursor {
+// chargeHoldingTime charges the time for which a lane held a request, and returns the step at which the path continues.
+func (w *backwardWalk) chargeHoldingTime(p Part, receipt *Step) *Step {
+	if c := receipt.checkResult; c != nil && c.Start <= w.cursorTime {
 		receipt = c
 	}
 	w.charge(p, receipt.End)
@@ -135,43 +136,45 @@ func (w *walk) chargeHolding(p Part, receipt *Step) *Step {
 
 // splitOperation returns the split of an operation that completes in a step.
 func splitOperation(op *request, s *Step) Split {
-	w := walk{cursor: s.Start, floor: op.invoked.Start}
-	for ; s != nil && w.cursor > w.floor; s = w.followTrigger(s) {
-		if r, receipt := s.accepted, op.receipt(s.Lane); r != nil && receipt != nil && receipt.Start <= r.invoked {
+	w := backwardWalk{cursorTime: s.Start, invocationTime: op.invokingStep.Start}
+	for ; s != nil && w.cursorTime > w.invocationTime; s = w.followTrigger(s) {
+		if r, receipt := s.accepted, op.receivingStep(s.Lane); r != nil && receipt != nil &&
+			receipt.Start <= r.invokedAt {
 			for part, t := range r.split {
-				w.charge(Part(part), w.cursor-t)
+				w.charge(Part(part), w.cursorTime-t)
 			}
-			s = w.chargeHolding(Batching, receipt)
+			s = w.chargeHoldingTime(Batching, receipt)
 		}
 	}
-	w.charge(Queueing, w.floor)
+	w.charge(Queueing, w.invocationTime)
 	return w.split
 }
 
 // splitRequest returns the split of a request whose result is accepted in a step.
 func splitRequest(r *request, s *Step) Split {
-	w := walk{cursor: s.Start, floor: r.invoked.Start}
-	for s != nil && w.cursor > w.floor {
-		if e, receipt := &s.trigger, r.receipt(s.Lane); e.Kind == Check && receipt != nil &&
+	w := backwardWalk{cursorTime: s.Start, invocationTime: r.invokingStep.Start}
+	for s != nil && w.cursorTime > w.invocationTime {
+		if e, receipt := &s.trigger, r.receivingStep(s.Lane); e.Kind == Check && receipt != nil &&
 			e.From.Start < receipt.Start && receipt.Start < s.Start { // queued behind an earlier request's check
-			s = w.chargeHolding(Queueing, receipt)
+			s = w.chargeHoldingTime(Queueing, receipt)
 		}
-		forwarded := s.trigger.forwards && slices.Contains(s.trigger.requests, r)
+		forwarded := s.trigger.carriesWholeRequests && slices.Contains(s.trigger.requests, r)
 		s = w.followTrigger(s)
 		if s == nil || !forwarded || s.triggeredBy(r) {
 			continue
 		}
-		if receipt := r.receipt(s.Lane); receipt != nil && s.Lane != r.invoked.Lane && receipt.Start < s.Start {
-			s = w.chargeHolding(Batching, receipt)
+		if receipt := r.receivingStep(s.Lane); receipt != nil && s.Lane != r.invokingStep.Lane &&
+			receipt.Start < s.Start {
+			s = w.chargeHoldingTime(Batching, receipt)
 		}
 	}
-	w.charge(Queueing, w.floor)
+	w.charge(Queueing, w.invocationTime)
 	return w.split
 }
 
 // triggeredBy reports whether the arrival of a request triggered the step, directly or through posts and checks.
 func (s *Step) triggeredBy(r *request) bool {
-	for ; s != nil && s.Start >= r.invoked.Start; s = s.trigger.From {
+	for ; s != nil && s.Start >= r.invokingStep.Start; s = s.trigger.From {
 		if slices.Contains(s.trigger.requests, r) {
 			return true
 		}

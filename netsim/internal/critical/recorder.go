@@ -20,14 +20,14 @@ type Recorder struct {
 	// Current is the running step.
 	Current *Step
 
-	horizon          int64
-	requests         map[protocols.RequestKey]*request
-	operations       map[operationKey]*request
-	latestOperation  map[protocols.NodeID]operationKey // the latest operation of each client
-	latestRequest    map[protocols.NodeID]*request     // the latest request of each client
-	scanner          scanner
-	lastPrunedPeriod int64
-	periodCrossings  []*Step // steps whose trigger comes from an earlier period
+	horizon              int64
+	requests             map[protocols.RequestKey]*request
+	operations           map[operationKey]*request
+	latestOperation      map[protocols.NodeID]operationKey // the latest operation of each client
+	latestRequest        map[protocols.NodeID]*request     // the latest request of each client
+	scanner              scanner
+	lastPrunedPeriod     int64
+	stepsCrossingPeriods []*Step // steps whose trigger comes from an earlier period
 }
 
 type operationKey struct {
@@ -55,11 +55,11 @@ func (r *Recorder) Begin(lane int32, start int64, trigger *Edge) {
 		trigger.From.checkResult = s
 	}
 	if trigger.From.Start/prunePeriod < start/prunePeriod {
-		r.periodCrossings = append(r.periodCrossings, s)
+		r.stepsCrossingPeriods = append(r.stepsCrossingPeriods, s)
 	}
 	for _, q := range trigger.requests {
-		if q.isOpen() && q.receipt(lane) == nil {
-			q.receipts = append(q.receipts, s)
+		if q.isOpen() && q.receivingStep(lane) == nil {
+			q.receivingSteps = append(q.receivingSteps, s)
 		}
 	}
 }
@@ -71,7 +71,7 @@ func (r *Recorder) Prune(now int64) {
 	}
 	r.lastPrunedPeriod = now / prunePeriod
 	expired := func(s *Step) bool { return s.Start < now-r.horizon }
-	r.periodCrossings = slices.DeleteFunc(r.periodCrossings, func(s *Step) bool {
+	r.stepsCrossingPeriods = slices.DeleteFunc(r.stepsCrossingPeriods, func(s *Step) bool {
 		if expired(s) {
 			s.trigger, s.checkResult = Edge{}, nil
 		}
@@ -83,7 +83,7 @@ func (r *Recorder) Prune(now int64) {
 
 // expire releases the steps of a request if its invocation has expired.
 func (r *request) expire(expired func(*Step) bool) bool {
-	if r.isOpen() && !expired(r.invoked) {
+	if r.isOpen() && !expired(r.invokingStep) {
 		return false
 	}
 	*r = request{}
@@ -100,7 +100,7 @@ func (r *Recorder) Send(kind Kind, from protocols.NodeID, m protocols.Message) E
 		}
 		if q := r.requests[key]; q.isOpen() {
 			e.requests = append(e.requests, q)
-			e.forwards = e.forwards || whole && kind == Message
+			e.carriesWholeRequests = e.carriesWholeRequests || whole && kind == Message
 		}
 	})
 	if op := r.operations[r.latestOperation[from]]; op != nil && e.requests == nil {
@@ -114,12 +114,12 @@ func (r *Recorder) Observe(ev *protocols.Event) {
 	switch key := (protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}); ev.Kind {
 	case protocols.EventInvoked:
 		if !r.requests[key].isOpen() {
-			r.requests[key] = &request{invoked: r.Current}
+			r.requests[key] = &request{invokingStep: r.Current}
 			r.latestRequest[key.Client] = r.requests[key]
 		}
 	case protocols.EventAccepted:
 		if q := r.requests[key]; q.isOpen() {
-			r.Current.accepted = &acceptance{q.invoked.Start, splitRequest(q, r.Current)}
+			r.Current.accepted = &acceptedRequest{q.invokingStep.Start, splitRequest(q, r.Current)}
 			*q = request{}
 			delete(r.requests, key)
 		}
@@ -129,7 +129,7 @@ func (r *Recorder) Observe(ev *protocols.Event) {
 // Invoke records that the load generator starts an operation.
 func (r *Recorder) Invoke(client protocols.NodeID, id uint64) {
 	key := operationKey{client, id}
-	r.operations[key], r.latestOperation[client] = &request{invoked: r.Current, receipts: []*Step{r.Current}}, key
+	r.operations[key], r.latestOperation[client] = &request{invokingStep: r.Current, receivingSteps: []*Step{r.Current}}, key
 }
 
 // Complete returns the latency split of an operation that ends in the current step, or zero if the operation has

@@ -13,11 +13,11 @@ const maxDepth = 8
 
 // scanner finds the requests that a message names: every struct with the fields of protocols.RequestKey. It uses
 // reflection so that protocols need no code for it, and caches the layout of each struct.
-type scanner map[reflect.Type]*layout
+type scanner map[reflect.Type]*structLayout
 
-type layout struct {
-	client, timestamp int   // field indices, or -1
-	nested            []int // fields that may contain structs
+type structLayout struct {
+	clientField, timestampField int   // field indices, or -1
+	nestedFields                []int // fields that may contain structs
 }
 
 // scan calls found for each request in v. whole distinguishes a protocols.Request from a reference to it.
@@ -34,29 +34,29 @@ func (s scanner) scan(v reflect.Value, depth int, found func(key protocols.Reque
 		}
 	case reflect.Struct:
 		l := s.layoutOf(v.Type())
-		if l.client >= 0 && l.timestamp >= 0 {
-			client, timestamp := protocols.NodeID(v.Field(l.client).Int()), v.Field(l.timestamp).Uint()
+		if l.clientField >= 0 && l.timestampField >= 0 {
+			client, timestamp := protocols.NodeID(v.Field(l.clientField).Int()), v.Field(l.timestampField).Uint()
 			found(protocols.RequestKey{Client: client, Timestamp: timestamp}, v.Type() == reflect.TypeFor[protocols.Request]())
 		}
-		for _, i := range l.nested {
+		for _, i := range l.nestedFields {
 			s.scan(v.Field(i), depth-1, found)
 		}
 	}
 }
 
-func (s scanner) layoutOf(t reflect.Type) *layout {
+func (s scanner) layoutOf(t reflect.Type) *structLayout {
 	if l := s[t]; l != nil {
 		return l
 	}
-	l := &layout{client: -1, timestamp: -1}
+	l := &structLayout{clientField: -1, timestampField: -1}
 	for i := range t.NumField() {
 		switch f := t.Field(i); {
 		case f.Name == "Client" && f.Type == reflect.TypeFor[protocols.NodeID]():
-			l.client = i
+			l.clientField = i
 		case f.Name == "Timestamp" && f.Type.Kind() == reflect.Uint64:
-			l.timestamp = i
+			l.timestampField = i
 		case mayHoldStruct(f.Type, maxDepth):
-			l.nested = append(l.nested, i)
+			l.nestedFields = append(l.nestedFields, i)
 		}
 	}
 	s[t] = l

@@ -18,11 +18,11 @@ const (
 	MinRTO = 200 * millisecond
 	// maxBackoff is the timeout at which exponential backoff stops.
 	maxBackoff = 120_000 * millisecond
-	// minProbe is added to the tail loss probe's timeout of two round trips.
-	minProbe = 2 * millisecond
-	ackDelay = 40 * millisecond
-	// maxOutstanding bounds the bytes in flight, like the send buffer of Linux.
-	maxOutstanding = 4 << 20
+	// probeTimeoutMargin is added to the tail loss probe's timeout of two round trips.
+	probeTimeoutMargin = 2 * millisecond
+	ackDelay           = 40 * millisecond
+	// maxBytesInFlight bounds the bytes in flight, like the send buffer of Linux.
+	maxBytesInFlight = 4 << 20
 )
 
 // Segment is one transmission of a part of the stream.
@@ -38,7 +38,7 @@ type transmission struct {
 	lost   bool
 }
 
-type part struct {
+type streamPart struct {
 	bytes    int64
 	received bool
 }
@@ -47,67 +47,71 @@ type part struct {
 type Stream struct {
 	mss int64
 
-	// Sender.
-	congestion     cubic
-	unsent         int64
-	lastSent       int64                        // Segment.Number of the latest transmission
-	flight         container.FIFO[transmission] // unacknowledged transmissions, up to lastSent
-	flightBytes    int64
-	lost           container.FIFO[Segment] // to be retransmitted
-	recoveryPoint  int64                   // transmissions up to this number precede the last window reduction
-	fastRetransmit bool                    // the next retransmission ignores the window
-	peakFlight     int                     // most segments in flight since transmission peakNumber
-	peakNumber     int64
-	srtt, rttvar   int64
-	activeAt       int64 // time of the latest transmission or acknowledgement
-	timeouts       int   // timeouts since the latest acknowledgement
+	// The sender's state.
+	congestionControl cubic
+	unsentBytes       int64
+	lastSentNumber    int64                        // Segment.Number of the latest transmission
+	inFlight          container.FIFO[transmission] // unacknowledged transmissions, up to lastSentNumber
+	flightBytes       int64
+	lostSegments      container.FIFO[Segment] // segments that await retransmission
+	recoveryPoint     int64                   // transmissions up to this number precede the last window reduction
+	fastRetransmit    bool                    // the next retransmission ignores the window
+	// peakSegmentsInFlight is the largest recent number of segments in flight. lastSentAtPeak is the transmission that
+	// reached it.
+	peakSegmentsInFlight int
+	lastSentAtPeak       int64
+	srtt, rttvar         int64
+	lastActivityAt       int64 // time of the latest transmission or acknowledgement
+	consecutiveTimeouts  int   // timeouts since the latest acknowledgement
 
-	// Receiver.
-	parts        container.FIFO[part] // sent but not delivered, beginning with index firstPart
-	firstPart    int64
-	outOfOrder   int   // parts received after a gap
-	lastReceived int64 // Segment.Number of the latest transmission received
-	ackAt        int64 // 0 if no acknowledgement is pending
+	// The receiver's state.
+
+	// parts holds the parts that were sent but not yet delivered in order. firstPart is the index of the oldest.
+	parts              container.FIFO[streamPart]
+	firstPart          int64
+	outOfOrderParts    int   // parts received after a gap
+	lastReceivedNumber int64 // Segment.Number of the latest transmission received
+	ackAt              int64 // when the pending acknowledgement is due, or 0 if there is none
 }
 
 // NewStream returns an established stream with a maximum segment size and the round-trip time of its handshake.
 func NewStream(mss, rtt int64) Stream {
-	return Stream{mss: mss, congestion: newCubic(), srtt: rtt, rttvar: rtt / 2}
+	return Stream{mss: mss, congestionControl: newCubic(), srtt: rtt, rttvar: rtt / 2}
 }
 
 // Write appends bytes to the stream.
-func (s *Stream) Write(bytes int64) { s.unsent += bytes }
+func (s *Stream) Write(bytes int64) { s.unsentBytes += bytes }
 
 // Unsent returns the number of written bytes that are in no segment yet.
-func (s *Stream) Unsent() int64 { return s.unsent }
+func (s *Stream) Unsent() int64 { return s.unsentBytes }
 
 // MSS returns the maximum segment size.
 func (s *Stream) MSS() int64 { return s.mss }
 
 // WindowOpen reports whether another segment may be sent.
 func (s *Stream) WindowOpen() bool {
-	return s.flight.Len() < s.congestion.segments() && s.flightBytes < maxOutstanding
+	return s.inFlight.Len() < s.congestionControl.windowSegments() && s.flightBytes < maxBytesInFlight
 }
 
 // Send returns the next new segment. It requires unsent bytes and an open window.
 func (s *Stream) Send(now int64) Segment {
-	if s.flight.Len() == 0 {
-		s.congestion.onIdle(now-s.activeAt, s.rto())
+	if s.inFlight.Len() == 0 {
+		s.congestionControl.onIdle(now-s.lastActivityAt, s.rto())
 	}
-	seg := Segment{Bytes: min(s.unsent, s.mss), index: s.firstPart + int64(s.parts.Len())}
-	s.unsent -= seg.Bytes
-	s.parts.Push(part{bytes: seg.Bytes})
+	seg := Segment{Bytes: min(s.unsentBytes, s.mss), index: s.firstPart + int64(s.parts.Len())}
+	s.unsentBytes -= seg.Bytes
+	s.parts.Push(streamPart{bytes: seg.Bytes})
 	return s.transmit(now, seg)
 }
 
 // Extend moves unsent bytes into seg and returns their number. seg must come from Send, be the latest transmission, and
 // still be in the sender's host.
 func (s *Stream) Extend(seg *Segment) int64 {
-	n := min(s.unsent, s.mss-seg.Bytes)
-	s.unsent -= n
+	n := min(s.unsentBytes, s.mss-seg.Bytes)
+	s.unsentBytes -= n
 	s.flightBytes += n
 	seg.Bytes += n
-	s.flight.Back().Bytes, s.parts.Back().bytes = seg.Bytes, seg.Bytes
+	s.inFlight.Back().Bytes, s.parts.Back().bytes = seg.Bytes, seg.Bytes
 	return n
 }
 
@@ -115,8 +119,8 @@ func (s *Stream) Extend(seg *Segment) int64 {
 func (s *Stream) Retransmit(now int64) (Segment, bool) {
 	allowed := s.fastRetransmit || s.WindowOpen()
 	s.fastRetransmit = false
-	for allowed && s.lost.Len() > 0 {
-		if seg := s.lost.Pop(); !s.received(seg) {
+	for allowed && s.lostSegments.Len() > 0 {
+		if seg := s.lostSegments.Pop(); !s.isReceived(seg) {
 			return s.transmit(now, seg), true
 		}
 	}
@@ -124,36 +128,38 @@ func (s *Stream) Retransmit(now int64) (Segment, bool) {
 }
 
 func (s *Stream) transmit(now int64, seg Segment) Segment {
-	s.lastSent++
-	seg.Number, s.activeAt = s.lastSent, now
-	s.flight.Push(transmission{Segment: seg, sentAt: now})
+	s.lastSentNumber++
+	seg.Number, s.lastActivityAt = s.lastSentNumber, now
+	s.inFlight.Push(transmission{Segment: seg, sentAt: now})
 	s.flightBytes += seg.Bytes
-	if s.flight.Len() >= s.peakFlight || s.flight.At(0).Number > s.peakNumber {
-		s.peakFlight, s.peakNumber = s.flight.Len(), s.lastSent
+	if s.inFlight.Len() >= s.peakSegmentsInFlight || s.inFlight.At(0).Number > s.lastSentAtPeak {
+		s.peakSegmentsInFlight, s.lastSentAtPeak = s.inFlight.Len(), s.lastSentNumber
 	}
 	return seg
 }
 
 // Lose records that the network dropped a segment. The sender reacts when a later one is acknowledged.
-func (s *Stream) Lose(seg Segment) { s.flight.At(int(seg.Number - s.flight.At(0).Number)).lost = true }
+func (s *Stream) Lose(seg Segment) {
+	s.inFlight.At(int(seg.Number - s.inFlight.At(0).Number)).lost = true
+}
 
-func (s *Stream) received(seg Segment) bool {
+func (s *Stream) isReceived(seg Segment) bool {
 	return seg.index < s.firstPart || s.parts.At(int(seg.index-s.firstPart)).received
 }
 
 // Receive processes a segment at the receiver, and returns the number of bytes that it makes available in order.
 func (s *Stream) Receive(now int64, seg Segment) (delivered int64) {
-	if s.ackAt == 0 && s.outOfOrder == 0 && seg.index == s.firstPart {
+	if s.ackAt == 0 && s.outOfOrderParts == 0 && seg.index == s.firstPart {
 		s.ackAt = now + ackDelay
-	} else { // a second segment, a gap or a duplicate
+	} else { // a second segment, a gap or a duplicate is acknowledged at once
 		s.ackAt = now
 	}
-	s.lastReceived = seg.Number
-	if s.received(seg) {
+	s.lastReceivedNumber = seg.Number
+	if s.isReceived(seg) {
 		return 0
 	}
 	s.parts.At(int(seg.index - s.firstPart)).received = true
-	for s.outOfOrder++; s.outOfOrder > 0 && s.parts.At(0).received; s.outOfOrder-- {
+	for s.outOfOrderParts++; s.outOfOrderParts > 0 && s.parts.At(0).received; s.outOfOrderParts-- {
 		delivered += s.parts.Pop().bytes
 		s.firstPart++
 	}
@@ -166,25 +172,25 @@ func (s *Stream) AckDeadline() int64 { return s.ackAt }
 // Ack returns the acknowledgement for a packet in the reverse direction.
 func (s *Stream) Ack() int64 {
 	s.ackAt = 0
-	return s.lastReceived
+	return s.lastReceivedNumber
 }
 
 // OnAck processes an acknowledgement at the sender, and reports whether it was new.
 func (s *Stream) OnAck(now, ack int64) bool {
 	var t transmission
-	for s.flight.Len() > 0 && s.flight.At(0).Number <= ack {
-		t = s.flight.Pop()
+	for s.inFlight.Len() > 0 && s.inFlight.At(0).Number <= ack {
+		t = s.inFlight.Pop()
 		s.flightBytes -= t.Bytes
 		if t.lost {
-			s.lost.Push(t.Segment)
+			s.lostSegments.Push(t.Segment)
 		}
 		switch {
 		case t.Number <= s.recoveryPoint:
 		case t.lost:
-			s.congestion.onLoss(now)
-			s.recoveryPoint, s.fastRetransmit = s.lastSent, true
+			s.congestionControl.onLoss(now)
+			s.recoveryPoint, s.fastRetransmit = s.lastSentNumber, true
 		default:
-			s.congestion.onAck(now, s.peakFlight)
+			s.congestionControl.onAck(now, s.peakSegmentsInFlight)
 		}
 	}
 	if t.Number == 0 {
@@ -193,7 +199,7 @@ func (s *Stream) OnAck(now, ack int64) bool {
 	deviation := now - t.sentAt - s.srtt
 	s.srtt += deviation / 8
 	s.rttvar += (max(deviation, -deviation) - s.rttvar) / 4
-	s.activeAt, s.timeouts = now, 0
+	s.lastActivityAt, s.consecutiveTimeouts = now, 0
 	return true
 }
 
@@ -201,24 +207,25 @@ func (s *Stream) rto() int64 { return s.srtt + max(MinRTO, 4*s.rttvar) }
 
 // ProbeDeadline returns the time of the tail loss probe or retransmission timeout, or 0 if no segment is in flight.
 func (s *Stream) ProbeDeadline() int64 {
-	if s.flight.Len() == 0 {
+	if s.inFlight.Len() == 0 {
 		return 0
 	}
 	wait := s.rto()
-	if s.timeouts == 0 && s.flight.Len() > 1 {
-		wait = min(wait, 2*s.srtt+minProbe)
+	if s.consecutiveTimeouts == 0 && s.inFlight.Len() > 1 {
+		wait = min(wait, 2*s.srtt+probeTimeoutMargin)
 	}
-	for i := 1; i < s.timeouts && wait < maxBackoff; i++ { // the first timeout is the probe's, which does not back off
+	// The first timeout is the tail loss probe, which does not double the wait.
+	for i := 1; i < s.consecutiveTimeouts && wait < maxBackoff; i++ {
 		wait = min(2*wait, maxBackoff)
 	}
-	return s.activeAt + wait
+	return s.lastActivityAt + wait
 }
 
 // Probe repeats the latest segment. Its acknowledgement reveals all earlier losses.
 func (s *Stream) Probe(now int64) Segment {
-	s.timeouts++
-	return s.transmit(now, s.flight.Back().Segment)
+	s.consecutiveTimeouts++
+	return s.transmit(now, s.inFlight.Back().Segment)
 }
 
 // ResetBackoff cancels the exponential backoff.
-func (s *Stream) ResetBackoff() { s.timeouts = min(s.timeouts, 1) }
+func (s *Stream) ResetBackoff() { s.consecutiveTimeouts = min(s.consecutiveTimeouts, 1) }

@@ -19,7 +19,7 @@ import (
 const (
 	slotTime             = 9_000
 	aifs                 = 43_000 // idle time before backoff counters run
-	blockAck             = 48_000 // including the gap before it
+	blockAckTime         = 48_000 // duration of a block acknowledgement, including the interframe gap before it
 	minWindow, maxWindow = 16, 1024
 	frameOverhead        = 42 // bytes per packet: MAC and LLC headers, checksum, delimiter
 	maxAggregateBytes    = 65_535
@@ -28,8 +28,8 @@ const (
 	MaxAggregate = 64
 )
 
-// neighbourBurst is the assumed duration of one transmission in a neighbouring network.
-const neighbourBurst = 2_000_000
+// neighbourBurstTime is the assumed duration of one transmission in a neighbouring network.
+const neighbourBurstTime = 2_000_000
 
 // Never is the result of Next on an idle channel.
 const Never = math.MaxInt64
@@ -53,31 +53,31 @@ type Counters struct {
 
 // Station is a host's association with the access point.
 type Station[P Packet] struct {
-	radio    radio[P]
-	up, down container.FIFO[queued[P]]
+	radio                      radio[P]
+	uplinkQueue, downlinkQueue container.FIFO[queuedPacket[P]]
 }
 
-type queued[P Packet] struct {
-	packet P
-	order  int64
+type queuedPacket[P Packet] struct {
+	packet     P
+	enqueueSeq int64
 }
 
 type radio[P Packet] struct {
 	id int32
 	// queues holds the non-empty queues, one per next hop, ordered by their oldest packet.
-	queues           container.Heap[*container.FIFO[queued[P]]]
+	queues           container.Heap[*container.FIFO[queuedPacket[P]]]
 	contentionWindow uint64
-	backoffEnd       int64 // the value of Channel.slots at which the backoff counter reaches 0
-	draws            uint64
+	backoffEndSlot   int64 // the value of Channel.elapsedSlots at which the backoff counter reaches 0
+	backoffDrawCount uint64
 	aggregateLen     int // packets in the current transmission, from the front of the first queue
 }
 
-type state uint8
+type mediumState uint8
 
 const (
-	idle state = iota // backoff counters run
+	idle mediumState = iota // the medium is free, and the backoff counters count down
 	transmitting
-	yielding // a neighbouring network is transmitting
+	neighbourTransmitting // a neighbouring network is transmitting
 )
 
 // Channel is the medium with its radios.
@@ -87,25 +87,27 @@ type Channel[P Packet] struct {
 	random   func(radio int32, counter uint64) uint64
 	deliver  func(P)
 
-	accessPoint radio[P]
-	buffered    int64 // bytes in the access point
-	stations    int32
-	lastOrder   int64
+	accessPoint      radio[P]
+	accessPointBytes int64 // bytes in the access point
+	stationCount     int32
+	lastEnqueueSeq   int64
 
-	state      state
-	busyUntil  int64 // when the medium is released or, in state idle, when the first slot begins
-	slots      int64 // number of backoff slots that elapsed before busyUntil
-	contenders container.Heap[*radio[P]]
-	senders    []*radio[P]
-	received   []P
+	state mediumState
+	// busyUntil is when the current transmission ends. While the medium is idle, it is when the first backoff slot
+	// begins.
+	busyUntil    int64
+	elapsedSlots int64 // number of backoff slots that elapsed before busyUntil
+	contenders   container.Heap[*radio[P]]
+	senders      []*radio[P]
+	received     []P
 	// afterAggregate is set if the last transmission delivered several packets.
 	afterAggregate bool
 
-	neighbourAt    int64
-	neighbourDraws uint64
+	nextNeighbourBurstAt int64
+	neighbourDrawCount   uint64
 
-	counters  Counters
-	countedTo int64
+	counters            Counters
+	airtimeCountedUntil int64
 }
 
 // New returns an idle channel. random is a pure function that returns 64 uniform bits. Advance calls deliver for each
@@ -117,8 +119,8 @@ func New[P Packet](spec topology.Channel, random func(radio int32, counter uint6
 	return c
 }
 
-// scaled returns the duration d, halved if the channel has DoubleSpeed set.
-func (c *Channel[P]) scaled(d int64) int64 {
+// scaledDuration returns the duration d, halved if the channel has DoubleSpeed set.
+func (c *Channel[P]) scaledDuration(d int64) int64 {
 	if c.spec.DoubleSpeed {
 		return d / 2
 	}
@@ -127,77 +129,78 @@ func (c *Channel[P]) scaled(d int64) int64 {
 
 // AddStation associates a station.
 func (c *Channel[P]) AddStation() *Station[P] {
-	c.stations++
-	return &Station[P]{radio: radio[P]{id: c.stations, contentionWindow: minWindow}}
+	c.stationCount++
+	return &Station[P]{radio: radio[P]{id: c.stationCount, contentionWindow: minWindow}}
 }
 
 // Stations returns the number of stations.
-func (c *Channel[P]) Stations() int { return int(c.stations) }
+func (c *Channel[P]) Stations() int { return int(c.stationCount) }
 
 // Uplink queues a packet from a station to the access point. The caller bounds this queue.
 func (c *Channel[P]) Uplink(now int64, from *Station[P], p P) {
-	c.enqueue(now, &from.radio, &from.up, p)
+	c.enqueue(now, &from.radio, &from.uplinkQueue, p)
 }
 
 // Downlink queues a packet from the access point to a station. It returns false if the queue is full.
 func (c *Channel[P]) Downlink(now int64, to *Station[P], p P) bool {
 	size := p.Seal()
-	if c.buffered+size > c.spec.Queue {
+	if c.accessPointBytes+size > c.spec.Queue {
 		c.counters.Dropped++
 		return false
 	}
-	c.buffered += size
-	c.enqueue(now, &c.accessPoint, &to.down, p)
+	c.accessPointBytes += size
+	c.enqueue(now, &c.accessPoint, &to.downlinkQueue, p)
 	return true
 }
 
-func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queued[P]], p P) {
+func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queuedPacket[P]], p P) {
 	if r.queues.Len() == 0 {
 		c.accountAirtime(now)
 		switch {
-		case r.backoffEnd > c.slotsAt(now): // the backoff after the radio's last transmission is still running
-		case c.findsBusy(now):
-			c.backOff(r, c.slots)
+		case r.backoffEndSlot > c.elapsedSlotsAt(now): // the backoff after the radio's last transmission is still running
+		case c.isMediumBusy(now):
+			c.backOff(r, c.elapsedSlots)
 		default: // no backoff: transmit in the next slot, once the medium has been idle for AIFS
-			r.backoffEnd = c.slotsAt(now + c.scaled(slotTime))
+			r.backoffEndSlot = c.elapsedSlotsAt(now + c.scaledDuration(slotTime))
 		}
-		c.contenders.Push(r.backoffEnd, r)
+		c.contenders.Push(r.backoffEndSlot, r)
 	}
-	if c.lastOrder++; q.Len() == 0 {
-		r.queues.Push(c.lastOrder, q)
+	if c.lastEnqueueSeq++; q.Len() == 0 {
+		r.queues.Push(c.lastEnqueueSeq, q)
 	}
-	q.Push(queued[P]{p, c.lastOrder})
+	q.Push(queuedPacket[P]{p, c.lastEnqueueSeq})
 }
 
-// findsBusy reports whether a packet that is queued now finds the medium busy. A receiver obtains the first packets of
-// an aggregate while the rest is still on the air, whereas Advance delivers them all at its end. The packets that they
-// cause, which are queued in the following AIFS, therefore count as queued during the aggregate.
-func (c *Channel[P]) findsBusy(now int64) bool {
+// isMediumBusy reports whether a packet that is queued now finds the medium busy. A receiver obtains the first packets
+// of an aggregate while the rest is still on the air, whereas Advance delivers them all at its end. Responses to those
+// packets are therefore queued too late, in the following AIFS. To compensate, the medium counts as busy during that
+// AIFS.
+func (c *Channel[P]) isMediumBusy(now int64) bool {
 	return c.state != idle || c.afterAggregate && now < c.busyUntil
 }
 
-// slotsAt returns the number of idle slots up to a time, assuming that the state does not change until then.
-func (c *Channel[P]) slotsAt(at int64) int64 {
+// elapsedSlotsAt returns the number of idle slots up to a time, assuming that the state does not change until then.
+func (c *Channel[P]) elapsedSlotsAt(at int64) int64 {
 	if c.state != idle || at <= c.busyUntil {
-		return c.slots
+		return c.elapsedSlots
 	}
-	return c.slots + (at-c.busyUntil)/c.scaled(slotTime)
+	return c.elapsedSlots + (at-c.busyUntil)/c.scaledDuration(slotTime)
 }
 
 func (c *Channel[P]) backOff(r *radio[P], from int64) {
-	r.draws++
-	r.backoffEnd = from + int64(c.random(r.id, r.draws)%r.contentionWindow)
+	r.backoffDrawCount++
+	r.backoffEndSlot = from + int64(c.random(r.id, r.backoffDrawCount)%r.contentionWindow)
 }
 
 // scheduleNeighbour draws the time at which a neighbour next claims the channel.
 func (c *Channel[P]) scheduleNeighbour() {
 	if c.spec.NeighboursPPM == 0 {
-		c.neighbourAt = Never
+		c.nextNeighbourBurstAt = Never
 		return
 	}
-	c.neighbourDraws++
-	meanGap := neighbourBurst * 1_000_000 / c.spec.NeighboursPPM
-	c.neighbourAt += 1 + int64(c.random(-1, c.neighbourDraws)%uint64(2*meanGap))
+	c.neighbourDrawCount++
+	meanGap := neighbourBurstTime * 1_000_000 / c.spec.NeighboursPPM
+	c.nextNeighbourBurstAt += 1 + int64(c.random(-1, c.neighbourDrawCount)%uint64(2*meanGap))
 }
 
 // Next returns the time of the next call to Advance. Queueing a packet can make it earlier.
@@ -206,26 +209,26 @@ func (c *Channel[P]) Next() int64 {
 	case c.state != idle:
 		return c.busyUntil
 	case c.contenders.Len() == 0:
-		return c.neighbourAt
+		return c.nextNeighbourBurstAt
 	}
 	due, _ := c.contenders.Min()
-	return min(c.busyUntil+(due-c.slots)*c.scaled(slotTime), c.neighbourAt)
+	return min(c.busyUntil+(due-c.elapsedSlots)*c.scaledDuration(slotTime), c.nextNeighbourBurstAt)
 }
 
 // Advance begins or ends a transmission.
 func (c *Channel[P]) Advance(now int64) {
 	c.accountAirtime(now)
-	c.slots = c.slotsAt(now)
+	c.elapsedSlots = c.elapsedSlotsAt(now)
 	c.endTransmission()
 	c.afterAggregate = len(c.received) > 1
 	switch {
-	case c.neighbourAt <= now: // neighbours always win, so that they get their share at any load
-		c.state, c.busyUntil = yielding, now+neighbourBurst
+	case c.nextNeighbourBurstAt <= now: // neighbours always win, so that they get their share at any load
+		c.state, c.busyUntil = neighbourTransmitting, now+neighbourBurstTime
 		c.scheduleNeighbour()
 	case c.state == idle:
-		c.state, c.busyUntil = transmitting, now+c.scaled(c.beginTransmission())
+		c.state, c.busyUntil = transmitting, now+c.scaledDuration(c.beginTransmission())
 	default:
-		c.state, c.busyUntil = idle, now+c.scaled(aifs)
+		c.state, c.busyUntil = idle, now+c.scaledDuration(aifs)
 	}
 	for _, p := range c.received {
 		c.deliver(p)
@@ -238,7 +241,7 @@ func (c *Channel[P]) beginTransmission() int64 {
 	var longest int64
 	for c.contenders.Len() > 0 {
 		due, r := c.contenders.Min()
-		if due > c.slots {
+		if due > c.elapsedSlots {
 			break
 		}
 		c.senders = append(c.senders, c.contenders.Pop())
@@ -255,8 +258,8 @@ func (c *Channel[P]) beginTransmission() int64 {
 	}
 	// Under EDCA the other radios decrement their counters at this slot boundary too, before they sense the
 	// transmission.
-	c.slots++
-	return c.spec.Preamble + longest*8e9/c.spec.Rate + blockAck
+	c.elapsedSlots++
+	return c.spec.Preamble + longest*8e9/c.spec.Rate + blockAckTime
 }
 
 // endTransmission completes the aggregate of a sole sender. Senders that collided keep their packets.
@@ -268,8 +271,8 @@ func (c *Channel[P]) endTransmission() {
 			r.contentionWindow = minWindow
 			c.dequeue(r)
 		}
-		if c.backOff(r, c.slots); r.queues.Len() > 0 {
-			c.contenders.Push(r.backoffEnd, r)
+		if c.backOff(r, c.elapsedSlots); r.queues.Len() > 0 {
+			c.contenders.Push(r.backoffEndSlot, r)
 		}
 	}
 	c.senders = c.senders[:0]
@@ -280,12 +283,12 @@ func (c *Channel[P]) dequeue(r *radio[P]) {
 	for range r.aggregateLen {
 		p := q.Pop().packet
 		if r == &c.accessPoint {
-			c.buffered -= p.Seal()
+			c.accessPointBytes -= p.Seal()
 		}
 		c.received = append(c.received, p)
 	}
 	if q.Len() > 0 {
-		r.queues.Push(q.At(0).order, q)
+		r.queues.Push(q.At(0).enqueueSeq, q)
 	}
 	c.counters.Aggregates++
 	c.counters.Packets += int64(r.aggregateLen)
@@ -293,10 +296,10 @@ func (c *Channel[P]) dequeue(r *radio[P]) {
 
 // accountAirtime attributes the time since the last call to the current state.
 func (c *Channel[P]) accountAirtime(now int64) {
-	elapsed := now - c.countedTo
-	c.countedTo = now
+	elapsed := now - c.airtimeCountedUntil
+	c.airtimeCountedUntil = now
 	switch {
-	case c.state == yielding:
+	case c.state == neighbourTransmitting:
 		c.counters.Neighbours += elapsed
 	case c.state == transmitting || c.contenders.Len() > 0:
 		c.counters.Airtime += elapsed

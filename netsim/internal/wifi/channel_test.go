@@ -21,24 +21,24 @@ var (
 // A 200-byte message makes a 252-byte packet. Its airtime on wifi4Channel consists of the preamble, 294 bytes at 72.2
 // Mbit/s and the block ack.
 const (
-	smallPacket  = 252
-	smallAirtime = 36_000 + 32_576 + 48_000
+	smallPacketBytes = 252
+	smallAirtime     = 36_000 + 32_576 + 48_000
 )
 
 type packet struct{ size, deliveredAt int64 }
 
 func (p *packet) Seal() int64 { return p.size }
 
-// driver owns a channel and its clock.
-type driver struct {
+// channelDriver owns a channel and its clock.
+type channelDriver struct {
 	*Channel[*packet]
 	now       int64
 	delivered []*packet
 	onDeliver func()
 }
 
-func newDriver(spec topology.Channel, random func(int32, uint64) uint64) *driver {
-	d := &driver{onDeliver: func() {}}
+func newDriver(spec topology.Channel, random func(int32, uint64) uint64) *channelDriver {
+	d := &channelDriver{onDeliver: func() {}}
 	d.Channel = New(spec, random, func(p *packet) {
 		p.deliveredAt = d.now
 		d.delivered = append(d.delivered, p)
@@ -47,13 +47,15 @@ func newDriver(spec topology.Channel, random func(int32, uint64) uint64) *driver
 	return d
 }
 
-func constant(v uint64) func(int32, uint64) uint64 { return func(int32, uint64) uint64 { return v } }
+func constantRandom(v uint64) func(int32, uint64) uint64 {
+	return func(int32, uint64) uint64 { return v }
+}
 
-func seeded(seed uint64) func(int32, uint64) uint64 {
+func seededRandom(seed uint64) func(int32, uint64) uint64 {
 	return func(radio int32, counter uint64) uint64 { return rand.NewPCG(seed<<32+uint64(radio), counter).Uint64() }
 }
 
-func (d *driver) runUntil(end int64) {
+func (d *channelDriver) runUntil(end int64) {
 	for d.Next() <= end {
 		if d.Next() < d.now {
 			panic("the next event is in the past")
@@ -65,19 +67,19 @@ func (d *driver) runUntil(end int64) {
 }
 
 // transmit runs until the next transmission has ended.
-func (d *driver) transmit() {
+func (d *channelDriver) transmit() {
 	d.runUntil(d.Next())
 	d.runUntil(d.Next())
 }
 
-func (d *driver) up(from *Station[*packet], size int64) *packet {
+func (d *channelDriver) queueUplink(from *Station[*packet], size int64) *packet {
 	p := &packet{size: size}
 	d.Uplink(d.now, from, p)
 	return p
 }
 
-// down queues a downlink packet and returns it, or nil if it is dropped.
-func (d *driver) down(to *Station[*packet], size int64) *packet {
+// queueDownlink queues a downlink packet and returns it, or nil if it is dropped.
+func (d *channelDriver) queueDownlink(to *Station[*packet], size int64) *packet {
 	if p := (&packet{size: size}); d.Downlink(d.now, to, p) {
 		return p
 	}
@@ -85,9 +87,9 @@ func (d *driver) down(to *Station[*packet], size int64) *packet {
 }
 
 func TestLonePacketIsSentInTheNextSlot(t *testing.T) {
-	d := newDriver(wifi4Channel, constant(5))
+	d := newDriver(wifi4Channel, constantRandom(5))
 	d.runUntil(100_000)
-	p := d.up(d.AddStation(), smallPacket)
+	p := d.queueUplink(d.AddStation(), smallPacketBytes)
 	d.runUntil(second)
 	require.EqualValues(t, 108_000+smallAirtime, p.deliveredAt)
 	require.Equal(t, Counters{Airtime: 8_000 + smallAirtime, Aggregates: 1, Packets: 1}, d.Counters(d.now))
@@ -107,14 +109,14 @@ func TestAccessAfterATransmission(t *testing.T) {
 		{"the backoff expires without packets", true, end + 100_000, end + 43_000 + 7*9_000},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := newDriver(wifi4Channel, constant(5))
+			d := newDriver(wifi4Channel, constantRandom(5))
 			station := d.AddStation()
-			d.up(station, smallPacket)
+			d.queueUplink(station, smallPacketBytes)
 			d.runUntil(c.queued)
 			if !c.sameStation {
 				station = d.AddStation()
 			}
-			p := d.up(station, smallPacket)
+			p := d.queueUplink(station, smallPacketBytes)
 			d.runUntil(second)
 			require.Equal(t, c.start+smallAirtime, p.deliveredAt)
 		})
@@ -127,15 +129,15 @@ func TestForwardingBacksOffOnlyAfterAnAggregate(t *testing.T) {
 		{2, 10_000, 43_000 + 5*9_000},
 		{2, 50_000, 43_000 + 9_000}, // after AIFS
 	} {
-		d := newDriver(wifi4Channel, constant(5))
+		d := newDriver(wifi4Channel, constantRandom(5))
 		from := d.AddStation()
 		for range c.packets {
-			d.up(from, smallPacket)
+			d.queueUplink(from, smallPacketBytes)
 		}
 		d.transmit()
 		end := d.now
 		d.runUntil(end + c.delay)
-		d.down(d.AddStation(), smallPacket)
+		d.queueDownlink(d.AddStation(), smallPacketBytes)
 		require.Equal(t, end+c.start, d.Next(), "%+v", c)
 	}
 }
@@ -154,10 +156,10 @@ func TestAggregateLimitsAndAirtime(t *testing.T) {
 		{"one oversized packet", topology.Channel{Rate: 1_000_000}, 1500, 1, 12_336_000},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := newDriver(c.spec, constant(0))
+			d := newDriver(c.spec, constantRandom(0))
 			station := d.AddStation()
 			for range 100 {
-				d.up(station, c.size)
+				d.queueUplink(station, c.size)
 			}
 			d.transmit()
 			require.Len(t, d.delivered, c.packets)
@@ -175,7 +177,7 @@ func TestCollisionsDoubleTheWindow(t *testing.T) {
 		return 4095
 	})
 	a, b := d.AddStation(), d.AddStation()
-	short, long := d.up(a, 52), d.up(b, smallPacket)
+	short, long := d.queueUplink(a, 52), d.queueUplink(b, smallPacketBytes)
 	for _, window := range []int64{32, 64, 128, 256, 512, 1024, 1024} {
 		d.transmit()
 		require.Equal(t, d.now+aifs+(window-1)*slotTime, d.Next())
@@ -188,16 +190,16 @@ func TestCollisionsDoubleTheWindow(t *testing.T) {
 	d.transmit()
 	require.Equal(t, []*packet{short, long}, d.delivered)
 	require.EqualValues(t, 8*smallAirtime, d.Counters(d.now).Collided, "a collision lasts as long as its longest frame")
-	d.up(b, smallPacket)
+	d.queueUplink(b, smallPacketBytes)
 	require.Equal(t, d.now+aifs+15*slotTime, d.Next(), "success resets the window")
 }
 
 func TestAccessPointServesTheStationWithTheOldestPacket(t *testing.T) {
-	d := newDriver(wifi4Channel, constant(0))
+	d := newDriver(wifi4Channel, constantRandom(0))
 	a, b := d.AddStation(), d.AddStation()
-	b1, a1, b2 := d.down(b, 101), d.down(a, 102), d.down(b, 103)
+	b1, a1, b2 := d.queueDownlink(b, 101), d.queueDownlink(a, 102), d.queueDownlink(b, 103)
 	d.runUntil(d.Next())
-	b3, a2 := d.down(b, 104), d.down(a, 105) // too late for the first aggregate
+	b3, a2 := d.queueDownlink(b, 104), d.queueDownlink(a, 105) // too late for the first aggregate
 	d.runUntil(second)
 	require.Equal(t, []*packet{b1, b2, a1, a2, b3}, d.delivered)
 	require.EqualValues(t, 3, d.Counters(d.now).Aggregates)
@@ -206,14 +208,14 @@ func TestAccessPointServesTheStationWithTheOldestPacket(t *testing.T) {
 func TestAccessPointQueueIsBounded(t *testing.T) {
 	spec := wifi4Channel
 	spec.Queue = 3000
-	d := newDriver(spec, constant(0))
+	d := newDriver(spec, constantRandom(0))
 	a, b := d.AddStation(), d.AddStation()
-	require.NotNil(t, d.down(a, 1500))
-	require.NotNil(t, d.down(b, 1500))
-	require.Nil(t, d.down(a, 1))
+	require.NotNil(t, d.queueDownlink(a, 1500))
+	require.NotNil(t, d.queueDownlink(b, 1500))
+	require.Nil(t, d.queueDownlink(a, 1))
 	d.transmit()
-	require.NotNil(t, d.down(b, 1500))
-	require.Nil(t, d.down(b, 1))
+	require.NotNil(t, d.queueDownlink(b, 1500))
+	require.Nil(t, d.queueDownlink(b, 1))
 	d.runUntil(second)
 	require.Len(t, d.delivered, 3)
 	require.EqualValues(t, 2, d.Counters(d.now).Dropped)
@@ -225,11 +227,11 @@ func TestNeighboursTakeTheirShareAtAnyLoad(t *testing.T) {
 		for _, backlog := range []int{0, 100} {
 			spec := wifi4Channel
 			spec.NeighboursPPM = ppm
-			d := newDriver(spec, seeded(1))
+			d := newDriver(spec, seededRandom(1))
 			station := d.AddStation()
-			d.onDeliver = func() { d.up(station, 1500) }
+			d.onDeliver = func() { d.queueUplink(station, 1500) }
 			for range backlog {
-				d.up(station, 1500)
+				d.queueUplink(station, 1500)
 			}
 			d.runUntil(elapsed)
 			c := d.Counters(elapsed)
@@ -250,7 +252,7 @@ func TestRandomTrafficKeepsOrderAndFitsIntoElapsedTime(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		spec := []topology.Channel{wifi4Channel, wifi5Channel}[seed%2]
 		spec.NeighboursPPM, spec.Queue = rng.Int64N(3)*300_000, 50_000
-		d := newDriver(spec, seeded(seed))
+		d := newDriver(spec, seededRandom(seed))
 		stations := make([]*Station[*packet], 1+rng.IntN(40))
 		for i := range stations {
 			stations[i] = d.AddStation()
@@ -260,7 +262,7 @@ func TestRandomTrafficKeepsOrderAndFitsIntoElapsedTime(t *testing.T) {
 		var bytes int64
 		for range 1000 {
 			queue := rng.IntN(2 * len(stations))
-			send := []func(*Station[*packet], int64) *packet{d.up, d.down}[queue%2]
+			send := []func(*Station[*packet], int64) *packet{d.queueUplink, d.queueDownlink}[queue%2]
 			if p := send(stations[queue/2], 52+rng.Int64N(1449)); p != nil {
 				sent[queue], queueOf[p] = append(sent[queue], p), queue
 				bytes += p.size + frameOverhead
@@ -277,7 +279,7 @@ func TestRandomTrafficKeepsOrderAndFitsIntoElapsedTime(t *testing.T) {
 		require.Equal(t, sent, received, "seed %d", seed)
 		c := d.Counters(d.now)
 		require.EqualValues(t, 1000, c.Packets+c.Dropped, "seed %d", seed)
-		minAirtime := bytes*8*second/spec.Rate + c.Aggregates*(spec.Preamble+blockAck)
+		minAirtime := bytes*8*second/spec.Rate + c.Aggregates*(spec.Preamble+blockAckTime)
 		require.GreaterOrEqual(t, c.Airtime-c.Collided, minAirtime, "seed %d", seed)
 	}
 }

@@ -25,7 +25,7 @@ import (
 
 const (
 	entries     = 4096
-	jitterShare = 0.5 // a: the part of the median that varies
+	jitterShare = 0.5 // the share of the median that varies; called a in the package comment
 )
 
 // Ratios are the ratios of 99th percentile to median, in per mille.
