@@ -8,7 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/edgebft/edgebft/abstract"
-	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -30,7 +30,7 @@ var (
 type Option func(*options)
 
 type options struct {
-	own    catalog.Own
+	own    registry.Own
 	logger *slog.Logger
 }
 

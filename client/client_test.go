@@ -9,6 +9,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/client"
+	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
@@ -199,4 +202,38 @@ func TestClientLinksNoPlottingOrCommandLine(t *testing.T) {
 	deps, err := exec.Command("go", "list", "-deps", ".").Output()
 	require.NoError(t, err)
 	require.NotRegexp(t, `gonum|cobra|edgebft/portal|experiments/(figure|lab|deploy)`, string(deps))
+}
+
+func TestClientAndGatewayLinkNoDaemon(t *testing.T) {
+	deps, err := exec.Command("go", "list", "-deps", ".", "../internal/service/httpgateway").Output()
+	require.NoError(t, err)
+	require.NotRegexp(t, `experiments/(node|catalog|result)|followhost|hashicorp|coreos`, string(deps))
+}
+
+func TestClientLinksFewModules(t *testing.T) {
+	const thirdParty = "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"
+	out, err := exec.Command("go", "list", "-deps", "-f", thirdParty, ".").Output()
+	require.NoError(t, err)
+	modules := slices.Compact(slices.Sorted(strings.FieldsSeq(string(out))))
+	require.LessOrEqual(t, len(modules), 12, "every program that uses the client inherits these modules: %v", modules)
+}
+
+// The client has its own protocol registry. The quick run covers raft, whose entry there differs from the daemon's.
+func TestClientReachesEveryProtocol(t *testing.T) {
+	t.Parallel()
+	all := catalog.Protocols()
+	for _, name := range all.Names() {
+		entry, err := all.Lookup(name)
+		require.NoError(t, err)
+		if entry.Hosts&protocols.OnTCP == 0 {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			if entry.Hosts&protocols.Native == 0 {
+				testenv.Campaign(t)
+			}
+			cl := startCluster(t, "--workload counter --clients 1 --protocol "+name)
+			require.Equal(t, 1, count(t, dial(t, cl.path("clients-0")), []byte("count")))
+		})
+	}
 }

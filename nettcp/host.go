@@ -16,7 +16,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/anacrolix/chansync"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/edgebft/edgebft/internal/system/disk"
@@ -169,7 +168,7 @@ type Host struct {
 	heard     heard
 	begun     chan struct{} // closed when the replica has started with its past
 	starting  atomic.Int32  // lanes that have not
-	confirmed chansync.SetOnce
+	confirmed latch
 	speech    sync.Mutex          // guards the step to confirmed against proofs
 	refuted   bool                // others remember more than the log holds; guarded by speech
 	failed    atomic.Bool         // it cannot go on
@@ -191,7 +190,7 @@ type Host struct {
 
 	ctx     context.Context
 	cancel  context.CancelFunc
-	stop    chansync.SetOnce
+	stop    latch
 	running sync.WaitGroup
 	started bool
 	notices notices

@@ -5,9 +5,9 @@ package assembly
 import (
 	"fmt"
 
-	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster/byzantine"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"

@@ -3,8 +3,8 @@
 package assembly
 
 import (
-	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster/byzantine"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"

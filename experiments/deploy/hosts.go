@@ -12,7 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -57,7 +57,7 @@ func (d *drive) openHosts(ctx context.Context) error {
 		if !d.liars.Lies(h.first) {
 			cfg.Observer = d.requests.observe
 		}
-		if h.Host, err = clusterclient.NewHost(d.c.Cluster, d.x, h.node, cfg); err != nil {
+		if h.Host, err = cluster.NewClientHost(d.c.Cluster, d.x, h.node, cfg); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
 		if h.control, err = node.OpenControl(d.c.Cluster, h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {

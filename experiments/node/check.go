@@ -49,7 +49,7 @@ func Ready(path string) error { return Check(path, CanServe) }
 // Check asks the running replica of a file a question: Alive, CanServe or CaughtUp. It returns nil
 // for yes.
 func Check(path, question string) error {
-	n, err := LoadNode(path)
+	n, err := loadLocalNode(path)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

@@ -18,11 +18,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/cluster"
 )
-
-// DaemonName is the file name under which a program acts as the daemon. edgebft does so too, and needs no
-// second program beside it.
-const DaemonName = "edgebftd"
 
 // WithParent is a flag of the daemon: it ends when its standard input does, that is, when the process that
 // started it has ended for whatever reason.
@@ -81,7 +78,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	leaves, err := join.read()
 	switch {
 	case err != nil:
-	case *offset != 0 && !(lab && *parent):
+	case *offset != 0 && !(cluster.Lab && *parent):
 		err = fmt.Errorf("--clock-offset is only for processes managed by an experiment (%s); omit the flag", WithParent)
 	case strings.HasSuffix(*config, ".leaf"):
 		err = fmt.Errorf("%s is a leaf file; use --join instead of --config", *config)
@@ -104,7 +101,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 		return NoRestart
 	}
 	if keys != "" {
-		k, err := keysOf(*config, keys)
+		k, err := cluster.KeysOf(*config, keys)
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "edgebftd:", err)
 			return NoRestart

@@ -2,7 +2,7 @@
 
 // Package node runs one node of a real cluster: it reads the cluster and node files, builds the host, and serves
 // metrics. The daemon edgebftd is a thin wrapper around this package, which links no plotting, recording or simulation
-// code.
+// code. The types for the files are aliases of package internal/cluster, which clients use without the daemon.
 //
 // # Files
 //

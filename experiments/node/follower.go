@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
@@ -35,7 +36,7 @@ const relayRetention, leafRetention = 16 << 20, 4 << 20
 type follower struct {
 	id     protocols.NodeID
 	name   string
-	node   *Node
+	node   *localNode
 	system *System
 	logger *slog.Logger
 	fail   context.CancelCauseFunc
@@ -63,7 +64,7 @@ func isFollower(id protocols.NodeID) bool {
 
 // serveFollower runs a relay or a leaf until ctx is done.
 func serveFollower(
-	ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal,
+	ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal,
 ) (err error) {
 	LimitMemory()
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -93,13 +94,13 @@ func serveFollower(
 	if err := f.serveHTTP(&open); err != nil {
 		return errors.Join(wrong(err), finish(ctx, f.host))
 	}
-	f.logger.Info("up", "id", f.id, "protocol", c.scenario.Protocol, "application", c.scenario.Workload.App,
+	f.logger.Info("up", "id", f.id, "protocol", c.Resolved().Protocol, "application", c.Resolved().Workload.App,
 		"height", f.files.saved, "data", f.files.dir, "http", n.Metrics)
 	if os.Getenv("GOGC") == "" && f.relay != nil { // a leaf keeps Go's default, which allows less garbage
 		go keepSmall(ctx)
 	}
 	go f.health.watch(ctx)
-	go KeepCertificates(ctx, c, n, f.host, f.logger, look)
+	go KeepCertificates(ctx, c, n.config, f.host, f.logger, look)
 	if ready != nil {
 		ready()
 	}
@@ -123,8 +124,8 @@ func (f *follower) load(c *Cluster) (err error) {
 	if f.system, err = f.node.launch.shared.newSystem(c); err != nil {
 		return err
 	}
-	if f.system.unfollowable != nil {
-		return f.system.unfollowable
+	if err := cluster.CheckFollowable(f.system); err != nil {
+		return err
 	}
 	set := c.Followers(c.Record())
 	f.enrolment.Store(&set)
@@ -181,7 +182,7 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 	if offset := f.node.launch.clockOffset; offset != 0 {
 		cfg.Clock = func() time.Time { return time.Now().Add(offset) }
 	}
-	x.cluster.Judge(&cfg, f.node)
+	cluster.Of(x).Judge(&cfg, f.node.config)
 	f.host, err = nettcp.New(cfg)
 	return err
 }
@@ -212,7 +213,9 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 // config returns the settings that relays and leaves have in common.
 func (f *follower) config() follow.Config {
 	return follow.Config{
-		Ledger: f.system.Following(), Machine: f.machine, Known: f.system.longestChain, OnEpoch: f.system.hook.enter,
+		Ledger: f.system.Following(), Machine: f.machine,
+		Known:   func() []epoch.Link { return cluster.LongestChain(f.system) },
+		OnEpoch: func(r *epoch.Record, links []epoch.Link) { cluster.EnterEpoch(f.system, r, links) },
 		Checks: func(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
 			return f.machine.Application().Checks(dst, op)
 		},
@@ -232,9 +235,9 @@ func (f *follower) config() follow.Config {
 
 // buildRelay creates a relay's host. Its first client is the follower, and the others submit transactions.
 func (f *follower) buildRelay(ctx context.Context, open *closers) error {
-	x, c := f.system, f.system.cluster
+	x, c := f.system, cluster.Of(f.system)
 	slot, _ := enrol.Slot(f.id)
-	gossip, err := c.relayConfig()
+	gossip, err := relayConfig(c)
 	if err != nil {
 		return err
 	}
@@ -264,7 +267,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 	cfg, members := f.config(), c.Record().Group()
 	cfg.Reader, cfg.Beside, cfg.Retain, cfg.Order = true, members[slot%len(members)], relayRetention, orderer.Order
 	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
-	if !c.scenario.Gossip.Tiered() {                               // an experiment measures the block length that it sets
+	if !c.Resolved().Gossip.Tiered() {                             // an experiment measures the block length that it sets
 		cfg.PadAfter = f.padAfter
 	}
 	f.relay = relay.New(gossip, cfg)
@@ -275,7 +278,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 			if id == f.id {
 				return f.relay
 			}
-			client := x.Entry.NewClient(x.Config(id, c.scenario))
+			client := x.Entry.NewClient(x.Config(id, c.Resolved()))
 			if id == f.id+1 { // it makes the host connect to new replicas
 				return epoch.Attend(client)
 			}
@@ -294,17 +297,17 @@ func (f *follower) buildLeaf(context.Context, *closers) error {
 		cfg.Retain = leafRetention
 	}
 	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) {
-		return relayIDs(f.enrolment.Load().Relays), nil
+		return cluster.RelayIDs(f.enrolment.Load().Relays), nil
 	}
 	cfg.OnEpoch = func(r *epoch.Record, links []epoch.Link) {
 		node.admit(r)
-		f.system.hook.enter(r, links)
+		cluster.EnterEpoch(f.system, r, links)
 	}
 	if f.node.launch.shared != nil { // the leaves of one process share a cache of verdicts instead
 		cfg.Checks = nil
 	}
 	f.core = follow.New(cfg)
-	node.Client = f.node.launch.shared.cacheSignatures(f.system.cluster, f.core)
+	node.Client = f.node.launch.shared.cacheSignatures(cluster.Of(f.system), f.core)
 	return f.host.AddClients(nettcp.ClientsSpec{
 		First: f.id, Count: 1, New: func(protocols.NodeID) protocols.Client { return node },
 	})
@@ -339,18 +342,18 @@ func (f *follower) enter(r *epoch.Record, links []epoch.Link) {
 	if r.Epoch <= f.epoch {
 		return
 	}
-	x, set := f.system, f.system.cluster.Followers(r)
+	x, set := f.system, cluster.Of(f.system).Followers(r)
 	f.epoch = r.Epoch
 	f.logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "relays", len(set.Relays))
-	f.files.report(EpochsFile, f.files.epochs.save(links))
+	f.files.report(EpochsFile, f.files.epochs.Save(links))
 	if err := f.checkEnrolment(&set); err != nil {
 		f.fail(err)
 		return
 	}
 	f.enrolment.Store(&set)
-	longest := x.longestChain()
-	x.exchanged.Store(&longest) // for a relay's clients
-	if err := errors.Join(f.host.SetClients(x.cluster.clientsAt(r)), f.control.enter(r)); err != nil {
+	longest := cluster.LongestChain(x)
+	cluster.OfferEpochs(x, longest) // for a relay's clients
+	if err := errors.Join(f.host.SetClients(cluster.ClientsAt(cluster.Of(x), r)), cluster.ShapeRelayPaths(f.control, r)); err != nil {
 		f.logger.Error("cannot apply the relays of this epoch", "error", err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/protocols"
@@ -34,7 +35,7 @@ type followerFiles struct {
 	dir      string
 	logger   *slog.Logger
 	verifier protocols.Auth
-	epochs   epochsFile
+	epochs   cluster.EpochStore
 	failures atomic.Uint64
 
 	saved    uint64 // the height in the state file
@@ -43,7 +44,7 @@ type followerFiles struct {
 }
 
 // openFollowerFiles creates the directory, and advances c to the last epoch that is stored there.
-func openFollowerFiles(n *Node, c *Cluster, logger *slog.Logger) (*followerFiles, error) {
+func openFollowerFiles(n *localNode, c *Cluster, logger *slog.Logger) (*followerFiles, error) {
 	d := &followerFiles{dir: n.file(n.Data), logger: logger}
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
 		return nil, n.doc.Errorf("data", "%w", err)
@@ -55,43 +56,44 @@ func openFollowerFiles(n *Node, c *Cluster, logger *slog.Logger) (*followerFiles
 	if d.verifier, err = (&System{Directory: directory}).Verifier(); err != nil {
 		return nil, err
 	}
-	d.epochs.path = filepath.Join(d.dir, EpochsFile)
+	d.epochs.Path = filepath.Join(d.dir, EpochsFile)
 	d.ignore(EpochsFile, d.loadEpochs(c))
 	return d, nil
 }
 
 func (d *followerFiles) loadEpochs(c *Cluster) error {
-	data, err := os.ReadFile(d.epochs.path)
+	data, err := os.ReadFile(d.epochs.Path)
 	if err != nil {
 		return err
 	}
 	links, err := epoch.Saved(data)
-	if err != nil || len(links) <= len(c.links) {
+	if err != nil || len(links) <= len(cluster.Links(c)) {
 		return err
 	}
 	if _, err = c.Proven(links, d.verifier); err == nil {
-		c.adopt(links)
+		cluster.AdoptEpochs(c, links)
 	}
 	return err
 }
 
 // loadState returns a machine with the saved state, or else with the initial state.
 func (d *followerFiles) loadState(x *System) follow.Machine {
-	founding := x.cluster.Founding()
+	founding := cluster.Of(x).Founding()
 	verify := func(c *smr.Certificate) (protocols.Application, error) {
 		trail := epoch.NewTrail(founding)
-		_, err := trail.Learn(&epoch.Links{Links: x.cluster.links}, d.verifier)
+		_, err := trail.Learn(&epoch.Links{Links: cluster.Links(cluster.Of(x))}, d.verifier)
 		if err = errors.Join(err, trail.Certified(c, d.verifier)); err != nil {
 			return nil, err
 		}
-		return x.configAt(x.cluster.recordOf(c.Epoch, x.cluster.links)).NewApplication(), nil
+		return cluster.ConfigAt(x, cluster.RecordOf(cluster.Of(x), c.Epoch, cluster.Links(cluster.Of(x)))).NewApplication(), nil
 	}
 	app, c, err := followhost.LoadState(filepath.Join(d.dir, followerStateFile), verify)
 	if d.ignore(followerStateFile, err); err != nil {
-		app, c = x.configAt(founding).NewApplication(), smr.Certificate{}
+		app, c = cluster.ConfigAt(x, founding).NewApplication(), smr.Certificate{}
 	}
 	d.saved = c.Applied
-	return follow.NewMachine(app, c, x.prepare)
+	prepare := func(app protocols.Application, r *epoch.Record) { cluster.Prepare(x, app, r) }
+	return follow.NewMachine(app, c, prepare)
 }
 
 func (d *followerFiles) ignore(name string, err error) {

@@ -32,7 +32,7 @@ func (f *follower) serveHTTP(open *closers) error {
 		mux.HandleFunc("GET "+questions[CaughtUp], f.check("caught up", f.caughtUp))
 		mux.HandleFunc("GET /status", f.withStatus(func(w http.ResponseWriter, s *follow.Status) { answer(w, s) }))
 		mux.HandleFunc("GET /metrics", f.withStatus(f.serveMetrics))
-		mux.HandleFunc("GET /epochs", f.system.serveEpochs)
+		mux.HandleFunc("GET /epochs", epochsHandler(f.system))
 		serveCertificates(mux, f.host)
 		site, err := n.open("metrics", address, mux, f.logger)
 		if err != nil {

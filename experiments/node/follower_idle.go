@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 )
 
@@ -14,7 +15,7 @@ const strandedTicks = 3
 
 // padAfter is follow.Config.PadAfter. Later relays wait longer, so that usually only the first one pads.
 func (f *follower) padAfter() time.Duration {
-	rank := relayIDs(f.enrolment.Load().Relays).Index(f.id)
+	rank := cluster.RelayIDs(f.enrolment.Load().Relays).Index(f.id)
 	return time.Duration(2+5*rank) * time.Second
 }
 
@@ -34,7 +35,7 @@ func (f *follower) requestFirstBlock() {
 		b.applied, b.ticks = s.Applied, 0
 		return
 	}
-	if b.ticks++; b.ticks < strandedTicks || f.system.cluster.optionsAt(trail.Record()).Int(scenario.BlockOption) != 1 {
+	if b.ticks++; b.ticks < strandedTicks || cluster.OptionsAt(cluster.Of(f.system), trail.Record()).Int(scenario.BlockOption) != 1 {
 		return
 	}
 	b.requested = s.Epoch

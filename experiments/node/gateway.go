@@ -76,7 +76,7 @@ func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
 }
 
 // serveGateway runs a gateway until ctx is done.
-func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
+func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
 	identity, err := n.Identity()
 	if err != nil {
 		return wrong(err)
@@ -95,7 +95,7 @@ func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	r := &gatewayProcess{id: protocols.NodeID(n.Node), born: time.Now(), config: x.Load.Gateways}
 	r.served = shares.NewGateway(len(x.Entry.Instances))
 	cfg := nettcp.Config{Directory: x.Directory, Identity: identity, Table: x.Table, Logger: logger, Observer: r.observe}
-	c.Judge(&cfg, n)
+	c.Judge(&cfg, n.config)
 	if r.host, err = nettcp.New(cfg); err != nil {
 		return wrong(err)
 	}
@@ -134,7 +134,7 @@ func serveGateway(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	}
 	logger.Info("up", "gateway", r.id-gateway.First, "mode", s.Gateways.Mode)
 	go state.watch(ctx)
-	go KeepCertificates(ctx, c, n, r.host, logger, look)
+	go KeepCertificates(ctx, c, n.config, r.host, logger, look)
 	if ready != nil {
 		ready()
 	}

@@ -5,16 +5,13 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/member"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -22,41 +19,8 @@ import (
 // Each member of a gossip is a process, as are its source and its registrar. They have a network of
 // their own, in which they are numbered from 0 in this order.
 
-// GossipFile says when the first round of the gossip begins, in ns since 1970. It appears when all
-// processes are connected; until then they wait.
-const GossipFile = "gossip-start"
-
 // GossipConfig returns what the processes of a gossip have in common.
 func GossipConfig(s *scenario.Scenario) (*member.Config, error) { return member.NewConfig(s) }
-
-// GossipDirectory gathers what the processes of the gossip know of each other.
-func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
-	d, err := c.directory(c.Members, nil)
-	if err != nil {
-		return nil, c.doc.Errorf("members", "%w", err)
-	}
-	d.Cluster++ // so that signatures of the gossip are not valid among the replicas; ids of clusters are odd
-	return d, nil
-}
-
-// ReadGossipStart returns when the first round begins, and 0 while that is not known.
-func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTime(c.Path(GossipFile)) }
-
-// readTime reads a file that holds a time, and returns 0 if it does not exist.
-func readTime(path string) (protocols.Time, error) {
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
-	}
-	if err != nil {
-		return 0, err
-	}
-	at, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
-	if err != nil || at <= 0 {
-		return 0, fmt.Errorf("%s contains %q, not a time in ns since 1970", path, data)
-	}
-	return protocols.Time(at), nil
-}
 
 // latecomer is a node of the gossip that waits until all others are connected. It runs on one lane.
 type latecomer struct {
@@ -118,7 +82,7 @@ func (l *latecomer) Timeout(t protocols.Timer) {
 }
 
 // serveMember runs a process of the gossip until ctx is done.
-func serveMember(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
+func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
 	g := c.Resolved().Gossip
 	if g == nil || n.Node >= int64(len(c.Members)) {
 		return wrong(n.doc.Errorf("node", "%s lists %d gossip processes, so id %d is out of range", n.file(n.Cluster), len(c.Members), n.Node))
@@ -140,12 +104,12 @@ func serveMember(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, 
 	if t.member, err = member.New(c.Resolved(), id, t.deliver); err != nil {
 		return wrong(err)
 	}
-	if lab && n.adversaries != nil {
-		lies, err := c.liars(n.adversaries, member.Messages(), nil)
+	if cluster.Lab && n.adversaries != nil {
+		lies, err := cluster.NewLiars(c, n.adversaries, member.Messages(), nil)
 		if err != nil {
 			return wrong(err)
 		}
-		if a := lies.ofMember(id); a != nil {
+		if a := cluster.MemberAdversary(lies, id); a != nil {
 			t.member.Adversary = a
 		}
 	}
@@ -154,7 +118,7 @@ func serveMember(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, 
 		Directory: directory, Identity: identity, Table: member.Messages(),
 		Logger: logger, Observer: t.observe, Failed: cancel,
 	}
-	c.Judge(&cfg, n)
+	c.Judge(&cfg, n.config)
 	if cfg.Listener, err = n.listener(ctx); err != nil {
 		return wrong(err)
 	}
@@ -183,7 +147,7 @@ func serveMember(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, 
 	logger.Info("up", "process", id, "of", len(c.Members), "way", g.Way, "address", c.Members[id].Address)
 	state.up.Store(true)
 	go state.watch(ctx)
-	go KeepCertificates(ctx, c, n, h, logger, look)
+	go KeepCertificates(ctx, c, n.config, h, logger, look)
 	if ready != nil {
 		ready()
 	}

@@ -124,7 +124,7 @@ func (t *tally) update() {
 
 // serve opens the address of the metrics. A process of the gossip stores nothing and has nothing to catch up
 // with: it is ready as long as it runs.
-func (t *tally) serve(n *Node, state *health, h *nettcp.Host, logger *slog.Logger) (io.Closer, error) {
+func (t *tally) serve(n *localNode, state *health, h *nettcp.Host, logger *slog.Logger) (io.Closer, error) {
 	mux := http.NewServeMux()
 	for _, path := range questions {
 		mux.HandleFunc("GET "+path, state.answers("ok", state.alive))

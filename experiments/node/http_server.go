@@ -3,8 +3,6 @@
 package node
 
 import (
-	"crypto/ed25519"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -13,6 +11,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
@@ -34,7 +33,7 @@ func (c closers) Close() error {
 }
 
 // open starts a server at an address that the file of the node has under a key.
-func (n *Node) open(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
+func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
 	ln, err := net.Listen("tcp", address)
 	if err != nil && enrol.IsLeaf(protocols.NodeID(n.Node)) {
 		return nil, fmt.Errorf("--listen: %w", err)
@@ -42,7 +41,7 @@ func (n *Node) open(key, address string, mux *http.ServeMux, logger *slog.Logger
 		return nil, n.doc.Errorf(key, "%w", err)
 	}
 	srv := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(FingerprintHeader, n.fingerprint)
+		w.Header().Set(FingerprintHeader, cluster.Fingerprint(n.config))
 		mux.ServeHTTP(w, r)
 	}))
 	srv.ReadHeaderTimeout = 5 * time.Second
@@ -58,20 +57,3 @@ func (n *Node) open(key, address string, mux *http.ServeMux, logger *slog.Logger
 // FingerprintHeader is a header of all answers of a node, and identifies it: another process may listen at the
 // address of a node that is down.
 const FingerprintHeader = "Edgebft-Node"
-
-// fingerprint tells the node of a certificate from all others of any cluster, by its public key. It is
-// "" if the file cannot be read.
-func fingerprint(certificate string) string {
-	x, err := readCertificate(certificate)
-	if err != nil {
-		return ""
-	}
-	key, _ := x.PublicKey.(ed25519.PublicKey)
-	return hex.EncodeToString(key[:min(len(key), 16)])
-}
-
-// Another reports whether an answer with this value of FingerprintHeader comes from another node. Older
-// daemons send no such header.
-func (n *Node) Another(fingerprint string) bool {
-	return fingerprint != "" && n.fingerprint != "" && fingerprint != n.fingerprint
-}

@@ -18,6 +18,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/service/followhost"
@@ -190,13 +191,13 @@ func (s *sharedLedgers) of(c *Cluster) *sharedLedger {
 // newSystem derives the genesis only once per cluster. Each leaf still has its own application.
 func (s *sharedLedgers) newSystem(c *Cluster) (*System, error) {
 	if s == nil {
-		return NewSystem(c, c.scenario)
+		return NewSystem(c, c.Resolved())
 	}
 	l := s.of(c)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.first == nil {
-		x, err := NewSystem(c, c.scenario)
+		x, err := NewSystem(c, c.Resolved())
 		if err == nil {
 			l.first = x
 		}
@@ -204,7 +205,7 @@ func (s *sharedLedgers) newSystem(c *Cluster) (*System, error) {
 	}
 	x, err := NewSystem(c, nil)
 	if err == nil {
-		x.Load, x.unjournaled = l.first.Load, l.first.unjournaled
+		cluster.ShareApplication(x, l.first)
 	}
 	return x, err
 }

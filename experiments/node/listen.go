@@ -17,7 +17,7 @@ import (
 
 // listener opens the address at which a node listens if that is not the one in the file of the
 // cluster; otherwise it returns nil.
-func (n *Node) listener(ctx context.Context) (net.Listener, error) {
+func (n *localNode) listener(ctx context.Context) (net.Listener, error) {
 	if n.Listen == "" {
 		return nil, nil
 	}
@@ -35,7 +35,7 @@ type lookupFunc func(ctx context.Context, network, host string) ([]netip.Addr, e
 
 // avoidLoopback makes a node listen on all interfaces if its host name resolves to a loopback address while other
 // members are remote. Debian maps a machine's own name to 127.0.1.1. Explicit listen addresses are not changed.
-func (n *Node) avoidLoopback(ctx context.Context, c *Cluster, lookup lookupFunc, logger *slog.Logger) {
+func (n *localNode) avoidLoopback(ctx context.Context, c *Cluster, lookup lookupFunc, logger *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	address := func(id int) string {

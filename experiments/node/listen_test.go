@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -25,12 +26,10 @@ func TestAvoidLoopback(t *testing.T) {
 		{"a real address", "192.0.2.1", "192.0.2.2", "", "pi1:7001", [2]string{}},
 		{"all on this machine", "127.0.1.1", "127.0.1.2", "", "pi1:7001", [2]string{}},
 	} {
-		cluster := &Cluster{
-			Replicas: []Replica{{Address: "pi1:7000"}, {Address: "pi2:7000"}},
-			links:    []epoch.Link{{Record: epoch.Record{Members: []epoch.Member{{ID: 0}, {ID: 1}}}}},
-		}
-		n := &Node{Listen: c.listen, Metrics: c.metrics}
-		n.avoidLoopback(t.Context(), cluster, func(_ context.Context, _, host string) ([]netip.Addr, error) {
+		files := &Cluster{Replicas: []Replica{{Address: "pi1:7000"}, {Address: "pi2:7000"}}}
+		cluster.AdoptEpochs(files, []epoch.Link{{Record: epoch.Record{Members: []epoch.Member{{ID: 0}, {ID: 1}}}}})
+		n := &localNode{config: &Node{Listen: c.listen, Metrics: c.metrics}}
+		n.avoidLoopback(t.Context(), files, func(_ context.Context, _, host string) ([]netip.Addr, error) {
 			address, err := netip.ParseAddr(map[string]string{"pi1": c.own, "pi2": c.peer}[host])
 			return []netip.Addr{address}, err
 		}, slog.New(slog.DiscardHandler))

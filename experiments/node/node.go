@@ -5,153 +5,22 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
-	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
-
-// chain is the chain id of ledgers that follow from a scenario.
-const chain = 7
-
-// System is the system that a cluster runs, from its files.
-type System struct {
-	Directory *nettcp.Directory
-	Entry     *protocols.Entry
-	Table     *protocols.MessageTable
-	// Load has the application, its agents and the loads of its clients.
-	Load *workloads.Workload
-
-	cluster     *Cluster
-	hook        *hook
-	unjournaled *workloads.Workload          // nil if the first epoch has no journal
-	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
-	logOnly     bool                         // ignore later epochs, which would replace the state in the log
-
-	unfollowable error // why the cluster cannot have followers, or nil
-}
-
-// hook is who is told of epochs.
-type hook struct {
-	entered func(r *epoch.Record, links []epoch.Link)
-
-	mu     sync.Mutex
-	record *epoch.Record
-	links  []epoch.Link
-}
-
-func (h *hook) enter(r *epoch.Record, links []epoch.Link) {
-	h.mu.Lock()
-	if r.Epoch > h.record.Epoch {
-		h.record, h.links = r, slices.Clip(links)
-	}
-	h.mu.Unlock()
-	if h.entered != nil {
-		h.entered(r, links)
-	}
-}
-
-// Epoch returns the last epoch that a node of this process has proof of, and that proof.
-func (x *System) Epoch() (*epoch.Record, []epoch.Link) {
-	x.hook.mu.Lock()
-	defer x.hook.mu.Unlock()
-	return x.hook.record, x.hook.links
-}
-
-// Follow has a function told of the epochs that a node of this process knows of, by its lane. It is called before the nodes start.
-func (x *System) Follow(entered func(r *epoch.Record, links []epoch.Link)) { x.hook.entered = entered }
-
-// NewSystem builds the application and its clients for a scenario that agrees with the
-// cluster on everything but the load. With a nil scenario the system runs only protocol clients: its Load is empty, and
-// the program need not contain the application.
-func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) {
-	return newSystem(c, s, cmp.Or(s, c.scenario).Entry())
-}
-
-func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, error) {
-	x := &System{cluster: c, hook: &hook{record: new(epoch.Record)}}
-	if c.founders > 0 {
-		x.hook.record = c.Founding()
-	}
-	var err error
-	if x.Directory, err = c.Directory(); err != nil {
-		return nil, err
-	}
-	if x.Entry, err = c.changing(e, epoch.Options{Known: x.knownLinks(), Entered: x.hook.enter, Prepare: x.prepare, Application: x.applicationAt, Migrate: x.removeJournal}); err != nil {
-		return nil, err
-	}
-	if x.Entry.Hosts&protocols.OnTCP == 0 {
-		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols shows which protocols do", e.Name)
-	}
-	if s == nil {
-		x.Load = new(workloads.Workload)
-		table := x.Entry.Messages()
-		if app, err := c.scenario.Application(); err == nil { // only built-in applications add message types
-			table = app.Table(x.Entry, c.scenario.Gateways != nil)
-		}
-		x.setTable(table)
-		return x, nil
-	}
-	app, err := s.Application()
-	if err != nil {
-		return nil, err
-	}
-	x.setTable(app.Table(x.Entry, s.Gateways != nil))
-	if c.founding != nil {
-		return x, x.founded(c, s)
-	}
-	x.Load, err = workloads.New(s.Spec(), workloads.Env{
-		Scheme: auth.RealApp(), Chain: chain, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
-		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
-		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.present,
-		Cofactored: c.WorkloadSignatures == string(auth.Batch), Rules: uint8(c.WorkloadRules),
-	})
-	return x, err
-}
-
-// Config returns the configuration of a node.
-func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.Config {
-	return &protocols.Config{
-		Cluster: x.Directory.Cluster, Self: self, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N),
-		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.readers(),
-		Keepers: x.cluster.keepers(), Inherited: x.cluster.inherited(),
-	}
-}
-
-// storageGenesis identifies the initial state in the data of a replica.
-func (x *System) storageGenesis() protocols.Digest {
-	c, genesis := x.cluster, x.Load.NewApplication().Root()
-	if c.founding != nil {
-		genesis = c.founding.Hash()
-	} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
-		genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
-	}
-	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // with the other digest, logged votes would not match their batches
-		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
-	}
-	return c.Restored.genesis(genesis)
-}
-
-// Stopping is how long a node may take to stop.
-const Stopping = 10 * time.Second
 
 // Serve runs a replica, a follower, a gateway or a gossip process until ctx is done. Its file sets the logger's level.
 // ready, if not nil, is called when it is up. Serve closes everything that it opened, also after an error, so
@@ -163,7 +32,7 @@ func Serve(ctx context.Context, path string, catalog *scenario.Catalog, logger *
 // serve is Serve with the daemon's flags, and a channel whose values make the process look at its
 // certificates at once.
 func serve(ctx context.Context, path string, flags launch, catalog *scenario.Catalog, logger *slog.Logger, level *slog.LevelVar, ready func(), look <-chan os.Signal) error {
-	n, err := LoadNode(path)
+	n, err := loadLocalNode(path)
 	if err != nil {
 		return wrong(err)
 	}
@@ -178,11 +47,11 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 		return wrong(err)
 	}
 	if lies := flags.adversaries; lies != "" || len(c.Gateways) > 0 {
-		if !lab {
+		if !cluster.Lab {
 			return wrong(errNoLab)
 		}
 		if lies != "" {
-			if n.adversaries, err = c.readAdversaries(lies, catalog, logger); err != nil {
+			if n.adversaries, err = readAdversaries(c, lies, catalog, logger); err != nil {
 				return wrong(err)
 			}
 		}
@@ -199,7 +68,7 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 	return serveReplica(ctx, n, c, logger, ready, look)
 }
 
-func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
+func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Logger, ready func(), look <-chan os.Signal) (err error) {
 	id := protocols.NodeID(n.Node)
 	if int(id) >= len(c.Replicas) {
 		return wrong(n.doc.Errorf("node", "%d is not a replica of %s, which has 0 to %d; clients are run by edgebft load", id, n.file(n.Cluster), len(c.Replicas)-1))
@@ -209,7 +78,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	if err := c.ReadEpochs(saved); err != nil {
 		return wrong(err)
 	}
-	if err := n.turnKey(c.Replicas[id].TLS); err != nil {
+	if err := cluster.RotateKey(n.config, c.Replicas[id].TLS); err != nil {
 		return wrong(err)
 	}
 	identity, err := n.Identity()
@@ -234,21 +103,21 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	m.size.Store(size(c.Record()))
 	var h *nettcp.Host
 	var control *Control
-	began, file := len(c.links), &epochsFile{path: saved}
+	began, file := len(cluster.Links(c)), &cluster.EpochStore{Path: saved}
 	x.Follow(func(r *epoch.Record, links []epoch.Link) {
 		m.size.Store(size(r))
 		if len(links) <= began { // it goes through what is known
 			return
 		}
 		logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "f", r.F, "cluster_version", r.Version)
-		if err := errors.Join(h.SetClients(c.clientsAt(r)), control.enter(r)); err != nil {
+		if err := errors.Join(h.SetClients(cluster.ClientsAt(c, r)), cluster.ShapeRelayPaths(control, r)); err != nil {
 			logger.Error("cannot apply the client identities of this epoch", "error", err)
 		}
 		if size(r).removed {
 			logger.Warn("this replica was removed from the cluster; stop it and delete its files", "epoch", r.Epoch)
 		}
 		if n.Storage() != nil {
-			if err := file.save(links); err != nil {
+			if err := file.Save(links); err != nil {
 				logger.Warn("cannot save the cluster membership; it will be fetched from peers at the next start", "error", err)
 			}
 		}
@@ -269,23 +138,23 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 			}
 		},
 	}
-	c.Judge(&cfg, n)
-	cfg.Epochs = &epochExchange{x, func(links []epoch.Link) {
-		x.exchanged.Store(&links)
+	c.Judge(&cfg, n.config)
+	cfg.Epochs = cluster.NewEpochExchange(x, func(links []epoch.Link) {
+		cluster.OfferEpochs(x, links)
 		// With a quorum, the replica ends its epoch in the usual way and keeps its state.
-		if h.Connected() < m.size.Load().quorum-1 && n.Storage() != nil && file.save(links) == nil {
+		if h.Connected() < m.size.Load().quorum-1 && n.Storage() != nil && file.Save(links) == nil {
 			cancel(errMissedEpochs)
 		}
-	}}
+	})
 	if err := c.IgnoredAddress(); err != nil {
 		logger.Warn("an edited address is ignored", "reason", err)
 	}
-	if cfg.Sums, err = c.sums(s, id, identity.Seed); err != nil {
+	if cfg.Sums, err = cluster.AggregateKeys(c, s, id, identity.Seed); err != nil {
 		return wrong(err)
 	}
 	if cfg.Storage != nil {
 		m.about.data = cfg.Storage.Dir
-		cfg.Storage.Genesis = x.storageGenesis()
+		cfg.Storage.Genesis = cluster.StorageGenesis(x)
 	}
 	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)
 	if cfg.Listener, err = n.listener(ctx); err != nil {
@@ -306,7 +175,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	}); err != nil {
 		return wrong(err)
 	}
-	beside, err := x.agentsOf(id, identity.Seed)
+	beside, err := cluster.AgentsOf(x, id, identity.Seed)
 	if err != nil {
 		return wrong(err)
 	}
@@ -342,7 +211,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 	}
 	state.up.Store(true)
 	go state.watch(ctx)
-	go KeepCertificates(ctx, c, n, h, logger, look)
+	go KeepCertificates(ctx, c, n.config, h, logger, look)
 	if ready != nil {
 		ready()
 	}
@@ -354,7 +223,7 @@ func serveReplica(ctx context.Context, n *Node, c *Cluster, logger *slog.Logger,
 }
 
 // serve opens the addresses of metrics and profiler, and adds them to what is open.
-func (n *Node) serve(x *System, m *metrics, state *health, h *nettcp.Host, logger *slog.Logger, open *closers) error {
+func (n *localNode) serve(x *System, m *metrics, state *health, h *nettcp.Host, logger *slog.Logger, open *closers) error {
 	if n.Metrics != "" {
 		mux := http.NewServeMux()
 		mux.HandleFunc("GET /metrics", m.serve)
@@ -363,7 +232,7 @@ func (n *Node) serve(x *System, m *metrics, state *health, h *nettcp.Host, logge
 		mux.HandleFunc("GET /status", m.status)
 		mux.HandleFunc("GET /counters", m.serveCounters)
 		mux.HandleFunc("GET /order", m.witness.serveOrder)
-		mux.HandleFunc("GET /epochs", x.serveEpochs)
+		mux.HandleFunc("GET /epochs", epochsHandler(x))
 		serveCertificates(mux, h)
 		m.source.register(mux)
 		site, err := n.open("metrics", cmp.Or(n.MetricsListen, n.Metrics), mux, logger)
@@ -375,7 +244,7 @@ func (n *Node) serve(x *System, m *metrics, state *health, h *nettcp.Host, logge
 	return n.serveProfiler(logger, open)
 }
 
-func (n *Node) serveProfiler(logger *slog.Logger, open *closers) error {
+func (n *localNode) serveProfiler(logger *slog.Logger, open *closers) error {
 	if n.Pprof != "" {
 		host, _, err := net.SplitHostPort(n.Pprof)
 		if ip := net.ParseIP(host); err != nil || host != "localhost" && (ip == nil || !ip.IsLoopback()) {

@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/evidence"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
@@ -56,14 +57,15 @@ type sourceAgent struct {
 // add adds the agent to a replica's host. It sends nothing until the cluster has relays.
 func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID) (err error) {
 	x := a.system
-	if x.unfollowable != nil {
+	if cluster.CheckFollowable(x) != nil {
 		return nil
 	}
-	if a.config, err = x.cluster.relayConfig(); err != nil {
+	if a.config, err = relayConfig(cluster.Of(x)); err != nil {
 		return err
 	}
 	cfg := follow.Config{
-		Ledger: x.Following(), Reader: true, Beside: replica, Known: x.longestChain, Retain: relayRetention,
+		Ledger: x.Following(), Reader: true, Beside: replica, Retain: relayRetention,
+		Known:   func() []epoch.Link { return cluster.LongestChain(x) },
 		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.links = links },
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
 			a.logger.Debug("certified", "height", c.Applied, "root", hex.EncodeToString(c.Root[:]), "pieces", len(pieces))
@@ -122,14 +124,14 @@ func (a *sourceAgent) onConviction(c relay.Conviction) {
 
 // evidence returns the files for edgebft evidence, with the keys of the conviction's epoch.
 func (a *sourceAgent) evidence(c *relay.Conviction) ([]evidence.File, error) {
-	if known := a.system.longestChain(); len(known) > len(a.links) {
+	if known := cluster.LongestChain(a.system); len(known) > len(a.links) {
 		a.links = known
 	}
-	record, keys := a.system.cluster.recordOf(c.RecordEpoch, a.links), map[protocols.NodeID]protocols.Digest{}
+	record, keys := cluster.RecordOf(cluster.Of(a.system), c.RecordEpoch, a.links), map[protocols.NodeID]protocols.Digest{}
 	for _, m := range record.Members {
 		keys[enrol.AgentID(m.ID)] = m.Verify
 	}
-	for _, r := range a.system.cluster.Followers(record).Relays {
+	for _, r := range cluster.Of(a.system).Followers(record).Relays {
 		keys[enrol.RelayID(r.Slot)] = r.Verify
 	}
 	return evidence.Files(&a.config.Gossip, a.config.Cluster, relay.Path, c.Epochs, []*pag.Verdict{c.Verdict},
@@ -172,8 +174,8 @@ func (a *sourceAgent) metrics(x exposition) {
 	if a == nil {
 		return
 	}
-	record, _ := a.system.latest()
-	if enrolled := len(a.system.cluster.Followers(record).Relays); enrolled > 0 {
+	record, _ := cluster.LatestEpoch(a.system)
+	if enrolled := len(cluster.Of(a.system).Followers(record).Relays); enrolled > 0 {
 		r := a.report()
 		if !r.Active {
 			r.Members = nil

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/edgebft/edgebft/experiments/internal/byzantine"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster/byzantine"
 	"github.com/edgebft/edgebft/protocols"
 )
 

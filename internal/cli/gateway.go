@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/httpgateway"
 )
 
@@ -48,7 +49,7 @@ process at a time; "edgebft cluster identity add" creates more. Addresses other 
 		if err := level.UnmarshalText([]byte(*levelName)); err != nil {
 			return usageError{fmt.Errorf("--log: %w", err)}
 		}
-		o.Identity, o.Own = append(args, identity)[0], c.own
+		o.Identity, o.Own = append(args, identity)[0], (*registry.Own)(c.own)
 		o.Logger = slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: level}))
 		o.OnReady = func(url string) {
 			_ = c.result(fields{"url": url}, "listening on %s\n", url)

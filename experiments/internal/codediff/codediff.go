@@ -27,17 +27,18 @@ import (
 
 const module = "github.com/edgebft/edgebft"
 
-// These two packages import what a scenario may choose from. Only what it did choose matters.
+// These packages import what a scenario may choose from. Only what it did choose matters.
 const (
-	registry = "experiments/catalog"
-	runner   = "experiments/internal/runner"
+	publicRegistry = "experiments/catalog"
+	registry       = "internal/cluster/registry"
+	runner         = "experiments/internal/runner"
 )
 
 // modes are the packages that run cells of each mode.
 var modes = map[string]string{scenario.Sim: "experiments/run", scenario.Local: "experiments/deploy", scenario.Cluster: "experiments/remote"}
 
 // common are the packages that every result depends on: those that run a cell and judge its result.
-var common = []string{registry, runner, "experiments/sweep"}
+var common = []string{publicRegistry, registry, runner, "experiments/sweep"}
 
 // Checker compares results with the present program. It may be used concurrently.
 type Checker struct {
@@ -187,7 +188,7 @@ func (x *Checker) needed(m *store.Manifest) map[string]bool {
 		}
 	}
 	if len(s.Compose) > 0 { // instances may hold any protocol
-		roots = append(roots, x.imports[registry]...)
+		roots = slices.Concat(roots, x.imports[publicRegistry], x.imports[registry])
 	}
 	needed := map[string]bool{}
 	for len(roots) > 0 {
@@ -196,7 +197,7 @@ func (x *Checker) needed(m *store.Manifest) map[string]bool {
 		if needed[p] {
 			continue
 		}
-		if needed[p] = true; p != registry && p != runner {
+		if needed[p] = true; p != publicRegistry && p != registry && p != runner {
 			roots = append(roots, x.imports[p]...)
 		}
 	}

@@ -24,12 +24,13 @@ var source = map[string]string{
 	"go.mod":                                "module " + module + "\n",
 	"README.md":                             "a",
 	"edgebft.go":                            "package edgebft\n",
-	"experiments/catalog/catalog.go":        `import (` + "\n\t\"" + module + "/protocols/pbft\"\n\tx \"" + module + "/xpaxos\"\n\t\"" + module + "/rbft\"\n\t\"" + module + "/abstract\"\n)",
+	"experiments/catalog/catalog.go":        "import \"" + module + "/internal/cluster/registry\"\n",
+	"internal/cluster/registry/registry.go": `import (` + "\n\t\"" + module + "/protocols/pbft\"\n\tx \"" + module + "/xpaxos\"\n\t\"" + module + "/rbft\"\n\t\"" + module + "/abstract\"\n)",
 	"experiments/internal/runner/runner.go": "import \"" + module + "/experiments/run\"\nimport \"" + module + "/experiments/deploy\"\n",
 	"experiments/sweep/sweep.go":            "package sweep\n",
 	"experiments/run/run.go":                "import \"" + module + "/netsim\"\nimport \"" + module + "/experiments/catalog\"\n",
 	"experiments/run/run_test.go":           "import \"" + module + "/rbft\"\n",
-	"experiments/deploy/deploy.go":          "import \"" + module + "/nettcp\"\n",
+	"experiments/deploy/deploy.go":          "import \"" + module + "/nettcp\"\nimport \"" + module + "/internal/cluster/registry\"\n",
 	"experiments/figure/figure.go":          "package figure\n",
 	"netsim/sim.go":                         "const path = \"" + module + "/rbft\"\n",
 	"netsim/data/lan.yaml":                  "a",
@@ -92,6 +93,7 @@ func TestSame(t *testing.T) {
 		{"netsim/sim.go", "pbft rbft xpaxos aliph composed"},
 		{"netsim/data/lan.yaml", "pbft rbft xpaxos aliph composed"},
 		{"experiments/catalog/catalog.go", "pbft rbft xpaxos aliph composed real"},
+		{"internal/cluster/registry/registry.go", "pbft rbft xpaxos aliph composed real"},
 		{"go.mod", "pbft rbft xpaxos aliph composed real"},
 	} {
 		write(x.file, source[x.file]+"// changed\n")

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
-	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -31,7 +31,7 @@ const (
 
 // Conn is a connection to a cluster. It is safe for concurrent use.
 type Conn struct {
-	system *node.System
+	system *cluster.System
 	host   *nettcp.Host
 	pool   *Pool
 	close  func() error
@@ -42,17 +42,17 @@ func Dial(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, i
 
 // dial is Dial, except that the clients of the given requests continue with the timestamps of these requests.
 func dial(ctx context.Context, id *Identity, resend []Request) (_ *Conn, err error) {
-	x, err := NewSystem(id.cluster, nil, id.node, id.logger, nil)
+	x, err := cluster.NewClientSystem(id.cluster, nil, id.node, id.logger, nil)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	host, err := NewHost(id.cluster, x, id.node, nettcp.Config{Logger: id.logger, Epochs: x.EpochExchange()})
+	host, err := cluster.NewClientHost(id.cluster, x, id.node, nettcp.Config{Logger: id.logger, Epochs: x.EpochExchange()})
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	first := protocols.NodeID(id.grant.First)
-	control, err := node.OpenControl(id.cluster, host, first, id.Dir, id.logger)
-	if errors.Is(err, node.ErrRunning) {
+	control, err := cluster.OpenControl(id.cluster, host, first, id.Dir, id.logger)
+	if errors.Is(err, cluster.ErrRunning) {
 		return nil, id.InUse()
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot use the identity %s, whose directory must be writable: %w", id.Dir, err)
@@ -60,7 +60,7 @@ func dial(ctx context.Context, id *Identity, resend []Request) (_ *Conn, err err
 	running, stop := context.WithCancel(context.Background())
 	c := &Conn{system: x, host: host, close: sync.OnceValue(func() error {
 		stop()
-		ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
+		ctx, cancel := context.WithTimeout(context.Background(), cluster.Stopping)
 		defer cancel()
 		return errors.Join(host.Stop(ctx), control.Close())
 	})}
@@ -89,7 +89,7 @@ func dial(ctx context.Context, id *Identity, resend []Request) (_ *Conn, err err
 	} else if err != nil {
 		return nil, err
 	}
-	go node.KeepCertificates(running, id.cluster, id.node, host, id.logger, nil)
+	go cluster.KeepCertificates(running, id.cluster, id.node, host, id.logger, nil)
 	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}
@@ -115,7 +115,7 @@ func (c *Conn) connect(ctx context.Context) error {
 
 func (c *Conn) replicas() (connected, quorum, members int) {
 	r, _ := c.system.Epoch()
-	return c.host.ConnectedOf(r.Group()), node.Quorum(c.system.Entry, len(r.Members), int(r.F)), len(r.Members)
+	return c.host.ConnectedOf(r.Group()), c.system.Entry.QuorumSize(len(r.Members), int(r.F)), len(r.Members)
 }
 
 // Ready reports whether a quorum of the current members is connected.

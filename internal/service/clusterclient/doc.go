@@ -5,5 +5,5 @@
 // stores [Session.Next] before it invokes, and calls [Resend] after the restart.
 //
 // Package client and the HTTP gateway use all of this. The load generator and the portal, which run their own kinds of
-// nodes, use the parts [NewSystem], [NewHost] and [AddPool].
+// nodes, create their hosts with package cluster; the portal then calls [AddPool].
 package clusterclient

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/edgebft/edgebft/experiments/catalog"
-	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
@@ -20,14 +20,14 @@ type Identity struct {
 	// Dir is the directory of the identity.
 	Dir string
 
-	node    *node.Node
-	cluster *node.Cluster
-	grant   node.Grant
+	node    *cluster.Node
+	cluster *cluster.Cluster
+	grant   cluster.Grant
 	logger  *slog.Logger
 }
 
 // LoadIdentity reads a directory clients-N, or the node file in it. own adds protocols and may be nil.
-func LoadIdentity(path string, own *catalog.Own, logger *slog.Logger) (*Identity, error) {
+func LoadIdentity(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
 	if err := own.Check(); err != nil {
 		return nil, err
 	}
@@ -36,38 +36,38 @@ func LoadIdentity(path string, own *catalog.Own, logger *slog.Logger) (*Identity
 		return nil, err
 	}
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		path = filepath.Join(path, node.NodeFile)
+		path = filepath.Join(path, cluster.NodeFile)
 	}
 	id := &Identity{Dir: filepath.Dir(path), logger: logger}
-	if id.node, err = node.LoadNode(path); err != nil {
-		return nil, fmt.Errorf("%w; an identity is a directory such as CLUSTER/clients-0, or its %s", err, node.NodeFile)
+	if id.node, err = cluster.LoadNode(path); err != nil {
+		return nil, fmt.Errorf("%w; an identity is a directory such as CLUSTER/clients-0, or its %s", err, cluster.NodeFile)
 	}
 	file := id.node.Cluster
 	if !filepath.IsAbs(file) {
 		file = filepath.Join(id.Dir, file)
 	}
-	names := node.CatalogOf(own)
+	names := cluster.Catalog(own.Registry(), own)
 	names.Apps = nil // accept any application
-	if id.cluster, err = node.LoadCluster(file, names); err != nil {
+	if id.cluster, err = cluster.LoadCluster(file, names); err != nil {
 		if at, ok := errors.AsType[*strict.Error](err); ok && at.Path == "protocol" {
 			err = fmt.Errorf("%w; for a protocol of another module, use that module's program or client.WithProtocols", err)
 		}
 		return nil, err
 	}
-	if err := id.cluster.ReadEpochs(filepath.Join(id.Dir, node.EpochsFile)); err != nil {
+	if err := id.cluster.ReadEpochs(filepath.Join(id.Dir, cluster.EpochsFile)); err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(id.cluster.Clients, func(g node.Grant) bool { return g.First == id.node.Node })
+	i := slices.IndexFunc(id.cluster.Clients, func(g cluster.Grant) bool { return g.First == id.node.Node })
 	if i < 0 {
 		return nil, fmt.Errorf("%s is not a clients-N identity of this cluster, or %s is out of date; %s",
-			id.Dir, id.cluster.Path(node.EpochsFile), id.howToAdd())
+			id.Dir, id.cluster.Path(cluster.EpochsFile), id.howToAdd())
 	}
 	id.grant = id.cluster.Clients[i]
 	return id, nil
 }
 
 // Owner returns the cluster id and the first client id, which together scope request timestamps.
-func (id *Identity) Owner() (cluster, first int64) { return id.cluster.ID, id.grant.First }
+func (id *Identity) Owner() (clusterID, first int64) { return id.cluster.ID, id.grant.First }
 
 func (id *Identity) howToAdd() string {
 	return fmt.Sprintf("to create an identity, run: edgebft cluster identity add %s clients-%d",

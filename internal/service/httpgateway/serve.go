@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/bbolt"
 	"golang.org/x/net/netutil"
 
-	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 )
@@ -34,7 +34,7 @@ type Options struct {
 	Timeout, KeyRetention               time.Duration
 	MaxRequests, KeyStoreMiB            int
 
-	Own    *catalog.Own
+	Own    *registry.Own
 	Logger *slog.Logger
 	// OnReady is called when the gateway accepts requests.
 	OnReady func(url string)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -30,11 +30,11 @@ type ClockConfig struct {
 // Clock makes ledger time advance while nobody else does, until ctx ends. It has the client ids of a portal, of which it needs one.
 func Clock(ctx context.Context, c ClockConfig) error {
 	s := c.Cluster.Resolved()
-	x, err := clusterclient.NewSystem(c.Cluster, s, c.Node, c.Logger, nil)
+	x, err := cluster.NewClientSystem(c.Cluster, s, c.Node, c.Logger, nil)
 	if err != nil {
 		return err
 	}
-	host, err := clusterclient.NewHost(c.Cluster, x, c.Node, nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()})
+	host, err := cluster.NewClientHost(c.Cluster, x, c.Node, nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()})
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
@@ -65,7 +66,7 @@ var ErrCertified = errors.New("the validators have enabled certified blocks")
 // New makes the connection; Start opens it.
 func New(c Config) (*Link, error) {
 	s := c.Cluster.Resolved()
-	x, err := clusterclient.NewSystem(c.Cluster, s, c.Node, c.Logger, func(r *epoch.Record) {
+	x, err := cluster.NewClientSystem(c.Cluster, s, c.Node, c.Logger, func(r *epoch.Record) {
 		if c.Cluster.CertifiesBlocks(r) && !c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
 			c.Failed(ErrCertified)
 		}
@@ -83,7 +84,7 @@ func New(c Config) (*Link, error) {
 		return l, l.throughFollower(&c)
 	}
 	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()}
-	if l.host, err = clusterclient.NewHost(c.Cluster, x, c.Node, cfg); err != nil {
+	if l.host, err = cluster.NewClientHost(c.Cluster, x, c.Node, cfg); err != nil {
 		return nil, err
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
@@ -77,7 +77,7 @@ func (l *Link) throughFollower(c *Config) error {
 	}
 	l.uplink, l.invoke, u.follower = u, u.invoke, follow.New(cfg)
 	host := nettcp.Config{Logger: c.Logger, Follower: &nettcp.Follower{Leaf: true}}
-	if l.host, err = clusterclient.NewHost(c.Cluster, l.system, c.Node, host); err != nil {
+	if l.host, err = cluster.NewClientHost(c.Cluster, l.system, c.Node, host); err != nil {
 		return err
 	}
 	return l.addFollower(u.follower)

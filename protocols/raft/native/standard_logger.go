@@ -9,7 +9,7 @@ import (
 )
 
 // raft-wal depends on capnslog, which redirects the standard logger when it is initialized. That would reformat the
-// log and slog output of every program that imports edgebft or its client, so init restores the defaults. It keeps a
+// log and slog output of every program that imports edgebft, so init restores the defaults. It keeps a
 // writer that the program has set in the meantime.
 func init() {
 	if fmt.Sprintf("%T", log.Writer()) == "capnslog.packageWriter" {

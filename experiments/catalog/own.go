@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package catalog
+
+import (
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/cluster/registry"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// Own holds the protocols, instances, applications and topologies that a program adds to the built-in ones. A nil Own
+// adds nothing. The other methods may panic if Check returns an error.
+type Own struct {
+	// Protocols need names that no built-in protocol has, except that quorum, chain and zlight may be replaced.
+	Protocols []protocols.Entry
+	// Instances can be used in compositions.
+	Instances []abstract.Kind
+	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
+	Applications []workloads.App
+	// Topologies are files in the format of package netsim/topology, known by the names in them.
+	Topologies [][]byte
+}
+
+// Empty reports whether the program adds nothing.
+func (o *Own) Empty() bool { return (*registry.Own)(o).Empty() }
+
+// Program returns the name of the running program, or "" if it adds nothing.
+func (o *Own) Program() string { return (*registry.Own)(o).Program() }
+
+// Registry returns the built-in protocols and the program's own.
+func (o *Own) Registry() *protocols.Registry { return o.newRegistry(registry.Entries()) }
+
+// WithMistakes is Registry plus the protocol variants with an injected bug.
+func (o *Own) WithMistakes() *protocols.Registry { return o.newRegistry(registry.WithMistakes()) }
+
+func (o *Own) newRegistry(builtin []protocols.Entry) *protocols.Registry {
+	addNativeReplicas(builtin)
+	return protocols.NewRegistry((*registry.Own)(o).Join(builtin)...)
+}
+
+// Named is a topology of the program, with its source text.
+type Named = registry.Named
+
+// Named returns the program's own topologies.
+func (o *Own) Named() []Named { return (*registry.Own)(o).Named() }
+
+// Check rejects duplicate or malformed names and incomplete definitions.
+func (o *Own) Check() error { return (*registry.Own)(o).Check() }

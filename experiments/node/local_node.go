@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// config renames Node for embedding, where the type's name would hide its field Node.
+type config = Node
+
+// localNode is the node that the daemon runs: its node.yaml and the settings from the command line.
+type localNode struct {
+	*config
+	dir         string           // contains node.yaml
+	doc         *strict.Document // for errors that name a key and its line
+	launch      launch
+	adversaries *scenario.Scenario // from the flag Adversaries; nil without the flag
+}
+
+func loadLocalNode(path string) (*localNode, error) {
+	n, err := LoadNode(path)
+	if err != nil {
+		return nil, err
+	}
+	return &localNode{config: n, dir: cluster.NodeDir(n), doc: cluster.NodeDocument(n)}, nil
+}
+
+// file resolves a path from node.yaml.
+func (n *localNode) file(name string) string { return cluster.NodePath(n.config, name) }

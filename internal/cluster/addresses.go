@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// AddressesFile overrides the addresses of replicas in all other files and in the epoch records. Replicas are
+// identified by their keys, so a change of address needs no consensus, and works while the cluster is down.
+const AddressesFile = "addresses.yaml"
+
+type addressesText struct {
+	Schema   int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
+	Revision int    `key:"revision" min:"0" doc:"number of changes so far; cluster deploy never installs a lower one"`
+	Replicas []move `key:"replicas" doc:"replicas that have moved"`
+}
+
+type move struct {
+	Replica int    `key:"replica" min:"0" doc:"replica id"`
+	Address string `key:"address" doc:"address at which other nodes reach it, host:port"`
+}
+
+func (c *Cluster) loadAddresses() (text addressesText, err error) {
+	if _, err := os.Stat(c.Path(AddressesFile)); errors.Is(err, fs.ErrNotExist) {
+		return text, nil
+	}
+	doc, err := strict.Read(c.Path(AddressesFile))
+	if err != nil {
+		return text, err
+	}
+	text.Schema = 1
+	if err := doc.Decode(&text); err != nil {
+		return text, err
+	}
+	for i, m := range text.Replicas {
+		if _, _, err := net.SplitHostPort(m.Address); err != nil {
+			return text, doc.Errorf(fmt.Sprintf("replicas[%d]", i), "%q is not a valid address; write host:port", m.Address)
+		}
+	}
+	return text, nil
+}
+
+func (c *Cluster) readAddresses() error {
+	text, err := c.loadAddresses()
+	c.moved, c.moves = text.Replicas, text.Revision
+	c.applyAddresses()
+	return err
+}
+
+func (c *Cluster) applyAddresses() {
+	for _, m := range c.moved {
+		if m.Replica < len(c.Replicas) {
+			c.Replicas[m.Replica].Address = m.Address
+		}
+	}
+}
+
+// movedTo reads the file again, so that running processes follow a move. It returns "" for a replica that has not
+// moved.
+func (c *Cluster) movedTo(replica protocols.NodeID) string {
+	text, err := c.loadAddresses()
+	moved := text.Replicas
+	if err != nil {
+		moved = c.moved
+	}
+	if i := slices.IndexFunc(moved, func(m move) bool { return m.Replica == int(replica) }); i >= 0 {
+		return moved[i].Address
+	}
+	return ""
+}
+
+// SaveAddresses records the current addresses of some replicas in AddressesFile.
+func (c *Cluster) SaveAddresses(ids []int) error {
+	c.moved = slices.DeleteFunc(slices.Clone(c.moved), func(m move) bool { return slices.Contains(ids, m.Replica) })
+	for _, id := range ids {
+		c.moved = append(c.moved, move{id, c.Replicas[id].Address})
+	}
+	slices.SortFunc(c.moved, func(a, b move) int { return a.Replica - b.Replica })
+	c.moves++
+	text := fmt.Sprintf("schema: 1\nrevision: %d\nreplicas:\n", c.moves)
+	for _, m := range c.moved {
+		text += fmt.Sprintf("  - {replica: %d, address: %q}\n", m.Replica, m.Address)
+	}
+	return publish(c.Path(AddressesFile), text)
+}
+
+// AddressesRevision returns the revision of AddressesFile, or 0 without one.
+func (c *Cluster) AddressesRevision() int { return c.moves }
+
+// IgnoredAddress returns an error if the address of a member was edited in the cluster file, which counts only until
+// the first reconfiguration.
+func (c *Cluster) IgnoredAddress() error {
+	for _, id := range c.Present() {
+		if id < len(c.initial) && c.initial[id].Address != c.Replicas[id].Address && !slices.ContainsFunc(c.moved, func(m move) bool { return m.Replica == id }) {
+			return fmt.Errorf("%s has %s for replica %d, but the members have agreed on %s; change addresses with edgebft cluster member move",
+				ClusterFile, c.initial[id].Address, id, c.Replicas[id].Address)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster/byzantine"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// Files of a cluster with adversaries.
+const (
+	// AdversariesFile is the scenario for the daemon's flag --adversaries.
+	AdversariesFile = "adversaries.yaml"
+	// LoadFile contains the start time of the load, in ns since 1970. Adversaries do not attack until it exists, and
+	// their schedules are relative to that time.
+	LoadFile = "load-start"
+)
+
+// Liars are the adversaries of a run on real processes. A nil value has none.
+type Liars struct {
+	roles map[protocols.NodeID]*byzantine.Role
+	c     *Cluster
+	began atomic.Int64 // start time of the load; 0 until LoadFile has been read
+}
+
+// Liars returns the adversaries of a scenario for the nodes of this system.
+func (x *System) Liars(s *scenario.Scenario) (*Liars, error) {
+	return NewLiars(x.cluster, s, x.Table, x.Load.Agents)
+}
+
+// LiarsOf returns the adversaries of a scenario, for callers that only need to look up which nodes are Byzantine.
+func (c *Cluster) LiarsOf(s *scenario.Scenario) (*Liars, error) { return NewLiars(c, s, nil, nil) }
+
+// NewLiars returns the adversaries of a scenario for a process with the given message types and agents.
+func NewLiars(c *Cluster, s *scenario.Scenario, table *protocols.MessageTable, agents []workloads.Agent) (*Liars, error) {
+	roles, err := byzantine.For(s, s.Entry(), table).Roles(s, func(replica protocols.NodeID) []protocols.NodeID {
+		return append(workloads.Beside(agents, replica), s.GatewaysBeside(replica)...)
+	})
+	l := &Liars{c: c, roles: make(map[protocols.NodeID]*byzantine.Role)}
+	for i, r := range roles {
+		if r.Attack.Copies > 1 {
+			return nil, fmt.Errorf("attack %s runs several endpoints with one identity, which real processes do not support", r.Attack.Name)
+		}
+		l.roles[r.Node] = &roles[i]
+	}
+	return l, err
+}
+
+// Lies reports whether a node has an adversary.
+func (l *Liars) Lies(id protocols.NodeID) bool { return l != nil && l.roles[id] != nil }
+
+// Of builds the adversary of a node, nil for a correct one.
+func (l *Liars) Of(id protocols.NodeID, c *protocols.Config) protocols.Adversary {
+	if !Lab || !l.Lies(id) {
+		return nil
+	}
+	own := *c
+	own.Elapsed = l.elapsed
+	return l.roles[id].New(own)
+}
+
+// elapsed returns the time since the load began, or -1 before that. Until then every call checks for LoadFile, so that
+// the attack already affects the first request.
+func (l *Liars) elapsed() time.Duration {
+	began := l.began.Load()
+	if began == 0 {
+		at, _ := readTime(l.c.Path(LoadFile)) // an unreadable file starts no attack
+		if began = int64(at); began == 0 {
+			return -1
+		}
+		l.began.Store(began)
+	}
+	return max(time.Duration(time.Now().UnixNano()-began), 0)
+}
+
+// MemberAdversary is Liars.Of for a gossip process, whose network numbers the members from 0.
+func MemberAdversary(l *Liars, id protocols.NodeID) protocols.Adversary {
+	r := l.roles[scenario.FirstMember+id]
+	if r == nil {
+		return nil
+	}
+	own := byzantine.Role{Node: id, Self: id, Attack: r.Attack, Options: r.Options}
+	for _, peer := range r.Peers {
+		own.Peers = append(own.Peers, peer-scenario.FirstMember)
+	}
+	n := l.c.scenario.Gossip.Nodes
+	return own.New(protocols.Config{N: n, Replicas: protocols.Replicas(n), Elapsed: l.elapsed})
+}
+
+// RelayAdversary returns the adversary of a relay in an experiment, or nil. Member m0 of a scenario is relay-0.
+func RelayAdversary(x *System, adversaries *Liars, slot int) (_ protocols.Adversary, err error) {
+	if !Lab {
+		return nil, nil
+	}
+	s, id := x.cluster.scenario, enrol.RelayID(slot)
+	role, cfg := byzantine.Role{Node: id, Self: id}, *x.Config(id, s)
+	switch member := scenario.FirstMember + protocols.NodeID(slot); {
+	case adversaries.Lies(member):
+		r := adversaries.roles[member]
+		role.Attack, role.Options, cfg.Elapsed = r.Attack, r.Options, adversaries.elapsed
+		for _, peer := range r.Peers {
+			role.Peers = append(role.Peers, enrol.RelayID(int(peer-scenario.FirstMember)))
+		}
+	case s.Gossip.Tiered() && slot < s.Gossip.Riders():
+		role.Attack = byzantine.For(s, s.Entry(), x.Table).OfMembers(s.Gossip.FreeRide())
+		if role.Options, err = protocols.ResolveOptions(role.Attack.Options, nil); err != nil {
+			return nil, err
+		}
+	default:
+		return nil, nil
+	}
+	return firstClientOnly{role.New(cfg)}, nil
+}
+
+// firstClientOnly restricts an adversary to the first client of a pool.
+type firstClientOnly struct{ protocols.Adversary }
+
+// Env implements protocols.Adversary.
+func (a firstClientOnly) Env(client int, inner protocols.Env) protocols.Env {
+	if client > 0 {
+		return inner
+	}
+	return a.Adversary.Env(client, inner)
+}
+
+// Node implements protocols.Adversary.
+func (a firstClientOnly) Node(client int, inner protocols.Node) protocols.Node {
+	if client > 0 {
+		return inner
+	}
+	return a.Adversary.Node(client, inner)
+}

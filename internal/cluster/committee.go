@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"slices"
+	"sort"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// These settings of an epoch record configure the marketplace.
+const (
+	// AccountSetting names, for epoch.MemberSetting, the account that gets a member's share of the fees.
+	AccountSetting = "account"
+	// RulesSetting names, for epoch.AppSetting, the minimum version of the ledger's rules.
+	RulesSetting = "rules"
+)
+
+// rulesOf returns the latest ledger rules that every program with the given cluster version implements. Members
+// announce support for cluster versions only, so new rules need a new cluster version.
+func rulesOf(version uint32) int64 {
+	switch {
+	case version < epoch.Extended:
+		return 3
+	case version < epoch.Cofactored:
+		return 4
+	}
+	return 5
+}
+
+// Committee returns the marketplace's validators in the epoch of a record. It returns nil while the genesis validators
+// apply, and for applications without validators.
+func (x *System) Committee(r *epoch.Record) *market.Committee {
+	g := x.Load.Genesis
+	if g == nil || r.Version < epoch.Seated && len(x.cluster.Restored.Accounts) == 0 {
+		return nil
+	}
+	rules, _ := r.Setting(epoch.AppSetting(RulesSetting))
+	c := &market.Committee{Epoch: r.Epoch, F: int(r.F), Rules: uint8(max(min(rules, rulesOf(r.Version)), x.cluster.Restored.Rules))}
+	for _, m := range r.Members {
+		seat := market.Seat{Replica: uint16(m.ID), Key: market.Key(m.Verify), Account: x.Account(r, m.ID)}
+		if x.usesGenesisClockKey(m.ID, m.Verify) {
+			seat.Key = g.Accounts[slices.IndexFunc(g.Accounts, func(a market.GenesisAccount) bool { return a.ID == g.Replicas[m.ID] })].Key
+		}
+		c.Seats = append(c.Seats, seat)
+	}
+	sort.Slice(c.Seats, func(i, j int) bool { return c.Seats[i].Replica < c.Seats[j].Replica })
+	return c
+}
+
+// Account returns the account of the marketplace that gets a member's share of the fees, 0 for none.
+func (x *System) Account(r *epoch.Record, id protocols.NodeID) uint64 {
+	if account, ok := r.Setting(epoch.MemberSetting(id, AccountSetting)); ok {
+		return uint64(account)
+	}
+	if list := x.cluster.Restored.Accounts; int(id) < len(list) {
+		return uint64(list[id])
+	}
+	if g := x.Load.Genesis; g != nil && int(id) < len(g.Replicas) {
+		return g.Replicas[id]
+	}
+	return 0
+}
+
+// usesGenesisClockKey reports whether a member signs clock readings with its clock key from the genesis. A member that
+// joined later or rotated its keys uses its message signing key from the epoch record instead.
+func (x *System) usesGenesisClockKey(id protocols.NodeID, verify protocols.Digest) bool {
+	if int(id) >= len(x.Load.Genesis.Replicas) {
+		return false
+	}
+	f := x.cluster.founding
+	return f == nil || protocols.Digest(f.Validators[id].Verify) == verify // the keys of a scenario's ledger do not depend on the replica's
+}
+
+// AgentsOf returns the agents that run in a replica's process. seed is the replica's private seed.
+func AgentsOf(x *System, id protocols.NodeID, seed [32]byte) ([]workloads.Agent, error) {
+	beside := slices.DeleteFunc(slices.Clone(x.Load.Agents), func(a workloads.Agent) bool { return a.Beside != id })
+	if x.Load.Clock == nil {
+		return beside, nil
+	}
+	public, err := auth.PublicOf(seed)
+	switch {
+	case err != nil:
+		return nil, err
+	case !x.usesGenesisClockKey(id, public.Verify):
+		return []workloads.Agent{x.Load.Clock(int(id), auth.SigningSeed(seed))}, nil
+	case x.cluster.founding != nil:
+		return []workloads.Agent{x.Load.Clock(int(id), founding.ClockSeed(seed))}, nil
+	}
+	return beside, nil
+}
+
+// Prepare sets a marketplace's validators for the epoch of a record.
+func Prepare(x *System, app protocols.Application, r *epoch.Record) {
+	if ledger, ok := app.(interface{ SetCommittee(*market.Committee) }); ok {
+		ledger.SetCommittee(x.Committee(r))
+	}
+}
+
+// currentCommittee returns the validators of the latest epoch that this process has verified.
+func (x *System) currentCommittee() *market.Committee {
+	r, _ := x.Epoch()
+	return x.Committee(r)
+}

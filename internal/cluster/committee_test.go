@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// New ledger rules need a new cluster version. Otherwise replicas of two releases would announce the same version but
+// execute differently.
+func TestRulesComeWithAVersion(t *testing.T) {
+	require.Equal(t, []int64{3, 4}, []int64{rulesOf(epoch.Seated), rulesOf(epoch.Extended)})
+	require.EqualValues(t, market.MaxRules(), rulesOf(epoch.MaxVersion()))
+}

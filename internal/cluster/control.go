@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// Control is the socket through which a process is notified of changed network faults. It is in the process's
+// directory, and only the owner can open it (mode 0600). Its only request, POST /network, rereads and applies
+// network.yaml. The request carries no data, so write access to that file alone controls the faults.
+type Control struct {
+	cluster *Cluster
+	host    *nettcp.Host
+	self    protocols.NodeID
+	logger  *slog.Logger
+	server  *http.Server
+	path    string
+
+	mu     sync.Mutex     // serializes reloads
+	relays *[]enrol.Relay // a pointer keeps Control comparable
+	going  atomic.Pointer[Going]
+}
+
+// Going describes the network emulation that a process currently applies.
+type Going struct {
+	// Revision is the applied revision of network.yaml.
+	Revision int64
+	// Topology names the emulated topology, if any. Faults describes the injected faults.
+	Topology string
+	Faults   []string
+}
+
+// maxSocket is the maximum length of a socket's path, in bytes.
+const maxSocket = 107
+
+// OpenControl shapes the links of a process, now and after every change of network.yaml. Call it before the host
+// starts, so that no message is sent unshaped. dir is the directory of the process, and self is its first node.
+func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
+	relays := c.enrolled
+	x := &Control{cluster: c, relays: &relays, host: h, self: self, logger: logger}
+	ln, err := x.listen(dir)
+	if err != nil {
+		return nil, err
+	}
+	// The socket comes first: if network.yaml is changed before it exists, the change is read below.
+	if _, err := x.reload(); err != nil {
+		return nil, errors.Join(err, ln.Close(), os.Remove(x.path))
+	}
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /network", x.serve)
+	x.server = httpserver.New(mux)
+	x.server.ReadHeaderTimeout, x.server.MaxHeaderBytes = 5*time.Second, 4<<10
+	go func() {
+		if err := x.server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+			logger.Error("the control socket failed", "path", x.path, "error", err)
+		}
+	}()
+	return x, nil
+}
+
+// withSocket calls f with a path of the control socket that fits maxSocket. If the real path is too long, it opens the
+// directory and uses a path below /proc/self/fd.
+func withSocket(dir string, f func(name string) error) error {
+	path, err := filepath.Abs(filepath.Join(dir, ControlFile))
+	if err != nil {
+		return err
+	}
+	if len(path) <= maxSocket {
+		return f(path)
+	}
+	d, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	if err = f(fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), ControlFile)); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
+		if _, missing := os.Stat("/proc/self/fd"); missing != nil {
+			err = fmt.Errorf("the socket path %s has %d bytes; the maximum on this system is %d: move the cluster to a directory with a shorter path (%w)", path, len(path), maxSocket, err)
+		}
+	}
+	return errors.Join(err, d.Close())
+}
+
+func (x *Control) listen(dir string) (ln net.Listener, err error) {
+	x.path = filepath.Join(dir, ControlFile)
+	err = withSocket(dir, func(name string) error {
+		if c, err := net.Dial("unix", name); err == nil {
+			return errors.Join(fmt.Errorf("%s is in use: %w", x.path, ErrRunning), c.Close())
+		}
+		if err := os.Remove(x.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // left by a process that was killed
+			return err
+		}
+		l, err := net.ListenUnix("unix", &net.UnixAddr{Name: name, Net: "unix"})
+		if err != nil {
+			return err
+		}
+		l.SetUnlinkOnClose(false) // the short path may not stay valid
+		ln = l
+		return os.Chmod(x.path, 0o600)
+	})
+	if err != nil && ln != nil {
+		err = errors.Join(err, ln.Close())
+	}
+	return ln, err
+}
+
+// reload reads network.yaml, applies it and returns its revision.
+func (x *Control) reload() (int64, error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	c := *x.cluster
+	c.enrolled, c.relaySlots = *x.relays, enrol.MaxRelays // the file may name relays that this process does not use
+	n, err := c.Network()
+	if err != nil {
+		return 0, err
+	}
+	s, err := c.Shape(n, x.self)
+	if err == nil {
+		err = x.host.Shape(s)
+	}
+	if err != nil {
+		return 0, err
+	}
+	g := &Going{Revision: n.Revision, Faults: n.Lines()}
+	if t := x.cluster.topology; t != nil {
+		g.Topology = t.Name
+	}
+	x.going.Store(g)
+	x.logger.Info("network", "revision", g.Revision, "topology", g.Topology, "faults", strings.Join(g.Faults, "; "))
+	return n.Revision, nil
+}
+
+// ShapeRelayPaths shapes the paths to the relays of a new epoch. x may be nil.
+func ShapeRelayPaths(x *Control, r *epoch.Record) (err error) {
+	if x == nil {
+		return nil
+	}
+	relays := x.cluster.Followers(r).Relays
+	x.mu.Lock()
+	changed := !slices.Equal(relays, *x.relays)
+	x.relays = &relays
+	x.mu.Unlock()
+	if changed {
+		_, err = x.reload()
+	}
+	return err
+}
+
+// Going returns the network that the process applies.
+func (x *Control) Going() Going { return *x.going.Load() }
+
+func (x *Control) serve(w http.ResponseWriter, _ *http.Request) {
+	revision, err := x.reload()
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusUnprocessableEntity)
+		return
+	}
+	fmt.Fprintln(w, revision)
+}
+
+// Close closes the socket and removes it.
+func (x *Control) Close() error {
+	err := x.server.Close()
+	if e := os.Remove(x.path); !errors.Is(e, fs.ErrNotExist) {
+		err = errors.Join(err, e)
+	}
+	return err
+}
+
+// ErrRunning means that another process is listening on a node's control socket.
+var ErrRunning = errors.New("another process of this node is running")
+
+// ErrNotRunning means that no process is listening on a node's control socket.
+var ErrNotRunning = errors.New("no process is running")
+
+// Tell makes the process in a directory reread network.yaml, and returns the revision that it has applied. It returns
+// ErrNotRunning if there is no such process.
+func Tell(ctx context.Context, dir string) (int64, error) {
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (c net.Conn, err error) {
+			err = withSocket(dir, func(name string) error {
+				c, err = new(net.Dialer).DialContext(ctx, "unix", name)
+				return err
+			})
+			return c, err
+		},
+	}}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://node/network", nil)
+	if err != nil {
+		return 0, err
+	}
+	res, err := client.Do(req)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+		return 0, ErrNotRunning
+	case err != nil:
+		return 0, err
+	}
+	text, err := io.ReadAll(io.LimitReader(res.Body, 64<<10))
+	if err = errors.Join(err, res.Body.Close()); err != nil {
+		return 0, err
+	}
+	reply := strings.TrimSpace(string(text))
+	if res.StatusCode != http.StatusOK {
+		return 0, errors.New(reply)
+	}
+	return strconv.ParseInt(reply, 10, 64)
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"crypto/rand"
+	"slices"
+	"sync"
+
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// maxExchanged bounds the links of one exchange.
+const maxExchanged = 64
+
+// epochExchange implements nettcp.Epochs.
+type epochExchange struct {
+	system  *System
+	onLearn func(all []epoch.Link)
+}
+
+// EpochExchange returns the nettcp.Config.Epochs of a client process. The clients adopt epochs received from peers
+// within seconds.
+func (x *System) EpochExchange() nettcp.Epochs {
+	return NewEpochExchange(x, func(all []epoch.Link) { OfferEpochs(x, all) })
+}
+
+// NewEpochExchange returns a nettcp.Config.Epochs that calls onLearn with the whole chain whenever a peer proves later
+// epochs.
+func NewEpochExchange(x *System, onLearn func(all []epoch.Link)) nettcp.Epochs {
+	return &epochExchange{x, onLearn}
+}
+
+// OfferEpochs makes a verified chain of epochs available to the nodes of this process, which poll for it.
+func OfferEpochs(x *System, links []epoch.Link) { x.exchanged.Store(&links) }
+
+// Current implements nettcp.Epochs.
+func (e *epochExchange) Current() uint64 {
+	r, _ := LatestEpoch(e.system)
+	return r.Epoch
+}
+
+// After implements nettcp.Epochs.
+func (e *epochExchange) After(number uint64) []byte {
+	_, links := LatestEpoch(e.system)
+	links = links[min(number, uint64(len(links))):]
+	proof, _ := epoch.Save(links[:min(len(links), maxExchanged)]) // links always encode
+	return proof
+}
+
+// Learn implements nettcp.Epochs.
+func (e *epochExchange) Learn(proof []byte) {
+	later, err := epoch.Saved(proof)
+	if err != nil || len(later) == 0 || len(later) > maxExchanged {
+		return
+	}
+	record, links := LatestEpoch(e.system)
+	verifier, err := e.system.Verifier()
+	if err != nil {
+		return
+	}
+	if _, err := epoch.Prove(record, later, verifier); err == nil {
+		e.onLearn(slices.Concat(links, later))
+	}
+}
+
+// Verifier returns an Auth that verifies the cluster's signatures. Its own keys are random.
+func (x *System) Verifier() (protocols.Auth, error) {
+	var seed [32]byte
+	if _, err := rand.Read(seed[:]); err != nil {
+		return nil, err
+	}
+	d := x.Directory
+	keys, err := auth.Algorithms{MAC: d.MAC, Signatures: d.Signatures}.Process(d.Cluster, seed, d)
+	if err != nil {
+		return nil, err
+	}
+	return auth.New(keys(protocols.FirstClient), "", nil), nil
+}
+
+// EpochStore is a process's own copy of EpochsFile. It is safe for concurrent use.
+type EpochStore struct {
+	Path string
+
+	mu    sync.Mutex
+	saved int // length of the saved chain
+}
+
+// Save writes a chain of epochs unless a chain of at least that length has been saved.
+func (f *EpochStore) Save(links []epoch.Link) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(links) <= f.saved {
+		return nil
+	}
+	err := saveEpochs(f.Path, links)
+	if err == nil {
+		f.saved = len(links)
+	}
+	return err
+}

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// Followers returns the relays and the revoked leaves in the epoch of a record.
+func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
+	founding := enrol.Set{Round: c.RelayRound.Std()}
+	for slot, x := range c.Relays {
+		founding.Relays = append(founding.Relays, enrol.Relay{
+			Slot: slot, Address: x.Address,
+			TLS: protocols.Digest(x.TLS), Verify: protocols.Digest(x.Verify), Agree: protocols.Digest(x.Agree),
+		})
+	}
+	return enrol.At(founding, r)
+}
+
+// Following describes the cluster to a follower.
+func (x *System) Following() *follow.Ledger {
+	c := x.cluster
+	return &follow.Ledger{
+		Founding: c.Founding(), Window: x.Entry.Outstanding,
+		Config:      func(r *epoch.Record) *protocols.Config { return ConfigAt(x, r) },
+		Speculative: x.Entry.Finality == protocols.Speculative, Reconfigurable: Changing(c.scenario.Entry()),
+	}
+}
+
+// ConfigAt returns the configuration of a client in the epoch of a record.
+func ConfigAt(x *System, r *epoch.Record) *protocols.Config {
+	cfg := x.Config(protocols.FirstClient, x.cluster.scenario)
+	cfg.N, cfg.F, cfg.Replicas = len(r.Members), int(r.F), protocols.Replicas(len(r.Members))
+	cfg.Options = OptionsAt(x.cluster, r)
+	newApplication := x.applicationAt(r)
+	if newApplication == nil {
+		newApplication = x.Load.NewApplication
+	}
+	cfg.NewApplication = func() protocols.Application {
+		app := newApplication()
+		Prepare(x, app, r)
+		return app
+	}
+	return cfg
+}
+
+// setRelays makes the relays of a record the current ones. A nil record stands for the first epoch.
+func (c *Cluster) setRelays(r *epoch.Record) {
+	if c.enrolled = c.Followers(r).Relays; len(c.enrolled) > 0 {
+		c.relaySlots = max(c.relaySlots, c.enrolled[len(c.enrolled)-1].Slot+1)
+	}
+}
+
+func (c *Cluster) checkRelays() error {
+	if len(c.Relays) > enrol.MaxRelays {
+		return c.doc.Errorf("relays", "%d relays are listed; the limit is %d", len(c.Relays), enrol.MaxRelays)
+	}
+	if round := c.RelayRound.Std(); round != 0 && (round < enrol.MinRound || round > enrol.MaxRound) {
+		return c.doc.Errorf("relay_round", "%v is out of range; use %v to %v", round, enrol.MinRound, enrol.MaxRound)
+	}
+	return nil
+}
+
+// relayMembers returns the directory entries of the current relays.
+func (c *Cluster) relayMembers() (list []nettcp.Member) {
+	for _, r := range c.enrolled {
+		list = append(list, nettcp.Member{
+			First: enrol.RelayID(r.Slot), Count: enrol.RelayIDs, Address: r.Address,
+			TLS: r.TLS, Public: auth.Public{Verify: r.Verify, Agree: r.Agree},
+		})
+	}
+	return list
+}
+
+// RelayIDs returns the first node id of each relay.
+func RelayIDs(relays []enrol.Relay) (ids protocols.Group) {
+	for _, r := range relays {
+		ids = append(ids, enrol.RelayID(r.Slot))
+	}
+	return ids
+}
+
+// followingReaders is epoch.Options.Readers. It is empty without relays, because readers make replicas retain blocks.
+func (c *Cluster) followingReaders(r *epoch.Record) protocols.Group {
+	ids := RelayIDs(c.Followers(r).Relays)
+	for i := 0; len(ids) > 0 && i < len(r.Members); i++ {
+		ids = append(ids, enrol.AgentID(r.Members[i].ID))
+	}
+	return ids
+}
+
+// setTable sets the message table, which includes the followers' messages in all processes of a cluster that can have
+// followers.
+func (x *System) setTable(t *protocols.MessageTable) {
+	x.Table = t
+	if !x.cluster.scenario.Certifies() {
+		x.unfollowable = fmt.Errorf("%s does not certify blocks, so it cannot have followers", x.Entry.Name)
+		return
+	}
+	types := relay.MessageTypes()
+	for i := range types {
+		if own := t.Lookup(types[i].Tag); own != nil {
+			x.unfollowable = fmt.Errorf("the message %s of %s has the tag %#04x, which followers need; change the tag",
+				own.Name, x.Entry.Name, uint16(own.Tag))
+			return
+		}
+	}
+	for _, mt := range t.Types() {
+		types = append(types, *mt)
+	}
+	x.Table = protocols.NewMessageTable(types)
+}
+
+// CheckFollowable returns an error if the system's protocol cannot have followers.
+func CheckFollowable(x *System) error { return x.unfollowable }

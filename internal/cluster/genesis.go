@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/gateway"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// FirstPortal is the first client id of the first portal. It is well above the ids of a load generator, which uses at
+// most a million from protocols.FirstClient.
+const FirstPortal = protocols.FirstClient + 10_000_000
+
+// FirstOperator is the client id of the first process that submits reconfigurations.
+const FirstOperator = protocols.FirstClient + 20_000_000
+
+// PortalIDs is the number of client ids of a portal. The first fetches certified blocks (Reader), the second advances
+// ledger time (Collector), and the others submit users' transactions.
+const PortalIDs = 64
+
+// MaxPortals bounds the portals of a cluster.
+const MaxPortals = 64
+
+// Reader is the client of a portal that may fetch certified blocks.
+func (g *Grant) Reader() protocols.NodeID { return protocols.NodeID(g.First) }
+
+// Collector is the client of a portal that collects the replicas' clock readings. One portal at a time should collect;
+// the others are on standby.
+func (g *Grant) Collector() protocols.NodeID { return protocols.NodeID(g.First) + 1 }
+
+// Senders are the clients of a portal that send transactions.
+func (g *Grant) Senders() (first protocols.NodeID, count int) {
+	return protocols.NodeID(g.First) + 2, g.Count - 2
+}
+
+// grants returns all ranges of client ids that are not revoked.
+func (c *Cluster) grants() []Grant {
+	return slices.DeleteFunc(slices.Concat(c.shapedGrants(), c.Backups, c.Operators), func(g Grant) bool { return slices.Contains(c.revoked, g.First) })
+}
+
+// shapedGrants returns the client ranges whose links can be shaped and partitioned. The links of backup and operator
+// processes are never shaped.
+func (c *Cluster) shapedGrants() []Grant {
+	list := slices.Clone(c.Clients)
+	for i, g := range c.Gateways {
+		list = append(list, Grant{First: int64(gateway.First) + int64(i), Count: 1, TLS: g.TLS, Verify: g.Verify, Agree: g.Agree})
+	}
+	return append(list, c.Portals...)
+}
+
+// readers are the clients that may fetch certified blocks.
+func (c *Cluster) readers() (ids protocols.Group) {
+	if c == nil { // the System does not come from NewSystem
+		return nil
+	}
+	for _, g := range c.possiblePortals() {
+		ids = append(ids, g.Reader())
+	}
+	if len(c.Relays) > 0 && !Changing(c.scenario.Entry()) { // otherwise each epoch has its own
+		ids = append(ids, c.followingReaders(c.Founding())...)
+	}
+	return ids
+}
+
+// Genesis returns the marketplace's genesis file, or nil if the cluster has none.
+func (c *Cluster) Genesis() *founding.File { return c.founding }
+
+// readGenesis checks the portals' grants, and reads the genesis file if the cluster has one.
+func (c *Cluster) readGenesis() error {
+	for i, g := range c.Portals {
+		if g.Count < 3 {
+			return c.doc.Errorf("portals", "portal %d has %d client ids; it needs 3 or more, and edgebft cluster init grants %d", i, g.Count, PortalIDs)
+		}
+	}
+	if c.GenesisFile == "" {
+		return nil
+	}
+	var err error
+	if c.founding, err = founding.Read(filepath.Join(c.Dir, c.GenesisFile)); err != nil {
+		return err
+	}
+	s := c.scenario
+	if got, want := len(c.founding.Validators), s.N; got != want || c.founding.F != s.F {
+		return c.doc.Errorf("genesis", "%s has %d validators and f = %d, but the scenario has n = %d and f = %d", c.GenesisFile, got, c.founding.F, want, s.F)
+	}
+	return nil
+}
+
+// founded builds the application of a marketplace with a genesis file.
+func (x *System) founded(c *Cluster, s *scenario.Scenario) (err error) {
+	var collectors protocols.Group
+	for _, g := range c.possiblePortals() {
+		collectors = append(collectors, g.Collector())
+	}
+	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{
+		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors, Committee: x.currentCommittee,
+	})
+	if err == nil && !c.CertifiesBlocks(c.Founding()) {
+		x.addJournal()
+	}
+	return err
+}

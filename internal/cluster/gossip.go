@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// GossipFile contains the start time of the first gossip round, in ns since 1970. It is written once all gossip
+// processes are connected, and they wait for it.
+const GossipFile = "gossip-start"
+
+// GossipDirectory returns the addresses and public keys of the gossip processes.
+func (c *Cluster) GossipDirectory() (*nettcp.Directory, error) {
+	d, err := c.directory(c.Members, nil)
+	if err != nil {
+		return nil, c.doc.Errorf("members", "%w", err)
+	}
+	d.Cluster++ // so that signatures of the gossip are not valid among the replicas; ids of clusters are odd
+	return d, nil
+}
+
+// ReadGossipStart returns when the first round begins, and 0 while that is not known.
+func (c *Cluster) ReadGossipStart() (protocols.Time, error) { return readTime(c.Path(GossipFile)) }
+
+// readTime reads a file that holds a time, and returns 0 if it does not exist.
+func readTime(path string) (protocols.Time, error) {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, err
+	}
+	at, err := strconv.ParseInt(strings.TrimSpace(string(data)), 10, 64)
+	if err != nil || at <= 0 {
+		return 0, fmt.Errorf("%s contains %q, not a time in ns since 1970", path, data)
+	}
+	return protocols.Time(at), nil
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/journal"
+)
+
+// Without certified blocks, portals follow a journal that the validators keep in their state. A speculative protocol
+// can enable certificates at an epoch change, which removes the journal.
+
+// OptionsAt returns the protocol's options in the epoch of a record.
+func OptionsAt(c *Cluster, r *epoch.Record) protocols.Options {
+	set := make(map[string]int64)
+	for _, s := range r.Settings {
+		set[s.Name] = s.Value
+	}
+	return c.scenario.Options.Resolved.With(set)
+}
+
+// CertifiesBlocks reports whether portals follow certified blocks in the epoch of a record.
+func (c *Cluster) CertifiesBlocks(r *epoch.Record) bool {
+	s := c.scenario
+	return s.Certifies() && (s.Entry().Finality != protocols.Speculative || OptionsAt(c, r).Int(scenario.BlockOption) > 0)
+}
+
+func (x *System) addJournal() {
+	x.unjournaled = &workloads.Workload{NewApplication: x.Load.NewApplication}
+	x.Load.NewApplication = func() protocols.Application { return journal.New(x.unjournaled.NewApplication().(*market.State)) }
+}
+
+// applicationAt is epoch.Options.Application.
+func (x *System) applicationAt(r *epoch.Record) func() protocols.Application {
+	if x.unjournaled != nil && x.cluster.CertifiesBlocks(r) {
+		return x.unjournaled.NewApplication
+	}
+	return nil
+}
+
+// removeJournal is epoch.Options.Migrate. Certificates count the journal's queries, which the ledger has not counted,
+// so its height skips them.
+func (x *System) removeJournal(app protocols.Application, next *epoch.Record) protocols.Application {
+	old, journaled := app.(*journal.Ledger)
+	if !journaled || x.applicationAt(next) == nil {
+		return nil
+	}
+	var snapshot bytes.Buffer
+	ledger := x.unjournaled.NewApplication().(*market.State)
+	if err := cmp.Or(old.State.Snapshot(&snapshot), ledger.Restore(&snapshot)); err != nil {
+		panic("node: cannot copy the ledger in memory: " + err.Error())
+	}
+	ledger.SkipTo(old.Version())
+	return ledger
+}
+
+// Revive is smr.Revive for a state of the epoch of a record.
+func (x *System) Revive(a protocols.Auth, r *epoch.Record, state protocols.State, digest protocols.Digest) (*smr.Executor, error) {
+	cfg := x.Config(protocols.FirstClient, x.cluster.scenario)
+	block := smr.StateBlock(uint64(cfg.Options.Int(scenario.BlockOption)), x.Entry.Finality == protocols.Speculative)
+	cfg.Options = cfg.Options.With(map[string]int64{scenario.BlockOption: int64(block)})
+	if app := x.applicationAt(r); app != nil {
+		cfg.NewApplication = app
+	}
+	return smr.Revive(a, cfg, x.Entry.Outstanding, state, digest)
+}

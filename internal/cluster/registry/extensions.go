@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// Own holds the protocols, instances, applications and topologies that a program adds to the built-in ones. A nil Own
+// adds nothing. The other methods may panic if Check returns an error.
+type Own struct {
+	// Protocols need names that no built-in protocol has, except that quorum, chain and zlight may be replaced.
+	Protocols []protocols.Entry
+	// Instances can be used in compositions.
+	Instances []abstract.Kind
+	// Applications need NewApplication and Classes. Without NewGenerator they serve only real clients.
+	Applications []workloads.App
+	// Topologies are files in the format of package netsim/topology, known by the names in them.
+	Topologies [][]byte
+}
+
+// Empty reports whether the program adds nothing.
+func (o *Own) Empty() bool {
+	return o == nil || len(o.Protocols)+len(o.Instances)+len(o.Applications)+len(o.Topologies) == 0
+}
+
+// Program returns the name of the running program, or "" if it adds nothing.
+func (o *Own) Program() string {
+	if o.Empty() {
+		return ""
+	}
+	return filepath.Base(os.Args[0])
+}
+
+// Registry returns the protocols that come with edgebft, and the program's own.
+func (o *Own) Registry() *protocols.Registry { return protocols.NewRegistry(o.Join(Entries())...) }
+
+// Join adds the program's protocols to the built-in ones. The names quorum, chain and zlight were free in released
+// revisions, so a program's protocol of such a name replaces the built-in one.
+func (o *Own) Join(all []protocols.Entry) []protocols.Entry {
+	if o == nil {
+		return all
+	}
+	return append(o.unreplaced(all), o.Protocols...)
+}
+
+// unreplaced removes from the built-in protocols those that the program replaces.
+func (o *Own) unreplaced(all []protocols.Entry) []protocols.Entry {
+	return slices.DeleteFunc(all, func(e protocols.Entry) bool {
+		return slices.ContainsFunc(o.Protocols, func(p protocols.Entry) bool { return p.Name == e.Name }) && IsSingleInstance(&e)
+	})
+}
+
+// Named is a topology of the program.
+type Named struct {
+	*topology.Topology
+	Source []byte
+}
+
+// Named returns the program's own topologies.
+func (o *Own) Named() []Named {
+	if o == nil {
+		return nil
+	}
+	var all []Named
+	for _, source := range o.Topologies {
+		t, err := topology.Parse("topology", source)
+		if err != nil {
+			panic("catalog: " + err.Error())
+		}
+		all = append(all, Named{t, source})
+	}
+	return all
+}
+
+// Check rejects duplicate or malformed names and incomplete definitions.
+func (o *Own) Check() error {
+	if o.Empty() {
+		return nil
+	}
+	taken := protocols.NewRegistry(o.unreplaced(WithMistakes())...).Names()
+	for i := range o.Protocols {
+		e := &o.Protocols[i]
+		if err := claimName("protocol", e.Name, &taken); err != nil {
+			return err
+		}
+		if err := checkEntry(e); err != nil {
+			return fmt.Errorf("protocol %q: %w", e.Name, err)
+		}
+	}
+	taken = composition.Kinds()
+	for i := range o.Instances {
+		k := &o.Instances[i]
+		if err := claimName("instance", k.Name, &taken); err != nil {
+			return err
+		}
+		if k.Delays == nil || k.NewInstance == nil || k.NewCaller == nil {
+			return fmt.Errorf("instance %q needs Delays, NewInstance and NewCaller", k.Name)
+		}
+	}
+	taken, _ = workloads.Names()
+	for i := range o.Applications {
+		a := &o.Applications[i]
+		if err := claimName("application", a.Name, &taken); err != nil {
+			return err
+		}
+		if a.NewApplication == nil || len(a.Classes) == 0 {
+			return fmt.Errorf("application %q needs NewApplication and at least one of Classes", a.Name)
+		}
+	}
+	taken = topology.Names()
+	for i, source := range o.Topologies {
+		t, err := topology.Parse(fmt.Sprintf("topology %d of the program", i+1), source)
+		if err != nil {
+			return err
+		}
+		if err := claimName("topology", t.Name, &taken); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// claimName checks that a name is valid and unused, and appends it to taken.
+func claimName(what, name string, taken *[]string) error {
+	if !strict.IsName(name) {
+		return fmt.Errorf("%s %q: a name has up to 64 lower-case letters, digits, '.', '_' or '-'", what, name)
+	}
+	if slices.Contains(*taken, name) {
+		return fmt.Errorf("%s %q: the name is already registered; choose another", what, name)
+	}
+	*taken = append(*taken, name)
+	return nil
+}
+
+// checkEntry returns an error for an entry that would make a registry or message table panic: a missing field, or a tag
+// that is already in use, possibly by a workload's agents or gateways.
+func checkEntry(e *protocols.Entry) (err error) {
+	defer func() {
+		if what := recover(); what != nil {
+			err = fmt.Errorf("%v", what)
+		}
+	}()
+	protocols.NewRegistry(*e)
+	apps := workloads.Apps()
+	for i := range apps {
+		apps[i].Table(e, true)
+	}
+	return nil
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"path/filepath"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// StateFile contains the initial state of a restored cluster.
+const StateFile = "restored.state"
+
+// Restored is the section of cluster.yaml that describes the origin of a restored ledger: a certified state of another
+// cluster. Each replica verifies File against the digest State before it starts.
+type Restored struct {
+	File    string `key:"file" doc:"state file, in the same directory"`
+	Cluster int64  `key:"cluster" min:"0" doc:"id of the cluster that the state comes from"`
+	Applied int64  `key:"applied" min:"0" doc:"number of requests that the source cluster had executed"`
+	State   Key    `key:"state" doc:"digest of the state, certified by the replicas of the source cluster"`
+	// Chains has one chain id for each restore so far.
+	Chains []int64 `key:"chains" min:"1" max:"4294967295" doc:"chain ids assigned to a marketplace after its first, one per restore; the last is current"`
+	// Accounts and Rules are set if the marketplace's validators had changed before the backup.
+	Accounts []int64 `key:"accounts" min:"0" doc:"for each replica, the account that receives its share of the fees, or 0 for none; if omitted, the genesis validators apply"`
+	Rules    int64   `key:"rules" min:"0" max:"255" doc:"version to which the ledger rules were upgraded"`
+}
+
+// Empty implements strict.Emptier.
+func (r Restored) Empty() bool { return r.File == "" }
+
+func (r *Restored) successors() (list []uint32) {
+	for _, c := range r.Chains {
+		list = append(list, uint32(c))
+	}
+	return list
+}
+
+// genesis returns the digest that identifies the ledger's origin in the replicas' data: own, or for a restored ledger a
+// hash that also covers the restore.
+func (r *Restored) genesis(own protocols.Digest) protocols.Digest {
+	if r.Empty() {
+		return own
+	}
+	b := append([]byte("edgebft/restored/v1"), own[:]...)
+	b = append(binary.BigEndian.AppendUint64(b, uint64(r.Cluster)), r.State[:]...)
+	for _, c := range r.Chains {
+		b = binary.BigEndian.AppendUint64(b, uint64(c))
+	}
+	return sha256.Sum256(b)
+}
+
+// Ledger returns the initial state of a marketplace with a genesis file, or nil for other clusters.
+func (c *Cluster) Ledger() *market.Genesis {
+	if c.founding == nil {
+		return nil
+	}
+	g := c.founding.Genesis()
+	g.Successors = c.Restored.successors()
+	return g
+}
+
+// FirstBackup is the first client id of the first process that takes backups.
+const FirstBackup = protocols.FirstClient + 15_000_000
+
+// keepers returns the clients that may copy the state: the first client of each backup process. Clusters from earlier
+// releases have no backup process. They use the load generator's last client, which otherwise only advances ledger time
+// and is free while no load runs.
+func (c *Cluster) keepers() (ids protocols.Group) {
+	if c == nil {
+		return nil
+	}
+	for i := range c.Backups {
+		ids = append(ids, protocols.NodeID(c.Backups[i].First))
+	}
+	if len(ids) == 0 && len(c.Clients) > 0 {
+		g := &c.Clients[0]
+		ids = protocols.Group{protocols.NodeID(g.First) + protocols.NodeID(g.Count) - 1}
+	}
+	return ids
+}
+
+// Keeper returns a client that may copy the state, and the first client id of its process.
+func (c *Cluster) Keeper() (first, keeper protocols.NodeID, ok bool) {
+	ids := c.keepers()
+	switch {
+	case len(ids) == 0:
+		return 0, 0, false
+	case len(c.Backups) == 0:
+		return protocols.NodeID(c.Clients[0].First), ids[0], true
+	}
+	return ids[0], ids[0], true
+}
+
+// NewKeeper is NewSystem for a process that copies the state. Its Entry calls newClient once for each membership epoch.
+func NewKeeper(c *Cluster, newClient func(*protocols.Config) protocols.Client) (*System, error) {
+	e := *c.scenario.Entry()
+	e.NewClient = func(c *protocols.Config) protocols.Client { return copying{newClient(c)} }
+	return newSystem(c, c.scenario, &e)
+}
+
+// copying is a client that invokes nothing, so it has no request to carry into another epoch.
+type copying struct{ protocols.Client }
+
+// Resume does nothing. Package epoch requires it of clients that may have several outstanding requests.
+func (copying) Resume(uint64, uint64, []byte) {}
+
+// Proven verifies a chain of epochs that begins at the cluster's first epoch, and returns its last record.
+func (c *Cluster) Proven(links []epoch.Link, auth protocols.Auth) (*epoch.Record, error) {
+	return epoch.Prove(c.Founding(), links, auth)
+}
+
+// inherited returns a function that opens the restored state, or nil if the cluster was not restored.
+func (c *Cluster) inherited() func() (protocols.State, protocols.Digest, error) {
+	if c == nil || c.Restored.Empty() {
+		return nil
+	}
+	return func() (protocols.State, protocols.Digest, error) {
+		s, err := OpenState(filepath.Join(c.Dir, c.Restored.File))
+		if err != nil {
+			return nil, protocols.Digest{}, err
+		}
+		return s, protocols.Digest(c.Restored.State), nil
+	}
+}
+
+// Inheritance loads the restored state, for processes other than replicas.
+func (c *Cluster) Inheritance() (*smr.Executor, error) {
+	x, err := NewSystem(c, c.scenario)
+	if err != nil {
+		return nil, err
+	}
+	state, digest, err := c.inherited()()
+	if err != nil {
+		return nil, err
+	}
+	defer state.Release()
+	hasher := auth.New(auth.NewReal(uint64(c.ID), nil).Keys(protocols.FirstClient), "", nil) // only hashes, so it needs no peer keys
+	return x.Revive(hasher, c.Founding(), state, digest)
+}
+
+// FirstChain returns the marketplace's initial chain id.
+func (c *Cluster) FirstChain() int64 {
+	if c.founding != nil {
+		return c.founding.Chain
+	}
+	return chain
+}
+
+// Anchor returns a hash that identifies the cluster across reconfigurations. It covers the cluster id, the initial f,
+// and the initial replica keys, which are the root of trust for all epochs. An operator uses it to check that a backup
+// belongs to this cluster.
+func (c *Cluster) Anchor() string {
+	b := append([]byte("edgebft/anchor/v1"), c.Signatures...)
+	b = binary.BigEndian.AppendUint64(b, uint64(c.ID))
+	b = binary.BigEndian.AppendUint32(b, uint32(c.scenario.F))
+	for i := range c.initial { // the initial keys, which rotation does not affect
+		b = append(b, c.initial[i].Verify[:]...)
+	}
+	return fmt.Sprintf("%x", sha256.Sum256(b))
+}

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// chain is the chain id of ledgers that are derived from a scenario.
+const chain = 7
+
+// System holds the protocol, application and peer directory that a process builds from a cluster's files.
+type System struct {
+	Directory *nettcp.Directory
+	Entry     *protocols.Entry
+	Table     *protocols.MessageTable
+	// Load has the application, its agents and the loads of its clients.
+	Load *workloads.Workload
+
+	cluster     *Cluster
+	epochs      *epochTracker
+	unjournaled *workloads.Workload          // nil if the first epoch has no journal
+	exchanged   atomic.Pointer[[]epoch.Link] // see EpochExchange
+	logOnly     bool                         // ignore later epochs, which would replace the state in the log
+
+	unfollowable error // why the cluster cannot have followers, or nil
+}
+
+// epochTracker holds the latest epoch that a node of this process has entered.
+type epochTracker struct {
+	entered func(r *epoch.Record, links []epoch.Link)
+
+	mu     sync.Mutex
+	record *epoch.Record
+	links  []epoch.Link
+}
+
+func (h *epochTracker) enter(r *epoch.Record, links []epoch.Link) {
+	h.mu.Lock()
+	if r.Epoch > h.record.Epoch {
+		h.record, h.links = r, slices.Clip(links)
+	}
+	h.mu.Unlock()
+	if h.entered != nil {
+		h.entered(r, links)
+	}
+}
+
+// Epoch returns the latest epoch that a node of this process has verified, and the chain that proves it.
+func (x *System) Epoch() (*epoch.Record, []epoch.Link) {
+	x.epochs.mu.Lock()
+	defer x.epochs.mu.Unlock()
+	return x.epochs.record, x.epochs.links
+}
+
+// Follow sets a function that is called, on the node's lane, whenever a node of this process enters an epoch. Call
+// Follow before the nodes start.
+func (x *System) Follow(entered func(r *epoch.Record, links []epoch.Link)) {
+	x.epochs.entered = entered
+}
+
+// EnterEpoch records an epoch that a follower has verified, and calls the function given to Follow.
+func EnterEpoch(x *System, r *epoch.Record, links []epoch.Link) { x.epochs.enter(r, links) }
+
+// Of returns the cluster from which a system was built.
+func Of(x *System) *Cluster { return x.cluster }
+
+// NewSystem builds the application and its clients for a scenario that agrees with the
+// cluster on everything but the load. With a nil scenario the system runs only protocol clients: its Load is empty, and
+// the program need not contain the application.
+func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) {
+	return newSystem(c, s, cmp.Or(s, c.scenario).Entry())
+}
+
+func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, error) {
+	x := &System{cluster: c, epochs: &epochTracker{record: new(epoch.Record)}}
+	if c.founders > 0 {
+		x.epochs.record = c.Founding()
+	}
+	var err error
+	if x.Directory, err = c.Directory(); err != nil {
+		return nil, err
+	}
+	if x.Entry, err = c.withEpochs(e, epoch.Options{
+		Known: x.knownLinks(), Entered: x.epochs.enter, Application: x.applicationAt, Migrate: x.removeJournal,
+		Prepare: func(app protocols.Application, r *epoch.Record) { Prepare(x, app, r) },
+	}); err != nil {
+		return nil, err
+	}
+	if x.Entry.Hosts&protocols.OnTCP == 0 {
+		return nil, fmt.Errorf("%s does not run over TCP; edgebft list protocols shows which protocols do", e.Name)
+	}
+	if s == nil {
+		x.Load = new(workloads.Workload)
+		table := x.Entry.Messages()
+		if app, err := c.scenario.Application(); err == nil { // only built-in applications add message types
+			table = app.Table(x.Entry, c.scenario.Gateways != nil)
+		}
+		x.setTable(table)
+		return x, nil
+	}
+	app, err := s.Application()
+	if err != nil {
+		return nil, err
+	}
+	x.setTable(app.Table(x.Entry, s.Gateways != nil))
+	if c.founding != nil {
+		return x, x.founded(c, s)
+	}
+	x.Load, err = workloads.New(s.Spec(), workloads.Env{
+		Scheme: auth.RealApp(), Chain: chain, Successors: c.Restored.successors(), N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
+		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin),
+		Collector: protocols.Group{protocols.FirstClient + protocols.NodeID(s.Clients)}, Seed: uint64(s.Seed), Committee: x.currentCommittee,
+		Cofactored: c.WorkloadSignatures == string(auth.Batch), Rules: uint8(c.WorkloadRules),
+	})
+	return x, err
+}
+
+// ShareApplication makes x use the application constructors and genesis of another system of the same cluster.
+func ShareApplication(x, from *System) { x.Load, x.unjournaled = from.Load, from.unjournaled }
+
+// Config returns the configuration of a node.
+func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.Config {
+	return &protocols.Config{
+		Cluster: x.Directory.Cluster, Self: self, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N),
+		Options: s.Options.Resolved, NewApplication: x.Load.NewApplication, Readers: x.cluster.readers(),
+		Keepers: x.cluster.keepers(), Inherited: x.cluster.inherited(),
+	}
+}
+
+// StorageGenesis returns the digest that binds a replica's stored data to the cluster's initial state.
+func StorageGenesis(x *System) protocols.Digest {
+	c, genesis := x.cluster, x.Load.NewApplication().Root()
+	if c.founding != nil {
+		genesis = c.founding.Hash()
+	} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
+		genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
+	}
+	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // with the other digest, logged votes would not match their batches
+		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
+	}
+	return c.Restored.genesis(genesis)
+}
+
+// Stopping is how long a node may take to stop.
+const Stopping = 10 * time.Second
