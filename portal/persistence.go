@@ -6,11 +6,13 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -73,22 +75,13 @@ func (p *process) saveNowAndThen(ctx context.Context) {
 	}
 }
 
-// save replaces the file at once: after a crash it is the old one or the new one.
+// save atomically replaces the stored copy of the ledger.
 func (p *process) save() error {
-	path := filepath.Join(p.Dir, ledgerFile)
-	f, err := os.Create(path + ".new")
-	if err != nil {
-		return err
-	}
-	w := bufio.NewWriterSize(f, 1<<20)
-	if err = p.ledger.Save(w); err == nil {
-		err = w.Flush()
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return os.Rename(f.Name(), path)
+	return disk.WriteAtomic(filepath.Join(p.Dir, ledgerFile), disk.AtomicOptions{Perm: 0o666}, func(f io.Writer) error {
+		w := bufio.NewWriterSize(f, 1<<20)
+		if err := p.ledger.Save(w); err != nil {
+			return err
+		}
+		return w.Flush()
+	})
 }

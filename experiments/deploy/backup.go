@@ -4,6 +4,7 @@ package deploy
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -108,20 +110,15 @@ func (c *Cluster) Backup(ctx context.Context, path string, o BackupOptions) (*Ba
 		}
 		h.Links = [][]byte{links}
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-*")
-	if err != nil {
+	temp := filepath.Base(path) + ".part-" + rand.Text()[:10] // backups to one path may overlap
+	if err := disk.WriteAtomic(path, disk.AtomicOptions{TempName: temp}, func(f io.Writer) error {
+		return backup.Write(f, &h, io.NewSectionReader(x.state, 0, x.state.Size()), x.state.Size())
+	}); err != nil {
 		return nil, err
 	}
-	err = backup.Write(f, &h, io.NewSectionReader(x.state, 0, x.state.Size()), x.state.Size())
-	if err == nil {
-		err = f.Sync()
-	}
-	info, e := f.Stat()
-	if err = errors.Join(err, e, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
+	info, err := os.Stat(path)
 	if err != nil {
-		return nil, errors.Join(err, os.Remove(f.Name()))
+		return nil, err
 	}
 	return &Backup{
 		File: path, Cluster: c.ID, Anchor: c.Anchor(), Height: x.cert.Applied, Epoch: uint64(len(x.links)), Taken: h.Taken, Bytes: x.state.Size(), FileBytes: info.Size(), Signers: len(x.cert.Signers),

@@ -26,6 +26,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
@@ -344,7 +345,7 @@ func (s *Certificates) Renew(all bool) error {
 		if err != nil {
 			return err
 		}
-		if err := replacePublic(x.File, id.CertificatePEM()); err != nil {
+		if err := disk.ReplacePublic(x.File, id.CertificatePEM()); err != nil {
 			return err
 		}
 		if x.x, err = x509.ParseCertificate(id.Certificate.Certificate[0]); err != nil {
@@ -353,15 +354,6 @@ func (s *Certificates) Renew(all bool) error {
 		x.Ends, x.Due, x.Renewed = node.Ends(x.x, s.issuer.Certificate), "", true
 	}
 	return s.c.refreshLeaves()
-}
-
-// replacePublic replaces a file that everybody may read.
-func replacePublic(path string, data []byte) error {
-	_, missing := os.Stat(path)
-	if err := wal.ReplaceFile(path, string(data)); err != nil || missing == nil {
-		return err
-	}
-	return os.Chmod(path, 0o644)
 }
 
 // AddAuthority makes a new authority that is trusted beside the present one, and issues from now on. It reports whether it did: if
@@ -407,7 +399,7 @@ func (s *Certificates) write(list []*x509.Certificate) error {
 	for _, x := range list {
 		text = append(text, nettcp.CertificatePEM(x)...)
 	}
-	return replacePublic(s.c.AuthorityFile(), text)
+	return disk.ReplacePublic(s.c.AuthorityFile(), text)
 }
 
 // Retire removes all authorities but the newest, and returns how many. It refuses while a certificate depends on one of them.

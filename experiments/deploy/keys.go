@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -70,7 +71,7 @@ func (c *Cluster) SetKeys(ctx context.Context, keys []node.Keys, now time.Time) 
 		if err != nil {
 			return err
 		}
-		if err := replacePublic(c.Path(node.ClusterFile), text); err != nil {
+		if err := disk.ReplacePublic(c.Path(node.ClusterFile), text); err != nil {
 			return err
 		}
 	}
@@ -116,7 +117,7 @@ func (c *Cluster) CertifyNext(replica int, k node.Keys, now time.Time) ([]byte, 
 // Renewed notes that a replica on another machine uses its next keys. A secret that was made here for it is good for nothing any more.
 func (c *Cluster) Renewed(replica int, certificate []byte) error {
 	dir := c.Path(ReplicaName(replica))
-	if err := replacePublic(filepath.Join(dir, node.TLSFile), certificate); err != nil {
+	if err := disk.ReplacePublic(filepath.Join(dir, node.TLSFile), certificate); err != nil {
 		return err
 	}
 	if err := os.Remove(filepath.Join(dir, node.SeedFile)); !errors.Is(err, fs.ErrNotExist) {

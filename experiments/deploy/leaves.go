@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
@@ -101,7 +102,7 @@ func (c *Cluster) issueLeaf(authority *nettcp.Authority, leaf *enrol.LeafFile, n
 	if err := wal.ReplaceFile(c.leafPath(leaf.Name), string(leaf.Encode())); err != nil {
 		return err
 	}
-	return replacePublic(c.leafCertificate(leaf.Name), leaf.Certificate)
+	return disk.ReplacePublic(c.leafCertificate(leaf.Name), leaf.Certificate)
 }
 
 func (c *Cluster) readLeaf(name string, id protocols.NodeID) (*enrol.LeafFile, error) {

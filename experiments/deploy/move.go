@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // Move is a change of the addresses of some members that has not been saved yet.
@@ -87,7 +88,7 @@ func (m *Move) Save() error {
 		// The comment changes the file, so the next deployment restarts the replica. A guessed file has to be deployed too.
 		text = movedLine.ReplaceAllLiteral(bytes.TrimPrefix(text, []byte(GuessedNodeFile)), nil)
 		text = fmt.Appendf(bytes.TrimRight(text, "\n"), "\n# Moved to %s\n", m.Cluster.Replicas[id].Address)
-		if err := replacePublic(path, text); err != nil {
+		if err := disk.ReplacePublic(path, text); err != nil {
 			return err
 		}
 	}

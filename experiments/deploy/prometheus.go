@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 const (
@@ -48,11 +49,11 @@ func (c *Cluster) writeTargets(file string, names []string) error {
 	if old, _ := os.ReadFile(c.Path(file)); err != nil || bytes.Equal(old, text) {
 		return err
 	}
-	return replacePublic(c.Path(file), text)
+	return disk.ReplacePublic(c.Path(file), text)
 }
 
 // WriteBackupMetrics records the time of a successful backup in the cluster directory.
 func (c *Cluster) WriteBackupMetrics(b *Backup) error {
 	const format = "# TYPE edgebft_backup_timestamp_seconds gauge\nedgebft_backup_timestamp_seconds{cluster=\"%d\"} %d\n"
-	return replacePublic(c.Path(backupMetricsFile), fmt.Appendf(nil, format, b.Cluster, b.Taken.Unix()))
+	return disk.ReplacePublic(c.Path(backupMetricsFile), fmt.Appendf(nil, format, b.Cluster, b.Taken.Unix()))
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -150,7 +151,7 @@ func (c *Cluster) writeFilesOf(m epoch.Member, now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if err := replacePublic(path, append([]byte(GuessedNodeFile), text...)); err != nil {
+		if err := disk.ReplacePublic(path, append([]byte(GuessedNodeFile), text...)); err != nil {
 			return err
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -142,8 +143,5 @@ func (d *followerFiles) saveStatus(s follow.Status) {
 
 // replaceUnsynced atomically replaces a file that is written again at every start.
 func replaceUnsynced(path string, content []byte) error {
-	if err := os.WriteFile(path+".tmp", content, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".tmp", path)
+	return disk.WriteAtomic(path, disk.AtomicOptions{NoSync: true}, disk.Bytes(content))
 }

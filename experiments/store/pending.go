@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // Pending is a cell that is being written.
@@ -302,13 +303,8 @@ func Replace(path string, data []byte) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return failed(err)
 	}
-	tmp := filepath.Join(filepath.Dir(path), tmpName())
-	err := os.WriteFile(tmp, data, 0o644)
-	if err == nil {
-		err = os.Rename(tmp, path)
-	}
-	if err != nil {
-		_ = os.Remove(tmp) // the file may not exist
+	o := disk.AtomicOptions{Perm: 0o644, TempName: tmpName(), NoSync: true}
+	if err := disk.WriteAtomic(path, o, disk.Bytes(data)); err != nil {
 		return failed(err)
 	}
 	return nil

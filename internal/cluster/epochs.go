@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
-	"github.com/edgebft/edgebft/nettcp/wal"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -143,10 +143,7 @@ func saveEpochs(path string, links []epoch.Link) error {
 
 // publish atomically replaces a world-readable file.
 func publish(path, text string) error {
-	if err := wal.ReplaceFile(path, text); err != nil {
-		return err
-	}
-	return os.Chmod(path, 0o644)
+	return disk.WriteAtomic(path, disk.AtomicOptions{Perm: 0o644, IgnoreUmask: true}, disk.Bytes([]byte(text)))
 }
 
 // SaveJoined replaces the list of added replicas, in c and in JoinedFile.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/system/disk"
@@ -28,23 +27,13 @@ var ErrStopped = errors.New("the follower is shutting down")
 
 // SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync.
 func SaveState(path string, m follow.Machine, lane Lane) error {
-	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	written := make(chan error, 1)
-	if lane(func() { written <- writeState(f, m) }) {
-		err = errors.Join(<-written, f.Sync())
-	} else {
-		err = ErrStopped
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return disk.Real{}.SyncDir(filepath.Dir(path))
+	return disk.WriteAtomic(path, disk.AtomicOptions{}, func(f io.Writer) error {
+		written := make(chan error, 1)
+		if !lane(func() { written <- writeState(f, m) }) {
+			return ErrStopped
+		}
+		return <-written
+	})
 }
 
 func writeState(file io.Writer, m follow.Machine) error {

@@ -1,14 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package disk is the interface of a durable log to the file system. It is narrow, so that a drill or a test can
-// substitute a faulty disk that loses unsynced data, is full or fails to sync.
+// substitute a faulty disk that loses unsynced data, is full or fails to sync. [WriteAtomic] replaces other files.
 package disk
 
 import (
 	"errors"
 	"io"
 	"os"
-	"path/filepath"
 	"syscall"
 )
 
@@ -82,29 +81,6 @@ type unsynced struct{ File }
 
 // Sync implements File.
 func (unsynced) Sync() error { return nil }
-
-// Replace replaces a small file, durably and at once: after a crash it holds the old content or
-// the new one. The file keeps its mode; one that did not exist can be read by its owner only.
-func Replace(path string, content []byte) error {
-	mode := os.FileMode(0o600)
-	if info, err := os.Stat(path); err == nil {
-		mode = info.Mode().Perm()
-	}
-	f, err := os.OpenFile(path+".tmp", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	if _, err = f.Write(content); err == nil {
-		err = f.Chmod(mode)
-	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	return Real{}.SyncDir(filepath.Dir(path))
-}
 
 // Unreadable reports whether an error means that the disk cannot read its data, as with a bad sector.
 func Unreadable(err error) bool { return errors.Is(err, syscall.EIO) }
