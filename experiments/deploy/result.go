@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/cost"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
+	"github.com/edgebft/edgebft/experiments/internal/usage"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -125,32 +126,32 @@ func traffic(a, b *node.Counters) uint64 {
 
 // cost fills in the cost of a request in the measured window.
 func (d *drive) cost(r *result.Result, p *played) {
-	n := r.Committed
-	per := func(v uint64) result.Fixed { return result.FixedRatio(int64(v), n) }
 	before, after := sum(p.from.clients, p.from.gateways), sum(p.to.clients, p.to.gateways)
-	messages, bytes, cpu := after.Sent-before.Sent, after.SentBytes-before.SentBytes, after.CPU-before.CPU
-	var macs, signs, verifies, dropped uint64
+	w := usage.Window{
+		Messages: after.Sent - before.Sent, Bytes: after.SentBytes - before.SentBytes, CPU: new(after.CPU - before.CPU),
+		OperationBytes: p.to.asked - p.from.asked,
+	}
+	var dropped uint64
 	if d.c.apart { // otherwise the client that advances ledger time shares their connections
 		access := uint64(0)
 		for i := range d.loads {
 			access += traffic(&p.from.clients[i], &p.to.clients[i])
 		}
-		r.Cost.ClientBytesPerReq = new(per(access))
+		w.ClientBytes = &access
 	}
 	for i := range p.to.replicas {
 		a, b := p.from.of(i), &p.to.replicas[i]
-		messages, bytes = messages+b.Sent-a.Sent, bytes+b.SentBytes-a.SentBytes
-		macs = max(macs, b.MACs-a.MACs)
-		signs, verifies = signs+b.Signs-a.Signs, verifies+b.Verifies-a.Verifies
-		cpu += b.CPU - a.CPU
+		w.Messages += b.Sent - a.Sent
+		w.Bytes += b.SentBytes - a.SentBytes
+		w.MaxReplicaMACs = max(w.MaxReplicaMACs, b.MACs-a.MACs)
+		w.Signs += b.Signs - a.Signs
+		w.Verifies += b.Verifies - a.Verifies
+		*w.CPU += b.CPU - a.CPU
 		dropped += b.Dropped - a.Dropped
 	}
-	r.Cost.MsgsPerReq, r.Cost.BytesPerReq, r.Cost.MACOpsBottleneckPerReq = per(messages), per(bytes), per(macs)
-	r.Cost.SignPerReq, r.Cost.VerifyPerReq = per(signs), per(verifies)
-	ms := result.FixedRatio(cpu, n*int64(time.Millisecond))
-	r.Cost.CPUMSPerReq = &ms
-	r.Cost.WrittenBytesPerReq = d.written(p, n)
-	d.bill(r, p)
+	d.addHosts(&w, p)
+	w.Report(r, d.s)
+	r.Cost.WrittenBytesPerReq = d.written(p, r.Committed)
 	if dropped > 0 {
 		r.Labels = append(r.Labels, fmt.Sprintf("%d messages of replicas were lost on the way", dropped))
 	}
@@ -167,16 +168,13 @@ func (d *drive) cost(r *result.Result, p *played) {
 	}
 }
 
-// bill prices a transaction as if every replica, and every gateway that is not beside one, had a host of its own, of the
-// kind that stands for servers in the simulator. Links have the prices of the scenario or of the topology, if any.
-func (d *drive) bill(r *result.Result, p *played) {
+// addHosts lists the machines and links to be priced. Every replica, and every gateway that does not share a replica's
+// machine, counts as one host with the simulator's server profile. Link prices come from the scenario or the topology.
+func (d *drive) addHosts(use *usage.Window, p *played) {
 	s := d.s
 	host, err := profile.Load(scenario.HostProfile)
 	if err != nil {
 		return // it is embedded
-	}
-	use := &cost.Use{
-		Wall: s.Window.Measure.Std(), Confirmed: r.Committed - r.Rejected, Copies: s.N, Kept: assembly.Kept(s, r.Committed, p.to.asked-p.from.asked),
 	}
 	link := func(first protocols.NodeID, a, b *node.Counters) {
 		use.Traffic = append(use.Traffic, cost.Traffic{Bytes: int64(traffic(a, b)), GB: assembly.LinkPrice(s, d.c.Link(first))})
@@ -199,9 +197,6 @@ func (d *drive) bill(r *result.Result, p *played) {
 	}
 	for i, h := range d.hosts {
 		link(h.first, &p.from.clients[i], &p.to.clients[i])
-	}
-	if b, ok := cost.Of(use, assembly.Prices(s)); ok {
-		r.Cost.SetBill(&b)
 	}
 }
 

@@ -7,10 +7,9 @@ import (
 	"sort"
 	"time"
 
-	"github.com/edgebft/edgebft/experiments/assembly"
-	"github.com/edgebft/edgebft/experiments/cost"
 	"github.com/edgebft/edgebft/experiments/internal/gossip"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/experiments/internal/usage"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -279,40 +278,23 @@ func (x *run) lateAnswers(r *result.Result) []protocols.Violation {
 
 // cost fills in the cost of a request in the measured window.
 func (x *run) cost(r *result.Result, from, to counters) {
-	n := r.Committed
-	per := func(v uint64) result.Fixed { return result.FixedRatio(int64(v), n) }
-	r.Cost.MsgsPerReq = per(to.messages - from.messages)
-	r.Cost.BytesPerReq = per(to.bytes - from.bytes)
-	bottleneck := uint64(0)
+	w := usage.Window{
+		Messages: to.messages - from.messages, Bytes: to.bytes - from.bytes,
+		Signs: to.signs - from.signs, Verifies: to.verifies - from.verifies,
+		OperationBytes: to.asked - from.asked, ClientBytes: new(to.access - from.access),
+	}
+	busiest := int64(0)
 	for i := range to.macs {
-		bottleneck = max(bottleneck, to.macs[i]-from.macs[i])
+		w.MaxReplicaMACs = max(w.MaxReplicaMACs, to.macs[i]-from.macs[i])
+		busiest = max(busiest, to.cpus[i]-from.cpus[i])
 	}
-	r.Cost.MACOpsBottleneckPerReq = per(bottleneck)
-	access := per(to.access - from.access)
-	r.Cost.ClientBytesPerReq = &access
-	r.Cost.SignPerReq = per(to.signs - from.signs)
-	r.Cost.VerifyPerReq = per(to.verifies - from.verifies)
-	if x.Costs.Charged() {
-		ms := result.FixedRatio(to.cpu-from.cpu, n*int64(time.Millisecond))
-		busiest := int64(0)
-		for i := range to.cpus {
-			busiest = max(busiest, to.cpus[i]-from.cpus[i])
-		}
-		cores := result.FixedRatio(busiest, max(int64(x.s.Window.Measure), 1))
-		r.Cost.CPUMSPerReq, r.Cost.CPUBusiestCores = &ms, &cores
-		x.bill(r, from, to)
+	if x.Costs.Charged() { // without CPU profiles, CPU time and the price of hosts are unknown
+		w.CPU, w.MaxReplicaCPU = new(to.cpu-from.cpu), &busiest
+		w.Hosts, w.Traffic = x.Metered(
+			func(h netsim.HostID) int64 { return to.hosts[h] - from.hosts[h] },
+			func(h netsim.HostID) int64 { return to.sent[h] - from.sent[h] + to.received[h] - from.received[h] })
 	}
-}
-
-// bill fills in the price of a transaction. Without CPU profiles the cost of hosts is unknown.
-func (x *run) bill(r *result.Result, from, to counters) {
-	use := &cost.Use{Wall: x.s.Window.Measure.Std(), Copies: x.s.N, Confirmed: r.Committed - r.Rejected, Kept: assembly.Kept(x.s, r.Committed, to.asked-from.asked)}
-	use.Hosts, use.Traffic = x.Metered(
-		func(h netsim.HostID) int64 { return to.hosts[h] - from.hosts[h] },
-		func(h netsim.HostID) int64 { return to.sent[h] - from.sent[h] + to.received[h] - from.received[h] })
-	if b, ok := cost.Of(use, assembly.Prices(x.s)); ok {
-		r.Cost.SetBill(&b)
-	}
+	w.Report(r, x.s)
 }
 
 func (x *run) safety(r *result.Result, found []protocols.Violation) {
