@@ -7,6 +7,13 @@
 // A command touches only its own processes and files: down stops the processes whose ids up recorded, after checking
 // that they are replicas of this cluster, and purge removes the files that Init created.
 //
+// # Administration and measurement
+//
+// [Cluster] administers a cluster: its files, processes, certificates, members and backups. The files measure_*.go
+// generate load, apply a scenario's faults and compute results. Their state is in the type testbed, which wraps a
+// Cluster, and their entry points are [Run] and [Cluster.Load]. Administration never depends on measurement; a test
+// enforces this.
+//
 // # Results
 //
 // The clients measure throughput and latency. All other data comes from the replicas, which are polled every second and

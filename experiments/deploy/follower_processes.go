@@ -16,12 +16,11 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 )
 
-const (
-	// leavesPerProcess applies to the leaves of a scenario.
-	leavesPerProcess = 50
-	// measuredLog is the level at which followers log each block, from which a run computes the delays.
-	measuredLog = "debug"
-)
+// leavesPerProcess applies to the leaves of a scenario.
+const leavesPerProcess = 50
+
+// measuredLog is the level at which followers log each block, from which a run computes the delays.
+const measuredLog = "debug"
 
 func leafName(i int) string { return followerdir.LeafPrefix + strconv.Itoa(i) }
 
@@ -41,9 +40,7 @@ func (c *Cluster) followerArgs() map[string][]string {
 	for i, g := 0, c.Resolved().Gossip; g.Tiered() && i < g.Leaves; i++ {
 		name := leavesName(i)
 		if args[name] == nil {
-			if args[name] = []string{"--data", filepath.Join(dir, name)}; c.tie != nil {
-				args[name] = append(args[name], "--log", measuredLog)
-			}
+			args[name] = []string{"--data", filepath.Join(dir, name)}
 		}
 		args[name] = append(args[name], "--join", filepath.Join(dir, followerdir.Dir, leafName(i)+followerdir.LeafExt))
 	}
@@ -69,8 +66,7 @@ func (c *Cluster) daemonArgs(name, dir string) ([]string, error) {
 	if err := c.vacant(name); err != nil {
 		return nil, err
 	}
-	lying, err := c.lying(name)
-	return append([]string{"--config", filepath.Join(dir, node.NodeFile)}, lying...), err
+	return []string{"--config", filepath.Join(dir, node.NodeFile)}, nil
 }
 
 // SyncRelays starts those of the named local relays that are enrolled, and stops the others.

@@ -78,19 +78,6 @@ func (c *Cluster) askMember(ctx context.Context, i int, short bool) (g node.Goss
 	return g, err == nil && json.Unmarshal(data, &g) == nil
 }
 
-// strikeMembers applies a fault of a scenario to members, or ends it.
-func (c *Cluster) strikeMembers(x stroke, daemon string) error {
-	for _, n := range x.fault.Nodes {
-		first, end, ok := n.Members()
-		for i := first; ok && i < end; i++ {
-			if err := c.FaultMember(x.kind(), i, daemon); err != nil {
-				return fmt.Errorf("member %d: %w", i, err)
-			}
-		}
-	}
-	return nil
-}
-
 // FaultMember applies a fault to a process of the gossip: kill -9, pause, resume, or start again.
 func (c *Cluster) FaultMember(kind string, i int, daemon string) error {
 	if i >= 0 && i < len(c.Relays) {

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
@@ -326,4 +327,22 @@ func parseSettings(words []string) (node.Link, error) {
 		return l, fmt.Errorf("shape needs a delay or a rate; to remove earlier shaping, use: clear")
 	}
 	return l, nil
+}
+
+// shaped returns the cluster's scenario with the topology that its links emulate, and the overrides that select this
+// topology.
+func (c *Cluster) shaped(catalog *scenario.Catalog) (*scenario.Scenario, []string, error) {
+	set := []string{"mode=" + scenario.Local}
+	if t := c.Topology(); t != nil { // results are identified by it, too
+		name := t.Name
+		if x, err := assembly.LoadTopology(name, catalog.TopologyFiles[name]); err != nil || x.Hash != t.Hash {
+			name = c.Path(c.TopologyFile)
+		}
+		set = append(set, "topology="+name)
+	}
+	s, err := c.Resolved().Clone(set...)
+	if err == nil {
+		err = s.Resolve(catalog)
+	}
+	return s, set, err
 }

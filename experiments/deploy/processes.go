@@ -30,16 +30,18 @@ const (
 	logFile = "log"
 )
 
-// Cluster is a cluster whose replicas run on this machine.
+// Cluster administers a cluster through its directory, and manages the processes that run on this machine.
 type Cluster struct {
 	*node.Cluster
-	// tie, if not nil, is the standard input of processes that end when it does.
-	tie *os.File
-	// there, if not nil, runs the replicas on other machines.
-	there Machines
-	// liars and apart (setup.Apart) are those of the run that the cluster was made for, if any.
-	liars *node.Liars
-	apart bool
+	launch *launchOptions // may be nil
+}
+
+// launchOptions modifies how a Cluster starts processes.
+type launchOptions struct {
+	// parent, if set, is the standard input of all processes, which exit when it is closed.
+	parent *os.File
+	// args holds additional daemon arguments, by process name.
+	args map[string][]string
 }
 
 // Open reads the files of a cluster.
@@ -175,6 +177,9 @@ func DaemonOf(catalog *scenario.Catalog) (string, error) {
 	return "", exit.Errorf(exit.Usage, "edgebftd is not in PATH, and the path of this program is not known (%v); run: go install ./cmd/edgebftd", err)
 }
 
+// startTimeout is how long a cluster may take to come up.
+const startTimeout = 30 * time.Second
+
 // threads is the variable that says how many threads of a process may run at once.
 const threads = "GOMAXPROCS"
 
@@ -203,8 +208,11 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 		// Processes that outnumber the cores slow each other down if each uses all of them.
 		cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", threads, max(cgroup.Cores()/(len(c.Replicas)+len(c.Members)+len(c.Gateways)+len(c.Relays)), 1)))
 	}
-	if c.tie != nil {
-		cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), c.tie
+	if o := c.launch; o != nil {
+		cmd.Args = append(cmd.Args, o.args[name]...)
+		if o.parent != nil {
+			cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), o.parent
+		}
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that Ctrl-C does not reach it
 	err = cmd.Start()
@@ -217,7 +225,7 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 
 // elsewhere reports whether a replica runs on another machine, by the name in its address.
 func (c *Cluster) elsewhere(i int) bool {
-	return c.there != nil || remoteAddress(c.Replicas[i].Address)
+	return remoteAddress(c.Replicas[i].Address)
 }
 
 func remoteAddress(address string) bool {
@@ -444,13 +452,17 @@ const (
 
 // Fault applies a fault to a replica: kill -9, pause, resume, or start again.
 func (c *Cluster) Fault(kind string, replica int, daemon string) error {
+	if err := c.checkReplicaID(replica); err != nil {
+		return err
+	}
+	return c.fault(kind, ReplicaName(replica), daemon)
+}
+
+func (c *Cluster) checkReplicaID(replica int) error {
 	if replica < 0 || replica >= len(c.Replicas) {
 		return exit.Errorf(exit.Usage, "there is no replica %d; the cluster has 0 to %d", replica, len(c.Replicas)-1)
 	}
-	if c.there != nil {
-		return c.there.Fault(kind, replica)
-	}
-	return c.fault(kind, ReplicaName(replica), daemon)
+	return nil
 }
 
 // Begun waits until a replica that was started is up, and returns the error that ended it if one did. When ctx
@@ -503,4 +515,26 @@ func (p *process) signalAndLeave(signal syscall.Signal, state string) error {
 			return fmt.Errorf("process %d is still %s %v after the signal %q", p.pid, state, node.Stopping, signal)
 		}
 	}
+}
+
+// wipe deletes the data of a stopped local replica.
+func (c *Cluster) wipe(r int) error {
+	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(r)), node.NodeFile))
+	if err != nil {
+		return err
+	}
+	st := n.Storage()
+	if st == nil {
+		return nil // it stores nothing
+	}
+	entries, err := os.ReadDir(st.Dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := os.RemoveAll(filepath.Join(st.Dir, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
 }

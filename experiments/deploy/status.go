@@ -159,3 +159,6 @@ func fetchAt(ctx context.Context, n *node.Node, address, path string, most int64
 	}
 	return data, nil
 }
+
+// questionTimeout bounds one HTTP request to a process, because a paused process never responds.
+const questionTimeout = 500 * time.Millisecond

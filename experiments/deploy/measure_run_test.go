@@ -173,7 +173,7 @@ func TestReplicasEndWithTheirParent(t *testing.T) {
 	c := newCluster(t, "never")
 	tie, hold, err := os.Pipe()
 	require.NoError(t, err)
-	c.tie = tie
+	c.launch = &launchOptions{parent: tie}
 	c.up(t, program)
 	require.NoError(t, tie.Close())
 	require.NoError(t, hold.Close()) // as the system does when a process is killed
@@ -220,7 +220,7 @@ func TestWipe(t *testing.T) {
 	c := newCluster(t, "never")
 	data := filepath.Join(c.Path(ReplicaName(1)), "data")
 	require.NoError(t, os.WriteFile(filepath.Join(data, "lives"), []byte("3\n"), 0o600))
-	err := c.strike(stroke{fault: &scenario.Fault{Kind: "crash", Disk: "wipe"}, end: true}, 1, filepath.Join(t.TempDir(), "nothing"), new(follower))
+	err := (&testbed{Cluster: c}).strike(stroke{fault: &scenario.Fault{Kind: "crash", Disk: "wipe"}, end: true}, 1, filepath.Join(t.TempDir(), "nothing"), new(follower))
 	require.ErrorIs(t, err, os.ErrNotExist, "there is no program to start")
 	entries, err := os.ReadDir(data)
 	require.NoError(t, err)

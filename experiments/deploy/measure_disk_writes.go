@@ -14,7 +14,7 @@ import (
 // written returns how many bytes the process of a replica has had written to disks so far, -1 if it does not run
 // here or the system does not tell. Linux counts whole pages when they are changed, and leaves out the journal of
 // the file system and what lies in memory.
-func (c *Cluster) written(i int) int64 {
+func (c *testbed) written(i int) int64 {
 	p, err := c.process(i)
 	if err != nil || p.pid == 0 {
 		return -1

@@ -57,17 +57,17 @@ func (d *drive) openHosts(ctx context.Context) error {
 		if !d.liars.Lies(h.first) {
 			cfg.Observer = d.requests.observe
 		}
-		if h.Host, err = cluster.NewClientHost(d.c.Cluster, d.x, h.node, cfg); err != nil {
+		if h.Host, err = cluster.NewClientHost(d.c.files(), d.x, h.node, cfg); err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		if h.control, err = node.OpenControl(d.c.Cluster, h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {
+		if h.control, err = node.OpenControl(d.c.files(), h.Host, h.first, dir, logger); errors.Is(err, node.ErrRunning) {
 			return fmt.Errorf("another load is already running against this cluster, or a client or gateway uses its "+
 				"identity (edgebft cluster identity add creates more): %w", err)
 		} else if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
 		d.hosts = append(d.hosts, h)
-		go node.KeepCertificates(ctx, d.c.Cluster, h.node, h.Host, logger, nil)
+		go node.KeepCertificates(ctx, d.c.files(), h.node, h.Host, logger, nil)
 	}
 	return nil
 }

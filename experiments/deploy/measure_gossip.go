@@ -38,7 +38,7 @@ func (d *drive) newGossip(begun time.Time) (*gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &gossip{c: d.c, l: l, round: d.s.Gossip.Round.Std(), base: int64(at)}
+	g := &gossip{c: d.c.Cluster, l: l, round: d.s.Gossip.Round.Std(), base: int64(at)}
 	if late := begun.Add(g.round).UnixNano() - int64(at); late > 0 {
 		g.skipped = uint64((late + int64(g.round) - 1) / int64(g.round))
 		g.base += int64(g.skipped) * int64(g.round)

@@ -19,9 +19,6 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// questionTimeout bounds one question to a replica: one that is paused does not answer.
-const questionTimeout = 500 * time.Millisecond
-
 // watch follows the counters and execution orders of the replicas of a cluster while it is loaded. All it
 // knows of a replica comes from that replica's own reports.
 type watch struct {
@@ -80,7 +77,7 @@ func (f *follower) take(now *node.Counters) bool {
 func (f *follower) witness() bool { return f.up && !f.lies }
 
 // newWatch prepares to follow the replicas of a cluster.
-func newWatch(c *Cluster) (*watch, error) {
+func newWatch(c *testbed) (*watch, error) {
 	w := &watch{ledger: newLedger()}
 	return w, w.meet(c)
 }
@@ -98,7 +95,7 @@ func (w *watch) of(id int) *follower {
 }
 
 // meet begins to follow new members, and leaves alone those who have left.
-func (w *watch) meet(c *Cluster) error {
+func (w *watch) meet(c *testbed) error {
 	present := c.Present()
 	for _, f := range w.replicas {
 		f.left = !slices.Contains(present, f.id)
@@ -115,7 +112,7 @@ func (w *watch) meet(c *Cluster) error {
 		if n.Metrics == "" {
 			return exit.Errorf(exit.Usage, "%s: replica %d has no metrics address, so its counters cannot be read; set metrics: 127.0.0.1:PORT in that file and restart the replica", path, i)
 		}
-		f := &follower{id: i, node: n, serial: atTheEnd, fsync: n.Fsync, elsewhere: c.elsewhere(i), lies: c.liars.Lies(protocols.NodeID(i))}
+		f := &follower{id: i, node: n, serial: atTheEnd, fsync: n.Fsync, elsewhere: c.isRemote(i), lies: c.liars.Lies(protocols.NodeID(i))}
 		if st := n.Storage(); st != nil {
 			f.data = st.Dir
 		}

@@ -5,13 +5,11 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/setup"
-	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
@@ -58,13 +56,13 @@ func strokes(s *scenario.Scenario) []stroke {
 
 // disturb applies the faults of a scenario to the replicas, at their times from begun, until all are over or
 // ctx is done. Replicas that are still paused in the end are resumed.
-func (c *Cluster) disturb(ctx context.Context, w *watch, gateways relays, s *scenario.Scenario, begun time.Time, daemon string) (err error) {
+func (c *testbed) disturb(ctx context.Context, w *watch, gateways relays, s *scenario.Scenario, begun time.Time, daemon string) (err error) {
 	struck := make(map[*scenario.Fault][]int) // replicas that were chosen when the fault struck
-	net := &netFaults{c: c, primary: w.primary}
+	net := &netFaults{c: c.Cluster, primary: w.primary}
 	defer func() {
 		for r, f := range w.replicas {
 			if f.deaf.Swap(false) {
-				if e := c.Fault(Resume, r, daemon); err == nil {
+				if e := c.faultReplica(Resume, r, daemon); err == nil {
 					err = e
 				}
 			}
@@ -117,45 +115,58 @@ func targets(f *scenario.Fault, primary func() int) []int {
 	return out
 }
 
-func (c *Cluster) strike(x stroke, r int, daemon string, f *follower) error {
+func (c *testbed) strike(x stroke, r int, daemon string, f *follower) error {
 	switch {
 	case x.fault.Kind == "pause" && !x.end:
 		f.deaf.Store(true)
-		return c.Fault(Pause, r, daemon)
+		return c.faultReplica(Pause, r, daemon)
 	case x.fault.Kind == "pause":
 		defer f.deaf.Store(false)
-		return c.Fault(Resume, r, daemon)
+		return c.faultReplica(Resume, r, daemon)
 	case !x.end:
-		return c.Fault(Kill, r, daemon)
+		return c.faultReplica(Kill, r, daemon)
 	}
 	if x.fault.Disk == "wipe" {
-		if err := c.wipe(r); err != nil {
+		if err := c.wipeReplica(r); err != nil {
 			return err
 		}
 	}
-	return c.Fault(Start, r, daemon)
+	return c.faultReplica(Start, r, daemon)
 }
 
-// wipe empties the disk of a replica that is down.
-func (c *Cluster) wipe(r int) error {
-	if c.there != nil {
-		return c.there.Fault(Wipe, r)
+// strikeMembers applies a fault of a scenario to members, or ends it.
+func (c *testbed) strikeMembers(x stroke, daemon string) error {
+	for _, n := range x.fault.Nodes {
+		first, end, ok := n.Members()
+		for i := first; ok && i < end; i++ {
+			if err := c.FaultMember(x.kind(), i, daemon); err != nil {
+				return fmt.Errorf("member %d: %w", i, err)
+			}
+		}
 	}
-	n, err := node.LoadNode(filepath.Join(c.Path(ReplicaName(r)), node.NodeFile))
-	if err != nil {
-		return err
-	}
-	st := n.Storage()
-	if st == nil {
-		return nil // it stores nothing
-	}
-	entries, err := os.ReadDir(st.Dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if err := os.RemoveAll(filepath.Join(st.Dir, e.Name())); err != nil {
+	return nil
+}
+
+// strikeGateways begins or ends a fault for the gateways that it names, and for the gateways that share a machine with
+// the affected replicas.
+func (c *testbed) strikeGateways(x stroke, replicas []int, all relays, daemon string) error {
+	for i, r := range all {
+		g := c.Resolved().Gateways
+		if !slices.Contains(x.fault.Nodes, scenario.Node("g"+strconv.Itoa(i))) && !(g.Beside() && slices.Contains(replicas, i%c.Resolved().N)) {
+			continue
+		}
+		p, err := c.named(GatewayName(i))
+		if err != nil {
 			return err
+		}
+		if r.deaf.Store(x.kind() == Pause); p.pid == 0 && x.kind() != Start { // another fault has killed it
+			continue
+		}
+		if x.kind() == Kill {
+			r.killed.Store(true)
+		}
+		if err := c.fault(x.kind(), GatewayName(i), daemon); err != nil {
+			return fmt.Errorf("gateway %d: %w", i, err)
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 )
 
 // otherShaper describes a replica that shapes its links with another model version than this program, or returns "".
-func (c *Cluster) otherShaper(ctx context.Context) (string, error) {
+func (c *testbed) otherShaper(ctx context.Context) (string, error) {
 	if c.Topology() == nil {
 		return "", nil
 	}

@@ -41,7 +41,7 @@ type logLine struct {
 }
 
 // readLog calls f with each line of a process's log that fits logLine.
-func (c *Cluster) readLog(process string, f func(*logLine)) error {
+func (c *testbed) readLog(process string, f func(*logLine)) error {
 	file, err := os.Open(filepath.Join(c.Path(process), logFile))
 	if err != nil {
 		return err
@@ -96,7 +96,7 @@ type followerRun struct {
 // that Run started has the necessary logs.
 func (d *drive) measureFollowers(ctx context.Context, r *result.Result, p *played) ([]result.Attachment, error) {
 	g, w := d.s.Gossip, d.s.Window
-	if !g.Tiered() || d.c.tie == nil {
+	if !g.Tiered() || !d.c.temporary {
 		return nil, nil
 	}
 	local, err := dissemination.NewLocal(d.s)

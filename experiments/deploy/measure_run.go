@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
 	"github.com/edgebft/edgebft/experiments/internal/steady"
-	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/system/ports"
@@ -42,9 +40,6 @@ type RunOptions struct {
 	// Profile attaches a CPU profile of the leader over the measured window to the outcome, as ProfileFile.
 	Profile bool
 }
-
-// startTimeout is how long a cluster may take to come up.
-const startTimeout = 30 * time.Second
 
 // runPrefix begins the names of directories of clusters that live as long as their run; the id of the process
 // that made the cluster follows.
@@ -107,23 +102,24 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	if err := Init(dir, init); err != nil {
 		return nil, err
 	}
-	c, err := Open(dir, catalog)
+	opened, err := Open(dir, catalog)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.cast(same); err != nil {
+	c := &testbed{Cluster: opened}
+	if err := c.prepare(same); err != nil {
 		return nil, err
 	}
 	tie, hold, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
-	c.tie = tie
+	c.launch.parent = tie
 	if away {
-		c.there = o.Machines
+		c.machines = o.Machines
 	}
 	defer func() {
-		err = errors.Join(err, c.end(), tie.Close(), hold.Close())
+		err = errors.Join(err, c.tearDown(), tie.Close(), hold.Close())
 		if err != nil {
 			out = nil
 		}
@@ -131,7 +127,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	wait, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
 	if away {
-		err = c.there.Up(ctx, c.Cluster)
+		err = c.machines.Up(ctx, c.files())
 	} else {
 		err = c.Up(wait, o.Daemon)
 	}
@@ -146,50 +142,14 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		return nil, exit.Errorf(exit.Usage, "%s; build %s from the revision of this program", other, o.Daemon)
 	}
 	if out, err = c.drive(ctx, same, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, profile: o.Profile}); err != nil {
-		return nil, fmt.Errorf("%w%s", err, c.said())
+		return nil, fmt.Errorf("%w%s", err, c.logTails())
 	}
 	// The result names the scenario that was asked for, which left some settings open.
 	out.Result.Cell, out.Result.ConfigHash = s.ID(), s.Hash()
-	if said := c.said(); said != "" {
-		out.Attachments = append(out.Attachments, result.Attachment{Name: "logs/replicas.log", Data: []byte(strings.TrimPrefix(said, "\n"))})
+	if logs := c.logTails(); logs != "" {
+		out.Attachments = append(out.Attachments, result.Attachment{Name: "logs/replicas.log", Data: []byte(strings.TrimPrefix(logs, "\n"))})
 	}
 	return out, nil
-}
-
-// end ends the replicas. It does not depend on the context of the run, which may be over.
-func (c *Cluster) end() error {
-	if c.there != nil {
-		return c.there.Down()
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
-	defer cancel()
-	return c.Down(ctx, true)
-}
-
-// maxSaid bounds the part of the log of a replica that is kept.
-const maxSaid = 64 << 10
-
-// routineLines matches the log lines below the level warn, which processes write only to be measured.
-var routineLines = regexp.MustCompile(`(?m)^\{"time":"[^"]*","level":"(DEBUG|INFO)".*\n`)
-
-// said returns the ends of the logs of the replicas, "" if they are empty.
-func (c *Cluster) said() string {
-	var b strings.Builder
-	var there [][]byte
-	if c.there != nil {
-		there, _ = c.there.Logs(maxSaid) // those of machines that do not answer are lost
-	}
-	for i, name := range c.processes() {
-		data, err := os.ReadFile(filepath.Join(c.Path(name), logFile))
-		if i < len(there) {
-			data, err = there[i], nil
-		}
-		if data = routineLines.ReplaceAll(data, nil); err != nil || len(data) == 0 {
-			continue
-		}
-		fmt.Fprintf(&b, "\n%s:\n%s", name, data[max(len(data)-maxSaid, 0):])
-	}
-	return b.String()
 }
 
 // lasting returns the scenario with settings for the time that a real cluster exists before it is loaded:

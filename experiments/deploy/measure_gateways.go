@@ -4,23 +4,16 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
-
-// GatewayName names the directory of the process of a gateway.
-func GatewayName(i int) string { return "gateway-" + strconv.Itoa(i) }
 
 // relay follows the process of a gateway.
 type relay struct {
@@ -36,7 +29,7 @@ type relay struct {
 type relays []*relay
 
 // relays prepares to follow the gateways.
-func (c *Cluster) relays() (all relays, err error) {
+func (c *testbed) relays() (all relays, err error) {
 	for i := range c.Gateways {
 		r := &relay{follower: follower{id: i, lies: c.liars.Lies(gateway.First + protocols.NodeID(i))}}
 		if r.node, err = node.LoadNode(filepath.Join(c.Path(GatewayName(i)), node.NodeFile)); err != nil {
@@ -105,55 +98,4 @@ func (all relays) requests() (t tally, whole bool) {
 		t.invoked, t.accepted, t.sum = t.invoked+r.said.Invoked, t.accepted+r.said.Accepted, t.sum+r.said.Sum
 	}
 	return t, true
-}
-
-// upGateways starts the gateways and waits until each reaches all replicas.
-func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
-	all, err := c.relays()
-	if err != nil {
-		return err
-	}
-	for i := range all {
-		if _, err := c.start(GatewayName(i), daemon); err != nil {
-			return fmt.Errorf("%s: %w", GatewayName(i), err)
-		}
-	}
-	for i, r := range all {
-		if err := c.alive(ctx, GatewayName(i)); err != nil {
-			return err
-		}
-		for !r.get(ctx, "/gateway", &r.said) || r.said.Connected < len(c.Replicas) {
-			select {
-			case <-ctx.Done():
-				return fmt.Errorf("%s is connected to %d of %d replicas: %w", GatewayName(i), r.said.Connected, len(c.Replicas), ctx.Err())
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
-	}
-	return nil
-}
-
-// strikeGateways begins or ends a fault for the gateways that it names, and for those on the machines of the
-// replicas that it struck.
-func (c *Cluster) strikeGateways(x stroke, replicas []int, all relays, daemon string) error {
-	for i, r := range all {
-		g := c.Resolved().Gateways
-		if !slices.Contains(x.fault.Nodes, scenario.Node("g"+strconv.Itoa(i))) && !(g.Beside() && slices.Contains(replicas, i%c.Resolved().N)) {
-			continue
-		}
-		p, err := c.named(GatewayName(i))
-		if err != nil {
-			return err
-		}
-		if r.deaf.Store(x.kind() == Pause); p.pid == 0 && x.kind() != Start { // another fault has killed it
-			continue
-		}
-		if x.kind() == Kill {
-			r.killed.Store(true)
-		}
-		if err := c.fault(x.kind(), GatewayName(i), daemon); err != nil {
-			return fmt.Errorf("gateway %d: %w", i, err)
-		}
-	}
-	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/contention"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
@@ -67,6 +66,12 @@ const connectTimeout = 10 * time.Second
 // Load drives the clients of the cluster against it, for the window of its scenario with
 // overrides, and returns what it measured.
 func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOptions) (*scenario.Scenario, *result.Outcome, error) {
+	return (&testbed{Cluster: c}).load(ctx, catalog, o)
+}
+
+func (c *testbed) load(
+	ctx context.Context, catalog *scenario.Catalog, o LoadOptions,
+) (*scenario.Scenario, *result.Outcome, error) {
 	if c.Genesis() != nil {
 		return nil, nil, exit.Errorf(exit.Usage, "cannot generate load: the accounts of this marketplace belong to users, who hold their private keys; for measurements, create a cluster without --genesis")
 	}
@@ -106,30 +111,13 @@ func (c *Cluster) Load(ctx context.Context, catalog *scenario.Catalog, o LoadOpt
 	return s, out, err
 }
 
-// shaped returns the scenario of the cluster with the topology of its links, and the overrides that give it that.
-func (c *Cluster) shaped(catalog *scenario.Catalog) (*scenario.Scenario, []string, error) {
-	set := []string{"mode=" + scenario.Local}
-	if t := c.Topology(); t != nil { // results are identified by it, too
-		name := t.Name
-		if x, err := assembly.LoadTopology(name, catalog.TopologyFiles[name]); err != nil || x.Hash != t.Hash {
-			name = c.Path(c.TopologyFile)
-		}
-		set = append(set, "topology="+name)
-	}
-	s, err := c.Resolved().Clone(set...)
-	if err == nil {
-		err = s.Resolve(catalog)
-	}
-	return s, set, err
-}
-
 // drive runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
-func (c *Cluster) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
-	base, err := node.NewSystem(c.Cluster, c.Resolved())
+func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
+	base, err := node.NewSystem(c.files(), c.Resolved())
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	x, err := node.NewSystem(c.Cluster, s)
+	x, err := node.NewSystem(c.files(), s)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
@@ -167,7 +155,7 @@ func (c *Cluster) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 
 // drive is one load under way.
 type drive struct {
-	c        *Cluster
+	c        *testbed
 	s        *scenario.Scenario
 	x        *node.System
 	options  LoadOptions

@@ -118,12 +118,13 @@ func TestLiarsAreNotJudged(t *testing.T) {
 }
 
 // onceCluster makes the files of the cluster of one run.
-func onceCluster(t *testing.T, host string, set ...string) *Cluster {
+func onceCluster(t *testing.T, host string, set ...string) *testbed {
 	dir, s := t.TempDir(), resolved(t, set...)
 	require.NoError(t, Init(dir, InitOptions{once: true, Scenario: s, Host: host, Port: 7000, Fsync: "never", Log: "warn", Now: time.Now()}))
-	c, err := Open(dir, run.Catalog())
+	opened, err := Open(dir, run.Catalog())
 	require.NoError(t, err)
-	require.NoError(t, c.cast(s))
+	c := &testbed{Cluster: opened}
+	require.NoError(t, c.prepare(s))
 	return c
 }
 
@@ -148,7 +149,7 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow: builds the daemon twice; run without -short")
 	}
-	refuses := func(program string, c *Cluster, want string, args ...string) {
+	refuses := func(program string, c *testbed, want string, args ...string) {
 		t.Helper()
 		cmd := exec.Command(program, append([]string{"--config", filepath.Join(c.Path(ReplicaName(0)), node.NodeFile)}, args...)...)
 		out, _ := cmd.CombinedOutput() // its input is at its end, so that one that does not refuse ends, too
@@ -161,9 +162,7 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 	text, err := os.ReadFile(c.Path(node.ScenarioFile))
 	require.NoError(t, err)
 	require.NotContains(t, string(text), "adversaries")
-	correct, err := c.lying(ReplicaName(1))
-	require.NoError(t, err)
-	require.Empty(t, correct)
+	require.Equal(t, map[string][]string{ReplicaName(0): {node.Adversaries, file}}, c.launch.args)
 	refuses(program, c, "for processes managed by an experiment", node.Adversaries, file)
 	refuses(program, onceCluster(t, "0.0.0.0", silent), "not a loopback address", node.Adversaries, file, node.WithParent)
 

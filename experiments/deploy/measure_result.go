@@ -217,8 +217,8 @@ func (d *drive) real(r *result.Result, p *played) {
 	for i := range p.to.replicas {
 		x.Threads = max(x.Threads, p.to.replicas[i].Threads)
 	}
-	if d.c.there != nil {
-		what, logs := d.c.there.About()
+	if d.c.machines != nil {
+		what, logs := d.c.machines.About()
 		x.LogFS = fileSystems[logs]
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"path/filepath"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// grantApart creates the directories of the client hosts, and of the gateways that listen at places. The client that
+// advances ledger time gets the last host to itself.
+func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place, o InitOptions) error {
+	first := protocols.FirstClient
+	for i, count := range append(o.Scenario.Spread(), 1) {
+		g, err := grant(a, []string{filepath.Join(dir, ClientsName(i))}, first, count, o)
+		if err != nil {
+			return err
+		}
+		c.Clients, first = append(c.Clients, g...), first+protocols.NodeID(count)
+	}
+	for i, at := range places {
+		n := &node.Node{Node: int64(gateway.First) + int64(i), Fsync: "off", Log: o.Log, Metrics: at.metrics}
+		who, err := newParty(n.Node, 1)
+		if err != nil {
+			return err
+		}
+		m, err := issue(a, filepath.Join(dir, GatewayName(i)), n, who, o)
+		if err != nil {
+			return err
+		}
+		c.Gateways = append(c.Gateways, node.Replica{Address: at.node, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
+	}
+	return nil
+}
+
+// checkLasting rejects a scenario for real processes that needs a temporary cluster. The gateways and adversaries of a
+// simulated scenario are ignored instead, like its faults.
+func checkLasting(s *scenario.Scenario) error {
+	if s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0) {
+		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
+	}
+	return nil
+}

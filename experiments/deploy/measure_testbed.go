@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/edgebft/edgebft/experiments/internal/setup"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/nettcp/wal"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// testbed is a cluster under measurement. Cluster.Load wraps an existing cluster and sets no other field. Run creates a
+// temporary cluster for one load; only such a cluster has gateways, adversaries and separate client hosts.
+type testbed struct {
+	*Cluster
+	temporary bool        // created by Run
+	machines  Machines    // runs the replicas remotely; nil if they are not managed that way
+	liars     *node.Liars // the scenario's Byzantine nodes
+	apart     bool        // each client host has its own identity and connections (setup.Apart)
+}
+
+// files returns the cluster's configuration.
+func (c *testbed) files() *node.Cluster { return c.Cluster.Cluster }
+
+// isRemote reports whether a replica runs on another machine.
+func (c *testbed) isRemote(replica int) bool { return c.machines != nil || c.elsewhere(replica) }
+
+// faultReplica is Cluster.Fault for a local or remote replica.
+func (c *testbed) faultReplica(kind string, replica int, daemon string) error {
+	if c.machines == nil {
+		return c.Fault(kind, replica, daemon)
+	}
+	if err := c.checkReplicaID(replica); err != nil {
+		return err
+	}
+	return c.machines.Fault(kind, replica)
+}
+
+// wipeReplica deletes the data of a stopped replica, local or remote.
+func (c *testbed) wipeReplica(replica int) error {
+	if c.machines != nil {
+		return c.machines.Fault(Wipe, replica)
+	}
+	return c.wipe(replica)
+}
+
+// commonLife is the incarnation number of all correct clients and gateways on separate hosts. Replicas sum only the
+// requests of the highest incarnation (node.Block). Byzantine clients derive theirs from the clock, which never reaches
+// this value, so the sums cover exactly the correct clients.
+const commonLife = math.MaxUint32 - 1<<20
+
+// prepare sets up a temporary cluster for the load of a scenario. Call it before any process starts.
+func (c *testbed) prepare(s *scenario.Scenario) (err error) {
+	c.temporary, c.launch = true, &launchOptions{args: make(map[string][]string)}
+	for i := 0; s.Gossip.Tiered() && i < s.Gossip.Leaves; i += leavesPerProcess {
+		c.launch.args[leavesName(i)] = []string{"--log", measuredLog}
+	}
+	if c.liars, err = c.LiarsOf(s); err != nil {
+		return err
+	}
+	if c.apart = setup.Apart(s); c.apart {
+		for name, id := range c.nodes() { //lint:allow determinism the iterations are independent
+			if id.IsClient() && !c.liars.Lies(id) {
+				if err := nettcp.LiveAfter(c.Path(name), commonLife-1); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	if len(s.Adversaries) == 0 {
+		return nil
+	}
+	text, err := yaml.Marshal(settled(s, "gateways", "adversaries", "beyond_f"))
+	if err != nil {
+		return err
+	}
+	path, err := filepath.Abs(c.Path(node.AdversariesFile))
+	if err != nil {
+		return err
+	}
+	for name, id := range c.nodes() { //lint:allow determinism the iterations are independent
+		if c.liars.Lies(id) {
+			c.launch.args[name] = []string{node.Adversaries, path}
+		}
+	}
+	return os.WriteFile(path, text, 0o644)
+}
+
+// nodes returns the first node of every process and host of clients, by the name of its directory.
+func (c *testbed) nodes() map[string]protocols.NodeID {
+	all := make(map[string]protocols.NodeID)
+	for i := range c.Replicas {
+		all[ReplicaName(i)] = protocols.NodeID(i)
+	}
+	for i, g := range c.Clients {
+		all[ClientsName(i)] = protocols.NodeID(g.First)
+	}
+	for i := range c.Gateways {
+		all[GatewayName(i)] = gateway.First + protocols.NodeID(i)
+	}
+	for i := range c.Relays {
+		all[relayName(i)] = scenario.FirstMember + protocols.NodeID(i)
+	}
+	for i := range c.Members {
+		all[MemberName(i)] = scenario.FirstMember + protocols.NodeID(i)
+	}
+	return all
+}
+
+// cue signals to the adversaries that the load has begun.
+func (d *drive) cue() error {
+	if len(d.s.Adversaries) == 0 {
+		return nil
+	}
+	return wal.ReplaceFile(d.c.Path(node.LoadFile), strconv.FormatInt(time.Now().UnixNano(), 10)+"\n")
+}
+
+// misled reports whether a client or gateway is Byzantine. Correct clients may then read values whose writes are in no
+// recorded history.
+func (d *drive) misled() bool {
+	return slices.ContainsFunc(d.loads, func(l *clients) bool { return l.lies }) || slices.ContainsFunc(d.gateways, func(r *relay) bool { return r.lies })
+}
+
+// tearDown stops the processes and removes their files. It ignores the run's context, which may be cancelled.
+func (c *testbed) tearDown() error {
+	if c.machines != nil {
+		return c.machines.Down()
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
+	defer cancel()
+	return c.Down(ctx, true)
+}
+
+// maxLogTail bounds the part of the log of a replica that is kept.
+const maxLogTail = 64 << 10
+
+// routineLines matches the log lines below the level warn, which processes write only to be measured.
+var routineLines = regexp.MustCompile(`(?m)^\{"time":"[^"]*","level":"(DEBUG|INFO)".*\n`)
+
+// logTails returns the last warnings and errors from the logs of all processes, or "" if there are none.
+func (c *testbed) logTails() string {
+	var b strings.Builder
+	var remote [][]byte
+	if c.machines != nil {
+		remote, _ = c.machines.Logs(maxLogTail) // logs of unreachable machines are lost
+	}
+	for i, name := range c.processes() {
+		data, err := os.ReadFile(filepath.Join(c.Path(name), logFile))
+		if i < len(remote) {
+			data, err = remote[i], nil
+		}
+		if data = routineLines.ReplaceAll(data, nil); err != nil || len(data) == 0 {
+			continue
+		}
+		fmt.Fprintf(&b, "\n%s:\n%s", name, data[max(len(data)-maxLogTail, 0):])
+	}
+	return b.String()
+}
