@@ -11,6 +11,7 @@ VERSION=${VERSION:-$(git describe --tags --exact-match 2>/dev/null || echo "0~gi
 export VERSION=${VERSION#v} SOURCE_DATE_EPOCH CGO_ENABLED=0
 
 GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.0
+go build -o "$work/notices" ./internal/tools/notices
 mkdir "$work/dist"
 for arch in arm64 amd64; do
 	name=edgebft_${VERSION}_$arch
@@ -19,9 +20,7 @@ for arch in arm64 amd64; do
 		for program in edgebft edgebftd; do cp "$work/edgebft_${VERSION}_arm64/bin/$program" "$work/$name/bin/$program-arm64"; done
 	fi
 	git ls-files -z LICENSE ':(glob)*.md' docs deploy ':!*.go' ':!deploy/package' | xargs -0 cp --parents -t "$work/$name"
-	go list -deps -f '{{with .Module}}{{if not .Main}}{{.Path}} {{.Dir}}{{end}}{{end}}' ./cmd/... | sort -u | while read -r module dir; do
-		find "$dir" -maxdepth 1 -type f -iregex '.*/\(licen[cs]e\|copying\|notice\)[^/]*' -exec install -D -m 644 -t "$work/$name/licenses/$module" {} +
-	done
+	GOOS=linux GOARCH=$arch "$work/notices" "$work/$name/licenses"
 	tar -C "$work" --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" -czf "$work/dist/$name.tar.gz" "$name"
 	(cd "$work/$name" && ARCH=$arch "$work/nfpm" package --config "$root/deploy/package/nfpm.yaml" --target "$work/dist/$name.deb")
 done

@@ -20,16 +20,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// The schema is that of the W3C, whose licence stands beside it.
+// td11 is the W3C's Thing Description schema. Release packages ship its notice, w3c/LICENSE.
 //
 //go:embed w3c/td-1.1.schema.json
 var td11 []byte
-
-//go:embed w3c/LICENSE
-var licence string
-
-// Licence is that of the schema in this program, to be shown to whoever asks for it.
-func Licence() string { return licence }
 
 // MaxSize bounds a description in bytes.
 const MaxSize = 64 << 10
