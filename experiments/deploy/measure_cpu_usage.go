@@ -16,12 +16,10 @@ import (
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 )
 
-// tick is how the kernel counts times in /proc/stat: hundredths of a second on every
-// architecture that Linux has.
+// tick is the time unit of /proc/stat on all Linux architectures.
 const tick = 10 * time.Millisecond
 
-// busy returns how long the cores of this machine together have worked so far, in ns, or false
-// where the system does not tell.
+// busy returns the total busy time of all cores since boot, in ns, or false if the system does not report it.
 func busy() (int64, bool) {
 	data, err := os.ReadFile("/proc/stat")
 	if err != nil {
@@ -46,14 +44,13 @@ func busy() (int64, bool) {
 	return sum * int64(tick), true
 }
 
-// machineTime is the time of the cores at one moment: of all processes, and of those that are
-// part of the run.
+// machineTime is a snapshot of the CPU time used by the whole machine and by the run's processes.
 type machineTime struct {
 	at    time.Time
 	all   int64
 	known bool
 	own   int64 // this process
-	run   int64 // it and the replicas
+	run   int64 // this process and the local replicas
 
 	limit      int64 // of the control group in thousandths of a core, 0 for none
 	throttling cgroup.Throttling
@@ -73,8 +70,8 @@ func (w *watch) machineTime(c []node.Counters) machineTime {
 	return m
 }
 
-// judge fills in the load of the machine between two moments, and the share of the cores that was left to the
-// run. The replicas that this program started share its control group.
+// judge fills in the machine's CPU load between two snapshots, and the share of the cores that was available to the
+// run. Replicas started by this program share its control group.
 func judge(r *result.Result, x *result.Real, a, b *machineTime) {
 	window := int64(b.at.Sub(a.at))
 	machine := window * int64(runtime.NumCPU())
@@ -103,7 +100,7 @@ func judge(r *result.Result, x *result.Real, a, b *machineTime) {
 	}
 }
 
-// fileSystem names the file system of a directory, "" if it is not known by its number.
+// fileSystem returns the file system type of a directory, or "" if it is not in fileSystems.
 func fileSystem(dir string) string {
 	var st syscall.Statfs_t
 	if dir == "" || syscall.Statfs(dir, &st) != nil {
@@ -112,7 +109,7 @@ func fileSystem(dir string) string {
 	return fileSystems[int64(st.Type)]
 }
 
-// fileSystems are those that are known by their numbers.
+// fileSystems maps the magic numbers of statfs to names.
 var fileSystems = map[int64]string{
 	0xef53: "ext4", 0x58465342: "xfs", 0x9123683e: "btrfs", 0x01021994: "tmpfs", 0x858458f6: "ramfs",
 	0x794c7630: "overlayfs", 0x6969: "nfs", 0x2fc12fc1: "zfs", 0xf2f52010: "f2fs", 0x65735546: "fuse",

@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 )
 
-// written returns how many bytes the process of a replica has had written to disks so far, -1 if it does not run
-// here or the system does not tell. Linux counts whole pages when they are changed, and leaves out the journal of
-// the file system and what lies in memory.
+// written returns the bytes that a replica's process has written to disk, or -1 if the process is not running here or
+// the count is unavailable. Linux counts whole dirtied pages, and excludes the file system's journal and in-memory file
+// systems.
 func (c *testbed) written(i int) int64 {
 	p, err := c.process(i)
 	if err != nil || p.pid == 0 {
@@ -36,8 +36,8 @@ func (c *testbed) written(i int) int64 {
 	return -1
 }
 
-// written returns the bytes that a replica wrote in the measured window for each of so many requests, on average
-// of the replicas. It is nil if one of them is unknown, or began a new life meanwhile.
+// written returns the bytes written per request in the measured window, averaged over the replicas. It returns nil if a
+// replica's count is unavailable or a replica has restarted.
 func (d *drive) written(p *played, requests int64) *result.Fixed {
 	sum := int64(0)
 	for i, f := range d.watch.replicas {

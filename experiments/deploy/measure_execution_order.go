@@ -12,7 +12,7 @@ import (
 // ledger collects the execution orders that replicas report.
 type ledger struct {
 	blocks map[uint64][]*block // by the last position
-	ahead  map[uint64]*block   // executions that may still be taken back
+	ahead  map[uint64]*block   // executions that may still be rolled back
 	roots  map[uint64]rooted
 	views  map[node.View]bool // some replica entered it since the load began
 	found  []finding
@@ -22,7 +22,7 @@ func newLedger() *ledger {
 	return &ledger{blocks: make(map[uint64][]*block), ahead: make(map[uint64]*block), roots: make(map[uint64]rooted), views: make(map[node.View]bool)}
 }
 
-// block is a block that replicas have in common.
+// block is a range of the execution order, with the replicas that reported it identically.
 type block struct {
 	node.Block
 	by   []int
@@ -41,7 +41,7 @@ type finding struct {
 	detail    string
 }
 
-// maxFindings bounds the list: one fault often shows everywhere.
+// maxFindings bounds the findings, because one fault often causes many.
 const maxFindings = 32
 
 func (l *ledger) violate(invariant string, replica int, format string, args ...any) {
@@ -50,9 +50,9 @@ func (l *ledger) violate(invariant string, replica int, format string, args ...a
 	}
 }
 
-// add compares the report of a replica with those of the others. Of base, the block that the replica was
-// filling when the load began, the part that came later is compared by itself, too: after restarts replicas
-// know their blocks from different positions on.
+// add compares a replica's report with the other replicas' reports. base is the block that the replica was filling when
+// the load began. The later part of that block is also compared separately, because a restarted replica's blocks may
+// start at a different position.
 func (l *ledger) add(replica int, o *node.Order, base node.Block) {
 	if o.Breaches > 0 && !slices.ContainsFunc(l.found, func(f finding) bool { return f.node == replica && f.invariant == "integrity" }) {
 		l.violate("integrity", replica, "%s, and %d times more", o.Breach, o.Breaches-1)
@@ -80,7 +80,7 @@ func (l *ledger) add(replica int, o *node.Order, base node.Block) {
 	}
 }
 
-// beyond returns the part of a block behind another one with the same beginning.
+// beyond returns the part of b that follows its prefix base.
 func beyond(b, base node.Block) node.Block {
 	rest := b
 	rest.From, rest.Hash, rest.Late = base.To, b.Hash-base.Hash, b.Late-base.Late
@@ -113,8 +113,8 @@ func (l *ledger) compare(replica, form int, b node.Block) bool {
 	return true
 }
 
-// covering returns the block that tells most about the positions above at and up to to: of those that cover
-// all of them the one that most replicas have, or else the longest; nil if there is none.
+// covering returns the best evidence for the positions in (at, to]: the block that covers most of them, and among
+// equals the block reported by most replicas. It returns nil if no block ends at to.
 func (l *ledger) covering(at, to uint64) *block {
 	best := l.ahead[to]
 	for _, b := range l.blocks[to] {
@@ -126,21 +126,22 @@ func (l *ledger) covering(at, to uint64) *block {
 	return best
 }
 
-// extent describes the executions in a stretch of the total order, as far as they are known.
+// extent summarizes the reported executions in a range of the total order.
 type extent struct {
-	// height is where the stretch ends.
+	// height is the last position of the range.
 	height uint64
-	// executed counts the positions from the first request of these clients on, compared those known alike
-	// from two replicas or more, and unseen those that no replica knows any more.
+	// executed counts the positions since the first request of this load's clients. Of these, compared were reported
+	// identically by at least two replicas, and unseen were reported by none.
 	executed, compared, unseen uint64
 	// sum of the hashes of the requests of these clients.
 	sum uint64
-	// foreign says that requests of other clients, or of earlier lives, stand among or behind them.
+	// foreign is set if requests of other clients or earlier incarnations were executed after this load's first
+	// request.
 	foreign bool
 }
 
-// between returns the extent above a position, for clients with these present lives (0 for any). None of their
-// requests was executed up to that position.
+// between returns the extent of the positions in (since, height] for the clients with incarnation life, or for all
+// clients if life is 0. None of their requests may have been executed up to since.
 func (l *ledger) between(since, height uint64, life uint32) extent {
 	x := extent{height: height}
 	begun := life == 0
@@ -157,7 +158,7 @@ func (l *ledger) between(since, height uint64, life uint32) extent {
 		if b.Life == life {
 			x.sum += b.Sum
 		}
-		if begun = begun || b.Life >= life; !begun { // a later life, as of a restarted gateway, hides their requests
+		if begun = begun || b.Life >= life; !begun { // a restarted gateway's incarnation hides their requests
 			continue
 		}
 		x.executed += to - from

@@ -15,17 +15,17 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// relay follows the process of a gateway.
+// relay holds the polled state of one gateway process.
 type relay struct {
 	follower
 	killed  atomic.Bool   // by a fault, at some time
-	said    node.Gateway  // in its present life
-	earlier gateway.Stats // of the others, as far as they were read
+	said    node.Gateway  // last report of the current incarnation
+	earlier gateway.Stats // last polled values of earlier incarnations
 	// earlierServed has the last counts by instance of each earlier incarnation.
 	earlierServed []*shares.Gateway
 }
 
-// relays are those of all gateways, in order.
+// relays holds the polled state of all gateways, in order.
 type relays []*relay
 
 // relays prepares to follow the gateways.
@@ -40,8 +40,8 @@ func (c *testbed) relays() (all relays, err error) {
 	return all, nil
 }
 
-// count asks all gateways, and returns their counters and what they have sent to the ledger. The counts of one that
-// does not answer stay what they were.
+// count polls all gateways, and returns their counters and the sum of their submission statistics. A gateway that does
+// not respond keeps its previous values.
 func (all relays) count(ctx context.Context) (each []node.Counters, sum gateway.Stats) {
 	var asking sync.WaitGroup
 	for _, r := range all {
@@ -81,12 +81,12 @@ func (all relays) served(positions int) *shares.Gateway {
 	return sum
 }
 
-// forgot reports whether a correct gateway has been killed, and took the record of its requests along.
+// forgot reports whether a correct gateway was killed, which loses the record of its requests.
 func (all relays) forgot() bool {
 	return slices.ContainsFunc(all, func(r *relay) bool { return !r.lies && r.killed.Load() })
 }
 
-// requests adds up what the correct gateways have asked of the ledger. whole is false if a part is missing.
+// requests sums the requests of the correct gateways. whole is false if a gateway's report is missing or incomplete.
 func (all relays) requests() (t tally, whole bool) {
 	for _, r := range all {
 		if r.lies {

@@ -46,7 +46,7 @@ func (d *drive) newGossip(begun time.Time) (*gossip, error) {
 	return g, nil
 }
 
-// ask asks all processes at once. The report of a process that does not answer is nil.
+// ask polls all gossip processes concurrently. The report of a process that does not respond is nil.
 func (g *gossip) ask(ctx context.Context, short bool) []*node.Gossip {
 	out := make([]*node.Gossip, len(g.c.Members))
 	var all errgroup.Group
@@ -80,7 +80,7 @@ func (g *gossip) count(ctx context.Context, end bool) {
 // source is the number of the process of the source.
 func (g *gossip) source() int { return g.c.Resolved().Gossip.Nodes }
 
-// since converts a time in ns since 1970 to one of the run, in which round 0 begins after one round.
+// since converts a time in ns since 1970 to the run's time scale, on which round 0 begins after one round length.
 func (g *gossip) since(at int64) time.Duration { return time.Duration(at-g.base) + g.round }
 
 // finish reads the updates and suspicions of the members, and fills in the result.

@@ -17,8 +17,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/kv"
 )
 
-// maxRecorded bounds the operations of one process of clients whose history is kept; it takes
-// some 200 bytes for each.
+// maxRecorded bounds the recorded operations of one client process. Each takes about 200 bytes.
 const maxRecorded = 1 << 20
 
 // record is the history of one process of clients, written by its event loop.
@@ -80,7 +79,7 @@ func registers() observe.Model {
 	return m
 }
 
-// linearizable judges the recorded histories of registers, as far as all of them were recorded.
+// linearizable checks the register histories up to the time at which the first of them was truncated.
 func linearizable(records []*record, timeout time.Duration) observe.Report {
 	var all []moment
 	h := observe.NewHistories(observe.NewWindows(registers(), timeout, 6*timeout))
@@ -121,7 +120,7 @@ func linearizable(records []*record, timeout time.Duration) observe.Report {
 	return rep
 }
 
-// tally counts the requests of some clients, those whose results they accepted, and the hashes of these.
+// tally counts the invoked and the accepted requests of some clients, and sums the hashes of the accepted requests.
 type tally struct{ invoked, accepted, sum uint64 }
 
 // requests sums up the requests whose results clients accepted, to be compared with the executed ones.
@@ -131,7 +130,7 @@ type requests struct {
 	sum               atomic.Uint64 // of all that was accepted
 	life              atomic.Uint32 // of these clients
 
-	relayed tally // by gateways, as they said last
+	relayed tally // from the gateways' last reports
 
 	mu    sync.Mutex
 	ticks map[uint64]uint64 // open requests of the collector of clock reports, which always has some
@@ -179,8 +178,8 @@ func (r *requests) results() uint64 {
 	return r.accepted.Load() + r.relayed.accepted
 }
 
-// explains reports whether a sum of executed requests is that of the accepted ones, together with any subset
-// of the last requests of the collector, which may have been executed without an answer.
+// explains reports whether the hash sum of the executed requests equals the sum of the accepted requests plus some
+// subset of the collector's outstanding requests, which may have been executed without a reply.
 func (r *requests) explains(executed uint64) bool {
 	var open []uint64
 	for _, h := range r.ticks { //lint:allow determinism a set

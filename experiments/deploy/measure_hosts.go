@@ -25,13 +25,13 @@ type host struct {
 	count   int
 	node    *node.Node
 	control *node.Control
-	// begun is when the load began, by the time of this host.
+	// begun is the start of the load on this host's clock.
 	begun protocols.Time
-	// gateways tell for each whether it is connected.
+	// gateways has one function per gateway, which reports whether the host is connected to it.
 	gateways []func() bool
 }
 
-// hosts are those of a load: one, unless its clients are apart (setup.Apart).
+// hosts are the client hosts of a load. There is only one unless setup.Apart holds.
 type hosts []*host
 
 // openHosts makes the hosts of the clients. Certificates are kept up to date until ctx is done.
@@ -72,12 +72,12 @@ func (d *drive) openHosts(ctx context.Context) error {
 	return nil
 }
 
-// of returns the host of a client; the first one answers for those that none has.
+// of returns the host of a client, or the first host if the id is in no host's range.
 func (all hosts) of(client protocols.NodeID) *host {
 	return all[max(slices.IndexFunc(all, func(h *host) bool { return client >= h.first && int(client-h.first) < h.count }), 0)]
 }
 
-// start starts all, and has each connect to so many gateways.
+// start starts all hosts, and connects each to the given number of gateways.
 func (all hosts) start(gateways int) error {
 	for _, h := range all {
 		if err := h.Start(); err != nil {
@@ -94,7 +94,7 @@ func (all hosts) start(gateways int) error {
 	return nil
 }
 
-// connected returns to how many replicas each host has connections at least, and whether all reach all gateways.
+// connected returns the minimum number of replicas connected to any host, and whether all hosts reach all gateways.
 func (all hosts) connected() (replicas int, gateways bool) {
 	replicas, gateways = all[0].Connected(), true
 	for _, h := range all {
@@ -106,7 +106,7 @@ func (all hosts) connected() (replicas int, gateways bool) {
 	return replicas, gateways
 }
 
-// count returns the counters of each.
+// count returns the counters of each host.
 func (all hosts) count() []node.Counters {
 	list := make([]node.Counters, len(all))
 	for i, h := range all {
@@ -116,7 +116,7 @@ func (all hosts) count() []node.Counters {
 	return list
 }
 
-// stop stops all; it may be called again.
+// stop stops all hosts. It is idempotent.
 func (all hosts) stop() (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
 	defer cancel()
@@ -126,7 +126,7 @@ func (all hosts) stop() (err error) {
 	return err
 }
 
-// close closes their sockets.
+// close closes the hosts' control sockets.
 func (all hosts) close() (err error) {
 	for _, h := range all {
 		err = errors.Join(err, h.control.Close())

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// inquiry makes the clients of one process ask the ledger for its time before they load it. All but the atomic
-// fields and done belongs to their event loop.
+// inquiry queries the ledger through the clients of one process before their load starts. Except for done and the
+// atomic fields, it is owned by the clients' event loop.
 type inquiry struct {
 	env       protocols.LoadEnv
 	logger    *slog.Logger
@@ -27,7 +27,7 @@ type inquiry struct {
 	done      chan struct{} // closed when all is answered
 }
 
-// begin asks as many questions at once as the clients can have open.
+// begin sends as many queries as the clients may have outstanding.
 func (a *inquiry) begin(env protocols.LoadEnv, clients, outstanding int) {
 	a.env = env
 	for i := range min(clients*outstanding, len(a.questions)) {
@@ -60,11 +60,10 @@ func (a *inquiry) completed(client int, c protocols.Completion) {
 	a.ask(client)
 }
 
-// noticeable is a delay of the ledger, beyond which a message explains why the load does not begin.
+// noticeable is the lag of ledger time at which a warning explains the delayed start of the load.
 const noticeable = time.Minute
 
-// silence bounds the time between two answers, and between two advances of ledger time: the replicas may have
-// to replace a primary.
+// silence is the timeout for the next reply or advance of ledger time. It allows for a view change.
 const silence = 30 * time.Second
 
 // wait returns when all questions are answered, or the error that prevents it.
@@ -109,8 +108,8 @@ func (d *drive) inquire(ctx context.Context, process int, questions []market.Que
 	return nil
 }
 
-// resume brings the ledger up to the present, and lets the loads continue from the state that earlier ones
-// left. fresh says that there was none.
+// resume advances ledger time to the wall clock, and lets the loads continue from the state left by earlier loads.
+// fresh means that there was no earlier load.
 func (d *drive) resume(ctx context.Context, fresh bool) error {
 	if due := d.x.Load.Due; due != nil {
 		clock := func() protocols.Time { return protocols.Time(time.Now().UnixNano()) }

@@ -40,7 +40,7 @@ type LoadOptions struct {
 	profile bool // as in RunOptions
 }
 
-// fixed are the keys that must have the same value for a load as for the cluster.
+// fixed returns an error if a load changes a setting that is fixed when the cluster is created.
 func fixed(a, b *scenario.Scenario) error {
 	for _, k := range []struct {
 		key  string
@@ -153,7 +153,7 @@ func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions
 	return out, errors.Join(err, d.hosts.close())
 }
 
-// drive is one load under way.
+// drive holds the state of a running load.
 type drive struct {
 	c        *testbed
 	s        *scenario.Scenario
@@ -183,9 +183,9 @@ type clients struct {
 	protocols.Load
 	host  *host
 	first protocols.NodeID
-	// lies says that its one client is Byzantine: nobody waits for it, and it is not measured.
+	// lies marks a process whose only client is Byzantine. It is neither awaited nor measured.
 	lies bool
-	// devices is what its clients have in common if they ask gateways, and nil otherwise.
+	// devices is the configuration shared by clients that submit through gateways, and nil without gateways.
 	devices *gateway.Config
 	lasts   time.Duration
 	until   protocols.Time // when it ends
@@ -227,7 +227,7 @@ func (d *drive) newClients(inner protocols.Load, first protocols.NodeID, r *reco
 	return l
 }
 
-// do runs f in their event loop.
+// do runs f on the clients' event loop.
 func (l *clients) do(f func(env protocols.LoadEnv)) { l.host.Do(l.first, f) }
 
 // Start implements protocols.Load.
@@ -245,8 +245,8 @@ func (l *clients) Completed(client int, c protocols.Completion) {
 	l.Load.Completed(client, c)
 }
 
-// over reports whether no operation is open, and none will be. Clients may send requests until the load ends,
-// and that begins a little later than its caller believes.
+// over reports whether the load has ended and no operation is outstanding. It uses the event loop's clock, because the
+// load starts there slightly later than its caller observes.
 func (l *clients) over(now protocols.Time) bool {
 	return now >= l.until && l.open == 0
 }
@@ -331,7 +331,7 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 			return nil, err
 		}
 	}
-	// This comes before any client, so that nothing is executed in between.
+	// Poll before any client starts, so that nothing is executed in between.
 	since := d.look(ctx)
 	positions := len(x.Entry.Instances)
 	d.instances = instances{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}

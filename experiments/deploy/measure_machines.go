@@ -8,19 +8,21 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 )
 
-// Machines run the replicas of one cluster at a time for scenarios of mode cluster. Package experiments/remote has them.
+// Machines runs the replicas of one cluster at a time for scenarios of mode cluster. Package experiments/remote
+// implements it.
 type Machines interface {
-	// Addresses returns where so many replicas can listen, host:port; the next port is free, too.
+	// Addresses returns listen addresses (host:port) for n replicas. The port after each is also free.
 	Addresses(n int) ([]string, error)
-	// Up brings the replicas of a cluster to the machines, starts them, and returns when all are ready.
+	// Up installs and starts the replicas of a cluster, and returns when all are ready.
 	Up(ctx context.Context, c *node.Cluster) error
-	// About says what machines have a replica, and the number of the file system of their logs, 0 if it is not known or not the same.
+	// About describes the replicas' machines, and returns the statfs type of their log file systems, or 0 if it is
+	// unknown or differs between machines.
 	About() (what string, logs int64)
 	// Fault strikes a replica: Kill, Pause, Resume, Start, or Wipe for one that is down.
 	Fault(kind string, replica int) error
-	// Logs returns the ends of the logs of the replicas, of so many bytes at most.
+	// Logs returns the tail of each replica's log, limited to the given number of bytes.
 	Logs(most int) ([][]byte, error)
-	// Down ends the replicas and removes what Up brought, also after an error.
+	// Down stops the replicas and removes the installed files, even after an error.
 	Down() error
 }
 

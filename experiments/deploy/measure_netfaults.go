@@ -11,14 +11,14 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
-// netFaults are the active faults of a scenario that strike the network.
+// netFaults holds the active network faults of a scenario.
 type netFaults struct {
 	c       *Cluster
 	primary func() int
 	active  []netFault
 }
 
-// netFault is one of them: its part of network.yaml, with the primary that it struck.
+// netFault is the contribution of one fault to network.yaml, with "primary" resolved when the fault began.
 type netFault struct {
 	fault  *scenario.Fault
 	groups [][]scenario.Node
@@ -52,8 +52,7 @@ func (x *netFaults) strike(ctx context.Context, s stroke) error {
 // begin finds out which paths a fault changes now, and how.
 func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 	out := netFault{fault: f}
-	// process names each process once, by one of its nodes. A fault of the primary strikes the present leader,
-	// whatever its number.
+	// list names each process once, by one of its nodes. "primary" resolves to the current leader.
 	leader := scenario.Node("")
 	if setup.NamesPrimary(f) {
 		leader = x.c.Processes()[x.primary()]

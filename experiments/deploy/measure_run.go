@@ -27,8 +27,7 @@ import (
 
 // RunOptions are the settings for a scenario on real processes.
 type RunOptions struct {
-	// Dir is a directory on the disk where the logs shall lie; the cluster has a directory of its own in it
-	// while it runs. Required.
+	// Dir is a directory on the disk that should hold the logs. The run creates a temporary cluster in it. Required.
 	Dir string
 	// Daemon is the program of the replicas; "" looks for it.
 	Daemon string
@@ -41,13 +40,12 @@ type RunOptions struct {
 	Profile bool
 }
 
-// runPrefix begins the names of directories of clusters that live as long as their run; the id of the process
-// that made the cluster follows.
+// runPrefix begins the name of a temporary cluster's directory. The id of the creating process follows.
 const runPrefix = ".edgebft-"
 
-// Run runs a resolved scenario of mode local or cluster: it makes a cluster, starts its replicas, loads them, applies the
-// faults, and removes everything again, also after an error. If this process is killed, the replicas end too,
-// and the next run in the same directory removes the files.
+// Run runs a resolved scenario of mode local or cluster: it makes a cluster, starts its replicas, loads them, applies
+// the faults, and removes everything again, also after an error. If this process is killed, the replicas end too, and
+// the next run in the same directory removes the files.
 func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o RunOptions) (out *result.Outcome, err error) {
 	if s.Window.Precision > 0 {
 		return steady.Run(catalog, s, func(fixed *scenario.Scenario) (*result.Outcome, error) { return Run(ctx, catalog, fixed, o) })
@@ -152,8 +150,8 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	return out, nil
 }
 
-// lasting returns the scenario with settings for the time that a real cluster exists before it is loaded:
-// services under vote get enough epochs.
+// lasting returns the scenario with enough voting epochs for the marketplace's services to outlast both the cluster's
+// startup and the load.
 func lasting(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenario, error) {
 	app := slices.IndexFunc(catalog.Apps, func(a scenario.App) bool { return a.Name == s.Workload.App })
 	if app < 0 || !slices.ContainsFunc(catalog.Apps[app].Options, func(o protocols.Option) bool { return o.Name == "epochs" }) || s.Workload.Options.Values["epochs"] != 0 {

@@ -15,22 +15,22 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// settleTimeout bounds the time in which the replicas reach a common position after the load, and execute all
-// requests whose results clients have.
+// settleTimeout bounds the wait in settle.
 const settleTimeout = 10 * time.Second
 
-// settle waits for that, and reports whether it happened.
+// settle waits until the replicas have reached a common position and executed every request whose result a client has
+// accepted. It reports whether they did so within settleTimeout.
 func (d *drive) settle(ctx context.Context, p *played) bool {
 	wait, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
-	// A gateway may still wait for a request whose devices have their answers from another one.
+	// A gateway may still have a request outstanding although another gateway has already answered its devices.
 	idle := func() bool {
 		d.gateways.count(ctx)
 		t, whole := d.gateways.requests()
 		d.requests.relayed = t
 		return d.gateways.forgot() || p.missing > 0 || whole && t.accepted == t.invoked
 	}
-	idle() // also if the replicas never come together
+	idle() // poll the gateways even if the replicas never converge
 	return d.watch.settle(wait, p.since, func() bool {
 		return idle() && (!d.counted(p) || d.requests.explains(d.extent(p).sum))
 	})
@@ -47,10 +47,9 @@ func (d *drive) extent(p *played) extent {
 	return d.watch.ledger.between(p.since, d.watch.reached(), d.requests.life.Load())
 }
 
-// safety judges the executions since the load began by the reports of replicas and clients. Replicas that were
-// started again, took over a state or are down do not know all of them: labels say how many are missing, and
-// the verdicts are about the rest. A property without anything to judge is listed as unchecked; it is
-// undecided if there was something to judge, but not enough.
+// safety checks the executions since the load began against the reports of replicas and clients. A replica that
+// restarted, received a state transfer or is down cannot report all of them; labels give the number missing, and the
+// verdicts cover the rest. A property is unchecked if there is no data for it, and undecided if there is too little.
 func (d *drive) safety(r *result.Result, p *played, together bool) {
 	s, w, x := &r.Safety, d.watch, d.extent(p)
 	note := func(format string, args ...any) { r.Labels = append(r.Labels, fmt.Sprintf(format, args...)) }
@@ -110,14 +109,14 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 	}
 	decide(&s.Integrity, "integrity", looked, sure)
 	decide(&s.Validity, "validity", looked, sure)
-	d.linearizable(r, x.foreign && !d.c.apart) // apart, other lives are those of liars and of restarted gateways
+	d.linearizable(r, x.foreign && !d.c.apart) // if apart, only adversaries and restarted gateways are foreign
 	if d.x.Entry.FaultModel == protocols.CrossFault && len(d.s.Byzantine()) > 0 {
 		note("anarchy is not detected on real processes, and excuses nothing")
 	}
 }
 
-// linearizable has porcupine judge the histories of the clients. It cannot if other clients wrote to the same
-// objects meanwhile.
+// linearizable checks the clients' histories with porcupine. It skips the check if other clients may have written to
+// the same objects meanwhile.
 func (d *drive) linearizable(r *result.Result, foreign bool) {
 	s := &r.Safety
 	if len(d.records) == 0 || foreign || d.misled() {
@@ -140,7 +139,7 @@ func (d *drive) linearizable(r *result.Result, foreign bool) {
 	}
 }
 
-// quorum is how many members make progress now.
+// quorum returns the number of current members needed for progress.
 func (d *drive) quorum() int {
 	n, f := d.c.Size()
 	return node.Quorum(d.x.Entry, n, f)

@@ -20,7 +20,7 @@ type stroke struct {
 	end   bool // the fault ends
 }
 
-// kind returns what a crash or a pause does to a process now.
+// kind returns the process action, such as Kill, that starts or ends a crash or pause.
 func (x stroke) kind() string {
 	kinds := map[string][2]string{"crash": {Kill, Start}, "pause": {Pause, Resume}}[x.fault.Kind]
 	if x.end {
@@ -29,8 +29,7 @@ func (x stroke) kind() string {
 	return kinds[0]
 }
 
-// strokes puts the faults of a scenario in the order of their times. Those that end do so
-// before others begin at the same time.
+// strokes returns the starts and ends of a scenario's faults in time order. At equal times, ends come first.
 func strokes(s *scenario.Scenario) []stroke {
 	var out []stroke
 	for i := range s.Faults {

@@ -19,32 +19,31 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// watch follows the counters and execution orders of the replicas of a cluster while it is loaded. All it
-// knows of a replica comes from that replica's own reports.
+// watch polls the replicas' counters and execution orders during a load. It relies only on each replica's own reports.
 type watch struct {
 	mu       sync.Mutex  // guards the list while it grows
-	replicas []*follower // those that have left, too
+	replicas []*follower // including former members
 	ledger   *ledger
 	switches switchLog
 	leader   atomic.Int64 // leader of the highest view that a replica takes part in
 }
 
-// follower is the state of one replica.
+// follower holds the polled state of one replica.
 type follower struct {
 	id   int
-	left bool // it is no member any more
-	// lies says that it is Byzantine: its costs count, but nothing that it says of views and of the order.
+	left bool // no longer a member
+	// lies marks a Byzantine replica. Its costs count, but its reports of views and of the order are ignored.
 	lies  bool
 	node  *node.Node
 	fsync string
 	data  string
-	// elsewhere says that it runs on another machine.
+	// elsewhere marks a replica on another machine.
 	elsewhere bool
-	began     int64         // of its present life, 0 before the first answer
-	past      node.Counters // of earlier lives, as far as they were read
-	last      node.Counters // of the present one
+	began     int64         // start of the current incarnation; 0 before the first response
+	past      node.Counters // last polled values of earlier incarnations
+	last      node.Counters // of the current incarnation
 	serial    uint64        // of the next block to ask for
-	order     int64         // the life that serial belongs to
+	order     int64         // the incarnation that serial belongs to
 	lives     int
 	deaf      atomic.Bool  // it is paused, and is not asked
 	up        bool         // it answered last time
@@ -52,17 +51,17 @@ type follower struct {
 	open      node.Block   // block being filled, by the last report
 	tail      node.Block   // executions above it, not final
 	ahead     []node.Block // open and tail together, in blocks
-	base      node.Block   // open when the load began; nothing in another life
+	base      node.Block   // value of open when the load began; empty after a restart
 }
 
-// total are the counters of all lives.
+// total returns the sum of the counters of all incarnations.
 func (f *follower) total() node.Counters {
 	c := f.last
 	c.Add(&f.past)
 	return c
 }
 
-// take notes the latest counters, and reports whether they are those of a new life.
+// take stores the latest counters, and reports whether they come from a new incarnation.
 func (f *follower) take(now *node.Counters) bool {
 	again := f.began != 0 && f.began != now.Began
 	if again {
@@ -73,7 +72,7 @@ func (f *follower) take(now *node.Counters) bool {
 	return again
 }
 
-// witness reports whether the replica is correct, and answered last time.
+// witness reports whether the replica is correct and answered the last poll.
 func (f *follower) witness() bool { return f.up && !f.lies }
 
 // newWatch prepares to follow the replicas of a cluster.
@@ -82,7 +81,7 @@ func newWatch(c *testbed) (*watch, error) {
 	return w, w.meet(c)
 }
 
-// of returns the follower of a replica, nil if it is none.
+// of returns the polled state of a replica, or nil if the replica is unknown.
 func (w *watch) of(id int) *follower {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -94,7 +93,7 @@ func (w *watch) of(id int) *follower {
 	return nil
 }
 
-// meet begins to follow new members, and leaves alone those who have left.
+// meet starts polling new members, and stops polling replicas that have left.
 func (w *watch) meet(c *testbed) error {
 	present := c.Present()
 	for _, f := range w.replicas {
@@ -123,10 +122,10 @@ func (w *watch) meet(c *testbed) error {
 	return nil
 }
 
-// atTheEnd is the serial number to ask for if earlier blocks do not matter: there may be many.
+// atTheEnd is the serial number that skips all earlier blocks, of which there may be many.
 const atTheEnd = math.MaxUint64
 
-// get asks the replica for something and reports whether it answered.
+// get decodes the JSON response at path into v, and reports whether it succeeded.
 func (f *follower) get(ctx context.Context, path string, v any) bool {
 	if f.left {
 		return false
@@ -138,7 +137,7 @@ func (f *follower) get(ctx context.Context, path string, v any) bool {
 	return err == nil && json.Unmarshal(data, v) == nil
 }
 
-// each calls f for all replicas at once, and returns when all calls have.
+// each calls f concurrently for all replicas, and waits for the calls to return.
 func (w *watch) each(f func(*follower)) {
 	var all sync.WaitGroup
 	for _, r := range w.replicas {
@@ -147,7 +146,7 @@ func (w *watch) each(f func(*follower)) {
 	all.Wait()
 }
 
-// count reads the counters. Those of a replica that does not answer stay what they were.
+// count polls the counters. A replica that does not respond keeps its previous values.
 func (w *watch) count(ctx context.Context) []node.Counters {
 	w.each(func(f *follower) {
 		var now node.Counters
@@ -181,7 +180,7 @@ func (w *watch) follow(ctx context.Context) {
 				return
 			}
 			if f.order != 0 && o.Began != f.order {
-				// Serial numbers start again with each life.
+				// Serial numbers restart with each incarnation.
 				if o = (node.Order{}); !f.get(ctx, "/order", &o) {
 					return
 				}
@@ -198,15 +197,15 @@ func (w *watch) follow(ctx context.Context) {
 		})
 	}
 	all.Wait()
-	for i, o := range said { // in the order of replicas, so that violations are
+	for i, o := range said { // in replica order, so that violations have a stable order
 		if o != nil {
 			w.ledger.add(w.replicas[i].id, o, w.replicas[i].base)
 		}
 	}
 }
 
-// settle follows until all replicas that answer have executed the same number of positions and done, if not
-// nil, returns true, or until ctx is done. It reports whether that happened.
+// settle polls until all responding replicas are at the same position and done, if set, returns true. It returns false
+// if ctx ends first.
 func (w *watch) settle(ctx context.Context, since uint64, done func() bool) bool {
 	for {
 		w.count(ctx)
@@ -222,8 +221,8 @@ func (w *watch) settle(ctx context.Context, since uint64, done func() bool) bool
 	}
 }
 
-// reached returns the position up to which the total order is known. Above the last final position it counts
-// what a majority of the answering replicas has there; the ledger gets these blocks for the time being.
+// reached returns the position up to which the total order is known. Beyond the last final position, it includes the
+// executions shared by a majority of the responding replicas, and stores them provisionally in ledger.ahead.
 func (w *watch) reached() uint64 {
 	final := uint64(0)
 	for _, f := range w.replicas {
@@ -238,8 +237,8 @@ func (w *watch) reached() uint64 {
 	return final
 }
 
-// beginnings returns the distinct positions at which the open blocks of the answering replicas begin, in ascending
-// order. That of a new member or a restarted replica begins in the middle of the others' block.
+// beginnings returns the distinct start positions of the responding replicas' open blocks, in ascending order. The open
+// block of a new or restarted replica starts in the middle of the other replicas' block.
 func (w *watch) beginnings() (list []uint64) {
 	for _, f := range w.replicas {
 		if f.witness() {

@@ -18,8 +18,8 @@ import (
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
-// look reads the counters and the orders of the replicas before the load, and returns the position up to which
-// the order is final: nothing up to there belongs to this load.
+// look reads the replicas' counters and execution orders before the load. It returns the last final position; no
+// request up to that position belongs to this load.
 func (d *drive) look(ctx context.Context) uint64 {
 	wait, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -38,7 +38,7 @@ func (d *drive) look(ctx context.Context) uint64 {
 	return since
 }
 
-// played is the record of a load.
+// played holds the observations made while a load ran.
 type played struct {
 	since    uint64     // position up to which the order was final before
 	network  node.Going // when the load began
@@ -46,10 +46,10 @@ type played struct {
 	timeline []result.ReplicaRow
 	missing  int64 // operations without an answer in the end
 	lasted   time.Duration
-	profile  []byte // of the CPU of the leader, if it was asked for
+	profile  []byte // the leader's CPU profile, if requested
 }
 
-// measure holds the counts up to a moment.
+// measure is a snapshot of all cumulative counters.
 type measure struct {
 	replicas   []node.Counters
 	clients    []node.Counters // by host
@@ -62,7 +62,7 @@ type measure struct {
 	served     shares.Counts // transactions of devices, by instance
 }
 
-// of returns the counters of a replica, which are 0 if it came later.
+// of returns the counters of a replica, or zeros if it joined after the snapshot.
 func (m *measure) of(i int) *node.Counters {
 	if i < len(m.replicas) {
 		return &m.replicas[i]
@@ -102,8 +102,8 @@ func (d *drive) measure(ctx context.Context) measure {
 	return m
 }
 
-// play lets the load run until all its operations are answered or given up. Faults strike meanwhile, and the
-// replicas are followed.
+// play runs the load until all its operations have completed or timed out. Meanwhile it injects the scenario's faults
+// and polls the replicas.
 func (d *drive) play(ctx context.Context) (*played, error) {
 	s := d.s
 	p := &played{network: d.hosts[0].control.Going()}
@@ -162,7 +162,7 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	return p, nil
 }
 
-// over says whether all loads have ended and nothing is open.
+// over reports whether all loads have ended and no operation is outstanding.
 func (d *drive) over() bool {
 	over := true
 	for _, l := range d.loads {
@@ -171,7 +171,7 @@ func (d *drive) over() bool {
 	return over
 }
 
-// calm is when the last fault with an end is over.
+// calm returns the time of the last scheduled start or end of a fault.
 func calm(s *scenario.Scenario) time.Duration {
 	t := time.Duration(0)
 	for _, f := range s.Faults {
@@ -180,8 +180,7 @@ func calm(s *scenario.Scenario) time.Duration {
 	return t
 }
 
-// follow asks the replicas at every second, and at both ends of the window, until the load
-// is over.
+// follow polls the replicas once a second, and at both ends of the window, until the load ends.
 func (d *drive) follow(ctx context.Context, p *played, begun time.Time) error {
 	w := d.s.Window
 	before := make([]node.Counters, len(d.watch.replicas))

@@ -353,7 +353,8 @@ func (f *follower) enter(r *epoch.Record, links []epoch.Link) {
 	f.enrolment.Store(&set)
 	longest := cluster.LongestChain(x)
 	cluster.OfferEpochs(x, longest) // for a relay's clients
-	if err := errors.Join(f.host.SetClients(cluster.ClientsAt(cluster.Of(x), r)), cluster.ShapeRelayPaths(f.control, r)); err != nil {
+	clients := cluster.ClientsAt(cluster.Of(x), r)
+	if err := errors.Join(f.host.SetClients(clients), cluster.ShapeRelayPaths(f.control, r)); err != nil {
 		f.logger.Error("cannot apply the relays of this epoch", "error", err)
 	}
 }

@@ -86,7 +86,8 @@ func (d *followerFiles) loadState(x *System) follow.Machine {
 		if err = errors.Join(err, trail.Certified(c, d.verifier)); err != nil {
 			return nil, err
 		}
-		return cluster.ConfigAt(x, cluster.RecordOf(cluster.Of(x), c.Epoch, cluster.Links(cluster.Of(x)))).NewApplication(), nil
+		record := cluster.RecordOf(cluster.Of(x), c.Epoch, cluster.Links(cluster.Of(x)))
+		return cluster.ConfigAt(x, record).NewApplication(), nil
 	}
 	app, c, err := followhost.LoadState(filepath.Join(d.dir, followerStateFile), verify)
 	if d.ignore(followerStateFile, err); err != nil {

@@ -141,7 +141,7 @@ func (c *Cluster) Inheritance() (*smr.Executor, error) {
 		return nil, err
 	}
 	defer state.Release()
-	hasher := auth.New(auth.NewReal(uint64(c.ID), nil).Keys(protocols.FirstClient), "", nil) // only hashes, so it needs no peer keys
+	hasher := auth.New(auth.NewReal(uint64(c.ID), nil).Keys(protocols.FirstClient), "", nil) // only hashes
 	return x.Revive(hasher, c.Founding(), state, digest)
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package byzantine assigns the attacks of a scenario to its Byzantine nodes, for both the simulator and real processes.
+// Package byzantine assigns the attacks of a scenario to its Byzantine nodes, for both the simulator and real
+// processes.
 package byzantine
 
 import (
@@ -12,13 +13,13 @@ import (
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
 
-// Attacks are those that the nodes of a scenario can run. Runs only read them, and can share them.
+// Attacks lists the attacks available to the nodes of a scenario. It is read-only, so runs can share it.
 type Attacks struct {
 	own, generic, members []protocols.Attack
 }
 
-// For returns the attacks on the protocol and the gossip of a scenario, whose messages stand in the table. With a
-// nil table they can be named, but not built.
+// For returns the attacks on a scenario's protocol and gossip, given their message table. With a nil table, the attacks
+// can be looked up but not instantiated.
 func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable) *Attacks {
 	a := &Attacks{own: slices.Concat(e.Attacks, e.ClientAttacks), generic: adversary.All(table)}
 	if s.Gossip != nil {
@@ -37,17 +38,17 @@ func find(list []protocols.Attack, name string) *protocols.Attack {
 	return nil
 }
 
-// OfMembers returns an attack that only members of the gossip have, or nil.
+// OfMembers returns the gossip attack with the given name, or nil.
 func (a *Attacks) OfMembers(name string) *protocols.Attack { return find(a.members, name) }
 
 // Role is the attack of one node.
 type Role struct {
 	Node protocols.NodeID
-	// Self is whom the scenario names: the node, or the replica on whose machine it is.
+	// Self is the node named in the scenario: Node itself, or the replica whose machine Node shares.
 	Self    protocols.NodeID
 	Attack  *protocols.Attack
 	Options protocols.Options
-	// Peers collude with it.
+	// Peers are the colluding nodes.
 	Peers protocols.Group
 }
 
@@ -57,8 +58,8 @@ func (r *Role) New(c protocols.Config) protocols.Adversary {
 	return r.Attack.New(&c, r.Options, r.Peers)
 }
 
-// Roles returns the roles of the adversaries of a resolved scenario, in its order; of two for one node the later one
-// counts. beside returns the other nodes on the machine of a replica.
+// Roles returns the roles of a resolved scenario's adversaries, in scenario order. If a node has two roles, the later
+// one applies. beside returns the other nodes on a replica's machine.
 func (a *Attacks) Roles(s *scenario.Scenario, beside func(replica protocols.NodeID) []protocols.NodeID) (roles []Role, err error) {
 	for i := range s.Adversaries {
 		adv := &s.Adversaries[i]
@@ -82,8 +83,8 @@ func (a *Attacks) Roles(s *scenario.Scenario, beside func(replica protocols.Node
 			if generic == nil || !id.IsReplica() {
 				continue
 			}
-			// An adversary that has the replica has the whole machine. The protocol's own attacks have no
-			// messages of agents.
+			// An adversary that controls a replica controls its whole machine. The other nodes there run the generic
+			// attack, because protocol-specific attacks do not cover agents' messages.
 			for _, other := range beside(id) {
 				roles = append(roles, Role{other, id, generic, adv.Options.Resolved, peers})
 			}
