@@ -30,9 +30,9 @@ func Attacks() []protocols.Attack {
 		out[i] = adversary.Own(a.name, a.doc, []protocols.Option{adversary.Rate(500, "attacks per 1,000 opportunities")}, Messages,
 			func(c *protocols.Config, o protocols.Options) adversary.Behaviour {
 				return &attacker{
-					tactics: a.tactics, rate: o.Int("rate"), n: c.N, window: Configure(c).Window,
-					quorum: protocols.Quorum(c.N, c.F), weak: protocols.WeakQuorum(c.F),
-					slots: make(map[uint64]*observedSlot), views: make(map[uint64]*observedViewChange),
+					tactics: a.tactics, ratePerMille: o.Int("rate"), n: c.N, window: Configure(c).Window,
+					quorum: protocols.Quorum(c.N, c.F), weakQuorum: protocols.WeakQuorum(c.F),
+					observedSlots: make(map[uint64]*observedSlot), observedViews: make(map[uint64]*observedViewChange),
 					seenVotes: make(map[voteKey]bool),
 				}
 			})
@@ -55,31 +55,35 @@ const (
 type attacker struct {
 	adversary.Honest
 	tactics
-	rate                    int
-	n, quorum, weak, window int
+	ratePerMille                  int
+	n, quorum, weakQuorum, window int
 
-	inSecondGroup   []bool                         // indexed by replica
-	slots           map[uint64]*observedSlot       // by slot
-	views           map[uint64]*observedViewChange // by view
-	seenVotes       map[voteKey]bool               // votes that the attacker has already had its one chance to cast
-	highestView     uint64                         // highest view observed
-	firstCheckpoint CheckpointEntry                // the first stable checkpoint, for stale VIEW-CHANGEs
-	fakeIncarnation uint32                         // incremented with each faked disk loss
+	// inSecondGroup, indexed by replica, is true for the replicas that get the second of two conflicting messages.
+	inSecondGroup []bool
+	observedSlots map[uint64]*observedSlot
+	observedViews map[uint64]*observedViewChange
+	// seenVotes holds the votes that the attacker has cast or skipped, so that it considers each vote only once.
+	seenVotes   map[voteKey]bool
+	highestView uint64 // highest view observed
+	// firstCheckpoint is the stable checkpoint of the first VIEW-CHANGE. Forgeries report it once it is outdated.
+	firstCheckpoint CheckpointEntry
+	fakeIncarnation uint32 // incremented with each faked disk loss
 }
 
 // observedSlot holds the digests that an attacker has observed for one slot.
 type observedSlot struct {
 	digests []protocols.Digest // at most maxObservedDigests
-	// conflicting, if not nil, is the proposal sent to the second group in view.
-	view        uint64
-	conflicting *PrePrepare
+	// conflictingProposal, if not nil, is the PRE-PREPARE that the second group of replicas received in this view.
+	view                uint64
+	conflictingProposal *PrePrepare
 }
 
 // observedViewChange holds the messages that an attacker has received and sent during the change to one view.
 type observedViewChange struct {
-	received        map[protocols.NodeID]*ViewChange
-	sentViewChanges [2]*ViewChange // per group
-	sentNewViews    [2]*NewView    // per group
+	receivedViewChanges map[protocols.NodeID]*ViewChange
+	// Both arrays hold one message for each of the two groups into which the attacker splits the replicas.
+	sentViewChanges [2]*ViewChange
+	sentNewViews    [2]*NewView
 }
 
 // Start implements adversary.Behaviour.
@@ -107,26 +111,26 @@ func (t *attacker) randomRecipients(a *adversary.Actor) protocols.Group {
 	return yes
 }
 
-func (t *attacker) slot(seq uint64) *observedSlot {
-	r := t.slots[seq]
+func (t *attacker) observedSlotAt(seq uint64) *observedSlot {
+	r := t.observedSlots[seq]
 	if r == nil {
-		if len(t.slots) >= maxObservedSlots {
-			delete(t.slots, slices.Min(sortedKeys(t.slots)))
+		if len(t.observedSlots) >= maxObservedSlots {
+			delete(t.observedSlots, slices.Min(sortedKeys(t.observedSlots)))
 		}
 		r = new(observedSlot)
-		t.slots[seq] = r
+		t.observedSlots[seq] = r
 	}
 	return r
 }
 
-func (t *attacker) viewChangeTo(view uint64) *observedViewChange {
-	r := t.views[view]
+func (t *attacker) observedViewChangeTo(view uint64) *observedViewChange {
+	r := t.observedViews[view]
 	if r == nil {
-		if len(t.views) >= maxObservedViews {
-			delete(t.views, slices.Min(sortedKeys(t.views)))
+		if len(t.observedViews) >= maxObservedViews {
+			delete(t.observedViews, slices.Min(sortedKeys(t.observedViews)))
 		}
-		r = &observedViewChange{received: make(map[protocols.NodeID]*ViewChange)}
-		t.views[view] = r
+		r = &observedViewChange{receivedViewChanges: make(map[protocols.NodeID]*ViewChange)}
+		t.observedViews[view] = r
 	}
 	return r
 }
@@ -143,7 +147,7 @@ func sortedKeys[V any](m map[uint64]V) []uint64 {
 
 func (t *attacker) observeDigest(view, seq uint64, d protocols.Digest) {
 	t.highestView = max(t.highestView, view)
-	r := t.slot(seq)
+	r := t.observedSlotAt(seq)
 	if !slices.Contains(r.digests, d) && !d.IsZero() && len(r.digests) < maxObservedDigests {
 		r.digests = append(r.digests, d)
 	}
@@ -179,12 +183,12 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 			return
 		}
 	case *Checkpoint:
-		if t.forgesStatusAndCheckpoints && a.Chance(t.rate) {
+		if t.forgesStatusAndCheckpoints && a.Chance(t.ratePerMille) {
 			t.equivocate(a, e, to, m, &Checkpoint{m.Seq, randomDigest(a.Rand())})
 			return
 		}
 	case *Status:
-		if t.forgesStatusAndCheckpoints && a.Chance(t.rate) {
+		if t.forgesStatusAndCheckpoints && a.Chance(t.ratePerMille) {
 			t.sendFalseStatus(a, e, to, *m)
 			return
 		}
@@ -201,8 +205,8 @@ func (t *attacker) equivocate(a *adversary.Actor, e protocols.Env, to protocols.
 
 // conflictingProposal returns the proposal that the second group received for a slot, or nil.
 func (t *attacker) conflictingProposal(view, seq uint64) *PrePrepare {
-	if r := t.slots[seq]; r != nil && r.conflicting != nil && r.view == view {
-		return r.conflicting
+	if r := t.observedSlots[seq]; r != nil && r.conflictingProposal != nil && r.view == view {
+		return r.conflictingProposal
 	}
 	return nil
 }
@@ -210,10 +214,10 @@ func (t *attacker) conflictingProposal(view, seq uint64) *PrePrepare {
 // sendPrePrepare may send a different valid batch to the second group, and a matching COMMIT to each group.
 func (t *attacker) sendPrePrepare(a *adversary.Actor, e protocols.Env, to protocols.Group, m *PrePrepare) {
 	s := t.conflictingProposal(m.View, m.Seq)
-	if s == nil && a.Chance(t.rate) {
+	if s == nil && a.Chance(t.ratePerMille) {
 		if s = t.forgePrePrepare(a, e, m); s != nil {
-			r := t.slot(m.Seq)
-			r.view, r.conflicting = m.View, s
+			r := t.observedSlotAt(m.Seq)
+			r.view, r.conflictingProposal = m.View, s
 			t.observeDigest(m.View, m.Seq, s.Digest)
 		}
 	}
@@ -222,7 +226,7 @@ func (t *attacker) sendPrePrepare(a *adversary.Actor, e protocols.Env, to protoc
 		return
 	}
 	t.equivocate(a, e, to, m, s)
-	if a.Chance(t.rate) {
+	if a.Chance(t.ratePerMille) {
 		t.equivocate(a, e, to, &Commit{m.View, m.Seq, m.Digest}, &Commit{m.View, m.Seq, s.Digest})
 	}
 }
@@ -236,8 +240,8 @@ func (t *attacker) forgePrePrepare(a *adversary.Actor, e protocols.Env, m *PrePr
 	case 1:
 		batch = batch[:min(max(k-1, 1), k)]
 	}
-	for _, seq := range sortedKeys(t.slots) { // sometimes reuse the forged batch of another slot
-		if s := t.slots[seq].conflicting; s != nil && seq != m.Seq && a.Chance(300) {
+	for _, seq := range sortedKeys(t.observedSlots) { // sometimes reuse the forged batch of another slot
+		if s := t.observedSlots[seq].conflictingProposal; s != nil && seq != m.Seq && a.Chance(300) {
 			batch = slices.Clone(s.Requests)
 		}
 	}
@@ -264,7 +268,7 @@ func (t *attacker) sendFalseStatus(a *adversary.Actor, e protocols.Env, to proto
 	case 3:
 		s.Active = !s.Active
 	case 4:
-		if r := t.views[s.View]; r != nil && r.sentNewViews[1] != nil {
+		if r := t.observedViews[s.View]; r != nil && r.sentNewViews[1] != nil {
 			s.Active, s.NewView = true, digestOf(e, r.sentNewViews[1])
 		}
 	}
@@ -284,10 +288,10 @@ func (t *attacker) sendViewChange(a *adversary.Actor, e protocols.Env, to protoc
 	if t.firstCheckpoint.Digest.IsZero() {
 		t.firstCheckpoint = m.Checkpoints[0]
 	}
-	r := t.viewChangeTo(m.View)
+	r := t.observedViewChangeTo(m.View)
 	if r.sentViewChanges[0] == nil {
 		r.sentViewChanges = [2]*ViewChange{m, m}
-		if t.forgesViewChanges && a.Chance(t.rate) {
+		if t.forgesViewChanges && a.Chance(t.ratePerMille) {
 			if a.Chance(300) {
 				t.drawGroups(a)
 			}
@@ -296,7 +300,7 @@ func (t *attacker) sendViewChange(a *adversary.Actor, e protocols.Env, to protoc
 				r.sentViewChanges[0] = r.sentViewChanges[1]
 			}
 		}
-	} else if t.forgesViewChanges && a.Chance(t.rate/8) {
+	} else if t.forgesViewChanges && a.Chance(t.ratePerMille/8) {
 		// Fake a disk loss, so that the other replicas discard the earlier VIEW-CHANGE.
 		t.fakeIncarnation++
 		a.Pass(e, to, &QueryStable{Life: t.fakeIncarnation})
@@ -319,8 +323,8 @@ func (t *attacker) forgeViewChange(a *adversary.Actor, m *ViewChange) *ViewChang
 	}
 	style := r.IntN(4)
 	for seq := v.Stable + 1; seq > v.Stable && seq <= v.Stable+uint64(t.window); seq++ {
-		p, prepared := preparedAt(m, seq)
-		known := t.slots[seq]
+		p, prepared := findPreparedEntry(m, seq)
+		known := t.observedSlots[seq]
 		if !prepared && known == nil {
 			continue
 		}
@@ -365,11 +369,11 @@ func (t *attacker) randomEarlierView(a *adversary.Actor, view uint64) uint64 {
 
 // sendNewView sends m, or forged NEW-VIEWs that may differ between the groups.
 func (t *attacker) sendNewView(a *adversary.Actor, e protocols.Env, to protocols.Group, m *NewView) {
-	r := t.viewChangeTo(m.View)
+	r := t.observedViewChangeTo(m.View)
 	if r.sentNewViews[0] == nil {
 		r.sentNewViews = [2]*NewView{m, m}
 		for i := range r.sentNewViews {
-			if a.Chance(t.rate) {
+			if a.Chance(t.ratePerMille) {
 				r.sentNewViews[i] = t.forgeNewView(a, e, r, m.View, i, m)
 			}
 		}
@@ -390,7 +394,7 @@ func (t *attacker) distributeNewViews(a *adversary.Actor, e protocols.Env, to pr
 		a.Pass(e, sides[i], nv)
 		for _, c := range nv.Chosen {
 			t.observeDigest(view, c.Seq, c.Digest)
-			if t.forgesVotes && a.Chance(t.rate) {
+			if t.forgesVotes && a.Chance(t.ratePerMille) {
 				a.Pass(e, sides[i], &Commit{view, c.Seq, c.Digest})
 			}
 		}
@@ -402,7 +406,7 @@ func (t *attacker) distributeNewViews(a *adversary.Actor, e protocols.Env, to pr
 func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observedViewChange, view uint64, side int, honest *NewView) *NewView {
 	var others []protocols.NodeID
 	for id := range protocols.NodeID(t.n) {
-		if r.received[id] != nil && id != a.Self() {
+		if r.receivedViewChanges[id] != nil && id != a.Self() {
 			others = append(others, id)
 		}
 	}
@@ -415,28 +419,28 @@ func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observed
 	var set []*ViewChange
 	nv := &NewView{View: view}
 	for _, id := range chosen {
-		vc := r.received[id]
+		vc := r.receivedViewChanges[id]
 		if id == a.Self() {
 			vc = r.sentViewChanges[side]
 		}
 		set = append(set, vc)
 		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{id, vc.Life, digestOf(e, vc)})
 	}
-	d, ok := decide(set, t.quorum, t.weak, t.window)
+	d, ok := decide(set, t.quorum, t.weakQuorum, t.window)
 	if !ok {
 		if honest == nil {
 			return nil
 		}
 		d = decision{honest.Stable, honest.StableDigest, honest.Chosen}
 	}
-	nv.Stable, nv.StableDigest, nv.Chosen = d.stable, d.digest, d.chosen
+	nv.Stable, nv.StableDigest, nv.Chosen = d.stableSlot, d.stableDigest, d.chosenSlots
 	if ok && a.Chance(400) {
 		return nv
 	}
 	nv.Chosen = slices.Clone(nv.Chosen)
 	for i := range nv.Chosen {
 		c := &nv.Chosen[i]
-		switch known := t.slots[c.Seq]; a.Rand().IntN(3) {
+		switch known := t.observedSlots[c.Seq]; a.Rand().IntN(3) {
 		case 0:
 			c.Digest = protocols.Digest{}
 		case 1:
@@ -446,7 +450,8 @@ func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observed
 		}
 	}
 	// Sometimes append an extra slot.
-	if known := t.slots[nv.Stable+uint64(len(nv.Chosen))+1]; known != nil && len(known.digests) > 0 && a.Chance(500) {
+	if known := t.observedSlots[nv.Stable+uint64(len(nv.Chosen))+1]; known != nil && len(known.digests) > 0 &&
+		a.Chance(500) {
 		nv.Chosen = append(nv.Chosen, Chosen{nv.Stable + uint64(len(nv.Chosen)) + 1, known.digests[0]})
 	}
 	for k := len(nv.Chosen); k > 0 && nv.Chosen[k-1].Digest.IsZero(); k-- {
@@ -493,7 +498,7 @@ func (t *attacker) voteFor(a *adversary.Actor, e protocols.Env, view, seq uint64
 		clear(t.seenVotes)
 	}
 	t.seenVotes[c] = true
-	if a.Chance(t.rate) {
+	if a.Chance(t.ratePerMille) {
 		if view%uint64(t.n) != uint64(a.Self()) {
 			a.Pass(e, t.randomRecipients(a), &Prepare{view, seq, d})
 		}
@@ -505,13 +510,13 @@ func (t *attacker) voteFor(a *adversary.Actor, e protocols.Env, view, seq uint64
 // acknowledgements.
 func (t *attacker) onViewChange(a *adversary.Actor, e protocols.Env, m *ViewChange) {
 	t.highestView = max(t.highestView, m.View)
-	r := t.viewChangeTo(m.View)
-	r.received[m.Replica] = m
+	r := t.observedViewChangeTo(m.View)
+	r.receivedViewChanges[m.Replica] = m
 	for _, p := range m.Prepared {
 		t.observeDigest(0, p.Seq, p.Digest)
 	}
 	if !t.forgesNewViews || protocols.NodeID(m.View%uint64(t.n)) != a.Self() || r.sentNewViews[0] != nil ||
-		r.sentViewChanges[0] == nil || len(r.received) < t.quorum-1 || !a.Chance(t.rate) {
+		r.sentViewChanges[0] == nil || len(r.receivedViewChanges) < t.quorum-1 || !a.Chance(t.ratePerMille) {
 		return
 	}
 	for i := range r.sentNewViews {

@@ -29,8 +29,8 @@ func TestAttacksBreakRulesButAreTolerated(t *testing.T) {
 				c := &protocols.Config{Cluster: 7, Self: byzantine, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options}
 				only := func(id protocols.NodeID) bool { return id == byzantine }
 				watch := append(observers(c, only), observe.New(observe.Config{N: 4, Correct: only}))
-				w := newSimCluster(t, setup{
-					n: 4, f: 1, clients: 2, perClient: 20, seed: uint64(seed), options: fastOptions(),
+				w := newSimCluster(t, clusterSetup{
+					n: 4, f: 1, clients: 2, opsPerClient: 20, seed: uint64(seed), options: fastOptions(),
 					adversaries: map[protocols.NodeID]protocols.Adversary{byzantine: a.New(c, o, protocols.Group{byzantine})},
 					config: func(cfg *netsim.Config) {
 						for _, x := range watch {

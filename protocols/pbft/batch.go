@@ -29,8 +29,8 @@ func (o *Orderer) withinBatchLimits(batch []protocols.Request) bool {
 	return len(batch) <= 1 || len(batch) <= o.cfg.BatchMax && size <= o.cfg.BatchBytes
 }
 
-// digestRequests computes and caches the digests of requests that the host did not hash on receipt, because they came
-// from the log or in a message whose requests are not authenticated individually.
+// digestRequests computes and caches the digest of each request. The host does so on receipt only for requests that are
+// authenticated individually, so other requests, such as those read from the log, need this call.
 func digestRequests(h protocols.Hasher, batch []protocols.Request) {
 	for i := range batch {
 		batch[i].Digest(h)
@@ -60,7 +60,8 @@ func digestInto(buf *[]byte, h protocols.Hasher, batch []protocols.Request, lega
 		b = append(b, byte(len(r.Ident)), boolByte(r.Signed))
 		b = append(b, byte(len(r.Auth)>>16), byte(len(r.Auth)>>8), byte(len(r.Auth)))
 		b = append(b, r.Auth...)
-		// A request in identifier form carries an unverified digest, which does not bind its client and timestamp.
+		// A request with an Ident carries an unverified digest in place of its operation. That digest does not bind the
+		// client and timestamp, so they are hashed separately.
 		if len(r.Ident) != 0 && !legacy {
 			b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(b, uint32(r.Client)), r.Timestamp)
 		}

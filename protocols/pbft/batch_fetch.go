@@ -16,8 +16,8 @@ func (o *Orderer) fetchBatch(s *slot, d protocols.Digest) {
 	if s.fetching {
 		return
 	}
-	s.fetching, s.fetches = true, min(s.fetches+1, maxFetchPeers)
-	o.armResend()
+	s.fetching, s.fetchRounds = true, min(s.fetchRounds+1, maxFetchPeers)
+	o.armResendTimer()
 	holders := s.commits.Voters(d)
 	if len(holders) == 0 {
 		for i := range o.cfg.Replicas {
@@ -25,7 +25,7 @@ func (o *Orderer) fetchBatch(s *slot, d protocols.Digest) {
 		}
 	}
 	r := o.env.Rand()
-	for asked := 0; asked < min(int(s.fetches), maxFetchPeers) && len(holders) > 0; {
+	for asked := 0; asked < min(int(s.fetchRounds), maxFetchPeers) && len(holders) > 0; {
 		i := r.IntN(len(holders))
 		if to := protocols.NodeID(holders[i]); to != o.cfg.Self {
 			o.env.Send(to, &FetchBatch{Digest: d})
@@ -39,7 +39,7 @@ func (o *Orderer) fetchBatch(s *slot, d protocols.Digest) {
 // onFetchBatch handles FETCH.
 func (o *Orderer) onFetchBatch(from protocols.NodeID, m *FetchBatch) {
 	done := false
-	o.log.each(o.h, func(s *slot) {
+	o.log.each(o.lowWatermark, func(s *slot) {
 		if done || m.Digest.IsZero() {
 			return
 		}
@@ -63,15 +63,16 @@ func (o *Orderer) onBatch(m *Batch) {
 	}
 	digestRequests(o.env.Auth(), m.Requests)
 	d := o.BatchDigest(m.Requests)
-	o.log.each(o.h, func(s *slot) {
+	o.log.each(o.lowWatermark, func(s *slot) {
 		lead, count := s.commits.Leader()
 		switch {
 		case s.accepted && !s.hasBody && s.digest == d:
 			o.attachBody(s, m.Requests)
-			o.voteChosen(s)
+			o.voteForChosenSlot(s)
 			o.advance(s)
-		case !s.committed && lead == d && count >= o.quorum: // requested by onResendTimeout
-			s.keepDecided(d, m.Requests)
+		case !s.committed && lead == d && count >= o.quorum:
+			// A quorum has committed this batch, and onResendTimeout has requested it.
+			s.keepDecidedBody(d, m.Requests)
 			o.advance(s)
 		}
 	})

@@ -21,7 +21,7 @@ func BenchmarkDeliveries(b *testing.B) {
 	lan, err := topology.Load("lan")
 	require.NoError(b, err)
 	for range b.N {
-		w := newSimCluster(b, setup{n: 4, f: 1, clients: 16, perClient: 1 << 30, topology: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
+		w := newSimCluster(b, clusterSetup{n: 4, f: 1, clients: 16, opsPerClient: 1 << 30, topology: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
 		start := time.Now()
 		w.Run(b, 5*time.Second)
 		s := w.Sim.Stats()
@@ -35,7 +35,7 @@ func BenchmarkDeliveries(b *testing.B) {
 
 // BenchmarkBounds measures Replica.Bounds, which the simulator calls every netsim.DefaultBoundsEvery steps.
 func BenchmarkBounds(b *testing.B) {
-	w := newSimCluster(b, setup{n: 4, f: 1, clients: 16, perClient: 1 << 30})
+	w := newSimCluster(b, clusterSetup{n: 4, f: 1, clients: 16, opsPerClient: 1 << 30})
 	w.Run(b, 100*time.Millisecond)
 	var list []protocols.Bound
 	b.ReportAllocs()
@@ -53,7 +53,7 @@ func BenchmarkDecision(b *testing.B) {
 			require.NoError(b, err)
 			for range b.N {
 				runtime.GC()
-				w := newSimCluster(b, setup{n: n, f: (n - 1) / 3, clients: 1, perClient: 1, topology: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
+				w := newSimCluster(b, clusterSetup{n: n, f: (n - 1) / 3, clients: 1, opsPerClient: 1, topology: lan, config: func(c *netsim.Config) { c.Interactive, c.Observers = false, nil }})
 				start := time.Now()
 				for len(w.Samples) < 1 {
 					w.Run(b, 10*time.Millisecond)

@@ -21,17 +21,18 @@ import (
 func TestReadersReceiveEveryCertifiedBlock(t *testing.T) {
 	const n, clients, perClient, block, total = 4, 4, 60, 10, 240
 	for _, c := range []struct {
-		name      string
-		config    func(*netsim.Config)
-		adversary protocols.Adversary // runs on replica 2
+		name   string
+		config func(*netsim.Config)
+		// adversary, if set, controls replica 2.
+		adversary protocols.Adversary
 	}{
 		{name: "no fault"},
-		{name: "a crashed replica", config: crash(0, 0, false, 2)},
-		{name: "a restart", config: crash(50*time.Millisecond, 20*time.Millisecond, false, 2)},
-		{name: "a long outage of one replica", config: crash(50*time.Millisecond, 150*time.Millisecond, false, 2)},
-		{name: "a restart with an empty disk", config: crash(50*time.Millisecond, 20*time.Millisecond, true, 2)},
-		{name: "all restart", config: crash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
-		{name: "a replica that changes requests", adversary: rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "a crashed replica", config: withCrash(0, 0, false, 2)},
+		{name: "a restart", config: withCrash(50*time.Millisecond, 20*time.Millisecond, false, 2)},
+		{name: "a long outage of one replica", config: withCrash(50*time.Millisecond, 150*time.Millisecond, false, 2)},
+		{name: "a restart with an empty disk", config: withCrash(50*time.Millisecond, 20*time.Millisecond, true, 2)},
+		{name: "all restart", config: withCrash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
+		{name: "a replica that changes requests", adversary: messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if b, ok := m.(*smr.Block); ok && len(b.Requests) > 0 {
 				bad := *b
 				bad.Requests = append([]protocols.Request(nil), b.Requests...)
@@ -44,7 +45,7 @@ func TestReadersReceiveEveryCertifiedBlock(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 3) {
-				s := setup{n: n, f: 1, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config}
+				s := clusterSetup{n: n, f: 1, clients: clients, opsPerClient: perClient, seed: seed, options: fastOptions(), config: c.config}
 				s.options["block"] = block
 				s.options["snapshot_every"] = 1 + 24*int64(seed%2)
 				if c.adversary != nil {
@@ -82,7 +83,7 @@ func TestReadersReceiveEveryCertifiedBlock(t *testing.T) {
 // its log, so that no block is missing.
 func TestReadersMissNoBlockAfterCrashDuringCertification(t *testing.T) {
 	for at := 30 * time.Millisecond; at < 34*time.Millisecond; at += 200 * time.Microsecond {
-		s := setup{n: 4, f: 1, clients: 4, perClient: 30, options: fastOptions(), config: crash(at, 20*time.Millisecond, false, 0, 1, 2, 3)}
+		s := clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 30, options: fastOptions(), config: withCrash(at, 20*time.Millisecond, false, 0, 1, 2, 3)}
 		s.options["block"], s.options["snapshot_every"] = 10, 25
 		s.readers = cluster.AgentsOf(4)
 		w := newSimCluster(t, s)
@@ -104,12 +105,12 @@ func TestReadersReceiveAllSingleRequestBlocks(t *testing.T) {
 		config func(*netsim.Config)
 	}{
 		{name: "no fault"},
-		{name: "a restart", config: crash(20*time.Millisecond, 20*time.Millisecond, false, 2)},
-		{name: "all restart", config: crash(20*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
+		{name: "a restart", config: withCrash(20*time.Millisecond, 20*time.Millisecond, false, 2)},
+		{name: "all restart", config: withCrash(20*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
 	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			for _, every := range []int64{100, 16384} { // requests between snapshots
-				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, options: fastOptions(), config: c.config}
+				s := clusterSetup{n: 4, f: 1, clients: clients, opsPerClient: perClient, options: fastOptions(), config: c.config}
 				s.options["block"], s.options["certificates"], s.options["snapshot_every"] = 1, 1024, every
 				s.readers = cluster.AgentsOf(4)
 				w := newSimCluster(t, s)
@@ -127,11 +128,11 @@ func TestReadersReceiveAllSingleRequestBlocks(t *testing.T) {
 // A replica that replays its log signs only the last few blocks, which may still lack a certificate.
 func TestLogReplaySignsOnlyRecentBlocks(t *testing.T) {
 	const total, span = 400, 4
-	s := setup{n: 4, f: 1, clients: 4, perClient: total / 4, options: fastOptions(), config: crash(60*time.Millisecond, 20*time.Millisecond, false, 2)}
+	s := clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: total / 4, options: fastOptions(), config: withCrash(60*time.Millisecond, 20*time.Millisecond, false, 2)}
 	s.options["block"] = 1
 	s.readers = cluster.AgentsOf(4)
 	signed := map[uint64]int{} // how often replica 2 signed a block
-	s.adversaries = map[protocols.NodeID]protocols.Adversary{2: rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+	s.adversaries = map[protocols.NodeID]protocols.Adversary{2: messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 		if c, ok := m.(*smr.Certify); ok {
 			signed[c.Applied]++
 		}
@@ -153,7 +154,7 @@ func TestLogReplaySignsOnlyRecentBlocks(t *testing.T) {
 func TestALateReaderGetsTheState(t *testing.T) {
 	const perClient, clients = 98, 4 // the total is not a multiple of the interval between full-state certificates
 	state := func(change func(c *smr.StateChunk)) protocols.Adversary {
-		return rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+		return messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*smr.StateChunk); ok {
 				bad := *c
 				change(&bad)
@@ -163,13 +164,14 @@ func TestALateReaderGetsTheState(t *testing.T) {
 		})
 	}
 	for _, c := range testenv.Sample([]struct {
-		name      string
-		config    func(*netsim.Config)
-		adversary protocols.Adversary // runs on replica 2
+		name   string
+		config func(*netsim.Config)
+		// adversary, if set, controls replica 2.
+		adversary protocols.Adversary
 	}{
 		{name: "no fault"},
-		{name: "a crashed replica", config: crash(0, 0, false, 2)},
-		{name: "all restart", config: crash(60*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
+		{name: "a crashed replica", config: withCrash(0, 0, false, 2)},
+		{name: "all restart", config: withCrash(60*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
 		{name: "a replica with another state", adversary: state(func(c *smr.StateChunk) { c.Digest[0] ^= 1 })},
 		{name: "a replica that corrupts the state", adversary: state(func(c *smr.StateChunk) {
 			c.Data = append([]byte(nil), c.Data...)
@@ -179,7 +181,7 @@ func TestALateReaderGetsTheState(t *testing.T) {
 	}, 3) {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 6) {
-				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config}
+				s := clusterSetup{n: 4, f: 1, clients: clients, opsPerClient: perClient, seed: seed, options: fastOptions(), config: c.config}
 				s.options["block"] = 1
 				if c.adversary != nil {
 					s.adversaries = map[protocols.NodeID]protocols.Adversary{2: c.adversary}

@@ -15,15 +15,16 @@ func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	n, window, checkpointsPerWindow := o.cfg.N, o.cfg.Window, o.cfg.Window/o.cfg.Interval
 	add("requests that wait to be ordered", o.normal.pending.Len(), o.normal.pending.Max())
 	add("requests under way", len(o.normal.inFlight), window*o.cfg.BatchMax)
-	add("messages held for later views", len(o.future.messages), n*min(maxFutureMessages, 4*window))
-	add("stored VIEW-CHANGEs", len(o.viewChange.messages), 4*n) // see storeViewChange
-	add("VIEW-CHANGEs with ACKs", len(o.viewChange.acks), 2*n)  // at most two views; see onViewChangeAck
-	add("copies of VIEW-CHANGEs", len(o.viewChange.copies), n)  // see onViewChangeCopy
+	add("messages held for later views", len(o.futureViews.messages), n*min(maxFutureMessages, 4*window))
+	// storeViewChange keeps four views per replica, onViewChangeAck two, and onViewChangeCopy one.
+	add("stored VIEW-CHANGEs", len(o.viewChange.messages), 4*n)
+	add("VIEW-CHANGEs with ACKs", len(o.viewChange.acks), 2*n)
+	add("copies of VIEW-CHANGEs", len(o.viewChange.fetchedCopies), n)
 	add("slots with CHECKPOINTs", len(o.checkpoints.votes), checkpointsPerWindow)
 	// A fetched state may add one checkpoint beyond the window.
-	add("own checkpoints above the stable one", len(o.checkpoints.own), checkpointsPerWindow+1)
-	if s := o.peekInWindow(o.delivered + 1); s != nil {
-		add("digests in Q for a slot", len(s.q), qCapacity(window))
+	add("own checkpoints above the stable one", len(o.checkpoints.ownEntries), checkpointsPerWindow+1)
+	if s := o.peekInWindow(o.deliveredSlot + 1); s != nil {
+		add("digests in Q for a slot", len(s.prePreparedEntries), qCapacity(window))
 	}
 	return dst
 }

@@ -16,9 +16,9 @@ func TestFetchedStatesReplaceEachOther(t *testing.T) {
 	o := s.orderer(3)
 	for i := range uint64(20) {
 		o.Jump(100+4*i, protocols.Digest{byte(i)})
-		require.Zero(t, o.h)
-		require.Equal(t, []CheckpointEntry{{100 + 4*i, protocols.Digest{byte(i)}}}, o.checkpoints.own)
-		require.Equal(t, o.checkpoints.own[0], o.catchUp.fetched)
+		require.Zero(t, o.lowWatermark)
+		require.Equal(t, []CheckpointEntry{{100 + 4*i, protocols.Digest{byte(i)}}}, o.checkpoints.ownEntries)
+		require.Equal(t, o.checkpoints.ownEntries[0], o.catchUp.fetchedCheckpoint)
 	}
 	s.requireWithinBounds()
 }

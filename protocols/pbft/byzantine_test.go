@@ -17,7 +17,7 @@ import (
 func TestNoVoteInAViewThatWasLeft(t *testing.T) {
 	s := newScript(t, 4, 1, nil, 0)
 	good, held := request(1, 1, 4), request(2, 1, 4, 3)
-	a, b := propose(0, 1, good), propose(0, 1, held)
+	a, b := newPrePrepare(0, 1, good), newPrePrepare(0, 1, held)
 	s.send(0, a, 1, 2)
 	s.send(0, b, 3) // the client's MAC for replica 3 is invalid, so replica 3 holds the proposal back
 	s.drop = func(p packet) bool { return p.from != 0 && p.to == 3 }
@@ -25,29 +25,29 @@ func TestNoVoteInAViewThatWasLeft(t *testing.T) {
 	// Replicas 1 and 2 prepare. Only replica 1 decides, with the COMMITs of replicas 0 and 2.
 	s.send(0, &Commit{0, 1, a.Digest}, 1)
 	s.run()
-	require.Len(t, s.replicas[1].slots, 1)
-	require.Empty(t, s.replicas[2].slots)
+	require.Len(t, s.replicas[1].decidedDigests, 1)
+	require.Empty(t, s.replicas[2].decidedDigests)
 
 	// Replica 3 moves to view 1, and then receives the held request directly from its client.
 	s.drop = func(packet) bool { return true }
-	s.suspect(3)
+	s.suspectPrimary(3)
 	s.run()
 	s.drop = nil
-	s.submit(signed(held), 3)
-	require.Empty(t, sent[*Prepare](s, 3), "a vote in a view that was left")
+	s.submit(withSignature(held), 3)
+	require.Empty(t, sentMessages[*Prepare](s, 3), "a vote in a view that was left")
 	s.queue = nil
 
 	// Replica 1 is partitioned during views 1 and 2, and no replica enters view 1.
 	s.drop = func(p packet) bool { return p.from == 1 || p.to == 1 }
-	s.suspect(3)
-	s.suspect(2)
-	s.suspect(2)
+	s.suspectPrimary(3)
+	s.suspectPrimary(2)
+	s.suspectPrimary(2)
 	forged := &ViewChange{
-		View: 2, Replica: 0, Checkpoints: []CheckpointEntry{{0, s.orderer(2).hDigest}},
+		View: 2, Replica: 0, Checkpoints: []CheckpointEntry{{0, s.orderer(2).stableDigest}},
 		Prepared: []Entry{{1, b.Digest, 1}}, PrePrepared: []Entry{{1, b.Digest, 1}},
 	}
 	s.send(0, forged, 2, 3)
-	s.send(0, &ViewChangeAck{2, 3, s.orderer(3).digestOf(s.orderer(3).viewChange.own)}, 2)
+	s.send(0, &ViewChangeAck{2, 3, s.orderer(3).digestOf(s.orderer(3).viewChange.ownMessage)}, 2)
 	s.run()
 	for range 3 { // replicas 0, 2 and 3 form a quorum in view 2
 		for _, vote := range []protocols.WireMessage{&Prepare{2, 1, b.Digest}, &Commit{2, 1, b.Digest}} {
@@ -68,7 +68,7 @@ func TestFarFutureNewViewDoesNotBlockViewChange(t *testing.T) {
 	s.send(3, bogus, 0, 1, 2)
 	s.run()
 	s.submit(request(1, 1, 4), 1, 2)
-	s.suspect(0, 1, 2)
+	s.suspectPrimary(0, 1, 2)
 	s.run()
 	for id := range protocols.NodeID(3) {
 		require.True(t, s.orderer(id).active && s.orderer(id).view == 1, "replica %d: view %d, active %v", id, s.orderer(id).view, s.orderer(id).active)
@@ -85,7 +85,7 @@ func TestFarFutureNewViewDoesNotBlockViewChange(t *testing.T) {
 // vote for the decided proposal after a restart.
 func TestRestartDoesNotVoteTwice(t *testing.T) {
 	s := newScript(t, 4, 1, nil, 0)
-	a, b := propose(0, 1, request(1, 1, 4)), propose(0, 1, request(2, 1, 4))
+	a, b := newPrePrepare(0, 1, request(1, 1, 4)), newPrePrepare(0, 1, request(2, 1, 4))
 	s.send(0, a, 1, 2)
 	s.send(0, b, 3)
 	for id := range protocols.NodeID(3) {
@@ -93,17 +93,17 @@ func TestRestartDoesNotVoteTwice(t *testing.T) {
 	}
 	var votes []protocols.Digest
 	s.drop = func(p packet) bool {
-		if v, ok := p.m.(*Prepare); ok && p.from == 3 {
+		if v, ok := p.msg.(*Prepare); ok && p.from == 3 {
 			votes = append(votes, v.Digest)
 		}
 		return false
 	}
 	s.run()
 	s.advance(time.Second)
-	require.Equal(t, []protocols.Digest{a.Digest}, s.replicas[3].slots, "replica 3 learned the decision")
+	require.Equal(t, []protocols.Digest{a.Digest}, s.replicas[3].decidedDigests, "replica 3 learned the decision")
 	s.crash(3)
 	s.restart(protocols.Recovered, 3)
-	require.Equal(t, []protocols.Digest{a.Digest}, s.replicas[3].slots)
+	require.Equal(t, []protocols.Digest{a.Digest}, s.replicas[3].decidedDigests)
 	s.run()
 	s.send(1, &Status{}, 3)
 	s.send(2, &Status{}, 3)
@@ -119,9 +119,9 @@ func TestChosenSlotsAreVotedForWhenTheWindowReachesThem(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 2, "pipeline": 4}, 0)
 	// Replicas 1 and 2 execute slots 1 and 2, make that checkpoint stable with the help of replica 0, and prepare slots
 	// up to 6. Replica 3 receives only the proposals.
-	s.drop = func(p packet) bool { return p.to == 3 && p.m.Tag() != TagPrePrepare }
+	s.drop = func(p packet) bool { return p.to == 3 && p.msg.Tag() != TagPrePrepare }
 	for n := range uint64(2) {
-		s.send(0, propose(0, n+1, request(1, n+1, 4)), 1, 2, 3)
+		s.send(0, newPrePrepare(0, n+1, request(1, n+1, 4)), 1, 2, 3)
 	}
 	s.run()
 	for n := range uint64(2) {
@@ -129,25 +129,25 @@ func TestChosenSlotsAreVotedForWhenTheWindowReachesThem(t *testing.T) {
 		s.send(0, &Commit{0, n + 1, d}, 1, 2)
 	}
 	s.run()
-	require.Equal(t, uint64(2), s.orderer(1).delivered)
-	s.send(0, &Checkpoint{2, s.orderer(1).checkpoints.own[0].Digest}, 1, 2)
+	require.Equal(t, uint64(2), s.orderer(1).deliveredSlot)
+	s.send(0, &Checkpoint{2, s.orderer(1).checkpoints.ownEntries[0].Digest}, 1, 2)
 	s.run()
-	require.Equal(t, uint64(2), s.orderer(1).h)
+	require.Equal(t, uint64(2), s.orderer(1).lowWatermark)
 	for _, n := range []uint64{3, 4, 6} { // slot 5 will get the null request
-		s.send(0, propose(0, n, request(1, n, 4)), 1, 2, 3)
+		s.send(0, newPrePrepare(0, n, request(1, n, 4)), 1, 2, 3)
 	}
 	s.run()
-	require.Equal(t, uint64(0), s.orderer(3).h)
+	require.Equal(t, uint64(0), s.orderer(3).lowWatermark)
 	// Replica 0 stays silent during the view change, so every quorum needs replica 3.
 	s.drop = nil
-	s.suspect(1, 2, 3)
+	s.suspectPrimary(1, 2, 3)
 	s.run()
 	for id := protocols.NodeID(1); id < 4; id++ {
 		require.Equal(t, uint64(1), s.orderer(id).view)
 	}
 	s.advance(900 * time.Millisecond)
 	for id := protocols.NodeID(1); id < 4; id++ {
-		require.Equal(t, uint64(6), s.orderer(id).delivered, "replica %d", id)
+		require.Equal(t, uint64(6), s.orderer(id).deliveredSlot, "replica %d", id)
 		require.Equal(t, uint64(1), s.orderer(id).view, "no further view change was needed")
 	}
 }
@@ -158,10 +158,10 @@ func TestMessageFloodUsesBoundedMemory(t *testing.T) {
 	s := newScript(t, 4, 1, nil, 3)
 	o := s.orderer(1)
 	for n := range uint64(2000) {
-		s.send(3, propose(2, n+1, request(1, n+1, 4)), 1)           // the sender is not the primary
-		s.send(3, propose(3, n+9, request(1, n+1, 4)), 1)           // from the primary, but beyond the window
-		s.send(3, propose(4_000_003, n%8+1, request(1, n+1, 4)), 1) // from the primary, with repeated slots
-		s.send(3, &Prepare{1 + n, 1, testDigest(byte(n))}, 1)       // any view
+		s.send(3, newPrePrepare(2, n+1, request(1, n+1, 4)), 1)           // the sender is not the primary
+		s.send(3, newPrePrepare(3, n+9, request(1, n+1, 4)), 1)           // from the primary, but beyond the window
+		s.send(3, newPrePrepare(4_000_003, n%8+1, request(1, n+1, 4)), 1) // from the primary, with repeated slots
+		s.send(3, &Prepare{1 + n, 1, testDigest(byte(n))}, 1)             // any view
 		s.send(3, &Checkpoint{n * 4, testDigest(1)}, 1)
 		s.send(3, &ViewChangeAck{1 + 4*n, 2, testDigest(byte(n))}, 1) // views that replica 1 leads
 		s.send(3, &ViewChange{View: 1 + n, Replica: 3, Checkpoints: []CheckpointEntry{{}}}, 1)
@@ -169,16 +169,16 @@ func TestMessageFloodUsesBoundedMemory(t *testing.T) {
 	}
 	s.run()
 	proposals := 0
-	for _, f := range o.future.messages {
+	for _, f := range o.futureViews.messages {
 		if f.msg.Tag() == TagPrePrepare {
 			proposals++
 		}
 	}
 	require.LessOrEqual(t, proposals, o.cfg.Window)
-	require.LessOrEqual(t, len(o.future.messages), 4*o.cfg.Window)
+	require.LessOrEqual(t, len(o.futureViews.messages), 4*o.cfg.Window)
 	require.LessOrEqual(t, len(o.viewChange.messages), 4)
 	require.LessOrEqual(t, len(o.viewChange.acks), 2*s.n)
-	require.Empty(t, o.catchUp.target)
+	require.Empty(t, o.catchUp.targetCheckpoint)
 	require.True(t, o.active && o.view == 0)
 	for _, c := range o.checkpoints.votes {
 		require.LessOrEqual(t, c.Len(), 1)
@@ -186,7 +186,7 @@ func TestMessageFloodUsesBoundedMemory(t *testing.T) {
 
 	// Unsolicited batches are dropped.
 	for n := range uint64(8) {
-		m := propose(0, n+1, request(2, n+1, 4))
+		m := newPrePrepare(0, n+1, request(2, n+1, 4))
 		s.send(3, &Commit{0, n + 1, m.Digest}, 1)
 		s.send(3, &Batch{m.Requests}, 1)
 	}
@@ -200,20 +200,20 @@ func TestNewViewAloneMakesNoCheckpointStable(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1}, 1)
 	// Only replica 0 decides slot 1; its COMMIT and CHECKPOINT reach no correct replica.
 	s.drop = func(p packet) bool {
-		return p.from == 0 && p.to != 1 && (p.m.Tag() == TagCommit || p.m.Tag() == TagCheckpoint)
+		return p.from == 0 && p.to != 1 && (p.msg.Tag() == TagCommit || p.msg.Tag() == TagCheckpoint)
 	}
 	s.submit(request(1, 1, 4), 0)
 	s.run()
-	require.Equal(t, uint64(1), s.orderer(0).delivered)
-	require.Zero(t, s.orderer(2).delivered)
-	s.suspect(0, 2, 3)
+	require.Equal(t, uint64(1), s.orderer(0).deliveredSlot)
+	require.Zero(t, s.orderer(2).deliveredSlot)
+	s.suspectPrimary(0, 2, 3)
 	s.run()
-	forged := &ViewChange{View: 1, Replica: 1, Checkpoints: s.orderer(0).viewChange.own.Checkpoints}
+	forged := &ViewChange{View: 1, Replica: 1, Checkpoints: s.orderer(0).viewChange.ownMessage.Checkpoints}
 	nv := &NewView{View: 1, Stable: 1, StableDigest: forged.Checkpoints[1].Digest}
 	for id := range protocols.NodeID(4) {
 		m := forged
 		if id != 1 {
-			m = s.orderer(id).viewChange.own
+			m = s.orderer(id).viewChange.ownMessage
 		}
 		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{Replica: id, Digest: s.orderer(0).digestOf(m)})
 	}
@@ -232,28 +232,28 @@ func TestNewViewAloneMakesNoCheckpointStable(t *testing.T) {
 func TestStateIsServedBeforeItIsStable(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1, "windows": 3}, 0)
 	s.drop = func(p packet) bool {
-		return p.to == 2 && (p.m.Tag() == TagCommit || p.m.Tag() == TagCheckpoint)
+		return p.to == 2 && (p.msg.Tag() == TagCommit || p.msg.Tag() == TagCheckpoint)
 	}
 	decideSlots(s, 2, 1, 3)
-	require.Equal(t, uint64(2), s.orderer(3).delivered)
-	require.Zero(t, s.orderer(3).h)
-	require.Zero(t, s.orderer(2).delivered)
-	s.suspect(1, 2, 3)
+	require.Equal(t, uint64(2), s.orderer(3).deliveredSlot)
+	require.Zero(t, s.orderer(3).lowWatermark)
+	require.Zero(t, s.orderer(2).deliveredSlot)
+	s.suspectPrimary(1, 2, 3)
 	s.drop = nil
 	s.run()
 	require.Equal(t, uint64(2), s.orderer(2).viewChange.newView.Stable)
 	s.advance(900 * time.Millisecond)
 	for id := protocols.NodeID(1); id < 4; id++ {
-		require.Equal(t, uint64(2), s.orderer(id).delivered, "replica %d", id)
-		require.Equal(t, uint64(2), s.orderer(id).h, "replica %d", id)
+		require.Equal(t, uint64(2), s.orderer(id).deliveredSlot, "replica %d", id)
+		require.Equal(t, uint64(2), s.orderer(id).lowWatermark, "replica %d", id)
 	}
 }
 
 // decideSlots makes the Byzantine primary 0 propose slots 1 to n to all replicas, but send COMMIT only to those in to.
-func decideSlots(s *script, n uint64, to ...protocols.NodeID) {
+func decideSlots(s *scriptedCluster, n uint64, to ...protocols.NodeID) {
 	for seq := uint64(1); seq <= n; seq++ {
-		m := propose(0, seq, request(1, seq, s.n))
-		s.send(0, m, others(s.n, 0)...)
+		m := newPrePrepare(0, seq, request(1, seq, s.n))
+		s.send(0, m, replicasExcept(s.n, 0)...)
 		s.send(0, &Commit{0, seq, m.Digest}, to...)
 		s.run()
 	}
@@ -264,28 +264,28 @@ func decideSlots(s *script, n uint64, to ...protocols.NodeID) {
 func TestNewPrimaryRecordsChosenSlotsInQ(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1, "windows": 2}, 0)
 	s.drop = func(p packet) bool {
-		return p.to == 2 && (p.m.Tag() == TagCommit || p.m.Tag() == TagCheckpoint)
+		return p.to == 2 && (p.msg.Tag() == TagCommit || p.msg.Tag() == TagCheckpoint)
 	}
 	decideSlots(s, 1, 1, 3)
-	s.send(0, &Checkpoint{1, s.orderer(1).checkpoints.own[0].Digest}, 1, 3)
+	s.send(0, &Checkpoint{1, s.orderer(1).checkpoints.ownEntries[0].Digest}, 1, 3)
 	s.run()
 	for seq := uint64(2); seq <= 3; seq++ {
-		s.send(0, propose(0, seq, request(1, seq, 4)), 1, 2, 3)
+		s.send(0, newPrePrepare(0, seq, request(1, seq, 4)), 1, 2, 3)
 	}
-	s.drop = func(p packet) bool { return p.m.Tag() == TagCommit || p.to == 2 && p.m.Tag() == TagCheckpoint }
+	s.drop = func(p packet) bool { return p.msg.Tag() == TagCommit || p.to == 2 && p.msg.Tag() == TagCheckpoint }
 	s.run()
-	require.Equal(t, []uint64{1, 0, 1}, []uint64{s.orderer(1).h, s.orderer(2).h, s.orderer(3).h})
+	require.Equal(t, []uint64{1, 0, 1}, []uint64{s.orderer(1).lowWatermark, s.orderer(2).lowWatermark, s.orderer(3).lowWatermark})
 	require.True(t, s.orderer(1).log.peek(3).prepared)
 
 	// View 2, which replica 2 leads, follows at once.
-	s.suspect(1, 2, 3)
-	s.suspect(1, 2, 3)
+	s.suspectPrimary(1, 2, 3)
+	s.suspectPrimary(1, 2, 3)
 	saw := false
 	s.drop = func(p packet) bool {
-		if nv, ok := p.m.(*NewView); ok && nv.View == 2 {
+		if nv, ok := p.msg.(*NewView); ok && nv.View == 2 {
 			saw = true
 			for _, c := range nv.Chosen {
-				if c.Seq > s.orderer(2).h { // Q need not cover slots up to the stable checkpoint
+				if c.Seq > s.orderer(2).lowWatermark { // Q need not cover slots up to the stable checkpoint
 					require.True(t, prePreparedSince(s.orderer(2).viewChangeMessage(3), c.Seq, Entry{c.Seq, c.Digest, 2}), "slot %d", c.Seq)
 				}
 			}
@@ -296,7 +296,7 @@ func TestNewPrimaryRecordsChosenSlotsInQ(t *testing.T) {
 	s.advance(1900 * time.Millisecond)
 	require.True(t, saw)
 	for id := protocols.NodeID(1); id < 4; id++ {
-		require.Equal(t, uint64(3), s.orderer(id).delivered, "replica %d", id)
+		require.Equal(t, uint64(3), s.orderer(id).deliveredSlot, "replica %d", id)
 		require.Equal(t, uint64(2), s.orderer(id).view, "replica %d", id)
 	}
 }
@@ -305,13 +305,13 @@ func TestNewPrimaryRecordsChosenSlotsInQ(t *testing.T) {
 // even if no higher slot is prepared.
 func TestDecidedNullRequestSurvivesViewChange(t *testing.T) {
 	s := newScript(t, 4, 1, nil, 0)
-	gap := propose(0, 2, request(1, 1, 4))
+	gap := newPrePrepare(0, 2, request(1, 1, 4))
 	s.send(0, gap, 1) // slot 1 stays empty
 	s.run()
 	// View 1 starts with the VIEW-CHANGEs of replicas 0, 1 and 2. Replica 0 claims to have prepared slot 2, so slot 1
 	// gets the null request. Fetches of slot 2's batch fail, and only replica 3 receives the COMMITs for slot 1.
 	s.drop = func(p packet) bool {
-		switch m := p.m.(type) {
+		switch m := p.msg.(type) {
 		case *ViewChange:
 			return p.from == 3 && p.to == 1
 		case *Commit:
@@ -321,22 +321,22 @@ func TestDecidedNullRequestSurvivesViewChange(t *testing.T) {
 		}
 		return false
 	}
-	s.suspect(1, 2, 3)
+	s.suspectPrimary(1, 2, 3)
 	forged := &ViewChange{
-		View: 1, Replica: 0, Checkpoints: []CheckpointEntry{{0, s.orderer(1).hDigest}},
+		View: 1, Replica: 0, Checkpoints: []CheckpointEntry{{0, s.orderer(1).stableDigest}},
 		Prepared: []Entry{{2, gap.Digest, 0}}, PrePrepared: []Entry{{2, gap.Digest, 0}},
 	}
 	s.send(0, forged, 1, 2, 3)
 	s.run()
 	require.Equal(t, []Chosen{{Seq: 1}, {2, gap.Digest}}, s.orderer(3).viewChange.newView.Chosen)
-	require.Equal(t, []protocols.Digest{{}}, s.replicas[3].slots, "only replica 3 has decided the null request")
-	require.Empty(t, s.replicas[1].slots)
+	require.Equal(t, []protocols.Digest{{}}, s.replicas[3].decidedDigests, "only replica 3 has decided the null request")
+	require.Empty(t, s.replicas[1].decidedDigests)
 
 	// View 2 starts without replica 0.
 	s.drop = nil
-	s.suspect(1, 2, 3)
+	s.suspectPrimary(1, 2, 3)
 	s.run()
-	s.submit(signed(request(2, 1, 4)), 1, 2, 3)
+	s.submit(withSignature(request(2, 1, 4)), 1, 2, 3)
 	s.run()
 	s.advance(time.Second)
 	for id := protocols.NodeID(1); id < 4; id++ {
@@ -363,7 +363,7 @@ func TestViewChangeCopiesForFutureViewsAreDropped(t *testing.T) {
 		}
 	}
 	s.run()
-	require.Empty(t, o.viewChange.copies)
+	require.Empty(t, o.viewChange.fetchedCopies)
 }
 
 // A single Byzantine vote for a slot that was never proposed must not make idle replicas send STATUS.
@@ -384,13 +384,13 @@ func TestReplayedRequestDoesNotCountAsProgress(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"fairness": 1000, "checkpoint": 64}, 0)
 	old, waiting := request(1, 1, 4), request(2, 1, 4)
 	order := func(n uint64) {
-		m := propose(0, n, old)
+		m := newPrePrepare(0, n, old)
 		s.send(0, m, 1, 2, 3)
 		s.run()
 	}
 	order(1)
 	require.Len(t, s.replicas[1].executed, 1)
-	s.submit(signed(waiting), 1, 2, 3)
+	s.submit(withSignature(waiting), 1, 2, 3)
 	for n := range uint64(12) {
 		order(n + 2)
 		s.advance(250 * time.Millisecond)
@@ -405,13 +405,13 @@ func TestReplayedRequestDoesNotCountAsProgress(t *testing.T) {
 func TestReplicaOneViewAheadLearnsDecisions(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
 	s.drop = func(p packet) bool {
-		_, ok := p.m.(*NewView)
+		_, ok := p.msg.(*NewView)
 		return ok && p.to == 3
 	}
-	s.suspect(0, 1, 2, 3)
+	s.suspectPrimary(0, 1, 2, 3)
 	s.deliverRound()
 	s.deliverRound()
-	s.suspect(3)
+	s.suspectPrimary(3)
 	s.run()
 	require.Equal(t, uint64(2), s.orderer(3).view)
 	require.True(t, s.orderer(1).active && s.orderer(1).view == 1)
@@ -429,14 +429,15 @@ func TestReplicaOneViewAheadLearnsDecisions(t *testing.T) {
 // A VIEW-CHANGE is retransmitted, at growing intervals, to replicas that have not entered the view.
 func TestViewChangeIsRepeatedWithBackOff(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"view_change_timeout": int64(4 * time.Second)}, 1)
-	count := 0 // drop is called twice per message: for the transcript and for delivery
+	// Every message is counted twice: the script calls its drop filter for the transcript and again for delivery.
+	count := 0
 	s.drop = func(p packet) bool {
-		if m, ok := p.m.(*ViewChange); ok && p.from == 0 && p.to == 2 && m.View == 1 {
+		if m, ok := p.msg.(*ViewChange); ok && p.from == 0 && p.to == 2 && m.View == 1 {
 			count++
 		}
 		return false
 	}
-	s.suspect(0, 2, 3)
+	s.suspectPrimary(0, 2, 3)
 	s.advance(1900 * time.Millisecond) // the primary of view 1 is silent and times out after 2 s
 	require.Equal(t, uint64(1), s.orderer(0).view)
 	require.Greater(t, count/2, 1, "the VIEW-CHANGE is retransmitted")
@@ -448,7 +449,7 @@ func TestFetchResponsesAreRateLimited(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"batch_bytes": 1 << 16}, 3)
 	r := request(1, 1, 4)
 	r.Op = make([]byte, 40_000)
-	m := propose(0, 1, r)
+	m := newPrePrepare(0, 1, r)
 	s.submit(r, 0)
 	s.run()
 	require.Len(t, s.replicas[1].executed, 1)
@@ -459,7 +460,7 @@ func TestFetchResponsesAreRateLimited(t *testing.T) {
 		}
 		s.run()
 		for _, p := range s.replicas[3].inbox {
-			if _, ok := p.m.(*Batch); ok {
+			if _, ok := p.msg.(*Batch); ok {
 				answers++
 			}
 		}
@@ -483,9 +484,9 @@ func TestQIsBoundedByBytes(t *testing.T) {
 			s.keepBody(d, []protocols.Request{{Op: make([]byte, c.size)}})
 			s.addToQ(d, v, 32, 2000)
 		}
-		require.Len(t, s.q, c.want)
+		require.Len(t, s.prePreparedEntries, c.want)
 		require.Len(t, s.bodies, c.want)
-		require.Equal(t, uint64(99), s.q[len(s.q)-1].View)
+		require.Equal(t, uint64(99), s.prePreparedEntries[len(s.prePreparedEntries)-1].View)
 	}
 }
 
@@ -496,7 +497,7 @@ func TestInvalidClientMACsStallAtMostTwoViews(t *testing.T) {
 	poison := func() {
 		for id := range protocols.NodeID(4) {
 			for c := range 9 { // more than the pipeline holds
-				s.submit(request(10+10*int(id)+c, uint64(s.now)+1, 4, others(4, id)...), id)
+				s.submit(request(10+10*int(id)+c, uint64(s.now)+1, 4, replicasExcept(4, id)...), id)
 			}
 		}
 	}
@@ -509,7 +510,7 @@ func TestInvalidClientMACsStallAtMostTwoViews(t *testing.T) {
 			s.submit(request(1, ts+1, 4), s.orderer(0).Primary())
 			s.advance(500 * time.Millisecond)
 			poison()
-			s.submit(signed(request(1, ts+1, 4)), 0, 1, 2, 3)
+			s.submit(withSignature(request(1, ts+1, 4)), 0, 1, 2, 3)
 			s.advance(500 * time.Millisecond)
 		}
 		require.Greater(t, served(), before, "request %d is never served", ts+1)
@@ -540,13 +541,13 @@ func TestPrimaryRequeuesRequestThatLostItsSlot(t *testing.T) {
 // stable, must not vote for it in the new view, because Q would not record that vote.
 func TestNoVoteBelowTheCheckpointOfTheView(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1})
-	s.drop = func(p packet) bool { _, ok := p.m.(*Checkpoint); return ok }
+	s.drop = func(p packet) bool { _, ok := p.msg.(*Checkpoint); return ok }
 	s.submit(request(1, 1, 4), 0)
 	s.run()
 	o, a := s.orderer(3), s.replicas[3]
-	require.Equal(t, uint64(1), o.delivered)
-	require.Zero(t, o.h)
-	nv := &NewView{View: 1, Stable: 1, StableDigest: o.checkpoints.own[0].Digest}
+	require.Equal(t, uint64(1), o.deliveredSlot)
+	require.Zero(t, o.lowWatermark)
+	nv := &NewView{View: 1, Stable: 1, StableDigest: o.checkpoints.ownEntries[0].Digest}
 	for id := range protocols.NodeID(3) {
 		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{Replica: id, Digest: testDigest(byte(id))})
 	}
@@ -558,7 +559,7 @@ func TestNoVoteBelowTheCheckpointOfTheView(t *testing.T) {
 	s.restart(protocols.Recovered, 3)
 	require.Equal(t, uint64(1), s.orderer(3).voteView)
 	require.Len(t, a.executed, 1)
-	for _, m := range sent[*Prepare](s, 3) {
+	for _, m := range sentMessages[*Prepare](s, 3) {
 		require.Zero(t, m.View, "a vote for slot %d in view %d", m.Seq, m.View)
 	}
 }

@@ -43,7 +43,7 @@ func (e falseRootEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 // certificateObserver records the replicas' certification events and any inconsistencies between them.
 type certificateObserver struct {
 	roots             map[uint64]protocols.Digest
-	events            map[protocols.NodeID]int
+	eventCounts       map[protocols.NodeID]int
 	midBlockTransfers int // state transfers to a position inside a block of 10 requests
 	violations        []string
 }
@@ -57,7 +57,7 @@ func (c *certificateObserver) Observe(_ protocols.Time, node protocols.NodeID, e
 	}
 	switch ev.Note {
 	case "certified":
-		c.events[node]++
+		c.eventCounts[node]++
 		if root, ok := c.roots[ev.Index]; ok && root != ev.Digest {
 			c.violations = append(c.violations, fmt.Sprintf("two roots at %d", ev.Index))
 		}
@@ -87,12 +87,12 @@ func TestReplicasAgreeOnCertificatesUnderFaults(t *testing.T) {
 		{name: "no fault", faulty: protocols.Nobody},
 		{name: "real cryptography", faulty: protocols.Nobody, config: func(c *netsim.Config) { c.RealCrypto = true }},
 		{name: "a silent replica", faulty: 3, attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "silent", n, f, nil, 3)
+			return newAdversaries(t, "silent", n, f, nil, 3)
 		}},
-		{name: "a crashed replica", faulty: 2, config: crash(0, 0, false, 2)},
+		{name: "a crashed replica", faulty: 2, config: withCrash(0, 0, false, 2)},
 		{name: "a backup that signs a wrong root", faulty: 1, attack: attacked(falseRootSigner{}, 1)},
 		{name: "a primary that signs a wrong root", faulty: 0, attack: attacked(falseRootSigner{}, 0)},
-		{name: "a replica with invalid signatures", faulty: 1, attack: attacked(rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "a replica with invalid signatures", faulty: 1, attack: attacked(messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*smr.Certify); ok {
 				bad := *c
 				bad.Signature = append([]byte(nil), c.Signature...)
@@ -101,17 +101,17 @@ func TestReplicasAgreeOnCertificatesUnderFaults(t *testing.T) {
 			}
 			return m
 		}), 1)},
-		{name: "a restart", faulty: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, false, 2)},
-		{name: "all restart", faulty: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
-		{name: "a restart with an empty disk", faulty: protocols.Nobody, config: crash(50*time.Millisecond, 20*time.Millisecond, true, 2)},
-		{name: "a long outage of one replica", faulty: protocols.Nobody, midBlock: true, config: crash(50*time.Millisecond, 150*time.Millisecond, false, 2)},
+		{name: "a restart", faulty: protocols.Nobody, config: withCrash(50*time.Millisecond, 20*time.Millisecond, false, 2)},
+		{name: "all restart", faulty: protocols.Nobody, config: withCrash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
+		{name: "a restart with an empty disk", faulty: protocols.Nobody, config: withCrash(50*time.Millisecond, 20*time.Millisecond, true, 2)},
+		{name: "a long outage of one replica", faulty: protocols.Nobody, midBlock: true, config: withCrash(50*time.Millisecond, 150*time.Millisecond, false, 2)},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			inside := 0
 			for seed := range testenv.Size[uint64](1, 4) {
-				seen := &certificateObserver{roots: map[uint64]protocols.Digest{}, events: map[protocols.NodeID]int{}}
+				seen := &certificateObserver{roots: map[uint64]protocols.Digest{}, eventCounts: map[protocols.NodeID]int{}}
 				real := false
-				s := setup{n: n, f: f, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: func(cfg *netsim.Config) {
+				s := clusterSetup{n: n, f: f, clients: clients, opsPerClient: perClient, seed: seed, options: fastOptions(), config: func(cfg *netsim.Config) {
 					if c.config != nil {
 						c.config(cfg)
 					}
@@ -132,15 +132,15 @@ func TestReplicasAgreeOnCertificatesUnderFaults(t *testing.T) {
 					if id == c.faulty {
 						continue
 					}
-					require.Equal(t, uint64(total), w.replicas[id].Executor().Executed(), w.state())
+					require.Equal(t, uint64(total), w.replicas[id].Executor().Executed(), w.describeState())
 					last, ok := w.replicas[id].Certificate()
-					require.True(t, ok, "seed %d: replica %d: %s", seed, id, w.state())
+					require.True(t, ok, "seed %d: replica %d: %s", seed, id, w.describeState())
 					require.Equal(t, uint64(total), last.Applied, "seed %d: replica %d", seed, id)
 					require.Equal(t, w.replicas[id].Executor().Application().Root(), last.Root)
 					own, end := w.replicas[id].Executor().Block()
 					require.True(t, end)
 					require.Equal(t, own, last.Block)
-					require.NotZero(t, seen.events[id])
+					require.NotZero(t, seen.eventCounts[id])
 					kept := w.replicas[id].Certificates()
 					require.Equal(t, last, kept[len(kept)-1])
 					require.LessOrEqual(t, len(kept), 8)
@@ -175,7 +175,7 @@ func TestReplicasAgreeOnCertificatesUnderFaults(t *testing.T) {
 func TestCertificatesCost(t *testing.T) {
 	for _, block := range []int64{0, 5, 7, 60, 61} {
 		const n, total = 7, 60
-		w := newSimCluster(t, setup{n: n, f: 2, clients: 4, perClient: total / 4, options: map[string]int64{"block": block, "pipeline": 1}})
+		w := newSimCluster(t, clusterSetup{n: n, f: 2, clients: 4, opsPerClient: total / 4, options: map[string]int64{"block": block, "pipeline": 1}})
 		w.finish(t, time.Minute)
 		w.Run(t, time.Second)
 		blocks := uint64(0)

@@ -12,36 +12,38 @@ import (
 // checkpointState collects CHECKPOINTs until they form a stable certificate. All its entries are above the low
 // watermark h; moveWindow prunes the others.
 type checkpointState struct {
-	own          []CheckpointEntry     // this replica's checkpoints, in ascending order
-	votes        map[uint64]*smr.Votes // by slot, for the multiples of K in the window
-	beyondWindow []CheckpointEntry     // per replica: its highest CHECKPOINT above h+L, or zero
+	ownEntries []CheckpointEntry // this replica's checkpoints, in ascending order
+	// votes holds the received CHECKPOINTs of each checkpoint slot in the window.
+	votes map[uint64]*smr.Votes
+	// highestBeyondWindow holds each replica's highest CHECKPOINT above the high watermark, or the zero value.
+	highestBeyondWindow []CheckpointEntry
 }
 
 func newCheckpointState(n int) checkpointState {
-	return checkpointState{votes: make(map[uint64]*smr.Votes), beyondWindow: make([]CheckpointEntry, n)}
+	return checkpointState{votes: make(map[uint64]*smr.Votes), highestBeyondWindow: make([]CheckpointEntry, n)}
 }
 
-// dropOwn discards this replica's checkpoints up to seq.
-func (s *checkpointState) dropOwn(seq uint64) {
-	keep := s.own[:0]
-	for _, c := range s.own {
+// dropOwnUpTo discards this replica's checkpoints up to seq.
+func (s *checkpointState) dropOwnUpTo(seq uint64) {
+	keep := s.ownEntries[:0]
+	for _, c := range s.ownEntries {
 		if c.Seq > seq {
 			keep = append(keep, c)
 		}
 	}
-	s.own = keep
+	s.ownEntries = keep
 }
 
 // Checkpoint implements smr.Orderer. It records and announces d as the digest of the shell's state after slot seq.
 func (o *Orderer) Checkpoint(seq uint64, d protocols.Digest) {
-	if seq <= o.h {
+	if seq <= o.lowWatermark {
 		return
 	}
-	o.checkpoints.own = append(o.checkpoints.own, CheckpointEntry{seq, d})
+	o.checkpoints.ownEntries = append(o.checkpoints.ownEntries, CheckpointEntry{seq, d})
 	o.countCheckpoint(int(o.cfg.Self), seq, d)
 	if o.learner == nil && !o.storage.replaying {
 		o.logRecord(&CheckpointRecord{Seq: seq, Digest: d})
-		if o.points.Hit(&pointLateCheckpoint) {
+		if o.failpoints.Hit(&pointLateCheckpoint) {
 			o.env.SetTimer(o.cfg.Resend, timerCheckpoint, 0)
 			return
 		}
@@ -54,25 +56,25 @@ func (o *Orderer) onCheckpointTimeout() {
 	if o.learner != nil {
 		return
 	}
-	for _, c := range o.checkpoints.own {
+	for _, c := range o.checkpoints.ownEntries {
 		o.env.Multicast(o.cfg.Replicas, &Checkpoint{Seq: c.Seq, Digest: c.Digest})
 	}
 }
 
 // onCheckpoint handles CHECKPOINT.
 func (o *Orderer) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
-	if m.Seq <= o.h || m.Seq%uint64(o.cfg.Interval) != 0 {
+	if m.Seq <= o.lowWatermark || m.Seq%uint64(o.cfg.Interval) != 0 {
 		return
 	}
 	if o.inWindow(m.Seq) {
 		o.countCheckpoint(int(from), m.Seq, m.Digest)
 		return
 	}
-	if m.Seq <= o.checkpoints.beyondWindow[from].Seq {
+	if m.Seq <= o.checkpoints.highestBeyondWindow[from].Seq {
 		return
 	}
-	o.checkpoints.beyondWindow[from] = CheckpointEntry{m.Seq, m.Digest}
-	o.stabiliseFetched()
+	o.checkpoints.highestBeyondWindow[from] = CheckpointEntry{m.Seq, m.Digest}
+	o.stabiliseFetchedState()
 	if o.Vouched(m.Seq, m.Digest) {
 		o.startStateTransfer(m.Seq, m.Digest)
 	}
@@ -85,14 +87,15 @@ func (o *Orderer) countCheckpoint(from int, seq uint64, d protocols.Digest) {
 		o.checkpoints.votes[seq] = votes
 	}
 	votes.Add(from, d)
-	if seq > o.delivered && seq > o.catchUp.target.Seq && votes.Count(d) >= o.weak {
+	if seq > o.deliveredSlot && seq > o.catchUp.targetCheckpoint.Seq && votes.Count(d) >= o.weakQuorum {
 		// A correct replica has reached this checkpoint. onResendTimeout fetches the state if ordering stalls.
-		o.catchUp.target = CheckpointEntry{seq, d}
-		o.armResend()
-		if o.delivered > 0 && o.delivered == o.catchUp.fetched.Seq && (o.learner == nil || o.diskLoss.Known) {
-			// Nothing has been delivered since the last state transfer, so fetch immediately. The other replicas may
-			// have pruned the slots up to this checkpoint, and by the next resend timeout later slots too.
-			o.shell.Behind(seq, d, o.checkpointHolders(seq, d))
+		o.catchUp.targetCheckpoint = CheckpointEntry{seq, d}
+		o.armResendTimer()
+		if o.deliveredSlot > 0 && o.deliveredSlot == o.catchUp.fetchedCheckpoint.Seq &&
+			(o.learner == nil || o.diskLoss.Known) {
+			// Nothing has been delivered since the last state transfer, so the other replicas may have pruned the
+			// missing slots. Fetch the state now: by the next resend timeout, they may have pruned even more.
+			o.executionLayer.Behind(seq, d, o.checkpointHolders(seq, d))
 		}
 	}
 	o.checkStable(seq, votes)
@@ -105,7 +108,7 @@ func (o *Orderer) checkStable(seq uint64, votes *smr.Votes) {
 	if count < o.quorum {
 		return
 	}
-	for _, own := range o.checkpoints.own {
+	for _, own := range o.checkpoints.ownEntries {
 		if own.Seq != seq {
 			continue
 		}
@@ -116,15 +119,15 @@ func (o *Orderer) checkStable(seq uint64, votes *smr.Votes) {
 		o.env.Emit(protocols.Event{
 			Kind: protocols.EventProtocol, Seq: seq, Digest: own.Digest, Note: protocols.NoteWrongState,
 		})
-		o.catchUp.divergedAt = seq
-		o.shell.Behind(seq, d, votes.Voters(d))
+		o.catchUp.divergedSlot = seq
+		o.executionLayer.Behind(seq, d, votes.Voters(d))
 		return
 	}
 }
 
 // Vouched implements smr.Orderer. It reports whether f+1 replicas have sent this checkpoint.
 func (o *Orderer) Vouched(seq uint64, d protocols.Digest) bool {
-	return len(o.checkpointHolders(seq, d)) >= o.weak
+	return len(o.checkpointHolders(seq, d)) >= o.weakQuorum
 }
 
 // Proven returns the highest checkpoint at or above seq that f+1 replicas have sent, and those replicas. Its Seq is 0
@@ -136,11 +139,11 @@ func (o *Orderer) Proven(seq uint64) (best CheckpointEntry, holders []int) {
 			best = c
 		}
 	}
-	for _, c := range o.checkpoints.beyondWindow {
+	for _, c := range o.checkpoints.highestBeyondWindow {
 		consider(c)
 	}
 	k := uint64(o.cfg.Interval)
-	for n := o.h + k; o.inWindow(n); n += k {
+	for n := o.lowWatermark + k; o.inWindow(n); n += k {
 		if v := o.checkpoints.votes[n]; v != nil {
 			d, _ := v.Leader()
 			consider(CheckpointEntry{n, d})
@@ -155,12 +158,12 @@ func (o *Orderer) checkpointHolders(seq uint64, d protocols.Digest) []int {
 	if votes := o.checkpoints.votes[seq]; votes != nil {
 		out = votes.Voters(d)
 	}
-	for i, a := range o.checkpoints.beyondWindow {
+	for i, a := range o.checkpoints.highestBeyondWindow {
 		if a.Seq == seq && a.Digest == d {
 			out = append(out, i)
 		}
 	}
-	if nv := o.viewChange.newView; len(out) < o.weak && nv != nil && nv.Stable == seq && nv.StableDigest == d {
+	if nv := o.viewChange.newView; len(out) < o.weakQuorum && nv != nil && nv.Stable == seq && nv.StableDigest == d {
 		// f+1 VIEW-CHANGEs contain the NEW-VIEW's checkpoint. If the NEW-VIEW was accepted through STATUS reports, this
 		// replica may not have those messages, so any other replica is a possible holder.
 		for _, ref := range nv.ViewChanges {
@@ -169,7 +172,7 @@ func (o *Orderer) checkpointHolders(seq uint64, d protocols.Digest) []int {
 				out = append(out, int(ref.Replica))
 			}
 		}
-		for i := 0; i < o.cfg.N && len(out) < o.weak; i++ {
+		for i := 0; i < o.cfg.N && len(out) < o.weakQuorum; i++ {
 			if i != int(o.cfg.Self) && !slices.Contains(out, i) {
 				out = append(out, i)
 			}
@@ -187,12 +190,12 @@ func hasCheckpoint(vc *ViewChange, seq uint64, d protocols.Digest) bool {
 	return false
 }
 
-// makeStable moves the low watermark h to seq and prunes the log up to it. The StableRecord is logged before the shell
-// can save the state, because recovery treats a state without that record as fetched and not yet stable.
+// makeStable moves the low watermark to seq and prunes the log up to it. It logs the StableRecord before the state can
+// be saved. Otherwise recovery could find the state without that record, and treat it as not yet stable.
 func (o *Orderer) makeStable(seq uint64, d protocols.Digest) {
 	o.env.Emit(protocols.Event{Kind: protocols.EventCheckpoint, View: o.view, Seq: seq, Digest: d})
 	o.logRecord(&StableRecord{Seq: seq, Digest: d})
-	if o.shell.Stable(seq, d) {
+	if o.executionLayer.Stable(seq, d) {
 		o.storage.snapshotSlot = max(o.storage.snapshotSlot, seq)
 	}
 	o.moveWindow(seq, d)
@@ -201,15 +204,15 @@ func (o *Orderer) makeStable(seq uint64, d protocols.Digest) {
 // moveWindow sets the low watermark to seq, prunes slots and checkpoint votes up to it, and resumes the work that was
 // waiting for the window.
 func (o *Orderer) moveWindow(seq uint64, d protocols.Digest) {
-	old := o.h
-	o.h, o.hDigest = seq, d
-	o.normal.highestInUse = max(o.normal.highestInUse, seq)
+	old := o.lowWatermark
+	o.lowWatermark, o.stableDigest = seq, d
+	o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, seq)
 	for n := old + 1; n > old && n <= old+uint64(o.cfg.Window) && n <= seq; n++ {
 		s := o.log.peek(n)
 		if s == nil {
 			continue
 		}
-		if s.held != nil {
+		if s.heldProposal != nil {
 			o.normal.held.count--
 		}
 		for i := range s.batch {
@@ -217,7 +220,7 @@ func (o *Orderer) moveWindow(seq uint64, d protocols.Digest) {
 		}
 		s.reset(0)
 	}
-	o.checkpoints.dropOwn(seq)
+	o.checkpoints.dropOwnUpTo(seq)
 	for n := old + 1; n <= seq; n++ {
 		if n%uint64(o.cfg.Interval) == 0 {
 			delete(o.checkpoints.votes, n)
@@ -226,31 +229,31 @@ func (o *Orderer) moveWindow(seq uint64, d protocols.Digest) {
 			break
 		}
 	}
-	if o.catchUp.target.Seq <= seq {
-		o.catchUp.target = CheckpointEntry{}
+	if o.catchUp.targetCheckpoint.Seq <= seq {
+		o.catchUp.targetCheckpoint = CheckpointEntry{}
 	}
 	// Votes that were beyond the window may be inside now.
-	for i := range o.checkpoints.beyondWindow {
-		if a := o.checkpoints.beyondWindow[i]; a.Seq != 0 && (a.Seq <= seq || o.inWindow(a.Seq)) {
-			o.checkpoints.beyondWindow[i] = CheckpointEntry{}
+	for i := range o.checkpoints.highestBeyondWindow {
+		if a := o.checkpoints.highestBeyondWindow[i]; a.Seq != 0 && (a.Seq <= seq || o.inWindow(a.Seq)) {
+			o.checkpoints.highestBeyondWindow[i] = CheckpointEntry{}
 			if a.Seq > seq {
 				o.countCheckpoint(i, a.Seq, a.Digest)
 			}
 		}
 	}
-	if o.h == seq {
-		o.stabiliseFetched()
+	if o.lowWatermark == seq {
+		o.stabiliseFetchedState()
 	}
-	if o.h != seq { // a nested call made a later checkpoint stable
+	if o.lowWatermark != seq { // a nested call made a later checkpoint stable
 		return
 	}
 	o.tryRejoin()
-	o.applyChosen()
+	o.applyChosenSlots()
 	if !o.storage.replaying {
-		o.prepareChosen()
+		o.prepareChosenSlots()
 		o.tryNewView()
 	}
-	if o.storage.snapshotSlot >= o.h {
+	if o.storage.snapshotSlot >= o.lowWatermark {
 		o.compact()
 	}
 	o.tryPropose()

@@ -17,15 +17,16 @@ func TestClientTimeoutAdaptsToLatency(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
 	options, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
-	a := &scriptedReplica{s: s, id: protocols.FirstClient}
+	a := &scriptedReplica{cluster: s, id: protocols.FirstClient}
 	c := NewClient(&protocols.Config{Cluster: 7, Self: a.id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
-	c.Start(&scriptEnv{a: a}, protocols.Boot{})
+	c.Start(&scriptEnv{replica: a}, protocols.Boot{})
 	timestamp, op := uint64(0), make([]byte, 1000)
 	serve := func(latency time.Duration) (wait time.Duration) {
 		timestamp++
 		c.Invoke(timestamp, op)
 		require.Len(t, a.timers, 1)
-		wait = 2 * a.timers[0].at.Sub(s.now) // the first timer is the probe's, at half the timeout
+		// The client's first timer sends a PROBE after half of the retransmission timeout.
+		wait = 2 * a.timers[0].at.Sub(s.now)
 		s.now = s.now.Add(latency)
 		for id := range protocols.NodeID(2) {
 			c.Receive(&protocols.Envelope{From: id}, &protocols.Reply{Client: a.id, Timestamp: timestamp, Replica: id}, protocols.Verdicts{})
@@ -52,9 +53,9 @@ func TestClientSendsToPrimaryOrAllReplicas(t *testing.T) {
 		s := newScript(t, 4, 1, nil)
 		options, err := protocols.ResolveOptions(Options(), map[string]int64{"ask_all": value})
 		require.NoError(t, err)
-		a := &scriptedReplica{s: s, id: protocols.FirstClient}
+		a := &scriptedReplica{cluster: s, id: protocols.FirstClient}
 		c := NewClient(&protocols.Config{Cluster: 7, Self: a.id, N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options})
-		c.Start(&scriptEnv{a: a}, protocols.Boot{})
+		c.Start(&scriptEnv{replica: a}, protocols.Boot{})
 		c.Invoke(1, []byte("op"))
 		var asked []protocols.NodeID
 		for _, p := range s.queue {
@@ -71,9 +72,9 @@ func TestClientSendsToPrimaryOrAllReplicas(t *testing.T) {
 // A client retransmits to all replicas. Backups relay the request to the primary only if it is still pending after a
 // delay.
 func TestRetransmissionsAreRelayedLate(t *testing.T) {
-	relayed := func(s *script) (n int) {
+	relayed := func(s *scriptedCluster) (n int) {
 		for id := range protocols.NodeID(4) {
-			n += len(sent[*protocols.Request](s, id))
+			n += len(sentMessages[*protocols.Request](s, id))
 		}
 		return n
 	}
@@ -81,12 +82,12 @@ func TestRetransmissionsAreRelayedLate(t *testing.T) {
 	s.submit(request(1, 1, 4), 2)
 	require.Equal(t, 1, relayed(s), "a first transmission to a backup is relayed immediately")
 	s.run()
-	s.submit(signed(request(1, 2, 4)), 0, 1, 2, 3)
+	s.submit(withSignature(request(1, 2, 4)), 0, 1, 2, 3)
 	require.Zero(t, relayed(s))
 	s.advance(time.Second)
 	require.Len(t, s.replicas[3].executed, 2)
 
-	s.submit(signed(request(1, 3, 4)), 2)
+	s.submit(withSignature(request(1, 3, 4)), 2)
 	require.Zero(t, relayed(s))
 	s.advance(99 * time.Millisecond)
 	require.Len(t, s.replicas[3].executed, 2)

@@ -29,10 +29,10 @@ func TestCertifiedStateCopySeedsNewCluster(t *testing.T) {
 	}{
 		{name: "under load", begin: 30 * time.Millisecond},
 		{name: "idle cluster", begin: 20 * time.Second},
-		{name: "a crashed replica", begin: 60 * time.Millisecond, config: crash(20*time.Millisecond, 0, false, 3)},
-		{name: "f+1 survivors", begin: 20 * time.Second, config: crash(19*time.Second, 0, false, 0, 3)},
-		{name: "the source replica crashes", begin: 20 * time.Second, config: crash(20*time.Second+55*time.Millisecond, 0, false, 3)},
-		{name: "a replica that changes states", begin: 30 * time.Millisecond, adversary: rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "a crashed replica", begin: 60 * time.Millisecond, config: withCrash(20*time.Millisecond, 0, false, 3)},
+		{name: "f+1 survivors", begin: 20 * time.Second, config: withCrash(19*time.Second, 0, false, 0, 3)},
+		{name: "the source replica crashes", begin: 20 * time.Second, config: withCrash(20*time.Second+55*time.Millisecond, 0, false, 3)},
+		{name: "a replica that changes states", begin: 30 * time.Millisecond, adversary: messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*smr.StateChunk); ok {
 				bad := *s
 				bad.Data = append([]byte(nil), s.Data...)
@@ -41,7 +41,7 @@ func TestCertifiedStateCopySeedsNewCluster(t *testing.T) {
 			}
 			return m
 		}), refused: 1},
-		{name: "a replica that signs another state", begin: 20 * time.Second, adversary: rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+		{name: "a replica that signs another state", begin: 20 * time.Second, adversary: messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if s, ok := m.(*smr.Certify); ok {
 				bad := *s
 				bad.Applied += 1000
@@ -52,7 +52,7 @@ func TestCertifiedStateCopySeedsNewCluster(t *testing.T) {
 	}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 3) {
-				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config, keepers: protocols.Group{protocols.FirstAgent}}
+				s := clusterSetup{n: 4, f: 1, clients: clients, opsPerClient: perClient, seed: seed, options: fastOptions(), config: c.config, backupClients: protocols.Group{protocols.FirstAgent}}
 				if c.adversary != nil {
 					s.adversaries = map[protocols.NodeID]protocols.Adversary{3: c.adversary}
 				}
@@ -80,13 +80,15 @@ func TestCertifiedStateCopySeedsNewCluster(t *testing.T) {
 				require.GreaterOrEqual(t, got.Certificate.Applied, uint64(answered))
 
 				// The new cluster's client gets an unused id, because simulated clients restart their timestamps.
-				successor := setup{n: 4, f: 1, seed: seed + 10, options: fastOptions(), plan: make([]cluster.Shift, clients), inherited: func() (protocols.State, protocols.Digest, error) {
+				successor := clusterSetup{n: 4, f: 1, seed: seed + 10, options: fastOptions(), clientPlan: make([]cluster.Shift, clients), inheritedState: func() (protocols.State, protocols.Digest, error) {
 					return got.State, got.Certificate.State, nil
 				}}
-				successor.plan = append(successor.plan, cluster.Shift{Ops: 50})
-				successor.config = crash(20*time.Millisecond, 20*time.Millisecond, seed%2 == 0, 2)
+				successor.clientPlan = append(successor.clientPlan, cluster.Shift{Ops: 50})
+				successor.config = withCrash(20*time.Millisecond, 20*time.Millisecond, seed%2 == 0, 2)
 				w = newSimCluster(t, successor)
-				require.True(t, w.Answered(t, time.Minute, 50)) // not finish: the observers lack the earlier history
+				// Do not check the invariants with w.finish, because the observers lack the history of the first
+				// cluster.
+				require.True(t, w.Answered(t, time.Minute, 50))
 				w.Run(t, 5*time.Second)
 				want, _ := w.replicas[0].Executor().Digest()
 				for i := range protocols.NodeID(4) {

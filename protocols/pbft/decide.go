@@ -10,9 +10,9 @@ import (
 
 // decision is the result of the decision procedure: the new view's starting checkpoint and a digest per later slot.
 type decision struct {
-	stable uint64
-	digest protocols.Digest
-	chosen []Chosen
+	stableSlot   uint64
+	stableDigest protocols.Digest
+	chosenSlots  []Chosen
 }
 
 // decide is the decision procedure of the MAC-based view change (TOCS 2002, figure 4). The VIEW-CHANGEs in s must be
@@ -35,18 +35,18 @@ func decide(s []*ViewChange, quorum, weak, window int) (decision, bool) {
 		return d, false
 	}
 	end := 0
-	for n := d.stable + 1; n > d.stable && n <= d.stable+uint64(window); n++ {
+	for n := d.stableSlot + 1; n > d.stableSlot && n <= d.stableSlot+uint64(window); n++ {
 		c, prepared, ok := chooseSlot(s, n, quorum, weak)
 		if !ok {
 			return d, false
 		}
-		d.chosen = append(d.chosen, c)
+		d.chosenSlots = append(d.chosenSlots, c)
 		if prepared {
-			end = len(d.chosen)
+			end = len(d.chosenSlots)
 		}
 	}
-	if d.chosen = d.chosen[:end]; end == 0 {
-		d.chosen = nil
+	if d.chosenSlots = d.chosenSlots[:end]; end == 0 {
+		d.chosenSlots = nil
 	}
 	return d, true
 }
@@ -55,7 +55,7 @@ func chooseCheckpoint(s []*ViewChange, quorum, weak int, d *decision) bool {
 	found := false
 	for _, vc := range s {
 		for _, c := range vc.Checkpoints {
-			if found && c.Seq <= d.stable {
+			if found && c.Seq <= d.stableSlot {
 				continue
 			}
 			hold, below := 0, 0
@@ -68,7 +68,7 @@ func chooseCheckpoint(s []*ViewChange, quorum, weak int, d *decision) bool {
 				}
 			}
 			if hold >= weak && below >= quorum {
-				found, d.stable, d.digest = true, c.Seq, c.Digest
+				found, d.stableSlot, d.stableDigest = true, c.Seq, c.Digest
 			}
 		}
 	}
@@ -79,14 +79,14 @@ func chooseCheckpoint(s []*ViewChange, quorum, weak int, d *decision) bool {
 func chooseSlot(s []*ViewChange, n uint64, quorum, weak int) (c Chosen, prepared, ok bool) {
 	unprepared := 0
 	for _, vc := range s {
-		if _, ok := preparedAt(vc, n); !ok && vc.Stable < n {
+		if _, ok := findPreparedEntry(vc, n); !ok && vc.Stable < n {
 			unprepared++
 		}
 	}
 	// Try each distinct candidate once, in message order. At most one can qualify.
 	var tried []Entry
 	for _, vc := range s {
-		e, ok := preparedAt(vc, n)
+		e, ok := findPreparedEntry(vc, n)
 		if !ok || hasEntry(tried, e) {
 			continue
 		}
@@ -94,7 +94,8 @@ func chooseSlot(s []*ViewChange, n uint64, quorum, weak int) (c Chosen, prepared
 		agree, vouch := 0, 0
 		for _, w := range s {
 			if w.Stable < n {
-				if x, ok := preparedAt(w, n); !ok || x.View < e.View || x.View == e.View && x.Digest == e.Digest {
+				if x, ok := findPreparedEntry(w, n); !ok || x.View < e.View ||
+					x.View == e.View && x.Digest == e.Digest {
 					agree++
 				}
 			}
@@ -118,7 +119,7 @@ func hasEntry(list []Entry, e Entry) bool {
 	return false
 }
 
-func preparedAt(vc *ViewChange, n uint64) (Entry, bool) {
+func findPreparedEntry(vc *ViewChange, n uint64) (Entry, bool) {
 	i := sort.Search(len(vc.Prepared), func(i int) bool { return vc.Prepared[i].Seq >= n })
 	if i < len(vc.Prepared) && vc.Prepared[i].Seq == n {
 		return vc.Prepared[i], true

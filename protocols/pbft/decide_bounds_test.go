@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// A replica has discarded its P set up to its stable checkpoint, so its silence about that slot is no evidence.
+// A replica discards its set P up to its stable checkpoint. A missing entry for such a slot therefore does not show
+// that nothing was prepared there.
 func TestChooseSlotIgnoresReplicasStableAtThatSlot(t *testing.T) {
 	const slot = 8
 	p := []Entry{{Seq: slot, Digest: protocols.Digest{1}}}

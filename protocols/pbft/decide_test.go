@@ -44,7 +44,7 @@ func TestDecide(t *testing.T) {
 			d, ok := decide(c.set, 3, 2, 4)
 			require.Equal(t, c.ok, ok)
 			if ok {
-				require.Equal(t, c.want, d.chosen)
+				require.Equal(t, c.want, d.chosenSlots)
 			}
 		})
 	}
@@ -60,10 +60,10 @@ func TestDecideCheckpoint(t *testing.T) {
 	}
 	d, ok := decide([]*ViewChange{with(0, 0, 4), with(1, 0, 4), with(2, 0)}, 3, 2, 8)
 	require.True(t, ok)
-	require.Equal(t, uint64(4), d.stable, "f+1 replicas hold checkpoint 4 and none is stable above it")
+	require.Equal(t, uint64(4), d.stableSlot, "f+1 replicas hold checkpoint 4 and none is stable above it")
 	d, ok = decide([]*ViewChange{with(0, 0, 4), with(1, 0), with(2, 0)}, 3, 2, 8)
 	require.True(t, ok)
-	require.Zero(t, d.stable, "a single holder may be Byzantine")
+	require.Zero(t, d.stableSlot, "a single holder may be Byzantine")
 	_, ok = decide([]*ViewChange{with(0, 4), with(1, 0), with(2, 0)}, 3, 2, 8)
 	require.False(t, ok, "the only holder of checkpoint 4 has pruned the slots up to it")
 }
@@ -120,8 +120,8 @@ func TestDecidePreservesCommittedDigest(t *testing.T) {
 		}
 		d, ok := decide(set, quorum, weak, 2)
 		if ok {
-			require.NotEmpty(t, d.chosen, "a decided slot was released for reuse")
-			require.Equal(t, decided.Digest, d.chosen[0].Digest)
+			require.NotEmpty(t, d.chosenSlots, "a decided slot was released for reuse")
+			require.Equal(t, decided.Digest, d.chosenSlots[0].Digest)
 		}
 		if len(set) == n { // with the messages of all correct replicas, the procedure must reach a decision
 			complete := true
@@ -138,7 +138,7 @@ func TestDecidePreservesCommittedDigest(t *testing.T) {
 func countPrePrepared(set []*ViewChange, d protocols.Digest) int {
 	top := Entry{}
 	for _, v := range set {
-		if e, ok := preparedAt(v, 1); ok && e.View >= top.View && e.Digest == d {
+		if e, ok := findPreparedEntry(v, 1); ok && e.View >= top.View && e.Digest == d {
 			top = e
 		}
 	}

@@ -9,25 +9,29 @@ import "github.com/edgebft/edgebft/protocols"
 // vote, CHECKPOINT or VIEW-CHANGE, and counts as one of the f faulty replicas. It still learns decisions, executes
 // them, replies to clients and serves reads.
 type learner struct {
-	lastExecuted []uint64 // per replica: the last executed slot in its REPLY-STABLE
-	replied      []bool
+	// lastExecutedSlots holds the slot that each replica reported in its REPLY-STABLE.
+	lastExecutedSlots []uint64
+	hasReplied        []bool
 }
 
 func (o *Orderer) becomeLearner(rec LearnerRecord) {
-	o.learner = &learner{lastExecuted: make([]uint64, o.cfg.N), replied: make([]bool, o.cfg.N)}
+	o.learner = &learner{lastExecutedSlots: make([]uint64, o.cfg.N), hasReplied: make([]bool, o.cfg.N)}
 	o.diskLoss, o.peers.diskLoss[o.cfg.Self].incarnation = rec, rec.Life
 	o.active = false
 }
 
 // peerDiskLoss describes the latest disk loss that this replica has accepted from a peer.
 type peerDiskLoss struct {
-	incarnation   uint32 // the incarnation that began with an empty disk; 0 if there was no loss
-	hasAcceptedAt bool   // false if there was no loss, or it was restored from the log
+	incarnation uint32 // the incarnation that began with an empty disk; 0 if there was no loss
+	// hasAcceptedAt is true if acceptedAt is set. A disk loss that was restored from the log has no such time.
+	hasAcceptedAt bool
 	acceptedAt    protocols.Time
-	firstVoteView uint64 // the peer reports that it has not voted below this view since the loss
-	lastNullSlot  uint64 // limit for the null requests ordered for this peer; see proposeNullRequests
+	// firstVoteView is the lowest view in which the peer reports that it may have voted since the loss.
+	firstVoteView uint64
+	// lastNullSlot is the highest slot in which proposeNullRequests may order a null request for this peer.
+	lastNullSlot uint64
 
-	// Rate limit of suspectLearnerPrimary.
+	// These fields limit how often suspectLearnerPrimary suspects this peer.
 	suspicions        int
 	lastSuspectedAt   protocols.Time
 	lastSuspectedView uint64
@@ -50,7 +54,8 @@ func (o *Orderer) noteIncarnation(r protocols.NodeID, incarnation uint32) bool {
 	*l = peerDiskLoss{incarnation: incarnation, hasAcceptedAt: true, acceptedAt: o.env.Now()}
 	o.dropViewChangesOf(r)
 	o.logRecord(&LifeRecord{Replica: r, Life: incarnation})
-	o.countViewRecord() // a Byzantine replica can claim any number of incarnations
+	// A Byzantine replica can claim any number of incarnations, so these records must count towards log compaction.
+	o.countViewRecord()
 	return true
 }
 
@@ -72,24 +77,24 @@ func (o *Orderer) mayHaveVoted() bool {
 }
 
 // sendQueryStable sends QUERY-STABLE to all other replicas. It is repeated until the learner rejoins, because replies
-// may be missing or implausible, and because the message makes the others leave any view whose primary is the learner.
+// may be missing or implausible. The message also makes its receivers leave a view whose primary is the learner.
 func (l *learner) sendQueryStable(o *Orderer) {
 	for _, id := range o.cfg.Replicas {
 		if id == o.cfg.Self {
 			continue
 		}
-		if l.replied[id] && !l.plausible(o, l.lastExecuted[id]) {
-			l.replied[id] = false
+		if l.hasReplied[id] && !l.isPlausibleSlot(o, l.lastExecutedSlots[id]) {
+			l.hasReplied[id] = false
 		}
 		o.env.Send(id, &QueryStable{Life: o.diskLoss.Life})
 	}
 }
 
-// plausible reports whether the slot in a REPLY-STABLE is consistent with the slot that f+1 replicas report as
+// isPlausibleSlot reports whether the slot in a REPLY-STABLE is consistent with the slot that f+1 replicas report as
 // delivered. No correct replica is more than one window above the highest stable checkpoint, which f+1 correct replicas
 // have executed. A second window allows for outdated STATUS messages.
-func (l *learner) plausible(o *Orderer, reached uint64) bool {
-	return reached <= o.peers.delivered || reached-o.peers.delivered <= 2*uint64(o.cfg.Window)
+func (l *learner) isPlausibleSlot(o *Orderer, reached uint64) bool {
+	return reached <= o.peers.deliveredSlot || reached-o.peers.deliveredSlot <= 2*uint64(o.cfg.Window)
 }
 
 // onQueryStable handles QUERY-STABLE.
@@ -97,14 +102,14 @@ func (o *Orderer) onQueryStable(from protocols.NodeID, m *QueryStable) {
 	if !o.noteIncarnation(from, m.Life) || o.learner != nil {
 		return
 	}
-	o.env.Send(from, &ReplyStable{Life: m.Life, Reached: o.delivered})
+	o.env.Send(from, &ReplyStable{Life: m.Life, Reached: o.deliveredSlot})
 	o.suspectLearnerPrimary(from)
 }
 
-// suspectLearnerPrimary leaves the view if its primary r has lost its disk; with an external trigger, it only reports
-// the suspicion to the shell. Such a primary sends neither proposals nor NEW-VIEW. No timer would detect that in an
-// idle cluster, and an external trigger has no NEW-VIEW timer. A Byzantine replica that poses as a learner can end at
-// most f+1 views per MaxTimeout.
+// suspectLearnerPrimary leaves the view if its primary r has lost its disk. With OrdererConfig.ExternalTrigger, it only
+// reports the suspicion. Such a primary sends neither proposals nor NEW-VIEW, and timers may not detect that: an idle
+// cluster runs no progress timer, and ExternalTrigger disables the NEW-VIEW timer. A Byzantine replica that poses as a
+// learner can end at most f+1 views per OrdererConfig.MaxTimeout.
 func (o *Orderer) suspectLearnerPrimary(r protocols.NodeID) {
 	if r != o.Primary() || !o.active && !o.cfg.ExternalTrigger {
 		return
@@ -126,15 +131,15 @@ func (o *Orderer) suspectLearnerPrimary(r protocols.NodeID) {
 // onReplyStable handles REPLY-STABLE.
 func (o *Orderer) onReplyStable(from protocols.NodeID, m *ReplyStable) {
 	l := o.learner
-	if l == nil || m.Life != o.diskLoss.Life || l.replied[from] {
+	if l == nil || m.Life != o.diskLoss.Life || l.hasReplied[from] {
 		return
 	}
-	l.replied[from], l.lastExecuted[from] = true, m.Reached
+	l.hasReplied[from], l.lastExecutedSlots[from] = true, m.Reached
 	l.trySetRejoinSlot(o)
 }
 
 // trySetRejoinSlot determines the slot above which this replica may vote again: one window above the highest of 2f+1
-// replies. That many replies arrive, because the learner is itself one of the f faulty replicas.
+// replies. The learner counts as one of the f faulty replicas, so 2f+1 other replicas are correct and will reply.
 //
 // The bound is safe: f+1 correct replicas executed up to any checkpoint that was stable at the previous incarnation,
 // and any 2f+1 replies include one of them. Implausible replies do not count until STATUS confirms them, so a Byzantine
@@ -144,10 +149,10 @@ func (l *learner) trySetRejoinSlot(o *Orderer) {
 		return
 	}
 	count, top := 0, uint64(0)
-	for i := range l.replied {
-		if l.replied[i] && l.plausible(o, l.lastExecuted[i]) {
+	for i := range l.hasReplied {
+		if l.hasReplied[i] && l.isPlausibleSlot(o, l.lastExecutedSlots[i]) {
 			count++
-			top = max(top, l.lastExecuted[i])
+			top = max(top, l.lastExecutedSlots[i])
 		}
 	}
 	if count < min(o.quorum, o.cfg.N-1) {
@@ -167,24 +172,26 @@ func (l *learner) onStatus(o *Orderer) {
 	}
 	above := 0
 	low := ^uint64(0)
-	for i := range o.peers.status {
-		if c := &o.peers.status[i]; c.Active && c.View > o.view {
+	for i := range o.peers.latestStatus {
+		if c := &o.peers.latestStatus[i]; c.Active && c.View > o.view {
 			above++
 			low = min(low, c.View)
 		}
 	}
-	if above < o.weak {
+	if above < o.weakQuorum {
 		return
 	}
 	o.view, o.voteView = low, low
-	o.log.each(o.h, func(s *slot) { s.clearVotes() })
-	o.normal.held.count, o.viewChange.lastChosen = 0, 0
+	o.log.each(o.lowWatermark, func(s *slot) { s.clearVotes() })
+	o.normal.held.count, o.viewChange.lastChosenSlot = 0, 0
 	o.pruneOldViews()
 	o.emitView()
 }
 
 // mayVote reports whether the window has moved past every slot in which the previous incarnation may have voted.
-func (l *learner) mayVote(o *Orderer) bool { return o.diskLoss.Known && o.h >= o.diskLoss.Above }
+func (l *learner) mayVote(o *Orderer) bool {
+	return o.diskLoss.Known && o.lowWatermark >= o.diskLoss.Above
+}
 
 // tryRejoin turns a learner back into a voting replica once that is safe. In view 0 the replica is active immediately.
 // In a later view it first needs the NEW-VIEW, which the primary sends in response to STATUS.
@@ -197,17 +204,17 @@ func (o *Orderer) tryRejoin() {
 		o.active, o.voteView = true, 0
 		o.emitView()
 	} else {
-		o.armResend()
+		o.armResendTimer()
 	}
 	// The state at h need not be durable, because the log still holds the decisions that rebuild it.
 	o.diskLoss.Done, o.diskLoss.View = true, o.view
 	rec := o.diskLoss
 	o.logRecord(&rec)
-	o.env.Post(o.env.Lane(), &rejoined{})
+	o.env.Post(o.env.Lane(), &rejoinedNotice{})
 }
 
-// rejoined is posted by a replica to itself, and arrives when its recovery is durable.
-type rejoined struct{}
+// rejoinedNotice is posted by a replica to itself, and arrives when its recovery is durable.
+type rejoinedNotice struct{}
 
 // Tag implements protocols.Message.
-func (*rejoined) Tag() protocols.Tag { return 0 }
+func (*rejoinedNotice) Tag() protocols.Tag { return 0 }

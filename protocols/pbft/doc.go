@@ -32,7 +32,7 @@
 //	NEW-VIEW (sets V, X)        Orderer.tryNewView, decide, onNewView, tryAcceptNewView, adoptView
 //	retransmission (STATUS)     Orderer.onResendTimeout, onStatus, resendVotes
 //	fetching batches            Orderer.fetchBatch, onFetchBatch, onBatch
-//	state transfer              Orderer.startStateTransfer, Jump, stabiliseFetched
+//	state transfer              Orderer.startStateTransfer, Jump, stabiliseFetchedState
 //	restart                     Orderer.recover
 //	QUERY-STABLE, REPLY-STABLE  Orderer.becomeLearner, onQueryStable, onReplyStable, tryRejoin
 //
@@ -80,7 +80,7 @@
 //     served immediately. It may have only one correct holder; if that replica pruned its log and no other received the
 //     NEW-VIEW, no later view could start. Likewise, fetching a state on f+1 CHECKPOINTs leaves h, P and Q unchanged
 //     until 2f+1 replicas have sent that CHECKPOINT or f+1 report a stable checkpoint at least as high
-//     (stabiliseFetched).
+//     (stabiliseFetchedState).
 //  14. Q keeps the digests with the highest views per slot: at least 8, and up to 64 while their batches are small. P
 //     is never dropped. Losing an old entry of Q is safe. However, if that many consecutive views fail while the only
 //     replica with an older digest in P is partitioned, no later view can start until the replicas that had the digest

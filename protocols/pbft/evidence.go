@@ -20,7 +20,8 @@ func withEquivocationChecks(types []protocols.MessageType) []protocols.MessageTy
 			mt.Once = mt.Round
 		case TagNewView:
 			mt.Once = mt.Round
-		case TagViewChange: // one per view, unless the sender loses its disk
+		case TagViewChange:
+			// A replica sends one VIEW-CHANGE per view, but may send another after it has lost its disk.
 			mt.Once = func(m protocols.WireMessage) protocols.Round {
 				v := m.(*ViewChange)
 				return protocols.Round{View: v.View, Seq: uint64(v.Life), Phase: phaseViewChange}
@@ -48,18 +49,19 @@ const Evidence = "evidence"
 //
 // Memory is bounded. Actions that depend on evicted messages are not checked.
 type evidenceChecker struct {
-	n, quorum, weak int
-	window          uint64
-	path            string
-	primary         func(view uint64) protocols.NodeID
-	correct         func(protocols.NodeID) bool
+	n, quorum, weakQuorum int
+	window                uint64
+	path                  string
+	primary               func(view uint64) protocols.NodeID
+	isCorrect             func(protocols.NodeID) bool
 
-	tallies, oldTallies map[voteKey]*tally // two generations; rotate evicts the older one
-	evictedSlot         uint64             // slots up to this one are no longer checked
-	evictedView         uint64             // views up to this one are no longer checked
-	stable              uint64             // highest checkpoint that is stable at a correct replica
+	// Votes are counted in two generations. When the newer one is full, rotateTallies evicts the older one.
+	tallies, oldTallies map[voteKey]*tally
+	lastEvictedSlot     uint64 // slots up to this one are no longer checked
+	lastEvictedView     uint64 // views up to this one are no longer checked
+	highestStableSlot   uint64 // highest checkpoint that is stable at a correct replica
 	voters              []voterHistory
-	views               map[uint64]*viewChangeHistory // by view
+	historyByView       map[uint64]*viewChangeHistory
 	violations          []protocols.Violation
 }
 
@@ -72,9 +74,10 @@ type voteKey struct {
 
 // tally records the senders of one vote.
 type tally struct {
-	senders []uint64 // bitmap indexed by replica
-	count   int
-	views   []uint64 // for a decision: the views that may have a quorum of COMMITs
+	senderBitmap []uint64 // bitmap indexed by replica
+	count        int
+	// quorumViews lists the views that may have a quorum of COMMITs. It is set only in the tally of a decision.
+	quorumViews []uint64
 }
 
 // voterHistory holds the votes that a replica must report in VIEW-CHANGE: per slot, its last proposal or PREPARE and
@@ -86,13 +89,15 @@ type voterHistory struct {
 
 // viewChangeHistory holds the VIEW-CHANGEs and NEW-VIEWs that were sent for one view.
 type viewChangeHistory struct {
-	viewChanges map[protocols.NodeID][]*ViewChange // by sender; a correct replica sends one
+	// viewChangeBackoffs holds the distinct VIEW-CHANGEs of each sender. A correct replica sends only one.
+	viewChanges map[protocols.NodeID][]*ViewChange
 	newViews    []*NewView
 }
 
 // Limits on the checker's memory.
 const (
-	maxCheckedVotes       = 1 << 12 // tallies per generation, and slots per replica
+	// maxCheckedVotes limits both the tallies in one generation and the slots in one replica's voterHistory.
+	maxCheckedVotes       = 1 << 12
 	maxCheckedViews       = 1 << 8
 	maxViewChangeVariants = 8 // different VIEW-CHANGEs per replica and view
 )
@@ -110,57 +115,57 @@ func observers(c *protocols.Config, correct func(protocols.NodeID) bool) []proto
 // replicas act only on valid certificates and report their votes in VIEW-CHANGE.
 func Judge(c OrdererConfig, path string, correct func(protocols.NodeID) bool) protocols.Observer {
 	return &evidenceChecker{
-		n: c.N, quorum: minIntersectingQuorum(c.N, c.F), weak: c.F + 1, window: uint64(c.Window),
-		path: path, primary: c.Primary, correct: correct,
+		n: c.N, quorum: minIntersectingQuorum(c.N, c.F), weakQuorum: c.F + 1, window: uint64(c.Window),
+		path: path, primary: c.Primary, isCorrect: correct,
 		tallies: make(map[voteKey]*tally), voters: make([]voterHistory, c.N),
-		views: make(map[uint64]*viewChangeHistory),
+		historyByView: make(map[uint64]*viewChangeHistory),
 	}
 }
 
-// find returns the tally of a vote, or nil.
-func (e *evidenceChecker) find(c voteKey) *tally {
+// findTally returns the tally of a vote, or nil.
+func (e *evidenceChecker) findTally(c voteKey) *tally {
 	if b := e.tallies[c]; b != nil {
 		return b
 	}
 	return e.oldTallies[c]
 }
 
-// add records node as a sender of a vote and returns the tally.
-func (e *evidenceChecker) add(c voteKey, node protocols.NodeID) *tally {
+// addSender records node as a sender of a vote and returns the tally.
+func (e *evidenceChecker) addSender(c voteKey, node protocols.NodeID) *tally {
 	b := e.tallies[c]
 	if b == nil {
 		if b = e.oldTallies[c]; b == nil {
-			b = &tally{senders: make([]uint64, (e.n+63)/64)}
+			b = &tally{senderBitmap: make([]uint64, (e.n+63)/64)}
 		}
 		if len(e.tallies) >= maxCheckedVotes {
-			e.rotate()
+			e.rotateTallies()
 		}
 		e.tallies[c] = b
 	}
-	if bit := uint64(1) << (node & 63); b.senders[node>>6]&bit == 0 {
-		b.senders[node>>6] |= bit
+	if bit := uint64(1) << (node & 63); b.senderBitmap[node>>6]&bit == 0 {
+		b.senderBitmap[node>>6] |= bit
 		b.count++
 	}
 	return b
 }
 
-// rotate evicts the older generation of tallies and starts a new one.
-func (e *evidenceChecker) rotate() {
+// rotateTallies evicts the older generation of tallies and starts a new one.
+func (e *evidenceChecker) rotateTallies() {
 	for c := range e.oldTallies {
 		if e.tallies[c] == nil {
-			e.evictedSlot = max(e.evictedSlot, c.seq)
+			e.lastEvictedSlot = max(e.lastEvictedSlot, c.seq)
 		}
 	}
 	e.tallies, e.oldTallies = make(map[voteKey]*tally), e.tallies
 }
 
-// count returns the number of replicas that sent a vote, always including node.
-func (e *evidenceChecker) count(c voteKey, node protocols.NodeID) int {
-	b := e.find(c)
+// countSenders returns the number of replicas that sent a vote, always including node.
+func (e *evidenceChecker) countSenders(c voteKey, node protocols.NodeID) int {
+	b := e.findTally(c)
 	switch {
 	case b == nil:
 		return 1
-	case b.senders[node>>6]&(1<<(node&63)) != 0:
+	case b.senderBitmap[node>>6]&(1<<(node&63)) != 0:
 		return b.count
 	}
 	return b.count + 1
@@ -186,13 +191,13 @@ func (e *evidenceChecker) Sent(at protocols.Time, node protocols.NodeID, path st
 	case *Prepare:
 		if node != e.primary(m.View) { // the primary's proposal is its vote
 			e.checkVoteView(at, node, TagPrepare, Entry{m.Seq, m.Digest, m.View}, e.voters[node].votes)
-			e.add(voteKey{TagPrepare, m.View, m.Seq, m.Digest}, node)
+			e.addSender(voteKey{TagPrepare, m.View, m.Seq, m.Digest}, node)
 			e.recordVote(node, Entry{m.Seq, m.Digest, m.View})
 		}
 	case *Commit:
 		e.checkCommit(at, node, m)
 	case *Checkpoint:
-		e.add(voteKey{TagCheckpoint, 0, m.Seq, m.Digest}, node)
+		e.addSender(voteKey{TagCheckpoint, 0, m.Seq, m.Digest}, node)
 	case *ViewChange:
 		if m.Replica == node {
 			e.checkViewChange(at, node, m)
@@ -213,21 +218,23 @@ func (e *evidenceChecker) Sent(at protocols.Time, node protocols.NodeID, path st
 // checkVoteView checks that a node casts no new vote in a view that it has left. It may retransmit a vote, or send a
 // logged vote after a restart. A vote that was logged but never sent must appear in the node's VIEW-CHANGEs.
 func (e *evidenceChecker) checkVoteView(at protocols.Time, node protocols.NodeID, tag protocols.Tag, v Entry, before map[uint64]Entry) {
-	if v.View >= e.voters[node].announcedView || v.Seq <= e.evictedSlot || before[v.Seq] == v || !e.correct(node) {
+	if v.View >= e.voters[node].announcedView || v.Seq <= e.lastEvictedSlot || before[v.Seq] == v ||
+		!e.isCorrect(node) {
 		return
 	}
-	if b := e.find(voteKey{tag, v.View, v.Seq, v.Digest}); b != nil && b.senders[node>>6]&(1<<(node&63)) != 0 {
+	if b := e.findTally(voteKey{tag, v.View, v.Seq, v.Digest}); b != nil &&
+		b.senderBitmap[node>>6]&(1<<(node&63)) != 0 {
 		return
 	}
 	if !e.inAllViewChanges(node, tag, v) {
-		e.addViolation(at, node, "votes in view %d (slot %d, message %#04x), although it has left for view %d",
+		e.addViolation(at, node, "votes in view %d (slot %d, message %#04x), although it has sent VIEW-CHANGE for view %d",
 			v.View, v.Seq, uint16(tag), e.voters[node].announcedView)
 	}
 }
 
 // inAllViewChanges reports whether a vote appears in every VIEW-CHANGE that the node sent for a later view.
 func (e *evidenceChecker) inAllViewChanges(node protocols.NodeID, tag protocols.Tag, v Entry) bool {
-	for view, l := range e.views { //lint:allow determinism a conjunction, order-free
+	for view, l := range e.historyByView { //lint:allow determinism a conjunction, order-free
 		if view <= v.View {
 			continue
 		}
@@ -259,32 +266,32 @@ func keepLatest(m *map[uint64]Entry, v Entry) {
 
 func (e *evidenceChecker) checkCommit(at protocols.Time, node protocols.NodeID, m *Commit) {
 	e.checkVoteView(at, node, TagCommit, Entry{m.Seq, m.Digest, m.View}, e.voters[node].commits)
-	if e.correct(node) && m.Seq > e.evictedSlot {
+	if e.isCorrect(node) && m.Seq > e.lastEvictedSlot {
 		prepared := voteKey{TagPrepare, m.View, m.Seq, m.Digest}
 		have := 0
 		if node != e.primary(m.View) {
-			have = e.count(prepared, node)
-		} else if b := e.find(prepared); b != nil {
+			have = e.countSenders(prepared, node)
+		} else if b := e.findTally(prepared); b != nil {
 			have = b.count
 		}
 		if have < e.quorum-1 {
 			e.addViolation(at, node,
-				"sends COMMIT for %s in view %d, slot %d, on PREPAREs of %d backups; %d are needed",
+				"sends COMMIT for %s in view %d, slot %d, with PREPAREs from %d backups; %d are needed",
 				m.Digest, m.View, m.Seq, have, e.quorum-1)
 		}
 	}
 	keepLatest(&e.voters[node].commits, Entry{m.Seq, m.Digest, m.View})
-	if e.add(voteKey{TagCommit, m.View, m.Seq, m.Digest}, node).count != e.quorum-1 {
+	if e.addSender(voteKey{TagCommit, m.View, m.Seq, m.Digest}, node).count != e.quorum-1 {
 		return
 	}
-	// These COMMITs form a quorum at a replica that adds its own.
-	b := e.add(voteKey{0, 0, m.Seq, m.Digest}, node)
-	b.views = append(b.views, m.View)
+	// The COMMITs are one short of a quorum, so a replica that adds its own COMMIT may decide in this view.
+	b := e.addSender(voteKey{0, 0, m.Seq, m.Digest}, node)
+	b.quorumViews = append(b.quorumViews, m.View)
 }
 
 // Observe implements protocols.Observer.
 func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
-	if node < 0 || int(node) >= e.n || ev.Path != e.path || !e.correct(node) {
+	if node < 0 || int(node) >= e.n || ev.Path != e.path || !e.isCorrect(node) {
 		return
 	}
 	switch ev.Kind {
@@ -293,13 +300,13 @@ func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 			e.voters[node].announcedView = 0
 		}
 	case protocols.EventCommitted:
-		if ev.Seq <= e.evictedSlot {
+		if ev.Seq <= e.lastEvictedSlot {
 			return
 		}
 		most := 1 // the node's own COMMIT
-		if b := e.find(voteKey{0, 0, ev.Seq, ev.Digest}); b != nil {
-			for _, view := range b.views {
-				most = max(most, e.count(voteKey{TagCommit, view, ev.Seq, ev.Digest}, node))
+		if b := e.findTally(voteKey{0, 0, ev.Seq, ev.Digest}); b != nil {
+			for _, view := range b.quorumViews {
+				most = max(most, e.countSenders(voteKey{TagCommit, view, ev.Seq, ev.Digest}, node))
 			}
 		}
 		if most < e.quorum {
@@ -309,22 +316,22 @@ func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 		}
 	case protocols.EventCheckpoint:
 		stable := voteKey{TagCheckpoint, 0, ev.Seq, ev.Digest}
-		have := e.count(stable, node)
+		have := e.countSenders(stable, node)
 		// f+1 CHECKPOINTs suffice if a correct replica is already stable at or above this slot
-		// (Orderer.stabiliseFetched).
-		behind := have >= e.weak && ev.Seq <= e.stable
-		if ev.Seq > e.evictedSlot && have < e.quorum && !behind {
+		// (Orderer.stabiliseFetchedState).
+		behind := have >= e.weakQuorum && ev.Seq <= e.highestStableSlot
+		if ev.Seq > e.lastEvictedSlot && have < e.quorum && !behind {
 			e.addViolation(at, node,
-				"takes the checkpoint at slot %d (%s) for stable with CHECKPOINTs of %d replicas; %d are needed",
+				"treats the checkpoint at slot %d (%s) as stable with CHECKPOINTs from %d replicas; %d are needed",
 				ev.Seq, ev.Digest, have, e.quorum)
 			return
 		}
 		// Count the node's CHECKPOINT even if it was never sent, because other replicas may rely on its STATUS
-		// (Orderer.stabiliseFetched).
-		e.add(stable, node)
-		e.stable = max(e.stable, ev.Seq)
+		// (Orderer.stabiliseFetchedState).
+		e.addSender(stable, node)
+		e.highestStableSlot = max(e.highestStableSlot, ev.Seq)
 	case protocols.EventNewView:
-		if ev.View > e.evictedView {
+		if ev.View > e.lastEvictedView {
 			e.checkViewEntry(at, node, ev.View)
 		}
 	}

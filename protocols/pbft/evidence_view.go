@@ -12,16 +12,16 @@ import (
 
 // historyOf returns the view change messages recorded for a view, creating the entry if necessary.
 func (e *evidenceChecker) historyOf(view uint64) *viewChangeHistory {
-	l := e.views[view]
+	l := e.historyByView[view]
 	if l == nil {
-		if len(e.views) >= maxCheckedViews { // only very long runs or Byzantine replicas get here
-			for v := range e.views {
-				e.evictedView = max(e.evictedView, v)
+		if len(e.historyByView) >= maxCheckedViews { // only very long runs or Byzantine replicas get here
+			for v := range e.historyByView {
+				e.lastEvictedView = max(e.lastEvictedView, v)
 			}
-			clear(e.views)
+			clear(e.historyByView)
 		}
 		l = &viewChangeHistory{viewChanges: make(map[protocols.NodeID][]*ViewChange)}
-		e.views[view] = l
+		e.historyByView[view] = l
 	}
 	return l
 }
@@ -37,7 +37,7 @@ func (e *evidenceChecker) checkViewChange(at protocols.Time, node protocols.Node
 	if len(l.viewChanges[node]) < maxViewChangeVariants {
 		l.viewChanges[node] = append(l.viewChanges[node], m)
 	}
-	if !e.correct(node) {
+	if !e.isCorrect(node) {
 		return
 	}
 	v := &e.voters[node]
@@ -48,7 +48,7 @@ func (e *evidenceChecker) checkViewChange(at protocols.Time, node protocols.Node
 			delete(v.commits, seq)
 		} else if c.View < m.View && !reportsPrepared(m, c) {
 			e.addViolation(at, node,
-				"leaves for view %d without saying that slot %d prepared in view %d with %s, for which it sent COMMIT",
+				"VIEW-CHANGE for view %d omits that slot %d prepared in view %d with %s, for which it sent COMMIT",
 				m.View, seq, c.View, c.Digest)
 		}
 	}
@@ -58,7 +58,7 @@ func (e *evidenceChecker) checkViewChange(at protocols.Time, node protocols.Node
 			delete(v.votes, seq)
 		} else if c.View < m.View && !reportsPrePrepared(m, c) {
 			e.addViolation(at, node,
-				"leaves for view %d without saying that slot %d was pre-prepared in view %d with %s, for which it voted",
+				"VIEW-CHANGE for view %d omits that slot %d was pre-prepared in view %d with %s, for which it voted",
 				m.View, seq, c.View, c.Digest)
 		}
 	}
@@ -78,7 +78,7 @@ func (e *evidenceChecker) checkViewEntry(at protocols.Time, node protocols.NodeI
 		have++
 	}
 	if have < e.quorum {
-		e.addViolation(at, node, "begins view %d, for which %d replicas sent VIEW-CHANGE; %d are needed",
+		e.addViolation(at, node, "enters view %d, for which %d replicas sent VIEW-CHANGE; %d are needed",
 			view, have, e.quorum)
 		return
 	}
@@ -95,7 +95,7 @@ func (e *evidenceChecker) checkViewEntry(at protocols.Time, node protocols.NodeI
 			}
 		}
 	}
-	e.addViolation(at, node, "begins view %d with a NEW-VIEW that does not follow from VIEW-CHANGEs that were sent",
+	e.addViolation(at, node, "enters view %d with a NEW-VIEW that does not follow from VIEW-CHANGEs that were sent",
 		view)
 }
 
@@ -131,18 +131,18 @@ func reportsPrepared(m *ViewChange, v Entry) bool {
 
 // entryInP returns a slot's entry in the set P of m, or nil.
 func entryInP(m *ViewChange, seq uint64) *Entry {
-	i, ok := slices.BinarySearchFunc(m.Prepared, seq, bySlot)
+	i, ok := slices.BinarySearchFunc(m.Prepared, seq, compareEntrySlot)
 	if !ok {
 		return nil
 	}
 	return &m.Prepared[i]
 }
 
-func bySlot(e Entry, seq uint64) int { return cmp.Compare(e.Seq, seq) }
+func compareEntrySlot(e Entry, seq uint64) int { return cmp.Compare(e.Seq, seq) }
 
 // reportsPrePrepared reports whether the set Q of m contains the digest of v, in the view of v or a later one.
 func reportsPrePrepared(m *ViewChange, v Entry) bool {
-	first, _ := slices.BinarySearchFunc(m.PrePrepared, v.Seq, bySlot)
+	first, _ := slices.BinarySearchFunc(m.PrePrepared, v.Seq, compareEntrySlot)
 	for _, q := range m.PrePrepared[first:] {
 		if q.Seq != v.Seq {
 			break
@@ -177,7 +177,8 @@ func (e *evidenceChecker) justifiedBy(nv *NewView, set []*ViewChange) bool {
 	for _, seq := range slices.Sorted(maps.Keys(preparedSlots)) {
 		d, binding, free := e.requiredDigest(set, seq)
 		if !binding && !free {
-			return false // not determined yet
+			// These VIEW-CHANGEs do not determine the slot's digest.
+			return false
 		}
 		chosen := protocols.Digest{}
 		if i := seq - nv.Stable - 1; i < uint64(len(nv.Chosen)) {
@@ -209,7 +210,7 @@ func (e *evidenceChecker) eligibleCheckpoint(set []*ViewChange, c CheckpointEntr
 			reach++
 		}
 	}
-	return have >= e.weak && reach >= e.quorum
+	return have >= e.weakQuorum && reach >= e.quorum
 }
 
 // requiredDigest returns the digest that a slot must have in the new view. binding is true if that digest may have been
@@ -239,7 +240,7 @@ func (e *evidenceChecker) requiredDigest(set []*ViewChange, seq uint64) (d proto
 				witnesses++
 			}
 		}
-		if compatible >= e.quorum && witnesses >= e.weak {
+		if compatible >= e.quorum && witnesses >= e.weakQuorum {
 			return c.Digest, true, false
 		}
 	}

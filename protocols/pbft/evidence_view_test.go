@@ -19,7 +19,7 @@ func TestCheckerAgreesWithDecisionProcedure(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := rapid.IntRange(1, 2).Draw(t, "f")
 		n := 3*f + 1 + rapid.IntRange(0, 2).Draw(t, "extra")
-		e := &evidenceChecker{quorum: minIntersectingQuorum(n, f), weak: f + 1, window: window}
+		e := &evidenceChecker{quorum: minIntersectingQuorum(n, f), weakQuorum: f + 1, window: window}
 		require.Equal(t, protocols.Quorum(n, f), e.quorum)
 		var set []*ViewChange
 		for r := range rapid.IntRange(e.quorum-1, n).Draw(t, "size") {
@@ -43,8 +43,8 @@ func TestCheckerAgreesWithDecisionProcedure(t *testing.T) {
 			}
 			set = append(set, v)
 		}
-		d, ok := decide(set, e.quorum, e.weak, window)
-		nv := &NewView{Stable: d.stable, StableDigest: d.digest, Chosen: d.chosen}
+		d, ok := decide(set, e.quorum, e.weakQuorum, window)
+		nv := &NewView{Stable: d.stableSlot, StableDigest: d.stableDigest, Chosen: d.chosenSlots}
 		require.Equal(t, ok, e.justifiedBy(nv, set))
 		if !ok {
 			return
@@ -80,5 +80,5 @@ func TestCheckerStoresRetransmittedNewViewOnce(t *testing.T) {
 			e.Sent(0, 1, "", nil, nv)
 		}
 	}
-	require.Len(t, e.views[1].newViews, 2)
+	require.Len(t, e.historyByView[1].newViews, 2)
 }

@@ -27,7 +27,7 @@ func fastOptions() map[string]int64 {
 	}
 }
 
-func attack(t testing.TB, name string, n, f int, set map[string]int64, peers ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
+func newAdversaries(t testing.TB, name string, n, f int, set map[string]int64, peers ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
 	options, err := protocols.ResolveOptions(Options(), nil)
 	require.NoError(t, err)
 	for _, a := range adversary.All(Messages()) {
@@ -47,14 +47,14 @@ func attack(t testing.TB, name string, n, f int, set map[string]int64, peers ...
 	return nil
 }
 
-func crash(at, d time.Duration, wipe bool, nodes ...protocols.NodeID) func(*netsim.Config) {
+func withCrash(at, d time.Duration, wipe bool, nodes ...protocols.NodeID) func(*netsim.Config) {
 	return func(c *netsim.Config) {
 		c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(at), For: d, Nodes: nodes, Wipe: wipe})
 	}
 }
 
-// PBFT completes all requests under each basic fault, on a few seeds. The suite "faults" and edgebft check run
-// thousands.
+// PBFT completes all requests under each basic fault. This test runs a few seeds; the suite "faults" and the command
+// edgebft check run thousands.
 func TestRequestsCompleteUnderFaults(t *testing.T) {
 	const clients, perClient = 4, 60
 	lossy := cluster.OneHop()
@@ -66,11 +66,11 @@ func TestRequestsCompleteUnderFaults(t *testing.T) {
 		top    *topology.Topology
 		moved  bool // the view must have changed
 	}{
-		{name: "primary killed and recovered", config: crash(20*time.Millisecond, time.Second, false, 0), moved: true},
-		{name: "primary crashes permanently", config: crash(20*time.Millisecond, 0, false, 0), moved: true},
-		{name: "backup restarts with an empty disk", config: crash(50*time.Millisecond, 50*time.Millisecond, true, 2)},
-		{name: "primary restarts with an empty disk", config: crash(50*time.Millisecond, 100*time.Millisecond, true, 0), moved: true},
-		{name: "all killed at once", config: crash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
+		{name: "primary killed and recovered", config: withCrash(20*time.Millisecond, time.Second, false, 0), moved: true},
+		{name: "primary crashes permanently", config: withCrash(20*time.Millisecond, 0, false, 0), moved: true},
+		{name: "backup restarts with an empty disk", config: withCrash(50*time.Millisecond, 50*time.Millisecond, true, 2)},
+		{name: "primary restarts with an empty disk", config: withCrash(50*time.Millisecond, 100*time.Millisecond, true, 0), moved: true},
+		{name: "all killed at once", config: withCrash(50*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)},
 		{name: "partition two against two, then heal", config: func(c *netsim.Config) {
 			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(30 * time.Millisecond), For: 500 * time.Millisecond, Groups: [][]protocols.NodeID{{0, 1}, {2, 3}}})
 		}},
@@ -79,27 +79,27 @@ func TestRequestsCompleteUnderFaults(t *testing.T) {
 		}, moved: true},
 		{name: "five per cent loss", top: lossy, config: func(c *netsim.Config) { c.Transport = netsim.Datagram }},
 		{name: "equivocating primary", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "equivocate", 4, 1, nil, 0)
+			return newAdversaries(t, "equivocate", 4, 1, nil, 0)
 		}},
 		{name: "silent primary", moved: true, attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "silent", 4, 1, nil, 0)
+			return newAdversaries(t, "silent", 4, 1, nil, 0)
 		}},
 		{name: "silent backup", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "silent", 4, 1, nil, 3)
+			return newAdversaries(t, "silent", 4, 1, nil, 3)
 		}},
 		{name: "bad MACs from a backup", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "bad-macs", 4, 1, nil, 2)
+			return newAdversaries(t, "bad-macs", 4, 1, nil, 2)
 		}},
 		{name: "bad MACs from the primary", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "bad-macs", 4, 1, nil, 0)
+			return newAdversaries(t, "bad-macs", 4, 1, nil, 0)
 		}},
 		{name: "wrong replies", attack: func(t testing.TB) map[protocols.NodeID]protocols.Adversary {
-			return attack(t, "wrong-replies", 4, 1, nil, 1)
+			return newAdversaries(t, "wrong-replies", 4, 1, nil, 1)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			for seed := range testenv.Size[uint64](1, 5) {
-				s := setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: fastOptions(), config: c.config, topology: c.top}
+				s := clusterSetup{n: 4, f: 1, clients: clients, opsPerClient: perClient, seed: seed, options: fastOptions(), config: c.config, topology: c.top}
 				if seed%2 == 1 {
 					s.options["snapshot_every"] = 25
 				}
@@ -120,12 +120,12 @@ func TestRequestsCompleteUnderFaults(t *testing.T) {
 func TestCatchUp(t *testing.T) {
 	for _, wipe := range []bool{false, true} {
 		t.Run(fmt.Sprintf("wiped=%v", wipe), func(t *testing.T) {
-			w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 200, options: fastOptions(), config: crash(30*time.Millisecond, 300*time.Millisecond, wipe, 2)})
+			w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 200, options: fastOptions(), config: withCrash(30*time.Millisecond, 300*time.Millisecond, wipe, 2)})
 			w.finish(t, time.Minute)
 			w.Run(t, 5*time.Second)
 			for i := range protocols.NodeID(4) {
-				require.Equal(t, w.orderers[0].delivered, w.orderers[i].delivered, w.state())
-				require.Nil(t, w.orderers[i].learner, "replica %d still counts as faulty: %s", i, w.state())
+				require.Equal(t, w.orderers[0].deliveredSlot, w.orderers[i].deliveredSlot, w.describeState())
+				require.Nil(t, w.orderers[i].learner, "replica %d still counts as faulty: %s", i, w.describeState())
 			}
 			stats := w.Sim.Stats()
 			require.NotZero(t, stats.Type("STATE").Sent)
@@ -141,10 +141,10 @@ func TestClusterSurvivesRollingDiskLosses(t *testing.T) {
 		options := fastOptions()
 		options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 		options["snapshot_every"] = []int64{25, 16384}[seed%2]
-		w := newSimCluster(t, setup{n: 4, f: 1, clients: clients, perClient: perClient, seed: seed, options: options, config: func(c *netsim.Config) {
+		w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: clients, opsPerClient: perClient, seed: seed, options: options, config: func(c *netsim.Config) {
 			at := 20 * time.Millisecond
 			hit := func(d time.Duration, wipe bool, nodes ...protocols.NodeID) {
-				crash(at, d, wipe, nodes...)(c)
+				withCrash(at, d, wipe, nodes...)(c)
 				at += time.Duration(350+13*(seed%16)) * time.Millisecond
 			}
 			for round := range protocols.NodeID(4) {
@@ -159,8 +159,8 @@ func TestClusterSurvivesRollingDiskLosses(t *testing.T) {
 		w.finish(t, 5*time.Minute)
 		w.Run(t, 5*time.Second)
 		for i := range protocols.NodeID(4) {
-			require.Nil(t, w.orderers[i].learner, "seed %d, replica %d: %s", seed, i, w.state())
-			require.Equal(t, w.orderers[0].delivered, w.orderers[i].delivered, "seed %d: %s", seed, w.state())
+			require.Nil(t, w.orderers[i].learner, "seed %d, replica %d: %s", seed, i, w.describeState())
+			require.Equal(t, w.orderers[0].deliveredSlot, w.orderers[i].deliveredSlot, "seed %d: %s", seed, w.describeState())
 		}
 	}
 }
@@ -168,16 +168,16 @@ func TestClusterSurvivesRollingDiskLosses(t *testing.T) {
 // The orderer's tables do not grow when it orders ten times as many requests.
 func TestTablesStayBounded(t *testing.T) {
 	testenv.Campaign(t)
-	w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 2500, options: fastOptions()})
+	w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 2500, options: fastOptions()})
 	size := func() int {
 		o := w.orderers[1]
 		slots := 0
 		for _, s := range o.log.ring {
 			if s != nil {
-				slots += 1 + len(s.bodies) + len(s.q)
+				slots += 1 + len(s.bodies) + len(s.prePreparedEntries)
 			}
 		}
-		return slots + o.normal.pending.Len() + len(o.normal.inFlight) + len(o.checkpoints.votes) + len(o.viewChange.messages) + len(o.viewChange.acks) + len(o.future.messages) + len(o.checkpoints.own)
+		return slots + o.normal.pending.Len() + len(o.normal.inFlight) + len(o.checkpoints.votes) + len(o.viewChange.messages) + len(o.viewChange.acks) + len(o.futureViews.messages) + len(o.checkpoints.ownEntries)
 	}
 	w.Run(t, time.Second)
 	early, done := size(), len(w.Samples)
@@ -186,15 +186,15 @@ func TestTablesStayBounded(t *testing.T) {
 	require.LessOrEqual(t, size(), early+16)
 }
 
-// rewriter is an adversary that replaces each outgoing message. Returning nil drops the message.
-type rewriter func(m protocols.WireMessage) protocols.WireMessage
+// messageRewriter is an adversary that replaces each outgoing message. Returning nil drops the message.
+type messageRewriter func(m protocols.WireMessage) protocols.WireMessage
 
-func (l rewriter) Env(_ int, inner protocols.Env) protocols.Env    { return rewritingEnv{inner, l} }
-func (l rewriter) Node(_ int, inner protocols.Node) protocols.Node { return inner }
+func (l messageRewriter) Env(_ int, inner protocols.Env) protocols.Env    { return rewritingEnv{inner, l} }
+func (l messageRewriter) Node(_ int, inner protocols.Node) protocols.Node { return inner }
 
 type rewritingEnv struct {
 	protocols.Env
-	rewrite rewriter
+	rewrite messageRewriter
 }
 
 func (e rewritingEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
@@ -227,7 +227,7 @@ func TestObserversDetectInjectedBugs(t *testing.T) {
 	type nodes = []protocols.NodeID
 	ms := time.Millisecond
 	// omitP sends VIEW-CHANGE with an empty set P.
-	omitP := rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+	omitP := messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 		if v, ok := m.(*ViewChange); ok {
 			c := *v
 			c.Prepared = nil
@@ -236,7 +236,7 @@ func TestObserversDetectInjectedBugs(t *testing.T) {
 		return m
 	})
 	// withholdCommit sends no COMMIT in view 0.
-	withholdCommit := rewriter(func(m protocols.WireMessage) protocols.WireMessage {
+	withholdCommit := messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 		if c, ok := m.(*Commit); ok && c.View == 0 {
 			return nil
 		}
@@ -285,15 +285,15 @@ func TestObserversDetectInjectedBugs(t *testing.T) {
 	} {
 		violations := func(t *testing.T, bug func(*Orderer) zoo.Rule, phase int) []protocols.Violation {
 			at := 30*ms + time.Duration(phase)*ms/4
-			w := newSimCluster(t, setup{
-				n: 4, f: 1, clients: 3, perClient: 1 << 20, seed: uint64(phase), options: slow, bug: func(o *Orderer) zoo.Rule {
+			w := newSimCluster(t, clusterSetup{
+				n: 4, f: 1, clients: 3, opsPerClient: 1 << 20, seed: uint64(phase), options: slow, bug: func(o *Orderer) zoo.Rule {
 					if o.cfg.Self != c.byzantine {
 						return bug(o)
 					}
 					if c.forgesNewView {
 						o.decide = func(set []*ViewChange, quorum, weak, window int) (decision, bool) {
 							d, ok := decide(set, quorum, weak, window)
-							d.chosen = nil
+							d.chosenSlots = nil
 							return d, ok
 						}
 					}
@@ -334,11 +334,11 @@ func TestWireEncodingPreservesTrace(t *testing.T) {
 		run := func(wire bool) netsim.Stats {
 			options := fastOptions()
 			options["snapshot_every"] = 20
-			w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 30, seed: seed, options: options, topology: lossy, config: func(c *netsim.Config) {
+			w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 30, seed: seed, options: options, topology: lossy, config: func(c *netsim.Config) {
 				c.Wire, c.Profile, c.Transport = wire, pi, netsim.Datagram
-				crash(40*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)(c)
-				crash(150*time.Millisecond, 100*time.Millisecond, false, 0)(c)
-				crash(400*time.Millisecond, 50*time.Millisecond, seed%2 == 0, 1)(c)
+				withCrash(40*time.Millisecond, 20*time.Millisecond, false, 0, 1, 2, 3)(c)
+				withCrash(150*time.Millisecond, 100*time.Millisecond, false, 0)(c)
+				withCrash(400*time.Millisecond, 50*time.Millisecond, seed%2 == 0, 1)(c)
 			}})
 			w.finish(t, time.Minute)
 			st := w.Sim.Stats()

@@ -7,12 +7,12 @@ import "github.com/edgebft/edgebft/protocols"
 // maxFutureMessages limits the messages buffered per sender for views that this replica has not entered yet.
 const maxFutureMessages = 1024
 
-// futureBuffer holds normal-case messages for views that this replica has not entered yet, in arrival order. The counts
-// always match messages, and enforce each sender's quota.
-type futureBuffer struct {
-	messages      []futureMessage
-	messageCount  []int // per sender
-	proposalCount []int // per sender; PRE-PREPAREs only
+// futureViewBuffer holds normal-case messages for views that this replica has not entered yet, in arrival order. It
+// counts each sender's buffered messages and PRE-PREPAREs, to enforce that sender's quota.
+type futureViewBuffer struct {
+	messages           []futureMessage
+	messagesPerSender  []int
+	proposalsPerSender []int
 }
 
 type futureMessage struct {
@@ -22,21 +22,21 @@ type futureMessage struct {
 	verdicts protocols.Verdicts
 }
 
-func newFutureBuffer(n int) futureBuffer {
-	return futureBuffer{messageCount: make([]int, n), proposalCount: make([]int, n)}
+func newFutureBuffer(n int) futureViewBuffer {
+	return futureViewBuffer{messagesPerSender: make([]int, n), proposalsPerSender: make([]int, n)}
 }
 
 // dropBelow discards the buffered messages of views below low.
-func (b *futureBuffer) dropBelow(low uint64) {
+func (b *futureViewBuffer) dropBelow(low uint64) {
 	held := b.messages
 	b.messages = b.messages[:0]
-	clear(b.messageCount)
-	clear(b.proposalCount)
+	clear(b.messagesPerSender)
+	clear(b.proposalsPerSender)
 	for _, f := range held {
 		if f.view >= low {
-			b.messageCount[f.from]++
+			b.messagesPerSender[f.from]++
 			if f.msg.Tag() == TagPrePrepare {
-				b.proposalCount[f.from]++
+				b.proposalsPerSender[f.from]++
 			}
 			b.messages = append(b.messages, f)
 		}
@@ -48,30 +48,30 @@ func (b *futureBuffer) dropBelow(low uint64) {
 // are large, so only their view's primary may send them, and at most one window of them. Excess messages are dropped,
 // and retransmitted later in response to STATUS.
 func (o *Orderer) bufferFuture(from protocols.NodeID, view uint64, m protocols.Message, v protocols.Verdicts) {
-	if o.future.messageCount[from] >= min(maxFutureMessages, 4*o.cfg.Window) || o.learner != nil {
+	if o.futureViews.messagesPerSender[from] >= min(maxFutureMessages, 4*o.cfg.Window) || o.learner != nil {
 		return
 	}
 	if p, ok := m.(*PrePrepare); ok {
 		// The new view's window may start up to one window above this replica's low watermark.
-		if from != o.cfg.Primary(view) || p.Seq <= o.h || p.Seq-o.h > 2*uint64(o.cfg.Window) ||
-			!o.withinBatchLimits(p.Requests) || o.future.proposalCount[from] >= o.cfg.Window {
+		if from != o.cfg.Primary(view) || p.Seq <= o.lowWatermark || p.Seq-o.lowWatermark > 2*uint64(o.cfg.Window) ||
+			!o.withinBatchLimits(p.Requests) || o.futureViews.proposalsPerSender[from] >= o.cfg.Window {
 			return
 		}
-		o.future.proposalCount[from]++
+		o.futureViews.proposalsPerSender[from]++
 	}
-	o.future.messageCount[from]++
-	o.future.messages = append(o.future.messages, futureMessage{from, view, m, v})
+	o.futureViews.messagesPerSender[from]++
+	o.futureViews.messages = append(o.futureViews.messages, futureMessage{from, view, m, v})
 }
 
 // replayFuture handles the buffered messages of the view that was just entered.
 func (o *Orderer) replayFuture() {
 	var current []futureMessage
-	for _, f := range o.future.messages {
+	for _, f := range o.futureViews.messages {
 		if f.view == o.view {
 			current = append(current, f)
 		}
 	}
-	o.future.dropBelow(o.view + 1)
+	o.futureViews.dropBelow(o.view + 1)
 	for _, f := range current {
 		switch m := f.msg.(type) {
 		case *PrePrepare:

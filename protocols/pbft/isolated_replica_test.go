@@ -21,18 +21,18 @@ func TestClusterFollowsIsolatedReplicaIntoNextView(t *testing.T) {
 	options := fastOptions()
 	options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 	for isolated := range protocols.NodeID(4) {
-		w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 2000, options: options, config: func(c *netsim.Config) {
+		w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 2000, options: options, config: func(c *netsim.Config) {
 			others := []protocols.NodeID{0, 1, 2, 3}
 			others = append(others[:isolated:isolated], others[isolated+1:]...)
 			c.Faults = append(c.Faults, netsim.Fault{Kind: netsim.FaultPartition, At: protocols.Time(30 * time.Millisecond), For: 200 * time.Millisecond, Groups: [][]protocols.NodeID{{isolated}, others}})
 		}})
 		w.Run(t, 230*time.Millisecond)
 		alone := w.orderers[isolated]
-		require.False(t, alone.active, w.state())
+		require.False(t, alone.active, w.describeState())
 		w.finish(t, time.Minute)
 		for _, o := range w.orderers {
-			require.True(t, o.active, w.state())
-			require.Equal(t, alone.view, o.view, w.state())
+			require.True(t, o.active, w.describeState())
+			require.Equal(t, alone.view, o.view, w.describeState())
 		}
 	}
 }
@@ -40,20 +40,20 @@ func TestClusterFollowsIsolatedReplicaIntoNextView(t *testing.T) {
 // However often an isolated replica was followed before, it is followed again after maxFollowInterval.
 func TestBackoffForIsolatedReplicaIsCapped(t *testing.T) {
 	const isolated = 3
-	w := newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 1000, options: fastOptions(), config: func(c *netsim.Config) {
+	w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 1000, options: fastOptions(), config: func(c *netsim.Config) {
 		c.Faults = append(c.Faults, isolate(30*time.Millisecond, 200*time.Millisecond, isolated, 0, 1, 2))
 	}})
 	w.Run(t, 230*time.Millisecond)
-	require.False(t, w.orderers[isolated].active, w.state())
+	require.False(t, w.orderers[isolated].active, w.describeState())
 	for id, o := range w.orderers {
 		if l := &o.peers.isolated[isolated]; id != isolated {
-			require.Zero(t, o.view, w.state())
+			require.Zero(t, o.view, w.describeState())
 			l.followCount, l.lastFollowedAt = 30, w.Sim.Now().Add(-maxFollowInterval)
 		}
 	}
 	w.finish(t, time.Minute)
 	for _, o := range w.orderers {
-		require.Positive(t, o.view, w.state())
+		require.Positive(t, o.view, w.describeState())
 	}
 }
 
@@ -63,7 +63,7 @@ func TestFeignedIsolationCausesFewViewChanges(t *testing.T) {
 	options := fastOptions()
 	options["view_change_timeout_max"] = int64(300 * time.Millisecond)
 	var w *simCluster
-	w = newSimCluster(t, setup{n: 4, f: 1, clients: 4, perClient: 5000, options: options, adversaries: map[protocols.NodeID]protocols.Adversary{
+	w = newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 5000, options: options, adversaries: map[protocols.NodeID]protocols.Adversary{
 		3: cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*Commit); ok && to.IsReplica() {
 				env.Send(to, w.orderers[3].viewChangeMessage(c.View+1))

@@ -55,16 +55,16 @@ func MessageTypes() []protocols.MessageType {
 				protocols.TraceRequest(&p.Requests[i], t)
 			}
 		},
-		mutate("view+1", func(p *PrePrepare, _ *rand.Rand) { p.View++ }),
-		mutate("view-1", func(p *PrePrepare, _ *rand.Rand) { p.View-- }),
-		mutate("sequence+1", func(p *PrePrepare, _ *rand.Rand) { p.Seq++ }),
-		mutate("sequence-1", func(p *PrePrepare, _ *rand.Rand) { p.Seq-- }),
-		mutate("digest", func(p *PrePrepare, r *rand.Rand) { p.Digest = randomDigest(r) }),
-		mutate("drop request", func(p *PrePrepare, _ *rand.Rand) {
+		newMutation("view+1", func(p *PrePrepare, _ *rand.Rand) { p.View++ }),
+		newMutation("view-1", func(p *PrePrepare, _ *rand.Rand) { p.View-- }),
+		newMutation("sequence+1", func(p *PrePrepare, _ *rand.Rand) { p.Seq++ }),
+		newMutation("sequence-1", func(p *PrePrepare, _ *rand.Rand) { p.Seq-- }),
+		newMutation("digest", func(p *PrePrepare, r *rand.Rand) { p.Digest = randomDigest(r) }),
+		newMutation("drop request", func(p *PrePrepare, _ *rand.Rand) {
 			p.Requests = p.Requests[:max(len(p.Requests)-1, 0)]
 			p.Digest = fakeBatchDigest(p.Requests)
 		}),
-		mutate("repeat request", func(p *PrePrepare, _ *rand.Rand) {
+		newMutation("repeat request", func(p *PrePrepare, _ *rand.Rand) {
 			if len(p.Requests) > 0 {
 				p.Requests = append(append([]protocols.Request(nil), p.Requests...), p.Requests[0])
 				p.Digest = fakeBatchDigest(p.Requests)
@@ -85,7 +85,7 @@ func MessageTypes() []protocols.MessageType {
 		}
 		return dst
 	}
-	return withQueries(withEquivocationChecks([]protocols.MessageType{
+	return withAdversaryQueries(withEquivocationChecks([]protocols.MessageType{
 		probe.EchoType(),
 		prePrepare,
 		order(TagPrepare, "PREPARE", func() wire { return new(Prepare) },
@@ -94,54 +94,54 @@ func MessageTypes() []protocols.MessageType {
 				return protocols.Round{View: p.View, Seq: p.Seq, Phase: phasePrepare}
 			},
 			func(m wire, t trace) { p := m.(*Prepare); vote(t, p.View, p.Seq, p.Digest) },
-			mutate("view+1", func(p *Prepare, _ *rand.Rand) { p.View++ }),
-			mutate("view-1", func(p *Prepare, _ *rand.Rand) { p.View-- }),
-			mutate("sequence+1", func(p *Prepare, _ *rand.Rand) { p.Seq++ }),
-			mutate("sequence-1", func(p *Prepare, _ *rand.Rand) { p.Seq-- }),
-			mutate("digest", func(p *Prepare, r *rand.Rand) { p.Digest = randomDigest(r) })),
+			newMutation("view+1", func(p *Prepare, _ *rand.Rand) { p.View++ }),
+			newMutation("view-1", func(p *Prepare, _ *rand.Rand) { p.View-- }),
+			newMutation("sequence+1", func(p *Prepare, _ *rand.Rand) { p.Seq++ }),
+			newMutation("sequence-1", func(p *Prepare, _ *rand.Rand) { p.Seq-- }),
+			newMutation("digest", func(p *Prepare, r *rand.Rand) { p.Digest = randomDigest(r) })),
 		order(TagCommit, "COMMIT", func() wire { return new(Commit) },
 			func(m wire) protocols.Round {
 				p := m.(*Commit)
 				return protocols.Round{View: p.View, Seq: p.Seq, Phase: phaseCommit}
 			},
 			func(m wire, t trace) { p := m.(*Commit); vote(t, p.View, p.Seq, p.Digest) },
-			mutate("view+1", func(p *Commit, _ *rand.Rand) { p.View++ }),
-			mutate("view-1", func(p *Commit, _ *rand.Rand) { p.View-- }),
-			mutate("sequence+1", func(p *Commit, _ *rand.Rand) { p.Seq++ }),
-			mutate("sequence-1", func(p *Commit, _ *rand.Rand) { p.Seq-- }),
-			mutate("digest", func(p *Commit, r *rand.Rand) { p.Digest = randomDigest(r) })),
+			newMutation("view+1", func(p *Commit, _ *rand.Rand) { p.View++ }),
+			newMutation("view-1", func(p *Commit, _ *rand.Rand) { p.View-- }),
+			newMutation("sequence+1", func(p *Commit, _ *rand.Rand) { p.Seq++ }),
+			newMutation("sequence-1", func(p *Commit, _ *rand.Rand) { p.Seq-- }),
+			newMutation("digest", func(p *Commit, r *rand.Rand) { p.Digest = randomDigest(r) })),
 		order(TagCheckpoint, "CHECKPOINT", func() wire { return new(Checkpoint) },
 			func(m wire) protocols.Round {
 				return protocols.Round{Seq: m.(*Checkpoint).Seq, Phase: phaseCheckpoint}
 			},
 			func(m wire, t trace) { c := m.(*Checkpoint); vote(t, 0, c.Seq, c.Digest) },
-			mutate("sequence+interval", func(c *Checkpoint, _ *rand.Rand) { c.Seq *= 2 }),
-			mutate("digest", func(c *Checkpoint, r *rand.Rand) { c.Digest = randomDigest(r) })),
+			newMutation("sequence+interval", func(c *Checkpoint, _ *rand.Rand) { c.Seq *= 2 }),
+			newMutation("digest", func(c *Checkpoint, r *rand.Rand) { c.Digest = randomDigest(r) })),
 		order(TagViewChange, "VIEW-CHANGE", func() wire { return new(ViewChange) },
 			func(m wire) protocols.Round {
 				v := m.(*ViewChange)
 				return protocols.Round{View: v.View, Seq: v.Stable, Phase: phaseViewChange}
 			},
 			func(m wire, t trace) { traceViewChange(m.(*ViewChange), t) },
-			mutate("view+1", func(v *ViewChange, _ *rand.Rand) { v.View++ }),
-			mutate("view-1", func(v *ViewChange, _ *rand.Rand) { v.View-- }),
-			mutate("life+1", func(v *ViewChange, _ *rand.Rand) { v.Life++ }),
-			mutate("empty P", func(v *ViewChange, _ *rand.Rand) { v.Prepared = nil }),
-			mutate("empty Q", func(v *ViewChange, _ *rand.Rand) { v.PrePrepared = nil }),
-			mutate("empty C", func(v *ViewChange, _ *rand.Rand) { v.Checkpoints = v.Checkpoints[:min(1, len(v.Checkpoints))] }),
-			mutate("P digest", func(v *ViewChange, r *rand.Rand) {
+			newMutation("view+1", func(v *ViewChange, _ *rand.Rand) { v.View++ }),
+			newMutation("view-1", func(v *ViewChange, _ *rand.Rand) { v.View-- }),
+			newMutation("life+1", func(v *ViewChange, _ *rand.Rand) { v.Life++ }),
+			newMutation("empty P", func(v *ViewChange, _ *rand.Rand) { v.Prepared = nil }),
+			newMutation("empty Q", func(v *ViewChange, _ *rand.Rand) { v.PrePrepared = nil }),
+			newMutation("empty C", func(v *ViewChange, _ *rand.Rand) { v.Checkpoints = v.Checkpoints[:min(1, len(v.Checkpoints))] }),
+			newMutation("P digest", func(v *ViewChange, r *rand.Rand) {
 				v.Prepared = append([]Entry(nil), v.Prepared...)
 				for i := range v.Prepared {
 					v.Prepared[i].Digest = randomDigest(r)
 				}
 			}),
-			mutate("P view", func(v *ViewChange, _ *rand.Rand) {
+			newMutation("P view", func(v *ViewChange, _ *rand.Rand) {
 				v.Prepared = append([]Entry(nil), v.Prepared...)
 				for i := range v.Prepared {
 					v.Prepared[i].View = v.View - 1
 				}
 			}),
-			mutate("P and Q view", func(v *ViewChange, _ *rand.Rand) {
+			newMutation("P and Q view", func(v *ViewChange, _ *rand.Rand) {
 				later := func(list []Entry) []Entry {
 					list = append([]Entry(nil), list...)
 					for i := range list {
@@ -151,7 +151,7 @@ func MessageTypes() []protocols.MessageType {
 				}
 				v.Prepared, v.PrePrepared = later(v.Prepared), later(v.PrePrepared)
 			}),
-			mutate("stable 0", func(v *ViewChange, _ *rand.Rand) {
+			newMutation("stable 0", func(v *ViewChange, _ *rand.Rand) {
 				v.Stable, v.Checkpoints = 0, []CheckpointEntry{{}}
 			})),
 		order(TagViewChangeAck, "VIEW-CHANGE-ACK", func() wire { return new(ViewChangeAck) },
@@ -162,29 +162,29 @@ func MessageTypes() []protocols.MessageType {
 				a := m.(*ViewChangeAck)
 				vote(t, a.View, uint64(uint32(a.Replica)), a.Digest)
 			},
-			mutate("digest", func(a *ViewChangeAck, r *rand.Rand) { a.Digest = randomDigest(r) })),
+			newMutation("digest", func(a *ViewChangeAck, r *rand.Rand) { a.Digest = randomDigest(r) })),
 		order(TagNewView, "NEW-VIEW", func() wire { return new(NewView) },
 			func(m wire) protocols.Round {
 				return protocols.Round{View: m.(*NewView).View, Phase: phaseNewView}
 			},
 			func(m wire, t trace) { traceNewView(m.(*NewView), t) },
-			mutate("view+1", func(v *NewView, _ *rand.Rand) { v.View++ }),
+			newMutation("view+1", func(v *NewView, _ *rand.Rand) { v.View++ }),
 			// With 4 or 7 replicas, the sender is also the primary of view+28.
-			mutate("view+28", func(v *NewView, _ *rand.Rand) { v.View += 28 }),
-			mutate("empty X", func(v *NewView, _ *rand.Rand) { v.Chosen = nil }),
-			mutate("X null", func(v *NewView, _ *rand.Rand) {
+			newMutation("view+28", func(v *NewView, _ *rand.Rand) { v.View += 28 }),
+			newMutation("empty X", func(v *NewView, _ *rand.Rand) { v.Chosen = nil }),
+			newMutation("X null", func(v *NewView, _ *rand.Rand) {
 				v.Chosen = append([]Chosen(nil), v.Chosen...)
 				for i := range v.Chosen {
 					v.Chosen[i].Digest = protocols.Digest{}
 				}
 			}),
-			mutate("X digest", func(v *NewView, r *rand.Rand) {
+			newMutation("X digest", func(v *NewView, r *rand.Rand) {
 				v.Chosen = append([]Chosen(nil), v.Chosen...)
 				if len(v.Chosen) > 0 {
 					v.Chosen[r.IntN(len(v.Chosen))].Digest = randomDigest(r)
 				}
 			}),
-			mutate("drop V", func(v *NewView, _ *rand.Rand) { v.ViewChanges = v.ViewChanges[:max(len(v.ViewChanges)-1, 0)] })),
+			newMutation("drop V", func(v *NewView, _ *rand.Rand) { v.ViewChanges = v.ViewChanges[:max(len(v.ViewChanges)-1, 0)] })),
 		order(TagStatus, "STATUS", func() wire { return new(Status) },
 			func(m wire) protocols.Round {
 				s := m.(*Status)
@@ -197,10 +197,10 @@ func MessageTypes() []protocols.MessageType {
 				t.U64(uint64(s.Life))
 				t.U64(s.Since)
 			},
-			mutate("view+1", func(s *Status, _ *rand.Rand) { s.View++ }),
-			mutate("active", func(s *Status, _ *rand.Rand) { s.Active = !s.Active }),
-			mutate("delivered 0", func(s *Status, _ *rand.Rand) { s.Delivered = 0 }),
-			mutate("life+1", func(s *Status, _ *rand.Rand) { s.Life++ })),
+			newMutation("view+1", func(s *Status, _ *rand.Rand) { s.View++ }),
+			newMutation("active", func(s *Status, _ *rand.Rand) { s.Active = !s.Active }),
+			newMutation("delivered 0", func(s *Status, _ *rand.Rand) { s.Delivered = 0 }),
+			newMutation("life+1", func(s *Status, _ *rand.Rand) { s.Life++ })),
 		bulk(order(TagFetchBatch, "FETCH", func() wire { return new(FetchBatch) }, nil,
 			func(m wire, t trace) { t.Digest(m.(*FetchBatch).Digest) })),
 		bulk(order(TagBatch, "BATCH", func() wire { return new(Batch) }, nil,
@@ -219,16 +219,16 @@ func MessageTypes() []protocols.MessageType {
 			func(m wire, t trace) { traceViewChange(&m.(*ViewChangeCopy).ViewChange, t) })),
 		order(TagQueryStable, "QUERY-STABLE", func() wire { return new(QueryStable) }, nil,
 			func(m wire, t trace) { t.U64(uint64(m.(*QueryStable).Life)) },
-			mutate("life+1", func(q *QueryStable, _ *rand.Rand) { q.Life++ })),
+			newMutation("life+1", func(q *QueryStable, _ *rand.Rand) { q.Life++ })),
 		order(TagReplyStable, "REPLY-STABLE", func() wire { return new(ReplyStable) }, nil,
 			func(m wire, t trace) {
 				r := m.(*ReplyStable)
 				t.U64(uint64(r.Life))
 				t.U64(r.Reached)
 			},
-			mutate("reached 0", func(r *ReplyStable, _ *rand.Rand) { r.Reached = 0 }),
-			mutate("reached far", func(r *ReplyStable, _ *rand.Rand) { r.Reached = 1 << 63 }),
-			mutate("reached end", func(r *ReplyStable, _ *rand.Rand) { r.Reached = ^uint64(0) })),
+			newMutation("reached 0", func(r *ReplyStable, _ *rand.Rand) { r.Reached = 0 }),
+			newMutation("reached far", func(r *ReplyStable, _ *rand.Rand) { r.Reached = 1 << 63 }),
+			newMutation("reached end", func(r *ReplyStable, _ *rand.Rand) { r.Reached = ^uint64(0) })),
 		record(TagPrepared, "prepared record", func() wire { return new(PreparedRecord) }),
 		record(TagCommitted, "committed record", func() wire { return new(CommittedRecord) }),
 		record(TagBody, "body record", func() wire { return new(BodyRecord) }),
@@ -240,8 +240,8 @@ func MessageTypes() []protocols.MessageType {
 	}))
 }
 
-// mutate returns a Mutation that applies change to a shallow copy of the message.
-func mutate[M any, P interface {
+// newMutation returns a Mutation that applies change to a shallow copy of the message.
+func newMutation[M any, P interface {
 	*M
 	protocols.WireMessage
 }](name string, change func(P, *rand.Rand)) protocols.Mutation {

@@ -5,10 +5,11 @@ package pbft
 import "github.com/edgebft/edgebft/protocols"
 
 // tryNewView makes the new primary send NEW-VIEW once the acknowledged VIEW-CHANGEs determine its content. A
-// VIEW-CHANGE counts after quorum-2 = 2f-1 acknowledgements. Together with its sender and the primary they form a
-// quorum, so f+1 correct replicas can vouch for it.
+// VIEW-CHANGE counts after 2f-1 replicas have acknowledged it. Those replicas, its sender and the primary form a
+// quorum, so f+1 correct replicas can vouch for the message.
 func (o *Orderer) tryNewView() {
-	if o.active || o.learner != nil || !o.isPrimary() || o.viewChange.own == nil || o.viewChange.own.View != o.view {
+	if o.active || o.learner != nil || !o.isPrimary() || o.viewChange.ownMessage == nil ||
+		o.viewChange.ownMessage.View != o.view {
 		return
 	}
 	var set []*ViewChange
@@ -25,24 +26,24 @@ func (o *Orderer) tryNewView() {
 				continue
 			}
 		}
-		set = append(set, e.vc)
-		refs = append(refs, ViewChangeRef{k.replica, e.vc.Life, e.digest})
+		set = append(set, e.message)
+		refs = append(refs, ViewChangeRef{k.replica, e.message.Life, e.digest})
 	}
-	d, ok := o.decide(set, o.quorum, o.weak, o.cfg.Window)
-	if !ok || o.points.Hit(&pointLateNewView) {
+	d, ok := o.decide(set, o.quorum, o.weakQuorum, o.cfg.Window)
+	if !ok || o.failpoints.Hit(&pointLateNewView) {
 		return
 	}
-	if k := len(d.chosen); k > 0 && d.chosen[k-1].Seq > o.h+uint64(o.cfg.Window) {
+	if k := len(d.chosenSlots); k > 0 && d.chosenSlots[k-1].Seq > o.lowWatermark+uint64(o.cfg.Window) {
 		// NEW-VIEW is the primary's vote for every chosen slot, and Q must record those votes. The primary therefore
 		// catches up until its window covers them.
 		o.forceStatus()
-		o.armResend()
+		o.armResendTimer()
 		return
 	}
-	nv := &NewView{View: o.view, ViewChanges: refs, Stable: d.stable, StableDigest: d.digest, Chosen: d.chosen}
+	nv := &NewView{View: o.view, ViewChanges: refs, Stable: d.stableSlot, StableDigest: d.stableDigest, Chosen: d.chosenSlots}
 	o.enterView(nv)
 	o.env.Multicast(o.cfg.Replicas, nv)
-	o.prepareChosen()
+	o.prepareChosenSlots()
 	o.replayFuture()
 	o.deliver()
 }
@@ -51,7 +52,8 @@ func (o *Orderer) tryNewView() {
 // is stored per sender, so that a Byzantine primary cannot displace another primary's NEW-VIEW.
 func (o *Orderer) onNewView(from protocols.NodeID, m *NewView) {
 	if m.View < o.view || m.View == o.view && o.active || m.View == 0 || from != o.cfg.Primary(m.View) ||
-		from == o.cfg.Self || o.viewChange.unverified[from] != nil && o.viewChange.unverified[from].View >= m.View {
+		from == o.cfg.Self || o.viewChange.unverifiedNewViews[from] != nil &&
+		o.viewChange.unverifiedNewViews[from].View >= m.View {
 		return
 	}
 	seen := make(map[protocols.NodeID]bool, len(m.ViewChanges))
@@ -64,15 +66,15 @@ func (o *Orderer) onNewView(from protocols.NodeID, m *NewView) {
 	if len(m.ViewChanges) < o.quorum || len(m.Chosen) > o.cfg.Window {
 		return
 	}
-	o.viewChange.unverified[from] = m
+	o.viewChange.unverifiedNewViews[from] = m
 	o.tryAcceptNewViews()
 	o.fetchViewChanges()
 }
 
 // tryAcceptNewViews retries the verification of every stored NEW-VIEW for a view that has not been entered.
 func (o *Orderer) tryAcceptNewViews() {
-	for i := range o.viewChange.unverified {
-		if m := o.viewChange.unverified[i]; m != nil && (m.View > o.view || m.View == o.view && !o.active) {
+	for i := range o.viewChange.unverifiedNewViews {
+		if m := o.viewChange.unverifiedNewViews[i]; m != nil && (m.View > o.view || m.View == o.view && !o.active) {
 			o.tryAcceptNewView(i, m)
 		}
 	}
@@ -80,7 +82,7 @@ func (o *Orderer) tryAcceptNewViews() {
 
 // unverifiedNewView returns the stored NEW-VIEW for a view that has not been accepted yet, or nil.
 func (o *Orderer) unverifiedNewView(view uint64) *NewView {
-	if m := o.viewChange.unverified[o.cfg.Primary(view)]; m != nil && m.View == view {
+	if m := o.viewChange.unverifiedNewViews[o.cfg.Primary(view)]; m != nil && m.View == view {
 		return m
 	}
 	return nil
@@ -94,12 +96,12 @@ func (o *Orderer) tryAcceptNewView(i int, m *NewView) {
 		return
 	}
 	vouchers, sum := 0, o.digestOf(m)
-	for i := range o.peers.status {
-		if c := &o.peers.status[i]; c.Active && c.View == m.View && c.NewView == sum {
+	for i := range o.peers.latestStatus {
+		if c := &o.peers.latestStatus[i]; c.Active && c.View == m.View && c.NewView == sum {
 			vouchers++
 		}
 	}
-	if vouchers < o.weak {
+	if vouchers < o.weakQuorum {
 		if o.learner != nil {
 			return
 		}
@@ -111,13 +113,13 @@ func (o *Orderer) tryAcceptNewView(i int, m *NewView) {
 			}
 			set = append(set, vc)
 		}
-		d, ok := o.decide(set, o.quorum, o.weak, o.cfg.Window)
+		d, ok := o.decide(set, o.quorum, o.weakQuorum, o.cfg.Window)
 		if !ok || !d.equals(m) {
 			o.env.Emit(protocols.Event{
 				Kind: protocols.EventSuspect, View: m.View, Peer: o.cfg.Primary(m.View),
 				Note: "NEW-VIEW does not follow from its VIEW-CHANGEs",
 			})
-			o.viewChange.unverified[i] = nil
+			o.viewChange.unverifiedNewViews[i] = nil
 			if !o.cfg.ExternalTrigger {
 				o.startViewChange(m.View + 1)
 			}
@@ -127,19 +129,19 @@ func (o *Orderer) tryAcceptNewView(i int, m *NewView) {
 	if o.learner != nil && !o.learner.mayVote(o) {
 		return
 	}
-	o.viewChange.unverified[i] = nil
+	o.viewChange.unverifiedNewViews[i] = nil
 	o.enterView(m)
-	o.prepareChosen()
+	o.prepareChosenSlots()
 	o.replayFuture()
 	o.deliver()
 }
 
 func (d decision) equals(m *NewView) bool {
-	if d.stable != m.Stable || d.digest != m.StableDigest || len(d.chosen) != len(m.Chosen) {
+	if d.stableSlot != m.Stable || d.stableDigest != m.StableDigest || len(d.chosenSlots) != len(m.Chosen) {
 		return false
 	}
-	for i := range d.chosen {
-		if d.chosen[i] != m.Chosen[i] {
+	for i := range d.chosenSlots {
+		if d.chosenSlots[i] != m.Chosen[i] {
 			return false
 		}
 	}
@@ -150,13 +152,13 @@ func (d decision) equals(m *NewView) bool {
 // its sender, or as identical copies from f+1 replicas.
 func (o *Orderer) findViewChange(view uint64, ref ViewChangeRef) *ViewChange {
 	k := viewChangeKey{view, ref.Replica}
-	if e, ok := o.viewChange.messages[k]; ok && e.digest == ref.Digest && e.vc.Life == ref.Life {
-		return e.vc
+	if e, ok := o.viewChange.messages[k]; ok && e.digest == ref.Digest && e.message.Life == ref.Life {
+		return e.message
 	}
-	if c := o.viewChange.copies[k]; c != nil && c.votes.Count(ref.Digest) >= o.weak {
+	if c := o.viewChange.fetchedCopies[k]; c != nil && c.votes.Count(ref.Digest) >= o.weakQuorum {
 		for _, e := range c.messages {
-			if e.digest == ref.Digest && e.vc.Life == ref.Life {
-				return e.vc
+			if e.digest == ref.Digest && e.message.Life == ref.Life {
+				return e.message
 			}
 		}
 	}
@@ -178,7 +180,7 @@ func (o *Orderer) fetchViewChanges() {
 
 func (o *Orderer) onFetchViewChange(from protocols.NodeID, m *FetchViewChange) {
 	if e, ok := o.viewChange.messages[viewChangeKey{m.View, m.Replica}]; ok && e.digest == m.Digest {
-		o.resend.budget.Send(from, &ViewChangeCopy{ViewChange: *e.vc}, m.View, uint64(m.Replica))
+		o.resend.budget.Send(from, &ViewChangeCopy{ViewChange: *e.message}, m.View, uint64(m.Replica))
 	}
 }
 
@@ -201,10 +203,10 @@ func (o *Orderer) onViewChangeCopy(from protocols.NodeID, m *ViewChangeCopy) {
 		return
 	}
 	k := viewChangeKey{vc.View, vc.Replica}
-	c := o.viewChange.copies[k]
+	c := o.viewChange.fetchedCopies[k]
 	if c == nil {
 		c = &viewChangeCopies{}
-		o.viewChange.copies[k] = c
+		o.viewChange.fetchedCopies[k] = c
 	}
 	c.votes.Add(int(from), want.Digest)
 	if len(c.messages) == 0 {
@@ -233,13 +235,13 @@ func (o *Orderer) enterView(nv *NewView) {
 func (o *Orderer) adoptView(nv *NewView) {
 	now := o.env.Now()
 	var undelivered []*protocols.Request
-	o.log.each(o.h, func(s *slot) {
-		if s.seq > o.delivered && s.held == nil {
+	o.log.each(o.lowWatermark, func(s *slot) {
+		if s.seq > o.deliveredSlot && s.heldProposal == nil {
 			for i := range s.batch {
 				undelivered = append(undelivered, &s.batch[i])
 			}
 		}
-		delivered := s.seq <= o.delivered
+		delivered := s.seq <= o.deliveredSlot
 		d, batch := s.digest, s.batch
 		if delivered {
 			s.keepBody(d, batch)
@@ -249,30 +251,31 @@ func (o *Orderer) adoptView(nv *NewView) {
 	o.normal.held.count = 0
 	clear(o.normal.inFlight)
 	for _, r := range undelivered {
-		if !o.shell.Done(r.Key()) && o.shell.MayPropose(r) {
+		if !o.executionLayer.Done(r.Key()) && o.executionLayer.MayPropose(r) {
 			o.normal.pending.Add(r, now)
 		}
 	}
-	o.viewChange.lastChosen = nv.Stable
+	o.viewChange.lastChosenSlot = nv.Stable
 	if k := len(nv.Chosen); k > 0 {
-		o.viewChange.lastChosen = nv.Chosen[k-1].Seq
+		o.viewChange.lastChosenSlot = nv.Chosen[k-1].Seq
 	}
-	o.normal.lastAssigned = max(o.viewChange.lastChosen, o.delivered, o.h)
-	o.normal.highestInUse = max(o.viewChange.lastChosen, o.delivered, o.h)
-	o.progress.waiting = false
+	o.normal.lastAssignedSlot = max(o.viewChange.lastChosenSlot, o.deliveredSlot, o.lowWatermark)
+	o.normal.highestSlotInUse = max(o.viewChange.lastChosenSlot, o.deliveredSlot, o.lowWatermark)
+	o.progress.awaitingDelivery = false
 	// The NEW-VIEW's checkpoint does not become stable here. This replica may be its only correct holder, so it keeps
-	// its log until 2f+1 replicas have sent that CHECKPOINT (decision 13).
-	if nv.Stable > o.delivered {
-		o.catchUp.target = CheckpointEntry{nv.Stable, nv.StableDigest}
-		o.shell.Behind(nv.Stable, nv.StableDigest, o.checkpointHolders(nv.Stable, nv.StableDigest))
+	// its log until 2f+1 replicas have sent that CHECKPOINT (see decision 13 in doc.go).
+	if nv.Stable > o.deliveredSlot {
+		o.catchUp.targetCheckpoint = CheckpointEntry{nv.Stable, nv.StableDigest}
+		o.executionLayer.Behind(nv.Stable, nv.StableDigest, o.checkpointHolders(nv.Stable, nv.StableDigest))
 	}
-	o.applyChosen()
-	o.resetResend()
-	o.armResend()
+	o.applyChosenSlots()
+	o.resetResendBackoff()
+	o.armResendTimer()
 }
 
-// applyChosen installs the digests that NEW-VIEW chose as the proposals of their slots, as far as the window reaches.
-func (o *Orderer) applyChosen() {
+// applyChosenSlots installs the digests that NEW-VIEW chose as the proposals of their slots, as far as the window
+// reaches.
+func (o *Orderer) applyChosenSlots() {
 	if o.viewChange.newView == nil || o.viewChange.newView.View != o.voteView || !o.active {
 		return
 	}
@@ -286,10 +289,12 @@ func (o *Orderer) applyChosen() {
 		}
 		s.accepted, s.digest, s.acceptedAt = true, c.Digest, o.env.Now()
 		o.notePrePrepared(s, c.Digest, o.voteView)
-		o.normal.highestInUse = max(o.normal.highestInUse, c.Seq)
+		o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, c.Seq)
 		if batch, ok := s.body(c.Digest); ok {
-			if !o.storage.replaying && c.Seq > o.delivered && len(batch) > 0 && o.points.Hit(&pointRefetchBody) {
-				continue // the batch is fetched, or onResendTimeout finds the local copy
+			if !o.storage.replaying && c.Seq > o.deliveredSlot && len(batch) > 0 &&
+				o.failpoints.Hit(&pointRefetchBody) {
+				// Treat the batch as missing. It is attached when a peer sends it, or at the next resend timeout.
+				continue
 			}
 			o.attachBody(s, batch)
 		}
@@ -302,19 +307,19 @@ func (o *Orderer) attachBody(s *slot, batch []protocols.Request) {
 	s.keepBody(s.digest, batch)
 	o.normal.markInFlight(batch)
 	if len(batch) > 0 {
-		o.shell.Accepted(s.seq, s.digest, batch)
+		o.executionLayer.Accepted(s.seq, s.digest, batch)
 	}
 }
 
-// prepareChosen votes for the slots that NEW-VIEW chose. Backups send PREPARE; the primary's vote is the NEW-VIEW
+// prepareChosenSlots votes for the slots that NEW-VIEW chose. Backups send PREPARE; the primary's vote is the NEW-VIEW
 // itself. A backup votes only once it holds the batch, so that every prepared batch can be fetched from f+1 correct
 // replicas.
-func (o *Orderer) prepareChosen() {
-	if !o.active || o.learner != nil || o.viewChange.lastChosen <= o.h {
+func (o *Orderer) prepareChosenSlots() {
+	if !o.active || o.learner != nil || o.viewChange.lastChosenSlot <= o.lowWatermark {
 		return
 	}
-	o.log.each(o.h, func(s *slot) {
-		if !s.accepted || s.seq > o.viewChange.lastChosen || s.voted || s.votedForOther ||
+	o.log.each(o.lowWatermark, func(s *slot) {
+		if !s.accepted || s.seq > o.viewChange.lastChosenSlot || s.voted || s.votedForOther ||
 			o.viewChange.newView != nil && s.seq <= o.viewChange.newView.Stable {
 			return // slots up to the view's starting checkpoint get no vote, even if they were decided earlier
 		}
@@ -322,16 +327,17 @@ func (o *Orderer) prepareChosen() {
 			o.fetchBatch(s, s.digest)
 			return
 		}
-		o.voteChosen(s)
+		o.voteForChosenSlot(s)
 	})
 }
 
-func (o *Orderer) voteChosen(s *slot) {
+func (o *Orderer) voteForChosenSlot(s *slot) {
 	if o.learner != nil || !o.active {
 		return
 	}
 	o.logBody(s, s.digest, s.batch)
-	o.notePrePrepared(s, s.digest, o.voteView) // applyChosen skips this if a quorum of COMMITs arrived first
+	// Add the digest to the set Q. applyChosenSlots has not done so if a quorum of COMMITs decided the slot first.
+	o.notePrePrepared(s, s.digest, o.voteView)
 	if o.isPrimary() {
 		s.voted = true
 	} else {

@@ -10,14 +10,16 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// normalCase holds the requests and proposals on their way through the three phases. The primary proposes only in slot
-// lastAssigned+1, so it assigns each slot at most once per view, and Submit never queues a request in inFlight.
+// normalCase holds the requests and proposals on their way through the three phases. The primary always proposes in the
+// slot after the last assigned one, so it assigns each slot at most once per view. Submit never queues a request that
+// is already in flight.
 type normalCase struct {
-	pending      *smr.Pending                      // requests waiting to be ordered
-	inFlight     map[protocols.RequestKey]struct{} // requests proposed by this replica or chosen by NEW-VIEW
-	lastAssigned uint64                            // at the primary: the last slot that has a proposal
-	highestInUse uint64                            // highest slot with a proposal or f+1 votes
-	held         heldProposals
+	pending  *smr.Pending                      // requests waiting to be ordered
+	inFlight map[protocols.RequestKey]struct{} // requests proposed by this replica or chosen by NEW-VIEW
+	// lastAssignedSlot is the last slot that has a proposal. The primary proposes in the next one.
+	lastAssignedSlot uint64
+	highestSlotInUse uint64 // highest slot with a proposal or f+1 votes
+	held             heldProposals
 
 	pacer         backoff.Pacer // shrinks batches if the primary's uplink is the bottleneck
 	batchTimer    protocols.TimerID
@@ -39,19 +41,19 @@ func (n *normalCase) markInFlight(batch []protocols.Request) {
 	}
 }
 
-// heldProposals locates the proposals whose requests are not ready yet (slot.held). All of them are in the slots from
-// first to last; that range is empty if first > last.
+// heldProposals counts the proposals that are held back because their requests are not ready. All of them are between
+// firstSlot and lastSlot inclusive; that range is empty if firstSlot > lastSlot.
 type heldProposals struct {
-	count       int
-	first, last uint64
+	count               int
+	firstSlot, lastSlot uint64
 }
 
 func (h *heldProposals) add(seq uint64) {
 	h.count++
-	if h.first > h.last {
-		h.first, h.last = seq, seq
+	if h.firstSlot > h.lastSlot {
+		h.firstSlot, h.lastSlot = seq, seq
 	}
-	h.first, h.last = min(h.first, seq), max(h.last, seq)
+	h.firstSlot, h.lastSlot = min(h.firstSlot, seq), max(h.lastSlot, seq)
 }
 
 // tryPropose proposes pending requests if this replica is the active primary.
@@ -64,16 +66,18 @@ func (o *Orderer) propose(delayExpired bool) {
 		return
 	}
 	for o.normal.pending.Len() > 0 {
-		inFlight := int(o.normal.lastAssigned - min(o.delivered, o.normal.lastAssigned))
-		if inFlight >= o.cfg.Pipeline || !o.inWindow(o.normal.lastAssigned+1) || o.failpointDefersProposal(inFlight) {
+		inFlight := int(o.normal.lastAssignedSlot - min(o.deliveredSlot, o.normal.lastAssignedSlot))
+		if inFlight >= o.cfg.Pipeline || !o.inWindow(o.normal.lastAssignedSlot+1) ||
+			o.failpointDefersProposal(inFlight) {
 			return
 		}
 		delay := o.cfg.BatchDelay
 		if inFlight == 0 {
 			delay = o.cfg.IdleDelay
 		}
-		if !delayExpired && delay > 0 && o.normal.pending.Len() < o.cfg.BatchMax && !o.points.Hit(&pointFlushEarly) {
-			// A running timer may have been set for the longer of the two delays.
+		if !delayExpired && delay > 0 && o.normal.pending.Len() < o.cfg.BatchMax &&
+			!o.failpoints.Hit(&pointFlushEarly) {
+			// A running timer may have been set for the longer of BatchDelay and IdleDelay, so shorten it if necessary.
 			if at := o.env.Now().Add(delay); o.normal.batchTimer == 0 || at < o.normal.batchDeadline {
 				o.cancelTimer(&o.normal.batchTimer)
 				o.normal.batchTimer, o.normal.batchDeadline = o.env.SetTimer(delay, timerBatch, 0), at
@@ -89,7 +93,7 @@ func (o *Orderer) propose(delayExpired bool) {
 			maxBytes = min(maxBytes, backoff.FirstBatch)
 		}
 		maxRequests := min(o.normal.pending.Len(), o.cfg.BatchMax)
-		if maxRequests > 1 && o.points.Hit(&pointSplitBatch) {
+		if maxRequests > 1 && o.failpoints.Hit(&pointSplitBatch) {
 			maxRequests /= 2
 		}
 		batch := make([]protocols.Request, 0, maxRequests)
@@ -99,7 +103,7 @@ func (o *Orderer) propose(delayExpired bool) {
 				break
 			}
 			o.normal.pending.Remove(r.Key())
-			if o.shell.Done(r.Key()) || !o.shell.MayPropose(r) {
+			if o.executionLayer.Done(r.Key()) || !o.executionLayer.MayPropose(r) {
 				continue
 			}
 			o.normal.inFlight[r.Key()] = struct{}{}
@@ -116,8 +120,8 @@ func (o *Orderer) propose(delayExpired bool) {
 
 // sendPrePrepare proposes a batch for the next slot.
 func (o *Orderer) sendPrePrepare(batch []protocols.Request) {
-	o.normal.lastAssigned++
-	pp := &PrePrepare{View: o.view, Seq: o.normal.lastAssigned, Digest: o.BatchDigest(batch), Requests: batch}
+	o.normal.lastAssignedSlot++
+	pp := &PrePrepare{View: o.view, Seq: o.normal.lastAssignedSlot, Digest: o.BatchDigest(batch), Requests: batch}
 	s := o.log.at(pp.Seq)
 	o.accept(s, pp.Digest, batch)
 	s.voted = true
@@ -130,11 +134,11 @@ func (o *Orderer) sendPrePrepare(batch []protocols.Request) {
 // failpointDefersProposal reports whether a failpoint makes the primary postpone its proposal. The primary retries when
 // a batch in flight is delivered or the next checkpoint becomes stable.
 func (o *Orderer) failpointDefersProposal(inFlight int) bool {
-	if o.points == nil {
+	if o.failpoints == nil {
 		return false
 	}
-	return inFlight > 0 && o.points.Hit(&pointNarrowPipeline) ||
-		o.normal.lastAssigned >= o.h+uint64(o.cfg.Interval) && o.points.Hit(&pointSmallWindow)
+	return inFlight > 0 && o.failpoints.Hit(&pointNarrowPipeline) ||
+		o.normal.lastAssignedSlot >= o.lowWatermark+uint64(o.cfg.Interval) && o.failpoints.Hit(&pointSmallWindow)
 }
 
 // nextRequest returns the oldest pending request, or nil. After two consecutive views without progress, it returns only
@@ -152,19 +156,19 @@ func (o *Orderer) nextRequest() *protocols.Request {
 // accept makes d the slot's proposal in the current view.
 func (o *Orderer) accept(s *slot, d protocols.Digest, batch []protocols.Request) {
 	s.accepted, s.digest, s.batch, s.hasBody = true, d, batch, true
-	s.held = nil
+	s.heldProposal = nil
 	s.acceptedAt, s.latencyValid = o.env.Now(), s.prepares.Len() == 0 && s.commits.Len() == 0
 	if len(batch) > 0 {
-		o.progress.meter.NoteRequest(len(batch[0].Op))
+		o.progress.rttMeter.NoteRequest(len(batch[0].Op))
 	}
 	s.keepBody(d, batch)
 	o.notePrePrepared(s, d, o.voteView)
-	o.normal.highestInUse = max(o.normal.highestInUse, s.seq)
-	o.shell.Accepted(s.seq, d, batch)
+	o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, s.seq)
+	o.executionLayer.Accepted(s.seq, d, batch)
 }
 
-// notePrePrepared adds d to Q. Digests beyond the first minQPerSlot are kept only while the slot needs no more memory
-// than that many full batches, so that Byzantine primaries cannot exhaust memory.
+// notePrePrepared adds d to the set Q of pre-prepared digests. A slot keeps more than minQPerSlot digests only while
+// its batches need no more memory than minQPerSlot full batches. Byzantine primaries thus cannot exhaust memory.
 func (o *Orderer) notePrePrepared(s *slot, d protocols.Digest, view uint64) {
 	s.addToQ(d, view, qCapacity(o.cfg.Window), minQPerSlot*o.cfg.BatchBytes)
 }
@@ -178,7 +182,7 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 		return
 	}
 	if m.View != o.voteView || from != o.cfg.Primary(m.View) || from == o.cfg.Self ||
-		!o.inWindow(m.Seq) || m.Seq <= o.viewChange.lastChosen || !o.withinBatchLimits(m.Requests) {
+		!o.inWindow(m.Seq) || m.Seq <= o.viewChange.lastChosenSlot || !o.withinBatchLimits(m.Requests) {
 		return
 	}
 	s := o.log.at(m.Seq)
@@ -186,15 +190,15 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 		// This replica has left the view and no longer votes, but it still counts COMMITs. Keeping the batch saves a
 		// fetch.
 		if len(s.bodies) == 0 && o.BatchDigest(m.Requests) == m.Digest {
-			s.keepDecided(m.Digest, m.Requests)
+			s.keepDecidedBody(m.Digest, m.Requests)
 			o.advance(s)
 		}
 		return
 	}
-	if s.accepted || s.held != nil {
+	if s.accepted || s.heldProposal != nil {
 		first := s.digest
-		if s.held != nil {
-			first = s.held.Digest
+		if s.heldProposal != nil {
+			first = s.heldProposal.Digest
 		}
 		if first != m.Digest {
 			o.env.Emit(protocols.Event{
@@ -209,33 +213,33 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 		})
 		return
 	}
-	s.held = m
+	s.heldProposal = m
 	s.acceptedAt = o.env.Now()
-	o.normal.highestInUse = max(o.normal.highestInUse, m.Seq)
-	s.heldInvalidAuth.Clear()
+	o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, m.Seq)
+	s.invalidAuthIndexes.Clear()
 	for i := range m.Requests {
 		if !v.OK(i) {
-			s.heldInvalidAuth.Add(i)
+			s.invalidAuthIndexes.Add(i)
 		}
 	}
 	o.normal.held.add(m.Seq)
-	o.tryAcceptHeld(s)
+	o.tryAcceptHeldProposal(s)
 	o.watchProgress()
-	o.armResend()
+	o.armResendTimer()
 }
 
-// tryAcceptHeld accepts a held proposal if its requests are now ready, or if f+1 PREPAREs show that a correct replica
-// found them ready. A replica that has left the view accepts nothing, because the VIEW-CHANGE that it has already sent
-// would not report the vote.
-func (o *Orderer) tryAcceptHeld(s *slot) {
-	m := s.held
+// tryAcceptHeldProposal accepts a held proposal if its requests are now ready, or if f+1 PREPAREs show that a correct
+// replica found them ready. A replica that has left the view accepts nothing, because the VIEW-CHANGE that it has
+// already sent would not report the vote.
+func (o *Orderer) tryAcceptHeldProposal(s *slot) {
+	m := s.heldProposal
 	if m == nil || !o.active && o.learner == nil {
 		return
 	}
-	if o.cfg.StrictReady || s.prepares.Count(m.Digest) < o.weak {
+	if o.cfg.StrictReady || s.prepares.Count(m.Digest) < o.weakQuorum {
 		for n := range m.Requests {
-			if i := (s.lastUnready + n) % len(m.Requests); !o.shell.Ready(&m.Requests[i], !s.heldInvalidAuth.Has(i)) {
-				s.lastUnready = i
+			if i := (s.lastUnreadyIndex + n) % len(m.Requests); !o.executionLayer.Ready(&m.Requests[i], !s.invalidAuthIndexes.Has(i)) {
+				s.lastUnreadyIndex = i
 				return
 			}
 		}
@@ -255,15 +259,15 @@ func (o *Orderer) Recheck() {
 	if o.normal.held.count == 0 {
 		return
 	}
-	first, last := max(o.normal.held.first, o.h+1), min(o.normal.held.last, o.h+o.log.window)
+	first, last := max(o.normal.held.firstSlot, o.lowWatermark+1), min(o.normal.held.lastSlot, o.lowWatermark+o.log.window)
 	for seq, start := first, first; seq >= start && seq <= last; seq++ {
 		s := o.log.peek(seq)
 		if s != nil {
-			o.tryAcceptHeld(s)
+			o.tryAcceptHeldProposal(s)
 		}
-		if seq == first && (s == nil || s.held == nil) {
+		if seq == first && (s == nil || s.heldProposal == nil) {
 			first++
-			o.normal.held.first = first
+			o.normal.held.firstSlot = first
 		}
 	}
 }
@@ -287,18 +291,18 @@ func (o *Orderer) onPrepare(from protocols.NodeID, m *Prepare) {
 	s := o.log.at(m.Seq)
 	s.prepares.Add(int(from), m.Digest)
 	o.noteSlotInUse(s)
-	if s.held != nil {
-		o.tryAcceptHeld(s)
+	if s.heldProposal != nil {
+		o.tryAcceptHeldProposal(s)
 	}
 	o.advance(s)
-	o.armResend()
+	o.armResendTimer()
 }
 
 // noteSlotInUse marks a slot as in use once f+1 replicas have voted in it. The threshold keeps Byzantine replicas from
 // making this replica wait for a slot that was never proposed.
 func (o *Orderer) noteSlotInUse(s *slot) {
-	if s.prepares.Len() >= o.weak || s.commits.Len() >= o.weak {
-		o.normal.highestInUse = max(o.normal.highestInUse, s.seq)
+	if s.prepares.Len() >= o.weakQuorum || s.commits.Len() >= o.weakQuorum {
+		o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, s.seq)
 	}
 }
 
@@ -315,7 +319,7 @@ func (o *Orderer) onCommit(from protocols.NodeID, m *Commit) {
 	s.commits.Add(int(from), m.Digest)
 	o.noteSlotInUse(s)
 	o.advance(s)
-	o.armResend()
+	o.armResendTimer()
 }
 
 // advance moves a slot through its phases. The slot is prepared with the proposal and 2f matching PREPAREs, and
@@ -338,11 +342,11 @@ func (o *Orderer) advance(s *slot) {
 	if !s.accepted || s.digest != d || !s.hasBody {
 		// A quorum committed a batch that this replica has not accepted.
 		batch, ok := s.body(d)
-		if !ok && s.held != nil && s.held.Digest == d {
-			batch, ok = s.held.Requests, true
+		if !ok && s.heldProposal != nil && s.heldProposal.Digest == d {
+			batch, ok = s.heldProposal.Requests, true
 		}
 		if !ok { // the proposal is probably in transit; otherwise onResendTimeout fetches it
-			o.armResend()
+			o.armResendTimer()
 			return
 		}
 		if s.accepted && s.digest != d && s.hasBody {
@@ -350,8 +354,8 @@ func (o *Orderer) advance(s *slot) {
 		}
 		s.batch, s.hasBody = batch, true
 		if !s.accepted {
-			if s.held != nil {
-				s.held = nil
+			if s.heldProposal != nil {
+				s.heldProposal = nil
 				o.normal.held.count--
 			}
 			s.accepted, s.digest = true, d
@@ -363,7 +367,7 @@ func (o *Orderer) advance(s *slot) {
 		s.votedForOther = s.votedForOther || s.voted
 		s.digest, s.voted = d, false
 	}
-	s.isDecided, s.decided, s.decidedView = true, d, o.voteView
+	s.isDecided, s.decidedDigest, s.decidedView = true, d, o.voteView
 	s.keepBody(d, s.batch)
 	o.logBody(s, d, s.batch)
 	if o.cfg.Log {
@@ -375,7 +379,7 @@ func (o *Orderer) advance(s *slot) {
 // markPrepared adds the slot's proposal to P, logs that, and counts this replica's COMMIT.
 func (o *Orderer) markPrepared(s *slot) {
 	s.prepared = true
-	s.hasP, s.p = true, Entry{Seq: s.seq, Digest: s.digest, View: o.voteView}
+	s.hasPreparedEntry, s.preparedEntry = true, Entry{Seq: s.seq, Digest: s.digest, View: o.voteView}
 	o.logRecord(&PreparedRecord{View: o.voteView, Seq: s.seq, Digest: s.digest})
 	s.commits.Add(int(o.cfg.Self), s.digest)
 }
@@ -385,7 +389,7 @@ func (o *Orderer) markPrepared(s *slot) {
 // 2f+1 COMMITs in this view show that f+1 correct replicas prepared the proposal.
 func (o *Orderer) voteLate(s *slot) {
 	if !o.active || !s.committed || s.prepared || s.votedForOther || s.decidedView != o.voteView ||
-		s.digest != s.decided {
+		s.digest != s.decidedDigest {
 		return
 	}
 	// A view orders nothing up to its starting checkpoint.
@@ -411,7 +415,7 @@ func (o *Orderer) requeue(batch []protocols.Request) {
 	for i := range batch {
 		r := &batch[i]
 		delete(o.normal.inFlight, r.Key())
-		if !o.shell.Done(r.Key()) && o.shell.MayPropose(r) {
+		if !o.executionLayer.Done(r.Key()) && o.executionLayer.MayPropose(r) {
 			o.normal.pending.Add(r, o.env.Now())
 		}
 	}
@@ -421,11 +425,11 @@ func (o *Orderer) requeue(batch []protocols.Request) {
 func (o *Orderer) deliver() {
 	progress, waited := false, time.Duration(0)
 	for {
-		s := o.log.peek(o.delivered + 1)
-		if s == nil || !s.committed || !o.inWindow(o.delivered+1) || o.catchUp.awaitingState {
+		s := o.log.peek(o.deliveredSlot + 1)
+		if s == nil || !s.committed || !o.inWindow(o.deliveredSlot+1) || o.catchUp.awaitingState {
 			break
 		}
-		o.delivered++
+		o.deliveredSlot++
 		o.measureLatency(s)
 		o.env.Emit(protocols.Event{Kind: protocols.EventCommitted, View: o.voteView, Seq: s.seq, Digest: s.digest})
 		for i := range s.batch {
@@ -434,34 +438,35 @@ func (o *Orderer) deliver() {
 			delete(o.normal.inFlight, k)
 			// Requests that were already executed do not count as progress; otherwise a primary could stay in charge by
 			// replaying them.
-			if !o.shell.Done(k) {
+			if !o.executionLayer.Done(k) {
 				if !progress {
 					progress, waited = true, o.timeWaitedFor(s)
 				}
 				o.progress.fairness.Served(o.env.Now(), k.Client, len(s.batch[i].Op))
 			}
 		}
-		if len(s.batch) == 0 && o.normal.pending.Awaited() == 0 { // this null request delayed no client
+		if len(s.batch) == 0 && o.normal.pending.Awaited() == 0 {
+			// A null request restarts the progress timeout only if no signed request is waiting.
 			o.progress.waitingSince = o.env.Now()
 		}
 		o.resend.budget.Ordered(s.batch...)
-		o.shell.Deliver(s.seq, o.voteView, s.digest, s.batch)
+		o.executionLayer.Deliver(s.seq, o.voteView, s.digest, s.batch)
 		if s.seq%uint64(o.cfg.Interval) == 0 {
-			o.shell.CheckpointDue(s.seq)
+			o.executionLayer.CheckpointDue(s.seq)
 		}
 	}
 	if progress {
 		o.noteProgress(waited)
 	}
-	o.normal.lastAssigned = max(o.normal.lastAssigned, o.delivered)
+	o.normal.lastAssignedSlot = max(o.normal.lastAssignedSlot, o.deliveredSlot)
 	o.tryPropose()
 	o.watchProgress()
 }
 
-// pruneDone removes the requests that no longer need ordering from the queue.
-func (o *Orderer) pruneDone() {
+// pruneDoneRequests removes the requests that no longer need ordering from the queue.
+func (o *Orderer) pruneDoneRequests() {
 	o.normal.pending.Each(func(r *protocols.Request) bool {
-		if o.shell.Done(r.Key()) {
+		if o.executionLayer.Done(r.Key()) {
 			o.normal.pending.Remove(r.Key())
 		}
 		return true

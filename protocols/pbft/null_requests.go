@@ -9,14 +9,14 @@ package pbft
 func (o *Orderer) proposeNullRequests(m *Status, l *peerDiskLoss) {
 	if m.Life == 0 || m.Life != l.incarnation || m.Active || m.View != o.view ||
 		!o.active || o.storage.replaying || o.learner != nil || !o.isPrimary() || o.normal.pending.Len() > 0 ||
-		o.normal.lastAssigned != o.delivered {
+		o.normal.lastAssignedSlot != o.deliveredSlot {
 		return
 	}
 	if l.lastNullSlot == 0 {
-		l.lastNullSlot = o.delivered + maxNullWindows*uint64(o.cfg.Window)
+		l.lastNullSlot = o.deliveredSlot + maxNullWindows*uint64(o.cfg.Window)
 	}
 	for range o.cfg.Pipeline {
-		if o.normal.lastAssigned >= l.lastNullSlot || !o.inWindow(o.normal.lastAssigned+1) {
+		if o.normal.lastAssignedSlot >= l.lastNullSlot || !o.inWindow(o.normal.lastAssignedSlot+1) {
 			return
 		}
 		o.sendPrePrepare(nil)

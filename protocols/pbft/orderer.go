@@ -62,12 +62,13 @@ const (
 // Orderer runs PBFT's agreement on the order of request batches. It has no application: an [smr.Shell] executes the
 // batches, replies to clients and transfers state.
 type Orderer struct {
-	cfg    OrdererConfig
-	shell  smr.Shell
-	env    protocols.Env
-	points *protocols.Points
-	quorum int // size of a quorum certificate: 2f+1 if n = 3f+1
-	weak   int // size of a weak certificate: f+1
+	cfg OrdererConfig
+	// executionLayer is the shell that contains this orderer. It executes batches, replies and transfers state.
+	executionLayer smr.Shell
+	env            protocols.Env
+	failpoints     *protocols.Points
+	quorum         int // size of a quorum certificate: 2f+1 if n = 3f+1
+	weakQuorum     int // size of a weak certificate: f+1
 	// decide is the view change's decision procedure. It is a field so that injected bugs can replace it.
 	decide    func(s []*ViewChange, quorum, weak, window int) (decision, bool)
 	digestBuf []byte // reused by BatchDigest
@@ -78,13 +79,13 @@ type Orderer struct {
 	active   bool
 	voteView uint64
 
-	h         uint64           // low watermark: the slot of the last stable checkpoint
-	hDigest   protocols.Digest // state digest at h
-	log       slotLog
-	delivered uint64 // last slot passed to the shell or covered by a fetched state
+	lowWatermark  uint64           // low watermark: the slot of the last stable checkpoint
+	stableDigest  protocols.Digest // state digest at h
+	log           slotLog
+	deliveredSlot uint64 // last slot passed to the shell or covered by a fetched state
 
 	normal      normalCase
-	future      futureBuffer
+	futureViews futureViewBuffer
 	checkpoints checkpointState
 	viewChange  viewChangeState
 	catchUp     catchUpState
@@ -93,8 +94,9 @@ type Orderer struct {
 	peers       peerState
 	storage     storageState
 
-	diskLoss LearnerRecord // this replica's last disk loss; Life is 0 if there was none
-	learner  *learner      // non-nil while a disk loss keeps this replica from voting
+	// diskLoss describes this replica's last disk loss. Its field Life is 0 if the disk was never lost.
+	diskLoss LearnerRecord
+	learner  *learner // non-nil while a disk loss keeps this replica from voting
 }
 
 // NewOrderer returns an orderer. It panics if the configuration is invalid, which the bounds on [Options] rule out for
@@ -110,12 +112,12 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 	return &Orderer{
 		cfg:         cfg,
 		quorum:      protocols.Quorum(cfg.N, cfg.F),
-		weak:        protocols.WeakQuorum(cfg.F),
+		weakQuorum:  protocols.WeakQuorum(cfg.F),
 		decide:      decide,
 		active:      true,
 		log:         newSlotLog(cfg.Window),
 		normal:      newNormalCase(cfg.PendingMax, cfg.PendingPerClient),
-		future:      newFutureBuffer(cfg.N),
+		futureViews: newFutureBuffer(cfg.N),
 		checkpoints: newCheckpointState(cfg.N),
 		viewChange:  newViewChangeState(cfg.N),
 		progress:    progressMonitor{timeouts: backoff.Timeout{Base: cfg.Timeout, Max: cfg.MaxTimeout}},
@@ -126,17 +128,17 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 
 // Begin implements smr.Orderer. The initial state counts as fetched until the replayed log shows that it is stable.
 func (o *Orderer) Begin(shell smr.Shell, slot uint64, digest protocols.Digest) {
-	o.shell = shell
-	o.delivered, o.normal.lastAssigned, o.normal.highestInUse, o.storage.snapshotSlot = slot, slot, slot, slot
+	o.executionLayer = shell
+	o.deliveredSlot, o.normal.lastAssignedSlot, o.normal.highestSlotInUse, o.storage.snapshotSlot = slot, slot, slot, slot
 	if slot > 0 {
-		o.catchUp.fetched = CheckpointEntry{slot, digest}
-		o.checkpoints.own = append(o.checkpoints.own, o.catchUp.fetched)
+		o.catchUp.fetchedCheckpoint = CheckpointEntry{slot, digest}
+		o.checkpoints.ownEntries = append(o.checkpoints.ownEntries, o.catchUp.fetchedCheckpoint)
 	}
 }
 
 // EachPending calls f for every request that waits to be delivered.
 func (o *Orderer) EachPending(f func(*protocols.Request)) {
-	o.log.each(o.delivered, func(s *slot) {
+	o.log.each(o.deliveredSlot, func(s *slot) {
 		for i := range s.batch {
 			f(&s.batch[i])
 		}
@@ -149,12 +151,13 @@ func (o *Orderer) EachPending(f func(*protocols.Request)) {
 
 // Start implements protocols.Node.
 func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
-	o.env, o.points = env, protocols.PointsOf(env)
+	o.env, o.failpoints = env, protocols.PointsOf(env)
 	o.resend.budget = budget.New(env, o.cfg.N, o.cfg.Resend)
-	o.progress.meter = probe.NewMeter(env, probe.MeterConfig{
+	o.progress.rttMeter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: o.cfg.Replicas, F: o.cfg.F,
 		Min: o.cfg.Resend / resendRoundTrips, Max: o.cfg.MaxTimeout - o.cfg.Timeout,
-		Symmetric: o.cfg.ExternalTrigger, // the shell disseminates the requests
+		// With an external trigger, as in RBFT, all replicas disseminate requests, not only the primary.
+		Symmetric: o.cfg.ExternalTrigger,
 	})
 	o.recover(boot)
 	if boot.Kind != protocols.Fresh {
@@ -162,7 +165,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 		o.forceStatus()
 		o.sendStatus()
 	}
-	o.armResend()
+	o.armResendTimer()
 }
 
 // View implements smr.Orderer.
@@ -190,28 +193,28 @@ func (o *Orderer) Submit(r *protocols.Request) {
 	if _, ok := o.normal.inFlight[r.Key()]; ok {
 		return
 	}
-	o.progress.meter.NoteRequest(len(r.Op))
+	o.progress.rttMeter.NoteRequest(len(r.Op))
 	// After an idle period, the round-trip estimate may be outdated.
-	if o.progress.meter.Trip() > 0 && o.resend.timer == 0 && !o.isPrimary() {
-		o.progress.meter.Measure()
+	if o.progress.rttMeter.Trip() > 0 && o.resend.timer == 0 && !o.isPrimary() {
+		o.progress.rttMeter.Measure()
 	}
 	o.normal.pending.Add(r, o.env.Now())
 	o.tryPropose()
 	o.watchProgress()
-	o.armResend()
+	o.armResendTimer()
 }
 
 // Receive implements protocols.Node.
 func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
-	if _, ok := m.(*rejoined); ok {
-		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.h, Note: protocols.NoteRecovered})
+	if _, ok := m.(*rejoinedNotice); ok {
+		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.lowWatermark, Note: protocols.NoteRecovered})
 		return
 	}
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if n.Kind == protocols.Lost && n.Peer.IsReplica() {
 			// A message was lost. In an idle cluster, no later message would reveal the gap.
 			o.forceStatus()
-			o.armResend()
+			o.armResendTimer()
 		}
 		return
 	}
@@ -257,7 +260,7 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerProgress:
 		o.progress.timer = 0
-		o.onProgressTimeout(t.Arg == halvedTimeout)
+		o.onProgressTimeout(t.Arg == timerArgHalved)
 	case timerNewView:
 		if t.Arg == o.view && !o.active {
 			o.onNewViewTimeout()
@@ -274,7 +277,9 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 }
 
 // inWindow reports whether seq is between the watermarks: h < seq <= h+L.
-func (o *Orderer) inWindow(seq uint64) bool { return seq > o.h && seq <= o.h+uint64(o.cfg.Window) }
+func (o *Orderer) inWindow(seq uint64) bool {
+	return seq > o.lowWatermark && seq <= o.lowWatermark+uint64(o.cfg.Window)
+}
 
 func (o *Orderer) peekInWindow(seq uint64) *slot {
 	if !o.inWindow(seq) {

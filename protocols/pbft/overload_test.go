@@ -50,7 +50,8 @@ func TestOverloadCausesNoRetransmissionOrViewChange(t *testing.T) {
 	require.Empty(t, log.Of(protocols.EventViewChange))
 }
 
-// Clients of an older release send no probes. Their retransmissions wait longer than fairness allows.
+// Clients of an older release send no probes and retransmit instead. Their requests then stay queued for longer than
+// the limit that the option "fairness" sets.
 func TestQueuedRetransmissionsCauseNoRelayOrViewChange(t *testing.T) {
 	var log cluster.Events
 	bodies := 0

@@ -12,15 +12,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// signedOps is an application whose every operation carries a signature.
-type signedOps struct{ protocols.Application }
+// signedOpsApp is an application whose every operation carries a signature.
+type signedOpsApp struct{ protocols.Application }
 
-func (signedOps) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+func (signedOpsApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	return append(dst, protocols.SigCheck{Message: op})
 }
 
-func withSignedOps(s *script) *script {
-	s.app = func() protocols.Application { return signedOps{micro.New(micro.Config{ReplyBytes: 8})} }
+func withSignedOps(s *scriptedCluster) *scriptedCluster {
+	s.newApp = func() protocols.Application { return signedOpsApp{micro.New(micro.Config{ReplyBytes: 8})} }
 	for _, a := range s.replicas {
 		a.start(protocols.Fresh)
 	}
@@ -36,16 +36,16 @@ func TestRetransmissionBeforeExecution(t *testing.T) {
 		s.submit(r, 0)
 		s.run()
 		for _, a := range s.replicas {
-			require.Len(t, a.slots, 1)
+			require.Len(t, a.decidedDigests, 1)
 			require.Empty(t, a.executed)
 		}
-		s.submit(signed(r), replica)
+		s.submit(withSignature(r), replica)
 		s.run()
 		s.completeChecks(0, 1, 2, 3)
 		s.advance(30 * time.Second)
 		for _, a := range s.replicas {
 			require.Len(t, a.executed, 1)
-			require.Len(t, a.slots, 1, "ordered twice")
+			require.Len(t, a.decidedDigests, 1, "ordered twice")
 			require.Empty(t, a.viewChangeTimes, "replica %d suspects a correct primary", a.id)
 		}
 	}
@@ -63,7 +63,7 @@ func TestRetransmissionDuringReplay(t *testing.T) {
 	s.crash(2)
 	s.restart(protocols.Recovered, 2)
 	require.NotEmpty(t, s.replicas[2].pendingChecks)
-	s.submit(signed(r), 2)
+	s.submit(withSignature(r), 2)
 	s.completeChecks(2)
 	s.advance(30 * time.Second)
 	require.Len(t, s.replicas[2].executed, 1)
@@ -75,11 +75,11 @@ func TestRetransmissionDuringReplay(t *testing.T) {
 // A replica stops waiting for a pending request once a later request of the same client has been executed.
 func TestSupersededRequestIsDropped(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	s.drop = func(p packet) bool { _, ok := p.m.(*protocols.Request); return ok } // drop relayed requests
-	s.submit(signed(request(1, 1, 4)), 2, 3)
+	s.drop = func(p packet) bool { _, ok := p.msg.(*protocols.Request); return ok } // drop relayed requests
+	s.submit(withSignature(request(1, 1, 4)), 2, 3)
 	s.run()
 	s.drop = nil
-	s.submit(signed(request(1, 2, 4)), 0)
+	s.submit(withSignature(request(1, 2, 4)), 0)
 	s.advance(30 * time.Second)
 	require.Zero(t, s.orderer(2).normal.pending.Len())
 	for _, a := range s.replicas {
@@ -101,17 +101,17 @@ func TestInvalidMACAtPrimaryCausesNoViewChange(t *testing.T) {
 		require.Len(t, a.executed, 5)
 	}
 	// The unsigned request stays queued, but causes no traffic.
-	s.out.Reset()
+	s.transcript.Reset()
 	s.advance(10 * time.Second)
-	require.Empty(t, s.out.String())
+	require.Empty(t, s.transcript.String())
 
 	// The last request, now signed and sent to only one backup, reaches the primary.
-	s.submit(signed(request(1, 5, 4)), 3)
+	s.submit(withSignature(request(1, 5, 4)), 3)
 	s.advance(100 * time.Millisecond)
 	require.Len(t, s.replicas[0].executed, 6)
 	// A primary that does not propose a signed request is replaced after the timeout.
 	s.drop = func(p packet) bool { return p.to == 0 }
-	s.submit(signed(request(1, 6, 4)), 1, 2, 3)
+	s.submit(withSignature(request(1, 6, 4)), 1, 2, 3)
 	s.advance(5 * time.Second)
 	for _, id := range []protocols.NodeID{1, 2, 3} {
 		require.Len(t, s.replicas[id].executed, 7)
@@ -123,10 +123,10 @@ func TestInvalidMACAtPrimaryCausesNoViewChange(t *testing.T) {
 func TestFairnessDeadlineRestartsInNewView(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
 	s.drop = func(p packet) bool {
-		r, ok := p.m.(*protocols.Request)
+		r, ok := p.msg.(*protocols.Request)
 		return ok && r.Client == protocols.FirstClient+1
 	}
-	s.submit(signed(request(1, 1, 4)), 2, 3) // the relayed copies are dropped
+	s.submit(withSignature(request(1, 1, 4)), 2, 3) // the relayed copies are dropped
 	load := func(seconds int) {
 		for range 4 * seconds {
 			s.submit(request(2, uint64(s.now)+1, 4), s.orderer(2).Primary())
@@ -139,7 +139,7 @@ func TestFairnessDeadlineRestartsInNewView(t *testing.T) {
 	require.Equal(t, uint64(1), s.orderer(2).view)
 	load(5)
 	require.Equal(t, uint64(1), s.orderer(2).view, "the new primary also gets 8 timeouts")
-	s.submit(signed(request(1, 1, 4)), 1)
+	s.submit(withSignature(request(1, 1, 4)), 1)
 	s.advance(time.Second)
 	require.Contains(t, s.replicas[2].executed, protocols.RequestKey{Client: protocols.FirstClient + 1, Timestamp: 1})
 }

@@ -11,42 +11,43 @@ import (
 )
 
 // progressMonitor measures the pace of ordering and decides when to suspect the primary. Safety depends on none of its
-// fields. waiting is true only while the replica is active and has no external trigger.
+// fields. It awaits a delivery only while the replica is active, and never with OrdererConfig.ExternalTrigger.
 type progressMonitor struct {
 	timeouts backoff.Timeout // adaptive timeout for suspecting the primary
 	fairness probe.Progress  // distinguishes a censored request from a long queue
-	meter    probe.Meter     // measures the round trip to a quorum
+	rttMeter probe.Meter     // measures the round trip to a quorum
 	timer    protocols.TimerID
 
-	waiting        bool           // a request or proposal is outstanding
-	waitingSince   protocols.Time // start of the current timeout
-	lastDeliveryAt protocols.Time // when a new request was last delivered
-	latency        time.Duration  // moving average of the time from accepting a proposal to delivering it
-	minLatency     time.Duration  // lowest recent latency of a slot
+	awaitingDelivery bool           // a request or proposal is outstanding
+	waitingSince     protocols.Time // start of the current timeout
+	lastDeliveryAt   protocols.Time // when a new request was last delivered
+	latency          time.Duration  // moving average of the time from accepting a proposal to delivering it
+	minLatency       time.Duration  // lowest recent latency of a slot
 }
 
 // Lower bounds of the resend period and of the progress timeout, in measured round trips.
 const resendRoundTrips, timeoutRoundTrips = 2, 8
 
-// halvedTimeout is the argument of a progress timer that a failpoint set to half the timeout.
-const halvedTimeout = 1
+// timerArgHalved is the argument of a progress timer that a failpoint set to half the timeout.
+const timerArgHalved = 1
 
 // ProgressTimeout returns how long this replica currently waits for progress before it suspects the primary.
 func (o *Orderer) ProgressTimeout() time.Duration {
-	return o.progress.timeouts.AtLeast(timeoutRoundTrips * o.progress.meter.Trip())
+	return o.progress.timeouts.AtLeast(timeoutRoundTrips * o.progress.rttMeter.Trip())
 }
 
 // RoundTrip returns the measured time to send a request to all replicas and to get the answers of a quorum. It is 0 if
 // that is at most half of OrdererConfig.Resend.
-func (o *Orderer) RoundTrip() time.Duration { return o.progress.meter.Trip() }
+func (o *Orderer) RoundTrip() time.Duration { return o.progress.rttMeter.Trip() }
 
 // onEcho handles ECHO, and restarts the timers if they were set for a slower network.
 func (o *Orderer) onEcho(from protocols.NodeID, m *probe.Echo) {
-	if !o.progress.meter.OnEcho(from, m) {
+	if !o.progress.rttMeter.OnEcho(from, m) {
 		return
 	}
-	o.resetResend()
-	if o.progress.timer != 0 { // fire now; onProgressTimeout rearms the timer for the remaining time
+	o.resetResendBackoff()
+	if o.progress.timer != 0 {
+		// Fire the progress timer now. onProgressTimeout rearms it for the rest of the shorter timeout.
 		o.cancelTimer(&o.progress.timer)
 		o.progress.timer = o.env.SetTimer(0, timerProgress, 0)
 	}
@@ -60,41 +61,41 @@ func (o *Orderer) onEcho(from protocols.NodeID, m *probe.Echo) {
 // too, because it must leave the view if the backups have left it or reject its proposals.
 func (o *Orderer) watchProgress() {
 	waits := o.active && o.learner == nil && !o.catchUp.awaitingState && !o.cfg.ExternalTrigger &&
-		(o.normal.pending.Awaited() > 0 || o.highestProposed() > o.delivered)
+		(o.normal.pending.Awaited() > 0 || o.highestProposedSlot() > o.deliveredSlot)
 	if !waits {
-		o.progress.waiting = false
+		o.progress.awaitingDelivery = false
 		return
 	}
-	if !o.progress.waiting {
-		o.progress.waiting = true
+	if !o.progress.awaitingDelivery {
+		o.progress.awaitingDelivery = true
 		o.progress.waitingSince = o.env.Now()
 	}
 	if o.progress.timer == 0 {
 		wait, arg := o.ProgressTimeout(), uint64(0)
 		// The failpoint does not apply after a failed view, because liveness depends on the backoff.
-		if o.progress.timeouts.Failures() == 0 && o.points.Hit(&pointSuspectEarly) {
-			wait, arg = wait/2, halvedTimeout
+		if o.progress.timeouts.Failures() == 0 && o.failpoints.Hit(&pointSuspectEarly) {
+			wait, arg = wait/2, timerArgHalved
 		}
 		o.progress.timer = o.env.SetTimer(wait, timerProgress, arg)
 	}
 }
 
-// highestProposed returns the highest undelivered slot that has a proposal here, or else the last delivered slot.
-func (o *Orderer) highestProposed() uint64 {
-	for seq := o.normal.highestInUse; seq > o.delivered; seq-- {
-		if s := o.peekInWindow(seq); s != nil && (s.accepted || s.held != nil) {
+// highestProposedSlot returns the highest undelivered slot that has a proposal here, or else the last delivered slot.
+func (o *Orderer) highestProposedSlot() uint64 {
+	for seq := o.normal.highestSlotInUse; seq > o.deliveredSlot; seq-- {
+		if s := o.peekInWindow(seq); s != nil && (s.accepted || s.heldProposal != nil) {
 			return seq
 		}
 	}
-	return o.delivered
+	return o.deliveredSlot
 }
 
-// onProgressTimeout suspects the primary if outstanding work saw no delivery for a whole timeout, or if one request has
-// waited Fairness times as long and a long queue does not explain the wait.
+// onProgressTimeout suspects the primary if work was outstanding but nothing was delivered for a whole timeout. It also
+// does so if one request has exceeded the limit set by OrdererConfig.Fairness, unless a long queue explains it.
 func (o *Orderer) onProgressTimeout(halved bool) {
-	o.pruneDone()
+	o.pruneDoneRequests()
 	o.watchProgress()
-	if !o.progress.waiting {
+	if !o.progress.awaitingDelivery {
 		return
 	}
 	now, wait := o.env.Now(), o.ProgressTimeout()
@@ -128,7 +129,7 @@ func (o *Orderer) onProgressTimeout(halved bool) {
 // progress.
 func (o *Orderer) timeWaitedFor(s *slot) time.Duration {
 	since := max(s.acceptedAt, o.progress.lastDeliveryAt)
-	if o.progress.waiting {
+	if o.progress.awaitingDelivery {
 		since = o.progress.waitingSince
 	}
 	if o.storage.replaying || since == 0 {
@@ -140,9 +141,9 @@ func (o *Orderer) timeWaitedFor(s *slot) time.Duration {
 // noteProgress adapts the timeouts to a delivery of new requests.
 func (o *Orderer) noteProgress(waited time.Duration) {
 	now, before := o.env.Now(), o.ProgressTimeout()
-	o.progress.meter.NoteProgress()
+	o.progress.rttMeter.NoteProgress()
 	o.progress.timeouts.Progress(now, min(waited, o.maxNetworkDelay()))
-	o.resetResend()
+	o.resetResendBackoff()
 	if o.ProgressTimeout() < before { // the running timer was set for the old, longer timeout
 		o.cancelTimer(&o.progress.timer)
 	}
@@ -165,8 +166,8 @@ func (o *Orderer) measureLatency(s *slot) {
 }
 
 // maxNetworkDelay returns the longest wait that a slow network can explain: a multiple of the lowest recent slot
-// latency. Longer waits are due to message loss or faulty nodes; adapting the timers to them would lengthen them
-// further.
+// latency. Longer waits are due to message loss or faulty nodes. The timers must not adapt to such waits, because later
+// retransmissions would make the waits longer still.
 func (o *Orderer) maxNetworkDelay() time.Duration {
 	if o.progress.minLatency == 0 {
 		return o.cfg.MaxTimeout

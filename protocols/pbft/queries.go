@@ -7,8 +7,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// withQueries sets MessageType.Questions for the message types from which an adversary can derive valid queries.
-func withQueries(types []protocols.MessageType) []protocols.MessageType {
+// withAdversaryQueries sets MessageType.Questions for the message types from which an adversary can derive valid
+// queries.
+func withAdversaryQueries(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		if tag := types[i].Tag; tag == TagCommit || tag == TagCheckpoint || tag == TagNewView {
 			types[i].Questions = deriveQueries

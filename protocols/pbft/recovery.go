@@ -17,7 +17,7 @@ func (o *Orderer) recover(boot protocols.Boot) {
 			rec := o.diskLoss
 			o.env.Compact(&rec)
 		}
-		o.stabiliseFetched()
+		o.stabiliseFetchedState()
 		return
 	}
 	o.storage.replaying = true
@@ -33,12 +33,12 @@ func (o *Orderer) recover(boot protocols.Boot) {
 				s.keepBody(m.Digest, m.Requests)
 				s.markLogged(m.Digest)
 				o.notePrePrepared(s, m.Digest, m.View)
-				o.normal.lastAssigned = max(o.normal.lastAssigned, m.Seq)
-				o.normal.highestInUse = max(o.normal.highestInUse, m.Seq)
+				o.normal.lastAssignedSlot = max(o.normal.lastAssignedSlot, m.Seq)
+				o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, m.Seq)
 			}
 		case *PreparedRecord:
 			if s := o.recoverSlot(m.Seq, m.View); s != nil && s.accepted && s.digest == m.Digest {
-				s.prepared, s.hasP, s.p = true, true, Entry{m.Seq, m.Digest, m.View}
+				s.prepared, s.hasPreparedEntry, s.preparedEntry = true, true, Entry{m.Seq, m.Digest, m.View}
 			}
 		case *BodyRecord:
 			digestRequests(o.env.Auth(), m.Requests)
@@ -53,19 +53,19 @@ func (o *Orderer) recover(boot protocols.Boot) {
 		case *CommittedRecord:
 			if o.inWindow(m.Seq) {
 				s := o.log.at(m.Seq)
-				s.isDecided, s.decided, s.decidedView = true, m.Digest, m.View
+				s.isDecided, s.decidedDigest, s.decidedView = true, m.Digest, m.View
 				decided = append(decided, Entry{m.Seq, m.Digest, m.View})
 			}
 		case *StableRecord:
 			o.recoverStable(m, decided)
 			decided = nil
 		case *ViewChange:
-			o.view, o.active, o.viewChange.own = m.View, false, m
+			o.view, o.active, o.viewChange.ownMessage = m.View, false, m
 		case *NewView:
 			o.view, o.active, o.voteView = m.View, true, m.View
 			o.viewChange.newView, o.viewChange.newViewDigest = m, o.digestOf(m)
 			o.adoptView(m)
-			o.log.each(o.h, func(s *slot) {
+			o.log.each(o.lowWatermark, func(s *slot) {
 				s.voted = s.voted || s.accepted && s.hasBody
 			})
 		case *LearnerRecord:
@@ -82,12 +82,12 @@ func (o *Orderer) recover(boot protocols.Boot) {
 			}
 		}
 	}
-	if o.viewChange.own != nil && o.viewChange.own.View >= o.view {
-		o.storeViewChange(o.viewChange.own)
+	if o.viewChange.ownMessage != nil && o.viewChange.ownMessage.View >= o.view {
+		o.storeViewChange(o.viewChange.ownMessage)
 	}
 	o.restoreDecisions(decided)
 	// Count this replica's votes again. The other replicas retransmit theirs in response to STATUS.
-	o.log.each(o.h, func(s *slot) {
+	o.log.each(o.lowWatermark, func(s *slot) {
 		if s.accepted && s.voted && o.cfg.Primary(o.voteView) != o.cfg.Self {
 			s.prepares.Add(int(o.cfg.Self), s.digest)
 		}
@@ -101,8 +101,8 @@ func (o *Orderer) recover(boot protocols.Boot) {
 	if o.learner != nil {
 		o.active = false
 	}
-	o.stabiliseFetched()
-	o.prepareChosen()
+	o.stabiliseFetchedState()
+	o.prepareChosenSlots()
 }
 
 // restoreInFlight marks the requests that a restarted primary had already proposed as in flight, because a shell may
@@ -112,7 +112,7 @@ func (o *Orderer) restoreInFlight() {
 	if !o.active || !o.isPrimary() {
 		return
 	}
-	o.log.each(o.delivered, func(s *slot) {
+	o.log.each(o.deliveredSlot, func(s *slot) {
 		if s.accepted && s.hasBody {
 			o.normal.markInFlight(s.batch)
 		}
@@ -135,7 +135,7 @@ func (o *Orderer) emitView() {
 // is then useless, and the replica recovers as if it had lost its disk.
 func (o *Orderer) stateIsLost(boot protocols.Boot) bool {
 	for _, r := range boot.Records {
-		if m, ok := r.Message.(*Summary); ok && m.Stable > o.delivered {
+		if m, ok := r.Message.(*Summary); ok && m.Stable > o.deliveredSlot {
 			o.env.Emit(protocols.Event{
 				Kind: protocols.EventProtocol, Seq: m.Stable, Note: "the state that the log begins with is lost",
 			})
@@ -166,15 +166,15 @@ func (o *Orderer) restoreDecisions(decided []Entry) {
 // recoverStable replays a checkpoint that became stable after the last durable snapshot. It delivers the logged
 // decisions up to the checkpoint and then moves the window.
 func (o *Orderer) recoverStable(m *StableRecord, decided []Entry) {
-	if m.Seq <= o.h {
+	if m.Seq <= o.lowWatermark {
 		return
 	}
 	o.restoreDecisions(decided)
 	o.deliver()
-	if o.delivered < m.Seq {
+	if o.deliveredSlot < m.Seq {
 		return // cannot happen with a complete log
 	}
-	o.shell.Stable(m.Seq, m.Digest)
+	o.executionLayer.Stable(m.Seq, m.Digest)
 	o.moveWindow(m.Seq, m.Digest)
 }
 
@@ -190,20 +190,20 @@ func (o *Orderer) recoverSlot(seq, view uint64) *slot {
 
 func (o *Orderer) recoverSummary(m *Summary) []Entry {
 	o.view, o.active, o.voteView = m.View, m.Active, m.VoteView
-	o.h, o.hDigest = m.Stable, m.StableDigest
-	o.checkpoints.dropOwn(o.h)
+	o.lowWatermark, o.stableDigest = m.Stable, m.StableDigest
+	o.checkpoints.dropOwnUpTo(o.lowWatermark)
 	if len(m.NewView) == 1 {
 		nv := m.NewView[0]
 		o.viewChange.newView, o.viewChange.newViewDigest = &nv, o.digestOf(&nv)
-		o.viewChange.lastChosen = nv.Stable
+		o.viewChange.lastChosenSlot = nv.Stable
 		if k := len(nv.Chosen); k > 0 {
-			o.viewChange.lastChosen = nv.Chosen[k-1].Seq
+			o.viewChange.lastChosenSlot = nv.Chosen[k-1].Seq
 		}
-		o.normal.lastAssigned = max(o.normal.lastAssigned, o.viewChange.lastChosen)
+		o.normal.lastAssignedSlot = max(o.normal.lastAssignedSlot, o.viewChange.lastChosenSlot)
 	}
 	if len(m.ViewChange) == 1 {
 		vc := m.ViewChange[0]
-		o.viewChange.own = &vc
+		o.viewChange.ownMessage = &vc
 	}
 	for i := range min(len(m.Lives), o.cfg.N) {
 		o.peers.diskLoss[i].incarnation = m.Lives[i]
@@ -221,7 +221,7 @@ func (o *Orderer) recoverSummary(m *Summary) []Entry {
 			continue
 		}
 		s := o.log.at(e.Seq)
-		s.q = append(s.q, e)
+		s.prePreparedEntries = append(s.prePreparedEntries, e)
 		if b, ok := bodies[e.Digest]; ok {
 			s.keepBody(e.Digest, b)
 			s.markLogged(e.Digest)
@@ -230,19 +230,21 @@ func (o *Orderer) recoverSummary(m *Summary) []Entry {
 			s.accepted, s.digest = true, e.Digest
 			s.batch, s.hasBody = s.body(e.Digest)
 			s.voted = s.hasBody
-			o.normal.lastAssigned = max(o.normal.lastAssigned, e.Seq) // slots that only earlier views used are free
+			// Only proposals of the current view count. The primary must reuse slots that only earlier views used.
+			o.normal.lastAssignedSlot = max(o.normal.lastAssignedSlot, e.Seq)
 		}
-		o.normal.highestInUse = max(o.normal.highestInUse, e.Seq)
+		o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, e.Seq)
 	}
-	o.log.each(o.h, func(s *slot) {
-		sort.SliceStable(s.q, func(i, j int) bool { return s.q[i].View < s.q[j].View })
+	o.log.each(o.lowWatermark, func(s *slot) {
+		sort.SliceStable(s.prePreparedEntries,
+			func(i, j int) bool { return s.prePreparedEntries[i].View < s.prePreparedEntries[j].View })
 	})
 	for _, e := range m.Prepared {
 		if !o.inWindow(e.Seq) {
 			continue
 		}
 		s := o.log.at(e.Seq)
-		s.hasP, s.p = true, e
+		s.hasPreparedEntry, s.preparedEntry = true, e
 		if b, ok := bodies[e.Digest]; ok {
 			s.keepBody(e.Digest, b)
 			s.markLogged(e.Digest)
@@ -254,7 +256,7 @@ func (o *Orderer) recoverSummary(m *Summary) []Entry {
 			continue
 		}
 		s := o.log.at(e.Seq)
-		s.isDecided, s.decided, s.decidedView = true, e.Digest, e.View
+		s.isDecided, s.decidedDigest, s.decidedView = true, e.Digest, e.View
 		if b, ok := bodies[e.Digest]; ok {
 			s.keepBody(e.Digest, b)
 			s.markLogged(e.Digest)

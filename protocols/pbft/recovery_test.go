@@ -15,7 +15,7 @@ import (
 )
 
 // orderRequests submits client 1's requests with timestamps in [from, to], and advances the clock after each.
-func orderRequests(s *script, primary protocols.NodeID, from, to uint64) {
+func orderRequests(s *scriptedCluster, primary protocols.NodeID, from, to uint64) {
 	for ts := from; ts <= to; ts++ {
 		s.submit(request(1, ts, s.n), primary)
 		s.advance(300 * time.Millisecond)
@@ -32,7 +32,7 @@ func TestRejoinedLearnerKeepsVotesAcrossRestart(t *testing.T) {
 		orderRequests(s, 0, 3, 10)
 		require.Nil(t, s.orderer(3).learner)
 		require.True(t, s.orderer(3).active)
-		s.drop = func(p packet) bool { return p.m.Tag() == TagCommit || p.m.Tag() == TagCheckpoint }
+		s.drop = func(p packet) bool { return p.msg.Tag() == TagCommit || p.msg.Tag() == TagCheckpoint }
 		s.submit(request(1, 11, 4), 0)
 		s.run()
 		before := s.orderer(3).viewChangeMessage(1)
@@ -44,12 +44,12 @@ func TestRejoinedLearnerKeepsVotesAcrossRestart(t *testing.T) {
 			require.Nil(t, s.orderer(3).learner)
 			require.True(t, s.orderer(3).active)
 			require.Equal(t, before, s.orderer(3).viewChangeMessage(1))
-			require.Equal(t, uint64(10), s.orderer(3).delivered)
+			require.Equal(t, uint64(10), s.orderer(3).deliveredSlot)
 		}
 		s.drop = nil
 		s.advance(5 * time.Second)
 		for _, a := range s.replicas {
-			require.Equal(t, uint64(11), s.orderer(a.id).delivered, "replica %d", a.id)
+			require.Equal(t, uint64(11), s.orderer(a.id).deliveredSlot, "replica %d", a.id)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func TestMissingSnapshotCountsAsDiskLoss(t *testing.T) {
 	s.restart(protocols.Recovered, 3)
 	orderRequests(s, 0, 4, 9)
 	require.Nil(t, s.orderer(3).learner)
-	require.Equal(t, uint64(9), s.orderer(3).delivered)
+	require.Equal(t, uint64(9), s.orderer(3).deliveredSlot)
 }
 
 // A replica sends VIEW-CHANGE for view 1, loses its disk, rejoins in view 0 and votes there. The old VIEW-CHANGE lacks
@@ -106,8 +106,8 @@ func TestViewChangeFromBeforeDiskLossIsVoid(t *testing.T) {
 				again(true)
 				require.Nil(t, s.orderer(3).learner)
 			}
-			s.suspect(3)
-			old := s.orderer(3).viewChange.own
+			s.suspectPrimary(3)
+			old := s.orderer(3).viewChange.ownMessage
 			if c.late {
 				s.queue = nil
 			}
@@ -120,7 +120,7 @@ func TestViewChangeFromBeforeDiskLossIsVoid(t *testing.T) {
 			}
 			require.Nil(t, s.orderer(3).learner)
 			require.True(t, s.orderer(3).active && s.orderer(3).view == 0)
-			require.Equal(t, s.orderer(1).h, s.orderer(3).h)
+			require.Equal(t, s.orderer(1).lowWatermark, s.orderer(3).lowWatermark)
 			if c.late {
 				s.send(3, old, 0, 1, 2)
 				s.run()
@@ -128,22 +128,22 @@ func TestViewChangeFromBeforeDiskLossIsVoid(t *testing.T) {
 					require.Empty(t, s.orderer(id).viewChange.messages, "replica %d stored a void VIEW-CHANGE", id)
 				}
 			}
-			h := s.orderer(1).h
+			h := s.orderer(1).lowWatermark
 			// Replica 0 turns Byzantine. Replica 2 decides slot h+1 with the votes of replicas 0 and 3, while replica 1
 			// receives nothing.
 			s.crash(0)
-			m := propose(0, h+1, request(1, 100, 4))
+			m := newPrePrepare(0, h+1, request(1, 100, 4))
 			s.drop = func(p packet) bool {
-				return p.to == 1 || p.from == 2 && p.m.Tag() == TagCommit || p.m.Tag() == TagCheckpoint
+				return p.to == 1 || p.from == 2 && p.msg.Tag() == TagCommit || p.msg.Tag() == TagCheckpoint
 			}
 			s.send(0, m, 2, 3)
 			s.send(0, &Commit{0, h + 1, m.Digest}, 2)
 			s.run()
-			require.Equal(t, h+1, s.orderer(2).delivered)
+			require.Equal(t, h+1, s.orderer(2).deliveredSlot)
 			// Replica 2 is partitioned during the change to view 1.
 			s.drop = func(p packet) bool { return p.from == 2 || p.to == 2 }
-			s.suspect(1, 3)
-			s.send(0, &ViewChange{View: 1, Replica: 0, Stable: h, Checkpoints: []CheckpointEntry{{h, s.orderer(1).hDigest}}}, 1, 3)
+			s.suspectPrimary(1, 3)
+			s.send(0, &ViewChange{View: 1, Replica: 0, Stable: h, Checkpoints: []CheckpointEntry{{h, s.orderer(1).stableDigest}}}, 1, 3)
 			s.send(0, &ViewChangeAck{1, 3, s.orderer(1).digestOf(old)}, 1)
 			s.run()
 			s.send(0, &ViewChangeCopy{*old}, 3)
@@ -152,7 +152,7 @@ func TestViewChangeFromBeforeDiskLossIsVoid(t *testing.T) {
 			r := request(2, 1, 4)
 			s.submit(r, 1)
 			s.run()
-			d := propose(1, h+1, r).Digest
+			d := newPrePrepare(1, h+1, r).Digest
 			for range 3 {
 				s.send(0, &Prepare{1, h + 1, d}, 1, 3)
 				s.send(0, &Commit{1, h + 1, d}, 1, 3)
@@ -169,9 +169,9 @@ func TestViewChangeFromBeforeDiskLossIsVoid(t *testing.T) {
 // vouch for it.
 func TestNewViewWithVoidViewChangeIsRejected(t *testing.T) {
 	s := newScript(t, 6, 1, map[string]int64{"checkpoint": 1, "windows": 2})
-	s.suspect(5)
+	s.suspectPrimary(5)
 	s.run() // replica 1, the next primary, receives the VIEW-CHANGE and its ACKs before it is partitioned
-	old := s.orderer(5).viewChange.own
+	old := s.orderer(5).viewChange.ownMessage
 	alone := func(p packet) bool { return p.from == 1 || p.to == 1 }
 	s.drop = alone
 	s.crash(5)
@@ -181,35 +181,35 @@ func TestNewViewWithVoidViewChangeIsRejected(t *testing.T) {
 	orderRequests(s, 0, 1, 6)
 	require.Nil(t, s.orderer(5).learner)
 	require.True(t, s.orderer(5).active && s.orderer(5).view == 0)
-	h := s.orderer(2).h
+	h := s.orderer(2).lowWatermark
 	// Replica 1 reconnects and fetches a state. Then replica 0 turns Byzantine, and replica 2 decides slot h+1 with the
 	// votes of replicas 0, 2, 3 and 5.
-	s.drop = func(p packet) bool { return p.m.Tag() == TagQueryStable || p.from == 5 && p.to == 1 }
+	s.drop = func(p packet) bool { return p.msg.Tag() == TagQueryStable || p.from == 5 && p.to == 1 }
 	s.orderer(1).forceStatus()
-	s.orderer(1).armResend()
+	s.orderer(1).armResendTimer()
 	s.advance(2 * time.Second)
-	require.Equal(t, h, s.orderer(1).h)
+	require.Equal(t, h, s.orderer(1).lowWatermark)
 	s.crash(0)
-	m := propose(0, h+1, request(1, 100, 6))
+	m := newPrePrepare(0, h+1, request(1, 100, 6))
 	s.drop = func(p packet) bool {
-		return p.to == 1 || p.to == 4 || p.m.Tag() == TagCommit && p.to != 2 || p.m.Tag() == TagCheckpoint
+		return p.to == 1 || p.to == 4 || p.msg.Tag() == TagCommit && p.to != 2 || p.msg.Tag() == TagCheckpoint
 	}
 	s.send(0, m, 2, 3, 5)
 	s.run()
 	s.send(0, &Commit{0, h + 1, m.Digest}, 2)
 	s.run()
-	require.Equal(t, h+1, s.orderer(2).delivered)
+	require.Equal(t, h+1, s.orderer(2).deliveredSlot)
 	// View 1 is based on the VIEW-CHANGEs of replicas 0, 1 and 4, and on the void one of replica 5.
 	s.drop = func(p packet) bool {
-		return p.m.Tag() == TagViewChange && p.from == 3 || p.from == 2 || p.to == 2 || p.from == 5 && p.to == 1
+		return p.msg.Tag() == TagViewChange && p.from == 3 || p.from == 2 || p.to == 2 || p.from == 5 && p.to == 1
 	}
-	s.suspect(1, 3, 4, 5)
-	blank := &ViewChange{View: 1, Replica: 0, Stable: h, Checkpoints: []CheckpointEntry{{h, s.orderer(1).hDigest}}}
+	s.suspectPrimary(1, 3, 4, 5)
+	blank := &ViewChange{View: 1, Replica: 0, Stable: h, Checkpoints: []CheckpointEntry{{h, s.orderer(1).stableDigest}}}
 	s.send(0, blank, 1, 3, 4, 5)
 	for _, of := range []protocols.NodeID{4, 5} {
 		vc := old
 		if of == 4 {
-			vc = s.orderer(4).viewChange.own
+			vc = s.orderer(4).viewChange.ownMessage
 		}
 		s.send(0, &ViewChangeAck{1, of, s.orderer(1).digestOf(vc)}, 1)
 	}
@@ -224,7 +224,7 @@ func TestNewViewWithVoidViewChangeIsRejected(t *testing.T) {
 	r := request(2, 1, 6)
 	s.submit(r, 1)
 	s.run()
-	d := propose(1, h+1, r).Digest
+	d := newPrePrepare(1, h+1, r).Digest
 	for range 3 {
 		s.send(0, &Prepare{1, h + 1, d}, 1, 3, 4, 5)
 		s.send(0, &Commit{1, h + 1, d}, 1, 3, 4, 5)
@@ -233,7 +233,7 @@ func TestNewViewWithVoidViewChangeIsRejected(t *testing.T) {
 	s.requireAgreement()
 	// Once the attack ends, the correct replicas make progress in a later view.
 	s.drop = nil
-	s.submit(signed(r), 1, 2, 3, 4, 5)
+	s.submit(withSignature(r), 1, 2, 3, 4, 5)
 	s.advance(2 * time.Minute)
 	for id := protocols.NodeID(1); id < 6; id++ {
 		require.Contains(t, s.replicas[id].executed, r.Key(), "replica %d", id)
@@ -255,7 +255,7 @@ func TestLearnerToleratesFalseReplyStable(t *testing.T) {
 		answer() // the Byzantine reply arrives first
 		ts := uint64(5)
 		for s.orderer(6).learner != nil && ts < 30 {
-			require.Empty(t, sent[*Commit](s, 6))
+			require.Empty(t, sentMessages[*Commit](s, 6))
 			ts++
 			orderRequests(s, 0, ts, ts)
 			if s.orderer(6).learner != nil {
@@ -263,8 +263,8 @@ func TestLearnerToleratesFalseReplyStable(t *testing.T) {
 			}
 		}
 		require.Nil(t, s.orderer(6).learner, "reached %d", reached)
-		require.GreaterOrEqual(t, s.orderer(6).h, uint64(5+2), "reached %d", reached)
-		require.LessOrEqual(t, s.orderer(6).h, uint64(5+4*2), "reached %d", reached)
+		require.GreaterOrEqual(t, s.orderer(6).lowWatermark, uint64(5+2), "reached %d", reached)
+		require.LessOrEqual(t, s.orderer(6).lowWatermark, uint64(5+4*2), "reached %d", reached)
 	}
 }
 
@@ -275,36 +275,36 @@ func TestIdleViewChangesDoNotGrowLog(t *testing.T) {
 		for _, enter := range []bool{true, false} { // whether the backups receive NEW-VIEW
 			s := newScript(t, 4, 1, map[string]int64{"snapshot_every": every})
 			orderRequests(s, 0, 1, 6)
-			require.Equal(t, uint64(4), s.orderer(0).h)
-			s.drop = func(p packet) bool { return p.m.Tag() == TagNewView && !enter }
+			require.Equal(t, uint64(4), s.orderer(0).lowWatermark)
+			s.drop = func(p packet) bool { return p.msg.Tag() == TagNewView && !enter }
 			for range 3 * maxViewRecords {
-				s.suspect(0, 1, 2, 3)
+				s.suspectPrimary(0, 1, 2, 3)
 				s.run()
 			}
 			for _, a := range s.replicas {
 				require.Less(t, len(a.records), 3*maxViewRecords, "replica %d", a.id)
-				require.Equal(t, enter || a.o.isPrimary(), a.o.active, "replica %d", a.id)
+				require.Equal(t, enter || a.orderer.isPrimary(), a.orderer.active, "replica %d", a.id)
 			}
 			s.drop = nil
 			view := s.orderer(0).view
 			require.Equal(t, uint64(3*maxViewRecords), view)
 			var promised []*ViewChange
 			for _, a := range s.replicas {
-				promised = append(promised, a.o.viewChangeMessage(view+1))
+				promised = append(promised, a.orderer.viewChangeMessage(view+1))
 			}
 			s.crash(0, 1, 2, 3)
 			s.queue = nil
 			s.restart(protocols.Recovered, 0, 1, 2, 3)
 			for i, a := range s.replicas {
-				require.Equal(t, promised[i], a.o.viewChangeMessage(view+1))
-				require.Equal(t, view, a.o.view, "replica %d", a.id)
-				require.Equal(t, uint64(6), a.o.delivered, "replica %d", a.id)
+				require.Equal(t, promised[i], a.orderer.viewChangeMessage(view+1))
+				require.Equal(t, view, a.orderer.view, "replica %d", a.id)
+				require.Equal(t, uint64(6), a.orderer.deliveredSlot, "replica %d", a.id)
 			}
 			s.advance(time.Minute)
 			s.submit(request(1, 7, 4), 0, 1, 2, 3)
 			s.advance(time.Minute)
 			for _, a := range s.replicas {
-				require.Equal(t, uint64(7), a.o.delivered, "replica %d", a.id)
+				require.Equal(t, uint64(7), a.orderer.deliveredSlot, "replica %d", a.id)
 			}
 			s.requireAgreement()
 		}
@@ -315,8 +315,8 @@ func TestIdleViewChangesDoNotGrowLog(t *testing.T) {
 // because they have not voted in a lower view since.
 func TestReplicasRejoinSameViewAfterDiskLoss(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1, "windows": 2})
-	s.drop = func(p packet) bool { return p.m.Tag() == TagViewChange && p.from == 0 && p.to == 1 }
-	s.suspect(0, 1, 2, 3)
+	s.drop = func(p packet) bool { return p.msg.Tag() == TagViewChange && p.from == 0 && p.to == 1 }
+	s.suspectPrimary(0, 1, 2, 3)
 	s.run()
 	s.drop = nil
 	named := []protocols.NodeID{}
@@ -335,7 +335,7 @@ func TestReplicasRejoinSameViewAfterDiskLoss(t *testing.T) {
 		require.Nil(t, s.orderer(id).learner, "replica %d", id)
 		require.True(t, s.orderer(id).active, "replica %d", id)
 		require.Equal(t, uint64(1), s.orderer(id).view, "replica %d", id)
-		require.Equal(t, ts, s.orderer(id).delivered, "replica %d", id)
+		require.Equal(t, ts, s.orderer(id).deliveredSlot, "replica %d", id)
 	}
 	// A restart changes nothing.
 	s.crash(2, 3)
@@ -345,7 +345,7 @@ func TestReplicasRejoinSameViewAfterDiskLoss(t *testing.T) {
 	}
 	orderRequests(s, 1, ts+1, ts+2)
 	for id := range protocols.NodeID(4) {
-		require.Equal(t, ts+2, s.orderer(id).delivered, "replica %d", id)
+		require.Equal(t, ts+2, s.orderer(id).deliveredSlot, "replica %d", id)
 	}
 }
 
@@ -366,17 +366,17 @@ func TestRestartAtAnyPointOfTheLog(t *testing.T) {
 	s.crash(3)
 	s.restart(protocols.Wiped, 3)
 	a.onLog = func() {
-		p := point{records: slices.Clone(a.records), h: a.o.h, learner: a.o.learner != nil}
+		p := point{records: slices.Clone(a.records), h: a.orderer.lowWatermark, learner: a.orderer.learner != nil}
 		if !p.learner {
-			p.viewChange = a.o.viewChangeMessage(100)
+			p.viewChange = a.orderer.viewChangeMessage(100)
 		}
 		points = append(points, p)
 	}
 	orderRequests(s, 0, 4, 14)
-	s.suspect(0, 1, 2, 3)
+	s.suspectPrimary(0, 1, 2, 3)
 	s.run()
 	orderRequests(s, 1, 15, 24)
-	require.Nil(t, a.o.learner)
+	require.Nil(t, a.orderer.learner)
 	require.Greater(t, len(points), 50)
 	states, vote := 0, false
 	for i, p := range points {
@@ -385,14 +385,14 @@ func TestRestartAtAnyPointOfTheLog(t *testing.T) {
 		again.crash(3)
 		again.restart(protocols.Recovered, 3)
 		o := again.orderer(3)
-		require.GreaterOrEqual(t, o.delivered, o.h, "point %d", i)
+		require.GreaterOrEqual(t, o.deliveredSlot, o.lowWatermark, "point %d", i)
 		h := p.h // a StableRecord is logged before h changes
 		for _, r := range p.records {
 			if m, ok := r.Message.(*StableRecord); ok {
 				h = max(h, m.Seq)
 			}
 		}
-		require.Equal(t, h, o.h, "point %d", i)
+		require.Equal(t, h, o.lowWatermark, "point %d", i)
 		if last := p.records[len(p.records)-1]; last.Message.Tag() == smr.TagStateRecord {
 			states++
 		}
@@ -406,10 +406,10 @@ func TestRestartAtAnyPointOfTheLog(t *testing.T) {
 		}
 		m := o.viewChangeMessage(100)
 		for _, e := range p.viewChange.Prepared {
-			require.True(t, e.Seq <= o.h || slices.Contains(m.Prepared, e), "point %d: %v is missing from P", i, e)
+			require.True(t, e.Seq <= o.lowWatermark || slices.Contains(m.Prepared, e), "point %d: %v is missing from P", i, e)
 		}
 		for _, e := range p.viewChange.PrePrepared {
-			require.True(t, e.Seq <= o.h || slices.Contains(m.PrePrepared, e), "point %d: %v is missing from Q", i, e)
+			require.True(t, e.Seq <= o.lowWatermark || slices.Contains(m.PrePrepared, e), "point %d: %v is missing from Q", i, e)
 		}
 	}
 	require.True(t, vote)
@@ -422,12 +422,12 @@ func TestFakedDiskLossesInvalidateFewViews(t *testing.T) {
 	incarnation, top, spoiled := uint32(0), uint64(0), 0
 	announced := map[uint64]bool{}
 	s.drop = func(p packet) bool {
-		switch m := p.m.(type) {
+		switch m := p.msg.(type) {
 		case *ViewChange:
 			if p.from != 3 && !announced[m.View] { // the Byzantine VIEW-CHANGE arrives first
 				announced[m.View] = true
 				for id := range protocols.NodeID(3) {
-					s.deliver(packet{3, id, smr.OrdererPath, &ViewChange{View: m.View, Replica: 3, Life: incarnation, Checkpoints: []CheckpointEntry{{0, s.orderer(id).hDigest}}}})
+					s.deliver(packet{3, id, smr.OrdererPath, &ViewChange{View: m.View, Replica: 3, Life: incarnation, Checkpoints: []CheckpointEntry{{0, s.orderer(id).stableDigest}}}})
 				}
 			}
 		case *NewView:
@@ -442,8 +442,8 @@ func TestFakedDiskLossesInvalidateFewViews(t *testing.T) {
 		}
 		return false
 	}
-	s.suspect(0, 1, 2)
-	s.submit(signed(request(1, 1, 4)), 0, 1, 2)
+	s.suspectPrimary(0, 1, 2)
+	s.submit(withSignature(request(1, 1, 4)), 0, 1, 2)
 	s.advance(3 * time.Minute)
 	require.NotZero(t, spoiled, "the attack works at first")
 	for id := range protocols.NodeID(3) {
@@ -455,19 +455,19 @@ func TestFakedDiskLossesInvalidateFewViews(t *testing.T) {
 // RBFT's shell rejects a request that is proposed twice in one view, so ordering would stall.
 func TestRestartedPrimaryDoesNotProposeRequestTwice(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	s.drop = func(p packet) bool { return p.m.Tag() == TagPrepare }
+	s.drop = func(p packet) bool { return p.msg.Tag() == TagPrepare }
 	s.submit(request(1, 1, 4), 0)
 	s.run()
 	s.crash(0, 1, 2, 3)
 	s.restart(protocols.Recovered, 0, 1, 2, 3)
-	require.Equal(t, uint64(0), s.orderer(0).delivered)
+	require.Equal(t, uint64(0), s.orderer(0).deliveredSlot)
 	s.submit(request(1, 1, 4), 0)
 	s.run()
-	require.Equal(t, uint64(1), s.orderer(0).normal.lastAssigned, "the request was proposed again, for another slot")
+	require.Equal(t, uint64(1), s.orderer(0).normal.lastAssignedSlot, "the request was proposed again, for another slot")
 	s.drop = nil
 	s.advance(time.Second)
 	for _, a := range s.replicas {
-		require.Equal(t, uint64(1), s.orderer(a.id).delivered, "replica %d", a.id)
+		require.Equal(t, uint64(1), s.orderer(a.id).deliveredSlot, "replica %d", a.id)
 	}
 }
 
@@ -475,20 +475,20 @@ func TestRestartedPrimaryDoesNotProposeRequestTwice(t *testing.T) {
 // proposed.
 func TestRestartedPrimaryDoesNotProposeRequeuedRequestTwice(t *testing.T) {
 	s := newScript(t, 4, 1, nil)
-	s.drop = func(p packet) bool { return p.m.Tag() == TagPrepare }
+	s.drop = func(p packet) bool { return p.msg.Tag() == TagPrepare }
 	s.submit(request(1, 1, 4), 0, 1, 2, 3)
 	s.run()
-	s.suspect(0, 1, 2, 3)
+	s.suspectPrimary(0, 1, 2, 3)
 	s.run()
-	require.Equal(t, uint64(1), s.orderer(1).normal.lastAssigned)
+	require.Equal(t, uint64(1), s.orderer(1).normal.lastAssignedSlot)
 	s.crash(0, 1, 2, 3)
 	s.restart(protocols.Recovered, 0, 1, 2, 3)
 	s.drop = nil
 	s.submit(request(2, 1, 4), 1)
 	s.advance(time.Second)
-	require.Equal(t, uint64(2), s.orderer(1).normal.lastAssigned, "a request was proposed again, for another slot")
+	require.Equal(t, uint64(2), s.orderer(1).normal.lastAssignedSlot, "a request was proposed again, for another slot")
 	for _, a := range s.replicas {
-		require.Equal(t, uint64(2), s.orderer(a.id).delivered, "replica %d", a.id)
+		require.Equal(t, uint64(2), s.orderer(a.id).deliveredSlot, "replica %d", a.id)
 		require.Equal(t, uint64(1), s.orderer(a.id).view)
 	}
 }
@@ -499,19 +499,19 @@ func TestReplicaVotesLateForDecidedSlot(t *testing.T) {
 	for _, tag := range []protocols.Tag{TagPrePrepare, TagPrepare} {
 		s := newScript(t, 4, 1, nil)
 		s.drop = func(p packet) bool {
-			return p.to == 1 && (p.m.Tag() == tag || p.m.Tag() == TagStatus) || p.to == 0 && p.m.Tag() == TagCommit
+			return p.to == 1 && (p.msg.Tag() == tag || p.msg.Tag() == TagStatus) || p.to == 0 && p.msg.Tag() == TagCommit
 		}
 		s.submit(request(1, 1, 4), 0)
 		s.advance(300 * time.Millisecond)
-		require.Equal(t, uint64(0), s.orderer(0).delivered)
-		require.Equal(t, uint64(1), s.orderer(1).delivered)
+		require.Equal(t, uint64(0), s.orderer(0).deliveredSlot)
+		require.Equal(t, uint64(1), s.orderer(1).deliveredSlot)
 		require.False(t, s.orderer(1).log.peek(1).prepared)
 		s.drop = nil
 		s.crash(0, 1, 2, 3)
 		s.restart(protocols.Recovered, 0, 1, 2)
 		s.restart(protocols.Wiped, 3)
 		s.advance(500 * time.Millisecond)
-		require.Equal(t, uint64(1), s.orderer(0).delivered)
+		require.Equal(t, uint64(1), s.orderer(0).deliveredSlot)
 		require.Equal(t, uint64(0), s.orderer(0).view)
 	}
 }
@@ -522,18 +522,18 @@ func TestDecisionSurvivesCrashOfLateVoter(t *testing.T) {
 		for cut, end := 0, 1; cut <= end; cut++ {
 			s := newScript(t, 4, 1, nil)
 			s.drop = func(p packet) bool {
-				return p.to == 1 && (p.m.Tag() == tag || p.m.Tag() == TagStatus) || p.to == 0 && p.m.Tag() == TagCommit
+				return p.to == 1 && (p.msg.Tag() == tag || p.msg.Tag() == TagStatus) || p.to == 0 && p.msg.Tag() == TagCommit
 			}
 			s.submit(request(1, 1, 4), 0)
 			s.advance(300 * time.Millisecond)
-			a, decided := s.replicas[1], s.replicas[1].slots[0]
+			a, decided := s.replicas[1], s.replicas[1].decidedDigests[0]
 			before := len(a.records)
 			s.drop = nil
 			s.send(0, &Status{Active: true}, 1)
 			s.deliverRound()
-			require.True(t, a.o.log.peek(1).prepared)
-			require.Len(t, sent[*Prepare](s, 1), 1)
-			require.Len(t, sent[*Commit](s, 1), 1)
+			require.True(t, a.orderer.log.peek(1).prepared)
+			require.Len(t, sentMessages[*Prepare](s, 1), 1)
+			require.Len(t, sentMessages[*Commit](s, 1), 1)
 			end = len(a.records) - before
 			require.Positive(t, end)
 			a.records = a.records[:before+cut]
@@ -542,13 +542,13 @@ func TestDecisionSurvivesCrashOfLateVoter(t *testing.T) {
 			}
 			s.crash(1, 3)
 			s.restart(protocols.Recovered, 1)
-			s.suspect(0, 1, 2)
+			s.suspectPrimary(0, 1, 2)
 			s.submit(request(2, 1, 4), 0, 1, 2)
 			s.advance(time.Second)
 			s.requireAgreement()
 			for _, id := range []protocols.NodeID{0, 1, 2} {
-				require.Equal(t, decided, s.replicas[id].slots[0], "replica %d", id)
-				require.Equal(t, uint64(2), s.orderer(id).delivered, "replica %d", id)
+				require.Equal(t, decided, s.replicas[id].decidedDigests[0], "replica %d", id)
+				require.Equal(t, uint64(2), s.orderer(id).deliveredSlot, "replica %d", id)
 				require.NotZero(t, s.orderer(id).view)
 			}
 		}

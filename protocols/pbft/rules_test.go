@@ -15,8 +15,8 @@ import (
 
 // These tests check the rules of the PBFT papers by sending scripted messages to one or a few replicas.
 
-// others returns the ids of n replicas, except those in but.
-func others(n int, but ...protocols.NodeID) []protocols.NodeID {
+// replicasExcept returns the ids of n replicas, without the listed ones.
+func replicasExcept(n int, but ...protocols.NodeID) []protocols.NodeID {
 	var out []protocols.NodeID
 	for _, id := range protocols.Replicas(n) {
 		if !slices.Contains(but, id) {
@@ -31,11 +31,11 @@ func others(n int, but ...protocols.NodeID) []protocols.NodeID {
 func TestPrepareAndCommitThresholds(t *testing.T) {
 	for _, c := range []struct{ n, f, prepares, commits int }{{4, 1, 2, 3}, {5, 1, 3, 4}, {7, 2, 4, 5}, {10, 3, 6, 7}} {
 		t.Run(fmt.Sprintf("n=%d", c.n), func(t *testing.T) {
-			s := newScript(t, c.n, c.f, nil, others(c.n, 1)...)
-			m := propose(0, 1, request(1, 1, c.n))
+			s := newScript(t, c.n, c.f, nil, replicasExcept(c.n, 1)...)
+			m := newPrePrepare(0, 1, request(1, 1, c.n))
 			s.send(0, m, 1)
 			s.deliverRound()
-			require.Len(t, sent[*Prepare](s, 1), c.n-1)
+			require.Len(t, sentMessages[*Prepare](s, 1), c.n-1)
 			vote := func(from int, d protocols.Digest) {
 				s.queue = nil
 				s.send(protocols.NodeID(from), &Prepare{0, 1, d}, 1)
@@ -48,9 +48,9 @@ func TestPrepareAndCommitThresholds(t *testing.T) {
 				vote(from, m.Digest)
 			}
 			vote(c.n-1, testDigest(9)) // another digest
-			require.Empty(t, sent[*Commit](s, 1), "%d PREPAREs are too few", c.prepares-1)
+			require.Empty(t, sentMessages[*Commit](s, 1), "%d PREPAREs are too few", c.prepares-1)
 			vote(from, m.Digest)
-			require.Len(t, sent[*Commit](s, 1), c.n-1)
+			require.Len(t, sentMessages[*Commit](s, 1), c.n-1)
 
 			commit := func(from int, d protocols.Digest) {
 				s.send(protocols.NodeID(from), &Commit{0, 1, d}, 1)
@@ -62,9 +62,9 @@ func TestPrepareAndCommitThresholds(t *testing.T) {
 			for ; from-2+1 < c.commits-1; from++ {
 				commit(from, m.Digest)
 			}
-			require.Empty(t, s.replicas[1].slots, "%d COMMITs are too few", c.commits-1)
+			require.Empty(t, s.replicas[1].decidedDigests, "%d COMMITs are too few", c.commits-1)
 			commit(0, m.Digest)
-			require.Equal(t, []protocols.Digest{m.Digest}, s.replicas[1].slots)
+			require.Equal(t, []protocols.Digest{m.Digest}, s.replicas[1].decidedDigests)
 			require.Len(t, s.replicas[1].executed, 1)
 		})
 	}
@@ -78,71 +78,71 @@ func TestBackupRejectsInvalidProposals(t *testing.T) {
 		s.queue = nil
 		s.send(from, m, 1)
 		s.deliverRound()
-		got := sent[*Prepare](s, 1)
+		got := sentMessages[*Prepare](s, 1)
 		s.queue = nil
 		return len(got) > 0
 	}
 	r := func(ts uint64) *protocols.Request { return request(1, ts, 4) }
-	require.False(t, prepares(propose(0, 0, r(1)), 0), "n = h")
-	require.False(t, prepares(propose(0, window+1, r(1)), 0), "n > H")
-	require.False(t, prepares(propose(1, 1, r(1)), 0), "another view")
-	require.False(t, prepares(propose(0, 1, r(1)), 2), "not the primary")
+	require.False(t, prepares(newPrePrepare(0, 0, r(1)), 0), "n = h")
+	require.False(t, prepares(newPrePrepare(0, window+1, r(1)), 0), "n > H")
+	require.False(t, prepares(newPrePrepare(1, 1, r(1)), 0), "another view")
+	require.False(t, prepares(newPrePrepare(0, 1, r(1)), 2), "not the primary")
 	require.True(t, prepares(&PrePrepare{Seq: 3}, 0), "a null request")
-	require.False(t, prepares(propose(0, 1, r(1), r(2), r(3)), 0), "too many requests")
-	wrong := propose(0, 1, r(1))
+	require.False(t, prepares(newPrePrepare(0, 1, r(1), r(2), r(3)), 0), "too many requests")
+	wrong := newPrePrepare(0, 1, r(1))
 	wrong.Digest = testDigest(1)
 	require.False(t, prepares(wrong, 0), "wrong digest")
-	require.False(t, prepares(propose(0, 2, request(2, 1, 4, 1)), 0), "invalid client MAC")
-	require.True(t, prepares(propose(0, 1, r(1)), 0))
-	require.False(t, prepares(propose(0, 1, r(2)), 0), "a second digest for the slot")
-	require.False(t, prepares(propose(0, 2, r(2)), 0), "a second digest for the slot of a proposal held back")
-	require.True(t, prepares(propose(0, window, r(3)), 0), "n = H")
+	require.False(t, prepares(newPrePrepare(0, 2, request(2, 1, 4, 1)), 0), "invalid client MAC")
+	require.True(t, prepares(newPrePrepare(0, 1, r(1)), 0))
+	require.False(t, prepares(newPrePrepare(0, 1, r(2)), 0), "a second digest for the slot")
+	require.False(t, prepares(newPrePrepare(0, 2, r(2)), 0), "a second digest for the slot of a proposal held back")
+	require.True(t, prepares(newPrePrepare(0, window, r(3)), 0), "n = H")
 
 	// A stable checkpoint moves both watermarks.
 	s = newScript(t, 4, 1, map[string]int64{"checkpoint": 2}, 0, 2, 3)
 	for n := uint64(1); n <= 2; n++ {
-		m := propose(0, n, r(n))
+		m := newPrePrepare(0, n, r(n))
 		s.send(0, m, 1)
 		for _, from := range []protocols.NodeID{0, 2, 3} {
 			s.send(from, &Commit{0, n, m.Digest}, 1)
 		}
 		s.deliverRound()
 	}
-	require.Equal(t, uint64(2), s.orderer(1).delivered)
-	d := s.orderer(1).checkpoints.own[0].Digest
+	require.Equal(t, uint64(2), s.orderer(1).deliveredSlot)
+	d := s.orderer(1).checkpoints.ownEntries[0].Digest
 	s.send(2, &Checkpoint{2, d}, 1)
 	s.send(2, &Checkpoint{2, d}, 1)
 	s.send(0, &Checkpoint{2, testDigest(1)}, 1)
 	s.deliverRound()
-	require.Zero(t, s.orderer(1).h, "a duplicate or mismatching CHECKPOINT does not complete the quorum")
-	require.False(t, prepares(propose(0, 6, r(6)), 0))
+	require.Zero(t, s.orderer(1).lowWatermark, "a duplicate or mismatching CHECKPOINT does not complete the quorum")
+	require.False(t, prepares(newPrePrepare(0, 6, r(6)), 0))
 	s.send(3, &Checkpoint{2, d}, 1)
 	s.deliverRound()
-	require.Equal(t, uint64(2), s.orderer(1).h)
-	require.False(t, prepares(propose(0, 2, r(6)), 0), "n = h")
-	require.False(t, prepares(propose(0, 7, r(6)), 0), "n > H")
-	require.True(t, prepares(propose(0, 6, r(6)), 0), "n = H")
+	require.Equal(t, uint64(2), s.orderer(1).lowWatermark)
+	require.False(t, prepares(newPrePrepare(0, 2, r(6)), 0), "n = h")
+	require.False(t, prepares(newPrePrepare(0, 7, r(6)), 0), "n > H")
+	require.True(t, prepares(newPrePrepare(0, 6, r(6)), 0), "n = H")
 }
 
 // Across a view change, a batch decided at one replica keeps its slot and digest, gaps get null requests, and every
 // request is executed once.
 func TestViewChangePreservesDecidedSlots(t *testing.T) {
 	s := newScript(t, 4, 1, nil, 0)
-	one, three := propose(0, 1, request(1, 1, 4)), propose(0, 3, request(2, 1, 4))
+	one, three := newPrePrepare(0, 1, request(1, 1, 4)), newPrePrepare(0, 3, request(2, 1, 4))
 	s.send(0, one, 1, 2, 3)
 	s.send(0, three, 1, 2, 3)
-	s.drop = func(p packet) bool { return p.m.Tag() == TagCommit && p.to != 1 }
+	s.drop = func(p packet) bool { return p.msg.Tag() == TagCommit && p.to != 1 }
 	s.send(0, &Commit{0, 1, one.Digest}, 1)
 	s.run()
-	require.Len(t, s.replicas[1].slots, 1, "decided only at replica 1")
-	require.Empty(t, s.replicas[2].slots)
+	require.Len(t, s.replicas[1].decidedDigests, 1, "decided only at replica 1")
+	require.Empty(t, s.replicas[2].decidedDigests)
 	s.drop = nil
-	s.suspect(1, 2, 3)
+	s.suspectPrimary(1, 2, 3)
 	s.run()
 	s.advance(time.Second)
 	for id := protocols.NodeID(1); id < 4; id++ {
 		a := s.replicas[id]
-		require.Equal(t, []protocols.Digest{one.Digest, {}, three.Digest}, a.slots, "replica %d", id)
+		require.Equal(t, []protocols.Digest{one.Digest, {}, three.Digest}, a.decidedDigests, "replica %d", id)
 		require.Equal(t, []protocols.RequestKey{one.Requests[0].Key(), three.Requests[0].Key()}, a.executed, "replica %d", id)
 		require.Equal(t, uint64(1), s.orderer(id).view)
 	}
@@ -170,20 +170,20 @@ func TestUnjustifiedNewViewIsRejected(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			s := newScript(t, 4, 1, nil, 1)
-			s.drop = func(p packet) bool { return p.m.Tag() == TagCommit }
+			s.drop = func(p packet) bool { return p.msg.Tag() == TagCommit }
 			s.submit(request(1, 1, 4), 0)
 			s.run()
 			s.drop = nil
-			s.suspect(0, 2, 3)
+			s.suspectPrimary(0, 2, 3)
 			s.run()
-			m := &NewView{View: 1, StableDigest: s.orderer(0).hDigest, Chosen: []Chosen{{1, s.orderer(0).log.peek(1).digest}}}
+			m := &NewView{View: 1, StableDigest: s.orderer(0).stableDigest, Chosen: []Chosen{{1, s.orderer(0).log.peek(1).digest}}}
 			for _, id := range []protocols.NodeID{0, 2, 3} {
-				m.ViewChanges = append(m.ViewChanges, ViewChangeRef{Replica: id, Digest: s.orderer(id).digestOf(s.orderer(id).viewChange.own)})
+				m.ViewChanges = append(m.ViewChanges, ViewChangeRef{Replica: id, Digest: s.orderer(id).digestOf(s.orderer(id).viewChange.ownMessage)})
 			}
 			c.spoil(m)
 			s.send(1, m, 0, 2, 3)
 			s.deliverRound()
-			voted := len(sent[*Prepare](s, 0)) + len(sent[*Prepare](s, 2)) + len(sent[*Prepare](s, 3))
+			voted := len(sentMessages[*Prepare](s, 0)) + len(sentMessages[*Prepare](s, 2)) + len(sentMessages[*Prepare](s, 3))
 			for _, id := range []protocols.NodeID{0, 2, 3} {
 				require.Equal(t, c.good, s.orderer(id).active, "replica %d", id)
 				want := uint64(1)
@@ -207,10 +207,11 @@ func TestUnjustifiedNewViewIsRejected(t *testing.T) {
 	}
 }
 
-// Each new primary that stays silent doubles the timeout, and gets a quarter of it.
+// The timeout doubles with each new primary that stays silent. The replicas wait only a quarter of the timeout for such
+// a primary.
 func TestSilentNewPrimariesDoubleTimeout(t *testing.T) {
 	s := newScript(t, 10, 3, nil, 0, 1, 2)
-	s.submit(signed(request(1, 1, 10)), others(10, 0, 1, 2)...)
+	s.submit(withSignature(request(1, 1, 10)), replicasExcept(10, 0, 1, 2)...)
 	s.advance(20 * time.Second)
 	for id := protocols.NodeID(3); id < 10; id++ {
 		a := s.replicas[id]
@@ -232,12 +233,12 @@ func TestClientWithSelectiveMACs(t *testing.T) {
 		primary := s.orderer(0).Primary()
 		ts++
 		if attack {
-			s.submit(request(1, ts, 4, others(4, primary)...), primary)
+			s.submit(request(1, ts, 4, replicasExcept(4, primary)...), primary)
 		}
 		s.submit(request(2, ts, 4), primary)
 		s.run()
 		s.advance(1200 * time.Millisecond)
-		s.submit(signed(request(2, ts, 4)), 0, 1, 2, 3)
+		s.submit(withSignature(request(2, ts, 4)), 0, 1, 2, 3)
 		s.run()
 		s.advance(300 * time.Millisecond)
 		for _, a := range s.replicas {
@@ -249,7 +250,7 @@ func TestClientWithSelectiveMACs(t *testing.T) {
 		require.Equal(t, min(n+1, 4), s.orderer(0).view, "round %d", n)
 	}
 	for range 4 { // the views change for other reasons
-		s.suspect(0, 1, 2, 3)
+		s.suspectPrimary(0, 1, 2, 3)
 		s.run()
 		round(false)
 	}
@@ -261,8 +262,8 @@ func TestClientWithSelectiveMACs(t *testing.T) {
 func TestRequestOrderedTwice(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"batch_max": 3}, 0)
 	r, q := request(1, 1, 4), request(2, 1, 4)
-	s.send(0, propose(0, 1, r, r), 1, 2, 3)
-	s.send(0, propose(0, 2, q, r), 1, 2, 3)
+	s.send(0, newPrePrepare(0, 1, r, r), 1, 2, 3)
+	s.send(0, newPrePrepare(0, 2, q, r), 1, 2, 3)
 	s.run()
 	for n := uint64(1); n <= 2; n++ {
 		s.send(0, &Commit{0, n, s.orderer(1).log.peek(n).digest}, 1, 2, 3)
@@ -273,20 +274,21 @@ func TestRequestOrderedTwice(t *testing.T) {
 	}
 }
 
-// Different proposals for one slot: at most one is decided, and no request is lost.
+// If the primary sends different proposals for one slot, at most one is decided and no request is lost.
 func TestEquivocation(t *testing.T) {
-	for split := range 8 { // bit i: replica i+1 gets the other proposal
+	// If bit i of split is set, replica i+1 gets the conflicting proposal.
+	for split := range 8 {
 		for _, helps := range []bool{false, true} { // whether the primary also sends COMMIT for both proposals
 			s := newScript(t, 4, 1, nil, 0)
-			a, b := propose(0, 1, request(1, 1, 4)), propose(0, 1, request(2, 1, 4))
+			a, b := newPrePrepare(0, 1, request(1, 1, 4)), newPrePrepare(0, 1, request(2, 1, 4))
 			for i := range protocols.NodeID(3) {
 				m := a
 				if split>>i&1 == 1 {
 					m = b
 				}
 				s.send(0, m, i+1)
-				s.submit(signed(request(1, 1, 4)), i+1)
-				s.submit(signed(request(2, 1, 4)), i+1)
+				s.submit(withSignature(request(1, 1, 4)), i+1)
+				s.submit(withSignature(request(2, 1, 4)), i+1)
 				if helps {
 					s.send(0, &Commit{0, 1, m.Digest}, i+1)
 				}

@@ -18,10 +18,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// script is a cluster whose network and timers the test controls: messages are delivered and timers fire only on
-// request. Correct replicas run the real orderer and shell. Byzantine replicas run no code; the test sends their
+// scriptedCluster is a cluster whose network and timers the test controls: messages are delivered and timers fire only
+// on request. Correct replicas run the real orderer and shell. Byzantine replicas run no code; the test sends their
 // messages.
-type script struct {
+type scriptedCluster struct {
 	bounds    []protocols.Bound // reused by requireWithinBounds
 	t         testing.TB
 	n, f      int
@@ -33,11 +33,11 @@ type script struct {
 	table     *protocols.MessageTable
 	options   map[string]int64
 	configure func(*OrdererConfig)
-	app       func() protocols.Application // defaults to the micro application
+	newApp    func() protocols.Application // defaults to the micro application
 
-	// out is the transcript. lines holds the entries not yet written to it, merged by equal text.
-	out   strings.Builder
-	lines []transcriptLine
+	// pendingLines holds the entries that are not yet written to the transcript. Entries with equal text are merged.
+	transcript   strings.Builder
+	pendingLines []transcriptLine
 }
 
 type transcriptLine struct {
@@ -48,44 +48,44 @@ type transcriptLine struct {
 type packet struct {
 	from, to protocols.NodeID
 	path     string
-	m        protocols.WireMessage
+	msg      protocols.WireMessage
 }
 
 type scriptedReplica struct {
-	s               *script
+	cluster         *scriptedCluster
 	id              protocols.NodeID
 	incarnation     uint32
 	replica         *smr.Replica // nil if Byzantine or crashed
-	o               *Orderer
+	orderer         *Orderer
 	records         []protocols.Record
 	onLog           func() // if set, called after every change to records
 	timers          []pendingTimer
 	lastTimerID     protocols.TimerID
 	executed        []protocols.RequestKey
-	slots           []protocols.Digest  // decided digests, indexed by slot-1
+	decidedDigests  []protocols.Digest  // decided digests, indexed by slot-1
 	inbox           []packet            // messages received while Byzantine or crashed
 	viewChangeTimes []protocols.Time    // start times of its view changes
 	startupError    string              // why the replica rejected its log at startup
 	pendingChecks   []uint64            // ids of unanswered Env.Check calls
-	posts           []protocols.Message // messages passed to Env.Post, which the script never delivers
-	rejoins         int                 // number of protocols.NoteRecovered events
+	postedMessages  []protocols.Message // messages passed to Env.Post, which the script never delivers
+	rejoinCount     int                 // number of protocols.NoteRecovered events
 }
 
 type pendingTimer struct {
-	at protocols.Time
-	t  protocols.Timer
+	at    protocols.Time
+	timer protocols.Timer
 }
 
 // newScript starts a cluster in which the listed replicas are Byzantine.
-func newScript(t testing.TB, n, f int, options map[string]int64, byzantine ...protocols.NodeID) *script {
-	s := &script{t: t, n: n, f: f, digests: make(map[protocols.Digest]int), table: Messages(), options: map[string]int64{
+func newScript(t testing.TB, n, f int, options map[string]int64, byzantine ...protocols.NodeID) *scriptedCluster {
+	s := &scriptedCluster{t: t, n: n, f: f, digests: make(map[protocols.Digest]int), table: Messages(), options: map[string]int64{
 		"block": 0, "checkpoint": 4, "batch_max": 1,
 	}}
 	for k, v := range options {
 		s.options[k] = v
 	}
 	for i := range n {
-		a := &scriptedReplica{s: s, id: protocols.NodeID(i)}
+		a := &scriptedReplica{cluster: s, id: protocols.NodeID(i)}
 		s.replicas = append(s.replicas, a)
 		if !slices.Contains(byzantine, a.id) {
 			a.start(protocols.Fresh)
@@ -94,21 +94,21 @@ func newScript(t testing.TB, n, f int, options map[string]int64, byzantine ...pr
 	return s
 }
 
-func (s *script) orderer(id protocols.NodeID) *Orderer { return s.replicas[id].o }
+func (s *scriptedCluster) orderer(id protocols.NodeID) *Orderer { return s.replicas[id].orderer }
 
 func (a *scriptedReplica) start(kind protocols.BootKind) {
-	options, err := protocols.ResolveOptions(Options(), a.s.options)
-	require.NoError(a.s.t, err)
+	options, err := protocols.ResolveOptions(Options(), a.cluster.options)
+	require.NoError(a.cluster.t, err)
 	c := &protocols.Config{
-		Cluster: 7, Self: a.id, N: a.s.n, F: a.s.f, Replicas: protocols.Replicas(a.s.n), Options: options,
+		Cluster: 7, Self: a.id, N: a.cluster.n, F: a.cluster.f, Replicas: protocols.Replicas(a.cluster.n), Options: options,
 		NewApplication: func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) },
 	}
-	if a.s.app != nil {
-		c.NewApplication = a.s.app
+	if a.cluster.newApp != nil {
+		c.NewApplication = a.cluster.newApp
 	}
 	oc := Configure(c)
-	if a.s.configure != nil {
-		a.s.configure(&oc)
+	if a.cluster.configure != nil {
+		a.cluster.configure(&oc)
 	}
 	if kind == protocols.Wiped {
 		a.records = nil
@@ -116,24 +116,24 @@ func (a *scriptedReplica) start(kind protocols.BootKind) {
 	if kind != protocols.Fresh {
 		a.incarnation++
 	}
-	a.executed, a.slots, a.timers, a.pendingChecks = nil, nil, nil, nil
-	a.o = NewOrderer(oc)
-	a.replica = smr.NewReplica(c, a.o, replicaOptions(c, oc))
-	a.replica.Start(&scriptEnv{a: a}, protocols.Boot{Kind: kind, Incarnation: a.incarnation, Records: slices.Clone(a.records)})
+	a.executed, a.decidedDigests, a.timers, a.pendingChecks = nil, nil, nil, nil
+	a.orderer = NewOrderer(oc)
+	a.replica = smr.NewReplica(c, a.orderer, replicaOptions(c, oc))
+	a.replica.Start(&scriptEnv{replica: a}, protocols.Boot{Kind: kind, Incarnation: a.incarnation, Records: slices.Clone(a.records)})
 }
 
 // crash stops replicas. Messages that they have already sent stay in transit.
-func (s *script) crash(ids ...protocols.NodeID) {
+func (s *scriptedCluster) crash(ids ...protocols.NodeID) {
 	for _, id := range ids {
-		s.replicas[id].replica, s.replicas[id].o = nil, nil
+		s.replicas[id].replica, s.replicas[id].orderer = nil, nil
 	}
 }
 
-func (s *script) restart(kind protocols.BootKind, ids ...protocols.NodeID) {
+func (s *scriptedCluster) restart(kind protocols.BootKind, ids ...protocols.NodeID) {
 	for _, id := range ids {
 		s.replicas[id].start(kind)
 	}
-	s.flush()
+	s.flushTranscript()
 }
 
 // request returns a client request whose MACs are valid except at the replicas in bad.
@@ -148,7 +148,7 @@ func request(client int, timestamp uint64, n int, bad ...protocols.NodeID) *prot
 	return r
 }
 
-func signed(r *protocols.Request) *protocols.Request {
+func withSignature(r *protocols.Request) *protocols.Request {
 	c := r.Clone()
 	c.Signed, c.Auth = true, make([]byte, protocols.SignatureSize)
 	c.Auth[0] = 1
@@ -156,68 +156,69 @@ func signed(r *protocols.Request) *protocols.Request {
 }
 
 // submit delivers a client request to the given replicas immediately.
-func (s *script) submit(r *protocols.Request, to ...protocols.NodeID) {
+func (s *scriptedCluster) submit(r *protocols.Request, to ...protocols.NodeID) {
 	for _, id := range to {
 		s.deliver(packet{r.Client, id, "", r})
 	}
-	s.flush()
+	s.flushTranscript()
 }
 
 // send queues a message from a Byzantine replica.
-func (s *script) send(from protocols.NodeID, m protocols.WireMessage, to ...protocols.NodeID) {
+func (s *scriptedCluster) send(from protocols.NodeID, m protocols.WireMessage, to ...protocols.NodeID) {
 	for _, id := range to {
 		s.queue = append(s.queue, packet{from, id, smr.OrdererPath, m})
 	}
 }
 
-func (s *script) deliver(p packet) {
+func (s *scriptedCluster) deliver(p packet) {
 	a := s.replicas[p.to]
 	if a.replica == nil {
 		a.inbox = append(a.inbox, p)
 		return
 	}
-	mt := s.table.Lookup(p.m.Tag())
+	mt := s.table.Lookup(p.msg.Tag())
 	e := &protocols.Envelope{From: p.from, To: p.to, Path: p.path, Type: mt}
 	var v protocols.Verdicts
 	if mt.Parts != nil {
-		for i, part := range mt.Parts(nil, plainAuth{}, e, p.m) {
-			if !(plainAuth{}).VerifyPart(&part, int(p.to), s.n) {
+		for i, part := range mt.Parts(nil, fakeAuth{}, e, p.msg) {
+			if !(fakeAuth{}).VerifyPart(&part, int(p.to), s.n) {
 				v = v.Fail(i)
 			}
 		}
 	}
-	// Scripts count slots, so suppress the null requests for learners; null_requests_test.go covers those.
-	if m, ok := p.m.(*Status); ok && m.Life > 0 {
-		o := a.o
+	// Scripted tests expect exact slot numbers, so suppress the null requests that a primary orders for learners.
+	// null_requests_test.go covers those.
+	if m, ok := p.msg.(*Status); ok && m.Life > 0 {
+		o := a.orderer
 		defer func(pipeline int) { o.cfg.Pipeline = pipeline; o.tryPropose() }(o.cfg.Pipeline)
 		o.cfg.Pipeline = 0
 	}
-	a.replica.Receive(e, p.m, v)
+	a.replica.Receive(e, p.msg, v)
 }
 
 // deliverRound delivers the queued messages and reports whether there were any. Messages sent in response are queued
 // for the next round.
-func (s *script) deliverRound() bool {
+func (s *scriptedCluster) deliverRound() bool {
 	queue := s.queue
 	s.queue = nil
 	for _, p := range queue {
 		if s.drop != nil && s.drop(p) {
 			continue
 		}
-		s.note(p.from, "> "+s.describe(p.m), p.to)
+		s.addTranscriptLine(p.from, "> "+s.describe(p.msg), p.to)
 	}
-	s.flush()
+	s.flushTranscript()
 	for _, p := range queue {
 		if !p.to.IsClient() && (s.drop == nil || !s.drop(p)) {
 			s.deliver(p)
 		}
 	}
-	s.flush()
+	s.flushTranscript()
 	return len(queue) > 0
 }
 
 // run delivers messages until the queue is empty.
-func (s *script) run() {
+func (s *scriptedCluster) run() {
 	for range 1000 {
 		if !s.deliverRound() {
 			return
@@ -226,24 +227,24 @@ func (s *script) run() {
 	s.t.Fatal("the replicas never stop sending")
 }
 
-// fire advances the clock to the first timer of the given kind at each listed replica, and fires it.
-func (s *script) fire(kind uint32, ids ...protocols.NodeID) {
+// fireTimer advances the clock to the first timer of the given kind at each listed replica, and fires it.
+func (s *scriptedCluster) fireTimer(kind uint32, ids ...protocols.NodeID) {
 	for _, id := range ids {
 		a := s.replicas[id]
 		for i, t := range a.timers {
-			if t.t.Kind == kind {
+			if t.timer.Kind == kind {
 				a.timers = slices.Delete(a.timers, i, i+1)
 				s.now = max(s.now, t.at)
-				a.replica.Timeout(t.t)
+				a.replica.Timeout(t.timer)
 				break
 			}
 		}
 	}
-	s.flush()
+	s.flushTranscript()
 }
 
 // advance moves the clock forward by d, firing due timers and delivering messages without delay.
-func (s *script) advance(d time.Duration) {
+func (s *scriptedCluster) advance(d time.Duration) {
 	s.run()
 	end := s.now.Add(d)
 	for {
@@ -263,14 +264,14 @@ func (s *script) advance(d time.Duration) {
 		t := next.timers[at]
 		next.timers = slices.Delete(next.timers, at, at+1)
 		s.now = max(s.now, t.at)
-		next.replica.Timeout(t.t)
-		s.flush()
+		next.replica.Timeout(t.timer)
+		s.flushTranscript()
 		s.run()
 	}
 }
 
 // completeChecks reports all outstanding signature checks of the given replicas as successful.
-func (s *script) completeChecks(ids ...protocols.NodeID) {
+func (s *scriptedCluster) completeChecks(ids ...protocols.NodeID) {
 	for _, id := range ids {
 		a := s.replicas[id]
 		checks := a.pendingChecks
@@ -279,27 +280,27 @@ func (s *script) completeChecks(ids ...protocols.NodeID) {
 			a.replica.Receive(&protocols.Envelope{From: id, To: id, Local: true, FromLane: -1}, &protocols.Checked{ID: c}, protocols.Verdicts{})
 		}
 	}
-	s.flush()
+	s.flushTranscript()
 }
 
-// suspect makes replicas leave their view for the next.
-func (s *script) suspect(ids ...protocols.NodeID) {
+// suspectPrimary makes replicas leave their view for the next.
+func (s *scriptedCluster) suspectPrimary(ids ...protocols.NodeID) {
 	for _, id := range ids {
 		s.orderer(id).Leave(s.orderer(id).View() + 1)
 	}
-	s.flush()
+	s.flushTranscript()
 }
 
 // requireAgreement requires that no two correct replicas decided differently.
-func (s *script) requireAgreement() {
+func (s *scriptedCluster) requireAgreement() {
 	s.t.Helper()
 	for _, a := range s.replicas {
 		for _, b := range s.replicas {
 			if a.replica == nil || b.replica == nil {
 				continue
 			}
-			for i := range min(len(a.slots), len(b.slots)) {
-				if x, y := a.slots[i], b.slots[i]; x != (protocols.Digest{31: 255}) && y != (protocols.Digest{31: 255}) {
+			for i := range min(len(a.decidedDigests), len(b.decidedDigests)) {
+				if x, y := a.decidedDigests[i], b.decidedDigests[i]; x != (protocols.Digest{31: 255}) && y != (protocols.Digest{31: 255}) {
 					require.Equal(s.t, x, y, "slot %d: replica %d decided %v, replica %d %v", i+1, a.id, x, b.id, y)
 				}
 			}
@@ -307,41 +308,41 @@ func (s *script) requireAgreement() {
 	}
 }
 
-// sent returns a replica's queued messages of type M.
-func sent[M protocols.WireMessage](s *script, from protocols.NodeID) []M {
+// sentMessages returns a replica's queued messages of type M.
+func sentMessages[M protocols.WireMessage](s *scriptedCluster, from protocols.NodeID) []M {
 	var out []M
 	for _, p := range s.queue {
-		if m, ok := p.m.(M); ok && p.from == from {
+		if m, ok := p.msg.(M); ok && p.from == from {
 			out = append(out, m)
 		}
 	}
 	return out
 }
 
-// note adds a transcript line, or adds a node to an existing line with the same text.
-func (s *script) note(node protocols.NodeID, text string, to ...protocols.NodeID) {
+// addTranscriptLine adds a transcript line, or adds a node to an existing line with the same text.
+func (s *scriptedCluster) addTranscriptLine(node protocols.NodeID, text string, to ...protocols.NodeID) {
 	if len(to) == 1 {
 		head := fmt.Sprintf("%d %s", node, text)
-		for i := range s.lines {
-			if s.lines[i].text == head {
-				s.lines[i].nodes = append(s.lines[i].nodes, to[0])
+		for i := range s.pendingLines {
+			if s.pendingLines[i].text == head {
+				s.pendingLines[i].nodes = append(s.pendingLines[i].nodes, to[0])
 				return
 			}
 		}
-		s.lines = append(s.lines, transcriptLine{[]protocols.NodeID{to[0]}, head})
+		s.pendingLines = append(s.pendingLines, transcriptLine{[]protocols.NodeID{to[0]}, head})
 		return
 	}
-	for i := range s.lines {
-		if s.lines[i].text == text {
-			s.lines[i].nodes = append(s.lines[i].nodes, node)
+	for i := range s.pendingLines {
+		if s.pendingLines[i].text == text {
+			s.pendingLines[i].nodes = append(s.pendingLines[i].nodes, node)
 			return
 		}
 	}
-	s.lines = append(s.lines, transcriptLine{[]protocols.NodeID{node}, text})
+	s.pendingLines = append(s.pendingLines, transcriptLine{[]protocols.NodeID{node}, text})
 }
 
 // requireWithinBounds requires that every replica respects its declared memory bounds.
-func (s *script) requireWithinBounds() {
+func (s *scriptedCluster) requireWithinBounds() {
 	for _, a := range s.replicas {
 		if a.replica == nil {
 			continue
@@ -355,10 +356,10 @@ func (s *script) requireWithinBounds() {
 	}
 }
 
-// flush appends the buffered lines to the transcript: messages as "from>to,to TYPE ...", and events indented.
-func (s *script) flush() {
+// flushTranscript appends the buffered lines to the transcript: messages as "from>to,to TYPE ...", and events indented.
+func (s *scriptedCluster) flushTranscript() {
 	s.requireWithinBounds()
-	for _, l := range s.lines {
+	for _, l := range s.pendingLines {
 		ids := make([]string, len(l.nodes))
 		for i, id := range l.nodes {
 			ids[i] = fmt.Sprint(id)
@@ -367,16 +368,16 @@ func (s *script) flush() {
 			}
 		}
 		if from, what, ok := strings.Cut(l.text, " > "); ok {
-			fmt.Fprintf(&s.out, "%s>%s %s\n", from, strings.Join(ids, ","), what)
+			fmt.Fprintf(&s.transcript, "%s>%s %s\n", from, strings.Join(ids, ","), what)
 		} else {
-			fmt.Fprintf(&s.out, "    %s %s\n", strings.Join(ids, ","), l.text)
+			fmt.Fprintf(&s.transcript, "    %s %s\n", strings.Join(ids, ","), l.text)
 		}
 	}
-	s.lines = s.lines[:0]
+	s.pendingLines = s.pendingLines[:0]
 }
 
 // digestLabel returns a short label for a digest, numbered in order of first appearance.
-func (s *script) digestLabel(d protocols.Digest) string {
+func (s *scriptedCluster) digestLabel(d protocols.Digest) string {
 	if d.IsZero() {
 		return "null"
 	}
@@ -390,7 +391,7 @@ func formatKey(k protocols.RequestKey) string {
 	return fmt.Sprintf("c%d.%d", k.Client-protocols.FirstClient, k.Timestamp)
 }
 
-func (s *script) formatBatch(list []protocols.Request) string {
+func (s *scriptedCluster) formatBatch(list []protocols.Request) string {
 	keys := make([]string, len(list))
 	for i := range list {
 		keys[i] = formatKey(list[i].Key())
@@ -398,7 +399,7 @@ func (s *script) formatBatch(list []protocols.Request) string {
 	return "[" + strings.Join(keys, " ") + "]"
 }
 
-func (s *script) describe(m protocols.WireMessage) string {
+func (s *scriptedCluster) describe(m protocols.WireMessage) string {
 	entries := func(list []Entry) string {
 		var b strings.Builder
 		for _, e := range list {
@@ -450,111 +451,113 @@ func (s *script) describe(m protocols.WireMessage) string {
 
 // scriptEnv is the Env of one incarnation of a scripted replica.
 type scriptEnv struct {
-	a    *scriptedReplica
-	path string
-	r    *rand.Rand
+	replica *scriptedReplica
+	path    string
+	rng     *rand.Rand
 }
 
-func (e *scriptEnv) Self() protocols.NodeID { return e.a.id }
+func (e *scriptEnv) Self() protocols.NodeID { return e.replica.id }
 func (e *scriptEnv) Lane() int              { return 0 }
 func (e *scriptEnv) Path() string           { return e.path }
-func (e *scriptEnv) Now() protocols.Time    { return e.a.s.now }
-func (e *scriptEnv) Clock() protocols.Time  { return e.a.s.now }
+func (e *scriptEnv) Now() protocols.Time    { return e.replica.cluster.now }
+func (e *scriptEnv) Clock() protocols.Time  { return e.replica.cluster.now }
 func (e *scriptEnv) Rand() *rand.Rand {
-	if e.r == nil {
-		e.r = rand.New(rand.NewPCG(uint64(e.a.id), uint64(e.a.incarnation)))
+	if e.rng == nil {
+		e.rng = rand.New(rand.NewPCG(uint64(e.replica.id), uint64(e.replica.incarnation)))
 	}
-	return e.r
+	return e.rng
 }
 
 func (e *scriptEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
-	e.a.s.queue = append(e.a.s.queue, packet{e.a.id, to, e.path, m})
+	e.replica.cluster.queue = append(e.replica.cluster.queue, packet{e.replica.id, to, e.path, m})
 }
 
 func (e *scriptEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 	for _, id := range to {
-		if id != e.a.id {
+		if id != e.replica.id {
 			e.Send(id, m)
 		}
 	}
 }
-func (e *scriptEnv) Post(_ int, m protocols.Message) { e.a.posts = append(e.a.posts, m) }
+func (e *scriptEnv) Post(_ int, m protocols.Message) {
+	e.replica.postedMessages = append(e.replica.postedMessages, m)
+}
 func (e *scriptEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
-	e.a.lastTimerID++
-	e.a.timers = append(e.a.timers, pendingTimer{e.a.s.now.Add(d), protocols.Timer{ID: e.a.lastTimerID, Path: e.path, Kind: kind, Arg: arg}})
-	return e.a.lastTimerID
+	e.replica.lastTimerID++
+	e.replica.timers = append(e.replica.timers, pendingTimer{e.replica.cluster.now.Add(d), protocols.Timer{ID: e.replica.lastTimerID, Path: e.path, Kind: kind, Arg: arg}})
+	return e.replica.lastTimerID
 }
 
 func (e *scriptEnv) CancelTimer(id protocols.TimerID) {
-	e.a.timers = slices.DeleteFunc(e.a.timers, func(t pendingTimer) bool { return t.t.ID == id })
+	e.replica.timers = slices.DeleteFunc(e.replica.timers, func(t pendingTimer) bool { return t.timer.ID == id })
 }
-func (e *scriptEnv) Auth() protocols.Auth { return plainAuth{} }
+func (e *scriptEnv) Auth() protocols.Auth { return fakeAuth{} }
 func (e *scriptEnv) Check(id uint64, _ []protocols.SigCheck) {
-	e.a.pendingChecks = append(e.a.pendingChecks, id)
+	e.replica.pendingChecks = append(e.replica.pendingChecks, id)
 }
 
 func (e *scriptEnv) Log(m protocols.WireMessage) {
-	e.a.records = append(e.a.records, protocols.Record{Path: e.path, Message: m})
-	if e.a.onLog != nil {
-		e.a.onLog()
+	e.replica.records = append(e.replica.records, protocols.Record{Path: e.path, Message: m})
+	if e.replica.onLog != nil {
+		e.replica.onLog()
 	}
 }
 func (e *scriptEnv) LogLazily(m protocols.WireMessage) { e.Log(m) }
 func (e *scriptEnv) Compact(m protocols.WireMessage) {
-	e.a.records = slices.DeleteFunc(e.a.records, func(r protocols.Record) bool { return r.Path == e.path })
+	e.replica.records = slices.DeleteFunc(e.replica.records, func(r protocols.Record) bool { return r.Path == e.path })
 	e.Log(m)
 }
 
 func (e *scriptEnv) Emit(ev protocols.Event) {
-	a, s := e.a, e.a.s
+	a, s := e.replica, e.replica.cluster
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		k := protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}
 		a.executed = append(a.executed, k)
-		s.note(a.id, "executes "+formatKey(k))
+		s.addTranscriptLine(a.id, "executes "+formatKey(k))
 	case protocols.EventDuplicate:
-		s.note(a.id, "skips "+formatKey(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}))
+		s.addTranscriptLine(a.id, "skips "+formatKey(protocols.RequestKey{Client: ev.Client, Timestamp: ev.Timestamp}))
 	case protocols.EventCommitted:
-		for len(a.slots) < int(ev.Seq) { // placeholders for slots skipped by state transfer
-			a.slots = append(a.slots, protocols.Digest{31: 255})
+		for len(a.decidedDigests) < int(ev.Seq) { // placeholders for slots skipped by state transfer
+			a.decidedDigests = append(a.decidedDigests, protocols.Digest{31: 255})
 		}
-		a.slots[ev.Seq-1] = ev.Digest
-		s.note(a.id, fmt.Sprintf("decides n%d %s in v%d", ev.Seq, s.digestLabel(ev.Digest), ev.View))
+		a.decidedDigests[ev.Seq-1] = ev.Digest
+		s.addTranscriptLine(a.id, fmt.Sprintf("decides n%d %s in v%d", ev.Seq, s.digestLabel(ev.Digest), ev.View))
 	case protocols.EventProtocol:
 		if ev.Note == protocols.NoteRecovered {
-			a.rejoins++
+			a.rejoinCount++
 		}
 	case protocols.EventUnfit:
 		a.startupError = ev.Note
 	case protocols.EventViewChange:
 		if ev.Note == protocols.NoteLearns {
-			s.note(a.id, fmt.Sprintf("learns of v%d", ev.View))
+			s.addTranscriptLine(a.id, fmt.Sprintf("learns of v%d", ev.View))
 			break
 		}
 		a.viewChangeTimes = append(a.viewChangeTimes, s.now)
-		s.note(a.id, fmt.Sprintf("leaves for v%d", ev.View))
+		s.addTranscriptLine(a.id, fmt.Sprintf("leaves for v%d", ev.View))
 	case protocols.EventNewView:
-		s.note(a.id, fmt.Sprintf("enters v%d", ev.View))
+		s.addTranscriptLine(a.id, fmt.Sprintf("enters v%d", ev.View))
 	case protocols.EventCheckpoint:
-		s.note(a.id, fmt.Sprintf("has stable n%d", ev.Seq))
+		s.addTranscriptLine(a.id, fmt.Sprintf("has stable n%d", ev.Seq))
 	case protocols.EventTransfer:
 		if ev.Seq > 0 {
-			s.note(a.id, fmt.Sprintf("adopts the state of n%d", ev.Seq))
+			s.addTranscriptLine(a.id, fmt.Sprintf("adopts the state of n%d", ev.Seq))
 		}
 	case protocols.EventSuspect:
-		s.note(a.id, fmt.Sprintf("blames %d: %s", ev.Peer, ev.Note))
+		s.addTranscriptLine(a.id, fmt.Sprintf("blames %d: %s", ev.Peer, ev.Note))
 	}
 }
 func (e *scriptEnv) Complete(protocols.Completion) {}
 func (e *scriptEnv) Sub(label string) protocols.Env {
-	return &scriptEnv{a: e.a, path: strings.TrimPrefix(e.path+"/"+label, "/")}
+	return &scriptEnv{replica: e.replica, path: strings.TrimPrefix(e.path+"/"+label, "/")}
 }
 
-// plainAuth is a fake Auth with real digests. A MAC or signature is valid if its first byte is 1.
-type plainAuth struct{}
+// fakeAuth is a fake Auth with real digests. A MAC or signature is valid if its first byte is 1.
+type fakeAuth struct{}
 
-func (plainAuth) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
-func (plainAuth) MACs(_ protocols.Tag, g protocols.Group, _ protocols.Digest) []byte {
+func (fakeAuth) Digest(b []byte) protocols.Digest { return sha256.Sum256(b) }
+func (fakeAuth) MACs(_ protocols.Tag, g protocols.Group, _ protocols.Digest) []byte {
 	b := make([]byte, len(g)*protocols.MACSize)
 	for i := range g {
 		b[i*protocols.MACSize] = 1
@@ -562,26 +565,26 @@ func (plainAuth) MACs(_ protocols.Tag, g protocols.Group, _ protocols.Digest) []
 	return b
 }
 
-func (plainAuth) Sign(protocols.Tag, protocols.Digest) []byte {
+func (fakeAuth) Sign(protocols.Tag, protocols.Digest) []byte {
 	return append([]byte{1}, make([]byte, protocols.SignatureSize-1)...)
 }
 
-func (plainAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+func (fakeAuth) VerifyPart(p *protocols.Part, index, size int) bool {
 	at := index * protocols.MACSize
 	if p.Kind == protocols.PartSignature {
 		at, size = 0, protocols.SignatureSize/protocols.MACSize
 	}
 	return len(p.Proof) == size*protocols.MACSize && p.Proof[at] == 1
 }
-func (plainAuth) VerifyApp(protocols.SigCheck) bool { return true }
-func (plainAuth) Charge(protocols.Op, int)          {}
+func (fakeAuth) VerifyApp(protocols.SigCheck) bool { return true }
+func (fakeAuth) Charge(protocols.Op, int)          {}
 
-// propose returns a PRE-PREPARE with a valid digest, for the test to send as a Byzantine primary.
-func propose(view, seq uint64, batch ...*protocols.Request) *PrePrepare {
+// newPrePrepare returns a PRE-PREPARE with a valid digest, for the test to send as a Byzantine primary.
+func newPrePrepare(view, seq uint64, batch ...*protocols.Request) *PrePrepare {
 	m := &PrePrepare{View: view, Seq: seq}
 	for _, r := range batch {
 		m.Requests = append(m.Requests, *r)
 	}
-	m.Digest = BatchDigest(plainAuth{}, m.Requests)
+	m.Digest = BatchDigest(fakeAuth{}, m.Requests)
 	return m
 }

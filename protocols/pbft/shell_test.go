@@ -53,14 +53,14 @@ func TestDuplicatesDoNotFillTheLog(t *testing.T) {
 			s := newScript(t, 4, 1, map[string]int64{"checkpoint": 2, "snapshot_every": 16, "batch_max": 2}, 0)
 			most := 0
 			for n := uint64(1); n <= 200; n++ {
-				m := propose(0, n, batch...)
+				m := newPrePrepare(0, n, batch...)
 				s.send(0, m, 1, 2, 3)
 				s.send(0, &Prepare{0, n, m.Digest}, 1, 2, 3)
 				s.send(0, &Commit{0, n, m.Digest}, 1, 2, 3)
 				s.run()
 				most = max(most, len(s.replicas[1].records))
 			}
-			require.Equal(t, uint64(200), s.orderer(1).delivered)
+			require.Equal(t, uint64(200), s.orderer(1).deliveredSlot)
 			require.Len(t, s.replicas[1].executed, 1)
 			require.Less(t, most, 150)
 		})
@@ -81,13 +81,13 @@ func TestLogReplaySendsNoReplies(t *testing.T) {
 	s.restart(protocols.Recovered, 2)
 	s.completeChecks(2)
 	require.Len(t, s.replicas[2].executed, 6)
-	require.Empty(t, sent[*protocols.Reply](s, 2))
-	require.Empty(t, sent[*smr.Certify](s, 2))
+	require.Empty(t, sentMessages[*protocols.Reply](s, 2))
+	require.Empty(t, sentMessages[*smr.Certify](s, 2))
 	s.run()
 	s.submit(request(1, 7, 4), 0)
 	s.run()
 	s.completeChecks(0, 1, 2, 3)
-	require.Len(t, sent[*protocols.Reply](s, 2), 1, "a new request gets a reply")
+	require.Len(t, sentMessages[*protocols.Reply](s, 2), 1, "a new request gets a reply")
 }
 
 // A flood of FETCH-STATE causes at most one snapshot per half transfer period, and no disk writes.
@@ -110,7 +110,7 @@ func TestFetchStateIsRateLimited(t *testing.T) {
 		s.run()
 		got := 0
 		for _, p := range s.replicas[3].inbox {
-			if _, ok := p.m.(*smr.StateChunk); ok && p.from == 1 {
+			if _, ok := p.msg.(*smr.StateChunk); ok && p.from == 1 {
 				got++
 			}
 		}
@@ -131,15 +131,15 @@ func TestFetchStateIsRateLimited(t *testing.T) {
 
 	// The state of a checkpoint that is not yet stable is served, but not written to disk.
 	s.advance(2 * time.Second)
-	s.drop = func(p packet) bool { _, ok := p.m.(*Checkpoint); return ok }
+	s.drop = func(p packet) bool { _, ok := p.msg.(*Checkpoint); return ok }
 	ask(2)
-	require.Equal(t, uint64(8), s.orderer(1).h)
+	require.Equal(t, uint64(8), s.orderer(1).lowWatermark)
 	require.Equal(t, 3, flood(smr.FetchState{Slot: 10}))
 	s.drop = nil
 	s.orderer(1).forceStatus()
-	s.orderer(1).armResend()
+	s.orderer(1).armResendTimer()
 	s.advance(time.Second)
-	require.Equal(t, uint64(10), s.orderer(1).h)
+	require.Equal(t, uint64(10), s.orderer(1).lowWatermark)
 	for _, r := range s.replicas[1].records {
 		require.IsNotType(t, &smr.StateRecord{}, r.Message)
 	}
@@ -148,18 +148,18 @@ func TestFetchStateIsRateLimited(t *testing.T) {
 // A message addressed to an unknown instance path is ignored.
 func TestMessageForUnknownPathIsIgnored(t *testing.T) {
 	s := newScript(t, 4, 1, nil, 0)
-	m := propose(0, 1, request(1, 1, 4))
+	m := newPrePrepare(0, 1, request(1, 1, 4))
 	for _, path := range []string{"x", "o/y", ""} {
 		s.queue = append(s.queue, packet{0, 1, path, m})
 		s.deliverRound()
-		require.Empty(t, sent[*Prepare](s, 1), "path %q", path)
+		require.Empty(t, sentMessages[*Prepare](s, 1), "path %q", path)
 	}
 	s.queue = append(s.queue, packet{protocols.FirstClient + 1, 1, "x", request(1, 1, 4)})
 	s.deliverRound()
 	require.Zero(t, s.orderer(1).normal.pending.Len())
 	s.send(0, m, 1)
 	s.deliverRound()
-	require.Len(t, sent[*Prepare](s, 1), 3)
+	require.Len(t, sentMessages[*Prepare](s, 1), 3)
 }
 
 // Authenticators count towards the batch size, because with many replicas they dominate it.
@@ -172,17 +172,17 @@ func TestAuthenticatorsCountInABatch(t *testing.T) {
 	}
 	s.run()
 	require.Len(t, s.replicas[1].executed, 7)
-	require.Len(t, s.replicas[1].slots, 3, "batches of 1, 3 and 3 requests")
+	require.Len(t, s.replicas[1].decidedDigests, 3, "batches of 1, 3 and 3 requests")
 
 	s = newScript(t, 4, 1, map[string]int64{"batch_max": 16, "batch_bytes": 3 * weight}, 0)
 	var batch []*protocols.Request
 	for client := range 4 {
 		batch = append(batch, request(client, 1, 4))
 	}
-	s.send(0, propose(0, 1, batch...), 1)
+	s.send(0, newPrePrepare(0, 1, batch...), 1)
 	s.deliverRound()
-	require.Empty(t, sent[*Prepare](s, 1), "a proposal that is too large")
-	s.send(0, propose(0, 1, batch[:3]...), 1)
+	require.Empty(t, sentMessages[*Prepare](s, 1), "a proposal that is too large")
+	s.send(0, newPrePrepare(0, 1, batch[:3]...), 1)
 	s.deliverRound()
-	require.NotEmpty(t, sent[*Prepare](s, 1))
+	require.NotEmpty(t, sentMessages[*Prepare](s, 1))
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/edgebft/edgebft/test/cluster"
 )
 
-const hop = cluster.Hop
+const hopDelay = cluster.Hop
 
 // simCluster is a simulated PBFT cluster for tests.
 type simCluster struct {
@@ -26,9 +26,9 @@ type simCluster struct {
 	replicas map[protocols.NodeID]*smr.Replica
 }
 
-type setup struct {
+type clusterSetup struct {
 	n, f, clients int
-	perClient     int // operations that each client invokes
+	opsPerClient  int // operations that each client invokes
 	seed          uint64
 	options       map[string]int64
 	config        func(*netsim.Config)
@@ -36,18 +36,19 @@ type setup struct {
 	bug           func(*Orderer) zoo.Rule
 	topology      *topology.Topology
 	readers       protocols.Group
-	keepers       protocols.Group
-	plan          []cluster.Shift // replaces clients and perClient
-	inherited     func() (protocols.State, protocols.Digest, error)
+	backupClients protocols.Group
+	// clientPlan, if set, schedules each client's operations, overriding the fields clients and opsPerClient.
+	clientPlan     []cluster.Shift
+	inheritedState func() (protocols.State, protocols.Digest, error)
 }
 
-func newSimCluster(t testing.TB, s setup) *simCluster {
+func newSimCluster(t testing.TB, s clusterSetup) *simCluster {
 	t.Helper()
 	w := &simCluster{orderers: make(map[protocols.NodeID]*Orderer), replicas: make(map[protocols.NodeID]*smr.Replica)}
 	w.World = cluster.New(t, cluster.Setup{
-		Entry: Protocol(), N: s.n, F: s.f, Clients: s.clients, PerClient: s.perClient, Seed: s.seed,
+		Entry: Protocol(), N: s.n, F: s.f, Clients: s.clients, PerClient: s.opsPerClient, Seed: s.seed,
 		Options: s.options, Topology: s.topology, Config: s.config, Liars: s.adversaries, Readers: s.readers,
-		Keepers: s.keepers, Plan: s.plan, Inherited: s.inherited,
+		Keepers: s.backupClients, Plan: s.clientPlan, Inherited: s.inheritedState,
 		Replica: func(c *protocols.Config) []protocols.Node {
 			oc := Configure(c)
 			o := NewOrderer(oc)
@@ -66,16 +67,16 @@ func newSimCluster(t testing.TB, s setup) *simCluster {
 func (w *simCluster) finish(t testing.TB, d time.Duration) {
 	t.Helper()
 	if !w.Answered(t, d, w.Want()) {
-		t.Log(w.state())
+		t.Log(w.describeState())
 	}
 	w.Finish(t, 0)
 }
 
-func (w *simCluster) state() string {
+func (w *simCluster) describeState() string {
 	s := ""
 	for i := range len(w.orderers) {
 		o := w.orderers[protocols.NodeID(i)]
-		s += fmt.Sprintf("replica %d: view %d active %v h %d delivered %d learner %v pending %d; ", i, o.view, o.active, o.h, o.delivered, o.learner != nil, o.normal.pending.Len())
+		s += fmt.Sprintf("replica %d: view %d active %v h %d delivered %d learner %v pending %d; ", i, o.view, o.active, o.lowWatermark, o.deliveredSlot, o.learner != nil, o.normal.pending.Len())
 	}
 	return s
 }
@@ -87,7 +88,7 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			const requests = 20
 			f := protocols.MaxByzantine(n)
-			w := newSimCluster(t, setup{n: n, f: f, clients: 1, perClient: requests, options: map[string]int64{"pipeline": 1}})
+			w := newSimCluster(t, clusterSetup{n: n, f: f, clients: 1, opsPerClient: requests, options: map[string]int64{"pipeline": 1}})
 			w.finish(t, time.Minute)
 			stats := w.Sim.Stats()
 			sent := func(name string) uint64 { return stats.Type(name).Sent }
@@ -105,7 +106,7 @@ func TestCommonCaseCountsAndDelays(t *testing.T) {
 				}
 			}
 			for _, s := range w.Samples {
-				require.Equal(t, 5*hop, s.Finished.Sub(s.Sent), "request, PRE-PREPARE, PREPARE, COMMIT, REPLY")
+				require.Equal(t, 5*hopDelay, s.Finished.Sub(s.Sent), "request, PRE-PREPARE, PREPARE, COMMIT, REPLY")
 			}
 			// Count the MAC operations per request, with batches of one. The primary verifies the client's MAC,
 			// generates n-1 for the PRE-PREPARE and verifies n-1 PREPAREs. A backup verifies the PRE-PREPARE and the

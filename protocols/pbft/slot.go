@@ -13,38 +13,47 @@ import (
 type slot struct {
 	seq uint64
 
-	// State of Orderer.voteView, cleared when that view changes.
-	accepted        bool // digest identifies this view's proposal
-	digest          protocols.Digest
-	hasBody         bool
-	batch           []protocols.Request
-	prepares        smr.Votes
-	commits         smr.Votes
-	voted           bool // this replica sent PREPARE or, as the primary, the proposal
-	votedForOther   bool // this replica voted for a digest that lost, and may not vote again in this view
-	prepared        bool
-	committed       bool
-	latencyValid    bool // the proposal arrived before any vote, so its latency spans both phases
-	fetching        bool
-	fetches         uint8 // number of FETCH rounds, capped at maxFetchPeers
-	acceptedAt      protocols.Time
-	held            *PrePrepare // a proposal that is held back until its requests are ready
-	heldInvalidAuth smr.Bitset  // indexes of the held requests whose authenticator is invalid here
-	lastUnready     int         // index of the held request last found unready; checked first
+	// The fields of this first group describe the slot in Orderer.voteView, and are cleared when that view changes.
+
+	// accepted is true once the slot has a proposal in that view.
+	accepted bool
+	digest   protocols.Digest
+	hasBody  bool
+	batch    []protocols.Request
+	prepares smr.Votes
+	commits  smr.Votes
+	voted    bool // this replica sent PREPARE or, as the primary, the proposal
+	// votedForOther is true if this replica voted for a digest other than the decided one. It may then not vote again
+	// in this view.
+	votedForOther bool
+	prepared      bool
+	committed     bool
+	// latencyValid is true if the proposal arrived before any vote. Only then does the time from acceptance to delivery
+	// cover both voting phases.
+	latencyValid       bool
+	fetching           bool
+	fetchRounds        uint8 // number of FETCH rounds, capped at maxFetchPeers
+	acceptedAt         protocols.Time
+	heldProposal       *PrePrepare // a proposal that is held back until its requests are ready
+	invalidAuthIndexes smr.Bitset  // indexes of the held requests whose authenticator is invalid here
+	// lastUnreadyIndex is the index of the held request that was last found not ready. The next check starts there.
+	lastUnreadyIndex int
 
 	// State that survives view changes: this slot's entries in the sets P (prepared) and Q (pre-prepared).
-	hasP   bool
-	p      Entry
-	q      []Entry // ordered by view, newest last; bounded by addToQ
-	bodies []body  // the batches in q, fetched batches and the decided batch
+	hasPreparedEntry bool
+	preparedEntry    Entry
+	// prePreparedEntries is ordered by view, newest last. addToQ bounds its length.
+	prePreparedEntries []Entry
+	// bodies holds the pre-prepared batches, the fetched batches and the decided batch.
+	bodies []batchBody
 
-	isDecided   bool
-	decided     protocols.Digest
-	decidedView uint64
+	isDecided     bool
+	decidedDigest protocols.Digest
+	decidedView   uint64
 }
 
-// body is the content of a batch, stored under its digest.
-type body struct {
+// batchBody is the content of a batch, stored under its digest.
+type batchBody struct {
 	digest protocols.Digest
 	batch  []protocols.Request
 	logged bool
@@ -54,19 +63,19 @@ type body struct {
 func (s *slot) clearVotes() {
 	s.accepted, s.hasBody, s.fetching = false, false, false
 	s.voted, s.votedForOther, s.prepared, s.committed = false, false, false, false
-	s.digest, s.batch, s.held = protocols.Digest{}, nil, nil
+	s.digest, s.batch, s.heldProposal = protocols.Digest{}, nil, nil
 	s.prepares.Clear()
 	s.commits.Clear()
-	s.heldInvalidAuth.Clear()
+	s.invalidAuthIndexes.Clear()
 }
 
 // reset clears the slot for reuse under another sequence number.
 func (s *slot) reset(seq uint64) {
 	s.clearVotes()
 	s.seq = seq
-	s.hasP, s.p = false, Entry{}
-	s.isDecided, s.decided, s.decidedView = false, protocols.Digest{}, 0
-	s.q = s.q[:0]
+	s.hasPreparedEntry, s.preparedEntry = false, Entry{}
+	s.isDecided, s.decidedDigest, s.decidedView = false, protocols.Digest{}, 0
+	s.prePreparedEntries = s.prePreparedEntries[:0]
 	clear(s.bodies)
 	s.bodies = s.bodies[:0]
 }
@@ -75,16 +84,16 @@ func (s *slot) reset(seq uint64) {
 // them, and up to maxDigests while their batches fit in maxBytes. Evicting an older digest can delay a later view
 // change, but never violates safety.
 func (s *slot) addToQ(d protocols.Digest, view uint64, maxDigests, maxBytes int) {
-	for i := range s.q {
-		if s.q[i].Digest == d {
-			s.q = append(s.q[:i], s.q[i+1:]...)
+	for i := range s.prePreparedEntries {
+		if s.prePreparedEntries[i].Digest == d {
+			s.prePreparedEntries = append(s.prePreparedEntries[:i], s.prePreparedEntries[i+1:]...)
 			break
 		}
 	}
-	s.q = append(s.q, Entry{Seq: s.seq, Digest: d, View: view})
-	for len(s.q) > maxDigests || len(s.q) > minQPerSlot && s.bodyBytes() > maxBytes {
-		s.dropBody(s.q[0].Digest)
-		s.q = append(s.q[:0], s.q[1:]...)
+	s.prePreparedEntries = append(s.prePreparedEntries, Entry{Seq: s.seq, Digest: d, View: view})
+	for len(s.prePreparedEntries) > maxDigests || len(s.prePreparedEntries) > minQPerSlot && s.bodyBytes() > maxBytes {
+		s.dropBody(s.prePreparedEntries[0].Digest)
+		s.prePreparedEntries = append(s.prePreparedEntries[:0], s.prePreparedEntries[1:]...)
 	}
 	kept := s.bodies[:0]
 	for _, b := range s.bodies {
@@ -107,19 +116,21 @@ func (s *slot) bodyBytes() int {
 
 // dropBody deletes the batch with digest d, unless it is in P, is the current proposal or was decided.
 func (s *slot) dropBody(d protocols.Digest) {
-	if s.hasP && s.p.Digest == d || s.accepted && s.digest == d || s.isDecided && s.decided == d {
+	if s.hasPreparedEntry && s.preparedEntry.Digest == d || s.accepted && s.digest == d ||
+		s.isDecided && s.decidedDigest == d {
 		return
 	}
-	s.bodies = slices.DeleteFunc(s.bodies, func(b body) bool { return b.digest == d })
+	s.bodies = slices.DeleteFunc(s.bodies, func(b batchBody) bool { return b.digest == d })
 }
 
 // needsBody reports whether d is in P or Q, is the current proposal or was decided.
 func (s *slot) needsBody(d protocols.Digest) bool {
-	if s.hasP && s.p.Digest == d || s.accepted && s.digest == d || s.isDecided && s.decided == d {
+	if s.hasPreparedEntry && s.preparedEntry.Digest == d || s.accepted && s.digest == d ||
+		s.isDecided && s.decidedDigest == d {
 		return true
 	}
-	for i := range s.q {
-		if s.q[i].Digest == d {
+	for i := range s.prePreparedEntries {
+		if s.prePreparedEntries[i].Digest == d {
 			return true
 		}
 	}
@@ -130,13 +141,13 @@ func (s *slot) keepBody(d protocols.Digest, batch []protocols.Request) {
 	if _, ok := s.body(d); ok || d.IsZero() {
 		return
 	}
-	s.bodies = append(s.bodies, body{digest: d, batch: batch})
+	s.bodies = append(s.bodies, batchBody{digest: d, batch: batch})
 }
 
-// keepDecided stores a batch that the other replicas have decided or may still decide.
-func (s *slot) keepDecided(d protocols.Digest, batch []protocols.Request) {
+// keepDecidedBody stores a batch that the other replicas have decided or may still decide.
+func (s *slot) keepDecidedBody(d protocols.Digest, batch []protocols.Request) {
 	if _, ok := s.body(d); !ok {
-		s.bodies = append(s.bodies, body{digest: d, batch: batch})
+		s.bodies = append(s.bodies, batchBody{digest: d, batch: batch})
 	}
 }
 

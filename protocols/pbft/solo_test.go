@@ -15,28 +15,28 @@ import (
 // window 8.
 type soloReplica struct{ *scriptedReplica }
 
-func newSolo(t *testing.T, id protocols.NodeID) soloReplica {
-	return soloReplica{newScript(t, 4, 1, map[string]int64{"batch_bytes": 1}, others(4, id)...).replicas[id]}
+func newSoloReplica(t *testing.T, id protocols.NodeID) soloReplica {
+	return soloReplica{newScript(t, 4, 1, map[string]int64{"batch_bytes": 1}, replicasExcept(4, id)...).replicas[id]}
 }
 
 // receive discards the earlier output and passes m to the orderer once for each sender.
 func (r soloReplica) receive(m protocols.WireMessage, from ...protocols.NodeID) {
-	r.s.queue = nil
+	r.cluster.queue = nil
 	for _, id := range from {
-		r.o.Receive(&protocols.Envelope{From: id, To: r.id}, m, protocols.Verdicts{})
+		r.orderer.Receive(&protocols.Envelope{From: id, To: r.id}, m, protocols.Verdicts{})
 	}
 }
 
 // wait advances the clock without firing timers.
-func (r soloReplica) wait(d time.Duration) { r.s.now = r.s.now.Add(d) }
+func (r soloReplica) wait(d time.Duration) { r.cluster.now = r.cluster.now.Add(d) }
 
-// enter makes replica 3 accept a NEW-VIEW because replicas 1 and 2 vouch for it.
-func (r soloReplica) enter(m *NewView) {
+// enterView makes replica 3 accept a NEW-VIEW because replicas 1 and 2 vouch for it.
+func (r soloReplica) enterView(m *NewView) {
 	m.ViewChanges = []ViewChangeRef{{Replica: 1}, {Replica: 2}, {Replica: 3}}
-	r.receive(&Status{View: m.View, Active: true, NewView: r.o.digestOf(m)}, 1, 2)
-	r.receive(m, r.o.cfg.Primary(m.View))
-	require.True(r.s.t, r.o.Active())
-	require.Equal(r.s.t, m.View, r.o.View())
+	r.receive(&Status{View: m.View, Active: true, NewView: r.orderer.digestOf(m)}, 1, 2)
+	r.receive(m, r.orderer.cfg.Primary(m.View))
+	require.True(r.cluster.t, r.orderer.Active())
+	require.Equal(r.cluster.t, m.View, r.orderer.View())
 }
 
 // emptyViewChange returns the VIEW-CHANGE of a replica with an empty log.
@@ -45,4 +45,6 @@ func emptyViewChange(view uint64, from protocols.NodeID) *ViewChange {
 }
 
 // hasSent reports whether the replica has sent a message of type M since the last call of receive.
-func hasSent[M protocols.WireMessage](r soloReplica) bool { return len(sent[M](r.s, r.id)) > 0 }
+func hasSent[M protocols.WireMessage](r soloReplica) bool {
+	return len(sentMessages[M](r.cluster, r.id)) > 0
+}

@@ -14,19 +14,20 @@ import (
 // resendState paces this replica's STATUS messages and its answers to those of its peers. The timer is armed only if
 // the replica may be behind, so an idle, up-to-date replica sends no STATUS of its own accord.
 type resendState struct {
-	// Requesting retransmissions.
+	// These fields schedule the STATUS messages with which this replica requests retransmissions.
 	backoff                backoff.Interval
 	timer                  protocols.TimerID
 	deadline               protocols.Time
 	lastStatusAt           protocols.Time // when the timer last caused a STATUS
-	deliveredAtLastTimeout uint64         // Orderer.delivered when the timer last fired
-	forced                 bool           // send STATUS even without a known gap; see forceStatus
-	forcedSince            protocols.Time
+	deliveredAtLastTimeout uint64         // Orderer.deliveredSlot when the timer last fired
+	// statusForced makes the timer send STATUS even if no message is known to be missing; see forceStatus.
+	statusForced bool
+	forcedSince  protocols.Time
 
-	// Serving retransmissions.
-	answeredAt  []protocols.Time   // per replica: when its STATUS was last answered
-	budget      *budget.Budget     // limits the bytes that each peer can request
-	viewChanges []viewChangeResend // per replica
+	// These fields limit the retransmissions to peers. The slices are indexed by replica.
+	statusAnsweredAt   []protocols.Time
+	budget             *budget.Budget // limits the bytes that each peer can request
+	viewChangeBackoffs []viewChangeResend
 }
 
 // viewChangeResend is the backoff for retransmitting this replica's VIEW-CHANGE to one peer.
@@ -39,8 +40,8 @@ type viewChangeResend struct {
 func newResendState(n int) resendState {
 	const longAgo = -1 << 62
 	return resendState{
-		answeredAt:  slices.Repeat([]protocols.Time{longAgo}, n),
-		viewChanges: make([]viewChangeResend, n),
+		statusAnsweredAt:   slices.Repeat([]protocols.Time{longAgo}, n),
+		viewChangeBackoffs: make([]viewChangeResend, n),
 	}
 }
 
@@ -49,13 +50,14 @@ const maxResendSlots = 64
 
 // minResendPeriod returns OrdererConfig.Resend, raised if the network is slow.
 func (o *Orderer) minResendPeriod() time.Duration {
-	return max(o.cfg.Resend, resendRoundTrips*o.progress.meter.Trip())
+	return max(o.cfg.Resend, resendRoundTrips*o.progress.rttMeter.Trip())
 }
 
-// maxResendPeriod limits the backoff of retransmissions. It depends only on the round trip, which message loss does not
-// raise, so a longer progress timeout always allows more attempts.
+// maxResendPeriod limits the backoff of retransmissions. The limit follows the round trip, which message loss does not
+// raise. When loss raises the progress timeout, more retransmissions therefore fit into that timeout.
 func (o *Orderer) maxResendPeriod() time.Duration {
-	if o.cfg.ExternalTrigger { // the shell's timeout does not grow with ProgressTimeout
+	if o.cfg.ExternalTrigger {
+		// The external trigger's timeout does not grow with ProgressTimeout, so retransmissions must stay frequent.
 		return 4 * o.minResendPeriod()
 	}
 	return 16 * o.minResendPeriod()
@@ -63,22 +65,24 @@ func (o *Orderer) maxResendPeriod() time.Duration {
 
 // mayBeBehind reports whether this replica may be missing messages or state that other replicas have.
 func (o *Orderer) mayBeBehind() bool {
-	return !o.active || o.learner != nil || o.catchUp.awaitingState || o.catchUp.target.Seq > o.delivered ||
-		o.normal.highestInUse > o.delivered || o.peers.delivered > o.delivered || o.catchUp.fetched.Seq > o.h ||
-		o.resend.forced || o.normal.pending.Awaited() > 0 ||
+	return !o.active || o.learner != nil || o.catchUp.awaitingState ||
+		o.catchUp.targetCheckpoint.Seq > o.deliveredSlot ||
+		o.normal.highestSlotInUse > o.deliveredSlot || o.peers.deliveredSlot > o.deliveredSlot ||
+		o.catchUp.fetchedCheckpoint.Seq > o.lowWatermark ||
+		o.resend.statusForced || o.normal.pending.Awaited() > 0 ||
 		// The view's starting checkpoint is not yet stable here.
-		o.viewChange.newView != nil && o.viewChange.newView.Stable > o.h
+		o.viewChange.newView != nil && o.viewChange.newView.Stable > o.lowWatermark
 }
 
 // forceStatus makes every resend timeout send STATUS until a full resend period has passed. One STATUS is not enough:
 // peers ignore it if they answered recently, and in an idle cluster no other message would reveal a gap.
 func (o *Orderer) forceStatus() {
-	o.resend.forced, o.resend.forcedSince = true, o.env.Now()
-	o.resetResend()
+	o.resend.statusForced, o.resend.forcedSince = true, o.env.Now()
+	o.resetResendBackoff()
 }
 
-// resetResend resets the backoff of the resend timer, and shortens the running timer accordingly.
-func (o *Orderer) resetResend() {
+// resetResendBackoff resets the backoff of the resend timer, and shortens the running timer accordingly.
+func (o *Orderer) resetResendBackoff() {
 	o.resend.backoff.Reset()
 	if o.resend.timer == 0 || o.resend.deadline.Sub(o.env.Now()) <= o.cfg.Resend {
 		return
@@ -90,10 +94,10 @@ func (o *Orderer) resetResend() {
 	}
 }
 
-func (o *Orderer) armResend() {
+func (o *Orderer) armResendTimer() {
 	if o.resend.timer == 0 && o.mayBeBehind() {
 		period := o.resendPeriod()
-		if o.points.Hit(&pointResendEarly) {
+		if o.failpoints.Hit(&pointResendEarly) {
 			period /= 8
 		}
 		o.resend.timer, o.resend.deadline = o.env.SetTimer(period, timerResend, 0), o.env.Now().Add(period)
@@ -103,11 +107,11 @@ func (o *Orderer) armResend() {
 // resendPeriod returns the delay until the next STATUS. It follows the typical wait for progress and backs off, but
 // allows several attempts before the primary is suspected.
 func (o *Orderer) resendPeriod() time.Duration {
-	if o.resend.forced || o.learner != nil || o.catchUp.awaitingState {
+	if o.resend.statusForced || o.learner != nil || o.catchUp.awaitingState {
 		return o.minResendPeriod()
 	}
 	limit := max(o.minResendPeriod(), min(o.ProgressTimeout()/4, o.maxNetworkDelay(), o.maxResendPeriod()))
-	// Usual includes the time lost in failed views, so cap it at the slot latency.
+	// The usual wait for progress includes the time lost in failed views, so cap it at the slot latency.
 	usual := min(o.progress.timeouts.Usual(), o.progress.latency)
 	return o.resend.backoff.Next(o.env.Rand(), min(max(o.minResendPeriod(), 2*usual), limit), limit)
 }
@@ -119,42 +123,42 @@ func (o *Orderer) probablyInTransit(s *slot, queued time.Duration) bool {
 		return false
 	}
 	usual := min(2*o.progress.latency, o.maxNetworkDelay(), o.ProgressTimeout()/2, 2*o.maxResendPeriod())
-	return o.env.Now().Sub(s.acceptedAt) < queued+max(resendRoundTrips*o.progress.meter.Trip(), usual)
+	return o.env.Now().Sub(s.acceptedAt) < queued+max(resendRoundTrips*o.progress.rttMeter.Trip(), usual)
 }
 
 // onResendTimeout requests missing votes, batches and state if nothing was delivered during the last resend period.
 func (o *Orderer) onResendTimeout() {
-	if o.delivered == o.resend.deliveredAtLastTimeout {
-		o.pruneDone()
+	if o.deliveredSlot == o.resend.deliveredAtLastTimeout {
+		o.pruneDoneRequests()
 	}
 	if !o.mayBeBehind() {
 		return
 	}
-	o.armResend()
-	if o.delivered > o.resend.deliveredAtLastTimeout && o.active && o.learner == nil && !o.resend.forced &&
-		!o.points.Hit(&pointStatusDespiteProgress) {
-		o.resend.deliveredAtLastTimeout = o.delivered
+	o.armResendTimer()
+	if o.deliveredSlot > o.resend.deliveredAtLastTimeout && o.active && o.learner == nil && !o.resend.statusForced &&
+		!o.failpoints.Hit(&pointStatusDespiteProgress) {
+		o.resend.deliveredAtLastTimeout = o.deliveredSlot
 		return
 	}
-	o.resend.deliveredAtLastTimeout = o.delivered
-	defer o.progress.meter.Measure() // deferred so that ECHO does not delay STATUS
+	o.resend.deliveredAtLastTimeout = o.deliveredSlot
+	defer o.progress.rttMeter.Measure() // deferred so that ECHO does not delay STATUS
 	if backoff.Congestion(o.env, o.cfg.Replicas, max(o.cfg.N-2, 0), o.env.Now().Sub(o.resend.lastStatusAt)) > 0 {
 		return // the previous requests are still in the send queues
 	}
 	o.resend.lastStatusAt = o.env.Now()
-	o.resend.forced = o.resend.forced && o.env.Now().Sub(o.resend.forcedSince) < o.cfg.Resend
+	o.resend.statusForced = o.resend.statusForced && o.env.Now().Sub(o.resend.forcedSince) < o.cfg.Resend
 	if o.learner != nil {
 		o.learner.sendQueryStable(o)
 	}
-	if o.catchUp.target.Seq > o.delivered {
-		if holders := o.checkpointHolders(o.catchUp.target.Seq, o.catchUp.target.Digest); len(holders) >= o.weak {
-			o.shell.Behind(o.catchUp.target.Seq, o.catchUp.target.Digest, holders)
+	if o.catchUp.targetCheckpoint.Seq > o.deliveredSlot {
+		if holders := o.checkpointHolders(o.catchUp.targetCheckpoint.Seq, o.catchUp.targetCheckpoint.Digest); len(holders) >= o.weakQuorum {
+			o.executionLayer.Behind(o.catchUp.targetCheckpoint.Seq, o.catchUp.targetCheckpoint.Digest, holders)
 		}
 	}
 	o.fetchViewChanges()
-	o.log.each(o.h, func(s *slot) {
-		if !s.committed && s.seq <= o.delivered+maxResendSlots && !o.probablyInTransit(s, 0) {
-			o.resendToUnprepared(s, o.cfg.Self)
+	o.log.each(o.lowWatermark, func(s *slot) {
+		if !s.committed && s.seq <= o.deliveredSlot+maxResendSlots && !o.probablyInTransit(s, 0) {
+			o.resendPrepareToUnprepared(s, o.cfg.Self)
 		}
 		d, missing := s.digest, s.accepted && !s.hasBody
 		if lead, count := s.commits.Leader(); !s.committed && count >= o.quorum {
@@ -162,9 +166,10 @@ func (o *Orderer) onResendTimeout() {
 			_, have := s.body(d)
 			missing = !have
 		}
-		if batch, have := s.body(s.digest); have && s.accepted && !s.hasBody { // withheld by pointRefetchBody
+		if batch, have := s.body(s.digest); have && s.accepted && !s.hasBody {
+			// The batch is stored here, but the failpoint pointRefetchBody kept applyChosenSlots from attaching it.
 			o.attachBody(s, batch)
-			o.voteChosen(s)
+			o.voteForChosenSlot(s)
 			return
 		}
 		if missing {
@@ -177,7 +182,8 @@ func (o *Orderer) onResendTimeout() {
 
 func (o *Orderer) status() *Status {
 	m := &Status{
-		View: o.view, Life: o.diskLoss.Life, Active: o.active && o.learner == nil, Stable: o.h, Delivered: o.delivered,
+		View: o.view, Life: o.diskLoss.Life, Active: o.active &&
+			o.learner == nil, Stable: o.lowWatermark, Delivered: o.deliveredSlot,
 	}
 	if o.diskLoss.Done {
 		m.Since = o.diskLoss.View
@@ -197,10 +203,10 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 		return
 	}
 	if o.noteIncarnation(from, m.Life) {
-		o.peers.status[from] = *m
+		o.peers.latestStatus[from] = *m
 		o.peers.diskLoss[from].firstVoteView = max(o.peers.diskLoss[from].firstVoteView, m.Since)
 	}
-	o.stabiliseFetched()
+	o.stabiliseFetchedState()
 	o.updatePeersDelivered()
 	o.joinViewChange()
 	o.followIsolatedPeer(from, m)
@@ -213,23 +219,23 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 	if o.learner != nil {
 		o.learner.onStatus(o)
 	}
-	if o.env.Now().Sub(o.resend.answeredAt[from]) < o.cfg.Resend/2 {
+	if o.env.Now().Sub(o.resend.statusAnsweredAt[from]) < o.cfg.Resend/2 {
 		o.resend.budget.Refused(from)
 		return
 	}
-	o.resend.answeredAt[from] = o.env.Now()
+	o.resend.statusAnsweredAt[from] = o.env.Now()
 	if o.learner != nil {
 		return
 	}
-	if m.Stable < o.h {
-		o.env.Send(from, &Checkpoint{Seq: o.h, Digest: o.hDigest})
+	if m.Stable < o.lowWatermark {
+		o.env.Send(from, &Checkpoint{Seq: o.lowWatermark, Digest: o.stableDigest})
 	}
-	for _, c := range o.checkpoints.own {
+	for _, c := range o.checkpoints.ownEntries {
 		if c.Seq > m.Stable {
 			o.env.Send(from, &Checkpoint{Seq: c.Seq, Digest: c.Digest})
 		}
 	}
-	if m.Delivered < o.delivered && !(m.View < o.view) {
+	if m.Delivered < o.deliveredSlot && !(m.View < o.view) {
 		o.env.Send(from, o.status())
 	}
 	switch {
@@ -250,54 +256,54 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 // resendViewChange retransmits this replica's VIEW-CHANGE to a peer that may be missing it. The interval doubles, like
 // the NEW-VIEW timeout, so that the copies do not delay the NEW-VIEW on a slow link.
 func (o *Orderer) resendViewChange(to protocols.NodeID) {
-	if o.viewChange.own == nil || o.viewChange.own.View != o.view {
+	if o.viewChange.ownMessage == nil || o.viewChange.ownMessage.View != o.view {
 		return
 	}
-	r := &o.resend.viewChanges[to]
+	r := &o.resend.viewChangeBackoffs[to]
 	if r.view != o.view {
 		usual := min(2*o.progress.latency, o.maxNetworkDelay(), o.ProgressTimeout()/4)
 		*r = viewChangeResend{view: o.view, sentAt: o.viewChange.leftAt, interval: max(o.minResendPeriod(), usual)}
 	}
 	if now := o.env.Now(); now.Sub(r.sentAt) >= r.interval+protocols.QueueDelay(o.env, to) {
 		r.sentAt, r.interval = now, min(2*r.interval, o.ProgressTimeout(), o.maxResendPeriod())
-		o.resend.budget.Send(to, o.viewChange.own, o.view, 0)
+		o.resend.budget.Send(to, o.viewChange.ownMessage, o.view, 0)
 	}
 }
 
 // followLowerView handles a replica that has moved past the view in which f+1 replicas report being active. The replica
-// starts counting the COMMITs of that lower view, but does not vote in it (decision 3).
+// starts counting the COMMITs of that lower view, but does not vote in it (see decision 3 in doc.go).
 func (o *Orderer) followLowerView() {
 	if o.active || o.learner != nil {
 		return
 	}
 	best := uint64(0)
-	for i := range o.peers.status {
-		c, count := &o.peers.status[i], 0
+	for i := range o.peers.latestStatus {
+		c, count := &o.peers.latestStatus[i], 0
 		if !c.Active || c.View <= max(o.voteView, best) || c.View >= o.view {
 			continue
 		}
-		for j := range o.peers.status {
-			if o.peers.status[j].Active && o.peers.status[j].View == c.View {
+		for j := range o.peers.latestStatus {
+			if o.peers.latestStatus[j].Active && o.peers.latestStatus[j].View == c.View {
 				count++
 			}
 		}
-		if count >= o.weak {
+		if count >= o.weakQuorum {
 			best = c.View
 		}
 	}
 	if best > 0 {
 		o.voteView = best
-		o.log.each(o.h, func(s *slot) { s.clearVotes() })
-		o.normal.held.count, o.viewChange.lastChosen = 0, 0
+		o.log.each(o.lowWatermark, func(s *slot) { s.clearVotes() })
+		o.normal.held.count, o.viewChange.lastChosenSlot = 0, 0
 		o.forceStatus()
-		o.armResend()
+		o.armResendTimer()
 	}
 }
 
 // resendVotes retransmits this replica's proposals and votes for the slots that a peer has not delivered.
 func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 	// Delivered is untrusted input. The loop counts slots, so that it terminates even if sequence numbers overflow.
-	low, queued := min(max(m.Delivered, o.h), o.h+uint64(o.cfg.Window)), protocols.QueueDelay(o.env, to)
+	low, queued := min(max(m.Delivered, o.lowWatermark), o.lowWatermark+uint64(o.cfg.Window)), protocols.QueueDelay(o.env, to)
 	bytesLeft := max(o.cfg.BatchBytes, 1<<16) // limit on the batches in one answer
 	for seq := low + 1; seq-low <= maxResendSlots; seq++ {
 		s := o.peekInWindow(seq)
@@ -312,7 +318,7 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 		}
 		o.voteLate(s)
 		send := func(m protocols.WireMessage) bool { return o.resend.budget.Send(to, m, o.voteView, seq) }
-		if o.active && seq > o.viewChange.lastChosen && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self &&
+		if o.active && seq > o.viewChange.lastChosenSlot && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self &&
 			s.hasBody && m.View <= o.voteView && !o.hasProposal(to, s) {
 			bytesLeft -= batchBytes(s.batch)
 			if !send(&PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch}) {
@@ -320,7 +326,7 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 			}
 		} else if o.active && s.voted && o.cfg.Primary(o.voteView) != o.cfg.Self {
 			if send(&Prepare{View: o.voteView, Seq: seq, Digest: s.digest}) {
-				o.resendToUnprepared(s, to)
+				o.resendPrepareToUnprepared(s, to)
 			}
 		}
 		if s.prepared {
@@ -329,9 +335,10 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 	}
 }
 
-// resendToUnprepared retransmits a PREPARE to the replicas whose COMMIT the sender of a STATUS may need (decision 22).
-func (o *Orderer) resendToUnprepared(s *slot, asker protocols.NodeID) {
-	if s.seq > o.viewChange.lastChosen || !o.active || !s.voted || o.isPrimary() {
+// resendPrepareToUnprepared retransmits this replica's PREPARE to the replicas that have not sent COMMIT for the slot.
+// The sender of a STATUS may need their COMMITs for a quorum (see decision 22 in doc.go).
+func (o *Orderer) resendPrepareToUnprepared(s *slot, asker protocols.NodeID) {
+	if s.seq > o.viewChange.lastChosenSlot || !o.active || !s.voted || o.isPrimary() {
 		return
 	}
 	committed := s.commits.Voters(s.digest)

@@ -4,12 +4,13 @@ package pbft
 
 import "github.com/edgebft/edgebft/protocols"
 
-// storageState tracks the durable log. The log is compacted only if snapshotSlot >= h and no replay is running, so the
-// snapshot and the remaining records always suffice for recovery.
+// storageState tracks the durable log. The log is compacted only if the snapshot is at or above the low watermark and
+// no replay is running. The snapshot and the remaining records therefore always suffice for recovery.
 type storageState struct {
-	snapshotSlot uint64 // slot of the shell's latest durable state
-	viewRecords  int    // view change and incarnation records logged since the last compaction
-	replaying    bool   // recover is replaying the log
+	snapshotSlot    uint64 // slot of the shell's latest durable state
+	viewRecordCount int    // view change and incarnation records logged since the last compaction
+	// replaying is true while Orderer.recover replays the log.
+	replaying bool
 }
 
 // logRecord appends m to the durable log, if logging is enabled. Messages sent afterwards wait until m is durable.
@@ -30,7 +31,7 @@ func (o *Orderer) logBody(s *slot, d protocols.Digest, batch []protocols.Request
 // durable.
 func (o *Orderer) compact() {
 	if o.cfg.Log && !o.storage.replaying { // during replay, a summary would omit the remaining records
-		o.storage.viewRecords = 0
+		o.storage.viewRecordCount = 0
 		o.env.Compact(o.summary())
 	}
 }
@@ -41,41 +42,41 @@ const maxViewRecords = 32
 // countViewRecord counts a view change or incarnation record and compacts the log at maxViewRecords. Snapshots compact
 // the log only while requests are ordered, so view changes without progress would otherwise grow it without bound.
 func (o *Orderer) countViewRecord() {
-	o.storage.viewRecords++
-	if o.storage.viewRecords < maxViewRecords && !o.points.Hit(&pointCompactViews) || !o.cfg.Log {
+	o.storage.viewRecordCount++
+	if o.storage.viewRecordCount < maxViewRecords && !o.failpoints.Hit(&pointCompactViews) || !o.cfg.Log {
 		return
 	}
-	if o.storage.snapshotSlot < o.h && o.shell.Save(o.h) {
-		o.storage.snapshotSlot = o.h
+	if o.storage.snapshotSlot < o.lowWatermark && o.executionLayer.Save(o.lowWatermark) {
+		o.storage.snapshotSlot = o.lowWatermark
 	}
-	if o.storage.snapshotSlot >= o.h {
+	if o.storage.snapshotSlot >= o.lowWatermark {
 		o.compact()
 	}
 }
 
 // summary returns a record that can replace the durable log: the view and all slots above the stable checkpoint.
 func (o *Orderer) summary() *Summary {
-	m := &Summary{View: o.view, Active: o.active, VoteView: o.voteView, Stable: o.h, StableDigest: o.hDigest}
+	m := &Summary{View: o.view, Active: o.active, VoteView: o.voteView, Stable: o.lowWatermark, StableDigest: o.stableDigest}
 	if o.viewChange.newView != nil {
 		m.NewView = []NewView{*o.viewChange.newView}
 	}
-	if o.viewChange.own != nil && !o.active {
-		m.ViewChange = []ViewChange{*o.viewChange.own}
+	if o.viewChange.ownMessage != nil && !o.active {
+		m.ViewChange = []ViewChange{*o.viewChange.ownMessage}
 	}
 	m.Learner = o.diskLoss
 	for i := range o.peers.diskLoss {
 		m.Lives = append(m.Lives, o.peers.diskLoss[i].incarnation)
 	}
-	o.log.each(o.h, func(s *slot) {
-		if s.hasP {
-			m.Prepared = append(m.Prepared, s.p)
+	o.log.each(o.lowWatermark, func(s *slot) {
+		if s.hasPreparedEntry {
+			m.Prepared = append(m.Prepared, s.preparedEntry)
 		}
-		m.PrePrepared = append(m.PrePrepared, s.q...)
+		m.PrePrepared = append(m.PrePrepared, s.prePreparedEntries...)
 		for _, b := range s.bodies {
 			m.Bodies = append(m.Bodies, Batch{Requests: b.batch})
 		}
 		if s.isDecided {
-			m.Committed = append(m.Committed, Entry{Seq: s.seq, Digest: s.decided, View: s.decidedView})
+			m.Committed = append(m.Committed, Entry{Seq: s.seq, Digest: s.decidedDigest, View: s.decidedView})
 		}
 	})
 	return m

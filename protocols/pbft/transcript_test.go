@@ -42,7 +42,7 @@ func TestTranscripts(t *testing.T) {
 }
 
 type transcriptRunner struct {
-	s         *script
+	cluster   *scriptedCluster
 	dropRules []string
 }
 
@@ -74,9 +74,9 @@ func argNumber(t *testing.T, d *datadriven.TestData, name string) uint64 {
 }
 
 func (p *transcriptRunner) step(t *testing.T, d *datadriven.TestData) string {
-	s := p.s
+	s := p.cluster
 	if d.Cmd != "cluster" {
-		s.out.Reset()
+		s.transcript.Reset()
 	}
 	switch d.Cmd {
 	case "cluster":
@@ -86,17 +86,17 @@ func (p *transcriptRunner) step(t *testing.T, d *datadriven.TestData) string {
 				options[a.Key] = int64(argNumber(t, d, a.Key))
 			}
 		}
-		p.s = newScript(t, int(argNumber(t, d, "n")), int(argNumber(t, d, "f")), options, argReplicas(t, d, "byzantine")...)
-		p.s.drop = p.drops
+		p.cluster = newScript(t, int(argNumber(t, d, "n")), int(argNumber(t, d, "f")), options, argReplicas(t, d, "byzantine")...)
+		p.cluster.drop = p.shouldDrop
 		return ""
 	case "request":
 		r := request(int(argNumber(t, d, "client")), argNumber(t, d, "ts"), s.n, argReplicas(t, d, "bad")...)
 		if d.HasArg("signed") {
-			r = signed(r)
+			r = withSignature(r)
 		}
 		s.submit(r, argReplicas(t, d, "to")...)
 	case "propose":
-		m := propose(argNumber(t, d, "v"), argNumber(t, d, "n"), request(int(argNumber(t, d, "client")), argNumber(t, d, "ts"), s.n, argReplicas(t, d, "bad")...))
+		m := newPrePrepare(argNumber(t, d, "v"), argNumber(t, d, "n"), request(int(argNumber(t, d, "client")), argNumber(t, d, "ts"), s.n, argReplicas(t, d, "bad")...))
 		s.send(protocols.NodeID(argNumber(t, d, "from")), m, argReplicas(t, d, "to")...)
 	case "vote":
 		v, n, from := argNumber(t, d, "v"), argNumber(t, d, "n"), protocols.NodeID(argNumber(t, d, "from"))
@@ -115,23 +115,23 @@ func (p *transcriptRunner) step(t *testing.T, d *datadriven.TestData) string {
 	case "run":
 		waves := argNumber(t, d, "waves")
 		for n := uint64(0); n < 100 && (waves == 0 || n < waves); n++ {
-			before := s.out.Len()
+			before := s.transcript.Len()
 			if !s.deliverRound() {
 				break
 			}
-			if s.out.Len() > before {
-				s.out.WriteString("--\n")
+			if s.transcript.Len() > before {
+				s.transcript.WriteString("--\n")
 			}
 		}
 	case "suspect":
-		s.suspect(argReplicas(t, d, "at")...)
+		s.suspectPrimary(argReplicas(t, d, "at")...)
 	case "tick":
-		s.fire(timerResend, argReplicas(t, d, "at")...)
+		s.fireTimer(timerResend, argReplicas(t, d, "at")...)
 	case "pass":
 		span, err := time.ParseDuration(argValues(d, "for")[0])
 		require.NoError(t, err)
 		s.advance(span)
-		s.out.Reset()
+		s.transcript.Reset()
 	case "crash":
 		s.crash(argReplicas(t, d, "at")...)
 	case "restart":
@@ -142,21 +142,21 @@ func (p *transcriptRunner) step(t *testing.T, d *datadriven.TestData) string {
 		s.restart(kind, argReplicas(t, d, "at")...)
 	case "state":
 		for _, a := range s.replicas {
-			if a.o != nil {
-				fmt.Fprintf(&s.out, "%d: v%d active=%v h%d delivered %d, executed %d, learner=%v\n", a.id, a.o.view, a.o.active, a.o.h, a.o.delivered, a.replica.Executor().Executed(), a.o.learner != nil)
+			if a.orderer != nil {
+				fmt.Fprintf(&s.transcript, "%d: v%d active=%v h%d delivered %d, executed %d, learner=%v\n", a.id, a.orderer.view, a.orderer.active, a.orderer.lowWatermark, a.orderer.deliveredSlot, a.replica.Executor().Executed(), a.orderer.learner != nil)
 			}
 		}
 	default:
 		t.Fatalf("%s: unknown command %s", d.Pos, d.Cmd)
 	}
 	s.requireAgreement()
-	return strings.TrimSuffix(s.out.String(), "--\n")
+	return strings.TrimSuffix(s.transcript.String(), "--\n")
 }
 
-func (p *transcriptRunner) drops(m packet) bool {
+func (p *transcriptRunner) shouldDrop(m packet) bool {
 	return slices.ContainsFunc(p.dropRules, func(c string) bool {
 		f := strings.Split(c, "|")
 		has := func(set, x string) bool { return set == ",," || strings.Contains(set, ","+x+",") }
-		return has(f[0], fmt.Sprint(m.from)) && has(f[1], fmt.Sprint(m.to)) && has(f[2], p.s.table.Lookup(m.m.Tag()).Name)
+		return has(f[0], fmt.Sprint(m.from)) && has(f[1], fmt.Sprint(m.to)) && has(f[2], p.cluster.table.Lookup(m.msg.Tag()).Name)
 	})
 }

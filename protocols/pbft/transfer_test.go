@@ -16,7 +16,7 @@ import (
 )
 
 // newLaggingScript returns a cluster whose replica 3 has missed the first count requests.
-func newLaggingScript(t testing.TB, count int, options map[string]int64, byzantine ...protocols.NodeID) *script {
+func newLaggingScript(t testing.TB, count int, options map[string]int64, byzantine ...protocols.NodeID) *scriptedCluster {
 	set := map[string]int64{"checkpoint": 2, "snapshot_every": 1000}
 	for k, v := range options {
 		set[k] = v
@@ -36,12 +36,12 @@ func newLaggingScript(t testing.TB, count int, options map[string]int64, byzanti
 // a newer snapshot.
 func TestTransferWhenTheSavedStateIsOld(t *testing.T) {
 	s := newLaggingScript(t, 10, map[string]int64{"snapshot_every": 6})
-	s.drop = func(p packet) bool { return p.m.Tag() == smr.TagFetchState && p.to != 0 } // only replica 0 answers
+	s.drop = func(p packet) bool { return p.msg.Tag() == smr.TagFetchState && p.to != 0 } // only replica 0 answers
 	s.orderer(3).forceStatus()
-	s.orderer(3).armResend()
+	s.orderer(3).armResendTimer()
 	s.advance(20 * time.Second)
-	require.Equal(t, uint64(10), s.orderer(3).delivered)
-	require.Equal(t, s.orderer(0).hDigest, s.orderer(3).hDigest)
+	require.Equal(t, uint64(10), s.orderer(3).deliveredSlot)
+	require.Equal(t, s.orderer(0).stableDigest, s.orderer(3).stableDigest)
 }
 
 // A state transfer soon abandons a Byzantine source that keeps switching states, sends too slowly, sends garbage or
@@ -82,9 +82,9 @@ func TestTransferAbandonsByzantineSource(t *testing.T) {
 				s.crash(1)
 				s.restart(protocols.Recovered, 3)
 				s.queue = nil
-				d := s.orderer(0).hDigest
+				d := s.orderer(0).stableDigest
 				s.send(1, &Checkpoint{10, d}, 3)
-				s.drop = func(p packet) bool { asked = asked || p.to == 1 && p.m.Tag() == smr.TagFetchState; return false }
+				s.drop = func(p packet) bool { asked = asked || p.to == 1 && p.msg.Tag() == smr.TagFetchState; return false }
 				s.run()
 				for n := range uint64(120) {
 					for i := range uint64(8) { // 32 chunks per transfer timeout
@@ -92,7 +92,7 @@ func TestTransferAbandonsByzantineSource(t *testing.T) {
 					}
 					s.advance(50 * time.Millisecond)
 				}
-				require.Equal(t, uint64(10), s.orderer(3).delivered, "incarnation %d", incarnation)
+				require.Equal(t, uint64(10), s.orderer(3).deliveredSlot, "incarnation %d", incarnation)
 			}
 			require.True(t, asked, "the Byzantine replica was never chosen as the source")
 		})
@@ -100,13 +100,13 @@ func TestTransferAbandonsByzantineSource(t *testing.T) {
 }
 
 // newLaggingScriptWithLargeState returns a cluster with large snapshots whose replica 3 has missed 4 requests.
-func newLaggingScriptWithLargeState(t *testing.T) *script {
+func newLaggingScriptWithLargeState(t *testing.T) *scriptedCluster {
 	return newLaggingScriptWithApp(t, func() protocols.Application { return largeStateApp{micro.New(micro.Config{ReplyBytes: 8})} })
 }
 
-func newLaggingScriptWithApp(t *testing.T, app func() protocols.Application) *script {
+func newLaggingScriptWithApp(t *testing.T, app func() protocols.Application) *scriptedCluster {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 2, "snapshot_every": 1000})
-	s.app = app
+	s.newApp = app
 	for _, a := range s.replicas {
 		a.start(protocols.Fresh)
 	}
@@ -127,14 +127,14 @@ func TestTransferOfALargeState(t *testing.T) {
 	for _, holders := range []int{1, 2, 3} {
 		s := newLaggingScriptWithLargeState(t)
 		s.drop = func(p packet) bool {
-			m, ok := p.m.(*smr.FetchState)
+			m, ok := p.msg.(*smr.FetchState)
 			return ok && (int(p.to) >= holders || m.Chunk >= acceptsBatchesFlag)
 		}
 		s.orderer(3).forceStatus()
-		s.orderer(3).armResend()
+		s.orderer(3).armResendTimer()
 		s.advance(20 * time.Second)
-		require.Equal(t, uint64(4), s.orderer(3).delivered)
-		require.Equal(t, s.orderer(0).hDigest, s.orderer(3).hDigest)
+		require.Equal(t, uint64(4), s.orderer(3).deliveredSlot)
+		require.Equal(t, s.orderer(0).stableDigest, s.orderer(3).stableDigest)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestCatchUpFetchesRecentBatchesInsteadOfState(t *testing.T) {
 		s := newLaggingScriptWithLargeState(t)
 		bytes, corrupted := 0, make(map[protocols.NodeID]bool)
 		s.drop = func(p packet) bool {
-			m, ok := p.m.(*smr.StateChunk)
+			m, ok := p.msg.(*smr.StateChunk)
 			if !ok {
 				return false
 			}
@@ -157,22 +157,22 @@ func TestCatchUpFetchesRecentBatchesInsteadOfState(t *testing.T) {
 			return false
 		}
 		s.orderer(3).forceStatus()
-		s.orderer(3).armResend()
+		s.orderer(3).armResendTimer()
 		s.advance(20 * time.Second)
 		require.Equal(t, byzantine, len(corrupted))
-		require.Equal(t, uint64(4), s.orderer(3).delivered)
-		require.Equal(t, s.orderer(0).hDigest, s.orderer(3).hDigest)
+		require.Equal(t, uint64(4), s.orderer(3).deliveredSlot)
+		require.Equal(t, s.orderer(0).stableDigest, s.orderer(3).stableDigest)
 		if byzantine == 0 {
 			require.Less(t, bytes, 10_000)
 		}
 		s.drop = func(p packet) bool { return p.to == 3 }
 		s.crash(3)
 		s.restart(protocols.Recovered, 3)
-		require.Equal(t, uint64(4), s.orderer(3).delivered)
+		require.Equal(t, uint64(4), s.orderer(3).deliveredSlot)
 		s.drop = nil
 		s.submit(request(1, 5, 4), 0)
 		s.advance(time.Second)
-		require.Equal(t, uint64(5), s.orderer(3).delivered)
+		require.Equal(t, uint64(5), s.orderer(3).deliveredSlot)
 		s.requireAgreement()
 	}
 }
@@ -187,17 +187,17 @@ func TestIrreversibleApplicationFetchesOnlySnapshots(t *testing.T) {
 	s := newLaggingScriptWithApp(t, func() protocols.Application { return irreversibleApp{micro.New(micro.Config{ReplyBytes: 8})} })
 	asked := 0
 	s.drop = func(p packet) bool {
-		if m, ok := p.m.(*smr.FetchState); ok {
+		if m, ok := p.msg.(*smr.FetchState); ok {
 			asked++
 			require.Less(t, m.Chunk, uint32(acceptsBatchesFlag))
 		}
 		return false
 	}
 	s.orderer(3).forceStatus()
-	s.orderer(3).armResend()
+	s.orderer(3).armResendTimer()
 	s.advance(20 * time.Second)
 	require.NotZero(t, asked)
-	require.Equal(t, uint64(4), s.orderer(3).delivered)
+	require.Equal(t, uint64(4), s.orderer(3).deliveredSlot)
 	s.requireAgreement()
 }
 
@@ -223,14 +223,14 @@ func TestTransferUnderLoad(t *testing.T) {
 	s := newLaggingScript(t, 10, nil)
 	slow := []packet{}
 	s.drop = func(p packet) bool {
-		if p.m.Tag() == smr.TagStateChunk {
+		if p.msg.Tag() == smr.TagStateChunk {
 			slow = append(slow, p)
 			return true
 		}
 		return false
 	}
 	s.orderer(3).forceStatus()
-	s.orderer(3).armResend()
+	s.orderer(3).armResendTimer()
 	s.advance(150 * time.Millisecond)
 	require.NotEmpty(t, slow, "the state is on its way")
 	first := slow[0]
@@ -241,21 +241,21 @@ func TestTransferUnderLoad(t *testing.T) {
 	s.drop = nil
 	s.queue = []packet{first}
 	s.deliverRound()
-	require.GreaterOrEqual(t, s.orderer(3).delivered, first.m.(*smr.StateChunk).Slot)
+	require.GreaterOrEqual(t, s.orderer(3).deliveredSlot, first.msg.(*smr.StateChunk).Slot)
 }
 
 // newScriptWithUnstableFetch returns a cluster of 7 in which replica 1 has fetched a state that is not stable.
-// Checkpoints up to proven are stable at replicas 0, 2, 3 and 4. Only replica 0 has decided the slots up to last, with
-// the votes of the Byzantine replicas 5 and 6. These two vouch for its checkpoint to replica 1 only, and then fall
-// silent.
-func newScriptWithUnstableFetch(t *testing.T, proven, last uint64) *script {
+// Checkpoints up to stableSlot are stable at replicas 0, 2, 3 and 4. Only replica 0 has decided the slots up to
+// lastSlot, with the votes of the Byzantine replicas 5 and 6. These two vouch for replica 0's checkpoint to replica 1
+// only, and then fall silent.
+func newScriptWithUnstableFetch(t *testing.T, stableSlot, lastSlot uint64) *scriptedCluster {
 	s := newScript(t, 7, 2, map[string]int64{"checkpoint": 4, "pipeline": 16, "view_change_timeout": int64(5 * time.Second)}, 5, 6)
 	var batches []protocols.Digest
 	s.drop = func(p packet) bool {
-		if m, ok := p.m.(*Commit); ok && p.to != 0 && m.Seq > proven && p.from < 5 { // four COMMITs are not a quorum
+		if m, ok := p.msg.(*Commit); ok && p.to != 0 && m.Seq > stableSlot && p.from < 5 { // four COMMITs are not a quorum
 			return p.to == 1
 		}
-		return p.to == 1 && p.m.Tag() != TagCheckpoint || p.to == 1 && p.from != 0 && p.from < 5
+		return p.to == 1 && p.msg.Tag() != TagCheckpoint || p.to == 1 && p.from != 0 && p.from < 5
 	}
 	vote := func(seq uint64) {
 		d := s.orderer(2).log.peek(seq).digest
@@ -263,40 +263,40 @@ func newScriptWithUnstableFetch(t *testing.T, proven, last uint64) *script {
 		for _, byzantine := range []protocols.NodeID{5, 6} {
 			s.send(byzantine, &Prepare{0, seq, d}, 0, 2, 3, 4)
 			s.send(byzantine, &Commit{0, seq, d}, 0)
-			if seq <= proven {
+			if seq <= stableSlot {
 				s.send(byzantine, &Commit{0, seq, d}, 2, 3, 4)
 			}
 		}
 		s.run()
 	}
-	for seq := uint64(1); seq <= last; seq++ {
+	for seq := uint64(1); seq <= lastSlot; seq++ {
 		s.submit(request(1, seq, 7), 0)
 		s.run()
 		vote(seq)
-		if seq <= proven && seq%4 == 0 {
+		if seq <= stableSlot && seq%4 == 0 {
 			for _, byzantine := range []protocols.NodeID{5, 6} {
-				s.send(byzantine, &Checkpoint{seq, s.orderer(0).checkpoints.own[0].Digest}, 0, 2, 3, 4)
+				s.send(byzantine, &Checkpoint{seq, s.orderer(0).checkpoints.ownEntries[0].Digest}, 0, 2, 3, 4)
 			}
 			s.run()
 		}
 	}
-	require.Equal(t, last, s.orderer(0).delivered)
-	require.Equal(t, []uint64{proven, proven, 0}, []uint64{s.orderer(0).h, s.orderer(2).h, s.orderer(1).h})
-	require.Equal(t, proven, s.orderer(2).delivered)
-	top := s.orderer(0).checkpoints.own[len(s.orderer(0).checkpoints.own)-1]
-	require.Equal(t, last, top.Seq)
+	require.Equal(t, lastSlot, s.orderer(0).deliveredSlot)
+	require.Equal(t, []uint64{stableSlot, stableSlot, 0}, []uint64{s.orderer(0).lowWatermark, s.orderer(2).lowWatermark, s.orderer(1).lowWatermark})
+	require.Equal(t, stableSlot, s.orderer(2).deliveredSlot)
+	top := s.orderer(0).checkpoints.ownEntries[len(s.orderer(0).checkpoints.ownEntries)-1]
+	require.Equal(t, lastSlot, top.Seq)
 	for _, from := range []protocols.NodeID{0, 5, 6} {
 		s.send(from, &Checkpoint{top.Seq, top.Digest}, 1)
 	}
 	s.drop = func(p packet) bool { // replica 1 receives only checkpoints and replica 0's state
-		return p.to == 1 && p.m.Tag() != TagCheckpoint && p.m.Tag() != smr.TagStateChunk || p.to == 1 && p.from != 0 && p.from < 5 || p.from == 1 && p.to != 0
+		return p.to == 1 && p.msg.Tag() != TagCheckpoint && p.msg.Tag() != smr.TagStateChunk || p.to == 1 && p.from != 0 && p.from < 5 || p.from == 1 && p.to != 0
 	}
 	for range 40 {
-		if s.orderer(1).delivered < last {
+		if s.orderer(1).deliveredSlot < lastSlot {
 			s.advance(100 * time.Millisecond)
 		}
 	}
-	require.Equal(t, last, s.orderer(1).delivered)
+	require.Equal(t, lastSlot, s.orderer(1).deliveredSlot)
 	require.Zero(t, s.orderer(0).view)
 	return s
 }
@@ -307,19 +307,19 @@ func TestFetchedStateIsNotStable(t *testing.T) {
 	for _, c := range testenv.Sample([]struct{ proven, last uint64 }{{0, 4}, {0, 8}, {4, 8}, {4, 12}, {8, 16}}, 1) {
 		for _, restart := range []bool{false, true} {
 			s := newScriptWithUnstableFetch(t, c.proven, c.last)
-			require.Zero(t, s.orderer(1).h)
+			require.Zero(t, s.orderer(1).lowWatermark)
 			if restart {
 				s.crash(1)
 				s.restart(protocols.Recovered, 1)
-				require.Zero(t, s.orderer(1).h)
-				require.Equal(t, c.last, s.orderer(1).delivered)
+				require.Zero(t, s.orderer(1).lowWatermark)
+				require.Equal(t, c.last, s.orderer(1).deliveredSlot)
 			}
 			s.drop = nil
-			s.submit(signed(request(2, 1, 7)), others(7, 5, 6)...)
+			s.submit(withSignature(request(2, 1, 7)), replicasExcept(7, 5, 6)...)
 			s.advance(time.Minute)
 			for id := range protocols.NodeID(5) {
-				require.GreaterOrEqual(t, s.orderer(id).delivered, c.last+1, "proven %d, last %d, replica %d", c.proven, c.last, id)
-				require.Equal(t, c.last, s.orderer(id).h, "replica %d", id)
+				require.GreaterOrEqual(t, s.orderer(id).deliveredSlot, c.last+1, "proven %d, last %d, replica %d", c.proven, c.last, id)
+				require.Equal(t, c.last, s.orderer(id).lowWatermark, "replica %d", id)
 			}
 			s.requireAgreement()
 		}
@@ -332,17 +332,18 @@ func TestTransferTimeoutBacksOff(t *testing.T) {
 	s := newLaggingScript(t, 10, nil)
 	asked := 0
 	s.drop = func(p packet) bool {
-		if p.m.Tag() == smr.TagFetchState && p.from == 3 {
-			asked++ // drop is called twice per message: for the transcript and for delivery
+		if p.msg.Tag() == smr.TagFetchState && p.from == 3 {
+			// Every request is counted twice: this filter is called for the transcript and again for delivery.
+			asked++
 		}
-		return p.m.Tag() == smr.TagStateChunk
+		return p.msg.Tag() == smr.TagStateChunk
 	}
 	s.orderer(3).forceStatus()
-	s.orderer(3).armResend()
+	s.orderer(3).armResendTimer()
 	s.advance(10 * time.Second)
 	require.Greater(t, asked/2, 6)
 	require.Less(t, asked/2, 25, "without backoff, there would be one request every 200 ms")
 	s.drop = nil
 	s.advance(20 * time.Second)
-	require.Equal(t, uint64(10), s.orderer(3).delivered)
+	require.Equal(t, uint64(10), s.orderer(3).deliveredSlot)
 }

@@ -13,19 +13,24 @@ import (
 // viewChangeState holds the messages of view changes in progress and the result of the last completed one. It stores at
 // most one VIEW-CHANGE per sender and view, and none from before the sender's last accepted disk loss.
 type viewChangeState struct {
-	own        *ViewChange                         // this replica's latest VIEW-CHANGE
-	messages   map[viewChangeKey]storedViewChange  // VIEW-CHANGEs received directly, and this replica's
-	acks       map[viewChangeKey]*smr.Votes        // at a new primary: VIEW-CHANGE-ACKs
-	copies     map[viewChangeKey]*viewChangeCopies // VIEW-CHANGEs fetched from third parties
-	unverified []*NewView                          // per sender: its latest NEW-VIEW, until that is accepted
+	ownMessage *ViewChange // this replica's latest VIEW-CHANGE
+	// messages holds this replica's VIEW-CHANGEs and those received directly from their senders.
+	messages map[viewChangeKey]storedViewChange
+	// acks holds the VIEW-CHANGE-ACKs that this replica has received as the primary of a new view.
+	acks          map[viewChangeKey]*smr.Votes
+	fetchedCopies map[viewChangeKey]*viewChangeCopies // VIEW-CHANGEs fetched from third parties
+	// unverifiedNewViews holds each sender's latest NEW-VIEW until that message is accepted.
+	unverifiedNewViews []*NewView
 
-	newView       *NewView // the last accepted NEW-VIEW; nil in view 0
-	newViewDigest protocols.Digest
-	lastChosen    uint64 // highest slot that newView covers; new proposals start above it
+	newView        *NewView // the last accepted NEW-VIEW; nil in view 0
+	newViewDigest  protocols.Digest
+	lastChosenSlot uint64 // highest slot that newView covers; new proposals start above it
 
-	timer          protocols.TimerID // limits the wait for NEW-VIEW
-	timerStart     protocols.Time    // when a quorum had announced the view
-	timerShortened bool              // timer was set for a primary that had not joined the view change
+	timer protocols.TimerID // limits the wait for NEW-VIEW
+	// timerStart is the time at which a quorum had announced the new view.
+	timerStart protocols.Time
+	// timerShortened is true if the wait for NEW-VIEW was shortened because the new primary had not announced the view.
+	timerShortened bool
 
 	enteredAt, leftAt protocols.Time // when this replica last entered a view, and last left one
 }
@@ -36,8 +41,8 @@ type viewChangeKey struct {
 }
 
 type storedViewChange struct {
-	vc     *ViewChange
-	digest protocols.Digest
+	message *ViewChange
+	digest  protocols.Digest
 }
 
 // viewChangeCopies holds a fetched VIEW-CHANGE and the replicas that vouched for it.
@@ -48,10 +53,10 @@ type viewChangeCopies struct {
 
 func newViewChangeState(n int) viewChangeState {
 	return viewChangeState{
-		messages:   make(map[viewChangeKey]storedViewChange),
-		acks:       make(map[viewChangeKey]*smr.Votes),
-		copies:     make(map[viewChangeKey]*viewChangeCopies),
-		unverified: make([]*NewView, n),
+		messages:           make(map[viewChangeKey]storedViewChange),
+		acks:               make(map[viewChangeKey]*smr.Votes),
+		fetchedCopies:      make(map[viewChangeKey]*viewChangeCopies),
+		unverifiedNewViews: make([]*NewView, n),
 	}
 }
 
@@ -59,15 +64,15 @@ func newViewChangeState(n int) viewChangeState {
 func (s *viewChangeState) dropMatching(match func(viewChangeKey) bool) {
 	maps.DeleteFunc(s.messages, func(k viewChangeKey, _ storedViewChange) bool { return match(k) })
 	maps.DeleteFunc(s.acks, func(k viewChangeKey, _ *smr.Votes) bool { return match(k) })
-	maps.DeleteFunc(s.copies, func(k viewChangeKey, _ *viewChangeCopies) bool { return match(k) })
+	maps.DeleteFunc(s.fetchedCopies, func(k viewChangeKey, _ *viewChangeCopies) bool { return match(k) })
 }
 
 // dropBelow discards the stored messages for views below low.
 func (s *viewChangeState) dropBelow(low uint64) {
 	s.dropMatching(func(k viewChangeKey) bool { return k.view < low })
-	for i, m := range s.unverified {
+	for i, m := range s.unverifiedNewViews {
 		if m != nil && m.View < low {
-			s.unverified[i] = nil
+			s.unverifiedNewViews[i] = nil
 		}
 	}
 }
@@ -75,13 +80,13 @@ func (s *viewChangeState) dropBelow(low uint64) {
 // pruneOldViews discards the view change messages and buffered messages of views below the current one.
 func (o *Orderer) pruneOldViews() {
 	o.viewChange.dropBelow(o.view)
-	o.future.dropBelow(o.view)
+	o.futureViews.dropBelow(o.view)
 }
 
 // dropViewChangesOf discards the VIEW-CHANGEs and the STATUS of a replica that has lost its disk; see noteIncarnation.
 func (o *Orderer) dropViewChangesOf(r protocols.NodeID) {
 	o.viewChange.dropMatching(func(k viewChangeKey) bool { return k.replica == r })
-	o.peers.highestViewChange[r], o.peers.status[r] = 0, Status{}
+	o.peers.highestViewChange[r], o.peers.latestStatus[r] = 0, Status{}
 }
 
 // Leave starts a view change to view, if that is above the current view. Shells that monitor the primary call it.
@@ -93,34 +98,36 @@ func (o *Orderer) Leave(view uint64) {
 
 // startViewChange stops voting in the current view and multicasts VIEW-CHANGE for view v.
 func (o *Orderer) startViewChange(v uint64) {
-	if v <= o.view && (v != o.view || o.active || o.viewChange.own != nil && o.viewChange.own.View == v) ||
+	if v <= o.view && (v != o.view || o.active ||
+		o.viewChange.ownMessage != nil && o.viewChange.ownMessage.View == v) ||
 		o.learner != nil {
 		return
 	}
 	if o.active && o.cfg.Primary(o.voteView) == o.cfg.Self {
-		o.log.each(o.h, func(s *slot) {
-			if s.accepted && !s.prepared && s.seq > o.viewChange.lastChosen {
-				o.shell.Abandoned(s.batch)
+		o.log.each(o.lowWatermark, func(s *slot) {
+			if s.accepted && !s.prepared && s.seq > o.viewChange.lastChosenSlot {
+				o.executionLayer.Abandoned(s.batch)
 			}
 		})
 	}
-	if !o.cfg.ExternalTrigger { // with an external trigger, the orderer's timeout did not cause the change
+	if !o.cfg.ExternalTrigger {
+		// Back off the progress timeout. An external trigger has its own timeout, so it causes no backoff here.
 		o.progress.timeouts.Fail(o.env.Now())
 	}
 	o.view, o.active, o.viewChange.leftAt = v, false, o.env.Now()
 	o.cancelTimer(&o.viewChange.timer)
 	o.cancelTimer(&o.progress.timer)
 	o.cancelTimer(&o.normal.batchTimer)
-	o.progress.waiting = false
+	o.progress.awaitingDelivery = false
 	o.pruneOldViews()
-	o.viewChange.own = o.viewChangeMessage(v)
+	o.viewChange.ownMessage = o.viewChangeMessage(v)
 	o.env.Emit(protocols.Event{Kind: protocols.EventViewChange, View: v, Peer: o.Primary()})
-	o.logRecord(o.viewChange.own)
+	o.logRecord(o.viewChange.ownMessage)
 	o.countViewRecord()
-	o.storeViewChange(o.viewChange.own)
-	o.env.Multicast(o.cfg.Replicas, o.viewChange.own)
-	o.resetResend()
-	o.armResend()
+	o.storeViewChange(o.viewChange.ownMessage)
+	o.env.Multicast(o.cfg.Replicas, o.viewChange.ownMessage)
+	o.resetResendBackoff()
+	o.armResendTimer()
 	o.watchViewChange()
 	o.tryNewView()
 	o.tryAcceptNewViews()
@@ -128,19 +135,20 @@ func (o *Orderer) startViewChange(v uint64) {
 
 // viewChangeMessage composes VIEW-CHANGE from the log: the sets C, P and Q.
 func (o *Orderer) viewChangeMessage(v uint64) *ViewChange {
-	m := &ViewChange{View: v, Replica: o.cfg.Self, Life: o.diskLoss.Life, Stable: o.h}
-	m.Checkpoints = append(m.Checkpoints, CheckpointEntry{o.h, o.hDigest})
-	for _, c := range o.checkpoints.own {
-		if o.inWindow(c.Seq) { // not a fetched one that is far above
+	m := &ViewChange{View: v, Replica: o.cfg.Self, Life: o.diskLoss.Life, Stable: o.lowWatermark}
+	m.Checkpoints = append(m.Checkpoints, CheckpointEntry{o.lowWatermark, o.stableDigest})
+	for _, c := range o.checkpoints.ownEntries {
+		// A fetched checkpoint may be beyond the window, and would make the VIEW-CHANGE invalid.
+		if o.inWindow(c.Seq) {
 			m.Checkpoints = append(m.Checkpoints, c)
 		}
 	}
-	o.log.each(o.h, func(s *slot) {
-		if s.hasP {
-			m.Prepared = append(m.Prepared, s.p)
+	o.log.each(o.lowWatermark, func(s *slot) {
+		if s.hasPreparedEntry {
+			m.Prepared = append(m.Prepared, s.preparedEntry)
 		}
 		at := len(m.PrePrepared)
-		m.PrePrepared = append(m.PrePrepared, s.q...)
+		m.PrePrepared = append(m.PrePrepared, s.prePreparedEntries...)
 		q := m.PrePrepared[at:]
 		sort.Slice(q, func(i, j int) bool { return lessDigest(q[i].Digest, q[j].Digest) })
 	})
@@ -206,7 +214,7 @@ func (o *Orderer) joinViewChange() {
 			views = append(views, v)
 		}
 	}
-	if len(views) < o.weak {
+	if len(views) < o.weakQuorum {
 		return
 	}
 	sort.Slice(views, func(i, j int) bool { return views[i] < views[j] })
@@ -254,7 +262,7 @@ func (o *Orderer) onNewViewTimeout() {
 		o.armNewViewTimer()
 		return
 	}
-	if left := timeoutRoundTrips*o.progress.meter.Trip() - o.env.Now().Sub(o.viewChange.timerStart); left > 0 {
+	if left := timeoutRoundTrips*o.progress.rttMeter.Trip() - o.env.Now().Sub(o.viewChange.timerStart); left > 0 {
 		o.viewChange.timer = o.env.SetTimer(left, timerNewView, o.view)
 		return
 	}

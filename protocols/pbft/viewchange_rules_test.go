@@ -17,7 +17,7 @@ func TestInvalidViewChangeIsNotAcknowledged(t *testing.T) {
 		"valid":                      func(soloReplica, *ViewChange) {},
 		"of another replica":         func(_ soloReplica, m *ViewChange) { m.Replica = 0 },
 		"view 0":                     func(_ soloReplica, m *ViewChange) { m.View, m.PrePrepared = 0, nil },
-		"earlier view":               func(r soloReplica, _ *ViewChange) { r.o.Leave(2) },
+		"earlier view":               func(r soloReplica, _ *ViewChange) { r.orderer.Leave(2) },
 		"earlier incarnation":        func(r soloReplica, _ *ViewChange) { r.receive(&QueryStable{Life: 1}, 2) },
 		"differs from the first one": func(r soloReplica, _ *ViewChange) { r.receive(emptyViewChange(1, 2), 2) },
 		"h between two intervals":    func(_ soloReplica, m *ViewChange) { m.Stable, m.Checkpoints[0].Seq = 5, 5 },
@@ -33,7 +33,7 @@ func TestInvalidViewChangeIsNotAcknowledged(t *testing.T) {
 			}
 		},
 	} {
-		r := newSolo(t, 3)
+		r := newSoloReplica(t, 3)
 		m := &ViewChange{
 			View: 1, Replica: 2, Stable: 4,
 			Checkpoints: []CheckpointEntry{{Seq: 4}, {Seq: 8}}, PrePrepared: []Entry{{Seq: 6}, {Seq: 12}},
@@ -45,15 +45,15 @@ func TestInvalidViewChangeIsNotAcknowledged(t *testing.T) {
 }
 
 func TestViewChangeThresholds(t *testing.T) {
-	r := newSolo(t, 3)
+	r := newSoloReplica(t, 3)
 	r.receive(emptyViewChange(1, 0), 0)
 	require.False(t, hasSent[*ViewChange](r), "f replicas cannot force a view change")
-	r.o.Leave(1)
-	r.s.fire(timerNewView, 3)
-	require.EqualValues(t, 1, r.o.View(), "the timer for NEW-VIEW needs 2f+1 replicas")
+	r.orderer.Leave(1)
+	r.cluster.fireTimer(timerNewView, 3)
+	require.EqualValues(t, 1, r.orderer.View(), "the timer for NEW-VIEW needs 2f+1 replicas")
 	r.receive(emptyViewChange(1, 2), 2)
-	r.s.fire(timerNewView, 3)
-	require.EqualValues(t, 2, r.o.View())
+	r.cluster.fireTimer(timerNewView, 3)
+	require.EqualValues(t, 2, r.orderer.View())
 }
 
 func TestInvalidViewChangeAckIsNotStored(t *testing.T) {
@@ -66,21 +66,21 @@ func TestInvalidViewChangeAckIsNotStored(t *testing.T) {
 		"negative replica":     {View: 5, Replica: -1},
 		"unknown replica":      {View: 5, Replica: 4},
 	} {
-		r := newSolo(t, 1)
-		r.o.Leave(2)
+		r := newSoloReplica(t, 1)
+		r.orderer.Leave(2)
 		r.receive(m, 2)
-		require.Equal(t, name == "valid", len(r.o.viewChange.acks) > 0, name)
+		require.Equal(t, name == "valid", len(r.orderer.viewChange.acks) > 0, name)
 	}
 }
 
 func TestNewViewNeedsMatchingAcks(t *testing.T) {
-	r, two, three := newSolo(t, 1), emptyViewChange(1, 2), emptyViewChange(1, 3)
+	r, two, three := newSoloReplica(t, 1), emptyViewChange(1, 2), emptyViewChange(1, 3)
 	r.receive(two, 2)
 	r.receive(three, 3)
-	r.receive(&ViewChangeAck{1, 2, r.o.digestOf(two)}, 3)
+	r.receive(&ViewChangeAck{1, 2, r.orderer.digestOf(two)}, 3)
 	r.receive(&ViewChangeAck{1, 3, testDigest(1)}, 0)
 	require.False(t, hasSent[*NewView](r))
-	r.receive(&ViewChangeAck{1, 3, r.o.digestOf(three)}, 2)
+	r.receive(&ViewChangeAck{1, 3, r.orderer.digestOf(three)}, 2)
 	require.True(t, hasSent[*NewView](r))
 }
 
@@ -88,8 +88,8 @@ func TestInvalidNewViewIsNotStored(t *testing.T) {
 	var from protocols.NodeID
 	for name, spoil := range map[string]func(soloReplica, *NewView){
 		"valid":                 func(soloReplica, *NewView) {},
-		"earlier view":          func(r soloReplica, _ *NewView) { r.o.Leave(2) },
-		"view has begun":        func(r soloReplica, _ *NewView) { r.enter(&NewView{View: 1}) },
+		"earlier view":          func(r soloReplica, _ *NewView) { r.orderer.Leave(2) },
+		"view has begun":        func(r soloReplica, _ *NewView) { r.enterView(&NewView{View: 1}) },
 		"view 0 at a learner":   func(r soloReplica, m *NewView) { r.start(protocols.Wiped); m.View, from = 0, 0 },
 		"not from the primary":  func(soloReplica, *NewView) { from = 2 },
 		"reflected":             func(_ soloReplica, m *NewView) { m.View, from = 3, 3 },
@@ -100,50 +100,50 @@ func TestInvalidNewViewIsNotStored(t *testing.T) {
 		"one short of a quorum": func(_ soloReplica, m *NewView) { m.ViewChanges = m.ViewChanges[:2] },
 		"exceeds the window":    func(_ soloReplica, m *NewView) { m.Chosen = make([]Chosen, 9) },
 	} {
-		r, m := newSolo(t, 3), &NewView{View: 1, ViewChanges: []ViewChangeRef{{Replica: 0}, {Replica: 1}, {Replica: 2}}}
+		r, m := newSoloReplica(t, 3), &NewView{View: 1, ViewChanges: []ViewChangeRef{{Replica: 0}, {Replica: 1}, {Replica: 2}}}
 		from = 1
 		spoil(r, m)
 		r.receive(m, from)
-		require.Equal(t, name == "valid", slices.Contains(r.o.viewChange.unverified, m), name)
+		require.Equal(t, name == "valid", slices.Contains(r.orderer.viewChange.unverifiedNewViews, m), name)
 	}
 }
 
 // newViewWith returns a NEW-VIEW for view 1 based on m, the VIEW-CHANGE of replica 2, and on those of replicas 1 and 3.
 // Replica 3 then lacks only m.
 func (r soloReplica) newViewWith(m *ViewChange) *NewView {
-	r.o.Leave(1)
+	r.orderer.Leave(1)
 	r.receive(emptyViewChange(1, 1), 1)
 	nv := &NewView{View: 1}
-	for _, v := range []*ViewChange{emptyViewChange(1, 1), m, r.o.viewChange.own} {
-		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{v.Replica, v.Life, r.o.digestOf(v)})
+	for _, v := range []*ViewChange{emptyViewChange(1, 1), m, r.orderer.viewChange.ownMessage} {
+		nv.ViewChanges = append(nv.ViewChanges, ViewChangeRef{v.Replica, v.Life, r.orderer.digestOf(v)})
 	}
 	return nv
 }
 
 func TestNewViewMustStartAtDecidedCheckpoint(t *testing.T) {
 	for _, stable := range []uint64{0, 4} {
-		r, m := newSolo(t, 3), emptyViewChange(1, 2)
+		r, m := newSoloReplica(t, 3), emptyViewChange(1, 2)
 		nv := r.newViewWith(m)
 		nv.Stable = stable
 		r.receive(m, 2)
 		r.receive(nv, 1)
-		require.Equal(t, stable == 0, r.o.Active())
+		require.Equal(t, stable == 0, r.orderer.Active())
 	}
 }
 
 func TestMissingViewChangeNeedsWeakQuorumOfWitnesses(t *testing.T) {
 	for _, witness := range []string{"copy", "status"} {
-		r, m := newSolo(t, 3), emptyViewChange(1, 2)
+		r, m := newSoloReplica(t, 3), emptyViewChange(1, 2)
 		nv := r.newViewWith(m)
 		var proof protocols.WireMessage = &ViewChangeCopy{*m}
 		if witness == "status" {
-			proof = &Status{View: 1, Active: true, NewView: r.o.digestOf(nv)}
+			proof = &Status{View: 1, Active: true, NewView: r.orderer.digestOf(nv)}
 		}
 		r.receive(nv, 1)
 		r.receive(proof, 1, 1)
-		require.False(t, r.o.Active(), witness)
+		require.False(t, r.orderer.Active(), witness)
 		r.receive(proof, 0)
-		require.True(t, r.o.Active(), witness)
+		require.True(t, r.orderer.Active(), witness)
 	}
 }
 
@@ -156,19 +156,19 @@ func TestInvalidViewChangeCopyIsNotStored(t *testing.T) {
 		"earlier incarnation": func(r soloReplica, _ *NewView, _ *ViewChange) { r.receive(&QueryStable{Life: 1}, 2) },
 		"later view": func(r soloReplica, nv *NewView, m *ViewChange) {
 			nv.View, m.View = 5, 5
-			nv.ViewChanges[1].Digest = r.o.digestOf(m)
+			nv.ViewChanges[1].Digest = r.orderer.digestOf(m)
 		},
 		"malformed": func(r soloReplica, nv *NewView, m *ViewChange) {
 			m.Checkpoints = nil
-			nv.ViewChanges[1].Digest = r.o.digestOf(m)
+			nv.ViewChanges[1].Digest = r.orderer.digestOf(m)
 		},
 	} {
-		r, m := newSolo(t, 3), emptyViewChange(1, 2)
+		r, m := newSoloReplica(t, 3), emptyViewChange(1, 2)
 		nv := r.newViewWith(m)
 		spoil(r, nv, m)
 		r.receive(nv, 1)
 		r.receive(&ViewChangeCopy{*m}, 0)
-		require.Equal(t, name == "valid", len(r.o.viewChange.copies) > 0, name)
+		require.Equal(t, name == "valid", len(r.orderer.viewChange.fetchedCopies) > 0, name)
 	}
 }
 
@@ -195,23 +195,25 @@ func TestCandidatesDifferByViewAndDigest(t *testing.T) {
 	require.False(t, hasEntry(tried, Entry{1, testDigest(2), 1}))
 }
 
-type unencodable struct{ *ViewChange }
+type unencodableViewChange struct{ *ViewChange }
 
-func (unencodable) MarshalMsg([]byte) ([]byte, error) { return []byte{1}, errors.New("cannot encode") }
+func (unencodableViewChange) MarshalMsg([]byte) ([]byte, error) {
+	return []byte{1}, errors.New("cannot encode")
+}
 
 func TestPartialEncodingHasNoDigest(t *testing.T) {
-	r, m := newSolo(t, 3), emptyViewChange(1, 2)
-	require.NotZero(t, r.o.digestOf(m))
-	require.Zero(t, r.o.digestOf(unencodable{m}))
+	r, m := newSoloReplica(t, 3), emptyViewChange(1, 2)
+	require.NotZero(t, r.orderer.digestOf(m))
+	require.Zero(t, r.orderer.digestOf(unencodableViewChange{m}))
 }
 
 func TestPrimaryThatJoinsLateGetsTheFullTimeout(t *testing.T) {
-	r := newSolo(t, 3)
+	r := newSoloReplica(t, 3)
 	for _, id := range []protocols.NodeID{0, 2, 1} {
 		r.receive(emptyViewChange(1, id), id)
 	}
 	for _, view := range []uint64{1, 2} {
-		r.s.fire(timerNewView, 3)
-		require.Equal(t, view, r.o.View())
+		r.cluster.fireTimer(timerNewView, 3)
+		require.Equal(t, view, r.orderer.View())
 	}
 }

@@ -119,7 +119,7 @@ func (o *Orderer) forgeLastVote(v *smr.Votes) bool {
 
 func smallCommitQuorum(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		o.log.each(o.h, func(s *slot) {
+		o.log.each(o.lowWatermark, func(s *slot) {
 			if !s.committed && o.forgeLastVote(&s.commits) {
 				o.advance(s)
 			}
@@ -129,7 +129,7 @@ func smallCommitQuorum(o *Orderer) zoo.Rule {
 
 func smallCheckpointQuorum(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		for _, c := range slices.Clone(o.checkpoints.own) {
+		for _, c := range slices.Clone(o.checkpoints.ownEntries) {
 			if v := o.checkpoints.votes[c.Seq]; v != nil && o.forgeLastVote(v) {
 				o.checkStable(c.Seq, v)
 			}
@@ -139,7 +139,7 @@ func smallCheckpointQuorum(o *Orderer) zoo.Rule {
 
 func executeBeforeCommit(o *Orderer) zoo.Rule {
 	return zoo.Rule{After: func() {
-		o.log.each(o.h, func(s *slot) {
+		o.log.each(o.lowWatermark, func(s *slot) {
 			if s.accepted && s.hasBody && !s.committed {
 				s.committed = true
 				o.deliver()
@@ -151,10 +151,10 @@ func executeBeforeCommit(o *Orderer) zoo.Rule {
 func voteTwice(o *Orderer) zoo.Rule {
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 		if p, ok := m.(*PrePrepare); ok && o.active && p.View == o.voteView && e.From == o.Primary() &&
-			o.inWindow(p.Seq) && p.Seq > o.viewChange.lastChosen {
+			o.inWindow(p.Seq) && p.Seq > o.viewChange.lastChosenSlot {
 			s := o.log.at(p.Seq)
-			if s.held != nil && s.held.Digest != p.Digest {
-				s.held = nil
+			if s.heldProposal != nil && s.heldProposal.Digest != p.Digest {
+				s.heldProposal = nil
 				o.normal.held.count--
 			}
 			if s.accepted && s.digest != p.Digest && !s.prepared {
@@ -172,22 +172,22 @@ func skipNewViewCheck(o *Orderer) zoo.Rule {
 			next(m)
 			return
 		}
-		claims := slices.Clone(o.peers.status)
-		for i := range o.weak { // pretend that f+1 replicas vouch for the NEW-VIEW
-			o.peers.status[i] = Status{View: nv.View, Active: true, NewView: o.digestOf(nv)}
+		claims := slices.Clone(o.peers.latestStatus)
+		for i := range o.weakQuorum { // pretend that f+1 replicas vouch for the NEW-VIEW
+			o.peers.latestStatus[i] = Status{View: nv.View, Active: true, NewView: o.digestOf(nv)}
 		}
 		next(m)
-		copy(o.peers.status, claims)
+		copy(o.peers.latestStatus, claims)
 	}}
 }
 
 func chooseLowestView(o *Orderer) zoo.Rule {
 	o.decide = func(set []*ViewChange, quorum, weak, window int) (decision, bool) {
 		d, ok := decide(set, quorum, weak, window)
-		for i := range d.chosen {
-			c, lowest := &d.chosen[i], ^uint64(0)
+		for i := range d.chosenSlots {
+			c, lowest := &d.chosenSlots[i], ^uint64(0)
 			for _, vc := range set {
-				if p, ok := preparedAt(vc, c.Seq); ok && p.View < lowest {
+				if p, ok := findPreparedEntry(vc, c.Seq); ok && p.View < lowest {
 					c.Digest, lowest = p.Digest, p.View
 				}
 			}
@@ -209,7 +209,7 @@ func smallViewChangeQuorum(o *Orderer) zoo.Rule {
 			next(m)
 			return
 		}
-		o.viewChange.unverified[e.From] = nv // as in onNewView, but without the quorum check
+		o.viewChange.unverifiedNewViews[e.From] = nv // as in onNewView, but without the quorum check
 		o.tryAcceptNewViews()
 		o.fetchViewChanges()
 	}}
@@ -222,7 +222,7 @@ func reuseOldViewChanges(o *Orderer) zoo.Rule {
 			k := viewChangeKey{o.view, protocols.NodeID(i)}
 			if e, ok := o.viewChange.messages[k]; ok {
 				last[i] = e
-			} else if last[i].vc != nil && !o.active && k.replica != o.cfg.Self {
+			} else if last[i].message != nil && !o.active && k.replica != o.cfg.Self {
 				o.viewChange.messages[k] = last[i]
 				o.viewChange.acks[k] = new(smr.Votes)
 				for j := range o.cfg.N {
@@ -236,11 +236,12 @@ func reuseOldViewChanges(o *Orderer) zoo.Rule {
 }
 
 func omitPreparedSet(o *Orderer) zoo.Rule {
-	return zoo.Rule{After: func() { o.log.each(o.h, func(s *slot) { s.hasP = false }) }}
+	return zoo.Rule{After: func() { o.log.each(o.lowWatermark, func(s *slot) { s.hasPreparedEntry = false }) }}
 }
 
 func loseVotesInCompaction(o *Orderer) zoo.Rule {
-	view, active := uint64(0), true // values before the current step
+	// These variables hold the orderer's view and active flag from before the current step.
+	view, active := uint64(0), true
 	return zoo.Rule{
 		After: func() { view, active = o.view, o.active },
 		Log: func(_ protocols.Env, m protocols.WireMessage) protocols.WireMessage {
@@ -263,7 +264,7 @@ func fixedQuorum(o *Orderer) zoo.Rule {
 func stayInViewAfterCommit(o *Orderer) zoo.Rule {
 	return zoo.Rule{Send: func(_ protocols.Env, _ protocols.Group, m protocols.WireMessage) protocols.WireMessage {
 		stays := false
-		o.log.each(o.h, func(s *slot) { stays = stays || s.prepared && !s.committed })
+		o.log.each(o.lowWatermark, func(s *slot) { stays = stays || s.prepared && !s.committed })
 		switch v := m.(type) {
 		case *ViewChange:
 			if stays && v.Replica == o.cfg.Self {
@@ -287,8 +288,8 @@ func neverRequireSignatures(c *protocols.Config) []protocols.Node {
 	failed, delivered := uint(0), uint64(0)
 	return o.injectBug(smr.NewReplica(c, o, opt), func(*Orderer) zoo.Rule {
 		return zoo.Rule{After: func() {
-			if o.delivered > delivered {
-				failed, delivered = 0, o.delivered
+			if o.deliveredSlot > delivered {
+				failed, delivered = 0, o.deliveredSlot
 			}
 			failed += o.progress.timeouts.Failures()
 			// Reset the failure count, but preserve the exponential backoff.

@@ -38,9 +38,10 @@ type Copier struct {
 	env            protocols.Env
 	phase          copyPhase
 	attempt        int
-	allowTentative bool      // request states that may not be final; see signExact
-	stalled        bool      // the last two polls reported the same position
-	answersNeeded  int       // number of answers that ends a poll: n-f, or the number of survivors
+	allowTentative bool // request states that may not be final; see opSignTentative
+	stalled        bool // the last two polls reported the same position
+	// answersNeeded is the number of answers that ends a poll. It is n-f, unless useSurvivors has lowered it.
+	answersNeeded  int
 	answers        []Certify // indexed by replica; Signature is nil until the replica answers
 	requestedAt    protocols.Time
 	firstPosition  uint64 // position that the first poll reported
@@ -49,7 +50,7 @@ type Copier struct {
 	timer          protocols.TimerID
 	cert           Certificate
 	transfer       *Transfer
-	progressed     bool // a chunk has arrived since the timer was set
+	receivedChunk  bool // a chunk has arrived since the timer was set
 	delayedFetch   *FetchState
 	lastFetchAt    protocols.Time // when chunks were last requested
 }
@@ -78,10 +79,10 @@ const backupFetchInterval = chunksPerFetch * chunkSize * time.Second / (16 << 20
 // initial wait for the holder to write its snapshot. It also applies between chunks, since the holder may be writing a
 // large snapshot of its own to a slow disk.
 const (
-	pollInterval  = 50 * time.Millisecond
-	pollTimeout   = 3 * time.Second
-	holderTimeout = 30 * time.Second
-	maxAttempts   = 6 // timeouts stop doubling after this many attempts
+	pollInterval        = 50 * time.Millisecond
+	pollTimeout         = 3 * time.Second
+	holderTimeout       = 30 * time.Second
+	maxTimeoutDoublings = 6 // timeouts stop doubling after this many attempts
 )
 
 var _ protocols.Client = (*Copier)(nil)
@@ -101,9 +102,10 @@ func (c *Copier) Again() {
 		c.transfer.Done()
 		c.transfer = nil
 	}
-	// The two kinds of attempt alternate, because replicas of older releases ignore signExact.
+	// Attempts that allow tentative states alternate with attempts that require final ones. Replicas of older releases
+	// answer only the latter.
 	c.allowTentative = !c.allowTentative && (c.phase == copyFirstPoll && c.answerCount() <= c.Config.F || c.phase == copySign && c.stalled && c.attempt > 0)
-	c.attempt = min(c.attempt+1, maxAttempts)
+	c.attempt = min(c.attempt+1, maxTimeoutDoublings)
 	c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 	c.poll(copyFirstPoll)
 }
@@ -121,9 +123,9 @@ func (c *Copier) poll(phase copyPhase) {
 func (c *Copier) requestSignatures(phase copyPhase, at uint64) {
 	c.phase, c.targetPosition, c.requestedAt = phase, at, c.env.Now()
 	c.answers = make([]Certify, c.Config.N)
-	sign, keep := uint32(signState), uint32(keepState)
+	sign, keep := uint32(opSignState), uint32(opKeepState)
 	if c.allowTentative {
-		sign, keep = signExact, keepExact
+		sign, keep = opSignTentative, opKeepTentative
 	}
 	for _, r := range c.Config.Replicas {
 		m := &FetchState{Slot: at, Chunk: sign}
@@ -136,7 +138,7 @@ func (c *Copier) requestSignatures(phase copyPhase, at uint64) {
 
 func (c *Copier) setTimeout(d time.Duration) {
 	c.env.CancelTimer(c.timer)
-	c.timer, c.progressed = c.env.SetTimer(d, timerCopy, 0), false
+	c.timer, c.receivedChunk = c.env.SetTimer(d, timerCopy, 0), false
 }
 
 // Receive implements protocols.Node.
@@ -200,7 +202,7 @@ func (c *Copier) endPoll() {
 	c.allowTentative = c.allowTentative && ahead == 0
 	c.stalled = ahead == 0
 	if c.answersNeeded < c.Config.N-c.Config.F || c.allowTentative {
-		// The holder must be a survivor that has reached the position.
+		// Choose a holder that has answered the poll and has reached the position.
 		for c.answers[c.Holder].Signature == nil || c.answers[c.Holder].Applied < top {
 			c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 		}
@@ -269,7 +271,7 @@ func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 	if c.phase != copyFetch || from != c.Holder {
 		return
 	}
-	c.progressed = true
+	c.receivedChunk = true
 	_, _, state := c.transfer.OnState(from, m)
 	if c.Tell != nil && c.transfer.download.state != nil {
 		c.Tell(c.transfer.download.state.Size())
@@ -280,7 +282,7 @@ func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 	c.transfer.Done()
 	c.transfer, c.phase = nil, copyDone
 	c.env.CancelTimer(c.timer)
-	c.env.Send(from, &FetchState{Chunk: dropState})
+	c.env.Send(from, &FetchState{Chunk: opDropState})
 	stored := state.stored
 	if stored == nil {
 		stored = c.NewState()
@@ -300,7 +302,7 @@ func (c *Copier) Timeout(t protocols.Timer) {
 	case t.Kind != timerCopy || t.ID != c.timer:
 	case t.Arg == 1:
 		c.poll(copySecondPoll)
-	case c.phase == copyFetch && c.progressed:
+	case c.phase == copyFetch && c.receivedChunk:
 		c.setTimeout(holderTimeout)
 	case c.phase == copyFirstPoll && c.attempt > 0 && c.answerCount() > c.Config.F:
 		c.useSurvivors()
@@ -324,11 +326,11 @@ func (c *Copier) sendFetch() {
 // Copier.NewState.
 type rateLimitedEnv struct {
 	protocols.Env
-	c *Copier
+	copier *Copier
 }
 
 // NewState implements protocols.StateEnv.
-func (e *rateLimitedEnv) NewState() protocols.State { return e.c.NewState() }
+func (e *rateLimitedEnv) NewState() protocols.State { return e.copier.NewState() }
 
 // QueueDelay implements protocols.QueueEnv.
 func (e *rateLimitedEnv) QueueDelay(to protocols.NodeID) time.Duration {
@@ -337,7 +339,7 @@ func (e *rateLimitedEnv) QueueDelay(to protocols.NodeID) time.Duration {
 
 // Send implements protocols.Env. A transfer sends nothing but FETCH-STATE, to its holder.
 func (e *rateLimitedEnv) Send(_ protocols.NodeID, m protocols.WireMessage) {
-	c, waits := e.c, e.c.delayedFetch != nil
+	c, waits := e.copier, e.copier.delayedFetch != nil
 	c.delayedFetch = m.(*FetchState)
 	if rest := backupFetchInterval - c.env.Now().Sub(c.lastFetchAt); rest <= 0 {
 		c.sendFetch()

@@ -19,14 +19,14 @@ type testCopier struct {
 }
 
 func newTestCopier() *testCopier {
-	h, cfg := newHost(keeperID)
+	h, cfg := newHost(backupClientID)
 	c := &testCopier{Copier{Config: cfg}, h}
 	c.Start(h.Env(""), protocols.Boot{})
 	return c
 }
 
-// answer delivers a matching CERTIFY for the given position from each of the replicas.
-func (c *testCopier) answer(applied uint64, from ...protocols.NodeID) {
+// deliverCertify delivers a matching CERTIFY for the given position from each of the replicas.
+func (c *testCopier) deliverCertify(applied uint64, from ...protocols.NodeID) {
 	for _, id := range from {
 		c.host.Deliver(c, id, "", certifyBy(id, Certify{Applied: applied, State: digest(1)}))
 	}
@@ -34,13 +34,13 @@ func (c *testCopier) answer(applied uint64, from ...protocols.NodeID) {
 
 // reportIdle answers both polls with position 10.
 func (c *testCopier) reportIdle() {
-	c.answer(10, 0, 1, 2)
+	c.deliverCertify(10, 0, 1, 2)
 	c.host.Advance(c, pollInterval)
-	c.answer(10, 0, 1, 2)
+	c.deliverCertify(10, 0, 1, 2)
 }
 
-// recipients advances the clock by wait, and returns the replicas that have been sent m.
-func (c *testCopier) recipients(wait time.Duration, m FetchState) (to protocols.Group) {
+// recipientsAfter advances the clock by the given duration, and returns the replicas that have been sent m.
+func (c *testCopier) recipientsAfter(wait time.Duration, m FetchState) (to protocols.Group) {
 	c.host.Advance(c, wait)
 	for _, s := range c.host.Sends {
 		if *s.Message.(*FetchState) == m {
@@ -67,24 +67,24 @@ func TestCopierFetchesOnlyACertifiedState(t *testing.T) {
 	} {
 		c := newTestCopier()
 		c.reportIdle()
-		c.answer(10, 0)
+		c.deliverCertify(10, 0)
 		c.Receive(&row.envelope, certifyBy(1, row.second), row.verdicts)
-		require.Equal(t, name == "valid", len(c.recipients(backupFetchInterval, FetchState{Slot: 10})) > 0, name)
+		require.Equal(t, name == "valid", len(c.recipientsAfter(backupFetchInterval, FetchState{Slot: 10})) > 0, name)
 	}
 }
 
 func TestCopierRejectsAnOlderStateThanRequested(t *testing.T) {
 	c := newTestCopier()
 	c.reportIdle()
-	c.answer(9, 0, 1)
-	require.Empty(t, c.recipients(backupFetchInterval, FetchState{Slot: 9}))
+	c.deliverCertify(9, 0, 1)
+	require.Empty(t, c.recipientsAfter(backupFetchInterval, FetchState{Slot: 9}))
 }
 
 func TestCopierRequestsTentativeStatesOnlyWithoutAWeakQuorum(t *testing.T) {
 	for answers, exact := range []bool{true, true, false} {
 		c := newTestCopier()
-		c.answer(10, protocols.Replicas(4)[:answers]...)
-		require.Equal(t, exact, len(c.recipients(pollTimeout, FetchState{Chunk: signExact})) > 0, "%d answers", answers)
+		c.deliverCertify(10, protocols.Replicas(4)[:answers]...)
+		require.Equal(t, exact, len(c.recipientsAfter(pollTimeout, FetchState{Chunk: opSignTentative})) > 0, "%d answers", answers)
 	}
 }
 
@@ -95,10 +95,10 @@ func TestCopierRetriesWithAWeakQuorumOfSurvivors(t *testing.T) {
 	} {
 		c := newTestCopier()
 		for _, wait := range []time.Duration{pollTimeout, pollTimeout + pollInterval, 0} {
-			c.answer(10, row.survivors...)
+			c.deliverCertify(10, row.survivors...)
 			c.host.Advance(c, wait)
 		}
-		require.Equal(t, row.holder, c.recipients(0, FetchState{Slot: 10, Chunk: keepState}), name)
+		require.Equal(t, row.holder, c.recipientsAfter(0, FetchState{Slot: 10, Chunk: opKeepState}), name)
 	}
 }
 
@@ -106,7 +106,7 @@ func TestOnlyChunksOfTheHolderExtendTheCopierTimeout(t *testing.T) {
 	for _, from := range []protocols.NodeID{0, 2} {
 		c := newTestCopier()
 		c.reportIdle()
-		c.answer(10, 0, 1)
+		c.deliverCertify(10, 0, 1)
 		c.host.Deliver(c, from, "", &StateChunk{Slot: 10, Digest: digest(1), Chunks: 2, Data: make([]byte, chunkSize)})
 		c.host.Advance(c, holderTimeout)
 		require.Equal(t, from == 0, c.Holder == 0, "from %d", from)
@@ -116,9 +116,9 @@ func TestOnlyChunksOfTheHolderExtendTheCopierTimeout(t *testing.T) {
 func TestBackupClientGetsOnlyItsOwnSnapshot(t *testing.T) {
 	x := newTestReplica(0, ReplicaOptions{})
 	x.commit(request(0, 1))
-	require.Empty(t, x.handle(keeperID, &FetchState{Slot: 1}), "not kept")
-	require.Empty(t, x.handle(clientID, &FetchState{Slot: 1, Chunk: keepState}), "not a keeper")
-	require.Equal(t, x.stateDigest(), x.handle(keeperID, &FetchState{Slot: 1, Chunk: keepState})[0].(*Certify).State)
-	require.Empty(t, x.handle(keeperID, &FetchState{Slot: 2}), "other position")
-	x.requireRateLimited(t, keeperID, &FetchState{Slot: 1})
+	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 1}), "not kept")
+	require.Empty(t, x.handle(clientID, &FetchState{Slot: 1, Chunk: opKeepState}), "not a keeper")
+	require.Equal(t, x.stateDigest(), x.handle(backupClientID, &FetchState{Slot: 1, Chunk: opKeepState})[0].(*Certify).State)
+	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 2}), "other position")
+	x.requireRateLimited(t, backupClientID, &FetchState{Slot: 1})
 }

@@ -13,22 +13,22 @@ import (
 // time. Block certificates are too rare for that: in a quiet cluster, days may pass between two that cover the whole
 // state. Replicas therefore sign on demand. Special values of FetchState.Chunk select the operation:
 //
-//	FETCH-STATE, signState     sign the state after Slot requests, or the current state if that is later
-//	FETCH-STATE, keepState     sign it and keep a snapshot
+//	FETCH-STATE, opSignState   sign the state after Slot requests, or the current state if that is later
+//	FETCH-STATE, opKeepState   sign it and keep a snapshot
 //	CERTIFY                    the response; Block is zero, since the state need not be at a block boundary
 //	FETCH-STATE, chunk number  send chunks of the snapshot
-//	FETCH-STATE, dropState     release the snapshot
+//	FETCH-STATE, opDropState   release the snapshot
 //
 // A replica signs a state once it is final. A stalled cluster may have no final state that f+1 replicas share, or none
-// that includes all acknowledged requests. With signExact and keepExact, a replica therefore rebuilds the state after
-// Slot requests if it can, and does not wait for finality. A speculative replica omits the root from such a CERTIFY, so
-// that a reader cannot accept it as proof. The mechanism costs nothing while no backup runs.
+// that includes all acknowledged requests. With opSignTentative and opKeepTentative, a replica therefore rebuilds the
+// state after Slot requests if it can, and does not wait for finality. A speculative replica omits the root from such a
+// CERTIFY, so that a reader cannot accept it as proof. The mechanism costs nothing while no backup runs.
 const (
-	signState = 1<<32 - 1 - iota
-	keepState
-	dropState
-	signExact
-	keepExact
+	opSignState = 1<<32 - 1 - iota
+	opKeepState
+	opDropState
+	opSignTentative
+	opKeepTentative
 )
 
 // maxBackupSignatures is the maximum number of states that a replica signs for one backup client per TransferTimeout.
@@ -41,18 +41,19 @@ const backupRetention = 5 * time.Minute
 
 // backupSession is a replica's state for one backup client.
 type backupSession struct {
-	position       uint64 // position of the state to sign; 0 if no request is pending
-	keepSnapshot   bool   // also keep a snapshot of that state
+	position uint64 // position of the state to sign; 0 if no request is pending
+	// keepSnapshot is true if the client also requested a snapshot of the signed state.
+	keepSnapshot   bool
 	allowTentative bool
 	signCount      int // signing requests since windowStart
 	windowStart    protocols.Time
 	requestedAt    protocols.Time // when position was set
 
 	// The retained snapshot, and the time of the last request for it.
-	applied     uint64
-	digest      protocols.Digest
-	snapshot    *State
-	lastFetchAt protocols.Time
+	snapshotPosition uint64
+	digest           protocols.Digest
+	snapshot         *State
+	lastFetchAt      protocols.Time
 }
 
 // onKeeperFetchState handles FETCH-STATE from the backup client at index i of Config.Keepers.
@@ -62,26 +63,27 @@ func (x *notary) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState)
 	}
 	c, now := &x.backups[i], x.env.Now()
 	switch m.Chunk {
-	case signState, keepState, signExact, keepExact:
+	case opSignState, opKeepState, opSignTentative, opKeepTentative:
 		if now.Sub(c.windowStart) > x.opt.TransferTimeout {
 			c.windowStart, c.signCount = now, 0
 		}
 		if c.signCount++; c.signCount > maxBackupSignatures {
 			return
 		}
-		c.keepSnapshot, c.allowTentative = m.Chunk == keepState || m.Chunk == keepExact, m.Chunk == signExact || m.Chunk == keepExact
+		c.keepSnapshot, c.allowTentative = m.Chunk == opKeepState ||
+			m.Chunk == opKeepTentative, m.Chunk == opSignTentative || m.Chunk == opKeepTentative
 		if c.position = max(m.Slot, x.exec.Executed()); c.allowTentative && m.Slot > 0 && x.exec.canRewindTo(m.Slot) {
 			c.position = m.Slot
 		}
 		c.requestedAt = now
 		x.signDueBackups()
-	case dropState:
+	case opDropState:
 		c.releaseSnapshot()
 	default:
-		if c.snapshot == nil || m.Slot != c.applied {
+		if c.snapshot == nil || m.Slot != c.snapshotPosition {
 			return
 		}
-		offer := budget.Snapshot[*State]{Slot: c.applied, Digest: c.digest, State: c.snapshot}
+		offer := budget.Snapshot[*State]{Slot: c.snapshotPosition, Digest: c.digest, State: c.snapshot}
 		allowed, err := offer.Serve(x.budget, &x.transfer, from, m.Chunk)
 		if allowed {
 			c.lastFetchAt = now
@@ -103,7 +105,8 @@ func (x *notary) signDueBackups() {
 			continue
 		}
 		at := c.position
-		if c.position = 0; !x.exec.canRewindTo(at) { // a state transfer has skipped it
+		if c.position = 0; !x.exec.canRewindTo(at) {
+			// A state transfer has skipped the requested position, so sign the latest eligible state instead.
 			at = limit
 		}
 		if err := x.exec.withStateAt(at, func() { x.signBackup(i) }); err != nil {
@@ -143,7 +146,7 @@ func (x *notary) snapshotForBackup(c *backupSession, m *Certify) bool {
 		return false
 	}
 	c.releaseSnapshot()
-	c.applied, c.digest, c.snapshot, c.lastFetchAt = m.Applied, m.State, snapshot, now
+	c.snapshotPosition, c.digest, c.snapshot, c.lastFetchAt = m.Applied, m.State, snapshot, now
 	return true
 }
 

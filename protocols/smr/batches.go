@@ -14,12 +14,12 @@ import (
 // This file lets a replica that lacks only recent batches fetch them instead of a snapshot. Otherwise a replica could
 // never catch up under load if a snapshot transfer takes longer than the orderers retain their logs.
 //
-//	FETCH-STATE, withBatches  requests the batches of a slot range, or else a snapshot from after its start
-//	STATE                     carries chunks of either; Slot and Digest identify the resulting checkpoint,
-//	                          for which f+1 replicas must vouch
+//	FETCH-STATE, flagWithBatches  requests the batches of a slot range, or else a snapshot from after its start
+//	STATE                         carries chunks of either; Slot and Digest identify the resulting checkpoint,
+//	                              for which f+1 replicas must vouch
 //
 // The receiver executes the batches. If the resulting digest differs, it rolls them back and tries another source.
-// Releases without support for withBatches do not respond, so a silent source is retried once without the flag.
+// Releases without support for flagWithBatches do not respond, so a silent source is retried once without the flag.
 
 // Hasty is implemented by applications that expose a request as soon as it is executed. They must never execute
 // unverified batches from a possibly Byzantine peer, so their replicas catch up only by full snapshots.
@@ -29,13 +29,15 @@ type Hasty interface{ ActsAtOnce() }
 //
 // Invariant: replayBuffer is empty once the log has been replayed.
 type batchCatchUp struct {
-	failedSources int                 // sources whose batches failed since the last successful transfer
-	replayBuffer  []protocols.Request // requests of the sequence of BatchesRecords being replayed
-	tornTail      bool                // the log ends with an incomplete sequence of BatchesRecords
+	failedSourceCount int // sources whose batches failed since the last successful transfer
+	// replayBuffer collects the requests of consecutive BatchesRecords until the last record of their sequence is
+	// replayed.
+	replayBuffer   []protocols.Request
+	logHasTornTail bool // the log ends with an incomplete sequence of BatchesRecords
 }
 
-// withBatches is a flag in FetchState.Chunk that requests batches. FetchState.Slot then holds an encoded slotRange.
-const withBatches = 1 << 31
+// flagWithBatches is a flag in FetchState.Chunk that requests batches. FetchState.Slot then holds an encoded slotRange.
+const flagWithBatches = 1 << 31
 
 // slotRange is the half-open interval of slots (after, to].
 type slotRange struct{ after, to uint64 }
@@ -58,7 +60,7 @@ func decodeSlotRange(slot uint64) slotRange {
 
 // First is the lowest slot whose state, or batch, is still useful.
 func (m *FetchState) First() uint64 {
-	if m.Chunk&withBatches != 0 && m.Chunk < dropState {
+	if m.Chunk&flagWithBatches != 0 && m.Chunk < opDropState {
 		return decodeSlotRange(m.Slot).after + 1
 	}
 	return m.Slot
@@ -107,7 +109,7 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s slotRange) bo
 	x.transfer.served.lastFetchAt = x.env.Now()
 	begin, at := int(first)*chunkSize, len(batchesMagic)+8
 	end := min(size, begin+chunksPerFetch*chunkSize)
-	if end > begin+chunkSize && x.points.Hit(&pointServeLess) {
+	if end > begin+chunkSize && x.failpoints.Hit(&pointServeLess) {
 		end = begin + chunkSize
 	}
 	var b []byte
@@ -184,8 +186,9 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 	if slices.ContainsFunc(requests, hasIdentifier) {
 		return errInvalidBatches
 	}
-	if after > x.lastDelivered || slot <= x.lastDelivered || x.lacksState() {
-		return fmt.Errorf("batches: they start after slot %d and end at slot %d, but the last local slot is %d", after, slot, x.lastDelivered)
+	if after > x.lastDeliveredSlot || slot <= x.lastDeliveredSlot || x.lacksState() {
+		return fmt.Errorf("batches: they start after slot %d and end at slot %d, but the last local slot is %d", after,
+			slot, x.lastDeliveredSlot)
 	}
 	var all []protocols.Request // delivered requests that await execution, then the fetched ones
 	for i := x.queue.head; i < len(x.queue.batches); i++ {
@@ -198,12 +201,13 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 	}
 	x.checkpoints.logLength += uint64(len(all))
 	if known, ok := x.recent.between(x.checkpoints.savedSlot, x.executedSlot()); ok &&
-		x.checkpoints.logLength-x.checkpoints.savedLength < x.opt.SnapshotEvery {
+		x.checkpoints.logLength-x.checkpoints.savedLogLength < x.opt.SnapshotEvery {
 		x.logBatches(known, all, slot, digest)
 		x.checkpoints.savedSlot = slot
 	} else if s, err := x.exec.snapshot(x.env); err == nil {
 		x.persistSnapshot(checkpoint{
-			slot: slot, digest: digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+			slot: slot, digest: digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength,
+			reached:  true,
 			snapshot: s,
 		})
 	} else {
@@ -218,8 +222,8 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 // That requires a correct local state. The state must be wrong if the batches of more than f sources have led to a
 // wrong digest.
 func (x *Replica) batchCatchUpStart() (after uint64, ok bool) {
-	return x.lastDelivered, !x.lacksState() && x.orderer.Least() == x.lastDelivered+1 &&
-		x.catchUp.failedSources <= x.cfg.F
+	return x.lastDeliveredSlot, !x.lacksState() && x.orderer.Least() == x.lastDeliveredSlot+1 &&
+		x.catchUp.failedSourceCount <= x.cfg.F
 }
 
 // executedSlot is the last slot that was executed.
@@ -227,15 +231,15 @@ func (x *Replica) executedSlot() uint64 {
 	if x.queue.len() > 0 {
 		return x.queue.batches[x.queue.head].slot - 1
 	}
-	return x.lastDelivered
+	return x.lastDeliveredSlot
 }
 
-// logBatches logs the requests between the last durable state and the given checkpoint: first the locally executed
-// batches in known, then requests.
+// logBatches logs the requests between the last durable state and the given checkpoint. It logs the locally executed
+// batches first, followed by the given requests.
 func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, slot uint64, digest protocols.Digest) {
-	if x.catchUp.tornTail {
+	if x.catchUp.logHasTornTail {
 		x.env.Log(&BatchesRecord{})
-		x.catchUp.tornTail = false
+		x.catchUp.logHasTornTail = false
 	}
 	var list []protocols.Request
 	size := 0
@@ -286,7 +290,8 @@ func (x *Replica) replayBatchesRecord(m *BatchesRecord) bool {
 	x.recent.setDigest(m.Slot, m.Digest)
 	x.catchUp.replayBuffer, x.checkpoints.savedSlot = nil, m.Slot
 	x.checkpoints.stable = checkpoint{
-		slot: m.Slot, digest: m.Digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+		slot: m.Slot, digest: m.Digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength,
+		reached: true,
 	}
 	return true
 }

@@ -21,18 +21,18 @@ func TestSlotRangeEncodingRoundTrips(t *testing.T) {
 	}
 }
 
-// between succeeds exactly when both bounds are at the boundaries of retained entries.
+// recentBatches.between succeeds exactly when both bounds are at the boundaries of retained entries.
 func TestRecentBatchesReturnsOnlyRetainedRanges(t *testing.T) {
-	x := recentBatches{maxBytes: 1 << 20, targetBytes: 1 << 20, base: 7}
+	x := recentBatches{maxBytes: 1 << 20, targetBytes: 1 << 20, baseSlot: 7}
 	for slot := uint64(8); slot < 40; slot++ {
 		x.add(slot, make([]protocols.Request, slot%3))
 	}
 	x.trim(x.bytes / 2)
-	require.Greater(t, x.base, uint64(20))
+	require.Greater(t, x.baseSlot, uint64(20))
 	for after := uint64(0); after < 45; after++ {
 		for to := after; to < 45; to++ {
 			list, ok := x.between(after, to)
-			require.Equal(t, after >= x.base && to < 40, ok, "%d to %d", after, to)
+			require.Equal(t, after >= x.baseSlot && to < 40, ok, "%d to %d", after, to)
 			if ok {
 				require.Len(t, list, int(to-after))
 			}
@@ -52,7 +52,7 @@ func FuzzBatches(f *testing.F) {
 	f.Add(appendRequest(appendRequest(head[:len(head):len(head)], request(1, 2)), &protocols.Request{Client: 9, Timestamp: 1, Ident: make([]byte, 32)}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const most = 2000
-		after, requests, err := readBatches(inMemory(b), most)
+		after, requests, err := readBatches(newMemoryState(b), most)
 		if err != nil {
 			return
 		}

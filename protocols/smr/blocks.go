@@ -19,66 +19,68 @@ const maxPieceBytes = 256 << 10
 // may still be certified. It holds at most maxBlocks complete blocks and one open block.
 type blockLog struct {
 	blockSize uint64 // requests per block; 0 disables blocks
-	maxBlocks int    // maximum length of kept
-	disabled  bool
-	kept      []keptBlock // complete blocks, oldest first
-	open      keptBlock   // the unfinished block
+	// maxBlocks is the maximum number of complete blocks that are retained.
+	maxBlocks      int
+	disabled       bool
+	completeBlocks []keptBlock // complete blocks, oldest first
+	openBlock      keptBlock   // the unfinished block
 }
 
 type keptBlock struct {
-	end      uint64 // position of the block's last request in the history
-	requests []protocols.Request
-	ownVote  *Certify // this replica's CERTIFY; nil if the block was restored with a certificate
+	endPosition uint64 // position of the block's last request in the history
+	requests    []protocols.Request
+	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate
 }
 
 // extend appends a request to the open block, or opens a block with its first request. A block that a state transfer
 // has interrupted is not kept; another replica has it.
 func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
 	if first && !b.disabled {
-		b.open = keptBlock{end: executed - 1, requests: make([]protocols.Request, 0, min(b.blockSize, 1024))}
+		b.openBlock = keptBlock{endPosition: executed - 1, requests: make([]protocols.Request, 0, min(b.blockSize, 1024))}
 	}
-	if b.open.requests == nil || b.open.end+1 != executed {
-		b.open = keptBlock{}
+	if b.openBlock.requests == nil || b.openBlock.endPosition+1 != executed {
+		b.openBlock = keptBlock{}
 		return
 	}
 	plain := *r
 	plain.Signed, plain.Auth = false, nil
-	b.open.requests, b.open.end = append(b.open.requests, plain), executed
+	b.openBlock.requests, b.openBlock.endPosition = append(b.openBlock.requests, plain), executed
 }
 
-// retainedRequestsPerBlock limits the retained coalesced blocks to this many requests per block of blockLog.maxBlocks,
-// because they are logged with every snapshot.
+// retainedRequestsPerBlock limits the total requests in retained coalesced blocks, as a multiple of blockLog.maxBlocks.
+// The limit is needed because all retained blocks are logged with every snapshot.
 const retainedRequestsPerBlock = 4
 
 // finish moves the open block, if there is one, to the complete blocks.
 func (b *blockLog) finish() {
-	if b.open.requests == nil {
+	if b.openBlock.requests == nil {
 		return
 	}
 	// After a state transfer a replica may execute blocks again. Drop their earlier copies.
-	n := len(b.kept)
-	for n > 0 && b.kept[n-1].end >= b.open.end {
+	n := len(b.completeBlocks)
+	for n > 0 && b.completeBlocks[n-1].endPosition >= b.openBlock.endPosition {
 		n--
 	}
-	clear(b.kept[n:])
-	b.kept = appendBounded(b.kept[:n], b.maxBlocks, b.open)
-	for uint64(len(b.open.requests)) > b.blockSize && b.open.end-b.kept[0].end > retainedRequestsPerBlock*uint64(b.maxBlocks) {
-		b.kept[0], b.kept = keptBlock{}, b.kept[1:]
+	clear(b.completeBlocks[n:])
+	b.completeBlocks = appendBounded(b.completeBlocks[:n], b.maxBlocks, b.openBlock)
+	for uint64(len(b.openBlock.requests)) > b.blockSize &&
+		b.openBlock.endPosition-b.completeBlocks[0].endPosition > retainedRequestsPerBlock*uint64(b.maxBlocks) {
+		b.completeBlocks[0], b.completeBlocks = keptBlock{}, b.completeBlocks[1:]
 	}
-	b.open = keptBlock{}
+	b.openBlock = keptBlock{}
 }
 
 // setOwnVote stores this replica's CERTIFY with the block that has just ended.
 func (b *blockLog) setOwnVote(m *Certify) {
-	if n := len(b.kept); n > 0 && b.kept[n-1].end == m.Applied {
-		b.kept[n-1].ownVote = m
+	if n := len(b.completeBlocks); n > 0 && b.completeBlocks[n-1].endPosition == m.Applied {
+		b.completeBlocks[n-1].ownVote = m
 	}
 }
 
-func (b *blockLog) endingAt(end uint64) []protocols.Request {
-	if i := sort.Search(len(b.kept), func(i int) bool { return b.kept[i].end >= end }); i < len(b.kept) &&
-		b.kept[i].end == end {
-		return b.kept[i].requests
+func (b *blockLog) requestsEndingAt(end uint64) []protocols.Request {
+	if i := sort.Search(len(b.completeBlocks), func(i int) bool { return b.completeBlocks[i].endPosition >= end }); i < len(b.completeBlocks) &&
+		b.completeBlocks[i].endPosition == end {
+		return b.completeBlocks[i].requests
 	}
 	return nil
 }
@@ -95,13 +97,13 @@ func (x *notary) blocksUpTo(index uint64, withUnsigned bool) (list []Block) {
 		}
 	}
 	b := &x.blocks
-	for _, k := range append(b.kept[:len(b.kept):len(b.kept)], b.open) {
-		begin := k.end - uint64(len(k.requests))
-		if c := x.certs.at(k.end); k.end <= index && c != nil {
+	for _, k := range append(b.completeBlocks[:len(b.completeBlocks):len(b.completeBlocks)], b.openBlock) {
+		begin := k.endPosition - uint64(len(k.requests))
+		if c := x.certs.certificateAt(k.endPosition); k.endPosition <= index && c != nil {
 			add(*c, k.requests)
-		} else if m := k.ownVote; withUnsigned && m != nil && k.end <= index && k.end > x.certs.lastCertified() {
+		} else if m := k.ownVote; withUnsigned && m != nil && k.endPosition <= index && k.endPosition > x.certs.lastCertified() {
 			add(Certificate{Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}, k.requests)
-		} else if begin < index && index < k.end || k.end == index {
+		} else if begin < index && index < k.endPosition || k.endPosition == index {
 			add(Certificate{}, k.requests[:index-begin])
 		}
 	}
@@ -118,25 +120,26 @@ func (x *notary) restoreBlocks(list []Block) {
 	for i := range list {
 		m := &list[i]
 		if m.From == 0 {
-			b.open = keptBlock{}
+			b.openBlock = keptBlock{}
 		}
-		b.open.requests = append(b.open.requests, m.Requests...)
+		b.openBlock.requests = append(b.openBlock.requests, m.Requests...)
 		c := m.Certificate
 		if c.Applied == 0 {
-			b.open.end = x.exec.Executed()
-		} else if b.open.end = c.Applied; uint64(len(b.open.requests)) >= b.blockSize {
-			b.kept, b.open = append(b.kept, b.open), keptBlock{}
+			b.openBlock.endPosition = x.exec.Executed()
+		} else if b.openBlock.endPosition = c.Applied; uint64(len(b.openBlock.requests)) >= b.blockSize {
+			b.completeBlocks, b.openBlock = append(b.completeBlocks, b.openBlock), keptBlock{}
 			if len(c.Signers) > 0 {
-				x.certs.kept = append(x.certs.kept, c)
+				x.certs.retainedCerts = append(x.certs.retainedCerts, c)
 				continue
 			}
 			m := &Certify{Applied: c.Applied, Block: c.Block, Root: c.Root, State: c.State}
 			b.setOwnVote(m)
-			x.replayed = appendBounded(x.replayed, int(x.certs.voteWindow()), m)
+			x.unsignedReplayedVotes = appendBounded(x.unsignedReplayedVotes, int(x.certs.voteWindow()), m)
 		}
 	}
-	if n := uint64(len(b.open.requests)); n > 0 && n >= b.blockSize { // complete, without a certificate yet
-		b.kept, b.open = append(b.kept, b.open), keptBlock{}
+	if n := uint64(len(b.openBlock.requests)); n > 0 && n >= b.blockSize {
+		// The last block is complete but has no certificate yet.
+		b.completeBlocks, b.openBlock = append(b.completeBlocks, b.openBlock), keptBlock{}
 	}
 }
 
@@ -151,7 +154,7 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	case m.After == padding.Query:
 		x.onPaddingQuery(from)
 	case from.IsClient() && m.From == 0:
-		x.streams[i] = blockStream{sentUpTo: m.After, limit: m.After + streamAhead*x.opt.Block}
+		x.streams[i] = blockStream{sentUpTo: m.After, endPosition: m.After + blocksPushedPerFetch*x.opt.Block}
 		x.pushBlocks(i)
 	default:
 		if answer := x.blockAfter(m.After, m.From); answer.Certificate.Applied > 0 {
@@ -163,7 +166,7 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 // sendBlock sends a piece of a block if the reader's budget allows it, and reports whether it did. The budget treats
 // pieces with nearby offsets as repeats of one piece.
 func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
-	requests, offset := x.blocks.endingAt(m.Certificate.Applied), 0
+	requests, offset := x.blocks.requestsEndingAt(m.Certificate.Applied), 0
 	for i := range min(uint64(m.From), uint64(len(requests))) {
 		offset += len(requests[i].Op)
 	}
@@ -178,10 +181,10 @@ func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
 // blockAfter returns a piece of the oldest certified block that ends after the given position, starting at request
 // from. If no such block is retained, it returns only a certificate, or the zero value if there is none.
 func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
-	kept := x.certs.kept
+	kept := x.certs.retainedCerts
 	for i := sort.Search(len(kept), func(i int) bool { return kept[i].Applied > after }); i < len(kept); i++ {
 		c := &kept[i]
-		requests := x.blocks.endingAt(c.Applied)
+		requests := x.blocks.requestsEndingAt(c.Applied)
 		if requests == nil {
 			answer.Certificate = *c
 			continue
@@ -198,15 +201,16 @@ func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 
 // blockStream is a reading client's subscription to newly certified blocks.
 type blockStream struct {
-	sentUpTo, limit uint64 // positions in the history
+	// Blocks have been sent up to position sentUpTo in the history. The subscription ends at endPosition.
+	sentUpTo, endPosition uint64
 }
 
-// streamAhead is the number of blocks that are pushed to a client per FETCH-BLOCK.
-const streamAhead = 256
+// blocksPushedPerFetch is the number of blocks that are pushed to a client per FETCH-BLOCK.
+const blocksPushedPerFetch = 256
 
 // pushBlocks sends newly certified blocks to reader i.
 func (x *notary) pushBlocks(i int) {
-	for s := &x.streams[i]; s.sentUpTo < s.limit; {
+	for s := &x.streams[i]; s.sentUpTo < s.endPosition; {
 		b := x.blockAfter(s.sentUpTo, 0)
 		at := b.Certificate.Applied
 		if at == 0 || len(b.Requests) == 0 && at > x.finalCount() {
@@ -216,7 +220,7 @@ func (x *notary) pushBlocks(i int) {
 			return // the next certificate or FETCH-BLOCK resumes the stream
 		}
 		if uint64(len(b.Requests)) < x.opt.Block { // the reader must fetch the rest of this block itself
-			s.limit = 0
+			s.endPosition = 0
 		}
 		s.sentUpTo = at
 	}
@@ -243,13 +247,13 @@ func countFitting(requests []protocols.Request, limit int) int {
 
 var errBlockMismatch = errors.New("block: its requests do not match the certificate")
 
-// RequestDigests returns the leaves of a BlockTree. A forged request that could have the digest of an inner node gets
-// a leaf that is in no block.
+// RequestDigests returns the leaves of a BlockTree. A forged request could be crafted to have the digest of an inner
+// node. Such a request is mapped to a leaf that occurs in no block, so its proof fails.
 func RequestDigests(h protocols.Hasher, requests []protocols.Request) []protocols.Digest {
 	leaves := make([]protocols.Digest, len(requests))
 	for i := range requests {
 		leaves[i] = requests[i].Digest(h)
-		if requests[i].Client == blockDomainClient {
+		if requests[i].Client == blockDomainAsClientID {
 			leaves[i] = hashInnerNode(h, new(protocols.Digest), &leaves[i])
 		}
 	}

@@ -14,15 +14,16 @@ import (
 // two below n.
 
 const (
-	blockDomain = "edgebft/block/v2"
-	// blockDomainClient is the start of blockDomain, read as the client id with which a request's body begins. It is
-	// outside the range of clients, so no ordered request has the digest of an inner node.
-	blockDomainClient protocols.NodeID = 'e'<<24 | 'd'<<16 | 'g'<<8 | 'e'
+	blockHashPrefix = "edgebft/block/v2"
+	// blockDomainAsClientID is the first four bytes of blockHashPrefix, read as a client id. A request's encoding
+	// begins with its client id, so only a request with this id could hash like an inner node. No real client has this
+	// id.
+	blockDomainAsClientID protocols.NodeID = 'e'<<24 | 'd'<<16 | 'g'<<8 | 'e'
 )
 
 func hashInnerNode(h protocols.Hasher, left, right *protocols.Digest) protocols.Digest {
-	var stack [len(blockDomain) + 2*protocols.DigestSize]byte
-	b := append(stack[:0], blockDomain...)
+	var stack [len(blockHashPrefix) + 2*protocols.DigestSize]byte
+	b := append(stack[:0], blockHashPrefix...)
 	return h.Digest(append(append(b, left[:]...), right[:]...))
 }
 
@@ -76,7 +77,7 @@ func readPeaks(leaves uint64, b []byte) (p *merklePeak) {
 
 // BlockTree is a Merkle tree that proves that requests belong to a block. It takes about 64 bytes for each of them.
 type BlockTree struct {
-	h      protocols.Hasher
+	hasher protocols.Hasher
 	levels [][]protocols.Digest // levels[k] holds the roots of the subtrees with 2^k leaves
 }
 
@@ -104,7 +105,7 @@ func (t *BlockTree) subtreeRoot(from, n int) protocols.Digest {
 	}
 	left := leftSubtreeSize(n)
 	a, b := t.subtreeRoot(from, left), t.subtreeRoot(from+left, n-left)
-	return hashInnerNode(t.h, &a, &b)
+	return hashInnerNode(t.hasher, &a, &b)
 }
 
 // Root is the digest of the block.

@@ -15,18 +15,20 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	}
 	table := x.exec.clients
 	add("clients in the client table", table.Len(), table.maxClients)
-	add("bytes of cached replies", table.bytes, table.maxBytes)
-	add("retransmissions that wait to be relayed", len(x.relays.waiting), relayMax)
-	add("clients that have to sign", max(len(x.mustSign.until), len(x.mustSign.order)), mustSignMax)
+	add("bytes of cached replies", table.cachedBytes, table.maxBytes)
+	add("retransmissions that wait to be relayed", len(x.relays.waiting), maxRelayEntries)
+	add("clients that have to sign", max(len(x.mustSign.expiryByClient), len(x.mustSign.evictionOrder)),
+		maxSigningClients)
 	dst = x.bounds(dst)
 	add("bytes of the last batches", x.recent.bytes, x.recent.maxBytes*transferRetentionFactor)
-	add("aims of a state transfer", len(x.transfer.target.accepted), maxTargets)
+	add("targets of a state transfer", len(x.transfer.target.acceptedCheckpoints), maxTargets)
 	add("chunks of a state being fetched", len(x.transfer.download.chunks), maxChunks)
 	waiting := x.queue.len()
 	if slots := x.opt.Ahead; slots > 0 && (waiting == 0 || !x.queue.batches[x.queue.head].replayed) {
 		add("ordered batches that wait for their execution", waiting, slots)
 		add("own checkpoints that are not stable", len(x.checkpoints.unstable), slots)
-		add("executed requests that could be taken back", len(x.exec.undo), slots*x.opt.BatchMax+int(x.readerUndoLimit()))
+		add("executed requests that can be rolled back", len(x.exec.undo),
+			slots*x.opt.BatchMax+int(x.readerUndoLimit()))
 	}
 	if o, ok := x.orderer.(protocols.Bounded); ok {
 		dst = o.Bounds(dst)

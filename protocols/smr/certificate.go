@@ -20,10 +20,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Domain separators for certificate signatures. isPlain selects between them.
+// Domain separators for certificate signatures. usesV1Format selects between them.
 const (
-	certificateDomain      = "edgebft/certificate/v2"
-	plainCertificateDomain = "edgebft/certificate/v1"
+	certificateDomain   = "edgebft/certificate/v2"
+	v1CertificateDomain = "edgebft/certificate/v1"
 )
 
 // stateCertInterval is the interval, in blocks, between certificates that include the checkpoint digest. That digest is
@@ -75,9 +75,9 @@ func (c *Certificate) Digest(h protocols.Hasher) protocols.Digest {
 
 func certificateDigest(h protocols.Hasher, epoch, applied uint64, block, root, state protocols.Digest) protocols.Digest {
 	b := make([]byte, 0, len(certificateDomain)+2*8+3*protocols.DigestSize)
-	plain := isPlain(epoch, state)
+	plain := usesV1Format(epoch, state)
 	if plain {
-		b = append(b, plainCertificateDomain...)
+		b = append(b, v1CertificateDomain...)
 	} else {
 		b = append(b, certificateDomain...)
 		b = binary.BigEndian.AppendUint64(b, epoch)
@@ -91,8 +91,8 @@ func certificateDigest(h protocols.Hasher, epoch, applied uint64, block, root, s
 	return h.Digest(b)
 }
 
-// isPlain reports whether a certificate uses the version 1 format, which has no epoch and no checkpoint digest.
-func isPlain(epoch uint64, state protocols.Digest) bool {
+// usesV1Format reports whether a certificate uses the version 1 format, which has no epoch and no checkpoint digest.
+func usesV1Format(epoch uint64, state protocols.Digest) bool {
 	return epoch == 0 && state == protocols.Digest{}
 }
 

@@ -36,11 +36,11 @@ type plainCertificate struct {
 	Signatures  [][]byte           `msg:",limit=16384"`
 }
 
-const plainFields = 5
+const v1CertificateFieldCount = 5
 
 // MarshalMsg implements msgp.Marshaler.
 func (c *Certificate) MarshalMsg(b []byte) ([]byte, error) {
-	if isPlain(c.Epoch, c.State) {
+	if usesV1Format(c.Epoch, c.State) {
 		x := plainCertificate{c.Applied, c.Block, c.Root, c.Signers, c.Signatures}
 		return x.MarshalMsg(b)
 	}
@@ -54,7 +54,7 @@ func (c *Certificate) UnmarshalMsg(b []byte) ([]byte, error) {
 	if err != nil {
 		return b, err
 	}
-	if fields == plainFields {
+	if fields == v1CertificateFieldCount {
 		var x plainCertificate
 		b, err = x.UnmarshalMsg(b)
 		*c = Certificate{Applied: x.Applied, Block: x.Block, Root: x.Root, Signers: x.Signers, Signatures: x.Signatures}
@@ -62,8 +62,8 @@ func (c *Certificate) UnmarshalMsg(b []byte) ([]byte, error) {
 	}
 	var x wholeCertificate
 	b, err = x.UnmarshalMsg(b)
-	if err == nil && isPlain(x.Epoch, x.State) {
-		err = errors.New("a certificate without epoch and state must have the old form")
+	if err == nil && usesV1Format(x.Epoch, x.State) {
+		err = errors.New("a certificate without epoch and state must use the version 1 format")
 	}
 	*c = Certificate{x.Applied, x.Block, x.Root, x.Signers, x.Signatures, x.Epoch, x.State}
 	return b, err

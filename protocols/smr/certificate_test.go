@@ -105,7 +105,7 @@ func TestBlockDigestFollowsTheHistory(t *testing.T) {
 				}
 			}
 			want, end := blockDigest(x.env.Auth(), history, block)
-			require.Equal(t, want, x.block.root(x.env.Auth()))
+			require.Equal(t, want, x.blockTree.root(x.env.Auth()))
 			got, ended := x.Block()
 			require.Equal(t, end, ended)
 			if end {
@@ -343,18 +343,18 @@ func TestCertifierToleratesByzantineVotes(t *testing.T) {
 			}
 			before := c.lastCertified()
 			cert := c.add(signer, m, executed)
-			require.LessOrEqual(t, len(c.pending), 2*int(span))
-			require.LessOrEqual(t, len(c.kept), c.capacity())
-			for i := range c.pending {
-				require.Greater(t, c.pending[i].applied, c.lastCertified())
-				require.True(t, i == 0 || c.pending[i-1].applied < c.pending[i].applied)
+			require.LessOrEqual(t, len(c.pendingVotes), 2*int(span))
+			require.LessOrEqual(t, len(c.retainedCerts), c.capacity())
+			for i := range c.pendingVotes {
+				require.Greater(t, c.pendingVotes[i].blockEnd, c.lastCertified())
+				require.True(t, i == 0 || c.pendingVotes[i-1].blockEnd < c.pendingVotes[i].blockEnd)
 			}
 			if cert != nil {
 				require.Equal(t, Certificate{Applied: m.Applied, Block: digest(1), Root: digest(2), State: digest(3), Signers: cert.Signers, Signatures: cert.Signatures}, *cert)
 				require.Greater(t, cert.Applied, before)
 				require.Len(t, cert.Signers, f+1)
 				require.NoError(t, VerifyCertificate(cert, verifier, SignedAt(verifier, ""), n, f))
-				require.Equal(t, cert, c.at(cert.Applied))
+				require.Equal(t, cert, c.certificateAt(cert.Applied))
 			}
 			if s := truth[m.Applied]; len(s) == f+1 && s[signer] {
 				require.GreaterOrEqual(t, c.lastCertified(), m.Applied, "enough correct replicas have signed")
@@ -376,7 +376,7 @@ func TestCertifierReplacesOnlyItsOwnVote(t *testing.T) {
 	require.NotNil(t, cert)
 	require.Equal(t, []protocols.NodeID{0, 2}, cert.Signers)
 	require.Equal(t, digest(2), cert.Root)
-	require.Empty(t, c.pending)
+	require.Empty(t, c.pendingVotes)
 
 	off := certifier{quorum: 1}
 	require.Nil(t, off.add(0, vote(0, 2), 10), "block size 0 disables certificates")

@@ -19,15 +19,21 @@ const CertificatesKept = 8
 //
 // Memory: one vote per replica for each block of the window, and capacity() certificates.
 type certifier struct {
-	blockSize     uint64 // requests per block; 0 disables certificates
-	quorum        int    // f+1
-	maxKept       int    // number of certificates to retain; raised to CertificatesKept
-	minWindow     uint64 // lower bound of voteWindow, which counts requests if blocks are coalesced
-	finalityLag   uint64 // extra blocks in the window, because replicas reach finality at different times
-	self          protocols.NodeID
-	pending       []certifyVotes // blocks after the last certificate, oldest first
-	kept          []Certificate  // oldest first
-	lastStateCert Certificate    // the latest certificate that includes a checkpoint digest
+	blockSize uint64 // requests per block; 0 disables certificates
+	// quorum is the number of matching votes that form a certificate: f+1.
+	quorum int
+	// maxKept is the number of certificates to retain. At least CertificatesKept are always retained.
+	maxKept int
+	// minWindow is a lower bound of voteWindow. It is set if blocks are coalesced, since the window then counts
+	// requests.
+	minWindow uint64
+	// finalityLag widens the vote window by this many blocks, because replicas reach finality at different times.
+	finalityLag uint64
+	self        protocols.NodeID
+	// pendingVotes holds the votes for the blocks after the last certificate, oldest block first.
+	pendingVotes  []certifyVotes
+	retainedCerts []Certificate // oldest first
+	lastStateCert Certificate   // the latest certificate that includes a checkpoint digest
 }
 
 // capacity returns the maximum number of retained certificates.
@@ -36,15 +42,15 @@ func (c *certifier) capacity() int { return max(c.maxKept, CertificatesKept) }
 // voteWindow returns the maximum distance, in blocks, between an accepted vote and this replica's position.
 func (c *certifier) voteWindow() uint64 { return max(uint64(c.capacity()/2), c.minWindow) }
 
-// certifyVotes holds the votes for the block that ends at applied. Each replica has at most one vote across all
-// choices.
+// certifyVotes holds the votes for one block, grouped by their content. Each replica has at most one vote across all
+// groups.
 type certifyVotes struct {
-	applied uint64
-	choices []certifyChoice
+	blockEnd uint64
+	groups   []certifyVoteGroup
 }
 
-// certifyChoice groups the votes that have identical content.
-type certifyChoice struct {
+// certifyVoteGroup groups the votes that have identical content.
+type certifyVoteGroup struct {
 	epoch              uint64
 	block, root, state protocols.Digest
 	votes              []certifyVote
@@ -57,17 +63,17 @@ type certifyVote struct {
 
 // lastCertified is the number of requests that the latest certificate covers, 0 for none.
 func (c *certifier) lastCertified() uint64 {
-	if len(c.kept) == 0 {
+	if len(c.retainedCerts) == 0 {
 		return 0
 	}
-	return c.kept[len(c.kept)-1].Applied
+	return c.retainedCerts[len(c.retainedCerts)-1].Applied
 }
 
-// at returns the certificate for a number of applied requests, if it is still kept.
-func (c *certifier) at(applied uint64) *Certificate {
-	if i := sort.Search(len(c.kept), func(i int) bool { return c.kept[i].Applied >= applied }); i < len(c.kept) &&
-		c.kept[i].Applied == applied {
-		return &c.kept[i]
+// certificateAt returns the certificate for a number of applied requests, if it is still kept.
+func (c *certifier) certificateAt(applied uint64) *Certificate {
+	if i := sort.Search(len(c.retainedCerts), func(i int) bool { return c.retainedCerts[i].Applied >= applied }); i < len(c.retainedCerts) &&
+		c.retainedCerts[i].Applied == applied {
+		return &c.retainedCerts[i]
 	}
 	return nil
 }
@@ -84,11 +90,11 @@ func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *C
 		return nil
 	}
 	stale := 0
-	for stale < len(c.pending) && c.pending[stale].applied/c.blockSize+span <= now {
+	for stale < len(c.pendingVotes) && c.pendingVotes[stale].blockEnd/c.blockSize+span <= now {
 		stale++
 	}
-	c.drop(stale)
-	v := c.votes(m.Applied)
+	c.dropOldestVotes(stale)
+	v := c.votesFor(m.Applied)
 	if signer == c.self {
 		v.remove(signer)
 	} else if v.voted(signer) {
@@ -101,15 +107,15 @@ func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *C
 	return c.certify(m, votes)
 }
 
-// votes returns the entry of the block that ends at applied, creating it if necessary.
-func (c *certifier) votes(applied uint64) *certifyVotes {
-	i := sort.Search(len(c.pending), func(i int) bool { return c.pending[i].applied >= applied })
-	if i == len(c.pending) || c.pending[i].applied != applied {
-		c.pending = append(c.pending, certifyVotes{})
-		copy(c.pending[i+1:], c.pending[i:])
-		c.pending[i] = certifyVotes{applied: applied}
+// votesFor returns the votes for the block that ends at the given position, creating an entry if necessary.
+func (c *certifier) votesFor(applied uint64) *certifyVotes {
+	i := sort.Search(len(c.pendingVotes), func(i int) bool { return c.pendingVotes[i].blockEnd >= applied })
+	if i == len(c.pendingVotes) || c.pendingVotes[i].blockEnd != applied {
+		c.pendingVotes = append(c.pendingVotes, certifyVotes{})
+		copy(c.pendingVotes[i+1:], c.pendingVotes[i:])
+		c.pendingVotes[i] = certifyVotes{blockEnd: applied}
 	}
-	return &c.pending[i]
+	return &c.pendingVotes[i]
 }
 
 // certify builds a certificate from the votes, and discards the pending votes up to its block.
@@ -124,12 +130,12 @@ func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 		c.lastStateCert = cert
 	}
 	done := 0
-	for done < len(c.pending) && c.pending[done].applied <= m.Applied {
+	for done < len(c.pendingVotes) && c.pendingVotes[done].blockEnd <= m.Applied {
 		done++
 	}
-	c.drop(done)
-	c.kept = appendBounded(c.kept, c.capacity(), cert)
-	return &c.kept[len(c.kept)-1]
+	c.dropOldestVotes(done)
+	c.retainedCerts = appendBounded(c.retainedCerts, c.capacity(), cert)
+	return &c.retainedCerts[len(c.retainedCerts)-1]
 }
 
 // appendBounded appends x to list and evicts the oldest elements beyond limit. Their slots are freed when append
@@ -142,16 +148,16 @@ func appendBounded[T any](list []T, limit int, x T) []T {
 	return append(list, x)
 }
 
-// drop discards the votes for the first n pending blocks.
-func (c *certifier) drop(n int) {
-	left := copy(c.pending, c.pending[n:])
-	clear(c.pending[left:])
-	c.pending = c.pending[:left]
+// dropOldestVotes discards the votes for the first n pending blocks.
+func (c *certifier) dropOldestVotes(n int) {
+	left := copy(c.pendingVotes, c.pendingVotes[n:])
+	clear(c.pendingVotes[left:])
+	c.pendingVotes = c.pendingVotes[:left]
 }
 
 func (v *certifyVotes) voted(signer protocols.NodeID) bool {
-	for i := range v.choices {
-		for _, x := range v.choices[i].votes {
+	for i := range v.groups {
+		for _, x := range v.groups[i].votes {
 			if x.signer == signer {
 				return true
 			}
@@ -161,8 +167,8 @@ func (v *certifyVotes) voted(signer protocols.NodeID) bool {
 }
 
 func (v *certifyVotes) remove(signer protocols.NodeID) {
-	for i := range v.choices {
-		ch := &v.choices[i]
+	for i := range v.groups {
+		ch := &v.groups[i]
 		for j := range ch.votes {
 			if ch.votes[j].signer == signer {
 				ch.votes = append(ch.votes[:j], ch.votes[j+1:]...)
@@ -174,14 +180,14 @@ func (v *certifyVotes) remove(signer protocols.NodeID) {
 
 // add records a vote and returns all votes with the same content.
 func (v *certifyVotes) add(m *Certify, vote certifyVote) []certifyVote {
-	for i := range v.choices {
-		if ch := &v.choices[i]; ch.epoch == m.Epoch && ch.block == m.Block && ch.root == m.Root && ch.state == m.State {
+	for i := range v.groups {
+		if ch := &v.groups[i]; ch.epoch == m.Epoch && ch.block == m.Block && ch.root == m.Root && ch.state == m.State {
 			ch.votes = append(ch.votes, vote)
 			return ch.votes
 		}
 	}
-	v.choices = append(v.choices, certifyChoice{m.Epoch, m.Block, m.Root, m.State, []certifyVote{vote}})
-	return v.choices[len(v.choices)-1].votes
+	v.groups = append(v.groups, certifyVoteGroup{m.Epoch, m.Block, m.Root, m.State, []certifyVote{vote}})
+	return v.groups[len(v.groups)-1].votes
 }
 
 // Certified is the Note of the EventProtocol that a replica emits when it obtains a certificate. Index is the number of
@@ -202,9 +208,9 @@ func (x *notary) addToBlock(r *protocols.Request, first bool) {
 // endBlock ends a block of size requests with the request that was just executed.
 func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
-	// An epoch may add followers or enable the blocks of a speculative protocol. Readers then need a state to start
-	// from.
-	c, start := x.changes, m.Applied-size
+	// A new epoch may add followers or enable the blocks of a speculative protocol. The new readers need a certified
+	// state to start from, so the first block of such an epoch includes the checkpoint digest.
+	c, start := x.reconfig, m.Applied-size
 	first := c != nil && c.Epoch > 0 && (x.speculative && start == c.Applied || c.HasFollowers && start <= c.Applied)
 	if first || m.Applied%(stateCertInterval*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
@@ -212,17 +218,17 @@ func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 		m.Root = x.exec.Application().Root()
 	}
 	if x.speculative {
-		x.tentative[len(x.tentative)-1].blockEnd = m
+		x.tentative[len(x.tentative)-1].blockEndVote = m
 	} else {
 		x.certifyBlock(m, replayed)
 	}
 }
 
 // certifyBlock signs a final block and sends CERTIFY. Blocks that are replayed from the log are left to
-// certifyReplayed.
+// certifyReplayedBlocks.
 func (x *notary) certifyBlock(m *Certify, replayed bool) {
 	x.blocks.finish()
-	if c := x.certs.at(m.Applied); c != nil &&
+	if c := x.certs.certificateAt(m.Applied); c != nil &&
 		(c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventProtocol, Index: m.Applied, Digest: m.Root, Note: protocols.NoteWrongBlock,
@@ -230,18 +236,18 @@ func (x *notary) certifyBlock(m *Certify, replayed bool) {
 	}
 	x.blocks.setOwnVote(m)
 	if replayed {
-		x.replayed = appendBounded(x.replayed, int(x.certs.voteWindow()), m)
+		x.unsignedReplayedVotes = appendBounded(x.unsignedReplayedVotes, int(x.certs.voteWindow()), m)
 		return
 	}
-	x.certifyReplayed()
+	x.certifyReplayedBlocks()
 	x.certify(m, true)
 }
 
 // certify signs a block and counts this replica's vote. If broadcast is set, it also sends CERTIFY to the other
 // replicas.
 func (x *notary) certify(m *Certify, broadcast bool) {
-	if x.changes != nil {
-		m.Epoch = x.changes.Epoch
+	if x.reconfig != nil {
+		m.Epoch = x.reconfig.Epoch
 	}
 	auth := x.env.Auth()
 	m.Signature = auth.Sign(TagCertify, m.Digest(auth))
@@ -251,12 +257,12 @@ func (x *notary) certify(m *Certify, broadcast bool) {
 	x.countCertify(x.env.Self(), m)
 }
 
-// certifyReplayed signs the last blocks of a replayed log. Earlier blocks are skipped: they are outside the peers' vote
-// windows, and there may be thousands. CERTIFY is resent only if the cluster has readers, which need the certificates
-// even after all replicas have restarted.
-func (x *notary) certifyReplayed() {
-	list := x.replayed
-	x.replayed = nil
+// certifyReplayedBlocks signs the last blocks of a replayed log. Earlier blocks are skipped: they are outside the
+// peers' vote windows, and there may be thousands. CERTIFY is resent only if the cluster has readers, which need the
+// certificates even after all replicas have restarted.
+func (x *notary) certifyReplayedBlocks() {
+	list := x.unsignedReplayedVotes
+	x.unsignedReplayedVotes = nil
 	for _, m := range list {
 		x.certify(m, !x.blocks.disabled)
 	}
@@ -282,8 +288,10 @@ func (x *Replica) Certificate() (Certificate, bool) {
 	if x.certs.lastCertified() == 0 {
 		return Certificate{}, false
 	}
-	return x.certs.kept[len(x.certs.kept)-1], true
+	return x.certs.retainedCerts[len(x.certs.retainedCerts)-1], true
 }
 
 // Certificates returns the last certificates in ascending order, at most ReplicaOptions.Certificates.
-func (x *Replica) Certificates() []Certificate { return append([]Certificate(nil), x.certs.kept...) }
+func (x *Replica) Certificates() []Certificate {
+	return append([]Certificate(nil), x.certs.retainedCerts...)
+}

@@ -27,7 +27,7 @@ type ClientOptions struct {
 	Moves bool
 	// Sign makes the client sign every request, not only retransmissions.
 	Sign bool
-	// Trusting leaves authenticators out: see ReplicaOptions.
+	// Trusting makes the client send requests without authenticators; see ReplicaOptions.Trusting.
 	Trusting bool
 	// Probe makes the client check whether the cluster is only busy before it retransmits. The protocol's message table
 	// must contain MessageTypes, and its replicas should answer PROBE, as Replica does.
@@ -46,16 +46,16 @@ type Client struct {
 	replicaSwitches uint64
 	lastTimestamp   uint64 // last timestamp issued; its upper 32 bits are the incarnation
 
-	id              uint64
-	current         *protocols.Request
+	invocationID    uint64
+	currentRequest  *protocols.Request
 	votes           []replyVote // latest reply of each replica to the current request
 	retransmissions int
-	switched        bool // the current request has already caused a switch of replica
+	switchedReplica bool // the current request has already caused a switch of replica
 	home            homeProbe
 }
 
-// SendTime returns the extra client timeout for a request of the given size: 4 µs per byte. All replicas have to get
-// the request, and a retransmission delays everything else on the links.
+// SendTime returns the extra client timeout for a request of the given size: 4 µs per byte. A large request takes
+// longer to reach all replicas. Retransmitting it too early would delay all other traffic on the links.
 func SendTime(bytes int) time.Duration { return time.Duration(bytes) * 4 * time.Microsecond }
 
 type replyVote struct {
@@ -95,7 +95,7 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	case !c.opt.Trusting:
 		r.Auth = auth.MACs(protocols.TagRequest, c.cfg.Replicas, d)
 	}
-	c.id, c.current, c.retransmissions, c.switched = id, r, 0, false
+	c.invocationID, c.currentRequest, c.retransmissions, c.switchedReplica = id, r, 0, false
 	c.home = homeProbe{}
 	clear(c.votes)
 	c.votes = c.votes[:0]
@@ -124,7 +124,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	case *probe.Busy:
 		if c.retry.OnBusy(e.From, m) {
 			c.retransmissions++
-			c.env.Send(e.From, c.current)
+			c.env.Send(e.From, c.currentRequest)
 		}
 		c.recordProbeAnswer(e.From, m)
 	}
@@ -133,7 +133,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 // onReply handles REPLY. Only a replica's latest reply counts, since a restarted replica may reply again from a later
 // view.
 func (c *Client) onReply(r *protocols.Reply) {
-	if c.current == nil || r.Client != c.env.Self() || r.Timestamp != c.current.Timestamp {
+	if c.currentRequest == nil || r.Client != c.env.Self() || r.Timestamp != c.currentRequest.Timestamp {
 		return
 	}
 	vote := replyVote{r.Replica, r.View, r.Result}
@@ -161,17 +161,17 @@ func (c *Client) onReply(r *protocols.Reply) {
 	c.view = max(c.view, low)
 	c.retry.Stop(true)
 	c.env.Emit(protocols.Event{
-		Kind: protocols.EventAccepted, View: c.view, Client: c.env.Self(), Timestamp: c.current.Timestamp,
-		Digest: c.current.Known(c.env.Auth()),
+		Kind: protocols.EventAccepted, View: c.view, Client: c.env.Self(), Timestamp: c.currentRequest.Timestamp,
+		Digest: c.currentRequest.Known(c.env.Auth()),
 	})
-	c.current = nil
-	c.env.Complete(protocols.Completion{ID: c.id, Result: r.Result, View: c.view, Retransmissions: c.retransmissions})
+	c.currentRequest = nil
+	c.env.Complete(protocols.Completion{ID: c.invocationID, Result: r.Result, View: c.view, Retransmissions: c.retransmissions})
 }
 
 // Timeout implements protocols.Node: unless the cluster is only busy, it retransmits to all replicas. The
 // retransmission is signed, so that it is valid at every replica or none.
 func (c *Client) Timeout(t protocols.Timer) {
-	if t.Kind == timerHome {
+	if t.Kind == timerHomeReplica {
 		c.switchHomeReplica(t.Arg)
 		return
 	}
@@ -182,14 +182,14 @@ func (c *Client) Timeout(t protocols.Timer) {
 	if len(to) == 0 {
 		return
 	}
-	if !c.current.Signed && !c.opt.Trusting {
-		r := *c.current
+	if !c.currentRequest.Signed && !c.opt.Trusting {
+		r := *c.currentRequest
 		r.Signed = true
 		r.Auth = c.env.Auth().Sign(protocols.TagRequest, r.Known(c.env.Auth()))
-		c.current = &r
+		c.currentRequest = &r
 	}
-	if c.retransmissions++; !c.switched {
-		c.replicaSwitches, c.switched = c.replicaSwitches+1, true
+	if c.retransmissions++; !c.switchedReplica {
+		c.replicaSwitches, c.switchedReplica = c.replicaSwitches+1, true
 	}
-	c.env.Multicast(to, c.current)
+	c.env.Multicast(to, c.currentRequest)
 }

@@ -9,33 +9,35 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// homeProbe holds the answers to a request's first probe if ClientOptions.Moves is set. The home replica is the one to
-// which the client sends its requests. No leader would ask for a lost request, so the client itself must detect that
-// this replica is down.
+// homeProbe holds the answers to a request's first probe if ClientOptions.Moves is set. The home replica is the replica
+// to which the client sends its requests. Such protocols have no leader that would ask for a lost request, so the
+// client itself must detect that its home replica is down.
 type homeProbe struct {
-	probedAt protocols.Time
-	answered protocols.Group
-	held     bool // at least one replica holds the request
+	probedAt    protocols.Time
+	responders  protocols.Group
+	requestHeld bool // at least one replica holds the request
 }
 
 const (
-	timerHome uint32 = 0x5309
-	// homeRoundTrips is how many round trips the client waits for the home replica after a quorum has answered.
-	homeRoundTrips = 4
+	timerHomeReplica uint32 = 0x5309
+	// homeReplicaWaitRoundTrips is how many round trips the client waits for the home replica after a quorum has
+	// answered.
+	homeReplicaWaitRoundTrips = 4
 )
 
 // recordProbeAnswer records an answer, and sets the deadline for the home replica once a quorum has answered.
 func (c *Client) recordProbeAnswer(from protocols.NodeID, m *probe.Busy) {
 	h := &c.home
-	if !c.opt.Moves || c.current == nil || m.Timestamp != c.current.Timestamp || c.retry.Round() > 1 || m.Full ||
-		c.cfg.Replicas.Index(from) < 0 || slices.Contains(h.answered, from) {
+	if !c.opt.Moves || c.currentRequest == nil || m.Timestamp != c.currentRequest.Timestamp || c.retry.Round() > 1 ||
+		m.Full ||
+		c.cfg.Replicas.Index(from) < 0 || slices.Contains(h.responders, from) {
 		return
 	}
-	h.answered, h.held = append(h.answered, from), h.held || m.Held
+	h.responders, h.requestHeld = append(h.responders, from), h.requestHeld || m.Held
 	// If round trips are long compared with the timeout, the home replica may still be receiving the request.
-	wait := max(homeRoundTrips*c.env.Now().Sub(h.probedAt), c.opt.Timeout/8)
-	if len(h.answered) == c.opt.Quorum && !h.held && wait < c.opt.Timeout/2 {
-		c.env.SetTimer(wait, timerHome, m.Timestamp)
+	wait := max(homeReplicaWaitRoundTrips*c.env.Now().Sub(h.probedAt), c.opt.Timeout/8)
+	if len(h.responders) == c.opt.Quorum && !h.requestHeld && wait < c.opt.Timeout/2 {
+		c.env.SetTimer(wait, timerHomeReplica, m.Timestamp)
 	}
 }
 
@@ -43,15 +45,16 @@ func (c *Client) recordProbeAnswer(from protocols.NodeID, m *probe.Busy) {
 // the request. The retransmission timer keeps running, so a Byzantine replica gains no time by answering.
 func (c *Client) switchHomeReplica(timestamp uint64) {
 	home := c.opt.Primary(c.replicaSwitches)
-	if c.current == nil || timestamp != c.current.Timestamp || c.retry.Round() > 1 || c.home.held ||
-		slices.Contains(c.home.answered, home) || protocols.QueueDelay(c.env, home) > 0 {
+	if c.currentRequest == nil || timestamp != c.currentRequest.Timestamp || c.retry.Round() > 1 ||
+		c.home.requestHeld ||
+		slices.Contains(c.home.responders, home) || protocols.QueueDelay(c.env, home) > 0 {
 		return
 	}
 	for step := range uint64(c.cfg.N) {
-		if to := c.opt.Primary(c.replicaSwitches + step); slices.Contains(c.home.answered, to) {
+		if to := c.opt.Primary(c.replicaSwitches + step); slices.Contains(c.home.responders, to) {
 			c.replicaSwitches += step
 			c.retransmissions++
-			c.env.Send(to, c.current)
+			c.env.Send(to, c.currentRequest)
 			return
 		}
 	}

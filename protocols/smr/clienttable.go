@@ -31,14 +31,14 @@ const (
 // full window has been executed or never will be: a correct client, which keeps at most one window of requests
 // outstanding, has abandoned it.
 type ClientTable struct {
-	window, maxClients, maxBytes int
+	repliesPerClient, maxClients, maxBytes int
 
-	clients    int
-	lastLookup *clientEntry               // caches the last lookup, which Record usually repeats
-	buckets    [tableBuckets]*tableBucket // allocated on demand, since most clusters have few clients
-	// The cached replies form a list in execution order. bytes is the total size of their results.
+	clientCount int
+	lastLookup  *clientEntry               // caches the last lookup, which Record usually repeats
+	buckets     [tableBuckets]*tableBucket // allocated on demand, since most clusters have few clients
+	// The cached replies form a doubly linked list in execution order. cachedBytes is the total size of their results.
 	oldest, newest *reply
-	bytes          int
+	cachedBytes    int
 	// Buffers that Digest reuses.
 	entryBuf, bucketBuf, rootBuf []byte
 }
@@ -48,8 +48,9 @@ type ClientTable struct {
 const tableBuckets = 1024
 
 type tableBucket struct {
-	ids         []protocols.NodeID // ascending
-	entries     []*clientEntry     // parallel to ids
+	// clientIDs is in ascending order, and entries[i] belongs to clientIDs[i].
+	clientIDs   []protocols.NodeID
+	entries     []*clientEntry
 	digest      protocols.Digest
 	digestValid bool
 }
@@ -59,8 +60,9 @@ type tableBucket struct {
 type clientEntry struct {
 	id          protocols.NodeID
 	digestValid bool
-	replies     []*reply // between 1 and window entries, by ascending timestamp
-	digest      protocols.Digest
+	// replies is ordered by ascending timestamp. It is never empty, and is limited by ClientTable.repliesPerClient.
+	replies []*reply
+	digest  protocols.Digest
 }
 
 type reply struct {
@@ -73,24 +75,23 @@ type reply struct {
 	prev, next *reply            // neighbours in the list of cached replies
 }
 
-// NewClientTable returns an empty table that keeps window replies per client
-// (at least 1).
+// NewClientTable returns an empty table. The argument is the number of replies kept per client, at least 1.
 func NewClientTable(window int) *ClientTable {
-	return &ClientTable{window: max(window, 1), maxClients: MaxClients, maxBytes: MaxReplies}
+	return &ClientTable{repliesPerClient: max(window, 1), maxClients: MaxClients, maxBytes: MaxReplies}
 }
 
 // Executed reports whether the request was executed, or never will be. The result is returned if it is still cached.
 func (t *ClientTable) Executed(k protocols.RequestKey) (result []byte, cached, done bool) {
 	e := t.entry(k.Client)
 	if e == nil {
-		return nil, false, t.clients >= t.maxClients
+		return nil, false, t.clientCount >= t.maxClients
 	}
 	for i := len(e.replies) - 1; i >= 0; i-- {
 		if r := e.replies[i]; r.timestamp == k.Timestamp {
 			return r.result, r.cached, true
 		}
 	}
-	return nil, false, len(e.replies) == t.window && k.Timestamp < e.replies[0].timestamp
+	return nil, false, len(e.replies) == t.repliesPerClient && k.Timestamp < e.replies[0].timestamp
 }
 
 // ExecutedAt returns a request's index in the execution order, or 0 if it was not executed or is older than its
@@ -108,10 +109,10 @@ func (t *ClientTable) ExecutedAt(k protocols.RequestKey) uint64 {
 
 // each calls f for every retained request, ordered by client and timestamp.
 func (t *ClientTable) each(f func(protocols.RequestKey)) {
-	ids := make([]protocols.NodeID, 0, t.clients)
+	ids := make([]protocols.NodeID, 0, t.clientCount)
 	for _, b := range t.buckets {
 		if b != nil {
-			ids = append(ids, b.ids...)
+			ids = append(ids, b.clientIDs...)
 		}
 	}
 	slices.Sort(ids)
@@ -129,7 +130,7 @@ func (t *ClientTable) entry(id protocols.NodeID) *clientEntry {
 	}
 	t.lastLookup = nil
 	if b := t.buckets[uint32(id)%tableBuckets]; b != nil {
-		if i, ok := slices.BinarySearch(b.ids, id); ok {
+		if i, ok := slices.BinarySearch(b.clientIDs, id); ok {
 			t.lastLookup = b.entries[i]
 		}
 	}
@@ -139,9 +140,9 @@ func (t *ClientTable) entry(id protocols.NodeID) *clientEntry {
 // insert adds the entry of a client that has none.
 func (t *ClientTable) insert(e *clientEntry) {
 	b := t.bucket(e.id)
-	i, _ := slices.BinarySearch(b.ids, e.id)
-	b.ids, b.entries = slices.Insert(b.ids, i, e.id), slices.Insert(b.entries, i, e)
-	t.clients++
+	i, _ := slices.BinarySearch(b.clientIDs, e.id)
+	b.clientIDs, b.entries = slices.Insert(b.clientIDs, i, e.id), slices.Insert(b.entries, i, e)
+	t.clientCount++
 }
 
 // tableUndo holds the data needed to undo a call of record. It omits the added reply, which is ClientTable.newest at
@@ -157,8 +158,8 @@ type droppedReply struct {
 	earlier *droppedReply
 }
 
-// Record marks a request as executed at index at, which must increase from call to call. Executed must have returned
-// false for the request.
+// Record marks a request as executed at the given index, which must increase from call to call. Executed must have
+// returned false for the request.
 func (t *ClientTable) Record(k protocols.RequestKey, at uint64, result []byte) {
 	t.record(k, at, result)
 }
@@ -176,7 +177,7 @@ func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) t
 	for i > 0 && e.replies[i-1].timestamp > k.Timestamp {
 		i--
 	}
-	if len(e.replies) < t.window {
+	if len(e.replies) < t.repliesPerClient {
 		e.replies = slices.Insert(e.replies, i, r)
 	} else { // i > 0, because a request older than the whole window is never executed
 		u.evicted = e.replies[0]
@@ -188,7 +189,7 @@ func (t *ClientTable) record(k protocols.RequestKey, at uint64, result []byte) t
 	}
 	r.prev = t.newest
 	t.link(r)
-	for t.bytes > t.maxBytes && t.oldest != r {
+	for t.cachedBytes > t.maxBytes && t.oldest != r {
 		o := t.oldest
 		t.unlink(o)
 		u.dropped = &droppedReply{o, o.result, u.dropped}
@@ -220,11 +221,11 @@ func (t *ClientTable) undo(u tableUndo) {
 	case len(e.replies) > 1:
 		e.replies = slices.Delete(e.replies, i, i+1)
 	default:
-		t.clients--
+		t.clientCount--
 		t.lastLookup = nil
 		b := t.bucket(r.client)
-		i, _ := slices.BinarySearch(b.ids, r.client)
-		b.ids, b.entries = slices.Delete(b.ids, i, i+1), slices.Delete(b.entries, i, i+1)
+		i, _ := slices.BinarySearch(b.clientIDs, r.client)
+		b.clientIDs, b.entries = slices.Delete(b.clientIDs, i, i+1), slices.Delete(b.entries, i, i+1)
 	}
 }
 
@@ -241,7 +242,7 @@ func (t *ClientTable) link(r *reply) {
 	} else {
 		t.newest = r
 	}
-	t.bytes += len(r.result)
+	t.cachedBytes += len(r.result)
 }
 
 func (t *ClientTable) unlink(r *reply) {
@@ -255,7 +256,7 @@ func (t *ClientTable) unlink(r *reply) {
 	} else {
 		t.newest = r.prev
 	}
-	t.bytes -= len(r.result)
+	t.cachedBytes -= len(r.result)
 }
 
 func (t *ClientTable) bucket(c protocols.NodeID) *tableBucket {
@@ -272,7 +273,7 @@ func (t *ClientTable) invalidateDigest(c protocols.NodeID, e *clientEntry) {
 }
 
 // Len is the number of clients in the table.
-func (t *ClientTable) Len() int { return t.clients }
+func (t *ClientTable) Len() int { return t.clientCount }
 
 // Digest returns a digest of the whole table. It hashes the entries that have changed since the last call, and at most
 // 34 KiB more.
@@ -280,7 +281,7 @@ func (t *ClientTable) Digest(h protocols.Hasher) protocols.Digest {
 	top := append(t.rootBuf[:0], "edgebft/clients/v1"...)
 	abbreviate := t.resultAbbreviator(h)
 	for i, b := range t.buckets {
-		if b == nil || len(b.ids) == 0 {
+		if b == nil || len(b.clientIDs) == 0 {
 			continue
 		}
 		if !b.digestValid {
@@ -305,7 +306,7 @@ func (t *ClientTable) Digest(h protocols.Hasher) protocols.Digest {
 // resultAbbreviator returns a function that replaces a long result by its cached digest, so that a new reply does not
 // rehash the client's earlier results. It returns nil if the table keeps only one reply per client.
 func (t *ClientTable) resultAbbreviator(h protocols.Hasher) func(*reply) []byte {
-	if t.window == 1 {
+	if t.repliesPerClient == 1 {
 		return nil
 	}
 	return func(r *reply) []byte {
@@ -328,7 +329,7 @@ func (e *clientEntry) appendTo(b []byte, abbreviate func(*reply) []byte) []byte 
 		b = binary.BigEndian.AppendUint64(b, r.timestamp)
 		b = binary.BigEndian.AppendUint64(b, r.index)
 		if !r.cached {
-			b = binary.BigEndian.AppendUint32(b, replyDropped)
+			b = binary.BigEndian.AppendUint32(b, droppedReplyMarker)
 			continue
 		}
 		b = binary.BigEndian.AppendUint32(b, uint32(len(r.result)))
@@ -341,15 +342,15 @@ func (e *clientEntry) appendTo(b []byte, abbreviate func(*reply) []byte) []byte 
 	return b
 }
 
-// replyDropped is encoded as the length of a result that has been evicted from the cache.
-const replyDropped = 1<<32 - 1
+// droppedReplyMarker is encoded as the length of a result that has been evicted from the cache.
+const droppedReplyMarker = 1<<32 - 1
 
 // AppendTo appends the canonical encoding of the table: the number of clients, then their entries ordered by bucket and
 // ID.
 func (t *ClientTable) AppendTo(b []byte) []byte {
 	const entryBytes = 8 + 20 // size of an entry with one reply, excluding the result
-	b = slices.Grow(b, 4+t.clients*entryBytes+t.bytes)
-	b = binary.BigEndian.AppendUint32(b, uint32(t.clients))
+	b = slices.Grow(b, 4+t.clientCount*entryBytes+t.cachedBytes)
+	b = binary.BigEndian.AppendUint32(b, uint32(t.clientCount))
 	for _, bucket := range t.buckets {
 		if bucket == nil {
 			continue
@@ -407,8 +408,9 @@ func (t *ClientTable) readEntry(r io.Reader) (protocols.NodeID, *clientEntry, er
 		return 0, nil, fmt.Errorf("client table: %w", err)
 	}
 	id, k := protocols.NodeID(binary.BigEndian.Uint32(buf[:])), binary.BigEndian.Uint32(buf[4:])
-	if k == 0 || uint64(k) > uint64(t.window) {
-		return 0, nil, fmt.Errorf("client table: %d replies of client %d; the valid range is 1 to %d", k, id, t.window)
+	if k == 0 || uint64(k) > uint64(t.repliesPerClient) {
+		return 0, nil, fmt.Errorf("client table: %d replies of client %d; the valid range is 1 to %d", k, id,
+			t.repliesPerClient)
 	}
 	e := &clientEntry{id: id}
 	for ; k > 0; k-- {
@@ -417,11 +419,11 @@ func (t *ClientTable) readEntry(r io.Reader) (protocols.NodeID, *clientEntry, er
 		}
 		d := &reply{client: id, timestamp: binary.BigEndian.Uint64(buf[:]), index: binary.BigEndian.Uint64(buf[8:])}
 		size := binary.BigEndian.Uint32(buf[16:])
-		if size != replyDropped && size > protocols.MaxOperation ||
+		if size != droppedReplyMarker && size > protocols.MaxOperation ||
 			len(e.replies) > 0 && e.replies[len(e.replies)-1].timestamp >= d.timestamp {
 			return 0, nil, errMalformedTable
 		}
-		if size != replyDropped {
+		if size != droppedReplyMarker {
 			d.cached, d.result = true, make([]byte, size)
 			if _, err := io.ReadFull(r, d.result); err != nil {
 				return 0, nil, fmt.Errorf("client table: %w", err)

@@ -113,7 +113,7 @@ func TestClientTableUndo(t *testing.T) {
 				table.Digest(h)
 			}
 			require.LessOrEqual(t, table.Len(), clients)
-			require.LessOrEqual(t, table.bytes, bytes)
+			require.LessOrEqual(t, table.cachedBytes, bytes)
 		}
 		direct := fresh()
 		for i, s := range history {
@@ -121,7 +121,7 @@ func TestClientTableUndo(t *testing.T) {
 		}
 		require.Equal(t, direct.AppendTo(nil), table.AppendTo(nil))
 		require.Equal(t, direct.Digest(h), table.Digest(h))
-		require.Equal(t, direct.bytes, table.bytes)
+		require.Equal(t, direct.cachedBytes, table.cachedBytes)
 		back, err := readClientTable(reader(table.AppendTo(nil)), window)
 		require.NoError(t, err)
 		require.Equal(t, table.Digest(h), back.Digest(h))
@@ -154,14 +154,14 @@ func TestClientTableBounds(t *testing.T) {
 
 // A checkpoint hashes only the changed entries, not every cached reply.
 func TestClientTableDigestIsIncremental(t *testing.T) {
-	var ops counters
+	var ops opCounters
 	h := auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", ops.Add)
 	table := NewClientTable(1)
 	for client := range 2000 {
 		table.Record(request(client, 1).Key(), uint64(client+1), make([]byte, 4096))
 	}
 	table.Digest(h)
-	ops = counters{}
+	ops = opCounters{}
 	table.Record(request(7, 2).Key(), 5000, make([]byte, 4096))
 	table.Digest(h)
 	require.Less(t, ops.Bytes[protocols.OpDigest], uint64(48<<10))
@@ -170,14 +170,14 @@ func TestClientTableDigestIsIncremental(t *testing.T) {
 
 // A new reply does not cause the client's earlier long replies to be hashed again.
 func TestClientTableDigestHashesLongRepliesOnce(t *testing.T) {
-	var ops counters
+	var ops opCounters
 	h := auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", ops.Add)
 	table := NewClientTable(256)
 	for i := range uint64(256) {
 		table.Record(request(1, int(i)+1).Key(), i+1, bytes.Repeat([]byte{byte(i)}, 4096))
 	}
 	before := table.Digest(h)
-	ops = counters{}
+	ops = opCounters{}
 	last := request(1, 257).Key()
 	table.Record(last, 257, make([]byte, 4096))
 	after := table.Digest(h)

@@ -5,24 +5,25 @@ package smr
 import "github.com/edgebft/edgebft/protocols"
 
 // With blocks of one request, a reader never waits for a block to fill, but every request costs a state root and a
-// round of signatures. Coalescing keeps the first property without the cost: the requests that one batch executes form
-// one block. All replicas execute the same batches, so they agree on these blocks, and none spans a checkpoint.
+// round of signatures. Coalescing avoids both the wait and that cost: the executed requests of one batch form one
+// block. All replicas execute the same batches, so they agree on these blocks, and no block spans a checkpoint.
 //
 // A coalesced block always fits one BLOCK message. A reader takes its length from that message, and the Merkle root in
 // the certificate authenticates it.
 
-// coalescer is an application that reports whether its readers accept coalesced blocks, which readers of earlier
+// coalescingApp is an application that reports whether its readers accept coalesced blocks, which readers of earlier
 // releases do not. The result must depend only on the replicated state. Application wrappers do not forward the method,
 // because gossip needs blocks of a fixed size.
-type coalescer interface{ CoalescesBlocks() bool }
+type coalescingApp interface{ CoalescesBlocks() bool }
 
-// maxCoalesced bounds the requests of a coalesced block. Like maxPieceBytes, it must be the same on all replicas.
-const maxCoalesced = 64
+// maxCoalescedRequests bounds the requests of a coalesced block. Like maxPieceBytes, it must be the same on all
+// replicas.
+const maxCoalescedRequests = 64
 
 // coalescedBlock accumulates the executed requests of the current batch that will form one block.
 type coalescedBlock struct {
-	tree            *merklePeak
-	requests, bytes int
+	tree                *merklePeak
+	requestCount, bytes int
 }
 
 // endBlockIfFull ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of
@@ -30,7 +31,7 @@ type coalescedBlock struct {
 func (x *notary) endBlockIfFull(r *protocols.Request, replayed bool) {
 	if x.coalesced.bytes+len(r.Op) > maxPieceBytes {
 		if _, _, duplicate := x.exec.Lookup(r.Key()); !duplicate {
-			x.endCoalesced(replayed)
+			x.endCoalescedBlock(replayed)
 		}
 	}
 }
@@ -50,22 +51,22 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 		return
 	}
 	c, auth := &x.coalesced, x.env.Auth()
-	x.addToBlock(r, c.requests == 0)
-	c.tree, c.requests, c.bytes = c.tree.appendLeaf(auth, r.Known(auth)), c.requests+1, c.bytes+len(r.Op)
-	app, ok := x.exec.Application().(coalescer)
+	x.addToBlock(r, c.requestCount == 0)
+	c.tree, c.requestCount, c.bytes = c.tree.appendLeaf(auth, r.Known(auth)), c.requestCount+1, c.bytes+len(r.Op)
+	app, ok := x.exec.Application().(coalescingApp)
 	coalesces := ok && app.CoalescesBlocks()
 	if coalesces {
-		x.certs.minWindow = 2 * maxCoalesced
+		x.certs.minWindow = 2 * maxCoalescedRequests
 	}
-	if !coalesces || c.requests == maxCoalesced || x.exec.Ended() {
-		x.endCoalesced(replayed)
+	if !coalesces || c.requestCount == maxCoalescedRequests || x.exec.Ended() {
+		x.endCoalescedBlock(replayed)
 	}
 }
 
-// endCoalesced certifies the coalesced block, unless it is empty.
-func (x *notary) endCoalesced(replayed bool) {
-	if c := x.coalesced; c.requests > 0 {
+// endCoalescedBlock certifies the coalesced block, unless it is empty.
+func (x *notary) endCoalescedBlock(replayed bool) {
+	if c := x.coalesced; c.requestCount > 0 {
 		x.coalesced = coalescedBlock{}
-		x.endBlock(c.tree.root(x.env.Auth()), uint64(c.requests), replayed)
+		x.endBlock(c.tree.root(x.env.Auth()), uint64(c.requestCount), replayed)
 	}
 }

@@ -35,19 +35,22 @@ type confirmations struct {
 	term              uint64
 	peers             []witness
 	sentPosition      uint64         // position of this replica's last CONFIRM in the term
-	lastProgress      protocols.Time // when finality last advanced, or waitStart if that is later
+	lastProgressAt    protocols.Time // when finality last advanced, or waitStart if that is later
 	waitStart         protocols.Time // when the current wait for finality began
 	congestedUntil    protocols.Time // the stall timeout is extended until this time
-	waiting           bool
+	awaitingFinality  bool
 	confirmTimerSet   bool
 	reconfirmTimerSet bool
 }
 
 // witness tracks one replica's CONFIRMs in the current term.
 type witness struct {
-	position       uint64     // its history matches the local one up to this position
-	pending        []*Confirm // not yet compared with the local history; when full, the newest is replaced
-	lastAnsweredAt protocols.Time
+	// confirmedPosition is the position up to which the witness's history is known to match the local one.
+	confirmedPosition uint64
+	// uncheckedConfirms have not yet been compared with the local history. When the list is full, an arriving CONFIRM
+	// replaces the newest entry.
+	uncheckedConfirms []*Confirm
+	lastAnsweredAt    protocols.Time
 }
 
 const (
@@ -62,8 +65,8 @@ func (n *Notary) syncTerm() (witnesses protocols.Group, head uint64) {
 	c := &n.confirms
 	term, witnesses, head := n.protocol.Term()
 	if term != c.term || c.peers == nil {
-		c.term, c.peers, c.sentPosition, c.lastProgress = term, make([]witness, n.cfg.N), 0, n.env.Now()
-		c.waitStart = c.lastProgress
+		c.term, c.peers, c.sentPosition, c.lastProgressAt = term, make([]witness, n.cfg.N), 0, n.env.Now()
+		c.waitStart = c.lastProgressAt
 	}
 	return witnesses, head
 }
@@ -88,22 +91,24 @@ func (n *Notary) backupAwaitsFinality() bool {
 func (n *Notary) Flush() {
 	if n.replaying {
 		n.replaying, n.loggedBlocks = false, nil
-		n.certifyReplayed()
+		n.certifyReplayedBlocks()
 	}
-	c, waited := &n.confirms, n.confirms.waiting
-	if c.waiting = !n.epochEnded && (n.blockAwaitsFinality() || n.backupAwaitsFinality()); !c.waiting {
+	c, waited := &n.confirms, n.confirms.awaitingFinality
+	if c.awaitingFinality = !n.epochEnded && (n.blockAwaitsFinality() ||
+		n.backupAwaitsFinality()); !c.awaitingFinality {
 		return
 	}
 	witnesses, head := n.syncTerm()
-	if c.waiting = len(witnesses) > 0; !c.waiting {
+	if c.awaitingFinality = len(witnesses) > 0; !c.awaitingFinality {
 		return
 	}
 	if !waited {
-		c.lastProgress, c.waitStart = n.env.Now(), n.env.Now()
+		c.lastProgressAt, c.waitStart = n.env.Now(), n.env.Now()
 	}
 	if head > c.sentPosition && !c.confirmTimerSet && witnesses.Index(n.env.Self()) >= 0 {
 		c.confirmTimerSet = true
-		n.env.SetTimer(1, timerConfirm, 0) // one CONFIRM covers all messages that are already queued
+		// Send the CONFIRM from an immediate timer, so that it also covers the messages that are already queued.
+		n.env.SetTimer(1, timerConfirm, 0)
 	}
 	if !c.reconfirmTimerSet {
 		c.reconfirmTimerSet = true
@@ -117,7 +122,7 @@ func (n *Notary) finalizeConfirmed(witnesses protocols.Group, head uint64) {
 	position := head
 	for _, id := range witnesses {
 		if id != n.env.Self() {
-			position = min(position, n.confirmedBy(id, head))
+			position = min(position, n.positionConfirmedBy(id, head))
 		}
 	}
 	if _, index, ok := n.protocol.At(position); ok && index > n.finalIndex {
@@ -126,19 +131,19 @@ func (n *Notary) finalizeConfirmed(witnesses protocols.Group, head uint64) {
 	}
 }
 
-// confirmedBy returns the position up to which a replica has confirmed this replica's history.
-func (n *Notary) confirmedBy(id protocols.NodeID, head uint64) uint64 {
+// positionConfirmedBy returns the position up to which a replica has confirmed this replica's history.
+func (n *Notary) positionConfirmedBy(id protocols.NodeID, head uint64) uint64 {
 	w := &n.confirms.peers[id]
-	w.pending = slices.DeleteFunc(w.pending, func(m *Confirm) bool {
+	w.uncheckedConfirms = slices.DeleteFunc(w.uncheckedConfirms, func(m *Confirm) bool {
 		if m.Position > head {
 			return false
 		}
 		if history, _, ok := n.protocol.At(m.Position); ok && history == m.History {
-			w.position = max(w.position, m.Position)
+			w.confirmedPosition = max(w.confirmedPosition, m.Position)
 		}
 		return true
 	})
-	return w.position
+	return w.confirmedPosition
 }
 
 // onConfirm handles CONFIRM.
@@ -148,7 +153,7 @@ func (n *Notary) onConfirm(from protocols.NodeID, m *Confirm) {
 		return
 	}
 	w, now := &n.confirms.peers[from], n.env.Now()
-	w.pending = append(w.pending[:min(len(w.pending), maxPendingConfirms-1)], m)
+	w.uncheckedConfirms = append(w.uncheckedConfirms[:min(len(w.uncheckedConfirms), maxPendingConfirms-1)], m)
 	if m.Ask && witnesses.Index(n.env.Self()) >= 0 && now.Sub(w.lastAnsweredAt) >= n.protocol.Resend/2 {
 		w.lastAnsweredAt = now
 		n.sendConfirm(protocols.Group{from}, min(head, m.Position), false)
@@ -165,7 +170,7 @@ func (n *Notary) sendConfirm(to protocols.Group, position uint64, ask bool) {
 	}
 }
 
-// Timeout handles a timer if it is the notary's, and reports whether it was.
+// Timeout handles the timers of the CONFIRM exchange, and reports whether t was one of them.
 func (n *Notary) Timeout(t protocols.Timer) bool {
 	c := &n.confirms
 	switch t.Kind {
@@ -188,12 +193,12 @@ func (n *Notary) Timeout(t protocols.Timer) bool {
 func (n *Notary) requestOverdueConfirms() {
 	c := &n.confirms
 	witnesses, head := n.syncTerm()
-	if !c.waiting || len(witnesses) == 0 {
+	if !c.awaitingFinality || len(witnesses) == 0 {
 		return
 	}
-	waited := n.env.Now().Sub(c.lastProgress)
+	waited := n.env.Now().Sub(c.lastProgressAt)
 	if waited >= n.protocol.Resend {
-		current := func(id protocols.NodeID) bool { return n.confirmedBy(id, head) >= head }
+		current := func(id protocols.NodeID) bool { return n.positionConfirmedBy(id, head) >= head }
 		n.sendConfirm(slices.DeleteFunc(slices.Clone(witnesses), current), head, true)
 	}
 	next, left := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), n.timeUntilStall(witnesses, head)

@@ -11,8 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxCongestedAge bounds the age of a waiting block on a congested network, in multiples of Speculation.Timeout.
-const maxCongestedAge = 8
+// congestionTimeoutFactor bounds the age of a waiting block on a congested network, in multiples of
+// Speculation.Timeout.
+const congestionTimeoutFactor = 8
 
 // timeUntilStall returns how much longer the oldest block may wait in this term. Progress does not extend the deadline,
 // because a Byzantine witness could otherwise confirm one position per timeout and fall behind without bound.
@@ -27,13 +28,14 @@ func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Dur
 	}
 	oldest := &n.tentative[i]
 	age := now.Sub(max(oldest.executedAt, c.waitStart))
-	// More than f slow peers include a correct one, so ending the term would not help.
+	// Extend the deadline if more than f peers are slow. One of them is correct, so ending the view or instance would
+	// not help.
 	if backoff.Congestion(n.env, n.cfg.Replicas, n.cfg.F, timeout/8) > 0 ||
 		age >= timeout/2 && n.countUnconfirmed(witnesses, head, oldest.index) > n.cfg.F {
-		c.congestedUntil = now.Add(maxCongestedAge * timeout)
+		c.congestedUntil = now.Add(congestionTimeoutFactor * timeout)
 	}
 	if now < c.congestedUntil {
-		timeout *= maxCongestedAge
+		timeout *= congestionTimeoutFactor
 	}
 	return timeout - age
 }
@@ -41,7 +43,7 @@ func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Dur
 // countUnconfirmed returns the number of other witnesses that have not confirmed the first index requests.
 func (n *Notary) countUnconfirmed(witnesses protocols.Group, head, index uint64) (count int) {
 	for _, id := range witnesses {
-		if _, confirmed, ok := n.protocol.At(n.confirmedBy(id, head)); id != n.env.Self() &&
+		if _, confirmed, ok := n.protocol.At(n.positionConfirmedBy(id, head)); id != n.env.Self() &&
 			(!ok || confirmed < index) {
 			count++
 		}

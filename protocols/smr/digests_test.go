@@ -18,15 +18,15 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound((*Certificate).Digest, "0.Signers", "0.Signatures"))
 }
 
-// fixedState is an application that has only a root and a version.
-type fixedState struct {
+// fixedStateApp is an application that has only a root and a version.
+type fixedStateApp struct {
 	protocols.Application
 	Digest  protocols.Digest
 	Applied uint64
 }
 
-func (s fixedState) Root() protocols.Digest { return s.Digest }
-func (s fixedState) Version() uint64        { return s.Applied }
+func (s fixedStateApp) Root() protocols.Digest { return s.Digest }
+func (s fixedStateApp) Version() uint64        { return s.Applied }
 
 type hashingEnv struct{ protocols.Env }
 
@@ -34,15 +34,15 @@ func (hashingEnv) Auth() protocols.Auth { return auth.New(auth.NewModelled(1, 1)
 
 func TestCheckpointDigestBindsTheWholeState(t *testing.T) {
 	type state struct {
-		App          fixedState
+		App          fixedStateApp
 		Ordered      uint64
 		Block        protocols.Digest
 		Request      protocols.RequestKey
 		Epoch, Reply []byte
 	}
 	require.Empty(t, fields.Unbound(func(s state) protocols.Digest {
-		x := &Executor{env: hashingEnv{}, app: s.App, executed: s.Ordered, epoch: s.Epoch, clients: NewClientTable(1)}
-		x.block = &merklePeak{digest: s.Block, size: 1}
+		x := &Executor{env: hashingEnv{}, app: s.App, executedCount: s.Ordered, stateEpochRecord: s.Epoch, clients: NewClientTable(1)}
+		x.blockTree = &merklePeak{digest: s.Block, size: 1}
 		x.clients.Record(s.Request, 1, s.Reply)
 		digest, _ := x.Digest()
 		return digest

@@ -16,35 +16,38 @@ import (
 // Undo is bounded by the caller: every request above the last Release costs one
 // undo record here and whatever the application keeps.
 type Executor struct {
-	env         protocols.Env
-	app         protocols.Application
-	newApp      func() protocols.Application
-	window      int
-	clients     *ClientTable
-	executed    uint64      // number of executed requests, excluding duplicates
-	blockSize   uint64      // requests per block; 0 disables blocks
-	block       *merklePeak // Merkle tree of the current block
-	undo        []undoRecord
-	undoEnabled bool
+	env              protocols.Env
+	app              protocols.Application
+	newApp           func() protocols.Application
+	repliesPerClient int
+	clients          *ClientTable
+	executedCount    uint64      // number of executed requests, excluding duplicates
+	blockSize        uint64      // requests per block; 0 disables blocks
+	blockTree        *merklePeak // Merkle tree of the current block
+	undo             []undoRecord
+	undoEnabled      bool
 
 	// prechecked holds the signature results of the request being executed. verify caches the method value verifyApp,
 	// to avoid an allocation per request.
 	prechecked *Prechecked
 	verify     protocols.Verify
 
-	forgers      forgers
+	forgers      probationTable
 	snapshotSize int // size of the last snapshot, as an allocation hint
 
-	// assumeValid makes verifyApp accept unverified signatures (see replay). assumedAny is set once it has accepted
-	// one.
-	assumeValid, assumedAny bool
+	// assumeSignaturesValid makes verifyApp accept unverified signatures (see replay). skippedVerification is set once
+	// it has accepted one.
+	assumeSignaturesValid, skippedVerification bool
 
-	// epoch is the record that began the state's membership epoch, and is part of the replicated state. ownEpoch is the
-	// record of the epoch in which this executor runs. Both are empty in the first epoch. They differ once a request
-	// has begun another epoch.
-	epoch, ownEpoch []byte
-	checkReconfig   func(op []byte) (answer, next []byte) // Changes.Judge; nil without reconfiguration
-	ignoreReconfig  bool                                  // set by Heed
+	// stateEpochRecord is the record that began the state's membership epoch, and is part of the replicated state.
+	// runningEpochRecord is the record of the epoch in which this executor runs. Both are empty in the first epoch.
+	// They differ once a request has begun another epoch.
+	stateEpochRecord, runningEpochRecord []byte
+	// checkReconfig is the hook Changes.Judge, which recognizes reconfiguration requests. It is nil without
+	// reconfiguration.
+	checkReconfig func(op []byte) (answer, next []byte)
+	// ignoreReconfig makes reconfiguration requests execute as ordinary operations; see Heed.
+	ignoreReconfig bool
 }
 
 // Heed sets whether subsequent requests may start a new epoch, which they may by default. If not, they execute as
@@ -52,20 +55,22 @@ type Executor struct {
 func (x *Executor) Heed(may bool) { x.ignoreReconfig = !may }
 
 // Follow makes the executor check whether a request begins another epoch.
-func (x *Executor) Follow(c *Changes) { x.checkReconfig, x.ownEpoch = c.Judge, c.Own }
+func (x *Executor) Follow(c *Changes) { x.checkReconfig, x.runningEpochRecord = c.Judge, c.Own }
 
 // Ended reports whether a request has begun another epoch. Nothing more may be executed in this one.
 func (x *Executor) Ended() bool {
-	return x.checkReconfig != nil && len(x.epoch) > 0 && !bytes.Equal(x.epoch, x.ownEpoch)
+	return x.checkReconfig != nil && len(x.stateEpochRecord) > 0 &&
+		!bytes.Equal(x.stateEpochRecord, x.runningEpochRecord)
 }
 
 type undoRecord struct {
-	version        uint64 // application version before the request
-	request        *protocols.Request
-	prechecked     *Prechecked // results of the request's signature checks
-	block          *merklePeak // Executor.block before the request
-	table          tableUndo   // reverts the client table
-	ignoreReconfig bool        // the executor's setting when the request was executed
+	version    uint64 // application version before the request
+	request    *protocols.Request
+	prechecked *Prechecked // results of the request's signature checks
+	blockTree  *merklePeak // Executor.blockTree before the request
+	table      tableUndo   // reverts the client table
+	// ignoreReconfig is the value of Executor.ignoreReconfig when the request was executed.
+	ignoreReconfig bool
 }
 
 // Result is the outcome of one executed request.
@@ -83,8 +88,9 @@ type Result struct {
 // same on all replicas and never change.
 func NewExecutor(env protocols.Env, newApp func() protocols.Application, window int, undo bool, block uint64) *Executor {
 	x := &Executor{
-		env: env, app: newApp(), newApp: newApp, window: window, clients: NewClientTable(window), undoEnabled: undo,
-		blockSize: block,
+		env: env, app: newApp(), newApp: newApp, repliesPerClient: window, clients: NewClientTable(window),
+		undoEnabled: undo,
+		blockSize:   block,
 	}
 	x.verify = x.verifyApp
 	return x
@@ -94,15 +100,15 @@ func NewExecutor(env protocols.Env, newApp func() protocols.Application, window 
 func (x *Executor) Application() protocols.Application { return x.app }
 
 // Executed is the number of requests executed since genesis.
-func (x *Executor) Executed() uint64 { return x.executed }
+func (x *Executor) Executed() uint64 { return x.executedCount }
 
 // Block returns the digest of the block of requests that ends with the last one
 // executed; end is false if none ends there. See BlockTree.
 func (x *Executor) Block() (digest protocols.Digest, end bool) {
-	if x.blockSize == 0 || x.executed == 0 || x.executed%x.blockSize != 0 {
+	if x.blockSize == 0 || x.executedCount == 0 || x.executedCount%x.blockSize != 0 {
 		return protocols.Digest{}, false
 	}
-	return x.block.root(x.env.Auth()), true
+	return x.blockTree.root(x.env.Auth()), true
 }
 
 // addToBlock adds the request that is about to be executed to the Merkle tree of its block.
@@ -110,11 +116,11 @@ func (x *Executor) addToBlock(r *protocols.Request) {
 	if x.blockSize == 0 {
 		return
 	}
-	if x.executed%x.blockSize == 0 {
-		x.block = nil
+	if x.executedCount%x.blockSize == 0 {
+		x.blockTree = nil
 	}
 	auth := x.env.Auth()
-	x.block = x.block.appendLeaf(auth, r.Known(auth))
+	x.blockTree = x.blockTree.appendLeaf(auth, r.Known(auth))
 }
 
 // blockLenAt returns the number of requests in the current block after index requests.
@@ -146,7 +152,7 @@ func (x *Executor) Apply(r *protocols.Request, known *Prechecked) Result {
 	}
 	reply := x.execute(r, known)
 	x.env.Emit(protocols.Event{
-		Kind: protocols.EventExecuted, Index: x.executed, Client: r.Client, Timestamp: r.Timestamp,
+		Kind: protocols.EventExecuted, Index: x.executedCount, Client: r.Client, Timestamp: r.Timestamp,
 		Digest: r.Known(x.env.Auth()),
 	})
 	return Result{Request: r, Reply: reply}
@@ -162,7 +168,7 @@ func (x *Executor) execute(r *protocols.Request, known *Prechecked) []byte {
 	auth.Charge(protocols.OpApply, len(r.Op))
 	if x.undoEnabled {
 		x.undo = append(x.undo, undoRecord{
-			version: x.app.Version(), request: r, block: x.block, ignoreReconfig: x.ignoreReconfig,
+			version: x.app.Version(), request: r, blockTree: x.blockTree, ignoreReconfig: x.ignoreReconfig,
 		})
 	}
 	x.addToBlock(r)
@@ -176,15 +182,15 @@ func (x *Executor) execute(r *protocols.Request, known *Prechecked) []byte {
 	if x.checkReconfig != nil && !x.ignoreReconfig {
 		if answer, next := x.checkReconfig(r.Op); answer != nil {
 			if reply = answer; next != nil {
-				x.epoch = next
+				x.stateEpochRecord = next
 			}
 		}
 	}
 	if len(reply) > protocols.MaxOperation {
 		reply = []byte(resultTooLong)
 	}
-	x.executed++
-	table := x.clients.record(r.Key(), x.executed, reply)
+	x.executedCount++
+	table := x.clients.record(r.Key(), x.executedCount, reply)
 	if x.undoEnabled {
 		u := &x.undo[len(x.undo)-1]
 		u.prechecked, u.table = x.prechecked, table
@@ -200,8 +206,8 @@ func (x *Executor) verifyApp(c protocols.SigCheck) bool {
 	if ok, found := x.prechecked.lookup(c); found {
 		return ok
 	}
-	ok := x.assumeValid
-	if x.assumedAny = x.assumedAny || ok; !ok {
+	ok := x.assumeSignaturesValid
+	if x.skippedVerification = x.skippedVerification || ok; !ok {
 		ok = x.env.Auth().VerifyApp(c)
 	}
 	if x.undoEnabled {
@@ -213,17 +219,17 @@ func (x *Executor) verifyApp(c protocols.SigCheck) bool {
 	return ok
 }
 
-// replay executes requests without replies or events, and rolls them back unless the resulting digest is want. Nearly
-// all signatures are valid and the digest authenticates the outcome, so the first attempt skips verification.
-// Signatures are verified only in a second attempt, after a mismatch.
+// replay executes requests without replies or events, and rolls them back unless they lead to the expected digest. The
+// first attempt skips signature verification, since nearly all signatures are valid and the digest authenticates the
+// outcome. After a mismatch, a second attempt verifies the signatures.
 func (x *Executor) replay(requests []protocols.Request, want protocols.Digest) error {
-	begin := x.executed
+	begin := x.executedCount
 	var got protocols.Digest
 	for i := range requests { // charge for hashing even if a simulated request has a cached digest
 		requests[i].Digest(x.env.Auth())
 	}
-	defer func() { x.assumeValid = false }()
-	for x.assumeValid, x.assumedAny = true, false; ; x.assumeValid = false {
+	defer func() { x.assumeSignaturesValid = false }()
+	for x.assumeSignaturesValid, x.skippedVerification = true, false; ; x.assumeSignaturesValid = false {
 		for i := range requests {
 			if _, _, done := x.clients.Executed(requests[i].Key()); !done && !x.Ended() {
 				x.execute(&requests[i], nil)
@@ -235,7 +241,7 @@ func (x *Executor) replay(requests []protocols.Request, want protocols.Digest) e
 		if err := x.rewind(begin); err != nil {
 			return err
 		}
-		if !x.assumeValid || !x.assumedAny {
+		if !x.assumeSignaturesValid || !x.skippedVerification {
 			return fmt.Errorf("batches: execution gives digest %v, want %v", got, want)
 		}
 	}
@@ -243,7 +249,7 @@ func (x *Executor) replay(requests []protocols.Request, want protocols.Digest) e
 
 // canRewindTo reports whether the undo log can restore the state at index.
 func (x *Executor) canRewindTo(index uint64) bool {
-	return index <= x.executed && x.executed-index <= uint64(len(x.undo))
+	return index <= x.executedCount && x.executedCount-index <= uint64(len(x.undo))
 }
 
 // Rollback undoes all requests above index.
@@ -257,9 +263,10 @@ func (x *Executor) Rollback(index uint64) error {
 
 func (x *Executor) rewind(index uint64) error {
 	if !x.canRewindTo(index) {
-		return fmt.Errorf("rollback to %d: executed %d, only the last %d can be rolled back", index, x.executed, len(x.undo))
+		return fmt.Errorf("rollback to %d: executed %d, only the last %d can be rolled back", index, x.executedCount,
+			len(x.undo))
 	}
-	n := len(x.undo) - int(x.executed-index)
+	n := len(x.undo) - int(x.executedCount-index)
 	if n == len(x.undo) {
 		return nil
 	}
@@ -269,9 +276,10 @@ func (x *Executor) rewind(index uint64) error {
 	for i := len(x.undo) - 1; i >= n; i-- {
 		x.clients.undo(x.undo[i].table)
 	}
-	x.block, x.executed = x.undo[n].block, index
-	if x.Ended() { // the request that ended the epoch was the last, so it has been undone
-		x.epoch = x.ownEpoch
+	x.blockTree, x.executedCount = x.undo[n].blockTree, index
+	if x.Ended() {
+		// Only the last executed request can have ended the epoch. That request has been undone, so the epoch reopens.
+		x.stateEpochRecord = x.runningEpochRecord
 	}
 	clear(x.undo[n:])
 	x.undo = x.undo[:n]
@@ -280,7 +288,7 @@ func (x *Executor) rewind(index uint64) error {
 
 // Release declares that nothing at or below index will be rolled back.
 func (x *Executor) Release(index uint64) {
-	keep := x.executed - min(index, x.executed)
+	keep := x.executedCount - min(index, x.executedCount)
 	if keep >= uint64(len(x.undo)) {
 		return
 	}
@@ -302,14 +310,14 @@ func (x *Executor) Digest() (digest, root protocols.Digest) {
 	b := make([]byte, 0, 256)
 	b = append(b, "edgebft/checkpoint/v4"...)
 	b = append(b, root[:]...)
-	b = binary.BigEndian.AppendUint64(b, x.executed)
+	b = binary.BigEndian.AppendUint64(b, x.executedCount)
 	b = binary.BigEndian.AppendUint64(b, x.app.Version())
-	block := x.block.root(x.env.Auth())
+	block := x.blockTree.root(x.env.Auth())
 	b = append(b, block[:]...)
 	clients := x.clients.Digest(x.env.Auth())
 	b = append(b, clients[:]...)
-	if len(x.epoch) > 0 {
-		epoch := x.env.Auth().Digest(x.epoch)
+	if len(x.stateEpochRecord) > 0 {
+		epoch := x.env.Auth().Digest(x.stateEpochRecord)
 		b = append(b, epoch[:]...)
 	}
 	return x.env.Auth().Digest(b), root

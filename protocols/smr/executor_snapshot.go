@@ -22,9 +22,9 @@ func (x *Executor) Snapshot() ([]byte, error) {
 // snapshot encodes the current state. If storage is not nil, a large state is written to that Env's host.
 func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
 	s := &State{env: storage, sizeHint: x.snapshotSize + x.snapshotSize/4}
-	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.executed)
-	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.epoch))), x.epoch...)
-	_, err := s.Write(x.clients.AppendTo(x.block.appendPeaks(head)))
+	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.executedCount)
+	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.stateEpochRecord))), x.stateEpochRecord...)
+	_, err := s.Write(x.clients.AppendTo(x.blockTree.appendPeaks(head)))
 	if err == nil && storage != nil {
 		err = x.app.Snapshot(deferringWriter{s})
 	} else if err == nil {
@@ -58,9 +58,10 @@ func (x *Executor) SnapshotTo(storage protocols.Env, index uint64) (s *State, er
 // withStateAt rolls back to index, calls read, and executes the later requests again, without replies or events.
 func (x *Executor) withStateAt(index uint64, read func()) error {
 	if !x.canRewindTo(index) {
-		return fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.executed, len(x.undo))
+		return fmt.Errorf("snapshot at %d: executed %d, only the last %d can be rolled back", index, x.executedCount,
+			len(x.undo))
 	}
-	redo := slices.Clone(x.undo[uint64(len(x.undo))-(x.executed-index):])
+	redo := slices.Clone(x.undo[uint64(len(x.undo))-(x.executedCount-index):])
 	if err := x.rewind(index); err != nil {
 		return err
 	}
@@ -84,7 +85,7 @@ const (
 // Restore replaces the state by a snapshot if that is well formed and has this checkpoint digest; otherwise it leaves
 // the state unchanged and returns an error.
 func (x *Executor) Restore(snapshot []byte, want protocols.Digest) error {
-	return x.RestoreFrom(inMemory(snapshot), want)
+	return x.RestoreFrom(newMemoryState(snapshot), want)
 }
 
 // RestoreFrom is Restore for a state that may be in the host's storage. The caller retains ownership.
@@ -133,7 +134,7 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 	if _, err := io.ReadFull(r, peaks); err != nil {
 		return errors.New("snapshot: truncated in the block")
 	}
-	clients, err := readClientTable(r, x.window)
+	clients, err := readClientTable(r, x.repliesPerClient)
 	if err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
@@ -145,8 +146,10 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 		return fmt.Errorf("snapshot: %d bytes after the state", r.Len())
 	}
 	fresh := Executor{
-		env: x.env, app: app, newApp: x.newApp, window: x.window, clients: clients, undoEnabled: x.undoEnabled, blockSize: x.blockSize,
-		executed: ordered, block: readPeaks(leaves, peaks), checkReconfig: x.checkReconfig, ownEpoch: x.ownEpoch, epoch: epoch,
+		env: x.env, app: app, newApp: x.newApp, repliesPerClient: x.repliesPerClient, clients: clients,
+		undoEnabled: x.undoEnabled, blockSize: x.blockSize,
+		executedCount: ordered, blockTree: readPeaks(leaves, peaks), checkReconfig: x.checkReconfig,
+		runningEpochRecord: x.runningEpochRecord, stateEpochRecord: epoch,
 	}
 	if err := verify(&fresh); err != nil {
 		return err

@@ -14,10 +14,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// counters counts operations and the bytes they covered.
-type counters struct{ Count, Bytes [protocols.NumOps]uint64 }
+// opCounters counts operations and the bytes they covered.
+type opCounters struct{ Count, Bytes [protocols.NumOps]uint64 }
 
-func (c *counters) Add(op protocols.Op, size int) {
+func (c *opCounters) Add(op protocols.Op, size int) {
 	c.Count[op]++
 	c.Bytes[op] += uint64(size)
 }
@@ -26,13 +26,13 @@ func (c *counters) Add(op protocols.Op, size int) {
 // signatures, whereas Apply also verifies the unannounced ones.
 type verifyingApp struct {
 	protocols.Application
-	announced, unannounced []protocols.SigCheck
-	result                 []byte
-	failRollback           bool
+	announcedChecks, unannouncedChecks []protocols.SigCheck
+	result                             []byte
+	failRollback                       bool
 }
 
 func (a *verifyingApp) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck {
-	return append(dst, a.announced...)
+	return append(dst, a.announcedChecks...)
 }
 
 func (a *verifyingApp) Apply(op []byte, verify protocols.Verify) []byte {
@@ -41,7 +41,7 @@ func (a *verifyingApp) Apply(op []byte, verify protocols.Verify) []byte {
 		return a.result
 	}
 	scratch := make([]byte, 4)
-	for _, list := range [][]protocols.SigCheck{a.announced, a.unannounced} {
+	for _, list := range [][]protocols.SigCheck{a.announcedChecks, a.unannouncedChecks} {
 		for _, c := range list {
 			copy(scratch, c.Message)
 			ok := verify(protocols.SigCheck{Key: c.Key, Message: scratch[:len(c.Message)], Signature: c.Signature})
@@ -58,8 +58,8 @@ func (a *verifyingApp) Rollback(v uint64) error {
 	return a.Application.Rollback(v)
 }
 
-func newVerifyingExecutor(a *verifyingApp, undo bool) (*Executor, *counters) {
-	ops := new(counters)
+func newVerifyingExecutor(a *verifyingApp, undo bool) (*Executor, *opCounters) {
+	ops := new(opCounters)
 	env := &executorEnv{auth: auth.New(auth.NewReal(7, []byte("secret")).Keys(0), "", ops.Add)}
 	a.Application = micro.New(micro.Config{ReplyBytes: 8})
 	return NewExecutor(env, func() protocols.Application { return a }, 1, undo, 0), ops
@@ -68,8 +68,8 @@ func newVerifyingExecutor(a *verifyingApp, undo bool) (*Executor, *counters) {
 // Re-executing the requests after a checkpoint verifies no signature again and gives the same results.
 func TestSnapshotAtChecksNoSignatureAgain(t *testing.T) {
 	app := &verifyingApp{
-		announced:   []protocols.SigCheck{{Message: []byte("one")}, {Message: []byte("two")}},
-		unannounced: []protocols.SigCheck{{Message: []byte("tri")}},
+		announcedChecks:   []protocols.SigCheck{{Message: []byte("one")}, {Message: []byte("two")}},
+		unannouncedChecks: []protocols.SigCheck{{Message: []byte("tri")}},
 	}
 	x, ops := newVerifyingExecutor(app, true)
 	batch := []protocols.Request{*request(0, 1), *request(1, 1)}
@@ -143,7 +143,7 @@ func TestReplayReachesDigestOrRollsBack(t *testing.T) {
 	require.NoError(t, err)
 	for _, signed := range []string{"one", "two"} {
 		app := func() *verifyingApp {
-			return &verifyingApp{announced: []protocols.SigCheck{{Key: [32]byte(public), Message: []byte("one"), Signature: ed25519.Sign(private, []byte(signed))}}}
+			return &verifyingApp{announcedChecks: []protocols.SigCheck{{Key: [32]byte(public), Message: []byte("one"), Signature: ed25519.Sign(private, []byte(signed))}}}
 		}
 		batch := []protocols.Request{*request(0, 1), *request(1, 1), *request(0, 1)}
 		first, _ := newVerifyingExecutor(app(), true)

@@ -16,20 +16,20 @@ import (
 )
 
 const (
-	clientID = protocols.FirstClient
-	readerID = protocols.FirstClient + 100
-	keeperID = protocols.FirstClient + 101
+	clientID       = protocols.FirstClient
+	readerID       = protocols.FirstClient + 100
+	backupClientID = protocols.FirstClient + 101
 )
 
-var testRing = auth.NewModelled(7, 1)
+var testKeyRing = auth.NewModelled(7, 1)
 
-func authOf(id protocols.NodeID) *auth.Auth { return auth.New(testRing.Keys(id), "", nil) }
+func authOf(id protocols.NodeID) *auth.Auth { return auth.New(testKeyRing.Keys(id), "", nil) }
 
 // newHost returns the host and the configuration of a node in a cluster of four replicas.
 func newHost(self protocols.NodeID) (*scripted.Host, *protocols.Config) {
-	return scripted.NewHost(testRing.Keys(self), protocols.NewMessageTable(MessageTypes()), 4), &protocols.Config{
+	return scripted.NewHost(testKeyRing.Keys(self), protocols.NewMessageTable(MessageTypes()), 4), &protocols.Config{
 		N: 4, F: 1, Self: self, Replicas: protocols.Replicas(4),
-		Readers: protocols.Group{readerID}, Keepers: protocols.Group{keeperID},
+		Readers: protocols.Group{readerID}, Keepers: protocols.Group{backupClientID},
 		NewApplication: func() protocols.Application { return micro.New(micro.Config{ReplyBytes: 8}) },
 	}
 }
@@ -40,12 +40,12 @@ func takeSent[M protocols.WireMessage](h *scripted.Host) []M {
 	return scripted.Sent[M](h)
 }
 
-func emitted(h *scripted.Host, kind protocols.EventKind) bool {
+func hasEmitted(h *scripted.Host, kind protocols.EventKind) bool {
 	return slices.ContainsFunc(h.Events, func(e protocols.Event) bool { return e.Kind == kind })
 }
 
-// authenticated adds the client's signature or MAC vector to a request.
-func authenticated(r *protocols.Request) *protocols.Request {
+// withAuthenticator adds the client's signature or MAC vector to a request.
+func withAuthenticator(r *protocols.Request) *protocols.Request {
 	a := authOf(r.Client)
 	if d := r.Part(a, "").Digest; r.Signed {
 		r.Auth = a.Sign(protocols.TagRequest, d)

@@ -56,7 +56,7 @@ func TestOnlyABlockWithOperationsNeedsPadding(t *testing.T) {
 
 func TestReplicaWithoutAWholeBlockNeedsPadding(t *testing.T) {
 	x := certifiedReplica()
-	x.blocks.kept = nil
+	x.blocks.completeBlocks = nil
 	answer := x.handle(readerID, &FetchBlock{After: padding.Query})
 	require.Len(t, answer, 1)
 	require.Equal(t, &Block{From: 2}, answer[0])

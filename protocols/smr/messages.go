@@ -44,13 +44,13 @@ const (
 // chunkSize is the size of one snapshot chunk in bytes, and chunksPerFetch is the number of chunks that one FETCH-STATE
 // requests.
 const (
-	chunkSize      = budget.StateChunk
-	chunksPerFetch = budget.StateChunks
-	maxSnapshot    = 1 << 31
+	chunkSize        = budget.StateChunk
+	chunksPerFetch   = budget.StateChunks
+	maxSnapshotBytes = 1 << 31
 )
 
 // FetchState (FETCH-STATE) requests a replica's oldest state at or above Slot, starting at the given chunk. The flag
-// withBatches in Chunk requests batches instead. Backup clients use further special values (see signState).
+// flagWithBatches in Chunk requests batches instead. Backup clients use further special values (see opSignState).
 type FetchState struct {
 	Slot  uint64
 	Chunk uint32
@@ -73,14 +73,16 @@ type StateRecord struct {
 	// Blocks are the most recent blocks up to this state, for readers, and the partial next block.
 	Blocks []Block
 
-	deferred Attachment `msg:"-"` // in a simulation, the deferredState for which Snapshot is a placeholder
+	// deferredSnapshot is set only in simulations. It refers to the real state, and Snapshot then holds placeholder
+	// bytes.
+	deferredSnapshot Attachment `msg:"-"`
 }
 
 // StoredState is the log record of a replica's last stable state, if the host stores the state.
 type StoredState struct {
 	Slot   uint64
 	Digest protocols.Digest
-	// Blocks are as in StateRecord.
+	// Blocks are the most recent blocks up to this state, for readers, and the partial next block.
 	Blocks     []Block
 	Attachment `msg:"-"`
 }

@@ -12,7 +12,7 @@ import (
 type notary struct {
 	cfg        *protocols.Config
 	opt        ReplicaOptions
-	changes    *Changes // nil without reconfiguration
+	reconfig   *Changes // nil without reconfiguration
 	epochEnded bool
 
 	env            protocols.Env
@@ -21,27 +21,28 @@ type notary struct {
 	budget         *budget.Budget // limits the bytes of states, blocks and cached replies sent to each peer
 	lastSnapshotAt protocols.Time // when a snapshot was last taken on request
 
-	certs          certifier
-	blocks         blockLog
-	coalesced      coalescedBlock
-	noOps          noOpRun
-	replayed       []*Certify // replayed blocks that certifyReplayed has yet to sign
-	readerSnapshot readerSnapshot
-	streams        []blockStream   // indexed like Config.Readers
-	backups        []backupSession // indexed like Config.Keepers; nil until the first request
+	certs                 certifier
+	blocks                blockLog
+	coalesced             coalescedBlock
+	noOps                 noOpRun
+	unsignedReplayedVotes []*Certify // replayed blocks that certifyReplayedBlocks has yet to sign
+	readerSnapshot        readerSnapshot
+	streams               []blockStream   // indexed like Config.Readers
+	backups               []backupSession // indexed like Config.Keepers; nil until the first request
 
 	speculative bool
-	finalIndex  uint64             // number of final requests; used only if speculative
-	tentative   []tentativeRequest // executed requests after finalIndex, in order
+	// finalIndex is the number of requests that can no longer be rolled back. Only speculative protocols use it.
+	finalIndex uint64
+	tentative  []tentativeRequest // executed requests after finalIndex, in order
 }
 
 // tentativeRequest is an executed request that enters its block once it is final.
 type tentativeRequest struct {
-	request     *protocols.Request
-	index       uint64
-	executedAt  protocols.Time
-	startsBlock bool
-	blockEnd    *Certify // unsigned CERTIFY if the request ends its block, otherwise nil
+	request      *protocols.Request
+	index        uint64
+	executedAt   protocols.Time
+	startsBlock  bool
+	blockEndVote *Certify // unsigned CERTIFY if the request ends its block, otherwise nil
 }
 
 func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
@@ -65,7 +66,8 @@ func (x *notary) finalCount() uint64 {
 	return x.exec.Executed()
 }
 
-// receive handles a message if it is for the notary, and reports whether it was.
+// receive handles the messages for certificates, block readers and backup clients, and reports whether m was one of
+// them.
 func (x *notary) receive(from protocols.NodeID, m protocols.Message, v protocols.Verdicts) bool {
 	switch m := m.(type) {
 	case *FetchState:
@@ -105,11 +107,12 @@ func (x *notary) close() {
 func (x *notary) bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
 		protocols.Bound{
-			Quantity: "blocks with votes for a certificate", Value: uint64(len(x.certs.pending)),
+			Quantity: "blocks with votes for a certificate", Value: uint64(len(x.certs.pendingVotes)),
 			Max: 2 * (x.certs.voteWindow() + x.certs.finalityLag),
 		},
-		protocols.Bound{Quantity: "certificates", Value: uint64(len(x.certs.kept)), Max: uint64(x.certs.capacity())},
+		protocols.Bound{Quantity: "certificates", Value: uint64(len(x.certs.retainedCerts)), Max: uint64(x.certs.capacity())},
 		protocols.Bound{
-			Quantity: "blocks for readers", Value: uint64(len(x.blocks.kept)), Max: uint64(x.blocks.maxBlocks),
+			Quantity: "blocks for readers", Value: uint64(len(x.blocks.completeBlocks)),
+			Max: uint64(x.blocks.maxBlocks),
 		})
 }

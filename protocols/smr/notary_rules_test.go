@@ -52,7 +52,7 @@ func TestReplicaServesCertifiedDataOnlyToReaders(t *testing.T) {
 }
 
 func newNotaryHost() *scripted.Host {
-	return scripted.NewHost(testRing.Keys(0), protocols.NewMessageTable(NotaryMessageTypes()), 4)
+	return scripted.NewHost(testKeyRing.Keys(0), protocols.NewMessageTable(NotaryMessageTypes()), 4)
 }
 
 // newTestNotary starts the notary of replica 0 from the host's log. Term 3 has one request, and witnesses 0 and 1.

@@ -16,10 +16,12 @@ import (
 // Memory: one entry for each request that the executor can roll back, and maxPendingConfirms CONFIRMs for each replica.
 type Notary struct {
 	notary
-	protocol     Speculation
-	confirms     confirmations
-	replaying    bool          // true until the first Flush
-	loggedBlocks *BlocksRecord // blocks from the log, held until Restore; Applied is 0 for the first state of an epoch
+	protocol  Speculation
+	confirms  confirmations
+	replaying bool // true until the first Flush
+	// loggedBlocks holds the blocks read from the log until Restore installs their state. Its field Applied is 0 if
+	// they belong to the first state of an epoch.
+	loggedBlocks *BlocksRecord
 }
 
 // maxFinalityLag is the number of requests by which the final prefixes of two replicas may differ without losing votes.
@@ -56,7 +58,7 @@ func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, recor
 		Certificates: cfg.Options.Int("certificates"),
 	}
 	n := &Notary{notary: newNotary(cfg, opt), protocol: s, replaying: true}
-	n.env, n.changes, n.speculative, n.certs.finalityLag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
+	n.env, n.reconfig, n.speculative, n.certs.finalityLag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
 	n.transfer, n.budget = Transfer{env: env}, budget.New(env, cfg.N, opt.TransferTimeout)
 	n.exec = NewExecutor(env, cfg.NewApplication, 1, true, StateBlock(opt.Block, true))
 	if changes != nil {
@@ -81,7 +83,7 @@ func (n *Notary) Executor() *Executor { return n.exec }
 // Inherit loads the backup from which the cluster was restored, if there is one and this is the first epoch. Call it
 // unless the log has a state. If it fails, it emits EventUnfit and returns false.
 func (n *Notary) Inherit() bool {
-	if n.cfg.Inherited == nil || n.changes != nil && n.changes.Epoch > 0 {
+	if n.cfg.Inherited == nil || n.reconfig != nil && n.reconfig.Epoch > 0 {
 		return true
 	}
 	if !n.inherit() {
@@ -105,7 +107,7 @@ func (n *Notary) Apply(r *protocols.Request, known *Prechecked) Result {
 
 // EndBatch ends a batch of requests, which may form one block. All replicas must end batches at the same requests, and
 // no rollback or checkpoint may divide a batch.
-func (n *Notary) EndBatch() { n.endCoalesced(false) }
+func (n *Notary) EndBatch() { n.endCoalescedBlock(false) }
 
 // Rollback calls Executor.Rollback and discards the tentative blocks above index.
 func (n *Notary) Rollback(index uint64) error {
@@ -135,12 +137,12 @@ func (n *Notary) Final(index uint64) {
 	if index <= n.finalIndex {
 		return
 	}
-	n.confirms.lastProgress = n.env.Now()
+	n.confirms.lastProgressAt = n.env.Now()
 	for len(n.tentative) > 0 && n.tentative[0].index <= index {
 		t := n.tentative[0]
 		n.tentative[0], n.tentative, n.finalIndex = tentativeRequest{}, n.tentative[1:], t.index
-		if n.blocks.extend(t.request, t.index, t.startsBlock); t.blockEnd != nil {
-			n.certifyBlock(t.blockEnd, n.replaying)
+		if n.blocks.extend(t.request, t.index, t.startsBlock); t.blockEndVote != nil {
+			n.certifyBlock(t.blockEndVote, n.replaying)
 		}
 	}
 	n.finalIndex = index
@@ -166,7 +168,8 @@ func (n *Notary) EndEpoch() {
 	n.endEpoch()
 }
 
-// Receive handles a message if it is for the notary, and reports whether it was.
+// Receive handles CONFIRM and the messages for certificates, block readers and backup clients. It reports whether m was
+// one of them.
 func (n *Notary) Receive(from protocols.NodeID, m protocols.Message, v protocols.Verdicts) bool {
 	if c, ok := m.(*Confirm); ok {
 		n.onConfirm(from, c)
@@ -175,7 +178,7 @@ func (n *Notary) Receive(from protocols.NodeID, m protocols.Message, v protocols
 	return n.receive(from, m, v)
 }
 
-// Close releases the snapshots that the notary retains.
+// Close releases the snapshots that are retained for block readers and backup clients.
 func (n *Notary) Close() { n.close() }
 
 // Bounds implements protocols.Bounded.

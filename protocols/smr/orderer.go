@@ -16,9 +16,9 @@ type Orderer interface {
 	// Begin is called before Start with the shell and the slot of the shell's recovered durable state (0 at genesis).
 	// That is the latest state that Stable or Save persisted or that a state transfer installed.
 	Begin(shell Shell, slot uint64, digest protocols.Digest)
-	// Submit offers an authentic request that is not Done for ordering. Repeated calls are harmless. The orderer may
-	// suspect its primary only for ignoring a signed request, because a MAC vector that is valid here may be invalid
-	// there.
+	// Submit offers an authentic request for ordering; Shell.Done must be false for it. Repeated calls are harmless.
+	// The orderer may suspect its primary only for ignoring a signed request. A MAC vector that is valid at this
+	// replica may be invalid at the primary.
 	Submit(r *protocols.Request)
 	// Pending returns the request with this key that waits to be ordered, or nil.
 	Pending(k protocols.RequestKey) *protocols.Request

@@ -23,8 +23,9 @@ func (n *noOpRun) record(op []byte, position uint64) {
 }
 
 // onPaddingQuery replies with the number of no-ops that would complete the open block. It does not reply if the block
-// holds only no-ops, so that surplus padding causes no further padding. The exception is a replica that lacks the
-// previous block, as after the first readers have enrolled: readers need one complete block to discover a state.
+// holds only no-ops, so that surplus padding causes no further padding. It always replies if this replica lacks the
+// previous block, as it does after the first readers have enrolled. Those readers need one complete block to discover a
+// state.
 func (x *notary) onPaddingQuery(from protocols.NodeID) {
 	if x.opt.Block <= 1 {
 		return
@@ -33,7 +34,7 @@ func (x *notary) onPaddingQuery(from protocols.NodeID) {
 	open := executed % x.opt.Block
 	start := executed - open
 	hasOperations := open > 0 && (x.noOps.end != executed || x.noOps.after > start)
-	if hasOperations || start > 0 && start <= x.finalCount() && x.blocks.endingAt(start) == nil {
+	if hasOperations || start > 0 && start <= x.finalCount() && x.blocks.requestsEndingAt(start) == nil {
 		x.env.Send(from, &Block{From: uint32(x.opt.Block - open)})
 	}
 }

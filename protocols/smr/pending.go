@@ -15,23 +15,25 @@ import "github.com/edgebft/edgebft/protocols"
 type Pending struct {
 	maxTotal, maxPerClient int
 	clients                map[protocols.NodeID]indexList
-	// Index into items of each request that is not first in its client's list.
-	indexByKey map[protocols.RequestKey]int32
-	all        indexList
-	byKind     [2]indexList // unsigned requests, then signed requests
-	items      []pendingRequest
-	free       []int32
-	bytes      int // total size of the queued operations
+	// indexByKey maps a request to its index in the items slice. It omits the first request in each client's list.
+	indexByKey      map[protocols.RequestKey]int32
+	allRequests     indexList
+	listsByAuthKind [2]indexList // unsigned requests, then signed requests
+	items           []pendingRequest
+	freeIndexes     []int32
+	bytes           int // total size of the queued operations
 
-	reserve int                         // capacity beyond maxTotal for retransmissions of refused requests
-	refused map[protocols.NodeID]uint64 // the timestamp of each client's last request that found the queue full
+	// reserveCapacity is the extra room that a full queue has for retransmissions of the requests that it refused.
+	reserveCapacity int
+	// refusedTimestamps holds the timestamp of each client's last request that found the queue full.
+	refusedTimestamps map[protocols.NodeID]uint64
 }
 
-// pendingReserve is the reserve of a fair queue, in requests. refusedMax bounds Pending.refused, which is cleared when
-// it is full.
+// pendingReserve is the number of retransmitted requests that a fair queue admits beyond its limit. maxRefusedClients
+// bounds Pending.refusedTimestamps, which is cleared when it is full.
 const (
-	pendingReserve = 16
-	refusedMax     = 4096
+	pendingReserve    = 16
+	maxRefusedClients = 4096
 )
 
 // maxPendingBytes bounds the operations in a queue, apart from its reserve.
@@ -42,23 +44,24 @@ const maxPendingBytes = 256 << 20
 type pendingRequest struct {
 	req       *protocols.Request
 	timestamp uint64 // copy of req.Timestamp, to avoid a cache miss
-	since     protocols.Time
-	links     [numLists]link
+	queuedAt  protocols.Time
+	links     [numLists]listLinks
 }
 
 const (
 	listAll = iota
-	listKind
-	listClient
+	listByAuthKind
+	listByClient
 	numLists
 )
 
-// link holds the neighbours' indices plus 1; 0 is none.
-type link struct{ prev, next int32 }
+// listLinks holds the one-based indices of an element's neighbours. 0 means that there is no neighbour.
+type listLinks struct{ prev, next int32 }
 
-// indexList is a doubly linked list through items.
+// indexList is a doubly linked list of elements of Pending.items.
 type indexList struct {
-	first, last int32 // indices plus 1; 0 is none
+	// The indices are one-based, and are 0 if the list is empty.
+	first, last int32
 	len         int
 }
 
@@ -74,18 +77,18 @@ func NewPending(maxTotal, maxPerClient int) *Pending {
 // periodic load could starve a client by always taking the free slot just before the client retransmits.
 func NewFairPending(maxTotal, maxPerClient int) *Pending {
 	p := NewPending(maxTotal, maxPerClient)
-	p.reserve, p.refused = pendingReserve, make(map[protocols.NodeID]uint64)
+	p.reserveCapacity, p.refusedTimestamps = pendingReserve, make(map[protocols.NodeID]uint64)
 	return p
 }
 
 // Max returns the capacity of the queue in requests.
-func (p *Pending) Max() int { return p.maxTotal + p.reserve }
+func (p *Pending) Max() int { return p.maxTotal + p.reserveCapacity }
 
 // Len is the number of pending requests.
-func (p *Pending) Len() int { return p.all.len }
+func (p *Pending) Len() int { return p.allRequests.len }
 
 // Awaited is the number of pending requests that are signed.
-func (p *Pending) Awaited() int { return p.byKind[1].len }
+func (p *Pending) Awaited() int { return p.listsByAuthKind[1].len }
 
 // Add queues r and reports whether it was admitted. A signed request replaces its unsigned copy, and is awaited from
 // then on.
@@ -95,48 +98,49 @@ func (p *Pending) Add(r *protocols.Request, now protocols.Time) bool {
 		if !r.Signed || p.items[i].req.Signed || len(r.Op) > len(p.items[i].req.Op) && p.bytes > maxPendingBytes {
 			return false
 		}
-		p.unlink(&p.byKind[0], listKind, i)
+		p.unlink(&p.listsByAuthKind[0], listByAuthKind, i)
 		p.bytes += len(r.Op) - len(p.items[i].req.Op)
-		p.items[i].req, p.items[i].since = r, now
-		p.push(&p.byKind[1], listKind, i)
+		p.items[i].req, p.items[i].queuedAt = r, now
+		p.push(&p.listsByAuthKind[1], listByAuthKind, i)
 		return true
 	}
-	before := p.all.len
+	before := p.allRequests.len
 	if c.len >= p.maxPerClient {
 		oldest := p.items[c.first-1].req
 		if oldest.Timestamp > r.Timestamp {
 			return false
 		}
-		p.Remove(oldest.Key()) // a correct client has abandoned it
+		// A correct client exceeds its limit only after it has abandoned its oldest request.
+		p.Remove(oldest.Key())
 	}
 	if over := p.bytes + len(r.Op) - maxPendingBytes; over > 0 &&
-		(over > p.reserve*protocols.MaxOperation || !p.tryReserve(r)) {
+		(over > p.reserveCapacity*protocols.MaxOperation || !p.tryReserve(r)) {
 		return false
 	}
-	if p.all.len >= p.maxTotal {
-		if r.Signed && p.byKind[0].len > 0 {
-			p.Remove(p.items[p.byKind[0].first-1].req.Key())
+	if p.allRequests.len >= p.maxTotal {
+		if r.Signed && p.listsByAuthKind[0].len > 0 {
+			p.Remove(p.items[p.listsByAuthKind[0].first-1].req.Key())
 		} else if !p.tryReserve(r) {
 			return false
 		}
 	}
-	if p.all.len < before { // an eviction may have changed this client's list
+	if p.allRequests.len < before { // an eviction may have changed this client's list
 		c = p.clients[r.Client]
 	}
 	i := int32(len(p.items))
-	if n := len(p.free); n > 0 {
-		i, p.free = p.free[n-1], p.free[:n-1]
+	if n := len(p.freeIndexes); n > 0 {
+		i, p.freeIndexes = p.freeIndexes[n-1], p.freeIndexes[:n-1]
 	} else {
 		p.items = append(p.items, pendingRequest{})
 	}
-	p.items[i].req, p.items[i].timestamp, p.items[i].since = r, r.Timestamp, now
+	p.items[i].req, p.items[i].timestamp, p.items[i].queuedAt = r, r.Timestamp, now
 	p.bytes += len(r.Op)
 	if c.len > 0 {
 		p.indexByKey[k] = i
 	}
-	p.push(&p.all, listAll, i)
-	p.push(p.kindList(r), listKind, i)
-	p.push(&c, listClient, i)
+	p.push(&p.allRequests, listAll, i)
+	p.push(p.authKindList(r), listByAuthKind, i)
+	p.push(&c, listByClient, i)
 	p.clients[r.Client] = c
 	return true
 }
@@ -156,29 +160,29 @@ func (p *Pending) find(c indexList, k protocols.RequestKey) (i int32, ok bool) {
 // tryReserve reports whether a request may use the reserve of a full queue. A first attempt is refused and recorded, so
 // that its retransmission qualifies.
 func (p *Pending) tryReserve(r *protocols.Request) bool {
-	if p.reserve == 0 {
+	if p.reserveCapacity == 0 {
 		return false
 	}
-	last, known := p.refused[r.Client]
+	last, known := p.refusedTimestamps[r.Client]
 	if known && last == r.Timestamp {
-		return p.all.len < p.Max()
+		return p.allRequests.len < p.Max()
 	}
-	if !known && len(p.refused) == refusedMax {
-		clear(p.refused)
+	if !known && len(p.refusedTimestamps) == maxRefusedClients {
+		clear(p.refusedTimestamps)
 	}
-	p.refused[r.Client] = r.Timestamp
+	p.refusedTimestamps[r.Client] = r.Timestamp
 	return false
 }
 
-func (p *Pending) kindList(r *protocols.Request) *indexList {
+func (p *Pending) authKindList(r *protocols.Request) *indexList {
 	if r.Signed {
-		return &p.byKind[1]
+		return &p.listsByAuthKind[1]
 	}
-	return &p.byKind[0]
+	return &p.listsByAuthKind[0]
 }
 
 func (p *Pending) push(c *indexList, which int, i int32) {
-	p.items[i].links[which] = link{prev: c.last}
+	p.items[i].links[which] = listLinks{prev: c.last}
 	if c.last != 0 {
 		p.items[c.last-1].links[which].next = i + 1
 	} else {
@@ -210,13 +214,14 @@ func (p *Pending) Remove(k protocols.RequestKey) {
 	if !ok {
 		return
 	}
-	p.unlink(&p.all, listAll, i)
-	p.unlink(p.kindList(p.items[i].req), listKind, i)
+	p.unlink(&p.allRequests, listAll, i)
+	p.unlink(p.authKindList(p.items[i].req), listByAuthKind, i)
 	first := i == c.first-1
-	if p.unlink(&c, listClient, i); c.len == 0 {
+	if p.unlink(&c, listByClient, i); c.len == 0 {
 		delete(p.clients, k.Client)
 	} else {
-		if first { // the next request becomes the first, so remove it from the index instead
+		if first {
+			// indexByKey omits each client's first request, so delete the entry of the request that is now first.
 			k.Timestamp = p.items[c.first-1].timestamp
 		}
 		delete(p.indexByKey, k)
@@ -224,35 +229,35 @@ func (p *Pending) Remove(k protocols.RequestKey) {
 	}
 	p.bytes -= len(p.items[i].req.Op)
 	p.items[i] = pendingRequest{}
-	if p.all.len == 0 {
-		p.items, p.free = p.items[:0], p.free[:0]
+	if p.allRequests.len == 0 {
+		p.items, p.freeIndexes = p.items[:0], p.freeIndexes[:0]
 		return
 	}
-	p.free = append(p.free, i)
+	p.freeIndexes = append(p.freeIndexes, i)
 }
 
 // Oldest returns the request that has waited longest; nil if none.
 func (p *Pending) Oldest() *protocols.Request {
-	if p.all.len == 0 {
+	if p.allRequests.len == 0 {
 		return nil
 	}
-	return p.items[p.all.first-1].req
+	return p.items[p.allRequests.first-1].req
 }
 
 // OldestAwaited returns the signed request that has been awaited longest, and since
 // when; nil if none.
 func (p *Pending) OldestAwaited() (*protocols.Request, protocols.Time) {
-	if p.byKind[1].len == 0 {
+	if p.listsByAuthKind[1].len == 0 {
 		return nil, 0
 	}
-	q := &p.items[p.byKind[1].first-1]
-	return q.req, q.since
+	q := &p.items[p.listsByAuthKind[1].first-1]
+	return q.req, q.queuedAt
 }
 
 // Each calls f for every pending request, oldest first, until f returns false.
 // f may remove the request it is called for, and no other.
 func (p *Pending) Each(f func(r *protocols.Request) bool) {
-	for i := p.all.first; i != 0; {
+	for i := p.allRequests.first; i != 0; {
 		next := p.items[i-1].links[listAll].next
 		if !f(p.items[i-1].req) {
 			return

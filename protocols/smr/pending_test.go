@@ -43,11 +43,11 @@ func TestFairPending(t *testing.T) {
 	}
 	require.True(t, p.Add(request(1, 1), 0))
 
-	for client := 200; client < 200+2*refusedMax; client++ {
+	for client := 200; client < 200+2*maxRefusedClients; client++ {
 		require.False(t, p.Add(request(client, 1), 0))
 		room := p.Len() < 1+pendingReserve
 		require.Equal(t, room, p.Add(request(client, 1), 0))
-		require.LessOrEqual(t, len(p.refused), refusedMax)
+		require.LessOrEqual(t, len(p.refusedTimestamps), maxRefusedClients)
 	}
 	require.Equal(t, p.Max(), p.Len())
 }
@@ -173,7 +173,8 @@ func TestPendingIsBoundedInBytes(t *testing.T) {
 	add := func(client protocols.NodeID) bool {
 		return p.Add(&protocols.Request{Client: protocols.FirstClient + client, Timestamp: 1, Op: op}, 0)
 	}
-	for range 2 { // the second time, refused requests get the reserve
+	// In the second round, the requests that were refused in the first may use the queue's reserve.
+	for range 2 {
 		for i := range protocols.NodeID(300) {
 			add(i)
 		}

@@ -12,13 +12,13 @@ import (
 // Prechecked holds the results of the signature checks of a batch that were made before its execution, on the admission
 // cores. A nil *Prechecked holds no results.
 type Prechecked struct {
-	checks []protocols.SigCheck
-	bad    Bitset
-	cursor int
+	checks         []protocols.SigCheck
+	invalidIndexes Bitset
+	cursor         int
 
 	// senders has the client of each check that Executor.Precheck collected.
 	senders []protocols.NodeID
-	forgers *forgers
+	forgers *probationTable
 }
 
 // NewPrechecked collects the checks of a batch.
@@ -30,14 +30,16 @@ func NewPrechecked(app protocols.Application, batch []protocols.Request) *Preche
 	return p
 }
 
-// Precheck is NewPrechecked for the executor's application. It marks the checks of clients that have sent an invalid
-// signature as suspect, so that a client forces the bisection of batches only until its first forgery is found.
+// Precheck is like NewPrechecked for the executor's application. It also marks the signatures of clients that have sent
+// an invalid one as suspect, so that they are verified singly. Otherwise each forgery would fail a batch verification,
+// and the batch would have to be bisected.
 func (x *Executor) Precheck(batch []protocols.Request) *Prechecked {
 	p := &Prechecked{forgers: &x.forgers}
 	for i := range batch {
 		client := batch[i].Client
 		p.checks = x.app.Checks(p.checks, batch[i].Op)
-		if p.senders == nil && len(p.checks) > 0 { // most requests have one or two signatures
+		if p.senders == nil && len(p.checks) > 0 {
+			// Preallocate two checks per remaining request, since most requests have one or two signatures.
 			p.checks = slices.Grow(p.checks, 2*(len(batch)-1-i))
 			p.senders = make([]protocols.NodeID, 0, cap(p.checks))
 		}
@@ -55,7 +57,7 @@ func (p *Prechecked) Checks() []protocols.SigCheck { return p.checks }
 // Answer records which of the checks failed.
 func (p *Prechecked) Answer(bad []int) {
 	for _, i := range bad {
-		if p.bad.Add(i); i < len(p.senders) {
+		if p.invalidIndexes.Add(i); i < len(p.senders) {
 			p.forgers.add(p.senders[i])
 		}
 	}
@@ -65,7 +67,7 @@ func (p *Prechecked) Answer(bad []int) {
 func (p *Prechecked) record(c protocols.SigCheck, ok bool) {
 	c.Message, c.Signature = bytes.Clone(c.Message), bytes.Clone(c.Signature) // the caller may reuse them
 	if !ok {
-		p.bad.Add(len(p.checks))
+		p.invalidIndexes.Add(len(p.checks))
 	}
 	p.checks = append(p.checks, c)
 }
@@ -85,33 +87,33 @@ func (p *Prechecked) lookup(c protocols.SigCheck) (ok, found bool) {
 		q := &p.checks[i]
 		if q.Key == c.Key && q.Cofactored == c.Cofactored && bytes.Equal(q.Signature, c.Signature) &&
 			bytes.Equal(q.Message, c.Message) {
-			return !p.bad.Has(i), true
+			return !p.invalidIndexes.Has(i), true
 		}
 	}
 	return false, false
 }
 
-// forgers counts, for each client that sent an invalid signature, how many of its next signatures are suspect. It is
-// not replicated, and affects only costs.
-type forgers map[protocols.NodeID]int
+// probationTable counts, for each client that sent an invalid signature, how many of its next signatures are suspect.
+// It is not replicated, and affects only costs.
+type probationTable map[protocols.NodeID]int
 
 const (
-	// probationSignatures is the number of signatures verified singly after a forgery. It limits how often a client
-	// forces a bisection.
+	// probationSignatures is the number of a client's signatures that are verified singly after a forgery. It limits
+	// how often that client can make a batch verification fail.
 	probationSignatures = 1024
-	// maxForgers bounds the table, which is emptied when it is full.
+	// maxForgers bounds the clients in a probationTable, which is emptied when it is full.
 	maxForgers = 1 << 14
 )
 
-func (f *forgers) add(client protocols.NodeID) {
+func (f *probationTable) add(client protocols.NodeID) {
 	if *f == nil || len(*f) >= maxForgers {
-		*f = make(forgers)
+		*f = make(probationTable)
 	}
 	(*f)[client] = probationSignatures
 }
 
 // suspect reports whether the next signature of a client is suspect.
-func (f *forgers) suspect(client protocols.NodeID) bool {
+func (f *probationTable) suspect(client protocols.NodeID) bool {
 	left := (*f)[client]
 	if left == 1 {
 		delete(*f, client)

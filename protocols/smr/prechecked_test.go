@@ -11,7 +11,7 @@ import (
 )
 
 func TestForgerIsExcludedFromBatchVerification(t *testing.T) {
-	x, _ := newVerifyingExecutor(&verifyingApp{announced: []protocols.SigCheck{{}}}, true)
+	x, _ := newVerifyingExecutor(&verifyingApp{announcedChecks: []protocols.SigCheck{{}}}, true)
 	batch := []protocols.Request{*request(0, 1), *request(1, 1)}
 	x.Precheck(batch).Answer([]int{1})
 	for range probationSignatures {

@@ -37,33 +37,34 @@ type Reader struct {
 	// from an earlier epoch.
 	Verify func(c *Certificate) error
 
-	env      protocols.Env
-	position uint64
-	source   protocols.NodeID // the replica currently being queried
-	polls    int              // number of polls after a timeout
-	search   blockSearch
-	cert     *Certificate // verified certificate of the block being fetched
-	requests []protocols.Request
-	timer    protocols.TimerID
-	catchUp  readerCatchUp
-	// Replicas push blocks to a reader that is a client. subscribedAt is the position in the last FETCH-BLOCK, and
-	// receivedPush is set if a block has arrived since the timer was set.
-	subscribedAt uint64
-	receivedPush bool
+	env       protocols.Env
+	position  uint64
+	source    protocols.NodeID // the replica currently being queried
+	pollCount int              // number of polls after a timeout
+	search    blockSearch
+	cert      *Certificate // verified certificate of the block being fetched
+	requests  []protocols.Request
+	timer     protocols.TimerID
+	catchUp   readerCatchUp
+	// Replicas push blocks to a reader that is a client. subscribedPosition is the position in the last FETCH-BLOCK,
+	// and receivedPush is set if a block has arrived since the timer was set.
+	subscribedPosition uint64
+	receivedPush       bool
 }
 
 // blockSearch tracks a Reader's round of queries for the next block. The reader skips a gap only after it has tried
 // every replica.
 type blockSearch struct {
-	misses       int              // replicas that did not supply the next block in this round
-	laterBlock   uint64           // end position of the earliest later block that was offered, or 0
-	laterSource  protocols.NodeID // the replica that offered laterBlock
-	skippingGap  bool             // the reader is fetching laterBlock instead of the next block
-	failedOffers Bitset           // replicas that offered a later block and have not delivered it
+	missCount         int              // replicas that did not supply the next block in this round
+	laterBlockEnd     uint64           // end position of the earliest later block that was offered, or 0
+	laterBlockSource  protocols.NodeID // the replica that offered laterBlockEnd
+	skippingGap       bool             // the reader is fetching laterBlockEnd instead of the next block
+	unreliableSources Bitset           // replicas that offered a later block and have not delivered it
 }
 
-// restart begins a new round. It keeps failedOffers, so that a Byzantine replica cannot win every round.
-func (s *blockSearch) restart() { s.misses, s.laterBlock, s.skippingGap = 0, 0, false }
+// restart begins a new round of queries. It keeps the set of replicas that failed to deliver an offered block, so that
+// a Byzantine replica cannot be chosen in every round.
+func (s *blockSearch) restart() { s.missCount, s.laterBlockEnd, s.skippingGap = 0, 0, false }
 
 const timerReader uint32 = 0x5304
 
@@ -78,7 +79,7 @@ func (r *Reader) After() uint64 { return r.position }
 
 func (r *Reader) sendFetch() {
 	r.env.Send(r.source, &FetchBlock{After: r.position, From: uint32(len(r.requests))})
-	r.subscribedAt, r.receivedPush = r.position, false
+	r.subscribedPosition, r.receivedPush = r.position, false
 	r.env.CancelTimer(r.timer)
 	r.timer = r.env.SetTimer(r.Every, timerReader, 0)
 }
@@ -92,21 +93,21 @@ func (r *Reader) fetchFrom(at protocols.NodeID) {
 // nextSource tries the next replica. If no replica has the next block, it fetches a snapshot or skips to the earliest
 // later block.
 func (r *Reader) nextSource() {
-	r.search.misses++
+	r.search.missCount++
 	switch {
 	case r.search.skippingGap:
 		r.startSearch((r.source + 1) % protocols.NodeID(r.Config.N))
-	case r.search.misses < r.Config.N:
+	case r.search.missCount < r.Config.N:
 		r.fetchFrom((r.source + 1) % protocols.NodeID(r.Config.N))
-	case r.search.laterBlock > 0 && r.Restore != nil:
-		r.startCatchUp(r.search.laterSource)
-	case r.search.laterBlock > 0:
+	case r.search.laterBlockEnd > 0 && r.Restore != nil:
+		r.startCatchUp(r.search.laterBlockSource)
+	case r.search.laterBlockEnd > 0:
 		r.search.skippingGap = true
-		r.search.failedOffers.Add(int(r.search.laterSource))
-		r.fetchFrom(r.search.laterSource)
+		r.search.unreliableSources.Add(int(r.search.laterBlockSource))
+		r.fetchFrom(r.search.laterBlockSource)
 	default:
-		r.search.failedOffers.Clear()
-		r.search.misses = 0 // retry at the next timeout
+		r.search.unreliableSources.Clear()
+		r.search.missCount = 0 // retry at the next timeout
 	}
 }
 
@@ -135,7 +136,7 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 		r.onCatchUpTimeout()
 		return true
 	}
-	if r.search.misses > 0 && !r.search.skippingGap {
+	if r.search.missCount > 0 && !r.search.skippingGap {
 		r.nextSource()
 		return true
 	}
@@ -145,10 +146,10 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 		return true
 	}
 	// A silent replica either has no new block or is down, so every fourth poll goes to another replica.
-	r.polls++
+	r.pollCount++
 	at := r.Beside
-	if n := r.Config.N; r.polls%4 == 0 && n > 1 {
-		at = (at + 1 + protocols.NodeID(r.polls/4%(n-1))) % protocols.NodeID(n)
+	if n := r.Config.N; r.pollCount%4 == 0 && n > 1 {
+		at = (at + 1 + protocols.NodeID(r.pollCount/4%(n-1))) % protocols.NodeID(n)
 	}
 	r.startSearch(at)
 	return true
@@ -172,7 +173,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	// a gap.
 	if from != r.source {
 		if r.cert == nil && c.Applied <= r.position+size && from.IsReplica() && r.env.Self().IsClient() {
-			r.onStreamed(from, m)
+			r.onStreamedBlock(from, m)
 		}
 		return
 	}
@@ -190,11 +191,12 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		}
 		r.cert = c
 	}
-	c = r.cert // the certificates of later pieces are not verified
+	// Use the certificate that was verified with the block's first piece. Later pieces carry unverified copies.
+	c = r.cert
 	if !r.search.skippingGap && (len(m.Requests) == 0 || c.Applied > r.position+size) {
-		if len(m.Requests) > 0 && !r.search.failedOffers.Has(int(from)) &&
-			(r.search.laterBlock == 0 || c.Applied < r.search.laterBlock) {
-			r.search.laterBlock, r.search.laterSource = c.Applied, from
+		if len(m.Requests) > 0 && !r.search.unreliableSources.Has(int(from)) &&
+			(r.search.laterBlockEnd == 0 || c.Applied < r.search.laterBlockEnd) {
+			r.search.laterBlockEnd, r.search.laterBlockSource = c.Applied, from
 		}
 		r.nextSource()
 		return
@@ -212,9 +214,9 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 }
 
-// onStreamed handles BLOCK from a replica other than the current source. Only a complete and valid block changes the
-// reader's state, so that a Byzantine replica cannot divert it from a correct source.
-func (r *Reader) onStreamed(from protocols.NodeID, m *Block) {
+// onStreamedBlock handles BLOCK from a replica other than the current source. Only a complete and valid block changes
+// the reader's state, so that a Byzantine replica cannot divert it from a correct source.
+func (r *Reader) onStreamedBlock(from protocols.NodeID, m *Block) {
 	c := &m.Certificate
 	if c.Applied <= r.position || m.From != 0 || uint64(len(m.Requests)) < r.Block {
 		return
@@ -236,8 +238,8 @@ func (r *Reader) accept(from protocols.NodeID, c *Certificate, requests []protoc
 		return errBlockMismatch
 	}
 	r.source, r.position = from, c.Applied
-	r.search.failedOffers.Clear()
-	if r.env.Self().IsClient() && r.position-r.subscribedAt < streamAhead/2*r.Block {
+	r.search.unreliableSources.Clear()
+	if r.env.Self().IsClient() && r.position-r.subscribedPosition < blocksPushedPerFetch/2*r.Block {
 		r.cert, r.requests, r.receivedPush = nil, nil, true
 		r.search.restart()
 	} else {

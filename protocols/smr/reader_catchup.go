@@ -84,7 +84,7 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	if state == nil {
 		return
 	}
-	x := NewExecutor(r.env, r.Config.NewApplication, readerWindow(r.Window), false, StateBlock(r.Block, r.Speculative))
+	x := NewExecutor(r.env, r.Config.NewApplication, decodingReplyWindow(r.Window), false, StateBlock(r.Block, r.Speculative))
 	err := x.restoreVerified(state, l.verify)
 	state.Release()
 	if err != nil {
@@ -100,8 +100,8 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	r.Restore(&c, x.Application())
 }
 
-// verify compares a snapshot with the certificate. A root covers only the application, which is all that a reader
-// keeps.
+// verify compares a snapshot with the certificate. If the certificate has no checkpoint digest, it compares the
+// application's root instead. That suffices, because a reader keeps only the application.
 func (l *readerCatchUp) verify(x *Executor) error {
 	c := &l.cert
 	got, root := x.Digest()

@@ -12,15 +12,15 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// readerTimers passes the timers of a host to a reader.
-type readerTimers struct {
+// readerTimerNode passes the timers of a host to a reader.
+type readerTimerNode struct {
 	protocols.Node
 	reader *Reader
 }
 
-func (n readerTimers) Timeout(t protocols.Timer) { n.reader.Timeout(t) }
+func (n readerTimerNode) Timeout(t protocols.Timer) { n.reader.Timeout(t) }
 
-func (r *testReader) tick() { r.host.Advance(readerTimers{reader: &r.Reader}, r.Every) }
+func (r *testReader) tick() { r.host.Advance(readerTimerNode{reader: &r.Reader}, r.Every) }
 
 // newLaggingReader returns a reader that has asked replica 0 for a state, and the certificate of such a state.
 func newLaggingReader() (*testReader, Certificate) {
@@ -48,7 +48,7 @@ func TestOnlyACompleteNextBlockChangesTheSourceOfAReader(t *testing.T) {
 		r.OnBlock(2, &m)
 		require.Equal(t, name == "valid", len(r.delivered) > 0, name)
 		require.Equal(t, name == "valid", r.source != 0, name)
-		require.Equal(t, name == "forged root" || name == "forged request", emitted(r.host, protocols.EventSuspect), name)
+		require.Equal(t, name == "forged root" || name == "forged request", hasEmitted(r.host, protocols.EventSuspect), name)
 		require.Empty(t, r.host.Sends, name)
 	}
 }

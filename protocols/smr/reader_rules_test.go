@@ -13,7 +13,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// testReader reads the blocks of certifiedReplica after the first one, from replica 0.
+// testReader is a Reader that starts after the first block of certifiedReplica and queries replica 0 first.
 type testReader struct {
 	Reader
 	host      *scripted.Host

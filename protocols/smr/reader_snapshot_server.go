@@ -22,9 +22,9 @@ type readerSnapshot struct {
 // followed by that state.
 func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	s, now := &x.readerSnapshot, x.env.Now()
-	superseded := m.Chunk == 0 && s.cert.State.IsZero() && x.canRebuild(&x.certs.lastStateCert, s.cert.Applied)
+	superseded := m.Chunk == 0 && s.cert.State.IsZero() && x.canRebuildState(&x.certs.lastStateCert, s.cert.Applied)
 	if s.snapshot == nil || s.cert.Applied < m.Slot || superseded {
-		c, ok := x.stateForReader(m.Slot)
+		c, ok := x.stateCertForReader(m.Slot)
 		if !ok || s.snapshot != nil && now.Sub(s.lastFetchAt) < x.opt.TransferTimeout/2 ||
 			now.Sub(x.lastSnapshotAt) < minSnapshotPeriods*x.opt.TransferTimeout {
 			return // the reader will retry, here or at another replica
@@ -47,22 +47,22 @@ func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	}
 }
 
-// stateForReader returns the certificate of a state at or above a position that this replica can rebuild. It prefers a
-// certificate with a checkpoint digest, which readers of earlier releases require. An idle ledger may have none from
-// which the retained blocks continue; the root in the latest certificate then proves the application's state.
-func (x *notary) stateForReader(position uint64) (Certificate, bool) {
-	if x.canRebuild(&x.certs.lastStateCert, position) {
+// stateCertForReader returns the certificate of a state at or above a position that this replica can rebuild. It
+// prefers a certificate with a checkpoint digest, which readers of earlier releases require. An idle ledger may have
+// none from which the retained blocks continue; the root in the latest certificate then proves the application's state.
+func (x *notary) stateCertForReader(position uint64) (Certificate, bool) {
+	if x.canRebuildState(&x.certs.lastStateCert, position) {
 		return x.certs.lastStateCert, true
 	}
-	for _, c := range slices.Backward(x.certs.kept) {
-		if x.canRebuild(&c, position) {
+	for _, c := range slices.Backward(x.certs.retainedCerts) {
+		if x.canRebuildState(&c, position) {
 			return c, true
 		}
 	}
 	return Certificate{}, false
 }
 
-func (x *notary) canRebuild(c *Certificate, position uint64) bool {
+func (x *notary) canRebuildState(c *Certificate, position uint64) bool {
 	return c.Applied >= max(position, 1) && c.Applied <= x.finalCount() && x.exec.canRewindTo(c.Applied)
 }
 
@@ -71,7 +71,7 @@ func (c *Certificate) stateDigest() protocols.Digest { return cmp.Or(c.State, c.
 
 // expire releases the snapshot once readers have stopped requesting it.
 func (s *readerSnapshot) expire(now protocols.Time, x *notary) {
-	if s.snapshot != nil && now.Sub(s.lastFetchAt) > retentionPeriods*x.opt.TransferTimeout {
+	if s.snapshot != nil && now.Sub(s.lastFetchAt) > snapshotRetentionPeriods*x.opt.TransferTimeout {
 		s.snapshot.Release()
 		*s = readerSnapshot{}
 	}

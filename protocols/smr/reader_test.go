@@ -48,13 +48,13 @@ func TestLastBlocksOfAnEpochAreSignedAgain(t *testing.T) {
 		old.blocks.finish()
 		old.blocks.setOwnVote(votes[applied-1])
 	}
-	old.certs.kept = []Certificate{{Applied: 1, Signers: []protocols.NodeID{0, 1}}}
+	old.certs.retainedCerts = []Certificate{{Applied: 1, Signers: []protocols.NodeID{0, 1}}}
 	next.exec = newExecutor(1)
 	next.restoreBlocks(old.blocksUpTo(3, true))
-	require.Equal(t, old.certs.kept, next.certs.kept)
-	require.Equal(t, votes[1:], next.replayed)
+	require.Equal(t, old.certs.retainedCerts, next.certs.retainedCerts)
+	require.Equal(t, votes[1:], next.unsignedReplayedVotes)
 	for applied := uint64(1); applied <= 3; applied++ {
-		require.Equal(t, []protocols.Request{{Timestamp: applied}}, next.blocks.endingAt(applied))
+		require.Equal(t, []protocols.Request{{Timestamp: applied}}, next.blocks.requestsEndingAt(applied))
 	}
 }
 

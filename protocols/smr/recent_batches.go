@@ -9,8 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// While a peer fetches a state, transferRetentionFactor times as many bytes of batches are retained. This continues for
-// transferRetentionTime after the last chunk, because restoring a large state is slow.
+// While a peer fetches a state, the byte limit of the recent batches is multiplied by transferRetentionFactor. The
+// higher limit lasts for transferRetentionTime after the last chunk, because restoring a large state is slow.
 const (
 	transferRetentionFactor = 8
 	transferRetentionTime   = time.Minute
@@ -25,7 +25,7 @@ const minRecentBytes = 1 << 20
 type recentBatches struct {
 	maxBytes    int    // ReplicaOptions.Recent; 0 disables retention
 	targetBytes int    // bytes to retain while no peer fetches a state
-	base        uint64 // the slot before the first batch
+	baseSlot    uint64 // the slot before the first batch
 	list        []recentBatch
 	head        int // index of the oldest retained batch in list
 	bytes       int
@@ -45,7 +45,7 @@ const requestOverhead = 160
 
 // reset discards all batches after the state at slot has been installed.
 func (x *recentBatches) reset(slot uint64) {
-	*x = recentBatches{maxBytes: x.maxBytes, targetBytes: x.targetBytes, base: slot}
+	*x = recentBatches{maxBytes: x.maxBytes, targetBytes: x.targetBytes, baseSlot: slot}
 }
 
 // resizeFor adapts the retention to the size of the latest snapshot.
@@ -74,7 +74,7 @@ func (x *recentBatches) setDigest(slot uint64, digest protocols.Digest) {
 func (x *recentBatches) trim(maxBytes int) {
 	for x.bytes > maxBytes {
 		b := &x.list[x.head]
-		x.base, x.bytes = b.slot, x.bytes-b.bytes
+		x.baseSlot, x.bytes = b.slot, x.bytes-b.bytes
 		*b = recentBatch{}
 		x.head++
 	}
@@ -90,7 +90,7 @@ func (x *recentBatches) trim(maxBytes int) {
 func (x *recentBatches) between(after, to uint64) (list []recentBatch, ok bool) {
 	live := x.list[x.head:]
 	find := func(slot uint64) int { // returns the index after the entry that ends at slot, or -1
-		if slot == x.base {
+		if slot == x.baseSlot {
 			return 0
 		}
 		i := sort.Search(len(live), func(i int) bool { return live[i].slot >= slot })

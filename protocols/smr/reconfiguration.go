@@ -31,8 +31,8 @@ type Changes struct {
 	HasFollowers bool
 	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to acca9340.
 	LegacyBatchDigest bool
-	// Migrate, if set, returns the application with which the epoch of the record next begins, or nil if app continues.
-	// It must be deterministic and leave app unchanged.
+	// Migrate, if set, returns the application with which the next epoch begins, given that epoch's record. It returns
+	// nil to keep the current application. It must be deterministic and leave app unchanged.
 	Migrate func(app protocols.Application, next []byte) protocols.Application
 	// Late is called for clients whose requests will not be answered in this epoch.
 	Late func(protocols.NodeID)
@@ -65,21 +65,21 @@ type End struct {
 
 // End returns the initial state of the next epoch.
 func (x *Executor) End() End {
-	e := End{Applied: x.executed, Next: x.epoch}
+	e := End{Applied: x.executedCount, Next: x.stateEpochRecord}
 	var root protocols.Digest
 	e.Digest, root = x.Digest()
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: e.Applied, Digest: root, Root: true})
 	if s, err := x.snapshot(x.env); err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: e.Applied, Note: err.Error()})
 	} else {
-		e.Record = recordOf(checkpoint{digest: e.Digest, snapshot: s}, nil)
+		e.Record = stateRecordOf(checkpoint{digest: e.Digest, snapshot: s}, nil)
 	}
 	return e
 }
 
 // Follow installs the reconfiguration hooks. Call it before Start.
 func (x *Replica) Follow(c *Changes) {
-	x.changes = c
+	x.reconfig = c
 	if o, ok := x.orderer.(epochEnder); ok && c != nil && c.EndSigned {
 		o.EndEpoch()
 	}
@@ -121,8 +121,8 @@ type pendingLister interface {
 	EachPending(f func(*protocols.Request))
 }
 
-// endEpochInBatch ends the epoch after the first next requests of batch d, and reports the clients of all unexecuted
-// requests to Changes.Late.
+// endEpochInBatch ends the epoch in the middle of batch d, before the request at the given index. It reports the
+// clients of all unexecuted requests to Changes.Late.
 func (x *Replica) endEpochInBatch(d *deliveredBatch, next int) {
 	var late []protocols.NodeID
 	for i := range d.batch[next:] {
@@ -146,7 +146,7 @@ func (x *Replica) endEpochInBatch(d *deliveredBatch, next int) {
 
 	x.endEpoch()
 	for _, c := range late {
-		x.changes.Late(c)
+		x.reconfig.Late(c)
 	}
 }
 
@@ -154,8 +154,8 @@ func (x *Replica) endEpochInBatch(d *deliveredBatch, next int) {
 func (x *notary) endEpoch() {
 	x.epochEnded = true
 	last := *x.exec
-	if x.changes.Migrate != nil {
-		if app := x.changes.Migrate(last.app, last.epoch); app != nil {
+	if x.reconfig.Migrate != nil {
+		if app := x.reconfig.Migrate(last.app, last.stateEpochRecord); app != nil {
 			last.app = app
 		}
 	}
@@ -166,23 +166,23 @@ func (x *notary) endEpoch() {
 	case *StoredState:
 		r.Blocks = x.blocksUpTo(e.Applied, true)
 	}
-	x.changes.Ended(e)
+	x.reconfig.Ended(e)
 }
 
-// recordOf returns the log record of a state.
-func recordOf(c checkpoint, blocks []Block) protocols.WireMessage {
+// stateRecordOf returns the log record of a state.
+func stateRecordOf(c checkpoint, blocks []Block) protocols.WireMessage {
 	if inside, apart := c.snapshot.Attach(); apart.state == nil || inside != nil {
-		return &StateRecord{Slot: c.slot, Digest: c.digest, Blocks: blocks, Snapshot: inside, deferred: apart}
+		return &StateRecord{Slot: c.slot, Digest: c.digest, Blocks: blocks, Snapshot: inside, deferredSnapshot: apart}
 	} else {
 		return &StoredState{Slot: c.slot, Digest: c.digest, Blocks: blocks, Attachment: apart}
 	}
 }
 
 func (m *StateRecord) state() *State {
-	if m.deferred.state != nil {
-		return Attached(nil, m.deferred)
+	if m.deferredSnapshot.state != nil {
+		return Attached(nil, m.deferredSnapshot)
 	}
-	return inMemory(m.Snapshot)
+	return newMemoryState(m.Snapshot)
 }
 
 // HoldsState reports whether a Replica's log record contains a state.
@@ -213,4 +213,4 @@ func StateOf(m protocols.Message) (*State, protocols.Digest) {
 }
 
 // lacksState reports whether this replica is still waiting for its initial state.
-func (x *notary) lacksState() bool { return x.changes != nil && x.changes.Missing != nil }
+func (x *notary) lacksState() bool { return x.reconfig != nil && x.reconfig.Missing != nil }

@@ -20,8 +20,8 @@ import (
 
 const timerRelay uint32 = 0x5303
 
-// relayMax bounds the relay queue; further requests are relayed at once. It also bounds relayQueue.wanted.
-const relayMax = 1 << 16
+// maxRelayEntries bounds the relay queue; further requests are relayed at once. It also bounds relayQueue.wantedKeys.
+const maxRelayEntries = 1 << 16
 
 type relayEntry struct {
 	key protocols.RequestKey
@@ -29,15 +29,17 @@ type relayEntry struct {
 }
 
 type relayQueue struct {
-	waiting   []relayEntry     // ordered by due time
-	offered   int              // waiting[:offered] have been offered
-	offeredTo protocols.NodeID // the primary that received those offers
-	oldest    relayEntry       // the oldest offered request, and when to relay its body
-	backoff   backoff.Interval
+	waiting []relayEntry // ordered by due time
+	// offeredCount is the number of entries at the front of the queue that have been listed in an OFFER.
+	offeredCount int
+	offeredTo    protocols.NodeID // the primary that received those offers
+	oldestOffer  relayEntry       // the oldest offered request, and when to relay its body
+	backoff      backoff.Interval
 
-	// Requested by this primary since wantedAt, so that only one backup sends each.
-	wanted   map[protocols.RequestKey]bool
-	wantedAt protocols.Time
+	// wantedKeys lists the requests that this primary has asked backups for since wantedAt. It prevents asking a second
+	// backup for the same request.
+	wantedKeys map[protocols.RequestKey]bool
+	wantedAt   protocols.Time
 }
 
 // relay forwards a client's request to the primary, or queues it for an OFFER.
@@ -46,7 +48,7 @@ func (x *Replica) relay(r *protocols.Request) {
 		return
 	}
 	q := &x.relays
-	if !r.Signed || x.opt.RelayAfter <= 0 || len(q.waiting) >= relayMax || x.points.Hit(&pointRelayNow) {
+	if !r.Signed || x.opt.RelayAfter <= 0 || len(q.waiting) >= maxRelayEntries || x.failpoints.Hit(&pointRelayNow) {
 		x.env.Send(x.orderer.Primary(), r)
 		return
 	}
@@ -61,36 +63,36 @@ func (x *Replica) relay(r *protocols.Request) {
 func (x *Replica) onRelayTimeout() {
 	q, now, primary := &x.relays, x.env.Now(), x.orderer.Primary()
 	if x.isSoleProposer() {
-		q.waiting, q.offered = nil, 0
+		q.waiting, q.offeredCount = nil, 0
 		return
 	}
 	if q.offeredTo != primary {
-		q.offeredTo, q.offered = primary, 0
+		q.offeredTo, q.offeredCount = primary, 0
 	}
 	var keys []probe.Key
-	for ; q.offered < len(q.waiting) && q.waiting[q.offered].due <= now.Add(x.opt.RelayAfter/2); q.offered++ {
-		if k := q.waiting[q.offered].key; x.orderer.Pending(k) != nil {
+	for ; q.offeredCount < len(q.waiting) && q.waiting[q.offeredCount].due <= now.Add(x.opt.RelayAfter/2); q.offeredCount++ {
+		if k := q.waiting[q.offeredCount].key; x.orderer.Pending(k) != nil {
 			keys = append(keys, probe.Key(k))
 		}
 	}
 	for ; len(keys) > 0; keys = keys[min(len(keys), probe.MaxKeys):] {
 		x.env.Send(primary, &probe.Offer{Keys: keys[:min(len(keys), probe.MaxKeys)]})
 	}
-	for ; q.offered > 0; q.waiting, q.offered = q.waiting[1:], q.offered-1 {
+	for ; q.offeredCount > 0; q.waiting, q.offeredCount = q.waiting[1:], q.offeredCount-1 {
 		k := q.waiting[0].key
 		r := x.orderer.Pending(k)
 		if r == nil {
 			q.backoff.Reset()
 			continue
 		}
-		if k != q.oldest.key {
+		if k != q.oldestOffer.key {
 			wait := 2 * x.opt.RelayAfter
 			if w, ok := x.orderer.(progressWatcher); ok {
 				wait = w.ProgressTimeout() / 2
 			}
-			q.oldest = relayEntry{k, now.Add(q.backoff.Next(x.env.Rand(), wait, 4*wait) - x.opt.RelayAfter)}
+			q.oldestOffer = relayEntry{k, now.Add(q.backoff.Next(x.env.Rand(), wait, 4*wait) - x.opt.RelayAfter)}
 		}
-		if now < q.oldest.due || protocols.QueueDelay(x.env, primary) >= x.opt.RelayAfter {
+		if now < q.oldestOffer.due || protocols.QueueDelay(x.env, primary) >= x.opt.RelayAfter {
 			break
 		}
 		x.env.Send(primary, r)
@@ -108,23 +110,23 @@ func (x *Replica) onOffer(from protocols.NodeID, m *probe.Offer) {
 	switch {
 	case !from.IsReplica() || int(from) >= x.cfg.N || x.opt.NoRelay:
 	case !m.Want:
-		x.requestOffered(from, m.Keys)
+		x.fetchOfferedRequests(from, m.Keys)
 	case from == x.orderer.Primary():
-		x.sendWanted(from, m.Keys)
+		x.sendWantedRequests(from, m.Keys)
 	}
 }
 
-// requestOffered requests the offered requests that this replica lacks, unless it has just requested them from another
-// backup.
-func (x *Replica) requestOffered(from protocols.NodeID, offered []probe.Key) {
+// fetchOfferedRequests asks a backup for the offered requests that this replica lacks. It skips those for which it has
+// just asked another backup.
+func (x *Replica) fetchOfferedRequests(from protocols.NodeID, offered []probe.Key) {
 	q, now := &x.relays, x.env.Now()
-	if q.wanted == nil || now.Sub(q.wantedAt) > x.opt.RelayAfter || len(q.wanted) >= relayMax {
-		q.wanted, q.wantedAt = make(map[protocols.RequestKey]bool), now
+	if q.wantedKeys == nil || now.Sub(q.wantedAt) > x.opt.RelayAfter || len(q.wantedKeys) >= maxRelayEntries {
+		q.wantedKeys, q.wantedAt = make(map[protocols.RequestKey]bool), now
 	}
 	var keys []probe.Key
 	for _, key := range offered {
-		if k := protocols.RequestKey(key); !q.wanted[k] && !x.holds(k) && !x.Done(k) {
-			q.wanted[k], keys = true, append(keys, key)
+		if k := protocols.RequestKey(key); !q.wantedKeys[k] && !x.holdsRequest(k) && !x.Done(k) {
+			q.wantedKeys[k], keys = true, append(keys, key)
 		}
 	}
 	if len(keys) > 0 {
@@ -132,15 +134,15 @@ func (x *Replica) requestOffered(from protocols.NodeID, offered []probe.Key) {
 	}
 }
 
-// sendWanted sends the primary the offered requests that it wants. Each is removed from the queue, so it is sent only
-// once.
-func (x *Replica) sendWanted(primary protocols.NodeID, wanted []probe.Key) {
+// sendWantedRequests sends the primary the offered requests that it wants. Each is removed from the queue, so it is
+// sent only once.
+func (x *Replica) sendWantedRequests(primary protocols.NodeID, wanted []probe.Key) {
 	asked := make(map[protocols.RequestKey]bool, len(wanted))
 	for _, k := range wanted {
 		asked[protocols.RequestKey(k)] = true
 	}
 	q := &x.relays
-	for i := range q.waiting[:q.offered] {
+	for i := range q.waiting[:q.offeredCount] {
 		if w := &q.waiting[i]; asked[w.key] {
 			if r := x.orderer.Pending(w.key); r != nil {
 				x.env.Send(primary, r)

@@ -25,7 +25,7 @@ type Replica struct {
 	notary
 	orderer     Orderer
 	ordererPath string
-	points      *protocols.Points
+	failpoints  *protocols.Points
 	replaying   bool // the orderer is replaying its log
 
 	// Request intake.
@@ -34,9 +34,9 @@ type Replica struct {
 	progress probe.Progress
 
 	// Execution.
-	lastDelivered uint64 // last slot that the orderer delivered or a state transfer reached
-	queue         executionQueue
-	checks        signatureChecks
+	lastDeliveredSlot uint64 // last slot that the orderer delivered or a state transfer reached
+	queue             executionQueue
+	checks            signatureChecks
 
 	// Checkpoints and catch-up.
 	checkpoints checkpointState
@@ -57,8 +57,8 @@ type ReplicaOptions struct {
 	// need a full snapshot. The amount retained is capped at the size of the state, and is eight times larger while a
 	// peer fetches the state.
 	Recent int
-	// Block is the number of executed requests per certified block, the B of the package comment; 0 disables
-	// certificates. It is part of the replicated state: it must be equal on all replicas and never change.
+	// Block is the number of executed requests per certified block; 0 disables certificates. It is part of the
+	// replicated state: it must be equal on all replicas and never change.
 	Block uint64
 	// Certificates is the number of recent certificates retained, at least CertificatesKept. If there are readers, 1.5
 	// times as many blocks are retained.
@@ -78,14 +78,14 @@ type ReplicaOptions struct {
 	// the sender, and only the primary replies. A snapshot that a peer is fetching is retained even after a newer one
 	// is taken.
 	Trusting bool
-	// Spread divides the clients of a Trusting protocol among the replicas, so that the primary does not send all
+	// Spread, together with Trusting, divides the clients among the replicas, so that the primary does not send all
 	// replies. The clients of a crashed replica get their replies when they retransmit.
 	Spread bool
 }
 
 const (
-	mustSignMax = 4096
-	queueSlack  = 64 // minimum number of executed entries before the queue is compacted
+	maxSigningClients        = 4096
+	queueCompactionThreshold = 64 // minimum number of executed entries before the queue is compacted
 
 	longAgo protocols.Time = -1 << 62
 )
@@ -95,22 +95,22 @@ func NewReplica(cfg *protocols.Config, orderer Orderer, opt ReplicaOptions) *Rep
 	return &Replica{
 		notary: newNotary(cfg, opt), orderer: orderer,
 		recent:   recentBatches{maxBytes: opt.Recent, targetBytes: min(opt.Recent, minRecentBytes)},
-		queue:    executionQueue{keys: make(map[protocols.RequestKey]int)},
+		queue:    executionQueue{requestCounts: make(map[protocols.RequestKey]int)},
 		checks:   signatureChecks{byDigest: make(map[protocols.Digest]*batchCheck), byID: make(map[uint64]*batchCheck)},
-		mustSign: signingRequirements{until: make(map[protocols.NodeID]protocols.Time)},
+		mustSign: signingRequirements{expiryByClient: make(map[protocols.NodeID]protocols.Time)},
 	}
 }
 
 // Start implements protocols.Node.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.points = env, protocols.PointsOf(env)
+	x.env, x.failpoints = env, protocols.PointsOf(env)
 	x.budget = budget.New(env, x.cfg.N, x.opt.TransferTimeout)
 	x.exec = NewExecutor(env, x.cfg.NewApplication, x.opt.Window, true, x.opt.Block)
-	if x.changes != nil {
-		x.exec.Follow(x.changes)
+	if x.reconfig != nil {
+		x.exec.Follow(x.reconfig)
 	}
 	x.transfer = Transfer{
-		env: env, storage: env, points: x.points, timeout: x.opt.TransferTimeout,
+		env: env, storage: env, failpoints: x.failpoints, timeout: x.opt.TransferTimeout,
 		minUsefulSlot: x.orderer.Least, vouched: x.orderer.Vouched,
 		served: servedSnapshots{keepPrevious: x.opt.Trusting || x.opt.Recent > 0, lastFetchAt: longAgo},
 	}
@@ -142,9 +142,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		x.checkpoints.savedSlot = c.slot
 		x.recent.reset(c.slot)
 		x.recent.resizeFor(c.snapshot)
-		x.checkpoints.stable = checkpoint{slot: c.slot, digest: c.digest, index: x.exec.Executed(), reached: true}
+		x.checkpoints.stable = checkpoint{slot: c.slot, digest: c.digest, executedCount: x.exec.Executed(), reached: true}
 	}
-	x.catchUp.tornTail, x.catchUp.replayBuffer, x.lastDelivered = len(x.catchUp.replayBuffer) > 0, nil, x.checkpoints.stable.slot
+	x.catchUp.logHasTornTail, x.catchUp.replayBuffer, x.lastDeliveredSlot = len(x.catchUp.replayBuffer) > 0, nil, x.checkpoints.stable.slot
 	if x.cfg.Inherited != nil && !x.checkpoints.stable.reached && !x.lacksState() && !x.inherit() {
 		return
 	}
@@ -154,7 +154,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	x.replaying = true
 	if _, hasty := x.exec.Application().(Hasty); x.opt.Recent > 0 && !hasty {
-		x.transfer.batches.start = x.batchCatchUpStart
+		x.transfer.batches.startSlot = x.batchCatchUpStart
 	}
 	x.orderer.Begin(x, x.checkpoints.stable.slot, x.checkpoints.stable.digest)
 	if x.lacksState() {
@@ -163,7 +163,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 			return
 		}
 		x.orderer.(stateAwaiter).AwaitState()
-		x.transfer.Fetch(0, x.changes.Missing.State, x.changes.Missing.Holders)
+		x.transfer.Fetch(0, x.reconfig.Missing.State, x.reconfig.Missing.Holders)
 	}
 	sub := env.Sub(OrdererPath)
 	x.ordererPath = sub.Path()
@@ -191,7 +191,8 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	}
 	switch m := m.(type) {
 	case *protocols.Request:
-		x.onRequest(e.From, m, v.OK(0) || x.opt.Trusting) // admission marks a missing authenticator as invalid
+		// The host reports a missing authenticator as invalid, so ignore its verdict if clients send none.
+		x.onRequest(e.From, m, v.OK(0) || x.opt.Trusting)
 	case *probe.Probe:
 		x.onProbe(e.From, m)
 	case *probe.Offer:
@@ -229,16 +230,16 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request, authent
 	}
 	k := r.Key()
 	if reply, cached, done := x.exec.Lookup(k); done {
-		if cached && !x.points.Hit(&pointForgetReply) && x.budget.AllowReply(k, reply) {
+		if cached && !x.failpoints.Hit(&pointForgetReply) && x.budget.AllowReply(k, reply) {
 			x.reply(r, reply)
 		}
 		return
 	}
 	if x.epochEnded {
-		x.changes.Late(r.Client)
+		x.reconfig.Late(r.Client)
 		return
 	}
-	if x.queue.keys[k] > 0 || !x.MayPropose(r) { // an ordered request is answered when it is executed
+	if x.queue.requestCounts[k] > 0 || !x.MayPropose(r) { // an ordered request is answered when it is executed
 		return
 	}
 	known := x.orderer.Pending(k)
@@ -295,7 +296,7 @@ func (x *Replica) Ready(r *protocols.Request, sealed bool) bool {
 // Done implements Shell.
 func (x *Replica) Done(k protocols.RequestKey) bool {
 	_, _, done := x.exec.Lookup(k)
-	return done || x.queue.keys[k] > 0
+	return done || x.queue.requestCounts[k] > 0
 }
 
 // Executor returns the executor, for reads by tests and by queries of the host.

@@ -10,26 +10,27 @@ import (
 
 // checkpoint describes the replicated state at a slot.
 type checkpoint struct {
-	slot      uint64
-	digest    protocols.Digest
-	index     uint64 // number of executed requests
-	logLength uint64 // value of checkpointState.logLength at this slot
-	reached   bool   // this replica has been in this state, so index and logLength are valid
-	snapshot  *State // nil unless the state is to be persisted or a peer requested it
-	persist   bool   // make the snapshot durable once the checkpoint is stable
+	slot          uint64
+	digest        protocols.Digest
+	executedCount uint64 // number of executed requests
+	logLength     uint64 // value of checkpointState.logLength at this slot
+	// reached is true if this replica has been in this state. Only then are executedCount and logLength valid.
+	reached           bool
+	snapshot          *State // nil unless the state is to be persisted or a peer requested it
+	persistWhenStable bool   // make the snapshot durable once the checkpoint is stable
 }
 
 // checkpointState tracks a replica's checkpoints and decides which of them become durable.
 //
-// Invariant: unstable is in slot order and above stable. At most two of its entries have a snapshot: one to be
-// persisted, and one that a peer requested.
+// Invariant: the unstable checkpoints are in slot order and above the stable one. At most two of them have a snapshot:
+// one to be persisted, and one that a peer requested.
 type checkpointState struct {
 	unstable []checkpoint
 	stable   checkpoint // the last stable checkpoint, which this replica may not have reached yet
 
-	logLength   uint64 // requests ordered in this incarnation; a null batch counts as one
-	savedLength uint64 // value of logLength at the last durable snapshot
-	savedSlot   uint64 // slot of the last durable state
+	logLength      uint64 // requests ordered in this incarnation; a null batch counts as one
+	savedLogLength uint64 // value of logLength at the last durable snapshot
+	savedSlot      uint64 // slot of the last durable state
 }
 
 // dropUnstable discards the unstable checkpoints and releases their snapshots.
@@ -44,22 +45,22 @@ func (x *Replica) takeCheckpoint(slot uint64) {
 	digest, root := x.exec.Digest()
 	x.recent.setDigest(slot, digest)
 	c := checkpoint{
-		slot: slot, digest: digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+		slot: slot, digest: digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
 	}
-	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: slot, Index: c.index, Digest: root, Root: true})
+	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Seq: slot, Index: c.executedCount, Digest: root, Root: true})
 	if slot <= x.checkpoints.stable.slot { // already stable: the peers were faster, or the log is being replayed
 		if slot == x.checkpoints.stable.slot && digest == x.checkpoints.stable.digest {
 			x.markStable(c)
 		}
 		return
 	}
-	if (c.logLength-x.checkpoints.savedLength >= x.opt.SnapshotEvery || x.points.Hit(&pointSnapshotEarly)) &&
-		!slices.ContainsFunc(x.checkpoints.unstable, func(c checkpoint) bool { return c.persist }) {
+	if (c.logLength-x.checkpoints.savedLogLength >= x.opt.SnapshotEvery || x.failpoints.Hit(&pointSnapshotEarly)) &&
+		!slices.ContainsFunc(x.checkpoints.unstable, func(c checkpoint) bool { return c.persistWhenStable }) {
 		var err error
 		if c.snapshot, err = x.exec.snapshot(x.env); err != nil {
 			x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: slot, Note: err.Error()})
 		}
-		c.persist = err == nil
+		c.persistWhenStable = err == nil
 	}
 	x.checkpoints.unstable = append(x.checkpoints.unstable, c)
 	x.orderer.Checkpoint(slot, digest)
@@ -78,7 +79,7 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 		if c.slot == slot && c.digest == digest {
 			x.markStable(c)
 			switch {
-			case c.persist:
+			case c.persistWhenStable:
 				x.persistSnapshot(c)
 				durable = true
 			case c.snapshot != nil:
@@ -93,7 +94,7 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 	}
 	clear(x.checkpoints.unstable[len(keep):])
 	x.checkpoints.unstable = keep
-	// Checks of batches that a view change replaced are not needed any more.
+	// Discard the signature checks of batches that a view change replaced.
 	for d, c := range x.checks.byDigest {
 		if c.slot <= slot && !c.pending {
 			delete(x.checks.byDigest, d)
@@ -116,16 +117,16 @@ func (x *Replica) Save(slot uint64) bool {
 // markStable records a stable checkpoint that this replica has reached, and frees the undo records up to it.
 func (x *Replica) markStable(c checkpoint) {
 	x.checkpoints.stable = checkpoint{
-		slot: c.slot, digest: c.digest, index: c.index, logLength: c.logLength, reached: true,
+		slot: c.slot, digest: c.digest, executedCount: c.executedCount, logLength: c.logLength, reached: true,
 	}
-	x.release(c.index)
+	x.release(c.executedCount)
 }
 
 // persistSnapshot makes a stable state durable and offers it to peers.
 func (x *Replica) persistSnapshot(c checkpoint) {
-	x.checkpoints.savedLength, x.checkpoints.savedSlot = c.logLength, c.slot
+	x.checkpoints.savedLogLength, x.checkpoints.savedSlot = c.logLength, c.slot
 	x.transfer.serve(c.slot, c.digest, c.snapshot)
 	x.recent.resizeFor(c.snapshot)
-	blocks := x.blocksUpTo(c.index, false)
-	x.env.Compact(recordOf(c, blocks))
+	blocks := x.blocksUpTo(c.executedCount, false)
+	x.env.Compact(stateRecordOf(c, blocks))
 }

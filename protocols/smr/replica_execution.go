@@ -6,12 +6,12 @@ import "github.com/edgebft/edgebft/protocols"
 
 // executionQueue holds the delivered batches whose execution waits for signature checks.
 //
-// Invariant: batches[head:] are unexecuted and in slot order, and keys counts the occurrences of each request in the
-// indexed ones. A batch that is executed on delivery is never indexed.
+// Invariant: batches[head:] are unexecuted and in slot order. requestCounts counts how often each request occurs in the
+// batches that are marked as indexed. A batch that is executed on delivery is never indexed.
 type executionQueue struct {
-	batches []deliveredBatch
-	head    int
-	keys    map[protocols.RequestKey]int
+	batches       []deliveredBatch
+	head          int
+	requestCounts map[protocols.RequestKey]int
 }
 
 type deliveredBatch struct {
@@ -19,8 +19,10 @@ type deliveredBatch struct {
 	digest        protocols.Digest
 	batch         []protocols.Request
 	checkpointDue bool
-	indexed       bool // its requests are counted in executionQueue.keys
-	replayed      bool // read from the log, so an earlier incarnation has sent the replies
+	// indexed is true if the batch's requests are counted in executionQueue.requestCounts.
+	indexed bool
+	// replayed is true if the batch was read from the log. An earlier incarnation has then sent its replies.
+	replayed bool
 }
 
 func (q *executionQueue) len() int { return len(q.batches) - q.head }
@@ -28,7 +30,7 @@ func (q *executionQueue) len() int { return len(q.batches) - q.head }
 // pop removes the oldest batch.
 func (q *executionQueue) pop() {
 	q.batches[q.head] = deliveredBatch{}
-	if q.head++; q.head == len(q.batches) || q.head >= queueSlack && 2*q.head >= len(q.batches) {
+	if q.head++; q.head == len(q.batches) || q.head >= queueCompactionThreshold && 2*q.head >= len(q.batches) {
 		n := copy(q.batches, q.batches[q.head:]) // compact, so that a queue that is never empty stays bounded
 		clear(q.batches[n:])
 		q.batches, q.head = q.batches[:n], 0
@@ -38,29 +40,29 @@ func (q *executionQueue) pop() {
 func (q *executionQueue) reset() {
 	clear(q.batches)
 	q.batches, q.head = q.batches[:0], 0
-	clear(q.keys)
+	clear(q.requestCounts)
 }
 
-// indexLast adds the requests of the newest batch to keys, unless the queue is empty.
+// indexLast adds the requests of the newest batch to requestCounts, unless the queue is empty.
 func (q *executionQueue) indexLast() {
 	if n := len(q.batches); n > q.head {
 		d := &q.batches[n-1]
 		d.indexed = true
 		for i := range d.batch {
-			q.keys[d.batch[i].Key()]++
+			q.requestCounts[d.batch[i].Key()]++
 		}
 	}
 }
 
-// unindex removes the requests of an executed batch from keys.
+// unindex removes the requests of an executed batch from requestCounts.
 func (q *executionQueue) unindex(d *deliveredBatch) {
 	if !d.indexed {
 		return
 	}
 	for i := range d.batch {
 		k := d.batch[i].Key()
-		if q.keys[k]--; q.keys[k] == 0 {
-			delete(q.keys, k)
+		if q.requestCounts[k]--; q.requestCounts[k] == 0 {
+			delete(q.requestCounts, k)
 		}
 	}
 }
@@ -117,14 +119,14 @@ func (x *Replica) onChecked(m *protocols.Checked) {
 func (x *Replica) Deliver(slot, view uint64, digest protocols.Digest, batch []protocols.Request) {
 	if x.epochEnded {
 		for i := range batch {
-			x.changes.Late(batch[i].Client)
+			x.reconfig.Late(batch[i].Client)
 		}
 		return
 	}
 	if len(batch) > 0 {
 		x.startChecks(slot, digest, batch)
 	}
-	x.lastDelivered = slot
+	x.lastDeliveredSlot = slot
 	x.budget.Ordered(batch...)
 	x.queue.batches = append(x.queue.batches, deliveredBatch{
 		slot: slot, view: view, digest: digest, batch: batch, replayed: x.replaying,
@@ -155,7 +157,7 @@ func (x *Replica) execute() {
 		}
 		var known *Prechecked
 		if c != nil {
-			if known = c.results; x.points.Hit(&pointForgetChecks) {
+			if known = c.results; x.failpoints.Hit(&pointForgetChecks) {
 				known = nil
 			}
 			delete(x.checks.byDigest, d.digest)
@@ -178,7 +180,7 @@ func (x *Replica) execute() {
 				}
 			}
 		}
-		x.endCoalesced(d.replayed)
+		x.endCoalescedBlock(d.replayed)
 		x.checkpoints.logLength += uint64(max(len(d.batch), 1))
 		slot, due := d.slot, d.checkpointDue
 		x.queue.unindex(d)
@@ -189,7 +191,7 @@ func (x *Replica) execute() {
 		}
 	}
 	if !x.replaying {
-		x.certifyReplayed()
+		x.certifyReplayedBlocks()
 	}
 }
 

@@ -28,12 +28,12 @@ type activityReporter interface {
 	Working() bool
 }
 
-// holds reports whether this replica has a request that is not executed yet.
-func (x *Replica) holds(k protocols.RequestKey) bool {
+// holdsRequest reports whether this replica has a request that is not executed yet.
+func (x *Replica) holdsRequest(k protocols.RequestKey) bool {
 	if h, ok := x.orderer.(requestHolder); ok && h.Holds(k) {
 		return true
 	}
-	return x.orderer.Pending(k) != nil || x.queue.keys[k] > 0
+	return x.orderer.Pending(k) != nil || x.queue.requestCounts[k] > 0
 }
 
 // isSoleProposer reports whether this replica is the primary of a protocol in which only the primary proposes.
@@ -43,7 +43,7 @@ func (x *Replica) isSoleProposer() bool { return !x.opt.NoRelay && x.orderer.Pri
 // the orderer is a requestHolder.
 func (x *Replica) rejectedAsFull(k protocols.RequestKey) bool {
 	_, known := x.orderer.(requestHolder)
-	return known && (x.opt.NoRelay || x.isSoleProposer()) && !x.holds(k) && !x.Done(k)
+	return known && (x.opt.NoRelay || x.isSoleProposer()) && !x.holdsRequest(k) && !x.Done(k)
 }
 
 // onProbe handles PROBE. If the request is executed, it resends the reply. Otherwise it sends BUSY, which reports
@@ -54,23 +54,26 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	}
 	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
 	_, _, done := x.exec.Lookup(k)
-	if done && protocols.QueueDelay(x.env, client) == 0 { // otherwise the first reply may still be queued
+	// Resend the reply only if the send queue to the client is empty. Otherwise the first reply may still be in it.
+	if done && protocols.QueueDelay(x.env, client) == 0 {
 		x.Repeat(k)
 		return
 	}
 	if x.epochEnded && !done {
-		x.changes.Late(client)
+		x.reconfig.Late(client)
 		return
 	}
 	timeout := time.Duration(math.MaxInt64)
 	if w, ok := x.orderer.(progressWatcher); ok {
 		timeout = w.ProgressTimeout()
 	}
-	r, held := x.orderer.Pending(k), x.holds(k)
+	r, held := x.orderer.Pending(k), x.holdsRequest(k)
 	final := held && (r == nil || r.Signed || x.opt.Trusting)
 	b := x.progress.Report(x.env.Now(), m, timeout, done || held, x.isSoleProposer(), final)
 	if w, ok := x.orderer.(activityReporter); ok && w.Working() {
-		b.Stalled = false // the client limits how long BUSY can defer its retransmission
+		// A slow decision is not a stall. This cannot silence the client, which defers retransmission only for a
+		// bounded time.
+		b.Stalled = false
 	}
 	x.env.Send(client, b)
 }

@@ -6,27 +6,27 @@ import "github.com/edgebft/edgebft/protocols"
 
 // signingRequirements lists the clients whose requests this replica proposes only if they are signed.
 //
-// Invariant: order lists the keys of until, oldest first, and has at most mustSignMax entries.
+// Invariant: evictionOrder lists the keys of expiryByClient, oldest first, and has at most maxSigningClients entries.
 type signingRequirements struct {
-	until map[protocols.NodeID]protocols.Time
-	order []protocols.NodeID
+	expiryByClient map[protocols.NodeID]protocols.Time
+	evictionOrder  []protocols.NodeID
 }
 
 // add requires signatures from a client until the given time. If the list is full, it evicts the oldest client.
 func (s *signingRequirements) add(c protocols.NodeID, until protocols.Time) {
-	if _, ok := s.until[c]; !ok {
-		if len(s.order) >= mustSignMax {
-			delete(s.until, s.order[0])
-			s.order = s.order[1:]
+	if _, ok := s.expiryByClient[c]; !ok {
+		if len(s.evictionOrder) >= maxSigningClients {
+			delete(s.expiryByClient, s.evictionOrder[0])
+			s.evictionOrder = s.evictionOrder[1:]
 		}
-		s.order = append(s.order, c)
+		s.evictionOrder = append(s.evictionOrder, c)
 	}
-	s.until[c] = until
+	s.expiryByClient[c] = until
 }
 
 // MayPropose implements Shell: the request is signed, or its client is not required to sign.
 func (x *Replica) MayPropose(r *protocols.Request) bool {
-	until, must := x.mustSign.until[r.Client]
+	until, must := x.mustSign.expiryByClient[r.Client]
 	return r.Signed || !must || x.env.Now() >= until
 }
 

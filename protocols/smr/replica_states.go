@@ -11,20 +11,20 @@ import (
 
 // onFetchState handles FETCH-STATE: it sends the oldest usable state that it has, within the budget of the peer.
 func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
-	least, chunk := m.Slot, m.Chunk&^withBatches
-	if x.points.Hit(&pointServeLater) {
+	least, chunk := m.Slot, m.Chunk&^flagWithBatches
+	if x.failpoints.Hit(&pointServeLater) {
 		return
 	}
 	if chunk != m.Chunk {
 		s := decodeSlotRange(m.Slot)
-		if (chunk > 0 || !x.points.Hit(&pointWholeState)) && x.sendBatches(from, chunk, s) {
+		if (chunk > 0 || !x.failpoints.Hit(&pointWholeState)) && x.sendBatches(from, chunk, s) {
 			return
 		}
 		if least = s.after + 1; chunk > 0 { // the batches were pruned mid-transfer, so start a snapshot
 			chunk = 0
 		}
 	}
-	c := x.stateFrom(least)
+	c := x.oldestCheckpointFrom(least)
 	if c.snapshot == nil {
 		return
 	}
@@ -38,14 +38,14 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 // are expensive, because the replica rolls back and re-executes all later requests.
 const minSnapshotPeriods = 5
 
-// stateFrom returns the oldest available state at or above slot. Its snapshot is nil if there is none. A missing
-// snapshot is taken on demand, subject to minSnapshotPeriods. Unstable checkpoints are also served: after a view
-// change, a peer may need and be able to verify one before 2f+1 replicas have reached it.
-func (x *Replica) stateFrom(slot uint64) checkpoint {
+// oldestCheckpointFrom returns the oldest available state at or above slot. Its snapshot is nil if there is none. A
+// missing snapshot is taken on demand, subject to minSnapshotPeriods. Unstable checkpoints are also served: after a
+// view change, a peer may need and be able to verify one before 2f+1 replicas have reached it.
+func (x *Replica) oldestCheckpointFrom(slot uint64) checkpoint {
 	t := &x.transfer
-	if t.served.previous.snapshot != nil && t.served.previous.slot >= slot &&
-		(x.opt.Recent == 0 || x.recent.covers(t.served.previous.slot)) {
-		return t.served.previous
+	if t.served.previousCheckpoint.snapshot != nil && t.served.previousCheckpoint.slot >= slot &&
+		(x.opt.Recent == 0 || x.recent.covers(t.served.previousCheckpoint.slot)) {
+		return t.served.previousCheckpoint
 	}
 	if t.served.slot >= slot {
 		return checkpoint{slot: t.served.slot, digest: t.served.digest, snapshot: t.served.snapshot}
@@ -64,7 +64,7 @@ func (x *Replica) stateFrom(slot uint64) checkpoint {
 	if c := &x.checkpoints.unstable[i]; c.snapshot == nil {
 		if c.snapshot = x.snapshotAt(*c); c.snapshot != nil {
 			for j := range x.checkpoints.unstable {
-				if other := &x.checkpoints.unstable[j]; j != i && !other.persist {
+				if other := &x.checkpoints.unstable[j]; j != i && !other.persistWhenStable {
 					other.snapshot.Release()
 					other.snapshot = nil
 				}
@@ -80,7 +80,7 @@ func (x *Replica) snapshotAt(c checkpoint) *State {
 		return nil
 	}
 	x.lastSnapshotAt = now
-	snapshot, err := x.exec.SnapshotTo(x.env, c.index)
+	snapshot, err := x.exec.SnapshotTo(x.env, c.executedCount)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.slot, Note: err.Error()})
 	}
@@ -119,23 +119,23 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Seq: slot, Note: err.Error()})
 		if batches {
-			x.catchUp.failedSources++
+			x.catchUp.failedSourceCount++
 		}
 		x.transfer.Next()
 		return
 	}
-	x.catchUp.failedSources = 0
+	x.catchUp.failedSourceCount = 0
 	x.transfer.Done()
 	if x.lacksState() {
-		x.changes.Missing = nil
+		x.reconfig.Missing = nil
 	}
 	x.queue.reset()
 	clear(x.checks.byDigest)
 	clear(x.checks.byID)
 	x.checkpoints.dropUnstable()
-	x.lastDelivered = slot
+	x.lastDeliveredSlot = slot
 	c := checkpoint{
-		slot: slot, digest: digest, index: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
+		slot: slot, digest: digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
 	}
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventTransfer, Seq: slot, Index: x.exec.Executed(), Peer: from, Digest: digest,

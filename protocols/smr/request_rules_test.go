@@ -24,10 +24,10 @@ func TestReplicaSubmitsOnlyAuthenticRequests(t *testing.T) {
 		request        *protocols.Request
 		trusting, want bool
 	}{
-		"valid":                  {from: clientID, request: authenticated(request(0, 1)), want: true},
+		"valid":                  {from: clientID, request: withAuthenticator(request(0, 1)), want: true},
 		"no authenticator":       {from: clientID, request: request(0, 1)},
-		"replica as client":      {from: 2, request: authenticated(&protocols.Request{Client: 2, Timestamp: 1})},
-		"identifier":             {from: clientID, request: authenticated(identifierOf(request(0, 1)))},
+		"replica as client":      {from: 2, request: withAuthenticator(&protocols.Request{Client: 2, Timestamp: 1})},
+		"identifier":             {from: clientID, request: withAuthenticator(identifierOf(request(0, 1)))},
 		"trusting, own request":  {from: clientID, request: request(0, 1), trusting: true, want: true},
 		"trusting, relayed":      {from: 2, request: request(0, 1), trusting: true, want: true},
 		"trusting, impersonated": {from: clientID + 1, request: request(0, 1), trusting: true},
@@ -44,7 +44,7 @@ func TestReplicaVouchesOnlyForAuthenticBodies(t *testing.T) {
 	require.False(t, x.Ready(&protocols.Request{Client: 2, Timestamp: 1}, true), "replica as client")
 	require.False(t, x.Ready(identifierOf(request(0, 1)), true), "identifier")
 	require.False(t, x.Ready(request(0, 1), false), "invalid authenticator")
-	x.handle(clientID, authenticated(request(0, 1)))
+	x.handle(clientID, withAuthenticator(request(0, 1)))
 	require.True(t, x.Ready(request(0, 1), false), "received from the client")
 	require.False(t, x.Ready(&protocols.Request{Client: clientID, Timestamp: 1, Op: []byte{1}}, false), "other body")
 }
@@ -63,7 +63,7 @@ func TestAbandonedMACRequestForcesItsClientToSign(t *testing.T) {
 		x := newTestReplica(0, ReplicaOptions{SignFor: time.Second})
 		x.Abandoned([]protocols.Request{*request(0, 1), *withSignature(request(1, 1))})
 		x.host.Advance(x, c.after)
-		x.handle(c.request.Client, authenticated(c.request))
+		x.handle(c.request.Client, withAuthenticator(c.request))
 		require.Equal(t, c.want, x.stub.queue.Len() > 0, name)
 	}
 }
@@ -73,9 +73,9 @@ func TestOrderedRequestWaitsOnlyForItsSignatureChecks(t *testing.T) {
 	x.commit(request(0, 1))
 	require.Len(t, takeSent[*protocols.Reply](x.host), 1, "no signatures to check")
 
-	x.exec.app = &verifyingApp{Application: x.exec.app, announced: []protocols.SigCheck{{Message: []byte("one")}}}
+	x.exec.app = &verifyingApp{Application: x.exec.app, announcedChecks: []protocols.SigCheck{{Message: []byte("one")}}}
 	x.commit(request(0, 2))
-	require.Empty(t, x.handle(clientID, authenticated(request(0, 2))))
+	require.Empty(t, x.handle(clientID, withAuthenticator(request(0, 2))))
 	require.Zero(t, x.stub.queue.Len(), "a retransmission is not ordered again")
 	require.Zero(t, x.Executor().ExecutedAt(request(0, 2).Key()))
 
@@ -84,7 +84,7 @@ func TestOrderedRequestWaitsOnlyForItsSignatureChecks(t *testing.T) {
 }
 
 func TestExecutorRejectsUnannouncedForgery(t *testing.T) {
-	x, _ := newVerifyingExecutor(&verifyingApp{unannounced: []protocols.SigCheck{{Message: []byte("one")}}}, false)
+	x, _ := newVerifyingExecutor(&verifyingApp{unannouncedChecks: []protocols.SigCheck{{Message: []byte("one")}}}, false)
 	require.Equal(t, []byte{0}, x.Apply(request(0, 1), nil).Reply[8:], "the verdict that the application received")
 }
 
@@ -107,16 +107,16 @@ func TestProbeReportsTheStatusOfARequest(t *testing.T) {
 	require.IsType(t, &protocols.Reply{}, x.handle(clientID, m)[0], "executed")
 
 	var late protocols.Group
-	x.epochEnded, x.changes = true, &Changes{Late: func(id protocols.NodeID) { late = append(late, id) }}
+	x.epochEnded, x.reconfig = true, &Changes{Late: func(id protocols.NodeID) { late = append(late, id) }}
 	require.NotEmpty(t, x.handle(clientID, m), "executed before the epoch ended")
 	require.Empty(t, x.handle(clientID+1, m), "left to the next epoch")
 	require.Equal(t, protocols.Group{clientID + 1}, late)
 }
 
 func TestBackupRelaysFirstTransmissionsAndOffersRetransmissions(t *testing.T) {
-	x, r := newTestReplica(1, ReplicaOptions{RelayAfter: time.Second}), authenticated(request(0, 1))
+	x, r := newTestReplica(1, ReplicaOptions{RelayAfter: time.Second}), withAuthenticator(request(0, 1))
 	require.Equal(t, []protocols.WireMessage{r}, x.handle(clientID, r))
-	require.Empty(t, x.handle(clientID, authenticated(withSignature(r))))
+	require.Empty(t, x.handle(clientID, withAuthenticator(withSignature(r))))
 	x.host.Advance(x, time.Second)
 	require.Equal(t, []*probe.Offer{{Keys: []probe.Key{probe.Key(r.Key())}}}, scripted.Sent[*probe.Offer](x.host))
 }

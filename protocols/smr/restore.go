@@ -15,13 +15,13 @@ func (x *notary) inherit() bool {
 	stored, digest, err := x.cfg.Inherited()
 	if err == nil {
 		err = x.exec.RestoreFrom(&State{stored: stored}, digest)
-		x.exec.epoch = nil // the other cluster's epoch does not apply here
+		x.exec.stateEpochRecord = nil // the other cluster's epoch does not apply here
 		stored.Release()
 	}
 	if err != nil {
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventUnfit,
-			Note: fmt.Sprintf("the state that the ledger goes on from cannot be restored: %v", err),
+			Note: fmt.Sprintf("the backup's state cannot be restored: %v", err),
 		})
 	}
 	return err == nil
@@ -30,7 +30,7 @@ func (x *notary) inherit() bool {
 // Export returns the current state of a stopped replica, with a certificate that only this replica has signed. Its Root
 // is zero, because the state may not be final.
 func (x *Executor) Export() (*Certificate, []byte, error) {
-	c, auth := &Certificate{Applied: x.executed, Signers: []protocols.NodeID{x.env.Self()}}, x.env.Auth()
+	c, auth := &Certificate{Applied: x.executedCount, Signers: []protocols.NodeID{x.env.Self()}}, x.env.Auth()
 	c.State, _ = x.Digest()
 	c.Signatures = [][]byte{auth.Sign(TagCertify, c.Digest(auth))}
 	state, err := x.Snapshot()
@@ -41,16 +41,17 @@ func (x *Executor) Export() (*Certificate, []byte, error) {
 // needs no host, and is for verifying or reading the copy. outstanding is the protocol's Entry.Outstanding. The state
 // is read once, sequentially, and the caller retains ownership.
 func Revive(auth protocols.Auth, cfg *protocols.Config, outstanding int, state protocols.State, digest protocols.Digest) (*Executor, error) {
-	x := NewExecutor(&hostlessEnv{auth: auth}, cfg.NewApplication, readerWindow(outstanding), false, uint64(cfg.Options.Int("block")))
+	x := NewExecutor(&hostlessEnv{auth: auth}, cfg.NewApplication, decodingReplyWindow(outstanding), false, uint64(cfg.Options.Int("block")))
 	if err := x.RestoreFrom(&State{stored: state}, digest); err != nil {
 		return nil, err
 	}
 	return x, nil
 }
 
-// readerWindow returns the client window for an executor that only decodes states. A window of 1 has its own digest
-// format. All larger windows give the same digest, so the exact value is not needed.
-func readerWindow(outstanding int) int {
+// decodingReplyWindow returns the number of replies per client for an executor that only decodes states. A client table
+// with one reply per client has its own digest format. All larger values give the same digest, so the cluster's exact
+// value is not needed.
+func decodingReplyWindow(outstanding int) int {
 	if outstanding > 1 {
 		return math.MaxInt32
 	}

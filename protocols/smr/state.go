@@ -20,19 +20,19 @@ type State struct {
 	sizeHint int
 }
 
-// largeState is the size from which a state is written to the host, in bytes.
-const largeState = 1 << 20
+// largeStateBytes is the size from which a state is written to the host, in bytes.
+const largeStateBytes = 1 << 20
 
 // NewState returns an empty state. It stays in memory unless it grows large and storage is an Env whose host can store
 // states.
 func NewState(storage protocols.Env) *State { return &State{env: storage} }
 
-// inMemory returns a state that consists of these bytes, which must not be changed any more.
-func inMemory(snapshot []byte) *State { return &State{memory: *bytes.NewBuffer(snapshot)} }
+// newMemoryState returns a state that consists of these bytes, which must not be changed any more.
+func newMemoryState(snapshot []byte) *State { return &State{memory: *bytes.NewBuffer(snapshot)} }
 
 // Write implements io.Writer.
 func (s *State) Write(b []byte) (int, error) {
-	if s.env != nil && s.memory.Len()+len(b) >= largeState {
+	if s.env != nil && s.memory.Len()+len(b) >= largeStateBytes {
 		s.stored, s.env = protocols.NewState(s.env), nil
 		if s.stored != nil {
 			begin := s.memory.Bytes()
@@ -67,7 +67,7 @@ func (s *State) Size() int64 {
 	return int64(s.memory.Len())
 }
 
-// readRange returns up to n bytes starting at offset at. The caller must not modify them.
+// readRange returns up to n bytes starting at the given offset. The caller must not modify them.
 func (s *State) readRange(at, n int64) ([]byte, error) {
 	n = min(n, s.Size()-at)
 	if s.stored == nil {
@@ -88,24 +88,24 @@ func (s *State) reader() stateReader {
 	if s.stored == nil {
 		return bytes.NewReader(s.bytes())
 	}
-	return &storedReader{state: s.stored, left: s.stored.Size()}
+	return &storedReader{state: s.stored, bytesLeft: s.stored.Size()}
 }
 
 type storedReader struct {
-	state protocols.State
-	left  int64
+	state     protocols.State
+	bytesLeft int64
 }
 
-func (r *storedReader) Len() int { return int(r.left) }
+func (r *storedReader) Len() int { return int(r.bytesLeft) }
 
 // Read implements io.Reader.
 func (r *storedReader) Read(b []byte) (int, error) {
-	if r.left == 0 {
+	if r.bytesLeft == 0 {
 		return 0, io.EOF
 	}
-	b = b[:min(int64(len(b)), r.left)]
-	n, err := r.state.ReadAt(b, r.state.Size()-r.left)
-	r.left -= int64(n)
+	b = b[:min(int64(len(b)), r.bytesLeft)]
+	n, err := r.state.ReadAt(b, r.state.Size()-r.bytesLeft)
+	r.bytesLeft -= int64(n)
 	return n, err
 }
 
@@ -144,7 +144,7 @@ func Attached(inside []byte, a Attachment) *State {
 	case a.state != nil:
 		return &State{stored: a.state}
 	case len(inside) > 0:
-		return inMemory(inside)
+		return newMemoryState(inside)
 	}
 	return nil
 }

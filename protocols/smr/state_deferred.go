@@ -13,8 +13,9 @@ import (
 // read.
 type deferringWriter struct{ *State }
 
-// WriteDeferred ends the state with size bytes, which write produces if the state is ever read. zeros returns read-only
-// bytes that take the state's place in log records. The host must keep such records in memory without decoding them.
+// WriteDeferred ends the state with data of the given size. The callback write produces that data only if the state is
+// ever read. The callback zeros returns read-only bytes that take the state's place in log records. The host must keep
+// such records in memory without decoding them.
 func (w deferringWriter) WriteDeferred(size int, write func(io.Writer) error, zeros func(n int) []byte) error {
 	if w.stored != nil {
 		return write(w.State)

@@ -19,9 +19,9 @@ import (
 // diskEnv is an Env that stores large states in temporary files.
 type diskEnv struct {
 	executorEnv
-	t    *testing.T
-	open int // number of unreleased states
-	sent []*StateChunk
+	t              *testing.T
+	openStateCount int // number of unreleased states
+	sent           []*StateChunk
 }
 
 func newDiskEnv(t *testing.T) *diskEnv {
@@ -34,7 +34,7 @@ func newDiskEnv(t *testing.T) *diskEnv {
 func (e *diskEnv) NewState() protocols.State {
 	f, err := os.CreateTemp(e.t.TempDir(), "")
 	require.NoError(e.t, err)
-	e.open++
+	e.openStateCount++
 	return &fileState{File: f, env: e}
 }
 
@@ -63,7 +63,7 @@ func (s *fileState) Size() int64 {
 }
 
 func (s *fileState) Release() {
-	s.env.open--
+	s.env.openStateCount--
 	require.NoError(s.env.t, s.Close())
 }
 
@@ -95,7 +95,7 @@ func (b *paddedApp) Restore(r io.Reader) error {
 
 // Snapshots of many sizes survive a transfer with reordered chunks byte for byte, both in memory and on disk.
 func TestStateInMemoryAndOnDisk(t *testing.T) {
-	for seed, size := range []int{0, 1000, largeState - 500, largeState, largeState + 1, 40*chunkSize - 90, 5 << 20} {
+	for seed, size := range []int{0, 1000, largeStateBytes - 500, largeStateBytes, largeStateBytes + 1, 40*chunkSize - 90, 5 << 20} {
 		env := newDiskEnv(t)
 		x := NewExecutor(env, func() protocols.Application {
 			return &paddedApp{micro.New(micro.Config{ReplyBytes: 8}), uint64(seed), size}
@@ -106,11 +106,11 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 		digest, _ := x.Digest()
 		want, err := x.Snapshot()
 		require.NoError(t, err)
-		require.Zero(t, env.open)
+		require.Zero(t, env.openStateCount)
 		for _, storage := range []protocols.Env{nil, env} {
 			s, err := x.snapshot(storage)
 			require.NoError(t, err)
-			require.Equal(t, storage != nil && len(want) >= largeState, s.stored != nil)
+			require.Equal(t, storage != nil && len(want) >= largeStateBytes, s.stored != nil)
 			got, err := io.ReadAll(s.reader())
 			require.NoError(t, err)
 			require.True(t, bytes.Equal(want, got))
@@ -126,7 +126,7 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 			to := &Transfer{
 				env: env, storage: storage, minUsefulSlot: func() uint64 { return 0 },
 				sources: transferSources{ids: []int{1}, chunkLimit: maxChunks},
-				target:  transferTarget{accepted: []checkpointID{{5, digest}}},
+				target:  transferTarget{acceptedCheckpoints: []checkpointID{{5, digest}}},
 			}
 			var received *State
 			for len(chunks) > 0 {
@@ -144,7 +144,7 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 			require.NoError(t, x.RestoreFrom(received, digest))
 			require.Error(t, x.RestoreFrom(received, protocols.Digest{1}))
 			received.Release()
-			require.Zero(t, env.open)
+			require.Zero(t, env.openStateCount)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func TestTransferBoundsOutOfOrderChunks(t *testing.T) {
 	x := &Transfer{
 		env: env, storage: env, minUsefulSlot: func() uint64 { return 0 },
 		sources: transferSources{ids: []int{1}, chunkLimit: maxChunks},
-		target:  transferTarget{accepted: []checkpointID{{5, protocols.Digest{}}}},
+		target:  transferTarget{acceptedCheckpoints: []checkpointID{{5, protocols.Digest{}}}},
 	}
 	for c := uint32(2000); c > 0; c-- {
 		x.OnState(1, &StateChunk{Slot: 5, Chunk: c, Chunks: 3000, Data: make([]byte, chunkSize)})
@@ -168,5 +168,5 @@ func TestTransferBoundsOutOfOrderChunks(t *testing.T) {
 	}
 	require.Equal(t, maxOutOfOrderChunks, waiting)
 	x.Done()
-	require.Zero(t, env.open)
+	require.Zero(t, env.openStateCount)
 }

@@ -20,13 +20,14 @@ import (
 // and bandwidth as a state that a correct source might have, and proportional time. A Transfer holds at most two
 // snapshots being served and one being fetched; see State for where they are stored.
 type Transfer struct {
-	env           protocols.Env
-	storage       protocols.Env // stores large incoming states; nil keeps them in memory
-	points        *protocols.Points
-	timeout       time.Duration // initial length of a period
+	env        protocols.Env
+	storage    protocols.Env // stores large incoming states; nil keeps them in memory
+	failpoints *protocols.Points
+	// timeout is the initial length of the period over which a source's progress is measured.
+	timeout       time.Duration
 	minUsefulSlot func() uint64
 	vouched       func(slot uint64, digest protocols.Digest) bool
-	// onSkip, if set, replaces Next for an owner that chooses the next source itself.
+	// onSkip, if set, is called instead of moving to the next source, so that the caller can choose that source.
 	onSkip func()
 
 	served   servedSnapshots
@@ -37,68 +38,73 @@ type Transfer struct {
 	batches  batchRequest
 }
 
-// transferTarget is the state that a transfer is trying to reach. A source may send an older or a newer state, provided
-// that it is useful and is either in accepted or currently vouched for.
+// transferTarget is the state that a transfer is trying to reach. A source may send an older or a newer state if it is
+// useful. That state must have been an earlier target, or f+1 replicas must currently vouch for it.
 //
-// Invariant: during a transfer, slot only increases and belongs to the last entry of accepted.
+// Invariant: during a transfer, the slot only increases, and is the slot of the last entry of acceptedCheckpoints.
 type transferTarget struct {
-	slot     uint64
-	accepted []checkpointID // the last maxTargets checkpoints passed to Fetch
-	minSlot  uint64         // lowest slot to request; raised when a source offers a state that is too old to verify
+	slot                uint64
+	acceptedCheckpoints []checkpointID // the last maxTargets checkpoints passed to Fetch
+	// minSlot is the lowest slot to request. It is raised when a source offers a state that is too old to verify.
+	minSlot uint64
 }
 
 // transferSources rotates through the replicas that hold the state.
 //
-// Invariant: a transfer is running exactly while ids is not empty, and ids[index] is then the current source.
+// Invariant: a transfer is running exactly while ids is not empty, and ids[currentIndex] is then the current source.
 type transferSources struct {
-	ids         []int
-	index       int
-	sentStale   bool // the current source has offered a state that is too old to verify
-	slowPeriods int  // periods in which the current source sent fewer than chunksPerFetch chunks
+	ids               []int
+	currentIndex      int
+	offeredStaleState bool // the current source has offered a state that is too old to verify
+	slowPeriods       int  // periods in which the current source sent fewer than chunksPerFetch chunks
 
 	maxSlowPeriods int
 	chunkLimit     int // maximum size of an accepted state, in chunks
-	skipped        int // sources skipped since the limits last doubled
+	skippedCount   int // sources skipped since the limits last doubled
 }
 
-func (s *transferSources) current() protocols.NodeID { return protocols.NodeID(s.ids[s.index]) }
+func (s *transferSources) current() protocols.NodeID { return protocols.NodeID(s.ids[s.currentIndex]) }
 
 // download reassembles the chunks of one state.
 //
-// Invariant: chunks[:written] have been written to state and emptied. missing counts the nil entries of chunks, which
-// have not arrived yet.
+// Invariant: chunks[:writtenCount] have been written to the state and emptied. A chunk that has not arrived yet is nil,
+// and missingCount is the number of such chunks.
 type download struct {
-	slot    uint64
-	digest  protocols.Digest
-	state   *State
-	chunks  [][]byte
-	written int
-	missing int
+	slot         uint64
+	digest       protocols.Digest
+	state        *State
+	chunks       [][]byte
+	writtenCount int
+	missingCount int
 }
 
 // transferPeriod is the interval over which the current source's progress is measured.
 type transferPeriod struct {
-	length       time.Duration // doubles whenever all sources have failed
-	end          protocols.Time
-	timer        protocols.TimerID
-	chunks       int            // new chunks received in this period
-	lastActivity protocols.Time // when a request was last sent or a chunk last arrived
-	resendAfter  time.Duration  // silence after which the request is resent; 0 waits for the end of the period
+	length         time.Duration // doubles whenever all sources have failed
+	end            protocols.Time
+	timer          protocols.TimerID
+	chunksReceived int            // new chunks received in this period
+	lastActivity   protocols.Time // when a request was last sent or a chunk last arrived
+	// resendAfter is the time without a chunk after which FETCH-STATE is resent. If it is 0, the request is resent only
+	// at the end of the period.
+	resendAfter time.Duration
 }
 
-// batchRequest tracks the attempt to fetch batches instead of a snapshot; see withBatches.
+// batchRequest tracks the attempt to fetch batches instead of a snapshot; see flagWithBatches.
 type batchRequest struct {
-	// start returns the slot after which batches are needed, and whether they can be used. nil disables batches.
-	start       func() (after uint64, ok bool)
-	slots       slotRange // requested from the current source; empty while a snapshot is fetched
-	unsupported bool      // the current source did not answer a request for batches
-	supportedBy Bitset    // sources that have answered a request for batches
+	// startSlot returns the slot after which batches are needed, and whether they can be used. If the function is nil,
+	// only snapshots are fetched.
+	startSlot func() (after uint64, ok bool)
+	// slots is the range requested from the current source. It is empty while a snapshot is being fetched.
+	slots       slotRange
+	unsupported bool   // the current source did not answer a request for batches
+	supportedBy Bitset // sources that have answered a request for batches
 }
 
 // NewTransfer returns a transfer for a shell other than Replica. timeout applies to an unresponsive source. Only states
 // at or above slot least() are useful. Only the states that Fetch asks for are accepted.
 func NewTransfer(env protocols.Env, timeout time.Duration, least func() uint64) *Transfer {
-	return &Transfer{env: env, points: protocols.PointsOf(env), timeout: timeout, minUsefulSlot: least, vouched: func(uint64, protocols.Digest) bool { return false }}
+	return &Transfer{env: env, failpoints: protocols.PointsOf(env), timeout: timeout, minUsefulSlot: least, vouched: func(uint64, protocols.Digest) bool { return false }}
 }
 
 // StoreLarge writes large incoming states to the host's storage. The caller must then use OnState.
@@ -118,7 +124,7 @@ const (
 	maxTargets         = 16
 	initialSlowPeriods = 8
 	initialChunkLimit  = 128
-	maxChunks          = maxSnapshot / chunkSize
+	maxChunks          = maxSnapshotBytes / chunkSize
 	maxPeriodFactor    = 64
 )
 
@@ -126,8 +132,9 @@ const (
 // chunksPerFetch chunks from the first missing one, and as many again when it switches to a newer state.
 const maxOutOfOrderChunks = 4 * chunksPerFetch
 
-// retentionPeriods is how long a snapshot is kept after the last request for it, in multiples of the transfer timeout.
-const retentionPeriods = 8
+// snapshotRetentionPeriods is how long a snapshot is kept after the last request for it, in multiples of the transfer
+// timeout.
+const snapshotRetentionPeriods = 8
 
 const timerTransfer uint32 = 0x5301
 
@@ -142,16 +149,16 @@ func (t *Transfer) Fetch(slot uint64, digest protocols.Digest, holders []int) {
 	if t.isFetching(slot) || len(holders) == 0 {
 		return
 	}
-	if len(t.target.accepted) == maxTargets {
-		t.target.accepted = append(t.target.accepted[:0], t.target.accepted[1:]...)
+	if len(t.target.acceptedCheckpoints) == maxTargets {
+		t.target.acceptedCheckpoints = append(t.target.acceptedCheckpoints[:0], t.target.acceptedCheckpoints[1:]...)
 	}
-	t.target.accepted = append(t.target.accepted, checkpointID{slot, digest})
+	t.target.acceptedCheckpoints = append(t.target.acceptedCheckpoints, checkpointID{slot, digest})
 	t.target.slot = slot
 	if len(t.sources.ids) > 0 {
-		current := t.sources.ids[t.sources.index]
+		current := t.sources.ids[t.sources.currentIndex]
 		t.sources.ids = append(t.sources.ids[:0], holders...)
-		if t.sources.index = slices.Index(t.sources.ids, current); t.sources.index < 0 {
-			t.sources.index = len(t.sources.ids)
+		if t.sources.currentIndex = slices.Index(t.sources.ids, current); t.sources.currentIndex < 0 {
+			t.sources.currentIndex = len(t.sources.ids)
 			t.sources.ids = append(t.sources.ids, current)
 		}
 		return
@@ -159,13 +166,13 @@ func (t *Transfer) Fetch(slot uint64, digest protocols.Digest, holders []int) {
 	t.sources.ids = append(t.sources.ids[:0], holders...)
 	t.sources.maxSlowPeriods, t.sources.chunkLimit, t.period.length = initialSlowPeriods, initialChunkLimit, t.timeout
 	// Start at a random source, to spread the load.
-	t.sources.index = t.env.Rand().IntN(len(t.sources.ids))
+	t.sources.currentIndex = t.env.Rand().IntN(len(t.sources.ids))
 	t.restart()
 }
 
 func (t *Transfer) restart() {
 	t.resetDownload(0, protocols.Digest{}, 0)
-	t.sources.slowPeriods, t.sources.sentStale, t.period.resendAfter = 0, false, 0
+	t.sources.slowPeriods, t.sources.offeredStaleState, t.period.resendAfter = 0, false, 0
 	t.sendFetch()
 	t.startPeriod()
 }
@@ -173,8 +180,8 @@ func (t *Transfer) restart() {
 // resetDownload discards any partial download and prepares for a state with the given number of chunks.
 func (t *Transfer) resetDownload(slot uint64, digest protocols.Digest, chunks uint32) {
 	t.download.state.Release()
-	t.download.slot, t.download.digest, t.download.state, t.download.written = slot, digest, nil, 0
-	t.download.chunks, t.download.missing = nil, int(chunks)
+	t.download.slot, t.download.digest, t.download.state, t.download.writtenCount = slot, digest, nil, 0
+	t.download.chunks, t.download.missingCount = nil, int(chunks)
 	if chunks > 0 {
 		t.download.chunks, t.download.state = make([][]byte, chunks), &State{env: t.storage}
 	}
@@ -185,25 +192,26 @@ func (t *Transfer) minAcceptableSlot() uint64 { return max(t.minUsefulSlot(), t.
 
 func (t *Transfer) sendFetch() {
 	t.period.lastActivity = t.env.Now()
-	m := &FetchState{Slot: t.minAcceptableSlot(), Chunk: uint32(t.download.written)}
-	if t.download.written == 0 {
+	m := &FetchState{Slot: t.minAcceptableSlot(), Chunk: uint32(t.download.writtenCount)}
+	if t.download.writtenCount == 0 {
 		t.batches.slots = slotRange{}
-		if t.batches.start != nil && !t.batches.unsupported && t.target.minSlot <= t.minUsefulSlot() {
-			// Otherwise the source must take a newer snapshot.
-			if after, ok := t.batches.start(); ok && (slotRange{after, t.target.slot}).encode() > 0 {
+		if t.batches.startSlot != nil && !t.batches.unsupported && t.target.minSlot <= t.minUsefulSlot() {
+			// Batches are requested only if target.minSlot was not raised. Raising it asks the source for a newer
+			// snapshot.
+			if after, ok := t.batches.startSlot(); ok && (slotRange{after, t.target.slot}).encode() > 0 {
 				t.batches.slots = slotRange{after, t.target.slot}
 			}
 		}
 	}
 	if t.batches.slots.to > 0 {
-		m.Slot, m.Chunk = t.batches.slots.encode(), m.Chunk|withBatches
+		m.Slot, m.Chunk = t.batches.slots.encode(), m.Chunk|flagWithBatches
 	}
 	t.env.Send(t.sources.current(), m)
 }
 
 // startPeriod starts a new period for measuring the source's progress.
 func (t *Transfer) startPeriod() {
-	t.period.chunks, t.period.end = 0, t.env.Now().Add(t.period.length)
+	t.period.chunksReceived, t.period.end = 0, t.env.Now().Add(t.period.length)
 	t.armTimer()
 }
 
@@ -217,12 +225,12 @@ func (t *Transfer) armTimer() {
 	t.period.timer = t.env.SetTimer(wait, timerTransfer, 0)
 }
 
-// recordActivity is called for every arriving chunk, useful or not. After a backoff, a period can outlast the source's
-// retention of its snapshot (retentionPeriods initial timeouts). So once a source responds, the request is
-// retransmitted whenever no chunk arrives for twice the longest gap so far. The period itself stays long: a slow link
-// may need that time for one response, and would otherwise fill with duplicates.
+// recordActivity is called for every arriving chunk, useful or not. After a backoff, a period can be so long that the
+// source releases its snapshot before a lost chunk is requested again (see snapshotRetentionPeriods). Once a source
+// responds, the request is therefore resent whenever no chunk arrives for twice the longest pause so far. The period
+// itself stays long: a slow link may need that time for one response, and would otherwise fill with duplicates.
 func (t *Transfer) recordActivity() {
-	if t.period.length <= retentionPeriods/2*t.timeout {
+	if t.period.length <= snapshotRetentionPeriods/2*t.timeout {
 		return
 	}
 	now := t.env.Now()
@@ -237,10 +245,10 @@ func (t *Transfer) Next() {
 		return
 	}
 	t.batches.unsupported = false
-	t.sources.index = (t.sources.index + 1) % len(t.sources.ids)
-	if t.sources.skipped++; t.sources.skipped >= len(t.sources.ids) {
-		t.sources.skipped, t.sources.maxSlowPeriods, t.sources.chunkLimit, t.target.minSlot = 0, min(2*t.sources.maxSlowPeriods, 1<<20), min(2*t.sources.chunkLimit, maxChunks), 0
-		// The round trip may be longer than the timeout.
+	t.sources.currentIndex = (t.sources.currentIndex + 1) % len(t.sources.ids)
+	if t.sources.skippedCount++; t.sources.skippedCount >= len(t.sources.ids) {
+		t.sources.skippedCount, t.sources.maxSlowPeriods, t.sources.chunkLimit, t.target.minSlot = 0, min(2*t.sources.maxSlowPeriods, 1<<20), min(2*t.sources.chunkLimit, maxChunks), 0
+		// All sources have failed, perhaps because the round trip exceeds the period. Double the period.
 		t.period.length = min(2*t.period.length, maxPeriodFactor*t.timeout)
 	}
 	t.restart()
@@ -261,17 +269,17 @@ func (t *Transfer) OnTimeout() {
 		t.armTimer()
 		return
 	}
-	if t.period.chunks < chunksPerFetch {
+	if t.period.chunksReceived < chunksPerFetch {
 		t.sources.slowPeriods++
 	}
-	if t.period.chunks == 0 && t.batches.slots.to > 0 && !t.batches.unsupported &&
-		!t.batches.supportedBy.Has(t.sources.ids[t.sources.index]) {
+	if t.period.chunksReceived == 0 && t.batches.slots.to > 0 && !t.batches.unsupported &&
+		!t.batches.supportedBy.Has(t.sources.ids[t.sources.currentIndex]) {
 		// The source may run a release that cannot send batches.
 		t.batches.unsupported = true
 		t.restart()
 		return
 	}
-	if t.period.chunks == 0 || t.sources.slowPeriods > t.sources.maxSlowPeriods {
+	if t.period.chunksReceived == 0 || t.sources.slowPeriods > t.sources.maxSlowPeriods {
 		t.Next()
 		return
 	}
@@ -302,10 +310,10 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 		if !t.isVouched(m.Slot, m.Digest) {
 			if m.Slot < t.target.slot { // too old to verify, so give the source one chance to send a newer state
 				t.target.minSlot = t.target.slot
-				if t.sources.sentStale {
+				if t.sources.offeredStaleState {
 					t.Next()
 				} else {
-					t.sources.sentStale = true
+					t.sources.offeredStaleState = true
 					t.sendFetch()
 				}
 			}
@@ -334,25 +342,27 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 		}
 	}
 	if t.download.chunks[m.Chunk] != nil ||
-		int(m.Chunk) > t.download.written && len(t.download.chunks)-t.download.missing-t.download.written >= maxOutOfOrderChunks {
+		int(m.Chunk) > t.download.writtenCount &&
+			len(t.download.chunks)-t.download.missingCount-t.download.writtenCount >= maxOutOfOrderChunks {
 		return 0, protocols.Digest{}, nil
 	}
 	t.download.chunks[m.Chunk] = m.Data
-	t.download.missing--
-	t.period.chunks++
-	for ; t.download.written < len(t.download.chunks) && t.download.chunks[t.download.written] != nil; t.download.written++ {
-		if _, err := t.download.state.Write(t.download.chunks[t.download.written]); err != nil {
+	t.download.missingCount--
+	t.period.chunksReceived++
+	for ; t.download.writtenCount < len(t.download.chunks) &&
+		t.download.chunks[t.download.writtenCount] != nil; t.download.writtenCount++ {
+		if _, err := t.download.state.Write(t.download.chunks[t.download.writtenCount]); err != nil {
 			// The host reports the error.
 			t.Next()
 			return 0, protocols.Digest{}, nil
 		}
-		t.download.chunks[t.download.written] = []byte{}
+		t.download.chunks[t.download.writtenCount] = []byte{}
 	}
-	if m.Chunk == 0 && t.points.Hit(&pointNextHolder) {
+	if m.Chunk == 0 && t.failpoints.Hit(&pointNextHolder) {
 		t.Next()
 		return 0, protocols.Digest{}, nil
 	}
-	if t.download.missing > 0 {
+	if t.download.missingCount > 0 {
 		if (m.Chunk+1)%chunksPerFetch == 0 {
 			t.sendFetch()
 		}
@@ -363,13 +373,13 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 }
 
 func (t *Transfer) isVouched(slot uint64, digest protocols.Digest) bool {
-	return slices.Contains(t.target.accepted, checkpointID{slot, digest}) || t.vouched(slot, digest)
+	return slices.Contains(t.target.acceptedCheckpoints, checkpointID{slot, digest}) || t.vouched(slot, digest)
 }
 
 // Done ends the transfer.
 func (t *Transfer) Done() {
 	t.env.CancelTimer(t.period.timer)
-	t.sources.ids, t.target.accepted = t.sources.ids[:0], t.target.accepted[:0]
+	t.sources.ids, t.target.acceptedCheckpoints = t.sources.ids[:0], t.target.acceptedCheckpoints[:0]
 	t.resetDownload(0, protocols.Digest{}, 0)
-	t.target.minSlot, t.sources.slowPeriods, t.sources.skipped, t.batches.unsupported = 0, 0, 0, false
+	t.target.minSlot, t.sources.slowPeriods, t.sources.skippedCount, t.batches.unsupported = 0, 0, 0, false
 }

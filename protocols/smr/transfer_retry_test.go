@@ -22,13 +22,13 @@ func (e *clockEnv) Now() protocols.Time { return e.now }
 // timerEnv is a clockEnv that records the duration of the last timer.
 type timerEnv struct {
 	clockEnv
-	timer time.Duration
+	lastTimerDuration time.Duration
 }
 
 func (e *timerEnv) Send(protocols.NodeID, protocols.WireMessage) {}
 func (e *timerEnv) CancelTimer(protocols.TimerID)                {}
 func (e *timerEnv) SetTimer(d time.Duration, _ uint32, _ uint64) protocols.TimerID {
-	e.timer = d
+	e.lastTimerDuration = d
 	return 1
 }
 
@@ -41,14 +41,14 @@ func TestTransferRetransmitsSoonerOnceSourceResponds(t *testing.T) {
 			env: env, timeout: time.Second, minUsefulSlot: func() uint64 { return 1 },
 			period:  transferPeriod{length: maxPeriodFactor * time.Second},
 			sources: transferSources{ids: []int{1}, chunkLimit: initialChunkLimit},
-			target:  transferTarget{accepted: []checkpointID{{slot: 5}}},
+			target:  transferTarget{acceptedCheckpoints: []checkpointID{{slot: 5}}},
 		}
 		x.restart()
-		require.Equal(t, maxPeriodFactor*time.Second, env.timer)
+		require.Equal(t, maxPeriodFactor*time.Second, env.lastTimerDuration)
 		env.now = env.now.Add(took)
 		x.OnState(1, &StateChunk{Slot: 5, Chunks: 3, Data: make([]byte, chunkSize)})
-		require.Equal(t, 2, x.download.missing)
-		require.Equal(t, want, env.timer)
+		require.Equal(t, 2, x.download.missingCount)
+		require.Equal(t, want, env.lastTimerDuration)
 	}
 }
 
@@ -58,9 +58,9 @@ func TestStatesBeingFetchedAreKept(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		env := &clockEnv{}
 		x := &Replica{notary: notary{env: env, transfer: Transfer{env: env, served: servedSnapshots{keepPrevious: keep}, timeout: time.Second}}}
-		serve := func(slot uint64) { x.transfer.serve(slot, digest(byte(slot)), inMemory([]byte{byte(slot)})) }
+		serve := func(slot uint64) { x.transfer.serve(slot, digest(byte(slot)), newMemoryState([]byte{byte(slot)})) }
 		ask := func(from, want uint64) {
-			c := x.stateFrom(from)
+			c := x.oldestCheckpointFrom(from)
 			require.Equal(t, want, c.slot)
 			require.Equal(t, digest(byte(want)), c.digest)
 			require.Equal(t, []byte{byte(want)}, c.snapshot.bytes())
@@ -74,12 +74,12 @@ func TestStatesBeingFetchedAreKept(t *testing.T) {
 			serve(slot)
 			if keep {
 				ask(5, 20)
-				require.Equal(t, slot, x.stateFrom(21).slot, "the newest state is also served")
+				require.Equal(t, slot, x.oldestCheckpointFrom(21).slot, "the newest state is also served")
 			} else {
 				ask(5, slot)
 			}
 		}
-		env.now = env.now.Add((retentionPeriods + 1) * time.Second)
+		env.now = env.now.Add((snapshotRetentionPeriods + 1) * time.Second)
 		serve(100)
 		ask(5, 100)
 	}

@@ -67,7 +67,7 @@ func TestTransferRestartsWhenItsSourceSwitchesToANewerState(t *testing.T) {
 
 func TestFailpointSwitchesTheSourceOfATransfer(t *testing.T) {
 	x, h := newTestTransfer()
-	x.points = protocols.NewPoints(func(p *protocols.Point) bool { return p == &pointNextHolder })
+	x.failpoints = protocols.NewPoints(func(p *protocols.Point) bool { return p == &pointNextHolder })
 	x.Fetch(7, protocols.Digest{}, []int{1, 2})
 	_, _, _, complete := x.OnStateChunk(1, &StateChunk{Slot: 7, Chunks: 1, Data: []byte{1}})
 	require.False(t, complete)
@@ -77,7 +77,7 @@ func TestFailpointSwitchesTheSourceOfATransfer(t *testing.T) {
 // The set of sources that have answered is a bitmap, in which the ID of a client would take up to 128 MiB.
 func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
 	x, _ := newTestTransfer()
-	x.batches.start = func() (uint64, bool) { return 4, true }
+	x.batches.startSlot = func() (uint64, bool) { return 4, true }
 	for range 3 { // after a backoff, late chunks of earlier sources count as answers
 		x.Next()
 	}
@@ -89,8 +89,8 @@ func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
 
 func TestFetchStateFirstDecodesOnlySlotRanges(t *testing.T) {
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: 1}).First())
-	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: signState}).First())
-	require.EqualValues(t, 5, (&FetchState{Slot: slotRange{4, 9}.encode(), Chunk: withBatches}).First())
+	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: opSignState}).First())
+	require.EqualValues(t, 5, (&FetchState{Slot: slotRange{4, 9}.encode(), Chunk: flagWithBatches}).First())
 }
 
 func TestDurableCheckpointIsServedAfterACrash(t *testing.T) {
@@ -146,7 +146,7 @@ func TestIncompleteBatchRecordsAreNotExecuted(t *testing.T) {
 		x.host.Records = x.host.Records[c.kept : c.kept+1]
 		x.restart()
 		require.Zero(t, x.Executor().Executed(), name)
-		require.Equal(t, c.unfit, emitted(x.host, protocols.EventUnfit), name)
+		require.Equal(t, c.unfit, hasEmitted(x.host, protocols.EventUnfit), name)
 	}
 }
 
@@ -160,7 +160,7 @@ func TestDivergedReplicaFallsBackToASnapshot(t *testing.T) {
 	x.Behind(2, source.stateDigest(), []int{1, 2, 3})
 	for attempt, batches := range []bool{true, true, false} {
 		last := x.host.Sends[len(x.host.Sends)-1]
-		require.Equal(t, batches, last.Message.(*FetchState).Chunk&withBatches != 0, "attempt %d", attempt)
+		require.Equal(t, batches, last.Message.(*FetchState).Chunk&flagWithBatches != 0, "attempt %d", attempt)
 		x.host.Deliver(x, last.To[0], "", source.handle(0, last.Message)[0])
 	}
 	require.Equal(t, source.stateDigest(), x.stateDigest())
@@ -175,7 +175,8 @@ func (x *testReplica) fetchBatches(source *testReplica) {
 	}
 }
 
-// After the crash the replica catches up to an earlier checkpoint than the torn records reach.
+// A crash leaves an incomplete sequence of BatchesRecords. The replica then catches up to a checkpoint that precedes
+// the end of those records.
 func TestTornBatchRecordsAreNotPartOfTheNextSequence(t *testing.T) {
 	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
 	x.env.Log(&BatchesRecord{Requests: []protocols.Request{*request(0, 1), *request(0, 2)}})
@@ -184,11 +185,12 @@ func TestTornBatchRecordsAreNotPartOfTheNextSequence(t *testing.T) {
 	source.stabilize()
 	x.fetchBatches(source)
 	x.restart()
-	require.False(t, emitted(x.host, protocols.EventUnfit))
+	require.False(t, hasEmitted(x.host, protocols.EventUnfit))
 	require.Equal(t, source.stateDigest(), x.stateDigest())
 }
 
-// The checkpoint digest cannot detect that a request without a lasting effect was replaced by its identifier.
+// A source could replace a request by its identifier. If the request has no lasting effect, the checkpoint digest would
+// not reveal that, so identifiers must be rejected.
 func TestFetchedBatchesMustContainBodies(t *testing.T) {
 	body := &protocols.Request{Client: clientID, Timestamp: 1}
 	for name, r := range map[string]*protocols.Request{"body": body, "identifier": identifierOf(body)} {

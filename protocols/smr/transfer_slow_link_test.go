@@ -19,16 +19,16 @@ type slowLinkEnv struct {
 	chunkTime, delay time.Duration  // transmission time of one chunk, and one-way delay
 	silentUntil      protocols.Time // no source responds before this time
 	busyUntil        protocols.Time // when the link finishes its queued chunks
-	inFlight         []arrival      // ordered by arrival time
-	sent             int            // number of chunks sent
-	lost             func(sent int) bool
-	timer            protocols.Time // expiry of the timer; 0 if it is not set
+	inFlight         []chunkArrival // ordered by arrival time
+	chunksSent       int            // number of chunks sent
+	isLost           func(sent int) bool
+	timerExpiry      protocols.Time // expiry of the timer; 0 if it is not set
 }
 
-type arrival struct {
-	at   protocols.Time
-	from protocols.NodeID
-	m    *StateChunk
+type chunkArrival struct {
+	at    protocols.Time
+	from  protocols.NodeID
+	chunk *StateChunk
 }
 
 func (e *slowLinkEnv) Rand() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
@@ -40,16 +40,16 @@ func (e *slowLinkEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	first, data := int(m.(*FetchState).Chunk), make([]byte, chunkSize)
 	for c := first; c < min(first+chunksPerFetch, e.chunks); c++ {
 		e.busyUntil = max(e.busyUntil, e.now.Add(2*e.delay)).Add(e.chunkTime)
-		if e.sent++; e.lost == nil || !e.lost(e.sent) {
-			e.inFlight = append(e.inFlight, arrival{e.busyUntil, to, &StateChunk{Slot: 5, Chunk: uint32(c), Chunks: uint32(e.chunks), Data: data}})
+		if e.chunksSent++; e.isLost == nil || !e.isLost(e.chunksSent) {
+			e.inFlight = append(e.inFlight, chunkArrival{e.busyUntil, to, &StateChunk{Slot: 5, Chunk: uint32(c), Chunks: uint32(e.chunks), Data: data}})
 		}
 	}
 }
 
-func (e *slowLinkEnv) CancelTimer(protocols.TimerID) { e.timer = 0 }
+func (e *slowLinkEnv) CancelTimer(protocols.TimerID) { e.timerExpiry = 0 }
 
 func (e *slowLinkEnv) SetTimer(d time.Duration, _ uint32, _ uint64) protocols.TimerID {
-	e.timer = e.now.Add(d)
+	e.timerExpiry = e.now.Add(d)
 	return 1
 }
 
@@ -58,16 +58,16 @@ func (e *slowLinkEnv) fetch(end time.Duration) bool {
 	x := &Transfer{env: e, timeout: time.Second, minUsefulSlot: func() uint64 { return 1 }}
 	x.Fetch(5, protocols.Digest{}, []int{1, 2, 3})
 	for e.now < protocols.Time(end) {
-		if len(e.inFlight) > 0 && (e.timer == 0 || e.inFlight[0].at <= e.timer) {
+		if len(e.inFlight) > 0 && (e.timerExpiry == 0 || e.inFlight[0].at <= e.timerExpiry) {
 			a := e.inFlight[0]
 			e.inFlight = e.inFlight[1:]
 			e.now = max(e.now, a.at)
-			if _, _, s := x.OnState(a.from, a.m); s != nil {
+			if _, _, s := x.OnState(a.from, a.chunk); s != nil {
 				return true
 			}
 			continue
 		}
-		e.now, e.timer = e.timer, 0
+		e.now, e.timerExpiry = e.timerExpiry, 0
 		x.OnTimeout()
 	}
 	return false
@@ -91,8 +91,8 @@ func TestTransferCompletesOnSlowLinks(t *testing.T) {
 	} {
 		e := &slowLinkEnv{chunks: chunks, chunkTime: c.chunkTime, delay: 5 * time.Millisecond, silentUntil: protocols.Time(c.silent)}
 		if c.losses {
-			e.lost = func(sent int) bool { return sent%20 == 7 }
+			e.isLost = func(sent int) bool { return sent%20 == 7 }
 		}
-		require.True(t, e.fetch(c.deadline), "%+v: %d chunks were sent, and it is not complete", c, e.sent)
+		require.True(t, e.fetch(c.deadline), "%+v: %d chunks were sent, and it is not complete", c, e.chunksSent)
 	}
 }
