@@ -24,19 +24,19 @@ func (n *Node) onEpoch(from protocols.NodeID, m *Epoch) {
 	if n.Committee.Index(from) < 0 || m.Number <= n.plans[len(n.plans)-1].Number {
 		return
 	}
-	// The sender's new announcement replaces any earlier one that no other committee member supports.
-	n.announcements = slices.DeleteFunc(n.announcements, func(a announcement) bool {
-		return len(a.announcers) == 1 && a.announcers[0] == from && !a.epoch.equal(m)
-	})
+	// Only the latest announcement of each committee member counts, which bounds the list by the committee's size.
+	for i := range n.announcements {
+		a := &n.announcements[i]
+		a.announcers = slices.DeleteFunc(a.announcers, func(id protocols.NodeID) bool { return id == from })
+	}
+	n.announcements = slices.DeleteFunc(n.announcements, func(a announcement) bool { return len(a.announcers) == 0 })
 	i := slices.IndexFunc(n.announcements, func(a announcement) bool { return a.epoch.equal(m) })
 	if i < 0 {
 		i = len(n.announcements)
 		n.announcements = append(n.announcements, announcement{epoch: m})
 	}
 	a := &n.announcements[i]
-	if a.announcers.Index(from) < 0 {
-		a.announcers = append(a.announcers, from)
-	}
+	a.announcers = append(a.announcers, from)
 	if len(a.announcers) > n.Faulty {
 		n.Announce(a.epoch)
 	}

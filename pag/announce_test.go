@@ -103,3 +103,17 @@ func TestRealHashSchemesDetectDroppedUpdate(t *testing.T) {
 		})
 	}
 }
+
+func TestColludingAnnouncersStayWithinTheBound(t *testing.T) {
+	w := paperSimulation(t, 8)
+	w.config.Committee, w.config.Faulty = protocols.Group{100, 101, 102, 103, 104, 105, 106}, 2
+	w.run(1)
+	n := w.nodes[0]
+	for number := range uint64(20) {
+		e := &Epoch{Number: number + 1, First: 6, Members: protocols.Replicas(7)}
+		n.onEpoch(100, e)
+		n.onEpoch(101, e)
+	}
+	require.Len(t, n.announcements, 1)
+	require.Len(t, n.plans, 1)
+}

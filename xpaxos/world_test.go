@@ -255,6 +255,8 @@ func signAgain(env protocols.Env, m protocols.WireMessage) protocols.WireMessage
 		m.Signature = auth.Sign(TagPrepare, prepareDigest(auth, m.View, m.Seq, m.Digest))
 	case *Commit:
 		m.Signature = auth.Sign(TagCommit, commitDigest(auth, m.View, m.Seq, m.Digest, m.Replies))
+	case *Checkpoint:
+		m.Signature = auth.Sign(TagCheckpoint, checkpointDigest(auth, m.View, m.Seq, m.Digest))
 	case *Suspect:
 		m.Signature = auth.Sign(TagSuspect, m.digest(auth))
 	case *ViewChange:

@@ -208,7 +208,7 @@ func instances(r *result.Result) [][]string {
 	for _, s := range r.Switches[:min(len(r.Switches), shownSwitches)] {
 		took := "nothing committed after it"
 		if s.TookMS != nil {
-			took = "next commit after " + s.TookMS.String() + " ms"
+			took = "next commit after " + short(s.TookMS) + " ms"
 		}
 		rows = append(rows, []string{"  at " + s.AtS.String() + " s", fmt.Sprintf("%s -> %s (%s), %s", s.From, s.To, s.Reason, took)})
 	}

@@ -44,7 +44,10 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	if r.ViewChanges > expected {
 		warn("view changes without a fault", durationKeys(e, viewOptions))
 	}
-	if r.InstanceChanges > 0 {
+	if c := r.Contention; r.InstanceChanges > 0 && slices.Contains(e.Instances, "quorum") && s.Gateways == nil &&
+		c != nil && c.Overlap.Float() > 1 {
+		warn("instance switches without a fault: Quorum aborts under contention, so it needs one client or gateways.count: 1", nil)
+	} else if r.InstanceChanges > 0 {
 		warn("instance switches without a fault, caused by contention or by a timeout", durationKeys(e, switchOptions))
 	}
 	if l.resent*100 > l.Offered*manyResent {
@@ -75,7 +78,7 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 	}
 }
 
-// warnOfWindow warns if the measured window misses a fault, or covers only the start of a closed loop.
+// warnOfWindow warns if the measured window misses a fault or attack, or covers only the start of a closed loop.
 func (r *Result) warnOfWindow(s *scenario.Scenario) {
 	missed := func(f scenario.Fault) bool {
 		return f.On == nil && f.At > 0 && f.At.Std() < s.Window.Start()
@@ -83,6 +86,12 @@ func (r *Result) warnOfWindow(s *scenario.Scenario) {
 	if slices.ContainsFunc(s.Faults, missed) {
 		r.Warnings = append(r.Warnings, "a fault occurs before the measured window, which begins at "+s.Window.Warmup.String()+
 			"; to measure its onset, inject it later or lower window.warmup")
+	}
+	for _, a := range s.Adversaries {
+		after, until := a.Options.Values["after"], a.Options.Values["until"]
+		if after >= int64(s.Window.End()) || until > 0 && until <= max(after, int64(s.Window.Start())) {
+			r.Warnings = append(r.Warnings, "attack "+a.Attack+" is not active in the measured window; check its options after and until")
+		}
 	}
 	if w := &s.Workload; w.Kind == "closed" && w.Think == 0 && len(w.Phases) == 0 && r.Committed > 0 && r.Committed < int64(s.Clients) {
 		r.Warnings = append(r.Warnings, "the window is too short for one request of each client; raise window.warmup and window.measure")

@@ -107,10 +107,18 @@ func TestManyRadiosAndLightOpenLoadsAreValid(t *testing.T) {
 	}
 }
 
+func TestQuorumWarningNamesContention(t *testing.T) {
+	out := simulate(t, "{protocol: quorum, topology: site-2.4ghz, clients: 8, duration: 1s}", Options{})
+	require.Regexp(t, "Quorum aborts under contention", out.Result.Warnings)
+}
+
 func TestRunWarnsOfAMisplacedWindow(t *testing.T) {
 	for keys, want := range map[string]string{
 		"clients: 1000, client_hosts: 1000, window: {warmup: 0s, measure: 1s}":           "window is too short",
 		"window: {warmup: 2s, measure: 1s}, faults: [{kind: crash, nodes: [1], at: 1s}]": "before the measured window, which begins at 2s",
+
+		"duration: 1s, adversaries: [{nodes: [0], attack: silent, options: {after: 30s}}]":           "attack silent is not active",
+		"duration: 3s, adversaries: [{nodes: [0], attack: silent, options: {after: 2s, until: 1s}}]": "attack silent is not active",
 	} {
 		require.Regexp(t, want, simulate(t, "{protocol: pbft, topology: site-2.4ghz, "+keys+"}", Options{}).Result.Warnings)
 	}

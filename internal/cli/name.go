@@ -4,6 +4,7 @@ package cli
 
 import (
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +29,9 @@ func (n namer) Write(b []byte) (int, error) {
 func naming(w io.Writer, program string) io.Writer {
 	if program == "" {
 		return w
+	}
+	if os.Args[0] == "./"+program { // probably not in PATH, so printed commands need the prefix too
+		program = os.Args[0]
 	}
 	return namer{w, program}
 }

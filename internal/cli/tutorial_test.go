@@ -53,7 +53,7 @@ func TestInstanceTutorial(t *testing.T) {
 		"new instance":   `(?s)max +3\.\d+,.*mine 100\.0 %, backup 0\.0 %`,
 		"kind: crash":    `(?s)mine -> backup.*backup -> mine`,
 		"over: hotstuff": `quorum -> mine`,
-		"./broken check": `commit order`,
+		"./broken check": `(?s)commit order.*trace: \./broken trace`,
 		"--clients 1 ":   `(?s)max +5\.\d+,.*mine 100\.0 %`,
 		"./mine sweep":   `mine 100 %`,
 	})

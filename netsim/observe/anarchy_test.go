@@ -120,7 +120,7 @@ func TestMaxCliqueSize(t *testing.T) {
 
 func TestAnarchyConfig(t *testing.T) {
 	for want, cfg := range map[string]AnarchyConfig{
-		"supports 1 to 64":          {N: 65, T: 1, Delta: ms},
+		"supports 1 to 64":       {N: 65, T: 1, Delta: ms},
 		"must be 0 to 2":         {N: 3, T: 3, Delta: ms},
 		"Delta must be positive": {N: 3, T: 1},
 	} {

@@ -70,6 +70,6 @@ func TestEquivocationMemoryIsBounded(t *testing.T) {
 	s := r.equivocation.sentByNode[0]
 	require.LessOrEqual(t, len(s.current)+len(s.previous), 2*keep)
 	send(4*keep, 2)
-	send(0, 2) // a subject that is not stored
+	send(1, 2) // a subject that is not stored
 	require.Len(t, r.finishAndListViolations(), 1)
 }
