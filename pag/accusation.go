@@ -15,7 +15,7 @@ func (n *Node) accuse(x *roundState, o *outboundExchange) {
 		m.Box = encryptMessage(n.serveEncryptionKey(o.response), o.serve)
 	}
 	m.Signature = n.auth.Sign(TagAccuse, m.digest(n.auth))
-	o.accuse = m
+	o.accusation = m
 	n.multicast(x.plan.Monitors(o.to), m)
 }
 
@@ -34,8 +34,8 @@ func (n *Node) onAccuse(from protocols.NodeID, m *Accuse) {
 	if r.mediation == nil {
 		r.mediation = new(mediation)
 	}
-	if c := r.mediation; c.accuse == nil || len(c.accuse.Box) == 0 && len(m.Box) > 0 {
-		c.accuse = m
+	if c := r.mediation; c.accusation == nil || len(c.accusation.Box) == 0 && len(m.Box) > 0 {
+		c.accusation = m
 		c.accusationsRelayed = 0
 		n.mediate(x, w, j)
 	}
@@ -87,14 +87,14 @@ func (n *Node) answerAccusation(monitor protocols.NodeID, x *roundState, j int, 
 // in a second ACCUSE.
 func (n *Node) onAnswer(from protocols.NodeID, m *Answer) {
 	if x, o := n.findOutbound(&m.Exchange); o != nil {
-		if !n.allowsLateExchange(x) || o.accuse == nil || o.serve != nil || o.ack != nil || o.verdict != nil ||
-			m.Accuse != o.accuse.digest(n.auth) {
+		if !n.allowsLateExchange(x) || o.accusation == nil || o.serve != nil || o.ack != nil || o.verdict != nil ||
+			m.Accuse != o.accusation.digest(n.auth) {
 			return
 		}
 		k := new(KeyResponse)
 		if !n.decryptAnswer(o.ephemeralKey, m, k) {
 			o.verdict = &Verdict{
-				Kind: BadAnswer, Accused: o.to, Round: x.number, Accuses: []Accuse{*o.accuse}, Answers: []Answer{*m},
+				Kind: BadAnswer, Accused: o.to, Round: x.number, Accuses: []Accuse{*o.accusation}, Answers: []Answer{*m},
 				Private: o.ephemeralKey,
 			}
 			n.publishVerdict(o.verdict)
@@ -109,7 +109,7 @@ func (n *Node) onAnswer(from protocols.NodeID, m *Answer) {
 	if w == nil || w.inbound[j].mediation == nil || w.inbound[j].mediation.answer != nil {
 		return
 	}
-	if c := w.inbound[j].mediation; c.accuse != nil && c.accuse.digest(n.auth) == m.Accuse {
+	if c := w.inbound[j].mediation; c.accusation != nil && c.accusation.digest(n.auth) == m.Accuse {
 		c.answer = m
 		n.mediate(x, w, j)
 	}
@@ -124,13 +124,13 @@ func (r *verifier) decryptAnswer(private []byte, m *Answer, k *KeyResponse) bool
 
 // mediation is the state of an exchange that this node relays as a monitor of the receiver.
 type mediation struct {
-	accuse *Accuse // the sender's latest accusation
-	answer *Answer // the receiver's encrypted KeyResponse, once it has arrived
+	accusation *Accuse // the sender's latest accusation
+	answer     *Answer // the receiver's encrypted KeyResponse, once it has arrived
 	// Numbers of messages sent so far: ASK to the sender, ACCUSE to the receiver, and ANSWER to the sender.
 	asksSent, accusationsRelayed, answersRelayed int
 	closed                                       bool
-	// unansweredAskKind is AskService if the sender ignored all retransmissions, and AskReception if the receiver did.
-	// The node may only be paused, so it can still answer until statements are due.
+	// unansweredAskKind identifies the party that ignored all retransmissions: AskService for the sender, AskReception
+	// for the receiver. That party may only be paused, so its answer is accepted until monitors sign their statements.
 	unansweredAskKind uint8
 }
 
@@ -143,10 +143,10 @@ func (n *Node) mediate(x *roundState, w *watchedNode, j int) {
 	c := r.mediation
 	e := x.exchange(x.graph.Predecessors(w.node)[j], w.node)
 	switch {
-	case c.closed || n.isExempt(w.node, x.number) || n.isExempt(e.From, x.number):
+	case c.closed || n.isExemptFromChecks(w.node, x.number) || n.isExemptFromChecks(e.From, x.number):
 	case r.receipt != nil:
 		c.closed = true
-		if c.accuse != nil {
+		if c.accusation != nil {
 			if !r.receipt.Ack.Late {
 				n.convictions.unfoundedAccusations[e.From]++
 			}
@@ -157,11 +157,11 @@ func (n *Node) mediate(x *roundState, w *watchedNode, j int) {
 			n.recordAck(&r.receipt.Ack)
 		}
 	case n.round > x.number+1:
-	case c.accuse == nil:
+	case c.accusation == nil:
 		if !n.sendAsk(e.From, AskService, e, &c.asksSent) {
 			c.unansweredAskKind = AskService
 		}
-	case len(c.accuse.Box) == 0 && c.answer != nil:
+	case len(c.accusation.Box) == 0 && c.answer != nil:
 		if c.answersRelayed > maxResends {
 			c.unansweredAskKind = AskService
 			return
@@ -174,7 +174,7 @@ func (n *Node) mediate(x *roundState, w *watchedNode, j int) {
 			return
 		}
 		c.accusationsRelayed++
-		n.send(w.node, c.accuse)
+		n.send(w.node, c.accusation)
 	}
 }
 

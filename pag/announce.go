@@ -15,8 +15,8 @@ type announcement struct {
 	announcers protocols.Group
 }
 
-// maxEpochs bounds the epochs that a node retains. If the retained rounds span more epochs than this, the node cannot
-// check the rounds of the oldest epochs.
+// maxEpochs bounds the epochs that a node retains. If epochs change very quickly, a node may drop an epoch whose rounds
+// it still stores. It can then no longer check those rounds.
 const maxEpochs = 32
 
 // onEpoch handles EPOCH. The node accepts an epoch once Faulty+1 committee members have announced it.

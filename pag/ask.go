@@ -19,13 +19,16 @@ func (n *Node) sendAsk(to protocols.NodeID, what uint8, e Exchange, asked *int) 
 	return true
 }
 
-// maxAskRetries returns how often a request about round R is repeated. The node may have been partitioned for most of
-// round R+1, so in round R+2 it is asked at every step until statementStep. After that the normal limit applies, which
-// leaves time for statements about omissions that are discovered late. Without that time, a node could escape
-// conviction by reporting late.
+// maxAskRetries returns how many times a monitor retransmits an ASK about round R.
+//
+// The limit is higher early in round R+2, before firstStepForStatements. The asked node may have been partitioned for
+// most of round R+1, so it gets another chance at every step.
+//
+// From firstStepForStatements on, the limit is maxResends again. This leaves monitors time to sign statements about an
+// omission that they discover late. Otherwise a node could escape conviction by delaying its report.
 func (n *Node) maxAskRetries(number uint64) int {
-	if n.round >= number+2 && n.step < statementStep {
-		return maxResends + statementStep
+	if n.round >= number+2 && n.step < firstStepForStatements {
+		return maxResends + firstStepForStatements
 	}
 	return maxResends
 }
@@ -67,8 +70,8 @@ func (n *Node) onAsk(from protocols.NodeID, m *Ask) {
 			n.send(from, o.ack)
 		case o.verdict != nil:
 			n.send(from, o.verdict)
-		case m.What == AskService && o.accuse != nil:
-			n.send(from, o.accuse)
+		case m.What == AskService && o.accusation != nil:
+			n.send(from, o.accusation)
 		}
 	case AskLift:
 		if x, w, j := n.findWatchedReceiver(e); w != nil && w.inbound[j].liftSent &&

@@ -107,7 +107,7 @@ func Attacks() []protocols.Attack {
 			if !ok {
 				return m
 			}
-			// Fresh keys provide wrong cofactors of the right size.
+			// Replace the cofactors with those of unrelated keys. They have the right size but wrong values.
 			s := d.node.findRound(k.Exchange.Round).keys.Shares
 			other := d.node.Scheme.Draw(d.node.env.Rand(), len(s))
 			for j := range s {
@@ -141,7 +141,7 @@ func Attacks() []protocols.Attack {
 					return m
 				}
 				x, j := d.node.findInbound(&k.Exchange)
-				if x.inbound[j].response != k { // the response has already been replaced
+				if x.inbound[j].response != k { // k is already the forged response
 					return m
 				}
 				keep := x.keys.Commitment

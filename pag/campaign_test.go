@@ -200,7 +200,7 @@ func (f *scheduleFailure) Errorf(format string, args ...any) {
 func (f *scheduleFailure) FailNow() { panic(f) }
 
 // Without Byzantine nodes, only crashed or paused nodes are convicted, and only as unresponsive.
-func TestCampaignCorrect(t *testing.T) {
+func TestCampaignWithoutByzantineNodes(t *testing.T) {
 	runCampaign(t, false, func(t require.TestingT, s *schedule) {
 		for _, v := range s.registrar.Verdicts {
 			require.Contains(t, s.outages, v.Accused, "%v in %d", v.Kind, v.Round)
@@ -225,7 +225,8 @@ func TestCampaignByzantine(t *testing.T) {
 			switch {
 			// modexp has no commitments, so a wrong key or cofactor is detected only later, as an imbalance.
 			case v.Kind == Unbalanced && strings.Contains(s.config.Scheme.Name(), "modexp"):
-			case v.Kind == Refusal && name == "hide": // the attacker also ignores requests for the receipt
+			case v.Kind == Refusal && name == "hide":
+				// The "hide" attacker also ignores requests for its receipt, so Refusal is a valid verdict too.
 			default:
 				require.Equal(t, offenceByAttack[name], v.Kind.String(), "%d in %d", v.Accused, v.Round)
 			}

@@ -63,8 +63,8 @@ type Certified struct {
 	// must return the same result on all nodes.
 	Judge func() func(a protocols.Auth, payload, proof []byte) error
 	// Signed makes the source also sign each payload and proof, so that no other node can forge them. Set it if Judge
-	// has to skip a part of the proof because nodes could disagree on it. The signature is appended to the proof; see
-	// ProofOf.
+	// verifies only part of the proof, which is necessary when nodes could disagree on the validity of the rest. The
+	// signature is appended to the proof; see ProofOf.
 	Signed bool
 }
 

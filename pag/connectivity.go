@@ -4,22 +4,26 @@ package pag
 
 import "slices"
 
-// connectivity holds one round's evidence on whether this node is partitioned. Its flags are only ever set.
+// connectivity holds one round's evidence on whether this node is partitioned. A flag that is set stays set.
 type connectivity struct {
 	probed bool // probeConnectivity has sent its requests
-	// reachable is set if a peer answered a probe. It is also set if this node paused and so gave its peers no time to
-	// answer.
+	// reachable is set if a peer answered a probe. It is also set after this node has paused: its peers then had no
+	// time to answer, so their silence is no sign of a partition.
 	reachable          bool
 	silentForFullRound bool // at some step, no message had arrived for the length of a round
 }
 
-// isIsolated reports whether no peer answered this node in the closing round, because the node is partitioned or missed
-// an epoch. A source has few targets and no monitors, so it waits for two such rounds. In its first round, a member
-// cannot probe other nodes and assumes isolation. This is the safer error: it costs a few rounds of absence, whereas a
-// partitioned member that continues is banned for refusal.
+// isIsolated reports whether this node appears to be partitioned or to have missed an epoch. It is called when a round
+// closes, and returns false if any predecessor or successor answered in that round. Otherwise:
 //
-// A member that received nothing for the length of a round also counts as isolated, even if it reconnects before the
-// round closes. It has missed most of its monitors' requests about earlier rounds.
+// A member is isolated if its probes also went unanswered. In its first round it cannot send probes, so it assumes
+// isolation. A wrong assumption costs only a few rounds of absence, whereas a partitioned member that continues is
+// banned for refusal.
+//
+// A member is also isolated if it received nothing for the length of a round, even if it has reconnected since. It has
+// then missed most of its monitors' requests about earlier rounds.
+//
+// A source has few targets and no monitors, so it is isolated only after two rounds without an answer.
 func (n *Node) isIsolated() bool {
 	x, before := n.findRound(n.round), n.findRound(n.round-1)
 	if x == nil || !x.noPartnerAnswered() {

@@ -8,8 +8,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// convictionTable records the misbehaviour that this node has observed. A node enters convictionRounds only through a
-// verified verdict. The other two maps cover only the current epoch.
+// convictionTable records the misbehaviour that this node has observed. A conviction is recorded only after its verdict
+// has been verified. Unfounded accusations and ignored senders are recorded only for the current epoch.
 type convictionTable struct {
 	convictionRounds     map[protocols.NodeID]uint64   // round in which the verdict was verified
 	unfoundedAccusations map[protocols.NodeID]uint32   // count per accuser; see Node.Void
@@ -24,8 +24,8 @@ func newConvictionTable() convictionTable {
 	}
 }
 
-// beginEpoch resets the table for a new epoch. It keeps the convictions of the last retainedRounds, because a later
-// epoch will evict these nodes, but drops the convictions of nodes that this epoch readmits.
+// beginEpoch resets the table for a new epoch. Recent convictions (younger than retainedRounds) are kept, because the
+// convicted nodes may still await eviction by a later epoch. A node that the new epoch readmits loses its conviction.
 func (t *convictionTable) beginEpoch(p *Plan, retainedRounds uint64) {
 	for id, round := range t.convictionRounds { //lint:allow determinism the entries are independent
 		if slices.Contains(p.Joined, id) || round+retainedRounds <= p.First {
@@ -42,7 +42,7 @@ func (n *Node) badServeVerdict(x *roundState, j int, m *Serve) *Verdict {
 		Kind: BadServe, Accused: m.Attestation.Exchange.From, Round: x.number,
 		Responses: []KeyResponse{*n.keyResponseFor(x, j)}, Serves: []Serve{*m},
 	}
-	for _, place := range m.references() {
+	for _, place := range m.buffermapIndices() {
 		if int64(place) < int64(len(x.buffermap)) {
 			v.Owned = append(v.Owned, x.buffermap[place].Update)
 		}
@@ -56,12 +56,12 @@ func (n *Node) badAckVerdict(x *roundState, o *outboundExchange, m *Ack) *Verdic
 		Kind: BadAck, Accused: o.to, Round: x.number, Responses: []KeyResponse{*o.response}, Serves: []Serve{*o.serve},
 		Acks: []Ack{*m},
 	}
-	for _, place := range o.serve.references() {
+	for _, place := range o.serve.buffermapIndices() {
 		for i := range o.serve.Batches {
 			if j := slices.IndexFunc(o.serve.Batches[i].Items, func(it Item) bool {
 				return it.Update == nil && it.Owned == place
 			}); j >= 0 {
-				v.Owned = append(v.Owned, x.dueBatches[i].items[j].Update)
+				v.Owned = append(v.Owned, x.batchesToServe[i].items[j].Update)
 				break
 			}
 		}
@@ -72,7 +72,7 @@ func (n *Node) badAckVerdict(x *roundState, o *outboundExchange, m *Ack) *Verdic
 // publishVerdict verifies a verdict and, if it is valid, sends it to the committee, the accused's monitors and this
 // node's monitors.
 func (n *Node) publishVerdict(v *Verdict) {
-	if n.isExempt(v.Accused, n.round) || v.Accused == n.self {
+	if n.isExemptFromChecks(v.Accused, n.round) || v.Accused == n.self {
 		return
 	}
 	if err := n.verifyVerdict(v); err != nil {
@@ -98,13 +98,13 @@ func (n *Node) convict(v *Verdict) {
 // verdicts for the rest of the epoch.
 func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
 	if from == v.Accused {
-		// Ignore self-accusations. A node could send one only to its monitors, which would stop checking it although
-		// the committee never evicts it.
+		// Ignore a verdict that a node sends against itself. Otherwise a cheater could send it to its monitors and
+		// withhold it from the committee. The monitors would stop checking the cheater, yet it would never be evicted.
 		return
 	}
 	_, ignored := n.convictions.ignoredSenders[from]
 	if p := n.plan(n.round); ignored || v.Accused == n.self || p == nil || !p.Has(from) ||
-		n.isExempt(v.Accused, n.round) {
+		n.isExemptFromChecks(v.Accused, n.round) {
 		return
 	}
 	if n.verifyVerdict(v) != nil {
@@ -114,9 +114,9 @@ func (n *Node) onVerdict(from protocols.NodeID, v *Verdict) {
 	n.convict(v)
 }
 
-// isExempt reports whether a member or source no longer has to answer for the given round, because it has since been
-// convicted, evicted or readmitted.
-func (n *Node) isExempt(id protocols.NodeID, number uint64) bool {
+// isExemptFromChecks reports whether a member or source no longer has to answer for the given round, because it has
+// since been convicted, evicted or readmitted.
+func (n *Node) isExemptFromChecks(id protocols.NodeID, number uint64) bool {
 	p := n.plan(n.round)
 	if _, guilty := n.convictions.convictionRounds[id]; guilty || !p.Has(id) && !slices.Contains(p.Sources, id) {
 		return true

@@ -17,6 +17,7 @@
 // cofactor converts ("lifts") a hash under a secret into the hash under the round key; see package sethash. The message
 // numbers follow the second version of the protocol:
 //
+//	Message          Purpose                                              Implemented by
 //	1 KEY-REQUEST    A starts the exchange                                sendKeyRequest, onKeyRequest
 //	2 KEY-RESPONSE   B sends a secret and its buffermap                   keyResponseFor, onKeyResponse
 //	3 SERVE          A sends its recently received updates                buildServe, onServe
@@ -31,11 +32,12 @@
 //
 // Disputes are resolved in the following two rounds:
 //
+//	Message          Purpose                                              Implemented by
 //	ASK              a monitor requests a missing message                 sendAsk, onAsk
 //	ACCUSE, ANSWER   B's monitors relay a failed exchange                 accuse, answerAccusation, mediate
 //	IDLE             WB's monitors demand a missing LIFT                  reportIdleMonitor, onIdle
 //	WITHHELD         WB's monitors demand a missing ACK                   reportWithheldAck, onWithheld
-//	STATEMENT        a monitor certifies that it got no answer            issueStatement, enforceDutiesAndConvict
+//	STATEMENT        a monitor certifies that it got no answer            issueStatement, remindOrConvict
 //	VERDICT          a node publishes the proof of an offence             publishVerdict, onVerdict, Prove
 //	JOIN, EPOCH      the membership changes                               beginRound, onEpoch, Node.Announce
 //
@@ -58,7 +60,7 @@
 //   - The same applies to a node that receives no reply for a round (isIsolated): it is partitioned or missed an epoch.
 //     If it resumed immediately, it would appear to have refused messages that it never received.
 //   - If nearly all nodes were absent, as after a network outage, they restart together in a new epoch and are not
-//     blamed for earlier rounds (isExempt).
+//     blamed for earlier rounds (isExemptFromChecks).
 //   - Replayed messages are ignored and prove nothing, because their signatures cover another round. A node that
 //     replays instead of serving obtains no Ack.
 //

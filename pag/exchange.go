@@ -29,7 +29,7 @@ type outboundExchange struct {
 	ack               *Ack
 	ackDigest         protocols.Digest
 	sendCount         int // transmissions of the pending KEY-REQUEST or SERVE
-	accuse            *Accuse
+	accusation        *Accuse
 	ephemeralKey      []byte   // private key for accuse.Public
 	verdict           *Verdict // set if the successor cheated
 }
@@ -68,7 +68,8 @@ func (n *Node) allowsDirectExchange(x *roundState) bool {
 	return x.number == n.round && x.report == nil
 }
 
-// allowsLateExchange reports whether monitors may still relay exchanges of x: x is closed, but the next round is not.
+// allowsLateExchange reports whether monitors may still relay the unfinished exchanges of round x. They may do so from
+// the close of round x until the close of the next round.
 func (n *Node) allowsLateExchange(x *roundState) bool {
 	next := n.findRound(x.number + 1)
 	return x.report != nil && (next == nil || next.report == nil)
@@ -155,7 +156,7 @@ func (r *verifier) checkSecret(m *KeyResponse) error {
 func (n *Node) buildServe(x *roundState, k *KeyResponse) *Serve {
 	list := scratchPool.Get().(*scratchLists)
 	defer list.release()
-	for _, w := range x.dueBatches {
+	for _, w := range x.batchesToServe {
 		for i := range w.items {
 			list.updates = append(list.updates, w.items[i].buffermapInput(n.auth, n.Scheme))
 		}
@@ -167,10 +168,10 @@ func (n *Node) buildServe(x *roundState, k *KeyResponse) *Serve {
 		places = nil
 	}
 	next := 0
-	m := &Serve{Response: k.digest(n.auth), Salt: make([]byte, 16), Batches: make([]Batch, len(x.dueBatches))}
+	m := &Serve{Response: k.digest(n.auth), Salt: make([]byte, 16), Batches: make([]Batch, len(x.batchesToServe))}
 	binary.BigEndian.PutUint64(m.Salt, n.env.Rand().Uint64())
 	binary.BigEndian.PutUint64(m.Salt[8:], n.env.Rand().Uint64())
-	for i, w := range x.dueBatches {
+	for i, w := range x.batchesToServe {
 		b := &m.Batches[i]
 		*b = Batch{
 			Round: w.round, Late: w.late, Key: w.keys.Key, Commitment: w.keys.Commitment,
@@ -230,7 +231,7 @@ func (r localBuffermap) updateAt(place uint32) *Update {
 }
 
 func (r localBuffermap) contains(u *Update) bool {
-	u.chargeDigest(r.auth)
+	u.chargeForHashing(r.auth)
 	h := r.updates.byDigest[u.digest(r.auth)]
 	return h != nil && slices.Contains(r.state.buffermap, h)
 }
@@ -293,8 +294,8 @@ func (n *Node) storeUpdate(w *forwardBatch, u *Update, count uint32) {
 		w.items[h.batchPosition-1].count += count
 		return
 	}
-	// The update is new in this batch, or a Byzantine sender made its count overflow. Two items hash like one item with
-	// the sum of their counts.
+	// Append an item, because the update is new in this batch or a Byzantine sender made its count overflow. A second
+	// item for the same update is harmless: the batch has the same hash as if the two counts were added.
 	w.items = append(w.items, forwardItem{storedUpdate: h, count: count})
 	h.batchPosition = len(w.items)
 }
@@ -307,14 +308,14 @@ func (n *Node) onAck(m *Ack) {
 		!n.allowsDirectExchange(x) && !n.allowsLateExchange(x) {
 		return
 	}
-	if !slices.EqualFunc(m.Sums, x.expectedSums, Sum.equal) {
+	if !slices.EqualFunc(m.Sums, x.expectedBatchHashes, Sum.equal) {
 		o.verdict = n.badAckVerdict(x, o, m)
 		n.publishVerdict(o.verdict)
 		return
 	}
 	o.ack, o.ackDigest = m, m.digest(n.auth)
 	// The exchange is complete, so free the state that only a dispute would need.
-	o.response, o.serve, o.accuse, o.ephemeralKey = nil, nil, nil, nil
+	o.response, o.serve, o.accusation, o.ephemeralKey = nil, nil, nil, nil
 }
 
 func (s Sum) equal(o Sum) bool {
@@ -368,8 +369,8 @@ func (n *Node) closeRound() {
 	}
 }
 
-// lateAcks returns the digests of the acknowledgements that were completed after the round's report, by predecessor and
-// by successor. A list is nil if it would contain no acknowledgement.
+// lateAcks returns the Ack digests of the exchanges that completed after this node sent the round's report. The first
+// list is indexed by predecessor and the second by successor. A list without any late exchange is nil.
 func (x *roundState) lateAcks() (received, sent []protocols.Digest) {
 	for j := range x.inbound {
 		if d := x.inbound[j].ackDigest; d != x.report.Received[j] {

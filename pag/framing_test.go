@@ -11,7 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// A sender treats a buffermap of the wrong size as empty, so serving an update that it lists is no offence.
+// A sender treats a buffermap of the wrong size as empty. It must therefore not be convicted for sending an update that
+// such a buffermap lists.
 func TestMalformedBuffermapCannotFrameSender(t *testing.T) {
 	w := paperSimulation(t, 8)
 	w.updatesPerRound, w.updateSize = 2, 20
@@ -36,8 +37,9 @@ func TestMalformedBuffermapCannotFrameSender(t *testing.T) {
 	}
 }
 
-// A newcomer must reject a member's own update that is dated before the first epoch that the newcomer knows. Its
-// successors know that epoch, and would convict it for forwarding the update.
+// Only sources may create updates. A Byzantine member creates one anyway, and dates it to an epoch that a newly joined
+// node never received. The new node must still reject the update. Otherwise its successors, which have that epoch,
+// would convict it for forwarding the update.
 func TestNewcomerRejectsBackdatedUpdate(t *testing.T) {
 	c := &paperSimulation(t, 8).config
 	c.Genesis.First = 10
@@ -55,7 +57,8 @@ func TestNewcomerRejectsBackdatedUpdate(t *testing.T) {
 	}
 }
 
-// A member cannot end its monitoring by showing only its monitors a proof against itself.
+// A member sends a verdict against itself to its monitors, but not to the committee. The monitors must keep checking
+// it.
 func TestSelfAccusationDoesNotEndMonitoring(t *testing.T) {
 	w := paperSimulation(t, 8)
 	w.updatesPerRound, w.updateSize = 2, 20

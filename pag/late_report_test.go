@@ -15,7 +15,7 @@ import (
 // until monitors have little time left to question it.
 func TestLateReportDoesNotEvadeConviction(t *testing.T) {
 	const byzantine, after = 7, 6
-	for step := range statementStep + 1 { // the attacker releases its report of round R at this step of round R+2
+	for step := range firstStepForStatements + 1 { // the attacker releases its report of round R at this step of round R+2
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			w := smallSimulation(t)
 			o, err := protocols.ResolveOptions(newAttack("late", "", nil).Options,

@@ -11,9 +11,11 @@ import (
 // Membership computes the members of the next epoch for a Registrar.
 //
 // A node convicted of cheating or refusal is banned permanently. A node that crashed, paused or was partitioned is
-// removed for minAbsenceRounds, until monitors have stopped requesting the messages that it missed, and is then
-// readmitted on request. A cheater that leaves one round before its conviction and returns thus saves one round of
-// forwarding, but misses the updates of minAbsenceRounds.
+// removed, and can be readmitted on request after minAbsenceRounds. By then its monitors have stopped requesting the
+// messages that it missed.
+//
+// A cheater gains little by leaving just before its conviction and returning later: it saves one round of forwarding,
+// but misses the updates of minAbsenceRounds rounds.
 type Membership struct {
 	latestEpoch *Epoch
 	nodes       map[protocols.NodeID]*memberStatus // nodes that were convicted or asked to join or leave
@@ -65,9 +67,10 @@ func (m *Membership) Join(id protocols.NodeID, round uint64) {
 	switch {
 	case s.banned || round < s.lastChangeRound: // banned, or the request predates the node's last change
 	case slices.Contains(m.latestEpoch.Sources, id):
-		s.admit = true // a source owes no updates, so it can rejoin at once
+		s.admit = true // a source has no received updates to forward, so it can rejoin at once
 	case m.latestEpoch.has(id):
-		s.remove, s.wantsRejoin = true, true // remove the inactive member first; it repeats its request
+		// An inactive member must be removed before it can be readmitted. It will send JOIN again after its removal.
+		s.remove, s.wantsRejoin = true, true
 	default:
 		s.admit = true
 	}

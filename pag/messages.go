@@ -70,8 +70,8 @@ type Epoch struct {
 	Members []protocols.NodeID `msg:",limit=16384"`
 	// Sources lists the nodes that inject updates, in ascending order. A source is not a member.
 	Sources []protocols.NodeID `msg:",limit=256"`
-	// Joined lists the members and sources that are new, or were inactive in the previous epoch. An inactive node that
-	// lacks the previous epoch resumes only if it is listed here.
+	// Joined lists the members and sources that this epoch admits or readmits. An inactive node that missed the
+	// previous epoch cannot compare the member lists, so it resumes only if it is listed here.
 	Joined []protocols.NodeID `msg:",limit=16384"`
 }
 
@@ -231,7 +231,7 @@ const (
 	AskLift
 	// AskPass requests the Ack that the exchange's designated monitor must forward.
 	AskPass
-	askKindLimit
+	endOfAskKinds
 )
 
 // Ask is a monitor's request for a missing message.
@@ -266,8 +266,8 @@ type Answer struct {
 // message to it.
 type Idle struct{ Receipt Receipt }
 
-// Withheld reports that an exchange's designated monitor did not forward the Ack. That monitor's own monitors relay the
-// message to it, and it clears itself by echoing the message.
+// Withheld is a complaint that an exchange's designated monitor did not forward the Ack. The nodes that watch the
+// accused monitor relay the complaint to it. It avoids conviction by sending the message back to them.
 type Withheld struct{ Ack Ack }
 
 // Statement is a monitor's signed claim that a node did not answer a request.

@@ -12,39 +12,39 @@ import (
 
 // watchedNode is a monitor's record of one watched node in one round.
 type watchedNode struct {
-	node           protocols.NodeID
-	report         *Report
-	inbound        []watchedInbound  // one entry per predecessor
-	outbound       []watchedOutbound // one entry per successor
-	reportRequests int               // number of ASK messages sent for the report
+	node               protocols.NodeID
+	report             *Report
+	inbound            []watchedInbound  // one entry per predecessor
+	outbound           []watchedOutbound // one entry per successor
+	reportRequestCount int               // number of ASK messages sent for the report
 	// batchHashes holds the hashes of the node's on-time batch (index 0) and late batch (index 1), once all lifts have
 	// arrived.
-	batchHashes   [2]sethash.Hash
-	statements    []*Statement  // signed by the node's monitors, including this one
-	pendingDuties []monitorDuty // tasks that the node neglected as a designated monitor
-	done          bool          // the round needs no further review
+	batchHashes    [2]sethash.Hash
+	statements     []*Statement           // signed by the node's monitors, including this one
+	neglectedTasks []neglectedMonitorTask // tasks that the node neglected as a designated monitor
+	done           bool                   // the round needs no further review
 }
 
 // watchedInbound is a monitor's record of an exchange in which the watched node was the receiver.
 type watchedInbound struct {
-	ackDigest       protocols.Digest // digest of the Ack, taken from the lift or the receipt
-	liftedHash      sethash.Hash     // hash of the updates to forward, under the watched node's round key
-	keyCommitment   []byte           // commitment to the round key
-	lift            *Lift            // signed by the designated monitor
-	receipt         *Receipt
-	liftSent        bool // this node is the designated monitor and has sent the lift
-	liftRequests    int  // number of ASK messages sent to the designated monitor
-	receiptRequests int  // number of ASK messages sent to the watched node
-	idleReported    bool // IDLE was sent about the designated monitor
-	mediation       *mediation
+	ackDigest           protocols.Digest // digest of the Ack, taken from the lift or the receipt
+	liftedHash          sethash.Hash     // hash of the updates to forward, under the watched node's round key
+	keyCommitment       []byte           // commitment to the round key
+	lift                *Lift            // signed by the designated monitor
+	receipt             *Receipt
+	liftSent            bool // this node is the designated monitor and has sent the lift
+	liftRequestCount    int  // number of ASK messages sent to the designated monitor
+	receiptRequestCount int  // number of ASK messages sent to the watched node
+	reportedIdleMonitor bool // IDLE was sent about the designated monitor
+	mediation           *mediation
 }
 
 // watchedOutbound is a monitor's record of an exchange in which the watched node was the sender.
 type watchedOutbound struct {
-	ack              *Ack
-	ackDigest        protocols.Digest
-	ackRequests      int
-	withheldReported bool // WITHHELD was sent about the successor's designated monitor
+	ack                 *Ack
+	ackDigest           protocols.Digest
+	ackRequestCount     int
+	reportedWithheldAck bool // WITHHELD was sent about the successor's designated monitor
 	// complaints holds the statements in which the successor's monitors claim that the successor was not served.
 	complaints []*Statement
 }
@@ -103,13 +103,15 @@ func (n *Node) onReceipt(m *Receipt) {
 	}
 	value, err := n.liftHash(m)
 	if err != nil {
-		return // the receiver should have rejected this attestation, so the receipt counts as missing
+		// The attested hash is malformed, and the exchange's receiver should have rejected it. Treat the receipt as
+		// missing.
+		return
 	}
 	r := &w.inbound[j]
 	if r.receipt == nil {
 		r.receipt, r.ackDigest, r.liftedHash, r.keyCommitment = m, m.Ack.digest(n.auth), value, m.Attestation.Key
 		w.batchHashes = [2]sethash.Hash{}
-		n.compareLift(r)
+		n.checkLiftAgainstReceipt(r)
 	}
 	if x.graph.Designated(e.To, j) == n.self && !r.liftSent {
 		r.liftSent = true
@@ -129,23 +131,24 @@ func (n *Node) onReceipt(m *Receipt) {
 
 // onLift handles LIFT from the designated monitor.
 func (n *Node) onLift(m *Lift) {
-	n.clearLiftDuty(m)
+	n.markLiftTaskDone(m)
 	x, w, j := n.findWatchedReceiver(&m.Exchange)
 	if w == nil || x.graph.Designated(m.Exchange.To, j) != m.By {
 		return
 	}
 	if r := &w.inbound[j]; r.lift == nil {
 		r.lift = m
-		// A malformed hash is not recorded. The monitor then requests the receipt, which it needs to prove BadLift.
+		// Record the lifted hash only if it is well-formed. Without a hash, this monitor will request the receipt, with
+		// which it can prove the offence BadLift.
 		if _, err := n.Scheme.Combine(m.Value); err == nil && r.liftedHash == nil {
 			r.ackDigest, r.liftedHash, r.keyCommitment = m.Ack, m.Value, m.Key
 		}
-		n.compareLift(r)
+		n.checkLiftAgainstReceipt(r)
 	}
 }
 
-// compareLift publishes a verdict against a designated monitor whose lift does not match the receipt.
-func (n *Node) compareLift(r *watchedInbound) {
+// checkLiftAgainstReceipt publishes a verdict against a designated monitor whose lift does not match the receipt.
+func (n *Node) checkLiftAgainstReceipt(r *watchedInbound) {
 	if l := r.lift; l != nil && r.receipt != nil && l.Ack == r.ackDigest &&
 		(!r.liftedHash.Equal(l.Value) || !bytes.Equal(r.keyCommitment, l.Key)) {
 		n.publishVerdict(&Verdict{
@@ -154,8 +157,8 @@ func (n *Node) compareLift(r *watchedInbound) {
 	}
 }
 
-// recordAck stores an acknowledgement if this node monitors the exchange's sender, and checks it against the report if
-// this node monitors the receiver.
+// recordAck handles an Ack at a monitor. A monitor of the exchange's sender stores the Ack. A monitor of the receiver
+// checks that the receiver's report lists it.
 func (n *Node) recordAck(m *Ack) {
 	if _, w, i := n.findWatchedSender(&m.Exchange); w != nil {
 		// A Byzantine successor may sign several acknowledgements. Prefer the one that the watched node reported.
@@ -222,7 +225,7 @@ func (r *verifier) reportMatchesPlan(m *Report) bool {
 		return false
 	}
 	if p = r.plan(m.Round - 1); p == nil {
-		return true // a newcomer lacks the previous round's epoch
+		return true // a node that just joined lacks the previous round's epoch, so it cannot check the late exchanges
 	}
 	at := p.Round(m.Round - 1)
 	return (len(m.LateReceived) == 0 || len(m.LateReceived) == len(at.Predecessors(m.Node))) &&
@@ -239,11 +242,11 @@ func (n *Node) reviewRounds() {
 		}
 		for i := range x.watchedNodes {
 			w := &x.watchedNodes[i]
-			if w.done || n.isExempt(w.node, x.number) {
+			if w.done || n.isExemptFromChecks(w.node, x.number) {
 				continue
 			}
 			w.done = n.checkWatchedNode(x, w, age == 2)
-			n.enforceDutiesAndConvict(x, w)
+			n.remindOrConvict(x, w)
 		}
 	}
 	if n.step > 0 || n.round < 3 {
@@ -251,8 +254,8 @@ func (n *Node) reviewRounds() {
 	}
 	if x := n.findRound(n.round - 3); x != nil { // convict the nodes that are still silent as unresponsive
 		for i := range x.watchedNodes {
-			if w := &x.watchedNodes[i]; !w.done && !n.isExempt(w.node, x.number) {
-				n.enforceDutiesAndConvict(x, w)
+			if w := &x.watchedNodes[i]; !w.done && !n.isExemptFromChecks(w.node, x.number) {
+				n.remindOrConvict(x, w)
 			}
 		}
 	}
@@ -263,7 +266,7 @@ func (n *Node) reviewRounds() {
 func (n *Node) checkWatchedNode(x *roundState, w *watchedNode, finalPass bool) bool {
 	e := x.exchange(w.node, w.node)
 	if w.report == nil {
-		if !n.sendAsk(w.node, AskReport, e, &w.reportRequests) {
+		if !n.sendAsk(w.node, AskReport, e, &w.reportRequestCount) {
 			n.issueStatement(x, w, AskReport, e, w.node)
 		}
 		for j := range w.inbound {
@@ -275,7 +278,7 @@ func (n *Node) checkWatchedNode(x *roundState, w *watchedNode, finalPass bool) b
 		}
 		return false
 	}
-	late := n.reportedInboundAckDigests(x, w, 1)
+	late := n.inboundAcksInReport(x, w, 1)
 	ok := true
 	for j := range w.inbound {
 		d := w.report.Received[j]
@@ -290,7 +293,7 @@ func (n *Node) checkWatchedNode(x *roundState, w *watchedNode, finalPass bool) b
 			ok = false
 		default:
 			n.reportFailedMediation(x, w, j)
-			ok = ok && n.step >= statementStep
+			ok = ok && n.step >= firstStepForStatements
 		}
 	}
 	for i := range w.outbound {
@@ -306,9 +309,10 @@ func (n *Node) checkInboundExchange(x *roundState, w *watchedNode, j int, d prot
 	e := x.exchange(x.graph.Predecessors(w.node)[j], w.node)
 	designated := x.graph.Designated(w.node, j)
 	if r.liftedHash != nil && r.ackDigest == d {
-		// If the receipt had to be requested and the lift never arrived, report the designated monitor.
-		if r.lift == nil && !r.idleReported && designated != n.self && r.receiptRequests > 0 {
-			r.idleReported = true
+		// The designated monitor never sent its LIFT, so this monitor had to request the receipt instead. Report the
+		// designated monitor as idle.
+		if r.lift == nil && !r.reportedIdleMonitor && designated != n.self && r.receiptRequestCount > 0 {
+			r.reportedIdleMonitor = true
 			n.reportIdleMonitor(x, designated, r.receipt)
 		}
 		return true
@@ -317,15 +321,17 @@ func (n *Node) checkInboundExchange(x *roundState, w *watchedNode, j int, d prot
 		n.accuseOfUnlistedAck(x, w, r.receipt)
 		return false
 	}
-	if r.liftedHash != nil { // the lift refers to a different acknowledgement; only the receipt can settle this
+	if r.liftedHash != nil {
+		// The LIFT and the watched node's report refer to different Acks. Discard the LIFT: only the receipt can show
+		// which of the two is wrong.
 		r.liftedHash, r.lift = nil, nil
 	}
-	if r.liftRequests < 2 && designated != n.self { // the lift may have been lost
-		r.liftRequests++
+	if r.liftRequestCount < 2 && designated != n.self { // the lift may have been lost
+		r.liftRequestCount++
 		n.send(designated, &Ask{What: AskLift, Exchange: e})
 		return false
 	}
-	if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequests) {
+	if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequestCount) {
 		n.issueStatement(x, w, AskReceipt, e, w.node)
 	}
 	return false
@@ -355,18 +361,19 @@ func (n *Node) checkOutboundExchange(x *roundState, w *watchedNode, i int, d pro
 	if s.ack == nil || !d.IsZero() && s.ackDigest != d {
 		switch {
 		case !d.IsZero():
-			if !n.sendAsk(w.node, AskAck, e, &s.ackRequests) {
+			if !n.sendAsk(w.node, AskAck, e, &s.ackRequestCount) {
 				n.issueStatement(x, w, AskAck, e, w.node)
 			}
 		case finalPass && len(s.complaints) >= n.majority():
 			n.issueStatement(x, w, AskService, e, w.node)
 		case finalPass && n.step == len(stepOffsets)-1:
-			return true // too few of the successor's monitors blame the watched node
+			// The exchange failed, but too few of the successor's monitors blame the watched node. End the check.
+			return true
 		}
 		return false
 	}
-	if s.ackRequests > 0 && !s.withheldReported && !s.ack.Late { // the Ack arrived only on request
-		s.withheldReported = true
+	if s.ackRequestCount > 0 && !s.reportedWithheldAck && !s.ack.Late { // the Ack arrived only on request
+		s.reportedWithheldAck = true
 		n.reportWithheldAck(x, s.ack)
 	}
 	batch, known := n.compareBatches(x, w, s.ack)
@@ -375,9 +382,10 @@ func (n *Node) checkOutboundExchange(x *roundState, w *watchedNode, i int, d pro
 		return known
 	case !d.IsZero():
 		n.accuseOfUnforwardedBatch(x, w, s.ack, batch)
-	case finalPass && !n.isExempt(to, x.number):
-		// The watched node must either accept this acknowledgement or prove that it is wrong.
-		if !n.sendAsk(w.node, AskAck, e, &s.ackRequests) {
+	case finalPass && !n.isExemptFromChecks(to, x.number):
+		// The successor's Ack has the wrong hash, and the watched node has not reported that Ack. Ask the node to
+		// either confirm the Ack or prove that the successor cheated.
+		if !n.sendAsk(w.node, AskAck, e, &s.ackRequestCount) {
 			n.issueStatement(x, w, AskAck, e, w.node)
 		}
 	}
@@ -411,10 +419,13 @@ func (n *Node) compareBatches(x *roundState, w *watchedNode, a *Ack) (differs *S
 	return nil, known
 }
 
-// expectedHash returns the hash of the batch that a watched node received on time (late = 0) or late (late = 1) in a
-// round. ok is false if a report or lift is missing. due is false if no such batch was reported.
+// expectedHash returns the hash of the updates that a watched node received in round x and must forward. Pass late = 0
+// for the batch received on time and late = 1 for the late batch.
+//
+// The result ok is true if the monitor has all the reports and lifted hashes that it needs. The result due is true if
+// the node has reported such a batch.
 func (n *Node) expectedHash(x *roundState, w *watchedNode, late int) (h sethash.Hash, ok, due bool) {
-	list := n.reportedInboundAckDigests(x, w, late)
+	list := n.inboundAcksInReport(x, w, late)
 	if list == nil {
 		return nil, late == 1 && w.report != nil && n.lateExchangesKnown(x, w), false
 	}
@@ -459,7 +470,7 @@ func (n *Node) checkSingleKey(x *roundState, w *watchedNode, list []protocols.Di
 		for _, i := range [...]int{first, j} {
 			if r := &w.inbound[i]; r.receipt == nil {
 				e := x.exchange(x.graph.Predecessors(w.node)[i], w.node)
-				if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequests) {
+				if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequestCount) {
 					n.issueStatement(x, w, AskReceipt, e, w.node)
 				}
 			}
@@ -474,16 +485,18 @@ func (n *Node) checkSingleKey(x *roundState, w *watchedNode, list []protocols.Di
 	return true
 }
 
-// lateExchangesKnown reports whether the monitor has stopped waiting for the next round's report, which lists the late
-// exchanges of round x.
+// lateExchangesKnown reports whether this monitor has all the information that it will get about a watched node's late
+// exchanges of round x. The node lists them in its report of the next round. The result is true if that report has
+// arrived, or if this monitor has no record of the node for the next round.
 func (n *Node) lateExchangesKnown(x *roundState, w *watchedNode) bool {
 	_, next := n.findWatchedNode(w.node, x.number+1)
 	return next == nil || next.report != nil
 }
 
-// reportedInboundAckDigests returns the acknowledgement digests that a watched node reported for its on-time (late = 0)
-// or late (late = 1) exchanges with predecessors, or nil.
-func (n *Node) reportedInboundAckDigests(x *roundState, w *watchedNode, late int) []protocols.Digest {
+// inboundAcksInReport returns the digests of the Acks that a watched node gave its predecessors in round x, according
+// to its reports. Pass late = 0 for the on-time exchanges and late = 1 for the late ones. The result is nil if no
+// report lists these exchanges.
+func (n *Node) inboundAcksInReport(x *roundState, w *watchedNode, late int) []protocols.Digest {
 	if late == 0 {
 		if w.report == nil {
 			return nil
@@ -505,7 +518,7 @@ func (n *Node) accuseOfUnforwardedBatch(x *roundState, w *watchedNode, a *Ack, b
 		late = 1
 	}
 	old, seen := n.findWatchedNode(w.node, batch.Round)
-	list := n.reportedInboundAckDigests(old, seen, late)
+	list := n.inboundAcksInReport(old, seen, late)
 	var receipts []Receipt
 	complete := true
 	for j, d := range list {
@@ -516,7 +529,7 @@ func (n *Node) accuseOfUnforwardedBatch(x *roundState, w *watchedNode, a *Ack, b
 		if r.receipt == nil {
 			complete = false
 			e := old.exchange(old.graph.Predecessors(w.node)[j], w.node)
-			if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequests) {
+			if !n.sendAsk(w.node, AskReceipt, e, &r.receiptRequestCount) {
 				n.issueStatement(old, seen, AskReceipt, e, w.node)
 			}
 			continue
@@ -527,7 +540,8 @@ func (n *Node) accuseOfUnforwardedBatch(x *roundState, w *watchedNode, a *Ack, b
 		return
 	}
 	if differs, _ := n.compareBatches(x, w, a); differs == nil || *differs.key() != *batch.key() {
-		return // a false lift caused the mismatch
+		// The receipts do not confirm the mismatch: a false LIFT caused it, not the watched node.
+		return
 	}
 	received := seen.report
 	if batch.Late {

@@ -8,28 +8,28 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// monitorDuty is a task that a watched node has reportedly neglected as a designated monitor. Exactly one of receipt
-// and withheld is set.
-type monitorDuty struct {
+// neglectedMonitorTask is a task that a watched node has reportedly neglected as a designated monitor. Exactly one of
+// receipt and withheld is set.
+type neglectedMonitorTask struct {
 	receipt      *Receipt // the node must send the Lift for this receipt
-	withheld     *Ack     // the node must forward this acknowledgement
+	withheldAck  *Ack     // the node must forward this acknowledgement
 	requestsSent int
 }
 
-// exchange returns the exchange that the duty belongs to.
-func (i *monitorDuty) exchange() *Exchange {
+// exchange returns the exchange for which the designated monitor neglected this task.
+func (i *neglectedMonitorTask) exchange() *Exchange {
 	if i.receipt != nil {
 		return &i.receipt.Ack.Exchange
 	}
-	return &i.withheld.Exchange
+	return &i.withheldAck.Exchange
 }
 
-// maxPendingDuties bounds the neglected duties that a monitor tracks per watched node and round.
-const maxPendingDuties = 32
+// maxNeglectedTasks bounds the length of watchedNode.neglectedTasks.
+const maxNeglectedTasks = 32
 
 // reportIdleMonitor sends IDLE to the monitors of a designated monitor that has not sent its Lift.
 func (n *Node) reportIdleMonitor(x *roundState, designated protocols.NodeID, r *Receipt) {
-	if r == nil || n.isExempt(designated, x.number) {
+	if r == nil || n.isExemptFromChecks(designated, x.number) {
 		return
 	}
 	m := &Idle{Receipt: *r}
@@ -37,8 +37,8 @@ func (n *Node) reportIdleMonitor(x *roundState, designated protocols.NodeID, r *
 	n.onIdle(n.self, m)
 }
 
-// onIdle handles IDLE. The designated monitor replies with the missing Lift. Its own monitors record the duty and later
-// demand that Lift.
+// onIdle handles IDLE, a complaint that a designated monitor did not send its Lift. The accused monitor replies with
+// the Lift. The nodes that watch it record the complaint, and later ask it for the Lift.
 func (n *Node) onIdle(from protocols.NodeID, m *Idle) {
 	e := &m.Receipt.Ack.Exchange
 	if _, w, j := n.findWatchedReceiver(e); w != nil && n.findRound(e.Round).graph.Designated(e.To, j) == n.self {
@@ -58,34 +58,38 @@ func (n *Node) onIdle(from protocols.NodeID, m *Idle) {
 		return
 	}
 	if _, w := n.findWatchedNode(at.Designated(e.To, j), e.Round); w != nil {
-		w.addDuty(monitorDuty{receipt: &m.Receipt})
+		w.addNeglectedTask(neglectedMonitorTask{receipt: &m.Receipt})
 	}
 }
 
-// addDuty records a neglected duty of the watched node, unless it is a duplicate.
-func (w *watchedNode) addDuty(d monitorDuty) {
-	if len(w.pendingDuties) < maxPendingDuties && !slices.ContainsFunc(w.pendingDuties, func(o monitorDuty) bool {
-		return *o.exchange() == *d.exchange() && (o.receipt == nil) == (d.receipt == nil)
-	}) {
-		w.pendingDuties = append(w.pendingDuties, d)
+// addNeglectedTask records a task that the watched node neglected as a designated monitor, unless it is already
+// recorded.
+func (w *watchedNode) addNeglectedTask(d neglectedMonitorTask) {
+	if len(w.neglectedTasks) < maxNeglectedTasks &&
+		!slices.ContainsFunc(w.neglectedTasks, func(o neglectedMonitorTask) bool {
+			return *o.exchange() == *d.exchange() && (o.receipt == nil) == (d.receipt == nil)
+		}) {
+		w.neglectedTasks = append(w.neglectedTasks, d)
 		w.done = false
 	}
 }
 
-// reportWithheldAck sends WITHHELD to the monitors of a designated monitor that did not forward an acknowledgement. The
-// acknowledgement may simply have been lost, so the designated monitor only has to send it on request.
+// reportWithheldAck complains that an exchange's designated monitor did not forward an Ack. It sends WITHHELD to the
+// nodes that watch that monitor. The network may simply have lost the Ack, so the monitor is not convicted if it sends
+// the Ack when they ask.
 func (n *Node) reportWithheldAck(x *roundState, a *Ack) {
 	e := &a.Exchange
 	designated := x.graph.Designated(e.To, slices.Index(x.graph.Predecessors(e.To), e.From))
-	if designated != n.self && !n.isExempt(designated, x.number) {
+	if designated != n.self && !n.isExemptFromChecks(designated, x.number) {
 		m := &Withheld{Ack: *a}
 		n.multicast(x.plan.Monitors(designated), m)
 		n.onWithheld(n.self, m)
 	}
 }
 
-// onWithheld handles WITHHELD. The designated monitor clears itself by echoing the message to its own monitors. These
-// monitors track the duty until the echo arrives.
+// onWithheld handles WITHHELD, a complaint that a designated monitor did not forward an Ack. The nodes that watch the
+// accused monitor record the complaint and later relay it. The accused monitor sends the message back to them, and they
+// then drop the complaint.
 func (n *Node) onWithheld(from protocols.NodeID, m *Withheld) {
 	e := &m.Ack.Exchange
 	at, planned := n.plannedExchange(e)
@@ -107,18 +111,18 @@ func (n *Node) onWithheld(from protocols.NodeID, m *Withheld) {
 	switch {
 	case w == nil:
 	case from == designated:
-		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool {
-			return i.receipt == nil && i.withheld.Exchange == *e
+		w.neglectedTasks = slices.DeleteFunc(w.neglectedTasks, func(i neglectedMonitorTask) bool {
+			return i.receipt == nil && i.withheldAck.Exchange == *e
 		})
 	default:
-		w.addDuty(monitorDuty{withheld: &m.Ack})
+		w.addNeglectedTask(neglectedMonitorTask{withheldAck: &m.Ack})
 	}
 }
 
-// clearLiftDuty removes a designated monitor's pending duty when its Lift arrives.
-func (n *Node) clearLiftDuty(m *Lift) {
+// markLiftTaskDone drops the complaint against a designated monitor when its missing Lift arrives.
+func (n *Node) markLiftTaskDone(m *Lift) {
 	if _, w := n.findWatchedNode(m.By, m.Exchange.Round); w != nil {
-		w.pendingDuties = slices.DeleteFunc(w.pendingDuties, func(i monitorDuty) bool {
+		w.neglectedTasks = slices.DeleteFunc(w.neglectedTasks, func(i neglectedMonitorTask) bool {
 			return i.receipt != nil && i.receipt.Ack.Exchange == m.Exchange
 		})
 	}

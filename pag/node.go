@@ -19,7 +19,8 @@ type Node struct {
 	env  protocols.Env
 	self protocols.NodeID
 
-	// round and step identify the running step or, between timers, the next step.
+	// round and step identify the step that is running. While the node waits for its timer, they identify the next
+	// step.
 	round uint64
 	step  int
 	// inactive is set after a restart, a long pause, a partition or an eviction. The node then does not gossip until an
@@ -132,8 +133,8 @@ func (n *Node) Timeout(protocols.Timer) {
 	n.scheduleNextStep()
 }
 
-// maxPauseInTenthsOfRound is the longest pause from which a node can catch up without being convicted. It is measured
-// from the start of a round, in tenths of a round.
+// maxPauseInTenthsOfRound bounds the pauses that a node can recover from. A node that resumes within this time after
+// the start of the interrupted round catches up without being convicted.
 const maxPauseInTenthsOfRound = 12
 
 // earlyMessage is a message of a round that has not yet begun at this node.
@@ -225,10 +226,10 @@ func (n *Node) dispatch(from protocols.NodeID, m protocols.Message) {
 
 func (n *Node) send(to protocols.NodeID, m protocols.WireMessage) {
 	if n.Sizes != nil {
-		n.modelledTraffic.addModelled(n, m, 1)
+		n.modelledTraffic.addModelledSize(n, m, 1)
 	}
 	if n.Metered {
-		n.encodedTraffic.addEncoded(n, m, 1)
+		n.encodedTraffic.addEncodedSize(n, m, 1)
 	}
 	n.env.Send(to, m)
 }
@@ -240,10 +241,10 @@ func (n *Node) multicast(to protocols.Group, m protocols.WireMessage) {
 			copies--
 		}
 		if n.Sizes != nil {
-			n.modelledTraffic.addModelled(n, m, copies)
+			n.modelledTraffic.addModelledSize(n, m, copies)
 		}
 		if n.Metered {
-			n.encodedTraffic.addEncoded(n, m, copies)
+			n.encodedTraffic.addEncodedSize(n, m, copies)
 		}
 	}
 	n.env.Multicast(to, m)

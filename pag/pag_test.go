@@ -121,8 +121,8 @@ func TestSilentReceiverIsConvictedOfRefusal(t *testing.T) {
 	require.Contains(t, w.verdicts()[0], "7 refusal")
 }
 
-// A Byzantine source is convicted like a member, and the nodes that reject its messages are not. Monitors drop the
-// accusations of an evicted node.
+// A Byzantine source is convicted just like a Byzantine member. The correct nodes that reject its messages are not
+// convicted, because monitors drop the attacker's accusations against them once it is evicted.
 func TestByzantineSourceIsConvicted(t *testing.T) {
 	for _, id := range []protocols.NodeID{sourceID, 0} {
 		w := paperSimulation(t, 14)

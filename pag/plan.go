@@ -28,11 +28,11 @@ type Plan struct {
 	watchedOffsets []int32
 
 	mu     sync.Mutex
-	rounds [cachedRounds]*Round
+	rounds [maxCachedRounds]*Round
 }
 
-// cachedRounds is the number of rounds that a Plan caches. Older rounds are recomputed.
-const cachedRounds = 16
+// maxCachedRounds is the number of rounds that a Plan caches. Older rounds are recomputed.
+const maxCachedRounds = 16
 
 // Plans caches the Plan of each Epoch for all nodes of a process.
 type Plans struct {
@@ -41,8 +41,8 @@ type Plans struct {
 	plans     []*Plan // oldest first
 }
 
-// cachedPlans bounds the epochs that Plans caches.
-const cachedPlans = 2 * maxEpochs
+// maxCachedPlans bounds the epochs that Plans caches.
+const maxCachedPlans = 2 * maxEpochs
 
 // NewPlans returns an empty cache.
 func NewPlans(r Relations) *Plans { return &Plans{relations: r} }
@@ -60,7 +60,7 @@ func (p *Plans) Of(e *Epoch) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(p.plans) == cachedPlans {
+	if len(p.plans) == maxCachedPlans {
 		p.plans = slices.Delete(p.plans, 0, 1)
 	}
 	p.plans = append(p.plans, made)
@@ -232,16 +232,16 @@ type Round struct {
 	// targets concatenates the sources' target lists. Each list has the length relations.Targets.
 	targets []protocols.NodeID
 	// predecessors concatenates the members' predecessor lists. Member i's list starts at predecessorOffsets[i].
-	predecessors       []protocols.NodeID
-	predecessorOffsets []int32
-	monitorRotation    []uint8 // per member, the index of the monitor designated for its first predecessor
+	predecessors           []protocols.NodeID
+	predecessorOffsets     []int32
+	firstDesignatedMonitor []uint8 // per member, the index of the monitor designated for its first predecessor
 }
 
 // Round returns the gossip graph of a round of the epoch.
 func (p *Plan) Round(number uint64) *Round {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	slot := &p.rounds[number%cachedRounds]
+	slot := &p.rounds[number%maxCachedRounds]
 	if *slot == nil || (*slot).Number != number {
 		*slot = p.computeRound(number)
 	}
@@ -251,7 +251,7 @@ func (p *Plan) Round(number uint64) *Round {
 func (p *Plan) computeRound(number uint64) *Round {
 	n, f := len(p.Members), p.relations.Successors
 	r := &Round{
-		plan: p, Number: number, successors: make([]protocols.NodeID, 0, n*f), monitorRotation: make([]uint8, n),
+		plan: p, Number: number, successors: make([]protocols.NodeID, 0, n*f), firstDesignatedMonitor: make([]uint8, n),
 		predecessorOffsets: make([]int32, n+1),
 	}
 	succ := make([]int32, 0, n*f)
@@ -261,7 +261,7 @@ func (p *Plan) computeRound(number uint64) *Round {
 	}
 	for i, id := range p.Members {
 		d := newRandomStream(streamSuccessors, &p.Seed, number, uint32(id))
-		r.monitorRotation[i] = uint8(d.uniform(uint32(p.relations.Monitors)))
+		r.firstDesignatedMonitor[i] = uint8(d.uniform(uint32(p.relations.Monitors)))
 		if p.relations.Regular {
 			for _, s := range shifts {
 				succ = append(succ, order[(int(place[i])+int(s))%n])
@@ -345,5 +345,5 @@ func (r *Round) Predecessors(id protocols.NodeID) []protocols.NodeID {
 // choose this monitor.
 func (r *Round) Designated(id protocols.NodeID, j int) protocols.NodeID {
 	m := r.plan.Monitors(id)
-	return m[(j+int(r.monitorRotation[r.plan.memberIndex(id)]))%len(m)]
+	return m[(j+int(r.firstDesignatedMonitor[r.plan.memberIndex(id)]))%len(m)]
 }

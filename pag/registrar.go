@@ -42,8 +42,8 @@ func (g *Registrar) Epoch() *Epoch { return g.epochs[len(g.epochs)-1] }
 // maxEpochHistory bounds the epochs that Registrar.Epochs returns.
 const maxEpochHistory = 256
 
-// announceLeadRounds is the number of rounds between the announcement of an epoch and its start.
-const announceLeadRounds = 2
+// epochNoticeRounds is the number of rounds between the announcement of an epoch and its start.
+const epochNoticeRounds = 2
 
 // Start implements protocols.Node.
 func (g *Registrar) Start(env protocols.Env, _ protocols.Boot) {
@@ -86,7 +86,7 @@ func (g *Registrar) Timeout(protocols.Timer) {
 	if g.pendingEpoch == nil && g.evict {
 		now := uint64(max(g.env.Clock().Sub(g.Config.Start), 0) / time.Duration(g.Config.Round))
 		before := g.latestEpoch
-		if g.pendingEpoch = g.Next(now+announceLeadRounds, &g.Relations); g.pendingEpoch != nil {
+		if g.pendingEpoch = g.Next(now+epochNoticeRounds, &g.Relations); g.pendingEpoch != nil {
 			g.prepareAnnouncement(before)
 		}
 	}

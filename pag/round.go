@@ -16,14 +16,14 @@ type roundState struct {
 	plan   *Plan
 	graph  *Round
 
-	keys            sethash.Keys
-	buffermap       []*storedUpdate    // updates advertised to predecessors
-	inbound         []inboundExchange  // one entry per predecessor
-	receivedBatches [2]forwardBatch    // updates received on time (index 0) and late (index 1)
-	outbound        []outboundExchange // one entry per successor
-	dueBatches      []*forwardBatch    // batches to serve in this round
-	expectedSums    []Sum              // hashes that successors must acknowledge
-	report          *Report
+	keys                sethash.Keys
+	buffermap           []*storedUpdate    // updates advertised to predecessors
+	inbound             []inboundExchange  // one entry per predecessor
+	receivedBatches     [2]forwardBatch    // updates received on time (index 0) and late (index 1)
+	outbound            []outboundExchange // one entry per successor
+	batchesToServe      []*forwardBatch    // batches to serve in this round
+	expectedBatchHashes []Sum              // hashes that successors must acknowledge
+	report              *Report
 
 	connectivity connectivity
 
@@ -44,8 +44,8 @@ type forwardItem struct {
 	count uint32
 }
 
-// retainedRounds returns the number of rounds whose state a node keeps. A round is reviewed for two further rounds,
-// against the updates received up to Window+1 rounds before it.
+// retainedRounds returns the number of rounds whose state a node keeps. Monitors check round R until round R+2, and
+// need the updates received since round R-Window-1 to do so.
 func (c *Config) retainedRounds() int { return c.Window + 5 }
 
 // findRound returns the state of a round, or nil if the node does not retain it.
@@ -84,8 +84,8 @@ func (n *Node) beginRound() {
 	if old := n.findRound(n.round - 2); old != nil && n.round >= 2 {
 		old.buffermap = nil // late exchanges of that round are over
 	}
-	// Free the batches that are no longer due. A late batch is due for Window+1 rounds, and a late exchange can serve
-	// it one round after that.
+	// Free the batches that this node can no longer have to serve. In the worst case, a batch arrives one round late,
+	// is forwarded for Window rounds, and its last exchange completes another round late.
 	if old := n.findRound(n.round - uint64(n.Window) - 3); old != nil && n.round >= uint64(n.Window)+3 {
 		old.receivedBatches = [2]forwardBatch{}
 	}
@@ -94,12 +94,12 @@ func (n *Node) beginRound() {
 	} else {
 		for a := uint64(1); a <= uint64(n.Window) && a <= n.round; a++ {
 			if old := n.findRound(n.round - a); old != nil {
-				x.dueBatches = append(x.dueBatches, n.finalizeBatch(&old.receivedBatches[0]))
+				x.batchesToServe = append(x.batchesToServe, n.finalizeBatch(&old.receivedBatches[0]))
 			}
 		}
 		for a := uint64(2); a <= uint64(n.Window)+1 && a <= n.round; a++ {
 			if old := n.findRound(n.round - a); old != nil && len(old.receivedBatches[1].items) > 0 {
-				x.dueBatches = append(x.dueBatches, n.finalizeBatch(&old.receivedBatches[1]))
+				x.batchesToServe = append(x.batchesToServe, n.finalizeBatch(&old.receivedBatches[1]))
 			}
 		}
 		x.buffermap = n.updates.recent(n.round, uint64(n.Memory), uint64(n.Expiry))
@@ -108,8 +108,8 @@ func (n *Node) beginRound() {
 			x.buffermap[i], x.buffermap[j] = x.buffermap[j], x.buffermap[i]
 		})
 	}
-	for _, w := range x.dueBatches {
-		x.expectedSums = append(x.expectedSums, Sum{Round: w.round, Late: w.late, Hash: w.hash})
+	for _, w := range x.batchesToServe {
+		x.expectedBatchHashes = append(x.expectedBatchHashes, Sum{Round: w.round, Late: w.late, Hash: w.hash})
 	}
 	for _, to := range x.graph.Successors(n.self) {
 		x.outbound = append(x.outbound, outboundExchange{to: to})
@@ -164,7 +164,7 @@ func (n *Node) finalizeBatch(w *forwardBatch) *forwardBatch {
 	return w
 }
 
-// produceUpdates creates a source's updates for a round. They are due to its targets in the same round.
+// produceUpdates creates a source's updates for a round. The source must send them to its targets in that round.
 func (n *Node) produceUpdates(x *roundState) {
 	w := &x.receivedBatches[0]
 	if n.Certified != nil {
@@ -182,5 +182,5 @@ func (n *Node) produceUpdates(x *roundState) {
 			w.items = append(w.items, forwardItem{storedUpdate: &storedUpdate{Update: u}, count: 1})
 		}
 	}
-	x.dueBatches = append(x.dueBatches, n.finalizeBatch(w))
+	x.batchesToServe = append(x.batchesToServe, n.finalizeBatch(w))
 }

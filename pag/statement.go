@@ -8,18 +8,18 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// statementStep is the step of round R+2 at which monitors begin to sign statements about unanswered requests of round
-// R. Until then, a node that was briefly paused can still answer.
-const statementStep = 4
+// firstStepForStatements is the step of round R+2 at which monitors begin to sign statements about unanswered requests
+// of round R. Until then, a node that was briefly paused can still answer.
+const firstStepForStatements = 4
 
 // issueStatement signs a STATEMENT that the accused did not answer this monitor, and queues it for the accused's
-// monitors. It does nothing before statementStep.
+// monitors. It does nothing before firstStepForStatements.
 func (n *Node) issueStatement(x *roundState, w *watchedNode, what uint8, e Exchange, accused protocols.NodeID) {
-	if n.round < x.number+2 || n.step < statementStep {
+	if n.round < x.number+2 || n.step < firstStepForStatements {
 		return // the caller retries at the next step
 	}
 	m := &Statement{What: what, Exchange: e, Accused: accused, By: n.self}
-	if n.isExempt(accused, x.number) || len(n.ownStatements) == maxOwnStatements ||
+	if n.isExemptFromChecks(accused, x.number) || len(n.ownStatements) == maxOwnStatements ||
 		slices.ContainsFunc(n.ownStatements, func(o ownStatement) bool { return o.sameSubject(m) }) {
 		return
 	}
@@ -58,7 +58,7 @@ const maxStatements = 64
 // monitors of a successor that the node failed to serve.
 func (n *Node) onStatement(m *Statement) {
 	x, w := n.findWatchedNode(m.Accused, m.Exchange.Round)
-	if w == nil || m.What == 0 || m.What >= askKindLimit || m.Exchange.Epoch != x.plan.Number {
+	if w == nil || m.What == 0 || m.What >= endOfAskKinds || m.Exchange.Epoch != x.plan.Number {
 		return
 	}
 	if x.plan.Monitors(m.Accused).Index(m.By) >= 0 {
@@ -82,25 +82,27 @@ func (m *Statement) sameSubject(o *Statement) bool {
 	return m.What == o.What && m.Exchange == o.Exchange && m.Accused == o.Accused
 }
 
-// enforceDutiesAndConvict demands a watched node's pending duties, and convicts the node once a majority of its
-// monitors have stated that it did not answer. The offence is Refusal if the node's report of round x+2 proves that it
-// was alive, and Unresponsive if that round ends without a report.
-func (n *Node) enforceDutiesAndConvict(x *roundState, w *watchedNode) {
-	for i := range w.pendingDuties {
-		switch d := &w.pendingDuties[i]; {
+// remindOrConvict first asks a watched node again for the messages that it failed to send as a designated monitor. It
+// then convicts the node if a majority of the node's monitors have stated that a request went unanswered.
+//
+// The offence is Refusal if the node sends a report in round x+2, which proves that it was alive. If that round ends
+// without a report, the offence is Unresponsive.
+func (n *Node) remindOrConvict(x *roundState, w *watchedNode) {
+	for i := range w.neglectedTasks {
+		switch d := &w.neglectedTasks[i]; {
 		case d.requestsSent <= n.maxAskRetries(x.number) && d.receipt != nil:
 			d.requestsSent++
 			n.send(w.node, &Idle{Receipt: *d.receipt})
 		case d.requestsSent <= n.maxAskRetries(x.number):
 			d.requestsSent++
-			n.send(w.node, &Withheld{Ack: *d.withheld})
+			n.send(w.node, &Withheld{Ack: *d.withheldAck})
 		case d.receipt != nil:
 			n.issueStatement(x, w, AskLift, *d.exchange(), w.node)
 		default:
 			n.issueStatement(x, w, AskPass, *d.exchange(), w.node)
 		}
 	}
-	w.done = w.done && len(w.pendingDuties) == 0 && len(w.statements) == 0
+	w.done = w.done && len(w.neglectedTasks) == 0 && len(w.statements) == 0
 	for _, m := range w.statements {
 		var agree []Statement
 		for _, o := range w.statements {

@@ -51,7 +51,7 @@ func (t *Traffic) Add(o *Traffic) {
 	t.Copies += o.Copies
 }
 
-// Published returns the sum of the causes that the published bandwidths include.
+// Published returns the total traffic in the categories that the PAG paper's bandwidth figures include.
 func (t *Traffic) Published() uint64 { return t.Payload + t.Buffermap + t.Exchange + t.Monitoring }
 
 // Traffic returns the node's sent traffic, counted with Config.Sizes.
@@ -60,12 +60,13 @@ func (n *Node) Traffic() Traffic { return n.modelledTraffic }
 // Encoded returns the node's sent traffic by encoded size, if Config.Metered is set. It counts reports as Monitoring.
 func (n *Node) Encoded() Traffic { return n.encodedTraffic }
 
-// addModelled counts the given number of copies of a message, using Config.Sizes.
-func (t *Traffic) addModelled(n *Node, m protocols.WireMessage, copies int) {
+// addModelledSize counts the given number of copies of a message, using Config.Sizes.
+func (t *Traffic) addModelledSize(n *Node, m protocols.WireMessage, copies int) {
 	s := n.Sizes
 	c := uint64(copies)
 	add := func(to *uint64, bits int) { *to += c * uint64(bits) }
-	others := (n.Successors - 1) * s.Prime // the authors' simulator counts the cofactor of PAG's first version
+	// others is the size of a cofactor as the PAG authors' simulator counts it, following the protocol's first version.
+	others := (n.Successors - 1) * s.Prime
 	switch m := m.(type) {
 	case *KeyRequest:
 		add(&t.Exchange, s.Header+s.Signature)
@@ -124,8 +125,8 @@ func EncodedBits(m msgp.Marshaler) uint64 {
 	return 8 * uint64(len(b))
 }
 
-// addEncoded counts the given number of copies of a message, using its encoded size.
-func (t *Traffic) addEncoded(n *Node, m protocols.WireMessage, copies int) {
+// addEncodedSize counts the given number of copies of a message, using its encoded size.
+func (t *Traffic) addEncodedSize(n *Node, m protocols.WireMessage, copies int) {
 	c := uint64(copies)
 	rest := EncodedBits(m)
 	part := func(to *uint64, bits uint64) {

@@ -18,9 +18,9 @@ type updateCache struct {
 // updateHeaderSize is the number of bytes that an update's digest covers in addition to the payload.
 const updateHeaderSize = 4 + 8 + 4
 
-// chargeDigest computes the digest of a received update. Simulated nodes share the cache, so it charges the node for
-// the computation even if the digest is cached.
-func (u *Update) chargeDigest(a protocols.Auth) {
+// chargeForHashing computes the digest of a received update. Simulated nodes share the cache, so it charges the node
+// for the computation even if the digest is cached.
+func (u *Update) chargeForHashing(a protocols.Auth) {
 	if u.cache != nil && u.cache.owner == u {
 		a.Charge(protocols.OpDigest, updateHeaderSize+len(u.Payload))
 		return

@@ -45,7 +45,7 @@ const (
 	Refusal
 	// Unresponsive: the accused did not answer a majority of its monitors, and may have crashed.
 	Unresponsive
-	offenceLimit
+	endOfOffences
 )
 
 var offenceNames = [...]string{
@@ -54,7 +54,7 @@ var offenceNames = [...]string{
 }
 
 func (o Offence) String() string {
-	if o < offenceLimit {
+	if o < endOfOffences {
 		return offenceNames[o]
 	}
 	return offenceNames[0]
@@ -78,7 +78,7 @@ func (v *Verdict) evidenceCounts() evidenceCounts {
 }
 
 // requiredEvidence lists the evidence that each offence needs. Stranger needs either a KeyRequest or a Serve.
-var requiredEvidence = [offenceLimit]evidenceCounts{
+var requiredEvidence = [endOfOffences]evidenceCounts{
 	Stranger:     {anyEvidenceCount, 0, anyEvidenceCount},
 	BadSecret:    {0, 1},
 	BadServe:     {0, 1, 1, anyEvidenceCount},
@@ -113,7 +113,7 @@ func Prove(c *Config, epochs []*Epoch, auth protocols.Auth, path string, v *Verd
 
 // verifyVerdict returns nil if the verdict proves its offence.
 func (r *verifier) verifyVerdict(v *Verdict) error {
-	if v.Kind == 0 || v.Kind >= offenceLimit {
+	if v.Kind == 0 || v.Kind >= endOfOffences {
 		return fmt.Errorf("unknown offence %d", v.Kind)
 	}
 	have, want := v.evidenceCounts(), requiredEvidence[v.Kind]
@@ -136,7 +136,7 @@ func (r *verifier) verifyVerdict(v *Verdict) error {
 func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 	switch v.Kind {
 	case Stranger:
-		return r.proveStranger(v)
+		return r.proveUnplannedExchange(v)
 	case BadSecret:
 		k := &v.Responses[0]
 		if err := r.checkPlannedAndSigned(k); err != nil {
@@ -162,7 +162,7 @@ func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 		return x.To, x.Round, innocentUnless(x.To == y.To && x.Round == y.Round &&
 			string(a.Attestation.Key) != string(b.Attestation.Key))
 	case Unlisted:
-		return r.proveUnlisted(&v.Acks[0], &v.Reports[0])
+		return r.proveUnlistedAck(&v.Acks[0], &v.Reports[0])
 	case TwoReports:
 		a, b := &v.Reports[0], &v.Reports[1]
 		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
@@ -171,9 +171,9 @@ func (r *verifier) findOffender(v *Verdict) (protocols.NodeID, uint64, error) {
 		return a.Node, a.Round, innocentUnless(a.Node == b.Node && a.Round == b.Round &&
 			a.digest(r.auth) != b.digest(r.auth))
 	case Unbalanced:
-		return r.proveUnbalanced(v)
+		return r.proveForwardingMismatch(v)
 	case BadBox:
-		return r.proveBadBox(&v.Responses[0], &v.Accuses[0])
+		return r.proveBadEncryptedServe(&v.Responses[0], &v.Accuses[0])
 	case BadAnswer:
 		a, b := &v.Accuses[0], &v.Answers[0]
 		if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(b)); err != nil {
@@ -219,7 +219,7 @@ func (r *verifier) checkSignatures(m protocols.WireMessage) error {
 	return nil
 }
 
-func (r *verifier) proveStranger(v *Verdict) (protocols.NodeID, uint64, error) {
+func (r *verifier) proveUnplannedExchange(v *Verdict) (protocols.NodeID, uint64, error) {
 	if len(v.Requests)+len(v.Serves) != 1 {
 		return 0, 0, errors.New("the proof needs exactly one message")
 	}
@@ -276,7 +276,7 @@ func (e *evidenceBuffermap) contains(u *Update) bool {
 func (r *verifier) newEvidenceBuffermap(k *KeyResponse, s *Serve, owned []*Update) (*evidenceBuffermap, error) {
 	e := &evidenceBuffermap{verifier: r, response: k, byIndex: make(map[uint32]*Update)}
 	size := r.Buffermap.EntrySize()
-	for _, place := range s.references() {
+	for _, place := range s.buffermapIndices() {
 		if int64(place+1)*int64(size) > int64(len(k.Owned)) {
 			continue
 		}
@@ -292,8 +292,8 @@ func (r *verifier) newEvidenceBuffermap(k *KeyResponse, s *Serve, owned []*Updat
 	return e, nil
 }
 
-// references returns the distinct buffermap indices that a Serve refers to, in ascending order.
-func (s *Serve) references() []uint32 {
+// buffermapIndices returns the distinct buffermap indices that a Serve refers to, in ascending order.
+func (s *Serve) buffermapIndices() []uint32 {
 	var list []uint32
 	for i := range s.Batches {
 		for j := range s.Batches[i].Items {
@@ -349,7 +349,7 @@ func (r *verifier) proveBadLift(m *Receipt, l *Lift) (protocols.NodeID, uint64, 
 	return l.By, x.Round, innocentUnless(same && (!value.Equal(l.Value) || string(l.Key) != string(m.Attestation.Key)))
 }
 
-func (r *verifier) proveUnlisted(a *Ack, m *Report) (protocols.NodeID, uint64, error) {
+func (r *verifier) proveUnlistedAck(a *Ack, m *Report) (protocols.NodeID, uint64, error) {
 	if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(m)); err != nil {
 		return 0, 0, err
 	}
@@ -364,9 +364,9 @@ func (r *verifier) proveUnlisted(a *Ack, m *Report) (protocols.NodeID, uint64, e
 		(len(list) == 0 || list[j] != a.digest(r.auth)))
 }
 
-// proveUnbalanced recomputes the hash of one batch from the accused's receipts, and compares it with an acknowledgement
-// that the accused reported.
-func (r *verifier) proveUnbalanced(v *Verdict) (protocols.NodeID, uint64, error) {
+// proveForwardingMismatch recomputes the hash of one batch from the accused's receipts, and compares it with an
+// acknowledgement that the accused reported.
+func (r *verifier) proveForwardingMismatch(v *Verdict) (protocols.NodeID, uint64, error) {
 	a, received, accepted := &v.Acks[0], &v.Reports[0], &v.Reports[1]
 	if err := errors.Join(r.checkPlannedAndSigned(a), r.checkPlannedAndSigned(received),
 		r.checkPlannedAndSigned(accepted)); err != nil {
@@ -431,7 +431,7 @@ func (r *verifier) proveUnbalanced(v *Verdict) (protocols.NodeID, uint64, error)
 	return x.From, x.Round, innocentUnless(!r.ackCoversBatch(a, batch))
 }
 
-func (r *verifier) proveBadBox(k *KeyResponse, m *Accuse) (protocols.NodeID, uint64, error) {
+func (r *verifier) proveBadEncryptedServe(k *KeyResponse, m *Accuse) (protocols.NodeID, uint64, error) {
 	if err := errors.Join(r.checkPlannedAndSigned(k), r.checkPlannedAndSigned(m)); err != nil {
 		return 0, 0, err
 	}
@@ -452,7 +452,7 @@ func (r *verifier) proveOmission(v *Verdict) (protocols.NodeID, uint64, error) {
 	first := &v.Statements[0]
 	p := r.plan(first.Exchange.Round)
 	if p == nil || p.Number != first.Exchange.Epoch || !p.Has(first.Accused) || first.What == 0 ||
-		first.What >= askKindLimit {
+		first.What >= endOfAskKinds {
 		return 0, 0, errors.New("the statement is about an exchange that is not in the plan")
 	}
 	for i := range v.Statements {

@@ -58,7 +58,7 @@ func TestBitFlipInvalidatesVerdict(t *testing.T) {
 			}
 		}
 	}
-	require.Len(t, seen, int(offenceLimit)-1, "%v", seen)
+	require.Len(t, seen, int(endOfOffences)-1, "%v", seen)
 }
 
 // messageRecorder is an adversary that only records the messages that a node sends.
@@ -82,7 +82,7 @@ func (s recordingEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 	s.Env.Multicast(to, m)
 }
 
-// No verdict against a correct node can be assembled from its own messages and arbitrary messages of other nodes.
+// A correct node cannot be framed with any combination of its own messages and arbitrary messages of other nodes.
 func TestRandomEvidenceCannotFrameCorrectNode(t *testing.T) {
 	w := paperSimulation(t, 12)
 	w.updatesPerRound, w.updateSize = 2, 20
@@ -131,7 +131,7 @@ func TestRandomEvidenceCannotFrameCorrectNode(t *testing.T) {
 			return m
 		}
 		v := &Verdict{
-			Kind: Offence(rapid.IntRange(1, int(offenceLimit)-1).Draw(t, "kind")), Accused: victim, Round: round,
+			Kind: Offence(rapid.IntRange(1, int(endOfOffences)-1).Draw(t, "kind")), Accused: victim, Round: round,
 		}
 		n := requiredEvidence[v.Kind]
 		count := func(i int) int {

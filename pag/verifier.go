@@ -182,8 +182,9 @@ func (r *verifier) checkUpdate(x *Exchange, b *Batch, it *Item, own buffermapVie
 		return fmt.Errorf("an update of round %d, which expired, in round %d", u.Created, x.Round)
 	case u.Index >= MaxUpdates || p != nil && !slices.Contains(p.Sources, u.Source) ||
 		p == nil && r.plan(x.Round).Has(u.Source):
-		// A node that joined recently may lack the update's epoch, so it rejects any update created by a current
-		// member. Its successors have that epoch and would convict it for forwarding the update.
+		// Only sources may create updates. A node that joined recently may lack the update's epoch (p == nil), and thus
+		// its list of sources. It then rejects an update whose creator is currently a member. If it forwarded such an
+		// update, its successors, which have the epoch, would convict it.
 		return fmt.Errorf("update %d of node %d, which is not a source of such updates", u.Index, u.Source)
 	case own.contains(u):
 		return errors.New("served content is already in the buffermap")

@@ -34,7 +34,7 @@ func Attacks() []protocols.Attack {
 				floodMessagesLeft: o.Int("limit"),
 			}
 			if second {
-				w.proposeRate, w.stallFor, w.serveFor = o.Int("propose"), o.Duration("stall"), o.Duration("serve")
+				w.proposeRate, w.stallDuration, w.proposeDuration = o.Int("propose"), o.Duration("stall"), o.Duration("serve")
 				w.propagates = o.Bool("propagate")
 			} else {
 				w.victim = protocols.NodeID(o.Int("victim"))
@@ -80,7 +80,7 @@ func Attacks() []protocols.Attack {
 			},
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return laneWrapper(func(lane int, n protocols.Node) protocols.Node {
-					if lane != laneInstances {
+					if lane != laneFirstInstance {
 						return n
 					}
 					return &unfairPrimary{
@@ -117,9 +117,10 @@ type worstAttack struct {
 	heldProposals []heldProposal // delayed proposals, oldest first
 	nextSendAt    protocols.Time // earliest time at which the next proposal may be sent
 
-	// The primary alternates between proposing for the duration serveFor and stalling for the duration stallFor.
-	serveFor, stallFor time.Duration
-	propagates         bool
+	// The primary alternates between proposing for the duration proposeDuration and stalling for the duration
+	// stallDuration.
+	proposeDuration, stallDuration time.Duration
+	propagates                     bool
 }
 
 type heldProposal struct {
@@ -138,7 +139,7 @@ const (
 // floodPath returns the path on which this lane floods other nodes, or false if the lane does not flood.
 func (w *worstAttack) floodPath(a *adversary.Actor) (string, bool) {
 	lane := a.Env("").Lane()
-	switch k := lane - laneInstances; {
+	switch k := lane - laneFirstInstance; {
 	case lane == lanePropagation:
 		return "", true
 	case k >= 0 && w.isWorstAttack2 == (k > 0):
@@ -186,7 +187,7 @@ func (w *worstAttack) Timeout(a *adversary.Actor, arg uint64) {
 
 // Send implements adversary.Behaviour.
 func (w *worstAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	k := e.Lane() - laneInstances
+	k := e.Lane() - laneFirstInstance
 	switch p, proposes := m.(*pbft.PrePrepare); {
 	case m.Tag() == TagPropagate && !w.propagates, k >= 0 && w.isWorstAttack2 == (k > 0):
 	case k == 0 && proposes:
@@ -205,8 +206,8 @@ func (w *worstAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Gro
 func (w *worstAttack) propose(a *adversary.Actor) {
 	now := a.Now()
 	w.nextSendAt = max(w.nextSendAt, now.Add(-maxRateCredit)) // cap the unused rate that carries over
-	cycle := w.serveFor + w.stallFor
-	if phase := now.Sub(0) % cycle; phase >= w.serveFor {
+	cycle := w.proposeDuration + w.stallDuration
+	if phase := now.Sub(0) % cycle; phase >= w.proposeDuration {
 		w.nextSendAt = max(w.nextSendAt, now.Add(cycle-phase))
 	}
 	for len(w.heldProposals) > 0 && w.nextSendAt <= now {
@@ -276,8 +277,8 @@ func (u *unfairPrimary) Timeout(t protocols.Timer) {
 	u.Node.Receive(&protocols.Envelope{Local: true, Path: u.env.Path()}, newDispatchPost([]Ident{id}), protocols.Verdicts{})
 }
 
-// earlyBackupDispatcher wraps the propagation lane and dispatches requests to the backup instances before any other
-// node has a copy.
+// earlyBackupDispatcher wraps the propagation lane. It dispatches requests to the backup instances early, before they
+// have been propagated to any other node.
 type earlyBackupDispatcher struct {
 	protocols.Node
 	instanceCount int
@@ -294,7 +295,7 @@ func (b *earlyBackupDispatcher) Start(env protocols.Env, boot protocols.Boot) {
 func (b *earlyBackupDispatcher) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if a, ok := m.(*requestPost); ok {
 		for k := 1; k < b.instanceCount; k++ {
-			b.env.Post(laneInstances+k, newDispatchPost([]Ident{ident(a.request, b.env.Auth())}))
+			b.env.Post(laneFirstInstance+k, newDispatchPost([]Ident{ident(a.request, b.env.Auth())}))
 		}
 	}
 	b.Node.Receive(e, m, v)

@@ -15,7 +15,7 @@ import (
 )
 
 // A backup of the state can be taken under load, and a new cluster can start from it.
-func TestBackupUnderLoadRestoresNewCluster(t *testing.T) {
+func TestNewClusterStartsFromBackupTakenUnderLoad(t *testing.T) {
 	e := Protocol()
 	w := cluster.New(t, cluster.Setup{Entry: e, Clients: 4, PerClient: 100, Keepers: protocols.Group{protocols.FirstAgent}})
 	judge := auth.New(auth.NewModelled(cluster.ID, w.Seed+1).Keys(protocols.FirstClient), "", nil)

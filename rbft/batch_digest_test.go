@@ -14,9 +14,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// A Byzantine primary gives one replica a new request's digest under the key of an executed request.
-func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
-	// The digest of a batch is taken from the proposal of a correct primary.
+// A Byzantine primary sends one replica a forged identifier: the digest of a new request with the client and timestamp
+// of an executed request. The replica must not diverge from the others by skipping the new request as a duplicate.
+func TestBatchDigestCoversClientAndTimestamp(t *testing.T) {
+	// digestOf returns the batch digest with which a correct primary proposes the given request.
 	digestOf := func(id Ident) protocols.Digest {
 		h, x := scripted.NewHost(testKeyRing.Keys(0), Messages(), 4), newInstance(testConfig(t, 0), 0)
 		x.Start(h.Env(""), protocols.Boot{})
@@ -52,7 +53,7 @@ func TestBatchDigestBindsTheKeysOfIdentifiers(t *testing.T) {
 	require.Equal(t, correct[:len(victim)], victim)
 }
 
-func TestInstancesAcceptTheReleasedBatchDigestOnlyInLegacyEpochs(t *testing.T) {
+func TestLegacyBatchDigestIsAcceptedOnlyInLegacyEpochs(t *testing.T) {
 	id := identOf(1)
 	released := authOf(0).Digest(slices.Concat([]byte("edgebft/pbft/batch/v1"), id.Digest[:], []byte{32, 1, 0, 0, 0}))
 	for _, legacy := range []bool{false, true} {
@@ -60,7 +61,7 @@ func TestInstancesAcceptTheReleasedBatchDigestOnlyInLegacyEpochs(t *testing.T) {
 			l := startLane(t, func(c *protocols.Config) protocols.Node {
 				lanes := newReplica(c)
 				lanes[laneExecution].(*execution).Follow(&smr.Changes{LegacyBatchDigest: legacy})
-				return lanes[laneInstances+k]
+				return lanes[laneFirstInstance+k]
 			})
 			l.post(newDispatchPost([]Ident{id}))
 			m := &pbft.PrePrepare{Seq: 1, Digest: released, Requests: []protocols.Request{id.request()}}

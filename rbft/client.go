@@ -14,9 +14,10 @@ import (
 
 // client sends signed requests to all nodes, several at a time, and accepts a result once f+1 replies match.
 //
-// Nodes cannot refuse requests that are still queued in the network, so the client keeps a congestion window as TCP
-// does. A request whose probes go unanswered halves the limit on open requests. Any other request raises it by one if
-// more requests are waiting. A slow master does not lower the limit, since the nodes still answer probes.
+// Nodes cannot refuse requests that are still queued in the network, so the client limits its open requests, like TCP's
+// congestion window. It halves the limit when its probes for a request go unanswered. It raises the limit when a
+// request completes normally while more are waiting. A slow master does not lower the limit, since the nodes still
+// answer probes.
 type client struct {
 	cfg    *protocols.Config
 	env    protocols.Env
@@ -31,8 +32,8 @@ type client struct {
 	// queue holds the requests that cannot be sent yet without exceeding openRequestLimit or clientWindow.
 	queue            []*openRequest
 	openRequestLimit int // maximum number of open requests
-	// idleRetries holds up to clientWindow unused retry timers. Reusing them preserves their latency estimates.
-	idleRetries []*probe.Retry
+	// spareRetryTimers holds up to clientWindow unused retry timers. Reusing them preserves their latency estimates.
+	spareRetryTimers []*probe.Retry
 }
 
 // openRequest is a request for which the client has no result yet.
@@ -108,16 +109,16 @@ func (x *client) sendQueued() {
 		t := q.message.Request.Timestamp
 		x.openRequests[t], q.sentAt = q, x.env.Now()
 		x.env.Multicast(x.cfg.Replicas, q.message)
-		q.retry = x.takeRetry()
+		q.retry = x.takeRetryTimer()
 		q.retry.Start(t, protocols.Nobody, smr.SendTime(len(q.message.Request.Op)))
 	}
 }
 
-// takeRetry returns the Retry that was used last, or a new one if all are in use.
-func (x *client) takeRetry() *probe.Retry {
-	if n := len(x.idleRetries); n > 0 {
-		r := x.idleRetries[n-1]
-		x.idleRetries = x.idleRetries[:n-1]
+// takeRetryTimer returns the most recently released retry timer, or a new one if all are in use.
+func (x *client) takeRetryTimer() *probe.Retry {
+	if n := len(x.spareRetryTimers); n > 0 {
+		r := x.spareRetryTimers[n-1]
+		x.spareRetryTimers = x.spareRetryTimers[:n-1]
 		return r
 	}
 	r := probe.NewRetry(x.env, probe.Config{
@@ -160,8 +161,8 @@ func (x *client) onReply(r *protocols.Reply) {
 		return
 	}
 	q.retry.Stop(true)
-	x.idleRetries = append(x.idleRetries, q.retry)
-	x.adaptLimit(q, r.Replica)
+	x.spareRetryTimers = append(x.spareRetryTimers, q.retry)
+	x.adaptOpenRequestLimit(q, r.Replica)
 	delete(x.openRequests, r.Timestamp)
 	for x.oldestOpenTimestamp <= x.lastTimestamp && x.openRequests[x.oldestOpenTimestamp] == nil &&
 		(len(x.queue) == 0 || x.oldestOpenTimestamp < x.queue[0].message.Request.Timestamp) {
@@ -175,10 +176,12 @@ func (x *client) onReply(r *protocols.Reply) {
 	x.sendQueued()
 }
 
-// adaptLimit adjusts the limit on open requests when a request completes. High latency alone may only mean a long
-// network path. It indicates overload if it has grown, or if the client's own messages are queued. On a shared radio
-// channel, more open requests would then take the airtime that ordering needs.
-func (x *client) adaptLimit(q *openRequest, from protocols.NodeID) {
+// adaptOpenRequestLimit adjusts the limit on open requests when a request completes.
+//
+// High latency alone may only mean a long network path. The client assumes overload only if the latency has also grown,
+// or if its own messages wait in a send queue. It does not raise the limit under overload: on a shared radio channel,
+// more requests would take the airtime that the nodes need for ordering.
+func (x *client) adaptOpenRequestLimit(q *openRequest, from protocols.NodeID) {
 	latency := x.env.Now().Sub(q.sentAt)
 	x.minLatency = min(cmp.Or(x.minLatency, latency), latency)
 	slow := latency >= x.maxTimeout/4

@@ -49,14 +49,14 @@ func TestRequestSetAgreesWithClientTable(t *testing.T) {
 	}
 }
 
-// A new primary that lags may propose an obsolete request. No node has copies of it any more, so instances must not
-// wait for them.
-func TestObsoleteRequestIsReadyWithoutCopies(t *testing.T) {
+// A new primary that lags may propose an obsolete request. No node will propagate that request again, so instances must
+// accept it without waiting for PROPAGATE messages.
+func TestObsoleteRequestIsReadyWithoutPropagation(t *testing.T) {
 	w, _ := newCluster(t, cluster.Setup{Clients: 1, PerClient: clientWindow + 20})
 	w.Finish(t, time.Minute)
 	for node := range protocols.NodeID(4) {
 		for k := range 2 {
-			x := w.Nodes[node][laneInstances+k].(*instance)
+			x := w.Nodes[node][laneFirstInstance+k].(*instance)
 			for _, c := range []struct {
 				timestamp uint64
 				ready     bool

@@ -15,10 +15,11 @@
 //
 // # The paper's steps
 //
+//	Step                      Implemented by
 //	1 REQUEST                 client.Invoke, verification.onRequest
-//	2 PROPAGATE               propagation.onRequest, onPropagate, onHave, countCopy
+//	2 PROPAGATE               propagation.onRequest, onPropagate, onHave, countPropagate
 //	3 PRE-PREPARE             monitor.onReady, instance.onDispatched, pbft.Orderer
-//	4 PREPARE                 instance.Ready delays it until the node has f+1 copies
+//	4 PREPARE                 instance.Ready delays it until f+1 nodes have propagated the request
 //	5 COMMIT                  pbft.Orderer, instance.Deliver
 //	6 REPLY                   execution, smr.Replica, client.onReply
 //	monitoring (Δ, Λ, Ω)      monitor.onOrdered, endPeriod, recordLatency, checkRequestAges
@@ -34,9 +35,9 @@
 //
 // Safety of requests and state:
 //
-//  1. A request is ready with f+1 copies, including the node's own: it has verified the body and sent PROPAGATE. Copies
-//     are matched by client, timestamp and the digest of the request without its signature. Two bodies with one
-//     timestamp are two requests, and both may be ordered. The first in the master's order is executed; the client
+//  1. A request is ready once f+1 nodes, including the local node, have verified its body and sent PROPAGATE. These
+//     messages are matched by client, timestamp and the digest of the request without its signature. Two bodies with
+//     one timestamp are two requests, and both may be ordered. The first in the master's order is executed; the client
 //     table discards the second at execution time.
 //  2. An invalid signature inside PROPAGATE is attributed to the sending node. A blacklisted client's messages are
 //     ignored, but its requests are still accepted from other nodes, which may have received a valid signature.
@@ -75,7 +76,7 @@
 //  13. Disk loss affects all instances: the execution lane logs the loss, then each instance resumes as a PBFT learner.
 //     A learner proposes nothing and recovers only while others propose. If it leads an instance, all nodes therefore
 //     vote for a view in which it leads none. A node can cause one such change before it leads again.
-//  14. PROPAGATE carries a request body once. Missing copies are requested and counted by identifier (HAVE-REQUESTS). A
+//  14. PROPAGATE carries a request body once. Its retransmission carries only the identifier (HAVE-REQUESTS). A
 //     missing body is requested from f+1 nodes at a time.
 //
 // Tuning of the monitoring:
@@ -85,8 +86,8 @@
 //  16. A request counts when it is ordered, regardless of its execution result. A backup gets no credit for requests
 //     that the master ordered in an earlier period: after a stall the backup would look faster than it is.
 //  17. Throughput is compared only if the best backup ordered at least 72 requests in the period. For small samples, Δ
-//     is relaxed by three standard deviations of the ratio and by one batch at the period's boundary (minRatio). At
-//     20,000 requests the limit equals option delta.
+//     is relaxed by three standard deviations of the ratio and by one batch at the period's boundary
+//     (minThroughputRatio). At 20,000 requests the limit equals option delta.
 //  18. Λ applies only to requests that a backup has ordered, and is checked both while they wait and when the master
 //     orders them. Ω compares a client's mean latency in the master and in the best backup, after 20 requests. Option
 //     omega_ratio, also in the published prototype, compares latencies per client and overall: with closed-loop clients
@@ -106,9 +107,10 @@
 //     correct primary while the master's is faulty. So censorship and a slow master are detected at any load, and long
 //     queues cause no vote.
 //   - A master that misses Δ by less than the requests of one resend period gets two such periods to catch up
-//     (mayCatchUp). It still has to reach Δ over the whole time, so a slow master is only replaced that much later.
+//     (masterMayCatchUp). It still has to reach Δ over the whole time, so a slow master is only replaced that much
+//     later.
 //   - If no instance orders anything, the cause is the network rather than f primaries. A node then waits four usual
-//     decision intervals, and longer while copies keep arriving or its send queues are long, up to 64 times
+//     decision intervals, and longer while PROPAGATEs keep arriving or its send queues are long, up to 64 times
 //     new_view_timeout.
 //   - Proposals and votes wait behind propagated requests. So that wait is also at least four times the delay of the
 //     node's own link. And while that link has a backlog and the open requests fill an instance's pipeline twice, a

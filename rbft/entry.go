@@ -30,7 +30,8 @@ func Options() []protocols.Option {
 			o.Min = clientWindow // enough for all open requests of one client
 			o.Doc = "maximum number of pending client requests per node"
 		case "resend":
-			o.Min = 4 * ms // the retransmissions of all instances share one link
+			// All instances retransmit over the same link, so a shorter interval could overload it.
+			o.Min = 4 * ms
 		}
 	}
 	return append(list, []protocols.Option{
@@ -102,8 +103,8 @@ func ordererConfig(c *protocols.Config, instance int) pbft.OrdererConfig {
 	oc := pbft.Configure(pbftConfig(c))
 	oc.Primary = func(view uint64) protocols.NodeID { return primary(c, instance, view) }
 	oc.ExternalTrigger, oc.StrictReady = true, true
-	// The propagation lane bounds the pending requests for all instances equally. An orderer must not drop any request
-	// that is dispatched to it.
+	// Disable the orderer's limits on pending requests, because it must not drop any request that is dispatched to it.
+	// The propagation lane already enforces one limit for all instances.
 	oc.PendingMax, oc.PendingPerClient = 1<<30, 1<<30
 	return oc
 }

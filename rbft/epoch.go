@@ -14,7 +14,7 @@ import (
 // Follow enables reconfiguration (package epoch). The master's order determines where an epoch ends, so only the
 // execution lane tracks it.
 func (x *execution) Follow(c *smr.Changes) {
-	x.changes = c
+	x.reconfiguration = c
 	x.Replica.Follow(c)
 	if c.LegacyBatchDigest {
 		for k, in := range x.instances {

@@ -13,7 +13,7 @@ import (
 type execution struct {
 	*smr.Replica
 	*masterProxy
-	// instances lets Follow configure the instances before their lanes start.
+	// instances holds the node's PBFT instances, so that the Follow method can configure them before they start.
 	instances []*instance
 	diskLoss  diskLoss
 }
@@ -46,7 +46,7 @@ func (x *execution) Start(env protocols.Env, boot protocols.Boot) {
 	if boot.Kind != protocols.Fresh {
 		x.resumeInstances(boot)
 	}
-	if boot.Kind != protocols.Fresh || x.changes != nil && len(x.changes.Own) > 0 {
+	if boot.Kind != protocols.Fresh || x.reconfiguration != nil && len(x.reconfiguration.Own) > 0 {
 		x.postRestored()
 	}
 }
@@ -58,7 +58,7 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 		for i, id := range m.idents {
 			x.bodies[id] = m.requests[i]
 			if x.epochEnded {
-				x.changes.Late(id.Client)
+				x.reconfiguration.Late(id.Client)
 			}
 		}
 		x.deliverQueued()
@@ -69,20 +69,20 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 	case *resendReplyPost:
 		x.Repeat(m.key)
 	case *canVotePost:
-		x.onCanVote(m)
+		x.onInstanceCanVote(m)
 	case *lossLoggedPost:
-		if x.diskLoss.instancesYetToLog--; x.diskLoss.instancesYetToLog == 0 {
+		if x.diskLoss.unconfirmedInstances--; x.diskLoss.unconfirmedInstances == 0 {
 			x.diskLoss.log.Compact(&LossRecord{Over: true})
 		}
 	case *deliverPost:
 		x.onDelivered(m.OrderedRecord)
 	case *stableCheckpointPost:
-		x.onStable(m)
+		x.onStableCheckpoint(m)
 	case *stateTransferPost:
 		x.divergedAt = m.divergedAt
 		x.addProvenCheckpoint(stableCheckpointPost{m.slot, m.digest})
 		if m.slot < x.nextSlot && m.divergedAt == 0 { // execution has already passed this checkpoint
-			x.env.Post(laneInstances, &checkpointPost{m.slot, m.digest, true})
+			x.env.Post(laneFirstInstance, &checkpointPost{m.slot, m.digest, true})
 			break
 		}
 		x.replicaCallbacks.Behind(m.slot, m.digest, m.holders)
@@ -96,11 +96,13 @@ func (x *execution) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 // Timeout implements protocols.Node.
 func (x *execution) Timeout(t protocols.Timer) {
 	if t.Kind == timerFetchBodies && t.Path == x.env.Path() {
-		stalled := x.nextSlot == x.lastFetchSlot
-		x.fetchTimer, x.lastFetchSlot = 0, x.nextSlot
+		stalled := x.nextSlot == x.slotAtLastFetchTimeout
+		x.fetchTimer, x.slotAtLastFetchTimeout = 0, x.nextSlot
 		x.deliverQueued()
-		if stalled && x.fetchTimer != 0 { // the other nodes may have pruned the bodies or the initial state
-			x.env.Post(laneInstances, &fetchFailedPost{x.nextSlot})
+		if stalled && x.fetchTimer != 0 {
+			// Fetching has made no progress. The other nodes may have pruned the request bodies or the initial state
+			// that this node needs, so notify the master instance.
+			x.env.Post(laneFirstInstance, &fetchFailedPost{x.nextSlot})
 		}
 	} else {
 		x.Replica.Timeout(t)
@@ -111,10 +113,10 @@ func (x *execution) Timeout(t protocols.Timer) {
 // reportExecuted posts the newly executed slots and requests to the propagation and monitoring lanes.
 func (x *execution) reportExecuted() {
 	done := x.nextSlot - 1 - uint64(x.Waiting())
-	if done <= x.reportedSlot {
+	if done <= x.lastReportedSlot {
 		return
 	}
-	x.reportedSlot = done
+	x.lastReportedSlot = done
 	var idents []Ident
 	n := 0
 	for ; n < len(x.executingBatches) && x.executingBatches[n].slot <= done; n++ {

@@ -12,33 +12,38 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// This file recovers missing copies and bodies of requests. Most of them are only delayed, and a timer cannot
-// distinguish delay from loss. Nodes therefore exchange identifiers first, which are queued after the bodies on the
-// same connection. If HAVE-REQUESTS lists a body that the receiver lacks, that body cannot still be in flight from the
-// sender, and only then is it fetched.
+// This file recovers from lost PROPAGATE messages. A missing message is usually just delayed, and a timer cannot
+// distinguish delay from loss. Nodes therefore exchange request identifiers (HAVE-REQUESTS) before they fetch bodies.
+// An identifier travels behind its body on the same connection. If the identifier arrives and the body has not, the
+// body is no longer in flight from that sender, and the receiver fetches it.
 
 const (
-	// maxBackoffPeriods bounds the wait between two queries, and maxCopyDelayPeriods bounds fetchState.copyDelay. Both
-	// are in resend periods.
-	maxBackoffPeriods   = 64
-	maxCopyDelayPeriods = 256
-	// maxQueriesBeforeFetch is the number of QUERY-REQUESTS attempts after which a peer that may run an older release
-	// is also sent FETCH-REQUESTS.
+	// Upper bounds, in multiples of the resend interval. The first limits the backoff between two queries for a
+	// request. The second limits the estimate of how long f+1 nodes take to propagate a request.
+	maxResendIntervalsBetweenQueries = 64
+	maxResendIntervalsToAwaitPeers   = 256
+	// maxQueriesBeforeFetch is the number of QUERY-REQUESTS attempts after which a node also sends FETCH-REQUESTS. This
+	// fallback is for peers that may run an older release without support for queries.
 	maxQueriesBeforeFetch = 3
 )
 
-// fetchState tracks the missing copies and bodies of requests, and limits the responses to other nodes' fetches.
+// fetchState tracks the requests for which this node lacks the body or f+1 PROPAGATE messages. It also rate-limits the
+// responses to other nodes' FETCH-REQUESTS.
 //
-// Invariant: resendHaveTimer runs while awaitingCopies is not empty, and queries has at most maxOpenQueries entries.
+// Invariant: resendHaveTimer runs while awaitingPropagates is not empty, and queries has at most maxOpenQueries
+// entries.
 type fetchState struct {
-	awaitingCopies    []*poolEntry // propagated requests that may still lack f+1 copies, oldest first
-	resendHaveTimer   protocols.TimerID
-	copyDelay         time.Duration        // decaying maximum of the time that requests waited for f+1 copies
-	queries           map[Ident]retryState // missing bodies for which peers were queried
-	queryCapablePeers smr.Bitset           // peers that are known to answer QUERY-REQUESTS
+	// awaitingPropagates lists the requests that may still need PROPAGATE messages to reach f+1, oldest first.
+	awaitingPropagates []*poolEntry
+	resendHaveTimer    protocols.TimerID
+	// recentPropagationDelay is the longest time that a recent request waited for f+1 PROPAGATE messages. It decays
+	// with each faster request.
+	recentPropagationDelay time.Duration
+	queries                map[Ident]retryState // missing bodies for which peers were queried
+	queryCapablePeers      smr.Bitset           // peers that are known to answer QUERY-REQUESTS
 
 	lastFetchServedAt []protocols.Time // when each peer's FETCH-REQUESTS was last answered
-	budget            *budget.Budget   // limits the response bytes per peer
+	responseBudget    *budget.Budget   // limits the response bytes per peer
 }
 
 // retryState holds the time of the last query for a request and the number of attempts.
@@ -63,7 +68,8 @@ func sendQueueDelay(env protocols.Env, c *protocols.Config) time.Duration {
 // delay of the send queues. It extends the wait, so that a query is not repeated while it is still queued.
 func (x *propagation) retryDue(i *retryState, queued time.Duration) bool {
 	now := x.env.Now()
-	wait := backoff.Doubled(max(x.resendInterval, 2*x.fetch.copyDelay), i.tries, maxBackoffPeriods*x.resendInterval)
+	wait := backoff.Doubled(max(x.resendInterval, 2*x.fetch.recentPropagationDelay), i.tries,
+		maxResendIntervalsBetweenQueries*x.resendInterval)
 	if now.Sub(i.lastAttemptAt) < max(wait, 2*queued) {
 		return false
 	}
@@ -76,8 +82,8 @@ func (f *fetchState) onNotice(n *protocols.Notice) {
 	if n.Kind != protocols.Lost || !n.Peer.IsReplica() {
 		return
 	}
-	f.copyDelay = 0
-	for _, q := range f.awaitingCopies {
+	f.recentPropagationDelay = 0
+	for _, q := range f.awaitingPropagates {
 		q.retry.tries = 0
 	}
 	for id, i := range f.queries {
@@ -86,54 +92,54 @@ func (f *fetchState) onNotice(n *protocols.Notice) {
 	}
 }
 
-// armHaveTimer sets the timer for requests that lack copies.
+// armHaveTimer sets the timer for sending HAVE-REQUESTS if any request still awaits PROPAGATE from f+1 nodes.
 func (x *propagation) armHaveTimer() {
-	if x.fetch.resendHaveTimer == 0 && len(x.fetch.awaitingCopies) > 0 {
+	if x.fetch.resendHaveTimer == 0 && len(x.fetch.awaitingPropagates) > 0 {
 		x.fetch.resendHaveTimer = x.env.SetTimer(x.resendInterval, timerResendHave, 0)
 	}
 }
 
-// resendHave sends HAVE-REQUESTS for the requests that have waited too long for f+1 copies.
+// resendHave sends HAVE-REQUESTS for the requests that have waited too long for PROPAGATE from f+1 nodes.
 func (x *propagation) resendHave() {
-	x.fetch.awaitingCopies = slices.DeleteFunc(x.fetch.awaitingCopies, func(q *poolEntry) bool { return q.ready })
-	if len(x.fetch.awaitingCopies) == 0 {
+	x.fetch.awaitingPropagates = slices.DeleteFunc(x.fetch.awaitingPropagates, func(q *poolEntry) bool { return q.ready })
+	if len(x.fetch.awaitingPropagates) == 0 {
 		return
 	}
 	var late []Ident
 	queued := sendQueueDelay(x.env, x.cfg)
-	for _, q := range x.fetch.awaitingCopies {
+	for _, q := range x.fetch.awaitingPropagates {
 		if x.retryDue(&q.retry, queued) {
 			late = append(late, q.id)
 		}
 	}
-	for part := range slices.Chunk(late, maxPropagateRequests) {
+	for part := range slices.Chunk(late, maxRequestsPerPropagate) {
 		x.sendHave(x.peers, &Have{Idents: part})
 	}
 	x.armHaveTimer()
 }
 
-// sendHave sends HAVE-REQUESTS. It flushes the pending PROPAGATE first, so that identifiers never overtake their
-// bodies.
+// sendHave sends HAVE-REQUESTS. It first sends the pending PROPAGATE, so that peers receive a request's body before its
+// identifier.
 func (x *propagation) sendHave(to protocols.Group, m *Have) {
-	x.flush()
+	x.flushOutbox()
 	x.env.Multicast(to, m)
 }
 
-// onHave handles HAVE-REQUESTS. For requests that this node also holds, it counts the sender's copy and replies with
-// their identifiers. It fetches the other requests.
+// onHave handles HAVE-REQUESTS. For each listed request that this node also holds, the message counts like a PROPAGATE
+// from the sender, and this node replies that it has the request too. It fetches the requests that it lacks.
 func (x *propagation) onHave(from int, m *Have) {
 	if len(m.Idents) == 0 {
 		x.fetch.queryCapablePeers.Add(from)
 	}
 	var own, missing []Ident
-	for _, id := range m.Idents[:min(len(m.Idents), maxPropagateRequests)] {
+	for _, id := range m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)] {
 		if !id.Client.IsClient() || x.pool.doneRequests.has(id.key()) {
 			continue
 		}
 		_, asked := x.fetch.queries[id]
 		if q := x.pool.get(id); q != nil && q.body != nil {
 			own = append(own, id)
-			x.countCopy(q, from)
+			x.countPropagate(q, from)
 		} else if q != nil || asked || x.hasCapacity(id.Client) {
 			missing = append(missing, id)
 		}
@@ -150,7 +156,7 @@ func (x *propagation) onHave(from int, m *Have) {
 func (x *propagation) onQuery(from protocols.NodeID, m *query) {
 	x.fetch.queryCapablePeers.Add(int(from))
 	var own []Ident
-	for _, id := range m.Idents[:min(len(m.Idents), maxPropagateRequests)] {
+	for _, id := range m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)] {
 		if q := x.pool.get(id); q != nil && q.body != nil {
 			own = append(own, id)
 		}
@@ -158,8 +164,9 @@ func (x *propagation) onQuery(from protocols.NodeID, m *query) {
 	x.sendHave(protocols.Group{from}, &Have{Again: true, Idents: own})
 }
 
-// onMissing supplies the requests that an instance or the execution lane lacks, or queries other nodes for them.
-func (x *propagation) onMissing(m *missingRequestsPost) {
+// onMissingRequests supplies the requests that an instance or the execution lane lacks, or queries other nodes for
+// them.
+func (x *propagation) onMissingRequests(m *missingRequestsPost) {
 	var ask, overdue []Ident
 	queued := sendQueueDelay(x.env, x.cfg)
 	for _, id := range m.idents {
@@ -170,7 +177,7 @@ func (x *propagation) onMissing(m *missingRequestsPost) {
 			}
 			q.ordered = true
 			if q.body != nil {
-				x.supplyBody(q)
+				x.passBodyToExecution(q)
 				continue
 			}
 		} else if q != nil && (q.ready || q.body != nil) || x.pool.doneRequests.has(id.key()) {
@@ -203,31 +210,31 @@ func (x *propagation) onMissing(m *missingRequestsPost) {
 			unknown = append(unknown, peer)
 		}
 	}
-	for part := range slices.Chunk(ask, maxPropagateRequests) {
+	for part := range slices.Chunk(ask, maxRequestsPerPropagate) {
 		x.env.Multicast(some, &query{Idents: part})
 	}
-	for part := range slices.Chunk(overdue, maxPropagateRequests) {
+	for part := range slices.Chunk(overdue, maxRequestsPerPropagate) {
 		x.env.Multicast(unknown, &Fetch{Idents: part})
 	}
 }
 
-// onFetch handles FETCH-REQUESTS, at most once per peer in a sixteenth of a resend period. The response is a PROPAGATE,
-// so it also counts as this node's copy.
+// onFetch answers FETCH-REQUESTS with the requested bodies, at most once per resendInterval/16 for each peer. The
+// answer is a PROPAGATE, so it also counts towards the f+1 PROPAGATE messages that the peer needs.
 func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 	now := x.env.Now()
 	if now.Sub(x.fetch.lastFetchServedAt[from]) < x.resendInterval/16 {
-		x.fetch.budget.Refused(from)
+		x.fetch.responseBudget.Refused(from)
 		return
 	}
 	x.fetch.lastFetchServedAt[from] = now
 	var out []protocols.Request
 	size := 0
-	for _, id := range m.Idents[:min(len(m.Idents), maxPropagateRequests)] {
+	for _, id := range m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)] {
 		if q := x.pool.get(id); q != nil && q.body != nil {
 			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*maxPropagateBytes {
 				break
 			}
-			if x.fetch.budget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
+			if x.fetch.responseBudget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
 				out = append(out, *q.body)
 			}
 		}

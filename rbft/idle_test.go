@@ -25,7 +25,7 @@ func TestWipedNodesRejoinIdleCluster(t *testing.T) {
 			w.Run(t, 20*time.Second)
 			for node := range protocols.NodeID(4) {
 				for k := range 2 {
-					o := w.Nodes[node][laneInstances+k].(*instance).orderer
+					o := w.Nodes[node][laneFirstInstance+k].(*instance).orderer
 					require.True(t, o.Active(), "node %d, instance %d, view %d, after node %d lost its disk", node, k, o.View(), who)
 				}
 			}
@@ -67,7 +67,7 @@ func TestWipedPrimaryOfNextViewRejoins(t *testing.T) {
 		w.Run(t, 20*time.Second)
 		for node := range protocols.NodeID(4) {
 			for k := range 2 {
-				o := w.Nodes[node][laneInstances+k].(*instance).orderer
+				o := w.Nodes[node][laneFirstInstance+k].(*instance).orderer
 				require.True(t, o.Active(), "node %d, instance %d, view %d, after node %d lost its disk", node, k, o.View(), who)
 			}
 		}

@@ -30,7 +30,8 @@ type instance struct {
 	checkpointInterval uint64 // slots between two checkpoints
 	resendInterval     time.Duration
 
-	readyRequests map[protocols.RequestKey][]Ident // requests with f+1 copies that are not ordered yet
+	// readyRequests holds the requests that f+1 nodes have propagated and that this instance has yet to order.
+	readyRequests map[protocols.RequestKey][]Ident
 	doneRequests  requestSet
 	recentOrder   recentOrder
 
@@ -38,9 +39,10 @@ type instance struct {
 	// snapshot.
 	checkpoint        PlaceRecord
 	orderDigest       protocols.Digest
-	lastDeliveredSlot uint64  // last slot delivered
-	missingRequests   []Ident // proposed requests that lack f+1 copies at this node
-	fetchTimer        protocols.TimerID
+	lastDeliveredSlot uint64 // last slot delivered
+	// missingRequests lists proposed requests for which this node still awaits PROPAGATE from f+1 nodes.
+	missingRequests []Ident
+	fetchTimer      protocols.TimerID
 }
 
 const timerFetchMissing uint32 = 0x0520
@@ -126,8 +128,9 @@ func (x *instance) startOrderer(lost bool) {
 	x.earlyPosts = nil
 }
 
-// recordsUpTo returns one record for each logged slot up to the given slot. Earlier incarnations may have logged a slot
-// twice. Later slots are dropped, because the orderer delivers them again.
+// recordsUpTo returns the logged batches up to the given slot, in slot order. It removes duplicates, which arise when a
+// slot is logged again after a restart. Batches after the given slot are dropped, because the orderer delivers them
+// again.
 func (x *instance) recordsUpTo(slot uint64) []OrderedRecord {
 	list := slices.DeleteFunc(x.checkpoint.Ordered, func(m OrderedRecord) bool { return m.Slot > slot })
 	slices.SortStableFunc(list, func(a, b OrderedRecord) int { return cmp.Compare(a.Slot, b.Slot) })
@@ -211,7 +214,8 @@ func (x *instance) Timeout(t protocols.Timer) {
 	}
 	if x.missingRequests = nil; len(missing) > 0 {
 		x.env.Post(lanePropagation, &missingRequestsPost{idents: missing})
-		x.orderer.Recheck() // calls Ready, which refills x.missing
+		// Recheck calls Ready, which adds the requests that are still missing to x.missingRequests again.
+		x.orderer.Recheck()
 	}
 }
 
@@ -231,16 +235,17 @@ func (x *instance) onDispatched(m *dispatchPost) {
 
 func (x *instance) isReady(id Ident) bool { return slices.Contains(x.readyRequests[id.key()], id) }
 
-// Ready implements smr.Shell: PREPARE waits for f+1 copies of the request at this node (step 4). A new primary that
-// lags may propose a request that was ordered in an earlier view. Such a request needs no body, because it is not
-// executed again. A repeat within one view is rejected.
+// Ready implements smr.Shell. It allows PREPARE for a request once f+1 nodes have propagated the request (step 4).
+//
+// A request that was ordered in an earlier view is allowed at once: a lagging new primary may propose it again, and it
+// needs no body because it is not executed twice. A request that was already ordered in the current view is rejected.
 func (x *instance) Ready(r *protocols.Request, _ bool) bool {
 	if len(r.Ident) != protocols.DigestSize || len(r.Op) != 0 || !r.Client.IsClient() {
 		return false
 	}
 	id := Ident{r.Client, r.Timestamp, protocols.Digest(r.Ident)}
 	if x.doneRequests.has(id.key()) {
-		return !x.recentOrder.orderedIn(x.orderer.View(), id)
+		return !x.recentOrder.wasOrderedInView(x.orderer.View(), id)
 	}
 	if x.isReady(id) {
 		return true
@@ -347,7 +352,7 @@ func (x *instance) Behind(slot uint64, digest protocols.Digest, holders []int) {
 		x.env.Post(laneExecution, m)
 		return
 	}
-	x.env.Post(laneInstances+x.number, &skipToCheckpointPost{slot, digest})
+	x.env.Post(laneFirstInstance+x.number, &skipToCheckpointPost{slot, digest})
 }
 
 func (x *instance) skipTo(slot uint64, digest protocols.Digest) {
@@ -397,7 +402,8 @@ func (w ordererEnv) Emit(ev protocols.Event) {
 	case protocols.EventViewChange:
 		if ev.Note == protocols.NoteLearns {
 			w.instance.isLearner = true
-			break // becoming a learner does not affect the other instances
+			// This instance only became a learner. The other instances need not follow, so no view change is reported.
+			break
 		}
 		w.instance.reportView(ev.View, false)
 	case protocols.EventNewView:
@@ -441,8 +447,8 @@ func (r *recentOrder) prune(slot uint64) {
 	r.batches = append(r.batches[:0], r.batches[n:]...)
 }
 
-// orderedIn reports whether a request above the last stable checkpoint was last ordered in this view.
-func (r *recentOrder) orderedIn(view uint64, id Ident) bool {
+// wasOrderedInView reports whether a request above the last stable checkpoint was last ordered in this view.
+func (r *recentOrder) wasOrderedInView(view uint64, id Ident) bool {
 	for _, m := range r.batches[r.indexedBatchCount:] {
 		for _, id := range m.Idents {
 			r.lastView[id] = m.View

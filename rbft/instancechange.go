@@ -17,18 +17,19 @@ type viewProgress struct {
 
 	// masterIdleSince is the start of the current interval in which requests are pending and the master orders none.
 	masterIdleSince protocols.Time
-	// allIdleSince is the start of the current interval in which requests are pending and no instance orders any.
-	allIdleSince     protocols.Time
-	lastCopyAt       protocols.Time // when a copy of an open request last arrived
-	masterProgressed bool           // false from an instance change until the master orders a request
-	failedViews      uint           // consecutive views in which the master ordered nothing
+	// allInstancesIdleSince is the start of the current interval in which requests are pending and no instance orders
+	// any.
+	allInstancesIdleSince protocols.Time
+	lastPropagateAt       protocols.Time // when nodes were last seen propagating an unexecuted request
+	masterProgressed      bool           // false from an instance change until the master orders a request
+	failedViews           uint           // consecutive views in which the master ordered nothing
 }
 
 // checkProgressTimeout votes for an instance change if a new master orders nothing, or if no instance has ordered
 // anything for a long time. The timeout doubles with each failed view.
 func (x *monitor) checkProgressTimeout(now protocols.Time) {
-	if x.tracker.openCount > 0 && now.Sub(x.view.allIdleSince) >= x.limits.newViewTimeout/2 {
-		x.pace.linkDelay = max(x.pace.linkDelay, sendQueueDelay(x.env, x.cfg))
+	if x.tracker.openCount > 0 && now.Sub(x.view.allInstancesIdleSince) >= x.limits.newViewTimeout/2 {
+		x.timing.linkDelay = max(x.timing.linkDelay, sendQueueDelay(x.env, x.cfg))
 	}
 	if x.view.changing && x.tracker.openCount > 0 && x.view.viewStartDeadline > 0 && now >= x.view.viewStartDeadline {
 		x.vote("the master does not begin a view that a backup has begun")
@@ -36,11 +37,11 @@ func (x *monitor) checkProgressTimeout(now protocols.Time) {
 	}
 	wait := x.progressTimeout()
 	if x.tracker.openCount == 0 || now.Sub(x.view.masterIdleSince) < wait ||
-		x.view.masterProgressed && now.Sub(x.view.allIdleSince) < wait || x.congested(now) {
+		x.view.masterProgressed && now.Sub(x.view.allInstancesIdleSince) < wait || x.congested(now) {
 		return
 	}
 	for _, k := range x.tracker.pending {
-		if t := x.tracker.requests[k]; t != nil && !t.masterOrdered() && x.tracker.masterDone.has(k) {
+		if t := x.tracker.requests[k]; t != nil && !t.masterOrdered() && x.tracker.finishedByMaster.has(k) {
 			x.tracker.remove(k)
 		}
 	}
@@ -70,16 +71,18 @@ func (x *monitor) vote(why string) {
 	}
 }
 
-// clearSuspicion withdraws this node's vote after the master has passed a test, unless another test failed recently.
+// clearSuspicion is called when the master passes a throughput or latency check. It withdraws this node's vote for an
+// instance change, unless the master has recently failed another check.
 func (x *monitor) clearSuspicion(now protocols.Time) {
 	if now.Sub(x.suspectedUntil) > x.limits.period+x.limits.maxRequestLatency {
 		x.votes.withdraw()
 	}
 }
 
-// onPrimaryDiskLost votes to leave a view in which an instance's primary has lost its disk. That node proposes nothing
-// until it has recovered, and recovers only while another node proposes. In an idle cluster, monitoring would not
-// detect this. The vote skips to the first view in which the node leads no instance.
+// onPrimaryDiskLost votes for an instance change when an instance's primary has lost its disk. Such a primary cannot
+// propose until it has recovered, and cannot recover until another node proposes. In an idle cluster, the throughput
+// and latency checks would never detect this deadlock. The vote is for the first view in which that node leads no
+// instance.
 func (x *monitor) onPrimaryDiskLost(m *primaryDiskLostPost) {
 	if m.view != x.votes.view {
 		return
@@ -88,7 +91,7 @@ func (x *monitor) onPrimaryDiskLost(m *primaryDiskLostPost) {
 		x.vote("the master's primary lost its disk")
 		return
 	}
-	x.votes.voteToSkip(m.instance)
+	x.votes.voteToSkipViews(m.instance)
 	if m.instance <= maxViewsAhead && x.votes.hasQuorum(m.instance) {
 		x.changeView(m.view + uint64(m.instance) + 1)
 	}
@@ -122,7 +125,7 @@ func (x *monitor) changeView(cpi uint64) {
 	if !x.view.masterProgressed {
 		x.view.failedViews = min(x.view.failedViews+1, 32)
 	}
-	x.votes.advance(cpi)
+	x.votes.advanceToView(cpi)
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: cpi, Peer: primary(x.cfg, 0, cpi), Note: NoteChange,
 	})
@@ -137,7 +140,7 @@ func (x *monitor) resetMeasurements(now protocols.Time) {
 	x.period.restart(now)
 	clear(x.clientLatency)
 	x.overallLatency = newLatencyWindows(x.instanceCount, now)
-	x.view.masterIdleSince, x.view.allIdleSince, x.suspectedUntil = now, now, now
+	x.view.masterIdleSince, x.view.allInstancesIdleSince, x.suspectedUntil = now, now, now
 	for _, k := range x.tracker.pending {
 		if t := x.tracker.requests[k]; t != nil && !t.masterOrdered() {
 			t.start, t.maxLatency = now, 0
@@ -147,7 +150,7 @@ func (x *monitor) resetMeasurements(now protocols.Time) {
 
 func (x *monitor) postView() {
 	for k := range x.instanceCount {
-		x.env.Post(laneInstances+k, &changeViewPost{x.votes.view})
+		x.env.Post(laneFirstInstance+k, &changeViewPost{x.votes.view})
 	}
 }
 
@@ -158,7 +161,7 @@ func (x *monitor) onViewStatus(m *viewStatusPost) {
 	case m.view > x.votes.view:
 		x.changeView(m.view)
 	case m.view < x.votes.view:
-		x.env.Post(laneInstances+m.instance, &changeViewPost{x.votes.view})
+		x.env.Post(laneFirstInstance+m.instance, &changeViewPost{x.votes.view})
 		return
 	}
 	if m.instance > 0 && m.active && x.view.changing && x.view.viewStartDeadline == 0 {

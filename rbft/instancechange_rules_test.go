@@ -21,9 +21,9 @@ func TestInstanceChangeNeedsAQuorumAndIsDurable(t *testing.T) {
 		l.Deliver(l.node, 3, "other", m)
 		require.Empty(t, l.Posts, "two valid votes against view %d", view)
 		l.receive(3, m)
-		require.Equal(t, []*changeViewPost{{view + 1}}, postedTo[*changeViewPost](l.Host, laneInstances))
+		require.Equal(t, []*changeViewPost{{view + 1}}, postedTo[*changeViewPost](l.Host, laneFirstInstance))
 		l.restart()
-		require.Equal(t, []*changeViewPost{{view + 1}}, postedTo[*changeViewPost](l.Host, laneInstances))
+		require.Equal(t, []*changeViewPost{{view + 1}}, postedTo[*changeViewPost](l.Host, laneFirstInstance))
 	}
 }
 
@@ -48,8 +48,9 @@ func TestMasterHasToOrderOnlyOneBodyPerTimestamp(t *testing.T) {
 	}
 }
 
-// Byzantine primaries can silence f instances, but not f+1.
-func TestCongestionExcusesOnlyTheSilenceOfMoreThanFInstances(t *testing.T) {
+// Congestion excuses a stall only if more than f instances are stalled, because Byzantine primaries alone can stall up
+// to f instances.
+func TestCongestionIsAssumedOnlyIfMoreThanFInstancesStall(t *testing.T) {
 	for count, votes := range map[int64]bool{1: true, 2: false} {
 		l := startLane(t, func(c *protocols.Config) *monitor {
 			c.Options = c.Options.With(map[string]int64{"instances": count})
@@ -57,7 +58,7 @@ func TestCongestionExcusesOnlyTheSilenceOfMoreThanFInstances(t *testing.T) {
 		})
 		l.post(&readyPost{idents: []Ident{identOf(1)}})
 		for range 4 {
-			l.post(&copiesArrivingPost{})
+			l.post(&propagationProgressPost{})
 			l.Advance(l.node, l.node.limits.newViewTimeout/2)
 		}
 		require.Equal(t, votes, len(l.Sends) > 0, "%d instances", count)

@@ -13,8 +13,9 @@ import (
 const (
 	// maxOpenBytes bounds the total size of the open requests' operations. Option pending_max bounds their number.
 	maxOpenBytes = 256 << 20
-	// propagatedRequestReserve is extra capacity, in requests, that only requests propagated by other nodes may use.
-	propagatedRequestReserve = 16 * clientWindow
+	// extraCapacityForPeerRequests is extra capacity, in requests, that only requests propagated by other nodes may
+	// use.
+	extraCapacityForPeerRequests = 16 * clientWindow
 )
 
 // intakeState is the admission control for requests that come directly from clients.
@@ -22,7 +23,7 @@ const (
 // Invariant: the timer runs whenever requests are parked and the intake is not throttled.
 type intakeState struct {
 	maxOpenRequests    int // option pending_max
-	targetOpenRequests int // number of open requests that fills an instance's pipeline twice
+	targetOpenRequests int // twice the number of requests that an instance can order concurrently
 	// throttled is set while execution lags behind ordering.
 	throttled      bool
 	parkedRequests *smr.Pending // requests that arrived while the intake was throttled or the link was busy
@@ -38,12 +39,13 @@ func (x *propagation) onRequest(r *protocols.Request) {
 	switch {
 	case x.pool.doneRequests.has(r.Key()) || q != nil && q.executedSlot > 0:
 		x.onProbe(r.Key(), 0)
-	case q != nil && q.body != nil: // resendHave collects any missing copies
+	case q != nil && q.body != nil:
+		// This node has already propagated the request. resendHave recovers from any lost PROPAGATE messages.
 	case q == nil && (x.intake.throttled || x.intake.parkedRequests.Len() > 0 || x.linkBusy()):
 		if !x.intake.parkedRequests.Add(r, x.env.Now()) && x.intake.parkedRequests.Get(r.Key()) == nil {
 			x.refuse(r)
 		}
-		x.admitLater()
+		x.armAdmissionTimer()
 	default:
 		x.admit(id, q, r)
 	}
@@ -57,7 +59,7 @@ func (x *propagation) admit(id Ident, q *poolEntry, r *protocols.Request) {
 		x.refuse(r)
 		return
 	}
-	x.storeVerified(id, q, r)
+	x.storeVerifiedRequest(id, q, r)
 }
 
 // intakeInterval returns the interval at which a loaded node measures its send queues and admits parked requests.
@@ -75,8 +77,8 @@ func (x *propagation) linkBusy() bool {
 	return x.intake.congested
 }
 
-// admitParked admits parked requests until the instances' pipelines are full. While the link is not busy, it continues
-// until the number of admitted requests reaches the given quota.
+// admitParked admits parked client requests, oldest first. It admits enough to fill the instances' pipelines. If that
+// takes fewer than quota requests and the link has spare capacity, it admits more, up to quota in total.
 func (x *propagation) admitParked(quota int) {
 	for !x.intake.throttled && x.intake.parkedRequests.Len() > 0 &&
 		(x.pool.openCount < x.intake.targetOpenRequests || quota > 0 && !x.linkBusy()) {
@@ -84,17 +86,17 @@ func (x *propagation) admitParked(quota int) {
 		x.intake.parkedRequests.Remove(r.Key())
 		id := ident(r, x.env.Auth())
 		if q := x.pool.get(id); !x.pool.doneRequests.has(r.Key()) && (q == nil || q.body == nil) {
-			// No PROPAGATE has delivered the request while it was parked.
+			// Admit the request only if it is still new. A peer may have propagated it while it was parked.
 			x.admit(id, q, r)
 			quota--
 		}
 	}
-	x.admitLater()
+	x.armAdmissionTimer()
 }
 
-// admitLater sets the timer for parked requests. Without the timer, they would be admitted only as fast as the master
-// orders requests. The backups could then never outperform a slow master.
-func (x *propagation) admitLater() {
+// armAdmissionTimer sets the timer that admits parked client requests. Without the timer, a request would be admitted
+// only when the master completes another one. A slow master would then slow the backups too, and go undetected.
+func (x *propagation) armAdmissionTimer() {
 	if x.intake.timer == 0 && x.intake.parkedRequests.Len() > 0 && !x.intake.throttled {
 		x.intake.timer = x.env.SetTimer(x.intakeInterval(), timerIntake, 0)
 	}
@@ -108,14 +110,16 @@ func (x *propagation) refuse(r *protocols.Request) {
 // hasCapacity reports whether the node can store another of the client's requests that a peer has propagated. The
 // limits are much higher than for direct requests, because other nodes may already have admitted the request.
 func (x *propagation) hasCapacity(client protocols.NodeID) bool {
-	return x.pool.openCount < 2*x.intake.maxOpenRequests+propagatedRequestReserve &&
+	return x.pool.openCount < 2*x.intake.maxOpenRequests+extraCapacityForPeerRequests &&
 		x.pool.openBytes < 2*maxOpenBytes &&
 		x.pool.openByClient[client] < 2*clientWindow
 }
 
-// onProbe handles PROBE. A node that holds the request already propagates it and checks that the master orders it. The
-// node therefore never asks for a retransmission of that request, even if the master has stalled. The reply to an
-// executed request is repeated, unless the first one is still queued.
+// onProbe handles PROBE, with which a client asks about an open request.
+//
+// If the request was executed, the node sends the reply again, unless the first reply is still in the send queue. If
+// the node holds the request, it answers that no retransmission is needed. This is true even if the master has stalled,
+// because the node itself propagates the request and checks that the master orders it.
 func (x *propagation) onProbe(k protocols.RequestKey, round uint32) {
 	held, executed := x.intake.parkedRequests.Get(k) != nil, x.pool.doneRequests.has(k)
 	for q := x.pool.entries[k]; q != nil; q = q.next {

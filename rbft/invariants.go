@@ -31,14 +31,15 @@ type justificationChecker struct {
 	votersByView map[uint64]*smr.Bitset
 	highestView  uint64 // highest view that a correct node has changed to
 
-	// Proposed batches are kept in two generations to bound memory. masterOrderedCounts holds, per node, the number of
-	// requests that the master has ordered since the node's last instance change.
+	// batches holds the recently proposed batches. To bound memory, it replaces oldBatches when it is full.
+	// masterOrderedCounts holds, per node, the number of requests that the master has ordered since the node's last
+	// instance change.
 	batches, oldBatches map[protocols.Digest]*proposedBatch
 	masterOrderedCounts []int
-	// The nodes that have propagated each request are also kept in two generations. lastOrderedTimestamp is each
-	// client's highest timestamp that any node has ordered.
-	copySenders, oldCopySenders map[protocols.RequestKey]*smr.Bitset
-	lastOrderedTimestamp        map[protocols.NodeID]uint64
+	// propagatedBy holds the nodes that have propagated each request. To bound memory, it replaces oldPropagatedBy when
+	// it is full. lastOrderedTimestamp is each client's highest timestamp that any node has ordered.
+	propagatedBy, oldPropagatedBy map[protocols.RequestKey]*smr.Bitset
+	lastOrderedTimestamp          map[protocols.NodeID]uint64
 
 	violations []protocols.Violation
 }
@@ -48,8 +49,8 @@ type proposedBatch struct {
 	ordered bool // at least one node has ordered the batch
 }
 
-// maxTrackedEntries bounds the checker's views and its batches per generation. maxTrackedRequests bounds its requests
-// per generation.
+// Memory limits of justificationChecker. maxTrackedEntries bounds each of its maps of views and batches, and
+// maxTrackedRequests bounds each of its maps of requests.
 const (
 	maxTrackedEntries  = 1 << 12
 	maxTrackedRequests = 1 << 15
@@ -62,7 +63,7 @@ func newJustificationChecker(c *protocols.Config, correct func(protocols.NodeID)
 		maxFaulty: c.F, quorum: protocols.Quorum(c.N, c.F), isCorrect: correct,
 		votersByView: make(map[uint64]*smr.Bitset), batches: make(map[protocols.Digest]*proposedBatch),
 		masterOrderedCounts:  make([]int, c.N),
-		copySenders:          make(map[protocols.RequestKey]*smr.Bitset),
+		propagatedBy:         make(map[protocols.RequestKey]*smr.Bitset),
 		lastOrderedTimestamp: make(map[protocols.NodeID]uint64),
 	}
 }
@@ -86,11 +87,11 @@ func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ 
 		v.Add(int(node))
 	case *Propagate:
 		for i := range m.Requests {
-			x.recordCopy(m.Requests[i].Key(), node)
+			x.recordPropagate(m.Requests[i].Key(), node)
 		}
 	case *Have:
 		for _, id := range m.Idents {
-			x.recordCopy(id.key(), node)
+			x.recordPropagate(id.key(), node)
 		}
 	case *pbft.PrePrepare:
 		if x.findBatch(m.Digest) != nil || !x.isCorrect(node) && !matchesDigest(m) {
@@ -126,26 +127,28 @@ func (x *justificationChecker) findBatch(d protocols.Digest) *proposedBatch {
 	return x.oldBatches[d]
 }
 
-// recordCopy records that a node has propagated a request.
-func (x *justificationChecker) recordCopy(k protocols.RequestKey, node protocols.NodeID) {
-	c := x.copySenders[k]
+// recordPropagate records that a node has propagated a request.
+func (x *justificationChecker) recordPropagate(k protocols.RequestKey, node protocols.NodeID) {
+	c := x.propagatedBy[k]
 	if c == nil {
-		if c = x.oldCopySenders[k]; c == nil {
+		if c = x.oldPropagatedBy[k]; c == nil {
 			c = new(smr.Bitset)
 		}
-		if len(x.copySenders) == maxTrackedRequests {
-			x.oldCopySenders, x.copySenders = x.copySenders, make(map[protocols.RequestKey]*smr.Bitset)
+		if len(x.propagatedBy) == maxTrackedRequests {
+			x.oldPropagatedBy, x.propagatedBy = x.propagatedBy, make(map[protocols.RequestKey]*smr.Bitset)
 		}
-		x.copySenders[k] = c
+		x.propagatedBy[k] = c
 	}
 	c.Add(int(node))
 }
 
-// checkPrepare checks that f other nodes have propagated each request of a batch for which a node sends PREPARE. A
-// request is exempt once it, or a later request of its client, has been ordered. The check is disabled after
-// maxTrackedRequests requests. From then on entries are evicted, so a missing entry proves nothing.
+// checkPrepare checks that a node sends PREPARE for a batch only after f other nodes have propagated each of its
+// requests. It skips requests up to the client's highest ordered timestamp.
+//
+// The check stops after maxTrackedRequests requests. The checker then starts to evict its records of PROPAGATE
+// messages, so a missing record would not prove a violation.
 func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.NodeID, b *proposedBatch) {
-	if b == nil || b.ordered || x.oldCopySenders != nil {
+	if b == nil || b.ordered || x.oldPropagatedBy != nil {
 		return
 	}
 	for _, k := range b.keys {
@@ -153,7 +156,7 @@ func (x *justificationChecker) checkPrepare(at protocols.Time, node protocols.No
 			continue
 		}
 		others := 0
-		if c := x.copySenders[k]; c != nil {
+		if c := x.propagatedBy[k]; c != nil {
 			if others = c.Len(); c.Has(int(node)) {
 				others--
 			}
@@ -179,7 +182,8 @@ func (x *justificationChecker) Observe(at protocols.Time, node protocols.NodeID,
 	if ev.Kind == protocols.EventCommitted {
 		b := x.findBatch(ev.Digest)
 		switch {
-		case b == nil: // the batch was evicted, so assume that it was large enough
+		case b == nil:
+			// The checker no longer has the batch. To avoid a false alarm, assume that it held enough latency samples.
 			x.masterOrderedCounts[node] += minLatencySamples
 		case ev.Path == instancePath(0):
 			x.masterOrderedCounts[node] += len(b.keys)
@@ -235,7 +239,7 @@ func (x *monitor) Bounds(dst []protocols.Bound) []protocols.Bound {
 	if !x.votes.own.voted && !x.view.changing && x.lastTick >= x.view.graceUntil {
 		for _, k := range x.tracker.pending[:min(len(x.tracker.pending), 64)] {
 			t := x.tracker.requests[k]
-			if t != nil && !t.masterOrdered() && t.overdue(x.lastTick) && !x.tracker.masterDone.has(k) {
+			if t != nil && !t.masterOrdered() && t.overdue(x.lastTick) && !x.tracker.finishedByMaster.has(k) {
 				passed++
 			}
 		}

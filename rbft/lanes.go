@@ -8,13 +8,13 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Lane numbers. Each module of the paper has its own lane, and instance k runs in lane laneInstances+k.
+// Lane numbers. Each module of the paper has its own lane, and instance k runs in lane laneFirstInstance+k.
 const (
 	laneExecution = iota
 	laneVerification
 	lanePropagation
 	laneMonitor
-	laneInstances
+	laneFirstInstance
 )
 
 // laneNames returns the names of a node's lanes.
@@ -47,13 +47,14 @@ type (
 	canVotePost struct{ recovered bool }
 	// resendReplyPost (propagation to execution) requests that the cached reply to an executed request be sent again.
 	resendReplyPost struct{ key protocols.RequestKey }
-	// readyPost (propagation to execution and monitoring) carries requests that have f+1 copies or are already ordered.
+	// readyPost (propagation to execution and monitoring) carries requests that f+1 nodes have propagated, or that the
+	// master has already ordered.
 	readyPost struct {
 		idents   []Ident
 		requests []*protocols.Request
 	}
-	// copiesArrivingPost (propagation to monitoring) reports that copies of open requests keep arriving.
-	copiesArrivingPost struct{}
+	// propagationProgressPost (propagation to monitoring) reports that nodes are still propagating unexecuted requests.
+	propagationProgressPost struct{}
 	// dispatchPost (monitoring to every instance) carries ready requests for the instance to order.
 	dispatchPost struct {
 		idents []Ident
@@ -144,31 +145,31 @@ func newDispatchPost(idents []Ident) *dispatchPost {
 }
 
 // Tag implements protocols.Message.
-func (*requestPost) Tag() protocols.Tag          { return 0 }
-func (*probePost) Tag() protocols.Tag            { return 0 }
-func (*copiesArrivingPost) Tag() protocols.Tag   { return 0 }
-func (*resumePost) Tag() protocols.Tag           { return 0 }
-func (*lossLoggedPost) Tag() protocols.Tag       { return 0 }
-func (*canVotePost) Tag() protocols.Tag          { return 0 }
-func (*resendReplyPost) Tag() protocols.Tag      { return 0 }
-func (*readyPost) Tag() protocols.Tag            { return 0 }
-func (*dispatchPost) Tag() protocols.Tag         { return 0 }
-func (*missingRequestsPost) Tag() protocols.Tag  { return 0 }
-func (*orderedPost) Tag() protocols.Tag          { return 0 }
-func (*deliverPost) Tag() protocols.Tag          { return 0 }
-func (*stableCheckpointPost) Tag() protocols.Tag { return 0 }
-func (*stateTransferPost) Tag() protocols.Tag    { return 0 }
-func (*fetchFailedPost) Tag() protocols.Tag      { return 0 }
-func (*checkpointPost) Tag() protocols.Tag       { return 0 }
-func (*executedPost) Tag() protocols.Tag         { return 0 }
-func (*throttlePost) Tag() protocols.Tag         { return 0 }
-func (*snapshotSavedPost) Tag() protocols.Tag    { return 0 }
-func (*restoredPost) Tag() protocols.Tag         { return 0 }
-func (*prunePost) Tag() protocols.Tag            { return 0 }
-func (*changeViewPost) Tag() protocols.Tag       { return 0 }
-func (*viewStatusPost) Tag() protocols.Tag       { return 0 }
-func (*primaryDiskLostPost) Tag() protocols.Tag  { return 0 }
-func (*skipToCheckpointPost) Tag() protocols.Tag { return 0 }
+func (*requestPost) Tag() protocols.Tag             { return 0 }
+func (*probePost) Tag() protocols.Tag               { return 0 }
+func (*propagationProgressPost) Tag() protocols.Tag { return 0 }
+func (*resumePost) Tag() protocols.Tag              { return 0 }
+func (*lossLoggedPost) Tag() protocols.Tag          { return 0 }
+func (*canVotePost) Tag() protocols.Tag             { return 0 }
+func (*resendReplyPost) Tag() protocols.Tag         { return 0 }
+func (*readyPost) Tag() protocols.Tag               { return 0 }
+func (*dispatchPost) Tag() protocols.Tag            { return 0 }
+func (*missingRequestsPost) Tag() protocols.Tag     { return 0 }
+func (*orderedPost) Tag() protocols.Tag             { return 0 }
+func (*deliverPost) Tag() protocols.Tag             { return 0 }
+func (*stableCheckpointPost) Tag() protocols.Tag    { return 0 }
+func (*stateTransferPost) Tag() protocols.Tag       { return 0 }
+func (*fetchFailedPost) Tag() protocols.Tag         { return 0 }
+func (*checkpointPost) Tag() protocols.Tag          { return 0 }
+func (*executedPost) Tag() protocols.Tag            { return 0 }
+func (*throttlePost) Tag() protocols.Tag            { return 0 }
+func (*snapshotSavedPost) Tag() protocols.Tag       { return 0 }
+func (*restoredPost) Tag() protocols.Tag            { return 0 }
+func (*prunePost) Tag() protocols.Tag               { return 0 }
+func (*changeViewPost) Tag() protocols.Tag          { return 0 }
+func (*viewStatusPost) Tag() protocols.Tag          { return 0 }
+func (*primaryDiskLostPost) Tag() protocols.Tag     { return 0 }
+func (*skipToCheckpointPost) Tag() protocols.Tag    { return 0 }
 
 // clientWindow is how many requests a client may have open, and how many replies are kept for it.
 const clientWindow = 256

@@ -29,8 +29,8 @@ func (a latencySum) add(b latencySum) latencySum {
 }
 func (a latencySum) mean() time.Duration { return a.sum / time.Duration(a.count) }
 
-// minLatencySamples is the minimum number of requests for a latency comparison over two windows. A single window needs
-// half as many.
+// minLatencySamples is the minimum number of requests for comparing the master's latency with a backup's over the last
+// two measurement windows. A comparison within one window needs half as many.
 const minLatencySamples = 20
 
 func newLatencyWindows(instances int, now protocols.Time) *latencyWindows {
@@ -53,8 +53,8 @@ func meanLatencies(minSamples int64, sumOf func(instance int) latencySum, instan
 	return m.mean(), backup, ok
 }
 
-// recordLatency records an instance's latency for a request and runs the Ω test, for the request's client and for all
-// clients.
+// recordLatency records how long an instance took to order a request. It then compares the master's mean latency with
+// the backups' (the paper's Ω test), both for the request's client and for all clients together.
 func (x *monitor) recordLatency(c protocols.NodeID, instance int, took time.Duration, now protocols.Time) {
 	x.checkLatency(x.overallLatency, instance, took, now, reasonSlowMaster)
 	l := x.clientLatency[c]
@@ -86,10 +86,11 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	if ok && now.Sub(l.start) < 10*backup {
 		return
 	}
-	slow := ok && master > backup/1000*x.limits.maxLatencyPerMille
+	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille
 	if slow && l.wasSlow {
 		x.suspect(why)
-		// Keep the vote until the next window is expected to end. A client with few requests has long windows.
+		// A client with few requests takes long to fill a latency window. Keep voting against the master until the next
+		// window is expected to be complete.
 		if x.votes.own.voted {
 			x.suspectedUntil = max(x.suspectedUntil, now.Add(now.Sub(l.start)))
 		}
@@ -101,7 +102,8 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	clear(l.current)
 }
 
-// checkRequestAges suspects the master if a request that a backup has ordered has waited longer than Λ.
+// checkRequestAges suspects the master if a request has waited longer than its latency limit (Λ). Only requests that a
+// backup has already ordered are checked.
 func (x *monitor) checkRequestAges(now protocols.Time) {
 	keep := x.tracker.pending[:0]
 	for i, k := range x.tracker.pending {
@@ -110,7 +112,7 @@ func (x *monitor) checkRequestAges(now protocols.Time) {
 			continue
 		}
 		// The master need not order a request that is already executed or obsolete.
-		if x.tracker.masterDone.has(k) {
+		if x.tracker.finishedByMaster.has(k) {
 			x.tracker.remove(k)
 			continue
 		}

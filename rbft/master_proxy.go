@@ -19,24 +19,24 @@ type masterProxy struct {
 	// durable is set if the option "log" enables the write-ahead log.
 	durable bool
 	// replica is the same object as replicaCallbacks. It gives access to the client table.
-	replica       *smr.Replica
-	changes       *smr.Changes // nil if reconfiguration is disabled
-	awaitingState bool         // this new member has not received its initial state yet
-	epochEnded    bool         // a reconfiguration request has been executed
+	replica         *smr.Replica
+	reconfiguration *smr.Changes // nil if reconfiguration is disabled
+	awaitingState   bool         // this new member has not received its initial state yet
+	epochEnded      bool         // a reconfiguration request has been executed
 
 	nextSlot   uint64 // next slot to deliver to the replica
 	divergedAt uint64 // slot from which the local state is known to be wrong, or 0
 	view       uint64
 	// queue holds the undelivered batches in slot order. Its first slot may be higher than nextSlot.
-	queue             []*OrderedRecord
-	bodies            map[Ident]*protocols.Request
-	lastFetchSlot     uint64 // value of nextSlot when the fetch timer last fired
-	fetchTimer        protocols.TimerID
-	provenCheckpoints []stableCheckpointPost // recent checkpoints that other nodes vouch for
+	queue                  []*OrderedRecord
+	bodies                 map[Ident]*protocols.Request
+	slotAtLastFetchTimeout uint64 // value of nextSlot when the fetch timer last fired
+	fetchTimer             protocols.TimerID
+	provenCheckpoints      []stableCheckpointPost // recent checkpoints that other nodes vouch for
 
 	// executingBatches holds the batches that were delivered to the replica but not yet reported as executed.
 	executingBatches []executedPost
-	reportedSlot     uint64
+	lastReportedSlot uint64
 	snapshotSlot     uint64
 }
 
@@ -45,13 +45,13 @@ type masterProxy struct {
 func (x *masterProxy) postRestored() {
 	done := make(requestSet)
 	x.replica.Executor().EachExecuted(func(k protocols.RequestKey) { done.add(k) })
-	m := &restoredPost{done, x.reportedSlot}
+	m := &restoredPost{done, x.lastReportedSlot}
 	x.env.Post(lanePropagation, m)
 	x.env.Post(laneMonitor, m)
 	for k := range instanceCount(x.cfg) {
-		x.env.Post(laneInstances+k, m)
+		x.env.Post(laneFirstInstance+k, m)
 	}
-	place := &executedPost{slot: x.reportedSlot}
+	place := &executedPost{slot: x.lastReportedSlot}
 	x.env.Post(lanePropagation, place)
 	x.env.Post(laneMonitor, place)
 }
@@ -68,7 +68,9 @@ func (r *masterProxy) onDelivered(m *OrderedRecord) {
 // bodies.
 func (r *masterProxy) deliverQueued() {
 	if r.awaitingState {
-		if len(r.queue) > 0 { // the other nodes are progressing and may have pruned the initial state
+		if len(r.queue) > 0 {
+			// The other nodes are ordering batches, so they may prune the initial state that this node awaits.
+			// fetchBodies starts the timer that detects such a stall.
 			r.fetchBodies()
 		}
 		return
@@ -80,12 +82,13 @@ func (r *masterProxy) deliverQueued() {
 			if b := r.bodies[id]; b != nil {
 				batch = append(batch, *b)
 			} else if r.isExecuted(id) {
-				batch = append(batch, id.request()) // a duplicate is skipped, so it needs no body
+				// The replica skips a request that it has already executed, so the identifier is enough.
+				batch = append(batch, id.request())
 			}
 		}
 		if len(batch) < len(m.Idents) {
-			// Do not fetch while earlier batches await execution. The missing requests may be duplicates of requests in
-			// those batches, and then need no bodies.
+			// Fetch the missing bodies only after all earlier batches have been executed. A missing request may turn
+			// out to duplicate one in those batches, and a duplicate needs no body.
 			if r.replica.Waiting() == 0 {
 				r.fetchBodies()
 			}
@@ -122,7 +125,7 @@ func (r *masterProxy) fetchBodies() {
 				missing = append(missing, id)
 			}
 		}
-		if len(missing) >= maxPropagateRequests {
+		if len(missing) >= maxRequestsPerPropagate {
 			break
 		}
 	}
@@ -132,8 +135,9 @@ func (r *masterProxy) fetchBodies() {
 	r.fetchTimer = r.env.SetTimer(r.cfg.Options.Duration("resend")/4, timerFetchBodies, 0)
 }
 
-// onStable passes a stable checkpoint to the replica, or starts a state transfer if slots before it are missing.
-func (r *masterProxy) onStable(m *stableCheckpointPost) {
+// onStableCheckpoint passes a stable checkpoint to the replica, or starts a state transfer if slots before it are
+// missing.
+func (r *masterProxy) onStableCheckpoint(m *stableCheckpointPost) {
 	r.addProvenCheckpoint(*m)
 	if m.slot >= r.nextSlot && (len(r.queue) == 0 || r.queue[0].Slot > r.nextSlot) {
 		all := make([]int, r.cfg.N)
@@ -151,7 +155,7 @@ func (r *masterProxy) onStable(m *stableCheckpointPost) {
 
 func (r *masterProxy) postSnapshotSaved(slot uint64) {
 	r.snapshotSlot = slot
-	r.env.Post(laneInstances, &snapshotSavedPost{slot})
+	r.env.Post(laneFirstInstance, &snapshotSavedPost{slot})
 	r.env.Post(lanePropagation, &snapshotSavedPost{slot})
 }
 
@@ -166,7 +170,7 @@ func (r *masterProxy) addProvenCheckpoint(s stableCheckpointPost) {
 
 // Begin implements smr.Orderer.
 func (r *masterProxy) Begin(shell smr.Shell, slot uint64, _ protocols.Digest) {
-	r.replicaCallbacks, r.nextSlot, r.reportedSlot, r.snapshotSlot = shell, slot+1, slot, slot
+	r.replicaCallbacks, r.nextSlot, r.lastReportedSlot, r.snapshotSlot = shell, slot+1, slot, slot
 }
 
 // Start implements protocols.Node. It does nothing, because the master instance starts in its own lane.
@@ -176,7 +180,7 @@ func (r *masterProxy) Start(protocols.Env, protocols.Boot) {}
 func (r *masterProxy) Receive(_ *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	if n, ok := m.(*protocols.Notice); ok {
 		for k := range instanceCount(r.cfg) {
-			r.env.Post(laneInstances+k, n)
+			r.env.Post(laneFirstInstance+k, n)
 		}
 		r.env.Post(lanePropagation, n)
 	}
@@ -196,7 +200,7 @@ func (r *masterProxy) Recheck() {}
 
 // Checkpoint implements smr.Orderer.
 func (r *masterProxy) Checkpoint(slot uint64, digest protocols.Digest) {
-	r.env.Post(laneInstances, &checkpointPost{slot, digest, false})
+	r.env.Post(laneFirstInstance, &checkpointPost{slot, digest, false})
 }
 
 // Vouched implements smr.Orderer.
@@ -217,14 +221,14 @@ func (r *masterProxy) Least() uint64 {
 
 // Jump implements smr.Orderer. It is called once a transferred state is installed and durable.
 func (r *masterProxy) Jump(slot uint64, digest protocols.Digest) {
-	r.nextSlot, r.divergedAt, r.reportedSlot, r.awaitingState = slot+1, 0, slot, false
+	r.nextSlot, r.divergedAt, r.lastReportedSlot, r.awaitingState = slot+1, 0, slot, false
 	r.executingBatches = r.executingBatches[:0]
 	for len(r.queue) > 0 && r.queue[0].Slot <= slot {
 		r.queue = r.queue[1:]
 	}
 	r.postRestored()
 	if slot > 0 { // slot 0 is the initial state, for which the master has no checkpoint
-		r.env.Post(laneInstances, &checkpointPost{slot, digest, true})
+		r.env.Post(laneFirstInstance, &checkpointPost{slot, digest, true})
 		r.postSnapshotSaved(slot)
 	}
 	r.deliverQueued()

@@ -24,7 +24,7 @@ func laneOf(e *protocols.Envelope, _ protocols.Message) int {
 	if err != nil || k < 0 {
 		return -1
 	}
-	return laneInstances + k
+	return laneFirstInstance + k
 }
 
 func fixedLane(lane int) func(*protocols.Envelope, protocols.Message) int {
@@ -72,7 +72,8 @@ func rbftMessageTypes() []protocols.MessageType {
 		{
 			Tag: TagSigned, Name: "REQUEST", Class: protocols.ClassClient, Seal: protocols.SealNone, Asks: true, Lane: fixedLane(laneVerification),
 			New: func() protocols.WireMessage { return new(Signed) },
-			// Admission checks only the client's MAC. The signature is verified later, and only if the MAC is valid.
+			// On arrival, the host checks only the client's MAC. If that is valid, the verification lane checks the
+			// signature.
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				s := m.(*Signed)
 				return append(dst, protocols.Part{
@@ -99,7 +100,8 @@ func rbftMessageTypes() []protocols.MessageType {
 		{
 			Tag: TagPropagate, Name: "PROPAGATE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New: func() protocols.WireMessage { return new(Propagate) },
-			// Admission only hashes the requests. onPropagate verifies the signatures of new ones.
+			// On arrival, the host only hashes the requests. onPropagate then verifies the signatures of the new
+			// requests.
 			Parts: func(dst []protocols.Part, h protocols.Hasher, _ *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				p := m.(*Propagate)
 				for i := range p.Requests {
@@ -120,16 +122,16 @@ func rbftMessageTypes() []protocols.MessageType {
 				return protocols.Round{}
 			},
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { requests(m.(*Propagate).Requests, t) },
-			Once:  observeOnly,
+			Once:  noEquivocationCheck,
 			Mutations: []protocols.Mutation{
-				{Name: "signature", Apply: mutateEach(func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })},
-				{Name: "unsigned", Apply: mutateEach(func(r *protocols.Request) { r.Signed = false })},
-				{Name: "client+1", Apply: mutateEach(func(r *protocols.Request) { r.Client++ })},
-				{Name: "timestamp+1", Apply: mutateEach(func(r *protocols.Request) { r.Timestamp++ })},
-				{Name: "identifier", Apply: mutateEach(func(r *protocols.Request) { r.Ident = make([]byte, protocols.DigestSize) })},
+				{Name: "signature", Apply: mutateEachRequest(func(r *protocols.Request) { r.Auth = flipBit(r.Auth) })},
+				{Name: "unsigned", Apply: mutateEachRequest(func(r *protocols.Request) { r.Signed = false })},
+				{Name: "client+1", Apply: mutateEachRequest(func(r *protocols.Request) { r.Client++ })},
+				{Name: "timestamp+1", Apply: mutateEachRequest(func(r *protocols.Request) { r.Timestamp++ })},
+				{Name: "identifier", Apply: mutateEachRequest(func(r *protocols.Request) { r.Ident = make([]byte, protocols.DigestSize) })},
 				{Name: "drop-last", Apply: mutate(func(p *Propagate, _ *rand.Rand) { p.Requests = p.Requests[:max(len(p.Requests)-1, 0)] })},
 				{Name: "twice", Apply: mutate(func(p *Propagate, _ *rand.Rand) { p.Requests = slices.Concat(p.Requests, p.Requests) })},
-				{Name: "operation", Apply: mutateEach(func(r *protocols.Request) { r.Op = append(slices.Clone(r.Op), 1) })},
+				{Name: "operation", Apply: mutateEachRequest(func(r *protocols.Request) { r.Op = append(slices.Clone(r.Op), 1) })},
 			},
 		},
 		{
@@ -153,7 +155,7 @@ func rbftMessageTypes() []protocols.MessageType {
 			Tag: TagHave, Name: "HAVE-REQUESTS", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
 			New:   func() protocols.WireMessage { return new(Have) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(uint64(len(m.(*Have).Idents))) },
-			Once:  observeOnly,
+			Once:  noEquivocationCheck,
 			Mutations: []protocols.Mutation{
 				{Name: "again", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Again = !h.Again })},
 				{Name: "digest", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Idents = corruptDigests(h.Idents) })},
@@ -164,7 +166,7 @@ func rbftMessageTypes() []protocols.MessageType {
 			New:   func() protocols.WireMessage { return new(InstanceChange) },
 			Round: func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*InstanceChange).CPI} },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.U64(m.(*InstanceChange).CPI) },
-			Once:  observeOnly,
+			Once:  noEquivocationCheck,
 			Mutations: []protocols.Mutation{
 				{Name: "cpi+1", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI++ })},
 				{Name: "cpi far", Apply: mutate(func(c *InstanceChange, _ *rand.Rand) { c.CPI += 1 << 40 })},
@@ -179,8 +181,9 @@ func rbftMessageTypes() []protocols.MessageType {
 	}
 }
 
-// observeOnly is a value for MessageType.Once that shows a message to observers without checking it for equivocation.
-func observeOnly(protocols.WireMessage) protocols.Round { return protocols.Round{} }
+// noEquivocationCheck is a value for MessageType.Once that shows a message to observers without checking it for
+// equivocation.
+func noEquivocationCheck(protocols.WireMessage) protocols.Round { return protocols.Round{} }
 
 func flipBit(b []byte) []byte {
 	b = append([]byte(nil), b...)
@@ -199,8 +202,8 @@ func corruptDigests(idents []Ident) []Ident {
 	return idents
 }
 
-// mutateEach returns a mutation that applies change to each request of a PROPAGATE.
-func mutateEach(change func(*protocols.Request)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
+// mutateEachRequest returns a mutation that applies change to each request of a PROPAGATE.
+func mutateEachRequest(change func(*protocols.Request)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {
 	return mutate(func(p *Propagate, _ *rand.Rand) {
 		list := make([]protocols.Request, len(p.Requests))
 		for i := range list {

@@ -56,8 +56,9 @@ func (i Ident) key() protocols.RequestKey {
 	return protocols.RequestKey{Client: i.Client, Timestamp: i.Timestamp}
 }
 
-// request returns the identifier in the form that the instances order. The node has verified the client's signature, so
-// the result is marked as signed. This mark makes the orderers expect their primary to propose the request.
+// request wraps the identifier in a Request without a body, for the instances to order. It sets the Signed flag,
+// because this node has verified the client's signature. With that flag, an orderer expects its primary to propose the
+// request.
 func (i Ident) request() protocols.Request {
 	return protocols.Request{Client: i.Client, Timestamp: i.Timestamp, Ident: i.Digest[:], Signed: true}
 }
@@ -86,8 +87,8 @@ func (m *Propagate) Brings(dst []protocols.RequestKey) []protocols.RequestKey {
 	return protocols.AppendKeys(dst, m.Requests)
 }
 
-// Have (HAVE-REQUESTS) lists requests that its sender has already propagated. The receiver can count the sender's copy
-// without another transfer of the body. Again marks a response, which is not answered.
+// Have (HAVE-REQUESTS) lists requests that its sender has already propagated. The receiver counts it like a PROPAGATE,
+// without another transfer of the bodies. The flag Again marks a response, which is not answered.
 type Have struct {
 	Again  bool
 	Idents []Ident `msg:",limit=4096"`
@@ -105,14 +106,14 @@ type query struct {
 	Idents []Ident `msg:",limit=4096"`
 }
 
-// InstanceChange (INSTANCE_CHANGE) is a vote to leave view CPI, the paper's instance change counter. Again means that
-// the sender has already left that view. Stays withdraws the sender's vote.
+// InstanceChange (INSTANCE_CHANGE) is a vote to leave view CPI, the paper's instance change counter. If the flag Again
+// is set, the sender has already left that view. If the flag Stays is set, the message withdraws the sender's vote.
 type InstanceChange struct {
 	CPI          uint64
 	Again, Stays bool
 }
 
-// BodiesRecord holds requests of which this node has f+1 copies.
+// BodiesRecord logs the bodies of requests that f+1 nodes have propagated or that the master has ordered.
 type BodiesRecord struct {
 	Requests []protocols.Request
 }

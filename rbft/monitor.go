@@ -20,7 +20,7 @@ type monitor struct {
 	period         throughputPeriod
 	overallLatency *latencyWindows
 	clientLatency  map[protocols.NodeID]*latencyWindows
-	pace           paceEstimates
+	timing         timingEstimates
 	view           viewProgress
 	votes          instanceChangeVotes
 	backpressure   backpressure
@@ -39,8 +39,8 @@ type masterLimits struct {
 	// maxRequestLatency is the paper's Λ. maxLatencyGap is its Ω: the amount by which a client's mean latency in the
 	// master may exceed its mean latency in the best backup.
 	maxRequestLatency, maxLatencyGap time.Duration
-	// maxLatencyPerMille is the master's maximum mean latency relative to the best backup (option omega_ratio).
-	maxLatencyPerMille            time.Duration
+	// maxLatencyRatioPerMille is the master's maximum mean latency relative to the best backup (option omega_ratio).
+	maxLatencyRatioPerMille       time.Duration
 	maxBackupLead                 int // maximum number of requests by which a backup may stay ahead
 	period, grace, newViewTimeout time.Duration
 }
@@ -52,7 +52,7 @@ const (
 	maxMonitoredClients  = 1 << 14
 	timerTick            = uint32(0x0510)
 	timerVote            = uint32(0x0511)
-	timerJoin            = uint32(0x0512)
+	timerJoinVoters      = uint32(0x0512)
 )
 
 func newMonitor(c *protocols.Config) *monitor {
@@ -62,17 +62,17 @@ func newMonitor(c *protocols.Config) *monitor {
 		cfg: c, instanceCount: n,
 		limits: masterLimits{
 			minThroughputPerMille: uint64(o.Int("delta")), maxRequestLatency: o.Duration("lambda"),
-			maxLatencyGap:      o.Duration("omega"),
-			maxLatencyPerMille: time.Duration(o.Int("omega_ratio")), maxBackupLead: o.Int("pending_max") / 2,
+			maxLatencyGap:           o.Duration("omega"),
+			maxLatencyRatioPerMille: time.Duration(o.Int("omega_ratio")), maxBackupLead: o.Int("pending_max") / 2,
 			period: o.Duration("period"), grace: o.Duration("grace"), newViewTimeout: o.Duration("new_view_timeout"),
 		},
 		tracker: requestTracker{
 			requests:     make(map[protocols.RequestKey]*trackedRequest),
-			doneRequests: make(requestSet), masterDone: make(requestSet), backupLead: make([]int, n),
+			doneRequests: make(requestSet), finishedByMaster: make(requestSet), backupLead: make([]int, n),
 		},
 		period:        throughputPeriod{orderedCounts: make([]uint64, n)},
 		clientLatency: make(map[protocols.NodeID]*latencyWindows),
-		pace:          paceEstimates{instances: make([]decisionPace, n)},
+		timing:        timingEstimates{instances: make([]decisionIntervals, n)},
 		votes:         newVotes(c),
 		backpressure:  backpressure{maxLagSlots: uint64(max(1, o.Int("checkpoint")*(o.Int("windows")-1)/2))},
 	}
@@ -83,7 +83,7 @@ func (x *monitor) Start(env protocols.Env, boot protocols.Boot) {
 	x.env = env
 	x.overallLatency = newLatencyWindows(x.instanceCount, env.Now())
 	x.votes.start(env, boot.For(env.Path()))
-	x.period.start, x.view.masterIdleSince, x.view.allIdleSince = env.Now(), env.Now(), env.Now()
+	x.period.start, x.view.masterIdleSince, x.view.allInstancesIdleSince = env.Now(), env.Now(), env.Now()
 	x.view.masterProgressed = true
 	if boot.Kind != protocols.Fresh {
 		// The instances replay their logs, which distorts measurements.
@@ -104,8 +104,8 @@ func (x *monitor) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		}
 	case *readyPost:
 		x.onReady(m.idents)
-	case *copiesArrivingPost:
-		x.view.lastCopyAt = x.env.Now()
+	case *propagationProgressPost:
+		x.view.lastPropagateAt = x.env.Now()
 	case *orderedPost:
 		x.onOrdered(m)
 	case *executedPost:
@@ -117,7 +117,7 @@ func (x *monitor) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		x.onPrimaryDiskLost(m)
 	case *restoredPost:
 		x.tracker.doneRequests.merge(m.executedRequests)
-		x.tracker.masterDone.merge(m.executedRequests)
+		x.tracker.finishedByMaster.merge(m.executedRequests)
 	case *prunePost:
 		for _, id := range m.idents {
 			x.tracker.remove(id.key())
@@ -133,14 +133,14 @@ func (x *monitor) Timeout(t protocols.Timer) {
 		x.onTick()
 	case timerVote:
 		x.votes.onResendTimeout()
-	case timerJoin:
+	case timerJoinVoters:
 		if x.votes.onJoinTimeout() {
 			x.vote("f+1 nodes have wanted to leave for long")
 		}
 	}
 }
 
-// onReady dispatches requests with f+1 copies to the instances and starts their latency clocks.
+// onReady dispatches requests that f+1 nodes have propagated to the instances, and starts measuring their latency.
 func (x *monitor) onReady(idents []Ident) {
 	now := x.env.Now()
 	for _, id := range idents {
@@ -156,7 +156,7 @@ func (x *monitor) onReady(idents []Ident) {
 		t.start, t.dispatched = now, true
 		if !t.masterOrdered() {
 			if x.tracker.openCount == 0 {
-				x.view.masterIdleSince, x.view.allIdleSince = now, now
+				x.view.masterIdleSince, x.view.allInstancesIdleSince = now, now
 			}
 			x.tracker.pending = append(x.tracker.pending, k)
 			x.tracker.openCount++
@@ -164,7 +164,7 @@ func (x *monitor) onReady(idents []Ident) {
 	}
 	m := newDispatchPost(idents)
 	for k := range x.instanceCount {
-		x.env.Post(laneInstances+k, m)
+		x.env.Post(laneFirstInstance+k, m)
 	}
 	x.armTick()
 }
@@ -174,7 +174,7 @@ func (x *monitor) onReady(idents []Ident) {
 func (x *monitor) onOrdered(m *orderedPost) {
 	now, bit := x.env.Now(), uint64(1)<<m.instance
 	x.recordDecisionInterval(m, now)
-	x.view.allIdleSince = now
+	x.view.allInstancesIdleSince = now
 	if m.instance == 0 {
 		x.backpressure.orderedSlot = m.slot
 		x.backpressure.update(x.env)
@@ -187,7 +187,7 @@ func (x *monitor) onOrdered(m *orderedPost) {
 			if x.tracker.doneRequests.has(k) {
 				continue
 			}
-			// The instance ordered the request before this node had f+1 copies of it.
+			// The instance ordered the request before this node had received f+1 PROPAGATE messages for it.
 			t = &trackedRequest{start: now}
 			x.tracker.requests[k] = t
 		}
@@ -200,8 +200,8 @@ func (x *monitor) onOrdered(m *orderedPost) {
 		t.orderedBy |= bit
 		took := now.Sub(t.start)
 		if m.instance == 0 {
-			x.tracker.reduceLead(t)
-			x.tracker.masterDone.add(k)
+			x.tracker.decrementBackupLeads(t)
+			x.tracker.finishedByMaster.add(k)
 			x.period.orderedCounts[0]++
 			t.masterOrderedAt = now
 			x.view.masterIdleSince, x.view.masterProgressed, x.view.failedViews = now, true, 0
@@ -216,8 +216,8 @@ func (x *monitor) onOrdered(m *orderedPost) {
 			if limit := x.requestLatencyLimit(m.instance, took); t.maxLatency == 0 || limit < t.maxLatency {
 				t.maxLatency = limit
 			}
-			// A backup gets no credit for a request that the master ordered in an earlier period; see decision 16 in
-			// doc.go.
+			// Count the request towards the backup's throughput, unless the master ordered it in an earlier period. A
+			// backup that is catching up would otherwise look faster than it is (decision 16 in doc.go).
 			if !t.masterOrdered() || t.masterOrderedAt >= x.period.start {
 				x.period.orderedCounts[m.instance]++
 			}
@@ -246,14 +246,19 @@ func (x *monitor) onTick() {
 	x.votes.repeatInterval = x.voteRepeatInterval(now)
 	x.checkRequestAges(now)
 	x.checkProgressTimeout(now)
-	if now.Sub(x.period.start) >= max(x.limits.period, minDecisionIntervalsPerPeriod*x.backupDecisionInterval()) {
+	if now.Sub(x.period.start) >= max(x.limits.period, minDecisionsPerPeriod*x.backupDecisionInterval()) {
 		x.endPeriod(now)
 	}
 	x.armTick()
 }
 
-// Notes of the monitor's events. NoteRatio ends a period: Seq is the master's request count, Index is the best
-// backup's, and Timestamp is the minimum ratio in thousandths. NoteChange reports that all instances change to View.
+// Values of Event.Note in the monitor's events.
+//
+// An event with NoteRatio is emitted at the end of a monitoring period. Its Seq is the number of requests that the
+// master ordered, its Index is the same number for the best backup, and its Timestamp is the required ratio between the
+// two, in thousandths.
+//
+// An event with NoteChange reports that all instances change to Event.View.
 const (
 	NoteRatio  = "master against the best backup"
 	NoteChange = "instance change"

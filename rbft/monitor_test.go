@@ -73,8 +73,8 @@ const forever = time.Duration(1) << 60
 // monitorCluster runs real monitors between stub lanes, and records their votes and instance changes.
 type monitorCluster struct {
 	*cluster.World
-	votes, changes map[protocols.NodeID][]protocols.Time
-	reasons        map[string]int
+	votes, instanceChanges map[protocols.NodeID][]protocols.Time
+	reasons                map[string]int
 }
 
 // Observe implements protocols.Observer.
@@ -84,7 +84,7 @@ func (s *monitorCluster) Observe(at protocols.Time, node protocols.NodeID, ev *p
 		s.votes[node] = append(s.votes[node], at)
 		s.reasons[ev.Note]++
 	case ev.Note == NoteChange:
-		s.changes[node] = append(s.changes[node], at)
+		s.instanceChanges[node] = append(s.instanceChanges[node], at)
 	}
 }
 
@@ -93,7 +93,7 @@ func (s *monitorCluster) Finish(protocols.Time) []protocols.Violation { return n
 
 // newMonitorCluster builds a cluster that follows a script. bug, if not nil, is injected into every node.
 func newMonitorCluster(t *testing.T, x loadScript, bug func([]protocols.Node), replace map[int]*stubLane) *monitorCluster {
-	s := &monitorCluster{votes: make(map[protocols.NodeID][]protocols.Time), changes: make(map[protocols.NodeID][]protocols.Time), reasons: make(map[string]int)}
+	s := &monitorCluster{votes: make(map[protocols.NodeID][]protocols.Time), instanceChanges: make(map[protocols.NodeID][]protocols.Time), reasons: make(map[string]int)}
 	options := map[string]int64{"omega_ratio": 1 << 20} // disable the ratio test, to test each rule alone
 	maps.Copy(options, x.options)
 	s.World = cluster.New(t, cluster.Setup{
@@ -352,27 +352,27 @@ func TestMonitorReplacesOnlySlowOrUnfairMasters(t *testing.T) {
 			if c.changeBy == 0 {
 				s.Run(t, c.duration)
 				require.Empty(t, s.votes, "%v", s.reasons)
-				require.Empty(t, s.changes)
+				require.Empty(t, s.instanceChanges)
 				return
 			}
 			s.Run(t, c.changeBy)
-			require.Len(t, s.changes, s.N, "at all nodes; votes: %v", s.reasons)
+			require.Len(t, s.instanceChanges, s.N, "at all nodes; votes: %v", s.reasons)
 			require.Positive(t, s.reasons[c.reason], "%v", s.reasons)
 			s.Run(t, c.duration-c.changeBy)
 			for i := range s.N {
-				require.Len(t, s.changes[protocols.NodeID(i)], 1, "expected exactly one instance change: %v", s.reasons)
+				require.Len(t, s.instanceChanges[protocols.NodeID(i)], 1, "expected exactly one instance change: %v", s.reasons)
 			}
 			if c.bug != nil {
 				s = newMonitorCluster(t, c.loadScript, c.bug, nil)
 				s.Run(t, c.changeBy)
-				require.Empty(t, s.changes, "the injected bug had no effect")
+				require.Empty(t, s.instanceChanges, "the injected bug had no effect")
 			}
 		})
 	}
 }
 
 // One slow request among few is not enough to suspect the master.
-func TestLatencyNeedsManyRequests(t *testing.T) {
+func TestOneSlowRequestCausesNoSuspicion(t *testing.T) {
 	x := loadScript{
 		arrivalCount: func(at time.Duration) int {
 			if at%(2*time.Second) == 200*ms {
@@ -392,7 +392,7 @@ func TestLatencyNeedsManyRequests(t *testing.T) {
 	require.Empty(t, s.votes, "%v", s.reasons)
 	s = newMonitorCluster(t, x, bugSingleSample, nil)
 	s.Run(t, 3*time.Second)
-	require.NotEmpty(t, s.changes, "the injected bug had no effect")
+	require.NotEmpty(t, s.instanceChanges, "the injected bug had no effect")
 }
 
 // votingMonitor returns a stub monitor that repeatedly votes to leave each of the given views, from begin until end.
@@ -435,7 +435,7 @@ func TestInstanceChangeCountsVotesPerView(t *testing.T) {
 			s := newMonitorCluster(t, loadScript{}, nil, c.others)
 			s.Run(t, c.duration)
 			require.Equal(t, c.wantView, s.Nodes[0][laneMonitor].(*monitor).votes.view)
-			require.LessOrEqual(t, len(s.changes[0]), 1)
+			require.LessOrEqual(t, len(s.instanceChanges[0]), 1)
 			if c.wantView == 0 {
 				require.Empty(t, s.votes[0], "a node voted without observing a fault")
 			}
@@ -443,5 +443,5 @@ func TestInstanceChangeCountsVotesPerView(t *testing.T) {
 	}
 	s := newMonitorCluster(t, loadScript{}, bugMergeVotesAcrossViews, map[int]*stubLane{1: v(0), 2: v(1), 3: v(2)})
 	s.Run(t, 1900*ms)
-	require.NotEmpty(t, s.changes, "the injected bug had no effect")
+	require.NotEmpty(t, s.instanceChanges, "the injected bug had no effect")
 }

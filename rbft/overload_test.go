@@ -25,7 +25,8 @@ func slowLAN(t *testing.T) *topology.Topology {
 	return lan
 }
 
-// The links are so slow that one round of requests takes many times longer than any timeout.
+// Each request body is propagated only once per link, even if the links are so slow that sending one request from each
+// client takes many times longer than any timeout.
 func TestSlowLinksCarryEachBodyOnce(t *testing.T) {
 	w, n := newCluster(t, cluster.Setup{Clients: 6, PerClient: 6, OpBytes: 17_000, Topology: slowLAN(t)})
 	w.Finish(t, 45*time.Second)
@@ -138,7 +139,8 @@ func TestClientProbesOnlyForItsOldestRequestWhileNoNodeAnswers(t *testing.T) {
 	require.Equal(t, one, probes(2))
 }
 
-// One client has 64 requests to make, and the links need a minute for them.
+// A client that is given 64 requests at once keeps only a few of them open on slow links, which need a minute to carry
+// all 64.
 func TestClientLimitsItsOpenRequests(t *testing.T) {
 	w, n := newCluster(t, cluster.Setup{Topology: slowLAN(t)})
 	x, done := addBusyClient(t, w.Sim, Outstanding)
@@ -150,15 +152,16 @@ func TestClientLimitsItsOpenRequests(t *testing.T) {
 	require.Empty(t, n.viewByNode)
 }
 
-// A backup has ordered 1,000 requests in a second, and option resend is 100 ms.
+// A master that is less than one resend interval (100 ms) behind gets two such intervals to catch up. The backup in
+// this test has ordered 1,000 requests in one second.
 func TestMasterMayCatchUpOnceAfterAShortStall(t *testing.T) {
 	p := throughputPeriod{orderedCounts: []uint64{800}}
 	at := protocols.Time(time.Second)
-	require.False(t, p.mayCatchUp(at, 1000, 100*ms), "200 ms behind")
+	require.False(t, p.masterMayCatchUp(at, 1000, 100*ms), "200 ms behind")
 	p.orderedCounts[0] = 940
-	require.True(t, p.mayCatchUp(at, 1000, 100*ms))
-	require.True(t, p.mayCatchUp(at.Add(199*ms), 1000, 100*ms))
-	require.False(t, p.mayCatchUp(at.Add(200*ms), 1000, 100*ms))
+	require.True(t, p.masterMayCatchUp(at, 1000, 100*ms))
+	require.True(t, p.masterMayCatchUp(at.Add(199*ms), 1000, 100*ms))
+	require.False(t, p.masterMayCatchUp(at.Add(200*ms), 1000, 100*ms))
 }
 
 func TestPropagateWaitsLongerOnlyUnderLoad(t *testing.T) {

@@ -27,7 +27,7 @@ type poolEntry struct {
 	id           Ident
 	body         *protocols.Request // nil while only the identifier is known
 	next         *poolEntry         // another body with the same client and timestamp
-	copySenders  smr.Bitset
+	propagatedBy smr.Bitset
 	opBytes      int            // contribution to requestPool.openBytes
 	sentAt       protocols.Time // when PROPAGATE was sent; after execution, when the reply was sent
 	retry        retryState     // backoff of HAVE-REQUESTS
@@ -77,7 +77,7 @@ func (p *requestPool) drop(k protocols.RequestKey, dst []Ident) []Ident {
 		if q.executedSlot == 0 {
 			p.markClosed(q)
 		}
-		q.ready = true // stop collecting copies
+		q.ready = true // stop waiting for PROPAGATE messages
 		dst = append(dst, q.id)
 	}
 	delete(p.entries, k)

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// propagation is the lane that exchanges PROPAGATE with the other nodes, counts the copies of each request, and stores
-// request bodies until they can be pruned.
+// propagation is the lane that exchanges PROPAGATE with the other nodes, counts the nodes that have propagated each
+// request, and stores request bodies until they can be pruned.
 type propagation struct {
 	cfg        *protocols.Config
 	env        protocols.Env
@@ -19,7 +19,7 @@ type propagation struct {
 	peers      protocols.Group
 	// durable is set if the option "log" enables the write-ahead log.
 	durable        bool
-	resendInterval time.Duration // minimum wait for copies before a retransmission
+	resendInterval time.Duration // minimum wait for the peers' PROPAGATE messages before a retransmission
 
 	pool   requestPool
 	intake intakeState
@@ -27,7 +27,7 @@ type propagation struct {
 	fetch  fetchState
 
 	newlyReady         readyPost      // requests that became ready in the current handler
-	copiesReportedAt   protocols.Time // time of the last copiesArrivingPost
+	progressReportedAt protocols.Time // time of the last propagationProgressPost
 	badSignatureCounts []uint64       // number of invalid client signatures that each peer has propagated
 
 	unprunedBatches []executedPost // executed requests whose bodies are still stored, in slot order
@@ -54,14 +54,14 @@ const (
 	timerResendHave uint32 = 0x0502
 	timerIntake     uint32 = 0x0503
 
-	// maxPropagateRequests bounds the requests in one PROPAGATE or FETCH-REQUESTS. A PROPAGATE is also sent as soon as
-	// its size reaches maxPropagateBytes.
-	maxPropagateRequests = 256
-	maxPropagateBytes    = 64 << 10
-	maxOpenQueries       = 1 << 14
-	// maxRecordRequests and maxRecordBytes bound a BodiesRecord in requests and in bytes.
-	maxRecordRequests = 1 << 12
-	maxRecordBytes    = 4 << 20
+	// maxRequestsPerPropagate bounds the requests in one PROPAGATE or FETCH-REQUESTS. A PROPAGATE is also sent as soon
+	// as its size reaches maxPropagateBytes.
+	maxRequestsPerPropagate = 256
+	maxPropagateBytes       = 64 << 10
+	maxOpenQueries          = 1 << 14
+	// maxRequestsPerRecord and maxRecordBytes bound a BodiesRecord in requests and in bytes.
+	maxRequestsPerRecord = 1 << 12
+	maxRecordBytes       = 4 << 20
 )
 
 func newPropagation(c *protocols.Config) *propagation {
@@ -85,7 +85,7 @@ func newPropagation(c *protocols.Config) *propagation {
 
 // Start implements protocols.Node.
 func (x *propagation) Start(env protocols.Env, boot protocols.Boot) {
-	x.env, x.fetch.budget = env, budget.New(env, x.cfg.N, x.resendInterval)
+	x.env, x.fetch.responseBudget = env, budget.New(env, x.cfg.N, x.resendInterval)
 	for i := range x.fetch.lastFetchServedAt {
 		x.fetch.lastFetchServedAt[i] = never
 	}
@@ -118,12 +118,12 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 	case *requestPost:
 		x.onRequest(m.request)
 	case *missingRequestsPost:
-		x.onMissing(m)
+		x.onMissingRequests(m)
 	case *executedPost:
 		x.onExecuted(m)
 		x.admitParked(0)
 	case *stableCheckpointPost:
-		x.onStable(m.slot)
+		x.onStableCheckpoint(m.slot)
 	case *snapshotSavedPost:
 		x.onSnapshotSaved(m.slot)
 	case *restoredPost:
@@ -132,7 +132,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.intake.throttled = m.throttled
 		x.admitParked(x.intake.parkedRequests.Len())
 	}
-	x.postReady()
+	x.postReadyRequests()
 }
 
 // Timeout implements protocols.Node.
@@ -140,7 +140,7 @@ func (x *propagation) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerPropagate:
 		x.outbox.timer = 0
-		x.flush()
+		x.flushOutbox()
 	case timerResendHave:
 		x.fetch.resendHaveTimer = 0
 		x.resendHave()
@@ -148,44 +148,47 @@ func (x *propagation) Timeout(t protocols.Timer) {
 		x.intake.timer = 0
 		x.admitParked(1 + x.intake.targetOpenRequests/8)
 	}
-	x.postReady()
+	x.postReadyRequests()
 }
 
-// storeVerified stores a body with a valid signature, propagates it, and counts this node's copy.
-func (x *propagation) storeVerified(id Ident, q *poolEntry, r *protocols.Request) *poolEntry {
+// storeVerifiedRequest stores and propagates a request with a valid signature. This node counts as one of the f+1 nodes
+// that must propagate it.
+func (x *propagation) storeVerifiedRequest(id Ident, q *poolEntry, r *protocols.Request) *poolEntry {
 	if q == nil {
 		q = x.pool.add(id)
 	}
 	x.pool.setBody(q, r)
 	q.sentAt, q.retry.lastAttemptAt = x.env.Now(), x.env.Now()
 	x.propagate(q)
-	x.fetch.awaitingCopies = append(x.fetch.awaitingCopies, q)
+	x.fetch.awaitingPropagates = append(x.fetch.awaitingPropagates, q)
 	x.armHaveTimer()
 	if q.ordered {
-		x.supplyBody(q)
+		x.passBodyToExecution(q)
 	}
-	x.countCopy(q, int(x.cfg.Self))
+	x.countPropagate(q, int(x.cfg.Self))
 	return q
 }
 
-// countCopy records that a node has the request. At f+1 copies, including this node's, the request becomes ready and is
-// dispatched exactly once.
-func (x *propagation) countCopy(q *poolEntry, node int) {
-	if now := x.env.Now(); !q.copySenders.Has(node) && q.executedSlot == 0 &&
-		now.Sub(x.copiesReportedAt) >= x.resendInterval {
-		x.copiesReportedAt = now
-		x.env.Post(laneMonitor, &copiesArrivingPost{})
+// countPropagate records that a node has propagated the request. Once f+1 nodes, including this one, have done so, the
+// request becomes ready and is dispatched exactly once.
+func (x *propagation) countPropagate(q *poolEntry, node int) {
+	if now := x.env.Now(); !q.propagatedBy.Has(node) && q.executedSlot == 0 &&
+		now.Sub(x.progressReportedAt) >= x.resendInterval {
+		x.progressReportedAt = now
+		x.env.Post(laneMonitor, &propagationProgressPost{})
 	}
-	q.copySenders.Add(node)
-	if q.ready || q.body == nil || q.copySenders.Len() < x.weakQuorum {
+	q.propagatedBy.Add(node)
+	if q.ready || q.body == nil || q.propagatedBy.Len() < x.weakQuorum {
 		return
 	}
 	q.ready = true
-	x.fetch.copyDelay = min(max(x.env.Now().Sub(q.sentAt), x.fetch.copyDelay-x.fetch.copyDelay/32),
-		maxCopyDelayPeriods*x.resendInterval)
+	x.fetch.recentPropagationDelay = min(
+		max(x.env.Now().Sub(q.sentAt), x.fetch.recentPropagationDelay-x.fetch.recentPropagationDelay/32),
+		maxResendIntervalsToAwaitPeers*x.resendInterval,
+	)
 	delete(x.fetch.queries, q.id)
 	x.logBody(q)
-	x.queueReady(q)
+	x.queueReadyRequest(q)
 }
 
 // logBody logs a request body once, without a sync. All lanes share one log, so the next vote that depends on the body
@@ -197,22 +200,23 @@ func (x *propagation) logBody(q *poolEntry) {
 	}
 }
 
-// supplyBody passes a body that the master has ordered to the execution lane, even without f+1 copies. The body is
-// logged first: a node that signs the end of an epoch must be able to reach it again from its log alone.
-func (x *propagation) supplyBody(q *poolEntry) {
+// passBodyToExecution posts the body of a request that the master has ordered to the execution lane, even if fewer than
+// f+1 nodes have propagated it. It logs the body first, because a node that signs an epoch's final state must be able
+// to rebuild that state from its own log.
+func (x *propagation) passBodyToExecution(q *poolEntry) {
 	if !q.ready {
 		x.logBody(q)
 	}
 	x.env.Post(laneExecution, &readyPost{idents: []Ident{q.id}, requests: []*protocols.Request{q.body}})
 }
 
-// queueReady queues a ready request, which is posted to the execution and monitoring lanes at the end of the current
-// handler.
-func (x *propagation) queueReady(q *poolEntry) {
+// queueReadyRequest queues a ready request, which is posted to the execution and monitoring lanes at the end of the
+// current handler.
+func (x *propagation) queueReadyRequest(q *poolEntry) {
 	x.newlyReady.idents, x.newlyReady.requests = append(x.newlyReady.idents, q.id), append(x.newlyReady.requests, q.body)
 }
 
-func (x *propagation) postReady() {
+func (x *propagation) postReadyRequests() {
 	if len(x.newlyReady.idents) > 0 {
 		m := x.newlyReady
 		x.newlyReady = readyPost{}
@@ -225,8 +229,8 @@ func (x *propagation) postReady() {
 func (x *propagation) propagate(q *poolEntry) {
 	x.outbox.requests = append(x.outbox.requests, *q.body)
 	x.outbox.bytes += len(q.body.Op) + len(q.body.Auth)
-	if len(x.outbox.requests) >= maxPropagateRequests || x.outbox.bytes >= maxPropagateBytes {
-		x.flush()
+	if len(x.outbox.requests) >= maxRequestsPerPropagate || x.outbox.bytes >= maxPropagateBytes {
+		x.flushOutbox()
 	} else if x.outbox.timer == 0 {
 		x.outbox.timer = x.env.SetTimer(x.batchDelay(), timerPropagate, 0)
 	}
@@ -235,9 +239,11 @@ func (x *propagation) propagate(q *poolEntry) {
 // batchDelayDivisor limits the batching delay of PROPAGATE to the mean request latency divided by this number.
 const batchDelayDivisor = 32
 
-// batchDelay returns how long the next PROPAGATE collects requests. A longer wait helps only if more requests are
-// likely to arrive during it. By Little's law, this is the case once the number of open requests reaches
-// batchDelayDivisor.
+// batchDelay returns how long this node collects requests before it sends the next PROPAGATE.
+//
+// Under load it waits for up to 1/batchDelayDivisor of the mean request latency. By Little's law, another request is
+// expected within that time only if at least batchDelayDivisor requests are open. With fewer open requests, waiting
+// would not help, so the node uses the minimum delay.
 func (x *propagation) batchDelay() time.Duration {
 	if x.pool.openCount < batchDelayDivisor {
 		return x.outbox.minDelay
@@ -245,7 +251,7 @@ func (x *propagation) batchDelay() time.Duration {
 	return max(x.outbox.minDelay, min(x.outbox.meanLatency/batchDelayDivisor, x.resendInterval/8))
 }
 
-func (x *propagation) flush() {
+func (x *propagation) flushOutbox() {
 	x.env.CancelTimer(x.outbox.timer)
 	x.outbox.timer = 0
 	if len(x.outbox.requests) > 0 {
@@ -254,8 +260,9 @@ func (x *propagation) flush() {
 	}
 }
 
-// onPropagate handles PROPAGATE (step 2). It counts the sender's copy of each request, and verifies and propagates new
-// requests. A sender that repeats a request, as after a restart, lacks copies and is answered with HAVE-REQUESTS.
+// onPropagate handles PROPAGATE (step 2). It records that the sender has each request, and verifies and propagates the
+// new requests. A sender that propagates a request again, as after a restart, is still waiting for f+1 nodes to confirm
+// it, so this node answers with HAVE-REQUESTS.
 func (x *propagation) onPropagate(from int, m *Propagate) {
 	var again []Ident
 	for i := range m.Requests {
@@ -266,7 +273,9 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 		id := ident(r, x.env.Auth())
 		q := x.pool.get(id)
 		if q == nil && !x.hasCapacity(r.Client) {
-			if _, asked := x.fetch.queries[id]; !asked { // only requests that an instance needs may exceed the limit
+			// The pool is full. Accept the request only if this node has queried its peers for it, because an instance
+			// then needs it.
+			if _, asked := x.fetch.queries[id]; !asked {
 				continue
 			}
 		}
@@ -276,11 +285,11 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 				x.reportBadSignature(from)
 				continue
 			}
-			q = x.storeVerified(id, q, r)
-		} else if q.copySenders.Has(from) && len(again) < maxPropagateRequests {
+			q = x.storeVerifiedRequest(id, q, r)
+		} else if q.propagatedBy.Has(from) && len(again) < maxRequestsPerPropagate {
 			again = append(again, id)
 		}
-		x.countCopy(q, from)
+		x.countPropagate(q, from)
 	}
 	if len(again) > 0 {
 		x.env.Send(protocols.NodeID(from), &Have{Again: true, Idents: again})
@@ -288,7 +297,7 @@ func (x *propagation) onPropagate(from int, m *Propagate) {
 }
 
 func (x *propagation) reportBadSignature(from int) {
-	// Report only at powers of two.
+	// To limit the number of events, report only a peer's 1st, 2nd, 4th, 8th, ... invalid signature.
 	if x.badSignatureCounts[from]++; x.badSignatureCounts[from]&(x.badSignatureCounts[from]-1) == 0 {
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventSuspect, Peer: protocols.NodeID(from), Seq: x.badSignatureCounts[from],

@@ -12,7 +12,7 @@ func (x *propagation) onExecuted(m *executedPost) {
 			}
 			q.executedSlot, q.sentAt = m.slot, x.env.Now()
 			if q.body != nil {
-				x.fetch.budget.Ordered(*q.body)
+				x.fetch.responseBudget.Ordered(*q.body)
 			}
 			x.pool.markClosed(q)
 		}
@@ -22,9 +22,9 @@ func (x *propagation) onExecuted(m *executedPost) {
 	}
 }
 
-// onStable prunes the requests that were executed up to the previous stable checkpoint. They are kept that long because
-// peers may fetch them, and slower backup instances may still order them.
-func (x *propagation) onStable(slot uint64) {
+// onStableCheckpoint prunes the requests that were executed up to the previous stable checkpoint. They are kept that
+// long because peers may fetch them, and slower backup instances may still order them.
+func (x *propagation) onStableCheckpoint(slot uint64) {
 	if slot <= x.stableSlot {
 		return
 	}
@@ -53,7 +53,7 @@ func (x *propagation) postPrune(idents []Ident) {
 	x.env.Post(laneExecution, m)
 	x.env.Post(laneMonitor, m)
 	for k := range instanceCount(x.cfg) {
-		x.env.Post(laneInstances+k, m)
+		x.env.Post(laneFirstInstance+k, m)
 	}
 }
 
@@ -74,7 +74,7 @@ func (x *propagation) onSnapshotSaved(slot uint64) {
 	for _, k := range x.pool.sortedKeys() {
 		for q := x.pool.entries[k]; q != nil; q = q.next {
 			if (q.ready || q.logged) && q.body != nil && (q.executedSlot == 0 || q.executedSlot > slot) {
-				if size > 0 && (size+len(q.body.Op) > maxRecordBytes || len(rec.Requests) >= maxRecordRequests) {
+				if size > 0 && (size+len(q.body.Op) > maxRecordBytes || len(rec.Requests) >= maxRequestsPerRecord) {
 					write()
 				}
 				size += len(q.body.Op) + len(q.body.Auth)
@@ -85,8 +85,9 @@ func (x *propagation) onSnapshotSaved(slot uint64) {
 	write()
 }
 
-// onRestored merges the executed requests of a restored state, and dispatches the logged bodies that are not among
-// them. Executed bodies stay available to peers, as if they had just been executed.
+// onRestored is called after a restart or state transfer. It marks the requests that the restored state has executed as
+// done, and dispatches all other requests from the log again. It keeps the bodies of the executed requests for the
+// usual time, because peers may still fetch them.
 func (x *propagation) onRestored(m *restoredPost) {
 	x.pool.doneRequests.merge(m.executedRequests)
 	x.restoring = false
@@ -105,18 +106,19 @@ func (x *propagation) onRestored(m *restoredPost) {
 		}
 		x.pool.setBody(q, r)
 		q.ready = true
-		q.copySenders.Add(int(x.cfg.Self))
+		q.propagatedBy.Add(int(x.cfg.Self))
 		if !x.pool.doneRequests.has(r.Key()) {
-			x.queueReady(q)
+			x.queueReadyRequest(q)
 		}
 	}
-	for i := range x.unprunedBatches { // a transferred state may be older than the local one
+	// A transferred state may be older than the local one. Cap the batches' slots at the restored slot.
+	for i := range x.unprunedBatches {
 		x.unprunedBatches[i].slot = min(x.unprunedBatches[i].slot, m.slot)
 	}
 	past := executedPost{slot: m.slot}
 	for _, k := range x.pool.sortedKeys() {
 		for q := x.pool.entries[k]; q != nil && x.pool.doneRequests.has(k); q = q.next {
-			q.ready = true // stop collecting copies
+			q.ready = true // stop waiting for PROPAGATE messages
 			if q.executedSlot == 0 {
 				past.idents = append(past.idents, q.id)
 			}

@@ -20,7 +20,7 @@ func TestDiskLossIsDurableUntilAllInstancesHaveLoggedIt(t *testing.T) {
 			l.post(&lossLoggedPost{k})
 		}
 		l.restart()
-		require.Equal(t, []*resumePost{{lost}}, postedTo[*resumePost](l.Host, laneInstances), "%d instances", logged)
+		require.Equal(t, []*resumePost{{lost}}, postedTo[*resumePost](l.Host, laneFirstInstance), "%d instances", logged)
 	}
 }
 
@@ -67,12 +67,12 @@ func TestMasterReplaysOnlyTheOrderAfterTheSavedState(t *testing.T) {
 }
 
 func TestCompactionKeepsExactlyTheBodiesAfterTheSavedState(t *testing.T) {
-	const open = maxRecordRequests + 1 // too many requests for a single log record
+	const open = maxRequestsPerRecord + 1 // too many requests for a single log record
 	l, m := startLane(t, newPropagation), propagateOf(1)
 	for i := range open {
 		m.Requests = append(m.Requests, signedRequest(firstClient+1+protocols.NodeID(i/clientWindow), uint64(i)))
 	}
-	for part := range slices.Chunk(m.Requests, maxPropagateRequests) {
+	for part := range slices.Chunk(m.Requests, maxRequestsPerPropagate) {
 		l.receive(1, &Propagate{Requests: part})
 	}
 	l.post(&executedPost{1, []Ident{identOf(1)}})

@@ -54,7 +54,7 @@ func TestVerificationChecksTheSender(t *testing.T) {
 	require.Len(t, l.Posts, 1)
 }
 
-func TestPropagationCountsOnlyCopiesOfMembers(t *testing.T) {
+func TestPropagateCountsOnlyFromMembers(t *testing.T) {
 	for name, e := range map[string]*protocols.Envelope{
 		"valid": {From: 1}, "client": {From: firstClient}, "not a member": {From: 4},
 		"other path": {From: 1, Path: "other"},
@@ -130,7 +130,7 @@ func TestInstanceVouchesOnlyForWellFormedIdentifiers(t *testing.T) {
 }
 
 func TestOnlyInstancePathsHaveAnInstanceLane(t *testing.T) {
-	for path, lane := range map[string]int{"i0": laneInstances, "e1/i1": laneInstances + 1, "": -1, "ix": -1, "i-1": -1} {
+	for path, lane := range map[string]int{"i0": laneFirstInstance, "e1/i1": laneFirstInstance + 1, "": -1, "ix": -1, "i-1": -1} {
 		require.Equal(t, lane, laneOf(&protocols.Envelope{Path: path}, nil), "path %q", path)
 	}
 }

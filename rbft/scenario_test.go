@@ -114,8 +114,8 @@ func TestNormalCaseLatencyAndMessageCounts(t *testing.T) {
 	}
 }
 
-// A request becomes ready exactly once, at f+1 copies including the node's own.
-func TestReadyWithEnoughCopies(t *testing.T) {
+// A request becomes ready exactly once: when f+1 nodes, including the local node, have propagated it.
+func TestRequestIsReadyOnceEnoughNodesPropagateIt(t *testing.T) {
 	for _, c := range []struct{ f, peers, ready int }{{1, 0, 0}, {1, 1, 1}, {1, 3, 1}, {2, 1, 0}, {2, 2, 1}} {
 		const requests = 3
 		drop := func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -312,8 +312,8 @@ func TestReplayedRequestGetsCachedReply(t *testing.T) {
 	}
 }
 
-// PREPARE waits for f+1 copies of the request.
-func TestPrepareWaitsForCopies(t *testing.T) {
+// A node sends PREPARE only after f+1 nodes have propagated the request.
+func TestPrepareWaitsForPropagation(t *testing.T) {
 	for _, mistake := range []bool{false, true} {
 		held, prepared, proposed := true, 0, 0
 		tap := func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
@@ -336,7 +336,7 @@ func TestPrepareWaitsForCopies(t *testing.T) {
 		w, _ := newCluster(t, cluster.Setup{
 			Clients: 1, PerClient: 1, Taps: hookAdversaries(tap, 0, 1, 2, 3, firstClient),
 			Options: map[string]int64{"resend": int64(time.Second)},
-			Replica: map[bool]func(*protocols.Config) []protocols.Node{false: newReplica, true: withBug(bugPrepareUnready)}[mistake],
+			Replica: map[bool]func(*protocols.Config) []protocols.Node{false: newReplica, true: withBug(bugPrepareBeforeReady)}[mistake],
 			// Quorums now need node 2.
 		}, netsim.Fault{Kind: netsim.FaultCrash, For: time.Hour, Nodes: []protocols.NodeID{3}})
 		w.Run(t, 900*ms)
@@ -390,7 +390,7 @@ func TestSilentBackup(t *testing.T) {
 	require.Empty(t, n.viewByNode)
 	for _, i := range []protocols.NodeID{0, 2, 3} {
 		lanes := w.Nodes[i]
-		p, m, x := lanes[lanePropagation].(*propagation), lanes[laneMonitor].(*monitor), lanes[laneInstances+1].(*instance)
+		p, m, x := lanes[lanePropagation].(*propagation), lanes[laneMonitor].(*monitor), lanes[laneFirstInstance+1].(*instance)
 		for what, size := range map[string]int{
 			"bodies": len(p.pool.entries), "batches to release": len(p.unprunedBatches),
 			"timed requests":    len(m.tracker.requests),
@@ -472,7 +472,7 @@ type rejectingApp struct{ *micro.App }
 func (rejectingApp) Apply([]byte, protocols.Verify) []byte { return []byte("refused") }
 
 // A node that was partitioned during an instance change catches up with the view in all instances.
-func TestLaggardFollowsChange(t *testing.T) {
+func TestLaggingNodeFollowsInstanceChange(t *testing.T) {
 	testenv.Campaign(t)
 	silent := func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if p, ok := m.(*pbft.PrePrepare); ok && env.Path() == "i0" && p.View == 0 && env.Now() > protocols.Time(time.Second) {
@@ -489,7 +489,7 @@ func TestLaggardFollowsChange(t *testing.T) {
 		lanes := w.Nodes[protocols.NodeID(i)]
 		require.Equal(t, n.viewByNode[0], lanes[laneMonitor].(*monitor).votes.view, "node %d", i)
 		for k := range 2 {
-			require.Equal(t, n.viewByNode[0], lanes[laneInstances+k].(*instance).orderer.View(), "node %d, instance %d",
+			require.Equal(t, n.viewByNode[0], lanes[laneFirstInstance+k].(*instance).orderer.View(), "node %d, instance %d",
 				i, k)
 		}
 	}
@@ -529,7 +529,7 @@ func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 		})
 		w.Finish(t, time.Minute)
 		require.Positive(t, answered)
-		require.LessOrEqual(t, answered, maxPropagateRequests)
+		require.LessOrEqual(t, answered, maxRequestsPerPropagate)
 	})
 
 	// A client signs a request far ahead and then many old ones, which will never be executed.
@@ -588,7 +588,7 @@ func TestFaultyPeersCannotExhaustNode(t *testing.T) {
 	}
 }
 
-// Each node sends a large request to each peer only once, even if the transfer takes longer than the wait for copies.
+// Each node sends a large request to each peer only once, even if the transfer outlasts the retransmission timeout.
 func TestLargeRequestsAreSentOnce(t *testing.T) {
 	narrow, err := topology.Load("lan")
 	require.NoError(t, err)

@@ -9,15 +9,16 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// throughputPeriod holds the measurements of the current monitoring period for the Δ test.
+// throughputPeriod holds the current monitoring period's measurements for comparing the master's throughput with the
+// backups' (the paper's Δ test).
 //
-// Invariant: counts and largestBatch cover only the batches ordered since start.
+// Invariant: orderedCounts and largestBatch cover only the batches ordered since the period started.
 type throughputPeriod struct {
-	start         protocols.Time
-	orderedCounts []uint64 // ordered requests, indexed by instance
-	largestBatch  int
-	extendedAt    protocols.Time // when a period was last extended; see mayCatchUp
-	leadExceeded  bool           // a backup's lead exceeded maxBackupLead at the end of the previous period
+	start                protocols.Time
+	orderedCounts        []uint64 // ordered requests, indexed by instance
+	largestBatch         int
+	extendedAt           protocols.Time // when a period was last extended; see masterMayCatchUp
+	backupWasTooFarAhead bool           // a backup's lead exceeded maxBackupLead at the end of the previous period
 }
 
 func (p *throughputPeriod) restart(now protocols.Time) {
@@ -32,9 +33,9 @@ func (x *monitor) endPeriod(now protocols.Time) {
 		reference = max(reference, n)
 	}
 	if reference >= minThroughputSamples {
-		limit := x.period.minRatio(reference, x.limits.minThroughputPerMille)
+		limit := x.period.minThroughputRatio(reference, x.limits.minThroughputPerMille)
 		if x.period.orderedCounts[0]*1000 < limit*reference &&
-			x.period.mayCatchUp(now, reference, x.votes.resendInterval) {
+			x.period.masterMayCatchUp(now, reference, x.votes.resendInterval) {
 			return
 		}
 		x.env.Emit(protocols.Event{
@@ -50,21 +51,24 @@ func (x *monitor) endPeriod(now protocols.Time) {
 			x.clearSuspicion(now)
 		}
 	}
-	// A master that falls behind slowly fills the nodes with unordered requests. Full nodes admit no new requests, so
-	// no backup could be faster and the Δ test alone would never replace that master.
+	// Also suspect a master that stays too many requests behind a backup. Its unordered requests eventually fill the
+	// nodes, which then admit no new ones. The backups are then limited to the master's speed, so the throughput
+	// comparison alone would never replace that master.
 	blocked := slices.Max(x.tracker.backupLead) > x.limits.maxBackupLead
-	if blocked && x.period.leadExceeded {
+	if blocked && x.period.backupWasTooFarAhead {
 		x.suspect("the master keeps nodes from taking new requests")
 	}
-	x.period.leadExceeded = blocked
+	x.period.backupWasTooFarAhead = blocked
 	x.tracker.expire()
 	x.period.restart(now)
 }
 
-// mayCatchUp reports whether to extend a period in which the master has ordered too few requests. A lost packet at the
-// end of a period stalls an instance for less than the resend interval. If such a stall explains the shortfall, the
-// period is extended once, by twice that time, and the master must reach Δ over all of it.
-func (p *throughputPeriod) mayCatchUp(now protocols.Time, reference uint64, resend time.Duration) bool {
+// masterMayCatchUp reports whether to extend a monitoring period in which the master's throughput was too low.
+//
+// A lost packet can stall a correct master for up to one resend interval just before the period ends. If the master is
+// behind by no more than that, the period is extended once, by two resend intervals. The master must then reach the
+// required throughput over the whole extended period.
+func (p *throughputPeriod) masterMayCatchUp(now protocols.Time, reference uint64, resend time.Duration) bool {
 	if now.Sub(p.start)/time.Duration(reference)*time.Duration(reference-p.orderedCounts[0]) > resend {
 		return false
 	}
@@ -74,10 +78,10 @@ func (p *throughputPeriod) mayCatchUp(now protocols.Time, reference uint64, rese
 	return now.Sub(p.extendedAt) < 2*resend
 }
 
-// minRatio returns the minimum throughput ratio, in thousandths, when the best backup has ordered n requests in the
-// period. This is the configured ratio Δ, relaxed for sampling noise and for one batch at the period's boundary (see
-// decision 17 in doc.go).
-func (p *throughputPeriod) minRatio(n, delta uint64) uint64 {
+// minThroughputRatio returns the share of the best backup's throughput that the master must reach, in thousandths. n is
+// the number of requests that this backup ordered in the period. The result is the configured ratio delta, or lower for
+// small n: it allows for sampling noise and for one batch that just missed the period (decision 17 in doc.go).
+func (p *throughputPeriod) minThroughputRatio(n, delta uint64) uint64 {
 	slack := isqrt(18_000_000/n) + uint64(p.largestBatch)*1000/n
 	return min(delta, 1000-min(slack, 1000))
 }

@@ -23,8 +23,8 @@ type requestTracker struct {
 	// requests that it ordered in the previous period.
 	awaitingBackups, expiringRequests []protocols.RequestKey
 
-	doneRequests requestSet // requests that are no longer tracked
-	masterDone   requestSet // requests that the master has ordered or may skip as obsolete
+	doneRequests     requestSet // requests that are no longer tracked
+	finishedByMaster requestSet // requests that the master has ordered or may skip as obsolete
 }
 
 // trackedRequest records the progress of one request through the instances.
@@ -40,13 +40,15 @@ type trackedRequest struct {
 
 func (t *trackedRequest) masterOrdered() bool { return t.orderedBy&1 != 0 }
 
-// overdue reports whether a request that a backup has ordered has waited longer than Λ.
+// overdue reports whether the request has waited longer than its latency limit (Λ). The limit applies only once a
+// backup has ordered the request.
 func (t *trackedRequest) overdue(now protocols.Time) bool {
 	return t.maxLatency > 0 && now.Sub(t.start) > t.maxLatency
 }
 
-// reduceLead removes a request from the lead of every backup that has ordered it.
-func (r *requestTracker) reduceLead(t *trackedRequest) {
+// decrementBackupLeads subtracts one from backupLead for each backup that has ordered the request. It is called when
+// the request no longer waits for the master.
+func (r *requestTracker) decrementBackupLeads(t *trackedRequest) {
 	for k := range r.backupLead {
 		if k > 0 && t.orderedBy&(1<<k) != 0 {
 			r.backupLead[k]--
@@ -58,7 +60,7 @@ func (r *requestTracker) reduceLead(t *trackedRequest) {
 func (r *requestTracker) remove(k protocols.RequestKey) {
 	if t := r.requests[k]; t != nil {
 		if !t.masterOrdered() {
-			r.reduceLead(t)
+			r.decrementBackupLeads(t)
 			if t.dispatched {
 				r.openCount--
 			}

@@ -23,23 +23,24 @@ type instanceChangeVotes struct {
 	// tallies[d][node] is the time of the node's last vote to leave the d-th view after the current one. It is the
 	// constant never if there is no such vote.
 	tallies [maxViewsAhead + 1][]protocols.Time
-	// latestVote is the view that each node last voted to enter. It lets this node catch up by more than maxViewsAhead
-	// views.
-	latestVote []uint64
+	// latestVoteByNode is the view that each node last voted to enter. It lets this node catch up by more than
+	// maxViewsAhead views.
+	latestVoteByNode []uint64
 
 	own    ownVote
 	castAt protocols.Time // when this node last sent its vote
-	// repeatInterval is the time between retransmissions of the vote. It applies only if it exceeds resendInterval.
+	// repeatInterval is the measured interval for retransmitting this node's vote. The node uses the longer of
+	// repeatInterval and resendInterval.
 	repeatInterval time.Duration
 	resendTimer    protocols.TimerID
-	join           joinBackoff
+	joinBackoff    joinBackoff
 }
 
 // ownVote is this node's vote in the current view. Every instance change resets it.
 type ownVote struct {
-	voted      bool // this node has voted to leave the view
-	suspecting bool // the reason for the vote persists, so the vote is retransmitted
-	skipViews  int  // number of following views that this node also votes to leave
+	voted       bool // this node has voted to leave the view
+	suspecting  bool // the reason for the vote persists, so the vote is retransmitted
+	viewsToSkip int  // number of following views that this node also votes to leave
 	// joinedOtherVoters is set if this node voted to support f+1 other voters. It does not withdraw such a vote while
 	// they keep voting.
 	joinedOtherVoters bool
@@ -53,8 +54,8 @@ type ownVote struct {
 type joinBackoff struct {
 	timer      protocols.TimerID
 	timeout    time.Duration  // option new_view_timeout
-	count      uint           // number of recent joins; each doubles the timeout
-	lastJoinAt protocols.Time // time of the last join
+	count      uint           // how often this node recently joined other voters; each time doubles the timeout
+	lastJoinAt protocols.Time // when this node last joined other voters
 }
 
 // maxViewsAhead is the number of future views for which votes are counted.
@@ -66,9 +67,9 @@ func newVotes(c *protocols.Config) instanceChangeVotes {
 	v := instanceChangeVotes{
 		cfg: c, quorum: protocols.Quorum(c.N, c.F), durable: c.Options.Bool("log"),
 		weakQuorum:     protocols.WeakQuorum(c.F),
-		join:           joinBackoff{timeout: c.Options.Duration("new_view_timeout"), lastJoinAt: never},
+		joinBackoff:    joinBackoff{timeout: c.Options.Duration("new_view_timeout"), lastJoinAt: never},
 		resendInterval: c.Options.Duration("resend"), expiry: c.Options.Duration("vote_expiry"),
-		latestVote: make([]uint64, c.N),
+		latestVoteByNode: make([]uint64, c.N),
 	}
 	for i := range v.tallies {
 		v.tallies[i] = make([]protocols.Time, c.N)
@@ -83,8 +84,8 @@ func (v *instanceChangeVotes) clearTally(i int) {
 	}
 }
 
-// start restores the view and this node's vote from the log. A restored vote is not irrevocable: it is withdrawn if the
-// master performs well.
+// start restores the view and this node's vote from the log. The node can still withdraw a restored vote if the master
+// performs well.
 func (v *instanceChangeVotes) start(env protocols.Env, boot protocols.Boot) {
 	v.env = env
 	for _, r := range boot.Records {
@@ -113,10 +114,10 @@ func (v *instanceChangeVotes) vote() {
 	}
 }
 
-// voteToSkip votes to leave the current view and the given number of following views.
-func (v *instanceChangeVotes) voteToSkip(skip int) {
-	if skip > v.own.skipViews && skip <= maxViewsAhead {
-		v.own.skipViews = skip
+// voteToSkipViews votes to leave the current view and the given number of following views.
+func (v *instanceChangeVotes) voteToSkipViews(skip int) {
+	if skip > v.own.viewsToSkip && skip <= maxViewsAhead {
+		v.own.viewsToSkip = skip
 		v.cast()
 	}
 }
@@ -127,9 +128,9 @@ func (v *instanceChangeVotes) cast() {
 		v.tallies[0][v.cfg.Self] = v.env.Now()
 		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view})
 	}
-	if v.own.skipViews > 0 {
-		v.tallies[v.own.skipViews][v.cfg.Self] = v.env.Now()
-		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view + uint64(v.own.skipViews)})
+	if v.own.viewsToSkip > 0 {
+		v.tallies[v.own.viewsToSkip][v.cfg.Self] = v.env.Now()
+		v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view + uint64(v.own.viewsToSkip)})
 	}
 	if v.resendTimer == 0 {
 		v.resendTimer = v.env.SetTimer(v.resendInterval, timerVote, 0)
@@ -140,7 +141,7 @@ func (v *instanceChangeVotes) cast() {
 func (v *instanceChangeVotes) onResendTimeout() {
 	v.resendTimer = 0
 	switch {
-	case !(v.own.voted && v.own.suspecting) && v.own.skipViews == 0:
+	case !(v.own.voted && v.own.suspecting) && v.own.viewsToSkip == 0:
 	case v.env.Now().Sub(v.castAt) < max(v.repeatInterval, 2*sendQueueDelay(v.env, v.cfg)):
 		v.resendTimer = v.env.SetTimer(v.resendInterval, timerVote, 0)
 	default:
@@ -152,7 +153,8 @@ func (v *instanceChangeVotes) onResendTimeout() {
 // by unrelated incidents at different times could accumulate into a quorum.
 func (v *instanceChangeVotes) withdraw() {
 	if v.own.joinedOtherVoters && v.hasWeakQuorum() {
-		return // the vote supports other nodes and never depended on local measurements
+		// This node voted to support f+1 other nodes, not because of its own measurements, and they are still voting.
+		return
 	}
 	v.own.suspecting = false
 	if !v.own.voted || v.own.irrevocable {
@@ -166,8 +168,9 @@ func (v *instanceChangeVotes) withdraw() {
 	v.env.Multicast(v.cfg.Replicas, &InstanceChange{CPI: v.view, Stays: true})
 }
 
-// reinstate is called when another node has left view cpi. It reports whether this node must cast a withdrawn vote
-// again: the other node may have counted that vote, and would be alone in the next view.
+// reinstate is called when another node has left view cpi. It returns true if this node withdrew its vote to leave that
+// view and must now vote again. The other node may have counted the vote before the withdrawal arrived, and would
+// otherwise be alone in the next view.
 func (v *instanceChangeVotes) reinstate(cpi uint64) bool {
 	if cpi != v.view || !v.own.withdrawn {
 		return false
@@ -181,7 +184,8 @@ func (v *instanceChangeVotes) remove(node int, cpi uint64) {
 	if d := cpi - v.view; d <= maxViewsAhead {
 		v.tallies[d][node] = never
 	}
-	v.latestVote[node] = cpi // the node has left all views below cpi
+	// The node no longer votes to enter view cpi+1, but it still counts as having left all views below cpi.
+	v.latestVoteByNode[node] = cpi
 }
 
 // add counts another node's vote. If a quorum has voted to leave that view, it returns the view and true.
@@ -189,14 +193,15 @@ func (v *instanceChangeVotes) add(node int, cpi uint64) (leave uint64, ok bool) 
 	if cpi < v.view || cpi == ^uint64(0) {
 		return 0, false
 	}
-	v.latestVote[node] = cpi + 1
+	v.latestVoteByNode[node] = cpi + 1
 	if d := cpi - v.view; d <= maxViewsAhead {
 		v.tallies[d][node] = v.env.Now()
 		return cpi, v.hasQuorum(int(d))
 	}
-	// The view is too far ahead to have its own tally, so the latest votes of a quorum must match exactly.
+	// The view is too far ahead to have an entry in tallies. Instead, count the nodes whose latest vote is to leave
+	// exactly this view.
 	count := 0
-	for _, c := range v.latestVote {
+	for _, c := range v.latestVoteByNode {
 		if c == cpi+1 {
 			count++
 		}
@@ -219,22 +224,22 @@ func (v *instanceChangeVotes) hasWeakQuorum() bool {
 // armJoinTimer starts the timer after which this node joins f+1 voters. A faulty primary can serve f+1 correct nodes
 // and starve the other f, so that no quorum ever suspects it (see decision 11 in doc.go).
 func (v *instanceChangeVotes) armJoinTimer() {
-	if v.join.timer == 0 && !v.own.voted && v.hasWeakQuorum() {
-		if v.env.Now().Sub(v.join.lastJoinAt) > 64*v.join.timeout {
-			v.join.count = 0
+	if v.joinBackoff.timer == 0 && !v.own.voted && v.hasWeakQuorum() {
+		if v.env.Now().Sub(v.joinBackoff.lastJoinAt) > 64*v.joinBackoff.timeout {
+			v.joinBackoff.count = 0
 		}
-		v.join.timer = v.env.SetTimer(v.join.timeout<<min(v.join.count, 6), timerJoin, 0)
+		v.joinBackoff.timer = v.env.SetTimer(v.joinBackoff.timeout<<min(v.joinBackoff.count, 6), timerJoinVoters, 0)
 	}
 }
 
 // onJoinTimeout handles the join timeout, and reports whether this node should now join the f+1 voters.
 func (v *instanceChangeVotes) onJoinTimeout() bool {
-	v.join.timer = 0
+	v.joinBackoff.timer = 0
 	if v.own.voted || !v.hasWeakQuorum() {
 		return false
 	}
-	v.join.count++
-	v.join.lastJoinAt, v.own.joinedOtherVoters = v.env.Now(), true
+	v.joinBackoff.count++
+	v.joinBackoff.lastJoinAt, v.own.joinedOtherVoters = v.env.Now(), true
 	return true
 }
 
@@ -249,8 +254,8 @@ func (v *instanceChangeVotes) hasQuorum(d int) bool {
 	return count >= v.quorum
 }
 
-// advance moves to a higher view and discards the votes for earlier views.
-func (v *instanceChangeVotes) advance(cpi uint64) {
+// advanceToView moves to a higher view and discards the votes for earlier views.
+func (v *instanceChangeVotes) advanceToView(cpi uint64) {
 	d := min(cpi-v.view, maxViewsAhead+1)
 	for range d { // shift the tallies by one view at a time; d is small
 		first := v.tallies[0]
@@ -260,8 +265,8 @@ func (v *instanceChangeVotes) advance(cpi uint64) {
 	}
 	v.view, v.own = cpi, ownVote{}
 	v.env.CancelTimer(v.resendTimer)
-	v.env.CancelTimer(v.join.timer)
-	v.resendTimer, v.join.timer = 0, 0
+	v.env.CancelTimer(v.joinBackoff.timer)
+	v.resendTimer, v.joinBackoff.timer = 0, 0
 	if v.durable {
 		v.env.Compact(&VoteRecord{CPI: cpi})
 	}

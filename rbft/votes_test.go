@@ -41,7 +41,7 @@ func TestVoteLastsUntilNextLatencyWindow(t *testing.T) {
 	s.Run(t, 20*time.Second)
 	require.Positive(t, s.reasons[reasonUnfairMaster])
 	for node := range protocols.NodeID(3) {
-		require.Len(t, s.changes[node+1], 1, "node %d; votes %v", node+1, s.votes)
+		require.Len(t, s.instanceChanges[node+1], 1, "node %d; votes %v", node+1, s.votes)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestWithdrawnVotesForLaterViews(t *testing.T) {
 	}
 	s := newMonitorCluster(t, loadScript{}, nil, map[int]*stubLane{1: fickle(100 * ms), 2: fickle(300 * ms), 3: fickle(500 * ms)})
 	s.Run(t, time.Second)
-	require.Empty(t, s.changes)
+	require.Empty(t, s.instanceChanges)
 }
 
 // A node may count a vote whose withdrawal is in flight, and leave the view. The others must follow: that node cannot
@@ -71,7 +71,7 @@ func TestWithdrawnVoteIsReinstatedWhenPeerChangesView(t *testing.T) {
 	late := netsim.Fault{Kind: netsim.FaultDelay, Nodes: []protocols.NodeID{1}, Peers: []protocols.NodeID{3}, OneWay: true, Delay: 200 * ms}
 	require.NoError(t, s.Sim.Inject(late))
 	s.Run(t, 3101*ms)
-	require.Len(t, s.changes, 1, "node 3 changes view before node 1's withdrawal arrives")
+	require.Len(t, s.instanceChanges, 1, "node 3 changes view before node 1's withdrawal arrives")
 	s.Run(t, time.Second)
 	for node := range protocols.NodeID(4) {
 		require.EqualValues(t, 1, s.monitor(node).votes.view, "node %d", node)
@@ -80,14 +80,14 @@ func TestWithdrawnVoteIsReinstatedWhenPeerChangesView(t *testing.T) {
 
 // Nodes join f+1 persistent voters at different times. They keep their votes until a quorum forms, although the master
 // passes their own tests.
-func TestJoinedVoteIsKeptWhileWeakQuorumVotes(t *testing.T) {
+func TestNodeKeepsSupportingPersistentVoters(t *testing.T) {
 	insists := func() *stubLane { return votingMonitorForNodes(7, 0, forever, 0) }
 	s := newMonitorCluster(t, loadScript{maxFaulty: 2, arrivalCount: constantRate(1), clients: 20}, nil,
 		map[int]*stubLane{2: silentMonitor(), 3: silentMonitor(), 4: insists(), 5: insists(), 6: insists()})
 	s.Run(t, ms)
-	s.monitor(1).votes.join.count, s.monitor(1).votes.join.lastJoinAt = 3, 0 // lengthen its join timeout
+	s.monitor(1).votes.joinBackoff.count, s.monitor(1).votes.joinBackoff.lastJoinAt = 3, 0 // lengthen its join timeout
 	s.Run(t, 17*time.Second)
 	for node := range protocols.NodeID(2) {
-		require.Len(t, s.changes[node], 1, "node %d; votes %v", node, s.votes)
+		require.Len(t, s.instanceChanges[node], 1, "node %d; votes %v", node, s.votes)
 	}
 }

@@ -16,7 +16,7 @@ func Mistakes() []zoo.Mistake {
 	all := []zoo.Mistake{
 		{
 			Name: "rbft-unready", Wrong: "PREPARE does not wait for f+1 copies of the requests",
-			Breaks: "reasons", NewReplica: withBug(bugPrepareUnready),
+			Breaks: "reasons", NewReplica: withBug(bugPrepareBeforeReady),
 		},
 		{
 			Name: "rbft-pooled-votes", Wrong: "votes to leave different views are counted together",
@@ -59,8 +59,8 @@ func decorate(lanes []protocols.Node, lane int, r zoo.Rule) {
 	lanes[lane] = zoo.Replica(r, lanes[lane])[0]
 }
 
-func bugPrepareUnready(lanes []protocols.Node) {
-	for k := laneInstances; k < len(lanes); k++ {
+func bugPrepareBeforeReady(lanes []protocols.Node) {
+	for k := laneFirstInstance; k < len(lanes); k++ {
 		x := lanes[k].(*instance)
 		decorate(lanes, k, zoo.Rule{Receive: func(_ *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {
 			p, ok := m.(*pbft.PrePrepare)
@@ -165,7 +165,8 @@ func bugAverageBackups(lanes []protocols.Node) {
 		for _, n := range backups {
 			sum += n
 		}
-		for i := range backups { // round up first, so that the sum is preserved
+		// Spread the sum evenly over the backups. The first ones get the remainder, so the total is unchanged.
+		for i := range backups {
 			backups[i] = (sum + uint64(len(backups)-i) - 1) / uint64(len(backups)-i)
 			sum -= backups[i]
 		}

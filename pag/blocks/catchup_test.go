@@ -31,7 +31,7 @@ func TestCatchUp(t *testing.T) {
 	}{{"blocks", 50, false}, {"state", 10, true}}, 1) {
 		t.Run(c.name, func(t *testing.T) {
 			s := setup{
-				Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: c.block,
+				Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, blockSize: c.block,
 				adversaries: map[protocols.NodeID]protocols.Adversary{},
 			}
 			s.Config = func(cfg *netsim.Config) {
@@ -135,7 +135,7 @@ func TestReadReturnsVerifiableProof(t *testing.T) {
 		require.NoError(t, err)
 		return s
 	}
-	w := newSimulation(t, setup{Setup: cluster.Setup{Clients: 2, PerClient: 50, App: app}, edges: 8, block: 20})
+	w := newSimulation(t, setup{Setup: cluster.Setup{Clients: 2, PerClient: 50, App: app}, edges: 8, blockSize: 20})
 	account := market.NewQuery(market.QueryAccount|market.QueryProof, uint64(10))
 	r := &reader{to: firstEdge + 2, query: roster.ProvenQuery(account)}
 	host, err := w.Sim.AddHost(netsim.HostSpec{})
@@ -199,7 +199,7 @@ func TestCommitteeRestarts(t *testing.T) {
 	s := setup{Setup: cluster.Setup{
 		Clients: 4, PerClient: total / 4, OpBytes: 100,
 		Options: map[string]int64{"snapshot_every": 50, "checkpoint": 4},
-	}, edges: edges, block: block}
+	}, edges: edges, blockSize: block}
 	s.Config = func(cfg *netsim.Config) {
 		f := netsim.Fault{Kind: netsim.FaultCrash, At: protocols.Time(3 * time.Second), For: 100 * time.Millisecond}
 		for i := range protocols.NodeID(4) {

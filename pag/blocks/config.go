@@ -25,8 +25,8 @@ type Config struct {
 	Gossip *pag.Config
 	// Piece is the size of a piece in bytes of operations, from MinPiece to MaxPiece. 0 selects DefaultPiece.
 	Piece int
-	// Patience is the number of rounds that a validator waits for the previous validator's injection of a piece to
-	// spread. 0 selects an estimate from the number of members.
+	// Patience is the number of rounds between two validators' turns to inject the same piece. It gives the first
+	// injection time to spread. 0 selects an estimate from the number of members.
 	Patience int
 	// NewApplication returns the application at genesis, as the replicas have it.
 	NewApplication func() protocols.Application

@@ -4,8 +4,9 @@
 // pag, so that many nodes have the state of the committee and can answer reads with proofs. Callers fill in a
 // [Config], call its Check method, and run [NewValidator] for each replica and [NewEdge] for each edge node.
 //
+//	Nodes                   Data or action
 //	replica -> Validator    the block, with FETCH-BLOCK and BLOCK (smr.Reader)
-//	Validator -> Edge       its pieces, by gossip (Validator.produce)
+//	Validator -> Edge       its pieces, by gossip (Validator.piecesToInject)
 //	Edge                    applies complete blocks in order (Edge.onPiece)
 //	reader -> Edge          READ, ANSWER: a result under a certified root (Answer.Verify)
 //

@@ -93,7 +93,9 @@ func (e *Edge) Receive(x *protocols.Envelope, m protocols.Message, v protocols.V
 		return
 	case *pag.Epoch, *announce.Change, *announce.Latest:
 		if all := e.cfg.Members; all != nil && all.Validators.Index(x.From) >= 0 && e.cfg.Validators.Index(x.From) < 0 {
-			e.follower.Inquire(x.From) // the sender may be a new validator; it will repeat the announcement
+			// The sender may have just joined the committee, so ask it for proof of the reconfiguration. It will repeat
+			// its announcement, which this node can accept then.
+			e.follower.Inquire(x.From)
 		}
 	}
 	switch x.Path {

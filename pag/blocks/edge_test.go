@@ -71,7 +71,7 @@ func TestEdgesFollow(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			rides := func(i int) bool { return c.riders != "" && i%5 == 2 }
 			s := setup{
-				Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, block: block,
+				Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 1000}, edges: edges, blockSize: block,
 				adversaries: map[protocols.NodeID]protocols.Adversary{},
 			}
 			if c.byzantine != nil {

@@ -59,8 +59,9 @@ type Proof struct {
 	Path        []protocols.Digest `msg:",limit=64"`
 }
 
-// Fetch (FETCH) asks for the piece that begins at From of the block that ends at Applied. With Peek
-// it asks only whether there are later blocks. Nodes neither send nor answer it; see Repair in the package comment.
+// Fetch (FETCH) is obsolete: nodes neither send nor answer it (see Repair in the package comment). It asks for one
+// piece of a block. Applied is the ledger position at which the block ends, and From is the index of the piece's first
+// operation. If Peek is set, it asks only whether later blocks exist.
 type Fetch struct {
 	Applied uint64
 	From    uint32
@@ -75,8 +76,8 @@ type Piece struct {
 	Oldest uint64
 }
 
-// FetchState (FETCH-STATE) asks an edge node for its state at a certificate above After, from a
-// chunk on. Like Fetch, it remains only for compatibility.
+// FetchState (FETCH-STATE) is obsolete and remains only for compatibility. It asks an edge node for a certified
+// snapshot that is newer than ledger position After. Chunk is the first chunk to send.
 type FetchState struct {
 	After uint64
 	Chunk uint32

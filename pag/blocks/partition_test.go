@@ -18,7 +18,7 @@ func TestPartitionedEdgesRejoin(t *testing.T) {
 	const edges, total = 12, 200
 	for name, isolated := range map[string]int{"one": 1, "all": edges} {
 		t.Run(name, func(t *testing.T) {
-			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 100}, edges: edges, block: 50}
+			s := setup{Setup: cluster.Setup{Clients: 4, PerClient: total / 4, OpBytes: 100}, edges: edges, blockSize: 50}
 			s.Config = func(cfg *netsim.Config) {
 				for i := range protocols.NodeID(isolated) {
 					cfg.Faults = append(cfg.Faults,

@@ -62,7 +62,8 @@ const operationHeaderBytes = 20
 
 // split divides a block into pieces deterministically. It enlarges the pieces if there would be more than MaxPieces.
 func (b *block) split(h protocols.Hasher, size int) (all []*Piece) {
-	// Any two adjacent pieces together exceed the piece size. This minimum size therefore limits the number of pieces.
+	// Raise the piece size if the block would need more than MaxPieces pieces. Two adjacent pieces always hold more
+	// than size bytes together, so a block splits into at most about 2*sizeBytes/size pieces.
 	size = max(size, b.sizeBytes()/(MaxPieces/2))
 	for at := 0; at < len(b.requests); {
 		var p Piece

@@ -221,7 +221,7 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// Operations that do not lead to the certified root change nothing.
+// If executing a block's operations does not produce the certified state root, the state stays unchanged.
 func TestWrongRootLeavesStateUnchanged(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
 	a := auth.New(ring.Keys(protocols.FirstAgent), "", nil)

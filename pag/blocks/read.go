@@ -8,22 +8,23 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// In each round, a node answers at most maxAnswers READ or ASK requests per peer, from at most maxAskers peers.
-const maxAnswers, maxAskers = 256, 1 << 14
+// In each round, a node answers at most maxAnswersPerPeer READ or ASK requests per peer, from at most maxPeersPerRound
+// peers.
+const maxAnswersPerPeer, maxPeersPerRound = 256, 1 << 14
 
 // quota counts the answers to each node in the current round.
 type quota map[protocols.NodeID]int
 
 // allow counts an answer to a node, and reports whether it is within the quota.
 func (q quota) allow(to protocols.NodeID) bool {
-	if n := q[to]; n == maxAnswers || n == 0 && len(q) == maxAskers {
+	if n := q[to]; n == maxAnswersPerPeer || n == 0 && len(q) == maxPeersPerRound {
 		return false
 	}
 	q[to]++
 	return true
 }
 
-// onAsk handles ASK.
+// onAsk answers a node's request for the chain of reconfigurations (ASK), if the node is within its quota.
 func (q quota) onAsk(env protocols.Env, t *epoch.Trail, from protocols.NodeID, m *epoch.Ask) {
 	if links := t.Answer(m); links != nil && q.allow(from) {
 		env.Send(from, links)

@@ -42,8 +42,8 @@ func (e *Edge) onEpoch(r *epoch.Record, _ []epoch.Link) {
 	}
 }
 
-// injectorConfig returns the configuration whose Validators currently take turns to inject. It omits a new validator
-// until that has become a gossip source.
+// injectorConfig returns a configuration whose Validators field lists the validators that currently take turns to
+// inject pieces. A new validator is included only once it has become a gossip source.
 func (v *Validator) injectorConfig() *Config {
 	if v.cfg.Members == nil {
 		return v.cfg
@@ -74,7 +74,8 @@ func (v *Validator) onEpoch(r *epoch.Record, _ []epoch.Link) {
 		v.injections = nil
 	case !v.activated:
 		v.activate()
-		// Pass the epoch links to the agent's client, which starts with the founding replicas. These may all have left.
+		// The agent's client starts with the replicas of the first epoch, which may all have left. Give it the chain of
+		// reconfigurations, so that it finds the current replicas.
 		v.Agent.Receive(&protocols.Envelope{From: v.replica, To: v.rootEnv.Self(), Path: epoch.Path},
 			v.follower.Trail().Answer(new(epoch.Ask)), protocols.Verdicts{})
 	}

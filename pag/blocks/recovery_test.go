@@ -33,7 +33,7 @@ func TestAllEdgesRecoverFromARestartAfter300Blocks(t *testing.T) {
 		"from a state":            {state: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := setup{Setup: cluster.Setup{Clients: 8, PerClient: total / 8, OpBytes: 10}, edges: edges, block: block}
+			s := setup{Setup: cluster.Setup{Clients: 8, PerClient: total / 8, OpBytes: 10}, edges: edges, blockSize: block}
 			s.Config = func(cfg *netsim.Config) {
 				if cfg.Faults = append(cfg.Faults, outage(time.Second, firstEdge, edges)); c.state {
 					// The validators lose their blocks.
@@ -58,7 +58,7 @@ func TestAllEdgesRecoverFromARestartAfter300Blocks(t *testing.T) {
 
 func TestTricklingPeersDoNotSuspendRepair(t *testing.T) {
 	const edges, total = 6, 1200
-	s := setup{Setup: cluster.Setup{Clients: 8, PerClient: total / 8, OpBytes: 400}, edges: edges, block: 4}
+	s := setup{Setup: cluster.Setup{Clients: 8, PerClient: total / 8, OpBytes: 400}, edges: edges, blockSize: 4}
 	attacks := follow.Attacks()
 	trickle := attacks[slices.IndexFunc(attacks, func(a protocols.Attack) bool { return a.Name == "trickle" })]
 	options, err := protocols.ResolveOptions(trickle.Options, nil)

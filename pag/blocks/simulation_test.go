@@ -41,9 +41,10 @@ type simulation struct {
 
 type setup struct {
 	cluster.Setup
-	edges       int
-	block       uint64
-	adversaries map[protocols.NodeID]protocols.Adversary // agents and edge nodes
+	edges     int
+	blockSize uint64
+	// adversaries holds the behaviour of each Byzantine validator agent or edge node.
+	adversaries map[protocols.NodeID]protocols.Adversary
 	config      func(*Config)
 }
 
@@ -66,7 +67,7 @@ func newSimulation(t testing.TB, s setup) *simulation {
 	if s.Options == nil {
 		s.Options = map[string]int64{}
 	}
-	s.Options["block"] = int64(s.block)
+	s.Options["block"] = int64(s.blockSize)
 	if s.Topology == nil {
 		s.Topology = cluster.OneHop()
 		s.Topology.Paths = [][]topology.Path{{{Floor: int64(5 * time.Millisecond), Burst: 1}}}
@@ -81,7 +82,7 @@ func newSimulation(t testing.TB, s setup) *simulation {
 	}
 	s.App = func() protocols.Application { return roster.NewLedger(w.cfg.Roster, app()) }
 	w.cfg = &Config{
-		N: s.N, F: s.F, Block: s.block, Validators: s.Readers, NewApplication: s.App, Protocol: &s.Entry,
+		N: s.N, F: s.F, Block: s.blockSize, Validators: s.Readers, NewApplication: s.App, Protocol: &s.Entry,
 		Roster: &roster.Config{Judge: auth.New(auth.NewModelled(cluster.ID, s.Seed+1).Keys(0), "", nil)},
 		Gossip: &pag.Config{
 			Relations: pag.Relations{Successors: 3, Monitors: 3, Targets: 3},
@@ -165,8 +166,8 @@ func (l eventRecorder) Exceeded(_ protocols.Time, node protocols.NodeID, b proto
 
 func (eventRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// deliveryRounds returns the rounds from a block's certification until the last selected edge node applied it, and the
-// number of selected nodes that never did.
+// deliveryRounds returns how many rounds after its certification a block reached the last edge node, and how many edge
+// nodes it never reached. The function argument, if not nil, selects the edge nodes to consider.
 func (w *simulation) deliveryRounds(applied uint64, counts func(i int) bool) (last, missing int) {
 	for i := range w.edges {
 		if counts != nil && !counts(i) {

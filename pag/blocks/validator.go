@@ -49,9 +49,9 @@ type injection struct {
 	injectorConfig *Config
 	// pieceInjected[i] is set once this validator has injected piece i or has seen it in a buffermap.
 	pieceInjected []bool
-	// earlierUpdates holds, per piece, the updates to look for in buffermaps. See possibleEarlierUpdates. Entries are
-	// computed on first use.
-	earlierUpdates [][]*pag.Update
+	// earlierInjections caches the result of possibleEarlierInjections for each piece, computed on first use. If a
+	// member's buffermap lists one of these updates, another validator has already injected the piece.
+	earlierInjections [][]*pag.Update
 }
 
 // maxInjections bounds the blocks being injected. At the bound, the oldest block is left to the other validators.
@@ -82,7 +82,7 @@ func NewValidator(cfg *Config, replica int, client protocols.Client) *Validator 
 	}
 	v.Agent = roster.NewAgent(cfg.Roster, client, v.onGossipEpoch)
 	gossip, certified := *cfg.Gossip, *cfg.Gossip.Certified
-	certified.Produce = v.produce
+	certified.Produce = v.piecesToInject
 	gossip.Certified = &certified
 	v.gossip = pag.New(&gossip)
 	return v
@@ -132,7 +132,7 @@ func (v *Validator) Receive(e *protocols.Envelope, m protocols.Message, verdicts
 		}
 	case *pag.KeyResponse:
 		if verdicts.All() {
-			v.markSpreadPieces(m)
+			v.markPiecesInjectedByOthers(m)
 		}
 	case *pag.Verdict, *roster.Petition, *announce.Latest:
 		v.Agent.Receive(e, m, verdicts)
@@ -149,7 +149,9 @@ func (v *Validator) Timeout(t protocols.Timer) {
 	switch {
 	case t.Path == GossipPath:
 		v.gossip.Timeout(t)
-	case v.activated && v.index < 0: // a removed validator only continues to gossip, until a gossip epoch drops it
+	case v.activated && v.index < 0:
+		// This validator's replica has left the committee. The validator ignores all other timers, and keeps gossiping
+		// until a gossip epoch removes it.
 	case t.Path == Path && t.Kind == timerPollEpochs:
 		v.pollEpochs()
 	case t.Path == Path:
@@ -177,7 +179,7 @@ func (v *Validator) onBlock(_ protocols.Time, c *smr.Certificate, pieces [][]byt
 	if x.injectorConfig = v.injectorConfig(); x.injectorConfig.Validators.Index(v.env.Self()) < 0 {
 		return
 	}
-	x.pieceInjected, x.earlierUpdates = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
+	x.pieceInjected, x.earlierInjections = make([]bool, len(x.pieces)), make([][]*pag.Update, len(x.pieces))
 	if len(v.injections) == maxInjections {
 		v.injections = slices.Delete(v.injections, 0, 1)
 	}
@@ -190,8 +192,8 @@ func (v *Validator) ownAttemptIndex(x *injection, piece int) int {
 	return (c.Validators.Index(v.env.Self()) - c.Turn(x.blockEndPosition, piece, 0) + c.N) % c.N
 }
 
-// produce returns the pieces that this validator injects in a round.
-func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece) {
+// piecesToInject returns the pieces that this validator injects into the gossip in a round.
+func (v *Validator) piecesToInject(_ protocols.NodeID, round uint64) (list []pag.Piece) {
 	clear(v.askQuota)
 	v.nextRound = round + 1
 	v.injections = slices.DeleteFunc(v.injections, func(x *injection) bool {
@@ -205,32 +207,34 @@ func (v *Validator) produce(_ protocols.NodeID, round uint64) (list []pag.Piece)
 				len(list) == pag.MaxUpdates {
 				continue
 			}
-			x.pieceInjected[i], x.earlierUpdates[i] = true, nil
+			x.pieceInjected[i], x.earlierInjections[i] = true, nil
 			list = append(list, pag.Piece{Index: uint32(i), Payload: p.Payload, Proof: p.Proof})
 		}
 	}
 	return list
 }
 
-// markSpreadPieces marks the pieces that earlier validators have already injected, according to a target's buffermap.
-func (v *Validator) markSpreadPieces(m *pag.KeyResponse) {
+// markPiecesInjectedByOthers marks the pieces that earlier validators have already injected, according to a target's
+// buffermap.
+func (v *Validator) markPiecesInjectedByOthers(m *pag.KeyResponse) {
 	for _, x := range v.injections {
 		for i, p := range x.pieces {
 			a := v.ownAttemptIndex(x, i)
 			if x.pieceInjected[i] || a == 0 || a > v.cfg.F {
 				continue
 			}
-			if x.earlierUpdates[i] == nil {
-				x.earlierUpdates[i] = v.possibleEarlierUpdates(x, i, a, p)
+			if x.earlierInjections[i] == nil {
+				x.earlierInjections[i] = v.possibleEarlierInjections(x, i, a, p)
 			}
-			x.pieceInjected[i] = slices.Contains(v.gossip.Lists(m, x.earlierUpdates[i]), true)
+			x.pieceInjected[i] = slices.Contains(v.gossip.Lists(m, x.earlierInjections[i]), true)
 		}
 	}
 }
 
-// possibleEarlierUpdates returns the updates that earlier validators may have created when they injected a piece. There
-// is one update per attempt and plausible round.
-func (v *Validator) possibleEarlierUpdates(x *injection, piece, attempts int, p *Piece) (list []*pag.Update) {
+// possibleEarlierInjections returns the gossip updates that would exist if the validators with earlier turns had
+// injected a piece. The exact round of an injection is unknown, so the list has one update for each such validator and
+// each plausible round.
+func (v *Validator) possibleEarlierInjections(x *injection, piece, attempts int, p *Piece) (list []*pag.Update) {
 	for a := range attempts {
 		turn := x.firstRound + uint64(a*v.cfg.Patience)
 		for round := max(turn, maxRoundSkew) - maxRoundSkew; round <= turn+maxRoundSkew; round++ {

@@ -23,12 +23,12 @@ import (
 // Model is a variant of the protocol.
 type Model int
 
-// Models.
+// The variants of the protocol for which disclosure is estimated.
 const (
 	// Minimum is the disclosure that no protocol can avoid: A or B belongs to the coalition.
 	Minimum Model = iota
-	// Faithful is the published protocol, with a product of primes as key and cofactors that
-	// divide it.
+	// Faithful is the protocol as published. The round key is a product of primes, and each cofactor is a divisor of
+	// that key.
 	Faithful
 	// Independent uses scalars in a prime-order group and a key that is independent of the secrets, like sethash's
 	// ristretto255.
@@ -134,7 +134,8 @@ func (c *coalition) discloses(m Model) bool {
 		secret, key := c.recoverableExponents()
 		return secret || key && c.monitorMask != 0
 	case Independent:
-		// A secret and its cofactor reveal the key, and every monitor has the lifted hash.
+		// The coalition obtains B's round key from a successor, or by combining a predecessor's secret with the
+		// matching cofactor. To use the key it also needs the lifted hash, which every monitor has.
 		key := c.hasSuccessor || c.otherPredecessorMask&c.designatedMonitorMask != 0
 		return key && c.monitorMask != 0 || c.learnsByElimination()
 	case Proof:
@@ -143,8 +144,8 @@ func (c *coalition) discloses(m Model) bool {
 	return false
 }
 
-// learnsByElimination reports whether the coalition has all other predecessors and a successor, and can thus subtract
-// their sets.
+// learnsByElimination reports whether the coalition includes a successor of B and all of B's predecessors except A. It
+// can then compute A's updates by subtracting the other predecessors' updates from those that B forwards.
 func (c *coalition) learnsByElimination() bool {
 	return c.hasSuccessor && bits.OnesCount64(c.otherPredecessorMask) == c.predecessorCount-1
 }
@@ -155,7 +156,9 @@ func (c *coalition) learnsByElimination() bool {
 func (c *coalition) recoverableExponents() (secret, key bool) {
 	all := ^uint64(0) >> (64 - c.predecessorCount)
 	target := uint64(1) << c.targetIndex
-	together, smallest := uint64(0), all // smallest is the smallest derivable set that contains the target
+	// together is the union of all known sets. smallest is the smallest set of primes that the coalition can derive and
+	// that contains the target secret.
+	together, smallest := uint64(0), all
 	know := func(set uint64) {
 		together |= set
 		if set&target != 0 {

@@ -33,7 +33,7 @@ type invocation struct {
 // clerkOpFlag is set in the ids of the clerk's operations.
 const clerkOpFlag = 1 << 63
 
-// timerPath is the label of the timer.
+// timerPath is the Env path of the timer that starts each of the clerk's rounds.
 const timerPath = "roster"
 
 var _ protocols.Client = (*Agent)(nil)

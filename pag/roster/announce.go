@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxAnsweredNodes bounds the nodes whose requests for an epoch are answered in one round. The others repeat their
-// request.
-const maxAnsweredNodes = protocols.MaxReplicas
+// maxEpochRepliesPerRound bounds the nodes whose requests for an epoch are answered in one round. The others repeat
+// their request.
+const maxEpochRepliesPerRound = protocols.MaxReplicas
 
 // announcement holds the message and the recipients for announcing the latest epoch.
 type announcement struct {
@@ -54,7 +54,7 @@ func (c *Clerk) sendEpochReminder() {
 // latest epoch. It sends the full member list only if the node cannot use the difference.
 func (c *Clerk) sendEpoch(to protocols.NodeID, known uint64) {
 	e := c.state.latestEpoch()
-	if known >= e.Number || c.answeredNodes[to] || len(c.answeredNodes) == maxAnsweredNodes {
+	if known >= e.Number || c.answeredNodes[to] || len(c.answeredNodes) == maxEpochRepliesPerRound {
 		return
 	}
 	c.answeredNodes[to] = true

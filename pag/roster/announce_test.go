@@ -83,7 +83,7 @@ func TestAnnouncementsToTenThousandMembers(t *testing.T) {
 				for _, a := range agents {
 					a.clerk.Round(round)
 					if e := map[uint64]*pag.Epoch{0: first, 5: second}[round]; e != nil {
-						a.clerk.Result((&State{Epochs: []*pag.Epoch{e}}).decision(0))
+						a.clerk.Result((&State{Epochs: []*pag.Epoch{e}}).encodeDecision(0))
 					}
 				}
 			}

@@ -37,11 +37,12 @@ type submissionQueue struct {
 	verdicts  []*pag.Verdict
 	petitions []*Petition
 
-	submittedVerdicts, submittedPetitions int // lengths of the prefixes in the outstanding operation
+	// The outstanding operation carries this many entries from the front of verdicts and of petitions.
+	submittedVerdicts, submittedPetitions int
 }
 
-// fill copies as many verdicts and petitions into m as one operation can carry.
-func (q *submissionQueue) fill(m *Minutes) {
+// copyInto copies as many queued verdicts and petitions into m as one operation can carry.
+func (q *submissionQueue) copyInto(m *Minutes) {
 	size := 0
 	for _, v := range q.verdicts {
 		if size += v.Msgsize(); size > maxVerdictBytes || len(m.Verdicts) == MaxVerdicts {
@@ -55,7 +56,7 @@ func (q *submissionQueue) fill(m *Minutes) {
 	q.submittedVerdicts, q.submittedPetitions = len(m.Verdicts), len(m.Petitions)
 }
 
-// dropSubmitted removes the entries that the last call to fill copied.
+// dropSubmitted removes the verdicts and petitions that the last call to copyInto put into an operation.
 func (q *submissionQueue) dropSubmitted() {
 	q.verdicts = slices.Delete(q.verdicts, 0, q.submittedVerdicts)
 	q.petitions = slices.Delete(q.petitions, 0, q.submittedPetitions)
@@ -68,9 +69,9 @@ const (
 	maxVerdictBytes = protocols.MaxOperation - 1<<16
 )
 
-// idlePollRounds is the interval at which an idle clerk submits an empty operation, to obtain the epochs that other
-// clerks' operations have created.
-const idlePollRounds = 8
+// roundsBetweenIdlePolls is the interval at which an idle clerk submits an empty operation, to obtain the epochs that
+// other clerks' operations have created.
+const roundsBetweenIdlePolls = 8
 
 // NewClerk returns the clerk of an agent.
 func NewClerk(cfg *Config, submit func(op []byte), learned func(e *pag.Epoch)) *Clerk {
@@ -96,7 +97,7 @@ func (c *Clerk) OnVerdict(from protocols.NodeID, v *pag.Verdict) {
 		return
 	}
 	if err := pag.Prove(c.cfg.Gossip, c.state.Epochs, c.env.Auth(), c.cfg.Path, v); err != nil {
-		if c.state.has(from) {
+		if c.state.isMemberOrSource(from) {
 			c.ignoredSenders[from] = struct{}{}
 		}
 		return
@@ -144,12 +145,12 @@ func (c *Clerk) Round(round uint64) {
 	c.round = round
 	c.sendEpochReminder()
 	due := len(c.queue.verdicts)+len(c.queue.petitions) > 0 || c.changePending ||
-		(round+uint64(c.cfg.Clerks.Index(c.env.Self())))%idlePollRounds == 0
+		(round+uint64(c.cfg.Clerks.Index(c.env.Self())))%roundsBetweenIdlePolls == 0
 	if c.busy || !due {
 		return
 	}
 	m := &Minutes{Clerk: c.env.Self(), Round: round, Known: c.state.latestEpoch().Number}
-	c.queue.fill(m)
+	c.queue.copyInto(m)
 	c.busy = true
 	c.submit(m.Operation(c.env.Auth()))
 }

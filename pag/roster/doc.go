@@ -3,9 +3,10 @@
 // Package roster replicates the membership of PAG gossip on a committee. Callers wrap the replicas' application with
 // [NewLedger] and run a [Clerk] for each replica, usually through [NewAgent].
 //
+//	Sender   Message      Receiver Content
 //	monitor  VERDICT   -> Clerk    a proof about a member or a source
 //	node     PETITION  -> Clerk    a request to join or leave
-//	Clerk    [Minutes] -> ledger   both in one operation, through a client of any protocol
+//	Clerk    [Minutes] -> ledger   verdicts and petitions in one operation, through a client of any protocol
 //	ledger   [Decision] -> Clerk   the resulting epochs
 //	Clerk    EPOCH     -> members  accepted once Faulty+1 clerks agree
 //

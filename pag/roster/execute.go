@@ -68,8 +68,9 @@ func (c *Config) applyMinutes(s *State, m *Minutes) (changed bool) {
 	if s.changePending() {
 		return c.recordClerkRound(s, m) || changed
 	}
-	// If the state changed but no membership change is pending, all nodes that asked to join have been barred. Discard
-	// the reported rounds, which would be stale by the next change.
+	// No membership change is pending here. If the state changed nevertheless, a verdict may have cancelled a change by
+	// barring the nodes that wanted to join. Discard the round numbers that clerks reported for that change, because
+	// they would be stale by the next one.
 	if changed {
 		s.invalidateReportedRounds()
 	}
@@ -98,7 +99,7 @@ func epochContains(e *pag.Epoch, id protocols.NodeID) bool {
 	return member || slices.Contains(e.Sources, id)
 }
 
-func (s *State) has(id protocols.NodeID) bool { return epochContains(s.latestEpoch(), id) }
+func (s *State) isMemberOrSource(id protocols.NodeID) bool { return epochContains(s.latestEpoch(), id) }
 
 // memberSince returns the first round of a node's current uninterrupted membership, within the retained epochs.
 func (s *State) memberSince(id protocols.NodeID) (round uint64) {
@@ -118,7 +119,7 @@ func (c *Config) applyVerdict(s *State, v *pag.Verdict) bool {
 		pag.Prove(c.Gossip, s.Epochs, c.Judge, c.Path, v) != nil {
 		return false
 	}
-	if !leaving && s.has(v.Accused) {
+	if !leaving && s.isMemberOrSource(v.Accused) {
 		s.Leaving = insertSorted(s.Leaving, v.Accused)
 	}
 	if v.Kind != pag.Unresponsive {
@@ -132,12 +133,12 @@ func (c *Config) applyVerdict(s *State, v *pag.Verdict) bool {
 
 // verdictIsCurrent reports whether the accused has stayed a member or source since the round of the offence.
 func (s *State) verdictIsCurrent(v *pag.Verdict) bool {
-	return s.has(v.Accused) && v.Round >= s.memberSince(v.Accused)
+	return s.isMemberOrSource(v.Accused) && v.Round >= s.memberSince(v.Accused)
 }
 
-// petitionApplies reports whether a petition can have an effect. Only a current member or source can leave. Any node
-// can ask to join, because even a member needs a new epoch after being inactive.
-func (s *State) petitionApplies(p *Petition) bool { return !p.Leave || s.has(p.Node) }
+// petitionApplies reports whether a petition can have an effect. A petition to leave applies only to a current member
+// or source. A petition to join always applies, because a member that became inactive also uses it to rejoin.
+func (s *State) petitionApplies(p *Petition) bool { return !p.Leave || s.isMemberOrSource(p.Node) }
 
 // applyPetition schedules a node's request to join or leave, and reports whether the state changed. It ignores barred
 // nodes.
@@ -161,9 +162,11 @@ func insertSorted(list []protocols.NodeID, id protocols.NodeID) []protocols.Node
 	return slices.Insert(slices.Clone(list), i, id)
 }
 
-// recordClerkRound records a clerk's current round. Once all but Faulty clerks have reported, it schedules the next
-// epoch relative to the (Faulty+1)-th lowest round, which faulty clerks cannot move outside the range of correct
-// reports. No epoch is scheduled until the previous one has begun, so churn causes at most one epoch per Lead rounds.
+// recordClerkRound records a clerk's current round number. Once all but Faulty clerks have reported one, it schedules
+// the next epoch for Lead rounds after the (Faulty+1)-th lowest number. That number lies between the reports of two
+// correct clerks, whatever the faulty clerks report.
+//
+// An epoch is scheduled only after the previous one has begun, so churn causes at most one epoch per Lead rounds.
 func (c *Config) recordClerkRound(s *State, m *Minutes) bool {
 	i := c.Clerks.Index(m.Clerk)
 	if i < 0 || c.isInactiveClerk(m.Clerk) || m.Round <= s.Readings[i].Round ||
@@ -188,15 +191,19 @@ func (c *Config) recordClerkRound(s *State, m *Minutes) bool {
 	return true
 }
 
-// scheduleEpoch appends the next epoch. Members that asked to rejoin are left out for one epoch, because monitors still
-// request the messages that they missed. If too few members would remain, as after a network outage, they are
-// readmitted at once. If there are still too few, the change waits for more nodes to join.
+// scheduleEpoch appends the next epoch to the state.
+//
+// An inactive member that asked to rejoin is normally left out for one epoch, because its monitors are still requesting
+// the messages that it missed. If that would leave too few members, as after a network outage, the inactive members are
+// readmitted at once. If there are too few even then, no epoch is added until more nodes join.
 func (c *Config) scheduleEpoch(s *State, first uint64) {
 	e := c.nextEpoch(s, first, false)
 	if _, err := c.Gossip.Plans.Of(e); err != nil {
 		e = c.nextEpoch(s, first, true)
 		if _, err := c.Gossip.Plans.Of(e); err != nil {
-			s.invalidateReportedRounds() // the reported rounds may be stale by the time enough nodes join
+			// Too few members remain. Discard the clerks' round numbers, which may be stale once enough nodes have
+			// joined.
+			s.invalidateReportedRounds()
 			return
 		}
 	}
@@ -205,8 +212,8 @@ func (c *Config) scheduleEpoch(s *State, first uint64) {
 	s.invalidateReportedRounds()
 }
 
-// nextEpoch returns the epoch that results from the pending changes. It includes current members that asked to rejoin
-// only if the argument together is true.
+// nextEpoch returns the epoch that results from the pending changes. The last argument concerns inactive members that
+// asked to rejoin: true readmits them in this epoch, and false leaves them out.
 func (c *Config) nextEpoch(s *State, first uint64, together bool) *pag.Epoch {
 	last := s.latestEpoch()
 	e := &pag.Epoch{Number: last.Number + 1, First: max(first, last.First+1), Seed: last.Seed}
@@ -233,8 +240,8 @@ func (c *Config) nextEpoch(s *State, first uint64, together bool) *pag.Epoch {
 	return e
 }
 
-// decision returns the encoded Decision for a clerk whose latest epoch has the given number.
-func (s *State) decision(known uint64) []byte {
+// encodeDecision returns the encoded Decision for a clerk. The argument is the number of the clerk's latest epoch.
+func (s *State) encodeDecision(known uint64) []byte {
 	d := Decision{Pending: s.changePending()}
 	for _, e := range s.Epochs {
 		if e.Number > known && len(d.Epochs) < maxEpochsPerDecision {

@@ -142,7 +142,7 @@ func (l *Ledger) execute(op []byte, inside func() []byte) []byte {
 	if l.cfg.applyMinutes(&next, m) {
 		l.state, l.stateDigest = &next, protocols.Digest{}
 	}
-	return l.state.decision(m.Known)
+	return l.state.encodeDecision(m.Known)
 }
 
 // Version implements protocols.Application. It counts the operations for the roster, too.

@@ -39,10 +39,10 @@ func (b *verdictCollector) Receive(_ *protocols.Envelope, m protocols.Message, _
 
 // fixture holds verdicts from a simulated run in which node 3 forwards nothing and node 5 crashes.
 type fixture struct {
-	cfg          *Config
-	ring         *auth.Ring
-	cheating     pag.Verdict
-	unresponsive pag.Verdict
+	cfg                 *Config
+	ring                *auth.Ring
+	cheatingVerdict     pag.Verdict
+	unresponsiveVerdict pag.Verdict
 }
 
 func newFixture(t testing.TB) *fixture {
@@ -99,9 +99,9 @@ func newFixture(t testing.TB) *fixture {
 		require.GreaterOrEqual(t, i, 0)
 		return box.verdicts[i]
 	}
-	w.cheating, w.unresponsive = find(3), find(5)
-	require.Equal(t, pag.Unbalanced, w.cheating.Kind)
-	require.Equal(t, pag.Unresponsive, w.unresponsive.Kind)
+	w.cheatingVerdict, w.unresponsiveVerdict = find(3), find(5)
+	require.Equal(t, pag.Unbalanced, w.cheatingVerdict.Kind)
+	require.Equal(t, pag.Unresponsive, w.unresponsiveVerdict.Kind)
 	w.cfg = &Config{
 		Gossip: gossip, Clerks: protocols.Group{clerk, clerk + 1, clerk + 2, clerk + 3}, Faulty: 1,
 		Judge: auth.New(w.ring.Keys(0), "", nil),
@@ -148,13 +148,13 @@ func TestEviction(t *testing.T) {
 			v.Acks[0].Signature = make([]byte, 64)
 		},
 	} {
-		forged := w.cheating
+		forged := w.cheatingVerdict
 		change(&forged)
 		require.False(t, w.submit(t, l, clerk+1, 10, Minutes{Verdicts: []pag.Verdict{forged}}).Pending, name)
 		require.Equal(t, genesis, l.Root(), name)
 	}
 
-	both := Minutes{Verdicts: []pag.Verdict{w.cheating, w.unresponsive}}
+	both := Minutes{Verdicts: []pag.Verdict{w.cheatingVerdict, w.unresponsiveVerdict}}
 	require.True(t, w.submit(t, l, clerk, 11, both).Pending)
 	leaving := l.Root()
 	require.NotEqual(t, genesis, leaving)
@@ -204,7 +204,7 @@ func TestEviction(t *testing.T) {
 // rejoined.
 func TestCheaterCannotEvadeBanByLeaving(t *testing.T) {
 	w := newFixture(t)
-	proof := Minutes{Verdicts: []pag.Verdict{w.cheating}}
+	proof := Minutes{Verdicts: []pag.Verdict{w.cheatingVerdict}}
 	for _, after := range []int{0, 1, 2} { // epochs until the proof comes
 		l := w.ledger()
 		round := uint64(10)
@@ -217,14 +217,14 @@ func TestCheaterCannotEvadeBanByLeaving(t *testing.T) {
 		w.submit(t, l, clerk, 9, w.petition(3, 0, true))
 		if after > 0 {
 			next(Minutes{})
-			require.False(t, l.state.has(3))
+			require.False(t, l.state.isMemberOrSource(3))
 		}
 		if after > 1 {
 			next(w.petition(3, 1, false))
-			require.True(t, l.state.has(3))
+			require.True(t, l.state.isMemberOrSource(3))
 		}
 		next(proof)
-		require.False(t, l.state.has(3), "%d epochs", after)
+		require.False(t, l.state.isMemberOrSource(3), "%d epochs", after)
 		before := l.Root()
 		next(proof)
 		next(w.petition(3, l.state.latestEpoch().Number, false))
@@ -245,7 +245,7 @@ func TestStaleClerkRoundsAreDiscarded(t *testing.T) {
 	next(10, w.petition(3, 0, true))
 	w.submit(t, l, clerk, 20, w.petition(3, 1, false))
 	w.submit(t, l, clerk+1, 20, Minutes{})
-	require.False(t, w.submit(t, l, clerk+2, 20, Minutes{Verdicts: []pag.Verdict{w.cheating}}).Pending)
+	require.False(t, w.submit(t, l, clerk+2, 20, Minutes{Verdicts: []pag.Verdict{w.cheatingVerdict}}).Pending)
 	require.True(t, w.submit(t, l, clerk+2, 500, w.petition(7, 1, true)).Pending)
 	next(501, Minutes{})
 	require.Equal(t, uint64(501+DefaultLead), l.state.latestEpoch().First)
@@ -282,8 +282,8 @@ func TestClerkSubmitsProofAgainstFormerMember(t *testing.T) {
 	c.Start(&stubEnv{auth: w.auth(clerk)})
 	c.state.Epochs = append(c.state.Epochs, c.state.latestEpoch().Next(5, []protocols.NodeID{3, 5}, nil))
 	for round := range uint64(3) {
-		c.OnVerdict(1, &w.cheating)
-		c.OnVerdict(1, &w.unresponsive)
+		c.OnVerdict(1, &w.cheatingVerdict)
+		c.OnVerdict(1, &w.unresponsiveVerdict)
 		c.Round(round)
 		for _, r := range results {
 			c.Result(r)
@@ -320,8 +320,8 @@ func TestLedgerRollbackAndRestoreMatchReplay(t *testing.T) {
 		}
 		round++
 	}
-	add(Minutes{Verdicts: []pag.Verdict{w.cheating}})
-	add(Minutes{Verdicts: []pag.Verdict{w.unresponsive}})
+	add(Minutes{Verdicts: []pag.Verdict{w.cheatingVerdict}})
+	add(Minutes{Verdicts: []pag.Verdict{w.unresponsiveVerdict}})
 	add(w.petition(7, 0, true))
 	add(w.petition(7, 1, false))
 	add(w.petition(5, 1, false))
@@ -383,7 +383,7 @@ func TestProvenQuery(t *testing.T) {
 
 func FuzzLedger(f *testing.F) {
 	w := newFixture(f)
-	m := Minutes{Clerk: clerk, Round: 1, Verdicts: []pag.Verdict{w.unresponsive}}
+	m := Minutes{Clerk: clerk, Round: 1, Verdicts: []pag.Verdict{w.unresponsiveVerdict}}
 	f.Add(m.Operation(w.auth(clerk)))
 	f.Add([]byte(magic))
 	f.Fuzz(func(t *testing.T, op []byte) {
@@ -430,7 +430,7 @@ func TestInactiveMembersRejoin(t *testing.T) {
 	// A cheater is removed even if it has already asked to rejoin.
 	l = w.ledger()
 	w.submit(t, l, clerk, 9, w.petition(3, 0, false))
-	w.submit(t, l, clerk, 10, Minutes{Verdicts: []pag.Verdict{w.cheating}})
+	w.submit(t, l, clerk, 10, Minutes{Verdicts: []pag.Verdict{w.cheatingVerdict}})
 	e = ask(l, 11, nearly...)
 	require.NotContains(t, e.Members, protocols.NodeID(3))
 	require.Len(t, e.Members, members-1)

@@ -94,7 +94,7 @@ func TestMonitorAndPredecessorBreakPrivacy(t *testing.T) {
 
 // A receiver that has the factors of the modulus can erase forwarding obligations with cofactors that pass every check.
 // modexp-512 is therefore for comparisons only.
-func TestKnownFactorsEraseObligations(t *testing.T) {
+func TestFactoredModulusLetsNodeSkipForwarding(t *testing.T) {
 	s := newModexp("modexp-512", rsa155)
 	p, _ := new(big.Int).SetString("102639592829741105772054196573991675900716567808038066803341933521790711307779", 10)
 	q, _ := new(big.Int).SetString("106603488380168454820927220360012878679207958575989291522270608237193062808643", 10)

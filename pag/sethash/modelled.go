@@ -155,7 +155,7 @@ func (m *modelledScheme) commit(w uint128) Commitment {
 }
 
 // checkExponent checks that e is a valid exponent of the given size. If the scheme has commitments, it also checks that
-// e, multiplied by factor if that is set, equals the committed value.
+// e*factor equals the committed value. A nil factor counts as 1.
 func (m *modelledScheme) checkExponent(e Exponent, size int, factor, committed Commitment) error {
 	if len(e) != size {
 		return fmt.Errorf("exponent has %d bytes, want %d", len(e), size)

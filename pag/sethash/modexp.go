@@ -62,8 +62,8 @@ func (s *modexp) Sizes() Sizes {
 
 var one = big.NewInt(1)
 
-// Element is a full-domain hash into [2, M-2]. It does not test for coprimality with M, because finding a
-// counterexample would factor M.
+// Element hashes a digest to an integer in [2, M-2], where M is the modulus. The result is assumed to be coprime with
+// M: finding a value that is not would be as hard as factoring M.
 func (s *modexp) Element(d protocols.Digest) Element {
 	h := sha3.NewSHAKE256()
 	_, _ = h.Write([]byte("edgebft/pag/modexp/")) // a hash never fails
@@ -120,7 +120,8 @@ func (s *modexp) Draw(src rand.Source, k int) Keys {
 	if s.pool != nil {
 		primes = s.pool.draw(gen, k)
 	} else {
-		for len(primes) < k { // a duplicate is as unlikely as guessing a secret
+		// Duplicates are not checked for: drawing the same prime twice is as unlikely as guessing a secret.
+		for len(primes) < k {
 			primes = append(primes, drawPrime(gen))
 		}
 	}
@@ -144,7 +145,8 @@ func encodeFactors(x *big.Int, factors int) Exponent {
 	return x.FillBytes(make([]byte, factors*primeBits/8))
 }
 
-// CheckSecret costs a test for primality, or a look-up where the primes come from a pool.
+// CheckSecret checks that the secret is a prime of the right size. A scheme with a pool of primes looks the secret up
+// in the pool instead of testing its primality.
 func (s *modexp) CheckSecret(p Exponent, share, key Commitment) error {
 	if err := checkNoCommitments(share, key); err != nil {
 		return err

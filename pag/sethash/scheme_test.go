@@ -98,7 +98,7 @@ func TestRoundWithEveryScheme(t *testing.T) {
 }
 
 // The combined lifts equal the hash of the multiset that the node must forward, and differ if any count changes.
-func TestMonitorsEquation(t *testing.T) {
+func TestCombinedLiftsEqualHashOfForwardedUpdates(t *testing.T) {
 	forEachScheme(t, fastSchemes, func(t *testing.T, s Scheme) {
 		const updates = 12
 		elements := make([]Element, updates)

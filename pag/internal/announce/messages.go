@@ -14,7 +14,7 @@ package announce
 
 import "github.com/edgebft/edgebft/protocols"
 
-// The tags continue those of package roster.
+// The message tags of this package are numbered after those of package roster.
 const (
 	tagChange protocols.Tag = iota + 0x07C3
 	tagLatest
@@ -28,8 +28,8 @@ type Change struct {
 	Sources       []protocols.NodeID `msg:",limit=256"`
 }
 
-// Latest (LATEST-EPOCH) has the number of the sender's latest epoch. From a clerk it is a reminder, and from a member a
-// request for a later epoch.
+// Latest (LATEST-EPOCH) carries the number of the sender's latest epoch. A clerk sends it to remind members of that
+// epoch. A member sends it to request a newer epoch.
 type Latest struct{ Number uint64 }
 
 // Tag implements protocols.Message.
