@@ -6,7 +6,7 @@ package abstract
 //go:generate go run github.com/edgebft/edgebft/internal/format/canonical/strict adaptive_messages_gen.go
 
 //msgp:tuple ping
-//msgp:tuple standBySenders
+//msgp:tuple standBy
 //msgp:tuple ready
 //msgp:tuple endCertificate
 //msgp:tuple syncPoint
