@@ -29,7 +29,7 @@ func (x *Replica) Stop(r Reason) {
 	// Pending requests must be in the ABORT, because this replica may already have forwarded them.
 	x.drainPipeline()
 	if !x.adaptive() {
-		x.skipShortBackups()
+		x.raiseQuotaAfterContention()
 	} else if !x.inBackup() && x.current.startedAt != distantPast &&
 		x.env.Now().Sub(x.current.startedAt) >= x.maxHoldTime() {
 		x.current.backupStreak = 0
@@ -81,9 +81,11 @@ func (x *Replica) recordStop(r *StoppedRecord) {
 	})
 }
 
-// stopSuperseded stops the current instance because the proof starts a later one. The replica must not sign its own
-// history of an unfinished Backup. If the proof consists of that Backup's ABORTs, it signs their history ih instead.
-func (x *Replica) stopSuperseded(proof []Abort, ih *History) {
+// stopSupersededInstance stops the current instance because the proof starts a later one. If the current instance is a
+// Backup, this replica has not finished it, and must not sign its incomplete local history. If the proof consists of
+// that Backup's ABORTs, the replica signs ih, the history extracted from them. Otherwise it signs no ABORT for the
+// Backup.
+func (x *Replica) stopSupersededInstance(proof []Abort, ih *History) {
 	switch {
 	case x.current.stopped || x.current.number == 0:
 	case !x.inBackup():
@@ -96,8 +98,9 @@ func (x *Replica) stopSuperseded(proof []Abort, ih *History) {
 	}
 }
 
-// currentIfStopped returns the current instance if this replica has stopped it with a history, and nil otherwise.
-func (x *Replica) currentIfStopped() *retainedInstance {
+// currentInstanceIfStopped returns the current instance if this replica has stopped it with a history, and nil
+// otherwise.
+func (x *Replica) currentInstanceIfStopped() *retainedInstance {
 	if n := len(x.stoppedInstances); x.current.stopped && n > 0 &&
 		x.stoppedInstances[n-1].Instance == x.current.number {
 		return &x.stoppedInstances[n-1]
@@ -113,14 +116,15 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 	switch {
 	case x.adaptive():
 		// The replicas start the next instance themselves, so the client does not need the abort history.
-		if instance < x.current.number || x.currentIfStopped() != nil {
-			x.redirect(to)
+		if instance < x.current.number || x.currentInstanceIfStopped() != nil {
+			x.redirectClient(to)
 		}
 	case instance < x.current.number && (!again || x.admission.has(to)):
-		x.redirect(to)
+		x.redirectClient(to)
 	case i >= 0:
 		f := &x.stoppedInstances[i]
-		// The client still lacks a proof, so a lagging replica may need this ABORT in order to sign its own.
+		// The client still lacks 2f+1 ABORTs, perhaps because a replica lags behind in the Backup. Send this ABORT to
+		// the replicas too: a lagging replica signs its own once it has f+1 matching ones.
 		if x.kindOf(instance).Final && f.peerResendThrottle.allow(x) {
 			x.env.Multicast(x.cfg.Replicas, x.signedAbort(f))
 		}
@@ -129,13 +133,14 @@ func (x *Replica) sendAbort(to protocols.NodeID, instance uint64, again bool) {
 		}
 		// Send HERE as well, or the client might get a quorum of neither ABORTs nor HEREs.
 		if instance < x.current.number {
-			x.redirect(to)
+			x.redirectClient(to)
 		}
 	case instance+1 < x.provenInstance() && len(x.admission.clients) > 0 &&
 		x.env.Now().Sub(x.panics.byClient[to].firstPanicAt) < maxTimeoutFactor*x.opt.maxClientTimeout:
-		// f+1 correct replicas are past that instance, so HERE suffices unless some have lost their disks. Proofs for
-		// many clients would fill the network.
-		x.redirect(to)
+		// f+1 correct replicas are beyond the client's instance. Their HEREs suffice to redirect the client, unless
+		// some of them have lost their disks. Omit the proof, because sending it to many clients would saturate the
+		// network.
+		x.redirectClient(to)
 	case instance < x.provenInstance():
 		x.sendProof(to)
 	}

@@ -21,29 +21,33 @@ import (
 type abortThrottle struct {
 	groupSize        int                // number of clients that get the ABORT in the next group
 	preferredClients []protocols.NodeID // clients from the history that get the ABORT immediately
-	// lowestRankedClient has the lowest rank among the preferred clients and the clients that have asked. It is 0 if
-	// there are none.
+	// lowestRankedClient is the client that sorts first by compareClientRank, among preferredClients and the clients
+	// that have requested the ABORT. It is 0 if there is no such client.
 	lowestRankedClient protocols.NodeID
 	proofCarriers      map[protocols.NodeID]struct{}
 	waitingClients     map[protocols.NodeID]struct{}
-	groupInterval      time.Duration  // delay before the next group gets the ABORT
-	groupGrownAt       protocols.Time // when the throttle was created, or shouldDefer last grew the group
-	timer              protocols.TimerID
-	slowLink           bool // set once an ABORT has been delayed in the send queue
+	groupInterval      time.Duration // delay before the next group gets the ABORT
+	// groupGrownAt is when shouldDefer last doubled groupSize. Initially it is the creation time of the throttle.
+	groupGrownAt protocols.Time
+	timer        protocols.TimerID
+	slowLink     bool // set once an ABORT has been delayed in the send queue
 }
 
 const (
-	// initialCarriers is the minimum size of the first group of carriers, with four replicas.
-	initialCarriers = 8
-	// slowLinkCarriers is the number of preferred clients on a slow link.
-	slowLinkCarriers = 2
-	// maxLowestRankCarriers limits the priority of low ranks: once there are this many carriers, the lowest-ranked
-	// client waits like any other. Byzantine clients could otherwise all become carriers by asking in descending order
-	// of rank.
-	maxLowestRankCarriers = 64
-	// initialEntryBudget is the total number of history entries, about 50 bytes each, to send to the first carriers. A
-	// short history therefore gets more than initialCarriers.
-	initialEntryBudget = 2048
+	// minInitialProofCarriers is the minimum number of clients that get the ABORT without waiting, and can carry the
+	// proof to the next instance. The value is for four replicas, and is scaled down for larger clusters.
+	minInitialProofCarriers = 8
+	// maxPreferredClientsOnSlowLink is the maximum length of abortThrottle.preferredClients once the link is found to
+	// be slow.
+	maxPreferredClientsOnSlowLink = 2
+	// maxClientsPrioritizedByRank limits an exception to the throttle: a client gets the ABORT immediately if its rank
+	// (see compareClientRank) is the lowest so far. The exception ends once this many clients have the ABORT. Otherwise
+	// Byzantine clients could all bypass the throttle by asking in descending order of rank.
+	maxClientsPrioritizedByRank = 64
+	// historyEntriesForFirstClients is the total number of history entries, about 50 bytes each, in the ABORTs for the
+	// first group of clients. If the history is short, this budget lets the group be larger than
+	// minInitialProofCarriers.
+	historyEntriesForFirstClients = 2048
 	// entriesPerResendInterval scales timeouts with the length of a history. A timeout grows by one resend interval for
 	// each multiple of this many entries.
 	entriesPerResendInterval = 512
@@ -56,10 +60,11 @@ var pointThrottleAbort = protocols.Point{Name: "abstract/crowd", Doc: "clients o
 
 // newAbortThrottle returns the throttle for an instance that stopped with history h.
 func (x *Replica) newAbortThrottle(h *History) *abortThrottle {
-	// A carrier sends up to 2f+1 histories to n replicas, so its cost grows with n². The constants are for n = 4.
+	// A client that forwards the proof sends up to 2f+1 histories to n replicas, so its cost grows with n². The
+	// constants that give the number of such clients are for n = 4, and are scaled down accordingly.
 	scaled := func(clients int) int { return max(1, clients*16/max(16, x.cfg.N*x.cfg.N)) }
 	c := &abortThrottle{
-		groupSize:     scaled(max(initialCarriers, initialEntryBudget/(len(h.Entries)+1))),
+		groupSize:     scaled(max(minInitialProofCarriers, historyEntriesForFirstClients/(len(h.Entries)+1))),
 		groupInterval: x.opt.resendInterval * time.Duration(1+len(h.Entries)/entriesPerResendInterval),
 		groupGrownAt:  x.env.Now(),
 		proofCarriers: make(map[protocols.NodeID]struct{}), waitingClients: make(map[protocols.NodeID]struct{}),
@@ -70,7 +75,7 @@ func (x *Replica) newAbortThrottle(h *History) *abortThrottle {
 	}
 	slices.SortFunc(ids, compareClientRank)
 	ids = slices.Compact(ids)
-	c.preferredClients = slices.Clone(ids[:min(len(ids), scaled(initialCarriers))])
+	c.preferredClients = slices.Clone(ids[:min(len(ids), scaled(minInitialProofCarriers))])
 	if len(ids) > 0 {
 		c.lowestRankedClient = ids[0]
 	}
@@ -84,12 +89,13 @@ func (c *abortThrottle) shouldDefer(x *Replica, to protocols.NodeID, f *retained
 	}
 	if !c.slowLink && len(c.proofCarriers) > 0 && protocols.QueueDelay(x.env, to) > 0 {
 		c.slowLink, c.groupSize, c.preferredClients = true, 1, c.preferredClients[:min(len(c.preferredClients),
-			slowLinkCarriers)]
+			maxPreferredClientsOnSlowLink)]
 	}
-	// If histories have diverged, replicas may prefer different clients, and none would collect 2f+1 ABORTs. So every
-	// replica also serves each client that has the lowest rank so far. Among c clients, this adds about ln c carriers.
+	// If the histories have diverged, preferredClients may differ between replicas, so that no client collects 2f+1
+	// ABORTs. Client ranks are the same at all replicas, so also send the ABORT to a client whose rank is the lowest so
+	// far. Of c clients, about ln(c) get the ABORT in this way.
 	ranksLowest := f.Instance == x.current.number && !x.kindOf(f.Instance).Final &&
-		len(c.proofCarriers) < maxLowestRankCarriers &&
+		len(c.proofCarriers) < maxClientsPrioritizedByRank &&
 		(c.lowestRankedClient == 0 || compareClientRank(to, c.lowestRankedClient) < 0)
 	if ranksLowest {
 		c.lowestRankedClient = to
@@ -101,10 +107,11 @@ func (c *abortThrottle) shouldDefer(x *Replica, to protocols.NodeID, f *retained
 		return false
 	}
 	if f.Instance < x.current.number {
-		// A later instance has started, so do not queue the client. It will follow HERE or ask again.
+		// A later instance has started, so do not queue the client for this ABORT. The client will be redirected by
+		// HERE, or will request the ABORT again.
 		if now := x.env.Now(); now.Sub(c.groupGrownAt) >= c.groupInterval && !x.congested(c.groupGrownAt) {
 			c.groupGrownAt = now
-			c.growGroup(x)
+			c.growClientGroup(x)
 		}
 		return true
 	}
@@ -115,9 +122,9 @@ func (c *abortThrottle) shouldDefer(x *Replica, to protocols.NodeID, f *retained
 	return true
 }
 
-// growGroup doubles the size of the next group and the delay before it. On a slow link the delay quadruples, because
-// each further proof delays the earlier ones.
-func (c *abortThrottle) growGroup(x *Replica) {
+// growClientGroup doubles the number of clients that get the ABORT next, and the delay until they get it. On a slow
+// link the delay quadruples, because the proofs that these clients forward would delay the proofs already in transit.
+func (c *abortThrottle) growClientGroup(x *Replica) {
 	c.groupSize = min(2*c.groupSize, maxTrackedClients)
 	if c.slowLink {
 		c.groupInterval = backoff.Doubled(c.groupInterval, 2, maxTimeoutFactor*x.opt.maxClientTimeout)
@@ -126,8 +133,9 @@ func (c *abortThrottle) growGroup(x *Replica) {
 	}
 }
 
-// compareClientRank orders clients by rank, a hash of the id that is the same at all replicas. It separates consecutive
-// ids, which usually share a connection, so that one lost packet cannot stall all carriers.
+// compareClientRank orders clients by rank, which is a hash of the client id and so the same at all replicas. Clients
+// get the ABORT in this order. Consecutive ids usually share a connection; hashing spreads them out, so that one lost
+// packet cannot stall all clients that forward the proof.
 func compareClientRank(a, b protocols.NodeID) int {
 	const golden = 0x9E3779B1 // an odd multiplier maps distinct ids to distinct ranks
 	return cmp.Compare(golden*uint32(a), golden*uint32(b))
@@ -157,7 +165,8 @@ func (x *Replica) onAbortThrottleTimer(instance uint64) {
 	c.timer = 0
 	if limit := maxTimeoutFactor * x.opt.maxClientTimeout; c.slowLink && c.groupInterval < limit &&
 		x.congested(x.env.Now()) {
-		// The link is still congested, and the carriers need about as long again to forward the proof.
+		// The link is still congested. Once the queued ABORTs have arrived, their receivers need about as long again to
+		// forward the proof, so postpone the next group of clients.
 		c.groupInterval = min(2*c.groupInterval, limit)
 		c.timer = x.env.SetTimer(c.groupInterval, timerAbortThrottle, instance)
 		return
@@ -169,7 +178,7 @@ func (x *Replica) onAbortThrottleTimer(instance uint64) {
 	if len(ids) > 0 {
 		x.env.Multicast(ids, x.signedAbort(f))
 	}
-	c.growGroup(x)
+	c.growClientGroup(x)
 	if len(c.waitingClients) > 0 {
 		c.timer = x.env.SetTimer(c.groupInterval, timerAbortThrottle, instance)
 	}

@@ -17,8 +17,8 @@ func TestAbortThrottlePicksClientsOfDifferentHosts(t *testing.T) {
 		c.waitingClients[protocols.FirstClient+i] = struct{}{}
 	}
 	seen := make(map[protocols.NodeID]bool)
-	for _, id := range c.takeWaitingClients(initialCarriers) {
+	for _, id := range c.takeWaitingClients(minInitialProofCarriers) {
 		seen[id/perHost] = true
 	}
-	require.Len(t, seen, initialCarriers)
+	require.Len(t, seen, minInitialProofCarriers)
 }

@@ -39,8 +39,8 @@ type ping struct{ Reply bool }
 // Tag implements protocols.Message.
 func (*ping) Tag() protocols.Tag { return tagPing }
 
-// standBySenders (STAND-BY) notifies a client that Instance has stopped. HERE will follow, so the client need not probe
-// or panic.
+// standBy (STAND-BY) notifies a client that Instance has stopped. A HERE message will announce the next instance, so
+// the client need not probe or panic.
 type standBy struct{ Instance uint64 }
 
 // Tag implements protocols.Message.

@@ -35,8 +35,8 @@ func TestAdaptiveScenarios(t *testing.T) {
 	}
 }
 
-// devicePlans returns plans for n clients that each wake up once, one per interval.
-func devicePlans(n int, interval time.Duration) (plan []clientPlan) {
+// oneShotClientPlans returns plans for n clients that each wake up once, one per interval.
+func oneShotClientPlans(n int, interval time.Duration) (plan []clientPlan) {
 	for i := range n {
 		plan = append(plan, clientPlan{Begin: time.Duration(i+1) * interval, Ops: 1})
 	}
@@ -57,7 +57,7 @@ func (w *testCluster) maxLatency(after time.Duration) (d time.Duration) {
 func TestSleepingDeviceFindsTheInstance(t *testing.T) {
 	for _, e := range []protocols.Entry{chainBackup(), azyzzyva()} {
 		w := newTestCluster(t, setup{
-			Entry: e, Plan: devicePlans(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0),
+			Entry: e, Plan: oneShotClientPlans(300, 50*time.Millisecond), Config: crash(time.Second, 0, 0),
 		})
 		w.finish(t, time.Minute)
 		require.Less(t, w.maxLatency(8*time.Second), 2*time.Second, e.Name)
@@ -69,7 +69,7 @@ func TestAdaptiveBackupLastsWhileAReplicaIsDown(t *testing.T) {
 		for _, down := range []nodes{{0}, {2}, {0, 1}, {3, 6}}[:testenv.Size(1, 4)] {
 			t.Run(fmt.Sprint(e.Name, down), func(t *testing.T) {
 				w := newTestCluster(t, setup{
-					Entry: e, F: len(down), Plan: devicePlans(200, 200*time.Millisecond),
+					Entry: e, F: len(down), Plan: oneShotClientPlans(200, 200*time.Millisecond),
 					Config: crash(time.Second, 29*time.Second, down...),
 				})
 				w.Run(t, 30*time.Second)
@@ -101,7 +101,7 @@ func TestAdaptiveHoldTimeLimitsForcedSwitches(t *testing.T) {
 		return m
 	})
 	w := newTestCluster(t, setup{
-		Entry: chainBackup(), Plan: devicePlans(600, 200*time.Millisecond), Liars: adversaries{2: blocks},
+		Entry: chainBackup(), Plan: oneShotClientPlans(600, 200*time.Millisecond), Liars: adversaries{2: blocks},
 	})
 	w.finish(t, 3*time.Minute)
 	require.EqualValues(t, 2*9, w.replica(0).Number(), "Backups of at least 0.8, 1.6, 3.2, 6.4, 12.8 and then 24 s")
@@ -163,8 +163,9 @@ func TestAdaptiveBackupOrdersTheLargestOperation(t *testing.T) {
 	w.finish(t, time.Minute)
 }
 
-// One request is acknowledged, and replica 1 never confirms it. Each fast instance waits for client_timeout_max.
-func TestAdaptiveQuietLedgerIsCertified(t *testing.T) {
+// The block of the only request is certified although replica 1 withholds CONFIRM and no further request arrives. Each
+// fast instance delays the certificate by client_timeout_max before it is stopped.
+func TestAdaptiveBlockIsCertifiedWithoutFurtherRequests(t *testing.T) {
 	unconfirming := hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
 		if _, ok := m.(*smr.Confirm); ok {
 			return nil
@@ -182,8 +183,8 @@ func TestAdaptiveQuietLedgerIsCertified(t *testing.T) {
 	}
 }
 
-// The client's timeout is 800 ms. It neither panics nor repeats its probe during the two view changes, and then goes
-// straight to the new primary.
+// Replicas 0 and 1 are down, so the Backup needs two view changes. The client, whose timeout is 800 ms, sends one PROBE
+// and no PANIC meanwhile. It then sends its request directly to the new primary.
 func TestAdaptiveFailoverCostsAClientOneProbe(t *testing.T) {
 	sent := make(map[protocols.Tag]int)
 	count := hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {

@@ -18,20 +18,21 @@ type admissionQueue struct {
 	clients   protocols.Group
 	clientSet map[protocols.NodeID]struct{}
 
-	groupSize           int            // size of the next group; doubles with each admission
-	unusedSlots         int            // how many more clients fit into the last admitted group
-	admittedAt          protocols.Time // time of the last admission
-	timer               protocols.TimerID
-	ticksSinceAdmission int    // timer expirations since clients were last admitted
-	requestsAtLastTick  uint64 // loadStats.handledRequests when the timer was last set
-	peakRequestsPerTick uint64 // maximum requests handled per tick since the last admission
+	groupSize              int            // size of the next group; doubles with each admission
+	remainingGroupCapacity int            // how many more clients fit into the last admitted group
+	admittedAt             protocols.Time // time of the last admission
+	timer                  protocols.TimerID
+	ticksSinceAdmission    int    // timer expirations since clients were last admitted
+	requestsAtLastTick     uint64 // loadStats.handledRequests when the timer was last set
+	peakRequestsPerTick    uint64 // maximum requests handled per tick since the last admission
 }
 
 const (
-	// minAdmissionGroup and maxAdmissionGroup bound the size of an admitted group. The minimum is enough to reveal
-	// contention; the maximum is half of the default quota's cap.
+	// minAdmissionGroup and maxAdmissionGroup bound how many waiting clients are admitted to an instance at once. The
+	// minimum is enough to reveal contention. The maximum is half of the largest default quota of a Backup.
 	minAdmissionGroup, maxAdmissionGroup = 32, 1024
-	// maxAdmissionTicks bounds the time between two admissions.
+	// maxAdmissionTicks is the number of expirations of the admission timer after which the next group of clients is
+	// admitted, even if the cluster is busy.
 	maxAdmissionTicks = 16
 
 	timerAdmission uint32 = 0x4105
@@ -57,19 +58,19 @@ func (l *admissionQueue) add(client protocols.NodeID) bool {
 	return true
 }
 
-// redirect sends HERE to a client of an earlier instance. The client is queued instead if others are already waiting,
-// if the current group is full, or if a switch is in progress.
-func (x *Replica) redirect(client protocols.NodeID) {
+// redirectClient sends HERE to a client of an earlier instance. The client is queued instead if others are already
+// waiting, if the current group is full, or if a switch is in progress.
+func (x *Replica) redirectClient(client protocols.NodeID) {
 	l := &x.admission
-	if len(l.clients) == 0 && l.unusedSlots <= 0 && x.env.Now().Sub(l.admittedAt) >= 2*x.opt.resendInterval {
+	if len(l.clients) == 0 && l.remainingGroupCapacity <= 0 && x.env.Now().Sub(l.admittedAt) >= 2*x.opt.resendInterval {
 		x.admitNextGroup() // clients that arrive one by one need not wait for a group
 	}
-	open := len(l.clients) == 0 && !x.isSwitching() && (l.unusedSlots > 0 || x.current.stopped || x.inBackup())
+	open := len(l.clients) == 0 && !x.isSwitching() && (l.remainingGroupCapacity > 0 || x.current.stopped || x.inBackup())
 	if x.adaptive() && x.isSwitching() && !l.has(client) && len(l.clients) < maxTrackedClients {
 		x.env.Send(client, &standBy{x.current.number})
 	}
 	if open || !l.add(client) {
-		l.unusedSlots--
+		l.remainingGroupCapacity--
 		x.sendHere(protocols.Group{client})
 	} else if l.timer == 0 {
 		x.resetAdmissionTimer()
@@ -86,10 +87,10 @@ func (x *Replica) sendHere(clients protocols.Group) {
 }
 
 // isSwitching reports whether the current instance has stopped and its successor is about to start. Without adaptive
-// switching, that requires a carrier to have received the ABORT recently.
+// switching, clients start the successor, so some client must also have been sent the ABORT recently.
 func (x *Replica) isSwitching() bool {
 	if x.adaptive() {
-		return x.currentIfStopped() != nil
+		return x.currentInstanceIfStopped() != nil
 	}
 	if !x.current.stopped || len(x.stoppedInstances) == 0 {
 		return false
@@ -126,12 +127,12 @@ func (x *Replica) restartAdmission() {
 	}
 }
 
-// expectsContention reports whether the current instance would abort because of contention: it tolerates none, and
-// either more than maxAdmissionGroup clients are waiting or the preceding Backup has just seen contention. Running it
-// would only produce a long abort history.
+// expectsContention reports whether the current instance is bound to abort because of contention, so that running it
+// would only produce a long abort history. This applies only to kinds that tolerate no contention. Contention is
+// expected if more than maxAdmissionGroup clients are waiting, or if the preceding Backup has just seen it.
 func (x *Replica) expectsContention() bool {
 	kind := x.kindOf(x.current.number)
-	contended := x.env.Now().Sub(x.endVoting.contendedAt) < x.votePeriod() && !x.kindOf(x.current.number+1).Final
+	contended := x.env.Now().Sub(x.endVoting.lastContentionAt) < x.votePeriod() && !x.kindOf(x.current.number+1).Final
 	return !kind.Final && !kind.Queues && (len(x.admission.clients) > maxAdmissionGroup || contended)
 }
 
@@ -140,7 +141,7 @@ func (x *Replica) admitNextGroup() {
 	l := &x.admission
 	group := max(l.groupSize, minAdmissionGroup)
 	n := min(len(l.clients), group)
-	l.groupSize, l.unusedSlots, l.admittedAt = min(2*group, maxAdmissionGroup), group-n, x.env.Now()
+	l.groupSize, l.remainingGroupCapacity, l.admittedAt = min(2*group, maxAdmissionGroup), group-n, x.env.Now()
 	if n == 0 {
 		return
 	}
@@ -174,7 +175,7 @@ func (x *Replica) onAdmissionTimer() {
 	// More requests would only add delay while the instance is stopped or stale requests fill the link.
 	if !x.inBackup() {
 		idle = (idle || !x.current.stopped) &&
-			time.Duration(l.ticksSinceAdmission)*2*x.opt.resendInterval >= x.remainingStaleDelay()
+			time.Duration(l.ticksSinceAdmission)*2*x.opt.resendInterval >= x.remainingStaleRequestDelay()
 	}
 	if idle || l.ticksSinceAdmission >= maxAdmissionTicks {
 		x.admitNextGroup()

@@ -23,8 +23,9 @@ type catchUpState struct {
 // adoption is an init history that the replica cannot install yet. The replica is fetching request bodies, or the state
 // at the history's last stable checkpoint.
 type adoption struct {
-	// instance is the instance that the proof starts. If the replica only adopts the history in preparation for a
-	// Backup, it is the preceding instance; see awaitsBackup.
+	// instance is normally the instance that the proof starts. A replica that recovers from a disk loss may adopt the
+	// init history of a Backup without starting that Backup (see awaitsBackupStart). The field then names the instance
+	// before the Backup.
 	instance      uint64
 	proof         []Abort
 	history       History
@@ -55,10 +56,10 @@ func (b *bodyCache) put(d protocols.Digest, r *protocols.Request, limit int) {
 }
 
 const (
-	timerAdoption    uint32 = 0x4101
-	timerBarrier     uint32 = 0x4102
-	maxFetchRequests        = 1024 // maximum number of requests in one FETCH or FETCHED
-	maxFetchBytes           = 4 << 20
+	timerAdoption          uint32 = 0x4101
+	timerPollPeerInstances uint32 = 0x4102
+	maxFetchRequests              = 1024 // maximum number of requests in one FETCH or FETCHED
+	maxFetchBytes                 = 4 << 20
 )
 
 // adoptInitHistory starts the adoption of an init history.

@@ -14,7 +14,7 @@ func attacks(table func() *protocols.MessageTable) []protocols.Attack {
 	return []protocols.Attack{
 		adversary.Own("other-inits", "starts an instance with one init history and sends a replica a different one with a valid proof; its own ABORT breaks the tie where correct replicas ordered requests differently", nil, table,
 			func(c *protocols.Config, _ protocols.Options) adversary.Behaviour {
-				return &initEquivocator{maxFaults: c.F}
+				return &conflictingProofAttack{maxFaults: c.F}
 			}),
 		adversary.Own("other-bodies", "signs histories in which the operations of clients' requests are altered, and serves the altered requests when they are fetched", nil, table,
 			func(*protocols.Config, protocols.Options) adversary.Behaviour { return new(bodyForger) }),
@@ -60,9 +60,9 @@ func (t *bodyForger) Receive(a *adversary.Actor, e *protocols.Envelope, m protoc
 	}
 }
 
-// initEquivocator implements the attack other-inits. The replica behaves correctly, except that it sends unsolicited
-// HEREs with conflicting proofs.
-type initEquivocator struct {
+// conflictingProofAttack implements the attack other-inits. The replica behaves correctly, except that it sends
+// unsolicited HEREs with conflicting proofs.
+type conflictingProofAttack struct {
 	adversary.Honest
 	maxFaults    int
 	lastInstance uint64 // the latest instance attacked
@@ -85,7 +85,7 @@ func instanceAndProofOf(m protocols.WireMessage) (uint64, []Abort) {
 
 // Receive implements adversary.Behaviour. It sends a conflicting proof to one peer, which uses that proof if it arrives
 // first.
-func (t *initEquivocator) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
+func (t *conflictingProofAttack) Receive(a *adversary.Actor, e *protocols.Envelope, m protocols.WireMessage) {
 	instance, proof := instanceAndProofOf(m)
 	env := a.Env(e.Path)
 	if instance <= t.lastInstance || len(proof) != standardProofRules.size(t.maxFaults) || proof[0].Next != instance ||
@@ -104,7 +104,7 @@ func (t *initEquivocator) Receive(a *adversary.Actor, e *protocols.Envelope, m p
 // conflictingProof returns a valid proof for the same instance that yields a different history of equal length, or nil.
 // The attacker signs a copy of one peer's history. That ABORT replaces the attacker's own in the proof or, if there is
 // none, another peer's.
-func (t *initEquivocator) conflictingProof(env protocols.Env, proof []Abort) []Abort {
+func (t *conflictingProofAttack) conflictingProof(env protocols.Env, proof []Abort) []Abort {
 	auth := env.Auth()
 	original, err := standardProofRules.extractVerified(auth, proof, t.maxFaults)
 	if err != nil {

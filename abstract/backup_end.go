@@ -12,16 +12,18 @@ import (
 // backupEndVoting is the state of the READY votes that end an adaptive Backup. It affects only when END is submitted;
 // every replica verifies the votes again when END is ordered.
 type backupEndVoting struct {
-	lastClient     protocols.NodeID // client of the last executed request
-	lastExecutedAt protocols.Time   // when that request was executed
-	contendedAt    protocols.Time   // when contention was last observed
+	lastClient       protocols.NodeID // client of the last executed request
+	lastExecutedAt   protocols.Time   // when that request was executed
+	lastContentionAt protocols.Time   // when contention was last observed
 
 	nextVoteAt protocols.Time // earliest time of this replica's next vote
-	// previousLength and latestLength are the history's lengths in the last two voting periods. A voter counts as
-	// lagging if it is a checkpoint interval behind previousLength.
-	previousLength, latestLength uint64
-	votes                        []ready          // each replica's latest vote; only the coordinator collects votes
-	receivedAt                   []protocols.Time // arrival time of each vote
+	// previousHistoryLength and latestHistoryLength are the lengths of the local history at the start of the previous
+	// and the current voting period. A vote does not count if its position is a checkpoint interval or more below
+	// previousHistoryLength, because its sender lags.
+	previousHistoryLength, latestHistoryLength uint64
+
+	votes      []ready          // each replica's latest vote; only the coordinator collects votes
+	receivedAt []protocols.Time // arrival time of each vote
 }
 
 // contentionWindowDivisor defines contention in a Backup: requests from two clients contend if they are executed within
@@ -46,7 +48,7 @@ func (x *Replica) mayEndBackup() bool {
 	since := x.current.startedAt
 	// If no fast instance tolerates contention, the hold time restarts whenever contention occurs.
 	if !x.kindOf(x.current.number+1).Queues && x.kindOf(x.current.number+2).Final {
-		since = max(since, x.endVoting.contendedAt)
+		since = max(since, x.endVoting.lastContentionAt)
 	}
 	return len(x.kinds) > 1 && x.rejoin == nil && x.env.Now().Sub(since) >= x.backupHoldTime()
 }
@@ -56,14 +58,15 @@ func (x *Replica) mayEndBackup() bool {
 func (x *Replica) voteToEndBackup(client protocols.NodeID) {
 	r, now := &x.endVoting, x.env.Now()
 	if client != r.lastClient && (now.Sub(r.lastExecutedAt) < x.opt.delta/contentionWindowDivisor || x.Backlog() > 1) {
-		r.contendedAt = now
+		r.lastContentionAt = now
 	}
 	if r.lastClient, r.lastExecutedAt = client, now; now < r.nextVoteAt {
 		return
 	}
-	r.nextVoteAt, r.previousLength, r.latestLength = now.Add(x.votePeriod()), r.latestLength, x.history.len()
+	r.nextVoteAt, r.previousHistoryLength, r.latestHistoryLength = now.Add(x.votePeriod()),
+		r.latestHistoryLength, x.history.len()
 	if x.mayEndBackup() {
-		m := &ready{Instance: x.current.number, Position: r.latestLength}
+		m := &ready{Instance: x.current.number, Position: r.latestHistoryLength}
 		m.Signature = x.env.Auth().Sign(tagReady, m.digest(x.env.Auth()))
 		x.env.Send(coordinator, m)
 	}
@@ -78,7 +81,7 @@ func (x *Replica) onReady(from protocols.NodeID, m *ready) {
 	now := x.env.Now()
 	r.votes[from], r.receivedAt[from] = *m, now
 	for i, v := range r.votes {
-		if v.Instance != x.current.number || v.Position+x.opt.checkpointInterval <= r.previousLength ||
+		if v.Instance != x.current.number || v.Position+x.opt.checkpointInterval <= r.previousHistoryLength ||
 			now.Sub(r.receivedAt[i]) > x.opt.maxClientTimeout {
 			return
 		}

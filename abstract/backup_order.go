@@ -27,8 +27,9 @@ type backupState struct {
 // and freshRequests counts those that the current instance executed.
 type orderCursor struct{ position, freshRequests uint64 }
 
-// maxUnloggedRequests bounds how many requests may be ordered without a log record. Duplicates and stale requests
-// produce no record. A restarted replica resumes at the logged position, which the inner protocol must still retain.
+// maxUnloggedRequests bounds how far the total order may advance before the replica logs its position in it. Duplicates
+// and stale requests advance the order without producing a log record. The bound is needed because a restarted replica
+// resumes at the logged position, which the inner protocol must not have pruned yet.
 const maxUnloggedRequests = 1024
 
 // Ordered handles the request r that a Backup's total order delivers at position number. instance is the request's
@@ -91,8 +92,8 @@ func (x *Replica) OrderedVerified(
 		return true
 	}
 	if _, cached, _ := x.exec.Lookup(r.Key()); cached && x.adaptive() {
-		// Reply with the current position, on which all replicas agree. A replica that restarted or joined later lacks
-		// the original position.
+		// The request is a duplicate. Report the current end of the history as its position, because all replicas agree
+		// on that. The position of its first execution is unknown to a replica that has restarted or joined since.
 		x.current.lastExecuted[r.Client] = replyPosition{r.Timestamp, x.history.len(), x.History()}
 	}
 	d, again, done := x.Repeated(r)
@@ -183,7 +184,7 @@ func (x *Replica) Lose(instance uint64) {
 	if instance == 0 || !x.kindOf(instance).Final || x.current.number == instance && x.current.stopped {
 		return
 	}
-	// Completing the adoption would reopen the instance.
+	// Cancel the adoption of an init history, because completing it would reopen the instance that is stopped here.
 	if a := x.catchUp.adoption; a != nil && a.instance <= instance {
 		x.cancelAdoption()
 	}

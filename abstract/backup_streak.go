@@ -13,9 +13,9 @@ func (x *Replica) Streak() uint32 { return x.current.backupStreak }
 
 func streakOf(a *Abort) uint32 { return a.Streak }
 
-// streakAfter returns the number of consecutive Backups before the instance that the proof starts; see decision 6 in
-// doc.go.
-func (x *Replica) streakAfter(proof []Abort) uint32 {
+// backupStreakFromProof returns the number of consecutive Backups before the instance that the proof starts; see
+// decision 6 in doc.go.
+func (x *Replica) backupStreakFromProof(proof []Abort) uint32 {
 	s := weakQuorumValue(proof, x.cfg.F, streakOf)
 	if x.kindOf(proof[0].Instance).Final {
 		s++
@@ -23,10 +23,11 @@ func (x *Replica) streakAfter(proof []Abort) uint32 {
 	return s
 }
 
-// skipShortBackups raises the count of consecutive Backups when an instance that tolerates no contention stops with c >
-// 1 clients and a Backup follows. The default quota then jumps to about c². With shorter Backups, the clients would
-// abort every fast instance in between, and the switches would cost more than the committed requests.
-func (x *Replica) skipShortBackups() {
+// raiseQuotaAfterContention enlarges the next Backup's quota after contention. It applies when a leaderless instance
+// such as Quorum stops with requests from several clients, and a Backup follows. For c clients, it raises the count of
+// consecutive Backups so that the default quota is about c². With a smaller quota, the clients would soon return to the
+// fast instance and abort it again, and the switches would cost more than the committed requests.
+func (x *Replica) raiseQuotaAfterContention() {
 	if kind := x.kindOf(x.current.number); kind.Final || kind.Queues || !x.kindOf(x.current.number+1).Final {
 		return
 	}
@@ -39,11 +40,11 @@ func (x *Replica) skipShortBackups() {
 	}
 }
 
-// resetStreakIfServing is called when a checkpoint of a fast instance becomes stable. It resets the count of
+// resetBackupStreakOnProgress is called when a checkpoint of a fast instance becomes stable. It resets the count of
 // consecutive Backups if clients get replies: one has sent a second request, and none is waiting after a PANIC. A
 // stable checkpoint alone is not enough, because a Byzantine replica can confirm checkpoints while it withholds or
 // forges replies. Each Backup would then commit a single request, of a client that the attacker chooses.
-func (x *Replica) resetStreakIfServing() {
+func (x *Replica) resetBackupStreakOnProgress() {
 	if !x.adaptive() && x.current.backupStreak > 0 && x.current.clientServedTwice && !x.anyClientWaiting() {
 		x.current.backupStreak = 0
 	}

@@ -28,7 +28,8 @@ const timerSync uint32 = 0x4107
 // missedBackupRequests reports whether this replica cannot reconstruct the history of the current adaptive Backup from
 // the total order.
 func (x *Replica) missedBackupRequests() bool {
-	return x.adaptive() && x.current.stopped && x.current.number > 0 && x.inBackup() && x.currentIfStopped() == nil
+	return x.adaptive() && x.current.stopped && x.current.number > 0 && x.inBackup() &&
+		x.currentInstanceIfStopped() == nil
 }
 
 // backupToSync returns the number of the adaptive Backup whose history this replica lacks, or 0.
@@ -127,21 +128,22 @@ func (x *Replica) joinBackup(m *syncPoint, bodies []protocols.Request) {
 	x.current.proof, x.current.stopped, x.current.backupStreak = m.Init, false, 0
 	x.backup.cursor = orderCursor{position: m.Ordered}
 	if len(m.Init) > 0 {
-		x.current.backupStreak = x.streakAfter(m.Init)
+		x.current.backupStreak = x.backupStreakFromProof(m.Init)
 	}
 	// Skip the Backup's hold time here; the other replicas enforce it.
 	x.current.initLength, x.current.initExecutedCount, x.current.startedAt = m.Begun, 0, distantPast
 	clear(x.current.lastExecuted)
 	clear(x.checkpoints.peers)
-	x.finalize()
+	x.markExecutedFinal()
 	x.compactLog()
 	x.emitStarted()
 	x.restartAdmission()
 }
 
-// pruneBackup discards the old history of an adaptive Backup, keeping a suffix for replicas that start the Backup late.
-// The suffix is longer until a quorum has caught up, because joining needs f+1 correct replicas that have the history.
-func (x *Replica) pruneBackup() {
+// pruneBackupHistory discards the old history of an adaptive Backup. It keeps the most recent requests for replicas
+// that start the Backup late. It keeps more of them until n-f replicas have caught up, because a replica that misses
+// them can join only with the help of f+1 correct replicas that have the history.
+func (x *Replica) pruneBackupHistory() {
 	keep := min(x.opt.historyMax/2, 16*x.opt.checkpointInterval)
 	current := 1
 	for i := range x.checkpoints.peers {

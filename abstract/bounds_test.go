@@ -11,7 +11,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-func TestMissingBodyEvictsNothing(t *testing.T) {
+func TestBodyCacheIgnoresNilRequest(t *testing.T) {
 	var b bodyCache
 	b.put(protocols.Digest{1}, new(protocols.Request), 1)
 	b.put(protocols.Digest{2}, nil, 1)

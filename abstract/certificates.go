@@ -29,8 +29,8 @@ func (x *Replica) finalityRule() smr.Speculation {
 	}
 }
 
-// finalize marks all executed requests as final.
-func (x *Replica) finalize() {
+// markExecutedFinal marks all executed requests as final.
+func (x *Replica) markExecutedFinal() {
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed()})
 	x.notary.Final(x.exec.Executed())
 }

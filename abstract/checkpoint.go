@@ -101,7 +101,7 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 	}
 	p := &x.checkpoints.peers[from]
 	if x.inBackup() {
-		p.matchedPosition = max(p.matchedPosition, m.Mark.Position) // pruneBackup uses this to count lagging peers
+		p.matchedPosition = max(p.matchedPosition, m.Mark.Position) // pruneBackupHistory uses this to count lagging peers
 		return
 	}
 	p.stablePosition = max(p.stablePosition, m.Stable)
@@ -128,14 +128,14 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 func (x *Replica) advanceStableCheckpoint() {
 	if x.inBackup() {
 		if x.adaptive() {
-			x.pruneBackup()
+			x.pruneBackupHistory()
 		}
 		x.compactLogIfDue()
 		return
 	}
 	position, stableAtAll := x.checkpoints.watermarks(x.env.Self(), x.Stable())
 	if position > x.Stable() {
-		x.resetStreakIfServing()
+		x.resetBackupStreakOnProgress()
 		x.checkpoints.stableAt, x.load.staleBytes = x.env.Now(), 0
 		x.log(&StableRecord{Position: position})
 		x.markStable(position, false)
@@ -148,9 +148,11 @@ func (x *Replica) advanceStableCheckpoint() {
 	x.compactLogIfDue()
 }
 
-// markStable records that all correct replicas permanently agree on the history up to position. Older states are
-// released unless keep is set. A Backup sets keep, because its checkpoints are stable before the other replicas reach
-// them, and late replicas need its initial state. In a fast instance, all replicas have reached the stable checkpoint.
+// markStable records that all correct replicas permanently agree on the history up to position. It releases the
+// application states before that position, unless keep is set.
+//
+// A fast instance can release them, because all replicas have reached its stable checkpoints. A Backup sets keep: its
+// checkpoints are stable before the other replicas reach them, and late replicas need the Backup's initial state.
 func (x *Replica) markStable(position uint64, keep bool) {
 	before := x.Stable()
 	x.history.markStable(position)

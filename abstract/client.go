@@ -34,8 +34,8 @@ type Client struct {
 	replicaSilent       []bool           // replicas that have sent nothing since this client last entered a Backup
 	primaryHint         protocols.NodeID // the replica that claims to be the inner protocol's new primary, or 0
 	switchesSinceCommit int
-	// backupsHaveQuota is set by the first ABORT, which shows that switching is not adaptive. A Backup may then end
-	// before it orders the request.
+	// backupsHaveQuota is set once the client has received an ABORT, which replicas send to clients only if switching
+	// is not adaptive. A Backup then ends after a quota of requests, possibly before it orders this client's request.
 	backupsHaveQuota bool
 }
 
@@ -55,20 +55,20 @@ type pendingRequest struct {
 //
 // Invariant: aborts[i] is nil or a well-formed ABORT for req.Instance, signed by replica i.
 type attempt struct {
-	req            *Req
-	startedAt      protocols.Time
-	lastSentAt     protocols.Time // time of the last PANIC, or startedAt if there was none
-	panicked       bool
-	contactedAll   bool // set once a probe or a conditional PANIC has been sent
-	aborts         []*Abort
-	proofSent      []bool          // replicas whose WHERE has been answered since the last PANIC
-	standBySenders protocols.Group // replicas that have sent STAND-BY
+	req                  *Req
+	startedAt            protocols.Time
+	lastSentAt           protocols.Time // time of the last PANIC, or startedAt if there was none
+	panicked             bool
+	contactedAllReplicas bool // set once a probe or a conditional PANIC has been sent
+	aborts               []*Abort
+	proofSent            []bool          // replicas whose WHERE has been answered since the last PANIC
+	standBySenders       protocols.Group // replicas that have sent STAND-BY
 }
 
 // start begins a new attempt to commit req.
 func (a *attempt) start(req *Req, now protocols.Time) {
 	a.req, a.startedAt, a.lastSentAt = req, now, now
-	a.panicked, a.contactedAll, a.standBySenders = false, false, a.standBySenders[:0]
+	a.panicked, a.contactedAllReplicas, a.standBySenders = false, false, a.standBySenders[:0]
 	clear(a.aborts)
 }
 

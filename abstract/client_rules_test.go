@@ -66,7 +66,7 @@ func TestClientFollowsOnlyValidProofOfLaterInstance(t *testing.T) {
 	require.EqualValues(t, 4, c.lastRequest().Instance)
 }
 
-func TestClientCommitsOnWeakQuorumOfOneBackup(t *testing.T) {
+func TestClientCommitsOnMatchingRepliesFromSameBackup(t *testing.T) {
 	commits := func(first, second abstract.Resp) bool {
 		c := startClient(t, quorumBackup())
 		first.Timestamp, second.Timestamp = 1, 1

@@ -109,10 +109,11 @@ func (c *Client) onHere(from protocols.NodeID, m *Here) {
 			return
 		}
 	}
-	if !c.attempt.contactedAll && !c.attempt.panicked && c.kind().Queues &&
+	if !c.attempt.contactedAllReplicas && !c.attempt.panicked && c.kind().Queues &&
 		len(c.uncongestedReplicas(c.attempt.startedAt)) == c.cfg.N {
-		c.attempt.contactedAll = true
-		// Only the leader has received the request. In leaderless kinds, the request itself triggers the other HEREs.
+		c.attempt.contactedAllReplicas = true
+		// The request went only to the leader, so prompt the other replicas to send HERE too. An instance without a
+		// leader does not need this, because all replicas receive the request.
 		c.env.Multicast(c.cfg.Replicas.Without(from), &Panic{Instance: c.current.number})
 	}
 }

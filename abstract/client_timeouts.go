@@ -15,18 +15,20 @@ const (
 	latencyMargin = 4
 	// maxTimeoutFactor bounds timeouts derived from measured latency, in multiples of client_timeout_max.
 	maxTimeoutFactor = 8
-	// If a probe is unanswered, the client extends its wait by unansweredWaitFactor and then probes maxUnansweredProbes
-	// more times. The limit is needed because replicas of older releases ignore probes.
-	unansweredWaitFactor, maxUnansweredProbes = 6, 2
-	// bytesPerTimeout is the operation size that the base timeout covers. A larger operation, such as a gateway's
-	// batch, takes longer to send to all replicas and to verify, and gets one more timeout for each multiple.
-	bytesPerTimeout = 32 << 10
-	// A correct fast instance serves at least requestsPerDelta queued requests within the expected one-way delay
-	// (option delta), or answers within plausibleRoundTrips round trips.
-	requestsPerDelta, plausibleRoundTrips = 8, 64
-	// A link carries at least one TCP segment (bytesPerRoundTrip bytes) per round trip. At most maxTransmissionTrips
-	// round trips are attributed to transmission.
-	bytesPerRoundTrip, maxTransmissionTrips = 1460, 128
+	// If too few replicas answer a probe, the client waits probeWaitExtensionFactor times as long as it has waited so
+	// far. It then sends at most maxUnansweredProbes further probes. It must not probe forever, because replicas of
+	// older releases never answer.
+	probeWaitExtensionFactor, maxUnansweredProbes = 6, 2
+	// operationBytesPerTimeout is the operation size that the base timeout covers. A larger operation, such as a
+	// gateway's batch, takes longer to send to all replicas and to verify, and gets one more timeout for each multiple.
+	operationBytesPerTimeout = 32 << 10
+	// These constants bound the latency that a client considers plausible for a correct fast instance. The bound allows
+	// delta/requestsServedPerDelta for each queued request, plus plausibleRoundTrips round trips. The option delta is
+	// the expected one-way delay.
+	requestsServedPerDelta, plausibleRoundTrips = 8, 64
+	// A link carries at least one TCP segment (bytesPerRoundTrip bytes) per round trip. At most
+	// maxTransmissionRoundTrips round trips are attributed to transmission.
+	bytesPerRoundTrip, maxTransmissionRoundTrips = 1460, 128
 
 	timerResend uint32 = 0x4111
 	timerPanic  uint32 = 0x4112
@@ -37,13 +39,14 @@ const (
 // Invariant: the retry timer runs only while the probing flag is set.
 type requestTimers struct {
 	retry probe.Retry
-	// timerID identifies the PANIC timer. While the client is probing, it identifies the timer that extends a round.
+	// timerID identifies the PANIC timer. While the client is probing, it instead identifies the timer that extends the
+	// wait for replies to a probe.
 	timerID      protocols.TimerID
 	panicTimeout time.Duration // delay before the first PANIC, and then between PANICs
 
 	probing            bool
 	probeSent          bool // set if a probe has been sent in the current retry round
-	roundExtended      bool // set once a round has been extended to wait for slow replies
+	probeWaitExtended  bool // set once the wait for replies to a probe has been extended
 	leaderLacksRequest bool // the leader has reported that it does not hold the request
 	unansweredProbes   int  // probes that at most f replicas answered
 }
@@ -64,10 +67,11 @@ func (t *requestTimers) stop(env protocols.Env) {
 type latencies struct {
 	smoothedByKind []time.Duration // request latency, indexed like Client.kinds
 	lastPosition   uint64          // history position of the last measured request
-	// backupSamples holds the inner protocol's last two latencies. Their minimum is the estimate for instances that
-	// have not committed since. On a slow network, those instances would otherwise always time out before being
-	// measured. One sample is not enough, because it may include a view change.
-	backupSamples [2]time.Duration
+	// backupLatencies holds the last two latencies of the Backup's inner protocol. Until a fast instance commits again,
+	// the client expects at least the smaller of the two as its latency. Otherwise, on a slow network, fast instances
+	// would always time out before their latency could be measured. Two samples are kept because one may include a view
+	// change.
+	backupLatencies [2]time.Duration
 
 	// roundTrip is the time that f+1 replicas took to answer a probe, so f faulty replicas cannot inflate it. It
 	// includes queueing on the links, and is available before anything commits.
@@ -103,7 +107,8 @@ func (l *latencies) recordProbeReply(now protocols.Time, from protocols.NodeID, 
 	if need > 0 {
 		return
 	}
-	// Discard the sample if the reply is to a later probe, because it would include the timeout after a loss.
+	// Take a sample only if the reply answers the probe being timed. A reply to a later probe suggests a lost message,
+	// and the elapsed time would then include a timeout.
 	if l.probeTimestamp = 0; m.Round == l.probeRound {
 		sample := now.Sub(l.probedAt)
 		l.roundTrip = min(max(l.roundTrip, sample), maxTimeoutFactor*sample)
@@ -120,14 +125,14 @@ func (c *Client) timeoutCap() time.Duration {
 func (c *Client) expectedLatency() time.Duration {
 	l := &c.latencies
 	network := c.kind().baseTimeout(c.cfg, l.roundTrip/2)
-	estimate := max(l.smoothedByKind[c.kindIndex()], min(l.backupSamples[0], l.backupSamples[1]), network)
+	estimate := max(l.smoothedByKind[c.kindIndex()], min(l.backupLatencies[0], l.backupLatencies[1]), network)
 	return min(estimate, maxTimeoutFactor*c.timeoutCap()/latencyMargin)
 }
 
 // NoteInnerLatency records how long the inner protocol took to order a request, even one that was too late for its
 // instance.
 func (c *Client) NoteInnerLatency(d time.Duration) {
-	c.latencies.backupSamples = [2]time.Duration{c.latencies.backupSamples[1], d}
+	c.latencies.backupLatencies = [2]time.Duration{c.latencies.backupLatencies[1], d}
 	if c.pending.request != nil && c.kindIndex() == c.backupKindIndex && !c.backupsHaveQuota && !c.timers.probing &&
 		!c.attempt.panicked && len(c.attempt.standBySenders) <= c.cfg.F {
 		c.startProbing() // the request has been ordered, so a missing RESP now indicates a problem
@@ -142,22 +147,23 @@ func (c *Client) recordLatency(position uint64) {
 	l.lastPosition = position
 	l.roundTrip, l.lastRoundTrip = min(l.roundTrip, latency), min(l.lastRoundTrip, latency)
 	if c.kinds[kind].Final {
-		// Long and short waits for admission alternate, so the estimate follows the peaks. Time lost to timeouts in
-		// earlier instances is excluded, or each timeout would lengthen the next.
+		// In a Backup, the client's wait for admission is alternately long and short, so the estimate rises immediately
+		// and falls slowly. The time spent in earlier instances counts only if the request was never retransmitted.
+		// Otherwise each timeout would lengthen the next.
 		if c.pending.retransmissions == 0 {
 			latency = now.Sub(c.pending.invokedAt)
 		}
 		l.smoothedByKind[kind] = max(latency, l.smoothedByKind[kind]-l.smoothedByKind[kind]/4)
 		return
 	}
-	// An abort is costly and radio links have long tails, so the estimate falls slowly unless the latency is far below
-	// it.
+	// Lower the latency estimate only slowly, because radio links have occasional long delays and a needless abort is
+	// costly. Lower it faster if the measured latency is far below the estimate.
 	if before := c.expectedLatency(); before > latency {
 		latency = min(before-(before-latency)/32, maxTimeoutFactor*latency)
 	} else if before > 0 {
 		latency = (before + latency) / 2
 	}
-	l.smoothedByKind[kind], l.backupSamples, l.roundTrip = min(latency,
+	l.smoothedByKind[kind], l.backupLatencies, l.roundTrip = min(latency,
 		c.plausibleLatency(served)), [2]time.Duration{}, 0
 }
 
@@ -165,19 +171,20 @@ func (c *Client) recordLatency(position uint64) {
 // for. Without this bound, a Byzantine replica could slow a fast instance gradually, and the timeouts would grow with
 // it.
 func (c *Client) plausibleLatency(queued uint64) time.Duration {
-	size, trip := uint64(1+len(c.pending.request.Op)/bytesPerTimeout), c.latencies.lastRoundTrip
+	size, trip := uint64(1+len(c.pending.request.Op)/operationBytesPerTimeout), c.latencies.lastRoundTrip
 	trips := uint64(plausibleRoundTrips)
 	if trip > 2*c.delta {
-		// The option delta is too short for this network, so add the time to transmit the queued requests.
-		trips += min(queued*uint64(len(c.pending.request.Op)/bytesPerRoundTrip), maxTransmissionTrips)
+		// The measured round trip shows that the network is slower than the option delta assumes. Also allow time to
+		// transmit the queued requests.
+		trips += min(queued*uint64(len(c.pending.request.Op)/bytesPerRoundTrip), maxTransmissionRoundTrips)
 	}
-	return c.delta/requestsPerDelta*time.Duration(min(queued*size, maxTrackedClients)) + time.Duration(trips)*trip
+	return c.delta/requestsServedPerDelta*time.Duration(min(queued*size, maxTrackedClients)) + time.Duration(trips)*trip
 }
 
 // timeouts returns the delays after which the client retransmits its request and panics.
 func (c *Client) timeouts() (resend, panicAfter time.Duration) {
 	usual := c.expectedLatency()
-	first := c.kind().baseTimeout(c.cfg, c.delta) * time.Duration(1+len(c.pending.request.Op)/bytesPerTimeout)
+	first := c.kind().baseTimeout(c.cfg, c.delta) * time.Duration(1+len(c.pending.request.Op)/operationBytesPerTimeout)
 	doubled := min(first<<min(c.switchesSinceCommit/len(c.kinds), 16), c.maxTimeout)
 	return max(min(first, c.maxTimeout)/2, (latencyMargin-1)*usual), max(doubled, latencyMargin*usual)
 }
@@ -202,8 +209,9 @@ func (c *Client) startProbing() {
 	resend, panicAfter := c.timeouts()
 	c.timers.panicTimeout = panicAfter
 
-	// A fast instance makes progress only if all replicas report progress. A leader is exempt: its reply would wait in
-	// the queue being probed, and the others' progress shows that it is up.
+	// The client considers a fast instance to be making progress only if all replicas report progress. The leader's
+	// report is not required: it would be delayed by the same queue as the request, and the others' progress shows that
+	// the leader is up.
 	need, to := c.cfg.N, protocols.Nobody
 	switch {
 	case kind.Final:
@@ -217,14 +225,15 @@ func (c *Client) startProbing() {
 	})
 	c.timers.retry.Start(c.pending.request.Timestamp, to, 0)
 	c.timers.probing, c.timers.unansweredProbes = true, 0
-	c.timers.probeSent, c.timers.leaderLacksRequest, c.timers.roundExtended = false, false, false
+	c.timers.probeSent, c.timers.leaderLacksRequest, c.timers.probeWaitExtended = false, false, false
 }
 
 // onBusy handles BUSY.
 func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 	measuring := c.latencies.probeTimestamp != 0
 	c.latencies.recordProbeReply(c.env.Now(), from, m, protocols.WeakQuorum(c.cfg.F))
-	// The round trip has been measured, and the remaining replies should arrive within one more.
+	// If this reply completed the measurement of the round trip, wait just one more round trip for the remaining
+	// replies.
 	if c.timers.probing && c.timers.timerID != 0 && measuring && c.latencies.probeTimestamp == 0 {
 		c.env.CancelTimer(c.timers.timerID)
 		c.timers.timerID = c.env.SetTimer(c.latencies.lastRoundTrip, timerResend, c.pending.request.Timestamp)
@@ -238,8 +247,8 @@ func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 		c.timers.leaderLacksRequest = m.Timestamp == c.pending.request.Timestamp && m.Stalled && !m.Held &&
 			c.timers.probeSent
 	default:
-		// Count only whether the replica reports progress, and ignore Held. While a client awaits admission, no replica
-		// holds its request.
+		// Treat every replica as holding the request (Held), so that only its report of progress counts. While a client
+		// waits in the admission queue, no replica holds its request, and that is not a fault.
 		c.timers.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
 	}
 }
@@ -261,15 +270,16 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 	if !c.timers.probing {
 		return
 	}
-	if c.timers.timerID = 0; c.timers.probeSent && c.latencies.probeTimestamp != 0 && !c.timers.roundExtended {
-		// The network is slower than the timeout, and further probes would only queue behind this one.
-		extension := min(unansweredWaitFactor*c.env.Now().Sub(c.attempt.startedAt), 2*c.timeoutCap())
-		c.timers.roundExtended, c.timers.timerID = true, c.env.SetTimer(extension, timerResend, t.Arg)
+	if c.timers.timerID = 0; c.timers.probeSent && c.latencies.probeTimestamp != 0 && !c.timers.probeWaitExtended {
+		// The probe is still unanswered, so the round trip may exceed the timeout. Wait longer, because another probe
+		// would only queue behind this one.
+		extension := min(probeWaitExtensionFactor*c.env.Now().Sub(c.attempt.startedAt), 2*c.timeoutCap())
+		c.timers.probeWaitExtended, c.timers.timerID = true, c.env.SetTimer(extension, timerResend, t.Arg)
 		return
 	}
 	to, now := c.timers.retry.OnTimeout(t, c.cfg.Replicas), c.env.Now()
 	if c.timers.probeSent = !c.timers.probeSent; c.timers.probeSent {
-		c.attempt.contactedAll = true
+		c.attempt.contactedAllReplicas = true
 		c.latencies.recordProbe(now, t.Arg, c.timers.retry.Round())
 	} else if c.timers.leaderLacksRequest {
 		to = c.uncongestedReplicas(c.attempt.startedAt)

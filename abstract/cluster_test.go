@@ -47,9 +47,9 @@ type testCluster struct {
 	events *eventRecorder
 }
 
-// withSwitching adds the option switching unless it is set: adaptive in tests named TestAdaptive..., and otherwise the
-// published rule, in which the test's clients carry the proofs.
-func withSwitching(t testing.TB, e *protocols.Entry, set map[string]int64) map[string]int64 {
+// withSwitchingOption adds the option switching unless it is set: adaptive in tests named TestAdaptive..., and
+// otherwise the published rule, in which the test's clients carry the proofs.
+func withSwitchingOption(t testing.TB, e *protocols.Entry, set map[string]int64) map[string]int64 {
 	declared := slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == "switching" })
 	if !declared || strings.HasPrefix(t.Name(), "TestAdaptive") {
 		return set
@@ -61,7 +61,7 @@ func withSwitching(t testing.TB, e *protocols.Entry, set map[string]int64) map[s
 
 func newTestCluster(t testing.TB, s setup) *testCluster {
 	t.Helper()
-	s.Options = withSwitching(t, &s.Entry, s.Options)
+	s.Options = withSwitchingOption(t, &s.Entry, s.Options)
 	w := &testCluster{events: new(eventRecorder)}
 	config := s.Config
 	s.Config = func(c *netsim.Config) {

@@ -13,8 +13,8 @@ type committedHistory struct {
 }
 
 // resendCommittedReply resends the reply to a request that a finished Backup has committed, and reports whether such a
-// reply exists. With small quotas, a client may arrive too late for every Backup while the fast instances keep failing;
-// see decision 13 in doc.go.
+// reply exists. Without it, a client might never get a reply: fast instances may keep failing, and each short Backup
+// may end before the client reaches it. See decision 13 in doc.go.
 func (x *Replica) resendCommittedReply(k protocols.RequestKey) bool {
 	reply, cached, _ := x.exec.Lookup(k)
 	if at := x.exec.ExecutedAt(k); !cached || at == 0 || at > x.backup.lastHistory.executedCount {

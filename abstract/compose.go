@@ -64,8 +64,9 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 	return e
 }
 
-// optionsOf returns the options that kind k adds to the composition. If a fast instance is tunable, the Backup's
-// options are excluded from tuning: the Backup then runs only under faults, so a tuning run would not measure it.
+// optionsOf returns the options that kind k adds to the composition. If a fast instance has tunable options, the
+// Backup's options are marked as not tunable. The Backup then runs only under faults, so a tuning run could not measure
+// their effect.
 func optionsOf(k *Kind, kinds []Kind) []protocols.Option {
 	fastIsTunable := slices.ContainsFunc(kinds, func(k Kind) bool {
 		return k.Inner == nil && slices.ContainsFunc(k.Options, func(o protocols.Option) bool { return len(o.Tune) > 0 })
@@ -144,8 +145,8 @@ func messageTable(kinds []Kind) *protocols.MessageTable {
 			}
 		}
 	}
-	// The inner protocol may also declare the message types of block certification, with an older wire version. They
-	// are added last here, so that its declaration takes precedence.
+	// Add the message types of block certification last. The inner protocol may declare the same types with an older
+	// wire version, and its declaration must take precedence.
 	for _, t := range smr.NotaryMessageTypes() {
 		add(t)
 	}

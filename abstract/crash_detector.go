@@ -16,8 +16,8 @@ type crashDetector struct {
 	timeout  time.Duration
 	// quorumReplied is set if n-f replicas replied within half the timeout. Otherwise the network is considered slow.
 	quorumReplied bool
-	// clients lists the clients that probed during detection. If the instance stops, they are redirected without having
-	// to ask again.
+	// probingClients lists the clients that sent PROBE during the detection. If the instance stops, they are redirected
+	// without having to ask again.
 	probingClients protocols.Group
 }
 
@@ -42,8 +42,8 @@ func (x *Replica) detectCrash(client protocols.NodeID, waited time.Duration) {
 	}
 }
 
-// onDetectorTimer stops the instance if at most f replicas were silent after half the timeout, and one is still silent
-// at its end.
+// onDetectorTimer runs halfway through the detection timeout and again at its end. It stops the instance if, both
+// times, between 1 and f replicas have been silent since the first ping.
 func (x *Replica) onDetectorTimer(instance uint64) {
 	d, silent := &x.detector, 0
 	for id, at := range x.lastReceivedAt {

@@ -57,12 +57,12 @@ func (x *Replica) mustDeferRequests() bool {
 
 // Full reports whether the history is too long to accept another client request. It counts requests that are not yet
 // stable, and those retained for replicas that have not seen them become stable.
-func (x *Replica) Full() bool { return x.historyExceeds(1) }
+func (x *Replica) Full() bool { return x.historyReachesLimit(1) }
 
-// historyExceeds reports whether the local history of a fast instance has reached the given multiple of its bound.
+// historyReachesLimit reports whether the local history of a fast instance has reached the given multiple of its bound.
 // Requests that a peer has already ordered are accepted up to twice the bound, to allow for batches in flight. Beyond
 // that the replica stalls until a client aborts the instance.
-func (x *Replica) historyExceeds(times uint64) bool {
+func (x *Replica) historyReachesLimit(times uint64) bool {
 	limit := times * x.opt.historyMax
 	return !x.inBackup() && (x.Length()-x.Stable() >= limit || x.Length()-x.history.start() >= 4*limit)
 }

@@ -28,12 +28,12 @@ func (x *Replica) isBarredFrom(instance uint64) bool {
 func (x *Replica) pollPeerInstances() {
 	if x.barrier.polling {
 		x.env.Multicast(x.cfg.Replicas, &Where{})
-		x.env.SetTimer(x.opt.resendInterval, timerBarrier, 0)
+		x.env.SetTimer(x.opt.resendInterval, timerPollPeerInstances, 0)
 	}
 }
 
-// onBarrierHere handles HERE while the replica polls its peers after a disk loss.
-func (x *Replica) onBarrierHere(from protocols.NodeID, m *Here) {
+// onHereAfterDiskLoss handles HERE while the replica polls its peers after a disk loss.
+func (x *Replica) onHereAfterDiskLoss(from protocols.NodeID, m *Here) {
 	if m.Instance > 1 {
 		if _, err := x.verifyProof(m.Init); err != nil {
 			x.reportSuspect(from, err)
@@ -41,7 +41,8 @@ func (x *Replica) onBarrierHere(from protocols.NodeID, m *Here) {
 		}
 	}
 	x.barrier.peerInstances[from] = m.Instance
-	// n-f reports (2f+1 if n = 3f+1) include one of the f other correct replicas that signed the proof.
+	// Wait for n-f reports (2f+1 if n = 3f+1). The last instance that this replica started had a proof signed by at
+	// least f other correct replicas, and n-f reports include one of these signers.
 	if len(x.barrier.peerInstances) < x.cfg.N-x.cfg.F {
 		return
 	}

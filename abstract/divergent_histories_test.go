@@ -17,10 +17,10 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// differentInitsSetup makes Quorum end with history h.a.b at two replicas and h.b.a at the others. A client initialises
-// a middle replica of Chain with h.b.a, and the head then starts with h.a.b. The lengths match, so only the digests
-// distinguish the histories.
-func differentInitsSetup() setup {
+// differentInitHistoriesSetup makes Quorum end with history h.a.b at two replicas and h.b.a at the others. A client
+// initialises a middle replica of Chain with h.b.a, and the head then starts with h.a.b. The lengths match, so only the
+// digests distinguish the histories.
+func differentInitHistoriesSetup() setup {
 	const middle = protocols.NodeID(1)
 	after := func(f netsim.Fault) netsim.Fault {
 		f.At, f.For = protocols.Time(20*hop), 250*time.Millisecond
@@ -54,7 +54,7 @@ func differentInitsSetup() setup {
 }
 
 func TestChainWithDifferentInitHistoriesCommitsNothing(t *testing.T) {
-	s := differentInitsSetup()
+	s := differentInitHistoriesSetup()
 	b := &initHistoryRecorder{digests: make(map[uint64]map[protocols.Digest]bool)}
 	slowly := s.Config
 	s.Config = func(c *netsim.Config) {

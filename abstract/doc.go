@@ -13,6 +13,7 @@
 //
 // # Terms
 //
+//	Term            Meaning
 //	fast instance   any instance other than a Backup; it executes speculatively and needs all replicas
 //	leader          the replica that orders a fast instance's requests: Chain's head or ZLight's primary
 //	inner protocol  the BFT protocol that a Backup wraps
@@ -33,16 +34,17 @@
 //
 // # The paper's steps
 //
-//	Invoke, Commit             Client.Invoke, sendRequest, commit
-//	PANIC                      Client.sendPanic, Replica.onPanic, stopOnPanic
-//	stop, ABORT                Replica.Stop, recordStop, sendAbort
-//	abort history from 2f+1    Client.onAbort, Extract
-//	Invoke with init history   Client.switchTo, sendRequest
-//	init                       Replica.initInstance, adoptInitHistory, installHistory, startInstance
-//	missing requests           Replica.tryAdopt, onFetch, onFetched
-//	lightweight checkpoint     Replica.sendCheckpoint, onCheckpoint, advanceStableCheckpoint
-//	Backup                     Replica.Ordered
-//	execution                  Replica.Append, verifyAhead, executeVerified, drainPipeline
+//	Step                      Implemented by
+//	Invoke, Commit            Client.Invoke, sendRequest, commit
+//	PANIC                     Client.sendPanic, Replica.onPanic, stopOnPanic
+//	stop, ABORT               Replica.Stop, recordStop, sendAbort
+//	abort history from 2f+1   Client.onAbort, Extract
+//	Invoke with init history  Client.switchTo, sendRequest
+//	init                      Replica.initInstance, adoptInitHistory, installHistory, startInstance
+//	missing requests          Replica.tryAdopt, onFetch, onFetched
+//	lightweight checkpoint    Replica.sendCheckpoint, onCheckpoint, advanceStableCheckpoint
+//	Backup                    Replica.Ordered
+//	execution                 Replica.Append, submitSignatureChecks, executeVerified, drainPipeline
 //
 // # Adaptive switching
 //
@@ -51,8 +53,9 @@
 // needs all replicas, so it starts only when all replicas have signed for it. Clients only report failures, with PANIC,
 // and follow HERE.
 //
+//	Step                       Implemented by
 //	PING                       Replica.detectCrash
-//	STAND-BY, HERE             Replica.redirect, sendHere, Client.onStandBy
+//	STAND-BY, HERE             Replica.redirectClient, sendHere, Client.onStandBy
 //	ABORT to all replicas      Replica.handOver, onPeerAbort
 //	start or skip an instance  Replica.handOver, skipInstance
 //	READY, END                 Replica.voteToEndBackup, onReady, onEndCommand

@@ -72,8 +72,8 @@ func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request
 func (x *Replica) execute(requests []*protocols.Request, verdicts *smr.Prechecked) []Done {
 	done, tookCheckpoint := x.executeItems(x.itemsOf(requests), verdicts)
 	if tookCheckpoint {
-		// This must wait until the whole batch is executed. It may compact the log, which would drop the batch's
-		// unexecuted requests.
+		// Advance the stable checkpoint only after the whole batch is executed. Advancing may compact the log, which
+		// would drop the batch's unexecuted requests.
 		x.advanceStableCheckpoint()
 	}
 	return done
@@ -107,7 +107,7 @@ func (x *Replica) executeItems(items []historyItem, verdicts *smr.Prechecked) (d
 		x.load.handledRequests++
 		x.current.recordExecuted(&done[i])
 		if final {
-			x.finalize()
+			x.markExecutedFinal()
 		}
 		if m := x.takeCheckpointIfDue(); m != nil {
 			x.sendCheckpoint(m)

@@ -36,13 +36,13 @@ const timerHandover uint32 = 0x4106
 type handover struct {
 	aborts []*Abort // latest ABORT of each replica
 
-	instance      uint64         // the instance being handed over
-	firstSentAt   protocols.Time // when this replica first sent its ABORT
-	requestedAt   protocols.Time // when this replica last requested the missing ABORTs
-	hasQuorum     bool           // set once 2f+1 ABORTs have arrived
-	deadline      protocols.Time // when to retransmit, or to skip the next instance
-	retryInterval time.Duration  // delay between retransmissions
-	timer         protocols.TimerID
+	instance          uint64         // the stopped instance from which the replica is switching
+	firstSentAt       protocols.Time // when this replica first sent its ABORT
+	abortsRequestedAt protocols.Time // when this replica last requested the missing ABORTs
+	hasQuorum         bool           // set once 2f+1 ABORTs have arrived
+	deadline          protocols.Time // when to retransmit, or to skip the next instance
+	retryInterval     time.Duration  // delay between retransmissions
+	timer             protocols.TimerID
 }
 
 func (x *Replica) adaptive() bool { return x.adaptiveBackup != nil }
@@ -98,7 +98,7 @@ func (x *Replica) handOver() {
 	if x.anyReplicaAborted(x.current.number) {
 		x.Stop(Panicked)
 	}
-	own := x.currentIfStopped()
+	own := x.currentInstanceIfStopped()
 	if own == nil {
 		return
 	}
@@ -115,7 +115,7 @@ func (x *Replica) handOver() {
 		x.retransmit(func() { x.env.Multicast(x.cfg.Replicas, x.signedAbort(own)) })
 	}
 	for _, client := range x.detector.probingClients {
-		x.redirect(client)
+		x.redirectClient(client)
 	}
 	x.detector.probingClients = nil
 	if enough && !h.hasQuorum {
@@ -126,9 +126,9 @@ func (x *Replica) handOver() {
 	case !enough:
 		// Retransmissions of the ABORT back off. To notice a healed partition quickly, also poll the missing replicas
 		// with PANIC, which is a small message.
-		if now.Sub(h.firstSentAt) >= firstWait && now.Sub(h.requestedAt) >= x.opt.resendInterval &&
-			!x.congested(h.requestedAt) {
-			h.requestedAt = now
+		if now.Sub(h.firstSentAt) >= firstWait && now.Sub(h.abortsRequestedAt) >= x.opt.resendInterval &&
+			!x.congested(h.abortsRequestedAt) {
+			h.abortsRequestedAt = now
 			x.env.Multicast(slices.DeleteFunc(slices.Clone(x.cfg.Replicas), func(id protocols.NodeID) bool {
 				return slices.Contains(aborts, h.aborts[id])
 			}), &Panic{Instance: x.current.number})

@@ -131,7 +131,8 @@ func TestExtractPreservesCommittedPrefix(t *testing.T) {
 	for _, h := range plain[1:] {
 		for _, a := range extending(h) {
 			for _, b := range plain {
-				// If a request could commit with only 3f replies, this replica could have any history.
+				// b is the history of the correct replica whose reply was missing. If 3f replies sufficed to commit, b
+				// could be any history.
 				for _, z := range lies {
 					try(h, a, b, z)
 				}

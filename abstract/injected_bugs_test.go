@@ -16,10 +16,10 @@ import (
 	"github.com/edgebft/edgebft/workloads/micro"
 )
 
-// orderBlindApp returns a constant reply, so that clients can detect different orders only by the history digest.
-type orderBlindApp struct{ protocols.Application }
+// orderIndependentApp returns a constant reply, so that clients can detect different orders only by the history digest.
+type orderIndependentApp struct{ protocols.Application }
 
-func (s orderBlindApp) Apply(op []byte, verify protocols.Verify) []byte {
+func (s orderIndependentApp) Apply(op []byte, verify protocols.Verify) []byte {
 	s.Application.Apply(op, verify)
 	return []byte("done")
 }
@@ -86,7 +86,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		{"unordered", func() setup {
 			return setup{
 				Entry: quorumBackup(), Plan: []clientPlan{{Ops: 1}, {Ops: 1}, {Begin: hop, Ops: 1}},
-				App:    func() protocols.Application { return orderBlindApp{micro.New(micro.Config{ReplyBytes: 8})} },
+				App:    func() protocols.Application { return orderIndependentApp{micro.New(micro.Config{ReplyBytes: 8})} },
 				Config: faults(delayLinks(hop/2, nodes{c0}, nodes{2, 3}), delayLinks(hop/2, nodes{c0 + 1}, nodes{0, 1})),
 			}
 		}, abstract.CommitOrder},
@@ -109,7 +109,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 		{"lenient-chain", func() setup {
 			return setup{Entry: chainBackup(), Clients: 1, PerClient: 10, Liars: adversaries{1: alterOperation}}
 		}, abstract.HistoryValidity},
-		{"blind-chain", differentInitsSetup, abstract.CommitOrder},
+		{"blind-chain", differentInitHistoriesSetup, abstract.CommitOrder},
 		{"namesakes", func() setup { return forgedOperationSetup(0, new(bool)) }, abstract.HistoryValidity},
 	} {
 		t.Run(c.rule, func(t *testing.T) {

@@ -20,29 +20,31 @@ type loadStats struct {
 	lastStaleAt protocols.Time
 }
 
-// bytesPerPanic is the amount of operation data that takes as long to handle as one PANIC.
-const bytesPerPanic = 200
+// requestBytesCostingOnePanic is the amount of operation data that takes as long to handle as one PANIC.
+const requestBytesCostingOnePanic = 200
 
-// panicsPerDelta is the number of PANICs that a replica is assumed to handle within the expected one-way delay (option
-// delta). With a delta of 100 ms, it allows 200 µs for each.
-const panicsPerDelta = 500
+// panicsHandledPerDelta is the number of PANICs that a replica is assumed to handle within the expected one-way delay
+// (option delta). With a delta of 100 ms, it allows 200 µs for each.
+const panicsHandledPerDelta = 500
 
 // recordStale records a request that arrived after its instance had stopped.
 func (l *loadStats) recordStale(r *protocols.Request, now protocols.Time) {
 	l.staleBytes, l.lastStaleAt = l.staleBytes+len(r.Op), now
 }
 
-// staleRequestDelay estimates how long the stale requests occupy the replica or its link.
+// staleRequestDelay estimates how long the replica or its link is occupied by requests for instances that have stopped.
 func (l *loadStats) staleRequestDelay(delta time.Duration) time.Duration {
-	return time.Duration(min(l.staleBytes/bytesPerPanic, maxTrackedClients/2)) * delta / panicsPerDelta
+	return time.Duration(min(l.staleBytes/requestBytesCostingOnePanic, maxTrackedClients/2)) *
+		delta / panicsHandledPerDelta
 }
 
-// remainingStaleDelay is staleRequestDelay minus the time since the last stale request arrived.
-func (x *Replica) remainingStaleDelay() time.Duration {
+// remainingStaleRequestDelay is staleRequestDelay minus the time since the last stale request arrived.
+func (x *Replica) remainingStaleRequestDelay() time.Duration {
 	return x.load.staleRequestDelay(x.opt.delta) - x.env.Now().Sub(x.load.lastStaleAt)
 }
 
 // staleTrafficDelay estimates how long PANICs and requests for earlier instances occupy the replica or its link.
 func (x *Replica) staleTrafficDelay() time.Duration {
-	return max(time.Duration(len(x.panics.byClient))*x.opt.delta/panicsPerDelta, x.load.staleRequestDelay(x.opt.delta))
+	return max(time.Duration(len(x.panics.byClient))*x.opt.delta/panicsHandledPerDelta,
+		x.load.staleRequestDelay(x.opt.delta))
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// In these tests the cluster makes progress, but serves no device twice. Replicas therefore cannot see that a request
-// has been overtaken, and must detect a lost message by other means.
+// In these tests, each client is a device that sends a single request. Replicas normally notice a lost request when
+// another client is served twice in the meantime. That never happens here, so they must detect the loss by other means.
 
 // dropUntil drops the selected messages until a time.
 func dropUntil(until time.Duration, lost func(to protocols.NodeID, m protocols.WireMessage) bool) hook {
@@ -32,24 +32,25 @@ func linkDown(until time.Duration, peer protocols.NodeID) hook {
 	return dropUntil(until, func(to protocols.NodeID, _ protocols.WireMessage) bool { return to == peer })
 }
 
-// serveDevices runs devices for 5 s, and requires that each gets its reply within 4 s.
-func serveDevices(t *testing.T, e protocols.Entry, taps adversaries) *testCluster {
-	w := newTestCluster(t, setup{Entry: e, Plan: devicePlans(250, 20*time.Millisecond), Taps: taps})
+// runOneShotClients runs devices for 5 s, and requires that each gets its reply within 4 s.
+func runOneShotClients(t *testing.T, e protocols.Entry, taps adversaries) *testCluster {
+	w := newTestCluster(t, setup{Entry: e, Plan: oneShotClientPlans(250, 20*time.Millisecond), Taps: taps})
 	w.finish(t, time.Minute)
 	require.Less(t, w.maxLatency(-1), 4*time.Second)
 	return w
 }
 
-// A device may send its first request before it has connected to the tail.
+// The tail's first reply is lost, as happens if a client sends a request before it has connected to the tail. Chain
+// repeats the reply without a switch.
 func TestAdaptiveChainRepeatsALostReply(t *testing.T) {
-	w := serveDevices(t, chainBackup(), adversaries{3: linkDown(100*time.Millisecond, c0)})
+	w := runOneShotClients(t, chainBackup(), adversaries{3: linkDown(100*time.Millisecond, c0)})
 	require.EqualValues(t, 1, w.replica(0).Number())
 }
 
 // Three replicas execute the first request in Quorum, so it is in Chain's init history. Its client misses the switch.
 func TestAdaptiveClientFollowsItsRequestToTheNextInstance(t *testing.T) {
 	for _, replyLost := range []time.Duration{0, 300 * time.Millisecond} {
-		w := serveDevices(t, aliph(), adversaries{
+		w := runOneShotClients(t, aliph(), adversaries{
 			c0: linkDown(30*time.Millisecond, 3),
 			3: dropUntil(replyLost, func(to protocols.NodeID, m protocols.WireMessage) bool {
 				_, reply := m.(*chain.Resp)
@@ -68,7 +69,7 @@ func TestAdaptiveColdStartWithOneLinkDown(t *testing.T) {
 			for _, from := range all {
 				for _, to := range protocols.Group(all).Without(from) {
 					t.Run(fmt.Sprintf("%s/%v/%d to %d", e.Name, until, from, to), func(t *testing.T) {
-						serveDevices(t, e, adversaries{from: linkDown(until, to)})
+						runOneShotClients(t, e, adversaries{from: linkDown(until, to)})
 					})
 				}
 			}

@@ -64,7 +64,7 @@ type Reason = uint8
 const (
 	// Panicked: a client panicked.
 	Panicked Reason = iota
-	// Overtaken: a later instance had begun.
+	// Overtaken means that a later instance had already started.
 	Overtaken
 	// Complete: a Backup has committed its k requests.
 	Complete
@@ -158,11 +158,13 @@ type Resp struct {
 // Tag implements protocols.Message.
 func (*Resp) Tag() protocols.Tag { return TagResp }
 
-// Panic (PANIC) asks all replicas to stop an instance and sign their histories. Again marks a repeated PANIC: it
-// carries Init, and replicas in a later instance also answer it with ABORT. In a first PANIC, Again indicates that the
-// client is not merely queued: it has an ABORT, or replies that can never match. A client sends Init immediately to a
-// replica that requests it. A PANIC with Timestamp 0 is conditional: a replica acts on it only if it finds another
-// replica silent.
+// Panic (PANIC) asks all replicas to stop an instance and sign their histories. Init is the proof that started the
+// instance. A client attaches it to a repeated PANIC, and sends it immediately to a replica that requests it.
+//
+// Again is set in a repeated PANIC, which even replicas in a later instance answer with ABORT. A client also sets Again
+// in its first PANIC if waiting cannot help, because it has received an ABORT or replies that can never match.
+//
+// A PANIC with Timestamp 0 is conditional: a replica acts on it only if it finds another replica silent.
 type Panic struct {
 	Instance  uint64
 	Timestamp uint64 // identifies the request that did not commit
@@ -233,8 +235,8 @@ type Checkpoint struct {
 	Instance uint64
 	Mark     Mark
 	Stable   uint64
-	// Ordered and Fresh are used in a Backup. They count the requests that its total order had delivered at this
-	// checkpoint, and the new requests that the instance had executed.
+	// Ordered and Fresh are used only in a Backup. Ordered is the number of requests that the total order had delivered
+	// at this checkpoint. Fresh is the number of new requests that the instance had executed.
 	Ordered, Fresh uint64
 }
 
@@ -290,8 +292,9 @@ func (*ExecutedRecord) Tag() protocols.Tag { return TagExecuted }
 // InitRecord logs the start of an instance. Bodies holds the requests of the init history that are not yet in the log.
 // Snapshot is set only in logs of older releases, where it holds a fetched state at the last stable checkpoint.
 //
-// If Init holds the ABORTs of Instance itself, the replica has only adopted the history (see decision 23 in doc.go).
-// Instance 1 is then logged as 0, because releases up to acca9340 ignore the contents of a record of instance 1.
+// Init normally holds the ABORTs of the previous instance. If it holds the ABORTs of Instance itself, the replica has
+// adopted their history without starting the next instance (see decision 23 in doc.go). Such a record stores instance 1
+// as 0, because releases up to commit acca9340 ignore the contents of a record whose Instance is 1.
 type InitRecord struct {
 	Instance uint64
 	Init     []Abort             `msg:",limit=16384"`
@@ -447,7 +450,7 @@ func MessageTypes() []protocols.MessageType {
 		},
 		{
 			Tag: TagAbort, Name: "ABORT", Class: protocols.ClassClient, Seal: protocols.SealNone,
-			Questions: abortQuestions,
+			Questions: queriesFromAbort,
 			New:       func() protocols.WireMessage { return new(Abort) },
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				return append(dst, m.(*Abort).Part(h, e.Path))
@@ -456,7 +459,8 @@ func MessageTypes() []protocols.MessageType {
 				return protocols.Round{View: m.(*Abort).Instance, Phase: 8}
 			},
 			Trace: traceAbort,
-			// The history of a stopped instance never changes.
+			// A correct replica signs only one ABORT per instance, because the history of a stopped instance never
+			// changes.
 			Once: func(m protocols.WireMessage) protocols.Round { return protocols.Round{View: m.(*Abort).Instance} },
 			Mutations: []protocols.Mutation{
 				{Name: "shorter", Apply: mutate(func(a *Abort, _ *rand.Rand) { a.History.Entries = a.History.Entries[:len(a.History.Entries)/2] })},
@@ -482,7 +486,7 @@ func MessageTypes() []protocols.MessageType {
 		},
 		{
 			Tag: TagCheckpoint, Name: "CHECKPOINT", Class: protocols.ClassOrder, Seal: protocols.SealMAC,
-			Questions: checkpointQuestions,
+			Questions: queriesFromCheckpoint,
 			New:       func() protocols.WireMessage { return new(Checkpoint) },
 			Round: func(m protocols.WireMessage) protocols.Round {
 				return protocols.Round{View: m.(*Checkpoint).Instance, Seq: m.(*Checkpoint).Mark.Position, Phase: 7}

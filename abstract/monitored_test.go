@@ -15,7 +15,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// monitoredInstance declares monitors, as the fast instances of R-Aliph do.
+// monitoredInstance wraps an Instance and reports that the replicas monitor its performance, as they do in R-Aliph.
 type monitoredInstance struct{ abstract.Instance }
 
 func (monitoredInstance) Monitored() bool { return true }

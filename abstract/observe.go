@@ -33,7 +33,7 @@ const (
 // These constants bound the memory of historyChecker.
 const (
 	minObservedCommits     = 1 << 15
-	maxObservedTail        = 1 << 16 // uncommitted requests per replica
+	maxObservedUncommitted = 1 << 16 // uncommitted requests per replica
 	maxObservedInstances   = maxStoppedInstances
 	maxObservedAborts      = 4 // ABORTs per Byzantine replica and instance
 	maxObservedInvocations = 4 // invocations kept per client
@@ -218,7 +218,7 @@ func (o *historyChecker) onExecuted(at protocols.Time, node protocols.NodeID, s 
 		o.reportViolation(HistoryValidity, at, node, "executes request %v although it has stopped the instance", s)
 	}
 	o.checkInvoked(at, node, s)
-	if len(r.tail) >= maxObservedTail {
+	if len(r.tail) >= maxObservedUncommitted {
 		r.instance = 0 // too many uncommitted requests: stop checking this replica
 		return
 	}
@@ -261,8 +261,9 @@ func (o *historyChecker) checkInvoked(at protocols.Time, node protocols.NodeID, 
 	}
 }
 
-// requiredPrefixLength returns how many committed requests a replica in the given instance must have. These are the
-// commits of all earlier instances and, except in a Backup, where f+1 replies suffice, of the instance itself.
+// requiredPrefixLength returns how many committed requests a replica in the given instance must have. It must have the
+// commits of all earlier instances. In a fast instance it must also have that instance's own commits. A Backup commits
+// with only f+1 replies, so there the replica may lag.
 func (o *historyChecker) requiredPrefixLength(instance uint64) uint64 {
 	if o.isFinal(instance) {
 		instance--
@@ -300,7 +301,8 @@ func (o *historyChecker) onCommitted(at protocols.Time, node protocols.NodeID, e
 	}
 	for i := range o.replicas {
 		r, id := &o.replicas[i], protocols.NodeID(i)
-		// A replica that lost its disk is exempt, because the commit may rest on a reply from before the loss.
+		// Skip a replica that lost its disk and has not caught up. It may have replied before the loss, and no longer
+		// hold the committed history.
 		if !o.isCorrect(id) || r.instance == 0 || r.lostDisk && r.instance < instance {
 			continue
 		}
@@ -425,8 +427,9 @@ func (o *historyChecker) checkAbortHistory(at protocols.Time, node protocols.Nod
 	}
 }
 
-// checkExtractions checks the abort histories of sample proofs: each cyclic window of 2f+1 signers, with each variant
-// of the Byzantine ABORTs. If node is not negative, only windows that include it are checked.
+// checkExtractions builds sample proofs from an instance's ABORTs and checks their abort histories. It tries every set
+// of 2f+1 consecutive signers, wrapping around at the end, and each of the ABORTs that a Byzantine signer has signed.
+// If node is a replica id rather than negative, it tries only the sets that include this replica.
 func (o *historyChecker) checkExtractions(at protocols.Time, e *instanceAborts, node int) {
 	var signers []int
 	for i := range o.n {
@@ -467,8 +470,8 @@ func (o *historyChecker) checkExtraction(at protocols.Time, e *instanceAborts, s
 			byzantine = append(byzantine, h)
 		}
 	}
-	// The checker has no hasher, so correct histories go first: extract copies the entries below the base from the
-	// first history that spans them.
+	// extract copies the entries below the stable checkpoint from the first history that has them. Without a hasher it
+	// cannot detect forged entries there, so put the correct replicas' histories first.
 	ah, err := extract(nil, append(correct, byzantine...), o.f)
 	if err != nil {
 		o.reportViolation(AbortOrder, at, protocols.Nobody, "the ABORTs %v of instance %d yield no abort history: %v",

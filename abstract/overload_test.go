@@ -76,7 +76,8 @@ func TestClientsMeasureASlowNetwork(t *testing.T) {
 	require.Equal(t, map[uint64]int{1: w.Want()}, w.commitsByInstance())
 }
 
-// Only the first round through the composition waits for timeouts.
+// While a replica is down, the client waits for a timeout only the first time that it tries each kind of fast instance.
+// Later fast instances are skipped immediately.
 func TestInstancesAreSkippedWhileAReplicaIsDown(t *testing.T) {
 	for dead := range protocols.NodeID(4) {
 		t.Run(fmt.Sprint(dead), func(t *testing.T) {

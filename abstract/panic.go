@@ -57,7 +57,8 @@ func (x *Replica) onPanic(from protocols.NodeID, m *Panic) {
 	p, first := x.panics.record(k, m.Instance, x.env.Now(), &x.opt)
 	urgent := m.Again && first // the client has evidence that the instance cannot commit its request
 	if x.resendCommittedReply(k) && (urgent || !m.Again) {
-		return // f+1 such replies commit the request without an abort
+		// The client commits once f+1 replicas have resent this reply, so the instance need not stop.
+		return
 	}
 	if urgent {
 		x.stopAndReply(from, m, nil)
@@ -118,8 +119,8 @@ func (x *Replica) stopOnPanic(from protocols.NodeID, m *Panic, p *pendingPanic) 
 			return false
 		}
 		if x.staleTrafficDelay() > x.opt.delta && p != nil && x.shouldDeferPanic(m.Instance, p) {
-			// Wait for the leader's proof. If replicas started the instance with different proofs, it might commit
-			// nothing.
+			// Ignore the client's proof and wait for the one that the leader forwards. An instance that replicas start
+			// with different proofs might commit nothing.
 			return false
 		}
 		ih, err := x.verifyProof(m.Init)
@@ -127,9 +128,10 @@ func (x *Replica) stopOnPanic(from protocols.NodeID, m *Panic, p *pendingPanic) 
 			x.reportSuspect(from, err)
 			return false
 		}
-		x.stopSuperseded(m.Init, &ih)
+		x.stopSupersededInstance(m.Init, &ih)
 		x.cancelAdoption()
-		x.current.number, x.current.proof, x.current.backupStreak = m.Instance, m.Init, x.streakAfter(m.Init)
+		x.current.number, x.current.proof, x.current.backupStreak = m.Instance, m.Init,
+			x.backupStreakFromProof(m.Init)
 		x.recordStop(&StoppedRecord{x.abortContents(ih, Panicked), m.Init})
 		x.retryDeferred()
 	case m.Instance == x.current.number && !x.current.stopped && !x.inBackup():
@@ -153,7 +155,7 @@ func (x *Replica) shouldDeferPanic(instance uint64, p *pendingPanic) bool {
 	}
 	waited := now.Sub(p.firstPanicAt)
 	if instance == x.current.number && x.isInstanceMonitored() && waited < 4*timeout+staleDelay &&
-		x.drainsBacklog(waited, timeout) {
+		x.isDrainingBacklog(waited, timeout) {
 		return true
 	}
 	if waited >= 2*timeout+staleDelay {
@@ -170,9 +172,10 @@ func (x *Replica) isInstanceMonitored() bool {
 	return ok && instance.Monitored()
 }
 
-// drainsBacklog reports whether the current instance is executing requests, has not skipped a request of the given age,
-// and has a recent stable checkpoint. It allows for CHECKPOINTs that queue behind a burst of requests.
-func (x *Replica) drainsBacklog(waited, timeout time.Duration) bool {
+// isDrainingBacklog reports whether the current instance is working through its queue in order. That requires a
+// recently executed request, no sign that newer requests have overtaken one of age waited, and a stable checkpoint
+// within two timeouts. Two timeouts are allowed because CHECKPOINTs may queue behind a burst of requests.
+func (x *Replica) isDrainingBacklog(waited, timeout time.Duration) bool {
 	now := x.env.Now()
 	return x.load.progress.Within(now, timeout/2) && !x.load.progress.Overtaken(now, waited) &&
 		now.Sub(x.checkpoints.stableAt) < 2*timeout
@@ -194,8 +197,8 @@ func (x *Replica) anyClientWaiting() bool {
 	return false
 }
 
-// otherClientsWaiting is like anyClientWaiting, but ignores the client that was served last. Even a sole client panics
-// once another replica has stopped the instance.
+// otherClientsWaiting is like anyClientWaiting, but ignores the client that was served last. That client's PANIC is no
+// sign of a second client: even a sole client panics once another replica has stopped the instance.
 func (x *Replica) otherClientsWaiting() bool {
 	for c, p := range x.panics.byClient { //lint:allow determinism any will do
 		if a, ok := x.current.lastExecuted[c]; x.isClientWaiting(c, p) && (!ok || a.position != x.history.len()) {

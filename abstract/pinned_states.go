@@ -33,8 +33,8 @@ func (x *Replica) pinState(to protocols.NodeID, position uint64) *pinnedState {
 		}
 	}
 	if p == nil {
-		// Taking a snapshot is charged to the peer's budget. Otherwise it could force one per request by alternating
-		// between checkpoints.
+		// Taking a snapshot is charged to the requesting peer's budget. Otherwise the peer could force a new snapshot
+		// with every request, by alternating between two checkpoints.
 		if at == nil || !at.hasState || x.epoch.awaitsInitialState() ||
 			x.lastSnapshotBytes > 0 && !x.budget.Allow(to, budget.Item{Tag: smr.TagFetchState, A: position},
 				x.lastSnapshotBytes) {

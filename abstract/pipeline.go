@@ -71,7 +71,7 @@ func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done))
 	p := &x.pipeline
 	b := &pendingBatch{requests: x.logExecuted(requests), items: x.itemsOf(requests), onExecuted: onExecuted}
 	p.batches, p.requestCount = append(p.batches, b), p.requestCount+len(requests)
-	x.verifyAhead()
+	x.submitSignatureChecks()
 	if len(p.batches) > 1 || !b.verified() {
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventProtocol, View: x.current.number, Index: x.Length(), Note: appendedNote,
@@ -82,8 +82,8 @@ func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done))
 	}
 }
 
-// verifyAhead passes signatures to the host, oldest first, up to maxSignaturesInFlight.
-func (x *Replica) verifyAhead() {
+// submitSignatureChecks passes signatures to the host, oldest first, up to maxSignaturesInFlight.
+func (x *Replica) submitSignatureChecks() {
 	p := &x.pipeline
 	for _, b := range p.batches {
 		if p.signaturesInFlight >= maxSignaturesInFlight {
@@ -118,7 +118,7 @@ func (x *Replica) onChecked(m *protocols.Checked) {
 	}
 	c.batch.verdicts.Answer(bad)
 	c.batch.completedChecks, p.signaturesInFlight = c.batch.completedChecks+c.size, p.signaturesInFlight-c.size
-	x.verifyAhead()
+	x.submitSignatureChecks()
 }
 
 // executeVerified executes the verified batches at the front of the pipeline. It runs at the end of every handler.

@@ -112,7 +112,7 @@ func newSignedCluster(t *testing.T, s setup, delay func(replica protocols.NodeID
 	return newTestCluster(t, s), inline
 }
 
-func TestEveryInstanceVerifiesAhead(t *testing.T) {
+func TestEveryInstanceVerifiesSignaturesBeforeExecution(t *testing.T) {
 	alone := func(e protocols.Entry, clients int) setup { return setup{Entry: e, Clients: clients, PerClient: 10} }
 	for name, s := range map[string]setup{
 		"quorum": alone(quorumBackup(), 1), "chain": alone(chainBackup(), 8), "zlight": alone(azyzzyva(), 8),

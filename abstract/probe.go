@@ -13,22 +13,23 @@ import (
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
 	if x.adaptive() && x.isSwitching() {
-		x.redirect(client)
+		x.redirectClient(client)
 	}
 	held := x.holdsRequest(k) && !x.needsRetransmission(k)
 	stalled := !x.isClientQueued(client, m, held)
 	if stalled {
 		x.detectCrash(client, time.Duration(m.Waited))
 	}
-	if x.mayHaveMissedStart(k) {
-		x.redirect(client)
+	if x.clientMayBeInEarlierInstance(k) {
+		x.redirectClient(client)
 	}
 	x.env.Send(client, &probe.Busy{Timestamp: m.Timestamp, Round: m.Round, Held: held, Stalled: stalled})
 }
 
-// mayHaveMissedStart reports whether a probing client may still be in an earlier instance, which PROBE does not reveal.
-// The client may have slept through the start of a Backup, or its request may be in the init history.
-func (x *Replica) mayHaveMissedStart(k protocols.RequestKey) bool {
+// clientMayBeInEarlierInstance reports whether a probing client may have missed the start of the current instance. This
+// is a guess, because PROBE does not name the client's instance. It covers two cases: the client was idle when the
+// current Backup started, or its request is in the init history.
+func (x *Replica) clientMayBeInEarlierInstance(k protocols.RequestKey) bool {
 	if _, served := x.current.lastExecuted[k.Client]; served || x.current.number <= 1 || x.current.stopped {
 		return false
 	}
@@ -36,8 +37,9 @@ func (x *Replica) mayHaveMissedStart(k protocols.RequestKey) bool {
 	return x.inBackup() || inherited && x.adaptive()
 }
 
-// needsRetransmission reports whether an executed request gets no further reply unless its client sends it again. An
-// Instance that cannot repeat replies (Kind.Responds) reports this with an optional method.
+// needsRetransmission reports whether the client must resend an executed request in order to get another reply. This
+// happens only in kinds that cannot repeat a reply by themselves (Kind.Responds is false). Their Instance decides it in
+// the optional method NeedsRetransmission.
 func (x *Replica) needsRetransmission(k protocols.RequestKey) bool {
 	if x.current.number == 0 || x.Stopped() || x.deferred.requests.has(k) || protocols.QueueDelay(x.env, k.Client) > 0 {
 		return false
@@ -76,14 +78,16 @@ func (x *Replica) isClientQueued(client protocols.NodeID, m *probe.Probe, held b
 		}
 	}
 	if idle && held && kind.Final {
-		// The repeated replies may not match. Report a stall, so that the client has its request ordered again.
+		// The replies that different replicas resend may not match each other. Report a stall, so that the client
+		// submits its request to the Backup again.
 		return false
 	}
 	// The request may be queued behind stale requests for earlier instances.
-	if !kind.Final && time.Duration(m.Waited) < x.remainingStaleDelay() {
+	if !kind.Final && time.Duration(m.Waited) < x.remainingStaleRequestDelay() {
 		return true
 	}
-	// A probe follows its request on the same link. If this replica should have received the request, it was lost.
+	// A client sends its probe after its request, on the same link. So if the request was addressed to this replica and
+	// has not arrived, it was lost.
 	if !held && !kind.Final && (kind.Responds && !kind.Queues || x.batch != nil && x.env.Self() == 0) {
 		return false
 	}

@@ -14,9 +14,9 @@ import (
 //
 // Invariant: while replaying is set, the replica neither appends its records to the log nor compacts it.
 type walState struct {
-	replaying         bool
-	executedCount     uint64 // requests executed since the process started
-	executedAtSummary uint64 // value of executedCount at the last compaction
+	replaying                 bool
+	executedCount             uint64 // requests executed since the process started
+	executedCountAtCompaction uint64 // value of executedCount at the last compaction
 }
 
 // Start implements protocols.Node. A replica that restarts with its log resumes where it stopped. A replica that lost
@@ -127,8 +127,9 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return fmt.Errorf("instance %d begins with a history that does not follow from the log", m.Instance)
 		}
 		x.installHistory(&ih, m.Bodies, ih.Len())
-		x.current.number, x.current.proof, x.current.backupStreak = max(m.Instance, 1), m.Init, x.streakAfter(m.Init)
-		x.current.stopped = x.awaitsBackup()
+		x.current.number, x.current.proof, x.current.backupStreak = max(m.Instance, 1), m.Init,
+			x.backupStreakFromProof(m.Init)
+		x.current.stopped = x.awaitsBackupStart()
 		x.current.setInitHistory(x.history.len(), x.History(), x.exec.Executed())
 		x.recordPrecedingBackup()
 		x.backup.cursor = orderCursor{position: m.Ordered}
@@ -168,7 +169,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 
 // compactLogIfDue compacts the log every snapshot_every requests.
 func (x *Replica) compactLogIfDue() {
-	if x.wal.executedCount-x.wal.executedAtSummary >= x.opt.snapshotInterval {
+	if x.wal.executedCount-x.wal.executedCountAtCompaction >= x.opt.snapshotInterval {
 		x.compactLog()
 	}
 }
@@ -204,7 +205,7 @@ func (x *Replica) compactLog() {
 	x.env.Compact(s)
 	x.notary.Compacted(base.executedCount)
 	snapshot.Release()
-	x.wal.executedAtSummary = x.wal.executedCount
+	x.wal.executedCountAtCompaction = x.wal.executedCount
 }
 
 // replaySummary restores the replica from a Summary record.

@@ -28,8 +28,8 @@ func (*rejoinedSignal) Tag() protocols.Tag { return 0 }
 
 const timerRejoin uint32 = 0x4110
 
-// notBarred is the value of LostRecord.Barred after recovery. It is unambiguous, because a real barrier extends at
-// least to instance 2.
+// notBarred is the value of LostRecord.Barred once the replica has recovered. It cannot be mistaken for instance 1,
+// because a replica that lost its disk is always barred at least through instance 2.
 const notBarred = 1
 
 func (x *Replica) innerRecovery() (recovering, ready bool) {
@@ -64,12 +64,12 @@ func (x *Replica) mayRejoin() bool {
 	return ready
 }
 
-// tryRejoin completes the recovery if this replica holds the history of the current instance and may take part in all
-// later ones. If a Backup is still running after the inner protocol has recovered, the replica cannot have started its
-// successor before the disk loss.
+// tryRejoin completes the recovery from a disk loss if this replica holds the history of the current instance and may
+// take part in all later instances. That includes the successor of a Backup that is still running after the inner
+// protocol has recovered: the Backup has not ended, so the replica cannot have started its successor before the loss.
 func (x *Replica) tryRejoin() {
 	if !x.mayRejoin() || x.catchUp.adoption != nil || x.epoch.awaitsInitialState() || x.current.number == 0 ||
-		x.current.stopped && !x.awaitsBackup() {
+		x.current.stopped && !x.awaitsBackupStart() {
 		return
 	}
 	if x.provenInstance()+1 < x.barrier.barredThrough {
@@ -88,8 +88,9 @@ func (x *Replica) onRejoinTimer() {
 	x.env.SetTimer(x.opt.resendInterval, timerRejoin, 0)
 }
 
-// advanceRejoin adopts the init history of the latest instance, or asks the others to stop that instance if this
-// replica cannot take part in it. A fast instance cannot commit without this replica anyway.
+// advanceRejoin takes the next step of the recovery from a disk loss: it adopts the init history of the latest
+// instance. If this replica cannot take part in that instance, it asks the others to stop it. Stopping a fast instance
+// costs nothing, because it could not commit without this replica.
 func (x *Replica) advanceRejoin() {
 	if !x.mayRejoin() {
 		return
@@ -99,7 +100,7 @@ func (x *Replica) advanceRejoin() {
 		if !x.kindOf(r.instance).Final {
 			x.initInstance(r.proof)
 		} else if a := x.catchUp.adoption; !x.adaptive() && (a == nil || a.proof[0].Next < r.instance) {
-			x.stopSuperseded(r.proof, &r.history)
+			x.stopSupersededInstance(r.proof, &r.history)
 			x.startAdoption(&adoption{instance: r.instance - 1, proof: r.proof, history: r.history})
 		}
 	}
@@ -110,15 +111,16 @@ func (x *Replica) advanceRejoin() {
 	}
 }
 
-// awaitsBackup reports whether the replica has adopted an init history for the next instance, a Backup, which only the
-// total order can start. The stored proof then holds the ABORTs of the current instance.
-func (x *Replica) awaitsBackup() bool {
+// awaitsBackupStart reports whether the replica has adopted the init history of the next instance, a Backup, and is
+// waiting for an ordered request to start that Backup. In this state, current.proof holds the ABORTs of the current
+// instance instead of the previous one.
+func (x *Replica) awaitsBackupStart() bool {
 	return len(x.current.proof) > 0 && x.current.proof[0].Instance == x.current.number
 }
 
 // provenInstance returns the instance that the stored proof starts.
 func (x *Replica) provenInstance() uint64 {
-	if x.awaitsBackup() {
+	if x.awaitsBackupStart() {
 		return x.current.number + 1
 	}
 	return x.current.number

@@ -34,7 +34,7 @@ func (r *scriptedReplica) order(timestamp uint64, m *abstract.Here) {
 	r.Ordered(r.Place()+1, &requestOf(c0, m.Instance, timestamp).Request, m.Instance, m.Init, func() uint64 { return 100 })
 }
 
-func firstBody() *abstract.Fetched {
+func fetchedWithFirstRequest() *abstract.Fetched {
 	return &abstract.Fetched{Requests: []protocols.Request{requestOf(c0, 1, 1).Request}}
 }
 
@@ -44,7 +44,7 @@ func replicaBeforeBackup(t *testing.T, instance uint64) (*scriptedReplica, *abst
 	r, proof := rejoiningReplica(t), hereWithProof(instance, startReplica(t).execute(1).abortHistory())
 	r.deliver(0, proof)
 	require.False(t, r.recovered(), "a request is missing")
-	r.deliver(0, firstBody())
+	r.deliver(0, fetchedWithFirstRequest())
 	require.True(t, r.recovered())
 	return r, proof
 }
@@ -76,7 +76,8 @@ func TestBackupMayStartWithAnotherHistoryThanTheAdoptedOne(t *testing.T) {
 	require.False(t, r.recovered(), "the summary must not bring back the barrier")
 }
 
-// Releases up to acca9340 ignore the contents of an InitRecord of instance 1.
+// The log of a recovered replica still replays after a downgrade. The test imitates the releases up to commit acca9340,
+// which ignore the contents of an InitRecord of instance 1.
 func TestRecoveryBeforeFirstBackupSurvivesDowngrade(t *testing.T) {
 	r, proof := replicaBeforeBackup(t, 2)
 	r.order(2, proof)
@@ -107,7 +108,7 @@ func TestLateAdoptionDoesNotReopenMissedBackup(t *testing.T) {
 			}
 			onlySent[*abstract.Fetch](t, r.host)
 			r.Lose(c.missed)
-			r.deliver(0, firstBody())
+			r.deliver(0, fetchedWithFirstRequest())
 			r.order(3, hereWithProof(c.missed, history))
 			require.Empty(t, scripted.Sent[*abstract.Resp](r.host), "the missed requests come first")
 			require.False(t, r.recovered())

@@ -104,7 +104,7 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 	}
 	x.pinnedStates, x.handover.aborts = make([]*pinnedState, c.N), make([]*Abort, c.N)
 	x.endVoting = backupEndVoting{
-		lastExecutedAt: distantPast, contendedAt: distantPast, votes: make([]ready, c.N),
+		lastExecutedAt: distantPast, lastContentionAt: distantPast, votes: make([]ready, c.N),
 		receivedAt: make([]protocols.Time, c.N),
 	}
 	x.backupSync = backupSync{syncPointDigests: make([]protocols.Digest, c.N), answeredAt: make([]protocols.Time, c.N)}
@@ -198,8 +198,9 @@ func (x *Replica) receive(e *protocols.Envelope, m protocols.Message, v protocol
 		if x.epoch.ended {
 			x.epoch.deferClient(e.From)
 		}
-		// PANICs for earlier instances are answered even after the epoch has ended. The clients then reach the Backup,
-		// where their requests make a lagging replica suspect a primary that withholds the end of the epoch.
+		// Answer PANICs for earlier instances even after the epoch has ended, so that their clients reach the Backup. A
+		// lagging replica may depend on these clients: if the primary withholds the epoch's last request from it, their
+		// unserved requests make it suspect the primary.
 		if e.From.IsClient() && (!x.epoch.ended || m.Instance < x.current.number) {
 			x.onPanic(e.From, m)
 		} else if e.From.IsReplica() && int(e.From) < x.cfg.N {
@@ -265,7 +266,7 @@ func (x *Replica) onPeerMessage(e *protocols.Envelope, m protocols.Message, v pr
 		x.onState(e.From, m)
 	case Carrier:
 		instance, init := m.Of()
-		if x.enterInstance(e, m, v, instance, init) && !x.historyExceeds(2) {
+		if x.enterInstance(e, m, v, instance, init) && !x.historyReachesLimit(2) {
 			x.instance().Receive(e, m, v)
 		}
 	}
@@ -299,7 +300,7 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.onSyncTimer()
 	case t.Kind == timerRejoin:
 		x.onRejoinTimer()
-	case t.Kind == timerBarrier:
+	case t.Kind == timerPollPeerInstances:
 		x.pollPeerInstances()
 	case t.Kind == timerFlush && t.Arg == x.current.number && !x.current.stopped:
 		if x.pipeline.flushDue = x.pipeline.requestCount > 0; !x.pipeline.flushDue {

@@ -31,7 +31,7 @@ func threeKindProtocol() protocols.Entry {
 
 // hostFor returns the host and configuration of a node in a cluster of four replicas.
 func hostFor(t *testing.T, e *protocols.Entry, self protocols.NodeID) (*scripted.Host, *protocols.Config) {
-	options, err := protocols.ResolveOptions(e.Options, withSwitching(t, e, map[string]int64{"checkpoint": 2, "snapshot_every": 6}))
+	options, err := protocols.ResolveOptions(e.Options, withSwitchingOption(t, e, map[string]int64{"checkpoint": 2, "snapshot_every": 6}))
 	require.NoError(t, err)
 	h := scripted.NewHost(keyRing.Keys(self), e.Messages(), 4)
 	h.Now = protocols.Time(time.Hour)

@@ -25,7 +25,7 @@ const (
 // Invariant: once the replica has signed an ABORT for the instance, it executes no more requests in it.
 type currentInstance struct {
 	number  uint64  // the instance number, or 0 before the first instance starts
-	proof   []Abort // the ABORTs that started the instance; see awaitsBackup for an exception
+	proof   []Abort // the ABORTs that started the instance; see awaitsBackupStart for an exception
 	stopped bool
 	// backupStreak is the number of consecutive Backups before this instance; see decision 6 in doc.go.
 	backupStreak uint32
@@ -78,7 +78,7 @@ func (x *Replica) initInstance(proof []Abort) {
 		x.reportSuspect(protocols.Nobody, err)
 		return
 	}
-	x.stopSuperseded(proof, &ih)
+	x.stopSupersededInstance(proof, &ih)
 	x.adoptInitHistory(proof, ih)
 }
 
@@ -86,7 +86,7 @@ func (x *Replica) initInstance(proof []Abort) {
 func (x *Replica) startInstance(proof []Abort) {
 	after := x.kindOf(proof[0].Instance)
 	x.current.number, x.current.proof, x.current.stopped = proof[0].Next, proof, false
-	x.current.backupStreak = x.streakAfter(proof)
+	x.current.backupStreak = x.backupStreakFromProof(proof)
 	x.current.setInitHistory(x.history.len(), x.History(), x.exec.Executed())
 	x.recordPrecedingBackup()
 	x.backup.cursor.freshRequests, x.current.startedAt = 0, x.env.Now()
@@ -94,10 +94,11 @@ func (x *Replica) startInstance(proof []Abort) {
 	x.catchUp.whereThrottle.resetBackoff(x.opt.resendInterval)
 	if after.Final || x.inBackup() {
 		// All correct replicas enter and leave a Backup with the same history, so that history is final.
-		x.finalize()
+		x.markExecutedFinal()
 	}
 	if x.Full() {
-		// The history is full, so the instance cannot order requests. Do not defer PANICs while it starts.
+		// PANICs are normally deferred just after an instance starts. This instance cannot order requests, because its
+		// history is full, so backdate its start to let PANICs take effect immediately.
 		x.current.startedAt = distantPast
 	}
 	if x.inBackup() {
@@ -164,7 +165,7 @@ func (x *Replica) onHere(from protocols.NodeID, m *Here) {
 		return
 	}
 	if x.barrier.polling {
-		x.onBarrierHere(from, m)
+		x.onHereAfterDiskLoss(from, m)
 		return
 	}
 	if len(m.Init) > 0 {

@@ -35,7 +35,7 @@ func TestBeginsRequiresProofForThatBackup(t *testing.T) {
 	require.False(t, r.Begins(6, proof))
 }
 
-func TestReasonNeedsWeakQuorum(t *testing.T) {
+func TestAbortReasonNeedsWeakQuorum(t *testing.T) {
 	r, m := startReplica(t), hereWithProof(2, emptyHistory(t))
 	m.Init[0].Reason = abstract.LowLoad
 	sign(&m.Init[0])
@@ -109,7 +109,7 @@ func TestReplicaSignsNothingForMissedBackup(t *testing.T) {
 	require.Empty(t, r.deliver(c0, &abstract.Panic{Instance: 3, Timestamp: 1}).Sends)
 }
 
-func TestClientOfEarlierInstanceGetsHereWithTheAbort(t *testing.T) {
+func TestClientOfEarlierInstanceGetsAbortAndRedirect(t *testing.T) {
 	r := startReplica(t)
 	r.deliver(0, hereWithProof(2, r.abortHistory()))
 	h := r.deliver(c0, &abstract.Panic{Instance: 1, Timestamp: 1000, Again: true})

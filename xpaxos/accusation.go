@@ -102,8 +102,8 @@ func contradictionKind(m *ViewChange, e *Entry) uint8 {
 		return 0
 	case p == nil:
 		return StateLoss
-	// The prepare log's view is compared with the entry's view. The paper compares it with the new view, but that would
-	// accuse benign replicas.
+	// Compare the view of the prepare log with the view of the commit log entry. The paper compares it with the view
+	// being entered instead, but that would accuse benign replicas.
 	case m.Pre < e.View || p.Digest != e.Digest:
 		return ForkI
 	}
@@ -154,8 +154,8 @@ func findFaults(view uint64, set []*ViewChange) (proven, suspected []Accusation)
 	return proven, suspected
 }
 
-// unionOfFinals returns the distinct VIEW-CHANGEs of all VC-FINALs, sorted by sender and then by digest.
-func unionOfFinals(h protocols.Hasher, finals []*VCFinal) (set []*ViewChange, digests []protocols.Digest) {
+// unionOfVCFinals returns the distinct VIEW-CHANGEs of all VC-FINALs, sorted by sender and then by digest.
+func unionOfVCFinals(h protocols.Hasher, finals []*VCFinal) (set []*ViewChange, digests []protocols.Digest) {
 	type item struct {
 		m *ViewChange
 		d protocols.Digest
@@ -271,7 +271,7 @@ func (a *Accusation) verifyFork(
 // confirmed digest. The VC-FINALs do not show which replica, if any, was excluded for FORK-II, so each suspect is
 // tried.
 func recomputeSelection(h protocols.Hasher, finals []*VCFinal, confirmed protocols.Digest) (*selectedLog, bool) {
-	set, digests := unionOfFinals(h, finals)
+	set, digests := unionOfVCFinals(h, finals)
 	proven, suspected := findFaults(finals[0].View, set)
 	accused := make(map[protocols.NodeID]bool)
 	for i := range proven {

@@ -43,7 +43,7 @@ func attacks() []protocols.Attack {
 			New: func(c *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
 				return nodeWrapper(func(n protocols.Node) protocols.Node {
 					return &stateLossAttack{
-						Node: n, cfg: c, period: o.Duration("period"), firstIgnoredOffset: o.Int("first"),
+						Node: n, cfg: c, period: o.Duration("period"), firstIgnoredReplicaOffset: o.Int("first"),
 					}
 				})
 			},
@@ -168,9 +168,9 @@ func (f nodeWrapper) Node(_ int, inner protocols.Node) protocols.Node { return f
 // commit from other replicas, even if those are slow.
 type stateLossAttack struct {
 	protocols.Node
-	cfg                *protocols.Config
-	period             time.Duration
-	firstIgnoredOffset int
+	cfg                       *protocols.Config
+	period                    time.Duration
+	firstIgnoredReplicaOffset int
 
 	env, timerEnv protocols.Env
 	view          uint64
@@ -201,7 +201,7 @@ func (x *stateLossAttack) Receive(e *protocols.Envelope, m protocols.Message, v 
 		x.view = max(x.view, msg.View+1)
 	case *ViewChange:
 		x.view = max(x.view, msg.View)
-		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.firstIgnoredOffset+2*n)%n < x.cfg.F {
+		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.firstIgnoredReplicaOffset+2*n)%n < x.cfg.F {
 			return
 		}
 	}

@@ -48,7 +48,7 @@ func (x *Replica) onFetched(m *Fetched) {
 		if !ok || x.log.hasBatch(d) {
 			continue
 		}
-		if seq := x.lastSlotNeeding(d); seq > 0 {
+		if seq := x.lastSlotNeedingBatch(d); seq > 0 {
 			x.storeBatch(d, m.Batches[i].Requests, seq)
 			stored = true
 		}
@@ -61,8 +61,8 @@ func (x *Replica) onFetched(m *Fetched) {
 	}
 }
 
-// lastSlotNeeding returns the highest slot that refers to a batch, or 0 if there is none.
-func (x *Replica) lastSlotNeeding(d protocols.Digest) uint64 {
+// lastSlotNeedingBatch returns the highest slot that refers to a batch, or 0 if there is none.
+func (x *Replica) lastSlotNeedingBatch(d protocols.Digest) uint64 {
 	if c := x.viewChange; c != nil && c.selection != nil && x.phase == changingView {
 		for i := len(c.selection.batchDigests) - 1; i >= 0; i-- {
 			if c.selection.batchDigests[i] == d {

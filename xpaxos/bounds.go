@@ -32,7 +32,7 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add("state transfer targets", len(x.fetch.targets), maxFetchTargets)
 	add("bytes of buffered commit log entries", x.lazyBuffer.bytes, maxBufferedBytes)
 	add("buffered checkpoint proofs", len(x.lazyBuffer.proofs), maxBufferedProofs)
-	add("origins of views", len(x.detection.viewOrigins), maxOrigins)
+	add("origins of views", len(x.detection.viewOrigins), maxViewOrigins)
 	add("accusations", len(x.detection.accusations), maxAccusations)
 	return x.notary.Bounds(dst)
 }

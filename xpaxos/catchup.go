@@ -15,13 +15,13 @@ import (
 //
 // Invariant: between events, the timer is set whenever mayBeBehind is true.
 type catchUpState struct {
-	timer             protocols.TimerID
-	progressCount     uint64           // incremented whenever the replica makes progress
-	lastProgressCount uint64           // progressCount when the timer last fired
-	stalledChecks     uint             // consecutive checks without progress
-	forcedStatusCount int              // how many more STATUS messages to send even if no data seems to be missing
-	lastStatusAt      protocols.Time   // when the timer last triggered STATUS
-	lastSentAt        []protocols.Time // per replica: when allowCatchUp last allowed a message
+	timer                 protocols.TimerID
+	progressCount         uint64           // incremented whenever the replica makes progress
+	lastProgressCount     uint64           // progressCount when the timer last fired
+	checksWithoutProgress uint             // consecutive checks without progress
+	statusMessagesDue     int              // how many more STATUS messages to send even if no data seems to be missing
+	lastStatusAt          protocols.Time   // when the timer last triggered STATUS
+	lastSentAt            []protocols.Time // per replica: when allowCatchUp last allowed a message
 }
 
 // distantPast is a time so far in the past that every rate limit has expired.
@@ -34,7 +34,7 @@ func (x *Replica) mayBeBehind() bool { return !x.active() || x.expectsData() }
 // expectsData reports whether this replica is waiting for specific messages, or is required to send STATUS.
 func (x *Replica) expectsData() bool {
 	switch {
-	case x.catchUp.forcedStatusCount > 0 || x.diskLoss.recovering() || len(x.views.futureSuspects) > 0:
+	case x.catchUp.statusMessagesDue > 0 || x.diskLoss.recovering() || len(x.views.futureSuspects) > 0:
 		return true
 	case x.active():
 		return x.phase != running || x.log.lastPrepared > x.log.lastCommitted || len(x.normal.earlyPrepares) > 0 ||
@@ -55,14 +55,14 @@ func (x *Replica) armStatusTimer() {
 // off while there is no progress, and allows several attempts before a view times out.
 func (x *Replica) statusPeriod() time.Duration {
 	period := max(x.opt.resendInterval, 2*x.timing.roundTripMeter.Trip())
-	if x.catchUp.forcedStatusCount == 0 && !x.diskLoss.recovering() && x.phase == running &&
+	if x.catchUp.statusMessagesDue == 0 && !x.diskLoss.recovering() && x.phase == running &&
 		len(x.views.futureSuspects) == 0 {
 		period = max(period, min(2*x.timing.adaptiveTimeout.Usual(), x.requestTimeout()/4))
 	}
-	if x.catchUp.stalledChecks == 0 {
+	if x.catchUp.checksWithoutProgress == 0 {
 		return period
 	}
-	return backoff.Jitter(x.env.Rand(), period<<min(x.catchUp.stalledChecks, 4))
+	return backoff.Jitter(x.env.Rand(), period<<min(x.catchUp.checksWithoutProgress, 4))
 }
 
 // stillQueued reports whether a message sent to a peer at the given time is still in the host's send queue.
@@ -83,30 +83,30 @@ func (x *Replica) entryInTransit(to protocols.NodeID, s *slot) bool {
 // onStatusTimeout requests missing data if the replica has made no progress since the last check.
 func (x *Replica) onStatusTimeout() {
 	if x.catchUp.lastProgressCount != x.catchUp.progressCount {
-		x.catchUp.lastProgressCount, x.catchUp.stalledChecks = x.catchUp.progressCount, 0
-		if x.catchUp.forcedStatusCount == 0 && !x.diskLoss.recovering() {
+		x.catchUp.lastProgressCount, x.catchUp.checksWithoutProgress = x.catchUp.progressCount, 0
+		if x.catchUp.statusMessagesDue == 0 && !x.diskLoss.recovering() {
 			return
 		}
 	}
 	if !x.mayBeBehind() {
 		return
 	}
-	x.catchUp.stalledChecks++
+	x.catchUp.checksWithoutProgress++
 	if backoff.Congestion(x.env, x.cfg.Replicas, max(x.cfg.N-2, 0), x.env.Now().Sub(x.catchUp.lastStatusAt)) > 0 {
 		return // the previous STATUS is still queued
 	}
 	x.catchUp.lastStatusAt = x.env.Now()
 	s := x.status()
 	if !x.expectsData() {
-		if x.catchUp.stalledChecks > 4 {
+		if x.catchUp.checksWithoutProgress > 4 {
 			x.send(x.group.Members[x.env.Rand().IntN(len(x.group.Members))], s)
 		}
 		return
 	}
 	defer x.timing.roundTripMeter.Measure() // deferred so that ECHO does not delay STATUS
-	x.catchUp.forcedStatusCount = max(x.catchUp.forcedStatusCount-1, 0)
+	x.catchUp.statusMessagesDue = max(x.catchUp.statusMessagesDue-1, 0)
 	switch {
-	case x.active() && x.phase == running && x.catchUp.forcedStatusCount == 0 && len(x.views.futureSuspects) == 0:
+	case x.active() && x.phase == running && x.catchUp.statusMessagesDue == 0 && len(x.views.futureSuspects) == 0:
 		x.multicast(x.group.Members, s)
 	default:
 		x.multicast(x.cfg.Replicas, s)
@@ -114,7 +114,7 @@ func (x *Replica) onStatusTimeout() {
 	x.fetchBatches()
 	x.continueDiskRecovery(true)
 	// The other replicas have pruned the missing entries.
-	if !x.active() && x.checkpoints.highestProof.Seq > x.log.lastExecuted && x.catchUp.stalledChecks > 1 {
+	if !x.active() && x.checkpoints.highestProof.Seq > x.log.lastExecuted && x.catchUp.checksWithoutProgress > 1 {
 		x.fetchState(&x.checkpoints.highestProof)
 	}
 	if c := x.viewChange; x.active() && c != nil && c.selection != nil {
@@ -178,7 +178,7 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 		return
 	}
 	if m.View < x.view {
-		x.sendChain(from, m.View)
+		x.sendSuspectChain(from, m.View)
 	} else if m.Forgot && slices.Contains(m.Changes, x.env.Self()) {
 		x.sendRecall(from)
 	}
@@ -213,8 +213,8 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 
 // sendEntries sends the commit log above a slot.
 func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
-	// The size limit shrinks on a slow link. A full answer would block commits there for minutes, although the receiver
-	// may lack only the first entry.
+	// Reduce the size limit on a slow link. An answer of maxCatchUpBytes would occupy such a link and block commits for
+	// minutes, although the receiver may lack only the first entry.
 	l, size, limit := &Lazy{}, 0, maxCatchUpBytes/max(int(minTimeoutRoundTrips*x.timing.roundTripMeter.Trip()/x.opt.requestTimeout), 1)
 	for seq := max(above, x.log.stable.Seq) + 1; size <= limit; seq++ {
 		s := x.log.slotAt(seq)

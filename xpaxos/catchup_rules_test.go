@@ -23,7 +23,7 @@ func TestStatusIsAnsweredOnlyWithinTheView(t *testing.T) {
 	}
 }
 
-func TestStatusBeyondTheLogGetsNoVotes(t *testing.T) {
+func TestStatusIsAnsweredWithMissingCommitsOnly(t *testing.T) {
 	for committed, votes := range map[uint64]int{0: 2, 1: 1, 2: 0, math.MaxUint64: 0} {
 		f := followerAtSlot2(t).receive(0, &Status{Committed: committed})
 		require.Len(t, scripted.Sent[*Commit](f.Host), votes, "committed %d", committed)

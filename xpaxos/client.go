@@ -98,7 +98,8 @@ func (c *client) resendTargets() protocols.Group {
 	case c.resentTo == nil && !c.probeAnswered:
 		return g.Members
 	case c.resentTo == nil && !c.primaryAnswered && c.timeoutCount <= twoRounds:
-		// The primary is down or has not got through its inbox yet. A second copy would help in neither case.
+		// The primary has not answered PROBE, so it is either down or still working through its received messages.
+		// Sending it the request again would not help.
 		return c.cfg.Replicas.Without(g.Primary)
 	}
 	return c.cfg.Replicas

@@ -47,13 +47,13 @@ func (x *Replica) acceptOrDefer(
 	x.detector.noteView(e.From, view)
 	switch {
 	case view < x.view:
-		x.sendChainIfBehind(e.From, view)
+		x.sendSuspectChainIfBehind(e.From, view)
 		return false
-	case view > x.view || x.diskLoss.willJoin(view) && x.group.Has(x.env.Self()) ||
+	case view > x.view || x.diskLoss.joinsViewAfterRecovery(view) && x.group.Has(x.env.Self()) ||
 		needsNewView && x.phase == changingView && x.active():
 		x.deferred.add(e, m, v)
 		if view > x.view {
-			x.catchUp.forcedStatusCount = max(x.catchUp.forcedStatusCount, 1)
+			x.catchUp.statusMessagesDue = max(x.catchUp.statusMessagesDue, 1)
 		}
 		return false
 	}

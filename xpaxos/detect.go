@@ -52,7 +52,7 @@ func (x *Replica) collectBatches(m *ViewChange) bool {
 // waits 2Δ for answers before it sends VC-CONFIRM.
 func (x *Replica) detectFaults() {
 	c := x.viewChange
-	c.mergedViewChanges, c.mergedDigests = unionOfFinals(x.env.Auth(), c.vcFinals)
+	c.mergedViewChanges, c.mergedDigests = unionOfVCFinals(x.env.Auth(), c.vcFinals)
 	proven, suspected := findFaults(x.view, c.mergedViewChanges)
 	c.accused = make(map[protocols.NodeID]bool)
 	for i := range proven {
@@ -108,11 +108,11 @@ func (x *Replica) sendConfirm() {
 	for _, f := range c.vcFinals {
 		o.Finals = append(o.Finals, *f)
 	}
-	x.storeOrigin(&o)
+	x.storeViewOrigin(&o)
 	x.logRecord(&ViewRecord{View: x.view, Confirm: []Confirm{*m}, Origin: []Origin{o}})
 	c.confirms[x.group.Members.Index(m.Replica)] = m
 	x.multicast(x.group.Members, m)
-	x.trySelectConfirmed()
+	x.selectLogIfConfirmed()
 }
 
 // onConfirm handles VC-CONFIRM.
@@ -123,11 +123,11 @@ func (x *Replica) onConfirm(m *Confirm) {
 	}
 	c.confirms[k] = m
 	x.catchUp.progressCount++
-	x.trySelectConfirmed()
+	x.selectLogIfConfirmed()
 }
 
-// trySelectConfirmed selects the initial log once all active replicas have sent matching VC-CONFIRMs.
-func (x *Replica) trySelectConfirmed() {
+// selectLogIfConfirmed selects the initial log once all active replicas have sent matching VC-CONFIRMs.
+func (x *Replica) selectLogIfConfirmed() {
 	c := x.viewChange
 	if c.unaccusedViewChanges == nil || c.selection != nil {
 		return
@@ -146,19 +146,22 @@ func (x *Replica) trySelectConfirmed() {
 	x.onLogSelected()
 }
 
-// maxOrigins bounds the origins kept for FORK-II queries; the oldest is evicted. A fault can go undetected only if this
-// many consecutive views are confirmed and then fail.
-const maxOrigins = 64
+// maxViewOrigins bounds the number of views whose Origin (the evidence for the initial log) is kept for FORK-II
+// queries. The oldest is evicted. A fault can go undetected only if this many consecutive views are confirmed and then
+// fail.
+const maxViewOrigins = 64
 
-// storeOrigin keeps the origin of a view for FORK-II queries. It is called when VC-CONFIRM is sent, because the primary
-// can collect all VC-CONFIRMs and claim that the view started without ever sending NEW-VIEW.
-func (x *Replica) storeOrigin(o *Origin) {
+// storeViewOrigin keeps the evidence for a view's initial log, in order to answer FORK-II queries. It is called as soon
+// as VC-CONFIRM is sent, because a Byzantine primary can collect all VC-CONFIRMs, withhold NEW-VIEW, and later claim
+// that the view started.
+func (x *Replica) storeViewOrigin(o *Origin) {
 	x.detection.viewOrigins = slices.DeleteFunc(x.detection.viewOrigins,
 		func(p Origin) bool { return p.View == o.View })
-	if len(x.detection.viewOrigins) == maxOrigins {
+	if len(x.detection.viewOrigins) == maxViewOrigins {
 		oldest := 0
 		if x.detection.viewOrigins[0].View == x.log.prepareView {
-			// Keep this origin, because it proves that this replica's prepare log is valid.
+			// Keep the evidence for this view's initial log, because it proves that this replica's prepare log is
+			// valid.
 			oldest = 1
 		}
 		x.detection.viewOrigins = slices.Delete(x.detection.viewOrigins, oldest, oldest+1)
@@ -166,7 +169,7 @@ func (x *Replica) storeOrigin(o *Origin) {
 	x.detection.viewOrigins = append(x.detection.viewOrigins, *o)
 }
 
-// setConfirms adds the VC-CONFIRMs of all active replicas to the origin of a view.
+// setConfirms adds the VC-CONFIRMs of all active replicas to the stored evidence for a view's initial log.
 func (d *faultDetection) setConfirms(view uint64, confirms []Confirm) {
 	if i := d.originIndex(view); i >= 0 {
 		d.viewOrigins[i].Confirms = confirms
@@ -235,9 +238,10 @@ func (x *Replica) accuse(a *Accusation) bool {
 	return true
 }
 
-// excludesReplica reports whether an accusation, if valid, removes another replica from the current view change. Only
-// FORK-II does. The other kinds are derived from the union of the VC-FINALs, which all active replicas share. So a
-// replica that proves its own fault to only one of them cannot make them disagree.
+// excludesReplica reports whether a received accusation, if valid, excludes one more replica from the current view
+// change. Only a FORK-II accusation can. Each active replica finds the other kinds of fault by itself, in the VC-FINALs
+// that all of them share. If received accusations of those kinds counted, a faulty replica could prove its own fault to
+// just one active replica, and so make the active replicas disagree.
 func (x *Replica) excludesReplica(a *Accusation) bool {
 	c := x.viewChange
 	return c != nil && c.accused != nil && c.unaccusedViewChanges == nil && !c.accused[a.Accused] && a.View == x.view &&

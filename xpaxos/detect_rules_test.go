@@ -22,15 +22,15 @@ func viewChangeAfterSlot1(id protocols.NodeID, view uint64) *ViewChange {
 	})
 }
 
-// witnessOfView1 returns replica 2 of three after it has confirmed that view 1 begins with batch 1.
-func witnessOfView1(t *testing.T) *fixture {
+// replicaThatConfirmedView1 returns replica 2 of three after it has confirmed that view 1 begins with batch 1.
+func replicaThatConfirmedView1(t *testing.T) *fixture {
 	return newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(viewChangeAfterSlot1(0, 1),
 		viewChangeAfterSlot1(1, 1))
 }
 
 // forkedViewChange returns a VIEW-CHANGE for view 2, in which replica 0 claims that view 1 began with batch 7.
 func forkedViewChange(t *testing.T, edits ...func(*ViewChange)) *ViewChange {
-	c := sentOnce[*Confirm](witnessOfView1(t))
+	c := sentOnce[*Confirm](replicaThatConfirmedView1(t))
 	return signAs(0, &ViewChange{
 		View: 2, Pre: 1, Prepares: newViewOf(0, 1, 7).Chosen, Batches: []Batch{{Requests: batchOf(7)}},
 		Confirms: []Confirm{*confirmOf(0, 1, c.Digest), *c},
@@ -40,7 +40,7 @@ func forkedViewChange(t *testing.T, edits ...func(*ViewChange)) *ViewChange {
 func queryOf(m *ViewChange) *ForkQuery { return &ForkQuery{View: m.View, Seq: 1, Change: *m} }
 
 func forkAccusation(t *testing.T) *Accusation {
-	return sentOnce[*Accusation](witnessOfView1(t).receive(1, queryOf(forkedViewChange(t))))
+	return sentOnce[*Accusation](replicaThatConfirmedView1(t).receive(1, queryOf(forkedViewChange(t))))
 }
 
 // primaryOfView2 returns replica 1 of three, which has committed batch 1 in view 0 and was passive in view 1.
@@ -67,11 +67,11 @@ func TestInvalidPrepareLogIsIgnored(t *testing.T) {
 		changes["VIEW-CHANGE, "+name], queries["query, "+name] = m, queryOf(m)
 	}
 	requireIgnored(t, primaryOfView2, 0, forkedViewChange(t), changes)
-	requireIgnored(t, witnessOfView1, 1, queryOf(forkedViewChange(t)), queries)
+	requireIgnored(t, replicaThatConfirmedView1, 1, queryOf(forkedViewChange(t)), queries)
 }
 
 func TestForkQueryWithoutAForkIsIgnored(t *testing.T) {
-	requireIgnored(t, witnessOfView1, 1, queryOf(forkedViewChange(t)), messageCases{
+	requireIgnored(t, replicaThatConfirmedView1, 1, queryOf(forkedViewChange(t)), messageCases{
 		"other view":  &ForkQuery{View: 3, Seq: 1, Change: *forkedViewChange(t)},
 		"correct log": queryOf(forkedViewChange(t, func(m *ViewChange) { m.Prepares = newViewOf(0, 1, 1).Chosen })),
 		"log pruned at a checkpoint": queryOf(forkedViewChange(t, func(m *ViewChange) {
@@ -81,9 +81,9 @@ func TestForkQueryWithoutAForkIsIgnored(t *testing.T) {
 }
 
 // A replica that has recovered from a lost disk has the VC-CONFIRMs of a view, but not its VC-FINALs.
-func TestForkQueryNeedsTheFinals(t *testing.T) {
+func TestAnsweringForkQueryRequiresVCFinals(t *testing.T) {
 	f, m := newFixture(t, 2, 3, withDetection), forkedViewChange(t)
-	f.replica.storeOrigin(&Origin{View: 1, Confirms: m.Confirms})
+	f.replica.storeViewOrigin(&Origin{View: 1, Confirms: m.Confirms})
 	require.False(t, f.reacts(1, queryOf(m)))
 }
 
@@ -97,7 +97,8 @@ func beginView2(primary, witness *fixture, fork *ViewChange) *NewView {
 	return sentOnce[*NewView](primary.waitTwoDelta().receive(2, sentOnce[*Confirm](witness.waitTwoDelta())))
 }
 
-// A Byzantine replica must not get its fork selected by having the accusation made before it is needed.
+// A Byzantine replica provokes the FORK-II accusation against itself early, before the primary can use it. Its forked
+// prepare log must still be excluded from the view change.
 func TestForkIsExcludedDespiteAnEarlierAccusation(t *testing.T) {
 	fork := forkedViewChange(t)
 	for name, early := range map[string]*ViewChange{
@@ -105,15 +106,16 @@ func TestForkIsExcludedDespiteAnEarlierAccusation(t *testing.T) {
 		"other VIEW-CHANGE": forkedViewChange(t, func(m *ViewChange) { m.Prepares = nil }),
 	} {
 		t.Run(name, func(t *testing.T) {
-			witness, primary := witnessOfView1(t).enterView(2), primaryOfView2(t)
+			witness, primary := replicaThatConfirmedView1(t).enterView(2), primaryOfView2(t)
 			primary.receive(2, sentOnce[*Accusation](witness.receive(0, queryOf(early))))
 			require.Equal(t, newViewOf(1, 2, 1), beginView2(primary, witness, fork))
 		})
 	}
 }
 
-// Replica 0 withholds its CHKPT, so that only it has the proof. It shows the proof in view 1, which is confirmed but
-// never begins, and hides it in view 2 to propose another batch below the checkpoint.
+// Replica 0 withholds its CHKPT, so that no other replica has the checkpoint's proof. It includes the proof in its
+// VIEW-CHANGE for view 1, which is confirmed but never starts. For view 2 it omits the proof, and reports a different
+// batch in a slot below the checkpoint. That batch must not be selected.
 func TestForkBelowTheInitialCheckpointIsExcluded(t *testing.T) {
 	primary := newFixture(t, 1, 3, withDetection).receive(0, prepareOf(1, 1), prepareOf(2, 2))
 	shown := signAs(0, &ViewChange{View: 1, Stable: proofOf(2, sentOnce[*PreCheck](primary).Digest).Proof})
@@ -159,7 +161,7 @@ func TestVerifyNamesTheDefectOfAnAccusation(t *testing.T) {
 }
 
 func TestAccusationIsVerifiedAndForwardedOnce(t *testing.T) {
-	f, forged := witnessOfView1(t), forkAccusation(t)
+	f, forged := replicaThatConfirmedView1(t), forkAccusation(t)
 	signAs(1, &forged.Changes[0])
 	require.False(t, f.reacts(1, forged))
 	a := sentOnce[*Accusation](f.receive(1, forkAccusation(t)))
@@ -176,8 +178,8 @@ func TestRepeatedAccusationWithoutEvidenceIsIgnored(t *testing.T) {
 }
 
 func TestReplicaIgnoresUnauthorizedConfirms(t *testing.T) {
-	d := sentOnce[*Confirm](witnessOfView1(t)).Digest
-	requireIgnored(t, witnessOfView1, 0, confirmOf(0, 1, d), messageCases{
+	d := sentOnce[*Confirm](replicaThatConfirmedView1(t)).Digest
+	requireIgnored(t, replicaThatConfirmedView1, 0, confirmOf(0, 1, d), messageCases{
 		"forged signature":    signAs(1, confirmOf(0, 1, d)),
 		"passive replica":     confirmOf(1, 1, d),
 		"second of a replica": confirmOf(2, 1, protocols.Digest{1}),

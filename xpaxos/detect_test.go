@@ -241,10 +241,10 @@ func TestForkOfAViewThatNeverBegan(t *testing.T) {
 func TestOriginOfThePrepareLogIsNeverEvicted(t *testing.T) {
 	x := &Replica{log: slotLog{prepareView: 3}}
 	for view := uint64(2); view < 200; view++ {
-		x.storeOrigin(&Origin{View: view})
+		x.storeViewOrigin(&Origin{View: view})
 	}
 	x.detection.setConfirms(3, []Confirm{{View: 3}})
-	require.Len(t, x.detection.viewOrigins, maxOrigins)
+	require.Len(t, x.detection.viewOrigins, maxViewOrigins)
 	require.Equal(t, []Confirm{{View: 3}}, x.detection.viewOrigins[x.detection.originIndex(3)].Confirms)
 	require.NotEqual(t, -1, x.detection.originIndex(199))
 }
@@ -363,14 +363,14 @@ func TestAccusationsAreTransferableAndUnforgeable(t *testing.T) {
 			for i := 0; i < len(proof); i += 1 + len(proof)/testenv.Size(50, 500) {
 				b := slices.Clone(proof)
 				b[i] ^= 1 << (i % 8)
-				requireNoFraming(t, s, b)
+				requireNoFalseAccusation(t, s, b)
 			}
 		})
 	}
 }
 
-// requireNoFraming fails if the auditor accepts an encoded accusation against any replica other than 0.
-func requireNoFraming(t testing.TB, s *auditor, b []byte) {
+// requireNoFalseAccusation fails if the auditor accepts an encoded accusation against any replica other than 0.
+func requireNoFalseAccusation(t testing.TB, s *auditor, b []byte) {
 	a := new(Accusation)
 	if _, err := a.UnmarshalMsg(b); err == nil && s.accepts(a) {
 		require.Zero(t, a.Accused)
@@ -394,7 +394,7 @@ func FuzzAccusation(f *testing.F) {
 		require.True(f, s.accepts(a))
 		f.Add(encode(a))
 	}
-	f.Fuzz(func(t *testing.T, b []byte) { requireNoFraming(t, s, b) })
+	f.Fuzz(func(t *testing.T, b []byte) { requireNoFalseAccusation(t, s, b) })
 }
 
 // A Byzantine replica cannot frame a correct replica by forging its signature on a commit log entry.

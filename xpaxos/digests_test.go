@@ -17,7 +17,8 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound(checkpointDigest))
 	require.Empty(t, fields.Unbound(merkleParent))
 	require.Empty(t, fields.Unbound(batchDigest, "1.Signed"))
-	// The next parameter is the digest of the request.
+	// merkleLeaf need not hash these fields of the request, because it takes the request's digest as a separate
+	// parameter.
 	require.Empty(t, fields.Unbound(merkleLeaf, "1.Op", "1.Ident", "1.Signed", "1.Auth"))
 	// The digest need not cover the Replica field, because that field selects the verification key.
 	require.Empty(t, fields.Unbound((*Signed).digest, "0.Replica", "0.Signature"))

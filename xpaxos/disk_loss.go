@@ -40,8 +40,8 @@ func (l *diskLoss) barredFrom(view uint64) bool {
 	return l.viewUnknown || l.logIncomplete && !l.legacyLog || view < l.firstSafeView
 }
 
-// willJoin reports whether the replica will join the change to a view once its recovery is complete.
-func (l *diskLoss) willJoin(view uint64) bool {
+// joinsViewAfterRecovery reports whether the replica will join the change to a view once its recovery is complete.
+func (l *diskLoss) joinsViewAfterRecovery(view uint64) bool {
 	return l.logIncomplete && !l.viewUnknown && view >= l.firstSafeView
 }
 
@@ -144,9 +144,9 @@ func (x *Replica) onRecall(from protocols.NodeID, r *Recall) {
 	x.notePeerView(from, m.View-1)
 }
 
-// continueDiskRecovery advances the recovery after a RECALL, a batch or a state has arrived. Until the status timer
-// fires (timedOut), a passive replica waits for outstanding RECALLs. With those, it may be allowed to sign one view
-// earlier.
+// continueDiskRecovery advances the recovery from a disk loss after a RECALL, a batch or a state has arrived. A passive
+// replica that has a quorum of RECALLs still waits for the remaining ones, because they may allow it to resume signing
+// one view earlier. timedOut ends this wait; it is set when the status timer has fired.
 func (x *Replica) continueDiskRecovery(timedOut bool) {
 	l := &x.diskLoss
 	if !l.recovering() || !l.hasQuorum(x.cfg) {
@@ -243,7 +243,7 @@ func (x *Replica) adoptPrepareLog() {
 	}
 	x.log.prepareView = best.Pre
 	if best.Pre > 0 {
-		x.storeOrigin(&Origin{View: best.Pre, End: best.lastPreparedSlot(), Confirms: best.Confirms})
+		x.storeViewOrigin(&Origin{View: best.Pre, End: best.lastPreparedSlot(), Confirms: best.Confirms})
 	}
 }
 

@@ -18,32 +18,35 @@
 // Each view has a synchronous group of t+1 active replicas: a primary and t followers. The other replicas are passive.
 // The normal case (section 4.2 of the paper; for t = 1 it calls PREPARE m0 and COMMIT m1):
 //
-//	REPLICATE    the client sends a signed request               client.Invoke, onReplicate
-//	PREPARE      the primary orders a batch                      propose, onPrepare
-//	COMMIT       followers vote; if t = 1, after executing       sendCommit, onCommit, commitAndExecute
-//	REPLY        active replicas reply; if t = 1, the primary    sendReplies, client.onReply
-//	RE-SEND      active replicas sign their replies              onReSend, signReply, onSigned
-//	(lazy)       followers replicate to passive replicas         commit, onLazy
-//	PRECHK       active replicas compare their states            announceCheckpoint, onPreCheck
-//	CHKPT        active replicas sign the state                  countCheckpointVotes, onCheckpoint
-//	LAZYCHK      passive replicas get the proof                  onLazyCheckpoint
+//	Message    Purpose                                       Implemented by
+//	REPLICATE  the client sends a signed request             client.Invoke, onReplicate
+//	PREPARE    the primary orders a batch                    propose, onPrepare
+//	COMMIT     followers vote; if t = 1, after executing     sendCommit, onCommit, commitAndExecute
+//	REPLY      active replicas reply; if t = 1, the primary  sendReplies, client.onReply
+//	RE-SEND    active replicas sign their replies            onReSend, signReply, onSigned
+//	(lazy)     followers replicate to passive replicas       commit, onLazy
+//	PRECHK     active replicas compare their states          announceCheckpoint, onPreCheck
+//	CHKPT      active replicas sign the state                countCheckpointVotes, onCheckpoint
+//	LAZYCHK    passive replicas get the proof                onLazyCheckpoint
 //
 // The view change (section 4.3), with the additions of fault detection (section 4.4) in brackets:
 //
-//	SUSPECT      one active replica ends the view                suspect, onSuspect, advanceView
-//	VIEW-CHANGE  all send their commit log [and prepare log]     enterView, onViewChange
-//	VC-FINAL     after n VIEW-CHANGEs, or after n-t and 2Δ       trySendVCFinal, onVCFinal
-//	[VC-CONFIRM  active replicas agree on the accused            detectFaults, sendConfirm, onConfirm]
-//	NEW-VIEW     the selected batches are committed again        selectLog, onNewView, adoptNewView
+//	Message      Purpose                                      Implemented by
+//	SUSPECT      one active replica ends the view             suspect, onSuspect, advanceView
+//	VIEW-CHANGE  all send their commit log [and prepare log]  enterView, onViewChange
+//	VC-FINAL     after n VIEW-CHANGEs, or after n-t and 2Δ    trySendVCFinal, onVCFinal
+//	[VC-CONFIRM  active replicas agree on the accused         detectFaults, sendConfirm, onConfirm]
+//	NEW-VIEW     the selected batches are committed again     selectLog, onNewView, adoptNewView
 //
 // The selected batches are called the view's initial log. These messages are not in the paper:
 //
-//	PROBE        a client checks whether the cluster is busy     onProbe
-//	OFFER, WANT  a follower relays a re-sent request             sendOffers, onOffer
-//	STATUS       a stalled replica requests retransmissions      onStatusTimeout, onStatus
-//	FETCH        a replica requests batches by digest            fetchBatches, onFetch
-//	FETCH-STATE  a replica requests a snapshot                   fetchState, onFetchState, onState
-//	RECALL       a replica recovers from disk loss               sendRecall, onRecall, rejoin
+//	Message      Purpose                                      Implemented by
+//	PROBE        a client checks whether the cluster is busy  onProbe
+//	OFFER, WANT  a follower relays a re-sent request          sendOffers, onOffer
+//	STATUS       a stalled replica requests retransmissions   onStatusTimeout, onStatus
+//	FETCH        a replica requests batches by digest         fetchBatches, onFetch
+//	FETCH-STATE  a replica requests a snapshot                fetchState, onFetchState, onState
+//	RECALL       a replica recovers from disk loss            sendRecall, onRecall, rejoin
 //
 // The next sections list the decisions made where the paper is silent, or where its text and pseudocode differ.
 //

@@ -86,14 +86,15 @@ func (x *Replica) sendReplies(s *slot) {
 		return
 	}
 	batch := x.log.requests(s.digest)
-	// A new view commits up to a whole log window again. The slots that had left the pipeline were answered before, and
-	// repeating those replies would delay the clients that still wait.
+	// A new view commits up to a whole log window again. All but the last of these slots were answered in an earlier
+	// view, because only a few slots are in flight at a time. Repeating their replies would delay the clients that
+	// still wait.
 	answered := s.seq+2*x.opt.pipelineDepth <= x.log.initialLogEnd
 	for i := range batch {
 		if (!x.singleFollower() || x.isPrimary()) && (!answered || x.resends.contains(batch[i].Key())) {
 			x.sendReply(s, i, false)
 		}
-		x.onServed(batch[i].Key())
+		x.onRequestServed(batch[i].Key())
 	}
 }
 

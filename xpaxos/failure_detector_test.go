@@ -24,10 +24,11 @@ func sendOnly(tags ...protocols.Tag) hook {
 	}
 }
 
-// Replica 0 is in more than half of all groups, and those groups come first. If it is crashed or silent, the first
-// group without it starts after 2Δ plus a few message delays per skipped group. If it withholds only VC-FINAL, just the
-// active replicas notice. Two groups then wait for timer_vc: the first group, and the one that shares no other member
-// with it.
+// Replica 0 is faulty. It is in more than half of all groups, and those groups come first. If it is crashed or silent,
+// the first group without it starts after 2Δ plus a few message delays per skipped group.
+//
+// If it withholds only VC-FINAL, only the members of the current group notice. So timer_vc expires twice: in the first
+// group, and in the later group whose correct members were all passive at that time.
 func TestGroupsWithAnAbsentReplicaAreSkipped(t *testing.T) {
 	const change = 7 * delta
 	for f := 1; f <= 4; f++ {

@@ -77,9 +77,9 @@ func (x *Replica) logPeerEntry(s *slot) {
 	}
 }
 
-// executePeerEntries executes the commit log at a passive replica. A view that commits a slot has also committed all
-// earlier slots, so a preceding entry of an older view may have been replaced. In that case execution stops and
-// log.lastCommitted is lowered, so that the next STATUS requests those entries again.
+// executePeerEntries executes the commit log at a passive replica. It stops at an entry that follows entries of an
+// older view, because the newer view has committed those slots again, possibly with different batches. It then lowers
+// log.lastCommitted, so that the next STATUS requests those slots again.
 func (x *Replica) executePeerEntries() {
 	for {
 		s := x.log.slotAt(x.log.lastExecuted + 1)
@@ -103,7 +103,7 @@ func (x *Replica) executePeerEntries() {
 			break
 		}
 		for _, r := range x.log.requests(s.entry.Digest) {
-			x.onServed(r.Key())
+			x.onRequestServed(r.Key())
 		}
 		if s.entry.View == x.view { // the current view makes progress
 			x.views.changesSinceCommit = 0

@@ -62,7 +62,8 @@ func TestCatchingUpUnderLoad(t *testing.T) {
 			Application: micro.New(micro.Config{ReplyBytes: 8}), Size: 24 << 20, Most: new(atomic.Int64),
 		}
 	}
-	// With a checkpoint interval of 1, the transfer's target is also evicted before the transfer ends.
+	// With a checkpoint interval of 1, so many checkpoints pass that the one being fetched is evicted from
+	// stateFetch.targets before its transfer ends.
 	for _, interval := range testenv.Sample([]int64{1, 4}, 1) {
 		log = nil
 		w := newTestCluster(t,

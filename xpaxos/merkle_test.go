@@ -72,7 +72,7 @@ func TestMerklePathProvesOnlyItsLeaf(t *testing.T) {
 }
 
 // A leaf binds the client, timestamp, request and reply.
-func TestLeafBindsEverything(t *testing.T) {
+func TestMerkleLeafBindsRequestAndReply(t *testing.T) {
 	r, d, reply := protocols.Request{Client: c0, Timestamp: 3}, protocols.Digest{1}, []byte("yes")
 	base := merkleLeaf(sha256Hasher{}, &r, d, reply)
 	require.NotEqual(t, base, merkleLeaf(sha256Hasher{}, &protocols.Request{Client: c0 + 1, Timestamp: 3}, d, reply))

@@ -449,7 +449,8 @@ func MessageTypes() []protocols.MessageType {
 
 // Messages returns the message table of XPaxos, including probes, state transfer and certificates.
 func Messages() *protocols.MessageTable {
-	types := append(append(withQuestions(MessageTypes()), probe.OfferType(), probe.EchoType()), probe.MessageTypes()...)
+	types := append(append(withAttackQueries(MessageTypes()), probe.OfferType(), probe.EchoType()),
+		probe.MessageTypes()...)
 	return protocols.NewMessageTable(types, smr.NotaryMessageTypes())
 }
 

@@ -219,8 +219,10 @@ type Confirm struct {
 }
 
 // Accusation (STATE-LOSS, FORK-I, FORK-II) is a transferable proof that a replica is faulty; see Verify. Changes holds
-// the accused replica's VIEW-CHANGE for View and a VIEW-CHANGE that contradicts it. For FORK-II it holds only the
-// first, and Confirms and Finals prove the initial log of the prepare log's view.
+// the accused replica's VIEW-CHANGE for View and a VIEW-CHANGE that contradicts it.
+//
+// For FORK-II, Changes holds only the accused replica's VIEW-CHANGE, whose prepare log belongs to an earlier view.
+// Confirms and Finals prove that this earlier view started with a different log.
 type Accusation struct {
 	Kind     uint8
 	View     uint64

@@ -61,8 +61,8 @@ func selectLog(set []*ViewChange) *selectedLog {
 	return s
 }
 
-// tryMergeFinals selects the initial log, or starts fault detection, once all active replicas have sent VC-FINAL.
-func (x *Replica) tryMergeFinals() {
+// tryMergeVCFinals selects the initial log, or starts fault detection, once all active replicas have sent VC-FINAL.
+func (x *Replica) tryMergeVCFinals() {
 	c := x.viewChange
 	if c.selection != nil || c.mergedViewChanges != nil || slices.Contains(c.vcFinals, nil) {
 		return
@@ -71,7 +71,7 @@ func (x *Replica) tryMergeFinals() {
 		x.detectFaults()
 		return
 	}
-	set, _ := unionOfFinals(x.env.Auth(), c.vcFinals)
+	set, _ := unionOfVCFinals(x.env.Auth(), c.vcFinals)
 	c.selection = selectLog(set)
 	x.onLogSelected()
 }
@@ -254,6 +254,6 @@ func (x *Replica) tryFinishViewChange() {
 	}
 	x.phase = running
 	x.env.Emit(protocols.Event{Kind: protocols.EventNewView, View: x.view, Peer: x.group.Primary})
-	x.resumeResent()
+	x.resumeResentRequests()
 	x.propose(false)
 }

@@ -130,7 +130,7 @@ func (x *Replica) nextBatch() []protocols.Request {
 		return len(batch) < x.opt.batchMax
 	})
 	x.normal.pacer.Sent(x.env.Now(), size)
-	x.enqueueRefused()
+	x.enqueueRefusedRequests()
 	return batch
 }
 

@@ -66,8 +66,9 @@ func TestFollowerIgnoresInvalidCommits(t *testing.T) {
 	})
 }
 
-// An entry has one field for the replies, so its signatures would not verify if the votes differed there.
-func TestCommitWithRepliesEndsAViewOfSeveralFollowers(t *testing.T) {
+// With several followers, the Replies field of a COMMIT must be zero. A commit log entry stores that field once for all
+// COMMITs, so their signatures would not verify if the values differed.
+func TestUnexpectedReplyRootInCommitEndsTheView(t *testing.T) {
 	f := followerOfFive(t).receive(2, signAs(2, commitOf(2, 3, 2), func(c *Commit) { c.Replies[0] = 1 }))
 	require.Equal(t, []string{"a malformed COMMIT"}, f.notes(protocols.EventSuspect))
 	require.Empty(t, scripted.Sent[*Reply](f.Host))
@@ -83,7 +84,7 @@ func TestReplicaChecksTheRoleOfTheSender(t *testing.T) {
 	require.True(t, f.reacts(c0, &probe.Probe{Timestamp: 1}))
 }
 
-func TestEmptyBatchHasTheDigestOfAFilledSlot(t *testing.T) {
+func TestSelectLogFillsGapsWithTheEmptyBatch(t *testing.T) {
 	filled := selectLog([]*ViewChange{viewChangeOf(0, 1, committedEntryAt(2))}).batchDigests[0]
 	require.Equal(t, filled, batchDigest(authOf(0), nil))
 }

@@ -86,8 +86,8 @@ type observer struct {
 
 	slots    map[uint64][]slotCommits
 	slotFIFO []uint64
-	// highestViews holds the highest view that each replica has entered. If the replica then commits in a lower view,
-	// that commit does not count, because its VIEW-CHANGE did not include it.
+	// highestViews holds the highest view that each replica has entered. The observer does not count a replica's later
+	// commits in a lower view, because they are missing from the VIEW-CHANGE that it has already sent.
 	highestViews []uint64
 	replicas     []executedLog
 	accepted     map[uint64]acceptedRequest // keyed by position in the execution order
@@ -251,9 +251,9 @@ func (o *observer) onCommitted(at protocols.Time, node protocols.NodeID, ev *pro
 	}
 }
 
-// committedByGroup reports whether all honest active replicas of the view have committed the same batch as a correct
-// replica. A replica that will lose its disk later counts as honest: it is honest so far, and without its commit the
-// batch could be lost if another replica is slow.
+// committedByGroup reports whether every non-Byzantine active replica of the view has committed the batch c.digest.
+// This includes a replica that will lose its disk later in the run. Such a replica follows the protocol until then, and
+// without its commit the batch could be lost if another replica is slow.
 func (o *observer) committedByGroup(c *slotCommits) bool {
 	for _, r := range o.groups.At(c.view).Members {
 		if d, ok := c.byReplica[r]; !o.isByzantine(r) && (!ok || d != c.digest) {

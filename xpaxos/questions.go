@@ -7,8 +7,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// withQuestions sets MessageType.Questions for the types from which an adversary can derive requests for data.
-func withQuestions(types []protocols.MessageType) []protocols.MessageType {
+// withAttackQueries sets MessageType.Questions for the types from which an adversary can derive requests for data.
+func withAttackQueries(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		if tag := types[i].Tag; tag == TagPrepare || tag == TagLazy || tag == TagLazyCheckpoint ||
 			tag == TagCheckpoint {

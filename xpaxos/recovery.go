@@ -17,9 +17,9 @@ import (
 //
 // Invariant: while replaying is set, the replica neither logs records nor sends protocol messages.
 type walState struct {
-	replaying         bool
-	executedCount     uint64 // the number of requests that this incarnation has executed
-	executedAtSummary uint64 // the value of executedCount at the last Summary
+	replaying                 bool
+	executedCount             uint64 // the number of requests that this incarnation has executed
+	executedCountAtCompaction uint64 // the value of executedCount at the last Summary
 }
 
 // logRecord appends a record to the durable log, unless logging is disabled or the log is being replayed.
@@ -77,7 +77,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		x.startDiskRecovery()
 	}
 	if boot.Kind != protocols.Fresh {
-		x.catchUp.forcedStatusCount = 3
+		x.catchUp.statusMessagesDue = 3
 	}
 	if x.epoch.awaitsState() {
 		x.fetchInitialState()
@@ -96,7 +96,8 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.notary.Flush()
 }
 
-// hasState reports whether a record replaces the initial state. A summary before the first checkpoint does not.
+// hasState reports whether replaying a log record replaces the initial application state. Only a Summary with a stable
+// checkpoint does.
 func hasState(r protocols.Record) bool {
 	s, ok := r.Message.(*Summary)
 	return ok && !s.Stable.Digest.IsZero()
@@ -195,7 +196,8 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		x.commitAndExecute()
 		x.tryFinishViewChange()
 	case *LazyCheckpoint:
-		if !x.active() && x.log.lastExecuted < m.Proof.Seq { // an earlier checkpoint may have unblocked logged entries
+		// Replaying an earlier checkpoint may have made more of the logged entries executable.
+		if !x.active() && x.log.lastExecuted < m.Proof.Seq {
 			x.executePeerEntries()
 		}
 		if s := x.log.slotAt(x.log.lastExecuted + 1); s != nil && s.seq <= m.Proof.Seq && s.batchUnlogged {
@@ -251,11 +253,11 @@ func (x *Replica) replayView(m *ViewRecord) {
 			}
 		}
 		for i := range m.Origin {
-			x.storeOrigin(&m.Origin[i])
+			x.storeViewOrigin(&m.Origin[i])
 		}
 		return
 	case m.Proof.Seq > 0:
-		x.views.suspectChain, x.views.chainStart = nil, m.Proof
+		x.views.suspectChain, x.views.suspectChainStart = nil, m.Proof
 	}
 	x.views.suspectChain = append(x.views.suspectChain, m.Suspects...)
 	x.view, x.group, x.phase, x.viewChange = m.View, x.groups.At(m.View), running, nil
@@ -272,7 +274,7 @@ func (x *Replica) replayView(m *ViewRecord) {
 
 // compactIfDue compacts the durable log if snapshot_every requests have been executed since the last Summary.
 func (x *Replica) compactIfDue() {
-	if !x.opt.logEnabled || x.wal.replaying || x.wal.executedCount-x.wal.executedAtSummary < x.opt.snapshotEvery {
+	if !x.opt.logEnabled || x.wal.replaying || x.wal.executedCount-x.wal.executedCountAtCompaction < x.opt.snapshotEvery {
 		return
 	}
 	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableRequestCount)
@@ -289,7 +291,7 @@ func (x *Replica) writeSummary(snapshot *smr.State) {
 	if !x.opt.logEnabled || x.wal.replaying {
 		return
 	}
-	x.wal.executedAtSummary = x.wal.executedCount
+	x.wal.executedCountAtCompaction = x.wal.executedCount
 	stable := x.log.stable
 	if stable.Seq == 0 {
 		stable.Digest = x.epoch.initialStateDigest

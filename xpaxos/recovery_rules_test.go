@@ -16,14 +16,14 @@ func recallOf(id protocols.NodeID, nextView uint64, log ...Entry) *Recall {
 	return &Recall{Change: ViewChange{View: nextView, Replica: id, Log: log}}
 }
 
-func wipedPassive(t *testing.T) *fixture {
+func wipedPassiveReplica(t *testing.T) *fixture {
 	return newFixture(t, 4, 5).boot(protocols.Boot{Kind: protocols.Wiped})
 }
 
 func TestWipedReplicaIgnoresInvalidRecalls(t *testing.T) {
 	forged := entryOf(0, 1, digestOf(1), 0, 0, 0)
 	forged.Signers = nodes{0, 1, 2}
-	requireIgnored(t, wipedPassive, 0, recallOf(0, 1, entryOf(0, 1, digestOf(1), 0, 1, 2)), messageCases{
+	requireIgnored(t, wipedPassiveReplica, 0, recallOf(0, 1, entryOf(0, 1, digestOf(1), 0, 1, 2)), messageCases{
 		"other sender":             recallOf(1, 1),
 		"earlier view":             recallOf(0, 0),
 		"forged entry":             recallOf(0, 1, forged),
@@ -32,7 +32,7 @@ func TestWipedReplicaIgnoresInvalidRecalls(t *testing.T) {
 }
 
 func TestWipedReplicaNeedsAQuorumInItsView(t *testing.T) {
-	f := wipedPassive(t).receive(0, recallOf(0, 1)).receive(1, recallOf(1, 1))
+	f := wipedPassiveReplica(t).receive(0, recallOf(0, 1)).receive(1, recallOf(1, 1))
 	require.False(t, f.reacts(1, recallOf(1, 1)), "second RECALL")
 	sentOnce[*Status](f.receive(2, recallOf(2, 2)))
 	f.Advance(f.replica, time.Second)
@@ -77,7 +77,7 @@ func TestReplaySkipsEntriesBelowTheCheckpoint(t *testing.T) {
 	require.EqualValues(t, 3, f.boot(f.Crash()).replica.exec.Executed())
 }
 
-func TestRestartedReplicaRepeatsItsViewChangeAndFinal(t *testing.T) {
+func TestRestartedReplicaResendsViewChangeAndVCFinal(t *testing.T) {
 	f := passiveAtSlot2(t).enterView(1)
 	own := sentOnce[*ViewChange](f)
 	final := sentOnce[*VCFinal](f.receive(0, viewChangeOf(0, 1)).waitTwoDelta())

@@ -18,8 +18,9 @@ const (
 	// A request that has waited slowPrimaryFactor times timer_req ends the view if the primary is slow. After
 	// maxWaitFactor times timer_req, it ends the view in any case.
 	slowPrimaryFactor, maxWaitFactor = 3, 48
-	// maxGraceFactor bounds, in multiples of timer_req, how much longer a replica waits because of its own queues.
-	maxGraceFactor = 8
+	// maxGracePeriodFactor bounds, in multiples of timer_req, how much longer a replica waits because of its own
+	// queues.
+	maxGracePeriodFactor = 8
 )
 
 // requestTimer implements timer_req for all re-sent requests with a single host timer.
@@ -30,7 +31,8 @@ type requestTimer struct {
 	waitingRequests list.List // holds *resentRequest values, longest wait first
 	timer           protocols.TimerID
 	deadline        protocols.Time // when the timer should fire
-	// lateness sums how long after its deadlines the timer has fired. It decays while the view makes progress.
+	// lateness is the accumulated delay between the timer's deadlines and the times at which it fired. It decays while
+	// the view makes progress.
 	lateness time.Duration
 	// refusedRequests holds the requests that did not fit into the primary's queue, oldest first.
 	refusedRequests []*resentRequest
@@ -85,16 +87,18 @@ func (t *requestTimer) stop(q *resentRequest) {
 	}
 }
 
-// gracePeriod returns how much of a stall is explained by this replica's own queues. A late timer means that the
-// replica is verifying a burst of requests; the other active replicas then do the same, and PREPAREs and COMMITs queue
-// up behind the burst. At the primary, send queues count too, because followers cannot answer a PREPARE that is still
-// queued.
+// gracePeriod returns how much longer to wait before suspecting the view, because this replica's own queues explain the
+// stall.
+//
+// If its timer fires late, the replica is busy verifying a burst of requests. So are the other active replicas, which
+// delays their PREPAREs and COMMITs. At the primary, the delay of the send queues is added, because followers cannot
+// answer a PREPARE that is still queued.
 func (x *Replica) gracePeriod(timeout time.Duration) time.Duration {
 	d := 2 * x.requestTimer.lateness
 	if x.isPrimary() {
 		d += backoff.Congestion(x.env, x.group.Followers, 0, timeout/8)
 	}
-	return min(d, maxGraceFactor*timeout)
+	return min(d, maxGracePeriodFactor*timeout)
 }
 
 // oldestWaiting returns the request that has waited longest, or nil. It drops requests that the view cannot serve.
@@ -102,7 +106,7 @@ func (x *Replica) oldestWaiting() *resentRequest {
 	for e := x.requestTimer.waitingRequests.Front(); e != nil; e = x.requestTimer.waitingRequests.Front() {
 		q := e.Value.(*resentRequest)
 		if _, cached, done := x.exec.Lookup(q.request.Key()); done && !cached { // a later request superseded it
-			x.dropResent(q)
+			x.dropResentRequest(q)
 		} else if x.deferToNextEpoch(q.request) {
 			x.requestTimer.stop(q)
 		} else {
@@ -131,8 +135,8 @@ func (x *Replica) onRequestTimeout() {
 	waited, grace := now.Sub(q.waitingSince), x.gracePeriod(timeout)
 	overdue := min(waited, now.Sub(x.timing.progressAt)) - grace
 	if x.hasAbsentMember(x.unresponsive) {
-		// An active replica does not answer pings, so the stall before the RE-SEND counts too. The view still gets one
-		// timer tick to serve the request.
+		// An active replica does not answer pings and has probably crashed. Count the timeout from the last progress,
+		// even if that was before the RE-SEND arrived. The view still gets one timer tick to serve the request.
 		overdue = min(waited+timeout-timeout/ticksPerTimeout, now.Sub(x.timing.progressAt)) - grace
 	}
 	if x.timing.progress.Overtaken(now, waited) {
@@ -203,9 +207,9 @@ func (x *Replica) onOffer(from protocols.NodeID, m *probe.Offer) {
 	}
 }
 
-// enqueueResent queues a re-sent request at the primary. If the queue is full, the request gets the next free place,
-// because the view would end if newer requests overtook it.
-func (x *Replica) enqueueResent(q *resentRequest) {
+// enqueueResentRequest queues a re-sent request at the primary. If the queue is full, the request gets the next free
+// place, because the view would end if newer requests overtook it.
+func (x *Replica) enqueueResentRequest(q *resentRequest) {
 	k := q.request.Key()
 	if x.submit(q.request); !q.awaitsQueueSpace && !x.normal.contains(k) && !x.isExecuted(k) &&
 		len(x.requestTimer.refusedRequests) < maxResends {
@@ -213,8 +217,8 @@ func (x *Replica) enqueueResent(q *resentRequest) {
 	}
 }
 
-// enqueueRefused moves refused requests into the primary's queue while it has space.
-func (x *Replica) enqueueRefused() {
+// enqueueRefusedRequests moves refused requests into the primary's queue while it has space.
+func (x *Replica) enqueueRefusedRequests() {
 	for w := &x.requestTimer; len(w.refusedRequests) > 0; w.refusedRequests = w.refusedRequests[1:] {
 		q := w.refusedRequests[0]
 		if r := q.request; q.timerElem != nil && !x.normal.contains(r.Key()) && !x.normal.pending.Add(r, x.env.Now()) &&

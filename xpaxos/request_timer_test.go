@@ -36,8 +36,8 @@ func dropMessages(f, clients int, tags ...protocols.Tag) adversaries {
 	return taps
 }
 
-// serialOptions returns options under which a cluster serves one request per two hops, so that 100 clients wait ten
-// timeouts.
+// serialOptions returns options under which a cluster serves one request at a time, in two message delays. With 100
+// clients, each request then waits ten times as long as the timeout.
 func serialOptions() map[string]int64 {
 	return map[string]int64{
 		"batch_max": 1, "pipeline": 1, "checkpoint": 32, "client_timeout": int64(20 * hop), "request_timeout": int64(20 * hop),
@@ -112,7 +112,8 @@ func TestSlowPrimaryEndsTheView(t *testing.T) {
 	w.finish(t, time.Minute)
 }
 
-// A client that reaches the followers only cannot end the view, whether or not the primary gets OFFER.
+// A client's messages reach the followers but not the primary. The followers relay its requests and the view continues,
+// even if their OFFERs are lost.
 func TestFollowerForwardsRequestsThatThePrimaryLacks(t *testing.T) {
 	for _, lost := range [][]protocols.Tag{nil, {probe.TagOffer, probe.TagProbe}} {
 		taps := dropMessages(1, 0, lost...)

@@ -41,9 +41,11 @@ type resendTable struct {
 // maxResends bounds the clients in resendTable. At the bound, the oldest entry is evicted.
 const maxResends = 1 << 16
 
-// resendEntry returns the table entry for a request, or nil if the request is to be ignored, usually because its client
-// has sent a later one. fromReplica is set if the key comes from a signed REPLY. Such a key never replaces or evicts a
-// waiting request, because a Byzantine replica can sign replies to requests that do not exist.
+// resendEntry returns the entry of resendTable for request k. It returns nil if the request is to be ignored, usually
+// because its client has sent a later one.
+//
+// fromReplica is set if k was named in another replica's signed REPLY, rather than by the client. In that case k never
+// displaces a waiting request, because a Byzantine replica can sign replies to requests that do not exist.
 func (x *Replica) resendEntry(k protocols.RequestKey, fromReplica bool) *resentRequest {
 	l := &x.resends
 	q := l.byClient[k.Client]
@@ -70,8 +72,8 @@ func (x *Replica) resendEntry(k protocols.RequestKey, fromReplica bool) *resentR
 	return q
 }
 
-// refreshResend resets the entry if timestamp names a later request, and discards signed replies of earlier views.
-func (x *Replica) refreshResend(q *resentRequest, timestamp uint64) {
+// refreshResendEntry resets the entry if timestamp names a later request, and discards signed replies of earlier views.
+func (x *Replica) refreshResendEntry(q *resentRequest, timestamp uint64) {
 	if timestamp > q.timestamp {
 		x.requestTimer.stop(q)
 		*q = resentRequest{client: q.client, timestamp: timestamp, awaitsQueueSpace: q.awaitsQueueSpace}
@@ -88,10 +90,10 @@ func (x *Replica) onReSend(m *ReSend) {
 	if !wellFormed(r) {
 		return
 	}
-	// Send the SUSPECT chain to a client in an old view. A replica that tracks the request skips this, because its
-	// REPLY will report the view.
+	// If the client is in an old view, send it the SUSPECTs that lead to the current view. This is unnecessary if the
+	// replica stores the request, because its REPLY will report the view.
 	if m.View < x.view && !x.tracksResends() {
-		x.sendChain(r.Client, m.View)
+		x.sendSuspectChain(r.Client, m.View)
 	}
 	if x.deferToNextEpoch(r) || !x.tracksResends() {
 		return
@@ -100,12 +102,12 @@ func (x *Replica) onReSend(m *ReSend) {
 	if q == nil {
 		return
 	}
-	x.refreshResend(q, r.Timestamp)
+	x.refreshResendEntry(q, r.Timestamp)
 	first := !q.seenReSend
 	q.seenReSend = true
 	if x.isExecuted(r.Key()) {
-		// A busy primary handles the first RE-SEND late, when the REPLY is already on its way. It therefore signs its
-		// reply only if a follower sends a signed REPLY.
+		// The primary ignores the first RE-SEND of an executed request: under load, that RE-SEND has often just crossed
+		// the REPLY. The primary still signs its reply if a follower sends it a signed REPLY.
 		if first && x.isPrimary() || !x.active() {
 			return
 		}
@@ -114,7 +116,7 @@ func (x *Replica) onReSend(m *ReSend) {
 	if q.ownReplySigned, q.signedReplySent = false, false; q.request == nil {
 		q.request = r
 	}
-	x.serveResent(q)
+	x.serveResentRequest(q)
 }
 
 // tracksResends reports whether this replica stores re-sent requests. A passive replica stores them while views are
@@ -133,10 +135,10 @@ func (x *Replica) isExecuted(k protocols.RequestKey) bool {
 	return done
 }
 
-// serveResent starts timer_req for a re-sent request. It then signs the reply if the request is executed, and otherwise
-// queues the request if this replica is the primary.
-func (x *Replica) serveResent(q *resentRequest) {
-	if !x.active() || x.phase == changingView { // resumeResent retries after the view change
+// serveResentRequest starts timer_req for a re-sent request. It then signs the reply if the request is executed, and
+// otherwise queues the request if this replica is the primary.
+func (x *Replica) serveResentRequest(q *resentRequest) {
+	if !x.active() || x.phase == changingView { // resumeResentRequests retries after the view change
 		return
 	}
 	if q.timerElem == nil {
@@ -146,38 +148,38 @@ func (x *Replica) serveResent(q *resentRequest) {
 	case x.isExecuted(r.Key()):
 		x.signReply(q)
 	case x.isPrimary():
-		x.enqueueResent(q)
+		x.enqueueResentRequest(q)
 	}
 }
 
-// resumeResent serves all waiting re-sent requests after a view change.
-func (x *Replica) resumeResent() {
+// resumeResentRequests serves all waiting re-sent requests after a view change.
+func (x *Replica) resumeResentRequests() {
 	for _, c := range x.resends.evictionOrder {
 		q := x.resends.byClient[c]
 		x.requestTimer.stop(q)
 		if q.request == nil || !x.active() {
 			continue
 		}
-		x.refreshResend(q, q.timestamp)
+		x.refreshResendEntry(q, q.timestamp)
 		q.needsSigning = q.needsSigning || x.isExecuted(q.request.Key())
-		x.serveResent(q)
+		x.serveResentRequest(q)
 	}
 	x.sendOffers()
 }
 
-// onServed updates the resend table after a request has been committed in the current view and answered.
-func (x *Replica) onServed(k protocols.RequestKey) {
+// onRequestServed updates the resend table after a request has been committed in the current view and answered.
+func (x *Replica) onRequestServed(k protocols.RequestKey) {
 	switch q := x.resends.byClient[k.Client]; {
 	case q == nil || q.timestamp != k.Timestamp:
 	case q.needsSigning && x.active():
 		x.signReply(q)
 	default:
-		x.dropResent(q)
+		x.dropResentRequest(q)
 	}
 }
 
-// dropResent stops timer_req for a request and releases its body. Another RE-SEND restores both.
-func (x *Replica) dropResent(q *resentRequest) {
+// dropResentRequest stops timer_req for a request and releases its body. Another RE-SEND restores both.
+func (x *Replica) dropResentRequest(q *resentRequest) {
 	x.requestTimer.stop(q)
 	q.request = nil
 }
@@ -195,7 +197,7 @@ func (x *Replica) signReply(q *resentRequest) {
 	if !cached || !x.active() || x.phase == changingView || index > settled {
 		return
 	}
-	x.refreshResend(q, q.timestamp)
+	x.refreshResendEntry(q, q.timestamp)
 	if q.ownReplySigned {
 		return
 	}
@@ -221,7 +223,7 @@ func (x *Replica) onSigned(m *Signed) {
 	if q == nil {
 		return
 	}
-	x.refreshResend(q, m.Timestamp)
+	x.refreshResendEntry(q, m.Timestamp)
 	q.signedReplies[i], q.needsSigning = m, true
 	if !q.ownReplySigned {
 		x.signReply(q)
@@ -249,7 +251,7 @@ func (x *Replica) trySendSignedReply(q *resentRequest) {
 	}
 	out.Result = result
 	q.signedReplySent = true
-	x.dropResent(q)
+	x.dropResentRequest(q)
 	if x.budget.AllowReply(protocols.RequestKey{Client: q.client, Timestamp: q.timestamp}, result) {
 		x.send(q.client, out)
 	}

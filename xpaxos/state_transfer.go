@@ -58,7 +58,8 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 		return
 	}
 	defer snapshot.Release() // the durable log takes its own reference to the snapshot
-	// Search the buffered proofs too, because the target of a long transfer may have been evicted.
+	// Find the checkpoint proof for this snapshot. During a long transfer it may have been evicted from fetch.targets,
+	// so search lazyBuffer too.
 	proofs := slices.Concat(x.fetch.targets, x.lazyBuffer.proofs)
 	i := slices.IndexFunc(proofs, func(p Proof) bool { return p.Seq == seq && p.Digest == digest })
 	if i < 0 || seq <= x.log.stable.Seq && !x.epoch.awaitsState() {
@@ -115,8 +116,9 @@ type servedSnapshot struct {
 	requestedAt protocols.Time // when a chunk was last served
 }
 
-// snapshotRetentionFactor is how long the served snapshot is kept after its last request, in multiples of the resend
-// interval. Without it, no transfer would complete if checkpoints were more frequent than transfers.
+// snapshotRetentionFactor is how long a snapshot is kept after a peer last requested a chunk of it, in multiples of the
+// resend interval. If each new checkpoint replaced the snapshot, a transfer that takes longer than a checkpoint
+// interval would never complete.
 const snapshotRetentionFactor = 16
 
 // onFetchState handles FETCH-STATE. It serves the state at the stable checkpoint, or an older snapshot that is still
@@ -142,7 +144,8 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *smr.FetchState) {
 		}
 	}
 	offer := budget.Snapshot[*smr.State]{Slot: x.servedState.proof.Seq, Digest: x.servedState.proof.Digest, State: x.servedState.snapshot}
-	if offer.Slot > 0 { // the requester may only have the proof of a different checkpoint
+	// Send the snapshot's proof too, because the requester may have asked for a different checkpoint.
+	if offer.Slot > 0 {
 		offer.SendProof = func() { x.send(from, &LazyCheckpoint{Proof: x.servedState.proof}) }
 	}
 	if allowed, _ := offer.Serve(x.budget, x.fetch.transfer, from, m.Chunk); allowed {

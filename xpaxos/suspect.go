@@ -16,8 +16,8 @@ const maxFutureViews = 1024
 // Invariant: suspectChain holds one SUSPECT per view, without gaps, and ends with the view before the current view. It
 // is shortened only when a checkpoint proof lets a lagging replica skip the earlier views.
 type viewHistory struct {
-	// chainStart is a checkpoint proof from the view at which the chain starts. It proves that this view started.
-	chainStart         Proof
+	// suspectChainStart is a checkpoint proof from the first view in suspectChain. It proves that this view started.
+	suspectChainStart  Proof
 	suspectChain       []Suspect
 	futureSuspects     map[uint64]*Suspect // SUSPECTs for views that this replica has not reached, keyed by view
 	peerViews          []uint64            // per replica: the highest view that it is known to have entered
@@ -27,8 +27,8 @@ type viewHistory struct {
 // pruneTo drops the SUSPECTs before the view of a stable checkpoint, whose proof lets a lagging replica skip them.
 func (h *viewHistory) pruneTo(p *Proof) {
 	h.suspectChain = slices.DeleteFunc(h.suspectChain, func(s Suspect) bool { return s.View < p.View })
-	if p.View >= h.chainStart.View {
-		h.chainStart = *p
+	if p.View >= h.suspectChainStart.View {
+		h.suspectChainStart = *p
 	}
 }
 
@@ -44,8 +44,8 @@ func (x *Replica) suspect(reason string, client protocols.NodeID) {
 	x.env.Emit(protocols.Event{Kind: protocols.EventSuspect, View: x.view, Peer: x.group.Primary, Note: reason})
 	x.onSuspect(x.env.Self(), s)
 	if client.IsClient() {
-		// The client gets the SUSPECT only after the view change is logged. The signer has then left the view even if
-		// it crashes now, which recovery from disk loss relies on; see diskLoss.
+		// Send the SUSPECT to the client only after logging the view change. This replica then stays out of the old
+		// view even if it crashes now. Other replicas rely on that when they recover from a disk loss; see diskLoss.
 		x.send(client, s)
 	}
 }
@@ -90,7 +90,7 @@ func (x *Replica) broadcastSuspects(ended []Suspect) {
 		if x.views.peerViews[r] >= ended[0].View {
 			upToDate = append(upToDate, r)
 		} else if r != x.env.Self() {
-			x.sendChain(r, x.views.peerViews[r])
+			x.sendSuspectChain(r, x.views.peerViews[r])
 		}
 	}
 	if len(ended) == 1 {
@@ -125,20 +125,20 @@ func (x *Replica) quorumEnteredView() bool {
 	return entered >= x.cfg.N-x.cfg.F
 }
 
-// sendChainIfBehind sends the SUSPECT chain to a replica in an older view, subject to the rate limit.
-func (x *Replica) sendChainIfBehind(peer protocols.NodeID, view uint64) {
+// sendSuspectChainIfBehind sends the SUSPECT chain to a replica in an older view, subject to the rate limit.
+func (x *Replica) sendSuspectChainIfBehind(peer protocols.NodeID, view uint64) {
 	if view < x.view && x.allowCatchUp(peer) {
-		x.sendChain(peer, view)
+		x.sendSuspectChain(peer, view)
 	}
 }
 
-// sendChain sends the SUSPECTs of the given view and all later views. If the oldest of them are pruned, it adds the
-// checkpoint proof that lets the receiver skip to the start of the chain.
-func (x *Replica) sendChain(to protocols.NodeID, view uint64) {
+// sendSuspectChain sends the SUSPECTs of the given view and all later views. If the oldest of them are pruned, it adds
+// the checkpoint proof that lets the receiver skip to the start of the chain.
+func (x *Replica) sendSuspectChain(to protocols.NodeID, view uint64) {
 	m := &Chain{}
 	i := slices.IndexFunc(x.views.suspectChain, func(s Suspect) bool { return s.View >= view })
-	if x.views.chainStart.View > view {
-		m.Proof = x.views.chainStart
+	if x.views.suspectChainStart.View > view {
+		m.Proof = x.views.suspectChainStart
 	}
 	if i >= 0 {
 		m.Suspects = slices.Clone(x.views.suspectChain[i:])
@@ -166,7 +166,7 @@ func (x *Replica) onChain(m *Chain) {
 
 // skipToView enters the view of a checkpoint proof, which shows that the view has started.
 func (x *Replica) skipToView(p *Proof) {
-	x.view, x.views.suspectChain, x.views.chainStart, x.group = p.View, nil, *p, x.groups.At(p.View)
+	x.view, x.views.suspectChain, x.views.suspectChainStart, x.group = p.View, nil, *p, x.groups.At(p.View)
 	for v := range x.views.futureSuspects {
 		if v < x.view {
 			delete(x.views.futureSuspects, v)

@@ -68,13 +68,16 @@ func (x *Replica) viewChangeTimeout() time.Duration {
 		minimum)+2*(x.timing.baseRequestTimeout()-x.opt.requestTimeout), 8)
 }
 
-// queueDelayHalfLife is the half-life of the measured send queue delay, as a multiple of that delay.
+// queueDelayHalfLife controls the decay of the measured send queue delay: a delay d is halved after a time of
+// queueDelayHalfLife*d.
 const queueDelayHalfLife = 128
 
-// sampleQueueDelay measures the delay of this replica's send queues between the end of a view and the next progress. A
-// view change sends whole logs, which on a slow link takes longer than timer_vc, and each failed attempt would queue
-// more logs. A view that was so costly to start also deserves a longer timer_req. Only a delay of at least Δ to more
-// than t peers counts, so faulty replicas cannot cause it.
+// sampleQueueDelay measures the delay of this replica's send queues, from the end of a view until the next commit. The
+// delay extends timer_vc: on a slow link, sending the logs for a view change would outlast that timer, and each failed
+// attempt would queue more logs. It also extends timer_req, so that a view that was costly to start is not ended
+// hastily.
+//
+// A delay counts only if it is at least Δ and affects more than t peers, so faulty replicas cannot cause it.
 func (x *Replica) sampleQueueDelay() {
 	now := x.env.Now()
 	for x.timing.queueDelay > 0 && now.Sub(x.timing.queueDelayChangedAt)/queueDelayHalfLife >= x.timing.queueDelay {
@@ -87,8 +90,9 @@ func (x *Replica) sampleQueueDelay() {
 	}
 }
 
-// noteProgress adapts the timeouts after new requests were executed. A follower cannot distinguish an idle primary from
-// a slow one, so idle time counts as waiting; the ceiling of backoff.Timeout limits the effect.
+// noteProgress adapts the timeouts to the time between executions. It is called after new requests were executed. That
+// time includes idle periods, because a follower cannot distinguish an idle primary from a slow one. The upper limit in
+// backoff.Timeout bounds how far idle periods can raise the timeouts.
 func (x *Replica) noteProgress() {
 	if x.wal.replaying {
 		return
@@ -96,7 +100,8 @@ func (x *Replica) noteProgress() {
 	now := x.env.Now()
 	if x.timing.adaptiveTimeout.Get() > x.opt.requestTimeout &&
 		backoff.Congestion(x.env, x.cfg.Replicas, x.cfg.F, x.opt.delta/8) > 0 {
-		// This replica's link is slow, not only the primary, so the ceiling must not decay.
+		// This replica's own link is congested, so the long timeout is not just due to a slow primary. Renew the
+		// timeout's upper limit, which would otherwise decay.
 		x.timing.adaptiveTimeout.Raise(now, x.timing.adaptiveTimeout.Get())
 	}
 	x.timing.adaptiveTimeout.Progress(now, now.Sub(x.timing.progressAt))

@@ -205,7 +205,7 @@ func (x *Replica) trySendVCFinal() {
 	x.setOwnVCFinal(f)
 	c.sentAt = x.env.Now()
 	x.multicast(x.group.Members, f)
-	x.tryMergeFinals()
+	x.tryMergeVCFinals()
 }
 
 // setOwnVCFinal stores this replica's VC-FINAL and starts timer_vc.
@@ -251,7 +251,7 @@ func (x *Replica) onVCFinal(f *VCFinal) {
 	}
 	c.vcFinals[k], x.detector.missedVCFinalView[f.Replica] = f, 0
 	x.catchUp.progressCount++
-	x.tryMergeFinals()
+	x.tryMergeVCFinals()
 }
 
 // vcFinalDefect returns the reason why a VC-FINAL is invalid, or "" if it is valid.

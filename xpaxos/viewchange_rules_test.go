@@ -59,7 +59,8 @@ func TestReplicaIgnoresInvalidViewChanges(t *testing.T) {
 	})
 }
 
-// Without fault detection nothing verifies a prepare log, which would take precedence over entries of earlier views.
+// Without fault detection, a VIEW-CHANGE with a prepare log is rejected. Nothing would verify that log, so an invented
+// one could override the entries committed in earlier views.
 func TestPrepareLogCannotReplaceCommitsWithoutDetection(t *testing.T) {
 	invented := signAs(1, &ViewChange{View: 1, Replica: 1, Pre: 9, Primary: 1, Prepares: newViewOf(1, 9, 2).Chosen})
 	f := passiveAtSlot2(t).enterView(1)
@@ -70,7 +71,7 @@ func TestPrepareLogCannotReplaceCommitsWithoutDetection(t *testing.T) {
 	require.Equal(t, []string{"a VC-FINAL with an invalid VIEW-CHANGE"}, f.notes(protocols.EventSuspect))
 }
 
-func TestReplicaIgnoresUnauthorizedFinals(t *testing.T) {
+func TestReplicaIgnoresUnauthorizedVCFinals(t *testing.T) {
 	a, b := viewChangeOf(0, 1), viewChangeOf(1, 1)
 	requireIgnored(t, followerOfView1, 0, vcFinalOf(0, 1, a, b), messageCases{
 		"forged signature": signAs(1, vcFinalOf(0, 1, a, b)),
@@ -80,7 +81,7 @@ func TestReplicaIgnoresUnauthorizedFinals(t *testing.T) {
 	require.False(t, f.reacts(0, vcFinalOf(0, 1, a, viewChangeOf(2, 1))), "second VC-FINAL")
 }
 
-func TestInvalidFinalEndsTheView(t *testing.T) {
+func TestInvalidVCFinalEndsTheView(t *testing.T) {
 	a, b := viewChangeOf(0, 1), viewChangeOf(1, 1)
 	require.EqualValues(t, 1, followerOfView1(t).receive(0, vcFinalOf(0, 1, a, b)).replica.view)
 	for name, set := range map[string][]*ViewChange{

@@ -22,8 +22,8 @@ import (
 // timer_req.
 const detectionTime = testTimeout + hop + testTimeout
 
-// crashDetectionTime replaces detectionTime if an active replica does not answer pings. Only one tick of timer_req then
-// follows RE-SEND.
+// crashDetectionTime is how long it takes to end a view in which an active replica does not answer pings: the client's
+// timeout, the delivery of RE-SEND, and just one tick of timer_req.
 const crashDetectionTime = testTimeout + hop + testTimeout/ticksPerTimeout
 
 // The follower crashes. The next view starts 2Δ plus a few message delays after the SUSPECT.

@@ -193,7 +193,7 @@ func skipRollback(x *Replica) zoo.Rule {
 		if slices.Contains(all, nil) {
 			return
 		}
-		set, _ := unionOfFinals(x.env.Auth(), all)
+		set, _ := unionOfVCFinals(x.env.Auth(), all)
 		selected := selectLog(set)
 		for i, d := range selected.batchDigests {
 			keep(selected.checkpoint.Seq+uint64(i)+1, d)

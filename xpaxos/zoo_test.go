@@ -96,8 +96,9 @@ func TestInjectedBugsAreCaught(t *testing.T) {
 		turnsByzantine bool
 		violated       string // the violated invariant, or "" if the clients stall
 	}{
-		// s0 hides an acknowledged request. s1 also holds the request, and its links are slow but within Δ. A request
-		// takes 29 hops, and reaches s2 only later.
+		// s0 omits an acknowledged request from its VIEW-CHANGE. Only s1 can report the request, and its links are slow
+		// but within Δ. Each request takes 29 message delays, and s0 acts right after the third, before lazy
+		// replication has brought that request to s2.
 		{name: "VC-FINAL without the wait for 2 delta", bug: skipTwoDeltaWait, violated: Preserved, run: func(t *testing.T, replica func(*protocols.Config) []protocols.Node) *testCluster {
 			return newTestCluster(t,
 				setup{

@@ -51,7 +51,8 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 	return k
 }
 
-// fixedOptions are inner options that users cannot set: blocks of opaque requests need no certificates.
+// fixedOptions are options of the inner protocol that users cannot set. They disable its block certification, which is
+// unnecessary because the inner protocol only orders opaque requests.
 var fixedOptions = map[string]int64{"block": 0, "certificates": smr.CertificatesKept}
 
 func optionPrefix(inner *protocols.Entry) string { return inner.Name + "_" }
@@ -215,7 +216,7 @@ func (b *instance) signatureChecks(dst []protocols.SigCheck, op []byte) []protoc
 
 // deliverOrdered passes the log entries that the replica has not handled yet to Replica.OrderedVerified.
 func (b *instance) deliverOrdered(o *orderLog) {
-	if b.log != nil && b.log != o && b.log.hasUnread {
+	if b.log != nil && b.log != o && b.log.hasUnreadEntries {
 		o.prepend(b.log)
 	}
 	b.log = o
@@ -223,7 +224,9 @@ func (b *instance) deliverOrdered(o *orderLog) {
 		return
 	}
 	b.delivering = true
-	defer func() { b.delivering, o.hasUnread = false, b.innerMessages != nil && b.replica.Place() < o.version }()
+	defer func() {
+		b.delivering, o.hasUnreadEntries = false, b.innerMessages != nil && b.replica.Place() < o.version
+	}()
 	next := b.replica.Place() + 1
 	if p := o.lastState(); o.entryAt(next) == nil && next <= o.version {
 		// A state transfer has skipped some requests. If the log still contains the start of a Backup that this replica

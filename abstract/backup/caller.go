@@ -31,8 +31,9 @@ func newCaller(c *abstract.Client, inner *protocols.Entry) *caller {
 
 // Start implements abstract.Caller.
 func (b *caller) Start(env protocols.Env, boot protocols.Boot) {
-	// A resumed client's inner timestamps must exceed its earlier ones. A request may have used several inner
-	// timestamps, so the offset is doubled. Hosts use offsets below 1<<30.
+	// After a client resumes, its timestamps in the inner protocol must exceed those that it used before. One request
+	// may have consumed several of them, so double the timestamp offset. Hosts use offsets below 1<<30, so the result
+	// does not overlap the flag.
 	boot.Offset = mergedRepliesFlag | boot.Offset<<1
 	b.env, b.lastInnerID = env.Sub(abstract.InnerPath), boot.Timestamp()
 	b.innerClient.Start(innerEnv{Env: b.env, onComplete: b.onInnerComplete}, boot)

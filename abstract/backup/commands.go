@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// switchingOption is declared only by Backups with the default quota; a custom quota implies the paper's rule.
+// switchingOption returns the option that selects when a Backup ends. Only Backups with the default quota have this
+// option. A Backup with a custom quota always ends after that quota, as in the paper.
 func switchingOption() protocols.Option {
 	return protocols.Option{
 		Name: "switching", Kind: protocols.OptionChoice, Choices: []string{"doubling", "adaptive"}, Default: 1, Legacy: "doubling",
@@ -40,7 +41,8 @@ func (b *instance) Submit(command, instance uint64, payload []byte, init []abstr
 		version = b.log.version
 	}
 	if version != s.logVersion || !bytes.Equal(op, s.op) {
-		// The log grows with each ordered command, so its length yields a new timestamp even after a disk loss.
+		// Each command needs a new timestamp, even after a disk loss. Derive it from the length of the order log, which
+		// grows with each ordered command.
 		s.op, s.logVersion, s.timestamp = op, version, max(s.timestamp, version<<16)+1
 		s.request = proxy.Request(b.env, b.innerProtocol, *b.config, s.timestamp, op)
 	}

@@ -5,13 +5,14 @@
 // result of [Over] to abstract.Compose. As published, a Backup commits k fresh requests and ends. With adaptive
 // switching, the default, the replicas end it: see package abstract.
 //
-//	the first init history in the order  orderLog.ApplyFrom, Replica.Ordered
-//	validity by signatures alone         instance.startsInstance
-//	execute and answer                   Replica.Ordered, caller.Receive
-//	only fresh requests count            Replica.Ordered
-//	ABORT after the k-th                 Replica.Ordered, Replica.Stop
-//	k depends only on the proof          instance.currentQuota, Quota
-//	BEGIN, END and SYNC of replicas      instance.Submit
+//	Step                                      Implemented by
+//	start at the first ordered proof          orderLog.ApplyFrom, Replica.Ordered
+//	validate a proof by its signatures alone  instance.startsInstance
+//	execute and answer                        Replica.Ordered, caller.Receive
+//	count only new requests towards k         Replica.Ordered
+//	sign ABORT after the k-th request         Replica.Ordered, Replica.Stop
+//	derive k from the proof alone             instance.currentQuota, Quota
+//	order the replicas' BEGIN, END and SYNC   instance.Submit
 //
 // The inner protocol is used as it is registered, with its own clients, checkpoints, log and state transfer. Its
 // application is a log of the ordered requests (orderLog), which the outer replica reads. So the inner protocol may

@@ -14,8 +14,9 @@ import (
 const (
 	headSize = 64
 	tailMark = 0xc1 // a byte that starts no MessagePack value
-	// maxHeadDistance bounds the distance between head and tail in the log. If it is exceeded, the client resends both.
-	maxHeadDistance = retainedRequests / 2
+	// maxSplitRequestGap is the maximum number of log positions between the two parts (head and tail) of a split
+	// request. If they are ordered further apart, the client has to resend both.
+	maxSplitRequestGap = retainedRequests / 2
 )
 
 // splitRequest returns the operations of the inner protocol that carry a request.
@@ -42,7 +43,7 @@ func (o *orderLog) reassemble(number uint64) (m Ask, known bool) {
 		len(m.Op) > protocols.MaxOperation-headSize {
 		return Ask{}, true
 	}
-	for i := number - 1; i > 0 && number-i <= maxHeadDistance; i-- {
+	for i := number - 1; i > 0 && number-i <= maxSplitRequestGap; i-- {
 		a := o.entryAt(i)
 		if a == nil {
 			return m, false

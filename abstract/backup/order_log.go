@@ -26,15 +26,16 @@ type orderLog struct {
 	onAppend func(*orderLog)
 	// startsInstance reports whether op carries a valid proof for a Backup whose number exceeds the argument after.
 	startsInstance func(after uint64, op []byte) (instance uint64, ok bool)
-	// signatureChecks appends the signature checks of a request's operation, so that the inner protocol verifies them
-	// ahead. verify returns their verdicts while ApplyFrom runs. Neither affects the log's state.
+	// signatureChecks appends the signature checks of a request's operation to dst, so that the inner protocol can run
+	// them before execution. While ApplyFrom runs, the field verify looks up the results of these checks. Neither field
+	// affects the log's state.
 	signatureChecks func(dst []protocols.SigCheck, op []byte) []protocols.SigCheck
 	verify          protocols.Verify
 
-	// hasUnread is set while the replica waits for a state transfer. The requests ordered meanwhile are not pruned,
-	// because the replica will need them afterwards.
-	hasUnread   bool
-	unreadBytes int
+	// hasUnreadEntries is set while the replica waits for a state transfer. The requests ordered meanwhile are not
+	// pruned, because the replica will need them afterwards.
+	hasUnreadEntries bool
+	unreadBytes      int
 
 	version         uint64
 	releasedVersion uint64
@@ -135,7 +136,7 @@ func (o *orderLog) Rollback(v uint64) error {
 func (o *orderLog) Release(v uint64) {
 	o.releasedVersion = max(o.releasedVersion, min(v, o.version))
 	keep := int(o.version-o.releasedVersion) + retainedRequests
-	if o.hasUnread && o.unreadBytes < maxUnreadBytes {
+	if o.hasUnreadEntries && o.unreadBytes < maxUnreadBytes {
 		return
 	}
 	o.unreadBytes = 0

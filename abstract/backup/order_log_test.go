@@ -128,8 +128,8 @@ func FuzzAsk(f *testing.F) {
 	})
 }
 
-// The state root does not authenticate how many requests a snapshot holds. A replica that accepted too few would have
-// to abstain from the current Backup.
+// Restore rejects a snapshot whose oldest requests were removed, although its state root is unchanged. A replica that
+// accepted it would lack these requests, and would have to abstain from the current Backup.
 func TestRestoreRejectsOmittedRequests(t *testing.T) {
 	o := newOrderLog()
 	o.ApplyFrom(protocols.FirstClient, []byte{1}, nil)

@@ -12,7 +12,8 @@ import (
 // A client needs two replies to each request: the inner protocol's REPLY, whose result is empty, and RESP. With
 // adaptive switching, RESP travels as that result. Clients of older releases get separate messages.
 const (
-	// mergedRepliesFlag is set in the inner timestamps of a client that understands the merged form.
+	// mergedRepliesFlag is a bit that a client sets in its timestamps for the inner protocol. It indicates that the
+	// client accepts a RESP embedded in the inner protocol's REPLY.
 	mergedRepliesFlag = 1 << 31
 	maxMergedResult   = protocols.MaxOperation - 3*binary.MaxVarintLen64
 )

@@ -47,7 +47,8 @@ type instance struct {
 	lastRetransmitted map[protocols.NodeID]uint64
 }
 
-// soleClientRun tracks the latest run of requests from a single client, for the low-load rule.
+// soleClientRun tracks the latest run of consecutive requests from a single client. Chain aborts for low load if such a
+// run lasts long enough.
 type soleClientRun struct {
 	client         protocols.NodeID
 	since          protocols.Time
@@ -61,9 +62,9 @@ func (c *instance) Begin(bool) {
 	c.soleClient, c.lastRetransmitted = soleClientRun{client: protocols.Nobody}, make(map[protocols.NodeID]uint64)
 }
 
-// NeedsRetransmission reports whether an executed request gets no further reply unless its client resends it. Either
-// the tail has already sent RESP, or the request is in the init history and the head has not received it in this
-// instance.
+// NeedsRetransmission reports whether the client must resend an executed request in order to get another reply. At the
+// tail, this is true once the tail has sent RESP. At the head, it is true for a request of the init history that the
+// head has not received in this instance.
 func (c *instance) NeedsRetransmission(k protocols.RequestKey) bool {
 	d, known, _ := c.replica.Repeated(&protocols.Request{Client: k.Client, Timestamp: k.Timestamp})
 	passed := !known || d.Position > c.replica.Begun() || c.lastRetransmitted[k.Client] == k.Timestamp
@@ -71,7 +72,7 @@ func (c *instance) NeedsRetransmission(k protocols.RequestKey) bool {
 	return self == c.n-1 && passed || self == 0 && !passed
 }
 
-// trackLoad records an ordered request for the low-load rule.
+// trackLoad records an ordered request, so that isLowLoad can detect that only one client is active.
 func (c *instance) trackLoad(r *protocols.Request) {
 	if r.Client != c.soleClient.client {
 		c.soleClient = soleClientRun{client: r.Client, since: c.replica.Env().Now(), firstTimestamp: r.Timestamp}
@@ -186,7 +187,8 @@ func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v p
 	for i := range batch {
 		c.trackLoad(&batch[i].Request)
 	}
-	// This replica's MACs cover no result, so it forwards the batch before executing it.
+	// Only the last f+1 replicas authenticate results. An earlier replica can therefore forward the batch before
+	// executing it.
 	if !c.authenticatesReplies(self) {
 		c.replica.AppendAll(batch, nil)
 		c.forward(&out, digest, rest)

@@ -71,7 +71,9 @@ func TestHeadRequiresMACsForFirstTwoReplicas(t *testing.T) {
 }
 
 func TestReplicaRejectsInvalidBatches(t *testing.T) {
-	identifier := func(m *Chain) { // the digest is unchanged, so all MACs stay valid
+	// identifier replaces the first request's operation with the request's digest. The digest of the message is
+	// unchanged, so all MACs stay valid.
+	identifier := func(m *Chain) {
 		digest := m.Items[0].Request.Request.Digest(authOf(0))
 		m.Items[0].Request.Request = protocols.Request{Client: client, Timestamp: 1, Ident: digest[:]}
 	}

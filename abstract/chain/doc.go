@@ -8,6 +8,7 @@
 // replicas, and chain authenticators make sure that correct replicas before them appended the same requests: each
 // replica makes MACs for the next f+1 replicas and checks those of the previous f+1, one of which is correct.
 //
+//	Step                           Implemented by
 //	REQ to the head                caller.Call
 //	order, execute, CHAIN          instance.Request, Flush, forward
 //	verify MACs, execute, forward  instance.Receive, check, authenticateReply, forward

@@ -24,8 +24,8 @@ const lowLoadPeriod = 2 * time.Second
 // paper is the citation for all compositions.
 const paper = "Guerraoui, Knežević, Quéma, Vukolić: The Next 700 BFT Protocols, EuroSys 2010"
 
-// composePublished composes the given kinds with a Backup. The result declares a throughput share under faults only if
-// the Backup's protocol does.
+// composePublished composes the given kinds with a Backup that wraps the protocol over. If that protocol declares how
+// much of its throughput it keeps under faults (Entry.Throughput), the composition declares such a share too.
 func composePublished(name, doc string, over *protocols.Entry, kinds ...abstract.Kind) protocols.Entry {
 	e := abstract.Compose(name, doc, paper, append(kinds, backup.Over(*over, backup.DefaultQuota))...)
 	if over.Throughput.AfterGST > 0 {

@@ -69,7 +69,7 @@ func TestBackupOverSeveralLanes(t *testing.T) {
 	w.Finish(t, time.Minute)
 }
 
-func TestSizesFollowTheProtocolInTheBackup(t *testing.T) {
+func TestClusterAndQuorumSizesFollowInnerProtocol(t *testing.T) {
 	over := pbft.Protocol()
 	over.Replicas, over.Quorum = func(f int) int { return 5*f + 1 }, func(n, f int) int { return n - f }
 	e := Aliph(over)

@@ -8,9 +8,10 @@
 // a time. That client may be a gateway that batches the transactions of many devices (package gateway); the replicas
 // verify the signatures of a batch in parallel.
 //
-//	REQ to all replicas       caller.Call
-//	execute and RESP          instance.Request
-//	commit on 3f+1 equal RESP caller.Receive
+//	Step                       Implemented by
+//	REQ to all replicas        caller.Call
+//	execute and RESP           instance.Request
+//	commit on 3f+1 equal RESP  caller.Receive
 //
 // It costs each replica two MAC operations per request, and two one-way delays. Package abstract implements aborting,
 // switching, checkpoints and everything else.

@@ -88,7 +88,7 @@ func (f *monitoredInstance) Begin(recovered bool) {
 // Monitored makes a replica defer a client's PANICs for longer while Chain drains a backlog; see decision 11 in doc.go.
 func (*monitoredInstance) Monitored() bool { return true }
 
-// NeedsRetransmission delegates to Chain's optional method.
+// NeedsRetransmission calls the method of the same name on the wrapped instance, if it has one, as Chain does.
 func (f *monitoredInstance) NeedsRetransmission(k protocols.RequestKey) bool {
 	inner, ok := f.Instance.(interface {
 		NeedsRetransmission(protocols.RequestKey) bool

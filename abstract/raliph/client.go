@@ -36,8 +36,9 @@ func (c *caller) Call(m *abstract.Req, again bool) {
 	}
 }
 
-// skipChain panics immediately if the proof shows that Quorum stopped for a Backup sequence, and reports whether it
-// did. Otherwise only the head would get the proof, and a crashed head would cost a timeout before each Backup.
+// skipChain sends PANIC to all replicas if Chain is to be skipped, and reports whether it did. Chain is skipped if the
+// proof shows that Quorum stopped only to continue a sequence of Backups. An ordinary request would bring the proof
+// only to Chain's head, so a crashed head would cost a timeout before each Backup.
 func (c *caller) skipChain(m *abstract.Req) bool {
 	complete := 0
 	for i := range m.Init {

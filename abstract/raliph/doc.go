@@ -11,15 +11,16 @@
 //
 // # The paper's steps
 //
-//	Quorum, Chain, Backup over Aardvark   kinds
-//	the long quota of Backup              backupSequence, monitoredInstance.Begin, caller.skipChain
-//	Aardvark's throughput is required     backupSequence.measure, backupSequence.rate
-//	client feedback                       caller.Call, caller.Receive, replica.onFeedback
-//	throughput monitor                    monitor.detectSlowdown
-//	no stable checkpoint                  monitor.checkpointOverdue
-//	starvation monitor                    monitor.recordRequest, monitor.isStarving
-//	fairness monitor                      monitor.detectUnfairness
-//	PANIC of a replica                    replica.runMonitors, replica.onPanic
+//	Step                                 Implemented by
+//	Quorum, Chain, Backup over Aardvark  kinds
+//	the long quota of Backup             backupSequence, monitoredInstance.Begin, caller.skipChain
+//	measure the required throughput      backupSequence.measure, backupSequence.rate
+//	client feedback                      caller.Call, caller.Receive, replica.onFeedback
+//	throughput monitor                   monitor.detectSlowdown
+//	checkpoint monitor                   monitor.checkpointOverdue
+//	starvation monitor                   monitor.recordRequest, monitor.isStarving
+//	fairness monitor                     monitor.detectUnfairness
+//	PANIC of a replica                   replica.runMonitors, replica.onPanic
 //
 // # Decisions: monitoring
 //

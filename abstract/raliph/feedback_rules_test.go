@@ -52,7 +52,7 @@ func TestReplicaPanicStopsOnlyItsInstance(t *testing.T) {
 	require.True(t, r.Stopped())
 }
 
-func TestClientSkipsChainOnWeakQuorumOfCompleteAborts(t *testing.T) {
+func TestClientSkipsChainWhenAbortsShowBackupSequence(t *testing.T) {
 	e := Protocol()
 	for complete, skips := range []bool{false, false, true} {
 		h, config := hostFor(t, &e, client)

@@ -28,15 +28,15 @@ func limitsOf(o protocols.Options) limits {
 const (
 	// maxTrackedClients bounds the monitored clients and outstanding requests. Further ones are ignored.
 	maxTrackedClients = 1 << 16
-	// periodsPerGrace is the grace period divided by the shortest period over which throughput is evaluated.
-	periodsPerGrace = 5
-	// toleratedDeviations is the throughput shortfall, in standard deviations, that is attributed to chance.
-	toleratedDeviations = 4
-	// minMeanReports is the mean number of reports per busy client that the fairness check requires.
-	minMeanReports = 10
-	// checkpointRoundTrips and starvationRoundTrips are lower bounds on the checkpoint and starvation timeouts, in
-	// measured round trips.
-	checkpointRoundTrips, starvationRoundTrips = 32, 16
+	// Throughput is evaluated over periods of at least gracePeriod/measurementsPerGracePeriod.
+	measurementsPerGracePeriod = 5
+	// toleratedStandardDeviations is the throughput shortfall, in standard deviations, that is attributed to chance.
+	toleratedStandardDeviations = 4
+	// minMeanReportsPerClient is the mean number of reports per busy client that the fairness check requires.
+	minMeanReportsPerClient = 10
+	// checkpointTimeoutRoundTrips and starvationTimeoutRoundTrips are lower bounds on the checkpoint and starvation
+	// timeouts, in measured round trips.
+	checkpointTimeoutRoundTrips, starvationTimeoutRoundTrips = 32, 16
 )
 
 // monitor checks the throughput, checkpoints and fairness of one fast instance, using client feedback.
@@ -55,7 +55,7 @@ type monitor struct {
 	periodStartLength uint64         // length of the history at periodStart
 
 	stablePosition     uint64         // position of the last stable checkpoint
-	checkpointDueSince protocols.Time // the last time at which no checkpoint was outstanding
+	checkpointDueSince protocols.Time // since when the replica has waited for a checkpoint to become stable
 
 	outstanding        []reportedRequest // oldest first
 	starvationDetected bool
@@ -143,17 +143,18 @@ func (w *monitor) abortReason(now protocols.Time, length, stable uint64) string 
 	return ""
 }
 
-// isStarving reports whether an unexecuted request was already overdue at the given time. The caller passes the time of
-// another client's previous report, so that client has received five replies in the meantime.
+// isStarving reports whether a request that is still not executed had already exceeded the starvation timeout at the
+// time since. The caller passes the time of another client's previous FEEDBACK. That client has received five replies
+// since then, so the instance serves others while the overdue request waits.
 func (w *monitor) isStarving(since protocols.Time) bool {
 	w.pruneExecuted()
 	return len(w.outstanding) > 0 &&
-		since.Sub(w.outstanding[0].reportedAt) >= max(w.starvationTimeout, starvationRoundTrips*w.roundTrip)
+		since.Sub(w.outstanding[0].reportedAt) >= max(w.starvationTimeout, starvationTimeoutRoundTrips*w.roundTrip)
 }
 
 // checkpointOverdue reports whether a checkpoint has stayed unstable for too long while clients were active.
 func (w *monitor) checkpointOverdue() bool {
-	return w.lastFeedbackAt.Sub(w.checkpointDueSince) >= max(w.checkpointTimeout, checkpointRoundTrips*w.roundTrip)
+	return w.lastFeedbackAt.Sub(w.checkpointDueSince) >= max(w.checkpointTimeout, checkpointTimeoutRoundTrips*w.roundTrip)
 }
 
 // detectSlowdown evaluates the throughput period if it is complete, and reports whether throughput was too low. A
@@ -163,7 +164,7 @@ func (w *monitor) detectSlowdown(checkpoint bool, length uint64) bool {
 	if period <= 0 {
 		w.periodStartLength = length
 	}
-	if period < w.gracePeriod/periodsPerGrace || !checkpoint && period < w.checkpointTimeout {
+	if period < w.gracePeriod/measurementsPerGracePeriod || !checkpoint && period < w.checkpointTimeout {
 		return false
 	}
 	// Cap the count at the growth of the history, because a client can inflate its reports by skipping timestamps.
@@ -174,7 +175,8 @@ func (w *monitor) detectSlowdown(checkpoint bool, length uint64) bool {
 	}
 	// Extend the period while chance can explain the shortfall. A count of n requests, reported in groups of five, has
 	// a standard deviation of sqrt(5n).
-	return rateOf(got+toleratedDeviations*ceilSqrt(feedbackInterval*(got+feedbackInterval)), period) < w.requiredRate
+	return rateOf(got+toleratedStandardDeviations*ceilSqrt(feedbackInterval*(got+feedbackInterval)), period) <
+		w.requiredRate
 }
 
 // ceilSqrt returns the square root of n, rounded up.
@@ -201,7 +203,7 @@ func (w *monitor) detectUnfairness() bool {
 		a.reportCount, a.totalLatency = 0, 0
 	}
 	w.fairnessStart = w.lastFeedbackAt
-	if w.fairnessBand == 0 || busy == 0 || sum < minMeanReports*busy {
+	if w.fairnessBand == 0 || busy == 0 || sum < minMeanReportsPerClient*busy {
 		return false
 	}
 	return 1000*max(maxReports*busy-sum, sum-minReports*busy) > w.fairnessBand*sum

@@ -16,7 +16,8 @@ const (
 	NoteStuck   = "no stable checkpoint"
 	NoteStarved = "a client starves"
 	NoteUnfair  = "clients are served unequally"
-	// NoteTrial does not indicate a fault.
+	// NoteTrial reports that the replica aborts Chain only to measure Aardvark's throughput. It does not indicate a
+	// fault.
 	NoteTrial = "Aardvark is not measured yet"
 )
 
@@ -34,9 +35,9 @@ const (
 	// slowRoundTrip is the round-trip time above which the trial of Aardvark is postponed, because it would take
 	// minutes to hours.
 	slowRoundTrip = 20 * time.Millisecond
-	// trialDelayFactor is the number of requests that Chain serves before a postponed trial, in multiples of the
-	// trial's quota.
-	trialDelayFactor = 16
+	// aardvarkTrialDelayFactor postpones the trial, the Backup that measures Aardvark's throughput, on a slow network.
+	// Chain first serves this many times as many requests as the trial will.
+	aardvarkTrialDelayFactor = 16
 )
 
 // Start implements protocols.Node.
@@ -100,7 +101,7 @@ func (r *replica) onFeedback(e *protocols.Envelope, m *Feedback) {
 	}
 	if isChain(m.Instance) && now >= r.nextMeasurementAt {
 		r.roundTripMeter.Measure()
-		r.nextMeasurementAt = now.Add(r.limits.gracePeriod / periodsPerGrace)
+		r.nextMeasurementAt = now.Add(r.limits.gracePeriod / measurementsPerGracePeriod)
 	}
 	if !m.Answered {
 		r.monitor.recordRequest(k, now)
@@ -123,20 +124,22 @@ func (r *replica) requiredRate() uint64 {
 	return rate * r.limits.requiredRatePerMille / 1000
 }
 
-// needsTrial reports whether the throughput check is enabled but has neither a measured nor a configured baseline.
-func (r *replica) needsTrial() bool {
+// needsAardvarkTrial reports whether the throughput check is enabled but has neither a measured nor a configured
+// baseline.
+func (r *replica) needsAardvarkTrial() bool {
 	return r.limits.requiredRatePerMille > 0 && r.limits.expectedRate == 0 && r.sequence.lastBackup == 0
 }
 
-// trialDue reports whether Chain must abort so that Aardvark can be measured. On a slow network, the trial is postponed
-// until it is a small share of all requests, unless Chain is slower than the round-trip time explains.
-func (r *replica) trialDue(w *monitor) bool {
-	if w.lastFeedbackAt < w.periodStart || !isChain(w.instance) || !r.needsTrial() {
+// aardvarkTrialDue reports whether Chain must abort for a trial, a Backup that measures Aardvark's throughput. On a
+// slow network, the trial waits until Chain has served many more requests than the trial will. It starts earlier if
+// Chain is slower than the round-trip time explains.
+func (r *replica) aardvarkTrialDue(w *monitor) bool {
+	if w.lastFeedbackAt < w.periodStart || !isChain(w.instance) || !r.needsAardvarkTrial() {
 		return false
 	}
 	served, age := r.Length()-w.initialLength, w.lastFeedbackAt.Sub(w.firstFeedbackAt)-r.limits.gracePeriod
-	return served >= trialDelayFactor*r.sequence.quotaPerBackup ||
-		age >= time.Duration(served+trialDelayFactor)*time.Duration(r.Config().N)*w.roundTrip
+	return served >= aardvarkTrialDelayFactor*r.sequence.quotaPerBackup ||
+		age >= time.Duration(served+aardvarkTrialDelayFactor)*time.Duration(r.Config().N)*w.roundTrip
 }
 
 // runMonitors measures the current Backup, or checks the current fast instance and aborts it if a check fails.
@@ -151,7 +154,7 @@ func (r *replica) runMonitors() {
 	}
 	w.roundTrip = r.roundTripMeter.Trip()
 	note := w.abortReason(r.Env().Now(), r.Length(), r.Stable())
-	if note == "" && r.trialDue(w) {
+	if note == "" && r.aardvarkTrialDue(w) {
 		note = NoteTrial
 	}
 	if note != "" {
@@ -170,9 +173,9 @@ func (r *replica) onPanic(m *Panic) {
 	if !r.isRunningFastInstance(m.Instance) {
 		return
 	}
-	if m.Trial && r.needsTrial() {
-		// Accept a trial only before the first measurement. Otherwise a Byzantine replica could use trials to shorten
-		// the Backup sequences.
+	if m.Trial && r.needsAardvarkTrial() {
+		// A trial runs a single Backup to measure Aardvark, instead of a whole sequence of Backups. Accept it only
+		// before the first measurement, or a Byzantine replica could request trials to shorten every sequence.
 		r.sequence.trialBackup = m.Instance + 1
 	}
 	r.Stop(abstract.Panicked)

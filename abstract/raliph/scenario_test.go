@@ -99,7 +99,7 @@ func TestTrialMeasuresAardvarkDespiteSlowHead(t *testing.T) {
 	w.requirePanic(t, NoteSlow, 5)
 }
 
-func TestOptionExpectedReplacesTheTrial(t *testing.T) {
+func TestConfiguredThroughputSkipsAardvarkTrial(t *testing.T) {
 	w := newTestCluster(t, cluster.Setup{
 		Clients: 3, PerClient: 50, Options: shortPeriodOptions(optionValues{"expected": 500}), Taps: forceChain(), Liars: slowHeadFrom(t, 0, 20*ms),
 	})

@@ -4,6 +4,7 @@
 // Vukolić, "The Next 700 BFT Protocols", EuroSys 2010. Pass [Kind] to abstract.Compose. Replica 0 orders, all execute
 // speculatively, and a request is committed if all 3f+1 answers agree, after three one-way delays.
 //
+//	Step                       Implemented by
 //	REQ to the primary         caller.Call
 //	order, execute, ORDER      instance.Request, Flush
 //	execute in order, RESP     instance.Receive

@@ -96,7 +96,8 @@ func calculate(t int, benign, avail, denominator *big.Int) *Reliability {
 	available.cft = probAtMost(small, t, avails, powers(minus(benign, avail), t))
 	available.xft = probAtMost(small, t, avails, rest)
 	available.bft = probAtMost(large, t, avails, rest)
-	// Inclusion-exclusion: available.cft is the intersection of the other two events.
+	// XFT is consistent if CFT would be consistent or if XFT is available. Add these two probabilities and subtract the
+	// probability of both, which is CFT's availability.
 	consistent.xft = minus(new(big.Int).Add(consistent.cft, available.xft), available.cft)
 
 	denominators := powers(denominator, large)

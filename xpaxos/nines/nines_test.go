@@ -21,7 +21,7 @@ func mustCalculate(t *testing.T, faults int, r Replica) *Reliability {
 // ninesByModel returns the nines of CFT, XFT and BFT.
 func ninesByModel(m Models) [3]int { return [3]int{Of(m.CFT), Of(m.XFT), Of(m.BFT)} }
 
-func TestOf(t *testing.T) {
+func TestOfCountsNines(t *testing.T) {
 	for _, c := range []struct {
 		p    string
 		want int
@@ -45,7 +45,7 @@ func TestOf(t *testing.T) {
 	}
 }
 
-func TestFailureRoundsAndNeverOverflowsItsDigits(t *testing.T) {
+func TestFailureProbabilityIsRoundedToGivenDigits(t *testing.T) {
 	for _, c := range []struct {
 		p      string
 		digits int
@@ -54,7 +54,7 @@ func TestFailureRoundsAndNeverOverflowsItsDigits(t *testing.T) {
 		{"0.999", 3, "1.00e-3"},
 		{"0.9997", 1, "3e-4"},
 		{"0.99976", 1, "2e-4"},
-		{"0.99975", 1, "3e-4"}, // 2.5
+		{"0.99975", 1, "3e-4"}, // 2.5e-4 rounds up
 		{"0.990004", 3, "1.00e-2"},
 		{"0.9900000001", 4, "1.000e-2"}, // 9.999999999 rounds up
 		{"0.04", 1, "1e-0"},
@@ -131,7 +131,7 @@ func TestFailureProbabilitiesMatchToTenDigits(t *testing.T) {
 }
 
 // The paper's formulas for the differences between the models hold for all inputs from 1 to 20 nines.
-func TestRulesForConsistency(t *testing.T) {
+func TestPaperFormulasForConsistencyHold(t *testing.T) {
 	points, misprinted := 0, 0
 	for b := 1; b <= 20; b++ {
 		for c := 1; c <= b; c++ {
@@ -156,7 +156,8 @@ func TestRulesForConsistency(t *testing.T) {
 				n = ninesByModel(mustCalculate(t, 2, r).Consistency)
 				require.Equal(t, [2]int{gain, behind}, [2]int{n[1] - n[0], n[2] - n[1]}, "t=2 %+v", r)
 
-				// As printed, the first case of the second formula for t=2 lacks the condition c > 1.
+				// The paper's second formula for t=2 lacks a condition in its first case: replicas must have more than
+				// one nine of correctness (c > 1).
 				if b > s && s == c && n[2]-n[1] != 2*(b-c)+1 {
 					require.Equal(t, 1, c)
 					misprinted++
@@ -168,7 +169,7 @@ func TestRulesForConsistency(t *testing.T) {
 	require.Equal(t, 19, misprinted)
 }
 
-func TestRulesForAvailability(t *testing.T) {
+func TestPaperFormulasForAvailabilityHold(t *testing.T) {
 	for b := 2; b <= 20; b++ {
 		for a := 1; a < b; a++ {
 			r := Replica{Benign: b, Avail: a}

@@ -19,7 +19,7 @@ func Of(p *big.Rat) int {
 	if q.Sign() == 0 {
 		return Unbounded
 	}
-	// 10^k <= 1/q, so k is one less than the number of digits before the point of 1/q.
+	// The result is the largest k with 10^k <= 1/q. That is the number of digits in the integer part of 1/q, minus one.
 	return len(new(big.Int).Quo(q.Denom(), q.Num()).Text(10)) - 1
 }
 
@@ -30,7 +30,8 @@ func Failure(p *big.Rat, digits int) string {
 	if q.Sign() == 0 {
 		return "0"
 	}
-	// One digit before the point: 10^-exponent <= q < 10^(1-exponent).
+	// Choose the exponent so that the mantissa has one digit before the decimal point: 10^-exponent <= q <
+	// 10^(1-exponent).
 	exponent := Of(p)
 	scaled := new(big.Rat).Mul(q, new(big.Rat).SetInt(pow10(exponent)))
 	if scaled.Cmp(big.NewRat(1, 1)) < 0 {
