@@ -9,7 +9,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// admit verifies the seal and the authenticated parts of a copy, and charges the cost to s.current.
+// admit verifies the MAC or signature of a received message, and those of the parts that it embeds. It charges the cost
+// to s.current.
 func (s *Sim) admit(pl *payload, src, dst int32, flags uint32) (v protocols.Verdicts, ok bool) {
 	mt := pl.msgType
 	p := s.endpoints[dst].proc
@@ -66,9 +67,9 @@ type verifierState struct {
 	lastDigest protocols.Digest
 }
 
-// discountSignatureCost lowers the charge for the n valid signatures in s.scratch.parts to their cost on the real TCP
-// host. That host verifies the signatures of a message in one batch, and verifies a reply signature only once for all
-// clients of a process.
+// discountSignatureCost refunds part of the CPU time charged for the n valid signatures in s.scratch.parts. This models
+// two optimisations of the real TCP host: it verifies all signatures of a message in one batch, and it verifies a
+// reply's signature only once for all clients of a process.
 func (s *Sim) discountSignatureCost(p *proc, n int64) {
 	prof := s.current.host.profile
 	if prof == nil || prof.Ed25519.Single == 0 {
@@ -104,7 +105,7 @@ func (s *Sim) authOf(p *proc, ep int32) *auth.Auth {
 	return p.admissionAuth
 }
 
-// checkSeal computes and verifies the seal of one copy with real cryptography.
+// checkSeal computes and verifies the seal of one message copy with real cryptography.
 func (s *Sim) checkSeal(pl *payload, dst int32, bad bool) bool {
 	receiver := s.keysOf(dst)
 	body, err := pl.msg.MarshalMsg(s.scratch.body[:0])
@@ -113,13 +114,13 @@ func (s *Sim) checkSeal(pl *payload, dst int32, bad bool) bool {
 		return false
 	}
 	s.scratch.body = body[:0]
-	sum := auth.SealSum(receiver, s.chargeFn, pl.msgType.Seal, s.sealInput(pl.msgType, pl.msg, body))
+	sum := auth.SealSum(receiver, s.chargeCPU, pl.msgType.Seal, s.sealInput(pl.msgType, pl.msg, body))
 	seal := s.sealOf(pl, dst, bad)
-	return auth.CheckSeal(receiver, s.chargeFn, pl.msgType, pl.path, pl.from, sum, seal)
+	return auth.CheckSeal(receiver, s.chargeCPU, pl.msgType, pl.path, pl.from, sum, seal)
 }
 
-// sealOf returns the seal bytes of one copy. Modelled cryptography tracks validity in the copy's flags, and uses zeros
-// of the same length.
+// sealOf returns the seal bytes of one message copy. Modelled cryptography tracks validity in the copy's flags, and
+// uses zeros of the same length.
 func (s *Sim) sealOf(pl *payload, dst int32, bad bool) []byte {
 	n := pl.msgType.Seal.SealSize()
 	s.scratch.seal = s.scratch.seal[:0]
@@ -148,8 +149,8 @@ func (s *Sim) keysOf(ep int32) auth.Keys {
 	}
 }
 
-// admitInParallel runs admission on the least busy core of a multi-core host, and postpones the item until admission
-// ends. It returns false if the copy was rejected.
+// admitInParallel verifies a received message on the least busy core of a multi-core host, and postpones its inbox item
+// until the verification ends. It returns false if the message was rejected.
 func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool {
 	s.current = stepState{proc: p, host: h}
 	if h.wakeCosts != nil && p.sched.awakeUntil < it.readyAt {
@@ -176,7 +177,7 @@ func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool
 	}
 	// Preserve the order per sender and class, even if another core finishes a later message first.
 	last := s.connectionBusyUntil(&s.conns.lastAdmission, pl, it.endpoint)
-	// Compare with the host-wide time first, because reading *last is likely to miss the CPU cache.
+	// The first comparison is only a shortcut: it can avoid reading *last, which is likely to miss the CPU cache.
 	if end <= h.cpu.lastAdmissionEnd && end <= *last {
 		end = *last + 1
 	}
@@ -192,8 +193,8 @@ func (s *Sim) admitInParallel(it *inboxItem, pl *payload, p *proc, h *host) bool
 	return true
 }
 
-// takeVerdicts returns the verdicts that parallel admission stored for an inbox item, and frees them. gen is the item's
-// generation field.
+// takeVerdicts returns and frees the verification results that admitInParallel stored for a message. gen is the
+// inboxItem.generation of the message, which locates them.
 func (s *Sim) takeVerdicts(gen uint32) (v protocols.Verdicts) {
 	if gen > 0 {
 		x := s.slabs.verdicts.get(gen - 1)
@@ -203,8 +204,8 @@ func (s *Sim) takeVerdicts(gen uint32) (v protocols.Verdicts) {
 	return v
 }
 
-// roundTripCodec encodes a copy into a frame, decodes it, and returns a new payload for the decoded message. It fails
-// the run if the message was modified after it was sent.
+// roundTripCodec encodes a message copy into a frame, decodes it, and returns a new payload for the decoded message. It
+// fails the run if the message was modified after it was sent.
 func (s *Sim) roundTripCodec(ref uint32, dst int32, flags uint32) uint32 {
 	pl := s.slabs.payloads.get(ref)
 	seal := s.sealOf(pl, dst, flags&flagBadSeal != 0)

@@ -27,7 +27,7 @@ type intendedSendRecorder struct {
 	sim           *Sim
 }
 
-func (s *Sim) recordIntent(e protocols.Env) protocols.Env {
+func (s *Sim) withIntendedSendRecorder(e protocols.Env) protocols.Env {
 	if s.cfg.Sink == nil {
 		return e
 	}

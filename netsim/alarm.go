@@ -4,16 +4,16 @@ package netsim
 
 import "math"
 
-// alarm is a timer of the packet model that can only be moved to an earlier time. If the deadline has been postponed,
-// the handler sets the alarm again, so a deadline that changes with every packet costs few events.
+// alarm is a timer of the packet-level network model. Setting an armed alarm to a later time does nothing: it fires at
+// the old time, and its handler then sets it again. A deadline that every packet postpones thus costs few events.
 type alarm struct {
 	at    int64
 	armed bool
 }
 
-// setAlarm schedules an event unless the alarm is due earlier. Alarms fire after all other events of their instant, in
-// the order of their kinds. As a result, a flush includes all simultaneous messages, and a reply can carry the
-// acknowledgement.
+// setAlarm makes an alarm fire at the given time, unless it is already set to fire by then. Alarms fire after all other
+// events of the same instant, ordered by event kind. Firing last lets one socket write include all simultaneous
+// messages, and lets a reply carry the pending TCP acknowledgement.
 func (s *Sim) setAlarm(a *alarm, at int64, kind, ref uint32) {
 	if a.armed && a.at <= at || at >= endOfTime {
 		return
@@ -46,7 +46,7 @@ func (s *Sim) onAlarm(e *event) {
 		}
 	case evPortReady:
 		if h := s.hosts[e.ref]; h.port.timer.clearIfDue(s.now) {
-			s.servePort(h)
+			s.sendQueuedSegments(h)
 		}
 	case evAck:
 		if f := s.tcp.flows.get(e.ref); f.ackTimer.clearIfDue(s.now) && !f.closed {

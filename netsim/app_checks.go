@@ -37,21 +37,23 @@ func (e *env) Check(id uint64, checks []protocols.SigCheck) {
 		id: id, checks: append(x.checks[:0], checks...), endpoint: e.endpoint, lane: e.lane.id,
 		incarnation: e.incarnation, path: e.path, seq: s.nextOutputSeq(e.lane),
 	}
-	s.outputs = append(s.outputs, output{kind: outCheck, ref: ref, incarnation: e.incarnation})
+	s.outputs = append(s.outputs, output{kind: outSignatureCheck, ref: ref, incarnation: e.incarnation})
 }
 
-// beginCheck schedules a signature check for time at, the end of the step that requested it.
-func (s *Sim) beginCheck(l *lane, ref uint32, at int64) {
+// scheduleSignatureCheck schedules a signature check for time at, the end of the step that requested it.
+func (s *Sim) scheduleSignatureCheck(l *lane, ref uint32, at int64) {
 	c := s.slabs.checks.get(ref)
 	if l.host.parallelAdmission {
 		s.push(l.host, event{
-			at: max(at, s.now), key: s.tieKey(l.id, l.id, saltCheck, at, c.seq), src: l.id, dst: l.id, kind: evCheck,
-			ref: ref,
+			at: max(at, s.now), key: s.tieKey(l.id, l.id, saltSignatureCheck, at, c.seq), src: l.id, dst: l.id,
+			kind: evSignatureCheck,
+			ref:  ref,
 		})
 		return
 	}
 	l.inbox.insert(inboxItem{
-		readyAt: at, key: s.tieKey(l.id, l.id, saltCheck, at, c.seq), kind: itemCheck, endpoint: c.endpoint, src: -1,
+		readyAt: at, key: s.tieKey(l.id, l.id, saltSignatureCheck, at, c.seq), kind: itemSignatureCheck,
+		endpoint: c.endpoint, src: -1,
 		ref: ref,
 	})
 }
@@ -62,9 +64,9 @@ type queuedSignatureBatch struct {
 	signatureCount int
 }
 
-// onCheck runs a check on the least busy cores. As on the TCP host, a large check is shared between the cores, and a
-// small one joins a batch that is still waiting for its core.
-func (s *Sim) onCheck(ref uint32) {
+// onSignatureCheck verifies the signatures of an Env.Check call on the least busy cores. As on the real TCP host, a
+// large set of signatures is divided among the cores, and a small set joins a batch that is still waiting for its core.
+func (s *Sim) onSignatureCheck(ref uint32) {
 	c := s.slabs.checks.get(ref)
 	l := s.lanes[c.lane]
 	h, p := l.host, l.proc
@@ -74,7 +76,7 @@ func (s *Sim) onCheck(ref uint32) {
 		return
 	}
 	if p.pause.active {
-		p.pause.heldEvents = append(p.pause.heldEvents, event{kind: evCheck, ref: ref})
+		p.pause.heldEvents = append(p.pause.heldEvents, event{kind: evSignatureCheck, ref: ref})
 		return
 	}
 	s.current = stepState{proc: p, host: h}
@@ -104,9 +106,9 @@ func (s *Sim) onCheck(ref uint32) {
 	s.scheduleWake(l, max(end, l.busyUntil))
 }
 
-// runCheck runs a check as a step of the lane, on hosts without parallel admission. Checks that waited together form
-// one batch.
-func (s *Sim) runCheck(l *lane, it *inboxItem) {
+// verifySignaturesOnLane verifies the signatures of an Env.Check call on the lane itself, for hosts that cannot verify
+// on other cores. Calls that were waiting in the inbox at the same time are charged as one batch.
+func (s *Sim) verifySignaturesOnLane(l *lane, it *inboxItem) {
 	c := s.slabs.checks.get(it.ref)
 	bad := s.verifyAll(c)
 	for from := 0; from < len(c.checks); from += edverify.MaxBatch {
@@ -144,9 +146,9 @@ func (c *signatureCheck) costPicos(prof *profile.Profile, from, to int, bad []in
 	if price.Batched == 0 || batched < edverify.MinBatch && !joins {
 		return int64(to-from) * single
 	}
-	// A failed batch is bisected to find the forged signatures. Each forgery costs one batch verification per level of
-	// the bisection. The per-signature cost is paid again in several passes, whose number grows with the logarithm of
-	// the number of forgeries.
+	// A batch that fails is bisected to find the forged signatures. The fixed cost of a batch (price.Batch) is paid
+	// again for each forgery at each level of the bisection. The cost per signature (price.Batched) is paid once per
+	// pass over the batch; the number of passes grows with the logarithm of the number of forgeries.
 	sums := min(forged*int64(bits.Len64(uint64(batched/2))), batched)
 	passes := 1 + int64(bits.Len64(uint64(forged))+1)/2
 	if !joins {
@@ -176,7 +178,8 @@ func (s *Sim) deliverCheckResult(l *lane, ref uint32, bad []int, at int64) {
 		path: c.path, causalEdge: c.causalEdge,
 	}
 	l.inbox.insert(inboxItem{
-		readyAt: at, key: s.tieKey(l.id, l.id, saltCheck+1, at, c.seq), kind: itemLocal, endpoint: c.endpoint, src: -1,
+		readyAt: at, key: s.tieKey(l.id, l.id, saltSignatureCheck+1, at, c.seq), kind: itemLocal,
+		endpoint: c.endpoint, src: -1,
 		ref: lref,
 	})
 	clear(c.checks)

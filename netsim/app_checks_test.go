@@ -62,7 +62,7 @@ func TestCostOfApplicationSignatures(t *testing.T) {
 	}
 }
 
-func TestRefundForProtocolSignatures(t *testing.T) {
+func TestProtocolSignatureCostIsDiscounted(t *testing.T) {
 	prof := &profile.Profile{Ed25519: profile.Ed25519{Single: 40, Batch: 65, Batched: 30}}
 	refund := func(p *proc, n int, digest byte) int64 {
 		s := Sim{current: stepState{host: &host{profile: prof}}}

@@ -7,21 +7,23 @@ import (
 )
 
 func (s *Sim) scheduleArrival(ref uint32, pl *payload, dst int32, at int64, flags, seq uint32) {
-	// Datagrams sent at different times may arrive simultaneously, so they need a number that never restarts.
+	// seq orders simultaneous arrivals, but it is reset between steps, and datagrams from different steps can arrive
+	// simultaneously. Datagrams therefore use the send number, which is never reset.
 	if s.cfg.Transport == Datagram {
 		seq = uint32(pl.sendNumber)
 	}
 	key := s.tieKey(pl.src, dst, saltArrive+uint64(pl.msgType.Class), at, seq)
 	if s.scheduler != nil && flags&flagLoopback == 0 {
-		s.holdCopy(event{key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref}, pl)
+		s.holdForScheduler(event{key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref}, pl)
 		return
 	}
-	if s.trackCopies {
+	if s.trackInFlight {
 		s.endpoints[dst].proc.inboundCopies++
 	}
-	// Sim.depart clears newArrivals before each copy. TCP does not call it, so the list would only grow.
-	if s.trackCopies && flags&flagLoopback == 0 && s.cfg.Transport != TCP {
-		s.inFlight.newArrivals = append(s.inFlight.newArrivals, copyID{key, pl.src, dst})
+	// TCP arrivals are left out of newArrivals. Only Sim.depart empties that list and TCP never calls it, so the list
+	// would grow without bound.
+	if s.trackInFlight && flags&flagLoopback == 0 && s.cfg.Transport != TCP {
+		s.inFlight.newArrivals = append(s.inFlight.newArrivals, arrivalID{key, pl.src, dst})
 	}
 	s.push(s.endpoints[dst].host, event{at: at, key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref})
 }
@@ -31,8 +33,8 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 	pl := s.slabs.payloads.get(ref)
 	to := &s.endpoints[dst]
 	h := to.host
-	if s.trackCopies {
-		s.countArrival(to.proc, flags)
+	if s.trackInFlight {
+		s.removeFromInFlightCounts(to.proc, flags)
 		if flags&(flagLoopback|flagFaultsApplied) == flagLoopback && !s.applyLoopbackFaults(ref, pl, dst, key, &flags) {
 			return
 		}
@@ -44,7 +46,7 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 	if flags&flagLoopback == 0 && s.cfg.Transport != TCP { // with TCP, the packets have already crossed the downlink
 		if h.rx.rate > 0 {
 			if h.rx.busyUntil-s.now > h.maxRxBacklog {
-				s.dropCopy(ref, pl, dst, DropRecvQueue)
+				s.dropInFlightMessage(ref, pl, dst, DropRecvQueue)
 				return
 			}
 			if pl.rxRate != h.rx.rate {
@@ -75,7 +77,7 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 	if h.parallelAdmission && rx > s.now {
 		// Choose the core for admission only when the message is complete, so that other work can use the cores until
 		// then.
-		if s.trackCopies {
+		if s.trackInFlight {
 			to.proc.inboundCopies++
 		}
 		s.push(h, event{at: rx, key: key, src: src, dst: dst, kind: evReceived | flags, ref: ref})
@@ -84,9 +86,12 @@ func (s *Sim) onArrive(ref uint32, src, dst int32, key uint64, flags uint32) {
 	s.deliverToLane(ref, pl, src, dst, key, flags, rx)
 }
 
-// canHandleEarly reports whether a message can be handled ahead of time in a run with faults. rx is when its reception
-// completes, and start is when its step would begin. No fault may begin or end before the step, no loss notice may
-// reach the process meanwhile, and the lane must not be about to wake anyway.
+// canHandleEarly reports whether, in a run with faults, a message's handler can be called before the simulation reaches
+// the handler's start time. rx is when the message is fully received. The conditions are:
+//
+//   - no fault begins or ends before start;
+//   - no loss notice can reach the process meanwhile;
+//   - the lane is not about to wake up anyway.
 func (s *Sim) canHandleEarly(l *lane, rx, start int64) bool {
 	p := l.proc
 	return start < s.faults.stableUntil && !p.pause.active && !p.disk.writeFailed && p.notices.pendingCount == 0 &&
@@ -94,8 +99,8 @@ func (s *Sim) canHandleEarly(l *lane, rx, start int64) bool {
 		(rx > s.now || len(l.wakeTimes) == 0 || rx < l.wakeTimes[len(l.wakeTimes)-1])
 }
 
-// countArrival removes a copy that has reached a process from the in-flight counts.
-func (s *Sim) countArrival(p *proc, flags uint32) {
+// removeFromInFlightCounts removes a message copy that has reached a process from the in-flight counts.
+func (s *Sim) removeFromInFlightCounts(p *proc, flags uint32) {
 	if p.incarnation&0xff == flags>>16&0xff {
 		p.inboundCopies--
 	} else {
@@ -107,21 +112,21 @@ func (s *Sim) countArrival(p *proc, flags uint32) {
 func (s *Sim) onReceived(e *event) {
 	pl := s.slabs.payloads.get(e.ref)
 	flags := e.kind &^ 0xff
-	if s.trackCopies {
-		s.countArrival(s.endpoints[e.dst].proc, flags)
+	if s.trackInFlight {
+		s.removeFromInFlightCounts(s.endpoints[e.dst].proc, flags)
 	}
-	if !s.trackCopies || s.acceptArrival(e.ref, pl, e.src, e.dst, e.key, flags) {
+	if !s.trackInFlight || s.acceptArrival(e.ref, pl, e.src, e.dst, e.key, flags) {
 		s.deliverToLane(e.ref, pl, e.src, e.dst, e.key, flags, s.now)
 	}
 }
 
-// deliverToLane passes a copy that is fully received at time rx through admission to its lane.
+// deliverToLane passes a message copy that is fully received at time rx through admission to its lane.
 func (s *Sim) deliverToLane(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32, rx int64) {
 	to := &s.endpoints[dst]
 	p, h := to.proc, to.host
 	if p.pause.active && h.parallelAdmission { // a paused process verifies nothing
 		if len(p.pause.heldEvents) >= s.cfg.Inbox {
-			s.dropCopy(ref, pl, dst, DropInbox)
+			s.dropInFlightMessage(ref, pl, dst, DropInbox)
 			return
 		}
 		p.inboundCopies++
@@ -139,13 +144,13 @@ func (s *Sim) deliverToLane(ref uint32, pl *payload, src, dst int32, key uint64,
 		}
 		i := pl.msgType.Lane(&s.scratch.admissionEnvelope, pl.msg)
 		if i < 0 || i >= len(p.lanes) {
-			s.dropCopy(ref, pl, dst, DropLane)
+			s.dropInFlightMessage(ref, pl, dst, DropLane)
 			return
 		}
 		l = p.lanes[i]
 	}
 	if l.inbox.count >= s.cfg.Inbox {
-		s.dropCopy(ref, pl, dst, DropInbox)
+		s.dropInFlightMessage(ref, pl, dst, DropInbox)
 		return
 	}
 	if s.cfg.Wire {
@@ -165,7 +170,8 @@ func (s *Sim) deliverToLane(ref uint32, pl *payload, src, dst int32, key uint64,
 		}
 	} else if h.mayRunEarly && l.inbox.count == 0 && l.heldOutputs.localCount == 0 && l.belowEarlyStepLimit(s) &&
 		!l.blockedOnDisk(s) {
-		// At a NIC without a rate limit, a later message may be complete before this one.
+		// Handle a partly received message early only if the NIC has a rate limit. On an unlimited NIC, a later message
+		// could be complete first.
 		if (rx == s.now || h.rx.rate > 0) && (l.timers.len() == 0 || l.timers.earliestDeadline() > rx) {
 			if start := s.earliestStart(l, &it); start < s.runUntil && (h.fastMode || s.canHandleEarly(l, rx, start)) {
 				core := -1
@@ -208,8 +214,8 @@ func (s *Sim) deliverLocal(from *lane, o *output, at int64) {
 	}
 }
 
-// dropCopy discards an in-flight copy and, unless it is a datagram, notifies both endpoints.
-func (s *Sim) dropCopy(ref uint32, pl *payload, dst int32, reason DropReason) {
+// dropInFlightMessage discards an in-flight message copy and, unless it is a datagram, notifies both endpoints.
+func (s *Sim) dropInFlightMessage(ref uint32, pl *payload, dst int32, reason DropReason) {
 	src := pl.src
 	s.countDrops(src, dst, reason, 1)
 	if s.cfg.Transport != Datagram {

@@ -9,9 +9,9 @@ import "github.com/edgebft/edgebft/protocols"
 // time, so a violation persists.
 const DefaultBoundsEvery = 1024
 
-// watchBounds enables bounds checks for a lane that has just started, if its node declares memory bounds and a
+// enableBoundsChecks enables bounds checks for a lane that has just started, if its node declares memory bounds and a
 // BoundObserver exists. Byzantine nodes are not checked.
-func (s *Sim) watchBounds(l *lane) {
+func (s *Sim) enableBoundsChecks(l *lane) {
 	l.boundedNode, l.stepsSinceBoundsCheck = nil, 0
 	if len(s.observers.boundObservers) > 0 {
 		l.boundedNode, _ = l.node.(protocols.Bounded)

@@ -2,15 +2,15 @@
 
 package netsim
 
-// broadcastStream represents the remaining copies of a broadcast to one place. It takes a single queue entry, and
-// yields the copies in departure order.
+// broadcastStream is the part of a broadcast that has yet to reach the recipients at one place. It takes a single entry
+// in the event queue, and visits the recipients in order of departure.
 type broadcastStream struct {
 	payloadRef              uint32
 	recipients              groupIter
 	nic                     nic // private copy of the sender's NIC state, to compute departure times
 	workDoneAt, offsetPicos int64
-	copyPicos               int64
-	// sentCopies counts the copies of the broadcast, to any place, that precede this stream's next copy.
+	picosPerRecipient       int64
+	// sentCopies counts the recipients of the whole broadcast, at any place, that precede this stream's next recipient.
 	sentCopies      int64
 	notBefore       int64
 	dst             int32
@@ -19,14 +19,17 @@ type broadcastStream struct {
 	jittered        bool
 }
 
-// streamBroadcast queues a broadcast as one stream per destination place. It returns false if the copies need
-// individual handling: they have no serialisation time to order them, some have invalid seals, or the send queue may
-// overflow.
-func (s *Sim) streamBroadcast(o *output, pl *payload, h *host, it groupIter, notBefore int64) bool {
-	if pl.txTime == 0 || pl.txTime > 1<<40 || pl.hasBadSeal != nil { // the upper limit prevents overflow below
+// queueBroadcastStreams queues a broadcast as one broadcastStream per destination place. It returns false if each
+// recipient needs its own event, which is the case if:
+//
+//   - transmission takes no time, so that departure times do not order the recipients;
+//   - some recipients get an invalid MAC or signature; or
+//   - the send queue may overflow.
+func (s *Sim) queueBroadcastStreams(o *output, pl *payload, h *host, it groupIter, notBefore int64) bool {
+	if pl.txTime == 0 || pl.txTime > 1<<40 || pl.hasBadSeal != nil { // the limit on txTime keeps span from overflowing
 		return false
 	}
-	first := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos), notBefore)
+	first := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.picosPerRecipient), notBefore)
 	if span := int64(pl.txTime+1) * int64(o.recipientCount); max(h.tx.busyUntil-first, 0)+span > h.maxTxBacklog {
 		return false
 	}
@@ -47,18 +50,18 @@ func (s *Sim) streamBroadcast(o *output, pl *payload, h *host, it groupIter, not
 			ref, st := s.slabs.streams.take()
 			*st = broadcastStream{
 				payloadRef: o.ref, recipients: it, nic: n, workDoneAt: o.workDoneAt, offsetPicos: o.offsetPicos,
-				copyPicos: o.copyPicos, sentCopies: k, notBefore: notBefore, remainingCopies: m,
+				picosPerRecipient: o.picosPerRecipient, sentCopies: k, notBefore: notBefore, remainingCopies: m,
 			}
 			st.jittered = s.paths.initialPaths[h.place*s.paths.placeCount+seg.place].Jitter != nil
-			s.advanceStream(ref)
-			if o.copyPicos == 0 {
+			s.advanceBroadcastStream(ref)
+			if o.picosPerRecipient == 0 {
 				n.serve(first, pl.txTime, pl.txRemainder)
 				for i := 1; i < m; i++ {
 					n.serve(n.busyUntil, pl.txTime, pl.txRemainder)
 				}
 			} else {
 				for i := range int64(m) {
-					n.serve(max(o.workDoneAt+ceilNanos(o.offsetPicos+(k+i+1)*o.copyPicos), notBefore), pl.txTime,
+					n.serve(max(o.workDoneAt+ceilNanos(o.offsetPicos+(k+i+1)*o.picosPerRecipient), notBefore), pl.txTime,
 						pl.txRemainder)
 				}
 			}
@@ -72,8 +75,8 @@ func (s *Sim) streamBroadcast(o *output, pl *payload, h *host, it groupIter, not
 	return true
 }
 
-// advanceStream schedules the next copy of a stream.
-func (s *Sim) advanceStream(ref uint32) {
+// advanceBroadcastStream schedules the event for the next recipient of a broadcastStream.
+func (s *Sim) advanceBroadcastStream(ref uint32) {
 	st := s.slabs.streams.get(ref)
 	pl := s.slabs.payloads.get(st.payloadRef)
 	st.dst = st.recipients.nextMember()
@@ -82,7 +85,7 @@ func (s *Sim) advanceStream(ref uint32) {
 	}
 	st.sentCopies++
 	st.remainingCopies--
-	st.departureTime = st.nic.serve(max(st.workDoneAt+ceilNanos(st.offsetPicos+st.sentCopies*st.copyPicos),
+	st.departureTime = st.nic.serve(max(st.workDoneAt+ceilNanos(st.offsetPicos+st.sentCopies*st.picosPerRecipient),
 		st.notBefore),
 		pl.txTime, pl.txRemainder)
 	at := st.departureTime - pl.firstToLastPacketTime + s.path(pl.src, st.dst).Floor
@@ -97,12 +100,12 @@ func (s *Sim) advanceStream(ref uint32) {
 	})
 }
 
-// onBroadcastStream yields one copy of a stream.
+// onBroadcastStream sends a broadcastStream's message on to its current recipient, and schedules the next recipient.
 func (s *Sim) onBroadcastStream(e *event) {
 	st := s.slabs.streams.get(e.ref)
 	ref, dst, jittered := st.payloadRef, st.dst, st.jittered
 	if st.remainingCopies > 0 {
-		s.advanceStream(e.ref)
+		s.advanceBroadcastStream(e.ref)
 	} else {
 		s.slabs.streams.put(e.ref)
 	}

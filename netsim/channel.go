@@ -34,7 +34,7 @@ type station struct {
 	bus       radioBus
 }
 
-// full reports whether the radio accepts no further data. A wired host has a nil station.
+// full reports whether the radio's queue is full. It may be called on a nil station, which stands for a wired host.
 func (st *station) full() bool { return st != nil && st.sendTimes.Len() >= radioQueueLimit }
 
 // radioBus connects a host to its radio. It carries one packet at a time, and alternates between the directions.
@@ -110,8 +110,9 @@ func (s *Sim) enterChannel(st *station, p *packet) {
 	s.setChannelAlarm(st.channel)
 }
 
-// chargeAddedBytes charges the sender's link and bus for bytes that were added to a packet in its station.
-func (s *Sim) chargeAddedBytes(p *packet, bytes int64) {
+// chargePacketGrowth accounts for bytes that were appended to a packet while it waited for the sender's Wi-Fi radio.
+// They take time on the sender's link and on the bus to the radio.
+func (s *Sim) chargePacketGrowth(p *packet, bytes int64) {
 	f, h := p.flow, p.flow.from.host
 	f.from.stats.Sent[f.class].Wire += uint64(bytes)
 	q, r := serialisationTime(bytes, h.tx.rate)

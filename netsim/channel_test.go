@@ -19,7 +19,8 @@ func loadTopology(t *testing.T, name string) *topology.Topology {
 	return top
 }
 
-// The expected goodputs on a plain channel are those of ns-3. The others follow from them or from the bus rate.
+// Without neighbouring networks or a bus limit, the expected goodputs come from the ns-3 simulator. The other cases are
+// derived from those goodputs or from the bus rate.
 func TestChannelBulkGoodput(t *testing.T) {
 	for name, c := range map[string]struct {
 		topology        string

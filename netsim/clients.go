@@ -91,7 +91,7 @@ func (c *clientPool) createClients() {
 		var outer protocols.Env = e
 		var n protocols.Node = client
 		if a := c.spec.Adversary; a != nil {
-			outer = c.sim.recordIntent(a.Env(i, e))
+			outer = c.sim.withIntendedSendRecorder(a.Env(i, e))
 			n = a.Node(i, client)
 		} else if tap := c.sim.cfg.Tap; tap != nil {
 			outer, n = tap.Env(i, e), tap.Node(i, client)
@@ -101,8 +101,8 @@ func (c *clientPool) createClients() {
 	}
 }
 
-// crash discards the outstanding operations and the load's wake-up timer. The load models the users, so it keeps its
-// state.
+// crash discards the outstanding operations and the load generator's wake-up timer. The generator keeps its state,
+// because it models the users, who outlive the client process.
 func (c *clientPool) crash() {
 	c.operations.Forget()
 	c.wakeTimer = 0

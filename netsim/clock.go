@@ -97,9 +97,9 @@ func abs(a int64) uint64 {
 	return uint64(a)
 }
 
-// quarterSine holds sin(i*pi/64)*2^15 for i = 0..32. A table is used because floating-point results would differ
+// quarterSineTable holds sin(i*pi/64)*2^15 for i = 0..32. A table is used because floating-point results would differ
 // between architectures.
-var quarterSine = [33]int64{
+var quarterSineTable = [33]int64{
 	0, 1608, 3212, 4808, 6393, 7962, 9512, 11039, 12539, 14010, 15446, 16846, 18204, 19519, 20787, 22005, 23170, 24279,
 	25329, 26319, 27245, 28105, 28898, 29621, 30273, 30852, 31356, 31785, 32137, 32412, 32609, 32728, 32767,
 }
@@ -117,9 +117,9 @@ func sine(t, period, amplitude int64) int64 {
 		x = steps/2 - x
 	}
 	i, f := x>>8, x&255
-	v := quarterSine[i]
+	v := quarterSineTable[i]
 	if f > 0 {
-		v += (quarterSine[i+1] - quarterSine[i]) * f >> 8
+		v += (quarterSineTable[i+1] - quarterSineTable[i]) * f >> 8
 	}
 	if neg {
 		v = -v

@@ -64,7 +64,7 @@ func TestLaneWaitMatchesMD1Queue(t *testing.T) {
 
 // A FIFO NIC finishes the k-th copy of a broadcast at k times its serialisation,
 // and a message of many packets is not stored and forwarded.
-func TestBroadcastLeavesCopyByCopy(t *testing.T) {
+func TestBroadcastIsSentToOneRecipientAtATime(t *testing.T) {
 	const rate, delay, copies = int64(1e9), 2 * time.Millisecond, 9
 	for _, size := range []int{100, 1 << 20} {
 		for _, fwd := range []Forward{Cut, Store} {
@@ -173,7 +173,7 @@ func TestFairBroadcastWithFaults(t *testing.T) {
 
 // The remainder of the serialisation time is carried: a million votes at 25
 // Gb/s take exactly as long as their bits.
-func TestNICCarriesRemainder(t *testing.T) {
+func TestNICAccumulatesFractionalNanoseconds(t *testing.T) {
 	for _, rate := range []uint64{1e9, 10e9, 25e9, 100e9, 3} {
 		n := nic{rate: rate}
 		q, r := serialisationTime(142, rate)

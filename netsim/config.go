@@ -12,40 +12,43 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Mode chooses how many queue events a message takes.
+// Mode chooses whether the simulator may call a message's handler ahead of time, which saves one event per message.
 type Mode uint8
 
 // Simulation modes. Traces of Exact and Fast are equal wherever Fast is allowed, as long as no bounded queue overflows.
 const (
-	// Auto uses Fast on each host where it gives the same result as Exact. In runs with faults, it does so only while
-	// no fault can interfere. It uses Exact elsewhere, and always with a Sink or an Inbox below the default.
+	// Auto chooses per host: Fast if that gives the same result as Exact, and otherwise Exact. In runs with faults,
+	// Fast is limited to the periods in which no fault can interfere. Setting Config.Sink, or a Config.Inbox below the
+	// default, selects Exact for all hosts.
 	Auto Mode = iota
 	// Exact: a message waits in the inbox of its lane until the lane is free.
 	Exact
-	// Fast handles a message early, when it reaches the NIC. It requires a run without faults, and hosts with one lane
-	// and either one core or no CPU costs. Up to Inbox messages are handled early before further messages are queued,
-	// so a lane accepts up to twice that number.
+	// Fast calls a message's handler early, as soon as the message reaches the NIC. The run must have no faults. Each
+	// host must have one lane, and either one core or no CPU costs. A busy lane handles up to Config.Inbox messages
+	// early and then queues as many again, so it accepts up to twice the limit.
 	Fast
 )
 
 func (m Mode) String() string { return [...]string{"auto", "exact", "fast", "?"}[min(m, 3)] }
 
-// Streams selects whether a broadcast is one queue entry per destination place or one per copy. Traces are equal.
+// Streams selects how a broadcast is stored in the event queue: as one entry per recipient, or as one entry (a
+// broadcast stream) for all recipients at the same place. The choice does not affect the trace.
 type Streams uint8
 
-// Choices for broadcasts.
+// Ways to store a broadcast in the event queue.
 const (
-	// StreamsAuto uses streams, where possible, in runs with at least StreamsFrom nodes. Runs with lookahead windows do
-	// not use them (see Modes).
+	// StreamsAuto uses broadcast streams, where possible, in runs with at least StreamsFrom nodes. The exception is
+	// runs that are simulated in lookahead windows (see Modes in the package comment).
 	StreamsAuto Streams = iota
 	// StreamsOff queues one event per copy.
 	StreamsOff
-	// StreamsOn queues one entry per broadcast and destination place. It is rejected with faults or with a transport
-	// other than Stream, because these handle copies individually.
+	// StreamsOn queues one entry per broadcast and destination place. It requires the transport Stream and a run
+	// without faults, because faults and the other transports treat each recipient separately.
 	StreamsOn
 )
 
-// StreamsFrom is the minimum number of nodes for which StreamsAuto uses streams.
+// StreamsFrom is the smallest number of nodes at which StreamsAuto queues broadcasts per place instead of per
+// recipient.
 const StreamsFrom = 256
 
 func (m Streams) String() string { return [...]string{"auto", "off", "on", "?"}[min(m, 3)] }
@@ -72,7 +75,7 @@ func (t Transport) String() string {
 // Forward selects when the receiving NIC may start receiving a message of several packets.
 type Forward uint8
 
-// Ways of forwarding.
+// Values of Forward: when a NIC starts to receive a message of several packets.
 const (
 	// Cut starts receiving when the first packet arrives (cut-through).
 	Cut Forward = iota
@@ -94,7 +97,7 @@ const (
 	Fair
 )
 
-// Default bounds.
+// Default size limits of inboxes, logs and NIC queues.
 const (
 	DefaultInbox = 1 << 20 // items waiting in one lane
 	DefaultLog   = 1 << 20 // records in the log of one lane
@@ -129,7 +132,8 @@ type Config struct {
 	// RealCrypto uses SHA-256, HMAC and Ed25519 instead of modelled tokens. The
 	// trace is the same.
 	RealCrypto bool
-	// Ledger indicates that the application is the marketplace, so that hosts also pay the costs of profile.Ledger.
+	// Ledger is set if the replicated application is the marketplace ledger. Hosts then also pay the costs in
+	// profile.Ledger.
 	Ledger bool
 
 	// Observers receive every event in virtual-time order.

@@ -15,9 +15,9 @@ type connectionState struct {
 }
 
 // connTable stores until when each connection (source process, destination process, class) is occupied. An entry in the
-// past is equivalent to no entry. Up to maxDenseProcs processes, the table is one array per class in use, with 8 bytes
-// per pair. Larger runs use a hash table that evicts expired entries, so its size is proportional to the connections
-// with messages in flight.
+// past is equivalent to no entry. Up to maxProcsForDenseTable processes, the table is one array per class in use, with
+// 8 bytes per pair. Larger runs use a hash table that evicts expired entries, so its size is proportional to the
+// connections with messages in flight.
 type connTable struct {
 	procCount    int
 	denseByClass [protocols.NumClasses][]int64
@@ -30,12 +30,12 @@ type connEntry struct {
 	busyUntil int64
 }
 
-const maxDenseProcs = 4096
+const maxProcsForDenseTable = 4096
 
 // busyUntil returns a pointer to the time until which a connection is occupied. For an idle connection, this is an
 // arbitrary past time. The pointer is valid until the next call.
 func (t *connTable) busyUntil(src, dst int32, class protocols.Class, now int64) *int64 {
-	if t.procCount <= maxDenseProcs {
+	if t.procCount <= maxProcsForDenseTable {
 		d := t.denseByClass[class]
 		if d == nil {
 			d = make([]int64, t.procCount*t.procCount)
@@ -46,10 +46,10 @@ func (t *connTable) busyUntil(src, dst int32, class protocols.Class, now int64) 
 		}
 		return &d[int(src)*t.procCount+int(dst)]
 	}
-	return t.hashedBusyUntil(uint64(src)<<34|uint64(dst)<<4|uint64(class)<<1|1, now)
+	return t.busyUntilInHashTable(uint64(src)<<34|uint64(dst)<<4|uint64(class)<<1|1, now)
 }
 
-func (t *connTable) hashedBusyUntil(key uint64, now int64) *int64 {
+func (t *connTable) busyUntilInHashTable(key uint64, now int64) *int64 {
 	if 2*(t.usedEntries+1) > len(t.hashEntries) {
 		t.rebuild(now)
 	}
@@ -78,7 +78,7 @@ func (t *connTable) resetProcess(proc int32) {
 	}
 	for i := range t.hashEntries {
 		if c := &t.hashEntries[i]; int32(c.key>>34) == proc || int32(c.key>>4&(1<<30-1)) == proc {
-			c.busyUntil = -1 // harmless if the entry is empty
+			c.busyUntil = -1 // an unused entry (key 0) may match too, which is harmless
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (t *connTable) rebuild(now int64) {
 	t.hashEntries, t.usedEntries = make([]connEntry, size), 0
 	for i := range old {
 		if c := &old[i]; c.key != 0 && c.busyUntil >= now {
-			*t.hashedBusyUntil(c.key, now) = c.busyUntil
+			*t.busyUntilInHashTable(c.key, now) = c.busyUntil
 		}
 	}
 }
@@ -108,26 +108,28 @@ func (s *Sim) connectionBusyUntil(t *connTable, pl *payload, dst int32) *int64 {
 	return t.busyUntil(s.endpoints[pl.src].proc.id, s.endpoints[dst].proc.id, pl.msgType.Class, s.globalTime())
 }
 
-// connectionKey returns the key of the connection that carries a copy.
+// connectionKey returns the key of the connection that carries a message copy.
 func (s *Sim) connectionKey(pl *payload, dst int32) uint64 {
 	return flowKey(s.endpoints[pl.src].proc, s.endpoints[dst].proc, pl.msgType.Class)
 }
 
-// arrivalBound bounds when the messages that a process has sent will arrive, per traffic class.
+// arrivalBound gives an upper bound on the arrival time of all messages that a process has sent, per traffic class:
 //
-// The last packet of a message normally arrives at departure + floor + jitter. If the message is postponed to stay
-// behind its predecessor, it arrives one nanosecond plus its own transmission time after the predecessor, which
-// departed at least that transmission time earlier. By induction, no arrival is later than lastDeparture +
-// pathTable.maxDelay + postponedCount.
+//	lastDeparture + pathTable.maxDelay + postponedCount nanoseconds
+//
+// Normally, a message's last packet arrives at most maxDelay after it departs. A message that is postponed to stay
+// behind its predecessor arrives its own transmission time plus 1 ns after the predecessor. It also departed at least
+// that transmission time after the predecessor, so each postponement adds at most 1 ns to the bound.
 type arrivalBound struct {
 	lastDeparture [protocols.NumClasses]int64 // departure time of the latest packet
-	// postponedCount counts the copies that inOrderArrivalTime has postponed since the class last had none in flight.
+	// postponedCount counts the arrivals that inOrderArrivalTime has postponed. It is reset when no message of the
+	// traffic class is in flight.
 	postponedCount [protocols.NumClasses]int64
 }
 
-// inOrderArrivalTime returns the arrival time at, postponed if necessary so that the message's first packet arrives
-// after the last packet of its predecessor on the connection. The connection table is large and rarely cached, so it is
-// not read if all earlier messages of this sender and class must have arrived by then (see arrivalBound).
+// inOrderArrivalTime postpones an arrival time, if necessary, so that the message's first packet arrives after the last
+// packet of the previous message on the connection. Reading the large connection table usually misses the CPU cache, so
+// the read is skipped if arrivalBound shows that all earlier messages have arrived.
 func (s *Sim) inOrderArrivalTime(pl *payload, dst int32, at int64) int64 {
 	src := s.endpoints[pl.src].proc
 	class := pl.msgType.Class
@@ -142,12 +144,12 @@ func (s *Sim) inOrderArrivalTime(pl *payload, dst int32, at int64) int64 {
 	return at
 }
 
-// recordPreviousDeparture stores in a payload when the sender's previous packet of the same class departed, which lets
-// inOrderArrivalTime skip the connection table. It does so only if departure times are known at the time of sending,
-// and no two copies of the payload share a connection.
+// recordPreviousDeparture sets pl.previousDeparture, which lets inOrderArrivalTime skip a read of the connection table.
+// The field is left unknown if departure times are only determined after sending, or if two recipients may share a
+// connection.
 func (s *Sim) recordPreviousDeparture(p *proc, pl *payload, gi *groupInfo) {
 	class := pl.msgType.Class
-	if s.trackCopies || p.host.sharedNIC || s.cfg.Transport != Stream || gi != nil && gi.hasPooledClients {
+	if s.trackInFlight || p.host.sharedNIC || s.cfg.Transport != Stream || gi != nil && gi.hasPooledClients {
 		return // previousDeparture stays at MaxInt64, which means unknown
 	}
 	pl.previousDeparture = p.arrivalBound.lastDeparture[class]

@@ -28,16 +28,16 @@ const (
 
 // schedState is the CPU scheduling state of a process.
 type schedState struct {
-	state      uint8
-	core       int
-	sliceStart int64
-	ranStep    bool // the process has run a step in this time slice
+	state          uint8
+	core           int
+	sliceStart     int64
+	ranStepInSlice bool // the process has run a step in this time slice
 	// unpaidWakeCost is the CPU time, in picoseconds, of waking the process. The first step of the time slice pays it.
 	unpaidWakeCost int64
 	// generation numbers the latest evRunProcess event. A crash increments it, which invalidates the pending event.
 	generation uint32
 	awakeUntil int64 // end of the process's latest CPU work
-	// lastReads holds the latest read from each peer, indexed by the peer's process id modulo flushSlots.
+	// lastReads holds the latest read from each peer, indexed by the peer's process id modulo peerTableSlots.
 	lastReads []socketRead
 }
 
@@ -55,8 +55,8 @@ func (s *Sim) earliestStart(l *lane, it *inboxItem) int64 {
 	return max(it.readyAt, l.busyUntil)
 }
 
-// wakeCost returns the unscaled CPU cost, in picoseconds, of waking the process for input that arrives at the time
-// ready. It is 0 if the process is awake.
+// wakeCost returns the CPU time, in picoseconds before the host's scale factor, of waking the process for an input.
+// ready is the input's arrival time. The cost is 0 if the process is awake.
 func (p *proc) wakeCost(ready int64) int64 {
 	t := &p.sched
 	if p.host.sched.enabled {
@@ -71,14 +71,15 @@ func (p *proc) wakeCost(ready int64) int64 {
 	return 0
 }
 
-// needsRead reports whether a flush that arrived at the time ready needs a new socket read, and if so records that read
-// at time at. A read takes all data that has arrived from the peer.
+// needsRead reports whether data from a peer needs a new socket read. One read takes all data that has arrived, so a
+// new one is needed if the data's arrival time (ready) is after the last read. In that case, at becomes the time of the
+// last read.
 func (p *proc) needsRead(from int32, ready, at int64) bool {
 	t := &p.sched
 	if t.lastReads == nil {
-		t.lastReads = make([]socketRead, flushSlots)
+		t.lastReads = make([]socketRead, peerTableSlots)
 	}
-	r := &t.lastReads[from&(flushSlots-1)]
+	r := &t.lastReads[from&(peerTableSlots-1)]
 	if r.from == from+1 && ready <= r.at {
 		return false
 	}
@@ -124,7 +125,7 @@ func (s *Sim) assignCores(h *host) {
 			start = saturatingAdd(start, ceilNanos(h.wakeCosts.Late(s.now-h.cpu.busyUntil[core])))
 			x.unpaidWakeCost += h.wakeCosts.Idle
 		}
-		x.sliceStart, x.ranStep, h.cpu.busyUntil[core] = start, false, start
+		x.sliceStart, x.ranStepInSlice, h.cpu.busyUntil[core] = start, false, start
 		s.scheduleProcess(p, start)
 	}
 }
@@ -150,14 +151,15 @@ func (s *Sim) onRunProcess(p *proc, count uint32) {
 		if l == nil {
 			break
 		}
-		if p.sched.ranStep && len(h.sched.runQueue) > 0 && s.now-p.sched.sliceStart >= ceilNanos(h.wakeCosts.Slice) {
+		if p.sched.ranStepInSlice && len(h.sched.runQueue) > 0 &&
+			s.now-p.sched.sliceStart >= ceilNanos(h.wakeCosts.Slice) {
 			s.deschedule(p)
 			s.requestCore(l)
 			s.assignCores(h)
 			return
 		}
 		it := l.inbox.popFront()
-		p.sched.ranStep = true
+		p.sched.ranStepInSlice = true
 		s.step(l, &it, s.now, p.sched.core)
 		if s.status.stopped {
 			return

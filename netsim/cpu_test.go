@@ -180,8 +180,8 @@ func TestEnvCheckReportsInvalidSignatures(t *testing.T) {
 	}
 }
 
-// All messages of a step to one peer share a flush; so do those of a backlogged
-// lane, 16 at most.
+// All messages of a step to one peer share a socket write (flush). Consecutive steps of a backlogged lane share it too,
+// up to 16 messages.
 func TestMessagesToOnePeerShareAFlush(t *testing.T) {
 	prof := &profile.Profile{
 		StepBase: 100_000, Send: profile.IO{Flush: 1_000_000, Message: 1000},
@@ -209,7 +209,7 @@ func TestMessagesToOnePeerShareAFlush(t *testing.T) {
 }
 
 // The costs of a step are rounded up once, not per operation.
-func TestRoundingOncePerStep(t *testing.T) {
+func TestCPUCostIsRoundedOncePerStep(t *testing.T) {
 	prof := &profile.Profile{}
 	prof.Ops[protocols.OpApply].A = 100 // a tenth of a nanosecond
 	s := newTestSim(t, Config{Profile: prof})
@@ -247,7 +247,7 @@ func TestEnvMisuseFailsTheRun(t *testing.T) {
 	}
 }
 
-// A lane that only waited for a core is not backlogged, so its next message opens a new flush.
+// Waiting for a core does not count as having a backlog, so the lane's next message needs a new socket write.
 func TestWaitingForACoreDoesNotExtendAFlush(t *testing.T) {
 	prof := &profile.Profile{Send: profile.IO{Flush: int64(us) * 1000}}
 	prof.Ops[protocols.OpApply].A = int64(ms) * 1000

@@ -51,7 +51,7 @@ func (s *Sim) recordOutputs(end int64) {
 	s.causalGraph.Current.End = end
 	for i := range s.outputs {
 		switch o := &s.outputs[i]; o.kind {
-		case outCheck:
+		case outSignatureCheck:
 			s.slabs.checks.get(o.ref).causalEdge = &critical.Edge{
 				Kind: critical.Check, From: s.causalGraph.Current, Sent: o.workDoneAt,
 			}
@@ -80,7 +80,7 @@ func (s *Sim) recordMessageEdges(o *output, end int64) {
 		if o.kind == outMulticast {
 			dst, _ = group.next(s)
 		}
-		edge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos+(k+1)*o.copyPicos)
+		edge.Sent = o.workDoneAt + ceilNanos(o.offsetPicos+(k+1)*o.picosPerRecipient)
 		if s.cfg.Transport == TCP && s.endpoints[dst].host != s.current.host {
 			edge.Sent = end // the messages of a step are written together
 		}

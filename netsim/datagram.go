@@ -8,7 +8,7 @@ var loopbackPath pathInfo
 // propagateDatagram applies loss, jitter, reordering and duplication to a datagram, and schedules its arrival.
 func (s *Sim) propagateDatagram(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
 	if s.isDatagramLost(pl, dst, path) {
-		s.dropCopy(ref, pl, dst, DropLoss)
+		s.dropInFlightMessage(ref, pl, dst, DropLoss)
 		return
 	}
 	at += s.jitter(path, pl.src, dst, at-path.Floor, pl.sendNumber)

@@ -107,7 +107,7 @@ func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
 	l := e.lane
 	g := &l.log
 	g.loggedSeq++
-	l.keepOutputSeq = true
+	l.neverResetOutputSeq = true
 	r := logRecord{seq: g.loggedSeq, env: e, content: m, size: int32(len(body)), kind: kind}
 	if s.cfg.Wire {
 		r.content = &rawRecord{msgType: mt, body: append([]byte(nil), body...)}
@@ -121,8 +121,8 @@ func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
 	l.proc.stats.LogBytes += uint64(len(body))
 }
 
-// scheduleAppend schedules the records of the current step to reach the disk's queue at time done.
-func (s *Sim) scheduleAppend(l *lane, done int64) {
+// scheduleLogAppend schedules the records of the current step to reach the disk's queue at time done.
+func (s *Sim) scheduleLogAppend(l *lane, done int64) {
 	g := &l.log
 	g.records = append(g.records, g.stepRecords...)
 	clear(g.stepRecords)
@@ -137,11 +137,11 @@ func (s *Sim) scheduleAppend(l *lane, done int64) {
 		s.onAppend(l, l.proc.incarnation)
 		return
 	}
-	// The small tie key orders the append before the other events of its instant. This makes the order independent of
-	// whether the step was executed early.
+	// A small event key puts the append ahead of the other events at the same time. The order is then the same whether
+	// or not the logging step was executed ahead of time.
 	s.push(l.host, event{
 		at: done, key: 1<<40 + g.loggedSeq&(1<<tieKeySeqBits-1), src: l.id, dst: int32(l.proc.incarnation),
-		kind: evAppend,
+		kind: evLogAppend,
 	})
 }
 
@@ -213,9 +213,9 @@ func (s *Sim) drawTornWritePosition(p *proc) uint64 {
 	return list[k-1]
 }
 
-// lastSeqUpTo returns the sequence number of the lane's last record that is durable or at most at the given position in
-// the process's log.
-func (g *laneLog) lastSeqUpTo(position uint64) uint64 {
+// lastSurvivingSeq returns the sequence number of the lane's last surviving record if the process's log is cut off
+// after the given position. Durable records always survive.
+func (g *laneLog) lastSurvivingSeq(position uint64) uint64 {
 	for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
 		if r := &g.records[i]; r.position != 0 && r.position <= position {
 			return r.seq
@@ -255,7 +255,7 @@ func (s *Sim) beginSync(p *proc) {
 	p.stats.Fsyncs++
 	d.baseSyncTime = 0
 	if h.profile != nil {
-		// This draw uses 1 as its destination argument, because syncDuration uses 0 for the jitter of slow-disk faults.
+		// The argument 1 makes this random draw independent of the jitter draw in syncDuration, which passes 0.
 		quantile := uniformBelow(s.draw(drawFsync, h.id, 1, d.syncCount), 1_000_000)
 		d.baseSyncTime = ceilNanos(h.profile.SyncTime(records, bytes, int64(quantile)))
 	}
@@ -327,7 +327,7 @@ func (s *Sim) markDurable(l *lane) {
 			l.heldOutputs.localCount--
 			s.deliverLocal(l, o, max(o.workDoneAt+ceilNanos(o.offsetPicos), s.now))
 		default:
-			s.sendCopies(l, o, s.now)
+			s.sendToRecipients(l, o, s.now)
 		}
 		n++
 	}
@@ -347,7 +347,8 @@ func (s *Sim) markDurable(l *lane) {
 	}
 }
 
-// compact drops each record that precedes a durable summary of the same endpoint and path.
+// compact drops the records that a durable summary (see Env.Compact) replaces: the earlier records of the same endpoint
+// and protocol instance.
 func (g *laneLog) compact() {
 	type owner struct {
 		ep   int32
@@ -414,8 +415,8 @@ func (l *lane) blockedOnDisk(s *Sim) bool {
 	return len(l.heldOutputs.outputs)-l.heldOutputs.head >= s.cfg.Inbox
 }
 
-// selectRecordsToSync includes all appended records of a process in the sync that is starting. The lazyTailFailpoint
-// failpoint excludes trailing lazy records.
+// selectRecordsToSync includes all appended records of a process in the sync that is starting. If lazyTailFailpoint
+// fires, the records at the end of the log that were written with LogLazily are left out.
 func (s *Sim) selectRecordsToSync(p *proc) {
 	if len(p.lanes) == 1 {
 		s.selectLaneRecordsToSync(p.lanes[0])
@@ -434,11 +435,11 @@ func (s *Sim) selectRecordsToSync(p *proc) {
 	for _, l := range p.lanes {
 		g := &l.log
 		g.syncingSeq = g.appendedSeq
-		lazy = lazy || g.lastSeqUpTo(forced) < g.appendedSeq
+		lazy = lazy || g.lastSurvivingSeq(forced) < g.appendedSeq
 	}
 	if s.failpoints != nil && lazy && forced > 0 && s.hitFailpoint(p.lanes[0].endpoint, &lazyTailFailpoint) {
 		for _, l := range p.lanes {
-			l.log.syncingSeq = l.log.lastSeqUpTo(forced)
+			l.log.syncingSeq = l.log.lastSurvivingSeq(forced)
 		}
 	}
 }

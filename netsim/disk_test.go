@@ -179,7 +179,8 @@ func TestCrashLosesOnlyNonDurableRecords(t *testing.T) {
 	}
 }
 
-// A durable summary replaces the earlier records of the same path only. A wiped disk has no records.
+// Once durable, a summary written with Env.Compact replaces the earlier records of its own protocol instance only. A
+// wiped disk has no records.
 func TestCompactAndWipe(t *testing.T) {
 	for _, wipe := range []bool{false, true} {
 		s := newTestSim(t, Config{Profile: diskProfile(), Faults: []Fault{
@@ -352,8 +353,8 @@ func TestBootIsWipedUntilARecordIsDurable(t *testing.T) {
 	require.Equal(t, []uint64{3}, recordSeqs(boots[3]))
 }
 
-// A torn crash directly after a wiped restart must not revive the previous incarnation's pending records, which would
-// make the process boot as Recovered.
+// A process restarts with a wiped disk and at once crashes again, with a torn write. It must still boot as Wiped. If
+// the torn write kept unsynced records from before the wipe, it would boot as Recovered.
 func TestTornCrashAfterWipeBootsAsWiped(t *testing.T) {
 	for seed := range uint64(20) {
 		s := newTestSim(t, Config{Seed: seed, Profile: diskProfile(), Faults: []Fault{

@@ -32,8 +32,8 @@
 //
 //	step     step.go        step, finishStep
 //	sends    send.go        send, multicast
-//	disk     disk.go        scheduleAppend, beginSync, markDurable
-//	egress   network.go     sendCopies, transmit
+//	disk     disk.go        scheduleLogAppend, beginSync, markDurable
+//	egress   network.go     sendToRecipients, transmit
 //	path     network.go     scheduleDeparture, propagate
 //	ingress  arrive.go      onArrive, deliverToLane
 //	CPU      admission.go   admit; then runLane (lane.go) starts the next step

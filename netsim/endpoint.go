@@ -10,18 +10,18 @@ type Endpoint int32
 // endpoint is an address: one replica, or one client of a pool. Twins are two
 // endpoints with one NodeID.
 type endpoint struct {
-	id          protocols.NodeID
-	clientIndex int32 // index in the client pool
-	proc        *proc
-	host        *host
-	pathRow     int32 // offset in pathTable.initialPaths of the paths that start at this place
-	place       int32 // copy of host.place
-	hostID      int32 // copy of host.id, which saves a cache miss
+	id              protocols.NodeID
+	clientIndex     int32 // index in the client pool
+	proc            *proc
+	host            *host
+	pathTableOffset int32 // offset in pathTable.initialPaths of the paths that start at this place
+	place           int32 // copy of host.place
+	hostID          int32 // copy of host.id, which saves a cache miss
 }
 
 func (s *Sim) newEndpoint(id protocols.NodeID, p *proc, sub int32) endpoint {
 	return endpoint{
-		id: id, clientIndex: sub, proc: p, host: p.host, pathRow: int32(p.host.place * s.paths.placeCount),
+		id: id, clientIndex: sub, proc: p, host: p.host, pathTableOffset: int32(p.host.place * s.paths.placeCount),
 		place: int32(p.host.place), hostID: p.host.id,
 	}
 }

@@ -36,7 +36,7 @@ var (
 func newEnv(s *Sim, l *lane, ep int32, keys auth.Keys) *env {
 	return &env{
 		sim: s, lane: l, endpoint: ep, self: s.endpoints[ep].id, keys: keys,
-		auth: auth.New(keys, "", s.chargeFn).Surcharging(s.surchargeFn), incarnation: l.proc.incarnation,
+		auth: auth.New(keys, "", s.chargeCPU).Surcharging(s.chargeExtraCPU), incarnation: l.proc.incarnation,
 	}
 }
 
@@ -144,7 +144,8 @@ func (e *env) Emit(ev protocols.Event) {
 	if e.checkInHandler("Emit") {
 		ev.Path = e.path
 		e.sim.emit(e, &ev)
-		// A node that cannot use its stored state reveals a bug here, because this same binary wrote that state.
+		// EventUnfit means that the node cannot use its stored state. In a simulation the same binary wrote that state,
+		// so this is a bug and fails the run.
 		if ev.Kind == protocols.EventUnfit {
 			failure := "cannot start"
 			if !e.sim.status.booting {
@@ -189,7 +190,7 @@ func (e *env) Sub(label string) protocols.Env {
 	}
 	k := &env{
 		sim: e.sim, lane: e.lane, endpoint: e.endpoint, self: e.self, path: path, keys: e.keys,
-		auth: auth.New(e.keys, path, e.sim.chargeFn).Surcharging(e.sim.surchargeFn), incarnation: e.incarnation,
+		auth: auth.New(e.keys, path, e.sim.chargeCPU).Surcharging(e.sim.chargeExtraCPU), incarnation: e.incarnation,
 	}
 	if e.children == nil {
 		e.children = make(map[string]*env)

@@ -32,8 +32,8 @@ type PointStats struct {
 // failpoint is the state of an enabled failpoint.
 type failpoint struct {
 	PointStats
-	nameHash         int32            // hash of the name, for random draws
-	passesByEndpoint map[int32]uint64 // how often each endpoint has reached the failpoint
+	nameHash       int32            // hash of the name, for random draws
+	hitsByEndpoint map[int32]uint64 // how often each endpoint has reached the failpoint
 }
 
 // enableFailpoints enables the named failpoints.
@@ -49,7 +49,7 @@ func (s *Sim) enableFailpoints(names []string) error {
 		h := fnv.New32a()
 		_, _ = h.Write([]byte(name)) // never fails
 		s.failpoints[name] = &failpoint{
-			PointStats: PointStats{Name: name}, nameHash: int32(h.Sum32()), passesByEndpoint: make(map[int32]uint64),
+			PointStats: PointStats{Name: name}, nameHash: int32(h.Sum32()), hitsByEndpoint: make(map[int32]uint64),
 		}
 	}
 	return nil
@@ -62,8 +62,8 @@ func (s *Sim) hitFailpoint(ep int32, at *protocols.Point) bool {
 		return false
 	}
 	p.Passes++
-	p.passesByEndpoint[ep]++
-	if !occursWithPPM(s.draw(drawFailpoint, ep, p.nameHash, p.passesByEndpoint[ep]), PointPPM) {
+	p.hitsByEndpoint[ep]++
+	if !occursWithPPM(s.draw(drawFailpoint, ep, p.nameHash, p.hitsByEndpoint[ep]), PointPPM) {
 		return false
 	}
 	p.Fired++

@@ -100,8 +100,8 @@ func TestDisabledFailpointDoesNotAllocate(t *testing.T) {
 	}))
 }
 
-// When the lazyTailFailpoint failpoint fires, a sync skips the lazy records at the end of the log and no others. The
-// node restarts without them.
+// When lazyTailFailpoint fires, a sync skips exactly those records at the end of the log that were written with
+// LogLazily. The node restarts without them.
 func TestLazyTailSkipsOnlyTrailingLazyRecords(t *testing.T) {
 	lost := make(map[string]int)
 	for seed := range uint64(40) {

@@ -57,7 +57,7 @@ type Trigger struct {
 	Note string
 	// Node is the node that must emit the event; protocols.Nobody matches any node.
 	Node protocols.NodeID
-	// Nth counts from 1.
+	// Nth selects which matching event fires the trigger; 1 is the first.
 	Nth uint64
 	// Until, if not 0, is the time at which the trigger expires.
 	Until protocols.Time

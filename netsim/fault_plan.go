@@ -155,7 +155,8 @@ func (s *Sim) resolveLeader(x *faultState) error {
 		f.Groups[i] = name(f.Groups[i])
 	}
 	if len(f.Nodes) == 0 && len(x.Nodes) > 0 || len(f.Peers) == 0 && len(x.Peers) > 0 {
-		// The fault covers only links from the leader to itself. An empty list would wrongly mean all nodes.
+		// Resolving Leader has emptied one end of the link fault, because both ends named the same replica. An empty
+		// list would mean all nodes, so make the fault affect no node instead.
 		clear(x.inNodes)
 		x.leaderUnresolved = false
 		return nil
@@ -170,7 +171,7 @@ func (s *Sim) resolveLeader(x *faultState) error {
 }
 
 func (s *Sim) startFaults() error {
-	s.updateFaultHorizon()
+	s.updateStablePeriod()
 	for i, f := range s.cfg.Faults {
 		if err := s.addFault(f); err != nil {
 			return fmt.Errorf("netsim: fault %d: %w", i, err)
@@ -188,7 +189,7 @@ func (s *Sim) addFault(f Fault) error {
 	s.faults.all = append(s.faults.all, x)
 	if f.On != nil {
 		s.faults.awaitingTrigger = true
-		s.updateFaultHorizon()
+		s.updateStablePeriod()
 		return nil
 	}
 	s.scheduleFault(len(s.faults.all)-1, max(int64(f.At), s.now))
@@ -206,12 +207,12 @@ func (s *Sim) scheduleFault(i int, at int64) {
 	if x.For > 0 {
 		s.queue.push(event{at: x.end, key: uint64(i), src: int32(i), dst: 1, kind: evFault, ref: uint32(i)})
 	}
-	s.updateFaultHorizon()
+	s.updateStablePeriod()
 }
 
-// updateFaultHorizon recomputes faults.stableUntil and faults.lossless. There is no stable period while a fault waits
-// for a trigger, or while any disk write may fail.
-func (s *Sim) updateFaultHorizon() {
+// updateStablePeriod recomputes faults.stableUntil and faults.lossless. stableUntil is 0 while a fault waits for a
+// trigger or a disk write may fail, because a fault can then strike at any time.
+func (s *Sim) updateStablePeriod() {
 	s.faults.stableUntil, s.faults.lossless = math.MaxInt64, true
 	for _, p := range s.procs {
 		s.faults.lossless = s.faults.lossless && !p.down

@@ -677,7 +677,7 @@ func TestRestartResetsConnections(t *testing.T) {
 	s.run(time.Second)
 	require.Equal(t, []protocols.Time{protocols.Time(5*ms + 1), protocols.Time(55*ms + 1)}, a.times)
 
-	c := connTable{procCount: maxDenseProcs + 1} // this many processes select the hash table
+	c := connTable{procCount: maxProcsForDenseTable + 1} // this many processes select the hash table
 	*c.busyUntil(3, 4, 1, 0), *c.busyUntil(4, 3, 1, 0), *c.busyUntil(5, 6, 1, 0) = 100, 100, 100
 	c.resetProcess(3)
 	require.Negative(t, *c.busyUntil(3, 4, 1, 0))
@@ -768,7 +768,7 @@ func TestOverlappingPauses(t *testing.T) {
 
 // A step that waits for a core is executed early. A fault that its event triggers must still be timed from that event,
 // not from the next event in the queue.
-func TestTriggerOfAStepThatWaitedForACore(t *testing.T) {
+func TestTriggeredFaultIsTimedFromItsEvent(t *testing.T) {
 	prof := &profile.Profile{StepTimer: int64(ms) * 1000}
 	for _, after := range []time.Duration{0, 100 * us} {
 		s := newTestSim(t, Config{Profile: prof, Faults: []Fault{
@@ -798,8 +798,8 @@ func TestTriggerOfAStepThatWaitedForACore(t *testing.T) {
 	}
 }
 
-// A crash during the transmission of a datagram aborts the datagram and its duplicate. If the datagram was already
-// lost, no abort entry is left behind.
+// A crash during the transmission of a datagram aborts the datagram and its duplicate. If the network had already lost
+// the datagram, the crash must not leak an entry in abortedArrivals.
 func TestCrashInTheMiddleOfADatagram(t *testing.T) {
 	for name, c := range map[string]struct {
 		fault Fault
@@ -823,7 +823,7 @@ func TestCrashInTheMiddleOfADatagram(t *testing.T) {
 			s.addStubNode(1, &stubNode{receive: h.receive})
 			s.run(time.Second)
 			require.Equal(t, c.want, h.seqs)
-			require.Empty(t, s.inFlight.abortedCopies)
+			require.Empty(t, s.inFlight.abortedArrivals)
 			require.Zero(t, s.slabs.payloads.liveCount)
 		})
 	}

@@ -103,7 +103,7 @@ func (s *Sim) flowOf(from, to *proc, class protocols.Class) *flow {
 func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 	from, to := s.endpoints[pl.src].proc, s.endpoints[dst].proc
 	if to.down {
-		s.dropCopy(ref, pl, dst, DropDown)
+		s.dropInFlightMessage(ref, pl, dst, DropDown)
 		return
 	}
 	f, port := s.flowOf(from, to, pl.msgType.Class), &from.host.port
@@ -111,13 +111,13 @@ func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 	// When the host's queue is full, only connections that exceed an equal share of it drop messages. A stalled
 	// connection therefore does not affect the others.
 	if limit := from.host.link.Queue; port.queuedBytes > limit && f.queuedBytes > limit/int64(len(from.flows)) {
-		s.dropCopy(ref, pl, dst, DropSendQueue)
+		s.dropInFlightMessage(ref, pl, dst, DropSendQueue)
 		return
 	}
-	port.lastServiceSeq++
+	port.lastQueuePosition++
 	f.addQueuedBytes(int64(pl.tlsBytes))
 	f.messages.Push(flowMessage{
-		ref: ref, flags: flags, dst: dst, bytes: pl.tlsBytes, writeSeq: port.lastServiceSeq, sentAt: pl.sentAt,
+		ref: ref, flags: flags, dst: dst, bytes: pl.tlsBytes, writeSeq: port.lastQueuePosition, sentAt: pl.sentAt,
 		writtenAt: s.now,
 	})
 	if backlog {
@@ -125,17 +125,17 @@ func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 	}
 	flushAt := max(pl.flushAt, s.now)
 	if p := f.growablePacket; p != nil && !pl.opensFlush { // the messages of one flush share packets
-		s.fillStream(f)
-		s.chargeAddedBytes(p, f.stream.Extend(&p.segment))
+		s.fillTCPStream(f)
+		s.chargePacketGrowth(p, f.stream.Extend(&p.segment))
 	}
 	if f.firstUnsent() != nil {
 		s.setAlarm(&f.flushTimer, flushAt, evFlush, f.ref)
 	}
 }
 
-// fillStream moves queued messages into the TCP stream until it has a full segment. Link faults apply to a message at
-// this point.
-func (s *Sim) fillStream(f *flow) {
+// fillTCPStream moves queued messages into the TCP stream until it has a full segment. Link faults apply to a message
+// at this point.
+func (s *Sim) fillTCPStream(f *flow) {
 	for f.stream.Unsent() < f.stream.MSS() && f.departedCount < f.messages.Len() {
 		m := f.messages.At(f.departedCount)
 		f.addQueuedBytes(-int64(m.bytes))
@@ -156,7 +156,7 @@ func (s *Sim) sendSegment(f *flow) {
 		return
 	}
 	first := *f.firstUnsent()
-	if s.fillStream(f); f.stream.Unsent() > 0 {
+	if s.fillTCPStream(f); f.stream.Unsent() > 0 {
 		if p := s.sendPacket(f, f.stream.Send(s.now), first.sentAt); f.from.host.station != nil {
 			f.growablePacket = p
 		}
@@ -184,7 +184,7 @@ func (s *Sim) receivePacket(p *packet) {
 		s.setProbeAlarm(r)
 		if r.blockedByWindow {
 			s.scheduleFlow(r)
-			s.servePort(r.from.host)
+			s.sendQueuedSegments(r.from.host)
 		}
 	}
 	s.freePacket(p)
@@ -229,7 +229,8 @@ func (s *Sim) onProbeTimer(f *flow) {
 	s.setProbeAlarm(f)
 }
 
-// resetBackoff lets the connections that a loss fault has affected retransmit within one timeout.
+// resetBackoff cancels the exponential retransmission backoff of the connections that a loss fault has affected, so
+// that they retransmit within one timeout.
 func (s *Sim) resetBackoff(x *faultState) {
 	for _, p := range s.procs {
 		for _, f := range p.flows {
@@ -261,6 +262,6 @@ func (s *Sim) closeFlows(p *proc) {
 func (s *Sim) dropMessages(f *flow, reason DropReason) {
 	for f.departedCount = 0; f.messages.Len() > 0; {
 		m := f.messages.Pop()
-		s.dropCopy(m.ref, s.slabs.payloads.get(m.ref), m.dst, reason)
+		s.dropInFlightMessage(m.ref, s.slabs.payloads.get(m.ref), m.dst, reason)
 	}
 }

@@ -34,7 +34,7 @@ func TestTCPWindowSpansMessages(t *testing.T) {
 	}
 }
 
-// The initial window fills this link for more than a round trip, so slow start costs nothing.
+// The first acknowledgement returns before this link has sent TCP's initial window, so slow start adds no delay.
 func TestTCPSlowStartOverlapsTransmission(t *testing.T) {
 	took, _ := transferTime(t, Config{Topology: flatTopology(1, 20*ms, 1e6)}, 1, 200_000)
 	require.InEpsilon(t, time.Duration(wireSize(200_000))*8*us+20*ms, took, 0.01)

@@ -7,15 +7,15 @@ import "github.com/edgebft/edgebft/protocols"
 // maxFlushMessages is the maximum number of messages in one flush.
 const maxFlushMessages = 16
 
-// flushSlots bounds the open unicast flushes that a lane tracks. Peers that map to the same slot evict each other,
-// which costs an extra flush.
-const flushSlots = 64
+// peerTableSlots is the size of a lane's table of socket writes (flushes) that further unicasts can join. Peers that
+// map to the same slot evict each other, which costs an extra write.
+const peerTableSlots = 64
 
 // flushTable holds the open flushes of a lane. A message can join only a flush of the current busy period, which is a
 // sequence of steps without idle time between them.
 type flushTable struct {
 	busyPeriod uint32       // number of the current busy period
-	unicast    []flushState // indexed by the peer's process id modulo flushSlots
+	unicast    []flushState // indexed by the peer's process id modulo peerTableSlots
 	multicast  [2]groupFlush
 }
 
@@ -27,7 +27,7 @@ type flushState struct {
 	count      uint16
 }
 
-// groupFlush is the open flush of the broadcasts to one group.
+// groupFlush is a socket write that further broadcasts to the same group can still join.
 type groupFlush struct {
 	group *groupInfo
 	flushState
@@ -47,9 +47,9 @@ func (t *flushTable) joinUnicast(transport Transport, peer int32, to protocols.N
 		}
 	}
 	if len(t.unicast) == 0 {
-		t.unicast = make([]flushState, flushSlots)
+		t.unicast = make([]flushState, peerTableSlots)
 	}
-	f := &t.unicast[peer&(flushSlots-1)]
+	f := &t.unicast[peer&(peerTableSlots-1)]
 	if f.peer == peer && f.busyPeriod == t.busyPeriod && f.count < maxFlushMessages {
 		f.count++
 		return f

@@ -67,8 +67,8 @@ func (s *Sim) groupInfoOf(g protocols.Group) *groupInfo {
 
 const maxCachedGroups = 1 << 12
 
-// has reports whether id is a member. For speed, it searches only groups of up to 16 members; in a larger group it
-// finds only a member whose index equals its id.
+// has reports whether id is a member. For speed, groups of more than 16 members are not searched: only members[id] is
+// compared, so the result can be a false negative.
 func (gi *groupInfo) has(id protocols.NodeID) bool {
 	if int(id) >= 0 && int(id) < len(gi.members) && gi.members[id] == id {
 		return true
@@ -92,14 +92,15 @@ type groupIter struct {
 	segment, segmentsLeft    int
 	memberIndex, membersLeft int
 	endpoints                []int32 // members of the current segment
-	startDraw                uint64  // random value that selects the first member of each segment
+	firstMemberRandom        uint64  // random value that selects the first member of each segment
 }
 
 func (s *Sim) iterateGroup(gi *groupInfo, pl *payload) groupIter {
 	u := s.draw(drawBroadcastOrder, pl.src, 0, pl.sendNumber)
 	n := len(gi.segments)
 	it := groupIter{
-		group: gi, sender: pl.from, segment: int(uniformBelow(u, uint64(n))), segmentsLeft: n, startDraw: mix64(u),
+		group: gi, sender: pl.from, segment: int(uniformBelow(u, uint64(n))), segmentsLeft: n,
+		firstMemberRandom: mix64(u),
 	}
 	it.enterSegment(s)
 	return it
@@ -107,7 +108,7 @@ func (s *Sim) iterateGroup(gi *groupInfo, pl *payload) groupIter {
 
 func (it *groupIter) enterSegment(s *Sim) {
 	eps := it.group.segments[it.segment].endpoints
-	u := it.startDraw
+	u := it.firstMemberRandom
 	// Draw again if the starting member is the sender. The sender is skipped, so its successor would otherwise be first
 	// twice as often as the other members.
 	for range 8 {

@@ -71,19 +71,20 @@ func (s *Sim) cpuWorkEndTime(h *host, at, ps int64) int64 {
 	}
 }
 
-// rescaleSendCost recomputes o.copyPicos when a slow-CPU fault ends before the output has been sent. Sending starts
-// offset picoseconds after done. If the fault ends during a broadcast, the total time is divided equally among the
-// copies, so that no copy waits for the end of the fault.
+// rescaleSendCost recomputes the CPU time per recipient (o.picosPerRecipient) when a slow-CPU fault ends before the
+// output has been sent. done is when the handler's work ends, and sending starts offset picoseconds later. If the fault
+// ends during a broadcast, all recipients get an equal share of the total time, so that none waits for the end of the
+// fault.
 func (s *Sim) rescaleSendCost(h *host, o *output, done, offset int64) {
-	if o.kind == outLocal || o.kind == outCheck {
+	if o.kind == outLocal || o.kind == outSignatureCheck {
 		return
 	}
 	pl := s.slabs.payloads.get(o.ref)
 	at := done + ceilNanos(offset)
 	permille, until := s.faults.cpuScaleAt(h, at)
-	if o.copyPicos = sendPicosPerCopy(h, pl, permille); at+ceilNanos(o.copyPicos*int64(o.recipientCount)) > until {
+	if o.picosPerRecipient = sendPicosPerCopy(h, pl, permille); at+ceilNanos(o.picosPerRecipient*int64(o.recipientCount)) > until {
 		end := s.cpuWorkEndTime(h, at, sendPicosPerCopy(h, pl, 1000)*int64(o.recipientCount))
-		o.copyPicos = ((end-done)*1000 - offset) / int64(o.recipientCount)
+		o.picosPerRecipient = ((end-done)*1000 - offset) / int64(o.recipientCount)
 	}
 }
 

@@ -256,8 +256,8 @@ func TestHotStuffPatternMatchesClosedForm(t *testing.T) {
 	}
 	for _, n := range testenv.Sample([]int{4, 8, 16, 32, 64}, 2) {
 		t.Run(fmt.Sprintf("10 ms n=%d", n), func(t *testing.T) {
-			// Remove the rate limits too. At n = 64, the 43rd copy of a 13 kB proposal would leave after 0.4 ms, which
-			// is 2 % of a view.
+			// The expected values ignore transmission time, so remove the links' rate limits. With them, at n = 64,
+			// sending a 13 kB proposal to a quorum of 43 would take 0.4 ms, which is 2 % of a view.
 			network := hotStuffNetwork(10 * ms)
 			for i := range network.Places {
 				network.Places[i].Link = topology.Link{}

@@ -11,8 +11,8 @@ type inboxItem struct {
 	endpoint int32  // receiving endpoint
 	src      int32  // sending endpoint of a network message
 	ref      uint32 // handle of the payload, local message, timer slot or signature check
-	// generation is the generation of a timer's slot. For a message, it is instead 1 plus the handle of the message's
-	// verdicts, or 0 if none are stored.
+	// generation has two uses. For a timer, it is the generation of the timer's slot. For a message, it locates the
+	// stored verification results: their handle in eventSlabs.verdicts plus 1, or 0 if there are none.
 	generation uint32
 }
 
@@ -24,7 +24,7 @@ const (
 	itemTimer
 	itemStart
 	itemLoadTimer
-	itemCheck
+	itemSignatureCheck
 )
 
 // inbox is the input queue of a lane. Invariant: its items are sorted by (readyAt, key).

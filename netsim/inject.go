@@ -24,7 +24,7 @@ func (s *Sim) Inject(f Fault) error {
 		s.cfg.Faults = append(s.cfg.Faults[:len(s.cfg.Faults):len(s.cfg.Faults)], f)
 		return nil
 	}
-	if !s.trackCopies {
+	if !s.trackInFlight {
 		return errors.New("netsim: this run was started without faults and cannot take any; set Config.Interactive")
 	}
 	if err := s.addFault(f); err != nil {
@@ -76,7 +76,7 @@ func (s *Sim) checkTriggers(at int64, node protocols.NodeID, ev *protocols.Event
 	}
 	if s.faults.awaitingTrigger != waiting {
 		s.faults.awaitingTrigger = waiting
-		s.updateFaultHorizon()
+		s.updateStablePeriod()
 	}
 }
 
@@ -85,7 +85,7 @@ func (s *Sim) onFault(i uint32, phase int32) {
 	x := s.faults.all[i]
 	begin := phase == 0
 	x.began, x.ended = true, !begin
-	defer s.updateFaultHorizon()
+	defer s.updateStablePeriod()
 	if begin && x.leaderUnresolved {
 		if err := s.resolveLeader(x); err != nil {
 			s.fail(fmt.Errorf("netsim: fault %d: %w", i, err))

@@ -24,25 +24,25 @@ type lane struct {
 	busyUntil      int64
 	inbox          inbox
 	earlyStepCount int // steps executed early since the lane was last found idle
-	// earlySteps lets rewindTrace undo early steps. It is maintained only if an observer can stop the run.
+	// earlySteps lets dropStepsAfterStop undo early steps. It is maintained only if an observer can stop the run.
 	earlySteps earlyStepRing
 	timers     timerHeap
 	wakeTimes  []int64 // times of the pending evWake events, latest first
 
-	// outputSeq orders simultaneous outputs. It is reset when a step starts after lastOutputAt. keepOutputSeq disables
-	// the reset once the lane has logged a record or restarted, because outputs of earlier steps may then still be
-	// waiting.
-	outputSeq     uint32
-	lastOutputAt  int64
-	keepOutputSeq bool
+	// outputSeq numbers the lane's outputs, to order those that leave at the same time. The numbering restarts when a
+	// step begins after lastOutputAt. Once the lane has logged a record or restarted, outputs of earlier steps may
+	// still be waiting, so neverResetOutputSeq is set and the numbering never restarts again.
+	outputSeq           uint32
+	lastOutputAt        int64
+	neverResetOutputSeq bool
 
 	heldOutputs heldOutputs
 	flushes     flushTable
 	log         laneLog
 }
 
-// belowEarlyStepLimit reports whether the lane may handle another message early. Such messages bypass the inbox, so
-// they are limited separately, to Config.Inbox since the lane was last idle.
+// belowEarlyStepLimit reports whether the lane may handle another message ahead of time. Such messages bypass the inbox
+// and its limit, so they have their own limit: Config.Inbox messages between two idle periods of the lane.
 func (l *lane) belowEarlyStepLimit(s *Sim) bool {
 	if l.busyUntil <= s.now {
 		l.earlyStepCount = 0
@@ -57,7 +57,7 @@ type earlyStep struct {
 }
 
 // earlyStepRing holds, in order, the early steps whose start time is still in the future. If an observer stops the run,
-// rewindTrace uses it to remove these steps from the trace.
+// dropStepsAfterStop uses it to remove these steps from the trace.
 type earlyStepRing struct {
 	ring  []earlyStep // the length is a power of two
 	head  int

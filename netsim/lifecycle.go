@@ -44,7 +44,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 			case itemLocal:
 				*s.slabs.localMessages.get(it.ref) = localMessage{}
 				s.slabs.localMessages.put(it.ref)
-			case itemCheck:
+			case itemSignatureCheck:
 				*s.slabs.checks.get(it.ref) = signatureCheck{}
 				s.slabs.checks.put(it.ref)
 			}
@@ -57,7 +57,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 				continue
 			}
 			p.stats.Drops[DropCrash] += uint64(o.recipientCount)
-			s.releasePayloadN(o.ref, o.recipientCount)
+			s.releasePayloadRefs(o.ref, o.recipientCount)
 		}
 		clear(l.heldOutputs.outputs)
 		l.heldOutputs.outputs, l.heldOutputs.head, l.heldOutputs.localCount = l.heldOutputs.outputs[:0], 0, 0
@@ -66,7 +66,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 		switch pending := l.log.appendedSeq - l.log.durableSeq; {
 		case !torn || l.log.appendedSeq <= l.log.durableSeq:
 		case len(p.lanes) > 1:
-			lastSurviving = l.log.lastSeqUpTo(tearPosition)
+			lastSurviving = l.log.lastSurvivingSeq(tearPosition)
 			p.disk.wiped = p.disk.wiped && lastSurviving == l.log.durableSeq
 		default:
 			lastSurviving += uniformBelow(s.draw(drawTornWrite, p.id, int32(l.index), uint64(p.incarnation)), pending+1)
@@ -84,10 +84,10 @@ func (s *Sim) crash(p *proc, torn bool) {
 	for i := range p.pause.heldEvents {
 		switch e := &p.pause.heldEvents[i]; e.kind & 0xff {
 		case evReceived:
-			s.inFlight.staleCopies-- // counted as stale above, but dropped here
+			s.inFlight.staleCopies-- // this message was counted above, but is no longer in flight
 			s.countDrops(e.src, e.dst, DropDown, 1)
 			s.releasePayload(e.ref)
-		case evCheck:
+		case evSignatureCheck:
 			*s.slabs.checks.get(e.ref) = signatureCheck{}
 			s.slabs.checks.put(e.ref)
 		}
@@ -103,7 +103,7 @@ func (s *Sim) crash(p *proc, torn bool) {
 		t := &h.egress.transmissions[i]
 		if t.lastPacketAt > s.now && s.endpoints[t.src].proc == p {
 			for _, c := range t.arrivalIDs[:t.arrivalCount] {
-				s.abortCopy(c)
+				s.abortArrival(c)
 			}
 			t.arrivalCount = 0
 		}
@@ -126,9 +126,9 @@ func (s *Sim) disconnect(p *proc) {
 	s.closeFlows(p)
 }
 
-// abortCopy drops a copy whose sender crashed while transmitting it. The copy is either still in the event queue or,
-// with cut-through forwarding, already in an inbox, waiting for its last packet.
-func (s *Sim) abortCopy(c copyID) {
+// abortArrival drops a message copy whose sender crashed while transmitting it. The copy is either still in the event
+// queue or, with cut-through forwarding, already in an inbox, waiting for its last packet.
+func (s *Sim) abortArrival(c arrivalID) {
 	for _, l := range s.endpoints[c.dst].proc.lanes {
 		for i := range l.inbox.count {
 			it := l.inbox.nth(i)
@@ -138,11 +138,11 @@ func (s *Sim) abortCopy(c copyID) {
 			gone := *it
 			l.inbox.removeNth(i)
 			s.takeVerdicts(gone.generation)
-			s.dropCopy(gone.ref, s.slabs.payloads.get(gone.ref), c.dst, DropCrash)
+			s.dropInFlightMessage(gone.ref, s.slabs.payloads.get(gone.ref), c.dst, DropCrash)
 			return
 		}
 	}
-	s.inFlight.abortedCopies[c] = struct{}{}
+	s.inFlight.abortedArrivals[c] = struct{}{}
 }
 
 // recoverProc restarts a process that is down. wipe erases its log; with amnesia, a wiped process boots as Fresh.
@@ -166,7 +166,7 @@ func (s *Sim) recoverProc(p *proc, wipe, amnesia bool) {
 		if wipe {
 			l.log.crash(0, true)
 		}
-		l.keepOutputSeq = true // output numbering continues from the previous incarnation
+		l.neverResetOutputSeq = true // output numbering continues from the previous incarnation
 	}
 	if p.pool != nil {
 		p.pool.createClients()
@@ -190,7 +190,7 @@ type pauseState struct {
 	since      int64
 	faults     []uint32 // indices of the faults that pause the process
 	heldJobs   []uint32 // send jobs that became ready during the pause
-	heldEvents []event  // evReceived and evCheck events, which wait because a paused process verifies nothing
+	heldEvents []event  // evReceived and evSignatureCheck events, which wait because a paused process verifies nothing
 }
 
 // pause suspends a process for the duration of a fault.

@@ -10,19 +10,20 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// inFlightFaults tracks the consequences of faults for the copies in flight. It is used only with Sim.trackCopies.
+// inFlightFaults tracks the consequences of faults for the message copies in flight. It is used only with
+// Sim.trackInFlight.
 type inFlightFaults struct {
-	// effects holds the effects of link faults on the copy that is departing. It is zero between departures.
+	// effects holds the effects of link faults on the message copy that is departing. It is zero between departures.
 	effects          linkEffects
-	newArrivals      []copyID            // arrivals scheduled for the copy that is departing
-	staleCopies      int                 // copies in flight that a crash may have invalidated
-	abortedCopies    map[copyID]struct{} // copies whose sender crashed while transmitting them
-	unreportedLosses map[uint64]uint64   // losses not yet reported to the receiver, by pair of endpoints
+	newArrivals      []arrivalID            // arrivals scheduled for the message copy that is departing
+	staleCopies      int                    // message copies in flight that a crash may have invalidated
+	abortedArrivals  map[arrivalID]struct{} // message copies whose sender crashed while transmitting them
+	unreportedLosses map[uint64]uint64      // losses not yet reported to the receiver, by pair of endpoints
 }
 
 // mayReportLoss reports whether an earlier fault can still cause a loss notice.
 func (f *inFlightFaults) mayReportLoss() bool {
-	return f.staleCopies != 0 || len(f.unreportedLosses) > 0 || len(f.abortedCopies) > 0
+	return f.staleCopies != 0 || len(f.unreportedLosses) > 0 || len(f.abortedArrivals) > 0
 }
 
 // linkEffects is the combined effect of the active link faults on one message.
@@ -92,8 +93,9 @@ func (x *faultState) endTime() int64 {
 	return x.end
 }
 
-// applyCapacityLimits passes a copy through each rate-limited link on its route. It returns when the copy leaves the
-// last link, or false if a queue is full. Copies that are still queued when a fault ends are released at that time.
+// applyCapacityLimits passes a message copy through each rate-limited link on its route. It returns when the copy
+// leaves the last link, or false if a queue is full. Copies that are still queued when a fault ends are released at
+// that time.
 func (s *Sim) applyCapacityLimits(pl *payload, dst int32, at int64) (int64, bool) {
 	src := s.endpoints[pl.src].proc
 	for _, x := range s.faults.activeLinkFaults {
@@ -111,22 +113,22 @@ func (s *Sim) applyCapacityLimits(pl *payload, dst int32, at int64) (int64, bool
 	return at, true
 }
 
-// transmission is a multi-packet copy that a NIC is sending. A crash of the sender aborts it.
+// transmission is a multi-packet message copy that a NIC is sending. A crash of the sender aborts it.
 type transmission struct {
 	src, dst     int32
 	lastPacketAt int64 // departure time of the last packet
-	// arrivalIDs identifies the copy's scheduled arrivals. A lost copy has none, and a duplicated copy has two.
-	arrivalIDs   [2]copyID
+	// arrivalIDs identifies the message copy's scheduled arrivals. A lost copy has none, and a duplicated copy has two.
+	arrivalIDs   [2]arrivalID
 	arrivalCount int
 }
 
-// copyID identifies the scheduled arrival of a copy.
-type copyID struct {
+// arrivalID identifies the scheduled arrival of a message copy.
+type arrivalID struct {
 	key      uint64
 	src, dst int32
 }
 
-// onDepart handles the departure of a copy's first packet, in runs that track copies.
+// onDepart handles the departure of a message's first packet to one recipient. It is used only with Sim.trackInFlight.
 func (s *Sim) onDepart(e *event) {
 	pl := s.slabs.payloads.get(e.ref)
 	flags := e.kind &^ 0xff
@@ -134,11 +136,11 @@ func (s *Sim) onDepart(e *event) {
 	src.host.egress.pendingDepartures--
 	if src.incarnation&0xff != flags>>24 {
 		s.inFlight.staleCopies--
-		s.dropCopy(e.ref, pl, e.dst, DropCrash)
+		s.dropInFlightMessage(e.ref, pl, e.dst, DropCrash)
 		return
 	}
 	if dst.down && s.cfg.Transport != Datagram { // the connection is gone
-		s.dropCopy(e.ref, pl, e.dst, DropDown)
+		s.dropInFlightMessage(e.ref, pl, e.dst, DropDown)
 		return
 	}
 	if fx, at, ok := s.applyLinkFaults(e.ref, pl, e.dst, &flags); ok {
@@ -146,16 +148,20 @@ func (s *Sim) onDepart(e *event) {
 	}
 }
 
-// tryDepartEarly processes a future departure now, and reports whether it could. The outcome must already be known: no
-// fault begins or ends before dep, the host has no other departure pending, and the copy will not be dropped on
-// departure.
+// tryDepartEarly processes now a departure that is due at the future time dep, and reports whether it could. This is
+// possible only if the outcome is already certain:
+//
+//   - no fault begins or ends before dep;
+//   - the host has no other departure pending;
+//   - the message will not be dropped on departure.
 func (s *Sim) tryDepartEarly(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) bool {
 	src, to := s.endpoints[pl.src].proc, s.endpoints[dst].proc
 	if dep >= s.faults.stableUntil || src.host.egress.pendingDepartures > 0 || to.down || s.scheduler != nil ||
 		s.cfg.Sink != nil || s.cfg.Mode != Auto {
 		return false
 	}
-	// A datagram may be lost, and the trace ring must record that loss at the actual departure time.
+	// Datagrams cannot depart early while recent trace records are kept: one may be lost, and the loss must be recorded
+	// at the actual departure time.
 	if s.trace.ring != nil && s.cfg.Transport == Datagram {
 		return false
 	}
@@ -171,8 +177,8 @@ func (s *Sim) tryDepartEarly(ref uint32, pl *payload, dst int32, dep int64, flag
 	return true
 }
 
-// depart sends a copy along its path. The copy leaves the NIC at the time dep. The argument at is when it enters the
-// path, after any delay by link faults.
+// depart sends a message along the network path to one recipient. It takes two times: the message leaves the NIC (dep),
+// and enters the path after any delay by link faults (at).
 func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx linkEffects, dep, at int64, flags, seq uint32) {
 	flags = flags&^(0xff<<16) | (s.endpoints[dst].proc.incarnation&0xff)<<16
 	fx.postponed = at > dep
@@ -192,11 +198,11 @@ func (s *Sim) depart(ref uint32, pl *payload, dst int32, fx linkEffects, dep, at
 	}
 }
 
-// applyLinkFaults applies the link faults to a copy that departs now. It returns when the copy enters its path, or
-// false if the copy was dropped.
+// applyLinkFaults applies the link faults to a message copy that departs now. It returns when the copy enters its path,
+// or false if the copy was dropped.
 func (s *Sim) applyLinkFaults(ref uint32, pl *payload, dst int32, flags *uint32) (fx linkEffects, at int64, ok bool) {
 	if s.cfg.Filter != nil && !s.cfg.Filter(s.describeTransit(pl, dst)) {
-		s.dropCopy(ref, pl, dst, DropPartition)
+		s.dropInFlightMessage(ref, pl, dst, DropPartition)
 		return fx, 0, false
 	}
 	if len(s.faults.activeLinkFaults) == 0 {
@@ -204,22 +210,23 @@ func (s *Sim) applyLinkFaults(ref uint32, pl *payload, dst int32, flags *uint32)
 	}
 	fx = s.faults.linkEffectsBetween(s.endpoints[pl.src].proc, s.endpoints[dst].proc, pl.msgType)
 	if fx.partitioned {
-		s.dropCopy(ref, pl, dst, DropPartition)
+		s.dropInFlightMessage(ref, pl, dst, DropPartition)
 		return fx, 0, false
 	}
 	at = s.now
-	// Rate limits apply before clogs, so that messages held by a clog do not occupy the rate-limited link.
+	// Apply FaultCapacity before FaultClog, so that the messages that FaultClog holds back do not occupy the
+	// rate-limited link.
 	if fx.rateLimited {
 		if at, ok = s.applyCapacityLimits(pl, dst, at); !ok {
-			s.dropCopy(ref, pl, dst, DropSendQueue)
+			s.dropInFlightMessage(ref, pl, dst, DropSendQueue)
 			return fx, 0, false
 		}
 	}
 	return fx, s.delayAndCorrupt(&fx, pl, dst, at, flags), true
 }
 
-// delayAndCorrupt applies clog, delay and corruption faults to a copy that would enter its path at time at, and returns
-// the new time.
+// delayAndCorrupt applies clog, delay and corruption faults to a message copy that would enter its path at time at, and
+// returns the new time.
 func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64, flags *uint32) int64 {
 	at = max(at, fx.cloggedUntil)
 	if fx.hasDelay {
@@ -231,8 +238,8 @@ func (s *Sim) delayAndCorrupt(fx *linkEffects, pl *payload, dst int32, at int64,
 	return at
 }
 
-// applyDelayFaults returns at plus the delays of the matching FaultDelay faults. No fault delays a copy beyond its own
-// end. maxJitter is the sum of the faults' Jitter values.
+// applyDelayFaults returns at plus the delays of the matching FaultDelay faults. No fault delays a message copy beyond
+// its own end. maxJitter is the sum of the faults' Jitter values.
 func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64) int64 {
 	var drawn int64
 	if d := jitter.Uniform(maxJitter); s.cfg.Topology.IndependentJitter {
@@ -251,11 +258,12 @@ func (s *Sim) applyDelayFaults(maxJitter int64, pl *payload, dst int32, at int64
 	return at
 }
 
-// applyLoopbackFaults is the counterpart of onDepart for a copy within one host, which departs and arrives in the same
-// instant. It returns false if the copy was dropped or rescheduled.
+// applyLoopbackFaults applies faults to a message between two processes of one host, as onDepart does for other
+// messages. Such a message normally arrives at the instant of its departure. The result is false if it was dropped or
+// rescheduled instead.
 func (s *Sim) applyLoopbackFaults(ref uint32, pl *payload, dst int32, key uint64, flags *uint32) bool {
 	if s.endpoints[pl.src].proc.incarnation&0xff != *flags>>24 {
-		s.dropCopy(ref, pl, dst, DropCrash)
+		s.dropInFlightMessage(ref, pl, dst, DropCrash)
 		return false
 	}
 	fx, at, ok := s.applyLinkFaults(ref, pl, dst, flags)
@@ -280,27 +288,28 @@ func (s *Sim) applyLoopbackFaults(ref uint32, pl *payload, dst int32, key uint64
 	return true
 }
 
-// acceptArrival drops a copy and returns false if a crash of the sender or receiver has invalidated it. Otherwise it
-// notifies the receiver of earlier losses from the same sender.
+// acceptArrival reports whether an arriving message may be delivered. It drops a message that a crash of the sender or
+// receiver has invalidated. Before accepting a message, it notifies the receiver of earlier losses from the same
+// sender.
 func (s *Sim) acceptArrival(ref uint32, pl *payload, src, dst int32, key uint64, flags uint32) bool {
-	if len(s.inFlight.abortedCopies) > 0 {
-		k := copyID{key, src, dst}
-		if _, gone := s.inFlight.abortedCopies[k]; gone {
-			delete(s.inFlight.abortedCopies, k)
-			s.dropCopy(ref, pl, dst, DropCrash)
+	if len(s.inFlight.abortedArrivals) > 0 {
+		k := arrivalID{key, src, dst}
+		if _, gone := s.inFlight.abortedArrivals[k]; gone {
+			delete(s.inFlight.abortedArrivals, k)
+			s.dropInFlightMessage(ref, pl, dst, DropCrash)
 			return false
 		}
 	}
 	p := s.endpoints[dst].proc
 	if p.down || p.incarnation&0xff != flags>>16&0xff && s.cfg.Transport != Datagram {
-		s.dropCopy(ref, pl, dst, DropDown)
+		s.dropInFlightMessage(ref, pl, dst, DropDown)
 		return false
 	}
 	if len(s.inFlight.unreportedLosses) > 0 && s.cfg.Transport != Datagram {
 		k := packPair(src, dst)
 		if n, lost := s.inFlight.unreportedLosses[k]; lost {
 			delete(s.inFlight.unreportedLosses, k)
-			s.notifyN(dst, s.endpoints[src].id, protocols.Lost, n)
+			s.notifyWithCount(dst, s.endpoints[src].id, protocols.Lost, n)
 		}
 	}
 	return true

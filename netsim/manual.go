@@ -73,10 +73,10 @@ func (s *Sim) Discard(id uint64) error {
 	return err
 }
 
-func (s *Sim) takeHeldMessage(id uint64) (x heldCopy, err error) {
+func (s *Sim) takeHeldMessage(id uint64) (x heldMessage, err error) {
 	if s.scheduler != nil {
 		list := s.scheduler.awaitingRelease
-		if i := slices.IndexFunc(list, func(x heldCopy) bool { return uint64(x.sendNumber) == id }); i >= 0 {
+		if i := slices.IndexFunc(list, func(x heldMessage) bool { return uint64(x.sendNumber) == id }); i >= 0 {
 			x = list[i]
 			s.scheduler.awaitingRelease = slices.Delete(list, i, i+1)
 			return x, nil

@@ -457,7 +457,7 @@ func TestRandomFaults(t *testing.T) {
 			}
 			require.NoError(t, addRandomClients(s, all, clients))
 			require.NoError(t, s.Run(protocols.Time(time.Hour)))
-			for _, p := range s.procs { // a paused process would keep its timers
+			for _, p := range s.procs { // resume paused processes, whose pending timers would count as leaks
 				if p.pause.active {
 					s.resume(p)
 				}
@@ -480,8 +480,8 @@ func TestRandomFaults(t *testing.T) {
 	})
 }
 
-// In runs with faults, a message is handled or departs early only if no fault, loss notice or simultaneous departure
-// can intervene.
+// Mode Auto processes some messages ahead of time. It must give the same trace as Exact even if a fault, a loss notice
+// or a simultaneous departure intervenes.
 func TestEarlyProcessingMatchesExactUnderFaults(t *testing.T) {
 	modes := func(t *testing.T, run func(Mode) string) {
 		require.Equal(t, run(Exact), run(Auto))

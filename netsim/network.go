@@ -8,25 +8,28 @@ import "github.com/edgebft/edgebft/netsim/internal/arith"
 // and bits 24 to 31 the sender's.
 const (
 	flagLoopback      = 1 << (8 + iota) // sent between two processes of one host, bypassing the NIC
-	flagBadSeal                         // the seal of this copy does not verify
+	flagBadSeal                         // the seal of this message copy does not verify
 	flagCorrupt                         // corrupted in transit
 	flagDuplicate                       // the extra copy of a duplicated datagram
-	flagFaultsApplied                   // a loopback copy that has already passed the link faults
+	flagFaultsApplied                   // a loopback message copy that has already passed the link faults
 )
 
-// egressState tracks the copies that are leaving a host. While a job or departure is pending, later copies are not
-// processed early at that stage, so they cannot overtake it.
+// egressState tracks the messages that are leaving a host. Its two counters keep messages that are processed ahead of
+// time from overtaking others: a message enters the NIC early only if pendingJobs is 0, and departs early only if
+// pendingDepartures is 0.
 type egressState struct {
 	pendingJobs       int            // unfinished send jobs
 	pendingDepartures int            // scheduled evDepart events
-	transmissions     []transmission // multi-packet copies that a crash could still abort
-	// seq is the last number issued by transmitSeq if several lanes share the NIC, and otherwise by departureSeq.
+	transmissions     []transmission // multi-packet message copies that a crash could still abort
+	// seq is the counter that orders simultaneous messages. transmitSeq increments it if several lanes share the NIC;
+	// otherwise departureSeq does.
 	seq uint32
-	// seqTime is the time of the latest departure. departureSeq restarts its numbering when that time advances.
-	seqTime int64
+	// lastDepartureAt is the time of the latest departure. departureSeq restarts its numbering when that time advances.
+	lastDepartureAt int64
 }
 
-// sendJob is an output whose copies reach the NIC by separate events, each when its CPU work is done.
+// sendJob is a send in progress. It hands the message to the NIC for one recipient at a time, each in a separate event,
+// when the CPU work for that recipient is done.
 type sendJob struct {
 	output
 	recipients groupIter
@@ -43,26 +46,26 @@ func (s *Sim) dispatchOutput(l *lane, o *output) {
 	case outLocal:
 		s.deliverLocal(l, o, max(o.workDoneAt+ceilNanos(o.offsetPicos), s.current.start))
 	case outUnicast, outMulticast:
-		s.sendCopies(l, o, 0)
+		s.sendToRecipients(l, o, 0)
 	}
 }
 
-// sendCopies sends the copies of an output over the network, no earlier than notBefore.
-func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
+// sendToRecipients sends the message copies of an output over the network, no earlier than notBefore.
+func (s *Sim) sendToRecipients(l *lane, o *output, notBefore int64) {
 	pl := s.slabs.payloads.get(o.ref)
 	if len(s.observers.sendObservers) > 0 && (pl.msgType.Once != nil || pl.msgType.Evidence != nil) {
 		s.reportSent(pl, o.workDoneAt)
 	}
 	h := l.host
-	last := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos*int64(o.recipientCount)), notBefore)
+	last := max(o.workDoneAt+ceilNanos(o.offsetPicos+o.picosPerRecipient*int64(o.recipientCount)), notBefore)
 	fair := o.kind == outMulticast && s.cfg.Sched == Fair && pl.firstToLastPacketTime > 0
 	ready := last
 	if fair { // the copies leave together, as soon as the first is ready
-		ready = max(o.workDoneAt+ceilNanos(o.offsetPicos+o.copyPicos), notBefore)
+		ready = max(o.workDoneAt+ceilNanos(o.offsetPicos+o.picosPerRecipient), notBefore)
 	}
-	// A paused process also needs a job: outputs that become durable during the pause leave when it ends, after the
-	// outputs that it already holds.
-	if (s.trackCopies || h.sharedNIC) && (ready > s.now || l.proc.pause.active) && !s.canTransmitEarly(l, last) {
+	// A paused process also sends through a sendJob. If a disk sync releases an output during the pause, the job holds
+	// it until the pause ends, behind the outputs that are already waiting.
+	if (s.trackInFlight || h.sharedNIC) && (ready > s.now || l.proc.pause.active) && !s.canTransmitEarly(l, last) {
 		h.egress.pendingJobs++
 		ref, j := s.slabs.sendJobs.take()
 		*j = sendJob{output: *o, lane: l.id, notBefore: notBefore, dst: o.to, roundRobin: fair}
@@ -90,7 +93,7 @@ func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
 		l.proc.arrivalBound.lastDeparture[class] = h.tx.busyUntil
 		return
 	}
-	if s.useStreams && !h.sharedNIC && len(h.procs) == 1 && s.streamBroadcast(o, pl, h, it, notBefore) {
+	if s.useBroadcastStreams && !h.sharedNIC && len(h.procs) == 1 && s.queueBroadcastStreams(o, pl, h, it, notBefore) {
 		l.proc.arrivalBound.lastDeparture[class] = h.tx.busyUntil
 		return
 	}
@@ -100,14 +103,17 @@ func (s *Sim) sendCopies(l *lane, o *output, notBefore int64) {
 		if !ok {
 			return
 		}
-		s.transmit(o.ref, pl, ep, max(o.workDoneAt+ceilNanos(o.offsetPicos+k*o.copyPicos), notBefore))
+		s.transmit(o.ref, pl, ep, max(o.workDoneAt+ceilNanos(o.offsetPicos+k*o.picosPerRecipient), notBefore))
 	}
 }
 
-// canTransmitEarly reports whether an output may be passed to the NIC now, although its last copy is ready only at time
-// last. No fault may begin or end before then, and no job may be waiting for the NIC. A NIC without a rate limit also
-// requires that no loss can be reported: its copies depart in the instant in which they enter it, and a loss notice
-// must be ordered after that entry.
+// canTransmitEarly reports whether an output may be passed to the NIC now, ahead of time. last is when the output is
+// ready for its last recipient. The conditions are:
+//
+//   - no fault begins or ends before then;
+//   - no sendJob is waiting for the NIC;
+//   - if the NIC has no rate limit, no loss notice is possible. On such a NIC a message enters and departs in the
+//     same instant, and the notice of its loss must be ordered after its entry.
 func (s *Sim) canTransmitEarly(l *lane, last int64) bool {
 	h := l.host
 	return h.mayRunEarly && h.egress.pendingJobs == 0 && last < s.faults.stableUntil && !l.proc.pause.active &&
@@ -118,7 +124,8 @@ func (s *Sim) canTransmitEarly(l *lane, last int64) bool {
 // the second, and so on.
 func (s *Sim) transmitRoundRobin(o *output, pl *payload, h *host, it groupIter, notBefore int64) {
 	q, r := serialisationTime(h.maxPacketBytes, h.tx.rate)
-	// rest is the time to send all packets after the first round. Every copy spans that time.
+	// rest is the time to send the remaining packets once every recipient's first packet has left. Because packets are
+	// interleaved, it is also each recipient's time from first to last packet.
 	rest := int64(min(arith.MulDiv(uint64(pl.firstToLastPacketTime), uint64(o.recipientCount), 1), uint64(endOfTime)))
 	pl.firstToLastPacketTime = rest
 	for k := int64(1); ; k++ {
@@ -126,17 +133,17 @@ func (s *Sim) transmitRoundRobin(o *output, pl *payload, h *host, it groupIter, 
 		if !ok {
 			break
 		}
-		ready := max(o.workDoneAt+ceilNanos(o.offsetPicos+k*o.copyPicos), notBefore)
+		ready := max(o.workDoneAt+ceilNanos(o.offsetPicos+k*o.picosPerRecipient), notBefore)
 		if h.tx.busyUntil-ready > h.maxTxBacklog {
-			s.dropCopy(o.ref, pl, dst, DropSendQueue)
+			s.dropInFlightMessage(o.ref, pl, dst, DropSendQueue)
 			continue
 		}
-		s.scheduleDeparture(o.ref, pl, dst, h.tx.serve(ready, q, r)+rest, s.flagsOf(pl, dst), pl.seq)
+		s.scheduleDeparture(o.ref, pl, dst, h.tx.serve(ready, q, r)+rest, s.initialMessageFlags(pl, dst), pl.seq)
 	}
 	h.tx.busyUntil = saturatingAdd(h.tx.busyUntil, rest)
 }
 
-// runSendJob transmits the copies of a job that are ready and waits for the rest.
+// runSendJob transmits the message copies of a job that are ready and waits for the rest.
 func (s *Sim) runSendJob(ref uint32) {
 	j := s.slabs.sendJobs.get(ref)
 	l := s.lanes[j.lane]
@@ -152,8 +159,8 @@ func (s *Sim) runSendJob(ref uint32) {
 			l.host.egress.pendingJobs--
 			return
 		}
-		ready := max(j.workDoneAt+ceilNanos(j.offsetPicos+(j.sentCopies+1)*j.copyPicos), j.notBefore)
-		// Even a paused process waits until the copy is ready, so that its held jobs stay in sending order.
+		ready := max(j.workDoneAt+ceilNanos(j.offsetPicos+(j.sentCopies+1)*j.picosPerRecipient), j.notBefore)
+		// Wait for the ready time even if the process is paused, so that jobs enter pause.heldJobs in sending order.
 		if ready > s.now {
 			pl := s.slabs.payloads.get(j.ref)
 			s.push(l.host, event{
@@ -185,14 +192,14 @@ func (s *Sim) runSendJob(ref uint32) {
 	}
 }
 
-// transmit hands one copy to the NIC.
+// transmit hands one message copy to the NIC.
 func (s *Sim) transmit(ref uint32, pl *payload, dst int32, ready int64) {
 	h := s.endpoints[pl.src].host
-	flags := s.flagsOf(pl, dst)
+	flags := s.initialMessageFlags(pl, dst)
 	if s.endpoints[dst].host == h {
 		at, seq := max(ready, s.now), s.transmitSeq(h, pl)
-		// In runs that track copies, applyLoopbackFaults calls propagateDatagram instead.
-		if s.cfg.Transport == Datagram && !s.trackCopies {
+		// With s.trackInFlight, propagateDatagram is called later, by applyLoopbackFaults.
+		if s.cfg.Transport == Datagram && !s.trackInFlight {
 			s.propagateDatagram(ref, pl, dst, &loopbackPath, at, flags|flagLoopback, seq)
 			return
 		}
@@ -204,15 +211,15 @@ func (s *Sim) transmit(ref uint32, pl *payload, dst int32, ready int64) {
 		return
 	}
 	if h.tx.busyUntil-ready > h.maxTxBacklog {
-		s.dropCopy(ref, pl, dst, DropSendQueue)
+		s.dropInFlightMessage(ref, pl, dst, DropSendQueue)
 		return
 	}
 	s.scheduleDeparture(ref, pl, dst, h.tx.serve(ready, pl.txTime, pl.txRemainder), flags, s.transmitSeq(h, pl))
 }
 
-// flagsOf returns the initial flags of a copy: the incarnations of sender and receiver, and whether its seal is
-// invalid.
-func (s *Sim) flagsOf(pl *payload, dst int32) uint32 {
+// initialMessageFlags returns the initial flags of a message copy: the incarnations of sender and receiver, and whether
+// its seal is invalid.
+func (s *Sim) initialMessageFlags(pl *payload, dst int32) uint32 {
 	flags := (s.endpoints[dst].proc.incarnation&0xff)<<16 | (s.endpoints[pl.src].proc.incarnation&0xff)<<24
 	if pl.hasBadSeal != nil && pl.hasBadSeal(s.endpoints[dst].id) {
 		flags |= flagBadSeal
@@ -220,8 +227,8 @@ func (s *Sim) flagsOf(pl *payload, dst int32) uint32 {
 	return flags
 }
 
-// transmitSeq returns a sequence number that orders simultaneous copies on one connection. A host with one lane uses
-// the lane's output order. A host with several lanes uses the order of arrival at the NIC.
+// transmitSeq returns a sequence number that orders simultaneous message copies on one connection. A host with one lane
+// uses the lane's output order. A host with several lanes uses the order of arrival at the NIC.
 func (s *Sim) transmitSeq(h *host, pl *payload) uint32 {
 	if !h.sharedNIC {
 		return pl.seq
@@ -230,21 +237,22 @@ func (s *Sim) transmitSeq(h *host, pl *payload) uint32 {
 	return h.egress.seq
 }
 
-// departureSeq returns a sequence number that orders simultaneous departure events by arrival at the NIC. Modes without
-// these events use the same order, which matters because connections and lossy paths are stateful. seq is the copy's
-// transmitSeq.
+// departureSeq returns a sequence number that makes simultaneous departure events run in the order in which their
+// messages reached the NIC. Modes without departure events use that order too. All modes must agree on it, because each
+// message changes the state of its connection and of a lossy path. seq is the result of transmitSeq for the message.
 func (h *host) departureSeq(at int64, seq uint32) uint32 {
 	if h.sharedNIC {
 		return seq
 	}
-	if at > h.egress.seqTime {
-		h.egress.seqTime, h.egress.seq = at, 0
+	if at > h.egress.lastDepartureAt {
+		h.egress.lastDepartureAt, h.egress.seq = at, 0
 	}
 	h.egress.seq++
 	return h.egress.seq
 }
 
-// transmitSeqOf recovers the transmitSeq of a copy from an event that was keyed with departureSeq.
+// transmitSeqOf returns the number that transmitSeq gave to the message of a departure event, whose own sequence number
+// comes from departureSeq.
 func (h *host) transmitSeqOf(pl *payload, e *event) uint32 {
 	if h.sharedNIC {
 		return e.seq()
@@ -252,11 +260,11 @@ func (h *host) transmitSeqOf(pl *payload, e *event) uint32 {
 	return pl.seq
 }
 
-// scheduleDeparture sends a copy, whose last packet departs at dep, over its path.
+// scheduleDeparture sends a message copy, whose last packet departs at dep, over its path.
 func (s *Sim) scheduleDeparture(ref uint32, pl *payload, dst int32, dep int64, flags, seq uint32) {
 	h := s.endpoints[pl.src].host
 	at := dep - pl.firstToLastPacketTime
-	if s.trackCopies {
+	if s.trackInFlight {
 		at = max(at, s.now)
 		if s.tryDepartEarly(ref, pl, dst, at, flags, seq) {
 			return
@@ -269,7 +277,7 @@ func (s *Sim) scheduleDeparture(ref uint32, pl *payload, dst int32, dep int64, f
 		return
 	}
 	path := s.pathAt(pl.src, dst, at)
-	if s.useStreams && path.Jitter != nil && !h.sharedNIC {
+	if s.useBroadcastStreams && path.Jitter != nil && !h.sharedNIC {
 		turn := h.departureSeq(at, seq)
 		at += path.Floor - 1
 		s.push(h, event{
@@ -281,7 +289,8 @@ func (s *Sim) scheduleDeparture(ref uint32, pl *payload, dst int32, dep int64, f
 	s.propagate(ref, pl, dst, path, at+path.Floor, flags, seq)
 }
 
-// propagate adds jitter and schedules the arrival of a copy. at is the arrival time of its first packet without jitter.
+// propagate adds jitter and schedules the arrival of a message copy. at is the arrival time of its first packet without
+// jitter.
 func (s *Sim) propagate(ref uint32, pl *payload, dst int32, path *pathInfo, at int64, flags, seq uint32) {
 	if s.cfg.Transport == Datagram {
 		s.propagateDatagram(ref, pl, dst, path, at, flags, seq)
@@ -291,7 +300,7 @@ func (s *Sim) propagate(ref uint32, pl *payload, dst int32, path *pathInfo, at i
 	switch {
 	case path.Jitter != nil || s.inFlight.effects.postponed || s.paths.phases != nil:
 		at = s.inOrderArrivalTime(pl, dst, at)
-	case s.trackCopies && *s.connectionBusyUntil(&s.conns.lastArrival, pl, dst) >= at: // a fault has delayed an earlier copy
+	case s.trackInFlight && *s.connectionBusyUntil(&s.conns.lastArrival, pl, dst) >= at: // a fault has delayed an earlier copy
 		at = s.inOrderArrivalTime(pl, dst, at)
 	}
 	s.scheduleArrival(ref, pl, dst, at, flags, seq)

@@ -194,7 +194,7 @@ func TestInboxIsBounded(t *testing.T) {
 
 // The start of a broadcast rotates: over many of them every recipient is first,
 // and last, about equally often.
-func TestBroadcastsRotate(t *testing.T) {
+func TestBroadcastRecipientOrderVaries(t *testing.T) {
 	const n, rounds = 8, 4000
 	first, last := make([]int, n), make([]int, n)
 	type seen struct{ order []int }
@@ -335,7 +335,7 @@ func TestAFlushIsOneStreamOfBytes(t *testing.T) {
 		require.Equal(t, WireBytes(Stream, mtu, 0, int(before)), sum)
 	})
 
-	// In a run: 20 messages of one step are a flush of 16 and one of 4.
+	// In a full simulation, 20 messages from one step take two socket writes, of 16 and 4 messages.
 	s := newTestSim(t, Config{})
 	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
 		for i := range uint64(20) {

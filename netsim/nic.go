@@ -37,8 +37,8 @@ func serialisationTime(bytes int64, rate uint64) (q, r uint64) {
 	return q, r
 }
 
-// serve queues a transmission that can start at the time ready and takes q + r/rate ns. It returns the completion time,
-// rounded down.
+// serve queues a transmission and returns its completion time, rounded down. ready is its earliest start. Its duration
+// is q + r/n.rate nanoseconds, the quotient and remainder from serialisationTime.
 func (n *nic) serve(ready int64, q, r uint64) int64 {
 	if ready > n.busyUntil {
 		n.busyUntil, n.remainder = ready, 0

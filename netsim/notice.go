@@ -37,10 +37,10 @@ type noticeState struct {
 
 // notify sends the node at an endpoint a notice about a peer, at most once per noticePeriod.
 func (s *Sim) notify(ep int32, peer protocols.NodeID, kind protocols.NoticeKind) {
-	s.notifyN(ep, peer, kind, 1)
+	s.notifyWithCount(ep, peer, kind, 1)
 }
 
-func (s *Sim) notifyN(ep int32, peer protocols.NodeID, kind protocols.NoticeKind, n uint64) {
+func (s *Sim) notifyWithCount(ep int32, peer protocols.NodeID, kind protocols.NoticeKind, n uint64) {
 	p := s.endpoints[ep].proc
 	if p.down {
 		return
@@ -105,10 +105,10 @@ func (s *Sim) deliverNotice(p *proc, st *noticeState, now int64) {
 	s.scheduleWake(l, max(now, l.busyUntil, s.now))
 }
 
-// reportLossToReceiver notifies the receiver of a lost message. In runs that track copies, the notice is deferred until
-// the next message from that sender arrives.
+// reportLossToReceiver notifies the receiver of a lost message. With Sim.trackInFlight, the notice is deferred until
+// the next message from the same sender arrives.
 func (s *Sim) reportLossToReceiver(src, dst int32) {
-	if s.trackCopies {
+	if s.trackInFlight {
 		s.inFlight.unreportedLosses[packPair(src, dst)]++
 		return
 	}

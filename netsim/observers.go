@@ -84,7 +84,7 @@ type sendObserver struct {
 	stopper Stopper // nil if the observer is not a Stopper
 }
 
-// reportSent reports to observers that a binding message, such as a vote, leaves its lane.
+// reportSent notifies observers when a lane releases a message that its sender must never contradict, such as a vote.
 func (s *Sim) reportSent(pl *payload, at int64) {
 	s.observers.eventTime = max(at, s.now)
 	for i := range s.observers.sendObservers {

@@ -4,7 +4,8 @@ package netsim
 
 import "github.com/edgebft/edgebft/netsim/internal/tcp"
 
-// packetModel is the state of Transport TCP. Both directions of a connection enter and leave openFlows together.
+// packetModel is the state of the packet-level simulation of TCP. A connection is two flows, one per direction, which
+// are added to and removed from openFlows together.
 type packetModel struct {
 	flows     slab[flow]
 	openFlows map[uint64]*flow // keyed by flowKey
@@ -46,7 +47,7 @@ func (p *packet) Seal() int64 {
 	return p.size()
 }
 
-// routeState describes the previous packet of a flow on its path.
+// routeState records the departure, arrival and loss of a flow's previous packet, on which the next packet depends.
 type routeState struct {
 	lastDeparture, lastArrival int64
 	inLossBurst                bool
@@ -64,7 +65,7 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 	done := h.tx.serve(s.now, q, r)
 	if seg.Bytes > 0 {
 		f.growablePacket = nil
-		h.port.sendingSince, h.port.sendingUntil = sentAt, done
+		h.port.segmentDataSentAt, h.port.linkBusyUntil = sentAt, done
 		s.setProbeAlarm(f)
 	}
 	if h.station == nil {
@@ -94,7 +95,7 @@ func (s *Sim) forwardPacket(p *packet) {
 	case hopPath:
 		from.station.sendTimes.Pop()
 		s.propagatePacket(p, s.now)
-		s.servePort(from)
+		s.sendQueuedSegments(from)
 	case hopChannelDown:
 		s.enterChannel(to.station, p)
 	case hopBusIn:

@@ -62,7 +62,7 @@ func (table *pathTable) load(t *topology.Topology) {
 // early.
 func (s *Sim) pathAt(src, dst int32, at int64) *pathInfo {
 	if s.paths.phases != nil {
-		all := s.paths.phases[s.endpoints[src].pathRow+s.endpoints[dst].place]
+		all := s.paths.phases[s.endpoints[src].pathTableOffset+s.endpoints[dst].place]
 		if n := sort.Search(len(all), func(i int) bool { return all[i].startTime > at }); n > 0 {
 			return &all[n-1].path
 		}
@@ -122,5 +122,5 @@ func (c *Config) checkPath(from, to int, p *topology.Path) error {
 }
 
 func (s *Sim) path(src, dst int32) *pathInfo {
-	return &s.paths.initialPaths[s.endpoints[src].pathRow+s.endpoints[dst].place]
+	return &s.paths.initialPaths[s.endpoints[src].pathTableOffset+s.endpoints[dst].place]
 }

@@ -57,7 +57,7 @@ func (s *Sim) releasePayload(ref uint32) {
 	}
 }
 
-func (s *Sim) releasePayloadN(ref uint32, n int32) {
+func (s *Sim) releasePayloadRefs(ref uint32, n int32) {
 	pl := s.slabs.payloads.get(ref)
 	pl.refCount -= n - 1
 	s.releasePayload(ref)

@@ -12,12 +12,13 @@ import (
 // egressPort shares a host's uplink among its TCP flows. Data stays in its flow until the link can take it, so small
 // messages share segments under load. Acknowledgements and retransmissions bypass the port.
 type egressPort struct {
-	flows          container.Heap[*flow] // flows with data and an open window, in service order
-	lastServiceSeq int64
-	queuedBytes    int64 // bytes of messages that have not departed
-	timer          alarm
-	// The latest segment occupies the link until sendingUntil. The node sent its first byte at sendingSince.
-	sendingSince, sendingUntil int64
+	flows             container.Heap[*flow] // flows with data and an open window, in service order
+	lastQueuePosition int64
+	queuedBytes       int64 // bytes of messages that have not departed
+	timer             alarm
+	// segmentDataSentAt and linkBusyUntil describe the latest TCP segment: when the node sent the oldest data in it,
+	// and when the link finishes transmitting it.
+	segmentDataSentAt, linkBusyUntil int64
 }
 
 // scheduleFlow queues a flow at its port if it can send.
@@ -31,15 +32,15 @@ func (s *Sim) scheduleFlow(f *flow) {
 	}
 	order := m.writeSeq
 	if s.cfg.Sched == Fair {
-		port.lastServiceSeq++
-		order = port.lastServiceSeq
+		port.lastQueuePosition++
+		order = port.lastQueuePosition
 	}
 	f.scheduled = true
 	port.flows.Push(order, f)
 }
 
-// servePort sends segments while the host's link and radio accept them.
-func (s *Sim) servePort(h *host) {
+// sendQueuedSegments sends segments while the host's link and radio accept them.
+func (s *Sim) sendQueuedSegments(h *host) {
 	for h.port.flows.Len() > 0 && !h.station.full() {
 		if h.tx.busyUntil > s.now {
 			s.setAlarm(&h.port.timer, h.tx.busyUntil, evPortReady, uint32(h.id))
@@ -70,8 +71,8 @@ func (s *Sim) tcpQueueDelay(p *proc, to protocols.NodeID) time.Duration {
 		_, f := h.port.flows.Min()
 		consider(f)
 	}
-	if h.port.sendingUntil > s.current.start {
-		oldest = min(oldest, h.port.sendingSince)
+	if h.port.linkBusyUntil > s.current.start {
+		oldest = min(oldest, h.port.segmentDataSentAt)
 	}
 	if st := h.station; st != nil && st.sendTimes.Len() > 0 {
 		oldest = min(oldest, *st.sendTimes.At(0))

@@ -27,11 +27,12 @@ import (
 //
 // It is for finding bugs, not for measuring: hosts have no CPU costs and links no rate.
 type Priorities struct {
-	// Depth is 1 to MaxDepth.
+	// Depth is the number of messages that must arrive in a certain order to trigger the bugs being sought; 1 to
+	// MaxDepth.
 	Depth int
 	// Messages estimates the number of messages sent before Until; at least Depth, at most 1,000,000.
 	Messages int
-	// Tick is at least a microsecond.
+	// Tick is the interval between two deliveries; at least a microsecond.
 	Tick  time.Duration
 	Until protocols.Time
 }
@@ -76,8 +77,8 @@ func (k FaultKind) delaysMessages() bool {
 	return k == FaultDelay || k == FaultReorder || k == FaultClog || k == FaultCapacity
 }
 
-// startPriorities creates the scheduler for Config.Priorities or Config.Manual, after all hosts have been added.
-func (s *Sim) startPriorities() error {
+// startDeliveryScheduler creates the scheduler for Config.Priorities or Config.Manual, after all hosts have been added.
+func (s *Sim) startDeliveryScheduler() error {
 	p := s.cfg.Priorities
 	if s.cfg.Manual {
 		s.scheduler = new(deliveryScheduler)
@@ -92,7 +93,8 @@ func (s *Sim) startPriorities() error {
 		}
 	}
 	c := &deliveryScheduler{
-		Priorities: *p, vectorClocks: make([][]uint32, len(s.endpoints)), conns: make(map[connIncarnation]*connOrder),
+		Priorities: *p, vectorClocks: make([][]uint32, len(s.endpoints)),
+		conns:          make(map[connIncarnation]*connDeliveryOrder),
 		lastDeliveryAt: s.now,
 	}
 	for i := uint64(0); len(c.changePoints) < p.Depth-1; i++ {
@@ -111,26 +113,27 @@ type deliveryScheduler struct {
 	Priorities
 	chains    []causalChain
 	partition chainPartition
-	// changePoints holds the send numbers of the messages that lower their chain's priority. Used entries are set to 0.
+	// changePoints lists, by send number, the messages at which the scheduler lowers the priority of the message's
+	// causal chain (see Priorities). An entry is set to 0 once it has been used.
 	changePoints      []int
 	vectorClocks      [][]uint32 // vector clock of each endpoint; clocks are replaced, never modified
-	conns             map[connIncarnation]*connOrder
+	conns             map[connIncarnation]*connDeliveryOrder
 	heldCount         int
 	totalHeld         int // messages ever held
 	lastDeliveryAt    int64
 	deliveryScheduled bool
-	awaitingRelease   []heldCopy // held messages of a run with Config.Manual
+	awaitingRelease   []heldMessage // held messages of a run with Config.Manual
 }
 
 // causalChain is a chain of messages in happened-before order. It stores only the undelivered messages.
 type causalChain struct {
 	priority uint64
 	count    uint32 // messages appended so far, including delivered ones
-	queue    []heldCopy
+	queue    []heldMessage
 }
 
-// heldCopy is an in-flight copy that the scheduler holds.
-type heldCopy struct {
+// heldMessage is an in-flight message copy that the scheduler holds.
+type heldMessage struct {
 	key        uint64
 	src, dst   int32
 	ref        uint32
@@ -139,7 +142,7 @@ type heldCopy struct {
 	connSeq    uint32
 	// vectorClock counts, for each chain, the messages that happened before this message, including itself.
 	vectorClock []uint32
-	conn        *connOrder
+	conn        *connDeliveryOrder
 }
 
 // connIncarnation identifies a connection between specific incarnations of two processes.
@@ -148,16 +151,17 @@ type connIncarnation struct {
 	incarnations uint32
 }
 
-// connOrder keeps a connection in order.
-type connOrder struct {
+// connDeliveryOrder is the state with which the priority scheduler delivers the messages of one connection in sending
+// order.
+type connDeliveryOrder struct {
 	sentCount, deliveredCount uint32
 	vectorClock               []uint32 // vector clock of the last message sent
 }
 
-// holdCopy passes a departing copy to the scheduler instead of scheduling its arrival.
-func (s *Sim) holdCopy(e event, pl *payload) {
+// holdForScheduler passes a departing message copy to the scheduler instead of scheduling its arrival.
+func (s *Sim) holdForScheduler(e event, pl *payload) {
 	c := s.scheduler
-	x := heldCopy{key: e.key, src: e.src, dst: e.dst, ref: e.ref, flags: e.kind &^ 0xff}
+	x := heldMessage{key: e.key, src: e.src, dst: e.dst, ref: e.ref, flags: e.kind &^ 0xff}
 	if s.cfg.Manual {
 		c.totalHeld++
 		x.sendNumber = c.totalHeld
@@ -168,7 +172,7 @@ func (s *Sim) holdCopy(e event, pl *payload) {
 	if s.cfg.Transport != Datagram {
 		k := connIncarnation{s.connectionKey(pl, e.dst), x.flags >> 16}
 		if x.conn = c.conns[k]; x.conn == nil {
-			x.conn = new(connOrder)
+			x.conn = new(connDeliveryOrder)
 			c.conns[k] = x.conn
 		}
 		x.conn.sentCount++
@@ -177,7 +181,7 @@ func (s *Sim) holdCopy(e event, pl *payload) {
 	}
 	i := c.partition.assignChain(before, func(chain int) uint32 { return c.chains[chain].count })
 	if i == len(c.chains) {
-		// The top bit ranks a new chain above all chains that a change point has lowered.
+		// Setting the top bit puts the new chain's random priority above all priorities that have been lowered.
 		c.chains = append(c.chains, causalChain{priority: s.draw(drawPriority, int32(i), 0, 0) | 1<<63})
 	}
 	ch := &c.chains[i]
@@ -192,7 +196,7 @@ func (s *Sim) holdCopy(e event, pl *payload) {
 	x.sendNumber = c.totalHeld
 	ch.queue = append(ch.queue, x)
 	if c.heldCount > maxHeldMessages {
-		s.endPriorities()
+		s.endPriorityScheduling()
 		return
 	}
 	s.scheduleNextDelivery()
@@ -244,8 +248,8 @@ func (s *Sim) onNextDelivery() {
 	s.onArrive(x.ref, x.src, x.dst, x.key, x.flags)
 }
 
-// chooseChain returns the highest-priority chain whose first message is deliverable. If that message is a change point,
-// it lowers the chain's priority and chooses again.
+// chooseChain returns the highest-priority causal chain whose first message is deliverable. If that message is listed
+// in changePoints, it lowers the chain's priority and chooses again.
 func (c *deliveryScheduler) chooseChain() int {
 	for {
 		best := -1
@@ -268,18 +272,19 @@ func (c *deliveryScheduler) chooseChain() int {
 	}
 }
 
-// endPriorities ends priority scheduling. The held messages continue in sending order, with the delays of the topology.
-func (s *Sim) endPriorities() {
+// endPriorityScheduling ends priority scheduling. The held messages continue in sending order, with the delays of the
+// topology.
+func (s *Sim) endPriorityScheduling() {
 	c := s.scheduler
 	if c == nil {
 		return
 	}
 	s.scheduler = nil
-	var all []heldCopy
+	var all []heldMessage
 	for i := range c.chains {
 		all = append(all, c.chains[i].queue...)
 	}
-	slices.SortFunc(all, func(a, b heldCopy) int { return a.sendNumber - b.sendNumber })
+	slices.SortFunc(all, func(a, b heldMessage) int { return a.sendNumber - b.sendNumber })
 	for i := range all {
 		x := &all[i]
 		pl := s.slabs.payloads.get(x.ref)
@@ -320,7 +325,8 @@ func (a *chainPartition) assignChain(before []uint32, count func(chain int) uint
 		} else {
 			a.chainCount++
 		}
-		// No chain in set i-1 ends in a predecessor of the element, so adding its chain preserves the invariant.
+		// The last elements of the chains in one set must stay pairwise unordered. The chosen chain can join the chains
+		// of set i-1, because none of them ends in a predecessor of the new element.
 		if i == 0 {
 			a.chainSets[0] = append(set, chosen)
 		} else {

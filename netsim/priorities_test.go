@@ -119,7 +119,7 @@ func triggersDepthTwoBug(t *testing.T, seed uint64, top *topology.Topology, p *P
 	return found
 }
 
-func TestPrioritiesFindABugOfTheirDepth(t *testing.T) {
+func TestPrioritySchedulerFindsDepthTwoBug(t *testing.T) {
 	count := func(top *topology.Topology, p *Priorities) (found int) {
 		for seed := range uint64(400) {
 			if triggersDepthTwoBug(t, seed, top, p) {
@@ -133,8 +133,8 @@ func TestPrioritiesFindABugOfTheirDepth(t *testing.T) {
 	p := Priorities{Depth: 1, Messages: 17, Tick: ms, Until: protocols.Time(time.Second / 2)}
 	require.Zero(t, count(flatTopology(1, ms, 0), &p), "depth 1 cannot find the bug")
 	p.Depth = 2
-	// With 17 messages, two chains would find the bug in one of 34 runs. Width 2 allows three chains, so the guarantee
-	// is one in 51.
+	// A run finds the bug with probability at least 1/(chains * 17 messages). Two chains would give 1/34, but the
+	// scheduler may need three for two concurrent messages, so only 1/51 is guaranteed.
 	found := count(flatTopology(1, ms, 0), &p)
 	t.Logf("%d of 400", found)
 	require.GreaterOrEqual(t, found, 400/51)
@@ -229,7 +229,7 @@ func TestPrioritiesSurviveCrashes(t *testing.T) {
 		st := s.run(2 * time.Second)
 		require.Equal(t, []uint64{1, 2, 7, 8, 9, 10, 11, 12}, a.seqs[:8])
 		require.EqualValues(t, 4, st.Nodes[1].Drops[DropDown])
-		if a.times[2] < protocols.Time(70*ms) { // the four lost messages would be picked at 30 to 60 ms
+		if a.times[2] < protocols.Time(70*ms) { // message 7 overtook a lost message; those four would take until 60 ms
 			overtaken++
 		}
 	}

@@ -36,7 +36,7 @@ type proc struct {
 	arrivalBound  arrivalBound
 	uplink        uplinkEstimator
 	flows         []*flow // open outgoing TCP flows
-	inboundCopies int     // copies in flight to this incarnation; maintained only with Sim.trackCopies
+	inboundCopies int     // message copies in flight to this incarnation; maintained only with Sim.trackInFlight
 
 	digests   digestTable
 	hashChain hashChain
@@ -73,7 +73,7 @@ func (s *Sim) AddNode(spec NodeSpec) (Endpoint, error) {
 		p.authIndex = *spec.Index
 	}
 	p.keys = s.keyring.Keys(spec.ID)
-	p.admissionAuth = auth.New(p.keys, "", s.chargeFn)
+	p.admissionAuth = auth.New(p.keys, "", s.chargeCPU)
 	s.procs = append(s.procs, p)
 	h.procs = append(h.procs, p)
 	ep := int32(len(s.endpoints))
@@ -100,7 +100,7 @@ func (s *Sim) installNodes(p *proc, nodes []protocols.Node) {
 		var e protocols.Env = newEnv(s, l, p.endpoints[0], p.keys)
 		n := nodes[i]
 		if a := p.spec.Adversary; a != nil {
-			e = s.recordIntent(a.Env(i, e))
+			e = s.withIntendedSendRecorder(a.Env(i, e))
 			n = a.Node(i, n)
 		} else if tap := s.cfg.Tap; tap != nil {
 			e, n = tap.Env(i, e), tap.Node(i, n)

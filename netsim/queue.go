@@ -199,7 +199,8 @@ func (q *radixHeap) refill() {
 	}
 }
 
-// freePage returns a page to the pool, unless the pool already exceeds both 64 pages and the number of pages in use.
+// freePage puts a page on the free list. If that list already has more than 64 pages and more than half of all pages,
+// the page is left to the garbage collector instead.
 func (q *radixHeap) freePage(p *eventPage) {
 	if q.freePages > 64 && q.freePages > q.totalPages-q.freePages {
 		q.totalPages--

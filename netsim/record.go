@@ -21,10 +21,10 @@ const (
 	RecordLoad                          // a Load was woken
 	RecordCheck                         // application signatures were checked as a step
 	RecordSend                          // a step sent copies of a message (Sink only)
-	RecordDrop                          // a copy was dropped; Drop holds the reason
+	RecordDrop                          // a message copy was dropped; Drop holds the reason
 	RecordEvent                         // a node emitted Event (Sink only)
 	RecordFault                         // a fault began or ended; Note describes it
-	RecordReceive                       // a rate-limited NIC received a copy, from At to End (Sink only)
+	RecordReceive                       // a rate-limited NIC received a message copy, from At to End (Sink only)
 )
 
 var recordNames = [...]string{
@@ -40,15 +40,17 @@ func (k RecordKind) String() string {
 
 var recordKinds = [...]RecordKind{
 	stepStart: RecordStart, stepMessage: RecordMessage, stepRejected: RecordReject, stepLocal: RecordLocal,
-	stepTimer: RecordTimer, stepLoad: RecordLoad, stepCheck: RecordCheck,
+	stepTimer: RecordTimer, stepLoadTimer: RecordLoad, stepSignatureCheck: RecordCheck,
 }
 
 // Record is one line of the full trace.
 type Record struct {
 	Kind RecordKind
-	// At is when the step began, End when its lane was free again. Ready is when its input was ready for the lane:
-	// At-Ready is the queueing delay. A RecordReceive is emitted when the first packet reaches the NIC, at Ready; the
-	// copy then waits for those before it until At.
+	// For a step, Ready is when its input became available, At when the step began, and End when its lane was free
+	// again. At minus Ready is the queueing delay.
+	//
+	// For a RecordReceive, Ready is when the first packet reached the NIC, which is also when the record is emitted. At
+	// is when the NIC had finished the earlier messages and began to receive this one.
 	At, End, Ready protocols.Time
 	// Process is the index in Sim.Nodes of the affected process, -1 for the network. All clients of one ClientsSpec are
 	// one process.
@@ -80,8 +82,8 @@ type Record struct {
 	// Note describes the difference if the protocol sent a message of this type.
 	Altered bool
 	// Waiting is the number of items in the lane's inbox when a step began; mode Fast mostly bypasses the inbox.
-	// Sending is the time until which the host's NIC is busy sending, as of the end of the step. Copies that reach the
-	// NIC by separate events (see Modes) are included only in the next step's record.
+	// Sending is when the host's NIC will have sent all that it holds at the end of the step. In some runs, such as
+	// those with faults, the step's own messages reach the NIC later, and show only in the next step's record.
 	Waiting int
 	Sending protocols.Time
 	Drop    DropReason

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/auth"
 )
 
-// newPayload encodes, hashes and seals a message once for all its copies, and returns its payload with a reference
-// count of zero. The message is added to flush, which is nil for a datagram.
+// newPayload encodes, hashes and authenticates a message once for all recipients, and returns its payload with a
+// reference count of zero. flush is the socket write that the message joins, or nil for a datagram.
 func (s *Sim) newPayload(
 	e *env, to protocols.NodeID, m protocols.WireMessage, copies int, bad func(protocols.NodeID) bool, flush *flushState,
 ) (uint32, *payload) {
@@ -111,7 +111,8 @@ func (s *Sim) newPayload(
 	return ref, pl
 }
 
-// wireBytes returns the number of bytes that a copy adds to Traffic.Wire. With TCP, packets are counted instead.
+// wireBytes returns the number of bytes that a message copy adds to Traffic.Wire. With TCP, packets are counted
+// instead.
 func (s *Sim) wireBytes(pl *payload) int64 {
 	if s.cfg.Transport == TCP {
 		return 0
@@ -130,7 +131,7 @@ func (s *Sim) sealInput(mt *protocols.MessageType, m protocols.WireMessage, body
 
 // nextOutputSeq returns a sequence number that orders the simultaneous outputs of a lane.
 func (s *Sim) nextOutputSeq(l *lane) uint32 {
-	if s.current.start > l.lastOutputAt && !l.keepOutputSeq {
+	if s.current.start > l.lastOutputAt && !l.neverResetOutputSeq {
 		l.outputSeq = 0
 		l.lastOutputAt = s.current.start
 	}
@@ -138,7 +139,7 @@ func (s *Sim) nextOutputSeq(l *lane) uint32 {
 	return l.outputSeq
 }
 
-// sendPicosPerCopy returns the CPU time in picoseconds to send one copy, multiplied by permille/1000.
+// sendPicosPerCopy returns the CPU time in picoseconds to send one message copy, multiplied by permille/1000.
 func sendPicosPerCopy(h *host, pl *payload, permille int64) int64 {
 	if h.profile == nil {
 		return 0
@@ -175,8 +176,9 @@ func (s *Sim) send(e *env, to protocols.NodeID, m protocols.WireMessage, bad fun
 	c := sendPicosPerCopy(e.lane.host, pl, e.lane.host.cpu.scalePermille)
 	for _, ep := range eps {
 		s.outputs = append(s.outputs, output{
-			kind: outUnicast, to: ep, ref: ref, recipientCount: 1, copyPicos: c, requiredRecord: e.lane.log.requiredSeq,
-			incarnation: e.incarnation,
+			kind: outUnicast, to: ep, ref: ref, recipientCount: 1, picosPerRecipient: c,
+			requiredRecord: e.lane.log.requiredSeq,
+			incarnation:    e.incarnation,
 		})
 	}
 }
@@ -204,9 +206,9 @@ func (s *Sim) multicast(e *env, g protocols.Group, m protocols.WireMessage, bad 
 	pl.refCount = int32(n)
 	s.outputs = append(s.outputs, output{
 		kind: outMulticast, ref: ref, group: gi, recipientCount: int32(n),
-		copyPicos:      sendPicosPerCopy(e.lane.host, pl, e.lane.host.cpu.scalePermille),
-		requiredRecord: e.lane.log.requiredSeq,
-		incarnation:    e.incarnation,
+		picosPerRecipient: sendPicosPerCopy(e.lane.host, pl, e.lane.host.cpu.scalePermille),
+		requiredRecord:    e.lane.log.requiredSeq,
+		incarnation:       e.incarnation,
 	})
 }
 

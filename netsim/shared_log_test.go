@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// loggingLanes returns the lanes of one node, which share the given log actions round-robin. The argument found
-// collects the records that all lanes read after a restart.
+// loggingLanes returns the lanes of one node. The lanes take turns in calling the functions in turns, which write to
+// the log. After a restart, they append the records that they read to *found.
 func loggingLanes(found *[]uint64, boots *[]protocols.BootKind, lanes int, turns ...func(protocols.Env)) []*stubNode {
 	var list []*stubNode
 	for lane := range lanes {
@@ -61,8 +61,8 @@ func TestTornLogOfSeveralLanes(t *testing.T) {
 	require.Len(t, lengths, 6, "every prefix length from 0 to 5 must occur: %v", lengths)
 }
 
-// A sync may skip a lazy record only if no lane has logged a non-lazy record after it.
-func TestLazyTailOfSeveralLanes(t *testing.T) {
+// A sync may skip a record written with LogLazily only if all later records, of any lane, are lazy too.
+func TestSyncSkipsOnlyTrailingLazyRecordsAcrossLanes(t *testing.T) {
 	short := 0
 	for seed := range uint64(40) {
 		s := newTestSim(t, Config{
@@ -83,7 +83,7 @@ func TestLazyTailOfSeveralLanes(t *testing.T) {
 
 // All lanes of an incarnation get the same boot kind, even a lane that starts after another lane has made a record
 // durable.
-func TestLanesAreWipedTogether(t *testing.T) {
+func TestAllLanesGetTheSameBootKind(t *testing.T) {
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultCrash, At: protocols.Time(ms), For: ms, Wipe: true, Nodes: ids(0)}}})
 	prof := &profile.Profile{Fsync: int64(100*us) * 1000}
 	prof.Ops[protocols.OpSign].A = int64(ms) * 1000

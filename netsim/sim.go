@@ -15,16 +15,16 @@ import (
 // Kinds of event. Each comment also gives the meaning of the event's fields ref, src and dst, where it depends on the
 // kind.
 const (
-	evArrive          = iota + 1 // the first packet of a copy reaches the receiver's NIC; ref: payload
-	evReceived                   // a copy has been fully received and goes to admission; ref: payload
+	evArrive          = iota + 1 // the first packet of a message copy reaches the receiver's NIC; ref: payload
+	evReceived                   // a message copy has been fully received and goes to admission; ref: payload
 	evWake                       // a lane checks its inbox and timers; dst: lane
-	evSendReady                  // the next copy of a send job is ready for the NIC; ref: job
-	evDepart                     // the first packet of a copy departs; ref: payload
-	evPropagate                  // the jitter of a copy is drawn, just before its earliest arrival; ref: payload
+	evSendReady                  // the next message copy of a send job is ready for the NIC; ref: job
+	evDepart                     // the first packet of a message copy departs; ref: payload
+	evPropagate                  // the jitter of a message is drawn, just before its earliest arrival; ref: payload
 	evBroadcastStream            // the next copy of a broadcast stream is due; ref: stream
-	evAppend                     // log records reach the disk's queue; src: lane, dst: incarnation
+	evLogAppend                  // log records reach the disk's queue; src: lane, dst: incarnation
 	evSynced                     // a disk sync completes; src: host
-	evCheck                      // a signature check reaches the cores; ref: check
+	evSignatureCheck             // a signature check reaches the cores; ref: check
 	evFault                      // a fault begins (dst 0) or ends (dst 1); ref: fault
 	evNotice                     // a rate-limited notice is due; src: process, ref: notice
 	evDiskFailure                // a process whose disk failed stops; src: process, dst: incarnation
@@ -50,7 +50,7 @@ const (
 	saltWake
 	saltTimer
 	saltDisk
-	saltCheck
+	saltSignatureCheck
 	saltNotice
 	saltRunProcess
 	saltPacket
@@ -73,9 +73,9 @@ type Sim struct {
 	status   runStatus
 	counts   struct{ events, steps, deliveries uint64 }
 
-	// trackCopies is set if faults, a scheduler or TCP can affect individual copies of a message in flight.
-	trackCopies bool
-	useStreams  bool // broadcasts may be queued as one broadcastStream per place
+	// trackInFlight is set if faults, a scheduler or TCP can affect individual copies of a message in flight.
+	trackInFlight       bool
+	useBroadcastStreams bool // broadcasts may be queued as one broadcastStream per place
 
 	// The simulated system. Hosts, processes, lanes and endpoints are indexed by their ids.
 	hosts []*host
@@ -98,11 +98,11 @@ type Sim struct {
 	scheduler *deliveryScheduler // nil if delays determine the delivery order
 
 	// The current step.
-	current     stepState
-	outputs     []output
-	scratch     scratchSpace
-	chargeFn    auth.Charge
-	surchargeFn auth.Surcharge
+	current        stepState
+	outputs        []output
+	scratch        scratchSpace
+	chargeCPU      auth.Charge
+	chargeExtraCPU auth.Surcharge
 
 	// Fault injection.
 	faults     faultPlan
@@ -163,7 +163,7 @@ func New(cfg Config) (*Sim, error) {
 		seed:      mix64(cfg.Seed + 0x5851f42d4c957f2d),
 		directory: nodeDirectory{byID: make(map[protocols.NodeID][]int32)},
 		groups:    groupCache{byKey: make(map[groupKey]*groupInfo)},
-		inFlight:  inFlightFaults{abortedCopies: make(map[copyID]struct{}), unreportedLosses: make(map[uint64]uint64)},
+		inFlight:  inFlightFaults{abortedArrivals: make(map[arrivalID]struct{}), unreportedLosses: make(map[uint64]uint64)},
 		tcp:       packetModel{openFlows: make(map[uint64]*flow)},
 		conns:     connectionState{inLossBurst: make(map[uint64]bool)},
 	}
@@ -173,7 +173,7 @@ func New(cfg Config) (*Sim, error) {
 		s.queue = new(binaryHeap)
 	}
 	s.keyring = keyringOf(&cfg)
-	s.chargeFn, s.surchargeFn = s.charge, s.surcharge
+	s.chargeCPU, s.chargeExtraCPU = s.charge, s.surcharge
 	s.paths.load(cfg.Topology)
 	s.openChannels()
 	s.types = make([]typeInfo, 1, 64)
@@ -220,9 +220,9 @@ func (s *Sim) AppScheme() protocols.AppScheme { return s.keyring.App() }
 // Now returns the current virtual time.
 func (s *Sim) Now() protocols.Time { return protocols.Time(s.now) }
 
-// Stop ends the run at the current instant, which for an observer is the time of the event being reported. Steps that
-// begin at this instant still run, and later ones do not. If the caller is an observer that is not a Stopper, mode Fast
-// may already have advanced slightly further. Stats reports reason.
+// Stop ends the run at the current instant, and Stats.Stopped then holds the reason. Steps that begin at this instant
+// still run; later ones do not. If an observer calls Stop, the instant is the time of the event being reported. In mode
+// Fast, the run may already be slightly past that time, unless the observer implements Stopper.
 func (s *Sim) Stop(reason string) {
 	if s.status.stopped || s.windows.deferStop(max(s.now, s.observers.eventTime), reason) {
 		return
@@ -268,10 +268,10 @@ func (s *Sim) start() error {
 		}
 	}
 	s.conns.lastArrival.procCount, s.conns.lastAdmission.procCount = len(s.procs), len(s.procs)
-	s.trackCopies = len(s.cfg.Faults) > 0 || s.cfg.Interactive || s.cfg.Manual || s.cfg.Priorities != nil
+	s.trackInFlight = len(s.cfg.Faults) > 0 || s.cfg.Interactive || s.cfg.Manual || s.cfg.Priorities != nil
 	// With TCP, acknowledgements and Wi-Fi channels can affect a host at any time. No work can therefore be done early.
 	if s.cfg.Transport == TCP {
-		s.trackCopies, s.cfg.Mode = true, Exact
+		s.trackInFlight, s.cfg.Mode = true, Exact
 	}
 	for _, h := range s.hosts {
 		free := hasNoCPUCosts(h.profile)
@@ -285,11 +285,11 @@ func (s *Sim) start() error {
 		if s.cfg.Sched == Fair && h.sharedNIC {
 			return fmt.Errorf("netsim: sched Fair needs one lane per host; %s has %d: choose FIFO", h.name, h.laneCount)
 		}
-		exactNeeded := h.laneCount > 1 || h.parallelAdmission || s.trackCopies
+		exactNeeded := h.laneCount > 1 || h.parallelAdmission || s.trackInFlight
 		switch s.cfg.Mode {
 		case Auto:
-			// Early handling bypasses the inbox. It would hide queueing from a trace sink, and weaken an inbox limit
-			// that the caller has lowered.
+			// Handling messages early bypasses the inbox. It is therefore disabled if a trace sink needs to see the
+			// queueing, or if the caller has lowered the inbox limit.
 			h.mayRunEarly = h.laneCount == 1 && !h.parallelAdmission && s.cfg.Sink == nil && s.cfg.Inbox >= DefaultInbox
 			h.fastMode = !exactNeeded && h.mayRunEarly
 		case Fast:
@@ -301,13 +301,14 @@ func (s *Sim) start() error {
 		}
 		h.maxTxBacklog, h.maxRxBacklog = drainTime(h.link.Queue, h.tx.rate), drainTime(h.link.Queue, h.rx.rate)
 	}
-	// Streams choose a copy's path before its departure time is known, so they need paths that never change.
-	s.useStreams = s.cfg.Transport == Stream && !s.trackCopies && s.paths.phases == nil &&
+	// A broadcastStream looks up a recipient's network path before the departure time is known, so it can be used only
+	// if paths never change.
+	s.useBroadcastStreams = s.cfg.Transport == Stream && !s.trackInFlight && s.paths.phases == nil &&
 		(s.cfg.Streams == StreamsOn || s.cfg.Streams == StreamsAuto && len(s.procs) >= StreamsFrom)
-	if err := errors.Join(s.startFaults(), s.startPriorities()); err != nil {
+	if err := errors.Join(s.startFaults(), s.startDeliveryScheduler()); err != nil {
 		return err
 	}
-	s.planWindows()
+	s.planLookaheadWindows()
 	for _, p := range s.procs {
 		s.boot(p)
 	}
@@ -364,14 +365,14 @@ func (s *Sim) Run(until protocols.Time) error {
 	}
 	s.status.running = false
 	if s.status.stopped {
-		s.rewindTrace()
+		s.dropStepsAfterStop()
 		return s.status.err
 	}
 	s.now = s.runUntil
 	return s.status.err
 }
 
-// loop processes events until s.until is reached or the run is stopped.
+// loop processes events until s.runUntil is reached or the run is stopped.
 func (s *Sim) loop() {
 	q, isRadix := s.queue.(*radixHeap)
 	for s.status.err == nil {
@@ -407,8 +408,8 @@ func (s *Sim) loop() {
 	}
 }
 
-// rewindTrace removes from the hash chains the steps that were executed early and start after the stop time.
-func (s *Sim) rewindTrace() {
+// dropStepsAfterStop removes from the hash chains the steps that were executed early and start after the stop time.
+func (s *Sim) dropStepsAfterStop() {
 	s.now = max(s.now, s.status.stopAt)
 	for _, l := range s.lanes {
 		r := &l.earlySteps
@@ -447,12 +448,12 @@ func (s *Sim) dispatch(e *event) {
 		s.runSendJob(e.ref)
 	case evDepart:
 		s.onDepart(e)
-	case evAppend:
+	case evLogAppend:
 		s.onAppend(s.lanes[e.src], uint32(e.dst))
 	case evSynced:
 		s.onSynced(s.hosts[e.src])
-	case evCheck:
-		s.onCheck(e.ref)
+	case evSignatureCheck:
+		s.onSignatureCheck(e.ref)
 	case evFault:
 		s.onFault(e.ref, e.dst)
 	case evNotice:
@@ -460,7 +461,7 @@ func (s *Sim) dispatch(e *event) {
 	case evNextDelivery:
 		s.onNextDelivery()
 	case evEndPriorities:
-		s.endPriorities()
+		s.endPriorityScheduling()
 	case evRunProcess:
 		s.onRunProcess(s.procs[e.dst], e.ref)
 	case evPacket:

@@ -85,7 +85,7 @@ type TypeStats struct {
 	Name                   string
 	Tag                    protocols.Tag
 	Sent, Bytes, Delivered uint64
-	// BadSeals counts the copies that failed authentication, BadParts those with a part that failed admission.
+	// BadSeals counts the message copies that failed authentication, BadParts those with a part that failed admission.
 	BadSeals, BadParts uint64
 }
 
@@ -164,7 +164,7 @@ func (s *Stats) Rejections() string {
 // Stats returns the counters. It costs time proportional to the number of nodes.
 func (s *Sim) Stats() Stats {
 	st := Stats{
-		Streams: s.useStreams, Now: protocols.Time(s.now), Events: s.counts.events, Steps: s.counts.steps,
+		Streams: s.useBroadcastStreams, Now: protocols.Time(s.now), Events: s.counts.events, Steps: s.counts.steps,
 		Deliveries: s.counts.deliveries, Pending: s.queue.len() + s.windows.count, Stopped: s.status.stopReason,
 		TraceHash: s.TraceHash(), Mode: s.modeName(),
 	}

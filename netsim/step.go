@@ -16,8 +16,8 @@ const (
 	stepRejected
 	stepLocal
 	stepTimer
-	stepLoad
-	stepCheck
+	stepLoadTimer
+	stepSignatureCheck
 )
 
 // stepState describes the handler call in progress.
@@ -32,20 +32,20 @@ type stepState struct {
 	outputHash uint64 // hash of the step's side effects, for the trace
 }
 
-// output is a message or signature check that a step produces. Copy k, counted from 1, is ready offsetPicos +
-// k*copyPicos picoseconds after workDoneAt.
+// output is a message or signature check that a step produces. A message is ready for its k-th recipient (counted from
+// 1) offsetPicos + k*picosPerRecipient picoseconds after workDoneAt.
 type output struct {
-	kind           outputKind
-	to             int32  // destination endpoint, or lane for outLocal
-	ref            uint32 // handle of the payload, local message or signature check
-	group          *groupInfo
-	recipientCount int32
-	seq            uint32
-	copyPicos      int64  // CPU time to send one copy, after scaling
-	requiredRecord uint64 // log record of the lane that must be durable before the output leaves
-	workDoneAt     int64  // end of the handler's own CPU work, in ns
-	offsetPicos    int64  // CPU time to send the step's earlier outputs
-	incarnation    uint32
+	kind              outputKind
+	to                int32  // destination endpoint, or lane for outLocal
+	ref               uint32 // handle of the payload, local message or signature check
+	group             *groupInfo
+	recipientCount    int32
+	seq               uint32
+	picosPerRecipient int64  // CPU time to send one message copy, after scaling
+	requiredRecord    uint64 // log record of the lane that must be durable before the output leaves
+	workDoneAt        int64  // end of the handler's own CPU work, in ns
+	offsetPicos       int64  // CPU time to send the step's earlier outputs
+	incarnation       uint32
 }
 
 type outputKind uint8
@@ -54,7 +54,7 @@ const (
 	outUnicast outputKind = iota
 	outMulticast
 	outLocal
-	outCheck
+	outSignatureCheck
 )
 
 // step handles one inbox item, beginning at start. core is the core that the step occupies, or -1.
@@ -162,15 +162,15 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 		s.startNode(l, it)
 	case itemLoadTimer:
 		l.timers.freeSlot(it.ref)
-		kind = stepLoad
+		kind = stepLoadTimer
 		if prof != nil {
 			c.workPicos += prof.StepTimer
 		}
 		p.pool.wakeTimer = 0
 		p.pool.load.Wake(protocols.Time(start))
-	case itemCheck:
-		kind = stepCheck
-		s.runCheck(l, it)
+	case itemSignatureCheck:
+		kind = stepSignatureCheck
+		s.verifySignaturesOnLane(l, it)
 	}
 	if p.pool != nil {
 		p.pool.finishStep()
@@ -233,19 +233,19 @@ func (s *Sim) finishStep(it *inboxItem) int64 {
 		done = s.cpuWorkEndTime(h, done, c.workPicos)
 	}
 	if len(l.log.stepRecords) > 0 {
-		s.scheduleAppend(l, done)
+		s.scheduleLogAppend(l, done)
 	}
 	offset := int64(0)
 	for i := range s.outputs {
 		o := &s.outputs[i]
 		if h.cpu.scaleValidUntil < math.MaxInt64 &&
-			done+ceilNanos(offset+o.copyPicos*int64(o.recipientCount)) > h.cpu.scaleValidUntil {
+			done+ceilNanos(offset+o.picosPerRecipient*int64(o.recipientCount)) > h.cpu.scaleValidUntil {
 			s.rescaleSendCost(h, o, done, offset)
 		}
 		o.workDoneAt, o.offsetPicos = done, offset
-		offset += o.copyPicos * int64(o.recipientCount)
-		if o.kind == outCheck {
-			s.beginCheck(l, o.ref, done)
+		offset += o.picosPerRecipient * int64(o.recipientCount)
+		if o.kind == outSignatureCheck {
+			s.scheduleSignatureCheck(l, o.ref, done)
 			continue
 		}
 		if o.requiredRecord > l.log.durableSeq || len(l.heldOutputs.outputs) > l.heldOutputs.head {
@@ -337,5 +337,5 @@ func (s *Sim) startNode(l *lane, it *inboxItem) {
 	}
 	boot.Records = s.bootRecords(l, p.endpoints[0])
 	l.node.Start(l.env, boot)
-	s.watchBounds(l)
+	s.enableBoundsChecks(l)
 }

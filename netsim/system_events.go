@@ -39,7 +39,7 @@ func (s *Sim) reportReplicaSends(pl *payload, eps []int32) {
 	}
 }
 
-// reportReplicaMessage reports that the current step sends or receives a copy, if both ends are replicas.
+// reportReplicaMessage reports that the current step sends or receives a message copy, if both ends are replicas.
 func (s *Sim) reportReplicaMessage(kind protocols.SystemEventKind, pl *payload, dst int32) {
 	to := s.endpoints[dst].id
 	if !pl.from.IsReplica() || !to.IsReplica() {
@@ -65,7 +65,7 @@ func (s *Sim) reportHealedLinks(x *faultState) {
 	for _, a := range s.procs {
 		for _, b := range s.procs {
 			if a.node != b.node && a.node.IsReplica() && b.node.IsReplica() && x.impedes(a, b) &&
-				!s.faults.anyImpedes(a, b) {
+				!s.faults.anyFaultImpedesLink(a, b) {
 				s.reportSystemEvent(s.now, protocols.SystemEvent{
 					Kind: protocols.SystemHeal, Node: a.node, Peer: b.node,
 				})
@@ -85,19 +85,20 @@ func (x *faultState) impedes(a, b *proc) bool {
 	return x.isLinkFault() && x.affectsLink(a, b)
 }
 
-// anyImpedes reports whether any active fault can delay or drop messages from a to b.
-func (plan *faultPlan) anyImpedes(a, b *proc) bool {
+// anyFaultImpedesLink reports whether any active fault can delay or drop messages from a to b.
+func (plan *faultPlan) anyFaultImpedesLink(a, b *proc) bool {
 	if a.pause.active || b.pause.active {
 		return true
 	}
 	return slices.ContainsFunc(plan.all, func(x *faultState) bool {
-		// Pauses were checked above by process state, because FaultResume can end a pause whose fault is still active.
+		// Skip pause faults: one can still be active after FaultResume has resumed its process. The check of
+		// pause.active above covers pauses.
 		return x.active && x.Kind != FaultPause && x.impedes(a, b)
 	})
 }
 
-// reportRequest reports that a replica handles a client's request. If replica is Nobody, it instead reports that the
-// client sends the request, timed at the end of the client's CPU work so far.
+// reportRequest notifies observers that a replica handles a client's request or, if replica is Nobody, that the client
+// sends it. The time of a send includes the CPU work that the client has done so far in its step.
 func (s *Sim) reportRequest(pl *payload, replica protocols.NodeID, copies int) {
 	if len(s.observers.requestObservers) == 0 || !pl.from.IsClient() {
 		return

@@ -74,7 +74,7 @@ func TestModesReportTheSameSystemEvents(t *testing.T) {
 			if name == "unobserved" {
 				continue
 			}
-			// Only modes that execute steps early report events after the end of the run.
+			// Ignore events after the end of the run, which only the modes that execute steps ahead of time report.
 			got := slices.DeleteFunc(w.sortedEvents(), func(e protocols.SystemEvent) bool { return e.At >= protocols.Time(10*ms) })
 			require.Greater(t, len(got), 500)
 			if want == nil {

@@ -183,7 +183,7 @@ func TestCheckpointsLocateDivergence(t *testing.T) {
 }
 
 // Digests are numbered by first occurrence, and the table is bounded.
-func TestDigestNumbers(t *testing.T) {
+func TestDigestsAreNumberedByFirstOccurrence(t *testing.T) {
 	var d digestTable
 	mk := func(i int) *protocols.Digest {
 		x := protocols.Digest{byte(i), byte(i >> 8), byte(i >> 16), 1}

@@ -17,10 +17,10 @@ import (
 // most one client process, because client samples must be recorded in time order. Emitted events are deferred until all
 // hosts have reached their time.
 
-// minHostsForWindows is the smallest number of hosts for which windows are used.
+// minHostsForWindows is the smallest number of hosts for which a run is simulated in lookahead windows.
 const minHostsForWindows = 64
 
-// minLookahead is the shortest window, in ns, that pays off.
+// minLookahead is the shortest lookahead window, in ns, that still speeds up the simulation.
 const minLookahead = 10_000
 
 // windowQueues holds one event queue per host. Invariant: all events before the current window have been processed, and
@@ -45,12 +45,12 @@ type windowQueues struct {
 
 const noEventTime = math.MaxInt64
 
-// planWindows decides whether hosts are simulated in windows, before anything is queued.
-func (s *Sim) planWindows() {
-	if s.cfg.windows == windowsNever || s.trackCopies || s.cfg.Transport != Stream || s.cfg.Sink != nil ||
+// planLookaheadWindows decides whether hosts are simulated in windows, before anything is queued.
+func (s *Sim) planLookaheadWindows() {
+	if s.cfg.windows == windowsNever || s.trackInFlight || s.cfg.Transport != Stream || s.cfg.Sink != nil ||
 		s.paths.phases != nil ||
 		s.cfg.Mode != Auto || s.cfg.Streams != StreamsAuto || s.queue.len() > 0 ||
-		len(s.procs) > maxDenseProcs { // the hashed connTable would need an entry for every copy of a broadcast
+		len(s.procs) > maxProcsForDenseTable { // the hashed connTable would need an entry for every copy of a broadcast
 		return
 	}
 	lookahead, pools := int64(noEventTime), 0
@@ -63,11 +63,13 @@ func (s *Sim) planWindows() {
 		return
 	}
 	for _, a := range s.hosts {
-		// Processes on one host can affect each other in zero time, and observers must see the cause first.
+		// Windows could reorder events that observers must see in causal order, because processes on one host can
+		// affect each other in zero time.
 		if len(a.procs) > 1 && len(s.cfg.Observers) > 0 {
 			return
 		}
-		// rewindTrace can undo the steps of a stopped run only if each process has one lane.
+		// If an observer stops the run within a window, dropStepsAfterStop must undo the later steps. It can do so only
+		// if each process has one lane.
 		if s.observers.canStop && a.laneCount > len(a.procs) {
 			return
 		}
@@ -78,7 +80,7 @@ func (s *Sim) planWindows() {
 	if s.cfg.windows == windowsAuto && (len(s.hosts) < minHostsForWindows || lookahead < minLookahead) {
 		return
 	}
-	s.useStreams = false // copies go directly into the queues of their receivers
+	s.useBroadcastStreams = false // copies go directly into the queues of their receivers
 	s.windows = windowQueues{
 		enabled: true, lookahead: lookahead, currentHost: -1,
 		nextEventAt: slices.Repeat([]int64{noEventTime}, len(s.hosts)),
@@ -110,8 +112,9 @@ func (s *Sim) push(h *host, e event) {
 	a.nextEventAt[h.id] = min(a.nextEventAt[h.id], e.at)
 }
 
-// lossNoticeTime returns when a host is notified of a message that is lost at time now. With windows, another host may
-// already be up to one lookahead further, so its notice is delayed by that much.
+// lossNoticeTime returns when host h is notified of a message that is lost now. With lookahead windows, hosts other
+// than the current one may already have been simulated to the end of the window, so their notices are delayed by the
+// length of a window.
 func (s *Sim) lossNoticeTime(h *host, now int64) int64 {
 	if a := &s.windows; a.enabled && h.id != a.currentHost {
 		return saturatingAdd(now, a.lookahead)
@@ -119,8 +122,9 @@ func (s *Sim) lossNoticeTime(h *host, now int64) int64 {
 	return now
 }
 
-// deferStop records a stop request made during a window, and returns false outside windows. The stop must wait because
-// other hosts still have earlier events to process, which may stop the run sooner.
+// deferStop postpones a stop request until the current lookahead window ends. It returns false if no window is being
+// simulated. The stop must wait because other hosts still have earlier events to process, which may stop the run
+// sooner.
 func (a *windowQueues) deferStop(at int64, reason string) bool {
 	if !a.enabled || a.currentHost < 0 {
 		return false

@@ -48,8 +48,8 @@ func TestWindowBoundariesDoNotChangeTheTrace(t *testing.T) {
 	require.Equal(t, want, hash(40*us))
 }
 
-// The sender is notified of a lost message even if its host is ahead of the receiver's. The time of the notice does not
-// depend on the window boundaries.
+// The sender is notified of a lost message even if its host has been simulated to a later time than the receiver's. The
+// time of the notice does not depend on the boundaries of the lookahead windows.
 func TestLossNoticesWithLookaheadWindows(t *testing.T) {
 	hash := func(piece time.Duration) string {
 		s := newTestSim(t, Config{

@@ -2,7 +2,7 @@
 
 package netsim
 
-// Sizes that the wire adds to frames.
+// Sizes of the headers and records that TLS and the network layers add to a message.
 const (
 	etherOverhead  = 38       // Ethernet preamble, header, frame check sequence and interframe gap
 	tlsRecordBytes = 16 << 10 // payload of a TLS 1.3 record
@@ -32,16 +32,16 @@ func WireBytes(t Transport, mtu, before int64, frame int) int64 {
 		return b + packetCount(b, mtu-udpHeaderBytes)*(etherOverhead+udpHeaderBytes)
 	}
 	if before == 0 {
-		return streamBytes(b, mtu)
+		return wireBytesOfFlush(b, mtu)
 	}
-	return streamBytes(before+b, mtu) - streamBytes(before, mtu)
+	return wireBytesOfFlush(before+b, mtu) - wireBytesOfFlush(before, mtu)
 }
 
 // tlsBytes returns the size of one write in TLS records.
 func tlsBytes(b int64) int64 { return b + (b+tlsRecordBytes-1)/tlsRecordBytes*tlsOverhead }
 
-// streamBytes returns the size on the link of a flush of b bytes.
-func streamBytes(b, mtu int64) int64 {
+// wireBytesOfFlush returns the size on the link of a flush of b bytes.
+func wireBytesOfFlush(b, mtu int64) int64 {
 	b = tlsBytes(b)
 	return b + packetCount(b, mtu-tcpHeaderBytes)*(etherOverhead+tcpHeaderBytes)
 }

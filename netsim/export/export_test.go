@@ -316,19 +316,19 @@ func (c *oneWayClient) Timeout(protocols.Timer) {}
 func (c *oneWayClient) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {
 }
 
-// openLoad invokes an operation on every client once per millisecond.
-type openLoad struct {
+// openLoopLoad invokes an operation on every client once per millisecond.
+type openLoopLoad struct {
 	env     protocols.LoadEnv
 	clients int
 	lastID  uint64
 }
 
-func (l *openLoad) Start(env protocols.LoadEnv, clients int) {
+func (l *openLoopLoad) Start(env protocols.LoadEnv, clients int) {
 	l.env, l.clients = env, clients
 	env.WakeAt(protocols.Time(time.Millisecond))
 }
 
-func (l *openLoad) Wake(now protocols.Time) {
+func (l *openLoopLoad) Wake(now protocols.Time) {
 	for i := range l.clients {
 		l.lastID++
 		l.env.Invoke(i, l.lastID, nil)
@@ -337,7 +337,7 @@ func (l *openLoad) Wake(now protocols.Time) {
 		l.env.WakeAt(now.Add(time.Millisecond))
 	}
 }
-func (l *openLoad) Completed(int, protocols.Completion) {}
+func (l *openLoopLoad) Completed(int, protocols.Completion) {}
 
 // Clients that share a process appear as one process in the trace. The sends of a step follow the record of that step,
 // whichever client made them.
@@ -359,7 +359,7 @@ func TestClientsOfOneProcessShareATrack(t *testing.T) {
 	require.NoError(t, err)
 	host, err = sim.AddHost(netsim.HostSpec{Cores: 1, Link: &topology.Link{Up: 2e7}}) // slow enough for its uplink to queue
 	require.NoError(t, err)
-	require.NoError(t, sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient, Count: 3, Load: &openLoad{}, New: func(protocols.NodeID) protocols.Client { return &oneWayClient{} }}))
+	require.NoError(t, sim.AddClients(netsim.ClientsSpec{Host: host, First: protocols.FirstClient, Count: 3, Load: &openLoopLoad{}, New: func(protocols.NodeID) protocols.Client { return &oneWayClient{} }}))
 	require.NoError(t, sim.Run(protocols.Time(time.Second)))
 	for _, e := range []Exporter{a, b, c} {
 		require.NoError(t, e.Close())

@@ -33,7 +33,7 @@ type perfetto struct {
 	nicBusyUntil map[int]protocols.Time // end of the last slice on the NIC thread, by process
 	namedTracks  map[[2]int64]bool
 	origins      *inFlightTable[messageOrigin]
-	// receptions holds the copies that a NIC has received but no lane has handled yet, by Record.Key.
+	// receptions holds the message copies that a NIC has received but no lane has handled yet, by Record.Key.
 	receptions    *inFlightTable[reception]
 	receptionEnds map[int][]protocols.Time // end times of the unfinished receptions, by process
 	lastFlowID    uint64
@@ -144,8 +144,8 @@ func (p *perfetto) beginReceptionSlice(b []byte, r *netsim.Record) []byte {
 	return b
 }
 
-// enqueueReception increments a process's "receiving" counter at the arrival of a copy's first packet. finishReceptions
-// decrements it when the copy is complete.
+// enqueueReception increments a process's "receiving" counter at the arrival of a message copy's first packet.
+// finishReceptions decrements it when the copy is complete.
 func (p *perfetto) enqueueReception(b []byte, r *netsim.Record) []byte {
 	b = p.finishReceptions(b, r, r.Ready)
 	ends, known := p.receptionEnds[r.Process]
@@ -180,14 +180,14 @@ const maxTracks = 1 << 16
 
 func (p *perfetto) record(o *cappedWriter, r *netsim.Record) {
 	if o.full() {
-		o.buf = append(o.buf, ' ') // flushRecord counts a non-empty buffer as an omitted record
+		o.buf = append(o.buf, ' ') // a placeholder, so that flushRecord counts this record as omitted
 		return
 	}
 	b := o.buf
 	switch r.Kind {
 	case netsim.RecordSend:
 		p.origins.put(r.Message, r.Copies, messageOrigin{r.At, r.Process, r.Lane})
-		return // a send appears only as the start of its flows
+		return // a send is drawn only as the start of the arrows to its receivers
 	case netsim.RecordEvent, netsim.RecordDrop, netsim.RecordFault:
 		name := recordName(r)
 		if r.Kind != netsim.RecordEvent {

@@ -102,7 +102,8 @@ type directedLink struct {
 	lastOverdueSentAt protocols.Time // the send time of the last overdue message
 }
 
-// trackedMessage is a message in flight. The end of an injected link fault is recorded as a timely message.
+// trackedMessage is a message in flight between two replicas. When an injected link fault ends, a dummy entry that
+// counts as delivered on time is added, so that the link becomes timely again.
 type trackedMessage struct {
 	number uint64
 	sentAt protocols.Time
@@ -129,10 +130,10 @@ type changeKind uint8
 // Kinds of fault change. Their order makes the ends of faults sort before the starts within one instant.
 const (
 	linkHeals changeKind = iota
-	nodeStarts
+	nodeRestarts
 	nodeRecovers
 	linkFails
-	nodeStops
+	nodeCrashes
 	nodeTurnsByzantine
 )
 
@@ -200,10 +201,10 @@ func (a *Anarchy) System(ev *protocols.SystemEvent) {
 			a.link(x, uint8(i)).reset()
 			a.link(uint8(i), x).reset()
 		}
-		a.recordChange(ev.At, nodeStops, x, 0)
+		a.recordChange(ev.At, nodeCrashes, x, 0)
 	case protocols.SystemRestart:
 		a.crashedMask &^= 1 << x
-		a.recordChange(ev.At, nodeStarts, x, 0)
+		a.recordChange(ev.At, nodeRestarts, x, 0)
 		if ev.Boot != protocols.Recovered || a.cfg.Volatile {
 			a.markNonCrashFaulty(ev.At, x)
 		}
@@ -413,7 +414,7 @@ func (c *faultState) apply(x *faultChange) (worse bool) {
 	case linkHeals:
 		c.linkFaultCounts[link]--
 		c.linkHealedAt[link] = x.at
-	case nodeStarts:
+	case nodeRestarts:
 		c.crashedMask &^= 1 << x.node
 		c.restartedAt[x.node] = x.at
 	case nodeRecovers: // the replica has caught up, so its crash needs no grace period
@@ -421,7 +422,7 @@ func (c *faultState) apply(x *faultChange) (worse bool) {
 		c.restartedAt[x.node] = -1
 	case linkFails:
 		c.linkFaultCounts[link]++
-	case nodeStops:
+	case nodeCrashes:
 		c.crashedMask |= 1 << x.node
 	case nodeTurnsByzantine:
 		c.nonCrashFaultyMask |= 1 << x.node

@@ -67,7 +67,7 @@ func TestSystemFaults(t *testing.T) {
 				x.apply(&faultChange{kind: nodeTurnsByzantine, node: uint8(i)})
 			}
 			for _, i := range c.down {
-				x.apply(&faultChange{kind: nodeStops, node: uint8(i)})
+				x.apply(&faultChange{kind: nodeCrashes, node: uint8(i)})
 			}
 			for _, p := range c.slow {
 				if p[0] != p[1] {
@@ -267,8 +267,9 @@ func TestAnarchyMemoryIsBounded(t *testing.T) {
 	require.Len(t, s.changes, 2*99)
 }
 
-// Intervals follows the definition of anarchy. Void also counts faults that follow each other within the grace period.
-func TestAnarchyIntervalsAndVoid(t *testing.T) {
+// Anarchy.Intervals reports only faults that overlap. Anarchy.Void also counts faults that follow each other within the
+// grace period.
+func TestAnarchyIntervalsAndLossOfGuarantees(t *testing.T) {
 	first := func(id protocols.NodeID) bool { return id == 0 }
 	for _, c := range []struct {
 		name      string

@@ -21,8 +21,8 @@ type Config struct {
 	// Window is how much of the order is kept, in requests and in slots; 0 means
 	// 65,536.
 	Window int
-	// Restarts is set if the host calls Restarted, as netsim does. Otherwise any replica may return to index 1 at any
-	// time.
+	// Restarts is set if the host reports restarts by calling Checker.Restarted, as netsim does. If it is unset, the
+	// checker lets any replica execute again from index 1 at any time, since it may have restarted.
 	Restarts bool
 	// StopAtFirst makes the host stop at the first violation.
 	StopAtFirst bool
@@ -30,8 +30,8 @@ type Config struct {
 	// reads the whole state. The first checkpoint and the final states are always audited. 0 audits every checkpoint.
 	AuditGap uint64
 
-	// Deadline is the time before which every operation that a correct client invokes must be answered by the end of
-	// the run. 0 switches the check off.
+	// Deadline configures the liveness check: if a correct client invokes an operation before this time, the operation
+	// must be answered by the end of the run. 0 disables the check.
 	Deadline protocols.Time
 	// Stall is the longest time after GST (Config.Calm) for which correct clients may wait without any of them being
 	// answered. 0 disables the check.
@@ -127,7 +127,7 @@ func (c *Checker) Observe(at protocols.Time, node protocols.NodeID, ev *protocol
 			c.cfg.History.assignTimestamp(node, ev)
 		}
 	case protocols.EventAccepted:
-		c.checkHeldEvents(c.heldEvents.countUpToExecution(node, ev.Timestamp))
+		c.checkHeldEvents(c.heldEvents.countEventsThroughExecution(node, ev.Timestamp))
 		c.order.onAccepted(at, node, ev)
 		c.liveness.onAccepted(at, node, ev.Timestamp)
 	}

@@ -19,12 +19,12 @@ type equivocationChecker struct {
 	exclusiveTypes map[protocols.Tag][]*protocols.MessageType
 }
 
-// sentMessages maps the subjects of one node's messages to their contents, both as 64-bit hashes. It has two
-// generations: when the current map is full, it replaces the previous one.
+// sentMessages maps the subjects (instance, view, slot and phase) of one node's messages to their contents, both as
+// 64-bit hashes. To bound memory, a full current map becomes the previous map, whose entries are discarded.
 type sentMessages struct{ current, previous map[uint64]uint64 }
 
-// Bounds on the size of a generation of sentMessages. Within the per-node limits, all nodes together keep about
-// maxSubjectsTotal subjects per generation (16 MB).
+// Bounds on the entries in each of the two maps of a sentMessages. The nodes share about maxSubjectsTotal entries (16
+// MB) for their current maps, subject to a minimum and a maximum per node.
 const (
 	minSubjectsPerNode = 1 << 8
 	maxSubjectsPerNode = 1 << 14
@@ -44,7 +44,7 @@ func (p *equivocationChecker) onSent(
 	}
 	round := mt.Once(m)
 	if round == (protocols.Round{}) {
-		return // this message does not bind its sender
+		return // a zero Round exempts the message from the equivocation check
 	}
 	p.findings.markChecked(Promise)
 	body := newContentHash(uint64(mt.Tag))
@@ -103,8 +103,8 @@ func subjectHash(kind uint64, path string, round protocols.Round) uint64 {
 	return k.sum
 }
 
-// recordAndCheckContent records a message, and reports whether its content equals the node's first message on the
-// subject.
+// recordAndCheckContent records the content of a node's message for a subject (instance, view, slot and phase). It
+// returns false if the node's first message for that subject had a different content.
 func (p *equivocationChecker) recordAndCheckContent(node protocols.NodeID, subject, content uint64) bool {
 	s := p.sentByNode[node]
 	if s == nil {

@@ -57,7 +57,7 @@ func TestEquivocationIsDetected(t *testing.T) {
 	}
 }
 
-// Old subjects are evicted, while recent subjects are still checked.
+// The equivocation checker evicts old messages, and still detects conflicts with recent ones.
 func TestEquivocationMemoryIsBounded(t *testing.T) {
 	r := newCheckerFixture(Config{N: 1})
 	keep := r.equivocation.generationSize

@@ -13,8 +13,8 @@ import (
 
 // Invariants of accountable gossip.
 const (
-	// Innocence requires that no correct node is convicted of cheating, and that none is convicted of an omission while
-	// it and most of its monitors are fault-free.
+	// Innocence requires that a correct node is never convicted of cheating. It may be convicted of an omission only if
+	// it, or at least half of its monitors, had a fault.
 	Innocence = "innocence"
 	// Accountability requires that a node that deviates is convicted within two rounds.
 	Accountability = "accountability"
@@ -119,10 +119,10 @@ func (g *Gossip) hadFault(id protocols.NodeID, from, to protocols.Time) bool {
 	})
 }
 
-// recoveryRounds is how long a node may remain excluded after its fault has ended. In that time its monitors audit the
-// faulty period and evict it; it then waits until they can no longer query that period, asks to rejoin, and receives
-// the epoch that readmits it.
-const recoveryRounds = 14
+// maxRoundsToRejoin is the number of gossip rounds for which a node may remain excluded after its fault has ended. It
+// allows for this sequence: the node's monitors audit the faulty period and evict the node; the node waits until that
+// period is too old to be queried; it asks to rejoin; and it receives the epoch that readmits it.
+const maxRoundsToRejoin = 14
 
 // Observe implements protocols.Observer.
 func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
@@ -146,7 +146,7 @@ func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 	case !isOmission(c.kind):
 		g.findings.addViolation(Innocence, at, ev.Peer, "the member is correct, but %d convicts it of %s in round %d",
 			node, c.kind, c.round)
-	case !g.mayAppearSilent(ev.Peer, c.round):
+	case !g.mayBeConvictedOfOmission(ev.Peer, c.round):
 		g.findings.addViolation(Innocence, at, ev.Peer,
 			"the member was reachable, but %d convicts it of %s in round %d",
 			node, c.kind, c.round)
@@ -156,10 +156,10 @@ func (g *Gossip) Observe(at protocols.Time, node protocols.NodeID, ev *protocols
 // isOmission reports whether a kind of conviction is for a message that was not sent or did not arrive.
 func isOmission(kind string) bool { return kind == "refusal" || kind == "unresponsive" }
 
-// mayAppearSilent reports whether a correct node may be convicted of an omission in a round, because the node or at
-// least half of its monitors were faulty.
-func (g *Gossip) mayAppearSilent(id protocols.NodeID, round uint64) bool {
-	from, to := g.roundStart(round).Add(-recoveryRounds*g.cfg.Round), g.roundStart(round+4)
+// mayBeConvictedOfOmission reports whether a correct node may be convicted of an omission in a round, because the node
+// or at least half of its monitors were faulty.
+func (g *Gossip) mayBeConvictedOfOmission(id protocols.NodeID, round uint64) bool {
+	from, to := g.roundStart(round).Add(-maxRoundsToRejoin*g.cfg.Round), g.roundStart(round+4)
 	if g.hadFault(id, from, to) {
 		return true
 	}
@@ -231,8 +231,8 @@ func (g *Gossip) Finish(at protocols.Time) []protocols.Violation {
 
 // checkAccountability reports deviating members that were convicted late or never.
 func (g *Gossip) checkAccountability(at protocols.Time) {
-	if at < g.roundStart(uint64(g.cfg.Expiry)+recoveryRounds) {
-		return // the run is too short: a node may not have had an update to withhold
+	if at < g.roundStart(uint64(g.cfg.Expiry)+maxRoundsToRejoin) {
+		return // in so short a run, a Byzantine node may have had no chance to withhold an update
 	}
 	for _, id := range g.cfg.Members {
 		if !g.cfg.Liar(id) || !g.cfg.Shows(id) || g.hadFault(id, 0, at) || g.lacksCorrectMonitorMajority(id) {
@@ -287,8 +287,8 @@ func (g *Gossip) checkMembership(at protocols.Time) {
 	}
 	last := epochs[len(epochs)-1]
 	for _, id := range g.cfg.Members {
-		quiet := !g.hadFault(id, at.Add(-recoveryRounds*g.cfg.Round), at)
-		if g.cfg.Liar(id) || !quiet || g.isBanned(id, math.MaxInt64) && !g.onlyPartitioned(id) {
+		quiet := !g.hadFault(id, at.Add(-maxRoundsToRejoin*g.cfg.Round), at)
+		if g.cfg.Liar(id) || !quiet || g.isBanned(id, math.MaxInt64) && !g.hadOnlyPartitionFaults(id) {
 			continue
 		}
 		s := g.cfg.State(id)
@@ -296,7 +296,7 @@ func (g *Gossip) checkMembership(at protocols.Time) {
 		case !slices.Contains(last.Members, id):
 			g.findings.addViolation(Membership, at, id,
 				"the node has been fault-free for %d rounds but is not a member",
-				recoveryRounds)
+				maxRoundsToRejoin)
 		case s.Away || s.Epoch.Number != last.Number || !slices.Equal(s.Epoch.Members, last.Members):
 			g.findings.addViolation(Membership, at, id,
 				"the member is in epoch %d (suspended: %v); the current epoch is %d", s.Epoch.Number, s.Away,
@@ -305,8 +305,8 @@ func (g *Gossip) checkMembership(at protocols.Time) {
 	}
 }
 
-// onlyPartitioned reports whether a node had faults and all of them were partitions.
-func (g *Gossip) onlyPartitioned(id protocols.NodeID) bool {
+// hadOnlyPartitionFaults reports whether a node had faults and all of them were partitions.
+func (g *Gossip) hadOnlyPartitionFaults(id protocols.NodeID) bool {
 	cut := false
 	for _, x := range g.cfg.Troubles {
 		if x.Node == id {
@@ -344,7 +344,7 @@ func (g *Gossip) checkDelivery(at protocols.Time) {
 	}
 	got, due := 0, 0
 	for round := uint64(0); g.roundStart(round+uint64(g.cfg.Expiry)+1) <= at; round++ {
-		if g.roundStart(round) >= g.cfg.Calm.Add(recoveryRounds*g.cfg.Round) {
+		if g.roundStart(round) >= g.cfg.Calm.Add(maxRoundsToRejoin*g.cfg.Round) {
 			got += g.deliveryCounts[round]
 			due += members * len(g.cfg.Make(round))
 		}

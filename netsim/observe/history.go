@@ -14,8 +14,8 @@ import (
 type HistoryConfig struct {
 	// First is the ID of the Load's first client. The other clients have consecutive IDs.
 	First protocols.NodeID
-	// NewApplication and Verify replay the agreed order, to compare every reply. A
-	// nil NewApplication leaves replies unchecked, and the property undecided.
+	// NewApplication creates the application on which the agreed order is replayed, using Verify, to check every reply.
+	// If it is nil, replies are not checked and linearizability is undecided.
 	NewApplication func() protocols.Application
 	// Prepare, if not nil, is called before the request at an index is replayed. It lets the replay pass the current
 	// membership to the application, as replicas do after a reconfiguration.
@@ -124,8 +124,8 @@ func (h *History) Invoked(at protocols.Time, client protocols.NodeID, id uint64,
 	}
 }
 
-// Beside records an operation that is ordered but not answered by the application. Its result is not checked, and it
-// must not affect the results of other operations.
+// Beside records an operation that the replicas order, but whose result does not come from the application. The result
+// is not checked. The operation must not affect the results of other operations.
 func (h *History) Beside(at protocols.Time, client protocols.NodeID, op []byte) {
 	h.addOperation(at, client, op)
 }

@@ -135,7 +135,7 @@ func TestNotLinearizable(t *testing.T) {
 		// Each reply fits the order, but the read is ordered before a completed write.
 		{"real time", func(w *historyFixture) {
 			w.call(10, client0, 1, 'p', 0, 5)
-			w.answerEarly(20, client0, 1, 0)
+			w.answerBeforeExecution(20, client0, 1, 0)
 			w.call(30, client0+1, 1, 'g', 0)
 			w.execute(0, 1, client0+1, 1)
 			w.execute(0, 2, client0, 1)
@@ -159,8 +159,8 @@ func TestNotLinearizable(t *testing.T) {
 	}
 }
 
-// answerEarly completes an operation before it is executed. It notifies only the History.
-func (w *historyFixture) answerEarly(at protocols.Time, client protocols.NodeID, ts uint64, result ...byte) {
+// answerBeforeExecution completes an operation before it is executed. It notifies only the History.
+func (w *historyFixture) answerBeforeExecution(at protocols.Time, client protocols.NodeID, ts uint64, result ...byte) {
 	w.answer(at, client, ts, result...)
 }
 
@@ -193,7 +193,7 @@ func TestLinearizabilityIsUndecidedWithoutFullInformation(t *testing.T) {
 }
 
 // The check gives up if a history has no quiescent point, or if the search exceeds its time or memory limit.
-func TestWindowsGiveUp(t *testing.T) {
+func TestLinearizabilitySearchGivesUpAtItsLimits(t *testing.T) {
 	w := newHistoryFixture(Config{}, true)
 	for i := range uint64(maxWindowOps + 1) {
 		w.call(protocols.Time(i), client0+protocols.NodeID(i), 1, 'g', 0)
@@ -210,7 +210,7 @@ func TestWindowsGiveUp(t *testing.T) {
 	runImpossibleRead(w)
 	require.Contains(t, w.Report().Notes, "linearizable: porcupine: the time budget of the check is exhausted")
 
-	// Exponentially many orders of the writes, none of which explains the answer.
+	// The search runs out of memory: the writes have exponentially many orders, and none explains the read's result.
 	w = newHistoryFixture(Config{}, true)
 	w.windows.memoryLimit = 1000 * bytesPerSearchStep
 	runImpossibleRead(w)

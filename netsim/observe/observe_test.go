@@ -327,7 +327,8 @@ func TestRestartedAndLaggingReplicas(t *testing.T) {
 	for i := uint64(4991); i <= 5000; i++ {
 		r.execute(1, i, client0, i)
 	}
-	// Replica 2's chain hash is unknown until the replica reaches the entries that the checker still stores.
+	// Replica 2 jumps to an index that the checker has already evicted. The checker lacks the replica's chain hash
+	// until the replica reaches the entries that are still stored.
 	r.emitAtIndex(2, protocols.EventTransfer, 3000)
 	for i := uint64(3001); i <= 5000; i++ {
 		r.execute(2, i, client0, i)
@@ -436,7 +437,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	require.Empty(t, r.finishAndListViolations())
 	require.Len(t, r.order.recentEntries, 1024)
 	require.Len(t, r.order.periodicChainHashes, 50_000/chainHashInterval)
-	require.Len(t, r.order.roots, maxRoots)
+	require.Len(t, r.order.roots, maxStateRoots)
 	require.Len(t, r.slots.ringsByPath, maxTrackedInstances)
 	require.Len(t, r.order.clients[client0].executedTimestamps.list, 1)
 	require.Empty(t, r.order.clients[client0].openRequests)

@@ -26,8 +26,8 @@ const chainHashInterval = 1024
 // maxSpeculativeRequests bounds the requests of one replica that are not final.
 const maxSpeculativeRequests = 1 << 16
 
-// maxRoots bounds the state roots that are kept.
-const maxRoots = 4096
+// maxStateRoots bounds the state roots that are kept.
+const maxStateRoots = 4096
 
 // orderListener receives the agreed order as it grows.
 type orderListener interface {
@@ -208,8 +208,8 @@ func (o *orderChecker) checkFinalEntry(at protocols.Time, node protocols.NodeID,
 		return
 	}
 	if index > o.agreedLength+1 {
-		// The replica jumped beyond the agreed order, which has already been reported. The order cannot be extended
-		// across the gap.
+		// The replica skipped past the end of the agreed order; that violation has already been reported. Its entry
+		// cannot be appended, because the entries in between are unknown.
 		r.chainHashKnown = false
 		return
 	}
@@ -283,7 +283,7 @@ func (o *orderChecker) onFinal(at protocols.Time, node protocols.NodeID, ev *pro
 		}
 		return
 	}
-	if len(o.rootIndices) >= maxRoots {
+	if len(o.rootIndices) >= maxStateRoots {
 		if ev.Index < o.rootIndices[0] {
 			return // older than all stored roots
 		}

@@ -14,14 +14,14 @@ const maxStatements = 1 << 16
 
 // proofChecker checks the protocols.Evidence of a message table.
 type proofChecker struct {
-	cfg          *protocols.Config
-	quorum       int
-	table        *protocols.MessageTable
-	hasher       protocols.Hasher
-	correct      func(protocols.NodeID) bool
-	decidingTags []protocols.Tag
-	// requiredProofs records which replicas have made each statement. For each distinct message of a replica, it holds
-	// the proofs that the message requires (Evidence.Needs).
+	cfg                 *protocols.Config
+	quorum              int
+	table               *protocols.MessageTable
+	hasher              protocols.Hasher
+	correct             func(protocols.NodeID) bool
+	decisionMessageTags []protocols.Tag
+	// requiredProofs is indexed by statement, and then by the replica that made it. The value has one element for each
+	// distinct message in which the replica made the statement: the proofs that this message requires (Evidence.Needs).
 	requiredProofs    map[statement]map[protocols.NodeID][][]protocols.Proof
 	pathsWithEvidence map[string]bool // the instances that use message types with Evidence
 	// highestRound holds the highest view and slot in any message of a correct replica. roundAtRestart holds its value
@@ -52,7 +52,7 @@ func NewProofs(
 	}
 	for _, mt := range table.Types() {
 		if mt.Evidence != nil && mt.Evidence.Decides {
-			p.decidingTags = append(p.decidingTags, mt.Tag)
+			p.decisionMessageTags = append(p.decisionMessageTags, mt.Tag)
 		}
 	}
 	return p
@@ -95,7 +95,7 @@ func (p *proofChecker) Observe(at protocols.Time, node protocols.NodeID, ev *pro
 		!p.correct(node) {
 		return
 	}
-	for _, tag := range p.decidingTags {
+	for _, tag := range p.decisionMessageTags {
 		need := protocols.Proof{
 			Type: tag, Statement: protocols.Statement{View: ev.View, Seq: ev.Seq, Value: ev.Digest}, Count: p.quorum,
 		}
@@ -105,8 +105,9 @@ func (p *proofChecker) Observe(at protocols.Time, node protocols.NodeID, ev *pro
 	}
 }
 
-// missingProof describes the first required proof that does not exist, or returns "". The actor itself counts as a
-// sender, because its events are reported at once while its votes wait for the log to sync.
+// missingProof describes the first of the needed proofs whose messages were not sent, or returns "". actor is the
+// replica whose action is being checked. Its own votes always count as sent, because its action is reported at once,
+// while its votes may still be waiting for a log sync.
 func (p *proofChecker) missingProof(actor protocols.NodeID, path string, needs []protocols.Proof, inherit bool) string {
 	for _, need := range needs {
 		s := statement{path, need.Type, need.Statement}

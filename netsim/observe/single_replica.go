@@ -4,9 +4,9 @@ package observe
 
 import "github.com/edgebft/edgebft/protocols"
 
-// heldEvents holds the unchecked events of a cluster's only replica. That replica may lose unsynced work in a crash and
-// then legitimately execute other requests; in a larger cluster a quorum would retain the work. The events up to a
-// request's execution are checked once a client accepts its result.
+// heldEvents holds the events of a single-replica cluster whose check is postponed. With no quorum to retain its work,
+// a lone replica may lose unsynced executions in a crash and then legitimately execute other requests. An execution,
+// and the events before it, are therefore checked only once a client has accepted the result.
 type heldEvents []timedEvent
 
 type timedEvent struct {
@@ -14,9 +14,9 @@ type timedEvent struct {
 	ev protocols.Event
 }
 
-// countUpToExecution returns the number of events up to and including the execution of a request, or 0 if it is not
-// held.
-func (a heldEvents) countUpToExecution(client protocols.NodeID, timestamp uint64) int {
+// countEventsThroughExecution returns the number of events up to and including the given request's EventExecuted, or 0
+// if the list has no such event.
+func (a heldEvents) countEventsThroughExecution(client protocols.NodeID, timestamp uint64) int {
 	for i := len(a) - 1; i >= 0; i-- {
 		if ev := &a[i].ev; ev.Kind == protocols.EventExecuted && ev.Client == client && ev.Timestamp == timestamp {
 			return i + 1

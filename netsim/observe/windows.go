@@ -31,7 +31,7 @@ type Model struct {
 	After func(op, result []byte) (any, bool)
 }
 
-// Limits of Windows.
+// Limits on the history windows that the linearizability checker searches.
 const (
 	// minWindowOps is the minimum number of operations before a history is split.
 	minWindowOps = 64
@@ -65,12 +65,12 @@ type Windows struct {
 
 // objectWindow is the current window of one object's history.
 type objectWindow struct {
-	key                string
-	state              any
-	ops                []*operation
-	openCount          int
-	lastCompletion     protocols.Time // the latest completion time so far
-	lastOpOverlapsNone bool           // all other operations were answered before the last one was invoked
+	key            string
+	state          any
+	ops            []*operation
+	openCount      int
+	lastCompletion protocols.Time // the latest completion time so far
+	lastOpRanAlone bool           // all other operations were answered before the last one was invoked
 }
 
 // NewWindows returns a checker with a timeout per window and a time budget for the whole run. Zero values mean 10 s and
@@ -120,7 +120,7 @@ func (w *Windows) onInvoked(o *operation) {
 		x = &objectWindow{key: key, state: w.model.Init(key)}
 		w.objects[key] = x
 	}
-	if len(x.ops) >= minWindowOps && x.openCount == 0 && x.lastOpOverlapsNone {
+	if len(x.ops) >= minWindowOps && x.openCount == 0 && x.lastOpRanAlone {
 		w.closeWindow(x)
 		if w.gaveUp {
 			return
@@ -130,7 +130,7 @@ func (w *Windows) onInvoked(o *operation) {
 		w.giveUp(fmt.Sprintf("object %q had no quiescent point in %d operations", key, maxWindowOps))
 		return
 	}
-	x.lastOpOverlapsNone = x.openCount == 0 && x.lastCompletion <= o.invokedAt
+	x.lastOpRanAlone = x.openCount == 0 && x.lastCompletion <= o.invokedAt
 	x.ops = append(x.ops, o)
 	x.openCount++
 }
@@ -145,8 +145,9 @@ func (w *Windows) onCompleted(o *operation) {
 	x.lastCompletion = max(x.lastCompletion, o.completedAt)
 }
 
-// closeWindow checks and discards the window of a quiescent object, if its last operation determines the state. That
-// operation must not overlap any other.
+// closeWindow checks the operations collected for an object and then discards them. It does nothing if Model.After
+// cannot derive the object's state from the last operation. The caller ensures that all operations are answered and
+// that the last one overlaps no other.
 func (w *Windows) closeWindow(x *objectWindow) {
 	last := x.ops[len(x.ops)-1]
 	state, ok := w.model.After(last.op, last.result)

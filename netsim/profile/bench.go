@@ -117,8 +117,8 @@ func (b *bench) close() {
 	_ = os.Remove(name)
 }
 
-// timeLoop returns a task function that measures the wall time of n calls of the single-threaded function f.
-func timeLoop(f func(i int)) func(n int) (time.Duration, error) {
+// timeRepeatedCalls returns a task function that measures the wall time of n calls of the single-threaded function f.
+func timeRepeatedCalls(f func(i int)) func(n int) (time.Duration, error) {
 	return func(n int) (time.Duration, error) {
 		t := time.Now()
 		for i := range n {
@@ -133,17 +133,17 @@ func (b *bench) tasks() []task {
 	add := func(name string, run func(n int) (time.Duration, error)) { ts = append(ts, task{name: name, run: run}) }
 	for _, size := range digestSizes {
 		data := make([]byte, size)
-		add(fmt.Sprintf("digest/%d", size), timeLoop(func(int) { b.sender.Digest(data) }))
+		add(fmt.Sprintf("digest/%d", size), timeRepeatedCalls(func(int) { b.sender.Digest(data) }))
 	}
 	s, d := auth.Scope{Use: auth.SealUse, Path: "", Type: 1}, protocols.Digest{1}
 	mac, sig := b.sender.MAC(s, 1, d), b.sender.Sign(s, d)
-	add("mac", timeLoop(func(int) { b.sender.MAC(s, 1, d) }))
-	add("mac_verify", timeLoop(func(int) { b.receiver.CheckMAC(s, 0, d, mac[:]) }))
-	add("sign", timeLoop(func(int) { b.sender.Sign(s, d) }))
-	add("ed25519/single", timeLoop(func(int) { b.receiver.CheckSignature(s, 0, d, sig[:]) }))
+	add("mac", timeRepeatedCalls(func(int) { b.sender.MAC(s, 1, d) }))
+	add("mac_verify", timeRepeatedCalls(func(int) { b.receiver.CheckMAC(s, 0, d, mac[:]) }))
+	add("sign", timeRepeatedCalls(func(int) { b.sender.Sign(s, d) }))
+	add("ed25519/single", timeRepeatedCalls(func(int) { b.receiver.CheckSignature(s, 0, d, sig[:]) }))
 	message := make([]byte, 150)
 	key, appSig := b.app.Public([32]byte{1}), b.app.Sign([32]byte{1}, message)
-	add("verify", timeLoop(func(int) { ed25519.Verify(key[:], message, appSig[:]) }))
+	add("verify", timeRepeatedCalls(func(int) { ed25519.Verify(key[:], message, appSig[:]) }))
 	claims := make([]edverify.Claim, batchSizes[1])
 	for i := range claims {
 		seed := [32]byte{2, byte(i)}
@@ -151,14 +151,14 @@ func (b *bench) tasks() []task {
 		claims[i] = edverify.Claim{Key: b.app.Public(seed), Message: message, Signature: signature[:], Cofactored: true}
 	}
 	for _, size := range batchSizes {
-		add(fmt.Sprintf("ed25519/%d", size), timeLoop(func(int) { edverify.VerifyAll(claims[:size]) }))
+		add(fmt.Sprintf("ed25519/%d", size), timeRepeatedCalls(func(int) { edverify.VerifyAll(claims[:size]) }))
 	}
 	for _, size := range applySizes {
 		op := make([]byte, size)
-		add(fmt.Sprintf("apply/%d", size), timeLoop(func(i int) { op[0], op[1] = byte(i), byte(i>>8); b.apply(op) }))
+		add(fmt.Sprintf("apply/%d", size), timeRepeatedCalls(func(i int) { op[0], op[1] = byte(i), byte(i>>8); b.apply(op) }))
 	}
 	for _, size := range snapshotSizes {
-		add(fmt.Sprintf("snapshot/%d", size), timeLoop(func(int) { b.takeSnapshot(size) }))
+		add(fmt.Sprintf("snapshot/%d", size), timeRepeatedCalls(func(int) { b.takeSnapshot(size) }))
 	}
 	small, large := make([]byte, smallMessageBytes), make([]byte, largeMessageBytes)
 	add("send/64", func(n int) (time.Duration, error) { return b.link.measureSends(n, 1, small) })
@@ -380,8 +380,8 @@ func flush(w *bufio.Writer, batch int, message []byte) error {
 	return w.Flush()
 }
 
-// maxUnreadBytes limits the bytes that send writes before it drains the socket. It is well below any socket buffer
-// size.
+// maxUnreadBytes limits the bytes that measureSends writes before it drains the socket. It is well below any socket
+// buffer size.
 const maxUnreadBytes = 32 << 10
 
 // measureSends returns the sending thread's CPU time for n flushes of small messages. The other end reads only between

@@ -52,7 +52,7 @@ func (p *Profile) basis(key string) (basis, note string) {
 	longest := 0
 	for _, s := range append(slices.Clone(p.sources), constantSource{keys: p.Assumed, basis: "assumed"}) {
 		for _, group := range s.keys {
-			if groupContainsKey(group, key) && len(group) > longest {
+			if keyIsInGroup(group, key) && len(group) > longest {
 				basis, note, longest = s.basis, s.note, len(group)
 			}
 		}
@@ -61,16 +61,17 @@ func (p *Profile) basis(key string) (basis, note string) {
 	case longest > 0:
 		return basis, note
 	case p.Origin == "assumed", p.Origin == "measured" &&
-		!slices.ContainsFunc(uncalibratedKeys, func(g string) bool { return groupContainsKey(g, key) }):
+		!slices.ContainsFunc(uncalibratedKeys, func(g string) bool { return keyIsInGroup(g, key) }):
 		return p.Origin, ""
 	}
 	return "unstated", ""
 }
 
-// uncalibratedKeys lists the keys that Measure does not write. In a measured profile, they were added afterwards.
+// uncalibratedKeys lists the profile keys that Measure does not write. Their values do not come from the calibration,
+// even in a profile whose origin is "measured".
 var uncalibratedKeys = []string{"tls", "disk.per_byte", "disk.slow", "wifi", "price"}
 
-func groupContainsKey(group, key string) bool {
+func keyIsInGroup(group, key string) bool {
 	return key == group || strings.HasPrefix(key, group+".")
 }
 
@@ -145,7 +146,7 @@ func (p *Profile) parseSources(v strict.Cursor) {
 		}
 		for _, k := range m.Need("keys").List(1, len(known)) {
 			group := k.Text()
-			if !slices.ContainsFunc(known, func(key string) bool { return groupContainsKey(group, key) }) {
+			if !slices.ContainsFunc(known, func(key string) bool { return keyIsInGroup(group, key) }) {
 				k.Failf("unknown constant %q%s", group, protocols.Suggest(group, known))
 			}
 			if slices.Contains(seen, group) {

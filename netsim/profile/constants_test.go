@@ -25,7 +25,7 @@ func TestEveryEmbeddedConstantHasABasis(t *testing.T) {
 		for _, c := range constants {
 			require.NotEqual(t, "unstated", c.Basis, "%s: %s", name, c.Key)
 			require.True(t, name == "server" || c.Basis != "measured", "%s was not measured: %s", name, c.Key)
-			if slices.ContainsFunc(p.Assumed, func(group string) bool { return groupContainsKey(group, c.Key) }) {
+			if slices.ContainsFunc(p.Assumed, func(group string) bool { return keyIsInGroup(group, c.Key) }) {
 				require.Equal(t, "assumed", c.Basis, "%s: %s", name, c.Key)
 			}
 		}
@@ -39,7 +39,7 @@ func TestEveryEmbeddedConstantHasABasis(t *testing.T) {
 			case []any:
 				walk(path, v[0])
 			case int, float64:
-				listed := slices.ContainsFunc(constants, func(c Constant) bool { return groupContainsKey(c.Key, path) })
+				listed := slices.ContainsFunc(constants, func(c Constant) bool { return keyIsInGroup(c.Key, path) })
 				require.True(t, listed || path == "schema.", "%s: %s", name, path)
 			}
 		}

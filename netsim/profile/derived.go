@@ -7,13 +7,14 @@ import "github.com/edgebft/edgebft/protocols"
 // Ed25519 holds the costs of verification with precomputed public key tables, in picoseconds. If a field is 0, the
 // per-signature cost in Profile.Ops applies instead.
 type Ed25519 struct {
-	// Single replaces the cost of protocols.OpVerify, whose keys are few and used often.
+	// Single is the cost of verifying one protocol signature, and replaces the cost of protocols.OpVerify. Protocol
+	// keys are few and used often, so their tables can be cached.
 	Single int64
 	// A batch of application signatures costs Batch, plus Batched for each signature.
 	Batch, Batched int64
 }
 
-// Ledger has the additional costs of the marketplace, in picoseconds.
+// Ledger holds the additional CPU costs of running the marketplace ledger application, in picoseconds.
 type Ledger struct {
 	// Apply is charged for each byte of an executed operation. It covers the rules and the state tree.
 	Apply int64
@@ -21,20 +22,20 @@ type Ledger struct {
 	Client int64
 }
 
-// Costs in percent of one verification by crypto/ed25519, measured on amd64. The signature costs were measured without
-// assembly, because arm64 has none.
+// Costs, as percentages of the time of one verification by crypto/ed25519. They were measured on amd64; for the
+// signature costs, assembly code was disabled because arm64 has none.
 const (
 	singleVerifyPercent, batchOverheadPercent, batchedVerifyPercent = 40, 65, 30
 
-	ledgerPercentPerKB = 150 // cost of applying 1 kB of transactions, excluding hashing
+	ledgerKBCostPercent = 150 // cost of applying 1 kB of transactions, excluding hashing
 )
 
-// ledgerHashedBytes is how many bytes the state tree hashes for each byte of a transaction.
-const ledgerHashedBytes = 30
+// hashedBytesPerTxByte is how many bytes the state tree hashes for each byte of a transaction.
+const hashedBytesPerTxByte = 30
 
 // Derived returns the profile that the simulator uses: a copy in which unset Ed25519 and Ledger costs are estimated
-// from the costs of verification and hashing. Only emulated profiles get Ed25519.Single, because in other profiles the
-// protocol signatures may model another algorithm. A profile without an origin is returned unchanged.
+// from the costs of verification and hashing. Ed25519.Single is estimated only if Origin is "emulated", because other
+// profiles may model a different signature algorithm. If Origin is empty, the profile is returned unchanged.
 func (p *Profile) Derived() *Profile {
 	if p == nil || p.Origin == "" {
 		return p
@@ -47,7 +48,7 @@ func (p *Profile) Derived() *Profile {
 		}
 	}
 	if d.Ledger == (Ledger{}) {
-		d.Ledger.Apply = min((ledgerPercentPerKB*percent+ledgerHashedBytes*p.Ops[protocols.OpDigest].At(1000))/1000,
+		d.Ledger.Apply = min((ledgerKBCostPercent*percent+hashedBytesPerTxByte*p.Ops[protocols.OpDigest].At(1000))/1000,
 			maxCostPerByte)
 	}
 	return &d

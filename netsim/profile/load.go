@@ -63,13 +63,13 @@ func Source(name string) ([]byte, error) {
 
 // Limits on the values in a file. Their products fit in 63 bits.
 const (
-	maxCost         = 1e15 // 1,000 s in picoseconds
-	maxCostPerByte  = 1e9  // 1 ms in picoseconds
-	maxBytes        = 1 << 30
-	maxScale        = 1e6 // in per mille, so a host is at most a thousand times slower
-	maxCores        = 4096
-	maxTableEntries = 1024
-	maxPrice        = 1e9 // thousandths of a US dollar, or milliwatts
+	maxCost          = 1e15 // 1,000 s in picoseconds
+	maxCostPerByte   = 1e9  // 1 ms in picoseconds
+	maxBytes         = 1 << 30
+	maxScalePermille = 1e6 // in per mille, so a host is at most a thousand times slower
+	maxCores         = 4096
+	maxTableEntries  = 1024
+	maxPrice         = 1e9 // thousandths of a US dollar, or milliwatts
 
 	minBusRate, maxBusRate = 1e3, 1e12 // bit/s
 )
@@ -119,7 +119,7 @@ func Parse(file string, data []byte) (*Profile, error) {
 	p.Origin = top.Need("origin").OneOf("measured", "emulated", "assumed", "none")
 	p.parseHost(top.Need("host"))
 	if v := top.Get("scale_permille"); v.Present() {
-		p.ScalePermille = v.Int(1, maxScale)
+		p.ScalePermille = v.Int(1, maxScalePermille)
 	}
 	sockets := top.Need("io").Map("tcp", "udp")
 	tcp := parseSockets(sockets.Need("tcp"))

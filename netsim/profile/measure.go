@@ -134,14 +134,14 @@ func Measure(o Options) (*Profile, error) {
 // task is one measurement. Its function run performs an operation n times and returns the total duration.
 type task struct {
 	name string
-	// useMedian marks costs that vary by nature, such as syncs and core wake-ups. They are exempt from the spread
-	// check.
+	// useMedian selects the median of the samples instead of their minimum. It is for costs that vary by nature, such
+	// as syncs and core wake-ups, which are also exempt from MaxSpreadPermille.
 	useMedian bool
 	run       func(n int) (time.Duration, error)
 }
 
-// sampleTasksInterleaved samples all tasks once per round. A trial run first chooses each task's n so that a sample
-// takes about the duration slice.
+// sampleTasksInterleaved samples all tasks once per round. slice is the target duration of one sample; a trial run
+// first determines how many repetitions of each task fill it.
 func sampleTasksInterleaved(tasks []task, rounds int, slice time.Duration, progress func(round, rounds int)) ([]taskSamples, error) {
 	results := make([]taskSamples, len(tasks))
 	sizes := make([]int, len(tasks))
@@ -245,7 +245,8 @@ func profileFromResults(results []taskSamples, real bool) *Profile {
 	}
 	batch := fitLine(batchSizes, at(fmt.Sprintf("ed25519/%d", batchSizes[0])), at(fmt.Sprintf("ed25519/%d", batchSizes[1])))
 	p.Ed25519 = Ed25519{Single: at("ed25519/single"), Batch: batch.A, Batched: batch.B}
-	// There are too many account keys to cache the large tables that Ed25519.Single relies on.
+	// An application signature costs as much as a batch of one. Ed25519.Single does not apply: it needs a large cached
+	// table per key, and there are too many account keys for that.
 	p.Ops[protocols.OpAppVerify] = Cost{A: batch.At(1)}
 	p.Ops[protocols.OpApply] = fitLine(applySizes, at(fmt.Sprintf("apply/%d", applySizes[0])), at(fmt.Sprintf("apply/%d", applySizes[1])))
 	p.Ops[protocols.OpSnapshot] = fitLine(snapshotSizes, at(fmt.Sprintf("snapshot/%d", snapshotSizes[0])), at(fmt.Sprintf("snapshot/%d", snapshotSizes[1])))
@@ -273,13 +274,15 @@ func fitLine(sizes [2]int, small, large int64) Cost {
 // assumedTimeSlice approximates the Linux scheduler's time slice on a contended core, in picoseconds.
 const assumedTimeSlice = 3_000_000_000
 
-// fitWakeCosts separates the cost of waking a process from the cost of its messages. A round trip wakes each of the two
-// processes once, regardless of the number of connections. The arguments one and many are its CPU times on a shared
-// core, with one and with several connections. The result sleep is the part of the single-connection time that is not
-// spent on messages.
+// fitWakeCosts derives the cost of waking a process from round trips between two processes. A round trip wakes each
+// process once, however many connections it uses, which separates that cost from the cost of messages. The arguments
+// are times per round trip:
 //
-// twoCoreCPU and twoCoreWall are the times with a core per process, where each core sleeps with its process. One
-// process then goes to sleep while the other already works, so the wall time can be less than the CPU time.
+//   - one, many: CPU time on a shared core, with one connection and with several;
+//   - twoCoreCPU, twoCoreWall: CPU and wall time with a core per process, where the cores sleep too. The wall time can
+//     be the smaller, because one process goes to sleep while the other already works.
+//
+// The result sleep is the CPU time per round trip on a shared core that is not spent on messages.
 func fitWakeCosts(one, many, twoCoreCPU, twoCoreWall int64) (w *Wake, sleep int64) {
 	perConnection := max(many-one, 0) / (connectionCount - 1)
 	sleep = max(one-perConnection, 0)

@@ -65,9 +65,10 @@ type Sockets struct{ Send, Recv IO }
 type Wake struct {
 	// Work is the CPU time for resuming a process and suspending it again, charged each time it gets a core.
 	Work int64
-	// Idle, Latency and After apply in addition to Work if the core was asleep too. Idle is extra CPU time for waking.
-	// Latency is a delay before the process runs; it is not CPU time and is not scaled. After is the CPU time for going
-	// back to sleep.
+	// Three further costs apply if the process's core was asleep too:
+	//   - Idle is the extra CPU time for waking up.
+	//   - Latency is a delay before the process runs. It is not CPU time and is not scaled.
+	//   - After is the CPU time for going back to sleep.
 	Idle, Latency, After int64
 	// Rested, if set, is added to Latency. It is a function of the microseconds for which the core slept.
 	Rested *Cost

@@ -71,7 +71,7 @@ func drawCost(t *rapid.T) (c Cost) {
 
 func TestEncodeParseRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p := &Profile{Name: "x", Origin: "measured", ScalePermille: rapid.Int64Range(1, maxScale).Draw(t, "scale"), Cores: 3}
+		p := &Profile{Name: "x", Origin: "measured", ScalePermille: rapid.Int64Range(1, maxScalePermille).Draw(t, "scale"), Cores: 3}
 		p.Doc = rapid.StringMatching(`[ -~]{0,20}`).Draw(t, "doc")
 		p.Host = Host{CPU: rapid.StringMatching(`[ -~]{1,20}`).Draw(t, "cpu"), Arch: "arm64", Governor: rapid.StringMatching(`[a-z]{0,5}`).Draw(t, "governor")}
 		p.Send = IO{1, 2, rapid.Int64Range(0, maxCostPerByte).Draw(t, "byte")}

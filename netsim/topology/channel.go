@@ -21,8 +21,9 @@ type Channel struct {
 	NeighboursPPM int64
 	// Queue bounds the bytes that wait in the access point.
 	Queue int64
-	// DoubleSpeed halves the duration of transmissions, gaps and backoff slots. Unlike a doubled Rate, that doubles the
-	// capacity for packets of any size. It serves to confirm a bottleneck; files cannot set it.
+	// DoubleSpeed halves the duration of transmissions, gaps and backoff slots. This doubles the capacity for packets
+	// of any size, which doubling Rate would not. It is used to test whether the channel is a run's bottleneck.
+	// Topology files cannot set it.
 	DoubleSpeed bool
 }
 

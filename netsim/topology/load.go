@@ -78,7 +78,7 @@ const (
 	minMTU              = 256
 	maxMTU              = 65536
 	maxLossPPM          = 900_000
-	maxBurst            = 1000
+	maxLossBurstPackets = 1000
 	maxPrice            = 1e9 // thousandths of a US dollar
 
 	maxChanges    = 10_000
@@ -363,7 +363,7 @@ func (p *parser) parsePath(v strict.Cursor, m strict.Fields) (path Path) {
 		path.LossPPM = e.Int(0, maxLossPPM)
 	}
 	if e := m.Get("burst"); e.Present() {
-		path.Burst = e.Int(1, maxBurst)
+		path.Burst = e.Int(1, maxLossBurstPackets)
 	}
 	if p.reader.Err() != nil {
 		return Path{}

@@ -151,12 +151,13 @@ func logNormalJitter(median, p99 int64) *Quantiles {
 	return q
 }
 
-// spikeHeightsPermille holds the heights of a table's last entries, in thousandths of the spike. They are chosen so
-// that the 99.99th percentile of a round trip (two draws, either of which may spike) contains exactly the full spike.
+// spikeHeightsPermille holds the extra delays that addSpike gives to the top quantiles, in thousandths of the spike's
+// duration. They are tuned so that the 99.99th percentile of a round trip includes exactly that duration, given that
+// either direction may have a spike.
 var spikeHeightsPermille = [...]int64{975, 983, 992, 1003}
 
-// addSpike delays about one draw in 1,200 by d. It raises the last entries to the median plus d, unless they are
-// already higher.
+// addSpike makes about one sampled delay in 1,200 longer by d. To do so, it raises the top quantiles to about the
+// median plus d, unless they are already higher.
 func (q *Quantiles) addSpike(d int64) {
 	if d == 0 {
 		return

@@ -47,7 +47,7 @@ func JSONSchema() map[string]any {
 			"rtt":      delay("round trip, of which half is used in each direction; instead of delay"),
 			"spike":    duration("length of rare delay spikes, which cover about 1/1,200 of the time"),
 			"loss_ppm": integer(0, maxLossPPM, "packet loss in parts per million"),
-			"burst":    integer(1, maxBurst, "mean length of a burst of losses, in packets"),
+			"burst":    integer(1, maxLossBurstPackets, "mean length of a burst of losses, in packets"),
 		}
 		for key, v := range more {
 			p[key] = v

@@ -329,8 +329,8 @@ func TestPathChangesAreSortedAndHashed(t *testing.T) {
 	}, topo.Changes)
 }
 
-// The schema covers every key in the embedded files and in the example below, and each of its top-level keys occurs in
-// a file that Parse accepts.
+// The schema covers every key in the embedded files and in the example below. Conversely, each top-level key of the
+// schema occurs in a file that Parse accepts.
 func TestSchemaHasEveryKey(t *testing.T) {
 	schema := JSONSchema()
 	used := map[string]bool{}

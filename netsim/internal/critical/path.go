@@ -15,7 +15,7 @@ import "slices"
 // Part is a category of time on a critical path.
 type Part uint8
 
-// The parts of a Split.
+// The categories into which a latency is broken down.
 const (
 	Network Part = iota
 	Batching
@@ -25,7 +25,7 @@ const (
 	numParts
 )
 
-// Split holds the time of each part.
+// Split is a latency broken down by Part, in nanoseconds.
 type Split [numParts]int64
 
 // Step is one handler call.
@@ -95,14 +95,15 @@ type backwardWalk struct {
 	cursorTime, invocationTime int64
 }
 
-// charge moves the cursor back to the time to, and adds the interval to part p.
+// charge moves w.cursorTime back to the given time, and attributes the time in between to category p.
 func (w *backwardWalk) charge(p Part, to int64) {
 	to = min(max(to, w.invocationTime), w.cursorTime)
 	w.split[p] += w.cursorTime - to
 	w.cursorTime = to
 }
 
-// followTrigger charges the trigger of a step and returns the previous step, or nil if there is none.
+// followTrigger walks back to the step that triggered s, and attributes the time in between to its categories. It
+// returns that step, or nil if there is none.
 func (w *backwardWalk) followTrigger(s *Step) *Step {
 	e := &s.trigger
 	if e.From == nil {
@@ -124,8 +125,9 @@ func (w *backwardWalk) followTrigger(s *Step) *Step {
 	return e.From
 }
 
-// chargeHoldingTime charges the time for which a lane held a request, and returns the step at which the path continues.
-func (w *backwardWalk) chargeHoldingTime(p Part, receipt *Step) *Step {
+// attributeRequestWait attributes to category p the time for which a lane held a request after receiving it. It returns
+// the step from which the backward walk continues.
+func (w *backwardWalk) attributeRequestWait(p Part, receipt *Step) *Step {
 	if c := receipt.checkResult; c != nil && c.Start <= w.cursorTime {
 		receipt = c
 	}
@@ -134,8 +136,8 @@ func (w *backwardWalk) chargeHoldingTime(p Part, receipt *Step) *Step {
 	return receipt
 }
 
-// splitOperation returns the split of an operation that completes in a step.
-func splitOperation(op *request, s *Step) Split {
+// splitOperationLatency returns the latency breakdown of an operation that completes in step s.
+func splitOperationLatency(op *request, s *Step) Split {
 	w := backwardWalk{cursorTime: s.Start, invocationTime: op.invokingStep.Start}
 	for ; s != nil && w.cursorTime > w.invocationTime; s = w.followTrigger(s) {
 		if r, receipt := s.accepted, op.receivingStep(s.Lane); r != nil && receipt != nil &&
@@ -143,20 +145,20 @@ func splitOperation(op *request, s *Step) Split {
 			for part, t := range r.split {
 				w.charge(Part(part), w.cursorTime-t)
 			}
-			s = w.chargeHoldingTime(Batching, receipt)
+			s = w.attributeRequestWait(Batching, receipt)
 		}
 	}
 	w.charge(Queueing, w.invocationTime)
 	return w.split
 }
 
-// splitRequest returns the split of a request whose result is accepted in a step.
-func splitRequest(r *request, s *Step) Split {
+// splitRequestLatency returns the latency breakdown of a request whose result the client accepts in step s.
+func splitRequestLatency(r *request, s *Step) Split {
 	w := backwardWalk{cursorTime: s.Start, invocationTime: r.invokingStep.Start}
 	for s != nil && w.cursorTime > w.invocationTime {
 		if e, receipt := &s.trigger, r.receivingStep(s.Lane); e.Kind == Check && receipt != nil &&
 			e.From.Start < receipt.Start && receipt.Start < s.Start { // queued behind an earlier request's check
-			s = w.chargeHoldingTime(Queueing, receipt)
+			s = w.attributeRequestWait(Queueing, receipt)
 		}
 		forwarded := s.trigger.carriesWholeRequests && slices.Contains(s.trigger.requests, r)
 		s = w.followTrigger(s)
@@ -165,7 +167,7 @@ func splitRequest(r *request, s *Step) Split {
 		}
 		if receipt := r.receivingStep(s.Lane); receipt != nil && s.Lane != r.invokingStep.Lane &&
 			receipt.Start < s.Start {
-			s = w.chargeHoldingTime(Batching, receipt)
+			s = w.attributeRequestWait(Batching, receipt)
 		}
 	}
 	w.charge(Queueing, w.invocationTime)

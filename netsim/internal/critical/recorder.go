@@ -11,23 +11,23 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// prunePeriod is the interval at which steps beyond the horizon are released.
+// prunePeriod is the interval at which steps older than Recorder.horizon are freed.
 const prunePeriod = int64(time.Second)
 
-// Recorder builds the graph of steps. Edges point backwards, so the garbage collector frees every step that has no
-// pending effect. The remaining chains are cut at the horizon.
+// Recorder builds the graph of which step caused which. Edges point from effect to cause, so the garbage collector
+// frees every step that has no pending effect. Prune cuts off the remaining steps once they are older than horizon.
 type Recorder struct {
 	// Current is the running step.
 	Current *Step
 
-	horizon              int64
-	requests             map[protocols.RequestKey]*request
-	operations           map[operationKey]*request
-	latestOperation      map[protocols.NodeID]operationKey // the latest operation of each client
-	latestRequest        map[protocols.NodeID]*request     // the latest request of each client
-	scanner              scanner
-	lastPrunedPeriod     int64
-	stepsCrossingPeriods []*Step // steps whose trigger comes from an earlier period
+	horizon               int64
+	requests              map[protocols.RequestKey]*request
+	operations            map[operationKey]*request
+	latestOperation       map[protocols.NodeID]operationKey // the latest operation of each client
+	latestRequest         map[protocols.NodeID]*request     // the latest request of each client
+	scanner               scanner
+	lastPrunedPeriod      int64
+	stepsWithOlderTrigger []*Step // steps whose triggering step lies in an earlier prunePeriod
 }
 
 type operationKey struct {
@@ -55,7 +55,7 @@ func (r *Recorder) Begin(lane int32, start int64, trigger *Edge) {
 		trigger.From.checkResult = s
 	}
 	if trigger.From.Start/prunePeriod < start/prunePeriod {
-		r.stepsCrossingPeriods = append(r.stepsCrossingPeriods, s)
+		r.stepsWithOlderTrigger = append(r.stepsWithOlderTrigger, s)
 	}
 	for _, q := range trigger.requests {
 		if q.isOpen() && q.receivingStep(lane) == nil {
@@ -64,14 +64,15 @@ func (r *Recorder) Begin(lane int32, start int64, trigger *Edge) {
 	}
 }
 
-// Prune releases the steps and requests beyond the horizon. No later step may start before now.
+// Prune frees the steps and requests that are older than the recorder's horizon. Steps that are recorded after this
+// call must start at or after now.
 func (r *Recorder) Prune(now int64) {
 	if now/prunePeriod <= r.lastPrunedPeriod {
 		return
 	}
 	r.lastPrunedPeriod = now / prunePeriod
 	expired := func(s *Step) bool { return s.Start < now-r.horizon }
-	r.stepsCrossingPeriods = slices.DeleteFunc(r.stepsCrossingPeriods, func(s *Step) bool {
+	r.stepsWithOlderTrigger = slices.DeleteFunc(r.stepsWithOlderTrigger, func(s *Step) bool {
 		if expired(s) {
 			s.trigger, s.checkResult = Edge{}, nil
 		}
@@ -81,7 +82,8 @@ func (r *Recorder) Prune(now int64) {
 	maps.DeleteFunc(r.operations, func(_ operationKey, q *request) bool { return q.expire(expired) })
 }
 
-// expire releases the steps of a request if its invocation has expired.
+// expire drops a request's references to its steps if the request is closed or its invoking step has expired. It
+// reports whether it did.
 func (r *request) expire(expired func(*Step) bool) bool {
 	if r.isOpen() && !expired(r.invokingStep) {
 		return false
@@ -96,7 +98,7 @@ func (r *Recorder) Send(kind Kind, from protocols.NodeID, m protocols.Message) E
 	e := Edge{Kind: kind, From: r.Current}
 	r.scanner.scan(reflect.ValueOf(m), maxDepth, func(key protocols.RequestKey, whole bool) {
 		if whole && key.Client == from && !r.requests[key].isOpen() && r.latestRequest[from].isOpen() {
-			r.requests[key] = r.latestRequest[from] // a nested client has wrapped the request under its own timestamp
+			r.requests[key] = r.latestRequest[from] // the same request, with a new timestamp from a nested client
 		}
 		if q := r.requests[key]; q.isOpen() {
 			e.requests = append(e.requests, q)
@@ -119,7 +121,7 @@ func (r *Recorder) Observe(ev *protocols.Event) {
 		}
 	case protocols.EventAccepted:
 		if q := r.requests[key]; q.isOpen() {
-			r.Current.accepted = &acceptedRequest{q.invokingStep.Start, splitRequest(q, r.Current)}
+			r.Current.accepted = &acceptedRequest{q.invokingStep.Start, splitRequestLatency(q, r.Current)}
 			*q = request{}
 			delete(r.requests, key)
 		}
@@ -137,7 +139,7 @@ func (r *Recorder) Invoke(client protocols.NodeID, id uint64) {
 func (r *Recorder) Complete(client protocols.NodeID, id uint64) (split Split) {
 	key := operationKey{client, id}
 	if op := r.operations[key]; op != nil {
-		split = splitOperation(op, r.Current)
+		split = splitOperationLatency(op, r.Current)
 		*op = request{}
 		delete(r.operations, key)
 	}

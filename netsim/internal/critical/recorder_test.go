@@ -25,7 +25,7 @@ func TestRecorderReleasesStepsBeyondTheHorizon(t *testing.T) {
 	for s := r.Current; s != nil; s = s.trigger.From {
 		steps++
 	}
-	require.LessOrEqual(t, max(steps, len(r.requests), len(r.operations), len(r.stepsCrossingPeriods)), 30)
+	require.LessOrEqual(t, max(steps, len(r.requests), len(r.operations), len(r.stepsWithOlderTrigger)), 30)
 	require.Zero(t, r.Complete(protocols.FirstClient, 0))
 	require.Equal(t, Split{Batching: int64(time.Second)}, r.Complete(protocols.FirstClient, 989))
 }

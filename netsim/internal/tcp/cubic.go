@@ -10,11 +10,12 @@ import (
 const (
 	// fixedPointSegment is one segment in the fixed-point arithmetic of windows.
 	fixedPointSegment = 1 << 16
-	// initialWindow is also the window after a long idle period.
+	// initialWindow is the congestion window of a new connection, and of one that has been idle for long.
 	initialWindow = 10 * fixedPointSegment
 	// cubicScale is the inverse of CUBIC's constant of 0.4 segments/s³, in ms³ per fixed-point unit.
 	cubicScale = 2_500_000_000 / fixedPointSegment
-	// maxCubicTime, in ms, keeps the cube from overflowing. The curve is above every window by then.
+	// maxCubicTime caps the time, in ms, that CUBIC raises to the third power, to prevent overflow. The cap is
+	// harmless: at that time the formula already exceeds any possible window.
 	maxCubicTime = 1_000_000
 )
 
@@ -61,7 +62,8 @@ func (c *cubic) onLoss(now int64) {
 	c.plateauAt = now + int64(root)*millisecond
 }
 
-// onIdle halves the window for each retransmission timeout without traffic. The curve does not advance meanwhile.
+// onIdle halves the window for each retransmission timeout that passed without traffic. The idle time does not count
+// towards CUBIC's window growth.
 func (c *cubic) onIdle(idle, rto int64) {
 	c.window = max(c.window>>(idle/rto), min(c.window, initialWindow))
 	c.plateauAt += idle

@@ -56,10 +56,10 @@ type Stream struct {
 	lostSegments      container.FIFO[Segment] // segments that await retransmission
 	recoveryPoint     int64                   // transmissions up to this number precede the last window reduction
 	fastRetransmit    bool                    // the next retransmission ignores the window
-	// peakSegmentsInFlight is the largest recent number of segments in flight. lastSentAtPeak is the transmission that
-	// reached it.
+	// peakSegmentsInFlight is the largest recent number of segments in flight. segmentNumberAtPeak is the
+	// Segment.Number of the transmission that set this peak.
 	peakSegmentsInFlight int
-	lastSentAtPeak       int64
+	segmentNumberAtPeak  int64
 	srtt, rttvar         int64
 	lastActivityAt       int64 // time of the latest transmission or acknowledgement
 	consecutiveTimeouts  int   // timeouts since the latest acknowledgement
@@ -132,8 +132,8 @@ func (s *Stream) transmit(now int64, seg Segment) Segment {
 	seg.Number, s.lastActivityAt = s.lastSentNumber, now
 	s.inFlight.Push(transmission{Segment: seg, sentAt: now})
 	s.flightBytes += seg.Bytes
-	if s.inFlight.Len() >= s.peakSegmentsInFlight || s.inFlight.At(0).Number > s.lastSentAtPeak {
-		s.peakSegmentsInFlight, s.lastSentAtPeak = s.inFlight.Len(), s.lastSentNumber
+	if s.inFlight.Len() >= s.peakSegmentsInFlight || s.inFlight.At(0).Number > s.segmentNumberAtPeak {
+		s.peakSegmentsInFlight, s.segmentNumberAtPeak = s.inFlight.Len(), s.lastSentNumber
 	}
 	return seg
 }

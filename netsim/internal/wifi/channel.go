@@ -100,8 +100,8 @@ type Channel[P Packet] struct {
 	contenders   container.Heap[*radio[P]]
 	senders      []*radio[P]
 	received     []P
-	// afterAggregate is set if the last transmission delivered several packets.
-	afterAggregate bool
+	// lastTxWasMultiPacket is set if the last transmission delivered several packets.
+	lastTxWasMultiPacket bool
 
 	nextNeighbourBurstAt int64
 	neighbourDrawCount   uint64
@@ -115,7 +115,7 @@ type Channel[P Packet] struct {
 func New[P Packet](spec topology.Channel, random func(radio int32, counter uint64) uint64, deliver func(P)) *Channel[P] {
 	c := &Channel[P]{spec: spec, random: random, deliver: deliver, accessPoint: radio[P]{contentionWindow: minWindow}}
 	c.maxBytes = min(maxAggregateBytes, (maxAggregateTime-spec.Preamble)*spec.Rate/8e9)
-	c.scheduleNeighbour()
+	c.scheduleNeighbourBurst()
 	return c
 }
 
@@ -171,12 +171,12 @@ func (c *Channel[P]) enqueue(now int64, r *radio[P], q *container.FIFO[queuedPac
 	q.Push(queuedPacket[P]{p, c.lastEnqueueSeq})
 }
 
-// isMediumBusy reports whether a packet that is queued now finds the medium busy. A receiver obtains the first packets
-// of an aggregate while the rest is still on the air, whereas Advance delivers them all at its end. Responses to those
-// packets are therefore queued too late, in the following AIFS. To compensate, the medium counts as busy during that
-// AIFS.
+// isMediumBusy reports whether a packet that is queued now finds the medium busy. The idle gap (AIFS) after a
+// multi-packet transmission also counts as busy, to correct for a simplification. A real receiver gets the first
+// packets while the rest are on the air, so its responses find the medium busy. Advance delivers all packets at the
+// end, so the same responses are queued during the gap.
 func (c *Channel[P]) isMediumBusy(now int64) bool {
-	return c.state != idle || c.afterAggregate && now < c.busyUntil
+	return c.state != idle || c.lastTxWasMultiPacket && now < c.busyUntil
 }
 
 // elapsedSlotsAt returns the number of idle slots up to a time, assuming that the state does not change until then.
@@ -192,8 +192,8 @@ func (c *Channel[P]) backOff(r *radio[P], from int64) {
 	r.backoffEndSlot = from + int64(c.random(r.id, r.backoffDrawCount)%r.contentionWindow)
 }
 
-// scheduleNeighbour draws the time at which a neighbour next claims the channel.
-func (c *Channel[P]) scheduleNeighbour() {
+// scheduleNeighbourBurst draws the time at which a neighbour next claims the channel.
+func (c *Channel[P]) scheduleNeighbourBurst() {
 	if c.spec.NeighboursPPM == 0 {
 		c.nextNeighbourBurstAt = Never
 		return
@@ -220,11 +220,11 @@ func (c *Channel[P]) Advance(now int64) {
 	c.accountAirtime(now)
 	c.elapsedSlots = c.elapsedSlotsAt(now)
 	c.endTransmission()
-	c.afterAggregate = len(c.received) > 1
+	c.lastTxWasMultiPacket = len(c.received) > 1
 	switch {
-	case c.nextNeighbourBurstAt <= now: // neighbours always win, so that they get their share at any load
+	case c.nextNeighbourBurstAt <= now: // other networks always win the medium, to get their airtime at any load
 		c.state, c.busyUntil = neighbourTransmitting, now+neighbourBurstTime
-		c.scheduleNeighbour()
+		c.scheduleNeighbourBurst()
 	case c.state == idle:
 		c.state, c.busyUntil = transmitting, now+c.scaledDuration(c.beginTransmission())
 	default:

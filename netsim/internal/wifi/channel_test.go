@@ -21,8 +21,8 @@ var (
 // A 200-byte message makes a 252-byte packet. Its airtime on wifi4Channel consists of the preamble, 294 bytes at 72.2
 // Mbit/s and the block ack.
 const (
-	smallPacketBytes = 252
-	smallAirtime     = 36_000 + 32_576 + 48_000
+	smallPacketBytes   = 252
+	smallPacketAirtime = 36_000 + 32_576 + 48_000
 )
 
 type packet struct{ size, deliveredAt int64 }
@@ -91,13 +91,13 @@ func TestLonePacketIsSentInTheNextSlot(t *testing.T) {
 	d.runUntil(100_000)
 	p := d.queueUplink(d.AddStation(), smallPacketBytes)
 	d.runUntil(second)
-	require.EqualValues(t, 108_000+smallAirtime, p.deliveredAt)
-	require.Equal(t, Counters{Airtime: 8_000 + smallAirtime, Aggregates: 1, Packets: 1}, d.Counters(d.now))
+	require.EqualValues(t, 108_000+smallPacketAirtime, p.deliveredAt)
+	require.Equal(t, Counters{Airtime: 8_000 + smallPacketAirtime, Aggregates: 1, Packets: 1}, d.Counters(d.now))
 	require.Equal(t, int64(Never), d.Next())
 }
 
-func TestAccessAfterATransmission(t *testing.T) {
-	const end = 9_000 + smallAirtime // end of the first transmission
+func TestChannelAccessTimeAfterATransmission(t *testing.T) {
+	const end = 9_000 + smallPacketAirtime // end of the first transmission
 	for _, c := range []struct {
 		name          string
 		sameStation   bool
@@ -118,7 +118,7 @@ func TestAccessAfterATransmission(t *testing.T) {
 			}
 			p := d.queueUplink(station, smallPacketBytes)
 			d.runUntil(second)
-			require.Equal(t, c.start+smallAirtime, p.deliveredAt)
+			require.Equal(t, c.start+smallPacketAirtime, p.deliveredAt)
 		})
 	}
 }
@@ -169,7 +169,8 @@ func TestAggregateLimitsAndAirtime(t *testing.T) {
 }
 
 func TestCollisionsDoubleTheWindow(t *testing.T) {
-	// Both stations draw the last slot of their window, until the first one draws an earlier slot in its eighth draw.
+	// Both stations always choose the last backoff slot, so they keep colliding. On its eighth draw, station 1 chooses
+	// an earlier slot.
 	d := newDriver(wifi4Channel, func(radio int32, counter uint64) uint64 {
 		if radio == 1 && counter == 8 {
 			return 4093
@@ -189,7 +190,7 @@ func TestCollisionsDoubleTheWindow(t *testing.T) {
 	require.Equal(t, d.now+aifs+slotTime, d.Next(), "the loser counted the slot in which the winner began, and then froze")
 	d.transmit()
 	require.Equal(t, []*packet{short, long}, d.delivered)
-	require.EqualValues(t, 8*smallAirtime, d.Counters(d.now).Collided, "a collision lasts as long as its longest frame")
+	require.EqualValues(t, 8*smallPacketAirtime, d.Counters(d.now).Collided, "a collision lasts as long as its longest frame")
 	d.queueUplink(b, smallPacketBytes)
 	require.Equal(t, d.now+aifs+15*slotTime, d.Next(), "success resets the window")
 }

@@ -28,7 +28,7 @@ const (
 	jitterShare = 0.5 // the share of the median that varies; called a in the package comment
 )
 
-// Ratios are the ratios of 99th percentile to median, in per mille.
+// Ratios lists the ratio of 99th percentile to median of each generated table, in per mille.
 var Ratios = []int{1200, 1500, 2000, 2500, 3000, 3333, 4000, 5000, 6000, 8000, 10000, 12000, 15000, 18000, 22000}
 
 // logNormalTable returns the jitter table for one ratio of 99th percentile to median.
