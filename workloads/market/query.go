@@ -423,8 +423,8 @@ func (s *State) answerRecord(kind QueryKind, prove bool, in, out *codec) uint8 {
 	}
 	if prove {
 		tree := s.currentTree()
-		root := tree.Root()
-		proof, _ := tree.prove(Path(table, kind.key(in.b[from:])))
+		root := Hash(tree.Root())
+		proof := newProof(tree, Path(table, kind.key(in.b[from:])))
 		out.hash(&root)
 		proof.fields(out)
 	}

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
 // snapshotMagic begins every snapshot.
@@ -77,7 +79,7 @@ func (s *State) restore(r io.Reader) error {
 		t.clear()
 	}
 	s.index.reset()
-	s.tree, s.shared = NewTree(), nil
+	s.tree, s.shared = new(merkle.Tree), nil
 	s.version, s.floor, s.step = version, version, 2*version+1
 	buf := make([]byte, maxRow)
 	// The first tables say by which rules the ledger goes, and so whether there are more.

@@ -5,6 +5,7 @@ package market
 import (
 	"fmt"
 
+	"github.com/edgebft/edgebft/internal/app/merkle"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -106,7 +107,7 @@ type State struct {
 	committee *Committee // as the host says; no part of the state
 
 	index index
-	tree  *Tree
+	tree  *merkle.Tree
 	// A copy of a Template uses shared instead of tree; root is then its last root.
 	shared *sharedTree
 	root   Hash
@@ -142,7 +143,7 @@ type config struct {
 }
 
 func newState(cfg config) *State {
-	s := &State{config: cfg, tree: NewTree()}
+	s := &State{config: cfg, tree: new(merkle.Tree)}
 	u64Key := func(c *codec, k *uint64) { c.u64(k) }
 	idKey := func(c *codec, k *ID) { c.id(k) }
 	party := func(c *codec, k *partyKey) {

@@ -10,6 +10,8 @@ import (
 	"io"
 	"slices"
 	"sort"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
 // table is one table of the state: rows by key, an undo journal, and the set of
@@ -29,7 +31,7 @@ type table[K comparable, V any] struct {
 	undo  []undo[K, V]
 	head  int // undo[:head] is released
 	dirty []dirtyRow[K, V]
-	gone  []Hash // paths of deleted rows that the tree still holds
+	gone  []merkle.Hash // paths of deleted rows that the tree still holds
 	free  []*row[K, V]
 	// added and removed keep an index over the rows; they see undo and restore
 	// like any other change. Either may be nil.
@@ -257,8 +259,8 @@ func (t *tableStore[K, V]) trim() {
 }
 
 // flush brings the tree up to date.
-func (t *tableStore[K, V]) flush(tree *Tree, scratch []byte) []byte {
-	tree.removeAll(t.gone) // one that is there again gets another leaf below
+func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
+	tree.RemoveAll(t.gone) // one that is there again gets another leaf below
 	t.gone = t.gone[:0]
 	c := codec{enc: true, b: scratch}
 	for i := range t.dirty {
@@ -268,14 +270,14 @@ func (t *tableStore[K, V]) flush(tree *Tree, scratch []byte) []byte {
 		value := Hash(sha256.Sum256(c.b))
 		r.dirty = -1
 		if r.leaf != 0 {
-			tree.update(r.leaf, &value)
+			tree.Update(r.leaf, value)
 			continue
 		}
 		c.b = append(c.b[:0], t.id)
 		t.key(&c, &t.dirty[i].key)
-		tree.putSoon(newLeaf{sha256.Sum256(c.b), value, &r.leaf})
+		tree.PutLater(merkle.Leaf{Path: sha256.Sum256(c.b), Value: value}, &r.leaf)
 	}
-	tree.putWaiting()
+	tree.Flush()
 	clear(t.dirty)
 	t.dirty = t.dirty[:0]
 	return c.b
@@ -391,7 +393,7 @@ func (t *tableStore[K, V]) unreleased() int { return len(t.undo) - t.head }
 type anyTable interface {
 	revert(step uint64)
 	release(step uint64)
-	flush(tree *Tree, scratch []byte) []byte
+	flush(tree *merkle.Tree, scratch []byte) []byte
 	write(w *bufio.Writer, c *codec) error
 	read(r *bufio.Reader, buf []byte) error
 	appendChanges(dst []byte) []byte

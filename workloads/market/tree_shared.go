@@ -6,6 +6,8 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
 )
 
 // sharedTree is one Tree for all copies of a Template. Each copy executes its own transactions and encodes the rows that
@@ -14,7 +16,7 @@ import (
 //
 // The tree holds one version. Every other version holds its difference to a neighbour that is closer to that one.
 type sharedTree struct {
-	tree     *Tree
+	tree     *merkle.Tree
 	current  *treeVersion
 	versions map[Hash]*treeVersion
 	// steps are the remembered changes, oldest first, and bytes is their approximate size including the differences.
@@ -29,7 +31,7 @@ type treeVersion struct {
 	root Hash
 	// Applying diff to the version toward gives this one. toward is nil for the current version and after eviction.
 	toward *treeVersion
-	diff   []leafNode      // a zero value removes the leaf
+	diff   []merkle.Leaf   // a zero value removes the leaf
 	next   map[string]Hash // by encoded changes
 }
 
@@ -39,7 +41,7 @@ type treeStep struct {
 	bytes   int
 }
 
-func newSharedTree(tree *Tree) *sharedTree {
+func newSharedTree(tree *merkle.Tree) *sharedTree {
 	first := &treeVersion{root: tree.Root()}
 	return &sharedTree{tree: tree, current: first, versions: map[Hash]*treeVersion{first.root: first}, maxBytes: sharedTreeBytes}
 }
@@ -58,7 +60,7 @@ func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
 		return Hash{}, false
 	}
 	from, diff := s.current, hashChanges(changes)
-	s.tree.exchange(diff)
+	s.tree.Exchange(diff)
 	root := s.tree.Root()
 	if s.versions[root] == nil {
 		s.versions[root] = &treeVersion{root: root}
@@ -75,7 +77,7 @@ func (s *sharedTree) advance(before Hash, changes []byte) (Hash, bool) {
 }
 
 // arrive notes that the tree now holds v, and that undo leads back.
-func (s *sharedTree) arrive(v *treeVersion, undo []leafNode) {
+func (s *sharedTree) arrive(v *treeVersion, undo []merkle.Leaf) {
 	s.current.toward, s.current.diff = v, undo
 	s.current, v.toward, v.diff = v, nil, nil
 }
@@ -90,7 +92,7 @@ func (s *sharedTree) checkOut(root Hash) bool {
 		path = append(path, v)
 	}
 	for _, v := range slices.Backward(path) {
-		s.tree.exchange(v.diff)
+		s.tree.Exchange(v.diff)
 		s.arrive(v, v.diff)
 	}
 	return true
@@ -110,29 +112,6 @@ func (s *sharedTree) evict() {
 			}
 		}
 	}
-}
-
-// exchange applies a difference, and turns it into its inverse.
-func (t *Tree) exchange(diff []leafNode) {
-	for group := range slices.Chunk(diff, abreast) {
-		var paths [abreast]Hash
-		for i := range group {
-			paths[i] = group[i].path
-		}
-		t.mark(paths[:len(group)])
-		for i, l := range group {
-			group[i].value = Hash{}
-			if ref, _, _, _ := t.descend(&l.path); ref != 0 && t.leaves.at(ref>>1).path == l.path {
-				group[i].value = t.leaves.at(ref >> 1).value
-			}
-			if l.value == (Hash{}) {
-				t.remove(l.path)
-			} else {
-				t.put(l.path, l.value)
-			}
-		}
-	}
-	slices.Reverse(diff)
 }
 
 // appendChanges is flush for a state without its own tree. A deleted row is a zero byte and its path. Any other row is
@@ -160,15 +139,16 @@ func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 	return c.b
 }
 
-func hashChanges(b []byte) (diff []leafNode) {
+func hashChanges(b []byte) (diff []merkle.Leaf) {
 	for len(b) > 0 {
 		if b[0] == 0 {
-			diff, b = append(diff, leafNode{path: Hash(b[1:])}), b[1+sha256.Size:]
+			diff, b = append(diff, merkle.Leaf{Path: Hash(b[1:])}), b[1+sha256.Size:]
 			continue
 		}
 		value := 3 + int(b[0])
 		end := value + int(binary.BigEndian.Uint16(b[1:]))
-		diff, b = append(diff, leafNode{sha256.Sum256(b[3:value]), sha256.Sum256(b[value:end])}), b[end:]
+		diff = append(diff, merkle.Leaf{Path: sha256.Sum256(b[3:value]), Value: sha256.Sum256(b[value:end])})
+		b = b[end:]
 	}
 	return diff
 }
@@ -186,7 +166,7 @@ func (s *State) sharedRoot() (ok bool) {
 }
 
 // currentTree returns the tree of the current state. It is valid until any copy of the same template is used.
-func (s *State) currentTree() *Tree {
+func (s *State) currentTree() *merkle.Tree {
 	if s.shared != nil && s.sharedRoot() {
 		if s.shared.checkOut(s.root) {
 			return s.shared.tree
@@ -199,7 +179,7 @@ func (s *State) currentTree() *Tree {
 
 // unshare gives a state without pending changes an empty tree, which the next flush fills.
 func (s *State) unshare() {
-	s.shared, s.tree = nil, NewTree()
+	s.shared, s.tree = nil, new(merkle.Tree)
 	for _, t := range s.tables {
 		t.markAll()
 	}

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package market
+package merkle
 
 import (
 	"crypto/sha256"
@@ -37,7 +37,7 @@ func rootOf(leaves map[Hash]Hash) Hash {
 // and for what is not.
 func TestTreeIsItsDefinition(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		tree, set, leaf := NewTree(), make(map[Hash]Hash), make(map[Hash]uint32)
+		tree, set, leaf := new(Tree), make(map[Hash]Hash), make(map[Hash]uint32)
 		// Few bits that differ, at the top or further down: all shapes come up.
 		at := rapid.SampledFrom([]int{0, 0, 1, 9}).Draw(rt, "byte")
 		path := func() (p Hash) {
@@ -55,9 +55,9 @@ func TestTreeIsItsDefinition(t *testing.T) {
 			case 2:
 				require.Equal(rt, rootOf(set), tree.Root())
 			default:
-				value := fill32(rapid.Byte().Draw(rt, "value"))
+				value := Hash{rapid.Byte().Draw(rt, "value")}
 				if i, ok := leaf[p]; ok && value[0]&1 == 0 {
-					tree.update(i, &value)
+					tree.Update(i, value)
 				} else {
 					leaf[p] = tree.put(p, value)
 				}
@@ -68,10 +68,10 @@ func TestTreeIsItsDefinition(t *testing.T) {
 		require.Equal(rt, root, tree.Root())
 		require.Equal(rt, uint64(len(set)), tree.Len())
 		for p, i := range leaf {
-			require.Equal(rt, p, tree.leaves.at(i).path, "a leaf keeps its number")
+			require.Equal(rt, p, tree.leaves.at(i).Path, "a leaf keeps its number")
 		}
 		p := path()
-		_, present := tree.prove(p)
+		_, present := tree.Prove(p)
 		_, want := set[p]
 		require.Equal(rt, want, present)
 	})

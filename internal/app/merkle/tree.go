@@ -1,0 +1,359 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package merkle is the sparse Merkle tree that authenticates the state of the marketplace and of the key-value store.
+// Each leaf is at its shallowest unique depth, and H is SHA-256:
+//
+//	path = H(table ‖ key), most significant bit first, 0 is left
+//	leaf = H(00 ‖ path ‖ H(value))
+//	node = H(01 ‖ left ‖ right), an empty side being 32 zero bytes
+//	root = H(02 ‖ u64 leaf count ‖ tree)
+//
+// The root depends only on the set of leaves. A change marks the nodes above its leaf as stale, and [Tree.Root] hashes
+// each stale node once.
+package merkle
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+)
+
+// Hash is a SHA-256 digest.
+type Hash = [sha256.Size]byte
+
+// Tree is a set of leaves. The zero value is the empty tree.
+type Tree struct {
+	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
+	// upper 31 bits are the index.
+	root     uint32
+	stale    bool // root was changed since hash was made
+	hash     Hash // of what root refers to
+	inner    pool[innerNode]
+	hashes   pool[[2]Hash] // of the children of the inner node with the same number
+	leaves   pool[Leaf]
+	count    uint64
+	paths    []Hash        // paths to leaves with another value, not marked yet
+	pending  []pendingLeaf // see PutLater
+	queue    []staleHash   // scratch space of rehashMarked
+	prefetch byte          // see mark
+}
+
+// innerNode has its children's hashes in Tree.hashes, one cache line per node. A change therefore reads no sibling
+// nodes, whose cache misses would cost as much as the hashing, and a lookup reads no hashes.
+type innerNode struct {
+	child [2]uint32
+	stale uint8 // bits of the sides whose hash is out of date
+}
+
+// Leaf is a hashed key with its hashed value.
+type Leaf struct {
+	Path  Hash
+	Value Hash // SHA-256 of the value; the leaf's own hash is in its parent
+}
+
+// pool stores nodes of one kind at indexes from 1. It grows in blocks, because reallocating the nodes of a large state
+// would double its memory.
+type pool[T any] struct {
+	blocks [][]T
+	used   uint32
+	free   []uint32
+}
+
+const (
+	blockBits = 11
+	blockSize = 1 << blockBits
+)
+
+func (p *pool[T]) at(i uint32) *T { return &p.blocks[i>>blockBits][i&(blockSize-1)] }
+
+// take stores v at a free index. It invalidates all pointers that at has returned.
+func (p *pool[T]) take(v T) uint32 {
+	if n := len(p.free); n > 0 {
+		i := p.free[n-1]
+		p.free = p.free[:n-1]
+		*p.at(i) = v
+		return i
+	}
+	if p.used == 0 {
+		p.blocks = [][]T{make([]T, 1, 16)} // number 0 is none; small states stay small
+		p.used = 1
+	}
+	i := p.used
+	if i&(blockSize-1) == 0 {
+		p.blocks = append(p.blocks, make([]T, 0, blockSize))
+	}
+	last := &p.blocks[len(p.blocks)-1]
+	*last = append(*last, v)
+	p.used++
+	return i
+}
+
+func (p *pool[T]) release(i uint32) { p.free = append(p.free, i) }
+
+const (
+	tagLeaf = 0
+	tagNode = 1
+	tagRoot = 2
+)
+
+func isLeaf(ref uint32) bool { return ref&1 == 1 }
+
+func bit(path *Hash, depth int) int { return int(path[depth>>3]>>(7-depth&7)) & 1 }
+
+// Len is the number of leaves.
+func (t *Tree) Len() uint64 { return t.count }
+
+// Path returns the position of a table's key in the tree.
+func Path(table byte, key []byte) Hash {
+	h := sha256.New()
+	h.Write([]byte{table})
+	h.Write(key)
+	return Hash(h.Sum(nil))
+}
+
+// Set stores the value of a key of a table.
+func (t *Tree) Set(table byte, key, value []byte) { t.put(Path(table, key), sha256.Sum256(value)) }
+
+// Remove deletes a key, if it is present.
+func (t *Tree) Remove(table byte, key []byte) { t.remove(Path(table, key)) }
+
+// pairHash is the hash of a leaf (path and value) or of an inner node (left and right).
+func pairHash(tag byte, a, b *Hash) Hash {
+	var in [65]byte
+	in[0] = tag
+	copy(in[1:], a[:])
+	copy(in[33:], b[:])
+	return sha256.Sum256(in[:])
+}
+
+func (t *Tree) addLeaf(path, value *Hash) uint32 {
+	t.count++
+	return t.leaves.take(Leaf{*path, *value})<<1 | 1
+}
+
+func (t *Tree) newInner() uint32 {
+	t.hashes.take([2]Hash{})
+	return t.inner.take(innerNode{}) << 1
+}
+
+func (t *Tree) dropInner(ref uint32) {
+	t.hashes.release(ref >> 1)
+	t.inner.release(ref >> 1)
+}
+
+// link makes ref a child of inner node parent, or the root if parent is 0.
+func (t *Tree) link(parent uint32, side int, ref uint32) {
+	if parent == 0 {
+		t.root, t.stale = ref, true
+		return
+	}
+	n := t.inner.at(parent >> 1)
+	n.child[side] = ref
+	n.stale |= 1 << side
+}
+
+// descend follows a path and marks its nodes as stale. It returns the leaf or empty subtree at the end, and its position.
+func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
+	ref, t.stale = t.root, true
+	for ref != 0 && !isLeaf(ref) {
+		n := t.inner.at(ref >> 1)
+		parent, side = ref, bit(path, depth)
+		n.stale |= 1 << side
+		ref = n.child[side]
+		depth++
+	}
+	return ref, parent, side, depth
+}
+
+// Update changes the value hash of the leaf with an index from PutLater.
+func (t *Tree) Update(leaf uint32, value Hash) {
+	l := t.leaves.at(leaf)
+	if l.Value == value {
+		return
+	}
+	l.Value = value
+	t.paths = append(t.paths, l.Path)
+}
+
+// interleave is the number of paths that mark follows at once.
+const interleave = 16
+
+// mark marks the nodes on several paths as stale. It interleaves the paths so that their cache misses overlap, and
+// prefetches the hashes along them.
+func (t *Tree) mark(paths []Hash) {
+	t.stale = t.stale || len(paths) > 0
+	t.markBelow(t.root, 0, paths)
+}
+
+// markBelow is mark for paths that pass a node at some depth.
+func (t *Tree) markBelow(top uint32, topDepth int, paths []Hash) {
+	for paths := range slices.Chunk(paths, interleave) {
+		var at [interleave]uint32
+		for i := range paths {
+			at[i] = top
+		}
+		for depth, inner := topDepth, true; inner; depth++ {
+			inner = false
+			for i := range paths {
+				ref := at[i]
+				if ref == 0 || isLeaf(ref) {
+					continue
+				}
+				n, side := t.inner.at(ref>>1), bit(&paths[i], depth)
+				n.stale |= 1 << side
+				at[i] = n.child[side]
+				t.prefetch ^= t.hashes.at(ref >> 1)[0][0]
+				inner = true
+			}
+		}
+	}
+}
+
+// put stores a value hash and returns the index of its leaf, which is stable until the leaf is removed.
+func (t *Tree) put(path, value Hash) uint32 {
+	ref, parent, side, depth := t.descend(&path)
+	if ref == 0 {
+		leaf := t.addLeaf(&path, &value)
+		t.link(parent, side, leaf)
+		return leaf >> 1
+	}
+	old := t.leaves.at(ref >> 1)
+	if old.Path == path {
+		old.Value = value
+		return ref >> 1
+	}
+	other := old.Path
+	leaf := t.addLeaf(&path, &value)
+	// Add inner nodes until the two paths diverge.
+	for {
+		n := t.newInner()
+		t.link(parent, side, n)
+		a, b := bit(&path, depth), bit(&other, depth)
+		depth++
+		if a != b {
+			t.link(n, a, leaf)
+			t.link(n, b, ref)
+			return leaf >> 1
+		}
+		parent, side = n, a
+	}
+}
+
+// pendingLeaf is a leaf that Flush will insert, and the destination of its index.
+type pendingLeaf struct {
+	Leaf
+	at *uint32
+}
+
+// maxPending bounds the pending leaves.
+const maxPending = 1 << 16
+
+// PutLater queues a leaf for insertion, which stores its index in *index. Queued paths must be distinct. Call Flush
+// before any other method.
+func (t *Tree) PutLater(l Leaf, index *uint32) {
+	if t.pending = append(t.pending, pendingLeaf{l, index}); len(t.pending) == maxPending {
+		t.Flush()
+	}
+}
+
+// Flush inserts the queued leaves. A large batch is sorted first, so that consecutive leaves share cached nodes.
+func (t *Tree) Flush() {
+	leaves := t.pending
+	if len(leaves) > maxPending/16 {
+		slices.SortFunc(leaves, func(a, b pendingLeaf) int { return bytes.Compare(a.Path[:], b.Path[:]) })
+		t.pending = nil
+	}
+	for leaves := range slices.Chunk(leaves, interleave) {
+		var paths [interleave]Hash
+		for i := range leaves {
+			paths[i] = leaves[i].Path
+		}
+		t.mark(paths[:len(leaves)])
+		for i := range leaves {
+			*leaves[i].at = t.put(leaves[i].Path, leaves[i].Value)
+		}
+	}
+	clear(t.pending)
+	t.pending = t.pending[:0]
+}
+
+// RemoveAll deletes the leaves with these paths.
+func (t *Tree) RemoveAll(paths []Hash) {
+	t.mark(paths)
+	for _, path := range paths {
+		t.remove(path)
+	}
+}
+
+func (t *Tree) remove(path Hash) {
+	var way [257]uint32
+	ref, depth := t.root, 0
+	for ref != 0 && !isLeaf(ref) {
+		way[depth] = ref
+		ref = t.inner.at(ref >> 1).child[bit(&path, depth)]
+		depth++
+	}
+	if ref == 0 || t.leaves.at(ref>>1).Path != path {
+		return
+	}
+	t.leaves.release(ref >> 1)
+	t.count--
+	up := uint32(0) // what takes the place below way[depth-1]
+	for depth > 0 {
+		side := bit(&path, depth-1)
+		sibling := t.inner.at(way[depth-1] >> 1).child[1-side]
+		if up == 0 && isLeaf(sibling) {
+			up = sibling // a lone leaf rises to its shallowest unique depth
+		} else if up == 0 || sibling != 0 {
+			// up == 0 cannot meet an empty sibling: that node would have held a
+			// lone leaf, which never stands below an inner node.
+			t.link(way[depth-1], side, up)
+			t.descend(&path)
+			return
+		}
+		t.dropInner(way[depth-1])
+		depth--
+	}
+	t.link(0, 0, up)
+}
+
+func rootHash(count uint64, tree *Hash) Hash {
+	var b [41]byte
+	b[0] = tagRoot
+	binary.BigEndian.PutUint64(b[1:], count)
+	copy(b[9:], tree[:])
+	return sha256.Sum256(b[:])
+}
+
+// Root is the digest of the set of leaves.
+func (t *Tree) Root() Hash {
+	if t.stale || len(t.paths) > 0 {
+		t.rehashParts(staleHash{&t.hash, t.root}, 0, t.paths)
+		t.stale, t.paths = false, t.paths[:0]
+	}
+	return rootHash(t.count, &t.hash)
+}
+
+// Exchange applies a difference, in which a zero Value removes the leaf, and turns it into its inverse.
+func (t *Tree) Exchange(diff []Leaf) {
+	for group := range slices.Chunk(diff, interleave) {
+		var paths [interleave]Hash
+		for i := range group {
+			paths[i] = group[i].Path
+		}
+		t.mark(paths[:len(group)])
+		for i, l := range group {
+			group[i].Value = Hash{}
+			if ref, _, _, _ := t.descend(&l.Path); ref != 0 && t.leaves.at(ref>>1).Path == l.Path {
+				group[i].Value = t.leaves.at(ref >> 1).Value
+			}
+			if l.Value == (Hash{}) {
+				t.remove(l.Path)
+			} else {
+				t.put(l.Path, l.Value)
+			}
+		}
+	}
+	slices.Reverse(diff)
+}
