@@ -42,7 +42,7 @@ type StateMachine interface {
 //
 // Replicas take and hash a snapshot at every checkpoint, and roll back by restoring a snapshot and replaying
 // operations, so the cost grows with the size of the state: see docs/operations/applications.md. For a large state,
-// implement protocols.Application instead.
+// use [NewStoreApplication] instead.
 func NewApplication(name string, newState func() StateMachine, generate func(r *rand.Rand) []byte) workloads.App {
 	app := statemachine.App(name, func() statemachine.Machine { return newState() }, generate)
 	if newState == nil {

@@ -16,7 +16,7 @@
 //	./mine cluster up --protocol mine && ./mine load --duration 10s && ./mine cluster down --purge
 //
 // A [Program] can also add applications, topologies and protocol instances for the Abstract framework. To replicate
-// an application, implement the three methods of [StateMachine]. These commands generate starting points:
+// an application, write one function over a [Store]. These commands generate starting points:
 //
 //	edgebft new application store
 //	edgebft new instance mine

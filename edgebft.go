@@ -23,8 +23,8 @@ type Program struct {
 	Protocols []protocols.Entry
 	// Instances can be used in compositions of the Abstract framework: compose: [mine, backup].
 	Instances []abstract.Kind
-	// Applications are executed by replicas; their generators create client requests. [NewApplication] makes one from
-	// three methods.
+	// Applications are executed by replicas; their generators create client requests. See [NewStoreApplication] and
+	// [NewApplication].
 	Applications []workloads.App
 	// Topologies are the contents of topology files (see netsim/topology), registered under the names they declare.
 	Topologies [][]byte

@@ -26,7 +26,7 @@ var (
 	ErrOutcomeUnknown = clusterclient.ErrOutcomeUnknown
 )
 
-// Option configures Dial.
+// Option configures Dial and NewReader.
 type Option func(*options)
 
 type options struct {

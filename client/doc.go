@@ -30,4 +30,8 @@
 // An identity is a directory clients-N in the cluster's directory, and serves one Client at a time. Create more with
 // "edgebft cluster identity add". The directory must be writable: the client counts its restarts there and stores
 // membership changes, which it follows even while idle.
+//
+// # Verified reads
+//
+// A [Reader] reads single keys of an edgebft.Store from a follower, and verifies them against the replicas' signatures.
 package client

@@ -17,6 +17,15 @@ import (
 
 // App describes a state machine as a workload. generate may be nil.
 func App(name string, newMachine func() Machine, generate func(*rand.Rand) []byte) workloads.App {
+	return Workload(name, generate, func(onError func(error)) protocols.Application {
+		return newAdapter(name, newMachine, onError)
+	})
+}
+
+// Workload describes an application that runs user code and passes its bugs to onError. generate may be nil.
+func Workload(
+	name string, generate func(*rand.Rand) []byte, newApplication func(onError func(error)) protocols.Application,
+) workloads.App {
 	app := workloads.App{Name: name, Doc: "an application of this program", Classes: []string{"op"}}
 	var count atomic.Uint64
 	logError := func(err error) {
@@ -25,7 +34,7 @@ func App(name string, newMachine func() Machine, generate func(*rand.Rand) []byt
 		}
 	}
 	app.NewApplication = func(*workloads.Spec, *workloads.Env, protocols.Options) protocols.Application {
-		return newAdapter(name, newMachine, logError)
+		return newApplication(logError)
 	}
 	if generate == nil {
 		return app
@@ -56,7 +65,7 @@ func (g generator) Next(int, protocols.Time) (class uint8, op []byte, ok bool) {
 
 // Result implements load.Generator.
 func (generator) Result(_ int, _ protocols.Time, _, result []byte) protocols.Outcome {
-	if string(result) == panicResult || string(result) == oversizedResult {
+	if string(result) == panicResult || string(result) == oversizedResult || string(result) == LimitResult {
 		return protocols.Rejected
 	}
 	return protocols.Done

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/keyproof"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
@@ -26,10 +27,13 @@ const (
 	resultTimeout, transferTimeout = 45 * time.Second, time.Minute
 	// firstSubscriber is the first of the ids under which the follower serves HTTP callers. No node has these ids.
 	firstSubscriber = enrol.FirstLeaf + enrol.LeafIDs
+
+	proofPath = "/v1/proof"
 )
 
 var (
 	noQueries   = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_queries"}
+	noProofs    = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_proofs"}
 	queryFailed = httpserver.Problem{Status: http.StatusInternalServerError, Code: "query_failed"}
 )
 
@@ -49,9 +53,11 @@ type API struct {
 	Loopback bool
 }
 
-// Answer is the response of /v1/query.
+// Answer is the response of /v1/query and /v1/proof.
 type Answer struct {
 	Result []byte `json:"result"`
+	// Proof is set by /v1/proof. Result is then the key's value, or nil if the key is absent.
+	Proof *keyproof.Proof `json:"proof,omitempty"`
 	// Certificate is the encoded smr.Certificate of the state that was read. Applied, Root and Epoch repeat its fields.
 	Certificate []byte `json:"certificate"`
 	Applied     uint64 `json:"applied"`
@@ -68,6 +74,8 @@ func (a *API) Register(mux *http.ServeMux) {
 	query := a.route(maxQueries, "application/json", a.query)
 	mux.Handle("GET /v1/query", query)
 	mux.Handle("POST /v1/query", query)
+	mux.Handle("GET "+proofPath, query)
+	mux.Handle("POST "+proofPath, query)
 	mux.Handle("POST /v1/invoke", a.route(maxInvocations, "application/octet-stream", a.invoke))
 	mux.Handle("POST /v1/follow", a.route(maxSubscribers, "application/octet-stream", a.follow))
 }
@@ -144,7 +152,8 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	return a.await(r, ErrStopped, func(done func([]byte, error)) { done(a.read(q)) })
+	prove := r.URL.Path == proofPath
+	return a.await(r, ErrStopped, func(done func([]byte, error)) { done(a.read(q, prove)) })
 }
 
 func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
@@ -161,13 +170,17 @@ func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 }
 
 // read runs on the lane, so the result and the certificate belong to the same state.
-func (a *API) read(q []byte) (body []byte, err error) {
+func (a *API) read(q []byte, prove bool) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = queryFailed.With("the application's method Query panicked: %v", p)
 		}
 	}()
 	app, c, status := a.Machine.Application(), a.Machine.Certificate(), a.Follower.Status()
+	prover, canProve := app.(keyproof.Prover)
+	if prove && !canProve {
+		return nil, noProofs.With("only applications from edgebft.NewStoreApplication have a proof per key; use /v1/query")
+	}
 	if x, ok := app.(interface{ AnswersQueries() bool }); ok && !x.AnswersQueries() {
 		return nil, noQueries.With("the application has no method Query(q []byte) []byte; " +
 			"add it, or order the read through /v1/invoke")
@@ -176,8 +189,13 @@ func (a *API) read(q []byte) (body []byte, err error) {
 		return nil, errors.New("this follower has no certified state yet; retry after the cluster's next block")
 	}
 	answer := Answer{
-		Result: app.Query(q), Applied: c.Applied, Root: hex.EncodeToString(c.Root[:]), Epoch: c.Epoch,
+		Applied: c.Applied, Root: hex.EncodeToString(c.Root[:]), Epoch: c.Epoch,
 		AgeMS: status.AgeMS, ContactAgeMS: status.ContactAgeMS,
+	}
+	if prove {
+		answer.Result, answer.Proof = prover.Prove(string(q))
+	} else {
+		answer.Result = app.Query(q)
 	}
 	if ledger, ok := app.(interface{ Now() uint64 }); ok {
 		now := ledger.Now()

@@ -122,6 +122,7 @@ func TestAPIResponses(t *testing.T) {
 		{"/v1/query?q=colour", "", get, nil, 400, "hexadecimal"},
 		{"/v1/query", "", nil, nil, 500, "Query panicked"},
 		{"/v1/query", strings.Repeat("q", maxQueryBytes+1), nil, nil, 413, "65536"},
+		{"/v1/proof", "key", nil, nil, 501, "no_proofs"},
 		{"/v1/invoke", "op", get, nil, 405, "Not Allowed"},
 		{"/v1/invoke", "op", header("Idempotency-Key", "k"), nil, 400, "edgebft gateway"},
 		{"/v1/invoke", "\x00edgebft/epoch/1", nil, nil, 400, "reserved"},

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// maxResponse bounds a follower's response. The largest is the chain of epochs.
+const maxResponse = 16 << 20
+
+// followerClient does not let an untrusted follower redirect requests to other servers.
+var followerClient = http.Client{
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
+
+// Reader reads the keys of an edgebft.Store from a follower that it does not trust. It is safe for concurrent use.
+type Reader struct {
+	follower string
+
+	mu       sync.Mutex // guards trail and verifier
+	trail    *epoch.Trail
+	verifier protocols.Auth
+}
+
+// NewReader returns a Reader for a follower's URL, such as http://127.0.0.1:8480. It trusts the public keys in dir,
+// a directory with the cluster's public files. It needs no identity and never connects to a replica.
+func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
+	if u, err := url.Parse(follower); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, fmt.Errorf("%q is not a valid follower URL; write http://HOST:PORT", follower)
+	}
+	var o options
+	for _, apply := range opts {
+		apply(&o)
+	}
+	if err := o.own.Check(); err != nil {
+		return nil, err
+	}
+	names := cluster.Catalog(o.own.Registry(), &o.own)
+	names.Apps = nil // accept any application
+	c, err := cluster.LoadCluster(filepath.Join(dir, cluster.ClusterFile), names)
+	if err != nil {
+		return nil, err
+	}
+	system, err := cluster.NewSystem(c, nil)
+	if err != nil {
+		return nil, err
+	}
+	r := &Reader{follower: strings.TrimSuffix(follower, "/"), trail: epoch.NewTrail(c.Founding())}
+	if r.verifier, err = system.Verifier(); err != nil {
+		return nil, err
+	}
+	epochs, err := os.ReadFile(c.Path(cluster.EpochsFile))
+	if err == nil {
+		err = r.learn(epochs)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s: %w", c.Path(cluster.EpochsFile), err)
+	}
+	return r, nil
+}
+
+// Get returns the value that a key had after the cluster's first applied operations, or nil if the key was absent. It
+// verifies the Merkle proof, the replicas' certificate of the root, and the membership changes that led to them.
+//
+// A follower can answer from an old state. Compare applied between calls or followers to detect that.
+func (r *Reader) Get(ctx context.Context, key string) (value []byte, applied uint64, err error) {
+	if value, applied, err = r.get(ctx, key); err != nil {
+		return nil, 0, fmt.Errorf("reading %.64q from %s: %w", key, r.follower, err)
+	}
+	return value, applied, nil
+}
+
+func (r *Reader) get(ctx context.Context, key string) ([]byte, uint64, error) {
+	body, err := r.fetch(ctx, http.MethodPost, "/v1/proof", key)
+	if err != nil {
+		return nil, 0, err
+	}
+	var answer struct {
+		Result, Certificate []byte
+		Proof               *keyproof.Proof
+	}
+	if json.Unmarshal(body, &answer) != nil || answer.Proof == nil {
+		return nil, 0, fmt.Errorf("the response %.64q has no valid proof", body)
+	}
+	c, err := smr.DecodeCertificate(answer.Certificate)
+	if err != nil {
+		return nil, 0, err
+	}
+	if err := r.verifyCertificate(ctx, &c); err != nil {
+		return nil, 0, err
+	}
+	return answer.Result, c.Applied, answer.Proof.Verify(c.Root, c.Applied, key, answer.Result)
+}
+
+// verifyCertificate fetches the chain of epochs if the certificate's epoch is unknown.
+func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) error {
+	verify := func() error {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.trail.Certified(c, r.verifier)
+	}
+	if err := verify(); !errors.Is(err, epoch.ErrLater) {
+		return err
+	}
+	epochs, err := r.fetch(ctx, http.MethodGet, "/epochs", "")
+	if err == nil {
+		err = r.learn(epochs)
+	}
+	if err != nil {
+		return fmt.Errorf("verifying the membership changes up to epoch %d: %w", c.Epoch, err)
+	}
+	return verify()
+}
+
+func (r *Reader) learn(epochs []byte) error {
+	links, err := epoch.Saved(epochs)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, err = r.trail.Learn(&epoch.Links{Links: links}, r.verifier)
+	return err
+}
+
+func (r *Reader) fetch(ctx context.Context, method, path, body string) ([]byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, r.follower+path, strings.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	response, err := followerClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	data, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(data) > maxResponse:
+		return nil, fmt.Errorf("the response exceeds %d bytes", maxResponse)
+	case response.StatusCode != http.StatusOK:
+		return nil, fmt.Errorf("status %d: %#.256q", response.StatusCode, bytes.TrimSpace(data))
+	}
+	return data, nil
+}

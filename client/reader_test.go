@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft"
+	"github.com/edgebft/edgebft/client"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// pairs executes KEY=VALUE.
+var pairs = edgebft.NewStoreApplication("pairs", func(s *edgebft.Store, op []byte) []byte {
+	key, value, _ := bytes.Cut(op, []byte("="))
+	s.Put(string(key), value)
+	return nil
+}, nil, nil)
+
+func TestReaderVerifiesFollowers(t *testing.T) {
+	testenv.Campaign(t)
+	for _, protocol := range mainProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			c := startCluster(t, "--workload pairs --relays 1 --protocol "+protocol)
+			relay, err := node.LoadNode(c.path("relay-0/node.yaml"))
+			require.NoError(t, err)
+			writer, url := dial(t, c.path("clients-0")), "http://"+relay.Metrics
+			reader, err := client.NewReader(c.path(""), url)
+			require.NoError(t, err)
+			roundTrip := func(key, want string) {
+				_, err := writer.Invoke(hangLimit(t), []byte(key+"="+want))
+				require.NoError(t, err)
+				testenv.Eventually(t, "the relay proves the value of "+key, func() bool {
+					value, _, err := reader.Get(t.Context(), key)
+					return err == nil && value != nil && string(value) == want
+				})
+			}
+			roundTrip("colour", "red")
+			roundTrip("", "")
+			c.run("cluster identity add edgebft-cluster clients-1") // begins an epoch that the reader does not know
+			roundTrip("colour", "blue")
+			value, applied, err := reader.Get(hangLimit(t), "absent")
+			require.NoError(t, err)
+			require.Nil(t, value)
+			require.Greater(t, applied, uint64(3))
+			requireForgeriesFail(t, c, url)
+		})
+	}
+}
+
+// requireForgeriesFail serves altered copies of a follower's answer for the key "colour".
+func requireForgeriesFail(t *testing.T, c cluster, url string) {
+	response, err := http.Post(url+"/v1/proof", "", strings.NewReader("colour"))
+	require.NoError(t, err)
+	defer response.Body.Close()
+	var honest followhost.Answer
+	require.NoError(t, json.NewDecoder(response.Body).Decode(&honest))
+	other := pairs.NewApplication(nil, nil, protocols.Options{})
+	for range honest.Applied {
+		other.Apply([]byte("colour=green"), nil)
+	}
+	green, greenProof := other.(keyproof.Prover).Prove("colour")
+	certificate, err := smr.DecodeCertificate(honest.Certificate)
+	require.NoError(t, err)
+	certificate.Root = other.Root()
+	otherRoot, err := certificate.MarshalMsg(nil)
+	require.NoError(t, err)
+	certificate.Epoch++
+	otherEpoch, err := certificate.MarshalMsg(nil)
+	require.NoError(t, err)
+
+	for _, tc := range []struct {
+		value, certificate []byte
+		proof              *keyproof.Proof
+		want               string
+	}{
+		{green, honest.Certificate, honest.Proof, "proof leads to root"},
+		{nil, honest.Certificate, honest.Proof, "proof leads to root"},
+		{green, honest.Certificate, nil, "no valid proof"},
+		{green, honest.Certificate, greenProof, "the certified root is"},
+		{green, otherRoot, greenProof, "does not verify"},
+		{green, otherEpoch, greenProof, "membership changes"},
+	} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_ = json.NewEncoder(w).Encode(followhost.Answer{Result: tc.value, Certificate: tc.certificate, Proof: tc.proof})
+		}))
+		t.Cleanup(server.Close)
+		reader, err := client.NewReader(c.path(""), server.URL)
+		require.NoError(t, err)
+		value, _, err := reader.Get(hangLimit(t), "colour")
+		require.ErrorContains(t, err, tc.want)
+		require.Nil(t, value)
+	}
+}
+
+func TestNewReaderRejectsMistakes(t *testing.T) {
+	_, err := client.NewReader(t.TempDir(), "127.0.0.1:8480")
+	require.ErrorContains(t, err, "write http://HOST:PORT")
+	_, err = client.NewReader(t.TempDir(), "http://127.0.0.1:8480")
+	require.ErrorContains(t, err, node.ClusterFile)
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package keyproof defines the state root of package store and its proofs per key. It is separate so that clients can
+// verify proofs without linking the store.
+package keyproof
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Table is the table of the Merkle tree that holds the application's keys.
+const Table = 0
+
+const rootDomain = "edgebft store 1\n"
+
+// Root returns the state root. It covers the version too, so that a peer cannot alter any part of a snapshot.
+func Root(version uint64, tree merkle.Hash) protocols.Digest {
+	return sha256.Sum256(append(binary.BigEndian.AppendUint64([]byte(rootDomain), version), tree[:]...))
+}
+
+// Prover is implemented by the applications of package store.
+type Prover interface {
+	// Prove returns a key's value, or nil if the key is absent, and the proof for the current root.
+	Prove(key string) ([]byte, *Proof)
+}
+
+// Proof shows that a key has a value, or is absent. Followers send it as JSON.
+type Proof struct {
+	TreeRoot []byte `json:"tree_root"`
+	Keys     uint64 `json:"keys"`
+	// Siblings are concatenated hashes, from the root down.
+	Siblings []byte `json:"siblings"`
+	// OtherLeaf is the path and the value hash of the leaf at which an absent key's path ends, if there is one.
+	OtherLeaf []byte `json:"other_leaf,omitempty"`
+}
+
+// New returns the proof for a key.
+func New(tree *merkle.Tree, key string) *Proof {
+	path, _ := tree.Prove(merkle.Path(Table, []byte(key)))
+	root := tree.Root()
+	p := &Proof{TreeRoot: root[:], Keys: path.Count, Siblings: make([]byte, 0, len(path.Siblings)*sha256.Size)}
+	for _, h := range path.Siblings {
+		p.Siblings = append(p.Siblings, h[:]...)
+	}
+	if path.Other {
+		p.OtherLeaf = slices.Concat(path.OtherPath[:], path.OtherValue[:])
+	}
+	return p
+}
+
+// Verify checks that the key has this value in the state with this root and version. A nil value means absence.
+func (p *Proof) Verify(root protocols.Digest, version uint64, key string, value []byte) error {
+	const size = sha256.Size
+	path := merkle.Proof{Count: p.Keys, Other: len(p.OtherLeaf) > 0}
+	if len(p.TreeRoot) != size || len(p.Siblings)%size != 0 || path.Other && len(p.OtherLeaf) != 2*size {
+		return fmt.Errorf("malformed proof: every hash must have %d bytes", size)
+	}
+	if got := Root(version, merkle.Hash(p.TreeRoot)); got != root {
+		return fmt.Errorf("the proof is for the root %v, but the certified root is %v", got, root)
+	}
+	for h := range slices.Chunk(p.Siblings, size) {
+		path.Siblings = append(path.Siblings, merkle.Hash(h))
+	}
+	if path.Other {
+		path.OtherPath, path.OtherValue = merkle.Hash(p.OtherLeaf), merkle.Hash(p.OtherLeaf[size:])
+	}
+	return path.Verify(merkle.Hash(p.TreeRoot), Table, []byte(key), value)
+}

@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statemachine
+
+import "bytes"
+
+// This file has the rules for calling user code that package store shares with the adapter.
+
+// LimitResult replaces the result of an operation that exceeded a limit of the store. It must never change.
+const LimitResult = "edgebft: a key exceeds 1024 bytes or a value exceeds 1048576 bytes; the operation had no effect"
+
+// IsReserved reports whether an operation belongs to the replicas and must not reach user code.
+func IsReserved(op []byte) bool { return bytes.HasPrefix(op, []byte(reservedPrefix)) }
+
+// Call runs user code on a copy of op and returns a copy of its result. A fixed text replaces the result if it is
+// oversized or if the code panics. A panic also returns an error with the method's name and the source lines.
+func Call(method func([]byte) []byte, name string, op []byte) ([]byte, error) {
+	return call(method, name, op)
+}

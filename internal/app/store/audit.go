@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+)
+
+const (
+	// maxRecentBytes bounds the operations that are kept for the self-test, except for the latest. Each operation and
+	// each write counts entryOverhead bytes in addition to its data.
+	maxRecentBytes = 1 << 20
+	entryOverhead  = 128
+
+	determinismRemedy = "apply must not depend on clocks, randomness, map order or variables outside the store"
+)
+
+// operation is an executed operation with its outcome.
+type operation struct {
+	version    uint64 // after it
+	rules      int
+	op, result []byte
+	replaced   []cell
+}
+
+func (o *operation) size() int {
+	n := entryOverhead + len(o.op) + len(o.result)
+	for _, c := range o.replaced {
+		n += entryOverhead + len(c.key) + len(c.value)
+	}
+	return n
+}
+
+// recentOperations holds the untested operations that led to the current state, oldest first.
+type recentOperations struct {
+	list  []operation
+	bytes int
+}
+
+func (r *recentOperations) add(o operation) {
+	r.list, r.bytes = append(r.list, o), r.bytes+o.size()
+	for r.bytes > maxRecentBytes && len(r.list) > 1 {
+		r.bytes -= r.list[0].size()
+		r.list[0], r.list = operation{}, r.list[1:]
+	}
+}
+
+// truncate drops the operations above a version.
+func (r *recentOperations) truncate(version uint64) {
+	for i := len(r.list) - 1; i >= 0 && r.list[i].version > version; i-- {
+		r.bytes -= r.list[i].size()
+		r.list = slices.Delete(r.list, i, i+1)
+	}
+}
+
+// Audit implements protocols.Auditor. It returns an error if apply has panicked or is not deterministic.
+func (a *application) Audit() error {
+	if a.firstError == nil {
+		a.firstError = a.selfTest()
+	}
+	return a.firstError
+}
+
+// selfTest executes the recent operations again on a view of the index, and compares their outcomes.
+func (a *application) selfTest() error {
+	view, recent := a.index.Copy(), a.recent.list
+	a.recent = recentOperations{}
+	for _, o := range slices.Backward(recent) {
+		if err := a.repeat(view, o); err != nil {
+			return fmt.Errorf("operation %d (%.64q) is not deterministic: %w; %s", o.version, o.op, err, determinismRemedy)
+		}
+	}
+	return nil
+}
+
+// repeat tests one operation, and takes view from the state after it to the state before it. The order of the
+// operation's writes may vary as long as the resulting state does not.
+func (a *application) repeat(view *index, o operation) error {
+	after := view.Copy()
+	revert(view, o.replaced)
+	tx := Tx{index: view, rules: o.rules}
+	if result, _ := tx.run(a.apply, "apply", o.op); !bytes.Equal(result, o.result) { // a panic shows in the result
+		return fmt.Errorf("its result was %.64q and then %.64q", o.result, result)
+	}
+	for _, c := range slices.Concat(o.replaced, tx.replaced) {
+		if first, second := lookup(after, c.key), lookup(view, c.key); first != second {
+			return fmt.Errorf("the key %.64q was %s and then %s", c.key, first.describe(), second.describe())
+		}
+	}
+	revert(view, tx.replaced)
+	return nil
+}
+
+func (c cell) describe() string {
+	if !c.present {
+		return "absent"
+	}
+	return fmt.Sprintf("%.64q", c.value)
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package store turns one function over an ordered key-value store into a protocols.Application. Call [App] to describe
+// it as a workload; programs do that through edgebft.NewStoreApplication.
+//
+// The state has three parts:
+//
+//	index   a copy-on-write B-tree with the keys and values; an immutable view of it costs O(1)
+//	tree    a Merkle tree over the same pairs, which gives the root and the proofs
+//	undo    the previous values of the keys that each unreleased operation wrote
+//
+// An operation writes to the index through a [Tx]. Its writes reach the tree once it has succeeded. Apply, Rollback and
+// Root cost O(log n) per written key; only Snapshot and Restore visit all n keys.
+package store

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/edgebft/edgebft/internal/app/statemachine"
+)
+
+// Size limits in bytes. They decide the results of operations, so they must never change.
+const (
+	MaxKey   = 1 << 10
+	MaxValue = 1 << 20
+)
+
+// index maps keys to values. Values are strings, so that views and the undo log can share them.
+type index = btree.Map[string, string]
+
+// Func is user code that executes an operation or a query.
+type Func func(tx *Tx, op []byte) []byte
+
+// cell is the state of one key.
+type cell struct {
+	key, value string
+	present    bool
+}
+
+func lookup(x *index, key string) cell {
+	value, present := x.Get(key)
+	return cell{key, value, present}
+}
+
+// revert undoes writes, given the cells that they replaced.
+func revert(x *index, replaced []cell) {
+	for _, c := range slices.Backward(replaced) {
+		if c.present {
+			x.Set(join(c.key, c.value))
+		} else {
+			x.Delete(c.key)
+		}
+	}
+}
+
+// join copies a pair into one allocation. A key that is a substring of an operation would otherwise keep it in memory.
+func join[V string | []byte](key string, value V) (string, string) {
+	if len(value) == 0 { // concatenation would return key itself
+		return strings.Clone(key), ""
+	}
+	pair := key + string(value)
+	return pair[:len(key)], pair[len(key):]
+}
+
+// Tx is the store during one call of a Func. edgebft.Store documents the methods.
+type Tx struct {
+	index     *index // nil after the call
+	rules     int
+	readOnly  bool
+	replaced  []cell // one per write, in order
+	overLimit bool
+}
+
+// run calls f. If f panics or exceeds a limit, its writes are reverted. Only a panic returns an error.
+func (tx *Tx) run(f Func, name string, op []byte) ([]byte, error) {
+	result, err := statemachine.Call(func(op []byte) []byte { return f(tx, op) }, name, op)
+	if err != nil || tx.overLimit {
+		revert(tx.index, tx.replaced)
+		tx.replaced = nil
+	}
+	tx.index = nil
+	if tx.overLimit { // even if f has recovered from Put's panic
+		return []byte(statemachine.LimitResult), nil
+	}
+	return result, err
+}
+
+func (tx *Tx) readable() *index {
+	if tx.index == nil {
+		panic("a Store is valid only during the call that received it")
+	}
+	return tx.index
+}
+
+func (tx *Tx) writable() *index {
+	if tx.readOnly {
+		panic("a query must not change the Store")
+	}
+	return tx.readable()
+}
+
+// Rules returns the version of the application's behaviour that applies to this call.
+func (tx *Tx) Rules() int { return tx.rules }
+
+// Get returns a copy of a key's value, or nil if the key is absent.
+func (tx *Tx) Get(key string) []byte { return lookup(tx.readable(), key).bytes() }
+
+// bytes returns a copy of the value, which is nil only if the key is absent.
+func (c cell) bytes() []byte {
+	if !c.present {
+		return nil
+	}
+	return []byte(c.value)
+}
+
+// Put stores a copy of the value.
+func (tx *Tx) Put(key string, value []byte) {
+	x := tx.writable()
+	if len(key) > MaxKey || len(value) > MaxValue {
+		tx.overLimit = true
+		panic(statemachine.LimitResult)
+	}
+	old, present := x.Set(join(key, value))
+	tx.replaced = append(tx.replaced, cell{strings.Clone(key), old, present})
+}
+
+// Delete removes a key, if it is present.
+func (tx *Tx) Delete(key string) {
+	if old, present := tx.writable().Delete(key); present {
+		tx.replaced = append(tx.replaced, cell{strings.Clone(key), old, true})
+	}
+}
+
+// Range iterates over the pairs with start <= key < end that exist when the loop begins. An empty end is unbounded.
+func (tx *Tx) Range(start, end string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		view := tx.readable()
+		if !tx.readOnly {
+			view = view.Copy()
+		}
+		view.Ascend(start, func(key, value string) bool {
+			return (end == "" || key < end) && yield(key, []byte(value))
+		})
+	}
+}
