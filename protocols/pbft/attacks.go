@@ -65,7 +65,8 @@ type attacker struct {
 	// seenVotes holds the votes that the attacker has cast or skipped, so that it considers each vote only once.
 	seenVotes   map[voteKey]bool
 	highestView uint64 // highest view observed
-	// firstCheckpoint is the stable checkpoint of the first VIEW-CHANGE. Forgeries report it once it is outdated.
+	// firstCheckpoint is the stable checkpoint in the attacker's first VIEW-CHANGE. Later forged VIEW-CHANGEs may
+	// report it in place of a newer one.
 	firstCheckpoint CheckpointEntry
 	fakeIncarnation uint32 // incremented with each faked disk loss
 }
@@ -73,7 +74,8 @@ type attacker struct {
 // observedSlot holds the digests that an attacker has observed for one slot.
 type observedSlot struct {
 	digests []protocols.Digest // at most maxObservedDigests
-	// conflictingProposal, if not nil, is the PRE-PREPARE that the second group of replicas received in this view.
+	// conflictingProposal is the forged PRE-PREPARE that the attacker sent to some replicas in place of the real one,
+	// or nil. view is the view of that message.
 	view                uint64
 	conflictingProposal *PrePrepare
 }
@@ -87,17 +89,19 @@ type observedViewChange struct {
 }
 
 // Start implements adversary.Behaviour.
-func (t *attacker) Start(a *adversary.Actor) { t.drawGroups(a) }
+func (t *attacker) Start(a *adversary.Actor) { t.assignRandomGroups(a) }
 
-// drawGroups assigns each replica to one of the two groups at random.
-func (t *attacker) drawGroups(a *adversary.Actor) {
+// assignRandomGroups randomly divides the replicas into two groups, to which the attacker will send conflicting
+// messages.
+func (t *attacker) assignRandomGroups(a *adversary.Actor) {
 	t.inSecondGroup = make([]bool, t.n)
 	for i := range t.inSecondGroup {
 		t.inSecondGroup[i] = a.Rand().Uint64()&1 == 0
 	}
 }
 
-// splitByGroup splits recipients into the two groups. Colluding nodes are always in the first.
+// splitByGroup divides recipients into two groups that get conflicting messages. Nodes that collude with the attacker
+// are always in the first group.
 func (t *attacker) splitByGroup(a *adversary.Actor, to protocols.Group) [2]protocols.Group {
 	second, first := a.Split(to, func(id protocols.NodeID) bool {
 		return id.IsReplica() && int(id) < t.n && a.Outsider(id) && t.inSecondGroup[id]
@@ -196,14 +200,14 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 	a.Pass(e, to, m)
 }
 
-// equivocate sends first to the first group and second to the second group.
+// equivocate splits the recipients into two groups, and sends one of the two messages to each group.
 func (t *attacker) equivocate(a *adversary.Actor, e protocols.Env, to protocols.Group, first, second protocols.WireMessage) {
 	sides := t.splitByGroup(a, to)
 	a.Pass(e, sides[0], first)
 	a.Pass(e, sides[1], second)
 }
 
-// conflictingProposal returns the proposal that the second group received for a slot, or nil.
+// conflictingProposal returns the forged PRE-PREPARE that the attacker sent for a view and slot, or nil.
 func (t *attacker) conflictingProposal(view, seq uint64) *PrePrepare {
 	if r := t.observedSlots[seq]; r != nil && r.conflictingProposal != nil && r.view == view {
 		return r.conflictingProposal
@@ -211,7 +215,8 @@ func (t *attacker) conflictingProposal(view, seq uint64) *PrePrepare {
 	return nil
 }
 
-// sendPrePrepare may send a different valid batch to the second group, and a matching COMMIT to each group.
+// sendPrePrepare sends m or, at random, equivocates: some replicas get m, and the others a different valid batch. The
+// attacker may then also send each replica a COMMIT for the batch that the replica received.
 func (t *attacker) sendPrePrepare(a *adversary.Actor, e protocols.Env, to protocols.Group, m *PrePrepare) {
 	s := t.conflictingProposal(m.View, m.Seq)
 	if s == nil && a.Chance(t.ratePerMille) {
@@ -283,7 +288,7 @@ func digestOf(e protocols.Env, m protocols.WireMessage) protocols.Digest {
 	return e.Auth().Digest(b)
 }
 
-// sendViewChange sends m, or forged VIEW-CHANGEs that may differ between the groups.
+// sendViewChange sends m or, at random, forged VIEW-CHANGEs. Different recipients may get different messages.
 func (t *attacker) sendViewChange(a *adversary.Actor, e protocols.Env, to protocols.Group, m *ViewChange) {
 	if t.firstCheckpoint.Digest.IsZero() {
 		t.firstCheckpoint = m.Checkpoints[0]
@@ -293,10 +298,10 @@ func (t *attacker) sendViewChange(a *adversary.Actor, e protocols.Env, to protoc
 		r.sentViewChanges = [2]*ViewChange{m, m}
 		if t.forgesViewChanges && a.Chance(t.ratePerMille) {
 			if a.Chance(300) {
-				t.drawGroups(a)
+				t.assignRandomGroups(a)
 			}
 			r.sentViewChanges[1] = t.forgeViewChange(a, m)
-			if a.Chance(500) { // both groups get the same forgery
+			if a.Chance(500) { // all recipients get the same forgery
 				r.sentViewChanges[0] = r.sentViewChanges[1]
 			}
 		}
@@ -367,7 +372,7 @@ func (t *attacker) randomEarlierView(a *adversary.Actor, view uint64) uint64 {
 	return a.Rand().Uint64N(view)
 }
 
-// sendNewView sends m, or forged NEW-VIEWs that may differ between the groups.
+// sendNewView sends m or, at random, forged NEW-VIEWs. Different recipients may get different messages.
 func (t *attacker) sendNewView(a *adversary.Actor, e protocols.Env, to protocols.Group, m *NewView) {
 	r := t.observedViewChangeTo(m.View)
 	if r.sentNewViews[0] == nil {
@@ -377,14 +382,15 @@ func (t *attacker) sendNewView(a *adversary.Actor, e protocols.Env, to protocols
 				r.sentNewViews[i] = t.forgeNewView(a, e, r, m.View, i, m)
 			}
 		}
-		if a.Chance(500) { // both groups get the same message
+		if a.Chance(500) { // all recipients get the same message
 			r.sentNewViews[0] = r.sentNewViews[1]
 		}
 	}
 	t.distributeNewViews(a, e, to, m.View, r)
 }
 
-// distributeNewViews sends each group its NEW-VIEW, and possibly COMMITs for the slots chosen in it.
+// distributeNewViews splits the recipients into two groups, and sends one of r.sentNewViews to each group. It may also
+// send COMMITs for the slots that those messages choose.
 func (t *attacker) distributeNewViews(a *adversary.Actor, e protocols.Env, to protocols.Group, view uint64, r *observedViewChange) {
 	sides := t.splitByGroup(a, to)
 	for i, nv := range r.sentNewViews {
@@ -401,8 +407,8 @@ func (t *attacker) distributeNewViews(a *adversary.Actor, e protocols.Env, to pr
 	}
 }
 
-// forgeNewView returns a NEW-VIEW for one group. It is either valid for a different set of VIEW-CHANGEs, or
-// inconsistent with its set.
+// forgeNewView returns a NEW-VIEW for the group of recipients with index side. The message is either valid but based on
+// other VIEW-CHANGEs than the honest one, or it does not follow from the VIEW-CHANGEs that it lists.
 func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observedViewChange, view uint64, side int, honest *NewView) *NewView {
 	var others []protocols.NodeID
 	for id := range protocols.NodeID(t.n) {
@@ -431,7 +437,7 @@ func (t *attacker) forgeNewView(a *adversary.Actor, e protocols.Env, r *observed
 		if honest == nil {
 			return nil
 		}
-		d = decision{honest.Stable, honest.StableDigest, honest.Chosen}
+		d = newViewContent{honest.Stable, honest.StableDigest, honest.Chosen}
 	}
 	nv.Stable, nv.StableDigest, nv.Chosen = d.stableSlot, d.stableDigest, d.chosenSlots
 	if ok && a.Chance(400) {
@@ -488,7 +494,8 @@ func (t *attacker) Receive(a *adversary.Actor, env *protocols.Envelope, m protoc
 	}
 }
 
-// voteFor may send PREPARE and COMMIT for any digest, at most once per view, slot and digest.
+// voteFor decides at random whether to send PREPARE and COMMIT for d, regardless of the proposal that the attacker has
+// accepted. It decides only once per view, slot and digest.
 func (t *attacker) voteFor(a *adversary.Actor, e protocols.Env, view, seq uint64, d protocols.Digest) {
 	c := voteKey{TagCommit, view, seq, d}
 	if !t.forgesVotes || t.seenVotes[c] {

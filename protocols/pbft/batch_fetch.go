@@ -13,10 +13,10 @@ const maxFetchPeers = 3
 
 // fetchBatch requests the batch with digest d from a few random replicas, preferring those that sent COMMIT for it.
 func (o *Orderer) fetchBatch(s *slot, d protocols.Digest) {
-	if s.fetching {
+	if s.fetchingBatch {
 		return
 	}
-	s.fetching, s.fetchRounds = true, min(s.fetchRounds+1, maxFetchPeers)
+	s.fetchingBatch, s.fetchRounds = true, min(s.fetchRounds+1, maxFetchPeers)
 	o.armResendTimer()
 	holders := s.commits.Voters(d)
 	if len(holders) == 0 {

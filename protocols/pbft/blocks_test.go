@@ -152,7 +152,9 @@ func TestLogReplaySignsOnlyRecentBlocks(t *testing.T) {
 // A reader that starts after the first blocks were pruned fetches a certified state and then every later block, despite
 // silent or Byzantine replicas.
 func TestALateReaderGetsTheState(t *testing.T) {
-	const perClient, clients = 98, 4 // the total is not a multiple of the interval between full-state certificates
+	// Only some certificates cover the full state. With this number of requests, the last certificate is not one of
+	// them.
+	const perClient, clients = 98, 4
 	state := func(change func(c *smr.StateChunk)) protocols.Adversary {
 		return messageRewriter(func(m protocols.WireMessage) protocols.WireMessage {
 			if c, ok := m.(*smr.StateChunk); ok {

@@ -6,8 +6,8 @@ import "github.com/edgebft/edgebft/protocols"
 
 var _ protocols.Bounded = (*Orderer)(nil)
 
-// Bounds implements protocols.Bounded. It samples only the next slot to be delivered, because all slots are equally
-// likely to exceed their bound.
+// Bounds implements protocols.Bounded. The size of the set Q is reported only for the next slot to be delivered. That
+// sample suffices, because all slots are equally likely to exceed the limit on Q.
 func (o *Orderer) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add := func(quantity string, value, limit int) {
 		dst = append(dst, protocols.Bound{Quantity: quantity, Value: uint64(value), Max: uint64(limit)})

@@ -74,7 +74,8 @@ func (o *Orderer) Jump(seq uint64, d protocols.Digest) {
 			break
 		}
 	}
-	// A checkpoint beyond the window must stem from an earlier transfer, and the new state replaces it.
+	// Drop this replica's checkpoints beyond the window. They can only come from earlier state transfers, which the new
+	// state supersedes.
 	o.checkpoints.ownEntries = slices.DeleteFunc(o.checkpoints.ownEntries, func(c CheckpointEntry) bool { return !o.inWindow(c.Seq) })
 	o.catchUp.fetchedCheckpoint = CheckpointEntry{seq, d}
 	o.checkpoints.ownEntries = append(o.checkpoints.ownEntries, o.catchUp.fetchedCheckpoint)

@@ -131,8 +131,8 @@ func (o *Orderer) Vouched(seq uint64, d protocols.Digest) bool {
 }
 
 // Proven returns the highest checkpoint at or above seq that f+1 replicas have sent, and those replicas. Its Seq is 0
-// if there is none. A shell that has the order but cannot execute it, for example because it lacks request bodies, can
-// fetch that state instead.
+// if there is none. A shell can fetch that checkpoint's state if it cannot execute the ordered requests itself, for
+// example because it lacks their bodies.
 func (o *Orderer) Proven(seq uint64) (best CheckpointEntry, holders []int) {
 	consider := func(c CheckpointEntry) {
 		if c.Seq >= seq && c.Seq > best.Seq && o.Vouched(c.Seq, c.Digest) {
@@ -164,8 +164,9 @@ func (o *Orderer) checkpointHolders(seq uint64, d protocols.Digest) []int {
 		}
 	}
 	if nv := o.viewChange.newView; len(out) < o.weakQuorum && nv != nil && nv.Stable == seq && nv.StableDigest == d {
-		// f+1 VIEW-CHANGEs contain the NEW-VIEW's checkpoint. If the NEW-VIEW was accepted through STATUS reports, this
-		// replica may not have those messages, so any other replica is a possible holder.
+		// Look for further holders in the NEW-VIEW's VIEW-CHANGEs, f+1 of which contain its checkpoint. This replica
+		// may lack those messages if it accepted the NEW-VIEW through STATUS reports. It then treats every other
+		// replica as a possible holder.
 		for _, ref := range nv.ViewChanges {
 			if vc := o.findViewChange(nv.View, ref); vc != nil && hasCheckpoint(vc, seq, d) &&
 				!slices.Contains(out, int(ref.Replica)) {
@@ -213,7 +214,7 @@ func (o *Orderer) moveWindow(seq uint64, d protocols.Digest) {
 			continue
 		}
 		if s.heldProposal != nil {
-			o.normal.held.count--
+			o.normal.heldProposals.count--
 		}
 		for i := range s.batch {
 			delete(o.normal.inFlight, s.batch[i].Key())

@@ -79,7 +79,8 @@ func TestCertifiedStateCopySeedsNewCluster(t *testing.T) {
 				require.NoError(t, smr.VerifyCertificate(&got.Certificate, verifier, smr.SignedAt(verifier, ""), 4, 1))
 				require.GreaterOrEqual(t, got.Certificate.Applied, uint64(answered))
 
-				// The new cluster's client gets an unused id, because simulated clients restart their timestamps.
+				// A simulated client starts its timestamps afresh, so under an old id its requests would count as
+				// already executed. The new cluster's client therefore gets an unused id.
 				successor := clusterSetup{n: 4, f: 1, seed: seed + 10, options: fastOptions(), clientPlan: make([]cluster.Shift, clients), inheritedState: func() (protocols.State, protocols.Digest, error) {
 					return got.State, got.Certificate.State, nil
 				}}

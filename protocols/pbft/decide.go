@@ -8,8 +8,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// decision is the result of the decision procedure: the new view's starting checkpoint and a digest per later slot.
-type decision struct {
+// newViewContent is the result of the decision procedure: the new view's starting checkpoint and a digest per later
+// slot.
+type newViewContent struct {
 	stableSlot   uint64
 	stableDigest protocols.Digest
 	chosenSlots  []Chosen
@@ -29,8 +30,8 @@ type decision struct {
 //
 // Null requests after the last slot chosen from P are omitted, because no batch can have been decided there. A null
 // request that was itself prepared is kept, because it may have been decided.
-func decide(s []*ViewChange, quorum, weak, window int) (decision, bool) {
-	var d decision
+func decide(s []*ViewChange, quorum, weak, window int) (newViewContent, bool) {
+	var d newViewContent
 	if len(s) < quorum || !chooseCheckpoint(s, quorum, weak, &d) {
 		return d, false
 	}
@@ -51,7 +52,7 @@ func decide(s []*ViewChange, quorum, weak, window int) (decision, bool) {
 	return d, true
 }
 
-func chooseCheckpoint(s []*ViewChange, quorum, weak int, d *decision) bool {
+func chooseCheckpoint(s []*ViewChange, quorum, weak int, d *newViewContent) bool {
 	found := false
 	for _, vc := range s {
 		for _, c := range vc.Checkpoints {

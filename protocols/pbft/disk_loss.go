@@ -28,8 +28,8 @@ type peerDiskLoss struct {
 	acceptedAt    protocols.Time
 	// firstVoteView is the lowest view in which the peer reports that it may have voted since the loss.
 	firstVoteView uint64
-	// lastNullSlot is the highest slot in which proposeNullRequests may order a null request for this peer.
-	lastNullSlot uint64
+	// maxSlotForNullRequests is the highest slot in which proposeNullRequests may order a null request for this peer.
+	maxSlotForNullRequests uint64
 
 	// These fields limit how often suspectLearnerPrimary suspects this peer.
 	suspicions        int
@@ -90,9 +90,9 @@ func (l *learner) sendQueryStable(o *Orderer) {
 	}
 }
 
-// isPlausibleSlot reports whether the slot in a REPLY-STABLE is consistent with the slot that f+1 replicas report as
-// delivered. No correct replica is more than one window above the highest stable checkpoint, which f+1 correct replicas
-// have executed. A second window allows for outdated STATUS messages.
+// isPlausibleSlot reports whether the slot in a REPLY-STABLE is at most two windows above the slot that f+1 replicas
+// report as delivered. One window is needed because a correct replica can be that far above the highest stable
+// checkpoint, which f+1 correct replicas have executed. The second window allows for outdated STATUS messages.
 func (l *learner) isPlausibleSlot(o *Orderer, reached uint64) bool {
 	return reached <= o.peers.deliveredSlot || reached-o.peers.deliveredSlot <= 2*uint64(o.cfg.Window)
 }
@@ -138,12 +138,15 @@ func (o *Orderer) onReplyStable(from protocols.NodeID, m *ReplyStable) {
 	l.trySetRejoinSlot(o)
 }
 
-// trySetRejoinSlot determines the slot above which this replica may vote again: one window above the highest of 2f+1
-// replies. The learner counts as one of the f faulty replicas, so 2f+1 other replicas are correct and will reply.
+// trySetRejoinSlot determines the slot above which this replica may vote again after a disk loss. It takes the highest
+// executed slot in 2f+1 REPLY-STABLEs and adds one window. This replica counts as one of the f faulty ones, so 2f+1
+// others are correct and will reply.
 //
-// The bound is safe: f+1 correct replicas executed up to any checkpoint that was stable at the previous incarnation,
-// and any 2f+1 replies include one of them. Implausible replies do not count until STATUS confirms them, so a Byzantine
-// replica can delay rejoining by at most three windows.
+// The result is safe. Before the loss, this replica voted at most one window above its stable checkpoint. f+1 correct
+// replicas have executed up to that checkpoint, and any 2f+1 replies include one of them.
+//
+// A reply with an implausibly high slot counts only once STATUS messages confirm it, so a Byzantine replica can delay
+// rejoining by at most three windows.
 func (l *learner) trySetRejoinSlot(o *Orderer) {
 	if o.diskLoss.Known {
 		return
@@ -183,7 +186,7 @@ func (l *learner) onStatus(o *Orderer) {
 	}
 	o.view, o.voteView = low, low
 	o.log.each(o.lowWatermark, func(s *slot) { s.clearVotes() })
-	o.normal.held.count, o.viewChange.lastChosenSlot = 0, 0
+	o.normal.heldProposals.count, o.viewChange.lastChosenSlot = 0, 0
 	o.pruneOldViews()
 	o.emitView()
 }

@@ -22,7 +22,7 @@
 // # The paper's steps
 //
 //	REQUEST                     smr.Client.Invoke, smr.Replica.onRequest, Orderer.Submit
-//	PRE-PREPARE                 Orderer.propose, sendPrePrepare, onPrePrepare, accept
+//	PRE-PREPARE                 Orderer.propose, sendPrePrepare, onPrePrepare, acceptProposal
 //	PREPARE                     Orderer.sendPrepare, onPrepare
 //	COMMIT                      Orderer.advance, onCommit
 //	execution, REPLY            Orderer.deliver, smr.Replica.execute, smr.Client.onReply

@@ -10,8 +10,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// withEquivocationChecks sets MessageType.Once for the binding message types. A correct replica never sends two
-// different messages of such a type for one slot and view, even across restarts.
+// withEquivocationChecks sets MessageType.Once for the message types in which equivocation is a fault. A correct
+// replica never sends two different messages of such a type for one slot and view, even across restarts.
 func withEquivocationChecks(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		mt := &types[i]
@@ -65,7 +65,8 @@ type evidenceChecker struct {
 	violations          []protocols.Violation
 }
 
-// voteKey identifies the content of a vote. A key with tag 0 and view 0 stands for a decision in any view.
+// voteKey identifies the content of a vote. Keys with tag 0 and view 0 are special: their tally records the views in
+// which the slot may have been decided with that digest.
 type voteKey struct {
 	tag       protocols.Tag
 	view, seq uint64
@@ -76,7 +77,8 @@ type voteKey struct {
 type tally struct {
 	senderBitmap []uint64 // bitmap indexed by replica
 	count        int
-	// quorumViews lists the views that may have a quorum of COMMITs. It is set only in the tally of a decision.
+	// quorumViews lists the views in which this slot and digest may have a quorum of COMMITs. It is set only in tallies
+	// whose voteKey has tag 0.
 	quorumViews []uint64
 }
 
@@ -89,7 +91,7 @@ type voterHistory struct {
 
 // viewChangeHistory holds the VIEW-CHANGEs and NEW-VIEWs that were sent for one view.
 type viewChangeHistory struct {
-	// viewChangeBackoffs holds the distinct VIEW-CHANGEs of each sender. A correct replica sends only one.
+	// viewChanges holds the distinct VIEW-CHANGEs of each sender. A correct replica sends only one.
 	viewChanges map[protocols.NodeID][]*ViewChange
 	newViews    []*NewView
 }
@@ -251,11 +253,11 @@ func (e *evidenceChecker) inAllViewChanges(node protocols.NodeID, tag protocols.
 }
 
 func (e *evidenceChecker) recordVote(node protocols.NodeID, v Entry) {
-	keepLatest(&e.voters[node].votes, v)
+	keepLatestVote(&e.voters[node].votes, v)
 }
 
-// keepLatest stores v unless m holds a vote of a higher view for the same slot.
-func keepLatest(m *map[uint64]Entry, v Entry) {
+// keepLatestVote stores v unless m holds a vote of a higher view for the same slot.
+func keepLatestVote(m *map[uint64]Entry, v Entry) {
 	if *m == nil || len(*m) >= maxCheckedVotes {
 		*m = make(map[uint64]Entry)
 	}
@@ -280,11 +282,12 @@ func (e *evidenceChecker) checkCommit(at protocols.Time, node protocols.NodeID, 
 				m.Digest, m.View, m.Seq, have, e.quorum-1)
 		}
 	}
-	keepLatest(&e.voters[node].commits, Entry{m.Seq, m.Digest, m.View})
+	keepLatestVote(&e.voters[node].commits, Entry{m.Seq, m.Digest, m.View})
 	if e.addSender(voteKey{TagCommit, m.View, m.Seq, m.Digest}, node).count != e.quorum-1 {
 		return
 	}
-	// The COMMITs are one short of a quorum, so a replica that adds its own COMMIT may decide in this view.
+	// Record that the slot may be decided in this view. The COMMITs sent so far are one short of a quorum, but a
+	// replica can complete the quorum with its own COMMIT before sending it.
 	b := e.addSender(voteKey{0, 0, m.Seq, m.Digest}, node)
 	b.quorumViews = append(b.quorumViews, m.View)
 }
@@ -326,8 +329,8 @@ func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 				ev.Seq, ev.Digest, have, e.quorum)
 			return
 		}
-		// Count the node's CHECKPOINT even if it was never sent, because other replicas may rely on its STATUS
-		// (Orderer.stabiliseFetchedState).
+		// Count the node's CHECKPOINT even if it was never sent. The node's STATUS will report the checkpoint as
+		// stable, and other replicas may rely on that report (Orderer.stabiliseFetchedState).
 		e.addSender(stable, node)
 		e.highestStableSlot = max(e.highestStableSlot, ev.Seq)
 	case protocols.EventNewView:

@@ -99,8 +99,9 @@ func (e *evidenceChecker) checkViewEntry(at protocols.Time, node protocols.NodeI
 		view)
 }
 
-// justifiedByAnySet reports whether a NEW-VIEW follows from some combination of VIEW-CHANGEs of the replicas that it
-// lists; a Byzantine replica may have sent several. set holds the choices for the first i replicas.
+// justifiedByAnySet reports whether a NEW-VIEW follows from the VIEW-CHANGEs of the replicas that it lists. A Byzantine
+// replica may have sent several, so it tries every combination recursively. set holds the messages already selected for
+// the first i replicas.
 func (e *evidenceChecker) justifiedByAnySet(l *viewChangeHistory, nv *NewView, i int, set []*ViewChange) bool {
 	if i == len(nv.ViewChanges) {
 		return e.justifiedBy(nv, set)

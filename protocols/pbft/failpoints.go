@@ -15,7 +15,7 @@ var (
 	pointStatusDespiteProgress = protocols.Point{Name: "pbft/ask-anyway", Doc: "a replica requests missing data although it made progress"}
 	pointSuspectEarly          = protocols.Point{Name: "pbft/suspect-early", Doc: "a primary without progress is suspected after half the timeout, if the previous view made progress"}
 	pointRefetchBody           = protocols.Point{Name: "pbft/refetch-body", Doc: "a replica fetches the batch chosen by a NEW-VIEW although it already has it"}
-	pointCompactViews          = protocols.Point{Name: "pbft/compact-views", Doc: "the log is compacted at a view change, taking a snapshot if necessary"}
+	pointCompactAtViewChange   = protocols.Point{Name: "pbft/compact-views", Doc: "the log is compacted at a view change, taking a snapshot if necessary"}
 	pointLateNewView           = protocols.Point{Name: "pbft/late-new-view", Doc: "a new primary waits for another VIEW-CHANGE or ACK before it sends NEW-VIEW"}
 )
 
@@ -23,6 +23,6 @@ var (
 func Points() []protocols.Point {
 	return []protocols.Point{
 		pointFlushEarly, pointSplitBatch, pointNarrowPipeline, pointSmallWindow, pointLateCheckpoint, pointResendEarly,
-		pointStatusDespiteProgress, pointSuspectEarly, pointRefetchBody, pointCompactViews, pointLateNewView,
+		pointStatusDespiteProgress, pointSuspectEarly, pointRefetchBody, pointCompactAtViewChange, pointLateNewView,
 	}
 }

@@ -68,7 +68,7 @@ func TestEveryFailpointFires(t *testing.T) {
 	for _, p := range sum.Points {
 		require.InDelta(t, *seeds/4, p.On, float64(*seeds)/20, "%s", p.Name)
 		if p.Fired == 0 {
-			p.Fired = firingsInLaterCampaigns(t, camp, p.Name)
+			p.Fired = exploreUntilFailpointFires(t, camp, p.Name)
 		}
 		require.Positive(t, p.Fired, "%s is never reached", p.Name)
 		if p.Passes > 1000 {
@@ -77,9 +77,9 @@ func TestEveryFailpointFires(t *testing.T) {
 	}
 }
 
-// firingsInLaterCampaigns runs further campaigns until a failpoint fires, and returns its count in that campaign. Some
-// failpoints need rare conditions, such as a state of several chunks.
-func firingsInLaterCampaigns(t *testing.T, camp explore.Campaign, point string) uint64 {
+// exploreUntilFailpointFires runs further campaigns until a failpoint fires, and returns its count in that campaign.
+// Some failpoints need rare conditions, such as a state of several chunks.
+func exploreUntilFailpointFires(t *testing.T, camp explore.Campaign, point string) uint64 {
 	for range 10 {
 		camp.First += int64(camp.Seeds)
 		sum, err := camp.Run(context.Background())

@@ -291,7 +291,7 @@ func TestObserversDetectInjectedBugs(t *testing.T) {
 						return bug(o)
 					}
 					if c.forgesNewView {
-						o.decide = func(set []*ViewChange, quorum, weak, window int) (decision, bool) {
+						o.decide = func(set []*ViewChange, quorum, weak, window int) (newViewContent, bool) {
 							d, ok := decide(set, quorum, weak, window)
 							d.chosenSlots = nil
 							return d, ok

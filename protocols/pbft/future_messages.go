@@ -44,15 +44,16 @@ func (b *futureViewBuffer) dropBelow(low uint64) {
 	clear(held[len(b.messages):])
 }
 
-// bufferFuture buffers a message for a view that this replica has not entered yet. Each sender has a quota. Proposals
-// are large, so only their view's primary may send them, and at most one window of them. Excess messages are dropped,
-// and retransmitted later in response to STATUS.
-func (o *Orderer) bufferFuture(from protocols.NodeID, view uint64, m protocols.Message, v protocols.Verdicts) {
+// bufferForFutureView buffers a message for a view that this replica has not entered yet. Each sender has a quota.
+// Proposals are large, so only their view's primary may send them, and at most one window of them. Excess messages are
+// dropped, and retransmitted later in response to STATUS.
+func (o *Orderer) bufferForFutureView(from protocols.NodeID, view uint64, m protocols.Message, v protocols.Verdicts) {
 	if o.futureViews.messagesPerSender[from] >= min(maxFutureMessages, 4*o.cfg.Window) || o.learner != nil {
 		return
 	}
 	if p, ok := m.(*PrePrepare); ok {
-		// The new view's window may start up to one window above this replica's low watermark.
+		// Accept slots up to two windows above the low watermark, because the future view may start from a checkpoint
+		// that is one window ahead of this replica's.
 		if from != o.cfg.Primary(view) || p.Seq <= o.lowWatermark || p.Seq-o.lowWatermark > 2*uint64(o.cfg.Window) ||
 			!o.withinBatchLimits(p.Requests) || o.futureViews.proposalsPerSender[from] >= o.cfg.Window {
 			return
@@ -63,8 +64,8 @@ func (o *Orderer) bufferFuture(from protocols.NodeID, view uint64, m protocols.M
 	o.futureViews.messages = append(o.futureViews.messages, futureMessage{from, view, m, v})
 }
 
-// replayFuture handles the buffered messages of the view that was just entered.
-func (o *Orderer) replayFuture() {
+// replayBufferedMessages handles the buffered messages of the view that was just entered.
+func (o *Orderer) replayBufferedMessages() {
 	var current []futureMessage
 	for _, f := range o.futureViews.messages {
 		if f.view == o.view {

@@ -13,18 +13,18 @@ type isolatedPeer struct {
 	awaitedView uint64 // the view that the peer waits for; 0 if it is not isolated
 	// waitingSince is the arrival time of the peer's first STATUS for the awaited view.
 	waitingSince protocols.Time
-	// followCount is the number of view changes started for this peer, most recently at lastFollowedAt.
-	followCount    uint
-	lastFollowedAt protocols.Time
+	// viewChangeCount is the number of view changes started for this peer, most recently at lastViewChangeAt.
+	viewChangeCount  uint
+	lastViewChangeAt protocols.Time
 }
 
-// followIsolatedPeer starts a view change if a peer has waited alone for the next view for isolationWaitInTimeouts
-// timeouts. The peer cannot return to the current view, because its VIEW-CHANGE can still be used and would not report
-// its new votes. While it is missing, one more crash stalls the cluster for a timeout.
+// followIsolatedPeer moves to the next view if a peer has been waiting there alone for timeoutsBeforeJoiningPeer times
+// the timeout. The peer cannot return to the current view: a new primary could still use its VIEW-CHANGE, which would
+// lack any later votes. While the peer does not vote, one more crash stalls the cluster for a timeout.
 //
-// A Byzantine replica can feign isolation, so each peer is followed at most once per MaxTimeout, and that interval
-// doubles each time. It is capped at maxFollowInterval, so that a correct replica can rejoin however often it has been
-// partitioned before.
+// A Byzantine replica can feign isolation, so the view changes on behalf of one peer are rate-limited. The minimum
+// interval between them starts at MaxTimeout and doubles each time. It is capped at maxIsolationBackoff, so that a
+// correct replica can rejoin however often it has been partitioned before.
 func (o *Orderer) followIsolatedPeer(from protocols.NodeID, m *Status) {
 	l, now := &o.peers.isolated[from], o.env.Now()
 	if !o.active || o.learner != nil || o.cfg.ExternalTrigger || m.Active || m.View != o.view+1 ||
@@ -35,16 +35,16 @@ func (o *Orderer) followIsolatedPeer(from protocols.NodeID, m *Status) {
 	if l.awaitedView != m.View {
 		l.awaitedView, l.waitingSince = m.View, now
 	}
-	interval := min(o.cfg.MaxTimeout<<min(l.followCount-1, 16), max(o.cfg.MaxTimeout, maxFollowInterval))
-	if now.Sub(l.waitingSince) < isolationWaitInTimeouts*o.cfg.Timeout ||
-		l.followCount > 0 && now.Sub(l.lastFollowedAt) < interval {
+	interval := min(o.cfg.MaxTimeout<<min(l.viewChangeCount-1, 16), max(o.cfg.MaxTimeout, maxIsolationBackoff))
+	if now.Sub(l.waitingSince) < timeoutsBeforeJoiningPeer*o.cfg.Timeout ||
+		l.viewChangeCount > 0 && now.Sub(l.lastViewChangeAt) < interval {
 		return
 	}
-	l.followCount, l.lastFollowedAt = l.followCount+1, now
+	l.viewChangeCount, l.lastViewChangeAt = l.viewChangeCount+1, now
 	o.startViewChange(m.View)
 }
 
 const (
-	isolationWaitInTimeouts = 4
-	maxFollowInterval       = time.Hour
+	timeoutsBeforeJoiningPeer = 4
+	maxIsolationBackoff       = time.Hour
 )

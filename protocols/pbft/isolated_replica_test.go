@@ -37,7 +37,8 @@ func TestClusterFollowsIsolatedReplicaIntoNextView(t *testing.T) {
 	}
 }
 
-// However often an isolated replica was followed before, it is followed again after maxFollowInterval.
+// The cluster changes views for a replica that waits alone in the next view. The backoff between such view changes
+// stops growing at maxIsolationBackoff.
 func TestBackoffForIsolatedReplicaIsCapped(t *testing.T) {
 	const isolated = 3
 	w := newSimCluster(t, clusterSetup{n: 4, f: 1, clients: 4, opsPerClient: 1000, options: fastOptions(), config: func(c *netsim.Config) {
@@ -48,7 +49,7 @@ func TestBackoffForIsolatedReplicaIsCapped(t *testing.T) {
 	for id, o := range w.orderers {
 		if l := &o.peers.isolated[isolated]; id != isolated {
 			require.Zero(t, o.view, w.describeState())
-			l.followCount, l.lastFollowedAt = 30, w.Sim.Now().Add(-maxFollowInterval)
+			l.viewChangeCount, l.lastViewChangeAt = 30, w.Sim.Now().Add(-maxIsolationBackoff)
 		}
 	}
 	w.finish(t, time.Minute)

@@ -169,7 +169,8 @@ func MessageTypes() []protocols.MessageType {
 			},
 			func(m wire, t trace) { traceNewView(m.(*NewView), t) },
 			newMutation("view+1", func(v *NewView, _ *rand.Rand) { v.View++ }),
-			// With 4 or 7 replicas, the sender is also the primary of view+28.
+			// 28 is a multiple of 4 and 7, so in clusters of those sizes the sender is also the primary of the altered
+			// view.
 			newMutation("view+28", func(v *NewView, _ *rand.Rand) { v.View += 28 }),
 			newMutation("empty X", func(v *NewView, _ *rand.Rand) { v.Chosen = nil }),
 			newMutation("X null", func(v *NewView, _ *rand.Rand) {

@@ -279,7 +279,7 @@ type Summary struct {
 	Committed    []Entry      `msg:",limit=4096"`
 	ViewChange   []ViewChange `msg:",limit=1"`
 	NewView      []NewView    `msg:",limit=1"`
-	// Learner has Life 0 if the replica never lost its disk.
+	// Learner describes this replica's last disk loss. Its field Life is 0 if the disk was never lost.
 	Learner LearnerRecord
 	// Lives holds, per replica, the latest incarnation known to have begun with an empty disk.
 	Lives []uint32 `msg:",limit=16384"`

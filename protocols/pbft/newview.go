@@ -44,7 +44,7 @@ func (o *Orderer) tryNewView() {
 	o.enterView(nv)
 	o.env.Multicast(o.cfg.Replicas, nv)
 	o.prepareChosenSlots()
-	o.replayFuture()
+	o.replayBufferedMessages()
 	o.deliver()
 }
 
@@ -132,11 +132,11 @@ func (o *Orderer) tryAcceptNewView(i int, m *NewView) {
 	o.viewChange.unverifiedNewViews[i] = nil
 	o.enterView(m)
 	o.prepareChosenSlots()
-	o.replayFuture()
+	o.replayBufferedMessages()
 	o.deliver()
 }
 
-func (d decision) equals(m *NewView) bool {
+func (d newViewContent) equals(m *NewView) bool {
 	if d.stableSlot != m.Stable || d.stableDigest != m.StableDigest || len(d.chosenSlots) != len(m.Chosen) {
 		return false
 	}
@@ -248,7 +248,7 @@ func (o *Orderer) adoptView(nv *NewView) {
 		}
 		s.clearVotes()
 	})
-	o.normal.held.count = 0
+	o.normal.heldProposals.count = 0
 	clear(o.normal.inFlight)
 	for _, r := range undelivered {
 		if !o.executionLayer.Done(r.Key()) && o.executionLayer.MayPropose(r) {
@@ -303,7 +303,7 @@ func (o *Orderer) applyChosenSlots() {
 
 // attachBody supplies the batch for a slot whose digest was chosen by NEW-VIEW.
 func (o *Orderer) attachBody(s *slot, batch []protocols.Request) {
-	s.batch, s.hasBody, s.fetching = batch, true, false
+	s.batch, s.hasBody, s.fetchingBatch = batch, true, false
 	s.keepBody(s.digest, batch)
 	o.normal.markInFlight(batch)
 	if len(batch) > 0 {
@@ -319,7 +319,7 @@ func (o *Orderer) prepareChosenSlots() {
 		return
 	}
 	o.log.each(o.lowWatermark, func(s *slot) {
-		if !s.accepted || s.seq > o.viewChange.lastChosenSlot || s.voted || s.votedForOther ||
+		if !s.accepted || s.seq > o.viewChange.lastChosenSlot || s.voted || s.votedForOtherDigest ||
 			o.viewChange.newView != nil && s.seq <= o.viewChange.newView.Stable {
 			return // slots up to the view's starting checkpoint get no vote, even if they were decided earlier
 		}
@@ -336,7 +336,8 @@ func (o *Orderer) voteForChosenSlot(s *slot) {
 		return
 	}
 	o.logBody(s, s.digest, s.batch)
-	// Add the digest to the set Q. applyChosenSlots has not done so if a quorum of COMMITs decided the slot first.
+	// Make sure that the set Q has the digest. applyChosenSlots normally adds it, but skips slots that a quorum of
+	// COMMITs has already decided.
 	o.notePrePrepared(s, s.digest, o.voteView)
 	if o.isPrimary() {
 		s.voted = true

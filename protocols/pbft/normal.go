@@ -19,7 +19,7 @@ type normalCase struct {
 	// lastAssignedSlot is the last slot that has a proposal. The primary proposes in the next one.
 	lastAssignedSlot uint64
 	highestSlotInUse uint64 // highest slot with a proposal or f+1 votes
-	held             heldProposals
+	heldProposals    heldProposals
 
 	pacer         backoff.Pacer // shrinks batches if the primary's uplink is the bottleneck
 	batchTimer    protocols.TimerID
@@ -123,7 +123,7 @@ func (o *Orderer) sendPrePrepare(batch []protocols.Request) {
 	o.normal.lastAssignedSlot++
 	pp := &PrePrepare{View: o.view, Seq: o.normal.lastAssignedSlot, Digest: o.BatchDigest(batch), Requests: batch}
 	s := o.log.at(pp.Seq)
-	o.accept(s, pp.Digest, batch)
+	o.acceptProposal(s, pp.Digest, batch)
 	s.voted = true
 	s.markLogged(pp.Digest)
 	o.logRecord(pp)
@@ -153,8 +153,8 @@ func (o *Orderer) nextRequest() *protocols.Request {
 	return r
 }
 
-// accept makes d the slot's proposal in the current view.
-func (o *Orderer) accept(s *slot, d protocols.Digest, batch []protocols.Request) {
+// acceptProposal makes d the slot's proposal in the current view.
+func (o *Orderer) acceptProposal(s *slot, d protocols.Digest, batch []protocols.Request) {
 	s.accepted, s.digest, s.batch, s.hasBody = true, d, batch, true
 	s.heldProposal = nil
 	s.acceptedAt, s.latencyValid = o.env.Now(), s.prepares.Len() == 0 && s.commits.Len() == 0
@@ -178,7 +178,7 @@ func (o *Orderer) notePrePrepared(s *slot, d protocols.Digest, view uint64) {
 // all its requests as ready.
 func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols.Verdicts) {
 	if m.View > o.view || m.View == o.view && !o.active && o.learner == nil {
-		o.bufferFuture(from, m.View, m, v)
+		o.bufferForFutureView(from, m.View, m, v)
 		return
 	}
 	if m.View != o.voteView || from != o.cfg.Primary(m.View) || from == o.cfg.Self ||
@@ -222,7 +222,7 @@ func (o *Orderer) onPrePrepare(from protocols.NodeID, m *PrePrepare, v protocols
 			s.invalidAuthIndexes.Add(i)
 		}
 	}
-	o.normal.held.add(m.Seq)
+	o.normal.heldProposals.add(m.Seq)
 	o.tryAcceptHeldProposal(s)
 	o.watchProgress()
 	o.armResendTimer()
@@ -244,8 +244,8 @@ func (o *Orderer) tryAcceptHeldProposal(s *slot) {
 			}
 		}
 	}
-	o.normal.held.count--
-	o.accept(s, m.Digest, m.Requests)
+	o.normal.heldProposals.count--
+	o.acceptProposal(s, m.Digest, m.Requests)
 	if o.learner == nil {
 		s.markLogged(m.Digest)
 		o.logRecord(m)
@@ -256,10 +256,10 @@ func (o *Orderer) tryAcceptHeldProposal(s *slot) {
 
 // Recheck implements smr.Orderer.
 func (o *Orderer) Recheck() {
-	if o.normal.held.count == 0 {
+	if o.normal.heldProposals.count == 0 {
 		return
 	}
-	first, last := max(o.normal.held.firstSlot, o.lowWatermark+1), min(o.normal.held.lastSlot, o.lowWatermark+o.log.window)
+	first, last := max(o.normal.heldProposals.firstSlot, o.lowWatermark+1), min(o.normal.heldProposals.lastSlot, o.lowWatermark+o.log.window)
 	for seq, start := first, first; seq >= start && seq <= last; seq++ {
 		s := o.log.peek(seq)
 		if s != nil {
@@ -267,7 +267,7 @@ func (o *Orderer) Recheck() {
 		}
 		if seq == first && (s == nil || s.heldProposal == nil) {
 			first++
-			o.normal.held.firstSlot = first
+			o.normal.heldProposals.firstSlot = first
 		}
 	}
 }
@@ -282,7 +282,7 @@ func (o *Orderer) sendPrepare(s *slot) {
 // onPrepare handles PREPARE. A PREPARE from the primary is ignored, because its proposal already counts as its vote.
 func (o *Orderer) onPrepare(from protocols.NodeID, m *Prepare) {
 	if m.View > o.view || m.View == o.view && !o.active {
-		o.bufferFuture(from, m.View, m, protocols.Verdicts{})
+		o.bufferForFutureView(from, m.View, m, protocols.Verdicts{})
 		return
 	}
 	if m.View != o.voteView || !o.active || !o.inWindow(m.Seq) || from == o.cfg.Primary(m.View) {
@@ -309,7 +309,7 @@ func (o *Orderer) noteSlotInUse(s *slot) {
 // onCommit handles COMMIT. During a view change, the replica still counts the COMMITs of the view that it left.
 func (o *Orderer) onCommit(from protocols.NodeID, m *Commit) {
 	if m.View > o.view || m.View == o.view && !o.active && o.learner == nil {
-		o.bufferFuture(from, m.View, m, protocols.Verdicts{})
+		o.bufferForFutureView(from, m.View, m, protocols.Verdicts{})
 		return
 	}
 	if m.View != o.voteView || !o.inWindow(m.Seq) {
@@ -356,7 +356,7 @@ func (o *Orderer) advance(s *slot) {
 		if !s.accepted {
 			if s.heldProposal != nil {
 				s.heldProposal = nil
-				o.normal.held.count--
+				o.normal.heldProposals.count--
 			}
 			s.accepted, s.digest = true, d
 		}
@@ -364,7 +364,7 @@ func (o *Orderer) advance(s *slot) {
 	s.committed = true
 	if s.digest != d {
 		// This replica accepted a conflicting proposal from an equivocating primary, and must not vote twice.
-		s.votedForOther = s.votedForOther || s.voted
+		s.votedForOtherDigest = s.votedForOtherDigest || s.voted
 		s.digest, s.voted = d, false
 	}
 	s.isDecided, s.decidedDigest, s.decidedView = true, d, o.voteView
@@ -388,7 +388,7 @@ func (o *Orderer) markPrepared(s *slot) {
 // ready. If one of the original voters loses its disk, a lagging replica needs these votes for a quorum. They are safe:
 // 2f+1 COMMITs in this view show that f+1 correct replicas prepared the proposal.
 func (o *Orderer) voteLate(s *slot) {
-	if !o.active || !s.committed || s.prepared || s.votedForOther || s.decidedView != o.voteView ||
+	if !o.active || !s.committed || s.prepared || s.votedForOtherDigest || s.decidedView != o.voteView ||
 		s.digest != s.decidedDigest {
 		return
 	}

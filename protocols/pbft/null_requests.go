@@ -12,17 +12,18 @@ func (o *Orderer) proposeNullRequests(m *Status, l *peerDiskLoss) {
 		o.normal.lastAssignedSlot != o.deliveredSlot {
 		return
 	}
-	if l.lastNullSlot == 0 {
-		l.lastNullSlot = o.deliveredSlot + maxNullWindows*uint64(o.cfg.Window)
+	if l.maxSlotForNullRequests == 0 {
+		l.maxSlotForNullRequests = o.deliveredSlot + maxWindowsOfNullRequests*uint64(o.cfg.Window)
 	}
 	for range o.cfg.Pipeline {
-		if o.normal.lastAssignedSlot >= l.lastNullSlot || !o.inWindow(o.normal.lastAssignedSlot+1) {
+		if o.normal.lastAssignedSlot >= l.maxSlotForNullRequests || !o.inWindow(o.normal.lastAssignedSlot+1) {
 			return
 		}
 		o.sendPrePrepare(nil)
 	}
 }
 
-// maxNullWindows limits the null requests per disk loss, in windows. A learner waits until one window above the highest
-// plausible reply, which may itself be two windows above the slot that f+1 replicas have delivered.
-const maxNullWindows = 4
+// maxWindowsOfNullRequests limits the null requests that are ordered to help a replica rejoin after one disk loss, in
+// windows. That replica may need three windows: it accepts REPLY-STABLEs up to two windows above the slot that f+1
+// replicas have delivered, and then waits for one more window.
+const maxWindowsOfNullRequests = 4

@@ -70,7 +70,7 @@ type Orderer struct {
 	quorum         int // size of a quorum certificate: 2f+1 if n = 3f+1
 	weakQuorum     int // size of a weak certificate: f+1
 	// decide is the view change's decision procedure. It is a field so that injected bugs can replace it.
-	decide    func(s []*ViewChange, quorum, weak, window int) (decision, bool)
+	decide    func(s []*ViewChange, quorum, weak, window int) (newViewContent, bool)
 	digestBuf []byte // reused by BatchDigest
 
 	// view is the current view, or the target of a view change. active is true once the replica has entered it.
@@ -126,7 +126,8 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 	}
 }
 
-// Begin implements smr.Orderer. The initial state counts as fetched until the replayed log shows that it is stable.
+// Begin implements smr.Orderer. The shell's initial state is treated like the result of a state transfer: its
+// checkpoint is not assumed to be stable until log replay shows that it is.
 func (o *Orderer) Begin(shell smr.Shell, slot uint64, digest protocols.Digest) {
 	o.executionLayer = shell
 	o.deliveredSlot, o.normal.lastAssignedSlot, o.normal.highestSlotInUse, o.storage.snapshotSlot = slot, slot, slot, slot
@@ -155,7 +156,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 	o.resend.budget = budget.New(env, o.cfg.N, o.cfg.Resend)
 	o.progress.rttMeter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: o.cfg.Replicas, F: o.cfg.F,
-		Min: o.cfg.Resend / resendRoundTrips, Max: o.cfg.MaxTimeout - o.cfg.Timeout,
+		Min: o.cfg.Resend / minRoundTripsPerResend, Max: o.cfg.MaxTimeout - o.cfg.Timeout,
 		// With an external trigger, as in RBFT, all replicas disseminate requests, not only the primary.
 		Symmetric: o.cfg.ExternalTrigger,
 	})
@@ -260,7 +261,7 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 	switch t.Kind {
 	case timerProgress:
 		o.progress.timer = 0
-		o.onProgressTimeout(t.Arg == timerArgHalved)
+		o.onProgressTimeout(t.Arg == halvedTimeoutMarker)
 	case timerNewView:
 		if t.Arg == o.view && !o.active {
 			o.onNewViewTimeout()

@@ -43,9 +43,9 @@ func (p *peerState) highestReportedBy(count int, field func(c *Status) uint64) u
 	return values[len(values)-count]
 }
 
-// updatePeersDelivered recomputes the highest slot that f+1 replicas report as delivered. One of them is correct, so
-// this replica can catch up to that slot.
-func (o *Orderer) updatePeersDelivered() {
+// updateSlotDeliveredByPeers recomputes the highest slot that f+1 replicas report as delivered. One of them is correct,
+// so this replica can catch up to that slot.
+func (o *Orderer) updateSlotDeliveredByPeers() {
 	o.peers.deliveredSlot = o.peers.highestReportedBy(o.weakQuorum, func(c *Status) uint64 { return c.Delivered })
 	o.armResendTimer()
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // progressMonitor measures the pace of ordering and decides when to suspect the primary. Safety depends on none of its
-// fields. It awaits a delivery only while the replica is active, and never with OrdererConfig.ExternalTrigger.
+// fields. It suspects no primary during a view change, or if OrdererConfig.ExternalTrigger is set.
 type progressMonitor struct {
 	timeouts backoff.Timeout // adaptive timeout for suspecting the primary
 	fairness probe.Progress  // distinguishes a censored request from a long queue
@@ -26,18 +26,18 @@ type progressMonitor struct {
 }
 
 // Lower bounds of the resend period and of the progress timeout, in measured round trips.
-const resendRoundTrips, timeoutRoundTrips = 2, 8
+const minRoundTripsPerResend, minRoundTripsPerTimeout = 2, 8
 
-// timerArgHalved is the argument of a progress timer that a failpoint set to half the timeout.
-const timerArgHalved = 1
+// halvedTimeoutMarker is the argument of a progress timer that a failpoint set to half the timeout.
+const halvedTimeoutMarker = 1
 
 // ProgressTimeout returns how long this replica currently waits for progress before it suspects the primary.
 func (o *Orderer) ProgressTimeout() time.Duration {
-	return o.progress.timeouts.AtLeast(timeoutRoundTrips * o.progress.rttMeter.Trip())
+	return o.progress.timeouts.AtLeast(minRoundTripsPerTimeout * o.progress.rttMeter.Trip())
 }
 
-// RoundTrip returns the measured time to send a request to all replicas and to get the answers of a quorum. It is 0 if
-// that is at most half of OrdererConfig.Resend.
+// RoundTrip returns the measured time to send a request to all replicas and to get the answers of a quorum. On a fast
+// network, where that time is at most half of OrdererConfig.Resend, it returns 0.
 func (o *Orderer) RoundTrip() time.Duration { return o.progress.rttMeter.Trip() }
 
 // onEcho handles ECHO, and restarts the timers if they were set for a slower network.
@@ -72,9 +72,9 @@ func (o *Orderer) watchProgress() {
 	}
 	if o.progress.timer == 0 {
 		wait, arg := o.ProgressTimeout(), uint64(0)
-		// The failpoint does not apply after a failed view, because liveness depends on the backoff.
+		// A failpoint may halve the timeout, but not after a failed view: liveness then requires the timeout to grow.
 		if o.progress.timeouts.Failures() == 0 && o.failpoints.Hit(&pointSuspectEarly) {
-			wait, arg = wait/2, timerArgHalved
+			wait, arg = wait/2, halvedTimeoutMarker
 		}
 		o.progress.timer = o.env.SetTimer(wait, timerProgress, arg)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// withAdversaryQueries sets MessageType.Questions for the message types from which an adversary can derive valid
-// queries.
+// withAdversaryQueries sets MessageType.Questions for COMMIT, CHECKPOINT and NEW-VIEW. An adversary that observes such
+// a message can then send valid requests for the data to which the message refers.
 func withAdversaryQueries(types []protocols.MessageType) []protocols.MessageType {
 	for i := range types {
 		if tag := types[i].Tag; tag == TagCommit || tag == TagCheckpoint || tag == TagNewView {

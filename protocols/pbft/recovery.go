@@ -57,7 +57,7 @@ func (o *Orderer) recover(boot protocols.Boot) {
 				decided = append(decided, Entry{m.Seq, m.Digest, m.View})
 			}
 		case *StableRecord:
-			o.recoverStable(m, decided)
+			o.recoverStableCheckpoint(m, decided)
 			decided = nil
 		case *ViewChange:
 			o.view, o.active, o.viewChange.ownMessage = m.View, false, m
@@ -105,9 +105,10 @@ func (o *Orderer) recover(boot protocols.Boot) {
 	o.prepareChosenSlots()
 }
 
-// restoreInFlight marks the requests that a restarted primary had already proposed as in flight, because a shell may
-// reject a request that is proposed twice in one view. Duplicates have two sources: clients and backups resubmit
-// requests, and replaying NEW-VIEW requeues the previous view's undelivered requests even if they were proposed since.
+// restoreInFlight marks the requests that a restarted primary had already proposed as in flight. That keeps it from
+// proposing them twice in one view, which a shell may reject. Such requests could otherwise return to the queue in two
+// ways: clients and backups resubmit them, and replaying NEW-VIEW from the log requeues all requests that the previous
+// view left undelivered.
 func (o *Orderer) restoreInFlight() {
 	if !o.active || !o.isPrimary() {
 		return
@@ -155,7 +156,7 @@ func (o *Orderer) restoreDecisions(decided []Entry) {
 		}
 		if batch, ok := s.body(e.Digest); ok {
 			// If the digests differ, this replica voted for a conflicting proposal of an equivocating primary.
-			s.votedForOther = s.votedForOther || s.voted && s.digest != e.Digest
+			s.votedForOtherDigest = s.votedForOtherDigest || s.voted && s.digest != e.Digest
 			s.voted = s.voted && s.accepted && s.digest == e.Digest
 			s.accepted, s.hasBody, s.committed = true, true, true
 			s.digest, s.batch = e.Digest, batch
@@ -163,9 +164,9 @@ func (o *Orderer) restoreDecisions(decided []Entry) {
 	}
 }
 
-// recoverStable replays a checkpoint that became stable after the last durable snapshot. It delivers the logged
-// decisions up to the checkpoint and then moves the window.
-func (o *Orderer) recoverStable(m *StableRecord, decided []Entry) {
+// recoverStableCheckpoint replays a checkpoint that became stable after the last durable snapshot. It delivers the
+// logged decisions up to the checkpoint and then moves the window.
+func (o *Orderer) recoverStableCheckpoint(m *StableRecord, decided []Entry) {
 	if m.Seq <= o.lowWatermark {
 		return
 	}
@@ -230,7 +231,8 @@ func (o *Orderer) recoverSummary(m *Summary) []Entry {
 			s.accepted, s.digest = true, e.Digest
 			s.batch, s.hasBody = s.body(e.Digest)
 			s.voted = s.hasBody
-			// Only proposals of the current view count. The primary must reuse slots that only earlier views used.
+			// Only a proposal of the current view marks its slot as assigned. If the primary also skipped the slots
+			// that were used only in earlier views, it would leave gaps.
 			o.normal.lastAssignedSlot = max(o.normal.lastAssignedSlot, e.Seq)
 		}
 		o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, e.Seq)

@@ -26,7 +26,7 @@ func TestInconsistentRecordsDoNotEraseVotes(t *testing.T) {
 		r := newSoloReplica(t, 3)
 		r.receive(newPrePrepare(0, 1), 0)
 		r.receive(&Prepare{Seq: 1}, 1)
-		want, summary := r.orderer.viewChangeMessage(1), r.orderer.summary()
+		want, summary := r.orderer.viewChangeMessage(1), r.orderer.logSummary()
 		m := next(summary)
 		r.orderer.env.Compact(summary)
 		if m != nil {
@@ -38,7 +38,8 @@ func TestInconsistentRecordsDoNotEraseVotes(t *testing.T) {
 	}
 }
 
-// Q keeps proposals of earlier views that NEW-VIEW dropped. A primary that skipped their slots would stall its view.
+// A restarted primary may find proposals in its set Q that belong to earlier views and that NEW-VIEW dropped. It must
+// reuse their slots, because a gap would stall its view.
 func TestRestartedPrimaryLeavesNoGap(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		r := newSoloReplica(t, 1)
@@ -58,7 +59,7 @@ func TestRestartedPrimaryLeavesNoGap(t *testing.T) {
 	}
 }
 
-func TestQueryStableNeedsRecordedIncarnation(t *testing.T) {
+func TestQueryStableIsAnsweredOnlyForRecordedIncarnation(t *testing.T) {
 	for name, life := range map[string]uint32{"valid": 2, "earlier incarnation": 1, "second loss too soon": 3} {
 		r := newSoloReplica(t, 3)
 		r.receive(&QueryStable{Life: 2}, 1)

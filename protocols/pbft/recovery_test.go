@@ -311,8 +311,8 @@ func TestIdleViewChangesDoNotGrowLog(t *testing.T) {
 	}
 }
 
-// Replicas lose their disks in sequence, in a view that is based on their VIEW-CHANGEs. They can rejoin that view,
-// because they have not voted in a lower view since.
+// Replicas lose their disks in sequence, after their VIEW-CHANGEs were used to start the current view. They can rejoin
+// that view: they have cast no votes in lower views since, so those VIEW-CHANGEs are still accurate.
 func TestReplicasRejoinSameViewAfterDiskLoss(t *testing.T) {
 	s := newScript(t, 4, 1, map[string]int64{"checkpoint": 1, "windows": 2})
 	s.drop = func(p packet) bool { return p.msg.Tag() == TagViewChange && p.from == 0 && p.to == 1 }
@@ -516,7 +516,8 @@ func TestReplicaVotesLateForDecidedSlot(t *testing.T) {
 	}
 }
 
-// The decision survives a view change, at whichever log record the replica that voted late crashes.
+// A replica votes for a slot that is already decided, and crashes while logging those votes. The decision survives the
+// next view change, however many of the records were written.
 func TestDecisionSurvivesCrashOfLateVoter(t *testing.T) {
 	for _, tag := range []protocols.Tag{TagPrePrepare, TagPrepare} {
 		for cut, end := 0, 1; cut <= end; cut++ {

@@ -23,15 +23,15 @@ type slot struct {
 	prepares smr.Votes
 	commits  smr.Votes
 	voted    bool // this replica sent PREPARE or, as the primary, the proposal
-	// votedForOther is true if this replica voted for a digest other than the decided one. It may then not vote again
-	// in this view.
-	votedForOther bool
-	prepared      bool
-	committed     bool
+	// votedForOtherDigest is true if this replica voted for a digest other than the decided one. It may then not vote
+	// again in this view.
+	votedForOtherDigest bool
+	prepared            bool
+	committed           bool
 	// latencyValid is true if the proposal arrived before any vote. Only then does the time from acceptance to delivery
 	// cover both voting phases.
 	latencyValid       bool
-	fetching           bool
+	fetchingBatch      bool
 	fetchRounds        uint8 // number of FETCH rounds, capped at maxFetchPeers
 	acceptedAt         protocols.Time
 	heldProposal       *PrePrepare // a proposal that is held back until its requests are ready
@@ -61,8 +61,8 @@ type batchBody struct {
 
 // clearVotes discards the proposal and the votes of the previous view.
 func (s *slot) clearVotes() {
-	s.accepted, s.hasBody, s.fetching = false, false, false
-	s.voted, s.votedForOther, s.prepared, s.committed = false, false, false, false
+	s.accepted, s.hasBody, s.fetchingBatch = false, false, false
+	s.voted, s.votedForOtherDigest, s.prepared, s.committed = false, false, false, false
 	s.digest, s.batch, s.heldProposal = protocols.Digest{}, nil, nil
 	s.prepares.Clear()
 	s.commits.Clear()

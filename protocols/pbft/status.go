@@ -21,8 +21,8 @@ type resendState struct {
 	lastStatusAt           protocols.Time // when the timer last caused a STATUS
 	deliveredAtLastTimeout uint64         // Orderer.deliveredSlot when the timer last fired
 	// statusForced makes the timer send STATUS even if no message is known to be missing; see forceStatus.
-	statusForced bool
-	forcedSince  protocols.Time
+	statusForced   bool
+	statusForcedAt protocols.Time
 
 	// These fields limit the retransmissions to peers. The slices are indexed by replica.
 	statusAnsweredAt   []protocols.Time
@@ -50,14 +50,16 @@ const maxResendSlots = 64
 
 // minResendPeriod returns OrdererConfig.Resend, raised if the network is slow.
 func (o *Orderer) minResendPeriod() time.Duration {
-	return max(o.cfg.Resend, resendRoundTrips*o.progress.rttMeter.Trip())
+	return max(o.cfg.Resend, minRoundTripsPerResend*o.progress.rttMeter.Trip())
 }
 
-// maxResendPeriod limits the backoff of retransmissions. The limit follows the round trip, which message loss does not
-// raise. When loss raises the progress timeout, more retransmissions therefore fit into that timeout.
+// maxResendPeriod returns the longest interval between retransmissions. It depends on the round trip rather than on the
+// progress timeout, because message loss raises only the latter. A lossy network thus gets more retransmissions per
+// timeout.
 func (o *Orderer) maxResendPeriod() time.Duration {
 	if o.cfg.ExternalTrigger {
-		// The external trigger's timeout does not grow with ProgressTimeout, so retransmissions must stay frequent.
+		// The shell triggers view changes with a timeout of its own, which does not grow with ProgressTimeout. Use a
+		// lower limit, so that retransmissions happen before that timeout expires.
 		return 4 * o.minResendPeriod()
 	}
 	return 16 * o.minResendPeriod()
@@ -77,7 +79,7 @@ func (o *Orderer) mayBeBehind() bool {
 // forceStatus makes every resend timeout send STATUS until a full resend period has passed. One STATUS is not enough:
 // peers ignore it if they answered recently, and in an idle cluster no other message would reveal a gap.
 func (o *Orderer) forceStatus() {
-	o.resend.statusForced, o.resend.forcedSince = true, o.env.Now()
+	o.resend.statusForced, o.resend.statusForcedAt = true, o.env.Now()
 	o.resetResendBackoff()
 }
 
@@ -111,7 +113,8 @@ func (o *Orderer) resendPeriod() time.Duration {
 		return o.minResendPeriod()
 	}
 	limit := max(o.minResendPeriod(), min(o.ProgressTimeout()/4, o.maxNetworkDelay(), o.maxResendPeriod()))
-	// The usual wait for progress includes the time lost in failed views, so cap it at the slot latency.
+	// Estimate the normal wait for progress. timeouts.Usual may overstate it by the time lost in failed views, so cap
+	// it at the measured latency of a slot.
 	usual := min(o.progress.timeouts.Usual(), o.progress.latency)
 	return o.resend.backoff.Next(o.env.Rand(), min(max(o.minResendPeriod(), 2*usual), limit), limit)
 }
@@ -123,7 +126,7 @@ func (o *Orderer) probablyInTransit(s *slot, queued time.Duration) bool {
 		return false
 	}
 	usual := min(2*o.progress.latency, o.maxNetworkDelay(), o.ProgressTimeout()/2, 2*o.maxResendPeriod())
-	return o.env.Now().Sub(s.acceptedAt) < queued+max(resendRoundTrips*o.progress.rttMeter.Trip(), usual)
+	return o.env.Now().Sub(s.acceptedAt) < queued+max(minRoundTripsPerResend*o.progress.rttMeter.Trip(), usual)
 }
 
 // onResendTimeout requests missing votes, batches and state if nothing was delivered during the last resend period.
@@ -146,7 +149,7 @@ func (o *Orderer) onResendTimeout() {
 		return // the previous requests are still in the send queues
 	}
 	o.resend.lastStatusAt = o.env.Now()
-	o.resend.statusForced = o.resend.statusForced && o.env.Now().Sub(o.resend.forcedSince) < o.cfg.Resend
+	o.resend.statusForced = o.resend.statusForced && o.env.Now().Sub(o.resend.statusForcedAt) < o.cfg.Resend
 	if o.learner != nil {
 		o.learner.sendQueryStable(o)
 	}
@@ -167,13 +170,14 @@ func (o *Orderer) onResendTimeout() {
 			missing = !have
 		}
 		if batch, have := s.body(s.digest); have && s.accepted && !s.hasBody {
-			// The batch is stored here, but the failpoint pointRefetchBody kept applyChosenSlots from attaching it.
+			// This replica had the batch all along: the failpoint pointRefetchBody made applyChosenSlots treat it as
+			// missing.
 			o.attachBody(s, batch)
 			o.voteForChosenSlot(s)
 			return
 		}
 		if missing {
-			s.fetching = false
+			s.fetchingBatch = false
 			o.fetchBatch(s, d)
 		}
 	})
@@ -207,7 +211,7 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 		o.peers.diskLoss[from].firstVoteView = max(o.peers.diskLoss[from].firstVoteView, m.Since)
 	}
 	o.stabiliseFetchedState()
-	o.updatePeersDelivered()
+	o.updateSlotDeliveredByPeers()
 	o.joinViewChange()
 	o.followIsolatedPeer(from, m)
 	o.watchViewChange()
@@ -294,7 +298,7 @@ func (o *Orderer) followLowerView() {
 	if best > 0 {
 		o.voteView = best
 		o.log.each(o.lowWatermark, func(s *slot) { s.clearVotes() })
-		o.normal.held.count, o.viewChange.lastChosenSlot = 0, 0
+		o.normal.heldProposals.count, o.viewChange.lastChosenSlot = 0, 0
 		o.forceStatus()
 		o.armResendTimer()
 	}

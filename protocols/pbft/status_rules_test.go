@@ -137,8 +137,8 @@ func TestIsolatedReplicaIsFollowedOncePerMaxTimeout(t *testing.T) {
 		r.receive(&Status{View: view}, 0)
 		return r.orderer.View() == view
 	}
-	require.True(t, follows(1, isolationWaitInTimeouts*r.orderer.cfg.Timeout))
+	require.True(t, follows(1, timeoutsBeforeJoiningPeer*r.orderer.cfg.Timeout))
 	r.enterView(&NewView{View: 1})
-	require.False(t, follows(2, isolationWaitInTimeouts*r.orderer.cfg.Timeout))
+	require.False(t, follows(2, timeoutsBeforeJoiningPeer*r.orderer.cfg.Timeout))
 	require.True(t, follows(2, r.orderer.cfg.MaxTimeout))
 }

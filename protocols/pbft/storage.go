@@ -32,7 +32,7 @@ func (o *Orderer) logBody(s *slot, d protocols.Digest, batch []protocols.Request
 func (o *Orderer) compact() {
 	if o.cfg.Log && !o.storage.replaying { // during replay, a summary would omit the remaining records
 		o.storage.viewRecordCount = 0
-		o.env.Compact(o.summary())
+		o.env.Compact(o.logSummary())
 	}
 }
 
@@ -43,7 +43,7 @@ const maxViewRecords = 32
 // the log only while requests are ordered, so view changes without progress would otherwise grow it without bound.
 func (o *Orderer) countViewRecord() {
 	o.storage.viewRecordCount++
-	if o.storage.viewRecordCount < maxViewRecords && !o.failpoints.Hit(&pointCompactViews) || !o.cfg.Log {
+	if o.storage.viewRecordCount < maxViewRecords && !o.failpoints.Hit(&pointCompactAtViewChange) || !o.cfg.Log {
 		return
 	}
 	if o.storage.snapshotSlot < o.lowWatermark && o.executionLayer.Save(o.lowWatermark) {
@@ -54,8 +54,8 @@ func (o *Orderer) countViewRecord() {
 	}
 }
 
-// summary returns a record that can replace the durable log: the view and all slots above the stable checkpoint.
-func (o *Orderer) summary() *Summary {
+// logSummary returns a record that can replace the durable log: the view and all slots above the stable checkpoint.
+func (o *Orderer) logSummary() *Summary {
 	m := &Summary{View: o.view, Active: o.active, VoteView: o.voteView, Stable: o.lowWatermark, StableDigest: o.stableDigest}
 	if o.viewChange.newView != nil {
 		m.NewView = []NewView{*o.viewChange.newView}

@@ -244,11 +244,11 @@ func TestTransferUnderLoad(t *testing.T) {
 	require.GreaterOrEqual(t, s.orderer(3).deliveredSlot, first.msg.(*smr.StateChunk).Slot)
 }
 
-// newScriptWithUnstableFetch returns a cluster of 7 in which replica 1 has fetched a state that is not stable.
+// newScriptWithUnstableFetchedState returns a cluster of 7 in which replica 1 has fetched a state that is not stable.
 // Checkpoints up to stableSlot are stable at replicas 0, 2, 3 and 4. Only replica 0 has decided the slots up to
 // lastSlot, with the votes of the Byzantine replicas 5 and 6. These two vouch for replica 0's checkpoint to replica 1
 // only, and then fall silent.
-func newScriptWithUnstableFetch(t *testing.T, stableSlot, lastSlot uint64) *scriptedCluster {
+func newScriptWithUnstableFetchedState(t *testing.T, stableSlot, lastSlot uint64) *scriptedCluster {
 	s := newScript(t, 7, 2, map[string]int64{"checkpoint": 4, "pipeline": 16, "view_change_timeout": int64(5 * time.Second)}, 5, 6)
 	var batches []protocols.Digest
 	s.drop = func(p packet) bool {
@@ -306,7 +306,7 @@ func newScriptWithUnstableFetch(t *testing.T, stableSlot, lastSlot uint64) *scri
 func TestFetchedStateIsNotStable(t *testing.T) {
 	for _, c := range testenv.Sample([]struct{ proven, last uint64 }{{0, 4}, {0, 8}, {4, 8}, {4, 12}, {8, 16}}, 1) {
 		for _, restart := range []bool{false, true} {
-			s := newScriptWithUnstableFetch(t, c.proven, c.last)
+			s := newScriptWithUnstableFetchedState(t, c.proven, c.last)
 			require.Zero(t, s.orderer(1).lowWatermark)
 			if restart {
 				s.crash(1)

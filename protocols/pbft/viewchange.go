@@ -111,7 +111,8 @@ func (o *Orderer) startViewChange(v uint64) {
 		})
 	}
 	if !o.cfg.ExternalTrigger {
-		// Back off the progress timeout. An external trigger has its own timeout, so it causes no backoff here.
+		// Back off the progress timeout. With ExternalTrigger this is skipped, because the shell then suspects
+		// primaries with a timeout of its own.
 		o.progress.timeouts.Fail(o.env.Now())
 	}
 	o.view, o.active, o.viewChange.leftAt = v, false, o.env.Now()
@@ -255,14 +256,15 @@ func (o *Orderer) armNewViewTimer() {
 	o.viewChange.timer = o.env.SetTimer(remaining, timerNewView, o.view)
 }
 
-// onNewViewTimeout abandons a view that has not started. It keeps waiting instead if an absent primary has joined in
-// the meantime, or if a longer measured round trip has raised the timeout.
+// onNewViewTimeout moves to the next view because no valid NEW-VIEW arrived in time. In two cases it waits longer
+// instead: the timeout was shortened for a silent primary that has since announced the view, or the measured round trip
+// has grown.
 func (o *Orderer) onNewViewTimeout() {
 	if o.viewChange.timerShortened && !o.primaryAbsent() {
 		o.armNewViewTimer()
 		return
 	}
-	if left := timeoutRoundTrips*o.progress.rttMeter.Trip() - o.env.Now().Sub(o.viewChange.timerStart); left > 0 {
+	if left := minRoundTripsPerTimeout*o.progress.rttMeter.Trip() - o.env.Now().Sub(o.viewChange.timerStart); left > 0 {
 		o.viewChange.timer = o.env.SetTimer(left, timerNewView, o.view)
 		return
 	}

@@ -108,8 +108,8 @@ func TestInvalidNewViewIsNotStored(t *testing.T) {
 	}
 }
 
-// newViewWith returns a NEW-VIEW for view 1 based on m, the VIEW-CHANGE of replica 2, and on those of replicas 1 and 3.
-// Replica 3 then lacks only m.
+// newViewWith returns a NEW-VIEW for view 1 that lists m, which is replica 2's VIEW-CHANGE, and the VIEW-CHANGEs of
+// replicas 1 and 3. It gives the replica under test the latter two messages, but not m.
 func (r soloReplica) newViewWith(m *ViewChange) *NewView {
 	r.orderer.Leave(1)
 	r.receive(emptyViewChange(1, 1), 1)
@@ -174,9 +174,9 @@ func TestInvalidViewChangeCopyIsNotStored(t *testing.T) {
 
 func TestDecideNeedsCommonCheckpoint(t *testing.T) {
 	set := []*ViewChange{testViewChange(0, 0, nil, nil), testViewChange(1, 0, nil, nil), testViewChange(2, 4, nil, nil)}
-	require.False(t, chooseCheckpoint(set, 3, 2, new(decision)), "only 2f logs reach back to slot 0")
+	require.False(t, chooseCheckpoint(set, 3, 2, new(newViewContent)), "only 2f logs reach back to slot 0")
 	set[2] = testViewChange(2, 0, nil, nil)
-	require.True(t, chooseCheckpoint(set, 3, 2, new(decision)))
+	require.True(t, chooseCheckpoint(set, 3, 2, new(newViewContent)))
 	set[1].Checkpoints[0].Digest, set[2].Checkpoints[0].Digest = testDigest(1), testDigest(2)
 	_, ok := decide(set, 3, 2, 8)
 	require.False(t, ok, "no f+1 digests match")

@@ -155,7 +155,7 @@ func voteTwice(o *Orderer) zoo.Rule {
 			s := o.log.at(p.Seq)
 			if s.heldProposal != nil && s.heldProposal.Digest != p.Digest {
 				s.heldProposal = nil
-				o.normal.held.count--
+				o.normal.heldProposals.count--
 			}
 			if s.accepted && s.digest != p.Digest && !s.prepared {
 				s.accepted, s.voted = false, false
@@ -182,7 +182,7 @@ func skipNewViewCheck(o *Orderer) zoo.Rule {
 }
 
 func chooseLowestView(o *Orderer) zoo.Rule {
-	o.decide = func(set []*ViewChange, quorum, weak, window int) (decision, bool) {
+	o.decide = func(set []*ViewChange, quorum, weak, window int) (newViewContent, bool) {
 		d, ok := decide(set, quorum, weak, window)
 		for i := range d.chosenSlots {
 			c, lowest := &d.chosenSlots[i], ^uint64(0)
@@ -198,7 +198,7 @@ func chooseLowestView(o *Orderer) zoo.Rule {
 }
 
 func smallViewChangeQuorum(o *Orderer) zoo.Rule {
-	o.decide = func(set []*ViewChange, quorum, weak, window int) (decision, bool) {
+	o.decide = func(set []*ViewChange, quorum, weak, window int) (newViewContent, bool) {
 		return decide(set, quorum-1, weak, window)
 	}
 	return zoo.Rule{Receive: func(e *protocols.Envelope, m protocols.Message, next func(protocols.Message)) {

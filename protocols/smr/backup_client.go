@@ -36,38 +36,39 @@ type Copier struct {
 	Tell func(bytes int64)
 
 	env            protocols.Env
-	phase          copyPhase
+	phase          backupPhase
 	attempt        int
 	allowTentative bool // request states that may not be final; see opSignTentative
-	stalled        bool // the last two polls reported the same position
-	// answersNeeded is the number of answers that ends a poll. It is n-f, unless useSurvivors has lowered it.
-	answersNeeded  int
-	answers        []Certify // indexed by replica; Signature is nil until the replica answers
-	requestedAt    protocols.Time
-	firstPosition  uint64 // position that the first poll reported
-	firstPollAt    protocols.Time
-	targetPosition uint64
-	timer          protocols.TimerID
-	cert           Certificate
-	transfer       *Transfer
-	receivedChunk  bool // a chunk has arrived since the timer was set
-	delayedFetch   *FetchState
-	lastFetchAt    protocols.Time // when chunks were last requested
+	stalled        bool // the replicas made no progress between the last two polls
+	// answersNeeded is the number of replicas that must answer a poll of their positions. It is n-f, unless
+	// endPollWithoutQuorum has lowered it.
+	answersNeeded       int
+	answers             []Certify // indexed by replica; Signature is nil until the replica answers
+	requestedAt         protocols.Time
+	positionAtFirstPoll uint64 // number of executed requests, according to the first poll of the replicas
+	firstPollAt         protocols.Time
+	targetPosition      uint64
+	timer               protocols.TimerID
+	cert                Certificate
+	transfer            *Transfer
+	receivedChunk       bool // a chunk has arrived since the timer was set
+	delayedFetch        *FetchState
+	lastFetchAt         protocols.Time // when chunks were last requested
 }
 
-type copyPhase uint8
+type backupPhase uint8
 
 const (
-	copyFirstPoll copyPhase = iota
-	copySecondPoll
-	copySign
-	copyFetch
-	copyDone
+	backupFirstPoll backupPhase = iota
+	backupSecondPoll
+	backupSigning
+	backupFetching
+	backupIdle
 )
 
 // Timers of a Copier: the timeout of the current phase, and the delay of the next FETCH-STATE.
 const (
-	timerCopy uint32 = 0x5305 + iota
+	timerBackupPhase uint32 = 0x5305 + iota
 	timerNextFetch
 )
 
@@ -75,14 +76,14 @@ const (
 // the source enough CPU, disk and bandwidth to serve clients.
 const backupFetchInterval = chunksPerFetch * chunkSize * time.Second / (16 << 20)
 
-// pollInterval is the time between two polls, and pollTimeout is the wait for their answers. holderTimeout is the
-// initial wait for the holder to write its snapshot. It also applies between chunks, since the holder may be writing a
-// large snapshot of its own to a slow disk.
+// pollInterval is the time between two polls, and pollTimeout is the wait for their answers. snapshotSourceTimeout is
+// the initial wait for the holder to write its snapshot. It also applies between chunks, since the holder may be
+// writing a large snapshot of its own to a slow disk.
 const (
-	pollInterval        = 50 * time.Millisecond
-	pollTimeout         = 3 * time.Second
-	holderTimeout       = 30 * time.Second
-	maxTimeoutDoublings = 6 // timeouts stop doubling after this many attempts
+	pollInterval          = 50 * time.Millisecond
+	pollTimeout           = 3 * time.Second
+	snapshotSourceTimeout = 30 * time.Second
+	maxTimeoutDoublings   = 6 // timeouts stop doubling after this many attempts
 )
 
 var _ protocols.Client = (*Copier)(nil)
@@ -90,7 +91,7 @@ var _ protocols.Client = (*Copier)(nil)
 // Start implements protocols.Node.
 func (c *Copier) Start(env protocols.Env, _ protocols.Boot) {
 	c.env = env
-	c.poll(copyFirstPoll)
+	c.poll(backupFirstPoll)
 }
 
 // Invoke implements protocols.Client.
@@ -104,32 +105,32 @@ func (c *Copier) Again() {
 	}
 	// Attempts that allow tentative states alternate with attempts that require final ones. Replicas of older releases
 	// answer only the latter.
-	c.allowTentative = !c.allowTentative && (c.phase == copyFirstPoll && c.answerCount() <= c.Config.F || c.phase == copySign && c.stalled && c.attempt > 0)
+	c.allowTentative = !c.allowTentative && (c.phase == backupFirstPoll && c.answerCount() <= c.Config.F || c.phase == backupSigning && c.stalled && c.attempt > 0)
 	c.attempt = min(c.attempt+1, maxTimeoutDoublings)
 	c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
-	c.poll(copyFirstPoll)
+	c.poll(backupFirstPoll)
 }
 
-func (c *Copier) poll(phase copyPhase) {
-	if phase == copyFirstPoll {
+func (c *Copier) poll(phase backupPhase) {
+	if phase == backupFirstPoll {
 		c.answersNeeded = c.Config.N - c.Config.F
 	}
 	c.requestSignatures(phase, 0)
 	c.setTimeout(pollTimeout)
 }
 
-// requestSignatures asks all replicas to sign their state at a position. In phase copySign it also asks the holder to
-// keep a snapshot.
-func (c *Copier) requestSignatures(phase copyPhase, at uint64) {
+// requestSignatures asks all replicas to sign their state at a position. In phase backupSigning it also asks the holder
+// to keep a snapshot.
+func (c *Copier) requestSignatures(phase backupPhase, at uint64) {
 	c.phase, c.targetPosition, c.requestedAt = phase, at, c.env.Now()
 	c.answers = make([]Certify, c.Config.N)
-	sign, keep := uint32(opSignState), uint32(opKeepState)
+	sign, keep := uint32(opSignState), uint32(opSignAndSnapshot)
 	if c.allowTentative {
-		sign, keep = opSignTentative, opKeepTentative
+		sign, keep = opSignTentative, opSignAndSnapshotTentative
 	}
 	for _, r := range c.Config.Replicas {
 		m := &FetchState{Slot: at, Chunk: sign}
-		if phase == copySign && r == c.Holder {
+		if phase == backupSigning && r == c.Holder {
 			m.Chunk = keep
 		}
 		c.env.Send(r, m)
@@ -138,7 +139,7 @@ func (c *Copier) requestSignatures(phase copyPhase, at uint64) {
 
 func (c *Copier) setTimeout(d time.Duration) {
 	c.env.CancelTimer(c.timer)
-	c.timer, c.receivedChunk = c.env.SetTimer(d, timerCopy, 0), false
+	c.timer, c.receivedChunk = c.env.SetTimer(d, timerBackupPhase, 0), false
 }
 
 // Receive implements protocols.Node.
@@ -157,11 +158,11 @@ func (c *Copier) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 }
 
 func (c *Copier) onCertify(from protocols.NodeID, m *Certify) {
-	if c.phase >= copyFetch || c.phase == copySign && m.Applied < c.targetPosition {
+	if c.phase >= backupFetching || c.phase == backupSigning && m.Applied < c.targetPosition {
 		return
 	}
 	c.answers[from] = *m
-	if c.phase == copySign {
+	if c.phase == backupSigning {
 		c.tryStartTransfer()
 		return
 	}
@@ -179,40 +180,42 @@ func (c *Copier) endPoll() {
 		}
 	}
 	slices.Sort(heights)
-	// The answers include at least one of the f+1 replicas that replied to the last client request, but perhaps only
-	// one, so the first attempt uses the highest position. A Byzantine replica can report a position that is never
-	// reached. Later attempts therefore use a position that a correct replica has certainly reached.
+	// The backup should include the last completed request. Of the f+1 replicas that replied to that request, at least
+	// one has answered this poll, but perhaps no more. The first attempt therefore uses the highest reported position.
+	// That position may come from a Byzantine replica and never be reached, so later attempts use the (f+1)-th highest,
+	// which a correct replica has reached.
 	top := heights[len(heights)-1]
 	if c.attempt > 0 {
 		top = heights[len(heights)-protocols.WeakQuorum(c.Config.F)]
 	}
 	now := c.env.Now()
-	if c.phase == copyFirstPoll {
-		c.firstPosition, c.firstPollAt, c.phase = top, now, copyDone // ignore answers until the next poll
+	if c.phase == backupFirstPoll {
+		c.positionAtFirstPoll, c.firstPollAt, c.phase = top, now, backupIdle // ignore answers until the next poll
 		c.env.CancelTimer(c.timer)
-		c.timer = c.env.SetTimer(pollInterval, timerCopy, 1)
+		c.timer = c.env.SetTimer(pollInterval, timerBackupPhase, 1)
 		return
 	}
 	// Choose a position far enough ahead that the request reaches every replica in time.
 	lead := (2*now.Sub(c.requestedAt) + pollInterval/2) << c.attempt
 	ahead := uint64(0)
-	if elapsed := now.Sub(c.firstPollAt); top > c.firstPosition && elapsed > 0 {
-		ahead = (top-c.firstPosition)*uint64(lead/time.Microsecond)/uint64(elapsed/time.Microsecond+1) + 1
+	if elapsed := now.Sub(c.firstPollAt); top > c.positionAtFirstPoll && elapsed > 0 {
+		ahead = (top-c.positionAtFirstPoll)*uint64(lead/time.Microsecond)/uint64(elapsed/time.Microsecond+1) + 1
 	}
 	c.allowTentative = c.allowTentative && ahead == 0
 	c.stalled = ahead == 0
 	if c.answersNeeded < c.Config.N-c.Config.F || c.allowTentative {
-		// Choose a holder that has answered the poll and has reached the position.
+		// Fetch the snapshot from a replica that has answered the poll and has reached position top.
 		for c.answers[c.Holder].Signature == nil || c.answers[c.Holder].Applied < top {
 			c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 		}
 	}
-	c.requestSignatures(copySign, top+ahead)
+	c.requestSignatures(backupSigning, top+ahead)
 	c.setTimeout(pollTimeout/4 + 8*lead)
 }
 
-// useSurvivors continues with the replicas that have answered, which are fewer than a quorum but enough to sign.
-func (c *Copier) useSurvivors() {
+// endPollWithoutQuorum ends a poll that fewer than n-f replicas have answered. The backup continues with those
+// replicas, since its certificate needs only f+1 signatures.
+func (c *Copier) endPollWithoutQuorum() {
 	c.answersNeeded = c.answerCount()
 	c.endPoll()
 }
@@ -227,14 +230,15 @@ func (c *Copier) answerCount() (n int) {
 	return n
 }
 
-// awaitingHolder reports whether only the holder's answer is missing and the holder may still be writing its snapshot.
-func (c *Copier) awaitingHolder() bool {
-	return c.phase == copySign && c.answers[c.Holder].Signature == nil && c.answerCount() >= c.answersNeeded-1 &&
-		c.env.Now().Sub(c.requestedAt) < holderTimeout<<c.attempt
+// awaitingSnapshotSource reports whether the Copier is waiting only for the signature of c.Holder, the replica that was
+// asked for a snapshot, and that replica still has time to write the snapshot.
+func (c *Copier) awaitingSnapshotSource() bool {
+	return c.phase == backupSigning && c.answers[c.Holder].Signature == nil && c.answerCount() >= c.answersNeeded-1 &&
+		c.env.Now().Sub(c.requestedAt) < snapshotSourceTimeout<<c.attempt
 }
 
-// tryStartTransfer builds the certificate and starts the transfer once f other replicas have signed the same state as
-// the holder.
+// tryStartTransfer builds the certificate and starts fetching the snapshot from c.Holder, once that replica and f
+// others have signed the same state.
 func (c *Copier) tryStartTransfer() {
 	m := &c.answers[c.Holder]
 	if m.Signature == nil {
@@ -258,17 +262,17 @@ func (c *Copier) tryStartTransfer() {
 		}
 		return
 	}
-	c.phase, c.cert = copyFetch, cert
-	c.transfer = NewTransfer(&rateLimitedEnv{c.env, c}, holderTimeout, func() uint64 { return cert.Applied })
+	c.phase, c.cert = backupFetching, cert
+	c.transfer = NewTransfer(&rateLimitedEnv{c.env, c}, snapshotSourceTimeout, func() uint64 { return cert.Applied })
 	c.transfer.StoreLarge()
 	c.transfer.Fetch(cert.Applied, cert.State, []int{int(c.Holder)})
 	// Lift the limits on size and duration: there is no other source, and the state is written to disk.
 	c.transfer.sources.chunkLimit, c.transfer.sources.maxSlowPeriods = maxChunks, math.MaxInt
-	c.setTimeout(holderTimeout)
+	c.setTimeout(snapshotSourceTimeout)
 }
 
 func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
-	if c.phase != copyFetch || from != c.Holder {
+	if c.phase != backupFetching || from != c.Holder {
 		return
 	}
 	c.receivedChunk = true
@@ -280,9 +284,9 @@ func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 		return
 	}
 	c.transfer.Done()
-	c.transfer, c.phase = nil, copyDone
+	c.transfer, c.phase = nil, backupIdle
 	c.env.CancelTimer(c.timer)
-	c.env.Send(from, &FetchState{Chunk: opDropState})
+	c.env.Send(from, &FetchState{Chunk: opReleaseSnapshot})
 	stored := state.stored
 	if stored == nil {
 		stored = c.NewState()
@@ -299,14 +303,14 @@ func (c *Copier) Timeout(t protocols.Timer) {
 		c.transfer.OnTimeout()
 	case t.Kind == timerNextFetch:
 		c.sendFetch()
-	case t.Kind != timerCopy || t.ID != c.timer:
+	case t.Kind != timerBackupPhase || t.ID != c.timer:
 	case t.Arg == 1:
-		c.poll(copySecondPoll)
-	case c.phase == copyFetch && c.receivedChunk:
-		c.setTimeout(holderTimeout)
-	case c.phase == copyFirstPoll && c.attempt > 0 && c.answerCount() > c.Config.F:
-		c.useSurvivors()
-	case c.awaitingHolder():
+		c.poll(backupSecondPoll)
+	case c.phase == backupFetching && c.receivedChunk:
+		c.setTimeout(snapshotSourceTimeout)
+	case c.phase == backupFirstPoll && c.attempt > 0 && c.answerCount() > c.Config.F:
+		c.endPollWithoutQuorum()
+	case c.awaitingSnapshotSource():
 		c.setTimeout(pollTimeout / 4)
 	default:
 		c.Again()
@@ -315,7 +319,7 @@ func (c *Copier) Timeout(t protocols.Timer) {
 
 // sendFetch sends the delayed FETCH-STATE, if there is one, to the holder.
 func (c *Copier) sendFetch() {
-	if c.delayedFetch != nil && c.phase == copyFetch {
+	if c.delayedFetch != nil && c.phase == backupFetching {
 		c.env.Send(c.Holder, c.delayedFetch)
 		c.lastFetchAt = c.env.Now()
 	}

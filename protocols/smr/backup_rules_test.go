@@ -32,7 +32,7 @@ func (c *testCopier) deliverCertify(applied uint64, from ...protocols.NodeID) {
 	}
 }
 
-// reportIdle answers both polls with position 10.
+// reportIdle simulates an idle cluster: the Copier polls the replicas twice, and they report position 10 each time.
 func (c *testCopier) reportIdle() {
 	c.deliverCertify(10, 0, 1, 2)
 	c.host.Advance(c, pollInterval)
@@ -98,17 +98,17 @@ func TestCopierRetriesWithAWeakQuorumOfSurvivors(t *testing.T) {
 			c.deliverCertify(10, row.survivors...)
 			c.host.Advance(c, wait)
 		}
-		require.Equal(t, row.holder, c.recipientsAfter(0, FetchState{Slot: 10, Chunk: opKeepState}), name)
+		require.Equal(t, row.holder, c.recipientsAfter(0, FetchState{Slot: 10, Chunk: opSignAndSnapshot}), name)
 	}
 }
 
-func TestOnlyChunksOfTheHolderExtendTheCopierTimeout(t *testing.T) {
+func TestCopierExtendsTimeoutOnlyForChunksFromItsSource(t *testing.T) {
 	for _, from := range []protocols.NodeID{0, 2} {
 		c := newTestCopier()
 		c.reportIdle()
 		c.deliverCertify(10, 0, 1)
 		c.host.Deliver(c, from, "", &StateChunk{Slot: 10, Digest: digest(1), Chunks: 2, Data: make([]byte, chunkSize)})
-		c.host.Advance(c, holderTimeout)
+		c.host.Advance(c, snapshotSourceTimeout)
 		require.Equal(t, from == 0, c.Holder == 0, "from %d", from)
 	}
 }
@@ -117,8 +117,8 @@ func TestBackupClientGetsOnlyItsOwnSnapshot(t *testing.T) {
 	x := newTestReplica(0, ReplicaOptions{})
 	x.commit(request(0, 1))
 	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 1}), "not kept")
-	require.Empty(t, x.handle(clientID, &FetchState{Slot: 1, Chunk: opKeepState}), "not a keeper")
-	require.Equal(t, x.stateDigest(), x.handle(backupClientID, &FetchState{Slot: 1, Chunk: opKeepState})[0].(*Certify).State)
+	require.Empty(t, x.handle(clientID, &FetchState{Slot: 1, Chunk: opSignAndSnapshot}), "not a keeper")
+	require.Equal(t, x.stateDigest(), x.handle(backupClientID, &FetchState{Slot: 1, Chunk: opSignAndSnapshot})[0].(*Certify).State)
 	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 2}), "other position")
 	x.requireRateLimited(t, backupClientID, &FetchState{Slot: 1})
 }

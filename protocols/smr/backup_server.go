@@ -13,22 +13,24 @@ import (
 // time. Block certificates are too rare for that: in a quiet cluster, days may pass between two that cover the whole
 // state. Replicas therefore sign on demand. Special values of FetchState.Chunk select the operation:
 //
-//	FETCH-STATE, opSignState   sign the state after Slot requests, or the current state if that is later
-//	FETCH-STATE, opKeepState   sign it and keep a snapshot
-//	CERTIFY                    the response; Block is zero, since the state need not be at a block boundary
-//	FETCH-STATE, chunk number  send chunks of the snapshot
-//	FETCH-STATE, opDropState   release the snapshot
+//	Message and Chunk               Meaning
+//	FETCH-STATE, opSignState        sign the state after Slot requests, or the current state if that is later
+//	FETCH-STATE, opSignAndSnapshot  sign that state and keep a snapshot of it
+//	CERTIFY                         the response; Block is zero, since the state need not be at a block boundary
+//	FETCH-STATE, chunk number       send chunks of the snapshot
+//	FETCH-STATE, opReleaseSnapshot  release the snapshot
 //
 // A replica signs a state once it is final. A stalled cluster may have no final state that f+1 replicas share, or none
-// that includes all acknowledged requests. With opSignTentative and opKeepTentative, a replica therefore rebuilds the
-// state after Slot requests if it can, and does not wait for finality. A speculative replica omits the root from such a
-// CERTIFY, so that a reader cannot accept it as proof. The mechanism costs nothing while no backup runs.
+// that includes all acknowledged requests. With opSignTentative and opSignAndSnapshotTentative, a replica therefore
+// rebuilds the state after Slot requests if it can, and does not wait for finality. A speculative replica omits the
+// root from such a CERTIFY, so that a reader cannot accept it as proof. The mechanism costs nothing while no backup
+// runs.
 const (
 	opSignState = 1<<32 - 1 - iota
-	opKeepState
-	opDropState
+	opSignAndSnapshot
+	opReleaseSnapshot
 	opSignTentative
-	opKeepTentative
+	opSignAndSnapshotTentative
 )
 
 // maxBackupSignatures is the maximum number of states that a replica signs for one backup client per TransferTimeout.
@@ -43,11 +45,11 @@ const backupRetention = 5 * time.Minute
 type backupSession struct {
 	position uint64 // position of the state to sign; 0 if no request is pending
 	// keepSnapshot is true if the client also requested a snapshot of the signed state.
-	keepSnapshot   bool
-	allowTentative bool
-	signCount      int // signing requests since windowStart
-	windowStart    protocols.Time
-	requestedAt    protocols.Time // when position was set
+	keepSnapshot         bool
+	allowTentative       bool
+	signCount            int // signing requests since rateLimitWindowStart
+	rateLimitWindowStart protocols.Time
+	requestedAt          protocols.Time // when position was set
 
 	// The retained snapshot, and the time of the last request for it.
 	snapshotPosition uint64
@@ -56,28 +58,28 @@ type backupSession struct {
 	lastFetchAt      protocols.Time
 }
 
-// onKeeperFetchState handles FETCH-STATE from the backup client at index i of Config.Keepers.
-func (x *notary) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState) {
+// onBackupFetchState handles FETCH-STATE from the backup client at index i of Config.Keepers.
+func (x *notary) onBackupFetchState(from protocols.NodeID, i int, m *FetchState) {
 	if x.backups == nil {
 		x.backups = make([]backupSession, len(x.cfg.Keepers))
 	}
 	c, now := &x.backups[i], x.env.Now()
 	switch m.Chunk {
-	case opSignState, opKeepState, opSignTentative, opKeepTentative:
-		if now.Sub(c.windowStart) > x.opt.TransferTimeout {
-			c.windowStart, c.signCount = now, 0
+	case opSignState, opSignAndSnapshot, opSignTentative, opSignAndSnapshotTentative:
+		if now.Sub(c.rateLimitWindowStart) > x.opt.TransferTimeout {
+			c.rateLimitWindowStart, c.signCount = now, 0
 		}
 		if c.signCount++; c.signCount > maxBackupSignatures {
 			return
 		}
-		c.keepSnapshot, c.allowTentative = m.Chunk == opKeepState ||
-			m.Chunk == opKeepTentative, m.Chunk == opSignTentative || m.Chunk == opKeepTentative
+		c.keepSnapshot, c.allowTentative = m.Chunk == opSignAndSnapshot ||
+			m.Chunk == opSignAndSnapshotTentative, m.Chunk == opSignTentative || m.Chunk == opSignAndSnapshotTentative
 		if c.position = max(m.Slot, x.exec.Executed()); c.allowTentative && m.Slot > 0 && x.exec.canRewindTo(m.Slot) {
 			c.position = m.Slot
 		}
 		c.requestedAt = now
 		x.signDueBackups()
-	case opDropState:
+	case opReleaseSnapshot:
 		c.releaseSnapshot()
 	default:
 		if c.snapshot == nil || m.Slot != c.snapshotPosition {
@@ -97,7 +99,7 @@ func (x *notary) onKeeperFetchState(from protocols.NodeID, i int, m *FetchState)
 // signDueBackups signs each state that a backup client has requested, once that state is executed and final.
 func (x *notary) signDueBackups() {
 	for i := range x.backups {
-		c, limit := &x.backups[i], x.finalCount()
+		c, limit := &x.backups[i], x.finalizedRequestCount()
 		if c.allowTentative {
 			limit = x.exec.Executed()
 		}
@@ -136,7 +138,7 @@ func (x *notary) snapshotForBackup(c *backupSession, m *Certify) bool {
 		c.lastFetchAt = now
 		return true
 	}
-	if now.Sub(x.lastSnapshotAt) < minSnapshotPeriods*x.opt.TransferTimeout {
+	if now.Sub(x.lastSnapshotAt) < minTimeoutsBetweenSnapshots*x.opt.TransferTimeout {
 		return false
 	}
 	x.lastSnapshotAt = now

@@ -60,7 +60,7 @@ func decodeSlotRange(slot uint64) slotRange {
 
 // First is the lowest slot whose state, or batch, is still useful.
 func (m *FetchState) First() uint64 {
-	if m.Chunk&flagWithBatches != 0 && m.Chunk < opDropState {
+	if m.Chunk&flagWithBatches != 0 && m.Chunk < opReleaseSnapshot {
 		return decodeSlotRange(m.Slot).after + 1
 	}
 	return m.Slot
@@ -89,7 +89,7 @@ func appendRequest(b []byte, r *protocols.Request) []byte {
 // sendBatches sends the batches of a slot range, starting at chunk first. It returns false if the caller should send a
 // snapshot instead, because the batches are unavailable or the snapshot is smaller.
 func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s slotRange) bool {
-	list, ok := x.recent.between(s.after, s.to)
+	list, ok := x.recentBatches.between(s.after, s.to)
 	if !ok || len(list) == 0 || list[len(list)-1].digest == (protocols.Digest{}) {
 		return false
 	}
@@ -99,17 +99,17 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s slotRange) bo
 			size += encodedRequestSize(&list[i].requests[j])
 		}
 	}
-	if have := x.transfer.served.snapshot; first == 0 && have != nil && x.transfer.served.slot > s.after &&
+	if have := x.transfer.servedSnapshots.snapshot; first == 0 && have != nil && x.transfer.servedSnapshots.slot > s.after &&
 		have.Size() < int64(size) {
 		return false
 	}
 	if !x.budget.AllowState(to, s.to, first, int64(size)) {
 		return true
 	}
-	x.transfer.served.lastFetchAt = x.env.Now()
+	x.transfer.servedSnapshots.lastFetchAt = x.env.Now()
 	begin, at := int(first)*chunkSize, len(batchesMagic)+8
 	end := min(size, begin+chunksPerFetch*chunkSize)
-	if end > begin+chunkSize && x.failpoints.Hit(&pointServeLess) {
+	if end > begin+chunkSize && x.failpoints.Hit(&pointSendOnlyFirstChunk) {
 		end = begin + chunkSize
 	}
 	var b []byte
@@ -179,7 +179,7 @@ func readBatches(s *State, maxBytes int) (after uint64, requests []protocols.Req
 // applyFetchedBatches executes fetched batches up to the given checkpoint and makes the result durable. On error the
 // state is unchanged.
 func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Digest) error {
-	after, requests, err := readBatches(s, transferRetentionFactor*x.recent.targetBytes)
+	after, requests, err := readBatches(s, transferRetentionFactor*x.recentBatches.targetBytes)
 	if err != nil {
 		return err
 	}
@@ -200,7 +200,7 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 		return err
 	}
 	x.checkpoints.logLength += uint64(len(all))
-	if known, ok := x.recent.between(x.checkpoints.savedSlot, x.executedSlot()); ok &&
+	if known, ok := x.recentBatches.between(x.checkpoints.savedSlot, x.executedSlot()); ok &&
 		x.checkpoints.logLength-x.checkpoints.savedLogLength < x.opt.SnapshotEvery {
 		x.logBatches(known, all, slot, digest)
 		x.checkpoints.savedSlot = slot
@@ -214,13 +214,13 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 		return errors.Join(err, x.exec.rewind(begin))
 	}
 	x.retainBatch(slot, all)
-	x.recent.setDigest(slot, digest)
+	x.recentBatches.setDigest(slot, digest)
 	return nil
 }
 
-// batchCatchUpStart returns the last delivered slot, and whether the replica can catch up with the batches after it.
-// That requires a correct local state. The state must be wrong if the batches of more than f sources have led to a
-// wrong digest.
+// batchCatchUpStart returns the last delivered slot, and whether the replica can catch up by executing the batches
+// after it. That works only if the local state is correct. If the batches of f+1 sources have all led to a wrong
+// digest, the local state is at fault, because one of those sources is correct.
 func (x *Replica) batchCatchUpStart() (after uint64, ok bool) {
 	return x.lastDeliveredSlot, !x.lacksState() && x.orderer.Least() == x.lastDeliveredSlot+1 &&
 		x.catchUp.failedSourceCount <= x.cfg.F
@@ -247,7 +247,7 @@ func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, 
 		for i := range more {
 			r := more[i]
 			r.Signed, r.Auth = false, nil
-			if size += len(r.Op); size > maxPieceBytes && len(list) > 0 || len(list) == maxRecordRequests {
+			if size += len(r.Op); size > maxBlockPieceBytes && len(list) > 0 || len(list) == maxRequestsPerRecord {
 				x.env.Log(&BatchesRecord{Requests: list})
 				list, size = nil, len(r.Op)
 			}
@@ -261,8 +261,8 @@ func (x *Replica) logBatches(known []recentBatch, requests []protocols.Request, 
 	x.env.Log(&BatchesRecord{Slot: slot, Digest: digest, Requests: list})
 }
 
-// maxRecordRequests is the maximum number of requests in a BatchesRecord.
-const maxRecordRequests = 4096
+// maxRequestsPerRecord is the maximum number of requests in a BatchesRecord.
+const maxRequestsPerRecord = 4096
 
 // replayBatchesRecord replays a record of logBatches. It buffers the requests and executes them at the last record of
 // the sequence. It returns false if the logged state cannot be reproduced.
@@ -274,7 +274,7 @@ func (x *Replica) replayBatchesRecord(m *BatchesRecord) bool {
 		}
 		return true
 	}
-	if x.cfg.Inherited != nil && !x.checkpoints.stable.reached && !x.inherit() {
+	if x.cfg.Inherited != nil && !x.checkpoints.stable.reached && !x.loadInheritedState() {
 		return false
 	}
 	if err := x.exec.replay(x.catchUp.replayBuffer, m.Digest); err != nil {
@@ -287,7 +287,7 @@ func (x *Replica) replayBatchesRecord(m *BatchesRecord) bool {
 	x.exec.Release(x.exec.Executed())
 	x.checkpoints.logLength += uint64(len(x.catchUp.replayBuffer))
 	x.retainBatch(m.Slot, x.catchUp.replayBuffer)
-	x.recent.setDigest(m.Slot, m.Digest)
+	x.recentBatches.setDigest(m.Slot, m.Digest)
 	x.catchUp.replayBuffer, x.checkpoints.savedSlot = nil, m.Slot
 	x.checkpoints.stable = checkpoint{
 		slot: m.Slot, digest: m.Digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength,

@@ -17,8 +17,8 @@ func TestInnerNodeIsNotALeaf(t *testing.T) {
 	leaves := RequestDigests(h, []protocols.Request{*request(0, 1), *request(1, 1)})
 	require.Equal(t, request(0, 1).Digest(h), leaves[0])
 	node, root := slices.Concat([]byte(blockHashPrefix), leaves[0][:], leaves[1][:]), NewBlockTree(h, leaves).Root()
-	forged := []protocols.Request{{Client: blockDomainAsClientID, Timestamp: binary.BigEndian.Uint64(node[4:]), Op: node[12:]}}
+	forged := []protocols.Request{{Client: hashPrefixAsClientID, Timestamp: binary.BigEndian.Uint64(node[4:]), Op: node[12:]}}
 	require.Equal(t, root, forged[0].Digest(h))
 	require.NotEqual(t, root, NewBlockTree(h, RequestDigests(h, forged)).Root())
-	require.False(t, blockDomainAsClientID.IsClient())
+	require.False(t, hashPrefixAsClientID.IsClient())
 }

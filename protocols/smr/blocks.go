@@ -11,9 +11,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxPieceBytes bounds the total size of the operations in one BLOCK or BatchesRecord. A single larger operation is
-// sent alone.
-const maxPieceBytes = 256 << 10
+// maxBlockPieceBytes bounds the total size of the operations in one BLOCK or BatchesRecord. A single larger operation
+// is sent alone.
+const maxBlockPieceBytes = 256 << 10
 
 // blockLog retains the requests of recent blocks for readers: one block per retained certificate, plus the blocks that
 // may still be certified. It holds at most maxBlocks complete blocks and one open block.
@@ -32,9 +32,9 @@ type keptBlock struct {
 	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate
 }
 
-// extend appends a request to the open block, or opens a block with its first request. A block that a state transfer
-// has interrupted is not kept; another replica has it.
-func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
+// appendRequest appends a request to the open block, or opens a block with its first request. A block that a state
+// transfer has interrupted is not kept; another replica has it.
+func (b *blockLog) appendRequest(r *protocols.Request, executed uint64, first bool) {
 	if first && !b.disabled {
 		b.openBlock = keptBlock{endPosition: executed - 1, requests: make([]protocols.Request, 0, min(b.blockSize, 1024))}
 	}
@@ -47,12 +47,13 @@ func (b *blockLog) extend(r *protocols.Request, executed uint64, first bool) {
 	b.openBlock.requests, b.openBlock.endPosition = append(b.openBlock.requests, plain), executed
 }
 
-// retainedRequestsPerBlock limits the total requests in retained coalesced blocks, as a multiple of blockLog.maxBlocks.
-// The limit is needed because all retained blocks are logged with every snapshot.
+// retainedRequestsPerBlock limits the retained blocks when their sizes vary (see coalesce.go): their total number of
+// requests is limited to this many times blockLog.maxBlocks. The limit is needed because all retained blocks are logged
+// with every snapshot.
 const retainedRequestsPerBlock = 4
 
-// finish moves the open block, if there is one, to the complete blocks.
-func (b *blockLog) finish() {
+// finishOpenBlock moves the open block, if there is one, to the complete blocks.
+func (b *blockLog) finishOpenBlock() {
 	if b.openBlock.requests == nil {
 		return
 	}
@@ -85,13 +86,15 @@ func (b *blockLog) requestsEndingAt(end uint64) []protocols.Request {
 	return nil
 }
 
-// blocksUpTo returns the blocks to log with the state at index: the certified blocks up to index, and the partial block
-// that contains it. At the end of an epoch, the votes for the last blocks arrive too late. With withUnsigned, such
-// blocks are included with a certificate without signers, so that the next epoch's members can sign them.
+// blocksUpTo returns the blocks to log with the state after index requests: the certified blocks up to that point, and
+// the beginning of the block in progress there.
+//
+// If withUnsigned is true, it also returns the complete blocks that still await votes, with an empty list of signers.
+// An epoch ends before the votes for its last blocks arrive, so the next epoch's members must sign those blocks.
 func (x *notary) blocksUpTo(index uint64, withUnsigned bool) (list []Block) {
 	add := func(c Certificate, requests []protocols.Request) {
 		for from := 0; from < len(requests); {
-			n := countFitting(requests[from:], maxPieceBytes)
+			n := countRequestsThatFit(requests[from:], maxBlockPieceBytes)
 			list = append(list, Block{Certificate: c, From: uint32(from), Requests: requests[from : from+n]})
 			from += n
 		}
@@ -154,7 +157,7 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	case m.After == padding.Query:
 		x.onPaddingQuery(from)
 	case from.IsClient() && m.From == 0:
-		x.streams[i] = blockStream{sentUpTo: m.After, endPosition: m.After + blocksPushedPerFetch*x.opt.Block}
+		x.blockStreams[i] = blockStream{sentUpTo: m.After, endPosition: m.After + blocksPushedPerFetch*x.opt.Block}
 		x.pushBlocks(i)
 	default:
 		if answer := x.blockAfter(m.After, m.From); answer.Certificate.Applied > 0 {
@@ -163,14 +166,14 @@ func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	}
 }
 
-// sendBlock sends a piece of a block if the reader's budget allows it, and reports whether it did. The budget treats
-// pieces with nearby offsets as repeats of one piece.
+// sendBlock sends a piece of a block if the reader's rate limit allows it, and reports whether it did. The piece's
+// offset is rounded for that limit, so that a reader cannot disguise repeated requests by varying the offset slightly.
 func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
 	requests, offset := x.blocks.requestsEndingAt(m.Certificate.Applied), 0
 	for i := range min(uint64(m.From), uint64(len(requests))) {
 		offset += len(requests[i].Op)
 	}
-	item := budget.Item{Tag: TagBlock, A: m.Certificate.Applied, B: uint64(offset / (maxPieceBytes / 2))}
+	item := budget.Item{Tag: TagBlock, A: m.Certificate.Applied, B: uint64(offset / (maxBlockPieceBytes / 2))}
 	ok := x.budget.AllowReader(to, item, m.Msgsize())
 	if ok {
 		x.env.Send(to, m)
@@ -192,7 +195,7 @@ func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 		answer = Block{Certificate: *c, From: from}
 		if int64(from) < int64(len(requests)) {
 			answer.Requests = requests[from:]
-			answer.Requests = answer.Requests[:countFitting(answer.Requests, maxPieceBytes)]
+			answer.Requests = answer.Requests[:countRequestsThatFit(answer.Requests, maxBlockPieceBytes)]
 		}
 		break
 	}
@@ -210,10 +213,10 @@ const blocksPushedPerFetch = 256
 
 // pushBlocks sends newly certified blocks to reader i.
 func (x *notary) pushBlocks(i int) {
-	for s := &x.streams[i]; s.sentUpTo < s.endPosition; {
+	for s := &x.blockStreams[i]; s.sentUpTo < s.endPosition; {
 		b := x.blockAfter(s.sentUpTo, 0)
 		at := b.Certificate.Applied
-		if at == 0 || len(b.Requests) == 0 && at > x.finalCount() {
+		if at == 0 || len(b.Requests) == 0 && at > x.finalizedRequestCount() {
 			return // the next block is not available yet
 		}
 		if !x.sendBlock(x.cfg.Readers[i], &b) {
@@ -228,14 +231,14 @@ func (x *notary) pushBlocks(i int) {
 
 // pushBlocksToAll sends newly certified blocks to all subscribed readers.
 func (x *notary) pushBlocksToAll() {
-	for i := range x.streams {
+	for i := range x.blockStreams {
 		x.pushBlocks(i)
 	}
 }
 
-// countFitting returns the length of the longest prefix of requests whose operations fit in limit bytes. The first
-// request always counts.
-func countFitting(requests []protocols.Request, limit int) int {
+// countRequestsThatFit returns the length of the longest prefix of requests whose operations fit in limit bytes. The
+// first request always counts.
+func countRequestsThatFit(requests []protocols.Request, limit int) int {
 	n := 0
 	for size := 0; n < len(requests); n++ {
 		if size += len(requests[n].Op); size > limit && n > 0 {
@@ -253,7 +256,7 @@ func RequestDigests(h protocols.Hasher, requests []protocols.Request) []protocol
 	leaves := make([]protocols.Digest, len(requests))
 	for i := range requests {
 		leaves[i] = requests[i].Digest(h)
-		if requests[i].Client == blockDomainAsClientID {
+		if requests[i].Client == hashPrefixAsClientID {
 			leaves[i] = hashInnerNode(h, new(protocols.Digest), &leaves[i])
 		}
 	}

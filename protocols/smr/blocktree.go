@@ -15,10 +15,10 @@ import (
 
 const (
 	blockHashPrefix = "edgebft/block/v2"
-	// blockDomainAsClientID is the first four bytes of blockHashPrefix, read as a client id. A request's encoding
+	// hashPrefixAsClientID is the first four bytes of blockHashPrefix, read as a client id. A request's encoding
 	// begins with its client id, so only a request with this id could hash like an inner node. No real client has this
 	// id.
-	blockDomainAsClientID protocols.NodeID = 'e'<<24 | 'd'<<16 | 'g'<<8 | 'e'
+	hashPrefixAsClientID protocols.NodeID = 'e'<<24 | 'd'<<16 | 'g'<<8 | 'e'
 )
 
 func hashInnerNode(h protocols.Hasher, left, right *protocols.Digest) protocols.Digest {

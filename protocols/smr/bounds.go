@@ -20,15 +20,15 @@ func (x *Replica) Bounds(dst []protocols.Bound) []protocols.Bound {
 	add("clients that have to sign", max(len(x.mustSign.expiryByClient), len(x.mustSign.evictionOrder)),
 		maxSigningClients)
 	dst = x.bounds(dst)
-	add("bytes of the last batches", x.recent.bytes, x.recent.maxBytes*transferRetentionFactor)
-	add("targets of a state transfer", len(x.transfer.target.acceptedCheckpoints), maxTargets)
+	add("bytes of the last batches", x.recentBatches.bytes, x.recentBatches.maxBytes*transferRetentionFactor)
+	add("targets of a state transfer", len(x.transfer.target.acceptedCheckpoints), maxTargetCheckpoints)
 	add("chunks of a state being fetched", len(x.transfer.download.chunks), maxChunks)
 	waiting := x.queue.len()
 	if slots := x.opt.Ahead; slots > 0 && (waiting == 0 || !x.queue.batches[x.queue.head].replayed) {
 		add("ordered batches that wait for their execution", waiting, slots)
 		add("own checkpoints that are not stable", len(x.checkpoints.unstable), slots)
 		add("executed requests that can be rolled back", len(x.exec.undo),
-			slots*x.opt.BatchMax+int(x.readerUndoLimit()))
+			slots*x.opt.BatchMax+int(x.maxUndoRecordsForReaders()))
 	}
 	if o, ok := x.orderer.(protocols.Bounded); ok {
 		dst = o.Bounds(dst)

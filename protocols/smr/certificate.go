@@ -132,9 +132,8 @@ func VerifyCertificate(c *Certificate, h protocols.Hasher, verify func(signer pr
 	return nil
 }
 
-// SignedAt returns the verify function of VerifyCertificate for certificates of the
-// replicas whose shell runs at path ("" where it is the outermost instance). Checks
-// are charged to a.
+// SignedAt returns a signature verifier to pass to VerifyCertificate. path is the instance path at which the signers'
+// shell runs, or "" if their protocol is not nested in another. The verifier uses a, which accounts for the cost.
 func SignedAt(a protocols.Auth, path string) func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 	return func(signer protocols.NodeID, d protocols.Digest, signature []byte) bool {
 		return a.VerifyPart(&protocols.Part{Kind: protocols.PartSignature, Signer: signer, Path: path, Type: TagCertify, Digest: d, Proof: signature, Outside: true}, 0, 0)
@@ -191,7 +190,7 @@ func certifyType() protocols.MessageType {
 			t.Digest(c.Root)
 			t.Digest(c.State)
 		},
-		// All of these fail admission unless the adversary signs the changed message.
+		// Each mutation invalidates the signature, so receivers reject the message unless the adversary signs it again.
 		Mutations: []protocols.Mutation{
 			change("applied+1", func(c *Certify, _ *rand.Rand) { c.Applied++ }),
 			change("applied*2", func(c *Certify, _ *rand.Rand) { c.Applied *= 2 }),

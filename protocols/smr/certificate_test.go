@@ -264,7 +264,7 @@ func TestVerifyCertificate(t *testing.T) {
 }
 
 // A certificate without an epoch and State is signed and encoded in the version 1 format.
-func TestPlainCertificate(t *testing.T) {
+func TestVersion1CertificateFormat(t *testing.T) {
 	ring := auth.NewReal(7, []byte("secret"))
 	verifier := auth.New(ring.Keys(protocols.FirstClient), "", nil)
 	c := Certificate{Applied: 20, Block: digest(1), Root: digest(2)}
@@ -313,7 +313,7 @@ func TestCertifierToleratesByzantineVotes(t *testing.T) {
 	ring := auth.NewModelled(7, 1)
 	verifier := auth.New(ring.Keys(0), "", nil)
 	rapid.Check(t, func(t *rapid.T) {
-		c := certifier{blockSize: block, quorum: f + 1, self: 0, maxKept: rapid.SampledFrom([]int{0, 20}).Draw(t, "certificates")}
+		c := certifier{blockSize: block, quorum: f + 1, self: 0, maxCertificates: rapid.SampledFrom([]int{0, 20}).Draw(t, "certificates")}
 		span := c.voteWindow()
 		truth := map[uint64]map[protocols.NodeID]bool{} // correct signers of each block, while in the window
 		reached := [n]uint64{}                          // number of blocks that each correct replica has signed

@@ -22,11 +22,11 @@ type certifier struct {
 	blockSize uint64 // requests per block; 0 disables certificates
 	// quorum is the number of matching votes that form a certificate: f+1.
 	quorum int
-	// maxKept is the number of certificates to retain. At least CertificatesKept are always retained.
-	maxKept int
-	// minWindow is a lower bound of voteWindow. It is set if blocks are coalesced, since the window then counts
-	// requests.
-	minWindow uint64
+	// maxCertificates is the number of certificates to retain. At least CertificatesKept are always retained.
+	maxCertificates int
+	// minVoteWindow is a lower bound on the result of voteWindow. It is set if each batch forms one block
+	// (coalesce.go). The window is then measured in requests instead of blocks, and so must be larger.
+	minVoteWindow uint64
 	// finalityLag widens the vote window by this many blocks, because replicas reach finality at different times.
 	finalityLag uint64
 	self        protocols.NodeID
@@ -37,10 +37,10 @@ type certifier struct {
 }
 
 // capacity returns the maximum number of retained certificates.
-func (c *certifier) capacity() int { return max(c.maxKept, CertificatesKept) }
+func (c *certifier) capacity() int { return max(c.maxCertificates, CertificatesKept) }
 
 // voteWindow returns the maximum distance, in blocks, between an accepted vote and this replica's position.
-func (c *certifier) voteWindow() uint64 { return max(uint64(c.capacity()/2), c.minWindow) }
+func (c *certifier) voteWindow() uint64 { return max(uint64(c.capacity()/2), c.minVoteWindow) }
 
 // certifyVotes holds the votes for one block, grouped by their content. Each replica has at most one vote across all
 // groups.
@@ -197,19 +197,20 @@ const Certified = "certified"
 // addToBlock adds the request that was just executed to the open block.
 func (x *notary) addToBlock(r *protocols.Request, first bool) {
 	if x.speculative {
-		x.tentative = append(x.tentative, tentativeRequest{
+		x.tentativeRequests = append(x.tentativeRequests, tentativeRequest{
 			request: r, index: x.exec.Executed(), startsBlock: first, executedAt: x.env.Now(),
 		})
 	} else {
-		x.blocks.extend(r, x.exec.Executed(), first)
+		x.blocks.appendRequest(r, x.exec.Executed(), first)
 	}
 }
 
 // endBlock ends a block of size requests with the request that was just executed.
 func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	m := &Certify{Applied: x.exec.Executed(), Block: block}
-	// A new epoch may add followers or enable the blocks of a speculative protocol. The new readers need a certified
-	// state to start from, so the first block of such an epoch includes the checkpoint digest.
+	// A new epoch can bring new block readers, either by adding followers or by enabling blocks in a speculative
+	// protocol. Those readers need a certified state to start from, so the certificate of such an epoch's first block
+	// includes the checkpoint digest.
 	c, start := x.reconfig, m.Applied-size
 	first := c != nil && c.Epoch > 0 && (x.speculative && start == c.Applied || c.HasFollowers && start <= c.Applied)
 	if first || m.Applied%(stateCertInterval*x.opt.Block) < size {
@@ -218,7 +219,7 @@ func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 		m.Root = x.exec.Application().Root()
 	}
 	if x.speculative {
-		x.tentative[len(x.tentative)-1].blockEndVote = m
+		x.tentativeRequests[len(x.tentativeRequests)-1].blockEndVote = m
 	} else {
 		x.certifyBlock(m, replayed)
 	}
@@ -227,7 +228,7 @@ func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 // certifyBlock signs a final block and sends CERTIFY. Blocks that are replayed from the log are left to
 // certifyReplayedBlocks.
 func (x *notary) certifyBlock(m *Certify, replayed bool) {
-	x.blocks.finish()
+	x.blocks.finishOpenBlock()
 	if c := x.certs.certificateAt(m.Applied); c != nil &&
 		(c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {
 		x.env.Emit(protocols.Event{
@@ -257,8 +258,8 @@ func (x *notary) certify(m *Certify, broadcast bool) {
 	x.countCertify(x.env.Self(), m)
 }
 
-// certifyReplayedBlocks signs the last blocks of a replayed log. Earlier blocks are skipped: they are outside the
-// peers' vote windows, and there may be thousands. CERTIFY is resent only if the cluster has readers, which need the
+// certifyReplayedBlocks signs the last blocks of a replayed log. Earlier blocks are skipped: peers no longer accept
+// votes for them, and there may be thousands. CERTIFY is resent only if the cluster has readers, which need the
 // certificates even after all replicas have restarted.
 func (x *notary) certifyReplayedBlocks() {
 	list := x.unsignedReplayedVotes
@@ -276,7 +277,7 @@ func (x *notary) onCertify(from protocols.NodeID, m *Certify, authentic bool) {
 }
 
 func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
-	if c := x.certs.add(signer, m, x.finalCount()); c != nil {
+	if c := x.certs.add(signer, m, x.finalizedRequestCount()); c != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
 	}
 	x.pushBlocksToAll()

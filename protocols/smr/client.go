@@ -22,8 +22,8 @@ type ClientOptions struct {
 	// Primary gives the replica that a new request is sent to, unless AskAll sends it to all of them.
 	Primary func(view uint64) protocols.NodeID
 	AskAll  bool
-	// Moves is for protocols in which any replica accepts requests. The argument of Primary is then not a view, but the
-	// number of times that the client has switched replicas.
+	// Moves lets the client switch to another replica, for protocols in which any replica accepts requests. The
+	// function Primary is then called with the number of switches so far instead of a view.
 	Moves bool
 	// Sign makes the client sign every request, not only retransmissions.
 	Sign bool
@@ -51,7 +51,7 @@ type Client struct {
 	votes           []replyVote // latest reply of each replica to the current request
 	retransmissions int
 	switchedReplica bool // the current request has already caused a switch of replica
-	home            homeProbe
+	probeAnswers    probeAnswers
 }
 
 // SendTime returns the extra client timeout for a request of the given size: 4 µs per byte. A large request takes
@@ -75,7 +75,7 @@ func NewClient(cfg *protocols.Config, opt ClientOptions) *Client {
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	cfg := probe.Config{
 		Replicas: c.cfg.Replicas, Timeout: c.opt.Timeout, Max: c.opt.MaxTimeout, Strict: c.opt.Moves,
-		Timer: timerRetransmit, Early: &pointImpatient,
+		Timer: timerRetransmit, Early: &pointRetransmitEarly,
 	}
 	if c.opt.Probe {
 		cfg.Need, cfg.Reports = c.opt.Quorum, true
@@ -96,7 +96,7 @@ func (c *Client) Invoke(id uint64, op []byte) {
 		r.Auth = auth.MACs(protocols.TagRequest, c.cfg.Replicas, d)
 	}
 	c.invocationID, c.currentRequest, c.retransmissions, c.switchedReplica = id, r, 0, false
-	c.home = homeProbe{}
+	c.probeAnswers = probeAnswers{}
 	clear(c.votes)
 	c.votes = c.votes[:0]
 	c.env.Emit(protocols.Event{Kind: protocols.EventInvoked, Client: c.env.Self(), Timestamp: r.Timestamp, Digest: d})
@@ -171,12 +171,12 @@ func (c *Client) onReply(r *protocols.Reply) {
 // Timeout implements protocols.Node: unless the cluster is only busy, it retransmits to all replicas. The
 // retransmission is signed, so that it is valid at every replica or none.
 func (c *Client) Timeout(t protocols.Timer) {
-	if t.Kind == timerHomeReplica {
-		c.switchHomeReplica(t.Arg)
+	if t.Kind == timerFailover {
+		c.failOverToNextReplica(t.Arg)
 		return
 	}
-	if c.home.probedAt == 0 {
-		c.home.probedAt = c.env.Now()
+	if c.probeAnswers.probedAt == 0 {
+		c.probeAnswers.probedAt = c.env.Now()
 	}
 	to := c.retry.OnTimeout(t, c.cfg.Replicas)
 	if len(to) == 0 {

@@ -145,8 +145,8 @@ func (t *ClientTable) insert(e *clientEntry) {
 	t.clientCount++
 }
 
-// tableUndo holds the data needed to undo a call of record. It omits the added reply, which is ClientTable.newest at
-// the time of the undo.
+// tableUndo holds the data needed to undo a call of ClientTable.record. It need not identify the reply that the call
+// added: calls are undone in reverse order, so that reply is always ClientTable.newest.
 type tableUndo struct {
 	evicted *reply
 	dropped *droppedReply // results dropped to stay within maxBytes, latest first

@@ -11,12 +11,12 @@ import "github.com/edgebft/edgebft/protocols"
 // A coalesced block always fits one BLOCK message. A reader takes its length from that message, and the Merkle root in
 // the certificate authenticates it.
 
-// coalescingApp is an application that reports whether its readers accept coalesced blocks, which readers of earlier
-// releases do not. The result must depend only on the replicated state. Application wrappers do not forward the method,
-// because gossip needs blocks of a fixed size.
+// coalescingApp is an application that reports whether the requests of a batch may be certified as one block. Block
+// readers of earlier releases reject such blocks. The result must depend only on the replicated state. Types that wrap
+// an application deliberately omit this method, because disseminating blocks by gossip requires a fixed block size.
 type coalescingApp interface{ CoalescesBlocks() bool }
 
-// maxCoalescedRequests bounds the requests of a coalesced block. Like maxPieceBytes, it must be the same on all
+// maxCoalescedRequests bounds the requests of a coalesced block. Like maxBlockPieceBytes, it must be the same on all
 // replicas.
 const maxCoalescedRequests = 64
 
@@ -29,7 +29,7 @@ type coalescedBlock struct {
 // endBlockIfFull ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of
 // blocks.
 func (x *notary) endBlockIfFull(r *protocols.Request, replayed bool) {
-	if x.coalesced.bytes+len(r.Op) > maxPieceBytes {
+	if x.coalescedBlock.bytes+len(r.Op) > maxBlockPieceBytes {
 		if _, _, duplicate := x.exec.Lookup(r.Key()); !duplicate {
 			x.endCoalescedBlock(replayed)
 		}
@@ -50,13 +50,13 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 		}
 		return
 	}
-	c, auth := &x.coalesced, x.env.Auth()
+	c, auth := &x.coalescedBlock, x.env.Auth()
 	x.addToBlock(r, c.requestCount == 0)
 	c.tree, c.requestCount, c.bytes = c.tree.appendLeaf(auth, r.Known(auth)), c.requestCount+1, c.bytes+len(r.Op)
 	app, ok := x.exec.Application().(coalescingApp)
 	coalesces := ok && app.CoalescesBlocks()
 	if coalesces {
-		x.certs.minWindow = 2 * maxCoalescedRequests
+		x.certs.minVoteWindow = 2 * maxCoalescedRequests
 	}
 	if !coalesces || c.requestCount == maxCoalescedRequests || x.exec.Ended() {
 		x.endCoalescedBlock(replayed)
@@ -65,8 +65,8 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 
 // endCoalescedBlock certifies the coalesced block, unless it is empty.
 func (x *notary) endCoalescedBlock(replayed bool) {
-	if c := x.coalesced; c.requestCount > 0 {
-		x.coalesced = coalescedBlock{}
+	if c := x.coalescedBlock; c.requestCount > 0 {
+		x.coalescedBlock = coalescedBlock{}
 		x.endBlock(c.tree.root(x.env.Auth()), uint64(c.requestCount), replayed)
 	}
 }

@@ -14,17 +14,17 @@ import (
 // instance, and its witnesses are the replicas that must confirm a history. A history is final once all witnesses of
 // one term have it. The protocol must guarantee that such a history is a prefix of all later ones.
 type Speculation struct {
-	// Term returns the current view or instance, its witnesses, and the length of this replica's durable history in it.
-	// There are no witnesses while the replica takes part in no term.
+	// Term returns the current term (a view or an instance), the replicas that must confirm histories in it, and the
+	// length of this replica's durable history. While this replica takes part in no term, witnesses is empty.
 	Term func() (term uint64, witnesses protocols.Group, head uint64)
-	// At returns the digest of the history at a position up to head, and the number of requests executed there. ok is
-	// false if the position has been pruned.
+	// At returns the digest of the history up to a position, and the number of requests executed there. The position is
+	// at most the length that Term returns. ok is false if the position has been pruned.
 	At func(position uint64) (history protocols.Digest, index uint64, ok bool)
-	// OnStall ends the term. It is called when a block has waited for Timeout in this term, or eight times as long if
-	// the network is congested.
+	// OnStall must end the current view or instance. It is called when a block has waited there for Timeout without
+	// becoming final. On a congested network the wait is eight times as long.
 	OnStall func()
-	// RoundTrip, if set, returns a round-trip time that faulty replicas cannot inflate. Timeout is raised to 64 round
-	// trips.
+	// RoundTrip, if set, returns a round-trip time that faulty replicas cannot inflate. If 64 round trips take longer
+	// than Timeout, that time is used instead of Timeout.
 	RoundTrip func() time.Duration
 	// Resend is the first interval between retransmissions.
 	Resend, Timeout time.Duration
@@ -33,7 +33,7 @@ type Speculation struct {
 // confirmations is the state of the exchange of CONFIRM.
 type confirmations struct {
 	term              uint64
-	peers             []witness
+	peers             []witnessProgress
 	sentPosition      uint64         // position of this replica's last CONFIRM in the term
 	lastProgressAt    protocols.Time // when finality last advanced, or waitStart if that is later
 	waitStart         protocols.Time // when the current wait for finality began
@@ -43,8 +43,8 @@ type confirmations struct {
 	reconfirmTimerSet bool
 }
 
-// witness tracks one replica's CONFIRMs in the current term.
-type witness struct {
+// witnessProgress tracks one replica's CONFIRMs in the current term.
+type witnessProgress struct {
 	// confirmedPosition is the position up to which the witness's history is known to match the local one.
 	confirmedPosition uint64
 	// uncheckedConfirms have not yet been compared with the local history. When the list is full, an arriving CONFIRM
@@ -65,7 +65,7 @@ func (n *Notary) syncTerm() (witnesses protocols.Group, head uint64) {
 	c := &n.confirms
 	term, witnesses, head := n.protocol.Term()
 	if term != c.term || c.peers == nil {
-		c.term, c.peers, c.sentPosition, c.lastProgressAt = term, make([]witness, n.cfg.N), 0, n.env.Now()
+		c.term, c.peers, c.sentPosition, c.lastProgressAt = term, make([]witnessProgress, n.cfg.N), 0, n.env.Now()
 		c.waitStart = c.lastProgressAt
 	}
 	return witnesses, head
@@ -80,7 +80,7 @@ func (n *Notary) blockAwaitsFinality() bool {
 func (n *Notary) backupAwaitsFinality() bool {
 	for i := range n.backups {
 		if c := &n.backups[i]; c.position > 0 && c.position <= n.exec.Executed() &&
-			n.env.Now().Sub(c.requestedAt) < holderTimeout {
+			n.env.Now().Sub(c.requestedAt) < snapshotSourceTimeout {
 			return true
 		}
 	}

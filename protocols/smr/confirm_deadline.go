@@ -15,18 +15,19 @@ import (
 // Speculation.Timeout.
 const congestionTimeoutFactor = 8
 
-// timeUntilStall returns how much longer the oldest block may wait in this term. Progress does not extend the deadline,
-// because a Byzantine witness could otherwise confirm one position per timeout and fall behind without bound.
+// timeUntilStall returns how much longer the oldest tentative block may wait to become final before Speculation.OnStall
+// is called. CONFIRMs for earlier positions do not extend the deadline. Otherwise a Byzantine replica could confirm one
+// position per timeout and delay finality without bound.
 func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Duration {
 	c, now, timeout := &n.confirms, n.env.Now(), n.protocol.Timeout
-	i := slices.IndexFunc(n.tentative, func(t tentativeRequest) bool { return t.index%n.opt.Block == 0 })
-	if i < 0 { // no complete block is waiting, only a backup
+	i := slices.IndexFunc(n.tentativeRequests, func(t tentativeRequest) bool { return t.index%n.opt.Block == 0 })
+	if i < 0 { // only a backup client is waiting for finality; no tentative block is complete
 		return timeout
 	}
 	if n.protocol.RoundTrip != nil {
 		timeout = probe.Bound(timeout, n.protocol.RoundTrip())
 	}
-	oldest := &n.tentative[i]
+	oldest := &n.tentativeRequests[i]
 	age := now.Sub(max(oldest.executedAt, c.waitStart))
 	// Extend the deadline if more than f peers are slow. One of them is correct, so ending the view or instance would
 	// not help.

@@ -39,9 +39,9 @@ type Executor struct {
 	// it has accepted one.
 	assumeSignaturesValid, skippedVerification bool
 
-	// stateEpochRecord is the record that began the state's membership epoch, and is part of the replicated state.
-	// runningEpochRecord is the record of the epoch in which this executor runs. Both are empty in the first epoch.
-	// They differ once a request has begun another epoch.
+	// An epoch record describes a membership epoch, and is empty for the first one. stateEpochRecord is the latest such
+	// record in the replicated state. runningEpochRecord describes the epoch in which this executor runs. The two
+	// differ once an executed request has begun the next epoch.
 	stateEpochRecord, runningEpochRecord []byte
 	// checkReconfig is the hook Changes.Judge, which recognizes reconfiguration requests. It is nil without
 	// reconfiguration.
@@ -50,8 +50,8 @@ type Executor struct {
 	ignoreReconfig bool
 }
 
-// Heed sets whether subsequent requests may start a new epoch, which they may by default. If not, they execute as
-// ordinary operations.
+// Heed enables or disables reconfiguration for subsequent requests; it is enabled by default. While it is disabled,
+// reconfiguration requests execute as ordinary operations and start no new epoch.
 func (x *Executor) Heed(may bool) { x.ignoreReconfig = !may }
 
 // Follow makes the executor check whether a request begins another epoch.
@@ -123,7 +123,8 @@ func (x *Executor) addToBlock(r *protocols.Request) {
 	x.blockTree = x.blockTree.appendLeaf(auth, r.Known(auth))
 }
 
-// blockLenAt returns the number of requests in the current block after index requests.
+// blockLenAt returns the length of the latest block at the point where index requests have been executed in total. At a
+// block boundary, that is the full block size.
 func (x *Executor) blockLenAt(index uint64) uint64 {
 	if x.blockSize == 0 || index == 0 {
 		return 0

@@ -12,25 +12,25 @@ var (
 	pointSnapshotEarly = protocols.Point{
 		Name: "smr/snapshot-early", Doc: "the state at a checkpoint is made durable although no snapshot is due",
 	}
-	pointForgetChecks = protocols.Point{
+	pointDropSignatureResults = protocols.Point{
 		Name: "smr/forget-checks",
 		Doc:  "the signature verification results of a batch are dropped and recomputed at execution",
 	}
-	pointForgetReply = protocols.Point{
+	pointSkipCachedReply = protocols.Point{
 		Name: "smr/forget-reply", Doc: "a retransmission of an executed request gets no reply, so the client retries",
 	}
-	pointServeLater = protocols.Point{Name: "smr/serve-later", Doc: "a replica ignores a state transfer request"}
-	pointServeLess  = protocols.Point{
+	pointIgnoreFetchState   = protocols.Point{Name: "smr/serve-later", Doc: "a replica ignores a state transfer request"}
+	pointSendOnlyFirstChunk = protocols.Point{
 		Name: "smr/serve-less", Doc: "a replica sends only the first of the requested state chunks",
 	}
-	pointWholeState = protocols.Point{
+	pointForceFullSnapshot = protocols.Point{
 		Name: "smr/whole-state", Doc: "a replica that lacks only recent batches receives a full snapshot",
 	}
-	pointNextHolder = protocols.Point{
+	pointSwitchSource = protocols.Point{
 		Name: "smr/next-holder",
 		Doc:  "a state transfer abandons its source after the first chunk and restarts with another replica",
 	}
-	pointImpatient = protocols.Point{
+	pointRetransmitEarly = protocols.Point{
 		Name: "smr/impatient-client", Doc: "a client retransmits after a quarter of its timeout",
 	}
 )
@@ -38,6 +38,6 @@ var (
 // Points lists the failpoints of Replica and Client, for the entries of the protocols that use them.
 func Points() []protocols.Point {
 	return []protocols.Point{
-		pointRelayNow, pointSnapshotEarly, pointForgetChecks, pointForgetReply, pointServeLater, pointServeLess, pointWholeState, pointNextHolder, pointImpatient,
+		pointRelayNow, pointSnapshotEarly, pointDropSignatureResults, pointSkipCachedReply, pointIgnoreFetchState, pointSendOnlyFirstChunk, pointForceFullSnapshot, pointSwitchSource, pointRetransmitEarly,
 	}
 }

@@ -20,7 +20,7 @@ func TestRootProvesAStateWithoutACheckpointDigest(t *testing.T) {
 				x.handle(1, certifyBy(1, *m))
 			}
 		}
-		x.release(7)
+		x.releaseUndoAndSnapshots(7)
 		answer := x.handle(readerID, &FetchState{Slot: 3})
 		require.Len(t, answer, 2)
 		return x, answer[0].(*Block), answer[1].(*StateChunk)

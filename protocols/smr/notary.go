@@ -23,17 +23,17 @@ type notary struct {
 
 	certs                 certifier
 	blocks                blockLog
-	coalesced             coalescedBlock
+	coalescedBlock        coalescedBlock
 	noOps                 noOpRun
 	unsignedReplayedVotes []*Certify // replayed blocks that certifyReplayedBlocks has yet to sign
 	readerSnapshot        readerSnapshot
-	streams               []blockStream   // indexed like Config.Readers
+	blockStreams          []blockStream   // indexed like Config.Readers
 	backups               []backupSession // indexed like Config.Keepers; nil until the first request
 
 	speculative bool
 	// finalIndex is the number of requests that can no longer be rolled back. Only speculative protocols use it.
-	finalIndex uint64
-	tentative  []tentativeRequest // executed requests after finalIndex, in order
+	finalIndex        uint64
+	tentativeRequests []tentativeRequest // executed requests after finalIndex, in order
 }
 
 // tentativeRequest is an executed request that enters its block once it is final.
@@ -47,10 +47,10 @@ type tentativeRequest struct {
 
 func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
 	certs := certifier{
-		blockSize: opt.Block, quorum: protocols.WeakQuorum(cfg.F), maxKept: opt.Certificates, self: cfg.Self,
+		blockSize: opt.Block, quorum: protocols.WeakQuorum(cfg.F), maxCertificates: opt.Certificates, self: cfg.Self,
 	}
 	return notary{
-		cfg: cfg, opt: opt, lastSnapshotAt: longAgo, certs: certs, streams: make([]blockStream, len(cfg.Readers)),
+		cfg: cfg, opt: opt, lastSnapshotAt: longAgo, certs: certs, blockStreams: make([]blockStream, len(cfg.Readers)),
 		blocks: blockLog{
 			blockSize: opt.Block, maxBlocks: certs.capacity() + int(certs.voteWindow()),
 			disabled: len(cfg.Readers) == 0,
@@ -58,8 +58,8 @@ func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
 	}
 }
 
-// finalCount returns the number of executed requests that cannot be rolled back.
-func (x *notary) finalCount() uint64 {
+// finalizedRequestCount returns the number of executed requests that cannot be rolled back.
+func (x *notary) finalizedRequestCount() uint64 {
 	if x.speculative {
 		return x.finalIndex
 	}
@@ -74,7 +74,7 @@ func (x *notary) receive(from protocols.NodeID, m protocols.Message, v protocols
 		if x.cfg.Readers.Index(from) >= 0 {
 			x.onReaderFetchState(from, m)
 		} else if i := x.cfg.Keepers.Index(from); i >= 0 {
-			x.onKeeperFetchState(from, i, m)
+			x.onBackupFetchState(from, i, m)
 		}
 		return !from.IsReplica()
 	case *Certify:
@@ -87,9 +87,9 @@ func (x *notary) receive(from protocols.NodeID, m protocols.Message, v protocols
 	return true
 }
 
-// release frees the undo records up to a stable checkpoint, unless readers need them. It also releases expired
-// snapshots.
-func (x *notary) release(index uint64) {
+// releaseUndoAndSnapshots frees the undo records up to a stable checkpoint, unless readers need them. It also releases
+// expired snapshots.
+func (x *notary) releaseUndoAndSnapshots(index uint64) {
 	x.exec.Release(x.releasableIndex(index))
 	x.readerSnapshot.expire(x.env.Now(), x)
 	x.expireBackups(x.env.Now())

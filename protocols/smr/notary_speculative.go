@@ -19,12 +19,12 @@ type Notary struct {
 	protocol  Speculation
 	confirms  confirmations
 	replaying bool // true until the first Flush
-	// loggedBlocks holds the blocks read from the log until Restore installs their state. Its field Applied is 0 if
-	// they belong to the first state of an epoch.
+	// loggedBlocks holds the blocks that were logged with a state, until Restore installs that state. Its field Applied
+	// is 0 if that is the initial state of an epoch.
 	loggedBlocks *BlocksRecord
 }
 
-// maxFinalityLag is the number of requests by which the final prefixes of two replicas may differ without losing votes.
+// maxFinalityLag is how far apart two replicas may be, in finalized requests, and still accept each other's CERTIFY.
 const maxFinalityLag = 8192
 
 // NotaryOptions returns the options that a protocol with a Notary must declare.
@@ -41,8 +41,9 @@ func NotaryOptions() []protocols.Option {
 	}
 }
 
-// StateBlock returns the block size with which the states of a protocol are encoded, for NewExecutor and Revive.
-// Speculative protocols leave blocks of one request out of their state, so a running cluster can enable them.
+// StateBlock returns the block size to pass to NewExecutor and Revive, given the configured one. It returns 0 (no
+// blocks) for a speculative protocol with block size 1. Such blocks thus leave the encoding of the state unchanged, so
+// a running cluster can enable them.
 func StateBlock(block uint64, speculative bool) uint64 {
 	if speculative && block == 1 {
 		return 0
@@ -80,13 +81,13 @@ func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, recor
 // Executor returns the executor, for reads and snapshots.
 func (n *Notary) Executor() *Executor { return n.exec }
 
-// Inherit loads the backup from which the cluster was restored, if there is one and this is the first epoch. Call it
-// unless the log has a state. If it fails, it emits EventUnfit and returns false.
+// Inherit loads the backup from which the cluster was restored. Call it if the log contains no state. It does nothing
+// if there is no such backup, or after the first epoch. If loading fails, it emits EventUnfit and returns false.
 func (n *Notary) Inherit() bool {
 	if n.cfg.Inherited == nil || n.reconfig != nil && n.reconfig.Epoch > 0 {
 		return true
 	}
-	if !n.inherit() {
+	if !n.loadInheritedState() {
 		return false
 	}
 	n.finalIndex = n.exec.Executed()
@@ -114,7 +115,7 @@ func (n *Notary) Rollback(index uint64) error {
 	if err := n.exec.Rollback(index); err != nil {
 		return err
 	}
-	n.tentative = slices.DeleteFunc(n.tentative, func(t tentativeRequest) bool { return t.index > index })
+	n.tentativeRequests = slices.DeleteFunc(n.tentativeRequests, func(t tentativeRequest) bool { return t.index > index })
 	n.finalIndex = min(n.finalIndex, index) // final requests are rolled back only if the fault model is violated
 	return nil
 }
@@ -124,7 +125,7 @@ func (n *Notary) Restore(s *State, want protocols.Digest) error {
 	if err := n.exec.RestoreFrom(s, want); err != nil {
 		return err
 	}
-	n.tentative, n.finalIndex = nil, n.exec.Executed()
+	n.tentativeRequests, n.finalIndex = nil, n.exec.Executed()
 	if l := n.loggedBlocks; l != nil && (l.Applied == 0 || l.Applied == n.finalIndex) {
 		n.loggedBlocks = nil
 		n.restoreBlocks(l.Blocks)
@@ -138,10 +139,10 @@ func (n *Notary) Final(index uint64) {
 		return
 	}
 	n.confirms.lastProgressAt = n.env.Now()
-	for len(n.tentative) > 0 && n.tentative[0].index <= index {
-		t := n.tentative[0]
-		n.tentative[0], n.tentative, n.finalIndex = tentativeRequest{}, n.tentative[1:], t.index
-		if n.blocks.extend(t.request, t.index, t.startsBlock); t.blockEndVote != nil {
+	for len(n.tentativeRequests) > 0 && n.tentativeRequests[0].index <= index {
+		t := n.tentativeRequests[0]
+		n.tentativeRequests[0], n.tentativeRequests, n.finalIndex = tentativeRequest{}, n.tentativeRequests[1:], t.index
+		if n.blocks.appendRequest(t.request, t.index, t.startsBlock); t.blockEndVote != nil {
 			n.certifyBlock(t.blockEndVote, n.replaying)
 		}
 	}
@@ -152,10 +153,11 @@ func (n *Notary) Final(index uint64) {
 // Release is Final followed by Executor.Release.
 func (n *Notary) Release(index uint64) {
 	n.Final(index)
-	n.release(index)
+	n.releaseUndoAndSnapshots(index)
 }
 
-// Compacted logs the blocks that readers need, after the log was replaced by a summary with the state at index.
+// Compacted must be called after the protocol has compacted its log up to the state after index requests. It logs the
+// blocks that readers still need.
 func (n *Notary) Compacted(index uint64) {
 	if blocks := n.blocksUpTo(index, true); len(blocks) > 0 {
 		n.env.Log(&BlocksRecord{Applied: index, Blocks: blocks})
@@ -184,6 +186,6 @@ func (n *Notary) Close() { n.close() }
 // Bounds implements protocols.Bounded.
 func (n *Notary) Bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(n.bounds(dst), protocols.Bound{
-		Quantity: "requests that wait for their block", Value: uint64(len(n.tentative)), Max: uint64(len(n.exec.undo)),
+		Quantity: "requests that wait for their block", Value: uint64(len(n.tentativeRequests)), Max: uint64(len(n.exec.undo)),
 	})
 }

@@ -25,8 +25,8 @@ func (o *recordingOrderer) Receive(_ *protocols.Envelope, m protocols.Message, _
 	o.received = append(o.received, m)
 }
 
-// A notice of lost messages has no path, but must reach the orderer of a nested replica. In an idle cluster, nothing
-// else would trigger a retransmission.
+// The host's notice of lost messages is not addressed to any protocol instance. It must still reach the orderer of a
+// replica that is nested in another protocol: in an idle cluster, nothing else would trigger a retransmission.
 func TestNoticesReachANestedOrderer(t *testing.T) {
 	o := new(recordingOrderer)
 	x := &Replica{notary: notary{env: nestedEnv{}}, ordererPath: "backup/" + OrdererPath, orderer: o}

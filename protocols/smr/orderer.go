@@ -29,7 +29,7 @@ type Orderer interface {
 	// Vouched reports whether enough replicas vouch for this checkpoint that one
 	// of them is correct.
 	Vouched(slot uint64, digest protocols.Digest) bool
-	// Least returns the lowest slot whose state is still useful; this replica has already ordered all lower slots.
+	// Least returns the lowest slot whose state is worth fetching; this replica has already ordered all lower slots.
 	Least() uint64
 	// Jump signals that the shell has durably installed the vouched-for state at this slot. Slots up to it are no
 	// longer delivered.
@@ -60,8 +60,8 @@ type Shell interface {
 	// Save asks for the state at the last stable slot to be made durable, because the
 	// orderer's log has grown, and reports whether it is.
 	Save(slot uint64) bool
-	// Behind signals that the state at slot is vouched for by the holders (replica numbers) and that this replica
-	// cannot reach it by ordering.
+	// Behind asks the shell to fetch the state at slot, which this replica cannot reach by ordering. holders lists the
+	// replicas that vouch for that state.
 	Behind(slot uint64, digest protocols.Digest, holders []int)
 	// Done reports whether a request no longer needs ordering: it has been delivered, or it can never be executed. A
 	// pending request can become Done, for example when its client's next request is executed. An orderer must

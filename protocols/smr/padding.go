@@ -22,10 +22,14 @@ func (n *noOpRun) record(op []byte, position uint64) {
 	n.end = position
 }
 
-// onPaddingQuery replies with the number of no-ops that would complete the open block. It does not reply if the block
-// holds only no-ops, so that surplus padding causes no further padding. It always replies if this replica lacks the
-// previous block, as it does after the first readers have enrolled. Those readers need one complete block to discover a
-// state.
+// onPaddingQuery replies with the number of no-op requests that would fill the unfinished block. It replies in two
+// cases.
+//
+// First, the block contains a real operation. A block of only no-ops is left unfinished, or surplus no-ops would cause
+// ever more padding.
+//
+// Second, this replica has not retained the previous block, as happens when a cluster gets its first readers. Those
+// readers need one complete block to find out that there is a state to fetch.
 func (x *notary) onPaddingQuery(from protocols.NodeID) {
 	if x.opt.Block <= 1 {
 		return
@@ -34,7 +38,7 @@ func (x *notary) onPaddingQuery(from protocols.NodeID) {
 	open := executed % x.opt.Block
 	start := executed - open
 	hasOperations := open > 0 && (x.noOps.end != executed || x.noOps.after > start)
-	if hasOperations || start > 0 && start <= x.finalCount() && x.blocks.requestsEndingAt(start) == nil {
+	if hasOperations || start > 0 && start <= x.finalizedRequestCount() && x.blocks.requestsEndingAt(start) == nil {
 		x.env.Send(from, &Block{From: uint32(x.opt.Block - open)})
 	}
 }

@@ -15,7 +15,8 @@ import "github.com/edgebft/edgebft/protocols"
 type Pending struct {
 	maxTotal, maxPerClient int
 	clients                map[protocols.NodeID]indexList
-	// indexByKey maps a request to its index in the items slice. It omits the first request in each client's list.
+	// indexByKey maps a request to its index in the items slice. It omits each client's first request, which is found
+	// through the clients map.
 	indexByKey      map[protocols.RequestKey]int32
 	allRequests     indexList
 	listsByAuthKind [2]indexList // unsigned requests, then signed requests

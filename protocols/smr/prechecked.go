@@ -16,7 +16,7 @@ type Prechecked struct {
 	invalidIndexes Bitset
 	cursor         int
 
-	// senders has the client of each check that Executor.Precheck collected.
+	// senders[i] is the client whose request needs checks[i]. Only Executor.Precheck fills this slice.
 	senders []protocols.NodeID
 	forgers *probationTable
 }
@@ -44,7 +44,7 @@ func (x *Executor) Precheck(batch []protocols.Request) *Prechecked {
 			p.senders = make([]protocols.NodeID, 0, cap(p.checks))
 		}
 		for len(p.senders) < len(p.checks) {
-			p.checks[len(p.senders)].Suspect = x.forgers.suspect(client)
+			p.checks[len(p.senders)].Suspect = x.forgers.consumeProbation(client)
 			p.senders = append(p.senders, client)
 		}
 	}
@@ -112,8 +112,9 @@ func (f *probationTable) add(client protocols.NodeID) {
 	(*f)[client] = probationSignatures
 }
 
-// suspect reports whether the next signature of a client is suspect.
-func (f *probationTable) suspect(client protocols.NodeID) bool {
+// consumeProbation reports whether a client is on probation for an invalid signature, so that its next signature should
+// be verified singly. Each call shortens the probation by one signature.
+func (f *probationTable) consumeProbation(client protocols.NodeID) bool {
 	left := (*f)[client]
 	if left == 1 {
 		delete(*f, client)

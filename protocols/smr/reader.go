@@ -26,9 +26,9 @@ type Reader struct {
 	Every time.Duration
 	// Deliver is called with each block and its Merkle tree. It may retain its arguments.
 	Deliver func(c *Certificate, requests []protocols.Request, tree *BlockTree)
-	// Restore, if not nil, receives the application as it is after c.Applied requests, when the blocks up to that point
-	// have been pruned. It is made by Config.NewApplication; Window is how many operations a client may have
-	// outstanding.
+	// Restore, if not nil, is called when the reader skips blocks that the replicas have pruned. It receives a new
+	// application, created by Config.NewApplication, that holds the state after c.Applied requests. Window is needed to
+	// decode that state: it is the number of operations that a client may have outstanding.
 	Restore func(c *Certificate, app protocols.Application)
 	Window  int
 	// Speculative must be set with Restore if the replicas use a Notary.
@@ -40,7 +40,7 @@ type Reader struct {
 	env       protocols.Env
 	position  uint64
 	source    protocols.NodeID // the replica currently being queried
-	pollCount int              // number of polls after a timeout
+	pollCount int              // number of times that a timeout has triggered FETCH-BLOCK
 	search    blockSearch
 	cert      *Certificate // verified certificate of the block being fetched
 	requests  []protocols.Request
@@ -55,15 +55,17 @@ type Reader struct {
 // blockSearch tracks a Reader's round of queries for the next block. The reader skips a gap only after it has tried
 // every replica.
 type blockSearch struct {
-	missCount         int              // replicas that did not supply the next block in this round
-	laterBlockEnd     uint64           // end position of the earliest later block that was offered, or 0
+	missCount int // number of replicas that were asked in vain for the next block
+	// A replica that lacks the next block may offer a later one. laterBlockEnd is the end position of the earliest such
+	// block, or 0.
+	laterBlockEnd     uint64
 	laterBlockSource  protocols.NodeID // the replica that offered laterBlockEnd
-	skippingGap       bool             // the reader is fetching laterBlockEnd instead of the next block
+	skippingGap       bool             // no replica had the next block, so the reader is fetching a later one
 	unreliableSources Bitset           // replicas that offered a later block and have not delivered it
 }
 
-// restart begins a new round of queries. It keeps the set of replicas that failed to deliver an offered block, so that
-// a Byzantine replica cannot be chosen in every round.
+// restart resets the search, so that all replicas are asked again. It keeps unreliableSources. Otherwise a Byzantine
+// replica could stall every search by offering a block and then withholding it.
 func (s *blockSearch) restart() { s.missCount, s.laterBlockEnd, s.skippingGap = 0, 0, false }
 
 const timerReader uint32 = 0x5304
@@ -168,9 +170,10 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	if size == 1 { // the block may be coalesced
 		size = uint64(max(1, len(m.Requests)))
 	}
-	// Every replica that a client has queried pushes new blocks to it (see notary.pushBlocks), and the first copy is
-	// used. A block beyond the next one may be meant for an earlier incarnation of the client, so it is no evidence of
-	// a gap.
+	// If this reader is a client, every replica that it has ever queried pushes new blocks to it (see
+	// notary.pushBlocks). Take the next block from whichever replica sends it first. Ignore pushed blocks that are
+	// further ahead: the client may have subscribed to them before a restart, so they do not show that the next block
+	// was pruned.
 	if from != r.source {
 		if r.cert == nil && c.Applied <= r.position+size && from.IsReplica() && r.env.Self().IsClient() {
 			r.onStreamedBlock(from, m)
@@ -209,7 +212,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		r.sendFetch()
 		return
 	}
-	if err := r.accept(from, c, r.requests); err != nil {
+	if err := r.acceptBlock(from, c, r.requests); err != nil {
 		r.rejectSource(from, c, err)
 	}
 }
@@ -223,15 +226,16 @@ func (r *Reader) onStreamedBlock(from protocols.NodeID, m *Block) {
 	}
 	err := r.verify(c)
 	if err == nil {
-		err = r.accept(from, c, slices.Clone(m.Requests))
+		err = r.acceptBlock(from, c, slices.Clone(m.Requests))
 	}
 	if err != nil {
 		r.env.Emit(protocols.Event{Kind: protocols.EventSuspect, Peer: from, Index: c.Applied, Note: err.Error()})
 	}
 }
 
-// accept delivers a block if its requests match the verified certificate, and continues with its sender.
-func (r *Reader) accept(from protocols.NodeID, c *Certificate, requests []protocols.Request) error {
+// acceptBlock delivers a block if its requests match the verified certificate. The sender then becomes the source for
+// the next block.
+func (r *Reader) acceptBlock(from protocols.NodeID, c *Certificate, requests []protocols.Request) error {
 	auth := r.env.Auth()
 	tree := NewBlockTree(auth, RequestDigests(auth, requests))
 	if tree.Root() != c.Block || slices.ContainsFunc(requests, hasIdentifier) {

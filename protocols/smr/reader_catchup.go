@@ -15,11 +15,11 @@ type readerCatchUp struct {
 	active        bool
 	cert          Certificate // certificate of the state being fetched
 	transfer      *Transfer   // nil until a certificate has arrived
-	idlePolls     int         // periods of Reader.Every without a certificate
+	idlePolls     int         // time spent waiting for a certificate, in multiples of Reader.Every
 	failedSources int         // sources whose transfer has failed
 }
 
-// maxIdlePolls is the timeout for a silent source of a state, in multiples of Reader.Every.
+// maxIdlePolls is how long a reader waits for a replica to offer a certified state, in multiples of Reader.Every.
 const maxIdlePolls = 10
 
 // startCatchUp requests a certified state from the given replica.
@@ -65,11 +65,12 @@ func (r *Reader) onStateCertificate(c *Certificate) {
 	l.transfer = NewTransfer(r.env, maxIdlePolls*r.Every, func() uint64 { return c.Applied })
 	l.transfer.StoreLarge()
 	l.transfer.Fetch(c.Applied, c.stateDigest(), []int{int(r.source)})
-	l.transfer.onSkip = func() {
+	l.transfer.onSourceSkipped = func() {
 		l.failedSources++
 		r.startCatchUp((r.source + 1) % protocols.NodeID(r.Config.N))
 	}
-	// If f+1 sources have failed, the state may really be that large, or the link that slow.
+	// Double the transfer's limits on size and duration for every f+1 failed sources. One of those sources was correct,
+	// so the limits may be too low for the real state or link.
 	doublings := min(l.failedSources/(r.Config.F+1), 16)
 	l.transfer.sources.maxSlowPeriods, l.transfer.sources.chunkLimit = initialSlowPeriods<<doublings, min(initialChunkLimit<<doublings, maxChunks)
 }
@@ -84,7 +85,7 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	if state == nil {
 		return
 	}
-	x := NewExecutor(r.env, r.Config.NewApplication, decodingReplyWindow(r.Window), false, StateBlock(r.Block, r.Speculative))
+	x := NewExecutor(r.env, r.Config.NewApplication, repliesPerClientForDecoding(r.Window), false, StateBlock(r.Block, r.Speculative))
 	err := x.restoreVerified(state, l.verify)
 	state.Release()
 	if err != nil {

@@ -26,7 +26,7 @@ func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	if s.snapshot == nil || s.cert.Applied < m.Slot || superseded {
 		c, ok := x.stateCertForReader(m.Slot)
 		if !ok || s.snapshot != nil && now.Sub(s.lastFetchAt) < x.opt.TransferTimeout/2 ||
-			now.Sub(x.lastSnapshotAt) < minSnapshotPeriods*x.opt.TransferTimeout {
+			now.Sub(x.lastSnapshotAt) < minTimeoutsBetweenSnapshots*x.opt.TransferTimeout {
 			return // the reader will retry, here or at another replica
 		}
 		x.lastSnapshotAt = now
@@ -47,9 +47,10 @@ func (x *notary) onReaderFetchState(from protocols.NodeID, m *FetchState) {
 	}
 }
 
-// stateCertForReader returns the certificate of a state at or above a position that this replica can rebuild. It
-// prefers a certificate with a checkpoint digest, which readers of earlier releases require. An idle ledger may have
-// none from which the retained blocks continue; the root in the latest certificate then proves the application's state.
+// stateCertForReader returns the certificate of a state that is at or above position and that this replica can rebuild.
+// It prefers a certificate with a checkpoint digest, which readers of earlier releases require. On an idle ledger, the
+// last such certificate may be older than all retained blocks, so that a reader could not continue from it. The latest
+// usable certificate is then returned instead; its Root proves the application's state.
 func (x *notary) stateCertForReader(position uint64) (Certificate, bool) {
 	if x.canRebuildState(&x.certs.lastStateCert, position) {
 		return x.certs.lastStateCert, true
@@ -63,7 +64,7 @@ func (x *notary) stateCertForReader(position uint64) (Certificate, bool) {
 }
 
 func (x *notary) canRebuildState(c *Certificate, position uint64) bool {
-	return c.Applied >= max(position, 1) && c.Applied <= x.finalCount() && x.exec.canRewindTo(c.Applied)
+	return c.Applied >= max(position, 1) && c.Applied <= x.finalizedRequestCount() && x.exec.canRewindTo(c.Applied)
 }
 
 // stateDigest returns the digest that identifies a certified state in a transfer to a reader.
@@ -71,26 +72,26 @@ func (c *Certificate) stateDigest() protocols.Digest { return cmp.Or(c.State, c.
 
 // expire releases the snapshot once readers have stopped requesting it.
 func (s *readerSnapshot) expire(now protocols.Time, x *notary) {
-	if s.snapshot != nil && now.Sub(s.lastFetchAt) > snapshotRetentionPeriods*x.opt.TransferTimeout {
+	if s.snapshot != nil && now.Sub(s.lastFetchAt) > timeoutsToKeepSnapshot*x.opt.TransferTimeout {
 		s.snapshot.Release()
 		*s = readerSnapshot{}
 	}
 }
 
-// readerUndoLimit returns how many requests below a stable checkpoint may keep their undo records, so that the last
-// certified state can be rebuilt for readers of an idle ledger. It covers the interval between two state certificates,
-// plus two blocks for late votes.
-func (x *notary) readerUndoLimit() uint64 {
+// maxUndoRecordsForReaders returns how many requests below a stable checkpoint may keep their undo records. The replica
+// needs these records to roll back to the last certified state and serve it to readers of an idle ledger. The limit
+// covers the interval between two state certificates, plus two blocks in case votes arrive late.
+func (x *notary) maxUndoRecordsForReaders() uint64 {
 	return min(max((stateCertInterval+2)*x.opt.Block, 1<<11), 1<<15)
 }
 
 // releasableIndex returns the position up to which undo records can be freed when the checkpoint at index is stable.
 func (x *notary) releasableIndex(index uint64) uint64 {
 	if whole := x.certs.lastStateCert.Applied; len(x.cfg.Readers) > 0 && whole > 0 && whole < index &&
-		index-whole <= x.readerUndoLimit() {
+		index-whole <= x.maxUndoRecordsForReaders() {
 		return whole
 	}
-	if open := index % max(x.opt.Block, 1); len(x.cfg.Readers) > 0 && open <= x.readerUndoLimit() {
+	if open := index % max(x.opt.Block, 1); len(x.cfg.Readers) > 0 && open <= x.maxUndoRecordsForReaders() {
 		return index - open // the end of the last block
 	}
 	return index

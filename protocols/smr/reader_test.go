@@ -44,8 +44,8 @@ func TestLastBlocksOfAnEpochAreSignedAgain(t *testing.T) {
 	var votes []*Certify
 	for applied := uint64(1); applied <= 3; applied++ {
 		votes = append(votes, &Certify{Applied: applied, Block: protocols.Digest{byte(applied)}, Root: protocols.Digest{9, byte(applied)}})
-		old.blocks.extend(&protocols.Request{Timestamp: applied}, applied, true)
-		old.blocks.finish()
+		old.blocks.appendRequest(&protocols.Request{Timestamp: applied}, applied, true)
+		old.blocks.finishOpenBlock()
 		old.blocks.setOwnVote(votes[applied-1])
 	}
 	old.certs.retainedCerts = []Certificate{{Applied: 1, Signers: []protocols.NodeID{0, 1}}}

@@ -48,8 +48,8 @@ func (x *recentBatches) reset(slot uint64) {
 	*x = recentBatches{maxBytes: x.maxBytes, targetBytes: x.targetBytes, baseSlot: slot}
 }
 
-// resizeFor adapts the retention to the size of the latest snapshot.
-func (x *recentBatches) resizeFor(s *State) {
+// adaptToSnapshotSize adapts the retention to the size of the latest snapshot.
+func (x *recentBatches) adaptToSnapshotSize(s *State) {
 	if s != nil {
 		x.targetBytes = min(x.maxBytes, max(minRecentBytes, int(s.Size())))
 	}
@@ -85,8 +85,8 @@ func (x *recentBatches) trim(maxBytes int) {
 	}
 }
 
-// between returns the batches of the slots (after, to]. ok is false if some are not retained, or if either bound falls
-// inside an entry.
+// between returns the batches of the slots (after, to]. ok is false if some are not retained, or if the range would
+// split a recentBatch that covers several slots.
 func (x *recentBatches) between(after, to uint64) (list []recentBatch, ok bool) {
 	live := x.list[x.head:]
 	find := func(slot uint64) int { // returns the index after the entry that ends at slot, or -1
@@ -106,22 +106,22 @@ func (x *recentBatches) between(after, to uint64) (list []recentBatch, ok bool) 
 	return live[i:j], true
 }
 
-// covers reports whether all batches after slot are retained.
-func (x *recentBatches) covers(slot uint64) bool {
+// hasAllAfter reports whether all batches after slot are retained.
+func (x *recentBatches) hasAllAfter(slot uint64) bool {
 	_, ok := x.between(slot, slot)
 	return ok
 }
 
 // retainBatch adds the requests executed up to slot to the recent batches.
 func (x *Replica) retainBatch(slot uint64, requests []protocols.Request) {
-	if x.recent.maxBytes == 0 {
+	if x.recentBatches.maxBytes == 0 {
 		return
 	}
-	x.recent.add(slot, requests)
-	if maxBytes := x.recent.targetBytes; x.recent.bytes > maxBytes {
-		if x.env.Now().Sub(x.transfer.served.lastFetchAt) < transferRetentionTime {
+	x.recentBatches.add(slot, requests)
+	if maxBytes := x.recentBatches.targetBytes; x.recentBatches.bytes > maxBytes {
+		if x.env.Now().Sub(x.transfer.servedSnapshots.lastFetchAt) < transferRetentionTime {
 			maxBytes *= transferRetentionFactor
 		}
-		x.recent.trim(maxBytes)
+		x.recentBatches.trim(maxBytes)
 	}
 }

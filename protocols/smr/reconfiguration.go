@@ -12,22 +12,23 @@ import (
 // epoch's replicas, on this and other nodes, resume from the resulting state. Requests ordered after it are neither
 // executed nor answered.
 type Changes struct {
-	// Epoch is the number of the current epoch, and Own its record, which is empty in the first one.
+	// Epoch is the number of the current epoch. Own is the record that describes this epoch; it is empty for the first
+	// epoch.
 	Epoch uint64
 	Own   []byte
 	// Applied is the number of requests executed before this epoch.
 	Applied uint64
-	// Judge returns the reply to a reconfiguration operation, and nil for all other operations. The application has
-	// also executed it, as an unknown operation. If the request starts a new epoch, next is its record. The reply
-	// depends only on the operation.
+	// Judge returns the reply to op if op is a reconfiguration operation, and nil otherwise. The reply must depend only
+	// on op. If op starts a new epoch, next is the record that describes that epoch. The application also receives
+	// reconfiguration operations, and treats them as unknown.
 	Judge func(op []byte) (answer, next []byte)
-	// Ended is called when the epoch ends. If the end is replayed from the log, it is called before Start returns,
-	// unless the replay waits for signature checks.
+	// Ended is called when the epoch ends, even during log replay. The call then comes from within Start, or later if
+	// the replay has to wait for signature checks.
 	Ended func(End)
 	// EndSigned is true if an earlier incarnation signed the end of this epoch.
 	EndSigned bool
-	// HasFollowers is true if the epoch's record names readers. The first block of the epoch then certifies the whole
-	// state. It must be equal on all replicas.
+	// HasFollowers is true if the epoch's membership includes block readers. The certificate of the epoch's first block
+	// then covers the whole state. All replicas must use the same value.
 	HasFollowers bool
 	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to acca9340.
 	LegacyBatchDigest bool
@@ -36,16 +37,16 @@ type Changes struct {
 	Migrate func(app protocols.Application, next []byte) protocols.Application
 	// Late is called for clients whose requests will not be answered in this epoch.
 	Late func(protocols.NodeID)
-	// Recovered is called by a multi-lane replica when it may vote, whether or not it had lost its disk. Other replicas
-	// report this through events.
+	// Recovered reports that the replica may vote, even if it never lost its disk. Only replicas that run on several
+	// lanes (event loops) call it; the others emit events instead.
 	Recovered func()
-	// Missing identifies the initial state if it must be fetched from peers, because it is neither in the log nor the
-	// genesis. The replica orders but does not execute until it has that state or a later one; Missing is then set to
-	// nil.
+	// Missing is set if the replica must fetch the epoch's initial state from peers, because that state is not the
+	// genesis state and is not in the log. The replica orders requests meanwhile, but executes none. Missing is reset
+	// to nil once that state or a later one has arrived.
 	Missing *Missing
 }
 
-// Missing is the digest of a state at slot 0, and the replicas that may have it.
+// Missing describes an epoch's initial state that a replica must fetch: its digest, and the replicas that may have it.
 type Missing struct {
 	State   protocols.Digest
 	Holders []int
@@ -53,7 +54,8 @@ type Missing struct {
 
 // End is the state with which a Replica ended.
 type End struct {
-	// Applied is the number of requests executed, the last one included, and Digest the checkpoint digest there.
+	// Applied is the number of executed requests, including the one that ended the epoch. Digest is the checkpoint
+	// digest after that request.
 	Applied uint64
 	Digest  protocols.Digest
 	// Record is the first log record of the next epoch: the state at slot 0. It is nil if the state could not be
@@ -87,8 +89,8 @@ func (x *Replica) Follow(c *Changes) {
 
 // Close releases the snapshots that the replica retains for peers. The replica must receive no further calls.
 func (x *Replica) Close() {
-	x.transfer.serve(0, protocols.Digest{}, nil)
-	x.transfer.served.dropPrevious()
+	x.transfer.setServedSnapshot(0, protocols.Digest{}, nil)
+	x.transfer.servedSnapshots.dropPreviousSnapshot()
 	x.transfer.resetDownload(0, protocols.Digest{}, 0)
 	x.checkpoints.dropUnstable()
 	x.close()
@@ -108,12 +110,13 @@ func (x *Replica) CheckJoin() error {
 	return nil
 }
 
-// decisionLogger is an Orderer that logs its decisions only on demand. After a restart it normally recovers them from
-// its peers, which is not possible for the last request of an epoch.
+// decisionLogger is an Orderer that logs its decisions only when Settle is called. After a restart, it normally
+// recovers decisions from its peers. That is impossible for the decision that ends an epoch, which must therefore be
+// logged.
 type decisionLogger interface{ Settle() }
 
-// epochEnder is an Orderer that keeps deciding empty slots after its epoch has ended. It must be notified of the end,
-// so that no replica that lost its disk resumes voting in that epoch.
+// epochEnder is an Orderer that keeps deciding empty slots after its epoch has ended. That progress could let a replica
+// that lost its disk resume voting in the old epoch. EndEpoch notifies the orderer, so that it can prevent this.
 type epochEnder interface{ EndEpoch() }
 
 // pendingLister is an Orderer that can list the requests waiting to be ordered.

@@ -36,10 +36,10 @@ type relayQueue struct {
 	oldestOffer  relayEntry       // the oldest offered request, and when to relay its body
 	backoff      backoff.Interval
 
-	// wantedKeys lists the requests that this primary has asked backups for since wantedAt. It prevents asking a second
-	// backup for the same request.
-	wantedKeys map[protocols.RequestKey]bool
-	wantedAt   protocols.Time
+	// wantedKeys lists the requests that this primary has asked backups for since wantedKeysSince. It prevents asking a
+	// second backup for the same request.
+	wantedKeys      map[protocols.RequestKey]bool
+	wantedKeysSince protocols.Time
 }
 
 // relay forwards a client's request to the primary, or queues it for an OFFER.
@@ -120,8 +120,8 @@ func (x *Replica) onOffer(from protocols.NodeID, m *probe.Offer) {
 // just asked another backup.
 func (x *Replica) fetchOfferedRequests(from protocols.NodeID, offered []probe.Key) {
 	q, now := &x.relays, x.env.Now()
-	if q.wantedKeys == nil || now.Sub(q.wantedAt) > x.opt.RelayAfter || len(q.wantedKeys) >= maxRelayEntries {
-		q.wantedKeys, q.wantedAt = make(map[protocols.RequestKey]bool), now
+	if q.wantedKeys == nil || now.Sub(q.wantedKeysSince) > x.opt.RelayAfter || len(q.wantedKeys) >= maxRelayEntries {
+		q.wantedKeys, q.wantedKeysSince = make(map[protocols.RequestKey]bool), now
 	}
 	var keys []probe.Key
 	for _, key := range offered {

@@ -39,9 +39,9 @@ type Replica struct {
 	checks            signatureChecks
 
 	// Checkpoints and catch-up.
-	checkpoints checkpointState
-	recent      recentBatches
-	catchUp     batchCatchUp
+	checkpoints   checkpointState
+	recentBatches recentBatches
+	catchUp       batchCatchUp
 }
 
 // ReplicaOptions tunes a Replica.
@@ -53,9 +53,9 @@ type ReplicaOptions struct {
 	// SnapshotEvery is the number of ordered requests after which the next checkpoint is made durable. It bounds the
 	// log, so duplicates count too, and a null batch counts as one request.
 	SnapshotEvery uint64
-	// Recent is the maximum size in bytes of the recent batches retained for lagging replicas. With 0, those replicas
-	// need a full snapshot. The amount retained is capped at the size of the state, and is eight times larger while a
-	// peer fetches the state.
+	// Recent limits the bytes of recently executed batches that are retained for lagging replicas. With 0, those
+	// replicas need a full snapshot. The size of the state is a second limit. While a peer is fetching the state, eight
+	// times the usual amount is retained.
 	Recent int
 	// Block is the number of executed requests per certified block; 0 disables certificates. It is part of the
 	// replicated state: it must be equal on all replicas and never change.
@@ -78,8 +78,8 @@ type ReplicaOptions struct {
 	// the sender, and only the primary replies. A snapshot that a peer is fetching is retained even after a newer one
 	// is taken.
 	Trusting bool
-	// Spread, together with Trusting, divides the clients among the replicas, so that the primary does not send all
-	// replies. The clients of a crashed replica get their replies when they retransmit.
+	// Spread assigns each client to one replica that sends its replies, instead of the primary sending them all. It
+	// applies only if Trusting is set. The clients of a crashed replica get their replies when they retransmit.
 	Spread bool
 }
 
@@ -94,10 +94,10 @@ const (
 func NewReplica(cfg *protocols.Config, orderer Orderer, opt ReplicaOptions) *Replica {
 	return &Replica{
 		notary: newNotary(cfg, opt), orderer: orderer,
-		recent:   recentBatches{maxBytes: opt.Recent, targetBytes: min(opt.Recent, minRecentBytes)},
-		queue:    executionQueue{requestCounts: make(map[protocols.RequestKey]int)},
-		checks:   signatureChecks{byDigest: make(map[protocols.Digest]*batchCheck), byID: make(map[uint64]*batchCheck)},
-		mustSign: signingRequirements{expiryByClient: make(map[protocols.NodeID]protocols.Time)},
+		recentBatches: recentBatches{maxBytes: opt.Recent, targetBytes: min(opt.Recent, minRecentBytes)},
+		queue:         executionQueue{requestCounts: make(map[protocols.RequestKey]int)},
+		checks:        signatureChecks{byDigest: make(map[protocols.Digest]*batchCheck), byID: make(map[uint64]*batchCheck)},
+		mustSign:      signingRequirements{expiryByClient: make(map[protocols.NodeID]protocols.Time)},
 	}
 }
 
@@ -112,7 +112,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.transfer = Transfer{
 		env: env, storage: env, failpoints: x.failpoints, timeout: x.opt.TransferTimeout,
 		minUsefulSlot: x.orderer.Least, vouched: x.orderer.Vouched,
-		served: servedSnapshots{keepPrevious: x.opt.Trusting || x.opt.Recent > 0, lastFetchAt: longAgo},
+		servedSnapshots: servedSnapshots{keepPrevious: x.opt.Trusting || x.opt.Recent > 0, lastFetchAt: longAgo},
 	}
 	for _, rec := range boot.For(env.Path()).Records {
 		var c checkpoint
@@ -137,15 +137,15 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 			})
 			return
 		}
-		x.transfer.serve(c.slot, c.digest, c.snapshot)
+		x.transfer.setServedSnapshot(c.slot, c.digest, c.snapshot)
 		x.restoreBlocks(blocks)
 		x.checkpoints.savedSlot = c.slot
-		x.recent.reset(c.slot)
-		x.recent.resizeFor(c.snapshot)
+		x.recentBatches.reset(c.slot)
+		x.recentBatches.adaptToSnapshotSize(c.snapshot)
 		x.checkpoints.stable = checkpoint{slot: c.slot, digest: c.digest, executedCount: x.exec.Executed(), reached: true}
 	}
 	x.catchUp.logHasTornTail, x.catchUp.replayBuffer, x.lastDeliveredSlot = len(x.catchUp.replayBuffer) > 0, nil, x.checkpoints.stable.slot
-	if x.cfg.Inherited != nil && !x.checkpoints.stable.reached && !x.lacksState() && !x.inherit() {
+	if x.cfg.Inherited != nil && !x.checkpoints.stable.reached && !x.lacksState() && !x.loadInheritedState() {
 		return
 	}
 	if boot.Kind != protocols.Fresh || x.exec.Executed() > 0 { // even a fresh replica may start from an inherited state
@@ -230,7 +230,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request, authent
 	}
 	k := r.Key()
 	if reply, cached, done := x.exec.Lookup(k); done {
-		if cached && !x.failpoints.Hit(&pointForgetReply) && x.budget.AllowReply(k, reply) {
+		if cached && !x.failpoints.Hit(&pointSkipCachedReply) && x.budget.AllowReply(k, reply) {
 			x.reply(r, reply)
 		}
 		return

@@ -43,7 +43,7 @@ func (s *checkpointState) dropUnstable() {
 
 func (x *Replica) takeCheckpoint(slot uint64) {
 	digest, root := x.exec.Digest()
-	x.recent.setDigest(slot, digest)
+	x.recentBatches.setDigest(slot, digest)
 	c := checkpoint{
 		slot: slot, digest: digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
 	}
@@ -83,7 +83,7 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 				x.persistSnapshot(c)
 				durable = true
 			case c.snapshot != nil:
-				x.transfer.serve(slot, digest, c.snapshot)
+				x.transfer.setServedSnapshot(slot, digest, c.snapshot)
 			}
 		} else if c.slot <= slot {
 			c.snapshot.Release()
@@ -119,14 +119,14 @@ func (x *Replica) markStable(c checkpoint) {
 	x.checkpoints.stable = checkpoint{
 		slot: c.slot, digest: c.digest, executedCount: c.executedCount, logLength: c.logLength, reached: true,
 	}
-	x.release(c.executedCount)
+	x.releaseUndoAndSnapshots(c.executedCount)
 }
 
 // persistSnapshot makes a stable state durable and offers it to peers.
 func (x *Replica) persistSnapshot(c checkpoint) {
 	x.checkpoints.savedLogLength, x.checkpoints.savedSlot = c.logLength, c.slot
-	x.transfer.serve(c.slot, c.digest, c.snapshot)
-	x.recent.resizeFor(c.snapshot)
+	x.transfer.setServedSnapshot(c.slot, c.digest, c.snapshot)
+	x.recentBatches.adaptToSnapshotSize(c.snapshot)
 	blocks := x.blocksUpTo(c.executedCount, false)
 	x.env.Compact(stateRecordOf(c, blocks))
 }

@@ -43,8 +43,8 @@ func (q *executionQueue) reset() {
 	clear(q.requestCounts)
 }
 
-// indexLast adds the requests of the newest batch to requestCounts, unless the queue is empty.
-func (q *executionQueue) indexLast() {
+// indexNewestBatch adds the requests of the newest batch to requestCounts, unless the queue is empty.
+func (q *executionQueue) indexNewestBatch() {
 	if n := len(q.batches); n > q.head {
 		d := &q.batches[n-1]
 		d.indexed = true
@@ -54,8 +54,8 @@ func (q *executionQueue) indexLast() {
 	}
 }
 
-// unindex removes the requests of an executed batch from requestCounts.
-func (q *executionQueue) unindex(d *deliveredBatch) {
+// unindexBatch removes the requests of an executed batch from requestCounts.
+func (q *executionQueue) unindexBatch(d *deliveredBatch) {
 	if !d.indexed {
 		return
 	}
@@ -132,7 +132,7 @@ func (x *Replica) Deliver(slot, view uint64, digest protocols.Digest, batch []pr
 		slot: slot, view: view, digest: digest, batch: batch, replayed: x.replaying,
 	})
 	x.execute()
-	x.queue.indexLast()
+	x.queue.indexNewestBatch()
 }
 
 // CheckpointDue implements Shell.
@@ -157,7 +157,7 @@ func (x *Replica) execute() {
 		}
 		var known *Prechecked
 		if c != nil {
-			if known = c.results; x.failpoints.Hit(&pointForgetChecks) {
+			if known = c.results; x.failpoints.Hit(&pointDropSignatureResults) {
 				known = nil
 			}
 			delete(x.checks.byDigest, d.digest)
@@ -183,7 +183,7 @@ func (x *Replica) execute() {
 		x.endCoalescedBlock(d.replayed)
 		x.checkpoints.logLength += uint64(max(len(d.batch), 1))
 		slot, due := d.slot, d.checkpointDue
-		x.queue.unindex(d)
+		x.queue.unindexBatch(d)
 		x.retainBatch(slot, d.batch)
 		x.queue.pop()
 		if due {

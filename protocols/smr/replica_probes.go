@@ -71,8 +71,8 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	final := held && (r == nil || r.Signed || x.opt.Trusting)
 	b := x.progress.Report(x.env.Now(), m, timeout, done || held, x.isSoleProposer(), final)
 	if w, ok := x.orderer.(activityReporter); ok && w.Working() {
-		// A slow decision is not a stall. This cannot silence the client, which defers retransmission only for a
-		// bounded time.
+		// Do not report a stall while a slow decision is in progress. Even if that decision never completes, the client
+		// will retransmit, because it defers retransmission only for a bounded time.
 		b.Stalled = false
 	}
 	x.env.Send(client, b)

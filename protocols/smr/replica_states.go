@@ -12,12 +12,12 @@ import (
 // onFetchState handles FETCH-STATE: it sends the oldest usable state that it has, within the budget of the peer.
 func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 	least, chunk := m.Slot, m.Chunk&^flagWithBatches
-	if x.failpoints.Hit(&pointServeLater) {
+	if x.failpoints.Hit(&pointIgnoreFetchState) {
 		return
 	}
 	if chunk != m.Chunk {
 		s := decodeSlotRange(m.Slot)
-		if (chunk > 0 || !x.failpoints.Hit(&pointWholeState)) && x.sendBatches(from, chunk, s) {
+		if (chunk > 0 || !x.failpoints.Hit(&pointForceFullSnapshot)) && x.sendBatches(from, chunk, s) {
 			return
 		}
 		if least = s.after + 1; chunk > 0 { // the batches were pruned mid-transfer, so start a snapshot
@@ -30,30 +30,30 @@ func (x *Replica) onFetchState(from protocols.NodeID, m *FetchState) {
 	}
 	offer, now := budget.Snapshot[*State]{Slot: c.slot, Digest: c.digest, State: c.snapshot}, x.env.Now()
 	if allowed, _ := offer.Serve(x.budget, &x.transfer, from, chunk); allowed {
-		x.transfer.served.lastFetchSlot, x.transfer.served.lastFetchAt = c.slot, now
+		x.transfer.servedSnapshots.lastFetchSlot, x.transfer.servedSnapshots.lastFetchAt = c.slot, now
 	}
 }
 
-// minSnapshotPeriods is the minimum time between two snapshots taken on request, in multiples of TransferTimeout. They
-// are expensive, because the replica rolls back and re-executes all later requests.
-const minSnapshotPeriods = 5
+// minTimeoutsBetweenSnapshots is the minimum time between two snapshots taken on request, in multiples of
+// TransferTimeout. They are expensive, because the replica rolls back and re-executes all later requests.
+const minTimeoutsBetweenSnapshots = 5
 
 // oldestCheckpointFrom returns the oldest available state at or above slot. Its snapshot is nil if there is none. A
-// missing snapshot is taken on demand, subject to minSnapshotPeriods. Unstable checkpoints are also served: after a
-// view change, a peer may need and be able to verify one before 2f+1 replicas have reached it.
+// missing snapshot is taken on demand, subject to minTimeoutsBetweenSnapshots. Unstable checkpoints are also served:
+// after a view change, a peer may need and be able to verify one before 2f+1 replicas have reached it.
 func (x *Replica) oldestCheckpointFrom(slot uint64) checkpoint {
 	t := &x.transfer
-	if t.served.previousCheckpoint.snapshot != nil && t.served.previousCheckpoint.slot >= slot &&
-		(x.opt.Recent == 0 || x.recent.covers(t.served.previousCheckpoint.slot)) {
-		return t.served.previousCheckpoint
+	if t.servedSnapshots.previousCheckpoint.snapshot != nil && t.servedSnapshots.previousCheckpoint.slot >= slot &&
+		(x.opt.Recent == 0 || x.recentBatches.hasAllAfter(t.servedSnapshots.previousCheckpoint.slot)) {
+		return t.servedSnapshots.previousCheckpoint
 	}
-	if t.served.slot >= slot {
-		return checkpoint{slot: t.served.slot, digest: t.served.digest, snapshot: t.served.snapshot}
+	if t.servedSnapshots.slot >= slot {
+		return checkpoint{slot: t.servedSnapshots.slot, digest: t.servedSnapshots.digest, snapshot: t.servedSnapshots.snapshot}
 	}
 	if x.checkpoints.stable.reached && x.checkpoints.stable.slot >= slot {
 		if snapshot := x.snapshotAt(x.checkpoints.stable); snapshot != nil {
-			t.serve(x.checkpoints.stable.slot, x.checkpoints.stable.digest, snapshot)
-			return checkpoint{slot: t.served.slot, digest: t.served.digest, snapshot: snapshot}
+			t.setServedSnapshot(x.checkpoints.stable.slot, x.checkpoints.stable.digest, snapshot)
+			return checkpoint{slot: t.servedSnapshots.slot, digest: t.servedSnapshots.digest, snapshot: snapshot}
 		}
 		return checkpoint{}
 	}
@@ -76,7 +76,7 @@ func (x *Replica) oldestCheckpointFrom(slot uint64) checkpoint {
 
 func (x *Replica) snapshotAt(c checkpoint) *State {
 	now := x.env.Now()
-	if now.Sub(x.lastSnapshotAt) < minSnapshotPeriods*x.opt.TransferTimeout {
+	if now.Sub(x.lastSnapshotAt) < minTimeoutsBetweenSnapshots*x.opt.TransferTimeout {
 		return nil
 	}
 	x.lastSnapshotAt = now
@@ -142,7 +142,7 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 	})
 	x.emitRoot(slot)
 	if x.markStable(c); !batches {
-		x.recent.reset(slot)
+		x.recentBatches.reset(slot)
 		c.snapshot = snapshot
 		x.persistSnapshot(c)
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// inherit loads the state of another cluster (protocols.Config.Inherited): its application, client table and position
-// in the history. Slot numbers restart. It reports whether it succeeded.
-func (x *notary) inherit() bool {
+// loadInheritedState loads the state of another cluster (protocols.Config.Inherited): its application, client table and
+// position in the history. Slot numbers restart. It reports whether it succeeded.
+func (x *notary) loadInheritedState() bool {
 	stored, digest, err := x.cfg.Inherited()
 	if err == nil {
 		err = x.exec.RestoreFrom(&State{stored: stored}, digest)
@@ -41,17 +41,17 @@ func (x *Executor) Export() (*Certificate, []byte, error) {
 // needs no host, and is for verifying or reading the copy. outstanding is the protocol's Entry.Outstanding. The state
 // is read once, sequentially, and the caller retains ownership.
 func Revive(auth protocols.Auth, cfg *protocols.Config, outstanding int, state protocols.State, digest protocols.Digest) (*Executor, error) {
-	x := NewExecutor(&hostlessEnv{auth: auth}, cfg.NewApplication, decodingReplyWindow(outstanding), false, uint64(cfg.Options.Int("block")))
+	x := NewExecutor(&hostlessEnv{auth: auth}, cfg.NewApplication, repliesPerClientForDecoding(outstanding), false, uint64(cfg.Options.Int("block")))
 	if err := x.RestoreFrom(&State{stored: state}, digest); err != nil {
 		return nil, err
 	}
 	return x, nil
 }
 
-// decodingReplyWindow returns the number of replies per client for an executor that only decodes states. A client table
-// with one reply per client has its own digest format. All larger values give the same digest, so the cluster's exact
-// value is not needed.
-func decodingReplyWindow(outstanding int) int {
+// repliesPerClientForDecoding returns the number of cached replies per client to configure in an executor that only
+// decodes snapshots. The cluster's exact setting is not needed, because the client table has just two digest formats:
+// one for a single reply per client, and one for any larger number.
+func repliesPerClientForDecoding(outstanding int) int {
 	if outstanding > 1 {
 		return math.MaxInt32
 	}

@@ -117,7 +117,7 @@ func (s *State) Release() {
 }
 
 // Attachment is embedded in log records that carry a state. A small state is stored inline, and a large one by
-// reference. A state belongs to one record.
+// reference. Two records must not share a state.
 type Attachment struct{ state protocols.State }
 
 // Held implements protocols.StateHolder.

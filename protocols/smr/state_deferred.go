@@ -13,9 +13,9 @@ import (
 // read.
 type deferringWriter struct{ *State }
 
-// WriteDeferred ends the state with data of the given size. The callback write produces that data only if the state is
-// ever read. The callback zeros returns read-only bytes that take the state's place in log records. The host must keep
-// such records in memory without decoding them.
+// WriteDeferred appends the last size bytes of the state lazily: write is called to produce them only if the state is
+// ever read. Log records carry read-only placeholder bytes from zeros instead of the state. The host must therefore
+// keep those records in memory without decoding them.
 func (w deferringWriter) WriteDeferred(size int, write func(io.Writer) error, zeros func(n int) []byte) error {
 	if w.stored != nil {
 		return write(w.State)
@@ -29,7 +29,8 @@ func (w deferringWriter) WriteDeferred(size int, write func(io.Writer) error, ze
 type deferredState struct {
 	data      []byte
 	writeRest func(io.Writer) error // nil once data is complete
-	// placeholder has the size of the state, so that a log record costs as much as it would with the state inline.
+	// placeholder stands in for the state in a log record. It is as long as the state, so that the simulated cost of
+	// writing the record is the same.
 	placeholder []byte
 }
 

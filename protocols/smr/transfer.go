@@ -27,24 +27,25 @@ type Transfer struct {
 	timeout       time.Duration
 	minUsefulSlot func() uint64
 	vouched       func(slot uint64, digest protocols.Digest) bool
-	// onSkip, if set, is called instead of moving to the next source, so that the caller can choose that source.
-	onSkip func()
+	// onSourceSkipped, if set, is called instead of moving to the next source, so that the caller can choose that
+	// source.
+	onSourceSkipped func()
 
-	served   servedSnapshots
-	target   transferTarget
-	sources  transferSources
-	download download
-	period   transferPeriod
-	batches  batchRequest
+	servedSnapshots servedSnapshots
+	target          transferTarget
+	sources         transferSources
+	download        download
+	period          transferPeriod
+	batches         batchRequest
 }
 
-// transferTarget is the state that a transfer is trying to reach. A source may send an older or a newer state if it is
-// useful. That state must have been an earlier target, or f+1 replicas must currently vouch for it.
+// transferTarget is the state that a transfer is trying to reach. The transfer also accepts another state that would
+// advance this replica, provided that it was an earlier target or that f+1 replicas currently vouch for it.
 //
 // Invariant: during a transfer, the slot only increases, and is the slot of the last entry of acceptedCheckpoints.
 type transferTarget struct {
 	slot                uint64
-	acceptedCheckpoints []checkpointID // the last maxTargets checkpoints passed to Fetch
+	acceptedCheckpoints []checkpointID // the last maxTargetCheckpoints checkpoints passed to Fetch
 	// minSlot is the lowest slot to request. It is raised when a source offers a state that is too old to verify.
 	minSlot uint64
 }
@@ -101,8 +102,8 @@ type batchRequest struct {
 	supportedBy Bitset // sources that have answered a request for batches
 }
 
-// NewTransfer returns a transfer for a shell other than Replica. timeout applies to an unresponsive source. Only states
-// at or above slot least() are useful. Only the states that Fetch asks for are accepted.
+// NewTransfer returns a Transfer for use outside Replica. timeout is how long it waits for an unresponsive source. It
+// accepts a state only if Fetch has asked for it and its slot is at least the current result of least.
 func NewTransfer(env protocols.Env, timeout time.Duration, least func() uint64) *Transfer {
 	return &Transfer{env: env, failpoints: protocols.PointsOf(env), timeout: timeout, minUsefulSlot: least, vouched: func(uint64, protocols.Digest) bool { return false }}
 }
@@ -118,23 +119,24 @@ type checkpointID struct {
 	digest protocols.Digest
 }
 
-// maxTargets bounds the checkpoints that a running transfer accepts. initialSlowPeriods is the initial number of slow
-// periods allowed per source, and initialChunkLimit is the initial size limit (8 MiB).
+// Limits of a state transfer. maxTargetCheckpoints is the number of recent Fetch targets whose states it still accepts.
+// initialSlowPeriods is the initial number of timeout periods in which a source may send too few chunks before it is
+// skipped. initialChunkLimit is the initial limit on the size of the state, in chunks (8 MiB).
 const (
-	maxTargets         = 16
-	initialSlowPeriods = 8
-	initialChunkLimit  = 128
-	maxChunks          = maxSnapshotBytes / chunkSize
-	maxPeriodFactor    = 64
+	maxTargetCheckpoints = 16
+	initialSlowPeriods   = 8
+	initialChunkLimit    = 128
+	maxChunks            = maxSnapshotBytes / chunkSize
+	maxBackoffFactor     = 64
 )
 
 // maxOutOfOrderChunks bounds the chunks that are buffered until an earlier chunk arrives. A correct source sends
 // chunksPerFetch chunks from the first missing one, and as many again when it switches to a newer state.
 const maxOutOfOrderChunks = 4 * chunksPerFetch
 
-// snapshotRetentionPeriods is how long a snapshot is kept after the last request for it, in multiples of the transfer
+// timeoutsToKeepSnapshot is how long a snapshot is kept after the last request for it, in multiples of the transfer
 // timeout.
-const snapshotRetentionPeriods = 8
+const timeoutsToKeepSnapshot = 8
 
 const timerTransfer uint32 = 0x5301
 
@@ -149,7 +151,7 @@ func (t *Transfer) Fetch(slot uint64, digest protocols.Digest, holders []int) {
 	if t.isFetching(slot) || len(holders) == 0 {
 		return
 	}
-	if len(t.target.acceptedCheckpoints) == maxTargets {
+	if len(t.target.acceptedCheckpoints) == maxTargetCheckpoints {
 		t.target.acceptedCheckpoints = append(t.target.acceptedCheckpoints[:0], t.target.acceptedCheckpoints[1:]...)
 	}
 	t.target.acceptedCheckpoints = append(t.target.acceptedCheckpoints, checkpointID{slot, digest})
@@ -196,8 +198,8 @@ func (t *Transfer) sendFetch() {
 	if t.download.writtenCount == 0 {
 		t.batches.slots = slotRange{}
 		if t.batches.startSlot != nil && !t.batches.unsupported && t.target.minSlot <= t.minUsefulSlot() {
-			// Batches are requested only if target.minSlot was not raised. Raising it asks the source for a newer
-			// snapshot.
+			// Request batches instead of a snapshot. This is skipped after a source has offered an outdated state:
+			// target.minSlot was then raised in order to ask for a newer snapshot.
 			if after, ok := t.batches.startSlot(); ok && (slotRange{after, t.target.slot}).encode() > 0 {
 				t.batches.slots = slotRange{after, t.target.slot}
 			}
@@ -225,12 +227,16 @@ func (t *Transfer) armTimer() {
 	t.period.timer = t.env.SetTimer(wait, timerTransfer, 0)
 }
 
-// recordActivity is called for every arriving chunk, useful or not. After a backoff, a period can be so long that the
-// source releases its snapshot before a lost chunk is requested again (see snapshotRetentionPeriods). Once a source
-// responds, the request is therefore resent whenever no chunk arrives for twice the longest pause so far. The period
-// itself stays long: a slow link may need that time for one response, and would otherwise fill with duplicates.
+// recordActivity is called for every arriving chunk, useful or not, and speeds up the recovery of lost chunks.
+//
+// A lost chunk is normally requested again when the timeout period ends. After a backoff, that can be so late that the
+// source has released its snapshot (see timeoutsToKeepSnapshot). So once a source responds, FETCH-STATE is also
+// resent after a silence of twice the longest gap between chunks so far.
+//
+// The period itself is not shortened: a slow link may need all of it for one response, and would otherwise fill with
+// duplicates.
 func (t *Transfer) recordActivity() {
-	if t.period.length <= snapshotRetentionPeriods/2*t.timeout {
+	if t.period.length <= timeoutsToKeepSnapshot/2*t.timeout {
 		return
 	}
 	now := t.env.Now()
@@ -240,8 +246,8 @@ func (t *Transfer) recordActivity() {
 
 // Next skips the current source.
 func (t *Transfer) Next() {
-	if t.onSkip != nil {
-		t.onSkip()
+	if t.onSourceSkipped != nil {
+		t.onSourceSkipped()
 		return
 	}
 	t.batches.unsupported = false
@@ -249,7 +255,7 @@ func (t *Transfer) Next() {
 	if t.sources.skippedCount++; t.sources.skippedCount >= len(t.sources.ids) {
 		t.sources.skippedCount, t.sources.maxSlowPeriods, t.sources.chunkLimit, t.target.minSlot = 0, min(2*t.sources.maxSlowPeriods, 1<<20), min(2*t.sources.chunkLimit, maxChunks), 0
 		// All sources have failed, perhaps because the round trip exceeds the period. Double the period.
-		t.period.length = min(2*t.period.length, maxPeriodFactor*t.timeout)
+		t.period.length = min(2*t.period.length, maxBackoffFactor*t.timeout)
 	}
 	t.restart()
 }
@@ -321,7 +327,8 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 		}
 		if m.Chunks > uint32(t.sources.chunkLimit) {
 			if m.Chunk == 0 && len(t.sources.ids) > 1 {
-				t.Next() // a sole source is retried at the next timeout instead
+				// Skip this source. If it is the only one, the transfer waits for the next timeout instead.
+				t.Next()
 			}
 			return 0, protocols.Digest{}, nil
 		}
@@ -352,13 +359,13 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 	for ; t.download.writtenCount < len(t.download.chunks) &&
 		t.download.chunks[t.download.writtenCount] != nil; t.download.writtenCount++ {
 		if _, err := t.download.state.Write(t.download.chunks[t.download.writtenCount]); err != nil {
-			// The host reports the error.
+			// Start over with the next source. The host's storage reports the write error itself.
 			t.Next()
 			return 0, protocols.Digest{}, nil
 		}
 		t.download.chunks[t.download.writtenCount] = []byte{}
 	}
-	if m.Chunk == 0 && t.failpoints.Hit(&pointNextHolder) {
+	if m.Chunk == 0 && t.failpoints.Hit(&pointSwitchSource) {
 		t.Next()
 		return 0, protocols.Digest{}, nil
 	}

@@ -35,16 +35,16 @@ func (e *timerEnv) SetTimer(d time.Duration, _ uint32, _ uint64) protocols.Timer
 // Once a source responds after a long backoff, lost chunks are requested again promptly, before the source releases its
 // snapshot.
 func TestTransferRetransmitsSoonerOnceSourceResponds(t *testing.T) {
-	for took, want := range map[time.Duration]time.Duration{100 * time.Millisecond: time.Second, 3 * time.Second: 6 * time.Second, 40 * time.Second: (maxPeriodFactor - 40) * time.Second} {
+	for took, want := range map[time.Duration]time.Duration{100 * time.Millisecond: time.Second, 3 * time.Second: 6 * time.Second, 40 * time.Second: (maxBackoffFactor - 40) * time.Second} {
 		env := new(timerEnv)
 		x := &Transfer{
 			env: env, timeout: time.Second, minUsefulSlot: func() uint64 { return 1 },
-			period:  transferPeriod{length: maxPeriodFactor * time.Second},
+			period:  transferPeriod{length: maxBackoffFactor * time.Second},
 			sources: transferSources{ids: []int{1}, chunkLimit: initialChunkLimit},
 			target:  transferTarget{acceptedCheckpoints: []checkpointID{{slot: 5}}},
 		}
 		x.restart()
-		require.Equal(t, maxPeriodFactor*time.Second, env.lastTimerDuration)
+		require.Equal(t, maxBackoffFactor*time.Second, env.lastTimerDuration)
 		env.now = env.now.Add(took)
 		x.OnState(1, &StateChunk{Slot: 5, Chunks: 3, Data: make([]byte, chunkSize)})
 		require.Equal(t, 2, x.download.missingCount)
@@ -57,14 +57,16 @@ func TestTransferRetransmitsSoonerOnceSourceResponds(t *testing.T) {
 func TestStatesBeingFetchedAreKept(t *testing.T) {
 	for _, keep := range []bool{false, true} {
 		env := &clockEnv{}
-		x := &Replica{notary: notary{env: env, transfer: Transfer{env: env, served: servedSnapshots{keepPrevious: keep}, timeout: time.Second}}}
-		serve := func(slot uint64) { x.transfer.serve(slot, digest(byte(slot)), newMemoryState([]byte{byte(slot)})) }
+		x := &Replica{notary: notary{env: env, transfer: Transfer{env: env, servedSnapshots: servedSnapshots{keepPrevious: keep}, timeout: time.Second}}}
+		serve := func(slot uint64) {
+			x.transfer.setServedSnapshot(slot, digest(byte(slot)), newMemoryState([]byte{byte(slot)}))
+		}
 		ask := func(from, want uint64) {
 			c := x.oldestCheckpointFrom(from)
 			require.Equal(t, want, c.slot)
 			require.Equal(t, digest(byte(want)), c.digest)
 			require.Equal(t, []byte{byte(want)}, c.snapshot.bytes())
-			x.transfer.served.lastFetchSlot, x.transfer.served.lastFetchAt = c.slot, env.now
+			x.transfer.servedSnapshots.lastFetchSlot, x.transfer.servedSnapshots.lastFetchAt = c.slot, env.now
 		}
 		serve(10)
 		serve(20)
@@ -79,7 +81,7 @@ func TestStatesBeingFetchedAreKept(t *testing.T) {
 				ask(5, slot)
 			}
 		}
-		env.now = env.now.Add((snapshotRetentionPeriods + 1) * time.Second)
+		env.now = env.now.Add((timeoutsToKeepSnapshot + 1) * time.Second)
 		serve(100)
 		ask(5, 100)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// newTestTransfer returns a transfer from replica 1 that has the checkpoints 4 to 6 as targets and needs at least slot
-// 5.
+// newTestTransfer returns a transfer that was asked to fetch the checkpoints at slots 4, 5 and 6 from replica 1. Its
+// lowest useful slot is 5.
 func newTestTransfer() (*Transfer, *scripted.Host) {
 	h, _ := newHost(0)
 	x := NewTransfer(h.Env(""), time.Second, func() uint64 { return 5 })
@@ -67,18 +67,21 @@ func TestTransferRestartsWhenItsSourceSwitchesToANewerState(t *testing.T) {
 
 func TestFailpointSwitchesTheSourceOfATransfer(t *testing.T) {
 	x, h := newTestTransfer()
-	x.failpoints = protocols.NewPoints(func(p *protocols.Point) bool { return p == &pointNextHolder })
+	x.failpoints = protocols.NewPoints(func(p *protocols.Point) bool { return p == &pointSwitchSource })
 	x.Fetch(7, protocols.Digest{}, []int{1, 2})
 	_, _, _, complete := x.OnStateChunk(1, &StateChunk{Slot: 7, Chunks: 1, Data: []byte{1}})
 	require.False(t, complete)
 	require.Equal(t, protocols.Group{2}, h.Sends[0].To)
 }
 
-// The set of sources that have answered is a bitmap, in which the ID of a client would take up to 128 MiB.
+// A transfer records the sources that have answered in a bitmap indexed by node ID. It must ignore clients, whose large
+// IDs would grow the bitmap to as much as 128 MiB.
 func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
 	x, _ := newTestTransfer()
 	x.batches.startSlot = func() (uint64, bool) { return 4, true }
-	for range 3 { // after a backoff, late chunks of earlier sources count as answers
+	// Force a backoff. After that, the transfer also records senders other than its current source, since their chunks
+	// may be late answers.
+	for range 3 {
 		x.Next()
 	}
 	for _, from := range []protocols.NodeID{1, 2, clientID} {
@@ -113,7 +116,7 @@ func caughtUpReplica(t *testing.T) *testReplica {
 	t.Helper()
 	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
 	for timestamp := range uint64(2) {
-		source.commit(&protocols.Request{Client: clientID, Timestamp: timestamp + 1, Op: make([]byte, maxPieceBytes)})
+		source.commit(&protocols.Request{Client: clientID, Timestamp: timestamp + 1, Op: make([]byte, maxBlockPieceBytes)})
 	}
 	source.stabilize()
 	x.Behind(2, source.stateDigest(), []int{1})
@@ -175,8 +178,8 @@ func (x *testReplica) fetchBatches(source *testReplica) {
 	}
 }
 
-// A crash leaves an incomplete sequence of BatchesRecords. The replica then catches up to a checkpoint that precedes
-// the end of those records.
+// A crash leaves an incomplete sequence of BatchesRecords in the log. The replica then catches up by fewer requests
+// than those records hold, and logs a new sequence. The next replay must ignore the incomplete one.
 func TestTornBatchRecordsAreNotPartOfTheNextSequence(t *testing.T) {
 	x, source := newTestReplica(0, catchUpOptions), newTestReplica(1, catchUpOptions)
 	x.env.Log(&BatchesRecord{Requests: []protocols.Request{*request(0, 1), *request(0, 2)}})

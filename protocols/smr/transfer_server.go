@@ -20,26 +20,26 @@ type servedSnapshots struct {
 	lastFetchAt        protocols.Time
 }
 
-func (s *servedSnapshots) dropPrevious() {
+func (s *servedSnapshots) dropPreviousSnapshot() {
 	s.previousCheckpoint.snapshot.Release()
 	s.previousCheckpoint = checkpoint{}
 }
 
-// serve replaces the snapshot that this replica offers to peers.
-func (t *Transfer) serve(slot uint64, digest protocols.Digest, snapshot *State) {
-	former := t.served.snapshot
+// setServedSnapshot replaces the snapshot that this replica offers to peers.
+func (t *Transfer) setServedSnapshot(slot uint64, digest protocols.Digest, snapshot *State) {
+	former := t.servedSnapshots.snapshot
 	switch {
-	case !t.served.keepPrevious || t.served.snapshot == nil ||
-		t.env.Now().Sub(t.served.lastFetchAt) > snapshotRetentionPeriods*t.timeout:
-		t.served.dropPrevious()
-	case t.served.lastFetchSlot == t.served.slot && t.served.slot != slot:
-		t.served.dropPrevious()
-		t.served.previousCheckpoint, former = checkpoint{slot: t.served.slot, digest: t.served.digest, snapshot: t.served.snapshot}, nil
-	case t.served.lastFetchSlot != t.served.previousCheckpoint.slot:
-		t.served.dropPrevious()
+	case !t.servedSnapshots.keepPrevious || t.servedSnapshots.snapshot == nil ||
+		t.env.Now().Sub(t.servedSnapshots.lastFetchAt) > timeoutsToKeepSnapshot*t.timeout:
+		t.servedSnapshots.dropPreviousSnapshot()
+	case t.servedSnapshots.lastFetchSlot == t.servedSnapshots.slot && t.servedSnapshots.slot != slot:
+		t.servedSnapshots.dropPreviousSnapshot()
+		t.servedSnapshots.previousCheckpoint, former = checkpoint{slot: t.servedSnapshots.slot, digest: t.servedSnapshots.digest, snapshot: t.servedSnapshots.snapshot}, nil
+	case t.servedSnapshots.lastFetchSlot != t.servedSnapshots.previousCheckpoint.slot:
+		t.servedSnapshots.dropPreviousSnapshot()
 	}
 	former.Release()
-	t.served.slot, t.served.digest, t.served.snapshot = slot, digest, snapshot
+	t.servedSnapshots.slot, t.servedSnapshots.digest, t.servedSnapshots.snapshot = slot, digest, snapshot
 }
 
 // Send sends up to chunksPerFetch chunks of an in-memory snapshot, starting at chunk first.
@@ -52,7 +52,7 @@ func (t *Transfer) Send(to protocols.NodeID, first uint32, slot uint64, digest p
 func (t *Transfer) SendState(to protocols.NodeID, first uint32, slot uint64, digest protocols.Digest, snapshot *State) error {
 	total := int((snapshot.Size() + chunkSize - 1) / chunkSize)
 	end := min(total, int(first)+chunksPerFetch)
-	if end > int(first)+1 && t.failpoints.Hit(&pointServeLess) {
+	if end > int(first)+1 && t.failpoints.Hit(&pointSendOnlyFirstChunk) {
 		end = int(first) + 1
 	}
 	for c := int(first); c < end; c++ {

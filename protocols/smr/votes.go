@@ -56,8 +56,8 @@ func (v *Votes) Voted(voter int) bool { return v.voters.Has(voter) }
 // Len is the number of voters.
 func (v *Votes) Len() int { return v.voters.Len() }
 
-// Leader returns a digest with the most votes (the first to get there on a tie)
-// and its number of votes.
+// Leader returns the digest with the most votes, and its number of votes. Among tied digests, it returns the one whose
+// first vote was added earliest.
 func (v *Votes) Leader() (protocols.Digest, int) {
 	best := -1
 	for i := range v.tallies[:v.talliesInUse] {
