@@ -108,8 +108,8 @@ func (x *Replica) tryAdopt() bool {
 	a := x.catchUp.adoption
 	auth := x.env.Auth()
 	shared, ok := x.history.commonPrefix(auth, &a.history)
-	if !ok || shared < x.Stable() || x.epoch.awaitsInitialState() {
-		base := a.history.Last()
+	base := a.history.Last()
+	if !ok || shared < x.Stable() || x.epoch.awaitsInitialState() || x.history.conflictWith(base) != nil {
 		x.transfer.Fetch(base.Position, base.State, a.stateHolders)
 		return false
 	}

@@ -84,6 +84,7 @@ func (x *Replica) sendCheckpoint(m *localCheckpoint) {
 			Fresh: x.backup.cursor.freshRequests,
 		})
 	}
+	x.compareStates(x.env.Self(), announcement{m.Mark, x.current.number, m.executedCount})
 	if x.inBackup() {
 		x.markStable(m.Position, true)
 		return
@@ -96,12 +97,17 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 	if p := x.pinnedStates[from]; p != nil && m.Instance == x.current.number && m.Mark.Position > p.Position {
 		x.unpinState(from)
 	}
+	x.compareStates(from, announcement{Mark: m.Mark, instance: m.Instance})
 	if m.Instance != x.current.number || x.current.stopped || m.Mark.Position%x.opt.checkpointInterval != 0 {
 		return
 	}
 	p := &x.checkpoints.peers[from]
 	if x.inBackup() {
 		p.matchedPosition = max(p.matchedPosition, m.Mark.Position) // pruneBackupHistory uses this to count lagging peers
+		// This vote may confirm the state; see compactionThreshold.
+		if x.cfg.Journal != nil {
+			x.compactLogIfDue()
+		}
 		return
 	}
 	p.stablePosition = max(p.stablePosition, m.Stable)
@@ -139,6 +145,7 @@ func (x *Replica) advanceStableCheckpoint() {
 		x.checkpoints.stableAt, x.load.staleBytes = x.env.Now(), 0
 		x.log(&StableRecord{Position: position})
 		x.markStable(position, false)
+		x.journalCheckpoint(x.history.lastStable().executedCount, x.history.lastStable().State)
 		x.admitNextGroup()
 		if x.deferred.len() > 0 {
 			x.retryDeferred()
@@ -154,8 +161,9 @@ func (x *Replica) advanceStableCheckpoint() {
 // A fast instance can release them, because all replicas have reached its stable checkpoints. A Backup sets keep: its
 // checkpoints are stable before the other replicas reach them, and late replicas need the Backup's initial state.
 func (x *Replica) markStable(position uint64, keep bool) {
-	before := x.Stable()
+	before, next := x.Stable(), x.history.stableIndex+1
 	x.history.markStable(position)
+	x.checkReplay(x.history.checkpoints[next : x.history.stableIndex+1])
 	m := x.history.lastStable()
 	if !m.hasState {
 		return

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -17,12 +18,14 @@ type walState struct {
 	replaying                 bool
 	executedCount             uint64 // requests executed since the process started
 	executedCountAtCompaction uint64 // value of executedCount at the last compaction
+	mismatch                  error  // set once the replay has contradicted the journal; the log is then not compacted
 }
 
 // Start implements protocols.Node. A replica that restarts with its log resumes where it stopped. A replica that lost
 // its log abstains from the instances in which it may have replied (see decision 11 in doc.go).
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resendInterval)
+	x.comparison = stateComparison{divergence.NewMonitor(env, x.cfg.F), make([][]announcement, x.cfg.N)}
 	own := boot.For(env.Path()).Records
 	x.notary = smr.NewNotary(env, x.cfg, x.epoch.hooks, own, x.finalityRule())
 	x.exec = x.notary.Executor()
@@ -42,6 +45,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	for _, r := range own {
 		if err := x.replay(r.Message); err != nil {
 			env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: err.Error()})
+			return
+		}
+		if x.wal.mismatch != nil {
 			return
 		}
 	}
@@ -151,11 +157,14 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		}
 		x.execute(requests, nil)
 	case *StoppedRecord:
+		stopped := *m
 		if m.Instance != x.current.number {
 			x.current.number, x.current.proof = m.Instance, m.Init
+		} else if !x.current.stopped {
+			stopped.History = x.withReplayedStates(m.History)
 		}
 		x.current.backupStreak = m.Streak
-		x.recordStop(m)
+		x.recordStop(&stopped)
 	case *StableRecord:
 		x.markStable(m.Position, false)
 	case *LostRecord:
@@ -169,14 +178,14 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 
 // compactLogIfDue compacts the log every snapshot_every requests.
 func (x *Replica) compactLogIfDue() {
-	if x.wal.executedCount-x.wal.executedCountAtCompaction >= x.opt.snapshotInterval {
+	if x.wal.executedCount-x.wal.executedCountAtCompaction >= x.compactionThreshold() {
 		x.compactLog()
 	}
 }
 
 // compactLog replaces the log with a Summary.
 func (x *Replica) compactLog() {
-	if !x.opt.logEnabled || x.wal.replaying || x.exec.Ended() {
+	if !x.opt.logEnabled || x.wal.replaying || x.wal.mismatch != nil || x.exec.Ended() {
 		return
 	}
 	x.flushOrdered()

@@ -30,6 +30,7 @@ type Replica struct {
 	batch       *Batch       // the batch to which a request was last added
 	deferred    deferredInput
 	checkpoints checkpointVotes
+	comparison  stateComparison
 	backup      backupState
 	notary      *smr.Notary // performs all writes to the application state, and certifies blocks
 	exec        *smr.Executor
@@ -236,6 +237,7 @@ func (x *Replica) onPeerMessage(e *protocols.Envelope, m protocols.Message, v pr
 		if !v.OK(0) {
 			return
 		}
+		x.compareAbort(e.From, m)
 		if x.adaptive() {
 			x.onPeerAbort(e.From, m)
 		} else {
@@ -296,6 +298,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 		x.handOver()
 	case t.Kind == timerDetector:
 		x.onDetectorTimer(t.Arg)
+	case t.Kind == timerDiverged && t.Arg == x.current.number:
+		x.Stop(Panicked)
 	case t.Kind == timerSync:
 		x.onSyncTimer()
 	case t.Kind == timerRejoin:

@@ -82,8 +82,8 @@ const (
 	NoteNoMember = "is no member any more"
 )
 
-// Notes of EventProtocol for a replica whose state differs from the state that the others agree on: 2f+1 of them at a
-// checkpoint, f+1 in a certificate.
+// Notes of EventProtocol for a replica whose state differs from those of f+1 others, at a checkpoint or in a
+// certificate. Index, if not 0, is the number of requests executed up to there.
 const (
 	NoteWrongState = "own state differs from the stable checkpoint"
 	NoteWrongBlock = "own state differs from its certificate"

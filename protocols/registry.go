@@ -70,6 +70,9 @@ type Config struct {
 	// Inherited, if not nil, opens a backup of another cluster and returns its checkpoint digest. The replica starts
 	// from that state instead of the genesis of NewApplication (package smr).
 	Inherited func() (State, Digest, error)
+	// Journal, if not nil, protects the replica's history against a changed application. The simulator sets none,
+	// because a simulated program cannot change between restarts.
+	Journal Journal
 	// Elapsed is for adversaries whose processes start before the run does: how long the run has lasted, negative
 	// before it begins. Any lane may call it. It is nil where nodes and run begin together, as in the simulator.
 	Elapsed func() time.Duration

@@ -48,9 +48,20 @@ type App struct {
 	// numbered from first. An arrival that finds no free client is counted in the first class.
 	NewApplication func(s *Spec, env *Env, o protocols.Options) protocols.Application
 	NewGenerator   func(s *Spec, env *Env, o protocols.Options, le protocols.LoadEnv, first, users int) load.Generator
+	// MaxRules is the newest version of a custom application's behaviour, at most 255; 0 means 1. See [Versioned].
+	MaxRules int
 	// warmTicks of ledger time pass until sessions of all kinds end as often as they
 	// begin.
 	warmTicks int
+}
+
+// Versioned is implemented by a custom application, or an edgebft.StateMachine, whose behaviour has several versions.
+// A cluster begins with version 1, and "cluster upgrade --rules" raises it at one position of the total order on all
+// replicas and followers. Simulations use App.MaxRules.
+type Versioned interface {
+	// SetRules selects the version for the following operations and queries. The version is not part of the state: it
+	// must not affect a snapshot or root, and a protocols.Application must retain it in Restore and Rollback.
+	SetRules(rules int)
 }
 
 // Replays describes the operations that a trace may contain: how many of the application's classes, counted from the

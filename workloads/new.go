@@ -175,7 +175,13 @@ func (w *Workload) firstUser(env *Env, process int) int {
 
 // own makes an application that does not come with this package.
 func (w *Workload) own(s *Spec, env *Env, o protocols.Options) error {
-	w.NewApplication = func() protocols.Application { return w.App.NewApplication(s, env, o) }
+	w.NewApplication = func() protocols.Application {
+		app := w.App.NewApplication(s, env, o)
+		if versioned, ok := app.(Versioned); ok {
+			versioned.SetRules(max(w.App.MaxRules, 1))
+		}
+		return app
+	}
 	return w.addLoads(s, env, 0, func(process int) func(protocols.LoadEnv, int) load.Generator {
 		first := w.firstUser(env, process)
 		return func(le protocols.LoadEnv, users int) load.Generator {

@@ -5,6 +5,7 @@ package xpaxos
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -16,6 +17,8 @@ type checkpointState struct {
 	local        []localCheckpoint
 	votes        map[uint64]*checkpointVotes // keyed by slot
 	highestProof Proof                       // the highest proven checkpoint that this replica received while passive
+	// monitor accumulates differences over views, because the first difference ends a view.
+	monitor divergence.Monitor
 }
 
 // localCheckpoint identifies this replica's state at a checkpoint slot that is not stable yet.
@@ -42,6 +45,7 @@ func (c *checkpointState) localAt(seq uint64) *localCheckpoint {
 
 // pruneTo drops the local checkpoints and votes up to a stable checkpoint.
 func (c *checkpointState) pruneTo(p *Proof) {
+	c.monitor.Agreed(p.Seq)
 	for seq := range c.votes {
 		if seq <= p.Seq {
 			delete(c.votes, seq)
@@ -132,9 +136,9 @@ func (x *Replica) countCheckpointVotes(seq uint64) {
 	self := x.group.Members.Index(x.env.Self())
 	t.preChecks[self] = &m.digest
 	same := 0
-	for _, d := range t.preChecks {
+	for k, d := range t.preChecks {
 		if d != nil && *d != m.digest {
-			x.suspect("states differ at a checkpoint", protocols.Nobody)
+			x.onDifference("states differ at a checkpoint", x.group.Members[k], seq, m.executedCount)
 			return
 		}
 		if d != nil {
@@ -154,6 +158,19 @@ func (x *Replica) countCheckpointVotes(seq uint64) {
 	x.makeStable(&p)
 	x.multicast(x.group.Passive, &LazyCheckpoint{Proof: p})
 	x.propose(false)
+}
+
+// onDifference suspects the view because an active peer reports another outcome of the same batches. A replica that has
+// already diverged leaves that to its peers and timers. Otherwise replicas that all differ would change views as fast
+// as the network allows, and fill their logs.
+func (x *Replica) onDifference(reason string, peer protocols.NodeID, seq, index uint64) {
+	if x.checkpoints.monitor.Diverged() {
+		return
+	}
+	if !x.wal.replaying { // a logged COMMIT may predate a fix of the application
+		x.checkpoints.monitor.Differs(peer, seq, index)
+	}
+	x.suspect(reason, protocols.Nobody)
 }
 
 // sendCheckpoint sends CHKPT.
@@ -246,9 +263,22 @@ func (x *Replica) compareWithCheckpoint(p Proof) {
 	if m == nil || x.active() {
 		return
 	}
-	if m.digest != p.Digest { // a view change replaced batches that this replica executed
+	if m.digest != p.Digest {
+		if x.executedBatchesOf(&p) { // otherwise a view change may have replaced batches that this replica executed
+			x.checkpoints.monitor.Raise(p.Seq, m.executedCount)
+		}
 		x.fetchState(&p)
 		return
 	}
 	x.makeStable(&p)
+}
+
+// executedBatchesOf reports whether this replica is certain to have executed the batches that lead to a checkpoint.
+func (x *Replica) executedBatchesOf(p *Proof) bool {
+	for seq := x.log.stable.Seq + 1; seq <= p.Seq; seq++ {
+		if s := x.log.slotAt(seq); s == nil || s.entry == nil || s.entry.View < p.View || s.entry.Digest != s.executedDigest {
+			return false
+		}
+	}
+	return true
 }

@@ -254,7 +254,7 @@ func (x *Replica) commitAndExecute() {
 			break
 		}
 		if x.singleFollower() && x.isPrimary() && s.votes[0].Replies != s.replyRoot() {
-			x.suspect("the follower has signed other replies", protocols.Nobody)
+			x.onDifference("the follower has signed other replies", s.votes[0].Follower, s.seq, s.executedCount)
 			return
 		}
 		x.log.lastCommitted = s.seq

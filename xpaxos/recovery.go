@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -38,6 +39,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.requestTimeout / minTimeoutRoundTrips,
 		Max: x.opt.maxTimeout - x.opt.requestTimeout,
 	})
+	x.checkpoints.monitor = divergence.NewMonitor(env, x.cfg.F)
 	own := boot.For(env.Path()).Records
 	x.notary = smr.NewNotary(env, x.cfg, x.epoch.hooks, own, x.finalityRule())
 	x.exec = x.notary.Executor()
@@ -204,8 +206,11 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return errMissingBatch
 		}
 		k := x.checkpoints.localAt(m.Proof.Seq)
-		if k == nil || k.digest != m.Proof.Digest {
+		if k == nil {
 			return fmt.Errorf("the state at slot %d does not match its checkpoint", m.Proof.Seq)
+		}
+		if k.digest != m.Proof.Digest {
+			return divergence.ReplayError(k.executedCount)
 		}
 		x.makeStable(&m.Proof)
 	case *LostRecord:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -163,7 +164,7 @@ func TestMismatchedLogIsRejected(t *testing.T) {
 		_, e := restartIsolated(env, x, records)
 		last := e.recorder.events[len(e.recorder.events)-1]
 		require.Equal(t, protocols.EventUnfit, last.Kind)
-		require.Equal(t, "the state at slot 8 does not match its checkpoint", last.Note)
+		require.Equal(t, divergence.ReplayError(8).Error(), last.Note)
 		require.Equal(t, records, e.recorder.records)
 		require.Zero(t, e.recorder.sentCount)
 		require.Zero(t, e.timerCount)

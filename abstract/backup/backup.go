@@ -68,7 +68,7 @@ func innerConfig(c *protocols.Config, inner *protocols.Entry, app func() protoco
 	}
 	in := *c
 	in.Options = c.Options.Nested(optionPrefix(inner), inner.Options, values)
-	in.NewApplication, in.Readers, in.Keepers, in.Inherited = app, nil, nil, nil
+	in.NewApplication, in.Readers, in.Keepers, in.Inherited, in.Journal = app, nil, nil, nil, nil
 	return &in
 }
 

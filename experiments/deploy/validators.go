@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -59,16 +60,22 @@ func Pay(plan *epoch.Plan, id int, account int64) {
 
 // Rules returns the version of the rules that a marketplace of people goes by, as far as is known here.
 func (c *Cluster) Rules() int {
+	if c.Genesis() == nil {
+		return cluster.ApplicationRules(c.Cluster, c.Record())
+	}
 	raised, _ := c.Record().Setting(epoch.AppSetting(node.RulesSetting))
 	return int(max(raised, c.Genesis().Rules, c.Restored.Rules))
 }
 
 // MayRaise says why the ledger cannot go by a version of the rules.
 func (c *Cluster) MayRaise(rules int) error {
-	switch {
-	case c.Genesis() == nil:
+	switch custom := cluster.MaxApplicationRules(c.Cluster); {
+	case custom > 0 && rules > custom:
+		return exit.Errorf(exit.Usage, "this program implements the application's rules up to version %d, not %d; "+
+			"set the application's MaxRules and rebuild", custom, rules)
+	case custom == 0 && c.Genesis() == nil:
 		return exit.Errorf(exit.Usage, "--rules requires a marketplace with a genesis file; the application of %s is derived from its scenario and keeps its rules: omit --rules, or create a new cluster", c.Dir)
-	case rules > int(market.MaxRules()):
+	case custom == 0 && rules > int(market.MaxRules()):
 		return exit.Errorf(exit.Usage, "this release supports ledger rules up to version %d, not %d", market.MaxRules(), rules)
 	case rules < c.Rules():
 		return exit.Errorf(exit.Usage, "the ledger uses version %d of the rules and cannot be downgraded to %d", c.Rules(), rules)
@@ -106,6 +113,9 @@ func (r *Restored) inherit(old *Cluster, last *epoch.Record) error {
 	}
 	committee := x.Committee(last)
 	if committee == nil {
+		if rules := cluster.ApplicationRules(old.Cluster, last); rules > 1 {
+			r.Rules = int64(rules)
+		}
 		return nil
 	}
 	r.Accounts, r.Rules = make([]int64, old.Founders()), int64(committee.Rules)

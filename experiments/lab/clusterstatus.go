@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 )
 
 // ClusterStatus prints the state of every replica.
@@ -32,17 +33,28 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	defer warnOfCertificates(ctx, w, c)
 	h := healthOf(c, list)
 	var verdict error
-	if o.Check && h.spare() < 0 {
+	diverged := slices.IndexFunc(list, func(st deploy.Status) bool { return st.Said.DivergedAt > 0 })
+	if o.Check && diverged >= 0 {
+		verdict = exit.Errorf(exit.Liveness, "%s; %s", describeDivergence(&list[diverged]), divergence.Remedy)
+	} else if o.Check && h.spare() < 0 {
 		verdict = exit.Errorf(exit.Liveness, "%s", h)
 	}
 	if w.JSON {
 		return cmp.Or(w.json(list), verdict)
 	}
 	printStatus(w, c, n, list)
+	if diverged >= 0 && !o.Check {
+		fmt.Fprintln(w.Out, divergence.Remedy)
+	}
 	printRelays(w.Out, c.RelayStatus(ctx))
 	r := c.Record()
 	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, releases(list), h)
 	return verdict
+}
+
+func describeDivergence(st *deploy.Status) string {
+	return fmt.Sprintf("replica %d has diverged from the other replicas at or before position %d",
+		st.Replica, st.Said.DivergedAt)
 }
 
 func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status) {
@@ -72,6 +84,8 @@ func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status)
 		case st.State != "up":
 		case !slices.Contains(c.Present(), st.Replica):
 			fmt.Fprintf(w.Out, "replica %d is waiting to join; rerun the member command that created it\n", st.Replica)
+		case st.Said.DivergedAt > 0:
+			fmt.Fprintln(w.Out, describeDivergence(&st))
 		case st.Said.Learns:
 			fmt.Fprintf(w.Out, "replica %d lost its disk and may not vote yet; until then it counts towards the f=%d tolerated faults\n", st.Replica, f)
 		case st.Said.Behind != "":
@@ -114,7 +128,8 @@ func healthOf(c *deploy.Cluster, list []deploy.Status) health {
 	members, f := c.Size()
 	h := newHealth(c, members, f, 0)
 	for _, st := range list {
-		if st.State == "up" && !st.Said.Learns && !st.Said.Unready && slices.Contains(c.Present(), st.Replica) {
+		if st.State == "up" && !st.Said.Learns && !st.Said.Unready && st.Said.DivergedAt == 0 &&
+			slices.Contains(c.Present(), st.Replica) {
 			h.available++
 		}
 	}

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -90,6 +92,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	plan.Version, plan.Settings = epoch.MaxVersion(), append(certificates, switching...)
 	before := 0
 	if raises {
+		if err := checkMembersImplement(ctx, c, o.Rules); err != nil {
+			return err
+		}
 		before = c.Rules()
 		plan.Settings = append(plan.Settings, epoch.Setting{Name: epoch.AppSetting(node.RulesSetting), Value: int64(o.Rules)})
 	}
@@ -105,11 +110,28 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 	}
 	if raises {
 		fmt.Fprintf(w.text(), "the ledger uses version %d of the rules\n", c.Rules())
-		if uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
+		if c.Genesis() != nil && uint64(before) < market.Tier.Since() && uint64(c.Rules()) >= market.Tier.Since() {
 			fmt.Fprintln(w.text(), "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
 		}
 	}
 	return w.upgraded(c, true)
+}
+
+// checkMembersImplement returns an error unless every member reports that it implements these rules of a custom
+// application. A marketplace's rules follow from the cluster version, which the members confirm through consensus.
+func checkMembersImplement(ctx context.Context, c *deploy.Cluster, rules int) error {
+	if c.Genesis() != nil {
+		return nil
+	}
+	list, err := c.Status(ctx)
+	for _, st := range list {
+		if slices.Contains(c.Present(), st.Replica) && st.Said.MaxRules < rules {
+			return exit.Errorf(exit.Usage, "replica %d has not confirmed that it implements version %d of the rules: %s; "+
+				"install this program with cluster deploy, and repeat the upgrade",
+				st.Replica, rules, cmp.Or(st.Reason, "it runs an older program"))
+		}
+	}
+	return err
 }
 
 // missingSwitching returns the setting that gives an Abstract composition of an older release the default switching rule.
@@ -130,7 +152,7 @@ func missingSwitching(c *deploy.Cluster) []epoch.Setting {
 // upgraded prints the JSON result of Upgrade.
 func (w IO) upgraded(c *deploy.Cluster, changed bool) error {
 	out := map[string]any{"version": c.Record().Version, "changed": changed}
-	if c.Genesis() != nil {
+	if c.Genesis() != nil || cluster.MaxApplicationRules(c.Cluster) > 0 {
 		out["rules"] = c.Rules()
 	}
 	return w.summary(out)

@@ -58,7 +58,7 @@ func Replay(ctx context.Context, w IO, dir string) error {
 	if here := store.Discover("").Revision; !here.Same(rec.Manifest.Revision) {
 		seen.Revisions = []string{rec.Manifest.Revision.String(), here.String()}
 	}
-	err = divergence(ctx, c, s, rec, chains, &seen)
+	err = firstDifference(ctx, c, s, rec, chains, &seen)
 	if w.JSON {
 		return errors.Join(err, w.json(seen))
 	}
@@ -97,9 +97,9 @@ type diverged struct {
 	Records []string         `json:"records"`
 }
 
-// divergence finds the place where a replay left the record, notes it in seen, and returns the error that the
+// firstDifference finds the place where a replay left the record, notes it in seen, and returns the error that the
 // program ends with.
-func divergence(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayed) error {
+func firstDifference(ctx context.Context, c *scenario.Catalog, s *scenario.Scenario, rec *store.Record, chains run.Chains, seen *replayed) error {
 	data, err := rec.Read(run.ChainsFile)
 	if err != nil {
 		return exit.Errorf(exit.Invalid, "the replay differs, and the record has no checkpoints to locate the divergence: %v", err)

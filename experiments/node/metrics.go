@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -41,6 +42,7 @@ type metrics struct {
 	about         about
 	size          atomic.Pointer[size]
 	stable        stable
+	divergence    divergenceAlarm
 	born          time.Time
 	executed      atomic.Int64  // when the last request was, in ns since born; 0 is not yet
 	changes       atomic.Uint64 // of the view
@@ -52,8 +54,9 @@ type metrics struct {
 
 // about is what does not change in the life of a process.
 type about struct {
-	self protocols.NodeID
-	data string // directory, "" for none
+	self     protocols.NodeID
+	data     string // directory, "" for none
+	maxRules int    // see State.MaxRules
 }
 
 // size is how many members the cluster has in an epoch.
@@ -74,7 +77,8 @@ func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 	return &metrics{
 		witness: newWitness(e.Finality), stand: newStand(e), damage: make(map[string]uint64),
 		stable: stable{composed: len(e.Instances) > 0}, born: time.Now(),
-		labels: fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
+		divergence: divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
+		labels:     fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
 	}
 }
 
@@ -104,9 +108,7 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 			m.changes.Add(1)
 		}
 	case protocols.EventProtocol:
-		if ev.Note == protocols.NoteWrongState || ev.Note == protocols.NoteWrongBlock {
-			m.wrong.Add(1)
-		}
+		m.observeDivergence(ev)
 	case protocols.EventFinal:
 		m.final.Store(ev.Index)
 		if ev.Root {
@@ -145,6 +147,11 @@ type State struct {
 	ClusterVersion uint32 `json:"cluster_version,omitempty"`
 	// ModelVersion is that of the binary's link shaper. Binaries of version 1 omit it.
 	ModelVersion int `json:"model_version,omitempty"`
+	// DivergedAt is the position at which the replica found that its state differs from those of f+1 others. It is 0
+	// again once a quorum shares a later checkpoint with the replica.
+	DivergedAt uint64 `json:"diverged_at,omitempty"`
+	// MaxRules is the newest version of a custom application's rules that the binary implements.
+	MaxRules int `json:"max_rules,omitempty"`
 }
 
 // status serves State.
@@ -153,6 +160,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
 	going, at := m.network(), m.size.Load()
 	st.ModelVersion = scenario.ModelVersion
+	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
 	st.Unready = m.health.ready() != nil
 	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
 	st.Network, st.Topology, st.Faults = going.Revision, going.Topology, going.Faults
@@ -232,7 +240,7 @@ func (m *metrics) progress(x exposition) {
 	x.family("requests_total", "counter", "ordered requests: executed, or skipped as duplicate")
 	x.add("requests_total", m.events[protocols.EventExecuted].Load(), "result", "executed")
 	x.add("requests_total", m.events[protocols.EventDuplicate].Load(), "result", "duplicate")
-	x.counter("root_mismatch_total", "number of times the state root differed from the root that the other replicas agreed on", m.wrong.Load())
+	x.counter("root_mismatch_total", "number of times the replica's state differed from those of f+1 other replicas", m.wrong.Load())
 }
 
 // storage says how the stored data are.

@@ -99,7 +99,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		n, f := len(r.Members), int(r.F)
 		return &size{epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version, removed: id < r.Next && r.Member(id) == nil}
 	}
-	m.about.self = id
+	m.about.self, m.about.maxRules, m.divergence.logger = id, cluster.MaxApplicationRules(c), logger
 	m.size.Store(size(c.Record()))
 	var h *nettcp.Host
 	var control *Control
@@ -156,6 +156,19 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		m.about.data = cfg.Storage.Dir
 		cfg.Storage.Genesis = cluster.StorageGenesis(x)
 	}
+	replicaConfig, journal, err := cluster.ReplicaConfig(x, id, cfg.Storage, logJournalErrors(logger))
+	if err != nil {
+		return wrong(err)
+	}
+	m.divergence.triggerSelfTests(replicaConfig)
+	if journal != nil {
+		open = append(open, journal)
+		cfg.Begins = func(boot protocols.BootKind) {
+			if m.stand.begin(boot); boot != protocols.Recovered {
+				journal.DropCheckpoint()
+			}
+		}
+	}
 	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)
 	if cfg.Listener, err = n.listener(ctx); err != nil {
 		return wrong(err)
@@ -171,7 +184,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return wrong(err)
 	}
 	if err := h.AddReplica(nettcp.ReplicaSpec{
-		New: func() []protocols.Node { return x.Entry.NewReplica(x.Config(id, s)) }, Adversary: lies.Of(id, x.Config(id, s)),
+		New: func() []protocols.Node { return x.Entry.NewReplica(replicaConfig) }, Adversary: lies.Of(id, x.Config(id, s)),
 	}); err != nil {
 		return wrong(err)
 	}

@@ -57,3 +57,15 @@ func (s *stable) now() (height uint64, known bool) {
 	defer s.mu.Unlock()
 	return s.height, s.known
 }
+
+// heightAt returns the position at which a recent checkpoint's slot ends, or 0 if it is unknown.
+func (s *stable) heightAt(slot uint64) (height uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.recent {
+		if p.slot == slot {
+			height = p.height
+		}
+	}
+	return height
+}

@@ -60,7 +60,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		dir(args)
 		return lab.ClusterStatus(cmd.Context(), c.io(), o)
 	}}
-	status.Flags().BoolVar(&o.Check, "check", false, "exit with code 4 unless a quorum of members is ready")
+	status.Flags().BoolVar(&o.Check, "check", false, "exit with code 4 unless a quorum of members is ready and none has diverged")
 	fault := &cobra.Command{
 		Use: "fault KIND ... [DIR]", Short: "inject a replica or network fault", Args: cobra.MinimumNArgs(1),
 		Long: `Replica faults:

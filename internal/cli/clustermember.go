@@ -83,7 +83,7 @@ old binary. A marketplace's administrators must approve the step (edgebft cluste
 		},
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
-	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the marketplace's ledger rules to this version; irreversible")
+	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the rules of the marketplace or your application to this version; irreversible")
 	deployFlags(cmd.Flags(), &o.SSH)
 	dryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd

@@ -103,11 +103,20 @@ func (x *System) runAlone(ctx context.Context, n *Node, storage *nettcp.Storage)
 	if cfg.Sums, err = AggregateKeys(x.cluster, s, identity.First, identity.Seed); err != nil {
 		return nil, err
 	}
+	replicaConfig, journal, err := ReplicaConfig(x, identity.First, storage, func(err error) {
+		slog.Warn("the replica's journal is incomplete; take this backup with the program that it ran", "error", err)
+	})
+	if err != nil {
+		return nil, err
+	}
+	if journal != nil {
+		defer journal.Close()
+	}
 	h, err := nettcp.New(cfg)
 	if err != nil {
 		return nil, err
 	}
-	lanes := x.Entry.NewReplica(x.Config(identity.First, s))
+	lanes := x.Entry.NewReplica(replicaConfig)
 	if err := h.AddReplica(nettcp.ReplicaSpec{New: func() []protocols.Node { return lanes }}); err != nil {
 		return nil, err
 	}

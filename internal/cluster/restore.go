@@ -27,7 +27,8 @@ type Restored struct {
 	State   Key    `key:"state" doc:"digest of the state, certified by the replicas of the source cluster"`
 	// Chains has one chain id for each restore so far.
 	Chains []int64 `key:"chains" min:"1" max:"4294967295" doc:"chain ids assigned to a marketplace after its first, one per restore; the last is current"`
-	// Accounts and Rules are set if the marketplace's validators had changed before the backup.
+	// Accounts and Rules are set if the marketplace's validators had changed before the backup. Rules is also set if
+	// a custom application's rules were raised.
 	Accounts []int64 `key:"accounts" min:"0" doc:"for each replica, the account that receives its share of the fees, or 0 for none; if omitted, the genesis validators apply"`
 	Rules    int64   `key:"rules" min:"0" max:"255" doc:"version to which the ledger rules were upgraded"`
 }

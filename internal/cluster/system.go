@@ -96,7 +96,7 @@ func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, e
 	}
 	if x.Entry, err = c.withEpochs(e, epoch.Options{
 		Known: x.knownLinks(), Entered: x.epochs.enter, Application: x.applicationAt, Migrate: x.removeJournal,
-		Prepare: func(app protocols.Application, r *epoch.Record) { Prepare(x, app, r) },
+		Prepare: func(app protocols.Application, r *epoch.Record) { Prepare(x, app, r) }, Supports: c.checkRules,
 	}); err != nil {
 		return nil, err
 	}

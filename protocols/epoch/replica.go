@@ -179,6 +179,13 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 		x.open(nil, boot)
 		return
 	}
+	if x.opt.Supports != nil {
+		if err := x.opt.Supports(x.record); err != nil {
+			x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: err.Error()})
+			x.open(nil, boot)
+			return
+		}
+	}
 	nodes := x.entry.NewReplica(x.config(&x.cfg, x.record, protocols.NodeID(x.rank())))
 	if len(nodes) > x.lanes {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("a replica has %d lanes since epoch %d, and this node has %d: start it with the options of the other members", len(nodes), x.record.Epoch, x.lanes)})

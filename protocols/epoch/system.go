@@ -39,6 +39,8 @@ type Options struct {
 	Joins bool
 	// Entered is told of every epoch that a node of this process knows of, by the node's lane.
 	Entered func(r *Record, links []Link)
+	// Supports, if set, returns an error if this program cannot execute the epoch of a record. The replica then stops.
+	Supports func(r *Record) error
 	// Prepare is shown every application that a node makes, with the record of the epoch in which it will execute.
 	Prepare func(app protocols.Application, r *Record)
 	// Application, if set, returns the constructor of the application for the epoch of a record, or nil for that of the

@@ -5,6 +5,7 @@ package pbft
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -17,6 +18,7 @@ type checkpointState struct {
 	votes map[uint64]*smr.Votes
 	// highestBeyondWindow holds each replica's highest CHECKPOINT above the high watermark, or the zero value.
 	highestBeyondWindow []CheckpointEntry
+	monitor             divergence.Monitor
 }
 
 func newCheckpointState(n int) checkpointState {
@@ -105,24 +107,34 @@ func (o *Orderer) countCheckpoint(from int, seq uint64, d protocols.Digest) {
 // replica has that state itself.
 func (o *Orderer) checkStable(seq uint64, votes *smr.Votes) {
 	d, count := votes.Leader()
-	if count < o.quorum {
-		return
-	}
 	for _, own := range o.checkpoints.ownEntries {
 		if own.Seq != seq {
 			continue
+		}
+		if o.differingPeers(votes, own.Digest) >= o.weakQuorum {
+			o.checkpoints.monitor.Raise(seq, 0)
+		}
+		if count < o.quorum {
+			return
 		}
 		if own.Digest == d {
 			o.makeStable(seq, d)
 			return
 		}
-		o.env.Emit(protocols.Event{
-			Kind: protocols.EventProtocol, Seq: seq, Digest: own.Digest, Note: protocols.NoteWrongState,
-		})
 		o.catchUp.divergedSlot = seq
 		o.executionLayer.Behind(seq, d, votes.Voters(d))
 		return
 	}
+}
+
+// differingPeers counts the other replicas that voted for another digest than own. After a state transfer, this
+// replica's vote may still be for the replaced state.
+func (o *Orderer) differingPeers(votes *smr.Votes, own protocols.Digest) int {
+	n, self := votes.Len()-votes.Count(own), int(o.cfg.Self)
+	if n > 0 && votes.Voted(self) && !slices.Contains(votes.Voters(own), self) {
+		n--
+	}
+	return n
 }
 
 // Vouched implements smr.Orderer. It reports whether f+1 replicas have sent this checkpoint.
@@ -207,6 +219,7 @@ func (o *Orderer) makeStable(seq uint64, d protocols.Digest) {
 func (o *Orderer) moveWindow(seq uint64, d protocols.Digest) {
 	old := o.lowWatermark
 	o.lowWatermark, o.stableDigest = seq, d
+	o.checkpoints.monitor.Agreed(seq)
 	o.normal.highestSlotInUse = max(o.normal.highestSlotInUse, seq)
 	for n := old + 1; n > old && n <= old+uint64(o.cfg.Window) && n <= seq; n++ {
 		s := o.log.peek(n)

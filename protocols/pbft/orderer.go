@@ -7,6 +7,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -160,6 +161,7 @@ func (o *Orderer) Start(env protocols.Env, boot protocols.Boot) {
 		// With an external trigger, as in RBFT, all replicas disseminate requests, not only the primary.
 		Symmetric: o.cfg.ExternalTrigger,
 	})
+	o.checkpoints.monitor = divergence.NewMonitor(env, o.cfg.F)
 	o.recover(boot)
 	if boot.Kind != protocols.Fresh {
 		o.emitView()

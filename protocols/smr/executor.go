@@ -26,6 +26,7 @@ type Executor struct {
 	blockTree        *merklePeak // Merkle tree of the current block
 	undo             []undoRecord
 	undoEnabled      bool
+	journal          protocols.Journal // may be nil
 
 	// prechecked holds the signature results of the request being executed. verify caches the method value verifyApp,
 	// to avoid an allocation per request.
@@ -174,12 +175,7 @@ func (x *Executor) execute(r *protocols.Request, known *Prechecked) []byte {
 	}
 	x.addToBlock(r)
 	x.prechecked = known
-	var reply []byte
-	if app, ok := x.app.(protocols.Attributed); ok {
-		reply = app.ApplyFrom(r.Client, r.Op, x.verify)
-	} else {
-		reply = x.app.Apply(r.Op, x.verify)
-	}
+	reply := x.applyOperation(r)
 	if x.checkReconfig != nil && !x.ignoreReconfig {
 		if answer, next := x.checkReconfig(r.Op); answer != nil {
 			if reply = answer; next != nil {

@@ -155,6 +155,7 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 		return err
 	}
 	fresh.verify = x.verify // keep the method value bound to x, not to fresh
+	fresh.journal = x.journal
 	*x = fresh
 	return nil
 }

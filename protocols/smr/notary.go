@@ -95,6 +95,13 @@ func (x *notary) releaseUndoAndSnapshots(index uint64) {
 	x.expireBackups(x.env.Now())
 }
 
+// pruneJournal tells the journal that the log is being replaced by the state at index.
+func (x *notary) pruneJournal(index uint64) {
+	if x.cfg.Journal != nil {
+		x.cfg.Journal.Compacted(index)
+	}
+}
+
 // close releases all snapshots.
 func (x *notary) close() {
 	x.readerSnapshot.snapshot.Release()

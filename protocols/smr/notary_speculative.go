@@ -62,6 +62,7 @@ func NewNotary(env protocols.Env, cfg *protocols.Config, changes *Changes, recor
 	n.env, n.reconfig, n.speculative, n.certs.finalityLag = env, changes, true, maxFinalityLag/max(opt.Block, 1)
 	n.transfer, n.budget = Transfer{env: env}, budget.New(env, cfg.N, opt.TransferTimeout)
 	n.exec = NewExecutor(env, cfg.NewApplication, 1, true, StateBlock(opt.Block, true))
+	n.exec.journal = cfg.Journal
 	if changes != nil {
 		n.exec.Follow(changes)
 	}
@@ -159,6 +160,7 @@ func (n *Notary) Release(index uint64) {
 // Compacted must be called after the protocol has compacted its log up to the state after index requests. It logs the
 // blocks that readers still need.
 func (n *Notary) Compacted(index uint64) {
+	n.pruneJournal(index)
 	if blocks := n.blocksUpTo(index, true); len(blocks) > 0 {
 		n.env.Log(&BlocksRecord{Applied: index, Blocks: blocks})
 	}

@@ -27,6 +27,7 @@ type Replica struct {
 	ordererPath string
 	failpoints  *protocols.Points
 	replaying   bool // the orderer is replaying its log
+	unfit       bool // the replay contradicts the journal, so nothing more is executed or saved
 
 	// Request intake.
 	mustSign signingRequirements
@@ -106,6 +107,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.failpoints = env, protocols.PointsOf(env)
 	x.budget = budget.New(env, x.cfg.N, x.opt.TransferTimeout)
 	x.exec = NewExecutor(env, x.cfg.NewApplication, x.opt.Window, true, x.opt.Block)
+	x.exec.journal = x.cfg.Journal
 	if x.reconfig != nil {
 		x.exec.Follow(x.reconfig)
 	}

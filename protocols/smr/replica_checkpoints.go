@@ -5,6 +5,7 @@ package smr
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -43,6 +44,11 @@ func (s *checkpointState) dropUnstable() {
 
 func (x *Replica) takeCheckpoint(slot uint64) {
 	digest, root := x.exec.Digest()
+	if err := divergence.CheckReplay(x.cfg.Journal, x.exec.Executed(), digest); err != nil {
+		x.unfit = true
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: slot, Note: err.Error()})
+		return
+	}
 	x.recentBatches.setDigest(slot, digest)
 	c := checkpoint{
 		slot: slot, digest: digest, executedCount: x.exec.Executed(), logLength: x.checkpoints.logLength, reached: true,
@@ -119,6 +125,9 @@ func (x *Replica) markStable(c checkpoint) {
 	x.checkpoints.stable = checkpoint{
 		slot: c.slot, digest: c.digest, executedCount: c.executedCount, logLength: c.logLength, reached: true,
 	}
+	if x.cfg.Journal != nil {
+		x.cfg.Journal.RecordCheckpoint(c.executedCount, c.digest)
+	}
 	x.releaseUndoAndSnapshots(c.executedCount)
 }
 
@@ -129,4 +138,5 @@ func (x *Replica) persistSnapshot(c checkpoint) {
 	x.recentBatches.adaptToSnapshotSize(c.snapshot)
 	blocks := x.blocksUpTo(c.executedCount, false)
 	x.env.Compact(stateRecordOf(c, blocks))
+	x.pruneJournal(c.executedCount)
 }

@@ -149,7 +149,7 @@ func (x *Replica) CheckpointDue(slot uint64) {
 
 // execute applies delivered batches in order, and stops at the first whose signature checks are pending.
 func (x *Replica) execute() {
-	for x.queue.len() > 0 {
+	for x.queue.len() > 0 && !x.unfit {
 		d := &x.queue.batches[x.queue.head]
 		c := x.checks.byDigest[d.digest]
 		if c != nil && c.pending {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"math/bits"
 	"slices"
+	"sync/atomic"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -28,6 +29,7 @@ const (
 type entry struct {
 	op, result []byte
 	skipped    bool // it is reserved or it panicked, so it did not change the machine
+	rules      int
 }
 
 // adapter implements protocols.Application and protocols.Auditor.
@@ -36,6 +38,8 @@ type adapter struct {
 	newMachine func() Machine
 	onError    func(error) // receives the machine's bugs that the replica survives
 	genesis    protocols.Digest
+
+	rules int // see workloads.Versioned
 
 	version, released uint64
 	// snapshots ascend by version, and the first is at or below released. log has the operations after the first
@@ -48,11 +52,12 @@ type adapter struct {
 	machineVersion uint64
 
 	snapshotsTaken uint64
-	firstError     error // for Audit
+	firstError     error        // for Audit
+	testDue        *atomic.Bool // see SelfTestOn; may be nil
 }
 
 func newAdapter(name string, newMachine func() Machine, onError func(error)) *adapter {
-	a := &adapter{name: name, newMachine: newMachine, onError: onError, machine: newMachine()}
+	a := &adapter{name: name, newMachine: newMachine, onError: onError, machine: newMachine(), rules: 1}
 	data, err := encode(a.machine)
 	a.must(err)
 	a.snapshots = []snapshot{newSnapshot(0, data)}
@@ -103,16 +108,18 @@ func (a *adapter) current() Machine {
 
 // Apply implements protocols.Application.
 func (a *adapter) Apply(op []byte, _ protocols.Verify) []byte {
+	a.selfTestIfDue()
 	if i := a.position(a.version); i < len(a.log) {
-		if bytes.Equal(a.log[i].op, op) {
+		if bytes.Equal(a.log[i].op, op) && a.log[i].rules == a.rules {
 			a.version++
 			return a.log[i].result
 		}
 		a.log = slices.Delete(a.log, i, len(a.log))
 		a.snapshots = slices.Delete(a.snapshots, a.latest(a.version)+1, len(a.snapshots))
 	}
-	m := a.current()
-	e := entry{op: bytes.Clone(op), result: []byte{}, skipped: bytes.HasPrefix(op, []byte(reservedPrefix))}
+	m := withRules(a.current(), a.rules)
+	e := entry{op: bytes.Clone(op), result: []byte{}, rules: a.rules}
+	e.skipped = bytes.HasPrefix(op, []byte(reservedPrefix))
 	if !e.skipped {
 		var err error
 		if e.result, err = apply(m, op); err != nil {
@@ -129,6 +136,15 @@ func (a *adapter) Apply(op []byte, _ protocols.Verify) []byte {
 	}
 	return e.result
 }
+
+// Panicked implements divergence.PanicReporter.
+func (a *adapter) Panicked() bool {
+	i := a.position(a.version) - 1
+	return i >= 0 && a.log[i].skipped && string(a.log[i].result) == panicResult
+}
+
+// SetRules implements workloads.Versioned.
+func (a *adapter) SetRules(rules int) { a.rules = rules }
 
 // snapshot returns the snapshot of the current version, and takes it if necessary.
 func (a *adapter) snapshot() snapshot {
@@ -195,7 +211,7 @@ func (*adapter) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck 
 
 // Query implements protocols.Application. It returns nil if the machine has no method Query.
 func (a *adapter) Query(q []byte) []byte {
-	m, ok := a.current().(querier)
+	m, ok := withRules(a.current(), a.rules).(querier)
 	if !ok {
 		return nil
 	}

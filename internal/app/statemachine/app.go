@@ -4,6 +4,7 @@ package statemachine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/bits"
@@ -29,7 +30,8 @@ func Workload(
 	app := workloads.App{Name: name, Doc: "an application of this program", Classes: []string{"op"}}
 	var count atomic.Uint64
 	logError := func(err error) {
-		if n := count.Add(1); bits.OnesCount64(n) == 1 { // clients must not be able to flood the log
+		// Clients must not be able to flood the log.
+		if n := count.Add(1); bits.OnesCount64(n) == 1 || errors.Is(err, errDiverged) {
 			slog.Error("application bug", "application", name, "count", n, "error", err)
 		}
 	}

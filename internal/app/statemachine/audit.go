@@ -6,10 +6,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"sync/atomic"
 )
 
 const replayRemedy = "Apply must not depend on clocks, randomness or map order, " +
 	"and Snapshot and Restore must cover the whole state"
+
+// errDiverged marks the findings of a self-test that the replica requested.
+var errDiverged = errors.New("probable cause of the divergence")
 
 // diagnosisSnapshots is how often a machine that failed a test is encoded again to see whether Snapshot is the cause.
 // A map with two keys is iterated in the same order seven times out of eight.
@@ -28,6 +32,18 @@ func (a *adapter) Audit() error {
 		return err
 	}
 	return a.selfTest(data)
+}
+
+// SelfTestOn makes the adapter test the machine before the next operation whenever due is set, and clear it.
+func (a *adapter) SelfTestOn(due *atomic.Bool) { a.testDue = due }
+
+func (a *adapter) selfTestIfDue() {
+	if a.testDue == nil || !a.testDue.Swap(false) {
+		return
+	}
+	if err := a.selfTest(a.snapshot().data); err != nil {
+		a.report(fmt.Errorf("%w: %w", errDiverged, err))
+	}
 }
 
 // selfTest checks that data, the current machine's snapshot, can be reproduced, and names the cause if it cannot.

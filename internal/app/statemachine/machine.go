@@ -10,7 +10,9 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
 )
 
 // Machine is the user's code. edgebft.StateMachine documents the methods.
@@ -23,10 +25,18 @@ type Machine interface {
 // querier is a Machine that followers can read without ordering an operation.
 type querier interface{ Query(q []byte) []byte }
 
+// withRules selects the version of the machine's behaviour for the next call, if it has several.
+func withRules(m Machine, rules int) Machine {
+	if versioned, ok := m.(workloads.Versioned); ok {
+		versioned.SetRules(rules)
+	}
+	return m
+}
+
 // Results that replace the machine's result. They are part of the replicated state and must never change. The value of
 // a panic is left out because it may differ between replicas.
 const (
-	panicResult     = "edgebft: the application panicked; the operation had no effect"
+	panicResult     = divergence.PanicResult
 	oversizedResult = "edgebft: the result has more than 1048576 bytes"
 )
 
@@ -81,7 +91,7 @@ func rebuild(m Machine, data []byte, log []entry) error {
 		if e.skipped {
 			continue
 		}
-		result, err := apply(m, e.op)
+		result, err := apply(withRules(m, e.rules), e.op)
 		if err != nil {
 			return fmt.Errorf("after Restore, %w", err)
 		}

@@ -114,6 +114,9 @@ func (o *Own) Check() error {
 		if err := claimName("application", a.Name, &taken); err != nil {
 			return err
 		}
+		if a.MaxRules < 0 || a.MaxRules > 255 {
+			return fmt.Errorf("application %q has MaxRules %d; allowed is 0 to 255", a.Name, a.MaxRules)
+		}
 		if a.NewApplication == nil || len(a.Classes) == 0 {
 			return fmt.Errorf("application %q needs NewApplication and at least one of Classes", a.Name)
 		}

@@ -48,7 +48,7 @@ var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
 	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
 	{"protocols/auth", []string{"protocols", "internal/crypto/edverify"}, []string{msgp}},
-	{"protocols/smr", []string{"internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/smr", []string{"internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/pbft", ground, []string{msgp}},
 	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
@@ -61,14 +61,14 @@ var layers = []layer{
 	{"nettcp", []string{"internal/measure/jitter", "protocols", "protocols/auth", "internal/system/disk", "internal/system/sockets", "internal/crypto/edverify"}, nil},
 	{"workloads", []string{"internal/format/canonical", "protocols", "internal/app/merkle", "internal/app/undo", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
-	{"experiments", []string{"internal/cluster/...", "internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
+	{"experiments", []string{"internal/consensus/divergence", "internal/cluster/...", "internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
 	{"internal/follow", append([]string{"internal/consensus/padding", "protocols/epoch"}, ground...), []string{msgp}},
 	{"internal/follow/enrol", []string{"protocols", "protocols/epoch", "internal/format/strict"}, none},
 	{"internal/follow/relay", append([]string{"internal/follow/...", "pag/...", "protocols/epoch"}, ground...), []string{msgp}},
 	{"internal/service/followhost", []string{"internal/app/keyproof", "internal/follow/...", "internal/system/disk", "internal/system/httpserver", "protocols/...", "nettcp/..."}, nil},
 	{"deploy/systemd", none, none},
 	{"portal", []string{"internal/cluster", "internal/system/warn", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "nettcp/...", "workloads/...", "experiments/node", "experiments/deploy", "experiments/scenario", "internal/app/founders", "internal/system/disk", "internal/format/strict", "internal/harness/testenv"}, nil},
-	{"internal/cluster", []string{"internal/cluster/...", "experiments/scenario", "experiments/exit", "experiments/version", "protocols", "protocols/adversary", "protocols/auth", "protocols/epoch", "protocols/smr", "nettcp/...", "netsim/topology", "workloads/...", "internal/follow/...", "internal/crypto/bls", "internal/format/strict", "internal/system/disk", "internal/system/httpserver"}, []string{"go.yaml.in/yaml/v3"}},
+	{"internal/cluster", []string{"internal/system/journal", "internal/cluster/...", "experiments/scenario", "experiments/exit", "experiments/version", "protocols", "protocols/adversary", "protocols/auth", "protocols/epoch", "protocols/smr", "nettcp/...", "netsim/topology", "workloads/...", "internal/follow/...", "internal/crypto/bls", "internal/format/strict", "internal/system/disk", "internal/system/httpserver"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/cluster/registry", []string{"protocols/...", "abstract/...", "rbft", "xpaxos", "workloads", "netsim/topology", "internal/consensus/nativeraft", "internal/consensus/zoo", "internal/format/strict"}, none},
 	{"internal/consensus/nativeraft", []string{"protocols", "protocols/raft", "internal/consensus/probe", "internal/format/canonical"}, []string{msgp}},
 	{"client", []string{"internal/app/keyproof", "internal/cluster", "protocols/epoch", "protocols/smr", "internal/service/clusterclient", "internal/cluster/registry", "protocols", "abstract"}, none},
@@ -96,7 +96,7 @@ var layers = []layer{
 	{"internal/system/ports", none, none},
 	{"internal/harness/testenv", none, none},
 	{"internal/system/cgroup", none, none},
-	{"internal/app/statemachine", []string{"protocols", "workloads", "workloads/load"}, none},
+	{"internal/app/statemachine", []string{"internal/consensus/divergence", "protocols", "workloads", "workloads/load"}, none},
 	{"internal/app/undo", none, none},
 	{"internal/app/merkle", none, none},
 	{"internal/app/keyproof", []string{"internal/app/merkle", "protocols"}, none},
@@ -105,6 +105,8 @@ var layers = []layer{
 	{"internal/consensus/probe", []string{"protocols", "internal/consensus/backoff", "internal/format/canonical"}, []string{msgp}},
 	{"internal/consensus/zoo", []string{"protocols"}, none},
 	{"internal/consensus/padding", none, none},
+	{"internal/consensus/divergence", []string{"protocols"}, none},
+	{"internal/system/journal", []string{"protocols", "internal/system/disk"}, none},
 	{"internal/consensus/budget", []string{"protocols"}, none},
 	{"internal/measure/clienttap", []string{"protocols"}, none},
 	{"internal/harness/browser", []string{"internal/harness/testenv"}, []string{"github.com/stretchr/testify"}},
@@ -123,8 +125,8 @@ var layers = []layer{
 }
 
 var (
-	ground        = []string{"internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe"}
-	protocolRooms = []string{"internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
+	ground        = []string{"internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe"}
+	protocolRooms = []string{"internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
 )
 
 // layerOf returns the layer of a package, or nil.

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -215,6 +216,9 @@ func (b *Base) Least() uint64 {
 
 // Jump implements smr.Orderer. If the note of the slot is not known any more, the protocol goes on from where it is, or from a later state.
 func (b *Base) Jump(slot uint64, digest protocols.Digest) {
+	if b.diverged {
+		b.Env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: slot, Note: divergence.NoteResolved})
+	}
 	b.awaits, b.diverged = false, false
 	b.delivered, b.floor, b.own = slot, slot, nil
 	if m := b.mark(slot, digest); m != nil {

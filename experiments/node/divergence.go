@@ -1,0 +1,67 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"cmp"
+	"log/slog"
+	"math/bits"
+	"sync/atomic"
+
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// divergenceAlarm tracks whether the replica's state differs from those of its peers.
+type divergenceAlarm struct {
+	logger   *slog.Logger
+	position atomic.Uint64 // number of requests after which the difference was found; 0 if there is none
+	selfTest atomic.Bool   // the application has yet to look for the cause
+}
+
+// observeDivergence raises or clears the alarm on an EventProtocol.
+func (m *metrics) observeDivergence(ev *protocols.Event) {
+	a := &m.divergence
+	switch ev.Note {
+	case protocols.NoteWrongBlock: // the next checkpoint shows whether the difference lasts
+		if bits.OnesCount64(m.wrong.Add(1)) == 1 {
+			a.logger.Error("this replica's state differs from a block certificate", "position", ev.Index,
+				"remedy", divergence.Remedy)
+		}
+	case protocols.NoteWrongState:
+		position := cmp.Or(ev.Index, m.stable.heightAt(ev.Seq), m.height.Load(), 1)
+		m.wrong.Add(1)
+		a.position.Store(position)
+		a.selfTest.Store(true)
+		a.logger.Error("this replica's state has diverged from the other replicas", "position", position,
+			"remedy", divergence.Remedy)
+	case divergence.NoteResolved, protocols.NoteMember: // an epoch begins with a certified state
+		if a.position.Swap(0) > 0 {
+			a.logger.Info("this replica's state matches the other replicas again")
+		}
+	}
+}
+
+// triggerSelfTests makes the applications of a replica test themselves when the alarm is raised, if they can.
+func (a *divergenceAlarm) triggerSelfTests(cfg *protocols.Config) {
+	newApplication := cfg.NewApplication
+	cfg.NewApplication = func() protocols.Application {
+		app := newApplication()
+		if tester, ok := app.(interface{ SelfTestOn(*atomic.Bool) }); ok {
+			tester.SelfTestOn(&a.selfTest)
+		}
+		return app
+	}
+}
+
+// logJournalErrors returns a function that logs the 1st, 2nd, 4th (and so on) error of a journal. The replica
+// continues, because the journal matters only after the program has changed.
+func logJournalErrors(logger *slog.Logger) func(error) {
+	var count atomic.Uint64
+	return func(err error) {
+		if bits.OnesCount64(count.Add(1)) == 1 {
+			logger.Warn("the journal is incomplete, so a changed application could alter this replica's history; "+
+				"check the disk", "error", err)
+		}
+	}
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/system/journal"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// MaxApplicationRules returns the newest rules that this program implements for a cluster's custom application. It
+// returns 0 for a built-in application.
+func MaxApplicationRules(c *Cluster) int {
+	app, err := c.scenario.Application()
+	if err != nil || app.NewApplication == nil {
+		return 0
+	}
+	return max(app.MaxRules, 1)
+}
+
+// ApplicationRules returns the rules of a custom application in the epoch of a record; see workloads.Versioned.
+func ApplicationRules(c *Cluster, r *epoch.Record) int {
+	raised, _ := r.Setting(epoch.AppSetting(RulesSetting))
+	return int(max(1, raised, c.Restored.Rules))
+}
+
+// checkRules is epoch.Options.Supports.
+func (c *Cluster) checkRules(r *epoch.Record) error {
+	if have, need := MaxApplicationRules(c), ApplicationRules(c, r); have > 0 && have < need {
+		return fmt.Errorf("epoch %d uses version %d of the application's rules, and this program implements up to "+
+			"version %d; install the program that the other members run", r.Epoch, need, have)
+	}
+	return nil
+}
+
+// setRules gives a custom application the rules of an epoch.
+func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
+	if versioned, ok := app.(workloads.Versioned); ok {
+		versioned.SetRules(ApplicationRules(c, r))
+	}
+}
+
+// ReplicaConfig returns the configuration of a replica, and its journal, which the caller must close. The journal is
+// nil unless the replica keeps a log in storage. onError receives the journal's disk errors.
+func ReplicaConfig(
+	x *System, id protocols.NodeID, storage *nettcp.Storage, onError func(error),
+) (*protocols.Config, *journal.Files, error) {
+	cfg := x.Config(id, x.cluster.scenario)
+	cfg.NewApplication = func() protocols.Application { // a protocol without epochs keeps the initial rules
+		app := x.Load.NewApplication()
+		x.cluster.setRules(app, new(epoch.Record))
+		return app
+	}
+	optional := slices.ContainsFunc(x.Entry.Options, func(o protocols.Option) bool { return o.Name == "log" })
+	if storage == nil || optional && !cfg.Options.Bool("log") {
+		return cfg, nil, nil
+	}
+	files, err := journal.Open(storage.Dir, onError)
+	cfg.Journal = files
+	return cfg, files, err
+}

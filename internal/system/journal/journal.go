@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package journal stores a protocols.Journal in two files of a replica's data directory. Each file has a header line
+// and records of a fixed size: an index (64 bits, big-endian), a digest, and the CRC-32 of both.
+package journal
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	checkpointFile = "checkpoint" // one record, overwritten in place and not synced
+	panicsFile     = "panics"     // appended to and synced
+
+	headerPrefix = "edgebft journal "
+	header       = headerPrefix + "1\n"
+	recordSize   = 8 + protocols.DigestSize + crc32.Size
+)
+
+// Files implements protocols.Journal. It is not safe for concurrent use.
+type Files struct {
+	dir     string
+	onError func(error)
+
+	checkpoint     record
+	checkpointFile *os.File // nil until the first write
+
+	panics      map[uint64][]protocols.Digest
+	appendable  bool   // this process wrote the file of panics, so it has no torn record at its end
+	compactedAt uint64 // index of the previous compaction
+}
+
+type record struct {
+	index  uint64
+	digest protocols.Digest
+}
+
+// Open reads the journal in dir, and writes nothing. Missing files are empty. Corrupt records are skipped; they and
+// all later write errors are passed to onError.
+func Open(dir string, onError func(error)) (*Files, error) {
+	j := &Files{dir: dir, onError: onError, panics: make(map[uint64][]protocols.Digest)}
+	return j, errors.Join(
+		j.read(checkpointFile, func(r record) { j.checkpoint = r }),
+		j.read(panicsFile, func(r record) { j.panics[r.index] = append(j.panics[r.index], r.digest) }),
+	)
+}
+
+func (j *Files) path(name string) string { return filepath.Join(j.dir, name) }
+
+func (j *Files) read(name string, add func(record)) error {
+	data, err := os.ReadFile(j.path(name))
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && len(data) == 0:
+		return nil
+	case err != nil && !disk.Unreadable(err):
+		return err
+	}
+	if rest, ok := bytes.CutPrefix(data, []byte(headerPrefix)); ok && len(rest) > 0 && rest[0] > '1' && rest[0] <= '9' {
+		return fmt.Errorf("%s has version %c, and this program reads version 1; install a newer release",
+			j.path(name), rest[0])
+	}
+	if !decode(data, add) {
+		j.onError(fmt.Errorf("%s is corrupt; its unreadable records are ignored", j.path(name)))
+	}
+	return nil
+}
+
+// decode passes the valid records of a file to add, and reports whether the whole file is valid.
+func decode(data []byte, add func(record)) (intact bool) {
+	intact = bytes.HasPrefix(data, []byte(header))
+	for b := range slices.Chunk(data[min(len(header), len(data)):], recordSize) {
+		if len(b) < recordSize {
+			return false
+		}
+		if r := (record{binary.BigEndian.Uint64(b), protocols.Digest(b[8:])}); bytes.Equal(r.appendTo(nil), b) {
+			add(r)
+		} else {
+			intact = false
+		}
+	}
+	return intact
+}
+
+func (r record) appendTo(b []byte) []byte {
+	start := len(b)
+	b = append(binary.BigEndian.AppendUint64(b, r.index), r.digest[:]...)
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[start:]))
+}
+
+func (j *Files) report(err error) {
+	if err != nil {
+		j.onError(err)
+	}
+}
+
+// DropCheckpoint discards the checkpoint of a replica that starts without its log. If all replicas have lost their
+// logs, they begin another history. Call it before RecordCheckpoint.
+func (j *Files) DropCheckpoint() {
+	if j.checkpoint.index > 0 {
+		j.checkpoint = record{}
+		j.report(os.Remove(j.path(checkpointFile)))
+	}
+}
+
+// Checkpoint implements protocols.Journal.
+func (j *Files) Checkpoint() (uint64, protocols.Digest) {
+	return j.checkpoint.index, j.checkpoint.digest
+}
+
+// RecordCheckpoint implements protocols.Journal.
+func (j *Files) RecordCheckpoint(index uint64, digest protocols.Digest) {
+	if index <= j.checkpoint.index {
+		return
+	}
+	j.checkpoint = record{index, digest}
+	var err error
+	if j.checkpointFile == nil {
+		j.checkpointFile, err = os.OpenFile(j.path(checkpointFile), os.O_CREATE|os.O_WRONLY, 0o600)
+	}
+	if err == nil {
+		_, err = j.checkpointFile.WriteAt(j.checkpoint.appendTo([]byte(header)), 0)
+	}
+	j.report(err)
+}
+
+// Panics implements protocols.Journal.
+func (j *Files) Panics(index uint64) []protocols.Digest { return j.panics[index] }
+
+// RecordPanic implements protocols.Journal.
+func (j *Files) RecordPanic(index uint64, fingerprint protocols.Digest) {
+	j.panics[index] = append(j.panics[index], fingerprint)
+	if !j.appendable || j.appendPanic(record{index, fingerprint}) != nil {
+		j.rewritePanics()
+	}
+}
+
+func (j *Files) appendPanic(r record) error {
+	f, err := os.OpenFile(j.path(panicsFile), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(r.appendTo(nil))
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func (j *Files) rewritePanics() {
+	data := []byte(header)
+	for _, index := range slices.Sorted(maps.Keys(j.panics)) {
+		for _, fingerprint := range j.panics[index] {
+			data = record{index, fingerprint}.appendTo(data)
+		}
+	}
+	err := disk.Replace(j.path(panicsFile), data)
+	j.appendable = err == nil
+	j.report(err)
+}
+
+// Compacted implements protocols.Journal. This compaction is not durable yet, so it prunes up to the previous one.
+func (j *Files) Compacted(index uint64) {
+	before := len(j.panics)
+	maps.DeleteFunc(j.panics, func(i uint64, _ []protocols.Digest) bool { return i <= j.compactedAt })
+	if j.compactedAt = index; len(j.panics) < before {
+		j.rewritePanics()
+	}
+}
+
+// Close closes the files. The replica must have stopped.
+func (j *Files) Close() error {
+	if j.checkpointFile == nil {
+		return nil
+	}
+	return j.checkpointFile.Close()
+}

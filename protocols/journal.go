@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package protocols
+
+// Journal durably records outcomes of a replica's execution, so that a changed program cannot silently replay the log
+// to another state. It is separate from the log, which older releases must be able to read. Only the lane that executes
+// requests calls it. An index counts executed requests from 1.
+type Journal interface {
+	// Checkpoint returns the highest recorded checkpoint. Its index is 0 if there is none.
+	Checkpoint() (index uint64, digest Digest)
+	// RecordCheckpoint records a stable checkpoint, unless a higher one is recorded. A power failure may undo the call.
+	RecordCheckpoint(index uint64, digest Digest)
+	// Panics returns the fingerprints recorded for an index. There can be several after a rollback.
+	Panics(index uint64) []Digest
+	// RecordPanic records that the application panicked at an index. The fingerprint covers the request and the state
+	// before it. The record is durable when the call returns.
+	RecordPanic(index uint64, fingerprint Digest)
+	// Compacted reports that the log is being replaced by the state at an index, which bounds the panics to retain.
+	Compacted(index uint64)
+}

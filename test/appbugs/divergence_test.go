@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package appbugs
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/xpaxos"
+)
+
+// load has a second client, which continues while the first waits for matching results.
+func load() []cluster.Shift {
+	return []cluster.Shift{{Ops: 300}, {Begin: 3 * time.Second, Ops: 700}}
+}
+
+func TestDivergedClusterReportsItAndResumesAfterTheFix(t *testing.T) {
+	for name, b := range map[string]bug{
+		"states":  func(r protocols.NodeID, sum *int) string { *sum += 1 + int(r); return "ok" },
+		"results": func(r protocols.NodeID, _ *int) string { return fmt.Sprint(r) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
+				w := newWorld(t, cluster.Setup{Entry: e, Plan: load(), Options: map[string]int64{"snapshot_every": 256}}, b)
+				w.Run(t, 20*time.Second)
+				require.Less(t, len(w.Samples), w.Want())
+				require.NotEmpty(t, w.reporters(protocols.NoteWrongState))
+				require.Empty(t, w.reporters(divergence.NoteResolved))
+
+				require.NoError(t, w.restart(b))
+				w.Run(t, 20*time.Second)
+				require.NotEmpty(t, w.reporters(protocols.NoteWrongState), "a restart must not hide the divergence")
+
+				require.NoError(t, w.restart(nil))
+				w.requireAnswered()
+				w.requireSum(w.Want())
+				require.Empty(t, w.reporters(protocols.NoteWrongState))
+				require.NoError(t, w.restart(nil))
+			})
+		})
+	}
+}
+
+func TestOneDivergedReplicaReportsItAndFetchesTheState(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
+		for _, faulty := range protocols.Replicas(e.Replicas(1)) {
+			t.Run(fmt.Sprint(faulty), func(t *testing.T) {
+				w := newWorld(t, cluster.Setup{Entry: e, Plan: load()}, func(r protocols.NodeID, sum *int) string {
+					if r == faulty {
+						*sum += 100
+					}
+					return "ok"
+				})
+				w.requireAnswered()
+				require.Equal(t, []protocols.NodeID{faulty}, w.reporters(protocols.NoteWrongState))
+				require.Equal(t, []protocols.NodeID{faulty}, w.reporters(divergence.NoteResolved))
+				w.requireSum(w.Want())
+				require.NoError(t, w.restart(w.installed))
+			})
+		}
+	})
+}
+
+// Three clients contend, so speculative replicas also reach checkpoints with different histories.
+func TestForgedCheckpointsAndSpeculationRaiseNoAlarm(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
+		forged := byte(0)
+		forge := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			wrong := protocols.Digest{forged}
+			switch c := m.(type) {
+			case *abstract.Checkpoint:
+				changed := *c
+				changed.Mark.State, m = wrong, &changed
+			case *pbft.Checkpoint:
+				m = &pbft.Checkpoint{Seq: c.Seq, Digest: wrong}
+			case *xpaxos.PreCheck:
+				m = &xpaxos.PreCheck{View: c.View, Seq: c.Seq, Digest: wrong}
+			default:
+				return m
+			}
+			forged = forged%200 + 1
+			return m
+		})
+		w := newWorld(t, cluster.Setup{
+			Entry: e, Clients: 3, PerClient: 100, Options: map[string]int64{"checkpoint": 2},
+			Liars: map[protocols.NodeID]protocols.Adversary{1: forge},
+		}, nil)
+		w.requireAnswered()
+		require.NotZero(t, forged)
+		require.Empty(t, w.reporters(protocols.NoteWrongState))
+		require.NoError(t, w.restart(nil))
+	})
+}

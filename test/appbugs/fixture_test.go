@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package appbugs
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/internal/app/statemachine"
+	"github.com/edgebft/edgebft/internal/system/journal"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/rbft"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/xpaxos"
+)
+
+// trigger is the number of the first client's operation that runs into the bug.
+const trigger = 140
+
+// bug replaces the execution of the triggering operation on a replica.
+type bug func(replica protocols.NodeID, sum *int) (result string)
+
+// counter counts operations.
+type counter struct {
+	replica protocols.NodeID
+	bug     bug // may be nil
+	sum     int
+}
+
+func (c *counter) Apply(op []byte) []byte {
+	c.sum++
+	if c.bug != nil && binary.BigEndian.Uint64(op) == trigger && binary.BigEndian.Uint32(op[8:]) == 0 {
+		return []byte(c.bug(c.replica, &c.sum))
+	}
+	return []byte("ok")
+}
+
+func (c *counter) Query([]byte) []byte        { return fmt.Append(nil, c.sum) }
+func (c *counter) Snapshot(w io.Writer) error { _, err := fmt.Fprint(w, c.sum); return err }
+func (c *counter) Restore(r io.Reader) error  { _, err := fmt.Fscan(r, &c.sum); return err }
+
+func forEachProtocol(t *testing.T, test func(*testing.T, protocols.Entry), more ...protocols.Entry) {
+	for _, e := range append(append(composition.SingleInstances(pbft.Protocol()), rbft.Protocol(), xpaxos.Protocol()), more...) {
+		t.Run(e.Name, func(t *testing.T) { test(t, e) })
+	}
+}
+
+// world is a cluster whose replicas run with the bug that is installed when they start.
+type world struct {
+	*cluster.World
+	t         *testing.T
+	events    cluster.Events
+	installed bug
+}
+
+func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
+	w, dirs := &world{t: t, installed: b}, make(map[protocols.NodeID]string)
+	s.Config = func(c *netsim.Config) { c.Observers = []protocols.Observer{&w.events} } // checkers would end the run
+	s.Replica = func(c *protocols.Config) []protocols.Node {
+		if dirs[c.Self] == "" {
+			dirs[c.Self] = t.TempDir()
+		}
+		files, err := journal.Open(dirs[c.Self], func(err error) { t.Error(err) })
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, files.Close()) })
+		own, running := *c, w.installed
+		app := statemachine.App("counter", func() statemachine.Machine { return &counter{c.Self, running, 0} }, nil)
+		own.Journal = files
+		own.NewApplication = func() protocols.Application { return app.NewApplication(nil, nil, protocols.Options{}) }
+		return s.Entry.NewReplica(&own)
+	}
+	w.World = cluster.New(t, s)
+	return w
+}
+
+// restart stops all replicas and starts them with another program. It returns the error with which one refuses.
+func (w *world) restart(b bug) error {
+	all := protocols.Replicas(w.N)
+	require.NoError(w.t, w.Sim.Crash(all...))
+	w.Run(w.t, time.Second)
+	w.installed, w.events = b, nil
+	if err := w.Sim.Recover(true, all...); err != nil {
+		return err
+	}
+	return w.Sim.Run(w.Sim.Now().Add(10 * time.Second))
+}
+
+func (w *world) requireAnswered() {
+	w.t.Helper()
+	require.True(w.t, w.Answered(w.t, 5*time.Minute, w.Want()), "%d answers", len(w.Samples))
+	w.Run(w.t, 5*time.Second)
+}
+
+// reporters returns the replicas that emitted a note since the last restart.
+func (w *world) reporters(note string) (replicas []protocols.NodeID) {
+	for _, ev := range w.events {
+		if ev.Note == note {
+			replicas = append(replicas, ev.Node)
+		}
+	}
+	return replicas
+}
+
+func (w *world) requireSum(want int) {
+	w.t.Helper()
+	for id, lanes := range w.Nodes {
+		app := lanes[0].(interface{ Executor() *smr.Executor }).Executor().Application()
+		require.Equal(w.t, fmt.Sprint(want), string(app.Query(nil)), "replica %d", id)
+	}
+}
