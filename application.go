@@ -15,7 +15,8 @@ import (
 // state, the results or the snapshots.
 //
 // A state machine may also have the method Query(q []byte) []byte, with which followers answer reads from their own
-// copy of the state. Query must not change the state.
+// copy of the state. Query must not change the state. To change its behaviour in a running cluster, it may implement
+// [workloads.Versioned].
 type StateMachine interface {
 	// Apply executes an operation and returns its result. Clients can send any bytes, so report an invalid operation in
 	// the result. Apply must have no effects outside the state, because operations are replayed and may be rolled back.

@@ -29,6 +29,10 @@ func (s *Store) Delete(key string) { s.tx.Delete(key) }
 // end means no upper bound. The loop may call Put and Delete; it still yields the pairs that existed when it began.
 func (s *Store) Range(start, end string) iter.Seq2[string, []byte] { return s.tx.Range(start, end) }
 
+// Rules returns the version of the application's behaviour that applies to this call. It is 1 until
+// "cluster upgrade --rules" raises it, up to the application's MaxRules; see docs/operations/application-bugs.md.
+func (s *Store) Rules() int { return s.tx.Rules() }
+
 // NewStoreApplication replicates a function over a [Store], which provides rollback, snapshots, state transfer and
 // Merkle proofs. Add the result to [Program.Applications] and select it with --workload NAME. See
 // docs/operations/applications.md.

@@ -85,7 +85,7 @@ func (x *Replica) journalCheckpoint(index uint64, state protocols.Digest) {
 // compareAbort compares the last checkpoints of a peer's and this replica's ABORT. Replicas that restart after
 // divergence has stopped them exchange only ABORTs.
 func (x *Replica) compareAbort(from protocols.NodeID, m *Abort) {
-	stopped := x.currentIfStopped()
+	stopped := x.currentInstanceIfStopped()
 	if stopped == nil || len(m.History.Stable) == 0 {
 		return
 	}

@@ -6,11 +6,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft"
 	"github.com/edgebft/edgebft/abstract/composition"
 	"github.com/edgebft/edgebft/internal/app/statemachine"
 	"github.com/edgebft/edgebft/internal/system/journal"
@@ -20,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/rbft"
 	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/xpaxos"
 )
 
@@ -48,6 +51,21 @@ func (c *counter) Query([]byte) []byte        { return fmt.Append(nil, c.sum) }
 func (c *counter) Snapshot(w io.Writer) error { _, err := fmt.Fprint(w, c.sum); return err }
 func (c *counter) Restore(r io.Reader) error  { _, err := fmt.Fscan(r, &c.sum); return err }
 
+func machineCounter(replica protocols.NodeID, b bug) workloads.App {
+	return statemachine.App("counter", func() statemachine.Machine { return &counter{replica, b, 0} }, nil)
+}
+
+// storeCounter keeps the sum under the store's empty key.
+func storeCounter(replica protocols.NodeID, b bug) workloads.App {
+	return edgebft.NewStoreApplication("counter", func(s *edgebft.Store, op []byte) []byte {
+		sum, _ := strconv.Atoi(string(s.Get("")))
+		c := counter{replica, b, sum}
+		result := c.Apply(op)
+		s.Put("", c.Query(nil))
+		return result
+	}, nil, nil)
+}
+
 func forEachProtocol(t *testing.T, test func(*testing.T, protocols.Entry), more ...protocols.Entry) {
 	for _, e := range append(append(composition.SingleInstances(pbft.Protocol()), rbft.Protocol(), xpaxos.Protocol()), more...) {
 		t.Run(e.Name, func(t *testing.T) { test(t, e) })
@@ -63,6 +81,10 @@ type world struct {
 }
 
 func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
+	return newWorldOf(t, s, machineCounter, b)
+}
+
+func newWorldOf(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug) workloads.App, b bug) *world {
 	w, dirs := &world{t: t, installed: b}, make(map[protocols.NodeID]string)
 	s.Config = func(c *netsim.Config) { c.Observers = []protocols.Observer{&w.events} } // checkers would end the run
 	s.Replica = func(c *protocols.Config) []protocols.Node {
@@ -72,8 +94,7 @@ func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
 		files, err := journal.Open(dirs[c.Self], func(err error) { t.Error(err) })
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, files.Close()) })
-		own, running := *c, w.installed
-		app := statemachine.App("counter", func() statemachine.Machine { return &counter{c.Self, running, 0} }, nil)
+		own, app := *c, newApp(c.Self, w.installed)
 		own.Journal = files
 		own.NewApplication = func() protocols.Application { return app.NewApplication(nil, nil, protocols.Options{}) }
 		return s.Entry.NewReplica(&own)

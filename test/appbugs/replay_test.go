@@ -43,6 +43,16 @@ func TestOperationThatPanickedStaysWithoutEffect(t *testing.T) {
 	}, baselines()...)
 }
 
+func TestStoreOperationThatPanickedStaysWithoutEffect(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, e protocols.Entry) {
+		w := newWorldOf(t, cluster.Setup{Entry: e, Clients: 1, PerClient: 300}, storeCounter,
+			func(protocols.NodeID, *int) string { panic("bug") })
+		w.requireAnswered()
+		require.NoError(t, w.restart(nil))
+		w.requireSum(w.Want() - 1)
+	})
+}
+
 func TestResultThatQuotesAPanicKeepsItsEffect(t *testing.T) {
 	w := newWorld(t, cluster.Setup{Entry: pbft.Protocol(), Clients: 1, PerClient: trigger},
 		func(protocols.NodeID, *int) string { return divergence.PanicResult })

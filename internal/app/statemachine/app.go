@@ -31,7 +31,7 @@ func Workload(
 	var count atomic.Uint64
 	logError := func(err error) {
 		// Clients must not be able to flood the log.
-		if n := count.Add(1); bits.OnesCount64(n) == 1 || errors.Is(err, errDiverged) {
+		if n := count.Add(1); bits.OnesCount64(n) == 1 || errors.Is(err, ErrDiverged) {
 			slog.Error("application bug", "application", name, "count", n, "error", err)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 const replayRemedy = "Apply must not depend on clocks, randomness or map order, " +
 	"and Snapshot and Restore must cover the whole state"
 
-// errDiverged marks the findings of a self-test that the replica requested.
-var errDiverged = errors.New("probable cause of the divergence")
+// ErrDiverged marks the findings of a self-test that the replica requested.
+var ErrDiverged = errors.New("probable cause of the divergence")
 
 // diagnosisSnapshots is how often a machine that failed a test is encoded again to see whether Snapshot is the cause.
 // A map with two keys is iterated in the same order seven times out of eight.
@@ -42,7 +42,7 @@ func (a *adapter) selfTestIfDue() {
 		return
 	}
 	if err := a.selfTest(a.snapshot().data); err != nil {
-		a.report(fmt.Errorf("%w: %w", errDiverged, err))
+		a.report(fmt.Errorf("%w: %w", ErrDiverged, err))
 	}
 }
 

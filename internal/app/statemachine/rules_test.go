@@ -45,6 +45,6 @@ func TestAdapterTestsItselfOnRequest(t *testing.T) {
 	require.NoError(t, reported)
 	due.Store(true)
 	a.Apply(nil, nil)
-	require.ErrorIs(t, reported, errDiverged)
+	require.ErrorIs(t, reported, ErrDiverged)
 	require.False(t, due.Load())
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"math/bits"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"github.com/edgebft/edgebft/internal/app/keyproof"
 	"github.com/edgebft/edgebft/internal/app/merkle"
@@ -36,7 +37,8 @@ type application struct {
 	panicked   bool
 	recent     recentOperations
 	rootsTaken uint64
-	firstError error // for Audit
+	firstError error        // for Audit
+	testDue    *atomic.Bool // see SelfTestOn; may be nil
 }
 
 func newApplication(apply, query Func, onError func(error)) *application {
@@ -52,6 +54,7 @@ func (a *application) report(err error) {
 
 // Apply implements protocols.Application.
 func (a *application) Apply(op []byte, _ protocols.Verify) []byte {
+	a.selfTestIfDue()
 	if a.panicked = false; statemachine.IsReserved(op) {
 		a.undo.Apply(nil)
 		return []byte{}

@@ -6,6 +6,9 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sync/atomic"
+
+	"github.com/edgebft/edgebft/internal/app/statemachine"
 )
 
 const (
@@ -61,6 +64,18 @@ func (a *application) Audit() error {
 		a.firstError = a.selfTest()
 	}
 	return a.firstError
+}
+
+// SelfTestOn makes the application test itself before the next operation whenever due is set, and clear it.
+func (a *application) SelfTestOn(due *atomic.Bool) { a.testDue = due }
+
+func (a *application) selfTestIfDue() {
+	if a.testDue == nil || !a.testDue.Swap(false) {
+		return
+	}
+	if err := a.selfTest(); err != nil {
+		a.report(fmt.Errorf("%w: %w", statemachine.ErrDiverged, err))
+	}
 }
 
 // selfTest executes the recent operations again on a view of the index, and compares their outcomes.
