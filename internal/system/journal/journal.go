@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package journal stores a protocols.Journal in two files of a replica's data directory. Each file has a header line
-// and records of a fixed size: an index (64 bits, big-endian), a digest, and the CRC-32 of both.
+// and records of a fixed size: an index (64 bits, big-endian), a digest, and the CRC-32 of the header and both.
 package journal
 
 import (
@@ -67,11 +67,17 @@ func (j *Files) read(name string, add func(record)) error {
 	case err != nil && !disk.Unreadable(err):
 		return err
 	}
-	if rest, ok := bytes.CutPrefix(data, []byte(headerPrefix)); ok && len(rest) > 0 && rest[0] > '1' && rest[0] <= '9' {
+	hasRecords := false // a valid record proves the version, even if the header is corrupt
+	intact := decode(data, func(r record) {
+		hasRecords = true
+		add(r)
+	})
+	rest, ok := bytes.CutPrefix(data, []byte(headerPrefix))
+	if !hasRecords && ok && len(rest) > 0 && rest[0] > '1' && rest[0] <= '9' {
 		return fmt.Errorf("%s has version %c, and this program reads version 1; install a newer release",
 			j.path(name), rest[0])
 	}
-	if !decode(data, add) {
+	if !intact {
 		j.onError(fmt.Errorf("%s is corrupt; its unreadable records are ignored", j.path(name)))
 	}
 	return nil
@@ -96,7 +102,7 @@ func decode(data []byte, add func(record)) (intact bool) {
 func (r record) appendTo(b []byte) []byte {
 	start := len(b)
 	b = append(binary.BigEndian.AppendUint64(b, r.index), r.digest[:]...)
-	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b[start:]))
+	return binary.BigEndian.AppendUint32(b, crc32.Update(crc32.ChecksumIEEE([]byte(header)), crc32.IEEETable, b[start:]))
 }
 
 func (j *Files) report(err error) {

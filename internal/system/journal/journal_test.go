@@ -64,6 +64,19 @@ func TestNewerVersionIsRejected(t *testing.T) {
 	require.ErrorContains(t, err, "panics has version 2")
 }
 
+func TestFlippedBitIsReportedAndYieldsNoWrongCheckpoint(t *testing.T) {
+	j, _ := open(t, t.TempDir())
+	written := record{1, protocols.Digest{2}}
+	for bit := range 8 * (len(header) + recordSize) {
+		data := written.appendTo([]byte(header))
+		data[bit/8] ^= 1 << (bit % 8)
+		require.NoError(t, os.WriteFile(j.path(checkpointFile), data, 0o600))
+		reopened, reported := open(t, j.dir)
+		require.Len(t, *reported, 1)
+		require.Contains(t, []record{{}, written}, reopened.checkpoint)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add(record{1, protocols.Digest{2}}.appendTo([]byte(header)))
 	f.Fuzz(func(t *testing.T, data []byte) {
