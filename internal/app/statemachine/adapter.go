@@ -54,6 +54,8 @@ type adapter struct {
 	snapshotsTaken uint64
 	firstError     error        // for Audit
 	testDue        *atomic.Bool // see SelfTestOn; may be nil
+
+	meter *snapshotMeter // nil in simulations
 }
 
 func newAdapter(name string, newMachine func() Machine, onError func(error)) *adapter {
@@ -152,6 +154,7 @@ func (a *adapter) snapshot() snapshot {
 	if a.snapshots[i].version == a.version {
 		return a.snapshots[i]
 	}
+	defer a.meter.start()()
 	data, err := encode(a.current())
 	a.must(err)
 	// Real replicas have no auditor. Testing ever more rarely names a bug in their logs at little cost.

@@ -18,9 +18,18 @@ import (
 
 // App describes a state machine as a workload. generate may be nil.
 func App(name string, newMachine func() Machine, generate func(*rand.Rand) []byte) workloads.App {
-	return Workload(name, generate, func(onError func(error)) protocols.Application {
+	app := Workload(name, generate, func(onError func(error)) protocols.Application {
 		return newAdapter(name, newMachine, onError)
 	})
+	unmetered, meter := app.NewApplication, &snapshotMeter{application: name}
+	app.NewApplication = func(s *workloads.Spec, env *workloads.Env, o protocols.Options) protocols.Application {
+		a := unmetered(s, env, o).(*adapter)
+		if env != nil && env.Origin != 0 { // not in the simulator
+			a.meter = meter
+		}
+		return a
+	}
+	return app
 }
 
 // Workload describes an application that runs user code and passes its bugs to onError. generate may be nil.

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package statemachine
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+)
+
+const (
+	// maxSnapshotShare is the share of the time above which snapshots are reported.
+	maxSnapshotShare = 0.1
+	// meterWindow is the shortest period over which that share is measured.
+	meterWindow = 10 * time.Second
+	// warningInterval separates two warnings.
+	warningInterval = time.Hour
+)
+
+// snapshotMeter warns if a real process spends too much of its time on snapshots. A nil meter measures nothing.
+type snapshotMeter struct {
+	application string
+
+	mu                    sync.Mutex
+	windowStart, warnedAt time.Time
+	spent                 time.Duration
+	snapshots             int
+}
+
+// start begins to time a snapshot, and returns the function to call when it is complete.
+func (m *snapshotMeter) start() (stop func()) {
+	if m == nil {
+		return func() {}
+	}
+	began := time.Now()
+	return func() { m.record(slog.Default(), began, time.Now()) }
+}
+
+// record counts a snapshot. Windows begin and end where snapshots end, so each snapshot is compared with the whole
+// interval before it.
+func (m *snapshotMeter) record(logger *slog.Logger, began, ended time.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.windowStart.IsZero() {
+		m.windowStart = ended
+		return
+	}
+	m.spent, m.snapshots = m.spent+ended.Sub(began), m.snapshots+1
+	window := ended.Sub(m.windowStart)
+	if window < meterWindow {
+		return
+	}
+	if share := m.spent.Seconds() / window.Seconds(); share > maxSnapshotShare && ended.Sub(m.warnedAt) >= warningInterval {
+		m.warnedAt = ended
+		logger.Warn("snapshots take more than a tenth of the time; keep the state in the key-value store "+
+			"(edgebft.NewStoreApplication, docs/operations/applications.md), or raise the options checkpoint and block",
+			"application", m.application, "percent", int(100*share), "snapshots", m.snapshots,
+			"window", window.Round(time.Second).String())
+	}
+	m.windowStart, m.spent, m.snapshots = ended, 0, 0
+}
