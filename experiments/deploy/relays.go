@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -39,6 +40,8 @@ type RelayOptions struct {
 	Round time.Duration
 	// Readmit enrols relays again with their keys, which lifts their convictions.
 	Readmit bool
+	// Block is the number of operations per certified block, for a cluster that has no blocks yet. 0 means 1.
+	Block int
 }
 
 // PlanRelays returns the reconfiguration that enrols the named relays, or nil if none is needed. Unless dryRun is set,
@@ -46,6 +49,9 @@ type RelayOptions struct {
 // its approvals.
 func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now time.Time) (*epoch.Plan, error) {
 	if err := cmp.Or(checkCertifies(c.Resolved()), c.MayChange(), o.check(len(names))); err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	if err := c.checkBlock(o.Block); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	record := c.Record()
@@ -58,7 +64,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	if err != nil {
 		return nil, err
 	}
-	plan.Settings = c.blockSettings()
+	plan.Settings = c.blockSettings(o.Block)
 	for i := range relays {
 		if current.Relay(relays[i].Slot) == nil && !dryRun {
 			if err := c.writeRelay(&relays[i], metrics[i], now); err != nil {
@@ -226,12 +232,28 @@ func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 	return lanRound
 }
 
+// checkBlock rejects a block length that the cluster cannot adopt.
+func (c *Cluster) checkBlock(length int) error {
+	switch current := int(followerdir.Option(c.Cluster, scenario.BlockOption)); {
+	case length == 0 || length == current:
+	case length < 0 || length > padding.MaxBlock:
+		return fmt.Errorf("--block is %d; the allowed range is 1 to %d", length, padding.MaxBlock)
+	case followerdir.OptionalBlocks(c.Cluster) && current > 0:
+		return fmt.Errorf("a block has %d operations; to change that, remove all relays and add them again", current)
+	case !followerdir.OptionalBlocks(c.Cluster) && length != max(current, 1):
+		return fmt.Errorf("the block length of this cluster is fixed at %d; omit --block, or create a cluster with "+
+			"--set options.block=%d", max(current, 1), length)
+	}
+	return nil
+}
+
 // blockSettings returns the changes with which the replicas certify and retain blocks for followers.
-// A positive block length must never change: a snapshot contains the unfinished block, and would become unreadable.
-func (c *Cluster) blockSettings() (settings []epoch.Setting) {
+// length is RelayOptions.Block.
+func (c *Cluster) blockSettings(length int) (settings []epoch.Setting) {
 	enabled, retained := portalBlocks[0], portalBlocks[1]
 	block := followerdir.Option(c.Cluster, enabled.Name)
 	if block == 0 {
+		enabled.Value = cmp.Or(int64(length), enabled.Value)
 		settings, block = append(settings, enabled), enabled.Value
 	}
 	retained.Value = min(retained.Value, retainedRequests/block)

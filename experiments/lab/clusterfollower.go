@@ -34,6 +34,8 @@ type FollowerOptions struct {
 	SSH remote.Options
 	// Force tries a change although no quorum answers. DryRun only prints it.
 	Force, DryRun bool
+	// KeepBlocks leaves certified blocks enabled when the last relay is removed.
+	KeepBlocks bool
 }
 
 const (
@@ -62,8 +64,8 @@ func (o *FollowerOptions) resolve() error {
 		return exit.Errorf(exit.Usage, "--count is %d; the allowed range is 1 to %d", o.Count, maxNewLeaves)
 	case o.Count > 0 && (len(o.Names) > 1 || isRelay(o.Names[0])):
 		return exit.Errorf(exit.Usage, "--count takes one leaf name; name relays individually: relay-0 relay-1")
-	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.Readmit):
-		return exit.Errorf(exit.Usage, "--address, --round and --readmit apply only to relays; "+
+	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.Readmit || o.Block != 0):
+		return exit.Errorf(exit.Usage, "--address, --block, --round and --readmit apply only to relays; "+
 			"to install a leaf over SSH, use --hosts")
 	case o.Count > 0:
 		stem := o.Names[0]
@@ -184,22 +186,54 @@ func summarize(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// longBlocksVersion is the cluster version from which replicas can enable blocks of more than one operation.
+const longBlocksVersion = 5
+
 func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) error {
-	plan, err := c.PlanRelays(o.Names, o.RelayOptions, o.DryRun, time.Now())
+	plan, err := c.PlanRelays(o.Names, o.RelayOptions, true, time.Now())
 	if err != nil {
 		return err
 	}
-	if err := changeFollowers(ctx, w, c, o, plan, "enrol"); err != nil || o.DryRun {
+	current := int(followerdir.Option(c.Cluster, scenario.BlockOption))
+	explainBlocks(w, c, current, cmp.Or(current, o.Block, 1))
+	raise := current == 0 && o.Block > 1 && c.Record().Version < longBlocksVersion
+	if o.DryRun {
+		if raise {
+			plan.Version = longBlocksVersion
+		}
+		return changeFollowers(ctx, w, c, o, plan, "enrol")
+	}
+	if raise { // in an epoch of its own, so that no older release executes the change of the block length
+		plan.Version, plan.Settings = longBlocksVersion, nil
+		if err := submitFollowerPlan(ctx, w, c, o, plan); err != nil {
+			return err
+		}
+	}
+	if plan, err = c.PlanRelays(o.Names, o.RelayOptions, false, time.Now()); err != nil {
 		return err
 	}
-	if block := followerdir.Option(c.Cluster, scenario.BlockOption); block > padding.MaxBlock {
+	return changeFollowers(ctx, w, c, o, plan, "enrol")
+}
+
+// explainBlocks states the cost of the block length. before is 0 if blocks are being enabled.
+func explainBlocks(w IO, c *deploy.Cluster, before, block int) {
+	if before == 0 {
+		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
+			"of length %d\n", block)
+		if c.Resolved().Spec().Own != nil {
+			fmt.Fprintln(w.Err, "warning: for a three-method application, each root is a snapshot of the whole state")
+		}
+		if followerdir.OptionalBlocks(c.Cluster) {
+			fmt.Fprintln(w.Err, "a larger --block lowers this cost; removing the last relay disables blocks again")
+		}
+	}
+	if block > padding.MaxBlock {
 		fmt.Fprintf(w.Err, "warning: a block has %d operations, so the latest %d can be invisible to followers; the "+
 			"block length is fixed, and is 1 in a cluster that is created with --relays\n", block, block-1)
 	} else if block > 1 {
 		fmt.Fprintf(w.Err, "warning: a block has %d operations, so under light load a relay completes each block with "+
 			"no-ops; a cluster that is created with --relays needs none\n", block)
 	}
-	return nil
 }
 
 // FollowerRemove has the members revoke relays and leaves.
@@ -230,6 +264,12 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 		return err
 	}
 	plan.Version = epoch.Cofactored
+	if noRelayStays := first < 0 || all[first].Relay == nil; noRelayStays && len(change.RevokeRelays) > 0 && !o.KeepBlocks {
+		if plan.Settings = followerdir.DisableBlocks(c.Cluster); plan.Settings != nil && !o.DryRun {
+			fmt.Fprintln(w.Err, "disabling certified blocks, because no relay remains; "+
+				"if the replicas run an earlier release, they refuse this, and you need --keep-blocks")
+		}
+	}
 	if change.Plan(plan, c.Record()); len(plan.Settings) == 0 {
 		plan = nil
 	}
@@ -257,15 +297,7 @@ func changeFollowers(
 		return w.dryRun("%s", describeFollowerPlan(plan, verb+" "+summarize(o.Names)))
 	}
 	if plan != nil {
-		guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: o.Force})
-		if err != nil {
-			return err
-		}
-		if c.Record().Version < plan.Version {
-			fmt.Fprintf(w.Err, "raising the cluster version to %d, which changes of followers need\n", plan.Version)
-		}
-		guard.chooseLeader(plan)
-		if err := w.change(ctx, c, plan); err != nil {
+		if err := submitFollowerPlan(ctx, w, c, o, plan); err != nil {
 			return err
 		}
 	}
@@ -276,6 +308,18 @@ func changeFollowers(
 	ctx, cancel := context.WithTimeout(ctx, relayStartTimeout)
 	defer cancel()
 	return c.SyncRelays(ctx, o.Names, daemon)
+}
+
+func submitFollowerPlan(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions, plan *epoch.Plan) error {
+	guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: o.Force})
+	if err != nil {
+		return err
+	}
+	if c.Record().Version < plan.Version {
+		fmt.Fprintf(w.Err, "raising the cluster version to %d, which changes of followers need\n", plan.Version)
+	}
+	guard.chooseLeader(plan)
+	return w.change(ctx, c, plan)
 }
 
 func describeFollowerPlan(plan *epoch.Plan, action string) string {

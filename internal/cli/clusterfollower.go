@@ -50,7 +50,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 			if err := followerArgs(&o, args); err != nil {
 				return err
 			}
-			for _, name := range []string{"count", "round"} {
+			for _, name := range []string{"block", "count", "round"} {
 				if f := cmd.Flag(name); f.Changed && f.Value.String() == f.DefValue {
 					return exit.Errorf(exit.Usage, "--%s must be positive", name)
 				}
@@ -63,6 +63,8 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		"addresses of the relays, in order, as host (port 7100) or host:port (default: this machine)")
 	f.DurationVar(&o.Round, "round", 0,
 		"gossip round of all relays, above 20 times the one-way delay (initially 500ms with private addresses, else 2s)")
+	f.IntVar(&o.Block, "block", 0,
+		"operations per certified block, if blocks are off (default: 1); each block costs every replica a state root")
 	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")
 	f.IntVar(&o.Count, "count", 0, "add this many leaves, named NAME-0, NAME-1 and so on")
 	f.StringSliceVar(&o.Hosts, "hosts", nil,
@@ -80,7 +82,9 @@ func followerRemoveCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove [DIR] NAME...", Short: "revoke relays or leaves", Args: cobra.MinimumNArgs(1),
 		Long: `Has the members revoke the followers in one reconfiguration, and stops local relays. A leaf can also be named
-by its id, as in the relays' logs: leaf-ID. Keys and data are not deleted.`,
+by its id, as in the relays' logs: leaf-ID. Keys and data are not deleted.
+
+If "follower add" enabled certified blocks, removing the last relay disables them.`,
 		Example: "  edgebft cluster follower remove edge relay-1 leaf-depot-7",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := followerArgs(&o, args); err != nil {
@@ -90,6 +94,7 @@ by its id, as in the relays' logs: leaf-ID. Keys and data are not deleted.`,
 		},
 	}
 	cmd.Flags().BoolVar(&o.Force, "force", false, "remove the last relay despite leaves, and try without a visible quorum")
+	cmd.Flags().BoolVar(&o.KeepBlocks, "keep-blocks", false, "keep certifying blocks after the last relay is removed")
 	dryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd
 }

@@ -27,6 +27,7 @@ func TestFollowerCommands(t *testing.T) {
 		"add edge relay-0 --count 3":  "one leaf name",
 		"add edge leaf-a --count 0":   "must be positive",
 		"add edge leaf-a --address a": "only to relays",
+		"add edge relay-0 --block -1": "1 to 4096",
 		"add edge leaf-a":             "a leaf needs a relay",
 		"remove edge relay-0":         "no follower",
 	} {
@@ -36,6 +37,7 @@ func TestFollowerCommands(t *testing.T) {
 	for range 2 {
 		o.run(0, "follower add edge relay-0 relay-1", "a gossip round takes 500ms")
 	}
+	o.run(exit.Usage, "follower add edge relay-2 --block 8", "remove all relays")
 	o.await("status edge", "PAG needs 5 relays")
 	o.run(0, "status edge", "epoch 1,")
 	o.run(0, "watch edge --count 1 --interval 100ms --json", `"name":"relay-1"`)

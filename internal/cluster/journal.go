@@ -65,7 +65,8 @@ func (x *System) removeJournal(app protocols.Application, next *epoch.Record) pr
 // Revive is smr.Revive for a state of the epoch of a record.
 func (x *System) Revive(a protocols.Auth, r *epoch.Record, state protocols.State, digest protocols.Digest) (*smr.Executor, error) {
 	cfg := x.Config(protocols.FirstClient, x.cluster.scenario)
-	block := smr.StateBlock(uint64(cfg.Options.Int(scenario.BlockOption)), x.Entry.Finality == protocols.Speculative)
+	length := OptionsAt(x.cluster, r).Int(scenario.BlockOption)
+	block := smr.StateBlock(uint64(length), x.Entry.Finality == protocols.Speculative)
 	cfg.Options = cfg.Options.With(map[string]int64{scenario.BlockOption: int64(block)})
 	if app := x.applicationAt(r); app != nil {
 		cfg.NewApplication = app

@@ -22,7 +22,7 @@ type Plan struct {
 	Lead protocols.NodeID
 	// Version to raise to, 0 for the present one.
 	Version uint32
-	// Settings that change. The option "block" can change only from 0 to 1, under a speculative protocol.
+	// Settings that change. The option "block" can change only from 0 and back to it, under a speculative protocol.
 	Settings []Setting
 	// Unset names the settings that are removed before Settings are applied.
 	Unset []string

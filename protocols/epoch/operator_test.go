@@ -179,3 +179,22 @@ func TestOperatorAndMembersRefuseAnotherBlockLength(t *testing.T) {
 		require.Equal(t, tc.allowed, len(scripted.Sent[*Hail](x.host)) > 0, "member: %+v", tc)
 	}
 }
+
+func TestOptionalBlocksChangeOnlyThroughZero(t *testing.T) {
+	x := &system{entry: &protocols.Entry{
+		Finality: protocols.Speculative, Options: []protocols.Option{{Name: blockOption, Kind: protocols.OptionInt, Max: 8}},
+	}}
+	founding, err := protocols.ResolveOptions(x.entry.Options, nil)
+	require.NoError(t, err)
+	change := func(version uint32, from, to int64) error {
+		return x.checkBlockLength(founding, &Record{Version: version, Settings: []Setting{{blockOption, from}}},
+			&Record{Version: adaptive, Settings: []Setting{{blockOption, to}}})
+	}
+	require.NoError(t, change(Cofactored, 1, 0))
+	require.NoError(t, change(adaptive, 0, 8))
+	require.NoError(t, change(adaptive, 8, 0))
+	require.ErrorContains(t, change(Cofactored, 0, 8), "needs cluster version 5")
+	require.ErrorContains(t, change(adaptive, 1, 8), "cannot change")
+	x.opt.Application = func(*Record) func() protocols.Application { return func() protocols.Application { return nil } }
+	require.ErrorContains(t, change(adaptive, 1, 0), "cannot change")
+}

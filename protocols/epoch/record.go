@@ -34,7 +34,8 @@ const (
 	// Cofactored allows key rotation under cross faults. Members that support it know version 5 of the marketplace's
 	// rules, and certificates in speculative protocols. It also ends Options.LegacyBatchDigest.
 	Cofactored = 4
-	// adaptive adds nothing to this package. Members that support it know the option switching of package abstract.
+	// adaptive lets a speculative protocol enable blocks of any length. Members that support it also know the option
+	// switching of package abstract.
 	adaptive   = 5
 	maxVersion = adaptive
 

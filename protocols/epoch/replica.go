@@ -215,6 +215,9 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 	}
 	changes.HasFollowers = x.opt.Readers != nil && len(x.opt.Readers(x.record)) > 0
 	changes.LegacyBatchDigest = x.opt.LegacyBatchDigest && x.record.Version < Cofactored
+	if x.hasBlocks() && x.entry.Finality == protocols.Speculative {
+		changes.NextBlock = func(next []byte) uint64 { return decodeRecord(next).blockLength(x.cfg.Options) }
+	}
 	if x.opt.Migrate != nil {
 		changes.Migrate = func(app protocols.Application, next []byte) protocols.Application {
 			return x.opt.Migrate(app, decodeRecord(next))

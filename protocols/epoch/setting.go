@@ -53,23 +53,39 @@ func (r *Record) options() map[string]int64 {
 	return set
 }
 
-// checkBlockLength rejects a record that changes the block length. A snapshot contains the unfinished block, so the next
-// epoch could not read its first state. founding holds the options of the first epoch.
+const blockOption = "block"
+
+func (x *system) hasBlocks() bool {
+	return slices.ContainsFunc(x.entry.Options, func(o protocols.Option) bool { return o.Name == blockOption })
+}
+
+// blockLength returns the block length in the record's epoch. founding holds the options of the first epoch.
+func (r *Record) blockLength(founding protocols.Options) uint64 {
+	if value, ok := r.Setting(blockOption); ok {
+		return uint64(value)
+	}
+	return uint64(founding.Int(blockOption))
+}
+
+// checkBlockLength rejects a record that changes the block length, because readers cannot continue across the change.
+// A speculative protocol that began without blocks may enable them and disable them again.
 func (x *system) checkBlockLength(founding protocols.Options, old, next *Record) error {
-	const name = "block"
-	before, wasSet := old.Setting(name)
-	after, isSet := next.Setting(name)
-	if !slices.ContainsFunc(x.entry.Options, func(o protocols.Option) bool { return o.Name == name }) {
+	_, wasSet := old.Setting(blockOption)
+	if _, isSet := next.Setting(blockOption); !x.hasBlocks() || !wasSet && !isSet {
 		return nil
 	}
-	if isSet && !wasSet {
-		before = int64(founding.Int(name))
-	} else if wasSet && !isSet {
-		after = int64(founding.Int(name))
-	}
-	if before == after || before == 0 && smr.StateBlock(uint64(after), x.entry.Finality == protocols.Speculative) == 0 {
+	before, after := old.blockLength(founding), next.blockLength(founding)
+	if before == after {
 		return nil
 	}
-	return fmt.Errorf("the option block cannot change from %d to %d, because the stored state depends on it; "+
-		"create a cluster with options.block=%[2]d", before, after)
+	optional := x.entry.Finality == protocols.Speculative && founding.Int(blockOption) == 0
+	migrated := x.opt.Application != nil && x.opt.Application(old) != nil // this cannot be reversed
+	switch {
+	case !optional || before > 0 && (after > 0 || migrated):
+		return fmt.Errorf("the option block cannot change from %d to %d, because the stored state depends on it; "+
+			"create a cluster with options.block=%[2]d", before, after)
+	case smr.StateBlock(after, true) > 0 && old.Version < adaptive: // older releases would not convert their state
+		return fmt.Errorf("enabling blocks of %d requests needs cluster version %d; upgrade the cluster", after, adaptive)
+	}
+	return nil
 }

@@ -4,6 +4,7 @@ package smr
 
 import (
 	"fmt"
+	"math/bits"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -35,6 +36,8 @@ type Changes struct {
 	// Migrate, if set, returns the application with which the next epoch begins, given that epoch's record. It returns
 	// nil to keep the current application. It must be deterministic and leave app unchanged.
 	Migrate func(app protocols.Application, next []byte) protocols.Application
+	// NextBlock, if set, returns the block length in the epoch of the record next.
+	NextBlock func(next []byte) uint64
 	// Late is called for clients whose requests will not be answered in this epoch.
 	Late func(protocols.NodeID)
 	// Recovered reports that the replica may vote, even if it never lost its disk. Only replicas that run on several
@@ -162,12 +165,18 @@ func (x *notary) endEpoch() {
 			last.app = app
 		}
 	}
+	var blocks []Block
+	if next := x.reconfig.NextBlock; next != nil && next(last.stateEpochRecord) != x.opt.Block {
+		last.resizeBlocks(StateBlock(next(last.stateEpochRecord), x.speculative))
+	} else {
+		blocks = x.blocksUpTo(last.executedCount, true)
+	}
 	e := last.End()
 	switch r := e.Record.(type) {
 	case *StateRecord:
-		r.Blocks = x.blocksUpTo(e.Applied, true)
+		r.Blocks = blocks
 	case *StoredState:
-		r.Blocks = x.blocksUpTo(e.Applied, true)
+		r.Blocks = blocks
 	}
 	x.reconfig.Ended(e)
 }
@@ -217,3 +226,12 @@ func StateOf(m protocols.Message) (*State, protocols.Digest) {
 
 // lacksState reports whether this replica is still waiting for its initial state.
 func (x *notary) lacksState() bool { return x.reconfig != nil && x.reconfig.Missing != nil }
+
+// resizeBlocks converts the state to another block length. The requests that have already been executed in the current
+// block are unknown, so its tree begins with zero digests. No reader can verify that block; readers begin with the
+// certified state at its end.
+func (x *Executor) resizeBlocks(size uint64) {
+	x.blockSize = size
+	leaves := x.blockLenAt(x.executedCount)
+	x.blockTree = readPeaks(leaves, make([]byte, bits.OnesCount64(leaves)*protocols.DigestSize))
+}

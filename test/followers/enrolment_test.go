@@ -3,6 +3,7 @@
 package followers
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -60,4 +61,25 @@ func TestRelaysPadDefaultBlocksAndAreUpgraded(t *testing.T) {
 	c.run("cluster upgrade")
 	require.NotEqual(t, before, c.read("relay-0", "pid"))
 	c.get("relay-0", "/healthz")
+}
+
+func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
+	campaign(t)
+	for _, protocol := range []string{"chain", "xpaxos"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, protocol, "--set", "options.block=0")
+			c.run("cluster up")
+			c.relays = numbered("relay", 1)
+			for _, block := range []string{"1", "7"} {
+				c.run("cluster follower add relay-0 --block " + block)
+				c.startLoad()
+				c.awaitProgress()
+				c.pauseLoad()
+				c.awaitEqualRoots()
+				c.run("cluster backup", filepath.Join(t.TempDir(), "backup"))
+				c.run("cluster follower remove relay-0")
+			}
+		})
+	}
 }

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followerdir
+
+import (
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// OptionalBlocks reports whether the cluster certifies blocks only for its relays: it began without blocks, and has no
+// portals that would depend on them.
+func OptionalBlocks(c *node.Cluster) bool {
+	return c.Resolved().Certifies() && !c.CertifiesBlocks(c.Founding()) && c.Genesis() == nil
+}
+
+// DisableBlocks returns the settings that revert what the first relay's enrolment has changed, or nil.
+func DisableBlocks(c *node.Cluster) (settings []epoch.Setting) {
+	if !OptionalBlocks(c) || Option(c, scenario.BlockOption) == 0 {
+		return nil
+	}
+	for _, name := range []string{scenario.BlockOption, "certificates"} {
+		settings = append(settings, epoch.Setting{Name: name, Value: int64(c.Resolved().Options.Resolved.Int(name))})
+	}
+	return settings
+}
