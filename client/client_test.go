@@ -44,10 +44,10 @@ func TestOperationsExecuteExactlyOnce(t *testing.T) {
 			require.NoError(t, c.Close())
 
 			for range 2 {
-				results, err := clusterclient.Resend(t.Context(), id, []clusterclient.Request{executed, unsent}, testenv.Hang)
+				resent, err := clusterclient.Resend(t.Context(), id, []clusterclient.Request{executed, unsent}, testenv.Hang)
 				require.NoError(t, err)
-				require.Equal(t, "1", string(results[executed.Key]))
-				require.Equal(t, fmt.Sprint(n+2), string(results[unsent.Key]))
+				require.Equal(t, "1", string(resent.Results[executed.Key]))
+				require.Equal(t, fmt.Sprint(n+2), string(resent.Results[unsent.Key]))
 			}
 			restarted := dial(t, cl.path("clients-0/node.yaml"))
 			require.Equal(t, n+3, count(t, restarted, make([]byte, protocols.MaxOperation)))

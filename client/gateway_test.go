@@ -51,6 +51,15 @@ func (g gateway) post(key, op string) string {
 	return strings.TrimSpace(fmt.Sprintf("%d %s %s", res.StatusCode, body, res.Header.Get("Idempotent-Replayed")))
 }
 
+// retry posts until the response is final.
+func (g gateway) retry(t *testing.T, key, op string) (response string) {
+	testenv.Eventually(t, "the gateway has a final response", func() bool {
+		response = g.post(key, op)
+		return !strings.HasPrefix(response, "503") && !strings.HasPrefix(response, "504")
+	})
+	return response
+}
+
 func TestGatewayKeysSurviveKill(t *testing.T) {
 	for _, protocol := range testenv.Sample(mainProtocols, 1) {
 		t.Run(protocol, func(t *testing.T) {
@@ -101,7 +110,30 @@ func TestGatewayReportsResultThatAnotherClientDisplaced(t *testing.T) {
 	require.NoError(t, c.Close())
 
 	g = cl.startGateway("--timeout 4s")
-	require.Contains(t, g.post("a", held.op()), "result_lost")
+	require.Contains(t, g.retry(t, "a", held.op()), "result_lost")
 	g.kill()
 	require.Equal(t, 3, count(t, dial(t, cl.path("clients-0")), nil))
+}
+
+func TestGatewayKeepsKeyPendingThroughRestartInOutage(t *testing.T) {
+	testenv.Campaign(t)
+	t.Parallel()
+	for _, protocol := range mainProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			cl := startCluster(t, "--workload counter --protocol "+protocol)
+			g, held := cl.startGateway(""), newGate(t)
+			require.Equal(t, "200 1", g.post("a", "x"))
+			go g.post("b", held.op())
+			held.await(t)
+			g.kill()
+
+			g = cl.startGateway("--timeout 3s")
+			require.Equal(t, "200 1 true", g.post("a", "x"))
+			require.Contains(t, g.post("b", held.op()), "outcome_unknown")
+			held.open(t)
+			require.Equal(t, "200 2 true", g.retry(t, "b", held.op()))
+			require.Contains(t, g.retry(t, "c", "x"), "200 3")
+		})
+	}
 }

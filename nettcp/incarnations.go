@@ -86,6 +86,10 @@ func Lived(dir string) bool {
 // LiveAfter makes the next incarnation of the clients in dir greater than last, regardless of the clock. A restored
 // cluster needs this, because its state contains these clients' requests from the original cluster.
 func LiveAfter(dir string, last uint32) error {
+	data, _ := os.ReadFile(filepath.Join(dir, livesFile)) // a missing or invalid file is replaced
+	if counted, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 32); err == nil {
+		last = max(last, uint32(counted))
+	}
 	return wal.ReplaceFile(filepath.Join(dir, livesFile), strconv.FormatUint(uint64(min(last, math.MaxUint32-1)), 10)+"\n")
 }
 

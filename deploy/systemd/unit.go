@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package systemd embeds the systemd units that run a replica, a portal and a follower.
+// Package systemd embeds the systemd units that run a replica, a portal, an HTTP gateway and a follower.
 package systemd
 
 import _ "embed"
@@ -19,3 +19,8 @@ var PortalUnit []byte
 //
 //go:embed edgebft-follower.service
 var FollowerUnit []byte
+
+// GatewayUnit is edgebft-gateway.service.
+//
+//go:embed edgebft-gateway.service
+var GatewayUnit []byte

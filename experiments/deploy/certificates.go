@@ -101,6 +101,9 @@ type Certificate struct {
 	Machine string `json:"machine,omitempty"`
 	// Waits says what a running process uses instead of the file, "" if it uses that or does not answer.
 	Waits string `json:"waits,omitempty"`
+	// Moved reports that the directory of this client identity is not in the cluster's. File is then the certificate
+	// that was last issued for it, which the operator must copy there.
+	Moved bool `json:"moved,omitempty"`
 
 	first protocols.NodeID
 	key   [32]byte
@@ -175,7 +178,7 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 		})
 	}
 	_ = all.Wait() // none fails
-	s.Nodes = slices.DeleteFunc(s.Nodes, func(x Certificate) bool { return x.node == nil })
+	s.Nodes = slices.DeleteFunc(s.Nodes, func(x Certificate) bool { return x.node == nil && !x.Moved })
 	return s, s.addLeaves()
 }
 
@@ -186,18 +189,24 @@ func (s *Certificates) add(name string, first protocols.NodeID, key [32]byte) {
 // look reads the certificate of a node. It leaves x without a node if its directory is not here.
 func (s *Certificates) look(x *Certificate, authorities []*x509.Certificate) error {
 	n, err := node.LoadNode(filepath.Join(s.c.Path(x.Name), node.NodeFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
+	switch {
+	case err == nil:
+		x.node, x.File = n, n.CertificateFile()
+	case !errors.Is(err, fs.ErrNotExist):
 		return err
+	case !x.first.IsClient() || strings.HasPrefix(x.Name, followerdir.RelayPrefix):
+		return nil
+	default:
+		x.Moved, x.File = true, s.c.Path(x.Name+".crt")
 	}
-	x.node, x.File = n, n.CertificateFile()
 	if i := int(x.first); strings.HasPrefix(x.Name, "replica-") && s.c.elsewhere(i) {
 		x.Machine, _, _ = net.SplitHostPort(s.c.Replicas[i].Address)
 	}
 	list, err := node.ReadCertificates(x.File)
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && x.Moved:
+		x.Due = "its directory was moved, so its expiry is unknown"
+		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		x.Due = "it is missing"
 		return nil

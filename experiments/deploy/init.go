@@ -208,6 +208,9 @@ func Init(dir string, o InitOptions) error {
 	}
 	if o.Restored != nil {
 		c.Restored, c.Origin = o.Restored.Restored, o.Restored.Origin
+		if err := regrantClients(authority, dir, c, o); err != nil {
+			return err
+		}
 	}
 	s := *o.Scenario
 	if o.apart() { // a Byzantine client has a host of its own, and the first state of a ledger depends on their number

@@ -17,8 +17,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
-	"github.com/edgebft/edgebft/nettcp"
-	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -36,6 +35,8 @@ type Restored struct {
 	renewed []int
 	// workloadRules is node.Cluster.WorkloadRules of the old cluster.
 	workloadRules int
+	// clients are the old cluster's identities clients-N, which keep their client ids.
+	clients []node.Grant
 }
 
 // Verify checks a backup by the certificate in it. anchor says which cluster it must be of; "" believes the keys in the file.
@@ -51,7 +52,7 @@ func (o RestoreOptions) Verify(path string, catalog *scenario.Catalog) (*Backup,
 
 // reviveBackup checks a backup, and copies its state to w. then, if not nil, gets its cluster, whose files are gone afterwards, and the
 // members who signed.
-func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.Writer, then func(*Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
+func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w io.Writer, then func(*Backup, *Cluster, *epoch.Record, *smr.Executor) error) (b *Backup, cert *smr.Certificate, err error) {
 	dir, err := os.MkdirTemp("", "edgebft-backup-")
 	if err != nil {
 		return nil, nil, err
@@ -104,7 +105,7 @@ func reviveBackup(path string, o *RestoreOptions, catalog *scenario.Catalog, w i
 		if n := len(links); n > 0 {
 			last = &links[n-1].Record
 		}
-		err = then(c, last, x)
+		err = then(b, c, last, x)
 	}
 	return b, &signed, err
 }
@@ -146,11 +147,14 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	if err != nil {
 		return nil, err
 	}
-	b, _, err = reviveBackup(path, &o, catalog, f, func(c *Cluster, last *epoch.Record, x *smr.Executor) error {
+	b, _, err = reviveBackup(path, &o, catalog, f, func(b *Backup, c *Cluster, last *epoch.Record, x *smr.Executor) error {
 		if err := f.Sync(); err != nil {
 			return err
 		}
-		return c.succeed(dir, catalog, last, x, o)
+		if err := c.succeed(dir, catalog, last, x, o); err != nil {
+			return err
+		}
+		return writePredecessors(dir, b, cluster.GrantsAt(c.Cluster, last), x)
 	})
 	if err = errors.Join(err, f.Close()); err != nil {
 		return nil, errors.Join(err, os.Remove(state))
@@ -161,7 +165,9 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 // upgradedOptions returns the protocol options that upgrades have set up to a record, as scenario overrides.
 func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
 	if c.CertifiesBlocks(last) && !c.CertifiesBlocks(c.Founding()) {
-		set = asOptions(portalBlocks)
+		for _, s := range portalBlocks {
+			set = append(set, fmt.Sprintf("options.%s=%d", s.Name, cluster.OptionsAt(c.Cluster, last).Int(s.Name)))
+		}
 	}
 	for _, o := range c.Resolved().Entry().Options {
 		if value, ok := last.Setting(o.Name); ok && o.Legacy != "" {
@@ -188,6 +194,7 @@ func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Rec
 		return err
 	}
 	r := &Restored{Restored: node.Restored{File: node.StateFile, Cluster: c.ID, Applied: int64(x.Executed()), State: node.Key(digest), Chains: chains}, Origin: c.Origin}
+	r.clients = cluster.GrantsAt(c.Cluster, last)
 	if err := r.inherit(c, last); err != nil {
 		return err
 	}
@@ -201,7 +208,7 @@ func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Rec
 	if err != nil {
 		return err
 	}
-	return errors.Join(next.liveOn(x), c.unpackPortals(next), next.WriteTargets())
+	return errors.Join(next.continueAllTimestamps(x), c.unpackPortals(next), next.WriteTargets())
 }
 
 // nextChains returns the chain ids of all restorations, and one more that none had.
@@ -217,41 +224,6 @@ func (c *Cluster) nextChains() ([]int64, error) {
 			return append(slices.Clone(c.Restored.Chains), id), nil
 		}
 	}
-}
-
-// liveOn has the clients go on above the timestamps that the state remembers of those with their ids.
-func (c *Cluster) liveOn(x *smr.Executor) error {
-	type process struct {
-		name string
-		node.Grant
-	}
-	var list []process
-	for i, g := range c.Clients {
-		list = append(list, process{ClientsName(i), g})
-	}
-	for i, g := range c.Portals {
-		list = append(list, process{PortalName(i), g})
-	}
-	for i, g := range c.Operators {
-		list = append(list, process{OperatorName(i), g})
-	}
-	last := make([]uint32, len(list))
-	x.EachExecuted(func(k protocols.RequestKey) {
-		for i := range list {
-			if at := int64(k.Client) - list[i].First; at >= 0 && at < int64(list[i].Count) {
-				last[i] = max(last[i], node.LifeOf(k.Timestamp))
-			}
-		}
-	})
-	for i, life := range last {
-		if life == 0 {
-			continue
-		}
-		if err := nettcp.LiveAfter(c.Path(list[i].name), life); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // unused returns an error if a directory holds a cluster.

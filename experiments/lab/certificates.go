@@ -25,6 +25,8 @@ type CertOptions struct {
 	All, Check bool
 	// Retire removes the old authorities instead of adding one.
 	Retire bool
+	// Copied confirms, for Retire, that the moved identities have received their new certificates.
+	Copied bool
 	// SSH, if it names a user, machines or a configuration, has the changed files deployed. With SSH.Look, nothing changes.
 	SSH *remote.Options
 }
@@ -55,6 +57,11 @@ func CertRenew(ctx context.Context, w IO, o CertOptions) error {
 		if err := s.Renew(o.All); err != nil {
 			return err
 		}
+		for _, x := range s.Nodes {
+			if x.Moved && x.Renewed {
+				fmt.Fprintf(w.Err, "%s was moved: copy %s to its machine as %[1]s/%[3]s\n", x.Name, x.File, node.TLSFile)
+			}
+		}
 		if s, err = w.distribute(ctx, s, &o); err != nil {
 			return err
 		}
@@ -83,6 +90,9 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 	}
 	said := ""
 	if o.Retire {
+		if err := checkMoved(s, &o); err != nil {
+			return err
+		}
 		gone, err := s.Retire()
 		if err != nil {
 			return err
@@ -92,6 +102,12 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 		added, err := s.AddAuthority()
 		if err != nil {
 			return err
+		}
+		for _, x := range s.Nodes {
+			if x.Moved {
+				fmt.Fprintf(w.Err, "%s was moved: before the next step, copy %s to its machine, next to its cluster.yaml\n",
+					x.Name, s.Authorities[0].File)
+			}
 		}
 		said = "the new CA already exists"
 		if added {
@@ -106,6 +122,22 @@ func CertAuthority(ctx context.Context, w IO, o CertOptions) error {
 		fmt.Fprintln(w.Out, said)
 	}
 	return printCertificates(w, s)
+}
+
+// checkMoved keeps the retirement of a CA from locking out moved identities, whose certificates in use are unknown.
+func checkMoved(s *deploy.Certificates, o *CertOptions) error {
+	var names []string
+	for _, x := range s.Nodes {
+		if x.Moved {
+			names = append(names, x.Name)
+		}
+	}
+	if len(names) == 0 || len(s.Authorities) == 1 || o.Copied {
+		return nil
+	}
+	return exit.Errorf(exit.Usage, "these moved identities may still depend on an old CA: %s; after cert renew, copy %s "+
+		"and %s (as NAME/%s) to their machines, then add --copied; or revoke them",
+		strings.Join(names, ", "), s.Authorities[0].File, filepath.Join(o.Dir, "NAME.crt"), node.TLSFile)
 }
 
 // distribute brings changed certificates to the processes, and returns their state afterwards.
@@ -135,6 +167,8 @@ func printCertificates(w IO, s *deploy.Certificates) error {
 			note = "due: " + x.Due
 		case x.Renewed && strings.HasPrefix(x.Name, followerdir.LeafPrefix):
 			note = "new; deploy or copy its leaf file, and restart it"
+		case x.Moved:
+			note = "moved; this date applies once " + x.File + " is copied there"
 		case x.Renewed:
 			note = "new"
 		case x.Waits != "":

@@ -189,6 +189,14 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 	}
 	fmt.Fprintf(w.Out, "%s: created a cluster from the backup, with a new id and new keys; next: edgebft cluster %s %s\n", o.Dir, start, o.Dir)
 	printMissing(w, missing)
+	var clients []string
+	for i := range c.Clients {
+		clients = append(clients, deploy.ClientsName(i))
+	}
+	if len(clients) > 0 {
+		fmt.Fprintf(w.Out, "Recreated with new keys: %s. To keep an HTTP gateway's idempotency keys, stop it and copy its "+
+			"gateway.db into the identity's new directory.\n", strings.Join(clients, ", "))
+	}
 	if lost > 0 {
 		fmt.Fprintf(w.Out, "%d requests are lost: those after request %d, up to %d\n", lost, b.Height, o.Seen)
 	} else {

@@ -64,17 +64,23 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 		case m.Started:
 			did = fmt.Sprintf("started, %d files updated", len(m.Changed))
 		}
-		rows = append(rows, []string{cmp.Or(m.Portal, m.Follower, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
+		rows = append(rows, []string{cmp.Or(m.Portal, m.Gateway, m.Follower, strconv.Itoa(m.Replica)), m.Destination, m.Found.Processor, strconv.FormatInt(m.Found.Free>>10, 10), m.Found.Ahead.Round(time.Second).String(), strings.TrimSpace(did)})
 	}
 	return sweep.WriteTable(w.Out, []string{"replica", "machine", "architecture", "free MB", "clock offset", "state"}, rows)
 }
 
-// deploy updates the replicas, the portals and the followers. An unreachable portal or follower holds up no replica.
+// deploy updates the replicas first, so that an unreachable portal, HTTP gateway or follower holds up none of them.
 func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]remote.Machine, error) {
 	o = w.ssh(o)
 	if look := o; len(o.Portals) > 0 && !o.Look {
 		look.Look = true
 		if _, err := remote.DeployPortals(ctx, c.Cluster, look); err != nil {
+			return nil, err
+		}
+	}
+	if look := o; len(o.Gateways) > 0 && !o.Look {
+		look.Look = true
+		if _, err := remote.DeployGateways(ctx, c.Cluster, look); err != nil {
 			return nil, err
 		}
 	}
@@ -86,11 +92,16 @@ func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]
 	if err != nil && !o.Look {
 		err = fmt.Errorf("the replicas are up to date; on the portals, %w", err)
 	}
+	gateways, failed := remote.DeployGateways(ctx, c.Cluster, o)
+	if failed != nil && !o.Look {
+		failed = fmt.Errorf("the replicas are up to date; on the gateways, %w", failed)
+	}
+	err = errors.Join(err, failed)
 	followers, failed := remote.DeployFollowers(ctx, c.Cluster, o)
 	if failed != nil && !o.Look {
 		failed = fmt.Errorf("the replicas are up to date, but %w", failed)
 	}
-	return slices.Concat(replicas, portals, followers), errors.Join(err, failed)
+	return slices.Concat(replicas, portals, gateways, followers), errors.Join(err, failed)
 }
 
 // usesSSH reports whether the operator has said how to reach the machines.

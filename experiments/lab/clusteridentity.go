@@ -70,6 +70,7 @@ func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, rev
 		return err
 	}
 	plan.Version = epoch.Cofactored // older releases would ignore the change
+	reissued := x.Revoked
 	switch x.Revoked = revoke; {
 	case o.DryRun && revoke:
 		return w.dryRun("revoke %s, at cluster version %d", name, max(plan.Version, r.Version))
@@ -78,6 +79,12 @@ func IdentityChange(ctx context.Context, w IO, o MemberOptions, name string, rev
 	case !revoke:
 		if err := c.NewIdentityKey(&x, time.Now()); err != nil {
 			return err
+		}
+	}
+	if reissued {
+		if err := c.ContinueIdentity(ctx, &x); err != nil {
+			fmt.Fprintf(w.Err, "warning: cannot read the last timestamps of %s from the cluster: %v; if its previous "+
+				"holder's clock was ahead, its requests get no replies, and you need a new identity\n", name, err)
 		}
 	}
 	if r.Version < plan.Version {

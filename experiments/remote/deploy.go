@@ -48,6 +48,8 @@ type Options struct {
 	Look bool
 	// Portals are the SSH destinations of the first portals, for DeployPortals. They are remembered for later calls.
 	Portals []string
+	// Gateways maps identities clients-N to SSH destinations, for DeployGateways. They are remembered for later calls.
+	Gateways map[string]string
 	// Installed requires that every machine already has its replica's data.
 	Installed bool
 	// Say tells what is being done.
@@ -68,8 +70,9 @@ func (o *Options) inTurn() {
 // Machine is what became of the machine of one replica.
 type Machine struct {
 	Replica int `json:"replica"`
-	// Portal or Follower is the name of a process that is not a replica; Replica is then -1.
+	// Portal, Gateway or Follower is the name of a process that is not a replica; Replica is then -1.
 	Portal      string   `json:"portal,omitempty"`
+	Gateway     string   `json:"gateway,omitempty"`
 	Follower    string   `json:"follower,omitempty"`
 	Destination string   `json:"machine"`
 	Found       *Found   `json:"found,omitempty"`
@@ -152,8 +155,8 @@ func shareAddresses(ctx context.Context, c *node.Cluster, all []*machine, o *Opt
 // label names the machine in messages.
 func (m *machine) label() string {
 	switch {
-	case m.Portal != "" || m.Follower != "":
-		return cmp.Or(m.Portal, m.Follower) + ", " + m.Destination
+	case m.Portal != "" || m.Gateway != "" || m.Follower != "":
+		return cmp.Or(m.Portal, m.Gateway, m.Follower) + ", " + m.Destination
 	case m.Replica < 0:
 		return m.Destination
 	}

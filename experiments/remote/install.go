@@ -212,6 +212,8 @@ func (m *machine) put(ctx context.Context, files []file, o *Options) error {
 	all, home := files, stateDir
 	if m.Portal != "" {
 		home = portalStateDir
+	} else if m.Gateway != "" {
+		home = gatewayStateDir
 	} else if m.Follower != "" {
 		home = followerStateDir
 	}

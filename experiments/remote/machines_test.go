@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == node.DaemonName {
 		os.Exit(node.Daemon(os.Args[1:]))
 	}
-	if os.Args[0] == portalProgram { // a stand-in that runs until it is stopped; package portal tests the real one
+	if os.Args[0] == portalProgram || os.Args[0] == gatewayProgram { // a stand-in that runs until it is stopped
 		stopped, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 		<-stopped.Done()
 		cancel()
@@ -169,5 +169,5 @@ const patience = 2 * time.Minute
 // installed lists the files and running services that deployments have left on the machine.
 func (m *testMachine) installed(t testing.TB) string {
 	return m.in(t, `find /var/lib /usr/local/bin /usr/local/lib /etc/systemd/system ! -type d ! -name systemctl
-for unit in edgebft edgebft-portal edgebft-follower; do if /usr/local/bin/systemctl is-active $unit; then echo $unit; fi; done`)
+for unit in edgebft edgebft-portal edgebft-gateway edgebft-follower; do if /usr/local/bin/systemctl is-active $unit; then echo $unit; fi; done`)
 }

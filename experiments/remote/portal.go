@@ -42,9 +42,9 @@ const (
 
 // Files in a portal's directory on the operator's machine.
 const (
-	machineFile       = "machine"             // its SSH destination
-	flagsFile         = "portal.env"          // the flags of portal serve
-	deployedFlagsFile = "portal.env.deployed" // the flags that this directory deployed last
+	machineFile    = "machine"    // its SSH destination
+	flagsFile      = "portal.env" // the flags of portal serve
+	deployedSuffix = ".deployed"  // marks the flags that this directory deployed last
 )
 
 // portalMachines returns the machines of the portals that are deployed or named in the options, and not revoked.
@@ -76,9 +76,9 @@ func portalMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
 	return all, nil
 }
 
-// deployedAt returns the SSH destination of a portal, or "" if it is not deployed.
-func deployedAt(c *node.Cluster, portal string) string {
-	text, _ := os.ReadFile(filepath.Join(c.Path(portal), machineFile))
+// deployedAt returns the SSH destination of a portal or HTTP gateway, or "" if it is not deployed.
+func deployedAt(c *node.Cluster, identity string) string {
+	text, _ := os.ReadFile(filepath.Join(c.Path(identity), machineFile))
 	return strings.TrimSpace(string(text))
 }
 
@@ -128,10 +128,10 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 	if old := deployedAt(c, m.Portal); old != "" && hostOf(old) != hostOf(m.Destination) && m.Found.portal != m.portal {
 		list = append(list, fmt.Sprintf("the portal is installed on %s and must not run twice; uninstall it there, or delete %s if that machine is lost", old, filepath.Join(c.Path(m.Portal), machineFile)))
 	}
-	if m.Found.portal == m.portal && !m.knowsFlags(c.Path(m.Portal)) {
+	if m.Found.portal == m.portal && !knowsFlags(c.Path(m.Portal), flagsFile, m.Found.portalFlags) {
 		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s", portalFlagsFile, filepath.Join(c.Path(m.Portal), flagsFile)))
 	}
-	if err := checkPortalKey(c, m.Portal); err != nil {
+	if err := checkIdentityKey(c, m.Portal, c.Portals); err != nil {
 		list = append(list, err.Error())
 	}
 	var err error
@@ -142,15 +142,16 @@ func (m *machine) portalProblems(c *node.Cluster, o *Options) []string {
 }
 
 // knowsFlags keeps a stale directory from reverting the flags, which could turn TLS off.
-func (m *machine) knowsFlags(dir string) bool {
-	return m.Found.portalFlags == "" || slices.ContainsFunc([]string{flagsFile, deployedFlagsFile}, func(name string) bool {
+// installed is the SHA-256 of the flags on the machine.
+func knowsFlags(dir, file, installed string) bool {
+	return installed == "" || slices.ContainsFunc([]string{file, file + deployedSuffix}, func(name string) bool {
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		return err == nil && fmt.Sprintf("%x", sha256.Sum256(text)) == m.Found.portalFlags
+		return err == nil && fmt.Sprintf("%x", sha256.Sum256(text)) == installed
 	})
 }
 
-// checkPortalKey keeps a stale directory from installing a revoked key.
-func checkPortalKey(c *node.Cluster, name string) error {
+// checkIdentityKey keeps a stale directory from installing a revoked key.
+func checkIdentityKey(c *node.Cluster, name string, grants []node.Grant) error {
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 	if err != nil {
 		return err
@@ -160,8 +161,8 @@ func checkPortalKey(c *node.Cluster, name string) error {
 		return err
 	}
 	key := node.Key(nettcp.TLSKey(identity.Seed).Public().(ed25519.PublicKey))
-	if !slices.ContainsFunc(c.Portals, func(g node.Grant) bool { return g.TLS == key }) {
-		return errors.New("this directory has an old key of the portal; use the current copy, or revoke the identity and add it again")
+	if !slices.ContainsFunc(grants, func(g node.Grant) bool { return g.TLS == key }) {
+		return errors.New("this directory has an old key of the identity; use the current copy, or revoke the identity and add it again")
 	}
 	return nil
 }
@@ -199,7 +200,7 @@ func (m *machine) installPortal(ctx context.Context, c *node.Cluster, o *Options
 		err = m.update(ctx, append(files, first...), o)
 	}
 	if err == nil {
-		err = os.WriteFile(filepath.Join(own, deployedFlagsFile), flags, 0o644)
+		err = os.WriteFile(filepath.Join(own, flagsFile+deployedSuffix), flags, 0o644)
 	}
 	if err != nil {
 		return err

@@ -60,14 +60,16 @@ type Found struct {
 	boot  string // no two machines have the same
 	keys  string // the public keys of its current and next private key; empty if its binary cannot print them
 	// orphaned is true if systemd's directory with the replica's files exists, but the link to it does not.
-	orphaned    bool
-	portal      string // cluster id and first client id of the installed portal
-	follower    string // cluster id, name and public key of the installed follower
-	portalFlags string // SHA-256 of its flags
-	epochs      int64  // size of the replica's own copy of the epochs
-	authorities string // installed ca.crt
-	addresses   int    // revision of the installed addresses.yaml
-	alive       bool   // the replica answers at its metrics address
+	orphaned     bool
+	portal       string // cluster id and first client id of the installed portal
+	follower     string // cluster id, name and public key of the installed follower
+	portalFlags  string // SHA-256 of its flags
+	gateway      string // cluster id and identity of the installed HTTP gateway
+	gatewayFlags string // SHA-256 of its flags
+	epochs       int64  // size of the replica's own copy of the epochs
+	authorities  string // installed ca.crt
+	addresses    int    // revision of the installed addresses.yaml
+	alive        bool   // the replica answers at its metrics address
 }
 
 // look asks a machine what it is and has.
@@ -135,6 +137,10 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.portal = value
 		case "follower":
 			f.follower = value
+		case "gateway":
+			f.gateway = value
+		case "gateway-flags":
+			f.gatewayFlags = value
 		case "portal-flags":
 			f.portalFlags = value
 		case "epochs":

@@ -68,7 +68,8 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 		}
 		followerCluster, _, _ := strings.Cut(m.Found.follower, " ")
 		portalCluster, _, _ := strings.Cut(m.Found.portal, " ")
-		for _, id := range []string{m.Found.Cluster, portalCluster, followerCluster} {
+		gatewayCluster, _, _ := strings.Cut(m.Found.gateway, " ")
+		for _, id := range []string{m.Found.Cluster, portalCluster, gatewayCluster, followerCluster} {
 			if id != "" && id != fmt.Sprint(c.ID) && id != o.OtherCluster {
 				return nil, exit.Errorf(exit.Usage, "%s belongs to another cluster; nothing was changed. Check the address, or add --other-cluster %s", m.Destination, id)
 			}
@@ -92,12 +93,17 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	}
 	units := []string{followerUnit}
 	if !o.FollowersOnly {
-		units = append(units, "edgebft", "edgebft-portal")
+		units = append(units, "edgebft", "edgebft-portal", gatewayUnit)
 	}
 	if err := each(all, func(m *machine) error { return m.uninstall(ctx, c, units) }); err != nil {
 		return nil, goOn(ctx, err)
 	}
 	for _, m := range all {
+		if x := m.Found.gatewayOf(c); x != nil && hostOf(deployedAt(c, x.Name)) == hostOf(m.Destination) {
+			if err := os.Remove(filepath.Join(c.Path(x.Name), machineFile)); err != nil {
+				return nil, err
+			}
+		}
 		if f := m.Found.followerOf(c, followers); f != nil && f.Relay == nil {
 			if err := followerdir.SetHost(c, f.Name, ""); err != nil {
 				return nil, err
@@ -121,8 +127,8 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 				hosts = append(hosts, f.Host)
 			}
 		}
-		for i := range c.Portals {
-			if at := deployedAt(c, deploy.PortalName(i)); at != "" {
+		for _, x := range c.Identities() {
+			if at := deployedAt(c, x.Name); at != "" {
 				hosts = append(hosts, at)
 			}
 		}
@@ -158,6 +164,11 @@ func (f *Found) services(c *node.Cluster) (had []string, needed bool) {
 		add(!x.Revoked, "%s", x.Name)
 	} else if f.portal != "" {
 		add(false, "a portal of another cluster")
+	}
+	if x := f.gatewayOf(c); x != nil {
+		add(!x.Revoked, "the gateway of %s with its idempotency keys", x.Name)
+	} else if f.gateway != "" {
+		add(false, "a gateway of another cluster")
 	}
 	return had, needed
 }

@@ -15,7 +15,7 @@ import (
 func clusterDeployCommand(c *common) *cobra.Command {
 	o := lab.DeployOptions{Dir: clusterDir}
 	cmd := &cobra.Command{
-		Use: "deploy [DIR]", Short: "install or update the replicas, portals and followers on their hosts over SSH", Args: cobra.MaximumNArgs(1),
+		Use: "deploy [DIR]", Short: "install or update the replicas, portals, gateways and followers on their hosts over SSH", Args: cobra.MaximumNArgs(1),
 		Long: `Installs each replica on its host over SSH: the binary for the host's architecture, a systemd unit and
 the replica's files. All hosts are checked first, and nothing changes if a check fails. The hosts are then updated
 in sequence, waiting for each replica to catch up. The remote user must be root or have passwordless sudo.
@@ -34,6 +34,8 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 	f.IntSliceVar(&o.Without, "exclude", nil, "replicas to skip because their hosts are lost")
 	alias(f, "exclude", "without")
 	f.StringSliceVar(&o.Portals, "portals", nil, "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
+	f.StringToStringVar(&o.Gateways, "gateways", nil,
+		"HTTP gateways to install, as clients-N=HOST; later deployments remember them")
 	f.BoolVar(&o.CopySecrets, "copy-secrets", false, "copy the locally generated private keys instead of generating keys on each host at first start")
 	f.BoolVar(&o.Look, "dry-run", false, "check the hosts without changing anything")
 	alias(f, "dry-run", "look")
@@ -45,7 +47,7 @@ func clusterUninstallCommand(c *common) *cobra.Command {
 	o := remote.UninstallOptions{}
 	cmd := &cobra.Command{
 		Use: "uninstall [DIR]", Short: "delete the services, keys and data on hosts over SSH", Args: cobra.MaximumNArgs(1),
-		Long: `Stops the replica, portal and follower on each host, and deletes their units, binaries, keys and data.
+		Long: `Stops the replica, portal, gateway and follower on each host, and deletes their units, binaries, keys and data.
 Without --force, it accepts only hosts on which all of these were removed or revoked. DIR is kept, and receives
 the portal's device descriptions and broker key.`,
 		Example: "  edgebft cluster uninstall edge --hosts 192.168.1.13 --user root",
@@ -57,12 +59,12 @@ the portal's device descriptions and broker key.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Hosts, "hosts", nil, "hosts or SSH destinations (default: those of all current members, portals and followers)")
+	f.StringSliceVar(&o.Hosts, "hosts", nil, "hosts or SSH destinations (default: those of all current members, portals, gateways and followers)")
 	f.StringVar(&o.User, "user", "", "SSH user on the hosts")
 	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
-	f.BoolVar(&o.Force, "force", false, "also delete current members, portals and followers")
+	f.BoolVar(&o.Force, "force", false, "also delete current members, portals, gateways and followers")
 	f.StringVar(&o.OtherCluster, "other-cluster", "", "also delete the replicas and portals of the cluster with this id")
-	f.BoolVar(&o.FollowersOnly, "followers-only", false, "keep the replicas and portals on the hosts")
+	f.BoolVar(&o.FollowersOnly, "followers-only", false, "keep the replicas, portals and gateways on the hosts")
 	dryRunFlag(f, &o.Look)
 	return cmd
 }

@@ -20,7 +20,9 @@ func clusterIdentityCommand(c *common) *cobra.Command {
 	add := &cobra.Command{
 		Use: "add [DIR] NAME", Short: "add an identity, or give a revoked one a new key",
 		Long: `Creates the directory DIR/NAME with a new private key, and has the members accept it. NAME is the next
-unused portal-N or clients-N, which gets 64 client ids, or a revoked identity. No replica restarts.`,
+unused portal-N or clients-N, which gets 64 client ids, or a revoked identity. No replica restarts.
+
+For a revoked identity, the command fetches the cluster's state, as a backup does, to read its last timestamps.`,
 		Example: "  edgebft cluster identity add edge portal-1",
 	}
 	revoke := &cobra.Command{

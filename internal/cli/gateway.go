@@ -41,7 +41,8 @@ process at a time; "edgebft cluster identity add" creates more. Addresses other 
 	f.DurationVar(&o.Timeout, "timeout", 30*time.Second, "maximum wait for a result, and for the cluster at startup")
 	f.IntVar(&o.MaxRequests, "max-requests", 128, "maximum number of concurrent requests")
 	f.DurationVar(&o.KeyRetention, "key-retention", 24*time.Hour, "minimum time for which idempotency keys are kept")
-	f.IntVar(&o.KeyStoreMiB, "key-store-mib", 256, "maximum size of stored idempotency keys and results, in MiB")
+	f.IntVar(&o.KeyStoreMiB, "key-store-mib", httpgateway.DefaultKeyStoreMiB(),
+		"maximum size of stored idempotency keys and results, in MiB")
 	levelName := f.String("log", "info", "log level: debug, info, warn or error")
 	cmd.MarkFlagsRequiredTogether("tls-certificate", "tls-key")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

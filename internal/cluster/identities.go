@@ -135,6 +135,13 @@ func ClientsAt(c *Cluster, r *epoch.Record) []nettcp.Member {
 	return later.clients()
 }
 
+// GrantsAt returns the grants of clients-N in an epoch that is not older than the last known one.
+func GrantsAt(c *Cluster, r *epoch.Record) []Grant {
+	later := *c
+	later.applyIdentities(r)
+	return later.Clients
+}
+
 // clients returns the client processes of the last known epoch, including the relays.
 func (c *Cluster) clients() []nettcp.Member {
 	return append(membersOf(c.grants()), c.relayMembers()...)

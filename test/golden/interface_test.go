@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math/bits"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -77,6 +78,9 @@ func TestCommands(t *testing.T) {
 			for name, was := range flags(old) {
 				is, ok := present[name]
 				require.True(t, ok, "%s: %s is gone", line, name)
+				if name == "--key-store-mib" && bits.UintSize == 64 { // listed under "Changed defaults" in COMPATIBILITY.md
+					was.Default = "2048"
+				}
 				require.Equal(t, was, is, "%s: %s", line, name)
 				if strings.Contains(now, "(alias: "+name+")") { // the parser must accept it too
 					args := append(slices.Clone(words[1:]), name+"=0")

@@ -24,6 +24,8 @@ if [ "$root" != false ]; then
 	[ ! -L /var/lib/edgebft ] && $root test -d /var/lib/private/edgebft && say orphaned yes
 	say portal "$($root sed -n 's/^\(cluster\|node\): *\([0-9][0-9]*\)/\2/p' /var/lib/edgebft-portal/cluster.yaml /var/lib/edgebft-portal/node/node.yaml 2>/dev/null | tr '\n' ' ')"
 	say portal-flags "$($root sha256sum /etc/systemd/system/edgebft-portal.env 2>/dev/null | cut -d' ' -f1)"
+	say gateway "$($root cat /var/lib/edgebft-gateway/identity 2>/dev/null)"
+	say gateway-flags "$($root sha256sum /etc/systemd/system/edgebft-gateway.env 2>/dev/null | cut -d' ' -f1)"
 	say follower "$($root cat /var/lib/edgebft-follower/identity 2>/dev/null)"
 	say epochs "$($root stat -c %s /var/lib/edgebft/node/data/epochs 2>/dev/null)"
 	say addresses "$($root sed -n 's/^revision: *//p' /var/lib/edgebft/addresses.yaml 2>/dev/null)"

@@ -10,7 +10,7 @@ for unit; do
 	done
 	case $unit in
 	edgebft) rm -f /usr/local/bin/edgebftd ;;
-	edgebft-portal) rm -f /usr/local/bin/edgebft-portal ;;
+	edgebft-portal | edgebft-gateway) rm -f "/usr/local/bin/$unit" ;;
 	edgebft-follower) rm -rf /usr/local/lib/edgebft-follower ;;
 	esac
 done

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -18,20 +20,31 @@ type Request struct {
 	Op  []byte
 }
 
+// Resent is the outcome of Resend.
+type Resent struct {
+	// Results lacks the requests that got no result within the timeout.
+	Results map[protocols.RequestKey][]byte
+	// Ordering reports that the cluster kept executing other requests while results were missing. It distinguishes
+	// results that the replicas have discarded from an outage.
+	Ordering bool
+}
+
+// While results are missing, Resend orders up to maxProbes no-ops at equal intervals. minProbes of them must be
+// executed for Resent.Ordering.
+const minProbes, maxProbes = 3, 7
+
 // Resend sends requests again under their original client ids and timestamps. Replicas execute a request that is new to
-// them, and answer the others from their reply cache. The map lacks the requests that got no result within the timeout,
-// which is expected if the identity has been used in the meantime. Without a quorum, Resend returns an error and can be
-// retried.
+// them, and answer the others from their reply cache. They ignore a request if its client id has been used since.
+// If no quorum connects within the timeout, the error wraps context.DeadlineExceeded. Resend can be repeated.
 //
-// It uses a separate connection, so that new requests never continue from old timestamps.
-func Resend(
-	ctx context.Context, id *Identity, requests []Request, timeout time.Duration,
-) (map[protocols.RequestKey][]byte, error) {
+// It uses a separate connection, so that new requests never continue from old timestamps. It sends no-ops under a
+// client id that is not among the requests, so these must be all requests whose results the caller still needs.
+func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.Duration) (Resent, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	c, err := dial(dialing, id, requests)
 	if err != nil {
-		return nil, err
+		return Resent{}, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -49,8 +62,44 @@ func Resend(
 			}
 		})
 	}
+	probes := make(chan int)
+	go func() { probes <- probe(waiting, c.pool.spare(requests), timeout/(maxProbes+1)) }()
 	wg.Wait()
-	return results, errors.Join(ctx.Err(), c.awaitQuorum(waiting), c.Close())
+	cancel()
+	ordering := <-probes >= minProbes
+	return Resent{results, ordering}, errors.Join(ctx.Err(), c.Close())
+}
+
+// probe orders no-ops until ctx is done, and returns how many were executed. s may be nil.
+func probe(ctx context.Context, s *Session, interval time.Duration) (executed int) {
+	for ; s != nil && executed < maxProbes; executed++ {
+		select {
+		case <-ctx.Done():
+			return executed
+		case <-time.After(interval):
+		}
+		if _, err := s.Invoke(ctx, []byte(padding.NoOp)); err != nil {
+			break
+		}
+	}
+	return executed
+}
+
+// spare returns a session that none of the requests uses, or nil.
+func (p *Pool) spare(requests []Request) *Session {
+	for i := range p.sessions {
+		if s := &p.sessions[i]; !slices.ContainsFunc(requests, func(r Request) bool { return r.Key.Client == s.id }) {
+			return s
+		}
+	}
+	return nil
+}
+
+// ReserveSpare keeps one client id free at all times, for the no-ops of a later Resend. Call it once, before Acquire.
+func (c *Conn) ReserveSpare() {
+	if len(c.pool.sessions) > 1 {
+		c.pool.inUse <- struct{}{}
+	}
 }
 
 // rewind makes each request the next one of its client. The host must not have started.

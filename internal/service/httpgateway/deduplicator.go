@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -19,7 +18,7 @@ var errInProgress = httpserver.OutcomeUnknown.With("the operation has no result 
 
 // deduplicator executes at most one operation per idempotency key.
 type deduplicator struct {
-	conn   *clusterclient.Conn
+	link   *link
 	store  *store
 	failed chan error // the first error of the store
 	// locks maps a key to a channel that is closed when its holder is done. Every holder occupies a request slot or a
@@ -27,8 +26,8 @@ type deduplicator struct {
 	locks sync.Map
 }
 
-func newDeduplicator(conn *clusterclient.Conn, s *store) *deduplicator {
-	return &deduplicator{conn: conn, store: s, failed: make(chan error, 1)}
+func newDeduplicator(l *link, s *store) *deduplicator {
+	return &deduplicator{link: l, store: s, failed: make(chan error, 1)}
 }
 
 // invoke returns the result for a key, and whether an earlier request has produced it.
@@ -38,14 +37,19 @@ func (d *deduplicator) invoke(ctx context.Context, key string, op []byte) (resul
 	if err != nil {
 		return nil, false, err
 	}
-	if known, err := d.lookup(key, digest[:]); err != nil {
+	known, err := d.lookup(key, digest[:])
+	if known != nil && known.isPending() { // since before a restart
+		_, _ = d.link.await(ctx) // after a timeout the key may still be pending
+		known, err = d.lookup(key, digest[:])
+	}
+	if err != nil {
 		unlock()
 		return nil, false, err
 	} else if known != nil {
 		unlock()
 		return known.Result, true, known.problem()
 	}
-	session, err := d.conn.Acquire(ctx)
+	session, err := d.link.acquire(ctx)
 	if err != nil {
 		unlock()
 		return nil, false, err
@@ -101,9 +105,9 @@ func (d *deduplicator) lookup(key string, digest []byte) (*record, error) {
 func (r *record) problem() error {
 	switch {
 	case r.Lost:
-		return resultLost.With("outcome unknown: the gateway stopped during this operation and could not recover the " +
-			"result; it was executed at most once, so check the application's state before you use a new key")
-	case r.Timestamp != 0:
+		return resultLost.With("outcome unknown: the gateway could not recover the result after a restart or restore; " +
+			"the operation was executed at most once, so check the application's state before you use a new key")
+	case r.isPending():
 		return errInProgress
 	}
 	return nil
@@ -125,7 +129,7 @@ func (d *deduplicator) execute(session *clusterclient.Session, key string, r *re
 	if r.Result, err = session.Invoke(context.Background(), r.Op); err != nil {
 		return errInProgress
 	}
-	if err := d.store.finish(key, &record{Digest: r.Digest, Result: r.Result}, time.Now()); err != nil {
+	if err := d.store.finish(key, r.finished(r.Result), time.Now()); err != nil {
 		return d.fail(err)
 	}
 	session.Release()
@@ -135,35 +139,8 @@ func (d *deduplicator) execute(session *clusterclient.Session, key string, r *re
 // fail stops the gateway, because the content of the store is uncertain after an error.
 func (d *deduplicator) fail(err error) error {
 	select {
-	case d.failed <- fmt.Errorf("%s failed: %w; check the disk and restart the gateway", storeFile, err):
+	case d.failed <- err:
 	default:
 	}
 	return errInProgress
-}
-
-// resumePending finishes the keys that were in flight when the gateway last stopped.
-func resumePending(ctx context.Context, id *clusterclient.Identity, s *store, o *Options) error {
-	pending, err := s.pending()
-	if err != nil || len(pending) == 0 {
-		return err
-	}
-	o.Logger.Warn("resending operations that were in flight when the gateway stopped", "count", len(pending))
-	var requests []clusterclient.Request
-	for _, r := range pending {
-		requests = append(requests, clusterclient.Request{Key: r.request(), Op: r.Op})
-	}
-	results, err := clusterclient.Resend(ctx, id, requests, o.Timeout)
-	if err != nil {
-		return err
-	}
-	for key, r := range pending {
-		result, answered := results[r.request()]
-		if !answered {
-			o.Logger.Warn("cannot recover a result; the operation was executed at most once", "key", key)
-		}
-		if err := s.finish(key, &record{Digest: r.Digest, Result: result, Lost: !answered}, time.Now()); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -11,4 +11,5 @@
 //
 // After a crash, every key between steps 2 and 4 therefore names the last request of its client id. The gateway resends
 // these requests before it accepts new ones, and the replicas either execute them or return their cached results.
+// During an outage the keys stay pending, and the gateway serves only the results that it has stored.
 package httpgateway

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -22,7 +21,7 @@ const (
 
 type handler struct {
 	access   *access
-	conn     *clusterclient.Conn
+	link     *link
 	keyed    *deduplicator
 	timeout  time.Duration
 	requests chan struct{} // a semaphore, which bounds the memory for bodies and results
@@ -42,10 +41,11 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) error {
 	switch err := h.access.check(r); {
 	case err != nil:
 		return err
-	case r.URL.Path == readyPath && h.conn.Ready():
-		return nil
 	case r.URL.Path == readyPath:
-		return httpserver.Unavailable.With("no quorum of replicas is connected")
+		if err := h.link.checkReady(); err != nil {
+			return httpserver.Unavailable.With("%v", err)
+		}
+		return nil
 	case r.URL.Path != invokePath:
 		return notFound.With("%q is not a route; use POST %s or GET %s", r.URL.Path, invokePath, readyPath)
 	case r.Method != http.MethodPost:
@@ -76,7 +76,7 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	var result []byte
 	replayed := false
 	if key == "" {
-		result, err = h.conn.Invoke(ctx, op)
+		result, err = h.link.invoke(ctx, op)
 	} else {
 		result, replayed, err = h.keyed.invoke(ctx, key, op)
 	}

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/bits"
 	"net"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
@@ -26,6 +29,15 @@ const (
 	maxStoreMiB    = 1 << 20
 	drainTimeout   = 5 * time.Second
 )
+
+// DefaultKeyStoreMiB returns a size that holds a day of UUID keys at 50 requests/s. A 32-bit process cannot map a file
+// that large.
+func DefaultKeyStoreMiB() int {
+	if bits.UintSize == 32 {
+		return 256
+	}
+	return 2048
+}
 
 // Options holds the argument and the flags of "edgebft gateway".
 type Options struct {
@@ -64,9 +76,7 @@ func Serve(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
-	cluster, first := id.Owner()
-	keys, err := openStore(filepath.Join(id.Dir, storeFile), header{storeVersion, cluster, first},
-		o.KeyRetention, uint64(o.KeyStoreMiB)<<20)
+	keys, err := openStoreOf(id, &o)
 	if errors.Is(err, bbolt.ErrTimeout) {
 		return id.InUse()
 	} else if err != nil {
@@ -78,20 +88,44 @@ func Serve(ctx context.Context, o Options) (err error) {
 		return fmt.Errorf("%w; choose another address with --listen", err)
 	}
 	defer listener.Close()
-	if err := resumePending(ctx, id, keys, &o); err != nil {
-		return err
+	l := newLink()
+	linking, unlink := context.WithCancel(context.WithoutCancel(ctx)) // the link stays open while requests drain
+	ctx, stop := context.WithCancel(ctx)
+	closed := make(chan error, 1)
+	go func() {
+		defer stop()
+		closed <- l.run(linking, id, keys, &o)
+	}()
+	defer func() {
+		unlink()
+		if cause := <-closed; !errors.Is(cause, context.Canceled) {
+			err = errors.Join(err, cause)
+		}
+	}()
+	select {
+	case <-l.opened:
+	case <-l.stalled:
+	case <-ctx.Done():
+		return nil
 	}
-	dialing, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	conn, err := clusterclient.Dial(dialing, id)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, conn.Close()) }()
 	return serveHTTP(ctx, listener, &o, &handler{
-		access: access, conn: conn, keyed: newDeduplicator(conn, keys),
+		access: access, link: l, keyed: newDeduplicator(l, keys),
 		timeout: o.Timeout, requests: make(chan struct{}, o.MaxRequests),
 	})
+}
+
+func openStoreOf(id *clusterclient.Identity, o *Options) (*store, error) {
+	from, err := cluster.ReadPredecessor(id.Dir)
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	path := filepath.Join(id.Dir, storeFile)
+	if _, err := os.Stat(path); err != nil && from != nil && len(from.Executed) > 0 {
+		o.Logger.Warn("this identity was restored from a backup and has no key store; idempotency keys from before "+
+			"the restore execute again unless you copy the old gateway's file here", "file", path)
+	}
+	clusterID, first := id.Owner()
+	return openStore(path, header{storeVersion, clusterID, first}, from, o.KeyRetention, uint64(o.KeyStoreMiB)<<20)
 }
 
 func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handler) (err error) {

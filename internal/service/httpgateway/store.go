@@ -15,15 +15,18 @@ import (
 	"go.etcd.io/bbolt"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 const (
-	storeFile    = "gateway.db"
+	storeFile    = cluster.KeyStoreFile
 	storeVersion = 1
 	// entryOverhead approximates the bytes that bbolt and the age index add to a key.
 	entryOverhead = 48
+	// maxScanBytes bounds the reads at startup. In a larger file, a corrupt page is found when a request needs it.
+	maxScanBytes = 64 << 20
 )
 
 var (
@@ -50,9 +53,25 @@ type record struct {
 	// When it is finished:
 	Result []byte `json:"result,omitempty"`
 	Lost   bool   `json:"lost,omitempty"`
+	// ID is the client id (4 bytes) and the timestamp (8 bytes). Release 306e23b5 did not store it.
+	ID []byte `json:"id,omitempty"`
 }
 
+func (r *record) isPending() bool { return r.Timestamp != 0 }
+
+// finished returns the record that replaces a pending one.
+func (r *record) finished(result []byte) *record {
+	id := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32(nil, uint32(r.Client)), r.Timestamp)
+	return &record{Digest: r.Digest, Result: result, ID: id}
+}
+
+// request returns the client id and timestamp, or zeros if they are unknown.
 func (r *record) request() protocols.RequestKey {
+	if len(r.ID) == 4+8 {
+		return protocols.RequestKey{
+			Client: protocols.NodeID(binary.BigEndian.Uint32(r.ID)), Timestamp: binary.BigEndian.Uint64(r.ID[4:]),
+		}
+	}
 	return protocols.RequestKey{Client: r.Client, Timestamp: r.Timestamp}
 }
 
@@ -60,33 +79,69 @@ func (r *record) request() protocols.RequestKey {
 // needed, so a clock that jumps forward at boot does not empty the store.
 type store struct {
 	db        *bbolt.DB
+	path      string
 	retention time.Duration
 	maxBytes  uint64
 }
 
-func openStore(path string, want header, retention time.Duration, maxBytes uint64) (_ *store, err error) {
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		if cause := recover(); cause != nil { // bbolt panics on truncated files
-			err = fmt.Errorf("the file is corrupt (%v)", cause)
+// openStore opens or creates a store. If from is not nil, it also accepts and converts the store of that identity.
+func openStore(
+	path string, want header, from *cluster.Predecessor, retention time.Duration, maxBytes uint64,
+) (*store, error) {
+	var db *bbolt.DB
+	err := catchCorruption(func() (err error) {
+		if db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: 100 * time.Millisecond}); err != nil {
+			return err
 		}
-		if err != nil {
-			err = fmt.Errorf("cannot open %s: %w; without this file, repeated idempotency keys execute again", path, err)
+		db.MaxBatchDelay = time.Millisecond
+		err = db.Update(guarded(func(tx *bbolt.Tx) error { return checkOrCreate(tx, want, from) }))
+		if err = errors.Join(err, disk.Real{}.SyncDir(filepath.Dir(path))); err != nil {
+			return errors.Join(err, db.Close())
 		}
-	}()
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: 100 * time.Millisecond})
+		return nil
+	})
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("cannot open %s: %w; without this file, repeated idempotency keys execute again", path, err)
 	}
-	db.MaxBatchDelay = time.Millisecond
-	err = db.Update(func(tx *bbolt.Tx) error { return checkOrCreate(tx, want) })
-	if err = errors.Join(err, disk.Real{}.SyncDir(filepath.Dir(path))); err != nil {
-		return nil, errors.Join(err, db.Close())
-	}
-	return &store{db, retention, maxBytes}, nil
+	return &store{db, path, retention, maxBytes}, nil
 }
 
-func checkOrCreate(tx *bbolt.Tx, want header) error {
+// catchCorruption converts the panics and memory faults that a corrupt or truncated file causes in bbolt to errors.
+func catchCorruption(f func() error) (err error) {
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the file is corrupt (%v)", cause)
+		}
+	}()
+	return f()
+}
+
+// guarded applies catchCorruption to the body of a transaction, which bbolt may run on another goroutine.
+func guarded(body func(*bbolt.Tx) error) func(*bbolt.Tx) error {
+	return func(tx *bbolt.Tx) error { return catchCorruption(func() error { return body(tx) }) }
+}
+
+// transact runs body with the database's method View or Batch.
+func (s *store) transact(run func(func(*bbolt.Tx) error) error, body func(*bbolt.Tx) error) error {
+	if err := catchCorruption(func() error { return run(guarded(body)) }); err != nil {
+		return fmt.Errorf("%s failed: %w; check the disk and restart the gateway. If the file is corrupt, move it away; "+
+			"repeated idempotency keys then execute again", s.path, err)
+	}
+	return nil
+}
+
+// scan visits every key of a small store, so that bbolt validates the pages.
+func scan(tx *bbolt.Tx) error {
+	if tx.Size() > maxScanBytes {
+		return nil
+	}
+	return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error {
+		return b.ForEach(func(_, _ []byte) error { return nil })
+	})
+}
+
+func checkOrCreate(tx *bbolt.Tx, want header, from *cluster.Predecessor) error {
 	if b := tx.Bucket(headerBucket); b != nil {
 		var got header
 		switch err := json.Unmarshal(b.Get(headerBucket), &got); {
@@ -95,11 +150,13 @@ func checkOrCreate(tx *bbolt.Tx, want header) error {
 		case got.Version != want.Version:
 			return exit.Errorf(exit.Usage, "it has version %d, but this program reads version %d: use a newer release",
 				got.Version, want.Version)
+		case from != nil && got == header{want.Version, from.Cluster, want.Client}:
+			return errors.Join(carryOver(tx, from), put(b, headerBucket, want))
 		case got != want:
 			return exit.Errorf(exit.Usage, "it belongs to client %d of cluster %d, not %d of %d: move it away",
 				got.Client, got.Cluster, want.Client, want.Cluster)
 		}
-		return nil
+		return scan(tx)
 	}
 	for _, name := range [][]byte{headerBucket, pendingBucket, finishedBucket, ageBucket} {
 		if _, err := tx.CreateBucket(name); err != nil {
@@ -123,7 +180,7 @@ func entrySize(finished *bbolt.Bucket, key []byte) uint64 {
 
 // get returns the record of a key, or nil.
 func (s *store) get(key string) (r *record, err error) {
-	err = s.db.View(func(tx *bbolt.Tx) error {
+	err = s.transact(s.db.View, func(tx *bbolt.Tx) error {
 		for _, name := range [][]byte{finishedBucket, pendingBucket} {
 			if data := tx.Bucket(name).Get([]byte(key)); data != nil {
 				r = new(record)
@@ -137,7 +194,7 @@ func (s *store) get(key string) (r *record, err error) {
 
 func (s *store) pending() (map[string]*record, error) {
 	all := make(map[string]*record)
-	return all, s.db.View(func(tx *bbolt.Tx) error {
+	return all, s.transact(s.db.View, func(tx *bbolt.Tx) error {
 		return tx.Bucket(pendingBucket).ForEach(func(key, data []byte) error {
 			all[string(key)] = new(record)
 			return json.Unmarshal(data, all[string(key)])
@@ -148,7 +205,7 @@ func (s *store) pending() (map[string]*record, error) {
 // begin durably adds a pending key, or returns the problem storeFull.
 func (s *store) begin(key string, r *record, now time.Time) error {
 	full := false
-	err := s.db.Batch(func(tx *bbolt.Tx) (err error) {
+	err := s.transact(s.db.Batch, func(tx *bbolt.Tx) (err error) {
 		if full, err = s.evict(tx, now); full || err != nil {
 			return err
 		}
@@ -184,8 +241,9 @@ func (s *store) evict(tx *bbolt.Tx, now time.Time) (full bool, err error) {
 // finish durably replaces a pending record. Results of pending keys may exceed the store's limit.
 func (s *store) finish(name string, r *record, now time.Time) error {
 	key := []byte(name)
-	return s.db.Batch(func(tx *bbolt.Tx) error {
+	return s.transact(s.db.Batch, func(tx *bbolt.Tx) error {
 		finished := tx.Bucket(finishedBucket)
+		tx.Bucket(ageBucket).FillPercent = 1 // its keys ascend
 		return errors.Join(
 			tx.Bucket(pendingBucket).Delete(key),
 			put(finished, key, r),

@@ -72,8 +72,8 @@ var layers = []layer{
 	{"internal/cluster/registry", []string{"protocols/...", "abstract/...", "rbft", "xpaxos", "workloads", "netsim/topology", "internal/consensus/nativeraft", "internal/consensus/zoo", "internal/format/strict"}, none},
 	{"internal/consensus/nativeraft", []string{"protocols", "protocols/raft", "internal/consensus/probe", "internal/format/canonical"}, []string{msgp}},
 	{"client", []string{"internal/app/keyproof", "internal/cluster", "protocols/epoch", "protocols/smr", "internal/service/clusterclient", "internal/cluster/registry", "protocols", "abstract"}, none},
-	{"internal/service/clusterclient", []string{"internal/cluster", "internal/cluster/registry", "experiments/exit", "nettcp", "protocols", "protocols/epoch", "internal/system/disk", "internal/format/strict"}, none},
-	{"internal/service/httpgateway", []string{"internal/service/clusterclient", "internal/system/httpserver", "internal/system/disk", "internal/cluster/registry", "experiments/exit", "protocols"}, []string{"go.etcd.io/bbolt", "golang.org/x/net"}},
+	{"internal/service/clusterclient", []string{"internal/consensus/padding", "internal/cluster", "internal/cluster/registry", "experiments/exit", "nettcp", "protocols", "protocols/epoch", "internal/system/disk", "internal/format/strict"}, none},
+	{"internal/service/httpgateway", []string{"internal/cluster", "internal/service/clusterclient", "internal/system/httpserver", "internal/system/disk", "internal/cluster/registry", "experiments/exit", "protocols"}, []string{"go.etcd.io/bbolt", "golang.org/x/net"}},
 	{"cmd", []string{"experiments/..."}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
 	{"cmd/edgebft", []string{""}, none}, // the root
 	{"cmd/codecgen", none, []string{msgp}},

@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// An identity that gets a new key, after a revocation or a restore, keeps its client ids. The replicas ignore requests
+// with timestamps below those that they have executed for these ids.
+
+// lastTimestamps returns the timestamp of the last executed request of each client id in a grant.
+func lastTimestamps(x *smr.Executor, g node.Grant) map[protocols.NodeID]uint64 {
+	last := make(map[protocols.NodeID]uint64)
+	x.EachExecuted(func(k protocols.RequestKey) {
+		if at := int64(k.Client) - g.First; at >= 0 && at < int64(g.Count) {
+			last[k.Client] = max(last[k.Client], k.Timestamp)
+		}
+	})
+	return last
+}
+
+// continueTimestamps makes the identity in a directory use higher timestamps than its requests in a state.
+func continueTimestamps(dir string, g node.Grant, x *smr.Executor) error {
+	var incarnation uint32
+	for _, timestamp := range lastTimestamps(x, g) {
+		incarnation = max(incarnation, node.LifeOf(timestamp))
+	}
+	if incarnation == 0 {
+		return nil
+	}
+	return nettcp.LiveAfter(dir, incarnation)
+}
+
+func (c *Cluster) continueAllTimestamps(x *smr.Executor) error {
+	all := c.Identities()
+	for i, g := range c.Operators {
+		all = append(all, node.ClientIdentity{Name: OperatorName(i), Grant: g})
+	}
+	for _, id := range all {
+		if err := continueTimestamps(c.Path(id.Name), id.Grant, x); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ContinueIdentity makes a reissued identity use higher timestamps than its previous holder, whose clock may have been
+// ahead. It reads these from the running cluster's state, which it fetches as Backup does. Call it after NewIdentityKey.
+func (c *Cluster) ContinueIdentity(ctx context.Context, id *node.ClientIdentity) error {
+	if id.Name == BackupName(0) { // it orders no requests
+		return nil
+	}
+	v, err := c.newVerifier()
+	if err != nil {
+		return err
+	}
+	fetched, err := c.copyState(ctx, v, c.Dir, BackupOptions{Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return err
+	}
+	defer fetched.state.Release()
+	x, err := v.revive(fetched.links, fetched.cert, fetched.state)
+	if err != nil {
+		return err
+	}
+	return continueTimestamps(c.Path(id.Name), id.Grant, x)
+}
+
+// regrantClients gives a restored cluster the identities clients-N that had been added to the old one.
+func regrantClients(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
+	for i := len(c.Clients); i < len(o.Restored.clients); i++ {
+		old := o.Restored.clients[i]
+		added, err := grant(a, []string{filepath.Join(dir, ClientsName(i))}, protocols.NodeID(old.First), old.Count, o)
+		if err != nil {
+			return err
+		}
+		c.Clients = append(c.Clients, added...)
+	}
+	return nil
+}
+
+// writePredecessors records which requests of each identity a backup contains, for the identity's HTTP gateway.
+func writePredecessors(dir string, b *Backup, clients []node.Grant, x *smr.Executor) error {
+	for i, g := range clients {
+		p := cluster.Predecessor{Cluster: b.Cluster, Executed: lastTimestamps(x, g)}
+		if !b.Tentative {
+			p.CompleteUntil = b.Taken
+		}
+		if err := cluster.WritePredecessor(filepath.Join(dir, ClientsName(i)), p); err != nil {
+			return err
+		}
+	}
+	return nil
+}

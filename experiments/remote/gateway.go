@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/deploy/systemd"
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+//go:embed script/gateway-start.sh
+var gatewayStartScript string
+
+// Names on an HTTP gateway's machine.
+const (
+	gatewayUnit      = "edgebft-gateway"
+	gatewayStateDir  = "/var/lib/" + gatewayUnit
+	gatewayNodeDir   = gatewayStateDir + "/node"
+	gatewayUnitFile  = "/etc/systemd/system/" + gatewayUnit + ".service"
+	gatewayFlagsFile = "/etc/systemd/system/" + gatewayUnit + ".env"
+	gatewayProgram   = "/usr/local/bin/" + gatewayUnit
+)
+
+// localGatewayFlags is in the identity's directory on the operator's machine. Its initial flags expose nothing to the
+// network.
+const (
+	localGatewayFlags   = "gateway.env"
+	initialGatewayFlags = "# Flags of edgebft gateway. Run cluster deploy after a change.\nFLAGS=--listen 127.0.0.1:8470\n"
+)
+
+// DeployGateways installs or updates HTTP gateways as systemd services, one at a time.
+func DeployGateways(ctx context.Context, c *node.Cluster, o Options) (list []Machine, err error) {
+	all, err := gatewayMachines(c, &o)
+	if len(all) == 0 {
+		return nil, err
+	}
+	disconnect, err := connect(all)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, disconnect()) }()
+	if err := lookAtAll(ctx, all, o.Programs, func(m *machine) []string { return m.gatewayProblems(c, &o) }); err != nil {
+		return nil, fmt.Errorf("%w\nIf a gateway's address has changed, pass it to cluster deploy --gateways; "+
+			"if its machine is lost, revoke its identity", err)
+	}
+	for _, m := range all {
+		if m.Found.Due, m.Found.Active = false, false; !o.Look { // these describe a replica on the same machine
+			if err := m.installGateway(ctx, c, &o); err != nil {
+				return list, goOn(ctx, m.named(err))
+			}
+		}
+		list = append(list, m.Machine)
+	}
+	return list, nil
+}
+
+// gatewayMachines returns the machines of the gateways that are deployed or named in the options, and not revoked.
+func gatewayMachines(c *node.Cluster, o *Options) (all []*machine, err error) {
+	unknown := maps.Clone(o.Gateways)
+	for i, g := range c.Clients {
+		name := deploy.ClientsName(i)
+		at, revoked := deployedAt(c, name), c.CheckIdentity(g.First)
+		host, named := o.Gateways[name]
+		delete(unknown, name)
+		switch {
+		case named && revoked != nil:
+			return nil, revoked
+		case named && host == "":
+			return nil, exit.Errorf(exit.Usage, "--gateways: the host of %s is empty", name)
+		case named:
+			at = o.destination(host)
+		case at == "" || revoked != nil:
+			continue
+		}
+		if err := checkDestination(at); err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+		if slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(at) }) {
+			return nil, exit.Errorf(exit.Usage, "two gateways would run at %s; each needs a machine of its own", at)
+		}
+		m := o.machineAt(at)
+		m.Gateway = name
+		all = append(all, m)
+	}
+	if names := slices.Sorted(maps.Keys(unknown)); len(names) > 0 {
+		return nil, exit.Errorf(exit.Usage, "--gateways: %q is not a clients-N identity of this cluster; to create one, "+
+			"run: edgebft cluster identity add %s %s", names[0], c.Dir, deploy.ClientsName(len(c.Clients)))
+	}
+	return all, nil
+}
+
+// gatewayIdentity returns Found.gateway for a machine on which the gateway of an identity is installed.
+func gatewayIdentity(c *node.Cluster, name string) string { return fmt.Sprintf("%d %s", c.ID, name) }
+
+// gatewayOf returns the identity of the installed gateway if it belongs to the cluster.
+func (f *Found) gatewayOf(c *node.Cluster) *node.ClientIdentity {
+	for _, x := range c.Identities() {
+		if f.gateway == gatewayIdentity(c, x.Name) {
+			return &x
+		}
+	}
+	return nil
+}
+
+func (m *machine) gatewayProblems(c *node.Cluster, o *Options) []string {
+	list, own := m.Found.serviceProblems(), c.Path(m.Gateway)
+	installed := m.Found.gateway == gatewayIdentity(c, m.Gateway)
+	if m.Found.gateway != "" && !installed {
+		list = append(list, "the machine has another gateway; use another machine, or edgebft cluster uninstall")
+	}
+	if old := deployedAt(c, m.Gateway); old != "" && hostOf(old) != hostOf(m.Destination) && !installed {
+		list = append(list, fmt.Sprintf("the gateway is installed on %s and must not run twice; uninstall it there, "+
+			"or delete %s if that machine is lost", old, filepath.Join(own, machineFile)))
+	}
+	if installed && !knowsFlags(own, localGatewayFlags, m.Found.gatewayFlags) {
+		list = append(list, fmt.Sprintf("its flags were not deployed from this directory; copy %s from the machine to %s",
+			gatewayFlagsFile, filepath.Join(own, localGatewayFlags)))
+	}
+	if err := checkIdentityKey(c, m.Gateway, c.Clients); err != nil {
+		list = append(list, err.Error())
+	}
+	var err error
+	if m.program, err = programFor(m.Found.Processor, portalPrograms(o.Programs)); err != nil {
+		list = append(list, fmt.Sprintf("a gateway needs the edgebft binary for %s; pass it with --program",
+			m.Found.Processor))
+	}
+	return list
+}
+
+func (m *machine) installGateway(ctx context.Context, c *node.Cluster, o *Options) error {
+	own := c.Path(m.Gateway)
+	keyStore, flagsPath := filepath.Join(own, cluster.KeyStoreFile), filepath.Join(own, localGatewayFlags)
+	if _, err := os.Stat(keyStore); err == nil {
+		lock, err := disk.Lock(keyStore)
+		if err != nil {
+			return fmt.Errorf("%w; stop the gateway that runs on this machine", err)
+		}
+		defer lock.Close()
+	}
+	flags, err := os.ReadFile(flagsPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		flags = []byte(initialGatewayFlags)
+		err = os.WriteFile(flagsPath, flags, 0o644)
+	}
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(own, machineFile), []byte(m.Destination+"\n"), 0o644); err != nil {
+		return err
+	}
+	installed, err := m.run(ctx, sumsScript, nil, gatewayNodeDir+"/installed")
+	if err != nil {
+		return err
+	}
+	first := strings.TrimSpace(installed) == ""
+	if err := m.update(ctx, m.gatewayFiles(c, flags, first), o); err != nil {
+		return err
+	}
+	if first { // the local key store is now stale, and must not be installed again
+		if err := os.Rename(keyStore, keyStore+deployedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := os.WriteFile(flagsPath+deployedSuffix, flags, 0o644); err != nil {
+		return err
+	}
+	said, err := m.run(ctx, gatewayStartScript, nil)
+	m.Started = strings.Contains(said, "started")
+	return err
+}
+
+// gatewayFiles returns the files of a gateway's machine. Before the first start they include the identity's local state.
+func (m *machine) gatewayFiles(c *node.Cluster, flags []byte, first bool) []file {
+	files := []file{{path: gatewayStateDir + "/identity", data: []byte(gatewayIdentity(c, m.Gateway) + "\n")}}
+	for _, name := range c.Files() {
+		if name != c.Restored.File { // clients do not read the state
+			files = append(files, file{path: gatewayStateDir + "/" + name, from: c.Path(name)})
+		}
+	}
+	names := []string{
+		node.NodeFile, node.TLSFile, node.SeedFile, cluster.PredecessorFile, "https.crt", "https.key", "token",
+	}
+	if first {
+		names = append(names, "lives", cluster.KeyStoreFile)
+	}
+	for _, name := range names {
+		from := filepath.Join(c.Path(m.Gateway), name)
+		if _, err := os.Lstat(from); !errors.Is(err, fs.ErrNotExist) {
+			files = append(files, file{path: gatewayNodeDir + "/" + name, mode: "600", from: from, large: true})
+		}
+	}
+	return append(files, file{path: gatewayFlagsFile, data: flags}, file{path: gatewayUnitFile, data: systemd.GatewayUnit},
+		file{path: gatewayProgram, mode: "755", from: m.program, large: true})
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Files in the directory of a clients-N identity.
+const (
+	// KeyStoreFile has an HTTP gateway's idempotency keys.
+	KeyStoreFile = "gateway.db"
+	// PredecessorFile has the Predecessor of an identity that a restore has recreated.
+	PredecessorFile = "restored.json"
+)
+
+const predecessorSchema = 1
+
+// Predecessor records which requests of an identity are in the backup from which its cluster was restored.
+type Predecessor struct {
+	Schema int `json:"schema"`
+	// Cluster is the id of the old cluster.
+	Cluster int64 `json:"cluster"`
+	// Executed has the timestamp of the last executed request of each client id.
+	Executed map[protocols.NodeID]uint64 `json:"executed"`
+	// CompleteUntil, unless it is zero, is a time before which all answered requests are in the backup.
+	CompleteUntil time.Time `json:"complete_until,omitzero"`
+}
+
+// Covers reports whether the backup contains a request or a later one of the same client id.
+func (p *Predecessor) Covers(k protocols.RequestKey) bool { return k.Timestamp <= p.Executed[k.Client] }
+
+// WritePredecessor writes the PredecessorFile in dir.
+func WritePredecessor(dir string, p Predecessor) error {
+	p.Schema = predecessorSchema
+	data, err := json.Marshal(p)
+	if err != nil {
+		return err
+	}
+	return publish(filepath.Join(dir, PredecessorFile), string(data)+"\n")
+}
+
+// ReadPredecessor reads the PredecessorFile in dir, and returns nil if there is none.
+func ReadPredecessor(dir string) (*Predecessor, error) {
+	path := filepath.Join(dir, PredecessorFile)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	p := new(Predecessor)
+	if err := json.Unmarshal(data, p); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if p.Schema != predecessorSchema {
+		return nil, fmt.Errorf("%s has schema %d, but this program reads schema %d", path, p.Schema, predecessorSchema)
+	}
+	return p, nil
+}
