@@ -35,8 +35,8 @@ type scriptedCluster struct {
 	configure func(*OrdererConfig)
 	newApp    func() protocols.Application // defaults to the micro application
 
+	transcript strings.Builder
 	// pendingLines holds the entries that are not yet written to the transcript. Entries with equal text are merged.
-	transcript   strings.Builder
 	pendingLines []transcriptLine
 }
 
