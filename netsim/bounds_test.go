@@ -85,11 +85,13 @@ func TestBoundViolationsAreReported(t *testing.T) {
 		"at the end": {0, 9, nil, nil, []string{"8700 us: node 0 holds 8 things of 3"}},
 		"byzantine":  {1, 9, passiveAdversary{}, nil, nil},
 		"down": {
-			1, 9, nil, []Fault{{Kind: FaultCrash, At: protocols.Time(4*ms + 500*us), Nodes: ids(0)}},
+			1, 9, nil,
+			[]Fault{{Kind: FaultCrash, At: protocols.Time(4*ms + 500*us), Nodes: ids(0)}},
 			[]string{"4000 us: node 0 holds 4 things of 3"},
 		},
 		"two incarnations": {
-			1, 9, nil, []Fault{{Kind: FaultCrash, At: protocols.Time(4*ms - 500*us), For: ms, Nodes: ids(0)}},
+			1, 9, nil,
+			[]Fault{{Kind: FaultCrash, At: protocols.Time(4*ms - 500*us), For: ms, Nodes: ids(0)}},
 			[]string{"8500 us: node 0 holds 4 things of 3", "8700 us: node 0 holds 4 things of 3"},
 		},
 		"about to restart": {

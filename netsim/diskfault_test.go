@@ -101,11 +101,13 @@ func TestCorruptRecordCausesWipedBoot(t *testing.T) {
 		"compacted before":    {[]Fault{rot, crash}, 7, []string{"fresh 0", "recovered 2"}},
 		"crash without fault": {[]Fault{crash}, 0, []string{"fresh 0", "recovered 8"}},
 		"once": {
-			[]Fault{rot, crash, {Kind: FaultCrash, At: protocols.Time(15 * ms), For: ms, Nodes: ids(0)}}, 0,
+			[]Fault{rot, crash, {Kind: FaultCrash, At: protocols.Time(15 * ms), For: ms, Nodes: ids(0)}},
+			0,
 			[]string{"fresh 0", "wiped 0", "recovered 5"},
 		},
 		"another disk": {
-			[]Fault{{Kind: FaultDiskCorrupt, PPM: 1_000_000, At: rot.At, Nodes: ids(1)}, crash}, 0,
+			[]Fault{{Kind: FaultDiskCorrupt, PPM: 1_000_000, At: rot.At, Nodes: ids(1)}, crash},
+			0,
 			[]string{"fresh 0", "recovered 8"},
 		},
 	} {
@@ -146,10 +148,12 @@ func TestMisdirectedWriteCausesWipedBoot(t *testing.T) {
 		"over the summary": {[]Fault{stray(7*ms+500*us, 8*ms+500*us), crash}, 7, []string{"fresh 0", "wiped 0"}},
 		"before and after loss": {
 			[]Fault{stray(2*ms+500*us, 10*ms+700*us), crash, {Kind: FaultCrash, At: protocols.Time(12*ms + 600*us), For: ms, Nodes: ids(0)}},
-			0, []string{"fresh 0", "wiped 0", "wiped 0"},
+			0,
+			[]string{"fresh 0", "wiped 0", "wiped 0"},
 		},
 		"another disk": {
-			[]Fault{{Kind: FaultDiskMisdirect, PPM: 1_000_000, Nodes: ids(1)}, crash}, 0,
+			[]Fault{{Kind: FaultDiskMisdirect, PPM: 1_000_000, Nodes: ids(1)}, crash},
+			0,
 			[]string{"fresh 0", "recovered 8"},
 		},
 	} {
@@ -209,31 +213,37 @@ func TestDiskFailureStopsTheProcess(t *testing.T) {
 		sent   []uint64 // messages that node 1 receives
 	}{
 		"error": {
-			[]Fault{{Kind: FaultDiskError, At: at, For: 3 * ms, Nodes: ids(0)}}, []string{"fresh 0", "recovered 5"},
+			[]Fault{{Kind: FaultDiskError, At: at, For: 3 * ms, Nodes: ids(0)}},
+			[]string{"fresh 0", "recovered 5"},
 			[]uint64{1, 2, 3, 4, 5, 7, 8},
 		},
 		"permanent": {
 			[]Fault{{Kind: FaultDiskError, At: at, Nodes: ids(0)}}, []string{"fresh 0"}, []uint64{1, 2, 3, 4, 5},
 		},
 		"full": {
-			[]Fault{{Kind: FaultDiskFull, At: at, For: 3 * ms, Nodes: ids(0)}}, []string{"fresh 0", "recovered 5"},
+			[]Fault{{Kind: FaultDiskFull, At: at, For: 3 * ms, Nodes: ids(0)}},
+			[]string{"fresh 0", "recovered 5"},
 			[]uint64{1, 2, 3, 4, 5, 7, 8},
 		},
 		"nearly full": {
 			[]Fault{{Kind: FaultDiskFull, At: at, For: 3 * ms, Room: int64(len(size)), Nodes: ids(0)}},
-			[]string{"fresh 0", "recovered 6"}, []uint64{1, 2, 3, 4, 5, 6, 8, 9},
+			[]string{"fresh 0", "recovered 6"},
+			[]uint64{1, 2, 3, 4, 5, 6, 8, 9},
 		},
 		"other disk": {
-			[]Fault{{Kind: FaultDiskError, At: at, For: 3 * ms, Nodes: ids(1)}}, []string{"fresh 0"},
+			[]Fault{{Kind: FaultDiskError, At: at, For: 3 * ms, Nodes: ids(1)}},
+			[]string{"fresh 0"},
 			[]uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10},
 		},
 		"too early": {
-			[]Fault{{Kind: FaultDiskError, At: at, For: 100 * us, Nodes: ids(0)}}, []string{"fresh 0"},
+			[]Fault{{Kind: FaultDiskError, At: at, For: 100 * us, Nodes: ids(0)}},
+			[]string{"fresh 0"},
 			[]uint64{1, 2, 3, 4, 5, 6, 7, 8, 9, 10},
 		},
 		"still failing": {
 			[]Fault{{Kind: FaultDiskError, At: at, For: 3 * ms, Nodes: ids(0)}, {Kind: FaultDiskFull, At: at, For: 4 * ms, Nodes: ids(0)}},
-			[]string{"fresh 0", "recovered 5"}, []uint64{1, 2, 3, 4, 5, 7},
+			[]string{"fresh 0", "recovered 5"},
+			[]uint64{1, 2, 3, 4, 5, 7},
 		},
 		"recovered and stopped again": {
 			[]Fault{

@@ -36,6 +36,7 @@ func loggingLanes(found *[]uint64, boots *[]protocols.BootKind, lanes int, turns
 }
 
 func logAction(seq uint64) func(protocols.Env) { return func(e protocols.Env) { e.Log(record(seq)) } }
+
 func lazyLogAction(seq uint64) func(protocols.Env) {
 	return func(e protocols.Env) { e.LogLazily(record(seq)) }
 }

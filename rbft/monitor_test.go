@@ -322,7 +322,8 @@ func TestMonitorReplacesOnlySlowOrUnfairMasters(t *testing.T) {
 			loadScript: loadScript{
 				arrivalCount: constantRate(1), clients: 20,
 				orderingDelay: func(k int, _ uint64,
-					_ Ident) time.Duration {
+					_ Ident,
+				) time.Duration {
 					return []time.Duration{15 * ms, 10 * ms}[k]
 				},
 				options: map[string]int64{"omega_ratio": 2000},

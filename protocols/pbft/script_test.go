@@ -479,9 +479,11 @@ func (e *scriptEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
 		}
 	}
 }
+
 func (e *scriptEnv) Post(_ int, m protocols.Message) {
 	e.replica.postedMessages = append(e.replica.postedMessages, m)
 }
+
 func (e *scriptEnv) SetTimer(d time.Duration, kind uint32, arg uint64) protocols.TimerID {
 	e.replica.lastTimerID++
 	e.replica.timers = append(e.replica.timers, pendingTimer{e.replica.cluster.now.Add(d), protocols.Timer{ID: e.replica.lastTimerID, Path: e.path, Kind: kind, Arg: arg}})
