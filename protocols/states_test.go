@@ -19,7 +19,7 @@ import (
 // without any error.
 func TestDecoratorsPassOptionalMethodsOn(t *testing.T) {
 	exempt := map[string]bool{
-		"../netsim/observe.watchedEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
+		"../netsim/observe.recordingEnv.NewState": true, "../workloads/gateway.tap.NewState": true, // clients have no states
 		"../pag/roster.clientEnv.NewState": true, "../workloads/agents.tap.NewState": true, // nor have agents
 		"../protocols/smr.hostlessEnv.QueueDelay": true, // sends nothing
 	}

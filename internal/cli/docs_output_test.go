@@ -59,7 +59,7 @@ func TestDocumentedFaultsAndAttacksRun(t *testing.T) {
 		require.NotEmpty(t, rows, page)
 		for _, row := range rows {
 			out, err := exec.Command(binary(t), "sim", "--protocol", "pbft", "--topology", "lan-10ms", "--clients", "2",
-				"--duration", "8s", "--set", key+"=["+row[1]+"]").CombinedOutput()
+				"--duration", "8s", "--set", "transport=tcp", "--set", key+"=["+row[1]+"]").CombinedOutput()
 			require.NoError(t, err, "%s: %s", row[1], out)
 		}
 	}
