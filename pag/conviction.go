@@ -27,7 +27,7 @@ func newConvictionTable() convictionTable {
 // beginEpoch resets the table for a new epoch. Recent convictions (younger than retainedRounds) are kept, because the
 // convicted nodes may still await eviction by a later epoch. A node that the new epoch readmits loses its conviction.
 func (t *convictionTable) beginEpoch(p *Plan, retainedRounds uint64) {
-	for id, round := range t.convictionRounds { //lint:allow determinism the entries are independent
+	for id, round := range t.convictionRounds {
 		if slices.Contains(p.Joined, id) || round+retainedRounds <= p.First {
 			delete(t.convictionRounds, id)
 		}
