@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 	"golang.org/x/net/netutil"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -77,7 +77,7 @@ func Serve(ctx context.Context, o Options) (err error) {
 		return exit.Wrap(exit.Usage, err)
 	}
 	keys, err := openStoreOf(id, &o)
-	if errors.Is(err, bbolt.ErrTimeout) {
+	if errors.Is(err, bolterrors.ErrTimeout) {
 		return id.InUse()
 	} else if err != nil {
 		return err
