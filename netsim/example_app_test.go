@@ -32,7 +32,7 @@ var errUnsupported = errors.New("the application of the example cannot do that")
 func (s *sum) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck { return dst }
 func (s *sum) Rollback(uint64) error                                          { return errUnsupported }
 func (s *sum) Release(uint64)                                                 {}
-func (s *sum) Snapshot(io.Writer) error { return errUnsupported }
+func (s *sum) Snapshot(io.Writer) error                                       { return errUnsupported }
 
 func (s *sum) Restore(io.Reader) error { return errUnsupported }
 
