@@ -134,8 +134,7 @@ func eachRow[K comparable, V any](t *table[K, V], f func(K, *V, *V)) {
 	if f == nil {
 		return
 	}
-	rows := sortedRows(t)
-	for i := range rows {
-		f(rows[i].key, nil, &rows[i].row.val)
+	for _, r := range sortedRows(t) {
+		f(r.key, nil, &r.val)
 	}
 }

@@ -53,6 +53,13 @@ func (c *codec) take(n int) []byte {
 // done reports whether decoding succeeded and consumed everything.
 func (c *codec) done() bool { return !c.bad && c.off == len(c.b) }
 
+// decoded stores a field when decoding. Encoding must not write to a record, because a view may be reading it.
+func decoded[T any](c *codec, field *T, v T) {
+	if !c.enc {
+		*field = v
+	}
+}
+
 func (c *codec) u8(v *uint8) {
 	if c.enc {
 		c.b = append(c.b, *v)
@@ -96,19 +103,19 @@ func (c *codec) u64(v *uint64) {
 func (c *codec) i16(v *int16) {
 	u := uint16(*v)
 	c.u16(&u)
-	*v = int16(u)
+	decoded(c, v, int16(u))
 }
 
 func (c *codec) i32(v *int32) {
 	u := uint32(*v)
 	c.u32(&u)
-	*v = int32(u)
+	decoded(c, v, int32(u))
 }
 
 func (c *codec) i64(v *int64) {
 	u := uint64(*v)
 	c.u64(&u)
-	*v = int64(u)
+	decoded(c, v, int64(u))
 }
 
 // flag is a byte that is 0 or 1.
@@ -121,7 +128,7 @@ func (c *codec) flag(v *bool) {
 	if u > 1 {
 		c.fail()
 	}
-	*v = u == 1
+	decoded(c, v, u == 1)
 }
 
 // raw is a fixed-size field.
@@ -243,7 +250,7 @@ func extended[T ~uint8](c *codec, v *T, lo, hi T, has bool) bool {
 		u |= more
 	}
 	c.u8(&u)
-	*v = T(u &^ more)
+	decoded(c, v, T(u&^more))
 	if !c.enc && (*v < lo || *v > hi) {
 		c.fail()
 	}
@@ -254,7 +261,7 @@ func extended[T ~uint8](c *codec, v *T, lo, hi T, has bool) bool {
 func enum8[T ~uint8](c *codec, v *T, lo, hi T) {
 	u := uint8(*v)
 	c.u8(&u)
-	*v = T(u)
+	decoded(c, v, T(u))
 	if !c.enc && (*v < lo || *v > hi) {
 		c.fail()
 	}

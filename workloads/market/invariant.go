@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:allow determinism adds up and looks for faults; of several faults Check names the least
-
 package market
 
 import (
@@ -58,7 +56,7 @@ func Check(s *State) error {
 // conserved checks the money alone: that of the accounts and in the pots is what genesis had.
 func conserved(s *State) error {
 	c := checker{s: s}
-	for _, r := range s.accounts.rows {
+	for _, r := range allRows(s.accounts) {
 		a := &r.val
 		c.sum(&c.money, a.Balance)
 		c.sum(&c.money, a.FreeStake)
@@ -89,7 +87,7 @@ func checkShape(s *State) error {
 	if s.expiry.get(expiryKey{c.EpochAt, ExpireBeaconEpoch, ID{}}) == nil {
 		return fmt.Errorf("deadlines: the beacon epoch ending at %d is not in the queue", c.EpochAt)
 	}
-	for k, r := range s.params.rows {
+	for k, r := range allRows(s.params) {
 		if err := k.key.Check(r.val); err != nil {
 			return err
 		}
@@ -153,7 +151,7 @@ func (c *checker) account(acc uint64, what string) *Account {
 
 func (c *checker) accounts() {
 	next := c.s.clock.get(0).NextAccount
-	for id, r := range c.s.accounts.rows {
+	for id, r := range allRows(c.s.accounts) {
 		a := &r.val
 		if id == 0 || id >= next {
 			c.fail("account %d is not below the next handle %d", id, next)
@@ -172,7 +170,7 @@ func (c *checker) accounts() {
 			c.queued(u.Until, ExpireUnbonding, accountID(id))
 		}
 	}
-	for id, r := range c.s.accounts.rows {
+	for id, r := range allRows(c.s.accounts) {
 		if k := r.val.Keys; k != nil && k.At != 0 {
 			c.queued(k.At, ExpireRekey, accountID(id))
 		}
@@ -192,7 +190,7 @@ func (c *checker) count(acc uint64, what string) {
 
 func (c *checker) auctions() {
 	s := c.s
-	for id, r := range s.auctions.rows {
+	for id, r := range allRows(s.auctions) {
 		a := &r.val
 		d := s.devices.get(a.Device)
 		if d == nil {
@@ -271,7 +269,7 @@ func (c *checker) auctions() {
 			}
 		}
 	}
-	for k, r := range s.bids.rows {
+	for k, r := range allRows(s.bids) {
 		c.sum(&c.pots[PotBids], r.val.Lock)
 		if s.auctions.get(k.object) == nil {
 			c.fail("bid of %d is in auction %x, which does not exist", k.party, k.object)
@@ -282,7 +280,7 @@ func (c *checker) auctions() {
 func (c *checker) devices() {
 	s := c.s
 	links := 0
-	for id, r := range s.devices.rows {
+	for id, r := range allRows(s.devices) {
 		d := &r.val
 		c.account(d.Owner, "device")
 		c.account(d.OEM, "device")
@@ -316,7 +314,7 @@ func (c *checker) devices() {
 
 func (c *checker) services() {
 	s := c.s
-	for id, r := range s.services.rows {
+	for id, r := range allRows(s.services) {
 		v := &r.val
 		c.account(v.Client, "service")
 		if v.Auditor != 0 {
@@ -350,7 +348,7 @@ func (c *checker) services() {
 			c.fail("service %x has provider %d, the active offer is of %d", id, v.Active, active)
 		}
 	}
-	for k, r := range s.offers.rows {
+	for k, r := range allRows(s.offers) {
 		c.count(k.party, "offer")
 		c.sum(&c.pots[PotOffers], r.val.Stake)
 		if s.services.get(k.object) == nil {
@@ -359,7 +357,7 @@ func (c *checker) services() {
 	}
 	pending := make(map[ID]uint32)
 	checked := make(map[*uint64]int) // the length of each checked panel by its first element: many epochs share a panel
-	for k, r := range s.verdicts.rows {
+	for k, r := range allRows(s.verdicts) {
 		j := &r.val
 		v := s.services.get(k.service)
 		if v == nil {
@@ -391,12 +389,12 @@ func (c *checker) services() {
 			c.fail("slashing: epoch %d of service %x slashed %d on verdict %s", k.epoch, k.service, j.Slashed, j.Verdict)
 		}
 	}
-	for id, r := range s.services.rows {
+	for id, r := range allRows(s.services) {
 		if r.val.Pending != pending[id] {
 			c.fail("service %x counts %d verdicts pending and has %d", id, r.val.Pending, pending[id])
 		}
 	}
-	for k, r := range s.votes.rows {
+	for k, r := range allRows(s.votes) {
 		c.sum(&c.pots[PotVotes], r.val.Stake)
 		j := s.verdicts.get(epochKey{k.service, k.epoch})
 		if j == nil || !slices.Contains(j.Panel, k.voter) {
@@ -409,7 +407,7 @@ func (c *checker) services() {
 
 func (c *checker) channels() {
 	s := c.s
-	for id, r := range s.channels.rows {
+	for id, r := range allRows(s.channels) {
 		v := &r.val
 		c.account(v.Payer, "channel")
 		c.account(v.Payee, "channel")
@@ -432,7 +430,7 @@ func (c *checker) channels() {
 
 // openObjects comes after all that count some.
 func (c *checker) openObjects() {
-	for id, r := range c.s.accounts.rows {
+	for id, r := range allRows(c.s.accounts) {
 		if r.val.Open != c.open[id] {
 			c.fail("account %d counts %d open objects and has %d", id, r.val.Open, c.open[id])
 		}
@@ -441,7 +439,7 @@ func (c *checker) openObjects() {
 
 func (c *checker) grants() {
 	s := c.s
-	for k, r := range s.grants.rows {
+	for k, r := range allRows(s.grants) {
 		g := &r.val
 		c.account(k.party, "grant")
 		if g.End < g.Start {
@@ -455,7 +453,7 @@ func (c *checker) grants() {
 			c.fail("grants: grant of %d on %x refers to auction %x in phase %s, won by %d", k.party, k.object, g.Ref, a.Phase, a.Winner)
 		}
 	}
-	for id, r := range s.topics.rows {
+	for id, r := range allRows(s.topics) {
 		if s.devices.get(r.val.Device) == nil {
 			c.fail("topic %x is on device %x, which does not exist", id, r.val.Device)
 		}

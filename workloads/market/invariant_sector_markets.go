@@ -63,7 +63,7 @@ func (c *checker) device(id ID, what string) {
 
 func (c *checker) parcels() {
 	s, events := c.s, 0
-	for id, r := range s.parcels.rows {
+	for id, r := range allRows(s.parcels) {
 		v := &r.val
 		c.account(v.Custodian, "parcel")
 		if v.Kept < v.Events {
@@ -101,7 +101,7 @@ func (c *checker) parcels() {
 }
 
 func (c *checker) shipments() {
-	for id, r := range c.s.shipments.rows {
+	for id, r := range allRows(c.s.shipments) {
 		v, want := &r.val, uint64(0)
 		c.account(v.Buyer, "shipment")
 		c.account(v.Consignee, "shipment")
@@ -126,7 +126,7 @@ func (c *checker) shipments() {
 }
 
 func (c *checker) sessions() {
-	for id, r := range c.s.sessions.rows {
+	for id, r := range allRows(c.s.sessions) {
 		v, price := &r.val, uint64(0)
 		c.account(v.Driver, "session")
 		c.account(v.Operator, "session")
@@ -150,7 +150,7 @@ func (c *checker) sessions() {
 
 func (c *checker) slots() {
 	s := c.s
-	for id, r := range s.slots.rows {
+	for id, r := range allRows(s.slots) {
 		v := &r.val
 		c.account(v.Operator, "slot")
 		c.queued(v.Due, ExpireSlot, id)
@@ -165,7 +165,7 @@ func (c *checker) slots() {
 			c.cleared(id, v)
 		}
 	}
-	for k, r := range s.orders.rows {
+	for k, r := range allRows(s.orders) {
 		o, v := &r.val, s.slots.get(k.object)
 		c.account(k.party, "order")
 		c.sum(&c.pots[PotOrders], o.Lock)
@@ -215,7 +215,7 @@ func (c *checker) cleared(id ID, v *Slot) {
 }
 
 func (c *checker) covers() {
-	for id, r := range c.s.covers.rows {
+	for id, r := range allRows(c.s.covers) {
 		v := &r.val
 		c.account(v.Insurer, "cover")
 		c.account(v.Insured, "cover")

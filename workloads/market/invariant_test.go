@@ -103,7 +103,7 @@ func TestCheckFindsOverflow(t *testing.T) {
 	k, _, _, _, _ := busyKit(t)
 	k.s.config.supply, k.s.clock.mut(0).NextAccount = 1<<62, 1<<20
 	have := uint64(0)
-	for _, a := range k.s.accounts.rows {
+	for _, a := range allRows(k.s.accounts) {
 		have += a.val.Balance + a.val.FreeStake
 		for _, u := range a.val.Unbonding {
 			have += u.Amount

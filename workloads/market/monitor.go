@@ -62,16 +62,16 @@ func (m *Monitor) look(s *State) {
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
 		settled: make(map[epochKey]settled, len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: lookAtTier2(s),
 	}
-	for id, r := range s.accounts.rows {
+	for id, r := range allRows(s.accounts) {
 		m.accounts[id] = r.val
 	}
-	for id, r := range s.channels.rows {
+	for id, r := range allRows(s.channels) {
 		m.channels[id] = r.val
 	}
-	for id, r := range s.auctions.rows {
+	for id, r := range allRows(s.auctions) {
 		m.auctions[id] = r.val
 	}
-	for k, r := range s.grants.rows {
+	for k, r := range allRows(s.grants) {
 		m.grants[k] = r.val.End
 		device := k.object
 		if t := s.topics.get(k.object); t != nil {
@@ -81,7 +81,7 @@ func (m *Monitor) look(s *State) {
 			m.owners[k.object] = tenure{d.Owner, d.Head}
 		}
 	}
-	for k, r := range s.verdicts.rows {
+	for k, r := range allRows(s.verdicts) {
 		if j := &r.val; j.State == JudgementSettled {
 			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed}
 		}

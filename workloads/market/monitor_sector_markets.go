@@ -16,7 +16,7 @@ type tier2Rows struct {
 
 func copyRows[K comparable, V any](t *table[K, V]) map[K]V {
 	rows := make(map[K]V, len(t.rows))
-	for k, r := range t.rows {
+	for k, r := range allRows(t) {
 		rows[k] = r.val
 	}
 	return rows

@@ -210,12 +210,12 @@ func (g *Grant) fields(c *codec) {
 		purchase = 1
 	}
 	more := extended(c, &purchase, 0, 1, g.Sealed != "")
-	g.Purchase = purchase == 1
+	decoded(c, &g.Purchase, purchase == 1)
 	c.hash(&g.KeyHash)
 	if more {
 		c.text(&g.Sealed, SealedSize)
 	} else {
-		g.Sealed = ""
+		decoded(c, &g.Sealed, "")
 	}
 }
 
@@ -340,7 +340,7 @@ func (o *Offer) Quality() uint16 {
 func (o *Offer) fields(c *codec) {
 	c.u64(&o.Price)
 	c.u64(&o.Stake)
-	o.Repriced = extended(c, &o.State, OfferCandidate, OfferLeaving, o.Repriced)
+	decoded(c, &o.Repriced, extended(c, &o.State, OfferCandidate, OfferLeaving, o.Repriced))
 	c.u32(&o.LastTill)
 	c.u64(&o.UnlockAt)
 	c.u32(&o.Verdicts)
@@ -351,7 +351,7 @@ func (o *Offer) fields(c *codec) {
 	if o.Repriced {
 		c.u64(&o.NextPrice)
 	} else {
-		o.NextPrice = 0
+		decoded(c, &o.NextPrice, 0)
 	}
 }
 

@@ -60,7 +60,7 @@ func (r *Receipt) fields(c *codec) {
 	c.hash(&r.Tx)
 	code := uint16(r.Code)
 	c.u16(&code)
-	r.Code = Code(code)
+	decoded(c, &r.Code, Code(code))
 	c.id(&r.Made)
 }
 

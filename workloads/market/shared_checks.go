@@ -59,23 +59,23 @@ func (x *sharedExecution) copyForChecks(n *historyNode) *workingCopy {
 
 // rewindRow makes reads of one row return its value at an unreleased version, until restore is called.
 func rewindRow[K comparable, V any](t *table[K, V], k K, version uint64) (restore func()) {
-	set := func(r *row[K, V]) {
-		if r == nil {
-			delete(t.rows, k)
-		} else {
-			t.rows[k] = r
-		}
-	}
 	journal := journalAfter(t, version)
 	for i := range journal {
-		if u := &journal[i]; u.key == k {
-			current := t.rows[k]
-			if u.kind == created {
-				set(nil)
-			} else {
-				set(&row[K, V]{val: u.old})
+		u := &journal[i]
+		if u.key != k {
+			continue
+		}
+		current, exists := t.rows[k]
+		spare := takeSlot(t)
+		writable(t, spare).val = u.old
+		if t.rows[k] = spare; u.kind == created {
+			delete(t.rows, k)
+		}
+		return func() {
+			t.free = append(t.free, spare)
+			if t.rows[k] = current; !exists {
+				delete(t.rows, k)
 			}
-			return func() { set(current) }
 		}
 	}
 	return func() {}

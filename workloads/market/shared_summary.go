@@ -86,10 +86,8 @@ func (h *rowHasher) finish(s *State) stateSummary {
 }
 
 func (t *tableStore[K, V]) sumRows(h *rowHasher) {
-	var k K
-	var r *row[K, V]
-	for k, r = range t.rows { //lint:allow determinism a sum does not depend on the order
-		t.sumRow(h, &k, &r.val, 1)
+	for _, r := range allRows(&t.table) {
+		t.sumRow(h, &r.key, &r.val, 1)
 	}
 }
 

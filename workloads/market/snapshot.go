@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/app/view"
 )
 
 // snapshotMagic begins every snapshot.
@@ -19,28 +20,52 @@ const snapshotMagic = "BFTMKT/snap/v1"
 // Snapshot implements protocols.Application. The format is the magic, the digest
 // of genesis, the number of operations applied, every table of the rules as a count and its rows by ascending key,
 // the tables of the committee if there is one, and the root.
+//
+// A replica's writer receives an immutable view instead of the bytes. Snapshot then takes only as long as Root, and like
+// Root it needs exclusive access to the state.
 func (s *State) Snapshot(w io.Writer) error {
 	if s.broken != nil {
 		return s.broken
 	}
-	root := s.Root()
-	b := bufio.NewWriter(w)
-	head := append([]byte(snapshotMagic), s.config.digest[:]...)
-	head = binary.BigEndian.AppendUint64(head, s.version)
-	if _, err := b.Write(head); err != nil {
-		return err
-	}
-	c := codec{enc: true}
+	v := stateView{root: Hash(s.Root())}
+	v.head = binary.BigEndian.AppendUint64(append([]byte(snapshotMagic), s.config.digest[:]...), s.version)
+	v.size = int64(len(v.head) + len(v.root))
 	tables := s.kept()
 	if s.Seated() {
 		tables = slices.Concat(tables, s.tables[len(s.tables)-seatTables:])
 	}
 	for _, t := range tables {
-		if err := t.write(b, &c); err != nil {
-			return err
-		}
+		table, size := t.view()
+		v.tables, v.size = append(v.tables, table), v.size+size
 	}
-	if _, err := b.Write(root[:]); err != nil {
+	return view.Write(w, v.size, v.encode)
+}
+
+// snapshotBuffer is the size of the reads and writes of a snapshot.
+const snapshotBuffer = 64 << 10
+
+// stateView is a snapshot that is not encoded yet.
+type stateView struct {
+	head   []byte
+	tables []anyView
+	root   Hash
+	size   int64
+}
+
+// encode is a view.Encoder.
+func (v *stateView) encode(w io.Writer) error {
+	_, err := w.Write(v.head) // unbuffered, so that a discarded view sorts no table
+	b := bufio.NewWriterSize(w, int(min(v.size, snapshotBuffer)))
+	for _, t := range v.tables {
+		if err == nil {
+			err = t.write(b)
+		}
+		t.close()
+	}
+	if err != nil {
+		return err
+	}
+	if _, err := b.Write(v.root[:]); err != nil {
 		return err
 	}
 	return b.Flush()
@@ -60,7 +85,7 @@ func (s *State) Restore(r io.Reader) error {
 }
 
 func (s *State) restore(r io.Reader) error {
-	b := bufio.NewReader(r)
+	b := bufio.NewReaderSize(r, snapshotBuffer)
 	head := make([]byte, len(snapshotMagic)+40)
 	if _, err := io.ReadFull(b, head); err != nil {
 		return err

@@ -191,7 +191,7 @@ func newState(cfg config) *State {
 	s.params = newTable(s, 0x18, func(c *codec, k *paramKey) {
 		u := uint16(k.key)
 		c.u16(&u)
-		k.key = Param(u)
+		decoded(c, &k.key, Param(u))
 		c.u64(&k.at)
 		if !c.enc && k.key.row() == nil {
 			c.fail()

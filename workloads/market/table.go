@@ -8,8 +8,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
-	"sort"
 
 	"github.com/edgebft/edgebft/internal/app/merkle"
 )
@@ -23,16 +23,20 @@ import (
 // del. The order of Go maps reaches nothing: lists for people and snapshots are
 // sorted by encoded key.
 type table[K comparable, V any] struct {
-	id    byte
-	rows  map[K]*row[K, V]
-	key   func(*codec, *K)
-	val   func(*codec, *V)
-	step  *uint64
-	undo  []undo[K, V]
-	head  int // undo[:head] is released
-	dirty []dirtyRow[K, V]
-	gone  []merkle.Hash // paths of deleted rows that the tree still holds
-	free  []*row[K, V]
+	id byte
+	// rows has the slot of each key. Without pointers in it, the garbage collector skips the map.
+	rows   map[K]uint32
+	blocks []*[rowBlock]row[K, V]
+	views  []anyView
+	bytes  int64 // of the rows in a snapshot, as of the last root
+	key    func(*codec, *K)
+	val    func(*codec, *V)
+	step   *uint64
+	undo   []undo[K, V]
+	head   int // undo[:head] is released
+	dirty  []*row[K, V]
+	gone   []merkle.Hash // paths of deleted rows that the tree still holds
+	free   []uint32      // unused slots
 	// added and removed keep an index over the rows; they see undo and restore
 	// like any other change. Either may be nil.
 	added   func(K, *V)
@@ -48,16 +52,16 @@ type table[K comparable, V any] struct {
 // generic types that State refers to again in every package that uses State, which doubles the module's build time.
 type tableStore[K comparable, V any] struct{ table[K, V] }
 
+// row is a slot of a table.
 type row[K comparable, V any] struct {
-	val   V
 	step  uint64 // of the last journal entry
 	dirty int32  // position in table.dirty, or -1
 	leaf  uint32 // in the tree, 0 if it is not there yet
-}
-
-type dirtyRow[K comparable, V any] struct {
-	key K
-	row *row[K, V]
+	size  uint16 // this row's part of table.bytes
+	// Views read the remaining fields; call writable before changing them.
+	used bool
+	key  K
+	val  V
 }
 
 type undoKind uint8
@@ -84,7 +88,7 @@ const rowBlock = 32
 func newTable[K comparable, V any](s *State, id byte, key func(*codec, *K), val func(*codec, *V)) *table[K, V] {
 	t := new(tableStore[K, V])
 	t.table = table[K, V]{
-		id: id, rows: make(map[K]*row[K, V]), key: key, val: val, step: &s.step,
+		id: id, rows: make(map[K]uint32), key: key, val: val, step: &s.step,
 		mut: t.mut, put: t.put, replace: t.replace, del: t.del,
 	}
 	s.tables = append(s.tables, t)
@@ -93,18 +97,54 @@ func newTable[K comparable, V any](s *State, id byte, key func(*codec, *K), val 
 
 // get returns the row for reading, or nil.
 func (t *table[K, V]) get(k K) *V {
-	if r := t.rows[k]; r != nil {
-		return &r.val
+	if slot, ok := t.rows[k]; ok {
+		return &t.blocks[slot/rowBlock][slot%rowBlock].val
 	}
 	return nil
 }
 
+// allRows iterates over the rows in the order of their slots, which differs between replicas.
+func allRows[K comparable, V any](t *table[K, V]) iter.Seq2[K, *row[K, V]] {
+	return func(yield func(K, *row[K, V]) bool) {
+		for _, block := range t.blocks {
+			for i := range block {
+				if r := &block[i]; r.used && !yield(r.key, r) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// writable returns a slot after the open views have saved its contents.
+func writable[K comparable, V any](t *table[K, V], slot uint32) *row[K, V] {
+	r := &t.blocks[slot/rowBlock][slot%rowBlock]
+	if len(t.views) > 0 {
+		t.views = slices.DeleteFunc(t.views, func(v anyView) bool { return !v.save(slot) })
+	}
+	return r
+}
+
+// takeSlot returns an unused slot.
+func takeSlot[K comparable, V any](t *table[K, V]) uint32 {
+	if len(t.free) == 0 {
+		t.blocks = append(t.blocks, new([rowBlock]row[K, V]))
+		for i := range rowBlock {
+			t.free = append(t.free, uint32(len(t.blocks)*rowBlock-1-i))
+		}
+	}
+	slot := t.free[len(t.free)-1]
+	t.free = t.free[:len(t.free)-1]
+	return slot
+}
+
 // mut returns the row for writing, or nil.
 func (t *tableStore[K, V]) mut(k K) *V {
-	r := t.rows[k]
-	if r == nil {
+	slot, ok := t.rows[k]
+	if !ok {
 		return nil
 	}
+	r := writable(&t.table, slot)
 	t.journal(k, r)
 	return &r.val
 }
@@ -115,7 +155,7 @@ func (t *tableStore[K, V]) journal(k K, r *row[K, V]) {
 	}
 	t.record(undo[K, V]{k, *t.step, changed, r.val})
 	r.step = *t.step
-	t.mark(k, r)
+	t.mark(r)
 }
 
 // record appends a journal entry. A full journal doubles: entries are large, and append grows a large slice by only a
@@ -127,19 +167,18 @@ func (t *tableStore[K, V]) record(u undo[K, V]) {
 	t.undo = append(t.undo, u)
 }
 
-func (t *tableStore[K, V]) mark(k K, r *row[K, V]) {
+func (t *tableStore[K, V]) mark(r *row[K, V]) {
 	if r.dirty < 0 {
 		r.dirty = int32(len(t.dirty))
-		t.dirty = append(t.dirty, dirtyRow[K, V]{k, r})
+		t.dirty = append(t.dirty, r)
 	}
 }
 
 // put stores a new row or replaces an old one.
 func (t *tableStore[K, V]) put(k K, v V) *V {
-	if r := t.rows[k]; r != nil {
-		t.journal(k, r)
-		r.val = v
-		return &r.val
+	if old := t.mut(k); old != nil {
+		*old = v
+		return old
 	}
 	r := t.insert(k, v)
 	r.step = *t.step
@@ -157,48 +196,43 @@ func (t *tableStore[K, V]) replace(k K, v V) *V {
 
 // del removes a row; an absent one is left alone.
 func (t *tableStore[K, V]) del(k K) {
-	r := t.rows[k]
-	if r == nil {
-		return
+	if old := t.get(k); old != nil {
+		t.record(undo[K, V]{k, *t.step, deleted, *old})
+		t.drop(k)
 	}
-	t.record(undo[K, V]{k, *t.step, deleted, r.val})
-	t.drop(k, r)
 }
 
 func (t *tableStore[K, V]) insert(k K, v V) *row[K, V] {
-	if len(t.free) == 0 {
-		block := make([]row[K, V], rowBlock)
-		for i := range block {
-			t.free = append(t.free, &block[i])
-		}
-	}
-	r := t.free[len(t.free)-1]
-	t.free = t.free[:len(t.free)-1]
-	*r = row[K, V]{val: v, dirty: -1}
-	t.rows[k] = r
-	t.mark(k, r)
+	slot := takeSlot(&t.table)
+	r := writable(&t.table, slot)
+	r.used, r.key, r.val, r.dirty = true, k, v, -1
+	t.rows[k] = slot
+	t.mark(r)
 	if t.added != nil {
 		t.added(k, &r.val)
 	}
 	return r
 }
 
-func (t *tableStore[K, V]) drop(k K, r *row[K, V]) {
+func (t *tableStore[K, V]) drop(k K) {
+	slot := t.rows[k]
+	r := writable(&t.table, slot)
 	if t.removed != nil {
 		t.removed(k, &r.val)
 	}
 	if r.dirty >= 0 {
 		last := t.dirty[len(t.dirty)-1]
 		t.dirty[r.dirty] = last
-		last.row.dirty = r.dirty
+		last.dirty = r.dirty
 		t.dirty = t.dirty[:len(t.dirty)-1]
 	}
 	if r.leaf != 0 {
 		t.gone = append(t.gone, t.path(k))
 	}
 	delete(t.rows, k)
-	*r = row[K, V]{dirty: -1}
-	t.free = append(t.free, r)
+	t.bytes -= int64(r.size)
+	*r = row[K, V]{}
+	t.free = append(t.free, slot)
 }
 
 // path is a row's place in the tree.
@@ -215,12 +249,12 @@ func (t *tableStore[K, V]) revert(step uint64) {
 		u := &t.undo[i]
 		switch u.kind {
 		case created:
-			t.drop(u.key, t.rows[u.key])
+			t.drop(u.key)
 		case changed:
-			r := t.rows[u.key]
+			r := writable(&t.table, t.rows[u.key])
 			r.val = u.old
 			r.step = 0
-			t.mark(u.key, r)
+			t.mark(r)
 		case deleted:
 			t.insert(u.key, u.old)
 		}
@@ -262,20 +296,18 @@ func (t *tableStore[K, V]) trim() {
 func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
 	tree.RemoveAll(t.gone) // one that is there again gets another leaf below
 	t.gone = t.gone[:0]
+	if len(t.dirty) == 0 {
+		return scratch
+	}
 	c := codec{enc: true, b: scratch}
-	for i := range t.dirty {
-		r := t.dirty[i].row
+	for _, r := range t.dirty {
 		c.b = c.b[:0]
-		t.val(&c, &r.val)
-		value := Hash(sha256.Sum256(c.b))
-		r.dirty = -1
-		if r.leaf != 0 {
+		keyEnd := t.encodeDirty(&c, r)
+		if value := sha256.Sum256(c.b[keyEnd:]); r.leaf != 0 {
 			tree.Update(r.leaf, value)
-			continue
+		} else {
+			tree.PutLater(merkle.Leaf{Path: sha256.Sum256(c.b[:keyEnd]), Value: value}, &r.leaf)
 		}
-		c.b = append(c.b[:0], t.id)
-		t.key(&c, &t.dirty[i].key)
-		tree.PutLater(merkle.Leaf{Path: sha256.Sum256(c.b), Value: value}, &r.leaf)
 	}
 	tree.Flush()
 	clear(t.dirty)
@@ -283,61 +315,22 @@ func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
 	return c.b
 }
 
-// ordered is a row on its way into a snapshot.
-type ordered[K comparable, V any] struct {
-	enc [48]byte
-	n   int
-	key K
-	row *row[K, V]
-}
-
-// sortedRows returns all rows by their encoded keys.
-func sortedRows[K comparable, V any](t *table[K, V]) []ordered[K, V] {
-	rows := make([]ordered[K, V], 0, len(t.rows))
-	c := codec{enc: true}
-	for k, r := range t.rows { //lint:allow determinism the rows are sorted below
-		c.b = c.b[:0]
-		t.key(&c, &k)
-		o := ordered[K, V]{key: k, n: len(c.b), row: r}
-		copy(o.enc[:], c.b)
-		rows = append(rows, o)
-	}
-	sort.Slice(rows, func(i, j int) bool {
-		a, b := &rows[i], &rows[j]
-		for x := 0; x < len(a.enc); x += 8 {
-			u, v := binary.BigEndian.Uint64(a.enc[x:]), binary.BigEndian.Uint64(b.enc[x:])
-			if u != v {
-				return u < v
-			}
-		}
-		return a.n < b.n
-	})
-	return rows
+// encodeDirty appends the table's number, the key and the value of a row, and marks the row as clean. It returns the
+// offset of the value.
+func (t *tableStore[K, V]) encodeDirty(c *codec, r *row[K, V]) (keyEnd int) {
+	c.b = append(c.b, t.id)
+	start := len(c.b)
+	t.key(c, &r.key)
+	keyEnd = len(c.b)
+	t.val(c, &r.val)
+	size := uint16(2 + len(c.b) - start)
+	t.bytes += int64(size) - int64(r.size)
+	r.size, r.dirty = size, -1
+	return keyEnd
 }
 
 // maxRow bounds one row of a snapshot.
 const maxRow = 4096
-
-// write puts the rows into a snapshot: a count, then per row a u16 length, key and
-// value.
-func (t *tableStore[K, V]) write(w *bufio.Writer, c *codec) error {
-	var n [8]byte
-	binary.BigEndian.PutUint64(n[:], uint64(len(t.rows)))
-	if _, err := w.Write(n[:]); err != nil {
-		return err
-	}
-	rows := sortedRows(&t.table)
-	for i := range rows {
-		o := &rows[i]
-		c.b = append(append(c.b[:0], 0, 0), o.enc[:o.n]...)
-		t.val(c, &o.row.val)
-		binary.BigEndian.PutUint16(c.b, uint16(len(c.b)-2))
-		if _, err := w.Write(c.b); err != nil {
-			return err
-		}
-	}
-	return nil
-}
 
 // read replaces the rows by those of a snapshot. Memory grows only by what was
 // read.
@@ -347,7 +340,12 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, buf []byte) error {
 		return err
 	}
 	count := binary.BigEndian.Uint64(n[:])
-	var prev []byte
+	var (
+		prev    []byte
+		c       codec
+		k       K
+		v, zero V
+	)
 	for i := range count {
 		if _, err := io.ReadFull(r, n[:2]); err != nil {
 			return err
@@ -360,9 +358,7 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, buf []byte) error {
 		if _, err := io.ReadFull(r, b); err != nil {
 			return err
 		}
-		c := codec{b: b}
-		var k K
-		var v V
+		c, v = codec{b: b}, zero
 		t.key(&c, &k)
 		keyLen := c.off
 		t.val(&c, &v)
@@ -385,6 +381,7 @@ func (t *tableStore[K, V]) clear() {
 	clear(t.undo)
 	t.undo, t.head = t.undo[:0], 0
 	t.dirty, t.gone, t.free = nil, nil, nil
+	t.blocks, t.views, t.bytes = nil, nil, 0 // open views keep the old blocks
 }
 
 func (t *tableStore[K, V]) unreleased() int { return len(t.undo) - t.head }
@@ -394,7 +391,7 @@ type anyTable interface {
 	revert(step uint64)
 	release(step uint64)
 	flush(tree *merkle.Tree, scratch []byte) []byte
-	write(w *bufio.Writer, c *codec) error
+	view() (v anyView, size int64)
 	read(r *bufio.Reader, buf []byte) error
 	appendChanges(dst []byte) []byte
 	markAll()

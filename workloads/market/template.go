@@ -2,6 +2,11 @@
 
 package market
 
+import (
+	"maps"
+	"slices"
+)
+
 // Template is a genesis state that is built, hashed and checked once and then copied. A template and all its
 // copies must be used by one goroutine at a time.
 type Template struct {
@@ -40,15 +45,16 @@ func (t *Template) New() *State {
 // copyTo copies the rows into the same table of another state, and adds them to that state's index. None is marked dirty.
 func (t *tableStore[K, V]) copyTo(empty anyTable) {
 	to := empty.(*tableStore[K, V])
-	to.rows = make(map[K]*row[K, V], len(t.rows))
-	block := make([]row[K, V], 0, len(t.rows))
-	for k, r := range t.rows { //lint:allow determinism neither the rows nor the index depend on the order of insertion
-		block = append(block, *r)
-		own := &block[len(block)-1]
-		own.dirty = -1
-		to.rows[k] = own
+	to.rows, to.free, to.bytes = maps.Clone(t.rows), slices.Clone(t.free), t.bytes
+	blocks := make([][rowBlock]row[K, V], len(t.blocks))
+	for i, block := range t.blocks {
+		blocks[i] = *block
+		to.blocks = append(to.blocks, &blocks[i])
+	}
+	for k, r := range allRows(&to.table) {
+		r.dirty = -1
 		if to.added != nil {
-			to.added(k, &own.val)
+			to.added(k, &r.val)
 		}
 	}
 }

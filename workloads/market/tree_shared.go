@@ -124,15 +124,13 @@ func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 	for i := range t.gone {
 		c.b = append(append(c.b, 0), t.gone[i][:]...)
 	}
-	for i := range t.dirty {
-		head, r := len(c.b), t.dirty[i].row
-		c.b = append(c.b, 0, 0, 0, t.id)
-		t.key(&c, &t.dirty[i].key)
-		value := len(c.b)
-		t.val(&c, &r.val)
+	for _, r := range t.dirty {
+		head := len(c.b)
+		c.b = append(c.b, 0, 0, 0)
+		value := t.encodeDirty(&c, r)
 		c.b[head] = byte(value - head - 3)
 		binary.BigEndian.PutUint16(c.b[head+1:], uint16(len(c.b)-value))
-		r.dirty, r.leaf = -1, 1 // any number marks it as part of the tree
+		r.leaf = 1 // any number marks it as part of the tree
 	}
 	clear(t.dirty)
 	t.dirty, t.gone = t.dirty[:0], t.gone[:0]
@@ -187,8 +185,8 @@ func (s *State) unshare() {
 
 func (t *tableStore[K, V]) markAll() {
 	t.dirty = slices.Grow(t.dirty, len(t.rows))
-	for k, r := range t.rows { //lint:allow determinism the tree does not depend on the order of insertion
+	for _, r := range allRows(&t.table) {
 		r.leaf = 0
-		t.mark(k, r)
+		t.mark(r)
 	}
 }

@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+// Several views stay open across transactions, rollbacks and restores, and are encoded concurrently with them.
+func TestViewsAreImmutable(t *testing.T) {
+	for seed := range testenv.Size[uint64](maxRules, 20) {
+		rules := uint8(maxRules - seed%maxRules)
+		c := newChance(ruled{t, rules}, 300+seed)
+		if seed%2 == 1 {
+			template, err := NewTemplate(chanceGenesis(rules))
+			require.NoError(t, err)
+			c.s = template.New()
+		}
+		var open []func()
+		var encoders sync.WaitGroup
+		for range 80 {
+			var want bytes.Buffer
+			var v view.Snapshot
+			require.NoError(t, c.s.Snapshot(&want))
+			require.NoError(t, c.s.Snapshot(&v))
+			require.EqualValues(t, want.Len(), v.Size())
+			open = append(open, func() {
+				var got bytes.Buffer
+				assert.NoError(t, v.Encode(&got))
+				assert.True(t, bytes.Equal(want.Bytes(), got.Bytes()), "seed %d", seed)
+			})
+			for len(open) > int(c.u(6)) {
+				encoders.Go(open[0])
+				open = open[1:]
+			}
+			if c.u(4) == 0 {
+				require.NoError(t, c.s.Rollback(max(c.s.floor, c.s.version-min(c.s.version, c.u(30)))))
+			}
+			for range c.u(50) {
+				c.s.Apply(c.next(), c.verify)
+			}
+			if c.u(20) == 0 {
+				require.NoError(t, c.s.Restore(bytes.NewReader(want.Bytes())))
+			}
+		}
+		for _, encode := range open {
+			encode()
+		}
+		encoders.Wait()
+	}
+}
+
+func TestViewCopiesOnlyChangedRows(t *testing.T) {
+	s := newKit(t).s
+	var v view.Snapshot
+	require.NoError(t, s.Snapshot(&v))
+	s.accounts.mut(accountNamed("alice"))
+	stripes, saved := s.accounts.views[0].(*tableView[uint64, Account]).stripes, 0
+	for i := range stripes {
+		saved += len(stripes[i].saved)
+	}
+	require.Equal(t, 1, saved)
+
+	view.Discard(v.Encode)
+	s.accounts.mut(accountNamed("bob"))
+	require.Empty(t, s.accounts.views)
+}
