@@ -176,23 +176,30 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 	return nil
 }
 
-// compactLogIfDue compacts the log every snapshot_every requests.
+// compactLogIfDue compacts the log once it has grown enough and its snapshot has been written.
 func (x *Replica) compactLogIfDue() {
-	if x.wal.executedCount-x.wal.executedCountAtCompaction >= x.compactionThreshold() {
-		x.compactLog()
+	if x.notary.SnapshotDue(x.wal.executedCount-x.wal.executedCountAtCompaction, x.compactionThreshold()) {
+		x.writeSummary(x.notary.SnapshotForLog)
 	}
 }
 
-// compactLog replaces the log with a Summary.
+// compactLog compacts the log now, even if that blocks the lane.
 func (x *Replica) compactLog() {
+	x.writeSummary(func(index uint64, _ protocols.Digest) (*smr.State, error) { return x.exec.SnapshotTo(x.env, index) })
+}
+
+// writeSummary replaces the log with a Summary, if takeSnapshot returns the state of the last stable checkpoint.
+func (x *Replica) writeSummary(takeSnapshot func(index uint64, digest protocols.Digest) (*smr.State, error)) {
 	if !x.opt.logEnabled || x.wal.replaying || x.wal.mismatch != nil || x.exec.Ended() {
 		return
 	}
 	x.flushOrdered()
 	base := x.history.lastStable()
-	snapshot, err := x.exec.SnapshotTo(x.env, base.executedCount)
+	snapshot, err := takeSnapshot(base.executedCount, base.State)
 	if err != nil {
 		x.reportSuspect(protocols.Nobody, err)
+	}
+	if snapshot == nil {
 		return
 	}
 	s := &Summary{

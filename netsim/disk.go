@@ -79,6 +79,7 @@ type logRecord struct {
 type rawRecord struct {
 	msgType *protocols.MessageType
 	body    []byte
+	state   *state // may be nil
 }
 
 type logKind uint8
@@ -109,8 +110,14 @@ func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
 	g.loggedSeq++
 	l.neverResetOutputSeq = true
 	r := logRecord{seq: g.loggedSeq, env: e, content: m, size: int32(len(body)), kind: kind}
+	held := heldState(m)
+	if held != nil {
+		held.wait()
+		r.size += int32(held.size - held.syncedSize)
+		l.proc.stats.LogBytes += uint64(held.size)
+	}
 	if s.cfg.Wire {
-		r.content = &rawRecord{msgType: mt, body: append([]byte(nil), body...)}
+		r.content = &rawRecord{msgType: mt, body: append([]byte(nil), body...), state: held}
 	}
 	g.stepRecords = append(g.stepRecords, r)
 	if kind != logLazy {
@@ -248,7 +255,7 @@ func (s *Sim) beginSync(p *proc) {
 		for i := len(g.records) - 1; i >= 0 && !g.records[i].durable; i-- {
 			if g.records[i].seq <= g.syncingSeq {
 				records++
-				bytes += int64(g.records[i].size) // includes snapshots, which are stored inside records
+				bytes += int64(g.records[i].size) // includes the unsynced part of a snapshot
 			}
 		}
 	}
@@ -257,7 +264,7 @@ func (s *Sim) beginSync(p *proc) {
 	if h.profile != nil {
 		// The argument 1 makes this random draw independent of the jitter draw in syncDuration, which passes 0.
 		quantile := uniformBelow(s.draw(drawFsync, h.id, 1, d.syncCount), 1_000_000)
-		d.baseSyncTime = ceilNanos(h.profile.SyncTime(records, bytes, int64(quantile)))
+		d.baseSyncTime = ceilNanos(h.profile.SyncTime(records, bytes, int64(quantile))) + p.backgroundDiskDelay(s.now)
 	}
 	d.syncCount++
 	s.scheduleSyncEnd(h, saturatingAdd(s.now, s.syncDuration(h)))
@@ -403,6 +410,9 @@ func (s *Sim) bootRecords(l *lane, ep int32) []protocols.Record {
 			if m, err = protocols.DecodeMessage(raw.msgType, raw.body); err != nil {
 				s.fail(fmt.Errorf("netsim: a record of node %d does not decode: %w", l.proc.node, err))
 				return nil
+			}
+			if raw.state != nil {
+				m.(protocols.StateHolder).Hold(raw.state)
 			}
 		}
 		out = append(out, protocols.Record{Path: r.env.path, Message: m})

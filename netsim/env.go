@@ -30,6 +30,7 @@ var (
 	_ protocols.Env      = (*env)(nil)
 	_ protocols.Tamper   = (*env)(nil)
 	_ protocols.PointEnv = (*env)(nil)
+	_ protocols.StateEnv = (*env)(nil)
 	_ protocols.QueueEnv = (*env)(nil)
 )
 

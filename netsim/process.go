@@ -43,6 +43,8 @@ type proc struct {
 	stats     NodeStats
 	notices   noticeTable
 	disk      procDisk
+	// background holds the snapshots that are being written beside the lanes.
+	background []*backgroundJob
 }
 
 // AddNode puts a replica or an agent on a host. It starts when the run reaches the current time.

@@ -83,6 +83,9 @@ func (s *Sim) step(l *lane, it *inboxItem, start int64, core int) {
 	if h.wakeCosts != nil {
 		c.workPicos = p.wakeCost(it.readyAt)
 	}
+	if len(p.background) > 0 {
+		s.chargeBackground(l, core)
+	}
 
 	kind, peer := stepMessage, int32(-1)
 	var content uint64

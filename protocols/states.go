@@ -16,14 +16,25 @@ type State interface {
 	Release()
 }
 
+// BackgroundState is a State that the host can write while the lane continues.
+type BackgroundState interface {
+	State
+	// WriteInBackground appends the output of encode, about size bytes, and returns immediately. The host calls encode
+	// exactly once, on any goroutine. Until that has finished, Size is an estimate and Release cancels the work; every
+	// other use of the state blocks, including logging it.
+	WriteInBackground(size int64, encode func(io.Writer) error)
+	// Busy reports whether the host is still writing.
+	Busy() bool
+}
+
 // StateEnv is implemented by the Envs of hosts that can store states on disk.
 type StateEnv interface {
 	// NewState creates an empty state, or returns nil if the host has no storage.
 	NewState() State
 }
 
-// NewState creates a state in the host's storage, or returns nil if there is none: the simulator and replicas without
-// storage keep everything in memory. A wrapping Env forwards the call.
+// NewState creates a state in the host's storage, or returns nil if there is none: nodes without storage keep
+// everything in memory. A wrapping Env forwards the call.
 func NewState(env Env) State {
 	if e, ok := env.(StateEnv); ok {
 		return e.NewState()

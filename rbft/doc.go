@@ -72,7 +72,7 @@
 //     the master withdraws its vote, unless another node has already left the view: that node may have counted the vote
 //     and cannot return.
 //  12. A node prunes the body of an executed request after two stable checkpoints. A node that needs a body which all
-//     others have pruned uses state transfer.
+//     others have pruned fetches the recently executed batches, or else a snapshot.
 //  13. Disk loss affects all instances: the execution lane logs the loss, then each instance resumes as a PBFT learner.
 //     A learner proposes nothing and recovers only while others propose. If it leads an instance, all nodes therefore
 //     vote for a view in which it leads none. A node can cause one such change before it leads again.

@@ -34,7 +34,7 @@ func newExecution(c *protocols.Config) *execution {
 		Replica: smr.NewReplica(c, r, smr.ReplicaOptions{
 			Window: clientWindow, TransferTimeout: 2 * oc.Resend,
 			SnapshotEvery: uint64(c.Options.Int("snapshot_every")), Block: uint64(c.Options.Int("block")),
-			Certificates: c.Options.Int("certificates"),
+			Certificates: c.Options.Int("certificates"), Recent: 8 << 20,
 		}),
 	}
 }

@@ -277,18 +277,19 @@ func (x *Replica) replayView(m *ViewRecord) {
 	}
 }
 
-// compactIfDue compacts the durable log if snapshot_every requests have been executed since the last Summary.
+// compactIfDue compacts the durable log once it has grown enough and its snapshot has been written.
 func (x *Replica) compactIfDue() {
-	if !x.opt.logEnabled || x.wal.replaying || x.wal.executedCount-x.wal.executedCountAtCompaction < x.opt.snapshotEvery {
+	if !x.opt.logEnabled || x.wal.replaying ||
+		!x.notary.SnapshotDue(x.wal.executedCount-x.wal.executedCountAtCompaction, x.opt.snapshotEvery) {
 		return
 	}
-	snapshot, err := x.exec.SnapshotTo(x.env, x.log.stableRequestCount)
+	snapshot, err := x.notary.SnapshotForLog(x.log.stableRequestCount, x.log.stable.Digest)
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: x.log.stable.Seq, Note: err.Error()})
-		return
+	} else if snapshot != nil {
+		x.writeSummary(snapshot)
+		snapshot.Release()
 	}
-	x.writeSummary(snapshot)
-	snapshot.Release()
 }
 
 // writeSummary replaces the durable log with a Summary. snapshot is the state at the stable checkpoint.

@@ -20,8 +20,9 @@ type stateFetch struct {
 	running  bool
 }
 
-// maxFetchTargets bounds stateFetch.targets. At the bound, the oldest target is dropped.
-const maxFetchTargets = 16
+// maxFetchTargets bounds stateFetch.targets. At the bound, the oldest target is dropped. It must cover the
+// checkpoints that pass while a large state is written and transferred.
+const maxFetchTargets = 1024
 
 // stop ends the state transfer, if one is running.
 func (f *stateFetch) stop() {

@@ -10,14 +10,29 @@ import (
 	"time"
 )
 
-// remove removes files that nobody needs. A failure costs room, no record: the next life sweeps.
+// remove removes dead segments and bodies. A failure only wastes space until the next Open.
 func (l *Log) remove(gone []segment, bodies []uint64) {
+	if len(gone)+len(bodies) == 0 {
+		return
+	}
+	var paths []string
 	for _, s := range gone {
-		_ = os.Remove(fileName(l.dir, s.number, segmentSuffix))
+		paths = append(paths, fileName(l.dir, s.number, segmentSuffix))
 	}
 	for _, n := range bodies {
-		_ = os.Remove(fileName(l.dir, n, bodySuffix))
+		paths = append(paths, fileName(l.dir, n, bodySuffix))
 	}
+	var size int64
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			size += info.Size()
+		}
+	}
+	l.discard(size, func() {
+		for _, path := range paths {
+			_ = os.Remove(path)
+		}
+	})
 }
 
 // clean writes the live records of those owners again that keep too much garbage on the disk. They

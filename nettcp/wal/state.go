@@ -30,14 +30,17 @@ type State struct {
 	sum     uint32 // of all checksums
 	written bool   // no more is to come
 	logged  bool
-	users   atomic.Int32 // its owner, and the log until the record is durable
+	users   atomic.Int32 // its owner, a background write, and the log until the record is durable
 
 	room []byte // the piece that is being written or was read last, behind its checksum
 	at   int64  // the number of that piece
 	err  error
+
+	writing      chan struct{} // closed when the latest background write has finished; nil before the first
+	expectedSize int64         // estimate of the size after that write
 }
 
-var _ protocols.State = (*State)(nil)
+var _ protocols.BackgroundState = (*State)(nil)
 
 // NewState creates an empty state. A disk error while writing it fails the log, as it would for a record.
 func (l *Log) NewState() *State {
@@ -59,10 +62,20 @@ func (s *State) fail(err error) error {
 }
 
 // Size implements protocols.State.
-func (s *State) Size() int64 { return s.size }
+func (s *State) Size() int64 {
+	if s.Busy() {
+		return s.expectedSize
+	}
+	return s.size
+}
 
 // Write implements io.Writer.
 func (s *State) Write(b []byte) (int, error) {
+	s.wait()
+	return s.write(b)
+}
+
+func (s *State) write(b []byte) (int, error) {
 	if s.written && s.err == nil {
 		return 0, errors.New("wal: cannot write to a state that is already complete")
 	}
@@ -89,6 +102,7 @@ func (s *State) put(n int64) {
 
 // end writes what is left.
 func (s *State) end() {
+	s.wait()
 	if !s.written && s.err == nil && s.size%pieceSize > 0 {
 		s.put(s.size % pieceSize)
 	}
@@ -140,10 +154,12 @@ func (s *State) Release() {
 	if s.users.Add(-1) > 0 || s.file == nil {
 		return
 	}
-	_ = s.file.Close() // whoever needed it has synced it
-	if !s.logged {
-		_ = os.Remove(s.path) // or the next life sweeps
-	}
+	s.log.discard(s.size, func() {
+		_ = s.file.Close() // a logged state has been synced
+		if !s.logged {
+			_ = os.Remove(s.path) // after a failure, the next Open removes it
+		}
+	})
 }
 
 // appendState adds a record with a state. The reference to its file follows the body.

@@ -99,6 +99,9 @@ type Log struct {
 
 	states atomic.Uint64 // begun in this life
 	done   chan struct{}
+
+	background sync.WaitGroup // see inBackground
+	stopping   atomic.Bool
 }
 
 // segment is one on the disk.
@@ -330,6 +333,7 @@ func (l *Log) Close() error {
 	l.wake.Signal()
 	l.mu.Unlock()
 	<-l.done
+	l.stopBackground()
 	l.mu.Lock()
 	err := l.err
 	if err == nil {
@@ -359,6 +363,7 @@ func (l *Log) Abandon() error {
 	}
 	l.mu.Unlock()
 	<-l.done
+	l.stopBackground()
 	if !first {
 		return nil
 	}

@@ -73,8 +73,13 @@ const batchesMagic = "edgebftB"
 // Ident u8, length of the operation u32.
 const requestHeaderSize = 4 + 8 + 1 + 4
 
+// encodedRequestSize returns the size of a request in transferred batches. A bare identifier is left out: it stands for
+// a duplicate, which changes no state.
 func encodedRequestSize(r *protocols.Request) int {
-	return requestHeaderSize + len(r.Ident) + len(r.Op)
+	if hasIdentifier(*r) {
+		return 0
+	}
+	return requestHeaderSize + len(r.Op)
 }
 
 // appendRequest appends the transfer encoding of a request, which omits the authenticator.
@@ -84,6 +89,25 @@ func appendRequest(b []byte, r *protocols.Request) []byte {
 	b = append(b, byte(len(r.Ident)))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Op)))
 	return append(append(b, r.Ident...), r.Op...)
+}
+
+// readRequest decodes the first request of b, which it aliases, and returns the remaining bytes.
+func readRequest(b []byte) (r protocols.Request, rest []byte, ok bool) {
+	if len(b) < requestHeaderSize {
+		return r, nil, false
+	}
+	r.Client, r.Timestamp = protocols.NodeID(binary.BigEndian.Uint32(b)), binary.BigEndian.Uint64(b[4:])
+	ident, op := int(b[12]), int64(binary.BigEndian.Uint32(b[13:]))
+	b = b[requestHeaderSize:]
+	if ident > protocols.DigestSize || op > protocols.MaxOperation || int64(len(b)) < int64(ident)+op {
+		return r, nil, false
+	}
+	if ident > 0 {
+		r.Ident = b[:ident:ident]
+	}
+	end := ident + int(op)
+	r.Op = b[ident:end:end]
+	return r, b[end:], true
 }
 
 // sendBatches sends the batches of a slot range, starting at chunk first. It returns false if the caller should send a
@@ -121,7 +145,7 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s slotRange) bo
 		for j := range list[i].requests {
 			r := &list[i].requests[j]
 			next := at + encodedRequestSize(r)
-			if next > begin && at < end {
+			if next > max(begin, at) && at < end {
 				if b == nil {
 					from = at
 				}
@@ -153,22 +177,8 @@ func readBatches(s *State, maxBytes int) (after uint64, requests []protocols.Req
 	}
 	after, b = binary.BigEndian.Uint64(b[len(batchesMagic):]), b[len(batchesMagic)+8:]
 	for len(b) > 0 {
-		if len(b) < requestHeaderSize {
-			return 0, nil, errInvalidBatches
-		}
-		r := protocols.Request{
-			Client: protocols.NodeID(binary.BigEndian.Uint32(b)), Timestamp: binary.BigEndian.Uint64(b[4:]),
-		}
-		ident, op := int(b[12]), int64(binary.BigEndian.Uint32(b[13:]))
-		if b = b[requestHeaderSize:]; ident > protocols.DigestSize || op > protocols.MaxOperation ||
-			int64(len(b)) < int64(ident)+op {
-			return 0, nil, errInvalidBatches
-		}
-		if ident > 0 {
-			r.Ident = b[:ident:ident]
-		}
-		r.Op, b = b[ident:ident+int(op):ident+int(op)], b[ident+int(op):]
-		if maxBytes -= len(r.Op) + requestOverhead; maxBytes < 0 {
+		r, rest, ok := readRequest(b)
+		if b, maxBytes = rest, maxBytes-len(r.Op)-requestOverhead; !ok || maxBytes < 0 {
 			return 0, nil, errInvalidBatches
 		}
 		requests = append(requests, r)
@@ -200,8 +210,9 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 		return err
 	}
 	x.checkpoints.logLength += uint64(len(all))
+	// Waiting for a large snapshot here would put the replica behind again. The caller starts one instead.
 	if known, ok := x.recentBatches.between(x.checkpoints.savedSlot, x.executedSlot()); ok &&
-		x.checkpoints.logLength-x.checkpoints.savedLogLength < x.opt.SnapshotEvery {
+		(!x.snapshotDue() || x.exec.snapshotSize >= largeStateBytes) {
 		x.logBatches(known, all, slot, digest)
 		x.checkpoints.savedSlot = slot
 	} else if s, err := x.exec.snapshot(x.env); err == nil {

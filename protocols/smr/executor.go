@@ -34,7 +34,8 @@ type Executor struct {
 	verify     protocols.Verify
 
 	forgers      probationTable
-	snapshotSize int // size of the last snapshot, as an allocation hint
+	snapshotSize int // size of the last snapshot that was taken or restored
+	compaction   compaction
 
 	// assumeSignaturesValid makes verifyApp accept unverified signatures (see replay). skippedVerification is set once
 	// it has accepted one.
@@ -153,6 +154,7 @@ func (x *Executor) Apply(r *protocols.Request, known *Prechecked) Result {
 		return Result{Request: r, Reply: reply, Duplicate: true}
 	}
 	reply := x.execute(r, known)
+	x.compaction.operationBytes += int64(len(r.Op))
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventExecuted, Index: x.executedCount, Client: r.Client, Timestamp: r.Timestamp,
 		Digest: r.Known(x.env.Auth()),
@@ -254,6 +256,9 @@ func (x *Executor) Rollback(index uint64) error {
 	if err := x.rewind(index); err != nil {
 		return err
 	}
+	if index < x.compaction.endIndex {
+		x.compaction.cancel()
+	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventRolledBack, Index: index})
 	return nil
 }
@@ -289,6 +294,7 @@ func (x *Executor) Release(index uint64) {
 	if keep >= uint64(len(x.undo)) {
 		return
 	}
+	x.extendSnapshot(index)
 	cut := uint64(len(x.undo)) - keep
 	n := copy(x.undo, x.undo[cut:])
 	clear(x.undo[n:])

@@ -25,8 +25,10 @@ func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
 	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.executedCount)
 	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.stateEpochRecord))), x.stateEpochRecord...)
 	_, err := s.Write(x.clients.AppendTo(x.blockTree.appendPeaks(head)))
+	inBackground := false
 	if err == nil && storage != nil {
-		err = x.app.Snapshot(deferringWriter{s})
+		w := &snapshotWriter{state: s, wasLarge: x.snapshotSize >= largeStateBytes}
+		inBackground, err = w.finish(x.app.Snapshot(w))
 	} else if err == nil {
 		err = x.app.Snapshot(s)
 	}
@@ -34,8 +36,9 @@ func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
 		s.Release()
 		return nil, fmt.Errorf("snapshot: %w", err)
 	}
-	x.snapshotSize = int(s.Size())
-	x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
+	if x.snapshotSize = int(s.Size()); !inBackground {
+		x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
+	}
 	return s, nil
 }
 
@@ -47,7 +50,7 @@ func (x *Executor) SnapshotAt(index uint64) ([]byte, error) {
 }
 
 // SnapshotTo is like SnapshotAt, but returns a State. If storage is not nil, a large state is written to that Env's
-// host instead of memory.
+// host instead of memory, in the background if the application allows that; see State.Busy.
 func (x *Executor) SnapshotTo(storage protocols.Env, index uint64) (s *State, err error) {
 	if err := x.withStateAt(index, func() { s, err = x.snapshot(storage) }); err != nil {
 		return nil, err
@@ -149,13 +152,14 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 		env: x.env, app: app, newApp: x.newApp, repliesPerClient: x.repliesPerClient, clients: clients,
 		undoEnabled: x.undoEnabled, blockSize: x.blockSize,
 		executedCount: ordered, blockTree: readPeaks(leaves, peaks), checkReconfig: x.checkReconfig,
-		runningEpochRecord: x.runningEpochRecord, stateEpochRecord: epoch,
+		runningEpochRecord: x.runningEpochRecord, stateEpochRecord: epoch, journal: x.journal, snapshotSize: int(s.Size()),
 	}
+	fresh.verify = fresh.verifyApp
 	if err := verify(&fresh); err != nil {
 		return err
 	}
 	fresh.verify = x.verify // keep the method value bound to x, not to fresh
-	fresh.journal = x.journal
+	x.compaction.cancel()
 	*x = fresh
 	return nil
 }

@@ -95,15 +95,11 @@ func (x *notary) releaseUndoAndSnapshots(index uint64) {
 	x.expireBackups(x.env.Now())
 }
 
-// pruneJournal tells the journal that the log is being replaced by the state at index.
-func (x *notary) pruneJournal(index uint64) {
-	if x.cfg.Journal != nil {
-		x.cfg.Journal.Compacted(index)
-	}
-}
-
 // close releases all snapshots.
 func (x *notary) close() {
+	if x.exec != nil {
+		x.exec.compaction.cancel()
+	}
 	x.readerSnapshot.snapshot.Release()
 	x.readerSnapshot = readerSnapshot{}
 	for i := range x.backups {

@@ -121,9 +121,9 @@ func (n *Notary) Rollback(index uint64) error {
 	return nil
 }
 
-// Restore installs a final state with Executor.RestoreFrom.
+// Restore installs a final state like Executor.RestoreFrom. It also accepts a logged result of SnapshotForLog.
 func (n *Notary) Restore(s *State, want protocols.Digest) error {
-	if err := n.exec.RestoreFrom(s, want); err != nil {
+	if err := n.exec.restoreLogged(s, want); err != nil {
 		return err
 	}
 	n.tentativeRequests, n.finalIndex = nil, n.exec.Executed()
@@ -157,10 +157,31 @@ func (n *Notary) Release(index uint64) {
 	n.releaseUndoAndSnapshots(index)
 }
 
+// SnapshotDue reports whether the protocol should call SnapshotForLog, given the number of requests since it last
+// compacted its log. interval is the minimum of that number; a large state requires more.
+func (n *Notary) SnapshotDue(requests, interval uint64) bool {
+	return requests >= interval && n.exec.compaction.state != nil || n.exec.snapshotDue(requests, interval)
+}
+
+// SnapshotForLog returns the state of the stable checkpoint that has this digest after index requests. It returns nil
+// while a large state is written in the background; call it again at the following stable checkpoints. The caller must
+// log and release the result. Only Restore can read it, so it must not be sent to peers.
+func (n *Notary) SnapshotForLog(index uint64, digest protocols.Digest) (*State, error) {
+	if n.exec.compaction.state != nil {
+		return n.exec.finishSnapshot(index, digest)
+	}
+	s, err := n.exec.SnapshotTo(n.env, index)
+	if err == nil && s.Busy() {
+		n.exec.compaction.begin(s, index)
+		return nil, nil
+	}
+	return s, err
+}
+
 // Compacted must be called after the protocol has compacted its log up to the state after index requests. It logs the
 // blocks that readers still need.
 func (n *Notary) Compacted(index uint64) {
-	n.pruneJournal(index)
+	n.exec.compacted(index)
 	if blocks := n.blocksUpTo(index, true); len(blocks) > 0 {
 		n.env.Log(&BlocksRecord{Applied: index, Blocks: blocks})
 	}

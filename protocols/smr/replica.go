@@ -132,18 +132,17 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		default:
 			continue
 		}
-		if err := x.exec.RestoreFrom(c.snapshot, c.digest); err != nil {
+		if err := x.exec.restoreLogged(c.snapshot, c.digest); err != nil {
 			env.Emit(protocols.Event{
 				Kind: protocols.EventUnfit, Seq: c.slot,
 				Note: fmt.Sprintf("the state at slot %d cannot be restored: %v", c.slot, err),
 			})
 			return
 		}
-		x.transfer.setServedSnapshot(c.slot, c.digest, c.snapshot)
 		x.restoreBlocks(blocks)
 		x.checkpoints.savedSlot = c.slot
 		x.recentBatches.reset(c.slot)
-		x.recentBatches.adaptToSnapshotSize(c.snapshot)
+		x.offerSnapshot(c)
 		x.checkpoints.stable = checkpoint{slot: c.slot, digest: c.digest, executedCount: x.exec.Executed(), reached: true}
 	}
 	x.catchUp.logHasTornTail, x.catchUp.replayBuffer, x.lastDeliveredSlot = len(x.catchUp.replayBuffer) > 0, nil, x.checkpoints.stable.slot

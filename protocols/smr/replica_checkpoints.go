@@ -60,7 +60,7 @@ func (x *Replica) takeCheckpoint(slot uint64) {
 		}
 		return
 	}
-	if (c.logLength-x.checkpoints.savedLogLength >= x.opt.SnapshotEvery || x.failpoints.Hit(&pointSnapshotEarly)) &&
+	if (x.snapshotDue() || x.failpoints.Hit(&pointSnapshotEarly)) && x.exec.compaction.state == nil &&
 		!slices.ContainsFunc(x.checkpoints.unstable, func(c checkpoint) bool { return c.persistWhenStable }) {
 		var err error
 		if c.snapshot, err = x.exec.snapshot(x.env); err != nil {
@@ -86,11 +86,11 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 			x.markStable(c)
 			switch {
 			case c.persistWhenStable:
-				x.persistSnapshot(c)
-				durable = true
+				x.exec.compaction.begin(c.snapshot, c.executedCount)
 			case c.snapshot != nil:
 				x.transfer.setServedSnapshot(slot, digest, c.snapshot)
 			}
+			durable = x.persistIfWritten()
 		} else if c.slot <= slot {
 			c.snapshot.Release()
 		}
@@ -112,10 +112,7 @@ func (x *Replica) Stable(slot uint64, digest protocols.Digest) bool {
 // Save implements Shell.
 func (x *Replica) Save(slot uint64) bool {
 	if slot > x.checkpoints.savedSlot && x.checkpoints.stable.reached && x.checkpoints.stable.slot == slot {
-		c := x.checkpoints.stable
-		if c.snapshot = x.snapshotAt(c); c.snapshot != nil {
-			x.persistSnapshot(c)
-		}
+		x.persistStable()
 	}
 	return slot <= x.checkpoints.savedSlot
 }
@@ -131,12 +128,50 @@ func (x *Replica) markStable(c checkpoint) {
 	x.releaseUndoAndSnapshots(c.executedCount)
 }
 
+// snapshotDue reports whether the log has grown enough to be replaced by a snapshot.
+func (x *Replica) snapshotDue() bool {
+	return x.exec.snapshotDue(x.checkpoints.logLength-x.checkpoints.savedLogLength, x.opt.SnapshotEvery)
+}
+
+// persistStable makes the stable state durable, or starts writing it in the background.
+func (x *Replica) persistStable() {
+	if x.exec.compaction.state == nil {
+		x.exec.compaction.begin(x.snapshotAt(x.checkpoints.stable), x.checkpoints.stable.executedCount)
+	}
+	x.persistIfWritten()
+}
+
+// persistIfWritten makes the stable state durable if a snapshot has been written for the log, and reports whether it did.
+func (x *Replica) persistIfWritten() bool {
+	var err error
+	c := x.checkpoints.stable
+	if c.snapshot, err = x.exec.finishSnapshot(c.executedCount, c.digest); err != nil {
+		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.slot, Note: err.Error()})
+	}
+	if c.snapshot != nil {
+		x.persistSnapshot(c)
+	}
+	return c.snapshot != nil
+}
+
 // persistSnapshot makes a stable state durable and offers it to peers.
 func (x *Replica) persistSnapshot(c checkpoint) {
 	x.checkpoints.savedLogLength, x.checkpoints.savedSlot = c.logLength, c.slot
-	x.transfer.setServedSnapshot(c.slot, c.digest, c.snapshot)
-	x.recentBatches.adaptToSnapshotSize(c.snapshot)
 	blocks := x.blocksUpTo(c.executedCount, false)
 	x.env.Compact(stateRecordOf(c, blocks))
-	x.pruneJournal(c.executedCount)
+	x.exec.compacted(c.executedCount)
+	x.offerSnapshot(c)
+}
+
+// offerSnapshot takes ownership of a logged snapshot, and serves it to peers unless it is extended.
+func (x *Replica) offerSnapshot(c checkpoint) {
+	x.recentBatches.adaptToSnapshotSize(c.snapshot)
+	if !c.snapshot.extended {
+		x.transfer.setServedSnapshot(c.slot, c.digest, c.snapshot)
+		return
+	}
+	c.snapshot.Release()
+	if x.env.Now().Sub(x.transfer.servedSnapshots.lastFetchAt) > transferRetentionTime {
+		x.transfer.setServedSnapshot(0, protocols.Digest{}, nil)
+	}
 }

@@ -47,7 +47,7 @@ func (x *Replica) oldestCheckpointFrom(slot uint64) checkpoint {
 		(x.opt.Recent == 0 || x.recentBatches.hasAllAfter(t.servedSnapshots.previousCheckpoint.slot)) {
 		return t.servedSnapshots.previousCheckpoint
 	}
-	if t.servedSnapshots.slot >= slot {
+	if t.servedSnapshots.snapshot != nil && t.servedSnapshots.slot >= slot {
 		return checkpoint{slot: t.servedSnapshots.slot, digest: t.servedSnapshots.digest, snapshot: t.servedSnapshots.snapshot}
 	}
 	if x.checkpoints.stable.reached && x.checkpoints.stable.slot >= slot {
@@ -84,6 +84,7 @@ func (x *Replica) snapshotAt(c checkpoint) *State {
 	if err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: c.slot, Note: err.Error()})
 	}
+	x.recentBatches.adaptToSnapshotSize(snapshot)
 	return snapshot
 }
 
@@ -145,6 +146,8 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 		x.recentBatches.reset(slot)
 		c.snapshot = snapshot
 		x.persistSnapshot(c)
+	} else if x.snapshotDue() {
+		x.persistStable()
 	}
 	x.orderer.Jump(slot, digest)
 }

@@ -18,6 +18,8 @@ type State struct {
 	stored protocols.State // nil while it is in memory
 	// sizeHint is the expected size, which avoids repeated reallocation of the buffer.
 	sizeHint int
+	// logged is true for a stored state from this replica's log. Only such a state may be extended; see compaction.go.
+	logged, extended bool
 }
 
 // largeStateBytes is the size from which a state is written to the host, in bytes.
@@ -32,14 +34,9 @@ func newMemoryState(snapshot []byte) *State { return &State{memory: *bytes.NewBu
 
 // Write implements io.Writer.
 func (s *State) Write(b []byte) (int, error) {
-	if s.env != nil && s.memory.Len()+len(b) >= largeStateBytes {
-		s.stored, s.env = protocols.NewState(s.env), nil
-		if s.stored != nil {
-			begin := s.memory.Bytes()
-			s.memory = bytes.Buffer{}
-			if _, err := s.stored.Write(begin); err != nil {
-				return 0, err
-			}
+	if s.memory.Len()+len(b) >= largeStateBytes {
+		if err := s.moveToHost(); err != nil {
+			return 0, err
 		}
 	}
 	if s.stored != nil {
@@ -49,6 +46,26 @@ func (s *State) Write(b []byte) (int, error) {
 		s.memory.Grow(s.sizeHint - s.memory.Len())
 	}
 	return s.memory.Write(b)
+}
+
+// moveToHost moves the state from memory to the host's storage, if there is any.
+func (s *State) moveToHost() error {
+	if s.env == nil {
+		return nil
+	}
+	if s.stored, s.env = protocols.NewState(s.env), nil; s.stored == nil {
+		return nil
+	}
+	_, err := s.stored.Write(s.memory.Bytes())
+	s.memory = bytes.Buffer{}
+	return err
+}
+
+// Busy reports whether the host is still writing the state in the background. Its size is then an estimate, and reading
+// or logging it blocks the lane.
+func (s *State) Busy() bool {
+	host, ok := s.stored.(protocols.BackgroundState)
+	return ok && host.Busy()
 }
 
 // bytes returns the contents of an in-memory state.
@@ -142,7 +159,7 @@ func (s *State) Attach() ([]byte, Attachment) {
 func Attached(inside []byte, a Attachment) *State {
 	switch {
 	case a.state != nil:
-		return &State{stored: a.state}
+		return &State{stored: a.state, logged: true}
 	case len(inside) > 0:
 		return newMemoryState(inside)
 	}

@@ -9,22 +9,6 @@ import (
 	"io"
 )
 
-// deferringWriter lets a simulated application pass its snapshot by reference. Most snapshots are logged and never
-// read.
-type deferringWriter struct{ *State }
-
-// WriteDeferred appends the last size bytes of the state lazily: write is called to produce them only if the state is
-// ever read. Log records carry read-only placeholder bytes from zeros instead of the state. The host must therefore
-// keep those records in memory without decoding them.
-func (w deferringWriter) WriteDeferred(size int, write func(io.Writer) error, zeros func(n int) []byte) error {
-	if w.stored != nil {
-		return write(w.State)
-	}
-	head := w.bytes()
-	*w.State = State{stored: &deferredState{data: head, writeRest: write, placeholder: zeros(len(head) + size)}}
-	return nil
-}
-
 // deferredState is a protocols.State whose application data is encoded only when it is first read.
 type deferredState struct {
 	data      []byte

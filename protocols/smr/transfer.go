@@ -85,6 +85,8 @@ type transferPeriod struct {
 	end            protocols.Time
 	timer          protocols.TimerID
 	chunksReceived int            // new chunks received in this period
+	sourceBusy     bool           // the source has reported in this period that it is still writing the snapshot
+	pollDue        bool           // no request has been sent since that report
 	lastActivity   protocols.Time // when a request was last sent or a chunk last arrived
 	// resendAfter is the time without a chunk after which FETCH-STATE is resent. If it is 0, the request is resent only
 	// at the end of the period.
@@ -123,7 +125,7 @@ type checkpointID struct {
 // initialSlowPeriods is the initial number of timeout periods in which a source may send too few chunks before it is
 // skipped. initialChunkLimit is the initial limit on the size of the state, in chunks (8 MiB).
 const (
-	maxTargetCheckpoints = 16
+	maxTargetCheckpoints = 1024
 	initialSlowPeriods   = 8
 	initialChunkLimit    = 128
 	maxChunks            = maxSnapshotBytes / chunkSize
@@ -137,6 +139,9 @@ const maxOutOfOrderChunks = 4 * chunksPerFetch
 // timeoutsToKeepSnapshot is how long a snapshot is kept after the last request for it, in multiples of the transfer
 // timeout.
 const timeoutsToKeepSnapshot = 8
+
+// busyPollInterval is the longest wait before a source that is writing its snapshot is asked again.
+const busyPollInterval = 100 * time.Millisecond
 
 const timerTransfer uint32 = 0x5301
 
@@ -193,7 +198,7 @@ func (t *Transfer) resetDownload(slot uint64, digest protocols.Digest, chunks ui
 func (t *Transfer) minAcceptableSlot() uint64 { return max(t.minUsefulSlot(), t.target.minSlot) }
 
 func (t *Transfer) sendFetch() {
-	t.period.lastActivity = t.env.Now()
+	t.period.lastActivity, t.period.pollDue = t.env.Now(), false
 	m := &FetchState{Slot: t.minAcceptableSlot(), Chunk: uint32(t.download.writtenCount)}
 	if t.download.writtenCount == 0 {
 		t.batches.slots = slotRange{}
@@ -213,7 +218,7 @@ func (t *Transfer) sendFetch() {
 
 // startPeriod starts a new period for measuring the source's progress.
 func (t *Transfer) startPeriod() {
-	t.period.chunksReceived, t.period.end = 0, t.env.Now().Add(t.period.length)
+	t.period.chunksReceived, t.period.sourceBusy, t.period.end = 0, false, t.env.Now().Add(t.period.length)
 	t.armTimer()
 }
 
@@ -222,6 +227,9 @@ func (t *Transfer) armTimer() {
 	wait := t.period.end.Sub(t.env.Now())
 	if t.period.resendAfter > 0 {
 		wait = min(wait, t.period.resendAfter)
+	}
+	if t.period.pollDue {
+		wait = min(wait, t.timeout, busyPollInterval)
 	}
 	t.env.CancelTimer(t.period.timer)
 	t.period.timer = t.env.SetTimer(wait, timerTransfer, 0)
@@ -269,8 +277,10 @@ func (t *Transfer) OnTimeout() {
 		t.Done()
 		return
 	}
-	if t.period.resendAfter > 0 && t.env.Now() < t.period.end { // a request or a chunk was lost
-		t.period.resendAfter *= 2
+	if (t.period.pollDue || t.period.resendAfter > 0) && t.env.Now() < t.period.end {
+		if !t.period.pollDue { // a request or a chunk was lost
+			t.period.resendAfter *= 2
+		}
 		t.sendFetch()
 		t.armTimer()
 		return
@@ -285,7 +295,7 @@ func (t *Transfer) OnTimeout() {
 		t.restart()
 		return
 	}
-	if t.period.chunksReceived == 0 || t.sources.slowPeriods > t.sources.maxSlowPeriods {
+	if t.period.chunksReceived == 0 && !t.period.sourceBusy || t.sources.slowPeriods > t.sources.maxSlowPeriods {
 		t.Next()
 		return
 	}
@@ -306,6 +316,9 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 		if t.batches.slots.to > 0 {
 			t.batches.supportedBy.Add(int(from))
 		}
+	}
+	if len(t.sources.ids) > 0 && from == t.sources.current() && len(m.Data) == 0 {
+		t.onSourceBusy(m.Chunks)
 	}
 	if len(t.sources.ids) == 0 || from != t.sources.current() || m.Slot < t.minAcceptableSlot() ||
 		m.Slot < t.download.slot ||
@@ -377,6 +390,17 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 	}
 	snapshot, t.download.state = t.download.state, nil
 	return t.download.slot, t.download.digest, snapshot
+}
+
+// onSourceBusy handles the notice that the current source is writing a snapshot of about this many chunks. The transfer
+// polls that source, which counts as slow instead of silent.
+func (t *Transfer) onSourceBusy(chunks uint32) {
+	if chunks > uint32(t.sources.chunkLimit) && len(t.sources.ids) > 1 {
+		t.Next()
+		return
+	}
+	t.period.sourceBusy, t.period.pollDue = true, true
+	t.armTimer()
 }
 
 func (t *Transfer) isVouched(slot uint64, digest protocols.Digest) bool {

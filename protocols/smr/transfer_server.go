@@ -48,9 +48,13 @@ func (t *Transfer) Send(to protocols.NodeID, first uint32, slot uint64, digest p
 }
 
 // SendState sends up to chunksPerFetch chunks of a state, starting at chunk first. It returns an error if the state
-// cannot be read.
+// cannot be read. While the state is busy, it sends one empty chunk instead, which asks the peer to wait.
 func (t *Transfer) SendState(to protocols.NodeID, first uint32, slot uint64, digest protocols.Digest, snapshot *State) error {
 	total := int((snapshot.Size() + chunkSize - 1) / chunkSize)
+	if snapshot.Busy() {
+		t.env.Send(to, &StateChunk{Slot: slot, Digest: digest, Chunks: uint32(total)})
+		return nil
+	}
 	end := min(total, int(first)+chunksPerFetch)
 	if end > int(first)+1 && t.failpoints.Hit(&pointSendOnlyFirstChunk) {
 		end = int(first) + 1

@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/keyproof"
 	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/app/view"
 )
 
 const (
@@ -26,7 +27,23 @@ const (
 )
 
 // Snapshot implements protocols.Application.
-func (a *application) Snapshot(w io.Writer) error { return writeSnapshot(w, a.Version(), a.index) }
+func (a *application) Snapshot(w io.Writer) error {
+	version, x := a.Version(), a.index.Copy()
+	return view.Write(w, estimateSize(x), func(w io.Writer) error { return writeSnapshot(w, version, x) })
+}
+
+// sizeSamples is the number of records from which estimateSize extrapolates.
+const sizeSamples = 1024
+
+// estimateSize returns the approximate size of the records.
+func estimateSize(x *index) (size int64) {
+	step := x.Len()/sizeSamples + 1
+	for i := 0; i < x.Len(); i += step {
+		key, value, _ := x.GetAt(i)
+		size += int64(recordHeader + len(key) + len(value))
+	}
+	return size * int64(step)
+}
 
 // writeSnapshot reads only x, so another goroutine can call it with a copy of the index.
 func writeSnapshot(w io.Writer, version uint64, x *index) error {

@@ -14,6 +14,14 @@ import "io"
 // write fails.
 type Encoder = func(io.Writer) error
 
+// Bytes returns the Encoder of b, which must not be changed afterwards.
+func Bytes(b []byte) Encoder {
+	return func(w io.Writer) error {
+		_, err := w.Write(b)
+		return err
+	}
+}
+
 // Writer is the destination of a snapshot that accepts views.
 type Writer interface {
 	io.Writer
@@ -37,11 +45,7 @@ type Snapshot struct {
 
 // Write implements io.Writer. It copies b.
 func (s *Snapshot) Write(b []byte) (int, error) {
-	b = append([]byte(nil), b...)
-	return len(b), s.WriteView(int64(len(b)), func(w io.Writer) error {
-		_, err := w.Write(b)
-		return err
-	})
+	return len(b), s.WriteView(int64(len(b)), Bytes(append([]byte(nil), b...)))
 }
 
 // WriteView implements Writer.

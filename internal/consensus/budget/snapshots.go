@@ -4,17 +4,24 @@ package budget
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // Snapshot is a state that a replica offers to a peer. S is *smr.State, which this package cannot import.
-type Snapshot[S interface{ Size() int64 }] struct {
+type Snapshot[S state] struct {
 	Slot   uint64
 	Digest protocols.Digest
 	State  S
 	// SendProof, if set, is called before the first chunk is sent, for a peer that cannot verify Digest otherwise.
 	SendProof func()
+}
+
+// state is implemented by smr.State.
+type state interface {
+	Size() int64
+	Busy() bool
 }
 
 // chunkSender is implemented by smr.Transfer.
@@ -26,11 +33,15 @@ type chunkSender[S any] interface {
 // If the state cannot be read, Serve emits an event and returns the error too. Protocols only select the snapshot,
 // because they differ in which checkpoints a peer can verify.
 func (s Snapshot[S]) Serve(b *Budget, sender chunkSender[S], to protocols.NodeID, first uint32) (allowed bool, err error) {
-	if !b.AllowState(to, s.Slot, first, s.State.Size()) {
+	busy := s.State.Busy()
+	if !busy && !b.AllowState(to, s.Slot, first, s.State.Size()) {
 		return false, nil
 	}
 	if first == 0 && s.SendProof != nil {
 		s.SendProof()
+	}
+	if busy { // request no chunks, so that only the notice to wait is sent, which needs no budget
+		first = math.MaxInt32 - StateChunks
 	}
 	if err = sender.SendState(to, first, s.Slot, s.Digest, s.State); err != nil {
 		note := fmt.Sprintf("the state at slot %d cannot be read: %v", s.Slot, err)

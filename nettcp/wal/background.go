@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wal
+
+import (
+	"errors"
+	"io"
+)
+
+// errCancelled stops the writing of a state that has been released, or whose log is closing.
+var errCancelled = errors.New("wal: the state is no longer needed")
+
+// WriteInBackground implements protocols.BackgroundState.
+func (s *State) WriteInBackground(size int64, encode func(io.Writer) error) {
+	s.wait()
+	done := make(chan struct{})
+	s.writing, s.expectedSize = done, s.size+size
+	s.users.Add(1)
+	s.log.inBackground(func() {
+		defer close(done)
+		defer s.Release()
+		if err := encode(backgroundWriter{s}); err != nil && s.err == nil {
+			_ = s.fail(err)
+		}
+	})
+}
+
+// Busy implements protocols.BackgroundState.
+func (s *State) Busy() bool {
+	select {
+	case <-s.writing:
+		return false
+	default:
+		return s.writing != nil
+	}
+}
+
+// wait blocks until the state is not busy. Until then, its contents belong to the goroutine that writes them.
+func (s *State) wait() {
+	if s.writing != nil {
+		<-s.writing
+	}
+}
+
+// backgroundWriter syncs each chunk of a state. Otherwise the next sync of the log might wait for the whole state.
+type backgroundWriter struct{ s *State }
+
+func (w backgroundWriter) Write(b []byte) (written int, err error) {
+	for s := w.s; len(b) > 0 && err == nil; {
+		if s.err == nil && (s.users.Load() == 1 || s.log.stopping.Load()) {
+			s.err = errCancelled
+		}
+		var n int
+		n, err = s.write(b[:min(int64(len(b)), pieceSize-s.size%pieceSize)])
+		if b, written = b[n:], written+n; err == nil && s.size%pieceSize == 0 {
+			if err = s.file.Sync(); err != nil {
+				err = s.fail(err)
+			}
+		}
+	}
+	return written, err
+}
+
+// inBackground runs f on a goroutine for which Close and Abandon wait. Once they have begun, it runs f directly.
+func (l *Log) inBackground(f func()) {
+	l.mu.Lock()
+	if l.closing {
+		l.mu.Unlock()
+		f()
+		return
+	}
+	l.background.Add(1)
+	l.mu.Unlock()
+	go func() {
+		defer l.background.Done()
+		f()
+	}()
+}
+
+// stopBackground cancels the states that are being written, and waits for all background work. The log must be closing.
+func (l *Log) stopBackground() {
+	l.stopping.Store(true)
+	l.background.Wait()
+}
+
+// slowRemovalBytes is the size from which removing files takes long enough to delay requests.
+const slowRemovalBytes = 8 << 20
+
+// discard runs a function that removes files of about this size, in the background if that is slow.
+func (l *Log) discard(size int64, remove func()) {
+	if size < slowRemovalBytes {
+		remove()
+	} else {
+		l.inBackground(remove)
+	}
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package wal
+
+import (
+	"io"
+	"math/rand/v2"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+func TestRecordsBecomeDurableWhileAStateIsWritten(t *testing.T) {
+	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(1, 3*pieceSize+7)
+	l, _ := open(t, dir, Options{Policy: Drill})
+	s, resume := l.NewState(), make(chan struct{})
+	s.WriteInBackground(1000, func(w io.Writer) error {
+		<-resume
+		_, err := w.Write(want[:len(want)-100])
+		return err
+	})
+	require.NoError(t, l.Wait(l.Append(record("a", Sync, "replaced"))))
+	require.True(t, s.Busy())
+	require.Equal(t, int64(1000), s.Size())
+	close(resume)
+	_, err := s.Write(want[len(want)-100:])
+	require.NoError(t, err)
+	require.False(t, s.Busy())
+	r := record("a", Compact, "summary")
+	r.State = s
+	require.NoError(t, l.Wait(l.Append(r)))
+	s.Release()
+	require.NoError(t, l.Abandon())
+
+	l, rec := open(t, dir, Options{})
+	require.Equal(t, []string{"a:summary"}, bodies(rec))
+	same(t, want, rec.Records[0].State, rand.New(rand.NewPCG(1, 1)))
+	rec.Records[0].State.Release()
+	require.NoError(t, l.Close())
+}
+
+func TestInterruptedStateLosesNoRecord(t *testing.T) {
+	noSpaceAt := func(at string) func(*Log, *State, *disk.Faulty) {
+		return func(_ *Log, _ *State, d *disk.Faulty) {
+			d.Fail(func(op string) error {
+				if op == at {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		}
+	}
+	for _, tc := range []struct {
+		name      string
+		interrupt func(*Log, *State, *disk.Faulty)
+		want      error
+	}{
+		{"released", func(_ *Log, s *State, _ *disk.Faulty) { s.Release() }, errCancelled},
+		{"closed", func(l *Log, _ *State, _ *disk.Faulty) { _ = l.Close() }, errCancelled},
+		{"killed", func(l *Log, _ *State, _ *disk.Faulty) { _ = l.Abandon() }, errCancelled},
+		{"full disk at a write", noSpaceAt("write"), syscall.ENOSPC},
+		{"full disk at a sync", noSpaceAt("sync"), syscall.ENOSPC},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			dir, d := filepath.Join(t.TempDir(), "log"), &disk.Faulty{Disk: disk.Real{}}
+			l, _ := open(t, dir, Options{Disk: d})
+			s, ended := l.NewState(), make(chan error, 1)
+			s.WriteInBackground(0, func(w io.Writer) (err error) {
+				for err == nil {
+					_, err = w.Write([]byte("state"))
+				}
+				ended <- err
+				return err
+			})
+			require.NoError(t, l.Wait(l.Append(record("a", Sync, "kept"))))
+			tc.interrupt(l, s, d)
+			require.ErrorIs(t, <-ended, tc.want)
+			require.Equal(t, tc.want == errCancelled, l.Close() == nil, "only a disk error fails the log")
+			l, rec := open(t, dir, Options{})
+			require.Equal(t, []string{"a:kept"}, bodies(rec))
+			require.Empty(t, filesOf(t, dir, stateSuffix))
+			require.NoError(t, l.Close())
+		})
+	}
+}

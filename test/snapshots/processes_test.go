@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshots
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft"
+	"github.com/edgebft/edgebft/client"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+var (
+	keys   = flag.Int("keys", 30_000, "keys of 100 bytes in the state of real replicas")
+	rounds = flag.Int("kills", 2, "number of times that all real replicas are killed")
+)
+
+const (
+	programName = "counterbft"
+	writers     = 8
+	keysPerFill = 1000
+)
+
+// The test binary is also the command line and the daemon.
+func TestMain(m *testing.M) {
+	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
+		edgebft.Program{Applications: []workloads.App{edgebft.NewStoreApplication("counters", apply, nil, nil)}}.Main()
+	}
+	os.Exit(m.Run())
+}
+
+// apply creates keysPerFill keys for "fill N". Any other operation increments and returns the counter of that name.
+func apply(s *edgebft.Store, op []byte) []byte {
+	if strings.HasPrefix(string(op), "fill") {
+		for i := range keysPerFill {
+			s.Put(fmt.Sprintf("%s/%d", op, i), make([]byte, 88))
+		}
+		return nil
+	}
+	n, _ := strconv.Atoi(string(s.Get(string(op))))
+	s.Put(string(op), fmt.Append(nil, n+1))
+	return s.Get(string(op))
+}
+
+// loadedCluster is a cluster of real processes whose clients fail the test if an acknowledged increment is lost.
+type loadedCluster struct {
+	t        *testing.T
+	dir      string
+	answered atomic.Int64
+	load     context.Context // done when a client has failed
+}
+
+func startLoadedCluster(t *testing.T, protocol string) *loadedCluster {
+	c := &loadedCluster{t: t, dir: filepath.Join(t.TempDir(), "edge")}
+	t.Cleanup(func() { c.command("down") })
+	c.command("up", "--fsync=drill", "--workload=counters", "--protocol="+protocol, fmt.Sprint("--clients=", writers),
+		"--set=options.checkpoint=16", "--set=options.snapshot_every=128")
+	conn, err := client.Dial(t.Context(), filepath.Join(c.dir, "clients-0"))
+	require.NoError(t, err)
+	var group *errgroup.Group
+	group, c.load = errgroup.WithContext(t.Context())
+	t.Cleanup(func() {
+		require.ErrorIs(t, group.Wait(), context.Canceled)
+		require.NoError(t, conn.Close())
+	})
+	for i := range *keys / keysPerFill {
+		_, err := conn.Invoke(c.load, fmt.Append(nil, "fill ", i))
+		require.NoError(t, err)
+	}
+	for writer := range writers {
+		group.Go(func() error {
+			for want := 1; ; want++ {
+				got, err := conn.Invoke(c.load, fmt.Append(nil, writer))
+				if err != nil {
+					return err
+				}
+				if c.answered.Add(1); string(got) != strconv.Itoa(want) {
+					return fmt.Errorf("counter %d is %s after %d increments", writer, got, want)
+				}
+			}
+		})
+	}
+	return c
+}
+
+func (c *loadedCluster) command(name string, args ...string) {
+	c.t.Helper()
+	self, err := os.Executable()
+	require.NoError(c.t, err)
+	cmd := exec.Command(self, append([]string{"cluster", name, c.dir}, args...)...)
+	cmd.Args[0] = programName
+	out, err := cmd.CombinedOutput()
+	require.NoError(c.t, err, "cluster %s: %s", name, out)
+}
+
+func (c *loadedCluster) awaitAnswers(n int) {
+	c.t.Helper()
+	want := c.answered.Load() + int64(n)
+	testenv.Eventually(c.t, "requests are answered", func() bool { return c.answered.Load() >= want || c.load.Err() != nil })
+	require.NoError(c.t, context.Cause(c.load))
+}
+
+func (c *loadedCluster) files(pattern string) []string {
+	list, err := filepath.Glob(filepath.Join(c.dir, "replica-*", pattern))
+	require.NoError(c.t, err)
+	return list
+}
+
+func TestKillDuringSnapshotsLosesNoAcknowledgedRequest(t *testing.T) {
+	testenv.Campaign(t)
+	for seed, protocol := range coreProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			c, rng := startLoadedCluster(t, protocol), rand.New(rand.NewPCG(uint64(seed), 0))
+			for range *rounds {
+				c.awaitAnswers(300 + rng.IntN(300))
+				testenv.Eventually(t, "a snapshot has been logged, and another is being written", func() bool {
+					return len(c.files("data/log/journal/*.body")) > 0 && len(c.files("data/log/journal/*.state")) > 0
+				})
+				c.awaitAnswers(rng.IntN(*keys / keysPerFill))
+				for _, name := range c.files("pid") {
+					text, err := os.ReadFile(name)
+					require.NoError(t, err)
+					pid, err := strconv.Atoi(strings.Fields(string(text))[0])
+					require.NoError(t, err)
+					process, err := os.FindProcess(pid)
+					require.NoError(t, err)
+					require.NoError(t, process.Kill())
+				}
+				c.command("down")
+				c.command("up")
+			}
+			c.awaitAnswers(100)
+		})
+	}
+}

@@ -1,0 +1,132 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshots
+
+import (
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+var coreProtocols = []string{"chain", "quorum", "rbft", "xpaxos"}
+
+// A simulated snapshot consists of padding, which takes snapshotTime of CPU, and a few more bytes.
+var padding = make([]byte, 2<<20)
+
+const snapshotTime = 400 * time.Millisecond
+
+// paddedApp has a large state, which it passes as a view unless blocking is set.
+type paddedApp struct {
+	protocols.Application
+	blocking bool
+}
+
+func (a paddedApp) Snapshot(w io.Writer) error {
+	if a.blocking {
+		w = struct{ io.Writer }{w}
+	}
+	if err := view.Write(w, int64(len(padding)), view.Bytes(padding)); err != nil {
+		return err
+	}
+	return a.Application.Snapshot(w)
+}
+
+func (a paddedApp) Restore(r io.Reader) error {
+	if _, err := io.CopyN(io.Discard, r, int64(len(padding))); err != nil {
+		return err
+	}
+	return a.Application.Restore(r)
+}
+
+type setup struct {
+	cores, requests int
+	blocking, wire  bool
+}
+
+func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.World, *cluster.Events))) {
+	for _, name := range append([]string{"pbft", "jolteon", "etcd-raft"}, coreProtocols...) {
+		entry, err := catalog.Protocols().Lookup(name)
+		require.NoError(t, err)
+		t.Run(name, func(t *testing.T) {
+			test(t, func(s setup) (*cluster.World, *cluster.Events) {
+				events, costs := new(cluster.Events), &profile.Profile{Cores: s.cores, ScalePermille: 1000}
+				costs.Ops[protocols.OpSnapshot] = profile.Cost{B: 1000*int64(snapshotTime)/int64(len(padding))}
+				return cluster.New(t, cluster.Setup{
+					Entry: *entry, Clients: 1, PerClient: s.requests,
+					Options: map[string]int64{"checkpoint": 8, "snapshot_every": 64},
+					App: func() protocols.Application {
+						return paddedApp{micro.New(micro.Config{ReplyBytes: 8}), s.blocking}
+					},
+					Config: func(c *netsim.Config) {
+						c.Profile, c.Wire, c.Observers = costs, s.wire, append(c.Observers, events)
+					},
+				}), events
+			})
+		})
+	}
+}
+
+func TestSnapshotsCostCPUButDelayNoRequest(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, start func(setup) (*cluster.World, *cluster.Events)) {
+		for _, s := range []setup{{cores: 4, requests: 800}, {cores: 1, requests: 800}, {cores: 4, requests: 200, blocking: true}} {
+			w, _ := start(s)
+			w.Finish(t, time.Minute)
+			var slowest time.Duration
+			for _, x := range w.Samples[1:] { // the first request may wait for an election
+				slowest = max(slowest, x.Finished.Sub(x.Sent))
+			}
+			require.Equal(t, s.blocking, slowest > snapshotTime/4, "%+v: the slowest request takes %v", s, slowest)
+			stats := w.Sim.Stats().Nodes[0]
+			logged := stats.LogBytes / uint64(len(padding))
+			require.Positive(t, logged, "%+v", s)
+			require.GreaterOrEqual(t, time.Duration(stats.CPU), time.Duration(logged-1)*snapshotTime+snapshotTime/2, "%+v", s)
+		}
+	})
+}
+
+// The checkers fail the run if a restart loses or changes an acknowledged request.
+func TestAllReplicasCrashDuringSnapshots(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, start func(setup) (*cluster.World, *cluster.Events)) {
+		for seed := range uint64(2) {
+			w, events := start(setup{cores: 4, requests: 1600, wire: seed == 1})
+			rng, all := rand.New(rand.NewPCG(seed, 0)), protocols.Replicas(w.N)
+			for next := 100; next < 1500; next += 100 + rng.IntN(400) {
+				require.True(t, w.Answered(t, time.Minute, next))
+				require.NoError(t, w.Sim.Crash(all...))
+				w.Run(t, time.Millisecond)
+				require.NoError(t, w.Sim.Recover(true, all...))
+			}
+			w.Finish(t, time.Minute)
+			require.True(t, slices.ContainsFunc(*events, func(e cluster.Event) bool {
+				return e.Kind == protocols.EventTransfer && e.Index > 64
+			}), "a replica restarts from a snapshot")
+		}
+	})
+}
+
+func TestReplicaWithLostDiskWaitsForASnapshotUnderLoad(t *testing.T) {
+	forEachProtocol(t, func(t *testing.T, start func(setup) (*cluster.World, *cluster.Events)) {
+		w, events := start(setup{cores: 4, requests: 4000})
+		require.True(t, w.Answered(t, time.Minute, 1000))
+		last := protocols.NodeID(w.N - 1)
+		require.NoError(t, w.Sim.Crash(last))
+		w.Run(t, time.Millisecond)
+		require.NoError(t, w.Sim.Recover(false, last))
+		w.Finish(t, 5*time.Minute)
+		require.True(t, slices.ContainsFunc(*events, func(e cluster.Event) bool {
+			return e.Node == last && e.Kind == protocols.EventExecuted && e.Index == 3900
+		}), "the replica executes requests again before the load ends")
+	})
+}
