@@ -21,7 +21,7 @@ func Options() []protocols.Option {
 		{Name: "checkpoint", Kind: protocols.OptionInt, Default: 128, Min: 1, Max: 16384, Tune: []int64{32, 128, 512, 1024}, Doc: "requests between two checkpoints"},
 		{Name: "history_max", Kind: protocols.OptionInt, Default: 4096, Min: 2, Max: 32768, Doc: "maximum requests beyond the last checkpoint that all replicas agree on; further requests wait"},
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "interval at which a replica requests missing data"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between two durable snapshots"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between durable snapshots, per 16 MiB of a larger state"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist executed requests before replying; if false, a restarted replica is treated as having lost its disk"},
 	}, smr.NotaryOptions()...)
 }

@@ -61,7 +61,7 @@ func Options() []protocols.Option {
 		{Name: "resend", Kind: protocols.OptionDuration, Default: 100 * ms, Min: ms, Max: int64(time.Hour), Hops: 2, Doc: "interval at which a stalled replica requests missing messages"},
 		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: 500 * ms, Min: ms, Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "timer_c: client retransmission timeout, at least four times the usual latency; doubles. Clients do not retransmit to a cluster that is merely busy"},
 		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: 8000 * ms, Min: ms, Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper limit of the client timeout's exponential backoff"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots; the log holds all requests since the last snapshot"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots, per 16 MiB of a larger state; the log holds all requests since the last snapshot"},
 		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "primary of a synchronous group: the lowest ID (give the best sites the lowest IDs), or a different member in each cycle through the groups"},
 		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: view changes also carry prepare logs, and prove faults that would violate safety in anarchy"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if disabled, a restart counts as disk loss"},

@@ -36,7 +36,7 @@ func EtcdOptions() []protocols.Option {
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "half the timeout for a peer that serves a state transfer"},
 		{Name: "client_timeout", Kind: protocols.OptionDuration, Default: int64(500 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 4, ClientHops: 2, Doc: "timeout before a client retransmits to all replicas, or four times its usual latency if that is longer; doubles on expiry"},
 		{Name: "client_timeout_max", Kind: protocols.OptionDuration, Default: int64(8 * time.Second), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 8, ClientHops: 4, Doc: "upper bound of the client's exponential backoff"},
-		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots; the log holds everything after the latest snapshot"},
+		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 100_000, Doc: "requests between durable snapshots, per 16 MiB of a larger state; the log holds everything after the latest snapshot"},
 	}
 }
 
