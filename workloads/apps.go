@@ -162,7 +162,10 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 		})
 	}
 	if defaults.Weights[mix.Register] > 0 {
-		options = append(options, count("makers", 0, 0, mix.MaxUsers, "accounts that register devices, per process; at least a sixteenth of the users"))
+		options = append(options,
+			count("makers", 0, 0, mix.MaxUsers, "accounts that register devices, per process; at least a sixteenth of the users"),
+			count("idle_devices", 0, 0, mix.MaxDevices, "devices in addition to keys that only enlarge the initial state"),
+		)
 	}
 	if defaults.Weights[mix.Auction] > 0 {
 		options = append(options,

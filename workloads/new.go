@@ -334,6 +334,8 @@ func (s *Spec) mix(app *App, clients []int, outstanding int, o protocols.Options
 			cfg.Voters = v
 		case "makers":
 			cfg.Makers = v
+		case "idle_devices":
+			cfg.IdleDevices = v
 		case "spare_devices":
 			cfg.Devices += v
 		case "expiry_batch":

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -111,18 +112,31 @@ func (c *testbed) load(
 	return s, out, err
 }
 
-// drive runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
-func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
+// checkInitialState returns an error if the workload of x begins with another state than the replicas did.
+func (c *testbed) checkInitialState(x *node.System) error {
 	base, err := node.NewSystem(c.files(), c.Resolved())
 	if err != nil {
-		return nil, exit.Wrap(exit.Usage, err)
+		return err
 	}
+	if base.Load.Genesis != nil && reflect.DeepEqual(base.Load.Genesis, x.Load.Genesis) {
+		return nil // without building two ledgers, which may be large
+	}
+	if base.Load.NewApplication().Root() != x.Load.NewApplication().Root() {
+		return exit.Errorf(exit.Usage, "with these settings the application's initial state differs from the replicas'; "+
+			"settings that affect accounts, devices and balances (clients, mix, keys, rate, parameters) are fixed when "+
+			"the cluster is created: edgebft cluster init --set ...")
+	}
+	return nil
+}
+
+// drive runs a load whose scenario agrees with the cluster on everything that concerns the replicas.
+func (c *testbed) drive(ctx context.Context, s *scenario.Scenario, o LoadOptions) (*result.Outcome, error) {
 	x, err := node.NewSystem(c.files(), s)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	if base.Load.NewApplication().Root() != x.Load.NewApplication().Root() {
-		return nil, exit.Errorf(exit.Usage, "with these settings the application's initial state differs from the replicas'; settings that affect accounts, devices and balances (clients, mix, keys, rate, parameters) are fixed when the cluster is created: edgebft cluster init --set ...")
+	if err := c.checkInitialState(x); err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
 	}
 	d := &drive{c: c, s: s, x: x, options: o, requests: requests{collector: protocols.FirstClient + protocols.NodeID(s.Clients)}}
 	if d.watch, err = newWatch(c); err != nil {

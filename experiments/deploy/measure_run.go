@@ -122,7 +122,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 			out = nil
 		}
 	}()
-	wait, cancel := context.WithTimeout(ctx, startTimeout+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
+	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
 	if away {
 		err = c.machines.Up(ctx, c.files())
@@ -148,6 +148,13 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		out.Attachments = append(out.Attachments, result.Attachment{Name: "logs/replicas.log", Data: []byte(strings.TrimPrefix(logs, "\n"))})
 	}
 	return out, nil
+}
+
+// genesisTimeout is the time that the replicas may need to build their initial states, one after another.
+func genesisTimeout(s *scenario.Scenario) time.Duration {
+	const perKey = 100 * time.Microsecond
+	keys := int64(s.Workload.Keys) + s.Workload.Options.Values["idle_devices"]
+	return time.Duration(keys*int64(s.N)) * perKey
 }
 
 // lasting returns the scenario with enough voting epochs for the marketplace's services to outlast both the cluster's

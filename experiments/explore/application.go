@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/internal/loadcheck"
+	"github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -25,7 +26,9 @@ func (sp *Space) UseApplication(name string) error {
 			sp.ownApp, sp.apps, sp.market = name, []string{name}, false
 			return loadcheck.RequireGenerator(app.Own)
 		}
-		names = append(names, app.Name)
+		if app.Name != store.PutsName {
+			names = append(names, app.Name)
+		}
 	}
 	hint := "; schedules draw from the built-in applications by default, and edgebft new application creates your own"
 	if len(names) > 0 {

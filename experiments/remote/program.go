@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/app/store"
 )
 
 // processors are the machines of programs, by what uname -m says.
@@ -43,6 +44,9 @@ const stockCommands = "github.com/edgebft/edgebft/cmd/"
 // rejectStock returns an error if one of the programs is a stock binary, which cannot run an application that another
 // program added. Installing it would stop a replica.
 func rejectStock(programs []string, application string) error {
+	if application == store.PutsName {
+		return nil
+	}
 	for _, path := range programs {
 		if info, err := buildinfo.ReadFile(path); err == nil && strings.HasPrefix(info.Path, stockCommands) {
 			return exit.Errorf(exit.Usage, "--program: %s is a stock binary and does not contain the application %q; "+

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
@@ -33,6 +34,10 @@ func Apps() []scenario.App {
 	for _, a := range workloads.Apps() {
 		out = append(out, describe(&a))
 	}
+	// The store imports package workloads, so its workload is attached like a custom application.
+	puts := store.Puts()
+	out = append(out, describe(&puts))
+	out[len(out)-1].Own = &puts
 	return out
 }
 

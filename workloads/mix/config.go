@@ -88,6 +88,9 @@ type Config struct {
 	// together, 1..MaxDevices, default 1,000. Device d belongs to shard d%Shards, and
 	// d is its rank in popularity. Registrations of the run add to them.
 	Devices int
+	// IdleDevices are registered in addition, 0..MaxDevices. No session uses them, so they have no private keys, which
+	// makes a large genesis much faster to build.
+	IdleDevices int
 	// Users are the accounts without a role, per shard: owners, bidders, payers
 	// and clients of services; 8..MaxUsers. 0 stands for 64 plus twice Clients.
 	Users int
@@ -272,6 +275,7 @@ func (c Config) Check() error {
 		min, max int
 	}{
 		{"devices", c.Devices, 1, MaxDevices},
+		{"idle devices", c.IdleDevices, 0, MaxDevices},
 		{"users", c.Users, 8, MaxUsers},
 		{"clients", c.Clients, 0, 1 << 24},
 		{"alpha", int(c.Alpha), 50, 1000},

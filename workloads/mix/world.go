@@ -163,12 +163,15 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 		w.script = newScript(w)
 		prelude = w.script.prelude
 	}
-	template, err := market.NewTemplateAfter(w.genesis, prelude)
+	if cluster.CopyGenesis {
+		w.template, err = market.NewTemplateAfter(w.genesis, prelude)
+	} else { // idle devices are copies of checked ones
+		active := *w.genesis
+		active.Devices = active.Devices[:len(active.Devices)-cfg.IdleDevices]
+		_, err = market.New(&active)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("mix: %w", err)
-	}
-	if cluster.CopyGenesis {
-		w.template = template
 	}
 	return w, nil
 }
@@ -263,6 +266,12 @@ func (w *World) build() {
 	next := uint64(w.cluster.N + 1)
 	for s := range c.Shards {
 		next = w.buildShard(s, next)
+	}
+	g.Devices = slices.Grow(g.Devices, c.IdleDevices)
+	for i := range c.IdleDevices {
+		d := g.Devices[i%c.Devices]
+		d.Key = seedOf(g.Chain, "idle", 0, i)
+		g.Devices = append(g.Devices, d)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -109,6 +110,7 @@ func (o *Own) Check() error {
 		}
 	}
 	taken, _ = workloads.Names()
+	taken = append(taken, store.PutsName)
 	for i := range o.Applications {
 		a := &o.Applications[i]
 		if err := claimName("application", a.Name, &taken); err != nil {
