@@ -3,8 +3,10 @@
 package edgebft
 
 import (
+	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
 
 	"github.com/edgebft/edgebft/internal/app/statemachine"
 	"github.com/edgebft/edgebft/workloads"
@@ -50,4 +52,37 @@ func NewApplication(name string, newState func() StateMachine, generate func(r *
 		app.NewApplication = nil // Program rejects it at startup
 	}
 	return app
+}
+
+// ApplicationOf adapts a type according to its methods, so that a program registers both kinds of application alike:
+//
+//	Apply(s *Store, op []byte) []byte    as apply of [NewStoreApplication]; an optional method Query is its query
+//	the methods of [StateMachine]        as in [NewApplication], with newValue as newState
+//
+// A type of the first kind keeps all state in the Store, because all stores share one value of it. ApplicationOf calls
+// newValue, and panics if the result is of neither kind or has a method Query of the wrong kind.
+func ApplicationOf(name string, newValue func() any, generate func(r *rand.Rand) []byte) workloads.App {
+	switch v := newValue().(type) {
+	case interface{ Apply(*Store, []byte) []byte }:
+		if q, ok := v.(interface{ Query(*Store, []byte) []byte }); ok {
+			return NewStoreApplication(name, v.Apply, q.Query, generate)
+		}
+		rejectQuery(name, v)
+		return NewStoreApplication(name, v.Apply, nil, generate)
+	case StateMachine:
+		if _, ok := v.(interface{ Query([]byte) []byte }); !ok {
+			rejectQuery(name, v)
+		}
+		return NewApplication(name, func() StateMachine { return newValue().(StateMachine) }, generate)
+	default:
+		panic(fmt.Sprintf("application %q: the type %T needs the method Apply(*edgebft.Store, []byte) []byte, or the "+
+			"methods of edgebft.StateMachine; return a pointer if its methods have pointer receivers", name, v))
+	}
+}
+
+// rejectQuery panics if v has a method Query, which followers would otherwise ignore.
+func rejectQuery(name string, v any) {
+	if _, ok := reflect.TypeOf(v).MethodByName("Query"); ok {
+		panic(fmt.Sprintf("application %q: the method Query of %T must have the signature of its method Apply", name, v))
+	}
 }

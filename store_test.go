@@ -71,3 +71,31 @@ func TestNewStoreApplicationRequiresApply(t *testing.T) {
 	_, err := p.Run(t.Context(), "protocol: pbft")
 	require.ErrorContains(t, err, `application "empty" needs NewApplication`)
 }
+
+type (
+	setter      struct{}
+	querySetter struct{ setter }
+	wrongQuery  struct{ setter }
+	stateless   struct{}
+)
+
+func (setter) Apply(s *edgebft.Store, op []byte) []byte     { s.Put("k", op); return nil }
+func (querySetter) Query(s *edgebft.Store, q []byte) []byte { return append(q, s.Get("k")...) }
+func (wrongQuery) Query(q []byte) []byte                    { return q }
+
+func (*stateless) Apply([]byte) []byte      { return nil }
+func (*stateless) Query(q []byte) []byte    { return q }
+func (*stateless) Snapshot(io.Writer) error { return nil }
+func (*stateless) Restore(io.Reader) error  { return nil }
+
+func TestApplicationOfSelectsTheKindByItsMethods(t *testing.T) {
+	of := func(v any) workloads.App { return edgebft.ApplicationOf("mine", func() any { return v }, nil) }
+	for want, v := range map[string]any{"v": setter{}, "kv": querySetter{}, "k": new(stateless)} {
+		app := of(v).NewApplication(nil, nil, protocols.Options{})
+		app.Apply([]byte("v"), nil)
+		require.Equal(t, want, string(app.Query([]byte("k"))))
+	}
+	for _, v := range []any{nil, stateless{}, wrongQuery{}} {
+		require.Panics(t, func() { of(v) }, "%T", v)
+	}
+}

@@ -17,7 +17,7 @@ func newApplicationCommand(c *common) *cobra.Command {
 	var o moduleOptions
 	cmd := &cobra.Command{
 		Use: "application NAME [DIR]", Short: "generate a Go module with a replicated key-value store to start from",
-		Long: `Generates a module with a key-value store in one function, its client, a test, and a main package that
+		Long: `Generates a module with a key-value store in one method, its client, a test, and a main package that
 adds the store to edgebft. The module is ready to simulate, check and deploy on any protocol. DIR defaults to NAME.`,
 		Example: "  edgebft new application store",
 		Args:    cobra.RangeArgs(1, 2),
