@@ -213,6 +213,8 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 			return divergence.ReplayError(k.executedCount)
 		}
 		x.makeStable(&m.Proof)
+	case *Chain: // releases up to 306e23b5 ignore this record
+		x.views.suspectChainStart = m.Proof
 	case *LostRecord:
 		x.diskLoss.replay(m)
 	}
@@ -333,6 +335,9 @@ func (x *Replica) writeSummary(snapshot *smr.State) {
 		s.Lost = []LostRecord{*x.diskLoss.record()}
 	}
 	x.env.Compact(s)
+	if start := x.views.suspectChainStart; start.View > stable.View { // a Summary has no field for it
+		x.env.Log(&Chain{Proof: start})
+	}
 	x.notary.Compacted(x.log.stableRequestCount)
 }
 

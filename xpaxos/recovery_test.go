@@ -213,3 +213,24 @@ func TestLegacyDiskLossLogIsReplayed(t *testing.T) {
 	require.Equal(t, 6, barred)
 	require.Equal(t, len(records)-8, recovered)
 }
+
+// A replica may skip to the view of a checkpoint, and then compact its log at an earlier one. After a restart it still
+// needs the later proof, to bring lagging replicas and clients into its view.
+func TestCompactionKeepsTheProofOfSkippedViews(t *testing.T) {
+	d, done := new(logRecorder), false
+	d.actions = []action{{10 * time.Second, func(env protocols.Env, node protocols.Node) {
+		x, e := restartIsolated(env, node, d.records)
+		later := x.log.stable
+		later.View, later.Seq = x.view+3, later.Seq+8
+		x.skipToView(&later)
+		x.opt.snapshotEvery = 0
+		x.compactIfDue()
+		require.IsType(t, new(Summary), e.recorder.records[0].Message)
+		restarted, _ := restartIsolated(env, node, e.recorder.records)
+		require.Equal(t, x.view, restarted.view)
+		require.Equal(t, later, restarted.views.suspectChainStart)
+		done = true
+	}}}
+	runWithLateBatches(t, d)
+	require.True(t, done)
+}
