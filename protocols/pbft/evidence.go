@@ -3,6 +3,7 @@
 package pbft
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -56,13 +57,30 @@ type evidenceChecker struct {
 	isCorrect             func(protocols.NodeID) bool
 
 	// Votes are counted in two generations. When the newer one is full, rotateTallies evicts the older one.
-	tallies, oldTallies map[voteKey]*tally
-	lastEvictedSlot     uint64 // slots up to this one are no longer checked
-	lastEvictedView     uint64 // views up to this one are no longer checked
-	highestStableSlot   uint64 // highest checkpoint that is stable at a correct replica
-	voters              []voterHistory
-	historyByView       map[uint64]*viewChangeHistory
-	violations          []protocols.Violation
+	tallies, oldTallies        map[voteKey]*tally
+	evictedSlots, evictedViews evictedSet
+	highestSlot, highestView   uint64 // in the votes and VIEW-CHANGEs of correct replicas
+	highestStableSlot          uint64 // highest checkpoint that is stable at a correct replica
+	voters                     []voterHistory
+	historyByView              map[uint64]*viewChangeHistory
+	violations                 []protocols.Violation
+}
+
+// evictedSet covers the slots or views that are no longer checked. Far-future numbers, which only Byzantine replicas
+// send, have their own range, so that their eviction does not disable the checks below them.
+type evictedSet struct{ pastEnd, futureStart, futureEnd uint64 }
+
+// add records an eviction. Numbers above horizon belong to the far future.
+func (s *evictedSet) add(n, horizon uint64) {
+	if n <= horizon {
+		s.pastEnd = max(s.pastEnd, n)
+	} else {
+		s.futureStart, s.futureEnd = min(cmp.Or(s.futureStart, n), n), max(s.futureEnd, n)
+	}
+}
+
+func (s *evictedSet) has(n uint64) bool {
+	return n <= s.pastEnd || s.futureStart <= n && n <= s.futureEnd
 }
 
 // voteKey identifies the content of a vote. Keys with tag 0 and view 0 are special: their tally records the views in
@@ -134,6 +152,9 @@ func (e *evidenceChecker) findTally(c voteKey) *tally {
 
 // addSender records node as a sender of a vote and returns the tally.
 func (e *evidenceChecker) addSender(c voteKey, node protocols.NodeID) *tally {
+	if c.seq > e.highestSlot && e.isCorrect(node) {
+		e.highestSlot = c.seq
+	}
 	b := e.tallies[c]
 	if b == nil {
 		if b = e.oldTallies[c]; b == nil {
@@ -155,7 +176,7 @@ func (e *evidenceChecker) addSender(c voteKey, node protocols.NodeID) *tally {
 func (e *evidenceChecker) rotateTallies() {
 	for c := range e.oldTallies {
 		if e.tallies[c] == nil {
-			e.lastEvictedSlot = max(e.lastEvictedSlot, c.seq)
+			e.evictedSlots.add(c.seq, e.highestSlot+e.window)
 		}
 	}
 	e.tallies, e.oldTallies = make(map[voteKey]*tally), e.tallies
@@ -220,7 +241,7 @@ func (e *evidenceChecker) Sent(at protocols.Time, node protocols.NodeID, path st
 // checkVoteView checks that a node casts no new vote in a view that it has left. It may retransmit a vote, or send a
 // logged vote after a restart. A vote that was logged but never sent must appear in the node's VIEW-CHANGEs.
 func (e *evidenceChecker) checkVoteView(at protocols.Time, node protocols.NodeID, tag protocols.Tag, v Entry, before map[uint64]Entry) {
-	if v.View >= e.voters[node].announcedView || v.Seq <= e.lastEvictedSlot || before[v.Seq] == v ||
+	if v.View >= e.voters[node].announcedView || e.evictedSlots.has(v.Seq) || before[v.Seq] == v ||
 		!e.isCorrect(node) {
 		return
 	}
@@ -268,7 +289,7 @@ func keepLatestVote(m *map[uint64]Entry, v Entry) {
 
 func (e *evidenceChecker) checkCommit(at protocols.Time, node protocols.NodeID, m *Commit) {
 	e.checkVoteView(at, node, TagCommit, Entry{m.Seq, m.Digest, m.View}, e.voters[node].commits)
-	if e.isCorrect(node) && m.Seq > e.lastEvictedSlot {
+	if e.isCorrect(node) && !e.evictedSlots.has(m.Seq) {
 		prepared := voteKey{TagPrepare, m.View, m.Seq, m.Digest}
 		have := 0
 		if node != e.primary(m.View) {
@@ -303,7 +324,7 @@ func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 			e.voters[node].announcedView = 0
 		}
 	case protocols.EventCommitted:
-		if ev.Seq <= e.lastEvictedSlot {
+		if e.evictedSlots.has(ev.Seq) {
 			return
 		}
 		most := 1 // the node's own COMMIT
@@ -323,7 +344,7 @@ func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 		// f+1 CHECKPOINTs suffice if a correct replica is already stable at or above this slot
 		// (Orderer.stabiliseFetchedState).
 		behind := have >= e.weakQuorum && ev.Seq <= e.highestStableSlot
-		if ev.Seq > e.lastEvictedSlot && have < e.quorum && !behind {
+		if !e.evictedSlots.has(ev.Seq) && have < e.quorum && !behind {
 			e.addViolation(at, node,
 				"treats the checkpoint at slot %d (%s) as stable with CHECKPOINTs from %d replicas; %d are needed",
 				ev.Seq, ev.Digest, have, e.quorum)
@@ -334,7 +355,7 @@ func (e *evidenceChecker) Observe(at protocols.Time, node protocols.NodeID, ev *
 		e.addSender(stable, node)
 		e.highestStableSlot = max(e.highestStableSlot, ev.Seq)
 	case protocols.EventNewView:
-		if ev.View > e.lastEvictedView {
+		if !e.evictedViews.has(ev.View) {
 			e.checkViewEntry(at, node, ev.View)
 		}
 	}

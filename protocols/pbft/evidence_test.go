@@ -89,3 +89,20 @@ func TestCheckerRejectsNewVotesInAbandonedView(t *testing.T) {
 		})
 	}
 }
+
+func TestFarFutureMessagesDoNotDisableTheChecker(t *testing.T) {
+	const byzantine, far = 3, 1 << 40
+	for _, kind := range []protocols.EventKind{protocols.EventNewView, protocols.EventCommitted} {
+		config := OrdererConfig{N: 4, F: 1, Window: 256, Primary: func(uint64) protocols.NodeID { return 0 }}
+		e := Judge(config, "", func(id protocols.NodeID) bool { return id != byzantine }).(*evidenceChecker)
+		for i := range uint64(3 * maxCheckedVotes) {
+			e.Sent(1, byzantine, "", nil, &ViewChange{View: far + i, Replica: byzantine})
+			e.Sent(1, byzantine, "", nil, &Checkpoint{Seq: far + i})
+		}
+		require.LessOrEqual(t, len(e.historyByView), maxCheckedViews)
+		e.Observe(2, 1, &protocols.Event{Kind: kind, View: far + maxCheckedViews, Seq: far})
+		require.Empty(t, e.Finish(2), "the evidence was evicted")
+		e.Observe(2, 1, &protocols.Event{Kind: kind, View: 1, Seq: 1})
+		require.Len(t, e.Finish(2), 1, "%v without evidence", kind)
+	}
+}

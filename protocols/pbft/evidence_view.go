@@ -15,15 +15,24 @@ func (e *evidenceChecker) historyOf(view uint64) *viewChangeHistory {
 	l := e.historyByView[view]
 	if l == nil {
 		if len(e.historyByView) >= maxCheckedViews { // only very long runs or Byzantine replicas get here
-			for v := range e.historyByView {
-				e.lastEvictedView = max(e.lastEvictedView, v)
-			}
-			clear(e.historyByView)
+			e.evictViews()
 		}
 		l = &viewChangeHistory{viewChanges: make(map[protocols.NodeID][]*ViewChange)}
 		e.historyByView[view] = l
 	}
 	return l
+}
+
+// evictViews keeps only the views that are nearest to the correct replicas' highest view, on both sides.
+func (e *evidenceChecker) evictViews() {
+	views := slices.Sorted(maps.Keys(e.historyByView))
+	current, _ := slices.BinarySearch(views, e.highestView)
+	for i, view := range views {
+		if max(i-current, current-i) > maxCheckedViews/4 {
+			e.evictedViews.add(view, e.highestView)
+			delete(e.historyByView, view)
+		}
+	}
 }
 
 // checkViewChange records a VIEW-CHANGE and checks that a correct sender reports all its votes in it.
@@ -41,7 +50,7 @@ func (e *evidenceChecker) checkViewChange(at protocols.Time, node protocols.Node
 		return
 	}
 	v := &e.voters[node]
-	v.announcedView = max(v.announcedView, m.View)
+	v.announcedView, e.highestView = max(v.announcedView, m.View), max(e.highestView, m.View)
 	for _, seq := range slices.Sorted(maps.Keys(v.commits)) {
 		c := v.commits[seq]
 		if seq <= m.Stable {
