@@ -8,6 +8,7 @@ import (
 	"math/bits"
 	"sync/atomic"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -47,7 +48,7 @@ func (a *divergenceAlarm) triggerSelfTests(cfg *protocols.Config) {
 	newApplication := cfg.NewApplication
 	cfg.NewApplication = func() protocols.Application {
 		app := newApplication()
-		if tester, ok := app.(interface{ SelfTestOn(*atomic.Bool) }); ok {
+		if tester, ok := wrapper.Innermost(app).(interface{ SelfTestOn(*atomic.Bool) }); ok {
 			tester.SelfTestOn(&a.selfTest)
 		}
 		return app

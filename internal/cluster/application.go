@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/system/journal"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -40,7 +41,7 @@ func (c *Cluster) checkRules(r *epoch.Record) error {
 
 // setRules gives a custom application the rules of an epoch.
 func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
-	if versioned, ok := app.(workloads.Versioned); ok {
+	if versioned, ok := wrapper.Innermost(app).(workloads.Versioned); ok {
 		versioned.SetRules(ApplicationRules(c, r))
 	}
 }

@@ -13,12 +13,13 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/app/undo"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // magic is the prefix of the roster's operations and queries, and of its part of a snapshot.
-const magic = "edgebft/roster/1"
+const magic = wrapper.RosterDomain
 
 // retainedEpochs is the number of epochs in the state. Verdicts about older epochs cannot be verified.
 const retainedEpochs = 32
@@ -99,10 +100,19 @@ func NewLedger(cfg *Config, inside protocols.Application) protocols.Application 
 	return l
 }
 
-// auditedLedger is a Ledger whose application implements protocols.Auditor.
+// auditedLedger is a Ledger whose application implements protocols.Auditor, as stores and state machines do.
 type auditedLedger struct {
 	*Ledger
 	protocols.Auditor
+}
+
+// Inner implements wrapper.Wrapper.
+func (l *auditedLedger) Inner() protocols.Application { return l.Application }
+
+// RootPrefix implements wrapper.Wrapper.
+func (l *auditedLedger) RootPrefix() []byte {
+	digest := l.digest()
+	return append([]byte(magic), digest[:]...)
 }
 
 // Checks implements protocols.Application.

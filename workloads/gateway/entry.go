@@ -5,11 +5,12 @@ package gateway
 import (
 	"encoding/binary"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // magic begins the operations of gateways. All others go to the application as they are.
-const magic = "edgebft/gateway/v1\x00"
+const magic = wrapper.GatewayDomain
 
 // kind of an entry of an operation.
 type kind uint8

@@ -62,11 +62,17 @@ func NewLedger(cfg *Config, inside protocols.Application) protocols.Application 
 	return l
 }
 
-// audited is a Ledger around an application that has invariants of its own.
+// audited is a Ledger around an application that has invariants of its own, as stores and state machines do.
 type audited struct {
 	*Ledger
 	protocols.Auditor
 }
+
+// Inner implements wrapper.Wrapper.
+func (l *audited) Inner() protocols.Application { return l.Application }
+
+// RootPrefix implements wrapper.Wrapper.
+func (l *audited) RootPrefix() []byte { return l.state() }
 
 // Checks implements protocols.Application.
 func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {

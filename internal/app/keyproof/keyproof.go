@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/app/merkle"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -38,6 +39,21 @@ type Proof struct {
 	Siblings []byte `json:"siblings"`
 	// OtherLeaf is the path and the value hash of the leaf at which an absent key's path ends, if there is one.
 	OtherLeaf []byte `json:"other_leaf,omitempty"`
+	// Wrappers has the root prefix of each wrapper.Wrapper around the store, from the inside out. StoreVersion is then
+	// the number of operations that reached the store, which differs from the certified number.
+	Wrappers     [][]byte `json:"wrappers,omitempty"`
+	StoreVersion uint64   `json:"store_version,omitempty"`
+}
+
+// Prove is Prover.Prove for the root of an application whose innermost application is a Prover.
+func Prove(app protocols.Application, key string) ([]byte, *Proof) {
+	w, ok := app.(wrapper.Wrapper)
+	if !ok {
+		return app.(Prover).Prove(key)
+	}
+	value, p := Prove(w.Inner(), key)
+	p.Wrappers, p.StoreVersion = append(p.Wrappers, w.RootPrefix()), wrapper.Innermost(app).Version()
+	return value, p
 }
 
 // New returns the proof for a key.
@@ -61,7 +77,18 @@ func (p *Proof) Verify(root protocols.Digest, version uint64, key string, value 
 	if len(p.TreeRoot) != size || len(p.Siblings)%size != 0 || path.Other && len(p.OtherLeaf) != 2*size {
 		return fmt.Errorf("malformed proof: every hash must have %d bytes", size)
 	}
-	if got := Root(version, merkle.Hash(p.TreeRoot)); got != root {
+	if len(p.Wrappers) > 0 {
+		version = p.StoreVersion
+	}
+	got := Root(version, merkle.Hash(p.TreeRoot))
+	for _, prefix := range p.Wrappers {
+		// Arbitrary prefixes could lead down the real tree to a value that a client has shaped like a store's root.
+		if !wrapper.IsRootPrefix(prefix) {
+			return fmt.Errorf("malformed proof: unknown wrapper %.20q", prefix)
+		}
+		got = sha256.Sum256(slices.Concat(prefix, got[:]))
+	}
+	if got != root {
 		return fmt.Errorf("the proof is for the root %v, but the certified root is %v", got, root)
 	}
 	for h := range slices.Chunk(p.Siblings, size) {

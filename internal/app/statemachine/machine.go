@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
-	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 )
 
@@ -51,10 +50,7 @@ func call(method func([]byte) []byte, name string, op []byte) (result []byte, er
 			err = fmt.Errorf("method %s panicked on the operation %.64q: %v (at %s)", name, op, p, panicSite())
 		}
 	}()
-	if result = method(bytes.Clone(op)); len(result) > protocols.MaxOperation {
-		return []byte(oversizedResult), nil
-	}
-	return append([]byte{}, result...), nil
+	return append([]byte{}, Bounded(method(bytes.Clone(op)))...), nil
 }
 
 // panicSite lists the source lines from a panic up to the machine's method. Only call's deferred function may use it.

@@ -2,7 +2,11 @@
 
 package statemachine
 
-import "bytes"
+import (
+	"bytes"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // This file has the rules for calling user code that package store shares with the adapter.
 
@@ -11,6 +15,14 @@ const LimitResult = "edgebft: a key exceeds 1024 bytes or a value exceeds 104857
 
 // IsReserved reports whether an operation belongs to the replicas and must not reach user code.
 func IsReserved(op []byte) bool { return bytes.HasPrefix(op, []byte(reservedPrefix)) }
+
+// Bounded returns result, or a fixed text if result is oversized.
+func Bounded(result []byte) []byte {
+	if len(result) > protocols.MaxOperation {
+		return []byte(oversizedResult)
+	}
+	return result
+}
 
 // Call runs user code on a copy of op and returns a copy of its result. A fixed text replaces the result if it is
 // oversized or if the code panics. A panic also returns an error with the method's name and the source lines.

@@ -57,7 +57,7 @@ func (a *application) Apply(op []byte, _ protocols.Verify) []byte {
 	a.selfTestIfDue()
 	if a.panicked = false; statemachine.IsReserved(op) {
 		a.undo.Apply(nil)
-		return []byte{}
+		return a.reservedResult(op)
 	}
 	tx := Tx{index: a.index, rules: a.rules}
 	result, err := tx.run(a.apply, "apply", op)
@@ -67,6 +67,16 @@ func (a *application) Apply(op []byte, _ protocols.Verify) []byte {
 	a.undo.Apply(tx.replaced)
 	a.recent.add(operation{a.Version(), a.rules, bytes.Clone(op), result, tx.replaced})
 	return result
+}
+
+// reservedResult returns the result of a reserved operation, which has already been counted.
+func (a *application) reservedResult(op []byte) []byte {
+	key, ok := bytes.CutPrefix(op, []byte(keyproof.Operation))
+	if !ok {
+		return []byte{}
+	}
+	value, proof := a.Prove(string(key))
+	return statemachine.Bounded(keyproof.EncodeResult(a.Version(), value, proof))
 }
 
 // updateTree copies the current state of these cells' keys from the index to the tree.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
@@ -177,11 +178,10 @@ func (a *API) read(q []byte, prove bool) (body []byte, err error) {
 		}
 	}()
 	app, c, status := a.Machine.Application(), a.Machine.Certificate(), a.Follower.Status()
-	prover, canProve := app.(keyproof.Prover)
-	if prove && !canProve {
-		return nil, noProofs.With("only applications from edgebft.NewStoreApplication have a proof per key; use /v1/query")
+	if _, canProve := wrapper.Innermost(app).(keyproof.Prover); prove && !canProve {
+		return nil, noProofs.With("only applications over an edgebft.Store have a proof per key; use /v1/query")
 	}
-	if x, ok := app.(interface{ AnswersQueries() bool }); ok && !x.AnswersQueries() {
+	if x, ok := wrapper.Innermost(app).(interface{ AnswersQueries() bool }); ok && !x.AnswersQueries() {
 		return nil, noQueries.With("the application has no method Query(q []byte) []byte; " +
 			"add it, or order the read through /v1/invoke")
 	}
@@ -193,7 +193,7 @@ func (a *API) read(q []byte, prove bool) (body []byte, err error) {
 		AgeMS: status.AgeMS, ContactAgeMS: status.ContactAgeMS,
 	}
 	if prove {
-		answer.Result, answer.Proof = prover.Prove(string(q))
+		answer.Result, answer.Proof = keyproof.Prove(app, string(q))
 	} else {
 		answer.Result = app.Query(q)
 	}

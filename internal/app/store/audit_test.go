@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/statemachine"
+)
+
+func TestDivergenceTriggersTheSelfTest(t *testing.T) {
+	var (
+		due    atomic.Bool
+		clock  int
+		logged []error
+	)
+	a := newApplication(func(tx *Tx, op []byte) []byte {
+		if clock++; string(op) == "stamp" {
+			tx.Put("time", fmt.Append(nil, clock))
+		}
+		return nil
+	}, nil, func(err error) { logged = append(logged, err) })
+	a.SelfTestOn(&due)
+	do(a, "stamp")
+	do(a, "")
+	require.Empty(t, logged)
+
+	due.Store(true)
+	do(a, "")
+	require.False(t, due.Load())
+	require.Len(t, logged, 1)
+	require.ErrorIs(t, logged[0], statemachine.ErrDiverged)
+	require.ErrorContains(t, logged[0], `operation 1 ("stamp") is not deterministic: the key "time"`)
+	require.Equal(t, "1", string(a.Query([]byte("time"))))
+}

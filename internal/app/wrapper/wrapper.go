@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package wrapper gives access to a custom application inside the ledger of the device gateways or the gossip roster.
+package wrapper
+
+import (
+	"bytes"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// The domain separators with which the wrappers' root prefixes begin.
+const (
+	GatewayDomain = "edgebft/gateway/v1\x00"
+	RosterDomain  = "edgebft/roster/1"
+)
+
+// Wrapper is an application that adds its own state to another. Its root is the SHA-256 of RootPrefix followed by the
+// inner application's root.
+type Wrapper interface {
+	Inner() protocols.Application
+	RootPrefix() []byte
+}
+
+// IsRootPrefix reports whether b begins with a wrapper's domain separator.
+func IsRootPrefix(b []byte) bool {
+	return bytes.HasPrefix(b, []byte(GatewayDomain)) || bytes.HasPrefix(b, []byte(RosterDomain))
+}
+
+// Innermost returns the application inside all wrappers, or app itself if it is not a Wrapper.
+func Innermost(app protocols.Application) protocols.Application {
+	if w, ok := app.(Wrapper); ok {
+		return Innermost(w.Inner())
+	}
+	return app
+}
