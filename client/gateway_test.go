@@ -4,9 +4,12 @@ package client_test
 
 import (
 	"bufio"
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -92,8 +95,26 @@ func TestGatewayKeysSurviveKill(t *testing.T) {
 			require.Equal(t, "200 2 true", g.post(`"a"`, "x"))
 			require.Contains(t, g.post("a", "other"), "key_reused")
 			require.Equal(t, "200 4", g.post("c", "x"))
+			g.kill()
+			requireCorruptKeyStoreIsRefused(t, cl)
 		})
 	}
+}
+
+// requireCorruptKeyStoreIsRefused zeroes the pages that hold idempotency keys, and starts a gateway.
+func requireCorruptKeyStoreIsRefused(t *testing.T, cl cluster) {
+	path := cl.path("clients-0/gateway.db")
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	for page := range slices.Chunk(data, os.Getpagesize()) {
+		if bytes.Contains(page, []byte(`"sha256"`)) {
+			clear(page)
+		}
+	}
+	require.NoError(t, os.WriteFile(path, data, 0o600))
+	cmd := cl.command("gateway --listen 127.0.0.1:0")
+	require.Error(t, cmd.Run())
+	require.Contains(t, fmt.Sprint(cmd.Stderr), "the file is corrupt")
 }
 
 func TestGatewayReportsResultThatAnotherClientDisplaced(t *testing.T) {

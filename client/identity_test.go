@@ -53,8 +53,14 @@ func TestIdentitySurvivesReissueAndRestore(t *testing.T) {
 func TestMovedIdentitySurvivesRotationOfTheCA(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
+	for _, protocol := range append([]string{"pbft"}, mainProtocols...) {
+		t.Run(protocol, func(t *testing.T) { rotateWithMovedIdentity(t, protocol) })
+	}
+}
+
+func rotateWithMovedIdentity(t *testing.T, protocol string) {
 	cl := cluster{t, t.TempDir()}
-	cl.run("cluster init --workload counter --protocol pbft --fsync never")
+	cl.run("cluster init --workload counter --fsync never --protocol " + protocol)
 	require.NoError(t, os.Rename(cl.path("clients-0"), cl.path("moved")))
 	refused := func(line, want string) {
 		cmd := cl.command(line)

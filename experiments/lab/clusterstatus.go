@@ -31,6 +31,8 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	defer warnOfCertificates(ctx, w, c)
+	_, f := c.Size()
+	markMissedPanics(list, f)
 	h := healthOf(c, list)
 	var verdict error
 	diverged := slices.IndexFunc(list, func(st deploy.Status) bool { return st.Said.DivergedAt > 0 })
@@ -50,6 +52,27 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 	r := c.Record()
 	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, releases(list), h)
 	return verdict
+}
+
+// markMissedPanics sets DivergedAt for each replica that has executed an operation which panicked on f+1 others. That
+// happens if it catches up after the panic was fixed. Only replicas at equal positions are compared: under load,
+// speculative histories may differ, and the replicas soon compare a checkpoint themselves.
+func markMissedPanics(list []deploy.Status, f int) {
+	for i := range list {
+		own, witnesses := &list[i].Said, make(map[uint64]int)
+		for k := range list {
+			other := &list[k].Said
+			if other.PanicsUpTo != own.PanicsUpTo {
+				continue
+			}
+			for _, at := range slices.Compact(slices.Sorted(slices.Values(other.Panics))) {
+				witnesses[at]++
+				if witnesses[at] > f && own.PanicsAfter < at && at <= own.PanicsUpTo && !slices.Contains(own.Panics, at) {
+					own.DivergedAt = cmp.Or(own.DivergedAt, at)
+				}
+			}
+		}
+	}
 }
 
 func describeDivergence(st *deploy.Status) string {

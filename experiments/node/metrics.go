@@ -43,6 +43,7 @@ type metrics struct {
 	size          atomic.Pointer[size]
 	stable        stable
 	divergence    divergenceAlarm
+	panics        recentPanics
 	born          time.Time
 	executed      atomic.Int64  // when the last request was, in ns since born; 0 is not yet
 	changes       atomic.Uint64 // of the view
@@ -97,6 +98,7 @@ func (m *metrics) observe(at protocols.Time, ev *protocols.Event) {
 	m.witness.observe(ev)
 	m.stand.observe(ev)
 	m.stable.observe(ev)
+	m.panics.observe(ev)
 	switch ev.Kind {
 	case protocols.EventExecuted:
 		m.height.Store(ev.Index)
@@ -150,6 +152,11 @@ type State struct {
 	// DivergedAt is the position at which the replica found that its state differs from those of f+1 others. It is 0
 	// again once a quorum shares a later checkpoint with the replica.
 	DivergedAt uint64 `json:"diverged_at,omitempty"`
+	// Panics has the positions of recent operations that panicked in a custom application. It is complete for the
+	// positions above PanicsAfter and up to PanicsUpTo, which the replica has executed itself.
+	Panics      []uint64 `json:"panics,omitempty"`
+	PanicsAfter uint64   `json:"panics_after,omitempty"`
+	PanicsUpTo  uint64   `json:"panics_up_to,omitempty"`
 	// MaxRules is the newest version of a custom application's rules that the binary implements.
 	MaxRules int `json:"max_rules,omitempty"`
 }
@@ -161,6 +168,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	going, at := m.network(), m.size.Load()
 	st.ModelVersion = scenario.ModelVersion
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
+	m.panics.report(&st)
 	st.Unready = m.health.ready() != nil
 	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
 	st.Network, st.Topology, st.Faults = going.Revision, going.Topology, going.Faults

@@ -162,7 +162,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	}
 	m.divergence.triggerSelfTests(replicaConfig)
 	if journal != nil {
-		open = append(open, journal)
+		open, m.panics.enabled = append(open, journal), m.about.maxRules > 0
 		cfg.Begins = func(boot protocols.BootKind) {
 			if m.stand.begin(boot); boot != protocols.Recovered {
 				journal.DropCheckpoint()

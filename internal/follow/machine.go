@@ -50,7 +50,22 @@ func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
 func (m *machine) Apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {
-	before, verify := m.app.Version(), a.VerifyApp
+	before := m.app.Version()
+	execute := func(requests []protocols.Request) protocols.Digest { return m.execute(a, requests, at) }
+	if root := execute(requests); root != c.Root && !m.skipFixedPanics(before, requests, c.Root, execute) {
+		err := fmt.Errorf("the operations up to %d produce root %v, but the certified root is %v; "+
+			"check that this node has the validators' release and genesis, or run it on the program with which they "+
+			"executed these operations", c.Applied, root, c.Root)
+		return errors.Join(err, m.app.Rollback(before))
+	}
+	m.app.Release(m.app.Version())
+	m.at = *c
+	return nil
+}
+
+// execute applies the requests of the next block and returns the root.
+func (m *machine) execute(a protocols.Auth, requests []protocols.Request, at func(uint64) *epoch.Record) protocols.Digest {
+	verify := a.VerifyApp
 	attributed, _ := m.app.(protocols.Attributed)
 	for i := range requests {
 		if m.prepare != nil {
@@ -67,12 +82,5 @@ func (m *machine) Apply(
 			m.app.Apply(r.Op, verify)
 		}
 	}
-	if root := m.app.Root(); root != c.Root {
-		err := fmt.Errorf("the operations up to %d produce root %v, but the certified root is %v; "+
-			"check that this node has the validators' release and genesis", c.Applied, root, c.Root)
-		return errors.Join(err, m.app.Rollback(before))
-	}
-	m.app.Release(m.app.Version())
-	m.at = *c
-	return nil
+	return m.app.Root()
 }

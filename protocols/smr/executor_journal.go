@@ -10,6 +10,10 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
+// UseJournal makes the executor record operations that panic, and skip them in later replays. A protocol that creates
+// its own executor passes protocols.Config.Journal, which may be nil.
+func (x *Executor) UseJournal(j protocols.Journal) { x.journal = j }
+
 // applyOperation passes a request to the application. A request that panicked in the same state before is skipped, even
 // if the program no longer panics, because its client was told that it had no effect.
 func (x *Executor) applyOperation(r *protocols.Request) []byte {
@@ -31,6 +35,7 @@ func (x *Executor) applyOperation(r *protocols.Request) []byte {
 		}
 		x.journal.RecordPanic(index, x.fingerprint(r))
 	}
+	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: index, Note: divergence.NotePanicked})
 	x.app.Apply([]byte(divergence.NoOp), x.verify)
 	return []byte(divergence.PanicResult)
 }

@@ -78,6 +78,7 @@ type world struct {
 	t         *testing.T
 	events    cluster.Events
 	installed bug
+	journals  map[protocols.NodeID]string // directories
 }
 
 func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
@@ -85,7 +86,8 @@ func newWorld(t *testing.T, s cluster.Setup, b bug) *world {
 }
 
 func newWorldOf(t *testing.T, s cluster.Setup, newApp func(protocols.NodeID, bug) workloads.App, b bug) *world {
-	w, dirs := &world{t: t, installed: b}, make(map[protocols.NodeID]string)
+	dirs := make(map[protocols.NodeID]string)
+	w := &world{t: t, installed: b, journals: dirs}
 	s.Config = func(c *netsim.Config) { c.Observers = []protocols.Observer{&w.events} } // checkers would end the run
 	s.Replica = func(c *protocols.Config) []protocols.Node {
 		if dirs[c.Self] == "" {
@@ -133,8 +135,11 @@ func (w *world) reporters(note string) (replicas []protocols.NodeID) {
 
 func (w *world) requireSum(want int) {
 	w.t.Helper()
-	for id, lanes := range w.Nodes {
-		app := lanes[0].(interface{ Executor() *smr.Executor }).Executor().Application()
-		require.Equal(w.t, fmt.Sprint(want), string(app.Query(nil)), "replica %d", id)
+	for id := range w.Nodes {
+		require.Equal(w.t, fmt.Sprint(want), w.sum(id), "replica %d", id)
 	}
+}
+
+func (w *world) sum(id protocols.NodeID) string {
+	return string(w.Nodes[id][0].(interface{ Executor() *smr.Executor }).Executor().Application().Query(nil))
 }

@@ -4,10 +4,14 @@ package appbugs
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,14 +29,16 @@ import (
 const (
 	programName = "bankbft"
 	// releaseVariable stands for rebuilding the program. The release "fixed" has no bugs, and implements rules 2.
+	// "doubled" changes the effect of an operation, and "reformatted" the encoding of snapshots.
 	releaseVariable = "APPBUGS_RELEASE"
 )
 
 // The test binary is also the command line and the daemon.
 func TestMain(m *testing.M) {
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
-		fixed := os.Getenv(releaseVariable) == "fixed"
-		app := edgebft.NewApplication("bank", func() edgebft.StateMachine { return &bank{fixed: fixed} }, nil)
+		release := os.Getenv(releaseVariable)
+		fixed := release == "fixed"
+		app := edgebft.NewApplication("bank", func() edgebft.StateMachine { return &bank{release: release, fixed: fixed} }, nil)
 		if fixed {
 			app.MaxRules = 2
 		}
@@ -43,16 +49,27 @@ func TestMain(m *testing.M) {
 
 type bank struct {
 	counter
-	fixed bool
-	rules int
+	release string
+	fixed   bool
+	rules   int
 }
 
 func (b *bank) SetRules(rules int) { b.rules = rules }
 
+func (b *bank) Snapshot(w io.Writer) error {
+	if b.release == "reformatted" {
+		_, err := fmt.Fprintf(w, "%#x", b.sum) // Restore reads both encodings
+		return err
+	}
+	return b.counter.Snapshot(w)
+}
+
 func (b *bank) Apply(op []byte) []byte {
 	switch string(op) {
 	case "add":
-		b.sum += b.rules
+		if b.sum += b.rules; b.release == "doubled" {
+			b.sum += b.rules
+		}
 	case "pay":
 		if b.sum += 100; !b.fixed {
 			panic("bug")
@@ -75,13 +92,15 @@ type site struct {
 func onRealProcesses(t *testing.T, flags string, test func(*testing.T, *site)) {
 	testenv.Campaign(t)
 	for _, protocol := range []string{"chain", "quorum", "rbft", "xpaxos"} {
-		t.Run(protocol, func(t *testing.T) {
-			s := &site{t: t, dir: t.TempDir()}
-			t.Cleanup(func() { s.must("cluster down edge") })
-			s.must("cluster up edge --fsync never --workload bank --protocol " + protocol + " " + flags)
-			test(t, s)
-		})
+		t.Run(protocol, func(t *testing.T) { test(t, newSite(t, "--protocol "+protocol+" "+flags)) })
 	}
+}
+
+func newSite(t *testing.T, flags string) *site {
+	s := &site{t: t, dir: t.TempDir()}
+	t.Cleanup(func() { s.must("cluster down edge") })
+	s.must("cluster up edge --fsync never --workload bank " + flags)
+	return s
 }
 
 func (s *site) run(line string) (output string, code int) {
@@ -125,14 +144,42 @@ func (s *site) logs() (all string) {
 	return all
 }
 
+// awaitFile waits until every replica has a file in its data directory.
+func (s *site) awaitFile(name string) {
+	testenv.Eventually(s.t, "all replicas write the file "+name, func() bool {
+		replicas, _ := filepath.Glob(filepath.Join(s.dir, "edge", "replica-*"))
+		files, _ := filepath.Glob(filepath.Join(s.dir, "edge", "replica-*", node.DataDir, name))
+		return len(files) == len(replicas)
+	})
+}
+
+func (s *site) awaitRelay(sum string) {
+	relay, err := node.LoadNode(filepath.Join(s.dir, "edge", "relay-0", "node.yaml"))
+	require.NoError(s.t, err)
+	testenv.Eventually(s.t, "the relay has the sum "+sum, func() bool {
+		response, err := http.Post("http://"+relay.Metrics+"/v1/query", "", nil)
+		if err != nil {
+			return false
+		}
+		defer response.Body.Close()
+		var answer struct{ Result []byte }
+		return json.NewDecoder(response.Body).Decode(&answer) == nil && string(answer.Result) == sum
+	})
+}
+
+func (s *site) awaitStatus(code int, text string) {
+	testenv.Eventually(s.t, fmt.Sprintf("status exits with code %d and prints %q", code, text), func() bool {
+		out, got := s.run("cluster status edge --check")
+		return got == code && strings.Contains(out, text)
+	})
+}
+
+func adds(n int) []string { return slices.Repeat([]string{"add"}, n) }
+
 func TestRollingUpgradeFixesAPanicAndRaisesTheRules(t *testing.T) {
 	onRealProcesses(t, "", func(t *testing.T, s *site) {
 		require.Equal(t, divergence.PanicResult, s.invoke("edge", "add", "pay"))
-		testenv.Eventually(t, "all replicas record the panic", func() bool {
-			replicas, _ := filepath.Glob(filepath.Join(s.dir, "edge", "replica-*"))
-			records, _ := filepath.Glob(filepath.Join(s.dir, "edge", "replica-*", node.DataDir, "panics"))
-			return len(records) == len(replicas)
-		})
+		s.awaitFile("panics")
 		out, code := s.run("cluster upgrade edge --rules 2")
 		require.Equal(t, exit.Usage, code, out)
 
@@ -158,19 +205,81 @@ func TestRollingUpgradeFixesAPanicAndRaisesTheRules(t *testing.T) {
 func TestStatusFailsUntilTheDivergedClusterIsFixed(t *testing.T) {
 	onRealProcesses(t, "--set options.checkpoint=2", func(t *testing.T, s *site) {
 		s.invoke("edge", "add", "stamp")
-		testenv.Eventually(t, "status reports the divergence", func() bool {
-			out, code := s.run("cluster status edge --check")
-			return code == exit.Liveness && strings.Contains(out, "position 2; "+divergence.Remedy)
-		})
+		s.awaitStatus(exit.Liveness, "position 2; "+divergence.Remedy)
 		s.must("cluster down edge")
 		require.Contains(t, s.logs(), "state has diverged")
 
 		s.release = "fixed"
 		s.must("cluster up edge")
-		require.Equal(t, "9", s.invoke("edge", strings.Fields(strings.Repeat("add ", 8))...))
-		testenv.Eventually(t, "status succeeds", func() bool {
-			_, code := s.run("cluster status edge --check")
-			return code == exit.OK
-		})
+		require.Equal(t, "9", s.invoke("edge", adds(8)...))
+		s.awaitStatus(exit.OK, "")
 	})
+}
+
+func TestRelayFollowsAFixedPanicAndRaisedRules(t *testing.T) {
+	onRealProcesses(t, "--relays 1", func(t *testing.T, s *site) {
+		s.awaitRelay(s.invoke("edge", "add", "pay", "add"))
+		s.awaitFile("panics")
+		s.must("cluster down edge")
+		require.NoError(t, os.Remove(filepath.Join(s.dir, "edge", "relay-0", node.DataDir, "state")))
+
+		s.release = "fixed"
+		s.must("cluster up edge")
+		require.Equal(t, "3", s.invoke("edge", "add"))
+		s.awaitRelay("3")
+		s.must("cluster upgrade edge --rules 2")
+		require.Equal(t, "105", s.invoke("edge", "add", "pay"))
+		s.awaitRelay("105")
+	})
+}
+
+func TestStatusReportsAReplicaThatExecutedAFixedPanic(t *testing.T) {
+	onRealProcesses(t, "", func(t *testing.T, s *site) {
+		s.invoke("edge", "add", "pay", "add")
+		s.awaitFile("panics")
+		s.awaitStatus(exit.OK, "")
+		s.must("cluster down edge")
+		require.NoError(t, os.Remove(filepath.Join(s.dir, "edge", "replica-2", node.DataDir, "panics")))
+
+		s.release = "fixed"
+		s.must("cluster up edge")
+		s.awaitStatus(exit.Liveness, "replica 2 has diverged from the other replicas at or before position 2")
+	})
+}
+
+func TestBackupsRestoreIntoAnotherSnapshotEncoding(t *testing.T) {
+	onRealProcesses(t, "", func(t *testing.T, s *site) {
+		s.invoke("edge", "add", "pay", "add")
+		s.must("cluster backup edge online.backup")
+		s.must("cluster down edge")
+		s.must("cluster backup edge offline.backup --offline edge/replica-0")
+
+		s.release = "reformatted"
+		for name, flags := range map[string]string{"online": "", "offline": " --trust-replica"} {
+			s.must("cluster restore " + name + ".backup " + name + " --fsync never" + flags)
+			t.Cleanup(func() { s.must("cluster down " + name) })
+			s.must("cluster up " + name)
+			require.Equal(t, "3", s.invoke(name, "add"), name)
+		}
+	})
+}
+
+// The simulator cannot run this protocol.
+func TestNativeRaftProtectsItsReplay(t *testing.T) {
+	testenv.Campaign(t)
+	s := newSite(t, "--protocol raft")
+	require.Equal(t, "130", s.invoke("edge", append([]string{"pay"}, adds(130)...)...))
+	s.awaitFile("checkpoint")
+	s.must("cluster down edge")
+
+	s.release = "doubled"
+	s.run("cluster up edge --wait 5s") // the replay begins after the election, so the command may succeed
+	testenv.Eventually(t, "a replica refuses", func() bool {
+		return strings.Contains(s.logs(), "after 128 requests does not match its checkpoint")
+	})
+	s.must("cluster down edge")
+
+	s.release = "fixed"
+	s.must("cluster up edge")
+	require.Equal(t, "131", s.invoke("edge", "add"))
 }

@@ -65,7 +65,7 @@ func TestRelaysPadDefaultBlocksAndAreUpgraded(t *testing.T) {
 
 func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
 	campaign(t)
-	for _, protocol := range []string{"chain", "xpaxos"} {
+	for _, protocol := range []string{"chain", "quorum", "xpaxos"} { // RBFT's block length is fixed
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, protocol, "--set", "options.block=0")

@@ -15,8 +15,8 @@ import (
 const NoteResolved = "own state matches the stable checkpoint again"
 
 // Remedy tells the operator how to resolve a divergence.
-const Remedy = "a single diverged replica fetches the others' state; if the cluster stalls, make the application " +
-	"deterministic, stop all replicas and start them on the corrected program; if that fails, use " +
+const Remedy = "a single diverged replica fetches the others' state at a checkpoint; if the cluster stalls, make " +
+	"the application deterministic, stop all replicas and start them on the corrected program; if that fails, use " +
 	"cluster backup --offline and cluster restore --trust-replica (" + guide + ")"
 
 // Monitor emits protocols.NoteWrongState once f+1 peers differ from this replica. At least one of them is correct, so

@@ -41,6 +41,9 @@ type PanicReporter interface {
 const (
 	// PanicResult is the result of an operation that panicked. It is part of the replicated state and must never change.
 	PanicResult = "edgebft: the application panicked; the operation had no effect"
+	// NotePanicked is a note of EventProtocol: the request at Index panicked, now or in an earlier incarnation. It
+	// precedes the request's EventExecuted, and may be repeated.
+	NotePanicked = "the operation panicked"
 	// NoOp is a reserved operation, which only advances the application's version.
 	NoOp = "\x00edgebft/skipped"
 )

@@ -9,11 +9,13 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/hashicorp/raft-wal/types"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
@@ -50,6 +52,9 @@ type Replica struct {
 	ending bool   // timerEntry is set
 
 	read protocols.Request // scratch of onApply
+
+	mismatch  error         // set once the replay has contradicted the journal; nothing more is executed or saved
+	persisted atomic.Uint64 // requests in the last snapshot that the library has stored
 }
 
 const (
@@ -94,6 +99,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		panic("raft: this host cannot run native protocols; they need TCP and do not support adversaries")
 	}
 	x.exec = smr.NewExecutor(env, x.cfg.NewApplication, 1, false, 0)
+	x.exec.UseJournal(x.cfg.Journal)
 	lib, err := x.begin(boot)
 	if u := (unfit{}); errors.As(err, &u) {
 		env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: err.Error()})
@@ -105,7 +111,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	x.lib = lib
 	if boot.Kind != protocols.Fresh {
-		x.emitState(protocols.EventTransfer)
+		x.emitTransfer()
 	}
 	x.host.OnStop(lib.close)
 	x.look()
@@ -190,7 +196,7 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 	case *restore:
 		err := x.restore(m.from)
 		if err == nil {
-			x.emitState(protocols.EventTransfer)
+			x.emitTransfer()
 		}
 		m.done <- err
 	case *look:
@@ -326,7 +332,7 @@ func (x *Replica) onApply(m *apply) {
 		if l.Type != raft.LogCommand {
 			continue
 		}
-		for data := l.Data; len(data) > 0; {
+		for data := l.Data; len(data) > 0 && x.mismatch == nil; {
 			x.read = protocols.Request{} // its digest, and an operation that the application may keep
 			rest, err := x.read.UnmarshalMsg(data)
 			if err != nil { // the same at every replica
@@ -351,15 +357,26 @@ func (x *Replica) execute(r *protocols.Request) {
 		x.reply(k, res.Reply)
 	}
 	if !res.Duplicate && x.exec.Executed()%rootEvery == 0 {
-		x.emitState(protocols.EventFinal)
+		x.checkpoint()
 	}
 }
 
-// emitState tells observers where this replica is, and its root.
-func (x *Replica) emitState(kind protocols.EventKind) {
-	if kind != protocols.EventFinal {
-		x.env.Emit(protocols.Event{Kind: kind, Index: x.exec.Executed()})
+// checkpoint compares the root with that of an earlier incarnation, and records it for the next one.
+func (x *Replica) checkpoint() {
+	index, root := x.exec.Executed(), x.exec.Application().Root()
+	if x.mismatch = divergence.CheckReplay(x.cfg.Journal, index, root); x.mismatch != nil {
+		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Note: x.mismatch.Error()})
+		return
 	}
+	if x.cfg.Journal != nil {
+		x.cfg.Journal.RecordCheckpoint(index, root)
+	}
+	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: index, Digest: root, Root: true})
+}
+
+// emitTransfer reports the position and the root of a restored state.
+func (x *Replica) emitTransfer() {
+	x.env.Emit(protocols.Event{Kind: protocols.EventTransfer, Index: x.exec.Executed()})
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed(), Digest: x.exec.Application().Root(), Root: true})
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -25,13 +26,21 @@ type snapshot struct{ done chan any }
 func (*snapshot) Tag() protocols.Tag { return tagSnapshot }
 
 func (x *Replica) onSnapshot(m *snapshot) {
+	if j := x.cfg.Journal; j != nil {
+		// A state must not replace the log before it has passed the replay check.
+		if at, _ := j.Checkpoint(); x.mismatch != nil || x.exec.Executed() < at {
+			m.done <- raft.ErrNothingNewToSnapshot
+			return
+		}
+		j.Compacted(x.persisted.Load())
+	}
 	digest, _ := x.exec.Digest()
 	s, err := x.exec.SnapshotTo(x.env, x.exec.Executed())
 	if err != nil {
 		m.done <- err
 		return
 	}
-	m.done <- &state{digest, s}
+	m.done <- &state{digest, s, x.exec.Executed(), &x.persisted}
 }
 
 // restore has the lane replace the state.
@@ -117,8 +126,10 @@ func (*inFile) Release() {}
 
 // state is a state on its way from the lane to the files of the library.
 type state struct {
-	digest protocols.Digest
-	state  *smr.State
+	digest    protocols.Digest
+	state     *smr.State
+	index     uint64
+	persisted *atomic.Uint64 // receives index once the state is stored
 }
 
 // Persist implements raft.FSMSnapshot.
@@ -134,7 +145,10 @@ func (s *state) Persist(sink raft.SnapshotSink) error {
 	if err != nil {
 		return errors.Join(err, sink.Cancel())
 	}
-	return sink.Close()
+	if err = sink.Close(); err == nil {
+		s.persisted.Store(s.index)
+	}
+	return err
 }
 
 // Release implements raft.FSMSnapshot.
