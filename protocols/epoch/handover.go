@@ -106,6 +106,9 @@ func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
 // follow goes into the epoch behind some links, which are good.
 func (x *Replica) follow(news []Link) {
 	old, end, late := x.record, x.end, x.late
+	if end != nil && end.Digest != news[0].State { // the next epoch fetches the certified state
+		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: end.Applied, Note: protocols.NoteWrongState})
+	}
 	if x.inner != nil {
 		x.inner.Close()
 		x.inner, x.former, x.at = nil, x.at, nil

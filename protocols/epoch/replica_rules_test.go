@@ -3,6 +3,7 @@
 package epoch
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -246,5 +247,20 @@ func TestOnlyOldClustersBelowVersion4UseTheLegacyBatchDigest(t *testing.T) {
 			require.EqualValues(t, 1, x.puppet().changes.Epoch)
 			require.Equal(t, old && version == Extended, x.puppet().changes.LegacyBatchDigest)
 		}
+	}
+}
+
+func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
+	for _, differs := range []bool{false, true} {
+		c := newCourt(4, 1)
+		x, own := hostReplica(t, c, puppets(), 1, protocols.Fresh), c.firstLink(t)
+		if differs {
+			own.State[0]++
+		}
+		x.finish(own)
+		x.deliver(operatorID, &Links{Links: []Link{c.firstLink(t)}})
+		require.Equal(t, differs, slices.ContainsFunc(x.host.Events, func(ev protocols.Event) bool {
+			return ev.Note == protocols.NoteWrongState && ev.Index == own.Applied
+		}))
 	}
 }
