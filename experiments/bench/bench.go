@@ -25,6 +25,8 @@ type Bench struct {
 	Catalog *scenario.Catalog
 	// Daemon is the program of the replicas.
 	Daemon string
+	// Baseline is the edgebft binary of an earlier release, for the benchmarks that compare releases.
+	Baseline string
 	// Dir is a directory on the disk where logs shall lie.
 	Dir string
 	// Results is the directory of results, in which the store of all contests is called Name.
@@ -51,11 +53,11 @@ const Name = "bench"
 // MaxPairs bounds Bench.Pairs: each cluster keeps its ports reserved until this process ends.
 const MaxPairs = 50
 
-// Find returns the contests of these names, or all if there are none.
+// Find returns the contests of these names, or the default set if there are none.
 func Find(names []string) ([]Contest, error) {
 	all := Contests()
 	if len(names) == 0 {
-		return all, nil
+		return defaultBenchmarks(), nil
 	}
 	known := make([]string, len(all))
 	for i := range all {
@@ -75,12 +77,16 @@ func Find(names []string) ([]Contest, error) {
 // Run runs the contests one after the other. A contest that fails says so in its row and does not end the others;
 // when ctx is done, the rows of those that were complete are returned with its error.
 func (b *Bench) Run(ctx context.Context, contests []Contest) (*Report, error) {
-	var err error
+	b.env = store.Discover("")
+	baseline, err := b.baselineVersion(ctx, contests)
+	if err != nil {
+		return newReport(b), err
+	}
 	if b.store, err = store.Open(filepath.Join(b.Results, Name)); err != nil {
 		return nil, err
 	}
-	b.env = store.Discover("")
 	out := newReport(b)
+	out.Baseline = baseline
 	for i := range contests {
 		row, err := b.contest(ctx, &contests[i])
 		if ctx.Err() != nil {
@@ -133,10 +139,10 @@ func (b *Bench) contest(ctx context.Context, c *Contest) (*Row, error) {
 	return row, nil
 }
 
-// profiles measures each side once with a CPU profile, if they are wanted. Echoes and signatures have none.
+// profiles measures each side once with a CPU profile, if they are wanted. Echoes, signatures and releases have none.
 func (b *Bench) profiles(ctx context.Context, c *Contest, sides []*Side) ([][]Hot, error) {
 	out := make([][]Hot, len(sides))
-	if b.profiling = b.Profile; !b.profiling {
+	if b.profiling = b.Profile && !c.needsBaseline; !b.profiling {
 		return out, nil
 	}
 	defer func() { b.profiling = false }()

@@ -41,7 +41,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	os.Exit(m.Run())
+	testenv.Main(m)
 }
 
 // testBench returns a Bench whose clusters and results lie in two new directories.

@@ -25,6 +25,8 @@ type Contest struct {
 	Aim  Aim
 	// Window is how long a measurement takes at least: some things happen rarely.
 	Window time.Duration
+
+	reportPauses, needsBaseline bool
 }
 
 // Side is one side of a contest.

@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -29,7 +30,11 @@ const (
 )
 
 // Contests lists all benchmarks, those of the marketplace first.
-func Contests() []Contest { return append(marketBenchmarks(), microBenchmarks()...) }
+func Contests() []Contest {
+	return slices.Concat(defaultBenchmarks(), largeStateBenchmarks(), releaseBenchmarks())
+}
+
+func defaultBenchmarks() []Contest { return append(marketBenchmarks(), microBenchmarks()...) }
 
 // signaturesPerTransaction is the mean number of ledger signatures in a transaction of the workload market.
 const signaturesPerTransaction = 1.22

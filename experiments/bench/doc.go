@@ -8,7 +8,8 @@
 //
 // Each benchmark is an entry in benchmarks.go: two scenarios, each with a measurement function from runners.go. Most
 // functions run real processes with TLS on loopback; the others simulate the scenario or measure a bound that no
-// protocol can exceed.
+// protocol can exceed. large_state.go adds benchmarks that also report pauses, and release.go compares two binaries
+// through their command lines.
 //
-// Every run is recorded under the benchmark's name, in the same kind of store as the cells of a sweep.
+// Every run of a scenario is recorded under the benchmark's name, in the same kind of store as the cells of a sweep.
 package bench

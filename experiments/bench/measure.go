@@ -24,6 +24,7 @@ import (
 // measured are the values of one side, and what was wrong with its runs.
 type measured struct {
 	values, cpu []float64
+	results     []*result.Result
 	// others is the largest share of the machine that processes used which are no part of the runs, in thousandths.
 	others int
 	// invalid is the reason why the last run that was not valid is not.
@@ -71,6 +72,7 @@ func (b *Bench) measure(ctx context.Context, c *Contest, side *Side, pair int, m
 func (m *measured) add(v *Value) error {
 	if v.Outcome != nil {
 		r := v.Outcome.Result
+		m.results = append(m.results, r)
 		state, reason := r.Judge()
 		switch {
 		case state == result.Violated || r.ExitCode() == exit.Liveness:
@@ -127,7 +129,8 @@ func (b *Bench) profileMachine(ctx context.Context) (err error) {
 
 // seed tells equal scenarios of different contests apart, which have one cell each. Released benchmarks keep their seeds.
 func seed(contest string, pair int) int64 {
-	i := slices.IndexFunc(append(microBenchmarks(), marketBenchmarks()...), func(c Contest) bool { return c.Name == contest })
+	all := slices.Concat(microBenchmarks(), marketBenchmarks(), largeStateBenchmarks())
+	i := slices.IndexFunc(all, func(c Contest) bool { return c.Name == contest })
 	return int64(i+1)*1000 + int64(pair) + 1
 }
 

@@ -25,6 +25,8 @@ type Report struct {
 	Pairs    int            `json:"pairs"`
 	WindowS  float64        `json:"window_s"`
 	Contests []Row          `json:"contests"`
+	// Baseline is the version that Bench.Baseline reports.
+	Baseline string `json:"baseline,omitempty"`
 }
 
 // Encode returns the report as JSON.
@@ -69,6 +71,8 @@ type Half struct {
 	// CPU is the median CPU time of an operation in ms, nil if it is unknown.
 	CPU     *float64 `json:"cpu_ms_per_op"`
 	Profile []Hot    `json:"profile,omitempty"`
+	// Pauses is set in the benchmarks of large states.
+	Pauses *Pauses `json:"pauses,omitempty"`
 }
 
 // Middle is a median with its 95 % interval, which few values do not have.
@@ -109,6 +113,9 @@ func newRow(c *Contest, m []measured) *Row {
 		row.Others = max(row.Others, m[i].others)
 		if m[i].invalid != "" {
 			row.Invalid = side.Name + ": " + m[i].invalid
+		}
+		if c.reportPauses {
+			row.addPauses(h, m[i].results)
 		}
 		if i == 0 {
 			row.A = h
@@ -173,6 +180,12 @@ func (r *Report) Write(w io.Writer) error {
 	}
 	if err := sweep.WriteTable(w, []string{"benchmark", "A", "B", "A / B", "target", "verdict", "CPU us/op"}, rows); err != nil {
 		return err
+	}
+	if err := r.writePauses(w); err != nil {
+		return err
+	}
+	if r.Baseline != "" {
+		note("baseline: %s", r.Baseline)
 	}
 	if others > busy {
 		note("other processes used up to %d %% of the machine: measure again when it is idle", others/10)

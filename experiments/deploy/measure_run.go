@@ -126,8 +126,11 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	defer cancel()
 	if away {
 		err = c.machines.Up(ctx, c.files())
-	} else {
-		err = c.Up(wait, o.Daemon)
+	} else if err = c.Up(wait, o.Daemon); err == nil {
+		// Up waits only for a quorum. A replica that is still building a large state would act like a crashed one.
+		building, cancel := context.WithTimeout(wait, genesisTimeout(s))
+		defer cancel()
+		_ = c.ready(building, s.N) // a Byzantine replica may never be ready
 	}
 	if err != nil {
 		return nil, err

@@ -261,7 +261,8 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	if err := all(); err != nil {
 		return err
 	}
-	if err := c.ready(ctx); err != nil {
+	size, f := c.Size()
+	if err := c.ready(ctx, node.Quorum(c.Resolved().Entry(), size, f)); err != nil {
 		return err
 	}
 	if err := all(); err != nil { // a replica whose data does not fit ends a moment after it is up
@@ -276,10 +277,9 @@ func (c *Cluster) Up(ctx context.Context, daemon string) error {
 	return c.upMembers(ctx, daemon)
 }
 
-// ready waits until a quorum is ready. Replicas without an address for questions count as ready.
-func (c *Cluster) ready(ctx context.Context) error {
-	size, f := c.Size()
-	for need := node.Quorum(c.Resolved().Entry(), size, f); ; {
+// ready waits until need replicas are ready. Replicas without an address for questions count as ready.
+func (c *Cluster) ready(ctx context.Context, need int) error {
+	for size, _ := c.Size(); ; {
 		var why []string
 		for _, i := range c.Present() {
 			path := filepath.Join(c.Path(ReplicaName(i)), node.NodeFile)

@@ -20,7 +20,7 @@ import (
 
 // BenchOptions are the flags of edgebft bench.
 type BenchOptions struct {
-	// Names of contests; none are all.
+	// Names of contests; none are the default set.
 	Names []string
 	// List only names the contests.
 	List bool
@@ -31,6 +31,8 @@ type BenchOptions struct {
 	Profile bool
 	// Results is the directory of results.
 	Results string
+	// Baseline is the edgebft binary of an earlier release.
+	Baseline string
 }
 
 // benchFile holds the last table in the store of its runs.
@@ -43,6 +45,9 @@ func Bench(ctx context.Context, w IO, o BenchOptions) error {
 		return err
 	}
 	if o.List {
+		if len(o.Names) == 0 {
+			contests = bench.Contests()
+		}
 		return listContests(w, contests)
 	}
 	if o.Pairs < 1 || o.Pairs > bench.MaxPairs || o.Duration <= 0 {
@@ -50,7 +55,7 @@ func Bench(ctx context.Context, w IO, o BenchOptions) error {
 	}
 	b := &bench.Bench{
 		Catalog: w.catalog(), Dir: ".", Results: o.Results, Pairs: o.Pairs, Duration: o.Duration, Profile: o.Profile,
-		Logger: warnings(w.Err), Say: func(string, ...any) {},
+		Baseline: o.Baseline, Logger: warnings(w.Err), Say: func(string, ...any) {},
 	}
 	if !w.Quiet {
 		b.Say = func(format string, args ...any) { fmt.Fprintf(w.Err, format+"\n", args...) }

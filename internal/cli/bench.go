@@ -15,11 +15,12 @@ func benchCommand(c *common) *cobra.Command {
 	quick := false
 	cmd := &cobra.Command{
 		Use: "bench [BENCHMARK...]", Short: "benchmark the protocols against baselines on this machine",
-		Long: `Runs the named benchmarks, or all of them. A benchmark alternates between two configurations, usually on
+		Long: `Runs the named benchmarks, or the default set. A benchmark alternates between two configurations, usually on
 real processes with TLS on loopback. The output shows both medians, the median ratio within a pair of runs, the
-target ratio, and the replicas' CPU time per operation. All runs are recorded.
+target ratio, and the replicas' CPU time per operation. The results are recorded.
 
-A missed target does not fail the command. Use an idle machine; the full set takes about twelve minutes.`,
+A missed target does not fail the command. Use an idle machine; the default set takes about twelve minutes.
+It omits keys-* and devices-*, which build states of a million entries, and release-*, which need --baseline.`,
 		Example: "  edgebft bench --list\n  edgebft bench pbft-raft chain-pbft --profile",
 	}
 	f := cmd.Flags()
@@ -29,6 +30,7 @@ A missed target does not fail the command. Use an idle machine; the full set tak
 	f.DurationVar(&o.Duration, "duration", 2*time.Second, "length of one measurement")
 	f.BoolVar(&o.Profile, "profile", false, "run both configurations once more and print the leader's CPU profile")
 	f.StringVar(&o.Results, "results", "results", "results directory")
+	f.StringVar(&o.Baseline, "baseline", "", "edgebft binary of an earlier release, for the release-* benchmarks")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if quick && !f.Changed("pairs") {
 			o.Pairs = 2
