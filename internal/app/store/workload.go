@@ -73,6 +73,7 @@ func (a *application) preload(keys int) {
 		a.tree.PutLater(merkle.Leaf{Path: merkle.Path(keyproof.Table, b[:putKeySize]), Value: value}, &unusedLeaf)
 	}
 	a.tree.Flush()
+	a.tree.Root() // otherwise the first checkpoint would hash the whole state
 }
 
 // putGenerator draws the operations of one client process.
