@@ -21,6 +21,7 @@ import (
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/internal/service/followhost"
+	"github.com/edgebft/edgebft/internal/system/gcpacer"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
@@ -96,8 +97,8 @@ func serveFollower(
 	}
 	f.logger.Info("up", "id", f.id, "protocol", c.Resolved().Protocol, "application", c.Resolved().Workload.App,
 		"height", f.files.saved, "data", f.files.dir, "http", n.Metrics)
-	if os.Getenv("GOGC") == "" && f.relay != nil { // a leaf keeps Go's default, which allows less garbage
-		go keepSmall(ctx)
+	if f.relay != nil { // a leaf keeps Go's default, which allows less garbage
+		go gcpacer.Run(ctx)
 	}
 	go f.health.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, f.host, f.logger, look)

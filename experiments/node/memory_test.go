@@ -3,50 +3,11 @@
 package node
 
 import (
-	"context"
-	"runtime"
 	"runtime/debug"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 )
-
-// A small heap is collected rarely, a large one as often as usual.
-func TestCollectAt(t *testing.T) {
-	for _, tc := range []struct {
-		alive uint64
-		want  int
-	}{{0, 400}, {1 << 20, 400}, {16 << 20, 400}, {32 << 20, 200}, {64 << 20, 100}, {1 << 40, 100}} {
-		require.Equal(t, tc.want, collectAt(tc.alive), "%d bytes alive", tc.alive)
-	}
-}
-
-func TestKeepSmallFollowsWhatIsAlive(t *testing.T) {
-	before := debug.SetGCPercent(123)
-	defer debug.SetGCPercent(before)
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	large := make([]byte, 40<<20)
-	for i := range large {
-		large[i] = 1
-	}
-	keepSmall(ctx)
-	set := debug.SetGCPercent(123)
-	runtime.KeepAlive(large)
-	require.GreaterOrEqual(t, set, 100)
-	require.Less(t, set, 161, "%d bytes are alive", len(large))
-}
-
-// Garbage is given back once after work, and not again while nothing happens.
-func TestRestingGivesBackOnce(t *testing.T) {
-	var r resting
-	for i, tc := range []struct {
-		allocated uint64
-		want      bool
-	}{{100 << 20, false}, {200 << 20, false}, {200<<20 + 1000, true}, {200<<20 + 2000, false}, {300 << 20, false}, {300 << 20, true}, {300 << 20, false}} {
-		require.Equal(t, tc.want, r.look(tc.allocated), "look %d", i)
-	}
-}
 
 func TestLimitMemory(t *testing.T) {
 	const before = 1 << 50

@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/gcpacer"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -219,9 +220,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return permanent(err)
 	}
 	logger.Info("up", "replica", id, "protocol", s.Protocol, "n", s.N, "f", s.F, "application", s.Workload.App, "address", c.Replicas[id].Address, "data", filepath.Clean(n.file(n.Data)), "fsync", n.Fsync)
-	if os.Getenv("GOGC") == "" {
-		go keepSmall(ctx)
-	}
+	go gcpacer.Run(ctx)
 	state.up.Store(true)
 	go state.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, h, logger, look)

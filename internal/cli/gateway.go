@@ -16,6 +16,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/httpgateway"
+	"github.com/edgebft/edgebft/internal/system/gcpacer"
 )
 
 func gatewayCommand(c *common) *cobra.Command {
@@ -58,6 +59,7 @@ process at a time; "edgebft cluster identity add" creates more. Addresses other 
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
+		go gcpacer.Run(ctx)
 		return httpgateway.Serve(ctx, o)
 	}
 	return cmd

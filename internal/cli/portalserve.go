@@ -24,6 +24,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/gcpacer"
 	"github.com/edgebft/edgebft/portal"
 )
 
@@ -103,6 +104,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 		node.LimitMemory()
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
+		go gcpacer.Run(ctx)
 		return served(portal.Serve(ctx, o))
 	}
 	return cmd
