@@ -79,6 +79,7 @@ func (r *record) request() protocols.RequestKey {
 // needed, so a clock that jumps forward at boot does not empty the store.
 type store struct {
 	db        *bbolt.DB
+	writes    *groupCommit
 	path      string
 	retention time.Duration
 	maxBytes  uint64
@@ -93,7 +94,6 @@ func openStore(
 		if db, err = bbolt.Open(path, 0o600, &bbolt.Options{Timeout: 100 * time.Millisecond}); err != nil {
 			return err
 		}
-		db.MaxBatchDelay = time.Millisecond
 		err = db.Update(guarded(func(tx *bbolt.Tx) error { return checkOrCreate(tx, want, from) }))
 		if err = errors.Join(err, disk.Real{}.SyncDir(filepath.Dir(path))); err != nil {
 			return errors.Join(err, db.Close())
@@ -103,7 +103,7 @@ func openStore(
 	if err != nil {
 		return nil, fmt.Errorf("cannot open %s: %w; without this file, repeated idempotency keys execute again", path, err)
 	}
-	return &store{db, path, retention, maxBytes}, nil
+	return &store{db, &groupCommit{db: db}, path, retention, maxBytes}, nil
 }
 
 // catchCorruption converts the panics and memory faults that a corrupt or truncated file causes in bbolt to errors.
@@ -117,12 +117,12 @@ func catchCorruption(f func() error) (err error) {
 	return f()
 }
 
-// guarded applies catchCorruption to the body of a transaction, which bbolt may run on another goroutine.
+// guarded applies catchCorruption to the body of a transaction, which may run on another goroutine.
 func guarded(body func(*bbolt.Tx) error) func(*bbolt.Tx) error {
 	return func(tx *bbolt.Tx) error { return catchCorruption(func() error { return body(tx) }) }
 }
 
-// transact runs body with the database's method View or Batch.
+// transact runs body with s.db.View or s.writes.update.
 func (s *store) transact(run func(func(*bbolt.Tx) error) error, body func(*bbolt.Tx) error) error {
 	if err := catchCorruption(func() error { return run(guarded(body)) }); err != nil {
 		return fmt.Errorf("%s failed: %w; check the disk and restart the gateway. If the file is corrupt, move it away; "+
@@ -205,7 +205,7 @@ func (s *store) pending() (map[string]*record, error) {
 // begin durably adds a pending key, or returns the problem storeFull.
 func (s *store) begin(key string, r *record, now time.Time) error {
 	full := false
-	err := s.transact(s.db.Batch, func(tx *bbolt.Tx) (err error) {
+	err := s.transact(s.writes.update, func(tx *bbolt.Tx) (err error) {
 		if full, err = s.evict(tx, now); full || err != nil {
 			return err
 		}
@@ -241,7 +241,7 @@ func (s *store) evict(tx *bbolt.Tx, now time.Time) (full bool, err error) {
 // finish durably replaces a pending record. Results of pending keys may exceed the store's limit.
 func (s *store) finish(name string, r *record, now time.Time) error {
 	key := []byte(name)
-	return s.transact(s.db.Batch, func(tx *bbolt.Tx) error {
+	return s.transact(s.writes.update, func(tx *bbolt.Tx) error {
 		finished := tx.Bucket(finishedBucket)
 		tx.Bucket(ageBucket).FillPercent = 1 // its keys ascend
 		return errors.Join(
