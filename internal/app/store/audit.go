@@ -93,14 +93,20 @@ func (a *application) selfTest() error {
 // repeat tests one operation, and takes view from the state after it to the state before it. The order of the
 // operation's writes may vary as long as the resulting state does not.
 func (a *application) repeat(view *index, o operation) error {
-	after := view.Copy()
+	after := make(map[string]cell, len(o.replaced)) // a copy of view would make every write clone its path
+	for _, c := range o.replaced {
+		after[c.key] = lookup(view, c.key)
+	}
 	revert(view, o.replaced)
 	tx := Tx{index: view, rules: o.rules}
 	if result, _ := tx.run(a.apply, "apply", o.op); !bytes.Equal(result, o.result) { // a panic shows in the result
 		return fmt.Errorf("its result was %.64q and then %.64q", o.result, result)
 	}
 	for _, c := range slices.Concat(o.replaced, tx.replaced) {
-		if first, second := lookup(after, c.key), lookup(view, c.key); first != second {
+		if _, known := after[c.key]; !known { // only the repetition wrote this key
+			after[c.key] = c
+		}
+		if first, second := after[c.key], lookup(view, c.key); first != second {
 			return fmt.Errorf("the key %.64q was %s and then %s", c.key, first.describe(), second.describe())
 		}
 	}

@@ -213,6 +213,13 @@ func TestAuditNamesBugs(t *testing.T) {
 		`the key "k" was "1" and then "2"`:   func(tx *Tx, _ []byte) []byte { tx.Put("k", next()); return nil },
 		`the key "1" was "" and then absent`: func(tx *Tx, _ []byte) []byte { tx.Put(string(next()), nil); return nil },
 		"scripted (at store_test.go:":        script,
+		`the key "k" was absent and then ""`: func(tx *Tx, _ []byte) []byte {
+			if calls++; calls > 1 {
+				tx.Put("k", nil)
+				tx.Put("k", nil)
+			}
+			return nil
+		},
 	} {
 		var logged error
 		calls = 0
