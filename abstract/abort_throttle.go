@@ -71,7 +71,7 @@ func (x *Replica) newAbortThrottle(h *History) *abortThrottle {
 	}
 	ids := make([]protocols.NodeID, len(h.Entries))
 	for i := range h.Entries {
-		ids[i] = h.Entries[i].Client
+		ids[i] = h.Entries[i].client()
 	}
 	slices.SortFunc(ids, compareClientRank)
 	ids = slices.Compact(ids)

@@ -173,6 +173,7 @@ func (x *Replica) installHistory(ih *History, bodies []protocols.Request, initLe
 	shared := ih.Len() - uint64(len(bodies))
 	_, index := x.history.digestAndCountAt(shared)
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.current.number, Index: shared, Note: NoteReturns})
+	resizesBatch := x.history.splitsBatch(shared) || ih.At(shared+1).continuesBatch()
 	for _, i := range x.history.truncate(shared) {
 		x.catchUp.bodies.put(i.Digest, i.request, int(x.opt.historyMax))
 	}
@@ -181,8 +182,11 @@ func (x *Replica) installHistory(ih *History, bodies []protocols.Request, initLe
 			panic("abstract: " + err.Error()) // a rollback above the last stable checkpoint cannot fail
 		}
 	}
+	if resizesBatch {
+		x.reopenLastBatch()
+	}
 	for i := range bodies {
-		x.executeRecorded(&bodies[i], x.history.len() >= initLength)
+		x.executeRecorded(ih, &bodies[i], x.history.len() >= initLength)
 		x.takeCheckpointIfDue()
 	}
 	x.markStable(ih.Last().Position, false)

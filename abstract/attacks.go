@@ -45,7 +45,7 @@ func (t *bodyForger) forge(auth protocols.Auth, original *Abort) {
 	entries := slices.Clone(forged.History.Entries)
 	forged.History.Entries, t.bodies = entries, nil
 	for i := max(0, len(entries)-maxFetchRequests); i < len(entries); i++ {
-		r := protocols.Request{Client: entries[i].Client, Timestamp: entries[i].Timestamp, Op: []byte("another")}
+		r := protocols.Request{Client: entries[i].client(), Timestamp: entries[i].Timestamp, Op: []byte("another")}
 		entries[i].Digest = r.Digest(auth)
 		t.bodies = append(t.bodies, r)
 	}

@@ -102,9 +102,10 @@ func (x *Replica) OrderedVerified(
 	}
 	if !done { // only fresh requests count towards the quota
 		x.backup.cursor.freshRequests++
-		requests := []*protocols.Request{r}
+		continuesBatch := x.continuesOrderedBatch(number)
 		x.logOrdered(r)
-		x.Respond(&x.execute(requests, x.verdictsOf(r, verify))[0], false)
+		verdicts := x.verdictsOf(r, verify)
+		x.Respond(&x.execute(x.itemsOf([]*protocols.Request{r}, continuesBatch), verdicts)[0], false)
 		if x.exec.Ended() {
 			x.endEpoch()
 			return true
@@ -126,7 +127,7 @@ type unloggedRequests struct {
 // logOrdered logs a request of a Backup. The inner protocol has made it durable, and delivers it again after a crash,
 // so an adaptive Backup logs lazily, with one record per batch.
 func (x *Replica) logOrdered(r *protocols.Request) {
-	if !x.adaptive() || !x.opt.logEnabled {
+	if !x.adaptive() {
 		x.logExecuted([]*protocols.Request{r})
 		return
 	}
@@ -139,12 +140,12 @@ func (x *Replica) logOrdered(r *protocols.Request) {
 
 // flushOrdered logs the buffered requests of a Backup. It must be called before any other record is logged.
 func (x *Replica) flushOrdered() {
-	if len(x.backup.unloggedBatch.requests) > 0 {
+	if len(x.backup.unloggedBatch.requests) > 0 && x.opt.logEnabled {
 		x.env.LogLazily(&ExecutedRecord{
 			Instance: x.current.number, Requests: x.backup.unloggedBatch.requests, Ordered: x.backup.loggedPosition,
 		})
-		x.backup.unloggedBatch = unloggedRequests{}
 	}
+	x.backup.unloggedBatch = unloggedRequests{}
 }
 
 // onCommand handles an ordered command for the running Backup.

@@ -33,7 +33,7 @@ func (x *Replica) raiseQuotaAfterContention() {
 	}
 	clients := make(map[protocols.NodeID]struct{})
 	for i := max(x.current.initLength, x.Stable()) - x.history.start(); i < uint64(len(x.history.items)); i++ {
-		clients[x.history.items[i].Client] = struct{}{}
+		clients[x.history.items[i].client()] = struct{}{}
 	}
 	if len(clients) > 1 {
 		x.current.backupStreak = max(x.current.backupStreak, uint32(2*bits.Len(uint(len(clients)-1))))

@@ -18,7 +18,7 @@ func (x *Replica) finalityRule() smr.Speculation {
 			return x.current.number, x.cfg.Replicas, x.history.len()
 		},
 		At: func(position uint64) (protocols.Digest, uint64, bool) {
-			if position < x.history.start() {
+			if position < x.history.start() || x.history.splitsBatch(position) {
 				return protocols.Digest{}, 0, false
 			}
 			history, index := x.history.digestAndCountAt(position)

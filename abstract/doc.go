@@ -83,6 +83,35 @@
 // adopts the history that f+1 describe, and then executes the requests ordered meanwhile. Until then it votes in the
 // inner protocol but cannot reply to clients or serve a state, so for liveness it counts among the f faulty replicas.
 //
+// # Blocks
+//
+// With block=1 and adaptive switching, a batch is certified as one block, with one state root (see package smr). All
+// correct replicas must sign the same blocks, so batch boundaries are part of the history: each [Entry] records whether
+// it continues the batch of the preceding entry, and history digests and ABORTs cover that bit. A batch ends before an
+// entry without the bit, and at the end of the local history, so an idle ledger waits for nothing.
+//
+//	Instance       A batch is
+//	Chain, ZLight  the requests of one CHAIN or ORDER (Kind.SharesBatches)
+//	Backup         consecutive fresh requests of one batch of the inner protocol, whose state includes its boundaries
+//	Quorum         one request; concurrent clients are served by the next instance
+//
+// Blocks are thus a function of the history, whether a replica executed it first-hand, adopted it or replayed it. A
+// Byzantine leader that sends different batches causes different histories, which neither commit nor become final. What
+// remains to be shown is that no later history extends a final batch. A new batch never begins with the bit, so a later
+// history has it only where a correct replica's ABORT has it, or where it was appended together with the preceding
+// request. A history becomes final in three ways:
+//
+//   - At a checkpoint. No correct replica sets the bit after a checkpoint's position. State transfers and log summaries
+//     therefore also start at a boundary.
+//   - By CONFIRMs of all replicas. A correct replica confirms only the end of one of its batches, so no correct ABORT
+//     of that instance has the bit at the next position.
+//   - In a Backup. All correct replicas have the same init history and batches. Each batch is one log record, so a
+//     crash cannot divide it.
+//
+// A batch that is not final may still change: with a Byzantine ABORT, an init history can end inside a batch. The
+// replica then recomputes the last block, which it has not signed (Replica.reopenLastBatch). Releases without adaptive
+// switching do not know the bit, so with switching=doubling each request is its own batch.
+//
 // # Decisions: safety
 //
 // The numbered decisions cover points on which the paper is silent or this implementation differs. The numbers are

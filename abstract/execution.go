@@ -51,7 +51,7 @@ func (x *Replica) replyPositionOf(k protocols.RequestKey) (replyPosition, bool) 
 func (x *Replica) Execute(requests ...*protocols.Request) []Done {
 	x.drainPipeline()
 	x.logExecuted(requests)
-	return x.execute(requests, nil)
+	return x.execute(x.itemsOf(requests, false), nil)
 }
 
 // logExecuted logs requests that extend the local history, and returns the copies held by the log record.
@@ -69,8 +69,8 @@ func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request
 }
 
 // execute executes requests that are already logged. The pipeline must be empty.
-func (x *Replica) execute(requests []*protocols.Request, verdicts *smr.Prechecked) []Done {
-	done, tookCheckpoint := x.executeItems(x.itemsOf(requests), verdicts)
+func (x *Replica) execute(items []historyItem, verdicts *smr.Prechecked) []Done {
+	done, tookCheckpoint := x.executeItems(items, verdicts)
 	if tookCheckpoint {
 		// Advance the stable checkpoint only after the whole batch is executed. Advancing may compact the log, which
 		// would drop the batch's unexecuted requests.
@@ -79,19 +79,23 @@ func (x *Replica) execute(requests []*protocols.Request, verdicts *smr.Prechecke
 	return done
 }
 
-// itemsOf returns the history items that result from appending the requests to the local history.
-func (x *Replica) itemsOf(requests []*protocols.Request) []historyItem {
+// itemsOf returns the history items that result from appending a batch to the local history. continuesBatch is set if
+// the history already ends with the first part of that batch.
+func (x *Replica) itemsOf(requests []*protocols.Request, continuesBatch bool) []historyItem {
 	items, history := make([]historyItem, len(requests)), x.History()
 	for i, r := range requests {
-		items[i] = x.itemAfter(history, r)
-		history = items[i].historyDigest
+		items[i] = x.itemAfter(history, r, continuesBatch)
+		history, continuesBatch = items[i].historyDigest, x.mayExtendBatch(x.Length()+uint64(i)+1)
 	}
 	return items
 }
 
-func (x *Replica) itemAfter(history protocols.Digest, r *protocols.Request) historyItem {
+func (x *Replica) itemAfter(history protocols.Digest, r *protocols.Request, continuesBatch bool) historyItem {
 	auth := x.env.Auth()
 	e := entryOf(r, auth)
+	if continuesBatch && e.Client.IsClient() {
+		e.Client = ^e.Client
+	}
 	return historyItem{Entry: e, request: r, historyDigest: extendDigest(auth, history, &e)}
 }
 
@@ -117,9 +121,10 @@ func (x *Replica) executeItems(items []historyItem, verdicts *smr.Prechecked) (d
 	return done, tookCheckpoint
 }
 
-// executeRecorded executes the next request of an init history or a log summary, without logging it.
-func (x *Replica) executeRecorded(r *protocols.Request, final bool) {
-	x.apply(x.itemAfter(x.History(), r), final, nil)
+// executeRecorded executes the next request of h, an init history or the history of a log summary, without
+// logging it.
+func (x *Replica) executeRecorded(h *History, r *protocols.Request, final bool) {
+	x.apply(x.itemAfter(x.History(), r, h.At(x.history.len()+1).continuesBatch()), final, nil)
 }
 
 // apply executes a request and adds it to the local history. A superseded request, which an init history may contain,
@@ -127,8 +132,13 @@ func (x *Replica) executeRecorded(r *protocols.Request, final bool) {
 func (x *Replica) apply(it historyItem, final bool, verdicts *smr.Prechecked) []byte {
 	x.exec.Heed(final)
 	x.budget.Ordered(*it.request)
+	if !it.continuesBatch() {
+		x.notary.EndBatch()
+	}
 	result := x.notary.Apply(it.request, verdicts)
-	x.notary.EndBatch() // each request is its own batch, because batch boundaries differ between replicas
+	if !x.opt.recordsBatches || (x.history.len()+1)%x.opt.checkpointInterval == 0 {
+		x.notary.EndBatch() // otherwise the next batch or Notary.Flush ends this one
+	}
 	it.executedCount = x.exec.Executed()
 	x.history.items = append(x.history.items, it)
 	x.wal.executedCount++

@@ -15,6 +15,11 @@ import (
 type adaptiveBackup interface {
 	// Adaptive reports whether adaptive switching is enabled.
 	Adaptive() bool
+	// RecordsBatches reports whether histories and the total order include batch boundaries.
+	RecordsBatches() bool
+	// ContinuesBatch reports whether the inner protocol ordered the request at a position, which it is delivering, in
+	// one batch with the preceding request.
+	ContinuesBatch(position uint64) bool
 	// Submit sends a command to the inner protocol, without retransmission. Once ordered, it is passed to
 	// Replica.Ordered.
 	Submit(command, instance uint64, payload []byte, init []Abort)

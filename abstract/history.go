@@ -13,7 +13,7 @@ import (
 
 // Key identifies the request.
 func (e Entry) Key() protocols.RequestKey {
-	return protocols.RequestKey{Client: e.Client, Timestamp: e.Timestamp}
+	return protocols.RequestKey{Client: e.client(), Timestamp: e.Timestamp}
 }
 
 func entryOf(r *protocols.Request, h protocols.Hasher) Entry {

@@ -31,6 +31,9 @@ type Kind struct {
 	// Responds indicates that every replica answers clients by Replica.Respond, so that it can repeat a lost answer
 	// without getting the request again.
 	Responds bool
+	// SharesBatches indicates that, without faults, all replicas pass the same batches to Replica.Append. A batch can
+	// then be certified as one block. Replicas whose batches differ get different history digests, and commit nothing.
+	SharesBatches bool
 	// Inner is the protocol that instances contain, if any; its nodes run at the path InnerPath.
 	Inner *protocols.Entry
 }

@@ -81,6 +81,8 @@ func ReasonName(r Reason) string {
 // Entry is one request of a history: its client, its timestamp and the digest of the whole request. Two entries of one
 // client and timestamp are the same request, whatever their digests.
 type Entry struct {
+	// Client is stored as its bitwise complement if the request continues the batch of the preceding entry (see "Blocks"
+	// in the package comment). Key returns the plain client.
 	Client    protocols.NodeID
 	Timestamp uint64
 	Digest    protocols.Digest

@@ -49,7 +49,7 @@ type requestID struct {
 func truncateDigest(d protocols.Digest) uint64 { return binary.BigEndian.Uint64(d[:]) | 1 }
 
 func requestIDOf(e *Entry) requestID {
-	return requestID{e.Client, e.Timestamp, truncateDigest(e.Digest)}
+	return requestID{e.client(), e.Timestamp, truncateDigest(e.Digest)}
 }
 
 func (s requestID) matches(o requestID) bool {

@@ -69,7 +69,7 @@ func (x *Replica) Append(requests []*protocols.Request, onExecuted func([]Done))
 		return
 	}
 	p := &x.pipeline
-	b := &pendingBatch{requests: x.logExecuted(requests), items: x.itemsOf(requests), onExecuted: onExecuted}
+	b := &pendingBatch{requests: x.logExecuted(requests), items: x.itemsOf(requests, false), onExecuted: onExecuted}
 	p.batches, p.requestCount = append(p.batches, b), p.requestCount+len(requests)
 	x.submitSignatureChecks()
 	if len(p.batches) > 1 || !b.verified() {
@@ -162,8 +162,8 @@ func (x *Replica) executeNext() (tookCheckpoint bool) {
 	b := p.batches[0]
 	p.batches, p.requestCount = slices.Delete(p.batches, 0, 1), p.requestCount-len(b.items)
 	for i := range b.items {
-		if e := &b.items[i].Entry; p.lastTimestamp[e.Client] == e.Timestamp {
-			delete(p.lastTimestamp, e.Client)
+		if k := b.items[i].Key(); p.lastTimestamp[k.Client] == k.Timestamp {
+			delete(p.lastTimestamp, k.Client)
 		}
 	}
 	if !b.verified() {

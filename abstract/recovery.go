@@ -155,7 +155,7 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		if x.inBackup() {
 			x.backup.cursor.freshRequests += uint64(len(requests))
 		}
-		x.execute(requests, nil)
+		x.execute(x.itemsOf(requests, false), nil)
 	case *StoppedRecord:
 		stopped := *m
 		if m.Instance != x.current.number {
@@ -214,6 +214,9 @@ func (x *Replica) writeSummary(takeSnapshot func(index uint64, digest protocols.
 	}
 	for _, b := range x.pipeline.batches { // the summary also replaces the records of unexecuted batches
 		s.Bodies = append(s.Bodies, b.requests...)
+		for i := 0; x.opt.recordsBatches && i < len(b.items); i++ {
+			s.History.Entries = append(s.History.Entries, b.items[i].Entry)
+		}
 	}
 	for i := range x.stoppedInstances {
 		s.Former = append(s.Former, x.stoppedInstances[i].StoppedInstance)
@@ -237,7 +240,7 @@ func (x *Replica) replaySummary(s *Summary) error {
 	x.current.number, x.current.proof, x.current.stopped, x.current.backupStreak = s.Instance, s.Init, s.Stopped, s.Streak
 	x.backup.cursor, x.barrier.barredThrough = orderCursor{s.Ordered, s.Fresh}, s.Barred
 	for i := range s.Bodies {
-		x.executeRecorded(&s.Bodies[i], x.inBackup() && x.history.len() >= s.Begun)
+		x.executeRecorded(&s.History, &s.Bodies[i], x.inBackup() && x.history.len() >= s.Begun)
 		x.takeCheckpointIfDue()
 	}
 	x.stoppedInstances = x.stoppedInstances[:0]
@@ -255,7 +258,7 @@ func (x *Replica) replaySummary(s *Summary) error {
 	for i := range x.history.items {
 		it, position := &x.history.items[i], x.history.start()+uint64(i)+1
 		if position > s.Begun {
-			x.current.lastExecuted[it.Client] = replyPosition{it.Timestamp, position, it.historyDigest}
+			x.current.lastExecuted[it.client()] = replyPosition{it.Timestamp, position, it.historyDigest}
 		}
 	}
 	return nil

@@ -72,6 +72,7 @@ type options struct {
 	maxClientTimeout   time.Duration // maximum time between two PANICs of a client
 	snapshotInterval   uint64
 	logEnabled         bool
+	recordsBatches     bool // histories include batch boundaries
 }
 
 func newReplica(c *protocols.Config, kinds []Kind) *Replica {
@@ -100,7 +101,7 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 		}
 		x.instances = append(x.instances, kinds[i].NewInstance(x))
 		if b, ok := x.instances[i].(adaptiveBackup); ok && b.Adaptive() {
-			x.adaptiveBackup = b
+			x.adaptiveBackup, x.opt.recordsBatches = b, b.RecordsBatches()
 		}
 	}
 	x.pinnedStates, x.handover.aborts = make([]*pinnedState, c.N), make([]*Abort, c.N)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
@@ -59,6 +61,60 @@ func TestCoalescedBlocksReachReaders(t *testing.T) {
 				require.EqualValues(t, total, r.App.Version())
 				require.Equal(t, c.restores, r.Restored > 0)
 				require.Less(t, blocks, total*3/4)
+			})
+		}
+	}
+}
+
+// rootRecorder records the versions whose roots were computed.
+type rootRecorder struct {
+	coalescer
+	versions map[uint64]bool
+}
+
+type coalescer interface {
+	protocols.Application
+	CoalescesBlocks() bool
+}
+
+func (a rootRecorder) Root() protocols.Digest {
+	a.versions[a.Version()] = true
+	return a.coalescer.Root()
+}
+
+func TestStoreRootsAreComputedOnlyForBatchesAndCheckpoints(t *testing.T) {
+	app := store.App("last", func(tx *store.Tx, op []byte) []byte { tx.Put("last", op); return nil }, nil, nil)
+	for name, pipeline := range map[string]string{
+		"chain": "pbft_pipeline", "quorum": "pbft_pipeline", "rbft": "pipeline", "xpaxos": "pipeline",
+	} {
+		for block := range int64(2) {
+			t.Run(fmt.Sprint(name, "/block=", block), func(t *testing.T) {
+				entry, err := catalog.Protocols().Lookup(name)
+				require.NoError(t, err)
+				roots, events := make(map[uint64]bool), new(cluster.Events)
+				w := cluster.New(t, cluster.Setup{
+					Entry: *entry, Clients: 24, PerClient: 20,
+					Options: map[string]int64{"block": block, pipeline: 1},
+					App: func() protocols.Application {
+						return rootRecorder{app.NewApplication(nil, nil, protocols.Options{}).(coalescer), roots}
+					},
+					Config: func(c *netsim.Config) {
+						if events.Watch(c); name == "quorum" { // only its Backup has batches
+							c.Faults = []netsim.Fault{cluster.Crash(1, 0, 3)}
+						}
+					},
+				})
+				require.True(t, w.Answered(t, time.Minute, w.Want()))
+				w.Run(t, time.Second)
+				require.Less(t, len(roots), w.Want()/4)
+				require.Equal(t, block > 0, roots[uint64(w.Want())], "the last request ends a block")
+				delete(roots, 0)
+				for _, e := range *events {
+					if e.Note == smr.Certified || e.Kind == protocols.EventFinal && e.Root {
+						delete(roots, e.Index)
+					}
+				}
+				require.Empty(t, roots)
 			})
 		}
 	}

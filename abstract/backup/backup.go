@@ -33,7 +33,7 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 	k := abstract.Kind{
 		Name: "backup", Doc: "commits a number of requests through " + inner.Name + ", even under faults, and then aborts",
 		Delays: func(int, int) int { return 10 },
-		Final:  true, Inner: &inner, Points: inner.Points,
+		Final:  true, SharesBatches: true, Inner: &inner, Points: inner.Points,
 		NewInstance: func(x *abstract.Replica) abstract.Instance {
 			return &instance{replica: x, innerProtocol: &inner, quota: q}
 		},
@@ -110,6 +110,21 @@ func (b *instance) onInnerEvent(kind protocols.EventKind, peer protocols.NodeID,
 	}
 }
 
+// RecordsBatches reports whether histories and the order log include batch boundaries. Only blocks need them, and only
+// releases with adaptive switching understand them.
+func (b *instance) RecordsBatches() bool {
+	return b.Adaptive() && b.replica.Config().Options.Int("block") == 1
+}
+
+// ContinuesBatch reports whether the request at a position was ordered in one batch with the preceding request.
+func (b *instance) ContinuesBatch(position uint64) bool {
+	if b.log == nil {
+		return false
+	}
+	a := b.log.entryAt(position)
+	return a != nil && a.continuesBatch
+}
+
 // Leads reports whether a view change has made this replica the primary of the inner protocol.
 func (b *instance) Leads() bool { return b.isNewPrimary }
 
@@ -125,6 +140,7 @@ func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
 	b.config = innerConfig(b.replica.Config(), b.innerProtocol, func() protocols.Application {
 		b.newestLog = &orderLog{
 			onAppend: b.deliverOrdered, startsInstance: b.startsInstance, signatureChecks: b.signatureChecks,
+			recordsBatches: b.RecordsBatches(),
 		}
 		return b.newestLog
 	})

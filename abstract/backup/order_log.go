@@ -37,6 +37,14 @@ type orderLog struct {
 	hasUnreadEntries bool
 	unreadBytes      int
 
+	// recordsBatches makes the inner protocol's batch boundaries part of the state. An inner protocol that never calls
+	// BeginBatch has batches of one request.
+	recordsBatches bool
+	batchStart     uint64 // position of the first request of the current batch, or 0
+	// rolledBack is a stack with logEntry.continuesBatch of the entries that were rolled back. The inner protocol rolls
+	// back only to take a snapshot, and then applies the same requests again, without calling BeginBatch.
+	rolledBack []bool
+
 	version         uint64
 	releasedVersion uint64
 	baseState       logState // the state before entries[0]
@@ -52,9 +60,10 @@ type logState struct {
 }
 
 type logEntry struct {
-	client   protocols.NodeID
-	op       []byte
-	logState // the state after this entry
+	client         protocols.NodeID
+	op             []byte
+	continuesBatch bool // ordered in one batch with the preceding entry
+	logState            // the state after this entry
 }
 
 var (
@@ -73,25 +82,38 @@ func (o *orderLog) lastState() logState {
 	return o.entries[len(o.entries)-1].logState
 }
 
+// BeginBatch is called by smr.Replica before it executes a batch.
+func (o *orderLog) BeginBatch() {
+	if o.recordsBatches {
+		o.batchStart = o.version + 1
+	}
+}
+
 // ApplyFrom implements protocols.Attributed. The result is empty, because the outer replica sends the reply.
 func (o *orderLog) ApplyFrom(client protocols.NodeID, op []byte, verify protocols.Verify) []byte {
 	o.version++
 	p := o.lastState()
-	p.hashChain = extendHashChain(p.hashChain, client, op)
+	continuesBatch := o.batchStart > 0 && o.version > o.batchStart
+	if n := len(o.rolledBack); n > 0 {
+		continuesBatch, o.rolledBack = o.rolledBack[n-1], o.rolledBack[:n-1]
+	}
+	p.hashChain = extendHashChain(p.hashChain, client, sha256.Sum256(op), continuesBatch)
 	if i, ok := o.startsInstance(p.instance, op); ok {
 		p.instance, p.startPosition = i, o.version
 	}
-	o.entries = append(o.entries, logEntry{client, op, p})
+	o.entries = append(o.entries, logEntry{client, op, continuesBatch, p})
 	o.verify, o.unreadBytes = verify, o.unreadBytes+o.entryAt(o.version).size()
 	o.onAppend(o)
 	o.verify = nil
 	return nil
 }
 
-func extendHashChain(chain protocols.Digest, client protocols.NodeID, op []byte) protocols.Digest {
-	d := sha256.Sum256(op)
-	b := make([]byte, 0, 2*protocols.DigestSize+4)
-	b = append(binary.BigEndian.AppendUint32(append(b, chain[:]...), uint32(client)), d[:]...)
+func extendHashChain(chain protocols.Digest, client protocols.NodeID, op [32]byte, sameBatch bool) protocols.Digest {
+	b := make([]byte, 0, 2*protocols.DigestSize+5)
+	b = append(binary.BigEndian.AppendUint32(append(b, chain[:]...), uint32(client)), op[:]...)
+	if sameBatch {
+		b = append(b, 1)
+	}
 	return sha256.Sum256(b)
 }
 
@@ -126,6 +148,9 @@ func (o *orderLog) Version() uint64 { return o.version }
 func (o *orderLog) Rollback(v uint64) error {
 	if v > o.version || v < o.releasedVersion {
 		return fmt.Errorf("rollback to %d: the valid range is %d to %d", v, o.releasedVersion, o.version)
+	}
+	for p := o.version; p > v && o.recordsBatches; p-- {
+		o.rolledBack = append(o.rolledBack, o.entryAt(p).continuesBatch)
 	}
 	o.entries = o.entries[:len(o.entries)-int(o.version-v)]
 	o.version = v
@@ -211,7 +236,7 @@ func (o *orderLog) Restore(r io.Reader) error {
 	}
 	in := orderLog{
 		onAppend: o.onAppend, startsInstance: o.startsInstance, signatureChecks: o.signatureChecks,
-		version: binary.BigEndian.Uint64(head[:]), baseState: readLogState(head[8:]),
+		recordsBatches: o.recordsBatches, version: binary.BigEndian.Uint64(head[:]), baseState: readLogState(head[8:]),
 	}
 	n := binary.BigEndian.Uint32(head[8+logStateSize:])
 	if uint64(n) != min(in.version, retainedRequests) || in.version > 1<<62 {
@@ -232,8 +257,11 @@ func (o *orderLog) Restore(r io.Reader) error {
 		if _, err := io.ReadFull(r, b); err != nil {
 			return fmt.Errorf("order log snapshot: %w", err)
 		}
-		a := logEntry{client, b[:length:length], readLogState(b[length:])}
-		if a.hashChain != extendHashChain(in.lastState().hashChain, client, a.op) {
+		a := logEntry{client, b[:length:length], false, readLogState(b[length:])}
+		// A snapshot holds the batch boundaries only in its hash chain.
+		chain, op := in.lastState().hashChain, sha256.Sum256(a.op)
+		a.continuesBatch = a.hashChain != extendHashChain(chain, client, op, false)
+		if a.continuesBatch && a.hashChain != extendHashChain(chain, client, op, true) {
 			return errMalformedSnapshot
 		}
 		in.entries = append(in.entries, a)

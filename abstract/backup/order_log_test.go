@@ -140,3 +140,31 @@ func TestRestoreRejectsOmittedRequests(t *testing.T) {
 	require.Equal(t, root, o.Root())
 	require.ErrorIs(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, o))), errMalformedSnapshot)
 }
+
+func TestOrderLogKeepsBatchBoundaries(t *testing.T) {
+	logOf := func(recordsBatches bool, sizes ...int) *orderLog {
+		o := newOrderLog()
+		o.recordsBatches = recordsBatches
+		for _, size := range sizes {
+			o.BeginBatch()
+			for range size {
+				o.Apply([]byte("operation"), nil)
+			}
+		}
+		return o
+	}
+	o := logOf(true, 3, 2)
+	require.NotEqual(t, logOf(true, 2, 3).Root(), o.Root())
+	require.Equal(t, logOf(false, 2, 3).Root(), logOf(false, 3, 2).Root())
+
+	restored := logOf(true)
+	require.NoError(t, restored.Restore(bytes.NewReader(snapshotOf(t, o))))
+	require.True(t, restored.recordsBatches)
+	require.Equal(t, o.entries, restored.entries)
+
+	require.NoError(t, o.Rollback(1))
+	for range 4 {
+		o.Apply([]byte("operation"), nil)
+	}
+	require.Equal(t, restored.entries, o.entries)
+}

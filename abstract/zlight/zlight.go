@@ -32,6 +32,7 @@ func Kind() abstract.Kind {
 	return abstract.Kind{
 		Name: "zlight", Doc: "a primary orders requests and clients compare the replies of all replicas: three message delays with any number of clients",
 		Queues: true, Responds: true, Delays: func(int, int) int { return 3 }, Messages: messages(),
+		SharesBatches: true,
 		Options: []protocols.Option{
 			{Name: "zlight_batch", Kind: protocols.OptionInt, Default: 64, Min: 1, Max: 4096, Tune: []int64{4, 16, 64, 128, 400, 1024}, Doc: "maximum requests per ORDER; 1 disables batching"},
 		},

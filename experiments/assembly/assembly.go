@@ -378,7 +378,7 @@ func (a *Assembly) replicas(checker *observe.Checker) error {
 		c := a.Config
 		c.Self = protocols.NodeID(i)
 		c.NewApplication = checker.Audit(c.Self, c.NewApplication)
-		if a.Scenario.Gossip.Tiered() {
+		if g := a.Scenario.Gossip; g == nil || g.Tiered() {
 			c.NewApplication = followers.KeepCoalescing(c.NewApplication)
 		}
 		if err := a.addReplica(c, a.Hosts[i], a.lies[c.Self], false); err != nil {

@@ -218,7 +218,7 @@ func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	} else {
 		m.Root = x.exec.Application().Root()
 	}
-	if x.speculative {
+	if len(x.tentativeRequests) > 0 {
 		x.tentativeRequests[len(x.tentativeRequests)-1].blockEndVote = m
 	} else {
 		x.certifyBlock(m, replayed)

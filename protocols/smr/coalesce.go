@@ -16,6 +16,13 @@ import "github.com/edgebft/edgebft/protocols"
 // an application deliberately omit this method, because disseminating blocks by gossip requires a fixed block size.
 type coalescingApp interface{ CoalescesBlocks() bool }
 
+// batchRecorder is an application that passes requests on to another protocol, whose blocks follow the same batches. It
+// must be Hasty, because fetched batches have no boundaries.
+type batchRecorder interface {
+	Hasty
+	BeginBatch()
+}
+
 // maxCoalescedRequests bounds the requests of a coalesced block. Like maxBlockPieceBytes, it must be the same on all
 // replicas.
 const maxCoalescedRequests = 64
@@ -24,6 +31,10 @@ const maxCoalescedRequests = 64
 type coalescedBlock struct {
 	tree                *merklePeak
 	requestCount, bytes int
+}
+
+func (c *coalescedBlock) add(h protocols.Hasher, r *protocols.Request) {
+	c.tree, c.requestCount, c.bytes = c.tree.appendLeaf(h, r.Known(h)), c.requestCount+1, c.bytes+len(r.Op)
 }
 
 // endBlockIfFull ends the coalesced block if r, which is executed next, does not fit. Duplicates are not part of
@@ -50,15 +61,19 @@ func (x *notary) extendBlock(r *protocols.Request, replayed bool) {
 		}
 		return
 	}
-	c, auth := &x.coalescedBlock, x.env.Auth()
-	x.addToBlock(r, c.requestCount == 0)
-	c.tree, c.requestCount, c.bytes = c.tree.appendLeaf(auth, r.Known(auth)), c.requestCount+1, c.bytes+len(r.Op)
+	x.addToBlock(r, x.coalescedBlock.requestCount == 0)
+	x.coalescedBlock.add(x.env.Auth(), r)
+	x.endBlockIfComplete(replayed)
+}
+
+// endBlockIfComplete ends the coalesced block if no further request may join it.
+func (x *notary) endBlockIfComplete(replayed bool) {
 	app, ok := x.exec.Application().(coalescingApp)
 	coalesces := ok && app.CoalescesBlocks()
 	if coalesces {
 		x.certs.minVoteWindow = 2 * maxCoalescedRequests
 	}
-	if !coalesces || c.requestCount == maxCoalescedRequests || x.exec.Ended() {
+	if !coalesces || x.coalescedBlock.requestCount == maxCoalescedRequests || x.exec.Ended() {
 		x.endCoalescedBlock(replayed)
 	}
 }

@@ -18,7 +18,7 @@ type Speculation struct {
 	// length of this replica's durable history. While this replica takes part in no term, witnesses is empty.
 	Term func() (term uint64, witnesses protocols.Group, head uint64)
 	// At returns the digest of the history up to a position, and the number of requests executed there. The position is
-	// at most the length that Term returns. ok is false if the position has been pruned.
+	// at most the length that Term returns. ok is false if the position has been pruned or is inside a batch.
 	At func(position uint64) (history protocols.Digest, index uint64, ok bool)
 	// OnStall must end the current view or instance. It is called when a block has waited there for Timeout without
 	// becoming final. On a congested network the wait is eight times as long.
@@ -87,8 +87,10 @@ func (n *Notary) backupAwaitsFinality() bool {
 	return false
 }
 
-// Flush signs the blocks and states that have become final, and schedules this replica's CONFIRM.
+// Flush ends the current batch, signs the blocks and states that have become final, and schedules this replica's
+// CONFIRM.
 func (n *Notary) Flush() {
+	n.EndBatch()
 	if n.replaying {
 		n.replaying, n.loggedBlocks = false, nil
 		n.certifyReplayedBlocks()

@@ -99,20 +99,38 @@ func (n *Notary) Inherit() bool {
 
 // Apply calls Executor.Apply and adds the request to its block.
 func (n *Notary) Apply(r *protocols.Request, known *Prechecked) Result {
-	n.endBlockIfFull(r, false)
+	n.endBlockIfFull(r, n.replaying)
 	result := n.exec.Apply(r, known)
 	if !result.Duplicate {
-		n.extendBlock(r, false)
+		n.extendBlock(r, n.replaying)
 	}
 	return result
 }
 
 // EndBatch ends a batch of requests, which may form one block. All replicas must end batches at the same requests, and
-// no rollback or checkpoint may divide a batch.
-func (n *Notary) EndBatch() { n.endCoalescedBlock(false) }
+// no checkpoint may divide a batch. A rollback that divides a batch must be followed by ReopenBatch.
+func (n *Notary) EndBatch() { n.endCoalescedBlock(n.replaying) }
+
+// ReopenBatch makes the executed requests after index the current batch again, as if it had never had later requests or
+// an end. These requests must be the beginning of one batch, and must not be final.
+func (n *Notary) ReopenBatch(index uint64) {
+	first := len(n.tentativeRequests) - 1
+	for first >= 0 && !n.tentativeRequests[first].startsBlock {
+		first--
+	}
+	if n.opt.Block != 1 || first < 0 || n.tentativeRequests[first].index <= index {
+		return
+	}
+	n.coalescedBlock, n.tentativeRequests[len(n.tentativeRequests)-1].blockEndVote = coalescedBlock{}, nil
+	for _, t := range n.tentativeRequests[first:] {
+		n.coalescedBlock.add(n.env.Auth(), t.request)
+	}
+	n.endBlockIfComplete(n.replaying)
+}
 
 // Rollback calls Executor.Rollback and discards the tentative blocks above index.
 func (n *Notary) Rollback(index uint64) error {
+	n.EndBatch()
 	if err := n.exec.Rollback(index); err != nil {
 		return err
 	}
@@ -123,6 +141,7 @@ func (n *Notary) Rollback(index uint64) error {
 
 // Restore installs a final state like Executor.RestoreFrom. It also accepts a logged result of SnapshotForLog.
 func (n *Notary) Restore(s *State, want protocols.Digest) error {
+	n.EndBatch()
 	if err := n.exec.restoreLogged(s, want); err != nil {
 		return err
 	}

@@ -162,6 +162,9 @@ func (x *Replica) execute() {
 			}
 			delete(x.checks.byDigest, d.digest)
 		}
+		if app, ok := x.exec.Application().(batchRecorder); ok {
+			app.BeginBatch()
+		}
 		for i := range d.batch {
 			r := &d.batch[i]
 			x.endBlockIfFull(r, d.replayed)

@@ -121,6 +121,9 @@ func (a *application) Root() protocols.Digest {
 	return keyproof.Root(a.Version(), a.tree.Root())
 }
 
+// CoalescesBlocks lets replicas certify a batch of operations as one block, with one root.
+func (*application) CoalescesBlocks() bool { return true }
+
 // Prove implements keyproof.Prover.
 func (a *application) Prove(key string) ([]byte, *keyproof.Proof) {
 	return lookup(a.index, key).bytes(), keyproof.New(a.tree, key)
