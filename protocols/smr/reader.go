@@ -139,7 +139,9 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 		return true
 	}
 	if r.search.missCount > 0 && !r.search.skippingGap {
-		r.nextSource()
+		if r.nextSource(); r.timer == t.ID { // the search has ended without a block
+			r.timer = r.env.SetTimer(r.Every, timerReader, 0)
+		}
 		return true
 	}
 	if r.receivedPush { // the source is still pushing blocks

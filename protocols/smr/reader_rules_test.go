@@ -107,3 +107,14 @@ func TestLaggingReaderRestoresTheStateOfItsSource(t *testing.T) {
 	require.Equal(t, source.Executor().Application().Root(), root)
 	require.EqualValues(t, 2*stateCertInterval, r.After())
 }
+
+func TestReaderKeepsPollingAfterASearchEndsAtASilentReplica(t *testing.T) {
+	r := newTestReader()
+	r.OnBlock(0, &Block{Certificate: certifiedReplica().blockAfter(2, 0).Certificate})
+	for range 2 * r.Config.N {
+		require.Len(t, r.host.Timers, 1)
+		r.host.Timers, r.host.Sends = nil, nil
+		r.Timeout(protocols.Timer{ID: r.timer, Kind: timerReader})
+	}
+	require.NotEmpty(t, r.host.Sends)
+}
