@@ -136,37 +136,30 @@ func TestAdaptiveReplicaConfirmsNoPositionInsideABatch(t *testing.T) {
 }
 
 func TestAdaptiveSummaryKeepsBatchBoundaries(t *testing.T) {
-	r := startCertifyingReplica(t, 103)
+	r := startCertifyingReplica(t, 103, 6)
 	r.Append(r.nextBatch(2), nil)
 	r.Append(r.nextBatch(4), nil)
 	history := r.confirmCheckpoint().History()
 	boot := r.host.Crash()
-	require.True(t, slices.ContainsFunc(boot.Records, func(r protocols.Record) bool {
-		return r.Message.Tag() == abstract.TagSummary
+	require.True(t, slices.ContainsFunc(boot.Records, func(record protocols.Record) bool {
+		s, ok := record.Message.(*abstract.Summary)
+		return ok && s.History.Last().Position+uint64(len(s.Bodies)) == r.Length() // includes the unexecuted batches
 	}))
 	r.boot(boot)
 	require.Equal(t, history, r.History())
-	require.Equal(t, []uint64{103, 105, 109}, blockEnds(r.confirmHistory()))
+	require.Equal(t, []uint64{103, 109, 111, 115}, blockEnds(r.confirmHistory()))
 }
 
-// voteChecker requires that correct replicas, in all their incarnations, sign the same block at each position.
-type voteChecker struct {
-	t      *testing.T
-	faulty adversaries
-	blocks map[uint64]protocols.Digest
-}
-
-func (*voteChecker) Observe(protocols.Time, protocols.NodeID, *protocols.Event) {}
-func (*voteChecker) Finish(protocols.Time) []protocols.Violation                { return nil }
-
-func (c *voteChecker) Sent(
-	_ protocols.Time, node protocols.NodeID, _ string, _ *protocols.MessageType, m protocols.WireMessage,
-) {
-	if vote, ok := m.(*smr.Certify); ok && c.faulty[node] == nil {
-		if block, ok := c.blocks[vote.Applied]; ok && block != vote.Block {
-			c.t.Errorf("replica %d signs another block at %d", node, vote.Applied)
+// compareVotes returns a tap that requires all replicas, in all incarnations, to sign the same block at each position.
+func compareVotes(t *testing.T, blocks map[uint64]protocols.Digest) hook {
+	return func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if vote, ok := m.(*smr.Certify); ok {
+			if block, ok := blocks[vote.Applied]; ok && block != vote.Block {
+				t.Errorf("replica %d signs another block at %d", env.Self(), vote.Applied)
+			}
+			blocks[vote.Applied] = vote.Block
 		}
-		c.blocks[vote.Applied] = vote.Block
+		return m
 	}
 }
 
@@ -176,8 +169,11 @@ func TestAdaptiveBlocksAgreeUnderFaults(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 56))
 			entry := []protocols.Entry{aliph(), azyzzyva(), quorumBackup(), chainBackup()}[seed%4]
-			votes := &voteChecker{t: t, blocks: make(map[uint64]protocols.Digest)}
-			crash := cluster.Crash(time.Duration(1+r.IntN(120))*hop, time.Duration(1+r.IntN(200))*hop, protocols.NodeID(r.IntN(4)))
+			blocks := make(map[uint64]protocols.Digest)
+			tap := compareVotes(t, blocks)
+			crash := cluster.Crash(time.Duration(1+r.IntN(120))*hop, time.Duration(1+r.IntN(200))*hop,
+				protocols.NodeID(r.IntN(4)))
+			var byzantine adversaries
 			var faults []netsim.Fault
 			switch seed / 4 % 5 {
 			case 1:
@@ -195,26 +191,28 @@ func TestAdaptiveBlocksAgreeUnderFaults(t *testing.T) {
 				options, err := protocols.ResolveOptions(a.Options, nil)
 				require.NoError(t, err)
 				c := &protocols.Config{Cluster: 7, N: 4, F: 1, Replicas: protocols.Replicas(4)}
-				votes.faulty = adversaries{0: a.New(c, options, protocols.Group{0})}
+				byzantine = adversaries{0: a.New(c, options, protocols.Group{0})}
 				t.Log(a.Name)
 			}
 			w := newTestCluster(t, setup{
-				Entry: entry, Seed: seed, Clients: 12, PerClient: 25, Liars: votes.faulty,
+				Entry: entry, Seed: seed, Clients: 12, PerClient: 25, Liars: byzantine,
+				Taps:    adversaries{0: tap, 1: tap, 2: tap, 3: tap},
 				Readers: cluster.AgentsOf(1), App: coalescingApps(r.IntN(2) == 0),
 				Options: map[string]int64{
 					"block": 1, "certificates": 1024, "checkpoint": 8 + r.Int64N(24), "snapshot_every": 10 + r.Int64N(90),
 					"delta": int64(5 * hop), "resend": int64(5 * hop), "client_timeout_max": int64(500 * hop),
 					"pbft_pipeline": 1, "pbft_checkpoint": 2 + r.Int64N(8),
 				},
-				Config: func(c *netsim.Config) { c.Faults, c.Observers = faults, append(c.Observers, votes) },
+				Config: func(c *netsim.Config) { c.Faults = faults },
 			})
 			reader := w.ReadLate(t, 1, 1, 1)
 			require.True(t, w.Answered(t, 10*time.Minute, w.Want()))
 			w.Run(t, 10*time.Second)
 			w.Finish(t, 0)
 			require.EqualValues(t, w.Want(), reader.App.Version())
-			if votes.faulty == nil && (seed%4 == 1 || seed%4 == 3) {
-				require.Less(t, len(votes.blocks), w.Want()*3/4)
+			require.Contains(t, blocks, uint64(w.Want()))
+			if byzantine == nil && faults == nil && entry.Instances[0] != "quorum" {
+				require.Less(t, len(blocks), w.Want()*3/4)
 			}
 		})
 	}

@@ -4,6 +4,7 @@ package test
 
 import (
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -80,6 +81,12 @@ type coalescer interface {
 func (a rootRecorder) Root() protocols.Digest {
 	a.versions[a.Version()] = true
 	return a.coalescer.Root()
+}
+
+// Rollback discards the roots of speculative blocks.
+func (a rootRecorder) Rollback(v uint64) error {
+	maps.DeleteFunc(a.versions, func(version uint64, _ bool) bool { return version > v && version <= a.Version() })
+	return a.coalescer.Rollback(v)
 }
 
 func TestStoreRootsAreComputedOnlyForBatchesAndCheckpoints(t *testing.T) {

@@ -67,7 +67,7 @@ func TestSpeculativeProtocolsCertifyAllRequests(t *testing.T) {
 			{name: "crashed leader", block: 1, certificates: 1024, begin: 1, faults: crash(30*time.Millisecond, 0, 0)},
 			{name: "after a restart", block: 1, certificates: 1024, begin: 40 * time.Second, faults: restart},
 			{name: "long blocks after a restart", block: 11, certificates: 1024, begin: 40 * time.Second, faults: restart},
-			{name: "after pruning", block: 1, certificates: 32, begin: 40 * time.Second, restores: true},
+			{name: "after pruning", block: 1, certificates: 16, begin: 40 * time.Second, restores: true},
 			{name: "withheld confirmations", block: 1, certificates: 1024, begin: 1, withheld: true},
 		} {
 			t.Run(c.name, func(t *testing.T) {

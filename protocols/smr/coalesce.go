@@ -17,7 +17,7 @@ import "github.com/edgebft/edgebft/protocols"
 type coalescingApp interface{ CoalescesBlocks() bool }
 
 // batchRecorder is an application that passes requests on to another protocol, whose blocks follow the same batches. It
-// must be Hasty, because fetched batches have no boundaries.
+// must be Hasty and write no views, because fetched batches and extended snapshots have no batch boundaries.
 type batchRecorder interface {
 	Hasty
 	BeginBatch()
