@@ -119,6 +119,20 @@ func TestNoticesAreRateLimited(t *testing.T) {
 	require.EqualValues(t, 30, total, "the messages of 0.1 s to 3.0 s")
 }
 
+// The seed decides whether a loss or the delayed notice comes first when both are due at the same time.
+func TestNoNoticeIsEmpty(t *testing.T) {
+	for seed := range uint64(8) {
+		s := newTestSim(t, Config{Seed: seed, Faults: []Fault{{Kind: FaultPartition, Nodes: ids(0)}}})
+		var h arrivalsAndNotices
+		p := newPeriodicSender(100*ms, 1)
+		p.receive = h.receive
+		s.addStubNode(0, p)
+		s.addStubNode(1, &stubNode{})
+		s.run(3500 * ms)
+		require.Len(t, h.notices, 4, "seed %d", seed)
+	}
+}
+
 func TestClogReleasesABurstInOrder(t *testing.T) {
 	s := newTestSim(t, Config{Faults: []Fault{{Kind: FaultClog, At: protocols.Time(10 * ms), For: 20 * ms, Nodes: ids(0), Peers: ids(1)}}})
 	var h arrivalsAndNotices

@@ -64,7 +64,7 @@ func (s *Sim) notifyWithCount(ep int32, peer protocols.NodeID, kind protocols.No
 		now = max(now, s.current.start)
 	}
 	now = s.lossNoticeTime(p.host, now)
-	if now >= st.notBefore {
+	if now >= st.notBefore && !st.pending {
 		s.deliverNotice(p, st, now)
 		return
 	}

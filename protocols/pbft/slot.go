@@ -72,7 +72,7 @@ func (s *slot) clearVotes() {
 // reset clears the slot for reuse under another sequence number.
 func (s *slot) reset(seq uint64) {
 	s.clearVotes()
-	s.seq = seq
+	s.seq, s.acceptedAt, s.latencyValid, s.fetchRounds = seq, 0, false, 0
 	s.hasPreparedEntry, s.preparedEntry = false, Entry{}
 	s.isDecided, s.decidedDigest, s.decidedView = false, protocols.Digest{}, 0
 	s.prePreparedEntries = s.prePreparedEntries[:0]
