@@ -295,7 +295,7 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 	if snapshot == nil {
 		return
 	}
-	defer snapshot.Release()
+	defer func() { snapshot.Release() }()
 	a := x.catchUp.adoption
 	if a == nil && x.epoch.awaitsInitialState() {
 		x.onInitialState(from, snapshot)
@@ -315,5 +315,9 @@ func (x *Replica) onState(from protocols.NodeID, m *smr.StateChunk) {
 	rec.Snapshot, rec.Attachment = snapshot.Attach()
 	// Log the state now. Later records depend on it, whichever instance starts next.
 	x.log(rec)
+	if a.syncPoint != nil && rec.Held() != nil && x.opt.logEnabled {
+		x.wal.keepFetchedState(snapshot, a.history.Last().State)
+		snapshot = nil
+	}
 	x.tryAdopt()
 }

@@ -27,6 +27,7 @@ func (x *Replica) Close() {
 	for _, id := range x.cfg.Replicas {
 		x.unpinState(id)
 	}
+	x.wal.keepFetchedState(nil, protocols.Digest{})
 	x.notary.Close()
 }
 

@@ -19,6 +19,15 @@ type walState struct {
 	executedCount             uint64 // requests executed since the process started
 	executedCountAtCompaction uint64 // value of executedCount at the last compaction
 	mismatch                  error  // set once the replay has contradicted the journal; the log is then not compacted
+
+	// fetchedState is the stored state of the last RestoredRecord, until the log is compacted. It may be nil.
+	fetchedState  *smr.State
+	fetchedDigest protocols.Digest
+}
+
+func (w *walState) keepFetchedState(s *smr.State, digest protocols.Digest) {
+	w.fetchedState.Release()
+	w.fetchedState, w.fetchedDigest = s, digest
 }
 
 // Start implements protocols.Node. A replica that restarts with its log resumes where it stopped. A replica that lost
@@ -40,6 +49,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		return x.catchUp.adoption.history.Last().Position
 	})
 	x.transfer.StoreLarge()
+	x.transfer.DecodeFor(x.exec, x.onState)
 	lost := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.logEnabled
 	x.wal.replaying = true
 	for _, r := range own {
@@ -183,9 +193,15 @@ func (x *Replica) compactLogIfDue() {
 	}
 }
 
-// compactLog compacts the log now, even if that blocks the lane.
+// compactLog compacts the log now, even if that blocks the lane. It needs no new snapshot directly after a transfer.
 func (x *Replica) compactLog() {
-	x.writeSummary(func(index uint64, _ protocols.Digest) (*smr.State, error) { return x.exec.SnapshotTo(x.env, index) })
+	x.writeSummary(func(index uint64, digest protocols.Digest) (*smr.State, error) {
+		if s := x.wal.fetchedState; s != nil && x.wal.fetchedDigest == digest {
+			x.wal.fetchedState = nil
+			return s, nil
+		}
+		return x.exec.SnapshotTo(x.env, index)
+	})
 }
 
 // writeSummary replaces the log with a Summary, if takeSnapshot returns the state of the last stable checkpoint.
@@ -222,6 +238,7 @@ func (x *Replica) writeSummary(takeSnapshot func(index uint64, digest protocols.
 		s.Former = append(s.Former, x.stoppedInstances[i].StoppedInstance)
 	}
 	x.env.Compact(s)
+	x.wal.keepFetchedState(nil, protocols.Digest{})
 	x.notary.Compacted(base.executedCount)
 	snapshot.Release()
 	x.wal.executedCountAtCompaction = x.wal.executedCount

@@ -114,6 +114,7 @@ func (s *Sim) log(e *env, m protocols.WireMessage, kind logKind) {
 	if held != nil {
 		held.wait()
 		r.size += int32(held.size - held.syncedSize)
+		held.job, held.syncedSize = nil, held.size
 		l.proc.stats.LogBytes += uint64(held.size)
 	}
 	if s.cfg.Wire {

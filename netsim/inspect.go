@@ -52,12 +52,16 @@ func (s *Sim) Boots(id protocols.NodeID) ([]protocols.Boot, error) {
 			if !l.log.records[j].durable {
 				break
 			}
+			held := heldState(r.Message)
 			body, err := r.Message.MarshalMsg(nil)
 			if err == nil {
 				r.Message, err = protocols.DecodeMessage(s.cfg.Table.Lookup(r.Message.Tag()), body)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("netsim: a record of node %d does not decode: %w", id, err)
+			}
+			if held != nil {
+				r.Message.(protocols.StateHolder).Hold(held)
 			}
 			boots[i].Records = append(boots[i].Records, r)
 		}

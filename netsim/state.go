@@ -18,7 +18,7 @@ type state struct {
 	pending []func(io.Writer) error
 	// The last size-syncedSize bytes reach the disk with the record that refers to the state.
 	size, syncedSize int64
-	job              *backgroundJob // the latest background write, or nil
+	job              *backgroundJob // the latest background work, or nil
 }
 
 var _ protocols.BackgroundState = (*state)(nil)
@@ -80,6 +80,12 @@ func (x *state) WriteInBackground(_ int64, encode func(io.Writer) error) {
 		x.sim.fail(fmt.Errorf("netsim: node %d cannot encode a snapshot: %w", x.sim.current.proc.node, err))
 	}
 	x.job, x.syncedSize = x.sim.startBackgroundJob(x.size-x.syncedSize), x.size
+}
+
+// ReadInBackground implements protocols.BackgroundState. It decodes immediately, and models the time.
+func (x *state) ReadInBackground(decode func(io.ReaderAt)) {
+	decode(x)
+	x.job, x.syncedSize = x.sim.startBackgroundJob(x.size), x.size
 }
 
 // Busy implements protocols.BackgroundState.

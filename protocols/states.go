@@ -16,14 +16,16 @@ type State interface {
 	Release()
 }
 
-// BackgroundState is a State that the host can write while the lane continues.
+// BackgroundState is a State that the host can write or read while the lane continues.
 type BackgroundState interface {
 	State
 	// WriteInBackground appends the output of encode, about size bytes, and returns immediately. The host calls encode
 	// exactly once, on any goroutine. Until that has finished, Size is an estimate and Release cancels the work; every
 	// other use of the state blocks, including logging it.
 	WriteInBackground(size int64, encode func(io.Writer) error)
-	// Busy reports whether the host is still writing.
+	// ReadInBackground syncs the complete state and passes it to decode, under the same rules.
+	ReadInBackground(decode func(io.ReaderAt))
+	// Busy reports whether the host is still writing or reading.
 	Busy() bool
 }
 
@@ -43,7 +45,8 @@ func NewState(env Env) State {
 }
 
 // StateHolder is implemented by log records that may refer to a state. The host makes the state durable before the
-// record, returns both at the next start, and removes it with the record. A state belongs to one record.
+// record, returns both at the next start, and removes it with the record. A state belongs to one record,
+// but the Compact that replaces this record may take it over.
 type StateHolder interface {
 	WireMessage
 	// Held returns the state, nil if there is none; Hold sets it in a record that was read from the log.

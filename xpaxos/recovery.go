@@ -54,6 +54,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		return x.log.stable.Seq + 1
 	})
 	x.fetch.transfer.StoreLarge()
+	x.fetch.transfer.DecodeFor(x.exec, x.onState)
 	lostDisk := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.logEnabled
 	if boot.Kind != protocols.Fresh {
 		env.Emit(protocols.Event{Kind: protocols.EventTransfer})

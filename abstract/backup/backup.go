@@ -4,6 +4,7 @@ package backup
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/internal/proxy"
@@ -85,6 +86,8 @@ type instance struct {
 	// reports a state transfer.
 	newestLog  *orderLog
 	delivering bool
+	// backlogTimer is set while the delivery of a long backlog pauses.
+	backlogTimer protocols.TimerID
 	// hasView is set once the inner protocol has reported a view. recovering is set while it recovers from a disk loss.
 	hasView, recovering bool
 	isNewPrimary        bool
@@ -132,7 +135,7 @@ func (b *instance) Leads() bool { return b.isNewPrimary }
 // and has executed all delivered requests.
 func (b *instance) Recovery() (recovering, ready bool) {
 	shell, ok := b.innerReplica.(interface{ Waiting() int })
-	return b.recovering, b.hasView && !b.recovering && (!ok || shell.Waiting() == 0)
+	return b.recovering, b.hasView && !b.recovering && b.backlogTimer == 0 && (!ok || shell.Waiting() == 0)
 }
 
 // Start implements abstract.Instance.
@@ -163,7 +166,14 @@ func (b *instance) Inner(e *protocols.Envelope, m protocols.Message, v protocols
 }
 
 // InnerTimeout implements abstract.Instance.
-func (b *instance) InnerTimeout(t protocols.Timer) { b.innerReplica.Timeout(t) }
+func (b *instance) InnerTimeout(t protocols.Timer) {
+	if t.Kind != timerBacklog {
+		b.innerReplica.Timeout(t)
+		return
+	}
+	b.backlogTimer = 0
+	b.Resume()
+}
 
 // Bounds implements protocols.Bounded.
 func (b *instance) Bounds(dst []protocols.Bound) []protocols.Bound {
@@ -230,6 +240,13 @@ func (b *instance) signatureChecks(dst []protocols.SigCheck, op []byte) []protoc
 	return b.replica.Executor().Application().Checks(dst, m.Op)
 }
 
+// A replica that has fetched a large state executes its backlog in slices of backlogSlice requests. In one step, it would
+// stall the inner protocol for so long that it would miss requests again.
+const (
+	backlogSlice        = 512
+	timerBacklog uint32 = 0x41b0
+)
+
 // deliverOrdered passes the log entries that the replica has not handled yet to Replica.OrderedVerified.
 func (b *instance) deliverOrdered(o *orderLog) {
 	if b.log != nil && b.log != o && b.log.hasUnreadEntries {
@@ -253,7 +270,11 @@ func (b *instance) deliverOrdered(o *orderLog) {
 			b.replica.Lose(last)
 		}
 	}
-	for ; next <= o.version; next++ {
+	for first := next; next <= o.version && b.backlogTimer == 0; next++ {
+		if next-first >= backlogSlice && o.version-next > retainedRequests && b.innerMessages != nil {
+			b.backlogTimer = b.env.SetTimer(time.Millisecond, timerBacklog, 0)
+			return
+		}
 		a := o.entryAt(next)
 		m, whole := decode(a.op) // a malformed request gets instance 0 and is ignored
 		if known := true; !whole && b.innerMessages != nil {

@@ -7,19 +7,35 @@ import (
 	"io"
 )
 
-// errCancelled stops the writing of a state that has been released, or whose log is closing.
+// errCancelled stops the work on a state that has been released, or whose log is closing.
 var errCancelled = errors.New("wal: the state is no longer needed")
 
 // WriteInBackground implements protocols.BackgroundState.
 func (s *State) WriteInBackground(size int64, encode func(io.Writer) error) {
+	s.start(size, func() error { return encode(backgroundAccess{s}) })
+}
+
+// ReadInBackground implements protocols.BackgroundState.
+func (s *State) ReadInBackground(decode func(io.ReaderAt)) {
+	s.end()
+	s.start(0, func() error {
+		if decode(backgroundAccess{s}); s.err != nil {
+			return s.err
+		}
+		return s.file.Sync()
+	})
+}
+
+// start makes the state busy with work that adds about size bytes. An error fails the log.
+func (s *State) start(size int64, work func() error) {
 	s.wait()
 	done := make(chan struct{})
-	s.writing, s.expectedSize = done, s.size+size
+	s.working, s.expectedSize = done, s.size+size
 	s.users.Add(1)
 	s.log.inBackground(func() {
 		defer close(done)
 		defer s.Release()
-		if err := encode(backgroundWriter{s}); err != nil && s.err == nil {
+		if err := work(); err != nil && s.err == nil {
 			_ = s.fail(err)
 		}
 	})
@@ -28,28 +44,39 @@ func (s *State) WriteInBackground(size int64, encode func(io.Writer) error) {
 // Busy implements protocols.BackgroundState.
 func (s *State) Busy() bool {
 	select {
-	case <-s.writing:
+	case <-s.working:
 		return false
 	default:
-		return s.writing != nil
+		return s.working != nil
 	}
 }
 
-// wait blocks until the state is not busy. Until then, its contents belong to the goroutine that writes them.
+// wait blocks until the state is not busy. Until then, its contents belong to the background goroutine.
 func (s *State) wait() {
-	if s.writing != nil {
-		<-s.writing
+	if s.working != nil {
+		<-s.working
 	}
 }
 
-// backgroundWriter syncs each chunk of a state. Otherwise the next sync of the log might wait for the whole state.
-type backgroundWriter struct{ s *State }
+// backgroundAccess is how the goroutine of a busy state uses it.
+type backgroundAccess struct{ s *State }
 
-func (w backgroundWriter) Write(b []byte) (written int, err error) {
+func (w backgroundAccess) checkCancelled() {
+	if s := w.s; s.err == nil && (s.users.Load() == 1 || s.log.stopping.Load()) {
+		s.err = errCancelled
+	}
+}
+
+// ReadAt implements io.ReaderAt.
+func (w backgroundAccess) ReadAt(b []byte, at int64) (int, error) {
+	w.checkCancelled()
+	return w.s.readAt(b, at)
+}
+
+// Write syncs each chunk. Otherwise the next sync of the log might wait for the whole state.
+func (w backgroundAccess) Write(b []byte) (written int, err error) {
 	for s := w.s; len(b) > 0 && err == nil; {
-		if s.err == nil && (s.users.Load() == 1 || s.log.stopping.Load()) {
-			s.err = errCancelled
-		}
+		w.checkCancelled()
 		var n int
 		n, err = s.write(b[:min(int64(len(b)), pieceSize-s.size%pieceSize)])
 		if b, written = b[n:], written+n; err == nil && s.size%pieceSize == 0 {

@@ -87,3 +87,31 @@ func TestInterruptedStateLosesNoRecord(t *testing.T) {
 		})
 	}
 }
+
+func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
+	dir, want := filepath.Join(t.TempDir(), "log"), bytesFrom(2, pieceSize+9)
+	l, _ := open(t, dir, Options{Policy: Drill})
+	s, rng := l.NewState(), rand.New(rand.NewPCG(1, 1))
+	fill(t, s, want, rng)
+	got := make([]byte, len(want))
+	s.ReadInBackground(func(r io.ReaderAt) { _, _ = r.ReadAt(got, 0) })
+	logWith := func(s *State, kind Kind, body string) error {
+		r := record("a", kind, body)
+		r.State = s
+		return l.Wait(l.Append(r))
+	}
+	require.NoError(t, logWith(s, Sync, "fetched"))
+	require.Equal(t, want, got)
+	require.NoError(t, logWith(s, Compact, "summary"))
+	s.Release()
+	require.NoError(t, l.Close())
+
+	l, rec := open(t, dir, Options{})
+	require.Equal(t, []string{"a:summary"}, bodies(rec))
+	s = rec.Records[0].State
+	defer s.Release()
+	same(t, want, s, rng)
+	require.NoError(t, logWith(nil, Compact, "later"))
+	require.ErrorContains(t, logWith(s, Compact, "too late"), "has been removed")
+	require.Error(t, l.Close())
+}

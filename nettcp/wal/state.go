@@ -30,14 +30,15 @@ type State struct {
 	sum     uint32 // of all checksums
 	written bool   // no more is to come
 	logged  bool
+	name    uint64       // of the file, once it is logged
 	users   atomic.Int32 // its owner, a background write, and the log until the record is durable
 
 	room []byte // the piece that is being written or was read last, behind its checksum
 	at   int64  // the number of that piece
 	err  error
 
-	writing      chan struct{} // closed when the latest background write has finished; nil before the first
-	expectedSize int64         // estimate of the size after that write
+	working      chan struct{} // closed when the latest background work has finished; nil before the first
+	expectedSize int64         // estimate of the size after that work
 }
 
 var _ protocols.BackgroundState = (*State)(nil)
@@ -112,6 +113,10 @@ func (s *State) end() {
 // ReadAt implements io.ReaderAt and verifies the checksums of the data that it returns.
 func (s *State) ReadAt(b []byte, at int64) (int, error) {
 	s.end()
+	return s.readAt(b, at)
+}
+
+func (s *State) readAt(b []byte, at int64) (int, error) {
 	done := 0
 	for done < len(b) && s.err == nil {
 		if at >= s.size {
@@ -165,13 +170,21 @@ func (s *State) Release() {
 // appendState adds a record with a state. The reference to its file follows the body.
 func (l *Log) appendState(r *Record) uint64 {
 	s := r.State
-	s.logged = true
-	s.users.Add(1)
-	b := &body{name: l.next, state: s}
-	l.apart = append(l.apart, b)
+	if !s.logged {
+		s.logged, s.name = true, l.next
+		s.users.Add(1)
+		l.apart = append(l.apart, &body{name: s.name, state: s})
+	} else if !l.account.refers(s.name) {
+		l.err = fmt.Errorf("wal: %s: a record refers to a state that has been removed with an earlier record", l.root)
+		l.idle.Broadcast()
+		l.wake.Signal()
+	}
 	r.Kind |= attached
-	r.Body = reference{name: b.name, size: uint64(s.size), sum: s.sum}.append(slices.Clip(r.Body))
-	return l.append(r)
+	r.Body = reference{name: s.name, size: uint64(s.size), sum: s.sum}.append(slices.Clip(r.Body))
+	index := l.append(r)
+	// The record may have taken the state over from a record that it replaces.
+	l.account.dead = slices.DeleteFunc(l.account.dead, func(name uint64) bool { return name == s.name })
+	return index
 }
 
 // keep makes a state durable under the name that its record has for it.
@@ -201,7 +214,7 @@ func (l *Log) openState(r *Record) error {
 	if err != nil {
 		return errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
-	r.State = &State{log: l, file: f, size: int64(size), sum: sum, written: true, logged: true, at: -1}
+	r.State = &State{log: l, file: f, size: int64(size), sum: sum, written: true, logged: true, name: x.name, at: -1}
 	r.State.users.Store(1)
 	r.Kind, r.Body = r.Kind&^attached, r.Body[:len(r.Body)-referenceSize]
 	return nil

@@ -23,7 +23,8 @@ import (
 //	footer:      size of the snapshot (8 bytes), extensionMagic, checkpoint digest after the last request
 //
 // No plain snapshot ends with this footer, because a state cannot contain its own digest. The log is not changed until
-// the state is complete, so a crash loses only the work. Extended snapshots are never sent to peers.
+// the state is complete, so a crash loses only the work. Byzantine-tolerant replicas neither send extended
+// snapshots nor accept them from peers.
 
 const (
 	extensionMagic = "edgebftX1"
@@ -139,9 +140,11 @@ func (x *Executor) restoreLogged(s *State, want protocols.Digest) error {
 	if err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	return x.restoreVerified(&State{stored: statePrefix{s.stored, baseSize}}, func(fresh *Executor) error {
-		return fresh.executeExtension(requests, want)
-	})
+	base := &State{stored: statePrefix{s.stored, baseSize}}
+	if s.stored == nil {
+		base = newMemoryState(s.bytes()[:baseSize])
+	}
+	return x.restoreVerified(base, func(fresh *Executor) error { return fresh.executeExtension(requests, want) })
 }
 
 // executeExtension executes the requests of an extended snapshot, which must lead to the checkpoint digest want.

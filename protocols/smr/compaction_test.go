@@ -37,6 +37,8 @@ type manualState struct {
 	busy bool
 }
 
+func (s *manualState) ReadInBackground(decode func(io.ReaderAt)) { decode(s.State) }
+
 func (s *manualState) Busy() bool { return s.busy }
 
 func (s *manualState) WriteInBackground(_ int64, encode func(io.Writer) error) {

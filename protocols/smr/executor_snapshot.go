@@ -106,8 +106,36 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 	if s == nil {
 		return errors.New("snapshot: missing")
 	}
-	x.env.Auth().Charge(protocols.OpSnapshot, int(s.Size()))
-	r := s.reader()
+	d := s.decoded
+	if s.decoded = nil; d == nil {
+		x.env.Auth().Charge(protocols.OpSnapshot, int(s.Size()))
+		d = &decodedState{exec: x.withoutState()}
+		d.err = d.exec.decode(s.reader())
+	}
+	if d.err != nil {
+		return d.err
+	}
+	fresh := d.exec
+	fresh.verify, fresh.snapshotSize = fresh.verifyApp, int(s.Size())
+	if err := verify(fresh); err != nil {
+		return err
+	}
+	fresh.verify = x.verify // keep the method value bound to x, not to fresh
+	x.compaction.cancel()
+	*x = *fresh
+	return nil
+}
+
+// withoutState returns an executor with the same configuration, for decode.
+func (x *Executor) withoutState() *Executor {
+	return &Executor{
+		env: x.env, newApp: x.newApp, repliesPerClient: x.repliesPerClient, undoEnabled: x.undoEnabled,
+		blockSize: x.blockSize, checkReconfig: x.checkReconfig, runningEpochRecord: x.runningEpochRecord, journal: x.journal,
+	}
+}
+
+// decode reads the state from a snapshot. It does not use the Env, so any goroutine may call it.
+func (x *Executor) decode(r stateReader) error {
 	var head [len(snapshotMagic) + 8]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return errors.New("snapshot: unknown format")
@@ -148,18 +176,6 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 	if r.Len() != 0 {
 		return fmt.Errorf("snapshot: %d bytes after the state", r.Len())
 	}
-	fresh := Executor{
-		env: x.env, app: app, newApp: x.newApp, repliesPerClient: x.repliesPerClient, clients: clients,
-		undoEnabled: x.undoEnabled, blockSize: x.blockSize,
-		executedCount: ordered, blockTree: readPeaks(leaves, peaks), checkReconfig: x.checkReconfig,
-		runningEpochRecord: x.runningEpochRecord, stateEpochRecord: epoch, journal: x.journal, snapshotSize: int(s.Size()),
-	}
-	fresh.verify = fresh.verifyApp
-	if err := verify(&fresh); err != nil {
-		return err
-	}
-	fresh.verify = x.verify // keep the method value bound to x, not to fresh
-	x.compaction.cancel()
-	*x = fresh
+	x.app, x.clients, x.executedCount, x.blockTree, x.stateEpochRecord = app, clients, ordered, readPeaks(leaves, peaks), epoch
 	return nil
 }

@@ -194,7 +194,9 @@ func (m *StateRecord) state() *State {
 	if m.deferredSnapshot.state != nil {
 		return Attached(nil, m.deferredSnapshot)
 	}
-	return newMemoryState(m.Snapshot)
+	s := newMemoryState(m.Snapshot)
+	s.logged = true
+	return s
 }
 
 // HoldsState reports whether a Replica's log record contains a state.

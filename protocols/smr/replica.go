@@ -116,6 +116,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 		minUsefulSlot: x.orderer.Least, vouched: x.orderer.Vouched,
 		servedSnapshots: servedSnapshots{keepPrevious: x.opt.Trusting || x.opt.Recent > 0, lastFetchAt: longAgo},
 	}
+	if !x.transfersLoggedStates() {
+		x.transfer.DecodeFor(x.exec, x.onState)
+	}
 	for _, rec := range boot.For(env.Path()).Records {
 		var c checkpoint
 		var blocks []Block

@@ -163,10 +163,14 @@ func (x *Replica) persistSnapshot(c checkpoint) {
 	x.offerSnapshot(c)
 }
 
-// offerSnapshot takes ownership of a logged snapshot, and serves it to peers unless it is extended.
+// transfersLoggedStates reports whether replicas exchange extended snapshots. A crash-tolerant protocol such as Raft
+// announces only its durable state, and its peers can be trusted with requests that are executed before verification.
+func (x *Replica) transfersLoggedStates() bool { return x.opt.Trusting && x.opt.Recent == 0 }
+
+// offerSnapshot takes ownership of a logged snapshot, and serves it if peers can use it.
 func (x *Replica) offerSnapshot(c checkpoint) {
 	x.recentBatches.adaptToSnapshotSize(c.snapshot)
-	if !c.snapshot.extended {
+	if !c.snapshot.extended || x.transfersLoggedStates() {
 		x.transfer.setServedSnapshot(c.slot, c.digest, c.snapshot)
 		return
 	}

@@ -110,11 +110,12 @@ func (x *Replica) onState(from protocols.NodeID, m *StateChunk) {
 		return
 	}
 	batches := x.transfer.batches.slots.to > 0
+	snapshot.logged = x.transfersLoggedStates()
 	var err error
 	if batches {
 		err = x.applyFetchedBatches(snapshot, slot, digest)
 		snapshot.Release()
-	} else if err = x.exec.RestoreFrom(snapshot, digest); err != nil {
+	} else if err = x.exec.restoreLogged(snapshot, digest); err != nil {
 		snapshot.Release()
 	}
 	if err != nil {

@@ -18,8 +18,9 @@ type State struct {
 	stored protocols.State // nil while it is in memory
 	// sizeHint is the expected size, which avoids repeated reallocation of the buffer.
 	sizeHint int
-	// logged is true for a stored state from this replica's log. Only such a state may be extended; see compaction.go.
+	// logged is true for a state from a trusted log. Only such a state may be extended; see compaction.go.
 	logged, extended bool
+	decoded          *decodedState // set by decodeInBackground, and valid once the state is not busy
 }
 
 // largeStateBytes is the size from which a state is written to the host, in bytes.
@@ -105,12 +106,12 @@ func (s *State) reader() stateReader {
 	if s.stored == nil {
 		return bytes.NewReader(s.bytes())
 	}
-	return &storedReader{state: s.stored, bytesLeft: s.stored.Size()}
+	return &storedReader{state: s.stored, size: s.stored.Size(), bytesLeft: s.stored.Size()}
 }
 
 type storedReader struct {
-	state     protocols.State
-	bytesLeft int64
+	state           io.ReaderAt
+	size, bytesLeft int64
 }
 
 func (r *storedReader) Len() int { return int(r.bytesLeft) }
@@ -121,7 +122,7 @@ func (r *storedReader) Read(b []byte) (int, error) {
 		return 0, io.EOF
 	}
 	b = b[:min(int64(len(b)), r.bytesLeft)]
-	n, err := r.state.ReadAt(b, r.state.Size()-r.bytesLeft)
+	n, err := r.state.ReadAt(b, r.size-r.bytesLeft)
 	r.bytesLeft -= int64(n)
 	return n, err
 }
@@ -134,7 +135,7 @@ func (s *State) Release() {
 }
 
 // Attachment is embedded in log records that carry a state. A small state is stored inline, and a large one by
-// reference. Two records must not share a state.
+// reference. Two live records must not share a state.
 type Attachment struct{ state protocols.State }
 
 // Held implements protocols.StateHolder.

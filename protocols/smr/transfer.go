@@ -37,6 +37,7 @@ type Transfer struct {
 	download        download
 	period          transferPeriod
 	batches         batchRequest
+	decoding        backgroundDecoding
 }
 
 // transferTarget is the state that a transfer is trying to reach. The transfer also accepts another state that would
@@ -187,6 +188,7 @@ func (t *Transfer) restart() {
 // resetDownload discards any partial download and prepares for a state with the given number of chunks.
 func (t *Transfer) resetDownload(slot uint64, digest protocols.Digest, chunks uint32) {
 	t.download.state.Release()
+	t.decoding.lastChunk = nil
 	t.download.slot, t.download.digest, t.download.state, t.download.writtenCount = slot, digest, nil, 0
 	t.download.chunks, t.download.missingCount = nil, int(chunks)
 	if chunks > 0 {
@@ -277,6 +279,10 @@ func (t *Transfer) OnTimeout() {
 		t.Done()
 		return
 	}
+	if last := t.decoding.lastChunk; last != nil {
+		t.decoding.onState(t.sources.current(), last)
+		return
+	}
 	if (t.period.pollDue || t.period.resendAfter > 0) && t.env.Now() < t.period.end {
 		if !t.period.pollDue { // a request or a chunk was lost
 			t.period.resendAfter *= 2
@@ -311,6 +317,11 @@ func (t *Transfer) OnStateChunk(from protocols.NodeID, m *StateChunk) (slot uint
 
 // OnState returns the complete state when the last chunk has arrived, and nil otherwise. The caller takes ownership.
 func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, digest protocols.Digest, snapshot *State) {
+	if t.decoding.lastChunk == m {
+		return t.finishDownload(m)
+	} else if t.decoding.lastChunk != nil {
+		return 0, protocols.Digest{}, nil
+	}
 	if len(t.sources.ids) > 0 && from.IsReplica() && (t.period.resendAfter > 0 || from == t.sources.current()) {
 		t.recordActivity()
 		if t.batches.slots.to > 0 {
@@ -388,8 +399,7 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 		}
 		return 0, protocols.Digest{}, nil
 	}
-	snapshot, t.download.state = t.download.state, nil
-	return t.download.slot, t.download.digest, snapshot
+	return t.finishDownload(m)
 }
 
 // onSourceBusy handles the notice that the current source is writing a snapshot of about this many chunks. The transfer

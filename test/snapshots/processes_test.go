@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -98,7 +99,7 @@ func startLoadedCluster(t *testing.T, protocol string) *loadedCluster {
 	return c
 }
 
-func (c *loadedCluster) command(name string, args ...string) {
+func (c *loadedCluster) command(name string, args ...string) string {
 	c.t.Helper()
 	self, err := os.Executable()
 	require.NoError(c.t, err)
@@ -106,6 +107,19 @@ func (c *loadedCluster) command(name string, args ...string) {
 	cmd.Args[0] = programName
 	out, err := cmd.CombinedOutput()
 	require.NoError(c.t, err, "cluster %s: %s", name, out)
+	return string(out)
+}
+
+func (c *loadedCluster) kill(pidFiles ...string) {
+	for _, name := range pidFiles {
+		text, err := os.ReadFile(name)
+		require.NoError(c.t, err)
+		pid, err := strconv.Atoi(strings.Fields(string(text))[0])
+		require.NoError(c.t, err)
+		process, err := os.FindProcess(pid)
+		require.NoError(c.t, err)
+		require.NoError(c.t, process.Kill())
+	}
 }
 
 func (c *loadedCluster) awaitAnswers(n int) {
@@ -132,19 +146,35 @@ func TestKillDuringSnapshotsLosesNoAcknowledgedRequest(t *testing.T) {
 					return len(c.files("data/log/journal/*.body")) > 0 && len(c.files("data/log/journal/*.state")) > 0
 				})
 				c.awaitAnswers(rng.IntN(*keys / keysPerFill))
-				for _, name := range c.files("pid") {
-					text, err := os.ReadFile(name)
-					require.NoError(t, err)
-					pid, err := strconv.Atoi(strings.Fields(string(text))[0])
-					require.NoError(t, err)
-					process, err := os.FindProcess(pid)
-					require.NoError(t, err)
-					require.NoError(t, process.Kill())
-				}
+				c.kill(c.files("pid")...)
 				c.command("down")
-				c.command("up")
+				c.command("up", "--wait=2m")
 			}
 			c.awaitAnswers(100)
+		})
+	}
+}
+
+func TestReplicaWithLostDiskRejoinsUnderLoad(t *testing.T) {
+	testenv.Campaign(t)
+	for _, protocol := range coreProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			c := startLoadedCluster(t, protocol)
+			c.awaitAnswers(300)
+			c.kill(filepath.Join(c.dir, "replica-2", "pid"))
+			c.awaitAnswers(300)
+			require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "replica-2", node.DataDir)))
+			c.command("up", "--wait=2m")
+			height := regexp.MustCompile(`(?m)^2 .* (\d+)$`)
+			testenv.Eventually(t, "the replica keeps up with the clients", func() bool {
+				want := int(c.answered.Load())
+				c.awaitAnswers(100)
+				got := 0
+				if match := height.FindStringSubmatch(c.command("status")); match != nil {
+					got, _ = strconv.Atoi(match[1])
+				}
+				return got >= want+*keys/keysPerFill
+			})
 		})
 	}
 }

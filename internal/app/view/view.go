@@ -5,6 +5,8 @@
 //
 // The view travels through the io.Writer that Snapshot receives. It therefore passes every decorator of an application
 // that forwards its writer, and any other writer simply gets the bytes.
+//
+// An application that passes views also allows another goroutine to create and restore a second instance of it.
 package view
 
 import "io"
