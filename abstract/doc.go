@@ -93,7 +93,7 @@
 //	Instance       A batch is
 //	Chain, ZLight  the requests of one CHAIN or ORDER (Kind.SharesBatches)
 //	Backup         consecutive fresh requests of one batch of the inner protocol, whose state includes its boundaries
-//	Quorum         one request; concurrent clients are served by the next instance
+//	Quorum         one request, because no node orders requests and so none can choose boundaries
 //
 // Blocks are thus a function of the history, whether a replica executed it first-hand, adopted it or replayed it. A
 // Byzantine leader that sends different batches causes different histories, which neither commit nor become final. What

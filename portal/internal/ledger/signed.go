@@ -31,6 +31,10 @@ func (l *Ledger) verify(c protocols.SigCheck) bool {
 		return false
 	}
 	l.good.add(id)
+	if !c.Cofactored { // ZIP-215 accepts every signature that crypto/ed25519 accepts
+		c.Cofactored = true
+		l.good.add(signatureID(&c))
+	}
 	return true
 }
 
@@ -74,7 +78,7 @@ type goodSignatures struct {
 }
 
 // signaturesKept is more than are ever on their way through a portal, in 64 bytes each.
-const signaturesKept = 1 << 14
+const signaturesKept = 1 << 15
 
 func (g *goodSignatures) has(id [sha256.Size]byte) bool {
 	g.mu.Lock()

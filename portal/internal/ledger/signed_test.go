@@ -81,3 +81,24 @@ func TestBlockIsVerifiedInOneBatch(t *testing.T) {
 	require.NoError(t, l.Apply(v.block(ops...)), "the root is the certified one")
 	require.Equal(t, []int{8, 1}, scheme.sizes, "only the forgery is verified again")
 }
+
+// countingScheme accepts all signatures and counts the verifications.
+type countingScheme struct {
+	protocols.AppScheme
+	verifications int
+}
+
+func (s *countingScheme) Verify([32]byte, []byte, []byte) bool {
+	s.verifications++
+	return true
+}
+
+func TestOnlyAStrictVerdictServesBothSignatureRules(t *testing.T) {
+	for cofactoredFirst, want := range map[bool]int{false: 1, true: 2} {
+		scheme := new(countingScheme)
+		l := &Ledger{scheme: scheme}
+		require.True(t, l.verify(protocols.SigCheck{Cofactored: cofactoredFirst}))
+		require.True(t, l.verify(protocols.SigCheck{Cofactored: !cofactoredFirst}))
+		require.Equal(t, want, scheme.verifications)
+	}
+}
