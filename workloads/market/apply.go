@@ -181,6 +181,7 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 // auction, topic, service, channel, session or cover, the list of codes of a batch. An operation made by
 // NewRead results in the answer to its query.
 func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
+	s.hashAhead()
 	s.version++
 	if c := s.DueCommittee(); c != nil {
 		s.step = 2 * s.version

@@ -82,7 +82,7 @@ func (s *State) postpone(due *uint64, to uint64, kind ExpiryKind, id ID) {
 func (s *State) drain() {
 	now := s.Now()
 	for range s.param(ExpiryBatch) {
-		k, ok := s.index.queue.least(s.expiry)
+		k, ok := s.index.queue.Min()
 		if !ok || k.deadline > now {
 			return
 		}

@@ -171,14 +171,16 @@ func newAfter(g *Genesis, prelude Prelude) (*State, error) {
 		}
 	}
 	s.forget()
+	s.tree.Load(s.flush)
+	invalid := Check(s) // while the tree is built
 	s.seal()
 	for _, chain := range g.Successors {
 		if err := s.config.succeed(chain); err != nil {
 			return nil, err
 		}
 	}
-	if err := Check(s); err != nil {
-		return nil, fmt.Errorf("genesis: %w", err)
+	if invalid != nil {
+		return nil, fmt.Errorf("genesis: %w", invalid)
 	}
 	return s, nil
 }
@@ -538,7 +540,6 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 
 // seal fixes what the genesis state is, for snapshots.
 func (s *State) seal() {
-	s.flush()
 	for _, t := range s.tables {
 		t.trim()
 	}

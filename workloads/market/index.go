@@ -5,7 +5,10 @@ package market
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"slices"
+
+	"github.com/tidwall/btree"
 )
 
 // index holds what can be found again from the tables but not fast enough. It
@@ -14,7 +17,7 @@ import (
 type index struct {
 	byKey    map[Key]uint64
 	voters   []uint64 // ascending
-	classes  map[uint16]*idSet
+	classes  map[uint16]orderedSet[ID]
 	bidders  map[ID][]uint64     // of an auction, ascending
 	offerers map[ID][]uint64     // of a service, ascending
 	granted  map[uint64][]ID     // to a consumer, ascending
@@ -23,7 +26,7 @@ type index struct {
 	params   [][]uint64          // by slot: positions, ascending
 	fixed    []uint32            // epochs that have a beacon, ascending
 	seated   []uint16            // replicas that have a seat, ascending
-	queue    expiryHeap
+	queue    orderedSet[expiryKey]
 	auditors []uint64        // ascending
 	topics   map[ID][]ID     // of a device, ascending
 	grantees map[ID][]uint64 // of a device or topic, ascending
@@ -37,13 +40,13 @@ type index struct {
 
 // reset empties the index.
 func (x *index) reset() {
-	x.voters, x.fixed, x.seated, x.queue = nil, nil, nil, nil
+	x.voters, x.fixed, x.seated, x.queue = nil, nil, nil, newOrderedSet(lessExpiry)
 	x.auditors = nil
 	x.topics = make(map[ID][]ID)
 	x.grantees = make(map[ID][]uint64)
 	x.operators = make(map[uint32][]uint64)
 	x.byKey = make(map[Key]uint64)
-	x.classes = make(map[uint16]*idSet)
+	x.classes = make(map[uint16]orderedSet[ID])
 	x.bidders = make(map[ID][]uint64)
 	x.offerers = make(map[ID][]uint64)
 	x.granted = make(map[uint64][]ID)
@@ -80,12 +83,12 @@ func (x *index) attach(s *State) {
 	s.devices.added = func(k ID, d *Device) {
 		set := x.classes[d.Class]
 		if set == nil {
-			set = new(idSet)
+			set = newOrderedSet(lessID)
 			x.classes[d.Class] = set
 		}
-		set.add(k)
+		set.Load(k)
 	}
-	s.devices.removed = func(k ID, d *Device) { x.classes[d.Class].remove(k) }
+	s.devices.removed = func(k ID, d *Device) { x.classes[d.Class].Delete(k) }
 	s.bids.added = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.bids.removed = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.offers.added = func(k partyKey, _ *Offer) { addChild(x.offerers, k.object, k.party, cmp.Compare[uint64]) }
@@ -114,7 +117,8 @@ func (x *index) attach(s *State) {
 	s.beacons.removed = func(k uint32, _ *Beacon) { x.fixed = removeSorted(x.fixed, k) }
 	s.seats.added = func(k uint16, _ *Seat) { x.seated = insertSorted(x.seated, k) }
 	s.seats.removed = func(k uint16, _ *Seat) { x.seated = removeSorted(x.seated, k) }
-	s.expiry.added = func(k expiryKey, _ *struct{}) { x.queue.push(k, s.expiry) }
+	s.expiry.added = func(k expiryKey, _ *struct{}) { x.queue.Load(k) }
+	s.expiry.removed = func(k expiryKey, _ *struct{}) { x.queue.Delete(k) }
 	x.attachTier2(s)
 }
 
@@ -184,118 +188,32 @@ func removeChild[P, C comparable](m map[P][]C, parent P, child C, compare func(a
 	}
 }
 
-// idSet is a set of ids that is read in ascending order. New ids wait unsorted
-// until the next read, so that a storm of registrations costs no moving.
-type idSet struct {
-	sorted []ID
-	fresh  []ID
+// orderedSet is a B-tree. The interface keeps its generic methods out of the packages that use State; see tableStore.
+type orderedSet[T any] interface {
+	Load(T) (T, bool) // inserts, fastest in ascending order
+	Delete(T) (T, bool)
+	Min() (T, bool)
+	Ascend(from T, yield func(T) bool)
+	Items() []T
 }
 
-func (s *idSet) add(id ID) { s.fresh = append(s.fresh, id) }
-
-func (s *idSet) remove(id ID) {
-	for i := len(s.fresh) - 1; i >= 0; i-- {
-		if s.fresh[i] == id {
-			s.fresh = slices.Delete(s.fresh, i, i+1)
-			return
-		}
-	}
-	if i, ok := slices.BinarySearchFunc(s.sorted, id, compareID); ok {
-		s.sorted = slices.Delete(s.sorted, i, i+1)
-	}
+func newOrderedSet[T any](less func(a, b T) bool) orderedSet[T] {
+	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
 
-func (s *idSet) ascending() []ID {
-	if len(s.fresh) == 0 {
-		return s.sorted
+func lessID(a, b ID) bool {
+	if x, y := binary.BigEndian.Uint64(a[:]), binary.BigEndian.Uint64(b[:]); x != y {
+		return x < y
 	}
-	slices.SortFunc(s.fresh, compareID)
-	merged := make([]ID, 0, len(s.sorted)+len(s.fresh))
-	a, b := s.sorted, s.fresh
-	for len(a) > 0 && len(b) > 0 {
-		if compareID(a[0], b[0]) < 0 {
-			merged, a = append(merged, a[0]), a[1:]
-		} else {
-			merged, b = append(merged, b[0]), b[1:]
-		}
-	}
-	s.sorted = append(append(merged, a...), b...)
-	s.fresh = s.fresh[:0]
-	return s.sorted
+	return compareID(a, b) < 0
 }
 
-func compareExpiry(a, b *expiryKey) int {
-	if c := cmp.Compare(a.deadline, b.deadline); c != 0 {
-		return c
+func lessExpiry(a, b expiryKey) bool {
+	if a.deadline != b.deadline {
+		return a.deadline < b.deadline
 	}
-	if c := cmp.Compare(a.kind, b.kind); c != 0 {
-		return c
+	if a.kind != b.kind {
+		return a.kind < b.kind
 	}
-	return compareID(a.id, b.id)
-}
-
-// expiryHeap finds the least entry of the expiry table. Entries that left the
-// table stay in the heap until they come up or outnumber the others.
-type expiryHeap []expiryKey
-
-func (h *expiryHeap) push(k expiryKey, t *table[expiryKey, struct{}]) {
-	*h = append(*h, k)
-	h.up(len(*h) - 1)
-	if len(*h) > 2*len(t.rows)+64 {
-		q := (*h)[:0]
-		for k := range t.rows { //lint:allow determinism a heap gives its least whatever the order of pushes
-			q = append(q, k)
-		}
-		*h = q
-		for i := len(q)/2 - 1; i >= 0; i-- {
-			h.down(i)
-		}
-	}
-}
-
-// least returns the least entry that is in the table.
-func (h *expiryHeap) least(t *table[expiryKey, struct{}]) (expiryKey, bool) {
-	for len(*h) > 0 {
-		if k := (*h)[0]; t.get(k) != nil {
-			return k, true
-		}
-		h.pop()
-	}
-	return expiryKey{}, false
-}
-
-func (h *expiryHeap) pop() {
-	q := *h
-	n := len(q) - 1
-	q[0] = q[n]
-	*h = q[:n]
-	h.down(0)
-}
-
-func (h expiryHeap) up(i int) {
-	for i > 0 {
-		p := (i - 1) / 2
-		if compareExpiry(&h[i], &h[p]) >= 0 {
-			return
-		}
-		h[i], h[p] = h[p], h[i]
-		i = p
-	}
-}
-
-func (h expiryHeap) down(i int) {
-	for {
-		c := 2*i + 1
-		if c >= len(h) {
-			return
-		}
-		if c+1 < len(h) && compareExpiry(&h[c+1], &h[c]) < 0 {
-			c++
-		}
-		if compareExpiry(&h[i], &h[c]) <= 0 {
-			return
-		}
-		h[i], h[c] = h[c], h[i]
-		i = c
-	}
+	return lessID(a.id, b.id)
 }

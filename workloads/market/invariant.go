@@ -280,6 +280,7 @@ func (c *checker) auctions() {
 func (c *checker) devices() {
 	s := c.s
 	links := 0
+	var chain Ownership
 	for id, r := range allRows(s.devices) {
 		d := &r.val
 		c.account(d.Owner, "device")
@@ -290,7 +291,7 @@ func (c *checker) devices() {
 		if d.LiveAuction != (ID{}) && s.auctions.get(d.LiveAuction) == nil {
 			c.fail("device %x has auction %x live, which does not exist", id, d.LiveAuction)
 		}
-		chain := Ownership{Chain: s.linkedUnder(id, d), Device: id, OEM: d.OEM}
+		chain = Ownership{Chain: s.linkedUnder(id, d), Device: id, OEM: d.OEM, Links: chain.Links[:0]}
 		for hop := range d.Hops {
 			l := s.links.get(linkKey{id, hop})
 			if l == nil {

@@ -146,17 +146,21 @@ func (s *State) DevicesByFilter(f *DeviceFilter) (matching []ID, next ID) {
 	if set == nil {
 		return nil, ID{}
 	}
-	ids := set.ascending()
-	ids = ids[after(ids, f.After, compareID):]
-	for i, id := range ids {
-		if len(matching) == limit || i == maxScan {
-			return matching, ids[i-1]
+	last, scanned := f.After, 0
+	set.Ascend(f.After, func(id ID) bool {
+		if id == f.After {
+			return true
 		}
-		if f.matches(s.devices.get(id)) {
+		if len(matching) == limit || scanned == maxScan {
+			next = last
+			return false
+		}
+		if last, scanned = id, scanned+1; f.matches(s.devices.get(id)) {
 			matching = append(matching, id)
 		}
-	}
-	return matching, ID{}
+		return true
+	})
+	return matching, next
 }
 
 // domainRead heads an operation that is a query. No envelope version begins like it.

@@ -175,7 +175,7 @@ func TestRollback(t *testing.T) {
 func indices(s *State) map[string]any {
 	classes := make(map[uint16][]ID)
 	for class, set := range s.index.classes {
-		if ids := set.ascending(); len(ids) > 0 {
+		if ids := set.Items(); len(ids) > 0 {
 			classes[class] = slices.Clone(ids)
 		}
 	}
@@ -185,16 +185,7 @@ func indices(s *State) map[string]any {
 			params[i] = list
 		}
 	}
-	var queue []expiryKey
-	for h := slices.Clone(s.index.queue); ; h.pop() {
-		k, ok := h.least(s.expiry)
-		if !ok {
-			break
-		}
-		if len(queue) == 0 || queue[len(queue)-1] != k {
-			queue = append(queue, k)
-		}
-	}
+	queue := append([]expiryKey{}, s.index.queue.Items()...)
 	return map[string]any{
 		"keys": s.index.byKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
 		"events": s.index.events, "occupied": s.index.occupied, "traders": s.index.traders, "covers": s.index.covers,
@@ -227,7 +218,7 @@ func TestIndexFollows(t *testing.T) {
 }
 
 // TestQueueIsBounded: entries that leave the expiry table before their time do not
-// pile up in the heap.
+// pile up in the index.
 func TestQueueIsBounded(t *testing.T) {
 	k := newKit(t)
 	for i := range uint64(5000) {
@@ -237,7 +228,7 @@ func TestQueueIsBounded(t *testing.T) {
 		k.s.unschedule(1<<40+i, ExpirePrune, ID{})
 		k.s.Release(k.s.version)
 	}
-	require.Less(t, len(k.s.index.queue), 100)
+	require.Less(t, len(k.s.index.queue.Items()), 100)
 }
 
 // halfway is a transaction that changes much and then fails.

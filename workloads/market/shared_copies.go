@@ -116,6 +116,7 @@ func (s *State) clone(floor uint64) *State {
 		t.copyTo(c.tables[i])
 		t.copyJournalTo(c.tables[i], floor)
 	}
+	c.rareRoots = true
 	c.unshare()
 	return c
 }

@@ -106,34 +106,44 @@ func (s *State) restore(r io.Reader) error {
 	s.index.reset()
 	s.tree, s.shared = new(merkle.Tree), nil
 	s.version, s.floor, s.step = version, version, 2*version+1
-	buf := make([]byte, maxRow)
-	// The first tables say by which rules the ledger goes, and so whether there are more.
-	for i := 0; i < len(s.kept()); i++ {
-		if err := s.tables[i].read(b, buf); err != nil {
-			return err
-		}
+	var err error
+	s.tree.Load(func() { err = s.readTables(b) })
+	if err != nil {
+		return err
 	}
 	var root Hash
-	if _, err := b.Peek(len(root) + 1); err == nil {
-		for _, t := range s.tables[len(s.tables)-seatTables:] {
-			if err := t.read(b, buf); err != nil || !s.Seated() {
-				return errors.Join(errors.New("bytes after the end of the snapshot, or a corrupt committee"), err)
-			}
-		}
-	}
 	if _, err := io.ReadFull(b, root[:]); err != nil {
 		return err
 	}
 	if _, err := b.ReadByte(); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("bytes after the end of the snapshot")
 	}
+	invalid := Check(s) // while the tree is built
 	if got := Hash(s.Root()); got != root {
 		return fmt.Errorf("rows lead to root %x, the snapshot claims %x", got[:8], root[:8])
 	}
 	for _, t := range s.tables {
 		t.trim()
 	}
-	return Check(s)
+	return invalid
+}
+
+func (s *State) readTables(b *bufio.Reader) error {
+	buf := make([]byte, maxRow)
+	// The first tables say by which rules the ledger goes, and so whether there are more.
+	for i := 0; i < len(s.kept()); i++ {
+		if err := s.tables[i].read(b, s.tree, buf); err != nil {
+			return err
+		}
+	}
+	if _, err := b.Peek(len(Hash{}) + 1); err == nil {
+		for _, t := range s.tables[len(s.tables)-seatTables:] {
+			if err := t.read(b, s.tree, buf); err != nil || !s.Seated() {
+				return errors.Join(errors.New("bytes after the end of the snapshot, or a corrupt committee"), err)
+			}
+		}
+	}
+	return nil
 }
 
 // SkipTo raises the version as if refused operations had been applied, and releases all earlier versions.

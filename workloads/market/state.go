@@ -111,6 +111,9 @@ type State struct {
 	// A copy of a Template uses shared instead of tree; root is then its last root.
 	shared *sharedTree
 	root   Hash
+	// unflushed counts the operations since the last flush. rareRoots disables hashAhead for a workingCopy.
+	unflushed uint64
+	rareRoots bool
 
 	// Scratch space, meaningless between calls.
 	tx      Tx
@@ -297,7 +300,20 @@ func (s *State) Root() protocols.Digest {
 	return protocols.Digest(s.tree.Root())
 }
 
+// flushInterval is the number of operations after which a large state passes its changes to the tree.
+const flushInterval = 256
+
+// hashAhead lets the tree of a large state prepare the next root in the background.
+func (s *State) hashAhead() {
+	if s.unflushed >= flushInterval && !s.rareRoots && s.tree.Large() {
+		s.flush()
+		s.tree.Advance()
+	}
+	s.unflushed++
+}
+
 func (s *State) flush() {
+	s.unflushed = 0
 	for _, t := range s.tables {
 		s.buf = t.flush(s.tree, s.buf)
 	}

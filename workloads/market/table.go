@@ -4,7 +4,6 @@ package market
 
 import (
 	"bufio"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -28,15 +27,15 @@ type table[K comparable, V any] struct {
 	rows   map[K]uint32
 	blocks []*[rowBlock]row[K, V]
 	views  []anyView
-	bytes  int64 // of the rows in a snapshot, as of the last root
+	bytes  int64 // of the rows in a snapshot, as of the last flush
 	key    func(*codec, *K)
 	val    func(*codec, *V)
 	step   *uint64
 	undo   []undo[K, V]
 	head   int // undo[:head] is released
 	dirty  []*row[K, V]
-	gone   []merkle.Hash // paths of deleted rows that the tree still holds
-	free   []uint32      // unused slots
+	gone   []K      // keys of deleted rows that the tree still holds
+	free   []uint32 // unused slots
 	// added and removed keep an index over the rows; they see undo and restore
 	// like any other change. Either may be nil.
 	added   func(K, *V)
@@ -54,10 +53,10 @@ type tableStore[K comparable, V any] struct{ table[K, V] }
 
 // row is a slot of a table.
 type row[K comparable, V any] struct {
-	step  uint64 // of the last journal entry
-	dirty int32  // position in table.dirty, or -1
-	leaf  uint32 // in the tree, 0 if it is not there yet
-	size  uint16 // this row's part of table.bytes
+	step   uint64 // of the last journal entry
+	dirty  int32  // position in table.dirty, or -1
+	size   uint16 // this row's part of table.bytes
+	inTree bool
 	// Views read the remaining fields; call writable before changing them.
 	used bool
 	key  K
@@ -226,21 +225,13 @@ func (t *tableStore[K, V]) drop(k K) {
 		last.dirty = r.dirty
 		t.dirty = t.dirty[:len(t.dirty)-1]
 	}
-	if r.leaf != 0 {
-		t.gone = append(t.gone, t.path(k))
+	if r.inTree {
+		t.gone = append(t.gone, k)
 	}
 	delete(t.rows, k)
 	t.bytes -= int64(r.size)
 	*r = row[K, V]{}
 	t.free = append(t.free, slot)
-}
-
-// path is a row's place in the tree.
-func (t *tableStore[K, V]) path(k K) Hash {
-	c := codec{enc: true, b: make([]byte, 0, maxKey)}
-	c.b = append(c.b, t.id)
-	t.key(&c, &k)
-	return sha256.Sum256(c.b)
 }
 
 // revert takes back every change of steps above step.
@@ -292,26 +283,23 @@ func (t *tableStore[K, V]) trim() {
 	}
 }
 
-// flush brings the tree up to date.
+// flush passes the changes to the tree.
 func (t *tableStore[K, V]) flush(tree *merkle.Tree, scratch []byte) []byte {
-	tree.RemoveAll(t.gone) // one that is there again gets another leaf below
-	t.gone = t.gone[:0]
-	if len(t.dirty) == 0 {
+	if len(t.gone)+len(t.dirty) == 0 {
 		return scratch
 	}
 	c := codec{enc: true, b: scratch}
+	for i := range t.gone { // a row that exists again is also dirty
+		c.b = c.b[:0]
+		t.key(&c, &t.gone[i])
+		tree.Remove(t.id, c.b)
+	}
 	for _, r := range t.dirty {
 		c.b = c.b[:0]
 		keyEnd := t.encodeDirty(&c, r)
-		if value := sha256.Sum256(c.b[keyEnd:]); r.leaf != 0 {
-			tree.Update(r.leaf, value)
-		} else {
-			tree.PutLater(merkle.Leaf{Path: sha256.Sum256(c.b[:keyEnd]), Value: value}, &r.leaf)
-		}
+		tree.Set(t.id, c.b[1:keyEnd], c.b[keyEnd:])
 	}
-	tree.Flush()
-	clear(t.dirty)
-	t.dirty = t.dirty[:0]
+	t.dirty, t.gone = t.dirty[:0], t.gone[:0]
 	return c.b
 }
 
@@ -325,7 +313,7 @@ func (t *tableStore[K, V]) encodeDirty(c *codec, r *row[K, V]) (keyEnd int) {
 	t.val(c, &r.val)
 	size := uint16(2 + len(c.b) - start)
 	t.bytes += int64(size) - int64(r.size)
-	r.size, r.dirty = size, -1
+	r.size, r.dirty, r.inTree = size, -1, true
 	return keyEnd
 }
 
@@ -334,7 +322,7 @@ const maxRow = 4096
 
 // read replaces the rows by those of a snapshot. Memory grows only by what was
 // read.
-func (t *tableStore[K, V]) read(r *bufio.Reader, buf []byte) error {
+func (t *tableStore[K, V]) read(r *bufio.Reader, tree *merkle.Tree, buf []byte) error {
 	var n [8]byte
 	if _, err := io.ReadFull(r, n[:]); err != nil {
 		return err
@@ -369,7 +357,9 @@ func (t *tableStore[K, V]) read(r *bufio.Reader, buf []byte) error {
 			return fmt.Errorf("table %02x row %d: keys do not ascend", t.id, i)
 		}
 		prev = append(prev[:0], b[:keyLen]...)
-		t.insert(k, v)
+		if t.insert(k, v); len(t.dirty) == flushInterval || i == count-1 {
+			t.flush(tree, buf) // while the rows are in the CPU cache
+		}
 	}
 	return nil
 }
@@ -392,7 +382,7 @@ type anyTable interface {
 	release(step uint64)
 	flush(tree *merkle.Tree, scratch []byte) []byte
 	view() (v anyView, size int64)
-	read(r *bufio.Reader, buf []byte) error
+	read(r *bufio.Reader, tree *merkle.Tree, buf []byte) error
 	appendChanges(dst []byte) []byte
 	markAll()
 	copyTo(empty anyTable)

@@ -122,7 +122,11 @@ func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 	}
 	c := codec{enc: true, b: dst}
 	for i := range t.gone {
-		c.b = append(append(c.b, 0), t.gone[i][:]...)
+		head := len(c.b)
+		c.b = append(c.b, 0, t.id)
+		t.key(&c, &t.gone[i])
+		path := sha256.Sum256(c.b[head+1:])
+		c.b = append(c.b[:head+1], path[:]...)
 	}
 	for _, r := range t.dirty {
 		head := len(c.b)
@@ -130,7 +134,6 @@ func (t *tableStore[K, V]) appendChanges(dst []byte) []byte {
 		value := t.encodeDirty(&c, r)
 		c.b[head] = byte(value - head - 3)
 		binary.BigEndian.PutUint16(c.b[head+1:], uint16(len(c.b)-value))
-		r.leaf = 1 // any number marks it as part of the tree
 	}
 	clear(t.dirty)
 	t.dirty, t.gone = t.dirty[:0], t.gone[:0]
@@ -186,7 +189,7 @@ func (s *State) unshare() {
 func (t *tableStore[K, V]) markAll() {
 	t.dirty = slices.Grow(t.dirty, len(t.rows))
 	for _, r := range allRows(&t.table) {
-		r.leaf = 0
+		r.inTree = false
 		t.mark(r)
 	}
 }

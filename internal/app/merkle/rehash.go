@@ -10,32 +10,36 @@ type staleHash struct {
 	ref uint32
 }
 
-// partDepth is the depth at which the tree is split into parts. One part's changes stay in the CPU cache between
-// marking and hashing.
+// partDepth is the depth at which the tree is split into parts. One part's stale nodes stay in the CPU cache between
+// collecting and hashing them.
 const partDepth = 5
 
-// rehashParts recomputes a subtree's hashes that are marked or on the paths. It reorders paths.
-func (t *Tree) rehashParts(s staleHash, depth int, paths []Hash) {
+// rehashParts recomputes a subtree's marked hashes.
+func (t *Tree) rehashParts(s staleHash, depth int) {
 	if depth == partDepth || s.ref == 0 || isLeaf(s.ref) {
-		t.markBelow(s.ref, depth, paths)
 		t.rehashMarked(s)
 		return
 	}
-	left := 0
-	for i := range paths {
-		if bit(&paths[i], depth) == 0 {
-			paths[i], paths[left] = paths[left], paths[i]
-			left++
-		}
-	}
 	n, h := t.inner.at(s.ref>>1), t.hashes.at(s.ref>>1)
-	for side, paths := range [2][]Hash{paths[:left], paths[left:]} {
-		if n.stale&(1<<side) != 0 || len(paths) > 0 {
-			t.rehashParts(staleHash{&h[side], n.child[side]}, depth+1, paths)
+	for side := range h {
+		if n.stale&(1<<side) != 0 {
+			t.rehashParts(staleHash{&h[side], n.child[side]}, depth+1)
 		}
 	}
 	n.stale = 0
 	t.rehash(s)
+}
+
+// rehashBelow recomputes the marked hashes of the subtree at a depth of a path. The nodes above it remain marked.
+func (t *Tree) rehashBelow(path *Hash, depth int) {
+	for ref, d := t.root, 0; d < depth && ref != 0 && !isLeaf(ref); d++ {
+		n, side := t.inner.at(ref>>1), bit(path, d)
+		if d == depth-1 && n.stale&(1<<side) != 0 {
+			t.rehashMarked(staleHash{&t.hashes.at(ref >> 1)[side], n.child[side]})
+			n.stale &^= 1 << side
+		}
+		ref = n.child[side]
+	}
 }
 
 // rehashMarked recomputes a subtree's marked hashes level by level, so that cache misses overlap as in mark.

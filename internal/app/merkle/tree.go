@@ -9,11 +9,11 @@
 //	root = H(02 ‖ u64 leaf count ‖ tree)
 //
 // The root depends only on the set of leaves. A change marks the nodes above its leaf as stale, and [Tree.Root] hashes
-// each stale node once.
+// each stale node once. Changes are applied in batches. In a large tree another goroutine applies them and hashes the
+// lower levels, so that Root is left with the last batch and the levels that the changes share.
 package merkle
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -22,8 +22,10 @@ import (
 // Hash is a SHA-256 digest.
 type Hash = [sha256.Size]byte
 
-// Tree is a set of leaves. The zero value is the empty tree.
+// Tree is a set of leaves. The zero value is the empty tree. It is not safe for concurrent use.
 type Tree struct {
+	backlog
+
 	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
 	// upper 31 bits are the index.
 	root     uint32
@@ -33,10 +35,9 @@ type Tree struct {
 	hashes   pool[[2]Hash] // of the children of the inner node with the same number
 	leaves   pool[Leaf]
 	count    uint64
-	paths    []Hash        // paths to leaves with another value, not marked yet
-	pending  []pendingLeaf // see PutLater
-	queue    []staleHash   // scratch space of rehashMarked
-	prefetch byte          // see mark
+	loaded   *buckets    // not nil during Load
+	queue    []staleHash // scratch space of rehashMarked
+	prefetch byte        // see mark
 }
 
 // innerNode has its children's hashes in Tree.hashes, one cache line per node. A change therefore reads no sibling
@@ -102,7 +103,10 @@ func isLeaf(ref uint32) bool { return ref&1 == 1 }
 func bit(path *Hash, depth int) int { return int(path[depth>>3]>>(7-depth&7)) & 1 }
 
 // Len is the number of leaves.
-func (t *Tree) Len() uint64 { return t.count }
+func (t *Tree) Len() uint64 {
+	t.settle()
+	return t.count
+}
 
 // Path returns the position of a table's key in the tree.
 func Path(table byte, key []byte) Hash {
@@ -111,12 +115,6 @@ func Path(table byte, key []byte) Hash {
 	h.Write(key)
 	return Hash(h.Sum(nil))
 }
-
-// Set stores the value of a key of a table.
-func (t *Tree) Set(table byte, key, value []byte) { t.put(Path(table, key), sha256.Sum256(value)) }
-
-// Remove deletes a key, if it is present.
-func (t *Tree) Remove(table byte, key []byte) { t.remove(Path(table, key)) }
 
 // pairHash is the hash of a leaf (path and value) or of an inner node (left and right).
 func pairHash(tag byte, a, b *Hash) Hash {
@@ -166,62 +164,60 @@ func (t *Tree) descend(path *Hash) (ref, parent uint32, side, depth int) {
 	return ref, parent, side, depth
 }
 
-// Update changes the value hash of the leaf with an index from PutLater.
-func (t *Tree) Update(leaf uint32, value Hash) {
-	l := t.leaves.at(leaf)
-	if l.Value == value {
-		return
-	}
-	l.Value = value
-	t.paths = append(t.paths, l.Path)
-}
-
 // interleave is the number of paths that mark follows at once.
 const interleave = 16
 
-// mark marks the nodes on several paths as stale. It interleaves the paths so that their cache misses overlap, and
-// prefetches the hashes along them.
-func (t *Tree) mark(paths []Hash) {
-	t.stale = t.stale || len(paths) > 0
-	t.markBelow(t.root, 0, paths)
+// mark marks the nodes on at most interleave paths as stale. It interleaves the paths so that their cache misses
+// overlap, and prefetches their hashes and leaves.
+func (t *Tree) mark(group []Leaf) {
+	t.stale = true
+	var at [interleave]uint32
+	for i := range group {
+		at[i] = t.root
+	}
+	var prefetch byte
+	for depth, inner := 0, true; inner; depth++ {
+		inner = false
+		for i := range group {
+			ref := at[i]
+			if ref == 0 || isLeaf(ref) {
+				continue
+			}
+			n, side := t.inner.at(ref>>1), bit(&group[i].Path, depth)
+			n.stale |= 1 << side
+			at[i] = n.child[side]
+			prefetch ^= t.hashes.at(ref >> 1)[0][0]
+			inner = true
+		}
+	}
+	for _, ref := range at {
+		if ref != 0 {
+			prefetch ^= t.leaves.at(ref >> 1).Path[0]
+		}
+	}
+	t.prefetch = prefetch
 }
 
-// markBelow is mark for paths that pass a node at some depth.
-func (t *Tree) markBelow(top uint32, topDepth int, paths []Hash) {
-	for paths := range slices.Chunk(paths, interleave) {
-		var at [interleave]uint32
-		for i := range paths {
-			at[i] = top
-		}
-		for depth, inner := topDepth, true; inner; depth++ {
-			inner = false
-			for i := range paths {
-				ref := at[i]
-				if ref == 0 || isLeaf(ref) {
-					continue
-				}
-				n, side := t.inner.at(ref>>1), bit(&paths[i], depth)
-				n.stale |= 1 << side
-				at[i] = n.child[side]
-				t.prefetch ^= t.hashes.at(ref >> 1)[0][0]
-				inner = true
-			}
-		}
+// change stores a leaf, or removes it if its Value is zero.
+func (t *Tree) change(l *Leaf) {
+	if l.Value == (Hash{}) {
+		t.remove(l.Path)
+	} else {
+		t.put(l.Path, l.Value)
 	}
 }
 
-// put stores a value hash and returns the index of its leaf, which is stable until the leaf is removed.
-func (t *Tree) put(path, value Hash) uint32 {
+func (t *Tree) put(path, value Hash) {
 	ref, parent, side, depth := t.descend(&path)
 	if ref == 0 {
 		leaf := t.addLeaf(&path, &value)
 		t.link(parent, side, leaf)
-		return leaf >> 1
+		return
 	}
 	old := t.leaves.at(ref >> 1)
 	if old.Path == path {
 		old.Value = value
-		return ref >> 1
+		return
 	}
 	other := old.Path
 	leaf := t.addLeaf(&path, &value)
@@ -234,55 +230,9 @@ func (t *Tree) put(path, value Hash) uint32 {
 		if a != b {
 			t.link(n, a, leaf)
 			t.link(n, b, ref)
-			return leaf >> 1
+			return
 		}
 		parent, side = n, a
-	}
-}
-
-// pendingLeaf is a leaf that Flush will insert, and the destination of its index.
-type pendingLeaf struct {
-	Leaf
-	at *uint32
-}
-
-// maxPending bounds the pending leaves.
-const maxPending = 1 << 16
-
-// PutLater queues a leaf for insertion, which stores its index in *index. Queued paths must be distinct. Call Flush
-// before any other method.
-func (t *Tree) PutLater(l Leaf, index *uint32) {
-	if t.pending = append(t.pending, pendingLeaf{l, index}); len(t.pending) == maxPending {
-		t.Flush()
-	}
-}
-
-// Flush inserts the queued leaves. A large batch is sorted first, so that consecutive leaves share cached nodes.
-func (t *Tree) Flush() {
-	leaves := t.pending
-	if len(leaves) > maxPending/16 {
-		slices.SortFunc(leaves, func(a, b pendingLeaf) int { return bytes.Compare(a.Path[:], b.Path[:]) })
-		t.pending = nil
-	}
-	for leaves := range slices.Chunk(leaves, interleave) {
-		var paths [interleave]Hash
-		for i := range leaves {
-			paths[i] = leaves[i].Path
-		}
-		t.mark(paths[:len(leaves)])
-		for i := range leaves {
-			*leaves[i].at = t.put(leaves[i].Path, leaves[i].Value)
-		}
-	}
-	clear(t.pending)
-	t.pending = t.pending[:0]
-}
-
-// RemoveAll deletes the leaves with these paths.
-func (t *Tree) RemoveAll(paths []Hash) {
-	t.mark(paths)
-	for _, path := range paths {
-		t.remove(path)
 	}
 }
 
@@ -328,31 +278,24 @@ func rootHash(count uint64, tree *Hash) Hash {
 
 // Root is the digest of the set of leaves.
 func (t *Tree) Root() Hash {
-	if t.stale || len(t.paths) > 0 {
-		t.rehashParts(staleHash{&t.hash, t.root}, 0, t.paths)
-		t.stale, t.paths = false, t.paths[:0]
+	if t.settle(); t.stale {
+		t.rehashParts(staleHash{&t.hash, t.root}, 0)
+		t.stale, t.lastInterval, t.sinceRoot = false, t.sinceRoot, 0
 	}
 	return rootHash(t.count, &t.hash)
 }
 
 // Exchange applies a difference, in which a zero Value removes the leaf, and turns it into its inverse.
 func (t *Tree) Exchange(diff []Leaf) {
+	t.settle()
 	for group := range slices.Chunk(diff, interleave) {
-		var paths [interleave]Hash
-		for i := range group {
-			paths[i] = group[i].Path
-		}
-		t.mark(paths[:len(group)])
+		t.mark(group)
 		for i, l := range group {
 			group[i].Value = Hash{}
 			if ref, _, _, _ := t.descend(&l.Path); ref != 0 && t.leaves.at(ref>>1).Path == l.Path {
 				group[i].Value = t.leaves.at(ref >> 1).Value
 			}
-			if l.Value == (Hash{}) {
-				t.remove(l.Path)
-			} else {
-				t.put(l.Path, l.Value)
-			}
+			t.change(&l)
 		}
 	}
 	slices.Reverse(diff)

@@ -37,7 +37,7 @@ func rootOf(leaves map[Hash]Hash) Hash {
 // and for what is not.
 func TestTreeIsItsDefinition(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		tree, set, leaf := new(Tree), make(map[Hash]Hash), make(map[Hash]uint32)
+		tree, set := new(Tree), make(map[Hash]Hash)
 		// Few bits that differ, at the top or further down: all shapes come up.
 		at := rapid.SampledFrom([]int{0, 0, 1, 9}).Draw(rt, "byte")
 		path := func() (p Hash) {
@@ -51,15 +51,13 @@ func TestTreeIsItsDefinition(t *testing.T) {
 			case 0, 1:
 				tree.remove(p)
 				delete(set, p)
-				delete(leaf, p)
 			case 2:
 				require.Equal(rt, rootOf(set), tree.Root())
 			default:
 				value := Hash{rapid.Byte().Draw(rt, "value")}
-				if i, ok := leaf[p]; ok && value[0]&1 == 0 {
-					tree.Update(i, value)
-				} else {
-					leaf[p] = tree.put(p, value)
+				tree.put(p, value)
+				if value[0]&1 == 0 {
+					tree.rehashBelow(&p, 8*at+int(value[0]%9))
 				}
 				set[p] = value
 			}
@@ -67,9 +65,6 @@ func TestTreeIsItsDefinition(t *testing.T) {
 		root := rootOf(set)
 		require.Equal(rt, root, tree.Root())
 		require.Equal(rt, uint64(len(set)), tree.Len())
-		for p, i := range leaf {
-			require.Equal(rt, p, tree.leaves.at(i).Path, "a leaf keeps its number")
-		}
 		p := path()
 		_, present := tree.Prove(p)
 		_, want := set[p]

@@ -88,6 +88,7 @@ func (a *application) updateTree(changed []cell) {
 			a.tree.Remove(keyproof.Table, []byte(c.key))
 		}
 	}
+	a.tree.Advance()
 }
 
 // Panicked reports whether the last call of Apply recovered from a panic.

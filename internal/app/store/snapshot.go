@@ -5,7 +5,6 @@ package store
 import (
 	"bufio"
 	"bytes"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -77,7 +76,9 @@ func (a *application) Restore(r io.Reader) error {
 	if !ok {
 		return fmt.Errorf("unknown snapshot format %q, want %q; use the program that wrote it", header[:len(magic)], magic)
 	}
-	x, tree, err := readRecords(r, int64(min(binary.BigEndian.Uint64(numbers[8:]), math.MaxInt64)))
+	x, tree, size := new(index), new(merkle.Tree), int64(min(binary.BigEndian.Uint64(numbers[8:]), math.MaxInt64))
+	var err error
+	tree.Load(func() { err = readRecords(r, size, x, tree) })
 	if err != nil {
 		return fmt.Errorf("reading the store's snapshot: %w", err)
 	}
@@ -86,39 +87,35 @@ func (a *application) Restore(r io.Reader) error {
 	return nil
 }
 
-func readRecords(r io.Reader, size int64) (*index, *merkle.Tree, error) {
+func readRecords(r io.Reader, size int64, x *index, tree *merkle.Tree) error {
 	r = bufio.NewReaderSize(io.LimitReader(r, size), int(min(size, bufferSize)))
-	x, tree := new(index), new(merkle.Tree)
 	var (
-		header     [recordHeader]byte
-		b          []byte
-		previous   string
-		unusedLeaf uint32
+		header   [recordHeader]byte
+		b        []byte
+		previous string
 	)
 	for ; size > 0; size -= int64(recordHeader + len(b)) {
 		if _, err := io.ReadFull(r, header[:]); err != nil {
-			return nil, nil, fmt.Errorf("record %d: %w", x.Len(), err)
+			return fmt.Errorf("record %d: %w", x.Len(), err)
 		}
 		keySize, valueSize := int(binary.BigEndian.Uint16(header[:])), binary.BigEndian.Uint32(header[2:])
 		if keySize > MaxKey || valueSize > MaxValue {
-			return nil, nil, fmt.Errorf("record %d has a key of %d and a value of %d bytes; the limits are %d and %d",
+			return fmt.Errorf("record %d has a key of %d and a value of %d bytes; the limits are %d and %d",
 				x.Len(), keySize, valueSize, MaxKey, MaxValue)
 		}
 		n := keySize + int(valueSize)
 		b = slices.Grow(b[:0], n)[:n]
 		if _, err := io.ReadFull(r, b); err != nil {
-			return nil, nil, fmt.Errorf("record %d: %w", x.Len(), err)
+			return fmt.Errorf("record %d: %w", x.Len(), err)
 		}
 		pair := string(b)
 		key := pair[:keySize]
 		if x.Len() > 0 && key <= previous {
-			return nil, nil, fmt.Errorf("the key %.64q follows %.64q, but keys must ascend", key, previous)
+			return fmt.Errorf("the key %.64q follows %.64q, but keys must ascend", key, previous)
 		}
 		x.Load(key, pair[keySize:])
-		path := merkle.Path(keyproof.Table, b[:keySize])
-		tree.PutLater(merkle.Leaf{Path: path, Value: sha256.Sum256(b[keySize:])}, &unusedLeaf)
+		tree.Set(keyproof.Table, b[:keySize], b[keySize:])
 		previous = key
 	}
-	tree.Flush()
-	return x, tree, nil
+	return nil
 }

@@ -3,13 +3,11 @@
 package store
 
 import (
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/internal/app/keyproof"
-	"github.com/edgebft/edgebft/internal/app/merkle"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/arrival"
@@ -64,15 +62,14 @@ func newPair(number int) []byte {
 
 // preload fills an empty store without changing its version.
 func (a *application) preload(keys int) {
-	value := sha256.Sum256(newPair(0)[putKeySize:])
-	var unusedLeaf uint32
-	for i := range keys {
-		b := newPair(i)
-		pair := string(b)
-		a.index.Load(pair[:putKeySize], pair[putKeySize:])
-		a.tree.PutLater(merkle.Leaf{Path: merkle.Path(keyproof.Table, b[:putKeySize]), Value: value}, &unusedLeaf)
-	}
-	a.tree.Flush()
+	a.tree.Load(func() {
+		for i := range keys {
+			b := newPair(i)
+			pair := string(b)
+			a.index.Load(pair[:putKeySize], pair[putKeySize:])
+			a.tree.Set(keyproof.Table, b[:putKeySize], b[putKeySize:])
+		}
+	})
 	a.tree.Root() // otherwise the first checkpoint would hash the whole state
 }
 

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLargeStateHashesAheadOfItsRoots(t *testing.T) {
+	g := chanceGenesis(maxRules)
+	for i := range uint64(40_000) {
+		g.Measurements = append(g.Measurements, GenesisMeasurement{Measurement: Hash(k255(i))})
+	}
+	plain, err := New(g)
+	require.NoError(t, err)
+	plain.rareRoots = true
+	c := newChance(ruled{t, maxRules}, 7)
+	c.s, err = New(g)
+	require.NoError(t, err)
+	for range 3 {
+		for range 5 * flushInterval {
+			op := c.next()
+			require.Equal(t, plain.Apply(op, c.verify), c.s.Apply(op, c.verify))
+			require.LessOrEqual(t, c.s.unflushed, uint64(flushInterval))
+		}
+		back := c.s.Version() - c.u(3*flushInterval)
+		require.NoError(t, plain.Rollback(back))
+		require.NoError(t, c.s.Rollback(back))
+		require.Equal(t, plain.Root(), c.s.Root())
+
+		var snapshot bytes.Buffer
+		require.NoError(t, c.s.Snapshot(&snapshot))
+		require.Error(t, c.s.Restore(bytes.NewReader(snapshot.Bytes()[:snapshot.Len()-1000])))
+		require.NoError(t, c.s.Restore(&snapshot))
+	}
+}
