@@ -6,8 +6,11 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"errors"
+	"io"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -18,6 +21,8 @@ const (
 	// An outdated snapshot is replaced once it has been idle for snapshotIdle, or is older than snapshotAge.
 	snapshotIdle = 2 * time.Second
 	snapshotAge  = 10 * time.Minute
+	// backgroundBytes is the size from which a snapshot is written in the background, while its requester waits a tick.
+	backgroundBytes = 1 << 20
 )
 
 // snapshot is the state that a follower serves. All peers share one, so that requests cannot force repeated work.
@@ -50,6 +55,9 @@ func (f *Follower) answerGetState(m *GetState) protocols.WireMessage {
 		}
 	}
 	switch {
+	case s.busy():
+		s.read = f.env.Now()
+		return &Refused{ID: m.ID, Reason: []byte("the snapshot is being written; retry later"), Retry: true}
 	case m.Offset == 0 && (s.data == nil || s.certificate.Applied <= m.Applied):
 		return f.refuse(m.ID, "no state beyond %d is available", m.Applied)
 	case m.Offset > 0 && (s.data == nil || s.certificate.Applied != m.Applied || m.Offset >= uint64(s.data.Size())):
@@ -57,7 +65,7 @@ func (f *Follower) answerGetState(m *GetState) protocols.WireMessage {
 	}
 	s.read = f.env.Now()
 	data := make([]byte, min(int64(replyLimit(m.Limit)), s.data.Size()-int64(m.Offset)))
-	if n, err := s.data.ReadAt(data, int64(m.Offset)); n < len(data) {
+	if n, err := s.data.ReadAt(data, int64(m.Offset)); n < len(data) || err != nil && !errors.Is(err, io.EOF) {
 		s.release()
 		return f.refuse(m.ID, "cannot read the snapshot: %v", err)
 	}
@@ -71,6 +79,9 @@ func (f *Follower) needsSnapshot() bool {
 	if s.data == nil {
 		return true
 	}
+	if s.busy() {
+		return false
+	}
 	next, _ := f.store.read(s.certificate.Applied, f.at.Applied, 0)
 	outdated := len(next) == 0 && s.certificate.Applied < f.at.Applied
 	return outdated && (f.since(s.read) >= snapshotIdle || f.since(s.made) >= snapshotAge)
@@ -80,13 +91,32 @@ func (f *Follower) takeSnapshot() error {
 	s := &f.server.snapshot
 	s.release()
 	*s = snapshot{certificate: f.at, data: f.newState(), made: f.env.Now(), read: f.env.Now()}
-	w := bufio.NewWriter(s.data)
-	if err := cmp.Or(f.cfg.Machine.Application().Snapshot(w), w.Flush()); err != nil {
+	err := s.write(f.cfg.Machine.Application())
+	if err != nil {
 		s.release()
+	} else if !s.busy() {
+		f.env.Auth().Charge(protocols.OpSnapshot, int(s.data.Size()))
+	}
+	return err
+}
+
+// write fills s.data. The host does that in the background if the application provides a view of a large state.
+func (s *snapshot) write(app protocols.Application) error {
+	w := bufio.NewWriter(s.data)
+	rest, err := view.Split(w, app.Snapshot)
+	if err != nil {
 		return err
 	}
-	f.env.Auth().Charge(protocols.OpSnapshot, int(s.data.Size()))
-	return nil
+	if host, ok := s.data.(protocols.BackgroundState); ok && rest.Size() >= backgroundBytes && w.Flush() == nil {
+		host.WriteInBackground(rest.Size(), rest.Encode)
+		return nil
+	}
+	return cmp.Or(rest.Encode(w), w.Flush())
+}
+
+func (s *snapshot) busy() bool {
+	host, ok := s.data.(protocols.BackgroundState)
+	return ok && host.Busy()
 }
 
 func (f *Follower) newState() protocols.State {

@@ -25,6 +25,7 @@ type Hash = [sha256.Size]byte
 // Tree is a set of leaves. The zero value is the empty tree. It is not safe for concurrent use.
 type Tree struct {
 	backlog
+	_ [64]byte // keeps the fields of the two goroutines in different cache lines
 
 	// References: 0 is empty, odd values are leaves, even ones inner nodes; the
 	// upper 31 bits are the index.

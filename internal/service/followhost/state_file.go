@@ -4,12 +4,14 @@ package followhost
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
@@ -25,30 +27,37 @@ const maxCertificate = 1 << 20
 // ErrStopped is returned when the follower's host stops during a call.
 var ErrStopped = errors.New("the follower is shutting down")
 
-// SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync.
+// SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync, nor for
+// the encoding if the application provides a view.
 func SaveState(path string, m follow.Machine, lane Lane) error {
 	return disk.WriteAtomic(path, disk.AtomicOptions{}, func(f io.Writer) error {
-		written := make(chan error, 1)
-		if !lane(func() { written <- writeState(f, m) }) {
+		w := bufio.NewWriterSize(f, 64<<10)
+		var rest *view.Snapshot
+		begun := make(chan error, 1)
+		if !lane(func() {
+			var err error
+			rest, err = beginState(w, m)
+			begun <- err
+		}) {
 			return ErrStopped
 		}
-		return <-written
+		if err := <-begun; err != nil {
+			return err
+		}
+		return cmp.Or(rest.Encode(w), w.Flush())
 	})
 }
 
-func writeState(file io.Writer, m follow.Machine) error {
+// beginState writes the part of the file that needs the lane, and returns the rest.
+func beginState(w *bufio.Writer, m follow.Machine) (*view.Snapshot, error) {
 	c := m.Certificate()
 	encoded, err := c.MarshalMsg(nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	w := bufio.NewWriterSize(file, 64<<10)
 	header := binary.BigEndian.AppendUint32([]byte(stateMagic), uint32(len(encoded)))
 	_, _ = w.Write(append(header, encoded...)) // Flush returns the error
-	if err := m.Application().Snapshot(w); err != nil {
-		return err
-	}
-	return w.Flush()
+	return view.Split(w, m.Application().Snapshot)
 }
 
 // LoadState returns the state in a file. verify checks the file's certificate and returns a new application of its

@@ -5,6 +5,7 @@ package followhost
 import (
 	"bytes"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -45,4 +47,31 @@ func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
 			require.Error(t, err, "byte %d", i)
 		}
 	}
+}
+
+// viewingApp passes its snapshot as a view between two plain writes.
+type viewingApp struct {
+	protocols.Application
+	encode view.Encoder
+}
+
+func (a viewingApp) Snapshot(w io.Writer) error {
+	return errors.Join(view.Bytes([]byte("<"))(w), view.Write(w, 1, a.encode), view.Bytes([]byte(">"))(w))
+}
+
+func TestSaveStateEncodesOffTheLane(t *testing.T) {
+	path, onLane := filepath.Join(t.TempDir(), "state"), false
+	app := viewingApp{newRegister(), func(w io.Writer) error {
+		require.False(t, onLane)
+		return view.Bytes([]byte("view"))(w)
+	}}
+	require.NoError(t, SaveState(path, follow.NewMachine(app, smr.Certificate{}, nil), func(f func()) bool {
+		onLane = true
+		f()
+		onLane = false
+		return true
+	}))
+	file, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.True(t, bytes.HasSuffix(file, []byte("<view>")))
 }

@@ -64,6 +64,11 @@ func list[T any](v *ledger.View, ids []market.ID, p Objects, row func(id market.
 	return x
 }
 
+// candidates returns the IDs that list may scan for one page, and one more if the set continues.
+func candidates(set ledger.IDSet, p Objects) []market.ID {
+	return set.After(market.ID(p.After.ID), maxScan+1)
+}
+
 // parties is list for accounts, and whatever else has numbers.
 func parties[T any](v *ledger.View, accounts []uint64, p Numbers, row func(account uint64) (T, bool)) page[T] {
 	x := page[T]{Applied: v.Version()}

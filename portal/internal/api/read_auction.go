@@ -17,12 +17,14 @@ func (s *server) addAuctions() {
 	},
 	) (x page[auction], err error) {
 		s.ledger.View(func(v *ledger.View) {
-			ids := v.AllAuctions
-			if in.Requester.Given {
-				ids = v.Requested[in.Requester.Value]
-			}
-			if in.Device != (object{}) {
+			var ids []market.ID
+			switch {
+			case in.Device != (object{}):
 				ids = v.Auctions[market.ID(in.Device)]
+			case in.Requester.Given:
+				ids = v.Requested[in.Requester.Value]
+			default:
+				ids = candidates(v.AllAuctions, in.Objects)
 			}
 			row := auctionIn(v)
 			x = list(v, ids, in.Objects, func(id market.ID) (auction, bool) {

@@ -59,7 +59,7 @@ func (s *server) addDevices() {
 		}
 		var x answer[page[device]]
 		s.ledger.View(func(v *ledger.View) {
-			x.Body = list(v, v.Devices, in.Objects, func(id market.ID) (d device, ok bool) {
+			x.Body = list(v, candidates(v.Devices, in.Objects), in.Objects, func(id market.ID) (d device, ok bool) {
 				d.Device = id
 				d.DeviceRecord, ok = v.Device(id)
 				return d, ok && in.matches(&d.DeviceRecord)

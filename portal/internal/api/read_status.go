@@ -147,7 +147,7 @@ func (s *server) addStatus() {
 		s.ledger.View(func(v *ledger.View) {
 			if last := &s.totals.last; last.Applied != v.Version() || last.Accounts == 0 { // it looks at every account
 				last.Totals, last.Applied = v.Totals(), v.Version()
-				last.Models, last.Services, last.Auctions = uint64(len(v.Models)), uint64(len(v.Services)), uint64(len(v.AllAuctions))
+				last.Models, last.Services, last.Auctions = uint64(len(v.Models)), uint64(len(v.Services)), uint64(v.AllAuctions.Len())
 			}
 		})
 		return s.totals.last, nil

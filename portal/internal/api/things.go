@@ -80,7 +80,7 @@ func (s *server) addThings() {
 func (s *server) described() map[market.Hash]bool {
 	used := make(map[market.Hash]bool)
 	s.ledger.View(func(v *ledger.View) {
-		for _, id := range v.Devices {
+		for id := range v.Devices.All {
 			d, _ := v.Device(id)
 			used[d.TDHash] = true
 		}

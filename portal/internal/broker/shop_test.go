@@ -226,7 +226,7 @@ func (s *shop) won() (auction market.ID) {
 	s.tick(1000)
 	s.send(owner, &market.DeviceCheckIn{Device: s.plug, MinPrice: 100, Term: 5000, WindowMS: 1000})
 	s.send(buyer, &market.AuctionOpen{Device: s.plug, Kind: market.English, Mode: market.Full, Reserve: 100, Term: 5000, CommitUntil: 2000, RevealUntil: 100_000})
-	s.Ledger.View(func(v *ledger.View) { auction = v.AllAuctions[0] })
+	s.Ledger.View(func(v *ledger.View) { auction = v.AllAuctions.After(market.ID{}, 1)[0] })
 	s.send(buyer, &market.BidOpen{Auction: auction, Amount: 100})
 	s.tick(100_000)
 	return auction

@@ -5,9 +5,12 @@ package ledger
 import (
 	"bufio"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -25,8 +28,18 @@ const maxCertificate = 1 << 20
 // maxResult bounds the result of one transaction: a code for each device of a batch.
 const maxResult = 2 * market.MaxBatch
 
-// Save writes the copy, so that Load can go on from it.
+// Save writes the copy, so that Load can continue from it. Blocks are executed and queries answered meanwhile.
 func (l *Ledger) Save(w io.Writer) error {
+	var file view.Snapshot
+	if err := l.capture(&file); err != nil {
+		view.Discard(file.Encode)
+		return err
+	}
+	return file.Encode(w)
+}
+
+// capture takes an immutable view of the file's contents.
+func (l *Ledger) capture(file *view.Snapshot) error {
 	l.mu.Lock() // the tree is brought up to date
 	defer l.mu.Unlock()
 	if l.broken != nil {
@@ -36,7 +49,6 @@ func (l *Ledger) Save(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	b := bufio.NewWriter(w)
 	head := append([]byte(fileMagic), binary.BigEndian.AppendUint32(nil, uint32(len(cert)))...)
 	head = append(head, cert...)
 	last := l.events.last()
@@ -44,10 +56,21 @@ func (l *Ledger) Save(w io.Writer) error {
 	head = binary.BigEndian.AppendUint32(head, uint32(last.Index))
 	r := &l.receipts
 	head = binary.BigEndian.AppendUint32(head, uint32(len(r.list)))
-	b.Write(head) // Flush says what went wrong
-	buf := head[:0]
-	for i := range r.list {
-		x := &r.list[(r.next+i)%len(r.list)]
+	oldestFirst := slices.Concat(r.list[r.next:], r.list[:r.next])
+	earned := &incomes{l.incomes.since, *l.incomes.days.Copy()}
+	return errors.Join(file.WriteView(0, func(w io.Writer) error {
+		b := bufio.NewWriter(w)
+		b.Write(head) // Flush returns the error
+		writeReceipts(b, oldestFirst)
+		b.Write(earned.append(nil))
+		return b.Flush()
+	}), l.view.Snapshot(file))
+}
+
+func writeReceipts(b *bufio.Writer, list []Receipt) {
+	var buf []byte
+	for i := range list {
+		x := &list[i]
 		buf = append(buf[:0], x.ID[:]...)
 		buf = append(buf, byte(x.Type))
 		buf = binary.BigEndian.AppendUint64(buf, x.Sender)
@@ -57,11 +80,6 @@ func (l *Ledger) Save(w io.Writer) error {
 		buf = binary.BigEndian.AppendUint16(buf, uint16(len(x.Result)))
 		b.Write(append(buf, x.Result...))
 	}
-	b.Write(l.incomes.append(buf[:0]))
-	if err := b.Flush(); err != nil {
-		return err
-	}
-	return l.view.Snapshot(w)
 }
 
 // Load returns the copy that Save wrote. It must be of the same genesis.

@@ -6,8 +6,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
+
+	"github.com/tidwall/btree"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -51,8 +52,23 @@ func (i *Income) Add(other Income) {
 
 // incomes holds the days of each account, ascending.
 type incomes struct {
-	since uint64 // ledger time: what came before was not seen
-	days  map[uint64][]Income
+	since uint64                           // ledger time: what came before was not seen
+	days  btree.Map[uint64, accountIncome] // Save copies it in constant time
+}
+
+type accountIncome struct {
+	earlier []Income // never modified, because copies share it
+	last    Income
+}
+
+func (a accountIncome) all() []Income { return append(slices.Clip(a.earlier), a.last) }
+
+// of returns a copy of an account's days.
+func (x *incomes) of(account uint64) []Income {
+	if days, ok := x.days.Get(account); ok {
+		return days.all()
+	}
+	return nil
 }
 
 // note counts an event if it is income of somebody.
@@ -61,18 +77,15 @@ func (x *incomes) note(e *Event) {
 		if account == 0 || e.Amount == 0 {
 			return
 		}
-		if x.days == nil {
-			x.days = make(map[uint64][]Income)
+		days, ok := x.days.Get(account)
+		if day := uint32(e.Time / incomeDay); !ok {
+			days.last.Day = day
+		} else if days.last.Day != day {
+			all := days.all()
+			days = accountIncome{all[max(len(all)+1-incomeDays, 0):], Income{Day: day}}
 		}
-		list, day := x.days[account], uint32(e.Time/incomeDay)
-		if len(list) == 0 || list[len(list)-1].Day != day {
-			if len(list) == incomeDays {
-				list = slices.Delete(list, 0, 1)
-			}
-			list = append(list, Income{Day: day})
-			x.days[account] = list
-		}
-		*part(&list[len(list)-1]) += e.Amount
+		*part(&days.last) += e.Amount
+		x.days.Set(account, days)
 	}
 	switch {
 	case e.Type == AccessBought:
@@ -100,16 +113,16 @@ func (x *incomes) note(e *Event) {
 func (l *Ledger) Income(account uint64) (days []Income, since uint64) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return slices.Clone(l.incomes.days[account]), l.incomes.since
+	return l.incomes.of(account), l.incomes.since
 }
 
 func (x *incomes) append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, x.since)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(x.days)))
-	for _, account := range slices.Sorted(maps.Keys(x.days)) {
+	b = binary.BigEndian.AppendUint32(b, uint32(x.days.Len()))
+	for account, days := range x.days.Scan {
 		b = binary.BigEndian.AppendUint64(b, account)
-		b = binary.BigEndian.AppendUint32(b, uint32(len(x.days[account])))
-		for _, i := range x.days[account] {
+		b = binary.BigEndian.AppendUint32(b, uint32(len(days.earlier)+1))
+		for _, i := range days.all() {
 			b = binary.BigEndian.AppendUint32(b, i.Day)
 			for _, v := range i.Parts() {
 				b = binary.BigEndian.AppendUint64(b, *v)
@@ -125,7 +138,7 @@ func (x *incomes) read(r io.Reader, amounts int) error {
 	if _, err := io.ReadFull(r, b[:12]); err != nil {
 		return err
 	}
-	x.since, x.days = binary.BigEndian.Uint64(b[:]), make(map[uint64][]Income)
+	*x = incomes{since: binary.BigEndian.Uint64(b[:])}
 	for range binary.BigEndian.Uint32(b[8:]) {
 		if _, err := io.ReadFull(r, b[:12]); err != nil {
 			return err
@@ -134,6 +147,7 @@ func (x *incomes) read(r io.Reader, amounts int) error {
 		if n > incomeDays {
 			return fmt.Errorf("%d days of income; at most %d are kept", n, incomeDays)
 		}
+		var days []Income
 		for range n {
 			if _, err := io.ReadFull(r, b[:4+8*amounts]); err != nil {
 				return err
@@ -142,7 +156,10 @@ func (x *incomes) read(r io.Reader, amounts int) error {
 			for i, part := range day.Parts() { // those that were not read are 0
 				*part = binary.BigEndian.Uint64(b[4+8*i:])
 			}
-			x.days[account] = append(x.days[account], day)
+			days = append(days, day)
+		}
+		if n > 0 {
+			x.days.Set(account, accountIncome{days[:n-1], days[n-1]})
 		}
 	}
 	return nil

@@ -12,10 +12,10 @@ import (
 
 // Index holds the lists that the ledger itself does not keep. All of them ascend by id.
 type Index struct {
-	Devices     []market.ID
+	Devices     IDSet
 	Models      []market.ID
 	Services    []market.ID
-	AllAuctions []market.ID
+	AllAuctions IDSet
 	// Free are the topics that everybody may read, and Freed counts how often that changed.
 	Free  []market.ID
 	Freed uint64
@@ -45,6 +45,7 @@ type Index struct {
 
 func newIndex() *Index {
 	return &Index{
+		Devices: newIDSet(), AllAuctions: newIDSet(),
 		Owned: make(map[uint64][]market.ID), Topics: make(map[market.ID][]market.ID), Auctions: make(map[market.ID][]market.ID),
 		Requested: make(map[uint64][]market.ID), Posted: make(map[uint64][]market.ID), Channels: make(map[uint64][]market.ID),
 		Granted: make(map[market.ID][]uint64), Held: make(map[uint64][]market.ID), Bidders: make(map[market.ID][]uint64),
@@ -139,9 +140,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 		Device: func(id market.ID, before, now *market.Device) {
 			owner := func(d *market.Device) uint64 { return d.Owner }
 			follow(x.Owned, is(before, owner), is(now, owner), id, compareID)
-			if before == nil {
-				x.Devices = insert(x.Devices, id, compareID)
-			}
+			x.Devices.update(id, before != nil, now != nil)
 			if now != nil {
 				h.device(id, before, now)
 			}
@@ -149,7 +148,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 		Auction: func(id market.ID, before, now *market.Auction) {
 			device := func(a *market.Auction) market.ID { return a.Device }
 			requester := func(a *market.Auction) uint64 { return a.Requester }
-			x.AllAuctions = listed(x.AllAuctions, before, now, id)
+			x.AllAuctions.update(id, before != nil, now != nil)
 			follow(x.Auctions, is(before, device), is(now, device), id, compareID)
 			follow(x.Requested, is(before, requester), is(now, requester), id, compareID)
 			if before == nil && now.Kind != market.English && now.Phase == market.PhaseCommit {

@@ -118,6 +118,9 @@ func TestStories(t *testing.T) {
 				copied := View{State: view.State, Index: again}
 				view.Rows(copied.watcher(nil))
 				again.alarms, view.alarms, again.Freed = nil, nil, view.Freed
+				require.Equal(t, again.Devices.tree.Items(), view.Devices.tree.Items())
+				require.Equal(t, again.AllAuctions.tree.Items(), view.AllAuctions.tree.Items())
+				again.Devices, again.AllAuctions = view.Devices, view.AllAuctions // equal sets may differ in shape
 				require.Equal(t, again, view.Index, "lists kept and lists made anew")
 				require.NoError(t, st.Check(view.State))
 			})
@@ -265,7 +268,7 @@ func TestIncome(t *testing.T) {
 			}
 		}
 		got := map[uint64]Income{}
-		for account := range l.incomes.days {
+		for account := range l.incomes.days.Scan {
 			days, since := l.Income(account)
 			require.Zero(t, since)
 			for _, d := range days {
@@ -285,8 +288,8 @@ func TestIncomeIsBounded(t *testing.T) {
 			x.note(&Event{Type: AccessBought, Time: day * incomeDay, Counterparty: 5, Amount: 3})
 		}
 	}
-	require.Len(t, x.days[5], incomeDays)
-	require.Equal(t, Income{Day: incomeDays + 9, Access: 6}, x.days[5][incomeDays-1])
+	require.Len(t, x.of(5), incomeDays)
+	require.Equal(t, Income{Day: incomeDays + 9, Access: 6}, x.of(5)[incomeDays-1])
 }
 
 // A file that is damaged is refused, or is a whole marketplace all the same.
@@ -314,4 +317,34 @@ func FuzzLoad(f *testing.F) {
 		}
 		l.View(func(view *View) { require.NoError(t, market.Check(view.State)) })
 	})
+}
+
+// hookedBuffer calls onWrite before each write.
+type hookedBuffer struct {
+	bytes.Buffer
+	onWrite func()
+}
+
+func (b *hookedBuffer) Write(p []byte) (int, error) {
+	b.onWrite()
+	return b.Buffer.Write(p)
+}
+
+func TestBlocksAreAppliedDuringSave(t *testing.T) {
+	scheme := auth.ModelledApp(1)
+	g, w := small(scheme)
+	l, v := beginning(t, g, scheme)
+	got := hookedBuffer{onWrite: func() {
+		require.True(t, l.mu.TryLock(), "Save holds the lock while it writes")
+		l.incomes.note(&Event{Type: AccessBought, Counterparty: 3, Amount: 5})
+		l.mu.Unlock()
+		op, err := w.Tx(&market.Transfer{To: 3, Amount: 5})
+		require.NoError(t, err)
+		require.NoError(t, l.Apply(v.block(op)))
+	}}
+	got.onWrite()
+	var want bytes.Buffer
+	require.NoError(t, l.Save(&want))
+	require.NoError(t, l.Save(&got))
+	require.Equal(t, want.Bytes(), got.Bytes())
 }

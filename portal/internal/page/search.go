@@ -255,14 +255,11 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 
 // find fills in the matching devices whose IDs follow after, and returns where the next page continues, if any.
 func (s *server) find(v *ledger.View, x *finds, after string) (next string) {
-	all, more := v.Devices, ""
+	cursor, more := market.ID{}, ""
 	if from, ok := idOf(after); ok {
-		i, found := slices.BinarySearchFunc(all, from, func(a, b market.ID) int { return slices.Compare(a[:], b[:]) })
-		if found {
-			i++
-		}
-		all, more = all[i:], "more "
+		cursor, more = from, "more "
 	}
+	all := v.Devices.After(cursor, devicesRead+1)
 	if len(all) > devicesRead {
 		all = all[:devicesRead]
 		next, x.Found = hex.EncodeToString(all[devicesRead-1][:]), "At least "

@@ -109,7 +109,7 @@ func TestWorkedExamples(t *testing.T) {
 	order()
 	require.NotContains(t, f.read("/energy"), "Not enabled.")
 	var car market.ID
-	f.Ledger.View(func(v *ledger.View) { car = v.Devices[0] })
+	f.Ledger.View(func(v *ledger.View) { car = v.Devices.After(market.ID{}, 1)[0] })
 	require.Regexp(t, `Runsversion 2,.* Feature 7 \| on until 12 Jun 2026.* \| until 13 Apr 2026`, f.read(fmt.Sprintf("/devices/%x", car)))
 	f, _ = told(t, all, "charging", func(g *market.Genesis) { g.Rules = 3 })
 	require.Contains(t, f.read("/charging"), "edgebft cluster upgrade --rules 4")

@@ -24,6 +24,7 @@ import (
 	"io"
 
 	"github.com/edgebft/edgebft/internal/app/undo"
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -202,8 +203,10 @@ func (l *Ledger) Snapshot(w io.Writer) error {
 	if _, err := w.Write(b); err != nil {
 		return err
 	}
-	if _, err := w.Write(data); err != nil {
-		return err
+	if len(data) > 0 {
+		if err := view.Write(w, int64(len(data)), view.Bytes(data)); err != nil {
+			return err
+		}
 	}
 	return l.State.Snapshot(w)
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -90,12 +91,14 @@ func (l *Ledger) answer(q []byte) []byte {
 	return binary.BigEndian.AppendUint64([]byte{kindGone}, now)
 }
 
-// take copies the state.
+// take copies the state. Execution has to wait, because the reply has the first chunk and the root covers all chunks.
 func (l *Ledger) take() *copied {
-	var b bytes.Buffer
-	if err := l.State.Snapshot(&b); err != nil {
+	var v view.Snapshot
+	if err := l.State.Snapshot(&v); err != nil {
 		return nil // the state is of no use since a failed Restore, and so is this replica
 	}
+	b := bytes.NewBuffer(make([]byte, 0, v.Size()))
+	_ = v.Encode(b) // writing to a buffer cannot fail
 	return &copied{at: l.State.Version(), root: l.State.Root(), sum: sha256.Sum256(b.Bytes()), data: b.Bytes()}
 }
 

@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import (
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// InBackground adds background writing to a state that any one goroutine at a time may use.
+func InBackground(s protocols.State) protocols.BackgroundState { return &backgroundState{state: s} }
+
+type backgroundState struct {
+	state protocols.State // belongs to the writer while busy, as does err
+	err   error
+
+	writer         sync.WaitGroup
+	busy, released atomic.Bool
+	expectedSize   int64
+}
+
+func (s *backgroundState) WriteInBackground(size int64, encode func(io.Writer) error) {
+	s.writer.Wait()
+	s.expectedSize = s.state.Size() + size
+	s.busy.Store(true)
+	s.writer.Go(func() {
+		if err := encode(untilReleased{s}); err != nil {
+			s.err = err
+		}
+		s.busy.Store(false)
+	})
+}
+
+func (s *backgroundState) Busy() bool { return s.busy.Load() }
+
+func (s *backgroundState) Size() int64 {
+	if s.Busy() {
+		return s.expectedSize
+	}
+	return s.state.Size()
+}
+
+func (s *backgroundState) Write(b []byte) (int, error) {
+	if s.writer.Wait(); s.err != nil {
+		return 0, s.err
+	}
+	return s.state.Write(b)
+}
+
+func (s *backgroundState) ReadAt(b []byte, offset int64) (int, error) {
+	if s.writer.Wait(); s.err != nil {
+		return 0, s.err
+	}
+	return s.state.ReadAt(b, offset)
+}
+
+// Release also works in the background, because deleting a large file is slow.
+func (s *backgroundState) Release() {
+	if !s.released.Swap(true) {
+		go func() {
+			s.writer.Wait()
+			s.state.Release()
+		}()
+	}
+}
+
+// untilReleased fails once the state is released, which stops the encoder.
+type untilReleased struct{ s *backgroundState }
+
+func (w untilReleased) Write(b []byte) (int, error) {
+	if w.s.released.Load() {
+		return 0, io.ErrClosedPipe
+	}
+	return w.s.state.Write(b)
+}
