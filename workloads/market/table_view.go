@@ -6,8 +6,8 @@ import (
 	"bufio"
 	"encoding/binary"
 	"slices"
-	"sync"        //lint:allow determinism a view's bytes do not depend on when they are encoded
-	"sync/atomic" //lint:allow determinism a view's bytes do not depend on when they are encoded
+	"sync" //lint:allow determinism a view's bytes do not depend on when they are encoded
+	"sync/atomic"
 )
 
 // anyView is a tableView of any type. The executing goroutine calls save; the encoder calls write and then close.
