@@ -28,6 +28,7 @@ type slowState struct {
 }
 
 func (s *slowState) WriteInBackground(_ int64, encode view.Encoder) { s.encode = encode }
+func (s *slowState) ReadInBackground(decode func(io.ReaderAt))      { decode(s) }
 func (s *slowState) Busy() bool                                     { return s.encode != nil }
 
 func TestRelayExecutesWhileItsSnapshotIsWritten(t *testing.T) {

@@ -34,6 +34,14 @@ func (s *backgroundState) WriteInBackground(size int64, encode func(io.Writer) e
 	})
 }
 
+// ReadInBackground needs no sync, because a follower's states are temporary.
+func (s *backgroundState) ReadInBackground(decode func(io.ReaderAt)) {
+	s.WriteInBackground(0, func(io.Writer) error {
+		decode(untilReleased{s})
+		return nil
+	})
+}
+
 func (s *backgroundState) Busy() bool { return s.busy.Load() }
 
 func (s *backgroundState) Size() int64 {
@@ -67,8 +75,15 @@ func (s *backgroundState) Release() {
 	}
 }
 
-// untilReleased fails once the state is released, which stops the encoder.
+// untilReleased fails once the state is released, which stops the encoder or decoder.
 type untilReleased struct{ s *backgroundState }
+
+func (w untilReleased) ReadAt(b []byte, offset int64) (int, error) {
+	if w.s.released.Load() {
+		return 0, io.ErrClosedPipe
+	}
+	return w.s.state.ReadAt(b, offset)
+}
 
 func (w untilReleased) Write(b []byte) (int, error) {
 	if w.s.released.Load() {

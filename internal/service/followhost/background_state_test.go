@@ -39,7 +39,10 @@ func TestBackgroundState(t *testing.T) {
 			continue
 		}
 		close(proceed)
+		read := make([]byte, 5)
+		s.ReadInBackground(func(r io.ReaderAt) { _, _ = r.ReadAt(read, 0) })
 		_, err := s.ReadAt(make([]byte, 5), 0)
+		require.Equal(t, "state", string(read))
 		require.Equal(t, failure, err)
 		require.False(t, s.Busy())
 		require.EqualValues(t, 5, s.Size())
