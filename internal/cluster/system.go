@@ -143,11 +143,14 @@ func (x *System) Config(self protocols.NodeID, s *scenario.Scenario) *protocols.
 
 // StorageGenesis returns the digest that binds a replica's stored data to the cluster's initial state.
 func StorageGenesis(x *System) protocols.Digest {
-	c, genesis := x.cluster, x.Load.NewApplication().Root()
+	c, genesis := x.cluster, protocols.Digest{}
 	if c.founding != nil {
 		genesis = c.founding.Hash()
-	} else if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
-		genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
+	} else {
+		genesis = x.Load.NewApplication().Root()        // slow for a large initial state
+		if c.WorkloadSignatures == string(auth.Batch) { // a replica with the other rule could diverge
+			genesis = sha256.Sum256(append([]byte("edgebft/workload signatures/batch"), genesis[:]...))
+		}
 	}
 	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // with the other digest, logged votes would not match their batches
 		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
