@@ -89,15 +89,23 @@ func (v *tableView[K, V]) write(w *bufio.Writer) error {
 	if _, err := w.Write(binary.BigEndian.AppendUint64(nil, uint64(v.count))); err != nil || v.count == 0 {
 		return err
 	}
-	c := codec{enc: true}
-	for _, slot := range v.sortedSlots() {
-		s := v.lock(slot)
-		r := v.at(s, slot)
-		c.b = append(c.b[:0], 0, 0)
-		v.key(&c, &r.key)
-		v.val(&c, &r.val)
-		s.Unlock()
-		binary.BigEndian.PutUint16(c.b, uint16(len(c.b)-2))
+	c, copies := codec{enc: true}, make([]row[K, V], min(v.count, rowBlock))
+	for slots := range slices.Chunk(v.sortedSlots(), rowBlock) {
+		for i, slot := range slots { // a short loop lets the cache misses overlap
+			s := v.lock(slot)
+			r := v.at(s, slot)
+			copies[i].key = r.key
+			copies[i].val = r.val
+			s.Unlock()
+		}
+		c.b = c.b[:0]
+		for i := range slots {
+			head := len(c.b)
+			c.b = append(c.b, 0, 0)
+			v.key(&c, &copies[i].key)
+			v.val(&c, &copies[i].val)
+			binary.BigEndian.PutUint16(c.b[head:], uint16(len(c.b)-head-2))
+		}
 		if _, err := w.Write(c.b); err != nil {
 			return err
 		}
