@@ -268,7 +268,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	switch {
 	case x.notary.Timeout(t):
 	case x.fetch.transfer.IsTimer(t):
-		x.fetch.transfer.OnTimeout()
+		x.fetch.transfer.OnTimeout() // may install a decoded state
+		x.drainLazyBuffer()
 	case t.Kind == timerNet && t.Arg == x.view && x.viewChange != nil:
 		x.viewChange.netTimerExpired = true
 		x.onSilenceTimeout()

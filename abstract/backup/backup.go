@@ -271,7 +271,8 @@ func (b *instance) deliverOrdered(o *orderLog) {
 		}
 	}
 	for first := next; next <= o.version && b.backlogTimer == 0; next++ {
-		if next-first >= backlogSlice && o.version-next > retainedRequests && b.innerMessages != nil {
+		if next-first >= backlogSlice && o.version-next > retainedRequests && b.innerMessages != nil &&
+			!o.entryAt(next).continuesBatch { // the end of a step also ends the batch
 			b.backlogTimer = b.env.SetTimer(time.Millisecond, timerBacklog, 0)
 			return
 		}

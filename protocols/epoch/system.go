@@ -32,6 +32,9 @@ type Options struct {
 	// LegacyBatchDigest is true for a cluster that a release up to acca9340 created. RBFT then keeps that release's batch
 	// digest in epochs below version Cofactored.
 	LegacyBatchDigest bool
+	// LegacySnapshots is true for a cluster that a release up to 306e23b5 created. Its logs stay readable by that release
+	// below cluster version 5, so that an upgrade can be rolled back.
+	LegacySnapshots bool
 	// MaxFaults is the largest f of any epoch, 0 if that is not known. Where replicas have more lanes for more faults, it spares lanes that
 	// would never have work.
 	MaxFaults int

@@ -275,8 +275,11 @@ func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 	if c.phase != backupFetching || from != c.Holder {
 		return
 	}
-	c.receivedChunk = true
+	written := c.transfer.download.writtenCount
 	_, _, state := c.transfer.OnState(from, m)
+	// A holder that is still writing its snapshot counts as progressing only for a limited time.
+	c.receivedChunk = c.receivedChunk || c.transfer.download.writtenCount > written ||
+		c.env.Now().Sub(c.requestedAt) < snapshotSourceTimeout<<c.attempt
 	if c.Tell != nil && c.transfer.download.state != nil {
 		c.Tell(c.transfer.download.state.Size())
 	}

@@ -86,7 +86,7 @@ func (x *Executor) extendSnapshot(index uint64) {
 // still writing it. The caller takes ownership.
 func (x *Executor) finishSnapshot(index uint64, digest protocols.Digest) (*State, error) {
 	c, s := &x.compaction, x.compaction.state
-	if x.extendSnapshot(index); s == nil || s.Busy() || c.endIndex != index {
+	if x.extendSnapshot(index); s == nil || s.Busy() && !x.legacySnapshots || c.endIndex != index {
 		return nil, nil
 	}
 	if c.baseSize == 0 {

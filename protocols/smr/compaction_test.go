@@ -125,3 +125,13 @@ func FuzzExecuteExtension(f *testing.F) {
 		require.Error(t, newMicroExecutor(newDiskEnv(t)).executeExtension(b, protocols.Digest{}))
 	})
 }
+
+func TestLegacySnapshotIsNeverExtended(t *testing.T) {
+	x, _ := executorWithBusySnapshot(t, newDiskEnv(t))
+	x.Follow(&Changes{LegacySnapshots: true})
+	digest, _ := x.Digest()
+	s, err := x.finishSnapshot(1, digest)
+	require.NoError(t, err)
+	require.NoError(t, x.RestoreFrom(s, digest))
+	require.True(t, x.legacySnapshots, "a restore keeps the setting")
+}

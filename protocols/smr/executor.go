@@ -33,9 +33,10 @@ type Executor struct {
 	prechecked *Prechecked
 	verify     protocols.Verify
 
-	forgers      probationTable
-	snapshotSize int // size of the last snapshot that was taken or restored
-	compaction   compaction
+	forgers         probationTable
+	snapshotSize    int // size of the last snapshot that was taken or restored
+	compaction      compaction
+	legacySnapshots bool // see Changes.LegacySnapshots
 
 	// assumeSignaturesValid makes verifyApp accept unverified signatures (see replay). skippedVerification is set once
 	// it has accepted one.
@@ -57,7 +58,9 @@ type Executor struct {
 func (x *Executor) Heed(may bool) { x.ignoreReconfig = !may }
 
 // Follow makes the executor check whether a request begins another epoch.
-func (x *Executor) Follow(c *Changes) { x.checkReconfig, x.runningEpochRecord = c.Judge, c.Own }
+func (x *Executor) Follow(c *Changes) {
+	x.checkReconfig, x.runningEpochRecord, x.legacySnapshots = c.Judge, c.Own, c.LegacySnapshots
+}
 
 // Ended reports whether a request has begun another epoch. Nothing more may be executed in this one.
 func (x *Executor) Ended() bool {

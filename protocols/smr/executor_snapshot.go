@@ -130,7 +130,8 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 func (x *Executor) withoutState() *Executor {
 	return &Executor{
 		env: x.env, newApp: x.newApp, repliesPerClient: x.repliesPerClient, undoEnabled: x.undoEnabled,
-		blockSize: x.blockSize, checkReconfig: x.checkReconfig, runningEpochRecord: x.runningEpochRecord, journal: x.journal,
+		blockSize: x.blockSize, checkReconfig: x.checkReconfig, runningEpochRecord: x.runningEpochRecord,
+		journal: x.journal, legacySnapshots: x.legacySnapshots,
 	}
 }
 

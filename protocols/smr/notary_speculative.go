@@ -186,15 +186,14 @@ func (n *Notary) SnapshotDue(requests, interval uint64) bool {
 // while a large state is written in the background; call it again at the following stable checkpoints. The caller must
 // log and release the result. Only Restore can read it, so it must not be sent to peers.
 func (n *Notary) SnapshotForLog(index uint64, digest protocols.Digest) (*State, error) {
-	if n.exec.compaction.state != nil {
-		return n.exec.finishSnapshot(index, digest)
-	}
-	s, err := n.exec.SnapshotTo(n.env, index)
-	if err == nil && s.Busy() {
+	if n.exec.compaction.state == nil {
+		s, err := n.exec.SnapshotTo(n.env, index)
+		if err != nil {
+			return nil, err
+		}
 		n.exec.compaction.begin(s, index)
-		return nil, nil
 	}
-	return s, err
+	return n.exec.finishSnapshot(index, digest)
 }
 
 // Compacted must be called after the protocol has compacted its log up to the state after index requests. It logs the

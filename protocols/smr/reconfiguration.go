@@ -33,6 +33,9 @@ type Changes struct {
 	HasFollowers bool
 	// LegacyBatchDigest is true if this epoch must use the batch digest of releases up to acca9340.
 	LegacyBatchDigest bool
+	// LegacySnapshots is true if releases up to 306e23b5 must be able to read the log. The replica then waits for each
+	// snapshot that replaces its log.
+	LegacySnapshots bool
 	// Migrate, if set, returns the application with which the next epoch begins, given that epoch's record. It returns
 	// nil to keep the current application. It must be deterministic and leave app unchanged.
 	Migrate func(app protocols.Application, next []byte) protocols.Application

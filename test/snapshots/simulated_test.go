@@ -3,6 +3,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"io"
 	"math/rand/v2"
 	"slices"
@@ -11,8 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/protocols"
@@ -50,6 +53,13 @@ func (a paddedApp) Restore(r io.Reader) error {
 	return a.Application.Restore(r)
 }
 
+// slowSnapshots returns a profile in which only snapshots take time.
+func slowSnapshots(cores int) *profile.Profile {
+	p := &profile.Profile{Cores: cores, ScalePermille: 1000}
+	p.Ops[protocols.OpSnapshot] = profile.Cost{B: 1000 * int64(snapshotTime) / int64(len(padding))}
+	return p
+}
+
 type setup struct {
 	cores, requests int
 	blocking, wire  bool
@@ -60,9 +70,11 @@ func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.W
 		entry, err := catalog.Protocols().Lookup(name)
 		require.NoError(t, err)
 		t.Run(name, func(t *testing.T) {
+			if name != "chain" {
+				testenv.Campaign(t)
+			}
 			test(t, func(s setup) (*cluster.World, *cluster.Events) {
-				events, costs := new(cluster.Events), &profile.Profile{Cores: s.cores, ScalePermille: 1000}
-				costs.Ops[protocols.OpSnapshot] = profile.Cost{B: 1000*int64(snapshotTime)/int64(len(padding))}
+				events := new(cluster.Events)
 				return cluster.New(t, cluster.Setup{
 					Entry: *entry, Clients: 1, PerClient: s.requests,
 					Options: map[string]int64{"checkpoint": 8, "snapshot_every": 64},
@@ -70,7 +82,7 @@ func forEachProtocol(t *testing.T, test func(*testing.T, func(setup) (*cluster.W
 						return paddedApp{micro.New(micro.Config{ReplyBytes: 8}), s.blocking}
 					},
 					Config: func(c *netsim.Config) {
-						c.Profile, c.Wire, c.Observers = costs, s.wire, append(c.Observers, events)
+						c.Profile, c.Wire, c.Observers = slowSnapshots(s.cores), s.wire, append(c.Observers, events)
 					},
 				}), events
 			})
@@ -129,4 +141,32 @@ func TestReplicaWithLostDiskWaitsForASnapshotUnderLoad(t *testing.T) {
 			return e.Node == last && e.Kind == protocols.EventExecuted && e.Index == 3900
 		}), "the replica executes requests again before the load ends")
 	})
+}
+
+// A replica executes a long backlog in slices. A slice that ended inside a batch would give it another history.
+func TestRejoinedReplicaHasTheSameBatchBoundaries(t *testing.T) {
+	testenv.Campaign(t)
+	entry, err := catalog.Protocols().Lookup("chain")
+	require.NoError(t, err)
+	marks, last := make(map[[2]uint64]abstract.Mark), make(map[protocols.NodeID]uint64)
+	compare := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if c, ok := m.(*abstract.Checkpoint); ok {
+			at := [2]uint64{c.Instance, c.Mark.Position}
+			marks[at], last[env.Self()] = cmp.Or(marks[at], c.Mark), c.Mark.Position
+			require.Equal(t, marks[at], c.Mark)
+		}
+		return m
+	})
+	w := cluster.New(t, cluster.Setup{
+		Entry: *entry, Clients: 60, PerClient: 500, Options: map[string]int64{"block": 1, "pbft_pipeline": 1},
+		App:    func() protocols.Application { return paddedApp{Application: micro.New(micro.Config{ReplyBytes: 8})} },
+		Config: func(c *netsim.Config) { c.Profile = slowSnapshots(4) },
+		Taps:   map[protocols.NodeID]protocols.Adversary{0: compare, 3: compare},
+	})
+	require.True(t, w.Answered(t, time.Minute, 1000))
+	require.NoError(t, w.Sim.Crash(3))
+	require.True(t, w.Answered(t, time.Minute, 7000))
+	require.NoError(t, w.Sim.Recover(false, 3))
+	w.Finish(t, time.Minute)
+	require.Equal(t, last[0], last[3])
 }

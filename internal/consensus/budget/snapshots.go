@@ -18,6 +18,9 @@ type Snapshot[S state] struct {
 	SendProof func()
 }
 
+// proofBytes is the approximate size of the proof that precedes a snapshot.
+const proofBytes = 512
+
 // state is implemented by smr.State.
 type state interface {
 	Size() int64
@@ -37,7 +40,7 @@ func (s Snapshot[S]) Serve(b *Budget, sender chunkSender[S], to protocols.NodeID
 	if !busy && !b.AllowState(to, s.Slot, first, s.State.Size()) {
 		return false, nil
 	}
-	if first == 0 && s.SendProof != nil {
+	if first == 0 && s.SendProof != nil && (!busy || b.AllowReader(to, Item{A: s.Slot, B: math.MaxUint64}, proofBytes)) {
 		s.SendProof()
 	}
 	if busy { // request no chunks, so that only the notice to wait is sent, which needs no budget
