@@ -65,10 +65,16 @@ func (x *Replica) join() {
 	}
 	own, l := x.said, Link{Record: *x.next, Applied: x.said.Applied, State: x.said.State}
 	var ranks []int
+	otherStates := 0
 	for i, v := range x.votes {
 		if v != nil && v.same(own) {
 			ranks = append(ranks, i)
+		} else if v != nil && v.Applied == own.Applied && v.Next == own.Next {
+			otherStates++
 		}
+	}
+	if otherStates > int(x.record.F) { // one of them is correct; unless a quorum agrees, the next epoch never begins
+		x.reportDivergence()
 	}
 	if len(ranks) < x.record.quorum() {
 		return
@@ -78,6 +84,14 @@ func (x *Replica) join() {
 		l.Signers, l.Signatures = append(l.Signers, x.record.Members[i].ID), append(l.Signatures, x.votes[i].Signature)
 	}
 	x.follow([]Link{l})
+}
+
+// reportDivergence reports, once per epoch, that a correct member has ended the epoch in another state.
+func (x *Replica) reportDivergence() {
+	if !x.diverged {
+		x.diverged = true
+		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: x.end.Applied, Note: protocols.NoteWrongState})
+	}
 }
 
 // same reports whether two members say the same of one epoch.
@@ -107,7 +121,7 @@ func (x *Replica) onLinks(from protocols.NodeID, m *Links) {
 func (x *Replica) follow(news []Link) {
 	old, end, late := x.record, x.end, x.late
 	if end != nil && end.Digest != news[0].State { // the next epoch fetches the certified state
-		x.own.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: end.Applied, Note: protocols.NoteWrongState})
+		x.reportDivergence()
 	}
 	if x.inner != nil {
 		x.inner.Close()

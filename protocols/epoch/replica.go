@@ -43,6 +43,8 @@ type Replica struct {
 	replays int
 	// endSigned is true if an earlier incarnation signed the end. Unlike replays, it does not expire.
 	endSigned bool
+	// diverged is true once reportDivergence has been called in this epoch.
+	diverged bool
 	// votes of the members for the end, by rank.
 	votes []*Handover
 	late  []protocols.NodeID // clients whose requests the next epoch will answer
@@ -116,7 +118,7 @@ func (x *Replica) enter(r *Record, sum protocols.Digest) {
 	x.record, x.sum = r, sum
 	r.judgeBy(x.own.Auth())
 	x.rosters.enter(r)
-	x.votes = make([]*Handover, len(r.Members))
+	x.votes, x.diverged = make([]*Handover, len(r.Members)), false
 	x.end, x.next, x.said, x.draft, x.replays, x.endSigned = nil, nil, nil, nil, 0, false
 }
 

@@ -264,3 +264,19 @@ func TestReplicaReportsThatItEndedTheEpochInAnotherState(t *testing.T) {
 		}))
 	}
 }
+
+func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
+	c := newCourt(4, 1)
+	x, link := hostReplica(t, c, puppets(), 3, protocols.Fresh), c.firstLink(t)
+	x.finish(link)
+	for peer, reports := range []int{0, 1, 1} {
+		a := c.auth(protocols.NodeID(peer))
+		m := &Handover{Applied: link.Applied, State: link.State, Next: link.Record.Digest(a)}
+		m.State[peer]++
+		m.Signature = a.Sign(TagHandover, m.digest(a))
+		x.deliver(protocols.NodeID(peer), m)
+		require.Len(t, slices.DeleteFunc(slices.Clone(x.host.Events), func(ev protocols.Event) bool {
+			return ev.Note != protocols.NoteWrongState
+		}), reports)
+	}
+}
