@@ -63,6 +63,12 @@ func (t *transfer) received() uint64 {
 	return uint64(t.data.Size())
 }
 
+// AwaitsState reports whether the follower is behind and its peers have not supplied the next block, so that it has
+// turned to a peer's state or to the replicas.
+func (f *Follower) AwaitsState() bool {
+	return f.at.Applied < f.status.Head && (f.transfer.active || f.reader != nil)
+}
+
 func (f *Follower) startTransfer() {
 	if t := &f.transfer; !t.active && len(t.holders) > 0 && f.cfg.Machine != nil && !f.stopped {
 		t.active, t.began = true, f.env.Now()

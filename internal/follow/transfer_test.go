@@ -38,6 +38,7 @@ func TestTransferLeavesAFaultySource(t *testing.T) {
 			}
 			w.run(8 * time.Second)
 			w.requireCurrent(leaf)
+			require.False(t, leaf.AwaitsState())
 			require.EqualValues(t, 1, leaf.Status().Transfers)
 			require.Equal(t, named, slices.Equal(leaf.Status().Suspects, protocols.Group{faulty.id}))
 
@@ -56,6 +57,7 @@ func TestBlocksAreAppliedDuringATransfer(t *testing.T) {
 	leaf := w.leaf(trickler)
 	w.run(2 * time.Second)
 	require.True(t, leaf.transfer.active)
+	require.True(t, leaf.AwaitsState())
 	leaf.OfferPiece(0, first)
 	w.run(3 * time.Second)
 	w.requireCurrent(leaf)

@@ -4,6 +4,7 @@ package smr
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -17,6 +18,7 @@ type readerCatchUp struct {
 	transfer      *Transfer   // nil until a certificate has arrived
 	idlePolls     int         // time spent waiting for a certificate, in multiples of Reader.Every
 	failedSources int         // sources whose transfer has failed
+	offeredChunks []int       // by replica, the size of its last offer that exceeded the limit
 }
 
 // maxIdlePolls is how long a reader waits for a replica to offer a certified state, in multiples of Reader.Every.
@@ -27,7 +29,7 @@ func (r *Reader) startCatchUp(at protocols.NodeID) {
 	if r.catchUp.transfer != nil {
 		r.catchUp.transfer.Done()
 	}
-	r.catchUp = readerCatchUp{active: true, failedSources: r.catchUp.failedSources}
+	r.catchUp = readerCatchUp{active: true, failedSources: r.catchUp.failedSources, offeredChunks: r.catchUp.offeredChunks}
 	r.source, r.cert, r.requests = at, nil, nil
 	r.env.Send(at, &FetchState{Slot: r.position + 1})
 	r.env.CancelTimer(r.timer)
@@ -75,10 +77,29 @@ func (r *Reader) onStateCertificate(c *Certificate) {
 	l.transfer.sources.maxSlowPeriods, l.transfer.sources.chunkLimit = initialSlowPeriods<<doublings, min(initialChunkLimit<<doublings, maxChunks)
 }
 
+// admitSize reports whether the current source may send a state of this many chunks. One of the f+1 largest offers is
+// from a correct replica, so the limit rises to twice the smallest of them. The factor allows for a growing state.
+func (r *Reader) admitSize(chunks int) bool {
+	l, limit := &r.catchUp, &r.catchUp.transfer.sources.chunkLimit
+	if chunks > *limit {
+		if l.offeredChunks == nil {
+			l.offeredChunks = make([]int, r.Config.N)
+		}
+		l.offeredChunks[r.source] = chunks
+		vouched := slices.Sorted(slices.Values(l.offeredChunks))[r.Config.N-protocols.WeakQuorum(r.Config.F)]
+		*limit = max(*limit, min(2*vouched, maxChunks))
+	}
+	return chunks <= *limit
+}
+
 // OnState handles STATE.
 func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	l := &r.catchUp
 	if l.transfer == nil {
+		return
+	}
+	if from == r.source && m.Chunks <= maxChunks && !r.admitSize(int(m.Chunks)) {
+		l.transfer.Next()
 		return
 	}
 	_, _, state := l.transfer.OnState(from, m)

@@ -118,3 +118,24 @@ func TestReaderKeepsPollingAfterASearchEndsAtASilentReplica(t *testing.T) {
 	}
 	require.NotEmpty(t, r.host.Sends)
 }
+
+func TestLaggingReaderAcceptsALargeStateOnceAWeakQuorumOffersIt(t *testing.T) {
+	const large = 400 << 20 / chunkSize
+	for _, offers := range [][]uint32{{large, large + 1}, {large, maxChunks, large}} {
+		for _, data := range [][]byte{nil, make([]byte, chunkSize)} { // a busy notice, or the first chunk
+			r, source := newTestReader(), certifiedReplica()
+			r.Restore = func(*Certificate, protocols.Application) {}
+			r.reportGap(source.blockAfter(4, 0))
+			answer := source.handle(readerID, &FetchState{Slot: 3})
+			m := *answer[1].(*StateChunk)
+			for i, chunks := range offers {
+				require.EqualValues(t, i, r.source, "skipped without a timeout")
+				m.Chunks, m.Data = chunks, data
+				r.OnBlock(r.source, answer[0].(*Block))
+				r.OnState(r.source, &m)
+			}
+			require.EqualValues(t, len(offers)-1, r.source)
+			require.Equal(t, len(data)/chunkSize, r.catchUp.transfer.download.writtenCount)
+		}
+	}
+}

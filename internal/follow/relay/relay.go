@@ -15,7 +15,7 @@ import (
 const (
 	Member     = "member"      // gossips
 	Joining    = "joining"     // waits for a roster that admits it
-	CatchingUp = "catching-up" // is more than a term behind the ledger
+	CatchingUp = "catching-up" // fetches a state, or is more than a term behind the ledger
 	Clock      = "clock"       // its clock differs too much from the validators'
 	Delay      = "delay"       // its links are too slow for the round length
 	TooFew     = "too-few"     // fewer than Config.MinMembers relays are ready
@@ -293,6 +293,8 @@ func (r *Relay) currentStanding() string {
 		return Suspended
 	case g.running():
 		return Member
+	case r.follower.AwaitsState():
+		return CatchingUp
 	case len(t.relays) < t.MinMembers():
 		return TooFew
 	}
