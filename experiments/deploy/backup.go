@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/backup"
@@ -190,6 +191,7 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 				}
 			},
 		}
+		copier.OnConflict = func(position uint64) { fail(divergedError(position)) }
 		return copier
 	})
 	if err != nil {
@@ -232,6 +234,9 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-time.After(backupLook):
+			if err := c.checkDivergence(ctx); err != nil { // replicas that cannot end their epoch sign nothing
+				return nil, err
+			}
 			_, f := c.Size()
 			need := f + 1
 			switch up := host.Connected(); {
@@ -245,6 +250,22 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 			}
 		}
 	}
+}
+
+// checkDivergence returns an error if more than f replicas report that they have diverged.
+func (c *Cluster) checkDivergence(ctx context.Context) error {
+	list, _ := c.Status(ctx) // only a diagnosis, so the caller continues without it
+	list = slices.DeleteFunc(list, func(st Status) bool { return st.Said.DivergedAt == 0 })
+	if _, f := c.Size(); len(list) > f {
+		return divergedError(list[0].Said.DivergedAt)
+	}
+	return nil
+}
+
+func divergedError(position uint64) error {
+	return exit.Errorf(exit.Infrastructure, "the replicas have diverged: their states after request %d differ, so they "+
+		"cannot certify a backup. Make the application deterministic and restart all replicas together, or stop one and "+
+		"back up its state with --offline; see docs/operations/application-bugs.md", position)
 }
 
 // spare is the rank of a replica that the others can do without for a while: not the primary, and one that has caught up, if replicas say so.

@@ -145,6 +145,10 @@ func (w IO) warnNoFaultTolerance(s *scenario.Scenario) {
 // ClusterUp starts the replicas of a cluster, which it makes if there is none.
 func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 	if _, err := os.Stat(filepath.Join(o.Dir, node.ClusterFile)); errors.Is(err, fs.ErrNotExist) {
+		if o.File == "" && o.Genesis == "" && len(o.Set) == 0 {
+			return exit.Errorf(exit.Usage, "%s holds no cluster; check the directory's name, or create a cluster there "+
+				"with --protocol (see edgebft list protocols) or --scenario", o.Dir)
+		}
 		quiet := w
 		quiet.JSON = false
 		if w.JSON {
@@ -173,6 +177,7 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 	if err := c.Up(wait, daemon); err != nil {
 		return err
 	}
+	awaitReplay(wait, healthOf(c, nil).quorum, c.Status)
 	return ClusterStatus(ctx, w, o)
 }
 

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +15,10 @@ import (
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -170,8 +174,12 @@ func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) e
 		fmt.Fprintln(w.Err, "warning: the first deployment changes the replicas' keys; copy the leaf files only after it")
 	}
 	if len(o.Hosts) == 0 && !w.Quiet {
-		fmt.Fprintf(w.Err, "a leaf file contains a private key; copy it to one machine and run there: edgebftd --join %s\n",
-			o.Names[0]+followerdir.LeafExt)
+		program := node.DaemonName
+		if w.catalog().Program != "" { // the stock daemon lacks this program's applications and protocols
+			program = filepath.Base(os.Args[0])
+		}
+		fmt.Fprintf(w.Err, "a leaf file contains a private key; copy it to one machine and run there: %s --join %s\n",
+			program, o.Names[0]+followerdir.LeafExt)
 		fmt.Fprintln(w.Err, "to read from the leaf or run a portal on it, add --listen 127.0.0.1:7101")
 	}
 	return nil
@@ -215,12 +223,25 @@ func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions)
 	return changeFollowers(ctx, w, c, o, plan, "enrol")
 }
 
+// isStateMachine reports whether a cluster runs a three-method application. Only its adapter has AnswersQueries.
+func isStateMachine(c *deploy.Cluster) bool {
+	if c.Resolved().Spec().Own == nil {
+		return false
+	}
+	system, err := node.NewSystem(c.Cluster, c.Resolved())
+	if err != nil {
+		return false
+	}
+	_, ok := wrapper.Innermost(system.Load.NewApplication()).(interface{ AnswersQueries() bool })
+	return ok
+}
+
 // explainBlocks states the cost of the block length. before is 0 if blocks are being enabled.
 func explainBlocks(w IO, c *deploy.Cluster, before, block int) {
 	if before == 0 {
 		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
 			"of length %d\n", block)
-		if c.Resolved().Spec().Own != nil {
+		if isStateMachine(c) {
 			fmt.Fprintln(w.Err, "warning: for a three-method application, each root is a snapshot of the whole state")
 		}
 		if followerdir.OptionalBlocks(c.Cluster) {

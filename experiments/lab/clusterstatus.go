@@ -111,6 +111,9 @@ func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status)
 			fmt.Fprintln(w.Out, describeDivergence(&st))
 		case st.Said.Learns:
 			fmt.Fprintf(w.Out, "replica %d lost its disk and may not vote yet; until then it counts towards the f=%d tolerated faults\n", st.Replica, f)
+		case st.Said.ReplayTarget > 0:
+			fmt.Fprintf(w.Out, "replica %d is replaying its log; its last checkpoint was at height %d\n",
+				st.Replica, st.Said.ReplayTarget)
 		case st.Said.Behind != "":
 			fmt.Fprintf(w.Out, "replica %d has not caught up yet: %s\n", st.Replica, st.Said.Behind)
 		}

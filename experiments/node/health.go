@@ -157,7 +157,11 @@ func (x *health) ready() error {
 		return fmt.Errorf("connected to %d other replicas that respond; a quorum needs %d", x.host.Responsive(), peers)
 	}
 	if view, _, part := x.stand.now(); !part {
-		return fmt.Errorf("not participating in a view yet; the last known view is %d. After a disk loss, most protocols must first order new requests", view)
+		hint := ""
+		if x.stand.learning() {
+			hint = ". After a disk loss, most protocols must first order new requests"
+		}
+		return fmt.Errorf("not participating in a view yet; the last known view is %d%s", view, hint)
 	}
 	return nil
 }

@@ -43,6 +43,7 @@ type metrics struct {
 	size          atomic.Pointer[size]
 	stable        stable
 	divergence    divergenceAlarm
+	replayTarget  atomic.Uint64 // see State.ReplayTarget
 	panics        recentPanics
 	born          time.Time
 	executed      atomic.Int64  // when the last request was, in ns since born; 0 is not yet
@@ -134,6 +135,8 @@ type State struct {
 	Behind string `json:"behind,omitempty"`
 	Height uint64 `json:"height"`
 	Final  uint64 `json:"final"`
+	// ReplayTarget is the last checkpoint before the restart. It is omitted while Height is at or above it.
+	ReplayTarget uint64 `json:"replay_target,omitempty"`
 	// RootAt is the position at which Root, in hexadecimal, was the root of the state; 0
 	// if none is known.
 	RootAt uint64 `json:"root_at"`
@@ -169,6 +172,9 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	st.ModelVersion = scenario.ModelVersion
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
 	m.panics.report(&st)
+	if target := m.replayTarget.Load(); st.Height < target {
+		st.ReplayTarget = target
+	}
 	st.Unready = m.health.ready() != nil
 	st.Release, st.Epoch, st.ClusterVersion = version.Read().Version, at.epoch, at.version
 	st.Network, st.Topology, st.Faults = going.Revision, going.Topology, going.Faults

@@ -168,6 +168,8 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			if m.stand.begin(boot); boot != protocols.Recovered {
 				journal.DropCheckpoint()
 			}
+			index, _ := journal.Checkpoint()
+			m.replayTarget.Store(index)
 		}
 	}
 	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)

@@ -49,7 +49,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 	}
 	up := &cobra.Command{Use: "up [DIR]", Short: "start the replicas, creating the cluster if necessary", Args: cobra.MaximumNArgs(1)}
 	upSet := making(up)
-	upWait := up.Flags().Duration("wait", 30*time.Second, "timeout for all replicas to become ready")
+	upWait := up.Flags().Duration("wait", 30*time.Second, "timeout for the replicas to become ready and replay their logs")
 	up.RunE = func(cmd *cobra.Command, args []string) error {
 		dir(args)
 		o.Wait = *upWait

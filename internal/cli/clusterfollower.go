@@ -40,7 +40,7 @@ func followerAddCommand(c *common) *cobra.Command {
 relays start at once. No replica restarts.
 
 For leaf-NAME, writes DIR/followers/NAME.leaf, even while the cluster is down. Copy that file to the leaf's machine
-and run: edgebftd --join FILE
+and run: edgebftd --join FILE. With a custom application, run your own program instead of edgebftd.
 
 The command is idempotent. An existing follower keeps its key; to replace the key, remove the follower first.`,
 		Example: `  edgebft cluster follower add edge relay-0 relay-1 --address 192.168.1.21,192.168.1.22 --user root

@@ -15,6 +15,7 @@ import (
 func TestFollowerCommands(t *testing.T) {
 	o := newOperator(t)
 	o.run(exit.Usage, "init edge --protocol chain --relays 129", "0 to 128")
+	o.run(exit.Usage, "up egde", "egde holds no cluster")
 	o.run(0, "up edge --protocol xpaxos --workload kv --clients 1", "")
 	for line, want := range map[string]string{
 		"add edge":                    "name the followers",

@@ -34,6 +34,9 @@ type Copier struct {
 	Done func(c *Certificate, state protocols.State)
 	// Tell, if not nil, is called with the number of bytes received.
 	Tell func(bytes int64)
+	// OnConflict, if not nil, is called when an attempt fails because correct replicas have signed different states at
+	// this position. The Copier still retries.
+	OnConflict func(position uint64)
 
 	env            protocols.Env
 	phase          backupPhase
@@ -48,6 +51,7 @@ type Copier struct {
 	positionAtFirstPoll uint64 // number of executed requests, according to the first poll of the replicas
 	firstPollAt         protocols.Time
 	targetPosition      uint64
+	lastConflictAt      uint64 // position of the last conflict; see reportConflict
 	timer               protocols.TimerID
 	cert                Certificate
 	transfer            *Transfer
@@ -103,12 +107,34 @@ func (c *Copier) Again() {
 		c.transfer.Done()
 		c.transfer = nil
 	}
+	if c.phase == backupSigning && c.OnConflict != nil {
+		c.reportConflict()
+	}
 	// Attempts that allow tentative states alternate with attempts that require final ones. Replicas of older releases
 	// answer only the latter.
 	c.allowTentative = !c.allowTentative && (c.phase == backupFirstPoll && c.answerCount() <= c.Config.F || c.phase == backupSigning && c.stalled && c.attempt > 0)
 	c.attempt = min(c.attempt+1, maxTimeoutDoublings)
 	c.Holder = (c.Holder + 1) % protocols.NodeID(c.Config.N)
 	c.poll(backupFirstPoll)
+}
+
+// reportConflict calls OnConflict if no state at the target position has f+1 signatures, and f Byzantine replicas
+// cannot explain the differences. Tentative states may differ until a rollback, so their conflict must occur twice.
+func (c *Copier) reportConflict() {
+	signers, total, largest := make(map[protocols.Digest]int), 0, 0
+	for i := range c.answers {
+		if m := &c.answers[i]; m.Applied == c.targetPosition && !m.State.IsZero() {
+			signers[m.State]++
+			total, largest = total+1, max(largest, signers[m.State])
+		}
+	}
+	if largest > c.Config.F || total-largest <= c.Config.F {
+		return
+	}
+	if !c.allowTentative || c.lastConflictAt == c.targetPosition {
+		c.OnConflict(c.targetPosition)
+	}
+	c.lastConflictAt = c.targetPosition
 }
 
 func (c *Copier) poll(phase backupPhase) {

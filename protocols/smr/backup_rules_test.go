@@ -122,3 +122,30 @@ func TestBackupClientGetsOnlyItsOwnSnapshot(t *testing.T) {
 	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 2}), "other position")
 	x.requireRateLimited(t, backupClientID, &FetchState{Slot: 1})
 }
+
+func TestCopierReportsOnlyConflictsBetweenCorrectReplicas(t *testing.T) {
+	for name, row := range map[string]struct {
+		states    []byte
+		tentative bool
+		conflicts int
+	}{
+		"all differ":           {states: []byte{1, 2, 3, 4}, conflicts: 2},
+		"one is down":          {states: []byte{1, 2, 3}, conflicts: 2},
+		"tentative":            {states: []byte{1, 2, 3, 4}, tentative: true, conflicts: 1},
+		"one may be Byzantine": {states: []byte{1, 2}},
+		"f+1 agree":            {states: []byte{1, 2, 3, 3}},
+	} {
+		c, conflicts := newTestCopier(), 0
+		c.OnConflict = func(uint64) { conflicts++ }
+		for range 2 {
+			c.allowTentative = row.tentative
+			c.reportIdle()
+			for i, state := range row.states {
+				id := protocols.NodeID(i)
+				c.host.Deliver(c, id, "", certifyBy(id, Certify{Applied: 10, State: protocols.Digest{state}}))
+			}
+			c.host.Advance(c, pollTimeout/2)
+		}
+		require.Equal(t, row.conflicts, conflicts, name)
+	}
+}

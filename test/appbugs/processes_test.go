@@ -216,6 +216,24 @@ func TestStatusFailsUntilTheDivergedClusterIsFixed(t *testing.T) {
 	})
 }
 
+func TestBackupReportsADivergenceBetweenCheckpoints(t *testing.T) {
+	onRealProcesses(t, "", func(t *testing.T, s *site) {
+		s.invoke("edge", "stamp")
+		out, code := s.run("cluster backup edge edge.backup")
+		require.Equal(t, exit.Infrastructure, code, out)
+		require.Contains(t, out, "the replicas have diverged")
+	})
+}
+
+func TestFollowerAddNamesTheProgramAndTheCostOfRoots(t *testing.T) {
+	testenv.Campaign(t)
+	s := newSite(t, "--protocol xpaxos")
+	out, _ := s.run("cluster follower add edge relay-0")
+	require.Contains(t, out, "three-method application")
+	out, _ = s.run("cluster follower add edge leaf-a")
+	require.Contains(t, out, programName+" --join")
+}
+
 func TestRelayFollowsAFixedPanicAndRaisedRules(t *testing.T) {
 	onRealProcesses(t, "--relays 1", func(t *testing.T, s *site) {
 		s.awaitRelay(s.invoke("edge", "add", "pay", "add"))
