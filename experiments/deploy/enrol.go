@@ -83,7 +83,10 @@ func (c *Cluster) writeReplica(who party, at place, now time.Time) (*node.Node, 
 	if err := os.RemoveAll(dir); err != nil { // of a replica that never joined
 		return nil, err
 	}
-	n := &node.Node{Node: int64(who.First), Fsync: like.Fsync, Log: like.Log, Metrics: at.metrics}
+	n := &node.Node{
+		Node: int64(who.First), Fsync: like.Fsync, Log: like.Log, Metrics: at.metrics,
+		BackgroundSnapshots: like.BackgroundSnapshots,
+	}
 	_, err = issue(authority, dir, n, who, InitOptions{Now: now, origin: time.Unix(0, c.Origin)})
 	return n, err
 }

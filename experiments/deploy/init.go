@@ -136,7 +136,7 @@ func Init(dir string, o InitOptions) error {
 	c.ID, c.Origin = int64(binary.BigEndian.Uint64(id[:])>>2|1), o.Now.UnixNano()
 	for i, at := range places[:o.Scenario.N] {
 		address := at.node
-		n := &node.Node{Node: int64(i), Fsync: o.Fsync, Log: o.Log}
+		n := &node.Node{Node: int64(i), Fsync: o.Fsync, Log: o.Log, BackgroundSnapshots: true}
 		if o.Metrics {
 			n.Metrics = at.metrics
 		}

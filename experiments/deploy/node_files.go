@@ -96,6 +96,7 @@ func issue(a *nettcp.Authority, dir string, n *node.Node, who party, o InitOptio
 	}
 	full := node.DefaultNode()
 	full.Node, full.Gossip, full.Fsync, full.Log, full.Metrics, full.Pprof = n.Node, n.Gossip, n.Fsync, n.Log, n.Metrics, n.Pprof
+	full.BackgroundSnapshots = n.BackgroundSnapshots
 	*n = *full
 	if who.seed != nil {
 		if err := os.WriteFile(filepath.Join(dir, node.SeedFile), []byte(hex.EncodeToString(who.seed[:])+"\n"), 0o600); err != nil {

@@ -87,7 +87,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return wrong(err)
 	}
 	s := c.Resolved()
-	x, err := NewSystem(c, s)
+	x, err := cluster.NewReplicaSystem(c, n.config, s)
 	if err != nil {
 		return wrong(err)
 	}

@@ -110,7 +110,7 @@ func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
 	require.NoError(t, serve())
 	data, err := os.ReadFile(c.Path(node.ClusterFile))
 	require.NoError(t, err)
-	edited := strings.NewReplacer("batch_digest: 2", "", "background_snapshots: true", "").Replace(string(data))
+	edited := strings.Replace(string(data), "batch_digest: 2", "", 1)
 	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), []byte(edited), 0o600))
 	require.ErrorContains(t, serve(), "revert the change")
 
@@ -120,7 +120,6 @@ func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
 	data, err = os.ReadFile(c.Path(node.ClusterFile))
 	require.NoError(t, err)
 	require.NotContains(t, string(data), "batch_digest", "older releases reject the key")
-	require.NotContains(t, string(data), "background_snapshots", "older releases reject the key")
 }
 
 func TestBadBLSKeys(t *testing.T) {

@@ -212,7 +212,7 @@ func (c *Cluster) withEpochs(e *protocols.Entry, opt epoch.Options) (*protocols.
 		return e, nil
 	}
 	opt.LegacyBatchDigest, opt.Readers = c.BatchDigest < 2, c.followingReaders
-	opt.LegacySnapshots = !c.BackgroundSnapshots
+	opt.LegacySnapshots = !c.backgroundSnapshots
 	return epoch.Of(e, c.Founding(), opt)
 }
 

@@ -55,8 +55,6 @@ type Cluster struct {
 	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
 	// WorkloadRules is 0 in clusters that a release up to acca9340 created, and in those restored from them.
 	WorkloadRules int `key:"workload_rules" min:"0" max:"5" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
-	// BackgroundSnapshots is false in clusters that a release up to 306e23b5 created.
-	BackgroundSnapshots bool `key:"background_snapshots" doc:"truncate logs without waiting for snapshots even below cluster version 5; false if omitted"`
 	// BatchDigest is 0 in clusters that a release up to acca9340 created.
 	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
 	// TopologyFile names the topology that the links between the processes emulate.
@@ -87,9 +85,11 @@ type Cluster struct {
 	// Dir is the directory that contains cluster.yaml.
 	Dir string
 
-	doc      *strict.Document
-	scenario *scenario.Scenario
-	topology *topology.Topology
+	doc                 *strict.Document
+	scenario            *scenario.Scenario
+	topology            *topology.Topology
+	backgroundSnapshots bool // see Node.BackgroundSnapshots
+
 	founding *founding.File
 	founders int          // initial number of replicas
 	initial  []Replica    // the initial replicas, with their initial addresses and keys
@@ -122,10 +122,7 @@ type Grant struct {
 
 // DefaultCluster returns the defaults of a new cluster.
 func DefaultCluster() *Cluster {
-	return &Cluster{
-		Schema: 1, MAC: string(auth.CMAC), Signatures: string(auth.Single), Scenario: ScenarioFile, Authority: CAFile,
-		BatchDigest: 2, BackgroundSnapshots: true,
-	}
+	return &Cluster{Schema: 1, MAC: string(auth.CMAC), Signatures: string(auth.Single), Scenario: ScenarioFile, Authority: CAFile, BatchDigest: 2}
 }
 
 // Write writes a tagged struct as YAML.
@@ -144,7 +141,7 @@ func LoadCluster(path string, catalog *scenario.Catalog) (*Cluster, error) {
 		return nil, err
 	}
 	c := DefaultCluster()
-	c.BatchDigest, c.BackgroundSnapshots = 0, false // a file without these keys predates them
+	c.BatchDigest = 0 // a file without the key predates it
 	if err := doc.Decode(c); err != nil {
 		return nil, err
 	}

@@ -21,12 +21,15 @@ type Node struct {
 	Schema  int    `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Cluster string `key:"cluster" doc:"cluster file, relative to this file"`
 	// Node is a replica id or the first id of a client range. With Gossip, it is the number of a gossip process.
-	Node          int64  `key:"node" min:"0" max:"1073741823" doc:"replica id, or first client id"`
-	Gossip        bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
-	Seed          string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
-	Certificate   string `key:"certificate" doc:"certificate file"`
-	Data          string `key:"data" doc:"directory of a replica's write-ahead log or a follower's state"`
-	Fsync         string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
+	Node        int64  `key:"node" min:"0" max:"1073741823" doc:"replica id, or first client id"`
+	Gossip      bool   `key:"gossip" doc:"whether this is a gossip process: a member, the source or the registrar"`
+	Seed        string `key:"seed" doc:"file with the private seed from which all of the node's keys are derived"`
+	Certificate string `key:"certificate" doc:"certificate file"`
+	Data        string `key:"data" doc:"directory of a replica's write-ahead log or a follower's state"`
+	Fsync       string `key:"fsync" enum:"always,never,off,drill" doc:"always: the log is synced before any message that depends on it is sent; drill: like always, but unsynced records stay in memory, so that kill -9 loses as much as a machine failure would; never: the operating system decides when to write; off: no log, and the replica restarts as a new node"`
+	// BackgroundSnapshots is not in the cluster file, which the clients of earlier releases must be able to read.
+	BackgroundSnapshots bool `key:"background_snapshots" doc:"a replica truncates its log without waiting for snapshots even below cluster version 5; false if omitted"`
+
 	Listen        string `key:"listen" doc:"listen address, if different from the address in the cluster file"`
 	Metrics       string `key:"metrics" doc:"address of /metrics, /status, /counters, /order, /certificates, /epochs, /healthz, /readyz and /caughtup; disabled if omitted"`
 	MetricsListen string `key:"metrics_listen" doc:"listen address of a replica's metrics, if different from the address in metrics"`

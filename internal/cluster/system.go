@@ -85,6 +85,12 @@ func NewSystem(c *Cluster, s *scenario.Scenario) (*System, error) {
 	return newSystem(c, s, cmp.Or(s, c.scenario).Entry())
 }
 
+// NewReplicaSystem is NewSystem for the process of a replica with this node file.
+func NewReplicaSystem(c *Cluster, n *Node, s *scenario.Scenario) (*System, error) {
+	c.backgroundSnapshots = n.BackgroundSnapshots
+	return NewSystem(c, s)
+}
+
 func newSystem(c *Cluster, s *scenario.Scenario, e *protocols.Entry) (*System, error) {
 	x := &System{cluster: c, epochs: &epochTracker{record: new(epoch.Record)}}
 	if c.founders > 0 {

@@ -3,6 +3,7 @@
 package snapshots
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -151,6 +153,12 @@ func TestKillDuringSnapshotsLosesNoAcknowledgedRequest(t *testing.T) {
 				c.command("up", "--wait=2m")
 			}
 			c.awaitAnswers(100)
+			testenv.Eventually(t, "requests were executed while a logged snapshot was written", func() bool {
+				return slices.ContainsFunc(c.files("data/log/journal/*.body"), func(name string) bool {
+					data, _ := os.ReadFile(name) // the file may have been replaced
+					return bytes.Contains(data, []byte("edgebftX1"))
+				})
+			})
 		})
 	}
 }
