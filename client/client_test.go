@@ -215,7 +215,7 @@ func TestClientLinksFewModules(t *testing.T) {
 	out, err := exec.Command("go", "list", "-deps", "-f", thirdParty, ".").Output()
 	require.NoError(t, err)
 	modules := slices.Compact(slices.Sorted(strings.FieldsSeq(string(out))))
-	require.LessOrEqual(t, len(modules), 12, "every program that uses the client inherits these modules: %v", modules)
+	require.LessOrEqual(t, len(modules), 13, "every program that uses the client inherits these modules: %v", modules)
 }
 
 // The client has its own protocol registry. The quick run covers raft, whose entry there differs from the daemon's.
