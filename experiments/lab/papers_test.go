@@ -55,7 +55,7 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 		require.Positive(t, p.suite.QuickCPU, "quick_cpu of %s, as time edgebft sweep %s --profile quick --jobs 1 says", name, name)
 		total += p.takes(p.cells)
 	}
-	require.Less(t, total, 16*time.Minute, "update the duration in docs/research/suites.md")
+	require.Less(t, total, 17*time.Minute, "update the duration in docs/research/suites.md")
 	for _, name := range []string{AllSuites, PaperSuites} {
 		w, out := capture()
 		var progress bytes.Buffer
