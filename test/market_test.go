@@ -356,8 +356,8 @@ func TestReplayUnderFaults(t *testing.T) {
 		incidents := []incident{
 			{"nothing", script{}, false, false},
 			{"a replica restarts from its log", script{after: middle, then: crash(50*time.Millisecond, false, 1)}, false, false},
-			// One of PBFT gets the requests instead, as long as the others have them all.
-			{"a replica restarts with an empty disk, and gets what it lacks from the others", script{after: middle, then: crash(50*time.Millisecond, true, 2)}, false, sys.protocol != "pbft"},
+			// A replica of PBFT or RBFT gets the requests instead, as long as the others have them all.
+			{"a replica restarts with an empty disk, and gets what it lacks from the others", script{after: middle, then: crash(50*time.Millisecond, true, 2)}, false, sys.protocol != "pbft" && sys.protocol != "rbft"},
 			{"everybody is killed and comes back at once", script{after: middle, then: crash(50*time.Millisecond, false, sys.replicas(t)...)}, false, false},
 			{"replica 0 equivocates", script{attack: "equivocate"}, false, false},
 		}

@@ -174,7 +174,7 @@ func (e *evidenceChecker) addSender(c voteKey, node protocols.NodeID) *tally {
 
 // rotateTallies evicts the older generation of tallies and starts a new one.
 func (e *evidenceChecker) rotateTallies() {
-	for c := range e.oldTallies {
+	for c := range e.oldTallies { //lint:allow determinism the set keeps only minima and maxima
 		if e.tallies[c] == nil {
 			e.evictedSlots.add(c.seq, e.highestSlot+e.window)
 		}

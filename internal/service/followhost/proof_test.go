@@ -11,7 +11,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/pag"
-	"github.com/edgebft/edgebft/pag/roster"
+	"github.com/edgebft/edgebft/pag/roster" //lint:ignore SA1019 roster: ledger is still supported
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
