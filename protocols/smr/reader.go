@@ -50,6 +50,7 @@ type Reader struct {
 	// and receivedPush is set if a block has arrived since the timer was set.
 	subscribedPosition uint64
 	receivedPush       bool
+	deliveredBlock     bool // a block has been delivered since Start
 }
 
 // blockSearch tracks a Reader's round of queries for the next block. The reader skips a gap only after it has tried
@@ -162,15 +163,21 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 // OnBlock handles BLOCK.
 func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	c := &m.Certificate
-	if r.catchUp.active {
-		if from == r.source {
-			r.onStateCertificate(c)
-		}
-		return
-	}
 	size := r.Block
 	if size == 1 { // the block may be coalesced
 		size = uint64(max(1, len(m.Requests)))
+	}
+	if r.catchUp.active {
+		// Blocks that were pushed before a restart look as if the next block had been pruned. So the first block may still
+		// end a catch-up. Later ones may not, or a Byzantine replica could keep the reader behind.
+		if !r.deliveredBlock && r.catchUp.transfer == nil && c.Applied <= r.position+size && from.IsReplica() &&
+			r.env.Self().IsClient() {
+			r.onStreamedBlock(from, m)
+		}
+		if r.catchUp.active && from == r.source && len(m.Requests) == 0 {
+			r.onStateCertificate(c)
+		}
+		return
 	}
 	// If this reader is a client, every replica that it has ever queried pushes new blocks to it (see
 	// notary.pushBlocks). Take the next block from whichever replica sends it first. Ignore pushed blocks that are
@@ -243,7 +250,7 @@ func (r *Reader) acceptBlock(from protocols.NodeID, c *Certificate, requests []p
 	if tree.Root() != c.Block || slices.ContainsFunc(requests, hasIdentifier) {
 		return errBlockMismatch
 	}
-	r.source, r.position = from, c.Applied
+	r.source, r.position, r.deliveredBlock, r.catchUp.active = from, c.Applied, true, false
 	r.search.unreliableSources.Clear()
 	if r.env.Self().IsClient() && r.position-r.subscribedPosition < blocksPushedPerFetch/2*r.Block {
 		r.cert, r.requests, r.receivedPush = nil, nil, true

@@ -56,6 +56,7 @@ func TestOnlyACompleteNextBlockChangesTheSourceOfAReader(t *testing.T) {
 func TestLaggingReaderIgnoresBlocksOfOtherReplicas(t *testing.T) {
 	for _, after := range []uint64{0, 2} {
 		r, c := newLaggingReader()
+		r.deliveredBlock = true // see TestOnlyTheFirstBlockCancelsACatchUp
 		m := certifiedReplica().blockAfter(after, 0)
 		r.OnBlock(2, &m)
 		r.OnBlock(2, &Block{Certificate: c})

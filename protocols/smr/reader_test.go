@@ -35,6 +35,25 @@ func TestRestartedReaderIgnoresPushedLaterBlocks(t *testing.T) {
 	require.Equal(t, []protocols.WireMessage{&FetchBlock{After: 20}}, env.sent)
 }
 
+func TestOnlyTheFirstBlockCancelsACatchUp(t *testing.T) {
+	env := &hashingReaderEnv{auth: newExecutor(1).env.Auth()}
+	r := &Reader{
+		Config: &protocols.Config{N: 4, F: 1}, Block: 1, Deliver: func(*Certificate, []protocols.Request, *BlockTree) {},
+		Verify: func(*Certificate) error { return nil }, Restore: func(*Certificate, protocols.Application) {},
+	}
+	requests := []protocols.Request{*request(0, 1)}
+	root := NewBlockTree(env.Auth(), RequestDigests(env.Auth(), requests)).Root()
+	r.Start(env, 20)
+	for range 2 {
+		for range 2 * r.Config.N {
+			r.OnBlock(r.source, &Block{Certificate: Certificate{Applied: 32, Block: root, Root: root}, Requests: requests})
+		}
+		require.True(t, r.catchUp.active)
+		r.OnBlock(1, &Block{Certificate: Certificate{Applied: r.After() + 1, Block: root}, Requests: requests})
+		require.EqualValues(t, 21, r.After())
+	}
+}
+
 // The last blocks of an epoch have no certificate when it ends. The next epoch's replicas retain and sign them.
 func TestLastBlocksOfAnEpochAreSignedAgain(t *testing.T) {
 	replica := func() *Replica {
