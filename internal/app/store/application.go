@@ -5,7 +5,6 @@ package store
 import (
 	"bytes"
 	"cmp"
-	"math/bits"
 	"math/rand/v2"
 	"sync/atomic"
 
@@ -82,8 +81,8 @@ func (a *application) reservedResult(op []byte) []byte {
 // updateTree copies the current state of these cells' keys from the index to the tree.
 func (a *application) updateTree(changed []cell) {
 	for _, c := range changed {
-		if value, present := a.index.Get(c.key); present {
-			a.tree.Set(keyproof.Table, []byte(c.key), []byte(value))
+		if now := a.index.get(c.key); now.present {
+			a.tree.Set(keyproof.Table, []byte(c.key), []byte(now.value))
 		} else {
 			a.tree.Remove(keyproof.Table, []byte(c.key))
 		}
@@ -115,10 +114,7 @@ func (a *application) Release(v uint64) { a.undo.Release(v) }
 
 // Root implements protocols.Application.
 func (a *application) Root() protocols.Digest {
-	// Real replicas have no auditor. Testing ever more rarely names a bug in their logs at little cost.
-	if a.rootsTaken++; bits.OnesCount64(a.rootsTaken) == 1 {
-		a.report(a.selfTest())
-	}
+	a.sampleIfDue()
 	return keyproof.Root(a.Version(), a.tree.Root())
 }
 
@@ -127,7 +123,7 @@ func (*application) CoalescesBlocks() bool { return true }
 
 // Prove implements keyproof.Prover.
 func (a *application) Prove(key string) ([]byte, *keyproof.Proof) {
-	return lookup(a.index, key).bytes(), keyproof.New(a.tree, key)
+	return a.index.get(key).bytes(), keyproof.New(a.tree, key)
 }
 
 // Checks implements protocols.Application. A Func has no signatures that replicas check in advance.

@@ -5,6 +5,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"math/bits"
 	"slices"
 	"sync/atomic"
 
@@ -16,6 +17,9 @@ const (
 	// each write counts entryOverhead bytes in addition to its data.
 	maxRecentBytes = 1 << 20
 	entryOverhead  = 128
+	// sampleSize bounds the operations that a routine test repeats. All replicas test at the same position, so their
+	// pauses add up along a chain.
+	sampleSize = 256
 
 	determinismRemedy = "apply must not depend on clocks, randomness, map order or variables outside the store"
 )
@@ -36,7 +40,7 @@ func (o *operation) size() int {
 	return n
 }
 
-// recentOperations holds the untested operations that led to the current state, oldest first.
+// recentOperations holds the operations since the last complete self-test, oldest first.
 type recentOperations struct {
 	list  []operation
 	bytes int
@@ -78,10 +82,25 @@ func (a *application) selfTestIfDue() {
 	}
 }
 
-// selfTest executes the recent operations again on a view of the index, and compares their outcomes.
-func (a *application) selfTest() error {
-	view, recent := a.index.Copy(), a.recent.list
-	a.recent = recentOperations{}
+// sampleIfDue counts a root, and tests the latest operations eight times per doubling of that count. Real replicas have
+// no auditor, and testing ever more rarely names a bug in their logs at little cost.
+func (a *application) sampleIfDue() {
+	if a.rootsTaken++; a.rootsTaken>>bits.TrailingZeros64(a.rootsTaken) < 16 {
+		a.report(a.testLatest(sampleSize))
+	}
+}
+
+// selfTest tests all recent operations.
+func (a *application) selfTest() error { return a.testLatest(len(a.recent.list)) }
+
+// testLatest executes up to n recent operations again on a view of the index, and compares their outcomes.
+func (a *application) testLatest(n int) error {
+	view, recent := a.index.clone(), a.recent.list
+	if len(recent) > n {
+		recent = recent[len(recent)-n:]
+	} else {
+		a.recent = recentOperations{}
+	}
 	for _, o := range slices.Backward(recent) {
 		if err := a.repeat(view, o); err != nil {
 			return fmt.Errorf("operation %d (%.64q) is not deterministic: %w; %s", o.version, o.op, err, determinismRemedy)
@@ -95,7 +114,7 @@ func (a *application) selfTest() error {
 func (a *application) repeat(view *index, o operation) error {
 	after := make(map[string]cell, len(o.replaced)) // a copy of view would make every write clone its path
 	for _, c := range o.replaced {
-		after[c.key] = lookup(view, c.key)
+		after[c.key] = view.get(c.key)
 	}
 	revert(view, o.replaced)
 	tx := Tx{index: view, rules: o.rules}
@@ -106,7 +125,7 @@ func (a *application) repeat(view *index, o operation) error {
 		if _, known := after[c.key]; !known { // only the repetition wrote this key
 			after[c.key] = c
 		}
-		if first, second := after[c.key], lookup(view, c.key); first != second {
+		if first, second := after[c.key], view.get(c.key); first != second {
 			return fmt.Errorf("the key %.64q was %s and then %s", c.key, first.describe(), second.describe())
 		}
 	}

@@ -37,3 +37,18 @@ func TestDivergenceTriggersTheSelfTest(t *testing.T) {
 	require.ErrorContains(t, logged[0], `operation 1 ("stamp") is not deterministic: the key "time"`)
 	require.Equal(t, "1", string(a.Query([]byte("time"))))
 }
+
+func TestRootsRepeatABoundedSample(t *testing.T) {
+	var calls, tests int
+	a := over(func(*Tx, []byte) []byte { calls++; return nil })
+	for range 256 {
+		for range 128 {
+			do(a, "")
+		}
+		calls = 0
+		a.Root()
+		require.LessOrEqual(t, calls, sampleSize)
+		tests += min(calls, 1)
+	}
+	require.Equal(t, 16+4*8, tests)
+}

@@ -5,7 +5,7 @@
 //
 // The state has three parts:
 //
-//	index   a copy-on-write B-tree with the keys and values; an immutable view of it costs O(1)
+//	index   a copy-on-write B-tree of pages with the keys and values; an immutable view of it costs O(1)
 //	tree    a Merkle tree over the same pairs, which gives the root and the proofs
 //	undo    the previous values of the keys that each unreleased operation wrote
 //

@@ -19,48 +19,27 @@ import (
 const (
 	// magic names the snapshot format and its version. The application's version (8 bytes) and the total size of the
 	// records (8 bytes) follow, and then one record per key, in ascending order.
-	magic = "edgebft store 1\n"
-	// recordHeader holds the lengths of the key (2 bytes) and the value (4 bytes), which follow. Integers are big-endian.
-	recordHeader = 6
-	bufferSize   = 32 << 10
+	magic      = "edgebft store 1\n"
+	bufferSize = 32 << 10
 )
 
 // Snapshot implements protocols.Application.
 func (a *application) Snapshot(w io.Writer) error {
-	version, x := a.Version(), a.index.Copy()
-	return view.Write(w, estimateSize(x), func(w io.Writer) error { return writeSnapshot(w, version, x) })
-}
-
-// sizeSamples is the number of records from which estimateSize extrapolates.
-const sizeSamples = 1024
-
-// estimateSize returns the approximate size of the records.
-func estimateSize(x *index) (size int64) {
-	step := x.Len()/sizeSamples + 1
-	for i := 0; i < x.Len(); i += step {
-		key, value, _ := x.GetAt(i)
-		size += int64(recordHeader + len(key) + len(value))
-	}
-	return size * int64(step)
+	version, x := a.Version(), a.index.clone()
+	return view.Write(w, x.size, func(w io.Writer) error { return writeSnapshot(w, version, x) })
 }
 
 // writeSnapshot reads only x, so another goroutine can call it with a copy of the index.
 func writeSnapshot(w io.Writer, version uint64, x *index) error {
-	var size uint64
-	for key, value := range x.Scan {
-		size += uint64(recordHeader + len(key) + len(value))
-	}
-	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(magic), version), size)
-	for key, value := range x.Scan {
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(magic), version), uint64(x.size))
+	for _, page := range x.pages.Scan {
 		if len(b) >= bufferSize {
 			if _, err := w.Write(b); err != nil {
 				return err
 			}
 			b = b[:0]
 		}
-		b = binary.BigEndian.AppendUint16(b, uint16(len(key)))
-		b = binary.BigEndian.AppendUint32(b, uint32(len(value)))
-		b = append(append(b, key...), value...)
+		b = append(b, page...)
 	}
 	_, err := w.Write(b)
 	return err
@@ -76,46 +55,45 @@ func (a *application) Restore(r io.Reader) error {
 	if !ok {
 		return fmt.Errorf("unknown snapshot format %q, want %q; use the program that wrote it", header[:len(magic)], magic)
 	}
-	x, tree, size := new(index), new(merkle.Tree), int64(min(binary.BigEndian.Uint64(numbers[8:]), math.MaxInt64))
+	x, tree, size := new(indexBuilder), new(merkle.Tree), int64(min(binary.BigEndian.Uint64(numbers[8:]), math.MaxInt64))
 	var err error
 	tree.Load(func() { err = readRecords(r, size, x, tree) })
 	if err != nil {
 		return fmt.Errorf("reading the store's snapshot: %w", err)
 	}
-	a.index, a.tree, a.recent = x, tree, recentOperations{}
+	a.index, a.tree, a.recent = x.finish(), tree, recentOperations{}
 	a.undo.Reset(binary.BigEndian.Uint64(numbers))
 	return nil
 }
 
-func readRecords(r io.Reader, size int64, x *index, tree *merkle.Tree) error {
+func readRecords(r io.Reader, size int64, x *indexBuilder, tree *merkle.Tree) error {
 	r = bufio.NewReaderSize(io.LimitReader(r, size), int(min(size, bufferSize)))
 	var (
 		header   [recordHeader]byte
 		b        []byte
-		previous string
+		previous []byte
 	)
-	for ; size > 0; size -= int64(recordHeader + len(b)) {
+	for count := 0; size > 0; size -= int64(recordHeader + len(b)) {
 		if _, err := io.ReadFull(r, header[:]); err != nil {
-			return fmt.Errorf("record %d: %w", x.Len(), err)
+			return fmt.Errorf("record %d: %w", count, err)
 		}
 		keySize, valueSize := int(binary.BigEndian.Uint16(header[:])), binary.BigEndian.Uint32(header[2:])
 		if keySize > MaxKey || valueSize > MaxValue {
 			return fmt.Errorf("record %d has a key of %d and a value of %d bytes; the limits are %d and %d",
-				x.Len(), keySize, valueSize, MaxKey, MaxValue)
+				count, keySize, valueSize, MaxKey, MaxValue)
 		}
 		n := keySize + int(valueSize)
 		b = slices.Grow(b[:0], n)[:n]
 		if _, err := io.ReadFull(r, b); err != nil {
-			return fmt.Errorf("record %d: %w", x.Len(), err)
+			return fmt.Errorf("record %d: %w", count, err)
 		}
-		pair := string(b)
-		key := pair[:keySize]
-		if x.Len() > 0 && key <= previous {
+		key, value := b[:keySize], b[keySize:]
+		if count > 0 && bytes.Compare(key, previous) <= 0 {
 			return fmt.Errorf("the key %.64q follows %.64q, but keys must ascend", key, previous)
 		}
-		x.Load(key, pair[keySize:])
-		tree.Set(keyproof.Table, b[:keySize], b[keySize:])
-		previous = key
+		x.add(key, value)
+		tree.Set(keyproof.Table, key, value)
+		previous, count = append(previous[:0], key...), count+1
 	}
 	return nil
 }

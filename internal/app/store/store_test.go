@@ -97,7 +97,7 @@ func (m model) check(t *testing.T, a *application, key string) {
 	fresh.undo.Reset(a.Version())
 	root := fresh.Root()
 	require.Equal(t, root, a.Root())
-	require.Equal(t, m, model(maps.Collect(a.index.Scan)))
+	require.Equal(t, m, model(maps.Collect(a.index.all)))
 	require.Equal(t, snapshotOf(t, fresh), snapshotOf(t, a))
 
 	want, present := m[key]
@@ -295,7 +295,7 @@ func FuzzProof(f *testing.F) {
 		var p keyproof.Proof
 		claim := cell{key, value, present}.bytes()
 		if json.Unmarshal(text, &p) == nil && p.Verify(root, 1, key, claim) == nil {
-			require.Equal(t, lookup(a.index, key).bytes(), claim)
+			require.Equal(t, a.index.get(key).bytes(), claim)
 		}
 	})
 }

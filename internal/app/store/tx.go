@@ -5,9 +5,6 @@ package store
 import (
 	"iter"
 	"slices"
-	"strings"
-
-	"github.com/tidwall/btree"
 
 	"github.com/edgebft/edgebft/internal/app/statemachine"
 )
@@ -18,9 +15,6 @@ const (
 	MaxValue = 1 << 20
 )
 
-// index maps keys to values. Values are strings, so that views and the undo log can share them.
-type index = btree.Map[string, string]
-
 // Func is user code that executes an operation or a query.
 type Func func(tx *Tx, op []byte) []byte
 
@@ -30,29 +24,11 @@ type cell struct {
 	present    bool
 }
 
-func lookup(x *index, key string) cell {
-	value, present := x.Get(key)
-	return cell{key, value, present}
-}
-
 // revert undoes writes, given the cells that they replaced.
 func revert(x *index, replaced []cell) {
 	for _, c := range slices.Backward(replaced) {
-		if c.present {
-			x.Set(join(c.key, c.value))
-		} else {
-			x.Delete(c.key)
-		}
+		x.set(c)
 	}
-}
-
-// join copies a pair into one allocation. A key that is a substring of an operation would otherwise keep it in memory.
-func join[V string | []byte](key string, value V) (string, string) {
-	if len(value) == 0 { // concatenation would return key itself
-		return strings.Clone(key), ""
-	}
-	pair := key + string(value)
-	return pair[:len(key)], pair[len(key):]
 }
 
 // Tx is the store during one call of a Func. edgebft.Store documents the methods.
@@ -96,7 +72,7 @@ func (tx *Tx) writable() *index {
 func (tx *Tx) Rules() int { return tx.rules }
 
 // Get returns a copy of a key's value, or nil if the key is absent.
-func (tx *Tx) Get(key string) []byte { return lookup(tx.readable(), key).bytes() }
+func (tx *Tx) Get(key string) []byte { return tx.readable().get(key).bytes() }
 
 // bytes returns a copy of the value, which is nil only if the key is absent.
 func (c cell) bytes() []byte {
@@ -113,14 +89,13 @@ func (tx *Tx) Put(key string, value []byte) {
 		tx.overLimit = true
 		panic(statemachine.LimitResult)
 	}
-	old, present := x.Set(join(key, value))
-	tx.replaced = append(tx.replaced, cell{strings.Clone(key), old, present})
+	tx.replaced = append(tx.replaced, x.set(cell{key, string(value), true}))
 }
 
 // Delete removes a key, if it is present.
 func (tx *Tx) Delete(key string) {
-	if old, present := tx.writable().Delete(key); present {
-		tx.replaced = append(tx.replaced, cell{strings.Clone(key), old, true})
+	if old := tx.writable().set(cell{key: key}); old.present {
+		tx.replaced = append(tx.replaced, old)
 	}
 }
 
@@ -129,9 +104,9 @@ func (tx *Tx) Range(start, end string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		view := tx.readable()
 		if !tx.readOnly {
-			view = view.Copy()
+			view = view.clone()
 		}
-		view.Ascend(start, func(key, value string) bool {
+		view.ascend(start, func(key, value string) bool {
 			return (end == "" || key < end) && yield(key, []byte(value))
 		})
 	}

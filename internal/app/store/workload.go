@@ -62,14 +62,15 @@ func newPair(number int) []byte {
 
 // preload fills an empty store without changing its version.
 func (a *application) preload(keys int) {
+	var x indexBuilder
 	a.tree.Load(func() {
 		for i := range keys {
 			b := newPair(i)
-			pair := string(b)
-			a.index.Load(pair[:putKeySize], pair[putKeySize:])
+			x.add(b[:putKeySize], b[putKeySize:])
 			a.tree.Set(keyproof.Table, b[:putKeySize], b[putKeySize:])
 		}
 	})
+	a.index = x.finish()
 	a.tree.Root() // otherwise the first checkpoint would hash the whole state
 }
 

@@ -4,6 +4,7 @@ package store
 
 import (
 	"bytes"
+	"maps"
 	"math/rand/v2"
 	"testing"
 
@@ -17,7 +18,7 @@ import (
 func TestPutsOverwritesEveryInitialKey(t *testing.T) {
 	const n = 50
 	a := Puts().NewApplication(&workloads.Spec{Keys: n}, nil, protocols.Options{}).(*application)
-	require.Equal(t, n, a.index.Len())
+	require.Len(t, maps.Collect(a.index.all), n)
 	var snapshot bytes.Buffer
 	require.NoError(t, a.Snapshot(&snapshot))
 	restored := newApplication(applyPut, nil, nil)
@@ -32,8 +33,8 @@ func TestPutsOverwritesEveryInitialKey(t *testing.T) {
 		require.Equal(t, protocols.Done, g.Result(0, 0, op, a.Apply(op, nil)))
 	}
 	require.Equal(t, protocols.Rejected, g.Result(0, 0, nil, a.Apply(nil, nil)))
-	require.Equal(t, n, a.index.Len())
-	for key, initial := range restored.index.Scan {
+	require.Len(t, maps.Collect(a.index.all), n)
+	for key, initial := range restored.index.all {
 		require.NotEqual(t, initial, string(a.Query([]byte(key))), key)
 	}
 }

@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"encoding/binary"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+const (
+	// recordHeader holds the lengths of the key (2 bytes) and the value (4 bytes), which follow. Integers are big-endian.
+	recordHeader = 6
+	// pageSize bounds a page that has more than one record. Every write copies its page.
+	pageSize = 1 << 10
+)
+
+// index is an ordered map whose copies cost O(1). The zero value is empty.
+//
+// Adjacent records share an immutable page, in the format of the snapshot. Compared with one B-tree entry per key, a
+// lookup misses the CPU cache less often, and the garbage collector and snapshots visit far fewer objects.
+type index struct {
+	// pages maps a lower bound to the records from that key up to the next bound. No page is empty.
+	pages btree.Map[string, string]
+	size  int64 // of all pages
+}
+
+func appendRecord[K, V string | []byte](b []byte, key K, value V) []byte {
+	b = binary.BigEndian.AppendUint16(b, uint16(len(key)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(value)))
+	return append(append(b, key...), value...)
+}
+
+// cutRecord decodes the first record of a page.
+func cutRecord(page string) (key, value, rest string) {
+	header := []byte(page[:recordHeader])
+	keyEnd := recordHeader + int(binary.BigEndian.Uint16(header))
+	end := keyEnd + int(binary.BigEndian.Uint32(header[2:]))
+	return page[recordHeader:keyEnd], page[keyEnd:end], page[end:]
+}
+
+// position is a key's cell, its page's bound, and the page's other records.
+type position struct {
+	cell
+	bound, before, after string
+}
+
+func (x *index) find(key string) (p position) {
+	var page string
+	x.pages.Descend(key, func(bound, records string) bool {
+		p.bound, page = bound, records
+		return false
+	})
+	for p.key, p.after = key, page; p.after != ""; {
+		k, value, rest := cutRecord(p.after)
+		if k >= key {
+			if k == key {
+				p.value, p.present, p.after = value, true, rest
+			}
+			break
+		}
+		p.before, p.after = page[:len(page)-len(rest)], rest
+	}
+	return p
+}
+
+func (x *index) get(key string) cell { return x.find(key).cell }
+
+// set writes a cell and returns the cell that it replaces, which shares no memory with a page or with c.
+func (x *index) set(c cell) cell {
+	p := x.find(c.key)
+	var buffer [pageSize / 4]byte
+	record := buffer[:0]
+	if c.present {
+		record = appendRecord(record, c.key, c.value)
+	}
+	if x.size += int64(len(record)); p.present {
+		x.size -= int64(recordHeader + len(p.key) + len(p.value))
+	}
+	if c.present || p.present {
+		x.setPage(p.bound, p.before+string(record)+p.after)
+	}
+	return cell{strings.Clone(p.key), strings.Clone(p.value), p.present}
+}
+
+// setPage stores records under a bound. It splits them near the middle if they exceed a page.
+func (x *index) setPage(bound, page string) {
+	if page == "" {
+		x.pages.Delete(bound)
+		return
+	}
+	if len(page) > pageSize {
+		for _, _, upper := cutRecord(page); upper != ""; {
+			key, _, rest := cutRecord(upper)
+			if len(rest) < len(page)/2 {
+				x.setPage(bound, strings.Clone(page[:len(page)-len(upper)]))
+				x.setPage(strings.Clone(key), strings.Clone(upper))
+				return
+			}
+			upper = rest
+		}
+	}
+	x.pages.Set(bound, page)
+}
+
+// ascend visits the pairs from start in key order, until yield returns false.
+func (x *index) ascend(start string, yield func(key, value string) bool) {
+	x.pages.Ascend(x.find(start).bound, func(_, page string) bool {
+		for page != "" {
+			var key, value string
+			if key, value, page = cutRecord(page); key >= start && !yield(key, value) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func (x *index) clone() *index { return &index{*x.pages.Copy(), x.size} }
+
+// indexBuilder fills an index with ascending keys, and copies each page only once.
+type indexBuilder struct {
+	index index
+	page  []byte
+}
+
+func (b *indexBuilder) add(key, value []byte) {
+	if len(b.page)+recordHeader+len(key)+len(value) > pageSize {
+		b.flush()
+	}
+	b.page = appendRecord(b.page, key, value)
+}
+
+func (b *indexBuilder) flush() {
+	if page := string(b.page); page != "" {
+		bound, _, _ := cutRecord(page)
+		b.index.pages.Load(strings.Clone(bound), page)
+		b.index.size += int64(len(page))
+		b.page = b.page[:0]
+	}
+}
+
+// finish returns the index. It is a clone, so that writes replace the loaded nodes: those share arrays with their
+// siblings, which would keep overwritten pages reachable.
+func (b *indexBuilder) finish() *index {
+	b.flush()
+	return b.index.clone()
+}
