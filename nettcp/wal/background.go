@@ -5,6 +5,8 @@ package wal
 import (
 	"errors"
 	"io"
+	"runtime"
+	"time"
 )
 
 // errCancelled stops the work on a state that has been released, or whose log is closing.
@@ -83,9 +85,24 @@ func (w backgroundAccess) Write(b []byte) (written int, err error) {
 			if err = s.file.Sync(); err != nil {
 				err = s.fail(err)
 			}
+			time.Sleep(s.pauseAfterChunk(runtime.GOMAXPROCS(0)))
 		}
 	}
 	return written, err
+}
+
+// chunkPause leaves the only core of a process to requests. Without it they run only when Go preempts the encoder.
+const chunkPause = 10 * time.Millisecond
+
+// pauseAfterChunk returns chunkPause if there is one core and the node has logged a record since the last call.
+func (s *State) pauseAfterChunk(cores int) time.Duration {
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+	if cores > 1 || s.nextAtPause == s.log.next {
+		return 0
+	}
+	s.nextAtPause = s.log.next
+	return chunkPause
 }
 
 // inBackground runs f on a goroutine for which Close and Abandon wait. Once they have begun, it runs f directly.

@@ -115,3 +115,16 @@ func TestCompactionTakesOverAStateThatWasReadInTheBackground(t *testing.T) {
 	require.ErrorContains(t, logWith(s, Compact, "too late"), "has been removed")
 	require.Error(t, l.Close())
 }
+
+func TestStatePausesOnlyForABusyNodeOnOneCore(t *testing.T) {
+	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
+	s := l.NewState()
+	for range 2 {
+		l.Append(record("a", Sync, "request"))
+		require.Zero(t, s.pauseAfterChunk(2))
+		require.Equal(t, chunkPause, s.pauseAfterChunk(1))
+		require.Zero(t, s.pauseAfterChunk(1), "the node is idle, or waits for the state")
+	}
+	s.Release()
+	require.NoError(t, l.Close())
+}

@@ -39,6 +39,7 @@ type State struct {
 
 	working      chan struct{} // closed when the latest background work has finished; nil before the first
 	expectedSize int64         // estimate of the size after that work
+	nextAtPause  uint64        // Log.next at the last pause of that work
 }
 
 var _ protocols.BackgroundState = (*State)(nil)
