@@ -113,6 +113,25 @@ func TestCopierExtendsTimeoutOnlyForChunksFromItsSource(t *testing.T) {
 	}
 }
 
+func TestCopierLeavesABusySourceButNotASlowOne(t *testing.T) {
+	const messagesPerTimeout = 4
+	for _, busy := range []bool{true, false} {
+		c := newTestCopier()
+		c.reportIdle()
+		c.deliverCertify(10, 0, 1)
+		for i := range uint32(2 * messagesPerTimeout) {
+			require.Zero(t, c.Holder, "busy: %v, message %d", busy, i)
+			m := &StateChunk{Slot: 10, Digest: digest(1), Chunks: 100}
+			if !busy {
+				m.Chunk, m.Data = i, make([]byte, chunkSize)
+			}
+			c.host.Deliver(c, 0, "", m)
+			c.host.Advance(c, snapshotSourceTimeout/messagesPerTimeout)
+		}
+		require.Equal(t, busy, c.Holder != 0)
+	}
+}
+
 func TestBackupClientGetsOnlyItsOwnSnapshot(t *testing.T) {
 	x := newTestReplica(0, ReplicaOptions{})
 	x.commit(request(0, 1))
