@@ -133,6 +133,7 @@ func (b *Bench) contest(ctx context.Context, c *Contest) (*Row, error) {
 		b.Say("%s: pair %d of %d: %s", c.Name, pair+1, b.Pairs, strings.Join(said, ", "))
 	}
 	row := newRow(c, m)
+	row.WindowS = max(b.Duration, c.Window).Seconds()
 	for i, h := range row.sides() {
 		h.Profile = profiles[i]
 	}

@@ -53,6 +53,8 @@ type Row struct {
 	Ratio   *Middle `json:"ratio,omitempty"`
 	Aim     Aim     `json:"aim"`
 	Verdict Verdict `json:"verdict,omitempty"`
+	// WindowS is the duration of one measurement. It exceeds Report.WindowS if the benchmark needs a longer run.
+	WindowS float64 `json:"window_s,omitempty"`
 	// Others is the largest share of the machine that processes had in a measured window which are no part of it,
 	// in thousandths.
 	Others int `json:"others_cpu_permille"`
@@ -190,12 +192,29 @@ func (r *Report) Write(w io.Writer) error {
 	if others > busy {
 		note("other processes used up to %d %% of the machine: measure again when it is idle", others/10)
 	}
-	note("%d pairs of %g s; medians, with 95 %% intervals from %d pairs on; %s, %d cores, %s, revision %s, %s",
-		r.Pairs, r.WindowS, stats.MinRuns, r.Host.CPU, r.Host.Cores, r.Build.Go, r.Revision, r.Date)
+	note("%d pairs of %s; medians, with 95 %% intervals from %d pairs on; %s, %d cores, %s, revision %s, %s",
+		r.Pairs, r.windows(), stats.MinRuns, r.Host.CPU, r.Host.Cores, r.Build.Go, r.Revision, r.Date)
 	if _, err := fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n")); err != nil {
 		return err
 	}
 	return r.writeProfiles(w)
+}
+
+// windows formats the duration of the measurements, as a range if the benchmarks differ in it.
+func (r *Report) windows() string {
+	var seconds []float64
+	for i := range r.Contests {
+		if s := r.Contests[i].WindowS; s > 0 {
+			seconds = append(seconds, s)
+		}
+	}
+	if len(seconds) == 0 {
+		seconds = append(seconds, r.WindowS)
+	}
+	if lo, hi := slices.Min(seconds), slices.Max(seconds); lo < hi {
+		return fmt.Sprintf("%g to %g s", lo, hi)
+	}
+	return fmt.Sprintf("%g s", seconds[0])
 }
 
 // severity ranks broken safety above broken liveness, and that above all other failures.

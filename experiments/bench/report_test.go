@@ -4,13 +4,16 @@ package bench
 
 import (
 	"bytes"
+	"context"
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/store"
 )
@@ -92,6 +95,19 @@ func TestTable(t *testing.T) {
 		"self cumulative function",
 		"60.0 % 61.2 % f",
 	}, got)
+}
+
+func TestFooterStatesTheMeasuredDurations(t *testing.T) {
+	side := Side{Measure: func(context.Context, *Bench, *scenario.Scenario) (*Value, error) { return &Value{Value: 1}, nil }}
+	short, long := Contest{A: side}, Contest{A: side, Window: 20 * time.Second}
+	for want, contests := range map[string][]Contest{"2 s": {short}, "20 s": {long}, "2 to 20 s": {long, short}} {
+		b := &Bench{Results: t.TempDir(), Pairs: 2, Duration: 2 * time.Second, Say: t.Logf}
+		r, err := b.Run(t.Context(), contests)
+		require.NoError(t, err)
+		var out bytes.Buffer
+		require.NoError(t, r.Write(&out))
+		require.Contains(t, out.String(), "2 pairs of "+want+";")
+	}
 }
 
 // A profile counts each function once per sample, however often it called itself, and what was inlined as itself.
