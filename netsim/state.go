@@ -25,7 +25,7 @@ var _ protocols.BackgroundState = (*state)(nil)
 
 // NewState implements protocols.StateEnv.
 func (e *env) NewState() protocols.State {
-	if !e.self.IsReplica() {
+	if e.self.IsClient() {
 		return nil
 	}
 	return &state{sim: e.sim}

@@ -165,6 +165,39 @@ func TestSharedExecutionChargesWhatARelayPays(t *testing.T) {
 	}
 }
 
+func TestRootsOfTheStoreAreCharged(t *testing.T) {
+	for _, overrides := range []string{"protocol=chain", "protocol=quorum", "protocol=rbft", "protocol=xpaxos gossip.leaves=64"} {
+		stats := func(keys int) netsim.Stats {
+			x, _ := runFollowers(t, strings.Fields(fmt.Sprint("workload.app=store-puts clients=1 gossip.nodes=1 ",
+				"window.warmup=1s options.block=1 ", overrides, " workload.keys=", keys))...)
+			return x.Sim.Stats()
+		}
+		shallow, deep := stats(1<<4), stats(1<<12)
+		for _, id := range []protocols.NodeID{1, scenario.FirstMember, scenario.FirstMember + 1, scenario.FirstMember + 2} {
+			hashedPerWrite := func(n *netsim.NodeStats) float64 {
+				return float64(n.OpBytes[protocols.OpDigest]) / float64(n.Ops[protocols.OpApply])
+			}
+			const levels, nodeBytes = 8, 128
+			require.InEpsilon(t, levels*nodeBytes, hashedPerWrite(deep.Node(id))-hashedPerWrite(shallow.Node(id)), 0.2,
+				"%s, node %d", overrides, id)
+		}
+	}
+}
+
+// A restarted relay retains no old blocks, so a wiped leaf needs its state.
+func TestRelayServesALargeStateFromTheBackground(t *testing.T) {
+	for keys, background := range map[int]bool{1000: false, 12_000: true} {
+		x, _ := runFollowers(t, "workload.app=store-puts", fmt.Sprint("workload.keys=", keys),
+			"gossip.nodes=1", "gossip.leaves=1", "window.measure=6s",
+			"faults=[{kind: crash, at: 2s, for: 100ms, nodes: [m0]}, {kind: crash, at: 4s, for: 1s, nodes: [m1], disk: wipe}]")
+		requireCaughtUp(t, x)
+		require.EqualValues(t, 1, x.Gossip.Followers.Follower(1).Status().Transfers)
+		st := x.Sim.Stats()
+		require.EqualValues(t, 1, st.Node(scenario.FirstMember).Ops[protocols.OpSnapshot])
+		require.Equal(t, background, st.Type("REFUSED").Sent > 0, "the leaf waits only for a background snapshot")
+	}
+}
+
 func TestFollowersOutliveAllFoundingValidators(t *testing.T) {
 	x, out := runFollowers(t, "window.measure=12s",
 		`membership={changes: [{at: 1s, join: [4], leave: [0]}, {at: 3s, join: [5], leave: [1]},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -82,5 +83,6 @@ func (m *machine) execute(a protocols.Auth, requests []protocols.Request, at fun
 			m.app.Apply(r.Op, verify)
 		}
 	}
+	wrapper.ChargeRoot(m.app, a)
 	return m.app.Root()
 }

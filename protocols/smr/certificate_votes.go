@@ -216,7 +216,7 @@ func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 	if first || m.Applied%(stateCertInterval*x.opt.Block) < size {
 		m.State, m.Root = x.exec.Digest()
 	} else {
-		m.Root = x.exec.Application().Root()
+		m.Root = x.exec.root()
 	}
 	if len(x.tentativeRequests) > 0 {
 		x.tentativeRequests[len(x.tentativeRequests)-1].blockEndVote = m

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -309,10 +310,16 @@ func (x *Executor) Release(index uint64) {
 	x.app.Release(v)
 }
 
+// root returns the application's root, and charges its hashing.
+func (x *Executor) root() protocols.Digest {
+	wrapper.ChargeRoot(x.app, x.env.Auth())
+	return x.app.Root()
+}
+
 // Digest is the checkpoint digest of the current state: application root, client table, number of executed requests and
 // block digest. root is the application root.
 func (x *Executor) Digest() (digest, root protocols.Digest) {
-	root = x.app.Root()
+	root = x.root()
 	b := make([]byte, 0, 256)
 	b = append(b, "edgebft/checkpoint/v4"...)
 	b = append(b, root[:]...)

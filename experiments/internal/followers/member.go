@@ -48,10 +48,11 @@ func (g *Group) NewMember(i int) protocols.Node {
 	}
 	c := follow.Config{
 		Ledger: g.ledger, Machine: m, Checks: m.checks, Cache: g.cache,
-		OnBlock: func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
-		Known:   func() []epoch.Link { return m.links },
-		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { m.links = links },
-		OnError: func(err error) { g.violate(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
+		NewState: func() protocols.State { return protocols.NewState(m.env) },
+		OnBlock:  func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
+		Known:    func() []epoch.Link { return m.links },
+		OnEpoch:  func(_ *epoch.Record, links []epoch.Link) { m.links = links },
+		OnError:  func(err error) { g.violate(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
 	}
 	if i >= len(g.relays) {
 		c.Peers = g.leafPeers

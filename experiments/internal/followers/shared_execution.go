@@ -16,6 +16,8 @@ type sharedExecution struct {
 	machine follow.Machine
 	// signatures holds the signatures that each executed request verified.
 	signatures [][]protocols.SigCheck
+	// rootBytes holds, for each executed request, the hashing that was charged for a root after it.
+	rootBytes []int
 }
 
 // checks appends the signatures of the request at a position.
@@ -26,15 +28,17 @@ func (s *sharedExecution) checks(dst []protocols.SigCheck, position uint64, op [
 	return s.machine.Application().Checks(dst, op)
 }
 
-// recordingAuth fills in sharedExecution.signatures. A Machine charges OpApply before each request.
+// recordingAuth fills in a sharedExecution. A Machine charges OpApply before each request, and OpDigest for a root.
 type recordingAuth struct {
 	protocols.Auth
 	shared *sharedExecution
 }
 
 func (a recordingAuth) Charge(op protocols.Op, size int) {
-	if op == protocols.OpApply {
-		a.shared.signatures = append(a.shared.signatures, nil)
+	if s := a.shared; op == protocols.OpApply {
+		s.signatures, s.rootBytes = append(s.signatures, nil), append(s.rootBytes, 0)
+	} else if op == protocols.OpDigest {
+		s.rootBytes[len(s.rootBytes)-1] += size
 	}
 	a.Auth.Charge(op, size)
 }
@@ -86,10 +90,14 @@ func (s *sharedExecution) apply(
 		for _, check := range signatures {
 			a.VerifyApp(check)
 		}
+		if size := s.rootBytes[first+uint64(i)]; size > 0 {
+			a.Charge(protocols.OpDigest, size)
+		}
 	}
 	if c.Applied <= executed {
 		return nil
 	}
-	s.signatures = s.signatures[:executed] // drops the records of a block that was rolled back
+	// Drop the records of a block that was rolled back.
+	s.signatures, s.rootBytes = s.signatures[:executed], s.rootBytes[:executed]
 	return s.machine.Apply(recordingAuth{a, s}, c, requests[executed-first:], at)
 }

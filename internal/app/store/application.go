@@ -35,6 +35,7 @@ type application struct {
 
 	panicked   bool
 	recent     recentOperations
+	uncharged  unchargedWrites
 	rootsTaken uint64
 	firstError error        // for Audit
 	testDue    *atomic.Bool // see SelfTestOn; may be nil
@@ -81,7 +82,10 @@ func (a *application) reservedResult(op []byte) []byte {
 // updateTree copies the current state of these cells' keys from the index to the tree.
 func (a *application) updateTree(changed []cell) {
 	for _, c := range changed {
-		if now := a.index.get(c.key); now.present {
+		now := a.index.get(c.key)
+		a.uncharged.count++
+		a.uncharged.bytes += uint64(len(c.key) + len(now.value))
+		if now.present {
 			a.tree.Set(keyproof.Table, []byte(c.key), []byte(now.value))
 		} else {
 			a.tree.Remove(keyproof.Table, []byte(c.key))

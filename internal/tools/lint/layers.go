@@ -48,7 +48,7 @@ var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
 	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
 	{"protocols/auth", []string{"protocols", "internal/crypto/edverify"}, []string{msgp}},
-	{"protocols/smr", []string{"internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/smr", []string{"internal/app/wrapper", "internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/pbft", ground, []string{msgp}},
 	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
@@ -62,7 +62,7 @@ var layers = []layer{
 	{"workloads", []string{"internal/app/wrapper", "internal/format/canonical", "protocols", "internal/app/merkle", "internal/app/undo", "internal/app/view", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519", "github.com/tidwall/btree"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
 	{"experiments", []string{"internal/system/gcpacer", "internal/app/wrapper", "internal/app/store", "internal/consensus/divergence", "internal/cluster/...", "internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
-	{"internal/follow", append([]string{"internal/app/view", "internal/consensus/padding", "protocols/epoch"}, ground...), []string{msgp}},
+	{"internal/follow", append([]string{"internal/app/wrapper", "internal/app/view", "internal/consensus/padding", "protocols/epoch"}, ground...), []string{msgp}},
 	{"internal/follow/enrol", []string{"protocols", "protocols/epoch", "internal/format/strict"}, none},
 	{"internal/follow/relay", append([]string{"internal/follow/...", "pag/...", "protocols/epoch"}, ground...), []string{msgp}},
 	{"internal/service/followhost", []string{"internal/app/view", "internal/app/wrapper", "internal/app/keyproof", "internal/follow/...", "internal/system/disk", "internal/system/httpserver", "protocols/...", "nettcp/..."}, nil},
