@@ -30,8 +30,10 @@ func rulesOf(version uint32) int64 {
 		return 3
 	case version < epoch.Cofactored:
 		return 4
+	case version == epoch.Cofactored:
+		return 5
 	}
-	return 5
+	return 6
 }
 
 // Committee returns the marketplace's validators in the epoch of a record. It returns nil while the genesis validators

@@ -35,7 +35,7 @@ const (
 	// rules, and certificates in speculative protocols. It also ends Options.LegacyBatchDigest.
 	Cofactored = 4
 	// adaptive lets a speculative protocol enable blocks of any length. Members that support it also know the option
-	// switching of package abstract. It also ends Options.LegacySnapshots.
+	// switching of package abstract, and version 6 of the marketplace's rules. It also ends Options.LegacySnapshots.
 	adaptive   = 5
 	maxVersion = adaptive
 

@@ -10,6 +10,14 @@ func (s *State) fair() bool { return s.rules() >= fairRules }
 // fairAt reports whether an object that was opened at a position follows fairRules. Older objects keep their terms.
 func (s *State) fairAt(opened uint64) bool { return s.paramAt(RulesVersion, opened) >= fairRules }
 
+// soundRules is the first version of the rules with sound verdicts and the principles on outages and device keys.
+const soundRules = 6
+
+func (s *State) sound() bool { return s.rules() >= soundRules }
+
+// soundAt reports whether an object that was opened at a position follows soundRules.
+func (s *State) soundAt(opened uint64) bool { return s.paramAt(RulesVersion, opened) >= soundRules }
+
 // fairPosition is the current position under fairRules, and 0 before. It marks records that had no position before.
 func (s *State) fairPosition() uint64 {
 	if !s.fair() {

@@ -103,7 +103,7 @@ const (
 	lastParam = EscrowMS
 )
 
-const maxRules = 5
+const maxRules = soundRules
 
 // MaxRules returns the highest version of the rules that this release supports.
 func MaxRules() uint8 { return maxRules }
