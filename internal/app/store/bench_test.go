@@ -72,7 +72,7 @@ func BenchmarkStore(b *testing.B) {
 }
 
 // BenchmarkMemory reports the live heap per key after random insertions, after a restore, and after every restored key
-// was overwritten. Split B-tree nodes can keep replaced values reachable, which the last figure includes.
+// was overwritten.
 func BenchmarkMemory(b *testing.B) {
 	for _, n := range []int{10_000, 1_000_000} {
 		b.Run(fmt.Sprint("keys=", n), func(b *testing.B) {
