@@ -116,7 +116,15 @@ func init() {
 	add(TypeTopicPut, newRule("TopicPut", (*State).topicPut, self).or(ErrDeviceUnknown, ErrNotOwner, ErrTopicKind, ErrUnits, ErrLimit))
 	add(TypeAccessBuy, newRule("AccessBuy", (*State).accessBuy, self).or(ErrTopicKind, ErrRevoked, ErrTermsChanged, ErrUnits, ErrMaximumTotal, ErrFunds, ErrSealed, ErrOverflow))
 	add(TypeServicePost, newRule("ServicePost", (*State).servicePost, self).or(ErrBudget, ErrFunds, ErrLimit, ErrRole))
-	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).or(ErrRole, ErrWindow, ErrPrice, ErrQoS, ErrStake, ErrLimit))
+	add(TypeProviderOffer, newRule("ProviderOffer", (*State).providerOffer, self).or(ErrRole, ErrWindow, ErrPrice,
+		ErrQoS, ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrDistrict, ErrTermsChanged, ErrStake, ErrLimit))
+	add(TypeServiceNotice, newRule("ServiceNotice", (*State).serviceNotice, self).
+		or(ErrWindow, ErrWrongParty).of(soundRules))
+	add(TypeVoterEnrol, newRule("VoterEnrol", (*State).voterEnrol, self).
+		or(ErrRole, ErrWindow, ErrSeatTaken, ErrVoterStake, ErrLimit).of(soundRules))
+	add(TypeVoterLeave, newRule("VoterLeave", (*State).voterLeave, self).or(ErrNotInPanel).of(soundRules))
+	add(TypeVerdictAbstain, newRule("VerdictAbstain", (*State).verdictAbstain, self).
+		or(ErrWindow, ErrNotInPanel).of(soundRules))
 	add(TypeVerdictCommit, newRule("VerdictCommit", (*State).verdictCommit, self).or(ErrWindow, ErrNotInPanel, ErrVoterStake))
 	add(TypeVerdictReveal, newRule("VerdictReveal", (*State).verdictReveal, self).or(ErrWindow, ErrNotInPanel, ErrSeal))
 	add(TypeSampleReport, newRule("SampleReport", (*State).sampleReport, self).or(ErrRole, ErrSampleSize, ErrNotDue, ErrQoS))
@@ -158,8 +166,8 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 	if len(op) > MaxTx || !s.tx.decode(op) {
 		return nil, nil
 	}
-	r := rules[s.tx.Type]
-	if r == nil || r.since > s.rules() || r.since == tier2Rules && s.paramAt(Tier, position) < 2 {
+	r, version := rules[s.tx.Type], s.rules()
+	if r == nil || r.since > version || r.since == tier2Rules && s.paramAt(Tier, position) < 2 {
 		return nil, nil
 	}
 	p := s.scratch[s.tx.Type]
@@ -168,7 +176,7 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 		s.scratch[s.tx.Type] = p
 	}
 	c := &s.in // one of its own would escape through the interface
-	*c = codec{b: s.tx.Payload, first: s.rules() < 2, legacy: !s.fair()}
+	*c = codec{b: s.tx.Payload, first: version < 2, legacy: version < fairRules, before6: version < soundRules}
 	p.fields(c)
 	if !c.done() {
 		return nil, nil

@@ -91,6 +91,8 @@ const (
 	ErrNotDue        Code = 413
 	ErrReportGap     Code = 414
 	ErrStakeLocked   Code = 415
+	ErrDistrict      Code = 416
+	ErrSeatTaken     Code = 417
 	ErrChannelExists Code = 501
 	ErrChannelParams Code = 502
 	ErrChannelState  Code = 503
@@ -133,6 +135,7 @@ var codeNames = map[Code]string{
 	ErrQoS: "QoS", ErrWindow: "window", ErrNotInPanel: "not in panel", ErrVoterStake: "voter stake",
 	ErrSeal: "seal mismatch", ErrSampleSize: "sample size", ErrAttestation: "broker or enclave signature",
 	ErrMeasurement: "measurement", ErrCounterReplay: "counter replay", ErrNotDue: "not due", ErrReportGap: "report gap",
+	ErrDistrict: "outside the district", ErrSeatTaken: "seat taken",
 	ErrStakeLocked: "stake locked", ErrChannelExists: "channel exists", ErrChannelParams: "channel parameters",
 	ErrChannelState: "channel state", ErrWrongParty: "wrong party", ErrPromise: "promise signature",
 	ErrTooEarly: "too early", ErrEVSEBusy: "EVSE busy", ErrTariffChanged: "tariff changed",

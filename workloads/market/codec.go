@@ -32,6 +32,8 @@ type codec struct {
 	first bool
 	// legacy says that a payload is decoded for a version before fairRules: see added.
 	legacy bool
+	// before6 says that a payload is decoded for a version before soundRules: see hasGroup6.
+	before6 bool
 }
 
 func (c *codec) fail() {
@@ -191,6 +193,22 @@ func (c *codec) added(fields ...*uint64) {
 		c.u64(v)
 	}
 	if !slices.ContainsFunc(fields, nonzero) {
+		c.fail()
+	}
+}
+
+// hasGroup6 reports whether a payload or record ends with a group of fields from version 6 of the rules. The group is
+// encoded only if it is nonzero. The optional fields of earlier versions, so many bytes, then precede it even if zero.
+func (c *codec) hasGroup6(nonzero bool, earlier int) bool {
+	if c.enc {
+		return nonzero
+	}
+	return !c.before6 && len(c.b)-c.off > earlier
+}
+
+// require rejects an encoding that is not canonical.
+func (c *codec) require(canonical bool) {
+	if !canonical {
 		c.fail()
 	}
 }

@@ -101,4 +101,7 @@
 // Version 5 also applies four principles to every transaction type; docs/reference/fairness.md has the table. A payer
 // signs the terms. The terms of a sale belong to the owner. An account that decides about a party's money was chosen by
 // that party. Occupying anything costs something and ends. Objects keep the terms of the version that opened them.
+//
+// Version 6 changes the services that are posted under it: service_contract.go has hired devices and notice, and
+// panel.go replaces drawn panels with enrolled voters. A client that is also a provider gives notice as the client.
 package market

@@ -35,6 +35,8 @@ func wireType(t reflect.Type) string {
 		return "bytes"
 	}
 	switch t.Kind() {
+	case reflect.Bool:
+		return "u8"
 	case reflect.Slice:
 		return "[" + wireType(t.Elem()) + "]"
 	case reflect.Struct:
@@ -80,6 +82,8 @@ func TestDocumentation(t *testing.T) {
 			field := v.Type().Field(i).Name + " " + wireType(f.Type())
 			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) { // see codec.added
 				field += fmt.Sprintf(" (since %d)", fairRules)
+			} else if len(changed) > len(plain) && f.Kind() != reflect.Slice && field != "DelayMS u16" { // see hasGroup6
+				field += fmt.Sprintf(" (since %d)", soundRules)
 			}
 			fields = append(fields, field)
 			padded := append(bytes.Clone(plain), make([]byte, len(changed))...) // omitted fields are zero
@@ -132,6 +136,12 @@ func TestDocumentation(t *testing.T) {
 func ones(t reflect.Type) any {
 	v := reflect.New(t).Elem()
 	switch t.Kind() {
+	case reflect.Bool:
+		v.SetBool(true)
+	case reflect.Struct:
+		for i := range v.NumField() {
+			v.Field(i).Set(reflect.ValueOf(ones(t.Field(i).Type)))
+		}
 	case reflect.Array:
 		for i := range v.Len() {
 			v.Index(i).SetUint(1)

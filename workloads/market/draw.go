@@ -92,7 +92,7 @@ func (s *State) SampleOf(service ID, epoch uint32) ([]uint32, bool) {
 
 // drawPanel seats up to m voters for an epoch by stake-weighted sortition: one
 // seat per organisation, none for the client's and the provider's, and at most a
-// third of the seats for fresh voters. The result ascends.
+// third of the seats for fresh voters. The result ascends. Services of version 6 draw no panels.
 func (s *State) drawPanel(id ID, v *Service, epoch uint32, provider uint64) []uint64 {
 	type voter struct {
 		acc, stake uint64

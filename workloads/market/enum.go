@@ -232,6 +232,10 @@ const (
 	TypeUptimeReport       Type = 0x47
 	TypeStakeDeposit       Type = 0x48
 	TypeStakeWithdraw      Type = 0x49
+	TypeServiceNotice      Type = 0x4A
+	TypeVoterEnrol         Type = 0x4B
+	TypeVoterLeave         Type = 0x4C
+	TypeVerdictAbstain     Type = 0x4D
 	TypeChannelOpen        Type = 0x50
 	TypeChannelDeposit     Type = 0x51
 	TypeChannelClaim       Type = 0x52

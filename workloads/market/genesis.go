@@ -119,9 +119,11 @@ type GenesisService struct {
 	Q        uint16
 	// Start of the first epoch, in ms of ledger time, at most 2^62.
 	Start uint64
+	// Device is the provider's device if Post.Hire is set.
+	Device ID
 }
 
-// GenesisPanel fixes the panel of an epoch, seat caps aside.
+// GenesisPanel fixes the panel of an epoch, seat caps aside. Its voters need not enrol, and cannot lose their seats.
 type GenesisPanel struct {
 	Service ID
 	Epoch   uint32
@@ -525,14 +527,22 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 	s.pay(PotOffers, v.Stake)
 	s.opened(v.Client)
 	s.opened(v.Provider)
-	s.services.put(v.ID, Service{
+	service := s.services.put(v.ID, Service{
 		Client: v.Client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
 		HystBps: p.HystBps, PanelFee: p.PanelFee, State: ServiceActive, Budget: budget, Active: v.Provider, Start: v.Start, NextEdge: edge,
 		Auditor: auditor, IntervalMS: p.IntervalMS,
+		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(v.Client, p),
 	})
+	if p.hasVersion6() && !s.sound() || !p.validRequirements() {
+		return fmt.Errorf("genesis: service %x: requirements must be valid, and need rules version %d", v.ID, soundRules)
+	}
+	if code := s.checkDevice(service, v.Provider, v.Device); code != OK {
+		return fmt.Errorf("genesis: service %x does not accept device %x: %v", v.ID, v.Device, code)
+	}
 	s.offers.put(partyKey{v.ID, v.Provider}, Offer{
 		Price: v.Price, Stake: v.Stake, State: OfferActive, LastTill: p.Epochs, Qs: 1, Q: [qualityWindow]uint16{v.Q},
+		Device: v.Device,
 	})
 	s.schedule(edge, ExpireServiceEpoch, v.ID)
 	return nil

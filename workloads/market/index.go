@@ -20,6 +20,7 @@ type index struct {
 	classes  map[uint16]orderedSet[ID]
 	bidders  map[ID][]uint64     // of an auction, ascending
 	offerers map[ID][]uint64     // of a service, ascending
+	offered  map[ID][]ID         // services, once for each offer of a device, ascending
 	granted  map[uint64][]ID     // to a consumer, ascending
 	sites    map[uint32][]ID     // services that a site number belongs to, ascending
 	anchored map[uint32][]uint64 // slots of a site that have an anchor, ascending
@@ -49,6 +50,7 @@ func (x *index) reset() {
 	x.classes = make(map[uint16]orderedSet[ID])
 	x.bidders = make(map[ID][]uint64)
 	x.offerers = make(map[ID][]uint64)
+	x.offered = make(map[ID][]ID)
 	x.granted = make(map[uint64][]ID)
 	x.sites = make(map[uint32][]ID)
 	x.anchored = make(map[uint32][]uint64)
@@ -91,8 +93,18 @@ func (x *index) attach(s *State) {
 	s.devices.removed = func(k ID, d *Device) { x.classes[d.Class].Delete(k) }
 	s.bids.added = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.bids.removed = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
-	s.offers.added = func(k partyKey, _ *Offer) { addChild(x.offerers, k.object, k.party, cmp.Compare[uint64]) }
-	s.offers.removed = func(k partyKey, _ *Offer) { removeChild(x.offerers, k.object, k.party, cmp.Compare[uint64]) }
+	s.offers.added = func(k partyKey, o *Offer) {
+		addChild(x.offerers, k.object, k.party, cmp.Compare[uint64])
+		if o.Device != (ID{}) {
+			addChild(x.offered, o.Device, k.object, compareID)
+		}
+	}
+	s.offers.removed = func(k partyKey, o *Offer) {
+		removeChild(x.offerers, k.object, k.party, cmp.Compare[uint64])
+		if o.Device != (ID{}) {
+			removeChild(x.offered, o.Device, k.object, compareID)
+		}
+	}
 	s.grants.added = func(k partyKey, _ *Grant) {
 		addChild(x.granted, k.party, k.object, compareID)
 		addChild(x.grantees, k.object, k.party, cmp.Compare[uint64])

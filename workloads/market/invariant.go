@@ -20,6 +20,8 @@ import (
 //	grants      a grant lasts for a time and refers to what was bought
 //	ownership   the chain of transfers of a device leads to its owner
 //	slashing    stake is slashed on a verdict only
+//	panels      an organisation has one seat in a service, and a verdict has the votes of a majority
+//	hiring      an offer names a device if the service hires one, and the active provider owns its device
 //	custody     the events of a parcel are a chain, and it changes hands by shipping and receiving only
 //	shipments   the shipper gets the amount on delivery, less the penalty after an excursion, and otherwise nothing
 //	sessions    a connector has one session, which costs what its tariff says and at most what was locked
@@ -335,9 +337,11 @@ func (c *checker) services() {
 		if v.EpochMS == 0 {
 			c.fail("service %x has epochs of no length", id)
 		}
+		c.roster(id, v)
 		active := uint64(0)
 		for _, p := range s.index.offerers[id] {
 			o := s.offers.get(partyKey{id, p})
+			c.hiredDevice(id, v, p, o)
 			if o.State == OfferActive {
 				active = p
 			}
@@ -386,6 +390,11 @@ func (c *checker) services() {
 				c.fail("epoch %d of service %x is due at %d", k.epoch, k.service, j.Due)
 			}
 		}
+		if v.Quorum != 0 && j.Provider != 0 &&
+			(j.Quorum < majority(len(j.Panel)) || j.Verdict != None && j.Reveals < j.Quorum) {
+			c.fail("panels: epoch %d of service %x has verdict %s with %d of %d votes and quorum %d",
+				k.epoch, k.service, j.Verdict, j.Reveals, len(j.Panel), j.Quorum)
+		}
 		if j.Slashed != 0 && j.Verdict != Fail {
 			c.fail("slashing: epoch %d of service %x slashed %d on verdict %s", k.epoch, k.service, j.Slashed, j.Verdict)
 		}
@@ -403,6 +412,33 @@ func (c *checker) services() {
 		} else if j.State != JudgementOpen && r.val.Stake != 0 {
 			c.fail("slashing: vote of %d on epoch %d of service %x is settled with %d locked", k.voter, k.epoch, k.service, r.val.Stake)
 		}
+	}
+}
+
+func (c *checker) roster(id ID, v *Service) {
+	var orgs []uint32
+	for _, e := range v.Voters() {
+		c.sum(&c.pots[PotVotes], e.Bond)
+		org := c.account(e.Voter, "roster").Org
+		if v.State == ServiceEnded || e.Until != 0 && e.Until <= v.Judged {
+			c.fail("panels: service %x keeps the bond of voter %d after its last epoch", id, e.Voter)
+		}
+		if e.Until != 0 {
+			continue
+		}
+		if slices.Contains(orgs, org) || org == c.account(v.Client, "service").Org {
+			c.fail("panels: organisation %d has a seat too many in service %x", org, id)
+		}
+		orgs = append(orgs, org)
+	}
+}
+
+func (c *checker) hiredDevice(id ID, v *Service, provider uint64, o *Offer) {
+	switch d := c.s.devices.get(o.Device); {
+	case v.Hire != (d != nil), v.Hire && o.State == OfferActive && !v.over() && d.Owner != provider:
+		c.fail("hiring: provider %d cannot offer device %x to service %x", provider, o.Device, id)
+	case v.UnservedMS > v.EpochMS:
+		c.fail("hiring: %d ms are unserved in an epoch of %d ms of service %x", v.UnservedMS, v.EpochMS, id)
 	}
 }
 

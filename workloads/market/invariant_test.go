@@ -23,7 +23,7 @@ func busyKit(t testing.TB) (k *kit, auction, service, channel, settling ID) {
 	a.commit(OK, "carol", 1900, 3000)
 	k.ok("alice", &ServicePost{PriceMax: 100, PanelFee: 10, EpochMS: 100, Epochs: 3, Mechanism: Voting, Trust: 2, Budget: 330})
 	service = k.resultID()
-	k.ok("p1", &ProviderOffer{service, 100, 500, 9000, 9})
+	k.ok("p1", &ProviderOffer{service, 100, 500, 9000, 9, ID{}})
 	k.ok("dave", &ChannelOpen{Payee: 120, Deposit: 600, SettleMS: 1000})
 	channel = k.resultID()
 	k.ok("dave", &ChannelOpen{Payee: 121, Deposit: 600, SettleMS: 1000})

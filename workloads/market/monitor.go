@@ -34,6 +34,7 @@ type tenure struct {
 type settled struct {
 	verdict           Verdict
 	provider, slashed uint64
+	cause             Cause
 }
 
 // After checks the effect of one transaction on time, deadlines and nonces, awards, what a
@@ -83,7 +84,7 @@ func (m *Monitor) look(s *State) {
 	}
 	for k, r := range allRows(s.verdicts) {
 		if j := &r.val; j.State == JudgementSettled {
-			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed}
+			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed, j.Cause}
 		}
 	}
 }
@@ -260,7 +261,7 @@ func (m *Monitor) reputation(s *State, old *Monitor) error {
 		events[acc] = event{events[acc].count + 1, rep}
 	}
 	for k, v := range m.settled {
-		if _, before := old.settled[k]; before || v.verdict == None {
+		if _, before := old.settled[k]; before || v.verdict == None || v.cause == CauseRevoked {
 			continue
 		}
 		note(v.provider, s.services.get(k.service).Opened, v.verdict == Fail)

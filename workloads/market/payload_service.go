@@ -12,7 +12,7 @@ type ServicePost struct {
 	EpochMS   uint32
 	Epochs    uint32
 	Mechanism Mechanism
-	Trust     uint32 // accept at credibility above 1 - 1/Trust
+	Trust     uint32 // accept at credibility above 1 - 1/Trust; ignored since version 6
 	SampleK   uint16
 	MinStake  uint64
 	HystBps   uint16
@@ -23,6 +23,18 @@ type ServicePost struct {
 	Auditor uint64
 	// IntervalMS (since version 5) is the agreed time between two readings, or 0. The auditor applies it.
 	IntervalMS uint64
+
+	// The remaining fields need version 6.
+
+	// Hire requires every offer to name a device that its provider owns.
+	Hire bool
+	// Resolution is the required height of images in lines, or 0. Verifiers apply it.
+	Resolution uint16
+	// District, unless zero, contains the hired device.
+	District BBox
+	// Quorum is the least number of equal votes for a verdict, 2 to 33. For Voting, 0 selects a majority of the voters'
+	// organisations, of which at most PanelSize count. Other mechanisms require 0.
+	Quorum uint8
 }
 
 // Type implements Payload.
@@ -43,7 +55,24 @@ func (p *ServicePost) fields(c *codec) {
 	c.u16(&p.HystBps)
 	c.u64(&p.PanelFee)
 	c.u64(&p.Budget)
-	c.added(&p.Auditor, &p.IntervalMS)
+	if !c.enc {
+		p.Hire, p.Resolution, p.District, p.Quorum = false, 0, BBox{}, 0
+	}
+	if !c.hasGroup6(p.hasVersion6(), 2*8) {
+		c.added(&p.Auditor, &p.IntervalMS)
+		return
+	}
+	c.u64(&p.Auditor)
+	c.u64(&p.IntervalMS)
+	c.flag(&p.Hire)
+	c.u16(&p.Resolution)
+	p.District.fields(c)
+	c.u8(&p.Quorum)
+	c.require(p.hasVersion6())
+}
+
+func (p *ServicePost) hasVersion6() bool {
+	return p.Hire || p.Resolution != 0 || p.District != BBox{} || p.Quorum != 0
 }
 
 // ProviderOffer offers to provide a service, under a locked stake. Since version 2 of the rules another one
@@ -55,6 +84,7 @@ type ProviderOffer struct {
 	Stake     uint64
 	Q         uint16 // promised quality 0..10,000
 	TTLEpochs uint32
+	Device    ID // since version 6: see ServicePost.Hire
 }
 
 // Type implements Payload.
@@ -66,6 +96,10 @@ func (p *ProviderOffer) fields(c *codec) {
 	c.u64(&p.Stake)
 	c.u16(&p.Q)
 	c.u32(&p.TTLEpochs)
+	if decoded(c, &p.Device, ID{}); c.hasGroup6(p.Device != ID{}, 0) {
+		c.id(&p.Device)
+		c.require(p.Device != ID{})
+	}
 }
 
 // VerdictCommit is a panel voter's sealed vote.
@@ -92,6 +126,7 @@ type VerdictReveal struct {
 	QBucket  uint16
 	Evidence Hash
 	Salt     Hash
+	Cause    Cause // as in SampleReport; the seal does not cover it
 }
 
 // Type implements Payload.
@@ -104,6 +139,7 @@ func (p *VerdictReveal) fields(c *codec) {
 	c.u16(&p.QBucket)
 	c.hash(&p.Evidence)
 	c.hash(&p.Salt)
+	causeField(c, &p.Cause)
 }
 
 // SampleReport is an auditor's result on a random sample.
@@ -116,6 +152,8 @@ type SampleReport struct {
 	// DelayMS is the longest delay of what the report counts as good, in ms, rounded up and at least 1. Services
 	// that bound it want it, see ServicePost. 0, for none, is not encoded; version 1 of the rules has no such field.
 	DelayMS uint16
+	// Cause (since version 6) is optional, and recorded if the epoch fails. It moves no money.
+	Cause Cause
 }
 
 // Type implements Payload.
@@ -127,7 +165,7 @@ func (p *SampleReport) fields(c *codec) {
 	c.u16(&p.K)
 	c.u16(&p.Fails)
 	c.hash(&p.EvidenceRoot)
-	c.later(&p.DelayMS)
+	reportFields(c, &p.DelayMS, &p.Cause)
 }
 
 // AttestedVerdict is an enclave's verdict, vouched for by a broker.
@@ -144,6 +182,7 @@ type AttestedVerdict struct {
 	// DelayMS is as in SampleReport. If it is not 0, the enclave signs it too: as a big-endian u16 behind
 	// EnclaveMessage.
 	DelayMS uint16
+	Cause   Cause // as in SampleReport; the enclave does not sign it
 }
 
 // Type implements Payload.
@@ -159,7 +198,7 @@ func (p *AttestedVerdict) fields(c *codec) {
 	c.u64(&p.Counter)
 	c.sig(&p.BrokerSig)
 	c.sig(&p.EnclaveSig)
-	c.later(&p.DelayMS)
+	reportFields(c, &p.DelayMS, &p.Cause)
 }
 
 // VerdictFinalize tallies the votes on an epoch.
@@ -183,6 +222,7 @@ type UptimeReport struct {
 	UpMS    uint64
 	TotalMS uint64
 	DelayMS uint16 // as in SampleReport
+	Cause   Cause  // as in SampleReport
 }
 
 // Type implements Payload.
@@ -193,5 +233,44 @@ func (p *UptimeReport) fields(c *codec) {
 	c.u32(&p.Epoch)
 	c.u64(&p.UpMS)
 	c.u64(&p.TotalMS)
-	c.later(&p.DelayMS)
+	reportFields(c, &p.DelayMS, &p.Cause)
+}
+
+// ServiceNotice ends a service if its client sends it, and otherwise the sender's offer. The running epoch is still
+// served, judged and paid. A provider withdraws its notice with a new offer.
+type ServiceNotice struct{ Service ID }
+
+// Type implements Payload.
+func (*ServiceNotice) Type() Type { return TypeServiceNotice }
+
+func (p *ServiceNotice) fields(c *codec) { c.id(&p.Service) }
+
+// VoterEnrol locks a bond for a seat in a service's panel, from the next epoch on.
+type VoterEnrol struct{ Service ID }
+
+// Type implements Payload.
+func (*VoterEnrol) Type() Type { return TypeVoterEnrol }
+
+func (p *VoterEnrol) fields(c *codec) { c.id(&p.Service) }
+
+// VoterLeave gives up a seat after the running epoch. The bond returns when that epoch is settled.
+type VoterLeave struct{ Service ID }
+
+// Type implements Payload.
+func (*VoterLeave) Type() Type { return TypeVoterLeave }
+
+func (p *VoterLeave) fields(c *codec) { c.id(&p.Service) }
+
+// VerdictAbstain replaces the VerdictCommit of a voter without a conclusive measurement.
+type VerdictAbstain struct {
+	Service ID
+	Epoch   uint32
+}
+
+// Type implements Payload.
+func (*VerdictAbstain) Type() Type { return TypeVerdictAbstain }
+
+func (p *VerdictAbstain) fields(c *codec) {
+	c.id(&p.Service)
+	c.u32(&p.Epoch)
 }

@@ -100,10 +100,7 @@ func (f *DeviceFilter) fields(c *codec) {
 		if f.Box == nil {
 			f.Box = new(BBox)
 		}
-		c.i32(&f.Box.MinLat)
-		c.i32(&f.Box.MaxLat)
-		c.i32(&f.Box.MinLon)
-		c.i32(&f.Box.MaxLon)
+		f.Box.fields(c)
 	}
 	list(c, &f.Attrs, MaxAttrs, 10, func(c *codec, a *AttrRange) {
 		c.u16(&a.Key)
@@ -120,7 +117,7 @@ func (f *DeviceFilter) matches(d *Device) bool {
 	if f.CheckedIn && (!d.CheckedIn || d.Revoked) || f.MaxPrice != 0 && d.MinPrice > f.MaxPrice {
 		return false
 	}
-	if b := f.Box; b != nil && (d.Lat < b.MinLat || d.Lat > b.MaxLat || d.Lon < b.MinLon || d.Lon > b.MaxLon) {
+	if f.Box != nil && !f.Box.contains(d) {
 		return false
 	}
 	for _, want := range f.Attrs {

@@ -190,8 +190,8 @@ func indices(s *State) map[string]any {
 		"keys": s.index.byKey, "voters": append([]uint64{}, s.index.voters...), "classes": classes, "bidders": s.index.bidders,
 		"events": s.index.events, "occupied": s.index.occupied, "traders": s.index.traders, "covers": s.index.covers,
 		"auditors": append([]uint64{}, s.index.auditors...), "topics": s.index.topics, "grantees": s.index.grantees,
-		"operators": s.index.operators,
-		"offerers":  s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
+		"operators": s.index.operators, "offered": s.index.offered,
+		"offerers": s.index.offerers, "granted": s.index.granted, "sites": s.index.sites, "anchored": s.index.anchored, "params": params, "queue": queue, "fixed": append([]uint32{}, s.index.fixed...),
 	}
 }
 

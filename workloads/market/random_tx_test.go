@@ -45,6 +45,9 @@ func chanceEdits(rules uint8) []func(*Genesis) {
 			withGateway(g)
 			withRivals(g)
 		}
+		if rules >= soundRules {
+			withCameras(g)
+		}
 		withTEE(g)
 	}}
 }
@@ -344,7 +347,7 @@ func (c *chance) fresh() []byte {
 			p.(*ServicePost).DelayMS = uint16(c.n(2) * 100)
 		}
 	case 26, 34:
-		sender, p = c.one("p1", "p2", "p3"), &ProviderOffer{live(c, c.s.services, func(v *Service) bool { return v.State != ServiceEnded }), c.u(220), c.u(700), uint16(c.n(10_001)), uint32(c.n(5))}
+		sender, p = c.one("p1", "p2", "p3"), &ProviderOffer{live(c, c.s.services, func(v *Service) bool { return v.State != ServiceEnded }), c.u(220), c.u(700), uint16(c.n(10_001)), uint32(c.n(5)), ID{}}
 	case 27, 28, 29:
 		e := c.openEpoch()
 		switch v, _ := c.s.Service(e.service); v.Mechanism {
@@ -360,15 +363,15 @@ func (c *chance) fresh() []byte {
 			case 0, 1:
 				p = &VerdictCommit{e.service, e.epoch, VoteSeal(e.service, e.epoch, sender, verdict, 9000, Hash{}, c.salt(sender))}
 			case 2, 3:
-				p = &VerdictReveal{e.service, e.epoch, verdict, 9000, Hash{}, c.salt(sender)}
+				p = &VerdictReveal{e.service, e.epoch, verdict, 9000, Hash{}, c.salt(sender), NoCause}
 			default:
 				p = &VerdictFinalize{e.service, e.epoch}
 			}
 		case Uptime:
-			sender, p = accountNamed("auditor"), &UptimeReport{e.service, e.epoch, uint64(v.EpochMS) - c.u(4), uint64(v.EpochMS), c.delay()}
+			sender, p = accountNamed("auditor"), &UptimeReport{e.service, e.epoch, uint64(v.EpochMS) - c.u(4), uint64(v.EpochMS), c.delay(), NoCause}
 		case TEE:
 			last := c.s.enclaves.get(Key(modelled.Public(seedOf("enclave"))))
-			a := attestation{AttestedVerdict{e.service, e.epoch, Verdict(1 + c.n(5)/4), 9000, fill32(1), Key{}, uint64(c.n(3)), Sig{}, Sig{}, c.delay()}, "broker"}
+			a := attestation{AttestedVerdict{e.service, e.epoch, Verdict(1 + c.n(5)/4), 9000, fill32(1), Key{}, uint64(c.n(3)), Sig{}, Sig{}, c.delay(), NoCause}, "broker"}
 			if last != nil {
 				a.p.Counter += *last
 			}
@@ -381,7 +384,7 @@ func (c *chance) fresh() []byte {
 			sender = c.trader()
 			p = a.report(modelled, sender)
 		default:
-			sender, p = accountNamed("auditor"), &SampleReport{e.service, e.epoch, 10 + uint16(c.n(9)/8), uint16(c.n(11) / 6), Hash{}, c.delay()}
+			sender, p = accountNamed("auditor"), &SampleReport{e.service, e.epoch, 10 + uint16(c.n(9)/8), uint16(c.n(11) / 6), Hash{}, c.delay(), NoCause}
 		}
 	case 30:
 		sender, p = c.trader(), &ChannelOpen{c.acc(), c.amount(), c.onGrid(50 + c.u(500))}
@@ -408,6 +411,13 @@ func (c *chance) fresh() []byte {
 	}
 	if c.s.fair() { // earlier versions must draw the same numbers as ever
 		sender = c.adaptToVersion5(sender, p)
+	}
+	if c.s.sound() {
+		if c.n(4) == 0 {
+			sender, p = c.serviceStep()
+			co = nil
+		}
+		c.adaptService(sender, p)
 	}
 	if c.n(25) == 0 {
 		sender = c.acc() // who has no business here

@@ -275,6 +275,14 @@ type Service struct {
 	Auditor, IntervalMS uint64
 	// BonusPool (since version 5) is the stake slashed in this service, less the bonuses paid.
 	BonusPool uint64
+	// Since version 6: see ServicePost. Quorum is resolved, and nonzero exactly if voters enrol.
+	Hire       bool
+	Resolution uint16
+	District   BBox
+	Quorum     uint8
+	Notice     bool    // the client gave notice, which has reduced Epochs
+	UnservedMS uint32  // part of the running epoch for which Active is not paid
+	Roster     *Roster // nil without voters
 }
 
 func (v *Service) fields(c *codec) {
@@ -303,7 +311,7 @@ func (v *Service) fields(c *codec) {
 	c.u32(&v.LastSwitch)
 	c.u32(&v.Pending)
 	c.u32(&v.Judged)
-	c.added(&v.Auditor, &v.IntervalMS, &v.BonusPool)
+	v.optionalFields(c)
 }
 
 // qualityWindow is how many measured buckets make a provider's quality.
@@ -322,6 +330,9 @@ type Offer struct {
 	// NextPrice holds from the next epoch on if Repriced is set; otherwise it is 0.
 	Repriced  bool
 	NextPrice uint64
+	// Since version 6: see ProviderOffer and ServiceNotice.
+	Device ID
+	Notice bool
 }
 
 // Quality is the integer mean of the last buckets; before the first one, of the
@@ -353,6 +364,7 @@ func (o *Offer) fields(c *codec) {
 	} else {
 		decoded(c, &o.NextPrice, 0)
 	}
+	o.optionalFields(c)
 }
 
 // Judgement is a row of table 0B: what is known about one epoch of a service.
@@ -369,6 +381,11 @@ type Judgement struct {
 	Reveals  uint8
 	First    uint64 // voter of the first reveal
 	Slashed  uint64
+	// Since version 6.
+	Cause      Cause
+	Device     ID     // of the provider's offer
+	UnservedMS uint32 // part of the epoch that Price excludes
+	Quorum     uint8  // equal votes that a verdict needs
 }
 
 func (j *Judgement) fields(c *codec) {
@@ -384,6 +401,7 @@ func (j *Judgement) fields(c *codec) {
 	c.u8(&j.Reveals)
 	c.u64(&j.First)
 	c.u64(&j.Slashed)
+	j.optionalFields(c)
 }
 
 // Vote is a row of table 0C.
@@ -394,6 +412,7 @@ type Vote struct {
 	Verdict  Verdict
 	QBucket  uint16
 	Evidence Hash
+	Cause    Cause // since version 6
 }
 
 func (v *Vote) fields(c *codec) {
@@ -403,6 +422,7 @@ func (v *Vote) fields(c *codec) {
 	enum8(c, &v.Verdict, None, Fail)
 	c.u16(&v.QBucket)
 	c.hash(&v.Evidence)
+	causeField(c, &v.Cause)
 }
 
 // Channel is a row of table 0D.

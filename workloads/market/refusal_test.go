@@ -52,8 +52,10 @@ func refusalsUnder(version uint8) []refusal {
 		return slices.Concat(refusals, newerRefusals)
 	case version < fairRules:
 		return slices.Concat(refusals, newerRefusals, tier2Refusals)
+	case version < soundRules:
+		return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals)
 	}
-	return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals)
+	return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals, contractRefusals)
 }
 
 // refusals has, for every type of transaction, one that is good (OK) and one for each
@@ -253,7 +255,7 @@ var refusals = []refusal{
 	{ErrNotInPanel, seals("bob", 2000)},
 	{ErrVoterStake, func(t testing.TB) attempt {
 		a := seals("v3", 2000)(t)
-		a.ok("v3", &StakeWithdraw{460})
+		a.ok("v3", &StakeWithdraw{a.account("v3").FreeStake - 40})
 		return a.again()
 	}},
 
@@ -278,10 +280,18 @@ var refusals = []refusal{
 	{ErrNotDue, attests(func(a *attestation) { a.p.Epoch = 1 })},
 
 	{OK, func(t testing.TB) attempt {
-		a := opensSeal("v1", 2700, Pass)(t)
-		a.apply(a.op())
-		d := a.s.services.sorted()[0]
-		return a.try("bob", &VerdictFinalize{d, 0})
+		d, voters := votingDeal(t, 0), kitVoters[:1]
+		if d.s.sound() {
+			voters = kitVoters[:3]
+		}
+		for _, v := range voters {
+			d.vote(OK, v, Pass, 9000)
+		}
+		d.at(2700)
+		for _, v := range voters {
+			d.show(OK, v, Pass, 9000)
+		}
+		return d.try("bob", &VerdictFinalize{d.id, 0})
 	}},
 	{ErrNotDue, func(t testing.TB) attempt {
 		d := votingDeal(t, 0)
@@ -562,7 +572,7 @@ func offers(name string, edit func(*ProviderOffer), more ...func(*Genesis)) func
 		if len(more) > 0 {
 			d.ok(name, &ChannelOpen{Payee: 123, SettleMS: 100})
 		}
-		p := &ProviderOffer{d.id, 1000, 100, 5000, 9}
+		p := &ProviderOffer{d.id, 1000, 100, 5000, 9, ID{}}
 		edit(p)
 		return d.try(name, p)
 	}
@@ -583,7 +593,7 @@ func seals(name string, now uint64) func(testing.TB) attempt {
 func opensSeal(name string, now uint64, v Verdict) func(testing.TB) attempt {
 	return func(t testing.TB) attempt {
 		a := seals(name, now)(t)
-		return a.try(name, &VerdictReveal{a.p.(*VerdictCommit).Service, 0, v, 9000, fill32(9), fill32(3)})
+		return a.try(name, &VerdictReveal{a.p.(*VerdictCommit).Service, 0, v, 9000, fill32(9), fill32(3), NoCause})
 	}
 }
 

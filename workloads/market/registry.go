@@ -125,7 +125,7 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 		return ErrNotOwner
 	case d.Revoked:
 		return ErrRevoked
-	case d.LiveAuction != ID{}:
+	case d.LiveAuction != ID{}, len(s.servedBy(p.Device)) > 0:
 		return ErrBusy
 	case s.accounts.get(p.To).Balance < p.Price:
 		return ErrFunds
@@ -163,6 +163,8 @@ func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 		return ErrDeviceUnknown
 	}
 	switch {
+	case d.Owner == s.tx.Sender && len(s.servedBy(p.Device)) > 0: // a provider must not escape from a verdict
+		return ErrBusy
 	case d.OEM == s.tx.Sender:
 	case s.fair() && d.Owner != s.tx.Sender, !s.fair() && !s.accounts.get(s.tx.Sender).Has(Registrar):
 		return ErrRole
@@ -174,6 +176,7 @@ func (s *State) deviceRevoke(p *DeviceRevoke) Code {
 	}
 	d = s.devices.mut(p.Device)
 	d.Revoked, d.Reason, d.CheckedIn = true, p.Reason, false
+	s.stopServing(p.Device)
 	if live := d.LiveAuction; live != (ID{}) {
 		s.abandonAuction(live)
 	}

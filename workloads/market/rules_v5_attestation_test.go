@@ -18,7 +18,7 @@ func TestSpecHashIsAnAcceptedMeasurement(t *testing.T) {
 	} {
 		k := &ruleKit{kit: newKit(ruled{t, c.rules}, withTEE)}
 		id := k.create("alice", &ServicePost{SpecHash: fill32(7), EpochMS: 1000, Epochs: 3, Mechanism: TEE})
-		k.ok("p1", &ProviderOffer{id, 0, 100, 9000, 3})
+		k.ok("p1", &ProviderOffer{id, 0, 100, 9000, 3, ID{}})
 		if c.upgrade {
 			k.raise()
 		}

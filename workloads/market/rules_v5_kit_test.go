@@ -113,7 +113,7 @@ func (k *ruleKit) service(m Mechanism, auditor uint64) ID {
 	id := k.create("alice", &ServicePost{
 		PriceMax: 100, PanelFee: 7, EpochMS: 1000, Epochs: 3, Budget: 321, Mechanism: m, SampleK: 1, Auditor: auditor,
 	})
-	k.ok("p1", &ProviderOffer{id, 100, 1000, 9000, 3})
+	k.ok("p1", &ProviderOffer{id, 100, 1000, 9000, 3, ID{}})
 	k.at(2000)
 	return id
 }

@@ -19,7 +19,8 @@ func (s *State) servicePost(p *ServicePost) Code {
 	}
 	// An epoch shorter than ten ms has no voting windows, and quality and uptime
 	// are shares of 10,000.
-	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || s.atLimit(client) {
+	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.validRequirements() ||
+		s.atLimit(client) {
 		return ErrLimit
 	}
 	auditor, ok := s.auditorFor(client, p)
@@ -36,6 +37,7 @@ func (s *State) servicePost(p *ServicePost) Code {
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
 		HystBps: p.HystBps, PanelFee: p.PanelFee, Opened: s.position(), State: ServiceOpen, Budget: p.Budget, NextEdge: edge,
 		Auditor: auditor, IntervalMS: p.IntervalMS,
+		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(client, p),
 	})
 	s.schedule(edge, ExpireServiceEpoch, id)
 	s.answerID(id)
@@ -85,10 +87,16 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if p.Q < v.QMin || p.Q > maxRep {
 		return ErrQoS
 	}
+	if code := s.checkDevice(v, provider, p.Device); code != OK {
+		return code
+	}
 	k := partyKey{p.Service, provider}
 	locked := uint64(0)
 	old := s.offers.get(k)
 	if old != nil {
+		if old.Device != p.Device {
+			return ErrTermsChanged
+		}
 		if old.State == OfferLeaving || s.rules() < 2 {
 			return ErrStake // which the earlier offer holds
 		}
@@ -109,14 +117,17 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	if old != nil {
 		o := s.offers.mut(k)
 		o.Stake, o.LastTill = p.Stake, uint32(min(till, 1<<32-1))
-		o.Repriced, o.NextPrice = false, 0
+		o.Repriced, o.NextPrice, o.Notice = false, 0, false
 		if p.Price != o.Price {
 			o.Repriced, o.NextPrice = true, p.Price
 		}
 		return OK
 	}
 	s.opened(provider)
-	s.offers.put(k, Offer{Price: p.Price, Stake: p.Stake, State: OfferCandidate, LastTill: uint32(min(till, 1<<32-1)), Qs: 1, Q: [qualityWindow]uint16{p.Q}})
+	s.offers.put(k, Offer{
+		Price: p.Price, Stake: p.Stake, State: OfferCandidate, LastTill: uint32(min(till, 1<<32-1)),
+		Qs: 1, Q: [qualityWindow]uint16{p.Q}, Device: p.Device,
+	})
 	return OK
 }
 
@@ -136,7 +147,8 @@ func (s *State) best(id ID, v *Service, besides uint64) (provider, value uint64)
 		if acc == besides || o.State == OfferLeaving || o.Quality() < v.QMin || o.Price > v.PriceMax {
 			continue
 		}
-		if x := s.value(v, acc, o); provider == 0 || x > value {
+		x := s.value(v, acc, o)
+		if (provider == 0 || x > value) && s.checkDevice(v, acc, o.Device) == OK && s.quorate(id, v, acc) {
 			provider, value = acc, x
 		}
 	}
@@ -158,7 +170,7 @@ func (s *State) activate(id ID, v *Service, provider uint64) {
 func (s *State) leave(id ID, v *Service, provider uint64) {
 	o := s.offers.mut(partyKey{id, provider})
 	wait := s.paramAt(TUnbond, v.Opened)
-	if o.State == OfferActive {
+	if o.State == OfferActive || v.Quorum != 0 && v.Pending > 0 { // a candidate may be a suspended provider
 		wait = max(wait, s.span(v, FinalTenths))
 	}
 	o.State = OfferLeaving
@@ -207,6 +219,7 @@ func (s *State) serviceEdge(id ID, at uint64) {
 	if v.State == ServiceActive {
 		s.epochDue(id, v, at)
 		v.Epoch++
+		v.UnservedMS = 0
 		if v.Epoch == v.Epochs {
 			s.endIfDone(id, v)
 			return
@@ -214,8 +227,8 @@ func (s *State) serviceEdge(id ID, at uint64) {
 	}
 	s.reprice(id)
 	s.lapse(id, v)
-	if v.Active == 0 {
-		if p, _ := s.best(id, v, 0); p != 0 {
+	if v.Active == 0 || s.soundAt(v.Opened) && s.reviewProvider(id, v) {
+		if p, _ := s.best(id, v, v.Active); p != 0 {
 			s.activate(id, v, p)
 		}
 	} else if uint64(v.Epoch-v.LastSwitch) >= s.paramAt(CooldownEpochs, v.Opened) {
@@ -254,7 +267,8 @@ func (s *State) reprice(id ID) {
 func (s *State) lapse(id ID, v *Service) {
 	for _, acc := range s.index.offerers[id] {
 		o := s.offers.get(partyKey{id, acc})
-		if o.State != OfferLeaving && o.LastTill <= v.Epoch {
+		if o.State != OfferLeaving &&
+			(o.LastTill <= v.Epoch || s.keepsFailing(v, o) || s.checkDevice(v, acc, o.Device) != OK) {
 			s.leave(id, v, acc)
 		}
 	}
@@ -274,27 +288,41 @@ func (s *State) epochDue(id ID, v *Service, at uint64) {
 	v.Pending++
 	if v.Active == 0 {
 		s.verdicts.put(k, j)
-		s.settle(id, v, v.Epoch, None, 0, Hash{})
+		s.settle(id, v, v.Epoch, finding{})
 		return
 	}
-	j.Price = s.offers.get(partyKey{id, v.Active}).Price
-	if v.Mechanism == Voting && len(j.Panel) == 0 {
+	s.recordTurn(v, s.offers.get(partyKey{id, v.Active}), &j)
+	if v.Quorum != 0 {
+		s.seatPanel(v, &j)
+	} else if v.Mechanism == Voting && len(j.Panel) == 0 {
 		j.Panel = s.drawPanel(id, v, v.Epoch, v.Active)
 	}
 	s.verdicts.put(k, j)
 	s.schedule(s.finalAt(v, &j), ExpireVerdict, id)
 }
 
+// finding is the result of verifying an epoch.
+type finding struct {
+	verdict  Verdict
+	quality  uint16
+	evidence Hash
+	cause    Cause
+}
+
 // settle pays, or punishes, and closes the judgement on an epoch. The panel fee of
 // a Pass or Fail has left the budget when it returns, and is the caller's to hand
 // out.
-func (s *State) settle(id ID, v *Service, epoch uint32, verdict Verdict, q uint16, evidence Hash) {
+func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 	j := s.verdicts.mut(epochKey{id, epoch})
 	refund := v.PriceMax + v.PanelFee
 	s.draw(PotBudgets, refund)
 	v.Budget -= refund
-	switch verdict {
+	if s.soundAt(v.Opened) {
+		j.Cause = cmp.Or(j.Cause, f.cause)
+	}
+	switch f.verdict {
 	case Pass:
+		j.Cause = NoCause
 		refund -= j.Price + v.PanelFee
 		s.credit(j.Provider, j.Price)
 		a := s.accounts.mut(j.Provider)
@@ -309,6 +337,9 @@ func (s *State) settle(id ID, v *Service, epoch uint32, verdict Verdict, q uint1
 		s.credit(j.Provider, bonus)
 	case Fail:
 		refund -= v.PanelFee
+		if j.Cause == CauseRevoked { // by its maker, which the provider cannot prevent
+			break
+		}
 		if o := s.offers.mut(partyKey{id, j.Provider}); o != nil {
 			j.Slashed = bps(o.Stake, s.paramAt(SlashBps, v.Opened))
 			o.Stake -= j.Slashed
@@ -324,15 +355,16 @@ func (s *State) settle(id ID, v *Service, epoch uint32, verdict Verdict, q uint1
 	if j.Provider != 0 {
 		s.unschedule(s.finalAt(v, j), ExpireVerdict, id)
 	}
-	j.State, j.Verdict, j.QBucket, j.Evidence = JudgementSettled, verdict, q, evidence
+	j.State, j.Verdict, j.QBucket, j.Evidence = JudgementSettled, f.verdict, f.quality, f.evidence
 	v.Pending--
 	judged := v.Judged
 	for s.settled(id, v.Judged) { // one without a provider is settled before others that came before it
 		v.Judged++
 	}
-	if verdict != None {
-		s.measured(id, v, j, verdict, q)
+	if f.verdict != None {
+		s.measured(id, v, j, f.verdict, f.quality)
 	}
+	s.releaseSeats(v)
 	if s.forgets() {
 		s.forgetEpochs(id, epoch, judged, v.Judged)
 	}
@@ -346,7 +378,7 @@ func (s *State) settled(id ID, epoch uint32) bool {
 }
 
 // measured enters a verdict into the provider's record and, if it failed or fell
-// below the threshold, hands over to the best other offer at once.
+// below the threshold, hands over to the best other offer: before version 6 always at once.
 func (s *State) measured(id ID, v *Service, j *Judgement, verdict Verdict, q uint16) {
 	o := s.offers.mut(partyKey{id, j.Provider})
 	if o == nil {
@@ -359,6 +391,12 @@ func (s *State) measured(id ID, v *Service, j *Judgement, verdict Verdict, q uin
 	}
 	o.Q[o.Qs] = min(q, maxRep)
 	o.Qs++
+	if s.soundAt(v.Opened) {
+		if verdict == Fail {
+			s.replaceFailed(id, v, j.Provider, o.Stake+j.Slashed < v.MinStake)
+		}
+		return
+	}
 	if v.State != ServiceActive || v.Epoch == v.Epochs || v.Active != j.Provider {
 		return
 	}
@@ -383,6 +421,7 @@ func (s *State) endService(id ID, v *Service) {
 	s.credit(v.Client, v.Budget)
 	v.Budget = 0
 	s.closed(v.Client)
+	s.releaseSeats(v)
 	for _, acc := range s.index.offerers[id] {
 		if s.offers.get(partyKey{id, acc}).State != OfferLeaving {
 			s.leave(id, v, acc)

@@ -39,7 +39,7 @@ func postService(t testing.TB, post ServicePost, edit ...func(*Genesis)) *deal {
 
 func (d *deal) offer(want Code, name string, price, stake uint64, q uint16) {
 	d.t.Helper()
-	require.Equal(d.t, want, d.do(name, &ProviderOffer{d.id, price, stake, q, 100}), "offer of %s", name)
+	require.Equal(d.t, want, d.do(name, &ProviderOffer{d.id, price, stake, q, 100, ID{}}), "offer of %s", name)
 }
 
 func (d *deal) service() Service {
@@ -85,7 +85,7 @@ func TestServicePostErrors(t *testing.T) {
 func TestOfferErrors(t *testing.T) {
 	d := postService(t, ServicePost{QMin: 5000, MinStake: 100})
 	d.offer(ErrRole, "alice", 1, 100, 5000)
-	require.Equal(t, ErrWindow, d.do("p1", &ProviderOffer{fill16(1), 1, 1, 5000, 1}))
+	require.Equal(t, ErrWindow, d.do("p1", &ProviderOffer{fill16(1), 1, 1, 5000, 1, ID{}}))
 	d.offer(ErrPrice, "p1", 1001, 100, 4999)
 	d.offer(ErrQoS, "p1", 1000, 99, 4999)
 	d.offer(ErrQoS, "p1", 1000, 100, 10_001)
@@ -197,7 +197,7 @@ func TestNoProvider(t *testing.T) {
 // is settled as None.
 func TestOfferLapses(t *testing.T) {
 	d := postService(t, ServicePost{Epochs: 3, SampleK: 1})
-	d.ok("p1", &ProviderOffer{d.id, 700, 0, 9000, 1})
+	d.ok("p1", &ProviderOffer{d.id, 700, 0, 9000, 1, ID{}})
 	d.at(1000)
 	d.at(2000)
 	d.sample(OK, 0, 0)
@@ -231,6 +231,11 @@ func votingDeal(t testing.TB, trust uint32, edit ...func(*Genesis)) *deal {
 		g.Params = append(g.Params, GenesisParam{PanelSize, 5})
 	}
 	d := postService(t, ServicePost{Mechanism: Voting, PanelFee: 100, Epochs: 1, Trust: trust}, append([]func(*Genesis){caps}, edit...)...)
+	if d.s.sound() {
+		for _, voter := range kitVoters {
+			d.ok(voter, &VoterEnrol{d.id})
+		}
+	}
 	d.offer(OK, "p1", 1000, 1000, 9000)
 	d.at(1000)
 	d.at(2000)
@@ -249,7 +254,7 @@ func (d *deal) vote(want Code, name string, v Verdict, bucket uint16) {
 
 func (d *deal) show(want Code, name string, v Verdict, bucket uint16) {
 	d.t.Helper()
-	require.Equal(d.t, want, d.do(name, &VerdictReveal{d.id, 0, v, bucket, fill32(9), fill32(3)}))
+	require.Equal(d.t, want, d.do(name, &VerdictReveal{d.id, 0, v, bucket, fill32(9), fill32(3), NoCause}))
 }
 
 func TestVotingErrors(t *testing.T) {
@@ -273,7 +278,7 @@ func TestVotingErrors(t *testing.T) {
 	d.show(ErrSeal, "v3", Pass, 0) // no vote
 	d.show(ErrSeal, "v1", Fail, 0)
 	d.show(ErrSeal, "v1", Pass, 1)
-	require.Equal(t, ErrSeal, d.do("v1", &VerdictReveal{d.id, 0, Pass, 0, fill32(8), fill32(3)}))
+	require.Equal(t, ErrSeal, d.do("v1", &VerdictReveal{d.id, 0, Pass, 0, fill32(8), fill32(3), NoCause}))
 	d.show(OK, "v1", Pass, 0)
 	d.show(ErrSeal, "v1", Pass, 0)
 	require.Equal(t, ErrWindow, d.do("bob", &VerdictFinalize{d.id, 0}), "v2 may still reveal")

@@ -49,7 +49,7 @@ func TestProviderChangesItsPrice(t *testing.T) {
 	require.Equal(t, uint64(kitBalance+1000), d.balance("p1"))
 
 	// One that stands for no more epochs is how to leave.
-	d.ok("p2", &ProviderOffer{d.id, 600, 5000, 9000, 0})
+	d.ok("p2", &ProviderOffer{d.id, 600, 5000, 9000, 0, ID{}})
 	d.at(4000)
 	require.Zero(t, d.active())
 	d.retrace()

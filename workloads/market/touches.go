@@ -49,6 +49,7 @@ type access struct {
 // the announcement of firmware and the word of a device that it runs it, revoking a device and what it does in a session or as a meter.
 // The same goes for the sale of a device and purchases of its topics, and for the first slots of two operators in a market.
 // A claim of a device and a change of its maker's key also count as commuting.
+// So do a change of a device and the verdicts of the services to which it is offered.
 // The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}
@@ -78,6 +79,10 @@ var touched = func() (t [256][]access) {
 	add(object(spaceTopic, 16, commute.Add), TypeAccessBuy)
 	add(object(spaceService, 16, commute.Add), TypeProviderOffer, TypeVerdictCommit, TypeVerdictReveal)
 	add(object(spaceService, 16, commute.Exclusive), TypeSampleReport, TypeAttestedVerdict, TypeVerdictFinalize, TypeUptimeReport)
+	add(object(spaceService, 16, commute.Add), TypeVerdictAbstain)
+	add(object(spaceService, 16, commute.Exclusive), TypeServiceNotice, TypeVoterEnrol, TypeVoterLeave)
+	add(at(38, object(spaceDevice, 16, commute.Read)), TypeProviderOffer)
+	add(now, TypeServiceNotice, TypeVoterEnrol, TypeVoterLeave, TypeVerdictAbstain)
 	add(object(spaceChannel, 16, commute.Exclusive), TypeChannelDeposit, TypeChannelClaim, TypeChannelStartSettle, TypeChannelSettle)
 	add(at(72, object(spaceOrder, 16, commute.Exclusive)), TypeEpcisAnchor) // by the parent of the shipment
 	add(object(spaceOrder, 16, commute.Exclusive), TypeShipmentEscrow)

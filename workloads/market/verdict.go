@@ -12,18 +12,26 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
+// mayVote checks that a voter can still commit or abstain.
+func (s *State) mayVote(k voteKey) (*Service, Code) {
+	v, j := s.open(k.service, k.epoch, Voting)
+	switch {
+	case v == nil || s.Now() >= addSat(j.Due, s.span(v, CommitTenths)):
+		return nil, ErrWindow
+	case !slices.Contains(j.Panel, k.voter):
+		return nil, ErrNotInPanel
+	case s.votes.get(k) != nil:
+		return nil, ErrWindow
+	}
+	return v, OK
+}
+
 func (s *State) verdictCommit(p *VerdictCommit) Code {
 	voter := s.tx.Sender
-	v, j := s.open(p.Service, p.Epoch, Voting)
-	if v == nil || s.Now() >= addSat(j.Due, s.span(v, CommitTenths)) {
-		return ErrWindow
-	}
-	if !slices.Contains(j.Panel, voter) {
-		return ErrNotInPanel
-	}
 	k := voteKey{p.Service, p.Epoch, voter}
-	if s.votes.get(k) != nil {
-		return ErrWindow // the one seal is in
+	v, code := s.mayVote(k)
+	if code != OK {
+		return code
 	}
 	stake := s.paramAt(VoterStake, v.Opened)
 	if s.accounts.get(voter).FreeStake < stake {
@@ -57,6 +65,7 @@ func (s *State) verdictReveal(p *VerdictReveal) Code {
 	}
 	vote = s.votes.mut(k)
 	vote.Revealed, vote.Verdict, vote.QBucket, vote.Evidence = true, p.Verdict, p.QBucket, p.Evidence
+	vote.Cause = p.Cause
 	j = s.verdicts.mut(epochKey{p.Service, p.Epoch})
 	j.Reveals++
 	if j.First == 0 {
@@ -93,6 +102,9 @@ func (s *State) verdictFinalize(p *VerdictFinalize) Code {
 // finalize tallies an epoch, or, at the final window's end, gives up on it: None,
 // all stakes back. It reports false if there is no result yet.
 func (s *State) finalize(id ID, v *Service, epoch uint32, final bool) bool {
+	if v.Quorum != 0 {
+		return s.tally(id, v, epoch, final)
+	}
 	if v.Mechanism == Voting && s.finalizeVotes(id, v, epoch) {
 		return true
 	}
@@ -102,7 +114,7 @@ func (s *State) finalize(id ID, v *Service, epoch uint32, final bool) bool {
 	for _, voter := range s.verdicts.get(epochKey{id, epoch}).Panel {
 		s.returnStake(voteKey{id, epoch, voter})
 	}
-	s.settle(id, v, epoch, None, 0, Hash{})
+	s.settle(id, v, epoch, finding{cause: CauseUnverified})
 	return true
 }
 
@@ -118,6 +130,15 @@ func (s *State) returnStake(k voteKey) uint64 {
 	if stake != 0 {
 		s.accounts.mut(k.voter).FreeStake += stake
 	}
+	return stake
+}
+
+// forfeitStake takes a vote's stake and a third of the voter's score. It returns the stake.
+func (s *State) forfeitStake(k voteKey) uint64 {
+	vote, a := s.votes.mut(k), s.accounts.mut(k.voter)
+	stake := vote.Stake
+	s.draw(PotVotes, stake)
+	vote.Stake, a.Score = 0, uint32(uint64(a.Score)*2/3)
 	return stake
 }
 
@@ -152,7 +173,7 @@ func accepted(groups []*group, first *group, trust uint32) *group {
 	return nil
 }
 
-// finalizeVotes runs over the panel in ascending order: products commute, floors
+// finalizeVotes is the tally before version 6. It runs over the panel in ascending order: products commute, floors
 // are taken in that order. It reports false if no group is accepted.
 func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 	j := s.verdicts.get(epochKey{id, epoch})
@@ -211,11 +232,7 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 			}
 			continue
 		}
-		lost := s.votes.mut(k)
-		pool += lost.Stake
-		s.draw(PotVotes, lost.Stake)
-		lost.Stake = 0
-		a.Score = uint32(uint64(a.Score) * 2 / 3)
+		pool += s.forfeitStake(k)
 	}
 	q := won.bucket
 	if bitMode {
@@ -224,7 +241,7 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 			q = maxRep
 		}
 	}
-	s.settle(id, v, epoch, won.verdict, q, Hash(evidence.Sum(nil)))
+	s.settle(id, v, epoch, finding{won.verdict, q, Hash(evidence.Sum(nil)), NoCause})
 	rest := pool
 	for _, w := range winners {
 		reward := mulDiv(pool, w.log, won.logs)
@@ -295,14 +312,17 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if p.K > 0 {
 		q = uint32(p.K-p.Fails) * maxRep / uint32(p.K)
 	}
-	s.report(p.Service, p.Epoch, verdict, uint16(q), p.EvidenceRoot)
+	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(q), p.EvidenceRoot, p.Cause})
 	return OK
 }
 
 // report settles at once and pays the panel fee to the reporter.
-func (s *State) report(id ID, epoch uint32, verdict Verdict, q uint16, evidence Hash) {
+func (s *State) report(id ID, epoch uint32, delay uint16, f finding) {
 	v := s.services.mut(id)
-	s.settle(id, v, epoch, verdict, q, evidence)
+	if v.DelayMS != 0 && delay > v.DelayMS && f.cause == NoCause {
+		f.cause = CauseLate
+	}
+	s.settle(id, v, epoch, f)
 	s.credit(s.tx.Sender, v.PanelFee)
 }
 
@@ -331,7 +351,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 		return code
 	}
 	evidence := sha256.Sum256(s.tx.signed)
-	s.report(p.Service, p.Epoch, verdict, uint16(p.UpMS*maxRep/p.TotalMS), evidence)
+	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(p.UpMS * maxRep / p.TotalMS), evidence, p.Cause})
 	return OK
 }
 
@@ -391,6 +411,6 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 		return code
 	}
 	s.enclaves.put(p.Enclave, p.Counter)
-	s.report(p.Service, p.Epoch, verdict, p.QBucket, sha256.Sum256(p.message()))
+	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause})
 	return OK
 }

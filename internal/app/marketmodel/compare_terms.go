@@ -41,6 +41,7 @@ func (l *Ledger) compareTerms(s *market.State) error {
 		got, _ := s.Service(v.id)
 		diff.same("service", v.id, terms{got.Auditor, got.IntervalMS, got.BonusPool},
 			terms{v.auditor, v.terms.IntervalMS, v.bonusPool})
+		v.compareContract(s, &diff)
 	}
 	return diff.first
 }

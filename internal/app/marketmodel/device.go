@@ -148,7 +148,7 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case d.auction != market.ID{}:
+	case d.auction != market.ID{}, len(l.hirers(d)) > 0:
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds
@@ -220,6 +220,8 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 	switch {
 	case d == nil:
 		return market.ErrDeviceUnknown
+	case d.owner == l.tx.Sender && len(l.hirers(d)) > 0:
+		return market.ErrBusy
 	case d.oem == l.tx.Sender:
 	case l.fair() && d.owner != l.tx.Sender, !l.fair() && !l.sender().has(market.Registrar):
 		return market.ErrRole
@@ -228,6 +230,9 @@ func (l *Ledger) deviceRevoke(p *market.DeviceRevoke) market.Code {
 	}
 	if a := l.auctions[d.auction]; a != nil && !d.revoked {
 		l.abandon(a)
+	}
+	for _, v := range l.hirers(d) {
+		v.paidUntil = max(v.paidFrom, min(v.paidUntil, l.now))
 	}
 	d.revoked, d.open = true, false
 	return market.OK

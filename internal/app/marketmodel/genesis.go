@@ -74,7 +74,9 @@ func New(g *market.Genesis) *Ledger {
 			active: x.Provider, verdicts: make(map[uint32]*verdict),
 			offers: map[uint64]*offer{x.Provider: {price: x.Price, next: x.Price, stake: x.Stake, till: uint64(x.Post.Epochs), quality: []uint64{uint64(x.Q)}}},
 		}
-		v.fair = l.fair()
+		v.fair, v.sound, v.quorum = l.fair(), l.rules >= 6, l.chooseQuorum(x.Client, &x.Post)
+		v.offers[x.Provider].device = x.Device
+		v.begin(x.Start)
 		v.auditor, _ = l.chooseAuditor(x.Client, &x.Post)
 		l.services[x.ID] = v
 		l.expect(x.Start+uint64(x.Post.EpochMS), market.ExpireServiceEpoch, x.ID)
@@ -125,6 +127,9 @@ func (l *Ledger) Compare(s *market.State) error {
 	}
 	for _, v := range ordered(l.services) {
 		budgets += v.budget
+		for _, x := range v.seats {
+			votes += x.bond
+		}
 		for _, who := range slices.Sorted(maps.Keys(v.offers)) {
 			offers += v.offers[who].stake
 		}

@@ -155,6 +155,9 @@ func (l *Ledger) run(op []byte) market.Code {
 		l.present(market.Tier) < 2 && tier2(p) {
 		return market.ErrEncoding
 	}
+	if l.rules < 6 && serviceNeedsVersion6(p) {
+		return market.ErrEncoding
+	}
 	l.tx = tx
 	if code := l.envelope(p); code != market.OK {
 		return code
@@ -393,6 +396,14 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 		return l.servicePost(p)
 	case *market.ProviderOffer:
 		return l.providerOffer(p)
+	case *market.ServiceNotice:
+		return l.serviceNotice(p)
+	case *market.VoterEnrol:
+		return l.voterEnrol(p)
+	case *market.VoterLeave:
+		return l.voterLeave(p)
+	case *market.VerdictAbstain:
+		return l.verdictAbstain(p)
 	case *market.VerdictCommit:
 		return l.verdictCommit(p)
 	case *market.VerdictReveal:

@@ -29,6 +29,13 @@ type service struct {
 	fair      bool   // posted under version 5 of the rules
 	auditor   uint64 // the only reporter, unless 0
 	bonusPool uint64 // stake slashed less bonuses paid
+
+	sound  bool // posted under version 6
+	notice bool
+	quorum int
+	seats  []*seat
+	// The running epoch began at began. Its provider is paid for the time from paidFrom to paidUntil.
+	began, paidFrom, paidUntil uint64
 }
 
 type offer struct {
@@ -38,6 +45,9 @@ type offer struct {
 	leaving      bool
 	free         uint64 // when the stake of one that leaves is
 	quality      []uint64
+	device       market.ID
+	notice       bool
+	failures     int // since the last pass
 }
 
 // verdict is the state of the judgement of an epoch that is over, or whose panel is fixed already.
@@ -51,6 +61,8 @@ type verdict struct {
 	first    uint64 // the first voter that revealed
 	open     bool
 	settled  bool
+	quorum   int
+	cause    market.Cause
 }
 
 type vote struct {
@@ -58,6 +70,7 @@ type vote struct {
 	stake    uint64
 	revealed bool
 	result   ballot
+	cause    market.Cause
 }
 
 // ballot holds the values on which votes agree or differ.
@@ -93,7 +106,8 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 		return market.ErrBudget
 	case l.sender().balance < p.Budget:
 		return market.ErrFunds
-	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > full || p.UptimeBps > full || l.crowded(l.tx.Sender):
+	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > full || p.UptimeBps > full || l.crowded(l.tx.Sender),
+		badRequirements(p):
 		return market.ErrLimit
 	}
 	auditor, ok := l.chooseAuditor(l.tx.Sender, p)
@@ -105,6 +119,7 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	l.services[id] = &service{
 		id: id, client: l.tx.Sender, terms: *p, opened: l.applied, state: market.ServiceOpen, budget: p.Budget,
 		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), fair: l.fair(), auditor: auditor,
+		sound: l.rules >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
 	}
 	l.expect(after(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
 	l.body = id[:]
@@ -131,6 +146,10 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 		held = old.stake
 	}
 	switch {
+	case l.suitable(v, who, p.Device) != market.OK:
+		return l.suitable(v, who, p.Device)
+	case old != nil && old.device != p.Device:
+		return market.ErrTermsChanged
 	case old != nil && (l.rules == 1 || old.leaving):
 		return market.ErrStake
 	case p.Stake < v.terms.MinStake || p.Stake < held || p.Stake-held > l.sender().stake:
@@ -144,8 +163,9 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 	}
 	l.sender().stake -= p.Stake - held
 	if old != nil { // what it has shown so far stands, and this epoch's price
-		o.price, o.quality = old.price, old.quality
+		o.price, o.quality, o.failures = old.price, old.quality, old.failures
 	}
+	o.device = p.Device
 	v.offers[who] = o
 	return market.OK
 }
@@ -171,6 +191,9 @@ func (l *Ledger) worth(v *service, who uint64) uint64 {
 func (l *Ledger) bestOther(v *service) (best uint64) {
 	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
 		o := v.offers[who]
+		if l.suitable(v, who, o.device) != market.OK || !l.judgeable(v, who) {
+			continue
+		}
 		if who != v.active && !o.leaving && o.measure() >= uint64(v.terms.QMin) && (best == 0 || l.worth(v, who) > l.worth(v, best)) {
 			best = who
 		}
@@ -192,6 +215,9 @@ func (l *Ledger) dismiss(v *service, who uint64) {
 	wait := l.param(market.TUnbond, v.opened)
 	if v.active == who {
 		v.active, wait = 0, max(wait, l.window(v, market.FinalTenths))
+	}
+	if v.quorum > 0 && !v.judged(v.epoch) {
+		wait = max(wait, l.window(v, market.FinalTenths))
 	}
 	o.leaving, o.free = true, after(l.now, wait)
 	l.expect(o.free, market.ExpireUnbonding, v.id)
@@ -226,14 +252,19 @@ func (l *Ledger) edge(v *service, at uint64) {
 	}
 	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
 		v.offers[who].price = v.offers[who].next
-		if o := v.offers[who]; !o.leaving && o.till <= uint64(v.epoch) {
+		o := v.offers[who]
+		if !o.leaving && (o.till <= uint64(v.epoch) || v.hopeless(o) || l.suitable(v, who, o.device) != market.OK) {
 			l.dismiss(v, who)
 		}
+	}
+	v.begin(at)
+	if v.active != 0 && !l.judgeable(v, v.active) {
+		v.active = 0
 	}
 	best := l.bestOther(v)
 	switch {
 	case best == 0:
-	case v.active == 0:
+	case v.active == 0, v.sound && (v.offers[v.active].failures > 0 || v.offers[v.active].measure() < uint64(v.terms.QMin)):
 		l.engage(v, best)
 	case uint64(v.epoch-v.switched) >= l.param(market.CooldownEpochs, v.opened):
 		mine, other := l.worth(v, v.active), l.worth(v, best)
@@ -264,11 +295,20 @@ func (l *Ledger) fallDue(v *service, at uint64) {
 		l.settle(v, j, market.None, 0)
 		return
 	}
-	j.price = v.offers[v.active].price
+	j.price = portion(v.offers[v.active].price, v.paidUntil-v.paidFrom, uint64(v.terms.EpochMS))
+	if v.terms.Hire && l.devices[v.offers[v.active].device].revoked {
+		j.cause = market.CauseRevoked
+	}
 	if l.rules > 1 {
 		j.panel = slices.DeleteFunc(slices.Clone(j.panel), func(who uint64) bool { return l.biased(v, j, who) })
 	}
-	if v.terms.Mechanism == market.Voting && len(j.panel) == 0 {
+	switch {
+	case v.quorum > 0 && len(j.panel) > 0:
+		j.quorum = len(j.panel)/2 + 1
+	case v.quorum > 0:
+		j.panel = l.enrolled(v, v.active)
+		j.quorum = max(v.quorum, len(j.panel)/2+1)
+	case v.terms.Mechanism == market.Voting && len(j.panel) == 0:
 		j.panel = l.panel(v)
 	}
 	l.expect(after(at, l.window(v, market.FinalTenths)), market.ExpireVerdict, v.id)
@@ -319,10 +359,12 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 	client := l.accounts[v.client]
 	each := v.terms.PriceMax + v.terms.PanelFee
 	v.budget -= each
+	short := v.offers[j.provider] != nil && v.offers[j.provider].stake < v.terms.MinStake
 	switch result {
 	case market.None:
 		client.balance += each
 	case market.Pass:
+		j.cause = market.NoCause
 		p := l.accounts[j.provider]
 		client.balance += v.terms.PriceMax - j.price
 		p.rep += (full - p.rep) / l.param(market.RepGainDivisor, v.opened)
@@ -335,6 +377,9 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 		p.balance += j.price + bonus
 	case market.Fail:
 		client.balance += v.terms.PriceMax
+		if j.cause == market.CauseRevoked {
+			break
+		}
 		if o := v.offers[j.provider]; o != nil {
 			fine := share(o.stake, l.param(market.SlashBps, v.opened))
 			o.stake -= fine
@@ -350,12 +395,19 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 	if o := v.offers[j.provider]; result != market.None && o != nil {
 		o.quality = append(o.quality, min(quality, full))
 		running := v.state == market.ServiceActive && v.epoch < v.terms.Epochs && v.active == j.provider
-		if running && (result == market.Fail || o.measure() < uint64(v.terms.QMin)) {
+		if result == market.Pass {
+			o.failures = 0
+		} else if v.sound {
+			o.failures++
+			l.afterFailure(v, o, running, short)
+		}
+		if !v.sound && running && (result == market.Fail || o.measure() < uint64(v.terms.QMin)) {
 			if best := l.bestOther(v); best != 0 {
 				l.engage(v, best)
 			}
 		}
 	}
+	l.returnBonds(v)
 	l.conclude(v)
 }
 
@@ -383,6 +435,7 @@ func (l *Ledger) end(v *service) {
 	v.state = market.ServiceEnded
 	l.accounts[v.client].balance += v.budget
 	v.budget = 0
+	l.returnBonds(v)
 	retire := after(l.now, l.present(market.TRetain))
 	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
 		if !v.offers[who].leaving {
@@ -439,7 +492,7 @@ func (l *Ledger) verdictReveal(p *market.VerdictReveal) market.Code {
 	case x == nil || x.revealed || x.seal != hash("BFTMKT/seal/v1", p.Service, p.Epoch, who, uint8(p.Verdict), p.QBucket, p.Evidence, p.Salt):
 		return market.ErrSeal
 	default:
-		x.revealed, x.result = true, ballot{p.Verdict, p.QBucket}
+		x.revealed, x.result, x.cause = true, ballot{p.Verdict, p.QBucket}, p.Cause
 	}
 	if j.first == 0 {
 		j.first = who
@@ -480,8 +533,13 @@ func (l *Ledger) lastCall(v *service, deadline uint64) {
 	}
 }
 
-// giveUp settles without a result: all stakes come back.
+// giveUp settles without a result: the stakes that are not fined come back.
 func (l *Ledger) giveUp(v *service, j *verdict) {
+	if v.quorum > 0 {
+		l.fineAbsentees(v, j)
+		v.explain(j, market.CauseNoQuorum)
+	}
+	v.explain(j, market.CauseUnverified)
 	for _, who := range j.cast() {
 		l.accounts[who].stake += j.votes[who].stake
 		j.votes[who].stake = 0
@@ -506,6 +564,9 @@ func (l *Ledger) result(v *service, x *vote) ballot {
 // tally looks for a result that is credible enough, and settles by it: g/(1+Σg) > 1 - 1/trust, where g is the
 // product of the weights of the votes for it.
 func (l *Ledger) tally(v *service, j *verdict) bool {
+	if v.quorum > 0 {
+		return l.countVotes(v, j)
+	}
 	products, total := make(map[ballot]*big.Int), big.NewInt(1)
 	var results []ballot
 	for _, who := range j.cast() {
@@ -566,9 +627,12 @@ func (l *Ledger) tally(v *service, j *verdict) bool {
 }
 
 // report settles by the report of one account, which has earned the panel fee.
-func (l *Ledger) report(v *service, j *verdict, passed bool, quality uint64) market.Code {
+func (l *Ledger) report(v *service, j *verdict, cause market.Cause, late, passed bool, quality uint64) market.Code {
+	if v.explain(j, cause); late {
+		v.explain(j, market.CauseLate)
+	}
 	result := market.Fail
-	if passed {
+	if passed && !late {
 		result = market.Pass
 	}
 	l.settle(v, j, result, quality)
@@ -625,7 +689,7 @@ func (l *Ledger) sampleReport(p *market.SampleReport) market.Code {
 	if p.K > 0 {
 		quality = uint64(p.K-p.Fails) * full / uint64(p.K)
 	}
-	return l.report(v, j, !late && uint64(p.Fails) <= l.param(market.SampleC, v.opened), quality)
+	return l.report(v, j, p.Cause, late, uint64(p.Fails) <= l.param(market.SampleC, v.opened), quality)
 }
 
 func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
@@ -663,7 +727,7 @@ func (l *Ledger) attestedVerdict(p *market.AttestedVerdict) market.Code {
 		return market.ErrQoS
 	}
 	l.enclaves[p.Enclave] = p.Counter
-	return l.report(v, j, !late && p.Verdict == market.Pass, uint64(p.QBucket))
+	return l.report(v, j, p.Cause, late, p.Verdict == market.Pass, uint64(p.QBucket))
 }
 
 func (l *Ledger) uptimeReport(p *market.UptimeReport) market.Code {
@@ -685,5 +749,5 @@ func (l *Ledger) uptimeReport(p *market.UptimeReport) market.Code {
 	if missing {
 		return market.ErrQoS
 	}
-	return l.report(v, j, !late && p.UpMS*full >= p.TotalMS*uint64(v.terms.UptimeBps), p.UpMS*full/p.TotalMS)
+	return l.report(v, j, p.Cause, late, p.UpMS*full >= p.TotalMS*uint64(v.terms.UptimeBps), p.UpMS*full/p.TotalMS)
 }

@@ -11,6 +11,8 @@ const (
 	needsFairRules = "This ledger also rejects gatewaySet and the " +
 		"optional fields of rules version 5: omit them, or have its administrators run edgebft cluster upgrade " +
 		"--rules 5."
+	deviceInUse = "The device is in a live auction or serves a client: wait for the auction to end, or send " +
+		"serviceNotice and wait for the end of the epoch."
 	notTheAuditor = "Only the auditor in the service's record may " +
 		"report, and it must not belong to the organisation of the client or the provider."
 )
@@ -50,9 +52,28 @@ var fairRemedies = map[refusal]string{
 		"organisation: name such an account in auditor. Voting takes no auditor.",
 	{market.TypeProviderOffer, market.ErrRole}: "The sender needs the role provider, and must not " +
 		"belong to the organisation of the service's auditor.",
-	{market.TypeSampleReport, market.ErrRole}:    notTheAuditor,
-	{market.TypeUptimeReport, market.ErrRole}:    notTheAuditor,
-	{market.TypeAttestedVerdict, market.ErrRole}: notTheAuditor,
+	{market.TypeServicePost, market.ErrLimit}: "The account has too many open objects, or a value is out of range: " +
+		"epochs must be at least 1, epochMs at least 10, and qMin and uptimeBps at most 10000. A district needs hire " +
+		"and ascending bounds. A quorum needs voting and is 2 to 33.",
+	{market.TypeProviderOffer, market.ErrDeviceUnknown}: "This service hires a device: set device to the ID of one " +
+		"that you own.",
+	{market.TypeProviderOffer, market.ErrTermsChanged}: "Set device only if the service has hire, and keep the device " +
+		"of your earlier offer.",
+	{market.TypeServiceNotice, market.ErrWindow}: "Notice was already given, the service or offer is over, or the " +
+		"service was posted before rules version 6.",
+	{market.TypeServiceNotice, market.ErrWrongParty}: "Only the client or a provider with an offer can give notice. " +
+		"A voter sends voterLeave.",
+	{market.TypeVoterEnrol, market.ErrRole}: "The sender needs the role voter, and must not belong to the client's " +
+		"organisation.",
+	{market.TypeVoterEnrol, market.ErrWindow}: "The service is over, is not verified by voting, or was posted before " +
+		"rules version 6.",
+	{market.TypeVoterEnrol, market.ErrLimit}:       "All seats of this service are taken: wait until a voter leaves.",
+	{market.TypeVoterLeave, market.ErrNotInPanel}:  "The account has no seat in this service, or has already left.",
+	{market.TypeOwnershipTransfer, market.ErrBusy}: deviceInUse,
+	{market.TypeDeviceRevoke, market.ErrBusy}:      deviceInUse,
+	{market.TypeSampleReport, market.ErrRole}:      notTheAuditor,
+	{market.TypeUptimeReport, market.ErrRole}:      notTheAuditor,
+	{market.TypeAttestedVerdict, market.ErrRole}:   notTheAuditor,
 	{market.TypeSessionReserve, market.ErrEscrow}: "The cost limit must cover the tariff's minimum and" +
 		" the no-show fee (hourPrice for the length of the reservation, at least hold_price per started hour): " +
 		"raise maxCost, or reserve for less time.",

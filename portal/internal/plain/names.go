@@ -89,6 +89,9 @@ var enums = map[reflect.Type]*enum{
 	reflect.TypeFor[market.Side]():           named(1, "buy", "sell"),
 	reflect.TypeFor[market.SlotState]():      named(1, "open", "cleared", "archived"),
 	reflect.TypeFor[market.CoverState]():     named(1, "open", "closing", "paidOut", "closed"),
+
+	reflect.TypeFor[market.Cause](): named(0,
+		"none", "missing", "late", "resolution", "invalid", "unverified", "noQuorum", "revoked"),
 }
 
 // Name returns the name of a value of one of the types that have some: "firstPrice".

@@ -24,11 +24,22 @@ const trailing = {
   shipmentEscrow: ['payee'], coverOpen: ['gateway'], servicePost: ['auditor', 'intervalMs'],
 };
 
+// appended encodes the fields that rules version 6 appends after those. They too are omitted if all are 0.
+const appended = {
+  servicePost: x => [
+    number(x.hire ? 1 : 0, 1), number(x.resolution ?? 0, 2),
+    ...['minLat', 'maxLat', 'minLon', 'maxLon'].map(bound => number(x.district?.[bound] ?? 0, 4)),
+    number(x.quorum ?? 0, 1)],
+  providerOffer: x => x.device ? [unhex(x.device)] : [],
+};
+
 // envelope is a transaction without its signatures.
 function envelope(x, type, fields, fair = true) {
   const [code, ...parts] = payloads[type](fields);
   const added = (trailing[type] ?? []).map(name => BigInt(fields[name] ?? 0));
-  if (fair && added.some(Boolean)) parts.push(...added.map(value => number(value, 8)));
+  const tail = join(...appended[type]?.(fields) ?? []);
+  if (fair && added.some(Boolean) || tail.some(Boolean)) parts.push(...added.map(value => number(value, 8)));
+  if (tail.some(Boolean)) parts.push(tail);
   return join(number(1, 1), number(x.chain, 4), number(code, 1), number(x.sender, 8), number(x.nonce, 8), number(x.validUntil, 8), number(x.fee, 4), sized(join(...parts)));
 }
 
@@ -69,6 +80,7 @@ const payloads = {
     number(x.minStake, 8), number(x.hystBps, 2), number(x.panelFee, 8), number(x.budget, 8)],
   providerOffer: x => [
     0x41, unhex(x.service), number(x.price, 8), number(x.stake, 8), number(x.q, 2), number(x.ttlEpochs, 4)],
+  serviceNotice: x => [0x4a, unhex(x.service)],
   stakeDeposit: x => [0x48, number(x.amount, 8)],
   channelOpen: x => [0x50, number(x.payee, 8), number(x.deposit, 8), number(x.settleMs, 8)],
   channelStartSettle: x => [0x53, unhex(x.channel)],

@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package marketmodel
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// serviceNeedsVersion6 reports whether a payload has a type or field that earlier service rules cannot decode.
+func serviceNeedsVersion6(p market.Payload) bool {
+	switch p := p.(type) {
+	case *market.ServiceNotice, *market.VoterEnrol, *market.VoterLeave, *market.VerdictAbstain:
+		return true
+	case *market.ServicePost:
+		return p.Hire || p.Resolution != 0 || p.District != market.BBox{} || p.Quorum != 0
+	case *market.ProviderOffer:
+		return p.Device != market.ID{}
+	case *market.VerdictReveal:
+		return p.Cause != market.NoCause
+	case *market.SampleReport:
+		return p.Cause != market.NoCause
+	case *market.AttestedVerdict:
+		return p.Cause != market.NoCause
+	case *market.UptimeReport:
+		return p.Cause != market.NoCause
+	}
+	return false
+}
+
+func badRequirements(p *market.ServicePost) bool {
+	box := p.District
+	return box.MinLat > box.MaxLat || box.MinLon > box.MaxLon || !p.Hire && box != market.BBox{} ||
+		p.Quorum == 1 || p.Quorum > 33 || p.Quorum > 0 && p.Mechanism != market.Voting
+}
+
+// suitable checks the device of an offer.
+func (l *Ledger) suitable(v *service, provider uint64, id market.ID) market.Code {
+	switch d, box := l.devices[id], v.terms.District; {
+	case !v.terms.Hire && id == market.ID{}:
+	case !v.terms.Hire:
+		return market.ErrTermsChanged
+	case d == nil:
+		return market.ErrDeviceUnknown
+	case d.owner != provider:
+		return market.ErrNotOwner
+	case d.revoked:
+		return market.ErrRevoked
+	case box == market.BBox{}:
+	case d.about.lat < box.MinLat, d.about.lat > box.MaxLat, d.about.lon < box.MinLon, d.about.lon > box.MaxLon:
+		return market.ErrDistrict
+	}
+	return market.OK
+}
+
+// hirers returns the services for which a device works now.
+func (l *Ledger) hirers(d *device) []*service {
+	return slices.DeleteFunc(ordered(l.services), func(v *service) bool {
+		return !v.continues() || v.active == 0 || v.offers[v.active].device != d.id
+	})
+}
+
+// continues reports whether a service, which may be nil, has a running or future epoch.
+func (v *service) continues() bool {
+	return v != nil && v.state != market.ServiceEnded && v.epoch < v.terms.Epochs
+}
+
+func (v *service) begin(at uint64) {
+	v.began, v.paidFrom, v.paidUntil = at, at, after(at, uint64(v.terms.EpochMS))
+}
+
+// explain records a cause unless the verdict has one.
+func (v *service) explain(j *verdict, cause market.Cause) {
+	if v.sound && j.cause == market.NoCause {
+		j.cause = cause
+	}
+}
+
+func (l *Ledger) serviceNotice(p *market.ServiceNotice) market.Code {
+	v, who := l.services[p.Service], l.tx.Sender
+	if !v.continues() || !v.sound || who == v.client && v.notice {
+		return market.ErrWindow
+	}
+	switch o := v.offers[who]; {
+	case who == v.client && v.state == market.ServiceOpen:
+		maps.DeleteFunc(l.queue, func(e expiry, _ bool) bool { return e.id == v.id && e.kind == market.ExpireServiceEpoch })
+		l.end(v)
+	case who == v.client:
+		v.notice, v.terms.Epochs = true, v.epoch+1
+	case o == nil:
+		return market.ErrWrongParty
+	case o.notice || o.leaving:
+		return market.ErrWindow
+	case who == v.active:
+		o.notice, o.till = true, 0
+	default:
+		l.dismiss(v, who)
+	}
+	return market.OK
+}
+
+// hopeless reports whether a provider has failed too often for a service that was posted after the genesis.
+func (v *service) hopeless(o *offer) bool { return o.failures >= 3 && v.opened > 0 }
+
+// afterFailure replaces a provider in the first quarter of an epoch. One that was short of stake leaves in any case.
+func (l *Ledger) afterFailure(v *service, o *offer, running, short bool) {
+	if short {
+		o.till = 0
+	}
+	if !running || l.now-v.began > uint64(v.terms.EpochMS/4) {
+		return
+	}
+	if best := l.bestOther(v); best != 0 {
+		l.engage(v, best)
+		v.begin(v.began)
+		v.paidFrom = l.now
+	} else if short || v.hopeless(o) {
+		l.dismiss(v, v.active)
+	}
+}
+
+// compareContract compares a service's provider, voters and verdicts.
+func (v *service) compareContract(s *market.State, diff *differences) {
+	type contract struct {
+		provider      uint64
+		quorum, seats int
+	}
+	type outcome struct {
+		price  uint64
+		quorum int
+		cause  market.Cause
+	}
+	got, _ := s.Service(v.id)
+	diff.same("service", v.id, contract{got.Active, int(got.Quorum), len(got.Voters())},
+		contract{v.active, v.quorum, len(v.seats)})
+	for epoch := range v.epoch {
+		if j, kept := s.Judgement(v.id, epoch); kept {
+			want := v.verdicts[epoch]
+			diff.same("a verdict of service", v.id, outcome{j.Price, int(j.Quorum), j.Cause},
+				outcome{want.price, want.quorum, want.cause})
+		}
+	}
+}

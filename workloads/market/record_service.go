@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import "slices"
+
+// Cause says why an epoch was not paid.
+type Cause uint8
+
+// Verifiers report the causes up to CauseInvalid. The ledger sets the others.
+const (
+	NoCause Cause = iota
+	CauseMissing
+	CauseLate
+	CauseResolution
+	CauseInvalid
+	CauseUnverified
+	CauseNoQuorum
+	CauseRevoked
+)
+
+// String returns a phrase for people.
+func (c Cause) String() string {
+	return [...]string{
+		"no cause was reported", "data was missing", "data arrived late", "the resolution was too low", "data was invalid",
+		"no report arrived in time", "the votes reached no quorum", "the device was revoked", "?",
+	}[min(c, CauseRevoked+1)]
+}
+
+// Roster lists the voters of a service by ascending account. It is never changed once stored.
+type Roster struct{ Voters []Enrolment }
+
+// maxRoster leaves room for as many departing voters as there are seats.
+const maxRoster = 2 * maxPanel
+
+// Enrolment is a voter's seat in a service. It remains in the roster until its last epoch is settled.
+type Enrolment struct {
+	Voter uint64
+	Bond  uint64 // locked
+	// The voter is in the panels of the epochs [From, Until). Until is 0 unless it has left or lost its seat.
+	From, Until uint32
+	Misses      uint8 // consecutive epochs without a revealed vote
+}
+
+func (e *Enrolment) seatedIn(epoch uint32) bool {
+	return e.From <= epoch && (e.Until == 0 || epoch < e.Until)
+}
+
+// Voters returns the roster, including departing voters. The list must not be changed.
+func (v *Service) Voters() []Enrolment {
+	if v.Roster == nil {
+		return nil
+	}
+	return v.Roster.Voters
+}
+
+func (v *Service) setVoters(voters []Enrolment) {
+	if v.Roster = nil; len(voters) > 0 {
+		v.Roster = &Roster{voters}
+	}
+}
+
+// Enrolled reports whether an account has a seat in the service's next epoch.
+func (v *Service) Enrolled(acc uint64) bool { return v.seatOf(acc) >= 0 }
+
+func (v *Service) seatOf(acc uint64) int {
+	return slices.IndexFunc(v.Voters(), func(e Enrolment) bool { return e.Voter == acc && e.Until == 0 })
+}
+
+// Accepts returns OK if a provider may offer the device, which is nil if unknown, to a service with Hire.
+func (v *Service) Accepts(d *Device, provider uint64) Code {
+	switch {
+	case d == nil:
+		return ErrDeviceUnknown
+	case d.Owner != provider:
+		return ErrNotOwner
+	case d.Revoked:
+		return ErrRevoked
+	case v.District != BBox{} && !v.District.contains(d):
+		return ErrDistrict
+	}
+	return OK
+}
+
+func (b *BBox) contains(d *Device) bool {
+	return b.MinLat <= d.Lat && d.Lat <= b.MaxLat && b.MinLon <= d.Lon && d.Lon <= b.MaxLon
+}
+
+func (b *BBox) fields(c *codec) {
+	c.i32(&b.MinLat)
+	c.i32(&b.MaxLat)
+	c.i32(&b.MinLon)
+	c.i32(&b.MaxLon)
+}
+
+func (v *Service) hasVersion6() bool {
+	return v.Hire || v.Resolution != 0 || v.District != BBox{} || v.Quorum != 0 || v.Notice || v.UnservedMS != 0 ||
+		v.Roster != nil
+}
+
+func (v *Service) optionalFields(c *codec) {
+	if !c.enc {
+		v.Hire, v.Resolution, v.District, v.Quorum, v.Notice, v.UnservedMS, v.Roster = false, 0, BBox{}, 0, false, 0, nil
+	}
+	if !c.hasGroup6(v.hasVersion6(), 3*8) {
+		c.added(&v.Auditor, &v.IntervalMS, &v.BonusPool)
+		return
+	}
+	c.u64(&v.Auditor)
+	c.u64(&v.IntervalMS)
+	c.u64(&v.BonusPool)
+	c.flag(&v.Hire)
+	c.u16(&v.Resolution)
+	v.District.fields(c)
+	c.u8(&v.Quorum)
+	c.flag(&v.Notice)
+	c.u32(&v.UnservedMS)
+	voters := v.Voters()
+	list(c, &voters, maxRoster, 25, func(c *codec, e *Enrolment) {
+		c.u64(&e.Voter)
+		c.u64(&e.Bond)
+		c.u32(&e.From)
+		c.u32(&e.Until)
+		c.u8(&e.Misses)
+	})
+	if !c.enc {
+		v.setVoters(voters)
+	}
+	c.require(v.hasVersion6())
+}
+
+func (o *Offer) hasVersion6() bool { return o.Device != ID{} || o.Notice }
+
+func (o *Offer) optionalFields(c *codec) {
+	if c.hasGroup6(o.hasVersion6(), 0) {
+		c.id(&o.Device)
+		c.flag(&o.Notice)
+		c.require(o.hasVersion6())
+	} else if !c.enc {
+		o.Device, o.Notice = ID{}, false
+	}
+}
+
+func (j *Judgement) hasVersion6() bool {
+	return j.Cause != NoCause || j.Device != ID{} || j.UnservedMS != 0 || j.Quorum != 0
+}
+
+func (j *Judgement) optionalFields(c *codec) {
+	if c.hasGroup6(j.hasVersion6(), 0) {
+		enum8(c, &j.Cause, NoCause, CauseRevoked)
+		c.id(&j.Device)
+		c.u32(&j.UnservedMS)
+		c.u8(&j.Quorum)
+		c.require(j.hasVersion6())
+	} else if !c.enc {
+		j.Cause, j.Device, j.UnservedMS, j.Quorum = NoCause, ID{}, 0, 0
+	}
+}
+
+// causeField encodes the optional cause at the end of a vote or report.
+func causeField(c *codec, cause *Cause) {
+	if c.hasGroup6(*cause != NoCause, 0) {
+		enum8(c, cause, CauseMissing, CauseInvalid)
+	} else {
+		decoded(c, cause, NoCause)
+	}
+}
+
+// reportFields encodes the optional fields of a report.
+func reportFields(c *codec, delay *uint16, cause *Cause) {
+	if c.hasGroup6(*cause != NoCause, 2) {
+		c.u16(delay)
+	} else {
+		c.later(delay)
+	}
+	causeField(c, cause)
+}
