@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/hoststate"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -136,14 +137,20 @@ func (e *env) Compact(m protocols.WireMessage)   { e.record(m, wal.Compact) }
 
 // NewState implements protocols.StateEnv.
 func (e *env) NewState() protocols.State {
-	if e.l.h.log == nil || !e.self.IsReplica() {
+	switch {
+	case !e.self.IsReplica():
 		return nil
+	case e.l.h.log == nil:
+		return hoststate.InMemory()
 	}
 	return e.l.h.log.NewState()
 }
 
 func (e *env) record(m protocols.WireMessage, kind wal.Kind) {
 	if e.l.h.log == nil || !e.self.IsReplica() {
+		if x, ok := m.(protocols.StateHolder); ok && x.Held() != nil {
+			_, _ = x.Held().ReadAt(nil, 0) // callers rely on a logged state being complete
+		}
 		return // clients and agents have no disk
 	}
 	body, err := m.MarshalMsg(e.l.record[:0]) // the log copies it

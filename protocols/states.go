@@ -35,8 +35,8 @@ type StateEnv interface {
 	NewState() State
 }
 
-// NewState creates a state in the host's storage, or returns nil if there is none: nodes without storage keep
-// everything in memory. A wrapping Env forwards the call.
+// NewState creates a state in the host's storage, or returns nil if there is none: the node then keeps the state
+// in its own memory. A wrapping Env forwards the call.
 func NewState(env Env) State {
 	if e, ok := env.(StateEnv); ok {
 		return e.NewState()

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/hoststate"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
@@ -220,7 +221,7 @@ func (f *follower) config() follow.Config {
 		Checks: func(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
 			return f.machine.Application().Checks(dst, op)
 		},
-		NewState: func() protocols.State { return followhost.InBackground(NewState(f.files.dir)) },
+		NewState: func() protocols.State { return hoststate.InBackground(NewState(f.files.dir)) },
 		OnError: func(err error) {
 			f.logger.Debug("diverged")
 			f.fail(wrong(err))

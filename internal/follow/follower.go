@@ -204,6 +204,7 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 
 // proceed ends every handler: it sends the replies and requests that have become possible.
 func (f *Follower) proceed() {
+	f.finishTransfer()
 	f.answerParked()
 	if f.cfg.Peers != nil && !f.stopped {
 		f.pull()

@@ -108,6 +108,9 @@ type readerEnv struct {
 
 func (e *readerEnv) NewState() protocols.State {
 	e.state = &readerState{State: e.follower.newState()}
+	if host, ok := e.state.State.(protocols.BackgroundState); ok {
+		return backgroundReaderState{host, e.state}
+	}
 	return e.state
 }
 
@@ -127,6 +130,14 @@ type readerState struct {
 	protocols.State
 	released bool
 }
+
+// backgroundReaderState is a readerState that the host can decode in the background.
+type backgroundReaderState struct {
+	protocols.BackgroundState
+	once *readerState
+}
+
+func (s backgroundReaderState) Release() { s.once.Release() }
 
 func (s *readerState) Release() {
 	if s != nil && !s.released {

@@ -54,3 +54,37 @@ func TestRelayExecutesWhileItsSnapshotIsWritten(t *testing.T) {
 	require.EqualValues(t, 1, leaf.Status().Transfers)
 	require.Empty(t, leaf.Status().Suspects)
 }
+
+// undecodedState is busy until the test clears decode.
+type undecodedState struct {
+	slowState
+	decode func(io.ReaderAt)
+}
+
+func (s *undecodedState) ReadInBackground(decode func(io.ReaderAt)) { s.decode = decode }
+func (s *undecodedState) Busy() bool                                { return s.decode != nil }
+
+func TestFollowerRestoresInTheBackground(t *testing.T) {
+	for attack, transfers := range map[string]int{"": 1, "forge-state": 0} {
+		w, state := newWorld(t), new(undecodedState)
+		w.ledger.Config(nil).NewApplication = func() protocols.Application { return new(viewingJournal) }
+		relay := w.add(Config{Retain: 1}, attack)
+		w.publish(30, 10_000, relay)
+		leaf := w.leaf(relay)
+		leaf.cfg.NewState = func() protocols.State { return state }
+		w.run(4 * transferGrace) // the source is not blamed for this time
+		require.True(t, state.Busy())
+		require.Zero(t, leaf.Status().Transfers)
+
+		state.decode(state)
+		state.decode = nil
+		w.run(2 * restorePoll)
+		require.EqualValues(t, transfers, leaf.Status().Transfers)
+		require.Len(t, leaf.Status().Suspects, 1-transfers)
+	}
+}
+
+func TestReaderGetsTheHostsBackgroundState(t *testing.T) {
+	f := New(Config{Ledger: newWorld(t).ledger, NewState: func() protocols.State { return new(slowState) }})
+	require.Implements(t, (*protocols.BackgroundState)(nil), (&readerEnv{follower: f}).NewState())
+}

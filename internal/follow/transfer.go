@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -37,7 +38,17 @@ type transfer struct {
 	certificate smr.Certificate
 	size        uint64
 	data        protocols.State // nil before the first reply
+	restored    *restoredState  // nil until data is complete, and valid once data is not busy
 }
+
+// restoredState is the result of restore.
+type restoredState struct {
+	app protocols.Application
+	err error
+}
+
+// restorePoll is the interval at which a follower checks whether a state has been restored.
+const restorePoll = 20 * time.Millisecond
 
 func (t *transfer) addHolder(peer protocols.NodeID) {
 	if !slices.Contains(t.holders, peer) && !slices.Contains(t.failed, peer) {
@@ -138,10 +149,39 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 		f.getState(from)
 		return
 	}
-	c := t.certificate
-	app, err := f.restore(&c, t.data)
-	if err != nil {
-		f.suspect(from, fmt.Errorf("state %d: %w", c.Applied, err))
+	f.startRestore()
+	f.finishTransfer()
+}
+
+// startRestore decodes the complete state, in the background if it is large and the host and application allow that.
+func (f *Follower) startRestore() {
+	t := &f.transfer
+	c, size, result := t.certificate, t.data.Size(), new(restoredState)
+	t.restored, result.app = result, f.cfg.Config(f.trail.At(c.Applied)).NewApplication()
+	decode := func(r io.ReaderAt) { result.err = restore(result.app, &c, io.NewSectionReader(r, 0, size)) }
+	if host, ok := t.data.(protocols.BackgroundState); ok && size >= backgroundBytes {
+		if _, ok := view.Probe(result.app.Snapshot); ok {
+			host.ReadInBackground(decode)
+			return
+		}
+	}
+	f.env.Auth().Charge(protocols.OpSnapshot, int(size))
+	decode(t.data)
+}
+
+// finishTransfer adopts the fetched state once it has been restored.
+func (f *Follower) finishTransfer() {
+	t := &f.transfer
+	if t.restored == nil {
+		return
+	}
+	if host, ok := t.data.(protocols.BackgroundState); ok && host.Busy() {
+		f.wakeAt(f.env.Now().Add(restorePoll))
+		return
+	}
+	c, app := t.certificate, t.restored.app
+	if err := t.restored.err; err != nil {
+		f.suspect(t.call.peer, fmt.Errorf("state %d: %w", c.Applied, err))
 		f.failTransfer()
 		return
 	}
@@ -151,26 +191,24 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 }
 
 // restore loads a snapshot into a fresh application and compares it with the certificate.
-func (f *Follower) restore(c *smr.Certificate, data protocols.State) (_ protocols.Application, err error) {
+func restore(app protocols.Application, c *smr.Certificate, data io.Reader) (err error) {
 	defer func() { // the application parses a peer's bytes before they can be verified
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the application panicked on the snapshot: %v", p)
 		}
 	}()
-	f.env.Auth().Charge(protocols.OpSnapshot, int(data.Size()))
-	app := f.cfg.Config(f.trail.At(c.Applied)).NewApplication()
-	if err := app.Restore(bufio.NewReader(io.NewSectionReader(data, 0, data.Size()))); err != nil {
-		return nil, err
+	if err := app.Restore(bufio.NewReader(data)); err != nil {
+		return err
 	}
 	if root := app.Root(); root != c.Root || app.Version() != c.Applied {
-		return nil, fmt.Errorf("root %v after %d operations, but the certified root is %v", root, app.Version(), c.Root)
+		return fmt.Errorf("root %v after %d operations, but the certified root is %v", root, app.Version(), c.Root)
 	}
-	return app, nil
+	return nil
 }
 
 func (f *Follower) tickTransfer() {
 	t := &f.transfer
-	if !t.active {
+	if !t.active || t.restored != nil {
 		return
 	}
 	const steps = 1 << 16
@@ -209,5 +247,5 @@ func (f *Follower) endTransfer() {
 	if t.data != nil {
 		t.data.Release()
 	}
-	t.active, t.call, t.data = false, call{}, nil
+	t.active, t.call, t.data, t.restored = false, call{}, nil, nil
 }

@@ -122,6 +122,12 @@ func (a *Auth) SwitchToBatch() {
 	}
 }
 
+// UsesSingle reports whether the rule Single applies, so that SwitchToBatch would accept more signatures.
+func (a *Auth) UsesSingle() bool {
+	k, ok := a.keys.(*realKeys)
+	return ok && !k.together()
+}
+
 // VerifySignatures checks parts that are signatures, whatever messages they come from, and returns which are bad, in
 // ascending order. The verdicts are those of VerifyPart.
 func (a *Auth) VerifySignatures(parts []protocols.Part) (bad []int) {

@@ -56,6 +56,8 @@
 //     keys.
 //   - A draft grants permission to connect and is not part of the state. It is signed by administrators and kept only
 //     in memory.
+//   - A member with a large state sends READY once it has written a snapshot in the background. That snapshot and the
+//     later requests form the next epoch's initial state in the log, and the running application continues.
 //   - READY does not test the new key or address of a member that stays, so the operator waits for a quorum without such
 //     members, unless [Plan.Force] is set. The addresses that the first change adds to the founding record are trusted.
 //   - Rules that earlier releases lack, such as distinct member keys, apply only to drafts, so that all releases agree

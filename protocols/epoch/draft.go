@@ -13,6 +13,9 @@ type drafted struct {
 	asks   protocols.NodeID
 	ready  *Ready
 	said   bool // since it was asked last
+	// prepared is true once the state has been written for the next epoch, as far as that is possible in advance.
+	prepared  bool
+	idleTicks int // since the last DRAFT
 }
 
 // onDraft handles DRAFT: this node will be a member, or goes on to be one. It answers when it hears enough of the others.
@@ -36,9 +39,34 @@ func (x *Replica) onDraft(from protocols.NodeID, m *Draft) {
 		x.draft = &drafted{record: &m.Record, sum: sum, heard: make([]bool, len(m.Record.Members))}
 		protocols.Admit(x.env, newPeers(&m.Record, x.record))
 	}
-	x.draft.asks, x.draft.said = from, false
+	x.draft.asks, x.draft.said, x.draft.idleTicks = from, false, 0
+	x.draft.prepared = x.prepareState(x.draft.record) || x.draft.prepared
 	x.own.Multicast(x.draft.record.Group(), &Hail{Record: sum})
 	x.sayReady()
+}
+
+// prepareState writes a large state in the background before the epoch ends, and reports whether READY may be sent.
+// The operator polls by repeating DRAFT.
+func (x *Replica) prepareState(next *Record) bool {
+	exec := x.Executor()
+	rule, hasRule := x.own.Auth().(interface{ UsesSingle() bool })
+	switch {
+	case exec == nil, next.Version > x.newest(): // the operator must learn of an unsupported version immediately
+		return true
+	case hasRule && rule.UsesSingle() && next.Version >= Seated: // a replay would verify READY by the wrong rule
+		return true
+	}
+	return exec.PrepareEnd(next.encode())
+}
+
+// expirePreparedState counts a tick, and discards the state that was prepared for an abandoned draft.
+func (x *Replica) expirePreparedState() {
+	if d, exec := x.draft, x.Executor(); d != nil && exec != nil && x.end == nil {
+		if d.idleTicks++; d.idleTicks == draftTicks {
+			exec.CancelEnd()
+			d.prepared = false
+		}
+	}
 }
 
 // fits reports whether this program can run the protocol with the settings of a record.
@@ -73,7 +101,7 @@ func (x *Replica) sayReady() {
 			hears++
 		}
 	}
-	if d.said || hears < x.liveQuorum(d.record) || x.lost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
+	if d.said || !d.prepared || hears < x.liveQuorum(d.record) || x.lost || x.record.rank(x.env.Self()) >= 0 && x.inner == nil {
 		return
 	}
 	if d.ready == nil {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // handOver tells the others how the epoch ended here.
@@ -145,7 +146,7 @@ func (x *Replica) follow(news []Link) {
 		x.leaveLog()
 		x.open(nil, x.boot)
 	case goesOn:
-		x.begin(end.Record)
+		x.begin(end)
 	default:
 		x.begin(nil)
 	}
@@ -164,18 +165,18 @@ func (x *Replica) from(epoch uint64) []Link {
 }
 
 // begin begins the present epoch, with a state if this node has the one that it begins with.
-func (x *Replica) begin(state protocols.WireMessage) {
+func (x *Replica) begin(end *smr.End) {
 	at := x.place()
 	boot := protocols.Boot{Kind: protocols.Fresh, Incarnation: x.boot.Incarnation, Offset: x.boot.Offset}
 	if x.lost {
 		boot.Kind = protocols.Wiped
 	}
-	if x.goesOn = state != nil; x.goesOn {
-		boot.Records = []protocols.Record{{Path: at.Path(), Message: state}}
-		at.Compact(state)
+	if x.goesOn = end != nil; x.goesOn {
+		boot.Records = []protocols.Record{{Path: at.Path(), Message: end.Record}}
+		at.Compact(end.Record)
 	}
 	x.leaveLog()
-	x.start(at, boot, state == nil)
+	x.start(at, boot, end == nil, end)
 }
 
 // leaveLog logs the links, behind which nothing of the epoch before counts.

@@ -71,6 +71,8 @@ const (
 	quietTicks = 8
 	// replayTicks is about a minute: for so long a replica prefers the state that its log leads to, over links that leave it without one.
 	replayTicks = 32
+	// draftTicks is about a minute: a draft that is not repeated for so long loses its prepared state.
+	draftTicks = 32
 	// maxLate bounds the clients that are told of the next epoch. Others find out when they ask again.
 	maxLate = 4096
 	// maxLinks bounds the links in a message.
@@ -159,7 +161,7 @@ func (x *Replica) resume() {
 	if !known && x.lost {
 		boot.Kind = protocols.Wiped
 	}
-	x.start(at, boot, !state)
+	x.start(at, boot, !state, nil)
 	if x.end == nil && (!own || x.learns) { // the protocol keeps no log, so nothing leads to an end that an earlier life has signed
 		x.replays = 0
 	}
@@ -174,8 +176,8 @@ func (x *Replica) place() *place {
 }
 
 // start starts the replica of the present epoch. A blank one has no state: it takes part at once, and gets the one that the epoch begins with, or a
-// later one, from the other members.
-func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
+// later one, from the other members. end is set if the replica continues from this incarnation's previous one.
+func (x *Replica) start(at *place, boot protocols.Boot, blank bool, end *smr.End) {
 	if x.record.Version > x.newest() {
 		x.env.Emit(protocols.Event{Kind: protocols.EventUnfit, Seq: x.record.Epoch, Note: fmt.Sprintf("the cluster speaks version %d since epoch %d, and this program speaks version %d at most: install the release that the others run", x.record.Version, x.record.Epoch, x.newest())})
 		x.open(nil, boot)
@@ -203,13 +205,8 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 	x.inner, x.at = inner, at
 	changes := &smr.Changes{
 		Epoch: x.record.Epoch, Own: x.record.encode(), Applied: (&Trail{links: x.links}).Begun(),
-		Judge: func(op []byte) (answer, next []byte) {
-			answer, r, _ := x.record.judge(x.sum, op, x.own.Auth(), x.entry.Replicas)
-			if r != nil {
-				next = r.encode()
-			}
-			return answer, next
-		},
+		Judge:     x.judgeIn(x.record, x.sum),
+		Previous:  x.previousEpoch(end),
 		Ended:     func(e smr.End) { x.end = &e },
 		EndSigned: x.endSigned,
 		Late:      x.owe,
@@ -241,6 +238,37 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool) {
 	}
 	x.open(nodes, boot)
 	inner.Start(at, boot)
+}
+
+// judgeIn returns smr.Changes.Judge for the epoch of a record with this digest.
+func (x *Replica) judgeIn(record *Record, sum protocols.Digest) func(op []byte) (answer, next []byte) {
+	return func(op []byte) (answer, next []byte) {
+		answer, r, _ := record.judge(sum, op, x.own.Auth(), x.entry.Replicas)
+		if r != nil {
+			next = r.encode()
+		}
+		return answer, next
+	}
+}
+
+// previousEpoch returns smr.Changes.Previous.
+func (x *Replica) previousEpoch(end *smr.End) *smr.PreviousEpoch {
+	current, previous := x.record, x.founding
+	if n := len(x.links); n == 0 {
+		return nil
+	} else if n > 1 {
+		previous = &x.links[n-2].Record
+	}
+	return &smr.PreviousEpoch{
+		NewApplication: x.config(&x.cfg, previous, protocols.Nobody).NewApplication,
+		Judge:          x.judgeIn(previous, current.Former),
+		End:            end,
+		Continue: func(app protocols.Application) {
+			if x.opt.Prepare != nil {
+				x.opt.Prepare(app, current)
+			}
+		},
+	}
 }
 
 // observe sees the events of the instance.

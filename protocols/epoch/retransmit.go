@@ -21,6 +21,7 @@ func (x *Replica) arm() {
 // cut off while it was removed would never hear of it.
 func (x *Replica) onTick() {
 	x.replays = max(x.replays-1, 0)
+	x.expirePreparedState()
 	if x.quiet++; x.quiet%quietTicks == 0 { // all members that it knows may have left
 		x.takeSaved()
 	}

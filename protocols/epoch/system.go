@@ -45,6 +45,7 @@ type Options struct {
 	// Supports, if set, returns an error if this program cannot execute the epoch of a record. The replica then stops.
 	Supports func(r *Record) error
 	// Prepare is shown every application that a node makes, with the record of the epoch in which it will execute.
+	// It is called again if that application continues in the next epoch.
 	Prepare func(app protocols.Application, r *Record)
 	// Application, if set, returns the constructor of the application for the epoch of a record, or nil for that of the
 	// configuration. If two epochs differ in it, Migrate converts the state: see smr.Changes.Migrate.

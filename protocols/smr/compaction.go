@@ -71,9 +71,22 @@ func (x *Executor) snapshotDue(requests, interval uint64) bool {
 		(requests >= interval*uint64(size)/bytesPerSnapshotInterval || x.compaction.operationBytes >= size)
 }
 
-// extendSnapshot adds the requests up to index to the unfinished state, if there is one.
-func (x *Executor) extendSnapshot(index uint64) {
-	for c := &x.compaction; c.state != nil && c.endIndex < min(index, x.executedCount); c.endIndex++ {
+// writeRequests appends the accumulated requests in the background. The state must not be busy.
+func (c *compaction) writeRequests() {
+	if c.baseSize == 0 {
+		c.baseSize = c.state.Size()
+	}
+	c.state.stored.(protocols.BackgroundState).WriteInBackground(int64(len(c.requests)), view.Bytes(c.requests))
+	c.requests, c.extensionCount = nil, c.extensionCount+1
+}
+
+func appendFooter(b []byte, baseSize int64, magic string, digest protocols.Digest) []byte {
+	return append(append(binary.BigEndian.AppendUint64(b, uint64(baseSize)), magic...), digest[:]...)
+}
+
+// extend adds the requests up to index to an unfinished state, if there is one.
+func (x *Executor) extend(c *compaction, index uint64) {
+	for ; c.state != nil && c.endIndex < min(index, x.executedCount); c.endIndex++ {
 		u, flag := &x.undo[uint64(len(x.undo))-(x.executedCount-c.endIndex)], byte(0)
 		if u.ignoreReconfig {
 			flag = 1
@@ -86,21 +99,20 @@ func (x *Executor) extendSnapshot(index uint64) {
 // still writing it. The caller takes ownership.
 func (x *Executor) finishSnapshot(index uint64, digest protocols.Digest) (*State, error) {
 	c, s := &x.compaction, x.compaction.state
-	if x.extendSnapshot(index); s == nil || s.Busy() && !x.legacySnapshots || c.endIndex != index {
+	if x.extend(c, index); s == nil || s.Busy() && !x.legacySnapshots || c.endIndex != index {
 		return nil, nil
 	}
 	if c.baseSize == 0 {
 		c.baseSize = s.Size()
 	}
 	if len(c.requests) > largeStateBytes && c.extensionCount < maxBackgroundExtensions {
-		s.stored.(protocols.BackgroundState).WriteInBackground(int64(len(c.requests)), view.Bytes(c.requests))
-		c.requests, c.extensionCount = nil, c.extensionCount+1
+		c.writeRequests()
 		return nil, nil
 	}
 	if s.extended = index > c.baseIndex; s.extended {
-		b := append(binary.BigEndian.AppendUint64(c.requests, uint64(c.baseSize)), extensionMagic...)
-		x.env.Auth().Charge(protocols.OpSnapshot, len(b))
-		if _, err := s.Write(append(b, digest[:]...)); err != nil {
+		b := appendFooter(c.requests, c.baseSize, extensionMagic, digest)
+		x.env.Auth().Charge(protocols.OpSnapshot, len(b)-len(digest))
+		if _, err := s.Write(b); err != nil {
 			c.cancel()
 			return nil, fmt.Errorf("snapshot: %w", err)
 		}
@@ -115,6 +127,9 @@ func (x *Executor) compacted(index uint64) {
 	if c := &x.compaction; c.state == nil && c.endIndex == index {
 		index = c.baseIndex
 	}
+	if x.handover.next != nil {
+		index = min(index, x.handover.baseIndex)
+	}
 	if x.journal != nil {
 		x.journal.Compacted(index)
 	}
@@ -127,12 +142,16 @@ func (x *Executor) restoreLogged(s *State, want protocols.Digest) error {
 	if s == nil || !s.logged || s.Size() < int64(footerSize) {
 		return x.RestoreFrom(s, want)
 	}
+	if x.takeOver(s, want) {
+		return nil
+	}
 	end := s.Size() - int64(footerSize)
 	footer, err := s.readRange(end, int64(footerSize))
 	if err != nil {
 		return fmt.Errorf("snapshot: %w", err)
 	}
-	if s.extended = bytes.Equal(footer[8:], append([]byte(extensionMagic), want[:]...)); !s.extended {
+	magic, hasDigest := bytes.CutSuffix(footer[8:], want[:])
+	if s.extended = hasDigest && (string(magic) == extensionMagic || string(magic) == handoverMagic); !s.extended {
 		return x.RestoreFrom(s, want)
 	}
 	baseSize := int64(min(binary.BigEndian.Uint64(footer), uint64(end)))
@@ -144,11 +163,17 @@ func (x *Executor) restoreLogged(s *State, want protocols.Digest) error {
 	if s.stored == nil {
 		base = newMemoryState(s.bytes()[:baseSize])
 	}
-	return x.restoreVerified(base, func(fresh *Executor) error { return fresh.executeExtension(requests, want) })
+	if string(magic) == handoverMagic {
+		return x.restoreHandover(base, requests, want)
+	}
+	return x.restoreVerified(base, func(fresh *Executor) error {
+		return fresh.executeExtension(requests, x.blockSize, want)
+	})
 }
 
-// executeExtension executes the requests of an extended snapshot, which must lead to the checkpoint digest want.
-func (x *Executor) executeExtension(b []byte, want protocols.Digest) error {
+// executeExtension executes the requests of an extended snapshot and converts the state to blockSize. The result must
+// have the checkpoint digest want.
+func (x *Executor) executeExtension(b []byte, blockSize uint64, want protocols.Digest) error {
 	first := x.executedCount + 1
 	for len(b) > 0 {
 		r, rest, ok := readRequest(b[1:])
@@ -160,6 +185,9 @@ func (x *Executor) executeExtension(b []byte, want protocols.Digest) error {
 		x.Release(x.executedCount)
 	}
 	x.ignoreReconfig = false
+	if blockSize != x.blockSize {
+		x.resizeBlocks(blockSize)
+	}
 	if got, _ := x.Digest(); got != want {
 		return fmt.Errorf("snapshot: replaying requests %d to %d gives digest %v, want %v; this program executes them "+
 			"differently from the one that logged them", first, x.executedCount, got, want)

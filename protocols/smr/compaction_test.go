@@ -122,7 +122,7 @@ func TestUnfinishedSnapshotIsDiscardedWithItsHistory(t *testing.T) {
 func FuzzExecuteExtension(f *testing.F) {
 	f.Add(appendRequest([]byte{0}, request(0, 1)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		require.Error(t, newMicroExecutor(newDiskEnv(t)).executeExtension(b, protocols.Digest{}))
+		require.Error(t, newMicroExecutor(newDiskEnv(t)).executeExtension(b, 4, protocols.Digest{}))
 	})
 }
 

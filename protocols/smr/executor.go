@@ -38,6 +38,8 @@ type Executor struct {
 	snapshotSize    int // size of the last snapshot that was taken or restored
 	compaction      compaction
 	legacySnapshots bool // see Changes.LegacySnapshots
+	handover        handover
+	previous        *PreviousEpoch // nil in the first epoch
 
 	// assumeSignaturesValid makes verifyApp accept unverified signatures (see replay). skippedVerification is set once
 	// it has accepted one.
@@ -61,6 +63,7 @@ func (x *Executor) Heed(may bool) { x.ignoreReconfig = !may }
 // Follow makes the executor check whether a request begins another epoch.
 func (x *Executor) Follow(c *Changes) {
 	x.checkReconfig, x.runningEpochRecord, x.legacySnapshots = c.Judge, c.Own, c.LegacySnapshots
+	x.previous = c.Previous
 }
 
 // Ended reports whether a request has begun another epoch. Nothing more may be executed in this one.
@@ -263,6 +266,9 @@ func (x *Executor) Rollback(index uint64) error {
 	if index < x.compaction.endIndex {
 		x.compaction.cancel()
 	}
+	if index < x.handover.endIndex {
+		x.CancelEnd()
+	}
 	x.env.Emit(protocols.Event{Kind: protocols.EventRolledBack, Index: index})
 	return nil
 }
@@ -298,7 +304,8 @@ func (x *Executor) Release(index uint64) {
 	if keep >= uint64(len(x.undo)) {
 		return
 	}
-	x.extendSnapshot(index)
+	x.extend(&x.compaction, index)
+	x.extendHandover(index)
 	cut := uint64(len(x.undo)) - keep
 	n := copy(x.undo, x.undo[cut:])
 	clear(x.undo[n:])

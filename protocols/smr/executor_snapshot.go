@@ -21,11 +21,22 @@ func (x *Executor) Snapshot() ([]byte, error) {
 
 // snapshot encodes the current state. If storage is not nil, a large state is written to that Env's host.
 func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
-	s := &State{env: storage, sizeHint: x.snapshotSize + x.snapshotSize/4}
+	s, inBackground, err := x.encode(storage)
+	if err != nil {
+		return nil, err
+	}
+	if x.snapshotSize = int(s.Size()); !inBackground {
+		x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
+	}
+	return s, nil
+}
+
+// encode is snapshot without the accounting.
+func (x *Executor) encode(storage protocols.Env) (s *State, inBackground bool, err error) {
+	s = &State{env: storage, sizeHint: x.snapshotSize + x.snapshotSize/4}
 	head := binary.BigEndian.AppendUint64([]byte(snapshotMagic), x.executedCount)
 	head = append(binary.BigEndian.AppendUint32(head, uint32(len(x.stateEpochRecord))), x.stateEpochRecord...)
-	_, err := s.Write(x.clients.AppendTo(x.blockTree.appendPeaks(head)))
-	inBackground := false
+	_, err = s.Write(x.clients.AppendTo(x.blockTree.appendPeaks(head)))
 	if err == nil && storage != nil {
 		w := &snapshotWriter{state: s, wasLarge: x.snapshotSize >= largeStateBytes}
 		inBackground, err = w.finish(x.app.Snapshot(w))
@@ -34,12 +45,9 @@ func (x *Executor) snapshot(storage protocols.Env) (*State, error) {
 	}
 	if err != nil {
 		s.Release()
-		return nil, fmt.Errorf("snapshot: %w", err)
+		return nil, false, fmt.Errorf("snapshot: %w", err)
 	}
-	if x.snapshotSize = int(s.Size()); !inBackground {
-		x.env.Auth().Charge(protocols.OpSnapshot, x.snapshotSize)
-	}
-	return s, nil
+	return s, inBackground, nil
 }
 
 // SnapshotAt returns the state at an earlier index that was not released. It rolls back the later requests and executes
@@ -120,10 +128,16 @@ func (x *Executor) restoreVerified(s *State, verify func(fresh *Executor) error)
 	if err := verify(fresh); err != nil {
 		return err
 	}
+	x.replaceBy(fresh)
+	return nil
+}
+
+// replaceBy adopts the state of an executor with the same configuration.
+func (x *Executor) replaceBy(fresh *Executor) {
 	fresh.verify = x.verify // keep the method value bound to x, not to fresh
 	x.compaction.cancel()
+	x.CancelEnd()
 	*x = *fresh
-	return nil
 }
 
 // withoutState returns an executor with the same configuration, for decode.
@@ -131,7 +145,7 @@ func (x *Executor) withoutState() *Executor {
 	return &Executor{
 		env: x.env, newApp: x.newApp, repliesPerClient: x.repliesPerClient, undoEnabled: x.undoEnabled,
 		blockSize: x.blockSize, checkReconfig: x.checkReconfig, runningEpochRecord: x.runningEpochRecord,
-		journal: x.journal, legacySnapshots: x.legacySnapshots,
+		journal: x.journal, legacySnapshots: x.legacySnapshots, previous: x.previous,
 	}
 }
 

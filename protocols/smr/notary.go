@@ -99,6 +99,7 @@ func (x *notary) releaseUndoAndSnapshots(index uint64) {
 func (x *notary) close() {
 	if x.exec != nil {
 		x.exec.compaction.cancel()
+		x.exec.CancelEnd()
 	}
 	x.readerSnapshot.snapshot.Release()
 	x.readerSnapshot = readerSnapshot{}

@@ -102,11 +102,15 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 		l.transfer.Next()
 		return
 	}
+	if l.transfer.decoding.exec == nil {
+		replies, block := repliesPerClientForDecoding(r.Window), StateBlock(r.Block, r.Speculative)
+		l.transfer.DecodeFor(NewExecutor(r.env, r.Config.NewApplication, replies, false, block), r.OnState)
+	}
 	_, _, state := l.transfer.OnState(from, m)
 	if state == nil {
 		return
 	}
-	x := NewExecutor(r.env, r.Config.NewApplication, repliesPerClientForDecoding(r.Window), false, StateBlock(r.Block, r.Speculative))
+	x := l.transfer.decoding.exec
 	err := x.restoreVerified(state, l.verify)
 	state.Release()
 	if err != nil {

@@ -139,3 +139,25 @@ func TestLaggingReaderAcceptsALargeStateOnceAWeakQuorumOffersIt(t *testing.T) {
 		}
 	}
 }
+
+func TestLaggingReaderDecodesInTheBackground(t *testing.T) {
+	r, source, restored := newTestReader(), certifiedReplica(), false
+	newApplication := r.Config.NewApplication
+	r.Config.NewApplication = func() protocols.Application { return viewingApp{newApplication()} }
+	r.Restore = func(*Certificate, protocols.Application) { restored = true }
+	r.reportGap(source.blockAfter(4, 0))
+	answer := source.handle(readerID, &FetchState{Slot: 3})
+	r.OnBlock(0, answer[0].(*Block))
+	chunk, transfer, host := answer[1].(*StateChunk), r.catchUp.transfer, &manualState{newDiskEnv(t).NewState(), true}
+	transfer.resetDownload(chunk.Slot, chunk.Digest, chunk.Chunks)
+	transfer.download.state.stored = host // as for a large state
+	r.OnState(0, chunk)
+	require.NotNil(t, transfer.download.state.decoded)
+	for range 2 * maxIdlePolls {
+		r.tick()
+	}
+	require.False(t, restored)
+	host.busy = false
+	r.tick()
+	require.True(t, restored)
+}

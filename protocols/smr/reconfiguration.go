@@ -50,6 +50,8 @@ type Changes struct {
 	// genesis state and is not in the log. The replica orders requests meanwhile, but executes none. Missing is reset
 	// to nil once that state or a later one has arrived.
 	Missing *Missing
+	// Previous is nil in the first epoch.
+	Previous *PreviousEpoch
 }
 
 // Missing describes an epoch's initial state that a replica must fetch: its digest, and the replicas that may have it.
@@ -69,15 +71,24 @@ type End struct {
 	Record protocols.WireMessage
 	// Next is the record of the next epoch.
 	Next []byte
+
+	exec     *Executor // holds a large state for takeOver; nil if the next epoch restores Record
+	extended bool      // Record holds an extended snapshot
 }
 
 // End returns the initial state of the next epoch.
-func (x *Executor) End() End {
+func (x *Executor) End() End { return x.endOf(x) }
+
+// endOf is End for x, a copy of the running executor that may have been converted for the next epoch.
+func (x *Executor) endOf(running *Executor) End {
 	e := End{Applied: x.executedCount, Next: x.stateEpochRecord}
 	var root protocols.Digest
 	e.Digest, root = x.Digest()
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: e.Applied, Digest: root, Root: true})
-	if s, err := x.snapshot(x.env); err != nil {
+	if s := running.finishHandover(e.Digest); s != nil {
+		e.Record, e.extended = stateRecordOf(checkpoint{digest: e.Digest, snapshot: s}, nil), true
+		x.snapshotSize = running.snapshotSize
+	} else if s, err := x.snapshot(x.env); err != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: e.Applied, Note: err.Error()})
 	} else {
 		e.Record = stateRecordOf(checkpoint{digest: e.Digest, snapshot: s}, nil)
@@ -162,10 +173,11 @@ func (x *Replica) endEpochInBatch(d *deliveredBatch, next int) {
 // endEpoch passes the current state to Changes.Ended, with the blocks that readers may still need.
 func (x *notary) endEpoch() {
 	x.epochEnded = true
-	last := *x.exec
+	last, migrated := *x.exec, false
 	if x.reconfig.Migrate != nil {
 		if app := x.reconfig.Migrate(last.app, last.stateEpochRecord); app != nil {
-			last.app = app
+			last.app, migrated = app, true
+			x.exec.CancelEnd()
 		}
 	}
 	var blocks []Block
@@ -174,12 +186,14 @@ func (x *notary) endEpoch() {
 	} else {
 		blocks = x.blocksUpTo(last.executedCount, true)
 	}
-	e := last.End()
+	e := last.endOf(x.exec)
 	switch r := e.Record.(type) {
 	case *StateRecord:
 		r.Blocks = blocks
 	case *StoredState:
-		r.Blocks = blocks
+		if r.Blocks = blocks; !migrated { // a migrated application does not come from the next epoch's constructor
+			e.exec = &last
+		}
 	}
 	x.reconfig.Ended(e)
 }

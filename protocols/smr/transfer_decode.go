@@ -53,8 +53,7 @@ func (x *Executor) decodeInBackground(s *State) {
 	if !ok {
 		return
 	}
-	var probe viewProbe
-	if _ = x.app.Snapshot(&probe); !probe.found { // the probe aborts every snapshot
+	if _, ok := view.Probe(x.app.Snapshot); !ok { // only such applications allow a concurrent restore
 		return
 	}
 	result, fresh, size := new(decodedState), x.withoutState(), s.Size()
@@ -65,30 +64,4 @@ func (x *Executor) decodeInBackground(s *State) {
 			result.exec = fresh
 		}
 	})
-}
-
-// viewProbe detects whether an application takes views, and thereby allows a concurrent restore; see package view.
-type viewProbe struct {
-	bytes int
-	found bool
-}
-
-// Write implements io.Writer. It accepts what decorators write before a view.
-func (p *viewProbe) Write(b []byte) (int, error) {
-	if p.bytes += len(b); p.bytes > bytesPerSnapshotInterval {
-		return 0, io.ErrShortWrite
-	}
-	return len(b), nil
-}
-
-// WriteView implements view.Writer.
-func (p *viewProbe) WriteView(_ int64, encode view.Encoder) error {
-	view.Discard(encode)
-	return p.WriteDeferred(0, nil, nil)
-}
-
-// WriteDeferred is the counterpart of snapshotWriter.WriteDeferred.
-func (p *viewProbe) WriteDeferred(int, func(io.Writer) error, func(int) []byte) error {
-	p.found = true
-	return io.ErrShortWrite
 }

@@ -68,11 +68,11 @@ type loadedCluster struct {
 	load     context.Context // done when a client has failed
 }
 
-func startLoadedCluster(t *testing.T, protocol string) *loadedCluster {
+func startLoadedCluster(t *testing.T, protocol string, snapshotEvery int) *loadedCluster {
 	c := &loadedCluster{t: t, dir: filepath.Join(t.TempDir(), "edge")}
 	t.Cleanup(func() { c.command("down") })
 	c.command("up", "--fsync=drill", "--workload=counters", "--protocol="+protocol, fmt.Sprint("--clients=", writers),
-		"--set=options.checkpoint=16", "--set=options.snapshot_every=128")
+		"--set=options.checkpoint=16", fmt.Sprint("--set=options.snapshot_every=", snapshotEvery))
 	conn, err := client.Dial(t.Context(), filepath.Join(c.dir, "clients-0"))
 	require.NoError(t, err)
 	var group *errgroup.Group
@@ -141,7 +141,7 @@ func TestKillDuringSnapshotsLosesNoAcknowledgedRequest(t *testing.T) {
 	testenv.Campaign(t)
 	for seed, protocol := range coreProtocols {
 		t.Run(protocol, func(t *testing.T) {
-			c, rng := startLoadedCluster(t, protocol), rand.New(rand.NewPCG(uint64(seed), 0))
+			c, rng := startLoadedCluster(t, protocol, 128), rand.New(rand.NewPCG(uint64(seed), 0))
 			for range *rounds {
 				c.awaitAnswers(300 + rng.IntN(300))
 				testenv.Eventually(t, "a snapshot has been logged, and another is being written", func() bool {
@@ -167,7 +167,7 @@ func TestReplicaWithLostDiskRejoinsUnderLoad(t *testing.T) {
 	testenv.Campaign(t)
 	for _, protocol := range coreProtocols {
 		t.Run(protocol, func(t *testing.T) {
-			c := startLoadedCluster(t, protocol)
+			c := startLoadedCluster(t, protocol, 128)
 			c.awaitAnswers(300)
 			c.kill(filepath.Join(c.dir, "replica-2", "pid"))
 			c.awaitAnswers(300)
@@ -183,6 +183,26 @@ func TestReplicaWithLostDiskRejoinsUnderLoad(t *testing.T) {
 				}
 				return got >= want+*keys/keysPerFill
 			})
+		})
+	}
+}
+
+func TestKillAfterReconfigurationLosesNoAcknowledgedRequest(t *testing.T) {
+	testenv.Campaign(t)
+	for _, protocol := range coreProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			c := startLoadedCluster(t, protocol, 100_000)
+			c.awaitAnswers(100)
+			c.command("upgrade")
+			c.awaitAnswers(100)
+			c.kill(c.files("pid")...)
+			c.command("down")
+			require.True(t, slices.ContainsFunc(c.files("data/log/journal/*.body"), func(name string) bool {
+				data, err := os.ReadFile(name)
+				return err == nil && bytes.Contains(data, []byte("edgebftE1"))
+			}), "the epoch begins with a prepared state")
+			c.command("up", "--wait=2m")
+			c.awaitAnswers(100)
 		})
 	}
 }

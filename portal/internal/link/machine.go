@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/app/hoststate"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
@@ -17,7 +18,8 @@ import (
 // following returns the configuration of the follower that feeds the portal's ledger, without its source.
 func following(c *Config, x *node.System) follow.Config {
 	return follow.Config{
-		Ledger: x.Following(), Machine: &machine{ledger: c.Ledger, system: x, logger: c.Logger}, OnError: c.Failed,
+		NewState: func() protocols.State { return hoststate.InMemory() },
+		Ledger:   x.Following(), Machine: &machine{ledger: c.Ledger, system: x, logger: c.Logger}, OnError: c.Failed,
 	}
 }
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package followhost
+package hoststate
 
 import (
 	"io"
@@ -34,7 +34,7 @@ func (s *backgroundState) WriteInBackground(size int64, encode func(io.Writer) e
 	})
 }
 
-// ReadInBackground needs no sync, because a follower's states are temporary.
+// ReadInBackground needs no sync, because these states are temporary.
 func (s *backgroundState) ReadInBackground(decode func(io.ReaderAt)) {
 	s.WriteInBackground(0, func(io.Writer) error {
 		decode(untilReleased{s})

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package view
+
+import "io"
+
+// maxHeadBytes bounds the bytes that Probe accepts outside views, where decorators write their own state.
+const maxHeadBytes = 16 << 20
+
+// Probe reports whether an application's Snapshot method passes views, and if so the snapshot's approximate size. It
+// encodes no view.
+func Probe(snapshot func(io.Writer) error) (size int64, ok bool) {
+	var p probe
+	_ = snapshot(&p) // the probe aborts a large snapshot without views
+	return p.plainBytes + p.viewBytes, p.found
+}
+
+type probe struct {
+	plainBytes, viewBytes int64
+	found                 bool
+}
+
+// Write implements io.Writer.
+func (p *probe) Write(b []byte) (int, error) {
+	if p.plainBytes += int64(len(b)); p.plainBytes > maxHeadBytes {
+		return 0, io.ErrShortWrite
+	}
+	return len(b), nil
+}
+
+// WriteView implements Writer.
+func (p *probe) WriteView(size int64, encode Encoder) error {
+	Discard(encode)
+	p.viewBytes, p.found = p.viewBytes+size, true
+	return nil
+}
+
+// WriteDeferred is how a simulated application with shared execution passes a view.
+func (p *probe) WriteDeferred(size int, _ func(io.Writer) error, _ func(int) []byte) error {
+	return p.WriteView(int64(size), Bytes(nil))
+}

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nettcp
+
+import (
+	"io"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+// stalledApp passes views whose encoding lasts until resume is closed.
+type stalledApp struct {
+	protocols.Application
+	views  *atomic.Int64
+	resume chan struct{}
+}
+
+func (a stalledApp) Snapshot(w io.Writer) error {
+	a.views.Add(1)
+	return view.Write(w, 8<<20, func(io.Writer) error {
+		<-a.resume
+		return nil
+	})
+}
+
+func TestReplicasWithoutADiskExecuteDuringASnapshot(t *testing.T) {
+	views, resume := new(atomic.Int64), make(chan struct{})
+	defer close(resume)
+	c := newCluster(t, 4, map[string]int64{"checkpoint": 8, "snapshot_every": 64, "batch_max": 1}, 1, 1)
+	c.app = func() protocols.Application { return stalledApp{micro.New(micro.Config{ReplyBytes: 8}), views, resume} }
+	c.startAll()
+	c.drive(0, 200, 16).wait(t)
+	require.GreaterOrEqual(t, views.Load(), int64(3))
+}

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package snapshots
+
+import (
+	"encoding/binary"
+	"io"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/observe"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+// epochApp is a paddedApp whose state depends on the epoch in which it executes each operation.
+type epochApp struct {
+	paddedApp
+	epoch    uint64
+	restores *int
+}
+
+func (a *epochApp) Apply(op []byte, verify protocols.Verify) []byte {
+	return a.paddedApp.Apply(binary.BigEndian.AppendUint64(slices.Clip(op), a.epoch), verify)
+}
+
+func (a *epochApp) Restore(r io.Reader) error {
+	*a.restores++
+	return a.paddedApp.Restore(r)
+}
+
+// changingWorld is a loaded cluster with one spare replica. It is also the load of the cluster's operator.
+type changingWorld struct {
+	*cluster.World
+	events   cluster.Events
+	restores int
+	plans    []epoch.Plan
+	verdicts []error
+	env      protocols.LoadEnv
+}
+
+func (w *changingWorld) Start(env protocols.LoadEnv, _ int) {
+	w.env = env
+	env.WakeAt(env.Now().Add(time.Second))
+}
+
+func (w *changingWorld) Wake(protocols.Time) { w.env.Invoke(0, uint64(len(w.verdicts)), nil) }
+
+func (w *changingWorld) Completed(_ int, c protocols.Completion) {
+	if w.verdicts = append(w.verdicts, epoch.Verdict(c.Result)); len(w.verdicts) < len(w.plans) {
+		w.Start(w.env, 1)
+	}
+}
+
+// startChanging returns a world whose operator changes the configuration twice. The second change may add the spare.
+func startChanging(t *testing.T, protocol string, join bool) *changingWorld {
+	fixed, err := catalog.Protocols().Lookup(protocol)
+	require.NoError(t, err)
+	n, scheme, key := fixed.Replicas(1), netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: cluster.ID}), [32]byte{1}
+	founding := epoch.Founding(fixed.FaultModel, make([]epoch.Member, n), 1, 1, []protocols.Digest{scheme.Public(key)})
+	entry, err := epoch.Of(fixed, founding, epoch.Options{
+		MaxFaults: 1, Prepare: func(app protocols.Application, r *epoch.Record) { app.(*epochApp).epoch = r.Epoch },
+	})
+	require.NoError(t, err)
+	w := &changingWorld{plans: []epoch.Plan{{F: -1, Version: epoch.MaxVersion()}, {F: -1}}}
+	if fixed.Finality == protocols.Speculative { // this converts the state
+		w.plans[1].Settings = []epoch.Setting{{Name: "block", Value: 16}}
+	}
+	if join {
+		w.plans[1].Add = []epoch.Member{{ID: protocols.NodeID(n)}}
+		if fixed.FaultModel == protocols.Byzantine {
+			w.plans[1].Remove = []protocols.NodeID{1}
+		}
+	}
+	w.World = cluster.New(t, cluster.Setup{
+		Entry: *entry, N: n + 1, Clients: 1, PerClient: 1500, Options: map[string]int64{"checkpoint": 8},
+		App: func() protocols.Application {
+			return &epochApp{paddedApp: paddedApp{Application: micro.New(micro.Config{ReplyBytes: 8})}, restores: &w.restores}
+		},
+		Config: func(c *netsim.Config) { // the default checker's history has neither the operator nor the epochs
+			c.Observers[0] = observe.New(observe.Config{N: n + 1, Finality: entry.Finality, Restarts: true})
+			c.Profile, c.Observers = slowSnapshots(4), append(c.Observers, &w.events)
+		},
+	})
+	options, err := protocols.ResolveOptions(entry.Options, w.Options)
+	require.NoError(t, err)
+	host, err := w.Sim.AddHost(netsim.HostSpec{})
+	require.NoError(t, err)
+	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
+		Host: host, First: protocols.FirstClient + 1, Count: 1, Load: w, Outstanding: 1,
+		New: func(id protocols.NodeID) protocols.Client {
+			o := epoch.Operate(entry.NewClient(&protocols.Config{Cluster: cluster.ID, Self: id, Options: options}))
+			o.Plan = func(i uint64) *epoch.Plan { return &w.plans[i] }
+			o.Approve = func(message []byte) []epoch.Approval {
+				signature := scheme.Sign(key, message)
+				return []epoch.Approval{{Signature: signature[:]}}
+			}
+			return o
+		},
+	}))
+	return w
+}
+
+func (w *changingWorld) finish(t *testing.T) {
+	w.Run(t, 20*time.Second)
+	w.Finish(t, time.Minute)
+	require.Equal(t, []error{nil, nil}, w.verdicts)
+	for _, e := range w.events {
+		require.NotEqual(t, protocols.EventUnfit, e.Kind, e.Note)
+	}
+}
+
+func forEachReconfigurable(t *testing.T, test func(t *testing.T, protocol string)) {
+	for _, name := range append([]string{"pbft", "etcd-raft"}, coreProtocols...) {
+		t.Run(name, func(t *testing.T) {
+			if name != "chain" {
+				testenv.Campaign(t)
+			}
+			test(t, name)
+		})
+	}
+}
+
+func TestReconfigurationNeitherWaitsForASnapshotNorRestoresOne(t *testing.T) {
+	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+		w := startChanging(t, protocol, false)
+		w.finish(t)
+		require.Zero(t, w.restores)
+		for _, x := range w.Samples[1:] { // in simulated time, which counts only the bytes of snapshots and the hops
+			require.Less(t, x.Finished.Sub(x.Sent), snapshotTime*3/4)
+		}
+	})
+}
+
+func TestNewMemberGetsALargeState(t *testing.T) {
+	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+		w := startChanging(t, protocol, true)
+		w.finish(t)
+		joined := w.Nodes[protocols.NodeID(w.N-1)][0].(*epoch.Replica)
+		require.EqualValues(t, w.Want()+len(w.plans), joined.Executor().Executed())
+	})
+}
+
+func TestAllReplicasCrashDuringReconfiguration(t *testing.T) {
+	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+		w := startChanging(t, protocol, false)
+		w.finish(t)
+		var ends []time.Duration
+		for _, e := range w.events {
+			if e.Node == 0 && e.Note == epoch.NoteEnded {
+				ends = append(ends, time.Duration(e.At))
+			}
+		}
+		const hop = cluster.Hop
+		for _, at := range []time.Duration{ends[0] - 200*hop, ends[0] + hop/2, ends[0] + 2*hop, ends[1] + 100*hop} {
+			w := startChanging(t, protocol, false)
+			w.Run(t, at)
+			require.NoError(t, w.Sim.Crash(protocols.Replicas(w.N)...))
+			w.Run(t, hop)
+			require.NoError(t, w.Sim.Recover(true, protocols.Replicas(w.N)...))
+			w.finish(t)
+		}
+	})
+}
