@@ -89,6 +89,7 @@ func TestRegistrationInBrowser(t *testing.T) {
 	bob.Go(search)
 	bob.Wait(".good", "Workshop plug")
 	bob.Fill(".bid input", 600)
+	bob.Eval(`document.querySelector("#batch details").open = true`)
 	bob.Click("[name=bond]")
 	bob.Click("#batch button")
 	bob.Wait("#told", "your bond of 400 tokens")

@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/link"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
+	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/relay"
@@ -66,6 +67,9 @@ type Options struct {
 	IdleTick time.Duration
 	// AccountName, if set, returns the display name of an account that the genesis does not name, or "".
 	AccountName func(account uint64) string
+	// SampleDevice, if set, returns the certificate file and private key of an unregistered device, or a nil certificate.
+	// The page gives both to any visitor, so it suits only demos.
+	SampleDevice func() (certificate []byte, key [32]byte)
 	// SetValidator, if set, lets every visitor of the operator's page stop and restart validators. Use it only in demos.
 	SetValidator func(ctx context.Context, validator int, running bool) error
 }
@@ -187,11 +191,14 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.Follow != nil {
 		options.Validators, options.Uplink = nil, p.link.Uplink
 	}
+	if options.Names, err = nickname.Open(filepath.Join(p.Dir, "names")); err != nil {
+		return err
+	}
 	handler, err := api.New(p.ledger, p.queue, options)
 	if err != nil {
 		return err
 	}
-	people, err := p.pages()
+	people, err := p.pages(options.Names.Name)
 	if err != nil {
 		return err
 	}

@@ -364,14 +364,34 @@ class Channel:
         return sale
 
 
-def validators(file):
-    """Returns what check has to know, from the cluster.yaml of a cluster: keys, how many may lie, number."""
+def validators(file, f=None):
+    """Returns the validators' keys, the number of tolerated faults and the cluster ID, from a cluster.yaml.
+
+    f defaults to the value in an adjacent scenario.yaml or genesis.yaml. Without either it is the largest that any
+    protocol allows, (n-1) // 2: too large a value rejects valid proofs, but too small a value accepts forged ones.
+    """
     text = Path(file).read_text(encoding="utf-8-sig")
-    replicas = re.search(r"^replicas:.*\n((?:[ #-].*\n?|\n)*)", text, re.M)[1]  # others have keys, too
-    keys = [bytes.fromhex(k) for k in re.findall(r'^[^#\n]*\bverify: "?(\w+)', replicas, re.M)]
-    genesis = Path(file).with_name("genesis.yaml")
-    f = re.search(r"^f: (\d+)", genesis.read_text(encoding="utf-8-sig"), re.M) if genesis.exists() else None
-    return keys, int(f[1]) if f else (len(keys) - 1) // 3, int(re.search(r"^cluster: (\d+)", text, re.M)[1])
+    replicas = re.search(r"^replicas:.*\n((?:[ #-].*\n?|\n)*)", text, re.M)  # others have keys, too
+    cluster = re.search(r"^cluster: (\d+)", text, re.M)
+    if not replicas or not cluster:
+        raise ValueError(f"{file} is not a valid cluster.yaml: it needs the keys cluster and replicas")
+    keys = [bytes.fromhex(k) for k in re.findall(r'^[^#\n]*\bverify: "?(\w+)', replicas[1], re.M)]
+    for other in map(Path(file).with_name, ("scenario.yaml", "genesis.yaml")):
+        if f is None and other.exists() and (stated := re.search(r"^f: +(\d+)", other.read_text("utf-8-sig"), re.M)):
+            f = int(stated[1])
+    if f is None:
+        f = (len(keys) - 1) // 2
+    if not 0 <= 2 * f < len(keys):
+        raise ValueError(f"f = {f} is not valid for the {len(keys)} validators in {file}; there must be at least 2f+1")
+    return keys, f, int(cluster[1])
+
+
+def must_exceed(signers, f):
+    if len(signers) <= f:
+        raise ValueError(
+            f"the validators did not certify this: {len(signers)} signed, and f = {f} needs {f + 1}; "
+            "if the genesis states a smaller f, pass it to validators()"
+        )
 
 
 def must(good):
@@ -423,16 +443,14 @@ def follow(link, epoch, members, f, cluster):
         bytes.fromhex(link["state"]),
         sha(b"edgebft/epoch/record/v1", record),
     )
-    must(
-        len(
-            {
-                n
-                for s in link["signatures"]
-                if (n := s["validator"]) in keys
-                and signed(keys[n], n, s["signature"], cluster, b"\x09\4", digest, b"members")
-            }
-        )
-        > f
+    must_exceed(
+        {
+            n
+            for s in link["signatures"]
+            if (n := s["validator"]) in keys
+            and signed(keys[n], n, s["signature"], cluster, b"\x09\4", digest, b"members")
+        },
+        f,
     )
     fields = unpack(io.BytesIO(record))
     return epoch + 1, [(m[0], m[3]) for m in fields[6]], fields[2]
@@ -461,16 +479,14 @@ def check(proof, table, key, keys, f, cluster, epoch=0, numbers=None):
             b"edgebft/certificate/v2", u64(c["epoch"]), u64(c["applied"]), h(c["block"]), h(c["root"]), h(c["state"])
         )
     numbers, label = numbers or range(len(keys)), b"e%d" % epoch if epoch else b""
-    must(
-        len(
-            {
-                n
-                for s in c["signatures"]
-                if (n := s["validator"]) in range(len(keys))
-                and signed(keys[n], numbers[n], s["signature"], cluster, b"\1\4", digest, label)
-            }
-        )
-        > f
+    must_exceed(
+        {
+            n
+            for s in c["signatures"]
+            if (n := s["validator"]) in range(len(keys))
+            and signed(keys[n], numbers[n], s["signature"], cluster, b"\1\4", digest, label)
+        },
+        f,
     )
     return value
 

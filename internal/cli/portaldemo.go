@@ -31,17 +31,21 @@ import (
 // demoDir is the directory of a demo if none is given.
 const demoDir = "edgebft-demo"
 
+// demoTerm is the access that an auction sells. The minimum bids are between a quarter and all of its hourly cost.
+const demoTerm = 4 * time.Hour
+
 // demoDevices are in the houses of one street.
 var demoDevices = []struct {
 	title, owner string
 	lat, lon     int32 // 1/1000 degree
 	least, hour  uint64
+	watts        func(time.Time) float64
 }{
-	{"Kitchen plug", "alice", 52520, 13405, 500, 500},
-	{"Washing machine", "alice", 52521, 13405, 900, 600},
-	{"Heat pump", "bob", 52523, 13409, 2000, 1200},
-	{"Garage plug", "bob", 52523, 13410, 400, 300},
-	{"Solar inverter", "bob", 52524, 13408, 1500, 900},
+	{"Kitchen plug", "alice", 52520, 13405, 500, 500, demoKettle},
+	{"Washing machine", "alice", 52521, 13405, 900, 600, demoWasher},
+	{"Heat pump", "bob", 52523, 13409, 2000, 1200, demoHeatPump},
+	{"Garage plug", "bob", 52523, 13410, 400, 300, demoBicycle},
+	{"Solar inverter", "bob", 52524, 13408, 1500, 900, demoSolar},
 }
 
 type demoFlags struct {
@@ -124,11 +128,12 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 	// Devices come back when the portal does, so nothing here has to end before the rest.
 	all, ctx := errgroup.WithContext(ctx)
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	samples := &demoSamples{keys: keys, log: logger}
 	all.Go(func() error {
 		return portal.Serve(ctx, portal.Options{
 			Dir: filepath.Join(o.Dir, deploy.PortalName(0)), Catalog: catalog, Listen: flags.listen, Logger: logger,
 			MQTT: demoBrokerAddress(dir, brokerHost), Certificate: lan.certificate, Key: lan.key,
-			SetValidator: validators.set, AccountName: names.of, IdleTick: demoIdleTick,
+			SetValidator: validators.set, AccountName: names.of, IdleTick: demoIdleTick, SampleDevice: samples.next,
 			SaveEvery: 5 * time.Minute,    // after a crash, the validators supply the blocks since then
 			Reads:     1000, Streams: 100, // everybody has the same address here
 			Ready: func(address string) {
@@ -140,6 +145,9 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
 				all.Go(demoPart(ctx, logger, "saving the broker's port", func(ctx context.Context) error {
 					return demoSaveBrokerPort(ctx, dir, url)
+				}))
+				all.Go(demoPart(ctx, logger, "sample devices", func(ctx context.Context) error {
+					return samples.run(ctx, url)
 				}))
 				for i := range demoDevices {
 					all.Go(demoPart(ctx, logger, demoDevices[i].title, func(ctx context.Context) error {
@@ -217,9 +225,9 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 	case now.sold: // the new owner sets the terms
 		d.Least, d.Hour = 0, 0
 	default:
-		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, 30*24*time.Hour)
+		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, demoTerm)
 	}
-	d.Key, d.Maker, d.Owner = h.Key, h.Maker, h.Owner
+	d.Key, d.Maker, d.Owner, d.Signal = h.Key, h.Maker, h.Owner, x.watts
 	return d.Run(ctx)
 }
 

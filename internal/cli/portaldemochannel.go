@@ -46,6 +46,7 @@ func (t *demoTown) channels(ctx context.Context) error {
 		Portal: t.url, Key: h.Key, Maker: h.Maker, Owner: h.Owner, Model: market.ID{1}, Title: "Grid meter",
 		Lat: 52520, Lon: 13409, ReadingPrice: 1, Promises: filepath.Join(t.keys, "grid-meter.promises"), Logger: t.log,
 	}
+	d.Signal = demoGrid
 	if !now.sold {
 		d.Hour, d.Least, d.Term = 3600, 3000, time.Hour
 	}

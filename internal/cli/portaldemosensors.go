@@ -63,7 +63,7 @@ func (t *demoTown) sensor(ctx context.Context, x *demoSensor, maker [32]byte, re
 	}
 	if !now.sold {
 		d.Least, d.Hour = x.least, x.hour
-		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, 30*24*time.Hour)
+		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, demoTerm)
 	}
 	return d.Run(ctx)
 }

@@ -21,7 +21,8 @@ type Checker struct {
 	// Cluster is the cluster ID and Validators are the signature verification keys (verify), as in cluster.yaml.
 	Cluster    uint64
 	Validators [][32]byte
-	// Faults is the number of Byzantine validators to tolerate.
+	// Faults is the number of Byzantine validators to tolerate: f in the genesis. Zero selects the largest value that
+	// any protocol allows, (n-1)/2, so that omitting it never weakens the check. Use -1 for a genesis with f = 0.
 	Faults int
 
 	known atomic.Pointer[epoch.Record] // the last epoch that was proven

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
@@ -33,7 +34,12 @@ type link struct {
 func (k *Checker) validators(ctx context.Context, c *Client, want uint64) (*epoch.Record, error) {
 	r := k.known.Load()
 	if r == nil {
-		r = &epoch.Record{F: uint32(k.Faults)}
+		n := len(k.Validators)
+		if n == 0 || k.Faults < -1 || k.Faults >= n {
+			return nil, fmt.Errorf("a Checker with %d Validators cannot tolerate %d Faults; take both from the genesis",
+				n, k.Faults)
+		}
+		r = &epoch.Record{F: uint32(max(cmp.Or(k.Faults, (n-1)/2), 0))}
 		for i, key := range k.Validators {
 			r.Members = append(r.Members, epoch.Member{ID: protocols.NodeID(i), Verify: key})
 		}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package portalfiles archives the files of a portal that cannot be rebuilt from the ledger: the device descriptions and
-// the broker's private key.
+// Package portalfiles archives the files of a portal that cannot be rebuilt from the ledger: the device descriptions,
+// the accounts' display names and the broker's private key.
 package portalfiles
 
 import (
@@ -20,7 +20,7 @@ import (
 )
 
 // kept matches their paths in the portal's directory.
-var kept = regexp.MustCompile(`^(broker\.key|things/(schemas/)?[0-9a-f]{64}\.td\.json)$`)
+var kept = regexp.MustCompile(`^(broker\.key|names/\d+\.name|things/(schemas/)?[0-9a-f]{64}\.td\.json)$`)
 
 // maxFile is far above the portal's limit for a description.
 const maxFile = 16 << 20

@@ -24,6 +24,8 @@ type Description struct {
 	Vocabulary  founding.Vocabulary `key:"vocabulary" doc:"names for the ledger's numeric codes"`
 
 	doc *strict.Document
+	// gap is the count of unused account numbers after those of the validators.
+	gap int
 }
 
 // Account is what a party gets.
@@ -147,6 +149,9 @@ func (c *collection) take(path, name, flags string) (e *Entry, number, organisat
 		return nil, 0, 0, d.doc.Errorf(path, "%s is listed twice; each party has one account", name)
 	}
 	number = int64(len(c.accounts) + 1)
+	if len(c.accounts) >= len(d.Validators) {
+		number += int64(d.gap)
+	}
 	c.accounts[name] = number
 	names := c.file.Vocabulary.Organisations
 	if names[e.Organisation] == 0 {

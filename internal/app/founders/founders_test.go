@@ -142,3 +142,15 @@ func TestTrialsAreComplete(t *testing.T) {
 	_, _, err := Trial(2)
 	require.Error(t, err)
 }
+
+func TestTrialHasTheSameAccountNumbersOnXPaxos(t *testing.T) {
+	for _, validators := range []int{3, 4} {
+		f, _, err := Trial(validators)
+		require.NoError(t, err)
+		numbers := make(map[string]int64)
+		for _, a := range f.Accounts {
+			numbers[a.Name] = a.Account
+		}
+		require.Subset(t, numbers, map[string]int64{"administrator-0": 5, "alice": 12, "bob": 13})
+	}
+}

@@ -50,6 +50,7 @@ func Trial(validators int) (*founding.File, []Party, error) {
 			Units:        map[string]int64{"watts": 1, "watt_hours": 2},
 		},
 	}
+	d.gap = max(4-validators, 0) // the documents' account numbers also hold on XPaxos
 	var entries []*Entry
 	var parties []Party
 	add := func(name string, validator bool) error {

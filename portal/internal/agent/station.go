@@ -128,6 +128,10 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 // minute is the number of simulated readings per mean.
 const minute = 120
 
+// During its first minute, a simulated device also publishes its mean so far: at reading firstPreview, and then every
+// previewStep readings.
+const firstPreview, previewStep = 2, 20
+
 // publish sends readings as they come, and the mean of each minute, until ctx ends. Those that are not paced come when they like. If turn is
 // not nil, it decides about each reading.
 func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan float64, paced bool, turn func(float64) bool) {
@@ -135,6 +139,7 @@ func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan fl
 	var last []float64 // paced readings are equally spaced, so they need no weights
 	var weighted timeAverage
 	var tick <-chan time.Time
+	starting := true
 	if !paced {
 		t := time.NewTicker(time.Minute)
 		defer t.Stop()
@@ -152,7 +157,9 @@ func (s *station) publish(ctx context.Context, c paho.Client, readings <-chan fl
 				weighted.add(v, time.Now())
 			} else if last = append(last, v); len(last) == minute {
 				c.Publish(free, 0, true, number(mean(last)))
-				last = last[:0]
+				last, starting = last[:0], false
+			} else if starting && len(last)%previewStep == firstPreview {
+				c.Publish(free, 0, true, number(mean(last)))
 			}
 		case <-tick:
 			if v, ok := weighted.flush(time.Now()); ok {

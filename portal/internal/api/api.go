@@ -27,6 +27,7 @@ import (
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
+	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/plain"
 	"github.com/edgebft/edgebft/portal/internal/relay"
@@ -66,6 +67,8 @@ type Options struct {
 	Origin func() time.Time
 	// Vocabulary names classes, capabilities and attributes of devices.
 	Vocabulary founding.Vocabulary
+	// Names stores the display names of accounts; without it, they cannot choose any.
+	Names *nickname.Store
 
 	// Things is the directory of Thing Descriptions; without one, none are kept. ThingsBytes bounds it (256 MiB), and a sixteenth of that
 	// the schemas of models in it.
@@ -182,6 +185,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addEpochs()
 	x.addProblems()
 	x.addAccounts()
+	x.addNames()
 	x.addDevices()
 	x.addGrants()
 	x.addActivity()

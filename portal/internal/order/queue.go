@@ -118,19 +118,8 @@ func (q *Queue) fly(f *flight, bytes [sha256.Size]byte, x *market.Tx, op []byte)
 }
 
 func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Receipt, error) {
-	refused := ledger.Receipt{ID: x.ID(), Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
 	if code := q.ledger.Try(op); code.Refused() && code != market.ErrNonceGap {
-		if code == market.ErrNonceReplay { // it may have been ordered a moment ago
-			r, ok := q.ledger.Receipt(x.ID())
-			if !ok {
-				r, ok = q.ledger.Remembered(x)
-			}
-			if ok && !r.Code.Refused() {
-				return r, nil
-			}
-		}
-		refused.Code = code
-		return refused, nil
+		return q.refuse(x, code), nil
 	}
 	if x.Sender != 0 {
 		release, ok, err := q.turn(ctx, x)
@@ -138,10 +127,12 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 			return ledger.Receipt{}, err
 		}
 		if !ok {
-			refused.Code = market.ErrNonceGap
-			return refused, nil
+			return q.refuse(x, market.ErrNonceGap), nil
 		}
 		defer release()
+		if used, _ := q.ledger.Nonce(x.Sender); x.Nonce <= used { // another program of the account was first
+			return q.refuse(x, market.ErrNonceReplay), nil
+		}
 	}
 	if up, need := q.cluster.Up(), q.o.Quorum(); up < need {
 		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, need)
@@ -173,6 +164,20 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 	default:
 	}
 	return r, fmt.Errorf("%w (%w)", ErrPending, err)
+}
+
+// refuse returns the receipt of a transaction that is not submitted.
+func (q *Queue) refuse(x *market.Tx, code market.Code) ledger.Receipt {
+	if code == market.ErrNonceReplay { // it may have been ordered a moment ago
+		r, ok := q.ledger.Receipt(x.ID())
+		if !ok {
+			r, ok = q.ledger.Remembered(x)
+		}
+		if ok && !r.Code.Refused() {
+			return r
+		}
+	}
+	return ledger.Receipt{ID: x.ID(), Type: x.Type, Sender: x.Sender, Nonce: x.Nonce, Code: code}
 }
 
 // turn waits until a transaction is the next one of its account, and no other one of it is under way. ok is false if those before it

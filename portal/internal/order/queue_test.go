@@ -232,3 +232,25 @@ func TestABadSignatureSpoilsNobodyElsesTransaction(t *testing.T) {
 	require.Equal(t, market.OK, <-honest)
 	require.Equal(t, market.ErrSignature, <-held)
 }
+
+func TestQueueOrdersOnlyOneTransactionPerNonce(t *testing.T) {
+	waiting := make(chan struct{}, 8)
+	q, c, w := begin(t, Options{After: func(time.Duration) <-chan time.Time {
+		waiting <- struct{}{}
+		return nil
+	}})
+	first := transfer(t, w, 1)
+	other := *w
+	codes := make(chan market.Code)
+	for _, op := range [][]byte{transfer(t, w, 2), transfer(t, &other, 3)} {
+		go func() {
+			r, _ := q.Send(t.Context(), op)
+			codes <- r.Code
+		}()
+		<-waiting
+	}
+	_, err := q.Send(t.Context(), first)
+	require.NoError(t, err)
+	require.ElementsMatch(t, []market.Code{market.OK, market.ErrNonceReplay}, []market.Code{<-codes, <-codes})
+	require.Empty(t, c.ledger.Refusals())
+}

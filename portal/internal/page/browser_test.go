@@ -52,7 +52,7 @@ func (f *fair) portal() *http.ServeMux {
 	}
 	programs, err := api.New(f.Ledger, f.Cluster, api.Options{
 		Log: slog.New(slog.DiscardHandler), Reads: 1e6, Writes: 1e6, Things: f.things, Origin: func() time.Time { return origin },
-		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(),
+		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(), Names: f.names,
 		Epochs: func() (*epoch.Record, []epoch.Link) { return first, nil },
 		Now:    func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
 		Live: &api.Live{Scheme: f.scheme, Now: now, Follow: func(market.ID) (<-chan string, func()) {
@@ -227,6 +227,15 @@ func TestKeyWithheldInBrowser(t *testing.T) {
 	require.EqualValues(t, 11_000, b.Balance, "an hour of data")
 }
 
+// tab opens a browser that has an account's key.
+func (f *fair) tab(portal http.Handler, account uint64) *browser.Tab {
+	server := httptest.NewServer(portal)
+	f.Cleanup(server.Close)
+	tab := browser.NewTab(f.T, server.URL)
+	tab.Look("/wallet", 390, fmt.Sprintf(`await (await import('/static/keys.js')).keep('%x')`, seedOf(account)))
+	return tab
+}
+
 // restore gives the browser the key of an account.
 func (f *fair) restore(account uint64, site *browser.Site) {
 	f.Helper()
@@ -303,6 +312,8 @@ func TestVerifiedInBrowser(t *testing.T) {
 		{plug, "false Description: The description was changed", fmt.Sprintf("/v1/things/%x", d.TDHash), "Kitchen", "Kitshen"},
 		{plug, "The genesis file from this portal does not match its fingerprint.", "/v1/genesis", "verify: ", "verify: 0"},
 		{plug, "The keys of the validators cannot be read.", "/v1/epochs", `"faults":1`, `"faults":-4294967295`},
+		{plug, "The keys of the validators cannot be read.", "/v1/epochs", `"faults":1`, `"faults":2`},
+		{plug, "one signature suffices, which contradicts the genesis file.", "/v1/epochs", `"faults":1`, `"faults":0`},
 	}
 	portal := f.portal()
 	mux, lie := http.NewServeMux(), atomic.Int32{}

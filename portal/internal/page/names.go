@@ -45,7 +45,8 @@ func (s *server) refreshNames() {
 // person is an account with its display name.
 type person struct {
 	Account uint64
-	Name    string
+	// Name includes the account number unless the operator assigned it. Label never does, and may be empty.
+	Name, Label string
 }
 
 func (s *server) person(account uint64) person {
@@ -54,13 +55,19 @@ func (s *server) person(account uint64) person {
 		name = s.o.AccountName(account)
 	}
 	if name != "" {
-		return person{account, name}
+		return person{account, name, name}
 	}
-	if n := s.names.Load(); n != nil && n.devices[account] != nil {
-		// The owner chooses the title, so the number stays to prevent impersonation.
-		return person{account, fmt.Sprintf("%s (account %d)", s.title(n.devices[account]), account)}
+	if s.o.ChosenName != nil {
+		name = s.o.ChosenName(account)
 	}
-	return person{account, fmt.Sprintf("account %d", account)}
+	if n := s.names.Load(); name == "" && n != nil && n.devices[account] != nil {
+		name = s.title(n.devices[account])
+	}
+	if name == "" {
+		return person{account, fmt.Sprintf("account %d", account), ""}
+	}
+	// A user chose this name, so the number stays to prevent impersonation.
+	return person{account, fmt.Sprintf("%s (account %d)", name, account), name}
 }
 
 // accountSummary serves the name and balance for ?account= or ?key= to the page's scripts, or null.
@@ -76,7 +83,11 @@ func (s *server) accountSummary(w http.ResponseWriter, r *http.Request) {
 			summary = map[string]string{"name": s.person(account).Name, "balance": strconv.FormatUint(a.Balance, 10)}
 		}
 	})
+	writeJSON(w, summary)
+}
+
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	_ = json.NewEncoder(w).Encode(summary) // fails only if the client has left
+	_ = json.NewEncoder(w).Encode(v) // fails only if the client has left
 }

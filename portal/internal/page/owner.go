@@ -57,6 +57,7 @@ type property struct {
 	// Details has the form values by device ID, and those of a new device under "".
 	Details            map[string]detailFields
 	DeviceCount, Rules uint64
+	Samples            bool // the portal supplies devices to register
 }
 
 func (s *server) owner(w http.ResponseWriter, r *http.Request) {
@@ -68,7 +69,7 @@ func (s *server) owner(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	account, err := strconv.ParseUint(given, 10, 64)
-	x, found := property{Owner: s.person(account)}, false
+	x, found := property{Owner: s.person(account), Samples: s.o.SampleDevice != nil}, false
 	if err == nil {
 		s.ledger.View(func(v *ledger.View) { found = s.property(v, account, &x) })
 	}

@@ -65,3 +65,14 @@ func (s *server) sensorDescription(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/td+json")
 	_, _ = w.Write(description)
 }
+
+// sampleDevice serves the contents of the registration form's two files.
+func (s *server) sampleDevice(w http.ResponseWriter, _ *http.Request) {
+	var files map[string]string // null if there is no sample
+	if s.o.SampleDevice != nil {
+		if certificate, key := s.o.SampleDevice(); certificate != nil {
+			files = map[string]string{"certificate": string(certificate), "deviceKey": hex.EncodeToString(key[:])}
+		}
+	}
+	writeJSON(w, files)
+}

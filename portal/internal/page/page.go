@@ -44,6 +44,10 @@ type Options struct {
 	Uplink func() monitor.Uplink
 	// AccountName, if set, returns the name of an account that Accounts lacks, or "".
 	AccountName func(uint64) string
+	// ChosenName, if set, returns the name that an account gave itself, or "".
+	ChosenName func(uint64) string
+	// SampleDevice returns the certificate and key of a device that a visitor may register; nil outside the demo.
+	SampleDevice func() (certificate []byte, key [32]byte)
 	// Consensus, if set, returns the protocol's state and recent history.
 	Consensus func() monitor.Snapshot
 	// SetValidator stops or restarts a validator; nil outside the demo.
@@ -131,6 +135,7 @@ func New(l *ledger.Ledger, o Options) (http.Handler, error) {
 	s.mux.HandleFunc("GET /services/{service}", s.service)
 	s.mux.HandleFunc("GET /owner", s.owner)
 	s.mux.HandleFunc("GET /owner/description", s.sensorDescription)
+	s.mux.HandleFunc("GET /owner/sample", s.sampleDevice)
 	s.mux.HandleFunc("GET /operator", s.operator)
 	s.addConsensus()
 	s.mux.HandleFunc("GET /wallet", func(w http.ResponseWriter, r *http.Request) {

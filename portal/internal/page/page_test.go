@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
 	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/protocols"
@@ -50,6 +51,7 @@ type fair struct {
 	scheme  protocols.AppScheme
 	things  string // directory of descriptions
 	store   *thing.Store
+	names   *nickname.Store
 	broker  *ecdh.PrivateKey
 	devices []market.ID
 	now     time.Time
@@ -88,7 +90,10 @@ func openWithRules(t *testing.T, rules uint8) *fair {
 	require.NoError(t, err)
 	f.broker, err = ecdh.X25519().GenerateKey(rand.Reader)
 	require.NoError(t, err)
+	f.names, err = nickname.Open(f.things)
+	require.NoError(t, err)
 	f.Handler, err = New(f.Ledger, Options{
+		ChosenName: f.names.Name,
 		Vocabulary: founding.Vocabulary{
 			Classes:      map[string]int64{"plug": 1, "thermometer": 2},
 			Capabilities: map[string]int64{"measures_power": 0, "switches": 1},

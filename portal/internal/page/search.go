@@ -29,6 +29,7 @@ const (
 // wish is what somebody who looks for data has filled in.
 type wish struct {
 	Near, Km, Class, MaxPrice string
+	Text, Sort                string
 	Sale                      bool
 	Attributes                []limits
 	caps                      uint32
@@ -84,6 +85,7 @@ type option struct {
 // readWish reads the form; an error says what is wrong with it.
 func (s *server) readWish(q url.Values) (f wish, err error) {
 	f = wish{Near: q.Get("near"), Km: cmp.Or(q.Get("km"), "10"), Class: q.Get("class"), MaxPrice: q.Get("maxPrice"), Sale: q.Get("sale") != "", class: -1, maxPrice: math.MaxUint64}
+	f.Text, f.Sort = q.Get("q"), q.Get("sort")
 	for _, name := range q["caps"] {
 		bit, ok := s.o.Vocabulary.Capabilities[name]
 		if !ok {
@@ -92,6 +94,9 @@ func (s *server) readWish(q url.Values) (f wish, err error) {
 		f.caps |= 1 << bit
 	}
 	if f.Attributes, err = s.readLimits(q); err != nil {
+		return f, err
+	}
+	if err := f.checkOrder(); err != nil {
 		return f, err
 	}
 	if f.Class != "" {
@@ -215,7 +220,7 @@ type good struct {
 type finds struct {
 	wish
 	Problem         string
-	Filtered        bool // the filter form was submitted
+	query           url.Values
 	HoldPrice       uint64
 	Classes         []option
 	Capabilities    []option
@@ -229,7 +234,7 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	f, err := s.readWish(q)
 	x := finds{
-		wish: f, Filtered: q.Has("maxPrice"), Classes: options(s.o.Vocabulary.Classes, []string{f.Class}),
+		wish: f, query: q, Classes: options(s.o.Vocabulary.Classes, []string{f.Class}),
 		Capabilities: options(s.o.Vocabulary.Capabilities, q["caps"]),
 	}
 	if err != nil {
@@ -237,10 +242,12 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 		s.show(w, r, http.StatusUnprocessableEntity, "search", "Find data", "", &x)
 		return
 	}
+	shown := s.find(&x)
 	s.ledger.View(func(v *ledger.View) {
-		if next := s.find(v, &x, q.Get("after")); next != "" {
-			q.Set("after", next)
-			x.Next = "/?" + q.Encode()
+		for _, m := range shown {
+			if d, ok := v.Device(m.id); ok {
+				x.Goods = append(x.Goods, s.goodOf(v, m.id, d))
+			}
 		}
 		if fairRules(v) {
 			x.HoldPrice = v.Param(market.HoldPrice)
@@ -253,34 +260,62 @@ func (s *server) search(w http.ResponseWriter, r *http.Request) {
 	s.show(w, r, http.StatusOK, "search", "Find data", "5s", &x)
 }
 
-// find fills in the matching devices whose IDs follow after, and returns where the next page continues, if any.
-func (s *server) find(v *ledger.View, x *finds, after string) (next string) {
+// find returns the devices of one page, and sets x.Found and x.Next. It searches the devicesRead devices whose IDs
+// follow the parameter "after". In any order but that of IDs, "skip" counts the matches on earlier pages.
+func (s *server) find(x *finds) []match {
 	cursor, more := market.ID{}, ""
-	if from, ok := idOf(after); ok {
+	if from, ok := idOf(x.query.Get("after")); ok {
 		cursor, more = from, "more "
 	}
-	all := v.Devices.After(cursor, devicesRead+1)
-	if len(all) > devicesRead {
-		all = all[:devicesRead]
-		next, x.Found = hex.EncodeToString(all[devicesRead-1][:]), "At least "
-	}
-	matches, sale := 0, uint64(0)
-	for _, id := range all {
-		d, ok := v.Device(id)
-		if !ok || !x.fits(v, &d) || chargingOnly(v, id) {
-			continue
+	var matches []match
+	s.ledger.View(func(v *ledger.View) {
+		all := v.Devices.After(cursor, devicesRead+1)
+		if len(all) > devicesRead {
+			all = all[:devicesRead]
+			x.Next, x.Found = x.link("after", hex.EncodeToString(all[devicesRead-1][:]), "skip"), "At least "
 		}
-		if forSale(&d) {
+		for _, id := range all {
+			if d, ok := v.Device(id); ok && x.fits(v, &d) && !chargingOnly(v, id) {
+				matches = append(matches, x.matchOf(v, id, &d))
+			}
+		}
+	})
+	matches = s.narrowAndSort(&x.wish, matches)
+	sale := uint64(0)
+	for _, m := range matches {
+		if m.sale {
 			sale++
 		}
-		if matches++; matches <= maxCards {
-			x.Goods = append(x.Goods, s.goodOf(v, id, d))
-		} else {
-			next = x.Goods[maxCards-1].ID
-		}
 	}
-	x.Found += fmt.Sprintf("%s, %s of them for sale", count(matches, more+"device", more+"devices"), grouped(sale))
-	return next
+	x.Found += fmt.Sprintf("%s, %s of them for sale", count(len(matches), more+"device", more+"devices"), grouped(sale))
+	skip, _ := strconv.Atoi(x.query.Get("skip"))
+	skip = min(max(skip, 0), len(matches))
+	switch matches = matches[skip:]; {
+	case len(matches) <= maxCards:
+		return matches
+	case x.Sort == "":
+		x.Next = x.link("after", hex.EncodeToString(matches[maxCards-1].id[:]), "skip")
+	default:
+		x.Next = x.link("skip", strconv.Itoa(skip+maxCards))
+	}
+	return matches[:maxCards]
+}
+
+// link returns the address of this search with one parameter changed, and without some others.
+func (x *finds) link(name, value string, without ...string) string {
+	q := maps.Clone(x.query)
+	q.Set(name, value)
+	maps.DeleteFunc(q, func(k string, v []string) bool { return v[0] == "" || slices.Contains(without, k) })
+	return strings.TrimSuffix("/?"+q.Encode(), "?")
+}
+
+// WithClass returns the address of this search for another kind of device.
+func (x *finds) WithClass(class string) string { return x.link("class", class, "after", "skip") }
+
+// Filtered reports whether a field under "Filters" narrows the search.
+func (f *wish) Filtered() bool {
+	return f.MaxPrice != "" || f.Near != "" || f.Sale || f.caps != 0 ||
+		slices.ContainsFunc(f.Attributes, func(l limits) bool { return l.Min != "" || l.Max != "" })
 }
 
 func (s *server) goodOf(v *ledger.View, id market.ID, d market.Device) good {

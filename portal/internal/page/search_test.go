@@ -4,8 +4,10 @@ package page
 
 import (
 	"fmt"
+	"html"
 	"image"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -65,4 +67,41 @@ func TestMapLabelsDoNotOverlap(t *testing.T) {
 			}
 		}
 	}
+}
+
+// titlesAt returns the titles on all pages of a search.
+func (f *fair) titlesAt(path string) (titles []string) {
+	page := f.get(http.StatusOK, path)
+	for _, m := range regexp.MustCompile(`<h2><a href="/devices/\w+">(.*?)<`).FindAllStringSubmatch(page, -1) {
+		titles = append(titles, m[1])
+	}
+	if m := regexp.MustCompile(`href="([^"]+)">More devices`).FindStringSubmatch(page); m != nil {
+		titles = append(titles, f.titlesAt(html.UnescapeString(m[1]))...)
+	}
+	return titles
+}
+
+func TestSearchByTextAndOrder(t *testing.T) {
+	f := open(t)
+	f.crowd()
+	for query, want := range map[string]string{
+		"q=SAW+olga":                          "Workshop saw",
+		"q=saw+boris":                         "",
+		"q=" + short(f.devices[2]):            "Freezer",
+		"q=switches&sort=name":                "Cellar pump,Kitchen plug",
+		"sort=bid":                            "Kitchen plug,Workshop saw,Freezer,Cellar pump",
+		"sort=hour&skip=-1":                   "Kitchen plug,Cellar pump,Freezer,Workshop saw",
+		"sort=hour&skip=99":                   "",
+		"sort=distance&near=47.365,8.56&km=3": "Freezer,Kitchen plug",
+	} {
+		require.Equal(t, want, strings.Join(f.titlesAt("/?"+query), ","), query)
+	}
+	for _, query := range []string{"sort=prise", "sort=distance", "q=" + strings.Repeat("x", 201)} {
+		f.get(http.StatusUnprocessableEntity, "/?"+query)
+	}
+	require.NotContains(t, f.get(http.StatusOK, "/?q=%22%3E%3Cimg%3E"), "<img>")
+	f.fillFrontPage(maxCards + 3)
+	titles := f.titlesAt("/?q=sensor&sort=name")
+	require.Len(t, titles, maxCards+3)
+	require.IsIncreasing(t, titles)
 }

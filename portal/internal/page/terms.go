@@ -68,7 +68,7 @@ type terms struct {
 	// Reserve and Term are those of the running auction, or else the owner's.
 	Reserve                 uint64
 	Term, OwnerTerm, Window period
-	Gateway                 uint64
+	Gateway, HourlyReserve  uint64
 	Fair                    bool
 	// Heard describes the last message; it is empty without a broker. Silent asks for a confirmation before paying.
 	Heard  string
@@ -90,7 +90,7 @@ func (s *server) termsOf(v *ledger.View, id market.ID, d *market.Device) terms {
 	term := periodOf(cmp.Or(d.Term, v.Param(market.GrantTerm)))
 	t := terms{
 		Reserve: reserveOf(v, d), Term: term, OwnerTerm: term, Window: periodOf(cmp.Or(d.WindowMS, v.Param(market.WMin))),
-		Gateway: d.Gateway, Fair: fairRules(v),
+		Gateway: d.Gateway, HourlyReserve: d.HourPrice, Fair: fairRules(v),
 	}
 	if a, ok := v.Auction(d.LiveAuction); ok {
 		t.Term = periodOf(a.Term)

@@ -14,7 +14,7 @@ import (
 
 // titlesKept bounds the titles that are remembered, of at most titleMost letters each.
 const (
-	titlesKept = 4096
+	titlesKept = 2 * devicesRead // a text search reads the titles of all its devices
 	titleMost  = 80
 )
 

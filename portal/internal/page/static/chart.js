@@ -7,7 +7,7 @@ import uPlot from './uPlot.esm.js';
 
 document.head.append(Object.assign(document.createElement('link'), { rel: 'stylesheet', href: '/static/chart.css' }));
 
-const maxPoints = 1200, maxMarks = 64;
+const maxPoints = 1200, maxMarks = 64, labelRows = 2, labelHeight = 14;
 const font = scale => `${12 * scale}px system-ui, sans-serif`;
 const numbers = new Intl.NumberFormat('en', {
   maximumSignificantDigits: 3, maximumFractionDigits: 2, roundingPriority: 'morePrecision',
@@ -28,23 +28,32 @@ function colourOf(element, name) {
   return getComputedStyle(element).outlineColor || 'gray';
 }
 
+// drawMarks writes the labels in rows above the plot, so that they cover no curve. Where space is short, the older
+// marks have no label.
 function drawMarks(plot, marks, colour) {
   const { ctx, bbox } = plot, px = uPlot.pxRatio;
+  const free = Array(labelRows).fill(ctx.canvas.width); // each row is empty to the left of this
   ctx.save();
-  Object.assign(ctx, { strokeStyle: colour, fillStyle: colour, lineWidth: px, font: font(px), textBaseline: 'top' });
-  ctx.setLineDash([4 * px, 4 * px]);
-  marks.forEach(({ time, label }, i) => {
-    if (time < plot.scales.x.min || time > plot.scales.x.max) return;
-    const x = plot.valToPos(time, 'x', true), right = x > bbox.left + bbox.width / 2;
-    ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
-    ctx.textAlign = right ? 'right' : 'left';
-    ctx.fillText(label, x + (right ? -5 : 5) * px, bbox.top + i % 3 * 15 * px);
+  Object.assign(ctx, {
+    strokeStyle: colour, fillStyle: colour, lineWidth: px, font: font(px), textBaseline: 'bottom', textAlign: 'left',
   });
+  ctx.setLineDash([4 * px, 4 * px]);
+  for (const { time, label } of [...marks].sort((a, b) => b.time - a.time)) {
+    if (time < plot.scales.x.min || time > plot.scales.x.max) continue;
+    const x = plot.valToPos(time, 'x', true), width = Math.min(Math.ceil(ctx.measureText(label).width), bbox.width);
+    ctx.stroke(new Path2D(`M${x} ${bbox.top}v${bbox.height}`));
+    const left = Math.max(bbox.left, Math.min(x - width / 2, ctx.canvas.width - width));
+    const row = free.findIndex(end => left + width <= end);
+    if (row < 0) continue;
+    ctx.fillText(label, left, bbox.top - (3 + row * labelHeight) * px, width);
+    free[row] = left - 8 * px;
+  }
   ctx.restore();
 }
 
 // chart draws into an element. Times are ascending Unix seconds; a null value is a gap. push keeps the latest points.
-export function chart(element, { series, unit = '', height = 200 }) {
+// marked reserves space for the labels of marks.
+export function chart(element, { series, unit = '', height = 200, marked = false }) {
   let data = [[], ...series.map(() => [])], marks = [];
   const colour = name => () => colourOf(element, name);
   const paint = i => `series-${i % 4 + 1}`;
@@ -58,7 +67,7 @@ export function chart(element, { series, unit = '', height = 200 }) {
   element.setAttribute('role', 'img');
   element.replaceChildren();
   const plot = new uPlot({
-    width: element.clientWidth || 240, height, padding: [10, 26, 0, 0],
+    width: element.clientWidth || 240, height, padding: [marked ? 4 + labelRows * labelHeight : 10, 26, 0, 0],
     cursor: { y: false, drag: { x: false } },
     legend: { markers: { width: 0, fill: (_, i) => `var(--${paint(i - 1)})` } },
     scales: { x: { range: () => data[0].length ? [Math.min(data[0][0], data[0].at(-1) - 10), data[0].at(-1)] : [null, null] } },

@@ -23,6 +23,7 @@ async function showAccount() {
 // While the portal is unreachable, the header keeps the last balance.
 const refresh = () => showAccount().catch(() => {});
 
+document.getElementById('sort')?.addEventListener('change', e => e.target.form.requestSubmit());
 startTimes();
 refresh();
 setInterval(() => document.hidden || refresh(), refreshMS);

@@ -7,18 +7,14 @@ import { chart } from './chart.js';
 const element = id => document.getElementById(id);
 element('consensus-charts').hidden = false;
 const charts = {
-  throughput: chart(element('throughput'), { series: ['Throughput'], unit: 'tx/s', height: 190 }),
-  latency: chart(element('latency'), { series: ['Mean latency'], unit: 'ms', height: 190 }),
+  throughput: chart(element('throughput'), { series: ['Throughput'], unit: 'tx/s', height: 210, marked: true }),
+  latency: chart(element('latency'), { series: ['Mean latency'], unit: 'ms', height: 210, marked: true }),
 };
 
-let marked = 0, labelled = [];
+let marked = 0;
 
-// mark labels at most three events in 45 seconds, because some protocols switch or rotate their leader constantly.
 function mark({ time, label }) {
-  labelled = labelled.filter(t => t > time - 45);
-  const fits = labelled.length < 3;
-  if (fits) labelled.push(time);
-  for (const c of Object.values(charts)) c.mark(time, fits ? label : '');
+  for (const c of Object.values(charts)) c.mark(time, label);
   marked = time;
 }
 

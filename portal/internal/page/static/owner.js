@@ -77,6 +77,21 @@ async function offer(form, tell) {
   tell(`${title}: ${done.join('; ') || 'nothing was changed'}.`, 'ok');
 }
 
+// warnOfPrice shows whether an auction can sell access for less than a tenth of its hourly cost, like "portal device".
+function warnOfPrice(form) {
+  const { sale, least, hourly, rate, term, termUnit } = form.elements;
+  let text = '';
+  if (sale.checked && hourly.checked && [least, rate, term].every(input => /^\d+$/.test(input.value))) {
+    const costAt = price => (BigInt(price) * BigInt(term.value) * BigInt(termUnit.value) + hour - 1n) / hour;
+    const reserve = max(least.value, costAt(form.dataset.hourlyReserve)), worth = costAt(rate.value);
+    if (reserve < worth / 10n) {
+      text = `A bid of ${tokens(reserve)} can win access that costs ${tokens(worth)} by the hour. ` +
+        'Raise the minimum bid or shorten the term.';
+    }
+  }
+  form.querySelector('.underpriced').textContent = text;
+}
+
 // sell makes the draft, and shows the link for the buyer.
 async function sell(form, tell) {
   const { wallet, account } = await own();
@@ -96,14 +111,16 @@ async function sell(form, tell) {
 // addDevice registers a device and shows its card.
 async function addDevice(form, tell) {
   const device = await (await import('./register.js')).register(form, tell);
-  tell(`${form.elements.title.value} is registered. Set its prices, and start the device.`, 'ok');
+  const simulated = form.elements.deviceKey.files[0].sample;
+  tell(`${form.elements.title.value} is registered. Set its prices` +
+    (simulated ? '; the demo starts the device.' : ', and start the device.'), 'ok');
   form.reset();
   form.closest('details').open = false;
   const page = new DOMParser().parseFromString(await (await fetch(location.href)).text(), 'text/html');
   const card = page.getElementById('o' + device)?.closest('article');
   if (!card) return; // the page lists a limited number of devices
   document.getElementById('owned').prepend(card);
-  card.querySelector('.run').open = true;
+  card.querySelector('.run').open = !simulated;
   card.querySelector('input').focus();
 }
 
@@ -123,12 +140,16 @@ export async function startOwner(section, attempt, tell) {
   section.addEventListener('submit', e => {
     e.preventDefault();
     const act = { offer, sell, describe, register: addDevice }[e.target.className];
-    attempt(e.target.querySelector('button'), () => act(e.target, tell));
+    attempt(e.target.querySelector('button:not([type])'), () => act(e.target, tell));
   });
   section.addEventListener('input', ({ target }) => { // entering a price switches its sale on
     if (target.name === 'rate') target.form.elements.hourly.checked = target.value !== '';
     if (target.name === 'least') target.form.elements.sale.checked = true;
+    if (target.form.matches('.offer')) warnOfPrice(target.form);
   });
+  section.querySelectorAll('form.offer').forEach(warnOfPrice);
+  document.getElementById('sample')?.addEventListener('click', ({ target }) =>
+    attempt(target, async () => (await import('./register.js')).useSample(target.form)));
 }
 
 // showGrants lists the access that a sale does not end, and the limit that the buyer signs.

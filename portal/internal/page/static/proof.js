@@ -28,8 +28,10 @@ export async function trusted() {
   const file = await r.arrayBuffer();
   if (hex(await sha(new Uint8Array(file))) !== now.genesis) throw new Problem('The genesis file from this portal does not match its fingerprint.');
   const text = new TextDecoder().decode(file);
+  // The format omits the key if f is 0. A key in a layout that is not understood here gives NaN, never 0.
+  const stated = /(^|[\s{,])["']?f["']?\s*:/.test(text) ? Number(text.match(/^f: +(\d+)\s*(?:#.*)?$/m)?.[1]) : 0;
   const fresh = {
-    genesis: now.genesis, cluster: now.cluster, since: new Date(), faults: Number(text.match(/^f: (\d+)$/m)?.[1] ?? 0),
+    genesis: now.genesis, cluster: now.cluster, since: new Date(), faults: stated,
     keys: [...text.matchAll(/^ +(?:- )?verify: "?([0-9a-f]{64})"?$/gm)].map(m => m[1]),
   };
   const { founders } = await get(`/v1/epochs?from=${Number.MAX_SAFE_INTEGER}`);
@@ -39,7 +41,11 @@ export async function trusted() {
     Object.assign(fresh, { faults, keys });
     fresh.fingerprint = hex(await sha(unhex(fresh.genesis), number(fresh.faults, 4), ...fresh.keys.map(unhex)));
   }
-  if (fresh.keys.length <= 3 * fresh.faults) throw new Problem('The keys of the validators cannot be read.');
+  // XPaxos has the fewest validators, 2f+1. Under every protocol, f+1 signatures include a correct one.
+  if (fresh.keys.length <= 2 * fresh.faults) throw new Problem('The keys of the validators cannot be read.');
+  if (fresh.faults === 0 && stated !== 0) {
+    throw new Problem('This portal reports that one signature suffices, which contradicts the genesis file.');
+  }
   await save('trusted', fresh);
   return fresh;
 }

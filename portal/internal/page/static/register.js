@@ -87,3 +87,16 @@ export async function describe(form, tell) {
   await send(wallet, 'deviceDescribe', { ...now, ...detailsIn(form, now.attrs) }, tell);
   tell(`${title}: position and attributes are saved.`, 'ok');
 }
+
+// useSample fills the form with the files of the demo's next unregistered plug.
+export async function useSample(form) {
+  const files = await get('/owner/sample');
+  if (!files) throw new Problem('The demo has no sample left. Certify a device with “edgebft portal maker certify”.');
+  for (const [field, name] of [['certificate', 'sample.cert'], ['deviceKey', 'sample.key']]) {
+    const chosen = new DataTransfer();
+    chosen.items.add(Object.assign(new File([files[field]], name), { sample: true }));
+    form.elements[field].files = chosen.files;
+  }
+  form.elements.title.value ||= 'Sample plug';
+  form.elements.title.focus();
+}

@@ -18,7 +18,7 @@ function create(names) {
       const element = Object.assign(document.createElement('div'), { className: field });
       card.append(Object.assign(document.createElement('h2'), { textContent: title }), element);
       container.append(card);
-      charts.push({ field, first, plot: chart(element, { series: names.slice(first, first + colours) }) });
+      charts.push({ field, first, plot: chart(element, { series: names.slice(first, first + colours), marked: true }) });
     }
   }
 }

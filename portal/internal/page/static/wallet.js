@@ -63,6 +63,7 @@ async function showWallet() {
   find('balance').textContent = grouped(account.balance);
   await showBids();
   await showPurchases();
+  await (await import('./name.js')).showName(find('naming'), { wallet, account: account.account }, attempt, tell);
 }
 
 // enterWith opens an account with an invitation, or the number of a draft.
@@ -203,6 +204,11 @@ async function start() {
   if (batch && await load('key')) {
     document.documentElement.classList.add('bidding');
     batch.hidden = false;
+    batch.querySelector('details').open = matchMedia('(min-width: 60rem)').matches;
+    document.addEventListener('input', ({ target }) => { // the first digit makes the panel sticky
+      const overlap = target.getBoundingClientRect().bottom + 16 - batch.getBoundingClientRect().top;
+      if (target.matches('.bid input') && overlap > 0) scrollBy(0, overlap);
+    });
     batch.addEventListener('submit', e => {
       e.preventDefault();
       attempt(batch.querySelector('button'), () => placeBids(batch, tell));

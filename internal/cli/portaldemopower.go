@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"math"
+	"time"
+)
+
+// The power of the demo's appliances, in W. Their cycles are shortened, so that a few minutes show their shapes. They
+// depend only on the time, so the grid meter shows the sum of the other devices.
+
+// demoPhase returns the elapsed share of a cycle.
+func demoPhase(now time.Time, cycle time.Duration) float64 {
+	return float64(now.UnixNano()%int64(cycle)) / float64(cycle)
+}
+
+func demoWave(now time.Time, cycle time.Duration) float64 {
+	return math.Sin(2 * math.Pi * demoPhase(now, cycle))
+}
+
+// demoKettle shares its plug with a refrigerator.
+func demoKettle(now time.Time) float64 {
+	watts := 70 + 15*demoWave(now, 170*time.Second)
+	if demoPhase(now, 5*time.Minute) < 0.25 {
+		watts += 1950 + 15*demoWave(now, 7*time.Second)
+	}
+	return watts
+}
+
+// demoWasher heats, washes, rinses and spins.
+func demoWasher(now time.Time) float64 {
+	steps := []float64{1850, 1850, 260, 240, 110, 220, 480, 720}
+	return steps[int(demoPhase(now, 9*time.Minute)*float64(len(steps)))] + 60*demoWave(now, 11*time.Second)
+}
+
+func demoHeatPump(now time.Time) float64 {
+	return 1300 + 450*demoWave(now, 7*time.Minute) + 20*demoWave(now, 13*time.Second)
+}
+
+// demoBicycle is a battery charger whose current tapers.
+func demoBicycle(now time.Time) float64 {
+	return 340 * math.Exp(-2*demoPhase(now, 13*time.Minute))
+}
+
+// demoSolar is the output of an inverter under passing clouds.
+func demoSolar(now time.Time) float64 {
+	cloud := max(0, demoWave(now, 200*time.Second)*demoWave(now, 11*time.Minute))
+	return (3400 + 900*demoWave(now, 47*time.Minute)) * (1 - 0.7*cloud)
+}
+
+// demoGrid is negative while the street feeds in.
+func demoGrid(now time.Time) float64 {
+	return demoKettle(now) + demoWasher(now) + demoHeatPump(now) + demoBicycle(now) - demoSolar(now)
+}

@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"net/http"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/portal/internal/nickname"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+type displayName struct {
+	Name     string `doc:"Untrusted text; empty if the account has chosen no name."`
+	Revision uint32
+}
+
+type nameChange struct {
+	Name      string     `doc:"Up to 40 characters, without brackets. An empty name removes the current one."`
+	Revision  uint32     `doc:"The current revision plus one."`
+	Signature market.Sig `doc:"The account's signature of edgebft/name/v1, chain u32, account u64, revision u32 and name."`
+}
+
+type nameRequest struct {
+	Account number `path:"account"`
+	Body    nameChange
+}
+
+func (s *server) addNames() {
+	if s.o.Names == nil {
+		return
+	}
+	const path = "/v1/accounts/{account}/name"
+	get(s, "name", path, "Get the display name that an account chose at this portal", func(in *struct {
+		Account number `path:"account"`
+	},
+	) (displayName, error) {
+		return displayName(s.o.Names.Get(in.Account.Value)), nil
+	})
+	huma.Register(s.api, huma.Operation{
+		OperationID: "setName", Method: http.MethodPut, Path: path, Summary: "Choose a display name at this portal",
+		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
+	}, s.setName)
+}
+
+func (s *server) setName(_ context.Context, in *nameRequest) (*answer[displayName], error) {
+	account, e := in.Account.Value, nickname.Entry{Name: in.Body.Name, Revision: in.Body.Revision}
+	if err := e.Check(); err != nil {
+		return nil, invalid("%v", err)
+	}
+	var a market.Account
+	var exists bool
+	var chain uint32
+	s.ledger.View(func(v *ledger.View) {
+		chain = v.Chain()
+		a, exists = v.Account(account)
+	})
+	if !exists {
+		return nil, absent("account", found{Applied: s.ledger.Applied()})
+	}
+	if !ed25519.Verify(a.Key[:], e.Message(chain, account), in.Body.Signature[:]) {
+		return nil, &problem{Status: http.StatusForbidden, Detail: "the name is not signed with the account's current key"}
+	}
+	if e.Revision > s.o.Names.Get(account).Revision { // a replay must not use up the account's rate
+		if wait := s.writes.take(account, s.o.Now()); wait > 0 {
+			return nil, &problem{Status: http.StatusTooManyRequests, wait: wait, Detail: "too many changes; retry later"}
+		}
+	}
+	err := s.o.Names.Put(account, e)
+	if errors.Is(err, nickname.ErrRevision) {
+		return nil, &problem{Status: http.StatusConflict, Detail: err.Error()}
+	}
+	return &answer[displayName]{displayName(e)}, err
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package page
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	maxSearchText = 200
+	// minIDPrefix keeps short words, such as "bed" or "12", from matching IDs.
+	minIDPrefix = 6
+)
+
+// Orders returns the choices for sorting.
+func (f *wish) Orders() []option {
+	list := []option{
+		{Text: "Sort by ID"},
+		{Value: "name", Text: "Sort by name"},
+		{Value: "hour", Text: "Lowest hourly price"},
+		{Value: "bid", Text: "Lowest minimum bid"},
+		{Value: "distance", Text: "Nearest first"},
+	}
+	for i := range list {
+		list[i].Chosen = list[i].Value == f.Sort
+	}
+	return list
+}
+
+func (f *wish) checkOrder() error {
+	switch n := utf8.RuneCountInString(f.Text); {
+	case n > maxSearchText:
+		return fmt.Errorf("the search text has %d characters; the maximum is %d", n, maxSearchText)
+	case !slices.ContainsFunc(f.Orders(), func(o option) bool { return o.Chosen }):
+		return fmt.Errorf("%q is not a valid order; use name, hour, bid or distance", f.Sort)
+	case f.Sort == "distance" && f.Near == "":
+		return errors.New("to sort by distance, enter a place under “Near”")
+	}
+	return nil
+}
+
+// match is a device that passed the filters.
+type match struct {
+	id          market.ID
+	description market.Hash
+	owner       uint64
+	caps        uint32
+	class       uint16
+	sale        bool
+	// Matches are sorted by rank, then by their title in lower case. A device without a price has an infinite rank.
+	rank  float64
+	title string
+}
+
+func (f *wish) matchOf(v *ledger.View, id market.ID, d *market.Device) match {
+	m := match{
+		id: id, description: d.TDHash, owner: d.Owner, caps: d.Caps, class: d.Class, sale: forSale(d), rank: math.Inf(1),
+	}
+	switch {
+	case f.Sort == "distance":
+		m.rank = f.away(d)
+	case f.Sort == "bid" && m.sale:
+		m.rank = float64(reserveOf(v, d))
+	case f.Sort == "hour" && !d.Revoked:
+		if t, ok := cheapest(v, id); ok {
+			m.rank = float64(t.UnitPrice) / float64(t.UnitMS)
+		}
+	}
+	return m
+}
+
+// narrowAndSort keeps the matches that contain every word of the search text. It may read descriptions from disk, so
+// it runs outside a ledger view.
+func (s *server) narrowAndSort(f *wish, matches []match) []match {
+	wanted := strings.Fields(strings.ToLower(f.Text))
+	if len(wanted) == 0 && f.Sort == "" {
+		return matches
+	}
+	kept := matches[:0]
+	for _, m := range matches {
+		m.title = strings.ToLower(s.title(&market.Device{TDHash: m.description, Class: m.class}))
+		if len(wanted) == 0 || s.containsAll(&m, wanted) {
+			kept = append(kept, m)
+		}
+	}
+	if f.Sort != "" {
+		slices.SortStableFunc(kept, func(a, b match) int {
+			return cmp.Or(cmp.Compare(a.rank, b.rank), strings.Compare(a.title, b.title))
+		})
+	}
+	return kept
+}
+
+func (s *server) containsAll(m *match, wanted []string) bool {
+	parts := append(s.abilities(m.caps),
+		m.title, s.class(m.class), s.person(m.owner).Name, s.sensorOf(m.description).Quantity)
+	text, id := strings.ToLower(strings.Join(parts, " ")), hex.EncodeToString(m.id[:])
+	for _, word := range wanted {
+		if !strings.Contains(text, word) && (len(word) < minIDPrefix || !strings.HasPrefix(id, word)) {
+			return false
+		}
+	}
+	return true
+}
