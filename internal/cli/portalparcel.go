@@ -39,6 +39,9 @@ interruption, rerun the command to submit the rest.`,
 	simulate.Flags().DurationVar(&t.Pause, "pause", time.Second, "delay before each temperature report")
 	receive := &cobra.Command{
 		Use: "receive PARCEL", Short: "confirm delivery of a parcel and release the payment", Args: cobra.ExactArgs(1),
+		Long: `Confirms the delivery and pays the shipper. If the order names no payee, any account can have shipped the
+parcel. The command then pays only an account in --payee or, without that flag, the account named in the parcel's
+shipping document, which you got from your seller and keep in the directory of --save.`,
 		Example: "  edgebft portal parcel receive urn:epc:id:sscc:0614141.1234567890 --key shop/keys/bob.key",
 	}
 	for _, x := range []*cobra.Command{anchor, simulate} {
@@ -46,7 +49,7 @@ interruption, rerun the command to submit the rest.`,
 		x.Flags().Uint64Var(&t.Sensor, "sensor", 0, "additional account allowed to report temperatures of new parcels")
 	}
 	for _, x := range []*cobra.Command{anchor, receive} {
-		x.Flags().UintSliceVar(&payees, "payee", nil, "seller `accounts` that a receipt may pay; required if the order names no payee")
+		x.Flags().UintSliceVar(&payees, "payee", nil, "seller `accounts` that a receipt may pay, for orders that name no payee")
 	}
 	prepare := func(stream bool) *parcelReport {
 		for _, number := range payees {

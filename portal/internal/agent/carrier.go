@@ -20,7 +20,7 @@ type Carrier struct {
 	To uint64
 	// Sensor, if not 0, is an account that may report the temperatures of new parcels, beside whoever has them.
 	Sensor uint64
-	// Payees are the shippers that a receipt may pay. They are required for an escrow that names no payee.
+	// Payees are the shippers that a receipt may pay. Anchor requires them for an escrow that names no payee.
 	Payees []uint64
 	// Told, if set, is called with the result of each event as text, and OnEvent with the same result as a value.
 	Told    func(string)
@@ -110,6 +110,8 @@ type courier struct {
 	rules parcelRules
 	// explicit is set if the user named the parcel, so that an event is an error where a file's would be skipped.
 	explicit bool
+	// documents is the directory in which a consignee keeps its sellers' shipping documents, or empty.
+	documents string
 }
 
 func (c *Carrier) arrive(ctx context.Context, explicit bool) (*courier, error) {
@@ -118,7 +120,7 @@ func (c *Carrier) arrive(ctx context.Context, explicit bool) (*courier, error) {
 		return nil, err
 	}
 	rules, err := v.parcelRules(ctx)
-	return &courier{c, v, a, rules, explicit}, err
+	return &courier{Carrier: c, visit: v, self: a, rules: rules, explicit: explicit}, err
 }
 
 // Anchor checks all events against the ledger, and sends them only if none would be rejected. Events that the ledger

@@ -117,7 +117,7 @@ func (e *Escrow) terms(ctx context.Context, v *visit, buyer uint64) (o ParcelOrd
 			e.Within, time.Duration(rules.escrowMS)*time.Millisecond)
 	case o.Payee == 0:
 		o.Warning = "the order names no payee, so any account can ship the parcel: " +
-			"the receipt must name the seller with --payee"
+			"the receipt needs --payee or the seller's shipping document"
 	}
 	if epcis.MalformedSSCC(e.Parcel) {
 		o.Warning = strings.TrimSuffix("an SSCC has 17 digits; the seller must use this exact name; "+o.Warning, "; ")

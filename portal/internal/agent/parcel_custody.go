@@ -5,6 +5,8 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/edgebft/edgebft/portal/internal/epcis"
@@ -181,11 +183,33 @@ func (c *custody) checkShipper() error {
 		return fmt.Errorf("account %d shipped the parcel, but the escrow pays account %d: it is refunded at its deadline",
 			s.Shipper, s.Payee)
 	case slices.Contains(c.Payees, s.Shipper):
-	case len(c.Payees) > 0, s.Payee == 0 && s.Opened != 0:
+	case len(c.Payees) > 0, s.Payee == 0 && s.Opened != 0 && !c.holdsShippingDocument():
 		return fmt.Errorf("account %d shipped the parcel and would be paid up to %d: if it is your seller, confirm with "+
 			"--payee %[1]d; otherwise the price is refunded at the deadline", s.Shipper, s.Amount)
 	}
 	return nil
+}
+
+// holdsShippingDocument reports whether the consignee has the document of an anchored shipping of this parcel, and the
+// document names the shipper. The ledger has only the hash, so the consignee got the document from its seller. The
+// hash alone is no proof, because another account can copy it from a pending transaction.
+func (c *custody) holdsShippingDocument() bool {
+	shipper := epcis.AccountURI(c.Chain, c.escrow.Shipper)
+	files, _ := os.ReadDir(c.documents) // a missing directory or an unreadable file confirms nothing
+	for _, f := range files {
+		if filepath.Ext(f.Name()) != ".json" {
+			continue
+		}
+		events, _ := ReadEvents(filepath.Join(c.documents, f.Name()))
+		for i := range events {
+			e, a := &events[i], &events[i].Anchor
+			if a.BizStep == market.Shipping && a.Parent == c.history[c.position].Anchor.Parent &&
+				c.anchored[a.EventHash] && e.ReadPoint == shipper {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // matchContents reports whether an event is consistent with the recorded contents, and leaves a list in its anchor

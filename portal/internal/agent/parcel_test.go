@@ -223,3 +223,48 @@ func TestEscrowNamesTheCustodian(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, depotSeller, d.pallet().escrow.Payee)
 }
+
+func TestReceiptWithoutPayeeNeedsTheSellersDocument(t *testing.T) {
+	trip := func(d *depot, account uint64, name, dir string) *Trip {
+		return &Trip{Carrier: Carrier{User: *d.user(account), To: depotBuyer}, Parcel: name, Save: dir}
+	}
+	// copyHash lets the stranger ship the pallet with the hash of a document that the buyer holds.
+	copyHash := func(d *depot, dir, name string, author uint64) {
+		text, events, err := trip(d, author, name, dir).event(epcis.AccountURI(7, author), market.Shipping, time.Now(), 0)
+		require.NoError(d, err)
+		require.NoError(d, os.WriteFile(filepath.Join(dir, "shipping.json"), text, 0o600))
+		require.NoError(d, d.anchor(depotStranger, Carrier{}, "commissioning P"))
+		a := events[0].Anchor
+		a.Parent, a.ReadPoint = d.pallet().id, depotBuyer
+		d.submit(depotStranger, &a)
+	}
+	for name, ship := range map[string]func(d *depot, dir string){
+		"no document": func(d *depot, _ string) {
+			require.NoError(d, trip(d, depotStranger, palletURN, d.TempDir()).Ship(d.Context()))
+		},
+		"the seller's hash":     func(d *depot, dir string) { copyHash(d, dir, palletURN, depotSeller) },
+		"another parcel's hash": func(d *depot, dir string) { copyHash(d, dir, "b:1", depotStranger) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			d, dir := openDepot(t, market.MaxRules()), t.TempDir()
+			_, err := d.order(palletURN, 0)
+			require.NoError(t, err)
+			ship(d, dir)
+			require.ErrorContains(t, trip(d, depotBuyer, palletURN, dir).Receive(t.Context()), "--payee 3")
+			require.Zero(t, d.pallet().escrow.Paid)
+		})
+	}
+	for rules := uint8(4); rules <= market.MaxRules(); rules++ {
+		d, dir := openDepot(t, rules), t.TempDir()
+		_, err := d.order(palletURN, 0)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "notes.json"), []byte("{"), 0o600))
+		require.NoError(t, trip(d, depotSeller, palletURN, dir).Ship(t.Context()))
+		buyer := trip(d, depotBuyer, palletLink, dir)
+		buyer.Payees = []uint64{depotStranger}
+		require.ErrorContains(t, buyer.Receive(t.Context()), "account 2 shipped", "--payee overrides the document")
+		buyer.Payees = nil
+		require.NoError(t, buyer.Receive(t.Context()))
+		require.EqualValues(t, 1000, d.pallet().escrow.Paid)
+	}
+}

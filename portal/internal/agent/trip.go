@@ -31,7 +31,7 @@ func (t *Trip) Check() error {
 		return err
 	}
 	for _, c := range t.Celsius {
-		if _, _, err := t.event(market.SensorReporting, time.Now(), c); err != nil {
+		if _, _, err := t.event("", market.SensorReporting, time.Now(), c); err != nil {
 			return fmt.Errorf("%v °C: %w", c, err)
 		}
 	}
@@ -78,7 +78,7 @@ func (t *Trip) dryRun(ctx context.Context, w *courier, steps []market.BizStep) e
 		if i < len(steps) {
 			step = steps[i]
 		}
-		_, more, err := t.event(step, time.UnixMilli(int64(i)).UTC(), celsius)
+		_, more, err := t.event("", step, time.UnixMilli(int64(i)).UTC(), celsius)
 		if err != nil {
 			return err
 		}
@@ -88,7 +88,8 @@ func (t *Trip) dryRun(ctx context.Context, w *courier, steps []market.BizStep) e
 	return err
 }
 
-// Receive says that the parcel has arrived, which pays its shipper.
+// Receive confirms that the parcel has arrived, which pays its shipper. If neither the order nor Payees names a payee,
+// the directory Save must contain the shipper's shipping document.
 func (t *Trip) Receive(ctx context.Context) error {
 	if err := t.Check(); err != nil {
 		return err
@@ -97,12 +98,13 @@ func (t *Trip) Receive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	w.documents = t.Save
 	return t.step(ctx, w, market.Receiving, 0)
 }
 
 // event returns a document, and what anybody reads in it.
-func (t *Trip) event(step market.BizStep, at time.Time, celsius float64) ([]byte, Events, error) {
-	text, err := epcis.Write(t.Parcel, step, at, celsius)
+func (t *Trip) event(readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, Events, error) {
+	text, err := epcis.Write(t.Parcel, readPoint, step, at, celsius)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -112,7 +114,7 @@ func (t *Trip) event(step market.BizStep, at time.Time, celsius float64) ([]byte
 
 // step has the document on the disk before the ledger has its hash.
 func (t *Trip) step(ctx context.Context, w *courier, step market.BizStep, celsius float64) error {
-	text, list, err := t.event(step, time.Now(), celsius)
+	text, list, err := t.event(epcis.AccountURI(w.Chain, w.self.Number), step, time.Now(), celsius)
 	if err != nil {
 		return err
 	}

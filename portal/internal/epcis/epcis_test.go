@@ -181,7 +181,7 @@ func TestRefusalsNameTheCause(t *testing.T) {
 func TestWhatIsWrittenIsRead(t *testing.T) {
 	at := time.Date(2026, 3, 1, 8, 0, 0, 0, time.FixedZone("", 3600))
 	for step := market.Commissioning; step <= market.Receiving; step++ {
-		text, err := Write(pallet, step, at, -0.5)
+		text, err := Write(pallet, AccountURI(7, 12), step, at, -0.5)
 		require.NoError(t, err)
 		e := read(t, string(text))[0]
 		require.True(t, e.Time.Equal(at))

@@ -31,6 +31,8 @@ type Event struct {
 	Tenths *int
 	// Skip is the reason why the event does not concern the ledger, or empty. Parcel may be empty if Skip is set.
 	Skip string
+	// ReadPoint is the ID of the event's read point, or empty.
+	ReadPoint string
 
 	contents string // the literal names of the parent's children, sorted, one per line
 	unpacks  bool
@@ -46,6 +48,7 @@ type event struct {
 	Zone           string          `json:"eventTimeZoneOffset"`
 	Action         string          `json:"action"`
 	BizStep        string          `json:"bizStep"`
+	ReadPoint      any             `json:"readPoint,omitempty"` // optional, so a malformed value is ignored
 	Parent         string          `json:"parentID,omitempty"`
 	EPCs           []string        `json:"epcList"`
 	Children       []string        `json:"childEPCs,omitempty"`
@@ -73,6 +76,9 @@ func readEvent(text []byte) (_ []Event, err error) {
 		return nil, err
 	}
 	x := Event{BizStep: standard.ReplaceAllString(e.BizStep, "")}
+	if point, ok := e.ReadPoint.(map[string]any); ok {
+		x.ReadPoint, _ = point["id"].(string)
+	}
 	if x.identity, err = identity(text); err != nil {
 		return nil, err
 	}

@@ -4,18 +4,28 @@ package epcis
 
 import (
 	"encoding/json"
+	"fmt"
 	"time"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Write returns a document with one event of a parcel. The temperature, in °C, is for the step of a sensor.
-func Write(parcel string, step market.BizStep, at time.Time, celsius float64) ([]byte, error) {
+// AccountURI returns the read point that stands for an account of a ledger.
+func AccountURI(chain uint32, account uint64) string {
+	return fmt.Sprintf("urn:edgebft:%d:account:%d", chain, account)
+}
+
+// Write returns a document with one event of a parcel. The read point may be empty. The temperature, in °C, is for the
+// step of a sensor.
+func Write(parcel, readPoint string, step market.BizStep, at time.Time, celsius float64) ([]byte, error) {
 	if !uri.MatchString(parcel) { // EPCIS does not allow element strings
 		parcel = canonical(parcel)
 	}
 	stamp := at.Format("2006-01-02T15:04:05.000Z07:00")
 	e := event{Type: "ObjectEvent", Time: stamp, Zone: at.Format("-07:00"), Action: "OBSERVE", BizStep: steps[step-1], EPCs: []string{parcel}}
+	if readPoint != "" {
+		e.ReadPoint = map[string]string{"id": readPoint}
+	}
 	switch step {
 	case market.Commissioning:
 		e.Action = "ADD"
