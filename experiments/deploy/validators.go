@@ -67,7 +67,8 @@ func (c *Cluster) Rules() int {
 	return int(max(raised, c.Genesis().Rules, c.Restored.Rules))
 }
 
-// MayRaise says why the ledger cannot go by a version of the rules.
+// MayRaise returns an error if the ledger cannot be raised to a version of the rules. For a marketplace the version is
+// a minimum, so that the scripts of earlier releases work on ledgers that begin with later rules.
 func (c *Cluster) MayRaise(rules int) error {
 	switch custom := cluster.MaxApplicationRules(c.Cluster); {
 	case custom > 0 && rules > custom:
@@ -77,7 +78,9 @@ func (c *Cluster) MayRaise(rules int) error {
 		return exit.Errorf(exit.Usage, "--rules requires a marketplace with a genesis file; the application of %s is derived from its scenario and keeps its rules: omit --rules, or create a new cluster", c.Dir)
 	case custom == 0 && rules > int(market.MaxRules()):
 		return exit.Errorf(exit.Usage, "this release supports ledger rules up to version %d, not %d", market.MaxRules(), rules)
-	case rules < c.Rules():
+	case rules < 1:
+		return exit.Errorf(exit.Usage, "%d is not a valid version of the rules; the ledger uses version %d", rules, c.Rules())
+	case custom > 0 && rules < c.Rules():
 		return exit.Errorf(exit.Usage, "the ledger uses version %d of the rules and cannot be downgraded to %d", c.Rules(), rules)
 	}
 	return nil

@@ -36,6 +36,11 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 			return err
 		}
 	}
+	if o.Rules != 0 && o.Rules < c.Rules() {
+		fmt.Fprintf(w.Err, "warning: the ledger keeps version %d of the rules and cannot be downgraded to %d; "+
+			"a new ledger can begin with them: edgebft portal genesis new DIR --rules %[2]d\n", c.Rules(), o.Rules)
+		o.Rules = c.Rules()
+	}
 	o.SSH.Look = o.DryRun
 	if err := w.deployStep(ctx, o.Dir, o.SSH); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -140,6 +141,10 @@ func GenesisShow(w IO, path string) error {
 }
 
 func printGenesis(w IO, path string, f *founding.File) error {
+	if f.Rules < int64(market.MaxRules()) && !w.Quiet && w.Err != nil {
+		fmt.Fprintf(w.Err, "warning: %s selects version %d of the ledger rules, which lacks the protections of version %d; "+
+			"see docs/reference/fairness.md\n", path, f.Rules, market.MaxRules())
+	}
 	hash := f.Hash()
 	if w.JSON {
 		return w.json(struct {
@@ -148,7 +153,8 @@ func printGenesis(w IO, path string, f *founding.File) error {
 			Chain      int64  `json:"chain"`
 			Validators int    `json:"validators"`
 			Supply     int64  `json:"supply"`
-		}{path, hex.EncodeToString(hash[:]), f.Chain, len(f.Validators), f.Supply()})
+			Rules      int64  `json:"rules"`
+		}{path, hex.EncodeToString(hash[:]), f.Chain, len(f.Validators), f.Supply(), f.Rules})
 	}
 	fmt.Fprintf(w.Out, "%s: ledger %d, %d validators of which %d may fail, %d accounts, %d tokens\nSHA-256 %x\nEvery party must have a file with this SHA-256: compare it out of band, for example by telephone.\n",
 		path, f.Chain, len(f.Validators), f.F, len(f.Accounts), f.Supply(), hash)
@@ -160,7 +166,12 @@ const keyDir = "keys"
 
 // GenesisNew makes a marketplace for trying it out, with everybody's secret.
 func GenesisNew(w IO, dir string, validators int) error {
-	f, parties, err := founders.Trial(validators)
+	return GenesisNewWithRules(w, dir, validators, 0)
+}
+
+// GenesisNewWithRules is GenesisNew with a version of the ledger rules. Version 0 selects the newest.
+func GenesisNewWithRules(w IO, dir string, validators int, rules uint8) error {
+	f, parties, err := founders.TrialWithRules(validators, rules)
 	if err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

@@ -51,6 +51,7 @@ var demoDevices = []struct {
 type demoFlags struct {
 	listen, protocol string
 	lan              bool
+	rules            rulesFlag
 }
 
 func portalDemoCommand(c *common) *cobra.Command {
@@ -69,6 +70,7 @@ Press Ctrl-C to stop; rerun the command to resume. DIR defaults to ` + demoDir +
 	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "listen address of the web page and HTTP API; :8080 with --lan")
 	f.StringVar(&flags.protocol, "protocol", "", "protocol of a new demo, such as quorum, chain, rbft or xpaxos (default pbft)")
 	markShorthand(f, "protocol", "protocol")
+	f.Var(&flags.rules, "rules", "version of the ledger rules; irreversibly raises an existing demo (default: the newest for a new demo)")
 	f.BoolVar(&flags.lan, "lan", false, "serve page and broker to the local network over TLS, with a self-signed certificate")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if flags.lan && !f.Changed("listen") {
@@ -98,7 +100,7 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 	}
 	o, size, err := demoPlan(catalog, dir, flags.protocol)
 	if err == nil && size > 0 {
-		err = lab.GenesisNew(quiet, dir, size)
+		err = lab.GenesisNewWithRules(quiet, dir, size, uint8(flags.rules))
 	}
 	if err != nil {
 		return err
@@ -125,6 +127,9 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 	defer func() {
 		err = errors.Join(err, lab.ClusterDown(context.WithoutCancel(ctx), quiet, o))
 	}()
+	if err := demoRaiseRules(ctx, quiet, catalog, dir, int(flags.rules)); err != nil {
+		return err
+	}
 	// Devices come back when the portal does, so nothing here has to end before the rest.
 	all, ctx := errgroup.WithContext(ctx)
 	logger := slog.New(slog.NewTextHandler(c.err, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -19,12 +19,16 @@ signs an entry with its own key ("entry"), and one party combines the entries ("
 the file's SHA-256 ("show").`,
 	}
 	validators := 4
+	var rules rulesFlag
 	create := &cobra.Command{
 		Use: "new DIR", Short: "generate a test genesis with a key file for every party", Args: cobra.ExactArgs(1),
 		Example: "  edgebft portal genesis new shop",
-		RunE:    func(_ *cobra.Command, args []string) error { return lab.GenesisNew(c.io(), args[0], validators) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			return lab.GenesisNewWithRules(c.io(), args[0], validators, uint8(rules))
+		},
 	}
 	create.Flags().IntVar(&validators, "validators", validators, "number of validators")
+	create.Flags().Var(&rules, "rules", "version of the ledger rules (default: the newest)")
 	describe := &cobra.Command{
 		Use: "describe [FILE]", Short: "write a marketplace description template", Args: cobra.MaximumNArgs(1),
 		Long: `Writes a marketplace description template with a new chain id. FILE defaults to founders.yaml.`,

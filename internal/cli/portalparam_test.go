@@ -5,7 +5,6 @@ package cli
 import (
 	"bufio"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
-	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 // A marketplace that was founded before there was tier 2 gets it while it runs: its administrators raise the rules, and name the operation from which it holds.
@@ -36,16 +34,7 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 		require.Equal(t, code, cmd.ProcessState.ExitCode(), "%s: %s", line, out)
 		return string(out)
 	}
-	run(0, "portal genesis new shop")
-	path := filepath.Join(dir, "shop", founding.Name)
-	genesis, err := founding.Read(path)
-	require.NoError(t, err)
-	genesis.Rules = 3
-	older, err := genesis.Encode()
-	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(path, older, 0o644))
-
-	demo := exec.Command(edgebft, "portal", "demo", "shop", "--listen", "127.0.0.1:0")
+	demo := exec.Command(edgebft, "portal", "demo", "shop", "--rules", "3", "--listen", "127.0.0.1:0")
 	demo.Dir = dir
 	out, err := demo.StdoutPipe()
 	require.NoError(t, err)
@@ -61,7 +50,7 @@ func TestAnOlderMarketplaceGetsTier2(t *testing.T) {
 		t.Helper()
 		return run(code, fmt.Sprintf("portal param %s --height %d --key shop/keys/%s.key --portal %s", change, from, name, lines.Text()))
 	}
-	require.Contains(t, param(exit.Usage, "tier 2", 1<<40, "administrator-0"), "cluster upgrade --rules 5")
+	require.Contains(t, param(exit.Usage, "tier 2", 1<<40, "administrator-0"), fmt.Sprint("cluster upgrade --rules ", market.MaxRules()))
 
 	const upgrade = "cluster upgrade shop/cluster --rules 4"
 	run(exit.Usage, upgrade)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -15,6 +16,7 @@ import (
 type Description struct {
 	Schema      int                 `key:"schema" min:"1" max:"1" doc:"version of this file format"`
 	Chain       int64               `key:"chain" min:"1" max:"4294967295" doc:"chain ID of the ledger, chosen at random"`
+	Rules       int64               `key:"rules" min:"1" doc:"version of the ledger rules; defaults to the newest"`
 	F           int                 `key:"f" min:"0" max:"5461" doc:"number of faulty validators to tolerate; defaults to the maximum for the validator count"`
 	Validators  []string            `key:"validators" doc:"names of the validators, in replica order"`
 	AdminQuorum int                 `key:"admin_quorum" min:"1" max:"64" doc:"number of administrators that must sign a parameter change"`
@@ -55,6 +57,9 @@ func ReadDescription(path string) (*Description, error) {
 	if err := doc.Decode(d); err != nil {
 		return nil, err
 	}
+	if d.Rules > int64(market.MaxRules()) {
+		return nil, doc.Errorf("rules", "this release supports ledger rules up to version %d, not %d", market.MaxRules(), d.Rules)
+	}
 	if !doc.Has("f") {
 		d.F = max(len(d.Validators)-1, 0) / 3
 	}
@@ -68,7 +73,7 @@ func Collect(d *Description, entries []*Entry) (*founding.File, error) {
 	if err := c.sort(entries); err != nil {
 		return nil, err
 	}
-	c.file = &founding.File{Chain: d.Chain, F: d.F, AdminQuorum: d.AdminQuorum, Params: d.Params, Vocabulary: d.Vocabulary}
+	c.file = &founding.File{Chain: d.Chain, Rules: d.Rules, F: d.F, AdminQuorum: d.AdminQuorum, Params: d.Params, Vocabulary: d.Vocabulary}
 	c.file.Vocabulary.Organisations = make(map[string]int64)
 	for i, name := range d.Validators {
 		e, number, organisation, err := c.take(fmt.Sprintf("validators[%d]", i), name, " --validator")

@@ -2,17 +2,22 @@
 
 package founders
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
 
 // Template returns a description to be filled in, for a ledger with a number of its own.
 func Template(chain uint32) []byte {
-	return fmt.Appendf(nil, template, chain)
+	return fmt.Appendf(nil, template, chain, market.MaxRules())
 }
 
 const template = `# Genesis description. Fill it in, get an entry from each party named here, then build the genesis file with:
 # edgebft portal genesis collect
 schema: 1
 chain: %d                   # random chain ID; every entry must use it
+# rules: %d                              # version of the ledger rules; the default is the newest
 validators: [north, east, south, west]  # replica operators: 3f+1 tolerate f faults
 admin_quorum: 2                         # administrators needed to change a parameter
 accounts:

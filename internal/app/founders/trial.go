@@ -32,6 +32,11 @@ var cast = []Account{
 // Trial makes everything that a marketplace needs for trying it out: validators, and one party for each
 // role, with its secret. There are 1,000,000 tokens, and two of three administrators change parameters.
 func Trial(validators int) (*founding.File, []Party, error) {
+	return TrialWithRules(validators, 0)
+}
+
+// TrialWithRules is Trial with a version of the ledger rules. Version 0 selects the newest.
+func TrialWithRules(validators int, rules uint8) (*founding.File, []Party, error) {
 	if validators < 3 || validators > 100 {
 		return nil, nil, fmt.Errorf("%d validators; a trial needs at least 4 to tolerate one fault, or 3 with XPaxos, and allows at most 100", validators)
 	}
@@ -40,7 +45,7 @@ func Trial(validators int) (*founding.File, []Party, error) {
 		return nil, nil, err
 	}
 	d := &Description{
-		Chain: int64(chain), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: cast,
+		Chain: int64(chain), Rules: int64(rules), F: max((validators-1)/3, 1), AdminQuorum: 2, Accounts: cast,
 		Params: founding.Params{"panel_size": 9}, // new voters get a third of the seats, and a majority needs three
 		Models: []Model{{ID: founding.ID{1}, Maker: "maker", Class: "plug", Capabilities: []string{"measures_power", "switches"}}},
 		Vocabulary: founding.Vocabulary{
