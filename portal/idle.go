@@ -56,8 +56,11 @@ func (p *process) minTickPeriod() time.Duration {
 	if p.IdleTick == 0 || !p.visitors.idle(time.Now()) {
 		return 0
 	}
-	period, now := p.IdleTick, uint64(time.Since(time.Unix(0, p.cluster.Origin)).Milliseconds())
+	period, now := p.IdleTick, p.ledger.TimeAt(time.Since(time.Unix(0, p.cluster.Origin)))
 	p.ledger.View(func(v *ledger.View) {
+		if v.MaxAdvance(0) != market.Forever { // a longer delay would count as an outage
+			period = time.Duration(min(uint64(period.Milliseconds()), v.Param(market.IdleTickMS))) * time.Millisecond
+		}
 		for _, id := range v.Services {
 			if s, _ := v.Service(id); phaseBegins(&s, v.Param(market.CommitTenths), v.Now(), now) {
 				period = 0
@@ -82,7 +85,7 @@ func (p *process) awaitTick(ctx context.Context) {
 	recent := time.Since(time.Unix(0, p.cluster.Origin)) - time.Second
 	for ctx.Err() == nil {
 		changed, current := p.ledger.Changed(), false
-		p.ledger.View(func(v *ledger.View) { current = int64(v.Now()) >= recent.Milliseconds() })
+		p.ledger.View(func(v *ledger.View) { current = v.Now() >= p.ledger.TimeAt(recent) })
 		if current {
 			return
 		}

@@ -77,7 +77,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	origin := time.Unix(0, p.cluster.Origin)
 	access := &broker.Access{
 		Ledger: p.ledger, Key: key, Scheme: scheme(),
-		Clock: func() uint64 { return uint64(max(0, time.Since(origin).Milliseconds())) },
+		Clock: func() uint64 { return p.ledger.TimeAt(time.Since(origin)) },
 	}
 	if p.broker, err = broker.New(broker.Config{
 		Access: access, Listener: ln, TLS: speak, Logger: p.Logger, Mosquitto: p.Mosquitto, Password: p.MosquittoPassword,

@@ -63,7 +63,8 @@ type Options struct {
 	// Ready, if not nil, is told the address when the portal answers.
 	Ready func(address string)
 	// IdleTick, if set, is the time between clock ticks after a minute without HTTP requests. It saves disk writes but
-	// delays the ledger's timers, so use it only on a cluster's sole portal.
+	// delays the ledger's timers, so use it only on a cluster's sole portal. From version 6 of the rules, the
+	// parameter idle_tick_ms bounds it.
 	IdleTick time.Duration
 	// AccountName, if set, returns the display name of an account that the genesis does not name, or "".
 	AccountName func(account uint64) string

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -35,11 +36,20 @@ func alsoProvides(f *founding.File, name string) {
 	}
 }
 
+// permitClockJumps lets tick declare any gap as idle time. The gaps between a portal's ticks remain outages.
+func permitClockJumps(f *founding.File) {
+	if uint64(f.Rules) >= market.IdleTickMS.Since() {
+		params := founding.Params{market.IdleTickMS.String(): 1 << 40}
+		maps.Copy(params, f.Params)
+		f.Params = params
+	}
+}
+
 // tick sets the ledger's time with readings that the validators would sign at that moment. The portal must leave it to others.
 func (w *world) tick(g *gate, now uint64) {
 	w.t.Helper()
 	var clock struct {
-		Tick uint64 `json:",string"`
+		Tick, Paused uint64 `json:",string"`
 	}
 	c := client.New(g.url)
 	require.NoError(w.t, c.Get(context.Background(), "/v1/clock", &clock))
@@ -47,9 +57,10 @@ func (w *world) tick(g *gate, now uint64) {
 	var reports []market.ClockReport
 	for r := range uint16(3) {
 		seed := founding.ClockSeed(w.seeds[fmt.Sprintf("validator-%d", r)])
-		reports = append(reports, market.SignClock(auth.RealApp(), seed, chain, r, clock.Tick+1, now))
+		reports = append(reports, market.SignClock(auth.RealApp(), seed, chain, r, clock.Tick+1, now+clock.Paused))
 	}
-	op, err := market.NewClockTick(chain, clock.Tick+1, reports)
+	tick := &market.ClockTick{Reports: reports, IdleMS: uint64(w.file.Params[market.IdleTickMS.String()])}
+	op, err := market.Sign(nil, market.Envelope{Chain: chain, Nonce: clock.Tick + 1, ValidUntil: market.Forever}, tick)
 	require.NoError(w.t, err)
 	_, err = c.Post(context.Background(), op)
 	require.NoError(w.t, err)

@@ -86,9 +86,10 @@ func newWorldOf(t testing.TB, validators int, change func(*founding.File), set .
 	require.NoError(t, err)
 	if change != nil {
 		change(f)
-		_, err := f.Encode()
-		require.NoError(t, err)
 	}
+	permitClockJumps(f)
+	_, err = f.Encode()
+	require.NoError(t, err)
 	w := &world{t: t, file: f, seeds: make(map[string]founders.Seed)}
 	var seeds [][32]byte
 	for _, p := range parties {

@@ -23,6 +23,9 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 	}
 	cfg := agents.CollectorConfig{Ledger: ledger, Agents: group, Keys: keys, Period: tick}
 	cfg.Quorum, cfg.Weak, cfg.Median = clockQuorums(env.F, env.Minimum)
+	if env.Minimum && rules >= 2 {
+		cfg.MaxSpread = time.Second
+	}
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}
@@ -75,7 +78,7 @@ func asks(l *agents.Ledger) {
 		if err != nil || !a.Found || market.DecodeRecord(a.Body, &c) != nil {
 			return 0, 0, false
 		}
-		return c.Tick, c.Now, true
+		return c.Tick, c.Wall(c.Now), true
 	}
 }
 

@@ -148,6 +148,9 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 				}))
 				all.Go(func() error { return demoRegistrar(ctx, c, dir, keys, url, logger) })
 				all.Go(func() error { return demoMarkets(ctx, c, dir, keys, url, logger) })
+				all.Go(demoPart(ctx, logger, "slower ticks while idle", func(ctx context.Context) error {
+					return demoPermitIdleTicks(ctx, keys, url)
+				}))
 				all.Go(demoPart(ctx, logger, "saving the broker's port", func(ctx context.Context) error {
 					return demoSaveBrokerPort(ctx, dir, url)
 				}))

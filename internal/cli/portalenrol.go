@@ -96,7 +96,8 @@ it.`,
 
 // invitationLink has the code behind #, where no browser sends it to a server.
 func invitationLink(url, code string) string {
-	return strings.TrimSuffix(url, "/") + "/wallet#invitation=" + code
+	first, _, _ := strings.Cut(url, ",")
+	return strings.TrimSuffix(first, "/") + "/wallet#invitation=" + code
 }
 
 func portalEnrolCommand(c *common) *cobra.Command {

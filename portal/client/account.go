@@ -199,6 +199,7 @@ func (c *Client) Post(ctx context.Context, op []byte) (*Receipt, error) {
 		p := problem(err)
 		switch {
 		case err == nil && r.Certified:
+			c.portals.observe(r.Applied)
 			return r, nil
 		case ctx.Err() != nil:
 			return nil, context.Cause(ctx)

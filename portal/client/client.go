@@ -24,15 +24,16 @@ import (
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
-// Client talks to one portal.
+// Client talks to one portal at a time.
 type Client struct {
-	url  string
-	http *http.Client
+	portals *portals
+	http    *http.Client
 }
 
-// New returns a client of the portal at a URL such as http://127.0.0.1:8080.
+// New returns a client of the portal at a URL such as http://127.0.0.1:8080. Given several URLs separated by commas,
+// the client starts with the first, and switches to another when its portal is down, hangs or lags behind the ledger.
 func New(url string) *Client {
-	return &Client{url: strings.TrimSuffix(url, "/"), http: &http.Client{}}
+	return &Client{portals: newPortals(url), http: &http.Client{}}
 }
 
 // Problem is an error response from a portal.
@@ -70,14 +71,11 @@ func (c *Client) do(ctx context.Context, method, path string, body []byte, into 
 }
 
 func (c *Client) send(ctx context.Context, method, path, contentType string, body []byte, into any) (status int, err error) {
-	r, err := http.NewRequestWithContext(ctx, method, c.url+path, strings.NewReader(string(body)))
-	if err != nil {
-		return 0, err
-	}
+	header := make(http.Header)
 	if body != nil {
-		r.Header.Set("Content-Type", contentType)
+		header.Set("Content-Type", contentType)
 	}
-	a, err := c.http.Do(r)
+	a, err := c.roundTrip(ctx, method, path, header, body)
 	if err != nil {
 		return 0, err
 	}
@@ -97,9 +95,9 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 	var beside struct{ Proof *proof }
 	if err := errors.Join(json.Unmarshal(data, p), json.Unmarshal(data, &beside)); err != nil {
 		if strings.Contains(string(data), "HTTP request to an HTTPS server") { // net/http's reply to plaintext
-			return a.StatusCode, fmt.Errorf("%s requires TLS: begin the address with https://", c.url)
+			return a.StatusCode, fmt.Errorf("%s requires TLS: begin the address with https://", c.URL())
 		}
-		return a.StatusCode, fmt.Errorf("%s answered %s, which is not a portal response: check the address", c.url, a.Status)
+		return a.StatusCode, fmt.Errorf("%s answered %s, which is not a portal response: check the address", c.URL(), a.Status)
 	}
 	p.proof = beside.Proof
 	if s, err := time.ParseDuration(a.Header.Get("Retry-After") + "s"); err == nil {

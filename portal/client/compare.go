@@ -82,7 +82,7 @@ func sameMarket(ctx context.Context, first, second *Client) error {
 	}
 	if a.Chain != b.Chain || a.Genesis != b.Genesis {
 		return fmt.Errorf("the portals serve different marketplaces: %s has chain %d with genesis %s, and %s has chain %d with genesis %s",
-			first.url, a.Chain, a.Genesis, second.url, b.Chain, b.Genesis)
+			first.URL(), a.Chain, a.Genesis, second.URL(), b.Chain, b.Genesis)
 	}
 	return nil
 }
@@ -161,7 +161,7 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 		}
 		if page.Applied < applied {
 			if time.Now().After(until) {
-				return l, fmt.Errorf("%s is lagging: it has applied %d transactions, the other portal %d", c.url, page.Applied, applied)
+				return l, fmt.Errorf("%s is lagging: it has applied %d transactions, the other portal %d", c.URL(), page.Applied, applied)
 			}
 			if err := pause(ctx, again/10); err != nil {
 				return l, err
@@ -172,10 +172,10 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 			var fields map[string]json.RawMessage
 			var id string
 			if err := errors.Join(json.Unmarshal(item, &fields), json.Unmarshal(fields[kindOf(list)], &id)); err != nil {
-				return l, fmt.Errorf("%s returned no id for %s: %w", c.url, item, err)
+				return l, fmt.Errorf("%s returned no id for %s: %w", c.URL(), item, err)
 			}
 			if id <= last {
-				return l, fmt.Errorf("%s returned an unsorted list: %s comes after %s", c.url, id, last)
+				return l, fmt.Errorf("%s returned an unsorted list: %s comes after %s", c.URL(), id, last)
 			}
 			last = id
 			if l.items[id], err = json.Marshal(fields); err != nil { // in the order of the names, whoever wrote it
@@ -188,10 +188,10 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 		}
 		// A page that is not full has looked at many more records than it could hold, or is the last one.
 		if pages++; uint64(len(l.items)) > most || pages > most/pageItems+1 {
-			return l, fmt.Errorf("%s returned too many %s, of which the other portal has %d: one of the portals is faulty", c.url, list, others)
+			return l, fmt.Errorf("%s returned too many %s, of which the other portal has %d: one of the portals is faulty", c.URL(), list, others)
 		}
 		if page.Next < last || next == "&after="+page.Next {
-			return l, fmt.Errorf("%s returned pages out of order: %s comes after %s", c.url, page.Next, last)
+			return l, fmt.Errorf("%s returned pages out of order: %s comes after %s", c.URL(), page.Next, last)
 		}
 		last, next = page.Next, "&after="+page.Next
 	}
@@ -208,7 +208,7 @@ func (c *Client) page(ctx context.Context, path string) (p page, err error) {
 	ctx, cancel := context.WithTimeout(ctx, pagePatience)
 	defer cancel()
 	if err = c.Get(ctx, path, &p); err == nil && len(p.Items) > pageItems {
-		err = fmt.Errorf("%s returned %d records; the requested limit was %d", c.url, len(p.Items), pageItems)
+		err = fmt.Errorf("%s returned %d records; the requested limit was %d", c.URL(), len(p.Items), pageItems)
 	}
 	return p, err
 }

@@ -28,7 +28,7 @@ type Event struct {
 	Verdict               string
 }
 
-// Resync is the event type that reports missed events. The caller must reload its state.
+// Resync is the event type that reports missed events or an outage. The caller must reload its state.
 const Resync = "resync"
 
 // lineMost bounds a line of a stream, in bytes.
@@ -62,15 +62,11 @@ func (c *Client) Events(ctx context.Context, query, after string) iter.Seq2[Even
 
 // stream reads one connection; going is false if the caller has had enough.
 func (c *Client) stream(ctx context.Context, query string, after *string, tell func(Event) bool) (going bool, err error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+"/v1/events?"+query, nil)
-	if err != nil {
-		return true, err
-	}
-	r.Header.Set("Accept", "text/event-stream")
+	header := http.Header{"Accept": {"text/event-stream"}}
 	if *after != "" {
-		r.Header.Set("Last-Event-ID", *after)
+		header.Set("Last-Event-ID", *after)
 	}
-	a, err := c.http.Do(r)
+	a, err := c.roundTrip(ctx, http.MethodGet, "/v1/events?"+query, header, nil)
 	if err != nil {
 		return true, err
 	}
@@ -78,7 +74,7 @@ func (c *Client) stream(ctx context.Context, query string, after *string, tell f
 	if a.StatusCode != http.StatusOK {
 		p := &Problem{Status: a.StatusCode}
 		if err := json.NewDecoder(io.LimitReader(a.Body, lineMost)).Decode(p); err != nil {
-			p.Detail = fmt.Sprintf("%s answered %s", c.url, a.Status)
+			p.Detail = fmt.Sprintf("%s answered %s", c.URL(), a.Status)
 		}
 		return true, p
 	}
@@ -110,6 +106,7 @@ func (c *Client) stream(ctx context.Context, query string, after *string, tell f
 		}
 		e.Type, e.ID = kind, *after
 		kind, data = "", ""
+		c.portals.observe(e.Applied)
 		if !tell(e) {
 			return false, nil
 		}

@@ -3,7 +3,6 @@
 package client
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -18,7 +17,7 @@ import (
 func (c *Client) Thing(ctx context.Context, h market.Hash) ([]byte, error) {
 	b, err := c.thing(ctx, http.MethodGet, h, "", nil)
 	if err == nil && sha256.Sum256(b) != h {
-		err = fmt.Errorf("%s returned a description that does not match the ledger's hash %x", c.url, h)
+		err = fmt.Errorf("%s returned a description that does not match the ledger's hash %x", c.URL(), h)
 	}
 	return b, err
 }
@@ -36,12 +35,8 @@ func (c *Client) PutThing(ctx context.Context, description []byte, model market.
 }
 
 func (c *Client) thing(ctx context.Context, method string, h market.Hash, query string, body []byte) ([]byte, error) {
-	r, err := http.NewRequestWithContext(ctx, method, fmt.Sprintf("%s/v1/things/%x%s", c.url, h, query), bytes.NewReader(body))
-	if err != nil {
-		return nil, err
-	}
-	r.Header.Set("Content-Type", "application/td+json")
-	a, err := c.http.Do(r)
+	header := http.Header{"Content-Type": {"application/td+json"}}
+	a, err := c.roundTrip(ctx, method, fmt.Sprintf("/v1/things/%x%s", h, query), header, body)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +47,7 @@ func (c *Client) thing(ctx context.Context, method string, h market.Hash, query 
 	}
 	p := &Problem{Status: a.StatusCode}
 	if json.Unmarshal(b, p) != nil {
-		p.Detail = fmt.Sprintf("%s answered %s", c.url, a.Status)
+		p.Detail = fmt.Sprintf("%s answered %s", c.URL(), a.Status)
 	}
 	return nil, p
 }

@@ -4,6 +4,7 @@ package agents
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -31,6 +32,10 @@ type CollectorConfig struct {
 	// Retry is how long to wait for a quorum before asking again; 0 stands for
 	// the period, but at most 1 s.
 	Retry time.Duration
+	// MaxSpread, if set, is how far the readings of a quorum may differ. Beyond it, the collector waits for the other
+	// clocks until its next retry, and submits the latest readings. Where the ledger takes the minimum, one clock could
+	// otherwise stop ledger time by answering first with an old reading.
+	MaxSpread time.Duration
 	// Genesis is the ledger time at genesis in ms.
 	Genesis uint64
 	// Present, if not nil, returns the clocks that count now, or nil for those above. It returns the same pointer until they change.
@@ -83,6 +88,7 @@ type Collector struct {
 	heard   []ClockReport
 	asking  bool
 	stuck   bool    // the readings of this tick did not advance time
+	doubted bool    // the readings of this tick exceeded MaxSpread
 	passed  int     // ticks in a row that were applied before
 	reading bool    // the ledger is asked how far it is
 	search  *search // for the same, where it cannot be asked
@@ -179,7 +185,11 @@ func (c *Collector) Timeout(t protocols.Timer) {
 	case timerTick:
 		c.collect()
 	case timerRetry:
-		c.ask()
+		if c.doubted && !c.stuck {
+			c.submit()
+		} else {
+			c.ask()
+		}
 	case timerListen:
 		c.listen()
 	}
@@ -209,7 +219,7 @@ func (c *Collector) follow() bool {
 // collect begins a tick.
 func (c *Collector) collect() {
 	c.follow()
-	c.asking, c.stuck, c.began = true, false, c.env.Now()
+	c.asking, c.stuck, c.doubted, c.began = true, false, false, c.env.Now()
 	clear(c.reports)
 	c.env.Multicast(c.cfg.Agents, c.request())
 	c.arm(c.cfg.Retry, timerRetry)
@@ -262,7 +272,24 @@ func (c *Collector) report(i int, r *ClockReport) {
 	if c.since != nil {
 		c.reports[i].Replica = c.since.Replicas[i]
 	}
+	if c.disagree() {
+		if c.doubted = true; !c.stuck && slices.Contains(c.reports, nil) {
+			return
+		}
+	}
 	c.submit()
+}
+
+// disagree reports whether there is a quorum whose readings exceed MaxSpread.
+func (c *Collector) disagree() bool {
+	if c.cfg.MaxSpread <= 0 {
+		return false
+	}
+	reports, low, high := c.chosen(), uint64(math.MaxUint64), uint64(0)
+	for _, r := range reports {
+		low, high = min(low, r.Time), max(high, r.Time)
+	}
+	return len(reports) == c.cfg.Quorum && high-low > uint64(c.cfg.MaxSpread.Milliseconds())
 }
 
 // signed checks that a report is of the clock at an index.
@@ -310,7 +337,7 @@ func (c *Collector) chosen() []Report {
 			reports = append(reports, *r)
 		}
 	}
-	if c.stuck {
+	if c.stuck || c.doubted {
 		sort.SliceStable(reports, func(i, j int) bool { return reports[i].Time > reports[j].Time })
 	}
 	reports = reports[:min(len(reports), c.cfg.Quorum)]

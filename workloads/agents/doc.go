@@ -9,7 +9,8 @@
 //     quorum of readings (CLOCK-REPORT), submits the tick through the ordinary
 //     protocol client that it wraps, and moves on when the tick was applied.
 //
-// The agents access the ledger through the functions of [Ledger] only.
+// The agents access the ledger through the functions of [Ledger] only. For them, ledger time is the reading of the last
+// tick; the marketplace subtracts its outages from that.
 //
 // # Liveness of ledger time
 //

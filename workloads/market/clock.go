@@ -46,16 +46,15 @@ func (s *State) clockTick(p *ClockTick) Code {
 		return ErrClockQuorum
 	}
 	slices.Sort(times)
-	now := times[(len(times)-1)/2]
+	reading, lag := times[(len(times)-1)/2], uint64(0)
 	if s.config.minimum {
-		now = times[0]
+		reading, lag = times[0], times[s.faults()]-times[0]
 	}
-	if now <= s.Now() {
+	if reading <= s.clock.get(0).reading() {
 		return ErrClockNotAhead
 	}
-	c := s.clock.mut(0)
-	c.Now = now
-	c.Tick = s.tx.Nonce
+	s.advanceClock(reading, lag, p.IdleMS)
+	s.clock.mut(0).Tick = s.tx.Nonce
 	s.drain()
 	return OK
 }

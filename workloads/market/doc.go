@@ -36,6 +36,9 @@
 //
 // Registrars cannot grant the roles REPLICA and ADMIN (111): that would undermine the m-of-n administrator quorum.
 //
+// Outages. From version 6 of the rules, ledger time stands still during a gap between ticks (pause.go), so no other
+// rule needs to know about outages. Only a reading's timestamp is bounded by the wall clock, which devices may follow.
+//
 // Beacon. A replica without a commitment for the current epoch (its first time, or after it missed one) reveals zero
 // and only commits. A clock jump over several epochs ends them as one.
 //

@@ -86,6 +86,9 @@ func checkShape(s *State) error {
 		}
 	}
 	c := s.clock.get(0)
+	if err := c.checkPauses(); err != nil {
+		return err
+	}
 	if s.expiry.get(expiryKey{c.EpochAt, ExpireBeaconEpoch, ID{}}) == nil {
 		return fmt.Errorf("deadlines: the beacon epoch ending at %d is not in the queue", c.EpochAt)
 	}

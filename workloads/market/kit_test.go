@@ -91,6 +91,9 @@ func kitGenesis(scheme protocols.AppScheme, edit ...func(*Genesis)) *Genesis {
 	for _, e := range edit {
 		e(g)
 	}
+	if g.Rules >= soundRules { // see jumpTo
+		g.Params = append([]GenesisParam{{IdleTickMS, Forever}}, g.Params...)
+	}
 	return g
 }
 
@@ -247,16 +250,40 @@ func (k *kit) refuse(want Code, name string, p Payload, co ...Signer) {
 // at ticks the clock to a time.
 func (k *kit) at(now uint64) {
 	k.t.Helper()
-	require.Equal(k.t, OK, k.apply(k.tickTo(now, 0, 1, 2)))
+	require.Equal(k.t, OK, k.apply(k.jumpTo(now)))
 	require.Equal(k.t, now, k.s.Now())
 }
 
-// tickTo builds the next tick from equal reports of the given replicas.
+// jumpTo builds a tick that reaches a time without an outage, by declaring the gap as idle time. On a ledger that was
+// raised to soundRules, the administrators first permit that.
+func (k *kit) jumpTo(now uint64) []byte {
+	op, gap := k.tickTo(now, 0, 1, 2), k.s.until(now)
+	if gap <= k.s.MaxAdvance(0) {
+		return op
+	}
+	if gap > k.s.MaxAdvance(gap) {
+		k.monitor = Monitor{} // some tests apply operations without it
+		k.ok("admin1", &ParamSet{IdleTickMS, Forever, k.s.Version() + 2}, k.signer("admin2", RoleAdmin))
+	}
+	return withIdle(k.t, op, gap)
+}
+
+// withIdle sets the IdleMS of a tick.
+func withIdle(t testing.TB, op []byte, ms uint64) []byte {
+	x, p, err := DecodeTx(op)
+	require.NoError(t, err)
+	p.(*ClockTick).IdleMS = ms
+	op, err = Sign(nil, Envelope{Chain: x.Chain, Nonce: x.Nonce, ValidUntil: x.ValidUntil}, p)
+	require.NoError(t, err)
+	return op
+}
+
+// tickTo builds the next tick from equal reports of the given replicas. A long step is an outage.
 func (k *kit) tickTo(now uint64, replicas ...uint16) []byte {
 	n := k.s.Clock().Tick + 1
 	var reports []ClockReport
 	for _, r := range replicas {
-		reports = append(reports, SignClock(k.scheme, seedOf(fmt.Sprint("replica", r)), k.s.Chain(), r, n, now))
+		reports = append(reports, SignClock(k.scheme, seedOf(fmt.Sprint("replica", r)), k.s.Chain(), r, n, now+k.s.Clock().Paused))
 	}
 	op, err := NewClockTick(k.s.Chain(), n, reports)
 	require.NoError(k.t, err)

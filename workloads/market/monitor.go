@@ -14,6 +14,7 @@ import (
 type Monitor struct {
 	seen        bool
 	now, tick   uint64
+	paused      uint64
 	kitty, fees uint64
 	accounts    map[uint64]Account
 	channels    map[ID]Channel
@@ -58,7 +59,7 @@ func (m *Monitor) After(s *State) error {
 func (m *Monitor) look(s *State) {
 	c := s.clock.get(0)
 	*m = Monitor{
-		seen: true, now: c.Now, tick: c.Tick, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
+		seen: true, now: c.Now, tick: c.Tick, paused: c.Paused, kitty: s.Pot(Kitty), fees: s.Pot(Fees),
 		accounts: make(map[uint64]Account, len(s.accounts.rows)), channels: make(map[ID]Channel, len(s.channels.rows)),
 		auctions: make(map[ID]Auction, len(s.auctions.rows)), grants: make(map[partyKey]uint64, len(s.grants.rows)),
 		settled: make(map[epochKey]settled, len(s.verdicts.rows)), owners: make(map[ID]tenure), tier2: lookAtTier2(s),
@@ -93,6 +94,9 @@ func (m *Monitor) look(s *State) {
 func (m *Monitor) time(_ *State, old *Monitor) error {
 	if m.now < old.now || (m.now == old.now) != (m.tick == old.tick) || m.tick > old.tick+1 {
 		return fmt.Errorf("deadlines: time went from %d (tick %d) to %d (tick %d)", old.now, old.tick, m.now, m.tick)
+	}
+	if m.paused < old.paused || m.paused > old.paused && m.tick == old.tick {
+		return fmt.Errorf("deadlines: the total of all pauses went from %d to %d at tick %d", old.paused, m.paused, m.tick)
 	}
 	for id, before := range old.accounts {
 		now := m.accounts[id]

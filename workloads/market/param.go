@@ -16,7 +16,7 @@ type Param uint16
 
 // Parameters. Times are in ms, rates in basis points.
 //
-// Not all are rules of the ledger. TickPeriod, GrantTerm (under version 1), DefaultHystBps,
+// Not all are rules of the ledger. TickPeriod (before version 6), GrantTerm (under version 1), DefaultHystBps,
 // ChannelSettleMS and ChannelDepositFactor are what clients start from, replicated so
 // that all start from the same. SecondAuditBps belongs to a part that is
 // not built yet. Setting one of these changes no transaction's outcome.
@@ -100,7 +100,16 @@ const (
 	HoldPrice Param = SlotWh + 1 + iota
 	// EscrowMS is the maximum lifetime of a shipment's escrow.
 	EscrowMS
-	lastParam = EscrowMS
+)
+
+// Parameters of version 6 of the rules.
+const (
+	// MaxTickMS is how far one tick advances ledger time at most, but at least two TickPeriods. The rest of a longer gap
+	// is an outage, during which ledger time stands still. With 0, ledger time follows the wall clock.
+	MaxTickMS Param = EscrowMS + 1 + iota
+	// IdleTickMS bounds ClockTick.IdleMS.
+	IdleTickMS
+	lastParam = IdleTickMS
 )
 
 const maxRules = soundRules
@@ -177,6 +186,8 @@ var paramTable = []paramRow{
 	{SlotWh, "slot_wh", 25_000, 1, math.MaxUint32},
 	{HoldPrice, "hold_price", 1, 0, math.MaxUint32},
 	{EscrowMS, "escrow_ms", 90 * day, 1, math.MaxUint64},
+	{MaxTickMS, "max_tick_ms", 2000, 0, math.MaxUint64},
+	{IdleTickMS, "idle_tick_ms", 0, 0, math.MaxUint64},
 }
 
 // Params returns the keys of all parameters in ascending order, those of all versions of the rules.
@@ -201,6 +212,8 @@ func (p Param) row() *paramRow {
 // Since is the version of the rules that brought the parameter.
 func (p Param) Since() uint64 {
 	switch {
+	case p > EscrowMS:
+		return soundRules
 	case p >= HoldPrice:
 		return fairRules
 	case p >= Tier:

@@ -50,6 +50,8 @@ type ClockReport struct {
 // signature of its own.
 type ClockTick struct {
 	Reports []ClockReport // ascending replica
+	// IdleMS is for how long the collector delayed this tick on purpose. Up to IdleTickMS, that time is not an outage.
+	IdleMS uint64
 }
 
 // Type implements Payload.
@@ -61,6 +63,12 @@ func (p *ClockTick) fields(c *codec) {
 		c.u64(&r.Time)
 		c.sig(&r.Sig)
 	})
+	if c.hasGroup6(p.IdleMS != 0, 0) {
+		c.u64(&p.IdleMS)
+		c.require(p.IdleMS != 0)
+	} else {
+		p.IdleMS = 0
+	}
 	for i := 1; i < len(p.Reports); i++ {
 		if p.Reports[i].Replica <= p.Reports[i-1].Replica {
 			c.fail()

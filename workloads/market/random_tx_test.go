@@ -158,6 +158,11 @@ func (c *chance) next() []byte {
 // lies as far as it can, or too few.
 func (c *chance) tick(now uint64) []byte {
 	n := c.s.Clock().Tick + 1
+	now += c.s.Clock().Paused
+	outage := c.s.sound() && c.n(40) == 0
+	if outage {
+		now += c.u(20_000)
+	}
 	var reports []ClockReport
 	for r := range uint16(4) {
 		at, k := c.onGrid(now+c.u(3)), n
@@ -174,6 +179,9 @@ func (c *chance) tick(now uint64) []byte {
 	}
 	op, err := NewClockTick(kitChain, n, reports)
 	require.NoError(c.t, err)
+	if outage {
+		return withIdle(c.t, op, 500*c.u(3))
+	}
 	return op
 }
 

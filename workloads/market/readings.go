@@ -77,7 +77,7 @@ func (s *State) readingAppend(p *ReadingAppend) Code {
 	if p.Seq != d.ReadSeq+1 {
 		return ErrSequence
 	}
-	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.Now(), s.param(ReadingDrift)) {
+	if p.Time <= d.ReadTime && d.ReadSeq > 0 || p.Time > addSat(s.clock.get(0).reading(), s.param(ReadingDrift)) {
 		return ErrTimestamp
 	}
 	if s.rules() >= 2 {

@@ -493,6 +493,11 @@ type Clock struct {
 	// first.
 	Beacon   Hash
 	BeaconOf uint32
+	// Paused is for how long ledger time has stood still in total: the validators' clocks read Now + Paused. Slack is
+	// the allowance that the next tick inherits while the reports of a ledger with 2f+1 validators disagree.
+	Paused, Slack uint64
+	// History is nil before the first pause. It is never changed once stored.
+	History *PauseHistory
 }
 
 func (v *Clock) fields(c *codec) {
@@ -504,6 +509,7 @@ func (v *Clock) fields(c *codec) {
 	c.u16(&v.Reveals)
 	c.hash(&v.Beacon)
 	c.u32(&v.BeaconOf)
+	v.pauseFields(c)
 }
 
 // Share is a replica's part in the beacon, in table 17 under the replica.

@@ -91,7 +91,7 @@ func (x *trial) interfere() {
 // advance moves the clock to a time, if that is ahead.
 func (x *trial) advance(to uint64) {
 	if to > x.s.Now() {
-		require.Equal(x.t, OK, CodeOf(x.s.Apply(x.tickTo(to, 0, 1, 2), x.verify)))
+		require.Equal(x.t, OK, CodeOf(x.s.Apply(x.jumpTo(to), x.verify)))
 	}
 }
 

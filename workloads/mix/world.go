@@ -262,6 +262,9 @@ func (w *World) build() {
 	if g.Rules = max(g.Rules, w.cluster.Rules); w.fair() { // deadlines follow the measured latency, however long
 		g.Params = append(g.Params, market.GenesisParam{Key: market.AuctionMS, Value: 1 << 40}, market.GenesisParam{Key: market.EscrowMS, Value: 1 << 40})
 	}
+	if uint64(g.Rules) >= market.MaxTickMS.Since() { // generators plan by the wall clock, and cannot read ledger time
+		g.Params = append(g.Params, market.GenesisParam{Key: market.MaxTickMS, Value: 0})
+	}
 	g.Params = append(g.Params, c.Params...)
 	next := uint64(w.cluster.N + 1)
 	for s := range c.Shards {

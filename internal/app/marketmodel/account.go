@@ -117,7 +117,7 @@ func (l *Ledger) paramSet(p *market.ParamSet) market.Code {
 		return market.ErrPastHeight
 	case p.Key.Check(p.Value) != nil, p.Key == market.RulesVersion, p.Key == market.Tier && p.Value == 1,
 		p.Key > market.RulesVersion && l.rules < 2, p.Key >= market.Tier && l.rules < 4,
-		p.Key >= market.HoldPrice && !l.fair():
+		p.Key >= market.HoldPrice && !l.fair(), p.Key > market.EscrowMS && l.rules < 6:
 		return market.ErrLimit
 	}
 	l.params[p.Key] = append(l.params[p.Key], setting{p.EffectiveAt, p.Value}) // of two for one position the later counts

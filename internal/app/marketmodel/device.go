@@ -276,7 +276,7 @@ func (l *Ledger) readingAppend(p *market.ReadingAppend) market.Code {
 		return market.ErrRevoked
 	case p.Seq != d.readings+1:
 		return market.ErrSequence
-	case d.readings > 0 && p.Time <= d.readUntil || p.Time > after(l.now, l.present(market.ReadingDrift)):
+	case d.readings > 0 && p.Time <= d.readUntil || p.Time > after(l.wall, l.present(market.ReadingDrift)):
 		return market.ErrTimestamp
 	}
 	d.readings, d.readUntil = p.Seq, p.Time

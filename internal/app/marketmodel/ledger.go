@@ -38,6 +38,8 @@ type Ledger struct {
 
 	applied uint64 // operations, the present one included
 	now     uint64 // ms
+	wall    uint64 // now, plus all outages
+	saved   uint64 // time that a lagging validator may have withheld
 	tick    uint64
 	next    uint64 // account handle
 	params  map[market.Param][]setting
@@ -156,6 +158,9 @@ func (l *Ledger) run(op []byte) market.Code {
 		return market.ErrEncoding
 	}
 	if l.rules < 6 && serviceNeedsVersion6(p) {
+		return market.ErrEncoding
+	}
+	if tick, ok := p.(*market.ClockTick); ok && tick.IdleMS != 0 && l.rules < 6 {
 		return market.ErrEncoding
 	}
 	l.tx = tx

@@ -56,10 +56,18 @@ func (l *Ledger) clockTick(p *market.ClockTick) market.Code {
 	if len(times) < need {
 		return market.ErrClockQuorum
 	}
-	if times[at] <= l.now {
+	if times[at] <= l.wall {
 		return market.ErrClockNotAhead
 	}
-	l.now, l.tick = times[at], l.tx.Nonce
+	passed, saved := times[at]-l.wall, uint64(0)
+	if limit := l.present(market.MaxTickMS); l.rules >= 6 && limit != 0 { // the excess is an outage
+		limit = after(max(limit, 2*l.present(market.TickPeriod)), after(l.saved, min(p.IdleMS, l.present(market.IdleTickMS))))
+		passed = min(passed, limit)
+		if l.minimum && limit != market.Forever {
+			saved = min(limit-passed, times[l.f]-times[0])
+		}
+	}
+	l.now, l.wall, l.saved, l.tick = l.now+passed, times[at], saved, l.tx.Nonce
 	for range l.present(market.ExpiryBatch) {
 		e, ok := l.first()
 		if !ok || e.deadline > l.now {

@@ -202,7 +202,7 @@ func (b *bidder) open(ctx context.Context, window uint64, plans []bidPlan) (live
 	var r *client.Receipt
 	err := ask(ctx, b.client, "/v1/status", &now)
 	if err == nil {
-		request.CommitUntil = now.Time + now.Behind + window
+		request.CommitUntil = now.current() + window
 		request.RevealUntil = request.CommitUntil + b.revealMS()
 		r, err = b.account.Send(ctx, request)
 	}

@@ -188,7 +188,7 @@ func (w *auditor) count() {
 	if w.looks {
 		at := w.Clock()
 		w.tally.watched(w.since, at)
-		w.since = at
+		w.since = max(w.since, at)
 	}
 }
 
@@ -262,6 +262,7 @@ func (s *service) begins(epoch uint32) uint64 { return s.Start + uint64(epoch)*u
 func (w *auditor) forget(list []service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.discountOutage()
 	before := w.Clock() - min(w.Clock(), 60_000) // a service may have begun a moment ago
 	for i := range list {
 		if s := &list[i]; s.State == "active" {

@@ -283,11 +283,11 @@ func (b *bridge) settle(ctx context.Context, c *charge) error {
 
 // next returns the start or the stop of a session, or nil if there is still time to wait for the station.
 func (b *bridge) next(ctx context.Context, c *charge, s *session) (market.Payload, error) {
-	now, err := b.now(ctx)
-	if err != nil {
+	var now status
+	if err := ask(ctx, b.client, "/v1/status", &now); err != nil {
 		return nil, err
 	}
-	left := s.Due - min(s.Due, now)
+	left := s.Due - min(s.Due, now.Time)
 	if s.State == reserved {
 		return b.nextStart(c, left)
 	}

@@ -55,7 +55,7 @@ func (p *Purchases) Run(ctx context.Context) (err error) {
 func (s *shopper) heldDevices(ctx context.Context) (devices []market.ID, err error) {
 	var running []grant
 	_, err = all(ctx, s.client, fmt.Sprintf("/v1/accounts/%d/grants?limit=500", s.account.Number), func(g grant) {
-		if g.End > s.portal.Time+s.portal.Behind {
+		if g.End > s.portal.current() {
 			running = append(running, g)
 		}
 	})
@@ -96,7 +96,7 @@ func (s *shopper) longestAccess(ctx context.Context, device market.ID) (object m
 	if last.End == 0 {
 		return object, b, fmt.Errorf("account %d has no access to the readings of %x yet", s.account.Number, device)
 	}
-	if last.End <= s.portal.Time+s.portal.Behind {
+	if last.End <= s.portal.current() {
 		s.Logger.Warn("your access has expired: buy more with --for", "device", fmt.Sprintf("%x", device))
 	}
 	b, err = s.openGrant(ctx, device, last)

@@ -123,7 +123,13 @@ func (s *seller) run(ctx context.Context) error {
 	if s.ReadingPrice > 0 {
 		o := relay.Offer{Device: market.DeviceID(s.scheme.Public(s.Key)), Price: s.ReadingPrice}
 		repeat(time.Second, "cannot offer single readings at the portal", func() error {
-			return relay.Sell(ctx, s.Portal, s.Key, o, s.handle)
+			if _, err := s.client.Status(ctx); err != nil { // fails over
+				return err
+			}
+			url := s.client.URL()
+			ctx, stop := s.client.Watch(ctx, url)
+			defer stop()
+			return relay.Sell(ctx, url, s.Key, o, s.handle)
 		})
 	}
 	tasks.Wait()

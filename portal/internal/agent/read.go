@@ -65,12 +65,12 @@ func (s *shopper) save(ctx context.Context, object market.ID, b Bought) error {
 	for {
 		var now status
 		if err := ask(ctx, s.client, "/v1/status", &now); err == nil {
-			if b.Until, err = s.end(ctx, object); err == nil && b.Until <= now.Time+now.Behind {
+			if b.Until, err = s.end(ctx, object); err == nil && b.Until <= now.current() {
 				s.Logger.Info("access has expired", "device", fmt.Sprintf("%x", b.Device))
 				return nil
 			}
 		}
-		left := time.Duration(max(b.Until, now.Time+now.Behind)-now.Time-now.Behind) * time.Millisecond
+		left := time.Duration(max(b.Until, now.current())-now.current()) * time.Millisecond
 		select {
 		case <-time.After(min(max(left, 100*time.Millisecond), time.Minute)):
 		case <-ctx.Done():

@@ -53,7 +53,9 @@ type (
 		// Time is the ledger's, and Behind how far that is behind the portal's clock, in ms.
 		Time   uint64 `json:",string"`
 		Behind uint64 `json:",string"`
-		// Origin is the moment at which the ledger's time was 0.
+		// Stalled is the part of Behind that an ongoing outage will not count, and Paused the total of past outages.
+		Stalled, Paused uint64 `json:",string"`
+		// Origin plus a ledger time is its date, until the next outage.
 		Origin time.Time
 		Broker struct {
 			Address          string

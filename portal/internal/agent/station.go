@@ -32,6 +32,34 @@ type station struct {
 	// Ledger time is time, or a little later, when the clock said at.
 	time uint64
 	at   time.Time
+	// paused is the last status.Paused, and disturbed the last time that the portal showed an outage.
+	paused    uint64
+	disturbed time.Time
+	resumed   bool // an outage has ended since discountOutage last ran
+}
+
+// current estimates ledger time without running ahead during an outage.
+func (s *status) current() uint64 { return s.Time + s.Behind - s.Stalled }
+
+// resyncTime is how long all programs take to set their clocks back after an outage.
+const resyncTime = 5 * time.Second
+
+// steady reports whether clock is comparable with the clocks of other programs. They all run ahead during an outage,
+// and step back at different moments after it.
+func (s *station) steady() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return time.Since(s.disturbed) > resyncTime
+}
+
+func (s *station) noteOutage(x *status) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ended := x.Paused != s.paused && !s.at.IsZero()
+	if ended || x.Stalled > 0 {
+		s.disturbed = time.Now()
+	}
+	s.paused, s.resumed = x.Paused, s.resumed || ended
 }
 
 // status asks for it until the portal answers: after a power cut others may be up first.
@@ -54,6 +82,7 @@ func (s *station) status(ctx context.Context) (status, error) {
 func (s *station) look(ctx context.Context) (x status, err error) {
 	at := time.Now()
 	if err = s.client.Get(ctx, "/v1/status", &x); err == nil {
+		s.noteOutage(&x)
 		s.adjustClock(x.Time+x.Behind, at, time.Now())
 	}
 	return x, err

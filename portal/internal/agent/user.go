@@ -89,10 +89,13 @@ func (v *visit) account(ctx context.Context, number uint64) (x account, err erro
 	return x, err
 }
 
-// now is the ledger's time in ms.
+// now is the ledger's time in ms. It also updates Origin, which outages move.
 func (v *visit) now(ctx context.Context) (uint64, error) {
 	var s status
 	err := ask(ctx, v.client, "/v1/status", &s)
+	if err == nil {
+		v.Origin = s.Origin
+	}
 	return s.Time, err
 }
 

@@ -68,7 +68,7 @@ func happeningOf(e *ledger.Event) happening {
 }
 
 // resync tells a client that events are gone which it did not see.
-const resync = "resync"
+const resync = ledger.Resync
 
 // interest is what a client wants to hear of.
 type interest struct {
@@ -83,6 +83,9 @@ type interest struct {
 }
 
 func (in *interest) wants(e *ledger.Event) bool {
+	if e.Type == resync {
+		return true
+	}
 	return (!in.Account.Given || e.Concerns(in.Account.Value)) &&
 		(in.Device == object{} || e.Device == market.ID(in.Device) || e.Type == ledger.FirmwareAnnounced && in.model != nil && e.Object == *in.model) &&
 		(in.Object == object{} || e.Object == market.ID(in.Object)) &&
@@ -112,7 +115,7 @@ func (s *server) addEvents() {
 	huma.Register(s.api, huma.Operation{
 		OperationID: "events", Method: http.MethodGet, Path: "/v1/events", Summary: "Stream ledger events",
 		Description: "Server-sent events, whose data follow the schema Happening. A resync event means that events were " +
-			"missed: reload your state. Types: " + strings.Join(eventTypes, ", ") + ".",
+			"missed or ledger time has paused: reload your state. Types: " + strings.Join(eventTypes, ", ") + ".",
 		RejectUnknownQueryParameters: true,
 		Responses: map[string]*huma.Response{"200": {
 			Description: "An unbounded event stream.",

@@ -27,8 +27,10 @@ type overview struct {
 	Cluster        uint64      `json:"cluster,omitempty" doc:"Cluster ID, included in all validator signatures."`
 	Applied        uint64
 	Time           uint64      `doc:"The ledger's time in ms."`
-	Origin         string      `json:"origin,omitempty" doc:"The moment at which the ledger's time was 0."`
+	Origin         string      `json:"origin,omitempty" doc:"Add a current or future ledger time to get its date. Moves forward after an outage."`
 	Behind         *uint64     `json:"behind,omitempty" doc:"How far the ledger's time is behind the clock of this portal, in ms."`
+	Stalled        uint64      `json:"stalled,omitempty" doc:"The part of behind that will not count if the ledger is down, in ms."`
+	Paused         uint64      `json:"paused,omitempty" doc:"For how long ledger time stood still in past outages, in ms."`
 	CertificateAge *uint64     `json:"certificateAge,omitempty" doc:"How long ago the last block arrived, in ms."`
 	Validators     *validators `json:"validators,omitempty"`
 	Follower       *follower   `json:"follower,omitempty" doc:"Replaces validators if the portal runs with --follow."`
@@ -89,12 +91,17 @@ type totals struct {
 func (s *server) addStatus() {
 	get(s, "status", "/v1/status", "Get the marketplace status", func(*struct{}) (overview, error) {
 		x := overview{Genesis: s.o.Genesis, Cluster: s.o.Cluster, Broker: s.o.Broker, Unproven: s.o.Unproven}
-		s.ledger.View(func(v *ledger.View) { x.Chain, x.Applied, x.Time = v.Chain(), v.Version(), v.Now() })
+		var maxAdvance uint64
+		s.ledger.View(func(v *ledger.View) {
+			x.Chain, x.Applied, x.Time, x.Paused = v.Chain(), v.Version(), v.Now(), v.Clock().Paused
+			maxAdvance = v.MaxAdvance(market.Forever)
+		})
 		now := s.o.Now()
 		if s.o.Origin != nil {
-			x.Origin = s.o.Origin().UTC().Format(time.RFC3339Nano)
-			behind := uint64(max(0, now.Sub(s.o.Origin()).Milliseconds()-int64(x.Time)))
-			x.Behind = &behind
+			origin := s.o.Origin().Add(time.Duration(x.Paused) * time.Millisecond)
+			x.Origin = origin.UTC().Format(time.RFC3339Nano)
+			behind := uint64(max(0, now.Sub(origin).Milliseconds()-int64(x.Time)))
+			x.Behind, x.Stalled = &behind, behind-min(behind, maxAdvance)
 		}
 		if s.o.Certified != nil {
 			if at := s.o.Certified(); !at.IsZero() {

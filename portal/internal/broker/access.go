@@ -26,8 +26,8 @@ type Access struct {
 	Key *ecdh.PrivateKey
 	// Scheme checks the passes of devices.
 	Scheme protocols.AppScheme
-	// Clock counts the ms since the ledger's time began. Access ends by it when ledger time stands still, which nobody shall
-	// gain from.
+	// Clock estimates ledger time. Access ends by it while no ticks arrive, because the portal may merely be cut off. If
+	// the ledger itself was down, the clock steps back afterwards, and buyers regain that time.
 	Clock func() uint64
 
 	mu     sync.Mutex

@@ -10,7 +10,7 @@ import "time"
 func (l *Ledger) Age(origin, now time.Time) time.Duration {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	age := max(0, now.Sub(origin.Add(time.Duration(l.view.Now())*time.Millisecond)))
+	age := max(0, now.Sub(origin.Add(time.Duration(l.Wall(l.view.Now()))*time.Millisecond)))
 	if !l.arrived.IsZero() {
 		age = max(age, now.Sub(l.arrived))
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -29,6 +30,7 @@ type Ledger struct {
 	scheme  protocols.AppScheme
 	genesis *market.Genesis
 	good    goodSignatures
+	clock   atomic.Pointer[market.Clock] // see publishClock
 
 	mu       sync.RWMutex
 	view     View
@@ -65,6 +67,7 @@ func New(g *market.Genesis, scheme protocols.AppScheme) (*Ledger, error) {
 // begin goes on from a state.
 func (l *Ledger) begin(s *market.State) {
 	l.view.State, l.view.Index, l.view.standings = s, newIndex(), nil
+	l.publishClock()
 	s.Rows(l.view.watcher(nil))
 	l.view.alarms.until(s.Now(), func(alarm) {}) // what is over was told by somebody else
 }
@@ -110,6 +113,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 		return l.broken
 	}
 	s.Release(s.Version())
+	l.publishClock()
 	l.view.Certificate = *c
 	l.arrived = time.Now()
 	l.receipts.settle()
@@ -121,7 +125,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 // execute runs one transaction and notes what came of it.
 func (l *Ledger) execute(op []byte) {
 	s := l.view.State
-	before := s.Version()
+	before, paused := s.Version(), s.Clock().Paused
 	if l.Committee != nil {
 		s.SetCommittee(l.Committee(before))
 	}
@@ -144,6 +148,9 @@ func (l *Ledger) execute(op []byte) {
 	}
 	s.Changes(before, l.view.watcher(&h))
 	l.view.alarms.until(s.Now(), func(a alarm) { l.view.ring(a, &h) })
+	if s.Clock().Paused != paused {
+		h.add(Event{Type: Resync})
+	}
 }
 
 // View calls f with the marketplace as it is after the last certified block. f must change nothing and keep nothing that

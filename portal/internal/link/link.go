@@ -107,7 +107,9 @@ func New(c Config) (*Link, error) {
 	}
 	if c.Clock {
 		if err := l.host.AddClients(nettcp.ClientsSpec{First: grant.Collector(), Count: 1, Outstanding: x.Entry.Outstanding, New: func(id protocols.NodeID) protocols.Client {
-			return x.Load.Collector(&tickClient{Client: newClient(id), onLatency: l.onLatency, minPeriod: c.MinTickPeriod})
+			return x.Load.Collector(&tickClient{
+				Client: newClient(id), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger,
+			})
 		}}); err != nil {
 			return nil, err
 		}

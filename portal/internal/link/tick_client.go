@@ -5,7 +5,9 @@ package link
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 // holdCheck is the interval at which a withheld result is reconsidered.
@@ -17,7 +19,10 @@ type tickClient struct {
 	protocols.Client
 	onLatency func(time.Duration)
 	minPeriod func() time.Duration // may be nil
+	ledger    *ledger.Ledger
 	env       protocols.Env
+	checked   protocols.Time // when the result was last withheld
+	idle      time.Duration  // for how long it was withheld
 	invoked   protocols.Time
 	result    protocols.Completion
 }
@@ -31,12 +36,33 @@ func (c *tickClient) Start(env protocols.Env, boot protocols.Boot) {
 // Invoke implements protocols.Client.
 func (c *tickClient) Invoke(id uint64, op []byte) {
 	c.invoked = c.env.Now()
+	if c.idle > 0 {
+		op, c.idle = c.declareIdle(op), 0
+	}
 	c.Client.Invoke(id, op)
+}
+
+// declareIdle adds the delay to a tick if the ledger would otherwise take it for an outage.
+func (c *tickClient) declareIdle(op []byte) []byte {
+	pauses := false
+	c.ledger.View(func(v *ledger.View) { pauses = v.MaxAdvance(0) != market.Forever })
+	x, p, err := market.DecodeTx(op)
+	tick, ok := p.(*market.ClockTick)
+	if err != nil || !ok || !pauses {
+		return op
+	}
+	tick.IdleMS = uint64(c.idle.Milliseconds())
+	declared, err := market.Sign(nil, market.Envelope{Chain: x.Chain, Nonce: x.Nonce, ValidUntil: x.ValidUntil}, tick)
+	if err != nil {
+		return op
+	}
+	return declared
 }
 
 // Timeout implements protocols.Node.
 func (c *tickClient) Timeout(t protocols.Timer) {
 	if t.Path == c.env.Path() {
+		c.idle += min(c.env.Now().Sub(c.checked), 5*holdCheck) // a portal that was suspended was down, not idle
 		c.release()
 	} else {
 		c.Client.Timeout(t)
@@ -45,6 +71,7 @@ func (c *tickClient) Timeout(t protocols.Timer) {
 
 func (c *tickClient) release() {
 	if c.minPeriod != nil && c.env.Now().Sub(c.invoked) < c.minPeriod() {
+		c.checked = c.env.Now()
 		c.env.SetTimer(holdCheck, 1, 0)
 	} else {
 		c.env.Complete(c.result)

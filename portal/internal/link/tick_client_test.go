@@ -8,7 +8,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
 type pacedEnv struct {
@@ -37,5 +40,38 @@ func TestTickClientWithholdsResultForMinPeriod(t *testing.T) {
 		env.now, period = protocols.Time(then.now), then.period
 		c.release()
 		require.Equal(t, []int{1, 1, 5}, []int{env.timers, env.results, int(latency)}, name)
+	}
+}
+
+func (e *pacedEnv) Path() string { return "" }
+
+type recordingClient struct {
+	protocols.Client
+	op []byte
+}
+
+func (c *recordingClient) Invoke(_ uint64, op []byte) { c.op = op }
+
+func TestTickClientDeclaresIdleTime(t *testing.T) {
+	for rules, declared := range map[uint8]uint64{5: 0, 6: 700} {
+		g := &market.Genesis{Chain: 7, Rules: rules, Replicas: []uint64{1}}
+		g.Accounts = []market.GenesisAccount{{ID: 1, Key: auth.RealApp().Public([32]byte{1})}}
+		l, err := ledger.New(g, auth.RealApp())
+		require.NoError(t, err)
+		env, inner := new(pacedEnv), new(recordingClient)
+		c := &tickClient{Client: inner, env: env, ledger: l, minPeriod: func() time.Duration { return time.Minute }}
+		c.release()
+		for _, d := range []time.Duration{holdCheck, holdCheck, time.Hour} { // at last, the process is suspended
+			env.now = env.now.Add(d)
+			c.Timeout(protocols.Timer{})
+		}
+		op, err := market.NewClockTick(7, 1, nil)
+		require.NoError(t, err)
+		for _, want := range []uint64{declared, 0} {
+			c.Invoke(1, op)
+			_, p, err := market.DecodeTx(inner.op)
+			require.NoError(t, err)
+			require.Equal(t, want, p.(*market.ClockTick).IdleMS)
+		}
 	}
 }

@@ -98,7 +98,7 @@ type moment struct{ at, now time.Time }
 
 // at is a time of the ledger on the wall.
 func (s *server) at(ms uint64) moment {
-	return moment{s.o.Origin().Add(milliseconds(ms)).UTC(), s.o.Now()}
+	return moment{s.o.Origin().Add(milliseconds(s.ledger.Wall(ms))).UTC(), s.o.Now()}
 }
 
 // ISO is for machines.

@@ -81,7 +81,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		age.Value, age.Meaning = "from disk", "No block has arrived since this portal started."
 	}
 	clock := finding{"Ledger clock", "right", "It is less than a second behind the clock of this portal.", true}
-	switch behind := wall.Sub(s.o.Origin().Add(milliseconds(now))); {
+	switch behind := wall.Sub(s.at(now).at); {
 	case offline && behind >= time.Second:
 		clock = finding{"Ledger clock", span(behind) + " behind", "It catches up when the uplink is back.", false}
 	case now == 0:
@@ -92,6 +92,9 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 		clock.Value, clock.Meaning = span(behind)+" behind", "This is normal: it advances about once a second."
 	case behind < -late:
 		clock = finding{"Ledger clock", span(-behind) + " ahead", "Set the clock of this machine, or those of the validators.", false}
+	}
+	if paused := milliseconds(s.ledger.Wall(now) - now); paused >= time.Second {
+		clock.Meaning += " Outages have stopped it, and all deadlines, for " + span(paused) + " in total."
 	}
 	x.Findings = append(x.Findings,
 		finding{"Transactions", grouped(applied), ordered, true}, age, clock,

@@ -155,7 +155,7 @@ func (s *server) months(days []ledger.Income) (list []earned) {
 	var order []string
 	var all ledger.Income
 	for _, d := range days {
-		month := s.o.Origin().UTC().Add(time.Duration(d.Day) * 24 * time.Hour).Format("January 2006")
+		month := s.at(uint64(d.Day) * uint64(24*time.Hour/time.Millisecond)).at.Format("January 2006")
 		m := sum[month]
 		if m == nil {
 			m = new(ledger.Income)

@@ -48,8 +48,7 @@ func (s *server) standingCharts(v *ledger.View, service *serviceCard, providers 
 	c.Omitted = max(0, len(providers)-providersCharted)
 	providers = ranked(providers, func(n uint64) uint64 { return served[n] })[:len(providers)-c.Omitted]
 	slices.Sort(providers) // so that a switch does not change the colours
-	origin := s.o.Origin()
-	unix := func(ms uint64) int64 { return origin.Add(milliseconds(ms)).UnixMilli() }
+	unix := func(ms uint64) int64 { return s.at(ms).at.UnixMilli() }
 	end := v.Now()
 	if service.State == market.ServiceEnded {
 		end = min(end, service.NextEdge+2*uint64(service.EpochMS)) // includes the last verdict, but not the unbonding

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -40,8 +41,19 @@ type Cluster struct {
 	sent  int
 }
 
-// New returns a cluster at a genesis, with signatures of accounts under a scheme.
+// New returns a cluster at a genesis, with signatures of accounts under a scheme. It sets max_tick_ms to 0 in the
+// genesis, so that tests may jump the clock.
 func New(t testing.TB, g *market.Genesis, scheme protocols.AppScheme) *Cluster {
+	t.Helper()
+	jumps := market.GenesisParam{Key: market.MaxTickMS, Value: 0}
+	if uint64(g.Rules) >= market.MaxTickMS.Since() && !slices.Contains(g.Params, jumps) {
+		g.Params = append([]market.GenesisParam{jumps}, g.Params...)
+	}
+	return NewPausing(t, g, scheme)
+}
+
+// NewPausing is New with the genesis unchanged.
+func NewPausing(t testing.TB, g *market.Genesis, scheme protocols.AppScheme) *Cluster {
 	t.Helper()
 	s, err := market.New(g)
 	if err != nil {

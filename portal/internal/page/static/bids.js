@@ -60,7 +60,7 @@ async function plan(bid, account, params, wanted) {
 // openAuction requests an auction on the terms that the page shows. The request is public, so it omits the bid.
 async function openAuction(bid, reveal, wallet, tell) {
   const status = await get('/v1/status');
-  const commitUntil = BigInt(status.time) + BigInt(status.behind ?? 0) + bid.window;
+  const commitUntil = BigInt(status.time) + BigInt(status.behind ?? 0) - BigInt(status.stalled ?? 0) + bid.window;
   const opened = await send(wallet, 'auctionBatchOpen', {
     maxPrice: bid.input.min, term: bid.term, commitUntil, revealUntil: commitUntil + reveal, devices: [bid.device],
     bond: bid.bond, payMs: bid.payMs,

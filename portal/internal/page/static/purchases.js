@@ -47,7 +47,7 @@ class Card {
   }
 
   async describe(me, grant) {
-    const { status } = me, running = BigInt(grant.end) > BigInt(status.time) + BigInt(status.behind ?? 0);
+    const { status } = me, running = BigInt(grant.end) > BigInt(status.time) + BigInt(status.behind ?? 0) - BigInt(status.stalled ?? 0);
     this.fill({
       term: `${grant.purchase ? 'Bought' : 'Won at auction'} · until ${moment(status, grant.end)}`,
     });

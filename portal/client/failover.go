@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/system/warn"
+)
+
+const (
+	// probeInterval is the time between two health checks of the portal in use, while the client has requests.
+	probeInterval = time.Second
+	probeTimeout  = 2 * time.Second
+	// maxLagMS is the lag of ledger time above which a portal may have lost its connection to the validators.
+	maxLagMS = 3000
+)
+
+// portals selects one of a marketplace's portals. It leaves a portal only for another one that responds.
+type portals struct {
+	urls []string
+
+	// turn is held during a health check, and guards the next two fields.
+	turn    chan struct{}
+	checked time.Time
+	ledger  health // the last report of the portal in use
+
+	mu      sync.Mutex
+	current string
+	applied uint64 // the newest position seen; a portal that is behind it would deny confirmed transactions
+}
+
+// health is the part of a portal's status that failover needs.
+type health struct {
+	Status
+	Behind uint64 `json:",string"`
+}
+
+func newPortals(list string) *portals {
+	p := &portals{turn: make(chan struct{}, 1)}
+	for url := range strings.SplitSeq(list, ",") {
+		p.urls = append(p.urls, strings.TrimSuffix(strings.TrimSpace(url), "/"))
+	}
+	p.current = p.urls[0]
+	return p
+}
+
+// URL returns the address of the portal in use.
+func (c *Client) URL() string {
+	c.portals.mu.Lock()
+	defer c.portals.mu.Unlock()
+	return c.portals.current
+}
+
+// observe records a position of the ledger.
+func (p *portals) observe(applied uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.applied = max(p.applied, applied)
+}
+
+// adopt selects a portal unless it is behind, and reports whether it did.
+func (p *portals) adopt(url string, h health) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if h.Applied < p.applied {
+		return false
+	}
+	p.current, p.applied, p.ledger = url, h.Applied, h
+	return true
+}
+
+// errThrottled is the result of probing a portal that is up but limits this client's rate.
+var errThrottled = errors.New("too many requests")
+
+func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	a, err := c.request(ctx, http.MethodGet, url+"/v1/status", nil, nil)
+	if err != nil {
+		return h, err
+	}
+	defer a.Body.Close()
+	if a.StatusCode == http.StatusTooManyRequests {
+		return h, errThrottled
+	}
+	if json.NewDecoder(io.LimitReader(a.Body, lineMost)).Decode(&h) != nil || h.Chain == 0 {
+		return h, fmt.Errorf("it answered %s without a portal's status", a.Status)
+	}
+	return h, nil
+}
+
+// checkPortal switches portals if the one in use is down, hangs or lags. It skips the check if another one ended less
+// than maxAge ago.
+func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
+	p := c.portals
+	select {
+	case p.turn <- struct{}{}:
+		defer func() { <-p.turn }()
+	case <-ctx.Done():
+		return
+	}
+	if time.Since(p.checked) < maxAge {
+		return
+	}
+	defer func() { p.checked = time.Now() }()
+	own, err := c.probe(ctx, c.URL())
+	switch {
+	case err == nil:
+		p.ledger = own
+		if p.observe(own.Applied); own.Behind > maxLagMS {
+			c.failOver(ctx, own.Time+maxLagMS/2, errors.New("its data is out of date"))
+		}
+	case !errors.Is(err, errThrottled):
+		c.failOver(ctx, 0, err)
+	}
+}
+
+// failOver selects the first other portal that serves the same ledger and has reached minTime.
+func (c *Client) failOver(ctx context.Context, minTime uint64, reason error) {
+	p, failed := c.portals, c.URL()
+	for _, url := range p.urls {
+		if url == failed {
+			continue
+		}
+		switch h, err := c.probe(ctx, url); {
+		case err != nil:
+		case p.ledger.Chain != 0 && (h.Chain != p.ledger.Chain || h.Genesis != p.ledger.Genesis):
+			warn.Printf(ctx, "%s serves another marketplace than %s; remove it from the list of portals", url, failed)
+		case h.Time >= minTime && p.adopt(url, h):
+			warn.Printf(ctx, "switching from portal %s to %s: %v", failed, url, reason)
+			return
+		}
+	}
+}
+
+// roundTrip sends a request to the portal in use, and resends it after a failover. The caller must close the body.
+func (c *Client) roundTrip(ctx context.Context, method, path string, h http.Header, body []byte) (*http.Response, error) {
+	if len(c.portals.urls) == 1 {
+		return c.request(ctx, method, c.URL()+path, h, body)
+	}
+	c.checkPortal(ctx, probeInterval)
+	for attempt := 1; ; attempt++ {
+		url := c.URL()
+		watched, stop := c.Watch(ctx, url)
+		a, err := c.request(watched, method, url+path, h, body)
+		if err != nil {
+			stop()
+		} else if a.Body = (watchedBody{a.Body, stop}); a.StatusCode < http.StatusBadGateway {
+			return a, nil
+		}
+		if c.checkPortal(ctx, 0); c.URL() == url || attempt == len(c.portals.urls) {
+			return a, err
+		}
+		if err == nil {
+			a.Body.Close()
+		}
+	}
+}
+
+// Watch returns a context for a connection to the portal at url, a result of URL. The context ends when the client
+// switches to another portal. The client checks its portal's health until stop is called.
+func (c *Client) Watch(ctx context.Context, url string) (watched context.Context, stop func()) {
+	watched, cancel := context.WithCancelCause(ctx)
+	if len(c.portals.urls) > 1 {
+		go func() {
+			for c.URL() == url && pause(watched, probeInterval/4) == nil {
+				c.checkPortal(watched, probeInterval)
+			}
+			cancel(errors.New("switched to another portal"))
+		}()
+	}
+	return watched, func() { cancel(nil) }
+}
+
+type watchedBody struct {
+	io.ReadCloser
+	stop func()
+}
+
+func (b watchedBody) Close() error {
+	defer b.stop()
+	return b.ReadCloser.Close()
+}
+
+func (c *Client) request(ctx context.Context, method, url string, h http.Header, body []byte) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))
+	if err != nil {
+		return nil, err
+	}
+	if h != nil {
+		r.Header = h
+	}
+	return c.http.Do(r)
+}

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestAuditorDiscountsOutage(t *testing.T) {
+	for _, interval := range []uint64{0, 500} {
+		var now uint64
+		w := &auditor{Auditor: &Auditor{Clock: func() uint64 { return now }}, party: new(party), tally: &tally{slot: 500}}
+		list := []service{{State: "active", Active: 7, EpochMS: 60_000, IntervalMS: interval}}
+		receiveUntil := func(end uint64) {
+			for ; now < end; now += 500 {
+				w.tally.heard(now)
+				w.count()
+			}
+		}
+		w.adjustClock(0, time.Now(), time.Now())
+		w.forget(list)
+		w.hears(true)
+		receiveUntil(20_000)
+		require.True(t, w.steady())
+
+		now = 50_000 // the portal and its broker were suspended
+		receiveUntil(51_000)
+		now = 22_000
+		w.noteOutage(&status{Paused: 29_000})
+		require.False(t, w.disturbed.IsZero())
+		w.forget(list)
+		receiveUntil(61_000)
+
+		up, measured := w.tally.measure(&list[0], 7)
+		require.True(t, measured)
+		require.EqualValues(t, 60_000, up)
+	}
+}

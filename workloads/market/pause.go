@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// Pause is a period in which ledger time stood still.
+type Pause struct {
+	// At is the ledger time of the tick that ended the pause, and MS the pause's length.
+	At, MS uint64
+}
+
+// PauseHistory relates past ledger times to the wall clock. No rule depends on it.
+type PauseHistory struct {
+	// Pauses ascend by time. Their lengths add up to Clock.Paused.
+	Pauses []Pause
+}
+
+// maxPauses bounds a PauseHistory.
+const maxPauses = 32
+
+// Wall converts a ledger time to the validators' clocks, in ms since the cluster's origin. A future time assumes no
+// further pause. Beyond 32 pauses, each shortest one is merged into its predecessor, so times between the two are late
+// by its length.
+func (v *Clock) Wall(ms uint64) uint64 {
+	wall := ms
+	for _, p := range v.pauses() {
+		if p.At <= ms {
+			wall = addSat(wall, p.MS)
+		}
+	}
+	return wall
+}
+
+// reading is the validators' time at the last tick.
+func (v *Clock) reading() uint64 { return v.Now + v.Paused }
+
+func (v *Clock) pauses() []Pause {
+	if v.History == nil {
+		return nil
+	}
+	return v.History.Pauses
+}
+
+// addPause records a pause that ends now.
+func (v *Clock) addPause(ms uint64) {
+	all := append(slices.Clone(v.pauses()), Pause{v.Now, ms})
+	if len(all) > maxPauses {
+		i := slices.Index(all, slices.MinFunc(all[1:], func(a, b Pause) int { return cmp.Compare(a.MS, b.MS) }))
+		all[i-1].MS += all[i].MS
+		all = slices.Delete(all, i, i+1)
+	}
+	v.Paused, v.History = v.Paused+ms, &PauseHistory{all}
+}
+
+// pauseFields encodes the fields of soundRules. They take no bytes while they are zero.
+func (v *Clock) pauseFields(c *codec) {
+	if c.added(&v.Paused, &v.Slack); !c.enc {
+		v.History = nil
+	}
+	if v.Paused == 0 {
+		return
+	}
+	all := v.pauses()
+	list(c, &all, maxPauses, 16, func(c *codec, p *Pause) {
+		c.u64(&p.At)
+		c.u64(&p.MS)
+	})
+	if !c.enc {
+		v.History = &PauseHistory{all}
+	}
+}
+
+// checkPauses is the invariant of the history.
+func (v *Clock) checkPauses() error {
+	var last, total uint64
+	for _, p := range v.pauses() {
+		if p.At <= last || p.At > v.Now || p.MS == 0 {
+			return fmt.Errorf("deadlines: invalid pause of %d ms at %d, after a pause at %d", p.MS, p.At, last)
+		}
+		last, total = p.At, addSat(total, p.MS)
+	}
+	if total != v.Paused || v.reading() < v.Now {
+		return fmt.Errorf("deadlines: the clock paused for %d ms, but its history has %d ms", v.Paused, total)
+	}
+	return nil
+}
+
+// MaxAdvance returns how far the next tick may advance ledger time if its IdleMS is idle. It returns Forever for a
+// ledger whose time does not stand still during outages.
+func (s *State) MaxAdvance(idle uint64) uint64 {
+	if !s.sound() || s.param(MaxTickMS) == 0 {
+		return Forever
+	}
+	step := max(s.param(MaxTickMS), 2*s.param(TickPeriod))
+	return addSat(addSat(step, min(idle, s.param(IdleTickMS))), s.clock.get(0).Slack)
+}
+
+// advanceClock follows the validators' reading as far as one tick may, and records the rest as a pause. lag is how far
+// a faulty validator may have held the reading back. Up to lag, the unused allowance carries over: a validator that
+// reports old times and then the right one would otherwise fake an outage.
+func (s *State) advanceClock(reading, lag, idle uint64) {
+	allowed, c := s.MaxAdvance(idle), s.clock.mut(0)
+	gap := reading - c.reading()
+	step := min(gap, allowed)
+	c.Now, c.Slack = c.Now+step, 0
+	if allowed != Forever {
+		c.Slack = min(lag, allowed-step)
+	}
+	if gap > step {
+		c.addPause(gap - step)
+	}
+}
