@@ -14,6 +14,14 @@ type (
 	Verifier = agent.Verifier
 	// Verification is a Verifier's result for an epoch.
 	Verification = agent.Verification
+	// ServiceContract reads, watches and ends a posted service.
+	ServiceContract = agent.ServiceContract
+	// ServiceStatus is the current state of a service.
+	ServiceStatus = agent.ServiceStatus
+	// ServiceVerdict is the outcome of an epoch.
+	ServiceVerdict = agent.ServiceVerdict
+	// ServiceFrame is an image from a service's active provider.
+	ServiceFrame = agent.ServiceFrame
 	// Staker manages the stake of a provider or voter.
 	Staker = agent.Staker
 	// StakeStatus lists an account's stake.

@@ -92,9 +92,9 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 		return nil, nil, err
 	}
 	p.Logger.Info("broker up", "address", x.Address)
-	var live *api.Live
+	live := &api.Live{Frame: p.broker.Frame, Now: access.Now, Scheme: access.Scheme, Name: p.Name, Certified: p.certified}
 	if b, ok := p.broker.(broker.Live); ok {
-		live = &api.Live{Follow: b.Follow, Now: access.Now, Scheme: access.Scheme, Name: p.Name, Certified: p.certified}
+		live.Follow = b.Follow
 	}
 	return x, live, nil
 }

@@ -21,12 +21,14 @@ const (
 	demoDelay = time.Second
 )
 
-// demoCameraStory keeps one service running for a camera. Each lasts 20 minutes and uses the next mechanism. Its first
-// provider degrades after one good epoch, and is slashed and replaced. The ledger holds all of the story's state.
+var demoDistrict = market.BBox{MinLat: 52510, MaxLat: 52530, MinLon: 13390, MaxLon: 13420}
+
+// demoCameraStory has the city hire a camera in its district. Each service lasts 20 minutes and uses the next mechanism.
+// Its first provider degrades after one good epoch, and is slashed and replaced. The ledger holds all of the state.
 type demoCameraStory struct {
 	client  *demoParty
 	auditor [32]byte
-	device  market.ID
+	device  market.ID // the city's own camera, if the ledger's rules cannot hire one
 	log     *slog.Logger
 	latest  atomic.Pointer[demoService]
 }
@@ -47,10 +49,7 @@ func (s *demoCameraStory) camera(provider uint64) portal.Camera {
 		}
 		frame, captured, err := portal.SimulatedCamera(demoLines)(ctx)
 		if degraded {
-			select {
-			case <-time.After(demoDelay * 3 / 2):
-			case <-ctx.Done():
-			}
+			captured = captured.Add(-5 * demoDelay)
 		}
 		return frame, captured, err
 	}
@@ -91,6 +90,9 @@ func (s *demoCameraStory) step(ctx context.Context, c *client.Client) error {
 		Portal: s.client.Portal, Key: s.client.Key, Device: s.device, Price: 12, Fee: 3, Stake: 100,
 		Resolution: 720, Delay: demoDelay, Uptime: 9000, Mechanism: market.Sampling,
 		Epoch: 20 * time.Second, Epochs: 60, Interval: 2 * time.Second, IntervalOptional: true,
+	}
+	if s.device == (market.ID{}) {
+		next.District = demoDistrict
 	}
 	// The later services have longer epochs, which keeps the disk writes of an idle demo low: a vote alone takes seven
 	// transactions.

@@ -4,7 +4,9 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
@@ -29,7 +31,7 @@ type demoParty struct {
 // demoFirstOrg is the first of the parties' organisations. Each has its own, because voters must be independent.
 const demoFirstOrg = 1001
 
-// services runs the cameras and thermometers, and for each camera the providers and verifiers.
+// services runs the cameras and thermometers, the providers and the verifiers.
 func (t *demoTown) services(ctx context.Context) error {
 	maker, city := &demoParty{name: "optics", role: market.OEM, tokens: 100}, &demoParty{name: "city", tokens: 50_000}
 	providers := []*demoParty{
@@ -56,25 +58,42 @@ func (t *demoTown) services(ctx context.Context) error {
 		return err
 	}
 	auditor := &demoParty{name: "auditor", User: portal.User{Portal: t.url, Key: key}}
+	sensors, hires, err := t.sensorsFor(ctx)
+	if err != nil {
+		return err
+	}
 	var all errgroup.Group
 	start := func(name string, run func(context.Context) error) { all.Go(demoPart(ctx, t.log, name, run)) }
+	story := &demoCameraStory{client: city, auditor: auditor.Key, log: t.log}
+	if hires {
+		start("the city's camera service", story.run)
+	}
+	// A provider offers its own camera for hire, and operates the cameras of the other users.
 	serve := func(x *demoSensor, device market.ID) {
-		story := &demoCameraStory{client: city, auditor: auditor.Key, device: device, log: t.log}
-		if x.owner == city.name {
+		if x.owner == city.name && !hires {
+			story.device = device
 			start("the city's camera service", story.run)
 		}
-		for _, p := range providers {
+		operators, inStory := providers, x.owner == city.name
+		if i := slices.IndexFunc(providers, func(p *demoParty) bool { return p.name == x.owner }); i >= 0 {
+			operators, inStory = providers[i:i+1], true
+		}
+		for _, p := range operators {
+			camera := portal.SimulatedCamera(demoLines)
+			if inStory {
+				camera = story.camera(p.account.Number)
+			}
 			start(p.name, (&portal.Provider{
-				Portal: t.url, Key: p.Key, Device: device, Price: p.price, Resolution: demoLines,
-				Camera: story.camera(p.account.Number), Logger: t.log,
+				Portal: t.url, Key: p.Key, Device: device, Price: p.price, MaxStake: 2 * p.tokens,
+				Resolution: demoLines, Camera: camera, Logger: t.log,
 			}).Run)
 		}
-		for _, p := range append([]*demoParty{auditor}, voters...) {
-			state := filepath.Join(t.keys, p.name+"-"+x.key+".json")
-			start(p.name, (&portal.Verifier{User: p.User, Device: device, State: state, Logger: t.log}).Run)
-		}
 	}
-	for _, x := range demoSensors {
+	for _, p := range append([]*demoParty{auditor}, voters...) {
+		state := filepath.Join(t.keys, p.name+"-camera-0.json") // earlier releases store their sealed votes there too
+		start(p.name, (&portal.Verifier{User: p.User, State: state, KeepSeats: true, Logger: t.log}).Run)
+	}
+	for _, x := range sensors {
 		start(x.title, func(ctx context.Context) error {
 			return t.sensor(ctx, &x, maker.Key, func(device market.ID) {
 				if x.model == demoCamera {
@@ -84,6 +103,20 @@ func (t *demoTown) services(ctx context.Context) error {
 		})
 	}
 	return all.Wait()
+}
+
+// sensorsFor returns the demo's sensors, and whether the ledger's rules can hire cameras.
+func (t *demoTown) sensorsFor(ctx context.Context) (sensors []demoSensor, hires bool, err error) {
+	var x struct{ Params map[string]json.Number }
+	if err := client.New(t.url).Get(ctx, "/v1/params", &x); err != nil {
+		return nil, false, err
+	}
+	rules, _ := x.Params[market.RulesVersion.String()].Int64()
+	sensors, hires = demoSensors, rules >= 6
+	if _, err := os.Stat(filepath.Join(t.keys, demoCityCamera.key+founders.KeySuffix)); err == nil || !hires {
+		sensors = append(slices.Clone(sensors), demoCityCamera)
+	}
+	return sensors, hires, nil
 }
 
 // admitParty gives a party its key, account and tokens, and a voter its stake, unless an earlier run did.

@@ -18,14 +18,24 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
+// The strictest terms that providers accept by default.
+const (
+	defaultUptime    = 99.0
+	defaultMinPeriod = 500 * time.Millisecond
+)
+
 // onReadings gives a command that has to do with the readings of a device by a service the flags and the manner of all of them.
 func onReadings(c *common, cmd *cobra.Command, url *string, key *[32]byte, device *market.ID, run func(cmd *cobra.Command) error) *cobra.Command {
-	cmd.Args = cobra.ExactArgs(1)
+	if cmd.Args == nil {
+		cmd.Args = cobra.ExactArgs(1)
+	}
 	portalURL(cmd.Flags(), url)
 	file := cmd.Flags().String("key", keyFile, "private key file of your account")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if *device, err = portal.ParseID(args[0]); err != nil {
-			return usageError{err}
+		if len(args) > 0 {
+			if *device, err = portal.ParseID(args[0]); err != nil {
+				return usageError{err}
+			}
 		}
 		if *key, err = seedIn(*file); err != nil {
 			return err
@@ -39,17 +49,21 @@ func onReadings(c *common, cmd *cobra.Command, url *string, key *[32]byte, devic
 }
 
 func portalServiceCommand(c *common) *cobra.Command {
-	cmd := &cobra.Command{Use: "service", Short: "hire providers to publish your devices' readings or camera frames"}
+	cmd := &cobra.Command{Use: "service", Short: "hire cameras or providers of readings, and watch or end such services"}
 	var s portal.Service
-	uptime := 99.0
+	uptime := defaultUptime
 	post := &cobra.Command{
-		Use: "post DEVICE", Short: "request offers to publish your device's readings or camera frames",
-		Long: `Requests offers from providers, locks the payment for all epochs, and prints the service id. The ledger
-selects the best offer and pays for each epoch in which an auditor counted enough readings. If readings fall short,
-the ledger slashes part of the provider's stake and assigns the next epoch to another provider.
+		Use: "post [DEVICE]", Short: "request offers for camera frames, or for publishing your device's readings",
+		Args: cobra.MaximumNArgs(1),
+		Long: `Posts your requirements, locks the payment for all epochs, and prints the service id. The ledger selects the
+best offer and pays for each epoch that verifiers accept. After a failed epoch, it slashes part of the provider's stake
+and selects the next offer.
 
-With --resolution, providers publish camera frames, and "portal verify" checks their resolution, delay and uptime.`,
-		Example: "  edgebft portal service post 00112233445566778899aabbccddeeff --key alice.key --price 1000 --fee 50 --epoch 1h --epochs 24",
+Without DEVICE, providers offer their own cameras: set --resolution, and optionally --district and --delay. Receive the
+images with "portal service watch". With DEVICE, which you must own, providers publish that device's readings, or with
+--resolution its frames.`,
+		Example: "  edgebft portal service post --key bob.key --price 12 --resolution 720 --district 52.51,13.39,52.53,13.42\n" +
+			"  edgebft portal service post 00112233445566778899aabbccddeeff --key alice.key --price 1000 --fee 50 --epoch 1h --epochs 24",
 	}
 	f := post.Flags()
 	f.Uint64Var(&s.Price, "price", 0, "maximum provider price per epoch")
@@ -59,11 +73,15 @@ With --resolution, providers publish camera frames, and "portal verify" checks t
 	f.DurationVar(&s.Epoch, "epoch", time.Hour, "duration of an epoch, the period of auditing and payment")
 	f.Uint32Var(&s.Epochs, "epochs", 24, "number of epochs")
 	f.Uint64Var(&s.Auditor, "auditor", 0, "account of the auditor (default: the oldest outside your organisation)")
-	f.DurationVar(&s.Interval, "interval", 5*time.Minute, "time between two readings; for frames the default is 2s")
+	f.DurationVar(&s.Interval, "interval", usualInterval,
+		"time between two readings; if omitted, 2s for frames, and a twelfth of an epoch below 10m")
 	f.Uint16Var(&s.Resolution, "resolution", 0, "request camera frames of at least this height, such as 720")
 	f.DurationVar(&s.Delay, "delay", 0, "maximum time from the capture of a frame to its arrival (default: any)")
 	s.Mechanism = market.Uptime
 	f.Var((*methodFlag)(&s.Mechanism), "method", "verify frames by "+methodChoices)
+	f.Var((*districtFlag)(&s.District), "district", "area of a hired camera: south,west,north,east in degrees")
+	f.Uint8Var(&s.Quorum, "quorum", 0, "minimum number of equal votes for a verdict (default: a majority of all voters)")
+	cmd.AddCommand(serviceShowCommand(c), serviceWatchCommand(c), serviceEndCommand(c), serviceLeaveCommand(c))
 	cmd.AddCommand(onReadings(c, post, &s.Portal, &s.Key, &s.Device, func(cmd *cobra.Command) error {
 		if !(uptime >= 0 && uptime <= 100) {
 			return usageError{fmt.Errorf("--uptime: %v %% is not a valid uptime", uptime)}
@@ -71,10 +89,15 @@ With --resolution, providers publish camera frames, and "portal verify" checks t
 		if s.Price == 0 {
 			return usageError{errors.New("--price is missing: the maximum price per epoch")}
 		}
+		if f.NArg() == 0 && s.Resolution == 0 {
+			return usageError{errors.New("add --resolution to hire a camera, or name your own DEVICE")}
+		}
 		s.Uptime = uint16(math.Round(100 * uptime))
 		s.IntervalOptional = !f.Changed("interval")
 		if s.Resolution != 0 && s.IntervalOptional {
 			s.Interval = 2 * time.Second
+		} else if s.IntervalOptional {
+			s.Interval = defaultInterval(s.Epoch)
 		}
 		if err := s.Check(); err != nil {
 			return usageError{err}
@@ -100,6 +123,10 @@ With --resolution, providers publish camera frames, and "portal verify" checks t
 			fmt.Fprintf(c.err, "warning: the interval of %v exceeds the epoch of %v, so an outage can go unnoticed and "+
 				"epochs may be unpaid; set --interval to the device's reporting period, or raise --epoch\n", x.Interval, s.Epoch)
 		}
+		if uptime > defaultUptime || s.Delay != 0 && s.Delay < defaultMinPeriod || x.Interval != 0 && x.Interval < defaultMinPeriod {
+			fmt.Fprintf(c.err, "warning: by default, providers decline an uptime above %v %% and a delay or interval "+
+				"below %v\n", defaultUptime, defaultMinPeriod)
+		}
 		unit, interval := "reading", x.Interval.String()
 		if s.Resolution != 0 {
 			unit, interval = "frame", s.Interval.String()
@@ -124,8 +151,11 @@ the selected provider, the command publishes the readings and anchors them in th
 earnings or losses with the reason. Runs until interrupted and resumes after a restart. The account needs the
 provider role. An offer accepts the service's auditor and interval, which are logged. A real device needs --from.
 
-With --resolution, it answers requests for camera frames instead; a real camera needs --frames. The stake stays locked
-for a while after the offer ends: see "portal stake show".`,
+With --resolution, it answers requests for camera frames instead; a real camera needs --frames. If you own DEVICE, it
+is also offered to every client that hires a camera in its district.
+
+It declines terms beyond its limits and logs why. Before you stop it for good, run "portal service leave". The stake
+stays locked for a while after the offer ends: see "portal stake show".`,
 		Example: "  edgebft portal provide 00112233445566778899aabbccddeeff --key provider.key --price 1000 --stake 1000 --from mqtt://192.168.1.5:1883/tele/plug",
 	}
 	f := cmd.Flags()
@@ -135,11 +165,22 @@ for a while after the offer ends: see "portal stake show".`,
 	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")
 	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
 	f.Uint16Var(&p.Resolution, "resolution", 0, "provide camera frames of this height, such as 720")
+	f.Uint64Var(&p.MaxStake, "max-stake", 0, "limit on the stake locked in all your offers (default: five services' stake)")
+	f.DurationVar(&p.MinDelay, "min-delay", defaultMinPeriod, "decline services that require a shorter delay")
+	f.DurationVar(&p.MinInterval, "min-interval", defaultMinPeriod, "decline services that require a shorter interval")
+	uptime := f.Float64("max-uptime", defaultUptime, "decline services that require a higher uptime, in percent")
 	frames := f.String("frames", "", "JPEG or PNG file that the camera replaces with each frame (default: simulated)")
 	return onReadings(c, cmd, &p.Portal, &p.Key, &p.Device, func(cmd *cobra.Command) error {
 		if p.Price == 0 {
 			return usageError{errors.New("--price is missing: your price per epoch")}
 		}
+		if err := checkLimits(f, "max-stake", "min-delay", "min-interval"); err != nil {
+			return err
+		}
+		if !(*uptime >= 0.01 && *uptime <= 100) {
+			return usageError{fmt.Errorf("--max-uptime: %v %% is not a valid uptime", *uptime)}
+		}
+		p.MaxUptime = uint16(math.Round(100 * *uptime))
 		if *frames != "" {
 			if p.Resolution == 0 {
 				return usageError{errors.New("--resolution is missing: the height of the frames")}

@@ -38,17 +38,25 @@ func (m *methodFlag) Set(text string) error {
 func portalVerifyCommand(c *common) *cobra.Command {
 	var v portal.Verifier
 	cmd := &cobra.Command{
-		Use: "verify DEVICE", Short: "verify the resolution, delay and uptime of camera services",
-		Long: `Inspects the frames of the owner's camera services and reports after each epoch, earning the service's fee.
-An auditor reports uptime, samples and attested results. A voter votes; each vote locks voter_stake tokens of free
-stake, which are lost if the vote is outvoted or not revealed. Runs until interrupted and resumes after a restart.
+		Use: "verify [DEVICE]", Short: "verify the resolution, delay and uptime of camera services",
+		Args: cobra.MaximumNArgs(1),
+		Long: `Finds camera services, inspects their frames and reports after each epoch, earning the service's fee.
+With DEVICE, it verifies only the services that the owner posts for that camera.
+
+An auditor reports uptime, samples and attested results. A voter enrols and votes. A seat and each vote lock voter_stake
+tokens of free stake, which a silent or outvoted voter can lose. Runs until interrupted, then gives up its seats, and
+resumes after a restart.
 
 Attestation is simulated: ordinary keys stand in for the enclave and its broker.`,
-		Example: "  edgebft portal verify 00112233445566778899aabbccddeeff --key auditor.key --method sampling",
+		Example: "  edgebft portal verify --key auditor.key --method sampling",
 	}
 	f := cmd.Flags()
 	f.Var((*methodFlag)(&v.Mechanism), "method", "verify only by "+methodChoices)
 	f.StringVar(&v.State, "state", "edgebft-verify.json", "file that stores the measurements of unsettled epochs")
+	f.Uint64Var(&v.MaxStake, "max-stake", 0, "limit on the stake of bonds and votes (default: enough for five services)")
+	f.Uint64Var(&v.MinFee, "min-fee", 0, "decline services with a lower fee per epoch")
+	f.DurationVar(&v.MinDelay, "min-delay", defaultMinPeriod, "do not vote on services that require a shorter delay")
+	f.BoolVar(&v.KeepSeats, "stay", false, "stay enrolled after an interruption, for a quick restart")
 	broker := f.String("tee-broker", "", "private key file that certifies the simulated enclave (default: --key)")
 	v.OnReport = func(r portal.Verification) {
 		method := methodNames[r.Mechanism]
@@ -64,6 +72,9 @@ Attestation is simulated: ordinary keys stand in for the enclave and its broker.
 			r.Epoch, r.Service, r.Provider, method, r.Good, r.Missing, r.LowResolution, r.Late)
 	}
 	return onReadings(c, cmd, &v.Portal, &v.Key, &v.Device, func(cmd *cobra.Command) error {
+		if err := checkLimits(f, "max-stake", "min-delay"); err != nil {
+			return err
+		}
 		if *broker != "" {
 			key, err := seedIn(*broker)
 			if err != nil {

@@ -47,6 +47,9 @@ type auditor struct {
 	tally *tally
 	looks bool // it hears readings now, and has done since then
 	since uint64
+	// pulse is nil with a custom Clock. Its stalls up to the time copied are in the tally.
+	pulse  *heartbeat
+	copied uint64
 	// skipped are epochs that this auditor leaves to others, by service.
 	skipped map[market.ID]uint32
 }
@@ -71,7 +74,7 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if w.Clock == nil {
-		w.Clock = w.clock
+		w.Clock, w.pulse = w.clock, newHeartbeat(stopwatch())
 	}
 	list, applied, err := w.assigned(ctx)
 	if err != nil {
@@ -94,6 +97,9 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 	listening := make(chan error, 1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if w.pulse != nil {
+		go w.pulse.watchBroker(ctx, w.where.address)
+	}
 	go func() { listening <- w.listen(ctx) }()
 	err = w.follow(ctx, list, applied, listening)
 	w.hears(false)
@@ -183,13 +189,35 @@ func (w *auditor) save() error {
 	return disk.Replace(w.Counts, text)
 }
 
-// count notes that the auditor has looked until now.
+// count notes that the auditor has looked until now, and the stalls meanwhile.
 func (w *auditor) count() {
+	if w.pulse != nil {
+		at, now := w.Clock(), w.pulse.elapsed()
+		w.tally.rewind(at)
+		w.since = min(w.since, at)
+		ledgerTime := func(t uint64) uint64 { return at - min(at, span{t, now}.length()) }
+		for _, s := range w.pulse.since(w.copied) {
+			w.tally.Stalls = addSpan(w.tally.Stalls, span{ledgerTime(s[0]), ledgerTime(s[1])})
+		}
+		w.copied = now
+	}
 	if w.looks {
 		at := w.Clock()
 		w.tally.watched(w.since, at)
-		w.since = max(w.since, at)
+		w.since = at
 	}
+}
+
+// adjustTime reads ledger time, and updates the tally before and after the estimate may step back.
+func (w *auditor) adjustTime(ctx context.Context) {
+	count := func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.count()
+	}
+	count()
+	w.now(ctx)
+	count()
 }
 
 // follow reports on each epoch when it is due, in their order.
@@ -200,6 +228,8 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64, li
 	}
 	keep := time.NewTicker(saveCounts)
 	defer keep.Stop()
+	adjust := time.NewTicker(time.Second)
+	defer adjust.Stop()
 	news := w.news(ctx, applied)
 	for {
 		next, at := w.due(list)
@@ -218,6 +248,8 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64, li
 				}
 				look = true
 			}
+		case <-adjust.C:
+			w.adjustTime(ctx)
 		case <-keep.C:
 			if err := w.save(); err != nil {
 				return err
@@ -230,9 +262,7 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64, li
 		if !look {
 			continue
 		}
-		if _, err := w.look(ctx); err != nil { // the ledger's time
-			w.log.Debug("cannot read ledger time", "error", err)
-		}
+		w.adjustTime(ctx)
 		if list, _, err = w.assigned(ctx); err != nil {
 			return quiet(ctx, err)
 		}
@@ -262,7 +292,6 @@ func (s *service) begins(epoch uint32) uint64 { return s.Start + uint64(epoch)*u
 func (w *auditor) forget(list []service) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.discountOutage()
 	before := w.Clock() - min(w.Clock(), 60_000) // a service may have begun a moment ago
 	for i := range list {
 		if s := &list[i]; s.State == "active" {
@@ -308,6 +337,9 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 		log.Warn("report skipped: this auditor observed less than half of the epoch, or no reading was due yet")
 	default:
 		p := &market.UptimeReport{Service: id, Epoch: epoch, UpMS: up, TotalMS: total}
+		if up < total {
+			p.Cause = w.reportable(ctx, market.CauseMissing)
+		}
 		_, err := w.account.Send(ctx, p)
 		switch {
 		case err == nil:

@@ -5,8 +5,6 @@ package agent
 import (
 	"bytes"
 	"context"
-	"image"
-	"image/color"
 	"image/png"
 	"os"
 	"time"
@@ -15,20 +13,12 @@ import (
 // Camera waits for the next frame, and returns it as JPEG or PNG with its capture time.
 type Camera func(context.Context) (frame []byte, captured time.Time, err error)
 
-// SimulatedCamera draws 16:9 frames of a height. They show the capture time as a bar code, so consecutive ones differ.
+// SimulatedCamera draws 16:9 frames of a height. They show a street, and consecutive ones differ.
 func SimulatedCamera(lines uint16) Camera {
 	return func(context.Context) ([]byte, time.Time, error) {
-		now, width := time.Now(), int(lines)*16/9
-		img := image.NewPaletted(image.Rect(0, 0, width, int(lines)), color.Palette{color.Black, color.White})
-		for x := range width {
-			img.Pix[x] = byte(now.UnixNano() >> (x * 64 / width) & 1)
-		}
-		for y := 1; y < int(lines); y++ {
-			copy(img.Pix[y*img.Stride:], img.Pix[:width])
-		}
 		var b bytes.Buffer
-		err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, img)
-		return b.Bytes(), now, err
+		err := (&png.Encoder{CompressionLevel: png.BestSpeed}).Encode(&b, streetScene(int(lines), time.Now()))
+		return b.Bytes(), time.Now(), err
 	}
 }
 

@@ -4,6 +4,7 @@ package agent
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -25,11 +26,50 @@ type Epoch struct {
 	Auditor uint64
 	// Mechanism is set for a camera service, whose Uptime counts only frames that met the requirements.
 	Mechanism market.Mechanism
+	// Cause explains a verdict other than Pass, since rules version 6.
+	Cause market.Cause
 }
 
-// reason explains a verdict of Pass or Fail.
+// causes maps the names in the portal's answers to causes.
+var causes = map[string]market.Cause{
+	"missing": market.CauseMissing, "late": market.CauseLate, "resolution": market.CauseResolution,
+	"invalid": market.CauseInvalid, "unverified": market.CauseUnverified, "noQuorum": market.CauseNoQuorum,
+	"revoked": market.CauseRevoked,
+}
+
+// outcome returns the parts of an Epoch that follow from its verdict.
+func (s *service) outcome(epoch uint32, j *judgement, camera bool) Epoch {
+	e := Epoch{
+		Service: market.ID(s.Service), Epoch: epoch, Auditor: s.Auditor, Cause: causes[j.Cause],
+		Verdict: market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict))),
+		Uptime:  j.QBucket, Wanted: s.UptimeBps, Lost: j.Slashed,
+	}
+	if camera {
+		e.Mechanism = s.mechanism()
+	}
+	if e.Verdict == market.Pass {
+		e.Earned = j.Price
+	}
+	return e
+}
+
+func percent(bps uint16) string { return fmt.Sprintf("%d.%02d %%", bps/100, bps%100) }
+
+// reason explains the verdict.
 func (e Epoch) reason() string {
-	percent := func(v uint16) string { return fmt.Sprintf("%d.%02d %%", v/100, v%100) }
+	switch {
+	case e.Verdict == market.None && e.Cause == market.NoCause:
+		return "no auditor reported in time"
+	case e.Verdict == market.None:
+		return e.Cause.String()
+	case e.Cause != market.NoCause:
+		return fmt.Sprintf("%s (%v)", e.measurement(), e.Cause)
+	}
+	return e.measurement()
+}
+
+// measurement describes the basis of a Pass or Fail.
+func (e Epoch) measurement() string {
 	subject, measured, vote := "uptime", percent(e.Uptime), "accepted"
 	if e.Verdict == market.Fail {
 		measured, vote = "only "+measured, "rejected"
@@ -60,7 +100,7 @@ func (e Epoch) String() string {
 	case market.Fail:
 		s += fmt.Sprintf("earned nothing and lost %d of the stake, because %s", e.Lost, e.reason())
 	default:
-		s += "earned and lost nothing, because no auditor reported in time"
+		s += "earned and lost nothing, because " + e.reason()
 	}
 	return s + fmt.Sprintf(". Balance %d, reputation %d of 10000", e.Balance, e.Reputation)
 }

@@ -8,13 +8,13 @@ import (
 	"image/jpeg"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -29,38 +29,18 @@ func TestInspectFrame(t *testing.T) {
 	var narrow bytes.Buffer
 	require.NoError(t, jpeg.Encode(&narrow, image.NewGray(image.Rect(0, 0, 16, 240)), nil))
 	for name, c := range map[string]struct {
-		frame *receivedFrame
+		frame *feed.Frame
 		want  Findings
 	}{
-		"at the limits": {&receivedFrame{good, 1000, 1100}, Findings{Good: 1, DelayMS: 100}},
-		"late":          {&receivedFrame{good, 1000, 1101}, Findings{Late: 1}},
-		"postdated":     {&receivedFrame{good, 2000, 1000}, Findings{Late: 1}},
-		"small":         {&receivedFrame{image: testFrame(t, 239)}, Findings{LowResolution: 1}},
-		"narrow":        {&receivedFrame{image: narrow.Bytes()}, Findings{LowResolution: 1}},
-		"truncated":     {&receivedFrame{image: good[:len(good)/2]}, Findings{Missing: 1}},
+		"at the limits": {&feed.Frame{Image: good, Captured: 1000, Arrived: 1100}, Findings{Good: 1, DelayMS: 100}},
+		"late":          {&feed.Frame{Image: good, Captured: 1000, Arrived: 1101}, Findings{Late: 1}},
+		"postdated":     {&feed.Frame{Image: good, Captured: 2000, Arrived: 1000}, Findings{Late: 1}},
+		"small":         {&feed.Frame{Image: testFrame(t, 239)}, Findings{LowResolution: 1}},
+		"narrow":        {&feed.Frame{Image: narrow.Bytes()}, Findings{LowResolution: 1}},
+		"truncated":     {&feed.Frame{Image: good[:len(good)/2]}, Findings{Missing: 1, Invalid: 1}},
 		"absent":        {nil, Findings{Missing: 1}},
 	} {
 		require.Equal(t, c.want, inspectFrame(c.frame, 240, 100), name)
-	}
-}
-
-func TestFrameAssembler(t *testing.T) {
-	img := bytes.Repeat([]byte("abc"), framePartSize-1)
-	parts := frameParts(img, 7)
-	for name, c := range map[string]struct {
-		parts [][]byte
-		want  receivedFrame
-	}{
-		"complete":     {parts, receivedFrame{img, 7, 2}},
-		"frozen":       {slices.Concat(parts, frameParts(img, 8)), receivedFrame{img, 7, 2}},
-		"after a loss": {slices.Concat(parts[:2], parts), receivedFrame{img, 7, 4}},
-		"incomplete":   {[][]byte{parts[0], parts[2], nil, []byte("21.5")}, receivedFrame{}},
-	} {
-		var a frameAssembler
-		for i, part := range c.parts {
-			a.add(part, uint64(i))
-		}
-		require.Equal(t, c.want, a.latest, name)
 	}
 }
 

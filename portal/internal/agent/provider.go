@@ -7,21 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
-	"math/bits"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
-	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Provider keeps the live readings of a device coming, for a price, whenever the owner of the device asks for that by a service. It locks
-// a stake, of which it loses a part when an auditor finds that too many readings are missing.
+// Provider publishes a device's readings or frames for the services that the device's owner posts. If the account owns
+// the camera, Provider also offers it to all clients that hire one in its district. Each offer locks a stake, part of
+// which is slashed for a failed epoch.
 type Provider struct {
 	// Portal is its URL, Key the secret of the provider's account.
 	Portal string
@@ -45,6 +42,12 @@ type Provider struct {
 	// Ready, if not nil, is told when the account has an offer and is connected; Judged what became of each epoch.
 	Ready  func()
 	Judged func(Epoch)
+	// MaxStake limits the stake that all offers of the account lock; 0 means five times the limit for one service.
+	MaxStake uint64
+	// The provider declines services that require a shorter delay or interval, or a higher uptime (in 1/10,000).
+	// The defaults are 500 ms, 500 ms and 99 %.
+	MinDelay, MinInterval time.Duration
+	MaxUptime             uint16
 }
 
 // provider is a Provider at work.
@@ -53,8 +56,12 @@ type provider struct {
 	*party
 	table *table // nil if nothing is saved
 
-	engaged chan struct{}      // closed once there is an offer
-	told    map[market.ID]bool // services that were refused, for a reason that was logged
+	engaged chan struct{} // closed once there is an offer
+	// closed is true for a service that gets no further offer in this run, because one was sent or has ended. It is false
+	// for a service that was declined, for a reason that was logged.
+	closed map[id]bool
+	// foreign holds the services in which the account offers another camera.
+	foreign map[market.ID]bool
 
 	mu sync.Mutex
 	// turns are the services whose provider is this account now.
@@ -76,7 +83,7 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	if p.Logger == nil {
 		p.Logger = slog.New(slog.DiscardHandler)
 	}
-	w := &provider{Provider: p, engaged: make(chan struct{}), told: make(map[market.ID]bool), turns: make(map[market.ID]*turn)}
+	w := &provider{Provider: p, engaged: make(chan struct{}), closed: make(map[id]bool)}
 	if w.party, err = newParty(ctx, p.Portal, p.Key, p.Device, "provider", p.Logger); err != nil {
 		return err
 	}
@@ -84,7 +91,9 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		return err
 	}
 	if w.cameras = p.Resolution != 0; w.cameras {
+		w.forHire = true
 		both, ctx := errgroup.WithContext(ctx)
+		both.Go(func() error { return w.syncClock(ctx) })
 		both.Go(func() error { return w.follow(ctx) })
 		both.Go(func() error { return w.provideFrames(ctx) })
 		return both.Wait()
@@ -101,8 +110,17 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 		return err
 	}
 	both.Go(func() error { return w.follow(ctx) })
+	both.Go(func() error { return w.syncClock(ctx) })
 	both.Go(func() error { return w.provide(ctx, readings) })
 	return both.Wait()
+}
+
+// syncClock keeps the estimate of ledger time current, because ledger time stands still during an outage.
+func (w *provider) syncClock(ctx context.Context) error {
+	return again(ctx, time.Second, func() error {
+		w.now(ctx)
+		return nil
+	})
 }
 
 // provide publishes the readings of the time in which it is this account's turn.
@@ -116,7 +134,7 @@ func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 			return nil
 		}
 	}
-	c, err := w.connect(ctx)
+	c, err := w.connect(ctx, reconnectQuickly)
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil
@@ -153,15 +171,17 @@ func (w *provider) follow(ctx context.Context) error {
 	if err != nil {
 		return quiet(ctx, err)
 	}
-	if len(w.told) == 0 && !w.offering() {
+	if len(w.closed) == 0 && !w.offering() {
 		kind := "these readings (camera frames need --resolution)"
 		if w.cameras {
 			kind = "these camera frames"
 		}
-		w.log.Info("the owner has no active service for "+kind+"; waiting for one",
+		w.log.Info("there is no matching service for "+kind+"; waiting for one",
 			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
 	}
 	news := w.news(ctx, applied)
+	resurvey := time.NewTicker(10 * time.Second) // no event announces unlocked stake or a suspension
+	defer resurvey.Stop()
 	for {
 		due, at := w.nextAnchor()
 		var alarm <-chan time.Time
@@ -181,6 +201,10 @@ func (w *provider) follow(ctx context.Context) error {
 					return quiet(ctx, err)
 				}
 			}
+		case <-resurvey.C:
+			if _, err := w.survey(ctx); err != nil {
+				return quiet(ctx, err)
+			}
 		case <-alarm:
 			if w.clock() >= at {
 				w.anchor(ctx, due)
@@ -191,9 +215,10 @@ func (w *provider) follow(ctx context.Context) error {
 	}
 }
 
-// concerns says whether an event is about a service of the device's owner, or about this account.
+// concerns reports whether an event may change this account's offers or turns.
 func (w *provider) concerns(e *client.Event) bool {
-	return slices.ContainsFunc([]uint64{e.Account, e.Counterparty}, func(a uint64) bool { return a == w.owner || a == w.account.Number })
+	involved := func(a uint64) bool { return a == w.owner || a == w.account.Number }
+	return involved(e.Account) || involved(e.Counterparty) || w.forHire && e.Type == "servicePosted"
 }
 
 // quiet forgets an error that comes from the end of ctx.
@@ -211,130 +236,6 @@ func (w *provider) offering() bool {
 	default:
 		return false
 	}
-}
-
-// survey makes the offers that are missing, and notes whose turn it is.
-func (w *provider) survey(ctx context.Context) (applied uint64, err error) {
-	list, applied, err := w.services(ctx)
-	if err != nil {
-		return 0, err
-	}
-	if _, err := w.look(ctx); err != nil { // the ledger's time
-		w.log.Debug("cannot read ledger time", "error", err)
-	}
-	for i := range list {
-		if w.cameras {
-			list[i].IntervalMS = list[i].frameInterval()
-		}
-		if err := w.offer(ctx, &list[i]); err != nil {
-			return 0, err
-		}
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	mine := make(map[market.ID]*turn)
-	for _, s := range list {
-		if s.Active != w.account.Number {
-			continue
-		}
-		id := market.ID(s.Service)
-		if mine[id] = w.turns[id]; mine[id] == nil {
-			mine[id] = &turn{service: s}
-			w.log.With(s.auditAttrs()...).Info("this account is now the active provider",
-				"service", fmt.Sprintf("%x", id), "epoch", s.Epoch)
-		}
-	}
-	for id := range w.turns {
-		if mine[id] == nil {
-			w.log.Info("this account is no longer the active provider", "service", fmt.Sprintf("%x", id))
-		}
-	}
-	w.turns = mine
-	return applied, nil
-}
-
-// offer makes an offer for a service, or changes its price. A refusal is for people to read; other services may take the offer.
-func (w *provider) offer(ctx context.Context, s *service) error {
-	id := market.ID(s.Service)
-	log := w.log.With("service", fmt.Sprintf("%x", id))
-	var o offer
-	err := ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/offers/%d", id, w.account.Number), &o)
-	switch {
-	case absent(err):
-	case err != nil:
-		return err
-	default:
-		if !w.offering() {
-			close(w.engaged)
-		}
-		price := o.Price
-		if o.Repriced {
-			price = o.NextPrice
-		}
-		if o.State == "leaving" || price == w.Price {
-			return nil
-		}
-	}
-	if w.told[id] {
-		return nil
-	}
-	w.told[id] = true
-	log = log.With(s.auditAttrs()...)
-	if w.Auditor != 0 && s.Auditor != w.Auditor && o.State == "" {
-		log.Warn("no offer: the service does not name the required auditor", "required", w.Auditor)
-		return nil
-	}
-	if lines := feed.Resolution(w.device, market.Hash(s.SpecHash)); lines != 0 {
-		log = log.With("resolution", lines, "delay_ms", s.DelayMS, "uptime_bps", s.UptimeBps, "method", s.Mechanism)
-		if lines > w.Resolution {
-			log.Warn("no offer: the client requires a higher resolution", "available", w.Resolution)
-			return nil
-		}
-	}
-	if s.IntervalMS > uint64(s.EpochMS) {
-		log.Warn("the interval exceeds the epoch, so epochs without a reading may be unverified and unpaid")
-	}
-	stake := max(w.Stake, s.MinStake, o.Stake)
-	if most := w.most(); s.MinStake > most {
-		log.Warn("no offer: the client requires a higher stake", "stake", most, "wanted", s.MinStake)
-		return nil
-	}
-	if s.PriceMax < w.Price {
-		log.Warn("no offer: the client's maximum price is too low", "price", w.Price, "most", s.PriceMax)
-		return nil
-	}
-	self, err := w.read(ctx, w.account.Number)
-	if err != nil {
-		return err
-	}
-	if need := stake - o.Stake; need > self.FreeStake {
-		if _, err = w.account.Send(ctx, &market.StakeDeposit{Amount: need - self.FreeStake}); err != nil {
-			return refusal(log, "no offer: the stake is missing", err)
-		}
-	}
-	if _, err = w.account.Send(ctx, &market.ProviderOffer{
-		Service: id, Price: w.Price, Stake: stake, Q: max(s.QMin, s.UptimeBps), TTLEpochs: s.Epochs,
-	}); err != nil {
-		return refusal(log, "no offer", err)
-	}
-	delete(w.told, id)
-	log.Info("offered", "price", w.Price, "stake", stake)
-	if !w.offering() {
-		close(w.engaged)
-	}
-	return nil
-}
-
-// most is what this provider stakes for a service at most.
-func (p *Provider) most() uint64 {
-	if p.Stake != 0 {
-		return p.Stake
-	}
-	high, most := bits.Mul64(p.Price, 10)
-	if high != 0 {
-		return math.MaxUint64
-	}
-	return most
 }
 
 // refusal logs what the ledger refused, and returns any other error.
@@ -387,10 +288,9 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 		return
 	}
 	id, err := ParseID(e.Object)
-	if err != nil {
+	if err != nil || w.foreign[id] {
 		return
 	}
-	x := Epoch{Service: id, Epoch: e.Epoch}
 	var j judgement
 	var s service
 	if err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/verdicts/%d", id, e.Epoch), &j); absent(err) { // this program was away for long
@@ -399,6 +299,7 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 	if err == nil {
 		err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x", id), &s)
 	}
+	x := s.outcome(e.Epoch, &j, w.cameras)
 	if err == nil {
 		var self account
 		self, err = w.read(ctx, w.account.Number)
@@ -412,14 +313,8 @@ func (w *provider) tell(ctx context.Context, e *client.Event) {
 		w.log.Warn("cannot fetch an epoch's verdict from the portal", "error", err)
 		return
 	}
-	x.Verdict = market.Verdict(max(0, slices.Index([]string{"none", "pass", "fail"}, j.Verdict)))
-	x.Auditor = s.Auditor
-	if w.cameras {
-		x.Mechanism = s.mechanism()
-	}
-	x.Uptime, x.Wanted, x.Lost = j.QBucket, s.UptimeBps, j.Slashed
 	if x.Verdict == market.Pass {
-		x.Earned, x.Bonus = j.Price, totals.Pots["kitty"] != "0"                // of which only a part goes to one provider
+		x.Bonus = totals.Pots["kitty"] != "0"                                   // of which only a part goes to one provider
 		x.Bonus = x.Bonus && (s.Auditor == 0 && !w.cameras || s.BonusPool != 0) // since rules version 5, only from this service
 	}
 	w.Judged(x)

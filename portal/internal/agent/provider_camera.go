@@ -23,8 +23,8 @@ func (w *provider) capture(ctx context.Context) ([]byte, uint64, error) {
 		camera = SimulatedCamera(w.Resolution)
 	}
 	img, at, err := camera(ctx)
-	if err == nil && len(img) > maxFrameSize {
-		err = fmt.Errorf("a frame of %d bytes exceeds the limit of %d; compress it more", len(img), maxFrameSize)
+	if err == nil && len(img) > feed.MaxFrameSize {
+		err = fmt.Errorf("a frame of %d bytes exceeds the limit of %d; compress it more", len(img), feed.MaxFrameSize)
 	}
 	now := w.clock()
 	return img, now - min(now, uint64(max(0, time.Since(at).Milliseconds()))), err
@@ -52,7 +52,7 @@ func (w *provider) provideFrames(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	c, err := w.connect(ctx)
+	c, err := w.connect(ctx, reconnectQuickly)
 	if err != nil {
 		return quiet(ctx, err)
 	}
@@ -75,7 +75,7 @@ func (w *provider) provideFrames(ctx context.Context) error {
 		}
 		for _, id := range due {
 			sent[id] = time.Now()
-			for _, part := range frameParts(img, captured) {
+			for _, part := range feed.FrameParts(img, captured) {
 				c.Publish(feed.Topic(w.device, feed.Frames(id)), 0, false, part)
 			}
 		}

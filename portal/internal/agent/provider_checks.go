@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -14,6 +15,9 @@ import (
 
 // checkSettings runs before the first offer. It rejects an invalid auditor, and the simulation of a real device.
 func (w *provider) checkSettings(ctx context.Context) error {
+	if w.MaxStake != 0 && w.Stake > w.MaxStake {
+		return fmt.Errorf("--stake %d exceeds --max-stake %d, so no offer is possible", w.Stake, w.MaxStake)
+	}
 	if w.Auditor != 0 {
 		if _, err := appointee(ctx, w.client, w.Auditor, "auditor"); err != nil {
 			return err

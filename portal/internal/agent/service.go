@@ -13,12 +13,12 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Service asks for somebody who keeps the live readings of a device coming. Providers make offers, an auditor measures, and the ledger
-// pays by epoch.
+// Service requests readings or camera frames. Providers make offers, verifiers measure, and the ledger pays by epoch.
 type Service struct {
-	// Portal is its URL, Key the secret of the account that owns the device.
+	// Portal is its URL, Key the private key of the client's account.
 	Portal string
 	Key    [32]byte
+	// Device is the client's own device. If it is zero (since rules version 6), providers offer their own cameras.
 	Device market.ID
 	// Price is the most to pay for an epoch, Fee what the auditor gets for each, Stake the least that providers lock.
 	Price, Fee, Stake uint64
@@ -37,6 +37,10 @@ type Service struct {
 	Resolution uint16
 	Delay      time.Duration
 	Mechanism  market.Mechanism
+	// District, if set, is the area in which a hired camera must be.
+	District market.BBox
+	// Quorum (since rules version 6) is the minimum number of equal votes for a verdict; 0 is the ledger's default.
+	Quorum uint8
 }
 
 // PostedService holds the terms that the ledger recorded. Auditor and Interval are 0 before rules version 5.
@@ -89,6 +93,24 @@ func (s *Service) auditTerms(ctx context.Context, c *client.Client, owner uint64
 	return uint64(s.Interval.Milliseconds()), nil
 }
 
+func (s *Service) hires() bool { return s.Device == market.ID{} }
+
+// checkDevice checks that the client owns the device, or that the ledger can hire one.
+func (s *Service) checkDevice(ctx context.Context, c *client.Client, self uint64) error {
+	if s.hires() && s.Resolution == 0 {
+		return errors.New("a service needs a device for readings, or a resolution to hire a camera")
+	}
+	if s.hires() {
+		return needHiringRules(ctx, c, "a service without a device")
+	}
+	d, err := deviceOf(ctx, c, s.Device)
+	if err == nil && d.Owner != self {
+		err = fmt.Errorf("device %x belongs to account %d, not to %d: name your own device, or none to hire a camera",
+			s.Device, d.Owner, self)
+	}
+	return err
+}
+
 // Post asks for the service, locks the money for all epochs, and returns the service's id.
 func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if ms := s.Epoch.Milliseconds(); ms < 1 || ms > 1<<32-1 {
@@ -105,12 +127,8 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if err != nil {
 		return id, err
 	}
-	var d device
-	if err := ask(ctx, c, fmt.Sprintf("/v1/devices/%x", s.Device), &d); err != nil {
+	if err := s.checkDevice(ctx, c, a.Number); err != nil {
 		return id, err
-	}
-	if d.Owner != a.Number {
-		return id, fmt.Errorf("device %x belongs to account %d, not to %d: only the owner can request a service for its readings", s.Device, d.Owner, a.Number)
 	}
 	hysteresis, err := param(ctx, c, market.DefaultHystBps)
 	if err != nil {

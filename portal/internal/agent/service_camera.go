@@ -22,7 +22,27 @@ const (
 	sampleSize     = 10
 	// majorityTrust accepts the result that has more than half of the credibility.
 	majorityTrust = 2
+	maxQuorum     = 33
+	// hiringRules is the rules version that adds hired devices, enrolment, notice and the causes of verdicts.
+	hiringRules = 6
 )
+
+func needHiringRules(ctx context.Context, c *client.Client, what string) error {
+	rules, err := param(ctx, c, market.RulesVersion)
+	if err == nil && rules < hiringRules {
+		err = fmt.Errorf("%s needs rules version %d, but the ledger has version %d: ask its administrators to raise it",
+			what, hiringRules, rules)
+	}
+	return err
+}
+
+// reportable returns a cause, or NoCause if the ledger's rules have none.
+func (p *party) reportable(ctx context.Context, cause market.Cause) market.Cause {
+	if cause != market.NoCause && needHiringRules(ctx, p.client, "a cause") != nil {
+		return market.NoCause
+	}
+	return cause
+}
 
 func checkResolution(lines uint16) error {
 	if !slices.Contains(feed.Resolutions[:], lines) {
@@ -33,6 +53,14 @@ func checkResolution(lines uint16) error {
 
 // Check returns an error if no program could verify the requirements.
 func (s *Service) Check() error {
+	switch {
+	case s.District != market.BBox{} && !s.hires():
+		return errors.New("--district applies to hired cameras: omit the device")
+	case s.Quorum != 0 && s.Mechanism != market.Voting:
+		return errors.New("--quorum applies to voting: add --method voting")
+	case s.Quorum == 1 || s.Quorum > maxQuorum:
+		return fmt.Errorf("invalid quorum %d: must be 2 to %d", s.Quorum, maxQuorum)
+	}
 	if s.Resolution == 0 {
 		if s.Delay != 0 || cmp.Or(s.Mechanism, market.Uptime) != market.Uptime {
 			return errors.New("--delay and --method apply to camera services: add --resolution")
@@ -48,7 +76,7 @@ func (s *Service) Check() error {
 		return fmt.Errorf("an epoch of %v is too short to verify: --epoch must be at least %v and 4 intervals of %v",
 			s.Epoch, minCameraEpoch, interval)
 	case s.Mechanism == market.Voting && s.Auditor != 0:
-		return errors.New("the ledger draws the voters of a service: omit --auditor")
+		return errors.New("voters verify this service: omit --auditor")
 	}
 	return checkResolution(s.Resolution)
 }
@@ -59,6 +87,11 @@ func (s *Service) addCameraTerms(ctx context.Context, c *client.Client, p *marke
 	rules, err := param(ctx, c, market.RulesVersion)
 	if err != nil {
 		return err
+	}
+	if rules >= hiringRules {
+		p.Hire, p.Resolution, p.District, p.Quorum = s.hires(), s.Resolution, s.District, s.Quorum
+	} else if s.Quorum != 0 {
+		return needHiringRules(ctx, c, "--quorum")
 	}
 	if s.Delay != 0 && rules < 2 {
 		return errors.New("reports have no delay under rules version 1: omit --delay")

@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -14,13 +15,15 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// party is an account that has to do with the readings of a device by the services that the device's owner asks for.
+// party is a client, provider or verifier of services. Without a device, it follows all services.
 type party struct {
 	station
 	account *client.Account
 	self    account
 	owner   uint64
 	cameras bool // the party serves camera services instead of those for readings
+	// forHire adds the services that would hire the device, while the account owns it.
+	forHire bool
 }
 
 // What a party needs of the portal's answers.
@@ -56,8 +59,24 @@ type (
 		BonusPool  uint64 `json:",string"`
 		Auditor    uint64 `json:",string"`
 		IntervalMS uint64 `json:",string"`
+		Client     uint64 `json:",string"`
+		Budget     uint64 `json:",string"`
+		Trust      uint32
+		Hire       bool
+		Resolution uint16
+		District   market.BBox
+		Quorum     uint8 // 0 unless voters enrol
+		Notice     bool
+		Roster     struct{ Voters []enrolment }
+	}
+	enrolment struct {
+		Voter uint64 `json:",string"`
+		Until uint32
 	}
 	offer struct {
+		Service   id
+		Device    id
+		Notice    bool
 		Price     uint64 `json:",string"`
 		Stake     uint64 `json:",string"`
 		State     string
@@ -71,9 +90,23 @@ type (
 		State    string
 		Verdict  string
 		QBucket  uint16
+		Cause    string
 		Slashed  uint64 `json:",string"`
 	}
 )
+
+// enrolled reports whether a voter has a seat in the next epoch.
+func (s *service) enrolled(voter uint64) bool {
+	return slices.Contains(s.Roster.Voters, enrolment{Voter: voter})
+}
+
+// onRoster is like enrolled, but includes a departing voter.
+func (s *service) onRoster(voter uint64) bool {
+	return slices.ContainsFunc(s.Roster.Voters, func(e enrolment) bool { return e.Voter == voter })
+}
+
+// hasNextEpoch reports whether another epoch will begin.
+func (s *service) hasNextEpoch() bool { return s.State == "open" || s.Epochs-s.Epoch > 1 }
 
 // newParty finds the account, which must have the role if one is given, and where the readings of the device are.
 func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, role string, log *slog.Logger) (*party, error) {
@@ -91,6 +124,9 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if role != "" && !slices.Contains(p.self.Roles, role) {
 		return nil, fmt.Errorf("account %d lacks the role %s, which a registrar gives when it opens an account", p.account.Number, role)
 	}
+	if id == (market.ID{}) && role == "" {
+		return p, nil
+	}
 	p.user = feed.Party(p.account.Number, id)
 	var d device
 	if d, p.where, err = find(ctx, p.client, id); err != nil {
@@ -105,32 +141,57 @@ func (p *party) read(ctx context.Context, number uint64) (x account, err error) 
 	return x, err
 }
 
-// services returns those that keep the readings of the device coming and have not ended.
-func (p *party) services(ctx context.Context) (list []service, applied uint64, err error) {
-	var d device // it may have been sold, and with it goes what its services are worth
-	if err = ask(ctx, p.client, fmt.Sprintf("/v1/devices/%x", p.device), &d); err != nil {
-		return nil, 0, err
+// offerOf returns a provider's offer, which is zero if there is none.
+func (p *party) offerOf(ctx context.Context, s *service, provider uint64) (o offer, err error) {
+	if err = ask(ctx, p.client, fmt.Sprintf("/v1/services/%x/offers/%d", s.Service, provider), &o); absent(err) {
+		err = nil
 	}
-	p.owner = d.Owner
-	want := hash(feed.Want(p.device))
+	return o, err
+}
+
+// services returns the party's services that have not ended.
+func (p *party) services(ctx context.Context) (list []service, applied uint64, err error) {
+	var d device
+	path, unbound := "/v1/services?limit=500", p.device == market.ID{}
+	if !unbound {
+		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // it may have been sold
+			return nil, 0, err
+		}
+		if p.owner = d.Owner; !p.forHire || d.Owner != p.account.Number {
+			path += fmt.Sprintf("&client=%d", d.Owner)
+		}
+	}
+	seen := make(map[id]bool)
 	for _, state := range []string{"open", "active"} {
-		at, err := all(ctx, p.client, fmt.Sprintf("/v1/services?limit=500&client=%d&state=%s", p.owner, state), func(s service) {
-			wanted := s.SpecHash == want
-			if p.cameras {
-				wanted = feed.Resolution(p.device, market.Hash(s.SpecHash)) != 0
+		at, err := all(ctx, p.client, path+"&state="+state, func(s service) {
+			if !unbound && !s.Hire {
+				s.Resolution = feed.Resolution(p.device, market.Hash(s.SpecHash))
 			}
-			if wanted && !slices.ContainsFunc(list, func(x service) bool { return x.Service == s.Service }) {
-				list = append(list, s)
+			if !seen[s.Service] && (unbound || p.matches(&s, &d)) {
+				list, seen[s.Service] = append(list, s), true
 			}
 		})
 		if err != nil {
 			return nil, 0, err
 		}
-		if applied == 0 {
-			applied = at
-		}
+		applied = cmp.Or(applied, at)
 	}
 	return list, applied, nil
+}
+
+// matches reports whether a service requests what the party's device delivers.
+func (p *party) matches(s *service, d *device) bool {
+	switch self := p.account.Number; {
+	case s.Hire:
+		terms := market.Service{Hire: true, District: s.District}
+		fits := terms.Accepts(&market.Device{Owner: d.Owner, Lat: d.Lat, Lon: d.Lon, Revoked: d.Revoked}, self)
+		return p.forHire && s.Resolution != 0 && s.Client != self && (fits == market.OK || s.Active == self)
+	case s.Client != d.Owner:
+		return false
+	case p.cameras:
+		return s.Resolution != 0
+	}
+	return s.SpecHash == hash(feed.Want(p.device))
 }
 
 // news are the events of services after a place in the order, until ctx ends. Resync says that some may be missing.

@@ -57,7 +57,7 @@ func TestServicePartiesCheckAuditorSourceAndOwner(t *testing.T) {
 	}
 	p := &provider{
 		Provider: &Provider{Price: 10, Auditor: 3}, party: join(4, "provider"),
-		engaged: make(chan struct{}), told: make(map[market.ID]bool),
+		engaged: make(chan struct{}), closed: make(map[id]bool),
 	}
 	require.ErrorContains(t, p.checkSettings(ctx), "--from")
 	for _, named := range []uint64{2, 3} {

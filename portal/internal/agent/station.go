@@ -35,7 +35,6 @@ type station struct {
 	// paused is the last status.Paused, and disturbed the last time that the portal showed an outage.
 	paused    uint64
 	disturbed time.Time
-	resumed   bool // an outage has ended since discountOutage last ran
 }
 
 // current estimates ledger time without running ahead during an outage.
@@ -59,7 +58,7 @@ func (s *station) noteOutage(x *status) {
 	if ended || x.Stalled > 0 {
 		s.disturbed = time.Now()
 	}
-	s.paused, s.resumed = x.Paused, s.resumed || ended
+	s.paused = x.Paused
 }
 
 // status asks for it until the portal answers: after a power cut others may be up first.

@@ -25,6 +25,8 @@ type tally struct {
 	// Up are the times for which there were readings, Watched those in which the auditor looked, both ascending and without overlaps.
 	Up      []span `json:"up"`
 	Watched []span `json:"watched"`
+	// Stalls are the times in which the broker or the auditor stalled. Readings that are missing then do not count.
+	Stalls []span `json:"stalls,omitempty"`
 	// Services holds the state of each audited service, by its ID in hex.
 	Services map[string]*serviceTally `json:"services,omitempty"`
 
@@ -113,20 +115,31 @@ func (t *tally) uptime(from, to uint64) (up, watched uint64) {
 		if w[0] >= w[1] {
 			continue
 		}
-		watched += w[1] - w[0]
-		for _, u := range t.Up {
-			if a, b := max(u[0], w[0]), min(u[1], w[1]); a < b {
-				up += b - a
-			}
+		up, watched = up+overlap(t.Up, w), watched+w.length()
+		for _, s := range t.Stalls {
+			s = span{max(s[0], w[0]), min(s[1], w[1])}
+			watched -= s.length() - overlap(t.Up, s)
 		}
 	}
 	return up, watched
+}
+
+// rewind moves future times to the present: estimated ledger time steps back after an outage.
+func (t *tally) rewind(now uint64) {
+	t.Up, t.Watched, t.Stalls = rewound(t.Up, now, t.slot), rewound(t.Watched, now, 0), rewound(t.Stalls, now, 0)
+	for _, x := range t.Services {
+		x.Runs = rewound(x.Runs, now, 0)
+	}
 }
 
 // forget drops what was before a time.
 func (t *tally) forget(before uint64) {
 	over := func(s span) bool { return s[1] < before }
 	t.Up, t.Watched = slices.DeleteFunc(t.Up, over), slices.DeleteFunc(t.Watched, over)
+	for _, x := range t.Services { // a gap that reaches into an open epoch needs its earlier stalls
+		before -= min(before, maxGap(x.IntervalMS))
+	}
+	t.Stalls = slices.DeleteFunc(t.Stalls, over)
 }
 
 // encode returns what openTally reads.

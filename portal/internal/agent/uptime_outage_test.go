@@ -11,12 +11,15 @@ import (
 
 func TestAuditorDiscountsOutage(t *testing.T) {
 	for _, interval := range []uint64{0, 500} {
-		var now uint64
+		var now, paused uint64
 		w := &auditor{Auditor: &Auditor{Clock: func() uint64 { return now }}, party: new(party), tally: &tally{slot: 500}}
+		w.pulse = newHeartbeat(func() uint64 { return now + paused })
 		list := []service{{State: "active", Active: 7, EpochMS: 60_000, IntervalMS: interval}}
 		receiveUntil := func(end uint64) {
-			for ; now < end; now += 500 {
-				w.tally.heard(now)
+			for ; now < end; now += 100 {
+				if w.pulse.beat(false); now%500 == 0 {
+					w.tally.heard(now)
+				}
 				w.count()
 			}
 		}
@@ -28,10 +31,10 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 
 		now = 50_000 // the portal and its broker were suspended
 		receiveUntil(51_000)
-		now = 22_000
+		now, paused = 22_000, 29_000
 		w.noteOutage(&status{Paused: 29_000})
 		require.False(t, w.disturbed.IsZero())
-		w.forget(list)
+		w.count()
 		receiveUntil(61_000)
 
 		up, measured := w.tally.measure(&list[0], 7)

@@ -79,7 +79,7 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 		up, watched = t.uptime(from, to)
 	} else {
 		for _, w := range t.Watched {
-			down, observed := x.downtime(span{max(w[0], start), min(w[1], to)}, from)
+			down, observed := x.downtime(span{max(w[0], start), min(w[1], to)}, from, t.Stalls)
 			up, watched = up+observed-down, watched+observed
 		}
 	}
@@ -91,27 +91,35 @@ func (t *tally) measure(s *service, provider uint64) (upMS uint64, ok bool) {
 
 // downtime evaluates an uninterrupted observation w, counting only the time after from. The first reading is due an
 // interval after the start of w. If none has arrived and none is overdue, w is inconclusive and observed is 0.
-func (x *serviceTally) downtime(w span, from uint64) (down, observed uint64) {
-	length := func(a, b uint64) uint64 { return b - min(b, max(a, from)) }
-	overdue := func(last, now uint64) bool { return now > last && now-last > maxGap(x.IntervalMS) }
+// Stalls within a gap count neither towards its length nor as observed.
+func (x *serviceTally) downtime(w span, from uint64, stalls []span) (down, observed uint64) {
+	observed = span{max(w[0], from), w[1]}.length()
+	// gap accounts for the time between two readings, and reports whether the second was overdue.
+	gap := func(g span) bool {
+		if g.length() <= maxGap(x.IntervalMS) {
+			return false
+		}
+		missed := span{max(g[0]+x.IntervalMS, from), g[1]}
+		stalled := overlap(stalls, missed)
+		observed -= stalled
+		overdue := g.length()-overlap(stalls, g) > maxGap(x.IntervalMS)
+		if overdue {
+			down += missed.length() - stalled
+		}
+		return overdue
+	}
 	last, found := w[0], false
 	for _, run := range x.Runs {
-		if run[1] < w[0] || run[0] >= w[1] {
-			continue
+		if run[1] >= w[0] && run[0] < w[1] {
+			gap(span{last, run[0]})
+			last, found = run[1], true
 		}
-		if overdue(last, run[0]) {
-			down += length(last+x.IntervalMS, run[0])
-		}
-		last, found = run[1], true
 	}
-	observed = length(w[0], w[1])
-	switch late := overdue(last, w[1]); {
-	case late && found:
-		down += length(last+x.IntervalMS, w[1])
-	case late:
-		down = observed
-	case !found:
-		observed = 0
+	switch overdue := gap(span{last, w[1]}); {
+	case found:
+		return down, observed
+	case overdue:
+		return observed, observed
 	}
-	return down, observed
+	return 0, 0
 }

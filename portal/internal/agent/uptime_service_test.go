@@ -52,3 +52,24 @@ func TestUptimeFollowsIntervalAndProvider(t *testing.T) {
 		require.EqualValues(t, 1000*max(c.up, 0), up, name)
 	}
 }
+
+func TestUptimeExcludesStalls(t *testing.T) {
+	for _, interval := range []uint64{0, 1000} {
+		for stall, want := range map[span]uint64{{}: 15_000, {5000, 10_000}: 20_000, {5000, 9000}: 18_750, {0, 4000}: 15_000} {
+			list, y := []service{{IntervalMS: interval, EpochMS: 20_000, Active: 1}}, &tally{slot: 1000}
+			y.track(list, 0)
+			y.heard(0)
+			y.heard(60_000) // the estimate of ledger time ran ahead during an outage
+			y.rewind(0)
+			y.Stalls = []span{stall}
+			for at := uint64(1000); at <= 20_000; at += 1000 {
+				if at < 5000 || at >= 10_000 {
+					y.heard(at)
+				}
+			}
+			y.watched(0, 20_000)
+			up, _ := y.measure(&list[0], 1)
+			require.Equal(t, want, up, "interval %d, stall %v", interval, stall)
+		}
+	}
+}

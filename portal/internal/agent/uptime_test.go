@@ -120,6 +120,6 @@ func TestAnchorsAreMerkleTrees(t *testing.T) {
 // Who names no stake does not lock whatever a client asks for.
 func TestStakeHasALimit(t *testing.T) {
 	for _, c := range []struct{ price, stake, most uint64 }{{10, 0, 100}, {10, 5, 5}, {10, 1000, 1000}, {math.MaxUint64 / 2, 0, math.MaxUint64}} {
-		require.Equal(t, c.most, (&Provider{Price: c.price, Stake: c.stake}).most())
+		require.Equal(t, c.most, (&Provider{Price: c.price, Stake: c.stake}).maxServiceStake())
 	}
 }

@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,14 +12,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Verifier measures the resolution, delay and uptime of a device's camera services, and reports on each epoch. An
-// account with the auditor role reports uptime, samples and attested results; one with the voter role votes.
+// Verifier measures the resolution, delay and uptime of camera services, and reports on each epoch. An account with
+// the auditor role reports uptime, samples and attested results; one with the voter role enrols and votes.
 type Verifier struct {
 	User
+	// Device, if set, restricts the verifier to the services that its owner posts for it.
 	Device market.ID
 	// Mechanism, if set, restricts the verifier to services with that mechanism.
 	Mechanism market.Mechanism
@@ -29,6 +30,13 @@ type Verifier struct {
 	Logger *slog.Logger
 	// OnReport, if set, is called for each report or revealed vote that the ledger accepts.
 	OnReport func(Verification)
+	// MaxStake limits the stake of bonds and votes; 0 allows five voting services.
+	MaxStake uint64
+	// MinFee is the lowest acceptable fee per epoch, and MinDelay (500 ms) the shortest delay to vote on.
+	MinFee   uint64
+	MinDelay time.Duration
+	// KeepSeats keeps a voter enrolled when Run returns, which risks its bonds unless it restarts at once.
+	KeepSeats bool
 }
 
 // Verification is a Verifier's result for an epoch.
@@ -56,8 +64,19 @@ type verifier struct {
 	brokerKey  [32]byte
 	records    *book[observation]
 	saved      uint64
-	streams    map[id]*frameStream
-	listeners  sync.WaitGroup
+
+	candidates  map[id]*candidate
+	assignments map[id]*assignment
+	idle        bool // the last step found no service
+
+	elapsed    func() uint64 // a stopwatch
+	process    *heartbeat
+	brokers    map[place]*brokerWatch
+	ownBrokers map[place]bool // those of this verifier's portals
+
+	// spawn starts a subscription or a heartbeat in tasks.
+	spawn func(context.Context, func(context.Context)) context.CancelFunc
+	tasks sync.WaitGroup
 }
 
 func (s *service) mechanism() market.Mechanism {
@@ -70,16 +89,20 @@ func (v *Verifier) Run(ctx context.Context) error {
 	if err != nil {
 		return quiet(ctx, err)
 	}
-	w.log.Info("verifying the owner's camera services", "device", fmt.Sprintf("%x", w.device), "owner", w.owner)
+	w.log.Info("verifying camera services", "account", w.account.Number)
 	ctx, cancel := context.WithCancel(ctx)
+	w.spawn(ctx, w.process.watchProcess)
 	err = again(ctx, probeMS*time.Millisecond, func() error {
-		if err := w.step(ctx); err != nil || len(w.streams) > 0 {
+		if err := w.step(ctx); err != nil || !w.idle {
 			return err
 		}
 		return rest(ctx, idlePoll)
 	})
 	cancel()
-	w.listeners.Wait()
+	w.tasks.Wait()
+	if !v.KeepSeats && slices.Contains(w.mechanisms, market.Voting) {
+		w.leave(ctx)
+	}
 	return errors.Join(err, w.records.write(), w.records.close())
 }
 
@@ -87,18 +110,25 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	if v.State == "" {
 		return nil, errors.New("the verifier needs a file for its measurements: set --state")
 	}
-	w = &verifier{Verifier: v, brokerKey: v.Key, streams: make(map[id]*frameStream)}
+	w = &verifier{
+		Verifier: v, brokerKey: v.Key, assignments: make(map[id]*assignment),
+		brokers: make(map[place]*brokerWatch), ownBrokers: make(map[place]bool),
+	}
+	w.spawn = func(ctx context.Context, run func(context.Context)) context.CancelFunc {
+		return background(ctx, &w.tasks, run)
+	}
 	if w.party, err = newParty(ctx, v.Portal, v.Key, v.Device, "", orSilent(v.Logger)); err != nil {
 		return nil, err
 	}
-	w.cameras = true
+	w.cameras, w.elapsed = true, stopwatch()
+	w.process = newHeartbeat(w.elapsed)
 	if err := w.chooseMechanisms(ctx); err != nil {
 		return nil, err
 	}
 	if w.records, err = openBook[observation](v.State, "the measurements", "--state"); err != nil {
 		return nil, err
 	}
-	if list := w.records.list; len(list) > 0 && list[0].Device != id(v.Device) {
+	if list := w.records.list; len(list) > 0 && v.Device != (market.ID{}) && list[0].Device != id(v.Device) {
 		err = fmt.Errorf("%s holds measurements of device %x; choose another file with --state", v.State, list[0].Device)
 		return nil, errors.Join(err, w.records.close())
 	}
@@ -127,7 +157,7 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 			w.mechanisms = append(w.mechanisms, m)
 		}
 	}
-	switch owner, err := w.read(ctx, w.owner); {
+	switch owner, err := w.read(ctx, cmp.Or(w.owner, w.account.Number)); {
 	case err != nil:
 		return err
 	case !attests && (w.TEEBroker != nil || w.Mechanism == market.TEE):
@@ -135,13 +165,13 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 	case len(w.mechanisms) == 0:
 		return fmt.Errorf("account %d lacks the role: voting needs voter, and the other methods need auditor; "+
 			"ask a registrar for such an account", w.account.Number)
-	case owner.Org == w.self.Org:
+	case w.owner != 0 && owner.Org == w.self.Org:
 		return fmt.Errorf("account %d belongs to organisation %d like the device's owner: use an independent account",
 			w.account.Number, owner.Org)
 	}
 	stake, err := param(ctx, w.client, market.VoterStake)
 	if slices.Contains(w.mechanisms, market.Voting) && w.self.FreeStake < max(stake, 1) {
-		w.log.Warn(`too little free stake to be drawn as a voter; run "portal stake deposit"`,
+		w.log.Warn(`too little free stake to vote; run "portal stake deposit"`,
 			"free", w.self.FreeStake, "required", max(stake, 1))
 	}
 	return err
@@ -149,22 +179,26 @@ func (w *verifier) chooseMechanisms(ctx context.Context) error {
 
 // step probes each service once, and reports on the epochs that have ended.
 func (w *verifier) step(ctx context.Context) error {
-	list, _, err := w.services(ctx)
+	list, err := w.discover(ctx)
+	if w.idle = len(list) == 0; err == nil {
+		list, err = w.choose(ctx, list)
+	}
+	if err == nil {
+		err = w.track(ctx, list)
+	}
 	if err != nil {
 		return err
 	}
-	list = slices.DeleteFunc(list, func(s service) bool {
-		return !slices.Contains(w.mechanisms, s.mechanism()) || s.Auditor != 0 && s.Auditor != w.account.Number
-	})
-	w.track(ctx, list)
 	ledger, err := w.look(ctx)
 	if err != nil {
 		w.log.Debug("cannot read ledger time", "error", err)
 		return nil
 	}
-	now := ledger.Time + ledger.Behind
+	if b := ledger.Broker; b.Address != "" {
+		w.ownBrokers[place{address: b.Address, key: b.Key}] = true
+	}
 	for i := range list {
-		w.observe(&list[i], now)
+		w.observe(&list[i], ledger.Time+ledger.Behind)
 	}
 	for i := 0; i < len(w.records.list); {
 		o, done := &w.records.list[i], true
@@ -179,68 +213,18 @@ func (w *verifier) step(ctx context.Context) error {
 			i++
 		}
 	}
+	for i := range list {
+		if s, a := &list[i], w.assignments[list[i].Service]; a.answered < s.Epoch {
+			if err := w.abstain(ctx, s, ledger.Time); err != nil {
+				return err
+			}
+			a.answered = s.Epoch
+		}
+	}
+	now := w.elapsed()
 	if len(w.records.list) == 0 || now < w.saved+saveProbesMS {
 		return nil
 	}
 	w.saved = now
 	return w.records.write()
-}
-
-// track keeps one subscription for each service in the list.
-func (w *verifier) track(ctx context.Context, list []service) {
-	for key, x := range w.streams {
-		if !slices.ContainsFunc(list, func(s service) bool { return s.Service == key }) {
-			x.stop()
-			delete(w.streams, key)
-		}
-	}
-	for i := range list {
-		if key := list[i].Service; w.streams[key] == nil {
-			ctx, stop := context.WithCancel(ctx)
-			x := &frameStream{stop: stop}
-			w.streams[key] = x
-			w.listeners.Add(1)
-			go func() {
-				defer w.listeners.Done()
-				x.listen(ctx, w.party, market.ID(key))
-			}()
-		}
-	}
-}
-
-// observe adds a probe to the record of the active provider.
-func (w *verifier) observe(s *service, now uint64) {
-	x := w.streams[s.Service]
-	elapsed := now - min(now, x.lastProbe)
-	x.lastProbe = now
-	if x.wasInterrupted() { // the silence before it may have been this verifier's own
-		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) bool {
-			return o.Service == s.Service && o.silent && !o.Sealed
-		})
-	}
-	f, ok := x.current(s, now)
-	from, to := s.begins(s.Epoch), s.begins(s.Epoch+1)
-	if !ok || s.Active == 0 || s.Epoch == s.Epochs || now >= to {
-		return
-	}
-	const maxElapsed = 3 * probeMS
-	if f == nil && elapsed > maxElapsed { // this process or the portal stalled, so frames may still be queued
-		return
-	}
-	i := slices.IndexFunc(w.records.list, func(o observation) bool {
-		return o.Service == s.Service && o.Epoch == s.Epoch && o.Provider == s.Active
-	})
-	if i < 0 {
-		if s.LastSwitch == s.Epoch && s.Epoch > 0 {
-			from = min(max(from, x.selected), now)
-		}
-		i = len(w.records.list)
-		w.records.list = append(w.records.list, observation{
-			Device: id(w.device), Service: s.Service, Epoch: s.Epoch, Provider: s.Active, TurnMS: to - from,
-		})
-	}
-	if o := &w.records.list[i]; !o.Sealed {
-		o.ObservedMS += min(elapsed, maxElapsed)
-		o.probe(s, feed.Resolution(w.device, market.Hash(s.SpecHash)), f)
-	}
 }

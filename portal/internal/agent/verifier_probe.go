@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -18,12 +19,16 @@ type Findings struct {
 	Late          uint64 `json:"late"`
 	// DelayMS is the longest delay of a good frame.
 	DelayMS uint16 `json:"delayMs"`
+	// Invalid counts the Missing probes whose frame was not an image. Doubtful counts the Missing and Late probes that
+	// coincided with a stall of a broker that the provider chose.
+	Invalid  uint64 `json:"invalid,omitempty"`
+	Doubtful uint64 `json:"doubtful,omitempty"`
 }
 
 func (f *Findings) add(x Findings) {
 	*f = Findings{
 		f.Good + x.Good, f.Missing + x.Missing, f.LowResolution + x.LowResolution, f.Late + x.Late,
-		max(f.DelayMS, x.DelayMS),
+		max(f.DelayMS, x.DelayMS), f.Invalid + x.Invalid, f.Doubtful + x.Doubtful,
 	}
 }
 
@@ -32,21 +37,42 @@ func (f *Findings) goodOf(total uint64) uint64 {
 	return f.Good * total / max(1, f.Good+f.Missing+f.LowResolution+f.Late)
 }
 
+// cause returns the most frequent defect.
+func (f *Findings) cause() market.Cause {
+	switch max(f.Missing-f.Invalid, f.Invalid, f.LowResolution, f.Late) {
+	case 0:
+		return market.NoCause
+	case f.LowResolution:
+		return market.CauseResolution
+	case f.Late:
+		return market.CauseLate
+	case f.Invalid:
+		return market.CauseInvalid
+	}
+	return market.CauseMissing
+}
+
+// frameDelay is symmetric, so that a capture time in the future gains nothing.
+func frameDelay(f *feed.Frame) uint64 { return max(f.Arrived, f.Captured) - min(f.Arrived, f.Captured) }
+
+func late(f *feed.Frame, maxDelay uint16) bool {
+	return maxDelay != 0 && frameDelay(f) > uint64(maxDelay)
+}
+
 // inspectFrame checks a frame, which is nil if none arrived in time. A maxDelay of 0 accepts any delay.
-func inspectFrame(f *receivedFrame, minLines, maxDelay uint16) Findings {
+func inspectFrame(f *feed.Frame, minLines, maxDelay uint16) Findings {
 	if f == nil {
 		return Findings{Missing: 1}
 	}
-	delay := max(f.arrived, f.captured) - min(f.arrived, f.captured) // a capture time in the future gains nothing
-	switch lines, err := frameResolution(f.image); {
+	switch lines, err := frameResolution(f.Image); {
 	case err != nil:
-		return Findings{Missing: 1}
+		return Findings{Missing: 1, Invalid: 1}
 	case lines < minLines:
 		return Findings{LowResolution: 1}
-	case maxDelay != 0 && delay > uint64(maxDelay):
+	case late(f, maxDelay):
 		return Findings{Late: 1}
 	}
-	return Findings{Good: 1, DelayMS: uint16(min(delay, math.MaxUint16))}
+	return Findings{Good: 1, DelayMS: uint16(min(frameDelay(f), math.MaxUint16))}
 }
 
 // observation is a verifier's stored record of one provider in one epoch.
@@ -73,21 +99,28 @@ type observation struct {
 
 // probe records a frame. Sampling keeps a uniform sample of the probes (reservoir sampling), which the provider cannot
 // predict, and decodes only the frames that enter it.
-func (o *observation) probe(s *service, minLines uint16, f *receivedFrame) {
+func (o *observation) probe(s *service, f *feed.Frame, doubtful bool) {
+	inspect := func() Findings {
+		x := inspectFrame(f, s.Resolution, s.DelayMS)
+		if doubtful {
+			x.Doubtful = 1
+		}
+		return x
+	}
 	o.Probes++
 	o.silent = f == nil
 	switch i := rand.Uint64N(o.Probes); {
 	case s.mechanism() != market.Sampling:
-		o.Total.add(inspectFrame(f, minLines, s.DelayMS))
+		o.Total.add(inspect())
 	case len(o.Sample) < int(s.SampleK):
-		o.Sample = append(o.Sample, inspectFrame(f, minLines, s.DelayMS))
+		o.Sample = append(o.Sample, inspect())
 	case i < uint64(len(o.Sample)):
-		o.Sample[i] = inspectFrame(f, minLines, s.DelayMS)
+		o.Sample[i] = inspect()
 	default:
 		return
 	}
 	if f != nil {
-		o.Evidence = hash(pair(market.Hash(o.Evidence), sha256.Sum256(f.image)))
+		o.Evidence = hash(pair(market.Hash(o.Evidence), sha256.Sum256(f.Image)))
 	}
 }
 

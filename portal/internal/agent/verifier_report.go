@@ -15,13 +15,21 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const fullQuality = 10_000
+const (
+	fullQuality = 10_000
+	// doubtfulEpochs is the number of consecutive epochs for which a broker that the provider chose may stall.
+	doubtfulEpochs = 2
+)
 
 // openVerdict is the ledger's record of an epoch that has ended.
 type openVerdict struct {
 	judgement
 	Panel            []string
 	Commits, Reveals uint8
+}
+
+func (j *openVerdict) seats(voter uint64) bool {
+	return slices.Contains(j.Panel, strconv.FormatUint(voter, 10))
 }
 
 func (w *verifier) verdictOn(ctx context.Context, o *observation) (j openVerdict, err error) {
@@ -39,35 +47,103 @@ func (w *verifier) conclude(ctx context.Context, s *service, o *observation, now
 	if err != nil && !absent(err) {
 		return false, err
 	}
-	seated := slices.Contains(j.Panel, strconv.FormatUint(w.account.Number, 10))
-	if j.State != "open" || j.Provider != o.Provider || m == market.Voting && !seated {
+	if j.State != "open" || j.Provider != o.Provider || m == market.Voting && !j.seats(w.account.Number) {
 		return true, nil
 	}
 	log := w.log.With("service", fmt.Sprintf("%x", o.Service), "epoch", o.Epoch)
-	d, err := deviceOf(ctx, w.client, w.device)
-	switch {
+	switch reason, err := w.inconclusive(ctx, s, o); {
 	case err != nil:
 		return false, err
-	case d.Revoked && !o.Sealed:
-		log.Warn("report skipped: the provider cannot publish, because the device was revoked")
+	case reason != "":
+		log.Warn("report skipped: " + reason)
 		return true, nil
-	case !o.conclusive():
-		log.Info("report skipped: this verifier observed less than half of the provider's turn")
-		return true, nil
-	case m == market.Voting:
+	}
+	f := o.findings()
+	if m == market.Voting {
 		if done, err = w.vote(ctx, s, o, now); !done && err == nil {
 			return false, nil
 		}
-	default:
-		_, err = w.account.Send(ctx, w.report(s, o))
+	} else {
+		_, err = w.account.Send(ctx, w.report(s, o, w.reportable(ctx, f.cause())))
 	}
 	if err != nil {
 		return true, refusal(log, "the ledger rejected the report", err)
 	}
 	if w.OnReport != nil {
-		w.OnReport(Verification{market.ID(o.Service), o.Epoch, o.Provider, m, o.findings()})
+		w.OnReport(Verification{market.ID(o.Service), o.Epoch, o.Provider, m, f})
 	}
 	return true, nil
+}
+
+// inconclusive returns why an observation supports no verdict, or "".
+func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation) (string, error) {
+	if o.Sealed {
+		return "", nil
+	}
+	switch d, err := deviceOf(ctx, w.client, market.ID(o.Device)); {
+	case err != nil:
+		return "", err
+	case !s.Hire && (d.Revoked || d.Owner != s.Client):
+		return "the provider cannot publish, because the device was sold or revoked", nil
+	case !o.conclusive() && !d.Revoked: // the ledger pays for the time before a revocation
+		return "valid probes cover less than half of the provider's turn", nil
+	}
+	// The provider may have faked doubtful stalls, so they earn nothing. They cost stake only if they persist.
+	f := o.findings()
+	if f.Doubtful == 0 {
+		return "", nil
+	}
+	tolerated, err := param(ctx, w.client, market.SampleC)
+	passes := func(f Findings) bool {
+		if k := uint64(s.SampleK); s.mechanism() == market.Sampling {
+			return k-f.goodOf(k) <= tolerated
+		}
+		return s.verdictFor(f) == market.Pass
+	}
+	excused := Findings{Good: f.Good + f.Doubtful, Missing: f.Missing + f.Late + f.LowResolution - f.Doubtful}
+	if err != nil || passes(f) == passes(excused) {
+		return "", err
+	}
+	for back := uint32(1); back <= doubtfulEpochs; back++ {
+		var j openVerdict
+		if back <= o.Epoch {
+			if j, err = w.verdictOn(ctx, &observation{Service: o.Service, Epoch: o.Epoch - back}); err != nil && !absent(err) {
+				return "", err
+			}
+		}
+		if j.Provider != o.Provider || j.Verdict != "none" {
+			return "the broker that the provider chose has stalled", nil
+		}
+	}
+	return "", nil
+}
+
+// abstain answers for the epoch that has just ended if this voter has a seat in it but no vote.
+func (w *verifier) abstain(ctx context.Context, s *service, now uint64) error {
+	due := observation{Service: s.Service, Epoch: s.Epoch - 1}
+	voted := func(o observation) bool { return o.Service == due.Service && o.Epoch == due.Epoch && o.Sealed }
+	if s.Quorum == 0 || s.Judged == s.Epoch || slices.ContainsFunc(w.records.list, voted) {
+		return nil
+	}
+	j, err := w.verdictOn(ctx, &due)
+	if err != nil || j.State != "open" || !j.seats(w.account.Number) {
+		return refusal(w.log, "cannot read a verdict", err)
+	}
+	end, err := w.commitEnd(ctx, s, due.Epoch)
+	if err != nil || now >= end {
+		return err
+	}
+	_, err = w.account.Send(ctx, &market.VerdictAbstain{Service: market.ID(s.Service), Epoch: due.Epoch})
+	if refused(err, market.ErrWindow) { // it was sent before a restart
+		return nil
+	}
+	return refusal(w.log, "the ledger rejected the abstention", err)
+}
+
+// commitEnd returns the end of an epoch's commit window.
+func (w *verifier) commitEnd(ctx context.Context, s *service, epoch uint32) (uint64, error) {
+	tenths, err := param(ctx, w.client, market.CommitTenths)
+	return s.begins(epoch+1) + uint64(s.EpochMS)*tenths/10, err
 }
 
 func (s *service) verdictFor(f Findings) market.Verdict {
@@ -78,7 +154,7 @@ func (s *service) verdictFor(f Findings) market.Verdict {
 }
 
 // report builds the transaction of a mechanism with a single reporter.
-func (w *verifier) report(s *service, o *observation) market.Payload {
+func (w *verifier) report(s *service, o *observation, cause market.Cause) market.Payload {
 	service, f := market.ID(s.Service), o.findings()
 	var delay uint16
 	if s.DelayMS != 0 {
@@ -88,16 +164,18 @@ func (w *verifier) report(s *service, o *observation) market.Payload {
 	case market.Sampling: // a sample from a short turn is scaled up
 		return &market.SampleReport{
 			Service: service, Epoch: o.Epoch, K: s.SampleK, Fails: s.SampleK - uint16(f.goodOf(uint64(s.SampleK))),
-			EvidenceRoot: market.Hash(o.Evidence), DelayMS: delay,
+			EvidenceRoot: market.Hash(o.Evidence), DelayMS: delay, Cause: cause,
 		}
 	case market.TEE:
 		return w.attest(&market.AttestedVerdict{
 			Service: service, Epoch: o.Epoch, Verdict: s.verdictFor(f), QBucket: uint16(f.goodOf(fullQuality)),
-			Measurement: market.Hash(s.SpecHash), DelayMS: delay,
+			Measurement: market.Hash(s.SpecHash), DelayMS: delay, Cause: cause,
 		})
 	}
 	total := uint64(s.EpochMS)
-	return &market.UptimeReport{Service: service, Epoch: o.Epoch, UpMS: f.goodOf(total), TotalMS: total, DelayMS: delay}
+	return &market.UptimeReport{
+		Service: service, Epoch: o.Epoch, UpMS: f.goodOf(total), TotalMS: total, DelayMS: delay, Cause: cause,
+	}
 }
 
 // attest signs a verdict as an enclave and its broker would. This is a simulation: no hardware protects the keys or
@@ -127,14 +205,16 @@ func (w *verifier) vote(ctx context.Context, s *service, o *observation, now uin
 		Service: market.ID(o.Service), Epoch: o.Epoch, Verdict: s.verdictFor(o.findings()),
 		Evidence: market.Hash(o.Evidence), Salt: w.derive(fmt.Sprintf("vote %x %d", o.Service, o.Epoch)),
 	}
-	if p.Verdict == market.Pass { // voters must agree on the quality, although their probes differ
+	if f := o.findings(); s.Quorum != 0 {
+		p.QBucket, p.Cause = uint16(f.goodOf(fullQuality)), f.cause()
+	} else if p.Verdict == market.Pass { // before rules version 6, voters must agree on the quality
 		p.QBucket = fullQuality
 	}
-	tenths, err := param(ctx, w.client, market.CommitTenths)
+	end, err := w.commitEnd(ctx, s, o.Epoch)
 	if err != nil {
 		return false, err
 	}
-	if now < s.begins(o.Epoch+1)+uint64(s.EpochMS)*tenths/10 {
+	if now < end {
 		return false, w.commit(ctx, o, p)
 	}
 	if _, err := w.account.Send(ctx, p); err != nil {

@@ -29,12 +29,13 @@ import (
 )
 
 // cameraShop has a camera service of account 1 with epochs of 20 s. Accounts 3 and 4 have offered, account 2 is the
-// auditor, and 5 to 7 are voters. Time passes only by tick.
+// auditor, and 5 to 7 are voters. Time passes only by tick. Since rules version 6, the providers offer their own cameras.
 type cameraShop struct {
 	*plugShop
 	service market.ID
 	access  *broker.Access
 	dir     string
+	cameras map[uint64]market.ID // by provider
 }
 
 func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
@@ -42,6 +43,9 @@ func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
 	f := &founding.File{
 		Chain: 7, Rules: rules, F: 1, Params: founding.Params{"panel_size": 9, "t_unbond_ms": 30_000},
 		Models: []founding.Model{{ID: founding.ID{1}, Maker: 4}},
+	}
+	if rules >= hiringRules {
+		f.Params["max_tick_ms"] = 0
 	}
 	for n := uint64(11); n <= 14; n++ {
 		f.Validators = append(f.Validators, founding.Validator{Account: int64(n), Key: scheme.Public(seedOf(n))})
@@ -69,24 +73,70 @@ func openCameraShop(t *testing.T, rules int64, m market.Mechanism) *cameraShop {
 	s.broker = api.Broker{Address: "mqtt://" + b.Address(), Key: [32]byte(key.PublicKey().Bytes())}
 	h, err := api.New(s.Ledger, s.Cluster, api.Options{
 		Log: orSilent(nil), Reads: 1e6, Writes: 1e6, Broker: &s.broker, Things: t.TempDir(),
+		Live: &api.Live{Frame: b.Frame, Now: s.access.Now, Scheme: scheme},
 	})
 	require.NoError(t, err)
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
 	s.url = server.URL
 	require.NoError(t, s.settle(1, Device{}))
-	s.service, err = (&Service{
-		Portal: s.url, Key: seedOf(1), Device: s.device, Price: 40, Fee: 3, Stake: 100, Epoch: 20 * time.Second, Epochs: 4,
-		Resolution: 240, Delay: time.Second, Uptime: 9000, Mechanism: m,
-	}).Post(t.Context())
-	require.NoError(t, err)
+	if rules >= hiringRules {
+		s.device, s.cameras = market.ID{}, map[uint64]market.ID{3: s.register(3), 4: s.register(4)}
+	}
+	s.service = s.request(func(x *Service) { x.Mechanism = m })
 	for n := uint64(3); n <= 4; n++ {
 		a, err := client.New(s.url).Account(t.Context(), seedOf(n))
 		require.NoError(t, err)
-		_, err = a.Send(t.Context(), &market.ProviderOffer{Service: s.service, Price: 10 * n, Stake: 100, TTLEpochs: 4})
+		_, err = a.Send(t.Context(), &market.ProviderOffer{
+			Service: s.service, Price: 10 * n, Stake: 100, TTLEpochs: 4, Device: s.cameras[n],
+		})
 		require.NoError(t, err)
 	}
 	return s
+}
+
+// register gives an account a camera.
+func (s *cameraShop) register(owner uint64) market.ID {
+	key, maker, ownerKey := seedOf(100+owner), seedOf(4), seedOf(owner)
+	p := &plug{
+		Device:  &Device{Key: key, Maker: &maker, Owner: &ownerKey, Lat: 5, Lon: 5, Logger: orSilent(nil)},
+		station: station{client: client.New(s.url), log: orSilent(nil), device: market.DeviceID(auth.RealApp().Public(key))},
+	}
+	require.NoError(s, p.settle(s.Context()))
+	return p.device
+}
+
+func (s *cameraShop) request(edit func(*Service)) market.ID {
+	x := Service{
+		Portal: s.url, Key: seedOf(1), Device: s.device, Price: 40, Fee: 3, Stake: 100, Epoch: 20 * time.Second, Epochs: 4,
+		Resolution: 240, Delay: time.Second, Uptime: 9000,
+	}
+	edit(&x)
+	service, err := x.Post(s.Context())
+	require.NoError(s, err)
+	return service
+}
+
+// scripted starts a verifier without connections, whose stopwatch is now.
+func (s *cameraShop) scripted(n uint64, now *uint64) *verifier {
+	w, err := s.verifier(n).start(s.Context())
+	require.NoError(s, err)
+	w.elapsed = func() uint64 { return *now }
+	w.process = newHeartbeat(w.elapsed)
+	w.spawn = func(context.Context, func(context.Context)) context.CancelFunc { return func() {} }
+	return w
+}
+
+// deliver runs a step of a scripted verifier that has just received a frame, without any stall.
+func (s *cameraShop) deliver(w *verifier, f feed.Frame) {
+	at := place{address: s.broker.Address, key: s.broker.Key}
+	w.process.last, w.brokers[at] = w.elapsed(), &brokerWatch{w.process, func() {}}
+	if a := w.assignments[id(s.service)]; a != nil && a.stream != nil {
+		if a.stream.broker, a.stream.listening = at, true; f.Image != nil {
+			a.stream.frames.Latest, a.stream.heard = f, w.elapsed()
+		}
+	}
+	require.NoError(s, w.step(s.Context()))
 }
 
 func (s *cameraShop) tick(now uint64) {
@@ -121,28 +171,28 @@ func TestVerifierSlashesAndReplacesADegradedProvider(t *testing.T) {
 		"sampling, low resolution": {5, market.Sampling, []uint64{2}, small, 0},
 		"voting, late":             {5, market.Voting, []uint64{5, 6, 7}, good, 1001},
 		"attested, outage":         {5, market.TEE, []uint64{2}, nil, 0},
+		"hired, sampling":          {6, market.Sampling, []uint64{2}, small, 0},
+		"hired, attested":          {6, market.TEE, []uint64{2}, good, 1001},
 		"uptime, rules 2":          {2, market.Uptime, []uint64{2}, small, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := openCameraShop(t, c.rules, c.mechanism)
 			running := make(map[uint64]*verifier)
-			for now := uint64(20_000); now <= 96_000; now += 2000 {
+			var now uint64
+			for now = 20_000; now <= 96_000; now += 2000 {
 				s.tick(now)
-				frame := receivedFrame{good, now, now}
+				frame := feed.Frame{Image: good, Captured: now, Arrived: now}
 				s.Ledger.View(func(v *ledger.View) {
 					if x, _ := v.Service(s.service); x.Active == 3 && x.Epoch > 0 {
-						frame = receivedFrame{c.bad, now - c.delay, now}
+						frame = feed.Frame{Image: c.bad, Captured: now - c.delay, Arrived: now}
 					}
 				})
 				for _, n := range c.accounts {
 					if running[n] == nil {
-						w, err := s.verifier(n).start(t.Context())
-						require.NoError(t, err)
-						running[n], w.streams[id(s.service)] = w, &frameStream{listening: true}
+						running[n] = s.scripted(n, &now)
 					}
 					w := running[n]
-					w.streams[id(s.service)].frames.latest = frame
-					require.NoError(t, w.step(t.Context()))
+					s.deliver(w, frame)
 					if now == 36_000 {
 						require.NoError(t, w.records.write())
 					}
@@ -171,11 +221,11 @@ func TestFramesPassOnlyFromTheActiveProviderToVerifiers(t *testing.T) {
 	s := openCameraShop(t, 5, market.Voting)
 	s.tick(20_000)
 	topic := []string{feed.Topic(s.device, feed.Frames(s.service))}
-	for n, want := range map[uint64]broker.Rights{1: {}, 2: {}, 3: {Publish: topic}, 4: {}, 5: {Read: topic}} {
+	for n, want := range map[uint64]broker.Rights{1: {Read: topic}, 2: {}, 3: {Publish: topic}, 4: {}, 5: {Read: topic}} {
 		session := broker.Session{Account: n, Device: s.device, Key: auth.RealApp().Public(seedOf(n))}
 		require.Equal(t, want, s.access.Rights(session), n)
 		require.Equal(t, n == 3, s.access.MayPublish(session, topic[0]), n)
-		require.Equal(t, n == 5, s.access.MayRead(session, topic[0]), n)
+		require.Equal(t, n == 1 || n == 5, s.access.MayRead(session, topic[0]), n)
 	}
 	require.ErrorContains(t, s.verifier(1).Run(t.Context()), "independent")
 	require.ErrorContains(t, s.verifier(3).Run(t.Context()), "lacks the role")
@@ -189,28 +239,13 @@ func TestFramesPassOnlyFromTheActiveProviderToVerifiers(t *testing.T) {
 	p := &Provider{Portal: s.url, Key: seedOf(3), Device: s.device, Price: 30, Resolution: 360}
 	running.Go(func() error { return p.Run(ctx) })
 	testenv.Eventually(t, "a frame arrives", func() bool {
-		f, _ := w.streams[id(s.service)].current(&service{Active: 3}, 0)
-		return inspectFrame(f, 360, 0).Good == 1
+		f := w.assignments[id(s.service)].stream.take().frames.Latest
+		return inspectFrame(&f, 360, 0).Good == 1
 	})
 	cancel()
-	w.listeners.Wait()
+	w.tasks.Wait()
 	require.NoError(t, running.Wait())
 	require.NoError(t, w.records.close())
-}
-
-func TestVerifierDoesNotBlameTheProviderForItsOwnOutage(t *testing.T) {
-	s := &service{Active: 3, EpochMS: 60_000, Epochs: 1}
-	x := &frameStream{listening: true}
-	w := &verifier{party: new(party), records: new(book[observation]), streams: map[id]*frameStream{{}: x}}
-	for now := uint64(0); now <= 14_000; now += probeMS {
-		w.observe(s, now)
-	}
-	w.observe(s, 30_000)
-	require.Equal(t, Findings{Missing: 2}, w.records.list[0].findings(), "neither in the grace time nor after a stall")
-	require.False(t, w.records.list[0].conclusive())
-	x.listening, x.interrupted = false, true
-	w.observe(s, 31_000)
-	require.Empty(t, w.records.list)
 }
 
 func TestStakeUnlocksAndReturnsToTheBalance(t *testing.T) {

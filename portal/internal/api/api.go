@@ -56,7 +56,7 @@ type Options struct {
 	Certified func() time.Time
 	// Broker is where readings come from; nil if there is none here.
 	Broker *Broker
-	// Live are its readings, for those who speak no MQTT; nil if it is another program.
+	// Live are its readings and frames, for HTTP clients.
 	Live *Live
 	// Relay connects payers to devices that sell single readings.
 	Relay *relay.Relay

@@ -21,8 +21,10 @@ import (
 
 // Live are readings as they come, for those who speak no MQTT.
 type Live struct {
-	// Follow returns what comes on a topic from now on.
+	// Follow returns what comes on a topic from now on. It is nil behind a Mosquitto.
 	Follow func(topic market.ID) (readings <-chan string, stop func())
+	// Frame, if set, returns the latest frame that a camera has published for a service.
+	Frame func(camera, service market.ID) (feed.Frame, bool)
 	// Now is the time by which access ends.
 	Now func() uint64
 	// Scheme checks the signatures of accounts.
@@ -52,7 +54,7 @@ func (in *liveQuestion) Resolve(c huma.Context) []error {
 }
 
 func (s *server) addLive() {
-	if s.o.Live == nil {
+	if s.o.Live == nil || s.o.Live.Follow == nil {
 		return
 	}
 	s.addLivePurchases()

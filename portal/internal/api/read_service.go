@@ -17,6 +17,7 @@ type sample struct {
 }
 
 func (s *server) addServices() {
+	s.addServiceFrames()
 	get(s, "services", "/v1/services", "List services by state or client", func(in *struct {
 		State  string `query:"state" enum:"open,active,ended"`
 		Client number `query:"client"`
@@ -77,6 +78,17 @@ func (s *server) addServices() {
 			func(v *ledger.View) (market.Offer, bool) { return v.Offer(x.Service, x.Provider) },
 		})
 		return x, err
+	})
+	get(s, "accountOffers", "/v1/accounts/{account}/offers", "List a provider's offers", func(in *OfAccount,
+	) (x page[offer], err error) {
+		s.ledger.View(func(v *ledger.View) {
+			x = list(v, v.Services, in.Objects, func(id market.ID) (o offer, ok bool) {
+				o.Service, o.Provider = id, in.Account.Value
+				o.OfferRecord, ok = v.Offer(id, o.Provider)
+				return o, ok
+			})
+		})
+		return x, nil
 	})
 	type InEpoch struct {
 		Service object `path:"service"`

@@ -63,7 +63,7 @@ var (
 	errUser   = errors.New("the user name must be an account number, a device ID, or both joined by @")
 	errAccess = errors.New("this password gives no access now: access has expired, or starts with the next purchase")
 	errDevice = errors.New("unknown device, or its password has expired or has an invalid signature")
-	errParty  = errors.New("the account is neither a provider nor an eligible auditor of the owner's service for this device")
+	errParty  = errors.New("the account is not a client, provider or verifier of a service for this device")
 )
 
 // Login lets in who has access now to anything, or is a device. Without a user name anybody may come.
@@ -200,7 +200,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	case name == feed.Minute:
 		return true
 	case s.party() && name != feed.Live:
-		return a.cameraParts(s)[topic] == auditor
+		return s.Device == device && a.framesPart(s, name) == auditor
 	case s.party():
 		part := a.partOf(s)
 		return s.Device == device && (part == auditor || part == provider)
@@ -246,7 +246,7 @@ func (a *Access) MayFollow(s Session, filter string) bool {
 	return all && !strings.ContainsAny(name, "+#") && (name == feed.Minute || s.Account != 0)
 }
 
-// MayPublish says whether somebody is the device of a topic, or its owner.
+// MayPublish admits the active provider to a service's topics, and the device and its owner to its other topics.
 func (a *Access) MayPublish(s Session, topic string) (may bool) {
 	device, name, ok := feed.Split(topic)
 	if !ok || s.Key == (market.Key{}) || s.Device != device {
@@ -256,12 +256,12 @@ func (a *Access) MayPublish(s Session, topic string) (may bool) {
 		if name == feed.Live || name == feed.Minute {
 			return a.partOf(s) == provider
 		}
-		return a.cameraParts(s)[topic] == provider
+		return a.framesPart(s, name) == provider
 	}
 	a.Ledger.View(func(v *ledger.View) {
 		d, ok := v.Device(device)
 		owner, _ := v.Account(d.Owner)
-		may = ok && !d.Revoked && (s.Key == d.Key || s.Key == owner.Key)
+		may = ok && !d.Revoked && (s.Key == d.Key || s.Key == owner.Key) && !reserved(v, device, name)
 	})
 	return may
 }

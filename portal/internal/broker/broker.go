@@ -5,6 +5,7 @@
 //
 //	+/sensor/1m       public, including anonymous clients
 //	ID/sensor/live    accounts that bought access, or won the device's key in an auction
+//	ID/camera/SERVICE the client and the verifiers of that service
 //
 // A subscriber's user name is its account number. The password is the secret that it encrypted to this broker
 // (AccessBuy) or received from the owner (KeyDeliver), or its feed.AccountPassword. Package feed also describes device
@@ -37,6 +38,8 @@ type Broker interface {
 	LastHeard(device market.ID) (at, since time.Time)
 	// Means returns a device's latest free one-minute means, oldest first. They are stored in memory only.
 	Means(device market.ID) []feed.Mean
+	// Frame returns the latest frame that a camera has published for a service. The caller checks authorisation.
+	Frame(camera, service market.ID) (feed.Frame, bool)
 	// Close sends them away.
 	Close() error
 }

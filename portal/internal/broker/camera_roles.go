@@ -3,41 +3,73 @@
 package broker
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// cameraParts returns a party's roles in the owner's camera services, by topic. It omits the role stranger.
+// cameraServices returns the services that name a camera or that it is offered to.
+func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
+	for _, lines := range feed.Resolutions {
+		ids = append(ids, v.Wanted[feed.WantFrames(camera, lines)]...)
+	}
+	for _, o := range v.Offered[camera] {
+		ids = append(ids, o.Service)
+	}
+	return ids
+}
+
+// cameraParts returns a party's roles in the services of a camera, by topic. It omits the role stranger.
 func (a *Access) cameraParts(s Session) map[string]part {
 	parts := make(map[string]part)
 	a.Ledger.View(func(v *ledger.View) {
-		x, _ := v.Account(s.Account)
-		d, _ := v.Device(s.Device)
-		if x.Key != s.Key || d.Revoked {
-			return
-		}
-		for _, lines := range feed.Resolutions {
-			for _, id := range v.Wanted[feed.WantFrames(s.Device, lines)] {
-				service, _ := v.Service(id)
-				if service.Client != d.Owner {
-					continue
-				}
-				verifies := x.Has(market.Auditor) && (service.Auditor == s.Account || service.Auditor == 0)
-				if service.Mechanism == market.Voting { // the panel is drawn after the epoch, so all voters measure
-					verifies = x.Has(market.Voter)
-				}
-				_, offers := v.Offer(id, s.Account)
-				switch topic := feed.Topic(s.Device, feed.Frames(id)); {
-				case service.Active == s.Account:
-					parts[topic] = provider
-				case verifies && !partial(v, x.Org, service.Client, service.Active):
-					parts[topic] = auditor
-				case offers:
-					parts[topic] = candidate
-				}
+		for _, id := range cameraServices(v, s.Device) {
+			if p := cameraPart(v, s, id); p != stranger {
+				parts[feed.Topic(s.Device, feed.Frames(id))] = p
 			}
 		}
 	})
 	return parts
+}
+
+// framesPart returns a party's role on one topic of its camera.
+func (a *Access) framesPart(s Session, name string) (p part) {
+	if id, ok := feed.ParseFrames(name); ok {
+		a.Ledger.View(func(v *ledger.View) { p = cameraPart(v, s, id) })
+	}
+	return p
+}
+
+func cameraPart(v *ledger.View, s Session, id market.ID) part {
+	x, _ := v.Account(s.Account)
+	d, registered := v.Device(s.Device)
+	service, ok := v.Service(id)
+	if !ok || !registered || service.State == market.ServiceEnded || x.Key != s.Key || d.Revoked {
+		return stranger
+	}
+	own, offers := v.Offer(id, s.Account)
+	var inUse bool
+	if service.Hire {
+		active, _ := v.Offer(id, service.Active)
+		inUse, offers = active.Device == s.Device, own.Device == s.Device
+	} else {
+		inUse = service.Client == d.Owner && feed.Resolution(s.Device, service.SpecHash) != 0
+		offers = offers && inUse
+	}
+	verifies := x.Has(market.Auditor) && (service.Auditor == s.Account || service.Auditor == 0)
+	if service.Mechanism == market.Voting { // before rules version 6, the panel is drawn from all voters
+		seated := func(e market.Enrolment) bool { return e.Voter == s.Account }
+		verifies = slices.ContainsFunc(service.Voters(), seated) || service.Quorum == 0 && x.Has(market.Voter)
+	}
+	switch {
+	case inUse && service.Active == s.Account:
+		return provider
+	case inUse && (service.Client == s.Account || verifies && !partial(v, x.Org, service.Client, service.Active)):
+		return auditor
+	case offers:
+		return candidate
+	}
+	return stranger
 }

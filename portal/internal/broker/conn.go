@@ -26,6 +26,8 @@ type line struct {
 	onReading func(device market.ID)
 	// onMean, if set, is called for each one-minute mean.
 	onMean func(device market.ID, message []byte)
+	// onFramePart, if set, is called for each message on the topic of a camera service.
+	onFramePart func(topic string, message []byte)
 }
 
 // next reads a packet, which is good until the next one. It was decoded, so that nobody has to fear it.

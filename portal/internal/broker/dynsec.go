@@ -167,6 +167,9 @@ func role(name string, r *Rights, wide []string, changed bool) order {
 	allow("subscribePattern", r.Read)
 	allow("subscribeLiteral", wide)
 	allow("publishClientSend", r.Publish)
+	for _, topic := range r.Reserved {
+		rules = append(rules, order{"acltype": "publishClientSend", "topic": topic, "allow": false, "priority": 1})
+	}
 	command := "createRole"
 	if changed {
 		command = "modifyRole"

@@ -33,9 +33,11 @@ const (
 type embedded struct {
 	followers
 	history
+	frameCache
 	*activity
 	server *mqtt.Server
 	door   *listener
+	access *Access
 }
 
 func newEmbedded(c Config, door *listener, ln net.Listener) (Broker, error) {
@@ -51,6 +53,7 @@ func newEmbedded(c Config, door *listener, ln net.Listener) (Broker, error) {
 		// What the library logs has passwords in it.
 		server:   mqtt.New(&mqtt.Options{Capabilities: limits, Logger: slog.New(slog.DiscardHandler), SysTopicResendInterval: rarely}),
 		door:     door,
+		access:   c.Access,
 		activity: newActivity(time.Now()),
 	}
 	c.Access.Ledger.View(func(v *ledger.View) { b.chain = v.Chain() })
@@ -65,6 +68,8 @@ func (b *embedded) published(topic string, message []byte) {
 		b.record(device, time.Now())
 	} else if ok && name == feed.Minute {
 		b.addMean(device, message, time.Now())
+	} else if _, ok := feed.ParseFrames(name); ok {
+		b.addPart(topic, message, b.access.Now())
 	}
 	b.tell(topic, message)
 }

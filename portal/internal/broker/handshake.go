@@ -83,6 +83,7 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 	type target struct {
 		device     market.ID
 		live, mean bool
+		frames     string // the topic, if it is that of a camera service
 	}
 	aliases := make(map[uint16]target)
 	for {
@@ -104,7 +105,11 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 			alias := p.Properties.TopicAlias
 			if p.TopicName != "" {
 				device, name, _ := feed.Split(p.TopicName)
-				aliases[alias] = target{device, name == feed.Live, name == feed.Minute}
+				t := target{device: device, live: name == feed.Live, mean: name == feed.Minute}
+				if _, ok := feed.ParseFrames(name); ok {
+					t.frames = p.TopicName
+				}
+				aliases[alias] = t
 			}
 			t := aliases[alias]
 			if t.live && l.onReading != nil {
@@ -112,6 +117,9 @@ func (l *line) pass(to io.Writer, subscribe func() error) error {
 			}
 			if t.mean && l.onMean != nil {
 				l.onMean(t.device, p.Payload)
+			}
+			if t.frames != "" && l.onFramePart != nil {
+				l.onFramePart(t.frames, p.Payload)
 			}
 			first = kept(first, t.mean)
 		}

@@ -23,6 +23,7 @@ import (
 type mosquitto struct {
 	Config
 	history
+	frameCache
 	*activity
 	door   *listener
 	ln     net.Listener

@@ -81,6 +81,11 @@ func (m *mosquitto) serve(c net.Conn) error {
 			m.addMean(device, message, time.Now())
 		}
 	}
+	l.onFramePart = func(topic string, message []byte) {
+		if m.Access.MayPublish(s, topic) {
+			m.addPart(topic, message, m.Access.Now())
+		}
+	}
 	return l.pass(inside, func() error { return m.refresh(s, g) })
 }
 

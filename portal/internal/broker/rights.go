@@ -15,12 +15,14 @@ import (
 // was bought by its name's hash has to be one that package feed names.
 type Rights struct {
 	Read, Publish []string
+	// Reserved are the topics that are excluded from Publish.
+	Reserved []string
 	// End is when one of them ends, in ms of the ledger's time; 0 if that is not known.
 	End uint64
 }
 
 func (r *Rights) equal(o *Rights) bool {
-	return slices.Equal(r.Read, o.Read) && slices.Equal(r.Publish, o.Publish)
+	return slices.Equal(r.Read, o.Read) && slices.Equal(r.Publish, o.Publish) && slices.Equal(r.Reserved, o.Reserved)
 }
 
 // Rights of somebody who has logged in, beyond those of everybody.
@@ -49,8 +51,8 @@ func (a *Access) Rights(s Session) (r Rights) {
 		if a.owns(s) {
 			r.Read = []string{all}
 		}
-		if a.MayPublish(s, feed.Topic(s.Device, feed.Live)) {
-			r.Publish = []string{all}
+		if a.MayPublish(s, all) {
+			r.Publish, r.Reserved = []string{all}, a.reservedTopics(s.Device)
 		}
 		return r
 	}

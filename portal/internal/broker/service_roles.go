@@ -15,7 +15,7 @@ const (
 	stranger part = iota
 	// candidate has an offer, and is connected when its turn comes. It neither reads nor publishes.
 	candidate
-	// auditor reads.
+	// auditor reads. Voters and the client of a camera service have this role too.
 	auditor
 	// provider publishes, as long as the ledger says that it is its turn.
 	provider
@@ -52,7 +52,7 @@ func (a *Access) partOf(s Session) (p part) {
 		}
 		for _, id := range v.Wanted[feed.Want(s.Device)] {
 			service, _ := v.Service(id)
-			if service.Client != d.Owner { // others may want what they like, but the device is not theirs
+			if service.Hire || service.Client != d.Owner { // others may want what they like, but the device is not theirs
 				continue
 			}
 			if service.Active == s.Account {

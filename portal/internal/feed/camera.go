@@ -3,7 +3,9 @@
 package feed
 
 import (
+	"encoding/hex"
 	"fmt"
+	"strings"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -13,8 +15,13 @@ import (
 var Resolutions = [...]uint16{240, 360, 480, 720, 1080, 2160}
 
 // WantFrames is the ServicePost.SpecHash of a camera service that requires 16:9 frames of at least this height.
+// The zero device stands for a hired camera.
 func WantFrames(device market.ID, lines uint16) market.Hash {
-	return Hash(Topic(device, fmt.Sprintf("camera/%dp", lines)))
+	name := fmt.Sprintf("camera/%dp", lines)
+	if device == (market.ID{}) {
+		return Hash(name)
+	}
+	return Hash(Topic(device, name))
 }
 
 // Resolution is the inverse of WantFrames. It returns 0 for any other hash.
@@ -29,3 +36,13 @@ func Resolution(device market.ID, spec market.Hash) uint16 {
 
 // Frames is the name of a camera service's topic. Each service has its own, because their providers may differ.
 func Frames(service market.ID) string { return fmt.Sprintf("camera/%x", service) }
+
+// ParseFrames is the inverse of Frames.
+func ParseFrames(name string) (service market.ID, ok bool) {
+	id, ok := strings.CutPrefix(name, "camera/")
+	if !ok || len(id) != 2*len(service) || strings.ToLower(id) != id {
+		return service, false
+	}
+	_, err := hex.Decode(service[:], []byte(id))
+	return service, err == nil
+}

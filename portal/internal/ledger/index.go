@@ -29,6 +29,8 @@ type Index struct {
 	Channels  map[uint64][]market.ID
 	// Wanted are the services that have not ended, by what was asked for (Service.SpecHash).
 	Wanted map[market.Hash][]market.ID
+	// Offered are the standing offers that name a device.
+	Offered map[market.ID][]OfferKey
 	// Granted are the accounts that have, or had, access to a device or topic.
 	Granted map[market.ID][]uint64
 	// Held are the devices and topics that an account has, or had, access to; Bidders those of an auction, Providers those with
@@ -49,7 +51,7 @@ func newIndex() *Index {
 		Owned: make(map[uint64][]market.ID), Topics: make(map[market.ID][]market.ID), Auctions: make(map[market.ID][]market.ID),
 		Requested: make(map[uint64][]market.ID), Posted: make(map[uint64][]market.ID), Channels: make(map[uint64][]market.ID),
 		Granted: make(map[market.ID][]uint64), Held: make(map[uint64][]market.ID), Bidders: make(map[market.ID][]uint64),
-		Wanted:    make(map[market.Hash][]market.ID),
+		Wanted: make(map[market.Hash][]market.ID), Offered: make(map[market.ID][]OfferKey),
 		Providers: make(map[market.ID][]uint64), byKey: make(map[market.Key]uint64), Tier2: newTier2(),
 	}
 }
@@ -227,6 +229,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 		Offer: func(id market.ID, provider uint64, before, now *market.Offer) {
 			there := func(*market.Offer) market.ID { return id }
 			follow(x.Providers, is(before, there), is(now, there), provider, cmp.Compare[uint64])
+			follow(x.Offered, offeredDevice(before), offeredDevice(now), OfferKey{id, provider}, compareOffer)
 			v.recordStanding(id, provider)
 			switch {
 			case now == nil:

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// usualInterval is the reporting period of common smart plugs.
+const usualInterval = 5 * time.Minute
+
+// defaultInterval returns the time between readings for a service that names none. An outage must be detectable within
+// an epoch, which usualInterval allows only in long ones.
+func defaultInterval(epoch time.Duration) time.Duration {
+	if epoch >= 2*usualInterval {
+		return usualInterval
+	}
+	return max(epoch/12, 500*time.Millisecond)
+}
+
+// districtFlag is a bounding box as a flag's value.
+type districtFlag market.BBox
+
+func (*districtFlag) Type() string { return "box" }
+
+func (d *districtFlag) String() string {
+	if *d == (districtFlag{}) {
+		return ""
+	}
+	degrees := func(v int32) float64 { return float64(v) / 1000 }
+	return fmt.Sprintf("%g,%g,%g,%g", degrees(d.MinLat), degrees(d.MinLon), degrees(d.MaxLat), degrees(d.MaxLon))
+}
+
+func (d *districtFlag) Set(text string) error {
+	parts := strings.Split(text, ",")
+	if len(parts) != 4 {
+		return errors.New("write south,west,north,east in degrees, such as 52.51,13.39,52.53,13.42")
+	}
+	for i, edge := range []*int32{&d.MinLat, &d.MinLon, &d.MaxLat, &d.MaxLon} {
+		v, err := strconv.ParseFloat(strings.TrimSpace(parts[i]), 64)
+		if limit := float64(90 + i%2*90); err != nil || !(math.Abs(v) <= limit) {
+			return fmt.Errorf("%q is not a valid number of degrees from -%g to %g", parts[i], limit, limit)
+		}
+		*edge = int32(math.Round(1000 * v))
+	}
+	if d.MinLat > d.MaxLat || d.MinLon > d.MaxLon || *d == (districtFlag{}) {
+		return errors.New("the district is empty; the order is south,west,north,east")
+	}
+	return nil
+}
+
+// checkLimits rejects a limit that was set to zero or less, which the programs would take for the default.
+func checkLimits(f *pflag.FlagSet, names ...string) error {
+	for _, name := range names {
+		if v := f.Lookup(name).Value.String(); f.Changed(name) && (v == "0" || v == "0s" || v[0] == '-') {
+			return usageError{fmt.Errorf("--%s: %s is not a valid limit; it must be positive", name, v)}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,271 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// ServiceContract reads, watches and ends a posted service. Status needs no key.
+type ServiceContract struct {
+	User
+	Service market.ID
+	Logger  *slog.Logger
+	// OnFrame and OnVerdict, if set, are called by Watch, one call at a time. An error ends Watch.
+	OnFrame   func(ServiceFrame) error
+	OnVerdict func(ServiceVerdict) error
+}
+
+// ServiceFrame is an image from the active provider.
+type ServiceFrame struct {
+	Image   []byte
+	Format  string // "jpeg" or "png"
+	Camera  market.ID
+	Arrived time.Time
+	// Resolution is the height of the largest 16:9 picture in the image, and Delay the time since its capture.
+	Resolution uint16
+	Delay      time.Duration
+}
+
+// ServiceVerdict is the outcome of an epoch. Provider is 0 if the epoch had none.
+type ServiceVerdict struct {
+	Epoch                   uint32
+	Verdict                 market.Verdict
+	Provider, Paid, Slashed uint64
+	Reason                  string
+}
+
+// ServiceStatus is the current state of a service.
+type ServiceStatus struct {
+	State                    string // open, active or ended
+	Client, Provider, Budget uint64
+	Camera                   market.ID
+	Epoch, Epochs            uint32
+	// Offers and Voters count the standing offers and the seats. A provider is selected only with Quorum voters.
+	Offers, Voters, Quorum int
+	Notice                 bool
+	// Verdicts are those that the ledger still stores, oldest first.
+	Verdicts []ServiceVerdict
+}
+
+const verdictsShown = 64
+
+func (c *ServiceContract) path() string { return fmt.Sprintf("/v1/services/%x", c.Service) }
+
+// Status returns the state and the latest verdicts.
+func (c *ServiceContract) Status(ctx context.Context) (x ServiceStatus, err error) {
+	portal := client.New(c.Portal)
+	var s service
+	if err := portal.Get(ctx, c.path(), &s); err != nil {
+		return x, err
+	}
+	x = ServiceStatus{
+		State: s.State, Client: s.Client, Provider: s.Active, Budget: s.Budget, Epoch: s.Epoch, Epochs: s.Epochs,
+		Quorum: int(s.Quorum), Notice: s.Notice,
+	}
+	x.Voters = len(slices.DeleteFunc(s.Roster.Voters, func(e enrolment) bool { return e.Until != 0 }))
+	if x.Camera, err = c.camera(ctx, portal, &s); err != nil {
+		return x, err
+	}
+	_, err = all(ctx, portal, c.path()+"/offers?limit=500", func(o offer) {
+		if o.State != "leaving" {
+			x.Offers++
+		}
+	})
+	if err == nil {
+		x.Verdicts, err = c.verdicts(ctx, portal, &s, 0)
+	}
+	return x, err
+}
+
+// camera returns the service's current camera, if any, and completes s.Resolution.
+func (c *ServiceContract) camera(ctx context.Context, portal *client.Client, s *service) (market.ID, error) {
+	x := serviceCamera{Resolution: s.Resolution}
+	if err := ask(ctx, portal, c.path()+"/camera", &x); err != nil && !absent(err) {
+		return market.ID{}, err
+	}
+	s.Resolution = x.Resolution
+	return market.ID(x.Device), nil
+}
+
+func (c *ServiceContract) verdicts(
+	ctx context.Context, portal *client.Client, s *service, from uint32,
+) (list []ServiceVerdict, err error) {
+	for epoch := max(from, s.Judged-min(s.Judged, verdictsShown)); epoch < s.Judged; epoch++ {
+		var j judgement
+		if err := ask(ctx, portal, fmt.Sprintf("%s/verdicts/%d", c.path(), epoch), &j); absent(err) {
+			continue
+		} else if err != nil {
+			return nil, err
+		}
+		e := s.outcome(epoch, &j, s.Resolution != 0)
+		v := ServiceVerdict{epoch, e.Verdict, j.Provider, e.Earned, e.Lost, e.reason()}
+		if j.Provider == 0 {
+			v.Reason = "the service had no provider"
+		}
+		list = append(list, v)
+	}
+	return list, nil
+}
+
+// open reads the service and the user's account. Unlike newParty, it does not wait for the portal.
+func (c *ServiceContract) open(ctx context.Context) (p *party, s service, err error) {
+	if err = client.New(c.Portal).Get(ctx, c.path(), &s); err == nil {
+		p, err = newParty(ctx, c.Portal, c.Key, market.ID{}, "", orSilent(c.Logger))
+	}
+	return p, s, err
+}
+
+// End gives the client's notice. It returns the rest of the running epoch, which is still served and paid.
+func (c *ServiceContract) End(ctx context.Context) (time.Duration, error) {
+	p, s, err := c.open(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if s.Client != p.account.Number {
+		return 0, fmt.Errorf(`only the client, account %d, can end this service; providers and voters use `+
+			`"portal service leave"`, s.Client)
+	}
+	if !s.Notice && s.State != "ended" && s.Epoch < s.Epochs {
+		err = c.giveNotice(ctx, p, &s)
+	}
+	return p.restOfEpoch(&s), err
+}
+
+// Leave withdraws the account's offer or gives up its seat as a voter. It returns how long the account must still
+// serve as the active provider.
+func (c *ServiceContract) Leave(ctx context.Context) (time.Duration, error) {
+	p, s, err := c.open(ctx)
+	if err != nil {
+		return 0, err
+	}
+	o, err := p.offerOf(ctx, &s, p.account.Number)
+	switch {
+	case err != nil:
+	case s.Client == p.account.Number:
+		err = errors.New(`this account is the service's client: use "portal service end"`)
+	case o.State != "" && o.State != "leaving" && !o.Notice:
+		err = c.giveNotice(ctx, p, &s)
+	case s.enrolled(p.account.Number):
+		_, err = p.account.Send(ctx, &market.VoterLeave{Service: c.Service})
+	case !s.onRoster(p.account.Number) && o.State == "":
+		err = fmt.Errorf("account %d has neither an offer nor a seat in this service", p.account.Number)
+	}
+	if s.Active != p.account.Number {
+		return 0, err
+	}
+	return p.restOfEpoch(&s), err
+}
+
+// giveNotice sends the notice and rereads the service.
+func (c *ServiceContract) giveNotice(ctx context.Context, p *party, s *service) error {
+	if err := needHiringRules(ctx, p.client, "a notice"); err != nil {
+		return err
+	}
+	if _, err := p.account.Send(ctx, &market.ServiceNotice{Service: c.Service}); err != nil {
+		return err
+	}
+	return ask(ctx, p.client, c.path(), s)
+}
+
+func (p *party) restOfEpoch(s *service) time.Duration {
+	if s.State != "active" {
+		return 0
+	}
+	return time.Duration(span{p.clock(), s.NextEdge}.length()) * time.Millisecond
+}
+
+// Watch delivers a service's verdicts and frames to its client, across handovers, until the service or ctx ends.
+func (c *ServiceContract) Watch(ctx context.Context) error {
+	p, s, err := c.open(ctx)
+	if err != nil {
+		return quiet(ctx, err)
+	}
+	if s.Client != p.account.Number {
+		return fmt.Errorf(`only the client, account %d, can watch this service; "portal service show" lists its verdicts`,
+			s.Client)
+	}
+	if s.State == "open" {
+		p.log.Info("waiting for the ledger to select a provider")
+	}
+	w := &watcher{ServiceContract: c, party: p, frames: make(chan ServiceFrame, 16), unsubscribe: func() {}}
+	defer w.tasks.Wait()
+	defer func() { w.unsubscribe() }()
+	poll := time.NewTicker(time.Second)
+	defer poll.Stop()
+	ended, err := w.poll(ctx)
+	for err == nil && !ended {
+		select {
+		case <-poll.C:
+			ended, err = w.poll(ctx)
+		case f := <-w.frames:
+			err = c.OnFrame(f)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return quiet(ctx, err)
+}
+
+// watcher is a running Watch.
+type watcher struct {
+	*ServiceContract
+	*party
+	judged      uint32
+	current     market.ID // the camera of the subscription
+	frames      chan ServiceFrame
+	unsubscribe func()
+	tasks       sync.WaitGroup
+}
+
+// poll delivers new verdicts and follows the service to its current camera.
+func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
+	var s service
+	if err := ask(ctx, w.client, w.path(), &s); err != nil {
+		return false, err
+	}
+	w.now(ctx)
+	camera, err := w.camera(ctx, w.client, &s)
+	if err != nil {
+		return false, err
+	}
+	if ended = s.State == "ended"; !ended && camera != w.current && w.OnFrame != nil {
+		w.unsubscribe()
+		if w.current = camera; camera != (market.ID{}) {
+			w.unsubscribe = background(ctx, &w.tasks, func(ctx context.Context) { w.receive(ctx, camera, s.Hire) })
+		}
+	}
+	list, err := w.verdicts(ctx, w.client, &s, w.judged)
+	for i := 0; err == nil && w.OnVerdict != nil && i < len(list); i++ {
+		err = w.OnVerdict(list[i])
+	}
+	w.judged = max(w.judged, s.Judged)
+	return ended, err
+}
+
+func (w *watcher) receive(ctx context.Context, camera market.ID, hired bool) {
+	x := &frameStream{camera: camera, service: w.Service, elapsed: stopwatch()}
+	x.onFrame = func(f feed.Frame) {
+		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
+		lines, err := frameResolution(f.Image)
+		if err != nil {
+			w.log.Warn("skipping a frame", "error", err)
+			return
+		}
+		select {
+		case w.frames <- ServiceFrame{f.Image, f.Format(), camera, arrived, lines, delay}:
+		case <-ctx.Done():
+		}
+	}
+	x.follow(ctx, w.party, hired)
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"slices"
+	"sort"
+)
+
+// The lists of spans in this file ascend and have no overlaps.
+
+func (s span) length() uint64 { return s[1] - min(s[0], s[1]) }
+
+// firstEnding returns the index of the first span that ends at or after a time.
+func firstEnding(list []span, at uint64) int {
+	return sort.Search(len(list), func(i int) bool { return list[i][1] >= at })
+}
+
+// addSpan returns the union of a list and a span.
+func addSpan(list []span, s span) []span {
+	first := firstEnding(list, s[0])
+	end := first
+	for ; end < len(list) && list[end][0] <= s[1]; end++ {
+		s = span{min(s[0], list[end][0]), max(s[1], list[end][1])}
+	}
+	return trim(slices.Replace(list, first, end, s))
+}
+
+// overlap returns the length of the part of a span that a list covers.
+func overlap(list []span, s span) (ms uint64) {
+	for i := firstEnding(list, s[0]); i < len(list) && list[i][0] < s[1]; i++ {
+		ms += span{max(s[0], list[i][0]), min(s[1], list[i][1])}.length()
+	}
+	return ms
+}
+
+// rewound merges the future spans into one at the present, if the list reaches more than aheadMS beyond it.
+func rewound(list []span, now, aheadMS uint64) []span {
+	if len(list) == 0 || list[len(list)-1][1] <= now+aheadMS {
+		return list
+	}
+	i := firstEnding(list, now)
+	return append(list[:i], span{min(list[i][0], now), now + aheadMS})
+}

@@ -1,0 +1,248 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	// maxAssignments bounds the services that one verifier measures.
+	maxAssignments = 64
+	// enrolRetryMS is the time before a rejected enrolment, which costs a fee, is repeated.
+	enrolRetryMS = 60_000
+)
+
+// candidate caches what a verifier has looked up about a service.
+type candidate struct {
+	camera      serviceCamera // zero for a hired camera
+	independent bool          // of the client
+	declined    string        // the reason that was logged last
+	enrolAfter  uint64
+}
+
+type serviceCamera struct {
+	Device     id
+	Resolution uint16
+}
+
+// discover returns the camera services that this account may verify, with their resolutions.
+func (w *verifier) discover(ctx context.Context) (found []service, err error) {
+	list, _, err := w.services(ctx)
+	if err != nil {
+		return nil, err
+	}
+	known := make(map[id]*candidate)
+	for _, s := range list {
+		if !slices.Contains(w.mechanisms, s.mechanism()) || s.Auditor != 0 && s.Auditor != w.account.Number {
+			continue
+		}
+		c := w.candidates[s.Service]
+		if c == nil {
+			if c, err = w.lookUp(ctx, &s); err != nil {
+				return nil, err
+			}
+		}
+		if known[s.Service] = c; !s.Hire {
+			s.Resolution = c.camera.Resolution
+		}
+		if c.independent && s.Resolution != 0 {
+			found = append(found, s)
+		}
+	}
+	w.candidates = known
+	return found, nil
+}
+
+func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
+	client, err := w.read(ctx, s.Client)
+	c := &candidate{independent: client.Org != w.self.Org}
+	switch {
+	case err != nil || s.Hire:
+	case w.device != market.ID{}:
+		c.camera = serviceCamera{id(w.device), s.Resolution}
+	default:
+		if err = ask(ctx, w.client, fmt.Sprintf("/v1/services/%x/camera", s.Service), &c.camera); absent(err) {
+			err = nil
+		}
+	}
+	return c, err
+}
+
+// engaged reports whether the verifier has a duty in a service. Its limits apply only to new duties.
+func (w *verifier) engaged(s *service) bool {
+	return s.onRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
+		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service })
+}
+
+// vacancy reports whether a service offers this verifier a new duty: a seat, or else a provider to measure.
+func (w *verifier) vacancy(s *service) bool {
+	if s.Quorum != 0 {
+		return !s.enrolled(w.account.Number) && s.hasNextEpoch()
+	}
+	return !w.engaged(s) && s.Active != 0
+}
+
+// choose returns the services to verify, and enrols where that is required. It prefers high fees.
+func (w *verifier) choose(ctx context.Context, list []service) (chosen []service, err error) {
+	chosen = slices.DeleteFunc(slices.Clone(list), func(s service) bool { return !w.engaged(&s) })
+	slices.SortStableFunc(list, func(a, b service) int { return cmp.Compare(b.PanelFee, a.PanelFee) })
+	for i := range list {
+		s, c := &list[i], w.candidates[list[i].Service]
+		if !w.vacancy(s) || w.elapsed() < c.enrolAfter {
+			continue
+		}
+		reason := w.objection(s, len(chosen))
+		if reason == "" && s.mechanism() == market.Voting {
+			if reason, err = w.enrol(ctx, s, chosen); err != nil {
+				return nil, err
+			}
+		}
+		if reason == "" && !w.engaged(s) {
+			chosen = append(chosen, *s)
+		} else if reason != "" && reason != c.declined {
+			w.log.Warn("not verifying: "+reason, "service", fmt.Sprintf("%x", s.Service))
+		}
+		c.declined = reason
+	}
+	return chosen, nil
+}
+
+// objection returns why the verifier declines a service's terms, or "".
+func (w *verifier) objection(s *service, assigned int) string {
+	switch {
+	case s.PanelFee < w.MinFee:
+		return fmt.Sprintf("the fee of %d is below --min-fee %d", s.PanelFee, w.MinFee)
+	case assigned >= maxAssignments:
+		return fmt.Sprintf("a verifier measures at most %d services", maxAssignments)
+	case s.mechanism() == market.Voting: // correct voters would disagree about a short delay, and lose stake
+		return cmp.Or(s.unverifiable(), s.delayBelow(w.MinDelay))
+	}
+	return s.unverifiable()
+}
+
+// enrol checks the stake for another voting service, and takes a seat if the service has seats. It returns why it
+// declined, or "".
+func (w *verifier) enrol(ctx context.Context, s *service, chosen []service) (reason string, err error) {
+	votes := uint64(1)
+	for i := range chosen {
+		if chosen[i].mechanism() == market.Voting && chosen[i].Service != s.Service {
+			votes++
+		}
+	}
+	c := w.candidates[s.Service]
+	c.enrolAfter = w.elapsed() + uint64(idlePoll.Milliseconds())
+	stake, err := param(ctx, w.client, market.VoterStake)
+	if err != nil {
+		return "", err
+	}
+	perService := times(stake, 2) // a bond and a vote
+	if limit := cmp.Or(w.MaxStake, times(perService, defaultStakes)); times(perService, votes) > limit {
+		return fmt.Sprintf("another stake of %d would exceed --max-stake %d", perService, limit), nil
+	}
+	if s.Quorum == 0 {
+		return "", nil
+	}
+	self, err := w.read(ctx, w.account.Number)
+	if need := times(stake, votes+1); err != nil || self.FreeStake < need {
+		return fmt.Sprintf(`the bond and the votes need %d of free stake; run "portal stake deposit"`, need), err
+	}
+	log := w.log.With("service", fmt.Sprintf("%x", s.Service))
+	if _, err := w.account.Send(ctx, &market.VoterEnrol{Service: market.ID(s.Service)}); err != nil {
+		c.enrolAfter = w.elapsed() + enrolRetryMS
+		return "the ledger rejected the enrolment: " + err.Error(), refusal(orSilent(nil), "", err)
+	}
+	log.Info("enrolled as a voter", "bond", stake)
+	return "", nil
+}
+
+// leave gives up the verifier's seats, because a silent voter can lose its bond. It runs after ctx has ended.
+func (w *verifier) leave(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	list, err := w.discover(ctx)
+	for i := 0; err == nil && i < len(list); i++ {
+		if list[i].enrolled(w.account.Number) {
+			if err = w.abstain(ctx, &list[i], w.clock()); err == nil {
+				_, err = w.account.Send(ctx, &market.VoterLeave{Service: market.ID(list[i].Service)})
+			}
+		}
+	}
+	if err != nil {
+		w.log.Warn(`cannot give up the seats; restart, or run "portal service leave"`, "error", err)
+	}
+	if slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Sealed }) {
+		w.log.Warn("a sealed vote loses its stake unless the verifier restarts in time to reveal it")
+	}
+}
+
+// track keeps a subscription to the current camera of each service in the list.
+func (w *verifier) track(ctx context.Context, list []service) error {
+	maps.DeleteFunc(w.assignments, func(key id, a *assignment) bool {
+		ended := !slices.ContainsFunc(list, func(s service) bool { return s.Service == key })
+		if ended {
+			a.unsubscribe()
+		}
+		return ended
+	})
+	for i := range list {
+		s := &list[i]
+		a := cmp.Or(w.assignments[s.Service], new(assignment))
+		if w.assignments[s.Service] = a; a.provider == s.Active && a.lastSwitch == s.LastSwitch {
+			continue
+		}
+		camera := w.candidates[s.Service].camera.Device
+		if s.Hire && s.Active != 0 {
+			o, err := w.offerOf(ctx, s, s.Active)
+			if err != nil {
+				return err
+			}
+			camera = o.Device
+		}
+		a.provider, a.lastSwitch, a.selected = s.Active, s.LastSwitch, w.elapsed()
+		if a.unsubscribe(); s.Active != 0 {
+			a.stream = &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsed: w.elapsed}
+			x, hired := a.stream, s.Hire
+			x.stop = w.spawn(ctx, func(ctx context.Context) { x.follow(ctx, w.party, hired) })
+		}
+	}
+	w.trackBrokers(ctx)
+	return nil
+}
+
+func (a *assignment) unsubscribe() {
+	if a.stream != nil {
+		a.stream.stop()
+		a.stream = nil
+	}
+}
+
+// trackBrokers keeps a heartbeat for each broker that a stream uses.
+func (w *verifier) trackBrokers(ctx context.Context) {
+	used := make(map[place]bool)
+	for _, a := range w.assignments {
+		if x := a.stream; x != nil {
+			x.update(func() { used[x.broker] = true })
+		}
+	}
+	for at, b := range w.brokers {
+		if !used[at] && !used[place{}] { // a new stream may be about to use it
+			b.stop()
+			delete(w.brokers, at)
+		}
+	}
+	for at := range used {
+		if w.brokers[at] == nil && at != (place{}) {
+			h := newHeartbeat(w.elapsed)
+			h.last -= min(h.last, maxCoverageMS) // the stream may have stalled before this heartbeat began
+			w.brokers[at] = &brokerWatch{h, w.spawn(ctx, func(ctx context.Context) { h.watchBroker(ctx, at.address) })}
+		}
+	}
+}

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// probeRig is a verifier of one hired camera, with a delay of 500 ms and an interval of 2 s.
+type probeRig struct {
+	*verifier
+	terms  service
+	stream frameStream
+	broker *heartbeat
+	ms     uint64
+}
+
+func newProbeRig(ownBroker bool) *probeRig {
+	r := &probeRig{terms: service{Active: 3, EpochMS: 60_000, Epochs: 1, DelayMS: 500, Resolution: 240, Hire: true}}
+	elapsed := func() uint64 { return r.ms }
+	r.broker, r.stream.listening = newHeartbeat(elapsed), true
+	r.verifier = &verifier{
+		party: new(party), records: new(book[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
+		elapsed: elapsed, process: newHeartbeat(elapsed),
+		brokers: map[place]*brokerWatch{{}: {heartbeat: r.broker}}, ownBrokers: map[place]bool{{}: ownBroker},
+	}
+	return r
+}
+
+// advance lets the heartbeats beat until a time, except during their stalls.
+func (r *probeRig) advance(to uint64, broker, process span) {
+	for r.ms < to {
+		r.ms += 100
+		for h, stall := range map[*heartbeat]span{r.broker: broker, r.process: process} {
+			if r.ms <= stall[0] || r.ms >= stall[1] {
+				h.beat(false)
+			}
+		}
+	}
+}
+
+// The probe is taken at 30 s.
+func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
+	good, pause := testFrame(t, 240), span{29_000, 30_000}
+	frame := func(captured, arrived uint64) feed.Frame {
+		return feed.Frame{Image: good, Captured: captured, Arrived: arrived}
+	}
+	delayed, small := frame(29_000, 30_000), feed.Frame{Image: testFrame(t, 120), Captured: 29_000, Arrived: 30_000}
+	for name, c := range map[string]struct {
+		frame           feed.Frame
+		broker, process span
+		foreign         bool
+		messages        uint64
+		want            Findings
+	}{
+		"late":                  {frame: delayed, want: Findings{Late: 1}},
+		"late in a stall":       {frame: delayed, broker: pause},
+		"verifier starved":      {frame: delayed, process: pause, foreign: true},
+		"stall in progress":     {frame: frame(25_000, 25_000), broker: span{25_500, 40_000}},
+		"earlier stall":         {frame: delayed, broker: span{20_000, 25_000}, want: Findings{Late: 1}},
+		"backdated":             {frame: frame(20_000, 30_000), broker: span{20_000, 25_000}, want: Findings{Late: 1}},
+		"postdated":             {frame: frame(31_000, 30_000), broker: pause, want: Findings{Late: 1}},
+		"silent before a stall": {frame: frame(20_000, 20_000), broker: pause, want: Findings{Missing: 1}},
+		"small in a stall":      {frame: small, broker: pause, want: Findings{LowResolution: 1}},
+		"stall from a flood":    {frame: delayed, broker: pause, messages: 100_000, want: Findings{Late: 1}},
+		"provider's broker":     {frame: delayed, broker: pause, foreign: true, want: Findings{Late: 1, Doubtful: 1}},
+	} {
+		r := newProbeRig(!c.foreign)
+		r.advance(30_000, c.broker, c.process)
+		r.stream.frames.Latest, r.stream.heard, r.stream.messages = c.frame, c.frame.Arrived, c.messages
+		r.observe(&r.terms, r.ms)
+		require.Equal(t, c.want, append(r.records.list, observation{})[0].findings(), name)
+	}
+}
+
+func TestVerifierDoesNotBlameTheProviderForItsOwnOutage(t *testing.T) {
+	r := newProbeRig(true)
+	for r.ms < 15_000 {
+		r.advance(r.ms+probeMS, span{}, span{})
+		r.observe(&r.terms, r.ms)
+	}
+	require.Equal(t, Findings{Missing: 2}, r.records.list[0].findings(), "not in the grace time")
+	require.False(t, r.records.list[0].conclusive())
+	r.stream.listening, r.stream.interrupted = false, true
+	r.observe(&r.terms, r.ms)
+	require.Empty(t, r.records.list)
+}
+
+func TestDoubtfulStallsEarnNothingAndFailWhenTheyPersist(t *testing.T) {
+	s := openCameraShop(t, 6, market.Uptime)
+	s.tick(80_000) // epochs 0 and 1 have no verdict
+	w := s.scripted(2, new(uint64))
+	defer w.records.close()
+	for _, c := range []struct {
+		epoch   uint32
+		total   Findings
+		reports bool
+	}{
+		{1, Findings{Good: 19, Late: 1, Doubtful: 1}, true},
+		{1, Findings{Good: 15, Late: 5, Doubtful: 5}, false},
+		{1, Findings{Good: 15, Late: 5, Doubtful: 1}, true},
+		{2, Findings{Good: 15, Late: 5, Doubtful: 5}, true},
+	} {
+		reason, err := w.inconclusive(t.Context(), &service{Hire: true, UptimeBps: 9000}, &observation{
+			Device: id(s.cameras[3]), Service: id(s.service), Epoch: c.epoch, Provider: 3, Probes: 20, Total: c.total,
+		})
+		require.NoError(t, err)
+		require.Equal(t, c.reports, reason == "", c)
+	}
+}
+
+func TestHeartbeatFollowsABroker(t *testing.T) {
+	s := openCameraShop(t, 5, market.Uptime)
+	var now atomic.Uint64
+	h := newHeartbeat(func() uint64 { return now.Add(1) })
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer background(t.Context(), &tasks, func(ctx context.Context) { h.watchBroker(ctx, s.broker.Address) })()
+	testenv.Eventually(t, "three beats", func() bool { return now.Load() > 3 })
+	require.Empty(t, h.since(reconnectGraceMS+1), "the connection lasts")
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package broker
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// reserved reports whether a device's topic belongs to a service. A provider is paid or slashed for what arrives there,
+// so neither the device nor its owner may publish on it.
+func reserved(v *ledger.View, device market.ID, name string) bool {
+	if name != feed.Live && name != feed.Minute {
+		_, frames := feed.ParseFrames(name)
+		return frames
+	}
+	return slices.ContainsFunc(v.Wanted[feed.Want(device)], func(id market.ID) bool {
+		s, _ := v.Service(id)
+		d, _ := v.Device(device)
+		return !s.Hire && s.Client == d.Owner && s.Active != 0
+	})
+}
+
+// reservedTopics lists the reserved topics of a device's current services.
+func (a *Access) reservedTopics(device market.ID) (topics []string) {
+	a.Ledger.View(func(v *ledger.View) {
+		if reserved(v, device, feed.Live) {
+			topics = []string{feed.Topic(device, feed.Live), feed.Topic(device, feed.Minute)}
+		}
+		for _, id := range cameraServices(v, device) {
+			topics = append(topics, feed.Topic(device, feed.Frames(id)))
+		}
+	})
+	slices.Sort(topics)
+	return slices.Compact(topics)
+}
