@@ -120,7 +120,9 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 func (x *Replica) replay(m protocols.WireMessage) error {
 	switch m := m.(type) {
 	case *smr.StateRecord, *smr.StoredState:
-		return x.restoreEpochState(smr.StateOf(m))
+		state, digest := smr.StateOf(m)
+		defer state.Release()
+		return x.restoreEpochState(state, digest)
 	case *Summary:
 		return x.replaySummary(m)
 	case *InitRecord:

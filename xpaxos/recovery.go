@@ -158,7 +158,9 @@ var errMissingBatch = errors.New("a batch is missing")
 func (x *Replica) replay(m protocols.WireMessage) error {
 	switch m := m.(type) {
 	case *smr.StateRecord, *smr.StoredState:
-		return x.restoreInitialState(smr.StateOf(m))
+		state, digest := smr.StateOf(m)
+		defer state.Release()
+		return x.restoreInitialState(state, digest)
 	case *Summary:
 		return x.replaySummary(m)
 	case *Prepare:

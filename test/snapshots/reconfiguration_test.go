@@ -61,7 +61,8 @@ func (w *changingWorld) Completed(_ int, c protocols.Completion) {
 }
 
 // startChanging returns a world whose operator changes the configuration twice. The second change may add the spare.
-func startChanging(t *testing.T, protocol string, join bool) *changingWorld {
+// wrappers apply to each replica's first lane.
+func startChanging(t *testing.T, protocol string, join bool, wrappers ...func(protocols.Node) protocols.Node) *changingWorld {
 	fixed, err := catalog.Protocols().Lookup(protocol)
 	require.NoError(t, err)
 	n, scheme, key := fixed.Replicas(1), netsim.AppSchemeOf(&netsim.Config{Seed: 1, Cluster: cluster.ID}), [32]byte{1}
@@ -84,6 +85,13 @@ func startChanging(t *testing.T, protocol string, join bool) *changingWorld {
 		Entry: *entry, N: n + 1, Clients: 1, PerClient: 1500, Options: map[string]int64{"checkpoint": 8},
 		App: func() protocols.Application {
 			return &epochApp{paddedApp: paddedApp{Application: micro.New(micro.Config{ReplyBytes: 8})}, restores: &w.restores}
+		},
+		Replica: func(c *protocols.Config) []protocols.Node {
+			lanes := entry.NewReplica(c)
+			for _, wrap := range wrappers {
+				lanes[0] = wrap(lanes[0])
+			}
+			return lanes
 		},
 		Config: func(c *netsim.Config) { // the default checker's history has neither the operator nor the epochs
 			c.Observers[0] = observe.New(observe.Config{N: n + 1, Finality: entry.Finality, Restarts: true})
@@ -136,6 +144,52 @@ func TestReconfigurationNeitherWaitsForASnapshotNorRestoresOne(t *testing.T) {
 		require.Zero(t, w.restores)
 		for _, x := range w.Samples[1:] { // in simulated time, which counts only the bytes of snapshots and the hops
 			require.Less(t, x.Finished.Sub(x.Sent), snapshotTime*3/4)
+		}
+	})
+}
+
+// stateCounter counts the states that a lane has created and not released.
+type stateCounter struct {
+	protocols.Node
+	open int
+}
+
+func (c *stateCounter) Start(env protocols.Env, boot protocols.Boot) {
+	c.Node.Start(countingEnv{env, &c.open}, boot)
+}
+
+type countingEnv struct {
+	protocols.Env
+	open *int
+}
+
+func (e countingEnv) Sub(label string) protocols.Env { return countingEnv{e.Env.Sub(label), e.open} }
+
+func (e countingEnv) NewState() protocols.State {
+	*e.open++
+	return countedState{protocols.NewState(e.Env).(protocols.BackgroundState), e.open}
+}
+
+type countedState struct {
+	protocols.BackgroundState
+	open *int
+}
+
+func (s countedState) Release() {
+	*s.open--
+	s.BackgroundState.Release()
+}
+
+func TestReconfigurationReleasesItsStates(t *testing.T) {
+	forEachReconfigurable(t, func(t *testing.T, protocol string) {
+		w := startChanging(t, protocol, false, func(n protocols.Node) protocols.Node { return &stateCounter{Node: n} })
+		w.finish(t)
+		served := 0
+		if protocol == "etcd-raft" { // it offers its logged state to peers
+			served = 1
+		}
+		for _, id := range protocols.Replicas(w.N - 1) {
+			require.Equal(t, served, w.Nodes[id][0].(*stateCounter).open, "replica %d", id)
 		}
 	})
 }
