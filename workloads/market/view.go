@@ -137,3 +137,6 @@ func (s *State) Order(slot ID, account uint64) (Order, bool) {
 
 // Cover returns a cover.
 func (s *State) Cover(id ID) (Cover, bool) { return read(s.covers, id) }
+
+// AllowsNotice reports whether a service was posted under rules that have ServiceNotice.
+func (s *State) AllowsNotice(v *Service) bool { return s.soundAt(v.Opened) }

@@ -4,7 +4,7 @@ package ledger
 
 import "github.com/edgebft/edgebft/workloads/market"
 
-// OfferEnd is the cause of an OfferWithdrawn event. Only the ledger withdraws offers; a provider cannot.
+// OfferEnd is the cause of an OfferWithdrawn event.
 type OfferEnd uint8
 
 // Causes of OfferWithdrawn.
@@ -13,6 +13,8 @@ const (
 	OfferExpired
 	ReplacedAfterFailure
 	ReplacedByBetter
+	GaveNotice
+	EndedAfterFailure
 )
 
 // FailedLast reports whether the latest verdict on an offer is Fail.
@@ -23,6 +25,10 @@ func (v *View) offerEnd(service market.ID, o *market.Offer) OfferEnd {
 	switch s, _ := v.Service(service); {
 	case s.State == market.ServiceEnded:
 		return EndedWithService
+	case o.Notice:
+		return GaveNotice
+	case o.LastTill <= s.Epoch && FailedLast(o):
+		return EndedAfterFailure
 	case o.LastTill <= s.Epoch:
 		return OfferExpired
 	case FailedLast(o):

@@ -55,7 +55,7 @@ func (f *fair) portal() *http.ServeMux {
 		Founded: founded, Genesis: sha256.Sum256(founded), Cluster: f.Keys.Cluster(), Names: f.names,
 		Epochs: func() (*epoch.Record, []epoch.Link) { return first, nil },
 		Now:    func() time.Time { return origin.Add(time.Duration(now()) * time.Millisecond) },
-		Live: &api.Live{Scheme: f.scheme, Now: now, Follow: func(market.ID) (<-chan string, func()) {
+		Live: &api.Live{Scheme: f.scheme, Now: now, Frame: f.latestFrame, Follow: func(market.ID) (<-chan string, func()) {
 			readings := make(chan string, 1)
 			readings <- "21.5"
 			return readings, func() {}

@@ -87,7 +87,8 @@ var sources embed.FS
 var files embed.FS
 
 // policy lets a page use what comes from this portal only, and nothing that stands in the page itself.
-const policy = "default-src 'self'; object-src 'none'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'"
+const policy = "default-src 'self'; img-src 'self' blob:; object-src 'none'; base-uri 'none'; " +
+	"form-action 'self'; frame-ancestors 'none'"
 
 // server answers requests.
 type server struct {

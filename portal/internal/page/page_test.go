@@ -20,6 +20,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/nickname"
 	"github.com/edgebft/edgebft/portal/internal/portaltest"
@@ -55,8 +56,9 @@ type fair struct {
 	broker  *ecdh.PrivateKey
 	devices []market.ID
 	now     time.Time
-	up      atomic.Int32 // validators
-	expires time.Time    // of the certificate
+	frame   atomic.Pointer[feed.Frame] // the latest of every camera
+	up      atomic.Int32               // validators
+	expires time.Time                  // of the certificate
 }
 
 // origin is when the ledger's time was 0.
@@ -66,7 +68,7 @@ func seedOf(account uint64) [32]byte { return [32]byte{byte(account), 0xA1} }
 
 func open(t *testing.T) *fair { return openWithRules(t, market.MaxRules()) }
 
-func openWithRules(t *testing.T, rules uint8) *fair {
+func openWithRules(t *testing.T, rules uint8, changes ...func(*market.Genesis)) *fair {
 	t.Helper()
 	scheme := auth.RealApp()
 	g := &market.Genesis{Chain: 7, F: 1, Replicas: []uint64{11, 12, 13, 14}, AdminQuorum: 1, FirstAccount: 100, Rules: rules}
@@ -83,6 +85,9 @@ func openWithRules(t *testing.T, rules uint8) *fair {
 		g.Accounts = append(g.Accounts, a)
 	}
 	g.Models = []market.GenesisModel{{ID: market.ID{0x4D}, Model: market.Model{OEM: maker, Class: 1}}}
+	for _, change := range changes {
+		change(g)
+	}
 	f := &fair{T: t, Cluster: portaltest.New(t, g, scheme), scheme: scheme, things: t.TempDir(), now: origin.Add(time.Minute), expires: origin.AddDate(1, 0, 0)}
 	f.up.Store(4)
 	var err error

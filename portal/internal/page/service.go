@@ -3,6 +3,7 @@
 package page
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -21,6 +22,8 @@ type epochRow struct {
 	Status  statusBadge
 	Quality string
 	Outcome string
+	// Reason explains an epoch that did not pass. Served is the paid time, if that is less than the epoch.
+	Reason, Served string
 	// Successor is the provider of the next epoch, if that is another one.
 	Successor uint64
 }
@@ -48,10 +51,15 @@ func epochRows(v *ledger.View, id market.ID, s *market.Service, limit int) (rows
 		}
 		if s.Mechanism == market.Voting && j.Provider != 0 {
 			r.Quality = grouped(uint64(j.Reveals)) + " of " + count(len(j.Panel), "vote", "votes") + " cast"
-		} else if s.Mechanism == market.Uptime && j.Verdict == market.Fail && j.QBucket >= s.UptimeBps {
-			r.Quality = "too slow"
-		} else if j.Verdict != market.None {
+			if j.Quorum != 0 {
+				r.Quality += fmt.Sprintf(", quorum %d", j.Quorum)
+			}
+		} else if j.Verdict != market.None && !tooSlow(s, &j) {
 			r.Quality = basisPoints(uint64(j.QBucket)) + " good"
+		}
+		r.Reason = reasonFor(s, &j)
+		if j.Verdict == market.Pass && j.UnservedMS != 0 {
+			r.Served = basisPoints(uint64(s.EpochMS-min(j.UnservedMS, s.EpochMS)) * 10_000 / uint64(s.EpochMS))
 		}
 		if next != j.Provider {
 			r.Successor = next
@@ -61,19 +69,49 @@ func epochRows(v *ledger.View, id market.ID, s *market.Service, limit int) (rows
 	return rows
 }
 
+// tooSlow reports whether an audit failed although the uptime sufficed.
+func tooSlow(s *market.Service, j *market.Judgement) bool {
+	return s.Mechanism == market.Uptime && j.Verdict == market.Fail && j.QBucket >= s.UptimeBps
+}
+
+// reasonFor returns why an epoch did not pass. If the ledger has no cause, it states what follows from the verdict.
+func reasonFor(s *market.Service, j *market.Judgement) string {
+	switch {
+	case j.State != market.JudgementSettled || j.Verdict == market.Pass || j.Provider == 0:
+		return ""
+	case j.Cause != market.NoCause:
+		return j.Cause.String()
+	case j.Verdict == market.None:
+		return market.CauseUnverified.String()
+	case tooSlow(s, j):
+		return market.CauseLate.String()
+	case s.Mechanism == market.Uptime:
+		return "uptime below " + basisPoints(uint64(s.UptimeBps))
+	case s.Mechanism == market.Sampling:
+		return "too many samples failed"
+	}
+	return "the verifiers reported no cause"
+}
+
 // providerRow is a current or former offer.
 type providerRow struct {
 	market.Offer
 	Account    uint64
 	Reputation uint16
 	Status     statusBadge
+	Source     *named
 }
 
-func providerRowOf(v *ledger.View, id market.ID, provider uint64) providerRow {
+func (s *server) providerRowOf(v *ledger.View, id market.ID, provider uint64) providerRow {
 	o, _ := v.Offer(id, provider)
 	a, _ := v.Account(provider)
 	r := providerRow{Offer: o, Account: provider, Reputation: a.Rep / 100, Status: statusBadge{"Inactive", ""}}
+	r.Source = s.offered(v, o.Device)
 	switch {
+	case o.Notice && o.State == market.OfferActive:
+		r.Status = statusBadge{"Serving its notice", "warn"}
+	case o.Notice:
+		r.Status = statusBadge{"Gave notice", ""}
 	case o.State == market.OfferActive:
 		r.Status = statusBadge{"Serving", "ok"}
 	case o.State == market.OfferCandidate:
@@ -92,6 +130,8 @@ type serviceView struct {
 	Paid, Slashed uint64
 	Switch        *epochRow // the latest one
 	Attested      bool
+	Seats         []voterRow
+	Parties       serviceParties
 	News          []news
 }
 
@@ -106,7 +146,8 @@ func (s *server) service(w http.ResponseWriter, r *http.Request) {
 		x.serviceCard = s.serviceCard(v, id, epochsShown)
 		providers := slices.Sorted(maps.Keys(v.Standings(id)))
 		x.Providers = leaf(&scope{Path: r.URL.Path, query: r.URL.Query()}, "page", providers, nil,
-			func(n uint64) providerRow { return providerRowOf(v, id, n) })
+			func(n uint64) providerRow { return s.providerRowOf(v, id, n) })
+		x.Seats, x.Parties = voterRows(&x.serviceCard), partiesOf(v, &x.serviceCard, providers)
 		x.Charts = s.standingCharts(v, &x.serviceCard, providers)
 	})
 	if !ok {

@@ -20,6 +20,8 @@ func aboutService(e *ledger.Event) bool {
 
 var offerEndings = map[ledger.OfferEnd]string{
 	ledger.EndedWithService:     "the offer of WHO ended with the service",
+	ledger.GaveNotice:           "WHO left after giving notice",
+	ledger.EndedAfterFailure:    "the offer of WHO ended after a failed epoch",
 	ledger.OfferExpired:         "the offer of WHO expired",
 	ledger.ReplacedAfterFailure: "WHO was replaced after a failed epoch",
 	ledger.ReplacedByBetter:     "WHO was replaced by a better offer",

@@ -4,7 +4,6 @@ package page
 
 import (
 	"encoding/hex"
-	"encoding/json"
 	"net/http"
 	"strconv"
 
@@ -12,44 +11,75 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// maxServiceOptions bounds a list in the form for a new service.
+// maxServiceOptions bounds a list in the forms of services.
 const maxServiceOptions = 1000
 
-// serviceChoices serves the options of that form: an account's devices, and the verifiers outside its organisation.
+type serviceOption struct {
+	Value  string `json:"value"`
+	Label  string `json:"label"`
+	Camera bool   `json:"camera,omitempty"`
+	// Outside is set if the service does not accept the device.
+	Outside bool `json:"outside,omitempty"`
+}
+
+// serviceChoices serves the options of those forms: an account's devices, checked against ?service= if given, the
+// verifiers outside its organisation, and the positions of the providers' cameras.
 func (s *server) serviceChoices(w http.ResponseWriter, r *http.Request) {
-	type option struct {
-		Value  string `json:"value"`
-		Label  string `json:"label"`
-		Camera bool   `json:"camera,omitempty"`
-	}
 	var x struct {
-		Devices  []option `json:"devices,omitempty"`
-		Auditors []option `json:"auditors,omitempty"`
-		Voting   bool     `json:"voting"`
-		Attested bool     `json:"attested"`
+		Devices  []serviceOption `json:"devices,omitempty"`
+		Auditors []serviceOption `json:"auditors,omitempty"`
+		Cameras  [][2]int32      `json:"cameras,omitempty"`
+		Voters   int             `json:"voters"` // organisations
+		Attested bool            `json:"attested"`
 	}
 	account, _ := strconv.ParseUint(r.FormValue("account"), 10, 64)
+	serviceID, _ := idOf(r.FormValue("service"))
 	s.ledger.View(func(v *ledger.View) {
+		service, offering := v.Service(serviceID)
 		for _, id := range v.Owned[account] {
 			if d, _ := v.Device(id); !d.Revoked && len(x.Devices) < maxServiceOptions {
-				m, _ := v.Model(d.Model)
-				x.Devices = append(x.Devices, option{hex.EncodeToString(id[:]), s.title(&d), s.class(m.Class) == "camera"})
+				x.Devices = append(x.Devices, serviceOption{
+					Value: hex.EncodeToString(id[:]), Label: s.title(&d), Camera: s.isCamera(&d),
+					Outside: offering && service.Accepts(&d, account) != market.OK,
+				})
 			}
 		}
+		if offering {
+			return
+		}
 		client, _ := v.Account(account)
+		voters := make(map[uint32]bool)
 		for _, n := range v.Verifiers {
 			a, _ := v.Account(n)
 			if a.Org == client.Org {
 				continue
 			}
 			if a.Has(market.Auditor) && len(x.Auditors) < maxServiceOptions {
-				x.Auditors = append(x.Auditors, option{Value: strconv.FormatUint(n, 10), Label: s.person(n).Name})
+				x.Auditors = append(x.Auditors, serviceOption{Value: strconv.FormatUint(n, 10), Label: s.person(n).Name})
 			}
-			x.Voting = x.Voting || a.Has(market.Voter)
+			if a.Has(market.Voter) {
+				voters[a.Org] = true
+			}
 			x.Attested = x.Attested || a.Has(market.TEEBroker) && fairRules(v)
 		}
+		x.Voters, x.Cameras = len(voters), s.camerasForHire(v)
 	})
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	_ = json.NewEncoder(w).Encode(x) // fails only if the client has left
+	writeJSON(w, x)
+}
+
+func (s *server) isCamera(d *market.Device) bool {
+	class, ok := s.o.Vocabulary.Classes["camera"]
+	return ok && int64(d.Class) == class
+}
+
+// camerasForHire returns the latitude and longitude of the cameras that providers own.
+func (s *server) camerasForHire(v *ledger.View) (places [][2]int32) {
+	for _, id := range v.Devices.After(market.ID{}, devicesRead) {
+		if d, _ := v.Device(id); s.isCamera(&d) && !d.Revoked {
+			if owner, _ := v.Account(d.Owner); owner.Has(market.Provider) {
+				places = append(places, [2]int32{d.Lat, d.Lon})
+			}
+		}
+	}
+	return places
 }

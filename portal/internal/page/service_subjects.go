@@ -24,8 +24,11 @@ type serviceSubjects struct {
 	bySpec map[market.Hash]serviceSubject
 }
 
-// find returns the zero value unless the service is for a device that its client owns.
+// find returns the zero value unless the service hires devices, or is for a device that its client owns.
 func (c *serviceSubjects) find(v *ledger.View, s *market.Service) serviceSubject {
+	if s.Hire {
+		return serviceSubject{Lines: s.Resolution}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.hashed == nil {

@@ -35,6 +35,10 @@ type serviceCard struct {
 	// Running is set while the service has epochs to come.
 	Running bool
 	History []epochRow
+	// Source is the device of the active offer, if the service hires devices.
+	Source *named
+	// Enrolments counts the voters that have not left.
+	Enrolments int
 }
 
 // basisPoints formats a share of 10,000 as a percentage.
@@ -52,11 +56,28 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 	if c.Known {
 		c.Title = s.named(v, c.Device).Title
 	}
+	if x.Hire {
+		c.Title = "Sensor for " + s.person(x.Client).Name
+		if c.Lines != 0 {
+			c.Title = fmt.Sprintf("%dp camera for %s", c.Lines, s.person(x.Client).Name)
+		}
+		active, _ := v.Offer(id, x.Active)
+		c.Source = s.offered(v, active.Device)
+	}
+	for _, e := range x.Voters() {
+		if e.Until == 0 {
+			c.Enrolments++
+		}
+	}
 	switch {
 	case x.State == market.ServiceEnded:
 		c.Status = statusBadge{"Ended", ""}
 	case !c.Running:
 		c.Status = statusBadge{"Awaiting the last verdict", "warn"}
+	case x.Notice:
+		c.Status = statusBadge{"Notice given", "warn"}
+	case x.Active == 0 && c.Enrolments < int(x.Quorum):
+		c.Status = statusBadge{"Waiting for voters", "warn"}
 	case x.Active == 0:
 		c.Status = statusBadge{"Open for offers", "warn"}
 	default:
@@ -79,6 +100,25 @@ func (s *server) serviceCard(v *ledger.View, id market.ID, epochs int) serviceCa
 	return c
 }
 
+// offered returns nil for an offer that names no device.
+func (s *server) offered(v *ledger.View, device market.ID) *named {
+	if device == (market.ID{}) {
+		return nil
+	}
+	n := s.named(v, device)
+	return &n
+}
+
+// Area describes the district.
+func (c serviceCard) Area() string {
+	b := c.District
+	if b == (market.BBox{}) {
+		return "anywhere"
+	}
+	return fmt.Sprintf("%s to %s, %s to %s", degree(b.MinLat, "N", "S"), degree(b.MaxLat, "N", "S"),
+		degree(b.MinLon, "E", "W"), degree(b.MaxLon, "E", "W"))
+}
+
 // services lists all services, or those of one client.
 func (s *server) services(w http.ResponseWriter, r *http.Request) {
 	body := struct {
@@ -86,13 +126,14 @@ func (s *server) services(w http.ResponseWriter, r *http.Request) {
 		Services    sheet[serviceCard]
 		Resolutions []uint16
 		BadSamples  uint64
+		Hiring      bool
 	}{scope: scope{Path: r.URL.Path, query: r.URL.Query()}, Resolutions: feed.Resolutions[:]}
 	var missing string
 	s.ledger.View(func(v *ledger.View) {
 		if missing = s.narrow(v, &body.scope); missing != "" {
 			return
 		}
-		body.BadSamples = v.Param(market.SampleC)
+		body.BadSamples, body.Hiring = v.Param(market.SampleC), v.Param(market.RulesVersion) >= 6
 		body.Services = leaf(&body.scope, "page", body.choose(v.Services, v.Posted, nil), func(id market.ID) uint64 {
 			x, _ := v.Service(id)
 			return urgency(x.State != market.ServiceEnded, x.Opened)

@@ -148,7 +148,7 @@ func TestServicePagesDescribeTheMethod(t *testing.T) {
 
 func TestServiceChoicesOmitTheClientsOrganisation(t *testing.T) {
 	f := openService(t, market.Uptime)
-	require.JSONEq(t, fmt.Sprintf(`{"devices": [{"value": "%x", "label": "<img>Gate"}], "voting": false,
+	require.JSONEq(t, fmt.Sprintf(`{"devices": [{"value": "%x", "label": "<img>Gate"}], "voters": 0,
 		"attested": false, "auditors": [{"value": "2", "label": "maker"}]}`, f.devices[0]),
 		f.get(http.StatusOK, "/services/choices?account=3"))
 	f.get(http.StatusNotFound, "/services/typo")

@@ -81,6 +81,7 @@ const payloads = {
   providerOffer: x => [
     0x41, unhex(x.service), number(x.price, 8), number(x.stake, 8), number(x.q, 2), number(x.ttlEpochs, 4)],
   serviceNotice: x => [0x4a, unhex(x.service)],
+  voterLeave: x => [0x4c, unhex(x.service)],
   stakeDeposit: x => [0x48, number(x.amount, 8)],
   channelOpen: x => [0x50, number(x.payee, 8), number(x.deposit, 8), number(x.settleMs, 8)],
   channelStartSettle: x => [0x53, unhex(x.channel)],

@@ -2,6 +2,7 @@
 
 // The forms of verified services: a client posts requirements, and a provider stakes and offers.
 
+import { districtIn, startDistrict } from './district.js';
 import { own, tokens } from './find.js';
 import { fairRules, get, Problem, send } from './send.js';
 import { max } from './terms.js';
@@ -9,7 +10,12 @@ import { max } from './terms.js';
 const sampling = '1', voting = '2', attested = '3', audit = '4';
 // The same terms as "portal service post".
 const sampleSize = 10, majorityTrust = 2, minIntervals = 4;
+// The default limits of "portal provide".
+const minDelayMS = 500, maxUptime = 99;
 
+// hiring reports whether the ledger's services can hire devices, and have notice and a quorum.
+const hiring = params => Number(params.rules_version) >= 6;
+const camerasFirst = (a, b) => !a.camera - !b.camera || a.label.localeCompare(b.label);
 const whole = input => BigInt(/^\d+$/.test(input.value) ? input.value : input.valueAsNumber);
 const budgetOf = f => (whole(f.price) + whole(f.fee)) * whole(f.epochs);
 
@@ -23,34 +29,47 @@ function requireBalance(account, amount, remedy) {
 function adapt(form, params) {
   const f = form.elements, readings = f.resolution.value === '0';
   if (readings) f.mechanism.value = audit;
+  f.district.hidden = f.district.disabled = !!f.device.value;
+  f.resolution.options[0].disabled = !f.device.value;
+  f.quorum.disabled = f.mechanism.value !== voting || !hiring(params);
   f.mechanism.disabled = readings;
   f.delay.disabled = readings || !(Number(params.rules_version) >= 2);
   f.interval.disabled = !fairRules(params);
   f.uptime.disabled = f.mechanism.value === sampling;
   f.auditor.disabled = f.mechanism.value === voting || !fairRules(params);
   document.getElementById('method-help').textContent = f.mechanism.selectedOptions[0].dataset.help;
+  document.getElementById('strict-terms').hidden =
+    !(!f.delay.disabled && f.delay.valueAsNumber < minDelayMS || !f.uptime.disabled && f.uptime.value > maxUptime);
+  const ending = hiring(params) ? 'until the service ends, or you give notice' : 'and cannot be cancelled';
   form.querySelector('output').textContent = [f.price, f.fee, f.epochs].every(input => input.validity.valid) ?
-    `This locks ${tokens(budgetOf(f))} and cannot be cancelled. Whatever is not spent is refunded.` : '';
+    `This locks ${tokens(budgetOf(f))} ${ending}. Whatever is not spent is refunded.` : '';
 }
 
 // preparePost fills the form's lists. It returns the reason if the account cannot post.
 async function preparePost(form, me) {
-  const [{ devices = [], auditors = [], ...available }, { params }] =
+  const [{ devices = [], auditors = [], cameras = [], ...available }, { params }] =
     await Promise.all([get('/services/choices?account=' + me.account), get('/v1/params')]);
-  if (!devices.length) return 'Only the owner of a device can post requirements for it. Register a device first.';
+  if (!devices.length && !hiring(params)) {
+    return 'Hiring a camera needs rules version 6. On this ledger, you can post only for a device that you own.';
+  }
   const f = form.elements;
-  devices.sort((a, b) => !a.camera - !b.camera || a.label.localeCompare(b.label));
-  f.device.append(...devices.map(d => new Option(d.label, d.value)));
+  devices.sort(camerasFirst);
+  f.device.append(...devices.map(d => new Option(`Your device: ${d.label}`, d.value)));
   f.auditor.append(...auditors.map(a => new Option(a.label, a.value)));
   for (const option of f.mechanism.options) {
-    option.disabled = option.value === voting && !available.voting || option.value === attested && !available.attested;
+    option.disabled = option.value === voting && available.voters < (hiring(params) ? 2 : 1) ||
+      option.value === attested && !available.attested;
     if (option.disabled) option.text += ': not available here';
   }
-  const suggest = () => { f.resolution.value = devices[f.device.selectedIndex].camera ? '720' : '0'; };
+  f.quorum.max = Math.min(f.quorum.max, available.voters);
+  const suggest = () => {
+    f.resolution.value = !f.device.value || devices.find(d => d.value === f.device.value).camera ? '720' : '0';
+  };
   f.device.addEventListener('input', suggest);
   form.addEventListener('input', () => adapt(form, params));
   suggest();
   adapt(form, params);
+  startDistrict(form, cameras);
   return '';
 }
 
@@ -60,7 +79,8 @@ async function post(form, me, tell) {
     throw new Problem('There is no auditor outside your organisation. Ask a registrar to admit one.');
   }
   const optional = input => input.disabled || !input.value ? 0 : input.value;
-  const topic = f.device.value + (f.resolution.value === '0' ? '/sensor/live' : `/camera/${f.resolution.value}p`);
+  const hire = !f.device.value, resolution = Number(f.resolution.value), district = districtIn(f);
+  const topic = (hire ? '' : f.device.value + '/') + (resolution ? `camera/${resolution}p` : 'sensor/live');
   const terms = {
     mechanism, budget, auditor: optional(f.auditor), priceMax: whole(f.price), panelFee: whole(f.fee),
     delayMs: Number(optional(f.delay)), uptimeBps: Math.round(100 * optional(f.uptime)), minStake: whole(f.stake),
@@ -73,11 +93,28 @@ async function post(form, me, tell) {
   }
   const [account, { params }] = await Promise.all([get('/v1/accounts/' + me.account), get('/v1/params')]);
   requireBalance(account, budget + BigInt(params.minimum_fee), 'Lower the price or the number of epochs.');
-  await send(me.wallet, 'servicePost', { ...terms, hystBps: params.hyst_bps }, tell);
+  if (hiring(params)) Object.assign(terms, { hire, resolution, district, quorum: Number(optional(f.quorum)) });
+  const { result } = await send(me.wallet, 'servicePost', { ...terms, hystBps: params.hyst_bps }, tell);
   form.closest('details').open = false;
   form.closest('details').querySelector('summary').focus();
   tell(`Your requirements are posted, with ${tokens(budget)} locked. ` +
-    `The best offer is selected in ${terms.epochMs / 1000n} seconds.`, 'ok');
+    `The best offer is selected in ${terms.epochMs / 1000n} seconds. `, 'ok');
+  document.getElementById('told').append(
+    Object.assign(document.createElement('a'), { href: '/services/' + result.service, textContent: 'Open the service' }));
+}
+
+// listDevices fills in the account's devices. It returns the reason if the service accepts none.
+async function listDevices(form, me) {
+  const select = form.elements.device;
+  const { devices = [] } = await get(`/services/choices?account=${me.account}&service=${form.dataset.service}`);
+  if (!devices.length) return 'You have no device to offer. Register one under “Owners”.';
+  if (devices.every(d => d.outside)) return 'None of your devices is in the district of this service.';
+  select.append(...devices.sort(camerasFirst).map(d =>
+    Object.assign(new Option(d.label + (d.outside ? ': outside the district' : ''), d.value), { disabled: !!d.outside })));
+  const showCommand = () => { document.getElementById('offered-device').textContent = select.value; };
+  select.addEventListener('input', showCommand);
+  showCommand();
+  return '';
 }
 
 // prepareOffer returns the reason if the account cannot offer.
@@ -86,7 +123,8 @@ async function prepareOffer(form, me) {
     await Promise.all([get('/v1/accounts/' + me.account), get('/v1/services/' + form.dataset.service)]);
   if (!account.roles?.includes('provider')) return 'Only providers can offer. Ask a registrar for such an account.';
   const related = Number(auditor) && (await get('/v1/accounts/' + auditor)).org === account.org;
-  return related ? 'You cannot offer, because the auditor of this service belongs to your organisation.' : '';
+  if (related) return 'You cannot offer, because the auditor of this service belongs to your organisation.';
+  return form.elements.device ? listDevices(form, me) : '';
 }
 
 // offer deposits the missing stake, but only after checking that the ledger will accept the offer.
@@ -96,17 +134,21 @@ async function offer(form, me, tell) {
     get('/v1/accounts/' + me.account), get('/v1/services/' + service), get('/v1/params'),
     get(`/v1/services/${service}/offers/${me.account}`).catch(e => e.status === 404 ? null : Promise.reject(e)),
   ]);
-  const locked = BigInt(earlier?.stake ?? 0);
+  const locked = BigInt(earlier?.stake ?? 0), device = form.elements.device?.value;
   if (terms.state === 'ended' || terms.epoch === terms.epochs) throw new Problem('This service has no epochs left.');
   if (earlier && (earlier.state === 'leaving' || !(Number(params.rules_version) >= 2))) {
     throw new Problem('You can offer again when the stake of your earlier offer has unlocked.');
+  }
+  if (terms.notice) throw new Problem('The client has given notice, so this service needs no more offers.');
+  if (device && earlier && earlier.device !== device) {
+    throw new Problem('Your offer names another device. Choose that one, or give notice and wait for your stake.');
   }
   if (stake < locked) throw new Problem(`A stake cannot be lowered. Enter at least ${tokens(locked)}.`);
   const amount = max(0, stake - locked - BigInt(account.freeStake));
   requireBalance(account, amount + BigInt(params.minimum_fee) * (amount ? 2n : 1n), 'Lower the stake or add funds.');
   if (amount) await send(me.wallet, 'stakeDeposit', { amount }, tell);
   const q = Math.max(terms.qMin, terms.uptimeBps);
-  await send(me.wallet, 'providerOffer', { service, price, stake, q, ttlEpochs: terms.epochs }, tell);
+  await send(me.wallet, 'providerOffer', { service, device, price, stake, q, ttlEpochs: terms.epochs }, tell);
   tell(`You offer ${tokens(price)} per epoch with a stake of ${tokens(stake)}.` +
     (amount ? ` ${tokens(amount)} moved from your balance to your stake.` : ''), 'ok');
 }

@@ -194,6 +194,8 @@ async function start() {
   startForms();
   if (find('my-channels')) await (await import('./channels.js')).startChannels(attempt, tell);
   if (find('service-form')) await (await import('./services.js')).startServices(attempt, tell);
+  if (find('notice')) await (await import('./notice.js')).startNotice(attempt, tell);
+  if (find('frames')) await (await import('./images.js')).startImages();
   if (find('keyless')) await startTrade(attempt, tell);
   if (find('own') || find('yours')) await startOwner(find('own'), attempt, tell);
   if (!('unproven' in document.body.dataset)) { // otherwise there is nothing to check by

@@ -10,7 +10,7 @@ import { get, number } from './send.js';
 const ascii = text => new TextEncoder().encode(text);
 
 // token lets this page read for an hour what the account has access to. It is of no use at another address.
-async function token(wallet) {
+export async function token(wallet) {
   const [status, account] = await Promise.all([get('/v1/status'), accountOf(wallet.publicKey)]);
   const end = BigInt(status.time) + BigInt(status.behind ?? 0) + 3_500_000n; // the clock goes on meanwhile
   const body = join(number(account.account, 8), number(end, 8));
