@@ -20,7 +20,7 @@ import (
 )
 
 // readingSeller starts validators with a fee of 1, a portal, and a device that has 1 token and charges 2 per reading.
-func readingSeller(t *testing.T) (w *world, g *gate, device market.ID, balance func() any) {
+func readingSeller(t *testing.T) (w *world, g *gate, device market.ID, earned func() uint64) {
 	long(t)
 	w = newWorld(t, func(f *founding.File) { f.Params = founding.Params{"minimum_fee": 1} })
 	g = w.portal(0)
@@ -28,7 +28,7 @@ func readingSeller(t *testing.T) (w *world, g *gate, device market.ID, balance f
 		Portal: g.url, Key: [32]byte{1}, Maker: new([32]byte(w.seeds["maker"])), Owner: new([32]byte(w.seeds["alice"])),
 		Title: "<b>Meter</b>", Pause: 20 * time.Millisecond, ReadingPrice: 2, Promises: filepath.Join(t.TempDir(), "p"),
 	}
-	account, err := (&Opening{Portal: g.url, Registrar: w.seeds["registrar"], Key: d.Key, Tokens: 1}).Open(t.Context())
+	_, err := (&Opening{Portal: g.url, Registrar: w.seeds["registrar"], Key: d.Key, Tokens: 1}).Open(t.Context())
 	require.NoError(t, err)
 	device = (&Hardware{Key: d.Key}).ID()
 	done := make(chan error)
@@ -38,12 +38,14 @@ func readingSeller(t *testing.T) (w *world, g *gate, device market.ID, balance f
 		_, err := client.New(g.url).ReadingOffer(t.Context(), device)
 		return err == nil
 	})
-	return w, g, device, func() any { return g.get(fmt.Sprint("/v1/accounts/", account))["balance"] }
+	owner := fmt.Sprint("/v1/accounts/", w.wallet("alice").Account)
+	before := g.number(owner, "balance")
+	return w, g, device, func() uint64 { return g.number(owner, "balance") - before }
 }
 
 func TestChannelInPython(t *testing.T) {
 	testenv.Needs(t, "Python with cryptography")
-	w, g, device, balance := readingSeller(t)
+	w, g, device, earned := readingSeller(t)
 	out := python.Run(t, []string{"cryptography"}, `
 import sys
 sys.path.insert(0, "../python")
@@ -60,6 +62,7 @@ assert "buys no reading" in refusal(lambda: bob.open_channel(device, 1))
 first = bob.open_channel(device.hex(), 9)
 sale = first.pay()
 [resumed] = bob.channels()
+assert resumed.max_price == 2
 assert resumed.last() == sale and sale.value > 0
 print(sale.cum, resumed.pay().cum, resumed.pay().cum, first.pay().cum)
 assert "is spent" in refusal(first.pay)
@@ -74,14 +77,14 @@ print(first.pay().count, first.close()["paid"], bob.channels())
 print(bob.open_channel(device, 7).close()["state"])  # not worth the device's fee
 `, g.url, fmt.Sprintf("%x", [32]byte(w.seeds["bob"])), fmt.Sprintf("%x", device))
 	require.Equal(t, "2 4 6 8\n5 10 []\nsettling\n", out)
-	require.Equal(t, "10", balance())
+	require.EqualValues(t, 9, earned(), "less the fee of the claim")
 	w.balances(g, map[string]string{"bob": "49979"}) // 10 paid, 7 locked, 4 fees
 }
 
 // A buyer opens a channel and pays in one browser, then continues and closes it in an empty one.
 func TestChannelInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
-	w, g, _, balance := readingSeller(t)
+	w, g, device, earned := readingSeller(t)
 	open := func(want string) *browser.Tab {
 		b := g.signIn(t, w.seeds["bob"])
 		b.Go("/channels")
@@ -109,6 +112,20 @@ func TestChannelInBrowser(t *testing.T) {
 	for _, want := range []string{"5 off-ledger promises", "2 ledger transactions", "10 paid, 1 refunded"} {
 		require.Contains(t, card, want)
 	}
-	require.Equal(t, "10", balance())
+	require.EqualValues(t, 9, earned(), "less the fee of the claim")
 	w.balances(g, map[string]string{"bob": "49989"})
+
+	bob, err := client.New(g.url).Account(t.Context(), w.seeds["bob"])
+	require.NoError(t, err)
+	offer, err := client.New(g.url).ReadingOffer(t.Context(), device)
+	require.NoError(t, err)
+	offer.Price = 1 // as if the device had raised it afterwards
+	_, err = bob.OpenChannel(t.Context(), offer, 11)
+	require.NoError(t, err)
+	b.Go("/channels")
+	b.Click("[name=one]")
+	b.Wait("#told", "The price rose from 1 token to 2 tokens")
+	b.Click("[name=accept]:not([hidden])")
+	b.Click("[name=one]")
+	b.Wait("[data-field=left]", "9 tokens")
 }

@@ -88,6 +88,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	if x.Address == "" {
 		x.Address = protocol + "://" + p.broker.Address()
 	}
+	access.Address, x.BoundPasswords = x.Address, true
 	if err := p.broker.Start(); err != nil {
 		return nil, nil, err
 	}

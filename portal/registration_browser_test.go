@@ -3,6 +3,7 @@
 package portal
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"testing"
@@ -24,8 +25,8 @@ func chooseFile(tab *browser.Tab, field, content string) {
 		return ''`, content, field))
 }
 
-// An owner registers a certified device and sets its terms. In its first auction, the highest bidder does not pay, and
-// the win passes to a bidder on the page.
+// An owner registers a certified device, sets its terms and replaces its key. In its first auction, the highest bidder
+// does not pay, and the win passes to a bidder on the page.
 func TestRegistrationInBrowser(t *testing.T) {
 	testenv.Needs(t, "Chromium")
 	long(t)
@@ -72,7 +73,20 @@ func TestRegistrationInBrowser(t *testing.T) {
 	alice.Fill(".describe [data-attribute]", 3600)
 	alice.Click(".describe button")
 	alice.Wait("#told", "attributes are saved")
+	alice.Click("details:has(.rekey) summary")
 	alice.Screenshot("owner")
+	saved := alice.Eval(`let file;
+		URL.createObjectURL = blob => { file = blob; };
+		HTMLAnchorElement.prototype.click = () => {};
+		document.querySelector('[name=generate]').click();
+		return await file.text()`)
+	for _, step := range [][2]string{{string(certificate), "not a valid key file"}, {saved, "old key no longer works"}} {
+		chooseFile(alice, "newKey", step[0])
+		alice.Click(".rekey > button")
+		alice.Wait("#told", step[1])
+	}
+	_, err = hex.Decode(plug.Key[:], []byte(saved[:64]))
+	require.NoError(t, err)
 	plug.start()
 	require.Subset(t, g.get(device), map[string]any{
 		"owner": owner, "oem": decimal(w.wallet("maker").Account), "lat": -33869.0, "lon": 151209.0,

@@ -26,6 +26,7 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/portal/internal/page"
 	"github.com/edgebft/edgebft/portal/internal/relay"
+	"github.com/edgebft/edgebft/portal/internal/thing"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -54,6 +55,8 @@ type Options struct {
 	// Follow, if set, is the HTTP address of a leaf or relay. The portal then takes its blocks from that follower,
 	// verifies them, submits transactions through it and dials no validator. It implies Reserve.
 	Follow *url.URL
+	// Peers are the base URLs of other portals, from which this portal copies missing device descriptions.
+	Peers []*url.URL
 	// Reads an address may make in a second (100), Writes an account (20), and Streams of events that an address may have open (4).
 	Reads, Writes float64
 	Streams       int
@@ -137,6 +140,7 @@ type process struct {
 	monitor  *monitor.Monitor
 	queue    *order.Queue
 	relay    relay.Relay
+	peers    *thing.Peers
 	server   *http.Server
 	control  *node.Control
 	broker   broker.Broker
@@ -194,6 +198,10 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	if options.Names, err = nickname.Open(filepath.Join(p.Dir, "names")); err != nil {
 		return err
+	}
+	if len(p.Peers) > 0 {
+		p.peers = thing.NewPeers(p.Peers, p.Logger)
+		options.Peers = p.peers
 	}
 	handler, err := api.New(p.ledger, p.queue, options)
 	if err != nil {
@@ -321,6 +329,9 @@ func (p *process) close() error {
 	}
 	if p.broker != nil {
 		errs = append(errs, p.broker.Close())
+	}
+	if p.peers != nil {
+		p.peers.Close()
 	}
 	if p.queue != nil {
 		p.queue.Close()

@@ -10,6 +10,7 @@
 Private keys stay local. Amounts are in base units, times in ms of ledger time, and ids, keys and hashes are bytes.
 See docs/reference/http-api.md, docs/reference/transactions.md and docs/marketplace/channels.md.
 """
+import base64
 import hashlib
 import hmac
 import http.client
@@ -66,6 +67,7 @@ TYPES = {  # code and fields; copy what else you need from docs/reference/transa
     "CoverPay": "81 id u32",
     "OwnershipTransfer": "14 id h32 u64 u64",
     "GatewaySet": "1a id u64",
+    "DeviceRekey": "1c id pk",
     "ChannelOpen": "50 u64 u64 u64",
     "ChannelDeposit": "51 id u64",
     "ChannelClaim": "52 id u64 sig",
@@ -74,6 +76,7 @@ TYPES = {  # code and fields; copy what else you need from docs/reference/transa
 }
 OPTIONAL = {  # how many further u64 fields a type takes from version 5 of the rules on
     "DeviceCheckIn": 1,
+    "ChannelOpen": 1,  # from version 6
     "OwnershipTransfer": 1,
     "AccessBuy": 2,
     "ServicePost": 2,
@@ -246,6 +249,16 @@ class Account:
             )
         )
 
+    def broker_password(self, address: str, broker_key: bytes) -> str:
+        """Returns the MQTT password for the account's grants. Only the broker with this address and key accepts it."""
+        if not address.startswith(("mqtt://", "mqtts://")):
+            raise ValueError(f"{address!r} is not a valid broker address, such as mqtts://plug.example:8883")
+        own = X25519PrivateKey.from_private_bytes(hashlib.sha512(self.seed).digest()[:32])
+        shared = own.exchange(X25519PublicKey.from_public_bytes(broker_key))
+        account = struct.pack(">IQ", self.portal.ask("/v1/status")["chain"], self.number)
+        secret = mac(mac(b"", shared), b"edgebft/account-password/v1", account, address.encode(), b"\1")
+        return base64.urlsafe_b64encode(secret).rstrip(b"=").decode()
+
     def open_channel(self, device: "bytes | str", deposit: int) -> "Channel":
         """Locks a deposit in a new payment channel to a device that sells single readings."""
         device = bytes.fromhex(device) if isinstance(device, str) else device
@@ -253,7 +266,8 @@ class Account:
         price = int(offer["price"])
         if deposit < price:
             raise ValueError(f"a deposit of {deposit} buys no reading; deposit at least the price, {price}")
-        opened = self.send("ChannelOpen", int(offer["payee"]), deposit, int(offer["settleMs"]))
+        recorded = price if "owner" in offer else 0  # rules before version 6 reject the field
+        opened = self.send("ChannelOpen", int(offer["payee"]), deposit, int(offer["settleMs"]), recorded)
         return Channel(self, bytes.fromhex(opened["result"]["channel"]), price)
 
     def channels(self) -> list["Channel"]:
@@ -283,16 +297,18 @@ class Sale:
 class Channel:
     """The payer's end of a payment channel. It needs no storage: the device returns the payer's largest promise.
 
-    max_price limits the price of a reading, and defaults to the first price that the device quotes.
+    max_price limits the price of a reading, and defaults to the price at the opening. If the ledger has no record of
+    that price, it defaults to the first price that the device quotes.
     """
 
     def __init__(self, account: Account, channel: bytes, max_price: int = 0) -> None:
-        self.account, self.id, self.max_price = account, channel, max_price
+        self.account, self.id = account, channel
         self._path = "/v1/channels/" + channel.hex()
         self._key = Ed25519PrivateKey.from_private_bytes(account.seed)
         self._prefix = b"BFTMKT/promise/v1" + struct.pack(">I", account.portal.ask("/v1/status")["chain"]) + channel
         self._last: Sale | None = None
         self._deposit = 0
+        self.max_price = max_price or int(self.record().get("price", 0))
 
     def record(self) -> dict[str, str]:
         """Fetches the channel's ledger record."""

@@ -60,6 +60,11 @@ and locks nothing.`,
 		if err != nil {
 			return err
 		}
+		if opened && ch.Price == 0 {
+			if err := openingPricesOf(cmd).add(ch.ID, offer.Price); err != nil {
+				fmt.Fprintf(c.err, "Cannot store the opening price: %v. Pay with --max-price %d.\n", err, offer.Price)
+			}
+		}
 		if opened {
 			channelNote(c, "Locked %d tokens (fee %d). A reading costs %d. If the device is offline, a refund takes %v.",
 				ch.Deposit, payer.Fee(), offer.Price, time.Duration(ch.SettleMS)*time.Millisecond)
@@ -75,18 +80,23 @@ and locks nothing.`,
 // ensureChannel opens a channel unless the payer has an open one to the same device.
 func ensureChannel(ctx context.Context, payer *client.Account, o client.ReadingOffer, deposit uint64,
 ) (ch *client.Channel, opened bool, err error) {
-	if ch, err = channelTo(ctx, payer, o.Payee); err != nil || ch != nil && ch.State == "open" {
+	if ch, err = channelTo(ctx, payer, o.Payee, o.Owner); err != nil || ch != nil && payable(ch, o.Owner) {
 		return ch, false, err
 	}
 	ch, err = payer.OpenChannel(ctx, o, deposit)
 	return ch, true, err
 }
 
-// channelTo returns an open channel to the payee, otherwise a settling one, otherwise nil.
-func channelTo(ctx context.Context, payer *client.Account, payee uint64) (found *client.Channel, err error) {
+// payable reports whether a channel is open and pays no former owner.
+func payable(ch *client.Channel, owner uint64) bool {
+	return ch.State == "open" && cmp.Or(ch.Owner, owner) == owner
+}
+
+// channelTo returns a payable channel to the payee, otherwise an open one, otherwise a settling one, otherwise nil.
+func channelTo(ctx context.Context, payer *client.Account, payee, owner uint64) (found *client.Channel, err error) {
 	list, err := payer.Channels(ctx)
 	for _, ch := range list {
-		if ch.Payee == payee && (found == nil || found.State != "open") {
+		if ch.Payee == payee && (found == nil || found.State != "open" || !payable(found, owner) && payable(ch, owner)) {
 			found = ch
 		}
 	}
@@ -101,16 +111,16 @@ func findChannel(ctx context.Context, u portal.User, id market.ID) (*client.Chan
 		return nil, err
 	}
 	var device struct {
-		Key     string
-		Account uint64 `json:",string"`
+		Key            string
+		Account, Owner uint64 `json:",string"`
 	}
 	if api.Get(ctx, fmt.Sprintf("/v1/devices/%x", id), &device) != nil {
 		return payer.Channel(ctx, id)
 	}
 	if err := api.Get(ctx, "/v1/accounts?key="+device.Key, &device); err != nil {
-		return nil, fmt.Errorf("cannot find the account of device %x, which channels pay: %w", id, err)
+		return nil, fmt.Errorf("cannot find the account of device %x, which channels need: %w", id, err)
 	}
-	ch, err := channelTo(ctx, payer, device.Account)
+	ch, err := channelTo(ctx, payer, device.Account, device.Owner)
 	if err == nil && ch == nil {
 		err = fmt.Errorf(`account %d has no open channel to device %x; see "portal channel open"`, payer.Number, id)
 	}
@@ -125,14 +135,21 @@ offline. After an interruption, rerun the command on any machine with your key; 
 		Example: "  edgebft portal channel pay 00112233445566778899aabbccddeeff --key shop/keys/bob.key --count 10",
 	}
 	count := cmd.Flags().Uint64("count", 1, "readings to buy; 0 continues until the deposit is spent")
-	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the start)")
+	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the channel's opening)")
 	var u portal.User
 	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
 		ch, err := findChannel(ctx, u, id)
 		if err != nil {
 			return err
 		}
-		ch.MaxPrice = *maxPrice
+		if ch.MaxPrice = cmp.Or(*maxPrice, ch.MaxPrice); ch.MaxPrice == 0 {
+			if ch.MaxPrice, err = openingPricesOf(cmd).get(ch.ID); err != nil {
+				return err
+			}
+		}
+		if ch.MaxPrice == 0 {
+			channelNote(c, "The opening price of this channel is unknown, so the current price is the limit (--max-price).")
+		}
 		if s, err := ch.Last(ctx); err == nil && s.Count > 0 {
 			channelNote(c, "Resuming with %d of %d tokens spent. Reading %d was %v. The next costs %d.",
 				s.Cum, ch.Deposit, s.Count, s.Value, s.Price)
@@ -173,7 +190,8 @@ func channelCloseCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "close CHANNEL|DEVICE", Short: "close a channel and recover the unspent deposit", Args: cobra.ExactArgs(1),
 		Long: `Asks the device to claim, which refunds the rest at once. If the device does not, starts the settlement
-period for one transaction fee. The ledger then refunds the unclaimed deposit by itself.`,
+period for one transaction fee. A device that runs without its owner's key starts that period too. The ledger then
+refunds the unclaimed deposit by itself.`,
 	}
 	var u portal.User
 	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
@@ -191,9 +209,13 @@ period for one transaction fee. The ledger then refunds the unclaimed deposit by
 func channelClaimCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "claim [CHANNEL]", Short: "redeem a device's promises and close their channels", Args: cobra.MaximumNArgs(1),
-		Long: `Claims one channel or all, for one transaction fee each. --key is the device's key. A running device
-claims by itself; use this command after you stop the device for a long time.`,
-		Example: "  edgebft portal channel claim --key plug.key",
+		Long: `Claims one channel or all, for one transaction fee each. A running device claims by itself; use
+this command after you stop the device for a long time.
+
+--key is the device's key. From rules version 6, such a claim pays the owner after the settlement period, unless it
+takes the whole deposit. To be paid at once, give the owner's key, and the device's file as --promises.`,
+		Example: "  edgebft portal channel claim --key plug.key\n" +
+			"  edgebft portal channel claim --key alice.key --promises plug.promises",
 	}
 	var x portal.ChannelClaims
 	file := cmd.Flags().String("promises", "", promisesUsage)

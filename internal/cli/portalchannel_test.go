@@ -82,6 +82,8 @@ func TestChannelManual(t *testing.T) {
 	})
 	require.Contains(t, run(strings.Replace(end, "DEVICE", channel, 1)), "6 paid, 94 refunded")
 	require.Contains(t, run(claim), "nothing to claim")
+	require.Contains(t, run("edgebft portal key replace DEVICE plug-2.key --key shop/keys/alice.key"), "has the key in")
+	refused(sell, "has replaced the key")
 
 	testenv.Eventually(t, "the demo's battery pays its meter", func() bool {
 		seed, err := seedIn(filepath.Join(x.dir, "shop", "keys", "battery.key"))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -50,13 +51,21 @@ func (t *demoTown) channels(ctx context.Context) error {
 	if !now.sold {
 		d.Hour, d.Least, d.Term = 3600, 3000, time.Hour
 	}
+	sponsors := []*client.Account{meter}
+	if h.Owner != nil {
+		owner, err := client.New(t.url).Account(ctx, *h.Owner)
+		if err != nil {
+			return err
+		}
+		sponsors = append(sponsors, owner)
+	}
 	both, ctx := errgroup.WithContext(ctx)
 	both.Go(func() error { return d.Run(ctx) })
 	both.Go(func() error {
 		for deposit := uint64(demoFirstDeposit); ; {
 			pause := 500 * time.Millisecond
 			if offer, err := client.New(t.url).ReadingOffer(ctx, h.ID()); err == nil {
-				if err := t.channelRound(ctx, battery, meter, offer, deposit); err != nil && ctx.Err() == nil {
+				if err := t.channelRound(ctx, battery, sponsors, offer, deposit); err != nil && ctx.Err() == nil {
 					t.log.Warn("the battery's payment channel was interrupted", "reason", err)
 					pause = 30 * time.Second
 				}
@@ -86,19 +95,37 @@ func (t *demoTown) machineAccount(ctx context.Context, name string, tokens uint6
 	return client.New(t.url).Account(ctx, o.Key)
 }
 
-// channelRound spends one deposit. The meter first returns its earnings, so the same tokens circulate indefinitely.
-func (t *demoTown) channelRound(ctx context.Context, battery, meter *client.Account, o client.ReadingOffer,
-	deposit uint64,
-) error {
-	var funds struct {
+// refill returns earnings to the battery until it can pay a deposit, so the same tokens circulate indefinitely. The
+// meter's account has them before rules version 6, and its owner from then on.
+func (t *demoTown) refill(ctx context.Context, battery, sponsor *client.Account) error {
+	var funds [2]struct {
 		Balance uint64 `json:",string"`
 	}
-	if err := client.New(t.url).Get(ctx, fmt.Sprintf("/v1/accounts/%d", meter.Number), &funds); err != nil {
-		return err
+	for i, a := range []*client.Account{battery, sponsor} {
+		if err := client.New(t.url).Get(ctx, fmt.Sprintf("/v1/accounts/%d", a.Number), &funds[i]); err != nil {
+			return err
+		}
 	}
-	if funds.Balance > demoFeeReserve {
-		refund := &market.Transfer{To: battery.Number, Amount: funds.Balance - demoFeeReserve}
-		if _, err := meter.Send(ctx, refund); err != nil {
+	locked, err := battery.Channels(ctx)
+	missing := demoDeposit + demoFeeReserve - int64(funds[0].Balance)
+	resumed := slices.ContainsFunc(locked, func(c *client.Channel) bool { return c.State == "open" })
+	if amount := min(missing, int64(funds[1].Balance)-demoFeeReserve); err == nil && amount > 0 && !resumed {
+		_, err = sponsor.Send(ctx, &market.Transfer{To: battery.Number, Amount: uint64(amount)})
+	}
+	return err
+}
+
+// channelRound spends one deposit.
+func (t *demoTown) channelRound(ctx context.Context, battery *client.Account, sponsors []*client.Account,
+	o client.ReadingOffer, deposit uint64,
+) error {
+	if ch, _ := channelTo(ctx, battery, o.Payee, o.Owner); ch != nil && !payable(ch, o.Owner) { // the meter was sold
+		if err := ch.Close(ctx); err != nil {
+			return err
+		}
+	}
+	for _, sponsor := range sponsors {
+		if err := t.refill(ctx, battery, sponsor); err != nil {
 			return err
 		}
 	}

@@ -3,9 +3,14 @@
 package cli
 
 import (
+	"context"
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/experiments/lab"
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/portal"
 )
 
 // keyFile is the file of a key if none is given.
@@ -30,6 +35,34 @@ Anyone who has the file controls the account, and a lost key cannot be recovered
 		Use: "show [FILE]", Short: "print the public key of a key file", Args: cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return lab.KeyShow(c.io(), path(args)) },
 	}
-	cmd.AddCommand(create, show)
+	cmd.AddCommand(create, show, keyReplaceCommand(c))
 	return cmd
+}
+
+const replaceEffects = `The device keeps its ID, account, prices and buyers. Stop it, overwrite its key file with the new
+one, and restart it; its promises and charging records are found by that file's name. Open insurance policies do not
+trust the new key. Drivers with a reservation get a new token from "portal charge show".`
+
+func keyReplaceCommand(c *common) *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "replace DEVICE NEWKEY", Short: "replace the key of a device that you own", Args: cobra.ExactArgs(2),
+		Long: `Gives a device the private key in the file NEWKEY, which is generated if it does not exist. Copies of the
+old key, which the maker and former owners may have, stop working. The old key is not needed. The command needs rules
+version 6 and never changes a key file. Rerun it after an interruption.
+
+` + replaceEffects,
+		Example: "  edgebft portal key replace 00112233445566778899aabbccddeeff plug-2.key --key alice.key",
+	}
+	var h portal.AccountHolder
+	return asUser(cmd, &h.User, func(ctx context.Context, args []string) error {
+		device, err := portal.ParseID(args[0])
+		if err != nil {
+			return usageError{err}
+		}
+		if err := h.RekeyDevice(ctx, device, func() ([32]byte, error) { return founders.DurableSeed(args[1]) }); err != nil {
+			return err
+		}
+		return c.result(fields{"device": fmt.Sprintf("%x", device), "file": args[1]},
+			"Device %x has the key in %s.\n%s\n", device, args[1], replaceEffects)
+	})
 }

@@ -76,7 +76,7 @@ belongs to a device that trades on behalf of its owner's account; add --maker to
 	profile := f.String("profile", "home", "load profile: home, or solar for a home with solar panels")
 	buy, sell := f.Uint32("buy", 0, "Wh to buy in each slot, instead of a profile"), f.Uint32("sell", 0, "Wh to sell in each slot")
 	flowed := f.Uint32("flowed", 0, "Wh actually delivered in each slot (default: the amount of --buy or --sell)")
-	price := f.Uint32("price", 0, "limit price per kWh (default: midway between the floor and the cap)")
+	price := f.Uint32("price", 0, "limit price per kWh (default: midway between the first slot's floor and cap)")
 	cmd.MarkFlagsMutuallyExclusive("profile", "buy", "sell")
 	return untilInterrupted(cmd, func(ctx context.Context, args []string) (err error) {
 		if m.Profile, err = portal.Simulated(*profile); err != nil {

@@ -62,6 +62,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	f.BoolVar(&o.Reserve, "no-clock", false, "do not advance ledger time; another portal or \"portal clock\" must do so")
 	alias(f, "no-clock", "reserve")
 	follower := f.String("follow", "", "HTTP address of a leaf or relay to use instead of the validators; implies --no-clock")
+	peers := f.StringSlice("peer", nil, "URL of another portal from which to copy missing device descriptions (repeatable)")
 	f.Float64Var(&o.Reads, "reads", 100, "maximum reads per second per client address")
 	f.Float64Var(&o.Writes, "writes", 20, "maximum transactions per second per account")
 	f.IntVar(&o.Streams, "streams", 4, "maximum open event streams per client address")
@@ -73,6 +74,13 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			if o.Follow, err = followerURL(*follower); err != nil {
 				return usageError{err}
 			}
+		}
+		for _, peer := range *peers {
+			u, err := followerURL(peer)
+			if err != nil || u.RawQuery != "" || u.User != nil {
+				return usageError{fmt.Errorf("--peer: %q is not a valid portal URL, such as https://portal.example:8443", peer)}
+			}
+			o.Peers = append(o.Peers, u)
 		}
 		if *mosquitto != "" {
 			if o.MQTT == "" {

@@ -17,6 +17,8 @@ import (
 type ReadingOffer struct {
 	// Payee is the device's own account, Price is per reading, and SettleMS is the settlement period.
 	Payee, Price, SettleMS uint64 `json:",string"`
+	// Owner is the account that a new channel pays. It is 0 before rules version 6, where channels pay Payee.
+	Owner uint64 `json:",string"`
 }
 
 // ReadingOffer returns the offer of a device that is connected to this portal.
@@ -32,6 +34,8 @@ type ChannelRecord struct {
 	Payer, Payee, Deposit, SettleMS uint64 `json:",string"`
 	// Until is the ledger time at which a settling channel closes. Paid is the payee's share of a closed channel.
 	Until, Paid uint64 `json:",string"`
+	// Since rules version 6: the price at the opening, the device owner who is paid, and the device's pending claim.
+	Price, Owner, Claimed uint64 `json:",string"`
 }
 
 // Channel is the payer's end of a payment channel. It needs no storage: promises are cumulative, and the device returns
@@ -40,7 +44,8 @@ type ChannelRecord struct {
 type Channel struct {
 	ID market.ID
 	ChannelRecord
-	// MaxPrice limits the price of a reading. If it is 0, it is set to the first price that the device quotes.
+	// MaxPrice limits the price of a reading. It defaults to the price at the opening. If it is 0, because the ledger has
+	// no record of that price, it is set to the first price that the device quotes.
 	MaxPrice uint64
 	// OnRetry, if set, is called with the cause before Pay retries.
 	OnRetry func(error)
@@ -68,7 +73,11 @@ func (a *Account) OpenChannel(ctx context.Context, o ReadingOffer, deposit uint6
 	if deposit < o.Price {
 		return nil, fmt.Errorf("a deposit of %d buys no reading; deposit at least the price, %d", deposit, o.Price)
 	}
-	r, err := a.Send(ctx, &market.ChannelOpen{Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS})
+	open := &market.ChannelOpen{Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS}
+	if o.Owner != 0 { // earlier rules reject the field
+		open.Price = o.Price
+	}
+	r, err := a.Send(ctx, open)
 	if err != nil {
 		return nil, err
 	}
@@ -78,6 +87,7 @@ func (a *Account) OpenChannel(ctx context.Context, o ReadingOffer, deposit uint6
 	}
 	c := a.channel(id, ChannelRecord{
 		State: "open", Payer: a.Number, Payee: o.Payee, Deposit: deposit, SettleMS: o.SettleMS,
+		Price: open.Price, Owner: o.Owner,
 	})
 	c.MaxPrice = o.Price
 	return c, nil
@@ -92,6 +102,7 @@ func (a *Account) Channel(ctx context.Context, id market.ID) (*Channel, error) {
 	if c.Payer != a.Number {
 		return nil, fmt.Errorf("the payer of channel %x is account %d, not %d; use the payer's key", id, c.Payer, a.Number)
 	}
+	c.MaxPrice = c.Price
 	return c, nil
 }
 
@@ -127,7 +138,7 @@ func (a *Account) Channels(ctx context.Context) (list []*Channel, err error) {
 func (a *Account) channel(id market.ID, r ChannelRecord) *Channel {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return &Channel{ID: id, ChannelRecord: r, account: a, chain: a.wallet.Chain}
+	return &Channel{ID: id, ChannelRecord: r, MaxPrice: r.Price, account: a, chain: a.wallet.Chain}
 }
 
 func channelID(text string) (id market.ID, err error) {
@@ -139,6 +150,7 @@ func channelID(text string) (id market.ID, err error) {
 }
 
 func (c *Channel) refresh(ctx context.Context) error {
+	c.Claimed = 0 // the portal omits zero
 	return c.account.client.Get(ctx, fmt.Sprintf("/v1/channels/%x", c.ID), &c.ChannelRecord)
 }
 
@@ -224,8 +236,9 @@ func (c *Channel) promise(ctx context.Context, route string, cum uint64) (Sale, 
 	return reply.Sale, nil
 }
 
-// Close asks the device to claim, which refunds the rest of the deposit at once. If the device does not, Close starts
-// the settlement period, after which the ledger refunds whatever is unclaimed. State then shows which happened.
+// Close asks the device to claim, which refunds the rest of the deposit at once. If the device does not, or lacks
+// its owner's key, the settlement period starts, after which the ledger refunds whatever is unclaimed.
+// State then shows which happened.
 func (c *Channel) Close(ctx context.Context) error {
 	request, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

@@ -101,6 +101,8 @@ func init() {
 	add(TypeGatewaySet, newRule("GatewaySet", (*State).gatewaySet, self).or(ErrDeviceUnknown, ErrNotOwner, ErrRole).of(fairRules))
 	add(TypeDeviceClaim, newRule("DeviceClaim", (*State).deviceClaim, self, RoleDevice).
 		or(ErrModel, ErrOEMMismatch, ErrDeviceExists).of(fairRules))
+	add(TypeDeviceRekey, newRule("DeviceRekey", (*State).deviceRekey, self, RoleDevice).
+		or(ErrDeviceUnknown, ErrNotOwner, ErrRevoked, ErrKeyInUse).of(soundRules))
 	add(TypeAnchorReadings, newRule("AnchorReadings", (*State).anchorReadings, self).or(ErrRole, ErrSlotReplay))
 	add(TypeReadingAppend, newRule("ReadingAppend", (*State).readingAppend, self).or(ErrDeviceUnknown, ErrRole, ErrRevoked, ErrSequence, ErrTimestamp))
 	add(TypeAuctionOpen, newRule("AuctionOpen", (*State).auctionOpen, self).

@@ -340,11 +340,14 @@ func (s *State) keyDeliver(p *KeyDeliver) Code {
 	a.Escrow = 0
 	s.credit(a.Owner, a.Price-fee)
 	s.pay(Fees, fee)
-	a.KeyHash = p.KeyHash
 	g := Grant{Start: now, End: addSat(now, a.Term), Ref: p.Auction, KeyHash: p.KeyHash}
 	if keeps {
 		g.Sealed = string(p.SealedKey)
 	}
+	if s.tx.Sender != a.Owner && s.sound() { // a device's key must not choose the winner's password
+		g.KeyHash, g.Sealed = Hash{}, ""
+	}
+	a.KeyHash = g.KeyHash
 	k := partyKey{a.Device, a.Winner}
 	if old := s.grants.get(k); old != nil && old.End > now {
 		g.Start, g.End = old.Start, max(old.End, g.End)

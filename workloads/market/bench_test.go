@@ -181,7 +181,7 @@ func BenchmarkMarket(b *testing.B) {
 				if payer == payee {
 					payee = 1001
 				}
-				n := add(payer, &ChannelOpen{payee, 100, 1000})
+				n := add(payer, &ChannelOpen{payee, 100, 1000, 0})
 				add(payee, &ChannelClaim{Channel: ChannelID(kitChain, payer, payee, n), Cum: 60})
 			}
 			for range 10 {

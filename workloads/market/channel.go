@@ -3,6 +3,7 @@
 package market
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -25,6 +26,7 @@ func (s *State) channelOpen(p *ChannelOpen) Code {
 	s.pay(PotChannels, p.Deposit)
 	s.opened(payer)
 	v := Channel{Payer: payer, Payee: p.Payee, Deposit: p.Deposit, SettleMS: p.SettleMS, State: ChannelOpened}
+	v.Price, v.Owner = p.Price, s.deviceOwner(p.Payee)
 	if a := s.accounts.get(payer); a.Keys != nil && a.Keys.First != (Key{}) {
 		v.PayerKey = a.Key
 	}
@@ -62,17 +64,37 @@ func (p *ChannelClaim) innerChecks(s *State, dst []protocols.SigCheck) []protoco
 
 // channelClaim pays the payee once and returns the rest, whether the payer has
 // begun to settle or not, even after the settle period as long as nobody settled.
+//
+// A device's claim of less than the deposit only starts the settlement period, in which a larger claim replaces it.
+// Otherwise a copy of the device's key could void the owner's earnings with an old promise.
 func (s *State) channelClaim(p *ChannelClaim) Code {
 	v := s.channels.get(p.Channel)
-	switch {
-	case v == nil || v.State == ChannelClosed:
+	if v == nil || v.State == ChannelClosed {
 		return ErrChannelState
-	case v.Payee != s.tx.Sender:
+	}
+	owner := v.Owner
+	if owner == 0 { // the channel may be older than the device, or than soundRules
+		owner = s.deviceOwner(v.Payee)
+	}
+	final := owner == 0 || owner == s.tx.Sender || p.Cum >= v.Deposit
+	switch {
+	case v.Payee != s.tx.Sender && owner != s.tx.Sender:
 		return ErrWrongParty
 	case !s.promised(v, p):
 		return ErrPromise
+	case !final && v.State == ChannelSettling && p.Cum <= v.Claimed:
+		return ErrChannelState
 	}
-	s.closeChannel(p.Channel, min(p.Cum, v.Deposit))
+	v = s.channels.mut(p.Channel)
+	v.Owner = owner
+	if final {
+		s.closeChannel(p.Channel, min(p.Cum, v.Deposit))
+		return OK
+	}
+	v.Claimed = p.Cum
+	if v.State == ChannelOpened {
+		s.startSettling(p.Channel)
+	}
 	return OK
 }
 
@@ -92,11 +114,15 @@ func (s *State) channelStartSettle(p *ChannelStartSettle) Code {
 	case v.Payer != s.tx.Sender:
 		return ErrWrongParty
 	}
-	v = s.channels.mut(p.Channel)
+	s.startSettling(p.Channel)
+	return OK
+}
+
+func (s *State) startSettling(id ID) {
+	v := s.channels.mut(id)
 	v.State = ChannelSettling
 	v.Until = addSat(s.Now(), v.SettleMS)
-	s.schedule(v.Until, ExpireChannelSettle, p.Channel)
-	return OK
+	s.schedule(v.Until, ExpireChannelSettle, id)
 }
 
 func (s *State) channelSettle(p *ChannelSettle) Code {
@@ -125,9 +151,10 @@ func (s *State) closeChannel(id ID, toPayee uint64) {
 		s.unschedule(v.Until, ExpireChannelSettle, id)
 	}
 	v.State = ChannelClosed
-	v.Paid = toPayee
+	toPayee = max(toPayee, v.Claimed)
+	v.Paid, v.Claimed = toPayee, 0
 	s.draw(PotChannels, v.Deposit)
-	s.credit(v.Payee, toPayee)
+	s.credit(cmp.Or(v.Owner, v.Payee), toPayee)
 	s.credit(v.Payer, v.Deposit-toPayee)
 	s.closed(v.Payer)
 	s.schedule(addSat(s.Now(), s.param(TRetain)), ExpirePrune, id)

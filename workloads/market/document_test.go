@@ -80,7 +80,8 @@ func TestDocumentation(t *testing.T) {
 			}
 			changed, at := encode(), 0
 			field := v.Type().Field(i).Name + " " + wireType(f.Type())
-			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) && typ != TypeClockTick { // see codec.added
+			only6 := typ == TypeClockTick || typ == TypeChannelOpen
+			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) && !only6 { // see codec.added
 				field += fmt.Sprintf(" (since %d)", fairRules)
 			} else if len(changed) > len(plain) && f.Kind() != reflect.Slice && field != "DelayMS u16" { // see hasGroup6
 				field += fmt.Sprintf(" (since %d)", soundRules)

@@ -184,10 +184,13 @@ func (s *State) MeteredBy(meter uint64) uint64 {
 	if a.Keys != nil { // a new key frees no meter from its device
 		d = cmp.Or(s.devices.get(DeviceID(a.Keys.First)), d)
 	}
+	if id, ok := s.index.rekeyed[a.Key]; ok {
+		d = s.devices.get(id)
+	}
 	switch {
 	case d == nil:
 		return meter
-	case d.Revoked:
+	case d.Revoked, d.Rekeyed != 0 && d.Key != a.Key:
 		return 0
 	default:
 		return d.Owner
@@ -208,6 +211,9 @@ func (s *State) meterDeliver(p *MeterDeliver) Code {
 	most := int64(s.param(SlotWh))
 	if imbalance := max(-most, min(most, int64(p.Wh)-int64(o.Sell.FilledWh)+int64(o.Buy.FilledWh))); imbalance < 0 {
 		o.Charged = min(worthUp(uint64(-imbalance), v.Cap), s.accounts.get(k.party).Balance)
+		if k.party != s.tx.Sender && v.Opened != 0 && s.soundAt(v.Opened) { // a device risks only what its owner locked
+			o.Charged = min(o.Charged, v.collateral(o.Sell.FilledWh))
+		}
 		s.debit(k.party, o.Charged)
 		s.pay(Kitty, o.Charged)
 	} else {

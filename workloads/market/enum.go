@@ -209,6 +209,7 @@ const (
 	TypeDeviceDescribe     Type = 0x19
 	TypeGatewaySet         Type = 0x1A
 	TypeDeviceClaim        Type = 0x1B
+	TypeDeviceRekey        Type = 0x1C
 	TypeAnchorReadings     Type = 0x20
 	TypeReadingAppend      Type = 0x21
 	TypeAuctionOpen        Type = 0x30

@@ -41,7 +41,9 @@ func RaiseRules(s *State) {
 
 // EachRuleCase calls replay with the history of each fairness and upgrade case. RaiseRules precedes ops[raisedAt].
 func EachRuleCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte, raisedAt int)) {
-	for rules, cases := range map[uint8][]ruleCase{tier2Rules: upgradeCases, fairRules: fairnessCases} {
+	for rules, cases := range map[uint8][]ruleCase{
+		tier2Rules: upgradeCases, fairRules: fairnessCases, soundRules: deviceKeyCases,
+	} {
 		for _, c := range cases {
 			t.Run(c.name, func(t *testing.T) {
 				k := c.run(t, rules)

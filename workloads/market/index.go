@@ -16,7 +16,8 @@ import (
 // in no root and no snapshot.
 type index struct {
 	byKey    map[Key]uint64
-	voters   []uint64 // ascending
+	rekeyed  map[Key]ID // devices whose key was replaced, by current key
+	voters   []uint64   // ascending
 	classes  map[uint16]orderedSet[ID]
 	bidders  map[ID][]uint64     // of an auction, ascending
 	offerers map[ID][]uint64     // of a service, ascending
@@ -47,6 +48,7 @@ func (x *index) reset() {
 	x.grantees = make(map[ID][]uint64)
 	x.operators = make(map[uint32][]uint64)
 	x.byKey = make(map[Key]uint64)
+	x.rekeyed = make(map[Key]ID)
 	x.classes = make(map[uint16]orderedSet[ID])
 	x.bidders = make(map[ID][]uint64)
 	x.offerers = make(map[ID][]uint64)
@@ -89,8 +91,14 @@ func (x *index) attach(s *State) {
 			x.classes[d.Class] = set
 		}
 		set.Load(k)
+		if d.Rekeyed != 0 {
+			x.rekeyed[d.Key] = k
+		}
 	}
-	s.devices.removed = func(k ID, d *Device) { x.classes[d.Class].Delete(k) }
+	s.devices.removed = func(k ID, d *Device) {
+		x.classes[d.Class].Delete(k)
+		delete(x.rekeyed, d.Key)
+	}
 	s.bids.added = func(k partyKey, _ *Bid) { addChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.bids.removed = func(k partyKey, _ *Bid) { removeChild(x.bidders, k.object, k.party, cmp.Compare[uint64]) }
 	s.offers.added = func(k partyKey, o *Offer) {

@@ -63,7 +63,7 @@ func (s *State) coverPay(p *CoverPay) Code {
 		return ErrWrongParty
 	case d.Revoked:
 		return ErrRevoked
-	case v.Gateway != 0 && v.Gateway != d.Gateway:
+	case v.Gateway != 0 && v.Gateway != d.Gateway, v.Gateway == 0 && !v.trustsKey(d):
 		return ErrTermsChanged
 	case p.Minutes == 0 || until-s.Now() > coverAhead:
 		return ErrUnits
@@ -133,7 +133,7 @@ func (s *State) triggerCovers(p *ReadingAppend, d *Device) {
 	own := s.AccountOf(d.Key)
 	for _, id := range slices.Clone(covers) {
 		v := s.covers.get(id)
-		trusted := s.tx.Sender == own || s.tx.Sender == v.Gateway || v.Opened == 0 && own == 0
+		trusted := s.tx.Sender == own && v.trustsKey(d) || s.tx.Sender == v.Gateway || v.Opened == 0 && own == 0
 		if trusted && v.Unit == p.Unit && p.Value >= v.Threshold && s.Now() < v.PaidUntil {
 			s.endCover(id, p.Seq)
 		}

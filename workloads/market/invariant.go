@@ -290,6 +290,9 @@ func (c *checker) devices() {
 		d := &r.val
 		c.account(d.Owner, "device")
 		c.account(d.OEM, "device")
+		if d.Rekeyed != 0 && (s.index.rekeyed[d.Key] != id || s.devices.get(DeviceID(d.Key)) != nil) {
+			c.fail("device %x has the key of another device", id)
+		}
 		if s.models.get(d.Model) == nil {
 			c.fail("device %x is of model %x, which does not exist", id, d.Model)
 		}
@@ -451,6 +454,12 @@ func (c *checker) channels() {
 		v := &r.val
 		c.account(v.Payer, "channel")
 		c.account(v.Payee, "channel")
+		if v.Owner != 0 {
+			c.account(v.Owner, "channel")
+		}
+		if v.Claimed != 0 && (v.Claimed >= v.Deposit || v.State != ChannelSettling || v.Owner == 0) {
+			c.fail("channels: channel %x in state %d has a pending claim of %d of %d", id, v.State, v.Claimed, v.Deposit)
+		}
 		if v.Paid > v.Deposit {
 			c.fail("channels: channel %x paid %d of %d", id, v.Paid, v.Deposit)
 		}

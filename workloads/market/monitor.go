@@ -181,6 +181,9 @@ func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
 		if before.State == ChannelClosed && now.Paid != before.Paid {
 			return fmt.Errorf("channels: channel %x paid %d, now %d", id, before.Paid, now.Paid)
 		}
+		if max(now.Claimed, now.Paid) < before.Claimed || before.Owner != 0 && now.Owner != before.Owner {
+			return fmt.Errorf("channels: channel %x lost the claim of %d for account %d", id, before.Claimed, before.Owner)
+		}
 		if now.State == ChannelClosed && before.State != ChannelClosed {
 			closed = append(closed, id)
 		}
@@ -189,11 +192,15 @@ func (m *Monitor) channelsAfter(_ *State, old *Monitor) error {
 		return nil
 	}
 	v, fee := m.channels[closed[0]], m.fees-old.fees
+	if v.Owner != 0 {
+		v.Payee = v.Owner
+	}
 	payee := m.accounts[v.Payee].Balance - old.accounts[v.Payee].Balance
 	payer := m.accounts[v.Payer].Balance - old.accounts[v.Payer].Balance
 	rest := v.Deposit - v.Paid
 	switch {
 	case payee == v.Paid && payer == rest: // somebody else's transaction, or no fee
+	case v.Payee == v.Payer && (payer == v.Deposit || payer == v.Deposit-fee): // an owner pays its own device
 	case payee == v.Paid-fee && payer == rest:
 	case payee == v.Paid && payer == rest-fee:
 	default:

@@ -8,6 +8,9 @@ type ChannelOpen struct {
 	Payee    uint64
 	Deposit  uint64
 	SettleMS uint64
+	// Price (since version 6) is the price per reading that the payer accepted, or 0. The ledger only records it, as the
+	// limit for the payer's programs.
+	Price uint64
 }
 
 // Type implements Payload.
@@ -17,6 +20,9 @@ func (p *ChannelOpen) fields(c *codec) {
 	c.u64(&p.Payee)
 	c.u64(&p.Deposit)
 	c.u64(&p.SettleMS)
+	if decoded(c, &p.Price, 0); c.hasGroup6(p.Price != 0, 0) {
+		c.added(&p.Price)
+	}
 }
 
 // ChannelDeposit adds to the deposit of an open channel.

@@ -395,7 +395,7 @@ func (c *chance) fresh() []byte {
 			sender, p = accountNamed("auditor"), &SampleReport{e.service, e.epoch, 10 + uint16(c.n(9)/8), uint16(c.n(11) / 6), Hash{}, c.delay(), NoCause}
 		}
 	case 30:
-		sender, p = c.trader(), &ChannelOpen{c.acc(), c.amount(), c.onGrid(50 + c.u(500))}
+		sender, p = c.trader(), &ChannelOpen{c.acc(), c.amount(), c.onGrid(50 + c.u(500)), 0}
 	case 31, 32:
 		id := live(c, c.s.channels, func(v *Channel) bool { return v.State != ChannelClosed })
 		v, _ := c.s.Channel(id)
@@ -416,6 +416,9 @@ func (c *chance) fresh() []byte {
 	default:
 		sender, p = c.one("admin1", "admin2", "alice"), &ParamSet{settable[c.n(len(settable))], c.u(50), c.s.Version() + c.u(40)}
 		sign(RoleAdmin, accountNamed("admin3"))
+	}
+	if c.s.sound() && c.n(20) == 0 {
+		sender, p, co = c.deviceKeys()
 	}
 	if c.s.fair() { // earlier versions must draw the same numbers as ever
 		sender = c.adaptToVersion5(sender, p)

@@ -47,6 +47,8 @@ type Device struct {
 	LiveAuction ID   // zero if none is live
 	// Since version 5: see DeviceCheckIn and GatewaySet.
 	WindowMS, Gateway uint64
+	// Rekeyed (since version 6) is the position of the last DeviceRekey, or 0.
+	Rekeyed uint64
 }
 
 func (d *Device) fields(c *codec) {
@@ -73,7 +75,7 @@ func (d *Device) fields(c *codec) {
 	c.u64(&d.ReadTime)
 	c.hash(&d.ReadHead)
 	c.id(&d.LiveAuction)
-	c.added(&d.WindowMS, &d.Gateway)
+	d.addedFields(c)
 }
 
 // Reading is one of a device's readings.
@@ -436,6 +438,9 @@ type Channel struct {
 	// PayerKey is the key that promises must be signed with, if the payer had changed its key
 	// before it opened the channel. Zero stands for its first one.
 	PayerKey Key
+	// Since version 6. Price is ChannelOpen.Price. If the payee is a device's account, Owner is the device's owner at the
+	// opening, who is paid instead, and Claimed is the largest claim that awaits the end of the settlement period.
+	Price, Owner, Claimed uint64
 }
 
 func (v *Channel) fields(c *codec) {
@@ -455,6 +460,7 @@ func (v *Channel) fields(c *codec) {
 			c.fail()
 		}
 	}
+	c.added(&v.Price, &v.Owner, &v.Claimed)
 }
 
 // Anchor is a row of table 0E under (site, slot). At is its position in the order.

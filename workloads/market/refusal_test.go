@@ -55,7 +55,7 @@ func refusalsUnder(version uint8) []refusal {
 	case version < soundRules:
 		return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals)
 	}
-	return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals, contractRefusals)
+	return slices.Concat(refusals, newerRefusals, tier2Refusals, version5Refusals, contractRefusals, deviceKeyRefusals)
 }
 
 // refusals has, for every type of transaction, one that is good (OK) and one for each

@@ -33,7 +33,7 @@ func (s *State) deviceRegister(p *DeviceRegister) Code {
 // enterDevice stores a device that the maker of its model has approved.
 func (s *State) enterDevice(p *DeviceRegister, m *Model, owner uint64) Code {
 	id, oem := DeviceID(p.DeviceKey), m.OEM
-	if s.devices.get(id) != nil {
+	if _, taken := s.index.rekeyed[p.DeviceKey]; taken || s.devices.get(id) != nil {
 		return ErrDeviceExists
 	}
 	d := Device{

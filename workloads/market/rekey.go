@@ -14,7 +14,7 @@ func (s *State) accountRekey(p *AccountRekey) Code {
 	if a == nil {
 		return ErrUnknownRecipient
 	}
-	if a.Has(Replica) && !(own && s.Seated()) || a.Has(Admin) && !own {
+	if a.Has(Replica) && !(own && s.Seated()) || a.Has(Admin) && !own || s.belongsToDevice(p.Account) {
 		return ErrRole
 	}
 	if _, used := s.index.byKey[p.Key]; used {

@@ -179,7 +179,7 @@ func (x *trial) vote(id ID, epoch uint32, j *Judgement, truth Verdict) {
 
 // Bob pays alice through a channel. She claims at the last moment.
 func (x *trial) channel() {
-	x.must("bob", &ChannelOpen{accountNamed("alice"), 1000, hour})
+	x.must("bob", &ChannelOpen{accountNamed("alice"), 1000, hour, 0})
 	promise := SignPromise(modelled, seedOf("bob"), kitChain, x.resultID(), 400)
 	x.must("bob", &ChannelStartSettle{promise.Channel})
 	x.advance(x.s.Now() + hour - 1)

@@ -3,6 +3,7 @@
 package marketmodel
 
 import (
+	"cmp"
 	"encoding/binary"
 	"maps"
 	"math"
@@ -43,7 +44,7 @@ func (l *Ledger) accountRekey(p *market.AccountRekey) market.Code {
 		return market.ErrRole
 	case a == nil:
 		return market.ErrUnknownRecipient
-	case a.has(market.Replica) && (!l.seated || !self), a.has(market.Admin) && !self:
+	case a.has(market.Replica) && (!l.seated || !self), a.has(market.Admin) && !self, l.followsDevice(p.Account):
 		return market.ErrRole
 	case l.holder(p.Key) != 0:
 		return market.ErrKeyInUse
@@ -171,6 +172,9 @@ type channel struct {
 	deposit      uint64     // locked
 	settle       uint64     // ms
 	until        uint64
+	owner        uint64 // of the payee, if that is a device
+	claimed      uint64
+	price        uint64
 	state        market.ChannelState
 }
 
@@ -187,6 +191,7 @@ func (l *Ledger) channelOpen(p *market.ChannelOpen) market.Code {
 	id := name("BFTMKT/chan/v1", l.chain, payer, p.Payee, l.tx.Nonce)
 	l.sender().balance -= p.Deposit
 	l.channels[id] = &channel{id: id, payer: payer, payee: p.Payee, key: l.sender().key, deposit: p.Deposit, settle: p.SettleMS, state: market.ChannelOpened}
+	l.channels[id].owner, l.channels[id].price = l.ownerFor(p.Payee), p.Price
 	l.body = id[:]
 	return market.OK
 }
@@ -211,14 +216,25 @@ func (l *Ledger) channelClaim(p *market.ChannelClaim) market.Code {
 	switch {
 	case c == nil || c.state == market.ChannelClosed:
 		return market.ErrChannelState
-	case c.payee != l.tx.Sender:
+	case c.payee != l.tx.Sender && cmp.Or(c.owner, l.ownerFor(c.payee)) != l.tx.Sender:
 		return market.ErrWrongParty
 	case !l.verify(protocols.SigCheck{
 		Key: c.key, Message: under("BFTMKT/promise/v1", l.chain, p.Channel, p.Cum), Signature: slices.Clone(p.PayerSig[:]),
 	}):
 		return market.ErrPromise
 	}
-	l.settleChannel(c, min(p.Cum, c.deposit))
+	switch owner := cmp.Or(c.owner, l.ownerFor(c.payee)); {
+	case cmp.Or(owner, c.payee) == l.tx.Sender, p.Cum >= c.deposit:
+		c.owner = owner
+		l.settleChannel(c, min(p.Cum, c.deposit))
+	case c.state == market.ChannelOpened:
+		c.owner, c.claimed, c.state, c.until = owner, p.Cum, market.ChannelSettling, after(l.now, c.settle)
+		l.expect(c.until, market.ExpireChannelSettle, c.id)
+	case p.Cum > c.claimed:
+		c.owner, c.claimed = owner, p.Cum
+	default:
+		return market.ErrChannelState
+	}
 	return market.OK
 }
 
@@ -250,7 +266,8 @@ func (l *Ledger) channelSettle(p *market.ChannelSettle) market.Code {
 // settleChannel ends a channel: so much for the payee, the rest for the payer.
 func (l *Ledger) settleChannel(c *channel, earned uint64) {
 	l.forget(c.until, market.ExpireChannelSettle, c.id)
-	l.accounts[c.payee].balance += earned
+	earned, c.claimed = max(earned, c.claimed), 0
+	l.accounts[cmp.Or(c.owner, c.payee)].balance += earned
 	l.accounts[c.payer].balance += c.deposit - earned
 	c.deposit, c.state = 0, market.ChannelClosed
 	l.expect(l.retention(), market.ExpirePrune, c.id)

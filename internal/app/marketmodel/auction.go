@@ -486,6 +486,9 @@ func (l *Ledger) keyDeliver(p *market.KeyDeliver) market.Code {
 	if l.rules > 1 {
 		g.sealed = string(p.SealedKey)
 	}
+	if l.rules >= 6 && l.tx.Sender != a.owner {
+		g.sealed = ""
+	}
 	l.grants[holding{a.device.id, a.winner}] = g
 	l.forget(a.deadline, market.ExpireKey, a.id)
 	l.finish(a, market.PhaseDelivered)

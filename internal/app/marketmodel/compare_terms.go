@@ -26,6 +26,12 @@ func (l *Ledger) compareTerms(s *market.State) error {
 		type terms struct{ owner, window, gateway uint64 }
 		got, _ := s.Device(d.id)
 		diff.same("device", d.id, terms{got.Owner, got.WindowMS, got.Gateway}, terms{d.owner, d.window, d.gateway})
+		diff.same("key of device", d.id, got.Key, d.key)
+	}
+	for _, c := range ordered(l.channels) {
+		type terms struct{ price, owner, claimed uint64 }
+		got, _ := s.Channel(c.id)
+		diff.same("channel", c.id, terms{got.Price, got.Owner, got.Claimed}, terms{c.price, c.owner, c.claimed})
 	}
 	for _, a := range ordered(l.auctions) {
 		type terms struct{ reserve, term, deposit uint64 }

@@ -14,6 +14,7 @@ import (
 type device struct {
 	id        market.ID
 	key       market.Key
+	rekeyed   uint64 // position
 	model     market.ID
 	oem       uint64
 	owner     uint64
@@ -63,7 +64,7 @@ func (l *Ledger) deviceRegister(p *market.DeviceRegister) market.Code {
 		return market.ErrModel
 	case oem != l.tx.Sender:
 		return market.ErrOEMMismatch
-	case l.devices[id] != nil:
+	case l.devices[id] != nil, l.deviceWith(p.DeviceKey) != nil:
 		return market.ErrDeviceExists
 	}
 	l.register(p.DeviceKey, p.Model, l.tx.Signatures[1].Signer).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}

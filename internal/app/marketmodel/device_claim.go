@@ -20,7 +20,7 @@ func (l *Ledger) deviceClaim(p *market.DeviceClaim) market.Code {
 		Signature: slices.Clone(p.Certificate[:]),
 	}):
 		return market.ErrOEMMismatch
-	case l.devices[id] != nil:
+	case l.devices[id] != nil, l.deviceWith(p.DeviceKey) != nil:
 		return market.ErrDeviceExists
 	}
 	l.register(p.DeviceKey, p.Model, l.tx.Sender).about = about{p.TDHash, p.Lat, p.Lon, p.Caps, p.Attrs}

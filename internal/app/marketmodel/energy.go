@@ -12,6 +12,7 @@ import (
 
 // slot is a time for which neighbours trade energy.
 type slot struct {
+	bounded   bool // a device's report costs at most the collateral
 	id        market.ID
 	operator  uint64
 	terms     market.SlotOpen
@@ -113,7 +114,7 @@ func (l *Ledger) slotOpen(p *market.SlotOpen) market.Code {
 	case l.crowded(l.tx.Sender):
 		return market.ErrLimit
 	}
-	l.slots[id] = &slot{id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader)}
+	l.slots[id] = &slot{bounded: l.rules >= 6, id: id, operator: l.tx.Sender, terms: *p, traders: make(map[uint64]*trader)}
 	l.slots[id].opened = l.since5(l.applied)
 	l.enter(l.slots[id], market.SlotOpened, p.Gate)
 	return market.OK
@@ -195,6 +196,11 @@ func (l *Ledger) metered() uint64 {
 	if d == nil {
 		d = l.devices[name("", l.sender().key)]
 	}
+	if current := l.deviceWith(l.sender().key); current != nil && current.rekeyed != 0 {
+		d = current
+	} else if d != nil && d.rekeyed != 0 {
+		return 0
+	}
 	switch {
 	case !l.sender().has(market.Meter), d != nil && d.revoked:
 		return 0
@@ -215,6 +221,9 @@ func (l *Ledger) meterDeliver(p *market.MeterDeliver) market.Code {
 	t.metered, t.collateral = true, 0
 	if over := int64(p.Wh) - (int64(t.sell.filled) - int64(t.buy.filled)); over < 0 {
 		charge := min(costs(min(uint64(-over), l.present(market.SlotWh)), s.terms.Cap), a.balance)
+		if s.bounded && who != l.tx.Sender {
+			charge = min(charge, s.collateral(t.sell.filled))
+		}
 		a.balance -= charge
 		l.kitty += charge
 		if s.opened != 0 {

@@ -58,6 +58,8 @@ func (l *Ledger) coverPay(p *market.CoverPay) market.Code {
 		return market.ErrRevoked
 	case c.terms.Gateway != 0 && c.terms.Gateway != l.devices[c.terms.Device].gateway:
 		return market.ErrTermsChanged
+	case c.terms.Gateway == 0 && l.devices[c.terms.Device].rekeyed > c.opened:
+		return market.ErrTermsChanged
 	case p.Minutes == 0 || max(c.paid, l.now)-l.now+uint64(p.Minutes)*minute > 31*24*60*minute:
 		return market.ErrUnits
 	}
@@ -116,8 +118,9 @@ func (l *Ledger) coverClose(p *market.CoverClose) market.Code {
 func (l *Ledger) claim(p *market.ReadingAppend) {
 	itself := l.holder(l.devices[p.Device].key)
 	for _, c := range ordered(l.covers) {
+		sameKey := l.tx.Sender == itself && l.devices[p.Device].rekeyed <= c.opened
 		// A policy from before version 5 trusts any gateway, unless the device has an account.
-		if trusted := l.tx.Sender == itself || l.tx.Sender == c.terms.Gateway || c.opened == 0 && itself == 0; !trusted {
+		if trusted := sameKey || l.tx.Sender == c.terms.Gateway || c.opened == 0 && itself == 0; !trusted {
 			continue
 		}
 		if c.live() && l.now < c.paid && c.terms.Device == p.Device && c.terms.Unit == p.Unit && p.Value >= c.terms.Threshold {

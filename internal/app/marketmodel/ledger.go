@@ -49,6 +49,7 @@ type Ledger struct {
 	accounts map[uint64]*account
 	models   map[market.ID]uint64 // their OEM
 	devices  map[market.ID]*device
+	rekeyed  []*device
 	readings map[market.ID][]market.Reading
 	sites    map[uint32]uint64 // last slot
 	auctions map[market.ID]*auction
@@ -157,7 +158,7 @@ func (l *Ledger) run(op []byte) market.Code {
 		l.present(market.Tier) < 2 && tier2(p) {
 		return market.ErrEncoding
 	}
-	if l.rules < 6 && serviceNeedsVersion6(p) {
+	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
 		return market.ErrEncoding
 	}
 	if tick, ok := p.(*market.ClockTick); ok && tick.IdleMS != 0 && l.rules < 6 {
@@ -242,6 +243,10 @@ func (l *Ledger) envelope(p market.Payload) market.Code {
 			if fresh {
 				keys[i] = x.Key
 			}
+		case *market.DeviceRekey:
+			if fresh {
+				keys[i] = x.Key
+			}
 		case *market.DeviceClaim:
 			if fresh {
 				keys[i] = x.DeviceKey
@@ -304,7 +309,7 @@ func (l *Ledger) signed(p market.Payload) bool {
 		return len(have) >= l.quorum && len(have) <= l.admins && slices.Contains(have, signer{market.RoleAdmin, l.tx.Sender})
 	case *market.AccountOpen, *market.AccountRekey:
 		return slices.Equal(have, []signer{sender, {market.RoleNewKey, 0}})
-	case *market.DeviceClaim:
+	case *market.DeviceClaim, *market.DeviceRekey:
 		return slices.Equal(have, []signer{sender, {market.RoleDevice, 0}})
 	case *market.DeviceRegister: // any account can be the owner
 		return len(have) == 3 && slices.Equal(have, []signer{sender, {market.RoleOwner, have[1].who}, {market.RoleDevice, 0}})
@@ -371,6 +376,8 @@ func (l *Ledger) execute(p market.Payload) market.Code {
 		return l.gatewaySet(p)
 	case *market.DeviceClaim:
 		return l.deviceClaim(p)
+	case *market.DeviceRekey:
+		return l.deviceRekey(p)
 	case *market.AnchorReadings:
 		return l.anchorReadings(p)
 	case *market.ReadingAppend:

@@ -112,7 +112,8 @@ func (h *AccountHolder) Rekey(ctx context.Context, next [32]byte) (uint64, error
 			return 0, err
 		}
 		if _, err := deviceOf(ctx, c, market.DeviceID(key)); err == nil {
-			return 0, fmt.Errorf("the key %x identifies a device, so it can neither be replaced nor replace another", key)
+			return 0, fmt.Errorf("the key %x identifies a device, so it can neither be replaced nor replace another; "+
+				"the device's owner can use \"portal key replace\"", key)
 		} else if !absent(err) {
 			return 0, err
 		}

@@ -105,7 +105,7 @@ func TestAccessSignsTerms(t *testing.T) {
 		buyer, err := a.begin(t.Context())
 		require.NoError(t, err)
 		pay := func(owner uint64) error {
-			return a.pay(t.Context(), buyer, feed.ID(7, s.device, feed.Live), owner, place{key: [32]byte{9}}, [32]byte{})
+			return a.pay(t.Context(), buyer, feed.ID(7, s.device, feed.Live), owner, place{key: [32]byte{9}})
 		}
 		require.NoError(t, pay(1), "a shortened unit must be signed")
 		if rules == 5 {

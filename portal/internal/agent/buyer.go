@@ -5,10 +5,6 @@ package agent
 import (
 	"cmp"
 	"context"
-	"crypto/ecdh"
-	"crypto/hkdf"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,7 +12,6 @@ import (
 
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
-	"github.com/edgebft/edgebft/portal/seal"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -102,13 +97,9 @@ func (a *Access) run(ctx context.Context, s *shopper) error {
 	if err != nil {
 		return err
 	}
-	secret, err := s.password(at)
-	if err != nil {
-		return err
-	}
 	topic := feed.ID(s.chain, a.Device, feed.Live)
 	if a.For > 0 {
-		if err := a.pay(ctx, s, topic, d.Owner, at, secret); err != nil {
+		if err := a.pay(ctx, s, topic, d.Owner, s.portal.locate(at)); err != nil {
 			return err
 		}
 	}
@@ -119,7 +110,7 @@ func (a *Access) run(ctx context.Context, s *shopper) error {
 	return s.read(ctx, object, b)
 }
 
-func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64, at place, secret seal.Secret) error {
+func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64, at place) error {
 	var t topic
 	if err := ask(ctx, s.client, fmt.Sprintf("/v1/topics/%x", id), &t); err != nil {
 		if absent(err) {
@@ -147,13 +138,9 @@ func (a *Access) pay(ctx context.Context, s *shopper, id market.ID, owner uint64
 	if err := s.checkOverlap(ctx, id, a.Device, ms); err != nil {
 		return err
 	}
-	broker, err := ecdh.X25519().NewPublicKey(at.key[:])
+	sealed, err := s.credential(ctx, id, at)
 	if err != nil {
 		return err
-	}
-	sealed, err := seal.Seal(broker, seal.Credential(s.chain, id, s.account.Number), secret)
-	if err != nil {
-		return fmt.Errorf("cannot encrypt to the broker's key: %w", err)
 	}
 	rules, err := param(ctx, s.client, market.RulesVersion)
 	if err != nil {
@@ -185,17 +172,6 @@ func find(ctx context.Context, c *client.Client, id market.ID) (d device, at pla
 	}
 	at, err = placeIn(td, id)
 	return d, at, err
-}
-
-// password is the secret that a purchase seals to a broker. It follows from the account's key, so that nothing needs to be kept, and is another one at each
-// broker, since a broker knows it.
-func (s *shopper) password(at place) (seal.Secret, error) {
-	info := binary.BigEndian.AppendUint32([]byte("edgebft/password/v1"), s.chain)
-	b, err := hkdf.Key(sha256.New, s.Key[:], at.key[:], string(info), len(seal.Secret{}))
-	if err != nil {
-		return seal.Secret{}, err
-	}
-	return seal.Secret(b), nil
 }
 
 // end is when access ends, in ms of the ledger's time.

@@ -4,18 +4,13 @@ package agent
 
 import (
 	"context"
-	"crypto/ecdh"
-	"crypto/sha256"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/internal/feed"
-	"github.com/edgebft/edgebft/portal/seal"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -103,8 +98,6 @@ func (s *shopper) longestAccess(ctx context.Context, device market.ID) (object m
 	return object, b, err
 }
 
-var errWonKey = errors.New("the access key from the auction is invalid, or was sent to an earlier key of this account")
-
 // openGrant returns the connection details of a grant. The web page makes the same choices in credentials.js.
 func (s *shopper) openGrant(ctx context.Context, device market.ID, g grant) (Bought, error) {
 	d, at, err := find(ctx, s.client, device)
@@ -115,39 +108,10 @@ func (s *shopper) openGrant(ctx context.Context, device market.ID, g grant) (Bou
 	if err != nil {
 		return Bought{}, err
 	}
-	here := s.portal.Broker.AccountPasswords && s.portal.Broker.Key == at.key
-	if here { // a seller could otherwise collect passwords by naming this broker's key with another address
-		at.address = s.portal.Broker.Address
-	}
-	secret, err := s.secretOf(g, at, here)
+	at = s.portal.locate(at)
+	secret, err := s.secretOf(ctx, g, at)
 	return Bought{
 		Device: device, Broker: at.address, User: fmt.Sprint(s.account.Number), Password: secret.Password(),
 		Topic: feed.Topic(device, feed.Live), Until: g.End, Unit: labelIn(description).unit,
 	}, err
-}
-
-// secretOf prefers a key that was won, then the account password if the broker accepts it, then the sealed password.
-func (s *shopper) secretOf(g grant, at place, accountPasswords bool) (seal.Secret, error) {
-	own, err := seal.AccountSecret(s.Key)
-	if err != nil {
-		return seal.Secret{}, err
-	}
-	if !g.Purchase {
-		sealed, _ := base64.RawURLEncoding.DecodeString(strings.TrimRight(g.Sealed, "=")) // Open rejects a part
-		won, err := seal.Open(own, seal.Key(market.ID(g.Ref)), sealed)
-		if err == nil && (!accountPasswords || sha256.Sum256(won[:]) == g.KeyHash) {
-			return won, nil
-		}
-		if !accountPasswords {
-			return seal.Secret{}, errWonKey
-		}
-	}
-	if !accountPasswords {
-		return s.password(at)
-	}
-	broker, err := ecdh.X25519().NewPublicKey(at.key[:])
-	if err != nil {
-		return seal.Secret{}, err
-	}
-	return feed.AccountPassword(own, broker, s.chain, s.account.Number)
 }

@@ -26,6 +26,55 @@ func channelOf(ctx context.Context, c *client.Client, id market.ID) (r client.Ch
 	return r, err
 }
 
+// claimants are the accounts that can claim a device's channels.
+type claimants struct {
+	account *client.Account // the device's
+	owner   *client.Account // nil without the owner's key
+}
+
+func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *[32]byte) (x claimants, err error) {
+	if x.account, err = c.Account(ctx, device); err != nil {
+		return x, fmt.Errorf("selling single readings needs an account with the device's key (portal account open): %w", err)
+	}
+	if owner != nil {
+		x.owner, err = c.Account(ctx, *owner)
+	}
+	return x, err
+}
+
+// senderFor prefers the owner where the rules allow that. final reports whether any claim of the sender closes the channel.
+func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.ChannelRecord,
+) (sender *client.Account, final bool, err error) {
+	rules, err := param(ctx, c, market.RulesVersion)
+	if rules >= deviceKeyRules && x.owner != nil && (r.Owner == 0 || r.Owner == x.owner.Number) {
+		return x.owner, true, err
+	}
+	return x.account, rules < deviceKeyRules, err
+}
+
+// redeem claims a promise unless that would change nothing, and reports whether it did.
+func (x claimants) redeem(ctx context.Context, c *client.Client, p market.Promise) (claimed bool, err error) {
+	r, err := channelOf(ctx, c, p.Channel)
+	if err != nil || r.State == "closed" {
+		return false, err
+	}
+	if r.Payee != x.account.Number && r.Owner != x.account.Number {
+		return false, fmt.Errorf("the payee is account %d, not %d; use the device's key", r.Payee, x.account.Number)
+	}
+	sender, final, err := x.senderFor(ctx, c, r)
+	if err != nil || !final && r.Owner != sender.Number && r.State == "settling" && p.Cum <= r.Claimed {
+		return false, err
+	}
+	_, err = sender.Send(ctx, p.Claim())
+	if sender == x.owner && refused(err, market.ErrWrongParty, market.ErrFee) { // sold, or out of funds
+		return claimants{account: x.account}.redeem(ctx, c, p)
+	}
+	if refused(err, market.ErrChannelState) { // closed meanwhile
+		return false, nil
+	}
+	return err == nil, err
+}
+
 // claimDue claims the channels that are settling, spent or abandoned, and prunes closed channels.
 func (s *seller) claimDue(ctx context.Context, now time.Time) (failures error) {
 	s.mu.Lock()
@@ -95,23 +144,22 @@ func (s *seller) closeOnRequest(ctx context.Context, p market.Promise) relay.Rep
 }
 
 func (s *seller) claim(ctx context.Context, p market.Promise) error {
-	_, err := s.account.Send(ctx, p.Claim())
-	if err == nil {
+	claimed, err := s.redeem(ctx, s.client, p)
+	if claimed {
 		s.log.Info("claimed", "channel", fmt.Sprintf("%x", p.Channel), "tokens", p.Cum)
-	} else if refused(err, market.ErrChannelState) { // already closed
-		return nil
 	}
 	return err
 }
 
-// ChannelClaims redeems a device's stored promises, whether or not the device is running. Key is the device's key.
+// ChannelClaims redeems a device's stored promises, whether or not the device is running. Key is the device's key or,
+// from rules version 6, the key of the owner that the channels pay.
 type ChannelClaims struct {
 	User
 	// Promises is the device's promise file.
 	Promises string
 	// Channel selects one channel. Zero selects all.
 	Channel market.ID
-	// OnClosed, if set, is called with each channel that Run closes.
+	// OnClosed, if set, is called with each channel that Run claims. A claim with the device's key may leave it settling.
 	OnClosed func(market.ID, client.ChannelRecord)
 	Logger   *slog.Logger
 }
@@ -142,19 +190,14 @@ func (x *ChannelClaims) Run(ctx context.Context) (failures error) {
 	return failures
 }
 
-func (x *ChannelClaims) claim(ctx context.Context, c *client.Client, payee *client.Account, p market.Promise) error {
+func (x *ChannelClaims) claim(ctx context.Context, c *client.Client, sender *client.Account, p market.Promise) error {
+	claimed, err := claimants{account: sender}.redeem(ctx, c, p)
+	if !claimed || x.OnClosed == nil {
+		return err
+	}
 	r, err := channelOf(ctx, c, p.Channel)
-	if err != nil || r.State == "closed" {
-		return err
-	}
-	if r.Payee != payee.Number {
-		return fmt.Errorf("the payee is account %d, not %d; use the device's key", r.Payee, payee.Number)
-	}
-	if _, err := payee.Send(ctx, p.Claim()); err != nil {
-		return err
-	}
-	if r.State, r.Paid = "closed", p.Cum; x.OnClosed != nil {
+	if err == nil {
 		x.OnClosed(p.Channel, r)
 	}
-	return nil
+	return err
 }

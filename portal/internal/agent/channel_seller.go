@@ -32,11 +32,12 @@ const (
 // seller sells a device's readings for promises, and claims them.
 type seller struct {
 	*Device
-	client  *client.Client
-	account *client.Account
-	scheme  protocols.AppScheme
-	chain   uint32
-	log     *slog.Logger
+	client *client.Client
+	claimants
+	id     market.ID
+	scheme protocols.AppScheme
+	chain  uint32
+	log    *slog.Logger
 
 	mu       sync.Mutex
 	file     *promiseFile
@@ -81,18 +82,25 @@ func newSeller(ctx context.Context, d *Device) (*seller, error) {
 		return nil, err
 	}
 	s.chain = now.Chain
-	if s.account, err = s.client.Account(ctx, d.Key); err != nil {
-		return nil, fmt.Errorf("single readings are paid to the device's own account (portal account open): %w", err)
+	if s.id, err = deviceWithKey(ctx, s.client, d.Key); err != nil {
+		return nil, err
+	}
+	if s.claimants, err = claimantsOf(ctx, s.client, d.Key, d.Owner); err != nil {
+		return nil, err
+	}
+	sender, _, err := s.senderFor(ctx, s.client, client.ChannelRecord{})
+	if err != nil {
+		return nil, err
 	}
 	var funds struct {
 		Balance uint64 `json:",string"`
 	}
-	if err := ask(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", s.account.Number), &funds); err != nil {
+	if err := ask(ctx, s.client, fmt.Sprintf("/v1/accounts/%d", sender.Number), &funds); err != nil {
 		return nil, err
 	}
 	if fee := s.account.Fee(); d.ReadingPrice > 0 && funds.Balance < uint64(fee) {
-		return nil, fmt.Errorf("the device's account %d cannot pay the fee of a claim, %d; transfer tokens to it",
-			s.account.Number, fee)
+		return nil, fmt.Errorf("account %d cannot pay the fee of a claim, %d; transfer tokens to it",
+			sender.Number, fee)
 	}
 	var stored []soldReading
 	if s.file, stored, err = openPromises(d.Promises, s.log); err != nil {
@@ -121,7 +129,7 @@ func (s *seller) run(ctx context.Context) error {
 	repeat(promiseSyncInterval, "cannot sync the promise file", s.file.file.Sync)
 	repeat(claimInterval, "cannot claim a channel", func() error { return s.claimDue(ctx, time.Now()) })
 	if s.ReadingPrice > 0 {
-		o := relay.Offer{Device: market.DeviceID(s.scheme.Public(s.Key)), Price: s.ReadingPrice}
+		o := relay.Offer{Device: s.id, Price: s.ReadingPrice}
 		repeat(time.Second, "cannot offer single readings at the portal", func() error {
 			if _, err := s.client.Status(ctx); err != nil { // fails over
 				return err

@@ -64,6 +64,7 @@ func newChannelFixture(t testing.TB, rules ...func(*market.Genesis)) *channelFix
 	}))
 	t.Cleanup(server.Close)
 	f.device = Device{Portal: server.URL, Key: [32]byte{2}, ReadingPrice: 3, Promises: filepath.Join(t.TempDir(), "p")}
+	f.device.Owner = &[32]byte{3}
 	f.payer, err = client.New(server.URL).Account(t.Context(), [32]byte{1})
 	require.NoError(t, err)
 	f.send(&market.ModelPut{Model: market.ID{1}, Class: 1})
@@ -250,7 +251,7 @@ func TestSellerClaimsWhenDue(t *testing.T) {
 
 func TestChannelClaimsWithoutTheDevice(t *testing.T) {
 	t.Parallel()
-	f := newChannelFixture(t)
+	f := newChannelFixture(t, func(g *market.Genesis) { g.Rules = 5 })
 	a, b := f.open(10), f.open(10)
 	f.buy(a, 3)
 	f.buy(b, 3)

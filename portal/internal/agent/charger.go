@@ -83,6 +83,9 @@ func (b *bridge) offer(ctx context.Context) (err error) {
 	if b.visit, err = await(ctx, b.Portal, b.log); err != nil {
 		return err
 	}
+	if err := b.identify(ctx, b.client); err != nil {
+		return err
+	}
 	station := b.ID()
 	old, err := b.tariff(ctx, station)
 	switch {

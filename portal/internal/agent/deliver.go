@@ -4,7 +4,7 @@ package agent
 
 import (
 	"context"
-	"crypto/hkdf"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -17,7 +17,7 @@ import (
 )
 
 // deliverKeys sends a key to everybody who wins an auction on the device, until ctx ends. It needs no memory: the ledger says which keys
-// are due, and each key follows from the device's own, so that it is the same after a restart.
+// are due. Each key is random, so that a copy of the device's key reveals none.
 func (p *plug) deliverKeys(ctx context.Context) error {
 	sender := p.owner
 	if sender == nil {
@@ -91,10 +91,8 @@ func (p *plug) deliver(ctx context.Context, sender *client.Account, auction mark
 		return err
 	}
 	log := p.Logger.With("auction", fmt.Sprintf("%x", auction), "winner", winner)
-	secret, err := p.keyOf(auction)
-	if err != nil {
-		return err
-	}
+	var secret seal.Secret
+	_, _ = rand.Read(secret[:]) // never fails
 	sealed, err := sealTo(market.Key(account.Key), auction, secret)
 	if err != nil {
 		log.Error("cannot encrypt to the winner's key", "error", err)
@@ -112,15 +110,6 @@ func (p *plug) deliver(ctx context.Context, sender *client.Account, auction mark
 		return err
 	}
 	return nil
-}
-
-// keyOf is the key that is sold with an auction.
-func (p *plug) keyOf(auction market.ID) (s seal.Secret, err error) {
-	b, err := hkdf.Key(sha256.New, p.Key[:], auction[:], "edgebft/auction-key/v1", len(s))
-	if err == nil {
-		s = seal.Secret(b)
-	}
-	return s, err
 }
 
 func sealTo(key market.Key, auction market.ID, s seal.Secret) ([]byte, error) {

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
-	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -48,7 +47,7 @@ type Device struct {
 	Gateway *uint64
 	// Quantity and Unit describe the readings. Empty values keep the current ones, initially "Power" and "W".
 	Quantity, Unit string
-	// ReadingPrice, if set, sells single readings through payment channels to the account with the device's key.
+	// ReadingPrice, if set, sells single readings through payment channels. It needs an account with the device's key.
 	// Promises is the file that stores the payments until the device claims them.
 	ReadingPrice uint64
 	Promises     string
@@ -89,8 +88,7 @@ func (d *Device) Run(ctx context.Context) error {
 	if d.Logger == nil {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
-	id := market.DeviceID(auth.RealApp().Public(d.Key))
-	p := &plug{Device: d, station: station{client: client.New(d.Portal), log: d.Logger, user: fmt.Sprintf("%x", id), device: id, key: d.Key}}
+	p := &plug{Device: d, station: station{client: client.New(d.Portal), log: d.Logger, key: d.Key}}
 	if err := p.settle(ctx); err != nil {
 		return err
 	}
@@ -122,13 +120,17 @@ func (p *plug) settle(ctx context.Context) error {
 		return errors.New("this portal has no broker, which devices need: edgebft portal serve --mqtt")
 	}
 	p.where = place{s.Broker.Address, s.Broker.Key}
-	if err := p.checkTerms(ctx); err != nil {
-		return err
-	}
 	initial := func() ([]byte, error) { return describe(p.chain, p.device, p.relabel(label{}), p.where) }
 	h := Hardware{
 		Key: p.Key, Maker: p.Maker, Owner: p.Owner, Model: p.Model, Lat: p.Lat, Lon: p.Lon,
 		Certificate: p.Certificate, Attributes: p.Attributes,
+	}
+	if err := h.identify(ctx, p.client); err != nil {
+		return err
+	}
+	p.device, p.user = h.ID(), fmt.Sprintf("%x", h.ID())
+	if err := p.checkTerms(ctx); err != nil {
+		return err
 	}
 	var now device
 	if now, p.owner, err = h.enter(ctx, p.client, p.Logger, initial); err != nil {

@@ -3,6 +3,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -28,10 +29,14 @@ type Hardware struct {
 	Certificate *DeviceCertificate
 	// Attributes has the form "name=value,name=value". An empty value removes the attribute; unnamed ones are kept.
 	Attributes string
+
+	rekeyedID market.ID // set by identify
 }
 
-// ID is that of the device.
-func (h *Hardware) ID() market.ID { return market.DeviceID(auth.RealApp().Public(h.Key)) }
+// ID returns the device's ID. If Key has replaced the device's first key, the ID is valid only once the device runs.
+func (h *Hardware) ID() market.ID {
+	return cmp.Or(h.rekeyedID, market.DeviceID(auth.RealApp().Public(h.Key)))
+}
 
 // enter registers the device if need be, with the description that describe makes. It returns the record, and the owner's account if there is its secret.
 func (h *Hardware) enter(ctx context.Context, c *client.Client, log *slog.Logger, describe func() ([]byte, error)) (now device, owner *client.Account, err error) {

@@ -24,7 +24,8 @@ type Meter struct {
 	Hardware
 	Schedule
 	Profile Profile
-	// Price is the most to pay for a kWh, or the least to take. If it is nil, it is the middle of what a slot allows.
+	// Price is the most to pay for a kWh, or the least to take. If it is nil, it is the middle of the first slot's
+	// price band, and the meter skips slots with a higher cap.
 	Price *uint32
 
 	Logger *slog.Logger
@@ -81,6 +82,8 @@ type household struct {
 	due map[uint64]uint64
 	// secured has the slots in which collateral awaits a report.
 	secured map[uint64]bool
+	// first is the first open slot of this run. Its price band sets the default limits.
+	first *slot
 }
 
 // Run trades until ctx ends.
@@ -103,6 +106,9 @@ func (m *Meter) Run(ctx context.Context) error {
 // settle finds the accounts, and the orders that nothing is reported on yet.
 func (h *household) settle(ctx context.Context) (err error) {
 	if h.visit, err = await(ctx, h.Portal, h.log); err != nil {
+		return err
+	}
+	if err := h.identify(ctx, h.client); err != nil {
 		return err
 	}
 	if h.meter, err = h.as(ctx, h.Key, roleMeter); err != nil {
@@ -171,13 +177,18 @@ func (h *household) order(ctx context.Context, slot uint64) (o order, err error)
 
 // place orders what the profile expects, unless the household has ordered.
 func (h *household) place(ctx context.Context, s *slot) error {
+	h.first = cmp.Or(h.first, s)
 	wh, _ := h.Profile(begins(s.Slot), h.Length)
 	if o, err := h.order(ctx, s.Slot); err != nil || wh == 0 || o != (order{}) {
 		return err
 	}
-	price := s.Floor + (s.Cap-s.Floor)/2
+	price := h.first.Floor + (h.first.Cap-h.first.Floor)/2
 	if h.Price != nil {
 		price = *h.Price
+	} else if s.Cap > h.first.Cap { // collateral and shortfall charges grow with the cap
+		h.log.Warn("order skipped: the price cap has risen; restart or set --price to accept it",
+			"cap", s.Cap, "before", h.first.Cap)
+		return nil
 	}
 	p, verb := &market.EnergyOrder{Market: h.Market, Slot: s.Slot, Side: market.Sell, Wh: uint32(wh), Price: max(price, s.Floor)}, "offers"
 	if wh < 0 {

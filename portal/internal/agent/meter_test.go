@@ -47,3 +47,19 @@ func TestSlotsRejectsAnotherOperatorsMarket(t *testing.T) {
 	s := Slots{User: *d.user(depotStranger), Schedule: Schedule{Market: 1, Length: time.Hour}}
 	require.ErrorContains(t, s.Run(t.Context()), "another operator")
 }
+
+func TestMeterKeepsTheFirstPriceBandAsItsLimit(t *testing.T) {
+	d := openDepot(t, 5)
+	var prices []uint32
+	h := &household{log: orSilent(nil), due: map[uint64]uint64{}, secured: map[uint64]bool{}}
+	h.Meter = &Meter{
+		Portal: d.url, Hardware: Hardware{Key: seedOf(depotSeller)}, Schedule: Schedule{Market: 1, Length: time.Hour},
+		Profile: Fixed(-100, 0), OnTrade: func(x EnergyTrade) { prices = append(prices, x.Price) },
+	}
+	require.NoError(t, h.settle(t.Context()))
+	for i, band := range [][2]uint32{{0, 40}, {0, 4000}, {30, 40}, {10, 40}} {
+		d.submit(depotBuyer, &market.SlotOpen{Market: 1, Slot: 7200 * uint64(i+1), Gate: hour, Floor: band[0], Cap: band[1]})
+		require.NoError(t, h.look(t.Context()))
+	}
+	require.Equal(t, []uint32{20, 20}, prices)
+}

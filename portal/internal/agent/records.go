@@ -61,6 +61,7 @@ type (
 			Address          string
 			Key              hash
 			AccountPasswords bool
+			BoundPasswords   bool
 		}
 	}
 	device struct {

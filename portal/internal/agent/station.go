@@ -122,19 +122,23 @@ const passFor = feed.PassMS / 2
 
 // connect logs in at the broker, now and whenever the connection breaks.
 func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)) (paho.Client, error) {
-	broker, err := brokerURL(s.where.address)
+	address, bound, err := s.addresses(ctx)
 	if err != nil {
 		return nil, err
 	}
-	log := s.log.With("broker", s.where.address)
+	broker, err := brokerURL(address)
+	if err != nil {
+		return nil, err
+	}
+	log := s.log.With("broker", address)
 	o := mqttOptions(broker).SetConnectRetry(true).SetConnectRetryInterval(time.Second).
 		SetCredentialsProvider(func() (user, password string) {
 			end := s.now(ctx) + passFor
-			return s.user, feed.NewPass(auth.RealApp(), s.key, s.chain, s.device, s.where.key, end).Password()
+			return s.user, feed.NewBoundPass(auth.RealApp(), s.key, s.chain, s.device, s.where.key, bound, end).Password()
 		}).
 		SetConnectionNotificationHandler(logConnectFailures(log, "no connection to the broker; retrying")).
 		SetOnConnectHandler(func(paho.Client) {
-			s.log.Info("connected to the broker", "device", fmt.Sprintf("%x", s.device), "broker", s.where.address)
+			s.log.Info("connected to the broker", "device", fmt.Sprintf("%x", s.device), "broker", address)
 		})
 	for _, f := range edit {
 		f(o)
@@ -148,7 +152,7 @@ func (s *station) connect(ctx context.Context, edit ...func(*paho.ClientOptions)
 		return nil, context.Cause(ctx)
 	}
 	if err := t.Error(); err != nil {
-		return nil, fmt.Errorf("%s: %w", s.where.address, err)
+		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 	return c, nil
 }

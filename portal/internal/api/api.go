@@ -74,6 +74,8 @@ type Options struct {
 	// the schemas of models in it.
 	Things      string
 	ThingsBytes int64
+	// Peers, if set, supplies missing descriptions until it is closed.
+	Peers *thing.Peers
 
 	// Wait is how long a write waits for its result (10 s) before the client is told to ask again.
 	Wait time.Duration
@@ -187,6 +189,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addAccounts()
 	x.addNames()
 	x.addDevices()
+	x.addDeviceKeys()
 	x.addGrants()
 	x.addActivity()
 	x.addAuctions()

@@ -178,10 +178,14 @@ func TestRecordBytes(t *testing.T) {
 	require.NotZero(t, newer)
 }
 
-// encodedFields counts the fields of a struct, without those of rules version 5 if they are all zero.
+// encodedFields counts the fields of a struct, without those of rules versions 5 and 6 if they are all zero.
 func encodedFields(v reflect.Value) int {
+	if d, ok := v.Interface().(market.Device); ok && d.Rekeyed == 0 && d.WindowMS|d.Gateway != 0 {
+		return v.NumField() - 1
+	}
 	old := v.NumField() - map[string]int{
-		"Device": 2, "Auction": 1, "Topic": 2, "Service": 3, "Session": 1, "Slot": 2, "Order": 1, "Shipment": 3, "Cover": 2,
+		"Device": 3, "Channel": 3,
+		"Auction": 1, "Topic": 2, "Service": 3, "Session": 1, "Slot": 2, "Order": 1, "Shipment": 3, "Cover": 2,
 	}[v.Type().Name()]
 	for i := old; i < v.NumField(); i++ {
 		if !v.Field(i).IsZero() {

@@ -24,7 +24,7 @@ import (
 // eventTypes are all types of events.
 var eventTypes = slices.Concat([]string{
 	ledger.AccountOpened, ledger.Transferred, ledger.DeviceRegistered, ledger.DeviceDescribed, ledger.DeviceCheckedIn,
-	ledger.DeviceCheckedOut, ledger.DeviceSold, ledger.DeviceRevoked, ledger.ReadingAppended, ledger.AuctionOpened,
+	ledger.DeviceCheckedOut, ledger.DeviceSold, ledger.DeviceRevoked, ledger.DeviceRekeyed, ledger.ReadingAppended, ledger.AuctionOpened,
 	ledger.AuctionRevealing, ledger.PaymentDue, ledger.AuctionAwarded, ledger.KeyDelivered, ledger.KeyWithheld, ledger.AuctionCancelled,
 	ledger.AuctionFailed, ledger.BidPlaced, ledger.BidTopped, ledger.BidRevealed, ledger.BidWon, ledger.BidLost,
 	ledger.BidForfeited, ledger.TopicOffered, ledger.AccessBought, ledger.AccessGranted, ledger.AccessEnded,
@@ -40,7 +40,7 @@ type happening struct {
 	Time         uint64         `doc:"In ms of the ledger's time."`
 	Account      uint64         `json:"account,omitempty" doc:"Primary account of the event: sender, owner, bidder, buyer or provider."`
 	Counterparty uint64         `json:"counterparty,omitempty"`
-	Third        uint64         `json:"third,omitempty" doc:"The buyer who waits for a parcel, the consignee of a shipment, or the previous gateway."`
+	Third        uint64         `json:"third,omitempty" doc:"The buyer who waits for a parcel, the consignee of a shipment, the previous gateway, or the device's account of a channel."`
 	Device       market.ID      `json:"device,omitempty"`
 	Object       market.ID      `json:"object,omitempty" doc:"The auction, topic, service, channel, session, slot, parcel, insurance policy or model."`
 	Amount       uint64         `json:"amount,omitempty"`

@@ -23,6 +23,7 @@ type readingOffer struct {
 	Payee    uint64 `doc:"The device's own account."`
 	Price    uint64 `doc:"Tokens per reading."`
 	SettleMS uint64 `doc:"Recommended settlement period of a channel."`
+	Owner    uint64 `json:"owner,omitempty" doc:"The account that a new channel pays, from rules version 6."`
 }
 
 type promise struct {
@@ -96,8 +97,28 @@ func (s *server) connectSeller(w http.ResponseWriter, r *http.Request) {
 	case account == 0:
 		writeProblem(w, &problem{Status: http.StatusForbidden, Detail: "the device needs an account with its own key"})
 	default:
-		s.o.Relay.Serve(w, r, key, account)
+		s.o.Relay.Serve(w, r, market.ID(id), key, account)
 	}
+}
+
+// seller returns the connected device with an account, or nil. It drops a connection whose key was replaced.
+func (s *server) seller(account uint64) *relay.Seller {
+	if seller := s.o.Relay.Seller(account); seller != nil {
+		if key, _, _ := s.deviceAccount(seller.Device); seller.Authorize(key) {
+			return seller
+		}
+	}
+	return nil
+}
+
+// paidOwner returns the owner that a new channel to a device pays, or 0 before deviceKeyRules.
+func (s *server) paidOwner(device market.ID) (owner uint64) {
+	s.ledger.View(func(v *ledger.View) {
+		if d, _ := v.Device(device); v.Param(market.RulesVersion) >= deviceKeyRules {
+			owner = d.Owner
+		}
+	})
+	return owner
 }
 
 func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
@@ -105,12 +126,12 @@ func (s *server) readingOffer(device market.ID) (x readingOffer, err error) {
 	if p != nil {
 		return x, p
 	}
-	seller := s.o.Relay.Seller(account)
+	seller := s.seller(account)
 	if seller == nil {
 		return x, &problem{Status: http.StatusNotFound, Detail: fmt.Sprintf(
 			"device %x sells no single readings at this portal now; it must run with --reading-price", device)}
 	}
-	x.Payee, x.Price = account, seller.Price
+	x.Payee, x.Price, x.Owner = account, seller.Price, s.paidOwner(device)
 	s.ledger.View(func(v *ledger.View) {
 		x.SettleMS = max(v.Param(market.ChannelSettleMS), v.Param(market.SMin), uint64(relay.MinSettle.Milliseconds()))
 	})
@@ -143,7 +164,7 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	if err != nil {
 		return nil, err
 	}
-	seller := s.o.Relay.Seller(c.Payee)
+	seller := s.seller(c.Payee)
 	if seller == nil {
 		return nil, &problem{
 			Status: http.StatusServiceUnavailable, wait: time.Second,
@@ -152,6 +173,11 @@ func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing b
 	}
 	if _, _, revoked := s.deviceAccount(seller.Device); revoked != nil && !closing {
 		return nil, revoked
+	}
+	if c.Owner != 0 && c.Owner != s.paidOwner(seller.Device) && !closing {
+		return nil, &problem{
+			Status: http.StatusConflict, Detail: "the channel pays a former owner of the device; close it and open a new one",
+		}
 	}
 	r := seller.Call(ctx, &relay.Request{
 		Promise: p.Append(nil), PayerKey: c.PayerKey[:], Deposit: c.Deposit, SettleMS: c.SettleMS, Close: closing,

@@ -44,6 +44,7 @@ type Broker struct {
 	Key     market.Key `doc:"X25519 key that buyers seal their credentials to. Take it from the description of the device, whose hash the ledger has."`
 
 	AccountPasswords bool `doc:"Whether the broker accepts the password derived from its key and an account's key."`
+	BoundPasswords   bool `doc:"Whether the broker accepts passwords that are bound to its address."`
 }
 
 type validators struct{ Up, All int }

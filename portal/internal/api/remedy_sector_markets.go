@@ -75,6 +75,9 @@ func explain(v *ledger.View, t market.Type, c market.Code) (int, string) {
 		}
 		return http.StatusConflict, "The transaction is well formed, but this marketplace has not enabled tier 2 (charging, energy, parcels, insurance, firmware). Its administrators can enable it with " + how + "."
 	}
+	if text, ok := deviceKeyRemedies[refusal{t, c}]; ok && v.Param(market.RulesVersion) >= deviceKeyRules {
+		return status(c), text
+	}
 	fair := v.Param(market.RulesVersion) >= fairRules
 	if c == market.ErrEncoding && !fair {
 		return status(c), remedies[c] + " " + needsFairRules

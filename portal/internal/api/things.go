@@ -30,6 +30,9 @@ func (s *server) addThings() {
 		return
 	}
 	s.addSchemas()
+	if s.o.Peers != nil {
+		s.o.Peers.Repeat(prefetchInterval, s.prefetch)
+	}
 	type One struct {
 		Hash digest `path:"hash" doc:"SHA-256 of the exact bytes: tdHash of the device."`
 	}
@@ -39,10 +42,18 @@ func (s *server) addThings() {
 		Description:                  "Compare the hash of what you get with tdHash of the device's proven record.",
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"200": {Description: "A Thing Description 1.1.", Content: content}},
-	}, func(_ context.Context, in *One) (*file, error) {
+	}, func(ctx context.Context, in *struct {
+		One
+		Cache string `header:"Cache-Control" doc:"With only-if-cached, the portal does not ask its peers."`
+	},
+	) (*file, error) {
 		b, err := s.things.Get(market.Hash(in.Hash))
+		if errors.Is(err, fs.ErrNotExist) && in.Cache != thing.OnlyStored {
+			b, err = s.fetchDescription(ctx, market.Hash(in.Hash))
+		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no description with this hash: ask the device's owner for it, or another portal"}
+			return nil, &problem{Status: http.StatusNotFound, Detail: "this portal has no description with this hash: " +
+				"use the device's portal, or ask this portal's operator to add that one with --peer"}
 		}
 		return &file{tdType, b}, err
 	})
@@ -80,9 +91,8 @@ func (s *server) addThings() {
 func (s *server) described() map[market.Hash]bool {
 	used := make(map[market.Hash]bool)
 	s.ledger.View(func(v *ledger.View) {
-		for id := range v.Devices.All {
-			d, _ := v.Device(id)
-			used[d.TDHash] = true
+		for h := range v.Described {
+			used[h] = true
 		}
 	})
 	return used

@@ -24,6 +24,8 @@ type Access struct {
 	Ledger *ledger.Ledger
 	// Key opens the credentials that buyers sealed.
 	Key *ecdh.PrivateKey
+	// Address is the advertised address of the broker, to which passwords are bound.
+	Address string
 	// Scheme checks the passes of devices.
 	Scheme protocols.AppScheme
 	// Clock estimates ledger time. Access ends by it while no ticks arrive, because the portal may merely be cut off. If
@@ -37,10 +39,11 @@ type Access struct {
 
 // credential identifies a secret: the one sealed in a purchase, or the password of an account's key.
 type credential struct {
-	topic  market.ID
-	buyer  uint64
-	sealed string
-	key    market.Key
+	topic   market.ID
+	buyer   uint64
+	sealed  string
+	key     market.Key
+	address string
 }
 
 // openedMost bounds the credentials whose secrets are remembered, as hashes; opening one takes 0.1 ms.
@@ -124,7 +127,7 @@ func (a *Access) signer(password string, id market.ID, keys []market.Key) (marke
 		return market.Key{}, errDevice
 	}
 	for _, key := range keys {
-		if p.SignedBy(a.Scheme, key, chain, id, [32]byte(a.Key.PublicKey().Bytes())) {
+		if p.SignedBy(a.Scheme, key, chain, id, [32]byte(a.Key.PublicKey().Bytes()), a.Address) {
 			return key, nil
 		}
 	}
@@ -165,7 +168,7 @@ func (a *Access) Holds(s Session) bool {
 
 // opens says whether the password of a reader is valid for one of its grants.
 func (a *Access) opens(s Session, list []held) bool {
-	if len(list) > 0 && a.hasAccountPassword(s) {
+	if len(list) > 0 && (a.hasAccountPassword(s, a.Address) || a.hasAccountPassword(s, "")) {
 		return true
 	}
 	for i := range list {

@@ -12,8 +12,8 @@ import (
 )
 
 // hasAccountPassword reports whether a session logged in with the feed.AccountPassword of its account's current key.
-func (a *Access) hasAccountPassword(s Session) bool {
-	c, chain := credential{buyer: s.Account}, uint32(0)
+func (a *Access) hasAccountPassword(s Session, address string) bool {
+	c, chain := credential{buyer: s.Account, address: address}, uint32(0)
 	a.Ledger.View(func(v *ledger.View) {
 		account, _ := v.Account(s.Account)
 		c.key, chain = account.Key, v.Chain()
@@ -23,9 +23,19 @@ func (a *Access) hasAccountPassword(s Session) bool {
 		if err != nil {
 			return seal.Secret{}, err
 		}
-		return feed.AccountPassword(a.Key, peer, chain, s.Account)
+		return feed.AccountPassword(a.Key, peer, chain, s.Account, address)
 	})
 	return hash == s.Secret && hash != market.Hash{}
+}
+
+// keyReplaced reports whether a device's session has a key that is no longer the device's or its owner's.
+func (a *Access) keyReplaced(s Session) (replaced bool) {
+	a.Ledger.View(func(v *ledger.View) {
+		d, ok := v.Device(s.Device)
+		owner, _ := v.Account(d.Owner)
+		replaced = ok && !s.party() && s.Key != d.Key && s.Key != owner.Key
+	})
+	return replaced
 }
 
 // hashOf returns the cached SHA-256 of a credential's secret, or zero if the secret cannot be computed.

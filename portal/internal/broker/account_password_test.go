@@ -19,7 +19,7 @@ func TestAccountPasswordNeedsRunningGrantAndCurrentKey(t *testing.T) {
 		password := func(key uint64) string {
 			own, err := seal.AccountSecret(seedOf(key))
 			require.NoError(t, err)
-			secret, err := feed.AccountPassword(own, s.access.Key.PublicKey(), chain, buyer)
+			secret, err := feed.AccountPassword(own, s.access.Key.PublicKey(), chain, buyer, "")
 			require.NoError(t, err)
 			return secret.Password()
 		}

@@ -148,7 +148,11 @@ func sessionOf(c *mqtt.Client) (s Session) {
 func (h *hook) OnACLCheck(c *mqtt.Client, topic string, write bool) bool {
 	s := sessionOf(c)
 	if write {
-		return h.access.MayPublish(s, topic)
+		may := h.access.MayPublish(s, topic)
+		if !may && h.access.keyReplaced(s) {
+			go func() { _ = h.server.DisconnectClient(c, packets.ErrNotAuthorized) }()
+		}
+		return may
 	}
 	if h.access.MayFollow(s, topic) {
 		return true

@@ -42,15 +42,22 @@ func ParseParty(user string) (account uint64, device market.ID, ok bool) {
 }
 
 // passMessage is what is signed.
-func passMessage(chain uint32, device market.ID, broker [32]byte, end uint64) []byte {
+func passMessage(chain uint32, device market.ID, broker [32]byte, address string, end uint64) []byte {
 	b := binary.BigEndian.AppendUint32([]byte("BFTMKT/pass/v1"), chain)
 	b = append(append(b, device[:]...), broker[:]...)
-	return binary.BigEndian.AppendUint64(b, end)
+	return append(binary.BigEndian.AppendUint64(b, end), address...)
 }
 
 // NewPass signs one. broker is the broker's X25519 key.
 func NewPass(scheme protocols.AppScheme, seed [32]byte, chain uint32, device market.ID, broker [32]byte, end uint64) Pass {
-	return Pass{end, market.Sig(scheme.Sign(seed, passMessage(chain, device, broker, end)))}
+	return NewBoundPass(scheme, seed, chain, device, broker, "", end)
+}
+
+// NewBoundPass signs a pass that is valid only if the broker has this address. An empty address binds nothing.
+func NewBoundPass(
+	scheme protocols.AppScheme, seed [32]byte, chain uint32, device market.ID, broker [32]byte, address string, end uint64,
+) Pass {
+	return Pass{end, market.Sig(scheme.Sign(seed, passMessage(chain, device, broker, address, end)))}
 }
 
 // Password is the pass in text.
@@ -67,7 +74,10 @@ func ParsePass(text string) (p Pass, err error) {
 	return Pass{binary.BigEndian.Uint64(b), market.Sig(b[8:])}, nil
 }
 
-// SignedBy says whether a pass is of the owner of a key.
-func (p Pass) SignedBy(scheme protocols.AppScheme, key market.Key, chain uint32, device market.ID, broker [32]byte) bool {
-	return scheme.Verify(key, passMessage(chain, device, broker, p.End), p.Sig[:])
+// SignedBy reports whether a key signed the pass, either bound to the address or unbound.
+func (p Pass) SignedBy(
+	scheme protocols.AppScheme, key market.Key, chain uint32, device market.ID, broker [32]byte, address string,
+) bool {
+	return scheme.Verify(key, passMessage(chain, device, broker, address, p.End), p.Sig[:]) ||
+		scheme.Verify(key, passMessage(chain, device, broker, "", p.End), p.Sig[:])
 }

@@ -31,6 +31,9 @@ func (h *history) device(id market.ID, before, now *market.Device) {
 	if now.Gateway != before.Gateway {
 		h.add(Event{Type: GatewaySet, Account: now.Owner, Counterparty: now.Gateway, Third: before.Gateway, Device: id})
 	}
+	if now.Rekeyed != before.Rekeyed {
+		tell(DeviceRekeyed)
+	}
 	if now.Revoked && !before.Revoked {
 		tell(DeviceRevoked)
 	}
@@ -123,6 +126,9 @@ func (h *history) channel(id market.ID, before, now *market.Channel) {
 		return
 	}
 	e := Event{Type: ChannelOpened, Account: now.Payer, Counterparty: now.Payee, Object: id, Amount: now.Deposit}
+	if now.Owner != 0 {
+		e.Counterparty, e.Third = now.Owner, now.Payee
+	}
 	switch now.State {
 	case market.ChannelSettling:
 		e.Type, e.Until = ChannelSettling, now.Until

@@ -16,6 +16,7 @@ const (
 	DeviceCheckedOut = "deviceCheckedOut"
 	DeviceSold       = "deviceSold"
 	DeviceRevoked    = "deviceRevoked"
+	DeviceRekeyed    = "deviceRekeyed"
 	GatewaySet       = "gatewaySet" // Counterparty is the gateway, or 0 if the appointment ended
 	ReadingAppended  = "readingAppended"
 	AuctionOpened    = "auctionOpened"

@@ -16,6 +16,8 @@ type Index struct {
 	Models      []market.ID
 	Services    []market.ID
 	AllAuctions IDSet
+	// Described counts the devices that have each description.
+	Described map[market.Hash]int
 	// Free are the topics that everybody may read, and Freed counts how often that changed.
 	Free  []market.ID
 	Freed uint64
@@ -47,7 +49,7 @@ type Index struct {
 
 func newIndex() *Index {
 	return &Index{
-		Devices: newIDSet(), AllAuctions: newIDSet(),
+		Devices: newIDSet(), AllAuctions: newIDSet(), Described: make(map[market.Hash]int),
 		Owned: make(map[uint64][]market.ID), Topics: make(map[market.ID][]market.ID), Auctions: make(map[market.ID][]market.ID),
 		Requested: make(map[uint64][]market.ID), Posted: make(map[uint64][]market.ID), Channels: make(map[uint64][]market.ID),
 		Granted: make(map[market.ID][]uint64), Held: make(map[uint64][]market.ID), Bidders: make(map[market.ID][]uint64),
@@ -107,6 +109,14 @@ func is[R, F any](r *R, field func(*R) F) *F {
 	return &f
 }
 
+// paidOwner is the device owner that a channel pays, or nil.
+func paidOwner(c *market.Channel) *uint64 {
+	if c == nil || c.Owner == 0 {
+		return nil
+	}
+	return &c.Owner
+}
+
 // wanted is what a service asks for, nil for one that has ended.
 func wanted(s *market.Service) *market.Hash {
 	if s == nil || s.State == market.ServiceEnded {
@@ -144,7 +154,13 @@ func (v *View) watcher(h *history) *market.Watcher {
 			follow(x.Owned, is(before, owner), is(now, owner), id, compareID)
 			x.Devices.update(id, before != nil, now != nil)
 			if now != nil {
+				x.Described[now.TDHash]++
 				h.device(id, before, now)
+			}
+			if before != nil {
+				if x.Described[before.TDHash]--; x.Described[before.TDHash] == 0 {
+					delete(x.Described, before.TDHash)
+				}
 			}
 		},
 		Auction: func(id market.ID, before, now *market.Auction) {
@@ -253,6 +269,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 			payee := func(c *market.Channel) uint64 { return c.Payee }
 			follow(x.Channels, is(before, payer), is(now, payer), id, compareID)
 			follow(x.Channels, is(before, payee), is(now, payee), id, compareID)
+			follow(x.Channels, paidOwner(before), paidOwner(now), id, compareID)
 			if now != nil {
 				h.channel(id, before, now)
 			}

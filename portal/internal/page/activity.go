@@ -30,6 +30,7 @@ var sentences = map[string]string{
 	ledger.DeviceCheckedOut: "WHO no longer offers its data at auction",
 	ledger.DeviceSold:       "OTHER sold it to WHO",
 	ledger.DeviceRevoked:    "revoked: nobody can trade with it any more",
+	ledger.DeviceRekeyed:    "its owner replaced its key",
 	ledger.GatewaySet:       "its owner changed its gateway",
 	ledger.TopicSuspended:   "live data are not sold until the owner sets a price",
 	ledger.AuctionOpened:    "WHO opened an auction; bids until END",

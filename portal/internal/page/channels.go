@@ -105,8 +105,8 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 	c.Channel, _ = v.Channel(id)
 	c.Status = plain.Name(c.State)
 	payee, _ := v.Account(c.Payee)
-	if _, ok := v.Device(market.DeviceID(payee.Key)); ok {
-		c.Seller = new(s.named(v, market.DeviceID(payee.Key)))
+	if device, ok := v.DeviceOf(payee.Key); ok {
+		c.Seller = new(s.named(v, device))
 	}
 	applied := make(map[string]uint64)
 	for _, e := range slices.Backward(events) {
@@ -123,7 +123,7 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 	}
 	c.Steps[0].Name = "Opened"
 	if c.Until != 0 {
-		c.Steps = append(c.Steps, channelStep{"Settlement started", "by the payer", applied[ledger.ChannelSettling]})
+		c.Steps = append(c.Steps, channelStep{"Settlement started", "awaiting the final claim", applied[ledger.ChannelSettling]})
 	}
 	if c.State == market.ChannelClosed {
 		name := "Claimed"

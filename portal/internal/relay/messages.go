@@ -19,7 +19,8 @@ import (
 const MinSettle = time.Hour
 
 // Offer is a connected device's price per reading. Payee is the account with the device's key. The owner's account
-// would not do: a promise names no device, so it could be spent once at each of the owner's devices.
+// would not do: a promise names no device, so it could be spent once at each of the owner's devices. From rules
+// version 6, the ledger pays the payee's share to the owner.
 type Offer struct {
 	Device       market.ID
 	Payee, Price uint64

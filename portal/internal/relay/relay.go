@@ -27,6 +27,7 @@ type Relay struct {
 // Seller is a connected device.
 type Seller struct {
 	Offer
+	key  market.Key
 	conn *conn
 	done <-chan struct{}
 
@@ -37,7 +38,7 @@ type Seller struct {
 
 // Serve upgrades a request and relays to it until it disconnects, if it proves that it has the device's key. It
 // replaces the device's earlier connection, which may linger after a power cut.
-func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, key market.Key, payee uint64) {
+func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, device market.ID, key market.Key, payee uint64) {
 	ws, err := new(websocket.Upgrader).Upgrade(w, request, nil)
 	if err != nil {
 		return // Upgrade has responded
@@ -54,7 +55,7 @@ func (r *Relay) Serve(w http.ResponseWriter, request *http.Request, key market.K
 	c.send(Reply{})
 	c.keepAlive(ctx)
 	s := &Seller{
-		Offer: Offer{market.DeviceID(key), payee, l.Price}, conn: c, done: ctx.Done(),
+		Offer: Offer{device, payee, l.Price}, key: key, conn: c, done: ctx.Done(),
 		pending: make(map[uint64]chan *Reply),
 	}
 	if old := r.add(s); old != nil {
@@ -95,6 +96,14 @@ func (r *Relay) Seller(payee uint64) *Seller {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.sellers[payee]
+}
+
+// Authorize reports whether the seller logged in with the device's current key, and disconnects it otherwise.
+func (s *Seller) Authorize(current market.Key) bool {
+	if s.key != current {
+		_ = s.conn.Close()
+	}
+	return s.key == current
 }
 
 // Offers lists the connected devices by account.

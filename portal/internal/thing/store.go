@@ -128,6 +128,14 @@ func (s *Store) clear(size int64, used map[market.Hash]bool) error {
 	return nil
 }
 
+// Has reports whether a description is stored, without reading it.
+func (s *Store) Has(h market.Hash) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, ok := s.files[h]
+	return ok
+}
+
 // Get returns the description with a hash; fs.ErrNotExist if there is none. A file that was changed is none.
 func (s *Store) Get(h market.Hash) ([]byte, error) {
 	b, err := os.ReadFile(s.path(h))

@@ -4,7 +4,7 @@
 
 import { chart, quantity } from './chart.js';
 import { own, thingOf, tokens } from './find.js';
-import { hex, unhex } from './keys.js';
+import { edit, load } from './keys.js';
 import { Payer } from './payer.js';
 import { get, Problem, resume, send } from './send.js';
 import { moment } from './terms.js';
@@ -25,8 +25,8 @@ async function unclosedChannels(account) {
 // sellerOf describes the device that has the payee's key. A channel opened by other means may pay any account.
 async function sellerOf(payee) {
   const { key } = await get('/v1/accounts/' + payee);
-  const device = hex(await crypto.subtle.digest('SHA-256', unhex(key))).slice(0, 32);
-  const thing = await thingOf(device).catch(() => null);
+  const { device } = await get('/v1/device-keys/' + key).catch(() => ({ device: '' }));
+  const thing = device ? await thingOf(device).catch(() => null) : null;
   const unit = Object.values(thing?.properties ?? {}).find(p => p.unit)?.unit ?? '';
   return { device, unit, title: thing?.title ?? 'Account ' + payee };
 }
@@ -55,6 +55,11 @@ class Card {
       });
     }
     this.button('stop').addEventListener('click', () => { this.buying = false; });
+    this.button('accept').addEventListener('click', () => {
+      payer.maxPrice = payer.last.price;
+      tell('');
+      this.render();
+    });
     this.button('csv').addEventListener('click', () => this.save());
   }
 
@@ -79,13 +84,12 @@ class Card {
       await this.payer.resume();
       return;
     }
-    const { price } = this.payer.last;
     this.buying = true;
     this.render();
     this.button('stop').focus({ preventScroll: true });
     while (count > 0 && this.buying) {
       try {
-        await this.payer.pay(price);
+        await this.payer.pay();
         this.problem = '';
         count--;
       } catch (e) {
@@ -112,7 +116,7 @@ class Card {
       const note = `Closed: you paid ${tokens(record.paid)}.`;
       Object.assign(texts, { left: rest(record.paid), 'left-label': 'refunded', note });
     } else if (record.state === 'settling') {
-      texts.note = `The device has not claimed yet. You get the rest back by ${moment(this.status, record.until)}.`;
+      texts.note = `The channel awaits the final claim. You get the rest back by ${moment(this.status, record.until)}.`;
     }
     for (const [name, text] of Object.entries(texts)) this.field(name).textContent = text;
     this.field('state').className = 'badge ' + ({ open: 'ok', settling: 'warn' }[record.state] ?? '');
@@ -120,6 +124,8 @@ class Card {
       Object.assign(this.button(name), { disabled: this.busy, hidden: record.state !== 'open' });
     }
     this.button('stream').hidden ||= this.buying;
+    this.button('accept').hidden = this.busy || record.state !== 'open' || !this.payer.priceRose;
+    if (last) this.button('accept').textContent = `Accept ${tokens(last.price)} per reading`;
     this.button('stop').hidden = !this.buying;
     this.button('csv').disabled = !this.readings.size;
   }
@@ -142,9 +148,11 @@ async function open(me, form, tell) {
     throw new Problem(`The price rose to ${tokens(offer.price)}. Nothing was locked.`);
   }
   await resume(tell);
-  if ((await unclosedChannels(me.account)).some(c => c.payee === offer.payee && c.state === 'open')) {
+  const usable = c => c.payee === offer.payee && c.state === 'open' && (c.owner ?? offer.owner) === offer.owner;
+  if ((await unclosedChannels(me.account)).some(usable)) {
     return 'You already have an open channel to this device. Nothing more was locked.';
   }
+  if (!offer.owner) await edit('prices', prices => { prices[offer.payee] = offer.price; }); // before rules version 6
   await send(me.wallet, 'channelOpen', { ...offer, deposit }, tell);
   form.reset();
   const fee = params.minimum_fee === '0' ? '' : ` for a fee of ${tokens(params.minimum_fee)}`;
@@ -159,7 +167,7 @@ export async function startChannels(attempt, tell) {
     for (const record of await unclosedChannels(me.account)) {
       if (shown.has(record.channel)) continue;
       shown.add(record.channel);
-      const payer = new Payer(me.wallet, status.chain, record);
+      const payer = new Payer(me.wallet, status.chain, record, record.price ?? (await load('prices'))?.[record.payee]);
       await new Card(payer, await sellerOf(record.payee), status, attempt, tell).show();
     }
   };

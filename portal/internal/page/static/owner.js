@@ -4,6 +4,7 @@
 
 import { own, titleOf, tokens } from './find.js';
 import { hex, unhex } from './keys.js';
+import { rekey, saveNewKey } from './rekey.js';
 import { join } from './seal.js';
 import { draft, fairRules, get, number, Problem, send, signDraft } from './send.js';
 import { hour, lastingGrants, max, moment } from './terms.js';
@@ -139,8 +140,11 @@ export async function startOwner(section, attempt, tell) {
   section.hidden = false;
   section.addEventListener('submit', e => {
     e.preventDefault();
-    const act = { offer, sell, describe, register: addDevice }[e.target.className];
+    const act = { offer, sell, describe, rekey, register: addDevice }[e.target.className];
     attempt(e.target.querySelector('button:not([type])'), () => act(e.target, tell));
+  });
+  section.addEventListener('click', ({ target }) => {
+    if (target.matches('.rekey [name=generate]')) saveNewKey(target.form);
   });
   section.addEventListener('input', ({ target }) => { // entering a price switches its sale on
     if (target.name === 'rate') target.form.elements.hourly.checked = target.value !== '';

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The payer's end of a payment channel. It stores nothing: the device returns the largest promise, and the payer's own
+// The payer's end of a payment channel. It stores no total: the device returns the largest promise, and the payer's own
 // signature proves the total. Any browser with the key can therefore continue.
 
 import { tokens } from './find.js';
@@ -11,8 +11,9 @@ import { ask, get, number, Problem, send } from './send.js';
 const errChannelState = 503;
 
 export class Payer {
-  constructor(wallet, chain, record) {
-    Object.assign(this, { wallet, chain, record, path: '/v1/channels/' + record.channel, last: null });
+  // maxPrice is the price at the opening. If that is unknown, the first quote takes its place.
+  constructor(wallet, chain, record, maxPrice) {
+    Object.assign(this, { wallet, chain, record, maxPrice, path: '/v1/channels/' + record.channel, last: null });
   }
 
   #message(cum) {
@@ -28,7 +29,12 @@ export class Payer {
     if (!own || BigInt(sale.cum) < cum || BigInt(sale.price) <= 0n) {
       throw new Problem('The reply of the device does not match your promises. Close the channel.');
     }
+    this.maxPrice ??= sale.price;
     return this.last = sale;
+  }
+
+  get priceRose() {
+    return Boolean(this.last) && BigInt(this.last.price) > BigInt(this.maxPrice);
   }
 
   // resume fetches the last sale and the current price, at no cost.
@@ -41,11 +47,14 @@ export class Payer {
   }
 
   // pay buys one reading. After an error, the next call repeats the same promise.
-  async pay(maxPrice) {
+  async pay() {
+    if (this.priceRose) await this.resume(); // it may have fallen again
     for (;;) {
       const price = BigInt(this.last.price);
       const cum = BigInt(this.last.cum) + price;
-      if (price > BigInt(maxPrice)) throw new Problem(`The price rose to ${tokens(price)}. Buy again to accept it.`);
+      if (this.priceRose) {
+        throw new Problem(`The price rose from ${tokens(this.maxPrice)} to ${tokens(price)}. Accept it or close the channel.`);
+      }
       if (cum > BigInt(this.record.deposit)) {
         throw new Problem('The deposit is spent. Close this channel and open a new one.');
       }

@@ -58,6 +58,7 @@ const payloads = {
   ownershipTransfer: x => [0x14, unhex(x.device), unhex(x.prevLink), number(x.to, 8), number(x.price, 8)],
   deviceDescribe: x => [0x19, unhex(x.device), ...deviceDetails(x)],
   deviceClaim: x => [0x1b, unhex(x.deviceKey), unhex(x.model), unhex(x.signature), ...deviceDetails(x)],
+  deviceRekey: x => [0x1c, unhex(x.device), unhex(x.key)],
   gatewaySet: x => [0x1a, unhex(x.device), number(x.gateway, 8)],
   auctionBatchOpen: x => [
     0x31, number(1, 1), number(x.payMs ? 2 : 1, 1), // first price, in bond mode or with the whole amount locked
@@ -83,7 +84,8 @@ const payloads = {
   serviceNotice: x => [0x4a, unhex(x.service)],
   voterLeave: x => [0x4c, unhex(x.service)],
   stakeDeposit: x => [0x48, number(x.amount, 8)],
-  channelOpen: x => [0x50, number(x.payee, 8), number(x.deposit, 8), number(x.settleMs, 8)],
+  channelOpen: x => [ // an offer names the owner from rules version 6, which also records the price
+    0x50, ...[x.payee, x.deposit, x.settleMs, ...x.owner ? [x.price] : []].map(n => number(n, 8))],
   channelStartSettle: x => [0x53, unhex(x.channel)],
   sessionReserve: x => [0x61, unhex(x.station), number(x.connector, 1), number(x.revision, 4), number(x.maxCost, 8), number(x.expires, 8)],
   sessionStop: x => [0x63, unhex(x.session), number(x.meterWh, 8), number(x.time, 8), unhex(x.recordHash)],

@@ -3,14 +3,13 @@
 // What people do with their keys on the pages: /wallet has the key, the page of a device sells access.
 
 import { placeBids, showBids, startBids } from './bids.js';
-import { sealedPassword } from './credentials.js';
+import { credential } from './credentials.js';
 import { accountOf, brokerOf } from './find.js';
 import { checkOverlap } from './grants.js';
 import { accept, enter, invitationIn } from './join.js';
-import { forget, keep, load, newSeed, save, unbase64url, unhex } from './keys.js';
+import { forget, keep, load, newSeed, save } from './keys.js';
 import { showDraft, startOwner } from './owner.js';
-import { seal, join } from './seal.js';
-import { get, number, Problem, resume, send } from './send.js';
+import { get, Problem, resume, send } from './send.js';
 import { confirmWarnings, moment } from './terms.js';
 import { startTrade } from './trade.js';
 import { day, fingerprint, startBadge, startChecks } from './verify.js';
@@ -148,12 +147,7 @@ async function buy(form) {
   const overlap = await checkOverlap(account.account, device, BigInt(unitMs) * BigInt(units), topic);
   confirmWarnings(title, find('live'));
   const [status, broker] = await Promise.all([get('/v1/status'), brokerOf(device)]);
-  let cred = new Uint8Array();
-  if (broker) {
-    const password = await sealedPassword({ wallet, account: account.account, status }, broker, topic);
-    const info = join(new TextEncoder().encode('BFTMKT/cred/v1'), number(status.chain, 4), unhex(topic), number(account.account, 8));
-    cred = await seal(broker.key, info, unbase64url(password));
-  }
+  const cred = await credential({ wallet, account: account.account, status }, broker, topic);
   tell('Buying …');
   await send(wallet, 'accessBuy', { topic, units, maxTotal: BigInt(price) * BigInt(units), cred, unitMs, payee }, tell);
   const grant = await get(`/v1/grants/${topic}/${account.account}`);

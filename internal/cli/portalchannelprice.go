@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// openingPrices is a file with a channel ID and its opening price on each line. It serves ledgers before rules version
+// 6, which do not record that price.
+type openingPrices string
+
+func openingPricesOf(cmd *cobra.Command) openingPrices {
+	return openingPrices(strings.TrimSuffix(cmd.Flag("key").Value.String(), founders.KeySuffix) + ".prices")
+}
+
+func (file openingPrices) add(channel market.ID, price uint64) error {
+	f, err := os.OpenFile(string(file), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%x %d\n", channel, price)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// get returns 0 for an unknown channel.
+func (file openingPrices) get(channel market.ID) (price uint64, err error) {
+	text, err := os.ReadFile(string(file))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if _, rest, found := strings.Cut(string(text), fmt.Sprintf("%x ", channel)); found {
+		_, err = fmt.Sscanln(rest, &price)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("cannot read the opening price from %s: %w; set --max-price", file, err)
+	}
+	return price, nil
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// deviceKeyRules is the first rules version in which owners replace device keys and channels pay the owner. Every
+// portal that executes it accepts passwords that are bound to its broker's address.
+const deviceKeyRules = 6
+
+// deviceWithKey returns the ID of the device that has a private key, or else the ID that a registration would give it.
+func deviceWithKey(ctx context.Context, c *client.Client, seed [32]byte) (market.ID, error) {
+	key := auth.RealApp().Public(seed)
+	var d device
+	if err := ask(ctx, c, fmt.Sprintf("/v1/device-keys/%x", key), &d); !absent(err) {
+		return market.ID(d.Device), err
+	}
+	first := market.DeviceID(key)
+	d, err := deviceOf(ctx, c, first)
+	if absent(err) {
+		return first, nil
+	}
+	if err == nil && d.Key != key {
+		err = fmt.Errorf("the owner has replaced the key of device %x: use the new key file", first)
+	}
+	return first, err
+}
+
+// identify makes ID return the ID in the ledger.
+func (h *Hardware) identify(ctx context.Context, c *client.Client) error {
+	id, err := deviceWithKey(ctx, c, h.Key)
+	if err == nil && id != h.ID() {
+		h.rekeyedID = id
+	}
+	return err
+}
+
+// RekeyDevice replaces the key of a device that the holder owns. It calls next after its checks; next must have stored
+// the new private key durably when it returns. RekeyDevice succeeds if the device already has that key.
+func (h *AccountHolder) RekeyDevice(ctx context.Context, device market.ID, next func() ([32]byte, error)) error {
+	c := client.New(h.Portal)
+	owner, err := c.Account(ctx, h.Key)
+	if err != nil {
+		return err
+	}
+	rules, err := param(ctx, c, market.RulesVersion)
+	if err != nil {
+		return err
+	}
+	if rules < deviceKeyRules {
+		return fmt.Errorf("replacing a device's key needs rules version %d, but the ledger has version %d: "+
+			"ask the administrators to upgrade it", deviceKeyRules, max(rules, 1))
+	}
+	d, err := deviceOf(ctx, c, device)
+	switch {
+	case absent(err):
+		return fmt.Errorf("device %x does not exist: check the ID", device)
+	case err != nil:
+		return err
+	case d.Owner != owner.Number:
+		return fmt.Errorf("device %x belongs to account %d, not %d: use the owner's key", device, d.Owner, owner.Number)
+	}
+	seed, err := next()
+	key := auth.RealApp().Public(seed)
+	switch {
+	case err != nil:
+		return err
+	case market.DeviceID(key) == device:
+		return fmt.Errorf("device %x was registered with this key: name a new file", device)
+	case d.Key == key:
+		return nil
+	}
+	_, err = owner.Send(ctx, &market.DeviceRekey{Device: device, Key: key}, market.Signer{Role: market.RoleDevice, Seed: seed})
+	return err
+}

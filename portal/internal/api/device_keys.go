@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// deviceKeyRules is the first version of the rules in which owners replace device keys and channels pay the owner.
+const deviceKeyRules = 6
+
+// deviceKeyRemedies take precedence over other remedies from deviceKeyRules on.
+var deviceKeyRemedies = map[refusal]string{
+	{market.TypeDeviceRekey, market.ErrKeyInUse}: "An account or a device has this key, or a device was registered " +
+		"with it: generate a new key.",
+	{market.TypeAccountRekey, market.ErrRole}: "Only the account or a registrar can replace its key, and for " +
+		"validators and administrators only the account. For a device's account, the device's owner sends deviceRekey.",
+	{market.TypeChannelClaim, market.ErrChannelState}: "The channel is unknown or closed, or the device has already " +
+		"claimed this amount: check its record. A claim by the owner closes it at once.",
+	{market.TypeCoverPay, market.ErrTermsChanged}: "The device's key was replaced, or the policy's gateway is no " +
+		"longer appointed: ask the insurer for a new policy.",
+}
+
+func (s *server) addDeviceKeys() {
+	get(s, "deviceOfKey", "/v1/device-keys/{key}", "Find a device by its current public key", func(in *struct {
+		Key digest `path:"key" doc:"Ed25519 public key."`
+	},
+	) (x device, err error) {
+		s.ledger.View(func(v *ledger.View) {
+			id, ok := v.DeviceOf(market.Key(in.Key))
+			x, _ = deviceIn(v)(id)
+			if x.Applied = v.Version(); !ok {
+				err = absent("device", x.found)
+			}
+		})
+		return x, err
+	})
+}

@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package thing
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// OnlyStored is the Cache-Control value of a request that a portal must not forward to its own peers.
+const OnlyStored = "only-if-cached"
+
+const (
+	peerTimeout = 5 * time.Second
+	maxFetches  = 8 // concurrent
+	maxMisses   = 4096
+	missTTL     = 30 * time.Second
+)
+
+// Peers fetches descriptions from the portals that the operator configured. It follows no redirect, so neither a user
+// nor a peer can make it contact another address.
+type Peers struct {
+	urls   []*url.URL
+	client http.Client
+	log    *slog.Logger
+	slots  chan struct{}
+
+	running context.Context
+	stop    context.CancelFunc
+	tasks   sync.WaitGroup
+
+	mu     sync.Mutex
+	misses map[market.Hash]time.Time
+	warned map[*url.URL]time.Time
+}
+
+// NewPeers returns a client of the portals at the given base URLs. The caller must close it.
+func NewPeers(urls []*url.URL, log *slog.Logger) *Peers {
+	p := &Peers{
+		urls: urls, log: log, slots: make(chan struct{}, maxFetches),
+		misses: make(map[market.Hash]time.Time), warned: make(map[*url.URL]time.Time),
+	}
+	p.client.Timeout = peerTimeout
+	p.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	p.running, p.stop = context.WithCancel(context.Background())
+	return p
+}
+
+// Repeat runs a task in the background, with a pause after each run, until Close.
+func (p *Peers) Repeat(pause time.Duration, task func(context.Context)) {
+	p.tasks.Go(func() {
+		for p.running.Err() == nil {
+			task(p.running)
+			select {
+			case <-time.After(pause):
+			case <-p.running.Done():
+			}
+		}
+	})
+}
+
+// Close stops the background tasks and waits for them.
+func (p *Peers) Close() {
+	p.stop()
+	p.tasks.Wait()
+}
+
+// Missed reports whether a fetch of a hash failed recently. Fetch does not retry it yet.
+func (p *Peers) Missed(h market.Hash) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.misses[h]) < missTTL
+}
+
+// Fetch returns the description with a hash if a peer has it and store accepts it, and otherwise fs.ErrNotExist.
+func (p *Peers) Fetch(ctx context.Context, h market.Hash, store func([]byte) error) ([]byte, error) {
+	select {
+	case p.slots <- struct{}{}:
+		defer func() { <-p.slots }()
+	case <-time.After(peerTimeout):
+		return nil, fs.ErrNotExist
+	case <-ctx.Done():
+	}
+	if ctx.Err() != nil || p.Missed(h) {
+		return nil, fs.ErrNotExist
+	}
+	if b, peer := p.first(ctx, h); peer != nil {
+		err := store(b)
+		if err == nil {
+			return b, nil
+		}
+		p.warn(peer, err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(p.misses) >= maxMisses {
+		clear(p.misses)
+	}
+	if ctx.Err() == nil {
+		p.misses[h] = time.Now()
+	}
+	return nil, fs.ErrNotExist
+}
+
+// first asks all peers concurrently, so that an unreachable peer does not delay another peer's answer.
+func (p *Peers) first(ctx context.Context, h market.Hash) (description []byte, from *url.URL) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var requests sync.WaitGroup
+	var found sync.Once
+	for _, peer := range p.urls {
+		requests.Go(func() {
+			if b, err := p.get(ctx, peer, h); err == nil {
+				found.Do(func() { description, from = b, peer })
+				cancel()
+			} else if ctx.Err() == nil && !errors.Is(err, fs.ErrNotExist) {
+				p.warn(peer, err)
+			}
+		})
+	}
+	requests.Wait()
+	return description, from
+}
+
+func (p *Peers) get(ctx context.Context, peer *url.URL, h market.Hash) ([]byte, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, peer.JoinPath(fmt.Sprintf("v1/things/%x", h)).String(), nil)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set("Cache-Control", OnlyStored)
+	response, err := p.client.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	b, err := io.ReadAll(io.LimitReader(response.Body, MaxSize))
+	switch {
+	case response.StatusCode == http.StatusNotFound:
+		return nil, fs.ErrNotExist
+	case response.StatusCode != http.StatusOK:
+		return nil, fmt.Errorf("HTTP status %d", response.StatusCode)
+	case err == nil && sha256.Sum256(b) != h:
+		return nil, fmt.Errorf("the response does not have the hash %x", h)
+	}
+	return b, err
+}
+
+// warn logs at most one failure per peer and minute.
+func (p *Peers) warn(peer *url.URL, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.warned[peer]) > time.Minute {
+		p.warned[peer] = time.Now()
+		p.log.Warn("cannot copy a description from a peer", "peer", peer.Redacted(), "error", err)
+	}
+}
