@@ -122,9 +122,10 @@ func (s *State) enrolledPanel(v *Service, provider uint64) []uint64 {
 	return panel
 }
 
-// quorate reports whether a provider could get a verdict on the running epoch. A panel from the genesis always counts.
+// quorate reports whether a provider could get a verdict on the running epoch. Services and panels of the genesis
+// need no enrolment.
 func (s *State) quorate(id ID, v *Service, provider uint64) bool {
-	return v.Quorum == 0 || s.config.standing[id] != nil || s.verdicts.get(epochKey{id, v.Epoch}) != nil ||
+	return v.Quorum == 0 || v.Opened == 0 || s.verdicts.get(epochKey{id, v.Epoch}) != nil ||
 		len(s.enrolledPanel(v, provider)) >= int(v.Quorum)
 }
 

@@ -147,6 +147,8 @@ type Config struct {
 	// sent while one request or one clock tick is under way, MinHorizon..MaxHorizon. It replaces Tick, TickDelay,
 	// Explicit, ExpiryBatch, the shards, and the number and periods of services. It requires Cluster.CopyGenesis.
 	Horizon int
+
+	hires bool // the mix includes hirings; NewWorld sets it
 }
 
 // Bounds of a configuration.
@@ -411,6 +413,8 @@ func (c *Config) opsPerSession(f Family) uint64 {
 		return uint64(n)
 	case Service: // as long as none has been opened
 		switch {
+		case c.NoSampling && c.hires:
+			return (votesPerHiring*c.opsPerVote() + c.opsPerHiring()) / (votesPerHiring + 1)
 		case c.NoSampling:
 			return c.opsPerVote()
 		case c.Services == 0:

@@ -46,6 +46,9 @@ func (g *Generator) classify() {
 	for t := range g.classOfType {
 		g.classOfType[t] = place(market.Type(t).String())
 	}
+	// Unsent is a released constant, so later types share the classes of their closest relatives.
+	g.classOfType[market.TypeServiceNotice] = g.classOfType[market.TypeServicePost]
+	g.classOfType[market.TypeVoterEnrol] = g.classOfType[market.TypeProviderOffer]
 	for f, name := range familyNames {
 		g.classOfFamily[f] = place(name)
 	}
@@ -173,6 +176,7 @@ type Generator struct {
 	measured             latencyStats
 	auctions, panels     calendar
 	checkIns, claims     calendar
+	sinceHiring          int // votes opened
 	unsentBids           int // of the auctions that were opened
 	nextUser, nextDevice int // where the search resumes when the popular ones are taken
 

@@ -111,7 +111,7 @@ func tableConfig(id string) Config {
 // The mean size of a transaction, in bytes as sent.
 func TestMeanWireBytes(t *testing.T) {
 	for id, want := range map[string]float64{
-		"w1": 262, "w2": 178, "w2d": 152, "w3": 167, "w3b": 137, "w4": 175, "w4u": 146, "w5": 164, "w5x": 126, "w8": 220,
+		"w1": 262, "w2": 178, "w2d": 152, "w3": 167, "w3b": 137, "w4": 171.5, "w4u": 146, "w5": 164, "w5x": 126, "w8": 220,
 	} {
 		t.Run(id, func(t *testing.T) {
 			if id != "w2" && id != "w4" && id != "w8" {

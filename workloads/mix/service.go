@@ -17,7 +17,9 @@ type vote struct {
 	seats                                []seat
 	pending                              int // voters whose commit or reveal is under way
 	revealed                             int
-	sealed                               bool // some voter has committed and failed to reveal
+	commitFrom                           int64 // wall clock
+	hired                                bool  // part of a hiring, and not in the calendar of panels
+	sealed                               bool  // some voter has committed and failed to reveal
 }
 
 type seat struct {
@@ -37,6 +39,11 @@ const (
 func (g *Generator) startService() bool {
 	if !g.canPlan() {
 		return false
+	}
+	if g.cfg.hires && g.sinceHiring >= votesPerHiring && g.startHiring() {
+		g.sinceHiring = 0
+		g.service += (int64(g.cfg.opsPerHiring()) - g.service) / 16
+		return true
 	}
 	vote := g.chance(500) && g.startVote()
 	if !vote && (g.cfg.NoSampling || !g.startSampling()) {
@@ -74,28 +81,29 @@ func (g *Generator) startVote() bool {
 		}
 		s.revealFrom = g.panels.book(g, Service, g.reached(s.commitUntil))
 		g.votes++
-		g.openVote(s, service)
+		g.sinceHiring++
+		g.openVote(s, g.w.seat(g.c, service, epoch, 0))
 		return true
 	}
 	return false
 }
 
-func (g *Generator) openVote(s vote, service int) {
+func (g *Generator) openVote(s vote, firstVoter int) {
 	verdict := market.Pass
 	if g.chance(g.cfg.FailPermille) {
 		verdict = market.Fail
 	}
 	for j := range g.cfg.Panel {
-		acc := g.account(g.c.voters, g.w.seat(g.c, service, int(s.epoch), j))
+		acc := g.voter(firstVoter + j)
 		v := verdict
-		// Two mistakes leave a panel of five without a verdict, and the call for one is refused. Only mixes of
+		// Several mistakes leave a panel of five without a verdict, and the call for one is refused. Only mixes of
 		// tier 1 with a cold start have that.
 		if g.chance(20) && (j == 4 || !g.cfg.tier2() && !g.cfg.steady()) {
 			v = market.Pass + market.Fail - v // an honest mistake
 		}
 		s.seats = append(s.seats, seat{acc: acc, verdict: v, salt: salt(acc.w.Seed, s.id, uint64(s.epoch))})
 		s.pending++
-		g.between(0, s.commitUntil, &s, acc, stepVote, j)
+		g.between(s.commitFrom, s.commitUntil, &s, acc, stepVote, j)
 	}
 }
 
@@ -108,7 +116,10 @@ func (s *vote) payload(g *Generator, step uint8, arg int) (market.Payload, []mar
 	if step == stepVote {
 		return &market.VerdictCommit{Service: s.id, Epoch: s.epoch, Seal: market.VoteSeal(s.id, s.epoch, seat.acc.w.Account, seat.verdict, seat.bucket(), evidence, seat.salt)}, nil
 	}
-	return &market.VerdictReveal{Service: s.id, Epoch: s.epoch, Verdict: seat.verdict, QBucket: seat.bucket(), Evidence: evidence, Salt: seat.salt}, nil
+	return &market.VerdictReveal{
+		Service: s.id, Epoch: s.epoch, Verdict: seat.verdict, QBucket: seat.bucket(), Evidence: evidence, Salt: seat.salt,
+		Cause: g.w.cause(seat.verdict),
+	}, nil
 }
 
 // bucket is the coarse quality that all voters with the same verdict measured.
@@ -142,8 +153,10 @@ func (s *vote) result(g *Generator, j *job, code market.Code, _ []byte) {
 
 // finish calls for the verdict. Without a majority of the panel it leaves the epoch to the ledger's queue.
 func (s *vote) finish(g *Generator) {
-	g.panels.pending--
-	if 2*s.revealed <= len(s.seats) {
+	if !s.hired {
+		g.panels.pending--
+	}
+	if 2*s.revealed <= len(s.seats) || s.hired && s.sealed {
 		g.stats.GivenUp++
 		return
 	}
@@ -202,16 +215,19 @@ func (g *Generator) startSampling() bool {
 func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []market.Signer) {
 	switch step {
 	case stepPost:
-		return &market.ServicePost{
+		return g.w.requireCamera(&market.ServicePost{
 			SpecHash: sha256.Sum256([]byte("2K, 200 ms")), QMin: 5000, DelayMS: 200, UptimeBps: 9900, PriceMax: servicePrice,
 			EpochMS: uint32(min(s.epochMS, 1<<31)), Epochs: sampledEpochs, Mechanism: market.Sampling, SampleK: sampleK, MinStake: minStake,
 			HystBps: uint16(g.cfg.param(market.DefaultHystBps)), PanelFee: panelFee, Budget: sampledEpochs * (servicePrice + panelFee),
 			Auditor: g.w.ifFair(s.auditor.w.Account),
-		}, nil
+		}), nil
 	case stepOffer:
 		// The first provider is so much cheaper that it is chosen whatever the
 		// reputations are.
-		return &market.ProviderOffer{Service: s.id, Price: servicePrice / 2 * uint64(1+arg), Stake: minStake, Q: 9000, TTLEpochs: sampledEpochs + 2}, nil
+		return &market.ProviderOffer{
+			Service: s.id, Price: servicePrice / 2 * uint64(1+arg), Stake: minStake, Q: 9000, TTLEpochs: sampledEpochs + 2,
+			Device: g.c.camera(s.offers[arg]),
+		}, nil
 	case stepAnchor:
 		return &market.AnchorReadings{
 			Site: market.ServiceSite(s.id), Slot: uint64(arg), SlotMS: uint32(min(s.epochMS, 1<<31)), Count: 120,
@@ -223,7 +239,7 @@ func (s *sampled) payload(g *Generator, step uint8, arg int) (market.Payload, []
 			p.DelayMS = 150
 		}
 		if s.failed {
-			p.Fails = 2
+			p.Fails, p.Cause = 2, g.w.cause(market.Fail)
 		}
 		return p, nil
 	}
@@ -263,7 +279,7 @@ func (s *sampled) result(g *Generator, j *job, code market.Code, result []byte) 
 		switch {
 		case code == market.OK:
 			g.stats.Judged++
-			// A provider that failed is replaced at once; the data of the present epoch then belongs to no
+			// A provider that failed may be replaced at once; the data of the present epoch then belongs to no
 			// provider.
 			if j.arg+1 < sampledEpochs && !s.failed {
 				s.begin(g, j.arg+1)

@@ -30,6 +30,16 @@ func (c *Config) steady() bool     { return c.Horizon > 0 }
 func (c *Config) horizonMS() int64 { return horizonTicks * c.Tick.Milliseconds() }
 func (c *Config) stepMS() int64    { return stepTicks * c.Tick.Milliseconds() }
 
+func (c *Config) steadyHiringEpochMS() int64 { return 2 * (c.horizonMS() + c.stepMS()) }
+
+// hiringLeadMS delays the services of the genesis, so that the prelude does not vote on them for the length of a hiring.
+func (c *Config) hiringLeadMS() int64 {
+	if !c.steady() || !c.hires {
+		return 0
+	}
+	return c.steadyHiringEpochMS()*(20+steadyCommitTenths)/10 - c.epoch().Milliseconds()*steadyCommitTenths/10
+}
+
 func (c *Config) checkSteady() error {
 	if c.Horizon < MinHorizon || c.Horizon > MaxHorizon {
 		return fmt.Errorf("mix: horizon is %d; allowed is %d to %d", c.Horizon, MinHorizon, MaxHorizon)
@@ -74,8 +84,13 @@ func (c *Config) fitHorizon() {
 // interval returns the script time between two sessions of a family. For services it is the time between two votes.
 func (c *Config) interval(f Family) int64 {
 	ops := c.opsPerSession(f)
-	if f == Service && !c.NoSampling {
-		ops = c.opsPerVote() + opsPerSampling
+	if f == Service {
+		if ops = c.opsPerVote(); !c.NoSampling {
+			ops += opsPerSampling
+		}
+		if c.hires {
+			ops += c.opsPerHiring() / votesPerHiring
+		}
 	}
 	ms := int64(ops * transactionMS / 1000 * c.whole() / uint64(*c.Weight(f)))
 	return ms - ms%steadyEpochTicks // so that any number of intervals makes an epoch of whole ticks
@@ -98,9 +113,13 @@ func (c *Config) sources() (list []source) {
 	add(Channel, (*Generator).startChannel, 0, 3*step)
 	add(Transfer, (*Generator).startTransfer, 0, 0)
 	epoch := c.epoch().Milliseconds()
-	add(Service, (*Generator).startVote, epoch+horizon, epoch*steadyCommitTenths/10+step)
+	add(Service, (*Generator).startVote, c.hiringLeadMS()+epoch+horizon, epoch*steadyCommitTenths/10+step)
 	if !c.NoSampling {
 		add(Service, (*Generator).startSampling, 0, (2*sampledEpochs+3)*(horizon+step))
+	}
+	if c.hires {
+		add(Service, (*Generator).startHiring, 0, c.steadyHiringEpochMS()*(20+steadyCommitTenths)/10+horizon+2*step)
+		list[len(list)-1].interval *= votesPerHiring
 	}
 	return list
 }

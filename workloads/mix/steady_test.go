@@ -51,12 +51,12 @@ func TestSteadyStartHasTheLongRunMix(t *testing.T) {
 	}{
 		"registrations": {Config{Weights: Weights{Register: 1}}, market.TypeDeviceRegister, 1. / 2},
 		"auctions":      {Config{Weights: Weights{Auction: 1}, BondPermille: 1000}, market.TypeKeyDeliver, 1. / 13},
-		"savs":          {Config{Weights: Weights{Service: 1}, NoSampling: true, Services: 1}, market.TypeVerdictFinalize, 1. / 11},
+		"savs":          {Config{Weights: Weights{Service: 1}, NoSampling: true, Services: 1}, market.TypeVerdictFinalize, 10. / 119},
 		"channels":      {Config{Weights: Weights{Channel: 1}}, market.TypeChannelClaim, 47. / 99},
 		"market": {Config{
 			Weights:      Weights{Register: 10, Auction: 30, Service: 25, Channel: 25, Transfer: 10},
 			BondPermille: 400, DefaultPermille: 200, UnrevealedPermille: 20, FailPermille: 50, Services: 1,
-		}, market.TypeVerdictFinalize, 0.25 / 18},
+		}, market.TypeVerdictFinalize, 0.25 * 10 / 182},
 	} {
 		t.Run(name, func(t *testing.T) {
 			// 400 latencies outlast all sessions of the prelude.

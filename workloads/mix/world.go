@@ -61,6 +61,7 @@ type cast struct {
 	popular                                  *arrival.Zipf // of devices; nil if there are none
 	mild                                     *arrival.Zipf // of devices as stations, and of as many pallets
 	payees                                   *arrival.Zipf // of the users
+	cameras                                  []market.ID   // by provider
 	services                                 []market.ID
 	// Parts for single families: gateways with the sites firstSite and following, services whose uptime is
 	// watched, and channels that are open from the start.
@@ -120,6 +121,7 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 		return nil, err
 	}
 	cfg.fill()
+	cfg.hires = cluster.Rules >= 6 && cfg.has(Service) && cfg.Panel > 1
 	if cfg.steady() {
 		if !cluster.CopyGenesis {
 			return nil, fmt.Errorf("mix: a steady start needs all clients and replicas in one simulation; set start to cold")
@@ -367,6 +369,9 @@ func (w *World) buildShard(shard int, next uint64) uint64 {
 		})
 	}
 	if c.Weights[Service] > 0 {
+		if w.sound() {
+			w.buildCameras(&k, shard)
+		}
 		for i := range c.Services {
 			w.buildService(&k, shard, i)
 		}
@@ -407,10 +412,10 @@ func (w *World) buildService(k *cast, shard, i int) {
 	k.services = append(k.services, id)
 	g.Services = append(g.Services, market.GenesisService{
 		ID: id, Client: k.account(k.users, i%k.users.n), Provider: k.account(k.providers, i), Price: servicePrice, Stake: 100 * minStake, Q: 9000,
-		Post: market.ServicePost{
+		Post: *w.requireCamera(&market.ServicePost{
 			PriceMax: servicePrice, EpochMS: w.epochMS(), Epochs: uint32(c.Epochs), Mechanism: market.Voting, Trust: 100, PanelFee: panelFee,
-		},
-		Start: uint64(w.began(shard, i)),
+		}),
+		Start: uint64(w.began(shard, i)), Device: k.camera(i),
 	})
 	if c.steady() {
 		g.StandingPanels = append(g.StandingPanels, market.GenesisPanel{Service: id, Voters: w.panel(k, i, 0)})
@@ -464,7 +469,7 @@ func (w *World) seat(k *cast, service, epoch, j int) int {
 // other evenly, so that their epochs do not all end at once.
 func (w *World) began(shard, service int) int64 {
 	c := &w.cfg
-	return int64(w.epochMS()) * int64(service*c.Shards+shard) / int64(c.Services*c.Shards)
+	return c.hiringLeadMS() + int64(w.epochMS())*int64(service*c.Shards+shard)/int64(c.Services*c.Shards)
 }
 
 // epochMS is the length of an epoch; Config.Check bounds it.

@@ -36,8 +36,8 @@ func (c *Counts) Add(s *load.Stats) {
 	c.idle += s.Idle
 }
 
-func postsServices(c result.Class) bool {
-	return c.Name == market.TypeServicePost.String() && c.Committed > 0
+func samplesServices(c result.Class) bool {
+	return c.Name == market.TypeSampleReport.String() && c.Committed > 0
 }
 
 // Apply fills in the parts of r.Validity that concern the workload. r already has the measurements of l and the
@@ -55,7 +55,7 @@ func Apply(r *result.Result, l *result.Load, w *workloads.Workload, from, to Cou
 		invalid("%d of %d requests were refused by rule; at most half are allowed: the counters in summary.json give the reasons",
 			r.Rejected, r.Committed)
 	}
-	if r.Counters["sampled_surplus"] > 0 && slices.ContainsFunc(r.Classes, postsServices) {
+	if r.Counters["sampled_surplus"] > 0 && slices.ContainsFunc(r.Classes, samplesServices) {
 		r.Labels = append(r.Labels, "services were sampled for lack of epochs to vote on; raise workload.options.services or epochs")
 	}
 	idlePerUser := (to.idle - from.idle) / time.Duration(max(r.Clients*w.Outstanding, 1))

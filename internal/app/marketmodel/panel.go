@@ -109,7 +109,7 @@ func (l *Ledger) enrolled(v *service, provider uint64) (panel []uint64) {
 }
 
 func (l *Ledger) judgeable(v *service, provider uint64) bool {
-	return v.verdicts[v.epoch] != nil || len(l.enrolled(v, provider)) >= v.quorum
+	return v.opened == 0 || v.verdicts[v.epoch] != nil || len(l.enrolled(v, provider)) >= v.quorum
 }
 
 func (l *Ledger) verdictAbstain(p *market.VerdictAbstain) market.Code {
