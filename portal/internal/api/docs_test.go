@@ -178,26 +178,34 @@ func TestRecordBytes(t *testing.T) {
 	require.NotZero(t, newer)
 }
 
-// encodedFields counts the fields of a struct, without those of rules versions 5 and 6 if they are all zero.
+// optionalGroups has the sizes of the groups of fields that rules versions 5 and 6 appended, the last group first.
+var optionalGroups = map[string][]int{
+	"Auction": {1}, "Topic": {2}, "Session": {1}, "Slot": {2}, "Order": {1}, "Shipment": {3}, "Cover": {2},
+	"Device": {1, 2}, "Channel": {3}, "Service": {7, 3}, "Judgement": {4},
+}
+
+// encodedFields counts the fields of a struct, without the final groups that are all zero.
 func encodedFields(v reflect.Value) int {
-	if d, ok := v.Interface().(market.Device); ok && d.Rekeyed == 0 && d.WindowMS|d.Gateway != 0 {
-		return v.NumField() - 1
-	}
-	old := v.NumField() - map[string]int{
-		"Device": 3, "Channel": 3,
-		"Auction": 1, "Topic": 2, "Service": 3, "Session": 1, "Slot": 2, "Order": 1, "Shipment": 3, "Cover": 2,
-	}[v.Type().Name()]
-	for i := old; i < v.NumField(); i++ {
-		if !v.Field(i).IsZero() {
-			return v.NumField()
+	n := v.NumField()
+	for _, size := range optionalGroups[v.Type().Name()] {
+		for i := n - size; i < n; i++ {
+			if !v.Field(i).IsZero() {
+				return n
+			}
 		}
+		n -= size
 	}
-	return old
+	return n
 }
 
 // inOrder is the encoding that the page describes.
 func inOrder(b []byte, v reflect.Value) []byte {
 	switch v.Kind() {
+	case reflect.Pointer: // a roster, which is empty if nil
+		if v.IsNil() {
+			v = reflect.New(v.Type().Elem())
+		}
+		return inOrder(b, v.Elem())
 	case reflect.Struct:
 		for i := range encodedFields(v) {
 			if slices.Contains([]string{"Last", "Keys", "Sealed", "Repriced", "NextPrice", "PayerKey"}, v.Type().Field(i).Name) {

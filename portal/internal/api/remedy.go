@@ -82,7 +82,7 @@ var remedies = map[market.Code]string{
 	market.ErrPrice:         "The price is above the client's maximum: lower it to priceMax of the service.",
 	market.ErrQoS:           "The promised quality is below what the service asks for, or above 10000.",
 	market.ErrWindow:        "It is too early or too late for this, it was done already, or the service has ended: its record shows state and epoch.",
-	market.ErrNotInPanel:    "The account is not in the panel. From rules version 6, send voterEnrol before the epoch begins.",
+	market.ErrNotInPanel:    "The account is not in the panel. From rules version 6, send voterEnrol first.",
 	market.ErrVoterStake:    "A vote or enrolment requires free stake: deposit it with stakeDeposit first.",
 	market.ErrSeal:          "The vote does not match its commitment, or was already revealed: reveal exactly the committed vote.",
 	market.ErrSampleSize:    "The report must cover the number of units given by the service's sampleK.",
