@@ -62,6 +62,10 @@ func (w *provider) updateTurns(list []service, offers map[id]offer) {
 				"service", fmt.Sprintf("%x", key), "epoch", s.Epoch)
 		}
 		mine[key].Epochs = s.Epochs // a notice lowers it
+
+		if t := mine[key]; t.Epoch > s.Epoch+1 { // the clock ran ahead during an outage
+			t.Epoch, t.NextEdge = s.Epoch+1, s.NextEdge+uint64(s.EpochMS)
+		}
 	}
 	for key := range w.turns {
 		if mine[key] == nil {

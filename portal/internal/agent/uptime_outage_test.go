@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/client"
 )
 
 func TestAuditorDiscountsOutage(t *testing.T) {
@@ -41,4 +43,18 @@ func TestAuditorDiscountsOutage(t *testing.T) {
 		require.True(t, measured)
 		require.EqualValues(t, 60_000, up)
 	}
+}
+
+func TestProviderResumesAnchoringAfterOutage(t *testing.T) {
+	w := &provider{party: &party{station: station{log: orSilent(nil)}, account: &client.Account{Number: 7}}}
+	list := []service{{Active: 7, Epochs: 9, EpochMS: 60_000, NextEdge: 60_000}}
+	w.updateTurns(list, nil)
+	for range 5 { // these epochs end only by the provider's clock
+		due, _ := w.nextAnchor()
+		w.anchor(t.Context(), due)
+	}
+	w.updateTurns(list, nil)
+	due, _ := w.nextAnchor()
+	require.EqualValues(t, 1, due.Epoch)
+	require.EqualValues(t, 120_000, due.NextEdge)
 }
