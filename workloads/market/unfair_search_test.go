@@ -17,6 +17,8 @@ import (
 type trial struct {
 	*kit
 	strangers *strangers
+	hazards   hazards
+	stopped   bool // see mayStop
 	// floor is the least wealth that each honest account may end with: its initial wealth, changed by what it signed.
 	floor map[uint64]int64
 	// gifts is what strangers chose to pay to honest accounts. It excuses no loss and no blocking.
@@ -53,8 +55,9 @@ func (x *trial) send(name string, p Payload, co ...Signer) Code {
 	return CodeOf(x.last)
 }
 
-// try lets the strangers overtake an honest transaction that is already written.
+// try lets an outage and the strangers overtake an honest transaction that is already written.
 func (x *trial) try(name string, p Payload, co ...Signer) Code {
+	x.mayStop()
 	x.interfere()
 	return x.send(name, p, co...)
 }
@@ -67,7 +70,7 @@ func (x *trial) must(name string, p Payload, co ...Signer) {
 func (x *trial) interfere() {
 	for range x.strangers.IntN(x.strangers.burst + 1) {
 		typ := drawOne(x.strangers, x.strangers.types...)
-		gift := typ == TypeTransfer || typ == TypeAccessBuy || typ == TypeChannelClaim
+		gift := typ == TypeTransfer || typ == TypeAccessBuy || typ == TypeChannelClaim && len(x.strangers.promises) == 0
 		account := func(sign int64) {
 			for _, a := range kitAccounts {
 				x.floor[a.id] += sign * x.wealth(a.id)
@@ -91,6 +94,7 @@ func (x *trial) interfere() {
 // advance moves the clock to a time, if that is ahead.
 func (x *trial) advance(to uint64) {
 	if to > x.s.Now() {
+		x.stopped = false
 		require.Equal(x.t, OK, CodeOf(x.s.Apply(x.jumpTo(to), x.verify)))
 	}
 }
@@ -140,17 +144,20 @@ var trialParties = func() map[uint64]string {
 
 // runTrial plays the story that a seed selects. Money is conserved, so strangers gain nothing unsigned if every honest
 // account reaches its floor and the treasury loses nothing.
-func runTrial(t testing.TB, rules uint8, seed uint64) (x *trial) {
-	story := trialStories[seed%uint64(len(trialStories))]
+func runTrial(t testing.TB, rules uint8, h hazards, seed uint64) (x *trial) {
+	story := storyFor(h, seed)
 	gang := newStrangers(seed, story.focus)
 	k := newKit(ruled{t, rules}, withDevice("d1"), withDevice("theirs"), gang.join, func(g *Genesis) {
 		g.Kitty, g.Params, g.Devices[1].Owner = trialTreasury, nil, firstStranger
 		for i := range g.Accounts {
 			g.Accounts[i].Roles |= map[string]uint16{"alice": Meter, "bob": Meter, "carol": MarketOp}[trialParties[g.Accounts[i].ID]]
 		}
+		if story.setup != nil {
+			story.setup(g)
+		}
 	})
 	gang.kit = k
-	x = &trial{kit: k, strangers: gang, floor: make(map[uint64]int64)}
+	x = &trial{kit: k, strangers: gang, hazards: h, floor: make(map[uint64]int64)}
 	for _, a := range kitAccounts {
 		x.floor[a.id] = x.wealth(a.id)
 	}
@@ -179,9 +186,10 @@ func TestStrangersCannotCauseUnfairOutcomes(t *testing.T) {
 	t.Parallel()
 	accepted, total, seed := make(map[Type]int), 0, uint64(0)
 	for ; total < testenv.Size(10_000, *unfairTransactions); seed++ {
-		x := runTrial(t, maxRules, seed)
+		x := runTrial(t, maxRules, allHazards, seed)
 		if len(x.findings) > 0 {
-			t.Fatalf("seed %d: %s, after these transactions of strangers:\n%s", seed, x.findings, x.strangers)
+			t.Fatalf("seed %d, story %s: %s, after these transactions of strangers:\n%s",
+				seed, storyFor(allHazards, seed).name, x.findings, x.strangers)
 		}
 		for _, p := range x.strangers.accepted {
 			accepted[p.Type()]++
@@ -197,7 +205,7 @@ var unfairTransactions = flag.Int("unfair", 50_000, "accepted transactions of st
 // The search must find each kind of unfair outcome that version 4 allows.
 func TestSearchFindsUnfairOutcomesOfVersion4(t *testing.T) {
 	t.Parallel()
-	missing := []string{
+	requireFindings(t, 4, 0,
 		"auction: the device was blocked for free", "auction: the term is shorter than the owner's",
 		"access: the time is shorter than quoted", "sale: a stranger keeps reading",
 		"service: a stranger decided the verdict", "charging: the connector was blocked for free",
@@ -205,13 +213,28 @@ func TestSearchFindsUnfairOutcomesOfVersion4(t *testing.T) {
 		"parcel: the parcel was blocked for free", "parcel: EpcisAnchor was hindered",
 		"insurance: a false reading paid out", "insurance: ReadingAppend was hindered",
 		"channel: a stranger revoked a device", "energy: the treasury paid a stranger",
-	}
+	)
+}
+
+func TestSearchFindsUnfairOutcomesOfVersion5(t *testing.T) {
+	t.Parallel()
+	requireFindings(t, 5, outages,
+		"auction: BidReveal was hindered", "auction: AwardPay was hindered", "service: VerdictReveal was hindered",
+		"charging: SessionStart was hindered", "channel: ChannelClaim was hindered", "parcel: alice lost money")
+	requireFindings(t, 5, colluders, "collusion: a stranger decided the verdict", "collusion: an epoch got no verdict")
+	requireFindings(t, 5, counterparties,
+		"provider: a stopped provider stays selected", "provider: the payment does not follow the time served")
+	requireFindings(t, 5, formerKeys, "key: the owner did not get the device's earnings")
+}
+
+// requireFindings searches until it has made each of the findings, which have the form "story: finding".
+func requireFindings(t *testing.T, rules uint8, h hazards, missing ...string) {
 	for seed := uint64(0); seed < 20_000 && len(missing) > 0; seed++ {
-		story := trialStories[seed%uint64(len(trialStories))].name + ": "
+		story := storyFor(h, seed).name + ": "
 		if !slices.ContainsFunc(missing, func(m string) bool { return strings.HasPrefix(m, story) }) {
 			continue
 		}
-		for _, f := range runTrial(t, 4, seed).findings {
+		for _, f := range runTrial(t, rules, h, seed).findings {
 			if i := slices.Index(missing, story+f); i >= 0 {
 				t.Logf("seed %d: %s", seed, missing[i])
 				missing = slices.Delete(missing, i, i+1)

@@ -9,20 +9,41 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var trialStories = []struct {
+type trialStory struct {
 	name  string
 	play  func(*trial)
 	focus *regexp.Regexp // the transaction types that strangers prefer
-}{
-	{"auction", (*trial).auction, regexp.MustCompile("Auction|Bid|Award|Key")},
-	{"access", (*trial).access, regexp.MustCompile("Topic|Access|Ownership")},
-	{"sale", (*trial).sale, regexp.MustCompile("Topic|Access|Gateway|Feature")},
-	{"service", (*trial).service, regexp.MustCompile("Service|Offer|Verdict|Report")},
-	{"channel", (*trial).channel, regexp.MustCompile("Channel")},
-	{"charging", (*trial).charging, regexp.MustCompile("Session|Tariff")},
-	{"energy", (*trial).energy, regexp.MustCompile("Slot|Energy|Meter")},
-	{"parcel", (*trial).parcel, regexp.MustCompile("Epcis|Shipment")},
-	{"insurance", (*trial).insurance, regexp.MustCompile("Cover|Reading|Gateway")},
+	needs hazards
+	setup func(*Genesis) // may be nil
+}
+
+var serviceTypes = regexp.MustCompile("Service|Offer|Verdict|Report|Voter|Stake")
+
+var trialStories = []trialStory{
+	{"auction", (*trial).auction, regexp.MustCompile("Auction|Bid|Award|Key"), 0, nil},
+	{"access", (*trial).access, regexp.MustCompile("Topic|Access|Ownership"), 0, nil},
+	{"sale", (*trial).sale, regexp.MustCompile("Topic|Access|Gateway|Feature"), 0, nil},
+	{"service", (*trial).service, serviceTypes, 0, newMarketplace},
+	{"channel", (*trial).channel, regexp.MustCompile("Channel"), 0, nil},
+	{"charging", (*trial).charging, regexp.MustCompile("Session|Tariff"), 0, nil},
+	{"energy", (*trial).energy, regexp.MustCompile("Slot|Energy|Meter"), 0, nil},
+	{"parcel", (*trial).parcel, regexp.MustCompile("Epcis|Shipment"), 0, nil},
+	{"insurance", (*trial).insurance, regexp.MustCompile("Cover|Reading|Gateway"), 0, nil},
+	{"collusion", (*trial).collusion, serviceTypes, colluders, twoOfFive},
+	{"client", (*trial).dishonestClient, serviceTypes, counterparties, newMarketplace},
+	{"provider", (*trial).stoppedProvider, serviceTypes, counterparties, newMarketplace},
+	{"seller", (*trial).dishonestSeller, regexp.MustCompile("Auction|Bid|Award|Key|Device|Ownership"), counterparties, nil},
+	{"payer", (*trial).dishonestChannels, regexp.MustCompile("Channel|Rekey"), counterparties, nil},
+	{"station", (*trial).dishonestCharging, regexp.MustCompile("Session|Tariff"), counterparties, nil},
+	{"shipper", (*trial).dishonestShipper, regexp.MustCompile("Epcis|Shipment"), counterparties, nil},
+	{"insurer", (*trial).dishonestInsurer, regexp.MustCompile("Cover|Reading"), counterparties, nil},
+	{"key", (*trial).copiedKey, regexp.MustCompile("Channel|Reading|Device|Rekey|Transfer"), formerKeys, secondHand},
+}
+
+// storyFor returns the story that a seed selects among those that need no other hazards.
+func storyFor(h hazards, seed uint64) trialStory {
+	stories := slices.DeleteFunc(slices.Clone(trialStories), func(s trialStory) bool { return s.needs&^h != 0 })
+	return stories[seed%uint64(len(stories))]
 }
 
 var trialParcel = ID{1}
@@ -33,9 +54,16 @@ func (x *trial) auction() {
 	device, bob := x.deviceID("d1"), accountNamed("bob")
 	var id ID
 	var a Auction
+	window := drawOne[uint64](x.strangers, 61_000, hour) // the first is that of "portal buy auction"
 	bid := func() Code {
 		now := x.s.Now()
-		x.send("bob", &AuctionOpen{Device: device, Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: now + hour, RevealUntil: now + 2*hour})
+		open := &AuctionOpen{
+			Device: device, Kind: FirstPrice, Mode: Full, Reserve: 1000, CommitUntil: now + window, RevealUntil: now + 2*window,
+		}
+		if x.strangers.IntN(3) == 0 {
+			open.Mode, open.Bond, open.PayMS = Bond, 1000, 2*minuteMS
+		}
+		x.send("bob", open)
 		id = x.s.devices.get(device).LiveAuction
 		if a, _ = x.s.Auction(id); a.Kind == English {
 			return x.send("bob", &BidOpen{id, amount})
@@ -123,66 +151,12 @@ func (x *trial) sale() {
 	x.check(min(f.Until, f.Granted) >= end, "a paid feature was cut short")
 }
 
-// Alice orders two epochs. The provider p1 delivers, and strangers who underbid it do not.
-func (x *trial) service() {
-	post := &ServicePost{
-		UptimeBps: 9900, PriceMax: 1000, EpochMS: hour, Epochs: 2, Mechanism: drawOne(x.strangers, Uptime, Sampling, Voting),
-		Trust: 100, SampleK: 1, MinStake: 1000, PanelFee: 50, Budget: 2100,
-	}
-	if post.Mechanism != Voting {
-		post.Auditor = x.since5(drawOne(x.strangers, 0, accountNamed("auditor")))
-	}
-	x.must("alice", post)
-	id, start := x.resultID(), x.s.Now()+hour
-	x.must("p1", &ProviderOffer{Service: id, Price: 500, Stake: 5000, Q: maxRep, TTLEpochs: 9})
-	x.advance(start)
-	for epoch := range post.Epochs {
-		x.interfere()
-		x.advance(start + uint64(epoch+1)*hour)
-		j, _ := x.s.Judgement(id, epoch)
-		truth, up := Fail, uint64(0)
-		if j.Provider == accountNamed("p1") {
-			truth, up = Pass, 1
-			x.pays("alice", "p1", 500)
-		}
-		switch {
-		case j.Provider == 0:
-			continue
-		case post.Mechanism == Voting:
-			x.vote(id, epoch, &j, truth)
-			x.pays("alice", "", 50)
-		case post.Mechanism == Uptime:
-			x.try("auditor", &UptimeReport{Service: id, Epoch: epoch, UpMS: up * hour, TotalMS: hour})
-			x.pays("alice", "auditor", 50)
-		default:
-			x.try("auditor", &SampleReport{Service: id, Epoch: epoch, K: 1, Fails: uint16(1 - up)})
-			x.pays("alice", "auditor", 50)
-		}
-		j, _ = x.s.Judgement(id, epoch)
-		x.check(j.Verdict == truth, "a stranger decided the verdict")
-		x.check(truth == Pass || j.Slashed > 0, "the service was blocked for free")
-	}
-}
-
-func (x *trial) vote(id ID, epoch uint32, j *Judgement, truth Verdict) {
-	voters := slices.DeleteFunc([]string{"v1", "v2", "v3", "v4", "v5"}, func(v string) bool { return !slices.Contains(j.Panel, accountNamed(v)) })
-	for _, v := range voters {
-		x.must(v, &VerdictCommit{id, epoch, VoteSeal(id, epoch, accountNamed(v), truth, 0, Hash{}, Hash{})})
-	}
-	x.advance(j.Due + hour*7/10)
-	for _, v := range voters {
-		x.must(v, &VerdictReveal{Service: id, Epoch: epoch, Verdict: truth})
-	}
-	x.advance(j.Due + hour*9/10)
-	x.try("alice", &VerdictFinalize{id, epoch})
-}
-
 // Bob pays alice through a channel. She claims at the last moment.
 func (x *trial) channel() {
 	x.must("bob", &ChannelOpen{accountNamed("alice"), 1000, hour, 0})
 	promise := SignPromise(modelled, seedOf("bob"), kitChain, x.resultID(), 400)
 	x.must("bob", &ChannelStartSettle{promise.Channel})
-	x.advance(x.s.Now() + hour - 1)
+	x.advance(x.s.Now() + hour - outageMargin - 1)
 	x.must("alice", promise.Claim())
 	x.pays("bob", "alice", 400)
 }

@@ -22,6 +22,8 @@ type strangers struct {
 	types    []Type
 	burst    int // maximum number of transactions between two honest steps
 	accepted []Payload
+	last     []byte    // result of the last transaction
+	promises []Promise // of honest payers
 }
 
 const (
@@ -96,8 +98,11 @@ func (g *strangers) send(sender uint64, p Payload, co ...Signer) Code {
 	if err != nil {
 		return ErrEncoding
 	}
-	return CodeOf(s.Apply(op, g.kit.verify))
+	g.last = s.Apply(op, g.kit.verify)
+	return CodeOf(g.last)
 }
+
+func (g *strangers) resultID() ID { return ID(g.last[2:]) }
 
 func (g *strangers) fill(f reflect.Value, name string) {
 	switch v := f.Addr().Interface().(type) {
@@ -180,9 +185,11 @@ func (g *strangers) number(field string) uint64 {
 		return one(1, 2, 3)
 	case "Mechanism", "BizStep":
 		return one(1, 2, 3, 4)
-	case "Epoch", "Topic", "K", "SampleK", "Fails", "MinUnits", "ImageHash", "QMin":
+	case "K", "SampleK":
+		return one(0, 10)
+	case "Epoch", "Topic", "Fails", "MinUnits", "ImageHash", "QMin":
 		return one(0, 1)
-	case "EpcRoot", "EpcCount", "DelayMS", "Roles":
+	case "EpcRoot", "EpcCount", "DelayMS", "Roles", "Quorum", "Resolution", "Cause":
 		return 0
 	case "EventHash":
 		return g.Uint64()
@@ -206,6 +213,9 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 	case *DeviceRegister:
 		p.DeviceKey = modelled.Public(fresh)
 		return []Signer{strangerSigner(RoleOwner, g.member()), {RoleDevice, 0, fresh}}
+	case *DeviceRekey:
+		p.Key = modelled.Public(fresh)
+		return []Signer{{RoleDevice, 0, fresh}}
 	case *DeviceClaim:
 		p.DeviceKey = modelled.Public(fresh)
 		message := DeviceCertificateMessage(kitChain, p.Model, p.DeviceKey)
@@ -216,6 +226,14 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 		return []Signer{strangerSigner(RoleCounterparty, p.To)}
 	case *ReadingAppend:
 		p.Seq = s.devices.get(p.Device).ReadSeq + 1
+	case *ServicePost:
+		p.Hire = s.sound() && g.IntN(2) == 0
+	case *ProviderOffer:
+		if v := s.services.get(p.Service); v == nil || !v.Hire {
+			p.Device = ID{}
+		}
+	case *ChannelOpen:
+		p.Price = 0
 	case *BidCommit:
 		p.Commitment = BidCommitment(kitChain, p.Auction, sender, bid, Hash{})
 	case *BidReveal:
@@ -227,6 +245,11 @@ func (g *strangers) complete(sender uint64, p Payload) []Signer {
 	case *VerdictReveal:
 		*p = VerdictReveal{Service: p.Service, Epoch: p.Epoch, Verdict: Fail}
 	case *ChannelClaim:
+		if len(g.promises) > 0 {
+			promise := drawOne(g, g.promises...)
+			*p = *promise.Claim()
+			break
+		}
 		p.PayerSig = SignPromise(modelled, strangerSigner(RoleSender, g.member()).Seed, kitChain, p.Channel, p.Cum).Sig
 	}
 	if may, must := Partner(p); must || may && g.IntN(2) == 0 {
