@@ -35,7 +35,6 @@ type tenure struct {
 type settled struct {
 	verdict           Verdict
 	provider, slashed uint64
-	cause             Cause
 }
 
 // After checks the effect of one transaction on time, deadlines and nonces, awards, what a
@@ -85,7 +84,7 @@ func (m *Monitor) look(s *State) {
 	}
 	for k, r := range allRows(s.verdicts) {
 		if j := &r.val; j.State == JudgementSettled {
-			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed, j.Cause}
+			m.settled[k] = settled{j.Verdict, j.Provider, j.Slashed}
 		}
 	}
 }
@@ -272,7 +271,7 @@ func (m *Monitor) reputation(s *State, old *Monitor) error {
 		events[acc] = event{events[acc].count + 1, rep}
 	}
 	for k, v := range m.settled {
-		if _, before := old.settled[k]; before || v.verdict == None || v.cause == CauseRevoked {
+		if _, before := old.settled[k]; before || v.verdict == None {
 			continue
 		}
 		note(v.provider, s.services.get(k.service).Opened, v.verdict == Fail)

@@ -337,9 +337,6 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 		s.credit(j.Provider, bonus)
 	case Fail:
 		refund -= v.PanelFee
-		if j.Cause == CauseRevoked { // by its maker, which the provider cannot prevent
-			break
-		}
 		if o := s.offers.mut(partyKey{id, j.Provider}); o != nil {
 			j.Slashed = bps(o.Stake, s.paramAt(SlashBps, v.Opened))
 			o.Stake -= j.Slashed

@@ -152,7 +152,7 @@ var contractCases = []struct {
 		c.activeIs("")
 		require.Equal(c.t, CauseUnverified, c.verdict(1).Cause)
 	}},
-	{"the maker's revocation ends the paid time and slashes nothing", Uptime, func(c contract) {
+	{"the maker's revocation ends the paid time but excuses no failure", Uptime, func(c contract) {
 		c.begin()
 		c.ok("p2", c.offerOf("p2"))
 		c.at(1400)
@@ -162,7 +162,7 @@ var contractCases = []struct {
 		c.ok("oem", &DeviceRevoke{Device: cameraOf("p2")})
 		j := c.audit(1, 0)
 		require.Equal(c.t, CauseRevoked, j.Cause)
-		require.Zero(c.t, j.Slashed)
+		require.NotZero(c.t, j.Slashed)
 	}},
 }
 

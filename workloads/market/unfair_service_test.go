@@ -203,5 +203,6 @@ func (v *serviceTrial) vote(epoch uint32, due uint64, truth Verdict) {
 		}
 	}
 	v.advance(due + uint64(v.post.EpochMS)*9/10)
+	v.stopped = v.post.EpochMS/10 <= outageMargin // playEpoch must see the next epoch end
 	v.try("v1", &VerdictFinalize{v.id, epoch})
 }

@@ -377,9 +377,6 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 		p.balance += j.price + bonus
 	case market.Fail:
 		client.balance += v.terms.PriceMax
-		if j.cause == market.CauseRevoked {
-			break
-		}
 		if o := v.offers[j.provider]; o != nil {
 			fine := share(o.stake, l.param(market.SlashBps, v.opened))
 			o.stake -= fine

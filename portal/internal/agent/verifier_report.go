@@ -80,16 +80,17 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 	if o.Sealed {
 		return "", nil
 	}
+	f := o.findings()
 	switch d, err := deviceOf(ctx, w.client, market.ID(o.Device)); {
 	case err != nil:
 		return "", err
 	case !s.Hire && (d.Revoked || d.Owner != s.Client):
 		return "the provider cannot publish, because the device was sold or revoked", nil
-	case !o.conclusive() && !d.Revoked: // the ledger pays for the time before a revocation
+	case d.Revoked && f.Good > 0 && f.goodOf(fullQuality) == fullQuality: // a flawless turn that was cut short is paid
+	case !o.conclusive():
 		return "valid probes cover less than half of the provider's turn", nil
 	}
 	// The provider may have faked doubtful stalls, so they earn nothing. They cost stake only if they persist.
-	f := o.findings()
 	if f.Doubtful == 0 {
 		return "", nil
 	}
