@@ -3,10 +3,11 @@
 // Run ".ci/run javascript". The configuration imports nothing, so the repository needs no package.json.
 
 const browserGlobals = `
-  AbortController AbortSignal Blob CSSStyleSheet DOMParser Event EventSource FormData MutationObserver Option Path2D
-  ResizeObserver TextDecoder TextDecoderStream TextEncoder URL URLSearchParams addEventListener atob btoa clearInterval
-  clearTimeout confirm console crypto devicePixelRatio document fetch getComputedStyle history indexedDB location
-  matchMedia navigator requestAnimationFrame setInterval setTimeout window`;
+  AbortController AbortSignal Blob CSSStyleSheet DOMParser DataTransfer Event EventSource File FormData
+  MutationObserver Option Path2D ResizeObserver TextDecoder TextDecoderStream TextEncoder URL URLSearchParams
+  addEventListener atob btoa clearInterval clearTimeout confirm console createImageBitmap crypto devicePixelRatio
+  document fetch getComputedStyle history indexedDB location matchMedia navigator requestAnimationFrame scrollBy
+  setInterval setTimeout window`;
 
 const rules = `
   array-callback-return constructor-super no-async-promise-executor no-const-assign no-constant-binary-expression

@@ -31,7 +31,7 @@ import (
 // demoDir is the directory of a demo if none is given.
 const demoDir = "edgebft-demo"
 
-// demoTerm is the access that an auction sells. The minimum bids are between a quarter and all of its hourly cost.
+// demoTerm is the access that an auction sells. Minimum bids are at least a quarter of its cost by the hour.
 const demoTerm = 4 * time.Hour
 
 // demoDevices are in the houses of one street.

@@ -92,6 +92,11 @@ func TestDemo(t *testing.T) {
 			require.Equal(t, http.StatusOK, events.StatusCode)
 			defer events.Body.Close()
 		}
+		testenv.Eventually(t, "a sample device is certified", func() bool {
+			var sample struct{ Certificate string }
+			get("/owner/sample", &sample)
+			return sample.Certificate != ""
+		})
 		if run == 0 {
 			sellDemoDevices(t, url, filepath.Join(dir, "shop", "keys"))
 		} else {

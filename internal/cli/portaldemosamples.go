@@ -52,7 +52,14 @@ func (s *demoSamples) run(ctx context.Context, url string) error {
 		if err != nil {
 			return err
 		}
-		plugs.Go(demoPart(ctx, s.log, name, (&portal.Device{Portal: url, Key: h.Key, Owner: h.Owner, Logger: s.log}).Run))
+		plugs.Go(demoPart(ctx, s.log, name, func(ctx context.Context) error {
+			if h.Owner == nil { // that key is in a browser, so the plug needs an account to deliver auction keys
+				if _, err := (&demoTown{keys: s.keys, url: url}).machineAccount(ctx, name, demoFeeReserve); err != nil {
+					return err
+				}
+			}
+			return (&portal.Device{Portal: url, Key: h.Key, Owner: h.Owner, Logger: s.log}).Run(ctx)
+		}))
 	}
 	return nil
 }

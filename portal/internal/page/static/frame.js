@@ -15,7 +15,7 @@ async function showAccount() {
   const account = wallet && await summaryOf({ key: wallet.publicKey });
   if (request !== latest) return;
   const [name, balance] = document.getElementById('header-account').children;
-  name.textContent = account?.name ?? 'My account';
+  name.textContent = account?.name.replace(/ \(account \d+\)$/, '') ?? 'My account';
   balance.textContent = account ? tokens(account.balance) : '';
   document.documentElement.classList.toggle('signed-in', !!account);
 }
