@@ -158,6 +158,18 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
+	calls := examples(t)
+	require.Greater(t, len(calls), 12, "%v", calls)
+	verbs := tryExamples(t, calls)
+	for _, c := range command(newCommon(nil)).Commands() {
+		if name := c.Name(); name != "schema" && name != "report" {
+			require.True(t, verbs[name], "no example shows edgebft %s", name)
+		}
+	}
+}
+
+// tryExamples runs shortened commands that need no running cluster, and returns their first words.
+func tryExamples(t *testing.T, calls []string) map[string]bool {
 	edgebft, dir := binary(t), t.TempDir()
 	run := func(call string, args []string) string {
 		cmd := exec.Command(edgebft, args...)
@@ -199,8 +211,6 @@ figures: [{kind: tput-latency}]
 	cell := regexp.MustCompile(`^results/([a-z]+)/cells/[^/]+$`)
 	root, err := filepath.Abs("../..")
 	require.NoError(t, err)
-	calls := examples(t)
-	require.Greater(t, len(calls), 12, "%v", calls)
 	verbs, tried := map[string]bool{}, map[string]bool{}
 	for _, call := range calls {
 		if diagramFile(call) != "" { // a diagram needs its exact window, so it is not shortened
@@ -286,9 +296,5 @@ figures: [{kind: tput-latency}]
 		}
 		run(call, args)
 	}
-	for _, c := range command(newCommon(nil)).Commands() {
-		if name := c.Name(); name != "schema" && name != "report" {
-			require.True(t, verbs[name], "no example shows edgebft %s", name)
-		}
-	}
+	return verbs
 }

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"math/bits"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -23,7 +22,7 @@ import (
 // flagLine is a flag in the help of either program, with the name of its value. Its default is at the end.
 var (
 	flagLine    = regexp.MustCompile(`(?m)^ +(?:-\w, )?(--?[a-z][a-z-]*)(?: (\w+))?(?:$|  +(.*))`)
-	defaultText = regexp.MustCompile(`\(default (.*)\)$`)
+	defaultText = regexp.MustCompile(`.*\(default(:?) (.*)\)$`)
 	aliasText   = regexp.MustCompile(`\(alias: (--[a-z-]+)\)`)
 	codeLine    = regexp.MustCompile(`(?m)^ +(\d+)  (.+)$`)
 )
@@ -35,26 +34,32 @@ var rewordedExitCodes = map[string]string{
 	"interrupted; the same command goes on where it stopped":                                 "interrupted; rerun the command to resume",
 }
 
-type parameter struct{ Value, Default string }
+type parameter struct {
+	Value, Default, Alias string
+	// Computed is set if Default describes how the command chooses the value.
+	Computed bool
+}
 
 // flags returns the flags in a help text. An alias has the type and default of the flag that lists it.
 func flags(help string) map[string]parameter {
 	out := map[string]parameter{}
+	help = strings.ReplaceAll(help, "\n    \t", "  ") // edgebftd describes a flag on the next line
 	for _, m := range flagLine.FindAllStringSubmatch(help, -1) {
 		p := parameter{Value: m[2]}
-		if d := defaultText.FindStringSubmatch(m[3]); d != nil {
-			p.Default = d[1]
+		if d := defaultText.FindStringSubmatch(m[3]); d != nil && d[2] != "[]" {
+			p.Default, p.Computed = d[2], d[1] != ""
 		}
-		out[m[1]] = p
 		for _, alias := range aliasText.FindAllStringSubmatch(m[3], -1) {
 			out[alias[1]] = p
+			p.Alias = alias[1]
 		}
+		out[m[1]] = p
 	}
 	return out
 }
 
-// TestCommands asks every command that a released revision had for its help: its flags are there, take
-// the same values and have the same defaults, and exit codes mean what they meant.
+// TestCommands asks every command that a released revision had for its help: its flags are there and take
+// the same values, and exit codes mean what they meant. TestDefaults compares the defaults.
 func TestCommands(t *testing.T) {
 	each(t, "interface/help.txt", func(t *testing.T, path string) {
 		t.Parallel()
@@ -78,10 +83,7 @@ func TestCommands(t *testing.T) {
 			for name, was := range flags(old) {
 				is, ok := present[name]
 				require.True(t, ok, "%s: %s is gone", line, name)
-				if name == "--key-store-mib" && bits.UintSize == 64 { // listed under "Changed defaults" in COMPATIBILITY.md
-					was.Default = "2048"
-				}
-				require.Equal(t, was, is, "%s: %s", line, name)
+				require.Equal(t, was.Value, is.Value, "%s: %s", line, name)
 				if strings.Contains(now, "(alias: "+name+")") { // the parser must accept it too
 					args := append(slices.Clone(words[1:]), name+"=0")
 					out, err := exec.Command(testenv.Program(t, words[0]), args...).CombinedOutput()

@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Writes the golden files of a revision: test/golden/make.sh PROGRAMS OUT [NAME...]
 # PROGRAMS is the directory with edgebft and edgebftd of that revision, and OUT a directory named after the revision.
-# NAME is a cluster, application, demo, results, market, suites or interface; the default is all of them.
+# NAME is a cluster, application, demo, upgrade, results, market, suites, interface or documents; the default is all.
 # The script needs go, curl, jq, GNU tar, zstd and a few minutes.
 set -euo pipefail
 [ $# -ge 2 ] || { sed -n '3,6s/^# //p' "$0" >&2; exit 2; }
@@ -265,6 +265,39 @@ demo() {
 	pack demo "$out/portal/demo.tar.zst"
 }
 
+# upgrade writes a demo for later releases to raise to their rules. It stops with Alice's audited and voted services
+# running, Bob's bid on her plug sealed, and his promises to the grid meter unclaimed.
+upgrade() {
+	local plug meter camera auction bidder method services=() channel
+	mkdir -p "$out/portal"
+	serve edgebft portal demo demo
+	await holds /v1/devices '.items | length >= 11 and all(.checkedIn)'
+	plug=$(device "Kitchen plug")
+	meter=$(device "Grid meter")
+	camera=$(device "Garden camera")
+	await holds "/v1/devices/$meter/offer" .price
+	edgebft portal buy auction "$plug" --bid 8000 --lock 10000 --bids demo/edgebft-bids.json --key demo/keys/bob.key \
+		--portal "$url" --json >bids.json 2>/dev/null &
+	bidder=$!
+	await grep -q placed bids.json
+	pid=$bidder stop || :
+	auction=$(curl -sf "$url/v1/auctions?device=$plug" | jq -er '.items[0].auction')
+	for method in sampling voting; do
+		services+=("$(portal alice service post "$camera" --price 12 --fee 3 --stake 100 --epoch 20s --epochs 4 \
+			--resolution 720 --method $method | jq -er .service)")
+	done
+	channel=$(portal bob channel open "$meter" --deposit 20 | jq -er .channel)
+	portal bob channel pay "$channel" --count 3 >/dev/null
+	await holds "/v1/services/${services[1]}" '.epoch > 0'
+	stop
+	jq -n --arg auction "$auction" --arg channel "$channel" \
+		'{auction: $auction, channel: $channel, promised: 3, services: $ARGS.positional}' --args "${services[@]}" \
+		>"$out/portal/upgrade.json"
+	publish demo/cluster
+	cp demo/cluster/TEST-KEYS demo/
+	pack demo "$out/portal/upgrade.tar.zst"
+}
+
 # results writes a store with cells of both modes and what the program says of it.
 results() {
 	mkdir store "$out/results" -p
@@ -355,13 +388,40 @@ interface() {
 	for x in protocols attacks member-attacks faults points workloads topologies profiles suites metrics mistakes; do edgebft list $x --json >"$out/interface/$x.json"; done
 }
 
+# documents writes the commands in the revision's documents, without comments and output. "# PAGE" starts a page, and a
+# command from a sentence keeps its backquotes.
+documents() {
+	local revision page
+	revision=$(basename "$out")
+	mkdir -p "$out/interface"
+	for page in $(git -C "$repository" ls-tree -r --name-only "$revision" README.md CONTRIBUTING.md docs | grep '\.md$'); do
+		git -C "$repository" show "$revision:$page" | awk -v page="$page" '
+			function emit(text) { if (!named++) print "# " page; printf "%s", text }
+			/^```/ {
+				if (inside && shell && block ~ /(^|\n)(edgebftd? |go run \.\/cmd\/edgebft |\.\/|curl )/) emit(block)
+				inside = !inside; shell = /^```(sh)?$/; block = ""; transcript = 0
+				next
+			}
+			!inside {
+				for (; match($0, /`edgebft [^`]+`/); $0 = substr($0, RSTART + RLENGTH)) emit(substr($0, RSTART, RLENGTH) "\n")
+				next
+			}
+			{
+				if (sub(/^\$ /, "")) transcript = 1; else if (transcript) next
+				while (sub(/ *\\$/, "") && (getline more) > 0) { sub(/^ */, " ", more); $0 = $0 more }
+				sub(/ +# .*/, "")
+				if ($0 != "") block = block $0 "\n"
+			}'
+	done >"$out/interface/documents.txt"
+}
+
 if [ $# -eq 0 ]; then
 	clusters
-	set -- application demo results market suites interface
+	set -- application demo upgrade results market suites interface documents
 fi
 for name in "$@"; do
 	case $name in
-	application | demo | results | market | suites | interface) "$name" ;;
+	application | demo | upgrade | results | market | suites | interface | documents) "$name" ;;
 	*)
 		line=$(declare -f clusters | grep -E "^ *make $name ") || { echo "there is no cluster $name" >&2; exit 2; }
 		eval "${line%;}"

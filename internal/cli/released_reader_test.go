@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/system/ports"
+)
+
+// reader follows one released page in an empty directory.
+type reader struct {
+	*testing.T
+	dir, programs string
+	// values replaces the page's placeholders.
+	values map[string]string
+	// portal is the URL of the running portal, or empty.
+	portal string
+	// servers run until stopServers, which first calls outcomes to wait for their auctions and verdicts.
+	servers  []*shellJob
+	outcomes []func()
+	// edgeUp is set while the cluster "edge" runs.
+	edgeUp bool
+	// post is the last "service post", and proposer the command that waits for approvals.
+	post     *shellJob
+	proposer string
+}
+
+// shellJob is a command line that was started. Its stdout and stderr go to the file log.
+type shellJob struct {
+	line, log string
+	cmd       *exec.Cmd
+	done      chan struct{}
+}
+
+func (j *shellJob) output() string {
+	text, _ := os.ReadFile(j.log)
+	return string(text)
+}
+
+func (j *shellJob) exited() bool {
+	select {
+	case <-j.done:
+		return true
+	default:
+		return false
+	}
+}
+
+func newReader(t *testing.T) *reader {
+	testenv.Program(t, "edgebftd")
+	dir, err := os.MkdirTemp("", "page") // the test's name would make the paths of control sockets too long
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(dir)) })
+	return &reader{T: t, dir: dir, programs: filepath.Dir(binary(t)), values: map[string]string{
+		"/mnt/usb/edge-$(date +%F)":               "edge-2027-01-31",
+		"replica-0,replica-1,replica-2,replica-3": "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4", // like other hosts
+		"/run/camera.jpg":                         "camera.jpg",
+		"--key admin.key":                         "--key shop/keys/administrator-0.key",
+	}}
+}
+
+func (r *reader) follow(lines []string) {
+	defer r.stopClusters()
+	defer r.stopServers()
+	for _, line := range lines {
+		if dir, ok := strings.CutPrefix(line, "cd "); ok {
+			r.dir = r.path(dir)
+		} else {
+			r.do(line)
+		}
+	}
+}
+
+// do runs a line as its releasedStep describes, and returns nil if the line is only parsed.
+func (r *reader) do(line string) *shellJob {
+	s := stepOf(line)
+	if s.parsedOnly != "" {
+		r.Logf("only parsed, because %s: %s", s.parsedOnly, line)
+		return nil
+	}
+	if s.before != nil {
+		s.before(r)
+	}
+	r.provideCluster(line)
+	local := r.localize(line) + s.more
+	if s.remedy != "" {
+		require.Contains(r, r.finish(r.start(local), exit.Usage), s.remedy)
+		require.Regexp(r, regexp.QuoteMeta(strings.TrimPrefix(line, "edgebft "))+"`.*`"+s.remedy,
+			readPage(r.T, "../COMPATIBILITY.md"))
+		local += " " + s.remedy
+	}
+	j := r.start(local)
+	switch {
+	case s.server:
+		r.servers = append(r.servers, j)
+	case s.proposes && r.proposer != local:
+		require.Contains(r, r.finish(j, exit.Usage), "cluster admin approve")
+		r.proposer = local
+	default:
+		r.finish(j, exit.OK)
+	}
+	if found := r.await(j, s.prints); s.names != "" {
+		r.values[s.names] = found
+	}
+	if s.after != nil {
+		s.after(r, j)
+	}
+	return j
+}
+
+var (
+	// overSSH matches the flags that install something on another machine. A leaf's host serves only that purpose.
+	overSSH    = regexp.MustCompile(`(leaf-\w+) --hosts \S+ --user root| --user root`)
+	remoteHost = regexp.MustCompile(`192\.168\.\d+\.\d+`)
+	listenFlag = regexp.MustCompile(` --listen \S+`)
+)
+
+// localize fills in placeholders, and moves every address to a free loopback port.
+func (r *reader) localize(line string) string {
+	line = listenFlag.ReplaceAllString(line, "")
+	if strings.HasPrefix(line, "edgebftd --join") {
+		line += " --listen " + r.freeHost()
+	} else if strings.HasPrefix(line, "edgebft ") {
+		flags := parseLine(r.T, line).Flags()
+		for _, name := range []string{"listen", "mqtt"} {
+			if flags.Lookup(name) != nil {
+				line += " --" + name + " 127.0.0.1:0"
+			}
+		}
+		if flags.Lookup("portal") != nil {
+			if r.portal == "" {
+				r.do("edgebft portal serve edgebft-cluster")
+			}
+			line += " --portal " + r.portal
+		}
+	}
+	for placeholder, value := range r.values {
+		line = strings.ReplaceAll(line, placeholder, value)
+	}
+	return remoteHost.ReplaceAllStringFunc(overSSH.ReplaceAllString(line, "$1"), func(string) string { return r.freeHost() })
+}
+
+// freeHost returns a loopback address whose next port is also free, for the metrics.
+func (r *reader) freeHost() string {
+	for {
+		pair, err := ports.Free("127.0.0.1", 2)
+		require.NoError(r, err)
+		r.Cleanup(func() { assert.NoError(r, ports.Release(pair...)) })
+		if pair[1] == pair[0]+1 {
+			return fmt.Sprint("127.0.0.1:", pair[0])
+		}
+	}
+}
+
+// provideCluster starts the cluster that a line uses, if the page assumes that an earlier page has created it.
+func (r *reader) provideCluster(line string) {
+	switch {
+	case !strings.HasPrefix(line, "edgebft "), regexp.MustCompile(`cluster (init|up) `).MatchString(line):
+	case regexp.MustCompile(` edge($|[ /])`).MatchString(line) && !r.edgeUp:
+		if !r.exists("edge/cluster.yaml") {
+			r.sh("edgebft cluster init edge --protocol pbft --f 1")
+		}
+		r.do("edgebft cluster up edge")
+	case strings.Contains(line, " edgebft-cluster") && !r.exists("edgebft-cluster/cluster.yaml"):
+		if !r.exists("shop") {
+			r.sh("edgebft portal genesis new shop")
+		}
+		r.sh("edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys --portals 3")
+	}
+}
+
+func (r *reader) path(name string) string { return filepath.Join(r.dir, name) }
+
+func (r *reader) exists(name string) bool {
+	_, err := os.Stat(r.path(name))
+	return err == nil
+}
+
+func (r *reader) start(line string) *shellJob {
+	r.Log("$", line)
+	log, err := os.CreateTemp(r.dir, "output")
+	require.NoError(r, err)
+	defer log.Close()
+	script := line
+	if !strings.HasPrefix(line, "(") {
+		script = "exec " + line // signals must reach the program
+	}
+	j := &shellJob{line, log.Name(), exec.CommandContext(r.Context(), "sh", "-c", script), make(chan struct{})}
+	j.cmd.Dir, j.cmd.Stdout, j.cmd.Stderr = r.dir, log, log
+	source, err := filepath.Abs("../..")
+	require.NoError(r, err)
+	j.cmd.Env = append(os.Environ(), "PATH="+r.programs+":"+os.Getenv("PATH"), "GOPROXY=off", "SOURCE="+source)
+	require.NoError(r, j.cmd.Start())
+	go func() {
+		_ = j.cmd.Wait() // finish checks the exit code
+		close(j.done)
+	}()
+	return j
+}
+
+// finish waits for a job's exit code and returns its output.
+func (r *reader) finish(j *shellJob, code int) string {
+	if strings.HasPrefix(j.line, "go ") { // compiling with an empty cache can take longer than testenv.Hang
+		<-j.done
+	}
+	testenv.Eventually(r, j.line+" exits", j.exited)
+	if j.cmd.ProcessState.ExitCode() == exit.Invalid && strings.Contains(j.output(), "the generator sent late") {
+		return j.output() // an open load passed its checks, but a busy host cannot measure it
+	}
+	require.Equal(r, code, j.cmd.ProcessState.ExitCode(), "%s: %s", j.line, j.output())
+	return j.output()
+}
+
+func (r *reader) sh(line string) string { return r.finish(r.start(line), exit.OK) }
+
+// await returns the first match of a pattern in a job's output.
+func (r *reader) await(j *shellJob, pattern string) string {
+	want := regexp.MustCompile("(?m)" + pattern)
+	testenv.Eventually(r, j.line+" prints "+pattern, func() bool { return j.exited() || want.MatchString(j.output()) })
+	require.Regexp(r, want, j.output(), j.line)
+	return want.FindString(j.output())
+}
+
+func (r *reader) interrupt(j *shellJob) {
+	_ = j.cmd.Process.Signal(os.Interrupt) // it may have exited
+	testenv.Eventually(r, j.line+" exits", j.exited)
+	if assert.Zero(r, j.cmd.ProcessState.ExitCode(), j.line); r.Failed() {
+		r.Logf("%s: %s", j.line, j.output())
+	}
+}
+
+func (r *reader) stopServers() {
+	defer func() {
+		for _, j := range slices.Backward(r.servers) {
+			r.interrupt(j)
+		}
+		r.servers, r.outcomes, r.portal = nil, nil, ""
+	}()
+	for _, wait := range r.outcomes {
+		if !r.Failed() {
+			wait()
+		}
+	}
+}
+
+func (r *reader) stopClusters() {
+	program := "edgebft"
+	if r.exists("go.mod") {
+		program = "./" + filepath.Base(r.dir)
+	}
+	for _, pattern := range []string{"*/replica-*/pid", "*/cluster/replica-*/pid"} {
+		dirs, _ := filepath.Glob(r.path(pattern))
+		for i := range dirs {
+			dirs[i] = filepath.Dir(filepath.Dir(dirs[i]))
+		}
+		for _, dir := range slices.Compact(dirs) {
+			r.sh(program + " cluster down " + dir)
+		}
+	}
+}

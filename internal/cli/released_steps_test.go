@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"image"
+	"image/jpeg"
+	"log/slog"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	mqtt "github.com/mochi-mqtt/server/v2"
+	"github.com/mochi-mqtt/server/v2/listeners"
+	"github.com/mochi-mqtt/server/v2/packets"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/system/disk"
+	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
+)
+
+// releasedStep describes how to run the lines that match a pattern. Any other line must just exit with code 0.
+type releasedStep struct {
+	match string
+	// parsedOnly is the reason why the line cannot run.
+	parsedOnly string
+	// more is appended to the line, usually to shorten it.
+	more string
+	// remedy is the flag that a corrected line needs. Its error message and COMPATIBILITY.md must name the flag.
+	remedy string
+	// A server runs until it is interrupted. A line that proposes first exits with code 2 to ask for approvals.
+	server, proposes bool
+	// prints is a pattern of the output, and names the placeholder that stands for its match.
+	prints, names string
+	// before does what the page's text asks of the reader. after checks the effect.
+	before func(*reader)
+	after  func(*reader, *shellJob)
+}
+
+const (
+	exampleDevice = "00112233445566778899aabbccddeeff"
+	printedID     = `^[0-9a-f]{32}$`
+	printedURL    = `https?://127\.0\.0\.1:\d+$`
+)
+
+// stepOf returns the first step that matches a line.
+func stepOf(line string) releasedStep {
+	for _, s := range slices.Concat(clusterSteps(), marketSteps()) {
+		if regexp.MustCompile(s.match).MatchString(line) {
+			return s
+		}
+	}
+	return releasedStep{}
+}
+
+// runs returns a preparation that runs some lines.
+func runs(lines ...string) func(*reader) {
+	return func(r *reader) {
+		for _, line := range lines {
+			r.do(line)
+		}
+	}
+}
+
+func clusterSteps() []releasedStep {
+	// Each section of a page assumes the original members and administrator.
+	discard := func(r *reader, _ *shellJob) { r.discardEdge() }
+	return []releasedStep{
+		{match: `cluster (deploy|uninstall) `, parsedOnly: "it needs SSH and systemd; package remote tests it"},
+		{match: `^(edgebft|\./\w+) load`, more: " --duration 1s --set window.warmup=0s --set window.cooldown=0s"},
+		{match: `^\./\w+ sim`, more: " --duration 100ms"},
+		{match: `^\./\w+ check`, more: " --seeds 5"},
+		{match: `^edgebft new `, more: ` --edgebft "$SOURCE"`, before: runs("rm -rf mine")},
+		{
+			match:  `up --scenario results/farm`,
+			before: runs("edgebft choose farm --no-tune --nodes 3 --faults cross-fault --workload micro"),
+		},
+		{match: `cluster init edge`, before: (*reader).discardEdge},
+		{match: `cluster up edge( |$)`, after: func(r *reader, _ *shellJob) { r.edgeUp = true }},
+		{match: `cluster down --purge`, before: (*reader).stopServers},
+		{match: `cluster watch`, more: " --count 2"},
+		{match: `backup edge /mnt`, before: runs("edgebft load edge"), prints: `[0-9a-f]{64}`, names: "446ae47b2681216c..."},
+		{match: `--offline node`, before: runs("edgebft cluster down edge", "cp -a edge/replica-0 node")},
+		{match: `cluster restore`, after: func(r *reader, _ *shellJob) {
+			runs("edgebft cluster up edge2", "edgebft load edge2", "edgebft cluster down edge2")(r)
+		}},
+		{match: `member remove edge 0$`, remedy: "--f 1", after: discard},
+		{match: `member move edge 2`, before: runs("edgebft cluster fault kill 2 edge"), after: discard},
+		{match: `member (remove|replace) edge `, after: discard},
+		{match: `admin key mine.key`, prints: `[0-9a-f]{64}`, names: "KEY1"},
+		{match: `admin key second.key`, prints: `[0-9a-f]{64}`, names: "KEY2"},
+		{match: `admin key third.key`, prints: `[0-9a-f]{64}`, names: "KEY3"},
+		{
+			match: `admin set`, proposes: true,
+			before: runs("edgebft cluster admin key second.key", "edgebft cluster admin key third.key"),
+		},
+		{match: `approve proposal.yaml$`, before: runs("cp edge/proposal.yaml .")},
+		{match: `approve proposal.yaml --key mine.key`, after: func(r *reader, _ *shellJob) {
+			runs("edgebft cluster admin approve proposal.yaml --key second.key", "cp proposal.yaml edge")(r)
+			r.sh(r.proposer)
+			r.discardEdge()
+		}},
+		{match: `^edgebftd --join`, server: true, after: func(r *reader, _ *shellJob) {
+			testenv.Eventually(r, "the leaf runs", func() bool { return r.exists("edge/followers/leaf-depot/status.json") })
+		}},
+		{match: `follower add edge relay-0`, before: func(r *reader) { r.stopServers(); r.discardEdge() }},
+		{match: `relay-3 --readmit`, before: runs("edgebft cluster follower add edge relay-2 relay-3")},
+		{
+			match: `^edgebft gateway.*--tls`, server: true, prints: printedURL, names: "https://gateway.example:8470",
+			before: func(r *reader) {
+				r.stopServers()
+				r.sh("openssl req -x509 -newkey ed25519 -nodes -subj /CN=gateway -addext subjectAltName=IP:127.0.0.1 " +
+					"-keyout tls.key -out tls.crt")
+			},
+		},
+		{match: `^edgebft gateway`, server: true, prints: printedURL, names: "http://127.0.0.1:8470"},
+		{match: `^curl.*https:`, more: " --fail --noproxy 127.0.0.1 --cacert tls.crt"},
+		{match: `^curl`, more: " --fail --noproxy 127.0.0.1"},
+	}
+}
+
+func (r *reader) discardEdge() {
+	if r.edgeUp {
+		r.sh("edgebft cluster down edge")
+	}
+	r.edgeUp = false
+	require.NoError(r, os.RemoveAll(r.path("edge")))
+}
+
+func marketSteps() []releasedStep {
+	return []releasedStep{
+		{match: `serve .*--mosquitto`, parsedOnly: "it needs the system's Mosquitto; package portal tests it"},
+		{match: `portal (demo shop|serve)`, server: true, before: (*reader).stopServers, after: (*reader).usePortal},
+		{match: `portal demo`, server: true, after: func(r *reader, j *shellJob) {
+			r.usePortal(j)
+			r.awaitResponse("/v1/devices", `"checkedIn":true`)
+			r.stopServers()
+		}},
+		{match: `portal clock`, server: true, prints: `active|standby`},
+		{match: `portal enrol`, server: true, prints: `accepting invitations`},
+		{match: `genesis collect`, before: func(r *reader) {
+			commandTree.Lock()
+			defer commandTree.Unlock()
+			writeEntries(r.T, r.dir)
+		}},
+		{match: `member replace edgebft-cluster`, proposes: true},
+		{match: `cluster upgrade --rules`, proposes: true, after: func(r *reader, j *shellJob) {
+			const approve = "edgebft cluster admin approve edgebft-cluster/proposal.yaml --key shop/keys/administrator-"
+			runs(approve+"0.key", approve+"1.key")(r)
+			require.Contains(r, r.sh(j.line), "is at version")
+		}},
+		{match: `portal param`, after: func(r *reader, j *shellJob) {
+			r.sh(strings.Replace(j.line, "administrator-0", "administrator-1", 1))
+		}},
+
+		{match: `portal device.*--reading-price`, server: true, prints: printedID, names: "DEVICE"},
+		{match: `portal device`, server: true, prints: printedID, names: exampleDevice},
+		{match: `buy (access|list)`, server: true, prints: `password`, after: func(r *reader, _ *shellJob) {
+			testenv.Eventually(r, "a reading is saved", func() bool {
+				text, _ := os.ReadFile(r.path("power.csv"))
+				return strings.Contains(string(text), r.values[exampleDevice])
+			})
+		}},
+		{match: `buy auction`, server: true, prints: `reserve=`, after: func(r *reader, j *shellJob) {
+			r.outcomes = append(r.outcomes, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
+		}},
+		{match: `channel pay`, prints: `(^\d{4}-.*\n){2}`},
+		{match: `channel close`, after: func(r *reader, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
+
+		{match: `service post.*--resolution`, before: (*reader).useGardenCamera, after: func(r *reader, j *shellJob) {
+			r.post = j
+			r.expectVerdict(j, "pass|fail") // a busy host can miss the documented delay
+		}},
+		{match: `service post`, before: (*reader).useStoppedPlug, after: func(r *reader, j *shellJob) { r.post = j }},
+		{match: `provide.*--frames`, server: true, before: (*reader).startCamera, after: (*reader).awaitOffer},
+		{match: `provide.*--from`, server: true, before: (*reader).startHomeBroker, after: (*reader).awaitOffer},
+		{match: `portal verify`, server: true, prints: `verifying`},
+		{match: `portal audit`, server: true, after: func(r *reader, _ *shellJob) {
+			// The documented service has its first verdict after two hours, so a short copy shows the payment.
+			r.expectVerdict(r.start(r.post.line+" --epoch 15s --epochs 8 --uptime 10"), "pass")
+		}},
+
+		{match: `portal charger`, server: true, more: " --car-wait 0s", prints: printedID, names: "STATION"},
+		{match: `charge reserve`, prints: printedID, names: "SESSION"},
+		{match: `charge (pay|show)`, prints: `cost 1178`},
+		{match: `portal slots`, server: true, more: " --slot 4s --gate 0s", prints: `takes orders`},
+		{match: `portal meter`, server: true, more: " --slot 4s", after: func(r *reader, j *shellJob) {
+			r.outcomes = append(r.outcomes, func() { r.await(j, `(sold|bought) 1200 Wh`) })
+		}},
+		{match: `parcel receive`, prints: `the shipper gets 8500, and 1500 go back`},
+		{match: `cover open`, prints: printedID, names: "COVER"},
+		{match: `cover show`, prints: `paidOut: account 12 pays 5000 to account 13`},
+	}
+}
+
+func (r *reader) usePortal(j *shellJob) {
+	r.portal = r.await(j, "^"+printedURL)
+	r.awaitResponse("/v1/accounts/12", "balance")
+}
+
+// responds reports whether the portal's response matches a pattern.
+func (r *reader) responds(path, pattern string) bool {
+	var body json.RawMessage
+	return client.New(r.portal).Get(r.Context(), path, &body) == nil && regexp.MustCompile(pattern).Match(body)
+}
+
+func (r *reader) awaitResponse(path, pattern string) {
+	r.poll(path+" has "+pattern, func() bool { return r.responds(path, pattern) })
+}
+
+// poll is testenv.Eventually at a rate that leaves the portal's request limit to the page's commands.
+func (r *reader) poll(what string, done func() bool) {
+	pace := time.Tick(250 * time.Millisecond)
+	testenv.Eventually(r, what, func() bool { <-pace; return done() })
+}
+
+func (r *reader) awaitOffer(*shellJob) {
+	r.awaitResponse("/v1/services/"+r.await(r.post, printedID)+"/offers", `"provider":"10"`)
+}
+
+// expectVerdict requires that the verifiers give some epoch of a posted service one of the verdicts.
+func (r *reader) expectVerdict(post *shellJob, verdicts string) {
+	path := "/v1/services/" + r.await(post, printedID)
+	r.outcomes = append(r.outcomes, func() {
+		r.awaitResponse(path, `"state":"(active|ended)"`)
+		polls := 0
+		r.poll("a verdict on "+post.line, func() bool {
+			polls++
+			return r.responds(fmt.Sprint(path, "/verdicts/", polls%8), `"verdict":"(`+verdicts+`)"`)
+		})
+	})
+}
+
+func (r *reader) useGardenCamera() {
+	var camera portal.Hardware
+	testenv.Eventually(r, "the demo has created its camera", func() bool {
+		var err error
+		camera.Key, err = seedIn(r.path("shop/keys/camera-1.key"))
+		return err == nil
+	})
+	r.values[exampleDevice] = fmt.Sprintf("%x", camera.ID())
+	r.awaitResponse("/v1/devices/"+r.values[exampleDevice], `"checkedIn":true`)
+}
+
+func (r *reader) useStoppedPlug() {
+	r.do("edgebft portal key new stopped.key")
+	r.interrupt(r.do("edgebft portal device stopped.key --maker shop/keys/maker.key --owner shop/keys/alice.key"))
+}
+
+// repeat calls produce now, and then twice a second until the test ends.
+func (r *reader) repeat(produce func() error) {
+	require.NoError(r, produce())
+	var running sync.WaitGroup
+	r.Cleanup(running.Wait)
+	running.Go(func() {
+		for range time.Tick(500 * time.Millisecond) {
+			if r.Context().Err() != nil || !assert.NoError(r, produce()) {
+				return
+			}
+		}
+	})
+}
+
+func (r *reader) startCamera() {
+	frame := image.NewGray(image.Rect(0, 0, 1280, 720))
+	r.repeat(func() error {
+		frame.Pix[0] += 85
+		var file bytes.Buffer
+		if err := jpeg.Encode(&file, frame, nil); err != nil {
+			return err
+		}
+		return disk.Replace(r.path("camera.jpg"), file.Bytes())
+	})
+}
+
+// openAccess lets every client connect and subscribe.
+type openAccess struct{ mqtt.HookBase }
+
+func (*openAccess) Provides(b byte) bool {
+	return b == mqtt.OnConnectAuthenticate || b == mqtt.OnACLCheck
+}
+
+func (*openAccess) OnConnectAuthenticate(*mqtt.Client, packets.Packet) bool { return true }
+
+func (*openAccess) OnACLCheck(*mqtt.Client, string, bool) bool { return true }
+
+// startHomeBroker stands in for the broker to which a real plug publishes.
+func (r *reader) startHomeBroker() {
+	home := mqtt.New(&mqtt.Options{InlineClient: true, Logger: slog.New(slog.DiscardHandler)})
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(r, err)
+	require.NoError(r, home.AddHook(new(openAccess), nil))
+	require.NoError(r, home.AddListener(listeners.NewNet("home", l)))
+	require.NoError(r, home.Serve())
+	r.Cleanup(func() { assert.NoError(r, home.Close()) })
+	r.values["192.168.1.5:1883"] = l.Addr().String()
+	r.repeat(func() error { return home.Publish("tele/plug", []byte("230"), false, 0) })
+}

@@ -1,0 +1,153 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+// releasedPage holds the commands of one document of a release, as test/golden/make.sh extracted them.
+type releasedPage struct {
+	name string
+	// lines are from code blocks, in order, and include the sentenceSteps.
+	lines []string
+	// mentions are the other commands in sentences, many of them incomplete.
+	mentions []string
+}
+
+var (
+	// sentenceSteps are steps of a sequence that the documents give in a sentence.
+	sentenceSteps = regexp.MustCompile(`^edgebft (portal demo \w|portal param \w|cluster upgrade --rules)`)
+	// sequenceLine matches the lines that TestReleasedSequences runs. Lines of other programs, such as make, ssh, docker
+	// and sudo, would change this machine or need others.
+	sequenceLine = regexp.MustCompile(
+		`^(edgebft (cluster|portal|load|gateway|new) |edgebft gateway$|edgebftd |\./|cd |go build \.|go run |curl |\(umask )`)
+	// completeMention matches a command in a sentence that names a built-in suite, benchmark or list.
+	completeMention = regexp.MustCompile(`^edgebft (sweep|bench|reproduce|list|schema) [^A-Z/]+$`)
+)
+
+// testedInPlace maps released pages to current pages that have their own test, because they need source edits or a
+// prepared ledger. The current page must still contain every released line.
+var testedInPlace = map[string]string{
+	"bft-tutorial.md": "research/bft-tutorial.md",
+	"portal-api.md":   "reference/http-api.md",
+	"http-api.md":     "reference/http-api.md",
+}
+
+func releasedPages(t *testing.T) (pages []releasedPage) {
+	_, list, _ := strings.Cut(readPage(t, "../COMPATIBILITY.md"), "Released revisions:")
+	list, _, _ = strings.Cut(list, "\n")
+	for _, revision := range regexp.MustCompile(`\w+`).FindAllString(list, -1) {
+		data, err := os.ReadFile("../../test/golden/testdata/" + revision + "/interface/documents.txt")
+		require.NoError(t, err, "run test/golden/make.sh for this release")
+		text := strings.ReplaceAll("\n"+string(data), "go run ./cmd/edgebft ", "edgebft ")
+		for _, section := range strings.Split(text, "\n# ")[1:] {
+			lines := strings.Split(strings.TrimSpace(section), "\n")
+			p := releasedPage{name: revision + "/" + strings.TrimPrefix(lines[0], "docs/")}
+			for _, line := range lines[1:] {
+				if bare := strings.Trim(line, "`"); bare != line && !sentenceSteps.MatchString(bare) {
+					p.mentions = append(p.mentions, bare)
+				} else {
+					p.lines = append(p.lines, strings.Split(bare, " && ")...)
+				}
+			}
+			pages = append(pages, p)
+		}
+	}
+	require.NotEmpty(t, pages)
+	return pages
+}
+
+// commandTree guards the global state that building the commands changes.
+var commandTree sync.Mutex
+
+// parseLine checks the command, flags and number of arguments of a line without running it.
+func parseLine(t *testing.T, line string) *cobra.Command {
+	commandTree.Lock()
+	defer commandTree.Unlock()
+	cmd, rest, err := command(newCommon(nil)).Find(words(strings.ReplaceAll(line, "$(date +%F)", "today"))[1:])
+	require.NoError(t, err, line)
+	require.False(t, cmd.HasSubCommands() && !cmd.Runnable(), "%s: unknown command", line)
+	require.NoError(t, cmd.ParseFlags(rest), line)
+	require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), line)
+	return cmd
+}
+
+func TestReleasedCommandsParse(t *testing.T) {
+	for _, p := range releasedPages(t) {
+		for _, line := range p.lines {
+			if strings.HasPrefix(line, "edgebft ") {
+				parseLine(t, line)
+			}
+			if current := testedInPlace[filepath.Base(p.name)]; current != "" {
+				text := regexp.MustCompile(` *\\\n *`).ReplaceAllString(readPage(t, current), " ")
+				require.True(t, strings.Contains(text, line), "%s lacks this line of %s: %s", current, p.name, line)
+			}
+		}
+	}
+}
+
+// TestReleasedExperiments runs the released commands that need no cluster, unless the current documents have them too.
+func TestReleasedExperiments(t *testing.T) {
+	releasedCampaign(t)
+	seen := map[string]bool{}
+	for _, call := range examples(t) {
+		seen[strings.Join(words(call), " ")] = true
+	}
+	var calls []string
+	for _, p := range releasedPages(t) {
+		mentions := slices.DeleteFunc(p.mentions, func(s string) bool { return !completeMention.MatchString(s) })
+		for _, line := range append(p.lines, mentions...) {
+			key := strings.Join(words(line), " ")
+			if strings.HasPrefix(line, "edgebft ") && !sequenceLine.MatchString(line) && !seen[key] {
+				seen[key], calls = true, append(calls, line)
+			}
+		}
+	}
+	require.NotEmpty(t, calls)
+	tryExamples(t, calls)
+}
+
+// TestReleasedSequences follows each released page on new clusters and ledgers. With -v, it logs every line as it ran.
+func TestReleasedSequences(t *testing.T) {
+	releasedCampaign(t)
+	var pages sync.WaitGroup
+	defer pages.Wait()
+	slots := make(chan struct{}, 3)
+	seen := map[string]bool{"": true}
+	for _, p := range releasedPages(t) {
+		lines := slices.DeleteFunc(p.lines, func(s string) bool { return !sequenceLine.MatchString(s) })
+		text := strings.Join(lines, "\n")
+		if seen[text] || testedInPlace[filepath.Base(p.name)] != "" {
+			continue
+		}
+		seen[text] = true
+		pages.Go(func() {
+			// Auctions and services mostly wait for deadlines, so their pages start at once.
+			if !strings.Contains(text, "buy auction") && !strings.Contains(text, "service post") {
+				slots <- struct{}{}
+				defer func() { <-slots }()
+			}
+			t.Run(p.name, func(t *testing.T) { newReader(t).follow(lines) })
+		})
+	}
+}
+
+func releasedCampaign(t *testing.T) {
+	testenv.Campaign(t)
+	if testing.Short() {
+		t.Skip("its goroutines are in other processes")
+	}
+	t.Parallel()
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package golden
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// TestRaisedDemoSettlesItsTrades raises a release's demo to the newest rules while services, an auction and a channel
+// are open. The demo has been stopped for longer than all their deadlines.
+func TestRaisedDemoSettlesItsTrades(t *testing.T) {
+	testenv.Campaign(t)
+	t.Parallel()
+	each(t, "portal/upgrade.json", func(t *testing.T, file string) {
+		var open struct {
+			Auction, Channel string
+			Promised         uint64
+			Services         []string
+		}
+		readJSON(t, file, &open)
+		dir, c := openDemo(t, strings.TrimSuffix(file, ".json")+".tar.zst")
+		program, newest := testenv.Program(t, "edgebft"), fmt.Sprint(market.MaxRules())
+		url, stop := serve(t, program, "portal", "demo", dir, "--rules", newest)
+		p := demoPortal{t, dir, url}
+		var ledger struct{ Params map[string]string }
+		p.await("/v1/params", &ledger, func() bool { return ledger.Params[market.RulesVersion.String()] == newest })
+
+		var channel client.ChannelRecord
+		p.get("/v1/channels/"+open.Channel, &channel)
+		require.Equal(t, "open", channel.State)
+		bob := p.balance(channel.Payer)
+		start(t, exec.Command(program, "portal", "buy", "auction", "--bids", dir+"/edgebft-bids.json",
+			"--key", dir+"/keys/bob.key", "--portal", url))
+		edgebft(t, dir, "portal", "channel", "close", open.Channel, "--key", "keys/bob.key", "--portal", url)
+		p.await("/v1/channels/"+open.Channel, &channel, func() bool { return channel.State == "closed" })
+		require.Equal(t, open.Promised, channel.Paid)
+
+		for _, id := range open.Services {
+			p.awaitSettledService(id)
+		}
+
+		var auction struct {
+			Phase         string
+			Winner, Price uint64 `json:",string"`
+		}
+		p.await("/v1/auctions/"+open.Auction, &auction, func() bool { return auction.Phase == "delivered" })
+		require.Equal(t, channel.Payer, auction.Winner)
+		const locked = 10_000 + 1 // with the deposit for opening the auction
+		require.Equal(t, bob+locked-auction.Price+channel.Deposit-channel.Paid, p.balance(auction.Winner), "Bob pays no fine")
+		whole(t, c)
+		stop()
+
+		out, err := exec.Command(program, "portal", "demo", dir, "--rules", "4", "--listen", "127.0.0.1:0").CombinedOutput()
+		require.Error(t, err)
+		require.Contains(t, string(out), "cannot be downgraded")
+	})
+}
+
+// awaitSettledService waits until a service has spent or refunded its budget. Its provider must have been paid for an
+// epoch after the first, which ended before the upgrade.
+func (p demoPortal) awaitSettledService(id string) {
+	var s serviceRecord
+	p.await("/v1/services/"+id, &s, func() bool { return s.State == "ended" })
+	require.Equal(p.t, s.Epochs, s.Judged)
+	require.Zero(p.t, s.Budget)
+	var verdicts []string
+	for epoch := range s.Epochs {
+		var v struct{ Verdict string }
+		p.get(fmt.Sprint("/v1/services/", id, "/verdicts/", epoch), &v)
+		verdicts = append(verdicts, v.Verdict)
+	}
+	p.t.Log(id, verdicts)
+	require.Contains(p.t, verdicts[1:], "pass")
+}
+
+// await reads a record until done returns true.
+func (p demoPortal) await(path string, into any, done func() bool) {
+	pace := time.Tick(250 * time.Millisecond)
+	testenv.Eventually(p.t, path+" has the expected state", func() bool {
+		<-pace
+		p.get(path, into)
+		return done()
+	})
+}
