@@ -23,7 +23,7 @@ const (
 
 var demoDistrict = market.BBox{MinLat: 52510, MaxLat: 52530, MinLon: 13390, MaxLon: 13420}
 
-// demoCameraStory has the city hire a camera in its district. Each service lasts 20 minutes and uses the next mechanism.
+// demoCameraStory has the city hire a camera. Each service lasts 20 minutes and uses the next mechanism.
 // Its first provider degrades after one good epoch, and is slashed and replaced. The ledger holds all of the state.
 type demoCameraStory struct {
 	client  *demoParty

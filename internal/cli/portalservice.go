@@ -123,7 +123,8 @@ images with "portal service watch". With DEVICE, which you must own, providers p
 			fmt.Fprintf(c.err, "warning: the interval of %v exceeds the epoch of %v, so an outage can go unnoticed and "+
 				"epochs may be unpaid; set --interval to the device's reporting period, or raise --epoch\n", x.Interval, s.Epoch)
 		}
-		if uptime > defaultUptime || s.Delay != 0 && s.Delay < defaultMinPeriod || x.Interval != 0 && x.Interval < defaultMinPeriod {
+		short := func(d time.Duration) bool { return d != 0 && d < defaultMinPeriod }
+		if uptime > defaultUptime || short(s.Delay) || short(x.Interval) {
 			fmt.Fprintf(c.err, "warning: by default, providers decline an uptime above %v %% and a delay or interval "+
 				"below %v\n", defaultUptime, defaultMinPeriod)
 		}
@@ -165,7 +166,7 @@ stays locked for a while after the offer ends: see "portal stake show".`,
 	f.Uint64Var(&p.Auditor, "auditor", 0, "offer only for services that name this auditor account")
 	f.StringVar(&p.Save, "save", "", "CSV file to append the published readings to; the ledger stores only their hashes")
 	f.Uint16Var(&p.Resolution, "resolution", 0, "provide camera frames of this height, such as 720")
-	f.Uint64Var(&p.MaxStake, "max-stake", 0, "limit on the stake locked in all your offers (default: five services' stake)")
+	f.Uint64Var(&p.MaxStake, "max-stake", 0, "limit on the stake of all your offers (default: five services' stake)")
 	f.DurationVar(&p.MinDelay, "min-delay", defaultMinPeriod, "decline services that require a shorter delay")
 	f.DurationVar(&p.MinInterval, "min-interval", defaultMinPeriod, "decline services that require a shorter interval")
 	uptime := f.Float64("max-uptime", defaultUptime, "decline services that require a higher uptime, in percent")

@@ -99,7 +99,8 @@ func (s *frameSaver) save(f *portal.ServiceFrame) (string, error) {
 		return "", nil
 	}
 	s.last = f.Arrived
-	path := filepath.Join(s.dir, fmt.Sprintf("%s-%x.%s", f.Arrived.UTC().Format("20060102T150405.000Z"), f.Camera[:4], f.Format))
+	arrived := f.Arrived.UTC().Format("20060102T150405.000Z")
+	path := filepath.Join(s.dir, fmt.Sprintf("%s-%x.%s", arrived, f.Camera[:4], f.Format))
 	if err := os.WriteFile(path+".part", f.Image, 0o644); err != nil {
 		_ = os.Remove(path + ".part")
 		return "", fmt.Errorf("--save: %w", err)

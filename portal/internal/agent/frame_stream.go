@@ -34,6 +34,7 @@ type streamState struct {
 	heard, subscribed  uint64 // the arrival of the latest frame, and the start of the subscription
 	broker             place
 	listening, revoked bool
+	moved              bool // the provider has changed the broker during its turn
 	// These cover the time since the last call of take.
 	messages    uint64
 	interrupted bool
@@ -81,7 +82,7 @@ func (x *frameStream) follow(ctx context.Context, p *party, hired bool) {
 		if described = d.TDHash; at != current {
 			disconnect()
 			connection.Wait()
-			x.update(func() { x.broker, x.listening = at, false })
+			x.update(func() { x.broker, x.listening, x.moved = at, false, current != place{} })
 			current, disconnect = at, background(ctx, &connection, func(ctx context.Context) { x.listen(ctx, p, at) })
 		}
 		return nil

@@ -24,7 +24,8 @@ const (
 	reconnectGraceMS = 10_000
 )
 
-// stopwatch returns a monotonic clock in ms. Estimated ledger time cannot measure stalls: it steps back after an outage.
+// stopwatch returns a monotonic clock in ms. Ledger time cannot measure stalls: its estimate
+// steps back after an outage.
 func stopwatch() func() uint64 {
 	start := time.Now()
 	return func() uint64 { return uint64(time.Since(start).Milliseconds()) }

@@ -172,3 +172,23 @@ func TestVotersEnrolAbstainAndGiveTheCause(t *testing.T) {
 	voters[0].leave(t.Context())
 	require.Equal(t, 1, s.state().Voters)
 }
+
+func TestStoppingVotersRevealTheirVotes(t *testing.T) {
+	s, good := openCameraShop(t, 6, market.Voting), testFrame(t, 240)
+	var now uint64
+	voters := []*verifier{s.scripted(5, &now), s.scripted(6, &now)}
+	for now = 18_000; now <= 40_000; now += 2000 {
+		s.tick(now)
+		for _, w := range voters {
+			s.deliver(w, feed.Frame{Image: good, Captured: now, Arrived: now})
+		}
+	}
+	opens, err := voters[0].commitEnd(t.Context(), &service{Start: 20_000, EpochMS: 20_000}, 0)
+	require.NoError(t, err)
+	s.tick(opens)
+	for _, w := range voters {
+		w.leave(t.Context())
+		require.NoError(t, w.records.close())
+	}
+	require.Equal(t, market.Pass, s.state().Verdicts[0].Verdict)
+}

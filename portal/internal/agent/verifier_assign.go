@@ -18,6 +18,8 @@ const (
 	maxAssignments = 64
 	// enrolRetryMS is the time before a rejected enrolment, which costs a fee, is repeated.
 	enrolRetryMS = 60_000
+	// maxRevealWait is the longest time that a stopping voter waits for a reveal window.
+	maxRevealWait = 15 * time.Second
 )
 
 // candidate caches what a verifier has looked up about a service.
@@ -168,6 +170,7 @@ func (w *verifier) leave(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	list, err := w.discover(ctx)
+	defer w.revealPending(ctx, list)
 	for i := 0; err == nil && i < len(list); i++ {
 		if list[i].enrolled(w.account.Number) {
 			if err = w.abstain(ctx, &list[i], w.clock()); err == nil {
@@ -177,6 +180,34 @@ func (w *verifier) leave(ctx context.Context) {
 	}
 	if err != nil {
 		w.log.Warn(`cannot give up the seats; restart, or run "portal service leave"`, "error", err)
+	}
+}
+
+// revealPending reveals the sealed votes whose windows open soon. It runs after ctx has ended.
+func (w *verifier) revealPending(ctx context.Context, list []service) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxRevealWait+5*time.Second)
+	defer cancel()
+	limit := w.clock() + uint64(maxRevealWait.Milliseconds())
+	for first, waiting := true, true; waiting && (first || rest(ctx, time.Second) == nil); first = false {
+		waiting = false
+		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) (done bool) {
+			i := slices.IndexFunc(list, func(s service) bool { return s.Service == o.Service })
+			if i < 0 || !o.Sealed {
+				return false
+			}
+			if opens, err := w.commitEnd(ctx, &list[i], o.Epoch); err != nil || opens > limit {
+				return false
+			}
+			ledger, err := w.look(ctx)
+			if err == nil {
+				done, err = w.conclude(ctx, &list[i], &o, ledger.Time)
+			}
+			waiting = waiting || err == nil && !done
+			return err == nil && done
+		})
+		if first && waiting {
+			w.log.Info("waiting to reveal a vote before stopping", "at_most", maxRevealWait)
+		}
 	}
 	if slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Sealed }) {
 		w.log.Warn("a sealed vote loses its stake unless the verifier restarts in time to reveal it")

@@ -66,8 +66,11 @@ const (
 	doubtfulStall
 )
 
-// trusts reports whether the provider is independent of the broker: the client chose it, or it is this verifier's.
-func (w *verifier) trusts(s *service, broker place) bool { return !s.Hire || w.ownBrokers[broker] }
+// trusts reports whether the provider is independent of the broker: the client chose it, or it is this verifier's. A
+// provider that moves its camera causes reconnections at any broker.
+func (w *verifier) trusts(s *service, x *streamState) bool {
+	return !s.Hire || w.ownBrokers[x.broker] && !x.moved
+}
 
 // excuseFor examines a probe whose frame is missing or late. A stall excuses no more delay than its length.
 func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
@@ -86,7 +89,7 @@ func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
 	switch b := w.brokers[x.broker]; {
 	case b != nil && x.listening && !b.explains(p.waited, p.limitMS):
 		return noExcuse
-	case w.trusts(s, x.broker):
+	case w.trusts(s, x):
 		return provenStall
 	}
 	return doubtfulStall
@@ -105,7 +108,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	}
 	a.lastProbe = now
 	flooded := now < a.floodedUntil
-	if x.interrupted && !flooded && w.trusts(s, x.broker) { // the silence before it may have been this verifier's own
+	if x.interrupted && !flooded && w.trusts(s, &x) { // the silence before it may have been this verifier's own
 		w.records.list = slices.DeleteFunc(w.records.list, func(o observation) bool {
 			return o.Service == s.Service && o.silent && !o.Sealed
 		})

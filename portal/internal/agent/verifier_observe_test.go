@@ -58,7 +58,7 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 	for name, c := range map[string]struct {
 		frame           feed.Frame
 		broker, process span
-		foreign         bool
+		foreign, moved  bool
 		messages        uint64
 		want            Findings
 	}{
@@ -72,11 +72,13 @@ func TestStallsVoidOnlyWhatTheyExplain(t *testing.T) {
 		"silent before a stall": {frame: frame(20_000, 20_000), broker: pause, want: Findings{Missing: 1}},
 		"small in a stall":      {frame: small, broker: pause, want: Findings{LowResolution: 1}},
 		"stall from a flood":    {frame: delayed, broker: pause, messages: 100_000, want: Findings{Late: 1}},
+		"camera moved":          {frame: delayed, broker: pause, moved: true, want: Findings{Late: 1, Doubtful: 1}},
 		"provider's broker":     {frame: delayed, broker: pause, foreign: true, want: Findings{Late: 1, Doubtful: 1}},
 	} {
 		r := newProbeRig(!c.foreign)
 		r.advance(30_000, c.broker, c.process)
 		r.stream.frames.Latest, r.stream.heard, r.stream.messages = c.frame, c.frame.Arrived, c.messages
+		r.stream.moved = c.moved
 		r.observe(&r.terms, r.ms)
 		require.Equal(t, c.want, append(r.records.list, observation{})[0].findings(), name)
 	}

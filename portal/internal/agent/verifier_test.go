@@ -29,7 +29,7 @@ import (
 )
 
 // cameraShop has a camera service of account 1 with epochs of 20 s. Accounts 3 and 4 have offered, account 2 is the
-// auditor, and 5 to 7 are voters. Time passes only by tick. Since rules version 6, the providers offer their own cameras.
+// auditor, and 5 to 7 are voters. Time passes only by tick. Since rules version 6, the cameras are hired.
 type cameraShop struct {
 	*plugShop
 	service market.ID
