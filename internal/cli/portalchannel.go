@@ -135,7 +135,7 @@ offline. After an interruption, rerun the command on any machine with your key; 
 		Example: "  edgebft portal channel pay 00112233445566778899aabbccddeeff --key shop/keys/bob.key --count 10",
 	}
 	count := cmd.Flags().Uint64("count", 1, "readings to buy; 0 continues until the deposit is spent")
-	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the channel's opening)")
+	maxPrice := cmd.Flags().Uint64("max-price", 0, "maximum price per reading (default: the price at the opening)")
 	var u portal.User
 	return asUser(cmd, &u, onID(func(ctx context.Context, id market.ID) error {
 		ch, err := findChannel(ctx, u, id)

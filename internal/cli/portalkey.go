@@ -39,9 +39,9 @@ Anyone who has the file controls the account, and a lost key cannot be recovered
 	return cmd
 }
 
-const replaceEffects = `The device keeps its ID, account, prices and buyers. Stop it, overwrite its key file with the new
-one, and restart it; its promises and charging records are found by that file's name. Open insurance policies do not
-trust the new key. Drivers with a reservation get a new token from "portal charge show".`
+const replaceEffects = `The device keeps its ID, account, prices and buyers. Stop it, overwrite its key file with the
+new one, and restart it; its promises and charging records are found by that file's name. Open insurance
+policies do not trust the new key. Drivers with a reservation get a new token from "portal charge show".`
 
 func keyReplaceCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{

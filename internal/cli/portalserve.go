@@ -62,7 +62,7 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 	f.BoolVar(&o.Reserve, "no-clock", false, "do not advance ledger time; another portal or \"portal clock\" must do so")
 	alias(f, "no-clock", "reserve")
 	follower := f.String("follow", "", "HTTP address of a leaf or relay to use instead of the validators; implies --no-clock")
-	peers := f.StringSlice("peer", nil, "URL of another portal from which to copy missing device descriptions (repeatable)")
+	peers := f.StringSlice("peer", nil, "URL of a portal from which to copy missing device descriptions (repeatable)")
 	f.Float64Var(&o.Reads, "reads", 100, "maximum reads per second per client address")
 	f.Float64Var(&o.Writes, "writes", 20, "maximum transactions per second per account")
 	f.IntVar(&o.Streams, "streams", 4, "maximum open event streams per client address")

@@ -50,8 +50,8 @@ type access struct {
 // The same goes for the sale of a device and purchases of its topics, and for the first slots of two operators in a market.
 // A claim of a device and a change of its maker's key also count as commuting.
 // So do a change of a device and the verdicts of the services to which it is offered.
-// So do a DeviceRekey and the device's policies and account, a sale and the device's channels, and a tick and a device's
-// ChannelClaim.
+// So do a DeviceRekey and the device's policies and account, a sale and the device's channels, and a tick and a
+// device's ChannelClaim.
 // The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}

@@ -42,7 +42,7 @@ func claimantsOf(ctx context.Context, c *client.Client, device [32]byte, owner *
 	return x, err
 }
 
-// senderFor prefers the owner where the rules allow that. final reports whether any claim of the sender closes the channel.
+// senderFor prefers the owner where the rules allow that. final reports whether its claim always closes the channel.
 func (x claimants) senderFor(ctx context.Context, c *client.Client, r client.ChannelRecord,
 ) (sender *client.Account, final bool, err error) {
 	rules, err := param(ctx, c, market.RulesVersion)

@@ -77,6 +77,7 @@ func (h *AccountHolder) RekeyDevice(ctx context.Context, device market.ID, next 
 	case d.Key == key:
 		return nil
 	}
-	_, err = owner.Send(ctx, &market.DeviceRekey{Device: device, Key: key}, market.Signer{Role: market.RoleDevice, Seed: seed})
+	_, err = owner.Send(ctx, &market.DeviceRekey{Device: device, Key: key},
+		market.Signer{Role: market.RoleDevice, Seed: seed})
 	return err
 }

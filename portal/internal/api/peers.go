@@ -12,7 +12,7 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// Each round of prefetching examines a random sample of the ledger's descriptions, and fetches some of the missing ones.
+// Each round of prefetching examines a random sample of the ledger's descriptions, and fetches some missing ones.
 const (
 	prefetchInterval = 2 * time.Second
 	prefetchSample   = 4096

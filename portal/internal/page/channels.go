@@ -123,7 +123,7 @@ func (s *server) channelCard(v *ledger.View, id market.ID, t relay.Traffic, even
 	}
 	c.Steps[0].Name = "Opened"
 	if c.Until != 0 {
-		c.Steps = append(c.Steps, channelStep{"Settlement started", "awaiting the final claim", applied[ledger.ChannelSettling]})
+		c.Steps = append(c.Steps, channelStep{"Settlement started", "for final claims", applied[ledger.ChannelSettling]})
 	}
 	if c.State == market.ChannelClosed {
 		name := "Claimed"

@@ -62,6 +62,5 @@ export async function keep(seed) {
   const signing = await pair('Ed25519', seed, ['sign']);
   const hash = new Uint8Array(await crypto.subtle.digest('SHA-512', unhex(seed)));
   const opening = await pair('X25519', hex(hash.slice(0, 32)), ['deriveBits']); // for keys that are sealed to the account
-  const derive = await crypto.subtle.importKey('raw', unhex(seed), 'HKDF', false, ['deriveBits']); // for passwords
-  await save('key', { publicKey: hex(signing.publicKey), sign: signing.privateKey, opening, derive });
+  await save('key', { publicKey: hex(signing.publicKey), sign: signing.privateKey, opening });
 }

@@ -53,7 +53,8 @@ export class Payer {
       const price = BigInt(this.last.price);
       const cum = BigInt(this.last.cum) + price;
       if (this.priceRose) {
-        throw new Problem(`The price rose from ${tokens(this.maxPrice)} to ${tokens(price)}. Accept it or close the channel.`);
+        throw new Problem(`The price rose from ${tokens(this.maxPrice)} to ${tokens(price)}. ` +
+          'Accept it or close the channel.');
       }
       if (cum > BigInt(this.record.deposit)) {
         throw new Problem('The deposit is spent. Close this channel and open a new one.');

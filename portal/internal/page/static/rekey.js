@@ -8,7 +8,8 @@ import { Problem, send } from './send.js';
 
 export function saveNewKey(form) {
   const href = URL.createObjectURL(new Blob([newSeed() + '\n'], { type: 'application/octet-stream' }));
-  Object.assign(document.createElement('a'), { href, download: `device-${form.dataset.device.slice(0, 8)}.key` }).click();
+  const download = `device-${form.dataset.device.slice(0, 8)}.key`;
+  Object.assign(document.createElement('a'), { href, download }).click();
   URL.revokeObjectURL(href);
 }
 
