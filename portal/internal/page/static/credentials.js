@@ -39,7 +39,7 @@ export async function credential(me, broker, topic) {
   const password = broker && await sealedPassword(me, broker, topic);
   if (!password) return new Uint8Array();
   const { items } = await get(`/v1/accounts/${me.account}/grants?limit=500`);
-  const running = items.some(g => g.object === topic && BigInt(g.end) > BigInt(me.status.time));
+  const running = items.some(g => g.object === topic && g.sealed && BigInt(g.end) > BigInt(me.status.time));
   const rekeyed = /[^0]/.test((await get('/v1/accounts/' + me.account)).keys?.first ?? '');
   if (running && !rekeyed && await derivesPasswords(me.status, broker)) return new Uint8Array();
   const info = join(ascii('BFTMKT/cred/v1'), number(me.status.chain, 4), unhex(topic), number(me.account, 8));
