@@ -100,19 +100,33 @@ func (c *Client) probe(ctx context.Context, url string) (h health, err error) {
 }
 
 // checkPortal switches portals if the one in use is down, hangs or lags. It skips the check if another one ended less
-// than maxAge ago.
+// than maxAge ago. A check outlasts ctx, whose timeout may be too short to detect a hang.
 func (c *Client) checkPortal(ctx context.Context, maxAge time.Duration) {
 	p := c.portals
 	select {
 	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
 	case <-ctx.Done():
 		return
 	}
 	if time.Since(p.checked) < maxAge {
+		<-p.turn
 		return
 	}
-	defer func() { p.checked = time.Now() }()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		c.checkHealth(context.WithoutCancel(ctx))
+		p.checked = time.Now()
+		<-p.turn
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+func (c *Client) checkHealth(ctx context.Context) {
+	p := c.portals
 	own, err := c.probe(ctx, c.URL())
 	switch {
 	case err == nil:

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -69,6 +70,24 @@ func TestFailover(t *testing.T) {
 			require.EqualValues(t, 1, nonce)
 		})
 	}
+}
+
+// A caller whose timeouts are shorter than a health check must still get away from a portal that hangs.
+func TestFailoverOutlastsTheRequest(t *testing.T) {
+	impatient, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	returned := make(chan struct{})
+	first := serve(t, func(http.ResponseWriter, *http.Request) {
+		giveUp()
+		<-returned
+	})
+	second := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"chain":7}`) })
+	c := New(first + "," + second)
+	_, err := c.Status(impatient)
+	close(returned)
+	require.ErrorIs(t, err, context.Canceled)
+	c.portals.turn <- struct{}{} // waits for the check
+	require.Equal(t, second, c.URL())
 }
 
 func TestFailoverFromLaggingPortal(t *testing.T) {
