@@ -66,6 +66,18 @@ var deviceKeyCases = []ruleCase{
 		k.refuse(ErrWrongParty, "carol", claim(0))
 		k.ok("alice", claim(500))
 	}},
+	{"a sale does not transfer the seller's account", nil, func(k *ruleKit) {
+		sell := func(from, to string) Code {
+			sale := &OwnershipTransfer{Device: k.d1, PrevLink: k.s.devices.get(k.d1).Head, To: accountNamed(to)}
+			return k.apply(k.try(from, sale, k.signer(to, RoleCounterparty)).op())
+		}
+		require.Equal(k.t, OK, sell("alice", "d1"))
+		require.Equal(k.t, ErrBusy, sell("d1", "carol"))
+		require.Equal(k.t, OK, k.apply(k.rekeyDevice("d1", "d1", "new").op()))
+		require.Equal(k.t, OK, sell("d1", "carol"))
+		require.Equal(k.t, OK, k.apply(k.rekeyDevice("carol", "d1", "thief").op()))
+		require.EqualValues(k.t, modelled.Public(seedOf("d1")), k.account("d1").Key)
+	}},
 	{"only the owner replaces the key", nil, func(k *ruleKit) {
 		k.rekey(ErrRole, "d1", "d1", "thief")
 		k.rekey(ErrRole, "registrar", "d1", "thief")

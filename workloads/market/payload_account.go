@@ -67,7 +67,7 @@ func (p *ClockTick) fields(c *codec) {
 		c.u64(&p.IdleMS)
 		c.require(p.IdleMS != 0)
 	} else {
-		p.IdleMS = 0
+		decoded(c, &p.IdleMS, 0)
 	}
 	for i := 1; i < len(p.Reports); i++ {
 		if p.Reports[i].Replica <= p.Reports[i-1].Replica {

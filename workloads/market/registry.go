@@ -127,6 +127,8 @@ func (s *State) ownershipTransfer(p *OwnershipTransfer) Code {
 		return ErrRevoked
 	case d.LiveAuction != ID{}, len(s.servedBy(p.Device)) > 0:
 		return ErrBusy
+	case d.Key == s.accounts.get(d.Owner).Key && s.sound(): // the buyer's DeviceRekey would take the seller's account
+		return ErrBusy
 	case s.accounts.get(p.To).Balance < p.Price:
 		return ErrFunds
 	case s.fair() && s.GrantsUntil(p.Device, p.To) > cmp.Or(p.GrantsUntil, addSat(s.Now(), s.param(GrantTerm))):

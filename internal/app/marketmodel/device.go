@@ -149,7 +149,7 @@ func (l *Ledger) ownershipTransfer(p *market.OwnershipTransfer) market.Code {
 		return market.ErrNotOwner
 	case d.revoked:
 		return market.ErrRevoked
-	case d.auction != market.ID{}, len(l.hirers(d)) > 0:
+	case d.auction != market.ID{}, len(l.hirers(d)) > 0, l.rules >= 6 && l.holder(d.key) == d.owner:
 		return market.ErrBusy
 	case l.accounts[p.To].balance < p.Price:
 		return market.ErrFunds

@@ -16,6 +16,8 @@ var deviceKeyRemedies = map[refusal]string{
 		"with it: generate a new key.",
 	{market.TypeAccountRekey, market.ErrRole}: "Only the account or a registrar can replace its key, and for " +
 		"validators and administrators only the account. For a device's account, the device's owner sends deviceRekey.",
+	{market.TypeOwnershipTransfer, market.ErrBusy}: deviceInUse + " If the device has the key of the seller's account, " +
+		"replace it with deviceRekey first.",
 	{market.TypeChannelClaim, market.ErrChannelState}: "The channel is unknown or closed, or the device has already " +
 		"claimed this amount: check its record. A claim by the owner closes it at once.",
 	{market.TypeCoverPay, market.ErrTermsChanged}: "The device's key was replaced, or the policy's gateway is no " +
