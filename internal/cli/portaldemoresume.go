@@ -4,16 +4,20 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/portal"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -53,6 +57,35 @@ func demoFollowSale(ctx context.Context, portalURL, keys string, h *portal.Hardw
 		}
 	}
 	return d, err
+}
+
+// demoVerifierState returns the path of a verifier's state file. A demo of 306e23b5 has one file per camera. The second
+// is merged into the first, because a lost observation leaves an epoch unpaid and a lost sealed vote is fined.
+func demoVerifierState(keys, name string) (string, error) {
+	first, second := filepath.Join(keys, name+"-camera-0.json"), filepath.Join(keys, name+"-camera-1.json")
+	if _, err := os.Stat(second); errors.Is(err, fs.ErrNotExist) {
+		return first, nil
+	}
+	var merged []string
+	for _, path := range []string{first, second} {
+		var records []json.RawMessage
+		text, err := os.ReadFile(path)
+		if err == nil {
+			err = json.Unmarshal(text, &records)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return first, fmt.Errorf("%s: %w", path, err)
+		}
+		for _, r := range records {
+			if !slices.Contains(merged, string(r)) { // an interrupted merge leaves records in both files
+				merged = append(merged, string(r))
+			}
+		}
+	}
+	if err := disk.Replace(first, []byte("["+strings.Join(merged, ",")+"]")); err != nil {
+		return first, err
+	}
+	return first, os.Remove(second)
 }
 
 // demoPortFile stores the broker's port. Descriptions name it, and the demo cannot update that of a sold device.

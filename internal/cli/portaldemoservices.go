@@ -90,7 +90,10 @@ func (t *demoTown) services(ctx context.Context) error {
 		}
 	}
 	for _, p := range append([]*demoParty{auditor}, voters...) {
-		state := filepath.Join(t.keys, p.name+"-camera-0.json") // earlier releases store their sealed votes there too
+		state, err := demoVerifierState(t.keys, p.name)
+		if err != nil {
+			t.log.Warn("cannot resume the earlier observations of "+p.name, "error", err)
+		}
 		start(p.name, (&portal.Verifier{User: p.User, State: state, KeepSeats: true, Logger: t.log}).Run)
 	}
 	for _, x := range sensors {

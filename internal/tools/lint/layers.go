@@ -78,7 +78,7 @@ var layers = []layer{
 	{"cmd/edgebft", []string{""}, none}, // the root
 	{"cmd/codecgen", none, []string{msgp}},
 	{"cmd/edgebftd", []string{"experiments/node"}, none},
-	{"internal/cli", []string{"internal/system/gcpacer", "internal/cluster/registry", "abstract/composition", "internal/measure/netref", "internal/system/warn", "internal/service/httpgateway", "internal/app/statemachine", "experiments/...", "portal", "portal/client", "internal/app/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
+	{"internal/cli", []string{"internal/system/disk", "internal/system/gcpacer", "internal/cluster/registry", "abstract/composition", "internal/measure/netref", "internal/system/warn", "internal/service/httpgateway", "internal/app/statemachine", "experiments/...", "portal", "portal/client", "internal/app/founders", "workloads/market", "workloads/market/founding"}, []string{"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/anacrolix/chansync", "golang.org/x/sync", "golang.org/x/term"}},
 	{"test", []string{"..."}, nil},
 	{"internal/format/strict", []string{"protocols"}, []string{"go.yaml.in/yaml/v3"}},
 	{"internal/app/founders", []string{"protocols", "protocols/auth", "nettcp", "workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},

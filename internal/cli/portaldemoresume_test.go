@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestDemoVerifierResumesBothCameras(t *testing.T) {
+	t.Chdir(t.TempDir())
+	// The first file is missing at first, and the last round repeats an interrupted merge.
+	for _, second := range []string{`[{"epoch": 1}]`, `null`, `[{"epoch": 2}]`, `[{"epoch": 2}]`} {
+		require.NoError(t, os.WriteFile("voter-camera-1.json", []byte(second), 0o600))
+		_, err := demoVerifierState(".", "voter")
+		require.NoError(t, err)
+		require.NoFileExists(t, "voter-camera-1.json")
+	}
+	path, err := demoVerifierState(".", "voter")
+	require.NoError(t, err)
+	text, err := os.ReadFile(path)
+	require.NoError(t, err)
+	require.JSONEq(t, `[{"epoch": 1}, {"epoch": 2}]`, string(text))
+}
