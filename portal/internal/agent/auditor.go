@@ -42,11 +42,13 @@ type Auditor struct {
 type auditor struct {
 	*Auditor
 	*party
+	listened bool // listen has run before
 
 	mu    sync.Mutex
 	tally *tally
 	looks bool // it hears readings now, and has done since then
 	since uint64
+	seen  device // the latest record
 	// pulse is nil with a custom Clock. Its stalls up to the time copied are in the tally.
 	pulse  *heartbeat
 	copied uint64
@@ -94,14 +96,13 @@ func (a *Auditor) Run(ctx context.Context) (err error) {
 		return err
 	}
 	w.tally.track(list, w.Clock())
-	listening := make(chan error, 1)
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if w.pulse != nil {
-		go w.pulse.watchBroker(ctx, w.where.address)
-	}
-	go func() { listening <- w.listen(ctx) }()
-	err = w.follow(ctx, list, applied, listening)
+	var listening sync.WaitGroup
+	stop := background(ctx, &listening, func(ctx context.Context) {
+		w.followBroker(ctx, w.device, w.noteDevice, w.listen)
+	})
+	err = w.follow(ctx, list, applied)
+	stop()
+	listening.Wait()
 	w.hears(false)
 	return errors.Join(err, w.save())
 }
@@ -122,10 +123,42 @@ func (w *auditor) fits(ctx context.Context, party uint64, what string) error {
 	return err
 }
 
-// listen counts the readings until ctx ends.
-func (w *auditor) listen(ctx context.Context) error {
+// noteDevice excuses the current gap if the device has a new description or owner, or its broker is unknown.
+func (w *auditor) noteDevice(d device, lookupErr error) {
+	w.mu.Lock()
+	changed := w.seen.Owner != 0 && (d.TDHash != w.seen.TDHash || d.Owner != w.seen.Owner)
+	w.seen = d
+	w.mu.Unlock()
+	if changed || lookupErr != nil {
+		w.excuseMove()
+	}
+}
+
+// excuseMove discards the silence before a move, which the provider may have followed first, and gives it time to
+// reconnect.
+func (w *auditor) excuseMove() {
+	if w.pulse != nil {
+		w.pulse.beat(true)
+	}
+	w.mu.Lock()
+	w.count()
+	w.mu.Unlock()
+	w.deaf()
+}
+
+// listen counts the readings at a broker, and watches that broker for stalls, until ctx ends.
+func (w *auditor) listen(ctx context.Context, at place) {
+	if w.listened {
+		w.excuseMove()
+	}
+	w.listened = true
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	if w.pulse != nil {
+		watching.Go(func() { w.pulse.watchBroker(ctx, at.address) })
+	}
 	topic := feed.Topic(w.device, feed.Live)
-	c, err := w.connect(ctx, func(o *paho.ClientOptions) {
+	c := w.login(ctx, w.device, at, func(o *paho.ClientOptions) {
 		o.SetOnConnectHandler(func(c paho.Client) {
 			t := c.Subscribe(topic, 0, func(_ paho.Client, m paho.Message) {
 				w.mu.Lock()
@@ -139,7 +172,7 @@ func (w *auditor) listen(ctx context.Context) error {
 					return
 				}
 				w.hears(true)
-				w.log.Info("listening", "device", fmt.Sprintf("%x", w.device), "broker", w.where.address)
+				w.log.Info("listening", "device", fmt.Sprintf("%x", w.device), "broker", at.address)
 				if w.Ready != nil {
 					w.Ready()
 				}
@@ -150,12 +183,11 @@ func (w *auditor) listen(ctx context.Context) error {
 			w.log.Info("lost the connection to the broker; retrying", "error", err)
 		})
 	})
-	if err != nil {
-		return quiet(ctx, err)
+	if c != nil {
+		<-ctx.Done()
+		w.hears(false)
+		c.Disconnect(0)
 	}
-	<-ctx.Done()
-	c.Disconnect(0)
-	return nil
 }
 
 // hears notes that the auditor begins or ceases to hear readings.
@@ -221,7 +253,7 @@ func (w *auditor) adjustTime(ctx context.Context) {
 }
 
 // follow reports on each epoch when it is due, in their order.
-func (w *auditor) follow(ctx context.Context, list []service, applied uint64, listening <-chan error) (err error) {
+func (w *auditor) follow(ctx context.Context, list []service, applied uint64) (err error) {
 	if len(list) == 0 {
 		w.log.Info("the owner has no active service for these readings with this auditor; waiting for one",
 			"device", fmt.Sprintf("%x", w.device), "owner", w.owner)
@@ -254,8 +286,6 @@ func (w *auditor) follow(ctx context.Context, list []service, applied uint64, li
 			if err := w.save(); err != nil {
 				return err
 			}
-		case err := <-listening:
-			return err
 		case <-ctx.Done():
 			return nil
 		}
@@ -325,6 +355,7 @@ func (w *auditor) judge(ctx context.Context, s *service) error {
 	if err != nil {
 		return err
 	}
+	w.noteDevice(d, nil)
 	w.mu.Lock()
 	up, measured := w.tally.measure(s, j.Provider)
 	w.mu.Unlock()

@@ -4,7 +4,7 @@ package agent
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"sync"
 	"time"
 
@@ -13,9 +13,6 @@ import (
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
-
-// cameraPoll is the time between two checks whether a camera has moved to another broker or was revoked.
-const cameraPoll = 2 * time.Second
 
 // frameStream is a subscription to the frames that one camera publishes for one service.
 type frameStream struct {
@@ -34,7 +31,12 @@ type streamState struct {
 	heard, subscribed  uint64 // the arrival of the latest frame, and the start of the subscription
 	broker             place
 	listening, revoked bool
-	moved              bool // the provider has changed the broker during its turn
+	moved              bool   // the camera's description or owner has changed during the turn
+	graceUntil         uint64 // the end of the provider's time to follow a change
+	described          hash
+	owner              uint64 // 0 until the camera's record is read
+	lookupErr          error  // why the current description yields no broker
+	barred             bool   // the broker has an address that must not be dialled
 	// These cover the time since the last call of take.
 	messages    uint64
 	interrupted bool
@@ -58,36 +60,35 @@ func background(ctx context.Context, tasks *sync.WaitGroup, run func(context.Con
 	return stop
 }
 
-// follow listens at the broker that the camera's description names, until ctx ends. It follows a move only for a hired
-// camera: the client's own camera could be moved away from its provider.
-func (x *frameStream) follow(ctx context.Context, p *party, hired bool) {
-	var connection sync.WaitGroup
-	defer connection.Wait()
-	var described hash
-	var current place
-	disconnect, warned := func() {}, false
-	_ = again(ctx, cameraPoll, func() error {
-		d, err := deviceOf(ctx, p.client, x.camera)
-		at := current
-		if err == nil && (current == place{} || hired && d.TDHash != described) {
-			d, at, err = find(ctx, p.client, x.camera)
-		}
-		if err != nil && !warned && ctx.Err() == nil {
-			p.log.Warn("cannot find the camera's broker; retrying", "device", fmt.Sprintf("%x", x.camera), "error", err)
-		}
-		if warned = err != nil; warned {
-			return nil
-		}
-		x.update(func() { x.revoked = d.Revoked })
-		if described = d.TDHash; at != current {
-			disconnect()
-			connection.Wait()
-			x.update(func() { x.broker, x.listening, x.moved = at, false, current != place{} })
-			current, disconnect = at, background(ctx, &connection, func(ctx context.Context) { x.listen(ctx, p, at) })
-		}
-		return nil
+// follow listens at the camera's current broker until ctx ends.
+func (x *frameStream) follow(ctx context.Context, p *party) {
+	onPoll := func(d device, err error) {
+		x.noteDevice(&d)
+		x.update(func() { x.lookupErr = err })
+	}
+	p.followBroker(ctx, x.camera, onPoll, func(ctx context.Context, at place) {
+		x.update(func() {
+			if x.broker != (place{}) {
+				x.graceUntil = x.elapsed() + reconnectGraceMS
+			}
+			x.broker, x.listening, x.barred = at, false, false
+		})
+		x.listen(ctx, p, at)
 	})
 }
+
+// noteDevice starts the grace time if the camera has a new description or owner.
+func (x *frameStream) noteDevice(d *device) {
+	x.update(func() {
+		if x.owner != 0 && (d.TDHash != x.described || d.Owner != x.owner) {
+			x.moved, x.graceUntil = true, x.elapsed()+reconnectGraceMS
+		}
+		x.described, x.owner, x.revoked = d.TDHash, d.Owner, d.Revoked
+	})
+}
+
+// blind reports whether the subscriber's own portal or address restrictions keep it from the camera's broker.
+func (s *streamState) blind() bool { return s.barred || errors.Is(s.lookupErr, errNoDescription) }
 
 func (x *frameStream) receive(part []byte, now uint64) {
 	var complete feed.Frame
@@ -115,18 +116,13 @@ func (x *frameStream) listen(ctx context.Context, p *party, at place) {
 		p.log.Info("lost the connection to the broker; retrying", "error", err)
 		x.update(func() { x.listening, x.interrupted = x.listening && c.IsConnectionOpen(), true }) // it may be back already
 	}
-	login := &station{
-		client: p.client, log: p.log, key: p.key, chain: p.chain,
-		device: x.camera, user: feed.Party(p.account.Number, x.camera), where: at,
-	}
-	c, err := login.connect(ctx, reconnectQuickly, func(o *paho.ClientOptions) {
+	onDial := func(err error) { x.update(func() { x.barred = errors.Is(err, errLocalBroker) }) }
+	c := p.login(ctx, x.camera, at, reconnectQuickly, p.restrictDial(ctx, at, onDial), func(o *paho.ClientOptions) {
 		o.SetOnConnectHandler(subscribe).SetConnectionLostHandler(lost)
 	})
-	if err == nil {
+	if c != nil {
 		<-ctx.Done()
 		c.Disconnect(0)
-	} else if ctx.Err() == nil {
-		p.log.Error("cannot connect to the broker", "error", err)
 	}
 }
 

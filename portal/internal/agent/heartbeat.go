@@ -82,7 +82,7 @@ func (h *heartbeat) watchProcess(ctx context.Context) {
 
 // watchBroker beats after each round trip to a broker until ctx ends. It has its own connection, on which no provider
 // can queue messages. The round trip is a subscription, because the broker checks that against the ledger like a frame.
-func (h *heartbeat) watchBroker(ctx context.Context, address string) {
+func (h *heartbeat) watchBroker(ctx context.Context, address string, edit ...func(*paho.ClientOptions)) {
 	broker, err := brokerURL(address)
 	if err != nil {
 		return
@@ -98,7 +98,11 @@ func (h *heartbeat) watchBroker(ctx context.Context, address string) {
 	}
 	topic := feed.Topic(market.ID{}, "heartbeat")
 	for failed := false; !failed || rest(ctx, time.Second) == nil; failed = true {
-		c := paho.NewClient(mqttOptions(broker).SetAutoReconnect(false).SetKeepAlive(10 * time.Second))
+		o := mqttOptions(broker).SetAutoReconnect(false).SetKeepAlive(10 * time.Second)
+		for _, f := range edit {
+			f(o)
+		}
+		c := paho.NewClient(o)
 		for up := completes(c.Connect()); up && completes(c.Subscribe(topic, 0, nil)); failed = false {
 			h.beat(failed)
 			up = completes(c.Unsubscribe(topic)) && rest(ctx, heartbeatPeriod) == nil

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	paho "github.com/eclipse/paho.mqtt.golang"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/portal/client"
@@ -49,6 +50,9 @@ type Provider struct {
 	MinDelay, MinInterval time.Duration
 	MaxUptime             uint16
 }
+
+// publishTimeout keeps a broker that hangs from delaying a move beyond reconnectGraceMS.
+const publishTimeout = 5 * time.Second
 
 // provider is a Provider at work.
 type provider struct {
@@ -134,19 +138,26 @@ func (w *provider) provide(ctx context.Context, readings <-chan float64) error {
 			return nil
 		}
 	}
-	c, err := w.connect(ctx, reconnectQuickly)
-	if err != nil {
-		if ctx.Err() != nil {
-			return nil
-		}
-		return err
-	}
-	defer c.Disconnect(250)
-	if w.Ready != nil {
-		w.Ready()
-	}
-	w.publish(ctx, c, readings, w.From == "", w.take)
+	w.atBroker(ctx, func(ctx context.Context, c paho.Client) { w.publish(ctx, c, readings, w.From == "", w.take) })
 	return nil
+}
+
+// atBroker runs publish with a connection to the device's current broker, until ctx ends.
+func (w *provider) atBroker(ctx context.Context, publish func(context.Context, paho.Client)) {
+	var ready sync.Once
+	w.followBroker(ctx, w.device, nil, func(ctx context.Context, at place) {
+		c := w.login(ctx, w.device, at, reconnectQuickly, func(o *paho.ClientOptions) {
+			o.SetWriteTimeout(publishTimeout)
+		})
+		if c == nil {
+			return
+		}
+		defer c.Disconnect(250)
+		if w.Ready != nil {
+			ready.Do(w.Ready)
+		}
+		publish(ctx, c)
+	})
 }
 
 // take notes a reading for the anchors, and says whether to publish it.

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"time"
 
+	paho "github.com/eclipse/paho.mqtt.golang"
+
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -52,16 +54,13 @@ func (w *provider) provideFrames(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	}
-	c, err := w.connect(ctx, reconnectQuickly)
-	if err != nil {
-		return quiet(ctx, err)
-	}
-	defer c.Disconnect(250)
-	if w.Ready != nil {
-		w.Ready()
-	}
+	w.atBroker(ctx, w.publishFrames)
+	return nil
+}
+
+func (w *provider) publishFrames(ctx context.Context, c paho.Client) {
 	sent, failing := make(map[market.ID]time.Time), false
-	return again(ctx, 100*time.Millisecond, func() error {
+	_ = again(ctx, 100*time.Millisecond, func() error {
 		due := w.framesDue(sent, time.Now())
 		if len(due) == 0 {
 			return nil
@@ -76,6 +75,9 @@ func (w *provider) provideFrames(ctx context.Context) error {
 		for _, id := range due {
 			sent[id] = time.Now()
 			for _, part := range feed.FrameParts(img, captured) {
+				if ctx.Err() != nil {
+					return nil
+				}
 				c.Publish(feed.Topic(w.device, feed.Frames(id)), 0, false, part)
 			}
 		}

@@ -198,6 +198,7 @@ func (c *ServiceContract) Watch(ctx context.Context) error {
 	if s.State == "open" {
 		p.log.Info("waiting for the ledger to select a provider")
 	}
+	p.foreignDevices = s.Hire
 	w := &watcher{ServiceContract: c, party: p, frames: make(chan ServiceFrame, 16), unsubscribe: func() {}}
 	defer w.tasks.Wait()
 	defer func() { w.unsubscribe() }()
@@ -242,7 +243,7 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	if ended = s.State == "ended"; !ended && camera != w.current && w.OnFrame != nil {
 		w.unsubscribe()
 		if w.current = camera; camera != (market.ID{}) {
-			w.unsubscribe = background(ctx, &w.tasks, func(ctx context.Context) { w.receive(ctx, camera, s.Hire) })
+			w.unsubscribe = background(ctx, &w.tasks, func(ctx context.Context) { w.receive(ctx, camera) })
 		}
 	}
 	list, err := w.verdicts(ctx, w.client, &s, w.judged)
@@ -253,7 +254,7 @@ func (w *watcher) poll(ctx context.Context) (ended bool, err error) {
 	return ended, err
 }
 
-func (w *watcher) receive(ctx context.Context, camera market.ID, hired bool) {
+func (w *watcher) receive(ctx context.Context, camera market.ID) {
 	x := &frameStream{camera: camera, service: w.Service, elapsed: stopwatch()}
 	x.onFrame = func(f feed.Frame) {
 		arrived, delay := time.Now(), time.Duration(span{f.Captured, f.Arrived}.length())*time.Millisecond
@@ -267,5 +268,5 @@ func (w *watcher) receive(ctx context.Context, camera market.ID, hired bool) {
 		case <-ctx.Done():
 		}
 	}
-	x.follow(ctx, w.party, hired)
+	x.follow(ctx, w.party)
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/portal/client"
@@ -24,6 +25,11 @@ type party struct {
 	cameras bool // the party serves camera services instead of those for readings
 	// forHire adds the services that would hire the device, while the account owns it.
 	forHire bool
+	// retain, if set, selects the services that stay in the list after their client has sold the device.
+	retain func(*service) bool
+	// foreignDevices means that strangers choose the devices, and thus the brokers.
+	foreignDevices bool
+	portals        []*client.Client // one for each portal in the user's list
 }
 
 // What a party needs of the portal's answers.
@@ -108,9 +114,12 @@ func (s *service) onRoster(voter uint64) bool {
 // hasNextEpoch reports whether another epoch will begin.
 func (s *service) hasNextEpoch() bool { return s.State == "open" || s.Epochs-s.Epoch > 1 }
 
-// newParty finds the account, which must have the role if one is given, and where the readings of the device are.
+// newParty finds the account, which must have the role if one is given, and checks the device.
 func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, role string, log *slog.Logger) (*party, error) {
 	p := &party{station: station{client: client.New(portal), log: log, device: id, key: key}}
+	for url := range strings.SplitSeq(portal, ",") {
+		p.portals = append(p.portals, client.New(url))
+	}
 	if _, err := p.status(ctx); err != nil {
 		return nil, err
 	}
@@ -127,9 +136,14 @@ func newParty(ctx context.Context, portal string, key [32]byte, id market.ID, ro
 	if id == (market.ID{}) && role == "" {
 		return p, nil
 	}
-	p.user = feed.Party(p.account.Number, id)
-	var d device
-	if d, p.where, err = find(ctx, p.client, id); err != nil {
+	d, err := deviceOf(ctx, p.client, id)
+	if err == nil && role != "" { // a voter must be able to reveal and abstain without a broker
+		var at place
+		if at, err = describedBroker(ctx, p.client, id, d.TDHash); err == nil {
+			_, err = brokerURL(p.ownBrokers.locate(at).address)
+		}
+	}
+	if err != nil {
 		return nil, fmt.Errorf("device %x: %w", id, err)
 	}
 	p.owner = d.Owner
@@ -157,7 +171,7 @@ func (p *party) services(ctx context.Context) (list []service, applied uint64, e
 		if d, err = deviceOf(ctx, p.client, p.device); err != nil { // it may have been sold
 			return nil, 0, err
 		}
-		if p.owner = d.Owner; !p.forHire || d.Owner != p.account.Number {
+		if p.owner = d.Owner; p.retain == nil && (!p.forHire || d.Owner != p.account.Number) {
 			path += fmt.Sprintf("&client=%d", d.Owner)
 		}
 	}
@@ -187,7 +201,7 @@ func (p *party) matches(s *service, d *device) bool {
 		fits := terms.Accepts(&market.Device{Owner: d.Owner, Lat: d.Lat, Lon: d.Lon, Revoked: d.Revoked}, self)
 		return p.forHire && s.Resolution != 0 && s.Client != self && (fits == market.OK || s.Active == self)
 	case s.Client != d.Owner:
-		return false
+		return s.Resolution != 0 && p.retain != nil && p.retain(s)
 	case p.cameras:
 		return s.Resolution != 0
 	}

@@ -28,6 +28,8 @@ type station struct {
 	chain  uint32
 	where  place
 
+	ownBrokers brokerDirectory
+
 	mu sync.Mutex
 	// Ledger time is time, or a little later, when the clock said at.
 	time uint64
@@ -82,6 +84,7 @@ func (s *station) look(ctx context.Context) (x status, err error) {
 	at := time.Now()
 	if err = s.client.Get(ctx, "/v1/status", &x); err == nil {
 		s.noteOutage(&x)
+		s.ownBrokers.add(&x, true)
 		s.adjustClock(x.Time+x.Behind, at, time.Now())
 	}
 	return x, err

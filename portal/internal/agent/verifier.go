@@ -69,10 +69,9 @@ type verifier struct {
 	assignments map[id]*assignment
 	idle        bool // the last step found no service
 
-	elapsed    func() uint64 // a stopwatch
-	process    *heartbeat
-	brokers    map[place]*brokerWatch
-	ownBrokers map[place]bool // those of this verifier's portals
+	elapsed func() uint64 // a stopwatch
+	process *heartbeat
+	brokers map[place]*brokerWatch
 
 	// spawn starts a subscription or a heartbeat in tasks.
 	spawn func(context.Context, func(context.Context)) context.CancelFunc
@@ -112,7 +111,7 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	}
 	w = &verifier{
 		Verifier: v, brokerKey: v.Key, assignments: make(map[id]*assignment),
-		brokers: make(map[place]*brokerWatch), ownBrokers: make(map[place]bool),
+		brokers: make(map[place]*brokerWatch),
 	}
 	w.spawn = func(ctx context.Context, run func(context.Context)) context.CancelFunc {
 		return background(ctx, &w.tasks, run)
@@ -120,10 +119,13 @@ func (v *Verifier) start(ctx context.Context) (w *verifier, err error) {
 	if w.party, err = newParty(ctx, v.Portal, v.Key, v.Device, "", orSilent(v.Logger)); err != nil {
 		return nil, err
 	}
-	w.cameras, w.elapsed = true, stopwatch()
+	w.cameras, w.foreignDevices, w.elapsed = true, v.Device == market.ID{}, stopwatch()
 	w.process = newHeartbeat(w.elapsed)
 	if err := w.chooseMechanisms(ctx); err != nil {
 		return nil, err
+	}
+	if slices.Contains(w.mechanisms, market.Voting) {
+		w.retain = w.staked
 	}
 	if w.records, err = openBook[observation](v.State, "the measurements", "--state"); err != nil {
 		return nil, err
@@ -194,10 +196,8 @@ func (w *verifier) step(ctx context.Context) error {
 		w.log.Debug("cannot read ledger time", "error", err)
 		return nil
 	}
-	if b := ledger.Broker; b.Address != "" {
-		w.ownBrokers[place{address: b.Address, key: b.Key}] = true
-	}
 	for i := range list {
+		w.recheckCamera(ctx, &list[i])
 		w.observe(&list[i], ledger.Time+ledger.Behind)
 	}
 	for i := 0; i < len(w.records.list); {

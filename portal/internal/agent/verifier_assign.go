@@ -35,7 +35,8 @@ type serviceCamera struct {
 	Resolution uint16
 }
 
-// discover returns the camera services that this account may verify, with their resolutions.
+// discover returns the camera services that this account may verify, with their resolutions. A service in which
+// it has stake is included even if its camera is unknown, so that the voter still reveals, abstains and leaves.
 func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 	list, _, err := w.services(ctx)
 	if err != nil {
@@ -55,7 +56,7 @@ func (w *verifier) discover(ctx context.Context) (found []service, err error) {
 		if known[s.Service] = c; !s.Hire {
 			s.Resolution = c.camera.Resolution
 		}
-		if c.independent && s.Resolution != 0 {
+		if c.independent && s.Resolution != 0 || w.staked(&s) {
 			found = append(found, s)
 		}
 	}
@@ -78,6 +79,12 @@ func (w *verifier) lookUp(ctx context.Context, s *service) (*candidate, error) {
 	return c, err
 }
 
+// staked reports whether the verifier has a bond or a sealed vote in a service.
+func (w *verifier) staked(s *service) bool {
+	return s.onRoster(w.account.Number) ||
+		slices.ContainsFunc(w.records.list, func(o observation) bool { return o.Service == s.Service && o.Sealed })
+}
+
 // engaged reports whether the verifier has a duty in a service. Its limits apply only to new duties.
 func (w *verifier) engaged(s *service) bool {
 	return s.onRoster(w.account.Number) || s.Quorum == 0 && w.assignments[s.Service] != nil ||
@@ -87,7 +94,8 @@ func (w *verifier) engaged(s *service) bool {
 // vacancy reports whether a service offers this verifier a new duty: a seat, or else a provider to measure.
 func (w *verifier) vacancy(s *service) bool {
 	if s.Quorum != 0 {
-		return !s.enrolled(w.account.Number) && s.hasNextEpoch()
+		sold := s.Resolution == 0 || w.owner != 0 && s.Client != w.owner
+		return !sold && !s.enrolled(w.account.Number) && s.hasNextEpoch()
 	}
 	return !w.engaged(s) && s.Active != 0
 }
@@ -238,10 +246,10 @@ func (w *verifier) track(ctx context.Context, list []service) error {
 			camera = o.Device
 		}
 		a.provider, a.lastSwitch, a.selected = s.Active, s.LastSwitch, w.elapsed()
-		if a.unsubscribe(); s.Active != 0 {
+		if a.unsubscribe(); s.Active != 0 && s.Resolution != 0 {
 			a.stream = &frameStream{camera: market.ID(camera), service: market.ID(s.Service), elapsed: w.elapsed}
-			x, hired := a.stream, s.Hire
-			x.stop = w.spawn(ctx, func(ctx context.Context) { x.follow(ctx, w.party, hired) })
+			x := a.stream
+			x.stop = w.spawn(ctx, func(ctx context.Context) { x.follow(ctx, w.party) })
 		}
 	}
 	w.trackBrokers(ctx)
@@ -273,7 +281,8 @@ func (w *verifier) trackBrokers(ctx context.Context) {
 		if w.brokers[at] == nil && at != (place{}) {
 			h := newHeartbeat(w.elapsed)
 			h.last -= min(h.last, maxCoverageMS) // the stream may have stalled before this heartbeat began
-			w.brokers[at] = &brokerWatch{h, w.spawn(ctx, func(ctx context.Context) { h.watchBroker(ctx, at.address) })}
+			watch := func(ctx context.Context) { h.watchBroker(ctx, at.address, w.restrictDial(ctx, at, nil)) }
+			w.brokers[at] = &brokerWatch{h, w.spawn(ctx, watch)}
 		}
 	}
 }

@@ -69,7 +69,7 @@ const (
 // trusts reports whether the provider is independent of the broker: the client chose it, or it is this verifier's. A
 // provider that moves its camera causes reconnections at any broker.
 func (w *verifier) trusts(s *service, x *streamState) bool {
-	return !s.Hire || w.ownBrokers[x.broker] && !x.moved
+	return !s.Hire || w.ownBrokers.contains(x.broker) && !x.moved
 }
 
 // excuseFor examines a probe whose frame is missing or late. A stall excuses no more delay than its length.
@@ -86,13 +86,29 @@ func (w *verifier) excuseFor(s *service, x *streamState, p probe) excuse {
 	if p.frame == nil {
 		p.waited[0] = max(p.waited[0], x.subscribed)
 	}
+	sold := !s.Hire && x.owner != 0 && x.owner != s.Client
+	settled := !sold && x.lookupErr == nil && w.elapsed() >= x.graceUntil
 	switch b := w.brokers[x.broker]; {
-	case b != nil && x.listening && !b.explains(p.waited, p.limitMS):
+	case settled && b != nil && x.listening && !b.explains(p.waited, p.limitMS):
 		return noExcuse
 	case w.trusts(s, x):
 		return provenStall
 	}
 	return doubtfulStall
+}
+
+// recheckCamera reads the camera's record if the next probe may find no frame, because the provider may have followed
+// a move that the stream has not noticed yet.
+func (w *verifier) recheckCamera(ctx context.Context, s *service) {
+	a, silent := w.assignments[s.Service], false
+	if x := a.stream; x != nil {
+		x.update(func() { silent = x.owner != 0 && a.probe(s, &x.streamState, w.elapsed()+stallMS).frame == nil })
+	}
+	if silent {
+		if d, err := deviceOf(ctx, w.client, a.stream.camera); err == nil {
+			a.stream.noteDevice(&d)
+		}
+	}
 }
 
 // observe adds a probe to the record of the active provider, unless the probe is void.
@@ -130,6 +146,7 @@ func (w *verifier) observe(s *service, ledgerTime uint64) {
 	if o := w.recordOf(s, a, ledgerTime-min(ledgerTime, now-a.selected)); !o.Sealed {
 		o.ObservedMS += min(now-a.lastValid, maxCoverageMS)
 		o.probe(s, p.frame, why == doubtfulStall)
+		o.Blind = o.Blind || why == doubtfulStall && x.blind()
 	}
 	a.lastValid = now
 }

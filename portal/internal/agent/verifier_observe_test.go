@@ -31,7 +31,10 @@ func newProbeRig(ownBroker bool) *probeRig {
 	r.verifier = &verifier{
 		party: new(party), records: new(book[observation]), assignments: map[id]*assignment{{}: {stream: &r.stream}},
 		elapsed: elapsed, process: newHeartbeat(elapsed),
-		brokers: map[place]*brokerWatch{{}: {heartbeat: r.broker}}, ownBrokers: map[place]bool{{}: ownBroker},
+		brokers: map[place]*brokerWatch{{}: {heartbeat: r.broker}},
+	}
+	if ownBroker {
+		r.ownBrokers.addresses = map[[32]byte]string{{}: ""}
 	}
 	return r
 }

@@ -92,6 +92,8 @@ type observation struct {
 	Evidence hash `json:"evidence"`
 	// Sealed means that a vote may have been committed, so the record must not change.
 	Sealed bool `json:"sealed"`
+	// Blind means that the verifier could not locate or would not dial the broker during a doubtful probe.
+	Blind bool `json:"blind,omitempty"`
 
 	silent    bool // the last probe found no frame
 	committed bool

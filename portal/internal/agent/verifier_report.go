@@ -105,6 +105,9 @@ func (w *verifier) inconclusive(ctx context.Context, s *service, o *observation)
 	if err != nil || passes(f) == passes(excused) {
 		return "", err
 	}
+	if o.Blind {
+		return "this verifier's portal lacks the camera's description, or that names a local or private broker", nil
+	}
 	for back := uint32(1); back <= doubtfulEpochs; back++ {
 		var j openVerdict
 		if back <= o.Epoch {

@@ -1,0 +1,170 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	paho "github.com/eclipse/paho.mqtt.golang"
+
+	"github.com/edgebft/edgebft/portal/client"
+	"github.com/edgebft/edgebft/portal/internal/feed"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+const (
+	// devicePoll is the time between two checks whether a device has moved to another broker or was revoked.
+	devicePoll = 2 * time.Second
+	// standbyPoll is the time between two requests for the broker of a portal that is not in use.
+	standbyPoll = 10 * time.Second
+)
+
+// errNoDescription, unlike an invalid description, may be the fault of the party's own portal.
+var errNoDescription = errors.New("cannot fetch the description")
+
+// brokerDirectory holds the brokers that a program's own portals advertise.
+type brokerDirectory struct {
+	mu        sync.Mutex
+	current   place // the broker of the portal in use, which has priority if portals share a key
+	addresses map[[32]byte]string
+	polled    time.Time
+}
+
+func (b *brokerDirectory) add(portal *status, inUse bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	at := place{portal.Broker.Address, portal.Broker.Key}
+	if inUse {
+		b.current = at
+	}
+	if b.addresses == nil {
+		b.addresses = make(map[[32]byte]string)
+	}
+	if at.address != "" && (inUse || at.key != b.current.key) {
+		b.addresses[at.key] = at.address
+	}
+}
+
+// locate prefers the advertised address of a broker to the address in a description.
+func (b *brokerDirectory) locate(at place) place {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if address, ok := b.addresses[at.key]; ok {
+		at.address = address
+	}
+	return at
+}
+
+func (b *brokerDirectory) contains(at place) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	address, ok := b.addresses[at.key]
+	return ok && address == at.address
+}
+
+func (b *brokerDirectory) inUse() place {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.current
+}
+
+// claimPoll returns true at most once per standbyPoll.
+func (b *brokerDirectory) claimPoll() (due bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if due = time.Since(b.polled) >= standbyPoll; due {
+		b.polled = time.Now()
+	}
+	return due
+}
+
+// pollStandbys asks the party's other portals for their brokers, in the background.
+func (p *party) pollStandbys(ctx context.Context, tasks *sync.WaitGroup) {
+	if !p.ownBrokers.claimPoll() {
+		return
+	}
+	for _, c := range p.portals {
+		if c.URL() == p.client.URL() {
+			continue
+		}
+		tasks.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, standbyPoll)
+			defer cancel()
+			var x status
+			if c.Get(ctx, "/v1/status", &x) == nil && x.Chain == p.chain {
+				p.ownBrokers.add(&x, false)
+			}
+		})
+	}
+}
+
+func describedBroker(ctx context.Context, c *client.Client, source market.ID, description hash) (place, error) {
+	td, err := c.Thing(ctx, market.Hash(description))
+	if err != nil {
+		return place{}, fmt.Errorf("%w: %w", errNoDescription, err)
+	}
+	return placeIn(td, source)
+}
+
+// followBroker runs use with a device's broker until ctx ends, and restarts it whenever the broker changes. All parties
+// of a service locate the broker in this way, so that they meet. While a new description is missing or invalid, the
+// previous broker stays in use. onPoll, if set, receives the result of each check.
+func (p *party) followBroker(
+	ctx context.Context, source market.ID, onPoll func(device, error), use func(context.Context, place),
+) {
+	var connection, polls sync.WaitGroup
+	defer connection.Wait()
+	defer polls.Wait()
+	var fetched hash
+	var described, current place
+	disconnect, warned := func() {}, false
+	_ = again(ctx, devicePoll, func() error {
+		p.pollStandbys(ctx, &polls)
+		d, err := deviceOf(ctx, p.client, source)
+		if err == nil && (described == place{} || d.TDHash != fetched) {
+			var at place
+			if at, err = describedBroker(ctx, p.client, source, d.TDHash); err == nil {
+				described, fetched = at, d.TDHash
+			}
+		}
+		at := p.ownBrokers.locate(described)
+		if err == nil {
+			_, err = brokerURL(at.address)
+		}
+		if ctx.Err() != nil {
+			return nil
+		}
+		if onPoll != nil {
+			onPoll(d, err)
+		}
+		if err != nil && !warned {
+			p.log.Warn("cannot find the device's broker; retrying", "device", fmt.Sprintf("%x", source), "error", err)
+		}
+		if warned = err != nil; err == nil && at != current {
+			disconnect()
+			connection.Wait()
+			current, disconnect = at, background(ctx, &connection, func(ctx context.Context) { use(ctx, at) })
+		}
+		return nil
+	})
+}
+
+// login connects to a device's broker as a party. It retries until ctx ends, and then returns nil.
+func (p *party) login(ctx context.Context, source market.ID, at place, edit ...func(*paho.ClientOptions)) paho.Client {
+	s := &station{
+		client: p.client, log: p.log, key: p.key, chain: p.chain,
+		device: source, user: feed.Party(p.account.Number, source), where: at,
+	}
+	s.adjustClock(p.clock(), time.Now(), time.Now())
+	for {
+		c, err := s.connect(ctx, edit...)
+		if err == nil || rest(ctx, devicePoll) != nil {
+			return c
+		}
+		p.log.Error("cannot connect to the broker; retrying", "error", err)
+	}
+}
