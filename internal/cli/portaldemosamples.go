@@ -41,6 +41,9 @@ func (s *demoSamples) next() (certificate []byte, key [32]byte) {
 }
 
 func (s *demoSamples) run(ctx context.Context, url string) error {
+	if rules, err := ledgerRules(ctx, url); err == nil && rules < 5 { // no device certificates
+		return nil
+	}
 	var plugs errgroup.Group
 	defer func() { _ = plugs.Wait() }() // demoPart logs their errors
 	for i := range demoMaxSamples {

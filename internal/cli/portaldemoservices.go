@@ -108,13 +108,20 @@ func (t *demoTown) services(ctx context.Context) error {
 	return all.Wait()
 }
 
+// ledgerRules returns the rules version of a portal's ledger.
+func ledgerRules(ctx context.Context, url string) (int64, error) {
+	var x struct{ Params map[string]json.Number }
+	err := client.New(url).Get(ctx, "/v1/params", &x)
+	rules, _ := x.Params[market.RulesVersion.String()].Int64()
+	return rules, err
+}
+
 // sensorsFor returns the demo's sensors, and whether the ledger's rules can hire cameras.
 func (t *demoTown) sensorsFor(ctx context.Context) (sensors []demoSensor, hires bool, err error) {
-	var x struct{ Params map[string]json.Number }
-	if err := client.New(t.url).Get(ctx, "/v1/params", &x); err != nil {
+	rules, err := ledgerRules(ctx, t.url)
+	if err != nil {
 		return nil, false, err
 	}
-	rules, _ := x.Params[market.RulesVersion.String()].Int64()
 	sensors, hires = demoSensors, rules >= 6
 	if _, err := os.Stat(filepath.Join(t.keys, demoCityCamera.key+founders.KeySuffix)); err == nil || !hires {
 		sensors = append(slices.Clone(sensors), demoCityCamera)

@@ -24,7 +24,8 @@ import (
 
 // portalURL is the flag that all programs have which use a portal.
 func portalURL(f *pflag.FlagSet, into *string) {
-	f.StringVar(into, "portal", "http://127.0.0.1:8080", "portal URL, or several separated by commas for failover")
+	*into = "http://127.0.0.1:8080"
+	f.Var((*portalsFlag)(into), "portal", "portal URL, or several separated by commas for failover")
 	f.Var(mostFee(portal.MostFee), "max-fee", "maximum fee per transaction, regardless of the fee that the portal quotes")
 	alias(f, "max-fee", "most-fee")
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/portal"
+	"github.com/edgebft/edgebft/portal/client"
 )
 
 // guestsFile is where earlier versions remembered whose invitations were used: in the directory that they were started in.
@@ -84,6 +85,11 @@ it.`,
 		if r.Key, err = seedIn(*key); err != nil {
 			return err
 		}
+		api := client.New(r.Portal)
+		if _, err := api.Status(cmd.Context()); err != nil {
+			return err
+		}
+		r.Portal = api.URL() // the link must name a portal that responds
 		code, err := r.Invitation(cmd.Context(), *lasts, *tokens)
 		if err == nil {
 			link := invitationLink(r.Portal, code)
@@ -96,8 +102,7 @@ it.`,
 
 // invitationLink has the code behind #, where no browser sends it to a server.
 func invitationLink(url, code string) string {
-	first, _, _ := strings.Cut(url, ",")
-	return strings.TrimSuffix(first, "/") + "/wallet#invitation=" + code
+	return strings.TrimSuffix(url, "/") + "/wallet#invitation=" + code
 }
 
 func portalEnrolCommand(c *common) *cobra.Command {

@@ -123,6 +123,10 @@ images with "portal service watch". With DEVICE, which you must own, providers p
 			fmt.Fprintf(c.err, "warning: the interval of %v exceeds the epoch of %v, so an outage can go unnoticed and "+
 				"epochs may be unpaid; set --interval to the device's reporting period, or raise --epoch\n", x.Interval, s.Epoch)
 		}
+		if uptime > 0 && uptime <= 1 {
+			fmt.Fprintf(c.err, "warning: --uptime is in percent, so a provider is paid for an uptime of only %v %%; "+
+				"\"portal service end\" cancels the service\n", uptime)
+		}
 		short := func(d time.Duration) bool { return d != 0 && d < defaultMinPeriod }
 		if uptime > defaultUptime || short(s.Delay) || short(x.Interval) {
 			fmt.Fprintf(c.err, "warning: by default, providers decline an uptime above %v %% and a delay or interval "+

@@ -93,6 +93,18 @@ type frameSaver struct {
 	last   time.Time
 }
 
+// prepare creates the directory and checks that it is writable, because the first frame may be an epoch away.
+func (s *frameSaver) prepare() error {
+	if err := os.MkdirAll(s.dir, 0o755); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(s.dir, "*.part")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Close(), os.Remove(f.Name()))
+}
+
 // save returns the new file, or "" if none was due. A file appears only when it is complete.
 func (s *frameSaver) save(f *portal.ServiceFrame) (string, error) {
 	if s.dir == "" || f.Arrived.Sub(s.last) < s.period {
@@ -140,7 +152,7 @@ provider to provider until it ends. Saved images are named after their arrival t
 	}
 	return asUser(cmd, &x.User, onID(func(ctx context.Context, id market.ID) error {
 		if saver.dir != "" {
-			if err := os.MkdirAll(saver.dir, 0o755); err != nil {
+			if err := saver.prepare(); err != nil {
 				return usageError{fmt.Errorf("--save: %w", err)}
 			}
 		}

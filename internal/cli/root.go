@@ -29,7 +29,7 @@ func command(c *common) *cobra.Command {
 			cmd.Flags().VisitAll(func(f *pflag.Flag) { known = append(known, f.Name) })
 			err = lab.UnknownFlag(err, name, known)
 		}
-		return usageError{err}
+		return usageError{explainFlagValue(err)}
 	})
 	root.PersistentFlags().BoolVar(&c.json, "json", false, "print results as JSON on stdout")
 	root.PersistentFlags().BoolVarP(&c.quiet, "quiet", "q", false, "suppress progress output on stderr")

@@ -196,7 +196,8 @@ func (c *Channel) next(ctx context.Context) (uint64, error) {
 	}
 	if price > c.MaxPrice {
 		c.last.Price = 0
-		return 0, fmt.Errorf("a reading costs %d, above the limit of %d; raise it or close the channel", price, c.MaxPrice)
+		return 0, fmt.Errorf("a reading costs %d, above the limit of %d; raise it (--max-price) or close the channel",
+			price, c.MaxPrice)
 	}
 	covered := func() bool { return cum <= c.Deposit && price <= c.Deposit-cum }
 	if !covered() { // the deposit may have been raised

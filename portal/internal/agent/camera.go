@@ -23,18 +23,24 @@ func SimulatedCamera(lines uint16) Camera {
 }
 
 // FileCamera reads a file that another program replaces atomically with each frame. The capture time is the file's
-// modification time.
+// modification time. A repeated image is not a frame, because verifiers ignore it.
 func FileCamera(path string) Camera {
 	return func(ctx context.Context) ([]byte, time.Time, error) {
 		old, err := os.Stat(path)
+		if err != nil {
+			return nil, time.Time{}, err
+		}
+		previous, err := os.ReadFile(path)
 		for err == nil {
 			var current os.FileInfo
 			if current, err = os.Stat(path); err != nil {
 				break
 			}
 			if !current.ModTime().Equal(old.ModTime()) {
-				img, err := os.ReadFile(path)
-				return img, current.ModTime(), err
+				if img, err := os.ReadFile(path); err != nil || !bytes.Equal(img, previous) {
+					return img, current.ModTime(), err
+				}
+				old = current
 			}
 			err = rest(ctx, 20*time.Millisecond)
 		}

@@ -52,7 +52,8 @@ func TestCheckCameraMeasuresANewFrameOfTheFile(t *testing.T) {
 	result := make(chan error, 1)
 	go func() { result <- p.CheckCamera(t.Context()) }()
 	testenv.Eventually(t, "the camera returns a frame", func() bool {
-		require.NoError(t, os.Chtimes(path, time.Now(), time.Now()))
+		require.NoError(t, os.WriteFile(path+".new", testFrame(t, 240), 0o600))
+		require.NoError(t, os.Rename(path+".new", path))
 		return len(result) > 0
 	})
 	require.ErrorContains(t, <-result, "240p, not 360p")

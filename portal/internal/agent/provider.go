@@ -96,6 +96,7 @@ func (p *Provider) Run(ctx context.Context) (err error) {
 	}
 	if w.cameras = p.Resolution != 0; w.cameras {
 		w.forHire = true
+		w.checkPosition(ctx)
 		both, ctx := errgroup.WithContext(ctx)
 		both.Go(func() error { return w.syncClock(ctx) })
 		both.Go(func() error { return w.follow(ctx) })

@@ -7,13 +7,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	paho "github.com/eclipse/paho.mqtt.golang"
 
+	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
 )
+
+const newImageRemedy = "start the camera, and make each image differ from the previous one"
 
 // frameInterval is the agreed time between two frames in ms.
 func (s *service) frameInterval() uint64 { return cmp.Or(s.IntervalMS, defaultFrameMS) }
@@ -34,8 +38,9 @@ func (w *provider) capture(ctx context.Context) ([]byte, uint64, error) {
 
 // CheckCamera takes a frame from Camera, and returns an error if that would not meet Resolution.
 func (p *Provider) CheckCamera(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("no new frame in a minute; start the camera"))
+	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("no new frame in a minute; "+newImageRemedy))
 	defer cancel()
+	defer time.AfterFunc(3*time.Second, func() { warn.Printf(ctx, "waiting for a new frame; "+newImageRemedy) }).Stop()
 	img, _, err := (&provider{Provider: p, party: new(party)}).capture(ctx)
 	if err != nil {
 		return err
@@ -59,30 +64,49 @@ func (w *provider) provideFrames(ctx context.Context) error {
 }
 
 func (w *provider) publishFrames(ctx context.Context, c paho.Client) {
+	_ = w.sendFrames(ctx, func(topic string, part []byte) { c.Publish(topic, 0, false, part) })
+}
+
+// sendFrames publishes each new frame for all services that are due, until ctx ends.
+func (w *provider) sendFrames(ctx context.Context, publish func(topic string, part []byte)) error {
 	sent, failing := make(map[market.ID]time.Time), false
-	_ = again(ctx, 100*time.Millisecond, func() error {
-		due := w.framesDue(sent, time.Now())
-		if len(due) == 0 {
+	return again(ctx, 100*time.Millisecond, func() error {
+		if len(w.framesDue(sent, time.Now())) == 0 {
 			return nil
 		}
+		// Half an interval has passed already, and verifiers allow one and a half.
+		overdue := time.AfterFunc(w.shortestInterval(), func() {
+			w.log.Warn("no new frame within the service's interval, which counts as downtime; " + newImageRemedy)
+		})
 		img, captured, err := w.capture(ctx)
+		overdue.Stop()
 		if err != nil && !failing && ctx.Err() == nil {
 			w.log.Warn("cannot capture a frame, which counts as downtime; retrying", "error", err)
 		}
 		if failing = err != nil; failing {
 			return nil
 		}
-		for _, id := range due {
+		for _, id := range w.framesDue(sent, time.Now()) { // more may be due after the wait for the camera
 			sent[id] = time.Now()
 			for _, part := range feed.FrameParts(img, captured) {
 				if ctx.Err() != nil {
 					return nil
 				}
-				c.Publish(feed.Topic(w.device, feed.Frames(id)), 0, false, part)
+				publish(feed.Topic(w.device, feed.Frames(id)), part)
 			}
 		}
 		return nil
 	})
+}
+
+func (w *provider) shortestInterval() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	ms := uint64(math.MaxUint32)
+	for _, t := range w.turns {
+		ms = min(ms, t.frameInterval())
+	}
+	return time.Duration(ms) * time.Millisecond
 }
 
 // framesDue returns the services whose last frame is half an interval old, which leaves time for the capture. It

@@ -51,6 +51,14 @@ func (w *provider) checkSettings(ctx context.Context) error {
 	return nil
 }
 
+// checkPosition warns the owner of a camera that was registered without a position.
+func (w *provider) checkPosition(ctx context.Context) {
+	if d, err := deviceOf(ctx, w.client, w.device); err == nil && d.Owner == w.account.Number && d.Lat == 0 && d.Lon == 0 {
+		w.log.Warn("the camera has no position, so services with a district will not hire it; " +
+			`set --lat and --lon with "portal device"`)
+	}
+}
+
 // auditAttrs returns the terms of the audit as log attributes.
 func (s *service) auditAttrs() []any {
 	var auditor any = s.Auditor

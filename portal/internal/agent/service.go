@@ -159,5 +159,6 @@ func (s *Service) Post(ctx context.Context) (id market.ID, err error) {
 	if err != nil {
 		return id, err
 	}
+	warnOfEmptyDistrict(ctx, c, s.District)
 	return made(r, "service")
 }

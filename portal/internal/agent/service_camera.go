@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/system/warn"
 	"github.com/edgebft/edgebft/portal/client"
 	"github.com/edgebft/edgebft/portal/internal/feed"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -79,6 +80,24 @@ func (s *Service) Check() error {
 		return errors.New("voters verify this service: omit --auditor")
 	}
 	return checkResolution(s.Resolution)
+}
+
+// warnOfEmptyDistrict detects a mistyped district, such as one with latitude and longitude swapped.
+func warnOfEmptyDistrict(ctx context.Context, c *client.Client, b market.BBox) {
+	if b == (market.BBox{}) {
+		return
+	}
+	degrees := func(v int32) float64 { return float64(v) / 1000 }
+	south, west, north, east := degrees(b.MinLat), degrees(b.MinLon), degrees(b.MaxLat), degrees(b.MaxLon)
+	var page struct {
+		Items []struct{}
+		Next  string
+	}
+	err := c.Get(ctx, fmt.Sprintf("/v1/devices?limit=1&bbox=%g,%g,%g,%g", south, west, north, east), &page)
+	if err == nil && len(page.Items) == 0 && page.Next == "" {
+		warn.Printf(ctx, "no device is registered at latitude %g to %g and longitude %g to %g; if --district is wrong, "+
+			`"portal service end" refunds the budget`, south, north, west, east)
+	}
 }
 
 // addCameraTerms turns a request for readings into a request for frames.

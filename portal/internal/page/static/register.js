@@ -91,7 +91,10 @@ export async function describe(form, tell) {
 // useSample fills the form with the files of the demo's next unregistered plug.
 export async function useSample(form) {
   const files = await get('/owner/sample');
-  if (!files) throw new Problem('The demo has no sample left. Certify a device with “edgebft portal maker certify”.');
+  if (!files) {
+    throw new Problem('The demo has no sample left, or ledger rules before version 5. ' +
+      'Register a device with “edgebft portal device --maker”.');
+  }
   for (const [field, name] of [['certificate', 'sample.cert'], ['deviceKey', 'sample.key']]) {
     const chosen = new DataTransfer();
     chosen.items.add(Object.assign(new File([files[field]], name), { sample: true }));

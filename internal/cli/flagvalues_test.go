@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
+	for flag, want := range map[string]string{
+		"--epoch 1d":        "such as 90s or 24h",
+		"--resolution 720p": "whole number",
+		"--quorum 300":      "out of range",
+		"--uptime 99%":      "without a unit",
+		"--method vote":     methodChoices,
+		"--portal http://north.example,south:8080": `"south:8080" is not a valid portal URL`,
+	} {
+		root := command(&common{out: io.Discard, err: io.Discard})
+		root.SetArgs(strings.Fields("portal service post " + flag))
+		err := root.ExecuteContext(t.Context())
+		require.ErrorContains(t, err, want, flag)
+		require.ErrorAs(t, err, new(usageError), flag)
+	}
+}
