@@ -232,12 +232,23 @@ func (r *reader) awaitOffer(*shellJob) {
 func (r *reader) expectVerdict(post *shellJob, verdicts string) {
 	path := "/v1/services/" + r.await(post, printedID)
 	r.outcomes = append(r.outcomes, func() {
-		r.awaitResponse(path, `"state":"(active|ended)"`)
-		polls := 0
-		r.poll("a verdict on "+post.line, func() bool {
-			polls++
-			return r.responds(fmt.Sprint(path, "/verdicts/", polls%8), `"verdict":"(`+verdicts+`)"`)
-		})
+		// Verifiers skip the epochs in which the host stalled, so wait for as long as the service makes progress.
+		var s struct {
+			State         string
+			Epoch, Judged int
+		}
+		for s.State != "ended" {
+			before := s
+			r.poll(path+" advances", func() bool {
+				return client.New(r.portal).Get(r.Context(), path, &s) == nil && s != before
+			})
+			for epoch := range s.Epoch {
+				if r.responds(fmt.Sprint(path, "/verdicts/", epoch), `"verdict":"(`+verdicts+`)"`) {
+					return
+				}
+			}
+		}
+		r.Errorf("no epoch has the verdict %s: %s", verdicts, post.line)
 	})
 }
 
