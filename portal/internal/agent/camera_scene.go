@@ -20,9 +20,17 @@ const (
 )
 
 var scenePalette = color.Palette{
-	color.RGBA{186, 220, 242, 255}, color.Gray{84}, color.Gray{245}, color.Gray{28}, color.Gray{176},
-	color.RGBA{196, 142, 112, 255}, color.RGBA{222, 200, 160, 255}, color.RGBA{136, 152, 172, 255},
-	color.RGBA{204, 62, 54, 255}, color.RGBA{48, 108, 196, 255}, color.RGBA{236, 190, 58, 255},
+	color.RGBA{186, 220, 242, 255},
+	color.Gray{84},
+	color.Gray{245},
+	color.Gray{28},
+	color.Gray{176},
+	color.RGBA{196, 142, 112, 255},
+	color.RGBA{222, 200, 160, 255},
+	color.RGBA{136, 152, 172, 255},
+	color.RGBA{204, 62, 54, 255},
+	color.RGBA{48, 108, 196, 255},
+	color.RGBA{236, 190, 58, 255},
 }
 
 // streetScene draws a street with moving cars on a grid of 160 by 90. A bar code of the time makes each frame unique.
