@@ -274,7 +274,7 @@ figures: [{kind: tput-latency}]
 			if tried[call] = true; slices.Contains(args, "collect") {
 				args = append(args, "--help") // it wants the entries of ten people
 			}
-			if len(args) > 1 && args[1] != "key" && args[1] != "genesis" {
+			if len(args) > 1 && args[1] != "key" && args[1] != "genesis" || slices.Contains(args, "replace") {
 				args = append(args, "--help") // they run until they are ended, or need portals; package portal, TestDemo and TestThePageOfMarkets try them
 			}
 		case "calibrate", "cluster", "gateway", "load", "validate":
