@@ -28,7 +28,7 @@ var (
 // declares. It wants every kind of transaction to succeed and to fail, and in the end
 // replays everything from genesis. The long run is
 //
-//	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 5
+//	go test ./workloads/market -run TestRandomTransactions -market.random 1000000 -market.rules 6
 func TestRandomTransactions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
@@ -41,7 +41,7 @@ func TestRandomTransactions(t *testing.T) {
 		for seed := range uint64((*randomTxs + leg - 1) / leg) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
-				version := []uint8{5, 4, 1, 2, 3, 5, 5}[seed%7] // a short run includes the latest rules
+				version := []uint8{maxRules, 5, 4, 1, 2, 3, maxRules, maxRules}[seed%8] // a short run includes the latest rules
 				if *randomRules != 0 {
 					version = uint8(*randomRules)
 				}
