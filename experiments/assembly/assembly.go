@@ -8,6 +8,8 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/cluster/byzantine"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -51,7 +53,7 @@ type Assembly struct {
 
 	opt    Options
 	parts  *protocolParts
-	turns  *turnovers // nil if the members never change
+	turns  *turnovers // nil unless the protocol runs under package epoch
 	agents []workloads.Agent
 	plan   *Faults
 	lies   map[protocols.NodeID]protocols.Adversary
@@ -88,8 +90,8 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	a.Config = protocols.Config{Cluster: o.Cluster, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: s.Options.Resolved}
 	a.Kernel = a.kernel()
 	a.observeProofs()
-	if s.Membership != nil {
-		if err = a.changeMembers(); err != nil {
+	if s.Membership != nil || s.Gossip.Tiered() && cluster.Changing(a.Entry) {
+		if err = a.withEpochs(); err != nil {
 			return nil, err
 		}
 	}
@@ -176,7 +178,7 @@ func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Ag
 		}
 	}
 	for r := range protocols.NodeID(a.Scenario.Machines()) {
-		beside[r] = append(beside[r], a.besideOf(r)...)
+		beside[r] = append(beside[r], byzantine.Colocated(a.Scenario, r)...)
 	}
 	a.plan = NewFaults(a.Scenario, beside)
 	faults, err := a.plan.All()
@@ -190,7 +192,7 @@ func (a *Assembly) adversaries() error {
 		if a.opt.Apart {
 			return nil
 		}
-		return append(workloads.Beside(a.agents, replica), a.besideOf(replica)...)
+		return append(workloads.Beside(a.agents, replica), byzantine.Colocated(a.Scenario, replica)...)
 	})
 	if err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followers"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster/byzantine"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
@@ -113,26 +114,30 @@ func (a *Assembly) followInTiers(app func() protocols.Application) {
 		c.Founding, c.Links = t.founding, func() []epoch.Link { return t.links }
 	}
 	a.Gossip.Followers, a.Gossip.Sources = followers.New(c), nil
-	a.Config.Readers = a.Gossip.Followers.Readers()
-}
-
-// besideOf returns the agents and gateways on the machine of a replica that are clients.
-func (a *Assembly) besideOf(replica protocols.NodeID) []protocols.NodeID {
-	ids := a.Scenario.GatewaysBeside(replica)
-	if a.Scenario.Gossip.Blocks() && replica.IsReplica() {
-		ids = append(ids, scenario.FirstValidator+replica)
+	if a.turns == nil { // otherwise each epoch has its own
+		a.Config.Readers = a.Gossip.Followers.Readers(nil)
 	}
-	return ids
 }
 
-// validators puts an agent beside each replica that injects blocks.
+// sourceAgents puts a source agent on the host of each replica.
+func (a *Assembly) sourceAgents() error {
+	for replica := range protocols.NodeID(len(a.Hosts)) {
+		id := enrol.AgentID(replica)
+		if _, err := a.Sim.AddNode(netsim.NodeSpec{
+			ID: id, Host: a.Hosts[replica], Adversary: a.lies[id],
+			New: func() []protocols.Node { return []protocols.Node{a.Gossip.Followers.NewSource(replica)} },
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// validators puts an agent beside each replica that injects blocks, for roster: ledger.
 func (a *Assembly) validators(watch func(inner protocols.Client, id protocols.NodeID) protocols.Client) error {
 	for i, host := range a.Hosts {
 		id := scenario.FirstValidator + protocols.NodeID(i)
 		if err := a.Sim.AddClients(netsim.ClientsSpec{Host: host, First: id, Count: 1, Adversary: a.lies[id], New: func(protocols.NodeID) protocols.Client {
-			if f := a.Gossip.Followers; f != nil {
-				return f.NewSource(protocols.NodeID(i))
-			}
 			v := blocks.NewValidator(a.Gossip.Blocks, i, watch(a.newClient(id), id))
 			a.Gossip.Sources[i] = v
 			return v
@@ -171,6 +176,9 @@ func (a *Assembly) members(c *Crew) error {
 		}); err != nil {
 			return err
 		}
+	}
+	if g.way.Tiered() {
+		return a.sourceAgents()
 	}
 	if g.way.Blocks() {
 		return a.validators(c.Agent)

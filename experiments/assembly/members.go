@@ -28,10 +28,14 @@ type turnovers struct {
 
 var _ protocols.Restarter = (*turnovers)(nil)
 
-// changeMembers puts the protocol of a run into epochs. Its message types belong to that run, since they know its members.
-func (a *Assembly) changeMembers() error {
+// withEpochs runs the protocol under package epoch, as the daemon does. Its message types then belong to this run,
+// because they depend on its members.
+func (a *Assembly) withEpochs() error {
 	s := a.Scenario
-	t := &turnovers{scheme: netsim.AppSchemeOf(&a.Kernel), seed: [32]byte{1}, list: s.Membership.Changes}
+	t := &turnovers{scheme: netsim.AppSchemeOf(&a.Kernel), seed: [32]byte{1}}
+	if s.Membership != nil {
+		t.list = s.Membership.Changes
+	}
 	founding := epoch.Founding(a.Entry.FaultModel, make([]epoch.Member, s.N), s.F, 1, []protocols.Digest{t.scheme.Public(t.seed)})
 	faults := max(s.F, 1)
 	for _, c := range t.list {
@@ -43,14 +47,19 @@ func (a *Assembly) changeMembers() error {
 			t.links = links
 		}
 	}
-	entry, err := epoch.Of(a.Entry, founding, epoch.Options{MaxFaults: faults, Joins: s.Machines() > s.N, Prepare: a.seat, Entered: entered, Beside: func(client protocols.NodeID) protocols.NodeID {
+	opt := epoch.Options{MaxFaults: faults, Joins: s.Machines() > s.N, Prepare: a.seat, Entered: entered}
+	opt.Beside = func(client protocols.NodeID) protocols.NodeID {
 		for _, p := range processes {
 			if first := protocols.FirstClient + protocols.NodeID(p.First); client >= first && client < first+protocols.NodeID(p.Count) {
 				return first
 			}
 		}
 		return client
-	}})
+	}
+	if s.Gossip.Tiered() {
+		opt.Readers = func(r *epoch.Record) protocols.Group { return a.Gossip.Followers.Readers(r) }
+	}
+	entry, err := epoch.Of(a.Entry, founding, opt)
 	if err != nil {
 		return s.Document().Errorf("membership", "%v", err)
 	}
@@ -58,7 +67,7 @@ func (a *Assembly) changeMembers() error {
 	if err != nil {
 		return err
 	}
-	a.Entry, a.Kernel.Table, a.turns = entry, app.Table(entry, false), t
+	a.Entry, a.Kernel.Table, a.turns = entry, app.Table(entry, s.Gateways != nil), t
 	if t.founding = founding; s.Gossip != nil {
 		a.Kernel.Table = withGossip(a.Kernel.Table, s.Gossip)
 	}
@@ -88,7 +97,7 @@ func (a *Assembly) Prepare(app protocols.Application, index uint64) {
 
 // operator adds the client that asks for the changes.
 func (a *Assembly) operator(c *Crew) error {
-	if a.turns == nil {
+	if a.Scenario.Membership == nil {
 		return nil
 	}
 	host, err := a.clientHost("operator", 0)

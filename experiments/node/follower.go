@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/internal/roles"
 	"github.com/edgebft/edgebft/internal/app/hoststate"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
@@ -30,9 +31,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// Bytes of recent blocks that are kept for peers. A leaf has peers only if it serves HTTP.
-// Allocator rounding and garbage collection multiply them by about 2.5 in resident memory.
-const relayRetention, leafRetention = 16 << 20, 4 << 20
+// leafRetention is the size in bytes of the recent blocks that a leaf keeps for its HTTP clients.
+const leafRetention = 4 << 20
 
 // follower is one incarnation of a relay or a leaf.
 type follower struct {
@@ -266,13 +266,13 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 		r, _ := x.Epoch()
 		return f.host.ConnectedOf(r.Group()) >= Quorum(x.Entry, len(r.Members), int(r.F))
 	}}
-	cfg, members := f.config(), c.Record().Group()
-	cfg.Reader, cfg.Beside, cfg.Retain, cfg.Order = true, members[slot%len(members)], relayRetention, orderer.Order
+	cfg := f.config()
+	cfg.Order = orderer.Order
 	gossip.Gossip.Metered = f.logger.Enabled(ctx, slog.LevelDebug) // for logCounters
 	if !c.Resolved().Gossip.Tiered() {                             // an experiment measures the block length that it sets
 		cfg.PadAfter = f.padAfter
 	}
-	f.relay = relay.New(gossip, cfg)
+	f.relay = roles.NewRelay(gossip, slot, c.Record(), cfg)
 	f.core, f.firstBlock.order = f.relay.Follower(), orderer.Order
 	return f.host.AddClients(nettcp.ClientsSpec{
 		First: f.id, Count: enrol.RelayIDs, Load: orderer, Adversary: adversary,

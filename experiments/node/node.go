@@ -201,7 +201,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		}
 	}
 	m.source = &sourceAgent{system: x, dir: m.about.data, logger: logger}
-	if err := m.source.add(h, id); err != nil {
+	if err := m.source.add(h, id, lies.Of(enrol.AgentID(id), x.Config(id, s))); err != nil {
 		return wrong(err)
 	}
 	control, err = OpenControl(c, h, id, n.dir, logger)

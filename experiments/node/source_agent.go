@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"github.com/edgebft/edgebft/experiments/evidence"
+	"github.com/edgebft/edgebft/experiments/internal/roles"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
@@ -55,7 +56,7 @@ type sourceAgent struct {
 }
 
 // add adds the agent to a replica's host. It sends nothing until the cluster has relays.
-func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID) (err error) {
+func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID, adversary protocols.Adversary) (err error) {
 	x := a.system
 	if cluster.CheckFollowable(x) != nil {
 		return nil
@@ -64,7 +65,7 @@ func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID) (err error) 
 		return err
 	}
 	cfg := follow.Config{
-		Ledger: x.Following(), Reader: true, Beside: replica, Retain: relayRetention,
+		Ledger:  x.Following(),
 		Known:   func() []epoch.Link { return cluster.LongestChain(x) },
 		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.links = links },
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
@@ -73,7 +74,8 @@ func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID) (err error) 
 	}
 	hooks := relay.SourceHooks{Saved: a.load(), OnConviction: a.onConviction, OnRoster: a.onRoster}
 	return h.AddAgent(nettcp.AgentSpec{
-		ID: enrol.AgentID(replica), New: func() protocols.Node { return relay.NewSource(a.config, cfg, hooks) },
+		ID: enrol.AgentID(replica), Adversary: adversary,
+		New: func() protocols.Node { return roles.NewSource(a.config, replica, cfg, hooks) },
 	})
 }
 

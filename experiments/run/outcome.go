@@ -13,6 +13,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
@@ -83,7 +84,7 @@ func (x *run) count() counters {
 			c.cpus[n.ID] = n.CPU
 			c.signs += n.Ops[protocols.OpSign]
 			c.verifies += n.Ops[protocols.OpVerify] + n.Ops[protocols.OpAppVerify]
-		case n.ID >= gateway.First && n.ID.IsClient():
+		case n.ID >= gateway.First && n.ID.IsClient(), enrol.IsAgent(n.ID):
 			c.cpu += n.CPU
 		case x.generatesLoad(n.ID):
 			c.clients = append(c.clients, n)

@@ -98,8 +98,8 @@ const (
 	RegistrarID = SourceID + 1
 )
 
-// FirstValidator is the id of the agent beside replica 0 that injects blocks. It is a client, beyond
-// those of the load and gateways.
+// FirstValidator is the id of the agent beside replica 0 that injects blocks with roster: ledger. It is a client,
+// beyond those of the load and gateways. With relays, the agents have the ids of a real cluster.
 const FirstValidator = protocols.FirstClient + 4<<20
 
 // Validators returns the agents beside n replicas.

@@ -41,7 +41,7 @@ func (c *Cluster) LiarsOf(s *scenario.Scenario) (*Liars, error) { return NewLiar
 // NewLiars returns the adversaries of a scenario for a process with the given message types and agents.
 func NewLiars(c *Cluster, s *scenario.Scenario, table *protocols.MessageTable, agents []workloads.Agent) (*Liars, error) {
 	roles, err := byzantine.For(s, s.Entry(), table).Roles(s, func(replica protocols.NodeID) []protocols.NodeID {
-		return append(workloads.Beside(agents, replica), s.GatewaysBeside(replica)...)
+		return append(workloads.Beside(agents, replica), byzantine.Colocated(s, replica)...)
 	})
 	l := &Liars{c: c, roles: make(map[protocols.NodeID]*byzantine.Role)}
 	for i, r := range roles {

@@ -89,13 +89,9 @@ func RelayIDs(relays []enrol.Relay) (ids protocols.Group) {
 	return ids
 }
 
-// followingReaders is epoch.Options.Readers. It is empty without relays, because readers make replicas retain blocks.
+// followingReaders is epoch.Options.Readers.
 func (c *Cluster) followingReaders(r *epoch.Record) protocols.Group {
-	ids := RelayIDs(c.Followers(r).Relays)
-	for i := 0; len(ids) > 0 && i < len(r.Members); i++ {
-		ids = append(ids, enrol.AgentID(r.Members[i].ID))
-	}
-	return ids
+	return enrol.Readers(RelayIDs(c.Followers(r).Relays), r)
 }
 
 // setTable sets the message table, which includes the followers' messages in all processes of a cluster that can have

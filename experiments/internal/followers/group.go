@@ -3,22 +3,20 @@
 package followers
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-const (
-	// MaxIndependent is the largest number of followers that each run their own application.
-	MaxIndependent = 64
-	// retainedBytes is the size of the recent blocks that relays and source agents keep, as in the daemon.
-	retainedBytes = 16 << 20
-)
+// MaxIndependent is the largest number of followers that each run their own application.
+const MaxIndependent = 64
 
 // Config describes the cluster that is followed.
 type Config struct {
@@ -26,8 +24,8 @@ type Config struct {
 	// Replicas is the configuration of the replicas in the first epoch, and Gossip the template for PAG.
 	Replicas protocols.Config
 	Gossip   *pag.Config
-	// Founding is the first epoch record, and Links returns the links that the replicas have. Both are nil if the
-	// replicas never change.
+	// Founding is the first epoch record, and Links returns the longest chain of any replica. Both are nil if the
+	// protocol does not support reconfiguration.
 	Founding *epoch.Record
 	Links    func() []epoch.Link
 	// Byzantine reports whether a node has an adversary.
@@ -76,8 +74,8 @@ func New(c Config) *Group {
 		enrolled[i].ID = id
 	}
 	g.gossip = &relay.Config{
-		Cluster: c.Replicas.Cluster, Way: s.Gossip.Way, Gossip: *c.Gossip, Evict: s.Gossip.Evict, Agent: agentOf,
-		Offers: s.Gossip.Offers,
+		Cluster: c.Replicas.Cluster, Way: s.Gossip.Way, Gossip: *c.Gossip, Evict: s.Gossip.Evict,
+		Offers: s.Gossip.Offers, Agent: enrol.AgentID, IsLeaf: g.isLeaf,
 		Relays: func(*epoch.Record) ([]relay.Enrolled, time.Duration) { return enrolled, c.Gossip.Round },
 	}
 	g.gossip.Gossip.Metered = true
@@ -87,15 +85,18 @@ func New(c Config) *Group {
 	return g
 }
 
-// Readers returns the nodes that may fetch blocks and states from the replicas: source agents and relays.
-func (g *Group) Readers() protocols.Group {
-	return append(scenario.Validators(len(g.sources)), g.relays...)
+// Readers is epoch.Options.Readers. A nil record stands for the first epoch.
+func (g *Group) Readers(r *epoch.Record) protocols.Group {
+	return enrol.Readers(g.relays, cmp.Or(r, g.ledger.Founding))
 }
 
 // SharesExecution reports whether the leaves share one execution of the blocks.
 func (g *Group) SharesExecution() bool { return g.shared != nil }
 
-func agentOf(replica protocols.NodeID) protocols.NodeID { return scenario.FirstValidator + replica }
+func (g *Group) isLeaf(id protocols.NodeID) bool {
+	member := int(id - scenario.FirstMember)
+	return member >= len(g.relays) && member < len(g.members)
+}
 
 func (g *Group) replicasAt(r *epoch.Record) *protocols.Config {
 	c := g.config.Replicas

@@ -15,10 +15,13 @@ const (
 	invariantAccountability = "accountability"
 )
 
-// Observe implements protocols.Observer. It collects the roots that replicas certify.
+// Observe implements protocols.Observer. It collects the roots that replicas certify, and tracks their epochs.
 func (g *Group) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	if e.Kind == protocols.EventProtocol && e.Note == smr.Certified {
 		g.checkRoot(at, node, e.Index, e.Digest)
+	}
+	if e.Kind == protocols.EventProtocol && (e.Note == protocols.NoteMember || e.Note == protocols.NoteNoMember) {
+		g.onEpoch(node, e.Seq)
 	}
 }
 

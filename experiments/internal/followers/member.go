@@ -3,8 +3,10 @@
 package followers
 
 import (
+	"github.com/edgebft/edgebft/experiments/internal/roles"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -59,8 +61,11 @@ func (g *Group) NewMember(i int) protocols.Node {
 		m.follower = follow.New(c)
 		return leafNode{m.follower, m, onStart}
 	}
-	c.Reader, c.Retain, c.Beside = true, retainedBytes, protocols.NodeID(i%g.config.Scenario.N)
-	m.relay = relay.New(g.gossip, c)
+	latest := g.ledger.Founding
+	if n := len(m.links); n > 0 {
+		latest = &m.links[n-1].Record
+	}
+	m.relay = roles.NewRelay(g.gossip, i, latest, c)
 	m.follower = m.relay.Follower()
 	return relayNode{m.relay, m, onStart}
 }
@@ -85,11 +90,7 @@ func (g *Group) leafPeers(r *epoch.Record) (preferred, fallback protocols.Group)
 	if g.gossip.Way != scenario.WayUnicast {
 		return g.relays, nil
 	}
-	agents := make(protocols.Group, len(r.Members))
-	for i := range agents {
-		agents[i] = agentOf(r.Members[i].ID)
-	}
-	return agents, g.relays
+	return enrol.Agents(r), g.relays
 }
 
 func (g *Group) onBlock(m *member, now protocols.Time, c *smr.Certificate) {

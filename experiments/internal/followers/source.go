@@ -6,20 +6,24 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/experiments/internal/roles"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // sourceState outlives the incarnations of a source agent.
 type sourceState struct {
-	saved  [][]byte // the conviction on disk for each relay, or nil
+	saved  [][]byte     // the conviction on disk for each relay, or nil
+	links  []epoch.Link // up to the epoch of its replica
 	pieces uint64
 }
 
-// sourceNode runs a source agent as a client process. It creates the agent in Start, when the boot kind is known.
+// sourceNode creates a source agent in Start, when the boot kind is known.
 type sourceNode struct {
 	*relay.Source
 	group   *Group
@@ -27,7 +31,7 @@ type sourceNode struct {
 }
 
 // NewSource returns the next incarnation of the source agent beside a replica.
-func (g *Group) NewSource(replica protocols.NodeID) protocols.Client {
+func (g *Group) NewSource(replica protocols.NodeID) protocols.Node {
 	return &sourceNode{group: g, replica: replica}
 }
 
@@ -39,7 +43,10 @@ func (g *Group) Pieces() (n uint64) {
 	return n
 }
 
-func (n *sourceNode) Invoke(uint64, []byte) {}
+// onEpoch shows a source agent the links up to the epoch that its replica has entered, as the daemon does.
+func (g *Group) onEpoch(replica protocols.NodeID, number uint64) {
+	g.sources[replica].links = slices.Clip(g.config.Links()[:number])
+}
 
 func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
 	g, state := n.group, &n.group.sources[n.replica]
@@ -47,14 +54,14 @@ func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
 		state.saved = make([][]byte, len(g.relays))
 	}
 	c := follow.Config{
-		Ledger: g.ledger, Reader: true, Beside: n.replica, Known: g.config.Links, Retain: retainedBytes,
+		Ledger: g.ledger, Known: func() []epoch.Link { return state.links },
 		OnBlock: func(_ protocols.Time, _ *smr.Certificate, pieces [][]byte) { state.pieces += uint64(len(pieces)) },
 	}
 	if g.gossip.Way == scenario.WayUnicast {
 		c.MaxPeers = len(g.members)
 	}
-	correct := !g.config.Byzantine(agentOf(n.replica))
-	n.Source = relay.NewSource(g.gossip, c, relay.SourceHooks{
+	correct := !g.config.Byzantine(enrol.AgentID(n.replica))
+	n.Source = roles.NewSource(g.gossip, n.replica, c, relay.SourceHooks{
 		Saved: slices.DeleteFunc(slices.Clone(state.saved), func(b []byte) bool { return b == nil }),
 		OnConviction: func(c relay.Conviction) {
 			if i := g.relays.Index(c.Verdict.Accused); i >= 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/pag/blocks" //lint:ignore SA1019 roster: ledger is still supported
@@ -202,7 +203,7 @@ func (g *Meter) Count(st *netsim.Stats) (c Counters) {
 			c.source = wire
 		case g.Blocks != nil && n.ID >= scenario.FirstValidator && n.ID < scenario.FirstValidator+protocols.NodeID(len(g.Sources)): // it is a client, too
 			c.source += int64(n.Sent[protocols.ClassGossip].Wire)
-		case g.s.Tiered() && n.ID >= scenario.FirstValidator && n.ID.IsClient():
+		case enrol.IsAgent(n.ID):
 			c.source += wire
 		case m >= 0 && g.counts[m]:
 			c.wire[m] = wire

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
@@ -40,6 +41,19 @@ func find(list []protocols.Attack, name string) *protocols.Attack {
 
 // OfMembers returns the gossip attack with the given name, or nil.
 func (a *Attacks) OfMembers(name string) *protocols.Attack { return find(a.members, name) }
+
+// Colocated returns the gateways and the block agent on a replica's machine. Like the application's agents, they share
+// the replica's faults and its adversary.
+func Colocated(s *scenario.Scenario, replica protocols.NodeID) []protocols.NodeID {
+	ids := s.GatewaysBeside(replica)
+	switch {
+	case s.Gossip.Tiered():
+		ids = append(ids, enrol.AgentID(replica))
+	case s.Gossip.Blocks():
+		ids = append(ids, scenario.FirstValidator+replica)
+	}
+	return ids
+}
 
 // Role is the attack of one node.
 type Role struct {

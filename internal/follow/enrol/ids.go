@@ -3,9 +3,11 @@
 package enrol
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 const (
@@ -36,6 +38,29 @@ func Slot(id protocols.NodeID) (slot int, ok bool) {
 // AgentID returns the id of the source agent in a replica's process.
 func AgentID(replica protocols.NodeID) protocols.NodeID { return firstAgent + replica }
 
+// IsAgent reports whether id is the id of a source agent.
+func IsAgent(id protocols.NodeID) bool {
+	return id >= firstAgent && id < AgentID(protocols.MaxReplicas)
+}
+
+// Readers returns the followers that may read from the replicas of a record: the relays and the members' source agents.
+// It is empty without relays, because readers make replicas retain blocks.
+func Readers(relays protocols.Group, r *epoch.Record) protocols.Group {
+	if len(relays) == 0 {
+		return nil
+	}
+	return slices.Concat(relays, Agents(r))
+}
+
+// Agents returns the source agents of a record's members, by rank.
+func Agents(r *epoch.Record) protocols.Group {
+	ids := make(protocols.Group, len(r.Members))
+	for rank := range ids {
+		ids[rank] = AgentID(r.Members[rank].ID)
+	}
+	return ids
+}
+
 // IsLeaf reports whether id is in the range of leaf ids.
 func IsLeaf(id protocols.NodeID) bool { return id >= FirstLeaf && id < FirstLeaf+LeafIDs }
 
@@ -46,7 +71,7 @@ func Name(id protocols.NodeID) string {
 		return "relay-" + strconv.Itoa(slot)
 	case IsLeaf(id):
 		return "leaf-" + strconv.Itoa(int(id))
-	case id >= firstAgent && id < AgentID(protocols.MaxReplicas):
+	case IsAgent(id):
 		return "validator-" + strconv.Itoa(int(id-firstAgent))
 	}
 	return id.Name()
