@@ -304,17 +304,27 @@ func accessAndCrashes(w *world, g *gate, crashes ...mortal) {
 		require.True(t, r.subscribe(long.Topic))
 		r.next()
 	}
+	// A slow restart is an outage, which pauses ledger time and thus extends the access.
+	until := func() uint64 {
+		paused, _ := g.get("/v1/status")["paused"].(string)
+		ms, _ := strconv.ParseUint(paused, 10, 64)
+		return short.Until + ms
+	}
+	testenv.Eventually(t, "the ledger's clock runs again", func() bool {
+		stalled := g.get("/v1/status")["stalled"]
+		return stalled == nil || stalled == "0"
+	})
 	if r, err := w.reader(short); err == nil { // the portal was back in time
 		r.subscribe(short.Topic)
 		<-r.lost
-		for len(r.heard) > 0 {
+		for end := until(); len(r.heard) > 0; {
 			_, text := r.next()
 			at, err := strconv.ParseUint(text, 10, 64)
 			require.NoError(t, err)
-			require.Less(t, at, short.Until)
+			require.Less(t, at, end)
 		}
 	}
-	testenv.Eventually(t, "the short access expires", func() bool { return now() >= short.Until })
+	testenv.Eventually(t, "the short access expires", func() bool { return now() >= short.Until && now() >= until() })
 	_, err = w.reader(short)
 	require.Error(t, err)
 	for len(r.heard) > 0 {
