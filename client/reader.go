@@ -4,6 +4,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -116,7 +117,7 @@ func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) erro
 	verify := func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return r.trail.Certified(c, r.verifier)
+		return cmp.Or(r.trail.Certified(c, r.verifier), r.trail.Current(c))
 	}
 	if err := verify(); !errors.Is(err, epoch.ErrLater) {
 		return err

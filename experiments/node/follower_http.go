@@ -129,6 +129,7 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	x.add("follower_blocks_total", s.Pulled, "source", "pull")
 	x.counter("follower_switches_total", "changes of the upstream peer", s.Switches)
 	x.counter("follower_transfers_total", "completed state transfers", s.Transfers)
+	x.counter("follower_discarded_states_total", "states discarded because retired keys may have forged them", s.Discarded)
 	x.counter("follower_forgeries_total", "forged blocks, certificates, links and states received", s.Rejected)
 	x.counter("follower_storage_errors_total", "files that could not be read or written", f.files.failures.Load())
 	stats := f.host.Stats()

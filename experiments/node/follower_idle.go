@@ -20,7 +20,8 @@ func (f *follower) padAfter() time.Duration {
 }
 
 // firstBlock gets a stranded relay a state on an idle ledger. Replicas can serve a state only after the first block of
-// their epoch, so a relay that cannot reach the start of the epoch by blocks orders one no-op.
+// their epoch, so a relay that cannot reach the start of the epoch by blocks orders one no-op. So does a relay whose
+// state only retired keys have certified.
 type firstBlock struct {
 	order     func(op []byte, done func([]byte, error))
 	requested uint64 // the last epoch with a no-op
@@ -31,11 +32,13 @@ type firstBlock struct {
 // requestFirstBlock runs on a relay's lane once a second.
 func (f *follower) requestFirstBlock() {
 	b, s, trail := &f.firstBlock, f.core.Status(), f.core.Trail()
-	if s.Applied != b.applied || s.Applied >= trail.Begun() || s.Head > trail.Begun() || b.requested == s.Epoch {
+	confirmed := f.core.Confirmed() == nil
+	if s.Applied != b.applied || confirmed && s.Applied >= trail.Begun() || s.Head > trail.Begun() || b.requested == s.Epoch {
 		b.applied, b.ticks = s.Applied, 0
 		return
 	}
-	if b.ticks++; b.ticks < strandedTicks || cluster.OptionsAt(cluster.Of(f.system), trail.Record()).Int(scenario.BlockOption) != 1 {
+	block := cluster.OptionsAt(cluster.Of(f.system), trail.Record()).Int(scenario.BlockOption)
+	if b.ticks++; confirmed && (b.ticks < strandedTicks || block != 1) {
 		return
 	}
 	b.requested = s.Epoch

@@ -73,6 +73,9 @@ func (f *Follower) addPiece(p *Piece, encoded []byte, counter *uint64) error {
 	if err != nil {
 		return err
 	}
+	if f.trail.Current(&p.Certificate) != nil {
+		f.retiredUntil = max(f.retiredUntil, s.end)
+	}
 	if s.start > f.position() {
 		f.next.hold(s)
 	} else if f.backlog.bytes < offerBacklog {
@@ -112,7 +115,7 @@ func (f *Follower) drain() {
 func (f *Follower) extend(s span, counter *uint64) {
 	a, position := &f.next, f.position()
 	switch {
-	case f.stopped || s.end <= position:
+	case f.stopped || f.discarded || s.end <= position:
 		return
 	case s.start < position:
 		// Copy the new part, so that a peer cannot fill the memory with pieces that mostly overlap.
@@ -148,7 +151,7 @@ func (f *Follower) apply(b *queuedBlock) {
 	c, pieces := b.certificate, b.pieces
 	if m := f.cfg.Machine; m != nil {
 		if err := m.Apply(b.auth(f.env.Auth()), c, b.requests, f.trail.At); err != nil {
-			f.stop(c, err)
+			f.onMismatch(c, err)
 			return
 		}
 	}
@@ -165,7 +168,8 @@ func (f *Follower) apply(b *queuedBlock) {
 
 // adopt replaces the state by a verified later one.
 func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
-	if f.stopped || c.Applied <= f.assembled() {
+	// The certificate's epoch may have ended during the transfer.
+	if f.stopped || c.Applied <= f.assembled() || c.Epoch < f.epoch() && (f.verify(c) != nil || f.admitState(c) != nil) {
 		return
 	}
 	if err := f.cfg.Machine.Adopt(c, app); err != nil {
@@ -174,10 +178,10 @@ func (f *Follower) adopt(c *smr.Certificate, app protocols.Application) {
 	}
 	f.status.Transfers++
 	f.next.restart()
-	f.store, f.backlog = store{}, backlog{}
+	f.store, f.backlog, f.discarded = store{}, backlog{}, false
 	f.reach(c, nil)
-	f.drain()
 	f.recovered()
+	f.drain()
 	f.upstream.leave = !slices.Contains(f.peers.preferred, f.upstream.peer)
 }
 
@@ -189,11 +193,16 @@ func (f *Follower) reach(c *smr.Certificate, pieces [][]byte) {
 	}
 }
 
-// stop ends following after a divergence: more than f replicas are Byzantine, or the application differs from theirs.
-func (f *Follower) stop(c *smr.Certificate, err error) {
+// halt suspends following and serving.
+func (f *Follower) halt() {
 	f.stopped, f.backlog = true, backlog{}
 	f.stopReader()
 	f.endTransfer()
+}
+
+// stop ends following after a divergence: more than f replicas are Byzantine, or the application differs from theirs.
+func (f *Follower) stop(c *smr.Certificate, err error) {
+	f.halt()
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: err.Error()})
 	if f.cfg.OnError != nil {
 		f.cfg.OnError(err)

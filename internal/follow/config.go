@@ -91,6 +91,8 @@ type Status struct {
 	Transfers uint64 `json:"transfers"`
 	Rejected  uint64 `json:"rejected"`
 	Refused   uint64 `json:"refused"`
+	// Discarded counts the states that were discarded because retired keys may have forged them.
+	Discarded uint64 `json:"discarded,omitempty"`
 	// Offered counts the applied blocks that came through Offer or OfferPiece, and Pulled all others.
 	Offered uint64 `json:"offered"`
 	Pulled  uint64 `json:"pulled"`

@@ -35,8 +35,11 @@
 // # Limits
 //
 // A follower whose peers all withhold blocks cannot tell that from an idle ledger; Status reports the age of its state.
-// Like any light client, a follower that has missed a reconfiguration relies on the keys of the last epoch that it
-// verified, so the keys of retired validators must be destroyed. A snapshot has at most 2 GiB.
+// A snapshot has at most 2 GiB.
+//
+// A state that only retired keys have certified is provisional: see [Follower.Confirmed] and retired_keys.go. Like any
+// light client, a follower relies on the last epoch that it verified not to sign two successors, which takes a quorum
+// of that epoch's keys.
 //
 // Replicas certify a state in every 16th block. If the next block is pruned everywhere and no peer has a state, a
 // follower may have to wait for up to 16 further blocks.

@@ -40,11 +40,13 @@ func (f *Follower) learn(links []epoch.Link) error {
 	if record.Epoch == f.epoch() {
 		return err
 	}
-	f.links = append(f.links, links[:record.Epoch-f.epoch()]...)
+	ended := f.epoch()
+	f.links = append(f.links, links[:record.Epoch-ended]...)
 	f.verified, f.server.news = nil, true
 	if f.cfg.OnEpoch != nil {
 		f.cfg.OnEpoch(record, f.Links())
 	}
+	f.recheck(ended)
 	if f.reader != nil {
 		f.stopReader()
 		f.startReader()

@@ -45,6 +45,10 @@ type Follower struct {
 	store    store
 	stopped  bool
 
+	mismatch     *mismatch // implies stopped
+	discarded    bool      // the follower waits for a state that current validators certified
+	retiredUntil uint64    // the last position of any piece that retired keys may have signed
+
 	lag         lag
 	peers       peers
 	upstream    upstream
@@ -158,7 +162,7 @@ func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protoco
 func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
 	id := idOf(m)
 	switch u := &f.upstream; {
-	case f.onSubmitReply(from, id, m), f.stopped:
+	case f.onSubmitReply(from, id, m), f.stopped && f.mismatch == nil:
 	case u.call.close(from, id):
 		f.onPullReply(u.call, m)
 	case f.transfer.call.close(from, id):
@@ -191,10 +195,12 @@ func (f *Follower) HandleTimeout(t protocols.Timer) bool {
 		f.tickServer()
 		f.expireSubmissions()
 		f.tickReader()
+		f.tickMismatch()
 		if f.cfg.Peers != nil && !f.stopped {
 			f.tickPeers()
 			f.tickUpstream()
 			f.tickTransfer()
+			f.tickDiscarded()
 			f.tickPadding()
 		}
 	}

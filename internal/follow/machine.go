@@ -19,7 +19,8 @@ type Machine interface {
 	// Apply executes the requests that lead from the current state to c, and fails if the root differs from c.Root. at
 	// returns the record of the epoch that executed a request; requests count from 1.
 	Apply(a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record) error
-	// Adopt replaces the state by app, whose root is c.Root.
+	// Adopt replaces the state by app, whose root is c.Root. If c is zero, app is the genesis, and everything derived
+	// from the old state must be dropped.
 	Adopt(c *smr.Certificate, app protocols.Application) error
 	// Application returns the state for reading, or nil if the follower does not serve states.
 	Application() protocols.Application

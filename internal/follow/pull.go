@@ -43,7 +43,7 @@ type upstream struct {
 func (f *Follower) pull() {
 	u, overdue := &f.upstream, f.overdue()
 	switch {
-	case u.call.open(), f.backlog.bytes >= pullBacklog:
+	case u.call.open(), f.discarded, f.backlog.bytes >= pullBacklog:
 		return
 	case f.lag.patience > 0 && !overdue:
 		f.recovered()
@@ -221,7 +221,7 @@ func (f *Follower) escalate() {
 func (f *Follower) recovered() {
 	u, p := &f.upstream, &f.peers
 	u.failures, u.notBefore, p.tried, f.transfer.holders = 0, 0, p.tried[:0], nil
-	if f.cfg.Peers != nil {
+	if f.cfg.Peers != nil && !f.discarded {
 		f.stopReader()
 	}
 }

@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -36,7 +37,7 @@ func (f *Follower) startReader() {
 	r.Reader = smr.Reader{
 		Config: cfg, Block: uint64(cfg.Options.Int("block")), Beside: protocols.NodeID(beside), Every: nearPoll,
 		Window: f.cfg.Window, Speculative: f.cfg.Speculative, Deliver: f.onRead,
-		Verify: func(c *smr.Certificate) error { return f.trail.Certified(c, f.env.Auth()) },
+		Verify: func(c *smr.Certificate) error { return cmp.Or(f.trail.Certified(c, f.env.Auth()), f.admitState(c)) },
 	}
 	if f.cfg.Peers != nil {
 		r.Every = farPoll
@@ -45,7 +46,11 @@ func (f *Follower) startReader() {
 		r.Restore = f.adopt
 	}
 	f.reader = r
-	r.Start(r.env, f.assembled())
+	if f.discarded {
+		r.StartFromState(r.env)
+	} else {
+		r.Start(r.env, f.assembled())
+	}
 }
 
 func (f *Follower) stopReader() {

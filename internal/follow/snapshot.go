@@ -82,6 +82,9 @@ func (f *Follower) needsSnapshot() bool {
 	if s.busy() {
 		return false
 	}
+	if f.trail.Current(s.certificate) != nil && f.Confirmed() == nil { // a peer that discarded its state would reject it
+		return true
+	}
 	next, _ := f.store.read(s.certificate.Applied, f.at.Applied, 0)
 	outdated := len(next) == 0 && s.certificate.Applied < f.at.Applied
 	return outdated && (f.since(s.read) >= snapshotIdle || f.since(s.made) >= snapshotAge)

@@ -125,6 +125,10 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 			f.failTransfer()
 			return
 		}
+		if f.admitState(&m.Certificate) != nil {
+			f.failTransfer()
+			return
+		}
 		if limit := min(uint64(firstSizeLimit)<<(2*t.level), maxStateBytes); m.Size > limit {
 			f.missTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
 			return

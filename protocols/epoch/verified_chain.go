@@ -82,6 +82,27 @@ func (t *Trail) Certified(c *smr.Certificate, auth protocols.Auth) error {
 	return smr.VerifyCertificate(c, auth, r.Certified(auth), len(r.Members), int(r.F))
 }
 
+// Current returns an error unless f+1 of the keys that signed a valid certificate still belong to members of the last
+// known epoch. The fault threshold does not cover retired keys, so any other certificate may be forged.
+func (t *Trail) Current(c *smr.Certificate) error {
+	last := t.Record()
+	if c.Epoch >= last.Epoch {
+		return nil
+	}
+	current := 0
+	for rank, then := range t.of(c.Epoch).Members {
+		now := last.Member(then.ID)
+		if now != nil && now.Verify == then.Verify && slices.Contains(c.Signers, protocols.NodeID(rank)) {
+			current++
+		}
+	}
+	if current <= int(last.F) {
+		return fmt.Errorf("certificate: state %d is from epoch %d, and the validators of epoch %d have not confirmed it yet",
+			c.Applied, c.Epoch, last.Epoch)
+	}
+	return nil
+}
+
 // Within returns the Env in which a node talks to the replicas of the last known epoch, by their ranks.
 func (t *Trail) Within(env protocols.Env) protocols.Env {
 	r := t.Record()

@@ -24,6 +24,12 @@ type readerCatchUp struct {
 // maxIdlePolls is how long a reader waits for a replica to offer a certified state, in multiples of Reader.Every.
 const maxIdlePolls = 10
 
+// StartFromState is Start for a node that cannot use any block until it has a certified state. It requires Restore.
+func (r *Reader) StartFromState(env protocols.Env) {
+	r.env, r.deliveredBlock = env, true // no pushed block ends the catch-up
+	r.startCatchUp(r.Beside)
+}
+
 // startCatchUp requests a certified state from the given replica.
 func (r *Reader) startCatchUp(at protocols.NodeID) {
 	if r.catchUp.transfer != nil {

@@ -223,10 +223,15 @@ func (l *Ledger) Nonce(account uint64) (nonce uint64, ok bool) {
 }
 
 // Adopt goes on from the state after c.Applied transactions, which is the caller's no more: what happened since the last block was
-// missed. Events are gone, and so are the receipts of that time.
+// missed. Events are gone, and so are the receipts of that time. A zero c means that the old state may be forged, so its
+// receipts and incomes are dropped too.
 func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if c.Applied == 0 {
+		l.broken, l.incomes = nil, incomes{}
+		l.receipts = receipts{byID: make(map[market.Hash]int), waiting: l.receipts.waiting}
+	}
 	if l.broken != nil {
 		return l.broken
 	}

@@ -50,7 +50,11 @@ func (m *machine) Apply(
 }
 
 func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
-	m.logger.Info("this portal fell behind the retained blocks and caught up by state transfer", "transactions", c.Applied)
+	if c.Applied == 0 {
+		m.logger.Warn("this portal's state may have been forged with retired keys; it is fetched again")
+	} else {
+		m.logger.Info("this portal fell behind the retained blocks and caught up by state transfer", "transactions", c.Applied)
+	}
 	return m.ledger.Adopt(c, app.(*market.State))
 }
 
