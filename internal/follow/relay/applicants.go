@@ -2,7 +2,11 @@
 
 package relay
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
 
 const (
 	// readyRounds is how long a ping counts. One ping may be lost.
@@ -16,6 +20,9 @@ const (
 // applicant is an agent's volatile knowledge of one relay.
 type applicant struct {
 	readyTill protocols.Time // monotonic
+	// demand is the round that the relay needs. It counts until heardTill.
+	demand    time.Duration
+	heardTill protocols.Time
 	// unresponsiveTill is the first term that the relay may continue into after a verdict of unresponsiveness.
 	unresponsiveTill uint64
 	// strikes counts recent departures, served the terms since it last changed, and notBefore is the first term that
@@ -29,8 +36,8 @@ type applicant struct {
 func (s *Source) onPing(from protocols.NodeID, m *Ping) {
 	g, t := &s.gossip, s.gossip.tier
 	a, reply := &s.applicants[t.index(from)], &Pong{Sent: m.Sent, Clock: g.env.Clock()}
-	a.readyTill = 0
-	if m.Record == t.record.Epoch {
+	a.readyTill, a.heardTill = 0, g.env.Now().Add(2*TermRounds*t.round)
+	if m.Record == t.id() {
 		if m.Ready {
 			a.readyTill = g.env.Now().Add(readyRounds * t.round)
 		}

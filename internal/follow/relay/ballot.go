@@ -2,40 +2,35 @@
 
 package relay
 
-import (
-	"slices"
+import "github.com/edgebft/edgebft/protocols"
 
-	"github.com/edgebft/edgebft/protocols"
-)
+// viewRound is the round of a term in which the agents begin to prepare the roster of the next. An agent that was
+// stalled can begin one round later.
+const viewRound = 3
 
-// Rounds of a term in which the agents prepare the roster of the next.
-const (
-	viewRound    = 3
-	proposeRound = 4 // unless all views have arrived earlier
-)
-
-// ballot is an agent's part in the signing of one roster. Its lists are indexed by rank.
+// ballot is an agent's part in the signing of one roster.
 type ballot struct {
-	term     uint64
-	views    []*View
-	votes    []*Vote
-	digests  []protocols.Digest // of the votes' rosters
-	proposed bool
+	term    uint64
+	views   []received         // by rank
+	votes   []*Vote            // by rank
+	digests []protocols.Digest // of the votes' rosters
+
+	steps  int               // the steps of the broadcast that have ended
+	unsent []Witnessed       // the views that were accepted in the current step
+	timer  protocols.TimerID // ends the current step
 }
 
-func newBallot(term uint64, agents int) ballot {
-	return ballot{
-		term: term, views: make([]*View, agents), votes: make([]*Vote, agents),
-		digests: make([]protocols.Digest, agents),
-	}
+func (s *Source) openBallot(term uint64) {
+	n := len(s.gossip.tier.agents)
+	s.gossip.env.CancelTimer(s.ballot.timer)
+	s.ballot = ballot{term: term, views: make([]received, n), votes: make([]*Vote, n), digests: make([]protocols.Digest, n)}
 }
 
-// proposer returns the first rank in this term's rotation whose view has arrived, so an agent that is down costs no
-// term. It returns -1 if there are no views.
+// proposer returns the first rank in this term's rotation whose view has arrived, or -1.
 func (b *ballot) proposer() int {
 	n := uint64(len(b.views))
 	for i := range n {
-		if rank := (b.term + i) % n; b.views[rank] != nil {
+		if rank := (b.term + i) % n; b.views[rank].view != nil {
 			return int(rank)
 		}
 	}
@@ -53,19 +48,20 @@ func (s *Source) advanceBallot() {
 	g, b := &s.gossip, &s.ballot
 	round := g.tier.roundAt(g.env.Clock())
 	if next := round/TermRounds + 1; next != b.term {
-		*b = newBallot(next, len(g.tier.agents))
+		s.openBallot(next)
 		clear(s.failures)
 		s.report()
 	}
-	if round%TermRounds >= viewRound && b.views[s.rank()] == nil && s.maySign() {
+	due := round%TermRounds == viewRound || round%TermRounds == viewRound+1
+	if due && b.views[s.rank()].view == nil && s.maySign() {
 		s.sendView()
+		b.timer = g.env.SetTimer(g.tier.round, timerBroadcast, 0)
 	}
-	s.propose(round%TermRounds >= proposeRound)
 }
 
 func (s *Source) sendView() {
 	g, t := &s.gossip, s.gossip.tier
-	v := &View{Record: t.record.Epoch, Term: s.ballot.term, Signature: Signature{Rank: uint32(s.rank())}}
+	v := &View{Record: t.id(), Term: s.ballot.term, Signature: Signature{Rank: uint32(s.rank())}}
 	v.Suspended, v.Barred = s.excluded()
 	v.Eligible = bitmap(len(t.relays), func(i int) bool {
 		return s.eligible(i, v.Term) && !bit(v.Suspended, i) && !bit(v.Barred, i)
@@ -74,59 +70,31 @@ func (s *Source) sendView() {
 		v.Continues, v.Away = true, !g.running()
 		g.env.Multicast(t.agents, c) // every receiver of the view can then continue the roster
 	}
-	v.Signature.Value = g.env.Auth().Sign(tagView, v.digest(g.env.Auth()))
-	s.ballot.views[s.rank()] = v
+	d := v.digest(g.env.Auth())
+	v.Signature.Value = g.env.Auth().Sign(tagView, d)
+	s.ballot.views[s.rank()] = received{view: v, digest: d}
 	g.env.Multicast(t.agents, v)
 }
 
-func (s *Source) validView(v *View) bool {
-	t, a := s.gossip.tier, s.gossip.env.Auth()
-	return v.Record == t.record.Epoch && v.Term == s.ballot.term && t.signed(a, tagView, v.digest(a), v.Signature)
-}
-
-func (s *Source) onView(rank int, v *View) {
-	if s.ballot.views[rank] == nil && v.Signature.Rank == uint32(rank) && s.validView(v) {
-		s.ballot.views[rank] = v
-		s.shareConviction(rank, v)
-		s.propose(false)
+// proposeToOldAgents obtains the votes of agents of release 306e23b5, which take their views from a rotating proposer.
+func (s *Source) proposeToOldAgents() {
+	if g, b := &s.gossip, &s.ballot; b.proposer() == s.rank() {
+		g.env.Multicast(g.tier.agents, &Proposal{Views: b.agreed()})
 	}
 }
 
-// propose sends the proposal if this agent is the proposer and has all views, or a quorum of them when it is due.
-func (s *Source) propose(due bool) {
-	g, b := &s.gossip, &s.ballot
-	if b.proposed || b.proposer() != s.rank() || !due && slices.Contains(b.views, nil) {
-		return
-	}
-	p := new(Proposal)
-	for _, v := range b.views {
-		if v != nil {
-			p.Views = append(p.Views, *v)
-		}
-	}
-	if len(p.Views) >= g.tier.quorum() {
-		b.proposed = true
-		g.env.Multicast(g.tier.agents, p)
-		s.onProposal(s.rank(), p)
-	}
-}
-
-func (s *Source) onProposal(rank int, p *Proposal) {
+// vote signs the roster that follows from the views.
+func (s *Source) vote(views []View) {
 	g, t, b := &s.gossip, s.gossip.tier, &s.ballot
-	if b.term <= s.voted || !s.maySign() || rank != b.proposer() || len(p.Views) < t.quorum() {
+	if b.term <= s.voted[t.scale] || !s.maySign() || len(views) < t.quorum() {
 		return
-	}
-	for i := range p.Views {
-		if i > 0 && p.Views[i].Signature.Rank <= p.Views[i-1].Signature.Rank || !s.validView(&p.Views[i]) {
-			return
-		}
 	}
 	a := g.env.Auth()
-	r := t.merge(a, p.Views, g.rosters.at(b.term-1))
+	r := t.merge(a, views, g.rosters.at(b.term-1))
 	if r == nil {
 		return
 	}
-	s.voted = b.term
+	s.voted[t.scale] = b.term
 	v := &Vote{Roster: *r, Signature: Signature{Rank: uint32(s.rank()), Value: a.Sign(tagVote, r.digest(a))}}
 	g.env.Multicast(t.agents, v)
 	s.onVote(s.rank(), v)
@@ -135,7 +103,7 @@ func (s *Source) onProposal(rank int, p *Proposal) {
 // onVote certifies a roster with a quorum of votes, and adds later votes, which may prove it unique.
 func (s *Source) onVote(rank int, v *Vote) {
 	t, b, a := s.gossip.tier, &s.ballot, s.gossip.env.Auth()
-	if b.votes[rank] != nil || v.Roster.Record != t.record.Epoch || v.Roster.Term != b.term {
+	if b.votes[rank] != nil || v.Roster.Record != t.id() || v.Roster.Term != b.term {
 		return
 	}
 	d := v.Roster.digest(a)

@@ -3,7 +3,6 @@
 package relay
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,43 +20,40 @@ func (w *world) falseView(term uint64) View {
 	return v
 }
 
-// equivocate makes agent 3 send false views and, as the proposer, two proposals in different orders.
+// equivocate makes agent 3 send a false view to some of the agents, which change with the term.
 func (w *world) equivocate(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
-	if env.Self() != agentID(3) {
-		return m
-	}
-	switch m := m.(type) {
-	case *View:
-		v := w.falseView(m.Term)
-		return &v
-	case *Proposal:
-		other := &Proposal{Views: slices.Clone(m.Views[1:])}
-		other.Views[len(other.Views)-1] = w.falseView(m.Views[0].Term)
-		if to == agentID(0) && m.Views[0].Term%8 == 7 {
-			m, other = other, m
-		}
-		env.Send(to, other)
-		return m
+	if v, ok := m.(*View); ok && env.Self() == agentID(3) && v.Term>>(to-agentID(0))&1 == 1 {
+		other := w.falseView(v.Term)
+		return &other
 	}
 	return m
 }
 
-func TestByzantineAgentSpoilsOnlyItsOwnTerms(t *testing.T) {
+func TestEquivocatingAgentCostsNoTerm(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.hook = w.equivocate
 	w.runTo(10, 1)
 	w.requireConvictedOnly()
 	for i := range w.relay {
-		require.Equal(t, []uint64{2, 3, 4, 5, 6, 8, 9, 10}, w.terms(relayID(i)))
+		require.Equal(t, []uint64{2, 3, 4, 5, 6, 7, 8, 9, 10}, w.terms(relayID(i)))
 	}
 	for _, v := range sentOf(w, func(*Vote) bool { return true }) {
 		r := &v.Roster
-		require.Equal(t, r.Term == 2 || r.Term == 8, r.Previous.IsZero(), "term %d", r.Term)
+		require.Equal(t, r.Term == 2, r.Previous.IsZero(), "term %d", r.Term)
 		require.Equal(t, []byte{0}, r.Barred)
 	}
 }
 
-func TestCrashedProposerCostsNoTerm(t *testing.T) {
+// An agent of release 306e23b5 votes for the roster that follows from the proposal.
+func TestProposalMatchesTheVotes(t *testing.T) {
+	w := newWorld(t, setup{})
+	w.runTo(2, 0)
+	p := sentOf(w, func(*Proposal) bool { return true })
+	require.Len(t, p, 3, "one proposer")
+	require.Equal(t, &w.source[0].gossip.rosters.at(2).Roster, w.tier().merge(w.auth(0), p[0].Views, nil))
+}
+
+func TestCrashedAgentCostsNoTerm(t *testing.T) {
 	w := newWorld(t, setup{})
 	w.runTo(2, 1)
 	w.inject(netsim.Fault{Kind: netsim.FaultCrash}, agentID(3))
@@ -69,12 +65,10 @@ func TestCrashedProposerCostsNoTerm(t *testing.T) {
 
 func TestRestartedAgentDoesNotVoteAgain(t *testing.T) {
 	w := newWorld(t, setup{})
-	w.runTo(2, 4)
-	views := sentOf(w, func(p *Proposal) bool { return p.Views[0].Term == 3 })[0].Views
-	w.restart(agentID(0))
-	w.runTo(2, 5)
-	w.send(3, &views[3], &Proposal{Views: views[1:]})
-	w.runTo(5, 1) // observe fails on a second vote
+	w.runTo(2, 1)
+	w.restart(agentID(0)) // its clock may have been further on in this term
+	w.runTo(5, 1)
+	require.NotContains(t, w.votes, [3]uint64{uint64(agentID(0)), 0, 3})
 	require.Contains(t, w.votes, [3]uint64{uint64(agentID(0)), 0, 4})
 	w.requireStandings(Member, nil)
 }
@@ -122,7 +116,7 @@ func TestRosterTrafficPerTerm(t *testing.T) {
 	w.sent = nil
 	w.runTo(1, 7)
 	size := 0
-	ofAgent := func(m protocols.WireMessage) bool { return m.Tag() >= tagPong && m.Tag() <= tagProof }
+	ofAgent := func(m protocols.WireMessage) bool { return m.Tag() >= tagPong && m.Tag() <= tagEcho }
 	for _, m := range sentOf(w, ofAgent) {
 		size += len(encode("", m))
 	}

@@ -48,6 +48,9 @@ type Config struct {
 	// Relays returns the relays of a record in ascending order of id, and the length of a round. It must depend on the
 	// record alone.
 	Relays func(r *epoch.Record) (ascending []Enrolled, round time.Duration)
+	// MaxRound, if set, returns the length up to which that round is doubled if the relays' links need it. It must
+	// depend on the record alone. A result of 0 fixes the round.
+	MaxRound func(r *epoch.Record) time.Duration
 	// Agent returns the id of the source agent that runs beside a replica and signs with the replica's key.
 	Agent func(replica protocols.NodeID) protocols.NodeID
 	// IsLeaf reports whether a node is a leaf. If it is nil, relays serve every node.

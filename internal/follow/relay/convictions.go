@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
@@ -40,9 +41,12 @@ type sentence struct {
 	proof  *Proof
 	barred bool
 	until  protocols.Time // the end of a suspension, by the wall clock
+	round  time.Duration  // in which the offence took place
 }
 
-func (p *Proof) record() uint64 { return p.Rosters[0].Roster.Record }
+func (p *Proof) record() uint64 { return p.Rosters[0].Roster.Record % (1 << recordBits) }
+
+func (p *Proof) scale() uint8 { return uint8(min(p.Rosters[0].Roster.Record>>recordBits, maxScale)) }
 
 // sentence returns what a proof leads to if it is valid. Only a proof that cannot exist against a correct relay bars.
 func (t *tier) sentence(p *Proof) *sentence {
@@ -52,6 +56,7 @@ func (t *tier) sentence(p *Proof) *sentence {
 		proof:  p,
 		barred: v.Kind.Cheating() && v.Kind != pag.BadBox && !ambiguous,
 		until:  t.startOf(v.Round/TermRounds + suspensionTerms),
+		round:  t.round,
 	}
 }
 
@@ -138,14 +143,16 @@ func (s *Source) tierOf(p *Proof) *tier {
 	case p.record() < t.enrolled[i].Since || p.record() > t.record.Epoch:
 		return nil
 	case p.record() == t.record.Epoch:
-		return t
+		return t.scaled(p.scale())
 	}
-	return newTier(s.config, s.follow.Founding, s.links[:p.record()])
+	return newTier(s.config, s.follow.Founding, s.links[:p.record()]).scaled(p.scale())
 }
 
-// inForce reports whether a sentence, which may be nil, excludes its relay now.
+// inForce reports whether a sentence, which may be nil, excludes its relay now. A suspension lapses when the agents
+// lengthen the round, because a round that is too short makes correct relays appear to refuse.
 func (s *Source) inForce(x *sentence) bool {
-	return x != nil && (x.barred || s.gossip.env.Clock() < x.until)
+	t := s.gossip.tier
+	return x != nil && (x.barred || s.gossip.env.Clock() < x.until && (t.scale == 0 || t.round <= x.round))
 }
 
 // supersedes reports whether a sentence changes the standing of its relay.
@@ -163,7 +170,7 @@ func (s *Source) onProof(from protocols.NodeID, p *Proof) {
 	if !s.supersedes(x) {
 		return
 	}
-	if t != current {
+	if t.record.Epoch != current.record.Epoch {
 		// The keys of an earlier record may have leaked since, so a correct agent must confirm the conviction.
 		a := &s.applicants[current.index(p.Verdict.Accused)]
 		witnesses := &a.suspendedBy

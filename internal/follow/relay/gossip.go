@@ -15,6 +15,7 @@ import (
 const (
 	timerTick uint32 = iota + 0x100
 	timerDormant
+	timerBroadcast
 )
 
 // gossipNode is a pag.Node or a baseline node.
@@ -45,7 +46,7 @@ type gossip struct {
 	traffic    pag.Traffic    // of earlier runs
 }
 
-// reset ends all activity under the previous record and begins under a new one.
+// reset ends all activity under the previous tier and begins under a new one.
 func (g *gossip) reset(t *tier) {
 	g.stop()
 	g.env.CancelTimer(g.tick)

@@ -17,7 +17,7 @@ func MessageTypes() []protocols.MessageType {
 	types := slices.Concat(rosterTypes(), pag.MessageTypes(), baseline.MessageTypes())
 	for i := range types {
 		t := &types[i]
-		t.Class, t.Seal, t.Since = protocols.ClassClient, protocols.SealNone, 2
+		t.Class, t.Seal, t.Since = protocols.ClassClient, protocols.SealNone, max(t.Since, 2)
 		if t.Parts != nil {
 			verifyAsOutsider(t)
 		}
@@ -35,6 +35,8 @@ func rosterTypes() []protocols.MessageType {
 		{Tag: tagVote, Name: "ROSTER-VOTE", New: func() wire { return new(Vote) }},
 		{Tag: tagCertified, Name: "ROSTER", New: func() wire { return new(Certified) }},
 		{Tag: tagProof, Name: "CONVICTION", New: func() wire { return new(Proof) }},
+		{Tag: tagEcho, Name: "ROSTER-ECHO", Since: 3, New: func() wire { return new(Echo) }},
+		{Tag: tagRoundLength, Name: "ROUND-LENGTH", Since: 3, New: func() wire { return new(RoundLength) }},
 	}
 }
 

@@ -12,6 +12,9 @@ package relay
 //msgp:tuple Pong
 //msgp:tuple View
 //msgp:tuple Proposal
+//msgp:tuple Witnessed
+//msgp:tuple Echo
+//msgp:tuple RoundLength
 //msgp:tuple Vote
 //msgp:tuple Proof
 //msgp:limit arrays:256 maps:0
@@ -31,11 +34,13 @@ const (
 	tagVote
 	tagCertified
 	tagProof
+	tagEcho
+	tagRoundLength
 )
 
 // Roster lists the relays that gossip in one term.
 type Roster struct {
-	// Record is the epoch of the record that enrols the relays and names the agents.
+	// Record identifies the record that enrols the relays and names the agents, and the round length (tier.id).
 	Record, Term uint64
 	// Previous is the digest of the roster that this one continues. If it is zero, all members start afresh.
 	Previous protocols.Digest
@@ -89,7 +94,21 @@ type View struct {
 	Signature Signature
 }
 
-// Proposal (ROSTER-PROPOSAL) selects the views from which a roster is computed, in ascending order of rank.
+// Witnessed is a view with the signatures of the agents that have passed it on.
+type Witnessed struct {
+	View      View
+	Witnesses []Signature
+}
+
+// Echo (ROSTER-ECHO) passes on the views that an agent has accepted in one step, at most two of each author.
+type Echo struct {
+	Views []Witnessed `msg:",limit=512"`
+}
+
+// RoundLength (ROUND-LENGTH) tells an agent the round that the sender finds necessary, and a relay the current round.
+type RoundLength struct{ Nanoseconds int64 }
+
+// Proposal (ROSTER-PROPOSAL) lists views in ascending order of rank. Only agents of release 306e23b5 act on it.
 type Proposal struct{ Views []View }
 
 // Vote (ROSTER-VOTE) is an agent's signature over a roster.
@@ -112,6 +131,12 @@ func (*Pong) Tag() protocols.Tag { return tagPong }
 
 // Tag implements protocols.Message.
 func (*View) Tag() protocols.Tag { return tagView }
+
+// Tag implements protocols.Message.
+func (*Echo) Tag() protocols.Tag { return tagEcho }
+
+// Tag implements protocols.Message.
+func (*RoundLength) Tag() protocols.Tag { return tagRoundLength }
 
 // Tag implements protocols.Message.
 func (*Proposal) Tag() protocols.Tag { return tagProposal }

@@ -113,6 +113,139 @@ func (z *Certified) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z *Echo) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Views)))
+	for za0001 := range z.Views {
+		// array header, size 2
+		o = append(o, 0x92)
+		o, err = z.Views[za0001].View.MarshalMsg(o)
+		if err != nil {
+			err = msgp.WrapError(err, "Views", za0001, "View")
+			return
+		}
+		o = msgp.AppendArrayHeader(o, uint32(len(z.Views[za0001].Witnesses)))
+		for za0002 := range z.Views[za0001].Witnesses {
+			// array header, size 2
+			o = append(o, 0x92)
+			o = msgp.AppendUint32(o, z.Views[za0001].Witnesses[za0002].Rank)
+			o = msgp.AppendBytes(o, z.Views[za0001].Witnesses[za0002].Value)
+		}
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Echo) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Views")
+		return
+	}
+	if zb0002 > 512 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Views) >= int(zb0002) {
+		z.Views = (z.Views)[:zb0002]
+	} else {
+		z.Views = make([]Witnessed, zb0002)
+	}
+	for za0001 := range z.Views {
+		var zb0003 uint32
+		zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Views", za0001)
+			return
+		}
+		if zb0003 != 2 {
+			err = msgp.ArrayError{Wanted: 2, Got: zb0003}
+			return
+		}
+		bts, err = z.Views[za0001].View.UnmarshalMsg(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Views", za0001, "View")
+			return
+		}
+		var zb0004 uint32
+		zb0004, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Views", za0001, "Witnesses")
+			return
+		}
+		if zb0004 > z2c18a699limitArrays {
+			err = msgp.ErrLimitExceeded
+			return
+		}
+		if cap(z.Views[za0001].Witnesses) >= int(zb0004) {
+			z.Views[za0001].Witnesses = (z.Views[za0001].Witnesses)[:zb0004]
+		} else {
+			z.Views[za0001].Witnesses = make([]Signature, zb0004)
+		}
+		for za0002 := range z.Views[za0001].Witnesses {
+			var zb0005 uint32
+			zb0005, bts, err = canonical.ReadArrayHeaderBytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Views", za0001, "Witnesses", za0002)
+				return
+			}
+			if zb0005 != 2 {
+				err = msgp.ArrayError{Wanted: 2, Got: zb0005}
+				return
+			}
+			z.Views[za0001].Witnesses[za0002].Rank, bts, err = canonical.ReadUint32Bytes(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Views", za0001, "Witnesses", za0002, "Rank")
+				return
+			}
+			var zb0006 uint32
+			zb0006, bts, err = canonical.ReadBytesHeader(bts)
+			if err != nil {
+				err = msgp.WrapError(err, "Views", za0001, "Witnesses", za0002, "Value")
+				return
+			}
+			if zb0006 > 64 {
+				err = msgp.ErrLimitExceeded
+				return
+			}
+			if uint32(len(bts)) < zb0006 {
+				err = msgp.ErrShortBytes
+				return
+			}
+			z.Views[za0001].Witnesses[za0002].Value = bts[:zb0006]
+			bts = bts[zb0006:]
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Echo) Msgsize() (s int) {
+	s = 1 + msgp.ArrayHeaderSize
+	for za0001 := range z.Views {
+		s += 1 + z.Views[za0001].View.Msgsize() + msgp.ArrayHeaderSize
+		for za0002 := range z.Views[za0001].Witnesses {
+			s += 1 + msgp.Uint32Size + msgp.BytesPrefixSize + len(z.Views[za0001].Witnesses[za0002].Value)
+		}
+	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *Ping) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 4
@@ -660,6 +793,42 @@ func (z *Roster) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z RoundLength) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendInt64(o, z.Nanoseconds)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *RoundLength) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+		return
+	}
+	z.Nanoseconds, bts, err = msgp.ReadInt64Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Nanoseconds")
+		return
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z RoundLength) Msgsize() (s int) {
+	s = 1 + msgp.Int64Size
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *Signature) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 2
@@ -927,8 +1096,109 @@ func (z *Vote) Msgsize() (s int) {
 	return
 }
 
+// MarshalMsg implements msgp.Marshaler
+func (z *Witnessed) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 2
+	o = append(o, 0x92)
+	o, err = z.View.MarshalMsg(o)
+	if err != nil {
+		err = msgp.WrapError(err, "View")
+		return
+	}
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Witnesses)))
+	for za0001 := range z.Witnesses {
+		// array header, size 2
+		o = append(o, 0x92)
+		o = msgp.AppendUint32(o, z.Witnesses[za0001].Rank)
+		o = msgp.AppendBytes(o, z.Witnesses[za0001].Value)
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *Witnessed) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 2 {
+		err = msgp.ArrayError{Wanted: 2, Got: zb0001}
+		return
+	}
+	bts, err = z.View.UnmarshalMsg(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "View")
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = canonical.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Witnesses")
+		return
+	}
+	if zb0002 > z2c18a699limitArrays {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Witnesses) >= int(zb0002) {
+		z.Witnesses = (z.Witnesses)[:zb0002]
+	} else {
+		z.Witnesses = make([]Signature, zb0002)
+	}
+	for za0001 := range z.Witnesses {
+		var zb0003 uint32
+		zb0003, bts, err = canonical.ReadArrayHeaderBytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Witnesses", za0001)
+			return
+		}
+		if zb0003 != 2 {
+			err = msgp.ArrayError{Wanted: 2, Got: zb0003}
+			return
+		}
+		z.Witnesses[za0001].Rank, bts, err = canonical.ReadUint32Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Witnesses", za0001, "Rank")
+			return
+		}
+		var zb0004 uint32
+		zb0004, bts, err = canonical.ReadBytesHeader(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Witnesses", za0001, "Value")
+			return
+		}
+		if zb0004 > 64 {
+			err = msgp.ErrLimitExceeded
+			return
+		}
+		if uint32(len(bts)) < zb0004 {
+			err = msgp.ErrShortBytes
+			return
+		}
+		z.Witnesses[za0001].Value = bts[:zb0004]
+		bts = bts[zb0004:]
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *Witnessed) Msgsize() (s int) {
+	s = 1 + z.View.Msgsize() + msgp.ArrayHeaderSize
+	for za0001 := range z.Witnesses {
+		s += 1 + msgp.Uint32Size + msgp.BytesPrefixSize + len(z.Witnesses[za0001].Value)
+	}
+	return
+}
+
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Certified) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *Echo) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Proof) Canonical() any { return z }
@@ -947,3 +1217,6 @@ func (z *View) Canonical() any { return z }
 
 // Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
 func (z *Vote) Canonical() any { return z }
+
+// Canonical returns z: UnmarshalMsg takes nothing that MarshalMsg would not write.
+func (z *Witnessed) Canonical() any { return z }

@@ -33,13 +33,15 @@ type Relay struct {
 	delivered []*pag.Update
 
 	timing   timing
-	synced   bool               // the clock has been confirmed once under this record
+	synced   bool               // the clock has been confirmed once under this tier
 	heads    [TermRounds]uint64 // the ledger's head at the latest ticks
 	ticks    uint64
 	behind   bool
 	monitors protocols.Group // those that have not answered late since the latest tick
 	late     int             // the number of the other monitors
 	slowTill protocols.Time  // until then, slow links to its monitors keep the relay out
+	demand   demand
+	claims   roundClaims
 
 	ready    bool // as last sent to the agents
 	standing string
@@ -53,7 +55,7 @@ var (
 
 // New returns a relay. It sets f.Peers and f.Sources; the hooks in f are called as usual.
 func New(c *Config, f follow.Config) *Relay {
-	r := &Relay{config: c, founding: f.Founding, standing: Joining}
+	r := &Relay{config: c, founding: f.Founding, standing: Joining, claims: roundClaims{}}
 	onEpoch := f.OnEpoch
 	f.Peers = r.peers
 	f.Sources = func() protocols.Group { return r.gossip.tier.agents }
@@ -79,6 +81,9 @@ func (r *Relay) Gossip() *pag.Node { return &r.gossip.pag }
 // Standing returns Member, or the reason why the relay does not gossip.
 func (r *Relay) Standing() string { return r.standing }
 
+// Round returns the current length of a round.
+func (r *Relay) Round() time.Duration { return r.gossip.tier.round }
+
 // Traffic returns the encoded size of the gossip that the relay has sent, if Config.Gossip.Metered is set.
 func (r *Relay) Traffic() pag.Traffic { return r.gossip.sent() }
 
@@ -93,8 +98,15 @@ func (r *Relay) Start(env protocols.Env, boot protocols.Boot) {
 // enter begins to work under the record at the end of links.
 func (r *Relay) enter(links []epoch.Link) {
 	t := newTier(r.config, r.founding, links)
+	r.timing = make(timing, len(t.agents))
+	r.begin(t.scaled(r.claims.scale(t)))
+}
+
+// begin ends all gossip under the previous tier. The relay may have been in the new tier before, so it proceeds as after
+// a restart.
+func (r *Relay) begin(t *tier) {
 	r.gossip.reset(t)
-	r.timing, r.synced, r.ready, r.monitors = make(timing, len(t.agents)), false, false, nil
+	r.synced, r.ready, r.monitors = false, false, nil
 	r.standing = Joining
 }
 
@@ -130,6 +142,8 @@ func (r *Relay) Receive(e *protocols.Envelope, m protocols.Message, v protocols.
 		} else if r.config.Way == wayPAG {
 			r.onAgentPong(rank, m)
 		}
+	case *RoundLength:
+		r.onAgentRound(e.From, m)
 	default:
 		g.receive(e, m, v)
 		r.offer()
@@ -176,8 +190,13 @@ func (r *Relay) tick() {
 	if r.synced {
 		g.prepare()
 	}
-	if g.tier.roundAt(g.env.Clock())%pingRounds == 0 || r.isReady() != r.ready {
+	round := g.tier.roundAt(g.env.Clock())
+	rosterOverdue := round%TermRounds == TermRounds-1 && g.rosters.at(g.term()+1) == nil
+	if round%pingRounds == 0 || r.isReady() != r.ready || r.ready && rosterOverdue {
 		r.pingAgents()
+	}
+	if round%pingRounds == 0 && g.tier.adaptive() {
+		r.sendDemand()
 	}
 	r.pingMonitors()
 }
@@ -185,7 +204,7 @@ func (r *Relay) tick() {
 func (r *Relay) pingAgents() {
 	g := &r.gossip
 	r.ready = r.isReady()
-	m := &Ping{Sent: g.env.Now(), Record: g.tier.record.Epoch, Ready: r.ready}
+	m := &Ping{Sent: g.env.Now(), Record: g.tier.id(), Ready: r.ready}
 	if c := g.rosters.latest(); c != nil {
 		m.Term = c.Roster.Term
 	}
@@ -201,7 +220,7 @@ func (r *Relay) onAgentPong(rank int, m *Pong) {
 		r.pingAgents()
 	}
 	if c := m.Roster; c != nil && g.rosters.lacks(c.Roster.Term) {
-		if c.Roster.Record != t.record.Epoch {
+		if c.Roster.Record != t.id() {
 			return
 		}
 		if !t.certifies(g.env.Auth(), c) {
@@ -219,7 +238,7 @@ func (r *Relay) onAgentPong(rank int, m *Pong) {
 // pingMonitors measures the links on which this member's answers have to arrive in time.
 func (r *Relay) pingMonitors() {
 	g := &r.gossip
-	r.monitors, r.late = nil, 0
+	r.monitors, r.late, r.demand.queued = nil, 0, nil
 	if c := g.rosters.at(g.term()); c != nil && g.running() {
 		if plan, err := g.pag.Plans.Of(g.tier.epoch(&c.Roster)); err == nil {
 			r.monitors = plan.Monitors(g.env.Self())
@@ -233,12 +252,17 @@ func (r *Relay) pingMonitors() {
 func (r *Relay) onMonitorPong(from protocols.NodeID, m *Pong) {
 	g := &r.gossip
 	g.noteStall() // a stall says nothing about the links, and PAG handles it as a pause
-	if r.monitors.Index(from) < 0 || m.Sent < g.stalled || g.env.Now().Sub(m.Sent) < g.tier.round/2 {
+	if r.monitors.Index(from) < 0 || m.Sent < g.stalled {
+		return
+	}
+	roundTrip := g.env.Now().Sub(m.Sent)
+	if r.noteQueue(from, roundTrip); roundTrip < g.tier.round/2 {
 		return
 	}
 	r.monitors = r.monitors.Without(from)
 	if r.late++; r.late > r.config.Gossip.Monitors/2 {
 		r.slowTill = g.env.Now().Add(TermRounds * g.tier.round)
+		r.demandLongerRound()
 		g.withdraw("most monitors answer too slowly")
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// termBits is the width of the term in a PAG epoch number. The record's epoch is above it, so that signatures made
-// under one record mean nothing under another, even if a new round length makes term numbers repeat.
+// termBits is the width of the term in a PAG epoch number. The tier's id is above it, so that signatures made under
+// one record or round length mean nothing under another, although term numbers can repeat.
 const termBits = 40
 
 func encode(prefix string, m msgp.Marshaler) []byte {
@@ -57,7 +57,7 @@ func (t *tier) merge(h protocols.Hasher, views []View, previous *Certified) *Ros
 	}
 	allAway := !slices.ContainsFunc(views, func(v View) bool { return !v.Away })
 	r := &Roster{
-		Record: t.record.Epoch, Term: views[0].Term,
+		Record: t.id(), Term: views[0].Term,
 		Members:   listed(func(v *View) []byte { return v.Eligible }),
 		Suspended: listed(func(v *View) []byte { return v.Suspended }),
 		Barred:    listed(func(v *View) []byte { return v.Barred }),
@@ -83,7 +83,7 @@ func (t *tier) active(r *Roster) bool { return len(selected(t.relays, r.Members)
 
 // certifies reports whether a quorum of this record's agents has signed a roster.
 func (t *tier) certifies(a protocols.Auth, c *Certified) bool {
-	if c.Roster.Record != t.record.Epoch || len(c.Votes) < t.quorum() {
+	if c.Roster.Record != t.id() || len(c.Votes) < t.quorum() {
 		return false
 	}
 	d := c.Roster.digest(a)

@@ -15,7 +15,9 @@ import (
 // Report is an agent's account of the current term. Suspended and Barred include the convictions that it has verified
 // since the roster was signed.
 type Report struct {
-	Term uint64 `json:"term"`
+	// Term is the start of the term, counted in terms of the shortest round. RoundMS is the current round.
+	Term    uint64 `json:"term"`
+	RoundMS int64  `json:"round_ms"`
 	// Active is true if the term has a roster with enough members to gossip.
 	Active    bool               `json:"active"`
 	Members   []protocols.NodeID `json:"members"`
@@ -30,7 +32,7 @@ type SourceHooks struct {
 	// OnConviction is called for each conviction that supersedes a relay's previous one, and for those in Saved that
 	// still count.
 	OnConviction func(Conviction)
-	// OnRoster is called in the first round of each term, and after a conviction or a new record.
+	// OnRoster is called in the first round of each term, and after a conviction, a new record or a new round length.
 	OnRoster func(Report)
 }
 
@@ -50,10 +52,13 @@ type Source struct {
 	outbox    outbox
 
 	ballot     ballot
-	voted      uint64      // the last term voted for under this record
-	applicants []applicant // by index in the record
+	voted      [maxScale + 1]uint64 // the last term voted for under this record, by scale
+	applicants []applicant          // by index in the record
 	sentences  map[protocols.NodeID]*sentence
 	failures   map[protocols.NodeID]int // invalid proofs in this term, by sender
+
+	claims   roundClaims
+	heldTill protocols.Time // until then, this agent claims no shorter round
 }
 
 // dormantPoll is the interval at which a dormant source looks for relays in the host's links.
@@ -62,7 +67,7 @@ const dormantPoll = 250 * time.Millisecond
 // NewSource returns a source agent. The hooks in f are called as usual.
 func NewSource(c *Config, f follow.Config, h SourceHooks) *Source {
 	s := &Source{
-		config: c, follow: f, hooks: h,
+		config: c, follow: f, hooks: h, claims: roundClaims{},
 		sentences: map[protocols.NodeID]*sentence{}, failures: map[protocols.NodeID]int{},
 	}
 	s.follow.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
@@ -123,14 +128,21 @@ func (s *Source) schedulePoll() {
 // enter begins to work under the record at the end of links.
 func (s *Source) enter(links []epoch.Link) {
 	t := newTier(s.config, s.follow.Founding, links)
-	s.gossip.reset(t)
-	s.links, s.outbox, s.applicants = links, outbox{}, make([]applicant, len(t.relays))
-	s.ballot, s.voted = newBallot(0, len(t.agents)), 0
+	s.begin(t.scaled(s.claims.scale(t)))
+	s.links, s.applicants = links, make([]applicant, len(t.relays))
+	clear(s.voted[:])
 	s.reviewSentences()
 	if len(t.relays) == 0 {
 		s.schedulePoll()
 	}
 	s.report()
+}
+
+// begin ends all gossip and voting under the previous tier.
+func (s *Source) begin(t *tier) {
+	s.gossip.reset(t)
+	s.outbox = outbox{}
+	s.openBallot(0)
 }
 
 // Bounds implements protocols.Bounded.
@@ -162,6 +174,8 @@ func (s *Source) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 		switch m := m.(type) {
 		case *Ping:
 			s.onPing(e.From, m)
+		case *RoundLength:
+			s.onDemand(e.From, m)
 		case *pag.Verdict:
 			s.onVerdict(e.From, m)
 		default:
@@ -174,8 +188,10 @@ func (s *Source) fromAgent(rank int, m protocols.Message) {
 	switch m := m.(type) {
 	case *View:
 		s.onView(rank, m)
-	case *Proposal:
-		s.onProposal(rank, m)
+	case *Echo:
+		s.onEcho(m)
+	case *RoundLength:
+		s.onClaim(s.gossip.tier.agents[rank], m)
 	case *Vote:
 		s.onVote(rank, m)
 	case *Certified:
@@ -200,6 +216,11 @@ func (s *Source) Timeout(t protocols.Timer) {
 		s.gossip.scheduleTick()
 		s.advanceBallot()
 		s.gossip.prepare()
+		if s.gossip.tier.adaptive() {
+			s.claimRound()
+		}
+	case t.Kind == timerBroadcast:
+		s.endStep()
 	default:
 		s.gossip.timeout(t)
 	}
@@ -239,7 +260,8 @@ func (s *Source) report() {
 	}
 	suspended, barred := s.excluded()
 	s.hooks.OnRoster(Report{
-		Term: roster.Term, Active: t.active(&roster), Members: selected(t.relays, roster.Members),
+		Term: roster.Term << t.scale, RoundMS: t.round.Milliseconds(),
+		Active: t.active(&roster), Members: selected(t.relays, roster.Members),
 		Suspended: selected(t.relays, suspended), Barred: selected(t.relays, barred),
 	})
 }

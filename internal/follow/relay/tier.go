@@ -13,7 +13,14 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-// tier is what one epoch record determines: the agents, the relays, their keys and the schedule.
+const (
+	// maxScale is the largest number of doublings of the round.
+	maxScale = 7
+	// recordBits is the width of the record's epoch in a tier's id. The scale is above it.
+	recordBits = 20
+)
+
+// tier is what one epoch record and one round length determine: the agents, the relays, their keys and the schedule.
 type tier struct {
 	*Config
 	record   *epoch.Record
@@ -21,11 +28,13 @@ type tier struct {
 	relays   protocols.Group // ascending
 	agents   protocols.Group // by rank
 	sources  protocols.Group // the agents, ascending
-	round    time.Duration
 	seed     protocols.Digest
+	// round is minRound, doubled scale times. maxRound is the round at the largest scale that the record allows.
+	round, minRound, maxRound time.Duration
+	scale                     uint8
 }
 
-// newTier returns the tier of the record at the end of verified links.
+// newTier returns the tier of the record at the end of verified links, with its shortest round.
 func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	t := &tier{Config: c, record: founding}
 	seed := binary.BigEndian.AppendUint64([]byte("edgebft/relay/seed/v1"), c.Cluster)
@@ -37,6 +46,12 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	}
 	t.seed = sha256.Sum256(seed)
 	t.enrolled, t.round = c.Relays(t.record)
+	t.minRound, t.maxRound = t.round, t.round
+	if c.MaxRound != nil {
+		for limit := min(c.MaxRound(t.record), t.round<<maxScale); limit > 0 && 2*t.maxRound <= limit; {
+			t.maxRound *= 2
+		}
+	}
 	for _, r := range t.enrolled {
 		t.relays = append(t.relays, r.ID)
 	}
@@ -45,6 +60,26 @@ func newTier(c *Config, founding *epoch.Record, links []epoch.Link) *tier {
 	}
 	t.sources = slices.Sorted(slices.Values(t.agents))
 	return t
+}
+
+// id identifies the tier in all that is signed. With the shortest round it is the record's epoch.
+func (t *tier) id() uint64 { return uint64(t.scale)<<recordBits | t.record.Epoch }
+
+func (t *tier) adaptive() bool { return t.maxRound > t.minRound }
+
+// scaled returns the tier of the same record with another round length.
+func (t *tier) scaled(scale uint8) *tier {
+	other := *t
+	other.scale, other.round = scale, t.minRound<<scale
+	return &other
+}
+
+// scaleFor returns the smallest scale whose round has at least the given length, or else the largest allowed scale.
+func (t *tier) scaleFor(round time.Duration) (scale uint8) {
+	for t.minRound<<scale < min(round, t.maxRound) {
+		scale++
+	}
+	return scale
 }
 
 // index returns the position of a relay in the bitmaps, or -1.

@@ -3,6 +3,8 @@
 package relay
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -34,10 +36,8 @@ func (t timing) add(rank int, now protocols.Time, m *Pong) {
 	}
 }
 
-// obstacle returns the standing that keeps this node out of gossip, or "" if a majority of the agents are near enough
-// and agree with its clock.
-func (t timing) obstacle(now, clock protocols.Time, round time.Duration) string {
-	var answered, near, agreeing int
+// fastest returns the fastest recent sample of each agent that has one, in ascending order of delay.
+func (t timing) fastest(now protocols.Time, round time.Duration) (list []sample) {
 	for _, samples := range t {
 		var best *sample
 		for i, s := range samples {
@@ -45,9 +45,27 @@ func (t timing) obstacle(now, clock protocols.Time, round time.Duration) string 
 				best = &samples[i]
 			}
 		}
-		if best == nil {
-			continue
+		if best != nil {
+			list = append(list, *best)
 		}
+	}
+	slices.SortFunc(list, func(a, b sample) int { return cmp.Compare(a.delay, b.delay) })
+	return list
+}
+
+// delay returns the one-way delay within which a majority of the agents are, or 0 if fewer have answered.
+func (t timing) delay(now protocols.Time, round time.Duration) time.Duration {
+	if list := t.fastest(now, round); len(list) > len(t)/2 {
+		return list[len(t)/2].delay
+	}
+	return 0
+}
+
+// obstacle returns the standing that keeps this node out of gossip, or "" if a majority of the agents are near enough
+// and agree with its clock.
+func (t timing) obstacle(now, clock protocols.Time, round time.Duration) string {
+	var answered, near, agreeing int
+	for _, best := range t.fastest(now, round) {
 		answered++
 		if best.delay < round/toleranceShare {
 			near++

@@ -25,16 +25,19 @@ import (
 func agentID(replica protocols.NodeID) protocols.NodeID { return protocols.FirstAgent + replica }
 func relayID(i int) protocols.NodeID                    { return protocols.FirstAgent + 1000 + protocols.NodeID(i) }
 
-// setup describes relays beside four replicas of PBFT that certify about one block per round.
+// setup describes relays beside replicas that certify about one block per round.
 type setup struct {
-	relays  int           // default 8
-	round   time.Duration // default 500 ms
-	way     string
-	seed    uint64
-	real    bool
-	clocks  map[protocols.NodeID]time.Duration
-	attacks map[protocols.NodeID]string
-	hook    cluster.Hook // sees what the other agents and relays send
+	relays   int           // default 8
+	round    time.Duration // default 500 ms
+	maxRound time.Duration
+	protocol func() protocols.Entry // default PBFT
+	faults   int                    // default 1
+	way      string
+	seed     uint64
+	real     bool
+	clocks   map[protocols.NodeID]time.Duration
+	attacks  map[protocols.NodeID]string
+	hook     cluster.Hook // sees what the other agents and relays send
 }
 
 type world struct {
@@ -47,8 +50,8 @@ type world struct {
 	relay    []*Relay
 	source   []*Source
 	// convictions and reports are per agent; rosters are the reports of agent 0 by term.
-	convictions [4][]Conviction
-	reports     [4]Report
+	convictions [][]Conviction
+	reports     []Report
 	rosters     map[uint64]Report
 	sent        []protocols.WireMessage // one entry per copy
 	votes       map[[3]uint64]protocols.Digest
@@ -58,12 +61,19 @@ type world struct {
 func newWorld(t *testing.T, s setup) *world {
 	t.Helper()
 	s.relays, s.round = cmp.Or(s.relays, 8), cmp.Or(s.round, 500*time.Millisecond)
+	entry, f := pbft.Protocol(), cmp.Or(s.faults, 1)
+	if s.protocol != nil {
+		entry = s.protocol()
+	}
+	n := entry.Replicas(f)
 	w := &world{
-		setup: s, t: t, relay: make([]*Relay, s.relays), source: make([]*Source, 4),
-		founding: epoch.Founding(protocols.Byzantine, make([]epoch.Member, 4), 1, 1, nil),
+		setup: s, t: t, relay: make([]*Relay, s.relays), source: make([]*Source, n),
+		convictions: make([][]Conviction, n), reports: make([]Report, n),
+		founding: epoch.Founding(entry.FaultModel, make([]epoch.Member, n), f, 1, nil),
 		rosters:  map[uint64]Report{}, votes: map[[3]uint64]protocols.Digest{}, actions: map[protocols.NodeID]func(){},
 	}
 	w.config = &Config{Cluster: cluster.ID, Way: cmp.Or(s.way, wayPAG), Evict: true, Agent: agentID, Relays: w.enrolled}
+	w.config.MaxRound = func(*epoch.Record) time.Duration { return s.maxRound }
 	g := &w.config.Gossip
 	var err error
 	*g, err = Defaults(0)
@@ -77,7 +87,7 @@ func newWorld(t *testing.T, s setup) *world {
 	}
 	tier := w.tier()
 	w.World = cluster.New(t, cluster.Setup{
-		Entry: pbft.Protocol(), Clients: 1, PerClient: 1 << 20, Seed: s.seed, Options: map[string]int64{"block": 2},
+		Entry: entry, F: f, Clients: 1, PerClient: 1 << 20, Seed: s.seed, Options: map[string]int64{"block": 2},
 		Readers: slices.Concat(tier.agents, tier.relays),
 		Config: func(c *netsim.Config) {
 			types := MessageTypes()
@@ -96,10 +106,12 @@ func newWorld(t *testing.T, s setup) *world {
 func (w *world) addNodes() {
 	options, err := protocols.ResolveOptions(w.Entry.Options, w.Options)
 	require.NoError(w.t, err)
+	n, faults := len(w.source), int(w.founding.F)
 	ledger := &follow.Ledger{Founding: w.founding, Window: 1, Config: func(*epoch.Record) *protocols.Config {
-		return &protocols.Config{N: 4, F: 1, Replicas: protocols.Replicas(4), Options: options, NewApplication: w.App}
+		return &protocols.Config{N: n, F: faults, Replicas: protocols.Replicas(n), Options: options, NewApplication: w.App}
 	}}
-	for i, replica := range protocols.Replicas(4) {
+	ledger.Speculative = w.Entry.Finality == protocols.Speculative
+	for i, replica := range protocols.Replicas(n) {
 		w.add(agentID(replica), func() (node, *gossip) {
 			h := SourceHooks{
 				OnConviction: func(c Conviction) { w.convictions[i] = append(w.convictions[i], c) },
@@ -267,6 +279,21 @@ func (w *world) terms(id protocols.NodeID) (terms []uint64) {
 		}
 	}
 	return terms
+}
+
+// leastShare runs through a range of terms, and returns the percentage in which the worst-off relay gossips.
+func (w *world) leastShare(first, end int) int {
+	terms := make([]int, w.relays)
+	for term := first; term < end; term++ {
+		w.runTo(term, 5)
+		w.sent = nil
+		for i, r := range w.relay {
+			if r.Standing() == Member {
+				terms[i]++
+			}
+		}
+	}
+	return 100 * slices.Min(terms) / (end - first)
 }
 
 // sentOf returns the sent messages of one type that satisfy a condition.

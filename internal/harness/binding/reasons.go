@@ -68,6 +68,7 @@ var includedReasons = map[string]string{
 	"follow.Submit.(unsealed)":       overTLS,
 	"relay.Ping.(unsealed)":          overTLS,
 	"relay.Pong.(unsealed)":          overTLS,
+	"relay.RoundLength.(unsealed)":   overTLS,
 	"pag.Ask.(unsealed)":             overTLS,
 	"pag.Idle.(unsealed)":            overTLS,
 	"pag.Withheld.(unsealed)":        overTLS,

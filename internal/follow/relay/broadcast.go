@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package relay
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// The agents exchange their views by Dolev-Strong broadcast. In step k of f+1, an agent accepts a view that k agents
+// have signed, and passes it on with its own signature at the end of that step. A view that is accepted in the last
+// step has the signature of a correct agent, which has sent it to all others. With timely links, all correct agents
+// therefore end with the same views, whenever and to whomever the faulty agents send theirs.
+
+// received is what an agent has accepted from one author.
+type received struct {
+	view        *View
+	digest      protocols.Digest
+	equivocated bool // the author has signed a second view, so neither counts
+}
+
+// agreed returns the views that count, in ascending order of rank.
+func (b *ballot) agreed() (views []View) {
+	for _, r := range b.views {
+		if r.view != nil && !r.equivocated {
+			views = append(views, *r.view)
+		}
+	}
+	return views
+}
+
+func (s *Source) onView(rank int, v *View) {
+	b := &s.ballot
+	if v.Signature.Rank != uint32(rank) || b.views[rank].view != nil {
+		return
+	}
+	if s.accept(&Witnessed{View: *v}); b.views[rank].view != nil {
+		s.shareConviction(rank, v)
+	}
+}
+
+func (s *Source) onEcho(m *Echo) {
+	for i := range m.Views {
+		if !s.accept(&m.Views[i]) {
+			return
+		}
+	}
+}
+
+// accept records a view that is new and has enough signatures for the current step. It returns false if the view is
+// invalid.
+func (s *Source) accept(w *Witnessed) bool {
+	t, b, a, v := s.gossip.tier, &s.ballot, s.gossip.env.Auth(), &w.View
+	if v.Record != t.id() || v.Term != b.term || v.Signature.Rank >= uint32(len(b.views)) {
+		return false
+	}
+	r, d := &b.views[v.Signature.Rank], v.digest(a)
+	if r.equivocated || r.digest == d || len(w.Witnesses) < b.steps {
+		return true
+	}
+	if !t.signed(a, tagView, d, v.Signature) {
+		return false
+	}
+	signers := []uint32{v.Signature.Rank}
+	for _, x := range w.Witnesses {
+		if slices.Contains(signers, x.Rank) || !t.signed(a, tagEcho, d, x) {
+			return false
+		}
+		signers = append(signers, x.Rank)
+	}
+	*r = received{view: v, digest: d, equivocated: r.view != nil}
+	b.unsent = append(b.unsent, *w)
+	return true
+}
+
+// endStep passes on the views that were accepted in this step, or votes after the last step. The first step takes a
+// round. The others matter only beside faulty agents, and share a second round.
+func (s *Source) endStep() {
+	g, b, a := &s.gossip, &s.ballot, s.gossip.env.Auth()
+	if b.steps++; b.steps == 1 {
+		s.proposeToOldAgents()
+	}
+	faults := int(g.tier.record.F)
+	if b.steps > faults {
+		s.vote(b.agreed())
+		return
+	}
+	for i := range b.unsent {
+		w := &b.unsent[i]
+		own := Signature{Rank: uint32(s.rank()), Value: a.Sign(tagEcho, w.View.digest(a))}
+		w.Witnesses = append(slices.Clip(w.Witnesses), own)
+	}
+	if len(b.unsent) > 0 {
+		g.env.Multicast(g.tier.agents, &Echo{Views: b.unsent})
+	}
+	b.unsent, b.timer = nil, g.env.SetTimer(g.tier.round/time.Duration(faults), timerBroadcast, 0)
+}
