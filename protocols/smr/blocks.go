@@ -30,6 +30,8 @@ type keptBlock struct {
 	endPosition uint64 // position of the block's last request in the history
 	requests    []protocols.Request
 	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate
+	// voteDeadline is when streams stop waiting for the block's certificate.
+	voteDeadline protocols.Time
 }
 
 // appendRequest appends a request to the open block, or opens a block with its first request. A block that a state
@@ -78,12 +80,31 @@ func (b *blockLog) setOwnVote(m *Certify) {
 	}
 }
 
+// firstEndingFrom returns the oldest complete block that ends at or after a position, or nil.
+func (b *blockLog) firstEndingFrom(position uint64) *keptBlock {
+	i := sort.Search(len(b.completeBlocks), func(i int) bool { return b.completeBlocks[i].endPosition >= position })
+	if i == len(b.completeBlocks) {
+		return nil
+	}
+	return &b.completeBlocks[i]
+}
+
 func (b *blockLog) requestsEndingAt(end uint64) []protocols.Request {
-	if i := sort.Search(len(b.completeBlocks), func(i int) bool { return b.completeBlocks[i].endPosition >= end }); i < len(b.completeBlocks) &&
-		b.completeBlocks[i].endPosition == end {
-		return b.completeBlocks[i].requests
+	if k := b.firstEndingFrom(end); k != nil && k.endPosition == end {
+		return k.requests
 	}
 	return nil
+}
+
+// maxSpan returns a bound on the requests in the complete blocks, in multiples of the block size.
+func (b *blockLog) maxSpan() uint64 {
+	switch {
+	case b.disabled:
+		return 0
+	case b.blockSize == 1: // blocks of one request may follow coalesced blocks that have reached their limit
+		return (retainedRequestsPerBlock + 1) * uint64(b.maxBlocks)
+	}
+	return uint64(b.maxBlocks)
 }
 
 // blocksUpTo returns the blocks to log with the state after index requests: the certified blocks up to that point, and
@@ -104,7 +125,7 @@ func (x *notary) blocksUpTo(index uint64, withUnsigned bool) (list []Block) {
 		begin := k.endPosition - uint64(len(k.requests))
 		if c := x.certs.certificateAt(k.endPosition); k.endPosition <= index && c != nil {
 			add(*c, k.requests)
-		} else if m := k.ownVote; withUnsigned && m != nil && k.endPosition <= index && k.endPosition > x.certs.lastCertified() {
+		} else if m := k.ownVote; withUnsigned && m != nil && k.endPosition <= index && x.certs.lacks(k.endPosition) {
 			add(Certificate{Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}, k.requests)
 		} else if begin < index && index < k.endPosition || k.endPosition == index {
 			add(Certificate{}, k.requests[:index-begin])
@@ -148,33 +169,37 @@ func (x *notary) restoreBlocks(list []Block) {
 
 // onFetchBlock handles FETCH-BLOCK. It sends the oldest certified block after the requested position. If this replica
 // has only a certificate, it sends that, so that the reader tries another replica. If no later block is certified, it
-// does not respond. A reader that is a client is also sent the following blocks as soon as they are certified, because
-// its users are waiting for their transactions.
+// does not respond. A request for the beginning of a block also subscribes the reader to the following blocks.
 func (x *notary) onFetchBlock(from protocols.NodeID, m *FetchBlock) {
 	i := x.cfg.Readers.Index(from)
 	switch {
 	case i < 0:
 	case m.After == padding.Query:
 		x.onPaddingQuery(from)
-	case from.IsClient() && m.From == 0:
-		x.blockStreams[i] = blockStream{sentUpTo: m.After, endPosition: m.After + blocksPushedPerFetch*x.opt.Block}
-		x.pushBlocks(i)
+	case m.From == 0:
+		x.subscribe(i, m.After)
 	default:
 		if answer := x.blockAfter(m.After, m.From); answer.Certificate.Applied > 0 {
-			x.sendBlock(from, &answer)
+			x.sendBlock(from, &answer, x.budget.AllowReader)
 		}
 	}
 }
 
+// rateLimit is a method of budget.Budget.
+type rateLimit func(to protocols.NodeID, item budget.Item, size int) bool
+
 // sendBlock sends a piece of a block if the reader's rate limit allows it, and reports whether it did. The piece's
 // offset is rounded for that limit, so that a reader cannot disguise repeated requests by varying the offset slightly.
-func (x *notary) sendBlock(to protocols.NodeID, m *Block) bool {
+func (x *notary) sendBlock(to protocols.NodeID, m *Block, allow rateLimit) bool {
 	requests, offset := x.blocks.requestsEndingAt(m.Certificate.Applied), 0
 	for i := range min(uint64(m.From), uint64(len(requests))) {
 		offset += len(requests[i].Op)
 	}
 	item := budget.Item{Tag: TagBlock, A: m.Certificate.Applied, B: uint64(offset / (maxBlockPieceBytes / 2))}
-	ok := x.budget.AllowReader(to, item, m.Msgsize())
+	if len(m.Requests) == 0 { // a certificate alone is not a copy of its block
+		item.B = probeOffset
+	}
+	ok := allow(to, item, m.Msgsize())
 	if ok {
 		x.env.Send(to, m)
 	}
@@ -200,40 +225,6 @@ func (x *notary) blockAfter(after uint64, from uint32) (answer Block) {
 		break
 	}
 	return answer
-}
-
-// blockStream is a reading client's subscription to newly certified blocks.
-type blockStream struct {
-	// Blocks have been sent up to position sentUpTo in the history. The subscription ends at endPosition.
-	sentUpTo, endPosition uint64
-}
-
-// blocksPushedPerFetch is the number of blocks that are pushed to a client per FETCH-BLOCK.
-const blocksPushedPerFetch = 256
-
-// pushBlocks sends newly certified blocks to reader i.
-func (x *notary) pushBlocks(i int) {
-	for s := &x.blockStreams[i]; s.sentUpTo < s.endPosition; {
-		b := x.blockAfter(s.sentUpTo, 0)
-		at := b.Certificate.Applied
-		if at == 0 || len(b.Requests) == 0 && at > x.finalizedRequestCount() {
-			return // the next block is not available yet
-		}
-		if !x.sendBlock(x.cfg.Readers[i], &b) {
-			return // the next certificate or FETCH-BLOCK resumes the stream
-		}
-		if uint64(len(b.Requests)) < x.opt.Block { // the reader must fetch the rest of this block itself
-			s.endPosition = 0
-		}
-		s.sentUpTo = at
-	}
-}
-
-// pushBlocksToAll sends newly certified blocks to all subscribed readers.
-func (x *notary) pushBlocksToAll() {
-	for i := range x.blockStreams {
-		x.pushBlocks(i)
-	}
 }
 
 // countRequestsThatFit returns the length of the longest prefix of requests whose operations fit in limit bytes. The

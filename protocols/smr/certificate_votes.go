@@ -3,6 +3,7 @@
 package smr
 
 import (
+	"slices"
 	"sort"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -17,7 +18,10 @@ const CertificatesKept = 8
 // that window, so faulty replicas cannot evict the votes of correct ones. The window grows with the number of retained
 // certificates: with very small blocks, a single batch puts replicas many blocks apart.
 //
-// Memory: one vote per replica for each block of the window, and capacity() certificates.
+// Readers need a certificate for every block, and a Byzantine replica that signs selectively makes later certificates
+// form first. With readers, votes are therefore also collected for all retained blocks that still lack a certificate.
+//
+// Memory: one vote per replica for each block of the window and of retainedSpan, and capacity() certificates.
 type certifier struct {
 	blockSize uint64 // requests per block; 0 disables certificates
 	// quorum is the number of matching votes that form a certificate: f+1.
@@ -29,8 +33,10 @@ type certifier struct {
 	minVoteWindow uint64
 	// finalityLag widens the vote window by this many blocks, because replicas reach finality at different times.
 	finalityLag uint64
-	self        protocols.NodeID
-	// pendingVotes holds the votes for the blocks after the last certificate, oldest block first.
+	// retainedSpan extends the vote window backwards over the blocks retained for readers. It is 0 without readers.
+	retainedSpan uint64
+	self         protocols.NodeID
+	// pendingVotes holds the votes for the blocks that lack a certificate, oldest block first.
 	pendingVotes  []certifyVotes
 	retainedCerts []Certificate // oldest first
 	lastStateCert Certificate   // the latest certificate that includes a checkpoint digest
@@ -78,19 +84,35 @@ func (c *certifier) certificateAt(applied uint64) *Certificate {
 	return nil
 }
 
+// lacks reports whether a certificate for the block that ends at a position is missing and would be retained.
+func (c *certifier) lacks(applied uint64) bool {
+	return applied > c.floor() && c.certificateAt(applied) == nil
+}
+
+// floor returns the position up to which no further certificates are needed.
+func (c *certifier) floor() uint64 {
+	switch {
+	case c.retainedSpan == 0:
+		return c.lastCertified()
+	case len(c.retainedCerts) >= c.capacity():
+		return c.retainedCerts[0].Applied
+	}
+	return 0
+}
+
 // add counts a vote with a verified signature, and returns the certificate if the vote completes one. executed is this
 // replica's position. Only a peer's first vote for a block counts. This replica's own vote replaces its earlier one,
 // because it votes again after a state transfer has repaired a diverged state.
 func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *Certificate {
-	if c.blockSize == 0 || m.Applied%c.blockSize != 0 || m.Applied <= c.lastCertified() {
+	if c.blockSize == 0 || m.Applied%c.blockSize != 0 || !c.lacks(m.Applied) {
 		return nil
 	}
 	number, now, span := m.Applied/c.blockSize, executed/c.blockSize, c.voteWindow()+c.finalityLag
-	if number > now+span || number+span <= now {
+	if number > now+span || number+span+c.retainedSpan <= now {
 		return nil
 	}
 	stale := 0
-	for stale < len(c.pendingVotes) && c.pendingVotes[stale].blockEnd/c.blockSize+span <= now {
+	for stale < len(c.pendingVotes) && c.pendingVotes[stale].blockEnd/c.blockSize+span+c.retainedSpan <= now {
 		stale++
 	}
 	c.dropOldestVotes(stale)
@@ -109,7 +131,7 @@ func (c *certifier) add(signer protocols.NodeID, m *Certify, executed uint64) *C
 
 // votesFor returns the votes for the block that ends at the given position, creating an entry if necessary.
 func (c *certifier) votesFor(applied uint64) *certifyVotes {
-	i := sort.Search(len(c.pendingVotes), func(i int) bool { return c.pendingVotes[i].blockEnd >= applied })
+	i := c.pendingIndex(applied)
 	if i == len(c.pendingVotes) || c.pendingVotes[i].blockEnd != applied {
 		c.pendingVotes = append(c.pendingVotes, certifyVotes{})
 		copy(c.pendingVotes[i+1:], c.pendingVotes[i:])
@@ -118,7 +140,7 @@ func (c *certifier) votesFor(applied uint64) *certifyVotes {
 	return &c.pendingVotes[i]
 }
 
-// certify builds a certificate from the votes, and discards the pending votes up to its block.
+// certify builds a certificate from the votes, and discards the pending votes that are no longer needed.
 func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 	sort.Slice(votes, func(i, j int) bool { return votes[i].signer < votes[j].signer })
 	cert := Certificate{Epoch: m.Epoch, Applied: m.Applied, Block: m.Block, Root: m.Root, State: m.State}
@@ -126,16 +148,23 @@ func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 		cert.Signers = append(cert.Signers, v.signer)
 		cert.Signatures = append(cert.Signatures, v.signature)
 	}
-	if m.State != (protocols.Digest{}) {
+	if m.State != (protocols.Digest{}) && m.Applied > c.lastStateCert.Applied {
 		c.lastStateCert = cert
 	}
-	done := 0
-	for done < len(c.pendingVotes) && c.pendingVotes[done].blockEnd <= m.Applied {
-		done++
-	}
-	c.dropOldestVotes(done)
 	c.retainedCerts = appendBounded(c.retainedCerts, c.capacity(), cert)
-	return &c.retainedCerts[len(c.retainedCerts)-1]
+	kept, i := c.retainedCerts, len(c.retainedCerts)-1
+	for ; i > 0 && kept[i-1].Applied > cert.Applied; i-- {
+		kept[i-1], kept[i] = kept[i], kept[i-1]
+	}
+	done := c.pendingIndex(m.Applied)
+	c.pendingVotes = slices.Delete(c.pendingVotes, done, done+1)
+	c.dropOldestVotes(c.pendingIndex(c.floor() + 1))
+	return &kept[i]
+}
+
+// pendingIndex returns the number of pending blocks that end before a position.
+func (c *certifier) pendingIndex(position uint64) int {
+	return sort.Search(len(c.pendingVotes), func(i int) bool { return c.pendingVotes[i].blockEnd >= position })
 }
 
 // appendBounded appends x to list and evicts the oldest elements beyond limit. Their slots are freed when append
@@ -255,6 +284,7 @@ func (x *notary) certify(m *Certify, broadcast bool) {
 	if broadcast {
 		x.env.Multicast(x.cfg.Replicas, m)
 	}
+	x.blocks.expectVotes(m.Applied, x.env.Now())
 	x.countCertify(x.env.Self(), m)
 }
 

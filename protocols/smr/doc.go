@@ -41,15 +41,16 @@
 // left a replica in the middle of a block, it lacks that block, and [Reader] fetches it from another replica. Blocks
 // are logged with the state, so they survive a crash of all replicas. A reader that has fallen behind the retained
 // blocks can request a snapshot instead (Reader.Restore); a certificate covers the whole snapshot, so the reader need
-// not trust any replica. A reader that is a client, as in the portal, receives blocks as soon as they are certified, up
-// to a few hundred beyond its last request.
+// not trust any replica. Replicas stream blocks to their readers as soon as they are certified (block_streams.go), and
+// a reader leaves a source that is slower than the ledger (reader_probes.go).
 //
 // For a backup, a client listed in protocols.Config.Keepers can at any time have the replicas sign the full state, and
 // then copy it ([Copier]). Another cluster can be restored from that copy (protocols.Config.Inherited).
 //
 // CERTIFY is not retransmitted. A replica can lack a certificate if it misses a CERTIFY, or if it is
 // ReplicaOptions.Certificates/2 blocks behind or ahead of the others. The next block's certificate fills the gap,
-// because it covers the whole prefix. If that takes too long, choose a smaller B.
+// because it covers the whole prefix. If that takes too long, choose a smaller B. Readers need the certificate of each
+// block, so a replica with readers also accepts late votes for all blocks that it retains.
 //
 // Everything that [Replica] executes is final. A speculative protocol uses a [Notary], which signs a block only when it
 // can no longer be rolled back: at a stable checkpoint, or once the witnesses of a view or instance have confirmed it

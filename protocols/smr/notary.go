@@ -49,12 +49,13 @@ func newNotary(cfg *protocols.Config, opt ReplicaOptions) notary {
 	certs := certifier{
 		blockSize: opt.Block, quorum: protocols.WeakQuorum(cfg.F), maxCertificates: opt.Certificates, self: cfg.Self,
 	}
+	blocks := blockLog{
+		blockSize: opt.Block, maxBlocks: certs.capacity() + int(certs.voteWindow()), disabled: len(cfg.Readers) == 0,
+	}
+	certs.retainedSpan = blocks.maxSpan()
 	return notary{
 		cfg: cfg, opt: opt, lastSnapshotAt: longAgo, certs: certs, blockStreams: make([]blockStream, len(cfg.Readers)),
-		blocks: blockLog{
-			blockSize: opt.Block, maxBlocks: certs.capacity() + int(certs.voteWindow()),
-			disabled: len(cfg.Readers) == 0,
-		},
+		blocks: blocks,
 	}
 }
 
@@ -112,7 +113,7 @@ func (x *notary) bounds(dst []protocols.Bound) []protocols.Bound {
 	return append(dst,
 		protocols.Bound{
 			Quantity: "blocks with votes for a certificate", Value: uint64(len(x.certs.pendingVotes)),
-			Max: 2 * (x.certs.voteWindow() + x.certs.finalityLag),
+			Max: 2*(x.certs.voteWindow()+x.certs.finalityLag) + x.certs.retainedSpan,
 		},
 		protocols.Bound{Quantity: "certificates", Value: uint64(len(x.certs.retainedCerts)), Max: uint64(x.certs.capacity())},
 		protocols.Bound{

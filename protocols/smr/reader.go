@@ -10,8 +10,9 @@ import (
 )
 
 // Reader fetches certified blocks for the node that embeds it, which must be listed in protocols.Config.Readers. It
-// queries its preferred replica, and the others for blocks that this replica skipped because it was down or lacks a
-// certificate. Every block is verified, so any replica can serve it.
+// stays subscribed to its preferred replica, which streams blocks as they are certified. It turns to the others for
+// blocks that this replica lacks, and whenever its source is slower than the ledger. Every block is verified, so any
+// replica can serve it.
 //
 // Blocks are delivered in ascending order. There is a gap if all replicas have pruned a block, for example because the
 // reader was offline for too long. If Restore is set, the reader then fetches a snapshot from after the gap.
@@ -46,11 +47,13 @@ type Reader struct {
 	requests  []protocols.Request
 	timer     protocols.TimerID
 	catchUp   readerCatchUp
-	// Replicas push blocks to a reader that is a client. subscribedPosition is the position in the last FETCH-BLOCK,
-	// and receivedPush is set if a block has arrived since the timer was set.
-	subscribedPosition uint64
-	receivedPush       bool
-	deliveredBlock     bool // a block has been delivered since Start
+	probes    readerProbes
+
+	subscribedAt   []uint64            // by replica, the position in the last FETCH-BLOCK
+	gracePolls     int                 // timeouts that may pass before the source counts as silent
+	lastPiece      []protocols.Request // the previous piece of the block being fetched, or nil
+	acknowledges   bool                // every block from the source is followed by FETCH-BLOCK
+	deliveredBlock bool                // a block has been delivered since Start
 }
 
 // blockSearch tracks a Reader's round of queries for the next block. The reader skips a gap only after it has tried
@@ -63,7 +66,12 @@ type blockSearch struct {
 	laterBlockSource  protocols.NodeID // the replica that offered laterBlockEnd
 	skippingGap       bool             // no replica had the next block, so the reader is fetching a later one
 	unreliableSources Bitset           // replicas that offered a later block and have not delivered it
+	gapWitnesses      Bitset           // replicas that reported that they lack the next block
+	gapDeadline       protocols.Time   // when fewer than f+1 of them suffice; 0 before the first complete round
 }
+
+// gapPolls is how long a reader waits for f+1 reports of a gap, in multiples of Reader.Every.
+const gapPolls = 40
 
 // restart resets the search, so that all replicas are asked again. It keeps unreliableSources. Otherwise a Byzantine
 // replica could stall every search by offering a block and then withholding it.
@@ -73,24 +81,55 @@ const timerReader uint32 = 0x5304
 
 // Start starts reading after the given position in the history.
 func (r *Reader) Start(env protocols.Env, after uint64) {
-	r.env, r.position, r.source = env, after, r.Beside
-	r.sendFetch()
+	r.env, r.position, r.subscribedAt = env, after, make([]uint64, r.Config.N)
+	r.probes = readerProbes{target: r.Beside, sentAt: env.Now(), position: after, outstanding: make([]bool, r.Config.N)}
+	r.fetchFrom(r.Beside)
 }
 
 // After returns the position in the history up to which blocks have been delivered.
 func (r *Reader) After() uint64 { return r.position }
 
-func (r *Reader) sendFetch() {
-	r.env.Send(r.source, &FetchBlock{After: r.position, From: uint32(len(r.requests))})
-	r.subscribedPosition, r.receivedPush = r.position, false
+// subscribe opens or renews a replica's stream.
+func (r *Reader) subscribe(at protocols.NodeID) {
+	r.subscribedAt[at] = r.position
+	r.env.Send(at, &FetchBlock{After: r.position})
+}
+
+func (r *Reader) restartTimer(gracePolls int) {
+	r.gracePolls = gracePolls
 	r.env.CancelTimer(r.timer)
 	r.timer = r.env.SetTimer(r.Every, timerReader, 0)
 }
 
 // fetchFrom discards any partial block and queries the given replica.
 func (r *Reader) fetchFrom(at protocols.NodeID) {
-	r.source, r.cert, r.requests = at, nil, nil
-	r.sendFetch()
+	r.source = at
+	r.discardPieces()
+	r.subscribe(at)
+	r.restartTimer(0)
+}
+
+func (r *Reader) discardPieces() { r.cert, r.requests, r.lastPiece = nil, nil, nil }
+
+// fetchNextPiece asks the source for the piece that follows the given one. A correct replica fills its pieces, so a
+// piece that would have fitted into the previous one does not extend the timeout.
+func (r *Reader) fetchNextPiece(piece []protocols.Request) {
+	r.env.Send(r.source, &FetchBlock{After: r.position, From: uint32(len(r.requests))})
+	n := len(r.lastPiece)
+	if n == 0 || countRequestsThatFit(r.requests[len(r.requests)-len(piece)-n:], maxBlockPieceBytes) == n {
+		r.restartTimer(pollsPerProbe - 1)
+	}
+	r.lastPiece = piece
+}
+
+// gapConfirmed reports whether the next block may be given up. A Byzantine replica can offer a later block while the
+// votes for the next one are in transit, so the reader waits for f+1 replicas to report the gap, or for gapPolls.
+func (r *Reader) gapConfirmed() bool {
+	s := &r.search
+	if s.gapDeadline == 0 {
+		s.gapDeadline = r.env.Now().Add(gapPolls * r.Every)
+	}
+	return s.gapWitnesses.Len() > r.Config.F || r.env.Now() >= s.gapDeadline
 }
 
 // nextSource tries the next replica. If no replica has the next block, it fetches a snapshot or skips to the earliest
@@ -102,6 +141,8 @@ func (r *Reader) nextSource() {
 		r.startSearch((r.source + 1) % protocols.NodeID(r.Config.N))
 	case r.search.missCount < r.Config.N:
 		r.fetchFrom((r.source + 1) % protocols.NodeID(r.Config.N))
+	case r.search.laterBlockEnd > 0 && !r.gapConfirmed():
+		r.search.restart() // retry at the next timeout
 	case r.search.laterBlockEnd > 0 && r.Restore != nil:
 		r.startCatchUp(r.search.laterBlockSource)
 	case r.search.laterBlockEnd > 0:
@@ -139,30 +180,36 @@ func (r *Reader) Timeout(t protocols.Timer) bool {
 		r.onCatchUpTimeout()
 		return true
 	}
+	if r.gracePolls > 0 {
+		r.restartTimer(r.gracePolls - 1)
+		return true
+	}
 	if r.search.missCount > 0 && !r.search.skippingGap {
 		if r.nextSource(); r.timer == t.ID { // the search has ended without a block
-			r.timer = r.env.SetTimer(r.Every, timerReader, 0)
+			r.restartTimer(0)
 		}
 		return true
 	}
-	if r.receivedPush { // the source is still pushing blocks
-		r.receivedPush = false
-		r.timer = r.env.SetTimer(r.Every, timerReader, 0)
-		return true
+	// A silent replica either has no new block or is faulty, so the reader also probes the others.
+	if r.pollCount++; r.pollCount%pollsPerProbe == 0 && r.Config.N > 1 {
+		r.probe(0)
+		r.restartTimer(0)
+	} else {
+		r.startSearch(r.Beside)
 	}
-	// A silent replica either has no new block or is down, so every fourth poll goes to another replica.
-	r.pollCount++
-	at := r.Beside
-	if n := r.Config.N; r.pollCount%4 == 0 && n > 1 {
-		at = (at + 1 + protocols.NodeID(r.pollCount/4%(n-1))) % protocols.NodeID(n)
-	}
-	r.startSearch(at)
 	return true
 }
 
 // OnBlock handles BLOCK.
 func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	c := &m.Certificate
+	if from < 0 || int(from) >= r.Config.N {
+		return
+	}
+	if m.From == probeOffset {
+		r.onProbeReply(from, c)
+		return
+	}
 	size := r.Block
 	if size == 1 { // the block may be coalesced
 		size = uint64(max(1, len(m.Requests)))
@@ -170,8 +217,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	if r.catchUp.active {
 		// Blocks that were pushed before a restart look as if the next block had been pruned. So the first block may still
 		// end a catch-up. Later ones may not, or a Byzantine replica could keep the reader behind.
-		if !r.deliveredBlock && r.catchUp.transfer == nil && c.Applied <= r.position+size && from.IsReplica() &&
-			r.env.Self().IsClient() {
+		if !r.deliveredBlock && r.catchUp.transfer == nil && c.Applied <= r.position+size {
 			r.onStreamedBlock(from, m)
 		}
 		if r.catchUp.active && from == r.source && len(m.Requests) == 0 {
@@ -179,12 +225,14 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		}
 		return
 	}
-	// If this reader is a client, every replica that it has ever queried pushes new blocks to it (see
-	// notary.pushBlocks). Take the next block from whichever replica sends it first. Ignore pushed blocks that are
-	// further ahead: the client may have subscribed to them before a restart, so they do not show that the next block
-	// was pruned.
+	isNext := len(m.Requests) > 0 && c.Applied <= r.position+size
+	if !isNext && c.Applied > r.position {
+		r.search.gapWitnesses.Add(int(from))
+	}
+	// Several streams may be open. Take the next block from whichever replica sends it first. Blocks that are further
+	// ahead start no search: the reader may have subscribed to them before a restart.
 	if from != r.source {
-		if r.cert == nil && c.Applied <= r.position+size && from.IsReplica() && r.env.Self().IsClient() {
+		if isNext {
 			r.onStreamedBlock(from, m)
 		}
 		return
@@ -205,7 +253,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 	// Use the certificate that was verified with the block's first piece. Later pieces carry unverified copies.
 	c = r.cert
-	if !r.search.skippingGap && (len(m.Requests) == 0 || c.Applied > r.position+size) {
+	if !r.search.skippingGap && !isNext {
 		if len(m.Requests) > 0 && !r.search.unreliableSources.Has(int(from)) &&
 			(r.search.laterBlockEnd == 0 || c.Applied < r.search.laterBlockEnd) {
 			r.search.laterBlockEnd, r.search.laterBlockSource = c.Applied, from
@@ -218,7 +266,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 	r.requests = append(r.requests, m.Requests...)
 	if uint64(len(r.requests)) < r.Block {
-		r.sendFetch()
+		r.fetchNextPiece(m.Requests)
 		return
 	}
 	if err := r.acceptBlock(from, c, r.requests); err != nil {
@@ -250,14 +298,27 @@ func (r *Reader) acceptBlock(from protocols.NodeID, c *Certificate, requests []p
 	if tree.Root() != c.Block || slices.ContainsFunc(requests, hasIdentifier) {
 		return errBlockMismatch
 	}
+	streamClosed := r.lastPiece != nil || c.Applied > r.position+uint64(len(requests))
+	// Replicas of earlier releases stream only to clients. An agent that fills a gap therefore asks for every block.
+	r.acknowledges = from != r.Beside && !r.env.Self().IsClient() &&
+		(r.search.missCount > 0 || r.acknowledges && from == r.source)
 	r.source, r.position, r.deliveredBlock, r.catchUp.active = from, c.Applied, true, false
-	r.search.unreliableSources.Clear()
-	if r.env.Self().IsClient() && r.position-r.subscribedPosition < blocksPushedPerFetch/2*r.Block {
-		r.cert, r.requests, r.receivedPush = nil, nil, true
-		r.search.restart()
-	} else {
-		r.startSearch(from) // the same replica may have further blocks
+	r.search = blockSearch{}
+	r.discardPieces()
+	switch p := &r.probes; {
+	case p.switchPending:
+		p.switchPending = false
+		r.fetchFrom(p.ahead)
+	case streamClosed || r.acknowledges:
+		r.fetchFrom(from)
 	}
+	r.gracePolls = 1
+	for _, id := range [...]protocols.NodeID{from, r.Beside} {
+		if r.position-r.subscribedAt[id] >= blocksPerRenewal*r.Block {
+			r.subscribe(id)
+		}
+	}
+	r.probeIfSlow()
 	r.Deliver(c, slices.Clip(requests), tree)
 	return nil
 }

@@ -36,7 +36,8 @@ func (r *Reader) startCatchUp(at protocols.NodeID) {
 		r.catchUp.transfer.Done()
 	}
 	r.catchUp = readerCatchUp{active: true, failedSources: r.catchUp.failedSources, offeredChunks: r.catchUp.offeredChunks}
-	r.source, r.cert, r.requests = at, nil, nil
+	r.source = at
+	r.discardPieces()
 	r.env.Send(at, &FetchState{Slot: r.position + 1})
 	r.env.CancelTimer(r.timer)
 	r.timer = r.env.SetTimer(r.Every, timerReader, 0)
@@ -127,7 +128,7 @@ func (r *Reader) OnState(from protocols.NodeID, m *StateChunk) {
 	l.transfer.Done()
 	c := l.cert
 	r.catchUp = readerCatchUp{}
-	r.position = c.Applied
+	r.position, r.search = c.Applied, blockSearch{}
 	r.startSearch(from)
 	r.Restore(&c, x.Application())
 }

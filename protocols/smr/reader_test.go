@@ -18,6 +18,8 @@ type readerEnv struct {
 
 func (*readerEnv) Self() protocols.NodeID { return protocols.FirstClient }
 
+func (*readerEnv) Now() protocols.Time { return 0 }
+
 func (e *readerEnv) Send(_ protocols.NodeID, m protocols.WireMessage) { e.sent = append(e.sent, m) }
 
 // Replicas keep pushing new blocks to a reader that has restarted at an earlier position. The reader must not conclude

@@ -138,6 +138,16 @@ func (b *Budget) AllowReader(to protocols.NodeID, item Item, size int) bool {
 	return b.allow(to, item, size, readerCopies, maxItems)
 }
 
+// AllowStream is AllowReader for a block that continues a stream. The reader has not asked for it, so a refusal does
+// not count as flooding.
+func (b *Budget) AllowStream(to protocols.NodeID, item Item, size int) bool {
+	a := b.account(to)
+	refusals := a.refusals
+	ok := b.AllowReader(to, item, size)
+	a.refusals = refusals
+	return ok
+}
+
 // AllowReply reports whether a cached result may be sent to a client again. A small result costs about as much as the
 // request for it, and is always sent.
 func (b *Budget) AllowReply(k protocols.RequestKey, result []byte) bool {
@@ -157,6 +167,7 @@ func (b *Budget) allow(to protocols.NodeID, item Item, size int, free int32, bou
 	case b.congested(to, a, c):
 		return b.refuse(a)
 	case c.total < free && a.refusals <= floodRefusals:
+	case c.total == 0 && free == readerCopies: // a reader polls while it waits, so its refusals would never decay
 	case a.credit > 0:
 		a.credit -= int64(size)
 	case c.total < repairCopies && a.refusals <= floodRefusals && a.repaired < repairBytes && b.env.Now() >= b.idleAt:
