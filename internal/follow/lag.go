@@ -13,6 +13,9 @@ const (
 	// defaultPatience is how long an upstream may lack a block that is known to exist.
 	defaultPatience = 3 * time.Second
 	maxMarks        = 16
+	// maxAwaitedBytes bounds the estimated size of the blocks that a follower leaves to gossip. If the ledger grows faster
+	// than gossip carries it, the peers might otherwise evict blocks before they are overdue.
+	maxAwaitedBytes = 4 << 20
 )
 
 // lag tracks which missing requests are overdue. Only verified certificates count, so no peer can invent a lag.
@@ -46,6 +49,9 @@ func (f *Follower) noteHead(position uint64) {
 	}
 	f.status.Head = position
 	l := &f.lag
+	if size := f.store.bytesPerRequest(); l.patience > 0 && size > 0 {
+		l.due = max(l.due, position-min(position, maxAwaitedBytes/size))
+	}
 	switch n := len(l.marks); {
 	case position <= f.position():
 	case n == maxMarks || n > 0 && f.since(l.marks[n-1].seen) < l.grace()/maxMarks:
@@ -62,4 +68,20 @@ func (f *Follower) overdue() bool {
 		l.due, l.marks = max(l.due, l.marks[0].position), l.marks[1:]
 	}
 	return l.due > f.position()
+}
+
+// lastOverdue returns the position of the last overdue request that is missing. One PULL covers all gaps up to there,
+// since gossip can leave many of them per round trip.
+func (f *Follower) lastOverdue() uint64 {
+	last, held := f.lag.due, f.position()
+	for i := range f.next.waiting {
+		s := &f.next.waiting[i]
+		if s.start > held {
+			last = s.start
+		}
+		if held = max(held, s.end); held >= f.lag.due {
+			return min(last, f.lag.due)
+		}
+	}
+	return f.lag.due
 }

@@ -67,10 +67,7 @@ func (f *Follower) pull() {
 	u.request = &Pull{ID: u.call.id, Epoch: u.call.epoch, After: f.position(), Limit: u.limit}
 	u.request.Wait = u.answers && !overdue
 	if f.lag.patience > 0 {
-		u.request.Until = f.lag.due
-		if len(f.next.waiting) > 0 {
-			u.request.Until = min(f.lag.due, f.next.waiting[0].start)
-		}
+		u.request.Until = f.lastOverdue()
 	}
 	f.cfg.Send(u.peer, u.request)
 }
@@ -108,6 +105,8 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 	u := &f.upstream
 	switch m := m.(type) {
 	case *Blocks:
+		// A peer that holds blocks back is left even if it then delivers them all, or it could stretch the timeout.
+		u.leave = u.leave || f.overdue() && f.since(c.sent) >= defaultPatience
 		if !f.onBlocks(c.peer, m) {
 			break
 		}
@@ -124,6 +123,8 @@ func (f *Follower) onPullReply(c call, m protocols.WireMessage) {
 			u.notBefore = c.sent.Add(pause)
 		} else if m.Latest != nil || !u.request.Wait {
 			u.adapt(f.since(c.sent), m.Latest != nil)
+		} else { // the time includes the wait for a block, so it can only shorten the timeout
+			u.timeout = min(u.timeout, u.timeoutAfter(f.since(c.sent)))
 		}
 		return
 	case *Links:
@@ -169,13 +170,17 @@ func (f *Follower) onLateReply(c call, m protocols.WireMessage) {
 
 // adapt adjusts the timeout and the size of replies to the time that a reply took. full is true if the size limited it.
 func (u *upstream) adapt(took time.Duration, full bool) {
-	u.timeout = min(max(u.timeout-u.timeout/8, 2*took, minTimeout), maxTimeout)
+	u.timeout = u.timeoutAfter(took)
 	switch {
 	case took > minTimeout:
 		u.limit = max(u.limit/2, minReplyBytes)
 	case took < minTimeout/2 && full:
 		u.limit = min(2*u.limit, maxReplyBytes)
 	}
+}
+
+func (u *upstream) timeoutAfter(took time.Duration) time.Duration {
+	return min(max(u.timeout-u.timeout/8, 2*took, minTimeout), maxTimeout)
 }
 
 func (f *Follower) tickUpstream() {

@@ -32,6 +32,14 @@ func (s *store) add(block []stored, retain int) {
 	}
 }
 
+// bytesPerRequest returns the mean size of the retained requests, or 0 if there are none.
+func (s *store) bytesPerRequest() uint64 {
+	if len(s.pieces) == 0 {
+		return 0
+	}
+	return uint64(s.bytes) / max(s.pieces[len(s.pieces)-1].end-s.pieces[0].start, 1)
+}
+
 // read returns consecutive pieces for the positions from after+1 to until: at most limit bytes, or one piece. end is
 // the position that they reach.
 func (s *store) read(after, until uint64, limit int) (pieces []Encoded, end uint64) {

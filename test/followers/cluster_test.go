@@ -74,9 +74,13 @@ type cluster struct {
 
 // newCluster creates a cluster whose load is 20 transactions per second. It starts nothing.
 func newCluster(t testing.TB, defaultProtocol string, flags ...string) *cluster {
+	load := []string{"--workload", "market", "--rate", "20/s", "--set", "workload.timeout=2m"}
+	return initCluster(t, slices.Concat(load, flags, []string{"--protocol", cmp.Or(*protocol, defaultProtocol)})...)
+}
+
+func initCluster(t testing.TB, flags ...string) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), processes: map[string]*exec.Cmd{}, daemonProgram: "edgebft"}
-	c.run("cluster init --workload market --rate 20/s --log debug --set workload.timeout=2m",
-		append(flags, "--protocol", cmp.Or(*protocol, defaultProtocol))...)
+	c.run("cluster init --log debug", flags...)
 	replicas, _ := filepath.Glob(c.path("replica-[0-9]*"))
 	relays, _ := filepath.Glob(c.path("relay-[0-9]*"))
 	c.replicas, c.relays = numbered("replica", len(replicas)), numbered("relay", len(relays))
@@ -84,9 +88,7 @@ func newCluster(t testing.TB, defaultProtocol string, flags ...string) *cluster 
 		if t.Failed() {
 			c.dump()
 		}
-		for name := range c.processes {
-			c.kill(name)
-		}
+		c.killAll()
 		c.run("cluster down")
 	})
 	return c
@@ -180,6 +182,12 @@ func (c *cluster) kill(names ...string) {
 			_ = cmd.Wait() // it reports the signal
 			delete(c.processes, name)
 		}
+	}
+}
+
+func (c *cluster) killAll() {
+	for name := range c.processes {
+		c.kill(name)
 	}
 }
 

@@ -6,5 +6,6 @@
 // at a time, and adds slower cases; it needs an otherwise idle machine. -protocol replaces each test's protocol.
 //
 //	go test ./test/followers -v -timeout 30m -full
-//	go test ./test/followers -run '^$' -bench .
+//	go test ./test/followers -run '^$' -bench 'Leaves|Memory'
+//	go test ./test/followers -run '^$' -bench Lag -timeout 0 -duration 5m
 package followers

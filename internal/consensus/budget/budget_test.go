@@ -142,3 +142,25 @@ func TestLargeRepliesAreLimitedAndAccountsBounded(t *testing.T) {
 	}
 	require.LessOrEqual(t, len(b.accounts), maxAccounts)
 }
+
+func TestReaderIsServedAgainAfterCongestion(t *testing.T) {
+	for _, streamed := range []bool{false, true} {
+		h, b := setup()
+		allow := b.AllowReader
+		if streamed {
+			allow = b.AllowStream
+		}
+		require.True(t, allow(protocols.FirstAgent, item(0), mib))
+		h.queued = time.Hour
+		for range 2 * floodRefusals {
+			h.pass(time.Microsecond)
+			require.False(t, allow(protocols.FirstAgent, item(1), mib))
+		}
+		require.Equal(t, streamed, b.accounts[protocols.FirstAgent].refusals == 0)
+		h.queued = 0
+		for i := range 3 {
+			h.pass(time.Microsecond)
+			require.True(t, allow(protocols.FirstAgent, item(1+i), mib))
+		}
+	}
+}

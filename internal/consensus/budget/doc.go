@@ -19,7 +19,8 @@
 //   - An item is sent at most three times in half a period. It is not sent again while the previous answer is still
 //     queued on the link (protocols.QueueDelay), and no item is sent while 256 KiB of answers are.
 //   - A peer that is refused more than twice per period is flooding once it is 16 refusals over that rate. Until it has
-//     slowed down, it pays for first copies too and cannot draw on the reserves.
+//     slowed down, it pays for first copies too and cannot draw on the reserves. A configured reader of blocks polls
+//     without backing off, so its first copies stay free.
 //
 // A flood therefore gets about 1/(4n) of the ordered bytes. A peer that avoids refusals can pose as a replica that lags
 // forever and receive, besides credit and reserves, one extra copy of everything that is ordered: a single replica cannot
