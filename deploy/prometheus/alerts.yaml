@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the certificate of {{ $labels.follower }} expires within 30 days"
 
+      # A follower retries a failed write at least once an hour.
+      - alert: EdgebftFollowerDisk
+        expr: sum by (job, follower) (increase(edgebft_follower_storage_errors_total[2h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.follower }} cannot write its files; check its disk"
+
       # A forgery may precede the first scrape, so a new series counts too.
       - alert: EdgebftForgery
         expr: |

@@ -158,6 +158,18 @@ tests:
           - exp_labels: {severity: warning, cluster: "7"}
             exp_annotations: {summary: 'cluster 7: no complete backup for two days'}
 
+  - name: follower disks
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_follower_storage_errors_total{job="followers",follower="relay-0"}', values: '0x5 1x200'}
+    alert_rule_test:
+      - alertname: EdgebftFollowerDisk
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: followers, follower: relay-0}
+            exp_annotations: {summary: 'followers: relay-0 cannot write its files; check its disk'}
+      - {alertname: EdgebftFollowerDisk, eval_time: 3h}
+
   - name: followers
     interval: 1m
     input_series:

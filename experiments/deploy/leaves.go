@@ -43,19 +43,22 @@ func (c *Cluster) AddLeaves(names []string, now time.Time) error {
 	for _, id := range c.Followers(c.Record()).RevokedLeaves {
 		used[id] = true
 	}
-	for _, name := range names {
-		if err := followerdir.CheckLeafName(name); err != nil {
-			return err
-		}
-		leaf := newLeaf(name, used)
-		switch old, exists := byName[name]; {
-		case exists && old.Valid():
-			leaf, err = c.readLeaf(name, old.ID)
-		case exists: // the old certificate shows when its revocation can be pruned
-			err = os.Rename(c.leafCertificate(name), c.leafCertificate(enrol.Name(old.ID)))
+	leaves := make([]*enrol.LeafFile, len(names))
+	for i, name := range names { // all checks precede the first write
+		leaves[i], err = newLeaf(name, used), followerdir.CheckLeafName(name)
+		if old, exists := byName[name]; err == nil && exists && old.Valid() {
+			leaves[i], err = c.readLeaf(name, old.ID)
 		}
 		if err != nil {
 			return err
+		}
+	}
+	for _, leaf := range leaves {
+		if old, exists := byName[leaf.Name]; exists && !old.Valid() {
+			// The old certificate shows when its revocation can be pruned.
+			if err := os.Rename(c.leafCertificate(old.Name), c.leafCertificate(enrol.Name(old.ID))); err != nil {
+				return err
+			}
 		}
 		leaf.Files = files
 		if err := c.issueLeaf(authority, leaf, now); err != nil {

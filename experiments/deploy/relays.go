@@ -5,6 +5,7 @@ package deploy
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"path/filepath"
 	"slices"
@@ -66,10 +67,15 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	}
 	plan.Settings = c.blockSettings(o.Block)
 	for i := range relays {
-		if current.Relay(relays[i].Slot) == nil && !dryRun {
-			if err := c.writeRelay(&relays[i], metrics[i], now); err != nil {
-				return nil, err
-			}
+		switch {
+		case !relays[i].TLS.IsZero(): // a readmitted relay keeps its keys
+		case dryRun:
+			_, err = c.issuer()
+		default:
+			err = c.writeRelay(&relays[i], metrics[i], now)
+		}
+		if err != nil {
+			return nil, err
 		}
 	}
 	change := enrol.Change{Enrol: relays, Round: o.Round}
@@ -117,6 +123,10 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 			at, err = relayPlace(o.Addresses[i])
 		} else if old == nil {
 			at, err = c.localRelayPlace(slot)
+		}
+		if old != nil && at.node != "" && at.node != old.Address && !o.Readmit && followerdir.Pending(c.Cluster, name) {
+			old = nil // a corrected address; the new key replaces the old one
+			maps.DeleteFunc(taken, func(_, owner string) bool { return owner == name })
 		}
 		switch {
 		case err != nil:

@@ -53,6 +53,10 @@ func ClusterDeploy(ctx context.Context, w IO, o DeployOptions) error {
 	}
 	var rows [][]string
 	for _, m := range list {
+		if m.Offline {
+			rows = append(rows, []string{m.Follower, m.Destination, "-", "-", "-", "offline, skipped"})
+			continue
+		}
 		did := "up to date"
 		switch {
 		case o.Look && m.Found.Active && m.Found.CaughtUp:
@@ -98,6 +102,7 @@ func (w IO) deploy(ctx context.Context, c *deploy.Cluster, o remote.Options) ([]
 	}
 	err = errors.Join(err, failed)
 	followers, failed := remote.DeployFollowers(ctx, c.Cluster, o)
+	w.warnOfOfflineLeaves(c.Dir, followers)
 	if failed != nil && !o.Look {
 		failed = fmt.Errorf("the replicas are up to date, but %w", failed)
 	}
@@ -155,6 +160,12 @@ func ClusterUninstall(ctx context.Context, w IO, dir string, o remote.UninstallO
 	if err != nil {
 		return err
 	}
+	for _, m := range list {
+		if m.Offline {
+			fmt.Fprintf(w.Err, "warning: skipping the offline leaf at %s, which keeps its key and data; when it returns, "+
+				"repeat this command with --hosts %[1]s\n", m.Destination)
+		}
+	}
 	if w.JSON {
 		return w.json(list)
 	}
@@ -162,7 +173,7 @@ func ClusterUninstall(ctx context.Context, w IO, dir string, o remote.UninstallO
 	if o.Look {
 		verb = "would delete"
 	}
-	for _, m := range list {
+	for _, m := range slices.DeleteFunc(list, func(m remote.Uninstalled) bool { return m.Offline }) {
 		fmt.Fprintf(w.Out, "%s: %s %s\n", m.Destination, verb, cmp.Or(strings.Join(m.Had, " and "), "no keys or data, because there are none"))
 	}
 	return nil

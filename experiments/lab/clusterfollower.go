@@ -36,7 +36,8 @@ type FollowerOptions struct {
 	Hosts []string
 	// SSH, if it names a user or a configuration, has the new followers installed.
 	SSH remote.Options
-	// Force tries a change although no quorum answers. DryRun only prints it.
+	// Force tries a change although no quorum answers, or a relay's machine cannot reach its address. DryRun only
+	// checks and prints it.
 	Force, DryRun bool
 	// KeepBlocks leaves certified blocks enabled when the last relay is removed.
 	KeepBlocks bool
@@ -104,7 +105,8 @@ func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 		return err
 	}
 	defer unlock()
-	if err := checkFollowerHosts(c, &o); err != nil {
+	placed, err := checkNewFollowers(ctx, w, c, &o)
+	if err != nil {
 		return err
 	}
 	add := addLeaves
@@ -113,6 +115,11 @@ func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 	}
 	if err := add(ctx, w, c, &o); err != nil || o.DryRun {
 		return err
+	}
+	for _, name := range placed {
+		if err := followerdir.SetPending(c.Cluster, name, true); err != nil {
+			return err
+		}
 	}
 	for i, host := range o.Hosts {
 		if err := followerdir.SetHost(c.Cluster, o.Names[i], host); err != nil {
@@ -130,27 +137,27 @@ func FollowerAdd(ctx context.Context, w IO, o FollowerOptions) error {
 	return printFollowers(ctx, w, c, o.Names, nil)
 }
 
-func checkFollowerHosts(c *deploy.Cluster, o *FollowerOptions) error {
-	if len(o.Hosts) == 0 {
-		return nil
-	}
-	if !slices.ContainsFunc(c.Present(), c.Elsewhere) {
-		return exit.Errorf(exit.Usage, "%s has loopback addresses, which other machines cannot reach; omit --hosts", o.Dir)
-	}
-	leaves, err := followerdir.Leaves(c.Cluster)
-	for _, f := range leaves {
-		if i := slices.Index(o.Names, f.Name); i >= 0 && f.Valid() && f.Host != "" && f.Host != o.Hosts[i] {
-			return exit.Errorf(exit.Usage, "%s belongs on %s and must not run twice; choose another name, or correct %s",
-				f.Name, f.Host, followerdir.Path(c.Cluster, f.Name, followerdir.HostExt))
+// checkNewFollowers runs all checks of FollowerAdd, and returns the followers that get a new machine.
+func checkNewFollowers(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) (placed []string, err error) {
+	var plan *epoch.Plan
+	switch err = checkFollowerHosts(c, o); {
+	case err != nil:
+	case isRelay(o.Names[0]):
+		if plan, err = c.PlanRelays(o.Names, o.RelayOptions, true, time.Now()); plan != nil {
+			_, err = newToleranceGuard(ctx, c, &MemberOptions{Force: o.Force})
 		}
+	case len(followerdir.Relays(c.Cluster)) == 0:
+		err = exit.Errorf(exit.Usage, "a leaf needs a relay; add one first: edgebft cluster follower add %s relay-0", o.Dir)
+	default:
+		err = c.AddLeaves(nil, time.Now()) // checks the CA's key and the cluster's files
 	}
-	return err
+	if err != nil {
+		return nil, err
+	}
+	return checkFollowerMachines(ctx, w, c, o, plan)
 }
 
 func addLeaves(_ context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) error {
-	if len(followerdir.Relays(c.Cluster)) == 0 {
-		return exit.Errorf(exit.Usage, "a leaf needs a relay; add one first: edgebft cluster follower add %s relay-0", o.Dir)
-	}
 	if o.DryRun {
 		return w.dryRun("write the files of %s", summarize(o.Names))
 	}
@@ -293,6 +300,13 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 	}
 	if change.Plan(plan, c.Record()); len(plan.Settings) == 0 {
 		plan = nil
+	} else if _, err := newToleranceGuard(ctx, c, &MemberOptions{Force: o.Force}); err != nil {
+		return err
+	}
+	for _, id := range change.RevokeLeaves {
+		if !slices.ContainsFunc(all, func(f followerdir.Follower) bool { return f.ID == id }) {
+			fmt.Fprintf(w.Err, "warning: %s was not issued from this directory; check the id in the relays' logs\n", enrol.Name(id))
+		}
 	}
 	if err := changeFollowers(ctx, w, c, &o, plan, "revoke"); err != nil || o.DryRun {
 		return err

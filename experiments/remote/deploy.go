@@ -81,15 +81,18 @@ type Machine struct {
 	Changed []string `json:"changed,omitempty"`
 	// Started says that the replica was started, or started again.
 	Started bool `json:"started"`
+	// Offline is true for a leaf that was skipped because SSH could not reach it.
+	Offline bool `json:"offline,omitempty"`
 }
 
 type machine struct {
 	shell
 	Machine
-	address string
-	program string
-	portal  string // what Found.portal is once the portal is installed
-	joins   bool   // the replica has not joined yet
+	address  string
+	program  string
+	portal   string // what Found.portal is once the portal is installed
+	optional bool   // the machine has only a leaf, and is skipped if it is offline
+	joins    bool   // the replica has not joined yet
 	// mustStay is why the replica may not start again now.
 	mustStay error
 }
@@ -170,6 +173,8 @@ func (m *machine) sshRemedy(dir string) string {
 		return "Log in once to verify and accept the host key: ssh " + m.Destination
 	case strings.Contains(problem, "Permission denied"):
 		return "Check --user, and install your SSH key: ssh-copy-id " + m.Destination
+	case m.Follower != "":
+		return "Check the address. To add a follower whose machine is off, omit --user and run edgebft cluster deploy later"
 	case m.joins:
 		return fmt.Sprintf("If the address is wrong, cancel the new replica: edgebft cluster member remove %s %d", dir, m.Replica)
 	}
@@ -303,7 +308,9 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 			}
 			f, err := m.look(ctx, others)
 			if err != nil {
-				m.Problems = []string{"ssh: " + err.Error()}
+				if m.Offline = m.optional && offline.MatchString(err.Error()); !m.Offline {
+					m.Problems = []string{"ssh: " + err.Error()}
+				}
 				return
 			}
 			m.Found, m.sudo = f, f.root != "yes"

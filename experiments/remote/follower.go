@@ -46,7 +46,7 @@ const parallelLeaves = 8
 
 // DeployFollowers installs or updates followers as systemd services: the named ones, or all remote relays and all
 // leaves that have a host. Relays restart one at a time. A machine that fails its checks is skipped and reported,
-// whereas a relay that does not come up ends the deployment.
+// whereas a relay that does not come up ends the deployment. An offline leaf is an error only if it is named.
 func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...string) ([]Machine, error) {
 	followers, err := followerdir.All(c)
 	if app := c.Resolved().Spec().Own; app != nil {
@@ -72,6 +72,9 @@ func DeployFollowers(ctx context.Context, c *node.Cluster, o Options, names ...s
 		if f.Relay == nil {
 			leaves.Go(func() error {
 				list[i], errs[i] = deployFollower(ctx, c, &f, &o)
+				if errs[i] != nil && len(names) == 0 && offline.MatchString(errs[i].Error()) {
+					list[i].Offline, errs[i] = true, nil
+				}
 				return nil
 			})
 		} else if list[i], errs[i] = deployFollower(ctx, c, &f, &o); errs[i] != nil && len(list[i].Problems) == 0 {
@@ -125,20 +128,26 @@ func (f *Found) followerOf(c *node.Cluster, all []followerdir.Follower) *followe
 }
 
 func (m *machine) followerProblems(c *node.Cluster, f *followerdir.Follower, o *Options) []string {
-	m.Found.Due, m.Found.Active = false, false // these describe a replica on the same machine
-	found := *m.Found
-	if f.Relay == nil {
-		found.Ahead = 0 // a leaf needs no clock
-	}
-	list := found.serviceProblems()
-	if found.follower != "" && !strings.HasPrefix(found.follower, fmt.Sprintf("%d %s ", c.ID, f.Name)) {
-		list = append(list, "the machine has another follower; use another machine, or cluster uninstall --followers-only")
-	}
+	list := m.followerHostProblems(c, o)
 	if f.Relay != nil {
 		seed, err := deploy.ReadSecret(filepath.Join(c.Path(f.Name), node.SeedFile))
 		if err != nil || !ed25519.PublicKey(f.Relay.TLS[:]).Equal(nettcp.TLSKey(seed).Public()) {
 			list = append(list, "this directory lacks the relay's current key; use the copy that enrolled the relay")
 		}
+	}
+	return list
+}
+
+// followerHostProblems lists the problems that do not depend on the follower's key.
+func (m *machine) followerHostProblems(c *node.Cluster, o *Options) []string {
+	m.Found.Due, m.Found.Active = false, false // these describe a replica on the same machine
+	found := *m.Found
+	if strings.HasPrefix(m.Follower, followerdir.LeafPrefix) {
+		found.Ahead = 0 // a leaf needs no clock
+	}
+	list := found.serviceProblems()
+	if found.follower != "" && !strings.HasPrefix(found.follower, fmt.Sprintf("%d %s ", c.ID, m.Follower)) {
+		list = append(list, "the machine has another follower; use another machine, or cluster uninstall --followers-only")
 	}
 	var err error
 	if m.program, err = programFor(found.Processor, o.Programs); err != nil {
@@ -148,6 +157,9 @@ func (m *machine) followerProblems(c *node.Cluster, f *followerdir.Follower, o *
 }
 
 func (m *machine) installFollower(ctx context.Context, c *node.Cluster, f *followerdir.Follower, o *Options) error {
+	if err := followerdir.SetPending(c, f.Name, false); err != nil {
+		return err
+	}
 	files := append(followerFiles(c, f), file{path: followerProgram, mode: "755", from: m.program, large: true})
 	if err := m.update(ctx, files, o); err != nil {
 		return err

@@ -28,6 +28,8 @@ type Uninstalled struct {
 	Destination string `json:"machine"`
 	// Had lists the installed services.
 	Had []string `json:"had"`
+	// Offline is true for the machine of a leaf that was not named and that SSH could not reach.
+	Offline bool `json:"offline,omitempty"`
 }
 
 // UninstallOptions select the hosts, and what may be deleted besides removed members and revoked portals.
@@ -61,6 +63,12 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 	if err := lookAtAll(ctx, all, nil, func(m *machine) []string { return m.Found.rootProblem() }); err != nil {
 		return nil, fmt.Errorf("%w\nTo skip a machine, name the other hosts", err)
 	}
+	all = slices.DeleteFunc(slices.Clone(all), func(m *machine) bool {
+		if m.Offline {
+			list = append(list, Uninstalled{Destination: m.Destination, Had: []string{}, Offline: true})
+		}
+		return m.Offline
+	})
 	var inUse []string
 	for _, m := range all {
 		if o.FollowersOnly {
@@ -80,7 +88,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 		} else if m.Found.follower != "" {
 			had = append(had, "a follower that is not enrolled")
 		}
-		list = append(list, Uninstalled{m.Destination, had})
+		list = append(list, Uninstalled{Destination: m.Destination, Had: had})
 		if needed {
 			inUse = append(inUse, m.Destination+" has "+strings.Join(had, " and "))
 		}
@@ -114,6 +122,7 @@ func Uninstall(ctx context.Context, c *node.Cluster, o UninstallOptions) (list [
 }
 
 func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Follower, o *Options) (all []*machine, err error) {
+	var leaves []string
 	if len(hosts) == 0 {
 		replicas, err := machines(c, o)
 		if err != nil {
@@ -123,7 +132,9 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 			hosts = append(hosts, m.Destination)
 		}
 		for _, f := range followers {
-			if f.Host != "" {
+			if f.Host != "" && f.Relay == nil {
+				leaves = append(leaves, f.Host)
+			} else if f.Host != "" {
 				hosts = append(hosts, f.Host)
 			}
 		}
@@ -133,12 +144,13 @@ func machinesToClear(c *node.Cluster, hosts []string, followers []followerdir.Fo
 			}
 		}
 	}
-	for _, host := range hosts {
+	for i, host := range slices.Concat(hosts, leaves) {
 		if err := checkDestination(host); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		if !slices.ContainsFunc(all, func(m *machine) bool { return hostOf(m.Destination) == hostOf(host) }) {
 			all = append(all, o.machineAt(o.destination(host)))
+			all[len(all)-1].optional = i >= len(hosts)
 		}
 	}
 	return all, nil

@@ -42,6 +42,9 @@ relays start at once. No replica restarts.
 For leaf-NAME, writes DIR/followers/NAME.leaf, even while the cluster is down. Copy that file to the leaf's machine
 and run: edgebftd --join FILE. With a custom application, run your own program instead of edgebftd.
 
+With --user, the machines are checked before anything changes, also with --dry-run. Without it, a mistyped address or
+host can be corrected by repeating the command, until the follower is installed.
+
 The command is idempotent. An existing follower keeps its key; to replace the key, remove the follower first.`,
 		Example: `  edgebft cluster follower add edge relay-0 relay-1 --address 192.168.1.21,192.168.1.22 --user root
   edgebft cluster follower add edge leaf-depot --count 20`,
@@ -72,7 +75,8 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 	f.StringVar(&o.SSH.User, "user", "", "SSH user on the followers' hosts; also installs the followers")
 	f.StringVar(&o.SSH.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
 	f.StringSliceVar(&o.SSH.Programs, "program", nil, "daemon binaries for the hosts' architectures")
-	f.BoolVar(&o.Force, "force", false, "try even if no quorum answers on its status ports")
+	f.BoolVar(&o.Force, "force", false,
+		"try even if no quorum answers on its status ports, or a relay cannot reach its own address")
 	dryRunFlag(f, &o.DryRun)
 	return cmd
 }

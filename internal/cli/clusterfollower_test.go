@@ -58,6 +58,10 @@ func TestFollowerCommands(t *testing.T) {
 	require.Regexp(t, `^\[{"targets":\["[^"]+"\]}\]$`, string(targets))
 
 	o.run(0, "down edge", "")
+	for _, line := range []string{"add edge relay-2", "add edge relay-2 --dry-run", "remove edge leaf-a-1 --dry-run"} {
+		o.run(exit.Infrastructure, "follower "+line, "cannot reconfigure")
+	}
+	require.NoDirExists(t, filepath.Join(o.dir, "edge", "relay-2"))
 	o.run(0, "follower list edge --json", `"state": "down"`)
 	o.run(0, "up edge", "")
 	o.run(0, "follower list edge --json", `"state": "up"`)

@@ -42,6 +42,28 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
+func TestDocumentedPrometheusAlertsOfADeadRelay(t *testing.T) {
+	testenv.Needs(t, "Prometheus")
+	program, err := exec.LookPath("prometheus")
+	if err != nil {
+		t.Skipf(noPrometheus, "prometheus")
+	}
+	o := newOperator(t)
+	o.run(0, "init edge --protocol chain --workload kv --relays 1", "")
+	page, err := os.ReadFile("../../docs/operations/monitoring.md")
+	require.NoError(t, err)
+	rules, err := os.ReadFile("../../deploy/prometheus/alerts.yaml")
+	require.NoError(t, err)
+	// Only the waiting times differ from the originals.
+	config := strings.ReplaceAll(regexp.MustCompile("(?s)```yaml\n(.*?)```").FindStringSubmatch(string(page))[1], "15s", "1s")
+	rules = regexp.MustCompile(`for: \w+`).ReplaceAll(rules, []byte("for: 0s"))
+	require.NoError(t, os.WriteFile(filepath.Join(o.dir, "alerts.yaml"), rules, 0o644))
+	query := startPrometheus(t, t.Context(), program, o.dir, []byte(config))
+	testenv.Eventually(t, "the alert fires", func() bool {
+		return query(`count(ALERTS{alertname="EdgebftFollower",problem="down",alertstate="firing"})`) == "1"
+	})
+}
+
 // The dashboard can be provisioned and imported, into any organisation and for any data source.
 func TestDashboard(t *testing.T) {
 	text, err := os.ReadFile("../../deploy/grafana/edgebft.json")
@@ -244,6 +266,12 @@ func prometheus(t *testing.T, ctx context.Context, program string, targets []str
 		"scrape_configs": []any{map[string]any{"job_name": "edgebft", "static_configs": []any{map[string]any{"targets": targets}}}},
 	})
 	require.NoError(t, err)
+	return startPrometheus(t, ctx, program, dir, config)
+}
+
+// startPrometheus is prometheus with a given configuration, whose paths are relative to dir.
+func startPrometheus(t *testing.T, ctx context.Context, program, dir string, config []byte) func(query string) string {
+	t.Helper()
 	file := filepath.Join(dir, "prometheus.yml")
 	require.NoError(t, os.WriteFile(file, config, 0o644))
 	free, err := ports.Free("127.0.0.1", 1)

@@ -28,9 +28,10 @@ const Dir = "followers"
 
 // Extensions of the files in Dir.
 const (
-	LeafExt        = ".leaf" // the file with which a leaf joins; the operator may move it away
-	CertificateExt = ".crt"  // records the leaf, so that it can be listed and revoked
-	HostExt        = ".host" // the SSH destination of a leaf or a relay
+	LeafExt        = ".leaf"    // the file with which a leaf joins; the operator may move it away
+	CertificateExt = ".crt"     // records the leaf, so that it can be listed and revoked
+	HostExt        = ".host"    // the SSH destination of a leaf or a relay
+	pendingExt     = ".pending" // see Pending
 )
 
 // Prefixes of the followers' names.
@@ -86,12 +87,24 @@ func Relays(c *node.Cluster) (list []Follower) {
 	for _, r := range c.Followers(c.Record()).Relays {
 		id := enrol.RelayID(r.Slot)
 		f := Follower{Name: enrol.Name(id), ID: id, Relay: &r}
-		if host, _, _ := net.SplitHostPort(r.Address); host != "localhost" && !net.ParseIP(host).IsLoopback() {
-			f.Host = cmp.Or(savedHost(c, f.Name), host)
-		}
+		f.Host = RelayHost(c, f.Name, r.Address)
 		list = append(list, f)
 	}
 	return list
+}
+
+// RelayHost returns the SSH destination of a relay with this address, or "" for a local relay.
+func RelayHost(c *node.Cluster, name, address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	if host == "localhost" || net.ParseIP(host).IsLoopback() {
+		return ""
+	}
+	return cmp.Or(savedHost(c, name), host)
+}
+
+// SameMachine reports whether two SSH destinations differ at most in the user.
+func SameMachine(a, b string) bool {
+	return a[strings.LastIndex(a, "@")+1:] == b[strings.LastIndex(b, "@")+1:]
 }
 
 // Leaves lists the leaves by name, including revoked ones.
@@ -141,12 +154,29 @@ func savedHost(c *node.Cluster, name string) string {
 // SetHost records the SSH destination of a follower, or removes it if host is "".
 func SetHost(c *node.Cluster, name, host string) error {
 	if host == "" {
-		return os.RemoveAll(Path(c, name, HostExt))
+		return errors.Join(os.RemoveAll(Path(c, name, HostExt)), SetPending(c, name, false))
 	}
 	if err := os.MkdirAll(c.Path(Dir), 0o755); err != nil {
 		return err
 	}
 	return os.WriteFile(Path(c, name, HostExt), []byte(host+"\n"), 0o644)
+}
+
+// Pending reports whether a follower has a machine to which no command has copied its key yet. Its address or host may
+// then be corrected.
+func Pending(c *node.Cluster, name string) bool {
+	_, err := os.Stat(Path(c, name, pendingExt))
+	return err == nil
+}
+
+// SetPending sets the result of Pending.
+func SetPending(c *node.Cluster, name string, pending bool) error {
+	if pending == Pending(c, name) {
+		return nil
+	} else if !pending {
+		return os.Remove(Path(c, name, pendingExt))
+	}
+	return errors.Join(os.MkdirAll(c.Path(Dir), 0o755), os.WriteFile(Path(c, name, pendingExt), nil, 0o644))
 }
 
 // Option returns the value of a protocol option in the last known epoch.

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+)
+
+// FollowerHost is the machine of a follower that need not exist yet.
+type FollowerHost struct {
+	// Name is relay-N or leaf-NAME, and Host the SSH destination.
+	Name, Host string
+	// Address, if set, is a relay's address. The machine must be able to reach it.
+	Address string
+}
+
+// CheckFollowerHosts returns an error unless DeployFollowers could install followers on these machines. It changes
+// nothing.
+func CheckFollowerHosts(ctx context.Context, c *node.Cluster, o Options, hosts []FollowerHost) error {
+	if app := c.Resolved().Spec().Own; app != nil {
+		if err := rejectStock(o.Programs, app.Name); err != nil {
+			return err
+		}
+	}
+	for group := range slices.Chunk(hosts, parallelLeaves) {
+		if err := checkFollowerGroup(ctx, c, &o, group); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func checkFollowerGroup(ctx context.Context, c *node.Cluster, o *Options, hosts []FollowerHost) error {
+	all := make([]*machine, len(hosts))
+	for i, h := range hosts {
+		all[i] = o.machineAt(o.destination(h.Host))
+		all[i].Follower = h.Name
+		if err := checkDestination(all[i].Destination); err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
+	}
+	disconnect, err := connect(all)
+	if err != nil {
+		return err
+	}
+	err = lookAtAll(ctx, all, o.Programs, func(m *machine) []string {
+		return append(m.followerHostProblems(c, o), m.addressProblem(ctx, hosts[slices.Index(all, m)].Address)...)
+	})
+	if i := slices.IndexFunc(all, func(m *machine) bool { return m.Found == nil && m.Problems != nil }); i >= 0 {
+		err = fmt.Errorf("%w\n%s", err, all[i].sshRemedy(c.Dir))
+	}
+	return errors.Join(err, disconnect())
+}
+
+// addressProblem checks a relay's address from its machine, unless the login has already used that host.
+func (m *machine) addressProblem(ctx context.Context, address string) []string {
+	if host, _, err := net.SplitHostPort(address); err != nil || host == hostOf(m.Destination) {
+		return nil
+	}
+	found, err := m.look(ctx, []string{address})
+	if err != nil {
+		return []string{"ssh: " + err.Error()}
+	} else if len(found.Unreachable) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the machine cannot reach the relay's address (%s); check --address, or add --force if "+
+		"the address is forwarded to it", strings.Join(found.Unreachable, ", "))}
+}
+
+// offline matches the errors of ssh for a machine that is off or has lost its link, as opposed to a refused login or
+// a failed script.
+var offline = regexp.MustCompile(`connect to host \S+ port|Could not resolve hostname|exchange_identification|` +
+	`during banner exchange|Timeout, server|closed by remote host|client_loop: |open failed: connect failed`)
