@@ -7,7 +7,10 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"io"
+	"sync"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 )
 
 // Epochs lets processes exchange membership changes although they cannot connect as usual. A replica that has missed
@@ -30,6 +33,34 @@ const (
 	minExchangePause = 2 * time.Second
 	maxExchangePause = 30 * time.Second
 )
+
+// epochExchanges limits the exchanges by the peer's public key.
+type epochExchanges struct {
+	accepted sync.Map // keys with an accepted exchange in progress
+
+	mu      sync.Mutex
+	first   time.Time
+	repeats backoff.Repeats[string]
+}
+
+// allowProof reports whether a proof may be sent to or read from a peer. It backs off while neither side advances.
+func (h *Host) allowProof(t *tls.Conn, own, other uint64) bool {
+	x, peer := &h.exchanges, t.ConnectionState().PeerCertificates[0]
+	x.mu.Lock()
+	if x.first.IsZero() {
+		x.first = time.Now()
+	}
+	ok, warn := x.repeats.Allow(time.Since(x.first), string(peer.RawSubjectPublicKeyInfo), own+min(own, other))
+	x.mu.Unlock()
+	if !ok {
+		h.count.refused.Add(1)
+	}
+	if warn {
+		h.logger.Warn("a peer repeats an epoch exchange without progress; backing off",
+			"peer", peer.Subject.CommonName, "address", t.RemoteAddr().String(), "epoch", own, "peer_epoch", other)
+	}
+	return ok
+}
 
 // offerEpochs runs until the host stops or the replica leaves the cluster.
 func (h *Host) offerEpochs(p *peer) {
@@ -67,8 +98,8 @@ func (h *Host) dialEpochs(m *Member) bool {
 // their total.
 func (h *Host) acceptEpochs(t *tls.Conn) {
 	key := string(t.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo)
-	if _, busy := h.exchanges.LoadOrStore(key, nil); !busy {
-		defer h.exchanges.Delete(key)
+	if _, busy := h.exchanges.accepted.LoadOrStore(key, nil); !busy {
+		defer h.exchanges.accepted.Delete(key)
 		h.exchangeEpochs(t)
 	}
 }
@@ -81,11 +112,12 @@ func (h *Host) exchangeEpochs(t *tls.Conn) {
 	if t.SetDeadline(time.Now().Add(exchangeTimeout)) != nil || binary.Write(t, binary.BigEndian, own) != nil || binary.Read(t, binary.BigEndian, &other) != nil {
 		return
 	}
+	if own == other || !h.allowProof(t, own, other) {
+		return
+	}
 	if own > other {
 		_, _ = t.Write(h.cfg.Epochs.After(other))
-	} else if own < other {
-		if proof, err := io.ReadAll(io.LimitReader(t, maxEpochProof)); err == nil {
-			h.cfg.Epochs.Learn(proof)
-		}
+	} else if proof, err := io.ReadAll(io.LimitReader(t, maxEpochProof)); err == nil {
+		h.cfg.Epochs.Learn(proof)
 	}
 }

@@ -199,7 +199,7 @@ type Host struct {
 	conns   connSet
 
 	strangers strangers
-	exchanges sync.Map // keys with an accepted exchange of epochs
+	exchanges epochExchanges
 
 	refusals sparse
 

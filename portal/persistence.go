@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -59,16 +60,35 @@ func (p *process) begin(g *market.Genesis) (*ledger.Ledger, error) {
 	return l, l.Adopt(&smr.Certificate{Applied: state.Version(), Root: state.Root()}, state)
 }
 
+// openStore enables the block log. It needs certificates, so a portal that reads the journal saves only snapshots.
+func (p *process) openStore() {
+	if p.cluster.CertifiesBlocks(p.cluster.Record()) {
+		p.store = followhost.NewStore(filepath.Join(p.Dir, ledgerFile), p.SaveEvery, p.save)
+	}
+}
+
+// saveFinally leaves a current snapshot, after the link has stopped.
+func (p *process) saveFinally() error {
+	if p.store == nil {
+		return p.save()
+	}
+	return p.store.Close()
+}
+
 // saveNowAndThen returns when ctx is done.
 func (p *process) saveNowAndThen(ctx context.Context) {
-	tick := time.NewTicker(p.SaveEvery)
+	period, save := p.SaveEvery, p.save
+	if p.store != nil {
+		period, save = min(period, time.Second), func() error { return p.store.Save(time.Now()) }
+	}
+	tick := time.NewTicker(period)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			if err := p.save(); err != nil {
+			if err := save(); err != nil {
 				p.Logger.Error("cannot save the copy of the ledger", "error", err)
 			}
 		}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
@@ -60,7 +61,7 @@ type Options struct {
 	// Reads an address may make in a second (100), Writes an account (20), and Streams of events that an address may have open (4).
 	Reads, Writes float64
 	Streams       int
-	// SaveEvery is the time between two copies on disk (1 min).
+	// SaveEvery is the time between two saves of the ledger's changes (1 min); many changes are saved sooner.
 	SaveEvery time.Duration
 	Logger    *slog.Logger
 	// Ready, if not nil, is told the address when the portal answers.
@@ -133,6 +134,7 @@ func (p *process) serve(ctx context.Context) (err error) {
 // process is a portal that runs.
 type process struct {
 	Options
+	store *followhost.Store // nil if the validators certify no blocks
 	directory
 	ledger   *ledger.Ledger
 	link     *link.Link
@@ -160,7 +162,9 @@ func (p *process) open() (err error) {
 func (p *process) start(ctx context.Context) (err error) {
 	p.visitors.add(0) // startup counts as a visit
 	p.monitor = monitor.New(p.cluster.Resolved().Protocol, p.cluster.Resolved().Entry().Instances)
+	p.openStore()
 	if p.link, err = link.New(link.Config{
+		Store:   p.store,
 		Cluster: p.cluster, Node: p.node, Portal: p.number, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger, Failed: p.fail,
 		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod, Follow: p.Follow,
 	}); err != nil {
@@ -343,7 +347,7 @@ func (p *process) close() error {
 		errs = append(errs, p.control.Close())
 	}
 	if p.started {
-		errs = append(errs, p.save())
+		errs = append(errs, p.saveFinally())
 	}
 	return errors.Join(errs...)
 }

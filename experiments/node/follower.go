@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/roles"
-	"github.com/edgebft/edgebft/internal/app/hoststate"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
@@ -97,7 +96,7 @@ func serveFollower(
 		return errors.Join(wrong(err), finish(ctx, f.host))
 	}
 	f.logger.Info("up", "id", f.id, "protocol", c.Resolved().Protocol, "application", c.Resolved().Workload.App,
-		"height", f.files.saved, "data", f.files.dir, "http", n.Metrics)
+		"height", f.files.recovered, "data", f.files.dir, "http", n.Metrics)
 	if f.relay != nil { // a leaf keeps Go's default, which allows less garbage
 		go gcpacer.Run(ctx)
 	}
@@ -112,7 +111,7 @@ func serveFollower(
 	f.health.up.Store(false)
 	if err = finish(ctx, f.host); !errors.As(err, new(stuck)) {
 		watching.Wait()
-		f.files.saveState(f.machine, f.machine.Certificate().Applied, func(call func()) bool { call(); return true })
+		f.files.close()
 	}
 	f.logger.Info("down", "error", err)
 	return err
@@ -134,7 +133,7 @@ func (f *follower) load(c *Cluster) (err error) {
 	if err := f.checkEnrolment(&set); err != nil {
 		return err
 	}
-	f.epoch, f.machine = c.Record().Epoch, f.files.loadState(f.system)
+	f.epoch, f.machine = c.Record().Epoch, f.files.loadState(f.system, f.lane)
 	f.system.Follow(f.enter)
 	return nil
 }
@@ -198,6 +197,10 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 			next = at.Add(time.Second)
 			logger.Warn("a peer is suspected", "peer", enrol.Name(ev.Peer), "reason", ev.Note)
 		}
+		if node == id && ev.Note == follow.NoteRepeatedEpochs { // the follower limits these events
+			logger.Warn(ev.Note, "peer", enrol.Name(ev.Peer))
+			return
+		}
 		if node == id && ev.Kind == protocols.EventProtocol && ev.Path == follow.Path && at >= nextNote {
 			nextNote = at.Add(upstreamTimeout)
 			details := []any{"reason", ev.Note}
@@ -221,7 +224,7 @@ func (f *follower) config() follow.Config {
 		Checks: func(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
 			return f.machine.Application().Checks(dst, op)
 		},
-		NewState: func() protocols.State { return hoststate.InBackground(NewState(f.files.dir)) },
+		NewState: f.files.scratch.NewState, CanStore: f.files.scratch.CanStore,
 		OnError: func(err error) {
 			f.logger.Debug("diverged")
 			f.fail(wrong(err))
@@ -413,16 +416,14 @@ func (f *follower) watch(ctx context.Context) {
 			f.logger.Info("this follower has an upstream again")
 		}
 		f.keepingUp.Store(p.observe(time.Now(), &s, upstreamTimeout+transitRounds*f.enrolment.Load().Round))
-		f.files.saveStatus(s)
+		f.files.saveStatus(ctx, time.Now(), s)
 		if f.relay != nil {
 			f.lane(f.requestFirstBlock)
 		}
 		if f.logger.Enabled(ctx, slog.LevelDebug) {
 			f.logCounters(&s)
 		}
-		if time.Now().After(f.files.nextSave) {
-			f.files.saveState(f.machine, s.Applied, f.lane)
-		}
+		f.files.report(followerStateFile, f.files.store.Save(time.Now()))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

@@ -4,12 +4,14 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,9 +27,6 @@ import (
 const (
 	followerStateFile  = "state"
 	followerStatusFile = "status.json"
-	// A follower saves its state at most every saveInterval, and spends at most one part in saveShare of its time on it.
-	saveInterval = 10 * time.Second
-	saveShare    = 100
 )
 
 // followerFiles is a follower's data directory. Peers can supply all of its content again, so a file that cannot be
@@ -38,10 +37,27 @@ type followerFiles struct {
 	verifier protocols.Auth
 	epochs   cluster.EpochStore
 	failures atomic.Uint64
+	byFile   sync.Map // failed writes, as *atomic.Uint64
 
-	saved    uint64 // the height in the state file
-	nextSave time.Time
-	status   []byte // the content of the status file
+	store     *followhost.Store
+	scratch   *followhost.Scratch
+	lane      followhost.Lane // for snapshots
+	recovered uint64          // the height at startup
+	status    statusFile
+}
+
+// statusFile paces the writes of followerStatusFile.
+type statusFile struct {
+	pacer           followhost.Pacer
+	latest, written []byte
+	condition       condition // at the last write
+}
+
+// condition is the part of a status that does not change in normal operation.
+type condition struct {
+	standing                   string
+	epoch, transfers, rejected uint64
+	empty, isolated            bool
 }
 
 // openFollowerFiles creates the directory, and advances c to the last epoch that is stored there.
@@ -57,6 +73,9 @@ func openFollowerFiles(n *localNode, c *Cluster, logger *slog.Logger) (*follower
 	if d.verifier, err = (&System{Directory: directory}).Verifier(); err != nil {
 		return nil, err
 	}
+	d.status.pacer.Period = followhost.SavePeriod
+	d.scratch = followhost.NewScratch(
+		func() protocols.State { return NewState(d.dir) }, func(err error) { d.report("state-*", err) })
 	d.epochs.Path = filepath.Join(d.dir, EpochsFile)
 	d.ignore(EpochsFile, d.loadEpochs(c))
 	return d, nil
@@ -77,25 +96,31 @@ func (d *followerFiles) loadEpochs(c *Cluster) error {
 	return err
 }
 
-// loadState returns a machine with the saved state, or else with the initial state.
-func (d *followerFiles) loadState(x *System) follow.Machine {
-	founding := cluster.Of(x).Founding()
+// loadState returns a machine with the saved state, or else with the initial state. Its changes go to the store.
+func (d *followerFiles) loadState(x *System, lane followhost.Lane) follow.Machine {
+	founding, path := cluster.Of(x).Founding(), filepath.Join(d.dir, followerStateFile)
+	trail := epoch.NewTrail(founding)
+	_, invalid := trail.Learn(&epoch.Links{Links: cluster.Links(cluster.Of(x))}, d.verifier)
 	verify := func(c *smr.Certificate) (protocols.Application, error) {
-		trail := epoch.NewTrail(founding)
-		_, err := trail.Learn(&epoch.Links{Links: cluster.Links(cluster.Of(x))}, d.verifier)
-		if err = errors.Join(err, trail.Certified(c, d.verifier)); err != nil {
+		if err := errors.Join(invalid, trail.Certified(c, d.verifier)); err != nil {
 			return nil, err
 		}
 		record := cluster.RecordOf(cluster.Of(x), c.Epoch, cluster.Links(cluster.Of(x)))
 		return cluster.ConfigAt(x, record).NewApplication(), nil
 	}
-	app, c, err := followhost.LoadState(filepath.Join(d.dir, followerStateFile), verify)
+	app, c, err := followhost.LoadState(path, verify)
 	if d.ignore(followerStateFile, err); err != nil {
 		app, c = cluster.ConfigAt(x, founding).NewApplication(), smr.Certificate{}
 	}
-	d.saved = c.Applied
 	prepare := func(app protocols.Application, r *epoch.Record) { cluster.Prepare(x, app, r) }
-	return follow.NewMachine(app, c, prepare)
+	m := follow.NewMachine(app, c, prepare)
+	d.store = followhost.NewStore(path, followhost.SavePeriod, func() error {
+		return followhost.SaveState(path, m, d.lane)
+	})
+	stored, err := d.store.Recover(m, trail, d.verifier)
+	d.ignore(followerStateFile+followhost.LogSuffix, err)
+	d.lane, d.recovered = lane, m.Certificate().Applied
+	return stored
 }
 
 func (d *followerFiles) ignore(name string, err error) {
@@ -106,39 +131,51 @@ func (d *followerFiles) ignore(name string, err error) {
 	}
 }
 
-// report counts a failed write, and logs the 1st, 2nd, 4th (and so on) failure.
+// report counts a failed write. It logs the 1st, 2nd, 4th (and so on) failure of each file.
 func (d *followerFiles) report(name string, err error) {
 	if err == nil || errors.Is(err, followhost.ErrStopped) {
 		return
 	}
-	if n := d.failures.Add(1); n&(n-1) == 0 {
+	d.failures.Add(1)
+	count, _ := d.byFile.LoadOrStore(name, new(atomic.Uint64))
+	if n := count.(*atomic.Uint64).Add(1); n&(n-1) == 0 {
 		d.logger.Warn("cannot write a file; check the disk", "file", filepath.Join(d.dir, name), "error", err)
 	}
 }
 
-// saveState saves a machine that has reached at least this height.
-func (d *followerFiles) saveState(m follow.Machine, height uint64, lane followhost.Lane) {
-	if height == d.saved {
-		return
+// close saves the state and the status of a follower that has stopped.
+func (d *followerFiles) close() {
+	d.lane = func(call func()) bool { call(); return true }
+	d.report(followerStateFile, d.store.Close())
+	if !bytes.Equal(d.status.latest, d.status.written) {
+		d.writeStatus()
 	}
-	began := time.Now()
-	err := followhost.SaveState(filepath.Join(d.dir, followerStateFile), m, lane)
-	if d.report(followerStateFile, err); err == nil {
-		d.saved = height
-	}
-	d.nextSave = began.Add(max(saveInterval, saveShare*time.Since(began)))
 }
 
-// saveStatus omits the ages, so that an idle follower writes nothing.
-func (d *followerFiles) saveStatus(s follow.Status) {
+// saveStatus omits the ages, so that an idle follower writes nothing. Debug logging, which writes a line per block
+// anyway, disables the pacing.
+func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.Status) {
 	s.AgeMS, s.ContactAgeMS = nil, nil
 	text, _ := json.Marshal(s) // its types always encode
-	if bytes.Equal(text, d.status) {
+	file := &d.status
+	if text = append(text, '\n'); !bytes.Equal(text, file.latest) {
+		file.latest = text
+		file.pacer.Changed(now)
+	}
+	if bytes.Equal(text, file.written) {
 		return
 	}
-	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), append(text, '\n'))
+	current := condition{s.Standing, s.Epoch, s.Transfers, s.Rejected, s.Applied == 0, s.Upstream == protocols.Nobody}
+	if d.logger.Enabled(ctx, slog.LevelDebug) || file.pacer.Due(now, current != file.condition) {
+		file.condition = current
+		d.writeStatus()
+	}
+}
+
+func (d *followerFiles) writeStatus() {
+	err := replaceUnsynced(filepath.Join(d.dir, followerStatusFile), d.status.latest)
 	if d.report(followerStatusFile, err); err == nil {
-		d.status = text
+		d.status.written = d.status.latest
 	}
 }
 

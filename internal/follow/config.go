@@ -53,6 +53,9 @@ type Config struct {
 	MaxPeers int
 	// NewState returns storage for a snapshot. If it is nil or returns nil, snapshots are held in memory.
 	NewState func() protocols.State
+	// CanStore returns false for a while after such storage has failed. The follower then neither fetches states nor
+	// takes snapshots. If it is nil, storage is always available.
+	CanStore func() bool
 	// Cache lets the followers of a simulation share decoded blocks.
 	Cache *Cache
 	// Send replaces Env.Send for requests. Replies come back through Follower.Deliver, in a later handler.

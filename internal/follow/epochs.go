@@ -56,6 +56,9 @@ func (f *Follower) learn(links []epoch.Link) error {
 
 // onLinks handles EPOCHS in reply to a call, and reports whether the call is worth repeating.
 func (f *Follower) onLinks(c call, m *Links) bool {
+	if !f.admitLinks(c.peer, m.Links) {
+		return f.epoch() > c.epoch
+	}
 	if err := f.learn(m.Links); err != nil {
 		f.suspect(c.peer, err)
 		return false

@@ -55,6 +55,7 @@ type Follower struct {
 	transfer    transfer
 	reader      *reader // nil unless the follower reads from the replicas
 	server      server
+	epochLimits epochLimits
 	padder      padder
 	submissions []*submission // oldest first
 

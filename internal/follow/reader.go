@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -21,6 +22,7 @@ const (
 type reader struct {
 	smr.Reader
 	env *readerEnv
+	ask backoff.Timer // for later links
 }
 
 func (f *Follower) startReader() {
@@ -72,6 +74,9 @@ func (f *Follower) onRead(c *smr.Certificate, requests []protocols.Request, _ *s
 
 func (f *Follower) onReplica(e *protocols.Envelope, m protocols.Message) {
 	if links, ok := m.(*epoch.Links); ok {
+		if !f.admitLinks(e.From, links.Links) {
+			return
+		}
 		if err := f.learn(links.Links); err != nil {
 			f.suspect(e.From, err)
 		}
@@ -97,7 +102,10 @@ func (f *Follower) tickReader() {
 		return
 	}
 	env, members := f.outer.Sub(epoch.Path), f.reader.env.members
-	env.Send(members[f.env.Rand().IntN(len(members))], f.trail.Ask())
+	if now := f.since(0); f.reader.ask.Ready(now) {
+		f.reader.ask.Pause(now, tick, maxAskPause)
+		env.Send(members[f.env.Rand().IntN(len(members))], f.trail.Ask())
+	}
 	if f.cfg.Beside >= f.trail.Record().Next && f.cfg.Beside.IsReplica() && !f.env.Self().IsClient() {
 		env.Send(f.cfg.Beside, f.trail.Ask())
 	}

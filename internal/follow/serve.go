@@ -54,6 +54,7 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 		return
 	}
 	charged := func(m protocols.WireMessage) {
+		m = f.limitLinks(from, m)
 		a.spent += m.Msgsize()
 		reply(m)
 	}

@@ -91,6 +91,9 @@ func (f *Follower) needsSnapshot() bool {
 }
 
 func (f *Follower) takeSnapshot() error {
+	if !f.canStore() {
+		return errors.New("the disk has failed recently")
+	}
 	s := &f.server.snapshot
 	s.release()
 	*s = snapshot{certificate: f.at, data: f.newState(), made: f.env.Now(), read: f.env.Now()}

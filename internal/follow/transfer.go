@@ -81,7 +81,7 @@ func (f *Follower) AwaitsState() bool {
 }
 
 func (f *Follower) startTransfer() {
-	if t := &f.transfer; !t.active && len(t.holders) > 0 && f.cfg.Machine != nil && !f.stopped {
+	if t := &f.transfer; !t.active && len(t.holders) > 0 && f.cfg.Machine != nil && !f.stopped && f.canStore() {
 		t.active, t.began = true, f.env.Now()
 		f.getState(t.holders[0])
 	}
@@ -185,7 +185,9 @@ func (f *Follower) finishTransfer() {
 	}
 	c, app := t.certificate, t.restored.app
 	if err := t.restored.err; err != nil {
-		f.suspect(t.call.peer, fmt.Errorf("state %d: %w", c.Applied, err))
+		if f.canStore() { // otherwise the local disk has failed
+			f.suspect(t.call.peer, fmt.Errorf("state %d: %w", c.Applied, err))
+		}
 		f.failTransfer()
 		return
 	}

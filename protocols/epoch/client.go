@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -13,6 +14,8 @@ import (
 // epoch that is over answers with the links from there on; the client checks them and sends its requests again, with the same timestamps, so that each
 // is executed once.
 type Client struct {
+	answered backoff.Repeats[protocols.NodeID] // limits the replicas that keep asking for the same links
+
 	*system
 	cfg  protocols.Config
 	env  protocols.Env
@@ -190,7 +193,9 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 // bring sends a member the links that it lacks: a new one may be asked for its word before it knows the cluster.
 func (c *Client) bring(to protocols.NodeID, epoch uint64) {
 	if links := c.trail().Answer(&Ask{Epoch: epoch}); links != nil {
-		c.own.Send(to, links)
+		if ok, _ := c.answered.Allow(c.env.Now().Sub(0), to, c.record.Epoch+epoch); ok {
+			c.own.Send(to, links)
+		}
 	}
 }
 

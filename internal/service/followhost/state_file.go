@@ -28,8 +28,14 @@ const maxCertificate = 1 << 20
 var ErrStopped = errors.New("the follower is shutting down")
 
 // SaveState atomically replaces a file with the machine's state. The lane does not wait for the disk to sync, nor for
-// the encoding if the application provides a view.
+// the encoding if the application provides a view. If the machine has discarded its state, the file is removed.
 func SaveState(path string, m follow.Machine, lane Lane) error {
+	discarded := false
+	if !lane(func() { discarded = m.Certificate().Applied == 0 }) {
+		return ErrStopped
+	} else if discarded {
+		return ignoreMissing(os.Remove(path))
+	}
 	return disk.WriteAtomic(path, disk.AtomicOptions{}, func(f io.Writer) error {
 		w := bufio.NewWriterSize(f, 64<<10)
 		var rest *view.Snapshot

@@ -47,6 +47,8 @@ func TestLoadStateDetectsEveryCorruptOrMissingByte(t *testing.T) {
 			require.Error(t, err, "byte %d", i)
 		}
 	}
+	require.NoError(t, SaveState(path, follow.NewMachine(app, smr.Certificate{}, nil), direct))
+	require.NoFileExists(t, path, "a discarded state is not loaded again")
 }
 
 // viewingApp passes its snapshot as a view between two plain writes.
@@ -65,7 +67,7 @@ func TestSaveStateEncodesOffTheLane(t *testing.T) {
 		require.False(t, onLane)
 		return view.Bytes([]byte("view"))(w)
 	}}
-	require.NoError(t, SaveState(path, follow.NewMachine(app, smr.Certificate{}, nil), func(f func()) bool {
+	require.NoError(t, SaveState(path, follow.NewMachine(app, smr.Certificate{Applied: 1}, nil), func(f func()) bool {
 		onLane = true
 		f()
 		onLane = false

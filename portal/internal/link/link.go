@@ -17,6 +17,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
@@ -30,6 +31,8 @@ type Config struct {
 	Node   *node.Node
 	Portal int
 	Ledger *ledger.Ledger
+	// Store, if set, has its log replayed on Ledger and then records the certified blocks.
+	Store *followhost.Store
 	// Follow, if set, is the HTTP address of a follower that replaces the validators. Clock is then ignored.
 	Follow *url.URL
 	// Clock says that this portal makes ledger time advance.

@@ -19,8 +19,26 @@ import (
 func following(c *Config, x *node.System) follow.Config {
 	return follow.Config{
 		NewState: func() protocols.State { return hoststate.InMemory() },
-		Ledger:   x.Following(), Machine: &machine{ledger: c.Ledger, system: x, logger: c.Logger}, OnError: c.Failed,
+		Ledger:   x.Following(), Machine: recoverMachine(c, x), OnError: c.Failed,
 	}
+}
+
+// recoverMachine returns the portal's machine, after replaying the blocks that were logged since its last snapshot.
+func recoverMachine(c *Config, x *node.System) (m follow.Machine) {
+	if m = (&machine{ledger: c.Ledger, system: x, logger: c.Logger}); c.Store == nil {
+		return m
+	}
+	verifier, err := x.Verifier()
+	if err != nil {
+		c.Failed(err)
+		return m
+	}
+	trail := epoch.NewTrail(c.Cluster.Founding())
+	_, _ = trail.Learn(&epoch.Links{Links: storedLinks(x)}, verifier) // the follower reports invalid links
+	if m, err = c.Store.Recover(m, trail, verifier); err != nil {
+		c.Logger.Warn("a part of the ledger's log is unusable; fetching these blocks again", "error", err)
+	}
+	return m
 }
 
 // machine is the portal's ledger as a follow.Machine.

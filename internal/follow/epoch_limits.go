@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// NoteRepeatedEpochs is the note of the protocols.EventProtocol that names a peer whose epoch exchanges are throttled.
+const NoteRepeatedEpochs = "a peer repeats an epoch exchange without progress; check that it belongs to this cluster"
+
+// maxAskPause is the longest time between two requests to the replicas for later links. These are a fallback: a replica
+// also sends its links in reply to any message of an earlier epoch.
+const maxAskPause = 8 * time.Second
+
+// epochLimits throttles the peers that request or send the same links again and again.
+type epochLimits struct {
+	served, received backoff.Repeats[protocols.NodeID]
+}
+
+func (f *Follower) allowExchange(r *backoff.Repeats[protocols.NodeID], peer protocols.NodeID, progress uint64) bool {
+	ok, warn := r.Allow(f.since(0), peer, progress)
+	if warn {
+		f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Peer: peer, Note: NoteRepeatedEpochs})
+	}
+	return ok
+}
+
+// limitLinks replaces a reply of type EPOCHS by a refusal if the peer has had these links too often.
+func (f *Follower) limitLinks(to protocols.NodeID, reply protocols.WireMessage) protocols.WireMessage {
+	m, ok := reply.(*Links)
+	if !ok || f.allowExchange(&f.epochLimits.served, to, f.epoch()+m.Links[0].Record.Epoch) {
+		return reply
+	}
+	return f.refuse(m.ID, "the links from epoch %d were sent %d times or more; retry later",
+		m.Links[0].Record.Epoch, backoff.FreeRepeats)
+}
+
+// admitLinks reports whether a peer's links are worth verifying. Valid new links advance the epoch, so only senders
+// of invalid links reach the limit.
+func (f *Follower) admitLinks(from protocols.NodeID, links []epoch.Link) bool {
+	return len(links) > 0 && links[len(links)-1].Record.Epoch > f.epoch() &&
+		f.allowExchange(&f.epochLimits.received, from, f.epoch())
+}

@@ -1,0 +1,17 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package follow
+
+import (
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+func (f *Follower) canStore() bool { return f.cfg.CanStore == nil || f.cfg.CanStore() }
+
+// Send drops the reader's requests for a state that the host could not store. The reader repeats them.
+func (e *readerEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+	if _, fetches := m.(*smr.FetchState); !fetches || e.follower.canStore() {
+		e.Env.Send(to, m)
+	}
+}

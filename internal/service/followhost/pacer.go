@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import "time"
+
+const (
+	// SavePeriod is the default time between two writes of a file whose content keeps changing. Each write costs at
+	// least a page and a commit of the file system's journal, however little has changed.
+	SavePeriod = 5 * time.Minute
+	// settleTime exceeds the period of a marketplace's clock ticks, also when gossip delivers them in bursts.
+	settleTime = 5 * time.Second
+	// earlyWrites is the burst of writes that need not wait for the period. One is regained per period.
+	earlyWrites = 16
+)
+
+// Pacer decides when to write a file: once per period while its content keeps changing, and earlier if the content has
+// settled or is urgent. In the long run it allows two writes per period.
+type Pacer struct {
+	Period time.Duration
+
+	changed, written time.Time
+	refilled         time.Time // when all early writes are available again
+}
+
+// Changed records a change of the content.
+func (p *Pacer) Changed(now time.Time) { p.changed = now }
+
+// Due reports whether unwritten content is written now, and counts that write.
+func (p *Pacer) Due(now time.Time, urgent bool) bool {
+	if now.Sub(p.written) < p.Period {
+		debt := max(p.refilled.Sub(now), 0)
+		if !urgent && now.Sub(p.changed) < settleTime || debt/earlyWrites >= p.Period {
+			return false
+		}
+		p.refilled = now.Add(debt + p.Period)
+	}
+	p.written = now
+	return true
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followhost
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// LogSuffix turns the name of a snapshot file into that of its block log.
+const LogSuffix = ".log"
+
+const (
+	// Unsaved requests are written early at either of these amounts, which are well below what peers retain.
+	flushRequests = 512
+	flushBytes    = 1 << 20
+	// maxUnsaved bounds the bytes that wait for a stalled disk. Beyond it, the next save is a snapshot.
+	maxUnsaved = 32 << 20
+	// logFactor is the size of the log, in snapshots, at which a snapshot replaces it. Snapshots thus add one part in
+	// logFactor to the writes. A larger value lengthens the replay after a crash.
+	logFactor = 4
+	// The range of the pause after a failed write.
+	minDiskPause = 30 * time.Second
+	maxDiskPause = time.Hour
+)
+
+// Store keeps a machine's state on disk as a snapshot and a log of the later requests, so that the bytes written are
+// proportional to the requests and not to the state. A crash loses only recent blocks, which peers supply again.
+//
+// The owner loads the snapshot, calls Recover, and then calls Save about once a second and Close at the end, never
+// concurrently.
+type Store struct {
+	path     string
+	snapshot func() error
+	pacer    Pacer
+	opened   time.Time
+	retry    backoff.Timer
+
+	snapshotSize, logSize int64
+
+	mu      sync.Mutex // the lane writes the remaining fields
+	unsaved batch
+	changed bool // since the last call of Save
+	dirty   bool // the files lack a change
+	gap     bool // the files and unsaved do not add up to the state, so the next save must be a snapshot
+}
+
+// NewStore returns the store of a snapshot file. snapshot atomically replaces that file with the current state.
+func NewStore(path string, period time.Duration, snapshot func() error) *Store {
+	return &Store{path: path, snapshot: snapshot, pacer: Pacer{Period: period}, opened: time.Now()}
+}
+
+// Recover verifies and replays the log on a machine that holds the snapshot, or else the genesis. It returns the
+// machine for the follower, even with an error: the log is then cut off before its first unusable record.
+func (s *Store) Recover(m follow.Machine, trail *epoch.Trail, a protocols.Auth) (follow.Machine, error) {
+	s.gap = s.measureSnapshot() != nil || len(m.Certificate().Signers) == 0
+	stored := storedMachine{m, s}
+	f, err := os.OpenFile(s.path+LogSuffix, os.O_RDWR, 0)
+	if err != nil {
+		return stored, ignoreMissing(err)
+	}
+	defer f.Close()
+	s.logSize, err = readLog(f, func(c *smr.Certificate, requests []protocols.Request) error {
+		height, n := m.Certificate().Applied, uint64(len(requests))
+		if c.Applied <= height {
+			return nil
+		} else if c.Applied-height > n {
+			return fmt.Errorf("the log continues at height %d, but the state has height %d", c.Applied-n, height)
+		}
+		if err := trail.Certified(c, a); err != nil {
+			return err
+		}
+		return m.Apply(a, c, requests[n-(c.Applied-height):], trail.At)
+	})
+	return stored, errors.Join(err, f.Truncate(s.logSize))
+}
+
+// Save writes the changes if they are due. After an error it pauses, for twice as long each time.
+func (s *Store) Save(now time.Time) error {
+	s.mu.Lock()
+	if s.changed {
+		s.pacer.Changed(now)
+	}
+	s.changed = false
+	dirty, gap, size, count := s.dirty, s.gap, int64(len(s.unsaved.requests)), s.unsaved.count
+	s.mu.Unlock()
+	if !dirty || !s.retry.Ready(now.Sub(s.opened)) {
+		return nil
+	}
+	if size < flushBytes && count < flushRequests && !s.pacer.Due(now, gap) {
+		return nil
+	}
+	if err := s.write(size >= s.snapshotSize || s.logSize+size >= logFactor*s.snapshotSize); err != nil {
+		return fmt.Errorf("%w; retrying in %v", err, s.retry.Pause(now.Sub(s.opened), minDiskPause, maxDiskPause))
+	}
+	s.retry = backoff.Timer{}
+	return nil
+}
+
+// Close leaves a snapshot without a log, so that another release need not execute the requests again.
+func (s *Store) Close() (err error) {
+	s.mu.Lock()
+	dirty, gap := s.dirty, s.gap
+	s.mu.Unlock()
+	if dirty && !gap {
+		_ = s.write(false) // in case the process is killed before a large snapshot is complete
+	}
+	if dirty || s.logSize > 0 {
+		err = s.write(true)
+	}
+	return err
+}
+
+// write saves all changes. Blocks that arrive meanwhile may be both in the snapshot and in the next record.
+func (s *Store) write(compact bool) (err error) {
+	s.mu.Lock()
+	unsaved, gap := s.unsaved, s.gap
+	s.unsaved, s.dirty, s.gap = batch{}, false, false
+	s.mu.Unlock()
+	if !compact && !gap {
+		s.logSize, err = appendRecord(s.path+LogSuffix, s.logSize, &unsaved)
+	} else if err = s.snapshot(); err == nil {
+		s.logSize, err = 0, errors.Join(ignoreMissing(os.Remove(s.path+LogSuffix)), ignoreMissing(s.measureSnapshot()))
+	}
+	if err != nil {
+		s.invalidate()
+	}
+	return err
+}
+
+// invalidate records a change that the log cannot express. The next save is a snapshot.
+func (s *Store) invalidate() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unsaved, s.dirty, s.gap = batch{}, true, true
+}
+
+func (s *Store) measureSnapshot() error {
+	info, err := os.Stat(s.path)
+	if s.snapshotSize = 0; err == nil {
+		s.snapshotSize = info.Size()
+	}
+	return err
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// storedMachine reports the changes of a machine to its store.
+type storedMachine struct {
+	follow.Machine
+	store *Store
+}
+
+func (m storedMachine) Apply(
+	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
+) error {
+	if err := m.Machine.Apply(a, c, requests, at); err != nil {
+		return err
+	}
+	s := m.store
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.changed, s.dirty = true, true; !s.gap {
+		s.unsaved.add(c, requests)
+	}
+	if len(s.unsaved.requests) > maxUnsaved {
+		s.unsaved, s.gap = batch{}, true
+	}
+	return nil
+}
+
+func (m storedMachine) Adopt(c *smr.Certificate, app protocols.Application) error {
+	defer m.store.invalidate()
+	return m.Machine.Adopt(c, app)
+}
