@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -28,6 +29,17 @@ func startOperatorOf(t *testing.T, inner protocols.Entry, c *court, plan Plan) (
 	o.Start(h.Env(""), protocols.Boot{})
 	o.Invoke(0, nil)
 	return o, h
+}
+
+func TestClientLimitsRepeatedAsks(t *testing.T) {
+	c := newCourt(4, 1)
+	o, h := startOperator(t, c, Plan{F: -1})
+	h.Deliver(o, 1, Path, &Links{Links: []Link{c.firstLink(t)}})
+	h.Sends = nil
+	for range 100 {
+		h.Deliver(o, 2, Path, new(Ask))
+	}
+	require.Len(t, scripted.Sent[*Links](h), backoff.FreeRepeats)
 }
 
 func TestOperatorWaitsForAQuorumOfValidReadies(t *testing.T) {

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
@@ -40,11 +42,12 @@ const (
 // The owner loads the snapshot, calls Recover, and then calls Save about once a second and Close at the end, never
 // concurrently.
 type Store struct {
-	path     string
-	snapshot func() error
-	pacer    Pacer
-	opened   time.Time
-	retry    backoff.Timer
+	path      string
+	snapshot  func() error
+	freeBytes func(path string) int64
+	pacer     Pacer
+	opened    time.Time
+	retry     backoff.Timer
 
 	snapshotSize, logSize int64
 
@@ -57,7 +60,7 @@ type Store struct {
 
 // NewStore returns the store of a snapshot file. snapshot atomically replaces that file with the current state.
 func NewStore(path string, period time.Duration, snapshot func() error) *Store {
-	return &Store{path: path, snapshot: snapshot, pacer: Pacer{Period: period}, opened: time.Now()}
+	return &Store{path: path, snapshot: snapshot, freeBytes: freeBytes, pacer: Pacer{Period: period}, opened: time.Now()}
 }
 
 // Recover verifies and replays the log on a machine that holds the snapshot, or else the genesis. It returns the
@@ -100,11 +103,29 @@ func (s *Store) Save(now time.Time) error {
 	if size < flushBytes && count < flushRequests && !s.pacer.Due(now, gap) {
 		return nil
 	}
-	if err := s.write(size >= s.snapshotSize || s.logSize+size >= logFactor*s.snapshotSize); err != nil {
+	if err := s.write(s.shouldCompact(size)); err != nil {
 		return fmt.Errorf("%w; retrying in %v", err, s.retry.Pause(now.Sub(s.opened), minDiskPause, maxDiskPause))
 	}
 	s.retry = backoff.Timer{}
 	return nil
+}
+
+// shouldCompact reports whether a snapshot is written instead of a record of this size. The log must leave room for the
+// next snapshot, so it stays shorter on a small disk.
+func (s *Store) shouldCompact(size int64) bool {
+	limit := logFactor * s.snapshotSize
+	if s.freeBytes(s.path)-size < 2*s.snapshotSize {
+		limit = s.snapshotSize / logFactor
+	}
+	return size >= s.snapshotSize || s.logSize+size >= limit
+}
+
+func freeBytes(path string) int64 {
+	var stat syscall.Statfs_t
+	if syscall.Statfs(path, &stat) != nil {
+		return math.MaxInt64
+	}
+	return int64(stat.Bavail) * int64(stat.Bsize)
 }
 
 // Close leaves a snapshot without a log, so that another release need not execute the requests again.

@@ -133,6 +133,15 @@ func TestStoreWritesInProportionToTheRequests(t *testing.T) {
 	}
 }
 
+func TestStoreLeavesRoomForTheNextSnapshot(t *testing.T) {
+	b := newBoard(t, 1<<20)
+	b.store.freeBytes = func(string) int64 { return 3*b.stateSize/2 - b.store.logSize }
+	for range 10 {
+		b.run(300, 500)
+		require.Greater(t, b.store.freeBytes(b.path), b.stateSize)
+	}
+}
+
 func TestStoreRecoversThePrefixOfADamagedLog(t *testing.T) {
 	b := newBoard(t, 1<<20)
 	b.run(2, 1)
