@@ -34,6 +34,10 @@ type Config struct {
 	// in time. Round 0 begins at the wall-clock time Start. The nodes' clocks may differ by up to Round/20.
 	Round time.Duration
 	Start protocols.Time
+	// Reliable suits links that queue messages and rarely lose them, such as TCP. Retransmitted updates would congest
+	// a thin link of this kind at any round length. A node therefore sends each SERVE once, and leaves a lost one to
+	// the monitors, which repeat it less often.
+	Reliable bool
 
 	// Committee receives verdicts and announces epochs. A node accepts an epoch once Faulty+1 committee members have
 	// announced it.

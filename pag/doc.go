@@ -91,7 +91,7 @@
 //     depends only on the member, so an eviction changes few monitors. With Relations.Regular, successors are cyclic
 //     shifts of one node order.
 //   - The steps of a round (stepOffsets) are deadlines, not start times: replies are sent immediately. An unanswered
-//     message is retransmitted at each step, at most three times.
+//     message is retransmitted at each step, at most three times. Config.Reliable makes an exception for updates.
 //   - The SERVE handler, not the host, verifies the sources' signatures, and only for new updates.
 //
 // # Known weaknesses

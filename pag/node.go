@@ -30,6 +30,7 @@ type Node struct {
 	rounds        []roundState // ring buffer of recent rounds
 	updates       updateStore
 	earlyMessages []earlyMessage // messages of the next round, from nodes whose clocks are ahead
+	inFlight      []inFlight     // only with Config.Reliable
 
 	lastReceivedAt  protocols.Time // wall-clock time of the last received message
 	convictions     convictionTable
@@ -225,6 +226,9 @@ func (n *Node) dispatch(from protocols.NodeID, m protocols.Message) {
 }
 
 func (n *Node) send(to protocols.NodeID, m protocols.WireMessage) {
+	if n.Reliable && n.suppresses(to, m) {
+		return
+	}
 	if n.Sizes != nil {
 		n.modelledTraffic.addModelledSize(n, m, 1)
 	}

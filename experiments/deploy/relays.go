@@ -25,8 +25,6 @@ import (
 const (
 	// relayPort differs from firstPort, so that a relay can share a machine with a replica.
 	relayPort = 7100
-	// lanRound lets a block reach all relays within 3 s.
-	lanRound = 500 * time.Millisecond
 	// retainedRequests is how many requests a replica keeps for source agents that fall behind.
 	retainedRequests = 1 << 16
 )
@@ -37,8 +35,10 @@ func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
 type RelayOptions struct {
 	// Addresses has a host or host:port for each relay. Without any, the relays get free ports of this machine.
 	Addresses []string
-	// Round is the duration of a gossip round. 0 keeps the current value.
+	// Round fixes the duration of a gossip round. 0 keeps the current setting.
 	Round time.Duration
+	// AdaptiveRound lets the round grow with the measured delay. That is the default for the first relays without Round.
+	AdaptiveRound bool
 	// Readmit enrols relays again with their keys, which lifts their convictions.
 	Readmit bool
 	// Block is the number of operations per certified block, for a cluster that has no blocks yet. 0 means 1.
@@ -78,17 +78,25 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 			return nil, err
 		}
 	}
-	change := enrol.Change{Enrol: relays, Round: o.Round}
+	change := enrol.Change{Enrol: relays}
 	if len(current.Relays) == 0 {
 		change.Round = cmp.Or(o.Round, defaultRound(relays, c.Topology() != nil))
-	} else if o.Round == current.Round {
-		change.Round = 0
+		change.Adaptive = o.AdaptiveRound || o.Round == 0
+	} else if o.changesRound(current) {
+		change.Round, change.Adaptive = cmp.Or(o.Round, current.Round), o.AdaptiveRound
 	}
 	if change.Plan(plan, record); len(plan.Settings) == 0 {
 		return nil, nil
 	}
 	plan.Version = epoch.Cofactored // older releases would ignore the relays
 	return plan, nil
+}
+
+func (o *RelayOptions) changesRound(current enrol.Set) bool {
+	if o.Round == 0 {
+		return o.AdaptiveRound && current.MaxRound == 0
+	}
+	return o.Round != current.Round || o.AdaptiveRound != (current.MaxRound != 0)
 }
 
 func (o *RelayOptions) check(relays int) error {
@@ -239,7 +247,7 @@ func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 			return enrol.DefaultRound
 		}
 	}
-	return lanRound
+	return enrol.LANRound
 }
 
 // checkBlock rejects a block length that the cluster cannot adopt.

@@ -69,9 +69,9 @@ func (o *FollowerOptions) resolve() error {
 		return exit.Errorf(exit.Usage, "--count is %d; the allowed range is 1 to %d", o.Count, maxNewLeaves)
 	case o.Count > 0 && (len(o.Names) > 1 || isRelay(o.Names[0])):
 		return exit.Errorf(exit.Usage, "--count takes one leaf name; name relays individually: relay-0 relay-1")
-	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.Readmit || o.Block != 0):
-		return exit.Errorf(exit.Usage, "--address, --block, --round and --readmit apply only to relays; "+
-			"to install a leaf over SSH, use --hosts")
+	case !isRelay(o.Names[0]) && (len(o.Addresses) > 0 || o.Round != 0 || o.AdaptiveRound || o.Readmit || o.Block != 0):
+		return exit.Errorf(exit.Usage, "--address, --block, --round, --adaptive-round and --readmit apply only to "+
+			"relays; to install a leaf over SSH, use --hosts")
 	case o.Count > 0:
 		stem := o.Names[0]
 		o.Names = make([]string, o.Count)

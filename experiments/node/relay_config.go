@@ -38,5 +38,6 @@ func relayConfig(c *Cluster) (*relay.Config, error) {
 			}
 			return list, set.Round
 		},
+		MaxRound: func(r *epoch.Record) time.Duration { return c.Followers(r).MaxRound },
 	}, nil
 }

@@ -55,6 +55,7 @@ type Followers struct {
 	Leaves int `json:"leaves" doc:"number of leaves"`
 
 	Standings   map[string]int64 `json:"standings" doc:"relays by standing at the end of the window; only a member gossips"`
+	RoundMS     int64            `json:"round_ms,omitempty" doc:"length of a gossip round at the end of the window"`
 	GossipShare Fixed            `json:"gossip_share" null:"relays applied no block" doc:"share of the relays' blocks that came by gossip; the others were pulled"`
 
 	ValidatorKbps Fixed `json:"validator_kbps" doc:"upload of a validator's host, consensus included"`

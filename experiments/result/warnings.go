@@ -72,6 +72,8 @@ func (r *Result) Warn(s *scenario.Scenario, l *Load) {
 			warn("relays cannot keep up with the ledger; lower the load", nil)
 		case f.Standings["delay"]+f.Standings["clock"]+g.Verdicts.Wrong > 0:
 			warn("correct relays were too slow for PAG and pulled their blocks", []string{"gossip.round"})
+		case f.Standings["joining"] > 0 && f.RoundMS > s.Gossip.Round.Std().Milliseconds():
+			warn("the gossip round grew, and relays had not yet rejoined PAG", []string{"window.warmup"})
 		case f.Standings["too-few"] > 0:
 			warn("too few relays were ready for PAG, so relays pulled their blocks", []string{"gossip.nodes"})
 		}

@@ -20,6 +20,8 @@ const (
 	maxLeavesPerRelay = 256
 	// rosterWarmup is three terms of a signed roster, in rounds. Relays join PAG within that time.
 	rosterWarmup = 3 * 8
+	// wanRound and maxAdaptiveRound are the defaults of a real cluster beyond a LAN.
+	wanRound, maxAdaptiveRound = strict.Duration(2 * time.Second), strict.Duration(8 * time.Second)
 )
 
 // Tiered reports whether the members are the followers of a real cluster: Nodes relays, then Leaves leaves. The
@@ -52,13 +54,25 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 	}
 	g.Roster, g.Regular = rosterSigned, true
 	if g.Round == 0 {
-		g.Round = strict.Duration(2 * time.Second)
+		if g.Way == WayPAG {
+			g.MaxRound = cmp.Or(g.MaxRound, maxAdaptiveRound)
+		}
+		g.Round = wanRound
 		if name := cmp.Or(s.Topology, c.DefaultTopology, "lan"); name == "lan" || name == "real" {
 			g.Round = strict.Duration(500 * time.Millisecond)
 		}
 	}
 	s.defaultBlocks()
 	return s.checkFollowers()
+}
+
+// relayWarmup returns the time in which relays join PAG. Beyond a LAN, it allows for a first term of the longest rounds.
+func (g *Gossip) relayWarmup() strict.Duration {
+	warmup := g.Round * (rosterWarmup + 1)
+	if g.Round >= wanRound {
+		return max(warmup, g.Round+g.MaxRound*(8+1))
+	}
+	return warmup
 }
 
 // defaultBlocks certifies blocks as a cluster with relays does, unless the scenario sets their length. The defaults of

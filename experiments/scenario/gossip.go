@@ -37,6 +37,7 @@ type Gossip struct {
 	Updates     int             `key:"updates" min:"1" max:"4096" doc:"updates that the source makes in each round (stream)"`
 	UpdateBytes strict.Bytes    `key:"update_bytes" min:"8" max:"1000000" doc:"size of an update (stream)"`
 	Round       strict.Duration `key:"round" min:"1000000" max:"3600000000000" doc:"length of a round, by default 1 s for a stream, 250 ms with roster: ledger, and for relays 500 ms on topology lan and 2 s elsewhere; the first begins one round after the start of the run"`
+	MaxRound    strict.Duration `key:"max_round" later:"1" min:"0" max:"3600000000000" doc:"length up to which the validators double the round if the relays measure slow links; 8 s if round is left out, otherwise the round is fixed (pag with roster: signed)"`
 
 	PieceBytes strict.Bytes `key:"piece_bytes" min:"1024" max:"1048576" doc:"size of the pieces in which a block travels (only for the deprecated roster: ledger)"`
 	Deadline   int          `key:"deadline" min:"1" max:"1000" doc:"rounds after its certificate in which a member should have a block (blocks)"`
@@ -205,7 +206,7 @@ func (g *Gossip) Processes() int {
 // warmup is the time until the first updates have expired, or until relays have joined PAG.
 func (g *Gossip) warmup() strict.Duration {
 	if g.Tiered() {
-		return g.Round * (rosterWarmup + 1)
+		return g.relayWarmup()
 	}
 	return g.Round * strict.Duration(g.Useful()+g.Window+1)
 }
@@ -221,6 +222,9 @@ func (s *Scenario) checkGossip(c *Catalog) error {
 	}
 	if c.Explores && g.Way != WayPAG {
 		return s.doc.Errorf("gossip.way", "schedules are explored with way: pag, not %s; leave way out", g.Way)
+	}
+	if g.MaxRound != 0 && !g.Tiered() {
+		return s.doc.Errorf("gossip.max_round", "only relays adapt their round; write roster: signed, or leave max_round out")
 	}
 	if g.FreeRiders > 0 && g.Way == WayUnicast {
 		return s.doc.Errorf("gossip.free_riders", "with way: unicast no member forwards anything; leave free_riders out")

@@ -65,7 +65,8 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 	f.StringSliceVar(&o.Addresses, "address", nil,
 		"addresses of the relays, in order, as host (port 7100) or host:port (default: this machine)")
 	f.DurationVar(&o.Round, "round", 0,
-		"gossip round of all relays, above 20 times the one-way delay (initially 500ms with private addresses, else 2s)")
+		"fix the gossip round of all relays, above 20 times the one-way delay (initially it follows the measured delay)")
+	f.BoolVar(&o.AdaptiveRound, "adaptive-round", false, "let a fixed gossip round grow with the measured delay, up to 8s")
 	f.IntVar(&o.Block, "block", 0,
 		"operations per certified block, if blocks are off (default: 1); each block costs every replica a state root")
 	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")

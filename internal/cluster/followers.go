@@ -17,6 +17,11 @@ import (
 // Followers returns the relays and the revoked leaves in the epoch of a record.
 func (c *Cluster) Followers(r *epoch.Record) enrol.Set {
 	founding := enrol.Set{Round: c.RelayRound.Std()}
+	if c.scenario != nil && c.scenario.Gossip.Tiered() {
+		founding.MaxRound = c.scenario.Gossip.MaxRound.Std()
+	} else if founding.Round == enrol.LANRound || founding.Round == enrol.DefaultRound { // others are the operator's
+		founding.MaxRound = enrol.MaxAdaptiveRound
+	}
 	for slot, x := range c.Relays {
 		founding.Relays = append(founding.Relays, enrol.Relay{
 			Slot: slot, Address: x.Address,

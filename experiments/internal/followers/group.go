@@ -40,6 +40,7 @@ type Group struct {
 	Convictions []relay.Conviction
 
 	config  Config
+	round   time.Duration
 	ledger  *follow.Ledger
 	gossip  *relay.Config
 	relays  protocols.Group
@@ -57,6 +58,7 @@ func New(c Config) *Group {
 	s, entry := c.Scenario, c.Scenario.Entry()
 	g := &Group{
 		config:  c,
+		round:   c.Gossip.Round,
 		relays:  scenario.Members(0, s.Gossip.Nodes).IDs(),
 		members: make([]member, s.Gossip.Nodes+s.Gossip.Leaves),
 		sources: make([]sourceState, s.Machines()),
@@ -76,7 +78,8 @@ func New(c Config) *Group {
 	g.gossip = &relay.Config{
 		Cluster: c.Replicas.Cluster, Way: s.Gossip.Way, Gossip: *c.Gossip, Evict: s.Gossip.Evict,
 		Offers: s.Gossip.Offers, Agent: enrol.AgentID, IsLeaf: g.isLeaf,
-		Relays: func(*epoch.Record) ([]relay.Enrolled, time.Duration) { return enrolled, c.Gossip.Round },
+		Relays:   func(*epoch.Record) ([]relay.Enrolled, time.Duration) { return enrolled, c.Gossip.Round },
+		MaxRound: func(*epoch.Record) time.Duration { return s.Gossip.MaxRound.Std() },
 	}
 	g.gossip.Gossip.Metered = true
 	if len(g.members) > MaxIndependent {
@@ -89,6 +92,9 @@ func New(c Config) *Group {
 func (g *Group) Readers(r *epoch.Record) protocols.Group {
 	return enrol.Readers(g.relays, cmp.Or(r, g.ledger.Founding))
 }
+
+// Round returns the length of a gossip round that a correct source agent has last reported.
+func (g *Group) Round() time.Duration { return g.round }
 
 // SharesExecution reports whether the leaves share one execution of the blocks.
 func (g *Group) SharesExecution() bool { return g.shared != nil }

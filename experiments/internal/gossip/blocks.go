@@ -35,6 +35,15 @@ func (f *followed) certified(at protocols.Time, requests uint64) {
 	}
 }
 
+// round returns the current length of a round, which relays can lengthen. The window and the timeline always count the
+// scenario's rounds.
+func (g *Meter) round() time.Duration {
+	if g.Followers != nil {
+		return g.Followers.Round()
+	}
+	return g.Config.Round
+}
+
 // roundOf returns the round of a time, 0 for times before the first.
 func (g *Meter) roundOf(at protocols.Time) uint64 {
 	return uint64(max(at.Sub(g.Config.Start), 0) / g.Config.Round)
@@ -63,8 +72,8 @@ func (g *Meter) delivered(m int, now protocols.Time, height uint64) {
 	at := g.blocks.at[height]
 	created, took := g.roundOf(at), max(now.Sub(at), 0)
 	switch {
-	case took <= time.Duration(g.s.Deadline)*g.Config.Round:
-		g.had(m, created, uint64(took/g.Config.Round), protocols.Time(took))
+	case took <= time.Duration(g.s.Deadline)*g.round():
+		g.had(m, created, uint64(took/g.round()), protocols.Time(took))
 	case created >= g.first && created < g.end:
 		g.blocks.late++
 	}
@@ -162,9 +171,9 @@ func (g *Meter) exclusion() *result.DetectionRounds {
 	epochs := g.epochs()
 	for _, id := range g.accused {
 		p := g.blamed[id]
-		i := slices.IndexFunc(epochs, func(e *pag.Epoch) bool { return e.First >= p.found && !member(e, id) })
+		i := slices.IndexFunc(epochs, func(e *pag.Epoch) bool { return e.First >= p.found*p.stretch && !member(e, id) })
 		if i >= 0 && p.timed {
-			took := int64(epochs[i].First - p.found)
+			took := int64(epochs[i].First/p.stretch - p.found)
 			sum, n, longest = sum+took, n+1, max(longest, took)
 		}
 	}

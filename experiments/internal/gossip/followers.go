@@ -34,6 +34,7 @@ type tierCounters struct {
 	offered, pulled     uint64 // blocks at relays
 	switches, transfers uint64
 	standings           map[string]int64
+	round               time.Duration
 }
 
 func wireBytes(n *netsim.NodeStats) (sum int64) {
@@ -46,6 +47,7 @@ func wireBytes(n *netsim.NodeStats) (sum int64) {
 // countTiers adds the counters of simulated relays and leaves.
 func (g *Meter) countTiers(c *Counters, st *netsim.Stats) {
 	t := &c.tiers
+	t.round = g.round()
 	hosts := make(map[netsim.HostID]bool)
 	for i := range st.Nodes { // a replica is the first process on its host
 		n := &st.Nodes[i]
@@ -97,7 +99,7 @@ func (g *Meter) reportTiers(from, to *Counters, window time.Duration, charged bo
 	relayBytes, relays := sent(0, g.s.Nodes)
 	offered := int64(b.offered - a.offered)
 	out := &result.Followers{
-		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.standings,
+		Relays: g.s.Nodes, Leaves: g.s.Leaves, Standings: b.standings, RoundMS: b.round.Milliseconds(),
 		GossipShare:   result.FixedRatio(offered, offered+int64(b.pulled-a.pulled)),
 		ValidatorKbps: kbps(b.validators-a.validators, b.hosts),
 		RelayKbps:     kbps(relayBytes, relays),

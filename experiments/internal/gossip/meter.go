@@ -47,6 +47,8 @@ type Meter struct {
 type proof struct {
 	kind         string
 	round, found uint64
+	// stretch is the length of these rounds in rounds of the scenario, if timed is set.
+	stretch uint64
 	// timed is false if only members that deviate themselves found it, whose times cannot be trusted.
 	timed bool
 }
@@ -63,7 +65,7 @@ func NewMeter(s *scenario.Scenario, a *assembly.Gossip, lies func(protocols.Node
 		after: make([]int64, s.Gossip.Useful()+2),
 	}
 	g.first, g.end = s.Gossip.Measured(s.Window)
-	g.delays = hdrhistogram.New(1, int64(s.Gossip.Round)*int64(s.Gossip.Useful()+2), 3)
+	g.delays = hdrhistogram.New(1, int64(max(s.Gossip.Round, s.Gossip.MaxRound))*int64(s.Gossip.Useful()+2), 3)
 	for i := range s.Faults {
 		if f := &s.Faults[i]; slices.Contains([]string{"crash", "pause", "isolate", "leave"}, f.Kind) {
 			for _, id := range assembly.NodeIDs(f.Nodes) {
@@ -147,7 +149,10 @@ func (g *Meter) Observe(at protocols.Time, node protocols.NodeID, e *protocols.E
 		return
 	}
 	if _, known := g.blamed[e.Peer]; !known && memberOf(e.Peer) >= 0 {
-		g.blamed[e.Peer] = proof{kind: e.Note, round: e.Seq, found: uint64(at.Sub(g.Config.Start) / g.Config.Round), timed: true}
+		g.blamed[e.Peer] = proof{
+			kind: e.Note, round: e.Seq, found: uint64(at.Sub(g.Config.Start) / g.round()),
+			stretch: uint64(g.round() / g.Config.Round), timed: true,
+		}
 		if g.s.Tiered() && e.Path == follow.Path { // a forged block, certificate, link or state has no round
 			g.blamed[e.Peer] = proof{kind: "forgery", found: g.roundOf(at)}
 		}

@@ -10,6 +10,7 @@
 //	app.relay.SLOT                            the relay in this slot is revoked
 //	app.leaf.ID                               this leaf is revoked
 //	app.relays.round                          the duration of a gossip round, in nanoseconds
+//	app.relays.adaptive                       if it has the same value, that round grows with the measured delay
 //
 // A leaf needs only a certificate of the cluster's CA, so adding a leaf changes no record.
 package enrol

@@ -22,12 +22,18 @@ const (
 	DefaultRound = 2 * time.Second
 	// MinRound and MaxRound bound the duration of a round.
 	MinRound, MaxRound = 50 * time.Millisecond, time.Minute
+	// LANRound is the default for relays on one LAN. It lets a block reach all of them within 3 s.
+	LANRound = 500 * time.Millisecond
+	// MaxAdaptiveRound is the length to which a default round can grow. It allows a one-way delay of 400 ms.
+	MaxAdaptiveRound = 8 * time.Second
 )
 
 var (
 	relayPrefix  = epoch.AppSetting("relay.")
 	leafPrefix   = epoch.AppSetting("leaf.")
 	roundSetting = epoch.AppSetting("relays.round")
+	// adaptiveSetting repeats the round, so that it lapses if a release that lacks it sets another.
+	adaptiveSetting = epoch.AppSetting("relays.adaptive")
 )
 
 // Relay is an enrolled relay.
@@ -41,9 +47,10 @@ type Relay struct {
 
 // Set describes the followers of an epoch. Relays and RevokedLeaves are in ascending order.
 type Set struct {
-	Relays        []Relay
-	Round         time.Duration
-	RevokedLeaves []protocols.NodeID
+	Relays []Relay
+	// Round is the shortest round, and MaxRound the length to which it can grow. MaxRound is 0 if Round is fixed.
+	Round, MaxRound time.Duration
+	RevokedLeaves   []protocols.NodeID
 }
 
 // Relay returns the relay in a slot, or nil.
@@ -63,6 +70,11 @@ func At(founding Set, r *epoch.Record) Set {
 		}
 	}
 	set := Set{Round: cmp.Or(c.Round, founding.Round, DefaultRound)}
+	if c.Round == 0 {
+		set.MaxRound = founding.MaxRound
+	} else if round, _ := r.Setting(adaptiveSetting); round == int64(c.Round) {
+		set.MaxRound = MaxAdaptiveRound
+	}
 	for _, relay := range slices.Concat(c.Enrol, founding.Relays) {
 		if set.Relay(relay.Slot) == nil && !slices.Contains(c.RevokeRelays, relay.Slot) {
 			set.Relays = append(set.Relays, relay)
@@ -84,6 +96,8 @@ type Change struct {
 	PruneLeaves []protocols.NodeID
 	// Round is 0 if it does not change.
 	Round time.Duration
+	// Adaptive lets that round grow with the measured delay.
+	Adaptive bool
 }
 
 // Plan adds the change to a plan for the epoch after r.
@@ -114,6 +128,11 @@ func (c *Change) Plan(p *epoch.Plan, r *epoch.Record) {
 	}
 	if c.Round != 0 {
 		p.Settings = append(p.Settings, epoch.Setting{Name: roundSetting, Value: int64(c.Round)})
+		if c.Adaptive {
+			p.Settings = append(p.Settings, epoch.Setting{Name: adaptiveSetting, Value: int64(c.Round)})
+		} else if _, ok := r.Setting(adaptiveSetting); ok {
+			p.Unset = append(p.Unset, adaptiveSetting)
+		}
 	}
 }
 
@@ -167,6 +186,8 @@ func Describe(s epoch.Setting) string {
 		return Name(c.RevokeLeaves[0]) + " is revoked"
 	case c.Round != 0:
 		return fmt.Sprintf("relays gossip in rounds of %v", c.Round)
+	case s.Name == adaptiveSetting:
+		return fmt.Sprintf("rounds of %v grow up to %v on slow links", time.Duration(s.Value), MaxAdaptiveRound)
 	}
 	return ""
 }

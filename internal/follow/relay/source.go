@@ -15,9 +15,9 @@ import (
 // Report is an agent's account of the current term. Suspended and Barred include the convictions that it has verified
 // since the roster was signed.
 type Report struct {
-	// Term is the start of the term, counted in terms of the shortest round. RoundMS is the current round.
-	Term    uint64 `json:"term"`
-	RoundMS int64  `json:"round_ms"`
+	// Term is the start of the term, counted in terms of the shortest round. Round is the current round.
+	Term  uint64        `json:"term"`
+	Round time.Duration `json:"round_ns"`
 	// Active is true if the term has a roster with enough members to gossip.
 	Active    bool               `json:"active"`
 	Members   []protocols.NodeID `json:"members"`
@@ -260,7 +260,7 @@ func (s *Source) report() {
 	}
 	suspended, barred := s.excluded()
 	s.hooks.OnRoster(Report{
-		Term: roster.Term << t.scale, RoundMS: t.round.Milliseconds(),
+		Term: roster.Term << t.scale, Round: t.round,
 		Active: t.active(&roster), Members: selected(t.relays, roster.Members),
 		Suspended: selected(t.relays, suspended), Barred: selected(t.relays, barred),
 	})

@@ -133,7 +133,7 @@ func (t *tier) untilTick(clock protocols.Time) time.Duration {
 // pagConfig completes the template for a node or a proof that begins with an epoch.
 func (t *tier) pagConfig(genesis *pag.Epoch) (*pag.Config, error) {
 	c := t.Gossip
-	c.Genesis, c.Round, c.Certified = genesis, t.round, nil
+	c.Genesis, c.Round, c.Certified, c.Reliable = genesis, t.round, nil, true
 	c.Committee, c.Faulty = t.agents, int(t.record.F)
 	return &c, c.Check()
 }
