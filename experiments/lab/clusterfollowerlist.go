@@ -68,7 +68,11 @@ func printFollowers(ctx context.Context, w IO, c *deploy.Cluster, names, proofs 
 		}{round.Milliseconds(), relays, leaves, proofs})
 	}
 	if printRelays(w.Out, relays); len(relays) > 0 {
-		fmt.Fprintf(w.Out, "a gossip round takes %v\n", round)
+		growth := ""
+		if longest := c.Followers(c.Record()).MaxRound; longest > round {
+			growth = fmt.Sprintf(", or up to %v on slow links", longest)
+		}
+		fmt.Fprintf(w.Out, "a gossip round takes %v%s\n", round, growth)
 	} else if len(leaves) == 0 {
 		fmt.Fprintf(w.Out, "%s has no followers; add one with: edgebft cluster follower add %[1]s relay-0\n", c.Dir)
 	}

@@ -101,6 +101,7 @@ func TestHonestRelaysAreNotExcluded(t *testing.T) {
 	c.start("relay-1", "--clock-offset=-5s")
 	c.start("relay-2", fmt.Sprint("--clock-offset=", time.Until(time.Unix(0, 0))))
 	c.up()
+	c.run("cluster follower add relay-0 --round 500ms") // a default round would grow
 	c.addLeaves("leaf-a", 20)
 	c.startLoad()
 	check := func(condition string, members int) {

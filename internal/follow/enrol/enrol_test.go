@@ -38,7 +38,7 @@ func TestChangesKeepOneSettingPerSlot(t *testing.T) {
 		next, err := plan.Apply(r, protocols.Digest{})
 		require.NoError(t, err)
 		r = next
-		require.Equal(t, Set{step.relays, time.Second, step.revoked}, At(founding, r), "epoch %d", r.Epoch)
+		require.Equal(t, Set{step.relays, time.Second, 0, step.revoked}, At(founding, r), "epoch %d", r.Epoch)
 		require.Len(t, r.Settings, step.settings)
 		for _, s := range r.Settings {
 			require.NotEmpty(t, Describe(s), s.Name)
@@ -93,4 +93,19 @@ func FuzzDecodeLeaf(f *testing.F) {
 			require.Equal(t, leaf, again)
 		}
 	})
+}
+
+func TestExplicitRoundIsFixed(t *testing.T) {
+	founding, r := Set{Round: LANRound, MaxRound: MaxAdaptiveRound}, new(epoch.Record)
+	require.Equal(t, founding, At(founding, r))
+
+	var adaptive, fixed epoch.Plan
+	(&Change{Round: time.Second, Adaptive: true}).Plan(&adaptive, r)
+	r.Settings = []epoch.Setting{adaptive.Settings[1], adaptive.Settings[0]} // in order of name
+	require.Equal(t, Set{Round: time.Second, MaxRound: MaxAdaptiveRound}, At(Set{}, r))
+
+	(&Change{Round: LANRound}).Plan(&fixed, r)
+	require.Equal(t, []string{adaptiveSetting}, fixed.Unset)
+	r.Settings[1] = fixed.Settings[0]
+	require.Equal(t, Set{Round: LANRound}, At(founding, r), "even if an earlier release leaves the other setting")
 }

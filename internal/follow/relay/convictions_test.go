@@ -119,6 +119,7 @@ func TestSecondRosterBarsNoRelay(t *testing.T) {
 		{name: "no quorum", ranks: []uint32{2, 3}, want: Member},
 		{name: "repeated vote", ranks: []uint32{2, 3, 3}, want: Member},
 		{name: "leaked keys of an earlier record", newRecord: true, ranks: []uint32{1, 2, 3}, want: Member},
+		{name: "same term of longer rounds", record: 1 << recordBits, ranks: []uint32{1, 2, 3}, want: Member},
 		{name: "same term of a later record", newRecord: true, record: 1, ranks: []uint32{1, 2, 3}, want: Member},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -81,9 +81,6 @@ func (r *Relay) Gossip() *pag.Node { return &r.gossip.pag }
 // Standing returns Member, or the reason why the relay does not gossip.
 func (r *Relay) Standing() string { return r.standing }
 
-// Round returns the current length of a round.
-func (r *Relay) Round() time.Duration { return r.gossip.tier.round }
-
 // Traffic returns the encoded size of the gossip that the relay has sent, if Config.Gossip.Metered is set.
 func (r *Relay) Traffic() pag.Traffic { return r.gossip.sent() }
 

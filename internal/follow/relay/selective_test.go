@@ -84,7 +84,7 @@ func TestLateOrSelectiveAgentsCostNoTerm(t *testing.T) {
 			{protocol: pbft.Protocol, faults: 2}, {protocol: xpaxos.Protocol, faults: 2},
 		} {
 			t.Run(fmt.Sprintf("%s/%s/f=%d", name, s.protocol().Name, s.faults), func(t *testing.T) {
-				s.relays, s.maxRound = 6, 8*time.Second
+				s.relays, s.maxRound = 6, longestRound
 				w := newWorld(t, s)
 				w.hook = attack(w)
 				require.Equal(t, 100, w.leastShare(2, 2+max(testenv.Size(7, 14), *seeds)))
