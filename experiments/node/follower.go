@@ -415,7 +415,7 @@ func (f *follower) watch(ctx context.Context) {
 			isolated = false
 			f.logger.Info("this follower has an upstream again")
 		}
-		f.keepingUp.Store(p.observe(time.Now(), &s, upstreamTimeout+transitRounds*f.enrolment.Load().Round))
+		f.keepingUp.Store(p.observe(time.Now(), &s, upstreamTimeout+f.transitTime()))
 		f.files.saveStatus(ctx, time.Now(), s)
 		if f.relay != nil {
 			f.lane(f.requestFirstBlock)

@@ -86,6 +86,12 @@ func (f *follower) caughtUp(s *follow.Status) error {
 // transitRounds is the number of gossip rounds that a block may need to reach a follower.
 const transitRounds = 8
 
+// transitTime allows for half as many of the longest rounds, because a leaf does not know the current length.
+func (f *follower) transitTime() time.Duration {
+	set := f.enrolment.Load()
+	return transitRounds * max(set.Round, set.MaxRound/2)
+}
+
 // progress tracks how long a follower needs to reach a head that it has seen.
 type progress struct {
 	target    uint64
