@@ -237,6 +237,7 @@ func New(cfg Config) (*Host, error) {
 		h.logger = slog.Default()
 	}
 	h.logger = h.logger.With("process", h.self.String())
+	h.count.byType = newTypeCounts(cfg.Table, h.logger)
 	h.pool = semaphore.NewWeighted(int64(runtime.GOMAXPROCS(0)))
 	h.strangers = strangers{all: make(map[net.Conn]struct{}), most: h.limits.Pending}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
@@ -645,6 +646,7 @@ func (h *Host) Stop(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("nettcp: stopping: %w", ctx.Err())
 	}
+	h.count.byType.flush(h.logger)
 	var err error
 	if f := h.lives; f != nil {
 		h.lives = nil

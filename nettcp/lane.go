@@ -406,6 +406,7 @@ func (l *lane) leave(o *output, own bool) {
 }
 
 func (l *lane) copyTo(pl *payload, to protocols.NodeID, own bool) {
+	l.h.count.byType.add(pl.mt)
 	k := l.h.linkTo(to, pl.mt.Class)
 	if k == nil {
 		l.h.count.noRoute.Add(1)

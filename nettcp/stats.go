@@ -18,6 +18,7 @@ type counters struct {
 	steps, timers                          atomic.Uint64
 	shards                                 [countShards]shard
 	shared                                 atomic.Uint32 // shards given away
+	byType                                 typeCounts
 }
 
 // countShards is in how many places operations are counted.

@@ -8,13 +8,16 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
 // portalBlocks are the options with which a protocol certifies blocks for portals.
-var portalBlocks = []epoch.Setting{{Name: scenario.BlockOption, Value: 1}, {Name: "certificates", Value: 1024}}
+var portalBlocks = []epoch.Setting{
+	{Name: scenario.BlockOption, Value: enrol.DefaultBlock}, {Name: "certificates", Value: enrol.DefaultCertificates},
+}
 
 func asOptions(settings []epoch.Setting) (set []string) {
 	for _, s := range settings {

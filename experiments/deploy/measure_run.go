@@ -38,6 +38,9 @@ type RunOptions struct {
 	Machines Machines
 	// Profile attaches a CPU profile of the leader over the measured window to the outcome, as ProfileFile.
 	Profile bool
+
+	// inspect, if set, is called after the load, while the cluster still exists.
+	inspect func(*Cluster)
 }
 
 // runPrefix begins the name of a temporary cluster's directory. The id of the creating process follows.
@@ -144,6 +147,9 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	}
 	if out, err = c.drive(ctx, same, LoadOptions{Logger: o.Logger, Progress: o.Progress, Daemon: o.Daemon, profile: o.Profile}); err != nil {
 		return nil, fmt.Errorf("%w%s", err, c.logTails())
+	}
+	if o.inspect != nil {
+		o.inspect(c.Cluster)
 	}
 	// The result names the scenario that was asked for, which left some settings open.
 	out.Result.Cell, out.Result.ConfigHash = s.ID(), s.Hash()

@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -84,8 +85,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 		return err
 	}
 	if o.Relays > 0 && s.Certifies() && s.Options.Set[scenario.BlockOption] == "" { // followers see only whole blocks
-		if set = append(set, "options.block=1"); s.Options.Set["certificates"] == "" {
-			set = append(set, "options.certificates=1024")
+		if set = append(set, fmt.Sprint("options.block=", enrol.DefaultBlock)); s.Options.Set["certificates"] == "" {
+			set = append(set, fmt.Sprint("options.certificates=", enrol.DefaultCertificates))
 		}
 		if s, err = loadScenario(c, o.File, set); err != nil {
 			return err

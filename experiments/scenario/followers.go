@@ -5,8 +5,9 @@ package scenario
 import (
 	"cmp"
 	"maps"
-	"time"
+	"strconv"
 
+	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -15,13 +16,13 @@ const (
 	rosterLedger = "ledger"
 	rosterSigned = "signed"
 
-	maxRelays = 128
+	maxRelays = enrol.MaxRelays
 	// maxLeavesPerRelay is half of the 512 subscribers that a relay accepts, so a scenario never fills all relays.
 	maxLeavesPerRelay = 256
 	// rosterWarmup is three terms of a signed roster, in rounds. Relays join PAG within that time.
 	rosterWarmup = 3 * 8
 	// wanRound and maxAdaptiveRound are the defaults of a real cluster beyond a LAN.
-	wanRound, maxAdaptiveRound = strict.Duration(2 * time.Second), strict.Duration(8 * time.Second)
+	wanRound, maxAdaptiveRound = strict.Duration(enrol.DefaultRound), strict.Duration(enrol.MaxAdaptiveRound)
 )
 
 // Tiered reports whether the members are the followers of a real cluster: Nodes relays, then Leaves leaves. The
@@ -59,7 +60,7 @@ func (s *Scenario) resolveFollowers(c *Catalog) error {
 		}
 		g.Round = wanRound
 		if name := cmp.Or(s.Topology, c.DefaultTopology, "lan"); name == "lan" || name == "real" {
-			g.Round = strict.Duration(500 * time.Millisecond)
+			g.Round = strict.Duration(enrol.LANRound)
 		}
 	}
 	s.defaultBlocks()
@@ -81,10 +82,10 @@ func (s *Scenario) defaultBlocks() {
 	if _, given := s.Options.Set[BlockOption]; given || !s.Certifies() {
 		return
 	}
-	set := map[string]string{BlockOption: "1"}
+	set := map[string]string{BlockOption: strconv.Itoa(enrol.DefaultBlock)}
 	for _, o := range s.entry.Options {
 		if o.Name == "certificates" {
-			set[o.Name] = "1024"
+			set[o.Name] = strconv.Itoa(enrol.DefaultCertificates)
 		}
 	}
 	maps.Copy(set, s.Options.Set) // it may be shared with a copy of the scenario

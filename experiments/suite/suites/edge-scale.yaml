@@ -6,6 +6,7 @@ quick_cpu: 15s
 # One marketplace block per second, for 60 virtual seconds. Relays join PAG during the warm-up.
 base:
   protocol: pbft
+  clients: 128 # enough for the arrivals while direct download blocks the validators' links
   workload: {app: market, kind: open, rate: 50/s}
   options: {block: 50}
   gossip: {content: blocks}
