@@ -56,6 +56,8 @@ var includedReasons = map[string]string{
 	"phases.PrePrepare.Round":             sealedOnly,
 	"tendermint.Proposal.Round":           sealedOnly,
 
+	"relay.Witnessed.View.Signature.Value": "It is the author's signature, which is verified before the witnesses'.",
+
 	"follow.Blocks.(unsealed)":       overTLS,
 	"follow.GetState.(unsealed)":     overTLS,
 	"follow.Head.(unsealed)":         overTLS,
