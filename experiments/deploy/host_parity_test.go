@@ -94,9 +94,10 @@ func countOnTCP(t *testing.T, set []string) (sent messageCounts, lifetime time.D
 	o.inspect = func(c *Cluster) {
 		require.NoError(t, c.Down(t.Context(), false)) // a host logs its counts when it stops
 		lifetime = time.Since(start)
-		sent.addLog(t, load.Name())
-		for _, name := range append(c.processes(), relayName(0), relayName(1), leavesName(0)) {
-			sent.addLog(t, filepath.Join(c.Path(name), logFile))
+		logs, err := filepath.Glob(filepath.Join(c.Dir, "*", logFile))
+		require.NoError(t, err)
+		for _, path := range append(logs, load.Name()) {
+			sent.addLog(t, path)
 		}
 	}
 	_, err = Run(t.Context(), run.Catalog(), resolved(t, slices.Concat(set, []string{"fsync=never"})...), o)

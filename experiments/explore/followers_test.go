@@ -19,7 +19,7 @@ import (
 var followed = []string{"pbft", "rbft", "quorum", "chain", "xpaxos"}
 
 // withFollowers builds a run of 20 s with the relays m0 and m1, the leaves m2 to m5 and a block for each request.
-func withFollowers(t *testing.T, protocol, think, more string) *simulation {
+func withFollowers(t *testing.T, protocol, think, more string, overrides ...string) *simulation {
 	sp, err := NewSpace(simCatalog(), protocol)
 	require.NoError(t, err)
 	s, err := scenario.Parse("followers.yaml", fmt.Appendf(nil, `
@@ -31,7 +31,7 @@ workload: {app: kv, kind: closed, keys: 4, think: %s, timeout: 1h}
 window: {warmup: 0s, measure: 20s, cooldown: 0s}
 checks: {liveness_bound: 60s}
 gossip: {content: blocks, nodes: 2, leaves: 4, round: 500ms}
-%s`, protocol, think, more))
+%s`, protocol, think, more), overrides...)
 	require.NoError(t, err)
 	require.NoError(t, s.Resolve(sp.catalog))
 	x := &simulation{s: s, progress: newProgress(s)}
@@ -97,22 +97,23 @@ faults:
 	}
 }
 
-// These schedules end before any certificate has a checkpoint digest, and the first blocks are lost.
+// The run ends before any certificate has a checkpoint digest. The first blocks are lost, because the replicas lose
+// their disks in turn and then restart together with their agents.
 func TestFollowersGetAStateFromAnIdleLedger(t *testing.T) {
-	for protocol, seed := range map[string]int64{"xpaxos": 130, "pbft": 146} {
-		sp, err := NewSpace(simCatalog(), protocol, followersStrategy)
-		require.NoError(t, err)
-		for i := int64(0); ; i++ { // whether the blocks are lost also depends on message timing
-			require.Less(t, i, int64(50), "%s: no run needed a state transfer", protocol)
-			s := sp.Draw(seed).Scenario
-			s.Seed += i
-			require.NoError(t, s.Resolve(sp.catalog))
-			x := &simulation{s: s, progress: newProgress(s)}
-			require.NoError(t, x.build(NewSimulator(sp.catalog)))
-			if requireFollowing(t, x); x.statusOf(scenario.FirstMember).Transfers > 0 {
-				break
-			}
+	for protocol, n := range map[string]int{"xpaxos": 3, "pbft": 4} {
+		faults := "faults:\n- {kind: crash, at: 1s, for: 19s, nodes: [m0-5]}\n"
+		for replica := range n {
+			faults += fmt.Sprintf("- {kind: crash, at: %ds, for: 100ms, nodes: [%d], disk: wipe}\n", 3+3*replica, replica)
+			faults += fmt.Sprintf("- {kind: crash, at: 15s, for: 100ms, nodes: [%d]}\n", replica)
 		}
+		x := withFollowers(t, protocol, "50ms", faults, "options.block=32", "options.checkpoint=8")
+		requireFollowing(t, x)
+		// Under XFT a wiped replica counts as faulty, so the run has not waited for the followers.
+		require.NoError(t, x.Sim.Run(x.Sim.Now().Add(followersBound)))
+		s := x.statusOf(scenario.FirstMember)
+		require.Positive(t, s.Transfers, protocol)
+		require.Equal(t, s.Head, s.Applied, protocol)
+		require.Less(t, s.Applied, uint64(16*32), "every 16th block has a checkpoint digest")
 	}
 }
 
