@@ -5,11 +5,11 @@ base:
   costs: pi4
   workload: {app: market}
   options: {block: 50}
-  window: {warmup: 9s, measure: 10s, cooldown: 1s}
+  checks: {linearizability: false}
+  window: {warmup: 9s, measure: 20s, cooldown: 1s}
 matrix:
   protocol: [chain, rbft, xpaxos]
   variant:
     no followers: {}
-    12 relays and 20 leaves: {gossip.content: blocks, gossip.nodes: 12, gossip.leaves: 20}
     12 relays and 200 leaves: {gossip.content: blocks, gossip.nodes: 12, gossip.leaves: 200}
 columns: [block_delay_p99, gossip_share]

@@ -15,6 +15,7 @@ matrix:
     Chain, PAG: {protocol: chain}
     RBFT, PAG: {protocol: rbft}
     XPaxos, PAG: {protocol: xpaxos}
+    Chain, 4 pulling relays: {protocol: chain, gossip.nodes: 4, gossip.leaves: 68}
     Chain, direct download: {protocol: chain, gossip.way: unicast}
 columns: [block_delay_p50, block_delay_p99, upload_validator, upload_relay, upload_leaf, gossip_share]
 thresholds:

@@ -3,7 +3,7 @@ doc: "Four validators and up to 10,000 followers: block delay, validator upload 
 question: "How do blocks reach 10,000 followers, and what does accountability cost?"
 mode: sim
 quick_cpu: 15s
-# One marketplace block per second, for 60 virtual seconds. Relays join PAG during the warm-up.
+# About one marketplace block per second, for 60 virtual seconds. Relays join PAG during the warm-up.
 base:
   protocol: pbft
   clients: 128 # enough for the arrivals while direct download blocks the validators' links
