@@ -26,6 +26,9 @@ type blockStream struct {
 	// acknowledged is the position in the reader's last FETCH-BLOCK. Blocks are sent up to window requests beyond it.
 	acknowledged, window uint64
 	sentUpTo             uint64
+	// gapReported is set once a later block has been sent in place of the one after acknowledged. If the reader asks
+	// again, the stream continues beyond the gap: after another round trip, the following block might be pruned too.
+	gapReported bool
 }
 
 // subscribe streams the blocks after a position to reader i.
@@ -41,7 +44,10 @@ func (x *notary) subscribe(i int, after uint64) {
 	case advanced && blockStart < s.acknowledged+step && after >= s.acknowledged+step:
 		s.window = max(s.window, min(s.window+step, maxGrownWindow))
 	default:
-		*s = blockStream{acknowledged: after, window: blocksPushedPerFetch * x.opt.Block, sentUpTo: after}
+		*s = blockStream{
+			acknowledged: after, window: blocksPushedPerFetch * x.opt.Block, sentUpTo: after,
+			gapReported: s.gapReported && after == s.acknowledged,
+		}
 		x.pushBlocks(i, x.budget.AllowReader)
 		return
 	}
@@ -49,7 +55,7 @@ func (x *notary) subscribe(i int, after uint64) {
 	x.pushBlocks(i, x.budget.AllowStream)
 }
 
-// pushBlocks sends newly certified blocks to reader i. The stream closes at a gap and at a block of several pieces,
+// pushBlocks sends newly certified blocks to reader i. The stream closes at a new gap and at a block of several pieces,
 // because the reader has to choose what to fetch next.
 func (x *notary) pushBlocks(i int, allow rateLimit) {
 	for s := &x.blockStreams[i]; s.sentUpTo-s.acknowledged < s.window; {
@@ -61,8 +67,13 @@ func (x *notary) pushBlocks(i int, allow rateLimit) {
 		if !x.sendBlock(x.cfg.Readers[i], &b, allow) {
 			return // the next vote or FETCH-BLOCK resumes the stream
 		}
-		if at > s.sentUpTo+uint64(len(b.Requests)) {
-			s.window = 0
+		switch size := uint64(len(b.Requests)); {
+		case at <= s.sentUpTo+size:
+			s.gapReported = false
+		case s.gapReported && size >= x.opt.Block:
+			s.acknowledged, s.gapReported = at-size, false
+		default:
+			s.acknowledged, s.window, s.gapReported = s.sentUpTo, 0, true
 		}
 		s.sentUpTo = at
 	}

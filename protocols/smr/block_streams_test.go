@@ -161,3 +161,36 @@ func TestReaderAsksForTheNextBlockAfterOneOfSeveralPieces(t *testing.T) {
 	r.OnBlock(0, &Block{Certificate: m.Certificate, From: 1, Requests: m.Requests[1:]})
 	require.Equal(t, []*FetchBlock{{After: 4}}, takeSent[*FetchBlock](r.host))
 }
+
+func TestStreamCrossesAGapWhenTheReaderAsksAgain(t *testing.T) {
+	x, votes := uncertifiedReplica(CertificatesKept+1, CertificatesKept)
+	for _, m := range votes {
+		x.handle(1, m)
+	}
+	require.Len(t, x.handle(readerID, &FetchBlock{}), 1)
+	require.Len(t, x.handle(readerID, &FetchBlock{}), CertificatesKept)
+}
+
+// A block is pruned between any two answers, so the replica that is asked first always has the earliest offer.
+func TestReaderSkipsAtItsOwnReplicaIfPruningOutrunsIt(t *testing.T) {
+	r, x := newTestReader(), certifiedReplica()
+	r.startSearch(1)
+	for pruned := uint64(4); len(r.delivered) < 2; pruned += 2 {
+		m := x.blockAfter(pruned+2*uint64(len(r.delivered)), 0)
+		r.OnBlock(r.source, &m)
+	}
+	require.Equal(t, r.Beside, r.source)
+}
+
+func TestAgentAsksAProbedReplicaForEveryBlock(t *testing.T) {
+	r, x := newTestReader(), certifiedReplica()
+	host, _ := newHost(protocols.FirstAgent)
+	r.Start(host.Env(""), 2)
+	r.probe(0)
+	for _, offset := range []uint32{probeOffset, 0} {
+		host.Sends = nil
+		m := x.blockAfter(2, offset)
+		r.OnBlock(1, &m)
+	}
+	require.Equal(t, []*FetchBlock{{After: 4}}, takeSent[*FetchBlock](host))
+}

@@ -54,6 +54,8 @@ type Reader struct {
 	lastPiece      []protocols.Request // the previous piece of the block being fetched, or nil
 	acknowledges   bool                // every block from the source is followed by FETCH-BLOCK
 	deliveredBlock bool                // a block has been delivered since Start
+	// outrunByPruning is set if an offered block was pruned before it was fetched, until Beside delivers a block.
+	outrunByPruning bool
 }
 
 // blockSearch tracks a Reader's round of queries for the next block. The reader skips a gap only after it has tried
@@ -254,8 +256,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	// Use the certificate that was verified with the block's first piece. Later pieces carry unverified copies.
 	c = r.cert
 	if !r.search.skippingGap && !isNext {
-		if len(m.Requests) > 0 && !r.search.unreliableSources.Has(int(from)) &&
-			(r.search.laterBlockEnd == 0 || c.Applied < r.search.laterBlockEnd) {
+		if len(m.Requests) > 0 && !r.search.unreliableSources.Has(int(from)) && r.isBestOffer(from, c.Applied) {
 			r.search.laterBlockEnd, r.search.laterBlockSource = c.Applied, from
 		}
 		r.nextSource()
@@ -271,6 +272,19 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 	}
 	if err := r.acceptBlock(from, c, r.requests); err != nil {
 		r.rejectSource(from, c, err)
+	}
+}
+
+// isBestOffer reports whether a later block is the best one so far to skip to. That is the earliest, unless blocks are
+// pruned faster than other replicas deliver them.
+func (r *Reader) isBestOffer(from protocols.NodeID, end uint64) bool {
+	switch s := &r.search; {
+	case s.laterBlockEnd == 0:
+		return true
+	case r.outrunByPruning && (from == r.Beside || s.laterBlockSource == r.Beside):
+		return from == r.Beside
+	default:
+		return end < s.laterBlockEnd
 	}
 }
 
@@ -299,7 +313,9 @@ func (r *Reader) acceptBlock(from protocols.NodeID, c *Certificate, requests []p
 		return errBlockMismatch
 	}
 	streamClosed := r.lastPiece != nil || c.Applied > r.position+uint64(len(requests))
-	// Replicas of earlier releases stream only to clients. An agent that fills a gap therefore asks for every block.
+	r.outrunByPruning = from != r.Beside &&
+		(r.outrunByPruning || r.search.skippingGap && c.Applied > r.search.laterBlockEnd)
+	// Replicas of earlier releases stream only to clients, so an agent that turns to another replica asks for each block.
 	r.acknowledges = from != r.Beside && !r.env.Self().IsClient() &&
 		(r.search.missCount > 0 || r.acknowledges && from == r.source)
 	r.source, r.position, r.deliveredBlock, r.catchUp.active = from, c.Applied, true, false

@@ -85,5 +85,5 @@ func (r *Reader) onProbeReply(from protocols.NodeID, c *Certificate) {
 		return
 	}
 	r.startSearch(from)
-	r.gracePolls = pollsPerProbe - 1
+	r.gracePolls, r.acknowledges = pollsPerProbe-1, true
 }
