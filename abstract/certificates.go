@@ -3,6 +3,8 @@
 package abstract
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -24,6 +26,7 @@ func (x *Replica) finalityRule() smr.Speculation {
 			history, index := x.history.digestAndCountAt(position)
 			return history, index, true
 		},
+		Barrier: x.vouchBarrier,
 		OnStall: func() { x.Stop(Panicked) },
 		Resend:  x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
 	}
@@ -33,4 +36,23 @@ func (x *Replica) finalityRule() smr.Speculation {
 func (x *Replica) markExecutedFinal() {
 	x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: x.exec.Executed()})
 	x.notary.Final(x.exec.Executed())
+}
+
+// vouchBarrier is smr.Speculation.Barrier. A client can accept a request that this replica has only forwarded in Chain,
+// or voted for in a Backup.
+func (x *Replica) vouchBarrier() func() bool {
+	var last *pendingBatch
+	if n := len(x.pipeline.batches); n > 0 {
+		last = x.pipeline.batches[n-1]
+	}
+	ordered := func() bool { return true }
+	if x.backupKindIndex >= 0 {
+		if b, ok := x.instances[x.backupKindIndex].(interface{ Barrier() func() bool }); ok {
+			ordered = b.Barrier()
+		}
+	}
+	return func() bool {
+		return !slices.Contains(x.pipeline.batches, last) && ordered() &&
+			x.catchUp.adoption == nil && !x.missedBackupRequests()
+	}
 }

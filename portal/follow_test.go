@@ -72,6 +72,15 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 	site.submit(transfer(alice, bob, 100), http.StatusOK)
 	w.balances(site, map[string]string{"alice": "49900", "bob": "50100"})
 
+	for _, g := range []*gate{centre, site} {
+		g.eventually("/v1/accounts/13?maxAge=0&minHeight=1", http.StatusOK, "50100")
+		require.Contains(t, g.get("/v1/status"), "provedAge")
+		g.eventually("/v1/accounts/13?minHeight=999999&wait=0", http.StatusServiceUnavailable, "demands 999999")
+		g.eventually("/v1/accounts/13?maxAge=5", http.StatusUnprocessableEntity, "not a valid duration")
+		g.eventually("/v1/accounts/13?max_age=5s", http.StatusUnprocessableEntity, "max_age")
+		g.eventually("/v1/devices?maxage=5s", http.StatusUnprocessableEntity, "maxage")
+	}
+
 	// The validators keep running, so a portal that dialled them would see bob's transfer.
 	killRelay()
 	centre.submit(transfer(bob, alice, 7), http.StatusOK)
@@ -83,6 +92,7 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 		require.Equal(t, uplink, site.get("/v1/status")["follower"].(map[string]any)["uplink"])
 		require.Equal(t, "1", site.get("/v1/epochs")["epoch"], "proofs need the link of the enrolment")
 		site.eventually("/", http.StatusOK, `<strong>This data is \d+ \w+ old.</strong>\s.*`+cause)
+		site.eventually("/v1/accounts/13?maxAge=5s&wait=0", http.StatusServiceUnavailable, "quorum of validators")
 		site.eventually("/metrics", http.StatusOK, "edgebft_portal_uplink_up 0")
 		response, err := site.http.Get(site.url + "/v1/accounts/13")
 		require.NoError(t, err)

@@ -196,6 +196,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		Epochs: p.link.Epochs, Certified: p.ledger.Certified, Origin: func() time.Time { return time.Unix(0, p.cluster.Origin) },
 		Reads: p.Reads, Writes: p.Writes, Streams: p.Streams, Relay: &p.relay, LastHeard: lastHeard,
 		Vocabulary: f.Vocabulary, Things: filepath.Join(p.Dir, "things"), Broker: mqtt, Live: live, Log: p.Logger,
+		ProvedAge: p.link.ProvedAge, Await: p.link.Await,
 	}
 	if p.Follow != nil {
 		options.Validators, options.Uplink = nil, p.link.Uplink
@@ -216,7 +217,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", api.Limited(p.Reads, people))
+	mux.Handle("/", api.Limited(p.Reads, p.ifConfirmed(people)))
 	for _, path := range []string{"/v1/", "/problems/", "/openapi.json"} {
 		mux.Handle(path, handler)
 	}
@@ -277,7 +278,18 @@ func (p *process) catchUp(ctx context.Context) {
 // catchingUp is how long the validators may take to answer a portal that starts.
 const catchingUp = 10 * time.Second
 
-// ready says whether transactions can be ordered.
+// ifConfirmed withholds the pages while retired keys could have forged the state.
+func (p *process) ifConfirmed(pages http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if err := p.link.Confirmed(); err != nil {
+			http.Error(w, "this portal is catching up: "+err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		pages.ServeHTTP(w, r)
+	}
+}
+
+// ready reports whether transactions can be ordered and the state is recent.
 func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
 	if p.Follow != nil {
 		if problem := p.link.Uplink().Problem(); problem != "" {
@@ -290,7 +302,13 @@ func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "%d of %d validators can be reached, %d are needed\n", up, p.link.N(), need)
 		return
 	}
-	fmt.Fprintln(w, "ok")
+	if err := p.link.CheckAge(); err != nil {
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+	} else if _, proved := p.link.ProvedAge(); !proved {
+		fmt.Fprintln(w, "ok, but the age of the state is not proved")
+	} else {
+		fmt.Fprintln(w, "ok")
+	}
 }
 
 func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
@@ -310,6 +328,9 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 		gauge("uplink_up", "1 if the portal's follower answers and has an upstream.", up)
 		age := p.ledger.Age(time.Unix(0, p.cluster.Origin), time.Now())
 		gauge("state_age_seconds", "Age of the state that reads return.", age.Seconds())
+	}
+	if age, ok := p.link.ProvedAge(); ok {
+		gauge("proved_age_seconds", "Time since a quorum of validators vouched for the state.", age.Seconds())
 	}
 	if p.broker != nil {
 		gauge("mqtt_clients", "Clients connected to the broker.", float64(p.broker.Clients()))

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
@@ -152,6 +153,10 @@ func (x *instance) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 		}
 	case e.Path == x.env.Path() && e.Local:
 		x.onPost(m)
+	case e.Path == x.env.Path():
+		if c, ok := m.(*vouch.Challenge); ok && x.cfg.Readers.Index(e.From) >= 0 {
+			x.env.Post(laneExecution, &vouch.Forwarded{Reader: e.From, Nonce: c.Nonce, Slot: x.orderer.LastPrepared()})
+		}
 	}
 }
 

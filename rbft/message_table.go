@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -40,6 +41,8 @@ func Messages() *protocols.MessageTable {
 		// RBFT does not use these types: clients send Signed messages, and nodes relay requests in PROPAGATE.
 		case protocols.TagRequest, probe.TagOffer:
 			continue
+		case vouch.TagChallenge: // only the master instance has the slots that are prepared but not yet delivered
+			t.Lane = fixedLane(laneFirstInstance)
 		case probe.TagProbe:
 			t.Lane = fixedLane(laneVerification)
 		}

@@ -30,6 +30,7 @@ func (x *Replica) finalityRule() smr.Speculation {
 				x.suspect("an active replica does not confirm its commits", protocols.Nobody)
 			}
 		},
+		Barrier:   x.vouchBarrier,
 		RoundTrip: x.timing.roundTripMeter.Trip, Resend: x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
 	}
 }

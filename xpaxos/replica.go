@@ -54,6 +54,7 @@ type Replica struct {
 	// Catch-up and state transfer.
 	catchUp     catchUpState
 	lazyBuffer  lazyBuffer
+	vouching    vouchState
 	fetch       stateFetch
 	servedState servedSnapshot
 
@@ -73,6 +74,7 @@ const (
 	timerForkQuery // the wait of 2Δ for answers to FORK-II-QUERY
 	timerEpochEnd  // the deadline for the last checkpoint of an epoch
 	timerSilence   // extends the wait for silent replicas if silenceTimeout exceeds 2Δ
+	timerVouch     // the next poll of a passive replica that owes a VOUCH
 )
 
 // NewReplica returns a replica.
@@ -287,6 +289,8 @@ func (x *Replica) Timeout(t protocols.Timer) {
 	case t.Kind == timerBatch:
 		x.normal.batchTimer = 0
 		x.propose(true)
+	case t.Kind == timerVouch:
+		x.onVouchTimeout()
 	case t.Kind == timerStatus:
 		x.catchUp.timer = 0
 		x.onStatusTimeout()

@@ -138,6 +138,16 @@ func (b *instance) Recovery() (recovering, ready bool) {
 	return b.recovering, b.hasView && !b.recovering && b.backlogTimer == 0 && (!ok || shell.Waiting() == 0)
 }
 
+// Barrier returns a function that reports whether the replica has handled all requests that its inner protocol has
+// helped to order by now.
+func (b *instance) Barrier() func() bool {
+	ordered := func() bool { return true }
+	if shell, ok := b.innerReplica.(interface{ Barrier() func() bool }); ok {
+		ordered = shell.Barrier()
+	}
+	return func() bool { return ordered() && (b.log == nil || b.replica.Place() >= b.log.version) }
+}
+
 // Start implements abstract.Instance.
 func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
 	b.config = innerConfig(b.replica.Config(), b.innerProtocol, func() protocols.Application {

@@ -66,7 +66,9 @@ groups:
   - name: edgebft-portals-and-backups
     rules:
       - alert: EdgebftPortal
-        expr: up{job=~"portal.*"} == 0 or edgebft_portal_certificate_age_seconds > 60
+        expr: |
+          up{job=~"portal.*"} == 0 or edgebft_portal_certificate_age_seconds > 60
+          or edgebft_portal_proved_age_seconds > 60
         for: 5m
         labels: {severity: critical, problem: stale}
         annotations:
@@ -97,7 +99,7 @@ groups:
         for: 5m
         labels: {severity: warning, problem: no-upstream}
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.follower }} reaches no upstream peer, so its reads are stale"
+          summary: "{{ $labels.job }}: {{ $labels.follower }} is cut off from the quorum or far behind, so its reads are stale"
       - alert: EdgebftFollower
         expr: |
           max by (job, follower) (edgebft_follower_ready{check="caught-up"}) == 0
@@ -106,6 +108,14 @@ groups:
         labels: {severity: warning, problem: behind}
         annotations:
           summary: "{{ $labels.job }}: {{ $labels.follower }} has not caught up for 10 minutes"
+      - alert: EdgebftFollower
+        expr: |
+          max by (job, follower) (edgebft_follower_ready{check="ready"}) == 1
+          unless on (job, follower) edgebft_follower_proved_age_seconds
+        for: 1h
+        labels: {severity: warning, problem: unproved}
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.follower }} cannot prove the age of its state"
       - alert: EdgebftFollower
         expr: min by (job, follower) (edgebft_follower_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
         labels: {severity: warning, problem: certificate}

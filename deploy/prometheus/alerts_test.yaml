@@ -190,7 +190,7 @@ tests:
           - exp_labels: {severity: warning, problem: down, job: followers, instance: a}
             exp_annotations: {summary: 'a: the follower is down'}
           - exp_labels: {severity: warning, problem: no-upstream, job: followers, follower: leaf-cut}
-            exp_annotations: {summary: 'followers: leaf-cut reaches no upstream peer, so its reads are stale'}
+            exp_annotations: {summary: 'followers: leaf-cut is cut off from the quorum or far behind, so its reads are stale'}
           - exp_labels: {severity: warning, problem: behind, job: followers, follower: leaf-slow}
             exp_annotations: {summary: 'followers: leaf-slow has not caught up for 10 minutes'}
           - exp_labels: {severity: warning, problem: certificate, job: followers, follower: relay-0}
@@ -202,6 +202,25 @@ tests:
             exp_annotations: {summary: 'followers: relay-0 rejected forged data; its log names the sender'}
       - {alertname: EdgebftForgery, eval_time: 70m}
       - {alertname: EdgebftForgery, eval_time: 90m, exp_alerts: *forgery}
+
+  - name: proved ages
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_follower_ready{job="followers",follower="leaf-old",check="ready"}', values: '1x70'}
+      - {series: 'edgebft_follower_ready{job="followers",follower="leaf-new",check="ready"}', values: '1x70'}
+      - {series: 'edgebft_follower_proved_age_seconds{job="followers",follower="leaf-new"}', values: '2x70'}
+      - {series: 'edgebft_portal_proved_age_seconds{job="portal",instance="a"}', values: '0+60x70'}
+    alert_rule_test:
+      - alertname: EdgebftFollower
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: warning, problem: unproved, job: followers, follower: leaf-old}
+            exp_annotations: {summary: 'followers: leaf-old cannot prove the age of its state'}
+      - alertname: EdgebftPortal
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: critical, problem: stale, job: portal, instance: a}
+            exp_annotations: {summary: 'a: the portal is down or receives no blocks'}
 
   - name: one of five relays is barred
     interval: 1m

@@ -31,6 +31,8 @@ type RelayStatus struct {
 	Root     string   `json:"root"`
 	Peers    int      `json:"peers"`
 	Warnings []string `json:"warnings"`
+	// ProvedAgeMS is the time since a quorum vouched for its state, as it reports, or nil without a proof.
+	ProvedAgeMS *int64 `json:"proved_age_ms"`
 }
 
 // RelayStatus queries all enrolled relays.
@@ -96,7 +98,10 @@ func (c *Cluster) relayStatus(ctx context.Context, f followerdir.Follower) Relay
 		st.Warnings = append(st.Warnings, "not connected yet")
 	} else if *report.ContactAgeMS > maxContactAge.Milliseconds() {
 		st.Warnings = append(st.Warnings, "no upstream answers")
+	} else if report.CheckAge(c.Followers(c.Record()).MaxAge()) != nil {
+		st.Warnings = append(st.Warnings, "stale: no quorum has vouched for its state recently")
 	}
+	st.ProvedAgeMS = report.ProvedAgeMS
 	for _, id := range report.Suspects {
 		st.Warnings = append(st.Warnings, "received a forgery from "+enrol.Name(id))
 	}

@@ -107,14 +107,18 @@ func listLeaves(c *deploy.Cluster) ([]listedLeaf, error) {
 func printRelays(w io.Writer, relays []deploy.RelayStatus) {
 	var rows []string
 	for _, r := range relays {
-		progress := "-\t-"
+		progress := "-\t-\t-"
 		if r.State == "up" {
-			progress = fmt.Sprintf("%d\t%d", r.Height, r.Peers)
+			age := "unproved"
+			if r.ProvedAgeMS != nil {
+				age = fmt.Sprintf("%.1fs", float64(*r.ProvedAgeMS)/1000)
+			}
+			progress = fmt.Sprintf("%d\t%d\t%s", r.Height, r.Peers, age)
 		}
 		cells := []string{r.Name, r.Address, r.State, cmp.Or(r.Standing, "-"), progress, strings.Join(r.Warnings, "; ")}
 		rows = append(rows, strings.Join(cells, "\t"))
 	}
-	printColumns(w, "relay\taddress\tstate\tstanding\theight\tpeers\twarnings", rows)
+	printColumns(w, "relay\taddress\tstate\tstanding\theight\tpeers\tage\twarnings", rows)
 }
 
 // printColumns aligns tab-separated cells on the left. It prints nothing without rows.

@@ -45,6 +45,7 @@ type follower struct {
 	host      *nettcp.Host
 	control   *Control // nil for a leaf
 	health    *health
+	api       *followhost.API // nil without an HTTP address
 	files     *followerFiles
 	enrolment atomic.Pointer[enrol.Set]
 	keepingUp atomic.Bool // see progress
@@ -218,7 +219,7 @@ func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, 
 // config returns the settings that relays and leaves have in common.
 func (f *follower) config() follow.Config {
 	return follow.Config{
-		Ledger: f.system.Following(), Machine: f.machine,
+		Ledger: f.system.Following(), Machine: f.machine, ProveAge: true,
 		Known:   func() []epoch.Link { return cluster.LongestChain(f.system) },
 		OnEpoch: func(r *epoch.Record, links []epoch.Link) { cluster.EnterEpoch(f.system, r, links) },
 		Checks: func(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
@@ -410,12 +411,12 @@ func (f *follower) watch(ctx context.Context) {
 		switch err := f.hasUpstream(&s); {
 		case err != nil && !isolated && time.Since(f.health.born) > upstreamTimeout:
 			isolated = true
-			f.logger.Warn("this follower receives no blocks; reads return its last state", "reason", err)
+			f.logger.Warn("this follower is cut off or far behind; reads return its last state", "reason", err)
 		case err == nil && isolated:
 			isolated = false
 			f.logger.Info("this follower has an upstream again")
 		}
-		f.keepingUp.Store(p.observe(time.Now(), &s, upstreamTimeout+f.transitTime()))
+		f.keepingUp.Store(p.observe(time.Now(), &s, f.enrolment.Load().MaxAge()))
 		f.files.saveStatus(ctx, time.Now(), s)
 		if f.relay != nil {
 			f.lane(f.requestFirstBlock)

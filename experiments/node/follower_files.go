@@ -155,7 +155,7 @@ func (d *followerFiles) close() {
 // saveStatus omits the ages, so that an idle follower writes nothing. Debug logging, which writes a line per block
 // anyway, disables the pacing.
 func (d *followerFiles) saveStatus(ctx context.Context, now time.Time, s follow.Status) {
-	s.AgeMS, s.ContactAgeMS = nil, nil
+	s.AgeMS, s.ContactAgeMS, s.ProvedAgeMS = nil, nil, nil
 	text, _ := json.Marshal(s) // its types always encode
 	file := &d.status
 	if text = append(text, '\n'); !bytes.Equal(text, file.latest) {

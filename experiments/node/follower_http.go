@@ -25,8 +25,10 @@ func (f *follower) serveHTTP(open *closers) error {
 	n := f.node
 	if n.Metrics != "" {
 		mux, address := http.NewServeMux(), cmp.Or(n.MetricsListen, n.Metrics)
-		api := &followhost.API{Follower: f.core, Machine: f.machine, Lane: f.lane, Loopback: httpserver.IsLoopback(address)}
-		api.Register(mux)
+		f.api = &followhost.API{
+			Follower: f.core, Machine: f.machine, Lane: f.lane, Loopback: httpserver.IsLoopback(address), Logger: f.logger,
+		}
+		f.api.Register(mux)
 		mux.HandleFunc("GET "+questions[Alive], f.health.answers("ok", f.health.alive))
 		mux.HandleFunc("GET "+questions[CanServe], f.check("ready", f.hasUpstream))
 		mux.HandleFunc("GET "+questions[CaughtUp], f.check("caught up", f.caughtUp))
@@ -54,10 +56,14 @@ func (f *follower) withStatus(serve func(http.ResponseWriter, *follow.Status)) h
 }
 
 func (f *follower) check(yes string, test func(*follow.Status) error) http.HandlerFunc {
-	return f.health.answers(yes, func() error {
+	return func(w http.ResponseWriter, r *http.Request) {
 		s, err := f.status()
-		return cmp.Or(err, test(&s))
-	})
+		text := yes
+		if s.ProvedAgeMS == nil {
+			text += ", but the age of the state is not proved"
+		}
+		f.health.answers(text, func() error { return cmp.Or(err, test(&s)) })(w, r)
+	}
 }
 
 func (f *follower) hasUpstream(s *follow.Status) error {
@@ -69,7 +75,7 @@ func (f *follower) hasUpstream(s *follow.Status) error {
 	case *s.ContactAgeMS > upstreamTimeout.Milliseconds():
 		return fmt.Errorf("no upstream peer has reported contact with a validator for %d s", *s.ContactAgeMS/1000)
 	}
-	return nil
+	return s.CheckAge(f.enrolment.Load().MaxAge())
 }
 
 // caughtUp allows for blocks in transit, since a busy follower is rarely exactly at the head.
@@ -81,15 +87,6 @@ func (f *follower) caughtUp(s *follow.Status) error {
 		return fmt.Errorf("has applied %d of %d certified operations", s.Applied, s.Head)
 	}
 	return nil
-}
-
-// transitRounds is the number of gossip rounds that a block may need to reach a follower.
-const transitRounds = 8
-
-// transitTime allows for half as many of the longest rounds, because a leaf does not know the current length.
-func (f *follower) transitTime() time.Duration {
-	set := f.enrolment.Load()
-	return transitRounds * max(set.Round, set.MaxRound/2)
 }
 
 // progress tracks how long a follower needs to reach a head that it has seen.
@@ -125,6 +122,7 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	x.gauge("follower_head_height", "highest position for which it has seen a valid certificate", s.Head)
 	x.age("follower_state_age_seconds", "time since the state last advanced", s.AgeMS)
 	x.age("follower_contact_age_seconds", "time since the last contact with a validator", s.ContactAgeMS)
+	x.age("follower_proved_age_seconds", "time since a quorum of validators vouched for the state", s.ProvedAgeMS)
 	x.family("follower_standing", "gauge", "1 for a relay's current standing in PAG")
 	if s.Standing != "" {
 		x.add("follower_standing", 1, "standing", s.Standing)
@@ -139,9 +137,10 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	x.counter("follower_forgeries_total", "forged blocks, certificates, links and states received", s.Rejected)
 	x.counter("follower_storage_errors_total", "files that could not be read or written", f.files.failures.Load())
 	stats := f.host.Stats()
-	x.family("follower_refused_total", "counter", "refusals, by kind: request, connection")
+	x.family("follower_refused_total", "counter", "refusals, by kind: request, connection, query")
 	x.add("follower_refused_total", s.Refused, "kind", "request")
 	x.add("follower_refused_total", stats.Refused, "kind", "connection")
+	x.add("follower_refused_total", f.api.SkippedQueries(), "kind", "query")
 	var in, out uint64
 	for class := range protocols.NumClasses {
 		in, out = in+stats.BytesIn[class], out+stats.BytesOut[class]

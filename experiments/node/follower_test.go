@@ -153,6 +153,7 @@ func TestLeafProvesReadsAndKeepsItsStateOnDisk(t *testing.T) {
 	require.True(t, proven.Found)
 	require.NoError(t, proven.Verify(market.Hash(certificate.Root)))
 
+	require.Regexp(t, `"applied":1,.*"proved_age_ms":\d`, string(s.post("/v1/query?max_age=0&min_height=1", q)))
 	require.NoError(t, s.check(node.CaughtUp))
 	_, metrics := s.call(http.MethodGet, "/metrics", nil)
 	require.Contains(t, string(metrics), `edgebft_follower_applied_height{follower="leaf-a",role="leaf"} 1`)
@@ -161,7 +162,7 @@ func TestLeafProvesReadsAndKeepsItsStateOnDisk(t *testing.T) {
 	stopRelay()
 	stopLeaf()
 	stopLeaf = s.join()
-	online.AgeMS, online.ContactAgeMS = nil, nil
+	online.AgeMS, online.ContactAgeMS, online.ProvedAgeMS = nil, nil, nil
 	require.Equal(t, online, s.query(q), "the answer after a restart without an uplink")
 	require.ErrorContains(t, s.check(node.CanServe), "no upstream peer")
 

@@ -65,8 +65,12 @@ func (a *sourceAgent) add(h *nettcp.Host, replica protocols.NodeID, adversary pr
 		return err
 	}
 	cfg := follow.Config{
-		Ledger:  x.Following(),
-		Known:   func() []epoch.Link { return cluster.LongestChain(x) },
+		Ledger: x.Following(),
+		Known:  func() []epoch.Link { return cluster.LongestChain(x) },
+		HasQuorum: func() bool {
+			r, _ := cluster.LatestEpoch(x)
+			return h.ConnectedOf(r.Group().Without(replica))+1 >= Quorum(x.Entry, len(r.Members), int(r.F))
+		},
 		OnEpoch: func(_ *epoch.Record, links []epoch.Link) { a.links = links },
 		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
 			a.logger.Debug("certified", "height", c.Applied, "root", hex.EncodeToString(c.Root[:]), "pieces", len(pieces))

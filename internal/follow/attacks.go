@@ -27,6 +27,11 @@ func Attacks() []protocols.Attack {
 		attack("forge-link", "a relay answers with a link to an invented epoch", 0, forgeLink),
 		attack("forge-state", "a relay offers a corrupted state instead of blocks", 0, forgeState),
 		attack("trickle", "a relay serves one piece, or one byte of a state, per second", time.Second, trickle),
+		adversary.Own("replay-proof", "a relay sends no blocks, and repeats its first proof of age", nil,
+			func() *protocols.MessageTable { return table },
+			func(*protocols.Config, protocols.Options) adversary.Behaviour {
+				return &byzantine{change: replayProof()}
+			}),
 	}
 }
 
@@ -84,6 +89,20 @@ func withhold(m protocols.WireMessage, _ uint64) protocols.WireMessage {
 		return &Blocks{ID: idOf(m)}
 	}
 	return nil
+}
+
+func replayProof() falsifier {
+	var first *AgeProof
+	return func(m protocols.WireMessage, lastEpoch uint64) protocols.WireMessage {
+		p, ok := m.(*AgeProof)
+		if !ok {
+			return withhold(m, lastEpoch)
+		}
+		if first == nil || first.Epoch != p.Epoch {
+			first = p
+		}
+		return &AgeProof{ID: p.ID, Epoch: p.Epoch, Path: first.Path, Vouchers: first.Vouchers}
+	}
 }
 
 func forgeBlock(m protocols.WireMessage, _ uint64) protocols.WireMessage {

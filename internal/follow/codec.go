@@ -36,11 +36,11 @@ var table = protocols.NewMessageTable(MessageTypes())
 // MessageTypes returns the message types of this package. They need no seal, because their content proves itself and
 // the transport names the sender.
 func MessageTypes() []protocols.MessageType {
-	return []protocols.MessageType{
+	return append([]protocols.MessageType{
 		declare[Pull]("PULL"), declare[Blocks]("BLOCKS"), declare[Peek]("PEEK"), declare[Head]("HEAD"),
 		declare[Links]("EPOCHS"), declare[GetState]("GET-STATE"), declare[State]("SNAPSHOT"),
 		declare[Submit]("SUBMIT"), declare[Result]("RESULT"), declare[Refused]("REFUSED"),
-	}
+	}, proofTypes()...)
 }
 
 func declare[T any, P interface {
@@ -85,7 +85,7 @@ func marshal(dst []byte, m interface{ MarshalMsg([]byte) ([]byte, error) }) []by
 // IsRequest reports whether a message is one that Follower.Serve answers.
 func IsRequest(m protocols.Message) bool {
 	switch m.(type) {
-	case *Pull, *Peek, *GetState, *Submit:
+	case *Pull, *Peek, *GetState, *Submit, *GetProof:
 		return true
 	}
 	return false

@@ -42,6 +42,11 @@ type Config struct {
 	Sources func() protocols.Group
 	// Reader is true if this node is in protocols.Config.Readers. It then turns to the replicas if no peer can help.
 	Reader bool
+	// ProveAge makes the follower keep a proof of its state's age. Without it, it obtains proofs only for its peers.
+	ProveAge bool
+	// HasQuorum reports whether the validator beside this follower is connected to a quorum. While it is not, replies
+	// do not count as contact with a validator. Peers that cannot prove their age depend on that.
+	HasQuorum func() bool
 	// Beside is the member id of the replica that is asked first.
 	Beside protocols.NodeID
 	// Known returns the links that the host has stored or learned. It is polled once a second; the links are verified.
@@ -69,6 +74,8 @@ type Config struct {
 	OnBlock func(now protocols.Time, c *smr.Certificate, pieces [][]byte)
 	// OnEpoch is called when the follower has verified links to a later epoch, including those from Known in Start.
 	OnEpoch func(r *epoch.Record, links []epoch.Link)
+	// OnFreshness is called at the end of each handler if ProveAge is set.
+	OnFreshness func(Freshness)
 	// OnError is called if the Machine rejects a certified block or state. The follower has then stopped following.
 	OnError func(error)
 }
@@ -103,6 +110,12 @@ type Status struct {
 	// this follower or its upstream peers. Both are nil until that has happened once since the start.
 	AgeMS        *int64 `json:"age_ms"`
 	ContactAgeMS *int64 `json:"contact_age_ms"`
+	// ProvedAgeMS is the time since a quorum vouched for the state (see Follower.Vouched), or nil without a proof.
+	// ProofExpected is false while the validators or relays may be of a release that gives none.
+	ProvedAgeMS   *int64 `json:"proved_age_ms"`
+	ProofExpected bool   `json:"proof_expected"`
+	// Unconfirmed is the error of Follower.Confirmed, if there is one.
+	Unconfirmed string `json:"unconfirmed,omitempty"`
 	// Suspects are the most recent senders of forgeries.
 	Suspects []protocols.NodeID `json:"suspects"`
 }

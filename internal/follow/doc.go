@@ -17,9 +17,10 @@
 //	PULL        BLOCKS, or HEAD if they are not retained   pull.go       serve.go
 //	PEEK        HEAD, with the latest certificate          peers.go      serve.go
 //	GET-STATE   SNAPSHOT                                   transfer.go   snapshot.go
+//	GET-PROOF   AGE-PROOF                                  challenge.go  serve_proofs.go
 //	SUBMIT      RESULT                                     submit.go     submit.go
 //
-// The first three name the requester's epoch, and a server in a later epoch replies with EPOCHS instead. A request past
+// The first four name the requester's epoch, and a server in a later epoch replies with EPOCHS instead. A request past
 // a limit gets REFUSED, which states the limit.
 //
 // # Sources
@@ -32,9 +33,42 @@
 // Gossip is an optimisation. It delivers pieces through Offer, and with SetPatience the follower pulls only what the
 // gossip has missed. A failure of the gossip therefore costs bandwidth and delay, but neither safety nor progress.
 //
+// # Age
+//
+// If [Follower.Vouched] returns t, the state holds every operation whose result a correct client accepted before t. The
+// age is the time since t. This holds with f Byzantine validators, any number of Byzantine relays, and any delays.
+//
+// Every two seconds, or sooner for a read's [Follower.Demand], a follower draws a nonce. It hashes that and its peers'
+// nonces into a Merkle root, which a leaf passes upstream and a reader sends to all replicas (package vouch). Each
+// replica signs the root, its epoch and its position. Once the state has reached all positions of some quorum, t becomes
+// the time at which the nonce was drawn. Replay therefore fails, and delay only adds to the age.
+//
+// Safety: that quorum shares a correct replica with the replicas that committed the operation. This replica received the
+// nonce later, and answers only after executing all that it had helped to commit: prepared slots in PBFT, RBFT and a
+// Backup, and appended requests in a fast instance. Its position includes speculative requests and an unfinished block.
+// It does not answer for an epoch that has ended.
+//
+// Liveness: the quorum with the lowest positions counts, so f validators that are silent or inflate their positions have
+// no effect. A speculative position that is rolled back is superseded by the next challenge. Each challenge fixes its own
+// position, so under load the age exceeds the follower's lag by at most two periods and the round trips. If the upstream
+// gives no usable proofs, a second peer is asked too. A replica signs once per period and reader, and at most five
+// times a second on demand, whatever the number of leaves.
+//
+// The guarantee has these limits:
+//
+//   - Under XPaxos a quorum has t+1 replicas, and may consist of Byzantine and passive ones. A passive replica therefore
+//     polls the active ones for 2Δ before it answers. Beside a Byzantine replica, it must catch up in that time.
+//   - An orderer without LastPrepared (see smr.Replica.Barrier), which includes RBFT inside a Backup, vouches for what
+//     it has delivered. A Byzantine validator can then hide operations that at most f correct replicas have delivered.
+//   - A replica that lost its disk counts as faulty until it has caught up.
+//   - A quorum of retired keys can vouch to a follower that reaches no correct peer and so misses their retirement.
+//   - Env.Now may stand still while a machine is suspended. A demand for age 0 does not depend on it.
+//
+// Earlier releases give no proofs. Status.ProofExpected is true from cluster version 5, and after the first proof of an
+// incarnation; until then, health checks accept a missing proof. A read that demands an age never does.
+//
 // # Limits
 //
-// A follower whose peers all withhold blocks cannot tell that from an idle ledger; Status reports the age of its state.
 // A snapshot has at most 2 GiB.
 //
 // A state that only retired keys have certified is provisional: see [Follower.Confirmed] and retired_keys.go. Like any

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -57,6 +58,7 @@ type Follower struct {
 	server      server
 	epochLimits epochLimits
 	padder      padder
+	prover      prover
 	submissions []*submission // oldest first
 
 	lastID    uint64
@@ -125,6 +127,7 @@ func (f *Follower) Start(env protocols.Env, boot protocols.Boot) {
 	// A reply to an earlier incarnation must not match a new request.
 	f.lastID = boot.Timestamp() + uint64(f.env.Rand().Uint32())
 	f.env.SetTimer(1+time.Duration(f.env.Rand().Int64N(int64(tick))), timerTick, 0)
+	f.startProver()
 	f.pollKnown()
 	if f.cfg.Peers == nil {
 		f.startReader()
@@ -139,10 +142,13 @@ func (*Follower) Invoke(uint64, []byte) {}
 func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
 	from := e.From
 	switch m := m.(type) {
-	case *Pull, *Peek, *GetState, *Submit:
+	case *Pull, *Peek, *GetState, *Submit, *GetProof:
 		f.Serve(from, m.(protocols.WireMessage), func(reply protocols.WireMessage) { f.env.Send(from, reply) })
-	case *Blocks, *Head, *Links, *State, *Result, *Refused:
+	case *Blocks, *Head, *Links, *State, *Result, *Refused, *AgeProof:
 		f.Deliver(from, m.(protocols.WireMessage))
+	case *vouch.Vouch:
+		f.onVouch(from, m)
+		f.proceed()
 	case *protocols.Checked:
 		if e.Path == f.env.Path() {
 			f.onChecked(m)
@@ -166,6 +172,7 @@ func (f *Follower) Deliver(from protocols.NodeID, m protocols.WireMessage) {
 	case f.onSubmitReply(from, id, m), f.stopped && f.mismatch == nil:
 	case u.call.close(from, id):
 		f.onPullReply(u.call, m)
+	case f.onProofReply(from, id, m):
 	case f.transfer.call.close(from, id):
 		f.onStateReply(f.transfer.call, m)
 	default:
@@ -217,6 +224,7 @@ func (f *Follower) proceed() {
 		f.pull()
 		f.forwardSubmissions()
 	}
+	f.proceedProofs()
 }
 
 // wakeAt arranges for proceed to run no later than t.
@@ -260,6 +268,8 @@ func (f *Follower) noteContact(peer protocols.NodeID, ageMS uint32) {
 // contactAgeMS returns the contact age for a reply. A follower without peers runs beside a validator.
 func (f *Follower) contactAgeMS() uint32 {
 	switch {
+	case f.cfg.HasQuorum != nil && !f.cfg.HasQuorum():
+		return math.MaxUint32
 	case f.cfg.Peers == nil:
 		return 0
 	case !f.contact.set:
@@ -280,6 +290,10 @@ func (f *Follower) Status() Status {
 	s := f.status
 	s.Applied, s.Epoch, s.Peers = f.at.Applied, f.epoch(), f.server.subscribers
 	s.AgeMS, s.ContactAgeMS = age(f.advanced), age(f.contact)
+	s.ProvedAgeMS, s.ProofExpected = age(f.prover.vouched), f.expectsProofs()
+	if err := f.Confirmed(); err != nil {
+		s.Unconfirmed = err.Error()
+	}
 	s.Suspects = append([]protocols.NodeID{}, s.Suspects...)
 	if s.Applied > 0 {
 		s.Root = hex.EncodeToString(f.at.Root[:])
@@ -306,6 +320,8 @@ func (f *Follower) Bounds(dst []protocols.Bound) []protocols.Bound {
 		bound("bytes that wait for signature checks", f.backlog.bytes, maxBacklog),
 		bound("bytes of retained blocks", f.store.bytes, f.store.limit),
 		bound("accounts of served peers", len(f.server.accounts), f.maxAccounts()),
+		bound("open challenges", len(f.prover.challenges), maxChallenges),
+		bound("requests that wait for a proof of age", f.prover.owed, f.maxOwedProofs()),
 		bound("submitted operations", len(f.submissions), maxSubmissions),
 		bound("positions that wait to become overdue", len(f.lag.marks), maxMarks),
 	)

@@ -69,6 +69,8 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 		charged(f.answerPeek(m.ID, m.Epoch))
 	case *GetState:
 		charged(f.answerGetState(m))
+	case *GetProof:
+		f.onGetProof(from, m, charged)
 	case *Submit:
 		f.onSubmit(a, m, charged)
 	default:
@@ -78,13 +80,13 @@ func (f *Follower) Serve(from protocols.NodeID, m protocols.WireMessage, reply f
 
 func (f *Follower) maxAccounts() int { return 2*f.cfg.MaxPeers + reservedAccounts }
 
-// admit charges a request to its sender's account, or refuses it. A peer that only peeks is not a subscriber.
+// admit charges a request to its sender's account, or refuses it. PEEK and GET-PROOF make no subscriber.
 func (f *Follower) admit(from protocols.NodeID, m protocols.WireMessage) (*account, *Refused) {
 	s, id := &f.server, idOf(m)
 	if f.stopped {
 		return nil, f.refuse(id, "this follower has stopped, because its state differs from the certified state")
 	}
-	a, subscribes := s.byPeer[from], m.Tag() != tagPeek
+	a, subscribes := s.byPeer[from], m.Tag() != tagPeek && m.Tag() != tagGetProof
 	joins := subscribes && (a == nil || !a.subscribed)
 	full := joins && s.subscribers >= f.cfg.MaxPeers || a == nil && len(s.accounts) >= 2*f.cfg.MaxPeers
 	if full && (!f.peers.has(from) || len(s.accounts) >= f.maxAccounts()) {

@@ -91,7 +91,9 @@ func FuzzFollower(f *testing.F) {
 		leaf := w.leaf(relay)
 		leaf.upstream.call.id = 0
 		leaf.onPullReply(leaf.upstream.call, m)
-		w.run(maxPark)
+		if w.run(maxPark); m.Tag() == tagGetProof { // no replica answers
+			w.run(proofTimeout)
+		}
 		require.Equal(t, 2, replies)
 		w.requireCurrent(leaf)
 	})

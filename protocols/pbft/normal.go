@@ -376,6 +376,18 @@ func (o *Orderer) advance(s *slot) {
 	o.deliver()
 }
 
+// LastPrepared returns the highest slot that is delivered, or that other replicas may have committed with this replica's
+// COMMIT. A slot that prepared in an earlier view no longer counts once a new view has begun without it.
+func (o *Orderer) LastPrepared() uint64 {
+	last := max(o.deliveredSlot, o.lowWatermark)
+	o.log.each(o.lowWatermark, func(s *slot) {
+		if s.hasPreparedEntry && (s.accepted || !o.active) {
+			last = max(last, s.seq)
+		}
+	})
+	return last
+}
+
 // markPrepared adds the slot's proposal to P, logs that, and counts this replica's COMMIT.
 func (o *Orderer) markPrepared(s *slot) {
 	s.prepared = true

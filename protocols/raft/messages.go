@@ -28,6 +28,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -228,7 +229,7 @@ func Messages() *protocols.MessageTable {
 	shell := append(smr.MessageTypes(), probe.EchoType())
 	plain := shell[:0:0]
 	for _, mt := range shell {
-		if mt.Tag == smr.TagCertify {
+		if mt.Tag == smr.TagCertify || mt.Tag == vouch.TagChallenge || mt.Tag == vouch.TagVouch {
 			continue
 		}
 		mt.Seal, mt.Parts = protocols.SealNone, nil

@@ -26,6 +26,9 @@ type Speculation struct {
 	// RoundTrip, if set, returns a round-trip time that faulty replicas cannot inflate. If 64 round trips take longer
 	// than Timeout, that time is used instead of Timeout.
 	RoundTrip func() time.Duration
+	// Barrier is called when a reader asks how far the ledger has advanced. The replica answers with its position once
+	// settled returns true. It must be set if a client can accept a request before this replica has executed it.
+	Barrier func() (settled func() bool)
 	// Resend is the first interval between retransmissions.
 	Resend, Timeout time.Duration
 }
@@ -95,6 +98,7 @@ func (n *Notary) Flush() {
 		n.replaying, n.loggedBlocks = false, nil
 		n.certifyReplayedBlocks()
 	}
+	n.answerChallenges()
 	c, waited := &n.confirms, n.confirms.awaitingFinality
 	if c.awaitingFinality = !n.epochEnded && (n.blockAwaitsFinality() ||
 		n.backupAwaitsFinality()); !c.awaitingFinality {

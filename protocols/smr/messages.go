@@ -24,6 +24,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -162,7 +163,7 @@ func NotaryMessageTypes() []protocols.MessageType {
 		case TagCertify, TagFetchBlock, TagBlock:
 			t.Since = 2
 			fallthrough
-		case TagFetchState, TagStateChunk:
+		case TagFetchState, TagStateChunk, vouch.TagChallenge, vouch.TagVouch:
 			shared = append(shared, t)
 		}
 	}
@@ -188,7 +189,7 @@ func NotaryMessageTypes() []protocols.MessageType {
 // MessageTypes returns the types that every replica shell uses: REQUEST, REPLY,
 // probes, CERTIFY, state transfer, certified blocks and the records of states.
 func MessageTypes() []protocols.MessageType {
-	return append([]protocols.MessageType{
+	return slices.Concat([]protocols.MessageType{
 		protocols.RequestType(),
 		protocols.ReplyType(),
 		certifyType(),
@@ -261,7 +262,7 @@ func MessageTypes() []protocols.MessageType {
 			New: func() protocols.WireMessage { return new(BatchesRecord) },
 		},
 		probe.OfferType(),
-	}, probe.MessageTypes()...)
+	}, probe.MessageTypes(), vouch.MessageTypes())
 }
 
 // StateRecordTypes returns the types of the log records that can hold the initial state of an epoch; see Changes.

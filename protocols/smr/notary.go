@@ -4,6 +4,7 @@ package smr
 
 import (
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -27,6 +28,7 @@ type notary struct {
 	noOps                 noOpRun
 	unsignedReplayedVotes []*Certify // replayed blocks that certifyReplayedBlocks has yet to sign
 	readerSnapshot        readerSnapshot
+	challenges            vouch.Queue
 	blockStreams          []blockStream   // indexed like Config.Readers
 	backups               []backupSession // indexed like Config.Keepers; nil until the first request
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -145,7 +146,7 @@ func (n *Notary) Restore(s *State, want protocols.Digest) error {
 	if err := n.exec.restoreLogged(s, want); err != nil {
 		return err
 	}
-	n.tentativeRequests, n.finalIndex = nil, n.exec.Executed()
+	n.tentativeRequests, n.finalIndex, n.noOps = nil, n.exec.Executed(), noOpRun{}
 	if l := n.loggedBlocks; l != nil && (l.Applied == 0 || l.Applied == n.finalIndex) {
 		n.loggedBlocks = nil
 		n.restoreBlocks(l.Blocks)
@@ -216,6 +217,10 @@ func (n *Notary) EndEpoch() {
 func (n *Notary) Receive(from protocols.NodeID, m protocols.Message, v protocols.Verdicts) bool {
 	if c, ok := m.(*Confirm); ok {
 		n.onConfirm(from, c)
+		return true
+	}
+	if c, ok := m.(*vouch.Challenge); ok {
+		n.onChallenge(from, c)
 		return true
 	}
 	return n.receive(from, m, v)

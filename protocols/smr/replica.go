@@ -9,6 +9,7 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -199,6 +200,16 @@ func (x *Replica) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		x.onRequest(e.From, m, v.OK(0) || x.opt.Trusting)
 	case *probe.Probe:
 		x.onProbe(e.From, m)
+	case *vouch.Challenge:
+		if x.admitChallenge(e.From) {
+			x.challenges.Add(e.From, m.Nonce, x.Barrier())
+			x.answerChallenges()
+		}
+	case *vouch.Forwarded:
+		if x.admitChallenge(m.Reader) {
+			x.challenges.Add(m.Reader, m.Nonce, x.barrierAt(max(m.Slot, x.lastDeliveredSlot)))
+			x.answerChallenges()
+		}
 	case *probe.Offer:
 		x.onOffer(e.From, m)
 	case *FetchState:

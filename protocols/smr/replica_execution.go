@@ -192,6 +192,7 @@ func (x *Replica) execute() {
 		if due {
 			x.takeCheckpoint(slot)
 		}
+		x.answerChallenges()
 	}
 	if !x.replaying {
 		x.certifyReplayedBlocks()

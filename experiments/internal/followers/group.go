@@ -49,8 +49,9 @@ type Group struct {
 	cache   *follow.Cache    // nil if followers are independent
 	shared  *sharedExecution // nil if followers are independent
 
-	roots      map[uint64]protocols.Digest
-	violations []protocols.Violation
+	roots        map[uint64]protocols.Digest
+	violations   []protocols.Violation
+	acknowledged acknowledgements
 }
 
 // New returns the followers of a scenario whose gossip is tiered.

@@ -26,6 +26,7 @@ type member struct {
 	links []epoch.Link
 
 	env      protocols.Env
+	vouched  protocols.Time // as last checked
 	follower *follow.Follower
 	relay    *relay.Relay // nil for a leaf
 }
@@ -49,12 +50,13 @@ func (g *Group) NewMember(i int) protocols.Node {
 		m.env = env.Sub(hostPath)
 	}
 	c := follow.Config{
-		Ledger: g.ledger, Machine: m, Checks: m.checks, Cache: g.cache,
-		NewState: func() protocols.State { return protocols.NewState(m.env) },
-		OnBlock:  func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
-		Known:    func() []epoch.Link { return m.links },
-		OnEpoch:  func(_ *epoch.Record, links []epoch.Link) { m.links = links },
-		OnError:  func(err error) { g.violate(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
+		Ledger: g.ledger, Machine: m, Checks: m.checks, Cache: g.cache, ProveAge: true,
+		NewState:    func() protocols.State { return protocols.NewState(m.env) },
+		OnBlock:     func(now protocols.Time, c *smr.Certificate, _ [][]byte) { g.onBlock(m, now, c) },
+		Known:       func() []epoch.Link { return m.links },
+		OnEpoch:     func(_ *epoch.Record, links []epoch.Link) { m.links = links },
+		OnFreshness: func(f follow.Freshness) { g.checkFreshness(m, f) },
+		OnError:     func(err error) { g.violate(invariantRoot, m.env.Now(), m.env.Self(), err.Error()) },
 	}
 	if i >= len(g.relays) {
 		c.Peers = g.leafPeers

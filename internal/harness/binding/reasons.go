@@ -59,6 +59,8 @@ var includedReasons = map[string]string{
 	"relay.Witnessed.View.Signature.Value": "It is the author's signature, which is verified before the witnesses'.",
 
 	"follow.Blocks.(unsealed)":       overTLS,
+	"follow.AgeProof.(unsealed)":     overTLS,
+	"follow.GetProof.(unsealed)":     overTLS,
 	"follow.GetState.(unsealed)":     overTLS,
 	"follow.Head.(unsealed)":         overTLS,
 	"follow.Links.(unsealed)":        overTLS,

@@ -8,7 +8,12 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +27,10 @@ import (
 
 const (
 	// Concurrent requests per route, which bound the memory for bodies and results.
-	maxQueries, maxInvocations, maxSubscribers = 64, 16, 16
-	maxQueryBytes                              = 64 << 10
+	maxQueries, maxInvocations, maxSubscribers = 64, 16, 64
+	// maxWaitingQueries of the queries may wait for their demands.
+	maxWaitingQueries = 48
+	maxQueryBytes     = 64 << 10
 	// resultTimeout bounds the wait for the follower, and transferTimeout the time to write its response.
 	resultTimeout, transferTimeout = 45 * time.Second, time.Minute
 	// firstSubscriber is the first of the ids under which the follower serves HTTP callers. No node has these ids.
@@ -35,12 +42,13 @@ const (
 var (
 	noQueries   = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_queries"}
 	noProofs    = httpserver.Problem{Status: http.StatusNotImplemented, Code: "no_proofs"}
+	staleState  = httpserver.Problem{Status: http.StatusServiceUnavailable, Code: "stale"}
 	queryFailed = httpserver.Problem{Status: http.StatusInternalServerError, Code: "query_failed"}
 )
 
 // Follower is the part of follow.Follower that an API calls.
 type Follower interface {
-	Status() follow.Status
+	Prover
 	Submit(op []byte, done func(result []byte, err error))
 	Serve(from protocols.NodeID, m protocols.WireMessage, reply func(protocols.WireMessage))
 }
@@ -52,7 +60,15 @@ type API struct {
 	Lane     Lane
 	// Loopback is true if the server listens only on the loopback interface.
 	Loopback bool
+	// Logger, if set, receives warnings about slow and skipped queries.
+	Logger *slog.Logger
+
+	queries *queryQueue
+	waiters Waiters
 }
+
+// SkippedQueries returns the number of queries that were not run because their callers had gone or waited too long.
+func (a *API) SkippedQueries() uint64 { return a.queries.skipped.Load() }
 
 // Answer is the response of /v1/query and /v1/proof.
 type Answer struct {
@@ -68,10 +84,12 @@ type Answer struct {
 	LedgerTimeMS *uint64 `json:"ledger_time_ms"`
 	AgeMS        *int64  `json:"age_ms"`
 	ContactAgeMS *int64  `json:"contact_age_ms"`
+	ProvedAgeMS  *int64  `json:"proved_age_ms"`
 }
 
 // Register adds the routes to a server.
 func (a *API) Register(mux *http.ServeMux) {
+	a.queries = newQueryQueue(a.Logger)
 	query := a.route(maxQueries, "application/json", a.query)
 	mux.Handle("GET /v1/query", query)
 	mux.Handle("POST /v1/query", query)
@@ -137,7 +155,11 @@ func (a *API) await(r *http.Request, timeout error, start func(done func([]byte,
 		err  error
 	}
 	finished := make(chan outcome, 1)
-	if !a.Lane(func() { start(func(body []byte, err error) { finished <- outcome{body, err} }) }) {
+	if !a.Lane(func() {
+		if ctx.Err() == nil {
+			start(func(body []byte, err error) { finished <- outcome{body, err} })
+		}
+	}) {
 		return nil, timeout
 	}
 	select {
@@ -153,8 +175,44 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 	if err != nil {
 		return nil, err
 	}
-	prove := r.URL.Path == proofPath
-	return a.await(r, ErrStopped, func(done func([]byte, error)) { done(a.read(q, prove)) })
+	demand, err := readDemand(r)
+	if err != nil {
+		return nil, httpserver.BadRequest.With("%v", err)
+	}
+	var body []byte
+	var readErr, queueErr error
+	check := demand.Checker(a.Follower)
+	err = a.waiters.Await(r.Context(), maxWaitingQueries, demand.Wait, func() error {
+		var unmet error
+		if queueErr = a.queries.run(r.Context(), a.Lane, func() {
+			if unmet = check(); unmet == nil {
+				body, readErr = a.read(q, r.URL.Path == proofPath)
+			}
+		}); queueErr != nil {
+			return nil
+		}
+		return unmet
+	})
+	switch {
+	case queueErr != nil:
+		return nil, queueErr
+	case err != nil:
+		return nil, staleState.With("%v", err)
+	}
+	return body, readErr
+}
+
+// readDemand rejects unknown parameters, because a misspelt demand would let stale data pass as fresh.
+func readDemand(r *http.Request) (Demand, error) {
+	params, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return Demand{}, err
+	}
+	d, err := TakeDemand(params, "max_age", "min_height")
+	if params.Del("q"); err == nil && len(params) > 0 {
+		err = fmt.Errorf("%.40q is not a valid parameter; use q, max_age, min_height or wait", slices.Sorted(maps.Keys(params))[0])
+	}
+	return d, err
 }
 
 func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
@@ -190,7 +248,7 @@ func (a *API) read(q []byte, prove bool) (body []byte, err error) {
 	}
 	answer := Answer{
 		Applied: c.Applied, Root: hex.EncodeToString(c.Root[:]), Epoch: c.Epoch,
-		AgeMS: status.AgeMS, ContactAgeMS: status.ContactAgeMS,
+		AgeMS: status.AgeMS, ContactAgeMS: status.ContactAgeMS, ProvedAgeMS: status.ProvedAgeMS,
 	}
 	if prove {
 		answer.Result, answer.Proof = keyproof.Prove(app, string(q))

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,6 +46,8 @@ type echo struct {
 	onServe func(from protocols.NodeID)
 }
 
+func (*echo) Confirmed() error                             { return nil }
+func (*echo) Demand(time.Duration) func() bool             { return func() bool { return false } }
 func (*echo) Status() follow.Status                        { return follow.Status{} }
 func (e *echo) Submit(op []byte, done func([]byte, error)) { e.calls++; done(op, e.err) }
 
@@ -57,7 +60,8 @@ func (e *echo) Serve(from protocols.NodeID, m protocols.WireMessage, reply func(
 
 func newServer(f Follower, app protocols.Application, loopback bool) *http.ServeMux {
 	mux := http.NewServeMux()
-	(&API{f, follow.NewMachine(app, smr.Certificate{Applied: 1}, nil), direct, loopback}).Register(mux)
+	machine := follow.NewMachine(app, smr.Certificate{Applied: 1}, nil)
+	(&API{Follower: f, Machine: machine, Lane: direct, Loopback: loopback}).Register(mux)
 	return mux
 }
 

@@ -48,7 +48,7 @@ var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
 	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
 	{"protocols/auth", []string{"protocols", "internal/crypto/edverify"}, []string{msgp}},
-	{"protocols/smr", []string{"internal/app/wrapper", "internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/smr", []string{"internal/app/wrapper", "internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/pbft", ground, []string{msgp}},
 	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
@@ -107,6 +107,7 @@ var layers = []layer{
 	{"internal/app/store", []string{"internal/app/keyproof", "internal/app/merkle", "internal/app/statemachine", "internal/app/undo", "internal/app/view", "protocols", "workloads", "workloads/arrival", "workloads/load"}, []string{"github.com/tidwall/btree"}},
 	{"internal/consensus/backoff", []string{"protocols"}, none},
 	{"internal/consensus/probe", []string{"protocols", "internal/consensus/backoff", "internal/format/canonical"}, []string{msgp}},
+	{"internal/consensus/vouch", []string{"protocols", "internal/format/canonical"}, []string{msgp}},
 	{"internal/consensus/zoo", []string{"protocols"}, none},
 	{"internal/consensus/padding", none, none},
 	{"internal/consensus/divergence", []string{"protocols"}, none},
@@ -129,8 +130,8 @@ var layers = []layer{
 }
 
 var (
-	ground        = []string{"internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe"}
-	protocolRooms = []string{"internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
+	ground        = []string{"internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch"}
+	protocolRooms = []string{"internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
 )
 
 // layerOf returns the layer of a package, or nil.

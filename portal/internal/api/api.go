@@ -25,6 +25,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 
+	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/portal/internal/monitor"
 	"github.com/edgebft/edgebft/portal/internal/nickname"
@@ -52,6 +53,10 @@ type Options struct {
 	Epochs func() (*epoch.Record, []epoch.Link)
 	// Uplink is set if the portal takes its blocks from a follower. It requires Origin.
 	Uplink func() monitor.Uplink
+	// ProvedAge returns the time since a quorum of validators vouched for the state, if one has.
+	ProvedAge func() (time.Duration, bool)
+	// Await waits until the state meets the demand of a read.
+	Await func(context.Context, followhost.Demand) error
 	// Certified is when the last block arrived here.
 	Certified func() time.Time
 	// Broker is where readings come from; nil if there is none here.

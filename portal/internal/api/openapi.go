@@ -17,7 +17,10 @@ func completeDocument(doc *huma.OpenAPI) {
 	failure := &huma.Response{Description: "Error", Content: map[string]*huma.MediaType{
 		"application/problem+json": {Schema: doc.Components.Schemas.Schema(reflect.TypeFor[problem](), true, "")},
 	}}
-	for _, path := range doc.Paths {
+	for name, path := range doc.Paths {
+		if path.Get != nil && readsState(name) {
+			path.Get.Parameters = append(path.Get.Parameters, demandParams...)
+		}
 		for _, op := range []*huma.Operation{path.Get, path.Put, path.Post} {
 			if op == nil {
 				continue

@@ -32,6 +32,7 @@ type overview struct {
 	Stalled        uint64      `json:"stalled,omitempty" doc:"The part of behind that will not count if the ledger is down, in ms."`
 	Paused         uint64      `json:"paused,omitempty" doc:"For how long ledger time stood still in past outages, in ms."`
 	CertificateAge *uint64     `json:"certificateAge,omitempty" doc:"How long ago the last block arrived, in ms."`
+	ProvedAge      *uint64     `json:"provedAge,omitempty" doc:"Time since a quorum of validators vouched for the state, in ms; absent without a proof."`
 	Validators     *validators `json:"validators,omitempty"`
 	Follower       *follower   `json:"follower,omitempty" doc:"Replaces validators if the portal runs with --follow."`
 	Unproven       string      `json:"unproven,omitempty" doc:"Name of the protocol, if it produces no certificates; responses then have no proofs."`
@@ -97,6 +98,7 @@ func (s *server) addStatus() {
 			x.Chain, x.Applied, x.Time, x.Paused = v.Chain(), v.Version(), v.Now(), v.Clock().Paused
 			maxAdvance = v.MaxAdvance(market.Forever)
 		})
+		x.ProvedAge = s.provedAge()
 		now := s.o.Now()
 		if s.o.Origin != nil {
 			origin := s.o.Origin().Add(time.Duration(x.Paused) * time.Millisecond)

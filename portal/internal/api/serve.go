@@ -31,6 +31,15 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		})
 		return
 	}
+	r, unmet := s.awaitDemand(w, r)
+	if age := s.provedAge(); age != nil {
+		h.Add("Access-Control-Expose-Headers", provedAgeHeader)
+		h.Set(provedAgeHeader, decimal(*age))
+	}
+	if unmet != nil {
+		writeProblem(w, unmet)
+		return
+	}
 	if s.o.Uplink != nil {
 		h.Add("Access-Control-Expose-Headers", ageHeader)
 		h.Set(ageHeader, decimal(s.age()))

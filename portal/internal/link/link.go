@@ -61,6 +61,11 @@ type Link struct {
 	onLatency func(time.Duration)
 	stop      context.Context
 	end       context.CancelFunc
+
+	ledger    *ledger.Ledger
+	follower  *follow.Follower // the portal's own; nil unless blocks are certified
+	freshness freshness
+	waiters   followhost.Waiters
 }
 
 // ErrCertified is passed to Config.Failed when the validators replace their journal by certificates. A new Link follows these.
@@ -82,6 +87,7 @@ func New(c Config) (*Link, error) {
 	if l.onLatency = c.OnLatency; l.onLatency == nil {
 		l.onLatency = func(time.Duration) {}
 	}
+	l.ledger, l.freshness.origin = c.Ledger, time.Now()
 	l.stop, l.end = context.WithCancel(context.Background())
 	if c.Follow != nil {
 		return l, l.throughFollower(&c)
@@ -92,14 +98,15 @@ func New(c Config) (*Link, error) {
 	}
 	newClient := func(id protocols.NodeID) protocols.Client { return x.Entry.NewClient(x.Config(id, s)) }
 	if c.Cluster.CertifiesBlocks(c.Cluster.Record()) {
-		direct := following(&c, x)
+		direct := l.following(&c)
 		members := c.Cluster.Record().Members
 		direct.Reader, direct.Beside = true, members[c.Portal%len(members)].ID
 		direct.Known = func() []epoch.Link {
 			_, links := x.Epoch()
 			return links
 		}
-		err = l.addFollower(&reader{epoch.Attend(newClient(l.reader)), follow.New(direct)})
+		l.follower = follow.New(direct)
+		err = l.addFollower(&reader{epoch.Attend(newClient(l.reader)), l.follower})
 	} else {
 		var one *clusterclient.Pool
 		one, err = clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: l.reader, Count: 1, New: newClient})

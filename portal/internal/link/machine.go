@@ -16,16 +16,18 @@ import (
 )
 
 // following returns the configuration of the follower that feeds the portal's ledger, without its source.
-func following(c *Config, x *node.System) follow.Config {
+func (l *Link) following(c *Config) follow.Config {
 	return follow.Config{
 		NewState: func() protocols.State { return hoststate.InMemory() },
-		Ledger:   x.Following(), Machine: recoverMachine(c, x), OnError: c.Failed,
+		Ledger:   l.system.Following(), Machine: l.recoverMachine(c),
+		OnError: c.Failed, ProveAge: true, OnFreshness: l.freshness.store,
 	}
 }
 
 // recoverMachine returns the portal's machine, after replaying the blocks that were logged since its last snapshot.
-func recoverMachine(c *Config, x *node.System) (m follow.Machine) {
-	if m = (&machine{ledger: c.Ledger, system: x, logger: c.Logger}); c.Store == nil {
+func (l *Link) recoverMachine(c *Config) (m follow.Machine) {
+	x := l.system
+	if m = (&machine{ledger: c.Ledger, system: x, logger: c.Logger, onState: l.beforeState}); c.Store == nil {
 		return m
 	}
 	verifier, err := x.Verifier()
@@ -46,6 +48,7 @@ type machine struct {
 	ledger    *ledger.Ledger
 	system    *node.System
 	logger    *slog.Logger
+	onState   func(*smr.Certificate) // called before the state changes
 	record    *epoch.Record
 	committee *market.Committee // of record
 }
@@ -64,6 +67,7 @@ func (m *machine) Apply(
 		}
 		return m.committee
 	}
+	m.onState(c)
 	return m.ledger.Apply(c, requests)
 }
 
@@ -73,6 +77,7 @@ func (m *machine) Adopt(c *smr.Certificate, app protocols.Application) error {
 	} else {
 		m.logger.Info("this portal fell behind the retained blocks and caught up by state transfer", "transactions", c.Applied)
 	}
+	m.onState(c)
 	return m.ledger.Adopt(c, app.(*market.State))
 }
 

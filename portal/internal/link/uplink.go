@@ -37,15 +37,14 @@ const (
 
 // uplink exchanges blocks and transactions with a follower over HTTP. That follower is trusted only for availability.
 type uplink struct {
-	link                   *Link
-	url                    *url.URL
-	client                 http.Client
-	follower               *follow.Follower // the portal's own
-	exchanges, invocations chan struct{}    // semaphores
-	links                  atomic.Pointer[[]epoch.Link]
-	state                  atomic.Value          // monitor.Uplink
-	failure                atomic.Pointer[error] // of the last exchange
-	lastRejection          follow.Status         // the own follower's status at the probe after its last rejection
+	link                           *Link
+	url                            *url.URL
+	client                         http.Client
+	exchanges, proofs, invocations chan struct{} // semaphores
+	links                          atomic.Pointer[[]epoch.Link]
+	state                          atomic.Value          // monitor.Uplink
+	failure                        atomic.Pointer[error] // of the last exchange
+	lastRejection                  follow.Status         // the own follower's status at the probe after its last rejection
 }
 
 // throughFollower completes a Link that dials no validator. Its host only runs the portal's own follower.
@@ -61,13 +60,14 @@ func (l *Link) throughFollower(c *Config) error {
 	u := &uplink{
 		link: l, url: c.Follow,
 		exchanges: make(chan struct{}, maxExchanges), invocations: make(chan struct{}, maxInvocations),
+		proofs: make(chan struct{}, maxExchanges),
 	}
 	u.client.Transport = &http.Transport{MaxIdleConnsPerHost: maxInvocations, IdleConnTimeout: probeTimeout}
 	u.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	u.client.Timeout = requestTimeout
 	u.links.Store(new([]epoch.Link))
 	u.failure.Store(new(error))
-	cfg := following(c, l.system)
+	cfg := l.following(c)
 	stored := storedLinks(l.system)
 	cfg.Known, cfg.Send = func() []epoch.Link { return stored }, u.send
 	cfg.Peers = func(*epoch.Record) (preferred, fallback protocols.Group) { return protocols.Group{remote}, nil }
@@ -75,12 +75,12 @@ func (l *Link) throughFollower(c *Config) error {
 		remember(r, links)
 		u.links.Store(&links)
 	}
-	l.uplink, l.invoke, u.follower = u, u.invoke, follow.New(cfg)
+	l.uplink, l.invoke, l.follower = u, u.invoke, follow.New(cfg)
 	host := nettcp.Config{Logger: c.Logger, Follower: &nettcp.Follower{Leaf: true}}
 	if l.host, err = cluster.NewClientHost(c.Cluster, l.system, c.Node, host); err != nil {
 		return err
 	}
-	return l.addFollower(u.follower)
+	return l.addFollower(l.follower)
 }
 
 // storedLinks returns the chain of epochs in the files of the cluster and the portal.
@@ -129,8 +129,14 @@ func (u *uplink) onLane(f func()) { u.link.host.Do(u.link.reader, func(protocols
 
 // send is follow.Config.Send.
 func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
+	// Proofs of age must not delay blocks, and a follower of an earlier release rejects them without being faulty.
+	_, isProof := m.(*follow.GetProof)
+	slots := u.exchanges
+	if isProof {
+		slots = u.proofs
+	}
 	select {
-	case u.exchanges <- struct{}{}:
+	case slots <- struct{}{}:
 	default:
 		return
 	}
@@ -141,10 +147,12 @@ func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
 		if err == nil {
 			reply, err = follow.Decode(data)
 		}
-		u.failure.Store(&err)
-		<-u.exchanges
+		if !isProof {
+			u.failure.Store(&err)
+		}
+		<-slots
 		if err == nil {
-			u.onLane(func() { u.follower.Deliver(remote, reply) })
+			u.onLane(func() { u.link.follower.Deliver(remote, reply) })
 		}
 	}()
 }
@@ -205,7 +213,7 @@ func (u *uplink) probe() (monitor.Uplink, error) {
 	defer cancel()
 	data, err := u.call(ctx, http.MethodGet, "/status", nil)
 	var own, theirs follow.Status
-	if u.onLane(func() { own = u.follower.Status() }); own.Rejected > u.lastRejection.Rejected {
+	if u.onLane(func() { own = u.link.follower.Status() }); own.Rejected > u.lastRejection.Rejected {
 		u.lastRejection = own
 	}
 	switch failure := *u.failure.Load(); {

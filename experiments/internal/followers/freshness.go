@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package followers
+
+import (
+	"fmt"
+	"sort"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const invariantFreshness = "freshness"
+
+// acknowledgements records when clients accepted the results of ever higher positions.
+type acknowledgements struct {
+	// executing holds the lowest position at which a replica has executed each invoked request, or 0.
+	executing map[protocols.RequestKey]uint64
+	highest   []acknowledgement // ascending
+}
+
+type acknowledgement struct {
+	at       protocols.Time
+	position uint64
+}
+
+// observe takes the events of correct nodes.
+func (a *acknowledgements) observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
+	switch key := (protocols.RequestKey{Client: node, Timestamp: e.Timestamp}); e.Kind {
+	case protocols.EventInvoked:
+		if a.executing == nil {
+			a.executing = make(map[protocols.RequestKey]uint64)
+		}
+		a.executing[key] = 0
+	case protocols.EventExecuted:
+		key.Client = e.Client
+		if position, ok := a.executing[key]; ok && (position == 0 || e.Index < position) {
+			a.executing[key] = e.Index
+		}
+	case protocols.EventAccepted:
+		if n := len(a.highest); n == 0 || a.executing[key] > a.highest[n-1].position {
+			a.highest = append(a.highest, acknowledgement{at, a.executing[key]})
+		}
+		delete(a.executing, key)
+	}
+}
+
+// checkFreshness requires that a member's state holds every operation acknowledged before the time that it claims.
+func (g *Group) checkFreshness(m *member, f follow.Freshness) {
+	if !f.Proved || f.Vouched == m.vouched {
+		return
+	}
+	m.vouched = f.Vouched
+	list, applied := g.acknowledged.highest, m.Certificate().Applied
+	i := sort.Search(len(list), func(i int) bool { return list[i].position > applied })
+	if i < len(list) && list[i].at < f.Vouched {
+		g.violate(invariantFreshness, m.env.Now(), m.env.Self(), fmt.Sprintf(
+			"state %d passes as current at %v, but operation %d was acknowledged at %v",
+			applied, time.Duration(f.Vouched), list[i].position, time.Duration(list[i].at)))
+	}
+}
