@@ -24,7 +24,7 @@ type Options struct {
 	Cluster uint64
 	// Apart gives every process, twins and the collector included, a machine of its
 	// own, client hosts like those of replicas. The agents beside a replica then
-	// neither fail nor lie with it.
+	// neither fail nor lie with it, except for its source agent.
 	Apart bool
 }
 
@@ -189,6 +189,9 @@ func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Ag
 // adversaries builds those of the scenario.
 func (a *Assembly) adversaries() error {
 	roles, err := a.parts.attacks.Roles(a.Scenario, func(replica protocols.NodeID) (ids []protocols.NodeID) {
+		if a.opt.Apart && a.Scenario.Gossip.Tiered() { // a source agent signs with its replica's key
+			return byzantine.Colocated(a.Scenario, replica)
+		}
 		if a.opt.Apart {
 			return nil
 		}

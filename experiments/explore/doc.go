@@ -55,7 +55,9 @@
 // almost idle, and [observe.Gossip] checks them.
 //
 // The strategy followers, which runs only if it is named, adds relays and leaves to a cluster. Correct followers must
-// have only certified states and must reach the last certified block, and no correct relay may be barred.
+// have only certified states and must reach the last certified block, and no correct relay may be barred. After
+// GST, and also beside a Byzantine validator, their lag must be bounded, they must need no state transfer, and relays
+// must gossip in most terms.
 //
 // In a schedule with the marketplace the agreed order is replayed on a further copy, which is compared with
 // an independent model of it.

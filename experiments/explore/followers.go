@@ -5,6 +5,7 @@ package explore
 import (
 	"fmt"
 	"slices"
+	"sort"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -17,15 +18,46 @@ import (
 // Byzantine relays in a row, and for a state transfer.
 const followersBound = 2 * time.Minute
 
-// certified observes the highest position that a correct replica has certified.
-type certified struct {
-	faulty func(protocols.NodeID) bool
-	head   uint64
+// timeline records when each height was first reached, in ascending order.
+type timeline []milestone
+
+type milestone struct {
+	at     protocols.Time
+	height uint64
 }
 
-func (c *certified) Observe(_ protocols.Time, node protocols.NodeID, e *protocols.Event) {
+func (t *timeline) add(at protocols.Time, height uint64) {
+	if height > t.heightAt(never) {
+		*t = append(*t, milestone{at, height})
+	}
+}
+
+func (t timeline) heightAt(at protocols.Time) uint64 {
+	if i := sort.Search(len(t), func(i int) bool { return t[i].at > at }); i > 0 {
+		return t[i-1].height
+	}
+	return 0
+}
+
+// lag returns the time since a height was first exceeded, or 0 if it is the latest.
+func (t timeline) lag(now protocols.Time, height uint64) time.Duration {
+	if i := sort.Search(len(t), func(i int) bool { return t[i].height > height }); i < len(t) {
+		return now.Sub(t[i].at)
+	}
+	return 0
+}
+
+// certified observes the heights that correct replicas have certified.
+type certified struct {
+	faulty    func(protocols.NodeID) bool
+	ledger    timeline
+	byReplica []uint64
+}
+
+func (c *certified) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
 	if e.Kind == protocols.EventProtocol && e.Note == smr.Certified && !c.faulty(node) {
-		c.head = max(c.head, e.Index)
+		c.ledger.add(at, e.Index)
+		c.byReplica[node] = max(c.byReplica[node], e.Index)
 	}
 }
 
@@ -34,7 +66,7 @@ func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
 // awaitFollowers runs on an idle ledger until all correct followers have the last certified block, for at most
 // followersBound. It returns Nobody or a follower that is behind.
 func (x *simulation) awaitFollowers() (_ protocols.NodeID, err error) {
-	behind, target := x.liveFollowers(), x.certified.head
+	behind, target := x.liveFollowers(), x.certified.ledger.heightAt(never)
 	for end := x.Sim.Now().Add(followersBound); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
 		behind = slices.DeleteFunc(behind, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
 		if len(behind) == 0 {
@@ -71,5 +103,5 @@ func (x *simulation) describeLag(id protocols.NodeID) string {
 	s := x.statusOf(id)
 	return fmt.Sprintf("follower m%d has %d of %d certified operations %s after the replicas settled "+
 		"(epoch %d, latest certificate seen %d, %d changes of upstream)",
-		id-scenario.FirstMember, s.Applied, x.certified.head, followersBound, s.Epoch, s.Head, s.Switches)
+		id-scenario.FirstMember, s.Applied, x.certified.ledger.heightAt(never), followersBound, s.Epoch, s.Head, s.Switches)
 }

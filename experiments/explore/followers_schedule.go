@@ -4,19 +4,123 @@ package explore
 
 import (
 	"cmp"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 // followersStrategy names the strategy that adds relays and leaves to a cluster.
 const followersStrategy = "followers"
 
-// drawFollowers draws a cluster with default timeouts, whose relays and leaves have faults. At least one relay is
-// correct, and all faults end, so every correct follower must catch up.
+const (
+	followersRound = 500 * time.Millisecond
+	followersTerm  = relay.TermRounds * followersRound
+	// maxDistance is the longest one-way delay between validators.
+	maxDistance = 50 * time.Millisecond
+	// deployedCertificates is the number of blocks that the replicas of a real cluster with relays retain.
+	certificatesOption, deployedCertificates = "certificates", "1024"
+)
+
+// drawFollowers draws one of three kinds of schedule. Many followers, many blocks and many terms are each costly to
+// simulate, so a schedule has only one of them.
 func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
+	d, s := sp.stream(seed, "validators"), sp.faultyFollowers(seed, st)
+	var attacks []string // "" leaves all validators correct
+	switch kind := d.IntN(10); {
+	case kind < 4:
+		manyBlocks(s, d)
+		attacks = []string{"", "slow-blocks", "sparse-votes", "by-type"}
+	case kind < 6:
+		manyTerms(s, d)
+		attacks = []string{"hide-roster", "by-type"}
+	case d.oneIn(2):
+		attacks = []string{"slow-blocks", "sparse-votes", "hide-roster", "by-type", "by-type", "silent", "stale"}
+	}
+	retains := slices.ContainsFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == certificatesOption })
+	if retains && (attacks != nil || d.oneIn(2)) { // otherwise blocks are pruned early
+		s.Options.Set[certificatesOption] = deployedCertificates
+	}
+	sp.fix(&s.Options)
+
+	distant := make([]scenario.Node, s.Machines())
+	for i := range distant {
+		distant[i] = node(i)
+	}
+	if attacks != nil && !sp.benign {
+		if attack, i := attacks[d.IntN(len(attacks))], d.IntN(s.N); attack != "" {
+			sp.byzantineValidator(s, node(i), attack, d)
+			if attack == "sparse-votes" || d.oneIn(2) { // its messages overtake those of the correct validators
+				distant = slices.Delete(distant, i, i+1)
+			}
+		}
+	}
+	if !d.oneIn(5) {
+		delay := time.Duration(d.between(1, maxDistance.Milliseconds())) * time.Millisecond
+		s.Faults = slices.Insert(s.Faults, 0,
+			scenario.Fault{Kind: "slow-link", From: distant, To: distant, Delay: strict.Duration(delay)})
+	}
+	return sp.schedule(seed, st, s)
+}
+
+// manyBlocks gives few followers more than one block per round trip between distant validators.
+func manyBlocks(s *scenario.Scenario, d draw) {
+	length := 7 * time.Second
+	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(1, 2)), int(d.between(1, 2))
+	if d.oneIn(16) { // enough time for gossip, and for lag to grow
+		length, s.Gossip.Nodes = (growthTerms+2)*followersTerm, int(d.between(2, 6))
+	}
+	withoutFaults(s, length)
+	s.Clients, s.Workload.Pauses = int(d.between(3, 6)), "exponential"
+	s.Workload.Think = strict.Duration(time.Duration(d.between(40, 160)) * time.Millisecond)
+}
+
+// manyTerms lets just enough relays gossip on a quiet ledger, while each validator proposes several rosters.
+func manyTerms(s *scenario.Scenario, d draw) {
+	terms := d.between(10, 14)
+	if d.oneIn(16) {
+		terms *= 3
+	}
+	withoutFaults(s, time.Duration(joinTerms+terms)*followersTerm)
+	s.Gossip.Nodes, s.Gossip.Leaves = int(d.between(5, 6)), 1
+	s.Clients, s.Workload.Think = 1, strict.Duration(time.Duration(d.between(2000, 6000))*time.Millisecond)
+}
+
+// withoutFaults moves GST to the start of a run, and gives the run a length and the block size of a real cluster.
+func withoutFaults(s *scenario.Scenario, length time.Duration) {
+	s.Faults, s.Adversaries, s.Membership, s.Transport, s.Loss = nil, nil, nil, "stream", 0
+	s.Window.Measure, s.Options.Set[scenario.BlockOption] = strict.Duration(length), "1"
+}
+
+// byzantineValidator gives an attack to a replica and its source agent.
+func (sp *Space) byzantineValidator(s *scenario.Scenario, who scenario.Node, attack string, d draw) {
+	number := func(lo, hi int64) string { return strconv.FormatInt(d.between(lo, hi), 10) }
+	options := map[string]map[string]string{
+		"slow-blocks":  {"by": d.duration(50*time.Millisecond, time.Second).String()},
+		"sparse-votes": {"every": number(2, 8)},
+		"hide-roster":  {"every": []string{"1", "2", "5"}[d.IntN(3)]},
+		"by-type": {
+			"plan": number(1, 1_000_000), "rate": number(100, 700),
+			"by": (time.Duration(d.between(1, 50)*d.between(1, 100)) * time.Millisecond).String(),
+		},
+	}
+	s.Adversaries = append(s.Adversaries,
+		scenario.Adversary{Nodes: []scenario.Node{who}, Attack: attack, Options: scenario.Options{Set: options[attack]}})
+	if sp.entry.FaultModel == protocols.CrossFault { // a further faulty replica would be anarchy
+		s.Loss, s.Faults = 0, slices.DeleteFunc(s.Faults, func(f scenario.Fault) bool {
+			return len(f.Nodes) > 0 && f.Nodes[0].IDs()[0].IsReplica()
+		})
+	}
+}
+
+// faultyFollowers draws a cluster with default timeouts, whose relays and leaves have faults. At least one relay is
+// correct, and all faults end, so every correct follower must catch up.
+func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	d, s := sp.stream(seed, "followers"), sp.newScenario(seed, st)
 	s.N, s.Topology, s.Costs, s.Transport = sp.entry.Replicas(s.F), "lan", scenario.CostsNone, "stream"
 	if s.Wire = d.oneIn(8); d.oneIn(3) {
@@ -27,7 +131,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 
 	g := new(scenario.Gossip)
 	g.SetDefaults()
-	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(500*time.Millisecond)
+	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(followersRound)
 	g.Nodes, g.Leaves = int(d.between(1, 12)), int(d.between(1, 12))
 	s.Gossip = g
 
@@ -49,7 +153,7 @@ func (sp *Space) drawFollowers(seed int64, st Strategy) Schedule {
 	f.followers(st.faults)
 	f.sort()
 	s.Points = sp.switchOn(seed)
-	return sp.schedule(seed, st, s)
+	return s
 }
 
 // byzantineRelays makes up to half of the relays attack their followers. One of them may attack PAG instead.

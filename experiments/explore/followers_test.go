@@ -131,7 +131,7 @@ func TestFollowerSchedulesDrawEveryFaultAndReplay(t *testing.T) {
 	sp, err := NewSpace(simCatalog(), "chain", followersStrategy)
 	require.NoError(t, err)
 	drawn := make(map[string]bool)
-	for seed := range int64(100) {
+	for seed := range int64(200) {
 		s := sp.Draw(seed).Scenario
 		require.NoError(t, s.Resolve(sp.catalog), "seed %d", seed)
 		text, err := s.MarshalJSON()
@@ -148,7 +148,8 @@ func TestFollowerSchedulesDrawEveryFaultAndReplay(t *testing.T) {
 			drawn[a.Attack] = true
 		}
 	}
-	want := "crash wipe pause clock withhold-blocks trickle forge-block forge-certificate forge-link forge-state"
+	want := "crash wipe pause clock withhold-blocks trickle forge-block forge-certificate forge-link forge-state " +
+		"slow-blocks sparse-votes hide-roster by-type"
 	require.Subset(t, slices.Collect(maps.Keys(drawn)), append(strings.Fields(want), memberLinks...))
 	_, err = NewSpace(simCatalog(), "etcd-raft", followersStrategy)
 	require.ErrorContains(t, err, "it certifies no blocks")

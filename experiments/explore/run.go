@@ -51,6 +51,7 @@ type simulation struct {
 	scheme     protocols.AppScheme // signs for market and own
 	progress   *progress
 	certified  *certified // nil without followers
+	service    *service   // nil unless followers must be served in time
 	judges     *judges
 	liveness   *liveness.Checker
 	anarchy    *observe.Anarchy // nil for protocols that anarchy does not excuse
@@ -132,7 +133,8 @@ func (x *simulation) build(r *Simulator) error {
 		observers = append(observers, x.market)
 	}
 	if s.Gossip.Tiered() { // the assembly checks roots and accountability
-		x.certified = &certified{faulty: x.Faulty}
+		x.certified = &certified{faulty: x.Faulty, byReplica: make([]uint64, s.Machines())}
+		x.service = newService(x)
 		observers = append(observers, x.certified)
 	} else if x.Gossip != nil {
 		observers = append(observers, x.judgeGossip())
@@ -220,6 +222,9 @@ func (x *simulation) run() (Outcome, error) {
 		out.Detail = fmt.Sprintf("replica %d did not catch up within %s after GST (%s)", out.Node, bound.Round(time.Millisecond), x.progress)
 	case lagging != protocols.Nobody:
 		out.Verdict, out.Invariant, out.Node, out.Detail = NoProgress, "following", lagging, x.describeLag(lagging)
+	case x.service != nil && x.service.violation != nil:
+		v := x.service.violation
+		out.Verdict, out.Invariant, out.At, out.Node, out.Detail = NoProgress, v.Invariant, v.At, v.Node, v.Detail
 	case !out.Anarchy:
 		x.judges.finish(&out)
 	}
@@ -237,7 +242,9 @@ func (x *simulation) explainStall(out *Outcome) {
 	stats := x.Sim.Stats()
 	out.Detail += "; " + stats.Rejections()
 	out.Stalled = max(x.progress.lastAnswer, protocols.Time(CalmAt(x.s)), 1)
-	if out.Node.IsReplica() {
+	if x.service != nil && x.service.violation != nil && x.service.violation.Invariant == out.Invariant {
+		out.Stalled = max(out.At.Add(-x.service.term), 1)
+	} else if out.Node.IsReplica() {
 		out.Stalled = max(protocols.Time(CalmAt(x.s)), 1)
 	} else if out.Invariant == observe.Liveness && out.Node != protocols.Nobody { // the client was waiting then
 		out.Stalled = out.At.Add(-x.s.Checks.LivenessBound.Std())
@@ -339,6 +346,11 @@ func (x *simulation) advance(to protocols.Time) (err error) {
 			err = panicError(fmt.Sprintf("%v\n%s", p, debug.Stack()))
 		}
 	}()
+	if x.service != nil && !x.stopped {
+		if x.stopped, err = x.service.sampleUntil(to); x.stopped || err != nil {
+			return err
+		}
+	}
 	err = x.Sim.Run(to)
 	x.stopped = x.stopped || err == nil && x.Sim.Now() < to
 	return err

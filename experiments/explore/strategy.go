@@ -76,8 +76,8 @@ var strategies = []Strategy{
 	{Name: "delays", Doc: "no faults: random delays and contention, and timers of any length", weight: 4, faults: []string{"slow-link"}},
 	{
 		Name: followersStrategy, weight: 10, faults: append([]string{"crash", "crash", "pause", "clock"}, memberLinks...),
-		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links and Byzantine relays; " +
-			"runs only if named",
+		Doc: "relays and leaves follow the cluster under crashes, lost disks, wrong clocks, bad links, distant " +
+			"validators, and Byzantine relays and validators; runs only if named",
 	},
 	{
 		Name: devicesStrategy, weight: 10, every: 80, offset: 75,

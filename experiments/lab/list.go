@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	roundtrips "github.com/edgebft/edgebft/internal/format/pings"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
@@ -88,6 +89,7 @@ func List(w IO, what, name string) error {
 		for _, g := range []scenario.Gossip{{Way: scenario.WayPAG, Roster: "signed"}, {Way: scenario.WayPush}} {
 			all = append(all, describeAttacks(g.Attacks())...)
 		}
+		all = append(all, describeAttacks(relay.ValidatorAttacks(nil))...)
 	case "faults":
 		all = listFaults()
 	case "points":

@@ -5,9 +5,11 @@ package scenario
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -90,6 +92,26 @@ func (s *Scenario) defaultBlocks() {
 	}
 	maps.Copy(set, s.Options.Set) // it may be shared with a copy of the scenario
 	s.Options.Set = set
+}
+
+// resolveValidatorAttack finds an attack of validators on followers. It returns nil for other attacks, including a
+// protocol's own attack of the same name.
+func (s *Scenario) resolveValidatorAttack(c *Catalog, a *Adversary, path string) (*protocols.Attack, error) {
+	attacks, named := relay.ValidatorAttacks(nil), func(x protocols.Attack) bool { return x.Name == a.Attack }
+	i := slices.IndexFunc(attacks, named)
+	if i < 0 || slices.ContainsFunc(c.attacks(s.entry), named) {
+		return nil, nil
+	}
+	if !s.Gossip.Tiered() {
+		return nil, s.doc.Errorf(path+".attack",
+			"%s attacks relays and leaves; set gossip.content to blocks and gossip.roster to signed", a.Attack)
+	}
+	for _, n := range a.Nodes {
+		if _, ok := n.Replica(); !ok {
+			return nil, s.doc.Errorf(path+".nodes", "%s is an attack of validators; name a replica instead of %s", a.Attack, n)
+		}
+	}
+	return &attacks[i], nil
 }
 
 // checkFollowers rejects relays and leaves that a cluster cannot have.

@@ -296,7 +296,7 @@ func (s *Scenario) checkLeave(f *Fault) error {
 	return nil
 }
 
-// resolveMemberAttack finds the attack of an adversary that is about members; nil for others.
+// resolveMemberAttack finds an attack by or on the members. It returns nil for other attacks.
 func (s *Scenario) resolveMemberAttack(c *Catalog, a *Adversary, path string) (*protocols.Attack, error) {
 	members := 0
 	for _, n := range a.Nodes {
@@ -309,7 +309,7 @@ func (s *Scenario) resolveMemberAttack(c *Catalog, a *Adversary, path string) (*
 	}
 	switch members {
 	case 0:
-		return nil, nil
+		return s.resolveValidatorAttack(c, a, path)
 	case len(a.Nodes):
 	default:
 		return nil, s.doc.Errorf(path+".nodes", "members of the gossip have attacks of their own; write an entry for them and one for the others")

@@ -21,6 +21,7 @@ type sourceState struct {
 	saved  [][]byte     // the conviction on disk for each relay, or nil
 	links  []epoch.Link // up to the epoch of its replica
 	pieces uint64
+	height uint64
 }
 
 // sourceNode creates a source agent in Start, when the boot kind is known.
@@ -34,6 +35,9 @@ type sourceNode struct {
 func (g *Group) NewSource(replica protocols.NodeID) protocols.Node {
 	return &sourceNode{group: g, replica: replica}
 }
+
+// SourceHeight returns the end of the last block that the source agent beside a replica has read.
+func (g *Group) SourceHeight(replica protocols.NodeID) uint64 { return g.sources[replica].height }
 
 // Pieces returns the largest number of block pieces that a source agent has read.
 func (g *Group) Pieces() (n uint64) {
@@ -55,7 +59,9 @@ func (n *sourceNode) Start(env protocols.Env, boot protocols.Boot) {
 	}
 	c := follow.Config{
 		Ledger: g.ledger, Known: func() []epoch.Link { return state.links },
-		OnBlock: func(_ protocols.Time, _ *smr.Certificate, pieces [][]byte) { state.pieces += uint64(len(pieces)) },
+		OnBlock: func(_ protocols.Time, c *smr.Certificate, pieces [][]byte) {
+			state.pieces, state.height = state.pieces+uint64(len(pieces)), c.Applied
+		},
 	}
 	if g.gossip.Way == scenario.WayUnicast {
 		c.MaxPeers = len(g.members)

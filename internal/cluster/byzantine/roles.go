@@ -10,6 +10,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
@@ -25,6 +26,9 @@ func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable
 	a := &Attacks{own: slices.Concat(e.Attacks, e.ClientAttacks), generic: adversary.All(table)}
 	if s.Gossip != nil {
 		a.members = s.Gossip.Attacks()
+	}
+	if s.Gossip.Tiered() {
+		a.generic = append(a.generic, relay.ValidatorAttacks(table)...)
 	}
 	return a
 }

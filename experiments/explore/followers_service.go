@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/follow/relay"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Invariants on the service that correct followers get after GST.
+const (
+	invariantLag        = "lag"
+	invariantContinuity = "continuity"
+	invariantMembership = "gossip-membership"
+)
+
+const (
+	samplePeriod = 250 * time.Millisecond
+	// recoveryTime is the time after a fault or a reconfiguration in which lag does not count.
+	recoveryTime = 10 * time.Second
+	// sourceLag bounds how long a source agent may lack a block that its own replica has executed and certified.
+	sourceLag = 2 * time.Second
+	// followerLag, plus a term, bounds how long a relay or a leaf may lack a certified block. Each Byzantine node adds
+	// byzantineLag, because a follower may have to try them all.
+	followerLag, byzantineLag = 10 * time.Second, 20 * time.Second
+	// Lag grows if its minimum rises by growthStep in each of growthTerms consecutive terms, while blocks arrive.
+	growthStep, growthTerms = 500 * time.Millisecond, 4
+	// After joinTerms, a relay must gossip in memberPercent of the terms. It may miss spareTerms more, because a short
+	// run can begin and end with the term of a Byzantine proposer.
+	joinTerms, memberPercent, spareTerms = 3, 70, 1
+)
+
+// service samples the correct followers of a run, and keeps the first violation.
+type service struct {
+	x         *simulation
+	term      time.Duration
+	next      protocols.Time // of the next sample
+	disturbed protocols.Time // GST or the latest reconfiguration; 0 if there is neither
+	epoch     uint64
+	maxLag    time.Duration
+	followers []served
+	replicas  []timeline // the blocks that each replica could serve
+	violation *protocols.Violation
+}
+
+// served is the record of one correct follower.
+type served struct {
+	id protocols.NodeID
+	// connected is true for a relay that no fault affects, and mustGossip if it has enough such peers.
+	connected, mustGossip bool
+	// recovered is set once the follower has a block that was certified after the recovery time.
+	recovered bool
+	transfers uint64
+	growth    growth
+	// member and absent are the times that the relay has spent in and out of gossip.
+	member, absent time.Duration
+}
+
+// newService returns nil if the scenario's network or hosts may be too slow for the limits above.
+func newService(x *simulation) *service {
+	s := x.s
+	if !timelyAfterGST(s) {
+		return nil
+	}
+	v := &service{
+		x: x, term: relay.TermRounds * s.Gossip.Round.Std(), disturbed: protocols.Time(CalmAt(s)),
+		replicas: make([]timeline, s.Machines()),
+	}
+	relays := protocols.Group(scenario.Members(0, s.Gossip.Nodes).IDs())
+	connected := slices.DeleteFunc(slices.Clone(relays), x.Lies)
+	byzantineRelays := len(relays) - len(connected)
+	v.maxLag = followerLag + v.term + time.Duration(byzantineRelays+len(s.Byzantine()))*byzantineLag
+	faulty := *s
+	faulty.Faults = slices.DeleteFunc(slices.Clone(s.Faults), isDistance)
+	for _, t := range troubles(&faulty) {
+		if connected = connected.Without(t.Node); t.Node.IsReplica() {
+			connected = nil
+		}
+	}
+	gossips := s.Gossip.Way == scenario.WayPAG && s.Gossip.Round.Std() >= followersRound && byzantineRelays == 0 &&
+		len(s.Byzantine()) <= 1 && len(connected) >= (&relay.Config{Gossip: *x.Gossip.Config}).MinMembers()
+	for _, id := range x.liveFollowers() {
+		ok := connected.Index(id) >= 0
+		v.followers = append(v.followers, served{id: id, connected: ok, mustGossip: ok && gossips})
+	}
+	return v
+}
+
+// timelyAfterGST reports whether only the protocols can delay a block after GST.
+func timelyAfterGST(s *scenario.Scenario) bool {
+	permanent := func(f scenario.Fault) bool { return f.For == 0 && f.Kind != "clock" && !isDistance(f) }
+	return s.Costs == scenario.CostsNone && s.Loss == 0 && !slices.ContainsFunc(s.Faults, permanent) &&
+		slices.Contains([]string{"lan", "lan-1ms", "lan-10ms"}, s.Topology) &&
+		s.Options.Set[certificatesOption] == deployedCertificates
+}
+
+// isDistance reports whether a fault only places validators apart.
+func isDistance(f scenario.Fault) bool {
+	other := func(n scenario.Node) bool { _, ok := n.Replica(); return !ok }
+	return f.Kind == "slow-link" && f.For == 0 && (f.Delay+f.Jitter).Std() <= maxDistance &&
+		len(f.From) > 0 && len(f.To) > 0 && !slices.ContainsFunc(slices.Concat(f.From, f.To), other)
+}
+
+// sampleUntil runs the simulation to the last sampling time that is not after end.
+func (v *service) sampleUntil(end protocols.Time) (stopped bool, err error) {
+	for ; v.next <= end && v.violation == nil; v.next = v.next.Add(samplePeriod) {
+		if err = v.x.Sim.Run(v.next); err != nil || v.x.Sim.Now() < v.next {
+			return err == nil, err
+		}
+		v.sample(v.next)
+	}
+	return false, nil
+}
+
+func (v *service) sample(now protocols.Time) {
+	x := v.x
+	if x.progress.epoch > v.epoch {
+		v.epoch, v.disturbed = x.progress.epoch, max(v.disturbed, now)
+	}
+	var steady protocols.Time
+	if v.disturbed > 0 {
+		steady = v.disturbed.Add(recoveryTime)
+	}
+	for i := range v.replicas {
+		id := protocols.NodeID(i)
+		v.replicas[i].add(now, min(x.certified.byReplica[i], x.progress.at[i]))
+		if x.Faulty(id) || x.progress.absent[i] {
+			continue
+		}
+		height := x.Gossip.Followers.SourceHeight(id)
+		if lag := min(v.replicas[i].lag(now, height), now.Sub(steady)); lag > sourceLag {
+			v.violate(invariantLag, id, "the source agent at height %d is %s behind its replica; the limit is %s",
+				height, lag, sourceLag)
+		}
+	}
+	for i := range v.followers {
+		v.checkBlocks(&v.followers[i], now, steady)
+		v.checkMembership(&v.followers[i], now)
+	}
+}
+
+func (v *service) checkBlocks(f *served, now, steady protocols.Time) {
+	if now == 0 || now < steady && !f.connected { // the follower may not be running
+		f.recovered = now >= steady
+		return
+	}
+	s, name := v.x.statusOf(f.id), f.id-scenario.FirstMember
+	if s.Transfers > f.transfers && (f.recovered || f.connected) {
+		v.violate(invariantContinuity, f.id,
+			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
+	}
+	ledger := v.x.certified.ledger
+	f.transfers, f.recovered = s.Transfers, f.recovered || s.Applied > ledger.heightAt(steady)
+	lag := max(0, min(ledger.lag(now, s.Applied), now.Sub(steady))).Round(time.Millisecond)
+	if lag > v.maxLag {
+		v.violate(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
+			name, s.Applied, lag, v.maxLag)
+	}
+	if f.growth.add(int64(now)/int64(v.term), s.Applied, lag) >= growthTerms {
+		v.violate(invariantLag, f.id, "follower m%d gets blocks, but its lag has grown for %d terms in a row, to %s",
+			name, growthTerms, lag)
+	}
+}
+
+func (v *service) checkMembership(f *served, now protocols.Time) {
+	i := int(f.id - scenario.FirstMember)
+	if !f.mustGossip || now < v.disturbed.Add(joinTerms*v.term) {
+		return
+	}
+	standing := v.x.Gossip.Followers.Relay(i).Standing()
+	if standing == relay.Member {
+		f.member += samplePeriod
+		return
+	}
+	f.absent += samplePeriod
+	total := f.member + f.absent + max(0, protocols.Time(v.x.s.Window.Total()).Sub(now))
+	if f.absent > total*(100-memberPercent)/100+spareTerms*v.term {
+		v.violate(invariantMembership, f.id,
+			"relay m%d (%s) has missed %.1f of the run's %.1f terms, but must gossip in %d %% of them",
+			i, standing, f.absent.Seconds()/v.term.Seconds(), total.Seconds()/v.term.Seconds(), memberPercent)
+	}
+}
+
+func (v *service) violate(invariant string, node protocols.NodeID, format string, args ...any) {
+	if v.violation == nil {
+		v.violation = &protocols.Violation{Invariant: invariant, At: v.next, Node: node, Detail: fmt.Sprintf(format, args...)}
+	}
+}
+
+// growth detects a follower that advances more slowly than the ledger. Comparing the minimum lag of each term ignores
+// delays from which the follower recovers.
+type growth struct {
+	term              int64
+	height            uint64 // at the start of the term
+	minLag, minBefore time.Duration
+	rises             int
+}
+
+// add records a sample, and returns the number of consecutive complete terms in which the lag has grown.
+func (g *growth) add(term int64, height uint64, lag time.Duration) int {
+	if term != g.term {
+		if g.rises++; height == g.height || g.minLag < g.minBefore+growthStep {
+			g.rises = 0
+		}
+		g.term, g.height, g.minBefore, g.minLag = term, height, g.minLag, lag
+	}
+	g.minLag = min(g.minLag, lag)
+	return g.rises
+}
