@@ -101,3 +101,14 @@ func TestValidatorWithoutAQuorumIsNoContact(t *testing.T) {
 	w.run(time.Minute)
 	require.Greater(t, *leaf.Status().ContactAgeMS, int64(59_000))
 }
+
+func TestSecondPeerIsAskedIfTheUpstreamGivesNoProofs(t *testing.T) {
+	w := newWorld(t)
+	upstream, other := w.relay(), w.relay()
+	w.leaf(upstream, other).cfg.ProveAge = true
+	w.run(secondOpinionAge - tick)
+	require.Positive(t, upstream.prover.owed)
+	require.Zero(t, other.prover.owed)
+	w.run(2 * challengePeriod)
+	require.Positive(t, other.prover.owed)
+}
