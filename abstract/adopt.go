@@ -186,8 +186,12 @@ func (x *Replica) installHistory(ih *History, bodies []protocols.Request, initLe
 		x.reopenLastBatch()
 	}
 	for i := range bodies {
-		x.executeRecorded(ih, &bodies[i], x.history.len() >= initLength)
-		x.takeCheckpointIfDue()
+		final := x.history.len() >= initLength
+		x.executeRecorded(ih, &bodies[i], final)
+		// The replicas that reached this checkpoint before the abort may be too few to detect a divergence themselves.
+		if m := x.takeCheckpointIfDue(); m != nil && !final && !x.inBackup() {
+			x.compareStates(x.env.Self(), announcement{m.Mark, x.current.number, m.executedCount})
+		}
 	}
 	x.markStable(ih.Last().Position, false)
 	x.history.prune(ih.Start())

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
@@ -67,6 +68,31 @@ func TestOneDivergedReplicaReportsItAndFetchesTheState(t *testing.T) {
 			})
 		}
 	})
+}
+
+// Only f+1 replicas execute the request in Quorum. The others reach its checkpoint through the next init history.
+func TestDivergenceIsReportedAcrossASwitch(t *testing.T) {
+	quorum, err := catalog.Protocols().Lookup("quorum")
+	require.NoError(t, err)
+	var w *world
+	skipTwo := cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if to >= 2 && len(w.Samples) > 0 && w.sum(to) == fmt.Sprint(trigger-1) {
+			return nil
+		}
+		return m
+	})
+	noAbort := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if _, ok := m.(*abstract.Abort); ok { // the proof then has both histories with the request
+			return nil
+		}
+		return m
+	})
+	w = newWorld(t, cluster.Setup{
+		Entry: *quorum, Clients: 1, PerClient: trigger, Options: map[string]int64{"checkpoint": 2, "switching": 1},
+		Taps: map[protocols.NodeID]protocols.Adversary{protocols.FirstClient: skipTwo, 3: noAbort},
+	}, func(r protocols.NodeID, sum *int) string { *sum += 1 + int(r); return "ok" })
+	w.Run(t, 20*time.Second)
+	require.Subset(t, w.reporters(protocols.NoteWrongState), []protocols.NodeID{2, 3})
 }
 
 // Three clients contend, so speculative replicas also reach checkpoints with different histories.

@@ -168,8 +168,15 @@ func (s *site) awaitRelay(sum string) {
 }
 
 func (s *site) awaitStatus(code int, text string) {
+	var last string
+	defer func() {
+		if s.t.Failed() {
+			s.t.Log(last, s.logs())
+		}
+	}()
 	testenv.Eventually(s.t, fmt.Sprintf("status exits with code %d and prints %q", code, text), func() bool {
 		out, got := s.run("cluster status edge --check")
+		last = out
 		return got == code && strings.Contains(out, text)
 	})
 }
