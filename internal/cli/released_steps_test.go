@@ -170,6 +170,7 @@ func marketSteps() []releasedStep {
 				text, _ := os.ReadFile(r.path("power.csv"))
 				return strings.Contains(string(text), r.values[exampleDevice])
 			})
+			r.awaitTick() // until then, a bid for the same hour would add no time and be refused
 		}},
 		{match: `buy auction`, server: true, prints: `reserve=`, after: func(r *reader, j *shellJob) {
 			r.outcomes = append(r.outcomes, func() { r.await(j, `msg=revealed`); r.await(j, `, password `) })
@@ -222,6 +223,17 @@ func (r *reader) awaitResponse(path, pattern string) {
 func (r *reader) poll(what string, done func() bool) {
 	pace := time.Tick(250 * time.Millisecond)
 	testenv.Eventually(r, what, func() bool { <-pace; return done() })
+}
+
+// awaitTick waits until ledger time advances.
+func (r *reader) awaitTick() {
+	var first, now struct{ Time string }
+	r.poll("ledger time advances", func() bool {
+		if first.Time == "" {
+			first = now
+		}
+		return client.New(r.portal).Get(r.Context(), "/v1/status", &now) == nil && first.Time != "" && now != first
+	})
 }
 
 func (r *reader) awaitOffer(*shellJob) {

@@ -67,7 +67,7 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 	testenv.Campaign(t)
 	cases := map[string][]schedules{
 		"pag":       {{protocol: "pag", seeds: 10}},
-		"followers": {{protocol: "pbft", strategy: "followers", seeds: 10}},
+		"followers": {{protocol: "pbft", strategy: "followers", seeds: 13}},
 		"xpaxos":    {{protocol: "xpaxos", strategy: "traitors", option: "detect=true", seeds: 40}},
 	}
 	names, registry := []string{"pag", "followers"}, catalog.Protocols()
