@@ -58,11 +58,10 @@ func (f *follower) withStatus(serve func(http.ResponseWriter, *follow.Status)) h
 func (f *follower) check(yes string, test func(*follow.Status) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		s, err := f.status()
-		text := yes
 		if s.ProvedAgeMS == nil {
-			text += ", but the age of the state is not proved"
+			w.Header().Set("Edgebft-Age", "unproved")
 		}
-		f.health.answers(text, func() error { return cmp.Or(err, test(&s)) })(w, r)
+		f.health.answers(yes, func() error { return cmp.Or(err, test(&s)) })(w, r)
 	}
 }
 

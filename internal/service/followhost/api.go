@@ -13,7 +13,9 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -202,15 +204,21 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 	return body, readErr
 }
 
-// readDemand rejects unknown parameters, because a misspelt demand would let stale data pass as fresh.
+// resemblesDemand matches a parameter name that has either half of max_age or min_height.
+var resemblesDemand = regexp.MustCompile(`(?i)^(max|min)([-_ .]|$)|^(max_?a|min_?h)|(^|[-_ .])age$|height$`)
+
+// readDemand rejects a misspelt demand, which would let stale data pass as fresh. It ignores other unknown parameters,
+// such as those that clients add to bypass caches.
 func readDemand(r *http.Request) (Demand, error) {
 	params, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
+	if raw := r.URL.RawQuery; err != nil && (strings.Contains(raw, "max_age") || strings.Contains(raw, "min_height")) {
 		return Demand{}, err
 	}
 	d, err := TakeDemand(params, "max_age", "min_height")
-	if params.Del("q"); err == nil && len(params) > 0 {
-		err = fmt.Errorf("%.40q is not a valid parameter; use q, max_age, min_height or wait", slices.Sorted(maps.Keys(params))[0])
+	for _, name := range slices.Sorted(maps.Keys(params)) {
+		if resemblesDemand.MatchString(name) {
+			return d, fmt.Errorf("%.40q is not a valid parameter; use max_age or min_height", name)
+		}
 	}
 	return d, err
 }
