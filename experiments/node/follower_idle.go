@@ -3,11 +3,13 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
+	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
 // strandedTicks is the number of seconds for which a relay waits for the first block of an epoch.
@@ -20,8 +22,8 @@ func (f *follower) padAfter() time.Duration {
 }
 
 // firstBlock gets a stranded relay a state on an idle ledger. Replicas can serve a state only after the first block of
-// their epoch, so a relay that cannot reach the start of the epoch by blocks orders one no-op. So does a relay whose
-// state only retired keys have certified.
+// their epoch, so a relay that cannot reach the start of the epoch by blocks orders one no-op. After a key has retired,
+// relays order a whole block of no-ops, because any follower may hold a certificate that rests on that key.
 type firstBlock struct {
 	order     func(op []byte, done func([]byte, error))
 	requested uint64 // the last epoch with a no-op
@@ -32,7 +34,7 @@ type firstBlock struct {
 // requestFirstBlock runs on a relay's lane once a second.
 func (f *follower) requestFirstBlock() {
 	b, s, trail := &f.firstBlock, f.core.Status(), f.core.Trail()
-	confirmed := f.core.Confirmed() == nil
+	confirmed := f.core.Confirmed() == nil && (s.Applied == 0 || !retiresKey(trail.At(s.Applied), trail.Record()))
 	if s.Applied != b.applied || confirmed && s.Applied >= trail.Begun() || s.Head > trail.Begun() || b.requested == s.Epoch {
 		b.applied, b.ticks = s.Applied, 0
 		return
@@ -42,9 +44,24 @@ func (f *follower) requestFirstBlock() {
 		return
 	}
 	b.requested = s.Epoch
-	b.order([]byte(padding.NoOp), func(_ []byte, err error) {
+	f.orderNoOps(min(int(block), padding.MaxBlock))
+}
+
+// orderNoOps orders at most n no-ops in sequence, until the epoch has a block.
+func (f *follower) orderNoOps(n int) {
+	f.firstBlock.order([]byte(padding.NoOp), func(_ []byte, err error) {
 		if err != nil { // it was not sent
-			b.requested = 0
+			f.firstBlock.requested = 0
+		} else if n > 1 && f.core.Status().Head <= f.core.Trail().Begun() {
+			f.orderNoOps(n - 1)
 		}
+	})
+}
+
+// retiresKey reports whether a later record lacks the key of a member of an earlier one.
+func retiresKey(earlier, later *epoch.Record) bool {
+	return slices.ContainsFunc(earlier.Members, func(then epoch.Member) bool {
+		now := later.Member(then.ID)
+		return now == nil || now.Verify != then.Verify
 	})
 }

@@ -157,7 +157,7 @@ func (f *Follower) Receive(e *protocols.Envelope, m protocols.Message, _ protoco
 	case *smr.Block, *smr.StateChunk, *epoch.Links:
 		if b, ok := m.(*smr.Block); ok && b.Certificate.Applied == 0 {
 			f.onUnfinished(from, b.From)
-		} else if f.reader != nil && from.IsReplica() {
+		} else if (f.reader != nil || f.mismatch != nil) && from.IsReplica() {
 			f.onReplica(e, m)
 			f.proceed()
 		}

@@ -83,6 +83,9 @@ func (f *Follower) onReplica(e *protocols.Envelope, m protocols.Message) {
 		return
 	}
 	r := f.reader
+	if r == nil {
+		return
+	}
 	rank := protocols.NodeID(r.env.members.Index(e.From))
 	if rank < 0 || e.Path != r.env.Path() {
 		return

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
@@ -17,7 +18,7 @@ const inquiryTicks = 3
 var errDiscarded = errors.New("the state may have been forged with retired keys; it was discarded and is being fetched again")
 
 // mismatch is a certified block that the Machine has rejected. Before the follower stops for good, it asks all its
-// peers whether the block's epoch has ended.
+// peers, or else the replicas, whether the block's epoch has ended.
 type mismatch struct {
 	certificate *smr.Certificate
 	err         error
@@ -44,7 +45,7 @@ func (f *Follower) onMismatch(c *smr.Certificate, err error) {
 	switch {
 	case f.forgeable(c):
 		f.discard(fmt.Errorf("block %d does not follow from state %d", c.Applied, f.at.Applied))
-	case f.cfg.Reconfigurable && f.cfg.Peers != nil:
+	case f.cfg.Reconfigurable:
 		f.halt()
 		f.upstream.call = call{}
 		f.mismatch = &mismatch{certificate: c, err: err, unasked: slices.Concat(f.peers.fallback, f.peers.preferred)}
@@ -63,6 +64,11 @@ func (f *Follower) tickMismatch() {
 	if m == nil {
 		return
 	}
+	if f.cfg.Peers == nil {
+		for _, replica := range f.trail.Record().Group() {
+			f.outer.Sub(epoch.Path).Send(replica, f.trail.Ask())
+		}
+	}
 	n := min(len(m.unasked), len(f.peers.peeks)/2)
 	for _, peer := range m.unasked[:n] {
 		f.peek(peer)
@@ -78,7 +84,11 @@ func (f *Follower) tickMismatch() {
 
 // recheck drops what new links show to be false. ended is the epoch that was the latest until now.
 func (f *Follower) recheck(ended uint64) {
-	switch end := f.links[ended].Applied; {
+	end := f.links[ended].Applied
+	if f.mismatch != nil { // an earlier piece of the rejected block may have had other signers than its last one
+		f.retiredUntil = max(f.retiredUntil, end)
+	}
+	switch {
 	case f.at.Epoch < f.epoch() && f.at.Applied > f.links[f.at.Epoch].Applied:
 		f.discard(fmt.Errorf("state %d lies beyond the end of epoch %d", f.at.Applied, f.at.Epoch))
 	case f.mismatch != nil && f.forgeable(f.mismatch.certificate):

@@ -97,6 +97,48 @@ func TestFollowerRecoversFromRetiredKeys(t *testing.T) {
 	}
 }
 
+func TestFollowerRecoversFromABlockWithOneForgedPiece(t *testing.T) {
+	w := newWorld(t)
+	w.ledger.Reconfigurable = true
+	links := []epoch.Link{w.handOver(testBlock, 2, 3, 4, 5)}
+	relay := w.add(Config{Retain: 1 << 30, Known: func() []epoch.Link { return links }}, "")
+	leaf := w.add(Config{
+		Peers:   func(*epoch.Record) (_, _ protocols.Group) { return protocols.Group{relay.id}, nil },
+		OnError: func(err error) { t.Errorf("the leaf stopped: %v", err) },
+	}, "")
+	leaf.OfferPiece(0, part(w.certify(5), 0, 2))
+	w.state = journal{}
+	genuine := w.certify(8)
+	c := &genuine.Certificate
+	c.Signers = protocols.Group{2, 3} // they remain members
+	for i, id := range c.Signers {
+		c.Signatures[i] = signer(id).Sign(smr.TagCertify, c.Digest(signer(0)))
+	}
+	relay.OfferPiece(0, genuine)
+	leaf.OfferPiece(0, genuine)
+	w.run(20 * time.Second)
+	w.requireCurrent(leaf)
+}
+
+func TestFollowerWithoutPeersWaitsForLinksBeforeItStops(t *testing.T) {
+	for _, retired := range []bool{false, true} {
+		w, stopped := newWorld(t), false
+		w.ledger.Reconfigurable = true
+		n := w.add(Config{OnError: func(error) { stopped = true }}, "")
+		p := w.certify(5)
+		p.Certificate.Root[0]++
+		n.OfferPiece(0, resign(p, w.ledger.Founding))
+		w.run(tick)
+		if retired {
+			links := &epoch.Links{Links: []epoch.Link{w.handOver(testBlock, 2, 3, 4, 5)}}
+			n.Follower.Receive(&protocols.Envelope{From: 2}, links, protocols.Verdicts{})
+		}
+		w.run(10 * time.Second)
+		require.Equal(t, !retired, stopped)
+		require.Equal(t, retired, n.Status().Discarded == 1)
+	}
+}
+
 func TestStateStaysConfirmedWhileItsSignersAreMembers(t *testing.T) {
 	for _, c := range []struct {
 		members   protocols.Group

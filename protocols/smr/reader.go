@@ -83,9 +83,13 @@ const timerReader uint32 = 0x5304
 
 // Start starts reading after the given position in the history.
 func (r *Reader) Start(env protocols.Env, after uint64) {
+	r.init(env, after)
+	r.fetchFrom(r.Beside)
+}
+
+func (r *Reader) init(env protocols.Env, after uint64) {
 	r.env, r.position, r.subscribedAt = env, after, make([]uint64, r.Config.N)
 	r.probes = readerProbes{target: r.Beside, sentAt: env.Now(), position: after, outstanding: make([]bool, r.Config.N)}
-	r.fetchFrom(r.Beside)
 }
 
 // After returns the position in the history up to which blocks have been delivered.

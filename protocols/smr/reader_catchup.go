@@ -26,7 +26,8 @@ const maxIdlePolls = 10
 
 // StartFromState is Start for a node that cannot use any block until it has a certified state. It requires Restore.
 func (r *Reader) StartFromState(env protocols.Env) {
-	r.env, r.deliveredBlock = env, true // no pushed block ends the catch-up
+	r.init(env, 0)
+	r.deliveredBlock = true // no pushed block ends the catch-up
 	r.startCatchUp(r.Beside)
 }
 

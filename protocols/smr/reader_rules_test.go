@@ -108,6 +108,22 @@ func TestLaggingReaderRestoresTheStateOfItsSource(t *testing.T) {
 	require.EqualValues(t, 2*stateCertInterval, r.After())
 }
 
+func TestReaderThatStartsFromAStateTakesNoEarlierBlock(t *testing.T) {
+	h, cfg := newHost(readerID)
+	source, restored := certifiedReplica(), false
+	r := Reader{
+		Config: cfg, Block: 2, Every: time.Second,
+		Deliver: func(*Certificate, []protocols.Request, *BlockTree) { t.Error("a block was delivered") },
+		Restore: func(*Certificate, protocols.Application) { restored = true },
+	}
+	r.StartFromState(h.Env(""))
+	r.OnBlock(0, new(source.blockAfter(0, 0)))
+	answer := source.handle(readerID, &FetchState{Slot: 1})
+	r.OnBlock(0, answer[0].(*Block))
+	r.OnState(0, answer[1].(*StateChunk))
+	require.True(t, restored)
+}
+
 func TestReaderKeepsPollingAfterASearchEndsAtASilentReplica(t *testing.T) {
 	r := newTestReader()
 	r.OnBlock(0, &Block{Certificate: certifiedReplica().blockAfter(2, 0).Certificate})

@@ -84,6 +84,24 @@ func TestFollowersSleepUntilAllValidatorsAreReplaced(t *testing.T) {
 	require.GreaterOrEqual(t, c.status(c.leaves[0]).Epoch, uint64(n))
 }
 
+func TestIdleLedgerGetsABlockAfterAKeyRetires(t *testing.T) {
+	campaign(t)
+	for protocol, block := range map[string]string{"xpaxos": "1", "chain": "2"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, protocol, "--relays", "1", "--set", "options.block="+block)
+			c.run("cluster up")
+			c.addLeaves("leaf-a", 1)
+			for _, member := range []string{"2", "0"} {
+				c.run("cluster member replace", member)
+			}
+			c.awaitEach(c.followers(), "the new validators confirm the state", func(s follow.Status) bool {
+				return s.Epoch >= 2 && s.Applied > 2 && s.Unconfirmed == ""
+			})
+		})
+	}
+}
+
 // copyRelayFiles returns a directory like that on the relays' own machines, which later commands do not update.
 func (c *cluster) copyRelayFiles() string {
 	dir := c.t.TempDir()
