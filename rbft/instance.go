@@ -155,6 +155,7 @@ func (x *instance) Receive(e *protocols.Envelope, m protocols.Message, v protoco
 		x.onPost(m)
 	case e.Path == x.env.Path():
 		if c, ok := m.(*vouch.Challenge); ok && x.cfg.Readers.Index(e.From) >= 0 {
+			x.orderer.Receive(&protocols.Envelope{Local: true}, &vouch.Waiting{}, protocols.Verdicts{})
 			x.env.Post(laneExecution, &vouch.Forwarded{Reader: e.From, Nonce: c.Nonce, Slot: x.orderer.LastPrepared()})
 		}
 	}
@@ -397,6 +398,10 @@ type ordererEnv struct {
 func (w ordererEnv) Emit(ev protocols.Event) {
 	if ev.Note == protocols.NoteRecovered { // the execution lane emits one such event for the whole node
 		w.instance.env.Post(laneExecution, &canVotePost{recovered: true})
+		return
+	}
+	if ev.Note == vouch.NoteOverdue { // the monitor emits the event if it votes
+		w.instance.env.Post(laneMonitor, &slotOverduePost{ev.View, ev.Seq})
 		return
 	}
 	if ev.Kind == protocols.EventNewView || ev.Kind == protocols.EventViewChange {

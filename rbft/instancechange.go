@@ -2,7 +2,10 @@
 
 package rbft
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // viewProgress tracks whether the instances make progress in the current view, for the timeouts in
 // checkProgressTimeout.
@@ -23,6 +26,9 @@ type viewProgress struct {
 	lastPropagateAt       protocols.Time // when nodes were last seen propagating an unexecuted request
 	masterProgressed      bool           // false from an instance change until the master orders a request
 	failedViews           uint           // consecutive views in which the master ordered nothing
+
+	overdueSlot  slotOverduePost // the latest report
+	overdueSince protocols.Time  // when that slot was first reported
 }
 
 // checkProgressTimeout votes for an instance change if a new master orders nothing, or if no instance has ordered
@@ -94,6 +100,18 @@ func (x *monitor) onPrimaryDiskLost(m *primaryDiskLostPost) {
 	x.votes.voteToSkipViews(m.instance)
 	if m.instance <= maxViewsAhead && x.votes.hasQuorum(m.instance) {
 		x.changeView(m.view + uint64(m.instance) + 1)
+	}
+}
+
+// onSlotOverdue votes for an instance change if a slot stays overdue for the monitor's own timeout, which also allows
+// for the propagation of requests. See decision 30 of package pbft.
+func (x *monitor) onSlotOverdue(m *slotOverduePost) {
+	now := x.env.Now()
+	if *m != x.view.overdueSlot {
+		x.view.overdueSlot, x.view.overdueSince = *m, now
+	}
+	if m.view == x.votes.view && now.Sub(x.view.overdueSince) >= x.progressTimeout() && !x.congested(now) {
+		x.suspect(vouch.NoteOverdue)
 	}
 }
 

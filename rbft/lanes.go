@@ -129,6 +129,8 @@ type (
 		instance int
 		view     uint64
 	}
+	// slotOverduePost (master to monitoring) repeats while a quorum lacks a slot that a challenge waits for.
+	slotOverduePost struct{ view, slot uint64 }
 	// skipToCheckpointPost (backup instance to itself) makes the instance skip to a proven checkpoint.
 	skipToCheckpointPost struct {
 		slot   uint64
@@ -169,6 +171,7 @@ func (*prunePost) Tag() protocols.Tag               { return 0 }
 func (*changeViewPost) Tag() protocols.Tag          { return 0 }
 func (*viewStatusPost) Tag() protocols.Tag          { return 0 }
 func (*primaryDiskLostPost) Tag() protocols.Tag     { return 0 }
+func (*slotOverduePost) Tag() protocols.Tag         { return 0 }
 func (*skipToCheckpointPost) Tag() protocols.Tag    { return 0 }
 
 // clientWindow is how many requests a client may have open, and how many replies are kept for it.

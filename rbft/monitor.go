@@ -113,6 +113,8 @@ func (x *monitor) Receive(e *protocols.Envelope, m protocols.Message, _ protocol
 		x.backpressure.update(x.env)
 	case *viewStatusPost:
 		x.onViewStatus(m)
+	case *slotOverduePost:
+		x.onSlotOverdue(m)
 	case *primaryDiskLostPost:
 		x.onPrimaryDiskLost(m)
 	case *restoredPost:

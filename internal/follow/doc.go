@@ -54,6 +54,10 @@
 // gives no usable proofs, a second peer is asked too. A replica signs once per period and reader, and at most five
 // times a second on demand, whatever the number of leaves.
 //
+// A primary that delays the answers by leaving a gap below a prepared slot is replaced (decision 30 of package pbft).
+// That takes a quorum that lacks the slot. A primary that lets only some correct replicas deliver it, and withholds its
+// own answer, can raise the age until the others catch up at a checkpoint or view change.
+//
 // The guarantee has these limits:
 //
 //   - Under XPaxos a quorum has t+1 replicas, and may consist of Byzantine and passive ones. A passive replica therefore

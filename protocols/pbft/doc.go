@@ -136,4 +136,13 @@
 //  29. A replica without progress measures the round trip to a quorum with ECHO (probe.Meter). The timeout is at least
 //     eight round trips, even above view_change_timeout_max, and the period of STATUS at least two. Neither the primary
 //     nor f replicas can lengthen that measurement, and it only delays suspicions and repetitions.
+//
+// # Followers' challenges
+//
+//  30. VOUCH waits for all slots up to LastPrepared, so a primary could delay it by proposing beyond a gap. A challenge
+//     therefore sets a deadline that other deliveries do not extend (onChallenge). It applies to the slot one pipeline
+//     below the highest in use, which a correct primary has already delivered, or else to the next slot; queue length
+//     is thus irrelevant. After two timeouts the replica sends STATUS once per timeout, and suspects the primary if
+//     2f+1 replicas still lack the slot. A replica that merely lags finds no such quorum. With ExternalTrigger the
+//     orderer only reports the slot, and RBFT votes for an instance change. Without challenges no timer is set.
 package pbft

@@ -9,6 +9,7 @@ import (
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -58,6 +59,7 @@ const (
 	timerResend
 	timerBatch
 	timerCheckpoint
+	timerAwaitedSlot
 )
 
 // Orderer runs PBFT's agreement on the order of request batches. It has no application: an [smr.Shell] executes the
@@ -91,6 +93,7 @@ type Orderer struct {
 	viewChange  viewChangeState
 	catchUp     catchUpState
 	progress    progressMonitor
+	awaited     awaitedSlot
 	resend      resendState
 	peers       peerState
 	storage     storageState
@@ -213,6 +216,10 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 		o.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Seq: o.lowWatermark, Note: protocols.NoteRecovered})
 		return
 	}
+	if _, ok := m.(*vouch.Waiting); ok {
+		o.onChallenge()
+		return
+	}
 	if n, ok := m.(*protocols.Notice); ok && e.Local {
 		if n.Kind == protocols.Lost && n.Peer.IsReplica() {
 			// A message was lost. In an idle cluster, no later message would reveal the gap.
@@ -276,6 +283,8 @@ func (o *Orderer) Timeout(t protocols.Timer) {
 		o.propose(true)
 	case timerCheckpoint:
 		o.onCheckpointTimeout()
+	case timerAwaitedSlot:
+		o.onAwaitedSlotTimeout()
 	}
 }
 

@@ -208,6 +208,9 @@ func (o *Orderer) onStatus(from protocols.NodeID, m *Status) {
 	}
 	if o.noteIncarnation(from, m.Life) {
 		o.peers.latestStatus[from] = *m
+		if o.awaited.overdue {
+			o.awaited.reporters.Add(int(from))
+		}
 		o.peers.diskLoss[from].firstVoteView = max(o.peers.diskLoss[from].firstVoteView, m.Since)
 	}
 	o.stabiliseFetchedState()

@@ -11,12 +11,14 @@ import (
 type preparer interface{ LastPrepared() uint64 }
 
 // Barrier returns a function that reports whether the replica has executed all slots that are delivered by now. If the
-// orderer has the method LastPrepared() uint64, these include the slots up to that one.
+// orderer has the method LastPrepared() uint64, these include the slots up to that one, and the orderer receives a
+// local message so that it can limit the wait. It may ignore that message.
 func (x *Replica) Barrier() (settled func() bool) {
 	p, ok := x.orderer.(preparer)
 	if !ok {
 		return x.barrierAt(x.lastDeliveredSlot)
 	}
+	x.orderer.Receive(&protocols.Envelope{Local: true}, &vouch.Waiting{}, protocols.Verdicts{})
 	return x.barrierAt(max(x.lastDeliveredSlot, p.LastPrepared()))
 }
 

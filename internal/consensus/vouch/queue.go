@@ -27,6 +27,15 @@ type Forwarded struct {
 // Tag implements protocols.Message.
 func (*Forwarded) Tag() protocols.Tag { return 0 }
 
+// Waiting is a local message that notifies an orderer of a challenge, so that it limits the wait for its open slots.
+type Waiting struct{}
+
+// Tag implements protocols.Message.
+func (*Waiting) Tag() protocols.Tag { return 0 }
+
+// NoteOverdue is the note of the protocols.EventSuspect that an orderer emits when that limit is exceeded.
+const NoteOverdue = "a slot that a challenge waits for is overdue"
+
 // Queue holds the challenges that a replica cannot answer yet. The zero value is empty.
 type Queue struct {
 	waiting []challenge
