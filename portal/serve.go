@@ -122,6 +122,7 @@ func (p *process) serve(ctx context.Context) (err error) {
 		if errors.Is(context.Cause(ctx), link.ErrCertified) {
 			err = link.ErrCertified
 		}
+		cancel(nil) // releases the clients that wait in the broker
 		return errors.Join(err, p.close())
 	}
 	p.saveNowAndThen(ctx)
@@ -217,7 +218,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.Handle("/", api.Limited(p.Reads, p.ifConfirmed(people)))
+	mux.Handle("/", api.Limited(p.Reads, ifConfirmed(p.link.Confirmed, people)))
 	for _, path := range []string{"/v1/", "/problems/", "/openapi.json"} {
 		mux.Handle(path, handler)
 	}
@@ -279,9 +280,9 @@ func (p *process) catchUp(ctx context.Context) {
 const catchingUp = 10 * time.Second
 
 // ifConfirmed withholds the pages while retired keys could have forged the state.
-func (p *process) ifConfirmed(pages http.Handler) http.HandlerFunc {
+func ifConfirmed(confirmed func() error, pages http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := p.link.Confirmed(); err != nil {
+		if err := confirmed(); err != nil {
 			http.Error(w, "this portal is catching up: "+err.Error(), http.StatusServiceUnavailable)
 			return
 		}
@@ -304,11 +305,18 @@ func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
 	}
 	if err := p.link.CheckAge(); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-	} else if _, proved := p.link.ProvedAge(); !proved {
-		fmt.Fprintln(w, "ok, but the age of the state is not proved")
-	} else {
-		fmt.Fprintln(w, "ok")
+		return
 	}
+	_, proved := p.link.ProvedAge()
+	writeReady(w, proved)
+}
+
+// writeReady writes the response of a ready portal. Probes compare the body, so remarks belong in headers.
+func writeReady(w http.ResponseWriter, ageProved bool) {
+	if !ageProved {
+		w.Header().Set("Edgebft-Age", "unproved")
+	}
+	fmt.Fprintln(w, "ok")
 }
 
 func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {

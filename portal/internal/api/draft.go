@@ -155,7 +155,7 @@ func noDraft(id market.Hash) error {
 }
 
 func (s *server) addDrafts() {
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "draft", Method: http.MethodPost, Path: "/v1/drafts", Summary: "Store a transaction that needs several signatures",
 		Description:  "Takes envelope and payload, without signatures. Each signer decodes them before signing. The draft contains the sender's nonce, so the sender must not submit another transaction meanwhile.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, DefaultStatus: http.StatusCreated,
@@ -215,7 +215,7 @@ func (s *server) addDrafts() {
 		}
 		return &file{octets, op}, nil
 	})
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "sign", Method: http.MethodPut, Path: "/v1/drafts/{txid}/signatures/{signer}", Summary: "Add a signature to a draft",
 		Description:  "The body is the 64 bytes of an Ed25519 signature over BFTMKT/tx/v1 and the draft.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,

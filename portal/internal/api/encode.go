@@ -118,7 +118,7 @@ type file struct {
 const octets = "application/octet-stream"
 
 func (s *server) addEncodings() {
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "preview", Method: http.MethodPost, Path: "/v1/preview", Summary: "Decode and preview a transaction",
 		Description:  "Accepts a signed or unsigned transaction and does not submit it. If you do not trust this portal, decode the transaction yourself before signing.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
@@ -141,7 +141,7 @@ func (s *server) addEncodings() {
 		}
 		return &answer[transaction]{t}, nil
 	})
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "encode", Method: http.MethodPost, Path: "/v1/encode", Summary: "Encode a transaction for signing",
 		Description: "Returns the envelope and payload. Each signature covers the ASCII text BFTMKT/tx/v1 and these " +
 			"bytes. If you do not trust this portal, encode the transaction yourself, as " +

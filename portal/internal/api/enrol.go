@@ -125,7 +125,7 @@ func (s *server) addEnrolments() {
 		Retry  string `header:"Retry-After"`
 		Body   admitted
 	}
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "enrol", Method: http.MethodPost, Path: "/v1/enrolments", Summary: "Request an account with an invitation",
 		Description:  "Returns the draft that a registrar created. On 202, no registrar has answered yet: repeat the request. On 403, the request was rejected.",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
@@ -151,7 +151,7 @@ func (s *server) addEnrolments() {
 	) (*answer[waiting], error) {
 		return &answer[waiting]{s.waiting(ctx, in.Registrar)}, nil
 	})
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "admit", Method: http.MethodPut, Path: "/v1/enrolments/{key}", Summary: "Accept or reject an enrolment, as a registrar",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true, SkipValidateBody: true,
 	}, func(_ context.Context, in *struct {

@@ -194,10 +194,18 @@ func (s *server) stream(ctx context.Context, write func([]byte) bool, in *intere
 	for {
 		changed := s.ledger.Changed()
 		for {
-			events, next, whole := s.ledger.Events(place, 100, in.wants)
+			var events []ledger.Event
+			var next ledger.Place
+			var whole bool
+			if !s.ledger.IfTrusted(func() {
+				if events, next, whole = s.ledger.Events(place, 100, in.wants); !whole {
+					next, events = s.ledger.LastEvent(), nil // the client reloads its state instead
+				}
+			}) {
+				break // heartbeats continue
+			}
 			var b []byte
-			if !whole { // what is still there of the time before would only confuse
-				next, events = s.ledger.LastEvent(), nil
+			if !whole {
 				b = fmt.Appendf(b, "event: %s\nid: %s\ndata: {\"applied\":\"%d\"}\n\n", resync, idOf(next), next.Applied)
 			}
 			for i := range events {

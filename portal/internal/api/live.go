@@ -116,7 +116,11 @@ func (s *server) live(ctx context.Context, write func([]byte) bool, account uint
 		case <-ctx.Done():
 			return
 		}
-		if may, _ := s.mayRead(account, topic); !may {
+		var may bool
+		if s.ledger.WhenTrusted(ctx, func() { may, _ = s.mayRead(account, topic) }) != nil {
+			return
+		}
+		if !may {
 			write([]byte("event: ended\ndata: the access is over\n\n"))
 			return
 		}

@@ -145,7 +145,12 @@ func (s *server) followPurchase(ctx context.Context, id market.ID, account uint6
 		case <-ctx.Done():
 		}
 	}
-	topic, may := s.topicOf(id, account)
+	var topic market.ID
+	var may bool
+	check := func() { topic, may = s.topicOf(id, account) }
+	if s.ledger.WhenTrusted(ctx, check) != nil {
+		return
+	}
 	readings, stop := s.o.Live.Follow(topic)
 	defer stop()
 	for may {
@@ -157,7 +162,10 @@ func (s *server) followPurchase(ctx context.Context, id market.ID, account uint6
 		case <-ctx.Done():
 			return
 		}
-		if _, may = s.topicOf(id, account); may && value != nil {
+		if s.ledger.WhenTrusted(ctx, check) != nil {
+			return
+		}
+		if may && value != nil {
 			send(purchaseEvent{Value: value})
 		}
 	}

@@ -42,7 +42,7 @@ func (s *server) addNames() {
 	) (displayName, error) {
 		return displayName(s.o.Names.Get(in.Account.Value)), nil
 	})
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "setName", Method: http.MethodPut, Path: path, Summary: "Choose a display name at this portal",
 		MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow, RejectUnknownQueryParameters: true,
 	}, s.setName)

@@ -56,7 +56,7 @@ func (s *server) addPromises() {
 		return s.readingOffer(market.ID(in.Device))
 	})
 	post := func(name, path, summary, description string) {
-		huma.Register(s.api, huma.Operation{
+		registerTrusted(s, huma.Operation{
 			OperationID: name, Method: http.MethodPost, Path: "/v1/channels/{channel}/" + path, Summary: summary,
 			Description: description, MaxBodyBytes: s.o.Body, BodyReadTimeout: s.o.Slow,
 			RejectUnknownQueryParameters: true,
@@ -160,7 +160,11 @@ func (s *server) payableChannel(id market.ID) (c market.Channel, err error) {
 
 func (s *server) relayPromise(ctx context.Context, in *promiseRequest, closing bool) (*answer[readingSale], error) {
 	p := market.Promise{Channel: market.ID(in.Channel), Cum: in.Body.Cum, Sig: in.Body.Signature}
-	c, err := s.payableChannel(p.Channel)
+	var c market.Channel
+	var err error
+	if untrusted := s.whenTrusted(ctx, func() { c, err = s.payableChannel(p.Channel) }); untrusted != nil {
+		return nil, untrusted
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,7 @@ func (s *server) addSchemas() {
 		}
 		return &file{schemaType, b}, err
 	})
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "putSchema", Method: http.MethodPut, Path: "/v1/schemas/{hash}", Summary: "Store the schema of a model",
 		Description: "Once it is stored, descriptions of devices whose model has this tdSchema must conform to it. A " +
 			"schema must not contain references. Unused schemas are evicted when storage is full.",

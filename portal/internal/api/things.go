@@ -57,7 +57,7 @@ func (s *server) addThings() {
 		}
 		return &file{tdType, b}, err
 	})
-	huma.Register(s.api, huma.Operation{
+	registerTrusted(s, huma.Operation{
 		OperationID: "describe", Method: http.MethodPut, Path: "/v1/things/{hash}", Summary: "Store the description of a device",
 		Description: "Store the description before sending the transaction that contains its hash. Unused descriptions " +
 			"are evicted when storage is full. It must conform to the W3C schema and to the model's schema.",

@@ -51,12 +51,16 @@ func (s *server) addWrites() {
 		OperationID: "transaction", Method: http.MethodGet, Path: "/v1/transactions/{txid}", Summary: "Get the result of a transaction",
 		RejectUnknownQueryParameters: true,
 		Responses:                    map[string]*huma.Response{"202": {Description: "Pending. Poll again."}},
-	}, func(_ context.Context, in *struct {
+	}, func(ctx context.Context, in *struct {
 		Txid digest `path:"txid"`
 	},
 	) (*sent, error) {
 		id := market.Hash(in.Txid)
-		r, known := s.ledger.Receipt(id)
+		var r ledger.Receipt
+		var known bool
+		if err := s.whenTrusted(ctx, func() { r, known = s.ledger.Receipt(id) }); err != nil {
+			return nil, err
+		}
 		if !known || r.Code.Refused() { // it may have been sent again
 			if again, pending, ok := s.outcomes.of(id); pending {
 				return onItsWay(&again), nil
@@ -89,11 +93,14 @@ func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error)
 		}
 	}
 	id := x.ID()
-	r, ok := s.ledger.Receipt(id)
-	if !ok {
-		r, ok = s.ledger.Remembered(x)
-	}
-	if ok && !r.Code.Refused() {
+	var r ledger.Receipt
+	var ok bool
+	trusted := s.ledger.IfTrusted(func() {
+		if r, ok = s.ledger.Receipt(id); !ok {
+			r, ok = s.ledger.Remembered(x)
+		}
+	})
+	if trusted && ok && !r.Code.Refused() {
 		return s.tell(&r)
 	}
 	// Only what the sender signed counts against it: nobody else can use its share up.
@@ -123,7 +130,7 @@ func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error)
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		r, err := s.sender.Send(ctx, sent)
+		r, err := s.sendTrusted(ctx, sent)
 		s.outcomes.end(f, r, err)
 	}()
 	if async {
@@ -148,6 +155,15 @@ func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error)
 		}
 	}
 	return nil, f.err
+}
+
+// sendTrusted returns a transaction's result in a trusted state. A repeated Send finds the receipt if it was confirmed,
+// and resubmits the transaction if it was forged.
+func (s *server) sendTrusted(ctx context.Context, op []byte) (r ledger.Receipt, err error) {
+	if s.ledger.WhenTrusted(ctx, func() { r, err = s.sender.Send(ctx, op) }) != nil {
+		return ledger.Receipt{}, order.ErrPending
+	}
+	return r, err
 }
 
 func problemType(c market.Code) string { return fmt.Sprintf("/problems/%d", uint16(c)) }

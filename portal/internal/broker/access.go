@@ -31,11 +31,16 @@ type Access struct {
 	// Clock estimates ledger time. Access ends by it while no ticks arrive, because the portal may merely be cut off. If
 	// the ledger itself was down, the clock steps back afterwards, and buyers regain that time.
 	Clock func() uint64
+	// Done, when closed, denies the decisions that wait for a trusted state. Close it before closing the broker.
+	Done <-chan struct{}
 
 	mu     sync.Mutex
 	opened map[credential]market.Hash
 	public public
 }
+
+// view waits while the state may be forged. A denial would instead disconnect subscribers and drop a provider's frames.
+func (a *Access) view(f func(*ledger.View)) { a.Ledger.ViewTrusted(a.Done, f) }
 
 // credential identifies a secret: the one sealed in a purchase, or the password of an account's key.
 type credential struct {
@@ -101,7 +106,7 @@ func (a *Access) Login(user, password string) (Session, error) {
 
 func (a *Access) loginDevice(id market.ID, password string) (Session, error) {
 	var keys []market.Key
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		if d, known := v.Device(id); known {
 			owner, _ := v.Account(d.Owner)
 			keys = []market.Key{d.Key, owner.Key}
@@ -122,7 +127,7 @@ func (a *Access) signer(password string, id market.ID, keys []market.Key) (marke
 	}
 	var chain uint32
 	var now uint64
-	a.Ledger.View(func(v *ledger.View) { chain, now = v.Chain(), a.now(v) })
+	a.view(func(v *ledger.View) { chain, now = v.Chain(), a.now(v) })
 	if p.End <= now || p.End-now > feed.PassMS {
 		return market.Key{}, errDevice
 	}
@@ -155,7 +160,7 @@ func (a *Access) Holds(s Session) bool {
 		return a.partOf(s) != stranger || len(a.cameraParts(s)) > 0
 	}
 	var list []held
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		now := a.now(v)
 		for _, object := range v.Held[s.Account] {
 			if g, ok := v.Grant(object, s.Account); ok && g.Start <= now && now < g.End {
@@ -188,7 +193,7 @@ func (a *Access) opens(s Session, list []held) bool {
 func (a *Access) open(c credential) market.Hash {
 	return a.hashOf(c, func() (seal.Secret, error) {
 		var chain uint32
-		a.Ledger.View(func(v *ledger.View) { chain = v.Chain() })
+		a.view(func(v *ledger.View) { chain = v.Chain() })
 		return seal.Open(a.Key, seal.Credential(chain, c.topic, c.buyer), []byte(c.sealed))
 	})
 }
@@ -212,7 +217,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 	}
 	var list []held
 	public := false
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		id := feed.ID(v.Chain(), device, name)
 		t, ok := v.Topic(id)
 		if public = ok && t.Kind == market.Public; public || s.Account == 0 {
@@ -231,7 +236,7 @@ func (a *Access) MayRead(s Session, topic string) bool {
 // owns reports whether a device session was signed by the device's current owner. The device's own key gives no access
 // to paid readings, because the maker and former owners may have a copy.
 func (a *Access) owns(s Session) (owns bool) {
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		d, ok := v.Device(s.Device)
 		owner, _ := v.Account(d.Owner)
 		owns = ok && s.Key == owner.Key
@@ -261,7 +266,7 @@ func (a *Access) MayPublish(s Session, topic string) (may bool) {
 		}
 		return a.framesPart(s, name) == provider
 	}
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		d, ok := v.Device(device)
 		owner, _ := v.Account(d.Owner)
 		may = ok && !d.Revoked && (s.Key == d.Key || s.Key == owner.Key) && !reserved(v, device, name)

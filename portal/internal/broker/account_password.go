@@ -14,7 +14,7 @@ import (
 // hasAccountPassword reports whether a session logged in with the feed.AccountPassword of its account's current key.
 func (a *Access) hasAccountPassword(s Session, address string) bool {
 	c, chain := credential{buyer: s.Account, address: address}, uint32(0)
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		account, _ := v.Account(s.Account)
 		c.key, chain = account.Key, v.Chain()
 	})
@@ -30,7 +30,7 @@ func (a *Access) hasAccountPassword(s Session, address string) bool {
 
 // keyReplaced reports whether a device's session has a key that is no longer the device's or its owner's.
 func (a *Access) keyReplaced(s Session) (replaced bool) {
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		d, ok := v.Device(s.Device)
 		owner, _ := v.Account(d.Owner)
 		replaced = ok && !s.party() && s.Key != d.Key && s.Key != owner.Key

@@ -24,7 +24,7 @@ func cameraServices(v *ledger.View, camera market.ID) (ids []market.ID) {
 // cameraParts returns a party's roles in the services of a camera, by topic. It omits the role stranger.
 func (a *Access) cameraParts(s Session) map[string]part {
 	parts := make(map[string]part)
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		for _, id := range cameraServices(v, s.Device) {
 			if p := cameraPart(v, s, id); p != stranger {
 				parts[feed.Topic(s.Device, feed.Frames(id))] = p
@@ -37,7 +37,7 @@ func (a *Access) cameraParts(s Session) map[string]part {
 // framesPart returns a party's role on one topic of its camera.
 func (a *Access) framesPart(s Session, name string) (p part) {
 	if id, ok := feed.ParseFrames(name); ok {
-		a.Ledger.View(func(v *ledger.View) { p = cameraPart(v, s, id) })
+		a.view(func(v *ledger.View) { p = cameraPart(v, s, id) })
 	}
 	return p
 }

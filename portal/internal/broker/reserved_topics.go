@@ -26,7 +26,7 @@ func reserved(v *ledger.View, device market.ID, name string) bool {
 
 // reservedTopics lists the reserved topics of a device's current services.
 func (a *Access) reservedTopics(device market.ID) (topics []string) {
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		if reserved(v, device, feed.Live) {
 			topics = []string{feed.Topic(device, feed.Live), feed.Topic(device, feed.Minute)}
 		}

@@ -61,7 +61,7 @@ func (a *Access) Rights(s Session) (r Rights) {
 		filter string
 	}
 	var list []topic
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		now := a.now(v)
 		for _, object := range v.Held[s.Account] {
 			g, ok := v.Grant(object, s.Account)
@@ -98,10 +98,16 @@ type public struct {
 }
 
 // Public returns what everybody may read. Most transactions leave that as it is, and cost nothing here.
+// While the state may be forged it returns its previous result, because the start of the portal must not wait.
 func (a *Access) Public() Rights {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.Ledger.View(func(v *ledger.View) {
+	if a.public.Read == nil {
+		a.public.Read = []string{"+/" + feed.Minute}
+	}
+	noWait := make(chan struct{})
+	close(noWait)
+	a.Ledger.ViewTrusted(noWait, func(v *ledger.View) {
 		if a.public.index == v.Index && a.public.freed == v.Freed {
 			return
 		}

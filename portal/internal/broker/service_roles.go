@@ -24,7 +24,7 @@ const (
 func (a *Access) loginParty(account uint64, device market.ID, password string) (Session, error) {
 	var key market.Key
 	known := false
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		var x market.Account
 		x, known = v.Account(account)
 		key = x.Key
@@ -44,7 +44,7 @@ func (a *Access) loginParty(account uint64, device market.ID, password string) (
 
 // partOf looks at the ledger as it is now: who is replaced publishes no more, though still connected.
 func (a *Access) partOf(s Session) (p part) {
-	a.Ledger.View(func(v *ledger.View) {
+	a.view(func(v *ledger.View) {
 		x, _ := v.Account(s.Account)
 		d, _ := v.Device(s.Device)
 		if x.Key != s.Key || d.Revoked {

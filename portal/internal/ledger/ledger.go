@@ -5,7 +5,7 @@
 //
 // A Ledger starts at genesis or resumes from a file (Save, Load). The follower passes it each block (Apply). Readers
 // use View for records and lists, Prove for Merkle proofs, Receipt and Await for transaction results, and Events for
-// the event stream.
+// the event stream. Code that acts on the state reads it through ViewTrusted, IfTrusted or WhenTrusted.
 package ledger
 
 import (
@@ -37,6 +37,7 @@ type Ledger struct {
 	receipts receipts
 	events   feed
 	incomes  incomes
+	trust    trust
 	changed  chan struct{} // closed with the next block
 	arrived  time.Time     // of the last block
 	broken   error         // the state is no longer that of the cluster
@@ -108,6 +109,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	}
 	if root := s.Root(); root != c.Root {
 		l.broken = &Diverged{Applied: c.Applied, Own: root, Root: c.Root}
+		l.trust.suspend(before)
 		l.receipts.drop(before)
 		l.events.drop(before)
 		return l.broken
@@ -117,8 +119,7 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	l.view.Certificate = *c
 	l.arrived = time.Now()
 	l.receipts.settle()
-	close(l.changed)
-	l.changed = make(chan struct{})
+	l.notify()
 	return nil
 }
 
@@ -176,7 +177,12 @@ func (l *Ledger) Certified() time.Time {
 	return l.arrived
 }
 
-// Changed returns a channel that is closed when the next block was executed.
+func (l *Ledger) notify() {
+	close(l.changed)
+	l.changed = make(chan struct{})
+}
+
+// Changed returns a channel that is closed when the next block was executed, or the state becomes trusted.
 func (l *Ledger) Changed() <-chan struct{} {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -230,7 +236,10 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	defer l.mu.Unlock()
 	if c.Applied == 0 {
 		l.broken, l.incomes = nil, incomes{}
-		l.receipts = receipts{byID: make(map[market.Hash]int), waiting: l.receipts.waiting}
+		l.receipts.truncate(0)
+		l.trust.applied = 0
+	} else if l.trust.suspended { // unlike a block, a state transfer does not confirm the earlier blocks
+		l.receipts.truncate(l.trust.applied)
 	}
 	if l.broken != nil {
 		return l.broken
@@ -241,7 +250,6 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.arrived = time.Now()
 	l.events = feed{floor: Place{Applied: c.Applied, Index: math.MaxInt32}}
 	l.incomes.since = s.Now()
-	close(l.changed)
-	l.changed = make(chan struct{})
+	l.notify()
 	return nil
 }

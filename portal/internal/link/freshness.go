@@ -13,9 +13,14 @@ import (
 	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/market"
 )
 
-const maxWaitingReads = 256
+const (
+	maxWaitingReads = 256
+	// Minimum interval and timeout of the queries of requestBlocks.
+	blockRequestPeriod, blockRequestTimeout = time.Second, 5 * time.Second
+)
 
 // freshness is the latest report of the portal's own follower, for use outside its lane.
 type freshness struct {
@@ -38,13 +43,50 @@ func (f *freshness) load() follow.Freshness {
 	return f.latest
 }
 
-// beforeState blocks reads before the ledger shows a state that retired keys could have forged.
+// beforeState blocks reads and actions before the ledger shows a state that retired keys could have forged.
 func (l *Link) beforeState(c *smr.Certificate) {
 	if l.follower == nil { // the log is being replayed, and nothing is served yet
 		return
 	}
 	if err := l.follower.Trail().Current(c); err != nil {
-		l.freshness.store(follow.Freshness{Unconfirmed: err})
+		l.ledger.Distrust()
+		l.onFreshness(follow.Freshness{Unconfirmed: err})
+	}
+}
+
+// onFreshness handles a report of the follower. A state that was confirmed when it was applied stays trusted when its
+// signers retire: the portal has already acted on it, and every replacement of a validator would stall the broker.
+func (l *Link) onFreshness(f follow.Freshness) {
+	l.freshness.store(f)
+	if f.Unconfirmed == nil {
+		l.ledger.Trust()
+		return
+	}
+	select {
+	case l.unconfirmed <- struct{}{}:
+	default:
+	}
+}
+
+// requestBlocks submits ordered queries while the state is unconfirmed. Only a new block can confirm it, and an idle
+// ledger may get none, because transactions wait for a trusted state.
+func (l *Link) requestBlocks() {
+	for {
+		select {
+		case <-l.unconfirmed:
+		case <-l.stop.Done():
+			return
+		}
+		for l.Confirmed() != nil {
+			ctx, cancel := context.WithTimeout(l.stop, blockRequestTimeout)
+			_, _ = l.invoke(ctx, market.NewRead(market.NewQuery(market.QueryRoot))) // the loop retries
+			cancel()
+			select {
+			case <-time.After(blockRequestPeriod):
+			case <-l.stop.Done():
+				return
+			}
+		}
 	}
 }
 

@@ -62,10 +62,11 @@ type Link struct {
 	stop      context.Context
 	end       context.CancelFunc
 
-	ledger    *ledger.Ledger
-	follower  *follow.Follower // the portal's own; nil unless blocks are certified
-	freshness freshness
-	waiters   followhost.Waiters
+	ledger      *ledger.Ledger
+	follower    *follow.Follower // the portal's own; nil unless blocks are certified
+	freshness   freshness
+	unconfirmed chan struct{} // wakes requestBlocks
+	waiters     followhost.Waiters
 }
 
 // ErrCertified is passed to Config.Failed when the validators replace their journal by certificates. A new Link follows these.
@@ -88,6 +89,7 @@ func New(c Config) (*Link, error) {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.ledger, l.freshness.origin = c.Ledger, time.Now()
+	l.unconfirmed = make(chan struct{}, 1)
 	l.stop, l.end = context.WithCancel(context.Background())
 	if c.Follow != nil {
 		return l, l.throughFollower(&c)
@@ -169,10 +171,12 @@ func (l *Link) Start() error {
 	}
 	if l.uplink != nil {
 		l.uplink.watch()
+		go l.requestBlocks()
 		return nil
 	}
 	go node.KeepCertificates(l.stop, l.cluster, l.node, l.host, l.logger, nil)
 	if l.tail == nil {
+		go l.requestBlocks()
 		return nil
 	}
 	go func() {

@@ -17,10 +17,11 @@ import (
 
 // following returns the configuration of the follower that feeds the portal's ledger, without its source.
 func (l *Link) following(c *Config) follow.Config {
+	l.ledger.Distrust() // until the follower has checked the stored state
 	return follow.Config{
 		NewState: func() protocols.State { return hoststate.InMemory() },
 		Ledger:   l.system.Following(), Machine: l.recoverMachine(c),
-		OnError: c.Failed, ProveAge: true, OnFreshness: l.freshness.store,
+		OnError: c.Failed, ProveAge: true, OnFreshness: l.onFreshness,
 	}
 }
 

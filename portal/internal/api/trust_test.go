@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/portal/internal/ledger"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// untrustedSender delivers its first receipt in an untrusted block.
+type untrustedSender struct{ *bench }
+
+func (s untrustedSender) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
+	if s.Sent() == 0 {
+		s.Ledger.Distrust()
+	}
+	return s.Cluster.Send(ctx, op)
+}
+
+func TestUntrustedReceiptIsPendingUntilConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := begin(t)
+		b.Handler.(*server).sender = untrustedSender{b}
+		op := b.tx(buyer, &market.Transfer{To: owner, Amount: 1})
+		for range 2 { // the second request finds the stored receipt
+			b.ok(http.StatusAccepted, "POST", "/v1/transactions", string(op))
+		}
+		b.Ledger.Trust()
+		require.Equal(t, "1", b.send(op)["applied"])
+	})
+}
+
+func TestStateTransferDropsUntrustedReceipts(t *testing.T) {
+	b := begin(t)
+	kept := b.send(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))["txid"].(string)
+	b.Ledger.Distrust()
+	forged, err := b.Send(t.Context(), b.tx(buyer, &market.Transfer{To: owner, Amount: 2}))
+	require.NoError(t, err)
+	state, err := market.New(genesis(b.scheme))
+	require.NoError(t, err)
+	require.NoError(t, b.Ledger.Adopt(&smr.Certificate{Applied: 3}, state))
+	b.Ledger.Trust()
+	b.get("/v1/transactions/" + kept)
+	b.ok(http.StatusNotFound, "GET", "/v1/transactions/"+hexOf(forged.ID[:]), "")
+}
+
+func TestPostRoutesWaitForTrustedState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := begin(t)
+		op := string(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+		b.Ledger.Distrust()
+		b.ok(http.StatusServiceUnavailable, "POST", "/v1/preview", op)
+		b.ok(http.StatusServiceUnavailable, "POST", "/v1/drafts", op)
+		b.ok(http.StatusServiceUnavailable, "POST", "/v1/channels/"+strings.Repeat("1", 32)+"/promises",
+			`{"cum":"1","signature":"`+strings.Repeat("0", 128)+`"}`, "Content-Type", "application/json")
+		go func() {
+			synctest.Wait()
+			b.Ledger.Trust()
+		}()
+		b.ok(http.StatusOK, "POST", "/v1/preview", op)
+	})
+}
+
+func TestOpenStreamsWaitForTrustedState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := begin(t)
+		s, written := b.Handler.(*server), make(chan string, 10)
+		s.o.Live = &Live{Now: func() uint64 { return 0 }, Follow: func(market.ID) (<-chan string, func()) {
+			readings := make(chan string, 1)
+			readings <- "1"
+			return readings, func() {}
+		}}
+		write := func(text []byte) bool {
+			written <- string(text)
+			return true
+		}
+		go s.stream(t.Context(), write, new(interest), b.Ledger.LastEvent())
+		b.Ledger.Distrust()
+		go s.live(t.Context(), write, buyer, market.ID{1})
+		go s.livePurchases(t.Context(), write, buyer, []market.ID{{1}})
+		_, err := b.Order(b.tx(buyer, &market.Transfer{To: owner, Amount: 1}))
+		require.NoError(t, err)
+		synctest.Wait()
+		require.Empty(t, written)
+		b.Ledger.Trust()
+		require.Contains(t, <-written+<-written+<-written, "event: transferred")
+	})
+}
