@@ -55,6 +55,7 @@ type challenge struct {
 	created protocols.Time
 	nonce   protocols.Digest
 	calls   [routes]call
+	urgent  bool // a read waits for it
 
 	answered smr.Bitset // by rank
 	vouchers []Voucher  // valid answers of replicas, by ascending position
@@ -121,7 +122,7 @@ func (f *Follower) sendChallenge() {
 	for _, r := range p.queued {
 		nonces = append(nonces, r.Nonce)
 	}
-	c := &challenge{created: f.env.Now(), requests: p.queued}
+	c := &challenge{created: f.env.Now(), requests: p.queued, urgent: p.urgent}
 	c.tree = newNonceTree(f.env.Auth(), append(nonces, f.newNonce()))
 	c.nonce = c.tree.root()
 	urgent := p.urgent || !p.vouched.set && f.since(p.started) < secondOpinionAge
@@ -264,6 +265,9 @@ func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
 	}
 	if c.best == nil || position < c.position {
 		c.best, c.position = m, position
+	}
+	if u := &f.urgentPull; c.urgent && (u.challenge == nil || c.created > u.challenge.created) {
+		u.challenge = c
 	}
 	f.prover.sawQuorum = true
 	f.prover.bounds[route].add(claim{c.created, position})

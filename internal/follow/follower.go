@@ -53,6 +53,7 @@ type Follower struct {
 	lag         lag
 	peers       peers
 	upstream    upstream
+	urgentPull  urgentPull
 	transfer    transfer
 	reader      *reader // nil unless the follower reads from the replicas
 	server      server
@@ -222,6 +223,7 @@ func (f *Follower) proceed() {
 	f.answerParked()
 	if f.cfg.Peers != nil && !f.stopped {
 		f.pull()
+		f.pullUrgently()
 		f.forwardSubmissions()
 	}
 	f.proceedProofs()

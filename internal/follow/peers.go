@@ -26,9 +26,9 @@ type peers struct {
 	ahead               protocols.NodeID // the last peer that showed a later certificate
 	barred, hinted      protocols.Group  // from SetBarred, and from the last HEAD
 
-	peeks    recentCalls
-	ticks    int // until the next PEEK
-	source   int // index of the last peer of Config.Sources that was asked
+	peeks    recentCalls // including urgent PULLs
+	ticks    int         // until the next PEEK
+	source   int         // index of the last peer of Config.Sources that was asked
 	inquired protocols.Group
 
 	witness        protocols.NodeID
@@ -179,6 +179,8 @@ func (f *Follower) onPeekReply(c call, m protocols.WireMessage) {
 		if f.onLinks(c, m) {
 			f.peek(c.peer)
 		}
+	case *Blocks:
+		f.onUrgentBlocks(c, m)
 	case *Head:
 		f.peers.hinted = m.Barred
 		f.peers.witnessAnswers = f.peers.witnessAnswers || c.peer == f.peers.witness

@@ -40,6 +40,23 @@ func TestGossipCarriesBlocks(t *testing.T) {
 	}
 }
 
+func TestFreshReadDoesNotWaitForGossip(t *testing.T) {
+	w := newWorld(t, setup{round: 8 * time.Second, block: 1, proveAge: true})
+	w.runTo(3, 0)
+	w.inject(netsim.Fault{Kind: netsim.FaultCrash}, agentID(1))
+	w.Run(t, w.round/2+time.Second)
+	met := make([]func() bool, len(w.relay))
+	for i, r := range w.relay {
+		w.actions[relayID(i)] = func() { met[i] = r.Follower().Demand(0) }
+	}
+	w.Run(t, w.round/4)
+	for i := range met {
+		require.True(t, met[i](), "relay %d", i)
+	}
+	w.runTo(5, 0)
+	w.requireConvictedOnly()
+}
+
 func TestRelaysPullWithoutGossip(t *testing.T) {
 	for n := 1; n <= 4; n++ {
 		w := newWorld(t, setup{relays: n})

@@ -34,7 +34,9 @@ type setup struct {
 	faults   int                    // default 1
 	way      string
 	seed     uint64
+	block    int64
 	real     bool
+	proveAge bool
 	clocks   map[protocols.NodeID]time.Duration
 	attacks  map[protocols.NodeID]string
 	hook     cluster.Hook // sees what the other agents and relays send
@@ -87,7 +89,7 @@ func newWorld(t *testing.T, s setup) *world {
 	}
 	tier := w.tier()
 	w.World = cluster.New(t, cluster.Setup{
-		Entry: entry, F: f, Clients: 1, PerClient: 1 << 20, Seed: s.seed, Options: map[string]int64{"block": 2},
+		Entry: entry, F: f, Clients: 1, PerClient: 1 << 20, Seed: s.seed, Options: map[string]int64{"block": cmp.Or(s.block, 2)},
 		Readers: slices.Concat(tier.agents, tier.relays),
 		Config: func(c *netsim.Config) {
 			types := MessageTypes()
@@ -132,7 +134,9 @@ func (w *world) addNodes() {
 	for i := range w.relay {
 		w.add(relayID(i), func() (node, *gossip) {
 			m := follow.NewMachine(w.App(), smr.Certificate{}, nil)
-			w.relay[i] = New(w.config, follow.Config{Ledger: ledger, Machine: m, Reader: true, Retain: 1 << 20})
+			w.relay[i] = New(w.config, follow.Config{
+				Ledger: ledger, Machine: m, Reader: true, Retain: 1 << 20, ProveAge: w.proveAge,
+			})
 			return w.relay[i], &w.relay[i].gossip
 		})
 	}
