@@ -77,6 +77,7 @@ func TestFollowingPortalServesReadsWhileItsUplinkIsDown(t *testing.T) {
 		require.Contains(t, g.get("/v1/status"), "provedAge")
 		g.eventually("/v1/accounts/13?minHeight=999999&wait=0", http.StatusServiceUnavailable, "demands 999999")
 		g.eventually("/v1/accounts/13?maxAge=5", http.StatusUnprocessableEntity, "not a valid duration")
+		g.eventually("/v1/accounts/13?maxAge=0;wait=1s", http.StatusUnprocessableEntity, "semicolon")
 		g.eventually("/v1/accounts/13?max_age=5s", http.StatusUnprocessableEntity, "max_age")
 		g.eventually("/v1/devices?maxage=5s", http.StatusUnprocessableEntity, "maxage")
 	}

@@ -55,8 +55,14 @@ func (p *Problem) Error() string { return p.Detail }
 // answerMost bounds what is read of an answer, in bytes.
 const answerMost = 64 << 20
 
-// staleAge is the age of a following portal's state above which commands warn.
+// staleAge is the age of a portal's state above which commands warn.
 const staleAge = 10 * time.Second
+
+// ageIn returns the age in a response header, or 0.
+func ageIn(h http.Header, name string) time.Duration {
+	age, _ := time.ParseDuration(h.Get(name) + "ms")
+	return age
+}
 
 // Get fetches a path such as /v1/devices?class=1 and decodes the response with encoding/json. The API encodes 64-bit
 // numbers as strings (json:",string").
@@ -80,7 +86,7 @@ func (c *Client) send(ctx context.Context, method, path, contentType string, bod
 		return 0, err
 	}
 	defer a.Body.Close()
-	if age, err := time.ParseDuration(a.Header.Get("Edgebft-Age-Ms") + "ms"); err == nil && age > staleAge {
+	if age := max(ageIn(a.Header, "Edgebft-Age-Ms"), ageIn(a.Header, "Edgebft-Proved-Age-Ms")); age > staleAge {
 		warn.Printf(ctx, "the portal's data is %v old: its uplink is down or slow, or ledger time has stopped "+
 			"(see edgebft portal clock --help)", age.Round(time.Second))
 	}

@@ -15,6 +15,17 @@ import (
 	"github.com/edgebft/edgebft/internal/system/warn"
 )
 
+func TestClientWarnsOfAHighProvedAge(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Edgebft-Proved-Age-Ms", "47000")
+		fmt.Fprint(w, "{}")
+	}))
+	defer s.Close()
+	var out strings.Builder
+	require.NoError(t, New(s.URL).Get(warn.To(t.Context(), &out), "/v1/totals", new(struct{})))
+	require.Contains(t, out.String(), "data is 47s old")
+}
+
 func TestClientWarnsOnceOfAnOutage(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

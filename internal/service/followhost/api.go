@@ -12,10 +12,8 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -210,11 +208,7 @@ var resemblesDemand = regexp.MustCompile(`(?i)^(max|min)([-_ .]|$)|^(max_?a|min_
 // readDemand rejects a misspelt demand, which would let stale data pass as fresh. It ignores other unknown parameters,
 // such as those that clients add to bypass caches.
 func readDemand(r *http.Request) (Demand, error) {
-	params, err := url.ParseQuery(r.URL.RawQuery)
-	if raw := r.URL.RawQuery; err != nil && (strings.Contains(raw, "max_age") || strings.Contains(raw, "min_height")) {
-		return Demand{}, err
-	}
-	d, err := TakeDemand(params, "max_age", "min_height")
+	d, params, err := ParseDemand(r.URL.RawQuery, "max_age", "min_height")
 	for _, name := range slices.Sorted(maps.Keys(params)) {
 		if resemblesDemand.MatchString(name) {
 			return d, fmt.Errorf("%.40q is not a valid parameter; use max_age or min_height", name)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -30,8 +31,18 @@ type Demand struct {
 	Wait time.Duration
 }
 
-// TakeDemand parses the URL parameters with the given names and the parameter wait, and removes them from params.
-func TakeDemand(params url.Values, maxAge, minHeight string) (Demand, error) {
+// ParseDemand parses the URL parameters with the given names and the parameter wait, and returns the others. It rejects
+// a malformed query that names a demand, because ignoring the demand would let stale data pass as fresh.
+func ParseDemand(query, maxAge, minHeight string) (Demand, url.Values, error) {
+	params, err := url.ParseQuery(query)
+	if err != nil && (strings.Contains(query, maxAge) || strings.Contains(query, minHeight)) {
+		return Demand{}, nil, err
+	}
+	d, err := takeDemand(params, maxAge, minHeight)
+	return d, params, err
+}
+
+func takeDemand(params url.Values, maxAge, minHeight string) (Demand, error) {
 	d := Demand{Wait: defaultWait}
 	for _, name := range []string{maxAge, minHeight, "wait"} {
 		values := params[name]

@@ -37,13 +37,11 @@ func (s *server) awaitDemand(w http.ResponseWriter, r *http.Request) (*http.Requ
 	if s.o.Await == nil || r.Method != http.MethodGet && r.Method != http.MethodHead || !readsState(r.URL.Path) {
 		return r, nil
 	}
-	params := r.URL.Query()
-	given := len(params)
-	d, err := followhost.TakeDemand(params, "maxAge", "minHeight")
+	d, params, err := followhost.ParseDemand(r.URL.RawQuery, "maxAge", "minHeight")
 	if err != nil {
 		return r, &problem{Status: http.StatusUnprocessableEntity, Detail: err.Error()}
 	}
-	if len(params) < given {
+	if len(params) < len(r.URL.Query()) {
 		r = r.Clone(r.Context())
 		r.URL.RawQuery = params.Encode()
 	}
