@@ -15,6 +15,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -46,15 +47,17 @@ const firstPort = 7100
 // OpenBench connects to the machines of a cluster, or to those that the options name if c is nil, and brings the daemon there. need is the
 // greatest number of replicas of a cell; more machines are left alone. Of the options, Wait bounds how long replicas may take to
 // start.
-func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (b *Bench, err error) {
+func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
 	o.inTurn()
-	b = &Bench{o: o, port: firstPort}
+	b := &Bench{o: o, port: firstPort}
 	switch {
 	case c != nil:
 		b.all, err = machines(c, &o)
 	case len(o.Machines) >= need:
 		o.Machines = o.Machines[:need]
-		b.all, err = named(ctx, &o)
+		if b.all, err = named(&o); err == nil {
+			err = resolve(ctx, b.all)
+		}
 	case len(o.Machines) > 0:
 		err = tooFew(len(o.Machines), need)
 	default:
@@ -90,6 +93,10 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (b *Be
 			m.address = net.JoinHostPort(host, strconv.Itoa(b.port))
 		}
 		if err := lookAtAll(ctx, b.all, o.Programs, func(m *machine) []string { return m.Found.unfit() }); err != nil {
+			if i := slices.IndexFunc(b.all, func(m *machine) bool { return m.Found == nil && m.Problems != nil }); i >= 0 &&
+				ctx.Err() == nil {
+				err = fmt.Errorf("%w\n%s", err, cmp.Or(b.all[i].loginRemedy(), "Check the address and that the machine is on"))
+			}
 			return nil, err
 		}
 		for _, m := range b.all {
@@ -107,7 +114,10 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (b *Be
 		}
 		b.port = next // whether the machines reach each other there is another question
 	}
-	return b, each(b.all, func(m *machine) error { return b.ready(ctx, m) })
+	if err := each(b.all, func(m *machine) error { return b.ready(ctx, m) }); err != nil {
+		return nil, err
+	}
+	return b, nil
 }
 
 func tooFew(machines, replicas int) error {
@@ -115,20 +125,28 @@ func tooFew(machines, replicas int) error {
 }
 
 // named lists machines by the names that ssh has for them.
-func named(ctx context.Context, o *Options) (list []*machine, err error) {
+func named(o *Options) (list []*machine, err error) {
 	for i, name := range o.Machines {
+		name = o.destination(name)
 		if err := checkDestination(name); err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
 		m := &machine{shell: shell{destination: name, config: o.SSHConfig}, Machine: Machine{Replica: i, Destination: name}}
-		host, err := m.host(ctx)
-		if err != nil {
-			return nil, exit.Errorf(exit.Usage, "machine %s: %w", name, err)
-		}
-		m.address = net.JoinHostPort(host, strconv.Itoa(firstPort))
 		list = append(list, m)
 	}
 	return list, nil
+}
+
+// resolve sets the addresses of named machines.
+func resolve(ctx context.Context, all []*machine) error {
+	for _, m := range all {
+		host, err := m.host(ctx)
+		if err != nil {
+			return exit.Errorf(exit.Usage, "machine %s: %w", m.Destination, err)
+		}
+		m.address = net.JoinHostPort(host, strconv.Itoa(firstPort))
+	}
+	return nil
 }
 
 // ready connects a machine, for the first time or after the connection was lost, and brings the program there.

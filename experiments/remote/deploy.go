@@ -31,9 +31,10 @@ var waitScript string
 
 // Options of Deploy.
 type Options struct {
-	// Machines are where ssh finds the replicas, in order; nil takes the hosts of their addresses, and User there.
+	// Machines are where ssh finds the replicas, in order; nil takes the hosts of their addresses.
 	Machines []string
-	User     string
+	// User is the SSH user of every destination that names none.
+	User string
 	// SSHConfig is a file for ssh -F, "" for the usual ones.
 	SSHConfig string
 	// Without are replicas whose machines are left alone, because they are lost.
@@ -166,13 +167,22 @@ func (m *machine) label() string {
 	return fmt.Sprintf("replica %d, %s", m.Replica, m.Destination)
 }
 
-// sshRemedy returns the next step for a machine that ssh could not log in to.
-func (m *machine) sshRemedy(dir string) string {
+// loginRemedy returns the next step after a refused login, or "" after any other failure.
+func (m *machine) loginRemedy() string {
 	switch problem := strings.Join(m.Problems, "\n"); {
 	case strings.Contains(problem, "Host key verification failed"):
 		return "Log in once to verify and accept the host key: ssh " + m.Destination
 	case strings.Contains(problem, "Permission denied"):
 		return "Check --user, and install your SSH key: ssh-copy-id " + m.Destination
+	}
+	return ""
+}
+
+// sshRemedy returns the next step for a machine that ssh could not log in to.
+func (m *machine) sshRemedy(dir string) string {
+	switch remedy := m.loginRemedy(); {
+	case remedy != "":
+		return remedy
 	case m.Follower != "":
 		return "Check the address. To add a follower whose machine is off, omit --user and run edgebft cluster deploy later"
 	case m.joins:
@@ -266,12 +276,9 @@ func machines(c *node.Cluster, o *Options) ([]*machine, error) {
 		if err != nil {
 			return nil, exit.Wrap(exit.Usage, err)
 		}
-		at := host
-		if o.User != "" {
-			at = o.User + "@" + host
-		}
+		at := o.destination(host)
 		if len(o.Machines) > 0 {
-			at = o.Machines[k]
+			at = o.destination(o.Machines[k])
 		} else if ip := net.ParseIP(host); host == "localhost" || ip != nil && ip.IsLoopback() {
 			return nil, exit.Errorf(exit.Usage, "replica %d has the address %s, which is this machine; create the cluster with: edgebft cluster init --hosts …", i, r.Address)
 		}

@@ -82,8 +82,9 @@ func deployedAt(c *node.Cluster, identity string) string {
 	return strings.TrimSpace(string(text))
 }
 
+// destination adds User to a host that names no user. An invalid host is unchanged, so that it is still rejected.
 func (o *Options) destination(host string) string {
-	if o.User == "" || strings.Contains(host, "@") {
+	if o.User == "" || checkDestination(host) != nil || strings.Contains(host, "@") {
 		return host
 	}
 	return o.User + "@" + host
