@@ -31,24 +31,37 @@ func (w IO) bench(ctx context.Context, o *MachineOptions, cells, due []*suite.Ce
 	if o.named() && !slices.ContainsFunc(cells, away) {
 		return nil, exit.Errorf(exit.Usage, "remote machines are specified but this mode does not use them; add --mode %s", scenario.Cluster)
 	}
-	need := 0
-	for _, c := range due {
-		if away(c) {
-			need = max(need, c.Scenario.N)
-		}
-	}
+	need := machinesNeeded(due)
 	if need == 0 {
 		return nil, nil
 	}
-	var c *node.Cluster
-	if o.Cluster != "" {
-		opened, _, err := openToRead(ctx, w, o.Cluster)
-		if err != nil {
-			return nil, err
-		}
-		c = opened.Cluster
+	c, err := o.cluster(ctx, w)
+	if err != nil {
+		return nil, err
 	}
 	return remote.OpenBench(ctx, c, need, w.ssh(o.Options))
+}
+
+// machinesNeeded returns the largest number of replicas among the cells of mode cluster.
+func machinesNeeded(cells []*suite.Cell) (need int) {
+	for _, c := range cells {
+		if c.Scenario.Mode == scenario.Cluster {
+			need = max(need, c.Scenario.N)
+		}
+	}
+	return need
+}
+
+// cluster opens the cluster that the options name, or returns nil if they name none.
+func (o *MachineOptions) cluster(ctx context.Context, w IO) (*node.Cluster, error) {
+	if o.Cluster == "" {
+		return nil, nil
+	}
+	opened, _, err := openToRead(ctx, w, o.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	return opened.Cluster, nil
 }
 
 // ssh completes the options of package remote.

@@ -16,9 +16,9 @@ import (
 	"syscall"
 
 	"github.com/edgebft/edgebft/experiments/catalog"
-	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/heap"
+	"github.com/edgebft/edgebft/experiments/internal/runner"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/run"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -151,7 +151,7 @@ func real(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, 
 	}
 	options := runOptions(w, ".", bench) // the directory for temporary files may be in memory, where a sync costs nothing
 	options.Progress = loading(w)
-	return deploy.Run(ctx, c, s, options)
+	return observed(bench, runner.New(c, options))(ctx, cell[0])
 }
 
 // verdict turns a result into the error that the program ends with. A safety violation comes with the line

@@ -118,6 +118,9 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		}
 	}
 	x, err := openSuite(w, o)
+	if err == nil {
+		err = x.selectStore(ctx, w, o)
+	}
 	if err != nil {
 		return err
 	}
@@ -292,7 +295,7 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	}
 	options := runOptions(w, x.store.Dir, bench)
 	options.Daemon = daemon
-	cell := runner.New(x.catalog, options)
+	cell := observed(bench, runner.New(x.catalog, options))
 	if !o.NoFigures {
 		simulate := cell
 		cell = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {

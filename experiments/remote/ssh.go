@@ -64,6 +64,23 @@ func (s *shell) run(ctx context.Context, script string, in io.Reader, args ...st
 
 // host returns the address that ssh connects to for a destination.
 func (s *shell) host(ctx context.Context) (string, error) {
+	name, err := s.hostName(ctx)
+	if err != nil {
+		return "", err
+	}
+	if ip, err := netip.ParseAddr(name); err == nil {
+		return ip.Unmap().String(), nil // a lookup would drop the zone
+	}
+	list, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
+	if err != nil {
+		return "", err
+	}
+	slices.SortStableFunc(list, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() }) // IPv4 first
+	return list[0].Unmap().String(), nil
+}
+
+// hostName returns the host of a destination after ssh has applied its configuration. It does not connect.
+func (s *shell) hostName(ctx context.Context) (string, error) {
 	args := []string{"-G"}
 	if s.config != "" {
 		args = append(args, "-F", s.config)
@@ -74,12 +91,7 @@ func (s *shell) host(ctx context.Context) (string, error) {
 	}
 	for line := range strings.Lines(string(out)) {
 		if name, ok := strings.CutPrefix(strings.TrimSpace(line), "hostname "); ok {
-			list, err := net.DefaultResolver.LookupNetIP(ctx, "ip", name)
-			if err != nil {
-				return "", err
-			}
-			slices.SortStableFunc(list, func(a, b netip.Addr) int { return a.Unmap().BitLen() - b.Unmap().BitLen() }) // IPv4 first
-			return list[0].Unmap().String(), nil
+			return name, nil
 		}
 	}
 	return "", fmt.Errorf("ssh -G %s returned no host name", s.destination)

@@ -425,4 +425,6 @@ type Outcome struct {
 	// Timeline has one row per second and replica, ascending.
 	Timeline    []ReplicaRow
 	Attachments []Attachment
+	// Machines ran the replicas in mode cluster, in the order of the replicas.
+	Machines []Machine
 }

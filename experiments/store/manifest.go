@@ -11,6 +11,7 @@ import (
 	"os"
 	"runtime"
 
+	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 )
 
@@ -48,6 +49,9 @@ type Manifest struct {
 	// ModelVersion is scenario.ModelVersion of the program that ran the cell, or 0 if the cell does not depend on the
 	// model. Files of version 1 lack the key; reading fills it in.
 	ModelVersion int `json:"model_version,omitempty"`
+
+	// Machines ran the replicas of a cell of mode cluster. Cells of earlier releases lack the key.
+	Machines []result.Machine `json:"machines,omitempty"`
 
 	// inputs are the files that the scenario names.
 	inputs map[string]*scenario.File

@@ -117,6 +117,7 @@ func (p *Pending) commit(out *result.Outcome, state result.State, reason string,
 		m.WallNS = int64(end.UTC().Sub(start))
 	}
 	if out != nil {
+		m.Machines = out.Machines
 		if r := out.Result; r != nil && r.Real != nil && r.Real.Links != "" {
 			m.Emulation = r.Real.Links
 		}

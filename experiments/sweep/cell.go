@@ -98,7 +98,11 @@ func (s *sweeper) one(c *suite.Cell) (CellReport, error) {
 	r := CellReport{Ran: true}
 	if runErr != nil {
 		r.State, r.Reason = result.Failed, runErr.Error()
-		out = &result.Outcome{Attachments: []result.Attachment{{Name: "logs/error.log", Data: []byte(longReason(runErr))}}}
+		failed := &result.Outcome{Attachments: []result.Attachment{{Name: "logs/error.log", Data: []byte(longReason(runErr))}}}
+		if out != nil {
+			failed.Machines = out.Machines // a failure also belongs to its machines
+		}
+		out = failed
 	} else {
 		stats.Judge(out, *s.Gates)
 		r.State, r.Reason = out.Result.Judge()

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/remote"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/experiments/sweep"
+)
+
+// observed returns run, extended to record the machines of cells of mode cluster. b may be nil.
+func observed(b *remote.Bench, run sweep.Run) sweep.Run {
+	return func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
+		if b == nil || c.Scenario.Mode != scenario.Cluster {
+			return run(ctx, c)
+		}
+		return b.Observe(ctx, c.Scenario.N, func() (*result.Outcome, error) { return run(ctx, c) })
+	}
+}
+
+// selectStore selects the first of the directories SUITE, SUITE.2, SUITE.3 and so on that has no results of other
+// machines. Cell IDs do not depend on machines, so that the results of two sets can be compared cell by cell.
+func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
+	need := machinesNeeded(x.cells)
+	if need == 0 || !o.Machines.named() || !store.IsStore(x.store.Dir) {
+		return nil
+	}
+	c, err := o.Machines.cluster(ctx, w)
+	if err != nil {
+		return err
+	}
+	o.Machines.Look = o.DryRun
+	machines, err := remote.Identify(ctx, c, need, o.Machines.Options)
+	if err != nil {
+		return err
+	}
+	first := x.store.Dir
+	other, unknown := otherMachine(x.store, machines)
+	for i := 2; other != ""; i++ {
+		next := store.At(fmt.Sprintf("%s.%d", first, i))
+		fmt.Fprintf(w.Err, "%s has results of other machines (%s); continuing in %s\n", x.store.Dir, other, next.Dir)
+		x.store = next
+		other, unknown = otherMachine(x.store, machines)
+	}
+	if unknown {
+		fmt.Fprintf(w.Err, "%s has results that do not record their machines; if these machines are different, "+
+			"pass another --results directory\n", x.store.Dir)
+	}
+	return nil
+}
+
+// otherMachine describes a difference between the given machines and those of a recorded cell, or returns "". unknown
+// reports cells that do not record their machines. Unreadable files are skipped, because the sweep reports them.
+func otherMachine(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
+	cells, _ := os.ReadDir(s.CellDir(""))
+	for _, cell := range cells {
+		m, err := store.ReadManifest(filepath.Join(s.CellDir(cell.Name()), store.ManifestFile))
+		if err != nil || m.Mode != scenario.Cluster || m.Cell != cell.Name() { // an unfinished cell has another name
+			continue
+		}
+		unknown = unknown || len(m.Machines) == 0
+		for i := range min(len(m.Machines), len(machines)) {
+			switch was, is := m.Machines[i], machines[i]; {
+			case !strings.EqualFold(was.Host, is.Host):
+				return fmt.Sprintf("replica %d ran on %s, not %s", i, was.Host, is.Host), false
+			case was.Model != is.Model && was.Model != "" && is.Model != "":
+				return fmt.Sprintf("%s was a %s and is now a %s", is.Host, was.Model, is.Model), false
+			}
+		}
+	}
+	return "", unknown
+}

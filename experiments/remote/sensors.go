@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/result"
+)
+
+//go:embed script/sensors.sh
+var sensorsScript string
+
+const (
+	sensorInterval = 5 * time.Second
+	sensorTimeout  = 15 * time.Second // includes a login
+)
+
+// Bits of the Raspberry Pi firmware's get_throttled: undervoltage, capped frequency, throttling and the soft
+// temperature limit.
+const (
+	throttledNow       = 0xf
+	throttledSinceBoot = 0xf << 16
+)
+
+// sensors accumulates the samples of one machine during one run.
+type sensors struct {
+	result.Machine
+	// previous holds the last sample's values by key. Counters and sticky bits count only if they change in the run.
+	previous map[string]int64
+}
+
+// sample reads the sensors once. It ignores a machine that does not answer, which the run itself reports.
+func (s *sensors) sample(ctx context.Context, m *machine) {
+	ctx, cancel := context.WithTimeout(ctx, sensorTimeout)
+	defer cancel()
+	if out, err := m.run(ctx, sensorsScript, nil); err == nil {
+		s.add(out)
+	}
+}
+
+// add merges one output of sensorsScript.
+func (s *sensors) add(out string) {
+	values := make(map[string]int64)
+	for line := range strings.Lines(out) {
+		key, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+		base := 10
+		if key == "firmware" {
+			base = 16
+		}
+		switch n, err := strconv.ParseInt(text, base, 64); {
+		case key == "model":
+			s.Model = strings.TrimSpace(text)
+		case err != nil: // not reported
+		case key != "temperature":
+			values[key] += n
+		case s.MaxMillicelsius == nil || n > *s.MaxMillicelsius:
+			s.MaxMillicelsius = &n
+		}
+	}
+	for key, n := range values {
+		before, known := s.previous[key]
+		var throttled bool
+		switch key {
+		case "firmware":
+			throttled = n&throttledNow != 0 || known && (n&^before)&throttledSinceBoot != 0
+		case "events":
+			throttled = known && n > before
+		case "cooling":
+			throttled = n > 0
+		default:
+			continue
+		}
+		if throttled || s.Throttled == nil {
+			s.Throttled = &throttled
+		}
+	}
+	s.previous = values
+}
+
+// newSensors returns the sensors of the machines, without samples.
+func newSensors(ctx context.Context, all []*machine) ([]sensors, error) {
+	list := make([]sensors, len(all))
+	return list, each(all, func(m *machine) (err error) {
+		list[m.Replica].Host, err = m.hostName(ctx)
+		return err
+	})
+}
+
+// sampleAll samples all machines concurrently.
+func sampleAll(ctx context.Context, all []*machine, list []sensors) {
+	var group sync.WaitGroup
+	for i, m := range all {
+		group.Go(func() { list[i].sample(ctx, m) })
+	}
+	group.Wait()
+}
+
+// Identify describes up to n of the machines that OpenBench would use, and changes nothing on them. A machine that
+// cannot be reached has only its Host. With o.Look, no machine is contacted.
+func Identify(ctx context.Context, c *node.Cluster, n int, o Options) (found []result.Machine, err error) {
+	var all []*machine
+	if c != nil {
+		all, err = machines(c, &o)
+	} else {
+		all, err = named(&o)
+	}
+	if err != nil {
+		return nil, err
+	}
+	all = all[:min(n, len(all))]
+	for i, m := range all {
+		m.Replica = i
+	}
+	list, err := newSensors(ctx, all)
+	if err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
+	}
+	if !o.Look {
+		disconnect, err := connect(all)
+		if err != nil {
+			return nil, err
+		}
+		sampleAll(ctx, all, list)
+		if err := errors.Join(disconnect(), ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	for _, s := range list {
+		found = append(found, s.Machine)
+	}
+	return found, nil
+}
+
+// Observe calls run while it samples the first n machines. It sets the outcome's Machines, also if run fails, and adds
+// a warning to the result for each machine that was throttled.
+func (b *Bench) Observe(ctx context.Context, n int, run func() (*result.Outcome, error)) (*result.Outcome, error) {
+	all := b.all[:min(n, len(b.all))]
+	list, err := newSensors(ctx, all)
+	if err != nil {
+		return nil, err
+	}
+	for i, m := range all {
+		list[i].Model = m.Found.Model
+	}
+	sampleAll(ctx, all, list)
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	var sampler sync.WaitGroup
+	sampler.Go(func() {
+		for last := false; !last; {
+			select {
+			case <-running.Done():
+				last = true
+			case <-time.After(sensorInterval):
+			}
+			sampleAll(ctx, all, list)
+		}
+	})
+	out, err := run()
+	stop()
+	sampler.Wait()
+	if out == nil {
+		out = new(result.Outcome)
+	}
+	for _, s := range list {
+		out.Machines = append(out.Machines, s.Machine)
+		if r := out.Result; r != nil && s.Throttled != nil && *s.Throttled {
+			r.Warnings = append(r.Warnings, "machine "+s.Host+" was throttled; check its cooling and power supply")
+		}
+	}
+	return out, err
+}

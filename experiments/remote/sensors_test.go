@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package remote
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+)
+
+func TestObserveMarksThrottledRuns(t *testing.T) {
+	mockSSH(t, `exec sh -c "$3 $BOARD"`)
+	const (
+		firmware = "sys/devices/platform/soc/soc:firmware/get_throttled"
+		events   = "sys/devices/system/cpu/cpu0/thermal_throttle/core_throttle_count"
+		cooling  = "sys/class/thermal/cooling_device0/"
+		zone     = "sys/class/thermal/thermal_zone0/temp"
+	)
+	b := &Bench{all: []*machine{{shell: shell{destination: "pi@board"}, Machine: Machine{Found: new(Found)}}}}
+	for _, tc := range []struct {
+		file, before, after string
+		throttled           bool
+	}{
+		{firmware, "e0000", "e0000", false},
+		{firmware, "0", "e0000", true},
+		{firmware, "50005", "50000", true},
+		{events, "7", "7", false},
+		{events, "7", "8", true},
+		{cooling + "cur_state", "0", "1", true},
+	} {
+		root := t.TempDir()
+		t.Setenv("BOARD", root)
+		write := func(name, text string) {
+			require.NoError(t, os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
+			require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(text+"\n"), 0o644))
+		}
+		write("proc/device-tree/model", "Pi 4\x00")
+		write(cooling+"type", "cpufreq-cpu0")
+		write(zone, "50000")
+		write(tc.file, tc.before)
+		out, err := b.Observe(t.Context(), 1, func() (*result.Outcome, error) {
+			write(zone, "81000")
+			write(tc.file, tc.after)
+			return &result.Outcome{Result: new(result.Result)}, nil
+		})
+		require.NoError(t, err)
+		hottest := int64(81000)
+		want := result.Machine{Host: "board", Model: "Pi 4", MaxMillicelsius: &hottest, Throttled: &tc.throttled}
+		require.Equal(t, []result.Machine{want}, out.Machines, tc)
+		require.Equal(t, tc.throttled, len(out.Result.Warnings) > 0, tc)
+	}
+
+	mockSSH(t, "exit 255")
+	out, err := b.Observe(t.Context(), 1, func() (*result.Outcome, error) { return nil, io.EOF })
+	require.ErrorIs(t, err, io.EOF)
+	require.Equal(t, []result.Machine{{Host: "board"}}, out.Machines)
+}
