@@ -4,14 +4,17 @@ package lab
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/machine"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/netsim/profile"
 )
 
@@ -28,32 +31,63 @@ type CalibrateOptions struct {
 func calibrateReal(w IO, o profile.Options) (*profile.Profile, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	return machine.Measure(ctx, w.catalog(), o, deploy.RunOptions{Dir: o.Dir, Logger: warnings(w.Err)})
+}
+
+// syncDir returns the directory in which syncs are measured. It accepts a RAM disk only with Force.
+func (o *CalibrateOptions) syncDir(w IO) (string, error) {
 	dir := o.Dir
 	if dir == "" {
 		dir = os.TempDir()
 	}
-	return machine.Measure(ctx, w.catalog(), o, deploy.RunOptions{Dir: dir, Logger: warnings(w.Err)})
+	if !disk.InMemory(dir) {
+		return dir, nil
+	}
+	problem := dir + " is a RAM disk (tmpfs or ramfs), where a sync costs nothing"
+	for _, other := range []string{"/var/tmp", "."} {
+		if o.Dir == "" && !disk.InMemory(other) && canCreateIn(other) {
+			if !w.Quiet {
+				fmt.Fprintf(w.Err, "%s; measuring in %q instead (see --dir)\n", problem, other)
+			}
+			return other, nil
+		}
+	}
+	if !o.Force {
+		return "", exit.Errorf(exit.Usage, "%s; pass --dir with a directory on the replica's disk, or --force", problem)
+	}
+	fmt.Fprintf(w.Err, "warning: %s; the profile does not describe a disk\n", problem)
+	return dir, nil
+}
+
+func canCreateIn(dir string) bool {
+	f, err := os.CreateTemp(dir, "edgebft-calibrate-")
+	return err == nil && errors.Join(f.Close(), os.Remove(f.Name())) == nil
 }
 
 // Calibrate measures this host into a profile.
 func Calibrate(w IO, o CalibrateOptions) error {
-	opt := profile.Options{Name: o.Name, Dir: o.Dir, Rounds: o.Rounds, Force: o.Force}
+	opt := profile.Options{Name: o.Name, Rounds: o.Rounds, Force: o.Force}
 	if !w.Quiet {
 		opt.Progress = func(round, rounds int) { fmt.Fprintf(w.Err, "round %d of %d\n", round+1, rounds) }
 	}
 	if err := opt.Check(); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
+	var err error
+	if opt.Dir, err = o.syncDir(w); err != nil {
+		return err
+	}
 	// The file is created first, so that an existing one is found before a minute of measuring.
 	var f *os.File
 	if o.Out != "" {
-		var err error
+		if err := os.MkdirAll(filepath.Dir(o.Out), 0o755); err != nil {
+			return exit.Wrap(exit.Usage, err)
+		}
 		if f, err = createNew(o.Out); err != nil {
 			return err
 		}
 	}
 	var p *profile.Profile
-	var err error
 	if o.Real {
 		p, err = calibrateReal(w, opt)
 	} else {

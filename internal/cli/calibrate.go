@@ -21,6 +21,6 @@ func calibrateCommand(c *common) *cobra.Command {
 	f.StringVar(&o.Dir, "dir", "", "directory on the disk that will hold the replica's log")
 	f.BoolVar(&o.Real, "real", false, "measure under the conditions of real replicas: TLS, process wake-ups, AES-CMAC")
 	f.IntVar(&o.Rounds, "rounds", 7, "number of measurement rounds")
-	f.BoolVar(&o.Force, "force", false, "accept measurements that spread by more than 25 %")
+	f.BoolVar(&o.Force, "force", false, "accept measurements that spread by more than 25 %, and a RAM disk")
 	return cmd
 }
