@@ -123,6 +123,9 @@ func Deploy(ctx context.Context, c *node.Cluster, o Options) (list []Machine, er
 	o.Say("checking %d machines", len(all))
 	cluster := strconv.FormatInt(c.ID, 10)
 	problems := func(m *machine) []string {
+		for _, warning := range m.Found.warnings(c.MAC) {
+			o.Say("warning: %s: %s", m.label(), warning)
+		}
 		if list := m.Found.problems(cluster, strconv.Itoa(m.Replica)); len(list) > 0 {
 			return list
 		}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols/auth"
 )
 
 //go:embed script/look.sh
@@ -70,6 +71,9 @@ type Found struct {
 	authorities  string // installed ca.crt
 	addresses    int    // revision of the installed addresses.yaml
 	alive        bool   // the replica answers at its metrics address
+
+	noAES          bool // the CPU is known to lack AES instructions
+	noMemoryCgroup bool // the memory controller is known to be disabled
 }
 
 // look asks a machine what it is and has.
@@ -104,6 +108,10 @@ func parseFound(out string, begun, ended time.Time) (*Found, error) {
 			f.Processor = value
 		case "model":
 			f.Model = value
+		case "features":
+			f.noAES = value != "" && !slices.Contains(strings.Fields(value), "aes")
+		case "controllers":
+			f.noMemoryCgroup = value != "" && !slices.Contains(strings.Fields(value), "memory")
 		case "cores":
 			f.Cores, _ = strconv.Atoi(value) // nothing is not known
 		case "disk":
@@ -212,6 +220,19 @@ func (f *Found) problems(cluster, node string) []string {
 	}
 	if f.orphaned {
 		list = append(list, "the machine still has the files of an earlier replica; "+cleanup)
+	}
+	return list
+}
+
+// warnings lists the weaknesses of a machine that do not prevent a deployment. mac is the cluster's MAC algorithm.
+func (f *Found) warnings(mac string) (list []string) {
+	if f.noMemoryCgroup {
+		list = append(list, "the memory cgroup is disabled, so MemoryMax has no effect; on Raspberry Pi OS, append "+
+			"cgroup_enable=memory to the line in /boot/firmware/cmdline.txt and reboot")
+	}
+	if f.noAES && mac == string(auth.CMAC) {
+		list = append(list, "the CPU has no AES instructions, so aes-cmac can leak keys to other local programs through "+
+			"cache timing; for a new cluster, set mac: hmac-sha256 in cluster.yaml before the first deployment")
 	}
 	return list
 }

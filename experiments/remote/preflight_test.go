@@ -43,3 +43,19 @@ func TestStaleDirectoryIsDetectedFromInstalledFiles(t *testing.T) {
 		require.Regexp(t, tc.want, strings.Join(tc.found.staleProblem(c.Cluster), ""), tc.name)
 	}
 }
+
+func TestFoundWarnsOfRaspberryPiDefaults(t *testing.T) {
+	warnings := func(lines, mac string) []string {
+		f, err := parseFound("os Linux\nroot yes\n"+lines, time.Time{}, time.Time{})
+		require.NoError(t, err)
+		return f.warnings(mac)
+	}
+	const pi4 = "features fp asimd evtstrm crc32 cpuid\ncontrollers cpuset cpu io pids\n"
+	list := warnings(pi4, "aes-cmac")
+	require.Len(t, list, 2)
+	require.Contains(t, list[0], "cgroup_enable=memory")
+	require.Contains(t, list[1], "hmac-sha256")
+	require.Equal(t, list[:1], warnings(pi4, "hmac-sha256"))
+	require.Empty(t, warnings("features fp aes\ncontrollers cpu memory\n", "aes-cmac"))
+	require.Empty(t, warnings("features \ncontrollers \n", "aes-cmac"))
+}

@@ -10,6 +10,8 @@ fi
 say os "$(uname -s)"
 say processor "$(uname -m)"
 say model "$({ tr -d '\0' </proc/device-tree/model || sed -n 's/^model name[^:]*: *//p' /proc/cpuinfo | sed -n 1p; } 2>/dev/null)"
+say features "$(sed -nE 's/^(Features|flags)[[:space:]]*: *//p' /proc/cpuinfo 2>/dev/null | sed -n 1p)"
+say controllers "$({ cat /sys/fs/cgroup/cgroup.controllers || awk '$4 == 1 { printf "%s ", $1 }' /proc/cgroups; } 2>/dev/null)"
 say cores "$(nproc 2>/dev/null)"
 say disk "$(stat -f -c %t /var/tmp 2>/dev/null)"
 say root "${root:-yes}"
