@@ -11,10 +11,20 @@
 #
 #   sbatch --array=4,8,15 deploy/slurm/sweep.sh ... --shard auto/200
 #
+# If the suite asks for tuning, tune once before the array starts; otherwise every task repeats the tuning runs:
+#
+#   tuning=$(sbatch --parsable -c 8 --mem-per-cpu=2G --time=04:00:00 --wrap 'edgebft tune marketplace --profile full')
+#   sbatch --dependency="afterok:$tuning" deploy/slurm/sweep.sh marketplace --profile full
+#
+# Options of sbatch override the limits below; pass --mem=0 if the nodes declare no memory. A task that ran out of time
+# keeps its finished cells and resumes when it is rerun.
+#
 #SBATCH --job-name=edgebft
 #SBATCH --array=0-7
 #SBATCH --ntasks=1
 #SBATCH --cpus-per-task=1
+#SBATCH --mem-per-cpu=2G
+#SBATCH --time=04:00:00
 #SBATCH --output=edgebft-%A-%a.log
 
 "${EDGEBFT:-edgebft}" sweep --shard auto --jobs "${SLURM_CPUS_PER_TASK:-1}" --no-figures --quiet "$@"

@@ -123,7 +123,7 @@ func (e *Environment) Current(m *Manifest) bool {
 // Discover describes the program and the host. dir is a directory in which git may be asked, "" for the
 // working directory.
 func Discover(dir string) *Environment {
-	return &Environment{Revision: discoverRevision(dir), Build: discoverBuild(), Host: discoverHost()}
+	return &Environment{Revision: discoverRevision(dir), Build: discoverBuild(), Host: discoverHost(cgroup.Own().Memory())}
 }
 
 // discoverRevision asks the program, and git if the program does not know. Different builds of one commit with
@@ -241,7 +241,8 @@ func discoverBuild() Build {
 	return b
 }
 
-func discoverHost() Host {
+// discoverHost describes the machine. memoryLimit is the limit of this process's control group in bytes, or 0.
+func discoverHost(memoryLimit int64) Host {
 	h := Host{Cores: cgroup.Cores()}
 	first := func(path string) string {
 		data, err := os.ReadFile(path)
@@ -284,6 +285,9 @@ func discoverHost() Host {
 	h.CgroupCPU, h.CgroupMem = first("/sys/fs/cgroup/cpu.max"), first("/sys/fs/cgroup/memory.max")
 	if millicores, dir := cgroup.Own().Limit(); dir != "" { // as cpu.max has it
 		h.CgroupCPU = fmt.Sprintf("%d 100000", millicores*100)
+	}
+	if memoryLimit > 0 { // the group of a batch job is below the root
+		h.CgroupMem = strconv.FormatInt(memoryLimit, 10)
 	}
 	h.LoadAverage = first("/proc/loadavg")
 	_, err := os.Stat("/.dockerenv")

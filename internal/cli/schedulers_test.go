@@ -142,11 +142,12 @@ SlurmdPidFile=%[1]s/slurmd.pid
 ProctrackType=proctrack/linuxproc
 TaskPlugin=task/none
 MpiDefault=none
+SlurmdParameters=config_overrides
 MailProg=/bin/true
 SelectType=select/cons_tres
 SelectTypeParameters=CR_CPU
 CommunicationParameters=NoCtldInAddrAny,NoInAddrAny
-NodeName=localhost NodeHostname=%[4]s NodeAddr=127.0.0.1 CPUs=%[5]d State=UNKNOWN
+NodeName=localhost NodeHostname=%[4]s NodeAddr=127.0.0.1 CPUs=%[5]d RealMemory=4096 State=UNKNOWN
 PartitionName=all Nodes=localhost Default=YES MaxTime=INFINITE State=UP
 `
 
@@ -253,6 +254,8 @@ func TestSlurmArray(t *testing.T) {
 	tasks := run("scontrol", "--oneliner", "show", "job", job)
 	require.Equal(t, 8, strings.Count(tasks, "JobState=COMPLETED"), tasks)
 	require.Equal(t, 8, strings.Count(tasks, " ExitCode=0:0"), tasks)
+	require.Contains(t, tasks, " MinMemoryCPU=2G ")
+	require.Contains(t, tasks, " TimeLimit=04:00:00 ")
 
 	one := filepath.Join(dir, "one")
 	out, err := exec.Command(binary(t), "sweep", suite, "--results", one, "--no-figures", "-q").CombinedOutput()
