@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 )
@@ -56,7 +57,7 @@ func (h *Host) listen() error {
 	if ln == nil {
 		lc := net.ListenConfig{KeepAliveConfig: keepAlive}
 		var err error
-		if ln, err = lc.Listen(h.ctx, "tcp", h.self.Address); err != nil {
+		if ln, err = netaddr.Listen(h.ctx, lc, h.self.Address, h.logger); err != nil {
 			return fmt.Errorf("nettcp: %w", err)
 		}
 	}

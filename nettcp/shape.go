@@ -26,6 +26,7 @@ type Shape struct {
 	// IP headers are not counted.
 	Up, Down int64
 	// Paths holds the paths to other processes, keyed by any node of the process. Other paths are not shaped.
+	// It may include replicas that join later.
 	Paths map[protocols.NodeID]Path
 }
 
@@ -202,6 +203,9 @@ func (h *Host) Shape(s Shape) error {
 		m, p := h.member(id), s.Paths[id]
 		if m == nil && h.cfg.Directory.Member(id) != nil { // revoked since the start
 			continue
+		}
+		if m == nil && id.IsReplica() { // the path applies once the replica has joined
+			m = &Member{First: id, Count: 1}
 		}
 		if m == nil || m.First == h.self.First {
 			return fmt.Errorf("nettcp: invalid path from %s to node %d; the target must be another process of the cluster", h.self, id)

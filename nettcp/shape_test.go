@@ -352,7 +352,7 @@ func TestBadShapes(t *testing.T) {
 		want  string
 	}{
 		{Shape{Up: -1}, "rates of -1 bit/s up and 0 bit/s down"},
-		{one(9, Path{}), "invalid path from replica 0 to node 9; the target must be another process"},
+		{one(1100000, Path{}), "invalid path from replica 0 to node 1100000; the target must be another process"},
 		{one(0, Path{}), "invalid path from replica 0 to node 0; the target must be another process"},
 		{one(1, Path{Delay: -1}), "replica 1 has a delay of -1ns; 0 to 10m0s are allowed"},
 		{one(1, Path{Uniform: time.Hour}), "a jitter of 1h0m0s; 0 to 10m0s"},

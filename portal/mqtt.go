@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 )
@@ -70,7 +71,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 		}
 		protocol, speak = "mqtts", &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}
 	}
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", p.MQTT)
+	ln, err := netaddr.Listen(ctx, net.ListenConfig{}, p.MQTT, p.Logger)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w (choose another broker address, or disable the broker)", err)
 	}
@@ -86,7 +87,7 @@ func (p *process) startBroker(ctx context.Context) (*api.Broker, *api.Live, erro
 	}
 	x := &api.Broker{Address: p.MQTTName, Key: [32]byte(key.PublicKey().Bytes()), AccountPasswords: true}
 	if x.Address == "" {
-		x.Address = protocol + "://" + p.broker.Address()
+		x.Address = netaddr.URL(protocol, p.broker.Address())
 	}
 	access.Address, x.BoundPasswords = x.Address, true
 	if err := p.broker.Start(); err != nil {

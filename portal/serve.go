@@ -18,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -225,7 +226,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", p.ready)
 	mux.HandleFunc("GET /metrics", p.metrics)
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", p.Listen)
+	ln, err := netaddr.Listen(ctx, net.ListenConfig{}, p.Listen, p.Logger)
 	if err != nil {
 		return err
 	}
@@ -250,7 +251,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.Ready != nil {
 		p.Ready(ln.Addr().String())
 	}
-	p.Listen, p.Ready = ln.Addr().String(), nil // for a restart
+	host, _, _ := net.SplitHostPort(p.Listen)
+	_, port, _ := net.SplitHostPort(ln.Addr().String())
+	p.Listen, p.Ready = net.JoinHostPort(host, port), nil // for a restart
 	return nil
 }
 

@@ -44,12 +44,12 @@ func (c *Cluster) awaitGateway(ctx context.Context, name string) error {
 		attempt, cancel := context.WithTimeout(ctx, questionTimeout)
 		data, err := fetch(attempt, n, "/gateway", 64<<20)
 		cancel()
-		if err == nil && json.Unmarshal(data, &report) == nil && report.Connected >= len(c.Replicas) {
+		if err == nil && json.Unmarshal(data, &report) == nil && report.Connected >= len(c.Present()) {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%s is connected to %d of %d replicas: %w", name, report.Connected, len(c.Replicas), ctx.Err())
+			return fmt.Errorf("%s is connected to %d of %d replicas: %w", name, report.Connected, len(c.Present()), ctx.Err())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

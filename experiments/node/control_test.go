@@ -73,6 +73,14 @@ func TestControl(t *testing.T) {
 		}
 		require.EqualValues(t, 8, control.Going().Revision, "what is wrong changes nothing")
 
+		operator, err := node.LoadCluster(c.Path(node.ClusterFile), node.Catalog())
+		require.NoError(t, err)
+		require.NoError(t, operator.SaveJoined(operator.Replicas[:1]))
+		require.NoError(t, os.WriteFile(c.Path(node.NetworkFile), []byte("schema: 1\ngroups: [[c0], [4]]\n"), 0o644))
+		_, err = node.Tell(ctx, dir)
+		require.NoError(t, err, "a replica that joined after this process started")
+		require.Equal(t, []string{"partition c0|4"}, control.Going().Faults)
+
 		require.NoError(t, control.Close())
 		require.NoFileExists(t, filepath.Join(dir, node.ControlFile))
 		_, err = node.Tell(ctx, dir)

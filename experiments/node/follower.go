@@ -252,7 +252,7 @@ func (f *follower) buildRelay(ctx context.Context, open *closers) error {
 		return err
 	}
 	f.node.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, f.logger)
-	listener, err := f.node.listener(ctx)
+	listener, err := f.node.listener(ctx, f.logger)
 	if err != nil {
 		return err
 	} else if listener != nil {
@@ -360,7 +360,7 @@ func (f *follower) enter(r *epoch.Record, links []epoch.Link) {
 	longest := cluster.LongestChain(x)
 	cluster.OfferEpochs(x, longest) // for a relay's clients
 	clients := cluster.ClientsAt(cluster.Of(x), r)
-	if err := errors.Join(f.host.SetClients(clients), cluster.ShapeRelayPaths(f.control, r)); err != nil {
+	if err := errors.Join(f.host.SetClients(clients), cluster.ShapeEpochPaths(f.control, r)); err != nil {
 		f.logger.Error("cannot apply the relays of this epoch", "error", err)
 	}
 }

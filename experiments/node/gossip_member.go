@@ -119,7 +119,7 @@ func serveMember(ctx context.Context, n *localNode, c *Cluster, logger *slog.Log
 		Logger: logger, Observer: t.observe, Failed: cancel,
 	}
 	c.Judge(&cfg, n.config)
-	if cfg.Listener, err = n.listener(ctx); err != nil {
+	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
 		return wrong(err)
 	}
 	if cfg.Listener != nil {

@@ -3,6 +3,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -14,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -34,7 +36,7 @@ func (c closers) Close() error {
 
 // open starts a server at an address that the file of the node has under a key.
 func (n *localNode) open(key, address string, mux *http.ServeMux, logger *slog.Logger) (io.Closer, error) {
-	ln, err := net.Listen("tcp", address)
+	ln, err := netaddr.Listen(context.Background(), net.ListenConfig{}, address, logger)
 	if err != nil && enrol.IsLeaf(protocols.NodeID(n.Node)) {
 		return nil, fmt.Errorf("--listen: %w", err)
 	} else if err != nil {

@@ -12,16 +12,17 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // listener opens the address at which a node listens if that is not the one in the file of the
 // cluster; otherwise it returns nil.
-func (n *localNode) listener(ctx context.Context) (net.Listener, error) {
+func (n *localNode) listener(ctx context.Context, logger *slog.Logger) (net.Listener, error) {
 	if n.Listen == "" {
 		return nil, nil
 	}
-	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", n.Listen)
+	ln, err := netaddr.Listen(ctx, net.ListenConfig{}, n.Listen, logger)
 	if err != nil {
 		return nil, n.doc.Errorf("listen", "%w", err)
 	}

@@ -111,7 +111,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			return
 		}
 		logger.Info("entered a new epoch", "epoch", r.Epoch, "members", r.Group(), "f", r.F, "cluster_version", r.Version)
-		if err := errors.Join(h.SetClients(cluster.ClientsAt(c, r)), cluster.ShapeRelayPaths(control, r)); err != nil {
+		if err := errors.Join(h.SetClients(cluster.ClientsAt(c, r)), cluster.ShapeEpochPaths(control, r)); err != nil {
 			logger.Error("cannot apply the client identities of this epoch", "error", err)
 		}
 		if size(r).removed {
@@ -173,7 +173,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		}
 	}
 	n.avoidLoopback(ctx, c, net.DefaultResolver.LookupNetIP, logger)
-	if cfg.Listener, err = n.listener(ctx); err != nil {
+	if cfg.Listener, err = n.listener(ctx, logger); err != nil {
 		return wrong(err)
 	}
 	if cfg.Listener != nil {

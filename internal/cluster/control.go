@@ -39,9 +39,10 @@ type Control struct {
 	server  *http.Server
 	path    string
 
-	mu     sync.Mutex     // serializes reloads
-	relays *[]enrol.Relay // a pointer keeps Control comparable
-	going  atomic.Pointer[Going]
+	mu       sync.Mutex     // serializes reloads
+	relays   *[]enrol.Relay // a pointer keeps Control comparable
+	replicas int            // number of replica ids in the epochs seen so far
+	going    atomic.Pointer[Going]
 }
 
 // Going describes the network emulation that a process currently applies.
@@ -60,7 +61,7 @@ const maxSocket = 107
 // starts, so that no message is sent unshaped. dir is the directory of the process, and self is its first node.
 func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, logger *slog.Logger) (*Control, error) {
 	relays := c.enrolled
-	x := &Control{cluster: c, relays: &relays, host: h, self: self, logger: logger}
+	x := &Control{cluster: c, relays: &relays, replicas: len(c.Replicas), host: h, self: self, logger: logger}
 	ln, err := x.listen(dir)
 	if err != nil {
 		return nil, err
@@ -132,6 +133,11 @@ func (x *Control) reload() (int64, error) {
 	defer x.mu.Unlock()
 	c := *x.cluster
 	c.enrolled, c.relaySlots = *x.relays, enrol.MaxRelays // the file may name relays that this process does not use
+	joined, err := c.joinedReplicas()                     // an idle client has not seen the latest epoch
+	if err != nil {
+		return 0, err
+	}
+	c.Replicas = make([]Replica, max(len(c.Replicas), x.replicas, c.founders+len(joined))) // shaping needs only their number
 	n, err := c.Network()
 	if err != nil {
 		return 0, err
@@ -152,15 +158,15 @@ func (x *Control) reload() (int64, error) {
 	return n.Revision, nil
 }
 
-// ShapeRelayPaths shapes the paths to the relays of a new epoch. x may be nil.
-func ShapeRelayPaths(x *Control, r *epoch.Record) (err error) {
+// ShapeEpochPaths shapes the paths to the replicas and relays of a new epoch. x may be nil.
+func ShapeEpochPaths(x *Control, r *epoch.Record) (err error) {
 	if x == nil {
 		return nil
 	}
 	relays := x.cluster.Followers(r).Relays
 	x.mu.Lock()
-	changed := !slices.Equal(relays, *x.relays)
-	x.relays = &relays
+	changed := !slices.Equal(relays, *x.relays) || int(r.Next) > x.replicas
+	x.relays, x.replicas = &relays, max(x.replicas, int(r.Next))
 	x.mu.Unlock()
 	if changed {
 		_, err = x.reload()

@@ -38,22 +38,30 @@ func (c *Cluster) readJoined() error {
 		c.founders, c.initial = len(c.Replicas), slices.Clone(c.Replicas)
 		c.setRelays(nil)
 	}
-	path := c.Path(JoinedFile)
-	if _, err := os.Stat(path); err == nil {
-		doc, err := strict.Read(path)
-		if err != nil {
-			return err
-		}
-		j := &Joined{Schema: 1}
-		if err := doc.Decode(j); err != nil {
-			return err
-		}
-		c.Replicas = slices.Concat(c.Replicas, j.Replicas)
+	joined, err := c.joinedReplicas()
+	if err != nil {
+		return err
 	}
+	c.Replicas = slices.Concat(c.Replicas, joined)
 	if err := c.ReadEpochs(c.Path(EpochsFile)); err != nil {
 		return err
 	}
 	return c.readAddresses()
+}
+
+// joinedReplicas reads JoinedFile, if it exists.
+func (c *Cluster) joinedReplicas() ([]Replica, error) {
+	path, j := c.Path(JoinedFile), &Joined{Schema: 1}
+	if _, err := os.Stat(path); err == nil {
+		doc, err := strict.Read(path)
+		if err != nil {
+			return nil, err
+		}
+		if err := doc.Decode(j); err != nil {
+			return nil, err
+		}
+	}
+	return j.Replicas, nil
 }
 
 // Refresh rereads the membership files and reports whether they have changed. If not, it does not write to c, which

@@ -22,6 +22,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
 const (
@@ -83,7 +84,7 @@ func Serve(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, keys.db.Close()) }()
-	listener, err := net.Listen("tcp", access.address)
+	listener, err := netaddr.Listen(ctx, net.ListenConfig{}, access.address, o.Logger)
 	if err != nil {
 		return fmt.Errorf("%w; choose another address with --listen", err)
 	}
@@ -139,7 +140,7 @@ func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handle
 	defer server.Close()
 	stopped := make(chan error, 1)
 	go func() { stopped <- server.Serve(listener) }()
-	o.OnReady(scheme + "://" + listener.Addr().String())
+	o.OnReady(netaddr.URL(scheme, listener.Addr().String()))
 	select {
 	case <-ctx.Done():
 	case err = <-stopped:
