@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
@@ -21,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/internal/system/ports"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -328,15 +328,9 @@ func placesOf(o InitOptions) ([]place, error) {
 	}
 	taken := map[string]bool{}
 	for i, h := range o.Hosts {
-		host, text, err := net.SplitHostPort(h)
-		port := cmp.Or(o.Port, firstPort)
-		if err != nil { // no port
-			host = strings.Trim(h, "[]")
-		} else if port, err = strconv.Atoi(text); err != nil {
-			port = 0
-		}
-		if host == "" || strings.ContainsAny(host, "/ ") || port < 1 || port > 65534 {
-			return nil, fmt.Errorf("invalid host %q; give a name or an address, optionally followed by :PORT (1 to 65534)", h)
+		host, port, err := netaddr.ParseHost(h, cmp.Or(o.Port, firstPort))
+		if err != nil {
+			return nil, fmt.Errorf("invalid host %q: %w", h, err)
 		}
 		out[i] = place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
 		for _, a := range []string{out[i].node, out[i].metrics} {

@@ -41,7 +41,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 	initCmd := &cobra.Command{Use: "init [DIR]", Short: "generate keys, certificates and a configuration for each node", Args: cobra.MaximumNArgs(1)}
 	initSet := making(initCmd)
 	initCmd.Example = "  edgebft cluster init edge --protocol pbft --f 1 --hosts 192.168.1.11,192.168.1.12,192.168.1.13,192.168.1.14"
-	initCmd.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "replica hosts, in order, as host or host:port (default: this machine)")
+	initCmd.Flags().Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	initCmd.RunE = func(_ *cobra.Command, args []string) error {
 		dir(args)
 		o.Set = initSet()

@@ -69,7 +69,7 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 	}
 	trusted(cmd, &o.BackupOptions)
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Hosts, "hosts", nil, "replica hosts, in order, as host or host:port (default: this machine)")
+	f.Var(addressList(&o.Hosts), "hosts", "replica hosts, in order, as host or host:port (default: this machine)")
 	f.IntVar(&o.Port, "port", 0, "port of the first local replica, or of every replica with --hosts; 0 picks free ports, or 7000 with --hosts")
 	f.StringVar(&o.Fsync, "fsync", "always", "log sync policy: always, never, off (no log), or drill (like always, but kill -9 discards unsynced data)")
 	f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")

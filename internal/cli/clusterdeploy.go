@@ -33,7 +33,7 @@ The command is idempotent: rerun it after a change or an error. Replicas restart
 	sshFlags(f, &o.Options)
 	f.IntSliceVar(&o.Without, "exclude", nil, "replicas to skip because their hosts are lost")
 	alias(f, "exclude", "without")
-	f.StringSliceVar(&o.Portals, "portals", nil, "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
+	f.Var(destinationList(&o.Portals), "portals", "hosts on which to install portal-0, portal-1 and so on; later deployments remember them")
 	f.StringToStringVar(&o.Gateways, "gateways", nil,
 		"HTTP gateways to install, as clients-N=HOST; later deployments remember them")
 	f.BoolVar(&o.CopySecrets, "copy-secrets", false, "copy the locally generated private keys instead of generating keys on each host at first start")
@@ -59,7 +59,7 @@ the portal's device descriptions and broker key.`,
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Hosts, "hosts", nil, "hosts or SSH destinations (default: those of all current members, portals, gateways and followers)")
+	f.Var(destinationList(&o.Hosts), "hosts", "hosts or SSH destinations (default: those of all current members, portals, gateways and followers)")
 	f.StringVar(&o.User, "user", "", "SSH user on the hosts")
 	f.StringVar(&o.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")
 	f.BoolVar(&o.Force, "force", false, "also delete current members, portals, gateways and followers")

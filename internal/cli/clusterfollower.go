@@ -62,7 +62,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		},
 	}
 	f := cmd.Flags()
-	f.StringSliceVar(&o.Addresses, "address", nil,
+	f.Var(addressList(&o.Addresses), "address",
 		"addresses of the relays, in order, as host (port 7100) or host:port (default: this machine)")
 	f.DurationVar(&o.Round, "round", 0,
 		"fix the gossip round of all relays, above 20 times the one-way delay (initially it follows the measured delay)")
@@ -71,7 +71,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		"operations per certified block, if blocks are off (default: 1); each block costs every replica a state root")
 	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")
 	f.IntVar(&o.Count, "count", 0, "add this many leaves, named NAME-0, NAME-1 and so on")
-	f.StringSliceVar(&o.Hosts, "hosts", nil,
+	f.Var(destinationList(&o.Hosts), "hosts",
 		"SSH destinations on which to install the followers, in order (default: a relay's address; none for a leaf)")
 	f.StringVar(&o.SSH.User, "user", "", "SSH user on the followers' hosts; also installs the followers")
 	f.StringVar(&o.SSH.SSHConfig, "ssh-config", "", "configuration file for ssh -F (default: ~/.ssh/config)")

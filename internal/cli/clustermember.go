@@ -167,7 +167,7 @@ one. Restart portals and load generators too before you change the membership.`,
 	}
 	add.Flags().IntVar(&o.Count, "count", 0, "number of new members on this machine (default: 1 without --hosts)")
 	for _, x := range []*cobra.Command{add, replace} {
-		x.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "hosts of the new members; with --user, --machines or --ssh-config, they are installed before they join")
+		x.Flags().Var(addressList(&o.Hosts), "hosts", "hosts of the new members; with --user, --machines or --ssh-config, they are installed before they join")
 		sshFlags(x.Flags(), &o.SSH)
 		x.Flags().Lookup("machines").Usage = "SSH destinations of the new members, in order (default: their hosts)"
 		x.Flags().Int64SliceVar(&o.Accounts, "accounts", nil, "marketplace accounts that receive the new members' fees; a replacement inherits the old account by default")
@@ -199,7 +199,7 @@ their keys and data. The command also works while all of them are stopped.`,
 			return lab.MemberMove(cmd.Context(), c.io(), o)
 		},
 	}
-	cmd.Flags().StringSliceVar(&o.Hosts, "hosts", nil, "new hosts, as host or host:port (default port: the current one)")
+	cmd.Flags().Var(addressList(&o.Hosts), "hosts", "new hosts, as host or host:port (default port: the current one)")
 	cmd.Flags().BoolVar(&o.Force, "force", false, "move a replica that still runs at its old address, or is not installed at the new one")
 	deployFlags(cmd.Flags(), &o.SSH)
 	dryRunFlag(cmd.Flags(), &o.DryRun)

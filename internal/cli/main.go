@@ -53,7 +53,7 @@ func (e usageError) Error() string { return e.err.Error() }
 
 func execute(c *common, args []string) int {
 	root := command(c)
-	root.SetArgs(args)
+	root.SetArgs(joinHostLists(args))
 	cmd, err := root.ExecuteContextC(warn.To(context.Background(), root.ErrOrStderr()))
 	if err == nil {
 		return exit.OK
