@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"net/netip"
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
@@ -160,25 +161,14 @@ func (c *Cluster) placeRelays(names []string, o *RelayOptions, current enrol.Set
 
 // relayPlace parses host or host:port. The relay serves HTTP on the next port.
 func relayPlace(address string) (place, error) {
-	host, text, err := net.SplitHostPort(address)
-	if err != nil {
-		host, text = strings.Trim(address, "[]"), strconv.Itoa(relayPort)
+	host, port, err := netaddr.ParseHost(address, relayPort)
+	if net.ParseIP(host).IsUnspecified() {
+		err = fmt.Errorf("other machines cannot dial %s; give the relay's own name or address", host)
 	}
-	port, err := strconv.Atoi(text)
-	if err != nil || port < 1 || port > 65534 || !dialable(host) {
-		return place{}, fmt.Errorf("%.300q is not a valid relay address; give a host name or an IP address that other "+
-			"machines can dial, optionally followed by :PORT (1 to 65534)", address)
+	if err != nil {
+		return place{}, fmt.Errorf("%.300q is not a valid relay address: %w", address, err)
 	}
 	return place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}, nil
-}
-
-func dialable(host string) bool {
-	if ip := net.ParseIP(host); ip != nil {
-		return !ip.IsUnspecified()
-	}
-	mistypedIP := strings.Trim(host, "0123456789.") == ""
-	badLabel := func(label string) bool { return !enrol.PlainName(label) }
-	return len(host) <= 253 && !mistypedIP && !slices.ContainsFunc(strings.Split(host, "."), badLabel)
 }
 
 // localRelayPlace returns free ports, but keeps the address in a waiting proposal.
@@ -243,7 +233,8 @@ func (c *Cluster) writeRelay(r *enrol.Relay, metrics string, now time.Time) erro
 func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 	for _, r := range relays {
 		host, _, _ := net.SplitHostPort(r.Address)
-		if shaped || remoteAddress(r.Address) && !net.ParseIP(host).IsPrivate() {
+		ip, _ := netip.ParseAddr(host)
+		if shaped || remoteAddress(r.Address) && !ip.IsPrivate() && !ip.IsLinkLocalUnicast() {
 			return enrol.DefaultRound
 		}
 	}

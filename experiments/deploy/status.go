@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
 
 // Status is the state of one replica.
@@ -138,7 +139,7 @@ func fetch(ctx context.Context, n *node.Node, path string, most int64) ([]byte, 
 
 // fetchAt is fetch for another address of the node.
 func fetchAt(ctx context.Context, n *node.Node, address, path string, most int64) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, netaddr.URL("http", address)+path, nil)
 	if err != nil {
 		return nil, err
 	}

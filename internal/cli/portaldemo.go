@@ -25,6 +25,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
 )
 
@@ -170,7 +171,7 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 
 // demoAnnounce prints how to reach the portal that listens at an address, and returns its URL.
 func demoAnnounce(c *common, lan *demoLAN, address, keys string) string {
-	urls, result := []string{"http://" + address}, fields{"keys": keys}
+	urls, result := []string{netaddr.URL("http", address)}, fields{"keys": keys}
 	if lan.leaf != nil {
 		urls = lan.urls(address)
 		result["urls"], result["certificate"], result["fingerprint"] = urls, lan.certificate, lan.fingerprint()

@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net"
+	"net/netip"
 	"net/url"
 	"os"
 	"os/signal"
@@ -25,6 +26,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/system/gcpacer"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
 )
 
@@ -106,7 +108,8 @@ Create the JSON file with: mosquitto_ctrl dynsec init /etc/mosquitto/dynamic-sec
 			if o.Certificate != "" {
 				scheme = "https"
 			}
-			_ = c.result(fields{"url": scheme + "://" + address}, "%s://%s\n", scheme, address)
+			address = netaddr.URL(scheme, address)
+			_ = c.result(fields{"url": address}, "%s\n", address)
 			notifySystemd()
 		}
 		node.LimitMemory()
@@ -135,6 +138,9 @@ func followerURL(address string) (*url.URL, error) {
 		full = "http://" + address
 	}
 	u, err := url.Parse(full)
+	if _, notIP := netip.ParseAddrPort(address); err != nil && notIP == nil { // an unescaped zone
+		u, err = url.Parse(netaddr.URL("http", address))
+	}
 	if err == nil && (bare || u.Port() != "") {
 		_, err = strconv.ParseUint(u.Port(), 10, 16)
 	}
