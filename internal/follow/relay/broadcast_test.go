@@ -18,8 +18,14 @@ func TestViewCountsAtAllCorrectAgentsOrNone(t *testing.T) {
 		witnesses []uint32
 		counts    bool
 	}{
-		{0, nil, true}, {1, nil, false}, {1, []uint32{4}, true}, {1, []uint32{3}, false},
-		{2, []uint32{4}, false}, {2, []uint32{4, 4}, false}, {2, []uint32{4, 1}, false}, {2, []uint32{4, 9}, false},
+		{0, nil, true},
+		{1, nil, false},
+		{1, []uint32{4}, true},
+		{1, []uint32{3}, false},
+		{2, []uint32{4}, false},
+		{2, []uint32{4, 4}, false},
+		{2, []uint32{4, 1}, false},
+		{2, []uint32{4, 9}, false},
 	} {
 		w := newWorld(t, setup{relays: 1, protocol: xpaxos.Protocol, faults: 2})
 		w.hook = func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {

@@ -80,8 +80,10 @@ func TestLateOrSelectiveAgentsCostNoTerm(t *testing.T) {
 		"hidden roster": (*world).hoardCertificates, "erratic": (*world).sendErratically,
 	} {
 		for _, s := range []setup{
-			{protocol: pbft.Protocol, faults: 1}, {protocol: xpaxos.Protocol, faults: 1},
-			{protocol: pbft.Protocol, faults: 2}, {protocol: xpaxos.Protocol, faults: 2},
+			{protocol: pbft.Protocol, faults: 1},
+			{protocol: xpaxos.Protocol, faults: 1},
+			{protocol: pbft.Protocol, faults: 2},
+			{protocol: xpaxos.Protocol, faults: 2},
 		} {
 			t.Run(fmt.Sprintf("%s/%s/f=%d", name, s.protocol().Name, s.faults), func(t *testing.T) {
 				s.relays, s.maxRound = 6, longestRound
