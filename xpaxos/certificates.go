@@ -30,8 +30,15 @@ func (x *Replica) finalityRule() smr.Speculation {
 				x.suspect("an active replica does not confirm its commits", protocols.Nobody)
 			}
 		},
-		Barrier:   x.vouchBarrier,
+		Barrier: x.vouchBarrier, Persist: x.persistPeerEntries,
 		RoundTrip: x.timing.roundTripMeter.Trip, Resend: x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
+	}
+}
+
+// persistPeerEntries logs an entry again and holds later messages until the sync, which covers all lazy records.
+func (x *Replica) persistPeerEntries(seq uint64) {
+	if s := x.log.slotAt(seq); s != nil && x.opt.logEnabled {
+		x.env.Log(&CommittedRecord{Entry: *s.entry, Batches: x.log.batchList(s.entry.Digest)})
 	}
 }
 

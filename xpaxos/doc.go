@@ -61,6 +61,9 @@
 //     or CONFIRM. Outside anarchy one of them is correct and synchronous, so every later view keeps these slots. If a
 //     block has waited for its certificate for client_timeout_max (longer under congestion), an active replica ends the
 //     view.
+//   - If the cluster has readers and one CONFIRM is overdue, a passive replica syncs its commit log and counts itself
+//     instead. It is still in the view, so all its later VIEW-CHANGEs have these entries, and the argument above holds
+//     for any t+1 replicas. Otherwise a Byzantine active replica could leave blocks with only t signatures.
 //   - A request that appears in two slots is executed once. The client table, which is replicated state, detects the
 //     duplicate.
 //   - For t = 1, COMMIT authenticates all replies of a batch with a Merkle root, whose leaves bind client, timestamp,

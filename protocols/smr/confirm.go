@@ -3,6 +3,7 @@
 package smr
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -29,6 +30,9 @@ type Speculation struct {
 	// Barrier is called when a reader asks how far the ledger has advanced. The replica answers with its position once
 	// settled returns true. It must be set if a client can accept a request before this replica has executed it.
 	Barrier func() (settled func() bool)
+	// Persist, if set, lets a replica that is not a witness take the place of one whose CONFIRM is overdue. It must log
+	// the history up to a position durably. Set it only if the guarantee holds for any replicas as many as the witnesses.
+	Persist func(position uint64)
 	// Resend is the first interval between retransmissions.
 	Resend, Timeout time.Duration
 }
@@ -137,6 +141,22 @@ func (n *Notary) finalizeConfirmed(witnesses protocols.Group, head uint64) {
 	}
 }
 
+// replaceSlowestWitness finalizes the longest history that this replica and all witnesses but one have. Only witnesses
+// can end a term, so a Byzantine witness could otherwise keep the other replicas from signing the blocks of readers.
+func (n *Notary) replaceSlowestWitness(witnesses protocols.Group, head uint64) {
+	if n.protocol.Persist == nil || n.blocks.disabled || len(witnesses) < 2 || witnesses.Index(n.env.Self()) >= 0 {
+		return
+	}
+	others := slices.SortedStableFunc(slices.Values(witnesses), func(a, b protocols.NodeID) int {
+		return cmp.Compare(n.positionConfirmedBy(a, head), n.positionConfirmedBy(b, head))
+	})[1:]
+	position := min(head, n.positionConfirmedBy(others[0], head))
+	if _, index, ok := n.protocol.At(position); ok && index > n.finalIndex {
+		n.protocol.Persist(position)
+		n.finalizeConfirmed(others, position)
+	}
+}
+
 // positionConfirmedBy returns the position up to which a replica has confirmed this replica's history.
 func (n *Notary) positionConfirmedBy(id protocols.NodeID, head uint64) uint64 {
 	w := &n.confirms.peers[id]
@@ -206,6 +226,7 @@ func (n *Notary) requestOverdueConfirms() {
 	if waited >= n.protocol.Resend {
 		current := func(id protocols.NodeID) bool { return n.positionConfirmedBy(id, head) >= head }
 		n.sendConfirm(slices.DeleteFunc(slices.Clone(witnesses), current), head, true)
+		n.replaceSlowestWitness(witnesses, head)
 	}
 	next, left := max(n.protocol.Resend, min(waited, n.protocol.Timeout/4)), n.timeUntilStall(witnesses, head)
 	if left > 0 {
