@@ -30,6 +30,8 @@ const (
 	followerLag, byzantineLag = 10 * time.Second, 20 * time.Second
 	// Lag grows if its minimum rises by growthStep in each of growthTerms consecutive terms, while blocks arrive.
 	growthStep, growthTerms = 500 * time.Millisecond, 4
+	// toleratedLag is the delay that a Byzantine validator can add before a follower leaves it.
+	toleratedLag = 6 * time.Second
 	// After joinTerms, a relay must gossip in memberPercent of the terms. It may miss spareTerms more, because a short
 	// run can begin and end with the term of a Byzantine proposer.
 	joinTerms, memberPercent, spareTerms = 3, 70, 1
@@ -56,6 +58,7 @@ type served struct {
 	// recovered is set once the follower has a block that was certified after the recovery time.
 	recovered bool
 	transfers uint64
+	height    uint64 // at the last sample
 	growth    growth
 	// member and absent are the times that the relay has spent in and out of gossip.
 	member, absent time.Duration
@@ -150,7 +153,10 @@ func (v *service) checkBlocks(f *served, now, steady protocols.Time) {
 		return
 	}
 	s, name := v.x.statusOf(f.id), f.id-scenario.FirstMember
-	if s.Transfers > f.transfers && (f.recovered || f.connected) {
+	// New members begin with a state, so successive reconfigurations can leave a block with too few replicas to sign it.
+	trail := v.x.Gossip.Followers.Follower(int(name)).Trail()
+	orphaned := trail.Record().Epoch >= 2 && f.height < trail.Begun()
+	if f.height = s.Applied; s.Transfers > f.transfers && (f.recovered || f.connected) && !orphaned {
 		v.violate(invariantContinuity, f.id,
 			"follower m%d stayed connected, but needed a state transfer to reach height %d", name, s.Applied)
 	}
@@ -161,7 +167,8 @@ func (v *service) checkBlocks(f *served, now, steady protocols.Time) {
 		v.violate(invariantLag, f.id, "follower m%d at height %d is %s behind the ledger; the limit is %s",
 			name, s.Applied, lag, v.maxLag)
 	}
-	if f.growth.add(int64(now)/int64(v.term), s.Applied, lag) >= growthTerms {
+	if f.growth.add(int64(now)/int64(v.term), s.Applied, lag) >= growthTerms &&
+		(lag > toleratedLag || len(v.x.s.Byzantine()) == 0) {
 		v.violate(invariantLag, f.id, "follower m%d gets blocks, but its lag has grown for %d terms in a row, to %s",
 			name, growthTerms, lag)
 	}
