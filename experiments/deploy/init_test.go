@@ -17,7 +17,7 @@ func TestPlacesOnOtherMachines(t *testing.T) {
 		want  []place
 		wrong string
 	}{
-		{hosts: []string{"10.0.0.1", "pi2", "[fe80::1]"}, want: []place{{"10.0.0.1:7000", "10.0.0.1:7001"}, {"pi2:7000", "pi2:7001"}, {"[fe80::1]:7000", "[fe80::1]:7001"}}},
+		{hosts: []string{"10.0.0.1", "pi2", "[fd00::1]"}, want: []place{{"10.0.0.1:7000", "10.0.0.1:7001"}, {"pi2:7000", "pi2:7001"}, {"[fd00::1]:7000", "[fd00::1]:7001"}}},
 		{hosts: []string{"a", "a:8002", "b"}, port: 8000, want: []place{{"a:8000", "a:8001"}, {"a:8002", "a:8003"}, {"b:8000", "b:8001"}}},
 		{hosts: []string{"a", "b"}, wrong: "2 hosts for 3 replicas (xpaxos with f = 1)"},
 		{hosts: []string{"a", "b", "a"}, wrong: "two replicas would listen at a:7000"},
