@@ -9,6 +9,7 @@ import (
 	"github.com/edgebft/edgebft/pag"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // Standings of a relay. In all but Member it pulls blocks; in all of them it serves leaves.
@@ -56,7 +57,7 @@ var (
 // New returns a relay. It sets f.Peers and f.Sources; the hooks in f are called as usual.
 func New(c *Config, f follow.Config) *Relay {
 	r := &Relay{config: c, founding: f.Founding, standing: Joining, claims: roundClaims{}}
-	onEpoch := f.OnEpoch
+	onEpoch, onBlock := f.OnEpoch, f.OnBlock
 	f.Peers = r.peers
 	f.Sources = func() protocols.Group { return r.gossip.tier.agents }
 	f.OnEpoch = func(record *epoch.Record, links []epoch.Link) {
@@ -64,6 +65,14 @@ func New(c *Config, f follow.Config) *Relay {
 			onEpoch(record, links)
 		}
 		r.enter(links)
+	}
+	f.OnBlock = func(now protocols.Time, c *smr.Certificate, pieces [][]byte) {
+		if onBlock != nil {
+			onBlock(now, c, pieces)
+		}
+		for _, piece := range pieces {
+			r.demand.blockBytes[r.ticks%TermRounds] += len(piece)
+		}
 	}
 	r.follower = follow.New(f)
 	r.gossip.deliver = func(_ protocols.NodeID, _ protocols.Time, _ uint64, u *pag.Update) {
@@ -184,6 +193,7 @@ func (r *Relay) tick() {
 	status, head := r.follower.Status(), &r.heads[r.ticks%TermRounds]
 	r.behind, *head = status.Applied < *head, status.Head
 	r.ticks++
+	r.demand.blockBytes[r.ticks%TermRounds] = 0
 	if r.synced {
 		g.prepare()
 	}

@@ -22,6 +22,9 @@ const (
 	holdTerms = 16
 	// outlierShare is the part of the relays that can lengthen the round, as a divisor. Fewer relays stand aside.
 	outlierShare = 4
+	// busyRoundBytes is the size of a round's blocks from which queues are due to the ledger, and not to PAG's fixed
+	// costs. A longer round then carries a larger burst, so it would only add delay.
+	busyRoundBytes = roundBytes / 4
 )
 
 // roundClaims holds the latest ROUND-LENGTH of each agent.
@@ -48,6 +51,16 @@ type demand struct {
 	// floor is twice the latest round that was too short, and counts until floorTill.
 	floor     time.Duration
 	floorTill protocols.Time
+	// blockBytes holds the size of the applied blocks in each of the latest rounds.
+	blockBytes [TermRounds]int
+}
+
+func (d *demand) ledgerIsBusy() bool {
+	sum := 0
+	for _, n := range d.blockBytes {
+		sum += n
+	}
+	return sum >= busyRoundBytes*TermRounds
 }
 
 // sendDemand tells the agents the shortest round that suits this relay. A delay counts once it has been measured
@@ -84,6 +97,9 @@ func (r *Relay) noteQueue(monitor protocols.NodeID, roundTrip time.Duration) {
 
 func (r *Relay) demandLongerRound() {
 	g, d := &r.gossip, &r.demand
+	if d.ledgerIsBusy() {
+		return
+	}
 	d.floor = min(2*g.tier.round, g.tier.maxRound)
 	d.floorTill = g.env.Now().Add(congestionTerms * TermRounds * d.floor)
 }

@@ -72,6 +72,17 @@ func TestRoundGrowsOnThinLinks(t *testing.T) {
 	require.Greater(t, w.reports[0].Round, w.round)
 }
 
+func TestRoundDoesNotGrowForTheBurstsOfABusyLedger(t *testing.T) {
+	for opBytes, grows := range map[int]bool{16: true, 200_000: false} {
+		w := newWorld(t, setup{relays: 5, maxRound: longestRound, opBytes: opBytes})
+		w.runTo(3, 0)
+		relays := w.tier().relays
+		w.inject(netsim.Fault{Kind: netsim.FaultDelay, Delay: w.round / 8, Peers: relays}, relays...)
+		w.runTo(5, 0)
+		require.Equal(t, grows, w.reports[0].Round > w.round, "operations of %d bytes", opBytes)
+	}
+}
+
 func TestFalseClaimsCannotInflateRounds(t *testing.T) {
 	for _, tc := range []struct {
 		faulty      protocols.Group

@@ -35,6 +35,7 @@ type setup struct {
 	way      string
 	seed     uint64
 	block    int64
+	opBytes  int
 	real     bool
 	proveAge bool
 	clocks   map[protocols.NodeID]time.Duration
@@ -90,7 +91,7 @@ func newWorld(t *testing.T, s setup) *world {
 	tier := w.tier()
 	w.World = cluster.New(t, cluster.Setup{
 		Entry: entry, F: f, Clients: 1, PerClient: 1 << 20, Seed: s.seed, Options: map[string]int64{"block": cmp.Or(s.block, 2)},
-		Readers: slices.Concat(tier.agents, tier.relays),
+		Readers: slices.Concat(tier.agents, tier.relays), OpBytes: s.opBytes,
 		Config: func(c *netsim.Config) {
 			types := MessageTypes()
 			for _, mt := range c.Table.Types() {
