@@ -277,7 +277,7 @@ func (r *verifier) newEvidenceBuffermap(k *KeyResponse, s *Serve, owned []*Updat
 	e := &evidenceBuffermap{verifier: r, response: k, byIndex: make(map[uint32]*Update)}
 	size := r.Buffermap.EntrySize()
 	for _, place := range s.buffermapIndices() {
-		if int64(place+1)*int64(size) > int64(len(k.Owned)) {
+		if (int64(place)+1)*int64(size) > int64(len(k.Owned)) {
 			continue
 		}
 		if len(owned) == 0 || owned[0] == nil || !r.isAuthentic(owned[0]) ||

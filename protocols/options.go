@@ -4,6 +4,7 @@ package protocols
 
 import (
 	"fmt"
+	"math"
 	"sort"
 	"strings"
 	"time"
@@ -156,8 +157,8 @@ func (o Options) get(name string) int64 {
 }
 
 // Int returns an integer option. Reading an undeclared option panics: it is a
-// programming error.
-func (o Options) Int(name string) int { return int(o.get(name)) }
+// programming error. On 32-bit platforms, larger values become math.MaxInt.
+func (o Options) Int(name string) int { return int(min(o.get(name), math.MaxInt)) }
 
 // Duration returns a duration option.
 func (o Options) Duration(name string) time.Duration { return time.Duration(o.get(name)) }

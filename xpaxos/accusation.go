@@ -3,6 +3,7 @@
 package xpaxos
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,7 +34,7 @@ func AccusationName(kind uint8) string {
 // prepareAt returns the prepare log entry for a slot, or nil.
 func (m *ViewChange) prepareAt(seq uint64) *Chosen {
 	i, ok := slices.BinarySearchFunc(m.Prepares, seq, func(c Chosen, seq uint64) int {
-		return int(int64(c.Seq) - int64(seq))
+		return cmp.Compare(int64(c.Seq-seq), 0)
 	})
 	if !ok {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -414,8 +415,12 @@ func TestVerify(t *testing.T) {
 
 // TestTooLargeRecord is refused when it is written, not when it is read.
 func TestTooLargeRecord(t *testing.T) {
+	if math.MaxInt <= MaxBody {
+		t.Skip("no slice is that large on a 32-bit platform")
+	}
 	l, _ := open(t, filepath.Join(t.TempDir(), "log"), Options{})
-	huge, err := syscall.Mmap(-1, 0, MaxBody+1, syscall.PROT_READ, syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
+	huge, err := syscall.Mmap(-1, 0, min(MaxBody+1, math.MaxInt), syscall.PROT_READ,
+		syscall.MAP_ANON|syscall.MAP_PRIVATE|syscall.MAP_NORESERVE)
 	require.NoError(t, err)
 	require.ErrorContains(t, l.Wait(l.AppendOwned(Record{Path: "a", Kind: Sync, Body: huge})), "a record has 2147483649 bytes; at most 2147483648 are allowed")
 	require.ErrorContains(t, l.Close(), "2147483649")

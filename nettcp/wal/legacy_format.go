@@ -190,7 +190,7 @@ func formerGroup(data []byte, at, sumFrom int) (list []indexed, end int, ok bool
 		if kind == frameCommit {
 			return list, at + formerFrame, len(list) > 0 && crc32.Checksum(data[sumFrom:at], castagnoli) == uint32(n)
 		}
-		if kind != frameEntry && kind != frameIndex || n > len(data)-at-formerFrame {
+		if kind != frameEntry && kind != frameIndex || n < 0 || n > len(data)-at-formerFrame {
 			break
 		}
 		if kind == frameEntry {

@@ -78,7 +78,7 @@ func next(b []byte) (r Record, rest []byte, err error) {
 		return r, nil, errRecord
 	}
 	size, path := int(binary.BigEndian.Uint32(b)), int(b[8])
-	if len(b)-recordHeader-path < size {
+	if size < 0 || len(b)-recordHeader-path < size { // negative if int has 32 bits
 		return r, nil, errRecord
 	}
 	r.Kind, r.Lane, r.Tag = Kind(b[4]), b[5], protocols.Tag(binary.BigEndian.Uint16(b[6:]))

@@ -154,7 +154,7 @@ func readGroup(b []byte, s salt) (g group, size int, ok bool) {
 		return g, 0, false
 	}
 	n := int(binary.BigEndian.Uint32(b[4:]))
-	if n > len(b)-groupHeader {
+	if n < 0 || n > len(b)-groupHeader { // negative if int has 32 bits
 		return g, 0, false
 	}
 	g = group{

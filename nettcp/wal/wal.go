@@ -164,8 +164,8 @@ func (l *Log) add(r Record, owned bool) uint64 {
 	if r.State != nil {
 		r.State.end()
 	}
-	if n := len(r.Body); n > MaxBody {
-		l.breakOff(fmt.Errorf("wal: %s: a record has %d bytes; at most %d are allowed", l.root, n, MaxBody))
+	if n := int64(len(r.Body)); n > MaxBody {
+		l.breakOff(fmt.Errorf("wal: %s: a record has %d bytes; at most %d are allowed", l.root, n, int64(MaxBody)))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -116,6 +116,7 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 			require.True(t, bytes.Equal(want, got))
 
 			from := &Transfer{env: env}
+			require.NoError(t, from.SendState(1, 1<<31, 5, digest, s), "beyond a 32-bit int")
 			for chunk := 0; chunk*chunkSize < len(want); chunk += chunksPerFetch {
 				require.NoError(t, from.SendState(1, uint32(chunk), 5, digest, s))
 			}

@@ -55,6 +55,7 @@ func (t *Transfer) SendState(to protocols.NodeID, first uint32, slot uint64, dig
 		t.env.Send(to, &StateChunk{Slot: slot, Digest: digest, Chunks: uint32(total)})
 		return nil
 	}
+	first = min(first, uint32(total)) // the peer's value may overflow a 32-bit int
 	end := min(total, int(first)+chunksPerFetch)
 	if end > int(first)+1 && t.failpoints.Hit(&pointSendOnlyFirstChunk) {
 		end = int(first) + 1

@@ -65,7 +65,7 @@ func (a *App) Apply(op []byte, _ protocols.Verify) []byte {
 		a.log.Apply(write{})
 		return Output{Status: Malformed}.encode()
 	}
-	if int(in.Key) >= len(a.values) {
+	if int64(in.Key) >= int64(len(a.values)) {
 		a.log.Apply(write{})
 		return Output{Status: NoKey}.encode()
 	}
@@ -93,7 +93,7 @@ func (a *App) Query(q []byte) []byte {
 	switch {
 	case err != nil || in.Kind != Get:
 		return Output{Status: Malformed}.encode()
-	case int(in.Key) >= len(a.values):
+	case int64(in.Key) >= int64(len(a.values)):
 		return Output{Status: NoKey}.encode()
 	}
 	return Output{Previous: a.values[in.Key]}.encode()

@@ -27,8 +27,8 @@ func NewGenerator(size, first, clients int, seed1, seed2 uint64) (*Generator, er
 	if size < 0 || size > protocols.MaxOperation {
 		return nil, fmt.Errorf("request of %d bytes; allowed is 0 to %d", size, protocols.MaxOperation)
 	}
-	if first < 0 || first > math.MaxUint32-clients {
-		return nil, fmt.Errorf("the first of %d clients is %d; allowed is 0 to %d", clients, first, math.MaxUint32-clients)
+	if limit := math.MaxUint32 - int64(clients); first < 0 || int64(first) > limit {
+		return nil, fmt.Errorf("the first of %d clients is %d; allowed is 0 to %d", clients, first, limit)
 	}
 	g := &Generator{first: uint32(first), size: size, counts: make([]uint64, clients), fill: make([]byte, size)}
 	r := rand.NewPCG(seed1, seed2)

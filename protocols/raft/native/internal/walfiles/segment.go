@@ -45,7 +45,7 @@ func frame(data []byte, at int) (kind uint8, value uint32, next int, ok bool) {
 		return 0, 0, 0, false
 	case kind == segment.FrameCommit:
 	case kind == segment.FrameEntry || kind == segment.FrameIndex:
-		next += (int(value) + 7) &^ 7
+		next += (int(min(int64(value), int64(len(data)))) + 7) &^ 7
 	default:
 		return 0, 0, 0, false
 	}
