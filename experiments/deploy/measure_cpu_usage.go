@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
@@ -98,19 +97,4 @@ func judge(r *result.Result, x *result.Real, a, b *machineTime) {
 			"a control group stopped the processes in %d periods of the window, for %v in all threads together; none is allowed: raise its limit (cpu.max, or --cpus of the container), or lower the load",
 			n, (b.throttling.Time-a.throttling.Time).Round(time.Millisecond)))
 	}
-}
-
-// fileSystem returns the file system type of a directory, or "" if it is not in fileSystems.
-func fileSystem(dir string) string {
-	var st syscall.Statfs_t
-	if dir == "" || syscall.Statfs(dir, &st) != nil {
-		return ""
-	}
-	return fileSystems[int64(st.Type)]
-}
-
-// fileSystems maps the magic numbers of statfs to names.
-var fileSystems = map[int64]string{
-	0xef53: "ext4", 0x58465342: "xfs", 0x9123683e: "btrfs", 0x01021994: "tmpfs", 0x858458f6: "ramfs",
-	0x794c7630: "overlayfs", 0x6969: "nfs", 0x2fc12fc1: "zfs", 0xf2f52010: "f2fs", 0x65735546: "fuse",
 }

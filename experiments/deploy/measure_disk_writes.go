@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // written returns the bytes that a replica's process has written to disk, or -1 if the process is not running here or
@@ -19,7 +20,7 @@ func (c *testbed) written(i int) int64 {
 	if err != nil || p.pid == 0 {
 		return -1
 	}
-	if kind := fileSystem(c.Path(ReplicaName(i))); kind == "tmpfs" || kind == "ramfs" {
+	if kind := disk.FileSystem(c.Path(ReplicaName(i))); kind == "tmpfs" || kind == "ramfs" {
 		return -1
 	}
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.pid))

@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -208,7 +209,7 @@ func (d *drive) real(r *result.Result, p *played) {
 		switch {
 		case i == 0:
 			if x.Fsync = f.fsync; !f.elsewhere {
-				x.LogFS = fileSystem(f.data)
+				x.LogFS = disk.FileSystem(f.data)
 			}
 		case x.Fsync != f.fsync:
 			x.Fsync = "mixed"
@@ -219,7 +220,7 @@ func (d *drive) real(r *result.Result, p *played) {
 	}
 	if d.c.machines != nil {
 		what, logs := d.c.machines.About()
-		x.LogFS = fileSystems[logs]
+		x.LogFS = disk.FileSystemName(logs)
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
 	judge(r, x, &p.from.machine, &p.to.machine)

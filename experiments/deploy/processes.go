@@ -21,6 +21,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/system/platform"
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -98,25 +100,21 @@ func find(dir string) (process, error) {
 	if err != nil || pid < 2 {
 		return p, fmt.Errorf("%s contains %q, which is not a process id; remove the file once the replica is down", filepath.Join(dir, pidFile), data)
 	}
-	p.pid = pid
-	for {
-		line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
-		if err == nil && len(line) == 0 && !p.dead() { // it has just been started, and has no arguments for a moment
-			time.Sleep(time.Millisecond)
-			continue
-		}
-		if err != nil || !p.is(line) {
-			p.pid = 0 // another process has the number by now
-		}
-		return p, nil
+	if p.pid = pid; !p.daemon().Running() {
+		p.pid = 0
 	}
+	return p, nil
 }
 
-func (p *process) signal(s syscall.Signal) error { return syscall.Kill(p.pid, s) }
+func (p *process) daemon() proc.Daemon {
+	return proc.Daemon{PID: p.pid, PIDFile: filepath.Join(p.dir, pidFile), Matches: p.is}
+}
+
+func (p *process) signal(s syscall.Signal) error { return p.daemon().Signal(s) }
 
 // gone waits until the process has ended and holds no port, file or lock any more.
 func (p *process) gone(ctx context.Context) error {
-	for !p.dead() {
+	for !p.daemon().Exited() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -124,23 +122,6 @@ func (p *process) gone(ctx context.Context) error {
 		}
 	}
 	return nil
-}
-
-// dead reports whether the process has ended, or another one has its number by now.
-func (p *process) dead() bool {
-	state, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.pid))
-	if err != nil {
-		return true
-	}
-	if i := strings.LastIndex(string(state), ") "); i >= 0 && strings.HasPrefix(string(state)[i+2:], "Z") {
-		// Its parent has not waited for it yet. Its first thread may be gone before the others, which still
-		// hold its files open.
-		tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", p.pid))
-		return err != nil || len(tasks) == 1
-	}
-	// A dying process loses its arguments before its files.
-	line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", p.pid))
-	return err != nil || len(line) > 0 && !p.is(line)
 }
 
 // is reports whether a command line is that of the process of this replica.
@@ -187,6 +168,9 @@ const threads = "GOMAXPROCS"
 func (c *Cluster) Start(i int, daemon string) (int, error) { return c.start(ReplicaName(i), daemon) }
 
 func (c *Cluster) start(name, daemon string) (int, error) {
+	if err := platform.Require(platform.Replicas, "starting a node"); err != nil {
+		return 0, exit.Wrap(exit.Usage, err)
+	}
 	p, err := c.named(name)
 	if err != nil || p.pid != 0 {
 		return p.pid, err
@@ -214,13 +198,10 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 			cmd.Args, cmd.Stdin = append(cmd.Args, node.WithParent), o.parent
 		}
 	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that Ctrl-C does not reach it
-	err = cmd.Start()
-	if err = errors.Join(err, out.Close()); err != nil {
+	if err := errors.Join(proc.Start(cmd, filepath.Join(dir, pidFile)), out.Close()); err != nil {
 		return 0, err
 	}
-	go func() { _ = cmd.Wait() }() // without this it would stay as a zombie
-	return cmd.Process.Pid, os.WriteFile(filepath.Join(dir, pidFile), []byte(strconv.Itoa(cmd.Process.Pid)+"\n"), 0o644)
+	return cmd.Process.Pid, nil
 }
 
 // elsewhere reports whether a replica runs on another machine, by the name in its address.
@@ -366,7 +347,7 @@ func (c *Cluster) Down(ctx context.Context, purge bool) error {
 		return err
 	}
 	for _, name := range names {
-		if err := os.Remove(filepath.Join(c.Path(name), pidFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := proc.RemovePIDFile(filepath.Join(c.Path(name), pidFile)); err != nil {
 			return err
 		}
 	}
@@ -388,7 +369,7 @@ func (c *Cluster) finish(ctx context.Context, running []process) error {
 
 // stop asks a process to end.
 func (p *process) stop() error {
-	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGCONT} { // a paused process handles SIGTERM only when it continues
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, proc.SIGCONT} { // a paused process handles SIGTERM only when it continues
 		if err := p.signal(sig); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return err
 		}
@@ -488,16 +469,16 @@ func (c *Cluster) fault(kind, name, daemon string) error {
 	}
 	switch kind {
 	case Kill:
-		if err := p.signal(syscall.SIGKILL); err != nil {
+		if err := p.signal(syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 			return err
 		}
 		end, cancel := context.WithTimeout(context.Background(), node.Stopping)
 		defer cancel()
 		return p.gone(end)
 	case Pause:
-		return p.signalAndLeave(syscall.SIGSTOP, "up")
+		return p.signalAndLeave(proc.SIGSTOP, "up")
 	default:
-		return p.signalAndLeave(syscall.SIGCONT, "paused")
+		return p.signalAndLeave(proc.SIGCONT, "paused")
 	}
 }
 

@@ -6,14 +6,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -83,23 +79,14 @@ func (c *Cluster) status(ctx context.Context, i int, timeout time.Duration) (Sta
 
 // look reads state and memory of the process.
 func (p *process) look() (state string, rss int64) {
-	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.pid))
-	if err != nil {
+	switch s, running := p.daemon().Status(); {
+	case !running:
 		return "down", 0
+	case s.Paused:
+		return "paused", s.RSSBytes >> 20
+	default:
+		return "up", s.RSSBytes >> 20
 	}
-	state = "up"
-	for line := range strings.Lines(string(data)) {
-		f := strings.Fields(line)
-		switch {
-		case len(f) > 1 && f[0] == "State:" && f[1] == "T":
-			state = "paused"
-		case len(f) > 1 && f[0] == "VmRSS:":
-			if kb, err := strconv.ParseInt(f[1], 10, 64); err == nil {
-				rss = kb >> 10
-			}
-		}
-	}
-	return state, rss
 }
 
 // ask reads the replica's own report.

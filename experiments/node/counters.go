@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strconv"
 	"sync"
-	"syscall"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -69,13 +69,7 @@ func (c *Counters) Count(s *nettcp.Stats) {
 }
 
 // CPUTime is how long this process has had a core so far, in ns.
-func CPUTime() int64 {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0 // it cannot fail for the process itself
-	}
-	return u.Utime.Nano() + u.Stime.Nano()
-}
+func CPUTime() int64 { return int64(proc.CPUTime()) }
 
 // witness keeps the records by which a replica can be compared with others.
 type witness struct {

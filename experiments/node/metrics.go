@@ -13,13 +13,13 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	vm "github.com/VictoriaMetrics/metrics"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -266,9 +266,8 @@ func (m *metrics) storage(x exposition) {
 	for _, kind := range slices.Sorted(maps.Keys(damage)) {
 		x.add("storage_damage_total", damage[kind], "kind", kind)
 	}
-	var s syscall.Statfs_t
-	known := m.about.data != "" && syscall.Statfs(m.about.data, &s) == nil
-	free, size := space(&s)
+	free, size, err := disk.Space(m.about.data)
+	known := err == nil
 	x.family("data_free_bytes", "gauge", "bytes available to the replica on the data file system")
 	if known {
 		x.add("data_free_bytes", free)
@@ -285,13 +284,6 @@ func (m *metrics) storage(x exposition) {
 			x.date("certificate_expiry_timestamp_seconds", a.NotAfter, "kind", "authority")
 		}
 	}
-}
-
-// space returns how many bytes of a file system are left for the replica, and how many there are. What is reserved for the
-// system, by some a large part, counts for neither, as in df: a disk would seem almost full that is half empty.
-func space(s *syscall.Statfs_t) (free, size uint64) {
-	free = uint64(s.Bavail)
-	return free * uint64(s.Bsize), (uint64(s.Blocks) - uint64(s.Bfree) + free) * uint64(s.Bsize)
 }
 
 // readings writes what the host measures.

@@ -4,7 +4,6 @@ package node
 
 import (
 	"net/http/httptest"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -33,11 +32,4 @@ func TestMetrics(t *testing.T) {
 	} {
 		require.Contains(t, w.Body.String(), want+"\n")
 	}
-}
-
-// Blocks that are reserved for the system make no disk seem full.
-func TestSpaceWithoutReserves(t *testing.T) {
-	free, size := space(&syscall.Statfs_t{Bsize: 4096, Blocks: 1000, Bfree: 700, Bavail: 100})
-	require.EqualValues(t, 100*4096, free)
-	require.EqualValues(t, 400*4096, size)
 }

@@ -4,6 +4,7 @@ package remote
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,8 +14,9 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/system/proc"
 )
 
 // shell runs scripts on a machine, over one connection that they share.
@@ -23,12 +25,14 @@ type shell struct {
 	config      string // file for ssh -F, "" for that of the user
 	control     string // socket of the shared connection
 	sudo        bool   // needed to be root
+	// keepalive is the interval of SSH keepalives in seconds, 15 by default. Three unanswered ones end the connection.
+	keepalive int
 }
 
 // command returns a call of ssh that runs a script with arguments.
 func (s *shell) command(ctx context.Context, script string, args ...string) *exec.Cmd {
 	options := []string{
-		"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=15",
+		"-T", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", fmt.Sprint("ServerAliveInterval=", cmp.Or(s.keepalive, 15)),
 		"-o", "ControlMaster=auto", "-o", "ControlPersist=60", "-o", "ControlPath=" + s.control,
 	}
 	if s.config != "" {
@@ -42,7 +46,7 @@ func (s *shell) command(ctx context.Context, script string, args ...string) *exe
 		command = "sudo -n " + command
 	}
 	cmd := exec.CommandContext(ctx, "ssh", append(options, "--", s.destination, command)...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C reaches this process only, which knows what to leave behind
+	proc.Detach(cmd) // Ctrl-C reaches this process only, which knows what to leave behind
 	return cmd
 }
 

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/system/platform"
 )
 
 // LinkedRevision may be set at build time:
@@ -103,7 +105,7 @@ func (h *Host) Usable() int64 {
 	if group, err := strconv.ParseInt(h.CgroupMem, 10, 64); err == nil && group > 0 && (limit == 0 || group < limit) {
 		limit = group
 	}
-	return limit / 4 * 3
+	return min(limit/4*3, math.MaxInt) // a 32-bit process cannot address all memory of a large board
 }
 
 // Environment is the same for all cells of a process.
@@ -243,7 +245,8 @@ func discoverBuild() Build {
 
 // discoverHost describes the machine. memoryLimit is the limit of this process's control group in bytes, or 0.
 func discoverHost(memoryLimit int64) Host {
-	h := Host{Cores: cgroup.Cores()}
+	hardware := platform.ReadHardware()
+	h := Host{CPU: hardware.CPU, Cores: cgroup.Cores(), MemoryBytes: hardware.MemoryBytes, Kernel: hardware.Kernel}
 	first := func(path string) string {
 		data, err := os.ReadFile(path)
 		if err != nil {
@@ -252,19 +255,6 @@ func discoverHost(memoryLimit int64) Host {
 		line, _, _ := strings.Cut(strings.TrimSpace(string(data)), "\n")
 		return line
 	}
-	field := func(path, key string) string {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return ""
-		}
-		for _, line := range strings.Split(string(data), "\n") {
-			k, v, ok := strings.Cut(line, ":")
-			if ok && strings.TrimSpace(k) == key {
-				return strings.TrimSpace(v)
-			}
-		}
-		return ""
-	}
 	number := func(s string) int64 {
 		v, err := strconv.ParseInt(s, 10, 64)
 		if err != nil {
@@ -272,12 +262,6 @@ func discoverHost(memoryLimit int64) Host {
 		}
 		return v
 	}
-	h.CPU = field("/proc/cpuinfo", "model name")
-	if h.CPU == "" {
-		h.CPU = strings.TrimRight(first("/proc/device-tree/model"), "\x00")
-	}
-	h.MemoryBytes = number(strings.TrimSuffix(field("/proc/meminfo", "MemTotal"), " kB")) * 1024
-	h.Kernel = first("/proc/sys/kernel/osrelease")
 	const freq = "/sys/devices/system/cpu/cpu0/cpufreq/"
 	h.Governor = first(freq + "scaling_governor")
 	h.MinKHz, h.MaxKHz = number(first(freq+"scaling_min_freq")), number(first(freq+"scaling_max_freq"))

@@ -9,7 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"github.com/edgebft/edgebft/internal/system/proc"
 )
 
 // Leftover is a cell that a process did not finish.
@@ -59,7 +60,7 @@ func (l *Leftover) judge(name, host string) {
 		_, l.Alive = ours.Load(name)
 		return
 	}
-	l.Alive = l.Foreign || processAlive(l.PID)
+	l.Alive = l.Foreign || proc.Exists(l.PID)
 }
 
 // writer reads the name of a temporary directory.
@@ -72,11 +73,6 @@ func writer(name string) (l Leftover, ok bool) {
 	_, l.Host, _ = strings.Cut(rest, "-")
 	l.PID, _ = strconv.Atoi(pid)
 	return l, true
-}
-
-func processAlive(pid int) bool {
-	err := syscall.Kill(pid, 0)
-	return pid > 0 && (err == nil || errors.Is(err, syscall.EPERM))
 }
 
 // RemoveDead removes the unfinished cells of dead processes and returns their number.

@@ -5,6 +5,7 @@ package store
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -92,7 +93,8 @@ func (s *Store) addModelDir(x *Suite) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
 	if err := os.Symlink(filepath.Join("..", cellsDir), filepath.Join(tmp, cellsDir)); err != nil {
-		return failed(err)
+		return failed(fmt.Errorf("keeping the results of another model version needs a symbolic link "+
+			"(on Windows, enable Developer Mode or use another --results directory): %w", err))
 	}
 	if err := At(tmp).WriteSuite(*x); err != nil {
 		return err

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
@@ -149,11 +148,11 @@ func (p *Pending) commit(out *result.Outcome, state result.State, reason string,
 // in the meantime stays, and is ErrExists.
 func (p *Pending) place() error {
 	final := p.store.CellDir(p.Manifest.Cell)
-	err := os.Rename(p.dir, final)
-	switch {
-	case errors.Is(err, syscall.EEXIST) || errors.Is(err, syscall.ENOTEMPTY):
-		return ErrExists
-	case err != nil:
+	if err := disk.Rename(p.dir, final); err != nil {
+		// Windows reports an existing directory as a denied access.
+		if info, missing := os.Lstat(final); errors.Is(err, fs.ErrExist) || missing == nil && info.IsDir() {
+			return ErrExists
+		}
 		return failed(err)
 	}
 	return syncDir(filepath.Dir(final))
@@ -213,7 +212,7 @@ func (s *Store) supersede(path, name string) error {
 		}
 		to = base + "-" + strconv.Itoa(i)
 	}
-	if err := os.Rename(path, to); err != nil {
+	if err := disk.Rename(path, to); err != nil {
 		return failed(err)
 	}
 	return syncDir(dir)
@@ -283,16 +282,7 @@ func syncFile(path string) error {
 }
 
 func syncDir(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return failed(err)
-	}
-	err = f.Sync()
-	// Some file systems cannot sync a directory; the rename is still atomic.
-	if errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOTSUP) {
-		err = nil
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
+	if err := disk.SyncDir(path); err != nil {
 		return failed(err)
 	}
 	return nil

@@ -9,11 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sort"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
+
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // Names of files in a cell.
@@ -58,7 +60,7 @@ type Store struct {
 
 // failed wraps an error of the store, with advice for a full disk.
 func failed(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if disk.Full(err) {
 		return fmt.Errorf("result store: %w; free disk space and run the same command again: recorded cells are kept", err)
 	}
 	return fmt.Errorf("result store: %w", err)
@@ -128,8 +130,11 @@ func isID(s string) bool {
 }
 
 // MarkLatest points results/latest to this suite. A file or directory of that
-// name that is no link is left alone.
+// name that is no link is left alone. It does nothing on Windows, where symbolic links need a privilege.
 func (s *Store) MarkLatest() error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
 	link := filepath.Join(filepath.Dir(s.Dir), "latest")
 	info, err := os.Lstat(link)
 	if err == nil && info.Mode()&fs.ModeSymlink == 0 {

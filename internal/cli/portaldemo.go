@@ -25,6 +25,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal"
 )
@@ -112,7 +113,7 @@ func demo(ctx context.Context, c *common, dir string, flags demoFlags) (err erro
 		return err
 	}
 	defer lock.Close()
-	if errors.Is(syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK) {
+	if errors.Is(disk.TryLock(lock), disk.ErrLocked) {
 		return fmt.Errorf("the demo in %s is already running; stop it, or use another directory and --listen address", dir)
 	}
 	if flags.lan {

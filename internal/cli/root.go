@@ -4,6 +4,7 @@ package cli
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +19,9 @@ func command(c *common) *cobra.Command {
 		Use: "edgebft", Short: "simulate, test and deploy BFT consensus protocols for edge clusters",
 		Long: "BFT consensus research framework and simulator for the edge.\n\nExit codes:\n" + exitCodes(), SilenceUsage: true, SilenceErrors: true,
 		Version: lab.Program().String(),
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			return exit.Wrap(exit.Usage, checkPlatform(runtime.GOOS, cmd))
+		},
 	}
 	root.SetVersionTemplate("edgebft {{.Version}}\n")
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -54,8 +55,11 @@ type Going struct {
 	Faults   []string
 }
 
-// maxSocket is the maximum length of a socket's path, in bytes.
-const maxSocket = 107
+// maxSocket is the maximum length of a socket's path, in bytes, on macOS. Linux allows 107.
+const maxSocket = 103
+
+// descriptorDir lists the open files of this process on Linux. Tests replace it.
+var descriptorDir = "/proc/self/fd"
 
 // OpenControl shapes the links of a process, now and after every change of network.yaml. Call it before the host
 // starts, so that no message is sent unshaped. dir is the directory of the process, and self is its first node.
@@ -82,8 +86,8 @@ func OpenControl(c *Cluster, h *nettcp.Host, self protocols.NodeID, dir string, 
 	return x, nil
 }
 
-// withSocket calls f with a path of the control socket that fits maxSocket. If the real path is too long, it opens the
-// directory and uses a path below /proc/self/fd.
+// withSocket calls f with a path of the control socket that fits maxSocket. If the real path is too long, it reaches
+// the directory through descriptorDir, which needs no writable /tmp, or else through a temporary symbolic link.
 func withSocket(dir string, f func(name string) error) error {
 	path, err := filepath.Abs(filepath.Join(dir, ControlFile))
 	if err != nil {
@@ -92,16 +96,19 @@ func withSocket(dir string, f func(name string) error) error {
 	if len(path) <= maxSocket {
 		return f(path)
 	}
-	d, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	if err = f(fmt.Sprintf("/proc/self/fd/%d/%s", d.Fd(), ControlFile)); err != nil && !errors.Is(err, syscall.ECONNREFUSED) {
-		if _, missing := os.Stat("/proc/self/fd"); missing != nil {
-			err = fmt.Errorf("the socket path %s has %d bytes; the maximum on this system is %d: move the cluster to a directory with a shorter path (%w)", path, len(path), maxSocket, err)
+	if _, err := os.Stat(descriptorDir); err == nil {
+		d, err := os.Open(filepath.Dir(path))
+		if err != nil {
+			return err
 		}
+		return errors.Join(f(fmt.Sprintf("%s/%d/%s", descriptorDir, d.Fd(), ControlFile)), d.Close())
 	}
-	return errors.Join(err, d.Close())
+	link := "/tmp/edgebft-" + rand.Text() // TMPDIR is long on macOS
+	if err := os.Symlink(filepath.Dir(path), link); err != nil {
+		return fmt.Errorf("the socket path %s has %d bytes; the maximum on this system is %d: "+
+			"move the cluster to a directory with a shorter path (%v)", path, len(path), maxSocket, err)
+	}
+	return errors.Join(f(filepath.Join(link, ControlFile)), os.Remove(link))
 }
 
 func (x *Control) listen(dir string) (ln net.Listener, err error) {

@@ -9,11 +9,11 @@ import (
 	"math"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -121,11 +121,11 @@ func (s *Store) shouldCompact(size int64) bool {
 }
 
 func freeBytes(path string) int64 {
-	var stat syscall.Statfs_t
-	if syscall.Statfs(path, &stat) != nil {
+	free, _, err := disk.Space(path)
+	if err != nil {
 		return math.MaxInt64
 	}
-	return int64(stat.Bavail) * int64(stat.Bsize)
+	return int64(free)
 }
 
 // Close leaves a snapshot without a log, so that another release need not execute the requests again.

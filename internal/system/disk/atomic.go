@@ -44,7 +44,7 @@ func writeAtomic(path string, o AtomicOptions, write func(io.Writer) error, sync
 		err = sync(f)
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(temp, path)
+		err = Rename(temp, path)
 	}
 	if err != nil {
 		return errors.Join(err, os.Remove(temp))
@@ -52,7 +52,17 @@ func writeAtomic(path string, o AtomicOptions, write func(io.Writer) error, sync
 	if o.NoSync {
 		return nil
 	}
-	d, err := os.Open(cmp.Or(dir, "."))
+	return syncDir(cmp.Or(dir, "."), sync)
+}
+
+// SyncDir makes the names in a directory durable, if the system can sync directories.
+func SyncDir(path string) error { return syncDir(path, (*os.File).Sync) }
+
+func syncDir(path string, sync func(*os.File) error) error {
+	if !canSyncDir {
+		return nil
+	}
+	d, err := os.Open(path)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 )
 
 // ErrLocked says that another process has a file.
@@ -18,12 +17,17 @@ func Lock(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	if errors.Is(err, syscall.EWOULDBLOCK) {
-		err = ErrLocked
-	}
-	if err != nil {
+	if err := TryLock(f); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
 	}
 	return f, nil
 }
+
+// TryLock locks an open file exclusively until it is closed, or returns ErrLocked. The lock is advisory.
+func TryLock(f *os.File) error { return lock(f, lockExclusive|lockNoWait) }
+
+// WaitLock is like TryLock, but waits for the lock.
+func WaitLock(f *os.File) error { return lock(f, lockExclusive) }
+
+// TryLockShared is like TryLock, but conflicts only with exclusive locks.
+func TryLockShared(f *os.File) error { return lock(f, lockShared|lockNoWait) }

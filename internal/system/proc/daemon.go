@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package proc hides how operating systems start, identify and signal processes.
+//
+// A daemon outlives the command that starts it, so later commands find it through a pid file. The system may have
+// reused that id. Where /proc exists, the process's arguments identify it. Elsewhere a lock on the pid file does: the
+// daemon inherits the locked descriptor, and the kernel releases the lock when the daemon exits.
+package proc
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+// pausedSuffix names the file, next to the pid file, that marks a paused daemon on systems without /proc.
+const pausedSuffix = ".paused"
+
+// Daemon is a process with a pid file.
+type Daemon struct {
+	PID     int
+	PIDFile string
+	// Matches reports whether a list of NUL-terminated arguments belongs to this daemon.
+	Matches func(args []byte) bool
+}
+
+// Start starts a detached daemon and writes its pid file. After an error, no process is left.
+func Start(cmd *exec.Cmd, pidFile string) error {
+	if err := RemovePIDFile(pidFile); err != nil {
+		return err
+	}
+	// The file gets its name only when it is locked and complete.
+	f, err := os.OpenFile(fmt.Sprintf("%s.%d.tmp", pidFile, os.Getpid()), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name())
+	defer f.Close()
+	if !hasProcFS() {
+		if err := disk.TryLock(f); err != nil {
+			return fmt.Errorf("cannot lock %s: %w; use a directory on a local disk", pidFile, err)
+		}
+		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
+	}
+	Detach(cmd)
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	go func() { _ = cmd.Wait() }() // reaps the zombie
+	if _, err = fmt.Fprintln(f, cmd.Process.Pid); err == nil {
+		err = os.Rename(f.Name(), pidFile)
+	}
+	if err != nil {
+		return errors.Join(err, cmd.Process.Kill())
+	}
+	return nil
+}
+
+// RemovePIDFile removes the files of a daemon that has exited, if they exist.
+func RemovePIDFile(path string) error { return errors.Join(remove(path), remove(path+pausedSuffix)) }
+
+func remove(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Running reports whether PID identifies the daemon.
+func (d Daemon) Running() bool {
+	if !hasProcFS() {
+		return d.holdsLock() || d.Matches(sysctlArgs(d.PID)) // daemons of older releases hold no lock
+	}
+	for {
+		args, err := readProcFS(d.PID, "cmdline")
+		if err != nil || len(args) > 0 || d.Exited() {
+			return err == nil && d.Matches(args)
+		}
+		time.Sleep(time.Millisecond) // a process has no arguments for a moment while it starts or exits
+	}
+}
+
+// Exited reports whether the daemon has exited and closed its files.
+func (d Daemon) Exited() bool {
+	if !hasProcFS() {
+		return !d.Running()
+	}
+	if isZombie(d.PID) {
+		return true
+	}
+	args, err := readProcFS(d.PID, "cmdline")
+	return err != nil || len(args) > 0 && !d.Matches(args) // an exiting process loses its arguments before its files
+}
+
+func (d Daemon) holdsLock() bool {
+	f, err := os.Open(d.PIDFile)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	text, err := io.ReadAll(f)
+	current := err == nil && strings.TrimSpace(string(text)) == strconv.Itoa(d.PID) // not that of a successor
+	return current && errors.Is(disk.TryLockShared(f), disk.ErrLocked)
+}
+
+// Signal sends a signal, or returns syscall.ESRCH if the daemon has exited.
+func (d Daemon) Signal(s syscall.Signal) error {
+	if d.PID < 2 || d.Exited() {
+		return syscall.ESRCH
+	}
+	if err := kill(d.PID, s); err != nil || hasProcFS() {
+		return err
+	}
+	switch s {
+	case SIGSTOP:
+		return os.WriteFile(d.PIDFile+pausedSuffix, nil, 0o644)
+	case SIGCONT:
+		return remove(d.PIDFile + pausedSuffix)
+	}
+	return nil
+}
+
+// Status describes a process.
+type Status struct {
+	Paused   bool
+	RSSBytes int64
+}
+
+// Status returns the daemon's status, or false if it has exited. Without /proc, RSSBytes is 0, and Paused reflects only
+// calls of Signal.
+func (d Daemon) Status() (Status, bool) {
+	if hasProcFS() {
+		return readStatus(d.PID)
+	}
+	_, err := os.Stat(d.PIDFile + pausedSuffix)
+	return Status{Paused: err == nil}, d.Running()
+}
