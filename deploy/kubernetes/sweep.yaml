@@ -9,8 +9,7 @@
 # The image needs only the static binary (CGO_ENABLED=0 go build ./cmd/edgebft) at /edgebft. To produce the figures
 # and the report afterwards, rerun with the same args, omitting --shard and --no-figures.
 #
-# If the suite asks for tuning, first run this job under another name, with completions and parallelism 1 and args such
-# as [tune, marketplace, --profile, full, --results, /results]. Otherwise every pod repeats the tuning runs.
+# If the suite asks for tuning, the running pods first divide the tuning runs among themselves.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

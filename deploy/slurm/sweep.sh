@@ -11,10 +11,7 @@
 #
 #   sbatch --array=4,8,15 deploy/slurm/sweep.sh ... --shard auto/200
 #
-# If the suite asks for tuning, tune once before the array starts; otherwise every task repeats the tuning runs:
-#
-#   tuning=$(sbatch --parsable -c 8 --mem-per-cpu=2G --time=04:00:00 --wrap 'edgebft tune marketplace --profile full')
-#   sbatch --dependency="afterok:$tuning" deploy/slurm/sweep.sh marketplace --profile full
+# If the suite asks for tuning, the running tasks first divide the tuning runs among themselves.
 #
 # Options of sbatch override the limits below; pass --mem=0 if the nodes declare no memory. A task that ran out of time
 # keeps its finished cells and resumes when it is rerun.

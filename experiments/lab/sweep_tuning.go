@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"os"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -58,6 +60,16 @@ func (x *opened) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
+	var shard suite.Shard
+	if o.Shard != "" {
+		if shard, err = suite.FindShard(o.Shard, os.Getenv); err != nil {
+			return nil, exit.Wrap(exit.Usage, err)
+		}
+	}
+	if shard.N > 1 { // an invalid simulation stays invalid, so every shard would repeat it
+		rerun = maps.Clone(rerun)
+		delete(rerun, store.Status(result.Invalid))
+	}
 	name := x.tuningName()
 	runs := tuningRuns{
 		opened: opened{catalog: x.catalog, env: x.env, suite: &suite.Suite{Name: name}, store: store.At(x.sibling(name))},
@@ -78,16 +90,9 @@ func (x *opened) searchSettings(ctx context.Context, w IO, o SweepOptions, rerun
 		if !w.Quiet {
 			fmt.Fprintf(w.Err, "tuning: up to %d simulated runs to go, %d in this stage\n", rep.PendingRuns, len(next))
 		}
-		if o.Shard != "" && len(runs.ran) == 0 {
-			fmt.Fprintln(w.Err, "every shard needs all tuning runs; run edgebft tune on the suite first to share them")
-		}
 		runs.cells = next
-		swept, err := runSuite(ctx, w, &runs.opened, o, suite.Shard{}, rerun)
-		if err != nil {
+		if err := runs.runStage(ctx, w, o, shard); err != nil {
 			return nil, err
-		}
-		if swept.Interrupted {
-			return nil, exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
 		}
 		for _, c := range next {
 			runs.ran[c.ID] = true
