@@ -2,11 +2,12 @@
 # Every target is one command that can also be typed by hand. There is no target that upgrades dependencies:
 # they move one at a time, on purpose.
 GO      ?= go
+BOARD    = arm64
 TOOL     = $(GO) tool -modfile=tools/go.mod
 SOURCES  = $(shell git ls-files '*.go' | grep -v /testdata/)
 
 .DEFAULT_GOAL := help
-.PHONY: help build edge dist test test-all api race lint vet staticcheck fmt generate tables diagrams fuzz bench quickstart check mutants verify ci
+.PHONY: help build edge dist package test test-all api race lint vet staticcheck fmt generate tables diagrams fuzz bench quickstart check mutants verify ci
 
 help: ## list the targets
 	@sed -n 's/^\([a-z]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
@@ -14,11 +15,15 @@ help: ## list the targets
 build: ## build the lab tool into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/edgebft ./cmd/edgebftd
 
-edge: ## build the daemon for edge nodes into bin/: arm64, static, without the baseline protocols
-	CGO_ENABLED=0 GOOS=linux GOARCH=arm64 $(GO) build -tags nobaselines -trimpath -ldflags '-s -w' -o bin/edgebftd-arm64 ./cmd/edgebftd
+edge: ## build the daemon for edge nodes into bin/: arm64 (or BOARD=arm), static, without the baseline protocols
+	CGO_ENABLED=0 GOOS=linux GOARCH=$(BOARD) GOARM=6 $(GO) build -tags nobaselines -trimpath -ldflags '-s -w' \
+		-o bin/edgebftd-$(BOARD) ./cmd/edgebftd
 
-dist: ## build archives and Debian packages for amd64 and arm64 into dist/
+dist: ## build archives for Linux, macOS and Windows, and Debian packages, into dist/
 	deploy/package/build.sh
+
+package: ## like dist, but only for this machine; BOARDS='arm64 arm' adds the binaries for such boards
+	TARGETS=$$($(GO) env GOHOSTOS)/$$($(GO) env GOHOSTARCH) BOARDS='$(BOARDS)' deploy/package/build.sh
 
 test: ## run the quick tests, which need only Go
 	$(GO) test ./...

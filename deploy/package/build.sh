@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Builds archives and Debian packages for amd64 and arm64 into dist/, with their checksums. VERSION overrides the version.
+# Builds an archive for each platform and a Debian package for each Linux platform into dist/, with their checksums.
+#   TARGETS  the platforms, such as "linux/amd64 darwin/arm64"
+#   BOARDS   the architectures whose Linux binaries every archive includes, for deployment over SSH
+#   VERSION  overrides the version
+# DEBFULLNAME and DEBEMAIL name the maintainer of the packages. The script needs zip and the GNU tools.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 umask 022
@@ -8,21 +12,51 @@ root=$PWD work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 VERSION=${VERSION:-$(git describe --tags --exact-match 2>/dev/null || echo "0~git$SOURCE_DATE_EPOCH.$(git rev-parse --short HEAD)")}
+TARGETS=${TARGETS:-linux/amd64 linux/arm64 linux/arm darwin/arm64 darwin/amd64 windows/amd64}
+BOARDS=${BOARDS-amd64 arm64 arm}
 export VERSION=${VERSION#v} SOURCE_DATE_EPOCH CGO_ENABLED=0
+# Debian requires an address. The project has no mailbox, so the default is in a reserved domain.
+export MAINTAINER="${DEBFULLNAME:-The edgebft authors} <${DEBEMAIL:-noreply@edgebft.invalid}>"
+export GOARM=6 # like Raspberry Pi OS, which also supports the Pi 1 and Zero
 
-GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.0
+# build writes the binaries and licence notices of a platform to $work/OS/ARCH, once.
+build() { # os, arch
+	local out=$work/$1/$2 programs=(./cmd/edgebft)
+	[ ! -d "$out" ] || return 0
+	[ "$1" = windows ] || programs+=(./cmd/edgebftd)
+	GOOS=$1 GOARCH=$2 go build -buildvcs=true -trimpath -ldflags '-s -w' -o "$out/bin/" "${programs[@]}"
+	GOOS=$1 GOARCH=$2 "$work/notices" "$out/licenses"
+}
+
+[[ $TARGETS != *windows* ]] || command -v zip >/dev/null || { echo "the Windows archive needs zip" >&2; exit 1; }
+[[ $TARGETS != *linux* ]] || GOBIN=$work go install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.0
 go build -o "$work/notices" ./internal/tools/notices
 mkdir "$work/dist"
-for arch in arm64 amd64; do
-	name=edgebft_${VERSION}_$arch
-	GOOS=linux GOARCH=$arch go build -buildvcs=true -trimpath -ldflags '-s -w' -o "$work/$name/bin/" ./cmd/edgebft ./cmd/edgebftd
-	if [ $arch = amd64 ]; then # for cluster deploy from a workstation to boards
-		for program in edgebft edgebftd; do cp "$work/edgebft_${VERSION}_arm64/bin/$program" "$work/$name/bin/$program-arm64"; done
-	fi
+for target in $TARGETS; do
+	os=${target%/*} arch=${target#*/}
+	label=${arch/%arm/armhf} # as in Debian
+	[ "$os" = linux ] || label=${os}_$arch
+	name=edgebft_${VERSION}_$label
+	build "$os" "$arch"
+	cp -R "$work/$target" "$work/$name"
+	for board in $BOARDS; do
+		[ "linux/$board" != "$target" ] || continue
+		build linux "$board"
+		for program in edgebft edgebftd; do cp "$work/linux/$board/bin/$program" "$work/$name/bin/$program-$board"; done
+		cp -R "$work/linux/$board/licenses" "$work/$name"
+	done
 	git ls-files -z LICENSE ':(glob)*.md' docs deploy ':!*.go' ':!deploy/package' | xargs -0 cp --parents -t "$work/$name"
-	GOOS=linux GOARCH=$arch "$work/notices" "$work/$name/licenses"
-	tar -C "$work" --sort=name --owner=0 --group=0 --mtime="@$SOURCE_DATE_EPOCH" -czf "$work/dist/$name.tar.gz" "$name"
-	(cd "$work/$name" && ARCH=$arch "$work/nfpm" package --config "$root/deploy/package/nfpm.yaml" --target "$work/dist/$name.deb")
+	find "$work/$name" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
+	if [ "$os" = windows ]; then
+		(cd "$work" && find "$name" -type f | LC_ALL=C sort | TZ=UTC zip -qX -@ "dist/$name.zip")
+	else
+		tar -C "$work" --sort=name --owner=0 --group=0 -czf "$work/dist/$name.tar.gz" "$name"
+	fi
+	[ "$os" != linux ] || (
+		cd "$work/$name"
+		ARCH=$label "$work/nfpm" package --config "$root/deploy/package/nfpm.yaml" --target "$work/dist/$name.deb"
+	)
+	rm -r "${work:?}/$name"
 done
 (cd "$work/dist" && sha256sum edgebft_* | tee SHA256SUMS)
 rm -rf dist

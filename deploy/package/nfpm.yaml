@@ -5,7 +5,7 @@ arch: ${ARCH}
 version: ${VERSION}
 version_schema: none
 section: net
-maintainer: The edgebft authors
+maintainer: ${MAINTAINER}
 homepage: https://github.com/edgebft/edgebft
 license: Apache-2.0
 description: |

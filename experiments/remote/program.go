@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -17,10 +18,18 @@ import (
 	"github.com/edgebft/edgebft/internal/app/store"
 )
 
-// processors are the machines of programs, by what uname -m says.
-var processors = map[string]elf.Machine{
-	"x86_64": elf.EM_X86_64, "aarch64": elf.EM_AARCH64, "arm64": elf.EM_AARCH64, "armv6l": elf.EM_ARM, "armv7l": elf.EM_ARM,
-	"riscv64": elf.EM_RISCV, "ppc64le": elf.EM_PPC64, "s390x": elf.EM_S390,
+// target describes the programs that a processor runs.
+type target struct {
+	machine elf.Machine
+	goarch  string
+}
+
+// processors maps the output of uname -m to targets. A 64-bit kernel runs a static 64-bit program even if its user
+// space has 32 bits, as is common with Raspberry Pi OS.
+var processors = map[string]target{
+	"x86_64": {elf.EM_X86_64, "amd64"}, "aarch64": {elf.EM_AARCH64, "arm64"}, "arm64": {elf.EM_AARCH64, "arm64"},
+	"armv6l": {elf.EM_ARM, "arm"}, "armv7l": {elf.EM_ARM, "arm"}, "armv8l": {elf.EM_ARM, "arm"},
+	"riscv64": {elf.EM_RISCV, "riscv64"}, "ppc64le": {elf.EM_PPC64, "ppc64le"}, "s390x": {elf.EM_S390, "s390x"},
 }
 
 // Programs returns the files that may be the daemon: those given, and those beside this program that are called edgebftd or
@@ -30,6 +39,9 @@ func Programs(given []string, own bool) []string {
 	self, err := os.Executable()
 	if err != nil {
 		return list
+	}
+	if resolved, err := filepath.EvalSymlinks(self); err == nil { // macOS returns the link in PATH
+		self = resolved
 	}
 	if own {
 		return append(list, self)
@@ -68,16 +80,25 @@ func programFor(processor string, programs []string) (string, error) {
 			continue // no program for Linux
 		}
 		is, static := f.Machine, f.Section(".interp") == nil
-		if f.Close(); is == want && (static || processor == local()) {
+		if f.Close(); is != want.machine || !static && want.goarch != runtime.GOARCH {
+			continue
+		}
+		if info, err := buildinfo.ReadFile(path); err != nil || !needsNewerARM(processor, info) {
 			return path, nil
 		}
 	}
-	how := "build one and pass it with --program; for 64-bit ARM boards, run make edge, or in your own module " +
-		"CGO_ENABLED=0 GOOS=linux GOARCH=arm64 go build -o FILE ."
-	return "", fmt.Errorf("there is no edgebftd for the machine's architecture (%s) among %s: %s", processor, strings.Join(programs, ", "), how)
+	env := "GOARCH=" + want.goarch
+	if want.goarch == "arm" {
+		env += " GOARM=6"
+	}
+	return "", fmt.Errorf("there is no edgebftd for the machine's architecture (%s) among %s: build one and pass it "+
+		"with --program: CGO_ENABLED=0 GOOS=linux %s go build -o FILE ./cmd/edgebftd (or your own main package)",
+		processor, strings.Join(programs, ", "), env)
 }
 
-// local returns the processor of this machine as uname -m says it.
-func local() string {
-	return map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[runtime.GOARCH]
+// needsNewerARM reports whether a program was built for ARMv7, which is Go's default, but the processor is an ARMv6.
+func needsNewerARM(processor string, info *buildinfo.BuildInfo) bool {
+	return processor == "armv6l" && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
+		return s.Key == "GOARM" && strings.HasPrefix(s.Value, "7")
+	})
 }

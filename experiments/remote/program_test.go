@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,7 +35,8 @@ func TestProgramFor(t *testing.T) {
 	add("notes", []byte("no program"))
 	pc := add("edgebftd", program(elf.EM_X86_64))
 	board := add("edgebftd-arm64", program(elf.EM_AARCH64))
-	for processor, want := range map[string]string{"x86_64": pc, "aarch64": board} {
+	arm := add("edgebftd-arm", program(elf.EM_ARM))
+	for processor, want := range map[string]string{"x86_64": pc, "aarch64": board, "armv6l": arm, "armv8l": arm} {
 		got, err := programFor(processor, list)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
@@ -43,4 +45,14 @@ func TestProgramFor(t *testing.T) {
 	require.ErrorContains(t, err, "no edgebftd for the machine's architecture (riscv64)")
 	_, err = programFor("z80", list)
 	require.ErrorContains(t, err, "unsupported processor")
+}
+
+func TestARMv6RejectsProgramsForARMv7(t *testing.T) {
+	for goarm, want := range map[string]bool{"6": false, "7": true, "7,softfloat": true} {
+		info := &debug.BuildInfo{Settings: []debug.BuildSetting{{Key: "GOARM", Value: goarm}}}
+		require.Equal(t, want, needsNewerARM("armv6l", info), goarm)
+		require.False(t, needsNewerARM("armv7l", info), goarm)
+	}
+	_, err := programFor("armv6l", nil)
+	require.ErrorContains(t, err, "GOARCH=arm GOARM=6 go build")
 }
