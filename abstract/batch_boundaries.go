@@ -56,3 +56,11 @@ func (x *Replica) reopenLastBatch() {
 	_, index := x.history.digestAndCountAt(start)
 	x.notary.ReopenBatch(index)
 }
+
+// stopIfBlocksNeedBatches stops an instance without batches that many clients use at once. Clients in one process can
+// keep their order at any load, so they may never make Quorum abort.
+func (x *Replica) stopIfBlocksNeedBatches() {
+	if x.opt.recordsBatches && !x.Stopped() && !x.kindOf(x.current.number).SharesBatches && x.notary.NeedsBatches() {
+		x.Stop(Panicked)
+	}
+}

@@ -95,6 +95,9 @@
 //	Backup         consecutive fresh requests of one batch of the inner protocol, whose state includes its boundaries
 //	Quorum         one request, because no node orders requests and so none can choose boundaries
 //
+// A block per request costs more than the request itself. In a cluster with block readers, a replica therefore stops
+// Quorum once many clients overlap, even if their requests arrive in the same order (Replica.stopIfBlocksNeedBatches).
+//
 // Blocks are thus a function of the history, whether a replica executed it first-hand, adopted it or replayed it. A
 // Byzantine leader that sends different batches causes different histories, which neither commit nor become final. What
 // remains to be shown is that no later history extends a final batch. A new batch never begins with the bit, so a later

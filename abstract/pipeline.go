@@ -142,6 +142,7 @@ func (x *Replica) executeVerified() {
 		p.flushDue = false
 		x.Later()
 	}
+	x.stopIfBlocksNeedBatches()
 	x.notary.Flush()
 }
 

@@ -75,6 +75,26 @@ func TestFollowersReceiveCoalescedMarketplaceBlocks(t *testing.T) {
 	require.Less(t, out.Result.Gossip.Updates, out.Result.Committed*3/4)
 }
 
+// Quorum has one block per request, and more of them become final at once than the option certificates covers.
+func TestFollowersReceiveBurstsOfQuorumBlocks(t *testing.T) {
+	_, out := runFollowers(t, "protocol=quorum", "options={certificates: 32}", "workload={app: kv}", "clients=64",
+		"client_hosts=1", "topology=lan-10ms", "gossip.nodes=1", "gossip.leaves=1", "gossip.round=20ms",
+		"window={warmup: 500ms, measure: 500ms}")
+	require.Empty(t, out.Result.Switches)
+	require.Zero(t, out.Result.Gossip.Followers.Transfers)
+	require.Equal(t, fullDelivery, out.Result.Gossip.Delivery)
+}
+
+func TestQuorumYieldsToItsBackupWhenBlocksNeedBatches(t *testing.T) {
+	for clients, switches := range map[string]int{"8": 0, "64": 1} {
+		_, out := runFollowers(t, "protocol=quorum", "options={}", "workload={app: market}", "clients="+clients,
+			"client_hosts=1", "topology=lan-10ms", "gossip.nodes=1", "gossip.leaves=1", "gossip.round=20ms",
+			"window={warmup: 500ms, measure: 500ms}")
+		require.Len(t, out.Result.Switches, switches)
+		require.Equal(t, fullDelivery, out.Result.Gossip.Delivery)
+	}
+}
+
 func TestValidatorUploadGrowsOnlyWithDirectDownload(t *testing.T) {
 	growth := func(way string) float64 {
 		_, few := runFollowers(t, "gossip.way="+way, "gossip.leaves=20")

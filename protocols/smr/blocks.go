@@ -16,11 +16,13 @@ import (
 const maxBlockPieceBytes = 256 << 10
 
 // blockLog retains the requests of recent blocks for readers: one block per retained certificate, plus the blocks that
-// may still be certified. It holds at most maxBlocks complete blocks and one open block.
+// may still be certified. It holds at most maxBlocks+surplus complete blocks and one open block.
 type blockLog struct {
 	blockSize uint64 // requests per block; 0 disables blocks
 	// maxBlocks is the maximum number of complete blocks that are retained.
-	maxBlocks      int
+	maxBlocks int
+	// surplus is the number of recent blocks that do not count towards maxBlocks; see notary.retainRecentBlocks.
+	surplus        int
 	disabled       bool
 	completeBlocks []keptBlock // complete blocks, oldest first
 	openBlock      keptBlock   // the unfinished block
@@ -65,12 +67,29 @@ func (b *blockLog) finishOpenBlock() {
 		n--
 	}
 	clear(b.completeBlocks[n:])
-	b.completeBlocks = appendBounded(b.completeBlocks[:n], b.maxBlocks, b.openBlock)
-	for uint64(len(b.openBlock.requests)) > b.blockSize &&
+	b.completeBlocks = appendBounded(b.completeBlocks[:n], b.maxBlocks+b.surplus, b.openBlock)
+	for (uint64(len(b.openBlock.requests)) > b.blockSize || len(b.completeBlocks) > b.maxBlocks) &&
 		b.openBlock.endPosition-b.completeBlocks[0].endPosition > retainedRequestsPerBlock*uint64(b.maxBlocks) {
 		b.completeBlocks[0], b.completeBlocks = keptBlock{}, b.completeBlocks[1:]
 	}
 	b.openBlock = keptBlock{}
+}
+
+// retainRecentBlocks exempts the blocks signed within voteTimeout from the limits on the number of blocks and
+// certificates. Quorum has a block for each request, and thousands of them can become final at once. They would be
+// pruned before any reader had them. The limit on the retained requests still applies.
+func (x *notary) retainRecentBlocks() {
+	b, now := &x.blocks, x.env.Now()
+	old := sort.Search(len(b.completeBlocks), func(i int) bool { return b.completeBlocks[i].voteDeadline > now })
+	b.surplus = min(len(b.completeBlocks)-old, x.maxSurplus())
+	x.certs.surplus = b.surplus
+}
+
+func (x *notary) maxSurplus() int {
+	if !x.speculative || x.blocks.disabled || x.blocks.blockSize != 1 {
+		return 0
+	}
+	return (retainedRequestsPerBlock - 1) * x.blocks.maxBlocks
 }
 
 // setOwnVote stores this replica's CERTIFY with the block that has just ended.

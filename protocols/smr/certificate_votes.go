@@ -21,13 +21,14 @@ const CertificatesKept = 8
 // Readers need a certificate for every block, and a Byzantine replica that signs selectively makes later certificates
 // form first. With readers, votes are therefore also collected for all retained blocks that still lack a certificate.
 //
-// Memory: one vote per replica for each block of the window and of retainedSpan, and capacity() certificates.
+// Memory: one vote per replica for each block of the window and of retainedSpan, and capacity()+surplus certificates.
 type certifier struct {
 	blockSize uint64 // requests per block; 0 disables certificates
 	// quorum is the number of matching votes that form a certificate: f+1.
 	quorum int
 	// maxCertificates is the number of certificates to retain. At least CertificatesKept are always retained.
 	maxCertificates int
+	surplus         int // further certificates to retain, for blockLog.surplus
 	// minVoteWindow is a lower bound on the result of voteWindow. It is set if each batch forms one block
 	// (coalesce.go). The window is then measured in requests instead of blocks, and so must be larger.
 	minVoteWindow uint64
@@ -151,7 +152,7 @@ func (c *certifier) certify(m *Certify, votes []certifyVote) *Certificate {
 	if m.State != (protocols.Digest{}) && m.Applied > c.lastStateCert.Applied {
 		c.lastStateCert = cert
 	}
-	c.retainedCerts = appendBounded(c.retainedCerts, c.capacity(), cert)
+	c.retainedCerts = appendBounded(c.retainedCerts, c.capacity()+c.surplus, cert)
 	kept, i := c.retainedCerts, len(c.retainedCerts)-1
 	for ; i > 0 && kept[i-1].Applied > cert.Applied; i-- {
 		kept[i-1], kept[i] = kept[i], kept[i-1]
@@ -257,6 +258,7 @@ func (x *notary) endBlock(block protocols.Digest, size uint64, replayed bool) {
 // certifyBlock signs a final block and sends CERTIFY. Blocks that are replayed from the log are left to
 // certifyReplayedBlocks.
 func (x *notary) certifyBlock(m *Certify, replayed bool) {
+	x.retainRecentBlocks()
 	x.blocks.finishOpenBlock()
 	if c := x.certs.certificateAt(m.Applied); c != nil &&
 		(c.Block != m.Block || c.Root != m.Root || c.State != m.State && c.State != protocols.Digest{}) {

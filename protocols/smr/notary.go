@@ -117,9 +117,12 @@ func (x *notary) bounds(dst []protocols.Bound) []protocols.Bound {
 			Quantity: "blocks with votes for a certificate", Value: uint64(len(x.certs.pendingVotes)),
 			Max: 2*(x.certs.voteWindow()+x.certs.finalityLag) + x.certs.retainedSpan,
 		},
-		protocols.Bound{Quantity: "certificates", Value: uint64(len(x.certs.retainedCerts)), Max: uint64(x.certs.capacity())},
+		protocols.Bound{
+			Quantity: "certificates", Value: uint64(len(x.certs.retainedCerts)),
+			Max: uint64(x.certs.capacity() + x.maxSurplus()),
+		},
 		protocols.Bound{
 			Quantity: "blocks for readers", Value: uint64(len(x.blocks.completeBlocks)),
-			Max: uint64(x.blocks.maxBlocks),
+			Max: uint64(x.blocks.maxBlocks + x.maxSurplus()),
 		})
 }

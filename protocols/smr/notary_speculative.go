@@ -112,6 +112,22 @@ func (n *Notary) Apply(r *protocols.Request, known *Prechecked) Result {
 // no checkpoint may divide a batch. A rollback that divides a batch must be followed by ReopenBatch.
 func (n *Notary) EndBatch() { n.endCoalescedBlock(n.replaying) }
 
+// NeedsBatches reports whether the latest requests, none of which is final yet, come from so many different clients that
+// they would half fill a coalesced block. It is false without readers, and if the application does not coalesce blocks.
+func (n *Notary) NeedsBatches() bool {
+	first := len(n.tentativeRequests) - maxCoalescedRequests/2
+	if app, ok := n.exec.Application().(coalescingApp); first < 0 || n.blocks.disabled || !ok || !app.CoalescesBlocks() {
+		return false
+	}
+	latest := n.tentativeRequests[first:]
+	for i, t := range latest {
+		if slices.ContainsFunc(latest[:i], func(u tentativeRequest) bool { return u.request.Client == t.request.Client }) {
+			return false
+		}
+	}
+	return true
+}
+
 // ReopenBatch makes the executed requests after index the current batch again, as if it had never had later requests or
 // an end. These requests must be the beginning of one batch, and must not be final.
 func (n *Notary) ReopenBatch(index uint64) {
