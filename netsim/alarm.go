@@ -41,7 +41,7 @@ func (s *Sim) onAlarm(e *event) {
 	case evFlush:
 		if f := s.tcp.flows.get(e.ref); f.flushTimer.clearIfDue(s.now) {
 			s.scheduleFlow(f)
-			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.busyUntil), evPortReady,
+			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.readyAt()), evPortReady,
 				uint32(f.from.host.id))
 		}
 	case evPortReady:

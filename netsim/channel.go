@@ -18,9 +18,10 @@ const (
 	busQueueLimit = 1024
 )
 
-// channel is a Wi-Fi channel of the topology.
+// channel is a channel of the topology. If plain is set, the other fields, which describe Wi-Fi, are not.
 type channel struct {
 	*wifi.Channel[*packet]
+	plain *plainChannel
 	index uint32
 	timer alarm
 }
@@ -72,6 +73,10 @@ func (c *Config) checkChannels() error {
 
 func (s *Sim) openChannels() {
 	for i, spec := range s.cfg.Topology.Channels {
+		if spec.Plain {
+			s.tcp.channels = append(s.tcp.channels, &channel{plain: newPlainChannel(&spec)})
+			continue
+		}
 		random := func(radio int32, counter uint64) uint64 { return s.draw(drawBackoff, int32(i), radio, counter) }
 		c := &channel{Channel: wifi.New(spec, random, s.forwardPacket), index: uint32(i)}
 		s.tcp.channels = append(s.tcp.channels, c)
@@ -79,13 +84,18 @@ func (s *Sim) openChannels() {
 	}
 }
 
-// joinWiFiChannel connects a host to the channel of its place, if that has one.
-func (s *Sim) joinWiFiChannel(h *host) error {
+// joinChannel connects a host to the channel of its place, if that has one.
+func (s *Sim) joinChannel(h *host) error {
 	i := s.cfg.Topology.ChannelOf(h.place)
 	if i < 0 {
 		return nil
 	}
 	c := s.tcp.channels[i]
+	if c.plain != nil {
+		h.plainChannel = c.plain
+		c.plain.stats.Stations++
+		return nil
+	}
 	if c.Stations() == topology.MaxStations {
 		return fmt.Errorf("netsim: host %q: channel %q already has the maximum of %d stations; use fewer hosts or more channels",
 			h.name, s.cfg.Topology.Channels[i].Name, topology.MaxStations)

@@ -166,7 +166,7 @@ func (s *Sim) sendSegment(f *flow) {
 // receivePacket processes a packet that has reached its destination host.
 func (s *Sim) receivePacket(p *packet) {
 	f := p.flow
-	f.to.stats.Received[f.class].Wire += uint64(p.size() + etherOverhead)
+	f.to.stats.Received[f.class].Wire += uint64(p.size() + f.to.host.rx.framing)
 	if p.segment.Bytes > 0 {
 		f.arrivedBytes += f.stream.Receive(s.now, p.segment)
 		for f.departedCount > 0 && int64(f.messages.At(0).bytes) <= f.arrivedBytes {

@@ -31,10 +31,12 @@ type host struct {
 
 	tx, rx                     nic
 	maxTxBacklog, maxRxBacklog int64 // limits of the NIC's queues, in ns
-	maxPacketBytes             int64 // MTU plus Ethernet overhead
-	egress                     egressState
-	port                       egressPort // used only with TCP
-	station                    *station   // nil for a wired host
+
+	plainChannel   *plainChannel // nil unless the host's place is on one
+	maxPacketBytes int64         // MTU plus Ethernet overhead
+	egress         egressState
+	port           egressPort // used only with TCP
+	station        *station   // nil for a wired host
 
 	disk      disk
 	clock     clock
@@ -96,8 +98,12 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 		return 0, fmt.Errorf("netsim: host %q: link up %d, down %d, queue %d, MTU %d; none may be negative, and an MTU is 0 (for %d) or %d to %d",
 			h.name, l.Up, l.Down, l.Queue, l.MTU, defaultMTU, minMTU, maxMTU)
 	}
+	if min(l.Framing, l.Burst, l.Buffer) < 0 {
+		return 0, fmt.Errorf("netsim: host %q: link framing %d, burst %d, buffer %d; none may be negative",
+			h.name, l.Framing, l.Burst, l.Buffer)
+	}
 	if spec.Link == nil {
-		if err := s.joinWiFiChannel(h); err != nil {
+		if err := s.joinChannel(h); err != nil {
 			return 0, err
 		}
 	}
@@ -105,7 +111,7 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 	if l.Queue == 0 {
 		l.Queue = DefaultQueue
 	}
-	h.tx.rate, h.rx.rate = uint64(l.Up), uint64(l.Down)
+	h.tx, h.rx = newNIC(l.Up, l.Framing, l.Burst), newNIC(l.Down, l.Framing, l.Burst)
 	cores := spec.Cores
 	if cores == 0 && h.profile != nil {
 		cores = h.profile.Cores

@@ -2,7 +2,10 @@
 
 package netsim
 
-import "math/bits"
+import (
+	"cmp"
+	"math/bits"
+)
 
 // nic is one direction of a host's access link: a FIFO server described by the
 // time until which it is busy, with the fraction of a nanosecond carried along.
@@ -10,6 +13,29 @@ type nic struct {
 	rate      uint64 // bit/s, 0 for unlimited
 	busyUntil int64
 	remainder uint64 // fraction of a nanosecond after busyUntil, in units of 1/rate
+	// framing is added to the size of each TCP packet. burstTime is the time in which the link's token bucket fills: a
+	// TCP packet leaves up to that much earlier than busyUntil.
+	framing, burstTime int64
+}
+
+// newNIC takes the values of a topology.Link.
+func newNIC(rate, framing, burst int64) nic {
+	n := nic{rate: uint64(rate), framing: cmp.Or(framing, etherOverhead)}
+	if burst > 0 {
+		q, _ := serialisationTime(burst, n.rate)
+		n.burstTime = int64(q)
+	}
+	return n
+}
+
+// readyAt returns the time by which all queued TCP packets have left.
+func (n *nic) readyAt() int64 { return n.busyUntil - n.burstTime }
+
+// servePacket queues a TCP packet of the given IP size and returns the time at which it has left.
+func (n *nic) servePacket(now, size int64) int64 {
+	q, r := serialisationTime(size+n.framing, n.rate)
+	n.serve(now, q, r)
+	return max(n.readyAt(), now)
 }
 
 const bitsPerByteTimesNanosPerSecond = 8e9 // bits per byte times nanoseconds per second

@@ -59,10 +59,9 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 	f.packetsSent++
 	f.packetsInTransit++
 	*p = packet{ref: ref, flow: f, segment: seg, ack: f.reverse.stream.Ack(), seqInFlow: f.packetsSent}
-	h, wire := f.from.host, p.size()+etherOverhead
-	f.from.stats.Sent[f.class].Wire += uint64(wire)
-	q, r := serialisationTime(wire, h.tx.rate)
-	done := h.tx.serve(s.now, q, r)
+	h := f.from.host
+	f.from.stats.Sent[f.class].Wire += uint64(p.size() + h.tx.framing)
+	done := h.tx.servePacket(s.now, p.size())
 	if seg.Bytes > 0 {
 		f.growablePacket = nil
 		h.port.segmentDataSentAt, h.port.linkBusyUntil = sentAt, done
@@ -85,6 +84,10 @@ func (s *Sim) sendPacket(f *flow, seg tcp.Segment, sentAt int64) *packet {
 func (s *Sim) forwardPacket(p *packet) {
 	from, to := p.flow.from.host, p.flow.to.host
 	if p.hop++; p.hop == hopChannelDown && to.station == nil {
+		if c := to.plainChannel; c != nil && c == from.plainChannel {
+			s.enterPlainChannel(c, p)
+			return
+		}
 		p.hop = hopDownlink
 	}
 	switch p.hop {
@@ -155,11 +158,10 @@ func (s *Sim) enterDownlink(h *host, p *packet) {
 	switch {
 	case h.rx.rate == 0:
 		s.forwardPacket(p)
-	case h.rx.busyUntil-s.now > h.maxRxBacklog:
+	case h.rx.readyAt()-s.now > h.maxRxBacklog:
 		s.dropPacket(p)
 	default:
-		q, r := serialisationTime(p.size()+etherOverhead, h.rx.rate)
-		s.forwardPacketAt(p, h.rx.serve(s.now, q, r))
+		s.forwardPacketAt(p, h.rx.servePacket(s.now, p.size()))
 	}
 }
 

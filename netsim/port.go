@@ -42,8 +42,8 @@ func (s *Sim) scheduleFlow(f *flow) {
 // sendQueuedSegments sends segments while the host's link and radio accept them.
 func (s *Sim) sendQueuedSegments(h *host) {
 	for h.port.flows.Len() > 0 && !h.station.full() {
-		if h.tx.busyUntil > s.now {
-			s.setAlarm(&h.port.timer, h.tx.busyUntil, evPortReady, uint32(h.id))
+		if h.tx.readyAt() > s.now {
+			s.setAlarm(&h.port.timer, h.tx.readyAt(), evPortReady, uint32(h.id))
 			return
 		}
 		f := h.port.flows.Pop()

@@ -300,6 +300,9 @@ func (s *Sim) start() error {
 			h.fastMode, h.mayRunEarly = true, true
 		}
 		h.maxTxBacklog, h.maxRxBacklog = drainTime(h.link.Queue, h.tx.rate), drainTime(h.link.Queue, h.rx.rate)
+		if h.link.Buffer > 0 && s.cfg.Transport == TCP {
+			h.maxRxBacklog = drainTime(h.link.Buffer, h.rx.rate)
+		}
 	}
 	// A broadcastStream looks up a recipient's network path before the departure time is known, so it can be used only
 	// if paths never change.

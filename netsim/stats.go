@@ -182,6 +182,10 @@ func (s *Sim) Stats() Stats {
 		st.Nodes = append(st.Nodes, n)
 	}
 	for i, c := range s.tcp.channels {
+		if c.plain != nil {
+			st.Channels = append(st.Channels, c.plain.statsAt(s.now))
+			continue
+		}
 		n := c.Counters(s.now)
 		st.Channels = append(st.Channels, ChannelStats{
 			Name: s.cfg.Topology.Channels[i].Name, Stations: c.Stations(),

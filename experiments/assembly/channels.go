@@ -97,6 +97,9 @@ const (
 // airtime returns the time that a channel needs for a number of transmissions with a total size.
 func airtime(c *topology.Channel, transmissions, bytes int64) time.Duration {
 	micros := transmissions*(accessTime+time.Duration(c.Preamble)).Microseconds() + bytes*8000/(c.Rate/1000)
+	if c.Plain { // callers count a hop for each end, but a packet crosses a plain channel once
+		micros = bytes * 4000 / (c.Rate / 1000)
+	}
 	return time.Duration(min(micros, time.Hour.Microseconds())*1_000_000/(1_000_000-c.NeighboursPPM)) * time.Microsecond
 }
 
@@ -126,7 +129,7 @@ func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (repl
 // channelEstimate returns the latency that shared channels add to a request while each radio has one open, and a lower
 // bound on the airtime of a transaction, which every replica has to receive.
 func channelEstimate(s *scenario.Scenario, t *topology.Topology) (latency, interval time.Duration) {
-	if s.Mode != scenario.Sim { // real processes have private links
+	if s.Mode == scenario.Local { // local processes have private links
 		return 0, 0
 	}
 	for i := range t.Channels {

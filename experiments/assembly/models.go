@@ -30,6 +30,7 @@ func TopologyModel(name string, file *scenario.File) (scenario.TopologyModel, er
 		return scenario.TopologyModel{}, err
 	}
 	m := scenario.TopologyModel{Hash: t.Hash, Lossy: t.Lossy(), Channels: len(t.Channels) > 0}
+	m.PacketLevel = t.PacketLevel()
 	for _, i := range slices.Concat(t.Replicas, t.Clients, t.Gateways, t.Devices) {
 		m.Profiles = append(m.Profiles, t.Places[i].Profile)
 	}

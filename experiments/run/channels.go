@@ -25,12 +25,15 @@ func (x *run) channels(r *result.Result, from, to counters) {
 			PacketsPerAggregate: result.FixedRatio(b.Packets-a.Packets, max(b.Aggregates-a.Aggregates, 1)),
 			Dropped:             b.Dropped - a.Dropped,
 		}
+		if x.Topology.Channels[i].Plain {
+			c.DeviceRadios = 0
+		}
 		if r.Committed > 0 {
 			c.AirtimeMSPerReq = new(result.FixedRatio(airtime, r.Committed*int64(time.Millisecond)))
 		}
 		r.Channels = append(r.Channels, c)
 	}
-	if len(r.Channels) > 0 {
+	if slices.ContainsFunc(x.Topology.Channels, func(c topology.Channel) bool { return !c.Plain }) {
 		r.Labels = append(r.Labels, "ideal shared Wi-Fi channel")
 	}
 	if slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.DeviceRadios > 0 }) && x.s.Clients > x.s.ClientHosts {

@@ -34,6 +34,8 @@ type TopologyModel struct {
 	Lossy bool
 	// Channels reports whether the topology has shared channels.
 	Channels bool
+	// PacketLevel reports whether a link has properties that only transport tcp simulates.
+	PacketLevel bool
 }
 
 // model identifies the contents of the embedded files that a scenario runs on, which a new version of the
@@ -55,7 +57,7 @@ func (s *Scenario) resolveModels(c *Catalog) error {
 		}
 		s.model.topology = top.Hash
 		s.model.channels = top.Channels
-		if (top.Lossy || top.Channels) && s.Transport == "stream" && !s.doc.HasKey("transport") {
+		if (top.Lossy || top.Channels || top.PacketLevel) && s.Transport == "stream" && !s.doc.HasKey("transport") {
 			s.Transport = "tcp"
 		}
 		for _, p := range top.Profiles {

@@ -10,7 +10,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
-// Channel is a Wi-Fi channel with one access point. The hosts of all places that name it share its airtime.
+// Channel is a medium that the hosts of all places that name it share. Unless Plain is set, it is a Wi-Fi channel with
+// one access point.
 type Channel struct {
 	Name string
 	// Rate is the physical bit rate of every radio, in bit/s.
@@ -25,6 +26,11 @@ type Channel struct {
 	// of any size, which doubling Rate would not. It is used to test whether the channel is a run's bottleneck.
 	// Topology files cannot set it.
 	DoubleSpeed bool
+	// Plain makes the channel a single drop-tail queue of size Queue, served at Rate. A packet crosses it once if both
+	// its sender and its receiver are on the channel. Preamble and NeighboursPPM do not apply.
+	Plain bool
+	// Framing and Burst apply to a plain channel as they do to a Link.
+	Framing, Burst int64
 }
 
 // MaxStations is the maximum number of hosts on a channel: 802.11 has that many association IDs.
@@ -56,7 +62,9 @@ func (c *Channel) Check() error {
 		{"Rate", c.Rate, minChannelRate, maxChannelRate},
 		{"Preamble", c.Preamble, 0, int64(maxPreamble)},
 		{"NeighboursPPM", c.NeighboursPPM, 0, maxNeighboursPPM},
-		{"Queue", c.Queue, maxMTU, maxQueueBytes},
+		{"Queue", c.Queue, c.minQueue(), maxQueueBytes},
+		{"Framing", c.Framing, 0, maxFraming},
+		{"Burst", c.Burst, 0, maxBurst},
 	} {
 		if f.value < f.min || f.value > f.max {
 			return fmt.Errorf("channel %q: %s is %d; the allowed range is %d to %d", c.Name, f.name, f.value, f.min, f.max)
@@ -65,16 +73,34 @@ func (c *Channel) Check() error {
 	return nil
 }
 
+func (c *Channel) minQueue() int64 {
+	if c.Plain {
+		return minBuffer
+	}
+	return maxMTU
+}
+
 func (p *parser) parseChannel(name string, v strict.Cursor) Channel {
-	m := v.Map("rate", "preamble", "neighbours", "queue")
+	m := v.Map("kind", "rate", "preamble", "neighbours", "queue", "framing", "burst")
 	c := Channel{Name: name, Preamble: int64(defaultPreamble), Queue: defaultChannelQueue}
 	if name == "" {
 		v.Failf("a channel needs a name, for example wifi")
 	}
+	otherKind, otherKeys := "plain", []string{"framing", "burst"}
+	if e := m.Get("kind"); e.Present() && e.OneOf("wifi", "plain") == "plain" {
+		c.Plain, c.Preamble = true, 0
+		otherKind, otherKeys = "wifi", []string{"preamble", "neighbours"}
+	}
+	for _, key := range otherKeys {
+		if e := m.Get(key); e.Present() {
+			e.Failf("applies only to a channel of kind %s; remove it or change the kind", otherKind)
+		}
+	}
+	c.Framing, c.Burst = optionalInt(m.Get("framing"), 1, maxFraming), optionalInt(m.Get("burst"), 0, maxBurst)
 	var rate strict.BitRate
 	e := m.Need("rate")
 	if err := rate.ParseScalar(e.Text()); err != nil || rate < minChannelRate || rate > maxChannelRate {
-		e.Failf("is %q; give the bit rate of the radios, from %s to %s, for example 72.2Mbit/s",
+		e.Failf("is %q; give the bit rate of the channel, from %s to %s, for example 72.2Mbit/s",
 			e.Text(), strict.BitRate(minChannelRate), strict.BitRate(maxChannelRate))
 	}
 	c.Rate = int64(rate)
@@ -90,7 +116,7 @@ func (p *parser) parseChannel(name string, v strict.Cursor) Channel {
 		c.NeighboursPPM = int64(share)
 	}
 	if e := m.Get("queue"); e.Present() {
-		c.Queue = e.Int(maxMTU, maxQueueBytes)
+		c.Queue = e.Int(c.minQueue(), maxQueueBytes)
 	}
 	return c
 }

@@ -41,6 +41,8 @@ func TestParseRejectsInvalidChannels(t *testing.T) {
 		{"43.3Mbit/s", "0bit/s", `hall.yaml:5.*from 100kbit/s`},
 		{"43.3Mbit/s", "0", `hall.yaml:5.*from 100kbit/s`},
 		{"43.3Mbit/s", "unlimited", `hall.yaml:5.*from 100kbit/s`},
+		{"rate:", "kind: plain, rate:", `hall.yaml:5.*neighbours.*only to a channel of kind wifi`},
+		{"rate:", "burst: 3000, rate:", `hall.yaml:5.*burst.*only to a channel of kind plain`},
 		{"30%", "100%", `hall.yaml:5.*to 95%`},
 		{"neighbours", "neighbors", `hall.yaml:5.*neighbours`},
 	} {
@@ -50,4 +52,18 @@ func TestParseRejectsInvalidChannels(t *testing.T) {
 	}
 	_, err := Load("site-2.4GHz")
 	require.ErrorContains(t, err, "site-2.4ghz")
+}
+
+func TestPacketLevelKeysChangeTheHash(t *testing.T) {
+	seen := make(map[string]bool)
+	for _, link := range []string{"", "framing: 14, ", "burst: 3000, ", "buffer: 3000, "} {
+		for _, channel := range []string{"preamble: 0s", "kind: plain", "kind: plain, framing: 14", "kind: plain, burst: 14"} {
+			text := strings.NewReplacer("up:", link+"up:", "neighbours: 30%", channel).Replace(channelTopologyYAML)
+			top, err := Parse("hall.yaml", []byte(text))
+			require.NoError(t, err)
+			require.Equal(t, link != "", top.PacketLevel())
+			require.False(t, seen[top.Hash], text)
+			seen[top.Hash] = true
+		}
+	}
 }

@@ -93,11 +93,13 @@ const (
 //	links:                     # kinds of access link
 //	  fibre: {up: 1Gbit/s, down: 1Gbit/s, mtu: 1500, queue: 67108864}
 //	  free:  {up: unlimited, down: unlimited, usd_gb: 2}    # US dollars for 10^9 bytes
-//	channels:                  # optional: shared Wi-Fi channels; only rate is required
+//	  dsl:   {up: 5Mbit/s, down: 20Mbit/s, framing: 14, burst: 3000, buffer: 65536}    # see Link
+//	channels:                  # optional: shared channels; only rate is required
+//	  hub:  {kind: plain, rate: 10Mbit/s, framing: 38, burst: 0, queue: 65536}
 //	  wifi: {rate: 72.2Mbit/s, preamble: 36us, neighbours: 20%, queue: 4194304}
 //	jitter: correlated         # optional: or independent, for a draw per message
 //	places:                    # locations of hosts
-//	  - {name: north, link: fibre, profile: server}
+//	  - {name: north, link: fibre, profile: server, channel: hub}
 //	  - {name: south, link: free, channel: wifi}
 //	within: {delay: {median: 150us, p99: 500us}}       # between hosts of one place
 //	default: {rtt: {median: 2ms, p99: 5ms}}            # optional, for pairs not listed
@@ -188,7 +190,7 @@ func (p *parser) parseTopology() *Topology {
 }
 
 func (p *parser) parseLink(v strict.Cursor) Link {
-	m := v.Map("up", "down", "mtu", "queue", "usd_gb")
+	m := v.Map("up", "down", "mtu", "queue", "usd_gb", "framing", "burst", "buffer")
 	l := Link{Up: parseRate(m.Need("up")), Down: parseRate(m.Need("down")), MTU: 1500, Queue: 64 << 20}
 	if e := m.Get("mtu"); e.Present() {
 		l.MTU = e.Int(minMTU, maxMTU)
@@ -199,6 +201,8 @@ func (p *parser) parseLink(v strict.Cursor) Link {
 	if e := m.Get("usd_gb"); e.Present() {
 		l.GB = e.Milli(0, maxPrice)
 	}
+	l.Framing, l.Burst = optionalInt(m.Get("framing"), 1, maxFraming), optionalInt(m.Get("burst"), 0, maxBurst)
+	l.Buffer = optionalInt(m.Get("buffer"), minBuffer, maxQueueBytes)
 	return l
 }
 
@@ -425,9 +429,19 @@ func (t *Topology) hash() string {
 		fmt.Fprintln(h, "independent jitter")
 	}
 	for i, p := range t.Places {
-		fmt.Fprintf(h, "{Name:%s Link:%+v Profile:%s}\n", p.Name, p.Link, p.Profile)
-		if c := t.ChannelOf(i); c >= 0 {
-			fmt.Fprintf(h, "channel %d %+v\n", c, t.Channels[c])
+		l := &p.Link
+		fmt.Fprintf(h, "{Name:%s Link:{Up:%d Down:%d MTU:%d Queue:%d GB:%d} Profile:%s}\n",
+			p.Name, l.Up, l.Down, l.MTU, l.Queue, l.GB, p.Profile)
+		if l.packetLevel() {
+			fmt.Fprintf(h, "packets %d %d %d\n", l.Framing, l.Burst, l.Buffer)
+		}
+		if k := t.ChannelOf(i); k >= 0 {
+			c := &t.Channels[k]
+			fmt.Fprintf(h, "channel %d {Name:%s Rate:%d Preamble:%d NeighboursPPM:%d Queue:%d DoubleSpeed:%t}\n",
+				k, c.Name, c.Rate, c.Preamble, c.NeighboursPPM, c.Queue, c.DoubleSpeed)
+			if c.Plain {
+				fmt.Fprintf(h, "plain %d %d\n", c.Framing, c.Burst)
+			}
 		}
 		for j := range t.Paths[i] {
 			path(&t.Paths[i][j])

@@ -66,23 +66,34 @@ func JSONSchema() map[string]any {
 		return path(e)
 	}
 	places := func(doc string) object { return list(name("place"), 1, maxPlacementEntries, doc) }
+	framing := integer(1, maxFraming, "bytes per packet beyond its IP size; 38 if left out; not for Wi-Fi")
+	burst := integer(0, maxBurst, "size of a token bucket in bytes; 0 if left out; not for Wi-Fi")
 	s := closedObject(object{
 		"schema": object{"const": 1, "description": "version of this format"},
 		"name":   name("name in results"),
 		"doc":    text("one-line description"),
 		"links": object{"type": "object", "description": "kinds of access link by name", "additionalProperties": closedObject(object{
-			"up":     rate("uplink rate of a host, for example 100Mbit/s, or unlimited"),
-			"down":   rate("downlink rate of a host"),
-			"mtu":    integer(minMTU, maxMTU, "bytes of a packet; 1500 if left out"),
-			"queue":  integer(maxMTU, maxQueueBytes, "queue size in bytes in each direction; 67108864 if left out"),
-			"usd_gb": object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
+			"up":      rate("uplink rate of a host, for example 100Mbit/s, or unlimited"),
+			"down":    rate("downlink rate of a host"),
+			"mtu":     integer(minMTU, maxMTU, "bytes of a packet; 1500 if left out"),
+			"queue":   integer(maxMTU, maxQueueBytes, "queue size in bytes in each direction; 67108864 if left out"),
+			"usd_gb":  object{"type": "number", "minimum": 0, "description": "US dollars for 10^9 bytes"},
+			"framing": framing,
+			"burst":   burst,
+			"buffer":  integer(minBuffer, maxQueueBytes, "queue size for received TCP packets; queue if left out"),
 		}, "up", "down")},
-		"channels": object{"type": "object", "description": "shared Wi-Fi channels by name, each with one access point and up to 2007 stations", "additionalProperties": closedObject(object{
-			"rate":       object{"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`, "description": "physical bit rate of every radio, 100kbit/s to 100Gbit/s"},
+		"channels": object{"type": "object", "description": "shared channels by name, each with up to 2007 hosts", "additionalProperties": closedObject(object{
+			"rate":       object{"type": "string", "pattern": `^[0-9]+(\.[0-9]+)?[kMG]?bit/s$`, "description": "physical bit rate of the channel, 100kbit/s to 100Gbit/s"},
 			"preamble":   duration("fixed time before each transmission, at most 1ms; 36us if left out"),
 			"neighbours": text("share of the airtime that other networks take, at most 95%; 0% if left out"),
-			"queue": integer(maxMTU, maxQueueBytes,
-				"queue size of the access point in bytes; 4194304 if left out"),
+			"queue": integer(minBuffer, maxQueueBytes,
+				"queue size in bytes, at least 65536 for a Wi-Fi access point; 4194304 if left out"),
+			"kind": object{
+				"enum":        []string{"wifi", "plain"},
+				"description": "wifi (if left out): 802.11; plain: one queue for all packets between its hosts",
+			},
+			"framing": framing,
+			"burst":   burst,
 		}, "rate")},
 		"jitter": object{"enum": []string{"correlated", "independent"}, "description": "correlated (if left out): a path's delay varies over time; independent: each message draws its own delay, which reorders more but grows with the message rate"},
 		"places": list(closedObject(object{

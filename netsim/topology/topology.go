@@ -22,6 +22,15 @@ type Link struct {
 	Queue int64
 	// GB is the price of 10^9 bytes in thousandths of a US dollar; 0 on an unmetered link.
 	GB int64
+
+	// The remaining fields apply only to the TCP transport of the simulator.
+
+	// Framing is the number of bytes that the rate is charged for each packet beyond its IP size; 0 is Ethernet's 38.
+	Framing int64
+	// Burst is the number of bytes that an idle link passes without delay, as a token bucket does.
+	Burst int64
+	// Buffer replaces Queue for received packets, if it is not 0. It is the buffer of the switch or router.
+	Buffer int64
 }
 
 // Place is a location of hosts, such as a site or a region.
@@ -42,7 +51,7 @@ type Topology struct {
 	// Paths[i][j] leads from place i to place j; Paths[i][i] joins two hosts of
 	// one place.
 	Paths [][]Path
-	// Channels are the Wi-Fi channels that places name.
+	// Channels are the shared channels that places name.
 	Channels []Channel
 	// IndependentJitter draws a new delay for each message (with TCP, each packet), instead of one per path and time
 	// interval. That produces more arrival orders, but delays on a connection then grow with the message rate.
