@@ -36,7 +36,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/internal/system/sockets"
 )
 
@@ -179,7 +179,7 @@ func serve(c net.Conn) error {
 			if _, err := io.ReadFull(c, b[:1]); err != nil {
 				return err
 			}
-			binary.BigEndian.PutUint64(b[:], uint64(node.CPUTime()))
+			binary.BigEndian.PutUint64(b[:], uint64(proc.CPUTime()))
 			if _, err := c.Write(b[:]); err != nil {
 				return err
 			}
@@ -440,7 +440,7 @@ func drive(c net.Conn, batch, n int) error {
 			return 0, err
 		}
 		_, err := io.ReadFull(clock, b[:8])
-		return node.CPUTime() + int64(binary.BigEndian.Uint64(b[:])), err
+		return int64(proc.CPUTime()) + int64(binary.BigEndian.Uint64(b[:])), err
 	}
 	if err := trips(ends, 1); err != nil { // all is set up then
 		return err

@@ -117,8 +117,8 @@ type validator struct {
 	daemon  string
 }
 
-// profileFile is the name of the profile in the scenarios that are simulated.
-const profileFile = "./this-machine.yaml"
+// ownProfileFile is the name of the profile in the scenarios that are simulated.
+const ownProfileFile = "./this-machine.yaml"
 
 // Validate runs the same scenarios in the simulator and on real processes, and prints the errors of the
 // simulator.
@@ -229,7 +229,7 @@ func (v *validator) size(ctx context.Context, n int) ([]validated, error) {
 
 // use simulates with a profile from now on.
 func (v *validator) use(p *profile.Profile) {
-	v.c.Files = map[string]*scenario.File{profileFile: scenario.NewFile(profileFile, profileFile, p.Encode())}
+	v.c.Files = map[string]*scenario.File{ownProfileFile: scenario.NewFile(ownProfileFile, ownProfileFile, p.Encode())}
 }
 
 // row runs one load on both sides. A rate of 0 is a closed loop.
@@ -292,7 +292,7 @@ func (v *validator) scenarios(set []string) (real, model *scenario.Scenario, err
 	if real, err = v.scenario(append(set, "mode=local", "fsync=off")); err != nil {
 		return nil, nil, err
 	}
-	model, err = v.scenario(append(set, "mode=sim", "placement=shared", "cores="+strconv.Itoa(cgroup.Cores()), "costs="+profileFile, "topology=lan"))
+	model, err = v.scenario(append(set, "mode=sim", "placement=shared", "cores="+strconv.Itoa(cgroup.Cores()), "costs="+ownProfileFile, "topology=lan"))
 	return real, model, err
 }
 

@@ -17,8 +17,11 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/floor"
 	"github.com/edgebft/edgebft/experiments/version"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+	"github.com/edgebft/edgebft/internal/system/platform"
 )
 
 // WithParent is a flag of the daemon: it ends when its standard input does, that is, when the process that
@@ -36,6 +39,9 @@ func Daemon(args []string) int { return DaemonOf(nil, args) }
 
 // DaemonOf is Daemon for a program with names of its own.
 func DaemonOf(own *catalog.Own, args []string) int {
+	if os.Args[0] == floor.ServerName {
+		return serveStdio(floor.Serve)
+	}
 	fs := flag.NewFlagSet(DaemonName, flag.ContinueOnError)
 	config := fs.String("config", "", "path of the node file (node.yaml)")
 	text := fs.Bool("log-text", false, "write logs as plain text instead of JSON")
@@ -52,6 +58,7 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	fs.BoolVar(early, EndEarly[2:], false, "alias for --fail-fast")
 	lies := fs.String(Adversaries[2:], "", "run the Byzantine attacks in this scenario file (only for experiments in mode local)")
 	offset := fs.Duration("clock-offset", 0, "add this to a follower's wall clock (only for experiments)")
+	probe := fs.Bool("probe", false, "measure this machine for edgebft calibrate --machines until standard input is closed")
 	var join joinFlags
 	fs.Func("join", "run the leaf of this `file` from edgebft cluster follower add; repeatable", func(path string) error {
 		join.files = append(join.files, path)
@@ -69,6 +76,13 @@ func DaemonOf(own *catalog.Own, args []string) int {
 	if *about {
 		fmt.Println(DaemonName, version.Read())
 		return exit.OK
+	}
+	if err := platform.Require(platform.Replicas, "the daemon"); err != nil {
+		fmt.Fprintln(os.Stderr, "edgebftd:", err)
+		return NoRestart
+	}
+	if *probe {
+		return serveStdio(hostprobe.Serve)
 	}
 	if (*config == "") == (len(join.files) == 0) || fs.NArg() > 0 {
 		fmt.Fprintln(os.Stderr, "edgebftd: usage: edgebftd --config replica-0/node.yaml (edgebft cluster init creates the files)")

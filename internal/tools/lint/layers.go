@@ -128,6 +128,7 @@ var layers = []layer{
 	{"internal/harness/largestate", []string{"protocols"}, none},
 	{"internal/harness/binding", []string{"internal/harness/binding/fields", "protocols", "netsim", "experiments/..."}, []string{msgp}},
 	{"internal/harness/binding/fields", []string{"protocols"}, none},
+	{"internal/tools/tracehash", []string{"experiments/run", "experiments/scenario"}, none},
 	{"internal/tools/notices", none, none},
 	{"internal/tools/mutants", none, []string{"golang.org/x/tools", "golang.org/x/sync"}},
 	{"internal/harness/scripted", []string{"protocols", "protocols/auth"}, none},

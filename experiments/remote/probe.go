@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package remote
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+	"github.com/edgebft/edgebft/internal/measure/survey"
+)
+
+// probeExitTimeout is how long a probe may take to exit after its input is closed.
+const probeExitTimeout = 3 * time.Second
+
+// WithProbes runs the daemon as a measurement probe on every machine while use runs. Probes take the port of the
+// replicas, so no cluster may be up.
+func (b *Bench) WithProbes(ctx context.Context, use func([]survey.Machine) error) error {
+	machines, probes := make([]survey.Machine, len(b.all)), make([]*probe, len(b.all))
+	defer func() {
+		var group sync.WaitGroup
+		for _, p := range probes {
+			if p != nil {
+				group.Go(func() { p.stop() })
+			}
+		}
+		group.Wait()
+	}()
+	err := each(b.all, func(m *machine) error {
+		if err := b.ready(ctx, m); err != nil {
+			return err
+		}
+		dir := b.hands[m.Replica].dir
+		p, err := m.startProbe(path.Join(dir, node.DaemonName))
+		if err != nil {
+			return err
+		}
+		probes[m.Replica] = p
+		bootID, _, _ := strings.Cut(m.Found.boot, " ") // the rest identifies the network namespace
+		machines[m.Replica] = survey.Machine{
+			Name: m.Destination, Address: m.address, Dir: dir, Kernel: bootID, Do: hostprobe.NewClient(p).Do,
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return use(machines)
+}
+
+// probe is the input and output of a remote probe.
+type probe struct {
+	io.Writer
+	output io.Reader
+	// stop ends the probe and returns its error output. It may be called several times.
+	stop func() string
+}
+
+func (s *shell) startProbe(program string) (*probe, error) {
+	var stderr bytes.Buffer
+	cmd := s.command(context.Background(), `exec "$1" --probe`, program)
+	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second // the shared connection can keep the pipe open
+	in, err := cmd.StdinPipe()
+	if err != nil {
+		return nil, err
+	}
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	stop := func() string {
+		defer time.AfterFunc(probeExitTimeout, func() { _ = cmd.Process.Kill() }).Stop()
+		_ = in.Close()
+		if err := cmd.Wait(); err != nil && stderr.Len() == 0 {
+			return err.Error()
+		}
+		return stderr.String()
+	}
+	return &probe{in, out, sync.OnceValue(stop)}, cmd.Start()
+}
+
+// Read replaces the end of the output with its reason.
+func (p *probe) Read(b []byte) (int, error) {
+	n, err := p.output.Read(b)
+	if err != nil {
+		reason, _, _ := strings.Cut(strings.TrimSpace(p.stop()), "\n")
+		err = fmt.Errorf("the probe ended (%s); check the connection, and that edgebftd is of this release", reason)
+	}
+	return n, err
+}

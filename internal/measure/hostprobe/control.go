@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package hostprobe takes measurements on one machine for `edgebft calibrate --machines`.
+//
+// The controlling machine starts `edgebftd --probe` over SSH and exchanges one line of JSON per [Request] and [Reply].
+// The probe exits when its input ends. It listens only after a Listen request, and serves only peers that send the
+// token of that request. The controlling machine runs a [Probe] in its own process, and never listens.
+//
+// Package survey chooses the measurements and interprets them.
+package hostprobe
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Version identifies the format of requests, replies and probe traffic.
+const Version = 1
+
+// idleTimeout closes the ports of a probe whose controlling machine has vanished without closing the input.
+const idleTimeout = 15 * time.Minute
+
+// Token is a random value that admits the traffic of one calibration.
+type Token [16]byte
+
+// Request asks for one action: exactly one of its pointers is set.
+type Request struct {
+	Version  int
+	Listen   *Listen   `json:",omitempty"`
+	Costs    *Costs    `json:",omitempty"`
+	Ping     *Ping     `json:",omitempty"`
+	Transfer *Transfer `json:",omitempty"`
+	Train    *Train    `json:",omitempty"`
+}
+
+// Reply holds the result of a request, in the fields that the request's type names.
+type Reply struct {
+	Error    string
+	Address  string
+	Wireless bool
+	RAMDisk  bool
+	Profile  []byte
+	Noisy    bool
+	RTTs     []time.Duration
+	Samples  []int64
+	Arrivals Arrivals
+}
+
+// Do executes a request. Calls must not overlap.
+func (p *Probe) Do(ctx context.Context, q Request) (Reply, error) {
+	switch {
+	case q.Listen != nil:
+		return p.listen(ctx, q.Listen)
+	case q.Costs != nil:
+		return q.Costs.measure()
+	case q.Ping != nil:
+		return p.ping(ctx, q.Ping)
+	case q.Transfer != nil:
+		return p.transfer(ctx, q.Transfer)
+	case q.Train != nil:
+		return p.train(ctx, q.Train)
+	}
+	return Reply{}, errors.New("empty probe request")
+}
+
+// Serve answers requests until in ends. It does not wait for a measurement that is still running.
+func Serve(in io.Reader, out io.Writer) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	idle := time.AfterFunc(idleTimeout, cancel)
+	defer idle.Stop()
+	requests := make(chan Request)
+	defer close(requests)
+	go func() {
+		var p Probe
+		for q := range requests {
+			_ = json.NewEncoder(out).Encode(p.answer(ctx, q)) // if the output is closed, the input ends too
+		}
+	}()
+	for decoder := json.NewDecoder(in); ; {
+		var q Request
+		switch err := decoder.Decode(&q); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return fmt.Errorf("invalid probe request: %w", err)
+		}
+		idle.Reset(idleTimeout)
+		requests <- q
+	}
+}
+
+func (p *Probe) answer(ctx context.Context, q Request) Reply {
+	if q.Version != Version {
+		return Reply{Error: fmt.Sprintf("the probe has version %d, not %d; use edgebft and edgebftd of one release",
+			Version, q.Version)}
+	}
+	r, err := p.Do(ctx, q)
+	if err != nil {
+		r.Error = err.Error()
+	}
+	return r
+}
+
+// Client sends requests to Serve.
+type Client struct {
+	encoder *json.Encoder
+	decoder *json.Decoder
+}
+
+// NewClient takes the input and output of a probe.
+func NewClient(conn io.ReadWriter) *Client {
+	return &Client{json.NewEncoder(conn), json.NewDecoder(conn)}
+}
+
+// Do executes a request. Calls must not overlap. If ctx ends first, the caller must close the connection.
+func (c *Client) Do(ctx context.Context, q Request) (Reply, error) {
+	q.Version = Version
+	var r Reply
+	done := make(chan error, 1)
+	go func() {
+		_ = c.encoder.Encode(q) // the read reports why the probe has ended
+		done <- c.decoder.Decode(&r)
+	}()
+	select {
+	case <-ctx.Done():
+		return Reply{}, context.Cause(ctx)
+	case err := <-done:
+		if err == nil && r.Error != "" {
+			err = errors.New(r.Error)
+		}
+		return r, err
+	}
+}

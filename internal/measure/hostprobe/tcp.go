@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package hostprobe
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"time"
+)
+
+const (
+	// PongBytes is the size of the answer to a ping.
+	PongBytes = 64
+	// MinPings is the number of round trips that are measured however long they take.
+	MinPings = 7
+	// SampleInterval is the time between two samples of a transfer.
+	SampleInterval = 20 * time.Millisecond
+	// StartDelay precedes the traffic of a transfer or train. The requests to the other probes use the same network,
+	// and must arrive before it is congested.
+	StartDelay = 100 * time.Millisecond
+)
+
+// Ping measures round trips over TCP: Bytes in one direction and PongBytes back, with a pause before each. It sets
+// Reply.RTTs, and Reply.Wireless for the interface that it used.
+type Ping struct {
+	To              string
+	Bytes           uint16
+	Pause, Duration time.Duration
+}
+
+func (p *Probe) ping(ctx context.Context, q *Ping) (r Reply, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	c, err := p.dial(ctx, q.To, header{Role: roleEcho, Bytes: q.Bytes})
+	if err != nil {
+		return r, err
+	}
+	if local, ok := c.LocalAddr().(*net.TCPAddr); ok {
+		r.Wireless = isWireless(interfaceOf(local.IP.String()))
+	}
+	ping, pong := make([]byte, q.Bytes), make([]byte, PongBytes)
+	for start := time.Now(); len(r.RTTs) < MinPings || time.Since(start) < q.Duration; {
+		time.Sleep(q.Pause)
+		sent := time.Now()
+		if _, err = c.Write(ping); err == nil {
+			_, err = io.ReadFull(c, pong)
+		}
+		if err != nil {
+			return r, fmt.Errorf("no answer from %s: %w", q.To, err)
+		}
+		r.RTTs = append(r.RTTs, time.Since(sent))
+	}
+	return r, nil
+}
+
+// Transfer sends to the addresses To and receives from the addresses From, as fast as TCP allows. It sets
+// Reply.Samples: the bytes received so far at each SampleInterval, including those on connections that peers opened.
+type Transfer struct {
+	To, From []string
+	Duration time.Duration
+}
+
+func (p *Probe) transfer(ctx context.Context, q *Transfer) (r Reply, err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	time.Sleep(StartDelay)
+	start, before := time.Now(), p.received.Load()
+	open := func(address string, own, peer uint8) {
+		c, err := p.dial(ctx, address, header{Role: peer})
+		if err == nil {
+			err = p.play(c, header{Role: own})
+		}
+		cancel(err)
+	}
+	for _, address := range q.To {
+		go open(address, roleSource, roleSink)
+	}
+	for _, address := range q.From {
+		go open(address, roleSink, roleSource)
+	}
+	var lastAt time.Duration
+	var last int64
+	for due := SampleInterval; due <= q.Duration && ctx.Err() == nil; {
+		time.Sleep(due - time.Since(start))
+		// A late reading is interpolated, because it would otherwise look like a burst.
+		bytes, at := p.received.Load()-before, time.Since(start)
+		for ; due <= min(at, q.Duration); due += SampleInterval {
+			r.Samples = append(r.Samples, last+int64(float64(bytes-last)*float64(due-lastAt)/float64(at-lastAt)))
+		}
+		last, lastAt = bytes, at
+	}
+	return r, context.Cause(ctx)
+}

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"slices"
+)
+
+// tolerance is the relative difference from which two figures are reported as different.
+const tolerance = 0.2
+
+// Comparison is the result of one probe on the real network and in the simulator.
+type Comparison struct {
+	Probe     string  `json:"probe"`
+	Unit      string  `json:"unit"`
+	Measured  float64 `json:"measured"`
+	Simulated float64 `json:"simulated"`
+}
+
+// Compare repeats the main probes in the simulator, on the encoded topology.
+func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
+	n, err := x.simulated()
+	if err != nil {
+		return nil, err
+	}
+	m := x.measured
+	paths := []flow{m.medianPath(false), m.medianPath(true)}
+	times, err := n.ping(ctx, paths, shortPing, pingPause)
+	if err != nil {
+		return nil, err
+	}
+	var list []Comparison
+	for i, name := range []string{"round trip between boards", "round trip from this machine"} {
+		list = append(list, Comparison{name, "ms", 1e3 * m.rtt[paths[i]].median.Seconds(), 1e3 * times[i].median.Seconds()})
+	}
+	out, in := m.fan(m.controller())
+	for _, t := range []struct {
+		name     string
+		flows    []flow
+		measured float64
+	}{
+		{"one pair alone", m.ringFlows()[:1], m.pairs[0]},
+		{"all pairs at once", m.ringFlows(), m.ring},
+		{"all pairs and this machine", m.everyoneFlows(), m.everyone},
+		{"from this machine", out, m.up[m.controller()]},
+		{"to this machine", in, m.down[m.controller()]},
+	} {
+		goodput, err := n.transfer(ctx, t.flows)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, Comparison{t.name, "Mbit/s", t.measured / 1e6, goodput / 1e6})
+	}
+	return list, nil
+}
+
+// Warnings lists the reasons to distrust the model, given the result of Compare.
+func (x *Model) Warnings(compared []Comparison) (list []string) {
+	m := x.measured
+	for _, c := range compared {
+		if e := c.Simulated/c.Measured - 1; math.Abs(e) > tolerance {
+			list = append(list, fmt.Sprintf("the simulator is off by %+.0f %% for %q; if the network or the machines "+
+				"were busy, calibrate again", 100*e, c.Probe))
+		}
+	}
+	if n := m.wirelessBoards(); n > 0 && (n < m.boards() || x.Sharing != WiFi) {
+		list = append(list, fmt.Sprintf("%d of %d boards use Wi-Fi, but all are simulated with %s", n, m.boards(), x))
+	}
+	if m.longRTT > 0 && m.large.PerSecond == 0 {
+		list = append(list, "too little UDP traffic arrived, so Ethernet framing and a large queue are assumed")
+	}
+	return list
+}
+
+// Goodput returns the measured rates from and to a board, in bit/s.
+func (m *Measurements) Goodput(board int) (up, down float64) { return m.up[board], m.down[board] }
+
+// String describes the network in a few words.
+func (x *Model) String() string {
+	if x.Sharing == Separate {
+		rates := slices.Concat(x.up[:x.measured.boards()], x.down[:x.measured.boards()])
+		return fmt.Sprintf("separate links of %.1f to %.1f Mbit/s", slices.Min(rates)/1e6, slices.Max(rates)/1e6)
+	}
+	medium, controller := "link", "without"
+	if x.Sharing == WiFi {
+		medium = "Wi-Fi channel"
+	}
+	if x.ControllerShares {
+		controller = "including"
+	}
+	return fmt.Sprintf("one shared %s of %.1f Mbit/s, %s the controlling machine", medium, x.rate/1e6, controller)
+}

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+// Encode returns the model as a topology file. Each board is a place, so further replicas are copies of the boards.
+func (x *Model) Encode(name string) []byte {
+	m := x.measured
+	var out bytes.Buffer
+	line := func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
+	var places []string
+	for i := range m.boards() {
+		places = append(places, fmt.Sprintf("board-%d", i))
+	}
+	places = append(places, "controller")
+
+	line("# Measured by edgebft calibrate --machines. Each p99 is extrapolated from the 90th percentile.")
+	line("schema: 1\nname: %q\ndoc: %q\nlinks:", name, fmt.Sprintf("%d measured boards; %s", m.boards(), x))
+	for host, place := range places {
+		details := ""
+		if x.Sharing == Separate {
+			details = x.packetKeys("buffer")
+		}
+		line("  %s: {up: %s, down: %s%s} # %s", place, bitRate(x.up[host]), bitRate(x.down[host]), details, m.name(host))
+	}
+	if x.Sharing != Separate {
+		rate := min(max(x.rate, minChannelRate), maxChannelRate)
+		line("channels:\n  shared: {kind: %s, rate: %s%s}", x.Sharing, bitRate(rate), x.packetKeys("queue"))
+	}
+	line("places:")
+	for host, place := range places {
+		channel := ""
+		if x.onChannel(host) {
+			channel = ", channel: shared"
+		}
+		line("  - {name: %[1]s, link: %[1]s%s}", place, channel)
+	}
+	line("within: {%s} # between a board and its copies", x.paths[m.medianPath(false)].encode())
+	line("paths:\n  - {between: [controller, controller], %s}", roundTrip{}.encode())
+	for _, f := range slices.Concat(m.pingRounds()...) {
+		line("  - {between: [%s, %s], %s}", places[f.from], places[f.to], x.paths[f].encode())
+	}
+	line("replicas: [%s]\nclients: [controller]", strings.Join(places[:m.boards()], ", "))
+	return out.Bytes()
+}
+
+func (x *Model) packetKeys(queueKey string) string {
+	key := func(name string, value int64) string {
+		if value == 0 {
+			return ""
+		}
+		return fmt.Sprintf(", %s: %d", name, value)
+	}
+	return key("framing", x.framing) + key("burst", x.burst) + key(queueKey, x.queue)
+}
+
+// medianPath returns the path with the median delay, among those of the controller or among the others.
+func (m *Measurements) medianPath(ofController bool) flow {
+	flows := slices.Concat(m.pingRounds()...)
+	flows = slices.DeleteFunc(flows, func(f flow) bool { return (f.from == m.controller()) != ofController })
+	slices.SortStableFunc(flows, func(a, b flow) int { return cmp.Compare(m.rtt[a].median, m.rtt[b].median) })
+	return flows[len(flows)/2]
+}
+
+func bitRate(rate float64) string {
+	if rate == 0 {
+		return "unlimited"
+	}
+	return fmt.Sprintf("%.0fkbit/s", math.Ceil(rate/1000))
+}
+
+// encode extrapolates the 99th percentile along the simulator's distribution, in which half of the median is constant
+// and the rest is log-normal. With the few samples of a survey, a single outlier would set that percentile.
+func (t roundTrip) encode() string {
+	const z90, z99 = 1.2816, 2.3263 // quantiles of the standard normal distribution
+	median := max(t.median, minRTT).Round(time.Microsecond)
+	factor := math.Pow(max(2*float64(t.p90)/float64(median)-1, 1), z99/z90)
+	p99 := time.Duration(float64(median) * min((1+factor)/2, topology.MaxRatio))
+	return fmt.Sprintf("rtt: {median: %dus, p99: %dus}", median.Microseconds(), p99.Microseconds())
+}

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+)
+
+const (
+	pingDuration  = 600 * time.Millisecond
+	trainDuration = 1500 * time.Millisecond
+	// A transfer lasts transferDuration, plus slowStartRTTs of the longest path.
+	transferDuration, slowStartRTTs = 1800 * time.Millisecond, 20
+	// replyTimeout is how much longer than its measurement a probe may take to reply.
+	replyTimeout = 15 * time.Second
+)
+
+// Machine is a board with a running probe.
+type Machine struct {
+	Name    string
+	Address string // at which its probe will listen
+	Dir     string // on the disk of its replica
+	Kernel  string // equal for machines that share their CPUs
+	Do      func(context.Context, hostprobe.Request) (hostprobe.Reply, error)
+}
+
+// ask executes a request that should take the given time.
+func (m *Machine) ask(ctx context.Context, q hostprobe.Request, takes time.Duration) (hostprobe.Reply, error) {
+	limit := takes + replyTimeout
+	ctx, cancel := context.WithTimeoutCause(ctx, limit,
+		fmt.Errorf("no result within %v; check that all machines are on and connected", limit.Round(time.Second)))
+	defer cancel()
+	r, err := m.Do(ctx, q)
+	if err != nil {
+		return r, fmt.Errorf("measuring on %s: %w", m.Name, err)
+	}
+	return r, nil
+}
+
+// realNetwork measures through probes.
+type realNetwork struct {
+	hosts    []Machine
+	wireless []bool
+	maxRTT   time.Duration
+}
+
+// MeasureNetwork measures the network between the boards, and between them and this machine. It calls progress with
+// the subject of each step.
+func MeasureNetwork(ctx context.Context, boards []Machine, progress func(string)) (*Measurements, error) {
+	n, err := connect(ctx, boards)
+	if err != nil {
+		return nil, err
+	}
+	m := &Measurements{wireless: n.wireless}
+	for _, b := range boards {
+		m.names = append(m.names, b.Name)
+	}
+	progress("delays")
+	if err := m.measureDelays(ctx, n); err != nil {
+		return nil, err
+	}
+	if err := m.measureRates(ctx, n, progress); err != nil {
+		return nil, err
+	}
+	if m.wirelessBoards() > 0 || m.down[0] > maxDetailedGoodput {
+		return m, nil
+	}
+	progress("queue size and cost of small packets")
+	if err := m.measureSizes(ctx, n); err != nil {
+		return nil, err
+	}
+	_, senders := m.fan(0)
+	if m.large, err = n.train(ctx, senders, largeDatagram, m.down[0]); err != nil {
+		return nil, err
+	}
+	if m.smallBytes = max(minSmallDatagram, int(m.down[0]/8/maxPacketRate)); m.smallBytes <= largeDatagram/2 {
+		m.small, err = n.train(ctx, senders, m.smallBytes, m.down[0])
+	}
+	return m, err
+}
+
+// connect makes the boards listen, and adds this machine.
+func connect(ctx context.Context, boards []Machine) (*realNetwork, error) {
+	own := new(hostprobe.Probe)
+	_, _ = rand.Read(own.Token[:]) // it never fails
+	n := &realNetwork{
+		hosts:    append(slices.Clone(boards), Machine{Name: controllerName, Do: own.Do}),
+		wireless: make([]bool, len(boards)+1),
+	}
+	requests := make(map[int]hostprobe.Request)
+	for i, b := range boards {
+		requests[i] = hostprobe.Request{Listen: &hostprobe.Listen{Address: b.Address, Token: own.Token}}
+	}
+	replies, err := n.askAll(ctx, requests, 0)
+	for i := range boards {
+		n.hosts[i].Address = replies[i].Address
+	}
+	return n, err
+}
+
+// askAll executes requests at the same time. Requests and replies are indexed by host.
+func (n *realNetwork) askAll(
+	ctx context.Context, requests map[int]hostprobe.Request, takes time.Duration,
+) ([]hostprobe.Reply, error) {
+	group, ctx := errgroup.WithContext(ctx)
+	replies := make([]hostprobe.Reply, len(n.hosts))
+	for i, q := range requests {
+		group.Go(func() (err error) {
+			replies[i], err = n.hosts[i].ask(ctx, q, takes)
+			return err
+		})
+	}
+	return replies, group.Wait()
+}
+
+func (n *realNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error) {
+	requests := make(map[int]hostprobe.Request)
+	for _, f := range flows {
+		requests[f.from] = hostprobe.Request{Ping: &hostprobe.Ping{
+			To: n.hosts[f.to].Address, Bytes: uint16(bytes), Pause: pause, Duration: pingDuration,
+		}}
+	}
+	replies, err := n.askAll(ctx, requests, pingDuration+2*hostprobe.MinPings*pause)
+	if err != nil {
+		return nil, err
+	}
+	times := make([]roundTrip, len(flows))
+	for i, f := range flows {
+		times[i] = quantiles(replies[f.from].RTTs)
+		n.wireless[f.from], n.maxRTT = replies[f.from].Wireless, max(n.maxRTT, times[i].median)
+	}
+	return times, nil
+}
+
+func (n *realNetwork) transfer(ctx context.Context, flows []flow) (float64, error) {
+	duration := transferDuration + slowStartRTTs*n.maxRTT
+	requests := make(map[int]hostprobe.Request)
+	on := func(host int) *hostprobe.Transfer {
+		if requests[host].Transfer == nil {
+			requests[host] = hostprobe.Request{Transfer: &hostprobe.Transfer{Duration: duration}}
+		}
+		return requests[host].Transfer
+	}
+	for _, f := range flows {
+		if sender, receiver := on(f.from), on(f.to); n.hosts[f.to].Address == "" {
+			receiver.From = append(receiver.From, n.hosts[f.from].Address)
+		} else {
+			sender.To = append(sender.To, n.hosts[f.to].Address)
+		}
+	}
+	replies, err := n.askAll(ctx, requests, duration)
+	if err != nil {
+		return 0, err
+	}
+	total := make([]int64, duration/hostprobe.SampleInterval)
+	for _, r := range replies {
+		for i := range min(len(total), len(r.Samples)) {
+			total[i] += r.Samples[i]
+		}
+	}
+	rate := 8 * steadySlope(total) / hostprobe.SampleInterval.Seconds()
+	if rate <= 0 {
+		return 0, fmt.Errorf("no data arrived from %s at %s within %v; check the link and its MTU",
+			n.hosts[flows[0].from].Name, n.hosts[flows[0].to].Name, duration.Round(time.Second))
+	}
+	return rate, nil
+}
+
+// steadySlope returns the growth per sample of a cumulative byte count after slow start. While TCP repairs a loss, the
+// count falls behind the bytes that have crossed the link, but it is never ahead. The result is therefore the slope of
+// the upper convex hull, in the middle of the samples.
+func steadySlope(samples []int64) float64 {
+	samples = samples[len(samples)/8:]
+	middle, height, result := len(samples)/2, math.Inf(-1), 0.0
+	for i := range middle {
+		for j := middle + 1; j < len(samples); j++ {
+			slope := float64(samples[j]-samples[i]) / float64(j-i)
+			if h := float64(samples[i]) + slope*float64(middle-i); h > height {
+				height, result = h, slope
+			}
+		}
+	}
+	return result
+}
+
+// train offers twice the given goodput to the common receiver of the flows.
+func (n *realNetwork) train(ctx context.Context, flows []flow, bytes int, goodput float64) (hostprobe.Arrivals, error) {
+	perSecond := 2 * goodput / 8 / float64(bytes+udpHeaderBytes) / float64(len(flows))
+	receive := hostprobe.Train{Bytes: bytes, PerSecond: int(perSecond) + 1, Duration: trainDuration}
+	send, receiver := receive, flows[0].to
+	send.To = n.hosts[receiver].Address
+	requests := map[int]hostprobe.Request{receiver: {Train: &receive}}
+	for _, f := range flows {
+		requests[f.from] = hostprobe.Request{Train: &send}
+	}
+	replies, err := n.askAll(ctx, requests, trainDuration)
+	return replies[receiver].Arrivals, err
+}

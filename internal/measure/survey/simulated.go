@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package survey
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	simulatedPings = 101
+	// A simulated transfer keeps minChunks messages of chunkBytes in each connection, plus its traffic of windowTime.
+	// Like the send buffer of a real socket, this keeps a large queue from growing throughout the measurement.
+	chunkBytes, minChunks, maxChunks, windowTime = 8 << 10, 8, 512, 500 * time.Millisecond
+	// Its warm-up and its measurement each end after phaseDuration or phaseBytes.
+	phaseDuration, phaseBytes = 5 * time.Second, 32 << 20
+	simulationStep            = time.Millisecond
+	// maxSimulatedTime ends a simulation whose traffic does not arrive.
+	maxSimulatedTime = time.Hour
+	tlsOverhead      = 22
+)
+
+// simulatedNetwork has one host at each place of a topology.
+type simulatedNetwork struct {
+	topology *topology.Topology
+	// costs, which may be nil, applies to pings. Real transfers are not encrypted, so its costs per byte do not fit them.
+	costs *profile.Profile
+}
+
+func (n simulatedNetwork) ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error) {
+	result := make([]roundTrip, len(flows))
+	for i, f := range flows { // in turn, because simulated hosts would stay in lockstep and always collide
+		var times []time.Duration
+		var sent protocols.Time
+		nodes := make([]node, len(n.topology.Places))
+		nodes[f.from].onTimer = func(env protocols.Env) {
+			sent = env.Now()
+			env.Send(protocols.NodeID(f.to), &message{bytes})
+		}
+		nodes[f.to].onMessage = func(env protocols.Env, from protocols.NodeID) {
+			env.Send(from, &message{hostprobe.PongBytes})
+		}
+		nodes[f.from].onMessage = func(env protocols.Env, _ protocols.NodeID) {
+			times = append(times, env.Now().Sub(sent))
+			env.SetTimer(pause, 0, 0)
+		}
+		if err := n.run(ctx, nodes, n.costs, func(time.Duration) bool { return len(times) >= simulatedPings }); err != nil {
+			return nil, err
+		}
+		result[i] = quantiles(times)
+	}
+	return result, nil
+}
+
+func (n simulatedNetwork) transfer(ctx context.Context, flows []flow) (goodput float64, err error) {
+	var received int64
+	sent, delivered := make(map[flow]int64), make(map[flow]int64)
+	nodes := make([]node, len(n.topology.Places))
+	for host := range nodes {
+		nodes[host].onMessage = func(_ protocols.Env, from protocols.NodeID) {
+			delivered[flow{int(from), host}]++
+			received += chunkBytes
+		}
+		nodes[host].onTimer = func(env protocols.Env) {
+			for _, f := range flows {
+				if f.from != host {
+					continue
+				}
+				window := min(minChunks+delivered[f]*int64(windowTime)/int64(env.Now()+1), maxChunks)
+				for ; sent[f]-delivered[f] < window; sent[f]++ {
+					env.Send(protocols.NodeID(f.to), &message{chunkBytes})
+				}
+			}
+			env.SetTimer(simulationStep, 0, 0)
+		}
+	}
+	var start time.Duration
+	err = n.run(ctx, nodes, nil, func(now time.Duration) bool {
+		if now-start < phaseDuration && received < phaseBytes || received == 0 {
+			return false
+		}
+		warm := start > 0
+		goodput, start, received = 8*float64(received)/(now-start).Seconds(), now, 0
+		return warm
+	})
+	return goodput, err
+}
+
+// run simulates until done returns true.
+func (n simulatedNetwork) run(
+	ctx context.Context, nodes []node, costs *profile.Profile, done func(now time.Duration) bool,
+) error {
+	sim, err := netsim.New(netsim.Config{
+		Seed: 1, Table: messageTable, Topology: n.topology, Profile: costs, Transport: netsim.TCP, Sched: netsim.Fair,
+		NoRing: true,
+	})
+	if err != nil {
+		return err
+	}
+	for i := range nodes {
+		host, err := sim.AddHost(netsim.HostSpec{Place: i})
+		if err != nil {
+			return err
+		}
+		lanes := func() []protocols.Node { return []protocols.Node{&nodes[i]} }
+		if _, err := sim.AddNode(netsim.NodeSpec{ID: protocols.NodeID(i), Host: host, New: lanes}); err != nil {
+			return err
+		}
+	}
+	for now := simulationStep; now < maxSimulatedTime; now += simulationStep {
+		if err := errors.Join(ctx.Err(), sim.Run(protocols.Time(now))); err != nil || done(now) {
+			return err
+		}
+	}
+	return errors.New("the simulated probe traffic did not arrive")
+}
+
+// node calls onTimer at its start and for each timer, and onMessage for each message.
+type node struct {
+	env       protocols.Env
+	onTimer   func(protocols.Env)
+	onMessage func(env protocols.Env, from protocols.NodeID)
+}
+
+func (n *node) Start(env protocols.Env, _ protocols.Boot) {
+	if n.env = env; n.onTimer != nil {
+		n.onTimer(env)
+	}
+}
+
+func (n *node) Timeout(protocols.Timer) { n.onTimer(n.env) }
+
+func (n *node) Receive(e *protocols.Envelope, m protocols.Message, _ protocols.Verdicts) {
+	if _, ok := m.(*message); ok {
+		n.onMessage(n.env, e.From)
+	}
+}
+
+// message occupies a number of bytes in a TCP stream, including the framing that the simulator adds.
+type message struct{ bytes int }
+
+const messageTag protocols.Tag = 0x7f01
+
+func (*message) Tag() protocols.Tag { return messageTag }
+
+func (m *message) Msgsize() int {
+	return m.bytes - tlsOverhead - protocols.FrameSize("", 0, protocols.SealNone)
+}
+
+func (m *message) MarshalMsg(dst []byte) ([]byte, error) {
+	return append(dst, make([]byte, m.Msgsize())...), nil
+}
+
+func (*message) UnmarshalMsg([]byte) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+var messageTable = protocols.NewMessageTable([]protocols.MessageType{{
+	Tag: messageTag, Name: "PROBE", Class: protocols.ClassOrder, Seal: protocols.SealNone,
+	New: func() protocols.WireMessage { return new(message) },
+}})

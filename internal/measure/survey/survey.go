@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package survey measures a set of boards and their network, and derives a profile and a topology for the simulator.
+// No protocol runs during a survey, so protocol runs are an independent test of the result.
+//
+// [MeasureCosts] and [MeasureNetwork] direct the probes of package hostprobe. [Infer] is a pure function from the
+// measurements to a topology, and [Model.Compare] repeats the main measurements in the simulator.
+//
+// Hosts are numbered: first the boards, then the controlling machine.
+package survey
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/measure/hostprobe"
+)
+
+const (
+	// MinBoards and MaxBoards bound a survey. A topology has at most 64 places, and the controller needs one.
+	MinBoards, MaxBoards = 2, 63
+	// maxPeers bounds the hosts that load one host's link together.
+	maxPeers = 4
+
+	// Sizes of pings. The long one fits into the initial congestion window.
+	shortPing, packetPing, longPing = hostprobe.PongBytes, 1400, 9 * segmentBytes
+	pingPause                       = 2 * time.Millisecond
+
+	// maxDetailedGoodput is the rate in bit/s above which single packets are too short to time from user space.
+	maxDetailedGoodput = 120e6
+	// Sizes of the datagrams in trains. maxPacketRate keeps the network, rather than a CPU, the limit for small ones.
+	largeDatagram, minSmallDatagram, maxPacketRate = 1400, 100, 8000
+)
+
+// flow is traffic from one host to another.
+type flow struct{ from, to int }
+
+// roundTrip holds quantiles of a round-trip time.
+type roundTrip struct{ median, p90 time.Duration }
+
+// network is a real or simulated network. The flows of one call run at the same time.
+type network interface {
+	ping(ctx context.Context, flows []flow, bytes int, pause time.Duration) ([]roundTrip, error)
+	// transfer returns the total TCP goodput in bit/s.
+	transfer(ctx context.Context, flows []flow) (float64, error)
+}
+
+// Measurements describes a network. Rates are TCP goodput in bit/s.
+type Measurements struct {
+	names    []string           // of the boards
+	wireless []bool             // by host
+	rtt      map[flow]roundTrip // for the flows of pingRounds
+	pairs    []float64          // from each board to the next, alone
+	ring     float64            // total of the same pairs at once
+	everyone float64            // total of the ring and the controller's sending
+	up, down []float64          // by host, with several peers
+
+	// The remaining fields describe the bottleneck in front of the first board. They are zero if it was not examined.
+
+	shortRTT, packetRTT, longRTT time.Duration // medians for the three sizes of pings
+	large, small                 hostprobe.Arrivals
+	smallBytes                   int
+}
+
+func (m *Measurements) boards() int     { return len(m.names) }
+func (m *Measurements) controller() int { return len(m.names) }
+
+// pingRounds returns every pair of hosts once. Each host sends at most once per round, and the controller, which
+// accepts no connections, only sends.
+func (m *Measurements) pingRounds() [][]flow {
+	n := m.boards()
+	rounds := make([][]flow, n)
+	for r := range rounds {
+		rounds[r] = []flow{{m.controller(), r}}
+		for i := range n {
+			if distance := r + 1; 2*distance < n || 2*distance == n && i < distance {
+				rounds[r] = append(rounds[r], flow{i, (i + distance) % n})
+			}
+		}
+	}
+	return rounds
+}
+
+func (m *Measurements) ringFlows() (flows []flow) {
+	for i := range m.boards() {
+		flows = append(flows, flow{i, (i + 1) % m.boards()})
+	}
+	return flows
+}
+
+// fan returns the flows from a host to several boards, and their reverses. A single peer could be the slower end.
+func (m *Measurements) fan(host int) (out, in []flow) {
+	for i := range min(m.boards(), maxPeers) {
+		if peer := (host + 1 + i) % m.boards(); peer != host {
+			out, in = append(out, flow{host, peer}), append(in, flow{peer, host})
+		}
+	}
+	return out, in
+}
+
+func (m *Measurements) everyoneFlows() []flow {
+	out, _ := m.fan(m.controller())
+	return slices.Concat(m.ringFlows(), out)
+}
+
+func (m *Measurements) measureDelays(ctx context.Context, n network) error {
+	m.rtt = make(map[flow]roundTrip)
+	for _, flows := range m.pingRounds() {
+		times, err := n.ping(ctx, flows, shortPing, pingPause)
+		if err != nil {
+			return err
+		}
+		for i, f := range flows {
+			m.rtt[f] = times[i]
+		}
+	}
+	return nil
+}
+
+func (m *Measurements) measureRates(ctx context.Context, n network, progress func(string)) (err error) {
+	goodput := func(flows ...flow) (rate float64) {
+		if err == nil {
+			rate, err = n.transfer(ctx, flows)
+		}
+		return rate
+	}
+	progress("bandwidth of pairs, alone and then all at once")
+	for _, f := range m.ringFlows() {
+		m.pairs = append(m.pairs, goodput(f))
+	}
+	m.ring, m.everyone = goodput(m.ringFlows()...), goodput(m.everyoneFlows()...)
+	for host := 0; host <= m.controller() && err == nil; host++ {
+		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.name(host), host+1, m.boards()+1))
+		out, in := m.fan(host)
+		m.up, m.down = append(m.up, goodput(out...)), append(m.down, goodput(in...))
+	}
+	if err != nil {
+		return err
+	}
+	// Disturbances only lower a rate, and a link is at least as fast as a pair that used it.
+	for i, f := range m.ringFlows() {
+		m.up[f.from], m.down[f.to] = max(m.up[f.from], m.pairs[i]), max(m.down[f.to], m.pairs[i])
+	}
+	return nil
+}
+
+// measureSizes times pings of three sizes, with pauses in which a token bucket can refill.
+func (m *Measurements) measureSizes(ctx context.Context, n network) error {
+	results := []*time.Duration{&m.shortRTT, &m.packetRTT, &m.longRTT}
+	for i, bytes := range []int{shortPing, packetPing, longPing} {
+		refill := time.Duration(1.5 * 8 * float64(bytes) / m.pairs[m.boards()-1] * float64(time.Second))
+		times, err := n.ping(ctx, []flow{{m.boards() - 1, 0}}, bytes, max(refill, pingPause))
+		if err != nil {
+			return err
+		}
+		*results[i] = times[0].median
+	}
+	return nil
+}
+
+const controllerName = "this machine"
+
+func (m *Measurements) name(host int) string {
+	if host == m.controller() {
+		return controllerName
+	}
+	return m.names[host]
+}
+
+func quantiles(times []time.Duration) roundTrip {
+	slices.Sort(times)
+	return roundTrip{times[len(times)/2], times[(len(times)-1)*9/10]}
+}
