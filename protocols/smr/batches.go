@@ -131,7 +131,7 @@ func (x *Replica) sendBatches(to protocols.NodeID, first uint32, s slotRange) bo
 		return true
 	}
 	x.transfer.servedSnapshots.lastFetchAt = x.env.Now()
-	begin, at := int(min(int64(first)*chunkSize, int64(size))), len(batchesMagic)+8
+	begin, at := int(first)*chunkSize, len(batchesMagic)+8
 	end := min(size, begin+chunksPerFetch*chunkSize)
 	if end > begin+chunkSize && x.failpoints.Hit(&pointSendOnlyFirstChunk) {
 		end = begin + chunkSize

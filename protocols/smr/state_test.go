@@ -116,7 +116,6 @@ func TestStateInMemoryAndOnDisk(t *testing.T) {
 			require.True(t, bytes.Equal(want, got))
 
 			from := &Transfer{env: env}
-			require.NoError(t, from.SendState(1, 1<<31, 5, digest, s), "beyond a 32-bit int")
 			for chunk := 0; chunk*chunkSize < len(want); chunk += chunksPerFetch {
 				require.NoError(t, from.SendState(1, uint32(chunk), 5, digest, s))
 			}
@@ -170,4 +169,10 @@ func TestTransferBoundsOutOfOrderChunks(t *testing.T) {
 	require.Equal(t, maxOutOfOrderChunks, waiting)
 	x.Done()
 	require.Zero(t, env.openStateCount)
+}
+
+func TestChunkBeyondInt32IsNotSent(t *testing.T) {
+	env := newDiskEnv(t)
+	require.NoError(t, (&Transfer{env: env}).SendState(1, 1<<31, 5, protocols.Digest{}, newMemoryState([]byte{1})))
+	require.Empty(t, env.sent)
 }
