@@ -218,7 +218,7 @@ func ledgerOptions(defaults mix.Config) []protocols.Option {
 		options = append(options,
 			protocols.Option{
 				Name: "start", Kind: protocols.OptionChoice, Choices: []string{"cold", startSteady: "steady"},
-				Doc: "start without sessions, or (simulator only) with sessions at every stage and deadlines counted in transactions",
+				Doc: "start without sessions, or with sessions at every stage and deadlines counted in transactions",
 			},
 			count("horizon", mix.MinHorizon, mix.MinHorizon, mix.MaxHorizon, "with start: steady, the transactions that may overtake a step before it misses its deadline"),
 		)

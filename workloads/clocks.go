@@ -26,6 +26,9 @@ func (w *Workload) clocks(env *Env, origin protocols.Time, tick time.Duration, k
 	if env.Minimum && rules >= 2 {
 		cfg.MaxSpread = time.Second
 	}
+	if !env.CopyGenesis { // in a simulation the clocks read the source themselves
+		cfg.Source = w.timeSource
+	}
 	if err := cfg.Check(); err != nil {
 		return nil, err
 	}

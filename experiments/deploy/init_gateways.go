@@ -45,5 +45,9 @@ func checkLasting(s *scenario.Scenario) error {
 	if s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0) {
 		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
 	}
+	if s.Spec().Own == nil && s.Workload.Options.Set["start"] == "steady" {
+		return exit.Errorf(exit.Usage, "workload.options.start: a steady start serves only one load, so a persistent "+
+			"cluster cannot use it; write start: cold, or run the scenario on a temporary cluster: edgebft sim --mode local")
+	}
 	return nil
 }

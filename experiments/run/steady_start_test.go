@@ -50,8 +50,7 @@ func TestTimestampsDriveTheMarketplace(t *testing.T) {
 
 func TestSteadyStartRefusesKeysThatDoNotApply(t *testing.T) {
 	for text, want := range map[string]string{
-		"{protocol: pbft, mode: local, workload: {app: savs, options: {start: steady}}}": "needs mode sim",
-		"{protocol: pbft, workload: {app: savs, options: {start: steady, epochs: 9}}}":   "sets epochs itself",
+		"{protocol: pbft, workload: {app: savs, options: {start: steady, epochs: 9}}}": "sets epochs itself",
 	} {
 		s, err := scenario.Parse("test.yaml", []byte(text))
 		require.NoError(t, err)

@@ -11,9 +11,6 @@ func (s *Scenario) checkStart() error {
 }
 
 func (s *Scenario) allowsSteadyStart() error {
-	if s.Mode != Sim {
-		return s.doc.Errorf("workload.options.start", "a steady start needs mode sim, not %s; write start: cold", s.Mode)
-	}
 	for _, name := range []string{
 		"tick_delay", "closing", "expiry_batch", "services", "epochs", "epoch_ticks", "commit_tenths", "reveal_tenths",
 	} {
@@ -24,10 +21,11 @@ func (s *Scenario) allowsSteadyStart() error {
 	return nil
 }
 
-// deriveStart selects the steady start for an adaptive window, and for a trace, which has no warm-up and whose pauses
-// would outlast deadlines.
+// deriveStart selects the steady start for a simulation with an adaptive window, or with a trace, which has no warm-up
+// and whose pauses would outlast deadlines.
 func (s *Scenario) deriveStart() error {
-	if s.app != nil || s.Workload.trace == nil && s.Window.Precision == 0 || s.allowsSteadyStart() != nil {
+	if s.app != nil || s.Mode != Sim || s.Workload.trace == nil && s.Window.Precision == 0 ||
+		s.allowsSteadyStart() != nil {
 		return nil
 	}
 	const steady = 1 // the index of the choice

@@ -40,6 +40,9 @@ type CollectorConfig struct {
 	Genesis uint64
 	// Present, if not nil, returns the clocks that count now, or nil for those above. It returns the same pointer until they change.
 	Present func() *Clocks
+	// Source, if set, returns a ledger time in ms that the readings must reach. It passes the time of a
+	// ClockConfig.Source on to clocks in other processes.
+	Source func() uint64
 }
 
 // Clocks are those of the replicas of one epoch. The fields take the place of those of CollectorConfig; the agent at index i belongs to
@@ -226,7 +229,11 @@ func (c *Collector) collect() {
 }
 
 func (c *Collector) request() *ClockRequest {
-	return &ClockRequest{Tick: c.tick, After: c.now, Synced: c.synced}
+	r := &ClockRequest{Tick: c.tick, After: c.now, Synced: c.synced}
+	if c.cfg.Source != nil {
+		r.After = max(r.After+1, c.cfg.Source()) - 1
+	}
+	return r
 }
 
 // ask requests the readings that are missing.

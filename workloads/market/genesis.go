@@ -156,9 +156,10 @@ type GenesisChannel struct {
 
 // New builds the state that the description stands for, or says what is wrong
 // with it.
-func New(g *Genesis) (*State, error) { return newAfter(g, nil) }
+func New(g *Genesis) (*State, error) { return NewAfter(g, nil) }
 
-func newAfter(g *Genesis, prelude Prelude) (*State, error) {
+// NewAfter is like New, but the state at version 0 includes the effects of prelude, if that is not nil.
+func NewAfter(g *Genesis, prelude Prelude) (*State, error) {
 	cfg, err := g.config()
 	if err != nil {
 		return nil, err

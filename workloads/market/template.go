@@ -20,7 +20,7 @@ func NewTemplate(g *Genesis) (*Template, error) { return NewTemplateAfter(g, nil
 
 // NewTemplateAfter is like NewTemplate, but the state at version 0 includes the effects of prelude, if that is not nil.
 func NewTemplateAfter(g *Genesis, prelude Prelude) (*Template, error) {
-	s, err := newAfter(g, prelude)
+	s, err := NewAfter(g, prelude)
 	if err != nil {
 		return nil, err
 	}

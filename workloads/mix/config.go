@@ -145,7 +145,7 @@ type Config struct {
 	Shard, Shards int
 	// Horizon, if not 0, selects a steady mix: see the package comment. It is the number of transactions that may be
 	// sent while one request or one clock tick is under way, MinHorizon..MaxHorizon. It replaces Tick, TickDelay,
-	// Explicit, ExpiryBatch, the shards, and the number and periods of services. It requires Cluster.CopyGenesis.
+	// Explicit, ExpiryBatch, the shards, and the number and periods of services.
 	Horizon int
 
 	hires bool // the mix includes hirings; NewWorld sets it

@@ -39,7 +39,7 @@
 // With [Config.Horizon] the sessions follow a script whose time advances by one second per transaction, and the
 // replicas' clocks report that time. Windows are therefore counted in transactions, and the mix depends on neither rate
 // nor latency. The script's beginning is executed into the genesis state, so a load finds sessions at every stage. All
-// client processes take their transactions from the one script, which is possible only in a simulation.
+// clients take their transactions from the one script, so they and the clock collector must run in one process.
 //
 // # Tier 2
 //

@@ -3,7 +3,9 @@
 package mix
 
 import (
+	"bytes"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -21,6 +23,15 @@ type script struct {
 	g                 *Generator
 	now               int64
 	sources           []source
+	// early holds the transactions of the prelude, unless the world has a template.
+	early []earlyTransaction
+	// mu guards now, sources and g after the prelude, because real client hosts have their own goroutines.
+	mu sync.Mutex
+}
+
+type earlyTransaction struct {
+	at uint64
+	op []byte
 }
 
 // source starts sessions of one kind at a fixed interval.
@@ -62,10 +73,23 @@ func (s *script) prelude(apply func(now uint64, op []byte) ([]byte, error)) erro
 			if err != nil {
 				return fmt.Errorf("these options allow no steady start; set start to cold: %w", err)
 			}
+			if !s.w.cluster.CopyGenesis {
+				s.early = append(s.early, earlyTransaction{uint64(s.now), bytes.Clone(op)})
+			}
 			s.result(0, result)
 		}
 	}
 	s.g.stats = Stats{Codes: s.g.stats.Codes}
+	return nil
+}
+
+// replayPrelude is a market.Prelude that repeats the transactions of prelude.
+func (s *script) replayPrelude(apply func(now uint64, op []byte) ([]byte, error)) error {
+	for _, t := range s.early {
+		if _, err := apply(t.at, t.op); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -111,10 +135,14 @@ func (s *script) result(user int, result []byte) protocols.Outcome {
 
 // SteadyTime returns the time in ms that the clocks of a steady mix report to the ledger. It is after the end of the
 // prelude even before the first request, because the ledger rejects a tick that does not advance its time.
-func (w *World) SteadyTime() uint64 { return uint64(w.script.now) + 1 }
+func (w *World) SteadyTime() uint64 {
+	w.script.mu.Lock()
+	defer w.script.mu.Unlock()
+	return uint64(w.script.now) + 1
+}
 
 // SteadyGenerator returns the generator of a steady mix for a client process whose users are numbered from first. The
-// generators of a world share their sessions, so one goroutine must run them all.
+// generators of a world share their sessions.
 func (w *World) SteadyGenerator(first int) load.Generator { return scriptPart{w.script, first} }
 
 // scriptPart connects the users of one process to the script.
@@ -124,18 +152,28 @@ type scriptPart struct {
 }
 
 func (p scriptPart) Next(user int, _ protocols.Time) (uint8, []byte, bool) {
+	p.script.mu.Lock()
+	defer p.script.mu.Unlock()
 	return p.script.next(p.first + user)
 }
 
 func (p scriptPart) Result(user int, _ protocols.Time, _, result []byte) protocols.Outcome {
+	p.script.mu.Lock()
+	defer p.script.mu.Unlock()
 	return p.script.result(p.first+user, result)
 }
 
 // Work implements load.Worker.
-func (p scriptPart) Work(user int) uint8 { return p.script.g.Work(p.first + user) }
+func (p scriptPart) Work(user int) uint8 {
+	p.script.mu.Lock()
+	defer p.script.mu.Unlock()
+	return p.script.g.Work(p.first + user)
+}
 
 // Counters implements load.Counter. The first process reports for all.
 func (p scriptPart) Counters(add func(name string, value uint64)) {
+	p.script.mu.Lock()
+	defer p.script.mu.Unlock()
 	if p.first == 0 {
 		p.script.g.Counters(add)
 	}

@@ -43,6 +43,18 @@ func playSteady(t *testing.T, cfg Config, clients int, latency time.Duration, la
 	return shares
 }
 
+// Each real process builds the first state by itself, and a simulation copies one.
+func TestSteadyStartHasOneGenesisOnBothHosts(t *testing.T) {
+	root := func(copies bool) protocols.Digest {
+		c := cluster()
+		c.CopyGenesis = copies
+		w, err := NewWorld(Config{Weights: Weights{Auction: 1, Register: 1}, Horizon: MinHorizon, IdleDevices: 50}, c, modelled())
+		require.NoError(t, err)
+		return w.Application().Root()
+	}
+	require.Equal(t, root(true), root(false))
+}
+
 func TestSteadyStartHasTheLongRunMix(t *testing.T) {
 	for name, c := range map[string]struct {
 		cfg     Config

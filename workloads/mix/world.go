@@ -123,9 +123,6 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	cfg.fill()
 	cfg.hires = cluster.Rules >= 6 && cfg.has(Service) && cfg.Panel > 1
 	if cfg.steady() {
-		if !cluster.CopyGenesis {
-			return nil, fmt.Errorf("mix: a steady start needs all clients and replicas in one simulation; set start to cold")
-		}
 		cfg.fitHorizon()
 	}
 	if cluster.Seed == nil {
@@ -170,7 +167,7 @@ func NewWorld(cfg Config, cluster Cluster, scheme protocols.AppScheme) (*World, 
 	} else { // idle devices are copies of checked ones
 		active := *w.genesis
 		active.Devices = active.Devices[:len(active.Devices)-cfg.IdleDevices]
-		_, err = market.New(&active)
+		_, err = market.NewAfter(&active, prelude)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("mix: %w", err)
@@ -183,7 +180,11 @@ func (w *World) Application() protocols.Application {
 	if w.template != nil {
 		return w.template.New()
 	}
-	s, err := market.New(w.genesis)
+	var prelude market.Prelude
+	if w.script != nil {
+		prelude = w.script.replayPrelude
+	}
+	s, err := market.NewAfter(w.genesis, prelude)
 	if err != nil {
 		panic("mix: checked genesis: " + err.Error())
 	}
