@@ -59,6 +59,8 @@ type Assembly struct {
 	lies   map[protocols.NodeID]protocols.Adversary
 	twins  []twin
 	faulty []bool // replicas
+	// controller is the machine of all client hosts with placement: controller, once it exists.
+	controller *netsim.HostID
 }
 
 // twin is a further endpoint with the identity of a Byzantine replica.
@@ -443,9 +445,16 @@ func (a *Assembly) clientHost(name string, i int) (netsim.HostID, error) {
 	if a.Scenario.Placement == "shared" {
 		return a.Hosts[0], nil
 	}
+	if a.controller != nil {
+		return *a.controller, nil
+	}
 	places := clientPlaces(a.Scenario, a.Topology)
 	place := places[i%len(places)]
-	return a.addHost(netsim.HostSpec{Name: name, Place: place, Cores: a.Costs.clientCores, Profile: a.Costs.Client(place)})
+	host, err := a.addHost(netsim.HostSpec{Name: name, Place: place, Cores: a.Costs.clientCores, Profile: a.Costs.Client(place)})
+	if a.Scenario.Placement == "controller" {
+		a.controller = &host
+	}
+	return host, err
 }
 
 // clients puts the clients on their hosts, and the collector.

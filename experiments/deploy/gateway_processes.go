@@ -24,6 +24,9 @@ func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
 		}
 	}
 	for i := range c.Gateways {
+		if err := c.alive(ctx, GatewayName(i)); err != nil {
+			return err
+		}
 		if err := c.awaitGateway(ctx, GatewayName(i)); err != nil {
 			return err
 		}
@@ -32,9 +35,6 @@ func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
 }
 
 func (c *Cluster) awaitGateway(ctx context.Context, name string) error {
-	if err := c.alive(ctx, name); err != nil {
-		return err
-	}
 	n, err := node.LoadNode(filepath.Join(c.Path(name), node.NodeFile))
 	if err != nil {
 		return err

@@ -322,9 +322,9 @@ func placesOf(o InitOptions) ([]place, error) {
 	if members > 0 {
 		return nil, fmt.Errorf("gossip members can run on this machine only; omit either the hosts or the gossip")
 	}
-	if len(o.Hosts) != len(out) {
+	if len(o.Hosts) != n {
 		return nil, fmt.Errorf("%d hosts for %d replicas (%s with f = %d); give one host per replica, in order",
-			len(o.Hosts), len(out), o.Scenario.Protocol, o.Scenario.F)
+			len(o.Hosts), n, o.Scenario.Protocol, o.Scenario.F)
 	}
 	taken := map[string]bool{}
 	for i, h := range o.Hosts {
@@ -333,6 +333,9 @@ func placesOf(o InitOptions) ([]place, error) {
 			return nil, fmt.Errorf("invalid host %q: %w", h, err)
 		}
 		out[i] = place{net.JoinHostPort(host, strconv.Itoa(port)), net.JoinHostPort(host, strconv.Itoa(port+1))}
+		if i < o.gateways() {
+			out[n+i] = place{net.JoinHostPort(host, strconv.Itoa(port+2)), net.JoinHostPort(host, strconv.Itoa(port+3))}
+		}
 		for _, a := range []string{out[i].node, out[i].metrics} {
 			if taken[a] {
 				return nil, fmt.Errorf("two replicas would listen at %s; give one of them a port that differs by at least 2: host:port", a)

@@ -31,7 +31,7 @@ type relays []*relay
 // relays prepares to follow the gateways.
 func (c *testbed) relays() (all relays, err error) {
 	for i := range c.Gateways {
-		r := &relay{follower: follower{id: i, lies: c.liars.Lies(gateway.First + protocols.NodeID(i))}}
+		r := &relay{follower: follower{id: i, elsewhere: c.machines != nil, lies: c.liars.Lies(gateway.First + protocols.NodeID(i))}}
 		if r.node, err = node.LoadNode(filepath.Join(c.Path(GatewayName(i)), node.NodeFile)); err != nil {
 			return nil, err
 		}

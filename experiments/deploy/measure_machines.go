@@ -11,9 +11,11 @@ import (
 // Machines runs the replicas of one cluster at a time for scenarios of mode cluster. Package experiments/remote
 // implements it.
 type Machines interface {
-	// Addresses returns listen addresses (host:port) for n replicas. The port after each is also free.
+	// Addresses returns listen addresses (host:port) for n replicas. The port after each is also free, and for a
+	// gateway two more.
 	Addresses(n int) ([]string, error)
-	// Up installs and starts the replicas of a cluster, and returns when all are ready.
+	// Up installs and starts the replicas of a cluster, and returns when all are ready. Gateway i runs beside replica
+	// i and shares its faults.
 	Up(ctx context.Context, c *node.Cluster) error
 	// About describes the replicas' machines, and returns the statfs type of their log file systems, or 0 if it is
 	// unknown or differs between machines.

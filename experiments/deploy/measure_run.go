@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
@@ -20,7 +19,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/steady"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/system/platform"
 	"github.com/edgebft/edgebft/internal/system/ports"
+	"github.com/edgebft/edgebft/internal/system/proc"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/mix"
 )
@@ -61,6 +62,9 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 		return nil, exit.Errorf(exit.Usage, "mode %s needs machines, but none were given", s.Mode)
 	case away && o.Profile:
 		return nil, exit.Errorf(exit.Usage, "CPU profiles can be taken on this machine only; set mode: local")
+	}
+	if err := platform.Require(platform.Replicas, "mode "+s.Mode); err != nil {
+		return nil, exit.Wrap(exit.Usage, err)
 	}
 	if err := loadcheck.RequireGenerator(s.Spec().Own); err != nil {
 		return nil, err
@@ -128,7 +132,7 @@ func Run(ctx context.Context, catalog *scenario.Catalog, s *scenario.Scenario, o
 	wait, cancel := context.WithTimeout(ctx, startTimeout+genesisTimeout(s)+joinTimeout*time.Duration(len(c.Members)+len(c.Gateways)+len(c.Relays)))
 	defer cancel()
 	if away {
-		err = c.machines.Up(ctx, c.files())
+		err = c.upRemotely(ctx)
 	} else if err = c.Up(wait, o.Daemon); err == nil {
 		// Up waits only for a quorum. A replica that is still building a large state would act like a crashed one.
 		building, cancel := context.WithTimeout(wait, genesisTimeout(s))
@@ -175,7 +179,7 @@ func lasting(catalog *scenario.Catalog, s *scenario.Scenario) (*scenario.Scenari
 	}
 	w := s.Workload.Options.Resolved
 	epoch := w.Duration("tick") * time.Duration(w.Int("epoch_ticks"))
-	if epoch <= 0 {
+	if epoch <= 0 || s.Workload.Options.Set["start"] == "steady" {
 		return s, nil
 	}
 	need := (s.Window.Total() + startTimeout + epoch - 1) / epoch
@@ -198,7 +202,7 @@ func removeDead(dir string) error {
 		if err != nil {
 			continue
 		}
-		if err := syscall.Kill(pid, 0); pid < 2 || !errors.Is(err, syscall.ESRCH) {
+		if pid < 2 || proc.Exists(pid) {
 			continue // a process with that id exists
 		}
 		if err := os.RemoveAll(path); err != nil {

@@ -154,6 +154,11 @@ func (c *testbed) strikeGateways(x stroke, replicas []int, all relays, daemon st
 		if !slices.Contains(x.fault.Nodes, scenario.Node("g"+strconv.Itoa(i))) && !(g.Beside() && slices.Contains(replicas, i%c.Resolved().N)) {
 			continue
 		}
+		if c.machines != nil { // the fault of its replica has struck it
+			r.deaf.Store(x.kind() == Pause)
+			r.killed.CompareAndSwap(false, x.kind() == Kill)
+			continue
+		}
 		p, err := c.named(GatewayName(i))
 		if err != nil {
 			return err

@@ -41,6 +41,21 @@ func (c *testbed) files() *node.Cluster { return c.Cluster.Cluster }
 // isRemote reports whether a replica runs on another machine.
 func (c *testbed) isRemote(replica int) bool { return c.machines != nil || c.elsewhere(replica) }
 
+// upRemotely starts the replicas and gateways on their machines.
+func (c *testbed) upRemotely(ctx context.Context) error {
+	if err := c.machines.Up(ctx, c.files()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for i := range c.Gateways {
+		if err := c.awaitGateway(ctx, GatewayName(i)); err != nil {
+			return fmt.Errorf("%w%s", err, c.logTails())
+		}
+	}
+	return nil
+}
+
 // faultReplica is Cluster.Fault for a local or remote replica.
 func (c *testbed) faultReplica(kind string, replica int, daemon string) error {
 	if c.machines == nil {

@@ -125,12 +125,19 @@ func (w *watch) meet(c *testbed) error {
 // atTheEnd is the serial number that skips all earlier blocks, of which there may be many.
 const atTheEnd = math.MaxUint64
 
+// remoteQuestionTimeout replaces questionTimeout for a process on another machine that answered the previous poll.
+const remoteQuestionTimeout = 3 * time.Second
+
 // get decodes the JSON response at path into v, and reports whether it succeeded.
 func (f *follower) get(ctx context.Context, path string, v any) bool {
 	if f.left {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, questionTimeout)
+	timeout := questionTimeout
+	if f.elsewhere && f.up { // the request queues behind the load
+		timeout = remoteQuestionTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	data, err := fetch(ctx, f.node, path, 64<<20)
 	f.another = errors.Is(err, errAnother)

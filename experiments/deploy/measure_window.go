@@ -77,8 +77,10 @@ func (d *drive) measure(ctx context.Context) measure {
 	m.served = d.gateways.served(len(d.x.Entry.Instances)).Transactions
 	m.clients = d.hosts.count()
 	m.machine = d.watch.machineTime(m.replicas)
-	for i := range m.gateways {
-		m.machine.run += m.gateways[i].CPU
+	for i, g := range d.gateways {
+		if !g.elsewhere {
+			m.machine.run += m.gateways[i].CPU
+		}
 	}
 	for i, l := range d.loads {
 		if l.lies {

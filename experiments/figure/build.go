@@ -22,6 +22,8 @@ import (
 type Data struct {
 	Suite  *suite.Suite
 	Groups []*stats.Group
+	// Simulated holds the simulated twins of Groups. Figures include them if Groups ran on calibrated machines.
+	Simulated []*stats.Group
 	// Warnings are repeated in every caption, for example mixed revisions.
 	Warnings []string
 	// Catalog knows the protocols; without it captions do not say that some withstand more faults than others.
@@ -94,6 +96,9 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		f.Name = f.Kind
 	}
 	b := &builder{d: d, f: f, groups: stats.Select(d.Groups, f.Where)}
+	if b.simulatorError() != "" { // the thin lines are needed for the simulation
+		b.f.Band, b.f.Published = "", nil
+	}
 	if f.Kind == "claims" {
 		if d.Suite == nil || len(d.Suite.ClaimsOf(&f)) == 0 {
 			return nil, fmt.Errorf("figure %s: the suite has none of the claims %v", f.Name, f.Claims)
@@ -124,7 +129,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 	b.groups = shown
 	b.present(out)
 	b.caption(out)
-	return out, nil
+	return out, b.addSimulation(out)
 }
 
 // panels returns the panels of one facet, from the top down.

@@ -45,6 +45,8 @@ type Figure struct {
 	Remarks []string `json:"-"`
 
 	colours map[string]color.RGBA // of series whose colour the suite sets
+	// thinLines is the legend's entry for thin lines, if they have one.
+	thinLines string
 }
 
 // Empty reports whether the figure has no points.

@@ -96,6 +96,9 @@ func (l *layout) listLegend() {
 	if len(l.legend) < 2 && !l.f.hasEmptySeries() {
 		l.legend = nil
 	}
+	if name := l.f.thinLines; name != "" {
+		l.legend = append(l.legend, legendEntry{name: name, label: name, series: Series{Thin: true}})
+	}
 	for _, p := range l.f.Panels {
 		for i := range p.Shades {
 			s := &p.Shades[i]
@@ -207,6 +210,8 @@ func (l *layout) drawLegend(c draw.Canvas) {
 		case e.shade != nil:
 			h := l.style.Font * 0.45
 			(&contents{style: l.style}).shade(&c, e.shade.Hatched, x, end, y-h, y+h)
+		case e.series.Thin:
+			c.StrokeLine2(draw.LineStyle{Color: grey, Width: l.style.Line / 2}, x, y, end, y)
 		case e.series.Line || e.series.Steps:
 			c.StrokeLine2(draw.LineStyle{Color: k.colour, Width: l.style.Line, Dashes: scaled(k.dash, l.style.Line)}, x, y, end, y)
 		case e.series.Band:

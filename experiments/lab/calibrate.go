@@ -93,6 +93,10 @@ func Calibrate(w IO, o CalibrateOptions) error {
 	} else {
 		p, err = profile.Measure(opt)
 	}
+	if err == nil {
+		// The result must be loadable. Measure does not check that, to keep the parser out of the daemon.
+		_, err = profile.Parse(p.Name, p.Encode())
+	}
 	if err != nil {
 		err = exit.Wrap(exit.Invalid, err)
 	}

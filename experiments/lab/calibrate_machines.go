@@ -58,6 +58,11 @@ type calibratedMachine struct {
 func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines MachineOptions) (err error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	defer func() {
+		if err != nil && ctx.Err() != nil {
+			err = exit.Errorf(exit.Interrupted, "interrupted; no calibration was written")
+		}
+	}()
 	o.Out = cmp.Or(o.Out, o.Name, defaultCalibrationName)
 	if err := o.checkForMachines(); err != nil {
 		return exit.Wrap(exit.Usage, err)
@@ -106,7 +111,7 @@ func (o *CalibrateOptions) checkForMachines() error {
 	for _, name := range []string{profileFile, topologyFile} {
 		file := filepath.Join(o.Out, name)
 		if _, err := os.Lstat(file); err == nil {
-			return fmt.Errorf("%s exists and will not be overwritten; remove it or choose another directory with -o", file)
+			return fmt.Errorf("%s exists and will not be overwritten; remove it or pass another directory to -o", file)
 		}
 	}
 	return (&profile.Options{Name: o.Name, Rounds: o.Rounds}).Check()
@@ -198,7 +203,8 @@ func (o *CalibrateOptions) measureMachines(ctx context.Context, w IO, machines [
 		up, down := measured.Goodput(i)
 		c.Machines = append(c.Machines, calibratedMachine{
 			Name: b.Name, CPU: b.Profile.Host.CPU, Cores: b.Profile.Cores,
-			VerifyMS: 1e3 * b.Verify().Seconds(), SyncMS: 1e3 * b.Sync().Seconds(), UpMbps: up / 1e6, DownMbps: down / 1e6,
+			VerifyMS: 1e3 * b.Verify().Seconds(), SyncMS: 1e3 * b.Sync().Seconds(),
+			UpMbps: up / 1e6, DownMbps: down / 1e6,
 		})
 	}
 	for _, warning := range c.Warnings {

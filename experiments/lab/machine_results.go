@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/remote"
@@ -27,11 +28,25 @@ func observed(b *remote.Bench, run sweep.Run) sweep.Run {
 	}
 }
 
+// sweepOn runs a sweep that stops when a machine of b is lost. The cell in progress is not recorded. b may be nil.
+func sweepOn(ctx context.Context, b *remote.Bench, cfg sweep.Config) (rep *sweep.Report, err error) {
+	if b == nil {
+		return sweep.Sweep(ctx, cfg)
+	}
+	if lost := b.Guard(ctx, func(ctx context.Context) error {
+		rep, err = sweep.Sweep(ctx, cfg)
+		return nil
+	}); lost != nil {
+		return nil, fmt.Errorf("%w\nThe finished cells are kept in %s; run the same command again to resume", lost, cfg.Store.Dir)
+	}
+	return rep, err
+}
+
 // selectStore selects the first of the directories SUITE, SUITE.2, SUITE.3 and so on that has no results of other
 // machines. Cell IDs do not depend on machines, so that the results of two sets can be compared cell by cell.
 func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	need := machinesNeeded(x.cells)
-	if need == 0 || !o.Machines.named() || !store.IsStore(x.store.Dir) {
+	if need == 0 || !o.Machines.named() || !store.IsStore(x.store.Dir) && calibratedMachines(x.store) == nil {
 		return nil
 	}
 	c, err := o.Machines.cluster(ctx, w)
@@ -42,6 +57,12 @@ func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	machines, err := remote.Identify(ctx, c, need, o.Machines.Options)
 	if err != nil {
 		return err
+	}
+	if x.suite.Calibrates() { // it uses only the machines of its largest cluster that fits
+		fitting := slices.DeleteFunc(slices.Clone(x.cells), func(c *suite.Cell) bool { return c.Scenario.N > len(machines) })
+		if machines = machines[:machinesNeeded(fitting)]; len(machines) == 0 {
+			return nil
+		}
 	}
 	first := x.store.Dir
 	other, unknown := otherMachine(x.store, machines)
@@ -58,24 +79,37 @@ func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	return nil
 }
 
-// otherMachine describes a difference between the given machines and those of a recorded cell, or returns "". unknown
-// reports cells that do not record their machines. Unreadable files are skipped, because the sweep reports them.
+// otherMachine describes a difference between the given machines and those of a store, or returns "". unknown reports
+// cells that do not record their machines.
 func otherMachine(s *store.Store, machines []result.Machine) (difference string, unknown bool) {
+	if n := len(calibratedMachines(s)); n > 0 && n != len(machines) {
+		return fmt.Sprintf("%d were calibrated, not %d", n, len(machines)), false
+	}
+	recorded, unknown := recordedMachines(s)
+	for i := range min(len(recorded), len(machines)) {
+		switch was, is := recorded[i], machines[i]; {
+		case !strings.EqualFold(was.Host, is.Host):
+			return fmt.Sprintf("replica %d ran on %s, not %s", i, was.Host, is.Host), false
+		case was.Model != is.Model && was.Model != "" && is.Model != "":
+			return fmt.Sprintf("%s was a %s and is now a %s", is.Host, was.Model, is.Model), false
+		}
+	}
+	return "", unknown
+}
+
+// recordedMachines returns the machines of a store's calibration or largest cluster. Unreadable files are skipped,
+// because the sweep reports them.
+func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
+	list = calibratedMachines(s)
 	cells, _ := os.ReadDir(s.CellDir(""))
 	for _, cell := range cells {
 		m, err := store.ReadManifest(filepath.Join(s.CellDir(cell.Name()), store.ManifestFile))
 		if err != nil || m.Mode != scenario.Cluster || m.Cell != cell.Name() { // an unfinished cell has another name
 			continue
 		}
-		unknown = unknown || len(m.Machines) == 0
-		for i := range min(len(m.Machines), len(machines)) {
-			switch was, is := m.Machines[i], machines[i]; {
-			case !strings.EqualFold(was.Host, is.Host):
-				return fmt.Sprintf("replica %d ran on %s, not %s", i, was.Host, is.Host), false
-			case was.Model != is.Model && was.Model != "" && is.Model != "":
-				return fmt.Sprintf("%s was a %s and is now a %s", is.Host, was.Model, is.Model), false
-			}
+		if unknown = unknown || len(m.Machines) == 0; len(m.Machines) > len(list) {
+			list = m.Machines
 		}
 	}
-	return "", unknown
+	return list, unknown
 }

@@ -54,6 +54,8 @@ func TestSweepSeparatesResultsOfOtherMachines(t *testing.T) {
 		require.NoError(t, err)
 	}
 
+	require.ErrorContains(t, SweepMerge(w, "results/s", []string{"results/s.2"}), "other machines")
+
 	var messages strings.Builder
 	w.Err, o.DryRun = &messages, true
 	require.NoError(t, Sweep(t.Context(), w, o))

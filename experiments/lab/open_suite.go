@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -33,6 +34,8 @@ type opened struct {
 	// unknown is the reason why this program cannot expand a recorded suite; its results can be drawn all the
 	// same.
 	unknown error
+	// bench is the connection to the machines of mode cluster, while it is open.
+	bench *remote.Bench
 }
 
 // openSuite reads a suite and opens its store; the directory is made only when the
@@ -108,6 +111,9 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 	s, err := suite.Load(o.Suite, o.Profile)
 	if err == nil {
 		s, err = s.With(o.Set)
+	}
+	if err == nil && o.Mode == "" && o.Machines.named() && len(s.Cells) == 0 {
+		o.Mode = scenario.Cluster
 	}
 	if err != nil || o.Mode == "" {
 		return s, exit.Wrap(exit.Usage, err)

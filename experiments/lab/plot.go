@@ -249,6 +249,9 @@ func render(x *opened, records []*store.Record, groups []*stats.Group, o DrawOpt
 	}
 	data := figure.NewData(drawn, groups, warnings...)
 	data.Catalog, data.SameCode = x.catalog, old == 0
+	if _, data.Simulated, err = x.recordedTwin(); err != nil {
+		return nil, err
+	}
 	if o.Figure == "" {
 		return figure.RenderAll(data, style, o.Formats...)
 	}

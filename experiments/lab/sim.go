@@ -146,12 +146,17 @@ func real(ctx context.Context, w IO, c *scenario.Catalog, s *scenario.Scenario, 
 	if err != nil {
 		return nil, err
 	}
-	if bench != nil {
-		defer func() { err = errors.Join(err, bench.Close()) }()
-	}
 	options := runOptions(w, ".", bench) // the directory for temporary files may be in memory, where a sync costs nothing
 	options.Progress = loading(w)
-	return observed(bench, runner.New(c, options))(ctx, cell[0])
+	measure := observed(bench, runner.New(c, options))
+	if bench == nil {
+		return measure(ctx, cell[0])
+	}
+	err = bench.Guard(ctx, func(ctx context.Context) (err error) {
+		out, err = measure(ctx, cell[0])
+		return err
+	})
+	return out, errors.Join(err, bench.Close())
 }
 
 // verdict turns a result into the error that the program ends with. A safety violation comes with the line

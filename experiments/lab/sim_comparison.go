@@ -20,7 +20,7 @@ import (
 // twin opens the simulated twin of a suite on real processes. It returns nil if the suite has none, and also, with a
 // message, if the simulator cannot run any of its cells.
 func (x *opened) twin(w IO) *opened {
-	twin := &opened{catalog: x.catalog, env: x.env, only: x.only, store: store.At(x.sibling(x.suite.TwinName()))}
+	twin := &opened{catalog: x.catalog, env: x.env, only: x.only, store: store.At(x.sibling(x.twinName()))}
 	var err error
 	if twin.suite, err = x.suite.Twin(x.catalog); twin.suite != nil {
 		twin.cells, err = twin.suite.Expand(x.catalog)
@@ -32,6 +32,14 @@ func (x *opened) twin(w IO) *opened {
 		return nil
 	}
 	return twin
+}
+
+// twinName names the directory of the twin. Each set of machines has its own (see selectStore).
+func (x *opened) twinName() string {
+	if name := filepath.Base(x.store.Dir); strings.HasPrefix(name, x.suite.Name+".") {
+		return name + "-" + scenario.Sim
+	}
+	return x.suite.TwinName()
 }
 
 // sibling returns the directory of another suite's results beside those of x.
@@ -68,9 +76,9 @@ func addTwin(rep, twin *sweep.Report) {
 
 // recordedTwin reads the results of the simulated twin of recorded real processes, if there are any.
 func (x *opened) recordedTwin() ([]*store.Record, []*stats.Group, error) {
-	dir := x.sibling(x.suite.TwinName())
+	dir := x.sibling(x.twinName())
 	if parent := filepath.Dir(x.store.Dir); store.At(parent).ModelDir(x.model) == x.store.Dir {
-		dir = filepath.Join(parent, "..", x.suite.TwinName())
+		dir = filepath.Join(parent, "..", x.twinName())
 	}
 	if !slices.ContainsFunc(x.cells, func(c *suite.Cell) bool { return c.Scenario.Mode != scenario.Sim }) || !store.IsStore(dir) {
 		return nil, nil, nil

@@ -92,6 +92,16 @@ func statuses(cells []*suite.Cell, list []store.CellStatus) []status {
 	return out
 }
 
+// applyRecorded applies the calibration and tuning that earlier sweeps have recorded.
+func (x *opened) applyRecorded(w IO) error {
+	ctx, o := context.Background(), SweepOptions{DryRun: true}
+	if err := x.fitMachines(ctx, w, o, suite.Shard{}, nil); err != nil {
+		return err
+	}
+	_, err := x.tune(ctx, w, o, nil)
+	return err
+}
+
 // SweepStatus prints the status of the cells of a suite: an embedded one, a file, or one that is recorded
 // under that name.
 func SweepStatus(w IO, o SweepOptions) error {
@@ -103,7 +113,7 @@ func SweepStatus(w IO, o SweepOptions) error {
 		}
 		x = named
 	}
-	if _, err := x.tune(context.Background(), w, SweepOptions{DryRun: true}, nil); err != nil {
+	if err := x.applyRecorded(w); err != nil {
 		return err
 	}
 	list, err := sweep.Statuses(x.cells, x.store, x.env)
@@ -128,7 +138,7 @@ func SweepExpand(w IO, o SweepOptions) error {
 	if err != nil {
 		return err
 	}
-	if _, err := x.tune(context.Background(), w, SweepOptions{DryRun: true}, nil); err != nil {
+	if err := x.applyRecorded(w); err != nil {
 		return err
 	}
 	b, err := x.suite.ExpandJSON(x.cells)

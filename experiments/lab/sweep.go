@@ -25,6 +25,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/system/platform"
 
 	"github.com/anacrolix/chansync"
 )
@@ -95,6 +96,9 @@ func alone(cells []*suite.Cell, jobs int) (int, error) {
 	if real < 0 {
 		return jobs, nil
 	}
+	if err := platform.Require(platform.Replicas, "mode "+cells[real].Scenario.Mode); err != nil {
+		return 0, exit.Wrap(exit.Usage, err)
+	}
 	if jobs > 1 {
 		return 0, exit.Errorf(exit.Usage, "--jobs is %d, but cells of mode %s are measured one at a time; omit the flag", jobs, cells[real].Scenario.Mode)
 	}
@@ -118,10 +122,16 @@ func Sweep(ctx context.Context, w IO, o SweepOptions) error {
 		}
 	}
 	x, err := openSuite(w, o)
-	if err == nil {
-		err = x.selectStore(ctx, w, o)
-	}
 	if err != nil {
+		return err
+	}
+	defer func() { _ = x.closeBench() }() // only after another error; runSuite closes it otherwise
+	if err := o.interruptible(ctx, func(ctx context.Context) error {
+		if err := x.selectStore(ctx, w, o); err != nil {
+			return err
+		}
+		return x.fitMachines(ctx, w, o, shard, rerun)
+	}); err != nil {
 		return err
 	}
 	tuning, err := x.tune(ctx, w, o, rerun)
@@ -286,16 +296,20 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 	if err != nil {
 		return nil, err
 	}
-	bench, err := w.bench(ctx, &o.Machines, x.cells, due)
-	if err != nil {
-		return nil, err
+	if x.bench == nil {
+		if err := o.interruptible(ctx, func(ctx context.Context) (err error) {
+			x.bench, err = w.bench(ctx, &o.Machines, x.cells, due)
+			return err
+		}); err != nil {
+			return nil, err
+		}
 	}
-	if bench != nil {
-		defer func() { err = errors.Join(err, bench.Close()) }()
+	if x.bench != nil {
+		defer func() { err = errors.Join(err, x.closeBench()) }()
 	}
-	options := runOptions(w, x.store.Dir, bench)
+	options := runOptions(w, x.store.Dir, x.bench)
 	options.Daemon = daemon
-	cell := observed(bench, runner.New(x.catalog, options))
+	cell := observed(x.bench, runner.New(x.catalog, options))
 	if !o.NoFigures {
 		simulate := cell
 		cell = func(ctx context.Context, c *suite.Cell) (*result.Outcome, error) {
@@ -304,7 +318,7 @@ func runSuite(ctx context.Context, w IO, x *opened, o SweepOptions, shard suite.
 		}
 	}
 	defer heap.Limit(x.env.Host.Usable())()
-	rep, err = sweep.Sweep(ctx, sweep.Config{
+	rep, err = sweepOn(ctx, x.bench, sweep.Config{
 		Catalog: x.catalog, Suite: x.suite, Cells: x.cells, Store: x.store, Run: cell, Env: x.env, Jobs: jobs, FailFast: o.FailFast,
 		Shard: shard, Only: x.only, Rerun: rerun, Stop: o.Stop, Stderr: w.Err, Terminal: w.Terminal, Quiet: w.Quiet, Verbose: o.Verbose,
 		Reproduce: func(c *suite.Cell, m *store.Manifest) string { return Reproduce(c.Scenario, m) },

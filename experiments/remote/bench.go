@@ -6,6 +6,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"cmp"
+	"compress/gzip"
 	"context"
 	_ "embed"
 	"errors"
@@ -37,12 +38,20 @@ type Bench struct {
 	used       int // machines that have a replica of the present cluster
 	o          Options
 	disconnect func() error
+	// lost is cancelled when the first machine is lost, with the reason.
+	lost context.Context
+	lose context.CancelCauseFunc
+	// daemons holds a function for each program file, which compresses it once.
+	daemons sync.Map
 }
 
 var _ deploy.Machines = (*Bench)(nil)
 
-// firstPort is where replicas of experiments listen if it is free, and the next one, on all machines.
+// firstPort is where replicas of experiments listen if it and the next three are free on all machines.
 const firstPort = 7100
+
+// benchKeepalive makes SSH report a dead machine within 12 s, and leaves time for the queues of a saturated link.
+const benchKeepalive = 3
 
 // OpenBench connects to the machines of a cluster, or to those that the options name if c is nil, and brings the daemon there. need is the
 // greatest number of replicas of a cell; more machines are left alone. Of the options, Wait bounds how long replicas may take to
@@ -50,6 +59,7 @@ const firstPort = 7100
 func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Bench, err error) {
 	o.inTurn()
 	b := &Bench{o: o, port: firstPort}
+	b.lost, b.lose = context.WithCancelCause(context.Background())
 	switch {
 	case c != nil:
 		b.all, err = machines(c, &o)
@@ -71,7 +81,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 	}
 	b.all = b.all[:need]
 	for i, m := range b.all {
-		m.Replica = i // of the cells
+		m.Replica, m.keepalive = i, benchKeepalive // the number in the cells
 	}
 	b.hands = make([]*hand, need)
 	if b.disconnect, err = connect(b.all); err != nil {
@@ -106,7 +116,7 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 			}
 		}
 		next := b.port
-		for taken[next] || taken[next+1] {
+		for taken[next] || taken[next+1] || taken[next+2] || taken[next+3] {
 			next += 2
 		}
 		if next == b.port {
@@ -114,10 +124,23 @@ func OpenBench(ctx context.Context, c *node.Cluster, need int, o Options) (_ *Be
 		}
 		b.port = next // whether the machines reach each other there is another question
 	}
-	if err := each(b.all, func(m *machine) error { return b.ready(ctx, m) }); err != nil {
+	err = b.Guard(ctx, func(ctx context.Context) error {
+		return each(b.all, func(m *machine) error { return b.ready(ctx, m) })
+	})
+	if err != nil {
 		return nil, err
 	}
 	return b, nil
+}
+
+// Guard calls f with a context that is cancelled once a machine is lost, through a power cut, a broken link or a full
+// disk. It then returns an error that names the machine, instead of the error of f.
+func (b *Bench) Guard(ctx context.Context, f func(context.Context) error) error {
+	guarded, cancel := context.WithCancel(b.lost) // it is cancelled before any call fails because of the loss
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	err := f(guarded)
+	return cmp.Or(context.Cause(b.lost), err)
 }
 
 func tooFew(machines, replicas int) error {
@@ -154,18 +177,31 @@ func (b *Bench) ready(ctx context.Context, m *machine) error {
 	if h := b.hands[m.Replica]; h != nil && !h.gone() {
 		return nil
 	}
-	h, err := m.newHand()
+	h, err := m.newHand(func(err error) { b.lose(m.named(err)) })
 	if err != nil {
 		return err
 	}
 	b.hands[m.Replica] = h
-	program, err := os.ReadFile(m.program)
+	compressed, _ := b.daemons.LoadOrStore(m.program, sync.OnceValues(func() ([]byte, error) { return compress(m.program) }))
+	program, err := compressed.(func() ([]byte, error))()
 	if err != nil {
 		return err
 	}
-	b.o.Say("machine %s: %s", m.Destination, m.program)
-	_, err = m.run(ctx, `cat >"$1" && chmod 700 "$1"`, bytes.NewReader(program), path.Join(h.dir, node.DaemonName))
+	b.o.Say("machine %s: copying %s (%d MB)", m.Destination, m.program, len(program)>>20)
+	_, err = m.run(ctx, `gzip -d >"$1" && chmod 700 "$1"`, bytes.NewReader(program), path.Join(h.dir, node.DaemonName))
 	return err
+}
+
+func compress(file string) ([]byte, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	w := gzip.NewWriter(&out)
+	_, err = w.Write(data)
+	err = errors.Join(err, w.Close())
+	return out.Bytes(), err
 }
 
 // Addresses implements deploy.Machines.
@@ -240,7 +276,7 @@ func (b *Bench) Up(ctx context.Context, c *node.Cluster) error {
 	})
 }
 
-// pack returns an archive with the files that a replica needs.
+// pack returns an archive with the files that a replica and its gateway need.
 func pack(c *node.Cluster, replica int) (*bytes.Buffer, error) {
 	out := new(bytes.Buffer)
 	w := tar.NewWriter(out)
@@ -260,17 +296,18 @@ func pack(c *node.Cluster, replica int) (*bytes.Buffer, error) {
 			return nil, err
 		}
 	}
-	own := c.Path(deploy.ReplicaName(replica))
-	err := filepath.WalkDir(own, func(from string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
-			return err
-		}
-		name, err := filepath.Rel(own, from)
-		if err != nil {
-			return err
-		}
-		return add(path.Join("node", filepath.ToSlash(name)), from)
-	})
+	addDir := func(to, name string) error {
+		return fs.WalkDir(os.DirFS(c.Path(name)), ".", func(file string, e fs.DirEntry, err error) error {
+			if err != nil || e.IsDir() {
+				return err
+			}
+			return add(path.Join(to, file), filepath.Join(c.Path(name), file))
+		})
+	}
+	err := addDir("node", deploy.ReplicaName(replica))
+	if err == nil && replica < len(c.Gateways) {
+		err = addDir("gateway", deploy.GatewayName(replica))
+	}
 	return out, errors.Join(err, w.Close())
 }
 
@@ -283,7 +320,7 @@ func (b *Bench) Logs(most int) ([][]byte, error) {
 	defer cancel()
 	list := make([][]byte, b.used)
 	return list, each(b.all[:b.used], func(m *machine) error {
-		if b.hands[m.Replica] == nil {
+		if h := b.hands[m.Replica]; h == nil || h.gone() {
 			return nil
 		}
 		said, err := m.run(ctx, `tail -c "$2" "$1"`, nil, path.Join(b.hands[m.Replica].dir, "cell/log"), strconv.Itoa(most))
@@ -295,10 +332,10 @@ func (b *Bench) Logs(most int) ([][]byte, error) {
 // Down implements deploy.Machines.
 func (b *Bench) Down() error {
 	return each(b.all[:b.used], func(m *machine) error {
-		if h := b.hands[m.Replica]; h != nil && !h.gone() {
-			return h.do("end")
+		if h := b.hands[m.Replica]; h != nil {
+			return h.do("end") // it fails if the machine was lost, which invalidates the run
 		}
-		return nil // it ends without us
+		return nil
 	})
 }
 

@@ -82,8 +82,22 @@ func TestBench(t *testing.T) {
 	require.Equal(t, 1, out.Result.Real.Restarts)
 	require.Empty(t, out.Result.Safety.Violations)
 
-	// A connection is lost: the machine cleans up by itself, and the next cell has a new one.
-	require.NoError(t, b.hands[2].cmd.Process.Kill())
+	// Devices reach a gateway beside replica 0, and the marketplace starts in its steady state.
+	out, err = play(t.Context(), "protocol=quorum", "gateways={count: 1, place: replicas, delay: 0s}",
+		"workload={app: savs, options: {start: steady}}", "window.measure=2s")
+	require.NoError(t, err)
+	require.Positive(t, out.Result.Committed)
+	require.Zero(t, out.Result.Rejected)
+	require.Empty(t, out.Result.Safety.Violations)
+
+	// A connection is lost: the machine is named and cleans up by itself, and the next cell has a new connection.
+	err = b.Guard(t.Context(), func(ctx context.Context) error {
+		require.NoError(t, b.hands[2].cmd.Process.Kill())
+		<-ctx.Done()
+		return ctx.Err()
+	})
+	require.ErrorContains(t, err, machines[2].name)
+	require.ErrorContains(t, err, "connection was lost")
 	testenv.Eventually(t, "the machine has cleaned up", func() bool { return machines[2].in(t, "ls /var/tmp") == "" })
 	require.Error(t, b.hands[2].do("alive"))
 

@@ -5,111 +5,139 @@ package remote
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
 	"io"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 //go:embed script/run.sh
 var runScript string
 
-// hand runs replicas of experiments on a machine: a script there that does what it is told, and that removes what it made when its
-// input ends, because this process closed it, was killed, or lost the connection.
-type hand struct {
-	dir string // its directory there
+const (
+	heartbeatInterval = 3 * time.Second
+	// A machine cleans up after heartbeatSeconds without a heartbeat. Heartbeats can queue behind the daemon's upload.
+	heartbeatSeconds = 90
+	// closeTimeout is how long a machine may take to stop its replica and to remove the files.
+	closeTimeout = 30 * time.Second
+)
 
-	mu   sync.Mutex
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	out  *bufio.Reader
-	said bytes.Buffer // by ssh and the shell; read when they have ended
-	lost error
+// hand is the session of runScript on one machine.
+type hand struct {
+	dir string // the session's directory on the machine
+
+	cmd     *exec.Cmd
+	in      io.WriteCloser
+	mu      sync.Mutex  // admits one command at a time
+	replies chan string // lines of the script's output
+	closing atomic.Bool
+	done    chan struct{} // closed when ssh has exited
+	err     error         // why it exited; nil after an orderly close
 }
 
-// newHand starts the script.
-func (s *shell) newHand() (*hand, error) {
-	h := &hand{cmd: s.command(context.Background(), runScript)}
-	h.cmd.Stderr = &h.said
+// newHand starts the script. onLost is called if the session ends before close, and before do reports that.
+func (s *shell) newHand(onLost func(error)) (*hand, error) {
+	h := &hand{
+		cmd:     s.command(context.Background(), runScript, strconv.Itoa(heartbeatSeconds)),
+		replies: make(chan string, 1), done: make(chan struct{}),
+	}
+	var stderr bytes.Buffer
+	out, stdout := io.Pipe()
+	h.cmd.Stdout, h.cmd.Stderr, h.cmd.WaitDelay = stdout, &stderr, time.Second // the shared connection holds the pipes too
 	var err error
 	if h.in, err = h.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
-	out, err := h.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	h.out = bufio.NewReader(out)
 	if err := h.cmd.Start(); err != nil {
 		return nil, err
 	}
-	line, err := h.out.ReadString('\n')
-	if err != nil {
-		return nil, h.lose(err)
-	}
-	h.dir = strings.TrimSpace(line)
-	return h, nil
+	go h.read(out)
+	go h.sendHeartbeats()
+	go func() {
+		defer close(h.done)
+		if h.err = errors.Join(h.cmd.Wait(), stdout.Close()); !h.closing.Load() {
+			h.err = errors.New(cmp.Or(strings.TrimSpace(stderr.String()), "the SSH connection was lost"))
+			onLost(h.err)
+		}
+	}()
+	h.dir, err = h.reply()
+	return h, err
 }
 
-// do tells the script one thing and returns why it could not be done.
-func (h *hand) do(what string) error {
+// read passes on the script's replies. It drops other lines, which login scripts may print.
+func (h *hand) read(out io.Reader) {
+	for lines := bufio.NewScanner(out); lines.Scan(); {
+		if line := lines.Text(); line == "ok" || strings.HasPrefix(line, "no ") || strings.Contains(line, "/edgebft-run.") {
+			select {
+			case h.replies <- line:
+			default:
+			}
+		}
+	}
+	_, _ = io.Copy(io.Discard, out)
+}
+
+func (h *hand) sendHeartbeats() {
+	for {
+		select {
+		case <-h.done:
+			return
+		case <-time.After(heartbeatInterval):
+			fmt.Fprintln(h.in, "heartbeat") // a failed write ends the session
+		}
+	}
+}
+
+func (h *hand) reply() (string, error) {
+	select {
+	case line := <-h.replies:
+		return line, nil
+	case <-h.done:
+		return "", cmp.Or(h.err, errors.New("the remote session was closed"))
+	}
+}
+
+// do runs one command of the script.
+func (h *hand) do(command string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.lost != nil {
-		return h.lost
+	fmt.Fprintln(h.in, command)
+	line, err := h.reply()
+	if reason, failed := strings.CutPrefix(line, "no "); failed {
+		return errors.New(strings.TrimSpace(reason))
 	}
-	_, err := fmt.Fprintln(h.in, what)
-	line := ""
-	if err == nil {
-		line, err = h.out.ReadString('\n')
-	}
-	if err != nil {
-		return h.lose(err)
-	}
-	if why, no := strings.CutPrefix(strings.TrimSpace(line), "no "); no {
-		return errors.New(why)
-	}
-	return nil
+	return err
 }
 
-// lose notes that the connection is gone.
-func (h *hand) lose(err error) error {
-	_ = h.in.Close()
-	_ = h.cmd.Wait() // what it said counts
-	if text := strings.TrimSpace(h.said.String()); text != "" {
-		err = errors.New(text)
-	}
-	h.lost = fmt.Errorf("the connection was lost, which stops the remote replica: %w", err)
-	return h.lost
-}
-
-// gone reports whether the connection was lost.
+// gone reports whether the session has ended.
 func (h *hand) gone() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.lost != nil
+	select {
+	case <-h.done:
+		return true
+	default:
+		return false
+	}
 }
 
-// closeTimeout is how long a machine may take to end its replica and to remove the files.
-const closeTimeout = 30 * time.Second
-
-// close ends the script, which removes everything that it made.
+// close ends the script, which removes its processes and files. A lost session does that by itself.
 func (h *hand) close() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.lost != nil {
-		return nil // it has ended by itself, as far as it can be known here
+	if h.gone() {
+		return nil
 	}
-	h.lost = errors.New("the remote session was closed")
+	h.closing.Store(true)
 	late := time.AfterFunc(closeTimeout, func() { _ = h.cmd.Process.Kill() })
 	defer late.Stop()
-	if err := errors.Join(h.in.Close(), h.cmd.Wait()); err != nil {
-		return fmt.Errorf("%s may not have been removed: %w", h.dir, err)
+	_ = h.in.Close()
+	if <-h.done; h.err != nil {
+		return fmt.Errorf("%s may not have been removed: %w", h.dir, h.err)
 	}
 	return nil
 }

@@ -90,7 +90,11 @@ func (x *run) warnOfClientHosts(r *result.Result, from, to counters) {
 		}
 		limited++
 	}
-	if limited > 0 && 4*limited >= len(to.clients) {
+	switch {
+	case limited == 0 || 4*limited < len(to.clients):
+	case x.s.Placement == "controller" && (resource == "links" || resource == "Wi-Fi buses"):
+		r.Warnings = append(r.Warnings, "the link of the machine that runs the clients limits the load")
+	default:
 		r.Warnings = append(r.Warnings, "the "+resource+" of the client hosts limit the load; if that is not intended, raise client_hosts")
 	}
 }

@@ -105,14 +105,16 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 // checkMachines refuses what cannot be had on machines of a cluster, where the links are as they are.
 func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...any) error) error {
 	switch {
-	case s.TopologyFile != nil || !slices.Contains(setup.Unshaped, s.Topology):
-		return fail("topology", "in mode cluster the links are those between the machines, and topology %s would come on top of them; leave topology out, or write mode: local", s.Topology)
+	case s.TopologyFile == nil && !slices.Contains(setup.Unshaped, s.Topology):
+		return fail("topology", "in mode cluster the links are those between the machines, and topology %s would come on top of them; "+
+			"leave topology out, name the file that edgebft calibrate --machines wrote, or write mode: local", s.Topology)
 	case len(s.Hosts) > 0:
 		return fail("hosts", "in mode cluster each replica has a machine of its own; leave hosts out, or write mode: sim")
 	case s.Cores > 0:
 		return fail("cores", "in mode cluster replicas have the cores of their machines; leave cores out, or write mode: sim")
-	case s.Gateways != nil:
-		return fail("gateways", "gateways run on this machine only; leave them out, or write mode: local")
+	case s.Gateways != nil && (!s.Gateways.Beside() || s.Gateways.Count > s.N):
+		return fail("gateways", "in mode cluster each gateway shares the machine of one replica; write place: replicas "+
+			"and a count of at most %d, or mode: local", s.N)
 	case len(s.Adversaries) > 0:
 		return fail("adversaries", "a daemon refuses to be Byzantine in a cluster that spans machines; leave adversaries out, or write mode: local")
 	case s.Gossip != nil:
@@ -121,6 +123,12 @@ func checkMachines(s *scenario.Scenario, fail func(path, format string, args ...
 	for i := range s.Faults {
 		if f := &s.Faults[i]; OfNetwork(f.Kind) {
 			return fail(fmt.Sprintf("faults[%d].kind", i), "mode cluster cannot inject faults into links between machines: it supports crash and pause, not %s; leave it out, or write mode: local", f.Kind)
+		}
+		for _, n := range s.Faults[i].Nodes {
+			if g, is := n.Gateway(); is {
+				return fail(fmt.Sprintf("faults[%d].nodes", i), "in mode cluster gateway %s fails together with its replica; "+
+					"name replica %d, or write mode: local", n, g)
+			}
 		}
 	}
 	return nil

@@ -70,9 +70,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	}
 	if s.ClientHosts == 0 {
 		hosts := defaultClientHosts
-		if s.model.channels && s.Workload.Kind == "open" {
+		if radios := s.model.channels && s.Placement != "controller"; radios && s.Workload.Kind == "open" {
 			hosts = min(max(s.Clients/minPool, hosts), defaultRadios)
-		} else if s.model.channels {
+		} else if radios {
 			hosts = defaultRadios
 		}
 		// Few arrivals cannot be divided among many.
@@ -203,7 +203,7 @@ func (s *Scenario) checkHosts(app *App) error {
 	switch {
 	case s.NIC.Forward == "store":
 		why = "forward: store"
-	case s.Placement == "shared" || len(s.Hosts) > 0:
+	case s.Placement == "shared" || s.Placement == "controller" || len(s.Hosts) > 0:
 		why = "several nodes on a host"
 	case app != nil && app.Sessions:
 		why = "the agents that " + app.Name + " has beside replicas"

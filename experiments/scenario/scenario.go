@@ -50,7 +50,7 @@ type Scenario struct {
 	Timing      string `key:"timing" later:"1" hash:"-" enum:"derived,fixed,long" doc:"timeouts and ledger periods that the scenario leaves out: raised to suit the topology (derived, if left out), the plain defaults (fixed), or derived with the timeouts of the protocol 64 times as long, as a reference in which none expires (long)"`
 	Clients     int    `key:"clients" min:"1" max:"1000000" doc:"number of client nodes; if left out 16, 1 with gossip, as many as phases of the load need, or for an open load the number of requests per second, 64 to 4096"`
 	ClientHosts int    `key:"client_hosts" min:"1" max:"4096" doc:"number of hosts that the clients are spread over, which on a shared channel is the number of device radios; if left out at most 4, or 64 in a topology with a channel"`
-	Placement   string `key:"placement" enum:"spread,shared" doc:"one host per replica, or all nodes on one host"`
+	Placement   string `key:"placement" enum:"spread,shared,controller" doc:"spread: one host per replica; shared: all nodes on one host; controller: like spread, but the client hosts are processes on one machine"`
 
 	Gateways *Gateways `key:"gateways" later:"1" doc:"gateways between the clients (devices) and the replicas; {} uses the defaults; none if left out"`
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
@@ -52,7 +53,8 @@ func (g *Group) noOutcome() bool {
 func (g *Group) othersPermille() int {
 	most := 0
 	for _, r := range g.Records {
-		if x := r.Result.Real; x != nil {
+		// A machine that runs only the clients may do other work, as long as it has CPU time to spare.
+		if x := r.Result.Real; x != nil && (r.Result.Mode != scenario.Cluster || x.HostPermille > DefaultGates.CPUPermille) {
 			most = max(most, x.OthersPermille)
 		}
 	}

@@ -13,23 +13,20 @@ import (
 // SideBySide returns one table per workload and topology with the results of real processes, the simulated results at
 // the same coordinates, and their ratios. The note says how the conditions differ. Without any pair it returns nil.
 func SideBySide(real, simulated []*Group) (tables []Section, note string) {
-	twin := map[*Group]*Group{}
-	real = filter(Distinct(real), func(g *Group) bool {
-		i := slices.IndexFunc(simulated, func(s *Group) bool { return s.Run == g.Run && slices.Equal(s.Axes, g.Axes) })
-		if i >= 0 {
-			twin[g] = simulated[i]
-		}
-		return i >= 0
-	})
+	real, twin := pairs(real, simulated)
 	if len(real) == 0 {
 		return nil, ""
 	}
 	pair := func(name, metric string) []column {
 		m := mustMetric(metric)
+		last := column{"real/sim", func(g *Group) string { return ratioText(quotient(medianOf(metric, g), medianOf(metric, twin[g]))) }}
+		if real[0].calibrated() {
+			last = column{"error", func(g *Group) string { return errorText(relativeError(metric, g, twin[g])) }}
+		}
 		return []column{
 			{"simulated " + name, func(g *Group) string { return twin[g].Cell(m) }},
 			{"real " + name, func(g *Group) string { return g.Cell(m) }},
-			{"real/sim", func(g *Group) string { return ratioText(quotient(medianOf(metric, g), medianOf(metric, twin[g]))) }},
+			last,
 		}
 	}
 	notes := column{"notes", func(g *Group) string {
@@ -55,7 +52,23 @@ func SideBySide(real, simulated []*Group) (tables []Section, note string) {
 		s.Header, s.Rows = tabulate(part, slices.Concat(columns, pair(rate+" ops/s", rate), pair("p50 ms", "latency_p50"), []column{notes}))
 		tables = append(tables, s)
 	}
+	if real[0].calibrated() {
+		return append(tables, accuracyTable(real, twin)...), SimulatorError(real, simulated)
+	}
 	return tables, differences(real, twin)
+}
+
+// pairs returns the real groups that have a simulated twin, and those twins.
+func pairs(real, simulated []*Group) ([]*Group, map[*Group]*Group) {
+	twin := map[*Group]*Group{}
+	real = filter(Distinct(real), func(g *Group) bool {
+		i := slices.IndexFunc(simulated, func(s *Group) bool { return s.Run == g.Run && slices.Equal(s.Axes, g.Axes) })
+		if i >= 0 {
+			twin[g] = simulated[i]
+		}
+		return i >= 0
+	})
+	return real, twin
 }
 
 // differences describes the conditions of real runs and of their simulated twins.

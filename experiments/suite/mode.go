@@ -69,6 +69,13 @@ func (s *Suite) Twin(c *scenario.Catalog) (*Suite, error) {
 // simulated returns the suite without the keys that only apply to its real processes.
 func (s *Suite) simulated() (*Suite, error) {
 	doc := s.doc.Clone()
+	if s.whole != nil {
+		if doc.Delete("exclude"); s.whole.doc.Has("exclude") {
+			if err := doc.SetNode("exclude", s.whole.doc.At("exclude").Node, ""); err != nil {
+				return nil, err
+			}
+		}
+	}
 	for _, key := range []string{"claims", "thresholds", "published", "base.fsync"} {
 		doc.Delete(key)
 	}

@@ -46,6 +46,8 @@ type Suite struct {
 	profile string
 	// paired is set if In applied an entry of Modes.
 	paired bool
+	// whole is the suite before OnMachines excluded the clusters that are too large.
+	whole *Suite
 }
 
 // Base is the raw scenario.

@@ -50,7 +50,7 @@ func (s *Suite) WithSettings(settings []Setting) (*Suite, error) {
 	}
 	out, err := FromDocument(doc, "")
 	if err == nil {
-		out.profile, out.paired = s.profile, s.paired
+		out.profile, out.paired, out.whole = s.profile, s.paired, s.whole
 	}
 	return out, err
 }

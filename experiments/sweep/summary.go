@@ -35,7 +35,11 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 	}
 	if _, note := stats.SideBySide(rep.Groups, rep.Simulated); note != "" {
 		table.Title = "Real processes. " + table.Title
-		sentences = append(sentences, "The report and --details compare each run with its simulation. "+note)
+		at := len(sentences)
+		if stats.SimulatorError(rep.Groups, rep.Simulated) != "" { // it must fit on the screen
+			at = 0
+		}
+		sentences = slices.Insert(sentences, at, "The report and --details compare each run with its simulation. "+note)
 	}
 	head := paragraph(cmp.Or(s.Question, s.Doc, s.Name), "", 2)
 	foot := []string{""}

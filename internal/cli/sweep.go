@@ -25,8 +25,11 @@ A terminal gets a one-screen summary, and a pipe or file gets all tables; --deta
 --set, --topology and --costs change every cell, and take precedence over the suite's runs, variants and
 axes. A list of values becomes an axis. The changed suite has its own results directory.
 
+--machines runs the suite on your own machines over SSH. The suite marketplace also calibrates them, and
+compares each run with its simulation.
+
 SUITE is the name of a built-in suite, "all", a suite file, or a results directory.`,
-		Example: "  edgebft sweep marketplace\n  edgebft sweep marketplace --topology site-5ghz --set seed=2\n  edgebft sweep quickstart\n  edgebft sweep all --profile quick\n  edgebft sweep experiments/peak.yaml --profile laptop --jobs 2",
+		Example: "  edgebft sweep marketplace\n  edgebft sweep marketplace --topology site-5ghz --set seed=2\n  edgebft sweep marketplace --machines pi1,pi2,pi3,pi4 --user pi\n  edgebft sweep quickstart\n  edgebft sweep all --profile quick\n  edgebft sweep experiments/peak.yaml --profile laptop --jobs 2",
 		Args:    cobra.ExactArgs(1),
 	}
 	p := cmd.PersistentFlags()

@@ -29,6 +29,8 @@ var Unshaped = []string{"lan", "real"}
 // imitate, or nil if the links of the machine are used as they are.
 func Shape(s *scenario.Scenario) ([]byte, error) {
 	switch {
+	case s.Mode == scenario.Cluster: // the topology only describes the links
+		return nil, nil
 	case s.TopologyFile != nil:
 		return s.TopologyFile.Data, nil
 	case slices.Contains(Unshaped, s.Topology):
@@ -46,7 +48,9 @@ const MaxApart = 64
 // nobody lies.
 func Apart(s *scenario.Scenario) bool {
 	hosts, shaped := len(s.Spread()), s.TopologyFile != nil || !slices.Contains(Unshaped, s.Topology)
-	return s.Mode == scenario.Local && hosts <= MaxApart && (NeedApart(s) || shaped && hosts > 1)
+	// Connections decide whether requests keep their order, so a run that is compared with its simulation has the same.
+	return s.Mode != scenario.Sim && hosts <= MaxApart &&
+		(NeedApart(s) || s.Placement == "controller" || s.Mode == scenario.Local && shaped && hosts > 1)
 }
 
 // NeedApart reports whether there are gateways or Byzantine clients.

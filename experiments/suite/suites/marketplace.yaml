@@ -98,3 +98,41 @@ modes:
     exclude: []
     thresholds: [{metric: rejected_share, max: 0.05}]
     figures: [{kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}]
+  # Loads and windows are fixed, so that the duration is known in advance. All loops are closed, which suits any hardware.
+  cluster:
+    question: "How do Quorum, Chain, RBFT and XPaxos perform under marketplace workloads on these machines?"
+    doc: "goodput, latency, node scalability and a crash of Quorum, Chain, RBFT and XPaxos, measured and simulated"
+    base:
+      protocol: pbft
+      n: 4
+      options: {block: 1024}
+      workload: {app: savs, kind: closed, options: {start: steady}, timeout: 1m}
+      window: {warmup: 3s, measure: 8s, cooldown: 0s}
+    matrix.variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+    matrix.clients: [4, 16, 64, 256]
+    runs:
+      - name: replicas
+        matrix:
+          variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+          n: [4, 7, 10, 16]
+          clients: [4, 64, 256]
+      - name: gateway
+        set: {gateways: {count: 1, place: replicas, batch: 1024, delay: 0s}}
+        matrix:
+          variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
+            xpaxos-gateway: {protocol: xpaxos}}
+          clients: [16, 256]
+      - name: faults
+        set: {clients: 16, window.measure: 17s}
+        matrix:
+          protocol: [quorum, chain, rbft, xpaxos]
+          variant: {crash: {faults: [{kind: crash, nodes: [0], at: 8s}]}}
+    exclude:
+      - {workload.app: [registrations, auctions, channels], clients: [16, 64]}
+    thresholds: [{metric: rejected_share, max: 0.05}]
+    figures:
+      - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
+      - {kind: peak-n, name: peak-replicas, by: variant, where: {run: replicas}}
+      - {kind: latency-n, name: latency-replicas, by: variant, where: {run: replicas, clients: 4}}
+      - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway}}
+      - {kind: fault-timeline, name: crash, by: protocol, where: {variant: crash}, panels: [throughput, latency], width: 7in}

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package figure
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/stats"
+)
+
+// simulatedKinds are the kinds of figure that show a simulation beside the measurements.
+var simulatedKinds = []string{
+	"tput-latency", "peak-n", "latency-n", "messages-n", "bytes-n", "metric-clients", "fault-timeline",
+}
+
+// simulatorError returns the caption's sentence on the error, or "" if the figure shows no simulation.
+func (b *builder) simulatorError() string {
+	if !slices.Contains(simulatedKinds, b.f.Kind) {
+		return ""
+	}
+	return stats.SimulatorError(b.groups, b.d.Simulated)
+}
+
+// addSimulation builds the same figure from the simulated groups, and adds its curves as thin lines.
+func (b *builder) addSimulation(out *Figure) error {
+	note := b.simulatorError()
+	if note == "" {
+		return nil
+	}
+	groups := slices.Clone(b.d.Simulated)
+	if !strings.HasSuffix(b.f.Kind, "-n") { // only figures against n continue to sizes that were not measured
+		groups = slices.DeleteFunc(groups, func(s *stats.Group) bool {
+			return !slices.ContainsFunc(b.groups, func(g *stats.Group) bool { return g.Scenario.N == s.Scenario.N })
+		})
+	}
+	twin, err := Build(NewData(b.d.Suite, groups), b.f)
+	if err != nil {
+		return err
+	}
+	for _, from := range twin.Panels {
+		i := slices.IndexFunc(out.Panels, func(p Panel) bool { return p.Title == from.Title && p.Name == from.Name })
+		for _, s := range from.Series {
+			if i < 0 || s.Band || s.Thin {
+				continue
+			}
+			s.Thin, s.Line, s.Markers = true, !s.Steps, false
+			for k, pt := range s.Points {
+				s.Points[k] = At(pt.X, pt.Y)
+				s.Points[k].N, s.Points[k].Label = pt.N, "simulated"
+			}
+			out.Panels[i].Series = append(out.Panels[i].Series, s)
+		}
+	}
+	note = "Thin lines: simulated with the calibration of the machines. " + note
+	out.Remarks, out.Caption, out.thinLines = append(out.Remarks, note), out.Caption+" "+note, "simulated"
+	return nil
+}

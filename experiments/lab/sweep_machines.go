@@ -1,0 +1,167 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package lab
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/remote"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/store"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// A results directory keeps the calibration of its machines, so that a resumed sweep has the same cells.
+const (
+	calibrationDir = "calibration"
+	machinesFile   = "machines.json"
+)
+
+// Allowances in the expected duration of a sweep: for copying the daemon and calibrating, and for starting, checking
+// and simulating one cell.
+const (
+	setupTime    = 2 * time.Minute
+	cellOverhead = 5 * time.Second
+)
+
+// calibratedMachines returns the machines of a store's calibration, or nil if it has none.
+func calibratedMachines(s *store.Store) (list []result.Machine) {
+	data, err := os.ReadFile(filepath.Join(s.Dir, calibrationDir, machinesFile))
+	if err != nil || json.Unmarshal(data, &list) != nil {
+		return nil
+	}
+	return list
+}
+
+// fitMachines adapts a suite that is compared with its simulation to the machines of the options. It calibrates them
+// unless that is recorded, the suite names a topology file, or o.DryRun is set. The caller must call closeBench.
+func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard suite.Shard, rerun map[store.Status]bool) error {
+	if !x.suite.Calibrates() {
+		return nil
+	}
+	cluster, err := o.Machines.cluster(ctx, w)
+	if err != nil {
+		return err
+	}
+	recorded, count := calibratedMachines(x.store), len(o.Machines.Machines)
+	switch {
+	case cluster != nil:
+		count = len(cluster.Present())
+	case count == 0 && recorded != nil:
+		count = len(recorded)
+	case count == 0: // running a cell reports that machines are needed
+		count, o.DryRun = math.MaxInt, true
+	}
+	original, all, dir := x.suite, x.cells, filepath.Join(x.store.Dir, calibrationDir)
+	fit := func(calibrated bool) (err error) {
+		var topology, costs string
+		if calibrated {
+			topology, costs = filepath.Join(dir, topologyFile), filepath.Join(dir, profileFile)
+		}
+		if x.suite, err = original.OnMachines(x.catalog, count, topology, costs); err == nil {
+			x.cells, err = x.suite.Expand(x.catalog)
+		}
+		return exit.Wrap(exit.Usage, err)
+	}
+	pending := recorded == nil && all[0].Scenario.TopologyFile == nil
+	if err := fit(recorded != nil); err != nil {
+		return err
+	}
+	if _, err := alone(x.cells, o.Jobs); err != nil || !o.Machines.named() {
+		return err
+	}
+	due, _, _, err := x.due(shard, rerun)
+	if err != nil {
+		return err
+	}
+	announceMachines(w, due, len(all)-len(x.cells), pending)
+	if !pending || o.DryRun {
+		return nil
+	}
+	if x.bench, err = remote.OpenBench(ctx, cluster, machinesNeeded(x.cells), w.ssh(o.Machines.Options)); err != nil {
+		return err
+	}
+	if err := x.bench.Guard(ctx, func(ctx context.Context) error { return x.calibrate(ctx, w, dir) }); err != nil {
+		return err
+	}
+	return fit(true)
+}
+
+// calibrate measures the machines into dir. It writes machinesFile last, which marks the calibration as complete.
+func (x *opened) calibrate(ctx context.Context, w IO, dir string) error {
+	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
+		return err
+	}
+	out, err := x.bench.Observe(ctx, math.MaxInt, func() (*result.Outcome, error) {
+		return nil, calibrateBench(ctx, w, x.bench, dir)
+	})
+	if err != nil {
+		return err
+	}
+	data, err := json.MarshalIndent(out.Machines, "", "  ")
+	if err != nil {
+		return err
+	}
+	return store.Replace(filepath.Join(dir, machinesFile), append(data, '\n'))
+}
+
+// announceMachines prints the expected duration.
+func announceMachines(w IO, due []*suite.Cell, onlySimulated int, calibrates bool) {
+	if w.Quiet || len(due) == 0 {
+		return
+	}
+	total, bound, first := time.Duration(onlySimulated)*cellOverhead/2, "about", ""
+	if calibrates {
+		total, first = total+setupTime, "calibration, "
+	}
+	for _, c := range due {
+		total += c.Scenario.Window.Total() + cellOverhead
+	}
+	if slices.ContainsFunc(due, func(c *suite.Cell) bool { return c.Auto != nil || c.Scenario.Window.Precision > 0 }) {
+		bound = "at least"
+	}
+	fmt.Fprintf(w.Err, "%s %s minutes: %s%d runs on %d machines and their simulation\n",
+		bound, minutes(total), first, len(due), machinesNeeded(due))
+	if onlySimulated > 0 {
+		fmt.Fprintf(w.Err, "%d cells of the suite have more replicas than there are machines, and are only simulated\n", onlySimulated)
+	}
+}
+
+// closeBench removes everything from the machines. It is idempotent.
+func (x *opened) closeBench() error {
+	b := x.bench
+	if x.bench = nil; b == nil {
+		return nil
+	}
+	return b.Close()
+}
+
+// interruptible calls f with a context that o.Stop cancels.
+func (o *SweepOptions) interruptible(ctx context.Context, f func(context.Context) error) error {
+	if o.Stop == nil {
+		return f(ctx)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-o.Stop.Done():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	err := f(ctx)
+	if err != nil && o.Stop.IsSet() {
+		return exit.Errorf(exit.Interrupted, "interrupted; run the same command again to resume")
+	}
+	return err
+}

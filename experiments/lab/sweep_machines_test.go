@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package lab
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/netsim/topology"
+)
+
+func planMarketplace(t *testing.T, machines string) (*opened, error) {
+	w, _ := capture()
+	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true}
+	o.Machines.Machines = strings.Fields(machines)
+	x, err := openSuite(w, o)
+	require.NoError(t, err)
+	require.NoError(t, x.selectStore(t.Context(), w, o))
+	return x, x.fitMachines(t.Context(), w, o, suite.Shard{}, nil)
+}
+
+func sizes(cells []*suite.Cell) (list []int) {
+	for _, c := range cells {
+		list = append(list, c.Scenario.N)
+	}
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+func TestSweepMeasuresTheSizesThatFitAndSimulatesAll(t *testing.T) {
+	t.Chdir(t.TempDir())
+	w, _ := capture()
+	for machines, want := range map[string][]int{"a b c d": {4}, "a b c d e f g h": {4, 7}} {
+		x, err := planMarketplace(t, machines)
+		require.NoError(t, err)
+		require.Equal(t, want, sizes(x.cells))
+		require.Equal(t, scenario.Cluster, x.cells[0].Scenario.Mode)
+		require.Equal(t, []int{4, 7, 10, 16}, sizes(x.twin(w).cells))
+	}
+	_, err := planMarketplace(t, "a b c")
+	require.ErrorContains(t, err, "3 machines, but the smallest cluster of the suite has 4 replicas")
+	require.Equal(t, exit.Usage, exit.Code(err))
+}
+
+func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
+	t.Chdir(t.TempDir())
+	bin := t.TempDir()
+	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
+	require.NoError(t, os.WriteFile(filepath.Join(bin, "ssh"), []byte("#!/bin/sh\necho \"hostname $3\"\n"), 0o755))
+	links, err := topology.Source("lte-m")
+	require.NoError(t, err)
+	board, err := profile.Load("pi4")
+	require.NoError(t, err)
+	dir := filepath.Join("results", "marketplace-cluster", calibrationDir)
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	for name, data := range map[string][]byte{
+		topologyFile: links, profileFile: board.Encode(),
+		machinesFile: []byte(`[{"host": "a"}, {"host": "b"}, {"host": "c"}, {"host": "d"}]`),
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), data, 0o644))
+	}
+	w, _ := capture()
+	x, err := planMarketplace(t, "a b c d e")
+	require.NoError(t, err)
+	require.Contains(t, x.cells[0].Scenario.Derived(), "options.delta")
+	require.Equal(t, x.cells[0].Scenario.Options.Set, x.twin(w).cells[0].Scenario.Options.Set)
+
+	for _, others := range []string{"a b c e", "a b c d e f g"} {
+		x, err = planMarketplace(t, others)
+		require.NoError(t, err)
+		require.Nil(t, x.cells[0].Scenario.TopologyFile)
+		require.Equal(t, "results/marketplace-cluster.2-sim", x.twin(w).store.Dir)
+	}
+}

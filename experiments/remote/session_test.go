@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package remote
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSessionCleansUpWithoutHeartbeats(t *testing.T) {
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.ReplaceAll(runScript, "/var/tmp", dir), "sh", "1")
+	_, err := cmd.StdinPipe() // it stays open, as after the controller has lost its link
+	require.NoError(t, err)
+	out, err := cmd.Output()
+	require.Error(t, err)
+	require.Contains(t, string(out), dir)
+	require.NoDirExists(t, strings.TrimSpace(string(out)))
+}
+
+func TestSessionReportsAnExitedDaemonAndAFullDisk(t *testing.T) {
+	dir := t.TempDir()
+	mockSSH(t, `echo welcome; exec sh -c "$(printf %s "$3" | sed 's#/var/tmp#`+dir+`#g')"`)
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	lost := make(chan error, 1)
+	h, err := (&shell{destination: "board"}).newHand(func(err error) { lost <- err })
+	require.NoError(t, err)
+	require.NoError(t, os.Mkdir(filepath.Join(h.dir, "cell"), 0o700))
+	require.NoError(t, h.do("start")) // there is no daemon
+	for h.do("alive") == nil {
+	}
+	require.ErrorContains(t, h.do("end"), "the daemon exited")
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "df"), []byte("#!/bin/sh\necho; echo sd 9 9 2048\n"), 0o755))
+	require.ErrorContains(t, h.do("end"), "the disk is full: 2 MB are free")
+	require.ErrorContains(t, <-lost, "the disk is full")
+	require.NoDirExists(t, h.dir)
+}
