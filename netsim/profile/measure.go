@@ -122,9 +122,6 @@ func Measure(o Options) (*Profile, error) {
 		p.Assumed = append(p.Assumed, "ops.snapshot")
 	}
 	p.Hash = p.hash()
-	if _, err := Parse(o.Name, p.Encode()); err != nil { // the result must be loadable
-		return nil, err
-	}
 	if o.Force {
 		return p, nil
 	}

@@ -21,8 +21,8 @@ import (
 // Version identifies the format of requests, replies and probe traffic.
 const Version = 1
 
-// idleTimeout closes the ports of a probe whose controlling machine has vanished without closing the input.
-const idleTimeout = 15 * time.Minute
+// idleTimeout ends a probe whose controlling machine has vanished without closing the input.
+const idleTimeout = 10 * time.Minute
 
 // Token is a random value that admits the traffic of one calibration.
 type Token [16]byte
@@ -67,31 +67,35 @@ func (p *Probe) Do(ctx context.Context, q Request) (Reply, error) {
 	return Reply{}, errors.New("empty probe request")
 }
 
-// Serve answers requests until in ends. It does not wait for a measurement that is still running.
+// Serve answers requests until in ends or stays idle. It does not wait for a measurement that is still running.
 func Serve(in io.Reader, out io.Writer) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	idle := time.AfterFunc(idleTimeout, cancel)
+	ctx, cancel := context.WithCancelCause(context.Background())
+	idle := time.AfterFunc(idleTimeout, func() { cancel(fmt.Errorf("no probe request for %v", idleTimeout)) })
 	defer idle.Stop()
 	requests := make(chan Request)
-	defer close(requests)
 	go func() {
 		var p Probe
 		for q := range requests {
+			idle.Reset(idleTimeout)
 			_ = json.NewEncoder(out).Encode(p.answer(ctx, q)) // if the output is closed, the input ends too
 		}
 	}()
-	for decoder := json.NewDecoder(in); ; {
-		var q Request
-		switch err := decoder.Decode(&q); {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return fmt.Errorf("invalid probe request: %w", err)
+	go func() {
+		defer close(requests)
+		for decoder := json.NewDecoder(in); ; {
+			var q Request
+			if err := decoder.Decode(&q); err != nil {
+				cancel(fmt.Errorf("invalid probe request: %w", err))
+				return
+			}
+			requests <- q
 		}
-		idle.Reset(idleTimeout)
-		requests <- q
+	}()
+	<-ctx.Done()
+	if err := context.Cause(ctx); !errors.Is(err, io.EOF) {
+		return err
 	}
+	return nil
 }
 
 func (p *Probe) answer(ctx context.Context, q Request) Reply {

@@ -5,6 +5,7 @@ package hostprobe
 import (
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,14 @@ func TestProbeServesOnlyItsTokenAndEndsWithItsInput(t *testing.T) {
 	require.NoError(t, <-done)
 	_, err = open.Read(make([]byte, 1))
 	require.Error(t, err)
+}
+
+func TestAbandonedProbeEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer near.Close()
+		require.ErrorContains(t, Serve(far, far), "no probe request")
+	})
 }
 
 func TestProbeRejectsOtherVersions(t *testing.T) {

@@ -12,6 +12,9 @@ import (
 // tolerance is the relative difference from which two figures are reported as different.
 const tolerance = 0.2
 
+// delayToleranceMS allows for TLS and for the hand-offs between goroutines, which only simulated pings pay for.
+const delayToleranceMS = 0.25
+
 // Comparison is the result of one probe on the real network and in the simulator.
 type Comparison struct {
 	Probe     string  `json:"probe"`
@@ -34,7 +37,8 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 	}
 	var list []Comparison
 	for i, name := range []string{"round trip between boards", "round trip from this machine"} {
-		list = append(list, Comparison{name, "ms", 1e3 * m.rtt[paths[i]].median.Seconds(), 1e3 * times[i].median.Seconds()})
+		measured := m.rtt[paths[i]].median
+		list = append(list, Comparison{name, "ms", 1e3 * measured.Seconds(), 1e3 * times[i].median.Seconds()})
 	}
 	out, in := m.fan(m.controller())
 	for _, t := range []struct {
@@ -61,6 +65,9 @@ func (x *Model) Compare(ctx context.Context) ([]Comparison, error) {
 func (x *Model) Warnings(compared []Comparison) (list []string) {
 	m := x.measured
 	for _, c := range compared {
+		if c.Unit == "ms" && math.Abs(c.Simulated-c.Measured) < delayToleranceMS {
+			continue
+		}
 		if e := c.Simulated/c.Measured - 1; math.Abs(e) > tolerance {
 			list = append(list, fmt.Sprintf("the simulator is off by %+.0f %% for %q; if the network or the machines "+
 				"were busy, calibrate again", 100*e, c.Probe))

@@ -24,7 +24,8 @@ func TestProfileCombinesTheSlowestParts(t *testing.T) {
 		}}
 	}
 	container := Machine{Name: "container", Kernel: "pi5"} // it has no probe, and must not be asked
-	boards, err := MeasureCosts(t.Context(), []Machine{machine("pi5", slowDisk), machine("pi4", fastDisk), container}, 3)
+	machines := []Machine{machine("pi5", slowDisk), machine("pi4", fastDisk), container}
+	boards, err := MeasureCosts(t.Context(), machines, 3)
 	require.NoError(t, err)
 	p, warnings := Slowest(boards, "boards")
 	require.Equal(t, boards[1].Profile.Ops, p.Ops)

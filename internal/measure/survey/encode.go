@@ -32,7 +32,8 @@ func (x *Model) Encode(name string) []byte {
 		if x.Sharing == Separate {
 			details = x.packetKeys("buffer")
 		}
-		line("  %s: {up: %s, down: %s%s} # %s", place, bitRate(x.up[host]), bitRate(x.down[host]), details, m.name(host))
+		line("  %s: {up: %s, down: %s%s} # %s",
+			place, bitRate(x.up[host]), bitRate(x.down[host]), details, m.name(host))
 	}
 	if x.Sharing != Separate {
 		rate := min(max(x.rate, minChannelRate), maxChannelRate)

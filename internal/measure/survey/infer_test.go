@@ -63,7 +63,8 @@ func TestInferRecoversSimulatedNetworks(t *testing.T) {
 		{"Wi-Fi with a wired controller", radio, on, on, "link: free", WiFi, false, 13e6, 0, 0, 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			x, err := Infer(t.Context(), surveyOf(t, c.channel, c.board, c.thirdBoard, c.controller, c.channel == radio), nil)
+			m := surveyOf(t, c.channel, c.board, c.thirdBoard, c.controller, c.channel == radio)
+			x, err := Infer(t.Context(), m, nil)
 			require.NoError(t, err)
 			require.Equal(t, c.sharing, x.Sharing)
 			require.Equal(t, c.controllerShares, x.ControllerShares)
@@ -102,7 +103,8 @@ func TestFramingFollowsFromPacketRates(t *testing.T) {
 		"UDP blocked":    {0, 0, 0},
 	} {
 		m := Measurements{
-			large: hostprobe.Arrivals{PerSecond: c.large}, small: hostprobe.Arrivals{PerSecond: c.small}, smallBytes: 100,
+			large: hostprobe.Arrivals{PerSecond: c.large}, small: hostprobe.Arrivals{PerSecond: c.small},
+			smallBytes: 100,
 		}
 		require.Equal(t, c.want, m.framing(), name)
 	}

@@ -30,7 +30,7 @@ const (
 // simulatedNetwork has one host at each place of a topology.
 type simulatedNetwork struct {
 	topology *topology.Topology
-	// costs, which may be nil, applies to pings. Real transfers are not encrypted, so its costs per byte do not fit them.
+	// costs, which may be nil, applies only to pings: its costs per byte include TLS, which real transfers lack.
 	costs *profile.Profile
 }
 
@@ -51,7 +51,8 @@ func (n simulatedNetwork) ping(ctx context.Context, flows []flow, bytes int, pau
 			times = append(times, env.Now().Sub(sent))
 			env.SetTimer(pause, 0, 0)
 		}
-		if err := n.run(ctx, nodes, n.costs, func(time.Duration) bool { return len(times) >= simulatedPings }); err != nil {
+		done := func(time.Duration) bool { return len(times) >= simulatedPings }
+		if err := n.run(ctx, nodes, n.costs, done); err != nil {
 			return nil, err
 		}
 		result[i] = quantiles(times)
