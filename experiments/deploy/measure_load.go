@@ -85,7 +85,9 @@ func (c *testbed) load(
 	}
 	s, err := c.Resolved().Clone(append(set, o.Set...)...)
 	if err == nil {
-		err = s.Resolve(catalog)
+		running := *catalog
+		running.Members = c.Present()
+		err = s.Resolve(&running)
 	}
 	if err != nil {
 		return nil, nil, exit.Wrap(exit.Usage, err)

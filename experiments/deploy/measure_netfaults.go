@@ -5,6 +5,7 @@ package deploy
 import (
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
@@ -55,7 +56,7 @@ func (x *netFaults) begin(f *scenario.Fault) (netFault, error) {
 	// list names each process once, by one of its nodes. "primary" resolves to the current leader.
 	leader := scenario.Node("")
 	if setup.NamesPrimary(f) {
-		leader = x.c.Processes()[x.primary()]
+		leader = scenario.Node(strconv.Itoa(x.primary()))
 	}
 	list := func(nodes []scenario.Node, here bool) ([]scenario.Node, error) {
 		var names []scenario.Node

@@ -59,9 +59,9 @@ func (c *testbed) disturb(ctx context.Context, w *watch, gateways relays, s *sce
 	struck := make(map[*scenario.Fault][]int) // replicas that were chosen when the fault struck
 	net := &netFaults{c: c.Cluster, primary: w.primary}
 	defer func() {
-		for r, f := range w.replicas {
+		for _, f := range w.replicas {
 			if f.deaf.Swap(false) {
-				if e := c.faultReplica(Resume, r, daemon); err == nil {
+				if e := c.faultReplica(Resume, f.id, daemon); err == nil {
 					err = e
 				}
 			}

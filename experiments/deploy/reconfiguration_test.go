@@ -117,6 +117,22 @@ func comeAndGo(t *testing.T, protocol string) {
 	c.survive(t, program)
 }
 
+func TestFaultsOfALoadNameTheCurrentMembers(t *testing.T) {
+	testenv.Campaign(t)
+	program := daemon(t)
+	c := newCluster(t, "never", "clients=4", "protocol=pbft")
+	c.up(t, program)
+	c.turn(t, program, 1, 0)
+	load := func(replica string) error {
+		_, _, err := c.Load(t.Context(), run.Catalog(), LoadOptions{Daemon: program, Set: []string{
+			"window={warmup: 0s, measure: 500ms}", "faults=[{kind: pause, at: 100ms, for: 100ms, nodes: [" + replica + "]}]",
+		}})
+		return err
+	}
+	require.NoError(t, load("4"))
+	require.ErrorContains(t, load("0"), "the cluster's members are [1 2 3 4]")
+}
+
 // Members that fail only by crashing change likewise. Of three nobody can leave before another one has joined.
 func TestMembersThatOnlyCrashComeAndGo(t *testing.T) {
 	testenv.Campaign(t)

@@ -73,7 +73,7 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 	}
 	count := len(machines.Machines)
 	if cluster != nil {
-		count = len(cluster.Replicas)
+		count = len(cluster.Present())
 	}
 	if err := checkMachineCount(count); err != nil {
 		return err
@@ -97,8 +97,8 @@ func CalibrateMachines(ctx context.Context, w IO, o CalibrateOptions, machines M
 		return err
 	}
 	_, err = fmt.Fprintf(w.Out, "\nSimulate these machines:\n"+
-		"  edgebft sim --protocol chain %[1]s --set client_hosts=1\n"+
-		"  edgebft capacity --protocol chain %[1]s --set client_hosts=1 --p99 1s\n"+
+		"  edgebft sim --protocol chain %[1]s --set placement=controller\n"+
+		"  edgebft capacity --protocol chain %[1]s --set placement=controller --p99 1s\n"+
 		"  edgebft choose --nodes %[2]d %[1]s\n", "--topology "+c.Topology+" --costs "+c.Profile, count)
 	return err
 }
@@ -126,9 +126,9 @@ func checkMachineCount(n int) error {
 }
 
 // calibrateBench measures the machines of b and writes profileFile and topologyFile into dir. It prints its summary to
-// w.Err unless w is quiet.
+// w.Err unless w is quiet. A RAM disk gets only a warning, because the runs that follow use the same disk.
 func calibrateBench(ctx context.Context, w IO, b *remote.Bench, dir string) error {
-	c, err := (&CalibrateOptions{Out: dir}).measureBench(ctx, w, b)
+	c, err := (&CalibrateOptions{Out: dir, Force: true}).measureBench(ctx, w, b)
 	if err != nil || w.Quiet {
 		return err
 	}

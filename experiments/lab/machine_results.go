@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -43,7 +45,7 @@ func sweepOn(ctx context.Context, b *remote.Bench, cfg sweep.Config) (rep *sweep
 }
 
 // selectStore selects the first of the directories SUITE, SUITE.2, SUITE.3 and so on that has no results of other
-// machines. Cell IDs do not depend on machines, so that the results of two sets can be compared cell by cell.
+// machines.
 func (x *opened) selectStore(ctx context.Context, w IO, o SweepOptions) error {
 	need := machinesNeeded(x.cells)
 	if need == 0 || !o.Machines.named() || !store.IsStore(x.store.Dir) && calibratedMachines(x.store) == nil {
@@ -112,4 +114,30 @@ func recordedMachines(s *store.Store) (list []result.Machine, unknown bool) {
 		}
 	}
 	return list, unknown
+}
+
+// mergeMachines refuses to merge the results of different machines or calibrations, and copies a calibration that dst
+// lacks.
+func mergeMachines(dst, src *store.Store) error {
+	machines, _ := recordedMachines(src)
+	if other, _ := otherMachine(dst, machines); other != "" && len(machines) > 0 {
+		return exit.Errorf(exit.Usage, "%s has results of other machines than %s (%s); edgebft compare shows their "+
+			"difference", dst.Dir, src.Dir, other)
+	}
+	to, from := filepath.Join(dst.Dir, calibrationDir), filepath.Join(src.Dir, calibrationDir)
+	if calibratedMachines(src) == nil {
+		return nil
+	}
+	if calibratedMachines(dst) == nil {
+		if err := os.RemoveAll(to); err != nil { // an interrupted calibration
+			return err
+		}
+		return os.CopyFS(to, os.DirFS(from))
+	}
+	ours, _ := os.ReadFile(filepath.Join(to, topologyFile))
+	if theirs, _ := os.ReadFile(filepath.Join(from, topologyFile)); !bytes.Equal(ours, theirs) {
+		return exit.Errorf(exit.Usage, "%s and %s have different calibrations, and so different cells; keep them apart",
+			dst.Dir, src.Dir)
+	}
+	return nil
 }

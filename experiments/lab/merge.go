@@ -39,11 +39,8 @@ func SweepMerge(w IO, into string, from []string) error {
 		if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
-		if machines, _ := recordedMachines(src); len(machines) > 0 {
-			if other, _ := otherMachine(dst, machines); other != "" {
-				return exit.Errorf(exit.Usage, "%s has results of other machines than %s (%s); edgebft compare shows their "+
-					"difference", p.Into, p.From, other)
-			}
+		if err := mergeMachines(dst, src); err != nil {
+			return err
 		}
 		if p.MergeReport, err = dst.Merge(src); err != nil {
 			return err

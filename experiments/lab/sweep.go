@@ -233,6 +233,9 @@ func sweepAll(ctx context.Context, w IO, o SweepOptions) error {
 	if len(o.Where) > 0 {
 		return exit.Errorf(exit.Usage, "--where is for one suite; name it instead of %s", o.Suite)
 	}
+	if o.Machines.named() && o.Mode == "" {
+		return exit.Errorf(exit.Usage, "most built-in suites need the simulator; for your machines, name marketplace instead of %s", o.Suite)
+	}
 	var all []*paper
 	var total time.Duration
 	for _, name := range suite.Names() {

@@ -11,13 +11,17 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/remote"
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/measure/survey"
+	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 // A results directory keeps the calibration of its machines, so that a resumed sweep has the same cells.
@@ -79,11 +83,20 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 	if _, err := alone(x.cells, o.Jobs); err != nil || !o.Machines.named() {
 		return err
 	}
+	if err := checkMeasuredKeys(o.Set, all[0].Scenario); err != nil {
+		return err
+	}
+	if why := cannotCalibrate(x.cells, shard); pending && why != "" {
+		pending = false
+		fmt.Fprintf(w.Err, "warning: the machines are not calibrated, because %s; timeouts and the simulation assume "+
+			"servers on a LAN unless --topology and --costs name the files of edgebft calibrate --machines\n", why)
+	}
 	due, _, _, err := x.due(shard, rerun)
 	if err != nil {
 		return err
 	}
-	announceMachines(w, due, len(all)-len(x.cells), pending)
+	larger := slices.DeleteFunc(all, func(c *suite.Cell) bool { return c.Scenario.N <= count || x.only != nil && !x.only(c) })
+	announceMachines(w, due, len(larger), pending)
 	if !pending || o.DryRun {
 		return nil
 	}
@@ -96,10 +109,43 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 	return fit(true)
 }
 
+// checkMeasuredKeys rejects overrides that the calibration would replace, and half of an earlier calibration.
+func checkMeasuredKeys(overrides []string, s *scenario.Scenario) error {
+	for _, o := range overrides {
+		switch key, _, _ := strings.Cut(o, "="); {
+		case key == "placement":
+			return exit.Errorf(exit.Usage, "%s: on real machines all clients run on this one; omit it", o)
+		case (key == "topology" || key == "costs") && (s.TopologyFile == nil || s.CostsFile == nil):
+			return exit.Errorf(exit.Usage, "%s: the sweep measures the topology and the costs of the machines; omit it, or "+
+				"name both files of an earlier calibration with --topology and --costs", o)
+		}
+	}
+	return nil
+}
+
+// cannotCalibrate returns what prevents the calibration of a sweep, or "".
+func cannotCalibrate(cells []*suite.Cell, shard suite.Shard) string {
+	switch n := machinesNeeded(cells); {
+	case shard.N > 1:
+		return "each shard would get different cells"
+	case n < survey.MinBoards || n > survey.MaxBoards:
+		return fmt.Sprintf("that needs %d to %d machines", survey.MinBoards, survey.MaxBoards)
+	case slices.ContainsFunc(cells[0].Axes, func(a scenario.Axis) bool { return a.Path == "topology" || a.Path == "costs" }):
+		return "the suite has the topology or the costs as an axis"
+	}
+	return ""
+}
+
 // calibrate measures the machines into dir. It writes machinesFile last, which marks the calibration as complete.
 func (x *opened) calibrate(ctx context.Context, w IO, dir string) error {
-	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
+	}
+	switch lock, err := disk.Lock(filepath.Join(dir, ".lock")); {
+	case errors.Is(err, disk.ErrLocked):
+		return fmt.Errorf("another sweep is calibrating into %s; wait until it has ended", dir)
+	case err == nil: // some file systems have no locks
+		defer lock.Close()
 	}
 	out, err := x.bench.Observe(ctx, math.MaxInt, func() (*result.Outcome, error) {
 		return nil, calibrateBench(ctx, w, x.bench, dir)

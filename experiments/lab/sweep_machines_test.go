@@ -15,14 +15,15 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
-func planMarketplace(t *testing.T, machines string) (*opened, error) {
+func planMarketplace(t *testing.T, machines string, set ...string) (*opened, error) {
 	w, _ := capture()
-	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true}
+	o := SweepOptions{Suite: "marketplace", Results: "results", DryRun: true, Set: set}
 	o.Machines.Machines = strings.Fields(machines)
 	x, err := openSuite(w, o)
 	require.NoError(t, err)
@@ -51,6 +52,8 @@ func TestSweepMeasuresTheSizesThatFitAndSimulatesAll(t *testing.T) {
 	_, err := planMarketplace(t, "a b c")
 	require.ErrorContains(t, err, "3 machines, but the smallest cluster of the suite has 4 replicas")
 	require.Equal(t, exit.Usage, exit.Code(err))
+	_, err = planMarketplace(t, "a b c d", "costs=pi4")
+	require.ErrorContains(t, err, "name both files")
 }
 
 func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
@@ -75,6 +78,13 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, x.cells[0].Scenario.Derived(), "options.delta")
 	require.Equal(t, x.cells[0].Scenario.Options.Set, x.twin(w).cells[0].Scenario.Options.Set)
+	require.Equal(t, x.cells[0].Scenario.Workload.Options.Set, x.twin(w).cells[0].Scenario.Workload.Options.Set)
+
+	merged := store.At("merged")
+	require.NoError(t, mergeMachines(merged, x.store))
+	require.Len(t, calibratedMachines(merged), 4)
+	require.NoError(t, os.WriteFile(filepath.Join("merged", calibrationDir, topologyFile), nil, 0o644))
+	require.ErrorContains(t, mergeMachines(merged, x.store), "different calibrations")
 
 	for _, others := range []string{"a b c e", "a b c d e f g"} {
 		x, err = planMarketplace(t, others)

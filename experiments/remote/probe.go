@@ -3,6 +3,7 @@
 package remote
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -19,6 +20,9 @@ import (
 
 // probeExitTimeout is how long a probe may take to exit after its input is closed.
 const probeExitTimeout = 3 * time.Second
+
+// probeMarker separates the output of login scripts from the output of the probe.
+const probeMarker = "edgebft-probe"
 
 // WithProbes runs the daemon as a measurement probe on every machine while use runs. Probes take the port of the
 // replicas, so no cluster may be up.
@@ -65,7 +69,7 @@ type probe struct {
 
 func (s *shell) startProbe(program string) (*probe, error) {
 	var stderr bytes.Buffer
-	cmd := s.command(context.Background(), `exec "$1" --probe`, program)
+	cmd := s.command(context.Background(), `echo; echo "$2"; exec "$1" --probe`, program, probeMarker)
 	cmd.Stderr, cmd.WaitDelay = &stderr, time.Second // the shared connection can keep the pipe open
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -83,7 +87,14 @@ func (s *shell) startProbe(program string) (*probe, error) {
 		}
 		return stderr.String()
 	}
-	return &probe{in, out, sync.OnceValue(stop)}, cmd.Start()
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	output := bufio.NewReader(out)
+	for line := ""; line != probeMarker+"\n" && err == nil; { // the next read reports an error
+		line, err = output.ReadString('\n')
+	}
+	return &probe{in, output, sync.OnceValue(stop)}, nil
 }
 
 // Read replaces the end of the output with its reason.

@@ -53,6 +53,9 @@ type Catalog struct {
 	// Explores says that scenarios are explored for bugs and not measured, so that schedule.kind pctcp and
 	// points make sense.
 	Explores bool
+	// Members, if not nil, are the replicas of the running cluster that the scenario loads. Faults name them instead of 0
+	// to n-1.
+	Members []int
 	// Files are read instead of those on disk, by the names in scenarios: the files of a recorded scenario.
 	Files map[string]*File
 	// Topology and Profile parse a file that a scenario names; nil lets every

@@ -186,7 +186,7 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 	if s.followsTrace() {
 		spec.Until = max(spec.Until, w.trace.Length()+max(s.Window.Cooldown, 0).Std())
 	}
-	if s.Mode != Sim {
+	if s.Mode != Sim || s.Placement == "controller" { // the simulation of a real run has the same workload
 		// Ledger time runs while real processes start. They are also slower than the bounds from links and profiles.
 		spec.Until += realStart
 		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)

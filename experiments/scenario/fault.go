@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -274,7 +275,7 @@ func (f *Fault) check(s *Scenario, path string) error {
 		}
 	}
 	if len(f.Groups) == 1 && s.holdsAll(f.Groups[0]) {
-		return fail("groups", "one group of all %d replicas is not a partition; leave some out, or write a second group", s.N)
+		return fail("groups", "one group of all %d replicas is not a partition; leave some out, or write a second group", cmp.Or(len(s.members), s.N))
 	}
 	return nil
 }
@@ -287,7 +288,7 @@ func (s *Scenario) holdsAll(group []Node) bool {
 			in[i] = true
 		}
 	}
-	return len(in) == s.N
+	return len(in) == cmp.Or(len(s.members), s.N)
 }
 
 func faultNames() []string {
@@ -322,7 +323,10 @@ func (s *Scenario) checkNode(n Node, clients, primary bool) error {
 		return nil
 	}
 	if i, ok := n.Replica(); ok {
-		if i < 0 || i >= s.Machines() {
+		if s.members != nil && !slices.Contains(s.members, i) {
+			return fmt.Errorf("there is no replica %s; the cluster's members are %v", n, s.members)
+		}
+		if s.members == nil && (i < 0 || i >= s.Machines()) {
 			return fmt.Errorf("there is no replica %s; with n=%d they are 0 to %d", n, s.N, s.Machines()-1)
 		}
 		return nil

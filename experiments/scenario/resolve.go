@@ -26,6 +26,7 @@ func (s *Scenario) Resolve(c *Catalog) error {
 		return err
 	}
 	entry := s.entry
+	s.members = c.Members
 	if err := s.checkHost(entry); err != nil {
 		return err
 	}

@@ -105,6 +105,7 @@ type Scenario struct {
 
 	doc      *strict.Document
 	resolved bool
+	members  []int // Catalog.Members
 	entry    *protocols.Entry
 	app      *workloads.App // nil if package workloads lists it
 	model    model

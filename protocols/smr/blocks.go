@@ -89,7 +89,8 @@ func (x *notary) maxSurplus() int {
 	if !x.speculative || x.blocks.disabled || x.blocks.blockSize != 1 {
 		return 0
 	}
-	return (retainedRequestsPerBlock - 1) * x.blocks.maxBlocks
+	const maxLoggedBlocks = 1 << 15 // half of what the decoder of a BlocksRecord accepts
+	return max(min(retainedRequestsPerBlock*x.blocks.maxBlocks, maxLoggedBlocks)-x.blocks.maxBlocks, 0)
 }
 
 // setOwnVote stores this replica's CERTIFY with the block that has just ended.

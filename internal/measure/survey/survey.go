@@ -121,7 +121,10 @@ func (m *Measurements) measureDelays(ctx context.Context, n network) error {
 
 func (m *Measurements) measureRates(ctx context.Context, n network, progress func(string)) (err error) {
 	goodput := func(flows ...flow) (rate float64) {
-		if err == nil {
+		if err != nil {
+			return 0
+		}
+		if rate, err = n.transfer(ctx, flows); err != nil && ctx.Err() == nil { // a radio can stall for a whole transfer
 			rate, err = n.transfer(ctx, flows)
 		}
 		return rate
@@ -130,7 +133,10 @@ func (m *Measurements) measureRates(ctx context.Context, n network, progress fun
 	for _, f := range m.ringFlows() {
 		m.pairs = append(m.pairs, goodput(f))
 	}
-	m.ring, m.everyone = goodput(m.ringFlows()...), goodput(m.everyoneFlows()...)
+	// The rate of a shared channel follows from the ring alone, so it is the median of three transfers.
+	rings := []float64{goodput(m.ringFlows()...), goodput(m.ringFlows()...), goodput(m.ringFlows()...)}
+	slices.Sort(rings)
+	m.ring, m.everyone = rings[1], goodput(m.everyoneFlows()...)
 	for host := 0; host <= m.controller() && err == nil; host++ {
 		progress(fmt.Sprintf("bandwidth of %s (%d of %d)", m.name(host), host+1, m.boards()+1))
 		out, in := m.fan(host)
