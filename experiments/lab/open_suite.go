@@ -36,6 +36,7 @@ type opened struct {
 	unknown error
 	// bench is the connection to the machines of mode cluster, while it is open.
 	bench *remote.Bench
+	lock  *os.File // see lockMachines
 }
 
 // openSuite reads a suite and opens its store; the directory is made only when the

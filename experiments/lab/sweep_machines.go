@@ -56,6 +56,11 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 	if err != nil {
 		return err
 	}
+	if o.Machines.named() && !o.DryRun && shard.N <= 1 {
+		if err := x.lockMachines(); err != nil {
+			return err
+		}
+	}
 	recorded, count := calibratedMachines(x.store), len(o.Machines.Machines)
 	switch {
 	case cluster != nil:
@@ -109,6 +114,17 @@ func (x *opened) fitMachines(ctx context.Context, w IO, o SweepOptions, shard su
 	return fit(true)
 }
 
+// lockMachines keeps a second sweep into the same directory from disturbing the measurements, until closeBench.
+func (x *opened) lockMachines() (err error) {
+	if err := os.MkdirAll(x.store.Dir, 0o755); err != nil {
+		return err
+	}
+	if x.lock, err = disk.Lock(filepath.Join(x.store.Dir, ".machines.lock")); errors.Is(err, disk.ErrLocked) {
+		return fmt.Errorf("another sweep is measuring the machines of %s; wait until it has ended", x.store.Dir)
+	}
+	return nil // some file systems have no locks
+}
+
 // checkMeasuredKeys rejects overrides that the calibration would replace, and half of an earlier calibration.
 func checkMeasuredKeys(overrides []string, s *scenario.Scenario) error {
 	for _, o := range overrides {
@@ -138,15 +154,6 @@ func cannotCalibrate(cells []*suite.Cell, shard suite.Shard) string {
 
 // calibrate measures the machines into dir. It writes machinesFile last, which marks the calibration as complete.
 func (x *opened) calibrate(ctx context.Context, w IO, dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	switch lock, err := disk.Lock(filepath.Join(dir, ".lock")); {
-	case errors.Is(err, disk.ErrLocked):
-		return fmt.Errorf("another sweep is calibrating into %s; wait until it has ended", dir)
-	case err == nil: // some file systems have no locks
-		defer lock.Close()
-	}
 	out, err := x.bench.Observe(ctx, math.MaxInt, func() (*result.Outcome, error) {
 		return nil, calibrateBench(ctx, w, x.bench, dir)
 	})
@@ -175,17 +182,20 @@ func announceMachines(w IO, due []*suite.Cell, onlySimulated int, calibrates boo
 	if slices.ContainsFunc(due, func(c *suite.Cell) bool { return c.Auto != nil || c.Scenario.Window.Precision > 0 }) {
 		bound = "at least"
 	}
-	fmt.Fprintf(w.Err, "%s %s minutes: %s%d runs on %d machines and their simulation\n",
-		bound, minutes(total), first, len(due), machinesNeeded(due))
+	fmt.Fprintf(w.Err, "%s %s min: %s%d runs on %d machines and their simulation\n",
+		bound, minutes(max(total, time.Minute)), first, len(due), machinesNeeded(due))
 	if onlySimulated > 0 {
-		fmt.Fprintf(w.Err, "%d cells of the suite have more replicas than there are machines, and are only simulated\n", onlySimulated)
+		fmt.Fprintf(w.Err, "%d further cells have more replicas than there are machines, and are only simulated\n", onlySimulated)
 	}
 }
 
 // closeBench removes everything from the machines. It is idempotent.
 func (x *opened) closeBench() error {
+	if x.lock != nil {
+		defer x.lock.Close()
+	}
 	b := x.bench
-	if x.bench = nil; b == nil {
+	if x.bench, x.lock = nil, nil; b == nil {
 		return nil
 	}
 	return b.Close()

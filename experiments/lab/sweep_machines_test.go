@@ -80,6 +80,11 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 	require.Equal(t, x.cells[0].Scenario.Options.Set, x.twin(w).cells[0].Scenario.Options.Set)
 	require.Equal(t, x.cells[0].Scenario.Workload.Options.Set, x.twin(w).cells[0].Scenario.Workload.Options.Set)
 
+	second := &opened{store: x.store}
+	require.NoError(t, x.lockMachines())
+	require.ErrorContains(t, second.lockMachines(), "another sweep")
+	require.NoError(t, x.closeBench())
+
 	merged := store.At("merged")
 	require.NoError(t, mergeMachines(merged, x.store))
 	require.Len(t, calibratedMachines(merged), 4)

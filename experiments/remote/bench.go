@@ -316,7 +316,7 @@ func (b *Bench) Fault(kind string, replica int) error { return b.hands[replica].
 
 // Logs implements deploy.Machines.
 func (b *Bench) Logs(most int) ([][]byte, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	ctx, cancel := context.WithTimeout(b.lost, closeTimeout)
 	defer cancel()
 	list := make([][]byte, b.used)
 	return list, each(b.all[:b.used], func(m *machine) error {

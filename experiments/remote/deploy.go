@@ -319,7 +319,7 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 			f, err := m.look(ctx, others)
 			if err != nil {
 				if m.Offline = m.optional && offline.MatchString(err.Error()); !m.Offline {
-					m.Problems = []string{"ssh: " + err.Error()}
+					m.Problems = []string{"ssh: " + strings.TrimPrefix(err.Error(), "ssh: ")}
 				}
 				return
 			}
@@ -344,9 +344,13 @@ func lookAtAll(ctx context.Context, all []*machine, programs []string, problems 
 		}
 	}
 	var text []string
-	for _, m := range all {
-		for _, p := range m.Problems {
-			text = append(text, m.label()+": "+p)
+	for _, reached := range []bool{false, true} { // an unreachable machine is often the cause of the others' problems
+		for _, m := range all {
+			for _, p := range m.Problems {
+				if (m.Found != nil) == reached {
+					text = append(text, m.label()+": "+p)
+				}
+			}
 		}
 	}
 	if len(text) > 0 {

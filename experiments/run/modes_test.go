@@ -26,7 +26,7 @@ func TestModesRefuseWhatTheyCannotDo(t *testing.T) {
 		{"mode: local, gateways: {}, clients: 65, client_hosts: 65", "at most 64, not 65"},
 		{"mode: local, gateways: {place: replicas}, faults: [{kind: isolate, at: 1s, nodes: [g1]}]", "name replica 1"},
 		{"mode: local, topology: ec2, client_hosts: 16, faults: [{kind: clog, at: 1s, for: 1s, from: [c0]}]", ""},
-		{"mode: cluster, gateways: {}", "this machine only"},
+		{"mode: cluster, gateways: {}", "place: replicas"},
 		{"mode: local, trace: {record: full}", "record no trace"},
 		{"mode: local, trace: {requests: true}", "in mode: sim only"},
 		{"mode: local, faults: [{kind: slow-disk, at: 1s, nodes: [0], fsync: 5ms}]", "can inject crash, pause, partition, isolate, slow-link, clog into real processes, not slow-disk"},
