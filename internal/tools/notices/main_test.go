@@ -28,7 +28,7 @@ func TestPackagesShipEveryNotice(t *testing.T) {
 	}
 	script, err := os.ReadFile("deploy/package/build.sh")
 	require.NoError(t, err)
-	require.Contains(t, string(script), `"$work/notices" "$work/$name/licenses"`)
+	require.Contains(t, string(script), `"$work/notices" "$out/licenses"`)
 }
 
 func TestMissingNoticeIsRejected(t *testing.T) {
