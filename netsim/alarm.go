@@ -40,6 +40,10 @@ func (s *Sim) onAlarm(e *event) {
 	switch e.kind {
 	case evFlush:
 		if f := s.tcp.flows.get(e.ref); f.flushTimer.clearIfDue(s.now) {
+			if at := s.turnBusyUntil(f); at > s.now {
+				s.setAlarm(&f.flushTimer, at, evFlush, f.ref)
+				return
+			}
 			s.scheduleFlow(f)
 			s.setAlarm(&f.from.host.port.timer, max(s.now, f.from.host.tx.readyAt()), evPortReady,
 				uint32(f.from.host.id))

@@ -76,6 +76,24 @@ func TestTCPMessagesOfAStepShareSegments(t *testing.T) {
 	require.Equal(t, sent.Bytes+tlsOverhead+tcpHeaderBytes+etherOverhead, sent.Wire)
 }
 
+func TestTCPRepliesOfATurnShareSegments(t *testing.T) {
+	for wake, packets := range map[*profile.Wake]uint64{nil: 10, {}: 1} {
+		s := newTestSim(t, Config{
+			Transport: TCP, Topology: flatTopology(1, ms, 1e9), Profile: &profile.Profile{StepBase: 10e6, Wake: wake},
+		})
+		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+			for i := range uint64(10) {
+				p.send(1, i, 0)
+			}
+		}})
+		s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message, _ protocols.Verdicts) {
+			p.send(0, 0, 0)
+		}})
+		sent := s.run(time.Second).Nodes[1].Sent[protocols.ClassOrder]
+		require.Equal(t, packets, (sent.Wire-sent.Bytes)/(tcpHeaderBytes+etherOverhead))
+	}
+}
+
 func TestTCPFollowsTheNICSchedule(t *testing.T) {
 	for sched, want := range map[Sched]float64{FIFO: 0.5, Fair: 1} {
 		s := newTestSim(t, Config{Transport: TCP, Sched: sched, Topology: flatTopology(1, ms, 10e6)})

@@ -77,3 +77,32 @@ func (t *flushTable) joinMulticast(transport Transport, gi *groupInfo) *flushSta
 	t.multicast[0] = groupFlush{group: gi, flushState: flushState{busyPeriod: t.busyPeriod, count: 1}}
 	return &t.multicast[0].flushState
 }
+
+// maxTurnSteps is the number of messages that a real event loop handles before it writes its output.
+const maxTurnSteps = 64
+
+// turn is a sequence of steps whose input a real event loop would take at once, and whose output it would write at once.
+type turn struct {
+	start, firstStepEnd int64
+	steps               int
+}
+
+// add appends a step, or begins the next turn with it. ready is the arrival time of its input.
+func (t *turn) add(ready, start, end int64) {
+	if t.steps++; ready > t.firstStepEnd || t.steps > maxTurnSteps {
+		*t = turn{start, end, 1}
+	}
+}
+
+// turnBusyUntil returns the end of the running step if the turn that wrote a flow's unsent data has not ended, and
+// otherwise a time that has passed.
+func (s *Sim) turnBusyUntil(f *flow) int64 {
+	m := f.firstUnsent()
+	if !s.tcp.writesPerTurn || m == nil {
+		return 0
+	}
+	if l := f.from.lanes[s.slabs.payloads.get(m.ref).lane]; m.sentAt >= l.turn.start {
+		return l.busyUntil
+	}
+	return 0
+}

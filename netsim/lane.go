@@ -38,6 +38,7 @@ type lane struct {
 
 	heldOutputs heldOutputs
 	flushes     flushTable
+	turn        turn
 	log         laneLog
 }
 

@@ -265,6 +265,7 @@ func (s *Sim) finishStep(it *inboxItem) int64 {
 		s.recordOutputs(end)
 	}
 	if s.cfg.Transport == TCP { // the messages of a step are written together
+		l.turn.add(it.readyAt, c.start, end)
 		for i := range s.outputs {
 			if o := &s.outputs[i]; o.kind == outUnicast || o.kind == outMulticast {
 				s.slabs.payloads.get(o.ref).flushAt = end

@@ -224,6 +224,9 @@ func (d *drive) real(r *result.Result, p *played) {
 		r.Labels = append(r.Labels, "replicas on "+what)
 	}
 	judge(r, x, &p.from.machine, &p.to.machine)
+	if d.c.machines != nil { // this machine's load says nothing about the replicas
+		r.Validity.Bottleneck, r.Validity.BottleneckPermille = "", -1
+	}
 	if x.OthersPermille > 100 {
 		r.Labels = append(r.Labels, fmt.Sprintf("other processes used %d %% of the machine", x.OthersPermille/10))
 	}

@@ -33,7 +33,7 @@ directory. The directory, the profile and the topology are named "boards" by def
 		},
 	}
 	f := cmd.Flags()
-	f.StringVarP(&o.Out, "out", "o", "", "output file (default: stdout); with --machines, a directory")
+	f.StringVarP(&o.Out, "out", "o", "", "output file, or with --machines a directory (default: stdout)")
 	f.StringVar(&o.Name, "name", "calibrated", "name of the profile")
 	f.StringVar(&o.Dir, "dir", "", "directory on the disk that will hold the replica's log")
 	f.BoolVar(&o.Real, "real", false, "measure under the conditions of real replicas: TLS, process wake-ups, AES-CMAC")

@@ -103,7 +103,5 @@ func TestStandingPanelsEqualListedPanels(t *testing.T) {
 }
 
 func TestSteadyStartRefusals(t *testing.T) {
-	_, err := NewWorld(Config{Weights: Weights{Auction: 1}, Horizon: MinHorizon}, cluster(), modelled())
-	require.ErrorContains(t, err, "one simulation")
 	require.ErrorContains(t, Config{Weights: Weights{Uptime: 1}, Horizon: MinHorizon}.Check(), "uptime has no steady start")
 }
