@@ -86,7 +86,7 @@ func TestTCPRepliesOfATurnShareSegments(t *testing.T) {
 				p.send(1, i, 0)
 			}
 		}})
-		s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message, _ protocols.Verdicts) {
+		s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) {
 			p.send(0, 0, 0)
 		}})
 		sent := s.run(time.Second).Nodes[1].Sent[protocols.ClassOrder]
