@@ -78,10 +78,24 @@ func (s *Sim) openChannels() {
 			continue
 		}
 		random := func(radio int32, counter uint64) uint64 { return s.draw(drawBackoff, int32(i), radio, counter) }
-		c := &channel{Channel: wifi.New(spec, random, s.forwardPacket), index: uint32(i)}
+		c := &channel{index: uint32(i)}
+		c.Channel = wifi.New(spec, random, func(p *packet) {
+			p.airtime += c.AirtimeOf(p)
+			s.forwardPacket(p)
+		})
 		s.tcp.channels = append(s.tcp.channels, c)
 		s.setChannelAlarm(c)
 	}
+}
+
+// capacity returns ChannelStats.Capacity.
+func (c *channel) capacity(spec *topology.Channel) int64 {
+	const payload = defaultMTU - tcpHeaderBytes
+	if c.plain != nil {
+		return int64(c.plain.link.rate) / 8 * payload / (defaultMTU + c.plain.link.framing)
+	}
+	packets, duration := c.FullAggregate(defaultMTU)
+	return packets * payload * 1000 * (1_000_000 - spec.NeighboursPPM) / duration
 }
 
 // joinChannel connects a host to the channel of its place, if that has one.

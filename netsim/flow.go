@@ -25,6 +25,8 @@ type flow struct {
 	departedCount int
 	arrivedBytes  int64
 	queuedBytes   int64 // total size of the messages that have not entered the stream
+	// arrivedAirtime is the airtime of the arrived segments that is not yet attributed to a message.
+	arrivedAirtime int64
 	// growablePacket is the latest segment while it waits for the sender's radio. Until it is sent, data can be
 	// appended to it.
 	growablePacket *packet
@@ -169,9 +171,13 @@ func (s *Sim) receivePacket(p *packet) {
 	f.to.stats.Received[f.class].Wire += uint64(p.size() + f.to.host.rx.framing)
 	if p.segment.Bytes > 0 {
 		f.arrivedBytes += f.stream.Receive(s.now, p.segment)
+		f.arrivedAirtime += p.airtime
 		for f.departedCount > 0 && int64(f.messages.At(0).bytes) <= f.arrivedBytes {
 			m := f.messages.Pop()
 			f.departedCount--
+			airtime := f.arrivedAirtime / f.arrivedBytes * int64(m.bytes) // the remainder goes to later messages
+			s.types[s.slabs.payloads.get(m.ref).typeIndex].Airtime += airtime
+			f.arrivedAirtime -= airtime
 			f.arrivedBytes -= int64(m.bytes)
 			s.deliverFromFlow(m)
 		}

@@ -38,6 +38,7 @@ type packet struct {
 	segment   tcp.Segment // zero for a pure acknowledgement
 	ack       int64       // acknowledgement for the reverse flow
 	seqInFlow uint64      // number of the packet within its flow
+	airtime   int64       // on shared channels so far
 }
 
 func (p *packet) size() int64 { return p.segment.Bytes + tcpHeaderBytes }

@@ -31,6 +31,7 @@ func (s *Sim) enterPlainChannel(c *plainChannel, p *packet) {
 	start := max(c.link.busyUntil, s.now)
 	done := c.link.servePacket(s.now, p.size())
 	c.stats.Airtime += c.link.busyUntil - start
+	p.airtime += c.link.busyUntil - start
 	c.stats.Aggregates++
 	c.stats.Packets++
 	p.hop = hopBusIn // a wired host has no bus, so its downlink is next

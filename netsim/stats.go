@@ -87,6 +87,9 @@ type TypeStats struct {
 	Sent, Bytes, Delivered uint64
 	// BadSeals counts the message copies that failed authentication, BadParts those with a part that failed admission.
 	BadSeals, BadParts uint64
+	// Airtime is the time in ns that the arrived copies took on shared channels. A transmission, with the contention and
+	// collisions before it, is divided among its messages by size.
+	Airtime int64
 }
 
 // ChannelStats holds the counters of a shared channel. Times are in ns.
@@ -99,6 +102,9 @@ type ChannelStats struct {
 	// Aggregates and Packets count successful transmissions and their content, once per hop. Dropped counts the packets
 	// that found the access point's queue full.
 	Aggregates, Packets, Dropped int64
+	// Capacity is the TCP payload in bytes per second that one hop carries in full packets and aggregates, without
+	// collisions and TCP acknowledgements.
+	Capacity int64
 }
 
 // Stats describes a run so far.
@@ -192,6 +198,9 @@ func (s *Sim) Stats() Stats {
 			Airtime: n.Airtime, Collided: n.Collided, Neighbours: n.Neighbours,
 			Aggregates: n.Aggregates, Packets: n.Packets, Dropped: n.Dropped,
 		})
+	}
+	for i, c := range s.tcp.channels {
+		st.Channels[i].Capacity = c.capacity(&s.cfg.Topology.Channels[i])
 	}
 	for _, x := range s.faults.all {
 		if !x.scheduled {

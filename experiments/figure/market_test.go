@@ -223,3 +223,21 @@ func TestErrorBarsFollowTheNumberOfRuns(t *testing.T) {
 		}
 	}
 }
+
+func TestFiguresShowTheChannelLimit(t *testing.T) {
+	limited := func(total int64) *Data {
+		return invented(t, market("n: [4, 8], clients: [8, 16]"), func(_ *stats.Group, r *result.Result) {
+			r.Channels = []result.Channel{{LimitTPS: result.FixedRatio(total, int64(r.N))}}
+		})
+	}
+	load := suite.Figure{Kind: "tput-latency", Where: suite.Match{"n": "4"}}
+	r := drawn(t, limited(1200), load)
+	require.Equal(t, []Mark{{X: 300, Label: limitLabel}}, r.Figure.Panels[0].Marks)
+	require.Contains(t, string(r.Files["svg"]), limitLabel)
+	require.Contains(t, r.Figure.Caption, "RBFT 48 %")
+	r = drawn(t, limited(1200), suite.Figure{Kind: "peak-n"})
+	require.Equal(t, [][2]float64{{4, 300}, {8, 150}}, r.Figure.Panels[0].Guides[0].Points)
+	r = drawn(t, limited(12000), load)
+	require.Empty(t, r.Figure.Panels[0].Marks)
+	require.Contains(t, r.Figure.Caption, "channel limit of 3000 ops/s")
+}

@@ -122,5 +122,8 @@ func (b *builder) peak() ([]Panel, error) {
 		}
 		p.Series = append(p.Series, s)
 	}
+	if rate != "outcome" {
+		b.guideLimit(&p)
+	}
 	return []Panel{p}, nil
 }

@@ -33,6 +33,11 @@ func (l *layout) xValues(s stackRange) (xs []float64) {
 				xs = append(xs, pt.X, pt.XLo, pt.XHi)
 			}
 		}
+		for _, m := range p.Marks {
+			if m.Label == limitLabel {
+				xs = append(xs, m.X)
+			}
+		}
 		if p.X.Scale == Linear || p.X.Scale == "" {
 			for _, s := range p.Shades {
 				xs = append(xs, s.From, s.To)
@@ -53,6 +58,11 @@ func (p *Panel) yValues() (ys []float64) {
 			if pt.LowerBound || pt.marked() && len(p.Categories) > 0 { // room for the mark above it
 				ys = append(ys, pt.Y*1.08)
 			}
+		}
+	}
+	for _, g := range p.Guides {
+		if g.Label == limitLabel {
+			ys = append(ys, g.Points[0][1])
 		}
 	}
 	if p.Reference != nil && len(ys) > 0 {

@@ -58,7 +58,7 @@ func printResult(w IO, r *result.Result) error {
 		{"MACs per request, busiest replica", short(r.Cost.MACOpsBottleneckPerReq)},
 		{"signatures, verifications per request", short(r.Cost.SignPerReq) + ", " + short(r.Cost.VerifyPerReq)},
 	}...)
-	rows = append(rows, channelRows(r.Channels)...)
+	rows = append(rows, channelRows(r)...)
 	rows = append(rows, price(&r.Cost)...)
 	if r.Sim != nil {
 		rows = append(rows, []string{"simulated", fmt.Sprintf("%s s in %s s, %s events/s", short(r.Sim.VirtualS), short(r.Sim.WallS), short(r.Sim.EventsPerS))},
@@ -92,7 +92,10 @@ func printResult(w IO, r *result.Result) error {
 		rows = append(rows, []string{"warning", warning})
 	}
 	rows = append(rows, explainRows(r)...)
-	return sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows)
+	if err := sweep.WriteTable(w.Out, []string{"", "seed " + fmt.Sprint(r.Seed)}, rows); err != nil {
+		return err
+	}
+	return writeTraffic(w.Out, r.Traffic)
 }
 
 // contentionRows describes how the requests of different clients overlapped. It omits shares that were not measured.
@@ -224,12 +227,16 @@ func percent(permille int) string {
 }
 
 // channelRows describes the use of shared channels.
-func channelRows(channels []result.Channel) (rows [][]string) {
-	for _, c := range channels {
+func channelRows(r *result.Result) (rows [][]string) {
+	for _, c := range r.Channels {
 		rows = append(rows, []string{"channel " + c.Name, fmt.Sprintf("%.0f %% busy (collisions %.0f %%, neighbours %.0f %%); stations: %d, device radios: %d",
 			100*c.Utilization.Float(), 100*c.Collisions.Float(), 100*c.Neighbours.Float(), c.Stations, c.DeviceRadios)})
 		if c.AirtimeMSPerReq != nil {
 			rows = append(rows, []string{"airtime of " + c.Name + " per request", fmt.Sprintf("%s ms, with %.1f packets per transmission", short(*c.AirtimeMSPerReq), c.PacketsPerAggregate.Float())})
+		}
+		if limit := c.LimitTPS.Float(); limit > 0 {
+			rows = append(rows, []string{"limit of " + c.Name, fmt.Sprintf("%.0f transactions/s, of which the goodput is %.0f %%",
+				limit, 100*r.GoodputTPS.Float()/limit)})
 		}
 	}
 	return rows

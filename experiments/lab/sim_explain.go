@@ -4,8 +4,10 @@ package lab
 
 import (
 	"fmt"
+	"io"
 
 	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/sweep"
 )
 
 // explainRows describes the parts of the mean latency, the busiest resource and the reruns.
@@ -50,4 +52,29 @@ func bottleneckRows(b *result.Bottleneck) [][]string {
 		rows = append(rows, []string{r.Resource + " doubled", effect + " (" + r.Change + ")"})
 	}
 	return rows
+}
+
+// writeTraffic prints the cost of each message type, with its airtime if there is a shared channel.
+func writeTraffic(w io.Writer, traffic []result.Traffic) error {
+	if len(traffic) == 0 {
+		return nil
+	}
+	var airtime float64
+	for _, t := range traffic {
+		airtime += t.AirtimeMSPerReq.Float()
+	}
+	header := []string{"per request", "messages", "bytes"}
+	if airtime > 0 {
+		header = append(header, "airtime, µs", "share")
+	}
+	var rows [][]string
+	for _, t := range traffic {
+		ms := t.AirtimeMSPerReq.Float()
+		rows = append(rows, []string{
+			t.Type, fmt.Sprintf("%.3f", t.MsgsPerReq.Float()), fmt.Sprintf("%.1f", t.BytesPerReq.Float()),
+			fmt.Sprintf("%.1f", 1000*ms), fmt.Sprintf("%.0f %%", 100*ms/airtime),
+		}[:len(header)])
+	}
+	fmt.Fprintln(w)
+	return sweep.WriteTable(w, header, rows)
 }

@@ -13,4 +13,23 @@ type Channel struct {
 	AirtimeMSPerReq     *Fixed `json:"airtime_ms_per_req" doc:"busy time without neighbours, per committed request of all clients; null if none was committed"`
 	PacketsPerAggregate Fixed  `json:"packets_per_aggregate" doc:"mean number of packets in a transmission; a busy channel can carry more if this number grows"`
 	Dropped             int64  `json:"dropped_packets" doc:"packets that found the queue of the access point full"`
+	LimitTPS            Fixed  `json:"limit_tps,omitempty" doc:"marketplace transactions per second that the channel would carry if each reached every replica once, in full aggregates, with one reply"`
+}
+
+// ChannelLimit returns the lowest LimitTPS of the channels, or 0 if none has one.
+func (r *Result) ChannelLimit() (limit Fixed) {
+	for _, c := range r.Channels {
+		if c.LimitTPS > 0 && (limit == 0 || c.LimitTPS < limit) {
+			limit = c.LimitTPS
+		}
+	}
+	return limit
+}
+
+// Traffic is the cost of one message type per committed request.
+type Traffic struct {
+	Type            string `json:"type"`
+	MsgsPerReq      Fixed  `json:"msgs_per_req"`
+	BytesPerReq     Fixed  `json:"bytes_per_req" doc:"without TLS and packet headers"`
+	AirtimeMSPerReq Fixed  `json:"airtime_ms_per_req" doc:"time on shared channels, with headers, contention and collisions"`
 }

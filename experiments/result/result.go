@@ -43,9 +43,10 @@ type Result struct {
 	TimedOut      int64   `json:"timed_out" doc:"requests of the window without a result in time"`
 	Classes       []Class `json:"classes" doc:"results by class of operation"`
 
-	// LatencyBreakdownMS and Bottleneck are nil unless the scenario's key explain asks for them.
+	// LatencyBreakdownMS, Bottleneck and Traffic are nil unless the scenario's key explain asks for them.
 	LatencyBreakdownMS *LatencyBreakdown `json:"latency_breakdown_ms,omitempty" doc:"parts of the mean latency along the critical path; with explain"`
 	Bottleneck         *Bottleneck       `json:"bottleneck,omitempty" doc:"reruns with each resource doubled, and the bottleneck that they confirm; with explain: bottleneck"`
+	Traffic            []Traffic         `json:"traffic,omitempty" doc:"cost by message type, the largest first; with explain"`
 
 	// Outcomes is empty for a workload that defines none, such as micro.
 	Outcomes []WorkloadOutcome `json:"outcomes,omitempty" doc:"useful work that the workload completed in the window, such as auctions settled"`

@@ -147,7 +147,7 @@ func TestBreakdownSumsToTheMeanAndChangesNoResult(t *testing.T) {
 			require.Equal(t, r.LatencyMS.Mean, b.Network+b.Batching+b.Queueing+b.CPU+b.Disk)
 			require.GreaterOrEqual(t, min(b.Batching, b.Queueing, b.CPU, b.Disk), result.Millis(0))
 			require.Positive(t, b.Network)
-			r.LatencyBreakdownMS, r.Cell, r.ConfigHash = nil, plain.Cell, plain.ConfigHash
+			r.LatencyBreakdownMS, r.Traffic, r.Cell, r.ConfigHash = nil, nil, plain.Cell, plain.ConfigHash
 			require.Equal(t, plain.WithoutWallTimes(), r.WithoutWallTimes())
 		})
 	}

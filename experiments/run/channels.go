@@ -17,13 +17,15 @@ func (x *run) channels(r *result.Result, from, to counters) {
 	for i, b := range to.channels {
 		a := from.channels[i]
 		airtime, neighbours := b.Airtime-a.Airtime, b.Neighbours-a.Neighbours
+		radios, _ := x.hostsOn(b.Name, x.generatesLoad)
 		c := result.Channel{
-			Name: b.Name, Stations: b.Stations, DeviceRadios: x.deviceRadios(b.Name),
+			Name: b.Name, Stations: b.Stations, DeviceRadios: int(radios),
 			Utilization:         result.FixedRatio(airtime+neighbours, window),
 			Neighbours:          result.FixedRatio(neighbours, window),
 			Collisions:          result.FixedRatio(b.Collided-a.Collided, window),
 			PacketsPerAggregate: result.FixedRatio(b.Packets-a.Packets, max(b.Aggregates-a.Aggregates, 1)),
 			Dropped:             b.Dropped - a.Dropped,
+			LimitTPS:            x.channelLimit(&x.Topology.Channels[i], b.Capacity, to.payload),
 		}
 		if x.Topology.Channels[i].Plain {
 			c.DeviceRadios = 0
@@ -39,16 +41,4 @@ func (x *run) channels(r *result.Result, from, to counters) {
 	if slices.ContainsFunc(r.Channels, func(c result.Channel) bool { return c.DeviceRadios > 0 }) && x.s.Clients > x.s.ClientHosts {
 		r.Labels = append(r.Labels, fmt.Sprintf("devices share %d radios (client_hosts)", x.s.ClientHosts))
 	}
-}
-
-// deviceRadios counts the client hosts on a channel.
-func (x *run) deviceRadios(channel string) int {
-	hosts := make(map[string]bool)
-	for _, n := range x.Sim.Nodes() {
-		onChannel := func(p topology.Place) bool { return p.Name == n.Place && p.Channel == channel }
-		if x.generatesLoad(n.ID) && slices.ContainsFunc(x.Topology.Places, onChannel) {
-			hosts[n.Host] = true
-		}
-	}
-	return len(hosts)
 }

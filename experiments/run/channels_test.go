@@ -123,3 +123,32 @@ func TestRunWarnsOfAMisplacedWindow(t *testing.T) {
 		require.Regexp(t, want, simulate(t, "{protocol: pbft, topology: site-2.4ghz, "+keys+"}", Options{}).Result.Warnings)
 	}
 }
+
+func TestChannelLimitCountsTheNecessaryCrossings(t *testing.T) {
+	limit := func(keys string) float64 {
+		r := simulate(t, "{workload: {app: channels, options: {start: steady}}, window: {warmup: 0s, measure: 1s}, "+keys+"}", Options{}).Result
+		require.Less(t, r.GoodputTPS, r.ChannelLimit())
+		return r.ChannelLimit().Float()
+	}
+	four := limit("topology: site-2.4ghz, protocol: chain")
+	require.InEpsilon(t, four, limit("topology: site-2.4ghz, protocol: rbft, gateways: {count: 1}"), 0.03)
+	require.InEpsilon(t, four*4/7, limit("topology: site-2.4ghz, protocol: chain, n: 7"), 0.05)
+	require.InEpsilon(t, four*8, limit("topology: site-wired, protocol: chain"), 0.15, "one hop instead of eight")
+}
+
+func TestTrafficAttributesTheAirtime(t *testing.T) {
+	r := simulate(t, "{protocol: pbft, topology: site-2.4ghz, explain: latency, workload: {request_bytes: 16kB}, "+
+		"window: {measure: 5s}}", Options{}).Result
+	require.Zero(t, r.ChannelLimit(), "not a marketplace")
+	var bytes float64
+	for _, row := range r.Traffic {
+		bytes += row.BytesPerReq.Float()
+		if row.Type == transportTraffic {
+			require.Less(t, row.AirtimeMSPerReq, *r.Channels[0].AirtimeMSPerReq/4)
+		}
+	}
+	require.InEpsilon(t, r.Cost.BytesPerReq.Float(), bytes, 0.001)
+	// Two hops at 72.2 Mbit/s take longer than the bare bytes, but for large messages not twice as long.
+	top := r.Traffic[0]
+	require.InDelta(t, 1.5, top.AirtimeMSPerReq.Float()/(2*8*top.BytesPerReq.Float()/72.2e3), 0.45, top.Type)
+}

@@ -33,6 +33,8 @@ type counters struct {
 	sent, received  map[netsim.HostID]int64 // bytes on the link
 	buses           map[netsim.HostID]int64 // busy time of the Wi-Fi bus
 	channels        []netsim.ChannelStats
+	types           []netsim.TypeStats
+	payload         payload
 	clients         []*netsim.NodeStats // the processes that generate the load
 	generators      loadcheck.Counts
 	asked           uint64 // bytes of submitted operations
@@ -45,13 +47,14 @@ func (x *run) count() counters {
 	perHost := func() map[netsim.HostID]int64 { return make(map[netsim.HostID]int64) }
 	c := counters{
 		macs: make([]uint64, x.s.Machines()), cpus: make([]int64, x.s.Machines()), hosts: perHost(), disks: perHost(), sent: perHost(), received: perHost(),
-		buses: perHost(), channels: st.Channels,
+		buses: perHost(), channels: st.Channels, types: st.Types,
 	}
 	for _, l := range x.loads {
 		if !l.ignored {
 			st := l.Stats()
 			c.generators.Add(&st)
 			c.asked += st.Bytes
+			c.payload.add(&st)
 		}
 	}
 	if g := x.load.Gateways; g != nil {
@@ -178,6 +181,7 @@ func (x *run) outcome(from, to counters) (*result.Outcome, error) {
 		r.Labels = append(r.Labels, "devices behind gateways, "+s.Gateways.Mode)
 	}
 	x.channels(r, from, to)
+	r.Traffic = x.traffic(r.Committed, from, to)
 	window := int64(s.Window.Measure)
 	if x.Costs.Charged() {
 		busiest := int64(0)

@@ -75,6 +75,7 @@ var metrics = []Metric{
 	{"client_bytes_per_req", "Bytes on the links of clients", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.ClientBytesPerReq })},
 	{"written_bytes_per_req", "Bytes written to the disk of a replica", "B/op", true, known(func(r *result.Result) *result.Fixed { return r.Cost.WrittenBytesPerReq })},
 	{"channel_utilization", "Utilization of the busiest channel", "", true, ofChannel(func(c result.Channel) *result.Fixed { return &c.Utilization })},
+	{"limit_share", "Goodput as a share of the channel's limit", "", false, limitShare},
 	{"airtime_ms_per_req", "Airtime on the busiest channel", "ms/op", true, ofChannel(func(c result.Channel) *result.Fixed { return c.AirtimeMSPerReq })},
 	{"mac_ops_per_req", "MAC operations at the bottleneck", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.MACOpsBottleneckPerReq })},
 	{"sign_per_req", "Signatures", "1/op", true, fixed(func(r *result.Result) result.Fixed { return r.Cost.SignPerReq })},
@@ -364,4 +365,11 @@ func ofChannel(get func(result.Channel) *result.Fixed) func(*result.Result) (flo
 		}
 		return get(slices.MaxFunc(r.Channels, func(a, b result.Channel) int { return cmp.Compare(a.Utilization, b.Utilization) }))
 	})
+}
+
+func limitShare(r *result.Result) (float64, bool) {
+	if r.ChannelLimit() == 0 {
+		return 0, false
+	}
+	return r.GoodputTPS.Float() / r.ChannelLimit().Float(), true
 }

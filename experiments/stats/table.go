@@ -167,6 +167,9 @@ func measurements(groups []*Group, further, omit []string) []column {
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Shares() != nil }) {
 		add("backup_share", "served by", (*Group).servedBy)
 	}
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Records[0].Result.ChannelLimit() > 0 }) {
+		add("limit_share", "of channel limit", func(g *Group) string { return percent(medianOf("limit_share", g)) })
+	}
 	for _, name := range further {
 		m := mustMetric(name)
 		out = append(out, column{strings.ToLower(m.Label) + " " + m.Unit, func(g *Group) string { return g.Cell(m) }})

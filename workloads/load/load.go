@@ -122,6 +122,8 @@ type Stats struct {
 	Starved, Held uint64
 	// Idle is how long the users of a closed loop have waited for an operation from the generator, in total.
 	Idle time.Duration
+	// ResultBytes is the total size of the results.
+	ResultBytes uint64
 }
 
 // slot is one user.
@@ -216,6 +218,7 @@ func (p *pool) completed(client int, c protocols.Completion) int {
 	}
 	*s = slot{}
 	p.stats.Completed++
+	p.stats.ResultBytes += uint64(len(c.Result))
 	p.stats.Open--
 	return user
 }

@@ -148,7 +148,7 @@ func TestClosedLoop(t *testing.T) {
 	require.NoError(t, err)
 	w := run(t, l, 3, time.Second, fixed(15*ms))
 	// One operation per client and 20 ms; the last one of each is open at the end.
-	require.Equal(t, Stats{Submitted: 153, Completed: 150, Bytes: 153 * 8, Open: 3}, l.Stats())
+	require.Equal(t, Stats{Submitted: 153, Completed: 150, Bytes: 153 * 8, Open: 3, ResultBytes: 150}, l.Stats())
 	require.Equal(t, [4]int{120, 30, 0, 0}, outcomes(w))
 	for _, s := range w.samples {
 		require.Equal(t, s.Intended, s.Sent)
@@ -197,7 +197,7 @@ func TestTimeoutIsCensoredAndTheClientStaysBusy(t *testing.T) {
 		}
 		return 250 * ms
 	})
-	require.Equal(t, Stats{Submitted: 6, Completed: 4, Bytes: 6 * 8, TimedOut: 5, Open: 2}, l.Stats())
+	require.Equal(t, Stats{Submitted: 6, Completed: 4, Bytes: 6 * 8, TimedOut: 5, Open: 2, ResultBytes: 4}, l.Stats())
 	require.Equal(t, [4]int{0, 0, 5, 0}, outcomes(w), "a late result gives no second sample")
 	for _, s := range w.samples {
 		require.Equal(t, 100*ms, s.Finished.Sub(s.Intended))

@@ -108,6 +108,9 @@ type Channel[P Packet] struct {
 
 	counters            Counters
 	airtimeCountedUntil int64
+	// The last delivered aggregate had aggregateBytes, and took aggregateAirtime with the contention and collisions before
+	// it. chargedAirtime is the total of all such times.
+	aggregateBytes, aggregateAirtime, chargedAirtime int64
 }
 
 // New returns an idle channel. random is a pure function that returns 64 uniform bits. Advance calls deliver for each
@@ -280,8 +283,10 @@ func (c *Channel[P]) endTransmission() {
 
 func (c *Channel[P]) dequeue(r *radio[P]) {
 	q := r.queues.Pop()
+	c.aggregateBytes, c.aggregateAirtime, c.chargedAirtime = 0, c.counters.Airtime-c.chargedAirtime, c.counters.Airtime
 	for range r.aggregateLen {
 		p := q.Pop().packet
+		c.aggregateBytes += p.Seal() + frameOverhead
 		if r == &c.accessPoint {
 			c.accessPointBytes -= p.Seal()
 		}
@@ -313,4 +318,18 @@ func (c *Channel[P]) accountAirtime(now int64) {
 func (c *Channel[P]) Counters(now int64) Counters {
 	c.accountAirtime(now)
 	return c.counters
+}
+
+// AirtimeOf returns a packet's share, by size, of the airtime of the aggregate that is being delivered.
+func (c *Channel[P]) AirtimeOf(p P) int64 {
+	return c.aggregateAirtime * (p.Seal() + frameOverhead) / c.aggregateBytes
+}
+
+// FullAggregate returns the number of packets of a size in a full aggregate, and the mean time that a sole sender needs
+// for it.
+func (c *Channel[P]) FullAggregate(packetBytes int64) (packets, duration int64) {
+	size := packetBytes + frameOverhead
+	packets = min(max(c.maxBytes/size, 1), MaxAggregate)
+	access := aifs + (minWindow-1)*slotTime/2 + c.spec.Preamble + blockAckTime
+	return packets, c.scaledDuration(access + packets*size*8e9/c.spec.Rate)
 }
