@@ -87,7 +87,7 @@ profiles:
       - {workload.app: [registrations, auctions, channels], n: [64, 100]}
     tune:
       set: {checks.linearizability: false}
-      settings: [{where: {run: ["", replicas, light, networks, gateway, faults]}}] # these keep the default options
+      settings: [{where: {run: ["", replicas, large, light, networks, gateway, faults]}}] # these keep the default options
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
@@ -98,7 +98,7 @@ modes:
     exclude: []
     thresholds: [{metric: rejected_share, max: 0.05}]
     figures: [{kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, width: 7in, height: 4.4in}]
-  # Loads and windows are fixed, so that the duration is known in advance. All loops are closed, which suits any hardware.
+  # Four replicas have fixed loads and windows, so that the duration is known in advance. Closed loops suit any hardware.
   cluster:
     question: "How do Quorum, Chain, RBFT and XPaxos perform under marketplace workloads on these machines?"
     doc: "goodput, latency, node scalability and a crash of Quorum, Chain, RBFT and XPaxos, measured and simulated"
@@ -114,7 +114,13 @@ modes:
       - name: replicas
         matrix:
           variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
-          n: [4, 7, 10, 16]
+          n: [4]
+          clients: [4, 64, 256]
+      - name: large # on slow links their requests take seconds, so the windows adapt
+        set: {window: {measure: 4s, precision: 10%}, workload.timeout: 1h, checks.liveness_bound: 1h}
+        matrix:
+          variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+          n: [7, 10, 16]
           clients: [4, 64, 256]
       - name: gateway
         set: {gateways: {count: 1, place: replicas, batch: 1024, delay: 0s}}
@@ -129,10 +135,11 @@ modes:
           variant: {crash: {faults: [{kind: crash, nodes: [0], at: 8s}]}}
     exclude:
       - {workload.app: [registrations, auctions, channels], clients: [16, 64]}
+      - {variant: [quorum, rbft], n: 16, clients: [64, 256]} # for their CPU time
     thresholds: [{metric: rejected_share, max: 0.05}]
     figures:
       - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
-      - {kind: peak-n, name: peak-replicas, by: variant, where: {run: replicas}}
-      - {kind: latency-n, name: latency-replicas, by: variant, where: {run: replicas, clients: 4}}
+      - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large], clients: [64, 256]}}
+      - {kind: latency-n, name: latency-replicas, by: variant, where: {run: [replicas, large], clients: 4}}
       - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway}}
       - {kind: fault-timeline, name: crash, by: protocol, where: {variant: crash}, panels: [throughput, latency], width: 7in}
