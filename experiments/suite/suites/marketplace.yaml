@@ -135,11 +135,11 @@ modes:
           variant: {crash: {faults: [{kind: crash, nodes: [0], at: 8s}]}}
     exclude:
       - {workload.app: [registrations, auctions, channels], clients: [16, 64]}
-      - {variant: [quorum, rbft], n: 16, clients: [64, 256]} # for their CPU time
+      - {variant: [quorum, rbft], n: 16} # for their CPU time
     thresholds: [{metric: rejected_share, max: 0.05}]
     figures:
       - {kind: tput-latency, name: latency-goodput, by: variant, panel_by: workload.app, where: {run: ""}, width: 7in, height: 4.4in}
-      - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large], clients: [64, 256]}}
+      - {kind: peak-n, name: peak-replicas, by: variant, where: {run: [replicas, large]}}
       - {kind: latency-n, name: latency-replicas, by: variant, where: {run: [replicas, large], clients: 4}}
       - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway}}
       - {kind: fault-timeline, name: crash, by: protocol, where: {variant: crash}, panels: [throughput, latency], width: 7in}
