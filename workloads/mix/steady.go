@@ -5,7 +5,7 @@ package mix
 import (
 	"bytes"
 	"fmt"
-	"sync"
+	"sync" //lint:allow determinism only real client hosts contend; a simulation has one goroutine
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
