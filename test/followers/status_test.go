@@ -56,6 +56,16 @@ func (c *cluster) dataDir(follower string) string {
 
 // status returns the zero Status until the follower has written one.
 func (c *cluster) status(follower string) (s follow.Status) {
+	// A relay that was added later does not log at the level debug, so under load it writes its status only rarely.
+	if config, err := os.ReadFile(c.path(follower, "node.yaml")); err == nil && httpAddress.Match(config) &&
+		!strings.Contains(string(config), "log: debug") {
+		if response, err := httpClient.Get(c.url(follower, "/status")); err == nil {
+			defer response.Body.Close()
+			if response.StatusCode == http.StatusOK && json.NewDecoder(response.Body).Decode(&s) == nil {
+				return s
+			}
+		}
+	}
 	if data, err := os.ReadFile(filepath.Join(c.dataDir(follower), "status.json")); err == nil {
 		require.NoError(c.t, json.Unmarshal(data, &s))
 	}
