@@ -91,6 +91,9 @@ func TestQuorumYieldsToItsBackupWhenBlocksNeedBatches(t *testing.T) {
 			"client_hosts=1", "topology=lan-10ms", "gossip.nodes=1", "gossip.leaves=1", "gossip.round=20ms",
 			"window={warmup: 500ms, measure: 500ms}")
 		require.Len(t, out.Result.Switches, switches)
+		for _, s := range out.Result.Switches { // a clock tick can also cause contention, but only later
+			require.LessOrEqual(t, int(s.History), 64)
+		}
 		require.Equal(t, fullDelivery, out.Result.Gossip.Delivery)
 	}
 }
