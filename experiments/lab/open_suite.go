@@ -114,7 +114,9 @@ func loadSuite(w IO, o SweepOptions) (*suite.Suite, error) {
 		s, err = s.With(o.Set)
 	}
 	if err == nil && o.Mode == "" && o.Machines.named() && len(s.Cells) == 0 {
-		o.Mode = scenario.Cluster
+		if cells, _ := s.Expand(w.catalog()); machinesNeeded(cells) == 0 { // a suite that mixes modes keeps them
+			o.Mode = scenario.Cluster
+		}
 	}
 	if err != nil || o.Mode == "" {
 		return s, exit.Wrap(exit.Usage, err)

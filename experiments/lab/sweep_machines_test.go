@@ -98,3 +98,16 @@ func TestCalibrationSetsTimeoutsAndBelongsToItsMachines(t *testing.T) {
 		require.Equal(t, "results/marketplace-cluster.2-sim", x.twin(w).store.Dir)
 	}
 }
+
+func TestMachinesLeaveTheModesOfAMixedSuite(t *testing.T) {
+	t.Chdir(t.TempDir())
+	text := "{suite: s, base: {protocol: pbft}, runs: [{name: real, set: {mode: cluster}}]}"
+	require.NoError(t, os.WriteFile("s.yaml", []byte(text), 0o644))
+	w, _ := capture()
+	o := SweepOptions{Suite: "s.yaml"}
+	o.Machines.Machines = strings.Fields("a b c d")
+	x, err := openSuite(w, o)
+	require.NoError(t, err)
+	require.Equal(t, "s", x.suite.Name)
+	require.Equal(t, scenario.Sim, x.cells[0].Scenario.Mode)
+}
