@@ -77,7 +77,7 @@ func TestTCPMessagesOfAStepShareSegments(t *testing.T) {
 }
 
 func TestTCPRepliesOfATurnShareSegments(t *testing.T) {
-	for wake, packets := range map[*profile.Wake]uint64{nil: 10, {}: 1} {
+	for wake, packets := range map[*profile.Wake]uint64{nil: 1, {}: 1} {
 		s := newTestSim(t, Config{
 			Transport: TCP, Topology: flatTopology(1, ms, 1e9), Profile: &profile.Profile{StepBase: 10e6, Wake: wake},
 		})

@@ -98,7 +98,7 @@ func (t *turn) add(ready, start, end int64) {
 // otherwise a time that has passed.
 func (s *Sim) turnBusyUntil(f *flow) int64 {
 	m := f.firstUnsent()
-	if !s.tcp.writesPerTurn || m == nil {
+	if m == nil {
 		return 0
 	}
 	if l := f.from.lanes[s.slabs.payloads.get(m.ref).lane]; m.sentAt >= l.turn.start {

@@ -84,7 +84,6 @@ func (s *Sim) AddHost(spec HostSpec) (HostID, error) {
 	h.profile = s.lastProfile.derived
 	if p := h.profile; p != nil {
 		h.ioCosts, h.wakeCosts = profile.Sockets{Send: p.Send, Recv: p.Recv}, p.Wake
-		s.tcp.writesPerTurn = s.tcp.writesPerTurn || p.Wake != nil
 		if s.cfg.Transport == Datagram && p.UDP != nil {
 			h.ioCosts = *p.UDP
 		}

@@ -12,9 +12,6 @@ type packetModel struct {
 	packets   slab[packet]
 	channels  []*channel
 	eventSeq  uint64 // orders events with equal time and key; see pushInOrder
-	// writesPerTurn is set if a host has wake-up costs, which come from real replicas. All processes then write once per
-	// turn instead of once per step.
-	writesPerTurn bool
 }
 
 // hop is a part of a packet's route. Wired hosts skip the bus and the channel.
