@@ -156,6 +156,12 @@ func (o Options) get(name string) int64 {
 	return v
 }
 
+// Has reports whether an option is declared.
+func (o Options) Has(name string) bool {
+	_, ok := o.values[name]
+	return ok
+}
+
 // Int returns an integer option. Reading an undeclared option panics: it is a
 // programming error. On 32-bit platforms, larger values become math.MaxInt.
 func (o Options) Int(name string) int { return int(min(o.get(name), math.MaxInt)) }

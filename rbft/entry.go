@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/pbft"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -80,6 +81,7 @@ func Options() []protocols.Option {
 			Tune: []int64{ms / 20, ms, 5 * ms},
 			Doc:  "how long requests are collected for one PROPAGATE; under load, up to a 32nd of the request latency",
 		},
+		edge.Option("nodes propagate digests, and fetch only missing bodies"),
 	}...)
 }
 

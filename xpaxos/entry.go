@@ -5,6 +5,7 @@ package xpaxos
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -65,6 +66,7 @@ func Options() []protocols.Option {
 		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "primary of a synchronous group: the lowest ID (give the best sites the lowest IDs), or a different member in each cycle through the groups"},
 		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: view changes also carry prepare logs, and prove faults that would violate safety in anarchy"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if disabled, a restart counts as disk loss"},
+		edge.Option("passive replicas get large, late batches"),
 	}, smr.NotaryOptions()...)
 }
 

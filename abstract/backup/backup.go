@@ -3,11 +3,15 @@
 package backup
 
 import (
+	"maps"
+	"slices"
+
 	"fmt"
 	"time"
 
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/abstract/internal/proxy"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -44,7 +48,7 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 		k.Options = append(k.Options, switchingOption())
 	}
 	for _, o := range inner.Options {
-		if _, ok := fixedOptions[o.Name]; !ok && o.Name != "log" {
+		if _, ok := fixedOptions[o.Name]; !ok && !slices.Contains(inheritedOptions, o.Name) {
 			o.Name = optionPrefix(&inner) + o.Name
 			k.Options = append(k.Options, o)
 		}
@@ -56,16 +60,16 @@ func Over(inner protocols.Entry, q Quota) abstract.Kind {
 // unnecessary because the inner protocol only orders opaque requests.
 var fixedOptions = map[string]int64{"block": 0, "certificates": smr.CertificatesKept}
 
+// inheritedOptions are options of the composition that also apply to the inner protocol.
+var inheritedOptions = []string{"log", edge.Name}
+
 func optionPrefix(inner *protocols.Entry) string { return inner.Name + "_" }
 
 // innerConfig returns the configuration of the inner protocol.
 func innerConfig(c *protocols.Config, inner *protocols.Entry, app func() protocols.Application) *protocols.Config {
-	values := map[string]int64{"log": 0}
-	if c.Options.Bool("log") {
-		values["log"] = 1
-	}
-	for name, v := range fixedOptions {
-		values[name] = v
+	values := maps.Clone(fixedOptions)
+	for _, name := range inheritedOptions {
+		values[name] = int64(c.Options.Int(name))
 	}
 	in := *c
 	in.Options = c.Options.Nested(optionPrefix(inner), inner.Options, values)

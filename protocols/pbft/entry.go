@@ -5,6 +5,7 @@ package pbft
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -44,7 +45,7 @@ func Protocol() protocols.Entry {
 		Throughput:  protocols.ThroughputShare{AfterGST: 70, Byzantine: 40},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Outstanding: 1,
-		Options:     Options(),
+		Options:     append(Options(), edge.Option("requests carry no MAC for every replica")),
 		Messages:    Messages,
 		Observers:   observers,
 		Attacks:     Attacks(), ClientAttacks: ClientAttacks(),

@@ -48,7 +48,7 @@ var layers = []layer{
 	{"protocols", []string{"internal/format/canonical"}, []string{msgp}},
 	{"protocols/...", ground, []string{msgp}}, // a protocol without an entry of its own
 	{"protocols/auth", []string{"protocols", "internal/crypto/edverify"}, []string{msgp}},
-	{"protocols/smr", []string{"internal/app/wrapper", "internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
+	{"protocols/smr", []string{"internal/consensus/edge", "internal/app/wrapper", "internal/app/view", "internal/consensus/divergence", "internal/consensus/padding", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/adversary", []string{"protocols", "protocols/auth"}, []string{msgp}},
 	{"protocols/pbft", ground, []string{msgp}},
 	{"protocols/aardvark", append([]string{"protocols/pbft"}, ground...), []string{msgp}},
@@ -61,7 +61,7 @@ var layers = []layer{
 	{"nettcp", []string{"internal/system/netaddr", "internal/consensus/backoff", "internal/app/hoststate", "internal/measure/jitter", "protocols", "protocols/auth", "internal/system/disk", "internal/system/sockets", "internal/crypto/edverify"}, nil},
 	{"workloads", []string{"internal/app/wrapper", "internal/format/canonical", "protocols", "internal/app/merkle", "internal/app/undo", "internal/app/view", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519", "github.com/tidwall/btree"}},
 	{"workloads/market/founding", []string{"workloads/...", "internal/format/strict"}, []string{"go.yaml.in/yaml/v3"}},
-	{"experiments", []string{"internal/measure/hostprobe", "internal/measure/survey", "internal/system/platform", "internal/system/proc", "internal/system/netaddr", "internal/app/hoststate", "internal/system/gcpacer", "internal/app/wrapper", "internal/app/store", "internal/consensus/divergence", "internal/cluster/...", "internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
+	{"experiments", []string{"internal/consensus/edge", "internal/measure/hostprobe", "internal/measure/survey", "internal/system/platform", "internal/system/proc", "internal/system/netaddr", "internal/app/hoststate", "internal/system/gcpacer", "internal/app/wrapper", "internal/app/store", "internal/consensus/divergence", "internal/cluster/...", "internal/consensus/padding", "internal/follow/...", "internal/service/followhost", "internal/service/clusterclient", "internal/system/httpserver", "internal/format/safecsv", "protocols/...", "abstract/...", "rbft/...", "xpaxos/...", "pag/...", "netsim/...", "nettcp/...", "workloads/...", "internal/system/disk", "internal/format/strict", "internal/system/ports", "internal/system/cgroup", "internal/consensus/zoo", "internal/harness/scripted", "internal/app/marketmodel", "internal/format/pings", "internal/measure/clienttap", "internal/app/founders", "internal/system/sockets", "internal/crypto/bls", "deploy/systemd"}, nil},
 	{"internal/follow", append([]string{"internal/app/wrapper", "internal/app/view", "internal/consensus/padding", "protocols/epoch"}, ground...), []string{msgp}},
 	{"internal/follow/enrol", []string{"protocols", "protocols/epoch", "internal/format/strict"}, none},
 	{"internal/follow/relay", append([]string{"internal/follow/...", "pag/...", "protocols/epoch"}, ground...), []string{msgp}},
@@ -111,6 +111,7 @@ var layers = []layer{
 	{"internal/consensus/backoff", []string{"protocols"}, none},
 	{"internal/consensus/probe", []string{"protocols", "internal/consensus/backoff", "internal/format/canonical"}, []string{msgp}},
 	{"internal/consensus/vouch", []string{"protocols", "internal/format/canonical"}, []string{msgp}},
+	{"internal/consensus/edge", []string{"protocols"}, none},
 	{"internal/consensus/zoo", []string{"protocols"}, none},
 	{"internal/consensus/padding", none, none},
 	{"internal/consensus/divergence", []string{"protocols"}, none},
@@ -136,8 +137,8 @@ var layers = []layer{
 }
 
 var (
-	ground        = []string{"internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch"}
-	protocolRooms = []string{"internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
+	ground        = []string{"internal/consensus/edge", "internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch"}
+	protocolRooms = []string{"internal/consensus/edge", "internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
 )
 
 // layerOf returns the layer of a package, or nil.
