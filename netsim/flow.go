@@ -117,9 +117,10 @@ func (s *Sim) writeToFlow(ref uint32, pl *payload, dst int32, flags uint32) {
 		return
 	}
 	port.lastQueuePosition++
-	f.addQueuedBytes(int64(pl.tlsBytes))
+	bytes := pl.tlsBytes - s.bundleSaving(f, pl, dst)
+	f.addQueuedBytes(int64(bytes))
 	f.messages.Push(flowMessage{
-		ref: ref, flags: flags, dst: dst, bytes: pl.tlsBytes, writeSeq: port.lastQueuePosition, sentAt: pl.sentAt,
+		ref: ref, flags: flags, dst: dst, bytes: bytes, writeSeq: port.lastQueuePosition, sentAt: pl.sentAt,
 		writtenAt: s.now,
 	})
 	if backlog {

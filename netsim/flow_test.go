@@ -77,21 +77,37 @@ func TestTCPMessagesOfAStepShareSegments(t *testing.T) {
 }
 
 func TestTCPRepliesOfATurnShareSegments(t *testing.T) {
-	for wake, packets := range map[*profile.Wake]uint64{nil: 1, {}: 1} {
-		s := newTestSim(t, Config{
-			Transport: TCP, Topology: flatTopology(1, ms, 1e9), Profile: &profile.Profile{StepBase: 10e6, Wake: wake},
-		})
-		s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
-			for i := range uint64(10) {
-				p.send(1, i, 0)
-			}
-		}})
-		s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) {
-			p.send(0, 0, 0)
-		}})
-		sent := s.run(time.Second).Nodes[1].Sent[protocols.ClassOrder]
-		require.Equal(t, packets, (sent.Wire-sent.Bytes)/(tcpHeaderBytes+etherOverhead))
-	}
+	s := newTestSim(t, Config{
+		Transport: TCP, Topology: flatTopology(1, ms, 1e9), Profile: &profile.Profile{StepBase: 10e6},
+	})
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		for i := range uint64(10) {
+			p.send(1, i, 0)
+		}
+	}})
+	s.addStubNode(1, &stubNode{receive: func(p *stubNode, _ *protocols.Envelope, _ protocols.Message) {
+		p.send(0, 0, 0)
+	}})
+	sent := s.run(time.Second).Nodes[1].Sent[protocols.ClassOrder]
+	require.EqualValues(t, 1, (sent.Wire-sent.Bytes)/(tcpHeaderBytes+etherOverhead))
+}
+
+func TestTCPRepliesToOneProcessShareABundle(t *testing.T) {
+	const clients = 10
+	s := newTestSim(t, Config{Transport: TCP})
+	s.addStubNode(0, &stubNode{start: func(p *stubNode, _ protocols.Boot) {
+		for i := range protocols.NodeID(clients) {
+			p.env.Send(protocols.FirstClient+i, &msg{tag: tagReply})
+		}
+	}})
+	require.NoError(t, s.AddClients(ClientsSpec{
+		Host: s.addHost(HostSpec{}), First: protocols.FirstClient, Count: clients,
+		New: func(protocols.NodeID) protocols.Client { return &randomNode{laneCount: 1} },
+	}))
+	sent := s.run(time.Second).Nodes[0].Sent[protocols.ClassClient]
+	bodies := sent.Bytes - clients*uint64(protocols.FrameSize("", 0, protocols.SealMAC))
+	const bundle = 7 + 5 + protocols.MACSize + clients*10 // control frame, sender and path, MAC, entry headers
+	require.Equal(t, bundle+bodies+tlsOverhead+tcpHeaderBytes+etherOverhead, sent.Wire)
 }
 
 func TestTCPFollowsTheNICSchedule(t *testing.T) {
