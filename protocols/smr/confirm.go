@@ -115,7 +115,7 @@ func (n *Notary) Flush() {
 	if !waited {
 		c.lastProgressAt, c.waitStart = n.env.Now(), n.env.Now()
 	}
-	if head > c.sentPosition && !c.confirmTimerSet && witnesses.Index(n.env.Self()) >= 0 {
+	if head > c.sentPosition && !c.confirmTimerSet && witnesses.Index(n.env.Self()) >= 0 && !n.lastConfirmSuffices() {
 		c.confirmTimerSet = true
 		// Send the CONFIRM from an immediate timer, so that it also covers the messages that are already queued.
 		n.env.SetTimer(1, timerConfirm, 0)
@@ -125,6 +125,16 @@ func (n *Notary) Flush() {
 		n.env.SetTimer(n.protocol.Resend, timerReconfirm, 0)
 	}
 	n.finalizeConfirmed(witnesses, head)
+}
+
+// lastConfirmSuffices reports whether this replica's last CONFIRM covers everything that waits for finality. The
+// requests of an incomplete block need no CONFIRM yet.
+func (n *Notary) lastConfirmSuffices() bool {
+	if n.opt.Block <= 1 || n.backupAwaitsFinality() {
+		return false
+	}
+	_, index, ok := n.protocol.At(n.confirms.sentPosition)
+	return ok && index/n.opt.Block == n.exec.Executed()/n.opt.Block
 }
 
 // finalizeConfirmed finalizes the longest history that all witnesses have confirmed.
