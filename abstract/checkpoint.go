@@ -15,12 +15,14 @@ import (
 type checkpointVotes struct {
 	peers    []peerCheckpoints // indexed by replica, including this one
 	stableAt protocols.Time    // when a checkpoint last became stable in this instance
+	// announcedPosition is the position of this replica's last CHECKPOINT.
+	announcedPosition uint64
 }
 
 // reset discards the votes of the previous instance.
 func (c *checkpointVotes) reset() {
 	clear(c.peers)
-	c.stableAt = distantPast
+	c.stableAt, c.announcedPosition = distantPast, 0
 }
 
 // recordLocal counts this replica's new checkpoint, and the matching checkpoints that peers have already announced.
@@ -78,11 +80,8 @@ func (x *Replica) takeCheckpointIfDue() *localCheckpoint {
 // sendCheckpoint announces a local checkpoint to the other replicas. In a Backup it is stable immediately, because all
 // correct replicas reach the same checkpoint.
 func (x *Replica) sendCheckpoint(m *localCheckpoint) {
-	if !x.wal.replaying {
-		x.env.Multicast(x.cfg.Replicas, &Checkpoint{
-			Instance: x.current.number, Mark: m.Mark, Stable: x.Stable(), Ordered: x.backup.cursor.position,
-			Fresh: x.backup.cursor.freshRequests,
-		})
+	if !x.wal.replaying && x.shouldAnnounce(m.Position) {
+		x.announceCheckpoint(m.Mark)
 	}
 	x.compareStates(x.env.Self(), announcement{m.Mark, x.current.number, m.executedCount})
 	if x.inBackup() {
@@ -90,6 +89,14 @@ func (x *Replica) sendCheckpoint(m *localCheckpoint) {
 		return
 	}
 	x.checkpoints.recordLocal(x.env.Self(), m.Mark)
+}
+
+func (x *Replica) announceCheckpoint(m Mark) {
+	x.checkpoints.announcedPosition = m.Position
+	x.env.Multicast(x.cfg.Replicas, &Checkpoint{
+		Instance: x.current.number, Mark: m, Stable: x.Stable(), Ordered: x.backup.cursor.position,
+		Fresh: x.backup.cursor.freshRequests,
+	})
 }
 
 // onCheckpoint handles CHECKPOINT.
@@ -111,6 +118,9 @@ func (x *Replica) onCheckpoint(from protocols.NodeID, m *Checkpoint) {
 		return
 	}
 	p.stablePosition = max(p.stablePosition, m.Stable)
+	if from == 0 {
+		x.announceLate(m.Mark.Position)
+	}
 	switch own := x.history.checkpointAt(m.Mark.Position); {
 	case own != nil && own.Mark == m.Mark:
 		p.matchedPosition = max(p.matchedPosition, m.Mark.Position)

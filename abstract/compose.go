@@ -24,7 +24,7 @@ func Options() []protocols.Option {
 		{Name: "resend", Kind: protocols.OptionDuration, Default: int64(100 * time.Millisecond), Min: int64(time.Millisecond), Max: int64(time.Hour), Hops: 2, Doc: "interval at which a replica requests missing data"},
 		{Name: "snapshot_every", Kind: protocols.OptionInt, Default: 16384, Min: 1, Max: 1 << 20, Doc: "requests between durable snapshots, per 16 MiB of a larger state"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist executed requests before replying; if false, a restarted replica is treated as having lost its disk"},
-		edge.Option("larger and packed batches, fewer checkpoints, and several batches in flight from a gateway"),
+		edge.Option("packed batches, shorter replies, fewer checkpoints, and several batches in flight from a gateway"),
 	}, smr.NotaryOptions()...)
 }
 

@@ -115,6 +115,18 @@
 // replica then recomputes the last block, which it has not signed (Replica.reopenLastBatch). Releases without adaptive
 // switching do not know the bit, so with switching=doubling each request is its own batch.
 //
+// # Fewer checkpoints with the option edge
+//
+// Each checkpoint costs n² messages, and a saturated Chain has dozens in flight. With the option edge, instances with a
+// leader still take every checkpoint but announce fewer. Replica 0 keeps about four announcements in flight, and the
+// others announce the positions that it has announced (Replica.shouldAnnounce, announceLate). At light load every
+// checkpoint is announced, so abort histories stay as short as without the option.
+//
+// An omitted CHECKPOINT is like a lost one, so safety is unaffected: a checkpoint is still stable only when all
+// replicas have announced it or a later one of the same history. A Byzantine replica 0 that announces nothing, or
+// different positions to different peers, can only fill the history, after which the instance aborts (decision 12). Any
+// replica can do that without the option. A replica announces a position at most once.
+//
 // # Decisions: safety
 //
 // The numbered decisions cover points on which the paper is silent or this implementation differs. The numbers are

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -72,6 +73,7 @@ type options struct {
 	maxClientTimeout   time.Duration // maximum time between two PANICs of a client
 	snapshotInterval   uint64
 	logEnabled         bool
+	edge               bool
 	recordsBatches     bool // histories include batch boundaries
 }
 
@@ -87,6 +89,7 @@ func newReplica(c *protocols.Config, kinds []Kind) *Replica {
 			maxClientTimeout:   o.Duration("client_timeout_max"),
 			snapshotInterval:   uint64(o.Int("snapshot_every")),
 			logEnabled:         o.Bool("log"),
+			edge:               edge.On(o),
 		},
 		current:        currentInstance{lastExecuted: make(map[protocols.NodeID]replyPosition)},
 		checkpoints:    checkpointVotes{peers: make([]peerCheckpoints, c.N), stableAt: distantPast},

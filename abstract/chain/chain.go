@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -24,6 +25,7 @@ func Kind(lowLoad time.Duration) abstract.Kind {
 			o := x.Config().Options
 			return &instance{
 				replica: x, f: x.Config().F, n: x.Config().N, batch: abstract.NewBatch(x, o.Int("chain_batch")), lowLoadPeriod: o.Duration("low_load"),
+				edge: edge.On(o),
 			}
 		},
 		NewCaller: func(c *abstract.Client) abstract.Caller { return &caller{client: c} },
@@ -41,6 +43,7 @@ type instance struct {
 	abstract.Plain
 	replica       *abstract.Replica
 	n, f          int
+	edge          bool
 	batch         abstract.Batch // the requests for the head's next CHAIN
 	lowLoadPeriod time.Duration
 	soleClient    soleClientRun
@@ -146,9 +149,9 @@ func (c *instance) Flush() {
 
 // Receive handles CHAIN from the predecessor.
 func (c *instance) Receive(e *protocols.Envelope, message protocols.Message, v protocols.Verdicts) {
-	m, ok := message.(*Chain)
+	m := unpack(message)
 	self := int(c.replica.Env().Self())
-	if !ok || self == 0 || int(e.From) != self-1 || len(m.Items) == 0 || !v.All() {
+	if m == nil || self == 0 || int(e.From) != self-1 || len(m.Items) == 0 || !v.All() {
 		return
 	}
 	digest := m.Digest(c.replica.Env().Auth())
@@ -245,10 +248,17 @@ func (c *instance) authenticateReply(i *Item, d *abstract.Done, self int) {
 		return
 	}
 	env := c.replica.Env()
-	auth, r := env.Auth(), d.Request
-	digest := answerDigest(auth, c.replica.Number(), r.Timestamp, d.Position, d.History, d.Reply)
+	auth, r, history := env.Auth(), d.Request, d.History
+	if c.edge {
+		history = protocols.Digest{}
+	}
+	digest := answerDigest(auth, c.replica.Number(), r.Timestamp, d.Position, history, d.Reply)
 	i.Answer = append(i.Answer[:len(i.Answer):len(i.Answer)], auth.MACs(TagResp, protocols.Group{r.Client}, digest)...)
-	if self == c.n-1 {
+	switch {
+	case self < c.n-1:
+	case c.edge:
+		env.Send(r.Client, &shortResp{Position: d.Position, Result: d.Reply, MACs: i.Answer})
+	default:
 		env.Send(r.Client, &Resp{
 			Instance: c.replica.Number(), Timestamp: r.Timestamp, Position: d.Position, History: d.History,
 			Result: d.Reply,
@@ -276,7 +286,11 @@ func (c *instance) forward(m *Chain, digest protocols.Digest, others []byte) {
 		}
 		m.MACs = append(m.MACs, own[(t-from)*protocols.MACSize:][:protocols.MACSize]...)
 	}
-	env.Send(protocols.NodeID(from), m)
+	if c.edge {
+		env.Send(protocols.NodeID(from), pack(m))
+	} else {
+		env.Send(protocols.NodeID(from), m)
+	}
 }
 
 type caller struct {
@@ -297,6 +311,12 @@ func (c *caller) Call(m *abstract.Req, again bool) {
 
 // Receive handles RESP from the tail. The request commits if all f+1 MACs are valid.
 func (c *caller) Receive(_ *protocols.Envelope, message protocols.Message, _ protocols.Verdicts) abstract.Outcome {
+	if m, ok := message.(*shortResp); ok {
+		message = &Resp{
+			Instance: c.request.Instance, Timestamp: c.request.Request.Timestamp, Position: m.Position, Result: m.Result,
+			MACs: m.MACs,
+		}
+	}
 	m, ok := message.(*Resp)
 	if !ok || m.Instance != c.request.Instance || m.Timestamp != c.request.Request.Timestamp {
 		return abstract.Outcome{}

@@ -15,6 +15,17 @@
 //	RESP from the tail             instance.authenticateReply
 //	commit on f+1 valid MACs       caller.Receive
 //
+// # The option edge
+//
+// CHAIN is sent as PACKED-CHAIN, which omits the bytes that repeat from one request to the next. The receiver restores
+// the CHAIN and checks it as usual; the chain authenticator covers the restored requests.
+//
+// RESP is sent as SHORT-RESP. It omits the instance and the timestamp, which the client knows and the MACs still cover,
+// so a reply to another request does not verify. It also omits the history digest, which the client could only compare
+// among the last f+1 replicas. These have already compared it: each verifies the MACs of its f+1 predecessors on the
+// batch and the preceding history before it authenticates a reply. The attacks forged-chain and stale-reply aim at the
+// two messages.
+//
 // # Decisions: safety
 //
 //   - The chain authenticator covers the digest of the history before the batch, which ties all replicas to one init

@@ -103,7 +103,7 @@ func answerDigest(h protocols.Hasher, instance, timestamp, position uint64, hist
 }
 
 func messages() []protocols.MessageType {
-	return []protocols.MessageType{
+	types := []protocols.MessageType{
 		{
 			Tag: TagChain, Name: "CHAIN", Class: protocols.ClassOrder, Seal: protocols.SealNone,
 			New: func() protocols.WireMessage { return new(Chain) },
@@ -176,6 +176,7 @@ func messages() []protocols.MessageType {
 			}}},
 		},
 	}
+	return append(types, packedType(types[0]), shortRespType())
 }
 
 func mutate(f func(*Chain, *rand.Rand)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/edgebft/edgebft/abstract/chain"
+	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
@@ -36,7 +36,7 @@ type delayedMessage struct {
 
 // Send implements adversary.Behaviour.
 func (l *chainDelayer) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
-	if m.Tag() != chain.TagChain {
+	if _, isChain := m.(abstract.Carrier); !isChain {
 		a.Pass(e, to, m)
 		return
 	}
