@@ -17,7 +17,10 @@ func TestFollowersConvergeAndRecover(t *testing.T) {
 	campaign(t)
 	// The outage is longer than the replicas retain blocks. PAG at the small size is left to TestFreeRiderIsExcluded.
 	outage := size(60, 1000)
-	c := newCluster(t, "rbft", "--relays", size("2", "12"), "--set", "options.certificates="+size("32", "256"))
+	// Frequent snapshots remove the first blocks from the logs too. Restarted RBFT replicas certify their whole log again,
+	// so an agent that subscribes early enough would otherwise get every block and make the state transfer unnecessary.
+	c := newCluster(t, "rbft", "--relays", size("2", "12"), "--set", "options.certificates="+size("32", "256"),
+		"--set", "options.checkpoint="+size("16", "128"), "--set", "options.snapshot_every=16")
 	c.up()
 	c.addLeaves("leaf-a", size(4, 200))
 	c.startLoad()
