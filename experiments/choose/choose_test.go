@@ -171,3 +171,25 @@ func TestMistakesNameTheKey(t *testing.T) {
 	_, err := Load("fram")
 	require.ErrorContains(t, err, "farm")
 }
+
+func TestSharedChannelAddsEdgeCandidates(t *testing.T) {
+	n := load(t, "", "topology=site-5ghz", "faults=crash", "nodes=3")
+	in, _, err := Candidates(n, catalog.Protocols())
+	require.NoError(t, err)
+	require.Equal(t, []string{"etcd-raft", "xpaxos", "xpaxos (edge)"}, names(in))
+	text, err := Suite(n, in)
+	require.NoError(t, err)
+	s, err := suite.Parse("s.yaml", text, "")
+	require.NoError(t, err)
+	cells, err := s.Expand(run.Catalog())
+	require.NoError(t, err)
+	for i, want := range []string{"", "false", "true"} {
+		cell := cells[slices.IndexFunc(cells, suite.Match{suite.Variant: in[i].Name}.Selects)]
+		require.Equal(t, want, cell.Scenario.Options.Set["edge"])
+		text, err := Cluster(n, &in[i])
+		require.NoError(t, err)
+		cluster, err := scenario.Parse("cluster.yaml", text)
+		require.NoError(t, err)
+		require.Equal(t, want == "true", cluster.Edge())
+	}
+}

@@ -4,6 +4,7 @@ package choose
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,6 +13,9 @@ import (
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/catalog"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
+	"github.com/edgebft/edgebft/experiments/internal/display"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -63,6 +67,10 @@ func CandidatesAt(n *Need, r *protocols.Registry, top *topology.Topology) ([]Can
 			out = append(out, Unfit{name, fmt.Sprintf("needs %d nodes for f = %d, but the cluster has %d", replicas, n.Survive, n.Nodes)})
 		default:
 			in = append(in, Candidate{Name: name, Entry: e, N: replicas})
+			if len(top.Channels) > 0 && scenario.HasEdge(e) {
+				on := map[string]string{edge.Name: "true"}
+				in = append(in, Candidate{Name: display.WithEdge(name, true), Entry: e, N: replicas, Options: on})
+			}
 			if lossy && slices.ContainsFunc(e.Options, func(o protocols.Option) bool { return o.Name == askAll }) {
 				in = append(in, Candidate{Name: name + " " + askAll, Entry: e, N: replicas, Options: map[string]string{askAll: "true"}})
 			}
@@ -130,6 +138,7 @@ func (c *Candidate) clients(rate strict.Rate, late time.Duration) int {
 func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 	type m = map[string]any
 	latency, top := n.Latency.Std(), min(headroom*n.Rate, 1_000_000_000_000)
+	triesEdge := slices.ContainsFunc(candidates, func(c Candidate) bool { return c.Options[edge.Name] != "" })
 	// variants returns the variants of the candidates, under a load whose answers may be that late.
 	variants := func(rate strict.Rate, late time.Duration) m {
 		all := m{}
@@ -138,8 +147,12 @@ func Suite(n *Need, candidates []Candidate) ([]byte, error) {
 			if n.Clients > 0 {
 				v["clients"] = n.Clients
 			}
-			if len(c.Options) > 0 {
-				v["options"] = c.Options
+			options := map[string]string{}
+			if triesEdge && scenario.HasEdge(c.Entry) {
+				options[edge.Name] = "false" // otherwise tuning could turn it on for a published protocol
+			}
+			if maps.Copy(options, c.Options); len(options) > 0 {
+				v["options"] = options
 			}
 			all[c.Name] = v
 		}

@@ -120,6 +120,7 @@ func Build(d *Data, f suite.Figure) (*Figure, error) {
 		if err != nil {
 			return nil, fmt.Errorf("figure %s: %w", f.Name, err)
 		}
+		b.addLimit(panels)
 		out.Panels = append(out.Panels, b.presentStack(panels, c.title)...)
 		c.notes, shown = b.notes, append(shown, b.groups...)
 	}

@@ -201,7 +201,7 @@ func (b *builder) labels() []string {
 	patterns, everyone := newSet(), newSet()
 	numbers, series := map[string][][]float64{}, map[string]*set{}
 	for _, g := range b.groups {
-		name := b.label(seriesValue(g, b.f.By))
+		name := b.label(b.seriesName(g, b.f.By))
 		everyone.add(name)
 		for _, r := range g.Records {
 			for _, label := range r.Result.Labels {

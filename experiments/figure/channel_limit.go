@@ -4,6 +4,7 @@ package figure
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -61,13 +62,52 @@ func (b *builder) markLimit(p *Panel) {
 	}
 }
 
-// guideLimit adds the channel's limit to a panel of goodput against the number of replicas.
+// addLimit adds the channel's limit to the first panel of a facet, if its vertical axis is the rate of transactions.
+func (b *builder) addLimit(panels []Panel) {
+	if len(panels) == 0 || !b.ledger || b.f.Kind == "fault-timeline" && !b.shows("throughput") {
+		return
+	}
+	isAxis := func(metric string) bool {
+		m, err := b.metric(metric)
+		return err == nil && m.Axis() == panels[0].Y.Label
+	}
+	if isAxis("goodput") || isAxis("throughput") || panels[0].Y.Label == answeredLabel {
+		b.guideLimit(&panels[0])
+	}
+}
+
+// guideLimit adds the channel's limit to a panel whose vertical axis is the goodput. The caption gives a limit that has
+// no line.
 func (b *builder) guideLimit(p *Panel) {
-	limits, guide := b.channelLimits(), Guide{Label: limitLabel}
+	limits, ys := b.channelLimits(), p.yValues()
+	if len(limits) == 0 || len(ys) == 0 {
+		return
+	}
+	var line [][2]float64
+	var values []string
 	for _, n := range sortedKeys(limits) {
-		guide.Points = append(guide.Points, [2]float64{float64(n), limits[n]})
+		line = append(line, [2]float64{float64(n), limits[n]})
+		values = append(values, fmt.Sprintf("%.0f ops/s with %d replicas", limits[n], n))
 	}
-	if ys := p.yValues(); len(limits) > 1 && len(ys) > 0 && slices.Max(ys) >= minLimitShare*guide.Points[0][1] {
-		p.Guides = append(p.Guides, guide)
+	highest, drawable := line[0][1], p.X.Label == axisTitle("n")
+	if len(limits) == 1 {
+		from, to := p.xSpan()
+		line, drawable = [][2]float64{{from, highest}, {to, highest}}, from < to
 	}
+	if drawable && slices.Max(ys) >= minLimitShare*highest {
+		p.Guides = append(p.Guides, Guide{Label: limitLabel, Points: line})
+	} else {
+		b.notes = append(b.notes, "The channel limit is "+strings.Join(values, ", ")+".")
+	}
+}
+
+// xSpan returns the horizontal extent of a panel's points.
+func (p *Panel) xSpan() (from, to float64) {
+	from, to = math.Inf(1), math.Inf(-1)
+	for _, s := range p.Series {
+		for _, pt := range s.Points {
+			from, to = min(from, pt.X), max(to, pt.X)
+		}
+	}
+	return from, to
 }

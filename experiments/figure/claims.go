@@ -40,13 +40,15 @@ func (b *builder) claims() ([]Panel, error) {
 	// Every panel has all protocols, so that they line up.
 	for _, f := range b.facets {
 		for _, g := range f.groups {
-			if name := g.Value("protocol"); !slices.Contains(p.Categories, name) {
+			if name := b.seriesName(g, "protocol"); !slices.Contains(p.Categories, name) {
 				p.Categories = append(p.Categories, name)
 			}
 		}
 	}
-	slices.SortStableFunc(p.Categories, func(x, y string) int { return b.d.rank("protocol", x) - b.d.rank("protocol", y) })
-	names, series := b.seriesOf(func(g *stats.Group) string { return g.Value("protocol") }, "protocol")
+	slices.SortStableFunc(p.Categories, func(x, y string) int {
+		return b.d.rank("protocol", unmarked(x)) - b.d.rank("protocol", unmarked(y))
+	})
+	names, series := b.seriesOf(func(g *stats.Group) string { return b.seriesName(g, "protocol") }, "protocol")
 	if b.f.By == "protocol" { // the categories name the bars
 		names, series = []string{m.Label}, map[string][]*stats.Group{m.Label: b.groups}
 	}
@@ -58,7 +60,7 @@ func (b *builder) claims() ([]Panel, error) {
 				b.omit("the claim has no value there", &s)
 				continue
 			}
-			pt := At(float64(slices.Index(p.Categories, g.Value("protocol"))), c.Value)
+			pt := At(float64(slices.Index(p.Categories, b.seriesName(g, "protocol"))), c.Value)
 			pt.YLo, pt.YHi, pt.N, pt.Label = c.Lo, c.Hi, len(g.Records), string(c.Verdict)
 			pt.describe(g)
 			s.Points = append(s.Points, pt)

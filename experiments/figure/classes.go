@@ -12,6 +12,8 @@ import (
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
+const answeredLabel = "Answered requests (ops/s)"
+
 // mostBins is how many bins a stack has at most, unless they are a day wide.
 const mostBins = 300
 
@@ -52,7 +54,7 @@ func (b *builder) classes() ([]Panel, error) {
 
 // stack has the whole bins between two seconds. unit is that of the horizontal axis, in seconds.
 func stack(rows []result.LoadRow, from, to, bin, unit int) Panel {
-	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: "Answered requests (ops/s)", FromZero: true}, Stacked: true}
+	p := Panel{X: Axis{Label: "Time (s)", FromZero: from == 0, Tight: true}, Y: Axis{Label: answeredLabel, FromZero: true}, Stacked: true}
 	if unit == 3600 {
 		p.X.Label = "Time (h)"
 	}

@@ -60,7 +60,7 @@ func (b *builder) bars() ([]Panel, error) {
 	}
 	var categories []string
 	cell := map[string]map[string]*stats.Group{}
-	category := func(g *stats.Group) string { return seriesValue(g, b.f.By) }
+	category := func(g *stats.Group) string { return b.seriesName(g, b.f.By) }
 	rank := map[string]int{}
 	for _, g := range b.groups {
 		if c := category(g); cell[c] == nil {

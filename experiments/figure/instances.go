@@ -37,7 +37,7 @@ func (b *builder) instances() ([]Panel, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := seriesValue(g, b.f.By)
+	name := b.seriesName(g, b.f.By)
 	served := Series{Name: name, Line: true, Silent: true, Gap: 1.5}
 	latency := served
 	total := g.Scenario.Window.Total().Seconds()

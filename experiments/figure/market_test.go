@@ -5,6 +5,7 @@ package figure
 import (
 	"bytes"
 	"encoding/csv"
+	"slices"
 	"strings"
 	"testing"
 
@@ -237,7 +238,29 @@ func TestFiguresShowTheChannelLimit(t *testing.T) {
 	require.Contains(t, r.Figure.Caption, "RBFT 48 %")
 	r = drawn(t, limited(1200), suite.Figure{Kind: "peak-n"})
 	require.Equal(t, [][2]float64{{4, 300}, {8, 150}}, r.Figure.Panels[0].Guides[0].Points)
+	for _, kind := range []string{"metric-clients", "metric-axis", "robustness"} {
+		f := suite.Figure{Kind: kind, X: "clients", Where: load.Where}
+		guides := drawn(t, limited(1200), f).Figure.Panels[0].Guides
+		require.Equal(t, 300.0, guides[len(guides)-1].Points[1][1], kind)
+		require.Contains(t, drawn(t, limited(12000), f).Figure.Caption, "channel limit is 3000 ops/s", kind)
+	}
 	r = drawn(t, limited(12000), load)
 	require.Empty(t, r.Figure.Panels[0].Marks)
 	require.Contains(t, r.Figure.Caption, "channel limit of 3000 ops/s")
+}
+
+func TestEdgeRunsHaveTheirOwnNameAndTheColourOfTheirProtocol(t *testing.T) {
+	d := invented(t, market("options.edge: [false, true], clients: [8, 16]"), nil)
+	for _, where := range []suite.Match{nil, {"options.edge": "true"}} {
+		r := drawn(t, d, suite.Figure{Kind: "tput-latency", Where: where})
+		require.Contains(t, string(r.Files["svg"]), "RBFT (edge)")
+		got, published := d.Palette(suite.Variant).looks(r.Figure)["rbft (edge)"], home["rbft"].look()
+		require.Equal(t, published.colour, got.colour)
+		require.NotEqual(t, published.dash, got.dash)
+		require.NotEqual(t, published.marker, got.marker)
+	}
+	bars := drawn(t, d, suite.Figure{Kind: "bars", By: "options.edge", Where: suite.Match{"clients": "8"}})
+	require.Len(t, bars.Figure.Panels[0].Series[0].Points, 2)
+	summary, _ := stats.Overview(d.Catalog, d.Suite, d.Groups)
+	require.Subset(t, slices.Concat(summary.Rows...), []string{"RBFT", "RBFT (edge)"})
 }

@@ -161,7 +161,7 @@ func (p *Palette) addProtocol(name, protocol string) {
 func (p *Palette) include(f *Figure) {
 	for _, panel := range f.Panels {
 		for i := range panel.Series {
-			p.add(panel.Series[i].origin())
+			p.add(unmarked(panel.Series[i].origin()))
 		}
 	}
 }
@@ -229,6 +229,7 @@ func (a allocator) take(want shape, given *color.RGBA) look {
 
 // looks chooses the styles of the series of a figure: those of their protocols if the figure compares protocols,
 // otherwise those of their positions in the palette. No two series share a colour, or a marker while there are any.
+// The exception is a series with the option edge, which has the colour of the same series without it.
 func (p *Palette) looks(f *Figure) looks {
 	var series []*Series
 	for i := range f.Panels {
@@ -239,9 +240,34 @@ func (p *Palette) looks(f *Figure) looks {
 			}
 		}
 	}
+	isEdge := func(s *Series) bool { return s.origin() != unmarked(s.origin()) }
+	published, twins := slices.DeleteFunc(slices.Clone(series), isEdge), map[*Series]string{}
+	series = slices.DeleteFunc(series, func(s *Series) bool { return !isEdge(s) })
+	for _, s := range series {
+		name := unmarked(s.origin())
+		i := slices.IndexFunc(published, func(o *Series) bool { return o.origin() == name })
+		if i < 0 {
+			i, published = len(published), append(published, &Series{Name: name, Protocol: s.Protocol})
+		}
+		twins[s] = published[i].Name
+	}
+	a := newAllocator()
+	out := p.distinctLooks(f, published, a)
+	for _, s := range series {
+		k := a.takeEdge(out[twins[s]])
+		if c, given := f.colours[s.Name]; given {
+			k.colour = c
+		}
+		out[s.Name] = k
+	}
+	return out
+}
+
+// distinctLooks gives each of the series its own colour and marker.
+func (p *Palette) distinctLooks(f *Figure, series []*Series, a allocator) looks {
 	// Where two series want the same look, the order of the palette decides and not that of the legend.
 	slices.SortStableFunc(series, func(x, y *Series) int { return p.index[x.origin()] - p.index[y.origin()] })
-	a, out := newAllocator(), looks{}
+	out := looks{}
 	for _, c := range f.colours {
 		a.colours[c] = true
 	}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/suite"
@@ -43,7 +44,9 @@ func (b *builder) protocolOf(series string) string {
 	if p, known := b.protocols[series]; known {
 		return p
 	}
-	return common(slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool { return seriesValue(g, seriesAxis(b.f)) != series }))
+	return common(slices.DeleteFunc(slices.Clone(b.groups), func(g *stats.Group) bool {
+		return b.seriesName(g, seriesAxis(b.f)) != series
+	}))
 }
 
 // presentStack applies the presentation of the suite file to the panels of one facet: their choice and their axes.
@@ -106,14 +109,18 @@ func restyle(a *Axis, label, scale string, least, most *suite.Limit) {
 
 // same reports whether a key of the suite stands for a series or category.
 func (b *builder) same(key, name string) bool {
-	return name == key || name == suite.ValueName(seriesAxis(b.f), key) || name == suite.ValueName(b.f.By, key)
+	return name == key || unmarked(name) == key ||
+		name == suite.ValueName(seriesAxis(b.f), key) || name == suite.ValueName(b.f.By, key)
 }
 
 // rename returns the name that the suite gives to a series.
 func (b *builder) rename(name string) string {
+	if given, ok := b.f.Names[name]; ok {
+		return given
+	}
 	for _, key := range sortedKeys(b.f.Names) {
 		if b.same(key, name) {
-			return b.f.Names[key]
+			return display.WithEdge(b.f.Names[key], name != unmarked(name))
 		}
 	}
 	return name

@@ -36,13 +36,13 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 	calm := func(g *stats.Group) bool { return len(g.Scenario.Faults)+len(g.Scenario.Adversaries) == 0 }
 	for _, g := range all {
 		through[g] = circumstances(g.Scenario)
-		name := facetOf[g] + seriesValue(g, by)
+		name := facetOf[g] + b.seriesName(g, by)
 		if u := usual[name]; u == nil || calm(g) && !calm(u) {
 			usual[name] = g
 		}
 	}
 	odd := func(g *stats.Group) bool {
-		u := usual[facetOf[g]+seriesValue(g, by)]
+		u := usual[facetOf[g]+b.seriesName(g, by)]
 		return g.Run != u.Run && through[g] != through[u]
 	}
 	// apart returns a coordinate that tells two groups apart and that the names do not have yet.
@@ -60,7 +60,7 @@ func (b *builder) seriesOf(place func(*stats.Group) string, along ...string) (na
 		taken, first := map[string]*stats.Group{}, map[string]*stats.Group{}
 		more := ""
 		for _, g := range all {
-			name := seriesValue(g, by)
+			name := b.seriesName(g, by)
 			if b.f.Kind == "bars" && b.f.By == by { // a bar must be in the same series as its baseline
 				name = "all protocols"
 			}

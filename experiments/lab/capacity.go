@@ -14,6 +14,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/capacity"
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/internal/heap"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -36,6 +37,7 @@ const maxLatencyLimit, maxInterval = 15 * time.Minute, 1000 * time.Hour
 // capacities is the output of edgebft capacity --json.
 type capacities struct {
 	Protocol   string         `json:"protocol"`
+	Edge       bool           `json:"edge,omitempty"`
 	N          int            `json:"n"`
 	F          int            `json:"f"`
 	Workload   string         `json:"workload"`
@@ -81,7 +83,8 @@ func Capacity(ctx context.Context, w IO, o CapacityOptions) error {
 		return w.json(s)
 	}
 	out := &capacities{
-		Protocol: s.Protocol, N: s.N, F: s.F, Workload: s.Workload.App, Topology: s.Topology, Costs: s.Costs,
+		Protocol: s.Protocol, Edge: s.Edge(), N: s.N, F: s.F,
+		Workload: s.Workload.App, Topology: s.Topology, Costs: s.Costs,
 		Percentile: o.Percentile, LimitMS: result.Millis(o.Limit), IntervalS: result.Seconds(o.Interval),
 		capacityCase: capacityCase{name: "healthy", search: search},
 	}
@@ -142,8 +145,8 @@ func (c *capacities) print(w IO, cases []*capacityCase) error {
 	if w.JSON {
 		return w.json(c)
 	}
-	fmt.Fprintf(w.Out, "%s, n=%d, f=%d; %s on %s; %s at most %s\n", c.Protocol, c.N, c.F, c.Workload, c.Topology,
-		c.Percentile, strict.Duration(c.LimitMS))
+	fmt.Fprintf(w.Out, "%s, n=%d, f=%d; %s on %s; %s at most %s\n", display.WithEdge(c.Protocol, c.Edge), c.N, c.F,
+		c.Workload, c.Topology, c.Percentile, strict.Duration(c.LimitMS))
 	var rows [][]string
 	var notes strings.Builder
 	for _, x := range cases {

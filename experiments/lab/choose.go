@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"path/filepath"
+	"slices"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/choose"
@@ -17,6 +18,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/store"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/experiments/sweep"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 )
 
 // ChooseOptions are the flags of edgebft choose.
@@ -198,6 +200,9 @@ func (c *chosen) print(w IO, a *choose.Advice, verdict error) error {
 		if err := sweep.WriteTable(w.Out, []string{"protocol", "replicas", "p50 ms", "p99 ms", "peak ops/s", "leader crash", "USD/million", "J/op", "CPU ms/op", "verdict"}, rows); err != nil {
 			return err
 		}
+	}
+	if a != nil && slices.ContainsFunc(a.All, func(m *choose.Measured) bool { return m.Options[edge.Name] != "" }) {
+		fmt.Fprintln(w.Out, "(edge): with options.edge=true, which departs from the published protocol to save airtime")
 	}
 	for _, u := range c.Unfit {
 		fmt.Fprintf(w.Out, "%s: %s\n", u.Protocol, u.Why)

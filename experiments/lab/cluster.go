@@ -17,6 +17,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/run"
@@ -131,7 +132,8 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			N       int    `json:"n"`
 		}{o.Dir, s.N})
 	}
-	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d, application %s, %d clients, fsync %s\n", o.Dir, s.N, s.Protocol, s.F, s.Workload.App, s.Clients, o.Fsync)
+	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d, application %s, %d clients, fsync %s\n",
+		o.Dir, s.N, display.WithEdge(s.Protocol, s.Edge()), s.F, s.Workload.App, s.Clients, o.Fsync)
 	return nil
 }
 

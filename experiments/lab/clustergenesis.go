@@ -11,6 +11,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/app/founders"
@@ -59,7 +60,8 @@ func foundedInit(w IO, o ClusterOptions) error {
 			Missing []string `json:"missing_seeds"`
 		}{o.Dir, s.N, hash, missing})
 	}
-	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d for the marketplace with genesis %s, portals: %d, fsync %s\n", o.Dir, s.N, s.Protocol, s.F, hash, o.Portals, o.Fsync)
+	fmt.Fprintf(w.Out, "%s: %d replicas of %s with f = %d for the marketplace with genesis %s, portals: %d, fsync %s\n",
+		o.Dir, s.N, display.WithEdge(s.Protocol, s.Edge()), s.F, hash, o.Portals, o.Fsync)
 	if !s.Certifies() || s.Options.Resolved.Int(scenario.BlockOption) == 0 {
 		fmt.Fprintf(w.Out, "%s produces no certificates: portals read through ordered requests to the validators and cannot provide proofs.\n", s.Protocol)
 	}

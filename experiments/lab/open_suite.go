@@ -53,6 +53,11 @@ func openSuite(w IO, o SweepOptions) (*opened, error) {
 	if x.cells, err = x.suite.Expand(x.catalog); err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
+	lacksEdge := func(c *suite.Cell) bool { return !c.Scenario.Edge() }
+	if set := scenario.EdgeKey + "=true"; slices.Contains(o.Set, set) && len(o.Where) == 0 &&
+		slices.ContainsFunc(x.cells, lacksEdge) {
+		fmt.Fprintf(w.Err, "protocols without the option edge run unchanged; --where %s skips them\n", set)
+	}
 	x.store = store.At(filepath.Join(o.Results, x.suite.Name))
 	return x, x.narrow(o.Only, o.Where)
 }

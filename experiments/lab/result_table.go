@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/sweep"
@@ -27,7 +28,7 @@ func printResult(w IO, r *result.Result) error {
 		costs = "CPU and disk costs of its machines"
 	}
 	rows := [][]string{
-		{"protocol", fmt.Sprintf("%s, n=%d, f=%d", r.Protocol, r.N, r.F)},
+		{"protocol", fmt.Sprintf("%s, n=%d, f=%d", display.WithEdge(r.Protocol, r.Edge), r.N, r.F)},
 		{"workload", fmt.Sprintf("%s, %s loop, %d clients", r.Workload, r.Load, r.Clients)},
 		{"topology, costs", r.Topology + ", " + costs},
 		{"committed", fmt.Sprintf("%d in %s s (%d rejected by the application, %d timed out, %d not submitted)", r.Committed, r.DurationS, r.Rejected, r.TimedOut, r.Failed)},

@@ -18,6 +18,7 @@ type Result struct {
 	ConfigHash string `json:"config_hash" doc:"SHA-256 of the canonical scenario and the model version"`
 	Mode       string `json:"mode" doc:"sim, local or cluster"`
 	Protocol   string `json:"protocol"`
+	Edge       bool   `json:"edge,omitempty" doc:"the protocol ran with options.edge, and so not as published"`
 	// Compose is empty for a registered protocol.
 	Compose   []Part  `json:"compose,omitempty" doc:"the instances of a composition that the scenario describes"`
 	N         int     `json:"n" doc:"replicas"`
@@ -377,6 +378,9 @@ func New(s *scenario.Scenario) *Result {
 	}
 	for _, p := range s.Compose {
 		r.Compose = append(r.Compose, Part{Kind: p.Kind, Over: p.Over, K: int64(p.Quota.First), Growth: int64(p.Quota.Growth), Cap: int64(p.Quota.Cap)})
+	}
+	if r.Edge = s.Edge(); r.Edge {
+		r.Labels = append(r.Labels, "option edge, which departs from the published protocol")
 	}
 	if s.Costs == "none" && s.Mode == scenario.Sim {
 		r.Labels = append(r.Labels, "network-only model")

@@ -36,6 +36,9 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveFollowers(c); err != nil {
 		return err
 	}
+	if err := s.checkEdge(c, entry); err != nil {
+		return err
+	}
 	if err := s.resolveOptions(entry.Options); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
 )
@@ -66,7 +67,8 @@ func setups(t *suite.Tuning, by string, groups []*Group) []setup {
 			axis := slices.ContainsFunc(g.Axes, func(a scenario.Axis) bool { return a.Path == key })
 			switch {
 			case under(key, variedKeys...), !axis && (own || derived[key] || under(key, measurementKeys...)):
-			case !axis && g.isTuned(t, key, value):
+			case key == scenario.EdgeKey && !g.Scenario.Edge(): // the same as omitting the option
+			case !axis && key != scenario.EdgeKey && g.isTuned(t, key, value):
 			case by == "" && under(key, systemKeys...):
 				system[key] = value
 			case by != "" && under(key, by), by == "topology" && !axis && under(key, "costs", "transport"):
@@ -135,11 +137,11 @@ func systemName(s setup, all []setup) string {
 		parts = append(parts, variant)
 	}
 	for _, a := range axes {
-		if a.Path != "protocol" {
+		if a.Path != "protocol" && a.Path != scenario.EdgeKey {
 			parts = append(parts, lastKey(a.Path)+"="+a.Value)
 		}
 	}
-	return strings.Join(parts, " ")
+	return display.WithEdge(strings.Join(parts, " "), s.Scenario.Edge())
 }
 
 // protocol is the name of the protocol or composition that ran.

@@ -87,7 +87,8 @@ func inSuiteOrder(s *suite.Suite, groups []*Group) []*Group {
 
 // label returns the proper name of a row. The card's title says whether it has gateways.
 func (s *Score) label() string {
-	return display.Series(strings.TrimSuffix(s.Of, display.GatewaySuffix))
+	name, edge := display.CutEdge(s.Of)
+	return display.WithEdge(display.Series(strings.TrimSuffix(name, display.GatewaySuffix)), edge)
 }
 
 // titleParts returns the conditions in a card's title under their proper names.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/workloads"
 )
@@ -82,6 +83,9 @@ func workloadTitle(g *Group) string { return g.Scenario.Workload.App + " on " + 
 // coordinates returns the columns that tell groups apart, and the number of runs.
 func coordinates(groups []*Group) []column {
 	paths := []string{"protocol", "n", "f"}
+	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Scenario.Edge() }) {
+		paths = slices.Insert(paths, 1, scenario.EdgeKey)
+	}
 	if slices.ContainsFunc(groups, func(g *Group) bool { return g.Run != "" }) {
 		paths = append([]string{"run"}, paths...)
 	}

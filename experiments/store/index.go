@@ -111,6 +111,9 @@ func laterColumns(sorted []*Record) []indexColumn {
 	for _, kind := range slices.Compact(kinds) {
 		columns = append(columns, indexColumn{kind + "_share", of(func(r *result.Result) any { return r.Share(kind) })})
 	}
+	if slices.ContainsFunc(sorted, func(r *Record) bool { return r.Result != nil && r.Result.Edge }) {
+		columns = append(columns, indexColumn{"edge", of(func(r *result.Result) any { return r.Edge })})
+	}
 	// An index of version 1 keeps its bytes, because ARTIFACT.md publishes its checksum.
 	if !slices.ContainsFunc(sorted, func(r *Record) bool { return r.Manifest.ModelVersion > 1 }) {
 		return columns
@@ -267,6 +270,9 @@ func IndexBench(records []*Record) []byte {
 		}
 		x := r.Result
 		fmt.Fprintf(&b, "BenchmarkCell/protocol=%s/n=%d/f=%d/workload=%s", benchName(x.Protocol), x.N, x.F, benchName(x.Workload))
+		if x.Edge {
+			b.WriteString("/edge=true")
+		}
 		if r.Manifest.Run != "" {
 			fmt.Fprintf(&b, "/run=%s", benchName(r.Manifest.Run))
 		}

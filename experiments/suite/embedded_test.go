@@ -3,6 +3,7 @@
 package suite_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -75,4 +76,24 @@ func TestFaultsSuiteIsComplete(t *testing.T) {
 		require.Contains(t, attacks, a.Name)
 	}
 	require.True(t, clients)
+}
+
+func TestEdgeAppliesToProtocolsThatHaveIt(t *testing.T) {
+	for _, c := range []struct{ matrix, set, want string }{
+		{"protocol: [chain, kauri]", "options.edge=true", "[chain (edge) kauri]"},
+		{"protocol: [pbft, kauri]", "options.edge=[false, true]", "[pbft edge=false pbft edge=true kauri edge=false]"},
+		{"protocol: [kauri]", "options.edge=true", "kauri has no option edge; remove it, or use one of: aliph"},
+		{"variant: {a: {protocol: kauri, options.edge: true}}", "seed=1", "kauri has no option edge"},
+	} {
+		s, err := suite.Parse("s.yaml", []byte("{suite: s, base: {f: 1}, matrix: {"+c.matrix+"}}"), "")
+		require.NoError(t, err)
+		s, err = s.With([]string{c.set})
+		require.NoError(t, err)
+		all, err := s.Expand(run.Catalog())
+		var labels []string
+		for _, cell := range all {
+			labels = append(labels, cell.Label())
+		}
+		require.Contains(t, fmt.Sprint(labels, err), c.want)
+	}
 }

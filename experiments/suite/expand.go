@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
@@ -71,9 +72,9 @@ func (c *Cell) Label() string {
 		parts = append(parts, path+"="+a.Value)
 	}
 	if len(parts) == 0 {
-		return c.Scenario.Protocol
+		parts = []string{c.Scenario.Protocol}
 	}
-	return strings.Join(parts, " ")
+	return display.WithEdge(strings.Join(parts, " "), c.Scenario != nil && c.Scenario.Edge())
 }
 
 // Positions returns the cell's own position, followed by the shared ones.
@@ -120,6 +121,9 @@ func (e *expander) expand() ([]*Cell, error) {
 			return nil, err
 		}
 	}
+	if e.edgeError != nil && !slices.ContainsFunc(e.cells, func(c *Cell) bool { return c.Scenario.Edge() }) {
+		return nil, e.edgeError
+	}
 	if len(e.cells) == 0 {
 		return nil, s.doc.Errorf("exclude", "nothing is left to run: every cell is excluded")
 	}
@@ -133,6 +137,8 @@ type expander struct {
 	seen    map[string]*Cell // by id
 	// refused, if not nil, is given the cells that cannot be resolved, which are no error then.
 	refused func(Cell, error)
+	// edgeError is the error that adaptEdge avoided. It is reported if no protocol of the suite has the option.
+	edgeError error
 }
 
 func (e *expander) product(base *strict.Document, axes []axis, run string, coords []value) error {
@@ -186,6 +192,9 @@ func (e *expander) product(base *strict.Document, axes []axis, run string, coord
 				}
 			}
 		}
+	}
+	if !e.adaptEdge(cell, base, doc) {
+		return nil
 	}
 	return e.add(cell, doc)
 }
@@ -308,6 +317,7 @@ var fields = map[string]func(s *scenario.Scenario) string{
 	"workload.app":           func(s *scenario.Scenario) string { return s.Workload.App },
 	"workload.kind":          func(s *scenario.Scenario) string { return s.Workload.Kind },
 	"workload.request_bytes": func(s *scenario.Scenario) string { return s.Workload.RequestBytes.String() },
+	scenario.EdgeKey:         func(s *scenario.Scenario) string { return strconv.FormatBool(s.Edge()) },
 	"fault_class":            faultClass,
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
@@ -94,7 +95,7 @@ func (e *expander) tuned(cell *Cell) (*scenario.Scenario, error) {
 	}
 	var tunable, set []string
 	for _, o := range sc.Entry().Options {
-		if len(o.Tune) > 0 {
+		if len(o.Tune) > 0 || o.Name == edge.Name {
 			tunable = append(tunable, o.Name)
 		}
 	}

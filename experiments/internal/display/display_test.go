@@ -11,6 +11,7 @@ import (
 
 func TestNamesKeepUnknownWords(t *testing.T) {
 	require.Equal(t, "XPaxos (gateway) n = 7", Series("xpaxos-gateway n = 7"))
+	require.Equal(t, "Quorum (gateway) (edge)", Series(WithEdge(WithEdge("quorum-gateway", true), true)))
 	require.Equal(t, "energy", Series("energy"), "also a factor of the scorecard")
 	require.Equal(t, "SAVS verdicts on LAN, mine", Title("savs on lan, mine"))
 }

@@ -14,8 +14,11 @@ import (
 
 // findChecks returns the checks of a column's claims.
 func (c *column) findChecks(s *suite.Suite) (checks []suite.Check, err error) {
-	if len(c.Claims) == 0 && (c.Range || c.Inverse) {
-		return nil, errors.New("range and inverse need claims")
+	if len(c.Claims) == 0 && c.Inverse {
+		return nil, errors.New("inverse needs claims")
+	}
+	if c.Range && c.Max {
+		return nil, errors.New("range cannot be combined with max")
 	}
 	if len(c.Claims) > 0 && (c.Metric != "" || c.Load != "" || c.To != nil || c.Max) {
 		return nil, errors.New("claims cannot be combined with metric, load, to or max")

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -105,24 +106,59 @@ func (e *entry) format(s *suite.Suite, groups []*stats.Group) (string, error) {
 	if len(c.Claims) > 0 {
 		return e.formatClaims(s, groups)
 	}
-	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))
+	v, mark, err := e.value(s, groups)
 	if err != nil {
 		return "", err
 	}
-	mark := ""
+	text := mark + c.number(v)
+	if !c.Range {
+		return text, nil
+	}
+	var values []float64
+	for _, ofSeed := range bySeed(groups) {
+		if v, _, err := e.value(s, ofSeed); err == nil && !math.IsNaN(v) { // a seed may lack a usable run
+			values = append(values, v)
+		}
+	}
+	if len(values) > 1 {
+		text += " (" + c.number(slices.Min(values)) + " to " + c.number(slices.Max(values)) + ")"
+	}
+	return text, nil
+}
+
+// bySeed returns the groups that each seed alone would give.
+func bySeed(groups []*stats.Group) map[int64][]*stats.Group {
+	out := map[int64][]*stats.Group{}
+	for _, g := range groups {
+		for _, r := range g.Records {
+			one := *g
+			one.Records = []*store.Record{r}
+			out[r.Manifest.Seed] = append(out[r.Manifest.Seed], &one)
+		}
+	}
+	return out
+}
+
+// value returns the number of an entry, and a mark if it depends on a peak that the loads did not reach.
+func (e *entry) value(s *suite.Suite, groups []*stats.Group) (v float64, mark string, err error) {
+	c := e.column
+	v, lowerBound, err := c.value(s, stats.Select(groups, e.where))
+	if err != nil {
+		return 0, "", err
+	}
 	if lowerBound {
 		mark = "≥"
 	}
 	if c.To != nil {
 		base, baseBound, err := c.value(s, stats.Select(groups, merged(e.where, c.To)))
 		if err != nil {
-			return "", err
+			return 0, "", err
 		}
 		if v /= base; baseBound {
 			mark = "~"
 		}
 	}
-	return mark + c.number(v), nil
+	return v, mark, nil
 }
 
 func (c *column) number(v float64) string {

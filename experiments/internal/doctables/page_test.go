@@ -102,10 +102,27 @@ func TestRewriteRejectsWrongMarkers(t *testing.T) {
 		{"load: 1, ", "", "several configurations"},
 		{"title: note", "claims: [size]", `no claim "size"`},
 		{"load: peak", "claims: [size]", "cannot be combined"},
-		{"load: peak", "range: true", "need claims"},
+		{"load: peak", "inverse: true", "needs claims"},
 		{"-->", "", "lines of their own"},
 	} {
 		writePage(t, strings.Replace(testPage, x[0], x[1], 1))
 		require.ErrorContains(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"), x[2])
 	}
+}
+
+func TestRewriteMarksEdgeAndGivesRanges(t *testing.T) {
+	t.Chdir(t.TempDir())
+	writePage(t, `<!-- table
+suite: s.yaml
+where: {protocol: pbft}
+by: [protocol, options.edge]
+columns: [{title: size, metric: replicas, load: peak, range: true, decimals: 0}]
+-->
+`)
+	text := strings.Replace(testSuite, "clients: [1, 2]", "clients: [1], options.edge: [false, true], seed: [1, 2]", 1)
+	require.NoError(t, os.WriteFile("s.yaml", []byte(text), 0o644))
+	require.NoError(t, rewrite(t.Context(), &recorder{dir: "results", log: io.Discard}, "page.md"))
+	text, _, err := readPage("page.md")
+	require.NoError(t, err)
+	require.Contains(t, text, "| PBFT | 4 | 1 | 4 (4 to 4) |\n| PBFT (edge) | 4 | 1 | 4 (4 to 4) |")
 }

@@ -42,11 +42,11 @@ type column struct {
 	Load     string      `key:"load" doc:"one of several loads: peak, a number of clients or a rate"`
 	To       suite.Match `key:"to" doc:"divide by the value of the cells that have these coordinates instead"`
 	Max      bool        `key:"max" doc:"the highest value of several configurations"`
+	Range    bool        `key:"range" doc:"also the range over the seeds; with claims, also the highest ratio"`
 	Percent  bool        `key:"percent" doc:"multiply by 100"`
 	Decimals *int        `key:"decimals" doc:"three significant digits if left out"`
 
 	Claims  []string `key:"claims" doc:"instead of metric: the lowest ratio that these claims of the suite check"`
-	Range   bool     `key:"range" doc:"with claims: also the highest ratio"`
 	Inverse bool     `key:"inverse" doc:"with claims: print the reciprocal"`
 	checks  []suite.Check
 }
@@ -91,6 +91,12 @@ func (t *table) selected(m suite.Match) []*suite.Cell {
 	return slices.DeleteFunc(slices.Clone(t.cells), func(c *suite.Cell) bool { return !m.Selects(c) })
 }
 
+// onlyEdge reports whether all selected cells have the option edge. The title of such a row or column is marked.
+func (t *table) onlyEdge(m suite.Match) bool {
+	cells := t.selected(m)
+	return len(cells) > 0 && !slices.ContainsFunc(cells, func(c *suite.Cell) bool { return !c.Scenario.Edge() })
+}
+
 // split divides a selection by the values of some keys, in the order of the suite.
 func (t *table) split(where suite.Match, keys ...string) []row {
 	if len(keys) == 0 {
@@ -109,11 +115,14 @@ func (t *table) split(where suite.Match, keys ...string) []row {
 	var rows []row
 	for _, v := range values {
 		title, one := display.Title(v), suite.Match{key: v}
-		if key == "n" || key == "f" {
+		switch key {
+		case "n", "f":
 			title = key + " = " + v
+		case scenario.EdgeKey: // see onlyEdge
+			title = ""
 		}
 		for _, r := range t.split(merged(where, one), keys[1:]...) {
-			rows = append(rows, row{strings.TrimSuffix(title+", "+r.Title, ", "), merged(one, r.Where)})
+			rows = append(rows, row{strings.Trim(title+", "+r.Title, ", "), merged(one, r.Where)})
 		}
 	}
 	return rows
@@ -152,6 +161,7 @@ func (t *table) layOut() (err error) {
 		t.header = append(t.header, c.Title)
 	}
 	for _, r := range rows {
+		r.Title = display.WithEdge(r.Title, t.onlyEdge(merged(t.Where, r.Where)))
 		if err := t.addRow(r, sizes, columns); err != nil {
 			return err
 		}
@@ -182,6 +192,7 @@ func (t *table) expandColumns() (columns []column, err error) {
 		for _, part := range parts {
 			one := c
 			one.Title, one.Where = strings.Trim(part.Title+", "+c.Title, ", "), merged(c.Where, part.Where)
+			one.Title = display.WithEdge(one.Title, t.onlyEdge(merged(t.Where, one.Where)) && !t.onlyEdge(t.Where))
 			columns = append(columns, one)
 		}
 	}

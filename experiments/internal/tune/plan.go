@@ -65,6 +65,7 @@ func NewPlan(s *suite.Suite, cells []*suite.Cell, catalog *scenario.Catalog) (*P
 				"select the same loads with tune.where",
 				len(first.loads), Name(first.where), len(sub.loads), Name(sub.where))
 		}
+		p.budget = max(p.budget, len(sub.loads)*maxRuns(math.MaxInt, len(sub.space)))
 	}
 	if runs := p.budget * len(p.subjects); runs > suite.MaxCells {
 		return nil, p.errorf("tuning needs up to %d runs; the limit is %d, so shorten tune.by", runs, suite.MaxCells)
@@ -173,8 +174,11 @@ func (p *Plan) prepare(sub *subject) error {
 			seen[s.ID()], sub.loads = true, append(sub.loads, s)
 		}
 	}
-	var err error
-	if sub.space, err = newSpace(sub.loads[0].Entry(), sub.loads[0].Options.Set); len(sub.space) == 0 {
+	declared, err := newSpace(sub.loads[0].Entry(), sub.loads[0].Options.Set)
+	if err != nil {
+		return err
+	}
+	if sub.space, err = declared.withEdge(sub.loads[0]); len(sub.space) == 0 {
 		sub.loads = nil
 	}
 	return err

@@ -186,3 +186,27 @@ func TestPlanRejectsInvalidSuites(t *testing.T) {
 		require.ErrorContains(t, err, c[1], c[0])
 	}
 }
+
+func TestSearchIncludesEdgeOnSharedChannels(t *testing.T) {
+	for base, want := range map[string]string{
+		"protocol: rbft, topology: site-5ghz":                         "edge=true",
+		"protocol: rbft, topology: site-5ghz, options: {edge: false}": "defaults",
+		"protocol: rbft, topology: lan":                               "defaults",
+		"protocol: jolteon, topology: site-5ghz":                      "defaults",
+	} {
+		p, err := planOf("base: {" + base + "}\ntune: {objective: goodput}")
+		require.NoError(t, err)
+		rep, _ := complete(t, p, func(s *scenario.Scenario) *result.Result {
+			if s.Edge() {
+				return measured(200, 1)
+			}
+			return measured(100, 1)
+		})
+		require.Equal(t, want, Options(rep.Results[0].Options), base)
+		tuned, err := p.suite.WithSettings(rep.Settings())
+		require.NoError(t, err)
+		cells, err := tuned.Expand(p.catalog)
+		require.NoError(t, err)
+		require.Equal(t, want != "defaults", cells[0].Scenario.Edge(), base)
+	}
+}

@@ -11,10 +11,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/internal/display"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
 	"github.com/edgebft/edgebft/experiments/suite"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/workloads"
 )
 
@@ -69,7 +71,8 @@ func (p *Plan) newReport() *Report {
 }
 
 func (sub *subject) describe() Search {
-	d := Search{Name: Name(sub.where), Where: sub.where, Space: []Option{}}
+	name := display.WithEdge(Name(sub.where), len(sub.loads) > 0 && sub.loads[0].Edge())
+	d := Search{Name: name, Where: sub.where, Space: []Option{}}
 	for _, o := range sub.space {
 		option := Option{Name: o.Name, Default: format(o, o.Default)}
 		for _, v := range o.Tune {
@@ -121,6 +124,9 @@ func (p *Plan) result(sub *subject, out *outcome, runs int) Result {
 		if sub.space.atEnd(out.best, i) {
 			warn("%s=%s is at the end of its list, so a value beyond it may be better", o.Name, r.Options[o.Name])
 		}
+	}
+	if r.Options[edge.Name] != "" {
+		warn("edge=true departs from the published protocol; set options.edge=false to tune without it")
 	}
 	switch {
 	case r.Tuned == nil:

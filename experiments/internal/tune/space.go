@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/edgebft/edgebft/experiments/assembly"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -24,8 +27,8 @@ var guarantees = []string{"log", "block", "certificates", "requests", "detect", 
 type space []protocols.Option
 
 // setting is a point of a space: for each option, the signed number of list positions from its default. The zero
-// setting is the default.
-type setting [maxOptions]int
+// setting is the default. The additional element is for the option edge.
+type setting [maxOptions + 1]int
 
 // newSpace returns the tunable options of a protocol, except those that the scenario sets.
 func newSpace(e *protocols.Entry, fixed map[string]string) (space, error) {
@@ -49,6 +52,18 @@ func newSpace(e *protocols.Entry, fixed map[string]string) (space, error) {
 			e.Name, declared, maxOptions)
 	}
 	return sp, nil
+}
+
+// withEdge adds the option edge on a topology with a shared channel, unless the scenario sets it.
+func (sp space) withEdge(s *scenario.Scenario) (space, error) {
+	if _, fixed := s.Options.Set[edge.Name]; fixed || !scenario.HasEdge(s.Entry()) {
+		return sp, nil
+	}
+	t, err := assembly.LoadTopology(s.Topology, s.TopologyFile)
+	if err != nil || len(t.Channels) == 0 {
+		return sp, err
+	}
+	return append(sp, protocols.Option{Name: edge.Name, Kind: protocols.OptionBool, Tune: []int64{0, 1}}), nil
 }
 
 func checkTunable(o protocols.Option) error {
@@ -84,11 +99,17 @@ func (sp space) all() []setting {
 	return all
 }
 
-// draw returns up to n distinct settings, the default first.
+// draw returns up to n distinct settings: the default, the option edge alone if the space has it, and random ones.
 func (sp space) draw(n int, seed int64) []setting {
 	all := sp.all()
 	rest := all[1:]
 	rand.New(rand.NewPCG(uint64(seed), 0)).Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	if last := len(sp) - 1; last >= 0 && sp[last].Name == edge.Name {
+		var alone setting
+		alone[last] = 1
+		i := slices.Index(rest, alone)
+		rest[0], rest[i] = rest[i], rest[0]
+	}
 	return all[:min(n, len(all))]
 }
 
