@@ -21,7 +21,7 @@ import (
 func options(decl []protocols.Option, scale int64, d draw) map[string]string {
 	set := make(map[string]string)
 	for _, o := range decl {
-		if o.Weakens || o.Name == edge.Name {
+		if o.Weakens || o.Name == edge.Name { // see drawEdge
 			continue
 		}
 		change := d.oneIn(2)
@@ -97,4 +97,19 @@ func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 			s.Options.Set[o.Name] = o.Legacy
 		}
 	}
+}
+
+// drawEdge turns the option edge on in a quarter of the schedules, unless it is fixed. Injected bugs, which run only in
+// the simulator, are exempt because they alter the published messages. So are the enumeration of twins, which varies no
+// option, and the committee of the gossip.
+func (sp *Space) drawEdge(s *scenario.Scenario, d draw) {
+	_, fixed := s.Options.Set[edge.Name]
+	exempt := sp.entry.Hosts == protocols.OnSimulator || sp.twinRounds > 0 || sp.gossip
+	if fixed || exempt || !scenario.HasEdge(sp.entry) || !d.oneIn(4) {
+		return
+	}
+	if s.Options.Set == nil {
+		s.Options.Set = make(map[string]string)
+	}
+	s.Options.Set[edge.Name] = "true"
 }

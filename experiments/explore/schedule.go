@@ -124,6 +124,7 @@ func (sp *Space) newScenario(seed int64, st Strategy) *scenario.Scenario {
 // schedule returns a drawn scenario with the settings that a finding needs to name it again.
 func (sp *Space) schedule(seed int64, st Strategy, s *scenario.Scenario) Schedule {
 	sp.drawSwitching(s, sp.stream(seed, "switching"))
+	sp.drawEdge(s, sp.stream(seed, "edge"))
 	return Schedule{
 		Seed: seed, Strategy: st.Name, Scenario: s, restricted: sp.restricted, pointless: sp.pointless,
 		benign: sp.benign, harm: sp.harm, fixed: sp.fixed, twinRounds: sp.twinRounds, ownApp: sp.ownApp,
