@@ -52,8 +52,14 @@ runs:
   - name: tuned # the gain from tuned options, on private links and a new ledger
     set: {topology: t1-site, workload.app: registrations, clients: 256, client_hosts: 64, window: {warmup: 2s, measure: 3s}}
     matrix: {protocol: [quorum, chain, rbft, xpaxos, pbft]}
+  - name: edge
+    set: {options.edge: true}
+    matrix:
+      workload.app: [registrations, auctions, savs, channels]
+      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+      clients: [auto]
 exclude: # for their CPU time
-  - {run: [light, gateway, faults, tuned], workload.app: [registrations, auctions, channels]}
+  - {run: [light, gateway, faults, tuned, edge], workload.app: [registrations, auctions, channels]}
   - {run: replicas, variant: [quorum, rbft], n: 16}
   - {run: [replicas, light, networks, gateway], variant: [pbft, pbft-gateway]}
   - {variant: pbft, workload.app: [registrations, auctions, channels]}
@@ -63,9 +69,10 @@ figures:
   - {kind: latency-n, name: latency-replicas, by: variant, where: {run: light, workload.app: savs}}
   - {kind: tput-latency, name: networks, by: variant, panel_by: topology, where: {run: networks}, width: 7in}
   - {kind: tput-latency, name: gateway, by: protocol, where: {run: gateway, workload.app: savs}}
-  - {kind: latency-breakdown, by: protocol, where: {variant: healthy, workload.app: savs}}
-  - {kind: fault-timeline, name: crash, by: protocol, where: {variant: crash, workload.app: savs}, panels: [throughput, latency], width: 7in}
-  - {kind: fault-timeline, name: slow-leader, by: protocol, where: {variant: slow-leader, workload.app: savs}, panels: [throughput, latency], width: 7in}
+  - {kind: latency-breakdown, by: protocol, where: {run: faults, variant: healthy, workload.app: savs}}
+  - {kind: fault-timeline, name: crash, by: protocol, where: {run: faults, variant: crash, workload.app: savs}, panels: [throughput, latency], width: 7in}
+  - {kind: fault-timeline, name: slow-leader, by: protocol, where: {run: faults, variant: slow-leader, workload.app: savs}, panels: [throughput, latency], width: 7in}
+  - {kind: tput-latency, name: edge, by: variant, where: {run: ["", edge], workload.app: savs}, width: 7in}
 thresholds:
   - {metric: backup_share, max: 0.05, where: {variant: quorum-gateway}}
   - {metric: rejected_share, max: 0.05}
@@ -80,6 +87,43 @@ profiles:
     runs[2].matrix.seed: {count: 3}
     runs[3].matrix.seed: {count: 3}
     runs[4].matrix.seed: {count: 3}
+    runs[6].matrix.seed: {count: 3}
+    runs[7]:
+      name: edge-replicas
+      set: {options.edge: true}
+      matrix:
+        variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}}
+        n: [4, 16]
+        clients: [auto]
+        seed: {count: 3}
+    runs[8]:
+      name: edge-gateway
+      set: {options.edge: true, gateways: {count: 1, batch: 1024, delay: 0s}}
+      matrix:
+        variant: {quorum-gateway: {protocol: quorum}, chain-gateway: {protocol: chain}, rbft-gateway: {protocol: rbft},
+          xpaxos-gateway: {protocol: xpaxos}}
+        clients: [auto]
+        seed: {count: 3}
+    runs[9]:
+      name: edge-faults
+      set: {options.edge: true, clients: 1024, workload.kind: open, workload.arrivals: poisson, workload.rate: 100/s,
+        workload.timeout: 10s, window: {warmup: 5s, measure: 25s}}
+      matrix:
+        protocol: [quorum, chain, rbft, xpaxos]
+        variant:
+          healthy: {explain: latency}
+          crash: {faults: [{kind: crash, nodes: [0], at: 10s}]}
+          slow-leader: {adversaries: [{nodes: [0], attack: delay, options: {after: 10s}}]}
+        seed: {count: 3}
+    figures[9]: {kind: tput-latency, name: edge-workloads, by: variant, panel_by: workload.app, where: {run: ["", edge]},
+      width: 7in, height: 4.4in}
+    figures[10]: {kind: peak-n, name: edge-replicas, by: variant, where: {run: [replicas, edge-replicas]}, width: 7in}
+    figures[11]: {kind: tput-latency, name: edge-gateway, by: protocol, width: 7in,
+      where: {run: [gateway, edge-gateway], workload.app: savs}}
+    figures[12]: {kind: fault-timeline, name: edge-crash, by: protocol, where: {run: edge-faults, variant: crash},
+      panels: [throughput, latency], width: 7in}
+    figures[13]: {kind: fault-timeline, name: edge-slow-leader, by: protocol, panels: [throughput, latency], width: 7in,
+      where: {run: edge-faults, variant: slow-leader}}
     exclude:
       - {run: replicas, variant: rbft, n: [16, 31]}
       - {variant: rbft, n: [64, 100]}
@@ -87,7 +131,8 @@ profiles:
       - {workload.app: [registrations, auctions, channels], n: [64, 100]}
     tune:
       set: {checks.linearizability: false}
-      settings: [{where: {run: ["", replicas, large, light, networks, gateway, faults]}}] # these keep the default options
+      settings: # these runs are not tuned
+        - {where: {run: ["", replicas, large, light, networks, gateway, faults, edge, edge-replicas, edge-gateway, edge-faults]}}
 modes:
   # All processes share this machine, so the loads are light. They cannot emulate a channel, so the links are private.
   local:
