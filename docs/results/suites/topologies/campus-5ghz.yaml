@@ -1,0 +1,18 @@
+# site-5ghz with three channels, whose access points are connected by the switch of lan.
+schema: 1
+name: campus-5ghz
+doc: "three ideal 5 GHz Wi-Fi channels of 433 Mbit/s; the replicas share the first with its devices"
+links:
+  radio: {up: unlimited, down: unlimited, queue: 16777216}
+channels:
+  a: {rate: 433.3Mbit/s, preamble: 40us, neighbours: 0%}
+  b: {rate: 433.3Mbit/s, preamble: 40us, neighbours: 0%}
+  c: {rate: 433.3Mbit/s, preamble: 40us, neighbours: 0%}
+places:
+  - {name: hall-a, link: radio, channel: a, profile: pi4}
+  - {name: hall-b, link: radio, channel: b, profile: pi4}
+  - {name: hall-c, link: radio, channel: c, profile: pi4}
+within: {delay: {median: 10us}}
+default: {rtt: {median: 300us, p99: 1ms}}
+replicas: [hall-a]
+clients: [hall-a, hall-b, hall-c]
