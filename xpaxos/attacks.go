@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 )
@@ -119,7 +120,8 @@ func signedSuspect(e protocols.Env, view uint64) *Suspect {
 }
 
 // replaceBatchesAttack implements "replace". It tests that every active replica checks NEW-VIEW against its own
-// selection.
+// selection. Under the option edge it also replaces client signatures in PREPAREs, operations in lazy replication, and
+// the results and MACs of replies.
 type replaceBatchesAttack struct {
 	adversary.Honest
 	period time.Duration
@@ -151,8 +153,34 @@ func (u *replaceBatchesAttack) Send(a *adversary.Actor, e protocols.Env, to prot
 			c.Signature = e.Auth().Sign(TagPrepare, prepareDigest(e.Auth(), v.View, c.Seq, c.Digest))
 		}
 		m = &altered
+	case *packedPrepare, *packedLazy, *packedReply, *replyMACs, *macReply:
+		if a.Chance(250) {
+			m = forgePacked(m)
+		}
 	}
 	a.Pass(e, to, m)
+}
+
+// forgePacked returns a copy of a message of the option edge with a forged signature, MAC, operation or result.
+func forgePacked(m protocols.WireMessage) protocols.WireMessage {
+	switch m := m.(type) {
+	case *replyMACs:
+		return &replyMACs{m.View, m.Seq, flipBits(m.MACs)}
+	case *macReply:
+		return &macReply{m.View, m.Seq, m.Timestamp, flipBits(m.Result), m.MAC}
+	}
+	m = m.(edge.Packed).Unpack()
+	switch m := m.(type) {
+	case *Prepare:
+		if m.Requests = slices.Clone(m.Requests); len(m.Requests) > 0 {
+			m.Requests[0].Auth = flipBits(m.Requests[0].Auth)
+		}
+	case *Lazy:
+		m.mutateRequests(func(r *protocols.Request) { r.Op = append(slices.Clip(r.Op), 1) })
+	case *Reply:
+		m.Result = flipBits(m.Result)
+	}
+	return pack(m)
 }
 
 // nodeWrapper is an adversary that wraps the node and leaves its Env unchanged.
@@ -242,7 +270,10 @@ type incarnationEnv struct {
 
 // Send implements protocols.Env.
 func (e *incarnationEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
-	e.attack.committed = e.attack.committed || m.Tag() == TagCommit || m.Tag() == TagReply
+	switch m.Tag() {
+	case TagCommit, TagReply, tagPackedReply, tagMACReply:
+		e.attack.committed = true
+	}
 	e.Env.Send(to, m)
 }
 

@@ -25,7 +25,7 @@ func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 		if c := x.viewChange; c != nil && batch == nil {
 			batch = c.attachedBatches[d]
 		}
-		b := Batch{Requests: batch}
+		b := Batch{Requests: x.committedForm(batch)}
 		if batch != nil && size < maxFetchedBytes && len(out.Batches) < MaxBatch &&
 			x.budget.Allow(from, budget.Of(TagFetched, d), b.Msgsize()) {
 			out.Batches = append(out.Batches, b)
@@ -41,15 +41,14 @@ func (x *Replica) onFetch(from protocols.NodeID, m *Fetch) {
 
 // onFetched handles FETCHED. It stores only batches whose digests are in the selection or the log.
 func (x *Replica) onFetched(m *Fetched) {
-	auth := x.env.Auth()
 	stored := false
 	for i := range m.Batches {
-		d, ok := checkedBatchDigest(auth, m.Batches[i].Requests)
+		d, ok := x.checkedBatchDigest(m.Batches[i].Requests)
 		if !ok || x.log.hasBatch(d) {
 			continue
 		}
 		if seq := x.lastSlotNeedingBatch(d); seq > 0 {
-			x.storeBatch(d, m.Batches[i].Requests, seq)
+			x.storeBatch(d, x.committedForm(m.Batches[i].Requests), seq)
 			stored = true
 		}
 	}

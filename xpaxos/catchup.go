@@ -222,7 +222,7 @@ func (x *Replica) sendEntries(to protocols.NodeID, above uint64) {
 			x.entryInTransit(to, s) {
 			break
 		}
-		batch := Batch{Requests: x.log.requests(s.entry.Digest)}
+		batch := Batch{Requests: x.committedForm(x.log.requests(s.entry.Digest))}
 		if !x.budget.Allow(to, budget.Item{Tag: TagLazy, A: s.entry.View, B: seq}, s.entry.Msgsize()+batch.Msgsize()) {
 			break
 		}
@@ -253,7 +253,7 @@ func (x *Replica) retransmitVotes(to protocols.NodeID, m *Status) {
 			for i := range p.Requests {
 				size += len(p.Requests[i].Op) + len(p.Requests[i].Auth)
 			}
-			if !x.sendBudgeted(to, p, x.view, seq) {
+			if !x.sendBudgeted(to, x.opt.packIfEnabled(p), x.view, seq) {
 				break
 			}
 		}

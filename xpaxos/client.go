@@ -108,6 +108,10 @@ func (c *client) resendTargets() protocols.Group {
 // Receive implements protocols.Node.
 func (c *client) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	switch m := m.(type) {
+	case *packedReply:
+		c.Receive(e, m.Unpack(), v)
+	case *macReply:
+		c.onMACReply(e.From, m)
 	case *Reply:
 		if v.All() && e.From.IsReplica() && int(e.From) < c.cfg.N {
 			c.onReply(e.From, m)

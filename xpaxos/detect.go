@@ -30,7 +30,7 @@ func (x *Replica) withBatches(m *ViewChange) *ViewChange {
 func (x *Replica) collectBatches(m *ViewChange) bool {
 	attached := make(map[protocols.Digest][]protocols.Request)
 	for i := range m.Batches {
-		if d, ok := checkedBatchDigest(x.env.Auth(), m.Batches[i].Requests); ok {
+		if d, ok := x.checkedBatchDigest(m.Batches[i].Requests); ok {
 			attached[d] = m.Batches[i].Requests
 		}
 	}

@@ -16,6 +16,7 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound(commitDigest))
 	require.Empty(t, fields.Unbound(checkpointDigest))
 	require.Empty(t, fields.Unbound(merkleParent))
+	require.Empty(t, fields.Unbound(replyMACDigest))
 	require.Empty(t, fields.Unbound(batchDigest, "1.Signed"))
 	// merkleLeaf need not hash these fields of the request, because it takes the request's digest as a separate
 	// parameter.

@@ -225,7 +225,7 @@ func (x *Replica) adoptPrepareLog() {
 	}
 	attached := make(map[protocols.Digest][]protocols.Request)
 	for i := range best.Batches {
-		if d, ok := checkedBatchDigest(x.env.Auth(), best.Batches[i].Requests); ok {
+		if d, ok := x.checkedBatchDigest(best.Batches[i].Requests); ok {
 			attached[d] = best.Batches[i].Requests
 		}
 	}

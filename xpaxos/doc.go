@@ -151,4 +151,25 @@
 // These rules only decide when a view ends and when a message is repeated. Safety depends on neither: it needs the wait
 // of 2Δ in a view change, which never adapts. Every wait has a bound, so a view that does not serve a correct client
 // still ends. Replicas of an older release get no PROBE, OFFER or ECHO, and rely on RE-SEND and forwarding instead.
+//
+// # The option edge
+//
+// The option saves airtime on a shared channel. Batches and replies have shorter encodings, and three rules change.
+//
+//   - The batch digest omits the clients' signatures, and only PREPARE carries them (committedForm). Every follower
+//     verifies them before it first votes for a batch. Any t+1 signers include a replica that is not Byzantine, so by
+//     induction over views a commit log entry proves that the clients issued its requests. Passive replicas and view
+//     changes use only batches with such an entry. Fault detection also uses prepare logs, so it keeps the signatures.
+//     Any node can now corrupt the signatures in a signed PREPARE, so a follower ignores such a PREPARE instead of
+//     suspecting the primary. Signatures that arrive in other messages are discarded, and never proposed.
+//   - For t = 1, the follower sends a MAC for each client with its COMMIT, and the primary forwards it in place of the
+//     COMMIT and the Merkle path (sendReplyMACs, client.onMACReply). The MAC covers view, slot and Merkle leaf, so the
+//     client still has the same statement from both active replicas; it never needs to prove it to a third party. If
+//     the MACs are missing, or the client repeats its request because its MAC is invalid, the primary sends the usual
+//     REPLY.
+//   - For t >= 5, the primary proposes only full batches while two or more slots are in flight. A primary may choose
+//     its batches, and each commit lets it propose again.
+//
+// Logged digests depend on the option, so an existing cluster may change it only by reconfiguration. Clients do not
+// read it.
 package xpaxos

@@ -17,7 +17,7 @@ type options struct {
 	resendInterval, batchDelay                                  time.Duration
 	batchMax, batchBytes, pendingMax                            int
 	pipelineDepth, checkpointInterval, logWindow, snapshotEvery uint64
-	rotatePrimary, logEnabled, detectFaults                     bool
+	rotatePrimary, logEnabled, detectFaults, edge               bool
 }
 
 func newOptions(o protocols.Options) options {
@@ -38,11 +38,16 @@ func newOptions(o protocols.Options) options {
 		rotatePrimary:      o.Choice("primary") == "rotating",
 		logEnabled:         o.Bool("log"),
 		detectFaults:       o.Bool("detect"),
+		edge:               edge.On(o),
 	}
 	x.maxClientTimeout = max(x.clientTimeout, o.Duration("client_timeout_max"))
 	x.logWindow = min(x.checkpointInterval*uint64(o.Int("windows")), MaxWindow)
 	return x
 }
+
+// dropsSignatures reports whether committed batches travel without their clients' signatures. Fault detection needs
+// them, because it also selects batches that only a primary has signed.
+func (o *options) dropsSignatures() bool { return o.edge && !o.detectFaults }
 
 // Options are the options of XPaxos.
 func Options() []protocols.Option {
@@ -66,7 +71,8 @@ func Options() []protocols.Option {
 		{Name: "primary", Kind: protocols.OptionChoice, Choices: []string{"lowest", "rotating"}, Doc: "primary of a synchronous group: the lowest ID (give the best sites the lowest IDs), or a different member in each cycle through the groups"},
 		{Name: "detect", Kind: protocols.OptionBool, Doc: "fault detection: view changes also carry prepare logs, and prove faults that would violate safety in anarchy"},
 		{Name: "log", Kind: protocols.OptionBool, Default: 1, Doc: "persist votes before sending them; if disabled, a restart counts as disk loss"},
-		edge.Option("passive replicas get large, late batches"),
+		edge.Option("packed batches, fewer partial batches, short replies, " +
+			"and no client signatures for passive replicas unless detect is on"),
 	}, smr.NotaryOptions()...)
 }
 

@@ -105,16 +105,24 @@ func (x *Replica) sendReply(s *slot, i int, repeated bool) {
 	if !cached {
 		return
 	}
+	if len(s.replyMACs) > 0 && !repeated {
+		mac := s.replyMACs[i*protocols.MACSize:][:protocols.MACSize:protocols.MACSize]
+		x.send(r.Client, &macReply{x.view, s.seq, r.Timestamp, result, mac})
+		return
+	}
 	m := &Reply{View: x.view, Seq: s.seq, Timestamp: r.Timestamp, Result: result}
 	if x.singleFollower() {
 		c := s.votes[0]
 		m.Request, m.Batch, m.Follower, m.Signature = r.Known(x.env.Auth()), s.digest, c.Follower, c.Signature
 		m.At, m.Count, m.Way = uint32(i), uint32(len(s.replyTree[0])), merklePath(s.replyTree, i)
-	} else if !x.isPrimary() && !repeated && len(result) > protocols.DigestSize {
+		x.send(r.Client, m)
+		return
+	}
+	if !x.isPrimary() && !repeated && len(result) > protocols.DigestSize {
 		d := x.env.Auth().Digest(result)
 		m.Short, m.Result = true, d[:]
 	}
-	x.send(r.Client, m)
+	x.send(r.Client, x.opt.packIfEnabled(m))
 }
 
 // repeatReply repeats the REPLY to a request that was executed above the stable checkpoint. For an older request, the

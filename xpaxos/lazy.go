@@ -22,17 +22,16 @@ func (x *Replica) onLazy(from protocols.NodeID, m *Lazy) {
 			return
 		}
 	}
-	auth := x.env.Auth()
 	for i := range m.Batches {
 		if i >= len(m.Entries) {
 			break
 		}
-		e, batch := &m.Entries[i], m.Batches[i].Requests
+		e, batch := &m.Entries[i], x.committedForm(m.Batches[i].Requests)
 		early := e.Seq > x.highWatermark()
 		if e.Seq <= x.log.stable.Seq || early && x.active() {
 			continue
 		}
-		switch d, ok := checkedBatchDigest(auth, batch); {
+		switch d, ok := x.checkedBatchDigest(batch); {
 		case !ok || d != e.Digest:
 		case early:
 			x.lazyBuffer.addEntry(bufferedEntry{*e, batch, from})

@@ -53,6 +53,8 @@ type slot struct {
 	executedDigest protocols.Digest
 	executedCount  uint64
 	replyTree      [][]protocols.Digest
+	// replyMACs is nil, or holds the follower's MAC for each request of the PREPARE.
+	replyMACs []byte
 }
 
 // replyRoot returns the root of the Merkle tree of replies, which the follower signs if t = 1.
@@ -159,6 +161,7 @@ func (x *Replica) setProposal(s *slot, view uint64, d protocols.Digest, signatur
 	old := s.digest
 	had := s.proposed
 	s.proposed, s.view, s.digest, s.primarySig, s.preparedAt = true, view, d, signature, x.env.Now()
+	s.replyMACs = nil
 	if had && old != d {
 		x.log.releaseBatch(old)
 	}

@@ -449,9 +449,9 @@ func MessageTypes() []protocols.MessageType {
 
 // Messages returns the message table of XPaxos, including probes, state transfer and certificates.
 func Messages() *protocols.MessageTable {
-	types := append(append(withAttackQueries(MessageTypes()), probe.OfferType(), probe.EchoType()),
+	types := append(append(withPackedTypes(withAttackQueries(MessageTypes())), probe.OfferType(), probe.EchoType()),
 		probe.MessageTypes()...)
-	return protocols.NewMessageTable(types, smr.NotaryMessageTypes())
+	return protocols.NewMessageTable(types, replyMACTypes(), smr.NotaryMessageTypes())
 }
 
 // mutate returns a Mutation that applies change to a shallow copy of the message.

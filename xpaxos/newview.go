@@ -237,7 +237,9 @@ func (x *Replica) installNewView(m *NewView) {
 	x.log.slots = x.log.slots[:end-x.log.stable.Seq]
 	for _, s := range dropped {
 		// This slot was not committed. If the new primary has the batch, it queues the requests again.
-		if b := x.log.batches[s.digest]; b != nil && s.proposed && x.isPrimary() {
+		// Without their signatures it cannot propose them, and waits for the clients to retransmit.
+		if b := x.log.batches[s.digest]; b != nil && s.proposed && x.isPrimary() &&
+			slices.ContainsFunc(b.requests, hasSignature) {
 			for i := range b.requests {
 				x.normal.pending.Add(&b.requests[i], x.env.Now())
 			}

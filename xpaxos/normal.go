@@ -3,7 +3,10 @@
 package xpaxos
 
 import (
+	"slices"
+
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -36,14 +39,27 @@ func wellFormed(r *protocols.Request) bool {
 // checkedBatchDigest returns the digest of a batch from another replica. ok is false if the batch is empty or has a
 // malformed request. Comparing digests would not detect such a request: the digest omits the Signed flag, and for a
 // request that carries only an identifier it also omits the client and the timestamp.
-func checkedBatchDigest(h protocols.Hasher, batch []protocols.Request) (d protocols.Digest, ok bool) {
+func (x *Replica) checkedBatchDigest(batch []protocols.Request) (d protocols.Digest, ok bool) {
 	for i := range batch {
 		if !wellFormed(&batch[i]) {
 			return d, false
 		}
 	}
-	return batchDigest(h, batch), len(batch) > 0
+	return batchDigest(x.env.Auth(), x.committedForm(batch)), len(batch) > 0
 }
+
+// committedForm returns the part of a batch that its digest covers.
+func (x *Replica) committedForm(batch []protocols.Request) []protocols.Request {
+	if x.opt.dropsSignatures() && slices.ContainsFunc(batch, hasSignature) {
+		batch = slices.Clone(batch)
+		for i := range batch {
+			batch[i].Auth = nil
+		}
+	}
+	return batch
+}
+
+func hasSignature(r protocols.Request) bool { return len(r.Auth) > 0 }
 
 // onReplicate handles REPLICATE from a client, or forwarded by an active replica.
 func (x *Replica) onReplicate(from protocols.NodeID, r *protocols.Request) {
@@ -84,6 +100,10 @@ func (x *Replica) propose(delayExpired bool) {
 	for !x.wal.replaying && x.isPrimary() && x.phase == running && !x.exec.Ended() && x.normal.pending.Len() > 0 &&
 		x.log.lastPrepared-x.log.lastCommitted < x.opt.pipelineDepth &&
 		x.log.lastPrepared < x.log.stable.Seq+x.opt.logWindow {
+		if x.opt.edge && x.normal.pending.Len() < x.opt.batchMax &&
+			edge.DefersPartialBatch(2*x.cfg.F+1, int(x.log.lastPrepared-x.log.lastCommitted)) {
+			return
+		}
 		if x.normal.pending.Len() < x.opt.batchMax && x.opt.batchDelay > 0 && !delayExpired &&
 			x.log.lastPrepared > x.log.lastCommitted {
 			if x.normal.batchTimer == 0 {
@@ -97,12 +117,12 @@ func (x *Replica) propose(delayExpired bool) {
 		}
 		auth := x.env.Auth()
 		p := &Prepare{
-			View: x.view, Seq: x.log.lastPrepared + 1, Digest: batchDigest(auth, batch), Primary: x.env.Self(),
-			Requests: batch,
+			View: x.view, Seq: x.log.lastPrepared + 1, Digest: batchDigest(auth, x.committedForm(batch)),
+			Primary: x.env.Self(), Requests: batch,
 		}
 		p.Signature = auth.Sign(TagPrepare, prepareDigest(auth, p.View, p.Seq, p.Digest))
 		x.prepare(p)
-		x.multicast(x.group.Followers, p)
+		x.multicast(x.group.Followers, x.opt.packIfEnabled(p))
 		x.commitAndExecute()
 	}
 }
@@ -138,6 +158,9 @@ func (x *Replica) nextBatch() []protocols.Request {
 func (x *Replica) prepare(p *Prepare) {
 	x.logRecord(p)
 	x.storeBatch(p.Digest, p.Requests, p.Seq)
+	if b := x.log.batches[p.Digest]; b != nil && x.opt.dropsSignatures() {
+		b.requests = p.Requests // an earlier copy may lack the signatures, which a retransmission needs
+	}
 	s := x.log.extendTo(p.Seq)
 	x.setProposal(s, p.View, p.Digest, p.Signature)
 	x.log.lastPrepared = p.Seq
@@ -153,7 +176,9 @@ func (x *Replica) onPrepare(p *Prepare, v protocols.Verdicts) {
 		return
 	}
 	if !v.All() { // a correct primary verifies requests before it proposes them
-		x.suspect("a request without its client's signature", protocols.Nobody)
+		if !x.opt.dropsSignatures() { // otherwise any node can have replaced the signatures
+			x.suspect("a request without its client's signature", protocols.Nobody)
+		}
 		return
 	}
 	switch {
@@ -181,7 +206,7 @@ func (x *Replica) onPrepare(p *Prepare, v protocols.Verdicts) {
 // batchMatchesDigest reports whether a PREPARE carries the batch that the primary signed. A mismatch is no evidence
 // against the primary, because any node can attach a different batch to the signature.
 func (x *Replica) batchMatchesDigest(p *Prepare) bool {
-	d, ok := checkedBatchDigest(x.env.Auth(), p.Requests)
+	d, ok := x.checkedBatchDigest(p.Requests)
 	return ok && d == p.Digest
 }
 
@@ -195,6 +220,7 @@ func (x *Replica) sendCommit(s *slot) {
 	c.Signature = auth.Sign(TagCommit, commitDigest(auth, c.View, c.Seq, c.Digest, c.Replies))
 	s.votes[x.group.Followers.Index(c.Follower)] = c
 	if x.singleFollower() {
+		x.sendReplyMACs(s)
 		x.send(x.group.Primary, c)
 	} else {
 		x.multicast(x.group.Members, c)
@@ -304,9 +330,11 @@ func (x *Replica) commit(s *slot) {
 	}
 	if to := x.group.lazyReceivers(x.env.Self()); len(to) > 0 && !x.wal.replaying {
 		l := &Lazy{Entries: []Entry{*e}}
-		if s.seq > x.log.initialLogEnd { // passive replicas already have most batches that a view change selects
-			l.Batches = []Batch{{Requests: x.log.requests(s.digest)}}
+		if s.seq <= x.log.initialLogEnd { // passive replicas already have most batches that a view change selects
+			x.multicast(to, l)
+			return
 		}
-		x.multicast(to, l)
+		l.Batches = []Batch{{Requests: x.committedForm(x.log.requests(s.digest))}}
+		x.multicast(to, x.opt.packIfEnabled(l))
 	}
 }

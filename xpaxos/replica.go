@@ -5,6 +5,7 @@ package xpaxos
 import (
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -177,6 +178,8 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		return
 	}
 	switch m := m.(type) {
+	case edge.Packed:
+		x.handle(e, m.Unpack(), v)
 	case *Prepare:
 		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, true) {
 			x.onPrepare(m, v)
@@ -185,6 +188,8 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		if v.OK(0) && x.acceptOrDefer(e, m, v, m.View, true) {
 			x.onCommit(m)
 		}
+	case *replyMACs:
+		x.onReplyMACs(e.From, m)
 	case *Signed:
 		if v.OK(0) && m.View == x.view {
 			x.onSigned(m)
@@ -251,7 +256,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Fetch:
 		x.onFetch(e.From, m)
 	case *Fetched:
-		if v.All() {
+		if v.All() || x.opt.dropsSignatures() {
 			x.onFetched(m)
 		}
 	case *smr.FetchState:

@@ -5,6 +5,7 @@ package pbft
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/adversary"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -166,6 +167,17 @@ func (t *attacker) Send(a *adversary.Actor, e protocols.Env, to protocols.Group,
 			t.sendPrePrepare(a, e, to, m)
 			return
 		}
+	case *packedPrePrepare:
+		t.observeDigest(m.View, m.Seq, m.Digest)
+		if t.forgesProposals && len(m.Requests) > 0 && a.Chance(t.ratePerMille) {
+			t.equivocate(a, e, to, m, t.forgePackedPrePrepare(a, e, *m))
+			return
+		}
+	case *Batch:
+		if t.forgesProposals && edge.On(a.Config().Options) {
+			a.Pass(e, to, &Batch{withForgedAuthenticators(m.Requests)})
+			return
+		}
 	case *Prepare:
 		if s := t.conflictingProposal(m.View, m.Seq); s != nil {
 			t.equivocate(a, e, to, m, &Prepare{m.View, m.Seq, s.Digest})
@@ -259,6 +271,29 @@ func (t *attacker) forgePrePrepare(a *adversary.Actor, e protocols.Env, m *PrePr
 		d = BatchDigest(e.Auth(), batch)
 	}
 	return &PrePrepare{m.View, m.Seq, d, batch}
+}
+
+// forgePackedPrePrepare returns either the same batch and digest with invalid authenticators, or a conflicting batch.
+// That batch is derived from m, because no other copy has valid MACs for the recipient.
+func (t *attacker) forgePackedPrePrepare(a *adversary.Actor, e protocols.Env, m packedPrePrepare) *packedPrePrepare {
+	if a.Chance(500) {
+		m.Requests = withForgedAuthenticators(m.Requests)
+		return &m
+	}
+	m.Requests = m.Requests[1:]
+	m.Digest = digestInto(new([]byte), e.Auth(), m.Requests, false, true)
+	r := t.observedSlotAt(m.Seq)
+	r.view, r.conflictingProposal = m.View, m.Unpack().(*PrePrepare)
+	t.observeDigest(m.View, m.Seq, m.Digest)
+	return &m
+}
+
+func withForgedAuthenticators(batch []protocols.Request) []protocols.Request {
+	batch = slices.Clone(batch)
+	for i := range batch {
+		batch[i].Auth = make([]byte, len(batch[i].Auth))
+	}
+	return batch
 }
 
 // sendFalseStatus sends a STATUS that misreports the attacker's position.
@@ -471,6 +506,9 @@ func (t *attacker) Receive(a *adversary.Actor, env *protocols.Envelope, m protoc
 	e := a.Env(smr.OrdererPath)
 	if e == nil || env.Path != smr.OrdererPath || !env.From.IsReplica() {
 		return
+	}
+	if p, ok := m.(*packedPrePrepare); ok {
+		m = p.Unpack()
 	}
 	switch m := m.(type) {
 	case *PrePrepare:

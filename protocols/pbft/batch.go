@@ -40,15 +40,16 @@ func digestRequests(h protocols.Hasher, batch []protocols.Request) {
 // BatchDigest returns a digest over every field of every request, including authenticators. The empty batch is the null
 // request and has the zero digest.
 func BatchDigest(h protocols.Hasher, batch []protocols.Request) protocols.Digest {
-	return digestInto(new([]byte), h, batch, false)
+	return digestInto(new([]byte), h, batch, false, false)
 }
 
 // BatchDigest is like the function [BatchDigest], but reuses a buffer and honours OrdererConfig.LegacyBatchDigest.
+// Under the option edge it omits the authenticators.
 func (o *Orderer) BatchDigest(batch []protocols.Request) protocols.Digest {
-	return digestInto(&o.digestBuf, o.env.Auth(), batch, o.cfg.LegacyBatchDigest)
+	return digestInto(&o.digestBuf, o.env.Auth(), batch, o.cfg.LegacyBatchDigest, o.cfg.edge)
 }
 
-func digestInto(buf *[]byte, h protocols.Hasher, batch []protocols.Request, legacy bool) protocols.Digest {
+func digestInto(buf *[]byte, h protocols.Hasher, batch []protocols.Request, legacy, omitAuth bool) protocols.Digest {
 	if len(batch) == 0 {
 		return protocols.Digest{}
 	}
@@ -58,8 +59,10 @@ func digestInto(buf *[]byte, h protocols.Hasher, batch []protocols.Request, lega
 		d := r.Known(h)
 		b = append(b, d[:]...)
 		b = append(b, byte(len(r.Ident)), boolByte(r.Signed))
-		b = append(b, byte(len(r.Auth)>>16), byte(len(r.Auth)>>8), byte(len(r.Auth)))
-		b = append(b, r.Auth...)
+		if !omitAuth {
+			b = append(b, byte(len(r.Auth)>>16), byte(len(r.Auth)>>8), byte(len(r.Auth)))
+			b = append(b, r.Auth...)
+		}
 		// A request with an Ident carries an unverified digest in place of its operation. That digest does not bind the
 		// client and timestamp, so they are hashed separately.
 		if len(r.Ident) != 0 && !legacy {

@@ -58,7 +58,8 @@ func (o *Orderer) onFetchBatch(from protocols.NodeID, m *FetchBatch) {
 
 // onBatch handles BATCH. It stores the batch only in slots that are waiting for it.
 func (o *Orderer) onBatch(m *Batch) {
-	if len(m.Requests) == 0 {
+	// A digest that omits the authenticators does not limit their size.
+	if len(m.Requests) == 0 || o.cfg.edge && !o.withinBatchLimits(m.Requests) {
 		return
 	}
 	digestRequests(o.env.Auth(), m.Requests)

@@ -13,6 +13,7 @@ import (
 
 func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound(BatchDigest))
+	require.Empty(t, fields.Unbound(edgeDigest, "1.Auth"))
 	ofIdentifier := func(h protocols.Hasher, k protocols.RequestKey, d protocols.Digest) protocols.Digest {
 		return BatchDigest(h, []protocols.Request{{Client: k.Client, Timestamp: k.Timestamp, Ident: d[:]}})
 	}

@@ -145,4 +145,20 @@
 //     is thus irrelevant. After two timeouts the replica sends STATUS once per timeout, and suspects the primary if
 //     2f+1 replicas still lack the slot. A replica that merely lags finds no such quorum. With ExternalTrigger the
 //     orderer only reports the slot, and RBFT votes for an instance change. Without challenges no timer is set.
+//
+// # The option edge
+//
+// The option saves airtime on a shared channel, in standalone PBFT and in a Backup. Logged digests depend on it, so an
+// existing cluster may change it only by reconfiguration. Clients do not read it.
+//
+//  31. Each backup gets a packed PRE-PREPARE with only its own MAC of each request (proposalFor). It could verify no
+//     other MAC anyway. Unlike in decision 5, the digest omits the authenticators, as in the paper. It still binds all
+//     that is executed, and a backup still votes only under the conditions of decision 4. A Byzantine primary can give
+//     chosen backups invalid MACs, as it can with whole authenticators.
+//  32. The authenticators in a stored batch may thus be incomplete or forged. A fetched batch must respect the size
+//     limits, and a request of an abandoned proposal returns to the queue only if it would be accepted as a REQUEST
+//     (mayRequeue). Otherwise a correct primary could propose a batch that cannot prepare. Clients retransmit the rest.
+//  33. The votes for a slot grow with the square of n, so batches hold n/4 (rounded down) times batch_max requests.
+//     With ten or more replicas, the primary proposes only full batches while two or more slots are in flight. A
+//     primary may choose its batches, and each delivery lets it propose again.
 package pbft

@@ -35,6 +35,9 @@ func Options() []protocols.Option {
 	}
 }
 
+const edgeChanges = "packed proposals with only the receiver's MACs, batches of n/4 times batch_max, " +
+	"and fewer partial batches"
+
 // Protocol returns the registry entry of standalone PBFT.
 func Protocol() protocols.Entry {
 	return protocols.Entry{
@@ -45,7 +48,7 @@ func Protocol() protocols.Entry {
 		Throughput:  protocols.ThroughputShare{AfterGST: 70, Byzantine: 40},
 		Hosts:       protocols.OnSimulator | protocols.OnTCP,
 		Outstanding: 1,
-		Options:     append(Options(), edge.Option("requests carry no MAC for every replica")),
+		Options:     append(Options(), edge.Option(edgeChanges)),
 		Messages:    Messages,
 		Observers:   observers,
 		Attacks:     Attacks(), ClientAttacks: ClientAttacks(),
@@ -60,10 +63,15 @@ func Configure(c *protocols.Config) OrdererConfig {
 	o := c.Options
 	interval := o.Int("checkpoint")
 	window := min(interval*o.Int("windows"), MaxWindow)
+	batchMax := o.Int("batch_max")
+	if edge.On(o) {
+		batchMax = min(batchMax*max(c.N/4, 1), MaxBatch)
+	}
 	return OrdererConfig{
-		Self: c.Self, N: c.N, F: c.F, Replicas: c.Replicas,
-		BatchMax: o.Int("batch_max"), BatchBytes: o.Int("batch_bytes"), BatchDelay: o.Duration("batch_delay"), IdleDelay: min(o.Duration("idle_delay"), o.Duration("view_change_timeout")/2),
-		Pipeline: min(o.Int("pipeline"), window), Window: window, Interval: interval,
+		Self: c.Self, N: c.N, F: c.F, Replicas: c.Replicas, edge: edge.On(o),
+		BatchMax: batchMax, BatchBytes: o.Int("batch_bytes"), BatchDelay: o.Duration("batch_delay"),
+		IdleDelay: min(o.Duration("idle_delay"), o.Duration("view_change_timeout")/2),
+		Pipeline:  min(o.Int("pipeline"), window), Window: window, Interval: interval,
 		PendingMax: o.Int("pending_max"), PendingPerClient: 1,
 		Timeout: o.Duration("view_change_timeout"), MaxTimeout: max(o.Duration("view_change_timeout"), o.Duration("view_change_timeout_max")),
 		Fairness: o.Int("fairness"), Resend: o.Duration("resend"), Log: o.Bool("log"),

@@ -207,6 +207,9 @@ func (e *evidenceChecker) Sent(at protocols.Time, node protocols.NodeID, path st
 	if node < 0 || int(node) >= e.n || path != e.path {
 		return
 	}
+	if p, ok := m.(*packedPrePrepare); ok {
+		m = p.Unpack()
+	}
 	switch m := m.(type) {
 	case *PrePrepare:
 		e.checkVoteView(at, node, TagPrePrepare, Entry{m.Seq, m.Digest, m.View}, e.voters[node].votes)

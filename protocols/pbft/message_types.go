@@ -315,5 +315,5 @@ func traceNewView(v *NewView, t protocols.TraceHash) {
 
 // Messages returns the message table of standalone PBFT.
 func Messages() *protocols.MessageTable {
-	return protocols.NewMessageTable(smr.MessageTypes(), MessageTypes())
+	return protocols.NewMessageTable(smr.MessageTypes(), withPackedPrePrepare(MessageTypes()))
 }

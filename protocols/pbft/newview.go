@@ -251,7 +251,7 @@ func (o *Orderer) adoptView(nv *NewView) {
 	o.normal.heldProposals.count = 0
 	clear(o.normal.inFlight)
 	for _, r := range undelivered {
-		if !o.executionLayer.Done(r.Key()) && o.executionLayer.MayPropose(r) {
+		if o.mayRequeue(r) {
 			o.normal.pending.Add(r, now)
 		}
 	}

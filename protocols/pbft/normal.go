@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -71,6 +72,9 @@ func (o *Orderer) propose(delayExpired bool) {
 			o.failpointDefersProposal(inFlight) {
 			return
 		}
+		if o.cfg.edge && o.normal.pending.Len() < o.cfg.BatchMax && edge.DefersPartialBatch(o.cfg.N, inFlight) {
+			return
+		}
 		delay := o.cfg.BatchDelay
 		if inFlight == 0 {
 			delay = o.cfg.IdleDelay
@@ -127,7 +131,7 @@ func (o *Orderer) sendPrePrepare(batch []protocols.Request) {
 	s.voted = true
 	s.markLogged(pp.Digest)
 	o.logRecord(pp)
-	o.env.Multicast(o.cfg.Replicas, pp)
+	o.multicastProposal(pp)
 	o.advance(s)
 }
 
@@ -427,10 +431,23 @@ func (o *Orderer) requeue(batch []protocols.Request) {
 	for i := range batch {
 		r := &batch[i]
 		delete(o.normal.inFlight, r.Key())
-		if !o.executionLayer.Done(r.Key()) && o.executionLayer.MayPropose(r) {
+		if o.mayRequeue(r) {
 			o.normal.pending.Add(r, o.env.Now())
 		}
 	}
+}
+
+// mayRequeue reports whether a request of an abandoned proposal may return to the queue. Under the option edge
+// its authenticator may be incomplete or forged, so it must pass the same check as a REQUEST.
+func (o *Orderer) mayRequeue(r *protocols.Request) bool {
+	if o.executionLayer.Done(r.Key()) || !o.executionLayer.MayPropose(r) {
+		return false
+	}
+	if !o.cfg.edge {
+		return true
+	}
+	part := r.Part(o.env.Auth(), protocols.OuterPath(o.env.Path()))
+	return o.env.Auth().VerifyPart(&part, int(o.cfg.Self), o.cfg.N)
 }
 
 // deliver hands decided slots to the shell, in order.

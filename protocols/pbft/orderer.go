@@ -50,6 +50,9 @@ type OrdererConfig struct {
 	Resend time.Duration
 	// Log makes votes durable before they are sent.
 	Log bool
+
+	// edge is the option of that name; see the package comment.
+	edge bool
 }
 
 // Kinds of timer.
@@ -234,6 +237,10 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	switch m := m.(type) {
 	case *PrePrepare:
 		o.onPrePrepare(e.From, m, v)
+	case *packedPrePrepare:
+		if o.cfg.edge {
+			o.onPrePrepare(e.From, m.Unpack().(*PrePrepare), v)
+		}
 	case *Prepare:
 		o.onPrepare(e.From, m)
 	case *Commit:

@@ -97,7 +97,7 @@ func newScript(t testing.TB, n, f int, options map[string]int64, byzantine ...pr
 func (s *scriptedCluster) orderer(id protocols.NodeID) *Orderer { return s.replicas[id].orderer }
 
 func (a *scriptedReplica) start(kind protocols.BootKind) {
-	options, err := protocols.ResolveOptions(Options(), a.cluster.options)
+	options, err := protocols.ResolveOptions(Protocol().Options, a.cluster.options)
 	require.NoError(a.cluster.t, err)
 	c := &protocols.Config{
 		Cluster: 7, Self: a.id, N: a.cluster.n, F: a.cluster.f, Replicas: protocols.Replicas(a.cluster.n), Options: options,
@@ -572,6 +572,9 @@ func (fakeAuth) Sign(protocols.Tag, protocols.Digest) []byte {
 }
 
 func (fakeAuth) VerifyPart(p *protocols.Part, index, size int) bool {
+	if p.Size > 0 {
+		index, size = p.Index, p.Size
+	}
 	at := index * protocols.MACSize
 	if p.Kind == protocols.PartSignature {
 		at, size = 0, protocols.SignatureSize/protocols.MACSize

@@ -328,7 +328,7 @@ func (o *Orderer) resendVotes(to protocols.NodeID, m *Status) {
 		if o.active && seq > o.viewChange.lastChosenSlot && s.voted && o.cfg.Primary(o.voteView) == o.cfg.Self &&
 			s.hasBody && m.View <= o.voteView && !o.hasProposal(to, s) {
 			bytesLeft -= batchBytes(s.batch)
-			if !send(&PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch}) {
+			if !send(o.proposalFor(to, &PrePrepare{View: o.voteView, Seq: seq, Digest: s.digest, Requests: s.batch})) {
 				return
 			}
 		} else if o.active && s.voted && o.cfg.Primary(o.voteView) != o.cfg.Self {

@@ -59,6 +59,12 @@ func TestXPaxosIsBound(t *testing.T) {
 		schedules{protocol: "xpaxos", strategy: "views", option: "detect=true", seeds: 10})
 }
 
+func TestPackedProposalsAndRepliesAreBound(t *testing.T) {
+	for _, name := range []string{"pbft", "xpaxos"} {
+		requireBound(t, NewCoverage(nil), schedules{protocol: name, strategy: "views", option: "edge=true", seeds: 3})
+	}
+}
+
 func TestFollowersAreBound(t *testing.T) {
 	requireBound(t, NewCoverage(nil), schedules{protocol: "pbft", strategy: "followers", seeds: 1})
 }
@@ -79,6 +85,9 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 			cases[name] = append(cases[name], schedules{protocol: name, seeds: 20},
 				schedules{protocol: name, strategy: "members", seeds: 3})
 		}
+	}
+	for _, name := range []string{"pbft", "xpaxos"} {
+		cases[name] = append(cases[name], schedules{protocol: name, option: "edge=true", seeds: 20})
 	}
 	coverage, ran := NewCoverage(nil), 0
 	for _, name := range names {

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package edge
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Packed is a shorter encoding of another message.
+type Packed interface {
+	protocols.WireMessage
+	// Unpack returns the equivalent message, which may share memory with the receiver.
+	Unpack() protocols.WireMessage
+}
+
+// Variant returns the type of a packed message. It has the class, seal, checks and mutations of the unpacked type,
+// which must be in types. pack is the inverse of Unpack.
+func Variant(
+	types []protocols.MessageType, empty func() protocols.WireMessage, pack func(protocols.WireMessage) Packed,
+) protocols.MessageType {
+	type wire = protocols.WireMessage
+	unpack := func(m wire) wire { return m.(Packed).Unpack() }
+	tag := unpack(empty()).Tag()
+	base := &types[slices.IndexFunc(types, func(t protocols.MessageType) bool { return t.Tag == tag })]
+	t := protocols.MessageType{
+		Tag: empty().Tag(), Name: "packed " + base.Name, Class: base.Class, Seal: base.Seal, New: empty,
+		Since: 3, // the handshake with an older release compares all types of the older version
+		Trace: func(m wire, h protocols.TraceHash) { base.Trace(unpack(m), h) },
+		Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
+			return base.Parts(dst, h, e, unpack(m))
+		},
+	}
+	if base.Sealed != nil {
+		t.Sealed = func(dst []byte, m wire) []byte { return base.Sealed(dst, unpack(m)) }
+	}
+	if base.Round != nil {
+		t.Round = func(m wire) protocols.Round { return base.Round(unpack(m)) }
+	}
+	if base.Once != nil {
+		t.Once = func(m wire) protocols.Round { return base.Once(unpack(m)) }
+	}
+	if base.Questions != nil {
+		t.Questions = func(m wire, n int) []protocols.Question { return base.Questions(unpack(m), n) }
+	}
+	for _, x := range base.Mutations {
+		apply := func(m wire, r *rand.Rand) wire { return pack(x.Apply(unpack(m), r)) }
+		t.Mutations = append(t.Mutations, protocols.Mutation{Name: x.Name, Apply: apply})
+	}
+	return t
+}
