@@ -49,7 +49,7 @@ func Compose(name, doc, paper string, kinds ...Kind) protocols.Entry {
 			return []protocols.Observer{newHistoryChecker(c, kinds, correct)}
 		},
 	}
-	e.Attacks = attacks(e.Messages)
+	e.Attacks, e.ClientAttacks = attacks(e.Messages), clientAttacks(kinds, e.Messages)
 	for i := range kinds {
 		if inner := kinds[i].Inner; inner != nil { // a composition needs at least as many replicas as its Backup
 			e.Replicas = func(f int) int { return max(3*f+1, inner.Replicas(f)) }

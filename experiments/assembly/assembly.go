@@ -15,7 +15,6 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // Options of an assembly that the scenario does not have.
@@ -211,6 +210,13 @@ func (a *Assembly) adversaries() error {
 			c := a.Config
 			c.Copy = k
 			a.twins = append(a.twins, twin{r.Node, r.New(c)})
+		}
+	}
+	for i := range a.Scenario.Gateways.Options().Count { // an adversary controls all clients of a gateway
+		if ids := a.Scenario.GatewayIDs(i); a.Lies(ids[0]) {
+			for _, id := range ids[1:] {
+				a.lies[id] = a.lies[ids[0]]
+			}
 		}
 	}
 	return a.freeRiders()
@@ -514,7 +520,7 @@ func (a *Assembly) gateways(c *Crew) error {
 		return nil
 	}
 	for i := range g.Count {
-		id, host := gateway.First+protocols.NodeID(i), a.Hosts[i%a.Scenario.N]
+		ids, host := a.Scenario.GatewayIDs(i), a.Hosts[i%a.Scenario.N]
 		if !g.Beside() && a.Scenario.Placement != "shared" {
 			var err error
 			if host, err = a.machine(a.GatewayPlace(i), fmt.Sprintf("gateway-%d", i)); err != nil {
@@ -523,7 +529,7 @@ func (a *Assembly) gateways(c *Crew) error {
 			a.Gateways = append(a.Gateways, host)
 		}
 		if err := a.Sim.AddClients(netsim.ClientsSpec{
-			Host: host, First: id, Count: 1, Adversary: a.lies[id],
+			Host: host, First: ids[0], Count: len(ids), Adversary: a.lies[ids[0]],
 			New: func(id protocols.NodeID) protocols.Client { return c.Gateway(a.newClient(id), id) },
 		}); err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // HoldBack is how long a datagram is held back, or its copy comes later, where the
@@ -49,6 +50,9 @@ func NewFaults(s *scenario.Scenario, beside map[protocols.NodeID][]protocols.Nod
 		for c := range protocols.NodeID(p.Count) {
 			t.process[first+c] = first
 		}
+	}
+	for i := range s.Gateways.Options().Count {
+		t.process[gateway.First+protocols.NodeID(i)] = s.GatewayIDs(i)[0]
 	}
 	return t
 }
@@ -93,7 +97,9 @@ func (t *Faults) Translate(f *scenario.Fault) ([]netsim.Fault, error) {
 	base := netsim.Fault{At: protocols.Time(f.At), For: f.For.Std(), Delay: f.Delay.Std(), Jitter: f.Jitter.Std()}
 	if f.On != nil {
 		base.On = &netsim.Trigger{Node: protocols.Nobody, Nth: uint64(f.On.Count), Note: f.On.Note}
-		if f.On.Node != "" {
+		if i, ok := f.On.Node.Gateway(); ok {
+			base.On.Node = t.s.GatewayIDs(i)[0]
+		} else if f.On.Node != "" {
 			base.On.Node = NodeID(f.On.Node)
 		}
 		for k := protocols.EventExecuted; k.String() != "?"; k++ {

@@ -10,7 +10,6 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // grantApart creates the directories of the client hosts, and of the gateways that listen at places. The client that
@@ -25,8 +24,9 @@ func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place
 		c.Clients, first = append(c.Clients, g...), first+protocols.NodeID(count)
 	}
 	for i, at := range places {
-		n := &node.Node{Node: int64(gateway.First) + int64(i), Fsync: "off", Log: o.Log, Metrics: at.metrics}
-		who, err := newParty(n.Node, 1)
+		ids := o.Scenario.GatewayIDs(i)
+		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metrics}
+		who, err := newParty(n.Node, len(ids))
 		if err != nil {
 			return err
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/shares"
 	"github.com/edgebft/edgebft/experiments/node"
-	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
@@ -31,7 +30,7 @@ type relays []*relay
 // relays prepares to follow the gateways.
 func (c *testbed) relays() (all relays, err error) {
 	for i := range c.Gateways {
-		r := &relay{follower: follower{id: i, elsewhere: c.machines != nil, lies: c.liars.Lies(gateway.First + protocols.NodeID(i))}}
+		r := &relay{follower: follower{id: i, elsewhere: c.machines != nil, lies: c.liars.Lies(c.Resolved().GatewayIDs(i)[0])}}
 		if r.node, err = node.LoadNode(filepath.Join(c.Path(GatewayName(i)), node.NodeFile)); err != nil {
 			return nil, err
 		}

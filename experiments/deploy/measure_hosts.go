@@ -15,7 +15,6 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // host runs a range of clients in the process of the load, with an identity, connections and a link of its own.
@@ -77,14 +76,14 @@ func (all hosts) of(client protocols.NodeID) *host {
 	return all[max(slices.IndexFunc(all, func(h *host) bool { return client >= h.first && int(client-h.first) < h.count }), 0)]
 }
 
-// start starts all hosts, and connects each to the given number of gateways.
-func (all hosts) start(gateways int) error {
+// start starts all hosts, and connects each to the given gateways.
+func (all hosts) start(gateways relays) error {
 	for _, h := range all {
 		if err := h.Start(); err != nil {
 			return err
 		}
-		for i := range gateways {
-			connected, err := h.Reach(gateway.First + protocols.NodeID(i))
+		for _, g := range gateways {
+			connected, err := h.Reach(protocols.NodeID(g.node.Node))
 			if err != nil {
 				return err
 			}

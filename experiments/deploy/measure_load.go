@@ -362,7 +362,7 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 			err = e
 		}
 	}()
-	if err := d.hosts.start(len(d.gateways)); err != nil {
+	if err := d.hosts.start(d.gateways); err != nil {
 		return nil, err
 	}
 	if err := d.connect(ctx, quorum); err != nil {

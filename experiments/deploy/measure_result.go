@@ -24,7 +24,6 @@ import (
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // outcome compares the replicas and gathers the result.
@@ -188,7 +187,7 @@ func (d *drive) addHosts(use *usage.Window, p *played) {
 		machine(protocols.NodeID(d.watch.replicas[i].id), p.from.of(i), &p.to.replicas[i])
 	}
 	for i := range d.gateways {
-		id, a, b := gateway.First+protocols.NodeID(i), &p.from.gateways[i], &p.to.gateways[i]
+		id, a, b := s.GatewayIDs(i)[0], &p.from.gateways[i], &p.to.gateways[i]
 		if !s.Gateways.Beside() {
 			machine(id, a, b)
 			continue

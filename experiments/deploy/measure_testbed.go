@@ -22,7 +22,6 @@ import (
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/nettcp/wal"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 // testbed is a cluster under measurement. Cluster.Load wraps an existing cluster and sets no other field. Run creates a
@@ -127,7 +126,7 @@ func (c *testbed) nodes() map[string]protocols.NodeID {
 		all[ClientsName(i)] = protocols.NodeID(g.First)
 	}
 	for i := range c.Gateways {
-		all[GatewayName(i)] = gateway.First + protocols.NodeID(i)
+		all[GatewayName(i)] = c.Resolved().GatewayIDs(i)[0]
 	}
 	for i := range c.Relays {
 		all[relayName(i)] = scenario.FirstMember + protocols.NodeID(i)

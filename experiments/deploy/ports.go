@@ -16,6 +16,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
@@ -75,7 +76,7 @@ func (c *Cluster) listens(n *node.Node) []string {
 		}
 		if int(n.Node) < len(list) {
 			all[0] = list[n.Node].Address
-		} else if i := n.Node - int64(gateway.First); i >= 0 && i < int64(len(c.Gateways)) {
+		} else if i, _ := gateway.Locate(protocols.NodeID(n.Node)); i >= 0 && i < len(c.Gateways) {
 			all[0] = c.Gateways[i].Address
 		}
 		for _, f := range followerdir.Relays(c.Cluster) {

@@ -99,16 +99,16 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	if r.host, err = nettcp.New(cfg); err != nil {
 		return wrong(err)
 	}
+	index, _ := gateway.Locate(r.id)
+	newNode := gateway.NewNodes(r.config, x.Entry.Instances, func(g *gateway.Gateway, _ protocols.NodeID) {
+		g.OnCommit = func(instance uint64, transactions int) {
+			r.served.Requests.Add(instance, 1)
+			r.served.Transactions.Add(instance, int64(transactions))
+		}
+	})
 	if err := r.host.AddClients(nettcp.ClientsSpec{
-		First: r.id, Count: 1, Adversary: lies.Of(r.id, x.Config(r.id, s)),
-		New: func(id protocols.NodeID) protocols.Client {
-			g := gateway.NewGateway(r.config, id, x.Entry.NewClient(x.Config(id, s)))
-			g.OnCommit = func(instance uint64, transactions int) {
-				r.served.Requests.Add(instance, 1)
-				r.served.Transactions.Add(instance, int64(transactions))
-			}
-			return g
-		},
+		First: r.id, Count: len(s.GatewayIDs(index)), Adversary: lies.Of(r.id, x.Config(r.id, s)),
+		New: func(id protocols.NodeID) protocols.Client { return newNode(x.Entry.NewClient(x.Config(id, s)), id) },
 	}); err != nil {
 		return wrong(err)
 	}
@@ -132,7 +132,7 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		}
 		open = append(open, site)
 	}
-	logger.Info("up", "gateway", r.id-gateway.First, "mode", s.Gateways.Mode)
+	logger.Info("up", "gateway", index, "mode", s.Gateways.Mode)
 	go state.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, r.host, logger, look)
 	if ready != nil {

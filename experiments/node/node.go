@@ -56,7 +56,7 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 				return wrong(err)
 			}
 		}
-		if i := n.Node - int64(gateway.First); i >= 0 && i < int64(len(c.Gateways)) {
+		if i, _ := gateway.Locate(protocols.NodeID(n.Node)); i >= 0 && i < len(c.Gateways) {
 			return serveGateway(ctx, n, c, logger, ready, look)
 		}
 	}

@@ -181,15 +181,13 @@ func (x *run) build(c *scenario.Catalog) error {
 	}
 	if g := x.load.Gateways; g != nil {
 		crew.Device = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(g, id) }
-		crew.Gateway = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
-			if x.history != nil {
-				inner = x.history.Watch(inner, id)
-			}
-			node := gateway.NewGateway(g, id, inner)
+		newNode := gateway.NewNodes(g, x.Entry.Instances, func(node *gateway.Gateway, id protocols.NodeID) {
 			if !x.Lies(id) {
 				node.OnCommit = func(instance uint64, n int) { x.switches.answered(x.Sim.Now(), instance, n) }
 			}
-			return node
+		})
+		crew.Gateway = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
+			return newNode(crew.Agent(inner, id), id)
 		}
 	}
 	return x.Build(crew)

@@ -3,6 +3,7 @@
 package scenario
 
 import (
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -37,6 +38,19 @@ func (g *Gateways) Options() gateway.Options {
 	}
 }
 
+// gatewayOptions adds the protocol's option edge to Gateways.Options.
+func (s *Scenario) gatewayOptions() gateway.Options {
+	o := s.Gateways.Options()
+	o.Edge = s.Gateways != nil && edge.On(s.Options.Resolved)
+	return o
+}
+
+// GatewayIDs returns the client ids of gateway i of a resolved scenario. The first id names its process.
+func (s *Scenario) GatewayIDs(i int) protocols.Group {
+	o := s.gatewayOptions()
+	return o.IDs(i)
+}
+
 // Beside reports whether gateways are on the machines of replicas.
 func (g *Gateways) Beside() bool { return g != nil && g.Place == "replicas" }
 
@@ -44,7 +58,7 @@ func (g *Gateways) Beside() bool { return g != nil && g.Place == "replicas" }
 func (s *Scenario) GatewaysBeside(replica protocols.NodeID) (ids []protocols.NodeID) {
 	if s.Gateways.Beside() && replica.IsReplica() {
 		for i := int(replica); i < s.Gateways.Count; i += s.N {
-			ids = append(ids, gateway.First+protocols.NodeID(i))
+			ids = append(ids, s.GatewayIDs(i)[0])
 		}
 	}
 	return ids

@@ -62,7 +62,8 @@ func (n Node) Members() (first, end int, ok bool) {
 	return first, int(last) + 1, ok && ok1 && err == nil && first >= 0 && last >= 0 && last <= 1<<30
 }
 
-// IDs returns the ids of what a node names: several for members, and none for the primary.
+// IDs returns the ids of what a node names: several for members, and none for the primary. The ids of a
+// gateway depend on the option edge; use Scenario.GatewayIDs for them.
 func (n Node) IDs() (ids []protocols.NodeID) {
 	if i, ok := n.Replica(); ok {
 		return append(ids, protocols.NodeID(i))

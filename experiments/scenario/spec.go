@@ -13,7 +13,7 @@ func (s *Scenario) Spec() workloads.Spec {
 	spec := workloads.Spec{
 		App: w.App, Own: s.app, Kind: w.Kind, Arrivals: w.Process, Outstanding: w.Outstanding, Think: w.Think.Std(), ThinkExponential: w.Pauses == "exponential",
 		Timeout: w.Timeout.Std(), Until: s.Window.Total(), RequestBytes: int(w.RequestBytes), ReplyBytes: int(w.ReplyBytes),
-		Zipf: arrival.Milli(w.Zipf), Keys: w.Keys, Options: w.Options.Values, Gateways: s.Gateways.Options(), Trace: w.trace,
+		Zipf: arrival.Milli(w.Zipf), Keys: w.Keys, Options: w.Options.Values, Gateways: s.gatewayOptions(), Trace: w.trace,
 	}
 	for _, p := range w.Phases {
 		spec.Phases = append(spec.Phases, workloads.Phase{From: p.At.Std(), Clients: p.Clients})

@@ -16,7 +16,6 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/protocols/epoch"
-	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -212,7 +211,7 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 		return nil, c.doc.Errorf("", "%w", err)
 	}
 	for i, g := range c.Gateways {
-		d.Member(gateway.First + protocols.NodeID(i)).Address = g.Address
+		d.Member(c.scenario.GatewayIDs(i)[0]).Address = g.Address
 	}
 	return d, nil
 }

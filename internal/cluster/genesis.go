@@ -10,7 +10,6 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads"
-	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -50,7 +49,8 @@ func (c *Cluster) grants() []Grant {
 func (c *Cluster) shapedGrants() []Grant {
 	list := slices.Clone(c.Clients)
 	for i, g := range c.Gateways {
-		list = append(list, Grant{First: int64(gateway.First) + int64(i), Count: 1, TLS: g.TLS, Verify: g.Verify, Agree: g.Agree})
+		ids := c.scenario.GatewayIDs(i)
+		list = append(list, Grant{First: int64(ids[0]), Count: len(ids), TLS: g.TLS, Verify: g.Verify, Agree: g.Agree})
 	}
 	return append(list, c.Portals...)
 }

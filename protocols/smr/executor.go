@@ -176,7 +176,7 @@ const resultTooLong = "edgebft: the result has more than 1048576 bytes"
 // re-execution verifies no signature.
 func (x *Executor) execute(r *protocols.Request, known *Prechecked) []byte {
 	auth := x.env.Auth()
-	auth.Charge(protocols.OpApply, len(r.Op))
+	auth.Charge(protocols.OpApply, wrapper.PlainSize(r.Op))
 	if x.undoEnabled {
 		x.undo = append(x.undo, undoRecord{
 			version: x.app.Version(), request: r, blockTree: x.blockTree, ignoreReconfig: x.ignoreReconfig,

@@ -14,10 +14,6 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// First is the id of the first gateway. Gateways are clients of the protocol, with ids above
-// those of all other clients.
-const First = protocols.FirstClient + 1<<20
-
 // Bounds of Options.
 const (
 	MaxCount = 1024
@@ -41,6 +37,8 @@ type Options struct {
 	Patience time.Duration
 	// CheckPPM is the number of answers in a million that a device has confirmed by another gateway.
 	CheckPPM int
+	// Edge is the protocol's option "edge": gateways pack their requests, and keep several in flight.
+	Edge bool
 }
 
 // Defaults of Options.
@@ -124,7 +122,7 @@ func New(c Config) (*Config, error) {
 	}
 	c.stats, c.keys = new(Stats), new(sync.Map)
 	for i := range c.Count {
-		c.gateways = append(c.gateways, First+protocols.NodeID(i))
+		c.gateways = append(c.gateways, c.IDs(i)[0])
 	}
 	return &c, nil
 }

@@ -18,6 +18,21 @@
 // readings the replicas' clocks have signed; it can withhold ticks, as it can withhold every other transaction. With
 // several gateways the collector asks the replicas itself.
 //
+// # The option edge
+//
+// With Options.Edge, a gateway is eight clients of the protocol in one process, each with one request in flight, so
+// that transmission, verification and execution overlap. It also packs marketplace transactions (packed.go). Replicas
+// restore the signed bytes before they verify them, so a packed request can do nothing that a plain one cannot.
+//
+// The protocols see ordinary clients, so their safety does not depend on the order of these requests. Neither does the
+// ledger's: a device is in at most one of a gateway's requests at a time, and each anchor has its own slot.
+//
+// Only Quorum's progress depends on the order. The clients of a process share one FIFO connection to each replica, and
+// a request goes to all replicas in one step, so all replicas execute the same sequence. If a connection breaks or a
+// Byzantine gateway reorders requests (attack reorder-requests), the histories differ and Quorum aborts, as it does
+// under contention. The gateway then has one request in flight until Quorum commits again, because replicas do not
+// return to Quorum while clients overlap.
+//
 // # Crashed and Byzantine gateways
 //
 // A device that gets no reply fails over to the next gateway and stays with it. The ledger stores the last transaction
@@ -35,7 +50,7 @@
 //     their name. The application then has to refuse transactions that it executed before, as the
 //     marketplace does by its nonces. A Byzantine gateway can at worst make a device lose a result.
 //   - The ledger retains the last [Kept] anchors of each gateway.
-//   - Applying a request is charged like one operation of its size; signatures and hashes are
+//   - Applying a request is charged like one operation of its unpacked size; signatures and hashes are
 //     charged one by one.
 //   - All keys are derived from the chain ID: this package is for experiments, simulated or on real processes.
 package gateway

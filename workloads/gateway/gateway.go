@@ -2,38 +2,31 @@
 
 package gateway
 
-import (
-	"time"
-
-	"github.com/edgebft/edgebft/protocols"
-)
+import "github.com/edgebft/edgebft/protocols"
 
 // MaxBytes bounds the transactions of one request together, their overhead included.
 const MaxBytes = protocols.MaxOperation - len(magic)
 
 // Gateway gathers the transactions of devices and sends them through the protocol's client that it wraps: one
-// request at a time, and meanwhile the next one fills up. It implements protocols.Client, but Invoke is never
-// called.
+// request at a time, and meanwhile the next one fills up. With further clients (see NewNodes), it has one request in
+// flight for each. It implements protocols.Client, but Invoke is never called.
 type Gateway struct {
 	// OnCommit, if set, is called for each committed request with the view or instance that committed it and the
 	// number of the devices' transactions or readings in it.
 	OnCommit func(view uint64, transactions int)
 
-	cfg   *Config
-	inner protocols.Client
-	env   protocols.Env // of Path
-	index uint32
+	cfg     *Config
+	senders []*sender     // the first has the id that devices address
+	env     protocols.Env // of Path
+	index   uint32
 
 	queue  []question // oldest first; at most one per device
 	bytes  int        // of the queue
-	flight []question // in the request that is under way
-	tree   tree       // of the readings in it
-	state  []asked    // by device
+	window window
+	state  []asked // by device
 	timer  protocols.TimerID
 	last   uint64 // request
 	slot   uint64 // of the last anchor
-
-	transactions int // of devices in flight
 }
 
 // question of a device.
@@ -56,32 +49,35 @@ var (
 
 // NewGateway returns the gateway with this id around the protocol's client.
 func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gateway {
-	return &Gateway{cfg: cfg, inner: inner, index: uint32(id - First), state: make([]asked, cfg.senders())}
+	index, _ := Locate(id)
+	g := &Gateway{cfg: cfg, index: uint32(index), state: make([]asked, cfg.senders())}
+	g.addSender(inner)
+	return g
 }
 
 // Bounds implements protocols.Bounded.
 func (g *Gateway) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if b, ok := g.inner.(protocols.Bounded); ok {
-		dst = b.Bounds(dst)
-	}
-	return append(dst,
+	return append(g.senders[0].Bounds(dst),
 		protocols.Bound{Quantity: "questions of devices that wait", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senders())},
-		protocols.Bound{Quantity: "questions of devices under way", Value: uint64(len(g.flight)), Max: uint64(g.cfg.Batch)})
+		protocols.Bound{
+			Quantity: "questions of devices under way", Value: uint64(g.window.questions),
+			Max: uint64(len(g.senders) * g.cfg.Batch),
+		})
 }
 
 // Start implements protocols.Node. The slots of an earlier life are not used again.
 func (g *Gateway) Start(env protocols.Env, boot protocols.Boot) {
 	g.env, g.slot = env.Sub(Path), boot.Timestamp()
-	g.inner.Start(&tap{env, g}, boot)
+	g.senders[0].Start(env, boot)
 }
 
 // Invoke implements protocols.Client.
-func (g *Gateway) Invoke(id uint64, op []byte) { g.inner.Invoke(id, op) }
+func (g *Gateway) Invoke(id uint64, op []byte) { g.senders[0].Invoke(id, op) }
 
 // Timeout implements protocols.Node.
 func (g *Gateway) Timeout(t protocols.Timer) {
 	if t.Path != g.env.Path() {
-		g.inner.Timeout(t)
+		g.senders[0].Timeout(t)
 		return
 	}
 	if t.ID == g.timer {
@@ -93,7 +89,7 @@ func (g *Gateway) Timeout(t protocols.Timer) {
 // Receive implements protocols.Node.
 func (g *Gateway) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
 	if e.Local || e.Path != g.env.Path() {
-		g.inner.Receive(e, m, v)
+		g.senders[0].Receive(e, m, v)
 		return
 	}
 	if e.From < protocols.FirstClient || int(e.From-protocols.FirstClient) >= g.cfg.senders() {
@@ -130,12 +126,22 @@ func (g *Gateway) ask(q question) {
 	g.pump()
 }
 
-// pump sends the next request if none is under way and it is full, or its first transaction
-// waited long enough, or no device is left to wait for. Lookups do not wait for others.
+// pump sends as many requests as the window allows. It prefers the first idle client, so that a light load uses only
+// one.
 func (g *Gateway) pump() {
-	if len(g.flight) > 0 || len(g.queue) == 0 {
-		return
+	for _, s := range g.senders {
+		if len(s.batch) > 0 {
+			continue
+		}
+		if limit := g.nextBatchSize(); limit == 0 || !g.send(s, limit) {
+			return
+		}
 	}
+}
+
+// send sends a request of at most limit questions if the queue fills a batch, or its first transaction waited long
+// enough, or no device is left to wait for. Lookups do not wait for others. It reports whether it sent a request.
+func (g *Gateway) send(s *sender, limit int) bool {
 	wait := g.queue[0].at.Add(g.cfg.Delay).Sub(g.env.Now())
 	due := wait <= 0 || len(g.queue) >= g.cfg.Batch || g.bytes >= MaxBytes || g.allWait()
 	if due {
@@ -146,72 +152,92 @@ func (g *Gateway) pump() {
 	}
 	size, room, rest := 0, true, g.queue[:0]
 	for _, q := range g.queue {
-		room = room && len(g.flight) < g.cfg.Batch && size+q.size() <= MaxBytes
-		if !room || !due && q.entry.kind != lookup {
+		room = room && len(s.batch) < limit && size+q.size() <= MaxBytes
+		// Requests in flight may be ordered either way, so a device is in at most one of them.
+		if !room || !due && q.entry.kind != lookup || g.state[q.device].flies != 0 {
 			rest = append(rest, q)
 			continue
 		}
 		size += q.size()
 		g.state[q.device] = asked{flies: q.number}
-		g.flight = append(g.flight, q)
+		s.batch = append(s.batch, q)
 	}
 	clear(g.queue[len(rest):])
 	g.queue = rest
-	if g.bytes -= size; len(g.flight) == 0 {
-		return
+	if g.bytes -= size; len(s.batch) == 0 {
+		return false
 	}
 	g.last++
 	g.cfg.stats.Requests++
-	op := g.request()
+	op := g.request(s)
 	g.cfg.stats.Bytes += uint64(len(op))
-	g.inner.Invoke(g.last, op)
+	g.window.add(s, g.env.Now())
+	s.Invoke(g.last, op)
+	return true
 }
 
-// allWait reports whether every device has a question in the queue.
+// allWait reports whether every device has a question in the queue or in flight.
 func (g *Gateway) allWait() bool {
-	devices := len(g.queue)
-	if g.cfg.Collector && g.state[g.cfg.Devices].waits != 0 {
+	devices := len(g.queue) + g.window.questions
+	if g.cfg.Collector && g.state[g.cfg.Devices] != (asked{}) {
 		devices--
 	}
 	return devices >= g.cfg.Devices
 }
 
-// request encodes the questions under way. In anchored mode readings become one root, which comes first.
-func (g *Gateway) request() []byte {
+// request encodes a sender's batch. In anchored mode readings become one root, which comes first.
+func (g *Gateway) request(s *sender) []byte {
 	op := []byte(magic)
 	if g.cfg.Anchored {
 		var leaves []protocols.Digest
-		for i := range g.flight {
-			if q := &g.flight[i]; q.entry.kind == transaction {
+		for i := range s.batch {
+			if q := &s.batch[i]; q.entry.kind == transaction {
 				leaves = append(leaves, leaf(g.env.Auth(), q.device, q.number, q.entry.body))
 			}
 		}
-		if g.tree = nil; len(leaves) > 0 {
-			g.tree = newTree(g.env.Auth(), leaves)
+		if s.tree = nil; len(leaves) > 0 {
 			g.slot++
-			e := entry{kind: anchor, who: g.index, number: g.slot, body: anchorBody(uint32(len(leaves)), g.tree.root())}
+			s.tree, s.slot = newTree(g.env.Auth(), leaves), g.slot
+			e := entry{kind: anchor, who: g.index, number: s.slot, body: anchorBody(uint32(len(leaves)), s.tree.root())}
 			g.cfg.sign(g.env.Auth(), &e)
 			op = e.append(op)
 		}
 	}
-	g.transactions = 0
-	for i := range g.flight {
-		e := &g.flight[i].entry
+	s.transactions = 0
+	for i := range s.batch {
+		e := &s.batch[i].entry
 		if e.kind == transaction && int(e.who) < g.cfg.Devices {
 			g.cfg.stats.Transactions++
-			g.transactions++
+			s.transactions++
 		}
 		if e.kind != transaction || !g.cfg.Anchored {
 			op = e.append(op)
 		}
 	}
+	if g.cfg.Edge {
+		return pack(op)
+	}
 	return op
 }
 
-// completed passes the results of the ledger to the devices. Devices without a result are not answered, and
-// ask again.
-func (g *Gateway) completed(result []byte) {
-	anchored := g.tree != nil
+// completed handles the commit of a sender's request.
+func (g *Gateway) completed(s *sender, c protocols.Completion) {
+	if g.OnCommit != nil {
+		g.OnCommit(c.View, s.transactions)
+	}
+	g.answer(s, c.Result)
+	g.window.remove(s, g.env.Now(), c.View)
+	for i := range s.batch {
+		g.state[s.batch[i].device].flies = 0
+	}
+	clear(s.batch)
+	s.batch = s.batch[:0]
+	g.pump()
+}
+
+// answer passes the results of the ledger to the devices. Devices without a result are not answered, and ask again.
+func (g *Gateway) answer(s *sender, result []byte) {
+	anchored := s.tree != nil
 	if anchored {
 		var ok bool
 		var status uint8
@@ -219,47 +245,24 @@ func (g *Gateway) completed(result []byte) {
 		anchored = ok && status == statusOK
 	}
 	place := 0
-	for i := range g.flight {
-		q := &g.flight[i]
-		if s := &g.state[q.device]; s.flies == q.number {
-			s.flies = 0
-		}
+	for i := range s.batch {
+		q := &s.batch[i]
 		to := protocols.FirstClient + protocols.NodeID(q.device)
 		if q.entry.kind == transaction && g.cfg.Anchored {
 			if anchored {
-				g.env.Send(to, &Inclusion{Number: q.number, Slot: g.slot, Index: uint32(place), Count: uint32(len(g.tree[0])), Path: g.tree.path(place)})
+				g.env.Send(to, &Inclusion{
+					Number: q.number, Slot: s.slot, Index: uint32(place), Count: uint32(len(s.tree[0])),
+					Path: s.tree.path(place),
+				})
 			}
 			place++
 			continue
 		}
 		status, part, rest, ok := nextResult(result)
 		if !ok {
-			break
+			return
 		}
 		g.env.Send(to, &Answer{Number: q.number, Status: status, Result: part})
 		result = rest
 	}
-	clear(g.flight)
-	g.flight = g.flight[:0]
-	g.pump()
-}
-
-// tap is the Env of the inner client: its results are those of the gateway's requests.
-type tap struct {
-	protocols.Env
-	g *Gateway
-}
-
-func (t *tap) Complete(c protocols.Completion) {
-	if g := t.g; g.OnCommit != nil {
-		g.OnCommit(c.View, g.transactions)
-	}
-	t.g.completed(c.Result)
-}
-
-func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.g} }
-
-// QueueDelay implements protocols.QueueEnv.
-func (t *tap) QueueDelay(to protocols.NodeID) time.Duration {
-	return protocols.QueueDelay(t.Env, to)
 }

@@ -79,7 +79,7 @@ func (l *Ledger) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigChec
 	if !bytes.HasPrefix(op, []byte(magic)) {
 		return l.Application.Checks(dst, op)
 	}
-	list, _ := entries(op)
+	list, _ := l.cfg.decode(op)
 	dst = slices.Grow(dst, len(list))
 	for i := range list {
 		e := &list[i]
@@ -102,7 +102,7 @@ func (l *Ledger) Apply(op []byte, verify protocols.Verify) []byte {
 	if !bytes.HasPrefix(op, []byte(magic)) {
 		return l.Application.Apply(op, verify)
 	}
-	list, ok := entries(op)
+	list, ok := l.cfg.decode(op)
 	if !ok {
 		return nil
 	}

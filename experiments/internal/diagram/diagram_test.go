@@ -225,7 +225,7 @@ func TestTextIsEscaped(t *testing.T) {
 }
 
 func TestNodeNamesRoundTrip(t *testing.T) {
-	for _, name := range []string{"3", "c2", "g1", "a0", "m7", "source", "registrar"} {
+	for _, name := range []string{"3", "c2", "g1", "g0.0", "g1.7", "a0", "m7", "source", "registrar"} {
 		require.Equal(t, name, shortName(nodeIDs(name)[0]))
 	}
 }

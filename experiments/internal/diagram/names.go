@@ -49,6 +49,13 @@ func nodeIDs(name string) []protocols.NodeID {
 			return []protocols.NodeID{protocols.FirstAgent + protocols.NodeID(n)}
 		}
 	}
+	if prefix, digits, ok := strings.Cut(name, "."); ok { // one client of a gateway with the option edge
+		index, ok := scenario.Node(prefix).Gateway()
+		ids := (&gateway.Options{Edge: true}).IDs(index)
+		if k, err := strconv.Atoi(digits); ok && err == nil && k >= 0 && k < len(ids) {
+			return ids[k : k+1]
+		}
+	}
 	var node scenario.Node
 	if node.ParseScalar(name) != nil {
 		return nil
@@ -58,13 +65,15 @@ func nodeIDs(name string) []protocols.NodeID {
 
 // longName returns the label of a node's line, such as "replica 2" or "client c0".
 func longName(id protocols.NodeID) string {
-	switch {
+	switch index, client := gateway.Locate(id); {
 	case id == scenario.SourceID:
 		return "source"
 	case id == scenario.RegistrarID:
 		return "registrar"
 	case id >= scenario.FirstMember:
 		return fmt.Sprintf("member m%d", id-scenario.FirstMember)
+	case index >= 0 && index < gateway.MaxCount && id != gateway.First+protocols.NodeID(index):
+		return fmt.Sprintf("gateway g%d.%d", index, client)
 	case id.IsClient() && id >= gateway.First:
 		return fmt.Sprintf("gateway g%d", id-gateway.First)
 	}

@@ -94,7 +94,11 @@ func (a *Attacks) Roles(s *scenario.Scenario, beside func(replica protocols.Node
 		}
 		var peers protocols.Group
 		for _, n := range adv.Nodes {
-			peers = append(peers, n.IDs()...)
+			if g, ok := n.Gateway(); ok {
+				peers = append(peers, s.GatewayIDs(g)...)
+			} else {
+				peers = append(peers, n.IDs()...)
+			}
 		}
 		for _, id := range peers {
 			roles = append(roles, Role{id, id, attack, adv.Options.Resolved, peers})
