@@ -11,8 +11,8 @@ import (
 	"github.com/edgebft/edgebft/protocols/pbft"
 )
 
-// Attacks returns the attacks of section VI of the paper that nodes carry out. Faulty clients take part by sending
-// invalid authenticators to some nodes, which a generic attack covers.
+// Attacks returns the attacks of section VI of the paper that nodes carry out, and one on the option "edge". Faulty
+// clients take part by sending invalid authenticators to some nodes (client attack few-nodes).
 func Attacks() []protocols.Attack {
 	attack := func(name, doc string, second bool, options ...protocols.Option) protocols.Attack {
 		return adversary.Own(name, doc, append(options,
@@ -101,6 +101,7 @@ func Attacks() []protocols.Attack {
 				})
 			},
 		},
+		withholdBodiesAttack(),
 	}
 }
 
@@ -189,7 +190,7 @@ func (w *worstAttack) Timeout(a *adversary.Actor, arg uint64) {
 func (w *worstAttack) Send(a *adversary.Actor, e protocols.Env, to protocols.Group, m protocols.WireMessage) {
 	k := e.Lane() - laneFirstInstance
 	switch p, proposes := m.(*pbft.PrePrepare); {
-	case m.Tag() == TagPropagate && !w.propagates, k >= 0 && w.isWorstAttack2 == (k > 0):
+	case (m.Tag() == TagPropagate || m.Tag() == tagAnnounce) && !w.propagates, k >= 0 && w.isWorstAttack2 == (k > 0):
 	case k == 0 && proposes:
 		if len(w.heldProposals) < maxHeldProposals {
 			w.heldProposals = append(w.heldProposals, heldProposal{e, slices.Clone(to), p})

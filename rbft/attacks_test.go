@@ -17,7 +17,7 @@ import (
 // attackers returns colluding adversaries that run the named attack on the given nodes.
 func attackers(t *testing.T, f int, name string, set map[string]int64, who ...protocols.NodeID) map[protocols.NodeID]protocols.Adversary {
 	m := make(map[protocols.NodeID]protocols.Adversary)
-	for _, a := range Attacks() {
+	for _, a := range append(Attacks(), Protocol().ClientAttacks...) {
 		if a.Name != name {
 			continue
 		}

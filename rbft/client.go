@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -22,6 +23,8 @@ type client struct {
 	cfg    *protocols.Config
 	env    protocols.Env
 	quorum int
+	// singleMAC is set if each copy of a request carries only its receiver's MAC (option edge).
+	singleMAC bool
 
 	timeout, maxTimeout time.Duration // options client_timeout and client_timeout_max
 	minLatency          time.Duration // lowest latency of any request; 0 before the first reply
@@ -66,8 +69,8 @@ func newClient(c *protocols.Config) *client {
 	timeout := c.Options.Duration("client_timeout")
 	return &client{
 		cfg: c, quorum: protocols.WeakQuorum(c.F), openRequests: make(map[uint64]*openRequest),
-		openRequestLimit: initialOpenRequestLimit,
-		timeout:          timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
+		openRequestLimit: initialOpenRequestLimit, singleMAC: edge.On(c.Options),
+		timeout: timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
 	}
 }
 
@@ -108,10 +111,28 @@ func (x *client) sendQueued() {
 		x.queue = x.queue[1:]
 		t := q.message.Request.Timestamp
 		x.openRequests[t], q.sentAt = q, x.env.Now()
-		x.env.Multicast(x.cfg.Replicas, q.message)
+		x.sendRequest(x.cfg.Replicas, q.message)
 		q.retry = x.takeRetryTimer()
 		q.retry.Start(t, protocols.Nobody, smr.SendTime(len(q.message.Request.Op)))
 	}
+}
+
+func (x *client) sendRequest(to protocols.Group, m *Signed) {
+	if !x.singleMAC {
+		x.env.Multicast(to, m)
+		return
+	}
+	for _, node := range to {
+		x.env.Send(node, x.copyFor(node, m))
+	}
+}
+
+// copyFor returns a request in the form that is sent to one node.
+func (x *client) copyFor(node protocols.NodeID, m *Signed) *Signed {
+	if !x.singleMAC {
+		return m
+	}
+	return &Signed{Request: m.Request, MACs: m.MACs[int(node)*protocols.MACSize:][:protocols.MACSize]}
 }
 
 // takeRetryTimer returns the most recently released retry timer, or a new one if all are in use.
@@ -138,7 +159,7 @@ func (x *client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 	case *probe.Busy:
 		if q := x.openRequests[m.Timestamp]; q != nil && q.retry.OnBusy(e.From, m) {
 			q.retransmissions++
-			x.env.Send(e.From, q.message)
+			x.env.Send(e.From, x.copyFor(e.From, q.message))
 		}
 	}
 }
@@ -205,7 +226,7 @@ func (x *client) Timeout(t protocols.Timer) {
 	if oldest := x.openRequests[x.oldestOpenTimestamp]; oldest == nil || !q.retry.Postpone(oldest.retry) {
 		if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
 			q.retransmissions++
-			x.env.Multicast(to, q.message)
+			x.sendRequest(to, q.message)
 		}
 	}
 	if !q.timedOut && q.retry.Unanswered() {

@@ -128,6 +128,32 @@
 //   - A client with several requests to make starts with one open request, and adapts that limit (type client). While
 //     no node answers its probes, it probes only for its oldest request.
 //
+// # The option edge
+//
+// The option saves airtime on a shared channel. Quorums, signatures, logs and the monitor's tests are unchanged.
+//
+// ANNOUNCE replaces PROPAGATE (announce.go). It lists clients and timestamps, with one digest over the requests'
+// digests. The receiver counts it as a PROPAGATE only if the bodies that it has verified itself give that digest. So
+// decision 1 still holds: a ready request is stored locally, and f other nodes have vouched for exactly that body.
+//
+//   - A node that lacks an announced body waits for the client's copy, for at most half the usual latency (bodyWait).
+//     It then sends WANT-BODIES to each of the first f+1 announcers. One of these is correct, so a request that one
+//     correct node holds reaches all, and withholding gains nothing. Lost messages are recovered as in decision 14.
+//   - If the digests differ, the nodes compare full identifiers. A client that has signed two bodies for one timestamp
+//     gets PROPAGATE from then on, so it cannot keep spoiling the groups of other clients.
+//   - A peer can make a node hold 64 announcements of 256 keys, and send it each body and identifier once.
+//   - A faulty client can delay one instance by that wait and a round trip: it omits the primary, or all other correct
+//     nodes. So after one slow latency window, nodes use PROPAGATE to and from the master's primary for four windows,
+//     at most 64 periods. The second window, which decides the vote (decision 18), is then free of that delay. A
+//     delayed backup is not protected in this way, and relaxes the master's latency limits accordingly.
+//
+// Each copy of REQUEST has only its receiver's MAC. No node checks or forwards another node's MAC, so nothing is lost.
+// Nodes accept both forms, with and without the option.
+//
+// All instances multiply batch_max and divide pipeline by f, at most by 4. PBFT is safe with any values.
+//
+// # Limitations
+//
 // Not implemented: separate network interfaces (hosts give each peer its own queue and budget instead), and changing
 // which instance is the master.
 package rbft

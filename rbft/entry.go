@@ -81,7 +81,8 @@ func Options() []protocols.Option {
 			Tune: []int64{ms / 20, ms, 5 * ms},
 			Doc:  "how long requests are collected for one PROPAGATE; under load, up to a 32nd of the request latency",
 		},
-		edge.Option("nodes propagate digests, and fetch only missing bodies"),
+		edge.Option("nodes announce requests and fetch only missing bodies, a request carries one MAC, and " +
+			"batch_max is multiplied and pipeline divided by f, at most by 4"),
 	}...)
 }
 
@@ -100,6 +101,9 @@ func pbftConfig(c *protocols.Config) *protocols.Config {
 	return &in
 }
 
+// maxBatchFactor bounds the factor by which the option "edge" enlarges batches and shortens the pipeline.
+const maxBatchFactor = 4
+
 // ordererConfig returns the configuration of an instance's orderer.
 func ordererConfig(c *protocols.Config, instance int) pbft.OrdererConfig {
 	oc := pbft.Configure(pbftConfig(c))
@@ -108,6 +112,11 @@ func ordererConfig(c *protocols.Config, instance int) pbft.OrdererConfig {
 	// Disable the orderer's limits on pending requests, because it must not drop any request that is dispatched to it.
 	// The propagation lane already enforces one limit for all instances.
 	oc.PendingMax, oc.PendingPerClient = 1<<30, 1<<30
+	if edge.On(c.Options) {
+		// The votes for one slot in every instance grow with n³. The number of requests in flight stays about the same.
+		factor := max(1, min(c.F, maxBatchFactor, oc.Pipeline, pbft.MaxBatch/oc.BatchMax))
+		oc.BatchMax, oc.Pipeline = oc.BatchMax*factor, (oc.Pipeline+factor-1)/factor
+	}
 	return oc
 }
 
@@ -118,17 +127,18 @@ func Protocol() protocols.Entry {
 		Paper:      "Aublin, Ben Mokhtar, Quéma: RBFT: Redundant Byzantine Fault Tolerance, ICDCS 2013",
 		Replicas:   func(f int) int { return 3*f + 1 },
 		FaultModel: protocols.Byzantine, Finality: protocols.Immediate, Complete: true,
-		Throughput:  protocols.ThroughputShare{AfterGST: 60, Byzantine: 30},
-		Hosts:       protocols.OnSimulator | protocols.OnTCP,
-		Lanes:       laneNames,
-		Outstanding: Outstanding,
-		Options:     Options(),
-		Messages:    Messages,
-		Points:      failpoints(),
-		Observers:   observers,
-		Attacks:     Attacks(),
-		NewReplica:  newReplica,
-		NewClient:   func(c *protocols.Config) protocols.Client { return newClient(c) },
+		Throughput:    protocols.ThroughputShare{AfterGST: 60, Byzantine: 30},
+		Hosts:         protocols.OnSimulator | protocols.OnTCP,
+		Lanes:         laneNames,
+		Outstanding:   Outstanding,
+		Options:       Options(),
+		Messages:      Messages,
+		Points:        failpoints(),
+		Observers:     observers,
+		Attacks:       Attacks(),
+		ClientAttacks: []protocols.Attack{fewNodesAttack()},
+		NewReplica:    newReplica,
+		NewClient:     func(c *protocols.Config) protocols.Client { return newClient(c) },
 	}
 }
 

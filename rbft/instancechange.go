@@ -144,6 +144,7 @@ func (x *monitor) changeView(cpi uint64) {
 		x.view.failedViews = min(x.view.failedViews+1, 32)
 	}
 	x.votes.advanceToView(cpi)
+	x.suspendAnnounce(0)
 	x.env.Emit(protocols.Event{
 		Kind: protocols.EventProtocol, View: cpi, Peer: primary(x.cfg, 0, cpi), Note: NoteChange,
 	})

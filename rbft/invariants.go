@@ -89,6 +89,10 @@ func (x *justificationChecker) Sent(at protocols.Time, node protocols.NodeID, _ 
 		for i := range m.Requests {
 			x.recordPropagate(m.Requests[i].Key(), node)
 		}
+	case *announce:
+		for _, k := range unpackKeys(m.Keys) {
+			x.recordPropagate(k, node)
+		}
 	case *Have:
 		for _, id := range m.Idents {
 			x.recordPropagate(id.key(), node)

@@ -104,6 +104,11 @@ type (
 	// throttlePost (monitoring to propagation) pauses the intake of client requests while execution lags, or resumes
 	// it.
 	throttlePost struct{ throttled bool }
+	// slowMasterPost (monitoring to propagation) suspends ANNOUNCE to and from the master's primary until a given time.
+	slowMasterPost struct {
+		primary protocols.NodeID
+		until   protocols.Time
+	}
 	// snapshotSavedPost (execution to propagation and master) reports that the state at this slot is durable.
 	snapshotSavedPost struct{ slot uint64 }
 	// restoredPost (execution to propagation, monitoring and instances) carries the executed requests from the client
@@ -165,6 +170,7 @@ func (*fetchFailedPost) Tag() protocols.Tag         { return 0 }
 func (*checkpointPost) Tag() protocols.Tag          { return 0 }
 func (*executedPost) Tag() protocols.Tag            { return 0 }
 func (*throttlePost) Tag() protocols.Tag            { return 0 }
+func (*slowMasterPost) Tag() protocols.Tag          { return 0 }
 func (*snapshotSavedPost) Tag() protocols.Tag       { return 0 }
 func (*restoredPost) Tag() protocols.Tag            { return 0 }
 func (*prunePost) Tag() protocols.Tag               { return 0 }

@@ -5,6 +5,7 @@ package rbft
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -87,6 +88,9 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 		return
 	}
 	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille
+	if slow {
+		x.suspendAnnounce(max(x.announceSuspendedUntil, now.Add(min(4*now.Sub(l.start), 64*x.limits.period))))
+	}
 	if slow && l.wasSlow {
 		x.suspect(why)
 		// A client with few requests takes long to fill a latency window. Keep voting against the master until the next
@@ -100,6 +104,15 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	l.wasSlow, l.start = slow, now
 	l.current, l.previous = l.previous, l.current
 	clear(l.current)
+}
+
+// suspendAnnounce makes this node exchange full bodies with the master's primary until the given time. A master that is
+// slow only because faulty clients make nodes fetch bodies then passes the next latency window.
+func (x *monitor) suspendAnnounce(until protocols.Time) {
+	if edge.On(x.cfg.Options) && until != x.announceSuspendedUntil {
+		x.announceSuspendedUntil = until
+		x.env.Post(lanePropagation, &slowMasterPost{primary(x.cfg, 0, x.votes.view), until})
+	}
 }
 
 // checkRequestAges suspects the master if a request has waited longer than its latency limit (Λ). Only requests that a

@@ -79,10 +79,14 @@ func rbftMessageTypes() []protocols.MessageType {
 			// signature.
 			Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				s := m.(*Signed)
-				return append(dst, protocols.Part{
+				p := protocols.Part{
 					Kind: protocols.PartMAC, Signer: s.Request.Client, Path: e.Path, Type: TagSigned,
 					Digest: s.digest(h), Proof: s.MACs,
-				})
+				}
+				if len(s.MACs) == protocols.MACSize { // only the receiver's MAC
+					p.Size = 1
+				}
+				return append(dst, p)
 			},
 			Likely: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 				return append(dst, signaturePart(h, e.Path, &m.(*Signed).Request))
@@ -162,6 +166,27 @@ func rbftMessageTypes() []protocols.MessageType {
 			Mutations: []protocols.Mutation{
 				{Name: "again", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Again = !h.Again })},
 				{Name: "digest", Apply: mutate(func(h *Have, _ *rand.Rand) { h.Idents = corruptDigests(h.Idents) })},
+			},
+		},
+		{
+			Tag: tagAnnounce, Name: "ANNOUNCE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
+			New:   func() protocols.WireMessage { return new(announce) },
+			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.Digest(m.(*announce).Digest) },
+			Once:  noEquivocationCheck,
+			Questions: func(m protocols.WireMessage, _ int) []protocols.Question {
+				return []protocols.Question{{Message: &wantBodies{Keys: m.(*announce).Keys}}}
+			},
+			Mutations: []protocols.Mutation{
+				{Name: "digest", Apply: mutate(func(a *announce, _ *rand.Rand) { a.Digest[0] ^= 1 })},
+				{Name: "timestamp+1", Apply: mutate(func(a *announce, _ *rand.Rand) { a.Keys = shiftTimestamps(a.Keys, 1) })},
+				{Name: "size", Apply: mutate(func(a *announce, _ *rand.Rand) { a.MaxBytes = ^a.MaxBytes })},
+			},
+		},
+		{
+			Tag: tagWantBodies, Name: "WANT-BODIES", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
+			New: func() protocols.WireMessage { return new(wantBodies) },
+			Mutations: []protocols.Mutation{
+				{Name: "timestamp+1", Apply: mutate(func(w *wantBodies, _ *rand.Rand) { w.Keys = shiftTimestamps(w.Keys, 1) })},
 			},
 		},
 		{

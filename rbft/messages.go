@@ -11,6 +11,8 @@ package rbft
 //msgp:tuple Have
 //msgp:tuple Fetch
 //msgp:tuple query
+//msgp:tuple announce
+//msgp:tuple wantBodies
 //msgp:tuple InstanceChange
 //msgp:tuple BodiesRecord
 //msgp:tuple VoteRecord
@@ -33,6 +35,8 @@ const (
 	TagInstanceChange protocols.Tag = 0x0503
 	TagHave           protocols.Tag = 0x0504
 	tagQuery          protocols.Tag = 0x0505
+	tagAnnounce       protocols.Tag = 0x0506
+	tagWantBodies     protocols.Tag = 0x0507
 	TagBodies         protocols.Tag = 0x0510
 	TagVote           protocols.Tag = 0x0511
 	TagOrdered        protocols.Tag = 0x0512
@@ -64,7 +68,8 @@ func (i Ident) request() protocols.Request {
 }
 
 // Signed (REQUEST) is a client's signed request with a MAC for each node. The MACs also cover the signature, so a node
-// can reject a forged request without verifying its signature.
+// can reject a forged request without verifying its signature. With the option "edge", each copy has only the MAC for
+// its receiver.
 type Signed struct {
 	Request protocols.Request
 	MACs    []byte `msg:",zerocopy,limit=262144"`
@@ -104,6 +109,18 @@ type Fetch struct {
 // empty.
 type query struct {
 	Idents []Ident `msg:",limit=4096"`
+}
+
+// announce (ANNOUNCE) lists requests that its sender has verified and supplies on demand.
+type announce struct {
+	Keys     []int64          `msg:",limit=512"` // see packKeys
+	Digest   protocols.Digest // digest of the requests' digests
+	MaxBytes uint32           // size of the largest operation
+}
+
+// wantBodies (WANT-BODIES) asks for requests that the receiver has announced. The answer is a PROPAGATE.
+type wantBodies struct {
+	Keys []int64 `msg:",limit=512"` // see packKeys
 }
 
 // InstanceChange (INSTANCE_CHANGE) is a vote to leave view CPI, the paper's instance change counter. If the flag Again
@@ -161,6 +178,12 @@ func (*Fetch) Tag() protocols.Tag { return TagFetch }
 
 // Tag implements protocols.Message.
 func (*query) Tag() protocols.Tag { return tagQuery }
+
+// Tag implements protocols.Message.
+func (*announce) Tag() protocols.Tag { return tagAnnounce }
+
+// Tag implements protocols.Message.
+func (*wantBodies) Tag() protocols.Tag { return tagWantBodies }
 
 // Tag implements protocols.Message.
 func (*InstanceChange) Tag() protocols.Tag { return TagInstanceChange }

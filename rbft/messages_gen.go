@@ -20,10 +20,10 @@ func (z *BodiesRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 1
 	o = append(o, 0x91)
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Requests)))
-	for za0004 := range z.Requests {
-		o, err = z.Requests[za0004].MarshalMsg(o)
+	for za0005 := range z.Requests {
+		o, err = z.Requests[za0005].MarshalMsg(o)
 		if err != nil {
-			err = msgp.WrapError(err, "Requests", za0004)
+			err = msgp.WrapError(err, "Requests", za0005)
 			return
 		}
 	}
@@ -57,10 +57,10 @@ func (z *BodiesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
-	for za0004 := range z.Requests {
-		bts, err = z.Requests[za0004].UnmarshalMsg(bts)
+	for za0005 := range z.Requests {
+		bts, err = z.Requests[za0005].UnmarshalMsg(bts)
 		if err != nil {
-			err = msgp.WrapError(err, "Requests", za0004)
+			err = msgp.WrapError(err, "Requests", za0005)
 			return
 		}
 	}
@@ -71,8 +71,8 @@ func (z *BodiesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *BodiesRecord) Msgsize() (s int) {
 	s = 1 + msgp.ArrayHeaderSize
-	for za0004 := range z.Requests {
-		s += z.Requests[za0004].Msgsize()
+	for za0005 := range z.Requests {
+		s += z.Requests[za0005].Msgsize()
 	}
 	return
 }
@@ -664,6 +664,74 @@ func (z VoteRecord) Msgsize() (s int) {
 }
 
 // MarshalMsg implements msgp.Marshaler
+func (z *announce) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 3
+	o = append(o, 0x93)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Keys)))
+	for za0001 := range z.Keys {
+		o = msgp.AppendInt64(o, z.Keys[za0001])
+	}
+	o = msgp.AppendBytes(o, (z.Digest)[:])
+	o = msgp.AppendUint32(o, z.MaxBytes)
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *announce) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 3 {
+		err = msgp.ArrayError{Wanted: 3, Got: zb0001}
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Keys")
+		return
+	}
+	if zb0002 > 512 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Keys) >= int(zb0002) {
+		z.Keys = (z.Keys)[:zb0002]
+	} else {
+		z.Keys = make([]int64, zb0002)
+	}
+	for za0001 := range z.Keys {
+		z.Keys[za0001], bts, err = msgp.ReadInt64Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Keys", za0001)
+			return
+		}
+	}
+	bts, err = msgp.ReadExactBytes(bts, (z.Digest)[:])
+	if err != nil {
+		err = msgp.WrapError(err, "Digest")
+		return
+	}
+	z.MaxBytes, bts, err = msgp.ReadUint32Bytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "MaxBytes")
+		return
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *announce) Msgsize() (s int) {
+	s = 1 + msgp.ArrayHeaderSize + (len(z.Keys) * (msgp.Int64Size)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint32Size
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
 func (z *query) MarshalMsg(b []byte) (o []byte, err error) {
 	o = msgp.Require(b, z.Msgsize())
 	// array header, size 1
@@ -723,6 +791,62 @@ func (z *query) Msgsize() (s int) {
 	for za0001 := range z.Idents {
 		s += z.Idents[za0001].Msgsize()
 	}
+	return
+}
+
+// MarshalMsg implements msgp.Marshaler
+func (z *wantBodies) MarshalMsg(b []byte) (o []byte, err error) {
+	o = msgp.Require(b, z.Msgsize())
+	// array header, size 1
+	o = append(o, 0x91)
+	o = msgp.AppendArrayHeader(o, uint32(len(z.Keys)))
+	for za0001 := range z.Keys {
+		o = msgp.AppendInt64(o, z.Keys[za0001])
+	}
+	return
+}
+
+// UnmarshalMsg implements msgp.Unmarshaler
+func (z *wantBodies) UnmarshalMsg(bts []byte) (o []byte, err error) {
+	var zb0001 uint32
+	zb0001, bts, err = msgp.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err)
+		return
+	}
+	if zb0001 != 1 {
+		err = msgp.ArrayError{Wanted: 1, Got: zb0001}
+		return
+	}
+	var zb0002 uint32
+	zb0002, bts, err = msgp.ReadArrayHeaderBytes(bts)
+	if err != nil {
+		err = msgp.WrapError(err, "Keys")
+		return
+	}
+	if zb0002 > 512 {
+		err = msgp.ErrLimitExceeded
+		return
+	}
+	if cap(z.Keys) >= int(zb0002) {
+		z.Keys = (z.Keys)[:zb0002]
+	} else {
+		z.Keys = make([]int64, zb0002)
+	}
+	for za0001 := range z.Keys {
+		z.Keys[za0001], bts, err = msgp.ReadInt64Bytes(bts)
+		if err != nil {
+			err = msgp.WrapError(err, "Keys", za0001)
+			return
+		}
+	}
+	o = bts
+	return
+}
+
+// Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
+func (z *wantBodies) Msgsize() (s int) {
+	s = 1 + msgp.ArrayHeaderSize + (len(z.Keys) * (msgp.Int64Size))
 	return
 }
 

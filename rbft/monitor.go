@@ -30,6 +30,8 @@ type monitor struct {
 	// suspectedUntil is the time until which the master counts as suspected. The node keeps its vote for a while after
 	// that time; see clearSuspicion.
 	suspectedUntil protocols.Time
+	// announceSuspendedUntil is the time in the last slowMasterPost.
+	announceSuspendedUntil protocols.Time
 }
 
 // masterLimits are the configured limits that the master instance must meet.

@@ -35,6 +35,9 @@ type poolEntry struct {
 	logged       bool
 	ordered      bool   // the master has ordered the request, and the execution lane needs the body
 	executedSlot uint64 // 0 until the request is executed
+	// wantedBy holds the peers that sent WANT-BODIES for the request, and comparedWith the peers that were sent its
+	// identifier after an ANNOUNCE with a different digest. Both limit a peer to one answer.
+	wantedBy, comparedWith smr.Bitset
 }
 
 func (p *requestPool) get(id Ident) *poolEntry {
@@ -43,6 +46,16 @@ func (p *requestPool) get(id Ident) *poolEntry {
 		q = q.next
 	}
 	return q
+}
+
+// firstWithBody returns the oldest entry for k that has a body, or nil.
+func (p *requestPool) firstWithBody(k protocols.RequestKey) (first *poolEntry) {
+	for q := p.entries[k]; q != nil; q = q.next {
+		if q.body != nil {
+			first = q
+		}
+	}
+	return first
 }
 
 func (p *requestPool) add(id Ident) *poolEntry {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -21,10 +22,11 @@ type propagation struct {
 	durable        bool
 	resendInterval time.Duration // minimum wait for the peers' PROPAGATE messages before a retransmission
 
-	pool   requestPool
-	intake intakeState
-	outbox outbox
-	fetch  fetchState
+	pool          requestPool
+	intake        intakeState
+	outbox        outbox
+	fetch         fetchState
+	announcements announceState
 
 	newlyReady         readyPost      // requests that became ready in the current handler
 	progressReportedAt protocols.Time // time of the last propagationProgressPost
@@ -53,6 +55,7 @@ const (
 	timerPropagate  uint32 = 0x0501
 	timerResendHave uint32 = 0x0502
 	timerIntake     uint32 = 0x0503
+	timerWantBodies uint32 = 0x0504
 
 	// maxRequestsPerPropagate bounds the requests in one PROPAGATE or FETCH-REQUESTS. A PROPAGATE is also sent as soon
 	// as its size reaches maxPropagateBytes.
@@ -80,6 +83,10 @@ func newPropagation(c *protocols.Config) *propagation {
 		outbox:             outbox{minDelay: o.Duration("propagate_delay")},
 		fetch:              fetchState{queries: make(map[Ident]retryState), lastFetchServedAt: make([]protocols.Time, c.N)},
 		badSignatureCounts: make([]uint64, c.N),
+		announcements: announceState{
+			enabled: edge.On(o), maxBodyWait: o.Duration("lambda") / 4, held: make([][]*heldAnnouncement, c.N),
+			askedPeers: make(map[protocols.RequestKey]smr.Bitset), equivocators: make(map[protocols.NodeID]bool),
+		},
 	}
 }
 
@@ -105,6 +112,10 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 	switch m := m.(type) {
 	case *Propagate:
 		x.onPropagate(int(e.From), m)
+	case *announce:
+		x.onAnnounce(int(e.From), m)
+	case *wantBodies:
+		x.onWantBodies(e.From, m)
 	case *Have:
 		x.onHave(int(e.From), m)
 	case *Fetch:
@@ -117,6 +128,7 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onProbe(m.key, m.round)
 	case *requestPost:
 		x.onRequest(m.request)
+		x.announcements.hasNewBody = x.announcements.enabled // even if the request was parked
 	case *missingRequestsPost:
 		x.onMissingRequests(m)
 	case *executedPost:
@@ -128,10 +140,13 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onSnapshotSaved(m.slot)
 	case *restoredPost:
 		x.onRestored(m)
+	case *slowMasterPost:
+		x.announcements.slowMaster = *m
 	case *throttlePost:
 		x.intake.throttled = m.throttled
 		x.admitParked(x.intake.parkedRequests.Len())
 	}
+	x.recheckAnnouncements()
 	x.postReadyRequests()
 }
 
@@ -147,7 +162,10 @@ func (x *propagation) Timeout(t protocols.Timer) {
 	case timerIntake:
 		x.intake.timer = 0
 		x.admitParked(1 + x.intake.targetOpenRequests/8)
+	case timerWantBodies:
+		x.onBodyWaitTimeout(t.Arg)
 	}
+	x.recheckAnnouncements()
 	x.postReadyRequests()
 }
 
@@ -156,6 +174,9 @@ func (x *propagation) Timeout(t protocols.Timer) {
 func (x *propagation) storeVerifiedRequest(id Ident, q *poolEntry, r *protocols.Request) *poolEntry {
 	if q == nil {
 		q = x.pool.add(id)
+	}
+	if x.announcements.enabled {
+		x.noteBody(q)
 	}
 	x.pool.setBody(q, r)
 	q.sentAt, q.retry.lastAttemptAt = x.env.Now(), x.env.Now()
@@ -254,10 +275,14 @@ func (x *propagation) batchDelay() time.Duration {
 func (x *propagation) flushOutbox() {
 	x.env.CancelTimer(x.outbox.timer)
 	x.outbox.timer = 0
-	if len(x.outbox.requests) > 0 {
+	switch {
+	case len(x.outbox.requests) == 0:
+	case x.announcements.enabled:
+		x.sendAnnounce(x.outbox.requests)
+	default:
 		x.env.Multicast(x.peers, &Propagate{Requests: x.outbox.requests})
-		x.outbox.requests, x.outbox.bytes = nil, 0
 	}
+	x.outbox.requests, x.outbox.bytes = nil, 0
 }
 
 // onPropagate handles PROPAGATE (step 2). It records that the sender has each request, and verifies and propagates the

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func startAnnouncingLane(t *testing.T) *testLane[*propagation] {
+	return startLane(t, func(c *protocols.Config) *propagation {
+		x := newPropagation(c)
+		x.announcements.enabled, x.outbox.meanLatency = true, 80*ms
+		return x
+	})
+}
+
+func announceOf(timestamps ...uint64) *announce {
+	var keys []protocols.RequestKey
+	var digests []byte
+	for _, timestamp := range timestamps {
+		id := identOf(timestamp)
+		keys, digests = append(keys, id.key()), append(digests, id.Digest[:]...)
+	}
+	return &announce{Keys: packKeys(keys), Digest: authOf(0).Digest(digests), MaxBytes: 2}
+}
+
+func requestPostOf(timestamp uint64) *requestPost {
+	return &requestPost{&propagateOf(timestamp).Requests[0]}
+}
+
+// secondBodyOf returns a valid request that differs from requestPostOf(timestamp) in its operation.
+func secondBodyOf(timestamp uint64) *requestPost {
+	r, a := &protocols.Request{Client: firstClient, Timestamp: timestamp, Signed: true}, authOf(firstClient)
+	r.Auth = a.Sign(protocols.TagRequest, r.Digest(a))
+	return &requestPost{r}
+}
+
+func TestPackedKeysRoundTrip(t *testing.T) {
+	keys := []protocols.RequestKey{{Client: firstClient + 9, Timestamp: 1<<64 - 1}, {Client: firstClient, Timestamp: 1 << 32}, {}}
+	require.Equal(t, keys, unpackKeys(packKeys(keys)))
+	require.Equal(t, keys[:2], unpackKeys(packKeys(keys)[:5]))
+}
+
+func TestAnnounceCountsOnlyForTheSameBodies(t *testing.T) {
+	one, two, both, throttle := requestPostOf(1), requestPostOf(2), announceOf(1, 2), &throttlePost{true}
+	type steps = []protocols.Message
+	for name, c := range map[string]struct {
+		steps               steps
+		ready, wants, haves int
+	}{
+		"bodies first":       {steps: steps{one, two, both}, ready: 2},
+		"announcement first": {steps: steps{both, two, one}, ready: 2},
+		"parked bodies":      {steps: steps{throttle, one, both, two}, ready: 2},
+		"missing body":       {steps: steps{one, both, both}, wants: 1},
+		"fetched body":       {steps: steps{one, both, propagateOf(2)}, ready: 2},
+		"other body":         {steps: steps{one, secondBodyOf(2), both, both}, haves: 1},
+	} {
+		l := startAnnouncingLane(t)
+		for _, m := range c.steps {
+			if wire, ok := m.(protocols.WireMessage); ok {
+				l.receive(1, wire)
+			} else {
+				l.post(m)
+			}
+		}
+		ready := 0
+		for _, m := range postedTo[*readyPost](l.Host, laneMonitor) {
+			ready += len(m.idents)
+		}
+		require.Equal(t, c.ready, ready, name)
+		l.Advance(l.node, 20*ms)
+		require.Len(t, scripted.Sent[*wantBodies](l.Host), c.wants, name)
+		require.Len(t, scripted.Sent[*Have](l.Host), c.haves, name)
+	}
+}
+
+func TestMissingBodyIsWantedFromAWeakQuorumAfterABoundedWait(t *testing.T) {
+	for _, c := range []struct {
+		size          uint32
+		latency, wait time.Duration
+	}{{2, 80 * ms, 10 * ms}, {20_000, 80 * ms, 24 * ms}, {1<<32 - 1, 80 * ms, 40 * ms}, {2, time.Hour, 250 * ms}} {
+		l, m := startAnnouncingLane(t), announceOf(1)
+		m.MaxBytes, l.node.outbox.meanLatency = c.size, c.latency
+		for _, peer := range l.node.peers {
+			l.receive(peer, m)
+		}
+		l.Advance(l.node, c.wait-1)
+		require.Empty(t, l.Sends, "%+v", c)
+		l.Advance(l.node, 1)
+		require.Len(t, scripted.Sent[*wantBodies](l.Host), 2, "%+v", c)
+	}
+}
+
+func TestWantedBodyIsSentOncePerPeer(t *testing.T) {
+	l := startAnnouncingLane(t)
+	l.post(requestPostOf(1))
+	for _, peer := range []protocols.NodeID{1, 1, 3} {
+		l.receive(peer, &wantBodies{Keys: announceOf(1, 2).Keys})
+	}
+	require.Len(t, scripted.Sent[*Propagate](l.Host), 2)
+}
+
+func TestInventedAnnouncementsAreBoundedPerPeer(t *testing.T) {
+	l := startAnnouncingLane(t)
+	l.receive(1, announceOf(1))
+	keys := make([]protocols.RequestKey, maxRequestsPerPropagate)
+	for round := range uint64(2 * maxHeldAnnouncements) {
+		for i := range keys {
+			keys[i] = protocols.RequestKey{Client: firstClient + protocols.NodeID(i), Timestamp: 2 + round}
+		}
+		l.receive(3, &announce{Keys: packKeys(keys)})
+		l.Advance(l.node, 20*ms)
+	}
+	require.Len(t, l.node.announcements.held[3], maxHeldAnnouncements)
+	require.LessOrEqual(t, len(l.node.announcements.askedPeers), maxOpenQueries)
+	require.Empty(t, l.node.pool.entries)
+	l.post(requestPostOf(1))
+	require.Len(t, postedTo[*readyPost](l.Host, laneMonitor), 1)
+}
+
+func TestEquivocatingClientIsPropagatedInFull(t *testing.T) {
+	l := startAnnouncingLane(t)
+	l.post(requestPostOf(1))
+	l.Advance(l.node, ms)
+	require.Equal(t, announceOf(1), scripted.Sent[*announce](l.Host)[0])
+	l.Sends = nil
+	l.post(secondBodyOf(1))
+	l.post(requestPostOf(2))
+	l.Advance(l.node, ms)
+	require.Empty(t, scripted.Sent[*announce](l.Host))
+	require.Len(t, scripted.Sent[*Propagate](l.Host)[0].Requests, 3)
+}

@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rbft
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+type settings = map[string]int64
+
+func TestEdgeSendsEachBodyOncePerNode(t *testing.T) {
+	w, _ := newCluster(t, cluster.Setup{
+		F: 2, Clients: 1, PerClient: 5, Options: settings{"edge": 1, "propagate_delay": 1},
+		Taps: hookAdversaries(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+			require.Len(t, m.(*Signed).MACs, protocols.MACSize)
+			return m
+		}, firstClient),
+	})
+	w.Finish(t, time.Second)
+	stats := w.Sim.Stats()
+	require.Zero(t, stats.Type("PROPAGATE").Sent)
+	for _, s := range w.Samples {
+		require.Equal(t, 6*cluster.Hop, s.Finished.Sub(s.Sent).Truncate(time.Microsecond))
+	}
+}
+
+func TestSingleMACIsValidOnlyAtItsReceiver(t *testing.T) {
+	for _, node := range protocols.Replicas(4) {
+		l, x := startLane(t, newVerification), &client{singleMAC: true}
+		l.receive(firstClient, x.copyFor(node, withMACs(signedRequest(firstClient, 1))))
+		require.Equal(t, node == 2, len(l.Posts) > 0, "MAC for node %d", node)
+	}
+}
+
+func TestEdgeTradesPipelineForBatchSize(t *testing.T) {
+	for _, c := range []struct{ f, batch, pipeline, wantBatch, wantPipeline int }{
+		{0, 64, 8, 64, 8}, {1, 64, 8, 64, 8}, {3, 64, 8, 192, 3}, {5, 64, 8, 256, 2}, {5, 64, 1, 64, 1}, {5, 2048, 8, 4096, 4},
+	} {
+		o, err := protocols.ResolveOptions(Options(), settings{"edge": 1, "batch_max": int64(c.batch), "pipeline": int64(c.pipeline)})
+		require.NoError(t, err)
+		oc := ordererConfig(&protocols.Config{N: 3*c.f + 1, F: c.f, Options: o}, 0)
+		require.Equal(t, []int{c.wantBatch, c.wantPipeline}, []int{oc.BatchMax, oc.Pipeline}, "%+v", c)
+	}
+}
+
+func TestEdgeReplacesOnlyFaultyPrimaries(t *testing.T) {
+	for name, c := range map[string]struct {
+		attack  string
+		who     protocols.Group
+		set     settings
+		client  settings // options of few-nodes
+		opBytes int
+		changes uint64
+	}{
+		"a client omits the primary":      {"withhold-bodies", protocols.Group{3}, nil, settings{"first": 1, "count": 3}, 0, 0},
+		"the same with large requests":    {"withhold-bodies", protocols.Group{3}, nil, settings{"first": 1, "count": 3}, 8000, 0},
+		"the same with a boosted backup":  {"boost", protocols.Group{1}, nil, settings{"first": 1, "count": 3}, 0, 0},
+		"only the primary has the body":   {"withhold-bodies", protocols.Group{5, 6}, nil, settings{"first": 5, "count": 3}, 8000, 0},
+		"only a faulty node has the body": {"withhold-bodies", protocols.Group{3}, nil, settings{"first": 3}, 0, 0},
+		"worst-attack-1":                  {"worst-attack-1", protocols.Group{3}, nil, settings{"first": 1, "count": 3}, 0, 0},
+		"worst-attack-2":                  {"worst-attack-2", protocols.Group{0}, settings{"propose": 100}, settings{"count": 2}, 0, 1},
+		"an unfair master":                {"unfair-primary", protocols.Group{0}, settings{"client": 2, "by": int64(10 * ms)}, settings{"count": 2}, 0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := len(c.who)
+			liars := attackers(t, f, c.attack, c.set, c.who...)
+			maps.Copy(liars, attackers(t, f, "few-nodes", c.client, firstClient))
+			w, n := newCluster(t, cluster.Setup{
+				F: f, Clients: 3, PerClient: 120, OpBytes: c.opBytes, Liars: liars,
+				Options: settings{"edge": 1, "period": int64(100 * ms)},
+			})
+			w.Finish(t, 2*time.Second+time.Duration(c.changes)*time.Minute)
+			require.Equal(t, c.changes, n.viewByNode[2])
+		})
+	}
+}
