@@ -152,6 +152,8 @@
 //
 // All instances multiply batch_max and divide pipeline by f, at most by 4. PBFT is safe with any values.
 //
+// The f+1 voters of decision 11 include nodes that vote to leave a later view. One of them is still correct.
+//
 // # Limitations
 //
 // Not implemented: separate network interfaces (hosts give each peer its own queue and budget instead), and changing
