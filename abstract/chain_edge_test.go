@@ -33,8 +33,8 @@ func chainTraffic(t *testing.T, clients, each int, options map[string]int64) (se
 func TestEdgeChainSendsFewerBytes(t *testing.T) {
 	_, plain := chainTraffic(t, 64, 2, nil)
 	_, packed := chainTraffic(t, 64, 2, map[string]int64{"edge": 1})
-	require.Zero(t, plain["PACKED-CHAIN"]+plain["SHORT-RESP"]+packed["CHAIN"]+packed["CHAIN-RESP"])
-	require.Less(t, packed["PACKED-CHAIN"], plain["CHAIN"]*2/3)
+	require.Zero(t, plain["packed CHAIN"]+plain["SHORT-RESP"]+packed["CHAIN"]+packed["CHAIN-RESP"])
+	require.Less(t, packed["packed CHAIN"], plain["CHAIN"]*2/3)
 	require.Less(t, packed["SHORT-RESP"], plain["CHAIN-RESP"]*2/3)
 }
 

@@ -170,6 +170,5 @@
 //   - For t >= 5, the primary proposes only full batches while two or more slots are in flight. A primary may choose
 //     its batches, and each commit lets it propose again.
 //
-// Logged digests depend on the option, so an existing cluster may change it only by reconfiguration. Clients do not
-// read it.
+// Logged digests depend on the option, so it cannot change within an epoch. Clients do not read it.
 package xpaxos

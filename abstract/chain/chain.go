@@ -286,7 +286,7 @@ func (c *instance) forward(m *Chain, digest protocols.Digest, others []byte) {
 		}
 		m.MACs = append(m.MACs, own[(t-from)*protocols.MACSize:][:protocols.MACSize]...)
 	}
-	if c.edge {
+	if c.edge && !m.Again && len(m.Init) == 0 {
 		env.Send(protocols.NodeID(from), pack(m))
 	} else {
 		env.Send(protocols.NodeID(from), m)

@@ -17,7 +17,7 @@
 //
 // # The option edge
 //
-// CHAIN is sent as PACKED-CHAIN, which omits the bytes that repeat from one request to the next. The receiver restores
+// CHAIN is sent in packed form, which omits the bytes that repeat from one request to the next. The receiver restores
 // the CHAIN and checks it as usual; the chain authenticator covers the restored requests.
 //
 // RESP is sent as SHORT-RESP. It omits the instance and the timestamp, which the client knows and the MACs still cover,

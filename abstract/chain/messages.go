@@ -176,7 +176,7 @@ func messages() []protocols.MessageType {
 			}}},
 		},
 	}
-	return append(types, packedType(types[0]), shortRespType())
+	return append(types, packedType(types), shortRespType())
 }
 
 func mutate(f func(*Chain, *rand.Rand)) func(protocols.WireMessage, *rand.Rand) protocols.WireMessage {

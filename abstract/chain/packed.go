@@ -23,7 +23,7 @@ const (
 	tagShortResp   protocols.Tag = 0x0433
 )
 
-// packedChain (PACKED-CHAIN) is a shorter encoding of a Chain without Again and Init. ClientMACs and Answers are the
+// packedChain is a shorter encoding of a Chain without Again and Init. ClientMACs and Answers are the
 // concatenations of the items' Request.Auth and Answer, with an equal share for each request.
 type packedChain struct {
 	Instance   uint64
@@ -46,11 +46,8 @@ func (m *packedChain) Brings(dst []protocols.RequestKey) []protocols.RequestKey 
 	return protocols.AppendKeys(dst, m.Requests)
 }
 
-// pack returns the packed form of a CHAIN, or the message itself if it has none.
-func pack(m *Chain) protocols.WireMessage {
-	if m.Again || len(m.Init) > 0 {
-		return m
-	}
+// pack returns the packed form of a CHAIN without Again and Init.
+func pack(m *Chain) *packedChain {
 	p := &packedChain{
 		Instance: m.Instance, Position: m.Position, History: m.History, MACs: m.MACs,
 		Requests: make(edge.Requests, len(m.Items)),
@@ -87,31 +84,20 @@ func unpack(message protocols.Message) *Chain {
 	return m
 }
 
-// packedType derives the table entry of PACKED-CHAIN from that of CHAIN.
-func packedType(plain protocols.MessageType) protocols.MessageType {
-	t := plain
-	t.Tag, t.Name, t.Mutations = tagPackedChain, "PACKED-CHAIN", nil
-	t.New = func() protocols.WireMessage { return new(packedChain) }
+// Unpack implements edge.Packed.
+func (m *packedChain) Unpack() protocols.WireMessage { return unpack(m) }
+
+// packedType derives the table entry of the packed CHAIN from that of CHAIN, which is the first of types.
+func packedType(types []protocols.MessageType) protocols.MessageType {
+	t := edge.Variant(types, func() protocols.WireMessage { return new(packedChain) },
+		func(m protocols.WireMessage) edge.Packed { return pack(m.(*Chain)) })
 	t.Parts = func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m protocols.WireMessage) []protocols.Part {
 		c := unpack(m)
-		dst = plain.Parts(dst, h, e, c)
+		dst = types[0].Parts(dst, h, e, c)
 		for i := range c.Items {
 			m.(*packedChain).Requests[i] = c.Items[i].Request.Request // keeps the cached digest for the handler
 		}
 		return dst
-	}
-	t.Round = func(m protocols.WireMessage) protocols.Round {
-		p := m.(*packedChain)
-		return plain.Round(&Chain{Instance: p.Instance, Position: p.Position})
-	}
-	t.Trace = func(m protocols.WireMessage, h protocols.TraceHash) { plain.Trace(unpack(m), h) }
-	for _, x := range plain.Mutations {
-		t.Mutations = append(t.Mutations, protocols.Mutation{
-			Name: x.Name,
-			Apply: func(m protocols.WireMessage, r *rand.Rand) protocols.WireMessage {
-				return pack(x.Apply(unpack(m), r).(*Chain))
-			},
-		})
 	}
 	return t
 }
@@ -129,7 +115,7 @@ func (*shortResp) Tag() protocols.Tag { return tagShortResp }
 
 func shortRespType() protocols.MessageType {
 	return protocols.MessageType{
-		Tag: tagShortResp, Name: "SHORT-RESP", Class: protocols.ClassClient, Seal: protocols.SealNone,
+		Tag: tagShortResp, Name: "SHORT-RESP", Class: protocols.ClassClient, Seal: protocols.SealNone, Since: edge.WireVersion,
 		New: func() protocols.WireMessage { return new(shortResp) },
 		Round: func(m protocols.WireMessage) protocols.Round {
 			return protocols.Round{Seq: m.(*shortResp).Position, Phase: 9}

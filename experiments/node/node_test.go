@@ -101,18 +101,12 @@ func TestSignatureRuleOfAGeneratedLedgerCannotChange(t *testing.T) {
 
 func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
 	c := newCluster(t, "protocol=rbft")
-	serve := func() error {
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		path := filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile)
-		return node.Serve(ctx, path, node.Catalog(), slog.New(slog.DiscardHandler), new(slog.LevelVar), cancel)
-	}
-	require.NoError(t, serve())
+	require.NoError(t, serveOnce(t, c))
 	data, err := os.ReadFile(c.Path(node.ClusterFile))
 	require.NoError(t, err)
 	edited := strings.Replace(string(data), "batch_digest: 2", "", 1)
 	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), []byte(edited), 0o600))
-	require.ErrorContains(t, serve(), "revert the change")
+	require.ErrorContains(t, serveOnce(t, c), "revert the change")
 
 	old, err := node.LoadCluster(c.Path(node.ClusterFile), node.Catalog())
 	require.NoError(t, err)
@@ -120,6 +114,24 @@ func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
 	data, err = os.ReadFile(c.Path(node.ClusterFile))
 	require.NoError(t, err)
 	require.NotContains(t, string(data), "batch_digest", "older releases reject the key")
+}
+
+func TestOptionEdgeOfAClusterCannotChange(t *testing.T) {
+	c := newCluster(t, "protocol=pbft", "options.edge=true")
+	require.NoError(t, serveOnce(t, c))
+	data, err := os.ReadFile(c.Path(node.ClusterFile))
+	require.NoError(t, err)
+	edited := regexp.MustCompile(`(edge"?: *"?)true`).ReplaceAll(data, []byte("${1}false"))
+	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), edited, 0o600))
+	require.ErrorContains(t, serveOnce(t, c), "options.edge")
+}
+
+// serveOnce starts replica 1, and stops it as soon as it is ready.
+func serveOnce(t *testing.T, c *deploy.Cluster) error {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	path := filepath.Join(c.Path(deploy.ReplicaName(1)), node.NodeFile)
+	return node.Serve(ctx, path, node.Catalog(), slog.New(slog.DiscardHandler), new(slog.LevelVar), cancel)
 }
 
 func TestBadBLSKeys(t *testing.T) {

@@ -161,6 +161,9 @@ func StorageGenesis(x *System) protocols.Digest {
 	if c.BatchDigest == 2 && x.Entry.Name == "rbft" { // with the other digest, logged votes would not match their batches
 		genesis = sha256.Sum256(append([]byte("edgebft/batch digest/2"), genesis[:]...))
 	}
+	if c.Resolved().Edge() { // the option changes batch digests, too
+		genesis = sha256.Sum256(append([]byte("edgebft/option edge"), genesis[:]...))
+	}
 	return c.Restored.genesis(genesis)
 }
 

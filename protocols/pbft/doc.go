@@ -148,8 +148,8 @@
 //
 // # The option edge
 //
-// The option saves airtime on a shared channel, in standalone PBFT and in a Backup. Logged digests depend on it, so an
-// existing cluster may change it only by reconfiguration. Clients do not read it.
+// The option saves airtime on a shared channel, in standalone PBFT and in a Backup. Logged digests depend on it, so it
+// cannot change within an epoch. Clients do not read it.
 //
 //  31. Each backup gets a packed PRE-PREPARE with only its own MAC of each request (proposalFor). It could verify no
 //     other MAC anyway. Unlike in decision 5, the digest omits the authenticators, as in the paper. It still binds all

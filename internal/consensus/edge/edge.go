@@ -3,15 +3,16 @@
 // Package edge holds what the protocols share for the option "edge", which replaces parts of a published message
 // pattern by ones that need less airtime on a shared channel. A protocol declares [Option], reads it with [On], and
 // explains its changes and why they are safe in its package comment.
-//
-// All nodes of an epoch have the same options, and releases without the option refuse it. Message types that are sent
-// only with the option therefore need no wire version.
 package edge
 
 import "github.com/edgebft/edgebft/protocols"
 
 // Name is the name of the option.
 const Name = "edge"
+
+// WireVersion is MessageType.Since of the option's messages. They need it although older releases refuse the option,
+// because a handshake compares all message types of the common version.
+const WireVersion = 3
 
 // Option declares the option. changes lists what it changes in one protocol.
 func Option(changes string) protocols.Option {

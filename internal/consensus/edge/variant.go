@@ -27,7 +27,7 @@ func Variant(
 	base := &types[slices.IndexFunc(types, func(t protocols.MessageType) bool { return t.Tag == tag })]
 	t := protocols.MessageType{
 		Tag: empty().Tag(), Name: "packed " + base.Name, Class: base.Class, Seal: base.Seal, New: empty,
-		Since: 3, // the handshake with an older release compares all types of the older version
+		Since: WireVersion,
 		Trace: func(m wire, h protocols.TraceHash) { base.Trace(unpack(m), h) },
 		Parts: func(dst []protocols.Part, h protocols.Hasher, e *protocols.Envelope, m wire) []protocols.Part {
 			return base.Parts(dst, h, e, unpack(m))

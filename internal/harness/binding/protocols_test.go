@@ -86,7 +86,7 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 				schedules{protocol: name, strategy: "members", seeds: 3})
 		}
 	}
-	for _, name := range []string{"pbft", "rbft", "xpaxos"} {
+	for _, name := range []string{"chain", "pbft", "rbft", "xpaxos"} {
 		cases[name] = append(cases[name], schedules{protocol: name, option: "edge=true", seeds: 20})
 	}
 	coverage, ran := NewCoverage(nil), 0
