@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/abstract/chain"
 	"github.com/edgebft/edgebft/netsim"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -45,6 +46,31 @@ func TestEdgeChainAnnouncesFewerCheckpointsOnlyUnderLoad(t *testing.T) {
 	require.EqualValues(t, all, light["CHECKPOINT"])
 	loaded, _ := chainTraffic(t, 256, requests/256, options)
 	require.Less(t, loaded["CHECKPOINT"], uint64(all/3))
+}
+
+func TestEdgeChainStabilizesTheLastCheckpointOfABurst(t *testing.T) {
+	for _, clients := range []int{200, 204} {
+		w := newTestCluster(t, setup{
+			Entry: chainBackup(), Clients: clients, PerClient: 1, Options: map[string]int64{"edge": 1, "checkpoint": 4},
+		})
+		require.NoError(t, w.Sim.Run(protocols.Time(time.Second)))
+		require.EqualValues(t, clients, w.replica(3).Stable())
+	}
+}
+
+func TestChainDropsOversizedAnswers(t *testing.T) {
+	head := hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if c, ok := m.(*chain.Chain); ok {
+			c.Items[0].Answer = make([]byte, 128<<10) // the most that decodes
+		}
+		return m
+	})
+	w := newTestCluster(t, setup{
+		Entry: chainBackup(), Clients: 1, PerClient: 1, Liars: adversaries{0: head},
+		Config: func(c *netsim.Config) { c.Wire = true },
+	})
+	w.finish(t, time.Minute)
+	require.Zero(t, w.Sim.Stats().Nodes[3].Received[protocols.ClassOrder].Bytes/(128<<10))
 }
 
 func TestEdgeChainAbortsIfTheHeadAnnouncesCheckpointsSelectively(t *testing.T) {

@@ -156,6 +156,7 @@ func (x *Replica) advanceStableCheckpoint() {
 		x.log(&StableRecord{Position: position})
 		x.markStable(position, false)
 		x.journalCheckpoint(x.history.lastStable().executedCount, x.history.lastStable().State)
+		x.announceNewest()
 		x.admitNextGroup()
 		if x.deferred.len() > 0 {
 			x.retryDeferred()

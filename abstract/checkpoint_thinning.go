@@ -25,12 +25,20 @@ func (x *Replica) shouldAnnounce(position uint64) bool {
 	}
 }
 
-// announceLate announces a checkpoint that this replica took before replica 0's CHECKPOINT for it arrived.
+// announceLate announces a checkpoint that replica 0 selected after this replica had taken it.
 func (x *Replica) announceLate(position uint64) {
 	if !x.thinsCheckpoints() || position <= x.checkpoints.announcedPosition {
 		return
 	}
 	if own := x.history.checkpointAt(position); own != nil {
 		x.announceCheckpoint(own.Mark)
+	}
+}
+
+// announceNewest makes replica 0 announce its newest checkpoint once no announcement is in flight. The last checkpoints
+// of a burst would otherwise stay unstable until more requests arrive.
+func (x *Replica) announceNewest() {
+	if x.env.Self() == 0 && !x.wal.replaying && x.Stable() >= x.checkpoints.announcedPosition {
+		x.announceLate(x.history.checkpoints[len(x.history.checkpoints)-1].Position)
 	}
 }

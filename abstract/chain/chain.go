@@ -238,6 +238,10 @@ func (c *instance) check(m *Chain, digest protocols.Digest, self int) (rest []by
 			len(r.Auth) != max(0, c.f+1-self)*protocols.MACSize {
 			return nil, false
 		}
+		// An oversized Answer would make this replica send a message that its receiver cannot decode.
+		if len(m.Items[i].Answer) > c.f*protocols.MACSize {
+			return nil, false
+		}
 	}
 	return m.MACs[mine:], true
 }
