@@ -230,13 +230,18 @@ func (x *propagation) sendWantBodies(peer int, keys []protocols.RequestKey) {
 	}
 }
 
-// onWantBodies handles WANT-BODIES. A peer gets each body at most once in this way, as in the published protocol.
+// onWantBodies handles WANT-BODIES. A peer gets each body at most once in this way, as in the published protocol, so
+// the answer needs no budget. The peer does not ask again.
 func (x *propagation) onWantBodies(from protocols.NodeID, m *wantBodies) {
-	var idents []Ident
-	for _, k := range unpackKeys(m.Keys) {
-		if q := x.pool.firstWithBody(k); q != nil && q.wantedBy.Add(int(from)) {
-			idents = append(idents, q.id)
+	var bodies []protocols.Request
+	keys, size := unpackKeys(m.Keys), 0
+	for i, k := range keys {
+		if q := x.pool.firstWithBody(k); x.announcements.enabled && q != nil && q.wantedBy.Add(int(from)) {
+			bodies, size = append(bodies, *q.body), size+len(q.body.Op)
+		}
+		if len(bodies) > 0 && (size >= maxPropagateBytes || i == len(keys)-1) {
+			x.env.Send(from, &Propagate{Requests: bodies})
+			bodies, size = nil, 0
 		}
 	}
-	x.sendBodies(from, idents)
 }

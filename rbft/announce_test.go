@@ -106,6 +106,17 @@ func TestWantedBodyIsSentOncePerPeer(t *testing.T) {
 	require.Len(t, scripted.Sent[*Propagate](l.Host), 2)
 }
 
+func TestAllWantedBodiesAreSentWhateverTheirSize(t *testing.T) {
+	l, a := startAnnouncingLane(t), authOf(firstClient)
+	for timestamp := range uint64(3) {
+		r := &protocols.Request{Client: firstClient, Timestamp: 1 + timestamp, Op: make([]byte, 600<<10), Signed: true}
+		r.Auth = a.Sign(protocols.TagRequest, r.Digest(a))
+		l.post(&requestPost{r})
+	}
+	l.receive(1, &wantBodies{Keys: announceOf(1, 2, 3).Keys})
+	require.Len(t, scripted.Sent[*Propagate](l.Host), 3)
+}
+
 func TestInventedAnnouncementsAreBoundedPerPeer(t *testing.T) {
 	l := startAnnouncingLane(t)
 	l.receive(1, announceOf(1))

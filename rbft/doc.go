@@ -70,7 +70,7 @@
 //     its accomplices may stop answering clients. The rule lets f Byzantine nodes and one correct node that wrongly
 //     suspects the master force instance changes, but each change doubles the timeout. A node that no longer suspects
 //     the master withdraws its vote, unless another node has already left the view: that node may have counted the vote
-//     and cannot return.
+//     and cannot return. Votes to leave a later view count among the f+1, because such a node repeats no other.
 //  12. A node prunes the body of an executed request after two stable checkpoints. A node that needs a body which all
 //     others have pruned fetches the recently executed batches, or else a snapshot.
 //  13. Disk loss affects all instances: the execution lane logs the loss, then each instance resumes as a PBFT learner.
@@ -146,13 +146,13 @@
 //     nodes. So after one slow latency window, nodes use PROPAGATE to and from the master's primary for four windows,
 //     at most 64 periods. The second window, which decides the vote (decision 18), is then free of that delay. A
 //     delayed backup is not protected in this way, and relaxes the master's latency limits accordingly.
+//   - A missing body holds back its whole group. A faulty client that sends each node other requests can thus add the
+//     same delay to all instances, which causes no vote.
 //
 // Each copy of REQUEST has only its receiver's MAC. No node checks or forwards another node's MAC, so nothing is lost.
 // Nodes accept both forms, with and without the option.
 //
 // All instances multiply batch_max and divide pipeline by f, at most by 4. PBFT is safe with any values.
-//
-// The f+1 voters of decision 11 include nodes that vote to leave a later view. One of them is still correct.
 //
 // # Limitations
 //

@@ -85,7 +85,6 @@ func TestEdgeReplacesOnlyFaultyPrimaries(t *testing.T) {
 // Node 1 is alone in view 1, and node 3 needs this idle node's vote to follow it.
 func TestIdleNodeJoinsVotersOfDifferentViews(t *testing.T) {
 	l := startLane(t, newMonitor)
-	l.node.votes.countsLaterViews = true
 	for range 25 {
 		l.receive(1, &InstanceChange{CPI: 1})
 		l.receive(3, &InstanceChange{CPI: 0})

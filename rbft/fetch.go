@@ -227,24 +227,19 @@ func (x *propagation) onFetch(from protocols.NodeID, m *Fetch) {
 		return
 	}
 	x.fetch.lastFetchServedAt[from] = now
-	x.sendBodies(from, m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)])
-}
-
-// sendBodies sends a peer the bodies that it has requested, as far as its budget allows.
-func (x *propagation) sendBodies(to protocols.NodeID, idents []Ident) {
 	var out []protocols.Request
 	size := 0
-	for _, id := range idents {
+	for _, id := range m.Idents[:min(len(m.Idents), maxRequestsPerPropagate)] {
 		if q := x.pool.get(id); q != nil && q.body != nil {
 			if size += len(q.body.Op) + len(q.body.Auth); len(out) > 0 && size > 16*maxPropagateBytes {
 				break
 			}
-			if x.fetch.responseBudget.Allow(to, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
+			if x.fetch.responseBudget.Allow(from, budget.Of(TagPropagate, q.id.Digest), q.body.Msgsize()) {
 				out = append(out, *q.body)
 			}
 		}
 	}
 	if len(out) > 0 {
-		x.env.Send(to, &Propagate{Requests: out})
+		x.env.Send(from, &Propagate{Requests: out})
 	}
 }

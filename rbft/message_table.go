@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/consensus/vouch"
 	"github.com/edgebft/edgebft/protocols"
@@ -170,6 +171,7 @@ func rbftMessageTypes() []protocols.MessageType {
 		},
 		{
 			Tag: tagAnnounce, Name: "ANNOUNCE", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
+			Since: edge.WireVersion,
 			New:   func() protocols.WireMessage { return new(announce) },
 			Trace: func(m protocols.WireMessage, t protocols.TraceHash) { t.Digest(m.(*announce).Digest) },
 			Once:  noEquivocationCheck,
@@ -184,7 +186,8 @@ func rbftMessageTypes() []protocols.MessageType {
 		},
 		{
 			Tag: tagWantBodies, Name: "WANT-BODIES", Class: protocols.ClassGossip, Seal: protocols.SealMAC, Lane: fixedLane(lanePropagation),
-			New: func() protocols.WireMessage { return new(wantBodies) },
+			Since: edge.WireVersion,
+			New:   func() protocols.WireMessage { return new(wantBodies) },
 			Mutations: []protocols.Mutation{
 				{Name: "timestamp+1", Apply: mutate(func(w *wantBodies, _ *rand.Rand) { w.Keys = shiftTimestamps(w.Keys, 1) })},
 			},

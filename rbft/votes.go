@@ -5,7 +5,6 @@ package rbft
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -19,8 +18,6 @@ type instanceChangeVotes struct {
 	// durable is set if the option "log" enables the write-ahead log.
 	durable                bool
 	resendInterval, expiry time.Duration
-	// countsLaterViews makes hasWeakQuorum count votes to leave later views too (option edge).
-	countsLaterViews bool
 
 	view uint64 // the current view, which is also the paper's instance change counter (cpi)
 	// tallies[d][node] is the time of the node's last vote to leave the d-th view after the current one. It is the
@@ -72,7 +69,7 @@ func newVotes(c *protocols.Config) instanceChangeVotes {
 		weakQuorum:     protocols.WeakQuorum(c.F),
 		joinBackoff:    joinBackoff{timeout: c.Options.Duration("new_view_timeout"), lastJoinAt: never},
 		resendInterval: c.Options.Duration("resend"), expiry: c.Options.Duration("vote_expiry"),
-		latestVoteByNode: make([]uint64, c.N), countsLaterViews: edge.On(c.Options),
+		latestVoteByNode: make([]uint64, c.N),
 	}
 	for i := range v.tallies {
 		v.tallies[i] = make([]protocols.Time, c.N)
@@ -218,7 +215,7 @@ func (v *instanceChangeVotes) hasWeakQuorum() bool {
 	count, now := 0, v.env.Now()
 	for node, at := range v.tallies[0] {
 		// A node that has already left this view repeats only its vote to leave a later one.
-		for d := 1; d <= maxViewsAhead && v.countsLaterViews; d++ {
+		for d := 1; d <= maxViewsAhead; d++ {
 			at = max(at, v.tallies[d][node])
 		}
 		if node != int(v.cfg.Self) && at != never && now.Sub(at) < 8*max(v.resendInterval, v.repeatInterval) {
