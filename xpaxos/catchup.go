@@ -194,7 +194,7 @@ func (x *Replica) onStatus(from protocols.NodeID, m *Status) {
 			x.sendBudgeted(from, x.withBatches(c.ownViewChange), x.view, 0)
 		}
 		if slices.Contains(m.Finals, self) && c.ownVCFinal != nil {
-			x.sendBudgeted(from, c.ownVCFinal, x.view, 0)
+			x.sendBudgeted(from, x.vcFinalToSend(), x.view, 0)
 			if c.ownConfirm != nil {
 				x.sendBudgeted(from, c.ownConfirm, x.view, 0)
 			}

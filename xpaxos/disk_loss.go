@@ -15,7 +15,7 @@ import (
 // replicas have entered it (see suspectIfBarred and quorumEnteredView), and one of those is among any n-t that answer.
 // So if v is the highest reported view, no earlier incarnation got beyond v+1, or beyond v if all active replicas of v
 // answer that they are still in v. Up to that view, the replica signs only the SUSPECTs that end the views in which it
-// would be active.
+// would be active. Here v+1 stands for the successor of v in viewOrder.
 //
 // Invariant: the recovered log holds every commit that an earlier incarnation contributed to. Such a commit is in the
 // logs of all other active replicas of its view. One of them is among the replicas that answer, and it has left that
@@ -69,12 +69,13 @@ func (l *diskLoss) hasQuorum(c *protocols.Config) bool {
 
 // lastPossibleView returns the highest view that an earlier incarnation may have entered. exact is false if further
 // answers could lower this bound.
-func (l *diskLoss) lastPossibleView(g *Group, n int) (view uint64, exact bool) {
+func (l *diskLoss) lastPossibleView(g *Group, order viewOrder, n int) (view uint64, exact bool) {
 	view = g.View
 	answered := 0
 	for r, m := range l.recalls {
 		if m != nil {
-			view = max(view, min(m.Last, g.View+uint64(n))) // capped, because a Byzantine replica can report any view
+			// The value is capped, because a Byzantine replica can report any view.
+			view = max(view, min(m.Last, order.after(g.View, uint64(n))))
 			if g.Has(protocols.NodeID(r)) {
 				answered++
 			}
@@ -83,7 +84,7 @@ func (l *diskLoss) lastPossibleView(g *Group, n int) (view uint64, exact bool) {
 	if view == g.View && answered == len(g.Members) {
 		return view, true
 	}
-	return view + 1, false
+	return order.after(view, 1), false
 }
 
 // startDiskRecovery marks the disk as lost and logs that fact.
@@ -153,7 +154,7 @@ func (x *Replica) continueDiskRecovery(timedOut bool) {
 		return
 	}
 	if l.viewUnknown {
-		last, exact := l.lastPossibleView(x.group, x.cfg.N)
+		last, exact := l.lastPossibleView(x.group, x.order, x.cfg.N)
 		if !exact && !timedOut && !x.group.Has(x.env.Self()) && len(x.missingRecalls()) > 0 {
 			return
 		}

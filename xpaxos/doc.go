@@ -105,6 +105,9 @@
 //     low IDs come first, so with seven replicas 19 consecutive groups could otherwise time out. Type failureDetector
 //     defines absent replicas and explains why no working group is skipped forever. A Byzantine replica that withholds
 //     only NEW-VIEW, COMMIT or PREPARE still costs one timeout for each group that includes it.
+//   - From nine replicas on, even skipping those groups takes too long. Such a cluster uses only some view numbers, so
+//     that successive groups differ widely (type viewOrder), and VC-FINAL carries equal logs once (packedVCFinal).
+//     The expected number of views still doubles, or more, with each crashed replica.
 //   - If n-t replicas have entered a view, but it cannot start because one of them cannot contribute, an active replica
 //     ends the view after timer_vc.
 //   - Timeouts double after a full cycle of groups without a new commit, not after each view, because t faulty replicas
@@ -119,7 +122,7 @@
 //
 // # Tuning
 //
-//   - Synchronous groups are used in lexicographic order and the lowest ID is the primary, so the best sites should
+//   - Synchronous groups are numbered lexicographically and the lowest ID is the primary, so the best sites should
 //     have the lowest IDs; option primary rotates the role. With more than 2t+1 replicas, groups still have t+1
 //     members, because any n-t VIEW-CHANGEs intersect every group.
 //   - Several slots are in flight (option pipeline). Each is signed and logged separately, and they commit in order.

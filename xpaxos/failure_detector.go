@@ -49,7 +49,7 @@ func (l *failureDetector) onEnterView(now protocols.Time, delta time.Duration) {
 	l.expiresAt = now.Add(2 * delta)
 }
 
-// absent reports whether a replica is considered absent in a view. period is the number of groups.
+// absent reports whether a replica is considered absent in a view. A cycle of groups spans period view numbers.
 func (l *failureDetector) absent(peer protocols.NodeID, view, period uint64) bool {
 	return l.latestView[peer] < l.absentBelowView && view-l.absentBelowView < period ||
 		l.missedVCFinalView[peer] > 0 && view-l.missedVCFinalView[peer] < period
@@ -85,7 +85,7 @@ func (x *Replica) suspectIfMemberAbsent() {
 		return
 	}
 	absent := func(r protocols.NodeID) bool {
-		return x.detector.absent(r, x.view, x.groups.Period()) || x.unresponsive(r)
+		return x.detector.absent(r, x.view, x.order.span(x.view, x.groups.Period())) || x.unresponsive(r)
 	}
 	if x.hasAbsentMember(absent) {
 		x.suspect("an active replica is absent", protocols.Nobody)

@@ -25,6 +25,7 @@ type Replica struct {
 	cfg    *protocols.Config
 	opt    options
 	groups Groups
+	order  viewOrder
 	env    protocols.Env
 	notary *smr.Notary    // performs all writes to the application state, and certifies blocks
 	exec   *smr.Executor  // used only to read the application state and the client table
@@ -167,7 +168,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 		return
 	case *Suspect: // clients forward SUSPECTs too
 		if v.OK(0) {
-			x.detector.noteView(e.From, m.View+1)
+			x.detector.noteView(e.From, x.order.after(m.View, 1))
 			x.onSuspect(e.From, m)
 		}
 		return
@@ -245,7 +246,7 @@ func (x *Replica) handle(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Chain:
 		if v.All() {
 			if n := len(m.Suspects); n > 0 {
-				x.detector.noteView(e.From, m.Suspects[n-1].View+1)
+				x.detector.noteView(e.From, x.order.after(m.Suspects[n-1].View, 1))
 			}
 			x.onChain(m)
 		}

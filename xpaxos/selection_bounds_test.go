@@ -28,7 +28,7 @@ func TestStoreBatchRetainsABatchUntilItsHighestSlot(t *testing.T) {
 
 func TestWipedReplicaAbstainsBeyondTheHighestReportedView(t *testing.T) {
 	l := diskLoss{recalls: []*Recall{{Last: 6}, {Last: 4}, nil}}
-	view, sure := l.lastPossibleView(&Group{View: 4, Members: protocols.Group{0, 1}}, 3)
+	view, sure := l.lastPossibleView(&Group{View: 4, Members: protocols.Group{0, 1}}, viewOrder{}, 3)
 	require.EqualValues(t, 7, view)
 	require.False(t, sure)
 }

@@ -52,7 +52,7 @@ func (x *Replica) suspect(reason string, client protocols.NodeID) {
 
 // onSuspect handles SUSPECT. A SUSPECT for a future view is buffered, and never makes the replica skip a view.
 func (x *Replica) onSuspect(from protocols.NodeID, s *Suspect) {
-	if s.View < x.view || s.View-x.view > maxFutureViews || x.views.futureSuspects[s.View] != nil ||
+	if !x.order.upcoming(x.view, s.View) || x.views.futureSuspects[s.View] != nil ||
 		!x.groups.At(s.View).Has(s.Replica) {
 		return
 	}
@@ -73,7 +73,7 @@ func (x *Replica) advanceView() {
 		delete(x.views.futureSuspects, x.view)
 		rec.Suspects = append(rec.Suspects, *s)
 		x.views.suspectChain = append(x.views.suspectChain, *s)
-		x.view++
+		x.view = x.order.after(x.view, 1)
 		x.views.changesSinceCommit++
 	}
 	if len(rec.Suspects) > 0 {
@@ -156,7 +156,7 @@ func (x *Replica) onChain(m *Chain) {
 	}
 	for i := range m.Suspects {
 		s := &m.Suspects[i]
-		if s.View >= x.view && s.View-x.view <= maxFutureViews && x.views.futureSuspects[s.View] == nil &&
+		if x.order.upcoming(x.view, s.View) && x.views.futureSuspects[s.View] == nil &&
 			x.groups.At(s.View).Has(s.Replica) {
 			x.views.futureSuspects[s.View] = s
 		}

@@ -204,7 +204,7 @@ func (x *Replica) trySendVCFinal() {
 	x.logRecord(&ViewRecord{View: x.view, Final: []VCFinal{*f}})
 	x.setOwnVCFinal(f)
 	c.sentAt = x.env.Now()
-	x.multicast(x.group.Members, f)
+	x.multicast(x.group.Members, x.vcFinalToSend())
 	x.tryMergeVCFinals()
 }
 

@@ -96,7 +96,7 @@ func acceptPassiveSuspect(x *Replica) zoo.Rule {
 			suspects = m.Suspects
 		}
 		for i := range suspects {
-			if s := &suspects[i]; s.View >= x.view && s.View-x.view <= maxFutureViews &&
+			if s := &suspects[i]; x.order.upcoming(x.view, s.View) &&
 				x.views.futureSuspects[s.View] == nil && x.verifySuspect(s) {
 				x.views.futureSuspects[s.View] = s
 			}

@@ -205,6 +205,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool, end *smr.End
 	x.inner, x.at = inner, at
 	changes := &smr.Changes{
 		Epoch: x.record.Epoch, Own: x.record.encode(), Applied: (&Trail{links: x.links}).Begun(),
+		Version:   x.record.Version,
 		Judge:     x.judgeIn(x.record, x.sum),
 		Previous:  x.previousEpoch(end),
 		Ended:     func(e smr.End) { x.end = &e },

@@ -17,6 +17,8 @@ type Changes struct {
 	// epoch.
 	Epoch uint64
 	Own   []byte
+	// Version is the cluster version of this epoch, which all its members support.
+	Version uint32
 	// Applied is the number of requests executed before this epoch.
 	Applied uint64
 	// Judge returns the reply to op if op is a reconfiguration operation, and nil otherwise. The reply must depend only

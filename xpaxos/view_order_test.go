@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package xpaxos
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+func TestLargeClusterFailsOverInFewViews(t *testing.T) {
+	for _, c := range []struct {
+		n, maxViews int
+		edge        int64
+		crashed     nodes
+	}{
+		{10, 1, 0, nodes{3}}, {16, 1, 0, nodes{0}}, {16, 1, 1, nodes{0}}, {16, 4, 0, nodes{0, 7, 12}},
+		{9, 126, 0, nodes{0, 2, 5, 8}},
+	} {
+		s := setup{N: c.n, F: (c.n - 1) / 2, Clients: 1, PerClient: 10, Options: map[string]int64{"edge": c.edge}}
+		w := newTestCluster(t, s, crash(25*hop, 0, c.crashed...))
+		w.finish(t, 3*time.Second)
+		require.LessOrEqual(t, len(w.views[1]), c.maxViews, "%+v", c)
+		require.Positive(t, w.sentCount("packed VC-FINAL"))
+		require.Zero(t, w.sentCount("VC-FINAL"))
+	}
+}
+
+func TestStridedOrderReachesEveryGroupAndPrimary(t *testing.T) {
+	for _, g := range []Groups{{N: 9, T: 4}, {N: 10, T: 4}, {N: 11, T: 5}, {N: 12, T: 1}} {
+		g.Rotate = true
+		order, seen, view := stridedOrder(&g), map[[2]uint64]bool{}, uint64(0)
+		for range g.Period() * uint64(g.T+1) {
+			view = order.after(view, 1)
+			seen[[2]uint64{view % g.Period(), uint64(g.At(view).Primary)}] = true
+		}
+		require.Len(t, seen, int(g.Period())*(g.T+1))
+		require.Equal(t, g.Period()*order.stride, order.span(view, g.Period()))
+		require.False(t, order.upcoming(view, view+1), "SUSPECTs of unused views would be buffered forever")
+		require.False(t, order.upcoming(view, order.after(view, maxFutureViews+1)))
+	}
+}
+
+func TestStridedOrderDoesNotOverflow(t *testing.T) {
+	for _, n := range []int{31, 60, 64, 100} {
+		order := stridedOrder(&Groups{N: n, T: (n - 1) / 2})
+		for i := range uint64(500) {
+			require.Less(t, order.viewAt(i), order.viewAt(i+1))
+			require.Equal(t, i, order.indexOf(order.viewAt(i)))
+		}
+	}
+}
+
+func TestWipedReplicaAbstainsForAWholeStride(t *testing.T) {
+	l := diskLoss{recalls: []*Recall{{Last: 160}, {Last: 100}, nil}}
+	view, _ := l.lastPossibleView(&Group{View: 100, Members: protocols.Group{0, 1}}, viewOrder{100, 60}, 3)
+	require.EqualValues(t, 220, view)
+}
+
+func TestStridesWaitForTheClusterVersion(t *testing.T) {
+	deployed := struct{ protocols.Journal }{}
+	for i, c := range []struct {
+		n       int
+		journal protocols.Journal
+		hooks   *smr.Changes
+		want    bool
+	}{
+		{8, nil, nil, false},
+		{9, nil, nil, true},
+		{9, nil, &smr.Changes{Version: 1}, false},
+		{9, deployed, nil, false},
+		{9, deployed, &smr.Changes{Version: 4}, false},
+		{9, deployed, &smr.Changes{Version: 5}, true},
+	} {
+		x := &Replica{cfg: &protocols.Config{N: c.n, Journal: c.journal}, epoch: epochState{hooks: c.hooks}}
+		require.Equal(t, c.want, x.isLargeCluster(), "case %d", i)
+	}
+}
+
+func TestPackedVCFinalSendsCommonLogsOnce(t *testing.T) {
+	a, b, fork := Entry{Seq: 1}, Entry{Seq: 2}, Entry{Seq: 2, View: 1}
+	f := &VCFinal{}
+	for _, log := range [][]Entry{{a}, {a, b}, nil, {a, fork}, {a, b}, {a}} {
+		f.Set = append(f.Set, ViewChange{Log: log})
+	}
+	want := encode(f)
+	p := packVCFinal(f).(*packedVCFinal)
+	require.Len(t, p.Shared, 4)
+	p.Shared = append(p.Shared, sharedLog{Index: 6}, sharedLog{Source: 6}, sharedLog{Source: 1, Length: 3})
+	require.Equal(t, want, encode(p.Unpack()))
+	require.Equal(t, want, encode(f))
+}
