@@ -73,6 +73,9 @@ type Config struct {
 	// Journal, if not nil, protects the replica's history against a changed application. The simulator sets none,
 	// because a simulated program cannot change between restarts.
 	Journal Journal
+	// SingleRelease declares that all nodes run this release, and that no other has written their logs, as in a
+	// simulation. A protocol may then use rules that otherwise need a cluster version.
+	SingleRelease bool
 	// Elapsed is for adversaries whose processes start before the run does: how long the run has lasted, negative
 	// before it begins. Any lane may call it. It is nil where nodes and run begin together, as in the simulator.
 	Elapsed func() time.Duration

@@ -31,7 +31,7 @@ func sendOnly(tags ...protocols.Tag) hook {
 // group, and in the later group whose correct members were all passive at that time.
 func TestGroupsWithAnAbsentReplicaAreSkipped(t *testing.T) {
 	const change = 7 * delta
-	for f := 1; f <= 3; f++ {
+	for f := 1; f <= 4; f++ {
 		with := int(binomial(2*f, f)) // the number of groups that contain replica 0
 		for _, c := range []struct {
 			name   string
@@ -58,7 +58,7 @@ func TestGroupsWithAnAbsentReplicaAreSkipped(t *testing.T) {
 
 // With t crashed replicas only one group works, and here it is the last group of the cycle.
 func TestViewChangeSkipsToTheLastGroup(t *testing.T) {
-	for f := 1; f <= 3; f++ {
+	for f := 1; f <= 4; f++ {
 		last := int(binomial(2*f+1, f+1)) - 1
 		w := newTestCluster(t, setup{F: f, Clients: 1, PerClient: 100}, crash(50*hop, 0, protocols.Replicas(f)...))
 		w.finish(t, time.Minute)

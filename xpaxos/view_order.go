@@ -19,10 +19,7 @@ const (
 // isLargeCluster reports whether view changes use strides and packedVCFinal. All replicas must agree on this throughout
 // an epoch, so it is false wherever a release up to 306e23b5 may take part or may have written the log.
 func (x *Replica) isLargeCluster() bool {
-	supported := x.cfg.Journal == nil // a host whose program can change between restarts sets a journal
-	if hooks := x.epoch.hooks; hooks != nil {
-		supported = hooks.Version >= largeClusterVersion
-	}
+	supported := x.cfg.SingleRelease || x.epoch.hooks != nil && x.epoch.hooks.Version >= largeClusterVersion
 	return x.cfg.N >= minLargeCluster && (supported || x.opt.edge)
 }
 

@@ -22,6 +22,10 @@ func TestLargeClusterFailsOverInFewViews(t *testing.T) {
 		{9, 126, 0, nodes{0, 2, 5, 8}},
 	} {
 		s := setup{N: c.n, F: (c.n - 1) / 2, Clients: 1, PerClient: 10, Options: map[string]int64{"edge": c.edge}}
+		s.Replica = func(config *protocols.Config) []protocols.Node {
+			config.SingleRelease = c.edge == 0
+			return Protocol().NewReplica(config)
+		}
 		w := newTestCluster(t, s, crash(25*hop, 0, c.crashed...))
 		w.finish(t, 3*time.Second)
 		require.LessOrEqual(t, len(w.views[1]), c.maxViews, "%+v", c)
@@ -62,21 +66,20 @@ func TestWipedReplicaAbstainsForAWholeStride(t *testing.T) {
 }
 
 func TestStridesWaitForTheClusterVersion(t *testing.T) {
-	deployed := struct{ protocols.Journal }{}
 	for i, c := range []struct {
-		n       int
-		journal protocols.Journal
-		hooks   *smr.Changes
-		want    bool
+		n      int
+		single bool
+		hooks  *smr.Changes
+		want   bool
 	}{
-		{8, nil, nil, false},
-		{9, nil, nil, true},
-		{9, nil, &smr.Changes{Version: 1}, false},
-		{9, deployed, nil, false},
-		{9, deployed, &smr.Changes{Version: 4}, false},
-		{9, deployed, &smr.Changes{Version: 5}, true},
+		{8, true, nil, false},
+		{9, true, nil, true},
+		{9, true, &smr.Changes{Version: 1}, true},
+		{9, false, nil, false},
+		{9, false, &smr.Changes{Version: 4}, false},
+		{9, false, &smr.Changes{Version: 5}, true},
 	} {
-		x := &Replica{cfg: &protocols.Config{N: c.n, Journal: c.journal}, epoch: epochState{hooks: c.hooks}}
+		x := &Replica{cfg: &protocols.Config{N: c.n, SingleRelease: c.single}, epoch: epochState{hooks: c.hooks}}
 		require.Equal(t, c.want, x.isLargeCluster(), "case %d", i)
 	}
 }

@@ -88,7 +88,10 @@ func (p *Parts) Begin(s *scenario.Scenario, o Options) (*Assembly, error) {
 	if a.Costs, err = p.costs(s, a.Topology, o.Apart); err != nil {
 		return nil, err
 	}
-	a.Config = protocols.Config{Cluster: o.Cluster, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: s.Options.Resolved}
+	a.Config = protocols.Config{
+		Cluster: o.Cluster, N: s.N, F: s.F, Replicas: protocols.Replicas(s.N), Options: s.Options.Resolved,
+		SingleRelease: true,
+	}
 	a.Kernel = a.kernel()
 	a.observeProofs()
 	if s.Membership != nil || s.Gossip.Tiered() && cluster.Changing(a.Entry) {
