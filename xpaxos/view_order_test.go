@@ -18,7 +18,10 @@ func TestLargeClusterFailsOverInFewViews(t *testing.T) {
 		edge        int64
 		crashed     nodes
 	}{
-		{10, 1, 0, nodes{3}}, {16, 1, 0, nodes{0}}, {16, 1, 1, nodes{0}}, {16, 4, 0, nodes{0, 7, 12}},
+		{10, 1, 0, nodes{3}},
+		{16, 1, 0, nodes{0}},
+		{16, 1, 1, nodes{0}},
+		{16, 4, 0, nodes{0, 7, 12}},
 		{9, 126, 0, nodes{0, 2, 5, 8}},
 	} {
 		s := setup{N: c.n, F: (c.n - 1) / 2, Clients: 1, PerClient: 10, Options: map[string]int64{"edge": c.edge}}

@@ -3,10 +3,9 @@
 package backup
 
 import (
+	"fmt"
 	"maps"
 	"slices"
-
-	"fmt"
 	"time"
 
 	"github.com/edgebft/edgebft/abstract"

@@ -119,10 +119,10 @@ func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
 func TestOptionEdgeOfAClusterCannotChange(t *testing.T) {
 	c := newCluster(t, "protocol=pbft", "options.edge=true")
 	require.NoError(t, serveOnce(t, c))
-	data, err := os.ReadFile(c.Path(node.ClusterFile))
+	data, err := os.ReadFile(c.Path(node.ScenarioFile))
 	require.NoError(t, err)
 	edited := regexp.MustCompile(`(edge"?: *"?)true`).ReplaceAll(data, []byte("${1}false"))
-	require.NoError(t, os.WriteFile(c.Path(node.ClusterFile), edited, 0o600))
+	require.NoError(t, os.WriteFile(c.Path(node.ScenarioFile), edited, 0o600))
 	require.ErrorContains(t, serveOnce(t, c), "options.edge")
 }
 

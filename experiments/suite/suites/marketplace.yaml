@@ -126,6 +126,7 @@ profiles:
       where: {run: edge-faults, variant: slow-leader}}
     exclude:
       - {run: replicas, variant: rbft, n: [16, 31]}
+      - {run: edge, variant: [quorum, chain, xpaxos], workload.app: [auctions, channels]} # both behave like savs
       - {variant: rbft, n: [64, 100]}
       - {variant: pbft, n: [31, 64, 100]}
       - {workload.app: [registrations, auctions, channels], n: [64, 100]}
