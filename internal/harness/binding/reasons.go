@@ -30,6 +30,7 @@ var includedReasons = map[string]string{
 	"chain.Chain.Items.Request.Auth":     "Each replica verifies and removes its own MAC.",
 	"chain.Chain.Items.Request.Instance": "The handler requires that it equals Chain.Instance.",
 	"chain.Chain.Items.Answer":           "The MACs are added along the chain, and the client verifies them.",
+	"chain.packedChain.Answers":          "The MACs are added along the chain, and the client verifies them.",
 	"chain.Item":                         "Answer authenticates the RESP for the client, and is tested there.",
 
 	"xpaxos.Accusation.(unsealed)":  derived,
@@ -101,6 +102,7 @@ var includedReasons = map[string]string{
 	"unseen pag.Statement":                rare,
 	"unseen roster.Petition":              rare,
 	"unseen tendermint.Proposal.Requests": rare,
+	"unseen xpaxos.packedVCFinal":         "It needs nine replicas, and is verified as the VC-FINAL that it encodes.",
 	"unseen xpaxos.VCFinal.Set.Confirms":  rare,
 	"unseen xpaxos.ViewChange.Confirms":   rare,
 }
