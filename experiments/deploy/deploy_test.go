@@ -236,6 +236,8 @@ func TestMarketLoad(t *testing.T) {
 
 	_, _, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"clients=9"}})
 	require.ErrorContains(t, err, "clients differs from the cluster's setting")
+	_, _, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"options.edge=true"}})
+	require.ErrorContains(t, err, "options.edge")
 	_, _, err = c.Load(context.Background(), catalog, LoadOptions{Set: []string{"workload.keys=17"}})
 	require.ErrorContains(t, err, "initial state differs")
 	require.Equal(t, exit.Usage, exit.Code(err))

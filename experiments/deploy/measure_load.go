@@ -58,6 +58,10 @@ func fixed(a, b *scenario.Scenario) error {
 			return exit.Errorf(exit.Usage, "%s differs from the cluster's setting: it runs %s with n = %d, f = %d, %d clients, the topology %s and the application %s; create another cluster for other settings", k.key, a.Protocol, a.N, a.F, a.Clients, a.Topology, a.Workload.App)
 		}
 	}
+	if a.Edge() != b.Edge() {
+		return exit.Errorf(exit.Usage, "%s differs from the cluster's setting, which is %t; create another cluster to change it",
+			scenario.EdgeKey, a.Edge())
+	}
 	return nil
 }
 
