@@ -24,7 +24,9 @@ runs:
   - name: light
     matrix:
       workload.app: [registrations, auctions, savs, channels]
-      variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos}, pbft: {}}
+      # With 31 replicas, Quorum alternates between two rates for tens of seconds, so its windows must be able to grow longer.
+      variant: {quorum: {protocol: quorum, window.measure: 40s}, chain: {protocol: chain}, rbft: {protocol: rbft},
+        xpaxos: {protocol: xpaxos}, pbft: {}}
       n: [4, 7, 16, 31]
       clients: [64]
   - name: networks
