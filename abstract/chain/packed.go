@@ -87,7 +87,7 @@ func unpack(message protocols.Message) *Chain {
 // Unpack implements edge.Packed.
 func (m *packedChain) Unpack() protocols.WireMessage { return unpack(m) }
 
-// packedType derives the table entry of the packed CHAIN from that of CHAIN, which is the first of types.
+// packedType returns the message type of the packed CHAIN. types[0] must be CHAIN's message type.
 func packedType(types []protocols.MessageType) protocols.MessageType {
 	t := edge.Variant(types, func() protocols.WireMessage { return new(packedChain) },
 		func(m protocols.WireMessage) edge.Packed { return pack(m.(*Chain)) })
