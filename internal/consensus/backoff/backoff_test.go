@@ -93,3 +93,26 @@ func TestPacerFollowsTheLinkAndIgnoresFaultyPeers(t *testing.T) {
 	env.now = protocols.Time(time.Minute)
 	require.Equal(t, 1<<20, limit())
 }
+
+// Other traffic fills the queue while the leader has proposed little, so the first estimate is 1 kB/s.
+func TestPacerRaisesAnEstimateThatTheLinkExceeds(t *testing.T) {
+	for name, c := range map[string]struct {
+		interval time.Duration // between batches of the permitted size
+		want     int
+	}{
+		"the link is fast":         {10 * time.Millisecond, 64_000},
+		"the link is as estimated": {250 * time.Millisecond, 250},
+	} {
+		var p Pacer
+		env := &queues{now: protocols.Time(time.Second), delays: [4]time.Duration{0, time.Second, time.Second}}
+		limit := func() int { return p.Limit(env, protocols.Replicas(4), 1, time.Second, 64_000) }
+		p.Sent(0, 1000)
+		require.Equal(t, 250, limit(), name)
+		env.delays = [4]time.Duration{}
+		for range time.Second / c.interval {
+			p.Sent(env.now, limit())
+			env.now = env.now.Add(c.interval)
+		}
+		require.Equal(t, c.want, limit(), name)
+	}
+}

@@ -19,6 +19,9 @@ type Pacer struct {
 	bytes    int
 	per      time.Duration
 	measured protocols.Time
+	// carried is the bytes proposed since carriedSince. No congestion was seen in that time.
+	carried      int
+	carriedSince protocols.Time
 }
 
 type proposal struct {
@@ -37,6 +40,7 @@ const estimateLife = 8
 func (p *Pacer) Sent(now protocols.Time, bytes int) {
 	p.sent[p.count%uint(len(p.sent))] = proposal{now, bytes}
 	p.count++
+	p.carried += bytes
 }
 
 // Limit returns the bytes that the next batch may have, at most limit: what the link carries in a quarter of the
@@ -54,12 +58,25 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 		if queued > 0 {
 			p.bytes, p.per, p.measured = queued, delay, now
 		}
+		p.carried, p.carriedSince = 0, now
+	} else if elapsed := now.Sub(p.carriedSince); elapsed >= timeout/8 {
+		// The estimate is far too low if the queue held other messages, or waited for a retransmission. The link's rate is
+		// at least what it has carried since, allowing for a queue that is too short to count as congestion.
+		if per := elapsed + timeout/8; p.per > 0 && bytesIn(timeout, p.carried, per) > bytesIn(timeout, p.bytes, p.per) {
+			p.bytes, p.per = p.carried, per
+		}
+		p.carried, p.carriedSince = 0, now
 	}
 	if p.per == 0 || now.Sub(p.measured)/estimateLife > timeout {
 		return limit
 	}
-	permille := int64(timeout / 4 / max(p.per/1000, 1))
-	return int(min(int64(p.bytes)*min(permille, 1<<20)/1000, int64(limit)))
+	return int(min(bytesIn(timeout/4, p.bytes, p.per), int64(limit)))
+}
+
+// bytesIn returns how many bytes a link carries in the time d, at the rate of bytes per the time per.
+func bytesIn(d time.Duration, bytes int, per time.Duration) int64 {
+	permille := int64(d / max(per/1000, 1))
+	return int64(bytes) * min(permille, 1<<20) / 1000
 }
 
 // Congestion returns the queue delay that more than f peers have, if it is at least threshold, and otherwise 0.
