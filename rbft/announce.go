@@ -16,6 +16,8 @@ const (
 	// maxHeldAnnouncements bounds the announcements per peer that wait for a body. The oldest is dropped first, which
 	// has the effect of a lost PROPAGATE.
 	maxHeldAnnouncements = 64
+	// bodyWaitDivisor divides the usual latency to give the shortest wait for a client's copy of an announced request.
+	bodyWaitDivisor = 8
 	// slowChannelTimePerByte is the time per byte between two stations on 2.4 GHz Wi-Fi.
 	slowChannelTimePerByte = 300 * time.Nanosecond
 )
@@ -142,7 +144,7 @@ func (x *propagation) onAnnounce(from int, m *announce) {
 // channel needs for all n copies. A faulty client can impose this wait, so it is a fraction of the usual latency.
 func (x *propagation) bodyWait(size uint32) time.Duration {
 	usual, transfer := x.outbox.meanLatency, time.Duration(size)*time.Duration(x.cfg.N)*slowChannelTimePerByte
-	return min(max(usual/8, transfer), usual/2, x.announcements.maxBodyWait)
+	return min(max(usual/bodyWaitDivisor, transfer), usual/2, x.announcements.maxBodyWait)
 }
 
 // awaitsBody reports whether an announced body is missing and would be accepted. A parked request is admitted, as it

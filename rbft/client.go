@@ -5,6 +5,7 @@ package rbft
 import (
 	"bytes"
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/edge"
@@ -23,11 +24,12 @@ type client struct {
 	cfg    *protocols.Config
 	env    protocols.Env
 	quorum int
-	// singleMAC is set if each copy of a request carries only its receiver's MAC (option edge).
-	singleMAC bool
+	// edge is the option edge: each copy of a request carries only its receiver's MAC, and lagging nodes get no copy.
+	edge bool
 
 	timeout, maxTimeout time.Duration // options client_timeout and client_timeout_max
 	minLatency          time.Duration // lowest latency of any request; 0 before the first reply
+	lastLatency         time.Duration // latency of the latest request; 0 before the first reply
 
 	lastTimestamp       uint64 // last timestamp issued; its upper 32 bits are the incarnation
 	oldestOpenTimestamp uint64 // lower bound on the timestamps of open requests
@@ -69,7 +71,7 @@ func newClient(c *protocols.Config) *client {
 	timeout := c.Options.Duration("client_timeout")
 	return &client{
 		cfg: c, quorum: protocols.WeakQuorum(c.F), openRequests: make(map[uint64]*openRequest),
-		openRequestLimit: initialOpenRequestLimit, singleMAC: edge.On(c.Options),
+		openRequestLimit: initialOpenRequestLimit, edge: edge.On(c.Options),
 		timeout: timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
 	}
 }
@@ -111,14 +113,32 @@ func (x *client) sendQueued() {
 		x.queue = x.queue[1:]
 		t := q.message.Request.Timestamp
 		x.openRequests[t], q.sentAt = q, x.env.Now()
-		x.sendRequest(x.cfg.Replicas, q.message)
+		x.sendRequest(x.firstRecipients(), q.message)
 		q.retry = x.takeRetryTimer()
 		q.retry.Start(t, protocols.Nobody, smr.SendTime(len(q.message.Request.Op)))
 	}
 }
 
+// firstRecipients returns the nodes that get the first transmission of a request. With the option edge, it omits the
+// nodes whose send queue lags so far behind the f+1 shortest that they would fetch the body before their copy arrives.
+func (x *client) firstRecipients() protocols.Group {
+	if !x.edge || x.lastLatency == 0 {
+		return x.cfg.Replicas
+	}
+	delays := make([]time.Duration, x.cfg.N)
+	for _, node := range x.cfg.Replicas {
+		delays[node] = protocols.QueueDelay(x.env, node)
+	}
+	limit := x.lastLatency / bodyWaitDivisor
+	if slices.Max(delays) <= limit {
+		return x.cfg.Replicas
+	}
+	limit += slices.Sorted(slices.Values(delays))[x.cfg.F]
+	return slices.DeleteFunc(slices.Clone(x.cfg.Replicas), func(node protocols.NodeID) bool { return delays[node] > limit })
+}
+
 func (x *client) sendRequest(to protocols.Group, m *Signed) {
-	if !x.singleMAC {
+	if !x.edge {
 		x.env.Multicast(to, m)
 		return
 	}
@@ -129,7 +149,7 @@ func (x *client) sendRequest(to protocols.Group, m *Signed) {
 
 // copyFor returns a request in the form that is sent to one node.
 func (x *client) copyFor(node protocols.NodeID, m *Signed) *Signed {
-	if !x.singleMAC {
+	if !x.edge {
 		return m
 	}
 	return &Signed{Request: m.Request, MACs: m.MACs[int(node)*protocols.MACSize:][:protocols.MACSize]}
@@ -204,7 +224,7 @@ func (x *client) onReply(r *protocols.Reply) {
 // more requests would take the airtime that the nodes need for ordering.
 func (x *client) adaptOpenRequestLimit(q *openRequest, from protocols.NodeID) {
 	latency := x.env.Now().Sub(q.sentAt)
-	x.minLatency = min(cmp.Or(x.minLatency, latency), latency)
+	x.minLatency, x.lastLatency = min(cmp.Or(x.minLatency, latency), latency), latency
 	slow := latency >= x.maxTimeout/4
 	switch {
 	case q.timedOut || len(x.queue) == 0:

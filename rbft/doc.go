@@ -152,6 +152,10 @@
 // Each copy of REQUEST has only its receiver's MAC. No node checks or forwards another node's MAC, so nothing is lost.
 // Nodes accept both forms, with and without the option.
 //
+// A client omits the nodes whose send queues lag by more than bodyWait (firstRecipients). They would fetch the body
+// anyway, and their queues would keep growing. At least f+1 nodes get a copy, so a correct node announces it, and
+// retransmissions omit no node. To the nodes this is the attack few-nodes, which they must tolerate in any case.
+//
 // All instances multiply batch_max and divide pipeline by f, at most by 4. PBFT is safe with any values.
 //
 // # Limitations

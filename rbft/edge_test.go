@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/test/cluster"
 )
@@ -33,7 +34,7 @@ func TestEdgeSendsEachBodyOncePerNode(t *testing.T) {
 
 func TestSingleMACIsValidOnlyAtItsReceiver(t *testing.T) {
 	for _, node := range protocols.Replicas(4) {
-		l, x := startLane(t, newVerification), &client{singleMAC: true}
+		l, x := startLane(t, newVerification), &client{edge: true}
 		l.receive(firstClient, x.copyFor(node, withMACs(signedRequest(firstClient, 1))))
 		require.Equal(t, node == 2, len(l.Posts) > 0, "MAC for node %d", node)
 	}
@@ -91,4 +92,42 @@ func TestIdleNodeJoinsVotersOfDifferentViews(t *testing.T) {
 		l.Advance(l.node, 100*ms)
 	}
 	require.True(t, l.node.votes.own.voted)
+}
+
+// sendQueues is an Env with a fixed queue delay to each node.
+type sendQueues struct {
+	protocols.Env
+	delays [4]time.Duration
+}
+
+func (q sendQueues) QueueDelay(to protocols.NodeID) time.Duration { return q.delays[to] }
+
+func TestEdgeClientOmitsLaggingNodes(t *testing.T) {
+	for name, c := range map[string]struct {
+		edge   bool
+		delays [4]time.Duration
+		want   protocols.Group
+	}{
+		"published protocol":       {false, [4]time.Duration{0, 0, 0, 90 * ms}, protocols.Group{0, 1, 2, 3}},
+		"short lag":                {true, [4]time.Duration{0, 0, 0, 10 * ms}, protocols.Group{0, 1, 2, 3}},
+		"two nodes lag":            {true, [4]time.Duration{11 * ms, 0, 0, 90 * ms}, protocols.Group{1, 2}},
+		"equal backlogs":           {true, [4]time.Duration{90 * ms, 95 * ms, 90 * ms, 99 * ms}, protocols.Group{0, 1, 2, 3}},
+		"a faulty node is fastest": {true, [4]time.Duration{0, 90 * ms, 50 * ms, 70 * ms}, protocols.Group{0, 2}},
+	} {
+		h, x := scripted.NewHost(testKeyRing.Keys(firstClient), Messages(), 4), newClient(testConfig(t, firstClient))
+		x.edge = c.edge
+		x.Start(sendQueues{h.Env(""), c.delays}, protocols.Boot{})
+		x.Invoke(1, nil)
+		h.Advance(x, 80*ms)
+		for node := range protocols.NodeID(2) {
+			h.Deliver(x, node, "", &protocols.Reply{Replica: node, Client: firstClient, Timestamp: 1})
+		}
+		h.Sends = nil
+		x.Invoke(2, nil)
+		var got protocols.Group
+		for _, s := range h.Sends {
+			got = append(got, s.To...)
+		}
+		require.Equal(t, c.want, got, name)
+	}
 }
