@@ -31,6 +31,8 @@ type client struct {
 	minLatency          time.Duration // lowest latency of any request; 0 before the first reply
 	lastLatency         time.Duration // latency of the latest request; 0 before the first reply
 
+	lastReplyAt []protocols.Time // indexed by node; 0 before its first reply
+
 	lastTimestamp       uint64 // last timestamp issued; its upper 32 bits are the incarnation
 	oldestOpenTimestamp uint64 // lower bound on the timestamps of open requests
 	openRequests        map[uint64]*openRequest
@@ -71,7 +73,7 @@ func newClient(c *protocols.Config) *client {
 	timeout := c.Options.Duration("client_timeout")
 	return &client{
 		cfg: c, quorum: protocols.WeakQuorum(c.F), openRequests: make(map[uint64]*openRequest),
-		openRequestLimit: initialOpenRequestLimit, edge: edge.On(c.Options),
+		openRequestLimit: initialOpenRequestLimit, edge: edge.On(c.Options), lastReplyAt: make([]protocols.Time, c.N),
 		timeout: timeout, maxTimeout: max(timeout, c.Options.Duration("client_timeout_max")),
 	}
 }
@@ -122,18 +124,22 @@ func (x *client) sendQueued() {
 // firstRecipients returns the nodes that get the first transmission of a request. With the option edge, it omits the
 // nodes whose send queue lags so far behind the f+1 shortest that they would fetch the body before their copy arrives.
 func (x *client) firstRecipients() protocols.Group {
-	if !x.edge || x.lastLatency == 0 {
+	if !x.edge {
 		return x.cfg.Replicas
 	}
-	delays := make([]time.Duration, x.cfg.N)
-	for _, node := range x.cfg.Replicas {
-		delays[node] = protocols.QueueDelay(x.env, node)
+	// Only nodes that reply count among the f+1, because the queue to a disconnected node has no delay either.
+	delays, responsive := make([]time.Duration, x.cfg.N), make([]time.Duration, 0, x.cfg.N)
+	for node, at := range x.lastReplyAt {
+		delays[node] = protocols.QueueDelay(x.env, protocols.NodeID(node))
+		if at != 0 && x.env.Now().Sub(at) <= 2*x.lastLatency {
+			responsive = append(responsive, delays[node])
+		}
 	}
-	limit := x.lastLatency / bodyWaitDivisor
-	if slices.Max(delays) <= limit {
+	if len(responsive) < x.quorum {
 		return x.cfg.Replicas
 	}
-	limit += slices.Sorted(slices.Values(delays))[x.cfg.F]
+	slices.Sort(responsive)
+	limit := responsive[x.quorum-1] + x.lastLatency/bodyWaitDivisor
 	return slices.DeleteFunc(slices.Clone(x.cfg.Replicas), func(node protocols.NodeID) bool { return delays[node] > limit })
 }
 
@@ -186,6 +192,7 @@ func (x *client) Receive(e *protocols.Envelope, m protocols.Message, _ protocols
 
 // onReply handles REPLY (step 6).
 func (x *client) onReply(r *protocols.Reply) {
+	x.lastReplyAt[r.Replica] = x.env.Now()
 	q := x.openRequests[r.Timestamp]
 	if q == nil {
 		return

@@ -104,22 +104,24 @@ func (q sendQueues) QueueDelay(to protocols.NodeID) time.Duration { return q.del
 
 func TestEdgeClientOmitsLaggingNodes(t *testing.T) {
 	for name, c := range map[string]struct {
-		edge   bool
-		delays [4]time.Duration
-		want   protocols.Group
+		edge      bool
+		connected protocols.NodeID
+		delays    [4]time.Duration
+		want      protocols.Group
 	}{
-		"published protocol":       {false, [4]time.Duration{0, 0, 0, 90 * ms}, protocols.Group{0, 1, 2, 3}},
-		"short lag":                {true, [4]time.Duration{0, 0, 0, 10 * ms}, protocols.Group{0, 1, 2, 3}},
-		"two nodes lag":            {true, [4]time.Duration{11 * ms, 0, 0, 90 * ms}, protocols.Group{1, 2}},
-		"equal backlogs":           {true, [4]time.Duration{90 * ms, 95 * ms, 90 * ms, 99 * ms}, protocols.Group{0, 1, 2, 3}},
-		"a faulty node is fastest": {true, [4]time.Duration{0, 90 * ms, 50 * ms, 70 * ms}, protocols.Group{0, 2}},
+		"published protocol":       {false, 4, [4]time.Duration{0, 0, 0, 90 * ms}, protocols.Group{0, 1, 2, 3}},
+		"short lag":                {true, 4, [4]time.Duration{0, 0, 0, 10 * ms}, protocols.Group{0, 1, 2, 3}},
+		"two nodes lag":            {true, 4, [4]time.Duration{11 * ms, 0, 0, 90 * ms}, protocols.Group{1, 2}},
+		"two are disconnected":     {true, 2, [4]time.Duration{90 * ms, 90 * ms, 0, 0}, protocols.Group{0, 1, 2, 3}},
+		"equal backlogs":           {true, 4, [4]time.Duration{90 * ms, 95 * ms, 90 * ms, 99 * ms}, protocols.Group{0, 1, 2, 3}},
+		"a faulty node is fastest": {true, 4, [4]time.Duration{0, 90 * ms, 50 * ms, 70 * ms}, protocols.Group{0, 2}},
 	} {
 		h, x := scripted.NewHost(testKeyRing.Keys(firstClient), Messages(), 4), newClient(testConfig(t, firstClient))
 		x.edge = c.edge
 		x.Start(sendQueues{h.Env(""), c.delays}, protocols.Boot{})
 		x.Invoke(1, nil)
 		h.Advance(x, 80*ms)
-		for node := range protocols.NodeID(2) {
+		for node := range c.connected {
 			h.Deliver(x, node, "", &protocols.Reply{Replica: node, Client: firstClient, Timestamp: 1})
 		}
 		h.Sends = nil

@@ -116,3 +116,15 @@ func TestPacerRaisesAnEstimateThatTheLinkExceeds(t *testing.T) {
 		require.Equal(t, c.want, limit(), name)
 	}
 }
+
+func TestPacerDoesNotCountABurstThatIsStillQueued(t *testing.T) {
+	var p Pacer
+	env := &queues{now: protocols.Time(time.Second), delays: [4]time.Duration{0, time.Second, time.Second}}
+	limit := func() int { return p.Limit(env, protocols.Replicas(4), 1, time.Second, 64_000) }
+	p.Sent(0, 1000)
+	require.Equal(t, 250, limit())
+	const young = 10 * time.Millisecond
+	env.now, env.delays = env.now.Add(time.Second/8), [4]time.Duration{0, young, young}
+	p.Sent(env.now.Add(-young), 8*250)
+	require.Equal(t, 250, limit())
+}

@@ -19,9 +19,8 @@ type Pacer struct {
 	bytes    int
 	per      time.Duration
 	measured protocols.Time
-	// carried is the bytes proposed since carriedSince. No congestion was seen in that time.
-	carried      int
-	carriedSince protocols.Time
+	// previous and current hold the start and the proposed bytes of the last two intervals without congestion.
+	previous, current proposal
 }
 
 type proposal struct {
@@ -40,7 +39,7 @@ const estimateLife = 8
 func (p *Pacer) Sent(now protocols.Time, bytes int) {
 	p.sent[p.count%uint(len(p.sent))] = proposal{now, bytes}
 	p.count++
-	p.carried += bytes
+	p.current.bytes += bytes
 }
 
 // Limit returns the bytes that the next batch may have, at most limit: what the link carries in a quarter of the
@@ -58,14 +57,15 @@ func (p *Pacer) Limit(env protocols.Env, peers protocols.Group, f int, timeout t
 		if queued > 0 {
 			p.bytes, p.per, p.measured = queued, delay, now
 		}
-		p.carried, p.carriedSince = 0, now
-	} else if elapsed := now.Sub(p.carriedSince); elapsed >= timeout/8 {
-		// The estimate is far too low if the queue held other messages, or waited for a retransmission. The link's rate is
-		// at least what it has carried since, allowing for a queue that is too short to count as congestion.
-		if per := elapsed + timeout/8; p.per > 0 && bytesIn(timeout, p.carried, per) > bytesIn(timeout, p.bytes, p.per) {
-			p.bytes, p.per = p.carried, per
+		p.previous, p.current = proposal{}, proposal{at: now}
+	} else if now.Sub(p.current.at) >= timeout/8 {
+		// The estimate is far too low if the queue held other messages, or waited for a retransmission. Nothing has been
+		// queued for a whole interval now, so the link has carried at least the proposals of the previous one.
+		carried, per := p.previous.bytes, now.Sub(p.previous.at)
+		if p.per > 0 && bytesIn(timeout, carried, per) > bytesIn(timeout, p.bytes, p.per) {
+			p.bytes, p.per = carried, per
 		}
-		p.carried, p.carriedSince = 0, now
+		p.previous, p.current = p.current, proposal{at: now}
 	}
 	if p.per == 0 || now.Sub(p.measured)/estimateLife > timeout {
 		return limit
