@@ -76,6 +76,8 @@ type Config struct {
 	// SingleRelease declares that all nodes run this release, and that no other has written their logs, as in a
 	// simulation. A protocol may then use rules that otherwise need a cluster version.
 	SingleRelease bool
+	// ClusterVersion is the version that all members of the current epoch support, or 0 without reconfiguration.
+	ClusterVersion uint32
 	// Elapsed is for adversaries whose processes start before the run does: how long the run has lasted, negative
 	// before it begins. Any lane may call it. It is nil where nodes and run begin together, as in the simulator.
 	Elapsed func() time.Duration

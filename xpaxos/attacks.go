@@ -102,9 +102,10 @@ func (l *falseSuspectAttack) trackView(m protocols.WireMessage) {
 func (l *falseSuspectAttack) Timeout(a *adversary.Actor, _ uint64) {
 	if e := a.Env(""); e != nil {
 		to, _ := a.Split(a.Config().Replicas, a.Outsider)
-		next := l.view + 1
-		for next-l.view < maxFutureViews && !l.groups.At(next).Has(a.Self()) {
-			next++
+		order := newViewOrder(a.Config())
+		next := order.after(l.view, 1)
+		for next < order.after(l.view, maxFutureViews) && !l.groups.At(next).Has(a.Self()) {
+			next = order.after(next, 1)
 		}
 		a.Pass(e, to, signedSuspect(e, l.view))
 		a.Pass(e, to, signedSuspect(e, next))
@@ -226,7 +227,7 @@ func (x *stateLossAttack) Receive(e *protocols.Envelope, m protocols.Message, v 
 		own.ID &= 1<<32 - 1
 		m = &own
 	case *Suspect:
-		x.view = max(x.view, msg.View+1)
+		x.view = max(x.view, newViewOrder(x.cfg).after(msg.View, 1))
 	case *ViewChange:
 		x.view = max(x.view, msg.View)
 		if n := x.cfg.N; (int(e.From)-int(x.env.Self())-x.firstIgnoredReplicaOffset+2*n)%n < x.cfg.F {

@@ -14,6 +14,7 @@ type client struct {
 	cfg    *protocols.Config
 	opt    options
 	groups Groups
+	order  viewOrder
 	env    protocols.Env
 	retry  probe.Retry
 
@@ -38,6 +39,7 @@ func newClient(c *protocols.Config) *client {
 	opt := newOptions(c.Options)
 	return &client{
 		cfg: c, opt: opt, groups: Groups{N: c.N, T: c.F, Rotate: opt.rotatePrimary}, replies: make([]*Reply, c.N),
+		order: newViewOrder(c),
 	}
 }
 
@@ -212,7 +214,7 @@ func (c *client) onSuspect(s *Suspect) {
 	if s.View != c.view || !c.groups.At(s.View).Has(s.Replica) {
 		return
 	}
-	c.view++
+	c.view = c.order.after(c.view, 1)
 	c.env.Multicast(c.groups.At(c.view).Members, s)
 	if c.request != nil {
 		c.redirect()
@@ -227,7 +229,7 @@ func (c *client) onChain(m *Chain) {
 	}
 	for i := range m.Suspects {
 		if s := &m.Suspects[i]; s.View == c.view && c.groups.At(s.View).Has(s.Replica) {
-			c.view++
+			c.view = c.order.after(c.view, 1)
 		}
 	}
 	if c.view > before && c.request != nil {

@@ -77,7 +77,7 @@ func packVCFinal(m protocols.WireMessage) edge.Packed {
 
 // vcFinalToSend returns this replica's VC-FINAL in the form in which it is sent.
 func (x *Replica) vcFinalToSend() protocols.WireMessage {
-	if x.isLargeCluster() {
+	if isLargeCluster(x.cfg) {
 		return packVCFinal(x.viewChange.ownVCFinal)
 	}
 	return x.viewChange.ownVCFinal

@@ -33,10 +33,7 @@ func (x *Replica) logRecord(m protocols.WireMessage) {
 // Start implements protocols.Node. A replica that restarts with its log replays it and resumes. A replica that lost its
 // log must first recover from its peers; see diskLoss.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
-	x.env = env
-	if x.isLargeCluster() {
-		x.order = stridedOrder(&x.groups)
-	}
+	x.env, x.order = env, newViewOrder(x.cfg)
 	x.budget = budget.New(env, x.cfg.N, x.opt.resendInterval)
 	x.timing.roundTripMeter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.requestTimeout / minTimeoutRoundTrips,

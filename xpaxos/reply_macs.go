@@ -5,6 +5,7 @@ package xpaxos
 import (
 	"math/rand/v2"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -61,14 +62,14 @@ func (c *client) onMACReply(from protocols.NodeID, m *macReply) {
 func replyMACTypes() []protocols.MessageType {
 	type wire = protocols.WireMessage
 	return []protocols.MessageType{{
-		Tag: tagReplyMACs, Name: "REPLY-MACS", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: 3,
+		Tag: tagReplyMACs, Name: "REPLY-MACS", Class: protocols.ClassOrder, Seal: protocols.SealMAC, Since: edge.WireVersion,
 		New: func() wire { return new(replyMACs) },
 		Round: func(m wire) protocols.Round {
 			return protocols.Round{View: m.(*replyMACs).View, Seq: m.(*replyMACs).Seq, Phase: phaseCommit}
 		},
 		Mutations: []protocols.Mutation{mutate("MACs", func(m *replyMACs, _ *rand.Rand) { m.MACs = flipBits(m.MACs) })},
 	}, {
-		Tag: tagMACReply, Name: "MAC-REPLY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: 3,
+		Tag: tagMACReply, Name: "MAC-REPLY", Class: protocols.ClassClient, Seal: protocols.SealMAC, Since: edge.WireVersion,
 		New: func() wire { return new(macReply) },
 		Round: func(m wire) protocols.Round {
 			return protocols.Round{View: m.(*macReply).View, Seq: m.(*macReply).Timestamp, Phase: 9}

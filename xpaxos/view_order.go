@@ -5,6 +5,9 @@ package xpaxos
 import (
 	"math"
 	"math/bits"
+
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/protocols"
 )
 
 const (
@@ -18,9 +21,8 @@ const (
 
 // isLargeCluster reports whether view changes use strides and packedVCFinal. All replicas must agree on this throughout
 // an epoch, so it is false wherever a release up to 306e23b5 may take part or may have written the log.
-func (x *Replica) isLargeCluster() bool {
-	supported := x.cfg.SingleRelease || x.epoch.hooks != nil && x.epoch.hooks.Version >= largeClusterVersion
-	return x.cfg.N >= minLargeCluster && (supported || x.opt.edge)
+func isLargeCluster(c *protocols.Config) bool {
+	return c.N >= minLargeCluster && (c.SingleRelease || c.ClusterVersion >= largeClusterVersion || edge.On(c.Options))
 }
 
 // viewOrder is the increasing sequence of the views that a cluster uses. The zero value uses every view.
@@ -30,10 +32,17 @@ func (x *Replica) isLargeCluster() bool {
 // then advances by a fixed stride. The stride is about 0.618 times the number of groups, which spreads the groups
 // evenly. It is coprime to that number and to t+1, so every group and every rotating primary still gets its turn.
 //
-// This only renumbers the views: each has one successor, which one SUSPECT leads to. Clients need not know the order,
-// because replies name their view and the group of each view number is the same.
+// This only renumbers the views: each has one successor, which one SUSPECT leads to. Clients of older releases
+// misjudge that successor, but recover by RE-SEND, because replies name their view and each view keeps its group.
 type viewOrder struct {
 	second, stride uint64 // the view after view 0, and the distance between later views
+}
+
+func newViewOrder(c *protocols.Config) viewOrder {
+	if !isLargeCluster(c) {
+		return viewOrder{}
+	}
+	return stridedOrder(&Groups{N: c.N, T: c.F})
 }
 
 // stridedOrder returns the order for a large cluster.

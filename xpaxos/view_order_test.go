@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
-	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 func TestLargeClusterFailsOverInFewViews(t *testing.T) {
@@ -70,20 +70,20 @@ func TestWipedReplicaAbstainsForAWholeStride(t *testing.T) {
 
 func TestStridesWaitForTheClusterVersion(t *testing.T) {
 	for i, c := range []struct {
-		n      int
-		single bool
-		hooks  *smr.Changes
-		want   bool
+		n       int
+		single  bool
+		version uint32
+		want    bool
 	}{
-		{8, true, nil, false},
-		{9, true, nil, true},
-		{9, true, &smr.Changes{Version: 1}, true},
-		{9, false, nil, false},
-		{9, false, &smr.Changes{Version: 4}, false},
-		{9, false, &smr.Changes{Version: 5}, true},
+		{8, true, 0, false},
+		{9, true, 0, true},
+		{9, true, 1, true},
+		{9, false, 0, false},
+		{9, false, 4, false},
+		{9, false, 5, true},
 	} {
-		x := &Replica{cfg: &protocols.Config{N: c.n, SingleRelease: c.single}, epoch: epochState{hooks: c.hooks}}
-		require.Equal(t, c.want, x.isLargeCluster(), "case %d", i)
+		config := &protocols.Config{N: c.n, SingleRelease: c.single, ClusterVersion: c.version}
+		require.Equal(t, c.want, isLargeCluster(config), "case %d", i)
 	}
 }
 
@@ -99,4 +99,17 @@ func TestPackedVCFinalSendsCommonLogsOnce(t *testing.T) {
 	p.Shared = append(p.Shared, sharedLog{Index: 6}, sharedLog{Source: 6}, sharedLog{Source: 1, Length: 3})
 	require.Equal(t, want, encode(p.Unpack()))
 	require.Equal(t, want, encode(f))
+}
+
+func TestClientFollowsTheViewOrderOfItsCluster(t *testing.T) {
+	for version, want := range map[uint32]uint64{4: 1, 5: 125} {
+		for _, m := range []protocols.WireMessage{suspectOf(1, 0), chainOf(suspectOf(1, 0))} {
+			config := fixtureConfig(t, c0, 9)
+			config.ClusterVersion = version
+			c, h := newClient(config), scripted.NewHost(fixtureRing.Keys(c0), fixtureTable, 9)
+			c.Start(h.Env(""), protocols.Boot{})
+			h.Deliver(c, 1, "", m)
+			require.Equal(t, want, c.view, "%T in version %d", m, version)
+		}
+	}
 }

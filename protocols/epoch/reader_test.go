@@ -133,4 +133,5 @@ func TestReadersFollowTheRecord(t *testing.T) {
 	fixed := &protocols.Config{Readers: protocols.Group{20}}
 	require.Equal(t, protocols.Group{20, 21, 22}, x.config(fixed, &Record{Epoch: 2}, 0).Readers)
 	require.Equal(t, protocols.Group{20}, x.config(fixed, new(Record), 0).Readers)
+	require.EqualValues(t, 5, x.config(fixed, &Record{Version: 5}, 0).ClusterVersion)
 }

@@ -156,7 +156,7 @@ type instance interface {
 func (x *system) config(c *protocols.Config, r *Record, self protocols.NodeID) *protocols.Config {
 	own := *c
 	own.Self, own.N, own.F = self, len(r.Members), int(r.F)
-	own.Replicas = protocols.Replicas(own.N)
+	own.Replicas, own.ClusterVersion = protocols.Replicas(own.N), r.Version
 	if set := r.options(); len(set) > 0 {
 		own.Options = c.Options.With(set)
 	}
