@@ -186,7 +186,7 @@ func (o Options) Choice(name string) string {
 // Suggest returns `; did you mean "x"?` with the nearest of the allowed names, or
 // the list of them when nothing is near.
 func Suggest(got string, allowed []string) string {
-	best, dist := "", len(got)/2+2
+	best, dist := "", max(len(got)/2, 2)+1
 	for _, a := range allowed {
 		if d := editDistance(strings.ToLower(got), strings.ToLower(a)); d < dist {
 			best, dist = a, d

@@ -49,6 +49,9 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		fmt.Fprintln(w.Out, divergence.Remedy)
 	}
 	printRelays(w.Out, c.RelayStatus(ctx))
+	if slices.ContainsFunc(list, func(st deploy.Status) bool { return st.Said.Edge }) {
+		fmt.Fprintln(w.Out, "the replicas run with options.edge")
+	}
 	r := c.Record()
 	fmt.Fprintf(w.Out, "epoch %d, cluster version %d%s: %s\n", r.Epoch, r.Version, releases(list), h)
 	return verdict

@@ -59,6 +59,7 @@ type about struct {
 	self     protocols.NodeID
 	data     string // directory, "" for none
 	maxRules int    // see State.MaxRules
+	edge     bool   // see State.Edge
 }
 
 // size is how many members the cluster has in an epoch.
@@ -162,6 +163,8 @@ type State struct {
 	PanicsUpTo  uint64   `json:"panics_up_to,omitempty"`
 	// MaxRules is the newest version of a custom application's rules that the binary implements.
 	MaxRules int `json:"max_rules,omitempty"`
+	// Edge is true if the replica runs with options.edge.
+	Edge bool `json:"edge,omitempty"`
 }
 
 // status serves State.
@@ -169,7 +172,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	view, primary, _ := m.stand.now()
 	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
 	going, at := m.network(), m.size.Load()
-	st.ModelVersion = scenario.ModelVersion
+	st.ModelVersion, st.Edge = scenario.ModelVersion, m.about.edge
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
 	m.panics.report(&st)
 	if target := m.replayTarget.Load(); st.Height < target {

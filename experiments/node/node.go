@@ -101,6 +101,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		return &size{epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version, removed: id < r.Next && r.Member(id) == nil}
 	}
 	m.about.self, m.about.maxRules, m.divergence.logger = id, cluster.MaxApplicationRules(c), logger
+	m.about.edge = c.Resolved().Edge()
 	m.size.Store(size(c.Record()))
 	var h *nettcp.Host
 	var control *Control

@@ -86,11 +86,12 @@ func TestDefaultsAreResolved(t *testing.T) {
 // Points are for exploring; then they have to exist, and are named once.
 func TestPointsAreForExploring(t *testing.T) {
 	for text, want := range map[string]string{
-		"points: [netsim/lazy-tail]":                   "",
-		"points: []":                                   "",
-		"points: [netsim/lazy-tale]":                   `points[0]: unknown failpoint "netsim/lazy-tale" of pbft; did you mean "netsim/lazy-tail"?`,
+		"points: [netsim/lazy-tail]": "",
+		"points: []":                 "",
+		"edge: true":                 `unknown key "edge"; allowed:`,
+		"points: [netsim/lazy-tale]": `points[0]: unknown failpoint "netsim/lazy-tale" of pbft; did you mean "netsim/lazy-tail"?`,
 		"points: [netsim/lazy-tail, netsim/lazy-tail]": "points[1]: netsim/lazy-tail is named twice",
-		"points: 3":                                    "points",
+		"points: 3": "points",
 	} {
 		for _, exploring := range []bool{true, false} {
 			c := testCatalog()
