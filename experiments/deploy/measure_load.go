@@ -65,19 +65,6 @@ func fixed(a, b *scenario.Scenario) error {
 	return nil
 }
 
-// checkRunningEdge returns an error if the cluster file was edited after the replicas started, so that the result would
-// name the wrong form of the protocol. Replicas that cannot be asked are not checked.
-func (c *Cluster) checkRunningEdge(ctx context.Context, s *scenario.Scenario) error {
-	replicas, _ := c.Status(ctx) // a load does not need the replicas' directories
-	for _, r := range replicas {
-		if r.Said.Release != "" && r.Said.Edge != s.Edge() {
-			return exit.Errorf(exit.Usage, "%s is %t in %s, but %t on the running replica %d; revert the change to that file",
-				scenario.EdgeKey, s.Edge(), node.ClusterFile, r.Said.Edge, r.Replica)
-		}
-	}
-	return nil
-}
-
 // connectTimeout is how long a load waits for a quorum of replicas at the beginning.
 const connectTimeout = 10 * time.Second
 
@@ -115,7 +102,8 @@ func (c *testbed) load(
 	if err := fixed(shaped, s); err != nil {
 		return nil, nil, err
 	}
-	if err := c.checkRunningEdge(ctx, s); err != nil {
+	replicas, _ := c.Status(ctx) // a load does not need the replicas' directories
+	if err := c.CheckEdge(replicas); err != nil {
 		return nil, nil, err
 	}
 	if len(s.Faults) > 0 && o.Daemon == "" {

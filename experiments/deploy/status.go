@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
@@ -47,6 +48,18 @@ func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
 		return nil, err
 	}
 	return out, nil
+}
+
+// CheckEdge returns an error if options.edge was edited after the given replicas started. They would then refuse to
+// restart, and results would name the wrong form of the protocol. Replicas that did not answer are not checked.
+func (c *Cluster) CheckEdge(replicas []Status) error {
+	for _, r := range replicas {
+		if r.Said.Release != "" && r.Said.Edge != c.Resolved().Edge() {
+			return exit.Errorf(exit.Usage, "options.edge is %t in %s, but %t on the running replica %d; revert that change, "+
+				"or apply it by a backup and a restore", !r.Said.Edge, c.Path(node.ScenarioFile), r.Said.Edge, r.Replica)
+		}
+	}
+	return nil
 }
 
 // statusTimeout allows for the two round trips of an HTTP request on a radio link.

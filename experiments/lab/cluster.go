@@ -137,11 +137,14 @@ func ClusterInit(w IO, o ClusterOptions) error {
 	return nil
 }
 
-// warnNoFaultTolerance warns about a new cluster with f = 0, which follows silently from too small an n.
+// warnNoFaultTolerance warns about a new cluster with f = 0, which follows silently from too small an n, or
+// with a failover that needs a later cluster version.
 func (w IO) warnNoFaultTolerance(s *scenario.Scenario) {
 	if s.F == 0 {
 		fmt.Fprintf(w.Err, "warning: this cluster tolerates no faults (f = 0); %s needs %d replicas for f = 1\n",
 			s.Protocol, s.Entry().Replicas(1))
+	} else if s.Protocol == "xpaxos" && s.N >= 9 && !s.Edge() {
+		fmt.Fprintf(w.Err, "warning: with %d replicas, XPaxos fails over slowly until you run edgebft cluster upgrade\n", s.N)
 	}
 }
 

@@ -34,6 +34,9 @@ func newToleranceGuard(ctx context.Context, c *deploy.Cluster, o *MemberOptions)
 	if err := checkOwnProcesses(ctx, c, list); err != nil && !o.Force {
 		return nil, err
 	}
+	if err := c.CheckEdge(list); err != nil {
+		return nil, err
+	}
 	g := &toleranceGuard{c: c, o: o}
 	for _, st := range list {
 		if st.State == "up" && !st.Said.Learns && slices.Contains(c.Present(), st.Replica) {

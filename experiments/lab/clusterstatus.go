@@ -31,6 +31,9 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		return exit.Wrap(exit.Usage, err)
 	}
 	defer warnOfCertificates(ctx, w, c)
+	if err := c.CheckEdge(list); err != nil {
+		fmt.Fprintln(w.Err, "warning:", err)
+	}
 	_, f := c.Size()
 	markMissedPanics(list, f)
 	h := healthOf(c, list)

@@ -169,6 +169,9 @@ func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, b
 	if err = cmp.Or(err, checkOwnProcesses(ctx, c, status)); err != nil {
 		return err
 	}
+	if err := c.CheckEdge(status); err != nil {
+		return err
+	}
 	for _, st := range status { // no other replica may restart before these are back
 		if st.State == "down" && !c.Elsewhere(st.Replica) && slices.Contains(c.Present(), st.Replica) {
 			fmt.Fprintf(w.Err, "starting replica %d, which is down\n", st.Replica)

@@ -18,6 +18,7 @@ func TestClusterInitWarnsWithoutFaultTolerance(t *testing.T) {
 		"protocol=minimmit n=4": warning + "minimmit needs 6 replicas for f = 1\n",
 		"protocol=pbft n=3":     warning + "pbft needs 4 replicas for f = 1\n",
 		"protocol=xpaxos n=3":   "",
+		"protocol=xpaxos n=9":   "warning: with 9 replicas, XPaxos fails over slowly until you run edgebft cluster upgrade\n",
 	} {
 		var stderr strings.Builder
 		w, _ := capture()

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/abstract/composition"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
@@ -79,6 +80,9 @@ func FromDocument(doc *strict.Document, overrides ...string) (*Scenario, error) 
 			return nil, err
 		}
 		doc.Delete("duration")
+	}
+	if doc.Has(edge.Name) {
+		return nil, doc.Errorf(edge.Name, "unknown key %q; did you mean %q?", edge.Name, EdgeKey)
 	}
 	s := Default()
 	if err := doc.Decode(s); err != nil {

@@ -88,7 +88,8 @@ func TestPointsAreForExploring(t *testing.T) {
 	for text, want := range map[string]string{
 		"points: [netsim/lazy-tail]": "",
 		"points: []":                 "",
-		"edge: true":                 `unknown key "edge"; allowed:`,
+		"edge: true":                 `did you mean "options.edge"?`,
+		"batch_max: 3":               `unknown key "batch_max"; allowed:`,
 		"points: [netsim/lazy-tale]": `points[0]: unknown failpoint "netsim/lazy-tale" of pbft; did you mean "netsim/lazy-tail"?`,
 		"points: [netsim/lazy-tail, netsim/lazy-tail]": "points[1]: netsim/lazy-tail is named twice",
 		"points: 3": "points",

@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -112,6 +113,38 @@ func TestOfflineBackupIsRestored(t *testing.T) {
 			restored.value = client.value
 			restored.increment()
 			o.run(0, "member add next", "")
+		})
+	}
+}
+
+func TestOptionEdgeChangesOnlyThroughARestore(t *testing.T) {
+	t.Parallel()
+	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
+		t.Run(protocol, func(t *testing.T) {
+			o := newOperator(t)
+			o.run(0, "up edge --workload kv --clients 1 --set options.edge=false --protocol "+protocol, "")
+			client := newCounter(t, o.open("edge"), "clients-0")
+			client.increment()
+			path := filepath.Join(o.dir, "edge", node.ScenarioFile)
+			text, err := os.ReadFile(path)
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(path, bytes.Replace(text, []byte(`edge: "false"`), []byte("edge: true"), 1), 0o600))
+
+			const refusal = "scenario.yaml, but false on the running replica 0"
+			o.run(exit.Usage, "upgrade edge", refusal)
+			o.run(exit.Usage, "key rotate edge 1", refusal)
+			_, _, err = o.open("edge").Load(t.Context(), node.Catalog(), deploy.LoadOptions{})
+			require.ErrorContains(t, err, refusal)
+
+			o.run(0, "backup edge file", "")
+			require.NoError(t, os.WriteFile(path, text, 0o600))
+			o.run(0, "restore file next --cluster edge", "")
+			t.Cleanup(func() { o.run(0, "down next", "") })
+			o.run(0, "up next", "")
+			o.await("status next", "the replicas run with options.edge")
+			restored := newCounter(t, o.open("next"), "clients-0")
+			restored.value = client.value
+			restored.increment()
 		})
 	}
 }
