@@ -7,7 +7,7 @@ base:
   workload: {app: savs, kind: closed, options: {start: steady}, timeout: 1m}
   window: {warmup: 4s, measure: 8s, cooldown: 0s}
 matrix:
-  seed: {count: 2}
+  seed: {count: 3}
   variant: {quorum: {protocol: quorum}, chain: {protocol: chain}, rbft: {protocol: rbft}, xpaxos: {protocol: xpaxos},
     quorum-gateway: {protocol: quorum, gateways: {count: 1, place: replicas, batch: 1024, delay: 0s}}}
   options.edge: [false, true]

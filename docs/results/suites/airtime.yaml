@@ -20,10 +20,10 @@ runs:
     matrix: {protocol: [quorum, chain, xpaxos], options.edge: [false, true], seed: {count: 3}}
   - name: rbft-published # more devices only lengthen its queues, and the simulation
     set: {n: 16, protocol: rbft, clients: 256, options.edge: false}
-    matrix: {workload.app: [registrations, savs], seed: {count: 3}}
+    matrix: {workload.app: [registrations, auctions, savs, channels], seed: {count: 3}}
   - name: rbft-edge
     set: {n: 16, protocol: rbft, clients: 1024}
-    matrix: {workload.app: [registrations, savs], seed: {count: 3}}
+    matrix: {workload.app: [registrations, auctions, savs, channels], seed: {count: 3}}
   - name: fast
     set: {topology: site-5ghz}
     matrix:
