@@ -86,13 +86,11 @@ func TestDefaultsAreResolved(t *testing.T) {
 // Points are for exploring; then they have to exist, and are named once.
 func TestPointsAreForExploring(t *testing.T) {
 	for text, want := range map[string]string{
-		"points: [netsim/lazy-tail]": "",
-		"points: []":                 "",
-		"edge: true":                 `did you mean "options.edge"?`,
-		"batch_max: 3":               `unknown key "batch_max"; allowed:`,
-		"points: [netsim/lazy-tale]": `points[0]: unknown failpoint "netsim/lazy-tale" of pbft; did you mean "netsim/lazy-tail"?`,
+		"points: [netsim/lazy-tail]":                   "",
+		"points: []":                                   "",
+		"points: [netsim/lazy-tale]":                   `points[0]: unknown failpoint "netsim/lazy-tale" of pbft; did you mean "netsim/lazy-tail"?`,
 		"points: [netsim/lazy-tail, netsim/lazy-tail]": "points[1]: netsim/lazy-tail is named twice",
-		"points: 3": "points",
+		"points: 3":                                    "points",
 	} {
 		for _, exploring := range []bool{true, false} {
 			c := testCatalog()
@@ -584,4 +582,14 @@ func TestTopologiesFromPings(t *testing.T) {
 	require.Equal(t, s.ID(), same.ID(), "however it was saved")
 	_, err = resolve("site,a,b\na,0,\nb,,0\n")
 	require.ErrorContains(t, err, `pings.csv: there is no ping between "a" and "b"`)
+}
+
+func TestMisplacedOptionGetsNoMisleadingSuggestion(t *testing.T) {
+	for override, want := range map[string]string{
+		"edge=true":   `did you mean "options.edge"?`,
+		"batch_max=3": `unknown key "batch_max"; allowed:`,
+	} {
+		_, err := Parse("s.yaml", []byte("protocol: rbft"), override)
+		require.ErrorContains(t, err, want)
+	}
 }
