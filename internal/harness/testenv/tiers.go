@@ -7,13 +7,29 @@ import (
 	"testing"
 )
 
-// allVariable is the one switch between the quick tests and all tests.
-const allVariable = "EDGEBFT_TEST_ALL"
+// These environment variables select the tests that run in addition to the quick ones.
+const (
+	allVariable  = "EDGEBFT_TEST_ALL"
+	longVariable = "EDGEBFT_TEST_LONG"
+)
 
-// All reports whether all tests run, as with make test-all.
-func All() bool {
-	value := os.Getenv(allVariable)
+func isSet(variable string) bool {
+	value := os.Getenv(variable)
 	return value != "" && value != "0"
+}
+
+// All reports whether the tests of make test-all run. The long tier includes them.
+func All() bool { return isSet(allVariable) || IsLong() }
+
+// IsLong reports whether the long tier runs, as with make test-long.
+func IsLong() bool { return isSet(longVariable) }
+
+// Long skips a test that is too long to run on every change.
+func Long(t testing.TB) {
+	t.Helper()
+	if !IsLong() {
+		t.Skipf("belongs to the long tier: run make test-long, or set %s=1", longVariable)
+	}
 }
 
 // Needs skips a test unless all tests run. The argument what completes "needs", for example "Chromium".
