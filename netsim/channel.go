@@ -33,6 +33,19 @@ type station struct {
 	// sendTimes holds the send time of each packet that has not yet reached the access point.
 	sendTimes container.FIFO[int64]
 	bus       radioBus
+	delay     int64 // profile.Profile.WiFiDelay, in ns
+}
+
+// radioDelay returns the time in ns that a packet spends in the drivers and firmware of its sender and its receiver.
+// Both parts are charged after the channel, so that the sender's part does not count as queueing: a delayed packet
+// neither occupies the radio's queue nor absorbs later messages.
+func radioDelay(from, to *host) (delay int64) {
+	for _, st := range [...]*station{from.station, to.station} {
+		if st != nil {
+			delay += st.delay
+		}
+	}
+	return delay
 }
 
 // full reports whether the radio's queue is full. It may be called on a nil station, which stands for a wired host.
@@ -118,6 +131,7 @@ func (s *Sim) joinChannel(h *host) error {
 	h.link.MTU = min(h.link.MTU, defaultMTU)
 	if h.profile != nil {
 		h.station.bus.rate = uint64(h.profile.WiFiBus)
+		h.station.delay = h.profile.WiFiDelay / 1000
 	}
 	return nil
 }

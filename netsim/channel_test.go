@@ -71,6 +71,40 @@ func TestChannelBulkGoodput(t *testing.T) {
 	}
 }
 
+func TestRadioDelayAppliesOncePerStationAndTakesNoAirtime(t *testing.T) {
+	for name, c := range map[string]struct {
+		wired  [2]bool
+		radios time.Duration
+	}{
+		"two stations":   {radios: 2},
+		"wired sender":   {[2]bool{true, false}, 1},
+		"wired receiver": {[2]bool{false, true}, 1},
+		"both wired":     {[2]bool{true, true}, 0},
+	} {
+		send := func(delay time.Duration) (arrival time.Duration, airtime int64) {
+			s := newTestSim(t, Config{
+				Transport: TCP, Topology: loadTopology(t, "site-2.4ghz"),
+				Profile: &profile.Profile{StepBase: 1000, WiFiDelay: 1000 * int64(delay)},
+			})
+			var a arrivalRecorder
+			sender := &stubNode{start: func(p *stubNode, _ protocols.Boot) { p.env.Send(1, &msg{tag: tagPrepare}) }}
+			for i, node := range []*stubNode{sender, {receive: a.receive}} {
+				var spec HostSpec
+				if c.wired[i] {
+					spec.Link = new(topology.Link)
+				}
+				s.addStubNodeOnHost(s.addHost(spec), i, node)
+			}
+			airtime = s.run(time.Second).Channels[0].Airtime
+			return time.Duration(a.times[0]), airtime
+		}
+		ideal, idealAirtime := send(0)
+		delayed, airtime := send(3 * ms)
+		require.Equal(t, c.radios*3*ms, delayed-ideal, name)
+		require.InDelta(t, idealAirtime, airtime, float64(20*us), name) // transmissions start on slot boundaries
+	}
+}
+
 // Node 0 sends little, but other stations keep the channel busy.
 func TestQueueDelayIncludesTheWaitForTheChannel(t *testing.T) {
 	for others, queued := range map[int]bool{0: false, 20: true} {

@@ -86,7 +86,7 @@ func (s *Sim) flowOf(from, to *proc, class protocols.Class) *flow {
 	}
 	mtu := min(from.host.link.MTU, to.host.link.MTU)
 	rtt := s.pathAt(from.endpoints[0], to.endpoints[0], s.now).medianDelay +
-		s.pathAt(to.endpoints[0], from.endpoints[0], s.now).medianDelay
+		s.pathAt(to.endpoints[0], from.endpoints[0], s.now).medianDelay + 2*radioDelay(from.host, to.host)
 	open := func(from, to *proc) *flow {
 		ref, f := s.tcp.flows.take()
 		*f = flow{ref: ref, from: from, to: to, class: class, stream: tcp.NewStream(Payload(TCP, mtu), rtt)}

@@ -24,6 +24,7 @@ const (
 	hopPath
 	hopChannelDown
 	hopBusIn
+	hopRadioDelay
 	hopDownlink
 )
 
@@ -89,7 +90,7 @@ func (s *Sim) forwardPacket(p *packet) {
 			s.enterPlainChannel(c, p)
 			return
 		}
-		p.hop = hopDownlink
+		p.hop = hopRadioDelay
 	}
 	switch p.hop {
 	case hopBusOut:
@@ -104,6 +105,12 @@ func (s *Sim) forwardPacket(p *packet) {
 		s.enterChannel(to.station, p)
 	case hopBusIn:
 		s.enterBus(to, p)
+	case hopRadioDelay:
+		if delay := radioDelay(from, to); delay > 0 {
+			s.forwardPacketAt(p, saturatingAdd(s.now, delay))
+		} else {
+			s.forwardPacket(p)
+		}
 	case hopDownlink:
 		s.enterDownlink(to, p)
 	default:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 )
 
@@ -124,6 +125,19 @@ func channelDelays(s *scenario.Scenario, t *topology.Topology, size int64) (repl
 		}
 	}
 	return replica, client
+}
+
+// radioDelays holds the longest radio delay of a replica and of a client host.
+type radioDelays struct{ replica, client time.Duration }
+
+// radioDelay returns the longest profile.Profile.WiFiDelay among the places that are on a Wi-Fi channel.
+func radioDelay(t *topology.Topology, places []int, profileAt func(place int) *profile.Profile) (delay time.Duration) {
+	for _, place := range places {
+		if i, p := t.ChannelOf(place), profileAt(place); i >= 0 && !t.Channels[i].Plain && p != nil {
+			delay = max(delay, time.Duration(p.WiFiDelay/1000)) // from picoseconds
+		}
+	}
+	return delay
 }
 
 // channelEstimate returns the latency that shared channels add to a request while each radio has one open, and a lower

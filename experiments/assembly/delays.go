@@ -32,7 +32,7 @@ var shared = struct {
 // Delays estimates the message delays from which a scenario's timeouts are derived. A delay is the sum of:
 //   - the 99th percentile of the slowest path, plus one TCP retransmission timeout if that path loses packets;
 //   - the time to send a copy to every replica through the sender's link;
-//   - the wait for a shared channel (channelDelays);
+//   - the wait for a shared channel (channelDelays), and the delay of the radios at both ends;
 //   - the 99th percentile of syncing one batch on the slowest disk of a replica.
 func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 	shared.Lock()
@@ -59,9 +59,12 @@ func Delays(s *scenario.Scenario) (scenario.Delays, error) {
 		}
 	}
 	replicaWait, clientWait := channelDelays(s, t, size)
+	radio := radioDelays{radioDelay(t, replicas, costs.Replica), radioDelay(t, clients, costs.Client)}
+	replicaWait += 2 * radio.replica
+	clientWait += radio.client + radio.replica
 	d := scenario.Delays{Replica: fsync + replicaWait + slowest(t, replicas, replicas, int64(s.N-1)*max(size, batchBytes), frequentLossPPM)}
 	d.Client = max(d.Replica, fsync+clientWait+slowest(t, clients, replicas, int64(s.N)*size, 1))
-	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync)
+	d.Expected = estimate(s, t, replicas, costs.Replica(replicas[0]), medianSync, radio)
 	d.Expected.Stall = d.Client + d.Replica
 	return d, nil
 }

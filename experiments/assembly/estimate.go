@@ -16,7 +16,9 @@ import (
 // estimate returns the performance that a workload should expect, from the delays of the links and from the
 // cost of verifying one signature per transaction. replicas are the places of the replicas, host is the profile of
 // the first one (nil without CPU costs), and fsync the time of the slowest disk.
-func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration) workloads.Estimate {
+func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *profile.Profile, fsync time.Duration,
+	radio radioDelays,
+) workloads.Estimate {
 	phases := 3
 	if slices.Contains(s.Entry().Instances, "chain") {
 		phases = s.N - 1
@@ -32,6 +34,7 @@ func estimate(s *scenario.Scenario, t *topology.Topology, replicas []int, host *
 	e := workloads.Estimate{MinLatency: 2*nearest + fsync}
 	e.Latency, e.Interval = channelEstimate(s, t)
 	e.Latency += 2*farthest + time.Duration(phases)*(between+fsync)
+	e.Latency += 2*(radio.client+radio.replica) + time.Duration(phases)*2*radio.replica
 	if host != nil {
 		cores := int64(max(host.Cores, 1))
 		if s.Cores > 0 {

@@ -112,6 +112,7 @@ func (p *Profile) values() []constantValue {
 	optional("disk.per_byte", p.DiskPerByte)
 	add("disk.slow", p.encodeSlowSyncs(), len(p.SlowSyncs) > 0)
 	optional("wifi.bus", p.WiFiBus)
+	optional("wifi.delay", p.WiFiDelay)
 	for op, name := range opNames() {
 		add("ops."+name, p.Ops[op].encode(), true)
 	}

@@ -68,8 +68,8 @@ func TestProfileHashesArePinned(t *testing.T) {
 	for name, hash := range map[string]string{
 		"server":      "a1fef54ed3ed2d4f",
 		"srv-ref":     "52d4402bb61f1b75",
-		"gw-x86":      "bae9d33d0604b42e",
-		"jetson-orin": "815cf1fc714bbc98",
+		"gw-x86":      "94aebbf260f85b0a",
+		"jetson-orin": "e81aee2625b10743",
 	} {
 		require.Equal(t, hash, mustLoad(t, name).Hash, name)
 	}
@@ -94,12 +94,13 @@ func TestParseRejectsInvalidBoardKeys(t *testing.T) {
 	require.NoError(t, err)
 	for _, c := range [][3]string{
 		{"per_byte: 8139", "per_byte: -1", "tls.per_byte: is -1"},
+		{"delay: 2300000000", "delay: -1", "wifi.delay: is -1"},
 		{"bus: 100000000", "bus: 0", "wifi.bus: is 0"},
 		{"[10000, 3400000000]", "[3400000000, 10000]", "syncs per million"},
 		{"[1000, 24800000000]", "[20000, 24800000000]", "rarer and slower"},
 		{"[1000, 24800000000]", "[1000]", "want 2"},
 		{"keys: [tls]", "keys: [disk.fsnc]", `did you mean "disk.fsync"`},
-		{"keys: [tls]", "keys: [wifi]", "two sources"},
+		{"keys: [tls]", "keys: [wifi.bus]", "two sources"},
 		{"basis: published", "basis: guessed", "allowed: assumed, measured, published"},
 	} {
 		_, err := Parse("x.yaml", []byte(strings.Replace(string(good), c[0], c[1], 1)))

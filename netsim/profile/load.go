@@ -91,7 +91,8 @@ const (
 //	step: {base: 200000, timer: 100000, client: 3000000}     # client is optional
 //	disk:                          # per_byte and slow are optional; slow is [syncs per million, extra time]
 //	  {fsync: 68000000, per_record: 2500000, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
-//	wifi: {bus: 100000000}         # optional: bit/s, both directions together
+//	wifi:                          # optional, as are its keys; bus is in bit/s, for both directions together
+//	  {bus: 100000000, delay: 2300000000}
 //	ops:                           # every operation, in one of two forms
 //	  digest: {linear: [65000, 460]}
 //	  mac: {table: [[64, 155000], [1024, 604000]]}
@@ -147,7 +148,7 @@ func Parse(file string, data []byte) (*Profile, error) {
 	}
 	p.parseDisk(top.Need("disk"))
 	if v := top.Get("wifi"); v.Present() {
-		p.WiFiBus = v.Map("bus").Need("bus").Int(minBusRate, maxBusRate)
+		p.parseWiFi(v)
 	}
 	ops := top.Need("ops").Map(opNames()...)
 	for op := range p.Ops {
@@ -311,8 +312,8 @@ func (p *Profile) Encode() []byte {
 		fmt.Fprintf(&b, ", client: %d", p.StepClient)
 	}
 	fmt.Fprintf(&b, "}\ndisk: %s\n", p.encodeDisk())
-	if p.WiFiBus > 0 {
-		fmt.Fprintf(&b, "wifi: {bus: %d}\n", p.WiFiBus)
+	if keys := p.encodeWiFi(); keys != "" {
+		fmt.Fprintf(&b, "wifi: {%s}\n", keys)
 	}
 	b.WriteString("ops:\n")
 	for op := range p.Ops {

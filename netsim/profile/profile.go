@@ -125,6 +125,9 @@ type Profile struct {
 	// WiFiBus is the maximum rate between the CPU and its Wi-Fi chip in bit/s, for both directions together. It applies
 	// to hosts on a shared channel; 0 is no limit.
 	WiFiBus int64
+	// WiFiDelay is the latency of the Wi-Fi driver and firmware for each packet that a host on a Wi-Fi channel sends or
+	// receives. It takes neither airtime nor CPU time, and is not scaled.
+	WiFiDelay int64
 	// Price holds the running costs, which are assumptions in every profile. They do not affect the simulation.
 	Price Price
 	// Assumed lists the file's keys whose values are assumptions, whatever the Origin.
@@ -166,7 +169,7 @@ func (p *Profile) Free() bool {
 		p.StepTimer == 0 && p.StepClient == 0 && p.Fsync == 0 && p.PerRecord == 0 &&
 		(p.Wake == nil || p.Wake.Work == 0 && p.Wake.Idle == 0 && p.Wake.Latency == 0 && p.Wake.After == 0 &&
 			p.Wake.Rested.isZero())
-	free = free && p.TLSPerByte == 0 && p.DiskPerByte == 0 && len(p.SlowSyncs) == 0
+	free = free && p.TLSPerByte == 0 && p.DiskPerByte == 0 && len(p.SlowSyncs) == 0 && p.WiFiDelay == 0
 	for i := range p.Ops {
 		free = free && p.Ops[i].isZero()
 	}

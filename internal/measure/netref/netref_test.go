@@ -4,6 +4,7 @@ package netref
 
 import (
 	"context"
+	"os"
 	"slices"
 	"testing"
 
@@ -39,6 +40,17 @@ func TestAllRowsMeetTargets(t *testing.T) {
 	require.NoError(t, report.Err(), "%s", report)
 }
 
+func TestBoardsMatchPublishedFigures(t *testing.T) {
+	data, err := os.ReadFile("published.csv")
+	require.NoError(t, err)
+	rows, err := Parse("published.csv", data)
+	require.NoError(t, err)
+	rows[0].Profile = "" // the default is the topology's board
+	report, err := Compare(t.Context(), rows, 1)
+	require.NoError(t, err)
+	require.NoError(t, report.Err(), "%s", report)
+}
+
 // On a link of 100 Gbit/s, a pattern's result follows from its number of one-way delays, here 10 ms each.
 func TestPatternsMatchTheirRoundTrips(t *testing.T) {
 	for pattern, want := range map[string]float64{
@@ -63,6 +75,7 @@ func TestPatternsMatchTheirRoundTrips(t *testing.T) {
 func TestEachMessageIsOneWriteOfItsSize(t *testing.T) {
 	rows, err := parseLine("site-5ghz,,,pair,2,0,40,3,1,1000,1")
 	require.NoError(t, err)
+	rows[0].Profile = "none"
 	sim, err := rows[0].assemble(1, new(meter))
 	require.NoError(t, err)
 	require.NoError(t, sim.Run(1000))

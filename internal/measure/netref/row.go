@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/format/csvtable"
+	"github.com/edgebft/edgebft/netsim/profile"
 )
 
 //go:embed reference.csv
@@ -19,6 +20,8 @@ var builtin []byte
 // Row is a traffic pattern with its reference value. docs/results/network.md defines the patterns and the columns.
 type Row struct {
 	ID, Link, Pattern string
+	// Profile names the hosts' profile. If it is empty, they have the profile that the topology names, if any.
+	Profile string
 	// Origin is the file and line, for errors.
 	Origin string
 	// RTT, LossPPM and Rate (bit/s) describe a private link.
@@ -44,7 +47,7 @@ const (
 )
 
 var (
-	textColumns   = []string{"pattern", "id", "link"}
+	textColumns   = []string{"pattern", "id", "link", "profile"}
 	numberColumns = []string{
 		"rtt_ms", "loss_ppm", "rate_kbit", "n", "clients", "size", "count", "reply", "window",
 		"pause_ms", "warmup_ms", "measure_ms", "reference",
@@ -99,6 +102,9 @@ func (t table) row(file string) Row {
 		Pause:   t.duration("pause_ms"),
 		Warmup:  t.duration("warmup_ms"),
 		Measure: t.duration("measure_ms"),
+	}
+	if t.text("profile") != "" {
+		r.Profile = t.oneOf("profile", profile.Names())
 	}
 	if r.ID == "" {
 		r.ID = fmt.Sprint("line ", t.Line())

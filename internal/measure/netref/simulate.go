@@ -3,11 +3,13 @@
 package netref
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -67,9 +69,13 @@ func (r *Row) simulate(ctx context.Context, seed uint64) (float64, error) {
 	return float64(m.operations) / m.to.Sub(m.from).Seconds(), nil
 }
 
-// assemble builds the hosts of a row, followed by the wired host that receives uploads. No host has CPU or bus costs.
+// assemble builds the hosts of a row, followed by the wired host that receives uploads, which has no costs.
 func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
 	top, err := r.topology()
+	if err != nil {
+		return nil, err
+	}
+	costs, err := profile.Load(cmp.Or(r.Profile, top.Places[0].Profile, "none"))
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +90,7 @@ func (r *Row) assemble(seed uint64, m *meter) (*netsim.Sim, error) {
 		if i == wired {
 			spec.Link = &top.Places[0].Link
 		} else {
-			n.targets = p.targets(r, i)
+			n.targets, spec.Profile = p.targets(r, i), costs
 		}
 		host, err := sim.AddHost(spec)
 		if err != nil {

@@ -9,6 +9,7 @@ io:
 tls: {per_byte: 13198}
 step: {base: 3625378, timer: 1812689}
 disk: {fsync: 10000000000, per_record: 45317221, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
+wifi: {delay: 2300000000}
 ops:
   digest: {linear: [1465610, 12987]}
   mac: {linear: [4609016, 0]}
@@ -36,3 +37,4 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 18.13, the ratio of verification times"
+  - {keys: [wifi.delay], basis: assumed, note: "the radio of pi4"}

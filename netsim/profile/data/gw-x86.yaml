@@ -8,6 +8,7 @@ io:
   tcp: {send: [14465257, 761329, 1015], recv: [9833837, 634441, 634]}
 step: {base: 1268882, timer: 634441}
 disk: {fsync: 500000000, per_record: 15861027}
+wifi: {delay: 2300000000}
 ops:
   digest: {linear: [293165, 1111]}
   mac: {linear: [514166, 0]}
@@ -29,3 +30,4 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 6.34, the ratio of verification times"
+  - {keys: [wifi.delay], basis: assumed, note: "the radio of pi4"}

@@ -9,6 +9,7 @@ io:
 tls: {per_byte: 1889}
 step: {base: 2416918, timer: 1208459}
 disk: {fsync: 5800000000, per_record: 30211480, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
+wifi: {delay: 2300000000}
 ops:
   digest: {linear: [526187, 1613]}
   mac: {linear: [818244, 0]}
@@ -30,3 +31,4 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 12.08, the ratio of verification times"
+  - {keys: [wifi.delay], basis: assumed, note: "the radio of pi4"}

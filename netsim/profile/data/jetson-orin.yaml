@@ -8,6 +8,7 @@ io:
   tcp: {send: [12398792, 652568, 870], recv: [8429003, 543807, 544]}
 step: {base: 1087613, timer: 543807}
 disk: {fsync: 1000000000, per_record: 13595166}
+wifi: {delay: 2300000000}
 ops:
   digest: {linear: [288794, 1538]}
   mac: {linear: [628259, 0]}
@@ -27,3 +28,4 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 5.44, the ratio of verification times"
+  - {keys: [wifi.delay], basis: assumed, note: "the radio of pi4"}

@@ -9,7 +9,7 @@ io:
 tls: {per_byte: 6783}
 step: {base: 1873112, timer: 936556}
 disk: {fsync: 5800000000, per_record: 23413897, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
-wifi: {bus: 100000000}
+wifi: {bus: 100000000, delay: 2300000000}
 ops:
   digest: {linear: [740698, 6452]}
   mac: {linear: [2298655, 0]}
@@ -26,7 +26,7 @@ sources:
   - keys: [tls, ops.digest, ops.sign, ops.verify, ops.app_verify]
     basis: assumed
     note: "pi4, scaled by the clock rate"
-  - keys: [wifi]
+  - keys: [wifi.bus]
     basis: published
     note: "between reports of 77 and 114 Mbit/s at 5 GHz (raspberrypi/linux issue 4390, The MagPi)"
   - {keys: [disk.fsync, disk.per_byte, disk.slow], basis: assumed, note: "the SD card of pi5"}
@@ -35,3 +35,6 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 9.37, the ratio of verification times"
+  - keys: [wifi.delay]
+    basis: published
+    note: "fitted to pings of about 5 ms at 2.4 GHz (raspberrypi/linux issue 4370)"

@@ -9,7 +9,7 @@ io:
 tls: {per_byte: 8139}
 step: {base: 2235650, timer: 1117825}
 disk: {fsync: 5800000000, per_record: 27945619, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
-wifi: {bus: 100000000}
+wifi: {bus: 100000000, delay: 2300000000}
 ops:
   digest: {linear: [887363, 7752]}
   mac: {linear: [2760076, 0]}
@@ -24,7 +24,7 @@ assumed: [io, step, disk, ops]
 sources:
   - {keys: [host], basis: published}
   - {keys: [tls], basis: published, note: "XChaCha20-Poly1305 in Go 1.15 at 123 MB/s (gocryptfs issue 531)"}
-  - keys: [wifi]
+  - keys: [wifi.bus]
     basis: published
     note: "between reports of 77 and 114 Mbit/s at 5 GHz (raspberrypi/linux issue 4390, The MagPi)"
   - {keys: [disk.fsync, disk.per_byte, disk.slow], basis: assumed, note: "the SD card of pi5"}
@@ -40,3 +40,6 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 11.18, the ratio of verification times"
+  - keys: [wifi.delay]
+    basis: published
+    note: "fitted to pings of about 5 ms at 2.4 GHz (raspberrypi/linux issue 4370)"

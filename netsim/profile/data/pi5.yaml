@@ -9,7 +9,7 @@ io:
 tls: {per_byte: 614}
 step: {base: 785498, timer: 392749}
 disk: {fsync: 5800000000, per_record: 9818731, per_byte: 30764, slow: [[10000, 3400000000], [1000, 24800000000]]}
-wifi: {bus: 250000000}
+wifi: {bus: 250000000, delay: 2300000000}
 ops:
   digest: {linear: [199001, 962]}
   mac: {linear: [405880, 0]}
@@ -24,7 +24,7 @@ assumed: [io, step, disk.per_record, ops]
 sources:
   - {keys: [host], basis: published}
   - {keys: [tls], basis: published, note: "AES-GCM in Go 1.24 at 1,629 MB/s (gocryptfs issue 1002)"}
-  - {keys: [wifi], basis: published, note: "226 to 262 Mbit/s as a 5 GHz access point (PlanktoScope pull request 865)"}
+  - {keys: [wifi.bus], basis: published, note: "226 to 262 Mbit/s as a 5 GHz access point (PlanktoScope pull request 865)"}
   - keys: [disk.fsync, disk.per_byte]
     basis: published
     note: "SanDisk Ultra SD card: 166 synced 4 kB writes/s, 31 MiB/s (Qiita article d4f067301c686d91466f)"
@@ -40,3 +40,4 @@ sources:
   - keys: [io, step, disk.per_record, ops.apply, ops.snapshot]
     basis: assumed
     note: "server times 3.93, the ratio of verification times"
+  - {keys: [wifi.delay], basis: assumed, note: "the radio of pi4"}
