@@ -7,14 +7,12 @@ import (
 	"github.com/edgebft/edgebft/protocols/smr"
 )
 
-// finalityRule returns the finality rule for block certification (smr.Notary): a slot is final once all active replicas
-// of one view have committed it in that view. The CONFIRM message of smr.Notary needs no digest, because all of these
-// replicas sign every entry.
+// finalityRule returns the rule for block certification (smr.Notary), which doc.go explains under "Finality". CONFIRM
+// needs no digest, because all active replicas sign every entry.
 func (x *Replica) finalityRule() smr.Speculation {
-	return smr.Speculation{
+	rule := smr.Speculation{
 		Term: func() (uint64, protocols.Group, uint64) {
-			if x.phase == changingView || x.epoch.awaitsState() || x.diskLoss.recovering() ||
-				x.diskLoss.barredFrom(x.view) && x.group.Has(x.env.Self()) {
+			if !x.mayFinalize() {
 				return x.view, nil, 0
 			}
 			return x.view, x.group.Members, x.lastSlotCommittedInView()
@@ -30,9 +28,25 @@ func (x *Replica) finalityRule() smr.Speculation {
 				x.suspect("an active replica does not confirm its commits", protocols.Nobody)
 			}
 		},
-		Barrier: x.vouchBarrier, Persist: x.persistPeerEntries,
+		Barrier:   x.vouchBarrier,
 		RoundTrip: x.timing.roundTripMeter.Trip, Resend: x.opt.resendInterval, Timeout: x.opt.maxClientTimeout,
 	}
+	if x.singleFollower() {
+		rule.Persist = x.persistPeerEntries
+	}
+	return rule
+}
+
+// mayFinalize reports whether this replica takes part in the exchange of CONFIRM. If its own log counts towards
+// finality, it must be allowed to report that log in the next view change.
+func (x *Replica) mayFinalize() bool {
+	switch {
+	case x.phase == changingView || x.epoch.awaitsState() || x.diskLoss.recovering():
+		return false
+	case x.group.Has(x.env.Self()):
+		return x.active()
+	}
+	return !x.singleFollower() || !x.diskLoss.barredFrom(x.order.after(x.view, 1))
 }
 
 // persistPeerEntries logs an entry again and holds later messages until the sync, which covers all lazy records.

@@ -20,7 +20,8 @@ import (
 // Invariant: the recovered log holds every commit that an earlier incarnation contributed to. Such a commit is in the
 // logs of all other active replicas of its view. One of them is among the replicas that answer, and it has left that
 // view, because the current view is either later or does not include this replica. So the answers contain the commit,
-// just as n-t VIEW-CHANGEs do.
+// just as n-t VIEW-CHANGEs do. That one replica may be Byzantine, so the recovery, like a view change, also gives the
+// remaining replicas 2Δ to answer.
 //
 // Recovery needs no client load, because the others answer from their current state. If more than t replicas lose their
 // disks, complete recovery is impossible, and the replica settles for the answers of all others.
@@ -29,6 +30,9 @@ type diskLoss struct {
 	logIncomplete bool      // set while the commit log may lack entries
 	firstSafeView uint64    // the first view in which the replica may sign
 	recalls       []*Recall // the RECALLs received in the current view, indexed by replica
+	// recallDeadline is 2Δ after the first repetition of the request for the missing RECALLs, or 0 before that. The
+	// original request does not count, because a peer's rate limit may drop it during a view change.
+	recallDeadline protocols.Time
 	// legacyLog is set while replaying the log of an old release, which joined views before recovery was complete.
 	legacyLog bool
 }
@@ -65,6 +69,16 @@ func (l *diskLoss) hasQuorum(c *protocols.Config) bool {
 		}
 	}
 	return intact >= c.N-c.F || all == c.N-1
+}
+
+// awaitsRecalls reports whether the RECALL of a correct and synchronous replica may still be missing.
+func (l *diskLoss) awaitsRecalls(c *protocols.Config, now protocols.Time) bool {
+	for r, m := range l.recalls {
+		if m == nil && protocols.NodeID(r) != c.Self {
+			return l.recallDeadline == 0 || now < l.recallDeadline
+		}
+	}
+	return false
 }
 
 // lastPossibleView returns the highest view that an earlier incarnation may have entered. exact is false if further
@@ -134,7 +148,7 @@ func (x *Replica) onRecall(from protocols.NodeID, r *Recall) {
 		return
 	}
 	if x.diskLoss.recalls == nil {
-		x.diskLoss.recalls = make([]*Recall, x.cfg.N)
+		x.diskLoss.recalls, x.diskLoss.recallDeadline = make([]*Recall, x.cfg.N), 0
 	}
 	if old := x.diskLoss.recalls[from]; old != nil && !old.Change.Forgot || !x.validViewChange(m) {
 		return
@@ -150,6 +164,9 @@ func (x *Replica) onRecall(from protocols.NodeID, r *Recall) {
 // one view earlier. timedOut ends this wait; it is set when the status timer has fired.
 func (x *Replica) continueDiskRecovery(timedOut bool) {
 	l := &x.diskLoss
+	if timedOut && l.recalls != nil && l.recallDeadline == 0 {
+		l.recallDeadline = x.env.Now().Add(2 * x.opt.delta)
+	}
 	if !l.recovering() || !l.hasQuorum(x.cfg) {
 		return
 	}
@@ -163,7 +180,8 @@ func (x *Replica) continueDiskRecovery(timedOut bool) {
 		x.suspectIfBarred()
 	}
 	// Check the quorum again, because suspectIfBarred may have changed the view.
-	if l.hasQuorum(x.cfg) && (!x.group.Has(x.env.Self()) || x.view >= l.firstSafeView) && x.mergeRecalls() {
+	if l.hasQuorum(x.cfg) && (!x.group.Has(x.env.Self()) || x.view >= l.firstSafeView) && x.mergeRecalls() &&
+		!l.awaitsRecalls(x.cfg, x.env.Now()) {
 		x.rejoin()
 	}
 }

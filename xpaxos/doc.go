@@ -57,13 +57,6 @@
 //   - Execution can be rolled back to the last stable checkpoint, because a batch that only some active replicas
 //     committed can be replaced. All later state is therefore reversible, and a reconfiguration takes effect at a
 //     stable checkpoint immediately after it.
-//   - Replicas certify a state (smr.Notary) once all active replicas of a view have confirmed their commits, with CHKPT
-//     or CONFIRM. Outside anarchy one of them is correct and synchronous, so every later view keeps these slots. If a
-//     block has waited for its certificate for client_timeout_max (longer under congestion), an active replica ends the
-//     view.
-//   - If the cluster has readers and one CONFIRM is overdue, a passive replica syncs its commit log and counts itself
-//     instead. It is still in the view, so all its later VIEW-CHANGEs have these entries, and the argument above holds
-//     for any t+1 replicas. Otherwise a Byzantine active replica could leave blocks with only t signatures.
 //   - A request that appears in two slots is executed once. The client table, which is replicated state, detects the
 //     duplicate.
 //   - For t = 1, COMMIT authenticates all replies of a batch with a Merkle root, whose leaves bind client, timestamp,
@@ -87,16 +80,36 @@
 //   - A passive replica executes an entry of a view only after establishing that the view did not replace the preceding
 //     entries.
 //   - A replica that lost its disk is Byzantine in the model. It detects the loss and signs nothing until n-t other
-//     replicas in its view have reported their commit logs and it has fetched their contents. It is then a full member
-//     again, with or without load, except in views that an earlier incarnation may have entered: if it is active in
-//     such a view, it ends the view. Type diskLoss explains why it neither contradicts an earlier incarnation nor loses
-//     a commit. If more than t replicas lose their disks before the first has recovered, the cluster continues without
-//     the data that only they held.
+//     replicas in its view have reported their commit logs, the rest have had 2Δ to do so, and it has fetched the
+//     contents. It is then a full member again, with or without load, but is barred from views that an earlier
+//     incarnation may have entered: it sends no VIEW-CHANGE for them, and ends those in which it is active. Type
+//     diskLoss explains why it neither contradicts an earlier incarnation nor loses a commit. If more than t replicas
+//     lose their disks before the first has recovered, the cluster continues without the data that only they held.
 //   - Fault detection compares a replica's prepare log with its signatures in the commit logs of other replicas, active
 //     or passive. It also accuses a replica that signs two VIEW-CHANGEs for one view. The only penalty is that the
 //     accused replica's messages are excluded from one view change. A replica that confirmed a view keeps the view's
 //     VC-FINALs even if the view never starts, because the primary may claim that it did. Uncommitted batches are
 //     included in the VIEW-CHANGE, because the sender may hold the only copy.
+//
+// # Finality
+//
+// A replica signs a block or state (smr.Notary) only when its slots are final. A slot is final once all t+1 active
+// replicas of a view have confirmed, with CONFIRM or CHKPT, that they hold its entry of that view durably. A client
+// accepts a reply on the same evidence, so the paper's argument applies: outside anarchy, one of these replicas is
+// correct and synchronous and reports the entry in the view change. An active replica that loses its disk ends the
+// view. It counts as a fault in the view change from which it is barred, and reports its recovered log in later ones.
+//
+// Passive replicas do not count for t >= 2. One that loses its disk, even after it has signed, recovers while the view
+// continues, and may be barred from the next view. Its copy would then be missing although it is no longer faulty. For
+// t = 1, recovery needs the logs of all other replicas, so a single fault never causes that bar. A passive replica that
+// is not barred from the next view then syncs its log and replaces one overdue CONFIRM, if the cluster has readers.
+//
+// An active replica ends the view if a block is not final after client_timeout_max (longer under congestion). A passive
+// replica reports such a wait to the group, and an active replica then ends the view if it has lacked a certificate for
+// as long. So either all correct replicas sign, or a correct active replica has the certificate, or the view ends.
+// Releases up to d313ee95 neither send nor act on this report.
+//
+// The Spin model testdata/finality.pml checks the safety of this rule for t <= 2, and refutes the weaker rules.
 //
 // # Liveness
 //

@@ -22,7 +22,8 @@ type Speculation struct {
 	// at most the length that Term returns. ok is false if the position has been pruned or is inside a batch.
 	At func(position uint64) (history protocols.Digest, index uint64, ok bool)
 	// OnStall must end the current view or instance. It is called when a block has waited there for Timeout without
-	// becoming final. On a congested network the wait is eight times as long.
+	// becoming final, or without its certificate while a replica that is not a witness reports such a wait. On a
+	// congested network the wait is eight times as long.
 	OnStall func()
 	// RoundTrip, if set, returns a round-trip time that faulty replicas cannot inflate. If 64 round trips take longer
 	// than Timeout, that time is used instead of Timeout.
@@ -40,6 +41,7 @@ type Speculation struct {
 // confirmations is the state of the exchange of CONFIRM.
 type confirmations struct {
 	term              uint64
+	termStart         protocols.Time
 	peers             []witnessProgress
 	sentPosition      uint64         // position of this replica's last CONFIRM in the term
 	lastProgressAt    protocols.Time // when finality last advanced, or waitStart if that is later
@@ -73,7 +75,7 @@ func (n *Notary) syncTerm() (witnesses protocols.Group, head uint64) {
 	term, witnesses, head := n.protocol.Term()
 	if term != c.term || c.peers == nil {
 		c.term, c.peers, c.sentPosition, c.lastProgressAt = term, make([]witnessProgress, n.cfg.N), 0, n.env.Now()
-		c.waitStart = c.lastProgressAt
+		c.termStart, c.waitStart = c.lastProgressAt, c.lastProgressAt
 	}
 	return witnesses, head
 }
@@ -182,7 +184,8 @@ func (n *Notary) positionConfirmedBy(id protocols.NodeID, head uint64) uint64 {
 	return w.confirmedPosition
 }
 
-// onConfirm handles CONFIRM.
+// onConfirm handles CONFIRM. A replica that is not a witness cannot end a term, and sends CONFIRM without Ask only to
+// report a stall. The report alone proves nothing, and neither does a missing certificate, whose votes may be lost.
 func (n *Notary) onConfirm(from protocols.NodeID, m *Confirm) {
 	witnesses, head := n.syncTerm()
 	if !from.IsReplica() || int(from) >= n.cfg.N || m.Term != n.confirms.term || len(witnesses) == 0 {
@@ -193,6 +196,9 @@ func (n *Notary) onConfirm(from protocols.NodeID, m *Confirm) {
 	if m.Ask && witnesses.Index(n.env.Self()) >= 0 && now.Sub(w.lastAnsweredAt) >= n.protocol.Resend/2 {
 		w.lastAnsweredAt = now
 		n.sendConfirm(protocols.Group{from}, min(head, m.Position), false)
+	}
+	if !m.Ask && witnesses.Index(from) < 0 && n.certificateOverdue() {
+		n.protocol.OnStall()
 	}
 }
 
@@ -245,6 +251,9 @@ func (n *Notary) requestOverdueConfirms() {
 	c.reconfirmTimerSet = true
 	n.env.SetTimer(next, timerReconfirm, 0)
 	if left <= 0 {
+		if witnesses.Index(n.env.Self()) < 0 {
+			n.sendConfirm(witnesses, head, false) // see onConfirm
+		}
 		n.protocol.OnStall()
 	}
 }

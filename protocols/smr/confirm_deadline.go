@@ -19,20 +19,37 @@ const congestionTimeoutFactor = 8
 // is called. CONFIRMs for earlier positions do not extend the deadline. Otherwise a Byzantine replica could confirm one
 // position per timeout and delay finality without bound.
 func (n *Notary) timeUntilStall(witnesses protocols.Group, head uint64) time.Duration {
-	c, now, timeout := &n.confirms, n.env.Now(), n.protocol.Timeout
 	i := slices.IndexFunc(n.tentativeRequests, func(t tentativeRequest) bool { return t.index%n.opt.Block == 0 })
 	if i < 0 { // only a backup client is waiting for finality; no tentative block is complete
-		return timeout
+		return n.protocol.Timeout
 	}
+	oldest := &n.tentativeRequests[i]
+	return n.timeLeft(max(oldest.executedAt, n.confirms.waitStart), n.countUnconfirmed(witnesses, head, oldest.index))
+}
+
+// certificateOverdue reports whether a block for readers has waited too long for its certificate in this term. Blocks up
+// to the stable checkpoint do not count, because every replica signs them without CONFIRMs.
+func (n *Notary) certificateOverdue() bool {
+	for k := n.blocks.firstEndingFrom(n.stableIndex + 1); k != nil; k = n.blocks.firstEndingFrom(k.endPosition + 1) {
+		if n.certs.lacks(k.endPosition) {
+			signedAt := k.voteDeadline.Add(-voteTimeout)
+			return n.timeLeft(max(signedAt, n.confirms.termStart), 0) <= 0
+		}
+	}
+	return false
+}
+
+// timeLeft returns the remainder of the stall timeout for a wait that began at start, and for which the given number of
+// witnesses have yet to confirm.
+func (n *Notary) timeLeft(start protocols.Time, unconfirmed int) time.Duration {
+	c, now, timeout := &n.confirms, n.env.Now(), n.protocol.Timeout
 	if n.protocol.RoundTrip != nil {
 		timeout = probe.Bound(timeout, n.protocol.RoundTrip())
 	}
-	oldest := &n.tentativeRequests[i]
-	age := now.Sub(max(oldest.executedAt, c.waitStart))
+	age := now.Sub(start)
 	// Extend the deadline if more than f peers are slow. One of them is correct, so ending the view or instance would
 	// not help.
-	if backoff.Congestion(n.env, n.cfg.Replicas, n.cfg.F, timeout/8) > 0 ||
-		age >= timeout/2 && n.countUnconfirmed(witnesses, head, oldest.index) > n.cfg.F {
+	if backoff.Congestion(n.env, n.cfg.Replicas, n.cfg.F, timeout/8) > 0 || age >= timeout/2 && unconfirmed > n.cfg.F {
 		c.congestedUntil = now.Add(congestionTimeoutFactor * timeout)
 	}
 	if now < c.congestedUntil {

@@ -111,3 +111,21 @@ func TestNotaryServesCompactedBlocksAfterACrash(t *testing.T) {
 	require.Len(t, blocks, 1)
 	require.Equal(t, request(0, 1).Key(), blocks[0].Requests[0].Key())
 }
+
+func TestEachTermGetsTheFullTimeoutForACertificate(t *testing.T) {
+	h, term, stalls := newNotaryHost(), uint64(0), 0
+	n := newTestNotary(t, h)
+	n.protocol.Term = func() (uint64, protocols.Group, uint64) { return term, protocols.Group{0, 1}, 1 }
+	n.protocol.Timeout, n.protocol.OnStall = time.Minute, func() { stalls++ }
+	n.Apply(request(0, 1), nil)
+	n.Final(1)
+	n.Flush()
+	for ; term < 2; term++ {
+		for _, wait := range []time.Duration{0, time.Minute - 1, 1} {
+			require.EqualValues(t, term, stalls)
+			h.Now = h.Now.Add(wait)
+			n.Receive(2, &Confirm{Term: term}, protocols.Verdicts{})
+		}
+	}
+	require.Equal(t, 2, stalls)
+}

@@ -17,9 +17,10 @@ import (
 // Memory: one entry for each request that the executor can roll back, and maxPendingConfirms CONFIRMs for each replica.
 type Notary struct {
 	notary
-	protocol  Speculation
-	confirms  confirmations
-	replaying bool // true until the first Flush
+	protocol    Speculation
+	confirms    confirmations
+	stableIndex uint64 // the number of requests in the last released or restored state
+	replaying   bool   // true until the first Flush
 	// loggedBlocks holds the blocks that were logged with a state, until Restore installs that state. Its field Applied
 	// is 0 if that is the initial state of an epoch.
 	loggedBlocks *BlocksRecord
@@ -163,6 +164,7 @@ func (n *Notary) Restore(s *State, want protocols.Digest) error {
 		return err
 	}
 	n.tentativeRequests, n.finalIndex, n.noOps = nil, n.exec.Executed(), noOpRun{}
+	n.stableIndex = n.finalIndex
 	if l := n.loggedBlocks; l != nil && (l.Applied == 0 || l.Applied == n.finalIndex) {
 		n.loggedBlocks = nil
 		n.restoreBlocks(l.Blocks)
@@ -190,6 +192,7 @@ func (n *Notary) Final(index uint64) {
 // Release is Final followed by Executor.Release.
 func (n *Notary) Release(index uint64) {
 	n.Final(index)
+	n.stableIndex = index
 	n.releaseUndoAndSnapshots(index)
 }
 
