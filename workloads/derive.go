@@ -3,6 +3,7 @@
 package workloads
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -24,6 +25,8 @@ type Estimate struct {
 	// MaxStep is set if the load has a warm-up of its own instead of the default one. It bounds the time that a step of
 	// a session is expected to take, and with it the tick.
 	MaxStep time.Duration
+	// Outages is set if the cluster may stop answering for a time, for example after an injected fault.
+	Outages bool
 }
 
 const (
@@ -99,15 +102,21 @@ func (d *derivation) cold(e Estimate) {
 // is a round trip to the clocks and a request.
 const horizonLatencies = 6
 
-// steady sizes a steady mix. No value depends on the length of the load or its warm-up.
+// steady sizes a steady mix. Without outages, no value depends on the length of the load or its warm-up.
 func (d *derivation) steady(e Estimate) {
 	d.step = e.Latency
 	d.tick(0)
 	inFlight := d.inFlight // by Little's law also the transactions per mean latency
-	if d.Kind == Open {
+	lag := d.cfg.Tick + e.Stall
+	switch {
+	case d.Kind == Open && e.Outages:
+		// However long an outage lasts, it ends with at most one request per client, and with a queue of the arrivals
+		// that have not timed out. That queue overtakes the requests and the tick that await a retransmission.
+		lag += min(cmp.Or(d.Timeout, d.Until), d.Until)
+	case d.Kind == Open:
 		inFlight = min(inFlight, per(d.rate, max(time.Second, 4*e.Latency)))
 	}
-	d.raise("horizon", max(horizonLatencies*inFlight, per(d.rate, d.cfg.Tick+e.Stall)), mix.MinHorizon)
+	d.raise("horizon", max(horizonLatencies*inFlight, per(d.rate, lag)), mix.MinHorizon)
 }
 
 func (d *derivation) isGiven(name string) bool {

@@ -36,6 +36,18 @@ func TestSteadyStartInAnOpenLoopWithACrash(t *testing.T) {
 	}
 }
 
+// The cluster has no quorum for a minute. All clients wait, and thousands of arrivals queue behind them.
+func TestSteadyStartOutlastsAnOutage(t *testing.T) {
+	r := simulate(t, "{protocol: pbft, costs: pi4, clients: 800, window: {warmup: 0s, measure: 70s}, "+
+		"workload: {app: auctions, kind: open, rate: 100/s, timeout: 1h, options: {start: steady}}, "+
+		"checks: {linearizability: false}, faults: [{kind: crash, nodes: [0, 1], at: 1s, for: 60s}]}", Options{}).Result
+	state, reason := r.Judge()
+	require.Equal(t, result.OK, state, reason)
+	require.InEpsilon(t, 7000, r.Committed, 0.05)
+	require.Zero(t, r.Rejected)
+	require.Zero(t, r.Counters["held"]+r.Counters["expired"]+r.Counters["given_up"])
+}
+
 func TestTimestampsDriveTheMarketplace(t *testing.T) {
 	const arrivals = 520
 	var log strings.Builder

@@ -191,6 +191,7 @@ func (s *Scenario) workloadOptions(e workloads.Estimate) map[string]int64 {
 		spec.Until += realStart
 		e.MinLatency, e.Interval = max(e.MinLatency, realMinLatency), max(e.Interval, realMinInterval)
 	}
+	e.Outages = len(s.Faults) > 0 || len(s.Adversaries) > 0 || s.Membership != nil
 	values := spec.Derive(given, s.Spread(), s.entry.Outstanding, e)
 	if s.doc.HasKey("workload.keys") || w.Keys != Default().Workload.Keys {
 		delete(values, "spare_devices")
