@@ -16,17 +16,19 @@ const (
 	// maxHeldAnnouncements bounds the announcements per peer that wait for a body. The oldest is dropped first, which
 	// has the effect of a lost PROPAGATE.
 	maxHeldAnnouncements = 64
-	// bodyWaitDivisor divides the usual latency to give the shortest wait for a client's copy of an announced request.
-	bodyWaitDivisor = 8
-	// slowChannelTimePerByte is the time per byte between two stations on 2.4 GHz Wi-Fi.
-	slowChannelTimePerByte = 300 * time.Nanosecond
+	// A peer that fetches bodies more than once per groupsPerFetch groups gets PROPAGATE instead, so that faulty clients
+	// cannot delay more of its groups. Each fetch adds that number to the peer's debt, and each group subtracts one.
+	groupsPerFetch     = 16
+	toleratedFetchDebt = 2 * groupsPerFetch
+	maxFetchDebt       = maxHeldAnnouncements * groupsPerFetch
 )
 
 // announceState holds the announcements that cannot be checked yet.
 type announceState struct {
-	enabled     bool
-	maxBodyWait time.Duration  // a quarter of option lambda
-	slowMaster  slowMasterPost // the latest report
+	enabled    bool
+	bodyWait   time.Duration  // how long to wait for a client's own copy of an announced request
+	slowMaster slowMasterPost // the latest report
+	fetchDebt  []int          // indexed by peer; see groupsPerFetch
 
 	held   [][]*heldAnnouncement // indexed by peer, oldest first
 	lastID uint64
@@ -92,17 +94,28 @@ func (x *propagation) noteBody(q *poolEntry) {
 	}
 }
 
-// sendAnnounce announces requests. It uses PROPAGATE instead to and from the primary of a slow master, and for the
+// takeFullGroup reports whether a peer gets the next group by PROPAGATE: if it fetches too often, and if it or this
+// node is the primary of a slow master.
+func (x *propagation) takeFullGroup(peer protocols.NodeID) bool {
+	a := &x.announcements
+	debt := a.fetchDebt[peer]
+	a.fetchDebt[peer] = max(debt-1, 0)
+	return debt > toleratedFetchDebt ||
+		x.env.Now() < a.slowMaster.until && (a.slowMaster.primary == peer || a.slowMaster.primary == x.cfg.Self)
+}
+
+// sendAnnounce announces a group of requests. It uses PROPAGATE instead for some peers (takeFullGroup), and for the
 // requests of equivocating clients, which would make the digest of every group differ between nodes.
 func (x *propagation) sendAnnounce(requests []protocols.Request) {
 	to := x.peers
-	if slow := x.announcements.slowMaster; x.env.Now() < slow.until {
-		if slow.primary == x.cfg.Self {
-			x.env.Multicast(to, &Propagate{Requests: requests})
-			return
+	for _, peer := range x.peers {
+		if x.takeFullGroup(peer) {
+			x.env.Send(peer, &Propagate{Requests: requests})
+			to = to.Without(peer)
 		}
-		x.env.Send(slow.primary, &Propagate{Requests: requests})
-		to = to.Without(slow.primary)
+	}
+	if len(to) == 0 {
+		return
 	}
 	var rest []protocols.Request
 	keys, m := make([]protocols.RequestKey, 0, len(requests)), new(announce)
@@ -136,15 +149,8 @@ func (x *propagation) onAnnounce(from int, m *announce) {
 		a.held[from] = a.held[from][1:]
 	}
 	a.lastID++
-	h.id, h.timer = a.lastID, x.env.SetTimer(x.bodyWait(m.MaxBytes), timerWantBodies, a.lastID)
+	h.id, h.timer = a.lastID, x.env.SetTimer(a.bodyWait, timerWantBodies, a.lastID)
 	a.held[from] = append(a.held[from], h)
-}
-
-// bodyWait returns how long to wait for a client's own copy of a request of the given size: the time that a slow
-// channel needs for all n copies. A faulty client can impose this wait, so it is a fraction of the usual latency.
-func (x *propagation) bodyWait(size uint32) time.Duration {
-	usual, transfer := x.outbox.meanLatency, time.Duration(size)*time.Duration(x.cfg.N)*slowChannelTimePerByte
-	return min(max(usual/bodyWaitDivisor, transfer), usual/2, x.announcements.maxBodyWait)
 }
 
 // awaitsBody reports whether an announced body is missing and would be accepted. A parked request is admitted, as it
@@ -244,6 +250,7 @@ func (x *propagation) onWantBodies(from protocols.NodeID, m *wantBodies) {
 		if len(bodies) > 0 && (size >= maxPropagateBytes || i == len(keys)-1) {
 			x.env.Send(from, &Propagate{Requests: bodies})
 			bodies, size = nil, 0
+			x.announcements.fetchDebt[from] = min(x.announcements.fetchDebt[from]+groupsPerFetch, maxFetchDebt)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 func startAnnouncingLane(t *testing.T) *testLane[*propagation] {
 	return startLane(t, func(c *protocols.Config) *propagation {
 		x := newPropagation(c)
-		x.announcements.enabled, x.outbox.meanLatency = true, 80*ms
+		x.announcements.enabled, x.announcements.bodyWait = true, 10*ms
 		return x
 	})
 }
@@ -82,19 +82,48 @@ func TestAnnounceCountsOnlyForTheSameBodies(t *testing.T) {
 
 func TestMissingBodyIsWantedFromAWeakQuorumAfterABoundedWait(t *testing.T) {
 	for _, c := range []struct {
-		size          uint32
+		fastest       int // the instance that orders first; the other one takes an hour longer
 		latency, wait time.Duration
-	}{{2, 80 * ms, 10 * ms}, {20_000, 80 * ms, 24 * ms}, {1<<32 - 1, 80 * ms, 40 * ms}, {2, time.Hour, 250 * ms}} {
-		l, m := startAnnouncingLane(t), announceOf(1)
-		m.MaxBytes, l.node.outbox.meanLatency = c.size, c.latency
+	}{{0, 40 * ms, 5 * ms}, {1, 40 * ms, 5 * ms}, {1, time.Minute, 250 * ms}} {
+		monitor, ids := startEdgeMonitor(t), []Ident{identOf(9)}
+		monitor.post(&readyPost{idents: ids})
+		monitor.Now = monitor.Now.Add(c.latency)
+		monitor.post(&orderedPost{c.fastest, 1, ids})
+		monitor.Now = monitor.Now.Add(time.Hour)
+		monitor.post(&orderedPost{1 - c.fastest, 1, ids})
+
+		l := startAnnouncingLane(t)
+		for _, m := range postedTo[*bodyWaitPost](monitor.Host, lanePropagation) {
+			l.post(m)
+		}
 		for _, peer := range l.node.peers {
-			l.receive(peer, m)
+			l.receive(peer, announceOf(1))
 		}
 		l.Advance(l.node, c.wait-1)
 		require.Empty(t, l.Sends, "%+v", c)
 		l.Advance(l.node, 1)
 		require.Len(t, scripted.Sent[*wantBodies](l.Host), 2, "%+v", c)
 	}
+}
+
+func TestPeerThatFetchesOftenGetsGroupsInFull(t *testing.T) {
+	l := startAnnouncingLane(t)
+	for timestamp := range uint64(4) {
+		l.post(requestPostOf(1 + timestamp))
+	}
+	l.Advance(l.node, ms)
+	for _, timestamp := range []uint64{1, 2, 3, 4, 4, 99} { // repeated and unknown keys do not count
+		l.receive(1, &wantBodies{Keys: announceOf(timestamp).Keys})
+	}
+	for i := range uint64(2*groupsPerFetch + 1) {
+		l.Sends = nil
+		l.node.sendAnnounce(propagateOf(1).Requests)
+		if i < 2*groupsPerFetch {
+			require.Equal(t, TagPropagate, l.Sends[0].Message.Tag())
+			require.Equal(t, []protocols.Group{{1}, {0, 3}}, []protocols.Group{l.Sends[0].To, l.Sends[1].To})
+		}
+	}
+	require.Empty(t, scripted.Sent[*Propagate](l.Host))
 }
 
 func TestWantedBodyIsSentOncePerPeer(t *testing.T) {

@@ -117,7 +117,8 @@
 //     node parks the requests of clients (linkBusy). Only a backlog to more than f peers counts, which a slow master
 //     cannot cause, so the backups still get the requests with which they outrun it.
 //   - Under load, PROPAGATE collects requests for a 32nd of their latency, at most an eighth of a resend period
-//     (batchDelay). The wait precedes all instances, so it does not affect their comparison.
+//     (batchDelay). The wait precedes all instances, so a slow master passes at most that share of its delay on to a
+//     backup.
 //   - A missing body is first queried by identifier (QUERY-REQUESTS). The answer is queued after the peer's PROPAGATE,
 //     so a node fetches only bodies that are not in flight (fetch.go). Peers of an older release get FETCH-REQUESTS
 //     from the fourth attempt on. Queries and votes are repeated at the measured pace, and never while the previous
@@ -136,25 +137,32 @@
 // digests. The receiver counts it as a PROPAGATE only if the bodies that it has verified itself give that digest. So
 // decision 1 still holds: a ready request is stored locally, and f other nodes have vouched for exactly that body.
 //
-//   - A node that lacks an announced body waits for the client's copy, for at most half the usual latency (bodyWait).
-//     It then sends WANT-BODIES to each of the first f+1 announcers. One of these is correct, so a request that one
-//     correct node holds reaches all, and withholding gains nothing. Lost messages are recovered as in decision 14.
+//   - A node that lacks an announced body waits for the client's copy, for an eighth of the fastest instance's latency
+//     (bodyWait). It then sends WANT-BODIES to each of the first f+1 announcers. One of these is correct, so a request
+//     that one correct node holds reaches all, and withholding gains nothing. Lost messages are recovered as in
+//     decision 14.
 //   - If the digests differ, the nodes compare full identifiers. A client that has signed two bodies for one timestamp
 //     gets PROPAGATE from then on, so it cannot keep spoiling the groups of other clients.
 //   - A peer can make a node hold 64 announcements of 256 keys, and send it each body and identifier once.
-//   - A faulty client can delay one instance by that wait and a round trip: it omits the primary, or all other correct
-//     nodes. So after one slow latency window, nodes use PROPAGATE to and from the master's primary for four windows,
-//     at most 64 periods. The second window, which decides the vote (decision 18), is then free of that delay. A
-//     delayed backup is not protected in this way, and relaxes the master's latency limits accordingly.
-//   - A missing body holds back its whole group. A faulty client that sends each node other requests can thus add the
-//     same delay to all instances, which causes no vote.
+//
+// A faulty client that omits a node delays the whole group there, by bodyWait and a round trip. If that node is a
+// primary, only its instance is delayed. Two rules keep this out of the comparison of the instances.
+//
+//   - A delayed backup would shield a slow master. So a peer that fetches more than once in 16 groups gets PROPAGATE
+//     (takeFullGroup). Neither this rule nor bodyWait depends on the master's latency. The backup's mean latency over
+//     all groups grows by at most bodyWait and a 16th of a round trip; a single client's may grow by the whole round
+//     trip.
+//   - A delayed master would be replaced. So after a slow latency window, nodes use PROPAGATE to and from the master's
+//     primary, and the next slow window decides the vote (decision 18) only if all its samples were taken in that time
+//     (announce_control.go). A client that pauses only postpones the decision. With f > 1, up to f-1 nodes that a client
+//     omits together with the primary may still vote, which matters only if Byzantine nodes join them (decision 11).
 //
 // Each copy of REQUEST has only its receiver's MAC. No node checks or forwards another node's MAC, so nothing is lost.
 // Nodes accept both forms, with and without the option.
 //
-// A client omits the nodes whose send queues lag by more than bodyWait (firstRecipients). They would fetch the body
-// anyway, and their queues would keep growing. At least f+1 nodes get a copy, so a correct node announces it, and
-// retransmissions omit no node. To the nodes this is the attack few-nodes, which they must tolerate in any case.
+// A client omits the nodes whose send queues lag by more than an eighth of its latency (firstRecipients). They would
+// fetch the body anyway, and their queues would keep growing. At least f+1 nodes get a copy, so a correct node announces
+// it, and retransmissions omit no node. To the nodes this is the attack few-nodes, which they must tolerate in any case.
 //
 // All instances multiply batch_max and divide pipeline by f, at most by 4. PBFT is safe with any values.
 //

@@ -4,6 +4,7 @@ package rbft
 
 import (
 	"strconv"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -109,6 +110,8 @@ type (
 		primary protocols.NodeID
 		until   protocols.Time
 	}
+	// bodyWaitPost (monitoring to propagation) sets the wait for a client's own copy of an announced request.
+	bodyWaitPost struct{ wait time.Duration }
 	// snapshotSavedPost (execution to propagation and master) reports that the state at this slot is durable.
 	snapshotSavedPost struct{ slot uint64 }
 	// restoredPost (execution to propagation, monitoring and instances) carries the executed requests from the client
@@ -170,6 +173,7 @@ func (*fetchFailedPost) Tag() protocols.Tag         { return 0 }
 func (*checkpointPost) Tag() protocols.Tag          { return 0 }
 func (*executedPost) Tag() protocols.Tag            { return 0 }
 func (*throttlePost) Tag() protocols.Tag            { return 0 }
+func (*bodyWaitPost) Tag() protocols.Tag            { return 0 }
 func (*slowMasterPost) Tag() protocols.Tag          { return 0 }
 func (*snapshotSavedPost) Tag() protocols.Tag       { return 0 }
 func (*restoredPost) Tag() protocols.Tag            { return 0 }

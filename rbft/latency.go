@@ -5,7 +5,6 @@ package rbft
 import (
 	"time"
 
-	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -70,6 +69,9 @@ func (x *monitor) recordLatency(c protocols.NodeID, instance int, took time.Dura
 }
 
 func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Duration, now protocols.Time, why string) {
+	if l.wasSlow && x.precedesSuspension(l.start, now, took) {
+		return
+	}
 	l.current[instance] = l.current[instance].add(latencySum{took, 1})
 	if instance != 0 {
 		return
@@ -88,10 +90,11 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 		return
 	}
 	slow := ok && master > backup/1000*x.limits.maxLatencyRatioPerMille
+	confirmed := slow && l.wasSlow && x.propagatedDuring(l.start, now)
 	if slow {
-		x.suspendAnnounce(max(x.announceSuspendedUntil, now.Add(min(4*now.Sub(l.start), 64*x.limits.period))))
+		x.suspendAnnounceAfter(l, now)
 	}
-	if slow && l.wasSlow {
+	if confirmed {
 		x.suspect(why)
 		// A client with few requests takes long to fill a latency window. Keep voting against the master until the next
 		// window is expected to be complete.
@@ -104,15 +107,6 @@ func (x *monitor) checkLatency(l *latencyWindows, instance int, took time.Durati
 	l.wasSlow, l.start = slow, now
 	l.current, l.previous = l.previous, l.current
 	clear(l.current)
-}
-
-// suspendAnnounce makes this node exchange full bodies with the master's primary until the given time. A master that is
-// slow only because faulty clients make nodes fetch bodies then passes the next latency window.
-func (x *monitor) suspendAnnounce(until protocols.Time) {
-	if edge.On(x.cfg.Options) && until != x.announceSuspendedUntil {
-		x.announceSuspendedUntil = until
-		x.env.Post(lanePropagation, &slowMasterPost{primary(x.cfg, 0, x.votes.view), until})
-	}
 }
 
 // checkRequestAges suspects the master if a request has waited longer than its latency limit (Λ). Only requests that a

@@ -5,6 +5,7 @@ package rbft
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -30,8 +31,7 @@ type monitor struct {
 	// suspectedUntil is the time until which the master counts as suspected. The node keeps its vote for a while after
 	// that time; see clearSuspicion.
 	suspectedUntil protocols.Time
-	// announceSuspendedUntil is the time in the last slowMasterPost.
-	announceSuspendedUntil protocols.Time
+	announce       announceControl
 }
 
 // masterLimits are the configured limits that the master instance must meet.
@@ -76,6 +76,7 @@ func newMonitor(c *protocols.Config) *monitor {
 		clientLatency: make(map[protocols.NodeID]*latencyWindows),
 		timing:        timingEstimates{instances: make([]decisionIntervals, n)},
 		votes:         newVotes(c),
+		announce:      announceControl{enabled: edge.On(o)},
 		backpressure:  backpressure{maxLagSlots: uint64(max(1, o.Int("checkpoint")*(o.Int("windows")-1)/2))},
 	}
 }

@@ -71,6 +71,7 @@ func (x *monitor) recordDecisionInterval(m *orderedPost, now protocols.Time) {
 	}
 	if first > 0 {
 		x.timing.overall.record(now, first)
+		x.updateBodyWait(first)
 		x.timing.linkDelay = min(x.timing.linkDelay, x.timing.overall.usualInterval())
 	}
 }

@@ -84,7 +84,8 @@ func newPropagation(c *protocols.Config) *propagation {
 		fetch:              fetchState{queries: make(map[Ident]retryState), lastFetchServedAt: make([]protocols.Time, c.N)},
 		badSignatureCounts: make([]uint64, c.N),
 		announcements: announceState{
-			enabled: edge.On(o), maxBodyWait: o.Duration("lambda") / 4, held: make([][]*heldAnnouncement, c.N),
+			enabled: edge.On(o), bodyWait: o.Duration("lambda") / 4,
+			fetchDebt: make([]int, c.N), held: make([][]*heldAnnouncement, c.N),
 			askedPeers: make(map[protocols.RequestKey]smr.Bitset), equivocators: make(map[protocols.NodeID]bool),
 		},
 	}
@@ -142,6 +143,8 @@ func (x *propagation) Receive(e *protocols.Envelope, m protocols.Message, _ prot
 		x.onRestored(m)
 	case *slowMasterPost:
 		x.announcements.slowMaster = *m
+	case *bodyWaitPost:
+		x.announcements.bodyWait = m.wait
 	case *throttlePost:
 		x.intake.throttled = m.throttled
 		x.admitParked(x.intake.parkedRequests.Len())
