@@ -87,6 +87,24 @@ func TestFinalityNeedsEntryAndConfirmsOfTheCurrentView(t *testing.T) {
 	require.True(t, f.signsAfter(smr.Confirm{Term: 1, Position: 1}, 0, 1))
 }
 
+func TestFinalityNeedsTheCommittedBatchToBeExecuted(t *testing.T) {
+	for name, edit := range map[string]func(*slotLog){
+		"not committed": func(l *slotLog) { l.lastCommitted = 0 },
+		"not executed":  func(l *slotLog) { l.slotAt(1).executed = false },
+		"other batch":   func(l *slotLog) { l.slotAt(1).executedDigest = digestOf(2) },
+	} {
+		f := replicaWithBlock(t, 4, 5)
+		edit(&f.replica.log)
+		require.False(t, f.signsAfter(smr.Confirm{Position: 1}, 0, 1, 2), name)
+	}
+}
+
+func TestPassiveReplicaReplacesNoConfirmWithoutReaders(t *testing.T) {
+	f := replicaWithBlock(t, 2, 3)
+	f.replica.cfg.Readers = nil
+	require.False(t, f.boot(protocols.Boot{}).commit(1).signsAfter(smr.Confirm{Position: 1}, 0))
+}
+
 func TestReplicaConfirmsNothingBeforeItsViewAndEpochHaveStarted(t *testing.T) {
 	f := replicaWithBlock(t, 1, 5)
 	require.Empty(t, scripted.Sent[*smr.Confirm](f.enterView(1).ask(1).Host))
