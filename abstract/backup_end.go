@@ -50,7 +50,7 @@ func (x *Replica) mayEndBackup() bool {
 	if !x.kindOf(x.current.number+1).Queues && x.kindOf(x.current.number+2).Final {
 		since = max(since, x.endVoting.lastContentionAt)
 	}
-	return len(x.kinds) > 1 && x.rejoin == nil && x.env.Now().Sub(since) >= x.backupHoldTime()
+	return len(x.kinds) > 1 && x.rejoin == nil && x.env.Now().Sub(since) >= x.backupHoldTime() && !x.anyClientWaiting()
 }
 
 // voteToEndBackup tracks contention and sends READY when a vote is due. It is called for each request that a Backup

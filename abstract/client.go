@@ -18,6 +18,9 @@ type Client struct {
 	maxTimeout time.Duration
 	proofRules proofRules
 	env        protocols.Env
+	// host is shared with the other clients of the process. It is nil unless switching is adaptive, because clients
+	// otherwise have to start and find each instance themselves.
+	host *probe.Host
 
 	kinds           []Kind
 	callers         []Caller // the client side of each kind of instance, indexed like kinds
@@ -47,6 +50,7 @@ type pendingRequest struct {
 	request         *protocols.Request
 	invokedAt       protocols.Time
 	retransmissions int
+	starved         bool // a fast instance has ignored the request
 	// backupReplies collects replies from Backups other than the current instance; see decision 13 in doc.go.
 	backupReplies Answers
 }
@@ -58,6 +62,7 @@ type attempt struct {
 	req                  *Req
 	startedAt            protocols.Time
 	lastSentAt           protocols.Time // time of the last PANIC, or startedAt if there was none
+	called               bool           // set once req has been passed to the Caller
 	panicked             bool
 	contactedAllReplicas bool // set once a probe or a conditional PANIC has been sent
 	aborts               []*Abort
@@ -67,7 +72,7 @@ type attempt struct {
 
 // start begins a new attempt to commit req.
 func (a *attempt) start(req *Req, now protocols.Time) {
-	a.req, a.startedAt, a.lastSentAt = req, now, now
+	a.req, a.startedAt, a.lastSentAt, a.called = req, now, now, false
 	a.panicked, a.contactedAllReplicas, a.standBySenders = false, false, a.standBySenders[:0]
 	clear(a.aborts)
 }
@@ -100,10 +105,16 @@ func (c *Client) Config() *protocols.Config { return c.cfg }
 // Env returns the client's environment.
 func (c *Client) Env() protocols.Env { return c.env }
 
+// Waited returns how long the outstanding request has waited, in all instances together.
+func (c *Client) Waited() time.Duration { return c.env.Now().Sub(c.pending.invokedAt) }
+
 // Start implements protocols.Node.
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
 	c.env = env
 	c.timestamp = boot.Timestamp()
+	if o := c.cfg.Options; o.Has("switching") && o.Choice("switching") == "adaptive" {
+		c.host = probe.HostOf(env, boot)
+	}
 	for _, caller := range c.callers {
 		caller.Start(env, boot)
 	}
@@ -121,11 +132,14 @@ func (c *Client) Invoke(id uint64, op []byte) {
 	c.timestamp++
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.timestamp, Op: op}
 	c.pending.id, c.pending.request, c.pending.retransmissions, c.pending.invokedAt = id, r, 0, c.env.Now()
+	c.pending.starved = false
 	c.pending.backupReplies.Reset()
 	c.env.Emit(protocols.Event{
 		Kind: protocols.EventInvoked, Client: r.Client, Timestamp: r.Timestamp, Digest: r.Digest(c.env.Auth()),
 	})
-	c.sendRequest()
+	if !c.followHost() {
+		c.sendRequest()
+	}
 }
 
 // sendRequest sends the pending request to the current instance. It attaches the instance's proof until the client has
@@ -136,9 +150,28 @@ func (c *Client) sendRequest() {
 		req.Init = c.current.proof
 	}
 	c.attempt.start(req, c.env.Now())
-	c.callers[c.kindIndex()].Call(c.attempt.req, false)
+	// Requests for a stopped instance, and the answers to them, would only delay the switch.
+	if c.host == nil || c.host.Stopped < c.current.number || c.kind().Final {
+		c.call()
+	}
 	c.startTimers()
 	c.hintPrimary()
+}
+
+// call transmits or retransmits the current attempt.
+func (c *Client) call() {
+	again := c.attempt.called
+	if c.attempt.called = true; again {
+		c.pending.retransmissions++
+	}
+	c.callers[c.kindIndex()].Call(c.attempt.req, again)
+}
+
+// passToCaller passes a message to the current instance's Caller, if that is working on the pending request.
+func (c *Client) passToCaller(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if c.pending.request != nil && c.attempt.called {
+		c.handleOutcome(c.callers[c.kindIndex()].Receive(e, m, v))
+	}
 }
 
 // Receive implements protocols.Node.
@@ -173,9 +206,7 @@ func (c *Client) Receive(e *protocols.Envelope, m protocols.Message, v protocols
 	case *Resp:
 		c.onResp(e, m, v)
 	default:
-		if c.pending.request != nil {
-			c.handleOutcome(c.callers[c.kindIndex()].Receive(e, m, v))
-		}
+		c.passToCaller(e, m, v)
 	}
 }
 
@@ -195,7 +226,7 @@ func (c *Client) onResp(e *protocols.Envelope, m *Resp, v protocols.Verdicts) {
 	switch {
 	case c.pending.request == nil || m.Instance == 0:
 	case m.Instance == c.current.number || !c.kinds[c.kindIndexOf(m.Instance)].Final:
-		c.handleOutcome(c.callers[c.kindIndex()].Receive(e, m, v))
+		c.passToCaller(e, m, v)
 	default:
 		req := &Req{Instance: m.Instance, Request: *c.pending.request}
 		if o := c.pending.backupReplies.Add(c.env.Auth(), e.From, m, req); o.Committed {
@@ -206,7 +237,13 @@ func (c *Client) onResp(e *protocols.Envelope, m *Resp, v protocols.Verdicts) {
 
 // commit completes the pending request with the result from the given instance.
 func (c *Client) commit(o Outcome, instance uint64) {
+	if c.timers.probing {
+		c.timers.retry.Stop(false)
+	}
 	c.timers.stop(c.env)
+	if c.host != nil {
+		c.host.View = max(c.host.View, instance)
+	}
 	c.switchesSinceCommit = 0
 	if instance == c.current.number {
 		c.current.committed = true
@@ -231,7 +268,7 @@ func (c *Client) Timeout(t protocols.Timer) {
 		}
 		return
 	}
-	if c.pending.request == nil || t.Arg != c.pending.request.Timestamp {
+	if c.pending.request == nil || t.Arg != c.pending.request.Timestamp || c.followHost() {
 		return
 	}
 	switch t.Kind {

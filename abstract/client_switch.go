@@ -33,8 +33,7 @@ func (c *Client) sendPanic(urgent bool) {
 	}
 	m := &Panic{Instance: c.current.number, Timestamp: c.pending.request.Timestamp, Again: c.attempt.panicked || urgent}
 	if c.kind().Final {
-		c.pending.retransmissions++
-		c.callers[c.kindIndex()].Call(c.attempt.req, true)
+		c.call()
 	} else if !c.attempt.panicked {
 		c.env.Emit(protocols.Event{
 			Kind: protocols.EventSuspect, Peer: protocols.Nobody, View: c.current.number,
@@ -126,6 +125,7 @@ func (c *Client) onStandBy(from protocols.NodeID, m *standBy) {
 	}
 	if c.attempt.standBySenders = append(c.attempt.standBySenders,
 		from); len(c.attempt.standBySenders) == protocols.WeakQuorum(c.cfg.F) {
+		c.noteStopped(c.current.number)
 		c.timers.stop(c.env)
 		c.timers.timerID = c.env.SetTimer(max(c.timers.panicTimeout, c.timeoutCap()), timerPanic,
 			c.pending.request.Timestamp)
@@ -154,10 +154,29 @@ func (c *Client) onWhere(from protocols.NodeID, m *Where) {
 	}
 }
 
+// noteStopped tells the other clients of the process that a correct replica has stopped an instance.
+func (c *Client) noteStopped(instance uint64) {
+	if c.host != nil {
+		c.host.Stopped = max(c.host.Stopped, instance)
+	}
+}
+
+// followHost submits the pending request to a later instance in which another client of the process has committed a
+// request. It reports whether there is such an instance.
+func (c *Client) followHost() bool {
+	if c.host == nil || c.host.View <= c.current.number {
+		return false
+	}
+	c.current = clientInstance{number: c.host.View}
+	c.sendRequest()
+	return true
+}
+
 // switchTo moves the client to a later instance and resubmits the pending request.
 func (c *Client) switchTo(instance uint64, proof []Abort) {
 	c.current = clientInstance{number: instance, proof: proof}
 	c.switchesSinceCommit++
+	c.noteStopped(instance - 1)
 	if c.kind().Final {
 		for i := range c.replicaSilent {
 			c.replicaSilent[i] = true

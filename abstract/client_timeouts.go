@@ -55,7 +55,7 @@ type requestTimers struct {
 func (t *requestTimers) stop(env protocols.Env) {
 	if t.probing {
 		t.probing = false
-		t.retry.Stop(false)
+		t.retry.Cancel()
 	}
 	if t.timerID != 0 {
 		env.CancelTimer(t.timerID)
@@ -220,10 +220,16 @@ func (c *Client) startProbing() {
 		need, to = c.cfg.N-1, 0
 	}
 	c.timers.retry = probe.NewRetry(c.env, probe.Config{
-		Replicas: c.cfg.Replicas, Timeout: resend, Max: max(c.timeoutCap(), c.timers.panicTimeout), Need: need,
-		Timer: timerResend,
+		Replicas: c.cfg.Replicas, Timeout: min(resend, c.timeoutCap()), Max: c.timeoutCap(), Need: need,
+		Timer: timerResend, Host: c.host,
 	})
 	c.timers.retry.Start(c.pending.request.Timestamp, to, 0)
+	if !c.attempt.called {
+		c.timers.retry.Hold()
+	}
+	if c.pending.starved {
+		c.timers.retry.Backdate(c.timeoutCap())
+	}
 	c.timers.probing, c.timers.unansweredProbes = true, 0
 	c.timers.probeSent, c.timers.leaderLacksRequest, c.timers.probeWaitExtended = false, false, false
 }
@@ -250,6 +256,10 @@ func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 		// Treat every replica as holding the request (Held), so that only its report of progress counts. While a client
 		// waits in the admission queue, no replica holds its request, and that is not a fault.
 		c.timers.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
+		if !c.kind().Final && c.timers.retry.Starved() && c.Waited() >= c.timeoutCap() {
+			c.pending.starved = true
+			c.sendPanic(true)
+		}
 	}
 }
 
@@ -267,7 +277,7 @@ func (c *Client) hintPrimary() {
 // onResendTimer sends a probe, or retransmits the request if the last probe showed no progress. If a message was merely
 // lost, the retransmission avoids a switch.
 func (c *Client) onResendTimer(t protocols.Timer) {
-	if !c.timers.probing {
+	if !c.timers.probing || c.timers.retry.Postpone(t) {
 		return
 	}
 	if c.timers.timerID = 0; c.timers.probeSent && c.latencies.probeTimestamp != 0 && !c.timers.probeWaitExtended {
@@ -292,8 +302,7 @@ func (c *Client) onResendTimer(t protocols.Timer) {
 	default:
 		c.timers.stop(c.env)
 		if len(to) == c.cfg.N { // no earlier copy of the request is still queued
-			c.pending.retransmissions++
-			c.callers[c.kindIndex()].Call(c.attempt.req, true)
+			c.call()
 		}
 		c.timers.timerID = c.env.SetTimer(max(panicAfter-resend, waited/(latencyMargin-1)), timerPanic, t.Arg)
 	}

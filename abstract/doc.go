@@ -63,7 +63,8 @@
 //
 // Detection. If a client probes a fast instance that makes no progress, the replica pings its peers, and stops the
 // instance if one stays silent while n-f reply quickly. Clients of a stopped instance get STAND-BY and then stay
-// silent, because their probes and PANICs would delay the switch.
+// silent, because their probes and PANICs would delay the switch. The other clients of their process withhold new
+// requests, and follow when one of them has committed in a later instance (Client.followHost).
 //
 // Handover. A replica that stops an instance sends its ABORT to the others, which stop as well. If a Backup follows, a
 // replica with 2f+1 ABORTs submits them to its total order (BEGIN). If a fast instance follows, replica 0 waits for the
@@ -74,7 +75,10 @@
 // End of a Backup. While a Backup executes requests, each replica periodically signs READY with its position. It starts
 // after a hold time of 8 delta, which doubles with each Backup up to three times client_timeout_max, and is reset by a
 // fast instance that lasts that long. If no fast instance tolerates contention, overlapping requests restart the hold
-// time. With current votes of all replicas, replica 0 submits END, and every replica stops where END is ordered. Each
+// time. A replica does not vote while the request of a recent PANIC is unserved, so the Backup has time to replace a
+// primary that ignores it.
+//
+// With current votes of all replicas, replica 0 submits END, and every replica stops where END is ordered. Each
 // correct replica has a veto, so Byzantine nodes can force at most one return per hold time. A Byzantine replica can
 // keep the cluster in the Backup, just as it can block every fast instance.
 //
@@ -187,9 +191,10 @@
 //     is down, only the retransmission shows the others that an instance has started. Where one replica orders all
 //     requests, a PANIC may come from a client that is merely queued behind thousands of others. So while checkpoints
 //     become stable, replicas do not stop the instance for the first PANICs of a request, and at the start of an
-//     instance they allow time for the messages of many clients (Replica.shouldDeferPanic). A client that a Byzantine
-//     replica ignores therefore waits two more timeouts, once per instance. If only some replicas have stopped, the
-//     others stop at its next PANIC.
+//     instance they allow time for the messages of many clients (Replica.shouldDeferPanic). That adds at most two
+//     timeouts. A request that replicas find starved after client_timeout_max (package probe) causes a PANIC that is not
+//     deferred, and keeps its age in later instances. If only some replicas have stopped, the others stop at the next
+//     PANIC.
 //  8. The cost of a switch must not grow with the number of clients. If every client sent the histories to all
 //     replicas, low-bandwidth links would stay saturated beyond the clients' timeouts, and the clients would panic
 //     again. So only a few clients carry the proof of an instance: those that ask first and some that appear in the

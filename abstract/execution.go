@@ -107,7 +107,7 @@ func (x *Replica) executeItems(items []historyItem, verdicts *smr.Prechecked) (d
 		r := it.request
 		reply := x.apply(it, final, verdicts)
 		done[i] = Done{Request: r, Position: x.history.len(), History: it.historyDigest, Reply: reply}
-		x.load.progress.Served(x.env.Now(), r.Client, len(r.Op))
+		x.load.progress.Served(x.env.Now(), r.Key(), len(r.Op))
 		x.load.handledRequests++
 		x.current.recordExecuted(&done[i])
 		if final {

@@ -92,7 +92,7 @@ func (x *Replica) isClientQueued(client protocols.NodeID, m *probe.Probe, held b
 		return false
 	}
 	return !x.needsRetransmission(k) &&
-		x.load.progress.Answer(x.env.Now(), m, x.opt.maxClientTimeout, true, false) != nil
+		!x.load.progress.OnProbe(x.env.Now(), client, m, x.opt.maxClientTimeout)
 }
 
 // awaitsAbort reports whether the abort throttle of the last stopped instance has queued a client.

@@ -34,6 +34,7 @@ func (w *walState) keepFetchedState(s *smr.State, digest protocols.Digest) {
 // its log abstains from the instances in which it may have replied (see decision 11 in doc.go).
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.budget = env, budget.New(env, x.cfg.N, x.opt.resendInterval)
+	x.load.progress.ClientMax = x.opt.maxClientTimeout
 	x.comparison = stateComparison{divergence.NewMonitor(env, x.cfg.F), make([][]announcement, x.cfg.N)}
 	own := boot.For(env.Path()).Records
 	x.notary = smr.NewNotary(env, x.cfg, x.epoch.hooks, own, x.finalityRule())

@@ -110,6 +110,7 @@ func (c *clientPool) crash() {
 
 // start starts all clients and then the load, in one step.
 func (c *clientPool) start(s *Sim, boot protocols.Boot) {
+	boot.Shared = make(map[any]any)
 	for i, n := range c.nodes {
 		s.current.endpoint = c.proc.endpoints[i]
 		boot.Records = s.bootRecords(c.lane, s.current.endpoint)

@@ -105,7 +105,7 @@ func (h *Host) AddClients(spec ClientsSpec) error {
 }
 
 func (p *clientPool) start(boot protocols.Boot) {
-	p.times = p.onTime()
+	p.times, boot.Shared = p.onTime(), make(map[any]any)
 	p.lane.push(queueLocal, item{kind: itemCall, call: func() {
 		for i, n := range p.nodes {
 			n.Start(p.outer[i], boot)

@@ -23,6 +23,7 @@ import (
 type client struct {
 	cfg    *protocols.Config
 	env    protocols.Env
+	host   *probe.Host
 	quorum int
 	// edge is the option edge: each copy of a request carries only its receiver's MAC, and lagging nodes get no copy.
 	edge bool
@@ -80,7 +81,7 @@ func newClient(c *protocols.Config) *client {
 
 // Start implements protocols.Node.
 func (x *client) Start(env protocols.Env, boot protocols.Boot) {
-	x.env = env
+	x.env, x.host = env, probe.HostOf(env, boot)
 	x.lastTimestamp = boot.Timestamp()
 	x.oldestOpenTimestamp = x.lastTimestamp + 1
 }
@@ -170,7 +171,7 @@ func (x *client) takeRetryTimer() *probe.Retry {
 	}
 	r := probe.NewRetry(x.env, probe.Config{
 		Replicas: x.cfg.Replicas, Timeout: x.timeout, Max: x.maxTimeout,
-		Need: x.quorum, Reports: true, Timer: timerClient,
+		Need: x.quorum, Reports: true, Timer: timerClient, Host: x.host,
 	})
 	return &r
 }
@@ -250,7 +251,7 @@ func (x *client) Timeout(t protocols.Timer) {
 	if t.Kind != timerClient || q == nil {
 		return
 	}
-	if oldest := x.openRequests[x.oldestOpenTimestamp]; oldest == nil || !q.retry.Postpone(oldest.retry) {
+	if !q.retry.Postpone(t) {
 		if to := q.retry.OnTimeout(t, x.cfg.Replicas); len(to) > 0 {
 			q.retransmissions++
 			x.sendRequest(to, q.message)

@@ -17,6 +17,7 @@ type client struct {
 	order  viewOrder
 	env    protocols.Env
 	retry  probe.Retry
+	host   *probe.Host
 
 	view      uint64
 	timestamp uint64 // the last request's timestamp; its upper half is the incarnation
@@ -45,16 +46,17 @@ func newClient(c *protocols.Config) *client {
 
 // Start implements protocols.Node.
 func (c *client) Start(env protocols.Env, boot protocols.Boot) {
-	c.env, c.timestamp = env, boot.Timestamp()
+	c.env, c.timestamp, c.host = env, boot.Timestamp(), probe.HostOf(env, boot)
 	c.retry = probe.NewRetry(env, probe.Config{
 		Replicas: c.cfg.Replicas, Timeout: c.opt.clientTimeout, Max: c.opt.maxClientTimeout, Need: c.cfg.F + 1,
-		Reports: true, Timer: timerClient,
+		Reports: true, Timer: timerClient, Host: c.host,
 	})
 }
 
 // Invoke implements protocols.Client: REPLICATE goes to the primary.
 func (c *client) Invoke(id uint64, op []byte) {
 	c.timestamp++
+	c.view = max(c.view, c.host.View)
 	auth := c.env.Auth()
 	r := &protocols.Request{Client: c.env.Self(), Timestamp: c.timestamp, Op: op, Signed: true}
 	d := r.Digest(auth)
@@ -79,6 +81,15 @@ func (c *client) redirect() {
 
 // Timeout implements protocols.Node: it sends PROBE, and RE-SEND unless the cluster is only busy.
 func (c *client) Timeout(t protocols.Timer) {
+	if c.request != nil && c.host.View > c.view && c.resentTo == nil { // another client has found a new view
+		c.view = c.host.View
+		c.retransmissions++
+		c.redirect()
+		return
+	}
+	if c.retry.Postpone(t) {
+		return
+	}
 	c.timeoutCount++
 	if to := c.retry.OnTimeout(t, c.resendTargets()); len(to) > 0 {
 		c.retransmissions++
@@ -195,7 +206,7 @@ func (c *client) onSignedReply(m *SignedReply) {
 
 // accept completes the outstanding request. seq is 0 if the result came by SIGNED-REPLY.
 func (c *client) accept(view, seq uint64, result []byte) {
-	c.view = max(c.view, view)
+	c.view, c.host.View = max(c.view, view), max(c.host.View, view)
 	// A latency that includes SIGNED-REPLY or a view change is caused by a fault. It is not sampled, because a raised
 	// timeout would delay the detection of the next fault.
 	c.retry.Stop(seq > 0 && view <= c.sentInView)

@@ -34,6 +34,7 @@ func (x *Replica) logRecord(m protocols.WireMessage) {
 // log must first recover from its peers; see diskLoss.
 func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.env, x.order = env, newViewOrder(x.cfg)
+	x.timing.progress.ClientMax = x.opt.maxClientTimeout
 	x.budget = budget.New(env, x.cfg.N, x.opt.resendInterval)
 	x.timing.roundTripMeter = probe.NewMeter(env, probe.MeterConfig{
 		Replicas: x.cfg.Replicas, F: x.cfg.F, Min: x.opt.requestTimeout / minTimeoutRoundTrips,

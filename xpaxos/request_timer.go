@@ -117,7 +117,7 @@ func (x *Replica) oldestWaiting() *resentRequest {
 }
 
 // onRequestTimeout ends the view if the oldest re-sent request has waited for timer_req and a long queue does not
-// explain the wait: no request was executed meanwhile, a later request overtook it, or the primary is slow.
+// explain the wait: no request was executed meanwhile, later requests overtook it, or the primary is slow.
 func (x *Replica) onRequestTimeout() {
 	w := &x.requestTimer
 	w.timer = 0
@@ -139,7 +139,7 @@ func (x *Replica) onRequestTimeout() {
 		// even if that was before the RE-SEND arrived. The view still gets one timer tick to serve the request.
 		overdue = min(waited+timeout-timeout/ticksPerTimeout, now.Sub(x.timing.progressAt)) - grace
 	}
-	if x.timing.progress.Overtaken(now, waited) {
+	if x.timing.progress.Overtaken(now, waited) || x.timing.progress.Starved(now.Sub(q.receivedAt)) {
 		overdue = waited
 	}
 	slow := waited >= slowPrimaryFactor*timeout && x.timing.progress.Slow(now, timeout+grace, x.opt.batchMax)
@@ -242,11 +242,16 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 		// The send queue is empty, so the first REPLY has been transmitted and may have been lost.
 		x.repeatReply(k)
 	}
-	watched := x.tracksResends() && x.resends.contains(k)
+	watched := x.resends.contains(k)
 	held := done || watched || x.isPrimary() && x.normal.contains(k)
-	final := !x.tracksResends() || watched && !done
+	// A passive replica wants only overdue requests. If the primary ignores them, the next group then has them at once.
+	wanted := x.mayServeSoon() || !done && time.Duration(m.Waited) >= x.opt.maxClientTimeout
+	final := !wanted || watched && !done
 	now, timeout := x.env.Now(), x.requestTimeout()
-	b := x.timing.progress.Report(now, m, timeout, held, x.isPrimary(), final)
+	b := &probe.Busy{
+		Timestamp: m.Timestamp, Round: m.Round, Held: held, Leads: x.isPrimary(), Final: final,
+		Stalled: x.timing.progress.OnProbe(now, client, m, timeout),
+	}
 	// Report a slow primary as stalled. Otherwise the client's adaptive timeout would tolerate a primary that slows
 	// down gradually.
 	b.Stalled = b.Stalled || time.Duration(m.Waited) >= timeout && x.timing.progress.Slow(now, timeout, x.opt.batchMax)

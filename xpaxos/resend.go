@@ -14,12 +14,13 @@ type resentRequest struct {
 	timestamp uint64
 	// request is the body. It is nil once the request is served, or if only other replicas received the RE-SEND.
 	request         *protocols.Request
-	seenReSend      bool      // a RE-SEND for this request has arrived
-	needsSigning    bool      // the ordinary REPLY did not suffice, so signed replies are required
-	view            uint64    // the view of the signed replies
-	ownReplySigned  bool      // this replica has signed its own reply
-	signedReplySent bool      // SIGNED-REPLY has been sent to the client
-	signedReplies   []*Signed // one per active replica, indexed like Group.Members
+	receivedAt      protocols.Time // when the body was stored
+	seenReSend      bool           // a RE-SEND for this request has arrived
+	needsSigning    bool           // the ordinary REPLY did not suffice, so signed replies are required
+	view            uint64         // the view of the signed replies
+	ownReplySigned  bool           // this replica has signed its own reply
+	signedReplySent bool           // SIGNED-REPLY has been sent to the client
+	signedReplies   []*Signed      // one per active replica, indexed like Group.Members
 
 	// While timer_req runs for the request, timerElem is its element in requestTimer.waitingRequests, and waitingSince
 	// is the start of its wait.
@@ -91,11 +92,11 @@ func (x *Replica) onReSend(m *ReSend) {
 		return
 	}
 	// If the client is in an old view, send it the SUSPECTs that lead to the current view. This is unnecessary if the
-	// replica stores the request, because its REPLY will report the view.
-	if m.View < x.view && !x.tracksResends() {
+	// replica is about to serve the request, because its REPLY will report the view.
+	if m.View < x.view && !x.mayServeSoon() {
 		x.sendSuspectChain(r.Client, m.View)
 	}
-	if x.deferToNextEpoch(r) || !x.tracksResends() {
+	if x.deferToNextEpoch(r) {
 		return
 	}
 	q := x.resendEntry(r.Key(), false)
@@ -114,14 +115,13 @@ func (x *Replica) onReSend(m *ReSend) {
 		q.needsSigning = true
 	}
 	if q.ownReplySigned, q.signedReplySent = false, false; q.request == nil {
-		q.request = r
+		q.request, q.receivedAt = r, x.env.Now()
 	}
 	x.serveResentRequest(q)
 }
 
-// tracksResends reports whether this replica stores re-sent requests. A passive replica stores them while views are
-// failing, because it may be active in the next view long before the client retries.
-func (x *Replica) tracksResends() bool { return x.active() || x.views.changesSinceCommit > 0 }
+// mayServeSoon reports whether this replica is active, or may become active because views are failing.
+func (x *Replica) mayServeSoon() bool { return x.active() || x.views.changesSinceCommit > 0 }
 
 // contains reports whether the table holds the body of a re-sent request.
 func (t *resendTable) contains(k protocols.RequestKey) bool {

@@ -3,6 +3,8 @@
 package backup
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/abstract"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
@@ -61,6 +63,9 @@ func (b *caller) invoke() {
 	b.pendingOps[0], b.pendingOps, b.inFlight = nil, b.pendingOps[1:], true
 	b.lastInnerID, b.invokedAt = b.lastInnerID+1, b.client.Env().Now()
 	b.innerClient.Invoke(b.lastInnerID, op)
+	if inner, ok := b.innerClient.(interface{ Backdate(time.Duration) }); ok {
+		inner.Backdate(b.client.Waited())
+	}
 }
 
 func (b *caller) onInnerComplete(protocols.Completion) {

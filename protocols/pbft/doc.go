@@ -91,7 +91,8 @@
 //  16. The last NEW-VIEW of each sender is kept until it can be validated, whatever view it is for.
 //  17. A replica suspects the primary if nothing was delivered for one timeout while a request or proposal was pending,
 //     or if one request waited Fairness times as long. The second limit is extended up to 16-fold while the primary
-//     serves a long queue in order and fast enough (probe.Progress.Unfair). Already executed requests do not count as
+//     serves a long queue in order and fast enough (probe.Progress.Unfair and Starved).
+//     Already executed requests do not count as
 //     progress, and time spent under earlier primaries does not count against the current one. The timeout doubles with
 //     each view change that brings no progress, and stays raised only while progress is slow; a primary cannot raise it
 //     (backoff.Timeout).

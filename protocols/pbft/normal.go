@@ -471,7 +471,7 @@ func (o *Orderer) deliver() {
 				if !progress {
 					progress, waited = true, o.timeWaitedFor(s)
 				}
-				o.progress.fairness.Served(o.env.Now(), k.Client, len(s.batch[i].Op))
+				o.progress.fairness.Served(o.env.Now(), k, len(s.batch[i].Op))
 			}
 		}
 		if len(s.batch) == 0 && o.normal.pending.Awaited() == 0 {

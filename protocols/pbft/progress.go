@@ -111,7 +111,8 @@ func (o *Orderer) onProgressTimeout(halved bool) {
 	if r, since := o.normal.pending.OldestAwaited(); r != nil && o.cfg.Fairness > 0 {
 		// The time that the request waited under earlier primaries does not count against this one.
 		since, limit := max(since, o.viewChange.enteredAt), wait*time.Duration(o.cfg.Fairness)
-		if o.progress.fairness.Unfair(now, now.Sub(since), limit, wait, o.cfg.BatchMax) || now.Sub(since) < limit {
+		waited := now.Sub(since)
+		if o.progress.fairness.Unfair(now, waited, limit, wait, o.cfg.BatchMax) || waited < limit || o.starved(waited) {
 			deadline = min(deadline, since.Add(limit))
 		}
 	}
@@ -123,6 +124,12 @@ func (o *Orderer) onProgressTimeout(halved bool) {
 	}
 	o.cancelTimer(&o.progress.timer)
 	o.progress.timer = o.env.SetTimer(deadline.Sub(now), timerProgress, 0)
+}
+
+// starved asks the execution layer, which receives the clients' probes, whether a request with this wait is ignored.
+func (o *Orderer) starved(waited time.Duration) bool {
+	shell, ok := o.executionLayer.(interface{ Starved(time.Duration) bool })
+	return ok && shell.Starved(waited)
 }
 
 // timeWaitedFor returns how long this replica waited for the slot being delivered, excluding time before the last

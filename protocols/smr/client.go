@@ -41,6 +41,7 @@ type Client struct {
 	opt   ClientOptions
 	env   protocols.Env
 	retry probe.Retry
+	host  *probe.Host
 
 	view            uint64
 	replicaSwitches uint64
@@ -73,9 +74,10 @@ func NewClient(cfg *protocols.Config, opt ClientOptions) *Client {
 
 // Start implements protocols.Node.
 func (c *Client) Start(env protocols.Env, boot protocols.Boot) {
+	c.host = probe.HostOf(env, boot)
 	cfg := probe.Config{
 		Replicas: c.cfg.Replicas, Timeout: c.opt.Timeout, Max: c.opt.MaxTimeout, Strict: c.opt.Moves,
-		Timer: timerRetransmit, Early: &pointRetransmitEarly,
+		Timer: timerRetransmit, Early: &pointRetransmitEarly, Host: c.host,
 	}
 	if c.opt.Probe {
 		cfg.Need, cfg.Reports = c.opt.Quorum, true
@@ -108,10 +110,31 @@ func (c *Client) Invoke(id uint64, op []byte) {
 		to = c.opt.Primary(c.replicaSwitches)
 		c.env.Send(to, r)
 	default:
+		c.view = max(c.view, c.host.View)
 		to = c.opt.Primary(c.view)
 		c.env.Send(to, r)
 	}
 	c.retry.Start(r.Timestamp, to, SendTime(len(op)))
+}
+
+// Backdate declares that the outstanding request had already waited for d elsewhere when it was invoked. A primary that
+// ignores it is then detected earlier.
+func (c *Client) Backdate(d time.Duration) { c.retry.Backdate(d) }
+
+// followHost sends a late request to a new primary that another client of the process has found, and reports whether it
+// did. A request follows only once, because the primary of some protocols changes all the time.
+func (c *Client) followHost() bool {
+	if c.currentRequest == nil || c.opt.AskAll || c.opt.Moves || c.retransmissions > 0 || c.host.View <= c.view {
+		return false
+	}
+	to := c.opt.Primary(c.host.View)
+	if to == c.opt.Primary(c.view) {
+		return false
+	}
+	c.retransmissions++
+	c.env.Send(to, c.currentRequest)
+	c.retry.Redirect(to)
+	return true
 }
 
 // Receive implements protocols.Node.
@@ -159,6 +182,7 @@ func (c *Client) onReply(r *protocols.Reply) {
 		low = min(low, v)
 	}
 	c.view = max(c.view, low)
+	c.host.View = max(c.host.View, low)
 	c.retry.Stop(true)
 	c.env.Emit(protocols.Event{
 		Kind: protocols.EventAccepted, View: c.view, Client: c.env.Self(), Timestamp: c.currentRequest.Timestamp,
@@ -173,6 +197,9 @@ func (c *Client) onReply(r *protocols.Reply) {
 func (c *Client) Timeout(t protocols.Timer) {
 	if t.Kind == timerFailover {
 		c.failOverToNextReplica(t.Arg)
+		return
+	}
+	if c.followHost() || c.retry.Postpone(t) {
 		return
 	}
 	if c.probeAnswers.probedAt == 0 {

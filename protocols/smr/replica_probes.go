@@ -46,6 +46,10 @@ func (x *Replica) rejectedAsFull(k protocols.RequestKey) bool {
 	return known && (x.opt.NoRelay || x.isSoleProposer()) && !x.holdsRequest(k) && !x.Done(k)
 }
 
+// Starved reports whether a request that has waited so long is being ignored: the wait has reached the option
+// client_timeout_max, and is much longer than the waits of the requests that are being executed.
+func (x *Replica) Starved(waited time.Duration) bool { return x.progress.Starved(waited) }
+
 // onProbe handles PROBE. If the request is executed, it resends the reply. Otherwise it sends BUSY, which reports
 // whether the replica is making progress.
 func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
@@ -69,7 +73,10 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	}
 	r, held := x.orderer.Pending(k), x.holdsRequest(k)
 	final := held && (r == nil || r.Signed || x.opt.Trusting)
-	b := x.progress.Report(x.env.Now(), m, timeout, done || held, x.isSoleProposer(), final)
+	b := &probe.Busy{
+		Timestamp: m.Timestamp, Round: m.Round, Held: done || held, Leads: x.isSoleProposer(), Final: final,
+		Stalled: x.progress.OnProbe(x.env.Now(), client, m, timeout),
+	}
 	if w, ok := x.orderer.(activityReporter); ok && w.Working() {
 		// Do not report a stall while a slow decision is in progress. Even if that decision never completes, the client
 		// will retransmit, because it defers retransmission only for a bounded time.

@@ -6,7 +6,7 @@
 // [Meter] it measures the round trip that its own timeouts have to allow for.
 //
 //	PROBE   after half of its timeout a client names its open request to all replicas    Retry.OnTimeout
-//	BUSY    a replica that sees requests executed in order says so                       Progress.Report, Retry.OnBusy
+//	BUSY    a replica that sees requests executed in order says so                       Progress.OnProbe, Retry.OnBusy
 //	OFFER   a backup names retransmitted requests to the primary                         package smr
 //	WANT    the primary asks for those that it lacks, by an OFFER with a flag            package smr
 //	ECHO    a replica that waits for progress times the replies of the others            Meter.Measure, Meter.OnEcho
@@ -17,14 +17,33 @@
 //
 // A replica that is known to answer probes gets no second copy merely because its answer is late.
 //
+// # The budget of a host
+//
+// The clients of one process share a [Host]. Before OnTimeout, a client calls Retry.Postpone, which holds back a probe,
+// and with it the retransmission, unless the request
+//
+//   - has a turn. A turn is given when no request of the host has completed for half a timeout, and then at most every
+//     quarter of Config.Max. It lasts for twice Config.Max, so an outage keeps eight requests active per host.
+//   - was overtaken by a request of the same host, which shows that it was lost or ignored.
+//   - is one of every eight and has waited for half of Config.Max, and the last probe found no outage. These samples
+//     show the replicas how long the queue is.
+//
+// When a request completes in a new view, the postponed ones are sent to its leader without a probe, oldest first.
+//
 // # Why it is safe and live
 //
 // These messages only delay or cause retransmissions, which every protocol has to tolerate anyway. One of f+1 replicas
-// is correct, so a faulty leader alone cannot keep a client waiting. A correct replica stops answering when another
+// is correct, so a faulty leader alone cannot keep a client waiting. A correct replica reports a stall when another
 // client has been served twice during the second half of the wait, because a queue that is served in order does not
-// allow that. If censorship leaves no such evidence, the client still retransmits after Config.Max, or after four times
-// its usual latency, but at most eight times Config.Max. Peers of an older release never get these messages; their
-// silence leads to plain retransmissions.
+// allow that. It also reports a stall once the request has waited for Config.Max, unless one in 16 of the last 128 served
+// requests waited at least a quarter as long (Progress.Starved). The client probes at that age, whatever its usual
+// latency. To hide an ignored request, a leader thus has to delay many others, or needs faulty clients that issue that
+// share of the requests. The client then still retransmits after Config.Max, or after four times its usual latency, but
+// at most eight times Config.Max. Peers of an older release never get these messages; their silence leads to plain
+// retransmissions.
+//
+// The size of a batch is no evidence: a leader can fill batches by waiting, and an overloaded leader sends small ones if
+// its backlog is in the network.
 //
 // With Config.Reports a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
 // faulty replica can thereby put off only its own copies, because the correct ones are enough to answer a probe.

@@ -140,11 +140,11 @@ func TestProgressTellsOverloadFromUnfairness(t *testing.T) {
 			for served := 0; ; waited += 10 * ms {
 				now := protocols.Time(waited)
 				if waited%c.every == 0 {
-					p.Served(now, protocols.FirstClient+protocols.NodeID(served%c.clients), 0)
+					p.Served(now, protocols.RequestKey{Client: protocols.FirstClient + protocols.NodeID(served%c.clients)}, 0)
 					served++
 				}
 				if waited == 4*time.Second {
-					require.Equal(t, c.busy, !p.Report(now, &Probe{Waited: int64(waited)}, time.Second, true, false, false).Stalled)
+					require.Equal(t, c.busy, !p.OnProbe(now, protocols.FirstClient, &Probe{Waited: int64(waited)}, time.Second))
 				}
 				if waited%time.Second == 0 && p.Unfair(now, waited, 8*time.Second, time.Second, 64) {
 					break
@@ -153,24 +153,4 @@ func TestProgressTellsOverloadFromUnfairness(t *testing.T) {
 			require.Equal(t, c.blamed, waited)
 		})
 	}
-}
-
-func TestProbeIsPostponedBehindAnUnansweredOne(t *testing.T) {
-	all, env := protocols.Replicas(4), &client{rand: rand.New(rand.NewPCG(1, 2))}
-	cfg := Config{Replicas: all, Timeout: time.Second, Max: 8 * time.Second, Need: 2, Reports: true}
-	older, newer := NewRetry(env, cfg), NewRetry(env, cfg)
-	older.Start(0, protocols.Nobody, 0)
-	newer.Start(1, protocols.Nobody, 0)
-	require.False(t, newer.Postpone(&older), "no probe was sent")
-	for _, roundEnded := range []bool{false, true} {
-		env.now = env.due
-		older.OnTimeout(protocols.Timer{}, all)
-		require.False(t, older.Postpone(&older))
-		env.due = 0
-		require.True(t, newer.Postpone(&older))
-		require.Greater(t, env.due, env.now)
-		require.Equal(t, roundEnded, newer.Unanswered())
-	}
-	older.OnBusy(3, &Busy{Round: 1})
-	require.False(t, newer.Postpone(&older))
 }

@@ -21,13 +21,19 @@ const (
 	maxExcuse = 16
 )
 
-// Progress is what a replica observes of the order in which requests are served. It takes constant time and space. The
+// Progress is what a replica observes of the order in which requests are served. Its time and space are bounded. The
 // zero value is ready for use.
 //
 // A client has one request open, so it issued the request that is served now after its previous one was served. If that
 // happened long after another request arrived, which still waits, the leader does not serve its queue in order. This
 // needs no knowledge of the leader's queue, the capacity of the cluster or the speed of the network.
+//
+// Mostly idle clients return too rarely for that, so the waits of served requests are a second source; see Starved.
 type Progress struct {
+	// ClientMax is Config.Max of the clients. With 0, no request counts as starved.
+	ClientMax time.Duration
+
+	waits     waits
 	last      protocols.Time // of the last request served
 	overtaken protocols.Time // a request that was issued after this time has been served
 	work      uint64         // one unit per request, and one more per unitBytes
@@ -49,7 +55,9 @@ type served struct {
 }
 
 // Served notes that a new request, whose operation has so many bytes, has been ordered or executed.
-func (p *Progress) Served(now protocols.Time, client protocols.NodeID, bytes int) {
+func (p *Progress) Served(now protocols.Time, k protocols.RequestKey, bytes int) {
+	client := k.Client
+	p.waits.served(now, k)
 	if p.clients == nil {
 		p.clients = new([sampled]served)
 	}
@@ -77,6 +85,12 @@ func (p *Progress) Overtaken(now protocols.Time, waited time.Duration) bool {
 	return p.overtaken > 0 && now.Sub(p.overtaken) < waited/2
 }
 
+// Starved reports whether a request has waited for ClientMax, and no queue explains its wait: in a long queue, the
+// requests that are being served have waited long too.
+func (p *Progress) Starved(waited time.Duration) bool {
+	return p.ClientMax > 0 && waited >= p.ClientMax && !p.waits.common(waited)
+}
+
 // Slow reports whether the leader is below the pace that Unfair demands. It needs no regular calls. An idle cluster is
 // slow too, so the caller has to know that a request has waited for at least the timeout.
 func (p *Progress) Slow(now protocols.Time, timeout time.Duration, batchMax int) bool {
@@ -95,24 +109,11 @@ func (p *Progress) Unfair(now protocols.Time, waited, limit, timeout time.Durati
 	return waited >= limit && (!p.busy || p.Overtaken(now, waited) || waited/maxExcuse >= limit)
 }
 
-// Answer returns the answer to a probe for a request that is not executed yet, or nil if the client has reason to
-// retransmit. timeout is how long this replica waits for progress before it suspects the leader; held and leads are those
-// of Busy.
-func (p *Progress) Answer(now protocols.Time, m *Probe, timeout time.Duration, held, leads bool) *Busy {
-	// What was executed just after the request was sent does not show that the leader is still alive.
+// OnProbe records a client's probe, and reports whether the client has reason to retransmit (Busy.Stalled). timeout is
+// how long this replica waits for progress before it suspects the leader.
+func (p *Progress) OnProbe(now protocols.Time, client protocols.NodeID, m *Probe, timeout time.Duration) bool {
 	waited := time.Duration(m.Waited)
-	if !p.Within(now, min(waited-waited/4, timeout)) || p.Overtaken(now, waited) {
-		return nil
-	}
-	return &Busy{Timestamp: m.Timestamp, Round: m.Round, Held: held, Leads: leads}
-}
-
-// Report is Answer for a replica that answers every probe (Config.Reports). final is that of Busy.
-func (p *Progress) Report(now protocols.Time, m *Probe, timeout time.Duration, held, leads, final bool) *Busy {
-	b := p.Answer(now, m, timeout, held, leads)
-	if b == nil {
-		b = &Busy{Timestamp: m.Timestamp, Round: m.Round, Stalled: true, Held: held, Leads: leads}
-	}
-	b.Final = final
-	return b
+	total := p.waits.probed(now, protocols.RequestKey{Client: client, Timestamp: m.Timestamp}, min(waited, p.ClientMax))
+	// What was executed just after the request was sent does not show that the leader is still alive.
+	return !p.Within(now, min(waited-waited/4, timeout)) || p.Overtaken(now, waited) || p.Starved(total)
 }

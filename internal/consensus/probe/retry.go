@@ -3,7 +3,7 @@
 package probe
 
 import (
-	"slices"
+	"cmp"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
@@ -34,12 +34,14 @@ type Config struct {
 	// progress although the replica that got the request is down. Otherwise one confirmation in two may be missing,
 	// because the answers of a leader wait behind its proposals.
 	Strict bool
-	// Reports says that a replica answers every probe (Progress.Report). Then silence means that the network or the
+	// Reports says that a replica answers every probe (Progress.OnProbe). Then silence means that the network or the
 	// replicas' inboxes are slower than the timeout, and the first two rounds may end without a retransmission, as may all
 	// within four times the usual latency. More copies would lengthen the queue: see Retry.underWay and Retry.awaited.
 	Reports bool
 	// Timer is the kind of the timer; its argument is the timestamp of the request.
 	Timer uint32
+	// Host is the budget of the client's process; nil gives the Retry its own.
+	Host *Host
 	// Early is a point at which the timer fires after a quarter of its time; may be nil.
 	Early *protocols.Point
 }
@@ -61,6 +63,14 @@ type Retry struct {
 	silent    bool           // see Unanswered
 	timer     protocols.TimerID
 	peers     []peer // by replica; empty until the request is late
+
+	invokedAt    protocols.Time // before began if the request has waited elsewhere; see Backdate
+	overdueRound int            // the first round whose probe was sent Config.Max after invokedAt, or 0
+
+	// The request's share of the host's budget.
+	turnEnd   protocols.Time // the request may probe until this time
+	sampled   bool           // it gets a turn if it waits for half of Config.Max
+	postponed bool           // the probe of the current round had to wait for a turn
 
 	// The current round: a wait, with a probe in its middle.
 	wait          time.Duration
@@ -84,6 +94,9 @@ type peer struct {
 
 // NewRetry returns the Retry of a client that has started in env.
 func NewRetry(env protocols.Env, cfg Config) Retry {
+	if cfg.Host == nil {
+		cfg.Host = new(Host)
+	}
 	return Retry{cfg: cfg, env: env, points: protocols.PointsOf(env)}
 }
 
@@ -92,7 +105,9 @@ func NewRetry(env protocols.Env, cfg Config) Retry {
 func (r *Retry) Start(timestamp uint64, to protocols.NodeID, extra time.Duration) {
 	now := r.env.Now()
 	r.timestamp, r.first, r.began, r.sent, r.peers, r.unconfirmed = timestamp, to, now, now, r.peers[:0], false
-	r.rounds, r.quiet, r.silent = 0, 0, false
+	r.rounds, r.quiet, r.silent, r.invokedAt, r.overdueRound = 0, 0, false, now, 0
+	r.turnEnd, r.sampled = 0, r.cfg.Host.requests%sampleEvery == 0
+	r.cfg.Host.requests++
 	r.wait = min(max(r.cfg.Timeout+extra, margin*r.usual), r.bound())
 	r.round(r.wait)
 }
@@ -104,11 +119,21 @@ func (r *Retry) Redirect(to protocols.NodeID) {
 	r.round(r.wait)
 }
 
-// Stop ends the request. measure says whether its latency counts for later timeouts.
-func (r *Retry) Stop(measure bool) {
+// Backdate notes that the request had already waited for d, in other instances, when Start was called.
+func (r *Retry) Backdate(d time.Duration) { r.invokedAt = r.began.Add(-d) }
+
+// Cancel stops the timer of a request that has no result yet.
+func (r *Retry) Cancel() {
 	r.env.CancelTimer(r.timer)
+	r.timer = 0
+}
+
+// Stop ends a request that has completed. measure says whether its latency counts for later timeouts.
+func (r *Retry) Stop(measure bool) {
+	r.Cancel()
+	r.cfg.Host.completed(r, r.env.Now())
 	latency := r.env.Now().Sub(r.began)
-	r.timer, r.trip.estimate = 0, min(r.trip.estimate, latency)
+	r.trip.estimate = min(r.trip.estimate, latency)
 	if measure {
 		r.usual = (r.usual + latency) / 2
 	}
@@ -118,15 +143,10 @@ func (r *Retry) Stop(measure bool) {
 // With Config.Reports this means that the path to the replicas, or their inboxes, are congested or down.
 func (r *Retry) Unanswered() bool { return r.silent }
 
-// Postpone handles a timer in place of OnTimeout if a probe is due, but no replica has answered the probes of an older
-// request of the same client. The new probe would only queue behind those. Postpone reports whether it took the timer.
-func (r *Retry) Postpone(older *Retry) bool {
-	if r == older || r.rest == 0 || len(older.peers) == 0 || slices.ContainsFunc(older.peers, func(p peer) bool { return p.probed > 0 }) {
-		return false
-	}
-	r.silent = r.silent || older.silent
-	r.timer = r.env.SetTimer(max(r.rest, older.wait/2), r.cfg.Timer, r.timestamp)
-	return true
+// Starved reports whether the request has waited for Config.Max, and so many replicas have then reported a stall that
+// the remaining ones cannot put off a retransmission.
+func (r *Retry) Starved() bool {
+	return r.overdueRound > 0 && r.rest == 0 && len(r.cfg.Replicas)-(r.answers-r.busy) < r.cfg.Need
 }
 
 // Round returns the number that the probe of the current round carries.
@@ -151,7 +171,19 @@ func (r *Retry) round(wait time.Duration) {
 	if r.cfg.Need > 0 {
 		r.rest = wait / 2
 	}
-	r.timer = r.env.SetTimer(wait-r.rest, r.cfg.Timer, r.timestamp)
+	delay := wait - r.rest
+	if left := r.untilOverdue(); r.rest > 0 && r.overdueRound == 0 && left < wait {
+		delay = max(left, 0)
+	}
+	r.timer, r.postponed = r.env.SetTimer(delay, r.cfg.Timer, r.timestamp), false
+}
+
+// untilOverdue returns the time until the request has waited for Config.Max. Replicas then compare its wait with those
+// of other requests, so a probe is sent at that time.
+func (r *Retry) untilOverdue() time.Duration { return r.bound() - r.env.Now().Sub(r.invokedAt) }
+
+func (r *Retry) owns(t protocols.Timer) bool {
+	return t.Kind == r.cfg.Timer && t.Arg == r.timestamp && r.timer != 0
 }
 
 // backOff begins the next round, which is twice as long.
@@ -215,22 +247,16 @@ func (r *Retry) congested() bool {
 // OnTimeout handles a timer. It returns the replicas to which the client has to retransmit now: none, or those of the
 // given ones that have not just confirmed an earlier copy, and for which none is queued.
 func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group {
-	if t.Kind != r.cfg.Timer || t.Arg != r.timestamp || r.timer == 0 {
+	if !r.owns(t) {
 		return nil
 	}
 	r.late()
 	now := r.env.Now()
 	if r.rest > 0 {
-		waited := min(now.Sub(r.began), r.wait)
-		if r.cfg.Reports { // Max may be less than one request takes on the link
-			waited = max(waited, min(now.Sub(r.began), r.usual))
-		}
-		r.trip.sent(now, r.Round(), len(r.cfg.Replicas))
-		r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
-		r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
+		r.sendProbe(now)
 		return nil
 	}
-	r.silent = r.silent || r.answers < r.cfg.Need
+	r.silent, r.cfg.Host.stalled = r.silent || r.answers < r.cfg.Need, r.busy < r.cfg.Need
 	if r.deferred(now) {
 		r.backOff()
 		return nil
@@ -245,6 +271,23 @@ func (r *Retry) OnTimeout(t protocols.Timer, to protocols.Group) protocols.Group
 	}
 	r.backOff()
 	return to
+}
+
+// sendProbe sends the probe of the current round.
+func (r *Retry) sendProbe(now protocols.Time) {
+	if r.postponed { // catch up with the doublings that the request has skipped
+		r.wait = max(r.wait, min(now.Sub(r.sent), r.bound()))
+	}
+	waited := min(now.Sub(r.began), r.wait)
+	if r.cfg.Reports { // Max may be less than one request takes on the link
+		waited = max(waited, min(now.Sub(r.began), r.usual))
+	}
+	if r.untilOverdue() <= 0 {
+		waited, r.overdueRound = max(waited, r.bound()), cmp.Or(r.overdueRound, r.rounds)
+	}
+	r.trip.sent(now, r.Round(), len(r.cfg.Replicas))
+	r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
+	r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
 }
 
 // deferred reports, at the end of a round, whether a retransmission would be useless.
@@ -313,6 +356,10 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	p.answered = true
 	if r.answers++; !m.Stalled {
 		r.busy++
+	}
+	if r.rounds == r.overdueRound && r.cfg.Reports && r.Starved() { // further answers cannot change the outcome
+		r.env.CancelTimer(r.timer)
+		r.timer = r.env.SetTimer(0, r.cfg.Timer, r.timestamp)
 	}
 	// An idle cluster also reports Stalled, so a leader that the client did not know gets its copy in any case.
 	lost, newLeader := p.has && !m.Stalled, !p.has && m.Leads

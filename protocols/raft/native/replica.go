@@ -250,7 +250,10 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	k := protocols.RequestKey{Client: client, Timestamp: m.Timestamp}
 	_, proposed := x.inFlight[k]
 	held := proposed || x.pending.Get(k) != nil
-	x.env.Send(client, x.progress.Report(x.env.Now(), m, math.MaxInt64, held, x.leads, held && x.leads))
+	x.env.Send(client, &probe.Busy{
+		Timestamp: m.Timestamp, Round: m.Round, Held: held, Leads: x.leads, Final: held && x.leads,
+		Stalled: x.progress.OnProbe(x.env.Now(), client, m, math.MaxInt64),
+	})
 }
 
 func (x *Replica) reply(k protocols.RequestKey, result []byte) {
@@ -351,7 +354,7 @@ func (x *Replica) execute(r *protocols.Request) {
 	res := x.exec.Apply(r, nil)
 	delete(x.inFlight, k)
 	if !res.Duplicate {
-		x.progress.Served(x.env.Now(), r.Client, len(r.Op))
+		x.progress.Served(x.env.Now(), r.Key(), len(r.Op))
 	}
 	if x.leads && (!res.Duplicate || res.Reply != nil) {
 		x.reply(k, res.Reply)

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// censor is a Byzantine replica that ignores the first clients, in every instance including a Backup, and answers their
+// probes as if their requests were queued. With repliesOnly, it handles their requests and only withholds the replies.
+type censor struct {
+	victims     int
+	repliesOnly bool
+}
+
+func (c censor) targets(id protocols.NodeID) bool {
+	return id.IsClient() && int(id-protocols.FirstClient) < c.victims
+}
+
+func (c censor) Env(lane int, inner protocols.Env) protocols.Env {
+	return cluster.Hook(func(_ protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if !c.targets(to) {
+			return m
+		}
+		if b, ok := m.(*probe.Busy); ok {
+			return &probe.Busy{Timestamp: b.Timestamp, Round: b.Round, Held: true}
+		}
+		return nil
+	}).Env(lane, inner)
+}
+
+func (c censor) Node(_ int, inner protocols.Node) protocols.Node { return censorNode{inner, c} }
+
+type censorNode struct {
+	protocols.Node
+	censor censor
+}
+
+func (n censorNode) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	client := e.From
+	if relayed, ok := m.(*protocols.Request); ok {
+		client = relayed.Client
+	}
+	if _, carries := m.(protocols.Bringer); !carries || !n.censor.targets(client) || n.censor.repliesOnly {
+		n.Node.Receive(e, m, v)
+	}
+}
+
+// sensors is a load in which each client reports once per period, unless its last report is still open.
+type sensors struct {
+	period time.Duration
+
+	env      protocols.LoadEnv
+	openedAt []protocols.Time // by client; 0 if it is idle
+	reports  uint64
+	maxWait  time.Duration
+}
+
+func (s *sensors) Start(env protocols.LoadEnv, clients int) {
+	s.env, s.openedAt = env, make([]protocols.Time, clients)
+	env.WakeAt(protocols.Time(s.period / time.Duration(clients+2)))
+}
+
+func (s *sensors) Wake(now protocols.Time) {
+	if client := int(s.reports) % len(s.openedAt); s.openedAt[client] == 0 {
+		s.openedAt[client] = now
+		s.env.Invoke(client, s.reports+1, binary.LittleEndian.AppendUint64(make([]byte, 8), s.reports))
+	}
+	s.reports++
+	s.env.WakeAt(now.Add(s.period / time.Duration(len(s.openedAt))))
+}
+
+func (s *sensors) Completed(client int, _ protocols.Completion) {
+	s.maxWait, s.openedAt[client] = max(s.maxWait, s.env.Now().Sub(s.openedAt[client])), 0
+}
+
+// longestWait includes the reports that are still open.
+func (s *sensors) longestWait(now protocols.Time) time.Duration {
+	longest := s.maxWait
+	for _, at := range s.openedAt {
+		if at != 0 {
+			longest = max(longest, now.Sub(at))
+		}
+	}
+	return longest
+}
+
+// addSensors adds one client process.
+func addSensors(t *testing.T, w *cluster.World, first protocols.NodeID, count int, period time.Duration) *sensors {
+	options, err := protocols.ResolveOptions(w.Entry.Options, w.Options)
+	require.NoError(t, err)
+	host, err := w.Sim.AddHost(netsim.HostSpec{})
+	require.NoError(t, err)
+	load := &sensors{period: period}
+	cfg := protocols.Config{Cluster: cluster.ID, N: w.N, F: w.F, Replicas: protocols.Replicas(w.N), Options: options}
+	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
+		Host: host, First: first, Count: count, Load: load,
+		New: func(id protocols.NodeID) protocols.Client {
+			own := cfg
+			own.Self = id
+			return w.Entry.NewClient(&own)
+		},
+	}))
+	return load
+}
+
+// The first f replicas ignore some devices. They serve 50 others per second, none of which returns during the run, so
+// that they appear to be working through a queue.
+func TestIgnoredDevicesAreServedWithinThirtySeconds(t *testing.T) {
+	for _, c := range []struct {
+		protocol string
+		attack   censor
+	}{
+		{"pbft", censor{victims: 1}},
+		{"quorum", censor{victims: 1, repliesOnly: true}},
+		{"quorum", censor{victims: 20}},
+		{"chain", censor{victims: 1}},
+		{"chain", censor{victims: 20}},
+		{"rbft", censor{victims: 1}},
+		{"xpaxos", censor{victims: 1}},
+		{"xpaxos", censor{victims: 20, repliesOnly: true}},
+		{"aliph", censor{victims: 1, repliesOnly: true}},
+	} {
+		for _, v := range []struct{ f, edge int }{{1, 0}, {2, 0}, {1, 1}, {2, 1}} {
+			t.Run(fmt.Sprintf("%s/%+v/%+v", c.protocol, c.attack, v), func(t *testing.T) {
+				if v.edge == 1 {
+					testenv.Long(t)
+				}
+				entry, err := catalog.Protocols().Lookup(c.protocol)
+				require.NoError(t, err)
+				byzantine := make(map[protocols.NodeID]protocols.Adversary)
+				for _, id := range protocols.Replicas(v.f) {
+					byzantine[id] = c.attack
+				}
+				w := cluster.New(t, cluster.Setup{
+					Entry: *entry, F: v.f, Liars: byzantine, Options: map[string]int64{"edge": int64(v.edge)},
+				})
+				const length = 42 * time.Second
+				ignored := addSensors(t, w, protocols.FirstClient, c.attack.victims, 10*time.Second)
+				addSensors(t, w, protocols.FirstClient+protocols.NodeID(c.attack.victims), 2100, length)
+				w.Run(t, length)
+				wait := ignored.longestWait(w.Sim.Now())
+				t.Log("longest wait:", wait)
+				require.Positive(t, wait)
+				require.LessOrEqual(t, wait, 30*time.Second)
+			})
+		}
+	}
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/catalog"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/test/cluster"
+)
+
+// The leader crashes while one process sends 500 requests per second. Hundreds of requests become late, and the
+// remaining devices have not heard of the new leader.
+func TestProbesAfterACrashDoNotGrowWithTheBacklog(t *testing.T) {
+	for _, name := range []string{"pbft", "quorum", "chain", "rbft", "xpaxos"} {
+		t.Run(name, func(t *testing.T) {
+			entry, err := catalog.Protocols().Lookup(name)
+			require.NoError(t, err)
+			answers := 0
+			count := cluster.Hook(func(_ protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				if b, ok := m.(*probe.Busy); ok && b.Round > 0 {
+					answers++
+				}
+				return m
+			})
+			w := cluster.New(t, cluster.Setup{
+				Entry: *entry, Taps: map[protocols.NodeID]protocols.Adversary{2: count},
+				Config: func(cfg *netsim.Config) {
+					cfg.Faults = append(cfg.Faults, cluster.Crash(100*time.Millisecond, time.Hour, 0))
+				},
+			})
+			load := addSensors(t, w, protocols.FirstClient, 2000, 4*time.Second)
+			w.Run(t, 4*time.Second)
+			require.Less(t, load.longestWait(w.Sim.Now()), 3*time.Second)
+			require.LessOrEqual(t, answers, 20, "probes that one replica has answered")
+		})
+	}
+}
