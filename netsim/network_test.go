@@ -134,18 +134,27 @@ func TestTCPSlowStart(t *testing.T) {
 	}
 }
 
+// lossyMessages gives about 500 losses at 1 %, which keeps the sampling error of the rate near 2 %.
+const lossyMessages = 50_000
+
+// lossyRate returns the bytes per second at which lossyMessages of 1,300 bytes arrived after slow start.
+func lossyRate(t *testing.T, a *arrivalRecorder) float64 {
+	const warmup = 1000
+	require.Equal(t, lossyMessages, len(a.times))
+	return (lossyMessages - warmup) * (1300 + 60) / a.times[lossyMessages-1].Sub(a.times[warmup-1]).Seconds()
+}
+
 // The long-run rate of a lossy connection is about 1.22*MSS/(RTT*sqrt(p)): 147 kB/s at 120 ms and 1 %.
 func TestTCPThroughputUnderLoss(t *testing.T) {
 	top := flatTopology(1, 60*ms, 1e9)
 	top.Paths[0][0].LossPPM = 10_000
 	s := newTestSim(t, Config{Transport: TCP, Topology: top})
-	s.addStubNode(0, newBurstSender(3000, 1, ms, 1, 1300))
+	s.addStubNode(0, newBurstSender(lossyMessages, 1, 5*ms, 1, 1300))
 	var a arrivalRecorder
 	s.addStubNode(1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
-	require.Len(t, a.times, 3000)
-	rate := float64(2000*(1300+60)) / a.times[2999].Sub(a.times[999]).Seconds()
-	require.InEpsilon(t, 147_000, rate, 0.15)
+	rate := lossyRate(t, &a)
+	require.InEpsilon(t, 147_000, rate, 0.05)
 }
 
 // A full NIC queue drops messages, counts them, and notifies both ends.
@@ -368,8 +377,7 @@ func TestMTUDeterminesHeadersAndLoss(t *testing.T) {
 	require.ErrorContains(t, err, "256 to 65536")
 }
 
-// TCP throughput follows the median round-trip time of the path, not its minimum. LTE-M has 120 ms and 1 % loss, which
-// limits TCP to 147 kB/s.
+// TCP throughput follows the mean round-trip time of a path with jitter, not its minimum.
 func TestTCPThroughputOnLTEM(t *testing.T) {
 	top, err := topology.Load("lte-m")
 	require.NoError(t, err)
@@ -378,17 +386,19 @@ func TestTCPThroughputOnLTEM(t *testing.T) {
 	p := top.Paths[0][0]
 	top.Places = top.Places[:1]
 	require.NotNil(t, p.Jitter)
-	rtt := 2 * p.Quantile(500_000)
+	var rtt int64
+	for permille := range int64(1000) {
+		rtt += 2 * p.Quantile(1000*permille+500) / 1000
+	}
 	s := newTestSim(t, Config{Transport: TCP, Topology: top})
 	wide := HostSpec{Link: &topology.Link{}}
-	s.addStubNodeOnHost(s.addHost(wide), 0, newBurstSender(3000, 1, ms, 1, 1300))
+	s.addStubNodeOnHost(s.addHost(wide), 0, newBurstSender(lossyMessages, 1, 5*ms, 1, 1300))
 	var a arrivalRecorder
 	s.addStubNodeOnHost(s.addHost(wide), 1, &stubNode{receive: a.receive})
 	s.run(time.Hour)
-	require.Len(t, a.times, 3000)
-	rate := float64(2000*(1300+60)) / a.times[2999].Sub(a.times[999]).Seconds()
+	rate := lossyRate(t, &a)
 	ceiling := 1.22 * 1448 / (float64(rtt) / 1e9 * math.Sqrt(float64(p.LossPPM)/1e6))
-	require.InEpsilon(t, ceiling, rate, 0.2)
+	require.InEpsilon(t, ceiling, rate, 0.1)
 }
 
 // Loss, duplication and reordering also affect messages between two processes of one host.

@@ -12,13 +12,11 @@ import (
 	"slices"
 	"sort"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 )
@@ -92,18 +90,9 @@ type runResult struct {
 	}
 }
 
-// result runs a measurement. It logs and accepts a run that is marked invalid: the load generator shares the CPUs and
-// often sends a few milliseconds late, which matters for the latency of transactions but not for the lag of followers.
+// result runs a measurement, and fails if it is invalid.
 func (c *cluster) result(line string, args ...string) (r runResult) {
-	cmd, stderr := c.command(append(strings.Fields(line+" --json -q"), args...)...), new(strings.Builder)
-	cmd.Stderr = stderr
-	out, err := cmd.Output()
-	if cmd.ProcessState.ExitCode() == int(exit.Invalid) {
-		c.t.Log(strings.TrimSpace(stderr.String()))
-	} else {
-		require.NoError(c.t, err, "edgebft %s %v: %s", line, args, stderr)
-	}
-	require.NoError(c.t, json.Unmarshal(out, &r))
+	require.NoError(c.t, json.Unmarshal([]byte(c.run(line+" --json -q", args...)), &r))
 	return r
 }
 
