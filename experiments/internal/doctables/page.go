@@ -18,7 +18,7 @@ const markerStart = "<!-- table"
 // marked matches the YAML of a marker, and the table after it if there is one.
 var marked = regexp.MustCompile(`(?m)^` + markerStart + `\n((?s:.*?))-->\n((?:\n?(?:\|.*\n)+)?)`)
 
-// readPage returns the text of a page and its marked tables.
+// readPage returns the text of a page and its marked tables, except those of an older model version.
 func readPage(path string) (string, []*table, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -26,6 +26,7 @@ func readPage(path string) (string, []*table, error) {
 	}
 	text := string(data)
 	var tables []*table
+	outdated := 0
 	for _, at := range marked.FindAllStringSubmatchIndex(text, -1) {
 		line := strings.Count(text[:at[2]], "\n")
 		t := &table{page: path, line: line, start: at[4], end: at[5], printed: parseMarkdown(text[at[4]:at[5]])}
@@ -37,12 +38,19 @@ func readPage(path string) (string, []*table, error) {
 		if err != nil {
 			return "", nil, err
 		}
+		if label := fmt.Sprint("model version ", t.Model); t.Model > 0 && !strings.Contains(text, label) {
+			return "", nil, fmt.Errorf("%s:%d: the page must state that this table was measured with %q", path, line, label)
+		}
+		if t.Model > 0 {
+			outdated++
+			continue
+		}
 		if err := t.layOut(); err != nil {
 			return "", nil, fmt.Errorf("%s:%d: %w", path, line, err)
 		}
 		tables = append(tables, t)
 	}
-	if len(tables) != strings.Count(text, markerStart) {
+	if len(tables)+outdated != strings.Count(text, markerStart) {
 		return "", nil, fmt.Errorf("%s: a marker needs %q and \"-->\" on lines of their own", path, markerStart)
 	}
 	return text, tables, nil

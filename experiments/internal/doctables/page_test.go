@@ -60,6 +60,18 @@ func TestRewriteFillsTablesAndSampleFindsStaleValues(t *testing.T) {
 		`run make tables TABLES='-rerun stale page.md'`}, staleEntries(t, tables))
 }
 
+func TestTablesOfAnOlderModelNeedALabel(t *testing.T) {
+	t.Chdir(t.TempDir())
+	old := strings.Replace(testPage, "suite:", "model: 2\nsuite:", 1)
+	writePage(t, old)
+	_, _, err := readPage("page.md")
+	require.ErrorContains(t, err, `measured with "model version 2"`)
+	writePage(t, old+"Measured with model version 2.\n")
+	_, tables, err := readPage("page.md")
+	require.NoError(t, err)
+	require.Empty(t, tables)
+}
+
 func TestRewriteSummarisesClaims(t *testing.T) {
 	t.Chdir(t.TempDir())
 	writePage(t, `<!-- table

@@ -21,6 +21,7 @@ import (
 type marker struct {
 	Suite   string      `key:"suite" doc:"embedded suite, or a suite file in docs/results/suites"`
 	Profile string      `key:"profile" doc:"profile of the suite"`
+	Model   int         `key:"model" doc:"older model version that the values are from; remove it to regenerate them"`
 	Where   suite.Match `key:"where" doc:"cells of the table"`
 	By      []string    `key:"by" doc:"axes or fields; each combination of their values is a row"`
 	Rows    []row       `key:"rows" doc:"explicit rows, instead of by"`
