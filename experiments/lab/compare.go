@@ -416,7 +416,7 @@ func compareClaims(a, b []stats.ClaimVerdict, sameSuite bool) (sentences, failed
 		}
 		line := fmt.Sprintf("claim %s (%s) %s in A and %s in B: %s; in B %s", vb.Claim.ID, vb.Claim.Text, is(va.Verdict), is(vb.Verdict), va.Sentence, vb.Sentence)
 		sentences = append(sentences, line)
-		if vb.Verdict == stats.Fails {
+		if vb.Verdict == stats.Fails || vb.Verdict == stats.FailsAsKnown && va.Verdict != stats.Fails {
 			failed = append(failed, line)
 		}
 	}

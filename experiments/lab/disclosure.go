@@ -23,11 +23,12 @@ func disclosed() ([]stats.Beside, error) {
 	for _, x := range []struct {
 		monitors int
 		model    disclosure.Model
+		known    map[float64]float64 // recorded results that differ, by the size of the coalition
 		reason   string
 	}{
-		{3, disclosure.Faithful, "two monitors find all secrets as common divisors of what they hold, and a successor with one monitor can test guesses; the published curve has neither"},
-		{5, disclosure.Faithful, "the same; with more monitors two are in the coalition sooner"},
-		{3, disclosure.Proof, "calculated only: a proof that a member forwards takes the place of what monitors hold, so a coalition finds out less than was published"},
+		{3, disclosure.Faithful, map[float64]float64{10: 28.5, 20: 58.1, 30: 79.3}, "two monitors find all secrets as common divisors of what they hold, and a successor with one monitor can test guesses; the published curve has neither"},
+		{5, disclosure.Faithful, map[float64]float64{10: 38, 20: 72, 30: 89.6}, "the same; with more monitors two are in the coalition sooner"},
+		{3, disclosure.Proof, nil, "calculated only: a proof that a member forwards takes the place of what monitors hold, so a coalition finds out less than was published"},
 	} {
 		for _, c := range disclosure.Published(x.monitors) {
 			if c.Coalition != 10 && c.Coalition != 20 && c.Coalition != 30 {
@@ -40,6 +41,9 @@ func disclosed() ([]stats.Beside, error) {
 			b := stats.Beside{
 				Text: fmt.Sprintf("interactions found out, %d monitors, %v", x.monitors, x.model), Of: fmt.Sprintf("%.0f %% of the members", c.Coalition), Unit: "%",
 				Here: math.Round(1000*float64(found[x.model])/interactions) / 10, Published: c.Found, Reason: x.reason,
+			}
+			if known, ok := x.known[c.Coalition]; ok {
+				b.Known = &known
 			}
 			notComparable := ""
 			if x.model == disclosure.Proof {

@@ -3,12 +3,14 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/anacrolix/chansync"
@@ -263,20 +265,27 @@ type reproduced struct {
 	Figures  []string   `json:"figures"`
 }
 
-// failures counts the numbers and claims that do not agree.
+// failures counts the numbers and claims that do not agree, and names those that are not as recorded.
 func (r *reproduced) failures() string {
 	counts := map[string]int{}
+	var changes []string
 	for _, c := range r.Compared {
 		counts[c.Verdict]++
-	}
-	failed := 0
-	for _, c := range r.Claims {
-		if c.Verdict == string(stats.Fails) {
-			failed++
+		if c.Novelty != "" && c.Novelty != "known" {
+			changes = append(changes, fmt.Sprintf("%s %s (%s)", c.ID, c.Of, c.Novelty))
 		}
 	}
-	return fmt.Sprintf("of %d published numbers %d agree, %d differ, %d are not comparable and %d were not measured; %d claims fail",
-		len(r.Compared), counts[string(stats.Agrees)], counts[string(stats.Differs)], counts[string(stats.NotComparable)], counts[string(stats.NotMeasured)], failed)
+	for _, c := range r.Claims {
+		counts[c.Verdict]++
+		if c.Verdict == string(stats.Fails) {
+			changes = append(changes, "claim "+c.ID)
+		}
+	}
+	return fmt.Sprintf("of %d published numbers %d agree, %d differ, %d are not comparable and %d were not measured; "+
+		"%d claims fail\ndifferences and failed claims that are new, worse or gone: %s",
+		len(r.Compared), counts[string(stats.Agrees)], counts[string(stats.Differs)], counts[string(stats.NotComparable)],
+		counts[string(stats.NotMeasured)], counts[string(stats.Fails)]+counts[string(stats.FailsAsKnown)],
+		cmp.Or(strings.Join(changes, ", "), "none"))
 }
 
 // outcome holds the results of the targets of one suite.
@@ -298,6 +307,9 @@ func (x *outcome) write(w IO) error {
 			id := x.beside[i].ID
 			if i > 0 && x.beside[i-1].ID == id {
 				id = ""
+			}
+			if novelty := x.beside[i].Novelty(); novelty != "" {
+				rows[i][slices.Index(header, "difference")] += " (" + novelty + ")"
 			}
 			rows[i] = append([]string{id}, rows[i]...)
 		}
@@ -364,7 +376,7 @@ func (p *paper) reproduce(ctx context.Context, w IO, o PapersOptions, profile st
 		}
 	}
 	for _, c := range out.claims {
-		if c.Verdict == stats.Fails {
+		if c.Verdict == stats.Fails || c.Verdict == stats.FailsAsKnown {
 			out.codes = append(out.codes, exit.Liveness)
 		}
 	}

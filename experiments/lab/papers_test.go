@@ -41,8 +41,7 @@ func TestEverythingCanBeReproduced(t *testing.T) {
 	require.Less(t, total, 30.0, "minutes for everything quick")
 }
 
-// All suites together say before they start how long they take, under either name; quick they take
-// a fraction of half an hour.
+// All suites together say before they start how long they take, under either name.
 func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
@@ -55,7 +54,9 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 		require.Positive(t, p.suite.QuickCPU, "quick_cpu of %s, as time edgebft sweep %s --profile quick --jobs 1 says", name, name)
 		total += p.takes(p.cells)
 	}
-	require.Less(t, total, 17*time.Minute, "update the duration in docs/research/suites.md")
+	page, err := os.ReadFile("../../docs/research/suites.md")
+	require.NoError(t, err)
+	require.Contains(t, string(page), "an estimated "+minutes(total)+" minutes on two cores")
 	for _, name := range []string{AllSuites, PaperSuites} {
 		w, out := capture()
 		var progress bytes.Buffer
@@ -66,6 +67,20 @@ func TestAllSuitesSayHowLongTheyTake(t *testing.T) {
 			require.Contains(t, out.String(), "\n"+name+": ")
 		}
 	}
+}
+
+func TestReproduceTellsKnownDifferencesFromNewOnes(t *testing.T) {
+	w, out := capture()
+	err := Papers(t.Context(), w, PapersOptions{IDs: []string{"pag:disclosure"}, Results: t.TempDir()})
+	require.Equal(t, exit.Liveness, exit.Code(err))
+	require.ErrorContains(t, err, "new, worse or gone: none")
+	require.Contains(t, out.String(), "% (known)")
+
+	r := reproduced{
+		Compared: []compared{{ID: "a:x", Of: "1", Novelty: "known"}, {ID: "a:x", Of: "2", Novelty: "new"}},
+		Claims:   []claim{{ID: "old", Verdict: "fails as known"}, {ID: "fresh", Verdict: "fails"}},
+	}
+	require.Contains(t, r.failures(), "gone: a:x 2 (new), claim fresh")
 }
 
 // Runs a table, and compares its exact counts; the second time nothing is run.

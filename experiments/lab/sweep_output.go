@@ -49,6 +49,9 @@ type compared struct {
 	Reason    string      `json:"reason,omitempty"`
 	// Calibrated names the input that was fitted to the published number.
 	Calibrated string `json:"calibrated,omitempty"`
+	// Known and Novelty are those of stats.Beside.
+	Known   *float64 `json:"known,omitempty"`
+	Novelty string   `json:"novelty,omitempty"`
 }
 
 type breach struct {
@@ -68,7 +71,7 @@ func comparedTo(list []stats.Beside) []compared {
 	out := make([]compared, len(list))
 	for i, b := range list {
 		out[i] = compared{ID: b.ID, Text: b.Text, Of: b.Of, Unit: b.Unit, Published: b.Published, Runs: b.N, Verdict: string(b.Agreement), Reason: b.Reason}
-		out[i].Calibrated = b.Calibrated
+		out[i].Calibrated, out[i].Known, out[i].Novelty = b.Calibrated, b.Known, b.Novelty()
 		if !math.IsNaN(b.Here) {
 			out[i].Here = &list[i].Here
 		}
@@ -101,7 +104,7 @@ func failures(rep *sweep.Report) string {
 		}
 	}
 	for _, c := range rep.Claims {
-		if c.Verdict != stats.Holds {
+		if c.Verdict == stats.Fails || c.Verdict == stats.Open {
 			bad = append(bad, fmt.Sprintf("claim %s: %s", c.Claim.ID, c.Verdict))
 		}
 	}

@@ -32,7 +32,7 @@ func verdicts(in Input) []verdict {
 	for _, v := range []struct {
 		verdict stats.Verdict
 		text    string
-	}{{stats.Fails, "fail"}, {stats.Open, "undecided"}, {stats.Holds, "hold"}} {
+	}{{stats.Fails, "fail"}, {stats.FailsAsKnown, "fail as known"}, {stats.Open, "undecided"}, {stats.Holds, "hold"}} {
 		if n := claims[v.verdict]; n > 0 {
 			out = append(out, verdict{string(v.verdict), fmt.Sprintf("%d of %d claims %s", n, len(in.Claims), v.text), "claims"})
 		}

@@ -22,8 +22,10 @@ type Verdict string
 const (
 	// Holds: the bound is kept, by the whole interval where there is one.
 	Holds Verdict = "holds"
-	// Fails: the bound is broken, by the whole interval where there is one.
+	// Fails: the bound is broken, by the whole interval where there is one, or a known failure is gone.
 	Fails Verdict = "fails"
+	// FailsAsKnown: the bound is broken only where the suite records it, and by no more than recorded.
+	FailsAsKnown Verdict = "fails as known"
 	// Open: the interval straddles the bound, or there are no data.
 	Open Verdict = "undecided"
 )
@@ -88,6 +90,9 @@ func CheckMetrics(s *suite.Suite) error {
 		if err := limits(at, c.Check.Value, c.Check.Ratio != "", c.Check.Min, c.Check.Max); err != nil {
 			return err
 		}
+		if err := checkKnownValues(s, fmt.Sprintf("claims[%d]", i), c); err != nil {
+			return err
+		}
 	}
 	for i, t := range s.Thresholds {
 		at := fmt.Sprintf("thresholds[%d]", i)
@@ -107,8 +112,10 @@ func CheckMetrics(s *suite.Suite) error {
 			if err := check(at, metric, true); err != nil {
 				return err
 			}
-			if _, err := limitOf(metric, len(p.To) > 0, n.Value); err != nil {
-				return s.Document().Errorf(at+".values", "%s: %v", n.Name, err)
+			for _, v := range []strict.Bound{n.Value, cmp.Or(n.Known, n.Value)} {
+				if _, err := limitOf(metric, len(p.To) > 0, v); err != nil {
+					return s.Document().Errorf(at+".values", "%s: %v", n.Name, err)
+				}
 			}
 		}
 	}
@@ -293,7 +300,8 @@ func evaluate(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 	if err != nil {
 		return ClaimVerdict{Claim: c, Verdict: Open, Sentence: err.Error()}
 	}
-	return ClaimVerdict{Claim: c, Verdict: verdictOn(c.Check, m), Sentence: m.text + claimed(c.Check)}
+	verdict, remark := applyKnown(c, Case{Value: m.value, Verdict: verdictOn(c.Check, m)})
+	return ClaimVerdict{Claim: c, Verdict: verdict, Sentence: m.text + remark + claimed(c.Check)}
 }
 
 // Bound returns the lower bound of a check in the unit of its metric, or else its upper bound; NaN if CheckMetrics

@@ -65,14 +65,15 @@ func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 		if what == "" {
 			what, lo, hi = short(x.Value), min(lo, x.Value), max(hi, x.Value)
 		}
-		named[x.Verdict] = append(named[x.Verdict], strings.TrimPrefix(x.Group.Label(), x.Group.Run+" ")+": "+what)
+		verdict, remark := applyKnown(c, x)
+		named[verdict] = append(named[verdict], strings.TrimPrefix(x.Group.Label(), x.Group.Run+" ")+": "+what+remark)
 	}
 	v.Verdict, v.Sentence = Holds, fmt.Sprintf("holds for %d of %d configurations", len(named[Holds]), len(cases))
 	if lo <= hi {
 		v.Sentence += fmt.Sprintf(", values %s to %s", short(lo), short(hi))
 	}
 	v.Sentence += claimed(c.Check)
-	for _, verdict := range []Verdict{Fails, Open} {
+	for _, verdict := range []Verdict{Fails, FailsAsKnown, Open} {
 		list := named[verdict]
 		if len(list) == 0 {
 			continue

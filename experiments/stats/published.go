@@ -36,6 +36,8 @@ type Beside struct {
 	Reason string
 	// Calibrated names the input that was fitted to the published number, if any.
 	Calibrated string
+	// Known is the recorded result, if that differs from the published number.
+	Known *float64
 }
 
 // Verdict returns the agreement in words, marked if the number is calibrated.
@@ -93,6 +95,12 @@ func beside(s *suite.Suite, p *suite.Published, n suite.Number, groups []*Group)
 	var err error
 	if b.Published, err = limitOf(metric, len(p.To) > 0, n.Value); err != nil {
 		return b, err
+	}
+	if n.Known != "" {
+		b.Known = new(float64)
+		if *b.Known, err = limitOf(metric, len(p.To) > 0, n.Known); err != nil {
+			return b, err
+		}
 	}
 	// An error of bySeed says that there are no data yet.
 	if values, unit, err := bySeed(s, metric, p.Of(n.Name), groups); err == nil && len(p.To) == 0 {

@@ -465,6 +465,9 @@ func (s *Suite) checkMatches() error {
 			return err
 		}
 	}
+	if err := s.checkKnown(check); err != nil {
+		return err
+	}
 	return s.checkTuning(series, check)
 }
 

@@ -13,6 +13,7 @@ import (
 func (o *override) adaptSelections(doc *strict.Document) {
 	var dropped []string
 	deleteItems(child(doc.Root, "claims"), func(claim *yaml.Node) bool {
+		deleteItems(child(claim, "known"), o.outdates)
 		check := child(claim, "check")
 		deleteItems(child(check, "except"), o.redirect)
 		deleteItems(child(check, "for_each"), func(key *yaml.Node) bool { return o.removes(key.Value) })
@@ -23,6 +24,7 @@ func (o *override) adaptSelections(doc *strict.Document) {
 		return obsolete
 	})
 	deleteItems(child(doc.Root, "thresholds"), func(t *yaml.Node) bool { return o.redirect(child(t, "where")) })
+	deleteItems(child(doc.Root, "known_unsteady"), o.outdates)
 	deleteItems(child(doc.Root, "exclude"), o.redirect)
 	o.redirect(child(child(doc.Root, "tune"), "where"))
 	deleteItems(child(doc.Root, "figures"), func(f *yaml.Node) bool {
@@ -38,6 +40,12 @@ func (o *override) adaptSelections(doc *strict.Document) {
 	if o.key != "seed" { // published numbers belong to the published conditions
 		doc.Delete("published")
 	}
+}
+
+// outdates reports whether a known result may have been measured with another value of the overridden key.
+func (o *override) outdates(known *yaml.Node) bool {
+	where := child(known, "where")
+	return !has(where, o.key) || o.redirect(where)
 }
 
 // removes reports whether cells no longer have a coordinate at a path.

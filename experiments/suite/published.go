@@ -20,7 +20,7 @@ type Published struct {
 	To     Match  `key:"to" doc:"baseline cells: each value is divided by theirs, and the numbers are ratios"`
 	By     string `key:"by" doc:"axis or field by whose values the numbers are keyed; metric if they belong to metrics, such as outage[1] and outage[2]"`
 	// Values that are not comparable have a reason, each or all together.
-	Values        Numbers    `key:"values" doc:"published values, with units as in the bounds of claims; a value with its own reason is written {value: 5ms, reason: why it differs} or {value: 5ms, not_comparable: why}"`
+	Values        Numbers    `key:"values" doc:"published values, with units as in the bounds of claims; a value with its own reason is written {value: 5ms, reason: why it differs} or {value: 5ms, not_comparable: why}; known: 7ms in such a mapping records the result that is known to differ"`
 	Tolerance     strict.PPM `key:"tolerance" max:"1000000" doc:"largest relative difference that counts as agreement; 10% if left out"`
 	Bound         string     `key:"bound" enum:"min,max" doc:"the numbers are the minimum or maximum of many published values, so results above the minimum or below the maximum also agree"`
 	Reason        string     `key:"reason" doc:"one line: why the results differ"`
@@ -40,6 +40,8 @@ type Number struct {
 	Name                  string
 	Value                 strict.Bound
 	Reason, NotComparable string
+	// Known is the recorded result, if that differs from Value.
+	Known strict.Bound
 }
 
 // DecodeNode implements strict.NodeDecoder.
@@ -52,6 +54,7 @@ func (n *Numbers) DecodeNode(v *strict.Value) error {
 	for _, p := range pairs {
 		var x struct {
 			Value         strict.Bound `key:"value"`
+			Known         strict.Bound `key:"known"`
 			Reason        string       `key:"reason"`
 			NotComparable string       `key:"not_comparable"`
 		}
@@ -66,7 +69,7 @@ func (n *Numbers) DecodeNode(v *strict.Value) error {
 		if err != nil {
 			return err
 		}
-		*n = append(*n, Number{p.Key, x.Value, x.Reason, x.NotComparable})
+		*n = append(*n, Number{p.Key, x.Value, x.Reason, x.NotComparable, x.Known})
 	}
 	return nil
 }
@@ -77,7 +80,7 @@ func (n Numbers) JSONSchema() map[string]any {
 	text := map[string]any{"type": "string"}
 	explained := map[string]any{
 		"type": "object", "required": []any{"value"}, "additionalProperties": false,
-		"properties": map[string]any{"value": number, "reason": text, "not_comparable": text},
+		"properties": map[string]any{"value": number, "known": number, "reason": text, "not_comparable": text},
 	}
 	return map[string]any{"type": "object", "minProperties": 1, "additionalProperties": map[string]any{"anyOf": []any{number, explained}}}
 }

@@ -42,6 +42,8 @@ type Suite struct {
 	Thresholds []Threshold     `key:"thresholds" doc:"bounds that every matching cell must meet"`
 	Cells      []ListCell      `key:"cells" doc:"a list of cells as printed by sweep expand --json, instead of base and matrix"`
 
+	KnownUnsteady []KnownUnsteady `key:"known_unsteady" doc:"cells that are known to end undecided because they do not become steady"`
+
 	doc     *strict.Document
 	profile string
 	// paired is set if In applied an entry of Modes.
@@ -234,6 +236,8 @@ type Claim struct {
 	ID    string `key:"id" doc:"stable name, by which compare matches the claim across revisions of the suite"`
 	Text  string `key:"text" doc:"the claim as a sentence that can be read alone"`
 	Check Check  `key:"check"`
+
+	Known []KnownFailure `key:"known" doc:"recorded failures; the sweep fails only if a failure is new, worse or gone"`
 }
 
 // Check is the test behind a claim. Exactly one of Ratio and Value names a

@@ -23,7 +23,7 @@ func (s *sweeper) cell(c *suite.Cell) error {
 		if err != nil {
 			return err
 		}
-		s.done(r, r.Ran)
+		s.done(s.applyKnown(c, r), r.Ran)
 		return nil
 	}
 	var worst CellReport
@@ -133,6 +133,7 @@ func (s *sweeper) others(c *suite.Cell, here *store.Manifest) (CellReport, error
 // judged completes the report of a cell whose state is known. res is nil if the run failed.
 func (s *sweeper) judged(c *suite.Cell, r CellReport, m *store.Manifest, res *result.Result) CellReport {
 	r.ID, r.Label, r.Code = c.ID, c.Label(), r.State.Code()
+	r.onlyUnsteady = onlyUnsteady(res)
 	if r.State == result.Invalid && res != nil && res.ExitCode() == exit.Liveness {
 		r.Code = exit.Liveness
 	}
@@ -194,7 +195,7 @@ func (s *sweeper) done(r CellReport, fresh bool) {
 		line = fmt.Sprintf("cell %s (%s): %s %s\n", r.ID, r.Label, r.State, r.Reason)
 	}
 	s.progress.cell(r, line)
-	if r.State != result.OK && fresh && s.FailFast {
+	if r.Code != exit.OK && fresh && s.FailFast {
 		s.mu.Lock()
 		s.halted = true
 		s.mu.Unlock()

@@ -25,6 +25,8 @@ type CellReport struct {
 	Probe string `json:"probe,omitempty"`
 	// Reproduce is the command line that shows a violation again.
 	Reproduce string `json:"reproduce,omitempty"`
+
+	onlyUnsteady bool
 }
 
 // Report is the result of a sweep.
@@ -62,7 +64,7 @@ type Report struct {
 
 // NoProgress reports whether a cell failed for lack of progress, as opposed to a failed claim or threshold.
 func (r *Report) NoProgress() bool {
-	return slices.ContainsFunc(r.Cells, func(c CellReport) bool { return c.Code == exit.Liveness })
+	return slices.ContainsFunc(r.Cells, func(c CellReport) bool { return c.Code == exit.Liveness && c.State != result.OK })
 }
 
 // ExitCode combines the codes of the recorded cells, the claims and the thresholds (exit.OfSweep). It is 130 if the

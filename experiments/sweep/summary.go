@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/stats"
@@ -54,20 +55,27 @@ func WriteSummary(w io.Writer, c *scenario.Catalog, s *suite.Suite, rep *Report)
 
 // verdicts returns sentences on the cells, claims, thresholds and published numbers.
 func (r *Report) verdicts() []string {
-	var states, claims, published, failing, out []string
+	var states, claims, published, failing, known, out []string
 	var example *CellReport
 	for i, c := range r.Cells {
 		states = append(states, string(c.State))
-		if c.State != result.OK && (example == nil || c.State == result.Violated) {
+		failed := c.Code != exit.OK
+		if (failed || c.State != result.OK) && (example == nil || failed && example.Code == exit.OK || c.State == result.Violated) {
 			example = &r.Cells[i]
 		}
 	}
 	states = append(states, slices.Repeat([]string{"not run"}, max(r.Total-len(r.Cells), 0))...)
 	for _, c := range r.Claims {
-		claims = append(claims, cmp.Or(map[stats.Verdict]string{stats.Holds: "held", stats.Fails: "failed"}[c.Verdict], "undecided"))
-		if c.Verdict == stats.Fails {
-			failing = append(failing, c.Claim.ID)
+		word := "undecided"
+		switch c.Verdict {
+		case stats.Holds:
+			word = "held"
+		case stats.Fails:
+			word, failing = "failed", append(failing, c.Claim.ID)
+		case stats.FailsAsKnown:
+			word, known = "failed as known", append(known, c.Claim.ID)
 		}
+		claims = append(claims, word)
 	}
 	for _, b := range r.Compared {
 		published = append(published, string(b.Agreement))
@@ -77,6 +85,9 @@ func (r *Report) verdicts() []string {
 	}
 	if len(failing) > 0 {
 		out = append(out, "Failed claims: "+strings.Join(failing, ", ")+".")
+	}
+	if len(known) > 0 {
+		out = append(out, "Claims with known failures: "+strings.Join(known, ", ")+".")
 	}
 	if len(r.Breaches) > 0 {
 		out = append(out, fmt.Sprintf("Thresholds broken: %d. The first: %s", len(r.Breaches), r.Breaches[0].Sentence))

@@ -113,7 +113,8 @@ published:
     by: variant
     tolerance: 20%
     reason: the paper does not say at which load and size its largest gain was seen
-    values: {chain: 4.6}
+    values:
+      chain: {value: 4.6, known: 2.91}
 # What the paper reports, and the direction of it as a bound: its numbers are those of other machines.
 claims:
   - id: latency

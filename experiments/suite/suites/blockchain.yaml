@@ -125,7 +125,7 @@ published:
       "HotStuff, names": 494/s
       "HotStuff BLS, names": 707/s
       "Kauri, names": 6742/s
-      "Bullshark, bodies": {value: 2318/s, reason: "it follows the size of a batch, which is not known for the published run; 32 requests are our choice, and the load is not steady"}
+      "Bullshark, bodies": {value: 2318/s, known: 3256/s, reason: "it follows the size of a batch, which is not known for the published run; 32 requests are our choice, and the load is not steady"}
   - id: regions
     text: latency of Jolteon by replicas (published at 10,000 requests a second)
     source: raw results that the authors of Jolteon and Bullshark published; medians
@@ -134,7 +134,10 @@ published:
     by: n
     tolerance: 25%
     reason: the prototypes gather requests into batches and spread those before they order them
-    values: {10: 1.3s, 20: 1.0s, 50: 0.8s}
+    values:
+      10: {value: 1.3s, known: 521ms}
+      20: {value: 1.0s, known: 526ms}
+      50: {value: 0.8s, known: 528ms}
   - id: regions
     text: latency of Bullshark by replicas (published at 10,000 requests a second)
     source: raw results that the authors of Jolteon and Bullshark published; medians
@@ -143,7 +146,10 @@ published:
     by: n
     tolerance: 25%
     reason: the prototypes gather requests into batches and spread those before they order them
-    values: {10: 2.0s, 20: 2.1s, 50: 2.1s}
+    values:
+      10: {value: 2.0s, known: 1243ms}
+      20: {value: 2.1s, known: 1261ms}
+      50: {value: 2.1s, known: 1293ms}
   - id: regions
     text: latency of HotStuff by replicas (published at the highest load)
     source: raw results that the authors of Jolteon and Bullshark published; medians
@@ -161,4 +167,10 @@ published:
     by: variant
     tolerance: 25%
     reason: the load is light here, and which replicas crashed there is not known
-    values: {"HotStuff, 1 crashed": 15s, "HotStuff, 3 crashed": 53s, "Jolteon, 1 crashed": 6.7s, "Jolteon, 3 crashed": 14s, "Bullshark, 1 crashed": 4.5s, "Bullshark, 3 crashed": 5.8s}
+    values:
+      "HotStuff, 1 crashed": {value: 15s, known: 5421ms}
+      "HotStuff, 3 crashed": {value: 53s, known: 10396ms}
+      "Jolteon, 1 crashed": 6.7s
+      "Jolteon, 3 crashed": {value: 14s, known: 9991ms}
+      "Bullshark, 1 crashed": {value: 4.5s, known: 2867ms}
+      "Bullshark, 3 crashed": {value: 5.8s, known: 9429ms}

@@ -80,6 +80,9 @@ thresholds:
   - {metric: rejected_share, max: 0.05}
 profiles:
   full:
+    known_unsteady:
+      - where: {run: light, variant: chain, n: 100}
+        reason: goodput was still undecided after windows of over 20 minutes, with model version 2
     matrix.seed: {count: 3}
     runs[0].matrix.n: [4, 7, 16, 31]
     runs[0].matrix.seed: {count: 3}

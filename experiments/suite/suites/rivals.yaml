@@ -68,7 +68,7 @@ published:
     to: {run: prime, variant: none}
     by: variant
     reason: heavy requests lengthen the round trips less here, because they keep a replica busy for a small part of the time only
-    values: {prime: 0.22}
+    values: {prime: {value: 0.22, known: 0.35}}
   - id: table1
     text: "throughput kept under the worst attack, steady load"
     source: RBFT (ICDCS 2013), Table I
@@ -86,7 +86,7 @@ published:
     to: {run: aardvark-rising, variant: none}
     by: variant
     reason: it is the share of the quiet load in the full one, here about a fifteenth
-    values: {aardvark: 0.13}
+    values: {aardvark: {value: 0.13, known: 0.066}}
   - id: table1
     text: "throughput kept under the worst attack, steady load"
     source: RBFT (ICDCS 2013), Table I
@@ -95,7 +95,7 @@ published:
     to: {run: spinning, variant: none}
     by: variant
     reason: it is the time of four batches over S_timeout; signed votes make a batch slower here than in the paper
-    values: {spinning: 0.01}
+    values: {spinning: {value: 0.01, known: 0.089}}
 claims:
   - id: spinning
     text: "a slow primary that stays below S_timeout costs Spinning at least 75 % of its throughput"

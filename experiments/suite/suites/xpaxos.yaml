@@ -120,7 +120,7 @@ published:
       XPaxos: 26.1k/s
       Raft: {value: 31.5k/s, not_comparable: "published is Paxos, which sends requests to t followers, not to all 2t: see the next line"}
       PBFT: {value: 15.2k/s, not_comparable: "the published variant sends requests to 2t replicas, not to 3t"}
-      AZyzzyva: {value: 12.4k/s, reason: "published is Zyzzyva; the rate of the uplink is assumed"}
+      AZyzzyva: {value: 12.4k/s, known: 9469/s, reason: "published is Zyzzyva; the rate of the uplink is assumed"}
   - id: fig7a
     text: peak of Raft with t followers, beside Paxos
     source: XFT (OSDI 2016), figure 7a, read off
@@ -198,7 +198,10 @@ published:
     tolerance: 20%
     figure: crashes
     reason: only one of the three time-outs that add up was published
-    values: {"outage[1]": 9s, "outage[2]": 10.6s, "outage[3]": 9s}
+    values:
+      "outage[1]": {value: 9s, known: 6.6s}
+      "outage[2]": {value: 10.6s, known: 6.6s}
+      "outage[3]": {value: 9s, known: 6.3s}
   - id: fig9
     text: throughput before, between and after them
     source: XFT (OSDI 2016), figure 9, read off
@@ -206,7 +209,11 @@ published:
     where: {run: crashes}
     tolerance: 20%
     reason: the published latencies are up to half above those of the path; delays are constant here
-    values: {"before_outage[1]": 21k/s, "before_outage[2]": 13.8k/s, "before_outage[3]": 7.4k/s, "after_outage[3]": 21.3k/s}
+    values:
+      "before_outage[1]": 21k/s
+      "before_outage[2]": {value: 13.8k/s, known: 20290/s}
+      "before_outage[3]": {value: 7.4k/s, known: 9323/s}
+      "after_outage[3]": 21.3k/s
   - id: fig10
     text: "ZooKeeper: peak relative to that of Zab (here Raft, whose leader sends to all followers, too)"
     source: XFT (OSDI 2016), figure 10, read off
@@ -226,7 +233,8 @@ published:
     by: variant
     tolerance: 20%
     reason: requests do nothing here, while the work of ZooKeeper brings the published peaks together
-    values: {"1 kB, t = 1": 1.37}
+    values:
+      "1 kB, t = 1": {value: 1.37, known: 1.94}
   - id: groups
     text: latency of one client by synchronous group
     source: XFT (OSDI 2016), table 3, the round trips on the path

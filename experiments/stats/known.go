@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stats
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// knownSlack is the share of a recorded value by which a result may be worse and still count as known. Any change to a
+// protocol reorders the events of a simulation, which moves most results slightly.
+const knownSlack = 0.05
+
+// worseThanKnown reports whether a value misses a target by more than the known value does, or on the other side.
+func worseThanKnown(value, known, target float64) bool {
+	return (value > target) != (known > target) ||
+		math.Abs(value-target) > math.Abs(known-target)+knownSlack*math.Abs(known)
+}
+
+// checkKnownValues rejects known failures whose value has the wrong unit or meets the claim. at is the claim's path.
+func checkKnownValues(s *suite.Suite, at string, c suite.Claim) error {
+	for i, k := range c.Known {
+		v, err := limitOf(c.Check.Value, c.Check.Ratio != "", k.Value)
+		if err == nil && verdictOn(c.Check, checked{lo: v, hi: v}) == Holds {
+			err = fmt.Errorf("%s is not a failure%s", k.Value, claimed(c.Check))
+		}
+		if err != nil {
+			return s.Document().Errorf(fmt.Sprintf("%s.known[%d].value", at, i), "%v", err)
+		}
+	}
+	return nil
+}
+
+// applyKnown revises the verdict on a case by the first known failure that selects it, and returns a remark for the
+// claim's sentence. The case of a claim without for_each has no group.
+func applyKnown(c suite.Claim, x Case) (Verdict, string) {
+	i := slices.IndexFunc(c.Known, func(k suite.KnownFailure) bool {
+		return x.Group == nil || k.Where.Matches(x.Group.Run, x.Group.Axes, x.Group.Scenario)
+	})
+	if i < 0 || x.Verdict == Open {
+		return x.Verdict, ""
+	}
+	k := c.Known[i]
+	missed := min(max(x.Value, limit(c.Check, c.Check.Min, math.Inf(-1))), limit(c.Check, c.Check.Max, math.Inf(1)))
+	switch {
+	case x.Verdict == Holds:
+		return Fails, fmt.Sprintf(" (the known failure of %s is gone; remove it from the suite)", k.Value)
+	case worseThanKnown(x.Value, limit(c.Check, &k.Value, 0), missed):
+		return Fails, fmt.Sprintf(" (worse than the known %s)", k.Value)
+	}
+	return FailsAsKnown, fmt.Sprintf(" (known as %s: %s)", k.Value, k.Reason)
+}
+
+// Novelty compares a difference from the published number with the recorded difference. It returns "known", "new",
+// "worse" or "gone", or "" if there is neither.
+func (b *Beside) Novelty() string {
+	switch {
+	case b.Agreement == Agrees && b.Known != nil:
+		return "gone"
+	case b.Agreement != Differs:
+		return ""
+	case b.Known == nil:
+		return "new"
+	case worseThanKnown(b.Here, *b.Known, b.Published):
+		return "worse"
+	}
+	return "known"
+}

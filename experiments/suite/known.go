@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package suite
+
+import (
+	"fmt"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// KnownFailure records that a claim fails. A sweep accepts the failure until it becomes worse or is gone.
+type KnownFailure struct {
+	Where  Match        `key:"where" doc:"with for_each, the configuration that fails"`
+	Value  strict.Bound `key:"value" doc:"measured ratio or value, in the format of the claim's bounds"`
+	Reason string       `key:"reason" doc:"one line: why the claim fails"`
+}
+
+// KnownUnsteady records cells whose adaptive window ends undecided. It never excuses an undecided safety check.
+type KnownUnsteady struct {
+	Where  Match  `key:"where" doc:"cells that do not become steady"`
+	Reason string `key:"reason" doc:"one line: what was measured, and why it is not steady"`
+}
+
+// checkKnown validates the known results. checkKeys rejects a selection with an unknown key.
+func (s *Suite) checkKnown(checkKeys func(path string, m Match) error) error {
+	check := func(at string, where Match, reason string) error {
+		if reason == "" {
+			return s.doc.Errorf(at, "a known result needs a reason")
+		}
+		if err := checkKeys(at+".where", where); err != nil {
+			return err
+		}
+		return s.checkValues(at+".where", where)
+	}
+	for i, c := range s.Claims {
+		for j, k := range c.Known {
+			at := fmt.Sprintf("claims[%d].known[%d]", i, j)
+			switch {
+			case k.Value == "":
+				return s.doc.Errorf(at, "a known failure needs the measured value")
+			case (len(k.Where) > 0) != (len(c.Check.ForEach) > 0):
+				return s.doc.Errorf(at, "a known failure needs where if the check has for_each, and takes none otherwise")
+			}
+			if err := check(at, k.Where, k.Reason); err != nil {
+				return err
+			}
+		}
+	}
+	for i, k := range s.KnownUnsteady {
+		at := fmt.Sprintf("known_unsteady[%d]", i)
+		if len(k.Where) == 0 {
+			return s.doc.Errorf(at, "select the cells with where, for example {protocol: chain, n: 100}")
+		}
+		if err := check(at, k.Where, k.Reason); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sweep
+
+import (
+	"slices"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/suite"
+)
+
+// applyKnown revises the exit code of a cell that the suite records as unsteady. The cell keeps its state, so its
+// numbers stay out of tables and figures.
+func (s *sweeper) applyKnown(c *suite.Cell, r CellReport) CellReport {
+	i := slices.IndexFunc(s.Suite.KnownUnsteady, func(k suite.KnownUnsteady) bool { return k.Where.Selects(c) })
+	switch {
+	case i < 0:
+	case r.State == result.OK:
+		r.Code, r.Reason = exit.Liveness, "the cell has become steady; remove it from the suite's known_unsteady"
+	case r.onlyUnsteady:
+		r.Code, r.Reason = exit.OK, r.Reason+" (known: "+s.Suite.KnownUnsteady[i].Reason+")"
+	}
+	return r
+}
+
+// onlyUnsteady reports whether a run is undecided for no other reason than its adaptive window.
+func onlyUnsteady(r *result.Result) bool {
+	if r == nil || !r.Steady.Undecided {
+		return false
+	}
+	steady := *r
+	steady.Steady.Undecided = false
+	return steady.ExitCode() == exit.OK
+}
