@@ -12,6 +12,9 @@ import (
 // sends its copies late can impose this wait on every request.
 const bodyWaitDivisor = 8
 
+// maxBodyWait returns the longest wait for such a copy, which also applies until the first request is ordered.
+func maxBodyWait(c *protocols.Config) time.Duration { return c.Options.Duration("lambda") / 4 }
+
 // announceControl is the part of the monitor that keeps the delays of ANNOUNCE out of the comparison of the instances.
 type announceControl struct {
 	enabled bool // option edge
@@ -26,12 +29,15 @@ type announceControl struct {
 // has changed by more than an eighth. One of the f+1 primaries is correct, so a slow master cannot lengthen the wait.
 func (x *monitor) updateBodyWait(latency time.Duration) {
 	a := &x.announce
+	if !a.enabled {
+		return
+	}
 	if a.fastestLatency == 0 {
 		a.fastestLatency = latency
 	}
 	a.fastestLatency += (latency - a.fastestLatency) / 8
-	wait := min(a.fastestLatency/bodyWaitDivisor, x.limits.maxRequestLatency/4)
-	if a.enabled && (wait-a.bodyWait).Abs() > a.bodyWait/8 {
+	wait := min(a.fastestLatency/bodyWaitDivisor, maxBodyWait(x.cfg))
+	if (wait - a.bodyWait).Abs() > a.bodyWait/8 {
 		a.bodyWait = wait
 		x.env.Post(lanePropagation, &bodyWaitPost{wait})
 	}

@@ -182,7 +182,7 @@ func TestClientCannotShieldASlowMaster(t *testing.T) {
 	delays := []time.Duration{4 * ms, 50 * ms, 5 * ms, 7 * ms, 10 * ms, 20 * ms, 35 * ms, 100 * ms, 200 * ms}
 	loads := []bursts{{32_000, 1, 4 * ms, 0}, {100, 1, 4 * ms, 0}, {4000, 1, ms, 0}, {4000, 10, 2 * ms, 20 * ms}}
 	if !testenv.IsLong() {
-		delays, loads = delays[:2], loads[:1]
+		delays, loads = delays[:2], loads[:2]
 	}
 	replacedAfter := func(t *testing.T, f int, edge int64, delay time.Duration, load bursts) time.Duration {
 		slow := laneWrapper(func(lane int, n protocols.Node) protocols.Node {

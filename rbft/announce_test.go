@@ -92,7 +92,8 @@ func TestMissingBodyIsWantedFromAWeakQuorumAfterABoundedWait(t *testing.T) {
 		monitor.Now = monitor.Now.Add(time.Hour)
 		monitor.post(&orderedPost{1 - c.fastest, 1, ids})
 
-		l := startAnnouncingLane(t)
+		l := startLane(t, newPropagation)
+		l.node.announcements.enabled = true
 		for _, m := range postedTo[*bodyWaitPost](monitor.Host, lanePropagation) {
 			l.post(m)
 		}

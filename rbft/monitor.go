@@ -76,7 +76,7 @@ func newMonitor(c *protocols.Config) *monitor {
 		clientLatency: make(map[protocols.NodeID]*latencyWindows),
 		timing:        timingEstimates{instances: make([]decisionIntervals, n)},
 		votes:         newVotes(c),
-		announce:      announceControl{enabled: edge.On(o)},
+		announce:      announceControl{enabled: edge.On(o), bodyWait: maxBodyWait(c)},
 		backpressure:  backpressure{maxLagSlots: uint64(max(1, o.Int("checkpoint")*(o.Int("windows")-1)/2))},
 	}
 }
@@ -193,6 +193,7 @@ func (x *monitor) onOrdered(m *orderedPost) {
 				continue
 			}
 			// The instance ordered the request before this node had received f+1 PROPAGATE messages for it.
+			x.updateBodyWait(0) // a node that always waits too long gets no other sample
 			t = &trackedRequest{start: now}
 			x.tracker.requests[k] = t
 		}

@@ -84,7 +84,7 @@ func newPropagation(c *protocols.Config) *propagation {
 		fetch:              fetchState{queries: make(map[Ident]retryState), lastFetchServedAt: make([]protocols.Time, c.N)},
 		badSignatureCounts: make([]uint64, c.N),
 		announcements: announceState{
-			enabled: edge.On(o), bodyWait: o.Duration("lambda") / 4,
+			enabled: edge.On(o), bodyWait: maxBodyWait(c),
 			fetchDebt: make([]int, c.N), held: make([][]*heldAnnouncement, c.N),
 			askedPeers: make(map[protocols.RequestKey]smr.Bitset), equivocators: make(map[protocols.NodeID]bool),
 		},
