@@ -99,6 +99,9 @@ func (x *propagation) noteBody(q *poolEntry) {
 func (x *propagation) takeFullGroup(peer protocols.NodeID) bool {
 	a := &x.announcements
 	debt := a.fetchDebt[peer]
+	if debt > 0 && protocols.QueueDelay(x.env, peer) > a.bodyWait {
+		debt = 0 // on a congested link, more bodies would delay more copies and cause more fetches
+	}
 	a.fetchDebt[peer] = max(debt-1, 0)
 	return debt > toleratedFetchDebt ||
 		x.env.Now() < a.slowMaster.until && (a.slowMaster.primary == peer || a.slowMaster.primary == x.cfg.Self)

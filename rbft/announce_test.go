@@ -127,6 +127,14 @@ func TestPeerThatFetchesOftenGetsGroupsInFull(t *testing.T) {
 	require.Empty(t, scripted.Sent[*Propagate](l.Host))
 }
 
+func TestCongestedLinkGetsNoGroupsInFull(t *testing.T) {
+	x := startAnnouncingLane(t).node
+	x.env = sendQueues{x.env, [4]time.Duration{10 * ms, 11 * ms}}
+	x.announcements.fetchDebt = []int{maxFetchDebt, maxFetchDebt}
+	require.True(t, x.takeFullGroup(0))
+	require.False(t, x.takeFullGroup(1))
+}
+
 func TestWantedBodyIsSentOncePerPeer(t *testing.T) {
 	l := startAnnouncingLane(t)
 	l.post(requestPostOf(1))

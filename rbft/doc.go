@@ -149,9 +149,9 @@
 // primary, only its instance is delayed. Two rules keep this out of the comparison of the instances.
 //
 //   - A delayed backup would shield a slow master. So a peer that fetches more than once in 16 groups gets PROPAGATE
-//     (takeFullGroup). Neither this rule nor bodyWait depends on the master's latency. The backup's mean latency over
-//     all groups grows by at most bodyWait and a 16th of a round trip; a single client's may grow by the whole round
-//     trip.
+//     (takeFullGroup), unless its link is congested. Neither this rule nor bodyWait depends on the master's latency.
+//     The backup's mean latency grows by about bodyWait and a 16th of a round trip. For a single client, or on a
+//     congested link, it may grow by the whole round trip.
 //   - A delayed master would be replaced. So after a slow latency window, nodes use PROPAGATE to and from the master's
 //     primary, and the next slow window decides the vote (decision 18) only if all its samples were taken in that time
 //     (announce_control.go). A client that pauses only postpones the decision. With f > 1, up to f-1 nodes that a client
