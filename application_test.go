@@ -63,6 +63,11 @@ func TestStateMachineRunsOnEveryProtocol(t *testing.T) {
 	}
 }
 
+func TestStateMachineRunsWithCombinedFeatures(t *testing.T) {
+	o := lab.CheckOptions{Protocol: "xpaxos", Workload: "hash", Strategies: []string{"combined"}, First: 1, Seeds: 16}
+	require.NoError(t, lab.Check(t.Context(), stateMachines(), o))
+}
+
 func TestCheckReportsApplicationErrors(t *testing.T) {
 	for _, c := range []struct {
 		protocol, workload string

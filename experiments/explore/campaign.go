@@ -70,6 +70,8 @@ type Summary struct {
 	Unchecked []string `json:"unchecked,omitempty"`
 	// Gaps lists what the campaign could not attack or check.
 	Gaps Gaps `json:"gaps,omitzero"`
+	// Coverage is empty for a protocol whose schedules do not combine features.
+	Coverage Coverage `json:"coverage,omitzero"`
 	// Events, Requests and Virtual are totals over all runs.
 	Events   uint64        `json:"events"`
 	Requests int           `json:"requests"`
@@ -210,6 +212,9 @@ func (c *Campaign) Run(ctx context.Context) (Summary, error) {
 	}
 	workers.Wait()
 	r.sum.Wall, r.sum.Gaps = time.Since(begin), c.Space.gaps(r.sent)
+	if c.Space.combinesFeatures() {
+		r.sum.Coverage = r.tally.coverage(c.Space.entry)
+	}
 	sort.Slice(r.sum.Findings, func(i, j int) bool { return r.sum.Findings[i].Seed < r.sum.Findings[j].Seed })
 	if !c.KeepGoing && len(r.sum.Findings) > 1 {
 		r.sum.Findings = r.sum.Findings[:1]
@@ -229,11 +234,12 @@ type tour struct {
 	end   int64
 	begin time.Time
 
-	mu   sync.Mutex
-	next int64
-	sum  Summary
-	sent map[protocols.Tag]uint64
-	err  error
+	mu    sync.Mutex
+	next  int64
+	sum   Summary
+	sent  map[protocols.Tag]uint64
+	err   error
+	tally tally
 }
 
 // take returns the next seed. Seeds are handed out in ascending order and every
@@ -271,6 +277,7 @@ func (r *tour) finish(sched Schedule, out Outcome, err error) {
 	}
 	s := &r.sum
 	s.Ran++
+	r.tally.add(featuresOf(sched.Scenario), out.paths)
 	s.Events += out.Events
 	s.Requests += out.Requests
 	s.Changes += out.Changes

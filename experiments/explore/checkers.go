@@ -26,6 +26,9 @@ func newJudges(x *simulation) *judges {
 	for c := range protocols.NodeID(x.s.Clients) {
 		j.blind = j.blind || x.Lies(protocols.FirstClient+c)
 	}
+	for i := range x.s.Gateways.Options().Count {
+		j.blind = j.blind || x.Lies(x.s.GatewayIDs(i)[0])
+	}
 	h := observe.HistoryConfig{First: protocols.FirstClient, NewApplication: x.Config.NewApplication}
 	if x.scheme != nil {
 		h.Verify = func(c protocols.SigCheck) bool { return c.Valid(x.scheme) }
@@ -33,7 +36,7 @@ func newJudges(x *simulation) *judges {
 	if x.market != nil {
 		h.NewApplication = x.market.witness
 	}
-	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" {
+	if x.s.Checks.Linearizability && x.s.Workload.App == "kv" && x.s.Gateways == nil { // a batch concerns several keys
 		h.Windows = observe.NewWindows(run.KVModel(), x.s.Checks.Timeout.Std(), x.s.Checks.Timeout.Std())
 	}
 	j.history = observe.NewHistory(h)

@@ -21,7 +21,7 @@ func TestDefaultCampaignDrawsDevicesAndEpochs(t *testing.T) {
 		if s.F == 2 && s.Membership != nil && len(s.Membership.Changes) >= 2 {
 			deep++
 		}
-		if s.Workload.Kind != workloads.Open {
+		if s.Workload.Kind != workloads.Open || s.Checks.Timely {
 			continue
 		}
 		require.NoError(t, s.Resolve(sp.catalog))

@@ -30,6 +30,8 @@ func TestTracingChangesNoSchedule(t *testing.T) {
 		protocol := "chain"
 		if st.Name == scenario.Forks {
 			protocol = "simplex"
+		} else if st.Name == slowLeader {
+			protocol = "rbft"
 		}
 		sp, err := NewSpace(c, protocol, st.Name)
 		require.NoError(t, err)

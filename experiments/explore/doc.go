@@ -51,6 +51,11 @@
 // to f replicas may stay crashed; replicas are not required to catch up. In epochs, f is 2 and the membership changes
 // at least twice.
 //
+// For PBFT, Quorum, Chain, Aliph, RBFT and XPaxos, about a fifth of the seeds combine independently drawn features, such
+// as readers, disk loss, gateways and clients that choose their timing (combined.go). These schedules have default
+// timeouts and a timely network, which allows for tighter invariants on leaders, waits and finality (timely.go,
+// finality.go). [Coverage] counts the combinations and the rare paths that a campaign has reached.
+//
 // Gossip is explored under its own name (pag): members crash, pause, leave, rejoin and attack while the committee is
 // almost idle, and [observe.Gossip] checks them.
 //

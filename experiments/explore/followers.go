@@ -3,6 +3,7 @@
 package explore
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -17,6 +18,13 @@ import (
 // followersBound is how long followers may need to catch up after the replicas have settled. It allows for several
 // Byzantine relays in a row, and for a state transfer.
 const followersBound = 2 * time.Minute
+
+func (x *simulation) catchUpTime() time.Duration {
+	if x.s.Checks.Timely && searchesManyGroups(x.Entry, x.s) {
+		return Bound(x.Entry, x.s)
+	}
+	return followersBound
+}
 
 // timeline records when each height was first reached, in ascending order.
 type timeline []milestone
@@ -52,10 +60,31 @@ type certified struct {
 	faulty    func(protocols.NodeID) bool
 	ledger    timeline
 	byReplica []uint64
+	final     []uint64 // the highest final index of each replica
+	// executed holds the lowest position at which a correct replica has executed each request, and acknowledged the
+	// highest of these positions whose result a correct client has accepted.
+	executed     map[protocols.RequestKey]uint64
+	acknowledged uint64
+}
+
+func newCertified(x *simulation) *certified {
+	return &certified{
+		faulty: func(id protocols.NodeID) bool { return !x.Correct(id) }, byReplica: make([]uint64, x.s.Machines()),
+		final: make([]uint64, x.s.Machines()), executed: make(map[protocols.RequestKey]uint64),
+	}
 }
 
 func (c *certified) Observe(at protocols.Time, node protocols.NodeID, e *protocols.Event) {
-	if e.Kind == protocols.EventProtocol && e.Note == smr.Certified && !c.faulty(node) {
+	switch {
+	case c.faulty(node):
+	case e.Kind == protocols.EventExecuted:
+		key := protocols.RequestKey{Client: e.Client, Timestamp: e.Timestamp}
+		c.executed[key] = min(cmp.Or(c.executed[key], e.Index), e.Index)
+	case e.Kind == protocols.EventFinal && node.IsReplica():
+		c.final[node] = max(c.final[node], e.Index)
+	case e.Kind == protocols.EventAccepted:
+		c.acknowledged = max(c.acknowledged, c.executed[protocols.RequestKey{Client: node, Timestamp: e.Timestamp}])
+	case e.Kind == protocols.EventProtocol && e.Note == smr.Certified:
 		c.ledger.add(at, e.Index)
 		c.byReplica[node] = max(c.byReplica[node], e.Index)
 	}
@@ -63,11 +92,21 @@ func (c *certified) Observe(at protocols.Time, node protocols.NodeID, e *protoco
 
 func (*certified) Finish(protocols.Time) []protocols.Violation { return nil }
 
-// awaitFollowers runs on an idle ledger until all correct followers have the last certified block, for at most
-// followersBound. It returns Nobody or a follower that is behind.
+// dueHeight returns the last certified height. With checks.timely, and if no block waits to fill, acknowledged
+// requests are due as well, so that replicas cannot pass by certifying nothing.
+func (x *simulation) dueHeight() uint64 {
+	height := x.certified.ledger.heightAt(never)
+	if x.s.Checks.Timely && x.s.Options.Set[scenario.BlockOption] == "1" {
+		return max(height, x.certified.acknowledged)
+	}
+	return height
+}
+
+// awaitFollowers runs on an idle ledger until all correct followers have reached dueHeight, for at most
+// catchUpTime. It returns Nobody or a follower that is behind.
 func (x *simulation) awaitFollowers() (_ protocols.NodeID, err error) {
-	behind, target := x.liveFollowers(), x.certified.ledger.heightAt(never)
-	for end := x.Sim.Now().Add(followersBound); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
+	behind, target := x.liveFollowers(), x.dueHeight()
+	for end := x.Sim.Now().Add(x.catchUpTime()); ; err = x.advance(x.Sim.Now().Add(time.Second)) {
 		behind = slices.DeleteFunc(behind, func(id protocols.NodeID) bool { return x.statusOf(id).Applied >= target })
 		if len(behind) == 0 {
 			return protocols.Nobody, err
@@ -101,7 +140,7 @@ func (x *simulation) statusOf(id protocols.NodeID) follow.Status {
 
 func (x *simulation) describeLag(id protocols.NodeID) string {
 	s := x.statusOf(id)
-	return fmt.Sprintf("follower m%d has %d of %d certified operations %s after the replicas settled "+
+	return fmt.Sprintf("follower m%d has %d of %d certified or acknowledged operations %s after the replicas settled "+
 		"(epoch %d, latest certificate seen %d, %d changes of upstream)",
-		id-scenario.FirstMember, s.Applied, x.certified.ledger.heightAt(never), followersBound, s.Epoch, s.Head, s.Switches)
+		id-scenario.FirstMember, s.Applied, x.dueHeight(), x.catchUpTime(), s.Epoch, s.Head, s.Switches)
 }

@@ -5,7 +5,6 @@ package explore
 import (
 	"cmp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
@@ -99,13 +98,12 @@ func withoutFaults(s *scenario.Scenario, length time.Duration) {
 
 // byzantineValidator gives an attack to a replica and its source agent.
 func (sp *Space) byzantineValidator(s *scenario.Scenario, who scenario.Node, attack string, d draw) {
-	number := func(lo, hi int64) string { return strconv.FormatInt(d.between(lo, hi), 10) }
 	options := map[string]map[string]string{
 		"slow-blocks":  {"by": d.duration(50*time.Millisecond, time.Second).String()},
-		"sparse-votes": {"every": number(2, 8)},
+		"sparse-votes": {"every": d.number(2, 8)},
 		"hide-roster":  {"every": []string{"1", "2", "5"}[d.IntN(3)]},
 		"by-type": {
-			"plan": number(1, 1_000_000), "rate": number(100, 700),
+			"plan": d.number(1, 1_000_000), "rate": d.number(100, 700),
 			"by": (time.Duration(d.between(1, 50)*d.between(1, 100)) * time.Millisecond).String(),
 		},
 	}
@@ -129,10 +127,7 @@ func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	s.Options.Set = map[string]string{scenario.BlockOption: []string{"1", "1", "3", "8"}[d.IntN(4)]}
 	sp.fix(&s.Options)
 
-	g := new(scenario.Gossip)
-	g.SetDefaults()
-	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(followersRound)
-	g.Nodes, g.Leaves = int(d.between(1, 12)), int(d.between(1, 12))
+	g := followersOf(int(d.between(1, 12)), int(d.between(1, 12)))
 	s.Gossip = g
 
 	horizon := g.Round.Std() * time.Duration(d.between(32, 64)) // PAG starts within 24 rounds
@@ -154,6 +149,14 @@ func (sp *Space) faultyFollowers(seed int64, st Strategy) *scenario.Scenario {
 	f.sort()
 	s.Points = sp.switchOn(seed)
 	return s
+}
+
+func followersOf(relays, leaves int) *scenario.Gossip {
+	g := new(scenario.Gossip)
+	g.SetDefaults()
+	g.Content, g.Roster, g.Regular, g.Round = "blocks", "signed", true, strict.Duration(followersRound)
+	g.Nodes, g.Leaves = relays, leaves
+	return g
 }
 
 // byzantineRelays makes up to half of the relays attack their followers. One of them may attack PAG instead.

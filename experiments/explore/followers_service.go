@@ -131,7 +131,12 @@ func (v *service) sample(now protocols.Time) {
 	}
 	for i := range v.replicas {
 		id := protocols.NodeID(i)
-		v.replicas[i].add(now, min(x.certified.byReplica[i], x.progress.at[i]))
+		servable := min(x.certified.byReplica[i], x.progress.at[i])
+		if x.s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && len(x.s.Byzantine()) > 0 {
+			// A withheld CONFIRM keeps even a certified block tentative at this replica, until the view ends.
+			servable = min(servable, x.certified.final[i])
+		}
+		v.replicas[i].add(now, servable)
 		if x.Faulty(id) || x.progress.absent[i] {
 			continue
 		}

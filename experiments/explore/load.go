@@ -18,6 +18,12 @@ func (x *simulation) equip() (err error) {
 	if x.s.Spec().Own != nil {
 		return x.equipOwn()
 	}
+	if x.s.Gateways != nil {
+		if x.own, err = x.newWorkload(); err != nil {
+			return err
+		}
+		return x.Equip(x.own.NewApplication, nil)
+	}
 	switch w.App {
 	case "market", "city":
 		if x.market, err = x.newMarket(); err != nil {
@@ -39,7 +45,10 @@ func (x *simulation) process(i int, p scenario.Process) (assembly.Load, error) {
 	driver := protocols.Load(l)
 	if first := protocols.FirstClient + protocols.NodeID(p.First); !x.Lies(first) {
 		x.loads = append(x.loads, l)
-		driver = x.liveness.Watch(x.judges.history.LoadFrom(first, l), first)
+		if x.s.Gateways == nil {
+			driver = x.judges.history.LoadFrom(first, l)
+		}
+		driver = x.liveness.Watch(driver, first)
 	}
 	return assembly.Load{Load: driver, Outstanding: x.Entry.Outstanding}, nil
 }

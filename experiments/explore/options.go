@@ -83,8 +83,8 @@ func word(o protocols.Option, v int64) string {
 	return o.Format(v)
 }
 
-// drawSwitching gives a composition its default switching rule in three schedules of four, in every strategy. Schedules
-// have fixed timing, where an omitted option selects the published rule.
+// drawSwitching gives a composition its default switching rule in three schedules of four, and always with
+// checks.timely. Schedules have fixed timing, where an omitted option selects the published rule.
 func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 	for _, o := range sp.entry.Options {
 		if o.Name != "switching" || o.Legacy == "" {
@@ -93,7 +93,7 @@ func (sp *Space) drawSwitching(s *scenario.Scenario, d draw) {
 		if s.Options.Set == nil {
 			s.Options.Set = make(map[string]string)
 		}
-		if s.Options.Set[o.Name] = word(o, o.Default); d.oneIn(4) {
+		if s.Options.Set[o.Name] = word(o, o.Default); d.oneIn(4) && !s.Checks.Timely {
 			s.Options.Set[o.Name] = o.Legacy
 		}
 	}

@@ -82,6 +82,7 @@ type Outcome struct {
 	Points []netsim.PointStats `json:",omitempty"`
 
 	types []netsim.TypeStats
+	paths [pathCount]bool
 }
 
 // bad reports whether a campaign stops at the outcome.
@@ -135,9 +136,13 @@ func CalmAt(s *scenario.Scenario) time.Duration {
 // In general, timeouts that back off may have grown to about the length of the safety phase; from the longest of them
 // the timeout doubles over f+2 views at most, a client retransmits once and a replica fetches a state. An open loop
 // with at most f crashes and no other fault has a much tighter bound: usually f+2 times client_timeout_max.
+// Otherwise checks.timely gives 30 s.
 func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 	if s.Workload.Kind == workloads.Open && onlyFailovers(s) {
 		return openLoopBound(e, s)
+	}
+	if s.Checks.Timely && !searchesManyGroups(e, s) {
+		return timelyBound
 	}
 	longest := max(time.Second, 2*s.Window.Total())
 	for _, o := range e.Options {
@@ -157,6 +162,9 @@ func clone(s *scenario.Scenario) *scenario.Scenario {
 	if s.Gossip != nil {
 		g := *s.Gossip
 		c.Gossip = &g
+	}
+	if s.Gateways != nil {
+		c.Gateways = new(*s.Gateways)
 	}
 	c.Faults = append([]scenario.Fault(nil), s.Faults...)
 	for i := range c.Faults {

@@ -11,13 +11,20 @@ import (
 
 // progress is an observer that knows the leader and the position of each replica.
 type progress struct {
-	faulty     []bool   // Byzantine replicas, whose events are ignored
-	absent     []bool   // replicas that are no members, or not yet
-	at         []uint64 // highest index executed or adopted
-	epoch      uint64   // of the members
-	view       uint64
-	primary    protocols.NodeID
-	lastAnswer protocols.Time
+	faulty      []bool   // Byzantine replicas, whose events are ignored
+	absent      []bool   // replicas that are no members, or not yet
+	at          []uint64 // highest index executed or adopted
+	epoch       uint64   // of the members
+	view        uint64
+	primary     protocols.NodeID
+	lastAnswer  protocols.Time
+	firstChange *leaderChange // nil while the first leader stays
+}
+
+// leaderChange records that a correct replica has entered a later view.
+type leaderChange struct {
+	at   protocols.Time
+	node protocols.NodeID
 }
 
 func newProgress(s *scenario.Scenario) *progress {
@@ -50,6 +57,9 @@ func (p *progress) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 			p.absent[node] = true
 		}
 	case protocols.EventNewView:
+		if ev.View > 0 && p.firstChange == nil {
+			p.firstChange = &leaderChange{at, node}
+		}
 		if ev.Index == 0 && ev.View >= p.view && ev.Peer.IsReplica() {
 			p.view, p.primary = ev.View, ev.Peer
 		}

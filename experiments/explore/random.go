@@ -6,6 +6,7 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"sort"
+	"strconv"
 	"time"
 )
 
@@ -26,6 +27,16 @@ type draw struct{ *rand.Rand }
 
 // oneIn is true once in n times.
 func (d draw) oneIn(n int) bool { return d.IntN(n) == 0 }
+
+// percent is true in p of 100 cases.
+func (d draw) percent(p int) bool { return d.IntN(100) < p }
+
+func oneOf[T any](d draw, choices ...T) T { return choices[d.IntN(len(choices))] }
+
+// number draws the value of an option from lo to hi, both included.
+func (d draw) number(lo, hi int) string {
+	return strconv.FormatInt(d.between(int64(lo), int64(hi)), 10)
+}
 
 // between draws uniformly from lo to hi, both included.
 func (d draw) between(lo, hi int64) int64 {

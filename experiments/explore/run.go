@@ -46,8 +46,10 @@ type simulation struct {
 	harm       bool
 	restarts   *restarts // nil without checks.restarts
 	recoveries *recoveries
+	finality   *finality // nil except for XPaxos with checks.timely
+	paths      pathRecorder
 	market     *market             // nil for other applications
-	own        *workloads.Workload // nil for built-in applications
+	own        *workloads.Workload // nil for built-in applications without gateways
 	scheme     protocols.AppScheme // signs for market and own
 	progress   *progress
 	certified  *certified // nil without followers
@@ -75,7 +77,11 @@ func (r *Simulator) Run(s *scenario.Scenario) (Outcome, error) {
 	if err := x.build(r); err != nil {
 		return Outcome{}, err
 	}
-	return x.run()
+	out, err := x.run()
+	if err == nil && out.Verdict == OK && s.Checks.Timely {
+		err = r.checkLeader(x, &out)
+	}
+	return out, err
 }
 
 // build makes the simulation of a scenario.
@@ -110,7 +116,8 @@ func (x *simulation) build(r *Simulator) error {
 	x.judges = newJudges(x)
 	x.liveness = liveness.New(protocols.Time(CalmAt(s)), cmp.Or(s.Checks.LivenessBound.Std(), Bound(x.Entry, s)))
 	x.recoveries = newRecoveries(x)
-	observers := []protocols.Observer{x.progress, x.judges.checker}
+	x.paths.byzantine = x.Lies
+	observers := []protocols.Observer{x.progress, x.judges.checker, &x.paths}
 	if x.harm {
 		observers[1] = harm{x.judges.checker}
 		entry := *x.Entry
@@ -118,6 +125,10 @@ func (x *simulation) build(r *Simulator) error {
 		x.Entry = &entry
 	} else {
 		observers = append(observers, x.recoveries)
+	}
+	if s.Checks.Timely && x.Entry.FaultModel == protocols.CrossFault && !x.harm {
+		x.finality = newFinality(s.Machines(), s.F, x.Lies)
+		observers = append(observers, x.finality)
 	}
 	if s.Checks.Restarts && !x.harm {
 		x.restarts = newRestarts(x)
@@ -133,7 +144,7 @@ func (x *simulation) build(r *Simulator) error {
 		observers = append(observers, x.market)
 	}
 	if s.Gossip.Tiered() { // the assembly checks roots and accountability
-		x.certified = &certified{faulty: x.Faulty, byReplica: make([]uint64, s.Machines())}
+		x.certified = newCertified(x)
 		x.service = newService(x)
 		observers = append(observers, x.certified)
 	} else if x.Gossip != nil {
@@ -156,6 +167,9 @@ func (x *simulation) build(r *Simulator) error {
 			return x.market.Collector(x.judges.history.Watch(inner, id))
 		}
 	}
+	if s.Gateways != nil {
+		x.addGateways(&crew)
+	}
 	if r.configure != nil {
 		(*r.configure)(&x.Kernel)
 	}
@@ -172,6 +186,9 @@ func (x *simulation) onStep(t netsim.Transit) {
 	}
 	if x.restarts != nil {
 		x.restarts.onStep(t)
+	}
+	if x.finality != nil {
+		x.finality.onStep(t)
 	}
 }
 
@@ -258,6 +275,7 @@ func (x *simulation) outcome(err error) (out Outcome, ended bool) {
 	out = Outcome{Node: protocols.Nobody, At: stats.Now, Virtual: time.Duration(stats.Now), Events: stats.Events, TraceHash: stats.TraceHash, Points: x.Sim.PointStats()}
 	out.Requests, out.Answered = x.requests()
 	out.Changes, out.Recoveries, out.types = x.Changed(), x.recoveries.count, stats.Types
+	out.paths = x.paths.reached
 	out.Untriggered = x.planned - len(x.Kernel.Faults) + stats.Untriggered
 	if x.restarts != nil {
 		out.Rebuilds = x.restarts.rebuilt

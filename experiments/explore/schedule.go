@@ -43,9 +43,12 @@ func (sp *Space) Draw(seed int64) Schedule {
 		return sp.members(seed, st)
 	}
 	for _, periodic := range sp.periodic() {
-		if seed > 0 && seed%periodic.every == periodic.offset {
+		if seed >= max(1, periodic.offset) && (seed-periodic.offset)%periodic.every == 0 {
 			st = periodic
 		}
+	}
+	if st.odds != nil {
+		return sp.drawCombined(seed, st)
 	}
 	if st.Name == devicesStrategy {
 		return sp.drawDevices(seed, st)

@@ -34,6 +34,9 @@ func Shrink(sp *Space, runner Runner, f *Finding, budget int) Shrunk {
 	if sh.best.Scenario.Checks.Throughput { // a declared share does not hold for any network, load and window
 		passes = []func() bool{sh.faults, sh.adversaries, sh.size, sh.withinFaults}
 	}
+	if sh.best.Scenario.Checks.Timely { // its invariants depend on the network and the length of the load
+		passes = []func() bool{sh.faults, sh.features, sh.adversaries, sh.clients, sh.size, sh.members, sh.withinFaults}
+	}
 	for changed := true; changed && !sh.spent(); {
 		changed = false
 		for _, pass := range passes {
@@ -98,6 +101,14 @@ func (sh *shrinker) faults() bool {
 	return sh.ddmin(0, func(s *scenario.Scenario) int { return len(s.Faults) }, func(s *scenario.Scenario, i, j int) {
 		s.Faults = append(s.Faults[:i], s.Faults[j:]...)
 	})
+}
+
+// features removes gateways, followers and reconfigurations.
+func (sh *shrinker) features() bool {
+	gateways := sh.try(func(s *scenario.Scenario) bool { was := s.Gateways; s.Gateways = nil; return was != nil })
+	followers := sh.try(func(s *scenario.Scenario) bool { was := s.Gossip; s.Gossip = nil; return was != nil })
+	epochs := sh.try(func(s *scenario.Scenario) bool { was := s.Membership; s.Membership = nil; return was != nil })
+	return gateways || followers || epochs
 }
 
 // points switches points off.

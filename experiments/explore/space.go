@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -56,7 +58,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 		return nil, fmt.Errorf("%s does not run in the simulator, so its schedules cannot be explored", e.Name)
 	}
 	explores := *c
-	explores.Explores = true
+	explores.Explores, explores.Attacks = true, slices.Concat(c.Attacks, stealth.Attacks(e))
 	sp := &Space{entry: e, compose: compose, catalog: &explores, key: hash(e.Name), points: c.PointNames(e)}
 	if sp.gossip = gossip; gossip {
 		sp.key, sp.points = hash(scenario.WayPAG), nil
@@ -196,14 +198,16 @@ func (sp *Space) choose(names []string) error {
 }
 
 // periodic returns the strategies that take seeds at fixed intervals. None does if strategies are named. Fixed options
-// exclude throughput and devices, whose limits are meant for the default options.
+// exclude throughput and devices, whose limits are meant for the default options. Any but edge also exclude the
+// strategies that combine features.
 func (sp *Space) periodic() []Strategy {
 	if sp.gossip || sp.restricted != "" {
 		return nil
 	}
 	var list []Strategy
+	tuned := slices.ContainsFunc(sp.fixed, func(o string) bool { return !strings.HasPrefix(o, edge.Name+"=") })
 	for _, st := range strategies {
-		needsDefaults := st.throughput || st.Name == devicesStrategy
+		needsDefaults := st.throughput || st.Name == devicesStrategy || st.odds != nil && tuned
 		if st.every > 0 && (!needsDefaults || len(sp.fixed) == 0) && sp.unusable(st) == "" {
 			list = append(list, st)
 		}
@@ -215,6 +219,12 @@ func (sp *Space) periodic() []Strategy {
 func (sp *Space) unusable(s Strategy) string {
 	if s.priorities || sp.gossip { // worth something without Byzantine replicas, too
 		return ""
+	}
+	if s.odds != nil && !sp.combinesFeatures() {
+		return "its invariants are stated only for " + strings.Join(timelyProtocols, ", ")
+	}
+	if s.Name == slowLeader && !monitorsLeader(sp.entry) {
+		return "it does not compare its leader with backup instances"
 	}
 	if s.throughput && sp.ownApp != "" {
 		return "it runs only the application micro"
@@ -247,6 +257,10 @@ func (sp *Space) unusable(s Strategy) string {
 		return "attack " + s.attack + " is not registered"
 	}
 	return ""
+}
+
+func (sp *Space) combinesFeatures() bool {
+	return sp.compose == nil && slices.Contains(timelyProtocols, sp.Name())
 }
 
 func (sp *Space) attack(name string) *protocols.Attack {

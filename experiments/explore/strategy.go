@@ -40,8 +40,10 @@ type Strategy struct {
 	throughput bool
 	// deep schedules have f=2 and at least two reconfigurations.
 	deep bool
-	// every, if set, replaces weight unless strategies are named: the strategy takes the seeds that equal offset modulo
-	// every, and the other seeds keep their schedules.
+	// odds, if set, make the strategy draw features in combination.
+	odds *odds
+	// every, if set, replaces weight unless strategies are named: the strategy takes the seeds offset, offset+every and
+	// so on, and the other seeds keep their schedules.
 	every, offset int64
 }
 
@@ -87,6 +89,27 @@ var strategies = []Strategy{
 		Name: "epochs", weight: 10, every: 80, offset: 35, faults: []string{"crash", "isolate", "slow-link"}, byzantine: 1,
 		members: true, deep: true,
 		Doc: "f=2 and at least two reconfigurations, with enough time to complete them, under crashes and Byzantine faults",
+	},
+	{
+		Name: "combined", weight: 10, every: 20, offset: 22, odds: &combinedOdds,
+		Doc: "default timeouts and any combination of readers, f=2, colluding replicas, disk loss, reconfigurations, edge, " +
+			"gateways, shared channels, clients that choose their timing, and false answers to probes",
+	},
+	{
+		Name: "readers", weight: 10, every: 20, offset: 27, odds: &readersOdds,
+		Doc: "as combined, always with readers, and mostly with f=2 and disk loss or withheld messages",
+	},
+	{
+		Name: "censorship", weight: 10, every: 40, offset: 49, odds: &censorshipOdds,
+		Doc: "as combined, always with replicas that ignore some clients, and for longer than a request may wait",
+	},
+	{
+		Name: stableLeader, weight: 10, every: 20, offset: 34, odds: &stableLeaderOdds,
+		Doc: "as combined, with correct and timely replicas, and mostly with a client that chooses its timing",
+	},
+	{
+		Name: slowLeader, weight: 10, every: 40, offset: 29, odds: &slowLeaderOdds,
+		Doc: "as combined, with edge and replicas that slow down gradually; for RBFT only",
 	},
 	{Name: Throughput, Doc: "default options and a steady load: after faults, or with Byzantine replicas that do not lead, the declared share of the fault-free rate is reached", weight: 10, throughput: true, every: throughputEvery},
 }

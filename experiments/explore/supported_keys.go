@@ -2,11 +2,24 @@
 
 package explore
 
-import "github.com/edgebft/edgebft/experiments/scenario"
+import (
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
+)
 
 // honours refuses a resolved scenario with keys that exploring would ignore: it runs a load of kv,
 // micro, market or a program's own application, and judges liveness in its own way.
 func honours(s *scenario.Scenario) error {
+	for _, a := range s.Adversaries {
+		for _, n := range a.Nodes {
+			if _, ok := n.Client(); !ok && a.Attack == stealth.TimedClient {
+				return s.Document().Errorf("adversaries", "%s is an attack of clients; name a client instead of %s", a.Attack, n)
+			}
+		}
+	}
 	w := &s.Workload
 	fixedLoad := !isMarket(w.App) && s.Spec().Own == nil
 	for _, x := range []struct {
@@ -28,6 +41,8 @@ func honours(s *scenario.Scenario) error {
 		{"checks.liveness", "exploration always checks liveness: leave checks.liveness out", !s.Checks.Liveness},
 		{"checks.throughput", "throughput is checked only with kv and micro, without gossip or reconfiguration", s.Checks.Throughput && (!fixedLoad || s.Gossip != nil || s.Membership != nil)},
 		{"checks.restarts", "replicas are rebuilt only with kv and micro, without gossip or reconfiguration", s.Checks.Restarts && (isMarket(w.App) || s.Gossip != nil || s.Membership != nil)},
+		{"checks.timely", "only " + strings.Join(timelyProtocols, ", ") + " state these guarantees: leave checks.timely out", s.Checks.Timely && !slices.Contains(timelyProtocols, s.Protocol)},
+		{"gateways", "exploration has gateways only with kv and micro, without checks.throughput and checks.restarts: leave gateways out", s.Gateways != nil && (!fixedLoad || s.Checks.Throughput || s.Checks.Restarts)},
 		{"explain", "exploration measures no latency: leave explain out", s.Explain != ""},
 		{"trace", "exploration records no trace: leave trace out and use edgebft trace --check", s.Trace.Record != "none" || s.Trace.Requests},
 	} {

@@ -293,6 +293,7 @@ func printSummary(w IO, s explore.Summary, coverage string) error {
 	if err := sweep.WriteTable(w.Out, []string{"strategy", "schedules", "ok", "excused", "undecided", "no progress", "violations"}, rows); err != nil {
 		return err
 	}
+	fmt.Fprint(w.Out, s.Coverage)
 	if len(s.Points) > 0 {
 		var silent []string
 		for _, p := range s.Points {

@@ -65,11 +65,9 @@ func (s *Scenario) GatewaysBeside(replica protocols.NodeID) (ids []protocols.Nod
 }
 
 // checkGateways refuses gateways where they are not modelled.
-func (s *Scenario) checkGateways(c *Catalog) error {
+func (s *Scenario) checkGateways() error {
 	switch {
 	case s.Gateways == nil:
-	case c.Explores:
-		return s.doc.Errorf("gateways", "schedules are explored with clients of the protocol itself; leave gateways out")
 	case s.NIC.Sched == "fair" && s.Gateways.Beside():
 		return s.doc.Errorf("nic.sched", "fair is modelled for one node per host, not together with gateways on those of replicas; choose fifo")
 	}

@@ -94,13 +94,13 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.checkHosts(app); err != nil {
 		return err
 	}
-	if err := s.checkGateways(c); err != nil {
+	if err := s.checkGateways(); err != nil {
 		return err
 	}
 	if err := s.checkGossip(c); err != nil {
 		return err
 	}
-	if err := s.checkMembership(entry); err != nil {
+	if err := s.checkMembership(c, entry); err != nil {
 		return err
 	}
 	if err := s.checkSchedule(c); err != nil {

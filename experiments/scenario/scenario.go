@@ -255,6 +255,7 @@ type Checks struct {
 	LivenessBound   strict.Duration `key:"liveness_bound" max:"3600000000000000" doc:"time allowed for those answers after the load ends; in the simulator, also the longest wait of each request after GST; 0 is a minute"`
 	Throughput      bool            `key:"throughput" later:"1" doc:"after the faults and a warm-up, one of 16 windows must reach the share of the fault-free rate that the protocol declares; for edgebft check only"`
 	Restarts        bool            `key:"restarts" later:"1" doc:"after every handler, a copy of the replica is rebuilt from its log and must not contradict what the replica has sent; for edgebft check only"`
+	Timely          bool            `key:"timely" later:"1" doc:"the timeouts are the defaults, the load is light and the network is timely after GST, so leaders must be stable and no request may wait over 30 s; for edgebft check only"`
 }
 
 // Adversary makes nodes Byzantine.

@@ -14,6 +14,9 @@ import (
 // activity and to messages to and from others, and it decides by itself which nodes to spare
 // (see Actor.Outsider). Its methods are called inside handlers. Embed Honest for what
 // it leaves alone.
+//
+// A Behaviour may also have a method Ignores(*protocols.Envelope, protocols.WireMessage) bool, which is called after
+// Receive. If it returns true, the node does not get the message.
 type Behaviour interface {
 	// Start is called before the node starts.
 	Start(a *Actor)
@@ -106,4 +109,12 @@ func (o *own) send(l *lane, e protocols.Env, to protocols.Group, m protocols.Wir
 func (o *own) receive(l *lane, e *protocols.Envelope, m protocols.WireMessage) {
 	o.Receive(&Actor{l}, e, m)
 }
+
+func (o *own) ignores(e *protocols.Envelope, m protocols.WireMessage) bool {
+	filter, ok := o.Behaviour.(interface {
+		Ignores(*protocols.Envelope, protocols.WireMessage) bool
+	})
+	return ok && filter.Ignores(e, m)
+}
+
 func (o *own) timeout(l *lane, arg uint64) { o.Timeout(&Actor{l}, arg) }

@@ -236,6 +236,9 @@ func (n *node) Receive(e *protocols.Envelope, m protocols.Message, v protocols.V
 			return
 		}
 		n.lane.act.receive(n.lane, e, w)
+		if o, ok := n.lane.act.(*own); ok && o.ignores(e, w) {
+			return
+		}
 	}
 	n.inner.Receive(e, m, v)
 }

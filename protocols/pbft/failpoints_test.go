@@ -65,8 +65,14 @@ func TestEveryFailpointFires(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, sum.Findings)
 	require.Len(t, sum.Points, len(pbft.Protocol().Points)+1, "PBFT's failpoints plus the simulated disk's")
+	eligible := 0
+	for seed := range int64(*seeds) {
+		if !sp.Draw(seed + 1).Scenario.Checks.Timely { // failpoints force timeouts
+			eligible++
+		}
+	}
 	for _, p := range sum.Points {
-		require.InDelta(t, *seeds/4, p.On, float64(*seeds)/20, "%s", p.Name)
+		require.InDelta(t, eligible/4, p.On, float64(*seeds)/20, "%s", p.Name)
 		if p.Fired == 0 {
 			p.Fired = exploreUntilFailpointFires(t, camp, p.Name)
 		}

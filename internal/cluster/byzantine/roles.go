@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/follow/relay"
 	"github.com/edgebft/edgebft/protocols"
@@ -23,7 +24,7 @@ type Attacks struct {
 // For returns the attacks on a scenario's protocol and gossip, given their message table. With a nil table, the attacks
 // can be looked up but not instantiated.
 func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable) *Attacks {
-	a := &Attacks{own: slices.Concat(e.Attacks, e.ClientAttacks), generic: adversary.All(table)}
+	a := &Attacks{own: slices.Concat(e.Attacks, e.ClientAttacks), generic: append(adversary.All(table), stealth.Attacks(e)...)}
 	if s.Gossip != nil {
 		a.members = s.Gossip.Attacks()
 	}

@@ -37,7 +37,8 @@ func CheckProtocol(ctx context.Context, cat *scenario.Catalog, name string, seed
 	return nil
 }
 
-// RecordSchedules records the first schedules that edgebft check draws from a space, except measurements of throughput.
+// RecordSchedules records the first schedules that edgebft check draws from a space, except the long ones that check
+// throughput or timing.
 func (c *Checker) RecordSchedules(ctx context.Context, cat *scenario.Catalog, space *explore.Space, seeds int) error {
 	if e, _, err := cat.Select(space.Name()); err == nil {
 		c.TrustLinks = e.FaultModel == protocols.Crash
@@ -45,7 +46,7 @@ func (c *Checker) RecordSchedules(ctx context.Context, cat *scenario.Catalog, sp
 	simulator := explore.NewSimulator(cat)
 	for seed := range int64(seeds) {
 		s := space.Draw(seed + 1).Scenario
-		if s.Checks.Throughput {
+		if s.Checks.Throughput || s.Checks.Timely {
 			continue
 		}
 		s.Crypto, s.Checks.Restarts = scenario.Default().Crypto, false // both only slow the run down

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads"
+)
+
+// odds holds the probabilities, in percent, with which a strategy draws each part of a schedule independently. The
+// strategies differ only in these, because each invariant has preconditions that even odds would rarely meet.
+type odds struct {
+	readers, twoFaults, diskLoss, reconfiguration, edge, gateways, sharedChannel, timedClient int
+	// byzantine is the probability of Byzantine replicas, which collude in one of attacks.
+	byzantine int
+	attacks   []string
+	// faults is the probability of slow links, and also of a failover.
+	faults int
+	// length is the duration of the load.
+	length time.Duration
+}
+
+var (
+	combinedOdds = odds{
+		readers: 40, twoFaults: 50, diskLoss: 40, reconfiguration: 30, edge: 50, gateways: 30, sharedChannel: 30,
+		timedClient: 30, byzantine: 70, faults: 40, length: 8 * time.Second,
+		attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
+	}
+	readersOdds = odds{
+		readers: 100, twoFaults: 80, diskLoss: 70, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 10,
+		timedClient: 5, byzantine: 50, faults: 80, length: 7 * time.Second, attacks: []string{stealth.Omit},
+	}
+	// The load outlasts the bound, because an ignored client is often served as soon as the others fall silent.
+	censorshipOdds = odds{
+		readers: 5, twoFaults: 30, diskLoss: 10, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 20,
+		timedClient: 5, byzantine: 100, faults: 10, length: timelyBound + 10*time.Second, attacks: []string{stealth.Censor},
+	}
+	stableLeaderOdds = odds{
+		readers: 5, twoFaults: 15, edge: 80, gateways: 10, sharedChannel: 15, timedClient: 95, length: 24 * time.Second,
+	}
+	slowLeaderOdds = odds{
+		readers: 5, twoFaults: 10, edge: 100, gateways: 5, sharedChannel: 10, timedClient: 90, byzantine: 100,
+		length: 16 * time.Second, attacks: []string{stealth.SlowDown},
+	}
+)
+
+// drawCombined returns a schedule with default timeouts, a light open load and a network that is timely after GST.
+func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
+	o, d, s := st.odds, sp.stream(seed, "features"), sp.newScenario(seed, st)
+	if d.percent(o.twoFaults) {
+		s.F = 2
+	}
+	s.N, s.Options.Set = sp.entry.Replicas(s.F), make(map[string]string)
+	s.Topology, s.Transport, s.Costs = "lan-1ms", "stream", scenario.CostsNone
+	s.Checks.Linearizability, s.Checks.Timely = false, true // the order as a witness is always checked
+	s.Window = scenario.Window{Measure: strict.Duration(o.length)}
+	horizon := min(o.length*3/4, 8*time.Second)
+
+	s.Clients, s.ClientHosts = int(d.between(32, 64)), int(d.between(1, 2))
+	if d.oneIn(4) {
+		s.Clients = int(d.between(2, 8))
+	}
+	w := &s.Workload
+	w.App, w.Kind, w.Keys = oneOf(d, sp.apps...), workloads.Open, 4
+	w.Rate, w.Timeout = strict.Rate(d.spread(2, 8)*1e6), strict.Duration(time.Hour)
+
+	s.Options.Set[edge.Name] = strconv.FormatBool(d.percent(o.edge))
+	if d.percent(o.sharedChannel) {
+		s.Topology, s.Transport = oneOf(d, sharedChannels...), "tcp"
+	}
+	if d.percent(o.gateways) && sp.ownApp == "" {
+		s.Gateways = new(scenario.Gateways)
+		s.Gateways.SetDefaults()
+		s.Gateways.Count = int(d.between(1, 3))
+	}
+	if d.percent(o.readers) {
+		s.Gossip = followersOf(1, d.IntN(2))
+		s.Options.Set[scenario.BlockOption], s.Options.Set[certificatesOption] = "1", deployedCertificates
+	}
+	if d.percent(o.reconfiguration) {
+		s.Membership = turnovers(s, sp.entry, 1, horizon, sp.stream(seed, "members"))
+	}
+	sp.fix(&s.Options)
+	f := faultDraw{draw: sp.stream(seed, "faults"), s: s, horizon: horizon}
+	if d.percent(o.byzantine) && !sp.benign {
+		f.byzantine = sp.collude(s, oneOf(d, o.attacks...), sp.stream(seed, "adversaries"))
+	}
+	if d.percent(o.timedClient) {
+		addTimedClient(s, f.byzantine, sp.stream(seed, "timed client"))
+	}
+	// Further faulty replicas would put a cross fault tolerant protocol into anarchy.
+	spare := s.F - len(f.byzantine)
+	if d.percent(o.diskLoss) && !sp.benign && (spare > 0 || d.oneIn(4)) {
+		f.loseDisk(spare)
+		spare--
+	}
+	if d.percent(o.faults) {
+		f.slowLinks()
+	}
+	if d.percent(o.faults) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
+		f.lateFailover()
+	}
+	f.sort()
+	return sp.schedule(seed, st, s)
+}
+
+// during draws a time from lo to hi in whole milliseconds.
+func (d draw) during(lo, hi time.Duration) strict.Duration {
+	return strict.Duration(time.Duration(d.between(lo.Milliseconds(), hi.Milliseconds())) * time.Millisecond)
+}
+
+// loseDisk wipes a replica early in the run; a Byzantine one if no further replica may be faulty. If a second one may,
+// a peer is usually unreachable for the victim, which then has to recover with incomplete information.
+func (f *faultDraw) loseDisk(spare int) {
+	pair := f.Perm(f.s.N)
+	if spare == 0 {
+		pair[0] = oneOf(f.draw, f.byzantine...)
+	}
+	wipe := scenario.Fault{
+		Kind: "crash", Disk: "wipe", Nodes: nodes(pair[:1]), At: f.during(0, f.horizon/4),
+		For: f.during(time.Millisecond, f.horizon/16),
+	}
+	f.s.Faults = append(f.s.Faults, wipe)
+	if spare > 1 && !f.oneIn(4) {
+		f.s.Faults = append(f.s.Faults, scenario.Fault{
+			Kind: "clog", From: nodes(pair[1:2]), To: wipe.Nodes, At: wipe.At, For: wipe.For + f.during(f.horizon/16, f.horizon/2),
+		})
+	}
+}
+
+// slowLinks delays the messages of a few replicas to some others, by less than the default timeouts.
+func (f *faultDraw) slowLinks() {
+	for _, from := range f.subset(f.s.N, 2) {
+		to := slices.DeleteFunc(f.Perm(f.s.N), func(r int) bool { return r == from })
+		f.s.Faults = append(f.s.Faults, scenario.Fault{
+			Kind: "slow-link", From: nodes([]int{from}), To: nodes(to[:f.between(1, int64(len(to)))]),
+			For: strict.Duration(f.horizon), Delay: f.during(time.Millisecond, 200*time.Millisecond),
+		})
+	}
+}
+
+// lateFailover crashes the leader, so that a view change has to preserve what the earlier faults have left.
+func (f *faultDraw) lateFailover() {
+	at := f.during(f.horizon/2, f.horizon*3/4)
+	f.s.Faults = append(f.s.Faults, scenario.Fault{
+		Kind: "crash", Nodes: []scenario.Node{scenario.Primary}, At: at, For: strict.Duration(f.horizon) - at,
+	})
+}

@@ -1,0 +1,171 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+// Coverage counts the schedules of a campaign by what they combined and reached.
+type Coverage struct {
+	// Pairs counts the schedules with at least a feature, such as "edge", or two, such as "readers+edge". It includes
+	// zeros.
+	Pairs map[string]int `json:"pairs,omitempty"`
+	// Combinations counts the schedules with exactly a set of features; the empty set is "none".
+	Combinations map[string]int `json:"combinations,omitempty"`
+	// Paths counts the schedules that reached each rare path of the protocol. It includes zeros.
+	Paths map[string]int `json:"paths,omitempty"`
+}
+
+// rarePath is a part of a protocol that only some schedules reach.
+type rarePath uint8
+
+const (
+	pathViewChange rarePath = iota
+	pathSwitch
+	pathRollback
+	pathTransfer
+	pathRecovery
+	pathRecoveryInLaterEpoch
+	pathViewChangeAfterRecovery
+	pathViewChangeInLaterEpoch
+	pathSecondEpoch
+	pathBlockAfterViewChange
+	pathBlockAfterRecovery
+	pathBlockInLaterEpoch
+	pathFalseAnswer
+	pathCount
+)
+
+var pathNames = [pathCount]string{
+	"view change", "aborted instance", "rollback", "state transfer", "disk recovery", "disk recovery in a later epoch",
+	"view change after a disk recovery", "view change in a later epoch", "second reconfiguration",
+	"block after a view change", "block after a disk recovery", "block in a later epoch", "false answer to a probe",
+}
+
+// pathRecorder observes the rare paths that one run reaches.
+type pathRecorder struct {
+	byzantine func(protocols.NodeID) bool
+	epoch     uint64
+	reached   [pathCount]bool
+}
+
+// Observe implements protocols.Observer.
+func (p *pathRecorder) Observe(_ protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+	mark := func(path rarePath, reached bool) {
+		p.reached[path] = p.reached[path] || reached && node.IsReplica() && !p.byzantine(node)
+	}
+	switch {
+	case ev.Note == stealth.NoteFalseAnswer:
+		p.reached[pathFalseAnswer] = true
+	case ev.Kind == protocols.EventNewView && ev.View > 0:
+		mark(pathViewChange, true)
+		mark(pathViewChangeInLaterEpoch, p.epoch > 0)
+	case ev.Kind == protocols.EventViewChange && ev.Note == "":
+		mark(pathViewChangeAfterRecovery, p.reached[pathRecovery])
+	case ev.Kind == protocols.EventRolledBack:
+		mark(pathRollback, true)
+	case ev.Kind == protocols.EventTransfer:
+		mark(pathTransfer, ev.Index > 0)
+	case ev.Note == protocols.NoteRecovered:
+		mark(pathRecovery, true)
+		mark(pathRecoveryInLaterEpoch, p.epoch > 0)
+	case ev.Note == protocols.NoteMember:
+		p.epoch = max(p.epoch, ev.Seq)
+		mark(pathSecondEpoch, ev.Seq >= 2)
+	case ev.Note == smr.Certified:
+		mark(pathBlockAfterViewChange, p.reached[pathViewChange])
+		mark(pathBlockAfterRecovery, p.reached[pathRecovery])
+		mark(pathBlockInLaterEpoch, p.epoch > 0)
+	case strings.HasPrefix(ev.Note, abstract.NoteStops):
+		mark(pathSwitch, true)
+	}
+}
+
+// Finish implements protocols.Observer.
+func (*pathRecorder) Finish(protocols.Time) []protocols.Violation { return nil }
+
+// tally collects the coverage of a running campaign.
+type tally struct {
+	combinations map[features]int
+	paths        [pathCount]int
+}
+
+func (t *tally) add(has features, reached [pathCount]bool) {
+	if t.combinations == nil {
+		t.combinations = make(map[features]int)
+	}
+	t.combinations[has]++
+	for i, ok := range reached {
+		if ok {
+			t.paths[i]++
+		}
+	}
+}
+
+func pairName(a, b feature) string {
+	return strings.Join(slices.Compact([]string{featureNames[a], featureNames[b]}), "+")
+}
+
+func (t *tally) coverage(e *protocols.Entry) Coverage {
+	c := Coverage{Pairs: map[string]int{}, Combinations: map[string]int{}, Paths: map[string]int{}}
+	for b := range featureCount {
+		for a := range b + 1 {
+			total := 0
+			for has, n := range t.combinations {
+				if has[a] && has[b] {
+					total += n
+				}
+			}
+			c.Pairs[pairName(a, b)] = total
+		}
+	}
+	for has, n := range t.combinations {
+		names := slices.DeleteFunc(slices.Clone(featureNames[:]), func(name string) bool {
+			return !has[slices.Index(featureNames[:], name)]
+		})
+		if len(names) == 0 {
+			names = []string{"none"}
+		}
+		c.Combinations[strings.Join(names, "+")] = n
+	}
+	for path := range pathCount {
+		absent := path == pathSwitch && len(e.Instances) == 0 || path == pathRollback && e.Finality == protocols.Immediate
+		if !absent {
+			c.Paths[pathNames[path]] = t.paths[path]
+		}
+	}
+	return c
+}
+
+// String returns a triangular table of the pairs, and a list of the paths.
+func (c Coverage) String() string {
+	if len(c.Pairs) == 0 {
+		return ""
+	}
+	var out strings.Builder
+	fmt.Fprintf(&out, "schedules per pair of features (%d distinct combinations):\n%19s", len(c.Combinations), "")
+	for a := range featureCount {
+		fmt.Fprintf(&out, " %6c", 'A'+a)
+	}
+	for b := range featureCount {
+		fmt.Fprintf(&out, "\n %c %-16s", 'A'+b, featureNames[b])
+		for a := range b + 1 {
+			fmt.Fprintf(&out, " %6d", c.Pairs[pairName(a, b)])
+		}
+	}
+	out.WriteString("\nschedules per rare path:\n")
+	for _, name := range pathNames {
+		if n, ok := c.Paths[name]; ok {
+			fmt.Fprintf(&out, " %-34s %6d\n", name, n)
+		}
+	}
+	return out.String()
+}

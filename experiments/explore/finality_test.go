@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/xpaxos"
+)
+
+// Replica 4 has recovered from a disk loss, finalizes slot 2 with t=2, and then enters view 1.
+func TestFinalityCountsOnlyWitnessesOfTheNextViewChange(t *testing.T) {
+	for _, tt := range []struct {
+		name           string
+		confirms       []smr.Confirm // by sender
+		viewChange, ok bool
+	}{
+		{"t others and itself", []smr.Confirm{{Position: 2}, {Position: 3}}, true, true},
+		{"itself barred", []smr.Confirm{{Position: 2}, {Position: 2}}, false, false},
+		{"barred but not needed", []smr.Confirm{{Position: 2}, {Position: 2}, {Position: 2}}, false, true},
+		{"an earlier slot", []smr.Confirm{{Position: 2}, {Position: 1}}, true, false},
+		{"another view", []smr.Confirm{{Position: 2}, {Term: 1, Position: 2}}, true, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			o := newFinality(5, 2, func(protocols.NodeID) bool { return false })
+			o.Observe(1, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
+			o.Observe(2, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: commitNote, Seq: 2, Index: 7})
+			for from := range tt.confirms {
+				o.onStep(netsim.Transit{At: 3, From: protocols.NodeID(from), To: 4, Message: &tt.confirms[from]})
+			}
+			o.Observe(3, 4, &protocols.Event{Kind: protocols.EventFinal, Index: 7})
+			o.onStep(netsim.Transit{At: 4, From: 3, To: 4, Message: &smr.Confirm{Position: 2}}) // too late to count
+			o.Observe(5, 4, &protocols.Event{Kind: protocols.EventViewChange, View: 1})
+			if tt.viewChange {
+				o.Sent(6, 4, "", xpaxos.Messages().Lookup(xpaxos.TagViewChange), &xpaxos.ViewChange{View: 1})
+			}
+			require.Equal(t, tt.ok, len(o.Finish(protocols.Time(time.Minute))) == 0)
+		})
+	}
+}
+
+// Nodes that assume a smaller t than the checker have too few witnesses. This ties the checker to XPaxos's real events.
+func TestFinalityRecognizesTheEventsOfXPaxos(t *testing.T) {
+	c := simCatalog()
+	sp, err := NewSpace(c, "xpaxos")
+	require.NoError(t, err)
+	s, err := scenario.Parse("test.yaml", []byte(`{protocol: xpaxos, clients: 1, workload: {think: 300ms},
+window: {measure: 1s, warmup: 0s}, gossip: {content: blocks, nodes: 1}}`))
+	require.NoError(t, err)
+	for threshold, want := range map[int]string{1: "", 2: invariantFinality} {
+		o, r := newFinality(3, threshold, func(protocols.NodeID) bool { return false }), NewSimulator(c)
+		r.Configure(func(k *netsim.Config) { k.OnStep, k.Observers = o.onStep, append(k.Observers, o) })
+		out, err := sp.Run(r, s)
+		require.NoError(t, err)
+		require.Equal(t, want, out.Invariant, out.String())
+	}
+}

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/stealth"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Invariants of scenarios with checks.timely. Each is also the name of the strategy that aims at it.
+const (
+	stableLeader = "stable-leader"
+	slowLeader   = "slow-leader"
+)
+
+// timelyBound is the longest wait of a request beside Byzantine replicas in such a scenario.
+const timelyBound = 30 * time.Second
+
+// timelyProtocols state the guarantees of checks.timely. Many others rotate their leaders by design.
+var timelyProtocols = []string{"pbft", "quorum", "chain", "aliph", "rbft", "xpaxos"}
+
+// monitorsLeader reports whether a protocol replaces a leader that is slow but stays below its timeouts.
+func monitorsLeader(e *protocols.Entry) bool { return e.Name == "rbft" }
+
+// searchesManyGroups reports whether XPaxos may need more view changes than its stated bounds allow for. It tries the
+// groups in sequence until one has no Byzantine member. Each epoch restarts that search, and further members lengthen it.
+func searchesManyGroups(e *protocols.Entry, s *scenario.Scenario) bool {
+	return e.FaultModel == protocols.CrossFault && s.Membership != nil && len(s.Byzantine()) > 0
+}
+
+// checkLeader checks the invariants on leaders after a run that has passed all other checks.
+func (r *Simulator) checkLeader(x *simulation, out *Outcome) error {
+	s, change := x.s, x.progress.firstChange
+	if len(s.Faults)+len(s.Points) > 0 || s.Membership != nil {
+		return nil
+	}
+	if change != nil && len(s.Byzantine()) == 0 {
+		out.Verdict, out.Invariant, out.At, out.Node, out.Stalled = NoProgress, stableLeader, change.at, change.node, change.at
+		out.Detail = fmt.Sprintf("the leader is replaced although all replicas are correct and timely (%s)", x.progress)
+	}
+	if change == nil && monitorsLeader(x.Entry) && s.Edge() {
+		return r.compareWithPublished(s, out)
+	}
+	return nil
+}
+
+// compareWithPublished reruns a scenario in which a slow leader has stayed, without the option edge. The published
+// monitor gets half of the delay and half of the time, so that chance does not decide a case at its threshold.
+func (r *Simulator) compareWithPublished(s *scenario.Scenario, out *Outcome) error {
+	i := slices.IndexFunc(s.Adversaries, func(a scenario.Adversary) bool {
+		return a.Attack == stealth.SlowDown && slices.Contains(a.Nodes, node(0))
+	})
+	if i < 0 {
+		return nil
+	}
+	published, delay := clone(s), s.Adversaries[i].Options.Resolved.Duration("by")
+	published.Options.Set[edge.Name] = "false"
+	published.Options.Resolved = s.Options.Resolved.With(map[string]int64{edge.Name: 0})
+	options := &published.Adversaries[i].Options
+	options.Resolved = options.Resolved.With(map[string]int64{"by": int64(max(delay/2, time.Millisecond))})
+
+	x := &simulation{s: published, harm: r.Harm, progress: newProgress(s)}
+	if err := x.build(&Simulator{parts: r.parts}); err != nil {
+		return err
+	}
+	if err := x.advance(protocols.Time(s.Window.Total() / 2)); err != nil {
+		return err
+	}
+	out.Events += x.Sim.Stats().Events
+	if change := x.progress.firstChange; change != nil {
+		out.Verdict, out.Invariant, out.Node, out.Stalled = NoProgress, slowLeader, 0, change.at
+		out.Detail = fmt.Sprintf("with edge, a leader that adds %s stays for %s; without it, half of that delay is detected at %s",
+			delay, s.Window.Total(), time.Duration(change.at).Round(time.Millisecond))
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/pbft"
+	"github.com/edgebft/edgebft/rbft"
+	"github.com/edgebft/edgebft/xpaxos"
+)
+
+// misconfiguredWithEdge returns a protocol whose nodes override some options if edge is set.
+func misconfiguredWithEdge(e protocols.Entry, options map[string]int64) protocols.Entry {
+	override := func(c protocols.Config) *protocols.Config {
+		if edge.On(c.Options) {
+			c.Options = c.Options.With(options)
+		}
+		return &c
+	}
+	wrong := e
+	wrong.NewReplica = func(c *protocols.Config) []protocols.Node { return e.NewReplica(override(*c)) }
+	wrong.NewClient = func(c *protocols.Config) protocols.Client { return e.NewClient(override(*c)) }
+	return wrong
+}
+
+func runTimely(t *testing.T, e protocols.Entry, keys string) (Outcome, error) {
+	c := simCatalog(e)
+	sp, err := NewSpace(c, e.Name)
+	require.NoError(t, err)
+	s, err := scenario.Parse("test.yaml", []byte(`{protocol: `+e.Name+`, topology: lan-1ms, costs: none, clients: 4,
+options: {edge: true}, workload: {kind: open, rate: 10/s}, checks: {timely: true}, `+keys+`}`))
+	require.NoError(t, err)
+	return sp.Run(NewSimulator(c), s)
+}
+
+func TestTimelyInvariantsSeparateCorrectFromMisconfiguredProtocols(t *testing.T) {
+	const ms, minute = int64(time.Millisecond), int64(time.Minute)
+	for _, tt := range []struct {
+		invariant string
+		entry     protocols.Entry
+		wrong     map[string]int64
+		keys      string
+	}{
+		{
+			stableLeader, pbft.Protocol(),
+			map[string]int64{"view_change_timeout": ms},
+			`duration: 2s, adversaries: [{nodes: [c3], attack: timed-client, options: {victims: 1}}]`,
+		},
+		{
+			slowLeader, rbft.Protocol(),
+			map[string]int64{"omega_ratio": 100_000},
+			`duration: 10s, adversaries: [{nodes: [0], attack: slow-down, options: {by: 40ms, ramp: 1s}}]`,
+		},
+		{
+			"liveness", pbft.Protocol(),
+			map[string]int64{"view_change_timeout": minute},
+			`duration: 1s, adversaries: [{nodes: [0], attack: censor-clients, options: {every: 4, drops: relayed, probes: held}}]`,
+		},
+		{
+			"following", xpaxos.Protocol(),
+			map[string]int64{"client_timeout_max": 10 * minute},
+			`window: {measure: 1s, warmup: 0s}, f: 2, gossip: {content: blocks, nodes: 1, round: 100ms},
+adversaries: [{nodes: [0, 1], attack: omit-layer, options: {layer: 1, victims: 28}}]`,
+		},
+	} {
+		t.Run(tt.invariant, func(t *testing.T) {
+			out, err := runTimely(t, tt.entry, tt.keys)
+			require.NoError(t, err)
+			require.Equal(t, OK, out.Verdict, out.String())
+			require.Equal(t, tt.invariant == "liveness", out.paths[pathFalseAnswer])
+
+			out, err = runTimely(t, misconfiguredWithEdge(tt.entry, tt.wrong), tt.keys)
+			require.NoError(t, err)
+			require.Equal(t, NoProgress, out.Verdict, out.String())
+			require.Equal(t, tt.invariant, out.Invariant, out.String())
+		})
+	}
+}
+
+func TestTimedClientSendsBurstsAndOmitsItsVictims(t *testing.T) {
+	c := simCatalog()
+	sp, err := NewSpace(c, "rbft")
+	require.NoError(t, err)
+	s, err := scenario.Parse("test.yaml", []byte(`{protocol: rbft, clients: 2, duration: 3s, workload: {think: 1s},
+adversaries: [{nodes: [c1], attack: timed-client, options: {victims: 5, burst: 2, pause: 1s, until: 2s, bytes: 900}}]}`))
+	require.NoError(t, err)
+	arrivals, r := map[protocols.NodeID][]int64{}, NewSimulator(c)
+	r.Configure(func(k *netsim.Config) {
+		k.OnStep = func(m netsim.Transit) {
+			if m.From == protocols.FirstClient+1 && m.Size > 900 {
+				arrivals[m.To] = append(arrivals[m.To], time.Duration(m.At).Truncate(50*time.Millisecond).Milliseconds())
+			}
+		}
+	})
+	_, err = sp.Run(r, s)
+	require.NoError(t, err)
+	require.Equal(t, map[protocols.NodeID][]int64{1: {0, 100, 1200, 1300}, 3: {0, 100, 1200, 1300}}, arrivals)
+}
+
+func TestTimelyScenariosRejectUnsupportedSettings(t *testing.T) {
+	e := pbft.Protocol()
+	_, err := runTimely(t, e, `duration: 1s, adversaries: [{nodes: [0], attack: timed-client}]`)
+	require.ErrorContains(t, err, "name a client instead of 0")
+	e.Name = "mine"
+	_, err = runTimely(t, e, `duration: 1s`)
+	require.ErrorContains(t, err, "leave checks.timely out")
+}

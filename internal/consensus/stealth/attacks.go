@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package stealth holds generic attacks that try to stay undetected: they send only well-formed, authentic messages,
+// and mostly choose when to send them and to which nodes. They are available in edgebft check.
+package stealth
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/adversary"
+)
+
+// Names of the attacks.
+const (
+	Censor      = "censor-clients"
+	Omit        = "omit-layer"
+	SlowDown    = "slow-down"
+	TimedClient = "timed-client"
+)
+
+// Attacks returns the attacks, except those whose names the protocol uses for its own.
+func Attacks(e *protocols.Entry) []protocols.Attack {
+	own := slices.Concat(e.Attacks, e.ClientAttacks)
+	all := []protocols.Attack{censorAttack(), omitAttack(), slowDownAttack(), timedClientAttack()}
+	return slices.DeleteFunc(all, func(a protocols.Attack) bool {
+		return slices.ContainsFunc(own, func(o protocols.Attack) bool { return o.Name == a.Name })
+	})
+}
+
+func attack(name, doc string, begin func(protocols.Options) adversary.Behaviour, o ...protocols.Option) protocols.Attack {
+	return adversary.Own(name, doc, o, func() *protocols.MessageTable { return nil },
+		func(_ *protocols.Config, o protocols.Options) adversary.Behaviour { return begin(o) })
+}
+
+func number(name string, minimum int64, doc string) protocols.Option {
+	return protocols.Option{Name: name, Kind: protocols.OptionInt, Default: minimum, Min: minimum, Max: math.MaxInt32, Doc: doc}
+}
+
+func duration(name string, value time.Duration, doc string) protocols.Option {
+	return protocols.Option{
+		Name: name, Kind: protocols.OptionDuration, Default: int64(value), Min: int64(min(value, time.Millisecond)),
+		Max: int64(time.Hour), Doc: doc,
+	}
+}
+
+// victims is a bit set of replicas.
+type victims int
+
+func victimsOption() protocols.Option {
+	return number("victims", 0, "omitted replicas as a bit set: 1 is replica 0, and 6 is replicas 1 and 2")
+}
+
+func (v victims) has(id protocols.NodeID) bool { return id.IsReplica() && v>>id&1 != 0 }

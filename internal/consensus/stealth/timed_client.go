@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package stealth
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func timedClientAttack() protocols.Attack {
+	size := number("bytes", 8, "size of an operation")
+	size.Max = protocols.MaxOperation / 2
+	return protocols.Attack{
+		Name: TimedClient, Doc: "a client sends bursts of its own operations instead of the workload's, and omits its victims",
+		Options: []protocols.Option{
+			victimsOption(), size, number("burst", 1, "requests per burst"),
+			duration("gap", 100*time.Millisecond, "minimum interval between requests"),
+			duration("pause", 0, "additional interval between bursts"),
+			duration("after", 0, "time at which the client starts"),
+			duration("until", time.Minute, "time at which the client stops"),
+		},
+		New: func(_ *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
+			return &timedClient{options: o, nextAt: protocols.Time(o.Duration("after"))}
+		},
+	}
+}
+
+// timedClient is both the adversary and the decorated node, because a Byzantine client has its own process.
+type timedClient struct {
+	protocols.Client
+	options protocols.Options
+	timers  protocols.Env
+	sent    uint64
+	nextAt  protocols.Time
+}
+
+func (c *timedClient) Env(_ int, inner protocols.Env) protocols.Env {
+	return &timedEnv{Env: inner, client: c, victims: victims(c.options.Int("victims"))}
+}
+
+func (c *timedClient) Node(_ int, inner protocols.Node) protocols.Node {
+	c.Client = inner.(protocols.Client)
+	return c
+}
+
+func (c *timedClient) Start(env protocols.Env, boot protocols.Boot) {
+	c.timers = env.Sub("adversary")
+	c.Client.Start(env, boot)
+	c.schedule()
+}
+
+func (c *timedClient) schedule() { c.timers.SetTimer(max(c.nextAt.Sub(c.timers.Now()), 1), 0, 0) }
+
+// Invoke discards an operation of the workload.
+func (*timedClient) Invoke(uint64, []byte) {}
+
+func (c *timedClient) Timeout(t protocols.Timer) {
+	if t.Path != c.timers.Path() {
+		c.Client.Timeout(t)
+		return
+	}
+	o, now := c.options, c.timers.Now()
+	if time.Duration(now) >= o.Duration("until") {
+		return
+	}
+	c.sent, c.nextAt = c.sent+1, now.Add(o.Duration("gap"))
+	if c.sent%uint64(o.Int("burst")) == 0 {
+		c.nextAt = c.nextAt.Add(o.Duration("pause"))
+	}
+	op := make([]byte, o.Int("bytes"))
+	binary.BigEndian.PutUint64(op, c.sent)
+	c.Client.Invoke(c.sent, op)
+}
+
+// timedEnv omits the victims, and hides the results from the host, which has not invoked these operations.
+type timedEnv struct {
+	protocols.Env
+	client  *timedClient
+	victims victims
+}
+
+func (e *timedEnv) Complete(protocols.Completion) { e.client.schedule() }
+
+func (e *timedEnv) Sub(label string) protocols.Env {
+	return &timedEnv{Env: e.Env.Sub(label), client: e.client, victims: e.victims}
+}
+
+func (e *timedEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
+	if !e.victims.has(to) {
+		e.Env.Send(to, m)
+	}
+}
+
+func (e *timedEnv) Multicast(to protocols.Group, m protocols.WireMessage) {
+	for _, id := range to {
+		e.Send(id, m)
+	}
+}
+
+func (e *timedEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
+
+func (e *timedEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
