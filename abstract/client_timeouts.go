@@ -256,11 +256,18 @@ func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 		// Treat every replica as holding the request (Held), so that only its report of progress counts. While a client
 		// waits in the admission queue, no replica holds its request, and that is not a fault.
 		c.timers.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
-		if !c.kind().Final && c.timers.retry.Starved() && c.Waited() >= c.timeoutCap() {
+		if c.isStarved() {
 			c.pending.starved = true
 			c.sendPanic(true)
 		}
 	}
+}
+
+// isStarved reports whether a fast instance ignores the pending request. On a very slow network, the pause between two
+// requests looks like a stall, so only the ordinary timeouts apply there.
+func (c *Client) isStarved() bool {
+	return !c.kind().Final && c.timers.retry.Starved() && c.Waited() >= c.timeoutCap() &&
+		maxTimeoutFactor*c.latencies.lastRoundTrip < c.maxTimeout
 }
 
 // hintPrimary passes the replica that claims to be the inner protocol's primary to the Backup's caller.

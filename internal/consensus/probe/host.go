@@ -63,6 +63,11 @@ func (h *Host) admit(r *Retry, now protocols.Time) bool {
 	case now >= h.nextTurnAt:
 		h.holder, h.nextTurnAt = r, now.Add(r.bound()/turnsPerMax)
 	case r.sampled && !h.stalled && now.Sub(r.sent) >= r.cfg.Max/2:
+		// One probe reports the wait. Only a wait far above the usual one needs a turn, to expose a slowed leader.
+		if r.usual == 0 || now.Sub(r.sent) < margin*r.usual {
+			r.sampled = false
+			return true
+		}
 	default:
 		return false
 	}

@@ -69,7 +69,7 @@ type Retry struct {
 
 	// The request's share of the host's budget.
 	turnEnd   protocols.Time // the request may probe until this time
-	sampled   bool           // it gets a turn if it waits for half of Config.Max
+	sampled   bool           // it may probe once it has waited for half of Config.Max
 	postponed bool           // the probe of the current round had to wait for a turn
 
 	// The current round: a wait, with a probe in its middle.
