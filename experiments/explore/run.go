@@ -213,6 +213,9 @@ func (x *simulation) run() (Outcome, error) {
 		}
 		err = x.advance(min(end, x.Sim.Now().Add(step)))
 		step = max(firstSlice, min(2*step, bound/64))
+		if x.s.Checks.Timely && x.s.Workload.Kind == workloads.Open { // arrivals may still queue for a free client
+			end = max(end, x.liveness.Deadline())
+		}
 	}
 	lagging := protocols.Nobody
 	if err == nil && x.certified != nil && x.settled() {

@@ -85,6 +85,15 @@ adversaries: [{nodes: [0, 1], attack: omit-layer, options: {layer: 1, victims: 2
 	}
 }
 
+// The leader accepts only relayed requests, so each waits for a retransmission and the arrivals queue at the clients.
+func TestTimelyBoundCountsFromTheInvocation(t *testing.T) {
+	out, err := runTimely(t, pbft.Protocol(),
+		`duration: 20s, adversaries: [{nodes: [0], attack: censor-clients, options: {drops: requests}}]`)
+	require.NoError(t, err)
+	require.Equal(t, OK, out.Verdict, out.String())
+	require.Greater(t, out.Virtual, 25*time.Second+timelyBound)
+}
+
 func TestTimedClientSendsBurstsAndOmitsItsVictims(t *testing.T) {
 	c := simCatalog()
 	sp, err := NewSpace(c, "rbft")

@@ -6,6 +6,8 @@ package liveness
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/measure/clienttap"
@@ -62,6 +64,14 @@ func (c *Checker) onCompleted(at protocols.Time, client protocols.NodeID, done p
 	if c.late++; wait > c.slowest.wait {
 		c.slowest = answer{client, at, wait}
 	}
+}
+
+// Deadline returns the time by which the oldest open request must be answered, or 0 if no request is open.
+func (c *Checker) Deadline() protocols.Time {
+	if len(c.invoked) == 0 {
+		return 0
+	}
+	return max(c.gst, slices.Min(slices.Collect(maps.Values(c.invoked)))).Add(c.bound)
 }
 
 // Violation describes the slowest of the late answers. It returns false if no answer was late.
