@@ -57,7 +57,7 @@ func (x *Replica) startRequestTimer(q *resentRequest) {
 	q.timerElem, q.relay = w.waitingRequests.PushBack(q), relayNone
 	if w.timer == 0 {
 		w.lateness = 0
-		x.armRequestTimer(x.requestTimeout() / ticksPerTimeout)
+		x.armRequestTimer(x.timeoutFor(q) / ticksPerTimeout)
 	}
 }
 
@@ -131,7 +131,7 @@ func (x *Replica) onRequestTimeout() {
 	}
 	x.timing.roundTripMeter.NoteRequest(len(q.request.Op))
 	x.timing.roundTripMeter.Measure()
-	now, timeout := x.env.Now(), x.requestTimeout()
+	now, timeout := x.env.Now(), x.timeoutFor(q)
 	waited, grace := now.Sub(q.waitingSince), x.gracePeriod(timeout)
 	overdue := min(waited, now.Sub(x.timing.progressAt)) - grace
 	if x.hasAbsentMember(x.unresponsive) {

@@ -42,6 +42,16 @@ func (x *Replica) requestTimeout() time.Duration {
 	return x.withBackoffAndQueueDelay(x.timing.baseRequestTimeout(), 4)
 }
 
+// timeoutFor returns timer_req for one request. For a starved request it does not adapt to the time between executions:
+// the pauses of a light load would prolong each of the many views that t Byzantine replicas lead.
+func (x *Replica) timeoutFor(q *resentRequest) time.Duration {
+	if !x.timing.progress.Starved(x.env.Now().Sub(q.receivedAt)) {
+		return x.requestTimeout()
+	}
+	network := max(x.opt.requestTimeout, minTimeoutRoundTrips*x.timing.roundTripMeter.Trip())
+	return min(x.requestTimeout(), x.withBackoffAndQueueDelay(network, 4))
+}
+
 // minTimeoutRoundTrips is the minimum of timer_req in measured round trips.
 const minTimeoutRoundTrips = 8
 
