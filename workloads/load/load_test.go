@@ -524,7 +524,7 @@ func TestAProcessThatSleptIsLate(t *testing.T) {
 	o.waits(0)
 	o.answer(protocols.Time(500*ms), protocols.Time(501*ms), 0, 0)
 	require.True(t, o.stalls(protocols.Time(501*ms)))
-	o.passed()
+	o.passed(1, 1)
 	require.False(t, o.stalls(protocols.Time(502*ms)))
 }
 

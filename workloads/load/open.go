@@ -119,7 +119,7 @@ func (o *Open) Wake(now protocols.Time) {
 
 func (o *Open) arrive(intended protocols.Time) {
 	if o.waiting.len() == 0 {
-		o.outage.passed()
+		o.outage.passed(o.idle.len(), len(o.slots))
 		if o.idle.len() > 0 && o.give(intended) {
 			return
 		}

@@ -34,8 +34,13 @@ func (o *outage) waits(now protocols.Time) {
 	}
 }
 
-// passed is told that no arrival waits any more.
-func (o *outage) passed() { o.waiting, o.until = false, 0 }
+// passed is called when no arrival waits. The aftermath of an outage ends only when half of the users are idle: when
+// the queue first empties, the cluster still holds a request of almost every user, so the next arrivals may wait again.
+func (o *outage) passed(idle, users int) {
+	if o.waiting = false; 2*idle >= users {
+		o.until = 0
+	}
+}
 
 // answer is told of an answer to a request that was sent at a time, and sent again so many times.
 // due is when this process has something to do by its own clock: if that has passed, it is late itself,

@@ -63,7 +63,7 @@ func (p *Planned) serve(now protocols.Time) {
 		p.outage.waits(now)
 		p.stats.MostWaiting = max(p.stats.MostWaiting, n)
 	} else {
-		p.outage.passed()
+		p.outage.passed(p.idle.len(), len(p.slots))
 	}
 	p.wakeAt(min(p.next, p.nextDeadline()))
 }

@@ -134,7 +134,7 @@ func (l *Replay) serve(client int) {
 		l.slots[client].stalled = l.env.Now() < l.outage.until
 	}
 	if l.count == 0 {
-		l.outage.passed()
+		l.outage.passed(len(l.slots)-l.stats.Open, len(l.slots))
 	}
 }
 

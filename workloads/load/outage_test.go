@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package load
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestAftermathLastsUntilTheBacklogHasDrained(t *testing.T) {
+	const second = protocols.Time(time.Second)
+	o := outage{usual: 10 * time.Millisecond}
+	o.waits(second)
+	o.answer(2*second, never, second, 0)
+	o.passed(1, 64)
+	require.True(t, o.stalls(3*second), "the queue is empty, but nearly all users wait")
+	require.False(t, o.stalls(13*second), "a pool that stays full is too small")
+	o.passed(32, 64)
+	require.False(t, o.stalls(3*second))
+}
