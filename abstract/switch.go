@@ -84,6 +84,7 @@ func (x *Replica) initInstance(proof []Abort) {
 
 // startInstance makes the proof's instance current. Its init history must already be installed.
 func (x *Replica) startInstance(proof []Abort) {
+	x.load.progress.ResetWaits()
 	after := x.kindOf(proof[0].Instance)
 	x.current.number, x.current.proof, x.current.stopped = proof[0].Next, proof, false
 	x.current.backupStreak = x.backupStreakFromProof(proof)

@@ -57,7 +57,7 @@ func TestRetryRetransmits(t *testing.T) {
 		{name: "at the timeout if the leader has crashed", answers: answers{1: stalled, 2: stalled, 3: stalled}, earliest: 500 * ms, latest: 500 * ms, to: all},
 		{name: "at the timeout if only the leader claims progress", answers: answers{0: held, 1: stalled, 2: stalled}, earliest: 500 * ms, latest: 500 * ms, to: all},
 		{name: "after three rounds if nobody answers", earliest: 2750 * ms, latest: 3500 * ms, to: all},
-		{name: "after eight times the bound if the queue moves", answers: answers{0: held, 1: moving}, earliest: 64 * time.Second, latest: 72 * time.Second, to: all},
+		{name: "after twice the bound if the queue moves", answers: answers{0: held, 1: moving}, earliest: 16 * time.Second, latest: 24 * time.Second, to: all},
 		{name: "after two rounds if nobody has the request", answers: answers{1: moving, 2: moving}, earliest: 1250 * ms, latest: 1500 * ms, to: all},
 		{name: "after one round in that case if strict", answers: answers{1: moving, 2: moving}, strict: true, earliest: 500 * ms, latest: 500 * ms, to: all},
 		{name: "later if the queue is full", answers: answers{1: stalled, 2: stalled}, full: true, earliest: 750 * ms, latest: time.Second, to: all},

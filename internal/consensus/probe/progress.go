@@ -91,6 +91,9 @@ func (p *Progress) Starved(waited time.Duration) bool {
 	return p.ClientMax > 0 && waited >= p.ClientMax && !p.waits.common(waited)
 }
 
+// ResetWaits discards the waits of the requests served so far, which do not describe the queue of a new instance.
+func (p *Progress) ResetWaits() { p.waits = waits{} }
+
 // Slow reports whether the leader is below the pace that Unfair demands. It needs no regular calls. An idle cluster is
 // slow too, so the caller has to know that a request has waited for at least the timeout.
 func (p *Progress) Slow(now protocols.Time, timeout time.Duration, batchMax int) bool {

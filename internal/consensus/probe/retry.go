@@ -119,8 +119,15 @@ func (r *Retry) Redirect(to protocols.NodeID) {
 	r.round(r.wait)
 }
 
-// Backdate notes that the request had already waited for d, in other instances, when Start was called.
-func (r *Retry) Backdate(d time.Duration) { r.invokedAt = r.began.Add(-d) }
+// Backdate notes that the request had already waited for d, in other instances, when Start was called. If d is
+// Config.Max or more, reports of progress do not put off its first retransmission.
+func (r *Retry) Backdate(d time.Duration) {
+	if r.invokedAt = r.began.Add(-d); d >= r.bound() {
+		r.Cancel()
+		r.wait, r.rounds = r.cfg.Timeout, 0
+		r.round(r.wait)
+	}
+}
 
 // Cancel stops the timer of a request that has no result yet.
 func (r *Retry) Cancel() {
@@ -309,17 +316,28 @@ func (r *Retry) deferred(now protocols.Time) bool {
 	if now.Sub(r.began) < minTrips*r.roundTrip() {
 		return true
 	}
-	limit := maxDeferral * r.bound()
-	if r.usual > 0 {
-		limit = min(max(margin*r.usual, r.bound()), limit)
-	}
 	if r.cfg.Reports && r.answers < r.cfg.Need && now.Sub(r.began) < min(margin*r.usual, maxUnderWay*r.bound()) {
 		return true
 	}
 	confirmed := r.held || sending
 	excused := confirmed || !r.cfg.Strict && !r.unconfirmed
 	r.unconfirmed = !confirmed
-	return r.cfg.Need > 0 && r.busy >= r.cfg.Need && excused && waited < limit
+	return r.cfg.Need > 0 && r.busy >= r.cfg.Need && excused && waited < r.deferralLimit()
+}
+
+// deferralLimit returns for how long reports of progress can put off a retransmission. A leader influences both the
+// reports and the usual latency, so the range is narrow.
+func (r *Retry) deferralLimit() time.Duration {
+	switch bound := r.bound(); {
+	case r.sent == r.began && r.began.Sub(r.invokedAt) >= bound:
+		return 0
+	case !r.cfg.Reports: // the client of a fast instance, whose next step is a costly abort
+		return maxDeferral * bound
+	case r.usual > 0 && margin*r.usual < bound:
+		return bound
+	default:
+		return 2 * bound
+	}
 }
 
 // OnBusy handles BUSY. It reports whether the client has to send the request, as it is, to that replica: one that should
