@@ -38,8 +38,8 @@
 // allow that. It also reports a stall once the request has waited for Config.Max, unless one in 16 of the last 128 served
 // requests waited at least a quarter as long (Progress.Starved). The client probes at that age, whatever its usual
 // latency. To hide an ignored request, a leader thus has to delay many others, or needs faulty clients that issue that
-// share of the requests. The client then still retransmits after Config.Max, or after four times its usual latency, but
-// at most eight times Config.Max. Peers of an older release never get these messages; their silence leads to plain
+// share of the requests. The client then still retransmits after at most twice Config.Max, or eight times in a fast
+// instance (Retry.deferralLimit). Peers of an older release never get these messages; their silence leads to plain
 // retransmissions.
 //
 // The size of a batch is no evidence: a leader can fill batches by waiting, and an overloaded leader sends small ones if

@@ -112,3 +112,26 @@ func TestStarvedDependsOnTheWaitsOfServedRequests(t *testing.T) {
 		})
 	}
 }
+
+func TestRetransmittedRequestsDoNotLengthenTheTimeout(t *testing.T) {
+	var p process
+	p.start(1)
+	r := p.retries[0]
+	for range 5 {
+		p.run(550*ms, true)
+		require.Greater(t, r.sent, r.began, "retransmitted")
+		r.Stop(true)
+		r.Start(0, 0, 0)
+	}
+}
+
+func TestOverdueRequestIsRetransmittedDespiteProgress(t *testing.T) {
+	for waited, retransmitted := range map[time.Duration]bool{time.Second: false, 8 * time.Second: true} {
+		var p process
+		p.start(1)
+		r := p.retries[0]
+		r.Backdate(waited)
+		p.run(time.Second, false)
+		require.Equal(t, retransmitted, r.sent > r.began, waited)
+	}
+}

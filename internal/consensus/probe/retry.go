@@ -142,7 +142,9 @@ func (r *Retry) Stop(measure bool) {
 	latency := r.env.Now().Sub(r.began)
 	r.trip.estimate = min(r.trip.estimate, latency)
 	if measure {
-		r.usual = (r.usual + latency) / 2
+		// Count from the last retransmission. A leader that orders only retransmitted requests would otherwise lengthen
+		// each timeout with the previous one.
+		r.usual = (r.usual + r.env.Now().Sub(r.sent)) / 2
 	}
 }
 
