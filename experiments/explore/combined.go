@@ -24,6 +24,8 @@ type odds struct {
 	attacks   []string
 	// faults is the probability of slow links, and also of a failover.
 	faults int
+	// mute is the probability that a replica is muted in place of that failover.
+	mute int
 	// length is the duration of the load.
 	length time.Duration
 }
@@ -31,7 +33,7 @@ type odds struct {
 var (
 	combinedOdds = odds{
 		readers: 40, twoFaults: 50, diskLoss: 40, reconfiguration: 30, edge: 50, gateways: 30, sharedChannel: 30,
-		timedClient: 30, byzantine: 70, faults: 40, length: 8 * time.Second,
+		timedClient: 30, byzantine: 70, faults: 40, mute: 50, length: 8 * time.Second,
 		attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
 	readersOdds = odds{
@@ -106,7 +108,11 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 		f.slowLinks()
 	}
 	if d.percent(o.faults) && !s.Volatile() && (spare > 0 || sp.entry.FaultModel != protocols.CrossFault) {
-		f.lateFailover()
+		if d.percent(o.mute) {
+			f.mute()
+		} else {
+			f.lateFailover()
+		}
 	}
 	f.sort()
 	return sp.schedule(seed, st, s)
@@ -145,6 +151,15 @@ func (f *faultDraw) slowLinks() {
 			For: strict.Duration(f.horizon), Delay: f.during(time.Millisecond, 200*time.Millisecond),
 		})
 	}
+}
+
+// mute drops the messages of one of the first replicas for longer than a view change takes. The replica still receives
+// proposals, so it may execute requests that it later has to roll back.
+func (f *faultDraw) mute() {
+	at := f.during(0, f.horizon/2)
+	f.s.Faults = append(f.s.Faults, scenario.Fault{
+		Kind: "isolate", OneWay: true, Nodes: nodes([]int{f.IntN(f.s.F + 1)}), At: at, For: strict.Duration(f.horizon) - at,
+	})
 }
 
 // lateFailover crashes the leader, so that a view change has to preserve what the earlier faults have left.

@@ -30,6 +30,9 @@ func (sp *Space) collude(s *scenario.Scenario, attack string, d draw) []int {
 		if !d.oneIn(4) {
 			set["probes"] = oneOf(d, "held", "held", "random")
 		}
+		if d.oneIn(4) { // the victims cannot compare their waits with those of neighbours
+			s.ClientHosts = s.Clients
+		}
 	case stealth.Omit:
 		tag := oneOf(d, s.MessageTypes(sp.entry)...).Tag
 		if s.Gossip != nil && !d.oneIn(4) { // the layer that serves readers
