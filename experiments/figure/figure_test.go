@@ -238,7 +238,7 @@ func TestPDFDatesFollowSourceDateEpoch(t *testing.T) {
 	r, err := Render(samples()[0], style, nil, "pdf")
 	require.NoError(t, err)
 	require.Contains(t, string(r.Files["pdf"]), "/CreationDate (D:20231114221320")
-	require.NotContains(t, string(r.Files["pdf"]), "/CreationDate (D:2026")
+	require.Equal(t, 1, strings.Count(string(r.Files["pdf"]), "/CreationDate"))
 	require.Greater(t, len(r.Files["pdf"]), 50_000, "fonts are embedded")
 }
 

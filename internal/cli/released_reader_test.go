@@ -67,6 +67,7 @@ func newReader(t *testing.T) *reader {
 	return &reader{T: t, dir: dir, programs: filepath.Dir(binary(t)), values: map[string]string{
 		"/mnt/usb/edge-$(date +%F)":               "edge-2027-01-31",
 		"replica-0,replica-1,replica-2,replica-3": "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4", // like other hosts
+		"HOST1,HOST2,HOST3,HOST4":                 "192.168.0.1,192.168.0.2,192.168.0.3,192.168.0.4",
 		"/run/camera.jpg":                         "camera.jpg",
 		"--key admin.key":                         "--key shop/keys/administrator-0.key",
 	}}
@@ -131,7 +132,7 @@ var (
 // localize fills in placeholders, and moves every address to a free loopback port.
 func (r *reader) localize(line string) string {
 	line = listenFlag.ReplaceAllString(line, "")
-	if strings.HasPrefix(line, "edgebftd --join") {
+	if strings.Contains(line, " --join ") {
 		line += " --listen " + r.freeHost()
 	} else if strings.HasPrefix(line, "edgebft ") {
 		flags := parseLine(r.T, line).Flags()

@@ -110,8 +110,9 @@ func clusterSteps() []releasedStep {
 			r.sh(r.proposer)
 			r.discardEdge()
 		}},
-		{match: `^edgebftd --join`, server: true, after: func(r *reader, _ *shellJob) {
-			testenv.Eventually(r, "the leaf runs", func() bool { return r.exists("edge/followers/leaf-depot/status.json") })
+		{match: ` --join `, server: true, after: func(r *reader, j *shellJob) {
+			data := strings.TrimSuffix(words(j.line)[2], ".leaf")
+			testenv.Eventually(r, "the leaf runs", func() bool { return r.exists(data + "/status.json") })
 		}},
 		{match: `follower add edge relay-0`, before: func(r *reader) { r.stopServers(); r.discardEdge() }},
 		{match: `relay-3 --readmit`, before: runs("edgebft cluster follower add edge relay-2 relay-3")},
@@ -154,6 +155,7 @@ func marketSteps() []releasedStep {
 			writeEntries(r.T, r.dir)
 		}},
 		{match: `member replace edgebft-cluster`, proposes: true},
+		{match: `cluster upgrade edgebft-cluster --rules`, proposes: true},
 		{match: `cluster upgrade --rules`, proposes: true, after: func(r *reader, j *shellJob) {
 			const approve = "edgebft cluster admin approve edgebft-cluster/proposal.yaml --key shop/keys/administrator-"
 			runs(approve+"0.key", approve+"1.key")(r)
@@ -165,6 +167,7 @@ func marketSteps() []releasedStep {
 
 		{match: `portal device.*--reading-price`, server: true, prints: printedID, names: "DEVICE"},
 		{match: `portal device`, server: true, prints: printedID, names: exampleDevice},
+		{match: `portal key replace`, before: func(r *reader) { r.do("edgebft portal demo shop"); r.useStoppedPlug() }},
 		{match: `buy (access|list)`, server: true, prints: `password`, after: func(r *reader, _ *shellJob) {
 			testenv.Eventually(r, "a reading is saved", func() bool {
 				text, _ := os.ReadFile(r.path("power.csv"))
@@ -178,6 +181,10 @@ func marketSteps() []releasedStep {
 		{match: `channel pay`, prints: `(^\d{4}-.*\n){2}`},
 		{match: `channel close`, after: func(r *reader, _ *shellJob) { r.awaitResponse("/v1/accounts/13", `"balance":"49996"`) }},
 
+		{match: `service post.*--district`, prints: printedID, names: exampleService},
+		{match: `service post --key`, after: func(r *reader, j *shellJob) { r.expectVerdict(j, "pass|fail") }},
+		{match: `service watch`, more: " --count 2"},
+		{match: `service end`, after: (*reader).hireProvidersCamera},
 		{match: `service post.*--resolution`, before: (*reader).useGardenCamera, after: func(r *reader, j *shellJob) {
 			r.post = j
 			r.expectVerdict(j, "pass|fail") // a busy host can miss the documented delay
@@ -185,6 +192,8 @@ func marketSteps() []releasedStep {
 		{match: `service post`, before: (*reader).useStoppedPlug, after: func(r *reader, j *shellJob) { r.post = j }},
 		{match: `provide.*--frames`, server: true, before: (*reader).startCamera, after: (*reader).awaitOffer},
 		{match: `provide.*--from`, server: true, before: (*reader).startHomeBroker, after: (*reader).awaitOffer},
+		{match: `portal provide`, server: true, after: (*reader).awaitOffer},
+		{match: `portal verify --key shop`, server: true, more: " --state hired.json", prints: `verifying`},
 		{match: `portal verify`, server: true, prints: `verifying`},
 		{match: `portal audit`, server: true, after: func(r *reader, _ *shellJob) {
 			// The documented service has its first verdict after two hours, so a short copy shows the payment.
@@ -273,6 +282,18 @@ func (r *reader) useGardenCamera() {
 	})
 	r.values[exampleDevice] = fmt.Sprintf("%x", camera.ID())
 	r.awaitResponse("/v1/devices/"+r.values[exampleDevice], `"checkedIn":true`)
+}
+
+// hireProvidersCamera registers a camera of the provider, and posts a service in its district.
+func (r *reader) hireProvidersCamera(*shellJob) {
+	runs("edgebft portal key new optics.key", // later lines assume that the demo's maker has one model
+		"edgebft portal account open optics.key --key shop/keys/registrar.key --role maker --organisation 70 --tokens 500",
+		"edgebft portal maker model C720 --key optics.key --class camera",
+		"edgebft portal key new hired.key",
+		"edgebft portal maker certify hired.key hired.cert --key optics.key --model C720")(r)
+	r.interrupt(r.do("edgebft portal device hired.key --certificate hired.cert --owner shop/keys/provider.key --lat 48 --lon 11"))
+	r.post = r.do("edgebft portal service post --key shop/keys/bob.key --price 12 --fee 3 --stake 100 --epoch 1m " +
+		"--resolution 720 --delay 1s --district 47,10,49,12")
 }
 
 func (r *reader) useStoppedPlug() {

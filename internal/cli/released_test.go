@@ -40,15 +40,15 @@ var (
 // testedInPlace maps released pages to current pages that have their own test, because they need source edits or a
 // prepared ledger. The current page must still contain every released line.
 var testedInPlace = map[string]string{
-	"bft-tutorial.md": "research/bft-tutorial.md",
-	"portal-api.md":   "reference/http-api.md",
-	"http-api.md":     "reference/http-api.md",
+	"bft-tutorial.md":      "research/bft-tutorial.md",
+	"instance-tutorial.md": "research/instance-tutorial.md",
+	"application-bugs.md":  "operations/application-bugs.md",
+	"portal-api.md":        "reference/http-api.md",
+	"http-api.md":          "reference/http-api.md",
 }
 
 func releasedPages(t *testing.T) (pages []releasedPage) {
-	_, list, _ := strings.Cut(readPage(t, "../COMPATIBILITY.md"), "Released revisions:")
-	list, _, _ = strings.Cut(list, "\n")
-	for _, revision := range regexp.MustCompile(`\w+`).FindAllString(list, -1) {
+	for _, revision := range testenv.Releases(t) {
 		data, err := os.ReadFile("../../test/golden/testdata/" + revision + "/interface/documents.txt")
 		require.NoError(t, err, "run test/golden/make.sh for this release")
 		text := strings.ReplaceAll("\n"+string(data), "go run ./cmd/edgebft ", "edgebft ")
@@ -100,6 +100,7 @@ func TestReleasedCommandsParse(t *testing.T) {
 
 // TestReleasedExperiments runs the released commands that need no cluster, unless the current documents have them too.
 func TestReleasedExperiments(t *testing.T) {
+	testenv.Long(t)
 	releasedCampaign(t)
 	seen := map[string]bool{}
 	for _, call := range examples(t) {
@@ -107,7 +108,9 @@ func TestReleasedExperiments(t *testing.T) {
 	}
 	var calls []string
 	for _, p := range releasedPages(t) {
-		mentions := slices.DeleteFunc(p.mentions, func(s string) bool { return !completeMention.MatchString(s) })
+		mentions := slices.DeleteFunc(p.mentions, func(s string) bool {
+			return !completeMention.MatchString(s) || strings.Contains(s, "sweep status") // it needs earlier results
+		})
 		for _, line := range append(p.lines, mentions...) {
 			key := strings.Join(words(line), " ")
 			if strings.HasPrefix(line, "edgebft ") && !sequenceLine.MatchString(line) && !seen[key] {
@@ -120,13 +123,18 @@ func TestReleasedExperiments(t *testing.T) {
 }
 
 // TestReleasedSequences follows each released page on new clusters and ledgers. With -v, it logs every line as it ran.
+// Only the long tier follows the releases before the last one.
 func TestReleasedSequences(t *testing.T) {
 	releasedCampaign(t)
 	var pages sync.WaitGroup
 	defer pages.Wait()
 	slots := make(chan struct{}, 3)
 	seen := map[string]bool{"": true}
+	last := testenv.LastRelease(t)
 	for _, p := range releasedPages(t) {
+		if !testenv.IsLong() && !strings.HasPrefix(p.name, last) {
+			continue
+		}
 		lines := slices.DeleteFunc(p.lines, func(s string) bool { return !sequenceLine.MatchString(s) })
 		text := strings.Join(lines, "\n")
 		if seen[text] || testedInPlace[filepath.Base(p.name)] != "" {

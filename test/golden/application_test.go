@@ -3,6 +3,7 @@
 package golden
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -26,6 +27,8 @@ func TestApplication(t *testing.T) {
 		var want struct {
 			Finished   []exchange
 			Unfinished exchange
+			// Key padding-N has the value N, with leading zeros. These keys make the state large.
+			Padding struct{ Keys, Width int }
 		}
 		readJSON(t, strings.TrimSuffix(archive, ".tar.zst")+".json", &want)
 		dir := filepath.Join(unpack(t, archive), "application")
@@ -33,6 +36,7 @@ func TestApplication(t *testing.T) {
 		// The working directory selects this module, although the files are outside it.
 		execute(t, "go", append([]string{"build", "-ldflags=-w", "-o", store}, glob(t, dir, "*.go")...)...)
 		move(t, cluster)
+		execute(t, store, "cluster", "cert", "authority", cluster) // the recorded CA may have expired
 		execute(t, store, "cluster", "cert", "renew", cluster)
 		t.Cleanup(func() { execute(t, store, "cluster", "down", cluster) })
 		execute(t, store, "cluster", "up", cluster, "--wait", patience.String())
@@ -49,6 +53,10 @@ func TestApplication(t *testing.T) {
 		for name, value := range values {
 			got := invoke(t, url, "new-"+name, "append "+name+" new")
 			require.Equal(t, gatewayResponse{http.StatusOK, value + "new", false}, got)
+		}
+		for i := 1; i <= want.Padding.Keys; i++ {
+			key := fmt.Sprint("padding-", i)
+			require.Equal(t, fmt.Sprintf("ok %0*d", want.Padding.Width, i), invoke(t, url, "get-"+key, "get "+key).body, key)
 		}
 		for _, file := range glob(t, cluster, "replica-*/log") {
 			text, err := os.ReadFile(file)

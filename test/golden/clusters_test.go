@@ -71,6 +71,10 @@ func goOn(t *testing.T, archive string, want recorded) {
 	require.Equal(t, want.Protocol, c.Resolved().Protocol)
 	require.Equal(t, want.Application, c.Resolved().Workload.App)
 	require.Equal(t, want.Epoch, c.Record().Epoch)
+	if edge := strings.HasSuffix(archive, "-edge.tar.zst"); edge || strings.HasSuffix(archive, "-v5.tar.zst") {
+		require.GreaterOrEqual(t, int(c.Record().Version), 5)
+		require.Equal(t, edge, c.Resolved().Options.Values["edge"] == 1)
+	}
 	requireStoredOptions(t, c)
 	if want.Epoch > 0 {
 		lockPorts(t, c)
@@ -91,15 +95,6 @@ func goOn(t *testing.T, archive string, want recorded) {
 	_, again := ask(t, c, height)
 	whole(t, c)
 	require.Equal(t, state.root(height), again.root(height), "the state at height %d is another one after a restart", height)
-}
-
-// renewCertificates renews the certificates that are due, as an operator would: they expire a year after the release.
-func renewCertificates(t *testing.T, c *deploy.Cluster) {
-	certificates, err := c.Certificates(t.Context(), time.Now(), deploy.Lifetimes{})
-	require.NoError(t, err)
-	if certificates.Due() > 0 {
-		require.NoError(t, certificates.Renew(false))
-	}
 }
 
 // requireStoredOptions checks that a cluster runs with the options in its scenario file and no others: a value that a

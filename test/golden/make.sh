@@ -2,8 +2,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Writes the golden files of a revision: test/golden/make.sh PROGRAMS OUT [NAME...]
 # PROGRAMS is the directory with edgebft and edgebftd of that revision, and OUT a directory named after the revision.
-# NAME is a cluster, application, demo, upgrade, results, market, suites, interface or documents; the default is all.
-# The script needs go, curl, jq, GNU tar, zstd and a few minutes.
+# NAME is a cluster, application, demo, upgrade, results, market, calibration, suites, interface or documents.
+# The default is all. The script needs go, curl, jq, GNU tar, zstd and a few minutes.
 set -euo pipefail
 [ $# -ge 2 ] || { sed -n '3,6s/^# //p' "$0" >&2; exit 2; }
 repository=$(cd "$(dirname "$0")/../.." && pwd)
@@ -99,6 +99,7 @@ follow() { # height
 # make writes one cluster. Its history is a list of events, separated by commas:
 #   load          a load of the given duration
 #   replace, add  a membership change
+#   upgrade       a raise to the newest cluster version, which is also a membership change
 #   followers     the enrolment of a relay and a leaf, which is also a membership change
 #   backup        a backup, which is kept in backups/
 #   kill          a view change, and kill -9 of all replicas at the end
@@ -131,6 +132,7 @@ make() { # name, protocol, application, duration of the load, events, settings..
 		load) load "$duration" ;;
 		replace) edgebft cluster member replace cluster 1 --hosts "127.0.0.1:$((port + 8))" --quiet >/dev/null ;;
 		add) edgebft cluster member add cluster --hosts "127.0.0.1:$((port + 8))" --quiet >/dev/null ;;
+		upgrade) edgebft cluster upgrade cluster --quiet >/dev/null ;;
 		followers)
 			edgebft cluster follower add cluster relay-0 --address "127.0.0.1:$((port + 8))" --quiet >/dev/null
 			edgebft cluster follower add cluster leaf-0 --quiet >/dev/null
@@ -180,7 +182,17 @@ clusters() {
 	make chain chain kv 1s load,backup checkpoint=4 snapshot_every=150
 	make quorum quorum kv 1s load checkpoint=4 snapshot_every=150
 	make simplex simplex kv 200ms load checkpoint=4 snapshot_every=16 workload.think=20ms
-	make followers pbft w3 100ms load,followers,load port=11450 checkpoint=1 block=1 workload.think=20ms
+	make followers pbft w3 100ms load,upgrade,followers,load port=11450 checkpoint=1 block=1 workload.think=20ms
+	make quorum-v5 quorum kv 500ms load,upgrade,load port=11460 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make quorum-edge quorum kv 500ms load,upgrade,load port=11470 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make chain-v5 chain kv 500ms load,upgrade,load port=11480 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make chain-edge chain kv 500ms load,upgrade,load port=11490 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make rbft-v5 rbft kv 500ms load,upgrade,load port=11500 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make rbft-edge rbft kv 500ms load,upgrade,load port=11510 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make xpaxos-v5 xpaxos kv 500ms load,upgrade,load port=11520 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make xpaxos-edge xpaxos kv 500ms load,upgrade,load,backup port=11530 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
+	make pbft-v5 pbft kv 500ms load,upgrade,load port=11540 checkpoint=4 snapshot_every=32 workload.think=20ms
+	make pbft-edge pbft kv 500ms load,upgrade,load port=11550 checkpoint=4 snapshot_every=32 workload.think=20ms edge=true
 
 	make w1-young '[chain,backup]' w1 2s load checkpoint=1 topology=t1-site
 	make w3-young pbft w3 2s load checkpoint=1 topology=t1-site
@@ -195,25 +207,29 @@ invoke() { # idempotency key, operation, expected HTTP status
 }
 
 # application writes the source of a generated application, and its cluster with the key store of a gateway. The gateway
-# is killed while its last operation is unfinished.
+# is killed while its last operation is unfinished. Padding takes the state above 1 MiB, so that the logs hold a background
+# snapshot with the requests that followed it.
 application() {
-	local store=./store-program cluster=application/cluster i
+	local store=./store-program cluster=application/cluster padding=72 width=16000 i
 	mkdir -p source application "$out/application"
 	git -C "$repository" archive "$(basename "$out")" | tar -x -C source
 	edgebft new application store module --edgebft source >/dev/null
-	go -C module build -o "../$store" .
+	go -C source build -ldflags=-w -o "../$store" "$work"/module/{main,load,store}.go
 	cp module/{main,load,store}.go application/
 	$store cluster up $cluster --protocol xpaxos --workload store --clients 2 --set client_hosts=1 \
 		--set options.checkpoint=4 --set options.snapshot_every=8 >/dev/null
 	serve $store gateway $cluster/clients-0 --timeout 3s --log error
-	for i in $(seq 22); do invoke "order-$i" "append key-$((i % 3)) $i," 200; done >finished.json
+	for i in $(seq $padding); do invoke "padding-$i" "put padding-$i $(printf "%0${width}d" "$i")" 200; done >/dev/null
+	for i in $(seq 46); do invoke "order-$i" "append key-$((i % 3)) $i," 200; done >finished.json
 	for i in 0 1 2; do $store cluster fault pause $i $cluster >/dev/null; done
-	invoke order-23 "append unfinished once" 504 >unfinished.json
+	invoke order-47 "append unfinished once" 504 >unfinished.json
 	kill -KILL "$pid"
 	wait "$pid" 2>/dev/null || :
 	for i in 0 1 2; do $store cluster fault resume $i $cluster >/dev/null; done
 	$store cluster down $cluster >/dev/null
-	jq -s '{finished: .[:-1], unfinished: (last | del(.result))}' finished.json unfinished.json >"$out/application/store.json"
+	grep -q edgebftX1 $cluster/replica-*/data/log/journal/*.body || { echo "no log has a background snapshot" >&2; return 1; }
+	jq -s --argjson keys $padding --argjson width $width \
+		'{finished: .[:-1], unfinished: (last | del(.result)), padding: {$keys, $width}}' finished.json unfinished.json >"$out/application/store.json"
 	publish $cluster
 	pack application "$out/application/store.tar.zst"
 }
@@ -231,7 +247,7 @@ demo() {
 	local meter camera auditor service paid unused path
 	mkdir -p "$out/portal"
 	serve edgebft portal demo demo
-	await holds /v1/devices '.items | length == 11 and all(.checkedIn)'
+	await holds /v1/devices '.items | length >= 11 and all(.checkedIn)'
 	meter=$(device "Grid meter")
 	camera=$(device "Garden camera")
 	await holds "/v1/devices/$meter/offer" .price
@@ -358,6 +374,15 @@ market() {
 	pack store "$out/results/market.tar.zst"
 }
 
+# calibration writes a profile of this machine, and the throughput of a simulation with it. The machine need not be idle.
+calibration() {
+	mkdir -p "$out/calibration"
+	edgebft calibrate --real --rounds 3 --force --quiet --out profile.yaml >/dev/null
+	edgebft sim --protocol pbft --clients 1 --duration 2s --set costs=profile.yaml --json --quiet |
+		jq '{throughput_tps}' >"$out/calibration/sim.json"
+	install -m 644 profile.yaml "$out/calibration/"
+}
+
 # suites packs the suites that come with the program and the cells that each has, with every default written out.
 suites() {
 	local s
@@ -417,11 +442,11 @@ documents() {
 
 if [ $# -eq 0 ]; then
 	clusters
-	set -- application demo upgrade results market suites interface documents
+	set -- application demo upgrade results market calibration suites interface documents
 fi
 for name in "$@"; do
 	case $name in
-	application | demo | upgrade | results | market | suites | interface | documents) "$name" ;;
+	application | demo | upgrade | results | market | calibration | suites | interface | documents) "$name" ;;
 	*)
 		line=$(declare -f clusters | grep -E "^ *make $name ") || { echo "there is no cluster $name" >&2; exit 2; }
 		eval "${line%;}"

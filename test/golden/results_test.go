@@ -3,6 +3,7 @@
 package golden
 
 import (
+	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/suite"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
@@ -76,17 +78,21 @@ func TestMarketplaceResults(t *testing.T) {
 		require.NoError(t, err)
 		require.NotContains(t, string(page), "not run yet")
 		due := edgebft(t, dir, "sweep", "market-suite.yaml", "--dry-run", "--json")
-		require.Equal(t, len(index), strings.Count(due, "recorded with model version 1"))
+		require.Equal(t, len(index), strings.Count(due, "recorded with model version "+recordedModel(index)))
 	})
 }
 
-// TestResumeWithNewModel resumes a sweep of model version 1 in two parts. Both versions stay usable and apart.
+// recordedModel returns the model version of a store's index. Version 1 has no such column.
+func recordedModel(index []map[string]string) string { return cmp.Or(index[0]["model_version"], "1") }
+
+// TestResumeWithNewModel resumes a sweep of an earlier model in two parts. Both versions stay usable and apart.
 func TestResumeWithNewModel(t *testing.T) {
 	each(t, "results/store.tar.zst", func(t *testing.T, archive string) {
 		t.Parallel()
 		dir := filepath.Join(unpack(t, archive), "store")
 		store := filepath.Join(dir, "results", "tiny")
-		old := filepath.Join(store, "model-1")
+		was, is := recordedModel(tables(t, store)[filepath.Join(store, "index.csv")]), fmt.Sprint(scenario.ModelVersion)
+		old := filepath.Join(store, "model-"+was)
 		before := map[string][]map[string]string{}
 		for path, rows := range tables(t, store) {
 			before[strings.Replace(path, store, old, 1)] = rows
@@ -95,12 +101,12 @@ func TestResumeWithNewModel(t *testing.T) {
 			ran, log := resume(t, dir, "tiny-suite.yaml", "--where", where)
 			require.Equal(t, 2, ran)
 			require.Contains(t, log, "2 cells need a rerun for that reason, and 0 are new")
-			require.Contains(t, log, "4 cells of model version 1 are kept")
+			require.Contains(t, log, "4 cells of model version "+was+" are kept")
 			index := tables(t, store)[filepath.Join(store, "index.csv")]
-			require.Equal(t, slices.Repeat([]string{"2;"}, 2*(i+1)), project(index, []string{"model_version"}))
+			require.Equal(t, slices.Repeat([]string{is + ";"}, 2*(i+1)), project(index, []string{"model_version"}))
 		}
 		requireSameTables(t, before, tables(t, old))
-		for path, caption := range map[string]string{old: "Model version 1.", store: "Model version 2."} {
+		for path, caption := range map[string]string{old: "Model version " + was + ".", store: "Model version " + is + "."} {
 			edgebft(t, dir, "sweep", "index", path)
 			edgebft(t, dir, "plot", path, "--format", "svg")
 			edgebft(t, dir, "report", path)
@@ -109,7 +115,7 @@ func TestResumeWithNewModel(t *testing.T) {
 			require.Contains(t, string(page), caption)
 		}
 		requireSameTables(t, before, tables(t, old))
-		require.Contains(t, edgebft(t, dir, "compare", old, store), "A has model version 1 and B has model version 2")
+		require.Contains(t, edgebft(t, dir, "compare", old, store), "A has model version "+was+" and B has model version "+is)
 	})
 }
 
@@ -218,6 +224,7 @@ func derivedKeys(t *testing.T, file string) map[string]bool {
 	require.NoError(t, err)
 	keys := make(map[string]bool)
 	for i, c := range cells {
+		keys[fmt.Sprintf(".cells[%d].model_version", i)] = true
 		prefix := fmt.Sprintf(".cells[%d].scenario.", i)
 		for key := range c.Scenario.Derived() {
 			keys[prefix+key] = true

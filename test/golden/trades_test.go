@@ -88,10 +88,15 @@ type serviceRecord struct {
 func (p demoPortal) claimChannel(id string, promised uint64) {
 	var r client.ChannelRecord
 	p.get("/v1/channels/"+id, &r)
-	payer, payee := p.balance(r.Payer), p.balance(r.Payee)
-	edgebft(p.t, p.dir, "portal", "channel", "claim", id, "--key", "keys/grid-meter.key", "--portal", p.url)
+	account, key := r.Payee, "keys/grid-meter.key"
+	if r.Owner != 0 { // from rules 6, a channel pays the device's owner
+		account, key = r.Owner, "keys/garage.key"
+	}
+	payer, payee := p.balance(r.Payer), p.balance(account)
+	edgebft(p.t, p.dir, "portal", "channel", "claim", id, "--key", key, "--promises", "keys/grid-meter.promises",
+		"--portal", p.url)
 	require.Equal(p.t, payer+r.Deposit-promised, p.balance(r.Payer))
-	require.Equal(p.t, payee+promised, p.balance(r.Payee))
+	require.Equal(p.t, payee+promised, p.balance(account))
 }
 
 // reportFirstEpoch passes a service's first epoch, which pays the provider and the auditor and refunds the rest.

@@ -22,6 +22,7 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
 	each(t, "portal/upgrade.json", func(t *testing.T, file string) {
+		t.Parallel()
 		var open struct {
 			Auction, Channel string
 			Promised         uint64
@@ -29,24 +30,20 @@ func TestRaisedDemoSettlesItsTrades(t *testing.T) {
 		}
 		readJSON(t, file, &open)
 		dir, c := openDemo(t, strings.TrimSuffix(file, ".json")+".tar.zst")
+		redatePromises(t, dir+"/keys/grid-meter.promises")
 		program, newest := testenv.Program(t, "edgebft"), fmt.Sprint(market.MaxRules())
-
-		// The channel has been idle for over a day, so its device claims it as soon as the demo runs.
-		url, stop := serve(t, program, "portal", "serve", c.Dir, "--no-clock", "--mqtt=", "--log=warn")
+		url, stop := serve(t, program, "portal", "demo", dir, "--rules", newest)
 		p := demoPortal{t, dir, url}
+		var ledger struct{ Params map[string]string }
+		p.await("/v1/params", &ledger, func() bool { return ledger.Params[market.RulesVersion.String()] == newest })
+
 		var channel client.ChannelRecord
 		p.get("/v1/channels/"+open.Channel, &channel)
 		require.Equal(t, "open", channel.State)
 		bob := p.balance(channel.Payer)
-		stop()
-
-		url, stop = serve(t, program, "portal", "demo", dir, "--rules", newest)
-		p = demoPortal{t, dir, url}
-		var ledger struct{ Params map[string]string }
-		p.await("/v1/params", &ledger, func() bool { return ledger.Params[market.RulesVersion.String()] == newest })
-
 		start(t, exec.Command(program, "portal", "buy", "auction", "--bids", dir+"/edgebft-bids.json",
 			"--key", dir+"/keys/bob.key", "--portal", url))
+		edgebft(t, dir, "portal", "channel", "close", open.Channel, "--key", "keys/bob.key", "--portal", url)
 		p.await("/v1/channels/"+open.Channel, &channel, func() bool { return channel.State == "closed" })
 		require.Equal(t, open.Promised, channel.Paid)
 

@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package testenv
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Releases returns the revisions that COMPATIBILITY.md lists, the oldest first.
+func Releases(t testing.TB) []string {
+	t.Helper()
+	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "COMPATIBILITY.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	line := regexp.MustCompile(`Released revisions:.*`).FindString(string(page))
+	revisions := regexp.MustCompile(`[0-9a-f]{7,}`).FindAllString(line, -1)
+	if len(revisions) == 0 {
+		t.Fatal("COMPATIBILITY.md lists no released revisions")
+	}
+	return revisions
+}
+
+// LastRelease returns the newest released revision.
+func LastRelease(t testing.TB) string {
+	t.Helper()
+	revisions := Releases(t)
+	return revisions[len(revisions)-1]
+}
+
+// ReleasedPrograms builds edgebft and edgebftd of a revision from the Git history, and returns their directory.
+func ReleasedPrograms(t testing.TB, revision string) string {
+	t.Helper()
+	source, programs := t.TempDir(), t.TempDir()
+	output(t, "git", "clone", "--shared", "--no-checkout", moduleRoot(t), source)
+	output(t, "git", "-C", source, "checkout", revision)
+	output(t, "go", "-C", source, "build", "-ldflags=-w", "-o", programs, "./cmd/edgebft", "./cmd/edgebftd")
+	return programs
+}
+
+func moduleRoot(t testing.TB) string { return filepath.Dir(output(t, "go", "env", "GOMOD")) }
+
+func output(t testing.TB, program string, args ...string) string {
+	t.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command(program, args...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v: %s", cmd, err, stderr.String())
+	}
+	return strings.TrimSpace(string(out))
+}

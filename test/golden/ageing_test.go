@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package golden
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// The recordings age. These functions prepare an unpacked copy, so that a test has the same result on every date.
+
+// renewCertificates replaces the CA and renews the certificates if they are due, as an operator would.
+func renewCertificates(t *testing.T, c *deploy.Cluster) {
+	read := func() *deploy.Certificates {
+		certificates, err := c.Certificates(t.Context(), time.Now(), deploy.Lifetimes{})
+		require.NoError(t, err)
+		return certificates
+	}
+	if certificates := read(); certificates.Authorities[0].Due != "" {
+		_, err := certificates.AddAuthority()
+		require.NoError(t, err)
+	}
+	if certificates := read(); certificates.Due() > 0 {
+		require.NoError(t, certificates.Renew(false))
+	}
+}
+
+// redatePromises sets the time of each channel's last sale to now, in a promise file of version 1. The device would
+// otherwise claim its channels at startup once the recording is a day old. The signed promises do not change.
+func redatePromises(t *testing.T, path string) {
+	const (
+		slotSize   = 128
+		timeAt     = market.PromiseSize + 8 // after the number of readings
+		checksumAt = timeAt + 8 + 8         // after the last reading
+	)
+	data, err := os.ReadFile(path)
+	require.NoError(t, err)
+	redated := 0
+	for at := slotSize; at+slotSize <= len(data); at += slotSize {
+		slot := data[at:]
+		if crc32.ChecksumIEEE(slot[:checksumAt]) == binary.BigEndian.Uint32(slot[checksumAt:]) {
+			binary.BigEndian.PutUint64(slot[timeAt:], uint64(time.Now().UnixMilli()))
+			binary.BigEndian.PutUint32(slot[checksumAt:], crc32.ChecksumIEEE(slot[:checksumAt]))
+			redated++
+		}
+	}
+	require.Positive(t, redated, "%s has no promise", path)
+	require.NoError(t, os.WriteFile(path, data, 0o600))
+}

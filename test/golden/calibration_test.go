@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package golden
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestCalibration simulates with a profile that a release measured. The profile's costs determine the throughput of one
+// client on a LAN, so it stays close to the release's result while protocols and the network model change.
+func TestCalibration(t *testing.T) {
+	each(t, "calibration/sim.json", func(t *testing.T, file string) {
+		var want, got struct {
+			Throughput float64 `json:"throughput_tps"`
+		}
+		readJSON(t, file, &want)
+		out := edgebft(t, filepath.Dir(file), "sim", "--protocol", "pbft", "--clients", "1", "--duration", "2s",
+			"--set", "costs=profile.yaml", "--json")
+		require.NoError(t, json.Unmarshal([]byte(out), &got))
+		require.InEpsilon(t, want.Throughput, got.Throughput, 0.05)
+	})
+}
