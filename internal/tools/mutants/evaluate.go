@@ -81,7 +81,7 @@ func evaluate(ctx context.Context, w io.Writer, o options, mutants []*mutant) ([
 
 // try runs the tests that reach a mutant, and then schedules that reach it.
 func (e *evaluator) try(id string, m *mutant) (result, error) {
-	r := result{mutant: m}
+	r := result{mutant: m, foreignTests: cmp.Or(e.testPackage, m.dir) != m.dir}
 	jobs, err := e.testJobs[cmp.Or(e.testPackage, m.dir)]()
 	if err == nil {
 		err = e.tryJobs(&r, id, jobs, len(jobs))
@@ -142,7 +142,8 @@ func (e *evaluator) limited(j *job, cpu time.Duration, variable string) *exec.Cm
 	script := fmt.Sprintf(`ulimit -t %d; ulimit -d %d; exec "$@"`, int(cpu.Seconds()), 4<<20)
 	cmd := exec.CommandContext(e.ctx, "sh", append([]string{"-c", script, "sh"}, j.command...)...)
 	cmd.Dir = filepath.Join(e.root, j.dir)
-	cmd.Env = append(os.Environ(), variable, "GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true", "EDGEBFT_TEST_ALL=", "TMPDIR="+e.work)
+	cmd.Env = append(os.Environ(), variable, "GOMAXPROCS=1", "GOGC=400", "RAPID_SEED=1", "RAPID_NOFAILFILE=true",
+		"EDGEBFT_TEST_ALL=", "EDGEBFT_TEST_LONG=", "TMPDIR="+e.work)
 	return cmd
 }
 

@@ -8,7 +8,8 @@
 // environment variable activates one of them. A first run of each test, without a mutant, records which mutants would
 // have changed a decision in it. Only those tests are repeated for a mutant.
 //
-// The command exits with code 1 if a mutant survives that is not explained in testdata/survivors.txt of its package.
+// Each package lists its known survivors in testdata/survivors.txt. The command exits with code 1 if a survivor is new,
+// or if a known survivor is killed or no longer exists.
 package main
 
 import (

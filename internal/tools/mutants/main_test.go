@@ -26,7 +26,7 @@ func TestRunReportsEachMutant(t *testing.T) {
 		"log c.log()\tSURVIVED",
 		"reject c.votes + e.View < c.quorum\tkilled by TestQuorum",
 		"quorum c.votes + e.View < c.quorum\tkilled by TestQuorum",
-		"| all | 7 | 4 | 0 | 1 | 2 | 57.1 % |",
+		"| all | 7 | 4 | 0 | 1 | 0 | 2 | 57.1 % |",
 	} {
 		require.Contains(t, out.String(), line+"\n")
 	}
@@ -43,9 +43,35 @@ func TestRunMutatesDigestsBoundsAndExtrema(t *testing.T) {
 		"bound slot > low\tkilled by TestVote",
 		"bound slot <= min(high, 100)\tSURVIVED (no test reaches it)",
 		"swap min(high, 100)\tSURVIVED",
-		"| all | 6 | 3 | 0 | 0 | 3 | 50.0 % |",
+		"| all | 6 | 3 | 0 | 0 | 0 | 3 | 50.0 % |",
 	} {
 		require.Contains(t, out.String(), line+"\n")
+	}
+}
+
+func TestReportFailsOnlyForNewOrGoneSurvivors(t *testing.T) {
+	unknown, harmless, untested := &mutant{}, &mutant{reason: "Implied."}, &mutant{reason: "Untested: a full queue."}
+	const gone = "1 known survivors were killed"
+	for name, c := range map[string]struct {
+		result       result
+		row, failure string
+	}{
+		"killed":           {result{mutant: unknown, killer: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
+		"new":              {result{mutant: unknown}, "0 | 0 | 0 | 0 | 1 | 0.0", "1 mutants survived"},
+		"harmless":         {result{mutant: harmless}, "0 | 0 | 1 | 0 | 0 | 0.0", ""},
+		"untested":         {result{mutant: untested}, "0 | 0 | 0 | 1 | 0 | 0.0", ""},
+		"now tested":       {result{mutant: untested, killer: "TestA"}, "1 | 0 | 0 | 0 | 0 | 100.0", gone},
+		"tested elsewhere": {result{mutant: untested, killer: "TestA", foreignTests: true}, "1 | 0 | 0 | 0 | 0 | 100.0", ""},
+		"only checked":     {result{mutant: untested, killer: "check", byCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", ""},
+		"not harmless":     {result{mutant: harmless, killer: "check", byCheck: true}, "0 | 1 | 0 | 0 | 0 | 100.0", gone},
+	} {
+		var out strings.Builder
+		if err := report(&out, []result{c.result}); c.failure == "" {
+			require.NoError(t, err, name)
+		} else {
+			require.ErrorContains(t, err, c.failure, name)
+		}
+		require.Contains(t, out.String(), "| all | 1 | "+c.row, name)
 	}
 }
 

@@ -13,10 +13,13 @@ import (
 )
 
 const (
-	// reasonsFile lists the harmless survivors of a package: the key of a mutant on one line, and the reason on the
+	// reasonsFile lists the known survivors of a package: the key of a mutant on one line, and the reason on the
 	// following lines, indented.
 	reasonsFile = "testdata/survivors.txt"
-	unexplained = "SURVIVED"
+	// untestedPrefix begins the reason of a survivor that shows a gap in the package's quick tests. All other known
+	// survivors are harmless.
+	untestedPrefix = "Untested: "
+	unexplained    = "SURVIVED"
 )
 
 // readReasons attaches the reasons to the known survivors. An entry without a mutant or without a reason is an error.
@@ -51,13 +54,29 @@ type result struct {
 	*mutant
 	killer           string // the job that failed; empty for a survivor
 	reached, byCheck bool
+	foreignTests     bool // the tests were those of another package
+}
+
+func (r result) untested() bool { return strings.HasPrefix(r.reason, untestedPrefix) }
+
+// gone reports whether the result contradicts the mutant's entry. A gap in the tests remains if the killer is another
+// package's test or a schedule; every change of the generator draws other schedules.
+func (r result) gone() bool {
+	if r.untested() && (r.byCheck || r.foreignTests) {
+		return false
+	}
+	return r.reason != "" && r.killer != ""
 }
 
 func (r result) String() string {
 	verdict := unexplained
 	switch {
+	case r.gone():
+		verdict = "GONE: known survivor killed by " + r.killer
 	case r.killer != "":
 		verdict = "killed by " + r.killer
+	case r.untested():
+		verdict = "untested: " + strings.TrimPrefix(r.reason, untestedPrefix)
 	case r.reason != "":
 		verdict = "harmless: " + r.reason
 	case !r.reached:
@@ -66,16 +85,21 @@ func (r result) String() string {
 	return r.mutant.String() + "\t" + verdict
 }
 
-// score counts results. Harmless survivors lower the score like all others.
-type score struct{ mutants, byTests, byCheck, harmless, unexplained int }
+// score counts results. Known survivors lower the score like all others.
+type score struct{ mutants, byTests, byCheck, harmless, untested, unexplained, gone int }
 
 func (s *score) add(r result) {
 	s.mutants++
+	if r.gone() {
+		s.gone++
+	}
 	switch {
 	case r.byCheck:
 		s.byCheck++
 	case r.killer != "":
 		s.byTests++
+	case r.untested():
+		s.untested++
 	case r.reason != "":
 		s.harmless++
 	default:
@@ -84,13 +108,14 @@ func (s *score) add(r result) {
 }
 
 func (s score) print(w io.Writer, name string) {
-	fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %d | %.1f %% |\n", name, s.mutants, s.byTests, s.byCheck, s.harmless, s.unexplained,
-		100*float64(s.byTests+s.byCheck)/float64(max(s.mutants, 1)))
+	fmt.Fprintf(w, "| %s | %d | %d | %d | %d | %d | %d | %.1f %% |\n", name, s.mutants, s.byTests, s.byCheck, s.harmless,
+		s.untested, s.unexplained, 100*float64(s.byTests+s.byCheck)/float64(max(s.mutants, 1)))
 }
 
 // report prints the scores as a Markdown table. The results must be sorted by package.
 func report(w io.Writer, results []result) error {
-	fmt.Fprint(w, "\n| package | mutants | killed by tests | by check | harmless | unexplained | score |\n|---|--:|--:|--:|--:|--:|--:|\n")
+	fmt.Fprint(w, "\n| package | mutants | killed by tests | by check | harmless | untested | new | score |\n",
+		"|---|--:|--:|--:|--:|--:|--:|--:|\n")
 	var current, total score
 	for i, r := range results {
 		current.add(r)
@@ -101,8 +126,13 @@ func report(w io.Writer, results []result) error {
 		}
 	}
 	total.print(w, "all")
+	var failures []error
 	if total.unexplained > 0 {
-		return fmt.Errorf("%d mutants survived; add a test for each, or explain in %s of its package why it is harmless", total.unexplained, reasonsFile)
+		failures = append(failures, fmt.Errorf("%d mutants survived; add a test for each, or give the reason in %s of its package",
+			total.unexplained, reasonsFile))
 	}
-	return nil
+	if total.gone > 0 {
+		failures = append(failures, fmt.Errorf("%d known survivors were killed; remove them from %s", total.gone, reasonsFile))
+	}
+	return errors.Join(failures...)
 }

@@ -62,7 +62,7 @@ type mutant struct {
 	op               string
 	left             bool   // the quorum size is the left operand
 	field            string // the omitted field, if the expression is a struct (op is "&") or a pointer to one
-	reason           string // why the mutant is harmless, if it is a known survivor
+	reason           string // why the mutant survives, if it is a known survivor
 }
 
 func (m *mutant) String() string { return fmt.Sprintf("%s:%d\t%s", m.file, m.line, m.key) }
