@@ -7,10 +7,10 @@ TOOL     = $(GO) tool -modfile=tools/go.mod
 SOURCES  = $(shell git ls-files '*.go' | grep -v /testdata/)
 
 .DEFAULT_GOAL := help
-.PHONY: help build edge dist package test test-all api race lint vet staticcheck fmt generate tables diagrams fuzz bench quickstart check mutants verify ci
+.PHONY: help build edge dist package test test-all test-long api race lint vet staticcheck fmt generate tables diagrams fuzz bench quickstart check mutants verify ci
 
 help: ## list the targets
-	@sed -n 's/^\([a-z]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
+	@sed -n 's/^\([a-z-]*\):.*## \(.*\)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 12
 
 build: ## build the lab tool into bin/
 	CGO_ENABLED=0 $(GO) build -trimpath -o bin/ ./cmd/edgebft ./cmd/edgebftd
@@ -29,8 +29,11 @@ package: ## like dist, but only for this machine; BOARDS='arm64 arm' adds the bi
 test: ## run the quick tests, which need only Go
 	$(GO) test ./...
 
-test-all: ## run all tests, with the campaigns and those that need Chromium, sshd, Slurm, Mosquitto, Prometheus or Python
+test-all: ## add the campaigns, and the tests that need Chromium, sshd, Slurm, Mosquitto, Prometheus or Python
 	EDGEBFT_TEST_ALL=1 $(GO) test -timeout 40m ./...
+
+test-long: ## the long tier, which takes hours and is resumable; JOBS='^check/' selects jobs
+	.ci/long '$(value JOBS)'
 
 api: ## update the list of exported names
 	$(GO) run ./internal/tools/lint/cmd/apilist >api/exported.txt
@@ -77,5 +80,5 @@ mutants: ## mutation testing of the protocols; MUTANTS='-sample 0 ./rbft' runs a
 verify: ## what must hold before a change is sent
 	.ci/run tidy format licence vet staticcheck lint generate api test
 
-ci: ## everything that continuous integration runs
+ci: ## the checks for every change
 	.ci/run

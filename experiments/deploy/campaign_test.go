@@ -22,15 +22,12 @@ var rounds = flag.Int("rounds", 1, "rounds of TestKillCampaign; each kills one r
 
 var settings = flag.String("set", "", "keys of the scenario for TestKillCampaign, with commas between them: topology=ec2,options.delta=1250ms")
 
-var rivals = flag.Bool("rivals", false, "run all campaigns for all protocols; otherwise the baselines have one of kills, and quorum, chain and zlight none")
+var rivals = flag.Bool("rivals", testenv.IsLong(), "run the campaigns for the BFT baselines and for quorum, chain and zlight too")
 
-// skipsRival reports whether a campaign leaves a protocol out.
-func skipsRival(name string) bool { return !*rivals && catalog.IsRival(name) }
-
-// inCampaigns reports whether any campaign runs a protocol. Those of aliph and azyzzyva run the instances that quorum,
+// inCampaigns reports whether the campaigns run a protocol. Those of aliph and azyzzyva run the instances that quorum,
 // chain and zlight consist of.
 func inCampaigns(e *protocols.Entry) bool {
-	return e.Complete && e.Hosts&protocols.OnTCP != 0 && (*rivals || !catalog.IsSingleInstance(e))
+	return e.Complete && e.Hosts&protocols.OnTCP != 0 && (*rivals || !catalog.IsSingleInstance(e) && !catalog.IsRival(e.Name))
 }
 
 // explain says of a test that failed what the replicas say.
@@ -70,9 +67,6 @@ func TestKillCampaign(t *testing.T) {
 			continue
 		}
 		for _, fsync := range []string{"always", "drill"} {
-			if skipsRival(name) && fsync == "always" {
-				continue
-			}
 			t.Run(name+"/"+fsync, func(t *testing.T) {
 				set := []string{"clients=8", "protocol=" + name}
 				for _, o := range e.Options { // so that kills meet logs that are being cut
@@ -91,7 +85,7 @@ func TestKillCampaign(t *testing.T) {
 
 // Votes that add up have their keys in the file of the cluster.
 func TestKillCampaignWithBLS(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

@@ -105,7 +105,7 @@ func TestDamageCampaign(t *testing.T) {
 	for _, name := range reg.Names() {
 		e, err := reg.Lookup(name)
 		require.NoError(t, err)
-		if !inCampaigns(e) || skipsRival(name) {
+		if !inCampaigns(e) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

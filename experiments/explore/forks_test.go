@@ -107,7 +107,7 @@ func TestInvalidForkSchedules(t *testing.T) {
 }
 
 func TestInjectedBugsOfSimplexAndMinimmit(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	for _, m := range catalog.Mistakes() {
 		if m.Of.Name == "simplex" || m.Of.Name == "minimmit" {
 			h := hunt(t, &m)

@@ -17,11 +17,13 @@ func TestMembersChangeInRandomSchedules(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	for protocol, schedules := range map[string]int{
-		"pbft": 400, "rbft": 100, "etcd-raft": 400, "xpaxos": 400, "aliph": 400, "azyzzyva": 400, "quorum": 40, "chain": 40,
+		"quorum": 400, "chain": 400, "rbft": 400, "xpaxos": 400, "pbft": 400, "etcd-raft": 400, "aliph": 400, "azyzzyva": 400,
 		"zlight": 20, "r-aliph": 20, "aardvark": 20, "hotstuff": 20, "jolteon": 20, "kauri": 20, "tendermint": 20,
 		"bullshark": 20, "spinning": 20, "prime": 20, "simplex": 20, "minimmit": 20,
 	} {
-		schedules = testenv.Size(4, schedules)
+		if !testenv.IsLong() {
+			schedules = testenv.Size(4, min(schedules, 60))
+		}
 		sum := campaign(t, simCatalog(), protocol, schedules, "members")
 		for _, f := range sum.Findings {
 			t.Errorf("%s, seed %d (%s): %s", protocol, f.Seed, f.Strategy, f.Outcome.String())

@@ -11,23 +11,29 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
-// A sample of the suite stress: a few cells of a claim, with the suite's own settings and bounds.
+// A sample of the suite stress: a few cells of a claim, with the suite's own settings and bounds. The long tier runs the
+// whole suite.
 func TestStressSample(t *testing.T) {
 	testenv.Campaign(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
-	for _, c := range []struct {
-		claim string
-		where []string
-	}{
-		{"dead", []string{"protocol=tendermint", "variant=none,replica 1"}},
-		{"thin", []string{"protocol=pbft", "variant=lte-m-17kB"}},
-		{"overload-views", []string{"protocol=xpaxos", "variant=n4-8192"}},
+	for protocol, dead := range map[string]string{
+		"quorum": "dead-backup", "chain": "dead-backup", "rbft": "dead", "xpaxos": "dead", "pbft": "dead",
 	} {
-		w, out := capture()
-		o := SweepOptions{Suite: "stress", Only: []string{c.claim}, Where: c.where, Results: t.TempDir(), NoFigures: true}
-		require.NoError(t, Sweep(context.Background(), w, o), c.where)
-		require.Contains(t, out.String(), "claim "+c.claim+" holds", c.where)
+		own := "protocol=" + protocol
+		for claim, where := range map[string][]string{
+			dead:                {own + ",pbft", "variant=none,replica 1"}, // a composition is compared with its Backup
+			"thin":              {own, "variant=lte-m-17kB"},
+			"overload-views":    {own, "topology=lan", "variant=n4-8192"},
+			"failover-timeouts": {own, "topology=site-2.4ghz", "variant=replica 0"},
+		} {
+			t.Run(protocol+"/"+claim, func(t *testing.T) {
+				w, out := capture()
+				o := SweepOptions{Suite: "stress", Only: []string{claim}, Where: where, Results: t.TempDir(), NoFigures: true}
+				require.NoError(t, Sweep(context.Background(), w, o))
+				require.Contains(t, out.String(), "claim "+claim+" holds")
+			})
+		}
 	}
 }

@@ -25,7 +25,7 @@ func validates() ValidateOptions {
 
 // Every row runs on both sides, and says how far they are apart.
 func TestValidate(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	without(t)
 	t.Chdir(t.TempDir())
 	w, out := capture()
@@ -138,7 +138,7 @@ func TestFloor(t *testing.T) {
 
 // A profile of real replicas is one that the simulator takes.
 func TestCalibrateReal(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

@@ -59,7 +59,7 @@ func TestAliphKeepsChainInASpike(t *testing.T) {
 
 // The spike begins during the trial of Aardvark, whose primary still has a full link when the next Chain starts.
 func TestRAliphKeepsChainAfterAnOverloadedTrial(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	got := stressed(t, "r-aliph", "topology: lan-25mbit, clients: 1024, window: {warmup: 3s, measure: 29s, cooldown: 0s}",
 		`workload: {kind: open, request_bytes: 4kB, timeout: 1h, arrivals: "piecewise:0s=5k/s,20ms=71/s,10s=7810/s,20s=71/s"}`)
 	require.Len(t, got.Switches, 4, "to Chain, the trial, Quorum and Chain")

@@ -27,12 +27,10 @@ var only = flag.String("protocol", "", "test only this protocol")
 func full() bool { return testenv.All() || *only != "" }
 
 // selected reports whether case i runs for a protocol. The quick tests run one case in every stride, at an offset that
-// depends on the protocol. The baselines share most of their code, so make test-all runs every second case for each of
+// depends on the protocol. The baselines share most of their code, so only the long tier runs every case for each of
 // them. A run with -short makes its own selection.
 func selected(e *protocols.Entry, i, stride int) bool {
-	if *only == "" && full() && catalog.IsRival(e.Name) {
-		stride = 2
-	} else if full() {
+	if *only != "" || testenv.IsLong() || full() && !catalog.IsRival(e.Name) {
 		return true
 	}
 	return testing.Short() || i%stride == slices.Index(protocolNames(), e.Name)%stride

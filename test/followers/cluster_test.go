@@ -22,7 +22,7 @@ import (
 )
 
 var (
-	full     = flag.Bool("full", false, "run with 12 relays and 200 leaves, and add the slower cases")
+	full     = flag.Bool("full", testenv.IsLong(), "run with 12 relays and 200 leaves, and add the slower cases")
 	protocol = flag.String("protocol", "", "run all tests with this protocol")
 )
 
@@ -50,7 +50,7 @@ func campaign(t *testing.T) {
 
 func fullOnly(t *testing.T) {
 	if !*full {
-		t.Skip("a slow case; run it with -full")
+		testenv.Long(t)
 	}
 }
 

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+name: long tier
+
+on:
+  schedule:
+    - cron: "23 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  long:
+    name: ${{ matrix.jobs }}
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    # The scripts install Debian packages, and some tests create network namespaces.
+    container:
+      image: golang:1.26
+      options: --privileged --init
+    strategy:
+      fail-fast: false
+      matrix:
+        jobs: ["^check/", "^test/", "^suite/", "^step/", "^[^/]*$"]
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # tests build the last release
+      - run: git config --global --add safe.directory '*'
+      - run: .ci/long '${{ matrix.jobs }}'
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: logs-${{ strategy.job-index }}
+          path: |
+            results/test-long/*/seed
+            results/test-long/*/*.log
