@@ -46,15 +46,16 @@ func (o *outage) passed(idle, users int) {
 // due is when this process has something to do by its own clock: if that has passed, it is late itself,
 // and answers may have waited for it.
 func (o *outage) answer(now, due, sent protocols.Time, again int) {
-	silence := o.silence(min(now, due))
-	stalled := o.waiting && (silence > patience*o.usual && o.usual > 0 || o.usual == 0 && again > 0)
+	// The silence counts from the request, because a large pool fills only late in an outage, or just after it.
+	silence := min(now, due).Sub(max(sent, o.last))
+	stalled := silence > patience*o.usual && o.usual > 0 || o.waiting && o.usual == 0 && again > 0
 	if stalled {
 		o.until = max(o.until, now.Add(aftermath*silence))
 	}
 	switch took := max(now.Sub(sent), 1); {
 	case o.usual == 0:
 		o.usual = took
-	case !stalled:
+	case !stalled || !o.waiting:
 		o.usual = (7*o.usual + took) / 8
 	}
 	o.last = now

@@ -22,3 +22,13 @@ func TestAftermathLastsUntilTheBacklogHasDrained(t *testing.T) {
 	o.passed(32, 64)
 	require.False(t, o.stalls(3*second))
 }
+
+func TestOutageIsRecognisedIfThePoolFillsLate(t *testing.T) {
+	const second = protocols.Time(time.Second)
+	for sent, want := range map[protocols.Time]bool{second: true, 5 * second: false} {
+		o := outage{usual: time.Second}
+		o.waits(6 * second)
+		o.answer(7*second, never, sent, 0)
+		require.Equal(t, want, o.stalls(8*second), sent)
+	}
+}
