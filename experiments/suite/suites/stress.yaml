@@ -292,15 +292,11 @@ claims:
     check: {ratio: throughput, of: {run: thin, timing: derived}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
     known:
       - where: {protocol: prime, variant: lte-m-17kB}
-        value: 0.58
-        reason: with this seed, service pauses for up to 14 s without a view change; the cause is not known
+        value: 0.575
+        reason: with this seed, throughput drops without a fault; the cause is not known
   - id: thin-measured
     text: "on thin links, nodes that adapt from LAN timeouts reach at least 80 % of the throughput with very long timeouts"
     check: {ratio: throughput, of: {run: thin, timing: fixed}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
-    known:
-      - where: {protocol: simplex, variant: nb-iot-17kB}
-        value: 0.791
-        reason: with this seed, the window has two view changes and an outage of 42 minutes
   - id: spike
     text: "after a load spike, the backlog drains at a third of the peak rate or faster"
     check: {ratio: spike_drain, of: {run: spike}, over: peak_tput, to: {run: spike-peak}, for_each: [protocol], except: [{protocol: quorum}], min: 0.334}
