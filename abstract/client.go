@@ -63,6 +63,7 @@ type attempt struct {
 	startedAt            protocols.Time
 	lastSentAt           protocols.Time // time of the last PANIC, or startedAt if there was none
 	called               bool           // set once req has been passed to the Caller
+	retryStarted         bool           // set once requestTimers.retry belongs to this attempt
 	panicked             bool
 	contactedAllReplicas bool // set once a probe or a conditional PANIC has been sent
 	aborts               []*Abort
@@ -72,7 +73,7 @@ type attempt struct {
 
 // start begins a new attempt to commit req.
 func (a *attempt) start(req *Req, now protocols.Time) {
-	a.req, a.startedAt, a.lastSentAt, a.called = req, now, now, false
+	a.req, a.startedAt, a.lastSentAt, a.called, a.retryStarted = req, now, now, false, false
 	a.panicked, a.contactedAllReplicas, a.standBySenders = false, false, a.standBySenders[:0]
 	clear(a.aborts)
 }
@@ -237,7 +238,7 @@ func (c *Client) onResp(e *protocols.Envelope, m *Resp, v protocols.Verdicts) {
 
 // commit completes the pending request with the result from the given instance.
 func (c *Client) commit(o Outcome, instance uint64) {
-	if c.timers.probing {
+	if c.attempt.retryStarted {
 		c.timers.retry.Stop(false)
 	}
 	c.timers.stop(c.env)

@@ -219,9 +219,13 @@ func (c *Client) startProbing() {
 	case kind.Queues:
 		need, to = c.cfg.N-1, 0
 	}
+	limit := max(c.timeoutCap(), panicAfter)
+	if c.detectsStarvation() { // probe early enough, however far a leader has raised the expected latency
+		resend, limit = min(resend, c.maxTimeout), c.maxTimeout
+	}
+	c.attempt.retryStarted = true
 	c.timers.retry = probe.NewRetry(c.env, probe.Config{
-		Replicas: c.cfg.Replicas, Timeout: min(resend, c.timeoutCap()), Max: c.timeoutCap(), Need: need,
-		Timer: timerResend, Host: c.host,
+		Replicas: c.cfg.Replicas, Timeout: resend, Max: limit, Need: need, Timer: timerResend, Host: c.host,
 	})
 	c.timers.retry.Start(c.pending.request.Timestamp, to, 0)
 	if !c.attempt.called {
@@ -256,19 +260,16 @@ func (c *Client) onBusy(from protocols.NodeID, m *probe.Busy) {
 		// Treat every replica as holding the request (Held), so that only its report of progress counts. While a client
 		// waits in the admission queue, no replica holds its request, and that is not a fault.
 		c.timers.retry.OnBusy(from, &probe.Busy{Timestamp: m.Timestamp, Stalled: m.Stalled, Held: true})
-		if c.isStarved() {
+		if c.detectsStarvation() && c.timers.retry.Starved() {
 			c.pending.starved = true
 			c.sendPanic(true)
 		}
 	}
 }
 
-// isStarved reports whether a fast instance ignores the pending request. On a very slow network, the pause between two
-// requests looks like a stall, so only the ordinary timeouts apply there.
-func (c *Client) isStarved() bool {
-	return !c.kind().Final && c.timers.retry.Starved() && c.Waited() >= c.timeoutCap() &&
-		maxTimeoutFactor*c.latencies.lastRoundTrip < c.maxTimeout
-}
+// detectsStarvation reports whether the client aborts the current instance as soon as its request is starved. On a slow
+// network, the pause between two requests looks like a stall, so only the ordinary timeouts apply there.
+func (c *Client) detectsStarvation() bool { return !c.kind().Final && c.timeoutCap() == c.maxTimeout }
 
 // hintPrimary passes the replica that claims to be the inner protocol's primary to the Backup's caller.
 func (c *Client) hintPrimary() {

@@ -151,7 +151,7 @@ type Boot struct {
 	// Records are the durable log records in the order they were logged, after
 	// compaction. For a node with several lanes each lane sees its own.
 	Records []Record
-	// Shared holds volatile state that is common to the clients of one process, which run on one lane. As with context
+	// Shared holds volatile state that is common to the clients of one pool, which run on one lane. As with context
 	// values, each package uses keys of its own type. It is nil for other nodes.
 	Shared map[any]any
 }

@@ -53,7 +53,7 @@ func (z *BodiesRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -116,7 +116,7 @@ func (z *Fetch) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Idents) >= int(zb0002) {
-		z.Idents = z.Idents[:zb0002]
+		z.Idents = (z.Idents)[:zb0002]
 	} else {
 		z.Idents = make([]Ident, zb0002)
 	}
@@ -185,7 +185,7 @@ func (z *Have) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Idents) >= int(zb0002) {
-		z.Idents = z.Idents[:zb0002]
+		z.Idents = (z.Idents)[:zb0002]
 	} else {
 		z.Idents = make([]Ident, zb0002)
 	}
@@ -216,7 +216,7 @@ func (z *Ident) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x93)
 	o = msgp.AppendInt32(o, int32(z.Client))
 	o = msgp.AppendUint64(o, z.Timestamp)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	return
 }
 
@@ -246,7 +246,7 @@ func (z *Ident) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Timestamp")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -257,7 +257,7 @@ func (z *Ident) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *Ident) Msgsize() (s int) {
-	s = 1 + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize)
+	s = 1 + msgp.Int32Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize))
 	return
 }
 
@@ -352,7 +352,7 @@ func (z *OrderedRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	o = append(o, 0x94)
 	o = msgp.AppendUint64(o, z.Slot)
 	o = msgp.AppendUint64(o, z.View)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Idents)))
 	for za0002 := range z.Idents {
 		o, err = z.Idents[za0002].MarshalMsg(o)
@@ -386,7 +386,7 @@ func (z *OrderedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "View")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -402,7 +402,7 @@ func (z *OrderedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Idents) >= int(zb0002) {
-		z.Idents = z.Idents[:zb0002]
+		z.Idents = (z.Idents)[:zb0002]
 	} else {
 		z.Idents = make([]Ident, zb0002)
 	}
@@ -419,7 +419,7 @@ func (z *OrderedRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *OrderedRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Idents {
 		s += z.Idents[za0002].Msgsize()
 	}
@@ -432,7 +432,7 @@ func (z *PlaceRecord) MarshalMsg(b []byte) (o []byte, err error) {
 	// array header, size 3
 	o = append(o, 0x93)
 	o = msgp.AppendUint64(o, z.Slot)
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendArrayHeader(o, uint32(len(z.Ordered)))
 	for za0002 := range z.Ordered {
 		o, err = z.Ordered[za0002].MarshalMsg(o)
@@ -461,7 +461,7 @@ func (z *PlaceRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		err = msgp.WrapError(err, "Slot")
 		return
 	}
-	bts, err = canonical.ReadExactBytes(bts, z.Digest[:])
+	bts, err = canonical.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -477,7 +477,7 @@ func (z *PlaceRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Ordered) >= int(zb0002) {
-		z.Ordered = z.Ordered[:zb0002]
+		z.Ordered = (z.Ordered)[:zb0002]
 	} else {
 		z.Ordered = make([]OrderedRecord, zb0002)
 	}
@@ -494,7 +494,7 @@ func (z *PlaceRecord) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *PlaceRecord) Msgsize() (s int) {
-	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.ArrayHeaderSize
+	s = 1 + msgp.Uint64Size + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.ArrayHeaderSize
 	for za0002 := range z.Ordered {
 		s += z.Ordered[za0002].Msgsize()
 	}
@@ -540,7 +540,7 @@ func (z *Propagate) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Requests) >= int(zb0002) {
-		z.Requests = z.Requests[:zb0002]
+		z.Requests = (z.Requests)[:zb0002]
 	} else {
 		z.Requests = make([]protocols.Request, zb0002)
 	}
@@ -672,7 +672,7 @@ func (z *announce) MarshalMsg(b []byte) (o []byte, err error) {
 	for za0001 := range z.Keys {
 		o = msgp.AppendInt64(o, z.Keys[za0001])
 	}
-	o = msgp.AppendBytes(o, z.Digest[:])
+	o = msgp.AppendBytes(o, (z.Digest)[:])
 	o = msgp.AppendUint32(o, z.MaxBytes)
 	return
 }
@@ -700,7 +700,7 @@ func (z *announce) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Keys) >= int(zb0002) {
-		z.Keys = z.Keys[:zb0002]
+		z.Keys = (z.Keys)[:zb0002]
 	} else {
 		z.Keys = make([]int64, zb0002)
 	}
@@ -711,7 +711,7 @@ func (z *announce) UnmarshalMsg(bts []byte) (o []byte, err error) {
 			return
 		}
 	}
-	bts, err = msgp.ReadExactBytes(bts, z.Digest[:])
+	bts, err = msgp.ReadExactBytes(bts, (z.Digest)[:])
 	if err != nil {
 		err = msgp.WrapError(err, "Digest")
 		return
@@ -727,7 +727,7 @@ func (z *announce) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *announce) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (len(z.Keys) * msgp.Int64Size) + msgp.ArrayHeaderSize + (32 * msgp.ByteSize) + msgp.Uint32Size
+	s = 1 + msgp.ArrayHeaderSize + (len(z.Keys) * (msgp.Int64Size)) + msgp.ArrayHeaderSize + (32 * (msgp.ByteSize)) + msgp.Uint32Size
 	return
 }
 
@@ -770,7 +770,7 @@ func (z *query) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Idents) >= int(zb0002) {
-		z.Idents = z.Idents[:zb0002]
+		z.Idents = (z.Idents)[:zb0002]
 	} else {
 		z.Idents = make([]Ident, zb0002)
 	}
@@ -829,7 +829,7 @@ func (z *wantBodies) UnmarshalMsg(bts []byte) (o []byte, err error) {
 		return
 	}
 	if cap(z.Keys) >= int(zb0002) {
-		z.Keys = z.Keys[:zb0002]
+		z.Keys = (z.Keys)[:zb0002]
 	} else {
 		z.Keys = make([]int64, zb0002)
 	}
@@ -846,7 +846,7 @@ func (z *wantBodies) UnmarshalMsg(bts []byte) (o []byte, err error) {
 
 // Msgsize returns an upper bound estimate of the number of bytes occupied by the serialized message
 func (z *wantBodies) Msgsize() (s int) {
-	s = 1 + msgp.ArrayHeaderSize + (len(z.Keys) * msgp.Int64Size)
+	s = 1 + msgp.ArrayHeaderSize + (len(z.Keys) * (msgp.Int64Size))
 	return
 }
 

@@ -60,7 +60,8 @@ func (n censorNode) Receive(e *protocols.Envelope, m protocols.Message, v protoc
 
 // sensors is a load in which each client reports once per period, unless its last report is still open.
 type sensors struct {
-	period time.Duration
+	period     time.Duration
+	maxReports uint64 // of all clients together; 0 is no limit
 
 	env      protocols.LoadEnv
 	openedAt []protocols.Time // by client; 0 if it is idle
@@ -78,8 +79,9 @@ func (s *sensors) Wake(now protocols.Time) {
 		s.openedAt[client] = now
 		s.env.Invoke(client, s.reports+1, binary.LittleEndian.AppendUint64(make([]byte, 8), s.reports))
 	}
-	s.reports++
-	s.env.WakeAt(now.Add(s.period / time.Duration(len(s.openedAt))))
+	if s.reports++; s.reports != s.maxReports {
+		s.env.WakeAt(now.Add(s.period / time.Duration(len(s.openedAt))))
+	}
 }
 
 func (s *sensors) Completed(client int, _ protocols.Completion) {

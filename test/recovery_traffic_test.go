@@ -42,3 +42,27 @@ func TestProbesAfterACrashDoNotGrowWithTheBacklog(t *testing.T) {
 		})
 	}
 }
+
+// All messages to the clients of one process are lost until each has an open request, so no later request can reveal
+// the loss. They must not recover one turn at a time.
+func TestLostRepliesOfAProcessAreRecoveredTogether(t *testing.T) {
+	lose := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if to.IsClient() && time.Duration(env.Now()) < 70*time.Millisecond {
+			return nil
+		}
+		return m
+	})
+	for _, name := range []string{"pbft", "quorum", "chain", "rbft", "xpaxos"} {
+		t.Run(name, func(t *testing.T) {
+			entry, err := catalog.Protocols().Lookup(name)
+			require.NoError(t, err)
+			w := cluster.New(t, cluster.Setup{
+				Entry: *entry, Taps: map[protocols.NodeID]protocols.Adversary{0: lose, 1: lose, 2: lose, 3: lose},
+			})
+			load := addSensors(t, w, protocols.FirstClient, 50, 50*time.Millisecond)
+			load.maxReports = 50
+			w.Run(t, 10*time.Second)
+			require.Less(t, load.longestWait(w.Sim.Now()), 2*time.Second)
+		})
+	}
+}

@@ -23,3 +23,11 @@ func TestCrowdsAreServed(t *testing.T) {
 		})
 	}
 }
+
+// The head crashes and is replaced. One client learns of the new epoch, and the others of its process must follow.
+func TestWaitingClientsFollowAReconfiguration(t *testing.T) {
+	r := simulate(t, `{protocol: chain, clients: 64, client_hosts: 1, window: {warmup: 500ms, measure: 8s},
+  workload: {app: kv, kind: open, arrivals: poisson, rate: 40/s}, faults: [{kind: crash, at: 1900ms, nodes: [0]}],
+  membership: {changes: [{at: 2s, join: [4], leave: [0]}]}}`, Options{}).Result
+	require.Zero(t, r.TimedOut)
+}

@@ -243,7 +243,12 @@ func (c *Client) Timeout(t protocols.Timer) {
 	case t.Path == Path && t.Kind == timerAttend:
 		c.attend()
 	case t.Path != Path && OfPath(t.Path) == c.record.Epoch:
-		c.inner.Timeout(t)
+		// The clients of a process probe in turns, so only one of them may have been sent the new epoch.
+		if len(c.open) > 0 && c.follow() {
+			c.move()
+		} else {
+			c.inner.Timeout(t)
+		}
 	}
 }
 

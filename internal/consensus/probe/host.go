@@ -3,6 +3,7 @@
 package probe
 
 import (
+	"slices"
 	"time"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -21,8 +22,8 @@ const (
 	maxPaths = 64
 )
 
-// Host is the recovery budget of one client process. Its clients use the same connections, so one probe is as
-// informative as a probe of each. The zero value is ready for use.
+// Host is the recovery budget of one client process, or of one pool if a process has several. Its clients use
+// the same connections, so one probe is as informative as a probe of each. The zero value is ready for use.
 type Host struct {
 	// View is the latest view or instance in which a request of the process has completed, and Stopped the latest
 	// instance that is known to accept no more requests. The clients maintain both.
@@ -80,9 +81,19 @@ func (h *Host) admit(r *Retry, now protocols.Time) bool {
 func (h *Host) completed(r *Retry, now protocols.Time) {
 	tolerance := min(now.Sub(r.sent), r.bound()/turnsPerMax)
 	h.overtaken, h.stalled = max(h.overtaken, r.sent.Add(-tolerance)), false
+	if h.holder == r && r.recoveredByProbe(now) { // the other waiting requests probably need a probe too
+		h.overtaken = max(h.overtaken, r.probedAt)
+	}
 	if h.holder == nil || h.holder == r || h.holder.sent < h.overtaken {
 		h.holder, h.nextTurnAt = nil, now.Add(r.cfg.Timeout/2)
 	}
+}
+
+// recoveredByProbe reports whether a result that arrives now is due to the last probe: a replica has repeated a lost
+// reply or asked for a lost request, or the client has cancelled the Retry to act on the answers.
+func (r *Retry) recoveredByProbe(now protocols.Time) bool {
+	copied := slices.ContainsFunc(r.peers, func(p peer) bool { return p.copied == r.rounds })
+	return r.timer == 0 || r.rest == 0 && (copied || r.answers < r.cfg.Need || now.Sub(r.probedAt) <= 2*r.trip.estimate)
 }
 
 // Postpone takes a timer in place of OnTimeout if a probe is due but the host's budget does not allow it. It reports

@@ -68,6 +68,7 @@ type Retry struct {
 	overdueRound int            // the first round whose probe was sent Config.Max after invokedAt, or 0
 
 	// The request's share of the host's budget.
+	probedAt  protocols.Time // of the last probe
 	turnEnd   protocols.Time // the request may probe until this time
 	sampled   bool           // it may probe once it has waited for half of Config.Max
 	postponed bool           // the probe of the current round had to wait for a turn
@@ -137,8 +138,8 @@ func (r *Retry) Cancel() {
 
 // Stop ends a request that has completed. measure says whether its latency counts for later timeouts.
 func (r *Retry) Stop(measure bool) {
-	r.Cancel()
 	r.cfg.Host.completed(r, r.env.Now())
+	r.Cancel()
 	latency := r.env.Now().Sub(r.began)
 	r.trip.estimate = min(r.trip.estimate, latency)
 	if measure {
@@ -294,6 +295,7 @@ func (r *Retry) sendProbe(now protocols.Time) {
 	if r.untilOverdue() <= 0 {
 		waited, r.overdueRound = max(waited, r.bound()), cmp.Or(r.overdueRound, r.rounds)
 	}
+	r.probedAt = now
 	r.trip.sent(now, r.Round(), len(r.cfg.Replicas))
 	r.env.Multicast(r.cfg.Replicas, &Probe{Timestamp: r.timestamp, Waited: int64(waited), Round: r.Round()})
 	r.timer, r.rest = r.env.SetTimer(r.rest, r.cfg.Timer, r.timestamp), 0
