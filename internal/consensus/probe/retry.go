@@ -182,7 +182,8 @@ func (r *Retry) round(wait time.Duration) {
 		r.rest = wait / 2
 	}
 	delay := wait - r.rest
-	if left := r.untilOverdue(); r.rest > 0 && r.overdueRound == 0 && left < wait {
+	fixedRounds := r.cfg.Reports && r.cfg.Timeout == r.cfg.Max
+	if left := r.untilOverdue(); !fixedRounds && r.rest > 0 && r.overdueRound == 0 && left < wait {
 		delay = max(left, 0)
 	}
 	r.timer, r.postponed = r.env.SetTimer(delay, r.cfg.Timer, r.timestamp), false
