@@ -82,8 +82,12 @@ func (x *Replica) onReplicate(from protocols.NodeID, r *protocols.Request) {
 		return
 	}
 	x.submit(r)
-	if from == r.Client && !x.normal.contains(r.Key()) && !x.isExecuted(r.Key()) {
+	switch {
+	case x.normal.contains(r.Key()) || x.isExecuted(r.Key()):
+	case from == r.Client:
 		x.send(from, &probe.Busy{Timestamp: r.Timestamp, Full: true})
+	case x.group.Has(from): // a follower forwards a request only once, and ends the view if it is not served
+		x.onReSend(&ReSend{View: x.view, Request: *r})
 	}
 }
 
