@@ -66,10 +66,16 @@ func TestSwitchesOfAComposition(t *testing.T) {
 
 // Under 1, 10, 50 and 1 clients Aliph goes from Quorum to Chain, and, when one client is left,
 // through a Backup of one request back to Quorum. Every request is answered.
+// With adaptive switching, the client's next request can be ordered before END.
 func TestAliphFollowsTheLoad(t *testing.T) {
+	t.Run("doubling", func(t *testing.T) { testAliphFollowsTheLoad(t, "doubling", 1) })
+	t.Run("adaptive", func(t *testing.T) { testAliphFollowsTheLoad(t, "adaptive", 2) })
+}
+
+func testAliphFollowsTheLoad(t *testing.T, switching string, maxBackupRequests int64) {
 	out := simulate(t, `
 protocol: aliph
-options: {low_load: 200ms}
+options: {low_load: 200ms, switching: `+switching+`}
 workload: {phases: [{at: 0s, clients: 1}, {at: 100ms, clients: 10}, {at: 200ms, clients: 50}, {at: 300ms, clients: 1}]}
 window: {warmup: 0s, measure: 700ms, cooldown: 0s}
 `, Options{})
@@ -81,7 +87,7 @@ window: {warmup: 0s, measure: 700ms, cooldown: 0s}
 	}
 	require.Equal(t, []string{"quorum, panic", "chain, low load", "backup, complete"}, walk)
 	require.Equal(t, "backup", r.Instances[2].Kind)
-	require.EqualValues(t, 1, r.Instances[2].Committed)
+	require.LessOrEqual(t, r.Instances[2].Committed, maxBackupRequests)
 	served := int64(0)
 	for _, k := range r.Instances {
 		require.Positive(t, k.Committed, k.Kind)
