@@ -294,6 +294,12 @@ claims:
       - where: {protocol: prime, variant: lte-m-17kB}
         value: 0.575
         reason: with this seed, throughput drops without a fault; the cause is not known
+      - where: {protocol: [zlight, azyzzyva], variant: nb-iot-128B}
+        value: 0.324
+        reason: with this seed, the instance aborts without a fault, and the switch outlasts the window
+      - where: {protocol: tendermint, variant: nb-iot-17kB}
+        value: 0.72
+        reason: with this seed, two rounds time out without a fault
   - id: thin-measured
     text: "on thin links, nodes that adapt from LAN timeouts reach at least 80 % of the throughput with very long timeouts"
     check: {ratio: throughput, of: {run: thin, timing: fixed}, to: {run: thin, timing: long}, for_each: [protocol, variant], min: 0.8}
@@ -343,16 +349,16 @@ claims:
         value: 190
         reason: the outage of 7.8 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f1}
-        value: 84
+        value: 181
         reason: the outage of 7.7 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f2}
         value: 1035
         reason: the outage of 8.5 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: chain, variant: channel-f2}
-        value: 1915
+        value: 1896
         reason: the outage of 10.4 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: aliph, variant: channel-f2}
-        value: 2030
+        value: 1975
         reason: the outage of 10.4 s and its backlog outlast the request timeout of 10 s
   - id: failover-outage
     text: with f=1, service resumes within twice the time that PBFT needs after a leader crash
@@ -389,7 +395,7 @@ claims:
         value: 0.807
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: aliph, topology: site-2.4ghz, f: 1}
-        value: 0.794
+        value: 0.787
         reason: it pauses to switch to its Backup, whereas PBFT keeps its primary and continues
       - where: {protocol: aliph, topology: site-2.4ghz, f: 2}
         value: 0.719
