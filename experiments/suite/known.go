@@ -5,6 +5,8 @@ package suite
 import (
 	"fmt"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
@@ -19,6 +21,16 @@ type KnownFailure struct {
 type KnownUnsteady struct {
 	Where  Match  `key:"where" doc:"cells that do not become steady"`
 	Reason string `key:"reason" doc:"one line: what was measured, and why it is not steady"`
+}
+
+// dropKnown removes the known results of a suite that moves to another mode, in which they were not measured.
+func dropKnown(doc *strict.Document) {
+	doc.Delete("known_unsteady")
+	if claims := child(doc.Root, "claims"); claims != nil {
+		for _, claim := range claims.Content {
+			deleteItems(child(claim, "known"), func(*yaml.Node) bool { return true })
+		}
+	}
 }
 
 // checkKnown validates the known results. checkKeys rejects a selection with an unknown key.

@@ -41,6 +41,7 @@ func (s *Suite) In(mode string) (*Suite, error) {
 		return nil, err
 	}
 	if mode != present {
+		dropKnown(doc)
 		if err := doc.Set("suite", s.Name+"-"+mode, "--mode"); err != nil {
 			return nil, err
 		}
