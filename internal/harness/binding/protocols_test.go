@@ -75,6 +75,8 @@ func TestEveryStatementIsSeenAndBound(t *testing.T) {
 		"pag":       {{protocol: "pag", seeds: 10}},
 		"followers": {{protocol: "pbft", strategy: "followers", seeds: 13}},
 		"xpaxos":    {{protocol: "xpaxos", strategy: "traitors", option: "detect=true", seeds: 40}},
+		// Few schedules propose a value again with its polka.
+		"tendermint": {{protocol: "tendermint", strategy: "views", seeds: 40}},
 	}
 	names, registry := []string{"pag", "followers"}, catalog.Protocols()
 	for _, name := range registry.Names() {
