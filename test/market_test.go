@@ -241,8 +241,8 @@ type system struct {
 var systems = []system{
 	{"pbft", 1, "PRE-PREPARE", []string{"NEW-VIEW"}},
 	{"rbft", 1, "PRE-PREPARE", []string{"INSTANCE_CHANGE"}},
-	{"aliph", 1, "", []string{"PANIC", "PRE-PREPARE"}},
-	{"azyzzyva", 1, "", []string{"PANIC", "PRE-PREPARE"}},
+	{"aliph", 1, "", []string{"PANIC", "ABORT", "PRE-PREPARE"}},
+	{"azyzzyva", 1, "", []string{"PANIC", "ABORT", "PRE-PREPARE"}},
 	{"xpaxos", 1, "PREPARE", []string{"NEW-VIEW"}},
 	{"pbft", 2, "PRE-PREPARE", []string{"NEW-VIEW"}},
 	{"xpaxos", 2, "PREPARE", []string{"NEW-VIEW"}},
@@ -377,7 +377,8 @@ func TestReplayUnderFaults(t *testing.T) {
 				o := replicated(t, &log.Story, sc)
 				log.same(t, o)
 				for _, sign := range sys.recovery {
-					if incident.recovers {
+					// Replicas can detect the crash, and send ABORT, before any client panics.
+					if incident.recovers && sign != "PANIC" {
 						require.NotZero(t, o.stats.Type(sign).Sent, sign)
 					}
 				}
