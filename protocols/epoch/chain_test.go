@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 // history makes the links of a cluster in which each change replaces the member that has been there longest.
@@ -98,4 +99,43 @@ func BenchmarkThousandChanges(b *testing.B) {
 			b.ReportMetric(float64(len(data)), "B/chain")
 		})
 	}
+}
+
+func TestTrailSkipsKnownLinks(t *testing.T) {
+	c := newCourt(4, 1)
+	links, trail := c.history(t, 2), NewTrail(c.founding)
+	for _, n := range []int{1, 1, 2} {
+		_, err := trail.Learn(&Links{Links: links[:n]}, c.auth(0))
+		require.NoError(t, err)
+		require.EqualValues(t, n, trail.Record().Epoch)
+	}
+}
+
+// batchCounter accepts all signatures and records the sizes of their batches.
+type batchCounter struct {
+	protocols.Auth
+	sizes []int
+}
+
+func (a *batchCounter) VerifySignatures(parts []protocols.Part) []int {
+	a.sizes = append(a.sizes, len(parts))
+	return nil
+}
+
+func TestProveVerifiesTheFirstLinkAloneAndTheOthersTogether(t *testing.T) {
+	c := newCourt(4, 1)
+	a := &batchCounter{Auth: c.auth(0)}
+	_, err := Prove(c.founding, c.history(t, 4), a)
+	require.NoError(t, err)
+	require.Equal(t, []int{3, 9}, a.sizes)
+}
+
+func TestCertificateOfAnEarlierEpochNeedsAWeakQuorumOfCurrentKeys(t *testing.T) {
+	c := newCourt(4, 1)
+	trail := &Trail{founding: c.founding, links: []Link{c.firstLink(t)}}
+	require.NoError(t, trail.Current(&smr.Certificate{Signers: protocols.Group{1, 2}}))
+	require.Error(t, trail.Current(&smr.Certificate{Signers: protocols.Group{0, 1}}), "member 0 has left")
+	trail.Record().Member(2).Verify[0]++
+	require.Error(t, trail.Current(&smr.Certificate{Signers: protocols.Group{1, 2}}), "member 2 has a new key")
+	require.NoError(t, trail.Current(&smr.Certificate{Epoch: 1}), "Certified counts the signers of the last epoch")
 }

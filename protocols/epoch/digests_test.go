@@ -15,3 +15,10 @@ func TestDigestsBindTheirInputs(t *testing.T) {
 	require.Empty(t, fields.Unbound((*Ready).digest, "0.Signature", "0.Member"))
 	require.Empty(t, fields.Unbound((*Handover).digest, "0.Signature"))
 }
+
+func TestReadyDigestBindsEveryBitOfTheVersion(t *testing.T) {
+	h := newCourt(4, 1).auth(0)
+	for bit := range 32 {
+		require.NotEqual(t, new(Ready).digest(h), (&Ready{Newest: 1 << bit}).digest(h), "bit %d", bit)
+	}
+}

@@ -210,3 +210,40 @@ func TestOptionalBlocksChangeOnlyThroughZero(t *testing.T) {
 	x.opt.Application = func(*Record) func() protocols.Application { return func() protocols.Application { return nil } }
 	require.ErrorContains(t, change(adaptive, 1, 0), "cannot change")
 }
+
+func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
+	for _, tc := range []struct {
+		from, to, supported uint32
+		refused             bool
+	}{{2, 3, 3, false}, {2, 3, 2, true}, {3, 3, 2, false}} {
+		c, plan := newCourt(4, 1), update()
+		c.founding.Version, plan.Version = tc.from, tc.to
+		o, h := startOperator(t, c, plan)
+		v := &Ready{Record: o.sum, Member: 2, Newest: tc.supported}
+		v.Signature = c.auth(2).Sign(TagReady, v.digest(c.auth(2)))
+		h.Deliver(o, 2, Path, v)
+		require.Equal(t, tc.refused, len(h.Completions) > 0, "%+v", tc)
+	}
+}
+
+func TestOperatorCompletesWithTheReplyAndTheLinkInEitherOrder(t *testing.T) {
+	c := newCourt(4, 1)
+	link := c.firstLink(t)
+	for first := range 2 {
+		o, h := startOperator(t, c, replace(0, 4))
+		for _, id := range link.Record.Group() {
+			require.False(t, o.sent)
+			h.Deliver(o, id, Path, new(c.ready(&link.Record, id)))
+		}
+		require.True(t, o.sent, "the operator does not wait once all members are ready")
+		steps := []func(){
+			func() { o.env.Complete(protocols.Completion{Result: []byte(begins)}) },
+			func() { h.Deliver(o, 1, Path, &Links{Links: []Link{link}}) },
+		}
+		steps[first]()
+		require.Empty(t, h.Completions)
+		steps[1-first]()
+		require.Len(t, h.Completions, 1)
+		require.NoError(t, Verdict(h.Completions[0].Result))
+	}
+}

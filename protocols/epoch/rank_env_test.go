@@ -5,9 +5,10 @@ package epoch
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
-	"github.com/stretchr/testify/require"
 )
 
 func TestSumsNameSignersByRank(t *testing.T) {
@@ -24,4 +25,20 @@ func TestSumsNameSignersByRank(t *testing.T) {
 	plain := &vault{struct{ protocols.Auth }{a}, epoch}
 	require.False(t, plain.Aggregates())
 	require.False(t, plain.VerifySum(7, protocols.Group{1, 2}, d, sum))
+}
+
+func TestCacheOfTranslatedGroupsIsBounded(t *testing.T) {
+	x := newTenure(protocols.Group{0, 2, 5, 6}, nil)
+	for range 2 * maxTranslated {
+		require.Equal(t, protocols.Group{2, 6}, x.members(protocols.Group{1, 3}))
+	}
+	require.Len(t, x.known, maxTranslated)
+}
+
+func TestEnvelopeOfANonMemberIsRejected(t *testing.T) {
+	p := &place{tenure: newTenure(protocols.Replicas(4), nil)}
+	for from := range protocols.NodeID(6) {
+		_, ok := p.envelope(&protocols.Envelope{From: from})
+		require.Equal(t, from < 4, ok, "from %d", from)
+	}
 }

@@ -131,3 +131,54 @@ func TestNoEpochIsProposedThatCannotBeStored(t *testing.T) {
 		require.Len(t, scripted.Sent[*Hail](x.host), 1-extra)
 	}
 }
+
+func TestRecordSizeLimitsAreInclusive(t *testing.T) {
+	c := newCourt(4, 1)
+	for extra, refusal := range []string{"", "65 administrators"} {
+		r := c.change(t, c.founding, update()).Record
+		r.Administrators = nil
+		for i := range MaxAdministrators + extra {
+			r.Administrators = append(r.Administrators, protocols.Digest{byte(i)})
+		}
+		requireRefusal(t, r.follows(c.founding, r.Former, minMembers), refusal, "administrators")
+	}
+	// Validating this many distinct members is slow, so the record within the limit fails at its first duplicate.
+	for extra, refusal := range []string{"twice", "16385 members"} {
+		r := c.change(t, c.founding, update()).Record
+		r.Members = make([]Member, protocols.MaxReplicas+extra)
+		requireRefusal(t, r.follows(c.founding, r.Former, minMembers), refusal, "members")
+	}
+}
+
+func TestKeyRotationUnderCrossFaultsNeedsVersion4(t *testing.T) {
+	c := newCourt(3, 1)
+	c.founding.Model = uint8(protocols.CrossFault)
+	for i, refusal := range []string{"2 members stay", ""} {
+		c.founding.Version = Extended + uint32(i)
+		r := c.change(t, c.founding, update(Member{ID: 2, Verify: protocols.Digest{1}})).Record
+		requireRefusal(t, r.follows(c.founding, r.Former, func(f int) int { return 2*f + 1 }), refusal, "rotation")
+	}
+}
+
+func TestChangeNeedsTheConfiguredApprovalsAndAtLeastOne(t *testing.T) {
+	c := newCourt(4, 1)
+	for _, tc := range []struct {
+		need, approvals uint32
+		valid           bool
+	}{{0, 0, false}, {0, 1, true}, {1, 1, true}, {2, 1, false}} {
+		c.founding.Need = tc.need
+		x, a := c.change(t, c.founding, update()), c.auth(0)
+		err := x.Record.approved(x.Record.Digest(a), c.founding, x.Approvals[:tc.approvals], a)
+		require.Equal(t, tc.valid, err == nil, "%+v", tc)
+	}
+}
+
+func TestChangeMayRaiseTheVersionToTheHighestSupported(t *testing.T) {
+	c, plan := newCourt(4, 1), update()
+	for extra, refusal := range []string{"", "0 of 4 members are ready"} {
+		plan.Version = maxVersion + uint32(extra)
+		x := c.change(t, c.founding, plan, 0, 1, 2)
+		_, _, err := c.founding.judge(x.Record.Former, x.Op(), c.auth(0), minMembers)
+		requireRefusal(t, err, refusal, "upgrade")
+	}
+}

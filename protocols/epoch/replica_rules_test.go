@@ -280,3 +280,31 @@ func TestReplicaReportsOnceThatAWeakQuorumEndedInOtherStates(t *testing.T) {
 		}), reports)
 	}
 }
+
+func TestLegacySnapshotsEndAtVersion5(t *testing.T) {
+	for _, version := range []uint32{Cofactored, adaptive} {
+		c := newCourt(4, 1)
+		c.founding.Version = version
+		x := hostReplica(t, c, puppets(), 1, protocols.Fresh)
+		x.opt.LegacySnapshots = true
+		x.restart()
+		require.Equal(t, version == Cofactored, x.puppet().changes.LegacySnapshots)
+	}
+}
+
+func TestReplicaBoundsTheClientsThatAwaitTheNextEpoch(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	for i := range protocols.NodeID(maxLate + 1) {
+		x.puppet().changes.Late(protocols.FirstClient + i)
+	}
+	require.Len(t, x.late, maxLate)
+}
+
+func TestNextUnusedReplicaIDIsUnknown(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	x.host.Deliver(x, 4, label(1), new(smr.FetchState))
+	x.deliver(4, new(Ask))
+	require.Empty(t, x.host.Sends)
+	x.host.Deliver(x, 3, label(1), new(smr.FetchState))
+	require.Len(t, scripted.Sent[*Ask](x.host), 1, "a member in a later epoch is asked for its links")
+}

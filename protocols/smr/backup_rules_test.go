@@ -168,3 +168,43 @@ func TestCopierReportsOnlyConflictsBetweenCorrectReplicas(t *testing.T) {
 		require.Equal(t, row.conflicts, conflicts, name)
 	}
 }
+
+func TestCopierIgnoresSignaturesWhileFetching(t *testing.T) {
+	c := newTestCopier()
+	c.reportIdle()
+	c.deliverCertify(10, 0, 1)
+	c.host.Sends = nil
+	c.deliverCertify(10, 2, 3)
+	require.Empty(t, c.host.Sends)
+	require.Equal(t, protocols.Group{0}, c.recipientsAfter(backupFetchInterval, FetchState{Slot: 10}))
+}
+
+func TestCopierWaitsForAHolderThatWouldCompleteTheQuorum(t *testing.T) {
+	for holder, signers := range []protocols.Group{{1, 2}, {1}} {
+		c := newTestCopier()
+		c.reportIdle()
+		c.deliverCertify(10, signers...)
+		c.host.Advance(c, pollTimeout/2)
+		require.EqualValues(t, holder, c.Holder, "signers %v", signers)
+	}
+}
+
+func TestBackupSignaturesAreRateLimited(t *testing.T) {
+	x, m := newTestReplica(0, ReplicaOptions{}), &FetchState{Chunk: opSignState}
+	x.commit(request(0, 1))
+	for range 2 {
+		for range maxBackupSignatures {
+			require.Len(t, x.handle(backupClientID, m), 1)
+		}
+		require.Empty(t, x.handle(backupClientID, m))
+		x.host.Advance(x, 2*x.opt.TransferTimeout)
+	}
+}
+
+func TestFutureStateIsSignedOnceExecuted(t *testing.T) {
+	x := newTestReplica(0, ReplicaOptions{})
+	x.commit(request(0, 1))
+	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 2, Chunk: opSignState}))
+	x.commit(request(0, 2))
+	require.Equal(t, x.stateDigest(), takeSent[*Certify](x.host)[0].State)
+}

@@ -194,3 +194,46 @@ func TestAgentAsksAProbedReplicaForEveryBlock(t *testing.T) {
 	}
 	require.Equal(t, []*FetchBlock{{After: 4}}, takeSent[*FetchBlock](host))
 }
+
+func TestFetchThatIsNotARenewalRestartsTheStream(t *testing.T) {
+	for _, after := range []uint64{0, blocksPerRenewal + 1} {
+		x := streamingReplica(blocksPerRenewal + 2)
+		x.handle(readerID, &FetchBlock{})
+		require.Contains(t, blockEnds(x.handle(readerID, &FetchBlock{After: after})), after+1)
+	}
+}
+
+func TestCertificateIsSentAloneOnlyIfItsBlockWillNotFollow(t *testing.T) {
+	x := newTestReplica(0, ReplicaOptions{Block: 1})
+	_, votes := uncertifiedReplica(1, CertificatesKept)
+	x.handle(1, votes[0])
+	x.handle(2, certifyBy(2, *votes[0]))
+	require.Empty(t, x.handle(readerID, &FetchBlock{}), "not executed yet")
+	x = streamingReplica(1)
+	x.blocks.completeBlocks = nil
+	want := &Block{Certificate: x.Certificates()[0]}
+	require.Equal(t, []protocols.WireMessage{want}, x.handle(readerID, &FetchBlock{}), "pruned")
+}
+
+func TestProbeReplyOfTheCurrentSourceDoesNotRestartItsStream(t *testing.T) {
+	r, x := newTestReader(), certifiedReplica()
+	r.probe(0)
+	r.OnBlock(1, new(x.blockAfter(2, 0)))
+	require.EqualValues(t, 1, r.source)
+	r.host.Sends = nil
+	r.OnBlock(1, new(x.blockAfter(4, probeOffset)))
+	require.Empty(t, r.host.Sends)
+}
+
+func TestProbeIntervalDoublesUpToALimitWhileTheReaderLags(t *testing.T) {
+	r := newTestReader()
+	for _, want := range []int{4, 8, 16, 32, 64, 128, 128} {
+		r.host.Sends, r.probes.foundLag = nil, true
+		for range want {
+			require.Empty(t, r.host.Sends)
+			r.host.Now = r.host.Now.Add(r.Every)
+			r.probeIfSlow()
+		}
+		require.Len(t, r.host.Sends, 1, "after %d polls", want)
+	}
+}

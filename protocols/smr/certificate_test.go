@@ -381,3 +381,9 @@ func TestCertifierReplacesOnlyItsOwnVote(t *testing.T) {
 	off := certifier{quorum: 1}
 	require.Nil(t, off.add(0, vote(0, 2), 10), "block size 0 disables certificates")
 }
+
+func TestVerifyCertificateAcceptsTheLargestCluster(t *testing.T) {
+	c, a := streamingReplica(1).Certificates()[0], authOf(readerID)
+	require.NoError(t, VerifyCertificate(&c, a, SignedAt(a, ""), protocols.MaxReplicas, 1))
+	require.Error(t, VerifyCertificate(&c, a, SignedAt(a, ""), protocols.MaxReplicas+1, 1))
+}

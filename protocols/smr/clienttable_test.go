@@ -4,6 +4,9 @@ package smr
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"io"
 	"slices"
 	"testing"
 
@@ -210,3 +213,44 @@ func FuzzReadClientTable(f *testing.F) {
 }
 
 func reader(b []byte) *bytes.Reader { return bytes.NewReader(b) }
+
+func TestClientTableEvictsRepliesOnlyAboveItsByteLimit(t *testing.T) {
+	for extra := range 2 {
+		table := NewClientTable(1)
+		table.maxBytes = 8
+		table.Record(request(0, 1).Key(), 1, make([]byte, 4))
+		table.Record(request(1, 1).Key(), 2, make([]byte, 4+extra))
+		_, cached, done := table.Executed(request(0, 1).Key())
+		require.True(t, done)
+		require.Equal(t, extra == 0, cached)
+	}
+}
+
+// Replicas of different releases compare this digest. The two results are the longest that is hashed inline and the
+// shortest that is abbreviated.
+func TestClientTableDigestFormat(t *testing.T) {
+	table := NewClientTable(2)
+	table.Record(request(1, 1).Key(), 1, make([]byte, 64))
+	table.Record(request(2, 1).Key(), 2, make([]byte, 65))
+	d := table.Digest(newDiskEnv(t).Auth())
+	require.Equal(t, "56bc4c18ab22a29ca4c2442f09ae4facfa36f93a48dd3ddb76befc9a59910071", hex.EncodeToString(d[:]))
+}
+
+func TestReadClientTableRejectsDuplicatesAndExcessClients(t *testing.T) {
+	read := func(count uint32, entries ...clientEntry) error {
+		b := binary.BigEndian.AppendUint32(nil, count)
+		for _, e := range entries {
+			b = e.appendTo(b, nil)
+		}
+		_, err := readClientTable(reader(b), 2)
+		return err
+	}
+	entry := func(id protocols.NodeID, first, second uint64) clientEntry {
+		return clientEntry{id: id, replies: []*reply{{timestamp: first}, {timestamp: second}}}
+	}
+	require.NoError(t, read(2, entry(clientID, 1, 2), entry(clientID+tableBuckets, 1, 2)))
+	require.ErrorIs(t, read(2, entry(clientID, 1, 2), entry(clientID, 3, 4)), errMalformedTable)
+	require.ErrorIs(t, read(1, entry(clientID, 1, 1)), errMalformedTable)
+	require.ErrorIs(t, read(MaxClients), io.EOF)
+	require.ErrorContains(t, read(MaxClients+1), "the limit is")
+}

@@ -135,3 +135,32 @@ func TestLegacySnapshotIsNeverExtended(t *testing.T) {
 	require.NoError(t, x.RestoreFrom(s, digest))
 	require.True(t, x.legacySnapshots, "a restore keeps the setting")
 }
+
+func TestExtensionEndsAtTheStableCheckpoint(t *testing.T) {
+	env := newDiskEnv(t)
+	x, host := executorWithBusySnapshot(t, env)
+	applyOp(x, nil)
+	require.NoError(t, x.Rollback(1), "a rollback to the snapshot keeps it")
+	applyOp(x, nil)
+	stable, _ := x.Digest()
+	applyOp(x, nil)
+	host.busy = false
+	s, err := x.finishSnapshot(2, stable)
+	require.NoError(t, err)
+	require.NoError(t, newMicroExecutor(env).restoreLogged(Attached(s.Attach()), stable))
+}
+
+// largestInlineOp is the size of the operation whose entry in an extension has largeStateBytes.
+const largestInlineOp = largeStateBytes - requestHeaderSize - 1
+
+func TestOnlyALargeExtensionIsWrittenInTheBackground(t *testing.T) {
+	for extra := range 2 {
+		x, host := executorWithBusySnapshot(t, newDiskEnv(t))
+		host.busy = false
+		applyOp(x, make([]byte, largestInlineOp+extra))
+		s, err := x.finishSnapshot(2, digest(1))
+		require.NoError(t, err)
+		require.Equal(t, extra == 1, host.busy)
+		require.Equal(t, extra == 1, s == nil)
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/micro"
@@ -160,5 +161,60 @@ func TestReplayReachesDigestOrRollsBack(t *testing.T) {
 		require.NoError(t, x.replay(batch, want))
 		after, _ = x.Digest()
 		require.Equal(t, want, after)
+	}
+}
+
+type panicJournal struct {
+	protocols.Journal
+	panics map[uint64][]protocols.Digest
+}
+
+func (j panicJournal) Panics(index uint64) []protocols.Digest { return j.panics[index] }
+
+func (j panicJournal) RecordPanic(index uint64, d protocols.Digest) {
+	j.panics[index] = append(j.panics[index], d)
+}
+
+type panickingApp struct {
+	protocols.Application
+	root     protocols.Digest
+	panicked bool
+}
+
+func (a panickingApp) Root() protocols.Digest { return a.root }
+func (a panickingApp) Panicked() bool         { return a.panicked }
+
+func TestRecordedPanicSkipsOnlyTheSameRequestInTheSameState(t *testing.T) {
+	journal := panicJournal{panics: map[uint64][]protocols.Digest{}}
+	skips := func(root protocols.Digest, r *protocols.Request, panics bool) bool {
+		x := newMicroExecutor(newDiskEnv(t))
+		x.app = panickingApp{x.app, root, panics}
+		x.UseJournal(journal)
+		return string(x.Apply(r, nil).Reply) == divergence.PanicResult
+	}
+	require.True(t, skips(digest(1), request(0, 1), true))
+	require.True(t, skips(digest(1), request(0, 1), false), "replay")
+	require.False(t, skips(digest(2), request(0, 1), false), "other state")
+	require.False(t, skips(digest(1), request(1, 1), false), "other request")
+}
+
+func TestRestoreLimitsTheSizeOfTheEpochRecord(t *testing.T) {
+	for extra := range 2 {
+		x := newExecutor(0)
+		x.stateEpochRecord = make([]byte, protocols.MaxOperation+extra)
+		b, err := x.Snapshot()
+		require.NoError(t, err)
+		want, _ := x.Digest()
+		require.Equal(t, extra == 0, newExecutor(0).Restore(b, want) == nil)
+	}
+}
+
+func TestDecodingSettingReproducesTheDigestOfAnyWindow(t *testing.T) {
+	for window := 1; window <= 3; window++ {
+		table := NewClientTable(window)
+		table.Record(request(0, 1).Key(), 1, make([]byte, 100))
+		decoded, err := readClientTable(reader(table.AppendTo(nil)), repliesPerClientForDecoding(window))
+		require.NoError(t, err)
+		require.Equal(t, table.Digest(authOf(0)), decoded.Digest(authOf(0)), "window %d", window)
 	}
 }

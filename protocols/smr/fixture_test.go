@@ -150,3 +150,22 @@ func withSignature(r *protocols.Request) *protocols.Request {
 	c.Signed = true
 	return c
 }
+
+// sizedRequest returns a request of the first client whose operation has size bytes.
+func sizedRequest(ts, size int) *protocols.Request {
+	r := request(0, ts)
+	r.Op = make([]byte, size)
+	return r
+}
+
+// delayExecution makes every later batch wait for finishChecks.
+func (x *testReplica) delayExecution() {
+	x.exec.app = &verifyingApp{Application: x.exec.app, announcedChecks: []protocols.SigCheck{{}}}
+}
+
+// finishChecks delivers the result of the oldest pending signature check.
+func (x *testReplica) finishChecks() {
+	m := x.host.Posts[0].Message
+	x.host.Posts = x.host.Posts[1:]
+	x.Receive(&protocols.Envelope{Local: true}, m, protocols.Verdicts{})
+}

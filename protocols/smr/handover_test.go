@@ -132,3 +132,48 @@ func FuzzHandoverExtension(f *testing.F) {
 		require.Zero(t, x.Executed())
 	})
 }
+
+// preparedExecutor returns an executor whose host has written the state for the next epoch.
+func preparedExecutor(t *testing.T) (*Executor, *manualEnv) {
+	env := &manualEnv{diskEnv: newDiskEnv(t)}
+	x := NewExecutor(env, newViewingApp, 1, true, 4)
+	require.False(t, x.PrepareEnd(nextRecord))
+	env.last.busy = false
+	return x, env
+}
+
+func TestPreparedStateIsExtendedOnlyInLargeWrites(t *testing.T) {
+	for extra := range 2 {
+		x, env := preparedExecutor(t)
+		applyOp(x, make([]byte, largestInlineOp+extra))
+		x.Release(1)
+		require.Equal(t, extra == 1, env.last.busy)
+	}
+}
+
+func TestPreparedStateIsDiscardedOnceItsExtensionOutgrowsIt(t *testing.T) {
+	for _, c := range []struct {
+		base, extension int64
+		kept            bool
+	}{
+		{1, minHandoverLimit, true},
+		{1, minHandoverLimit + 1, false},
+		{1 << 30, 1 << 30, true},
+		{1 << 30, 1<<30 + 1, false},
+	} {
+		x, env := preparedExecutor(t)
+		x.handover.baseSize, env.last.State = c.base, statePrefix{env.last.State, c.base + c.extension}
+		require.True(t, x.PrepareEnd(nextRecord))
+		require.Equal(t, c.kept, env.openStateCount == 1, "%+v", c)
+	}
+}
+
+func TestStateIsPreparedIfItsEstimateIsHalfOfALargeState(t *testing.T) {
+	for _, estimate := range []int64{largeStateBytes/2 - 1, largeStateBytes / 2} {
+		x := newMicroExecutor(&manualEnv{diskEnv: newDiskEnv(t)})
+		x.app = snapshotFuncApp{x.app, func(w io.Writer) error {
+			return view.Write(w, estimate, view.Bytes(make([]byte, largeStateBytes)))
+		}}
+		require.Equal(t, estimate < largeStateBytes/2, x.PrepareEnd(nextRecord))
+	}
+}

@@ -61,3 +61,17 @@ func TestReplicaWithoutAWholeBlockNeedsPadding(t *testing.T) {
 	require.Len(t, answer, 1)
 	require.Equal(t, &Block{From: 2}, answer[0])
 }
+
+func TestNoOpsThatBeginABlockNeedNoPadding(t *testing.T) {
+	for _, op := range []string{padding.NoOp, "op"} {
+		x := certifiedReplica()
+		x.commit(&protocols.Request{Client: clientID + 1, Timestamp: 1, Op: []byte(op)})
+		require.Equal(t, op == "op", len(x.handle(readerID, &FetchBlock{After: padding.Query})) > 0)
+	}
+}
+
+func TestBlocksOfOneRequestNeedNoPadding(t *testing.T) {
+	x := streamingReplica(1)
+	x.blocks.completeBlocks = nil
+	require.Empty(t, x.handle(readerID, &FetchBlock{After: padding.Query}))
+}

@@ -3,6 +3,7 @@
 package smr
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -128,4 +129,62 @@ func TestEachTermGetsTheFullTimeoutForACertificate(t *testing.T) {
 		}
 	}
 	require.Equal(t, 2, stalls)
+}
+
+func TestNotaryRollbackKeepsEarlierBlocksTentative(t *testing.T) {
+	n := newScriptedNotary(t, 1, 0, 1)
+	n.execute(3)
+	require.NoError(t, n.Rollback(2))
+	require.Empty(t, n.signedPositions())
+	n.deliver(1, confirmOf(2))
+	require.Equal(t, []uint64{1, 2}, n.signedPositions())
+}
+
+func TestReopenBatchReopensOnlyRequestsAfterItsIndex(t *testing.T) {
+	for index, want := range [][]uint64{{2}, {1, 2}} {
+		n := newScriptedNotary(t, 1, 0, 1)
+		n.exec.app = batchBlocksApp{n.exec.app}
+		n.execute(1)
+		n.ReopenBatch(uint64(index))
+		n.execute(1)
+		n.Final(2)
+		require.Equal(t, want, n.signedPositions())
+	}
+}
+
+func TestUnfinishedSnapshotOfALargeStateIsDueAtTheBaseInterval(t *testing.T) {
+	n := newScriptedNotary(t, 0)
+	n.exec.snapshotSize = 10 * bytesPerSnapshotInterval
+	require.False(t, n.SnapshotDue(100, 100))
+	n.exec.compaction.begin(NewState(nil), 0)
+	require.True(t, n.SnapshotDue(100, 100))
+	require.False(t, n.SnapshotDue(99, 100))
+}
+
+func TestReaderSnapshotIsServedAgainAtItsOwnPosition(t *testing.T) {
+	x := certifiedReplica()
+	first := x.handle(readerID, &FetchState{Slot: 1})
+	require.NotEmpty(t, first)
+	require.Equal(t, first, x.handle(readerID, &FetchState{Slot: x.exec.Executed()}))
+}
+
+func TestFailedReaderSnapshotIsReportedAndNotOffered(t *testing.T) {
+	x := certifiedReplica()
+	x.exec.app, x.host.Events = snapshotFuncApp{x.exec.app, func(io.Writer) error { return io.ErrShortWrite }}, nil
+	require.Empty(t, x.handle(readerID, &FetchState{Slot: 1}))
+	require.Len(t, x.host.Events, 1)
+	require.Contains(t, x.host.Events[0].Note, io.ErrShortWrite.Error())
+}
+
+func TestUndoRecordsForReadersAreKeptUpToALimit(t *testing.T) {
+	for _, c := range []struct{ block, certified, stable, released uint64 }{
+		{1, 16, 16 + 2048, 16},
+		{1, 16, 16 + 2049, 16 + 2049},
+		{100_000, 0, 132_768, 100_000},
+		{100_000, 0, 132_769, 132_769},
+	} {
+		x := newTestReplica(0, ReplicaOptions{Block: c.block})
+		x.certs.lastStateCert.Applied = c.certified
+		require.Equal(t, c.released, x.releasableIndex(c.stable), "%+v", c)
+	}
 }

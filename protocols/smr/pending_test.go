@@ -185,3 +185,16 @@ func TestPendingIsBoundedInBytes(t *testing.T) {
 	}
 	require.True(t, add(500))
 }
+
+func TestPendingAdmitsLargerReplacementsUntilItsByteLimitIsExceeded(t *testing.T) {
+	const fitting = maxPendingBytes / protocols.MaxOperation
+	p, op := NewPending(1000, 1), make([]byte, protocols.MaxOperation)
+	for client := range fitting + 2 {
+		require.True(t, p.Add(request(client, 1), 0))
+	}
+	for client := range fitting + 2 {
+		r := withSignature(request(client, 1))
+		r.Op = op
+		require.Equal(t, client <= fitting, p.Add(r, 0), "client %d", client)
+	}
+}

@@ -29,3 +29,25 @@ func TestPrecheckedResultIsNotReusedAcrossSignatureRules(t *testing.T) {
 	_, found = p.lookup(protocols.SigCheck{Cofactored: true})
 	require.False(t, found)
 }
+
+func TestPrecheckedRecordsAForgeryWithoutAnExecutor(t *testing.T) {
+	app := &verifyingApp{announcedChecks: []protocols.SigCheck{{Message: []byte("forged")}, {Message: []byte("valid")}}}
+	p := NewPrechecked(app, []protocols.Request{*request(0, 1)})
+	p.Answer([]int{0})
+	for i, c := range app.announcedChecks {
+		ok, found := p.lookup(c)
+		require.True(t, found)
+		require.Equal(t, i == 1, ok)
+	}
+}
+
+func TestFullProbationTableIsEmptied(t *testing.T) {
+	var table probationTable
+	for i := range protocols.NodeID(maxForgers) {
+		table.add(clientID + i)
+	}
+	require.True(t, table.consumeProbation(clientID))
+	table.add(clientID + maxForgers)
+	require.False(t, table.consumeProbation(clientID))
+	require.True(t, table.consumeProbation(clientID+maxForgers))
+}

@@ -177,3 +177,64 @@ func TestLaggingReaderDecodesInTheBackground(t *testing.T) {
 	r.tick()
 	require.True(t, restored)
 }
+
+func TestReaderAcceptsBlocksOnlyFromMembers(t *testing.T) {
+	m := certifiedReplica().blockAfter(2, 0)
+	for _, from := range []protocols.NodeID{protocols.Nobody, 3, 4} {
+		r := newTestReader()
+		r.OnBlock(from, &m)
+		require.Equal(t, from == 3, len(r.delivered) > 0, "from %d", from)
+	}
+}
+
+func TestReaderOfASingleReplicaPollsAtEveryTimeout(t *testing.T) {
+	r := newTestReader()
+	r.Config.N, r.Config.F, r.host.Sends = 1, 0, nil
+	for range 2 * pollsPerProbe {
+		r.tick()
+		require.Equal(t, []*FetchBlock{{After: 2}}, takeSent[*FetchBlock](r.host))
+	}
+}
+
+func TestDeliveredBlockIsNotEvidenceOfAGap(t *testing.T) {
+	x := certifiedReplica()
+	for _, after := range []uint64{0, 4} {
+		r, m := newTestReader(), &Block{Certificate: x.blockAfter(after, 0).Certificate}
+		r.OnBlock(1, m)
+		r.OnBlock(2, m)
+		require.Equal(t, after == 4, r.gapConfirmed())
+	}
+}
+
+func TestReaderIsOutrunOnlyIfTheOfferedBlockWasPruned(t *testing.T) {
+	x := certifiedReplica()
+	for _, after := range []uint64{4, 6} {
+		r := newTestReader()
+		r.startSearch(1)
+		for range r.Config.N {
+			r.OnBlock(r.source, new(x.blockAfter(4, 0)))
+		}
+		r.OnBlock(1, new(x.blockAfter(after, 0)))
+		require.Equal(t, after+2, r.After())
+		require.Equal(t, after == 6, r.outrunByPruning)
+	}
+}
+
+func TestLaggingReaderRepeatsItsRequestBeforeItChangesTheSource(t *testing.T) {
+	r, _ := newLaggingReader()
+	for range maxIdlePolls + 1 {
+		r.tick()
+	}
+	require.Equal(t, protocols.Group{0}, r.host.Sends[maxIdlePolls-1].To)
+	require.Equal(t, protocols.Group{1}, r.host.Sends[maxIdlePolls].To)
+}
+
+func TestLaggingReaderAcceptsAStateUpToTheSizeLimit(t *testing.T) {
+	for extra := range uint32(2) {
+		r, c := newLaggingReader()
+		r.OnBlock(0, &Block{Certificate: c})
+		r.OnState(0, &StateChunk{Slot: c.Applied, Digest: c.State, Chunks: initialChunkLimit + extra})
+		require.EqualValues(t, extra, r.source)
+		require.Equal(t, extra == 1, r.catchUp.offeredChunks != nil, "only larger offers count towards a higher limit")
+	}
+}

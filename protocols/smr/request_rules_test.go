@@ -165,3 +165,31 @@ func TestClientNeedsAQuorumOfMatchingReplies(t *testing.T) {
 		require.Equal(t, name == "valid", len(h.Completions) > 0, name)
 	}
 }
+
+func TestFullRelayQueueRelaysImmediately(t *testing.T) {
+	x := newTestReplica(1, ReplicaOptions{RelayAfter: time.Second})
+	x.relays.waiting = make([]relayEntry, maxRelayEntries-1, maxRelayEntries)
+	require.Empty(t, x.handle(clientID, withAuthenticator(withSignature(request(0, 1)))))
+	r := withAuthenticator(withSignature(request(1, 1)))
+	require.Equal(t, []protocols.WireMessage{r}, x.handle(r.Client, r))
+}
+
+func TestPrimaryAsksForARequestOnceUntilItsTableIsFull(t *testing.T) {
+	x, keys := newTestReplica(0, ReplicaOptions{}), make([]probe.Key, maxRelayEntries)
+	for i := range keys {
+		keys[i] = probe.Key{Client: clientID, Timestamp: uint64(i + 1)}
+	}
+	x.fetchOfferedRequests(1, keys[1:])
+	require.Empty(t, x.handle(2, &probe.Offer{Keys: keys[1:2]}))
+	x.handle(1, &probe.Offer{Keys: keys[:1]})
+	require.Len(t, x.handle(2, &probe.Offer{Keys: keys[1:2]}), 1)
+}
+
+func TestOldestSigningRequirementIsEvictedAtTheLimit(t *testing.T) {
+	x := newTestReplica(0, ReplicaOptions{SignFor: time.Second})
+	for client := range maxSigningClients + 1 {
+		x.Abandoned([]protocols.Request{*request(client, 1)})
+	}
+	require.True(t, x.MayPropose(request(0, 2)))
+	require.False(t, x.MayPropose(request(1, 2)))
+}

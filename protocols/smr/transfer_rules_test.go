@@ -93,6 +93,7 @@ func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
 func TestFetchStateFirstDecodesOnlySlotRanges(t *testing.T) {
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: 1}).First())
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: opSignState}).First())
+	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: opReleaseSnapshot}).First())
 	require.EqualValues(t, 5, (&FetchState{Slot: slotRange{4, 9}.encode(), Chunk: flagWithBatches}).First())
 }
 
@@ -202,5 +203,119 @@ func TestFetchedBatchesMustContainBodies(t *testing.T) {
 		source.stabilize()
 		x.fetchBatches(source)
 		require.Equal(t, name == "body", x.Executor().Executed() == 1, name)
+	}
+}
+
+func TestRepeatedFetchDoesNotChangeTheSources(t *testing.T) {
+	for slot, want := range map[uint64]protocols.Group{6: {1}, 7: {2}} {
+		x, h := newTestTransfer()
+		x.Fetch(slot, protocols.Digest{}, []int{2})
+		x.Next()
+		require.Equal(t, want, h.Sends[0].To)
+	}
+}
+
+func TestOnlyAnOlderUnvouchedStateRaisesTheRequestedSlot(t *testing.T) {
+	for slot, want := range map[uint64][]*FetchState{5: {{Slot: 6}}, 6: nil, 7: nil} {
+		x, h := newTestTransfer()
+		x.OnState(1, &StateChunk{Slot: slot, Digest: digest(1), Chunks: 1, Data: []byte{1}})
+		require.Equal(t, want, takeSent[*FetchState](h), "slot %d", slot)
+	}
+}
+
+func TestTransferRequestsBatchesAgainOnceOnlyTheRaisedSlotIsUseful(t *testing.T) {
+	x, h := newTestTransfer()
+	x.batches.startSlot = func() (uint64, bool) { return x.minUsefulSlot() - 1, true }
+	x.OnState(1, &StateChunk{Slot: 5, Digest: digest(1), Chunks: 1, Data: []byte{1}})
+	x.minUsefulSlot = func() uint64 { return 6 }
+	x.sendFetch()
+	require.Equal(t, []*FetchState{{Slot: 6}, fetchOfBatches(5, 6)}, takeSent[*FetchState](h))
+}
+
+func TestSourceOfAnOversizedStateIsSkippedUnlessItIsTheOnlyOne(t *testing.T) {
+	for _, c := range []struct {
+		sources  []int
+		failures int
+		chunks   uint32
+		skipped  bool
+	}{
+		{[]int{1, 2}, 0, initialChunkLimit, false},
+		{[]int{1, 2}, 0, initialChunkLimit + 1, true},
+		{[]int{1}, 0, initialChunkLimit + 1, false},
+		{[]int{1, 2}, 2, 2 * initialChunkLimit, false},
+		{[]int{1, 2}, 2, 2*initialChunkLimit + 1, true},
+	} {
+		for _, data := range [][]byte{nil, make([]byte, chunkSize)} { // a busy notice, or the first chunk
+			x, h := newTestTransfer()
+			x.Fetch(7, protocols.Digest{}, c.sources)
+			for range c.failures {
+				x.Next()
+			}
+			h.Sends = nil
+			x.OnState(1, &StateChunk{Slot: 7, Chunks: c.chunks, Data: data})
+			require.Equal(t, c.skipped, len(h.Sends) > 0, "%+v, %d bytes", c, len(data))
+		}
+	}
+}
+
+func TestTransferPeriodDoublesUpToALimit(t *testing.T) {
+	x, h := newTestTransfer()
+	for _, seconds := range []float64{1, 2, 4, 8, 16, 32, 64, 64} {
+		require.Equal(t, seconds, h.Timers[0].At.Sub(h.Now).Seconds())
+		x.Next()
+	}
+}
+
+func TestTransferToleratesALimitedNumberOfSlowPeriods(t *testing.T) {
+	data := make([]byte, chunkSize)
+	for _, c := range []struct{ failures, firstChunks, periods int }{
+		{0, chunksPerFetch - 1, initialSlowPeriods + 1},
+		{0, chunksPerFetch, initialSlowPeriods + 2},
+		{1, 1, 2*initialSlowPeriods + 1},
+	} {
+		x, _ := newTestTransfer()
+		for range c.failures {
+			x.Next()
+		}
+		skipped, next := false, 0
+		x.onSourceSkipped = func() { skipped = true }
+		for period := range c.periods {
+			require.False(t, skipped, "%+v", c)
+			for ; next < c.firstChunks+period; next++ {
+				x.OnState(1, &StateChunk{Slot: 6, Chunk: uint32(next), Chunks: initialChunkLimit, Data: data})
+			}
+			x.OnTimeout()
+		}
+		require.True(t, skipped, "%+v", c)
+	}
+}
+
+func TestFailpointFiresOnlyIfItShortensAResponse(t *testing.T) {
+	for extra := range 2 {
+		x, hits := newTestReplica(0, catchUpOptions), 0
+		x.commit(sizedRequest(1, chunkSize+extra-len(encodeBatches(0, request(0, 1)))))
+		x.stabilize()
+		x.failpoints = protocols.NewPoints(func(p *protocols.Point) bool {
+			if p == &pointSendOnlyFirstChunk {
+				hits++
+			}
+			return p == &pointSendOnlyFirstChunk
+		})
+		x.transfer.failpoints = x.failpoints
+		require.Len(t, x.handle(1, fetchOfBatches(0, 1)), 1)
+		x.transfer.Send(1, 0, 1, digest(1), make([]byte, chunkSize+extra))
+		require.Len(t, x.host.Sends, 1)
+		require.Equal(t, 2*extra, hits)
+	}
+}
+
+func TestFullReorderBufferStillAcceptsTheMissingChunk(t *testing.T) {
+	const chunks = maxOutOfOrderChunks + 1
+	x, _ := newTestTransfer()
+	data := make([]byte, chunkSize)
+	x.resetDownload(6, protocols.Digest{}, chunks)
+	for i := chunks - 1; i >= 0; i-- {
+		_, _, state := x.OnState(1, &StateChunk{Slot: 6, Chunk: uint32(i), Chunks: chunks, Data: data})
+		require.Equal(t, i == 0, state != nil, "chunk %d", i)
 	}
 }

@@ -46,3 +46,12 @@ func TestVotesCountEachVoterOnce(t *testing.T) {
 	require.Zero(t, v.Count(digest(1)))
 	require.Equal(t, 1, v.Add(0, digest(3)))
 }
+
+func TestVotesLeaderPrefersTheEarliestOfTiedDigests(t *testing.T) {
+	var v Votes
+	for voter, step := range []struct{ vote, leader byte }{{1, 1}, {2, 1}, {2, 2}, {1, 1}} {
+		v.Add(voter, digest(step.vote))
+		leader, _ := v.Leader()
+		require.Equal(t, digest(step.leader), leader, "voter %d", voter)
+	}
+}

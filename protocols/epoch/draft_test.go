@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+func (x *hosted) deliverDraft(change *Change) {
+	x.deliver(operatorID, &Draft{Record: change.Record, Approvals: change.Approvals})
+}
+
+func TestOutdatedDraftIsAnsweredWithTheMissingLinks(t *testing.T) {
+	c := newCourt(4, 1)
+	links := c.history(t, 2)
+	for epoch, want := range [][]Link{links, links, links[1:]} {
+		x := hostReplica(t, c, puppets(), 3, protocols.Fresh)
+		x.deliver(2, &Links{Links: links})
+		x.host.Sends = nil
+		x.deliver(operatorID, &Draft{Record: Record{Epoch: uint64(epoch)}})
+		require.Equal(t, []*Links{{Links: want}}, scripted.Sent[*Links](x.host), "epoch %d", epoch)
+	}
+}
+
+type executingPuppet struct {
+	puppet
+	exec *smr.Executor
+}
+
+func (p *executingPuppet) Executor() *smr.Executor { return p.exec }
+
+type snapshotCounter struct {
+	protocols.Application
+	count int
+}
+
+func (a *snapshotCounter) Snapshot(io.Writer) error {
+	a.count++
+	return nil
+}
+
+// ruleEnv is an Env whose Auth reports a fixed signature rule.
+type ruleEnv struct {
+	protocols.Env
+	single bool
+}
+
+func (e ruleEnv) Auth() protocols.Auth { return ruleAuth{e.Env.Auth(), e.single} }
+
+type ruleAuth struct {
+	protocols.Auth
+	single bool
+}
+
+func (a ruleAuth) UsesSingle() bool { return a.single }
+
+func TestDraftPreparesAStateOnlyIfTheNextEpochCanReplayIt(t *testing.T) {
+	c := newCourt(4, 1)
+	for _, tc := range []struct {
+		version          uint32
+		single, prepares bool
+	}{
+		{maxVersion, false, true},
+		{maxVersion + 1, false, false},
+		{Seated - 1, true, true},
+		{Seated, true, false},
+	} {
+		x, app, plan := hostReplica(t, c, puppets(), 1, protocols.Fresh), new(snapshotCounter), update()
+		exec := smr.NewExecutor(x.env, func() protocols.Application { return app }, 1, true, 0)
+		x.inner, x.own, plan.Version = &executingPuppet{exec: exec}, ruleEnv{x.own, tc.single}, tc.version
+		x.deliverDraft(c.change(t, c.founding, plan))
+		require.Len(t, scripted.Sent[*Hail](x.host), 1, "%+v", tc)
+		require.Equal(t, tc.prepares, app.count > 0, "%+v", tc)
+	}
+}
+
+func TestDraftMustFitTheLanesOfTheNode(t *testing.T) {
+	c, inner, plan := newCourt(4, 1), puppets(), update()
+	inner.Options = []protocols.Option{{Name: "lanes", Kind: protocols.OptionInt, Default: 2, Max: 8}}
+	inner.Lanes = func(c *protocols.Config) []string { return make([]string, c.Options.Int("lanes")) }
+	for _, lanes := range []int64{1, 2, 3} {
+		x := hostReplica(t, c, inner, 1, protocols.Fresh)
+		require.Nil(t, x.host.Posts[0].Message.(*opened).lane, "a puppet leaves the second lane idle")
+		plan.Settings = []Setting{{"lanes", lanes}}
+		x.deliverDraft(c.change(t, c.founding, plan))
+		require.Equal(t, lanes <= 2, len(scripted.Sent[*Hail](x.host)) > 0, "%d lanes", lanes)
+	}
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package epoch
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/scripted"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+)
+
+func TestIdleReplicaAsksForLinksWithBoundedBackoff(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	for i, wait := range []time.Duration{tick, 2 * tick, 4 * tick, 8 * tick, 16 * tick, slowTick, slowTick} {
+		x.host.Advance(x, wait)
+		require.Len(t, scripted.Sent[*Ask](x.host), i+1)
+	}
+}
+
+func TestRestartedSignerDefersLinksUntilTheLastReplayTick(t *testing.T) {
+	c := newCourt(4, 1)
+	links := &Links{Links: []Link{c.firstLink(t)}}
+	x := restarted(t, c, protocols.Record{Path: smr.OrdererPath, Message: new(protocols.Request)},
+		protocols.Record{Path: Path, Message: new(Over)})
+	for want, ticks := range []int{replayTicks - 1, 1} {
+		for range ticks {
+			x.Timeout(protocols.Timer{Path: Path, Kind: timerTick})
+		}
+		x.Receive(&protocols.Envelope{From: 2, Path: Path}, links, protocols.Verdicts{})
+		require.Len(t, x.Links(), want)
+	}
+}
+
+func TestRateLimitOfLinksExemptsOnlyLaterEpochs(t *testing.T) {
+	x := hostReplica(t, newCourt(4, 1), puppets(), 1, protocols.Fresh)
+	for i, step := range []struct {
+		wait    time.Duration
+		epoch   uint64
+		allowed bool
+	}{{0, 2, true}, {0, 2, false}, {0, 1, false}, {0, 3, true}, {tick, 1, true}, {0, 3, false}} {
+		x.host.Now = x.host.Now.Add(step.wait)
+		require.Equal(t, step.allowed, x.mayTell(2, step.epoch), "step %d", i)
+	}
+	for i := range protocols.NodeID(maxTold) {
+		x.mayTell(protocols.FirstClient+i, 1)
+	}
+	require.LessOrEqual(t, len(x.told), maxTold)
+}
