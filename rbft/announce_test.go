@@ -185,3 +185,53 @@ func TestEquivocatingClientIsPropagatedInFull(t *testing.T) {
 	require.Empty(t, scripted.Sent[*announce](l.Host))
 	require.Len(t, scripted.Sent[*Propagate](l.Host)[0].Requests, 3)
 }
+
+func TestAnnouncementIsHeldOnlyForAMissingBodyThatWouldBeAccepted(t *testing.T) {
+	for name, prepare := range map[string]func(*propagation){
+		"missing":             func(*propagation) {},
+		"stored":              func(x *propagation) { x.onRequest(requestPostOf(1).request) },
+		"executed":            func(x *propagation) { x.pool.doneRequests.add(identOf(1).key()) },
+		"client at its limit": func(x *propagation) { x.pool.openByClient[firstClient] = 2 * clientWindow },
+	} {
+		l := startAnnouncingLane(t)
+		prepare(l.node)
+		l.receive(1, announceOf(1))
+		require.Equal(t, name == "missing", len(l.node.announcements.held[1]) > 0, name)
+		l.Advance(l.node, 20*ms)
+		require.Equal(t, name == "missing", len(scripted.Sent[*wantBodies](l.Host)) > 0, name)
+	}
+}
+
+func TestSetOfEquivocatingClientsIsClearedWhenFull(t *testing.T) {
+	for before, after := range map[int]int{maxBannedClients - 1: maxBannedClients, maxBannedClients: 1} {
+		l := startAnnouncingLane(t)
+		for _, id := range distinctIdents(before) {
+			l.node.announcements.equivocators[id.Client] = true
+		}
+		l.post(requestPostOf(1))
+		l.post(secondBodyOf(1))
+		require.Equal(t, after, len(l.node.announcements.equivocators))
+	}
+}
+
+func TestTableOfWantedBodiesIsClearedWhenFull(t *testing.T) {
+	x := startAnnouncingLane(t).node
+	var keys []protocols.RequestKey
+	for _, id := range distinctIdents(maxOpenQueries + 1) {
+		keys = append(keys, id.key())
+	}
+	x.sendWantBodies(1, keys[1:])
+	require.Equal(t, maxOpenQueries, len(x.announcements.askedPeers))
+	x.sendWantBodies(1, keys[:1])
+	require.Equal(t, 1, len(x.announcements.askedPeers))
+}
+
+func TestWantedBodiesAreSplitAtTheSizeLimit(t *testing.T) {
+	for size, messages := range map[int]int{maxPropagateBytes - 1: 1, maxPropagateBytes: 2} {
+		l := startAnnouncingLane(t)
+		l.post(&requestPost{requestOfSize(1, size)})
+		l.post(requestPostOf(2))
+		l.receive(1, &wantBodies{Keys: announceOf(1, 2).Keys})
+		require.Len(t, scripted.Sent[*Propagate](l.Host), messages, "%d bytes", size)
+	}
+}

@@ -4,6 +4,7 @@ package rbft
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -87,4 +88,26 @@ func identOf(timestamp uint64) Ident {
 
 func propagateOf(timestamp uint64) *Propagate {
 	return &Propagate{Requests: []protocols.Request{signedRequest(firstClient, timestamp)}}
+}
+
+// requestOfSize returns a valid request of firstClient whose operation has the given size.
+func requestOfSize(timestamp uint64, size int) *protocols.Request {
+	r := &protocols.Request{Client: firstClient, Timestamp: timestamp, Op: make([]byte, size), Signed: true}
+	a := authOf(firstClient)
+	r.Auth = a.Sign(protocols.TagRequest, r.Digest(a))
+	return r
+}
+
+// distinctIdents returns one identifier for each of n clients other than firstClient.
+func distinctIdents(n int) []Ident {
+	idents := make([]Ident, n)
+	for i := range idents {
+		idents[i] = Ident{Client: firstClient + 1 + protocols.NodeID(i), Timestamp: 1}
+	}
+	return idents
+}
+
+// withQueueDelay returns an environment in which all send queues have the same delay.
+func withQueueDelay(env protocols.Env, d time.Duration) protocols.Env {
+	return sendQueues{env, [4]time.Duration{d, d, d, d}}
 }

@@ -87,3 +87,72 @@ func TestMasterMustBeginAViewSoonAfterABackup(t *testing.T) {
 		require.Equal(t, c.votes, l.node.votes.own.voted, name)
 	}
 }
+
+func TestVoteForAnOldViewIsAnsweredWithTheViewsThatWereLeft(t *testing.T) {
+	for view, want := range [][]*InstanceChange{
+		{{CPI: 0, Again: true}, {CPI: 1, Again: true}},
+		{{CPI: 1, Again: true}},
+		nil,
+	} {
+		l := startLane(t, newMonitor)
+		l.post(&viewStatusPost{view: 2})
+		l.receive(0, &InstanceChange{CPI: uint64(view)})
+		require.Equal(t, want, scripted.Sent[*InstanceChange](l.Host), "view %d", view)
+	}
+}
+
+func TestWithdrawnVoteDoesNotCountTowardsAQuorum(t *testing.T) {
+	for _, view := range []uint64{0, maxViewsAhead, maxViewsAhead + 1} {
+		l, m := startLane(t, newMonitor), &InstanceChange{CPI: view}
+		l.receive(0, m)
+		l.receive(0, &InstanceChange{CPI: view, Stays: true})
+		l.receive(1, m)
+		l.receive(3, m)
+		require.Empty(t, l.Posts, "view %d", view)
+		l.receive(0, m)
+		require.Equal(t, view+1, l.node.votes.view)
+	}
+}
+
+func TestVotesForALaterViewSurviveAnInstanceChange(t *testing.T) {
+	l, m := startLane(t, newMonitor), &InstanceChange{CPI: 1}
+	l.receive(0, m)
+	l.receive(1, m)
+	l.post(&viewStatusPost{view: 1})
+	require.EqualValues(t, 1, l.node.votes.view)
+	l.receive(3, m)
+	require.EqualValues(t, 2, l.node.votes.view)
+}
+
+func TestDiskLossOfABackupPrimarySkipsABoundedNumberOfViews(t *testing.T) {
+	for instance, view := range map[int]uint64{1: 2, maxViewsAhead: maxViewsAhead + 1, maxViewsAhead + 1: 0} {
+		l, m := startLane(t, newMonitor), &InstanceChange{CPI: uint64(instance)}
+		l.receive(0, m)
+		l.receive(1, m)
+		l.post(&primaryDiskLostPost{instance: instance})
+		require.Equal(t, view, l.node.votes.view, "instance %d", instance)
+	}
+}
+
+func TestVoteIsRepeatedOnlyOnceItHasLeftTheSendQueues(t *testing.T) {
+	for queued, wait := range map[time.Duration]time.Duration{0: 100 * ms, time.Second: 2 * time.Second} {
+		l := startLane(t, newMonitor)
+		l.node.votes.env = withQueueDelay(l.node.env, queued)
+		l.post(&primaryDiskLostPost{instance: 1})
+		l.Advance(l.node, wait-1)
+		l.post(&primaryDiskLostPost{instance: 1})
+		require.Len(t, l.Sends, 1, "queued for %v", queued)
+		l.Advance(l.node, 1)
+		require.Len(t, l.Sends, 2, "queued for %v", queued)
+	}
+}
+
+func TestVoteIsKeptForOnePeriodPlusLambda(t *testing.T) {
+	for wait, kept := range map[time.Duration]bool{2 * time.Second: true, 2*time.Second + 1: false} {
+		l := startLane(t, newMonitor)
+		l.Advance(l.node, time.Minute)
+		l.node.suspect(reasonSlowMaster)
+		l.node.clearSuspicion(l.Now.Add(wait))
+		require.Equal(t, kept, l.node.votes.own.voted, "after %v", wait)
+	}
+}

@@ -15,3 +15,11 @@ func TestLatencyComparisonIgnoresBackupWithFewSamples(t *testing.T) {
 		require.Equal(t, want, ok, "%d requests", count)
 	}
 }
+
+func TestLatencyIsMonitoredForABoundedNumberOfClients(t *testing.T) {
+	x := startLane(t, newMonitor).node
+	for _, id := range distinctIdents(maxMonitoredClients + 1) {
+		x.recordLatency(id.Client, 1, ms, 0)
+	}
+	require.Equal(t, maxMonitoredClients, len(x.clientLatency))
+}

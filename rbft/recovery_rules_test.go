@@ -83,3 +83,33 @@ func TestCompactionKeepsExactlyTheBodiesAfterTheSavedState(t *testing.T) {
 	require.Equal(t, open, len(recovered))
 	require.False(t, slices.Contains(recovered, identOf(1)))
 }
+
+func TestCompactionSplitsRecordsAtTheirLimits(t *testing.T) {
+	op := make([]byte, maxRecordBytes)
+	for _, c := range []struct{ requests, size, records int }{
+		{maxRequestsPerRecord, 1, 1},
+		{maxRequestsPerRecord + 1, 1, 2},
+		{8, maxRecordBytes / 8, 1},
+		{8, maxRecordBytes/8 + 1, 2},
+	} {
+		l := startLane(t, newPropagation)
+		for _, id := range distinctIdents(c.requests) {
+			q := l.node.pool.add(id)
+			q.ready, q.body = true, &protocols.Request{Client: id.Client, Timestamp: id.Timestamp, Op: op[:c.size]}
+		}
+		l.post(&snapshotSavedPost{1})
+		require.Equal(t, c.records, len(l.Records), "%+v", c)
+	}
+}
+
+func TestBodiesAreReleasedRelativeToAnOlderTransferredState(t *testing.T) {
+	for restored, released := range map[uint64]int{1: 1, 9: 0} {
+		l := startLane(t, newPropagation)
+		l.receive(1, propagateOf(1))
+		l.post(&executedPost{5, []Ident{identOf(1)}})
+		l.post(&restoredPost{slot: restored})
+		l.post(&stableCheckpointPost{slot: 1})
+		l.post(&stableCheckpointPost{slot: 2})
+		require.Len(t, postedTo[*prunePost](l.Host, laneExecution), released, "restored slot %d", restored)
+	}
+}

@@ -155,3 +155,45 @@ func TestClientNeedsAWeakQuorumOfMatchingReplies(t *testing.T) {
 		require.Equal(t, name == "valid", len(h.Completions) > 0, name)
 	}
 }
+
+func TestPropagateIsSentAsSoonAsItIsFull(t *testing.T) {
+	for free, messages := range []int{1, 0} {
+		l := startLane(t, newPropagation)
+		for timestamp := range uint64(maxRequestsPerPropagate - free) {
+			l.post(requestPostOf(1 + timestamp))
+		}
+		require.Len(t, l.Sends, messages, "%d free places", free)
+		l = startLane(t, newPropagation)
+		l.post(&requestPost{requestOfSize(1, maxPropagateBytes-protocols.SignatureSize-free)})
+		require.Len(t, l.Sends, messages, "%d free bytes", free)
+	}
+}
+
+func TestRepeatedStableCheckpointReleasesNoBody(t *testing.T) {
+	for second, released := range map[uint64]int{1: 0, 2: 1} {
+		l := startLane(t, newPropagation)
+		l.receive(1, propagateOf(1))
+		l.post(&executedPost{1, []Ident{identOf(1)}})
+		l.post(&stableCheckpointPost{slot: 1})
+		l.post(&stableCheckpointPost{slot: second})
+		require.Len(t, postedTo[*prunePost](l.Host, laneExecution), released)
+	}
+}
+
+func TestFullBlacklistEvictsItsOldestClient(t *testing.T) {
+	x, idents := startLane(t, newVerification).node, distinctIdents(maxBannedClients+1)
+	for _, id := range idents {
+		x.blacklist(id.Client)
+	}
+	require.False(t, x.isBanned(idents[0].Client))
+	require.True(t, x.isBanned(idents[1].Client))
+}
+
+func TestFullVerificationCacheEvictsItsOldestRequest(t *testing.T) {
+	x, idents := startLane(t, newVerification).node, distinctIdents(maxVerifiedDigests+1)
+	for _, id := range idents {
+		x.cacheVerified(id.key(), protocols.Digest{1})
+	}
+	require.Zero(t, x.verifiedDigests[idents[0].key()])
+	require.NotZero(t, x.verifiedDigests[idents[1].key()])
+}

@@ -69,3 +69,43 @@ func TestClientIgnoresInvalidSuspects(t *testing.T) {
 		require.EqualValues(t, 2, c.view, name)
 	}
 }
+
+func TestClientIgnoresRepliesOfNonMembersAndForOtherRequests(t *testing.T) {
+	c, h := waitingClient(t, 5)
+	for completions, timestamp := range []uint64{2, 1} {
+		for _, from := range (nodes{5, 0, 1, 2}) {
+			h.Deliver(c, from, "", &Reply{Seq: 1, Timestamp: timestamp})
+		}
+		require.Len(t, h.Completions, completions)
+	}
+}
+
+func TestClientRetransmitsOnlyAfterAnInvalidMACForItsOpenRequest(t *testing.T) {
+	for sends, timestamp := range []uint64{2, 1} {
+		c, h := waitingClient(t, 3)
+		h.Deliver(c, 0, "", &macReply{Timestamp: timestamp, MAC: make([]byte, protocols.MACSize)})
+		require.Len(t, h.Sends, sends)
+		require.Empty(t, h.Completions)
+	}
+}
+
+func TestClientAndItsHostKeepTheHighestView(t *testing.T) {
+	for _, tc := range []struct{ own, host, reply uint64 }{{6, 0, 0}, {0, 6, 0}, {0, 0, 6}} {
+		c, h := waitingClient(t, 5)
+		c.view, c.host.View = tc.own, tc.host
+		for _, from := range c.groups.At(tc.reply).Members {
+			h.Deliver(c, from, "", &Reply{View: tc.reply, Seq: 1, Timestamp: 1})
+		}
+		c.Invoke(2, nil)
+		require.Equal(t, protocols.Group{1}, h.Sends[0].To, "%+v: replica 1 leads view 6", tc)
+	}
+}
+
+func TestClientSkipsOnlyForwardToTheViewOfACheckpoint(t *testing.T) {
+	c, h := waitingClient(t, 3)
+	for _, view := range []uint64{2, 1} {
+		h.Deliver(c, 0, "", &Chain{Proof: proofInView(view, 2, protocols.Digest{1}).Proof})
+		require.EqualValues(t, 2, c.view)
+		require.Len(t, h.Sends, 1)
+	}
+}

@@ -3,6 +3,7 @@
 package xpaxos
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -56,6 +57,7 @@ func TestInvalidPrepareLogIsIgnored(t *testing.T) {
 		"gap":                        func(m *ViewChange) { m.Prepares = newViewOf(0, 1, 7, 7).Chosen[1:] },
 		"unconfirmed":                func(m *ViewChange) { m.Confirms = nil },
 		"VC-CONFIRM of another view": func(m *ViewChange) { m.Confirms[1] = *confirmOf(2, 4, m.Confirms[0].Digest) },
+		"repeated VC-CONFIRM":        func(m *ViewChange) { m.Confirms[1] = m.Confirms[0] },
 		"VC-CONFIRMs differ":         func(m *ViewChange) { m.Confirms[1] = *confirmOf(2, 1, protocols.Digest{1}) },
 		"malformed commit log":       func(m *ViewChange) { m.Log = []Entry{entryOf(0, 1, digestOf(1), 0)} },
 		"log of the new view": func(m *ViewChange) {
@@ -193,4 +195,40 @@ func TestConfirmNeedsAQuorumThatIsNotAccused(t *testing.T) {
 	f := newFixture(t, 2, 3, withDetection).enterView(1).exchangeViewChanges(stateLoss(0), stateLoss(1))
 	require.Empty(t, scripted.Sent[*Confirm](f.Host))
 	require.EqualValues(t, 2, f.replica.view)
+}
+
+func TestViewChangeMustSupplyItsUncommittedBatchesAndFitTheWindow(t *testing.T) {
+	prepared := func(slots int) *ViewChange {
+		return forkedViewChange(t, func(m *ViewChange) {
+			m.Prepares = newViewOf(0, 1, slices.Repeat([]uint64{7}, slots)...).Chosen
+		})
+	}
+	requireIgnored(t, primaryOfView2, 0, prepared(fixtureHighWatermark), messageCases{
+		"beyond the window": prepared(fixtureHighWatermark + 1),
+		"missing batch":     forkedViewChange(t, func(m *ViewChange) { m.Batches = nil }),
+	})
+}
+
+func TestInitialLogIsContradictedOnlyAboveTheSendersCheckpoint(t *testing.T) {
+	initial := &selectedLog{checkpoint: Proof{Seq: 2}, batchDigests: []protocols.Digest{digestOf(3), digestOf(4)}}
+	complete := &ViewChange{Prepares: newViewOf(0, 1, 1, 2, 3, 4).Chosen}
+	require.True(t, initial.contradictedBy(complete, 2), "the log starts below the initial checkpoint")
+	require.False(t, initial.contradictedBy(complete, 3))
+	pruned := &ViewChange{Stable: Proof{Seq: 3}}
+	require.False(t, initial.contradictedBy(pruned, 3))
+	require.True(t, initial.contradictedBy(pruned, 4), "the slot is missing")
+}
+
+func TestAccusationNameAcceptsUnknownKinds(t *testing.T) {
+	for kind, name := range map[uint8]string{0: "?", StateLoss: "state loss", Equivocation: "equivocation", 255: "?"} {
+		require.Equal(t, name, AccusationName(kind))
+	}
+}
+
+func TestOriginOfAnOldViewIsKeptUntilItsInitialLogIsStable(t *testing.T) {
+	for end, kept := range map[uint64]int{2: 0, 3: 1} {
+		f := passiveAtSlot2(t).enterView(3)
+		f.replica.storeViewOrigin(&Origin{View: 1, End: end})
+		require.Len(t, f.stabilize().replica.detection.viewOrigins, kept, "the initial log ends at %d", end)
+	}
 }

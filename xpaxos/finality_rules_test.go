@@ -199,3 +199,21 @@ func TestWipedReplicaWaitsTwoDeltaForTheRemainingRecalls(t *testing.T) {
 	f.Advance(f.replica, f.replica.opt.delta)
 	require.False(t, f.replica.diskLoss.recovering(), "the wait has ended")
 }
+
+func TestPassiveReplicaVouchesOnlyAfterPollingAndCatchingUp(t *testing.T) {
+	require.True(t, followerAtSlot2(t).replica.vouchBarrier()(), "an active replica vouches at once")
+
+	f := passiveAtSlot2(t)
+	passed := f.replica.vouchBarrier()
+	sentOnce[*Status](f)
+	require.False(t, passed())
+	f.waitTwoDelta()
+	require.True(t, passed())
+
+	f = newFixture(t, 2, 3).receive(0, proofOf(2, stateAtSlot2(t)))
+	passed = f.replica.vouchBarrier()
+	f.waitTwoDelta().commit(1)
+	require.False(t, passed())
+	f.commit(2)
+	require.True(t, passed())
+}

@@ -210,10 +210,13 @@ func lazyOf(e Entry, batch []protocols.Request) *Lazy {
 }
 
 // proofOf returns a checkpoint of view 0 of three replicas.
-func proofOf(seq uint64, state protocols.Digest) *LazyCheckpoint {
-	p := Proof{Seq: seq, Digest: state, Signers: nodes{0, 1}}
+func proofOf(seq uint64, state protocols.Digest) *LazyCheckpoint { return proofInView(0, seq, state) }
+
+// proofInView returns a checkpoint of any view of three replicas.
+func proofInView(view, seq uint64, state protocols.Digest) *LazyCheckpoint {
+	p := Proof{View: view, Seq: seq, Digest: state, Signers: groupOfThree(view).Members}
 	for _, id := range p.Signers {
-		p.Signatures = append(p.Signatures, signAs(id, &Checkpoint{Seq: seq, Digest: state}).Signature)
+		p.Signatures = append(p.Signatures, signAs(id, &Checkpoint{View: view, Seq: seq, Digest: state}).Signature)
 	}
 	return &LazyCheckpoint{Proof: p}
 }
@@ -260,5 +263,27 @@ func (f *fixture) stabilize() *fixture {
 		f.receive(0, proofOf(2, state))
 	}
 	require.EqualValues(f.t, 2, f.replica.log.stable.Seq)
+	return f
+}
+
+// stateAtSlot2 returns the digest of the state after batches 1 and 2.
+func stateAtSlot2(t *testing.T) protocols.Digest {
+	return sentOnce[*PreCheck](followerAtSlot2(t)).Digest
+}
+
+// submit clears the recorded sends and delivers the request of each batch from its client.
+func (f *fixture) submit(batches ...uint64) *fixture {
+	f.Sends = nil
+	for _, i := range batches {
+		r := &batchOf(i)[0]
+		f.Deliver(f.replica, r.Client, "", r)
+	}
+	return f
+}
+
+// nextTimer clears the recorded sends and advances the clock to the earliest timer.
+func (f *fixture) nextTimer() *fixture {
+	f.Sends = nil
+	f.Advance(f.replica, f.Timers[0].At.Sub(f.Now))
 	return f
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/micro"
 )
 
 // primaryOfFive returns replica 0 of five after it has committed batches 1 and 2.
@@ -142,4 +143,76 @@ func TestEndedEpochServesOnlyExecutedRequests(t *testing.T) {
 	require.False(t, f.reacts(c0+2, resendOf(requestOf(c0+2, 1))))
 	sentOnce[*Signed](f.receive(c0, resendOf(requestOf(c0, 1))))
 	require.Equal(t, nodes{c0 + 1, c0 + 2}, deferred)
+}
+
+func TestFollowerAcceptsMessagesAtTheHighWatermark(t *testing.T) {
+	const last = fixtureHighWatermark
+	f := newFixture(t, 1, 5)
+	for seq := uint64(last + 1); seq > 0; seq-- {
+		f.receive(2, commitOf(2, seq, seq)).receive(0, prepareOf(seq, seq))
+	}
+	require.Len(t, scripted.Sent[*Reply](f.Host), last)
+}
+
+func TestPrimaryRefusesARequestOnlyIfItsQueueIsFull(t *testing.T) {
+	f := newFixture(t, 0, 3, func(x *Replica) { x.opt.pipelineDepth, x.normal.pending = 1, smr.NewFairPending(1, 1) })
+	require.Empty(t, scripted.Sent[*probe.Busy](f.submit(1, 2).Host))
+	require.True(t, sentOnce[*probe.Busy](f.submit(3)).Full)
+}
+
+func TestSingleReplicaAnswersARequestOnlyWithItsReply(t *testing.T) {
+	f := newFixture(t, 0, 1).submit(1)
+	sentOnce[*Reply](f)
+	require.Empty(t, scripted.Sent[*probe.Busy](f.Host))
+}
+
+func TestLargeGroupProposesABatchAsSoonAsItIsFull(t *testing.T) {
+	f := newFixture(t, 0, 11, withEdge, func(x *Replica) { x.opt.batchMax = 2 }).submit(1, 2)
+	require.Empty(t, f.submit(3).Sends)
+	require.Len(t, sentOnce[*packedPrepare](f.submit(4)).Requests, 2)
+}
+
+func TestBatchMayFillItsByteLimitExactly(t *testing.T) {
+	r := requestOf(c0, 1)
+	for lacking, requests := range []int{2, 1} {
+		f := newFixture(t, 0, 5, func(x *Replica) {
+			x.opt.pipelineDepth, x.opt.batchBytes = 1, 2*(len(r.Op)+len(r.Auth))-lacking
+		})
+		f.submit(1, 2, 3).receive(1, commitOf(1, 1, 1)).receive(2, commitOf(2, 1, 1))
+		require.Len(t, sentOnce[*Prepare](f).Requests, requests)
+	}
+}
+
+func TestFollowerShortensOnlyRepliesThatAreLongerThanADigest(t *testing.T) {
+	for size, short := range map[int]bool{protocols.DigestSize: false, protocols.DigestSize + 1: true} {
+		f := newFixture(t, 1, 5, func(x *Replica) {
+			x.cfg.NewApplication = func() protocols.Application { return micro.New(micro.Config{ReplyBytes: size}) }
+		})
+		require.Equal(t, short, sentOnce[*Reply](f.commit(1)).Short, "%d bytes", size)
+	}
+}
+
+func TestSlotThatWaitsForExecutionIsReplicatedOnce(t *testing.T) {
+	f := newFixture(t, 1, 5).receive(0, prepareOf(1, 1))
+	batch := f.replica.log.batches[digestOf(1)]
+	batch.verifying = true
+	sentOnce[*Lazy](f.receive(2, commitOf(2, 1, 1)))
+	batch.verifying = false
+	sentOnce[*Reply](f.receive(0, prepareOf(2, 2)))
+	require.Empty(t, scripted.Sent[*Lazy](f.Host))
+}
+
+func TestPrimarySignsItsReplyAtTheSecondReSend(t *testing.T) {
+	f, m := primaryOfFive(t), resendOf(&batchOf(1)[0])
+	require.Empty(t, f.receive(c0+1, m).Sends)
+	sentOnce[*Signed](f.receive(c0+1, m))
+}
+
+func TestPrimaryTracksABoundedNumberOfRefusedRequests(t *testing.T) {
+	f := newFixture(t, 0, 3, func(x *Replica) { x.opt.pipelineDepth, x.normal.pending = 1, smr.NewFairPending(1, 1) })
+	f.submit(1, 2).replica.requestTimer.refusedRequests = make([]*resentRequest, maxResends-1)
+	for _, id := range (nodes{c0 + 3, c0 + 4}) {
+		f.receive(id, resendOf(requestOf(id, 1)))
+		require.Equal(t, maxResends, len(f.replica.requestTimer.refusedRequests))
+	}
 }

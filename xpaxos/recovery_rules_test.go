@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -84,4 +85,68 @@ func TestRestartedReplicaResendsViewChangeAndVCFinal(t *testing.T) {
 	f.boot(f.Crash()).receive(0, viewChangeOf(0, 1), viewChangeOf(1, 1), &Status{View: 1, Changes: nodes{2}, Finals: nodes{2}})
 	require.Equal(t, encode(own), encode(sentOnce[*ViewChange](f)))
 	require.Equal(t, encode(final), encode(sentOnce[*VCFinal](f)))
+}
+
+func TestRecallIsSentOnlyWithinTheView(t *testing.T) {
+	for view := range 2 {
+		f := followerOfView1(t).receive(1, &Status{View: uint64(view), Forgot: true, Changes: nodes{2}})
+		require.Len(t, scripted.Sent[*Recall](f.Host), view)
+	}
+}
+
+func TestBarredViewsSurviveARestart(t *testing.T) {
+	var replayed diskLoss
+	replayed.replay((&diskLoss{firstSafeView: 5}).record())
+	require.True(t, replayed.barredFrom(4))
+	require.False(t, replayed.barredFrom(5))
+}
+
+func TestWipedReplicaJoinsItsFirstSafeViewWithTheDeferredMessages(t *testing.T) {
+	f := newFixture(t, 2, 3)
+	f.replica.diskLoss = diskLoss{logIncomplete: true, firstSafeView: 1}
+	f.enterView(1).receive(0, viewChangeOf(0, 1), viewChangeOf(1, 1), recallOf(0, 2))
+	require.Empty(t, f.Sends)
+	require.Len(t, sentOnce[*VCFinal](f.receive(1, recallOf(1, 2))).Set, 3)
+}
+
+func TestWipedReplicaRejoinsOnlyIfTheRecalledEntriesFitItsLog(t *testing.T) {
+	for seq, recovering := range map[uint64]bool{fixtureHighWatermark: false, fixtureHighWatermark + 1: true} {
+		f := newFixture(t, 2, 3).boot(protocols.Boot{Kind: protocols.Wiped})
+		f.receive(0, recallOf(0, 1, entryOf(0, seq, protocols.Digest{}, 0, 1))).receive(1, recallOf(1, 1))
+		require.Equal(t, recovering, f.replica.diskLoss.recovering(), "slot %d", seq)
+	}
+}
+
+func TestWipedReplicaAdoptsTheMostRecentPrepareLogWithinItsWindow(t *testing.T) {
+	recall := func(view uint64, slots int) *Recall {
+		return &Recall{Change: ViewChange{Pre: view, Prepares: newViewOf(0, view, make([]uint64, slots)...).Chosen}}
+	}
+	for name, c := range map[string]struct {
+		recalls    []*Recall
+		view, last uint64
+	}{
+		"longer log first":  {[]*Recall{recall(0, 4), recall(0, 3)}, 0, 4},
+		"longer log second": {[]*Recall{recall(0, 3), recall(0, 4)}, 0, 4},
+		"later view":        {[]*Recall{recall(0, 4), recall(1, 3)}, 1, 3},
+		"beyond the window": {[]*Recall{recall(0, 3+fixtureHighWatermark)}, 0, 2 + fixtureHighWatermark},
+	} {
+		x := newFixture(t, 2, 3, withDetection).commit(1).commit(2).stabilize().replica
+		x.diskLoss.recalls = c.recalls
+		x.adoptPrepareLog()
+		m := x.buildViewChange(2)
+		require.Equal(t, c.view, m.Pre, name)
+		require.Equal(t, recall(c.view, int(c.last)).Change.Prepares[2:], m.Prepares, name)
+	}
+}
+
+func TestReplayCountsAMissingBatchUpToTheCheckpointAsDiskLoss(t *testing.T) {
+	for missing, lost := range map[uint64]bool{1: true, 2: true, 3: false} {
+		f := newFixture(t, 2, 3)
+		for seq := uint64(1); seq < missing; seq++ {
+			f.commit(seq)
+		}
+		f.receive(1, &Lazy{Entries: []Entry{committedEntryAt(missing)}}).Env("").Log(proofOf(2, stateAtSlot2(t)))
+		require.Empty(t, f.boot(f.Crash()).notes(protocols.EventUnfit), "slot %d", missing)
+		require.Equal(t, lost, f.replica.diskLoss.recovering(), "slot %d", missing)
+	}
 }

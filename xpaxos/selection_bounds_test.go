@@ -32,3 +32,19 @@ func TestWipedReplicaAbstainsBeyondTheHighestReportedView(t *testing.T) {
 	require.EqualValues(t, 7, view)
 	require.False(t, sure)
 }
+
+func TestSelectLogPrefersTheHighestCheckpointThenTheHighestView(t *testing.T) {
+	best := Proof{Seq: 4, View: 2}
+	for _, other := range []Proof{{Seq: 2, View: 3}, {Seq: 4, View: 1}} {
+		require.Equal(t, best, selectLog([]*ViewChange{{Stable: best}, {Stable: other}}).checkpoint)
+		require.Equal(t, best, selectLog([]*ViewChange{{Stable: other}, {Stable: best}}).checkpoint)
+	}
+}
+
+func TestViewChangeCarriesEntriesUpToTwiceTheLargestWindow(t *testing.T) {
+	for seq, selected := range map[uint64]int{2 * MaxWindow: 2 * MaxWindow, 2*MaxWindow + 1: 0} {
+		m := viewChangeOf(0, 1, committedEntryAt(seq))
+		require.Equal(t, selected > 0, m.valid(groupsOf(1)))
+		require.Equal(t, selected, len(selectLog([]*ViewChange{m}).batchDigests))
+	}
+}

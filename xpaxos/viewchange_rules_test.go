@@ -4,11 +4,13 @@ package xpaxos
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
 )
 
 func chainOf(s *Suspect) *Chain { return &Chain{Suspects: []Suspect{*s}} }
@@ -122,4 +124,112 @@ func TestNewViewMustMatchTheSelection(t *testing.T) {
 		require.Equal(t, []string{"NEW-VIEW proposes something else"}, f.notes(protocols.EventSuspect), name)
 		require.Empty(t, scripted.Sent[*Commit](f.Host), name)
 	}
+}
+
+func TestSuspectIsBufferedUpToTheLimitOfFutureViews(t *testing.T) {
+	for view, buffered := range map[uint64]bool{maxFutureViews: true, maxFutureViews + 1: false} {
+		m := suspectOf(groupOfThree(view).Primary, view)
+		require.Equal(t, buffered, newFixture(t, 2, 3).reacts(0, m), "view %d", view)
+	}
+}
+
+func TestEachSenderHasAnEqualShareOfTheDeferredMessages(t *testing.T) {
+	f, m := newFixture(t, 1, 3), &PreCheck{View: 1}
+	for range maxDeferred / 3 {
+		require.True(t, f.reacts(0, m))
+	}
+	require.False(t, f.reacts(0, m))
+	require.True(t, f.reacts(2, m))
+}
+
+func TestMessageThatOvertakesNewViewCausesNoStatus(t *testing.T) {
+	for view, want := range map[uint64]int{1: 0, 2: 1} {
+		f := followerOfView1(t).exchangeViewChanges(viewChangeOf(0, 1), viewChangeOf(1, 1))
+		f.receive(0, &PreCheck{View: view}, newViewOf(0, 1)).Advance(f.replica, time.Minute)
+		require.Len(t, scripted.Sent[*Status](f.Host), want, "view %d", view)
+	}
+}
+
+func TestSuspectIsForwardedOnceAndLaggingPeersGetTheChain(t *testing.T) {
+	f := followerOfView1(t).receive(0, &Status{View: 1}, &Status{View: 0}).receive(0, suspectOf(0, 1))
+	require.Equal(t, []scripted.Send{
+		{To: nodes{1}, Message: &Chain{Suspects: []Suspect{*suspectOf(0, 0), *suspectOf(0, 1)}}},
+		{To: nodes{0}, Message: suspectOf(0, 1)},
+		{To: nodes{1}, Message: viewChangeOf(2, 2)},
+	}, f.Sends)
+}
+
+func TestViewChangeTimesOutOnlyOnceAQuorumHasEnteredTheView(t *testing.T) {
+	for peerView, want := range []uint64{1, 2} {
+		f := followerOfView1(t).receive(0, &Status{View: uint64(peerView)})
+		f.Advance(f.replica, time.Minute)
+		require.Equal(t, want, f.replica.view)
+	}
+}
+
+func TestChainStartsAtTheViewOfTheLatestCheckpoint(t *testing.T) {
+	f := passiveAtSlot2(t).enterView(3).receive(0, proofInView(2, 2, stateAtSlot2(t))).commit(3).commit(4)
+	state, _ := f.replica.exec.Digest()
+	latest := proofInView(2, 4, state)
+	f.receive(0, latest)
+	suspects := []Suspect{*suspectOf(1, 2)}
+	require.Equal(t, &Chain{latest.Proof, suspects}, sentOnce[*Chain](f.receive(0, &Status{View: 1})))
+	require.Equal(t, &Chain{Suspects: suspects}, sentOnce[*Chain](f.receive(1, &Status{View: 2})))
+}
+
+func TestBufferedSuspectEndsTheViewThatACheckpointSkipsTo(t *testing.T) {
+	for suspected, want := range map[uint64]uint64{1: 3, 3: 4} {
+		f := newFixture(t, 2, 3).receive(0, suspectOf(0, suspected), proofInView(3, 2, protocols.Digest{1}))
+		require.Equal(t, want, f.replica.view)
+		require.Empty(t, f.replica.views.futureSuspects)
+	}
+}
+
+func TestVCFinalWithoutAQuorumOfIntactLogsNeedsAllReplicas(t *testing.T) {
+	lost := func(m *ViewChange) { m.Forgot = true }
+	set := []*ViewChange{signAs(0, viewChangeOf(0, 1), lost), signAs(1, viewChangeOf(1, 1), lost), viewChangeOf(2, 1)}
+	require.EqualValues(t, 1, followerOfView1(t).receive(0, vcFinalOf(0, 1, set...)).replica.view)
+	require.EqualValues(t, 2, followerOfView1(t).receive(0, vcFinalOf(0, 1, set[0], set[2])).replica.view)
+}
+
+func TestFollowerFetchesTheInitialCheckpointOnlyIfItHasNotExecutedIt(t *testing.T) {
+	change := signAs(0, &ViewChange{View: 1, Stable: proofOf(2, stateAtSlot2(t)).Proof})
+	for fetches, f := range []*fixture{passiveAtSlot2(t), newFixture(t, 2, 3).commit(1)} {
+		f.enterView(1).exchangeViewChanges(change, viewChangeOf(1, 1)).receive(0, &NewView{View: 1, Base: 2})
+		require.Len(t, scripted.Sent[*smr.FetchState](f.Host), fetches)
+		require.Len(t, f.notes(protocols.EventNewView), 1-fetches)
+	}
+}
+
+func TestNewViewIsInstalledAboveTheStableCheckpoint(t *testing.T) {
+	for name, c := range map[string]struct {
+		batches  []uint64
+		executed uint64
+	}{
+		"same log":    {[]uint64{1, 2, 3, 4}, 4},
+		"shorter log": {[]uint64{1, 2, 3}, 3},
+		"other batch": {[]uint64{1, 2, 7, 4}, 2},
+	} {
+		x := passiveAtSlot2(t).stabilize().commit(3).commit(4).enterView(1).replica
+		x.installNewView(newViewOf(0, 1, c.batches...))
+		require.Equal(t, c.executed, x.exec.Executed(), name)
+		require.EqualValues(t, len(c.batches), x.status().Prepared, name)
+	}
+}
+
+func TestCheckpointKeepsABatchThatNewViewRepeatsInALaterSlot(t *testing.T) {
+	f := passiveAtSlot2(t).enterView(1)
+	f.exchangeViewChanges(viewChangeOf(0, 1, entryOf(0, 3, digestOf(1), 0, 1)), viewChangeOf(1, 1))
+	f.receive(0, newViewOf(0, 1, 1, 2, 1), proofInView(1, 2, stateAtSlot2(t)))
+	require.Empty(t, f.receive(1, &Fetch{Digests: []protocols.Digest{digestOf(2)}}).Sends)
+	sentOnce[*Fetched](f.receive(1, &Fetch{Digests: []protocols.Digest{digestOf(1)}}))
+}
+
+func TestFollowerSendsReplyMACsOnlyAfterTheInitialLog(t *testing.T) {
+	f := awaitingNewView(t)
+	withEdge(f.replica)
+	require.Empty(t, scripted.Sent[*replyMACs](f.receive(0, newViewOf(0, 1, 1, 2)).Host))
+	p := signAs(0, &Prepare{View: 1, Seq: 3, Requests: f.replica.committedForm(batchOf(3))})
+	p.Requests = batchOf(3)
+	sentOnce[*replyMACs](f.receive(0, p))
 }
