@@ -27,3 +27,28 @@ func TestPanicTableIsBounded(t *testing.T) {
 	}
 	require.Equal(t, maxTrackedClients, len(table.byClient))
 }
+
+func TestPanicTableEvictsExpiredEntriesOnceItHasGrown(t *testing.T) {
+	r := startStubbed(t, stubSetup{})
+	for i := range 65 {
+		r.deliver(firstClient+protocols.NodeID(i), &Panic{Instance: 1, Timestamp: 1})
+		require.Len(t, r.panics.byClient, i%64+1)
+		r.advance(time.Minute)
+	}
+}
+
+func TestDeferredMessagesAreBounded(t *testing.T) {
+	var d deferredInput
+	for range maxDeferredMessages + 1 {
+		d.add(&protocols.Envelope{}, &Where{}, protocols.Verdicts{})
+	}
+	require.Equal(t, maxDeferredMessages, d.len())
+}
+
+func TestCrashDetectorTracksBoundedNumberOfClients(t *testing.T) {
+	r := startStubbed(t, stubSetup{adaptive: true})
+	for i := range protocols.NodeID(maxTrackedClients + 1) {
+		r.detectCrash(firstClient+i, 0)
+	}
+	require.Equal(t, maxTrackedClients, len(r.detector.probingClients))
+}

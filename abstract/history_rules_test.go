@@ -39,3 +39,14 @@ func TestExtractEndsBeforeRepeatedRequest(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, *historyOf("a"), got)
 }
+
+func TestHistoryStartLeavesRoomForMorePositions(t *testing.T) {
+	require.NoError(t, (&History{Stable: []Mark{{Position: 1 << 62}}}).check())
+	require.Error(t, (&History{Stable: []Mark{{Position: 1<<62 + 1}}}).check())
+}
+
+func TestEntryKeyIgnoresBatchBoundary(t *testing.T) {
+	for _, stored := range (protocols.Group{firstClient, ^firstClient}) {
+		require.Equal(t, firstClient, Entry{Client: stored}.Key().Client)
+	}
+}

@@ -56,3 +56,23 @@ func TestRequestQueueKeepsLatestRequestPerClient(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestQueueReplacesRequestOnlyForLaterInstance(t *testing.T) {
+	for instance, size := range map[uint64]int{1: 100, 2: 100, 3: 50} {
+		var q requestQueue
+		q.add(queuedRequest(0, 2, 1, 100))
+		q.add(queuedRequest(0, instance, 1, 50))
+		require.Equal(t, size, q.take().envelope.Size, "instance %d", instance)
+	}
+}
+
+func TestRequestQueueFillsExactlyToItsByteLimit(t *testing.T) {
+	var q requestQueue
+	q.add(queuedRequest(0, 1, 1, maxQueuedBytes-100))
+	for _, timestamp := range []uint64{1, 2} { // the second request replaces the first
+		for _, size := range []int{101, 100} {
+			q.add(queuedRequest(1, 1, timestamp, size))
+			require.Equal(t, size == 100, q.has(protocols.RequestKey{Client: 1, Timestamp: timestamp}))
+		}
+	}
+}

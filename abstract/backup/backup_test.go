@@ -63,3 +63,24 @@ func TestMultiplexedLanesRecoverTheirOwnLogs(t *testing.T) {
 	require.Equal(t, []protocols.Record{{Path: abstract.InnerPath, Message: kept}}, first.records)
 	require.Equal(t, []protocols.Record{{Path: abstract.InnerPath, Message: summary}}, second.records)
 }
+
+// countingLane counts the messages that it receives.
+type countingLane struct {
+	protocols.Node
+	received int
+}
+
+func (l *countingLane) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {
+	l.received++
+}
+
+func TestMultiplexedLanesDropMessagesForUnknownLane(t *testing.T) {
+	for lane, want := range map[int][2]int{-1: {}, 0: {1, 0}, 1: {0, 1}, 2: {}} {
+		var first, second countingLane
+		types := abstract.MessageTypes()
+		types[0].Lane = func(*protocols.Envelope, protocols.Message) int { return lane }
+		f := &laneMux{table: protocols.NewMessageTable(types), lanes: []protocols.Node{&first, &second}}
+		f.Receive(&protocols.Envelope{}, types[0].New(), protocols.Verdicts{})
+		require.Equal(t, want, [2]int{first.received, second.received}, "lane %d", lane)
+	}
+}

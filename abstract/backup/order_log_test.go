@@ -168,3 +168,32 @@ func TestOrderLogKeepsBatchBoundaries(t *testing.T) {
 	}
 	require.Equal(t, restored.entries, o.entries)
 }
+
+func TestOrderLogRollsBackToReleasedVersion(t *testing.T) {
+	o := applyAll(newOrderLog(), nil, nil, nil)
+	o.Release(1)
+	require.Error(t, o.Rollback(0))
+	require.NoError(t, o.Rollback(1))
+}
+
+func TestOrderLogKeepsUnreadEntriesBelowByteLimit(t *testing.T) {
+	for unread, kept := range map[int]bool{maxUnreadBytes - 1: true, maxUnreadBytes: false} {
+		o, transferred := applyAll(newOrderLog(), make([][]byte, 2*retainedRequests)...), newOrderLog()
+		o.hasUnreadEntries, o.unreadBytes = true, unread
+		require.NoError(t, transferred.Restore(bytes.NewReader(snapshotOf(t, o))))
+		transferred.prepend(o)
+		require.Equal(t, kept, transferred.entryAt(retainedRequests) != nil, "after a transfer")
+		o.Release(o.Version())
+		require.Equal(t, kept, o.entryAt(retainedRequests) != nil, "after a release")
+	}
+}
+
+func TestRestoreLimitsOperationSizeAndVersion(t *testing.T) {
+	long := applyAll(newOrderLog(), make([][]byte, retainedRequests)...)
+	for excess, want := range []error{nil, errMalformedSnapshot} {
+		large := applyAll(newOrderLog(), make([]byte, protocols.MaxOperation+excess))
+		require.ErrorIs(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, large))), want)
+		long.version = 1<<62 + uint64(excess)
+		require.ErrorIs(t, newOrderLog().Restore(bytes.NewReader(snapshotOf(t, long))), want)
+	}
+}

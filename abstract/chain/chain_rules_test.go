@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -171,4 +172,32 @@ func TestClientCommitsOnlyWithMACsOfLastTwoReplicas(t *testing.T) {
 	}
 	h.Deliver(c, from, "", m)
 	require.Len(t, h.Completions, 1)
+}
+
+func TestReplicaRejectsOversizedAnswer(t *testing.T) {
+	for size, executed := range map[int]uint64{protocols.MACSize: 1, protocols.MACSize + 1: 0} {
+		h, x := startReplica(t, 3)
+		h.Deliver(x, 2, "", chainTo(3, func(m *Chain) { m.Items[0].Answer = make([]byte, size) }))
+		require.Equal(t, executed, x.Length(), "%d bytes", size)
+	}
+}
+
+func TestHeadNeedsRetransmissionOfRequestInInitHistory(t *testing.T) {
+	for _, switched := range []bool{false, true} {
+		h, x := startReplica(t, 0)
+		h.Deliver(x, client, "", requestFor(0, 1))
+		if switched {
+			h.Deliver(x, 1, "", &abstract.Panic{Instance: 1})
+			next := &abstract.Here{Instance: 2}
+			for id := range protocols.NodeID(3) {
+				m := *scripted.Sent[*abstract.Abort](h)[0]
+				m.Replica = id
+				m.Signature = authOf(id).Sign(abstract.TagAbort, m.Digest(authOf(id)))
+				next.Init = append(next.Init, m)
+			}
+			h.Deliver(x, 1, "", next)
+		}
+		h.Deliver(x, client, "", &probe.Probe{Timestamp: 1})
+		require.Equal(t, !switched, scripted.Sent[*probe.Busy](h)[0].Held)
+	}
 }

@@ -4,10 +4,12 @@ package raliph
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/abstract"
+	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -70,5 +72,69 @@ func TestClientSkipsChainWhenAbortsShowBackupSequence(t *testing.T) {
 		}
 		require.Equal(t, skips, len(scripted.Sent[*abstract.Panic](h)) > 0, "%d complete", complete)
 		require.Equal(t, !skips, len(scripted.Sent[*Feedback](h)) > 0, "%d complete", complete)
+	}
+}
+
+func startReplica(t *testing.T) (*scripted.Host, *replica) {
+	e := Protocol()
+	h, config := hostFor(t, &e, 1)
+	r := e.NewReplica(config)[0].(*replica)
+	r.Start(h.Env(""), protocols.Boot{})
+	h.Sends = nil
+	return h, r
+}
+
+func TestReplicaIgnoresEchoAndPanicOfNonMembers(t *testing.T) {
+	for from, member := range map[protocols.NodeID]bool{3: true, 4: false} {
+		h, r := startReplica(t)
+		h.Deliver(r, from, "", &probe.Echo{})
+		require.Equal(t, member, len(h.Sends) > 0)
+		h.Deliver(r, from, "", &Panic{Instance: 1})
+		require.Equal(t, member, r.Stopped())
+	}
+}
+
+func TestFeedbackOfWaitingClientGetsAbortOfStoppedInstance(t *testing.T) {
+	h, r := startReplica(t)
+	r.Stop(abstract.Panicked)
+	h.Deliver(r, client, "", &Feedback{Instance: 1, Timestamp: 1, Answered: true})
+	h.Deliver(r, client, "", &Feedback{Instance: 2, Timestamp: 1})
+	require.Empty(t, h.Sends)
+	h.Deliver(r, client, "", &Feedback{Instance: 1, Timestamp: 1})
+	require.Len(t, scripted.Sent[*abstract.Abort](h), 1)
+}
+
+func TestReportedLatencyIsCappedAtGracePeriod(t *testing.T) {
+	for waited, want := range map[time.Duration]time.Duration{ms: ms, time.Hour: 5 * time.Second} {
+		h, r := startReplica(t)
+		r.Execute(&protocols.Request{Client: client, Timestamp: 1})
+		h.Deliver(r, client, "", &Feedback{Instance: 1, Timestamp: 1, Answered: true, Waited: uint64(waited)})
+		require.Equal(t, want, r.monitor.clients[client].totalLatency)
+	}
+}
+
+func TestTrialOnSlowNetworkWaitsForEnoughRequests(t *testing.T) {
+	_, r := startReplica(t)
+	r.sequence.quotaPerBackup = 1
+	w := newMonitor(r.limits, 2, 0, 0, r.isExecuted)
+	w.lastFeedbackAt, w.roundTrip = w.periodStart, time.Second
+	for i := range uint64(aardvarkTrialDelayFactor) {
+		require.False(t, r.aardvarkTrialDue(w))
+		r.Execute(&protocols.Request{Client: client, Timestamp: i + 1})
+	}
+	require.True(t, r.aardvarkTrialDue(w))
+}
+
+func TestBackupThroughputDoesNotDependOnMeasurementFrequency(t *testing.T) {
+	for _, steps := range []time.Duration{1, 4} {
+		h, r := startReplica(t)
+		for range steps {
+			r.sequence.measure(r.Replica, time.Minute)
+			h.Now = h.Now.Add(time.Second / steps)
+		}
+		r.Execute(&protocols.Request{Client: client, Timestamp: 1})
+		r.sequence.measure(r.Replica, time.Minute)
+		rate, _ := r.sequence.rate()
+		require.EqualValues(t, 1000, rate)
 	}
 }

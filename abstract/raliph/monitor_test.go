@@ -47,3 +47,45 @@ func TestMonitorDetectsSlowAndUnfairService(t *testing.T) {
 	require.Equal(t, NoteUnfair, firstVerdict(0, gaps{10 * ms, 20 * ms, 20 * ms, 20 * ms}, always, feedbackInterval), "one client gets more replies")
 	require.Empty(t, firstVerdict(0, gaps{10 * ms, 10 * ms, 50 * ms}, briefly, feedbackInterval), "one client sends fewer requests")
 }
+
+func TestMonitorBoundsOutstandingRequests(t *testing.T) {
+	w := newMonitor(limits{}, 2, 0, 0, func(protocols.RequestKey) bool { return false })
+	for i := range uint64(maxTrackedClients + 1) {
+		w.recordRequest(protocols.RequestKey{Client: client, Timestamp: i}, 0)
+	}
+	require.Equal(t, maxTrackedClients, len(w.outstanding))
+}
+
+func TestMonitorExpectsCheckpointOnlyAfterFullInterval(t *testing.T) {
+	for length, want := range map[uint64]string{7: "", 8: NoteStuck} {
+		w := newMonitor(limits{checkpointInterval: 8, gracePeriod: time.Hour, checkpointTimeout: ms}, 2, 0, 0, nil)
+		w.lastFeedbackAt = protocols.Time(ms)
+		require.Equal(t, want, w.abortReason(w.lastFeedbackAt, length, 0))
+	}
+}
+
+func TestMonitorExtendsPeriodWhileChanceExplainsShortfall(t *testing.T) {
+	const replies = 75 // in one second; four standard deviations are 80 replies
+	for _, c := range []struct {
+		required       uint64
+		restarts, slow bool
+	}{{75, true, false}, {76, false, false}, {155, false, false}, {156, false, true}} {
+		w := newMonitor(limits{}, 2, 0, 1000*c.required, nil)
+		w.lastFeedbackAt, w.periodReplies = protocols.Time(time.Second), replies
+		require.Equal(t, c.slow, w.detectSlowdown(true, replies), "%+v", c)
+		require.Equal(t, c.restarts, w.periodStart == w.lastFeedbackAt, "%+v", c)
+	}
+}
+
+func TestUnfairnessNeedsEnoughReportsOutsideBand(t *testing.T) {
+	for reports, unfair := range map[[2]uint64]bool{{5, 15}: false, {4, 16}: true, {3, 16}: false} {
+		w := newMonitor(limits{fairnessBand: 500}, 2, 0, 0, func(protocols.RequestKey) bool { return true })
+		for i, n := range reports {
+			for j := range n {
+				k := protocols.RequestKey{Client: client + protocols.NodeID(i), Timestamp: (j + 1) * feedbackInterval}
+				w.recordReplies(k, time.Second, protocols.Time(time.Second))
+			}
+		}
+		require.Equal(t, unfair, w.detectUnfairness(), "reports %v", reports)
+	}
+}

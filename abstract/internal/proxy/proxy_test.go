@@ -34,3 +34,57 @@ func TestAdmitAcceptsOnlyTheOwnersSignature(t *testing.T) {
 		require.Equal(t, c.from, e.From, name)
 	}
 }
+
+func TestReplicaRecognizesOnlyProxies(t *testing.T) {
+	for id, want := range map[protocols.NodeID]bool{Of(0): true, Of(3): true, Of(0) - 1: false, 0: false} {
+		_, ok := Replica(id)
+		require.Equal(t, want, ok, "node %d", id)
+	}
+}
+
+// localMessage has the tag of a request, but no encoding.
+type localMessage struct{}
+
+func (localMessage) Tag() protocols.Tag { return protocols.TagRequest }
+
+// unknownMessage has a tag that no protocol declares.
+type unknownMessage struct{ protocols.WireMessage }
+
+func (unknownMessage) Tag() protocols.Tag { return 0 }
+
+func TestAdmitCorrectsOnlyFailedPartsFromReplicas(t *testing.T) {
+	signer, table := auth.New(auth.NewModelled(1, 1).Keys(1), "", nil), pbft.Protocol().Messages()
+	request := &protocols.Request{Client: Of(1), Timestamp: 1, Signed: true}
+	request.Auth = signer.Sign(protocols.TagRequest, request.Digest(signer))
+	var passed protocols.Verdicts
+	failed := passed.Fail(0)
+	for name, c := range map[string]struct {
+		from          protocols.NodeID
+		message       protocols.Message
+		before, after protocols.Verdicts
+	}{
+		"relayed by a replica": {2, request, failed, passed},
+		"relayed by a client":  {protocols.FirstClient, request, failed, failed},
+		"accepted by the host": {2, &protocols.Request{Client: Of(1)}, passed, passed},
+		"unchecked":            {2, request, protocols.Unchecked(), protocols.Unchecked()},
+		"local message":        {2, localMessage{}, failed, failed},
+		"unknown type":         {2, unknownMessage{request}, failed, failed},
+		"type without parts":   {2, &protocols.Reply{}, failed, failed},
+	} {
+		_, v := Admit(signer, table, 4, &protocols.Envelope{From: c.from}, c.message, c.before)
+		require.Equal(t, c.after, v, name)
+	}
+}
+
+func TestAdmitKeepsVerdictsOfClientsInMixedBatch(t *testing.T) {
+	signer := auth.New(auth.NewModelled(1, 1).Keys(1), "", nil)
+	command := protocols.Part{Kind: protocols.PartSignature, Signer: Of(1), Type: protocols.TagRequest}
+	command.Proof = signer.Sign(command.Type, command.Digest)
+	mt := *pbft.Protocol().Messages().Lookup(protocols.TagRequest)
+	mt.Parts = func([]protocols.Part, protocols.Hasher, *protocols.Envelope, protocols.WireMessage) []protocols.Part {
+		return []protocols.Part{command, {Signer: protocols.FirstClient}, {Signer: protocols.FirstClient + 1}}
+	}
+	table, want := protocols.NewMessageTable([]protocols.MessageType{mt}), protocols.Verdicts{}.Fail(1)
+	_, v := Admit(signer, table, 4, &protocols.Envelope{From: 2}, mt.New(), want.Fail(0))
+	require.Equal(t, want, v)
+}
