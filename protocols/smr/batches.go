@@ -60,7 +60,7 @@ func decodeSlotRange(slot uint64) slotRange {
 
 // First is the lowest slot whose state, or batch, is still useful.
 func (m *FetchState) First() uint64 {
-	if m.Chunk&flagWithBatches != 0 && m.Chunk < opReleaseSnapshot {
+	if m.Chunk&flagWithBatches != 0 && m.Chunk < opSignAndSnapshotTentative {
 		return decodeSlotRange(m.Slot).after + 1
 	}
 	return m.Slot

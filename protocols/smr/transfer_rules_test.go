@@ -93,7 +93,9 @@ func TestTransferDoesNotRecordClientsAsSources(t *testing.T) {
 func TestFetchStateFirstDecodesOnlySlotRanges(t *testing.T) {
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: 1}).First())
 	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: opSignState}).First())
-	require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: opReleaseSnapshot}).First())
+	for _, op := range []uint32{opSignState, opReleaseSnapshot, opSignTentative, opSignAndSnapshotTentative} {
+		require.EqualValues(t, 5, (&FetchState{Slot: 5, Chunk: op}).First())
+	}
 	require.EqualValues(t, 5, (&FetchState{Slot: slotRange{4, 9}.encode(), Chunk: flagWithBatches}).First())
 }
 
