@@ -127,9 +127,12 @@ func NewOrderer(cfg OrdererConfig) *Orderer {
 		futureViews: newFutureBuffer(cfg.N),
 		checkpoints: newCheckpointState(cfg.N),
 		viewChange:  newViewChangeState(cfg.N),
-		progress:    progressMonitor{timeouts: backoff.Timeout{Base: cfg.Timeout, Max: cfg.MaxTimeout}},
-		resend:      newResendState(cfg.N),
-		peers:       newPeerState(cfg.N),
+		progress: progressMonitor{
+			timeouts:       backoff.Timeout{Base: cfg.Timeout, Max: cfg.MaxTimeout},
+			lastReceivedAt: make([]protocols.Time, cfg.N),
+		},
+		resend: newResendState(cfg.N),
+		peers:  newPeerState(cfg.N),
 	}
 }
 
@@ -234,6 +237,7 @@ func (o *Orderer) Receive(e *protocols.Envelope, m protocols.Message, v protocol
 	if e.Local || !e.From.IsReplica() || int(e.From) >= o.cfg.N {
 		return
 	}
+	o.progress.lastReceivedAt[e.From] = o.env.Now()
 	switch m := m.(type) {
 	case *PrePrepare:
 		o.onPrePrepare(e.From, m, v)

@@ -23,6 +23,9 @@ type progressMonitor struct {
 	lastDeliveryAt   protocols.Time // when a new request was last delivered
 	latency          time.Duration  // moving average of the time from accepting a proposal to delivering it
 	minLatency       time.Duration  // lowest recent latency of a slot
+
+	lastReceivedAt []protocols.Time // time of the latest message, by replica
+	pingedAt       protocols.Time   // see pingIfPrimaryIsSilent
 }
 
 // Lower bounds of the resend period and of the progress timeout, in measured round trips.
@@ -69,6 +72,7 @@ func (o *Orderer) watchProgress() {
 	if !o.progress.awaitingDelivery {
 		o.progress.awaitingDelivery = true
 		o.progress.waitingSince = o.env.Now()
+		o.pingIfPrimaryIsSilent()
 	}
 	if o.progress.timer == 0 {
 		wait, arg := o.ProgressTimeout(), uint64(0)
@@ -107,7 +111,7 @@ func (o *Orderer) onProgressTimeout(halved bool) {
 		// The proposals are still in the send queue, so no votes can be expected yet. The backups' timers keep running.
 		o.progress.waitingSince = now
 	}
-	deadline := o.progress.waitingSince.Add(wait)
+	deadline := o.progressDeadline(wait)
 	if r, since := o.normal.pending.OldestAwaited(); r != nil && o.cfg.Fairness > 0 {
 		// The time that the request waited under earlier primaries does not count against this one.
 		since, limit := max(since, o.viewChange.enteredAt), wait*time.Duration(o.cfg.Fairness)
