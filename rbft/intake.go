@@ -30,6 +30,7 @@ type intakeState struct {
 	congested      bool         // the link had a backlog at sampledAt
 	sampledAt      protocols.Time
 	timer          protocols.TimerID
+	busyBudget     probe.Budget
 }
 
 // onRequest handles a request that the client itself has sent (step 2).
@@ -43,7 +44,7 @@ func (x *propagation) onRequest(r *protocols.Request) {
 		// This node has already propagated the request. resendHave recovers from any lost PROPAGATE messages.
 	case q == nil && (x.intake.throttled || x.intake.parkedRequests.Len() > 0 || x.linkBusy()):
 		if !x.intake.parkedRequests.Add(r, x.env.Now()) && x.intake.parkedRequests.Get(r.Key()) == nil {
-			x.refuse(r)
+			x.intake.busyBudget.Refuse(x.env, r)
 		}
 		x.armAdmissionTimer()
 	default:
@@ -56,7 +57,7 @@ func (x *propagation) admit(id Ident, q *poolEntry, r *protocols.Request) {
 	if q == nil && (x.pool.openCount >= x.intake.maxOpenRequests || x.pool.openBytes >= maxOpenBytes ||
 		x.pool.openByClient[r.Client] >= clientWindow) {
 		// The request is not necessarily lost: other nodes with spare capacity still propagate it.
-		x.refuse(r)
+		x.intake.busyBudget.Refuse(x.env, r)
 		return
 	}
 	x.storeVerifiedRequest(id, q, r)
@@ -100,11 +101,6 @@ func (x *propagation) armAdmissionTimer() {
 	if x.intake.timer == 0 && x.intake.parkedRequests.Len() > 0 && !x.intake.throttled {
 		x.intake.timer = x.env.SetTimer(x.intakeInterval(), timerIntake, 0)
 	}
-}
-
-// refuse sends BUSY to a client whose request does not fit, so that the client backs off.
-func (x *propagation) refuse(r *protocols.Request) {
-	x.env.Send(r.Client, &probe.Busy{Timestamp: r.Timestamp, Full: true})
 }
 
 // hasCapacity reports whether the node can store another of the client's requests that a peer has propagated. The

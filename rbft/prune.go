@@ -18,6 +18,7 @@ func (x *propagation) onExecuted(m *executedPost) {
 		}
 	}
 	if len(m.idents) > 0 {
+		x.intake.busyBudget.Reset()
 		x.unprunedBatches = append(x.unprunedBatches, *m)
 	}
 }

@@ -66,3 +66,33 @@ func TestLostRepliesOfAProcessAreRecoveredTogether(t *testing.T) {
 		})
 	}
 }
+
+// Each of 600 processes sends one request to a leader that has crashed. The new leader must invite the requests of the
+// processes beyond the cluster's budget, which have not retransmitted.
+func TestRetransmissionsAfterACrashDoNotGrowWithTheProcesses(t *testing.T) {
+	const processes, budget = 600, 128
+	for _, name := range []string{"pbft", "xpaxos"} {
+		t.Run(name, func(t *testing.T) {
+			entry, err := catalog.Protocols().Lookup(name)
+			require.NoError(t, err)
+			admitted, invited := 0, 0
+			count := cluster.Hook(func(env protocols.Env, _ protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+				if b, ok := m.(*probe.Busy); ok && b.Stalled && b.Round == 0 {
+					invited++
+				} else if ok && b.Stalled && !b.Final && b.Round == 1 && env.Self() == 1 {
+					admitted++
+				}
+				return m
+			})
+			w := cluster.New(t, cluster.Setup{
+				Entry: *entry, Clients: processes, PerClient: 1,
+				Taps:   map[protocols.NodeID]protocols.Adversary{1: count, 2: count},
+				Config: func(cfg *netsim.Config) { cfg.Faults = append(cfg.Faults, cluster.Crash(0, time.Hour, 0)) },
+			})
+			w.Finish(t, 3*time.Second)
+			require.Equal(t, budget, admitted)
+			require.GreaterOrEqual(t, invited, processes-(w.N-1)*budget, "each backup admits its own clients")
+			require.LessOrEqual(t, invited, processes-budget)
+		})
+	}
+}

@@ -30,7 +30,7 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 			x.budget.Ordered(*r)
 			res := x.notary.Apply(r, b.prechecked)
 			if !res.Duplicate && !x.wal.replaying {
-				x.timing.progress.Served(x.env.Now(), r.Key(), len(r.Op))
+				x.noteServed(r)
 			}
 			if x.singleFollower() {
 				leaves[i] = merkleLeaf(auth, r, r.Known(auth), res.Reply)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/edgebft/edgebft/internal/consensus/backoff"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
-	"github.com/edgebft/edgebft/internal/consensus/probe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -85,7 +84,7 @@ func (x *Replica) onReplicate(from protocols.NodeID, r *protocols.Request) {
 	switch {
 	case x.normal.contains(r.Key()) || x.isExecuted(r.Key()):
 	case from == r.Client:
-		x.send(from, &probe.Busy{Timestamp: r.Timestamp, Full: true})
+		x.timing.busyBudget.Refuse(x.env, r)
 	case x.group.Has(from): // a follower forwards a request only once, and ends the view if it is not served
 		x.onReSend(&ReSend{View: x.view, Request: *r})
 	}

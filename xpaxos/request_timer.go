@@ -255,8 +255,21 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 	// Report a slow primary as stalled. Otherwise the client's adaptive timeout would tolerate a primary that slows
 	// down gradually.
 	b.Stalled = b.Stalled || time.Duration(m.Waited) >= timeout && x.timing.progress.Slow(now, timeout, x.opt.batchMax)
+	x.timing.busyBudget.Limit(client, m, b, x.opt.maxClientTimeout)
 	x.send(client, b)
 	if b.Stalled {
 		x.ping()
+	}
+}
+
+// noteServed records the execution of a new request for the answers to probes.
+func (x *Replica) noteServed(r *protocols.Request) {
+	x.timing.progress.Served(x.env.Now(), r.Key(), len(r.Op))
+	if x.isPrimary() {
+		x.timing.busyBudget.Invite(x.env, func(k protocols.RequestKey) bool {
+			return x.normal.contains(k) || x.resends.contains(k) || x.isExecuted(k)
+		})
+	} else {
+		x.timing.busyBudget.Reset()
 	}
 }

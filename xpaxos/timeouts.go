@@ -18,7 +18,8 @@ type timingState struct {
 	adaptiveTimeout backoff.Timeout // timer_req, adapted to the time between executions
 	roundTripMeter  probe.Meter     // measures round trips to the other replicas
 	progress        probe.Progress  // tracks the order and rate at which requests are served
-	progressAt      protocols.Time  // when a new request was last executed
+	busyBudget      probe.Budget
+	progressAt      protocols.Time // when a new request was last executed
 	// queueDelay is the longest delay in this replica's send queues since a view failed; see sampleQueueDelay.
 	queueDelay          time.Duration
 	queueDelayChangedAt protocols.Time // when queueDelay last changed

@@ -31,9 +31,10 @@ type Replica struct {
 	unfit       bool // the replay contradicts the journal, so nothing more is executed or saved
 
 	// Request intake.
-	mustSign signingRequirements
-	relays   relayQueue
-	progress probe.Progress
+	mustSign   signingRequirements
+	relays     relayQueue
+	progress   probe.Progress
+	busyBudget probe.Budget
 
 	// Execution.
 	lastDeliveredSlot uint64 // last slot that the orderer delivered or a state transfer reached
@@ -263,7 +264,7 @@ func (x *Replica) onRequest(from protocols.NodeID, r *protocols.Request, authent
 	known := x.orderer.Pending(k)
 	x.orderer.Submit(r)
 	if from == r.Client && x.rejectedAsFull(k) {
-		x.env.Send(from, &probe.Busy{Timestamp: r.Timestamp, Full: true})
+		x.busyBudget.Refuse(x.env, r)
 	}
 	// Relay each request that this replica starts waiting for, so that the primary can propose it.
 	isNew := known == nil || r.Signed && !known.Signed

@@ -174,7 +174,7 @@ func (x *Replica) execute() {
 			}
 			if !res.Duplicate {
 				if !d.replayed {
-					x.progress.Served(x.env.Now(), r.Key(), len(r.Op))
+					x.noteServed(r)
 				}
 				x.extendBlock(r, d.replayed)
 				if x.exec.Ended() {

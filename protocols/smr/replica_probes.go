@@ -82,5 +82,18 @@ func (x *Replica) onProbe(client protocols.NodeID, m *probe.Probe) {
 		// will retransmit, because it defers retransmission only for a bounded time.
 		b.Stalled = false
 	}
+	if !x.opt.NoRelay { // otherwise there is no single leader to invite the request later
+		x.busyBudget.Limit(client, m, b, x.progress.ClientMax)
+	}
 	x.env.Send(client, b)
+}
+
+// noteServed records the execution of a new request for the answers to probes.
+func (x *Replica) noteServed(r *protocols.Request) {
+	x.progress.Served(x.env.Now(), r.Key(), len(r.Op))
+	if x.isSoleProposer() {
+		x.busyBudget.Invite(x.env, func(k protocols.RequestKey) bool { return x.holdsRequest(k) || x.Done(k) })
+	} else {
+		x.busyBudget.Reset()
+	}
 }

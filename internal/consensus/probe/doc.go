@@ -30,6 +30,16 @@
 //
 // When a request completes in a new view, the postponed ones are sent to its leader without a probe, oldest first.
 //
+// # The budget of the cluster
+//
+// A few retransmissions are enough to replace a crashed leader. Between two executions, a backup's [Budget] therefore
+// lets 128 clients retransmit to it, and tells the others that it needs no copy. A new leader invites their requests, two
+// per executed request. A replica also sends at most 128 refusals between two executions.
+//
+// The budget applies only to the first two rounds of a request, and not beyond Config.Max, which bounds the delay that
+// faulty clients can cause by using it up. Every probe is still answered: if correct replicas were silent, a faulty one
+// could complete the quorum late and so choose the client's round trip.
+//
 // # Why it is safe and live
 //
 // These messages only delay or cause retransmissions, which every protocol has to tolerate anyway. One of f+1 replicas

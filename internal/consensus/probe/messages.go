@@ -43,7 +43,7 @@ type Probe struct {
 // Busy (BUSY) tells a client that the cluster works through its queue, or that the sender's queue is full.
 type Busy struct {
 	Timestamp uint64
-	// Round is that of the Probe that this message answers.
+	// Round is the round of the Probe that this message answers, or 0 in a refusal or an invitation (Budget.Invite).
 	Round uint32
 	// Stalled says that it does not, as far as the sender sees: the message only reports on the request.
 	Stalled bool

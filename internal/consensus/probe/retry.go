@@ -373,10 +373,21 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 	if p.final = 0; m.Final {
 		p.final = r.rounds
 	}
-	if p.answered {
+	// An idle cluster also reports Stalled, so a leader that the client did not know gets its copy in any case.
+	lost, newLeader := p.has && !m.Stalled && !p.answered, !p.has && m.Leads
+	if invitation := m.Round == 0 && m.Leads && m.Stalled; !p.answered && !invitation {
+		p.answered = true
+		r.countAnswer(m)
+	}
+	if m.Held || !lost && !newLeader || r.underWay(from) || r.queued(from) {
 		return false
 	}
-	p.answered = true
+	p.sent, p.has, p.copied = r.env.Now(), true, r.rounds
+	return true
+}
+
+// countAnswer counts a replica's first answer in the current round.
+func (r *Retry) countAnswer(m *Busy) {
 	if r.answers++; !m.Stalled {
 		r.busy++
 	}
@@ -384,11 +395,4 @@ func (r *Retry) OnBusy(from protocols.NodeID, m *Busy) bool {
 		r.env.CancelTimer(r.timer)
 		r.timer = r.env.SetTimer(0, r.cfg.Timer, r.timestamp)
 	}
-	// An idle cluster also reports Stalled, so a leader that the client did not know gets its copy in any case.
-	lost, newLeader := p.has && !m.Stalled, !p.has && m.Leads
-	if m.Held || !lost && !newLeader || r.underWay(from) || r.queued(from) {
-		return false
-	}
-	p.sent, p.has, p.copied = r.env.Now(), true, r.rounds
-	return true
 }
