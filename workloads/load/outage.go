@@ -11,6 +11,9 @@ import (
 const (
 	// patience is how many times the usual latency nobody may be answered before that is an outage.
 	patience = 4
+	// patienceIfHalfIdle replaces patience if half of the users were idle during the silence, which shows that the pool
+	// was large enough until then.
+	patienceIfHalfIdle = 2
 	// aftermath is how many times as long as an outage what had to wait may be in the way of later
 	// arrivals. If it is longer, there are too few clients, or the system is too slow.
 	aftermath = 10
@@ -25,6 +28,8 @@ type outage struct {
 	last    protocols.Time // answer
 	usual   time.Duration  // latency of requests, smoothed; 0 before the first answer
 	until   protocols.Time // up to when arrivals that had to wait did so for an outage
+
+	halfIdle bool // half of the users have been idle since the last answer
 }
 
 // waits is told that an arrival has to wait.
@@ -38,7 +43,7 @@ func (o *outage) waits(now protocols.Time) {
 // the queue first empties, the cluster still holds a request of almost every user, so the next arrivals may wait again.
 func (o *outage) passed(idle, users int) {
 	if o.waiting = false; 2*idle >= users {
-		o.until = 0
+		o.until, o.halfIdle = 0, true
 	}
 }
 
@@ -48,7 +53,11 @@ func (o *outage) passed(idle, users int) {
 func (o *outage) answer(now, due, sent protocols.Time, again int) {
 	// The silence counts from the request, because a large pool fills only late in an outage, or just after it.
 	silence := min(now, due).Sub(max(sent, o.last))
-	stalled := silence > patience*o.usual && o.usual > 0 || o.waiting && o.usual == 0 && again > 0
+	limit := patience * o.usual
+	if o.halfIdle {
+		limit = patienceIfHalfIdle * o.usual
+	}
+	stalled := silence > limit && o.usual > 0 || o.waiting && o.usual == 0 && again > 0
 	if stalled {
 		o.until = max(o.until, now.Add(aftermath*silence))
 	}
@@ -58,7 +67,7 @@ func (o *outage) answer(now, due, sent protocols.Time, again int) {
 	case !stalled || !o.waiting:
 		o.usual = (7*o.usual + took) / 8
 	}
-	o.last = now
+	o.last, o.halfIdle = now, false
 }
 
 // silence returns how long arrivals have waited without any answer.

@@ -32,3 +32,17 @@ func TestOutageIsRecognisedIfThePoolFillsLate(t *testing.T) {
 		require.Equal(t, want, o.stalls(8*second), sent)
 	}
 }
+
+func TestShortOutageIsRecognisedOnlyIfThePoolWasLargeEnough(t *testing.T) {
+	const second = protocols.Time(time.Second)
+	for _, c := range []struct {
+		idle    int
+		silence protocols.Time
+		want    bool
+	}{{32, 3 * second, true}, {31, 3 * second, false}, {32, 2 * second, false}} {
+		o := outage{usual: time.Second}
+		o.passed(c.idle, 64)
+		o.answer(c.silence, never, 0, 0)
+		require.Equal(t, c.want, o.stalls(4*second), c)
+	}
+}
