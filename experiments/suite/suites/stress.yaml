@@ -342,24 +342,15 @@ claims:
     text: no request times out when f replicas crash under up to half of the remaining peak load
     check: {value: timed_out, where: {run: [failover, failover-busy, failover-limit]}, for_each: [protocol], max: 0}
     known:
-      - where: {protocol: pbft, variant: channel-f1}
-        value: 1
-        reason: the outage of 7.5 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: pbft, variant: channel-f2}
-        value: 190
+        value: 107
         reason: the outage of 7.8 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f1}
-        value: 181
-        reason: the outage of 7.7 s and its backlog outlast the request timeout of 10 s
+        value: 9
+        reason: the outage of 4.4 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f2}
-        value: 1035
+        value: 1706
         reason: the outage of 8.5 s and its backlog outlast the request timeout of 10 s
-      - where: {protocol: chain, variant: channel-f2}
-        value: 1896
-        reason: the outage of 10.4 s and its backlog outlast the request timeout of 10 s
-      - where: {protocol: aliph, variant: channel-f2}
-        value: 1975
-        reason: the outage of 10.4 s and its backlog outlast the request timeout of 10 s
   - id: failover-outage
     text: with f=1, service resumes within twice the time that PBFT needs after a leader crash
     check:
