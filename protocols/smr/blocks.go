@@ -31,7 +31,7 @@ type blockLog struct {
 type keptBlock struct {
 	endPosition uint64 // position of the block's last request in the history
 	requests    []protocols.Request
-	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate
+	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate, until renewVote
 	// voteDeadline is when streams stop waiting for the block's certificate.
 	voteDeadline protocols.Time
 }

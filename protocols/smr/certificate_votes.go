@@ -278,16 +278,20 @@ func (x *notary) certifyBlock(m *Certify, replayed bool) {
 // certify signs a block and counts this replica's vote. If broadcast is set, it also sends CERTIFY to the other
 // replicas.
 func (x *notary) certify(m *Certify, broadcast bool) {
-	if x.reconfig != nil {
-		m.Epoch = x.reconfig.Epoch
-	}
-	auth := x.env.Auth()
-	m.Signature = auth.Sign(TagCertify, m.Digest(auth))
+	x.signVote(m)
 	if broadcast {
 		x.env.Multicast(x.cfg.Replicas, m)
 	}
 	x.blocks.expectVotes(m.Applied, x.env.Now())
 	x.countCertify(x.env.Self(), m)
+}
+
+func (x *notary) signVote(m *Certify) {
+	if x.reconfig != nil {
+		m.Epoch = x.reconfig.Epoch
+	}
+	auth := x.env.Auth()
+	m.Signature = auth.Sign(TagCertify, m.Digest(auth))
 }
 
 // certifyReplayedBlocks signs the last blocks of a replayed log. Earlier blocks are skipped: peers no longer accept
@@ -305,7 +309,23 @@ func (x *notary) certifyReplayedBlocks() {
 func (x *notary) onCertify(from protocols.NodeID, m *Certify, authentic bool) {
 	if authentic && from.IsReplica() && int(from) < x.cfg.N && from != x.env.Self() {
 		x.countCertify(from, m)
+		x.renewVote(m.Applied)
 	}
+}
+
+// renewVote sends CERTIFY, once, for a block whose certificate this replica collected in an earlier epoch. A peer that
+// ended that epoch without the certificate needs f+1 votes of the current epoch.
+func (x *notary) renewVote(applied uint64) {
+	if x.reconfig == nil || applied > x.reconfig.Applied {
+		return
+	}
+	c, k := x.certs.certificateAt(applied), x.blocks.firstEndingFrom(applied)
+	if c == nil || c.Epoch >= x.reconfig.Epoch || k == nil || k.endPosition != applied || k.ownVote != nil {
+		return
+	}
+	k.ownVote = &Certify{Applied: applied, Block: c.Block, Root: c.Root, State: c.State}
+	x.signVote(k.ownVote)
+	x.env.Multicast(x.cfg.Replicas, k.ownVote)
 }
 
 func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {

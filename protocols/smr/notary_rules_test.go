@@ -52,6 +52,22 @@ func TestReplicaServesCertifiedDataOnlyToReaders(t *testing.T) {
 	x.requireRateLimited(t, readerID, &FetchState{Slot: 2 * stateCertInterval})
 }
 
+func TestReplicaRenewsItsVoteForABlockOfAnEarlierEpoch(t *testing.T) {
+	const end = 2 * stateCertInterval
+	old := certifiedReplica()
+	x := newTestReplica(0, old.opt)
+	x.restoreBlocks(old.blocksUpTo(end, true))
+	x.reconfig = &Changes{Epoch: 1, Applied: end}
+
+	wrong := Certify{Epoch: 1, Applied: end, Block: digest(9)}
+	require.Empty(t, x.handle(1, certifyBy(2, wrong)), "a forged vote")
+	require.Empty(t, x.handle(1, certifyBy(1, Certify{Epoch: 1, Applied: end - 1})), "inside a block")
+	c := old.certs.certificateAt(end)
+	want := certifyBy(0, Certify{Epoch: 1, Applied: end, Block: c.Block, Root: c.Root, State: c.State})
+	require.Contains(t, x.handle(1, certifyBy(1, wrong)), want, "the content is taken from the certificate")
+	require.Empty(t, x.handle(2, certifyBy(2, wrong)), "a second vote")
+}
+
 func newNotaryHost() *scripted.Host {
 	return scripted.NewHost(testKeyRing.Keys(0), protocols.NewMessageTable(NotaryMessageTypes()), 4)
 }
