@@ -9,7 +9,7 @@ import (
 )
 
 // addGateways makes the clients devices. Their waits are still checked, but the history that is compared with the
-// agreed order is that of the gateways.
+// agreed order is the gateways' order.
 func (x *simulation) addGateways(crew *assembly.Crew) {
 	config := x.own.Gateways
 	newNode := gateway.NewNodes(config, x.Entry.Instances, func(*gateway.Gateway, protocols.NodeID) {})

@@ -15,8 +15,8 @@ import (
 // needed.
 //
 // An OFFER may be lost, and a primary of an older release does not receive it. The backup therefore relays a full
-// request before it suspects a responsive primary: the oldest offered request, once that has been the oldest for half of
-// the progress timeout. This wait doubles until a request is executed without being relayed.
+// request before it suspects a responsive primary: the oldest offered request, once that has been the oldest for half
+// of the progress timeout. This wait doubles until a request is executed without being relayed.
 
 const timerRelay uint32 = 0x5303
 

@@ -33,8 +33,8 @@
 // # The budget of the cluster
 //
 // A few retransmissions are enough to replace a crashed leader. Between two executions, a backup's [Budget] therefore
-// lets 128 clients retransmit to it, and tells the others that it needs no copy. A new leader invites their requests, two
-// per executed request. A replica also sends at most 128 refusals between two executions.
+// lets 128 clients retransmit to it, and tells the others that it needs no copy. A new leader invites their requests,
+// two per executed request. A replica also sends at most 128 refusals between two executions.
 //
 // The budget applies only to the first two rounds of a request, and not beyond Config.Max, which bounds the delay that
 // faulty clients can cause by using it up. Every probe is still answered: if correct replicas were silent, a faulty one
@@ -52,8 +52,8 @@
 // instance (Retry.deferralLimit). Peers of an older release never get these messages; their silence leads to plain
 // retransmissions.
 //
-// The size of a batch is no evidence: a leader can fill batches by waiting, and an overloaded leader sends small ones if
-// its backlog is in the network.
+// The size of a batch proves nothing: a leader can fill batches by waiting, and an overloaded leader sends small ones
+// if its backlog is in the network.
 //
 // With Config.Reports a client also waits for a replica to get through its inbox, for at most 64 times Config.Max. A
 // faulty replica can thereby put off only its own copies, because the correct ones are enough to answer a probe.
