@@ -154,8 +154,10 @@ func (x *Replica) shouldDeferPanic(instance uint64, p *pendingPanic) bool {
 		return false
 	}
 	waited := now.Sub(p.firstPanicAt)
+	// After an overload, the replicas start the instance at different times, which delays its first checkpoint.
+	starting := staleDelay > x.opt.delta && now.Sub(x.current.startedAt) < 4*timeout
 	if instance == x.current.number && x.isInstanceMonitored() && waited < 4*timeout+staleDelay &&
-		x.isDrainingBacklog(waited, timeout) {
+		(starting || x.isDrainingBacklog(waited, timeout)) {
 		return true
 	}
 	if waited >= 2*timeout+staleDelay {

@@ -65,7 +65,8 @@
 //     checkpoint_timeout and starvation are at least 32 and 16 round trips.
 //  11. A needless abort of Chain costs a whole quota. It is most likely just after an overloaded Backup, while the link
 //     of Aardvark's primary is still full. So if Chain executes requests in order and a checkpoint became stable within
-//     two client timeouts, a replica defers a client's PANICs for up to four timeouts instead of Aliph's two.
+//     two client timeouts, a replica defers a client's PANICs for up to four timeouts instead of Aliph's two. It also does
+//     so in Chain's first four timeouts, if stale traffic shows that the previous instance was overloaded.
 //
 // Not implemented: dedicated links for switching, beyond the host's traffic classes. The limits of package aardvark
 // apply to the Backup.
