@@ -48,6 +48,8 @@ type Meter struct {
 	decided int // since then
 	retryAt protocols.Time
 	retries backoff.Interval
+
+	pingedAt protocols.Time // of the last ping that found the link idle
 }
 
 // NewMeter returns the Meter of a replica that has started in env.
@@ -91,6 +93,9 @@ func (m *Meter) Measure() {
 	switch unanswered := len(m.own.probes) > 0; {
 	case unanswered && queued >= age: // the ECHO has not even left
 		m.raise(age)
+	case queued > 0 && m.pingedAt > m.sentAt && queued >= now.Sub(m.pingedAt): // the link is slow even for a ping
+		m.raise(queued)
+		m.send()
 	case queued > 0 && !m.cfg.Symmetric: // an ECHO would measure the own backlog
 	case unanswered && now < m.retryAt:
 	case unanswered || age >= pauseTrips*max(m.trip, m.cfg.Min) || m.padding() > 2*len(m.last.Padding):
@@ -101,7 +106,12 @@ func (m *Meter) Measure() {
 }
 
 // Ping asks all replicas for a reply with an unpadded ECHO, which is not timed.
-func (m *Meter) Ping() { m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.own.estimate)}) }
+func (m *Meter) Ping() {
+	if backoff.Congestion(m.env, m.cfg.Replicas, m.cfg.F, 0) == 0 {
+		m.pingedAt = m.env.Now()
+	}
+	m.env.Multicast(m.cfg.Replicas, &Echo{Trip: uint64(m.own.estimate)})
+}
 
 func (m *Meter) raise(trip time.Duration) {
 	m.own.estimate = max(m.own.estimate, trip)
