@@ -40,12 +40,12 @@ func TestDefaultCampaignDrawsDevicesAndEpochs(t *testing.T) {
 	require.GreaterOrEqual(t, deep, 20)
 }
 
-// All requests are answered long before the run ends, but those that meet the view change take over a second.
+// All requests are answered long before the run ends, but those that meet the view change take over 750 ms.
 func TestLateAnswerInAnOpenLoopIsAFinding(t *testing.T) {
 	c := simCatalog()
 	sp, err := NewSpace(c, "pbft")
 	require.NoError(t, err)
-	for bound, want := range map[string]Verdict{"0s": OK, "900ms": NoProgress} {
+	for bound, want := range map[string]Verdict{"0s": OK, "700ms": NoProgress} {
 		s, err := scenario.Parse("test.yaml", []byte(`{protocol: pbft, clients: 20, workload: {kind: open, rate: 5/s},
 duration: 8s, faults: [{kind: crash, at: 1s, nodes: [0]}], checks: {liveness_bound: `+bound+`}}`))
 		require.NoError(t, err)

@@ -19,7 +19,7 @@ import (
 // A run that answers nobody has no latency and no cost, and is no success.
 func TestNobodyAnswered(t *testing.T) {
 	w, out := capture()
-	o := SimOptions{File: "{protocol: pbft, duration: 1s, faults: [{kind: crash, nodes: [0]}]}"}
+	o := SimOptions{File: "{protocol: pbft, options: {view_change_timeout: 2s}, duration: 1s, faults: [{kind: crash, nodes: [0]}]}"}
 	err := Sim(context.Background(), w, o)
 	require.Equal(t, exit.Liveness, exit.Code(err))
 	require.ErrorContains(t, err, "no request was answered in the measured window of 1 s")

@@ -237,7 +237,7 @@ func TestOutagesAreMeasured(t *testing.T) {
 		"open":     "{app: kv, kind: open, rate: 200/s}, clients: 16",
 		"recorded": "{app: kv, kind: open, trace: " + trace + "}, clients: 8",
 	} {
-		out := simulate(t, "{protocol: pbft, workload: "+load+", window: {warmup: 0s, measure: 3s}, faults: [{kind: crash, nodes: [0], at: 1s}]}", Options{})
+		out := simulate(t, "{protocol: pbft, options: {view_change_timeout: 1500ms}, workload: "+load+", window: {warmup: 0s, measure: 3s}, faults: [{kind: crash, nodes: [0], at: 1s}]}", Options{})
 		state, reason := out.Result.Judge()
 		require.Equal(t, result.OK, state, "%s: %s", name, reason)
 		require.NotEmpty(t, out.Result.Outages, name)

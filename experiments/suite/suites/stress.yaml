@@ -295,7 +295,7 @@ claims:
         value: 0.575
         reason: with this seed, throughput drops without a fault; the cause is not known
       - where: {protocol: [zlight, azyzzyva], variant: nb-iot-128B}
-        value: 0.324
+        value: 0.464
         reason: with this seed, the instance aborts without a fault, and the switch outlasts the window
       - where: {protocol: tendermint, variant: nb-iot-17kB}
         value: 0.72
@@ -346,7 +346,7 @@ claims:
         value: 107
         reason: the outage of 7.8 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f1}
-        value: 9
+        value: 8
         reason: the outage of 4.4 s and its backlog outlast the request timeout of 10 s
       - where: {protocol: quorum, variant: channel-f2}
         value: 1706
@@ -399,7 +399,7 @@ claims:
     check: {ratio: goodput, of: {run: contention, protocol: quorum}, to: {run: contention, protocol: pbft}, for_each: [topology, f], min: 0.85}
     known:
       - where: {topology: site-2.4ghz, f: 2}
-        value: 0.64
+        value: 0.627
         reason: the initial switch to the Backup outlasts the warm-up of 2 s
   - id: failback
     text: 30 s after the crashed replicas have restarted, Chain serves all requests again
