@@ -67,6 +67,13 @@ func TestMeterEstimate(t *testing.T) {
 		{"a lost reply", func(m *metered) { m.reply(ms, 1, 1); m.reply(s, 1); m.Measure(); m.reply(ms, 2, 2) }, 0},
 		{"the ECHO is still queued", func(m *metered) { m.reply(s, 1); m.delay = s; m.Measure() }, s},
 		{"a backlog of proposals", func(m *metered) { m.reply(ms, 1, 1, 2); m.reply(9*s, 1); m.delay = s; m.Measure() }, 0},
+		{"a ping is still queued", func(m *metered) {
+			m.reply(ms, 1, 1, 2)
+			m.Ping()
+			m.reply(s, 1)
+			m.delay = s
+			m.Measure()
+		}, s},
 		{"requests have become smaller", func(m *metered) {
 			m.NoteRequest(maxPadding)
 			m.reply(s, 1, 1, 2)
