@@ -81,7 +81,7 @@ func TestRunWarnsIfClientHostsAreTheLimit(t *testing.T) {
 }
 
 func TestOverloadDoesNotCollapseAChannel(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	for _, c := range []struct {
 		protocol, load string
 		seeds          int
