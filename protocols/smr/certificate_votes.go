@@ -331,6 +331,7 @@ func (x *notary) renewVote(applied uint64) {
 func (x *notary) countCertify(signer protocols.NodeID, m *Certify) {
 	if c := x.certs.add(signer, m, x.finalizedRequestCount()); c != nil {
 		x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: Certified})
+		x.passOnCertificate(c)
 	}
 	x.pushBlocksToAll()
 }

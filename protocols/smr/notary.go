@@ -15,6 +15,8 @@ type notary struct {
 	opt        ReplicaOptions
 	reconfig   *Changes // nil without reconfiguration
 	epochEnded bool
+	// blocksForNextEpoch shares its elements with End.Record, once the epoch has ended.
+	blocksForNextEpoch []Block
 
 	env            protocols.Env
 	exec           *Executor

@@ -68,6 +68,22 @@ func TestReplicaRenewsItsVoteForABlockOfAnEarlierEpoch(t *testing.T) {
 	require.Empty(t, x.handle(2, certifyBy(2, wrong)), "a second vote")
 }
 
+func TestCertificateThatFormsAfterTheEndOfAnEpochIsPassedOn(t *testing.T) {
+	old := newTestReplica(0, ReplicaOptions{Block: 1})
+	old.commit(&protocols.Request{Client: clientID, Timestamp: 1, Op: []byte("op")})
+	vote := takeSent[*Certify](old.host)[0]
+	var end End
+	old.reconfig = &Changes{Ended: func(e End) { end = e }}
+	old.endEpoch()
+	old.handle(1, certifyBy(1, *vote))
+	require.Len(t, old.Certificates(), 1)
+
+	next := newTestReplica(0, old.opt)
+	next.restoreBlocks(end.Record.(*StateRecord).Blocks)
+	require.Equal(t, old.Certificates(), next.Certificates())
+	require.Len(t, next.blockAfter(0, 0).Requests, 1)
+}
+
 func newNotaryHost() *scripted.Host {
 	return scripted.NewHost(testKeyRing.Keys(0), protocols.NewMessageTable(NotaryMessageTypes()), 4)
 }

@@ -188,6 +188,7 @@ func (x *notary) endEpoch() {
 	} else {
 		blocks = x.blocksUpTo(last.executedCount, true)
 	}
+	x.blocksForNextEpoch = blocks
 	e := last.endOf(x.exec)
 	switch r := e.Record.(type) {
 	case *StateRecord:
@@ -198,6 +199,16 @@ func (x *notary) endEpoch() {
 		}
 	}
 	x.reconfig.Ended(e)
+}
+
+// passOnCertificate adds a certificate that formed after the end of the epoch to End.Record, which is logged only when
+// the next epoch begins. Too few members of that epoch may have executed the block to certify it again.
+func (x *notary) passOnCertificate(c *Certificate) {
+	for i := range x.blocksForNextEpoch {
+		if b := &x.blocksForNextEpoch[i]; b.Certificate.Applied == c.Applied {
+			b.Certificate = *c
+		}
+	}
 }
 
 // stateRecordOf returns the log record of a state.
