@@ -63,3 +63,18 @@ func TestLeafLeavesARelayThatAnswersJustInTime(t *testing.T) {
 	w.requireCurrent(leaf)
 	require.Less(t, u.timeout, 2*minTimeout, "quick replies shorten the timeout again")
 }
+
+// The upstream and one more relay pretend that the ledger is idle. No random choice may keep a leaf with these two.
+func TestLeavesFindTheRelayThatHasBlocksWithinOnePass(t *testing.T) {
+	w := newWorld(t)
+	upstream, accomplice, correct := w.relay(), w.relay(), w.relay()
+	w.publish(1, 8, correct)
+	var leaves []*testNode
+	for range 30 {
+		leaves = append(leaves, w.leaf(upstream, accomplice, correct))
+	}
+	w.run(witnessTenure/3 + 2*peekPeriod + defaultPatience + maxPark)
+	for _, leaf := range leaves {
+		w.requireCurrent(leaf)
+	}
+}

@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -34,6 +35,28 @@ type peers struct {
 	witness        protocols.NodeID
 	witnessChosen  protocols.Time
 	witnessAnswers bool
+
+	preferredOrder, fallbackOrder shuffle
+	peeksAtFallback               bool
+}
+
+// shuffle draws peers at random without replacement, so that b Byzantine peers cannot be drawn more than 2b times in a
+// row. It holds the peers that remain in the current pass.
+type shuffle protocols.Group
+
+// next returns a member of g, which must not be empty. It returns avoid only if that is the sole member.
+func (s *shuffle) next(r *rand.Rand, g protocols.Group, avoid protocols.NodeID) protocols.NodeID {
+	for range len(*s) + len(g) {
+		if len(*s) == 0 {
+			*s = append(*s, g...)
+		}
+		i := r.IntN(len(*s))
+		id := (*s)[i]
+		if *s = slices.Delete(*s, i, i+1); id != avoid && slices.Contains(g, id) {
+			return id
+		}
+	}
+	return avoid
 }
 
 // recentCalls holds the last few calls of one kind.
@@ -132,9 +155,10 @@ func (f *Follower) tickPeers() {
 		return
 	}
 	p.ticks = int(min(peekPeriod, f.lag.grace()) / tick)
-	switch r := f.env.Rand(); {
-	case len(p.fallback) > 0 && (len(p.preferred) == 0 || r.IntN(2) == 0):
-		f.peek(p.fallback[r.IntN(len(p.fallback))])
+	p.peeksAtFallback = len(p.fallback) > 0 && (len(p.preferred) == 0 || !p.peeksAtFallback)
+	switch {
+	case p.peeksAtFallback:
+		f.peek(p.fallbackOrder.next(f.env.Rand(), p.fallback, f.upstream.peer))
 	case len(p.preferred) > 0:
 		f.peek(f.nextWitness())
 	}
@@ -148,11 +172,7 @@ func (f *Follower) nextWitness() protocols.NodeID {
 		tenure /= 3
 	}
 	if !p.witnessAnswers || p.witness == f.upstream.peer || f.since(p.witnessChosen) >= tenure || !p.has(p.witness) {
-		i := f.env.Rand().IntN(len(p.preferred))
-		if p.preferred[i] == f.upstream.peer {
-			i = (i + 1) % len(p.preferred)
-		}
-		p.witness, p.witnessChosen = p.preferred[i], f.env.Now()
+		p.witness, p.witnessChosen = p.preferredOrder.next(f.env.Rand(), p.preferred, f.upstream.peer), f.env.Now()
 	}
 	p.witnessAnswers = false
 	return p.witness
