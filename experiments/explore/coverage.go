@@ -167,5 +167,6 @@ func (c Coverage) String() string {
 			fmt.Fprintf(&out, " %-34s %6d\n", name, n)
 		}
 	}
+	out.WriteString("The diagonal counts single features. A case with 0 was not tested; more seeds may reach it.\n")
 	return out.String()
 }

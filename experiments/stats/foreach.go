@@ -58,17 +58,20 @@ func evaluateEach(s *suite.Suite, c suite.Claim, groups []*Group) ClaimVerdict {
 		v.Sentence = "no usable cells match " + matchText(c.Check.Subject())
 		return v
 	}
-	named := map[Verdict][]string{}
+	named, holding := map[Verdict][]string{}, 0
 	lo, hi := math.Inf(1), math.Inf(-1)
 	for _, x := range cases {
 		what := x.problem
 		if what == "" {
 			what, lo, hi = short(x.Value), min(lo, x.Value), max(hi, x.Value)
 		}
+		if x.Verdict == Holds {
+			holding++
+		}
 		verdict, remark := applyKnown(c, x)
 		named[verdict] = append(named[verdict], strings.TrimPrefix(x.Group.Label(), x.Group.Run+" ")+": "+what+remark)
 	}
-	v.Verdict, v.Sentence = Holds, fmt.Sprintf("holds for %d of %d configurations", len(named[Holds]), len(cases))
+	v.Verdict, v.Sentence = Holds, fmt.Sprintf("holds for %d of %d configurations", holding, len(cases))
 	if lo <= hi {
 		v.Sentence += fmt.Sprintf(", values %s to %s", short(lo), short(hi))
 	}

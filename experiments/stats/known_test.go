@@ -37,6 +37,7 @@ func TestClaimFailsOnlyIfNewWorseOrGone(t *testing.T) {
 		{eachAtLeast, slowCells + "value: 140/s", Fails, "worse than the known 140/s"},
 		{eachAtLeast, "where: {protocol: alpha, workload.rate: 100/s}, value: 70", Fails, "; fails for beta rate=100/s"},
 		{eachAtLeast, "where: {workload.rate: [100/s, 400/s]}, value: 70", Fails, "is gone; remove it"},
+		{eachAtLeast, "where: {workload.rate: [100/s, 400/s]}, value: 70", Fails, "holds for 3 of 5"},
 		{oneAtMost, "value: 0.5k/s", FailsAsKnown, "too slow"},
 		{oneAtMost, "value: 300", Fails, "worse"},
 		{"{value: throughput, where: {f: 9}, min: 2}", "value: 1", Open, "no usable cells"},
