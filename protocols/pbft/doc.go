@@ -119,9 +119,9 @@
 // Safety depends on none of these, nor on any timer.
 //
 //  23. A new primary that has not joined the view change gets a quarter of the timeout. So does a primary that has
-//     sent nothing for a whole timeout and misses a ping that n-f replicas answer (progressDeadline). Any message of
-//     the primary restores the full timeout. A primary does not suspect itself while its proposals are still in its
-//     send queue.
+//     sent nothing for a whole timeout and misses a ping that n-f replicas answer (progressDeadline); after a false
+//     alarm in its view, it gets half. Any message of the primary restores the full timeout. A primary does not suspect
+//     itself while its proposals are still in its send queue.
 //  24. VIEW-CHANGE is retransmitted, with exponential backoff, in response to the STATUS of a replica that lacks the
 //     view. The bytes that a peer can request (batches, VIEW-CHANGEs, proposals on STATUS) are bounded per resend
 //     period.

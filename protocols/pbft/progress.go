@@ -26,6 +26,8 @@ type progressMonitor struct {
 
 	lastReceivedAt []protocols.Time // time of the latest message, by replica
 	pingedAt       protocols.Time   // see pingIfPrimaryIsSilent
+	pingedView     uint64
+	pingRepeated   bool // the primary has outlived an earlier ping in pingedView
 }
 
 // Lower bounds of the resend period and of the progress timeout, in measured round trips.

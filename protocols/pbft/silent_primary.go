@@ -23,17 +23,27 @@ func (o *Orderer) pingIfPrimaryIsSilent() {
 	if fixed || o.isPrimary() || o.storage.replaying || now.Sub(p.lastReceivedAt[o.Primary()]) < timeout/pingWaitDivisor {
 		return
 	}
-	p.pingedAt = now
+	p.pingRepeated = p.pingedAt > 0 && p.pingedView == o.view && p.lastReceivedAt[o.Primary()] > p.pingedAt
+	p.pingedAt, p.pingedView = now, o.view
 	p.rttMeter.Ping()
 	o.cancelTimer(&p.timer)
-	p.timer = o.env.SetTimer(timeout/pingWaitDivisor, timerProgress, 0)
+	p.timer = o.env.SetTimer(o.pingWait(timeout), timerProgress, 0)
+}
+
+// pingWait returns the time within which the primary must answer the current ping. After a false alarm in this view, it
+// also allows for a lost packet. A faulty client could otherwise provoke pings until some of them were delayed.
+func (o *Orderer) pingWait(timeout time.Duration) time.Duration {
+	if o.progress.pingRepeated {
+		return 2 * timeout / pingWaitDivisor
+	}
+	return timeout / pingWaitDivisor
 }
 
 // progressDeadline returns the time at which the current wait for a delivery times out.
 func (o *Orderer) progressDeadline(timeout time.Duration) protocols.Time {
 	p := &o.progress
 	if o.primaryMissedPing() {
-		return max(p.lastReceivedAt[o.Primary()].Add(timeout), p.pingedAt.Add(timeout/pingWaitDivisor))
+		return max(p.lastReceivedAt[o.Primary()].Add(timeout), p.pingedAt.Add(o.pingWait(timeout)))
 	}
 	return p.waitingSince.Add(timeout)
 }

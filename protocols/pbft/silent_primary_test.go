@@ -49,3 +49,23 @@ func TestBackupSuspectsASilentPrimaryEarly(t *testing.T) {
 		})
 	}
 }
+
+// The first client bypasses the primary, which makes the backups ping. The primary falls silent at 5 s, and the second
+// client's retransmission at 5.5 s causes another ping.
+func TestBackupWaitsLongerForAPingAfterAFalseAlarm(t *testing.T) {
+	mute := cluster.Hook(func(env protocols.Env, to protocols.NodeID, m protocols.WireMessage) protocols.WireMessage {
+		if to == 0 || env.Self() == 0 && time.Duration(env.Now()) >= 5*time.Second {
+			return nil
+		}
+		return m
+	})
+	var events cluster.Events
+	w := cluster.New(t, cluster.Setup{
+		Entry: pbft.Protocol(), Plan: []cluster.Shift{{Ops: 1}, {Begin: 5 * time.Second, Ops: 1}},
+		Taps: map[protocols.NodeID]protocols.Adversary{0: mute, protocols.FirstClient: mute}, Config: events.Watch,
+	})
+	w.Run(t, 7*time.Second)
+	suspicions := events.At(1).Of(protocols.EventSuspect)
+	require.NotEmpty(t, suspicions)
+	require.InDelta(t, 6*time.Second, time.Duration(suspicions[0].At), float64(20*time.Millisecond))
+}
