@@ -173,7 +173,7 @@ func (x *notary) restoreBlocks(list []Block) {
 		} else if b.openBlock.endPosition = c.Applied; uint64(len(b.openBlock.requests)) >= b.blockSize {
 			b.completeBlocks, b.openBlock = append(b.completeBlocks, b.openBlock), keptBlock{}
 			if len(c.Signers) > 0 {
-				x.certs.retainedCerts = append(x.certs.retainedCerts, c)
+				x.certs.retainedCerts = appendBounded(x.certs.retainedCerts, x.certs.capacity()+x.maxSurplus(), c)
 				continue
 			}
 			m := &Certify{Applied: c.Applied, Block: c.Block, Root: c.Root, State: c.State}
