@@ -50,7 +50,7 @@ func BenchmarkLargeStates(b *testing.B) {
 // TestLargeStatesEverywhere shows the same of protocols with replicas of their own, under load: replicas go on
 // from the state in their log, and from that of others.
 func TestLargeStatesEverywhere(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("hashing large states takes long under the race detector, and smaller ones take the same way in other tests")
 	}

@@ -96,7 +96,7 @@ func (c *Cluster) serves(t testing.TB, replica int) {
 //
 //	go test ./experiments/deploy -run TestDamageCampaign -rounds 200 -timeout 0 -v
 func TestDamageCampaign(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow: starts replicas as real processes, whose work the race detector does not see; run without -short")
 	}

@@ -20,7 +20,7 @@ import (
 
 // Every claim and published number of the embedded suites can be repeated by somebody else.
 func TestEverythingCanBeReproduced(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}

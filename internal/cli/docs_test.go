@@ -154,7 +154,7 @@ func words(line string) []string {
 // Every example in the documentation works, with what makes it long made short: durations,
 // numbers of seeds, and suites, of which only the cells are listed.
 func TestExamplesInTheDocumentationWork(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
@@ -164,6 +164,16 @@ func TestExamplesInTheDocumentationWork(t *testing.T) {
 	for _, c := range command(newCommon(nil)).Commands() {
 		if name := c.Name(); name != "schema" && name != "report" {
 			require.True(t, verbs[name], "no example shows edgebft %s", name)
+		}
+	}
+}
+
+func TestExamplesInTheDocumentationParse(t *testing.T) {
+	calls := examples(t)
+	require.NotEmpty(t, calls)
+	for _, call := range calls {
+		if args := words(call); !slices.Contains(args, "--help") && !slices.Contains(args, "--version") {
+			parseLine(t, call)
 		}
 	}
 }
@@ -230,7 +240,7 @@ figures: [{kind: tput-latency}]
 			}
 			switch args[i-1] {
 			case "--duration":
-				if !strings.Contains(call, "faults=") {
+				if !strings.Contains(call, "faults=") && !strings.Contains(call, "after:") {
 					args[i] = "20ms"
 				}
 			case "--seeds":

@@ -49,6 +49,7 @@ func TestByzantineTutorial(t *testing.T) {
 }
 
 func TestInstanceTutorial(t *testing.T) {
+	testenv.Long(t)
 	module := followTutorial(t, "research/instance-tutorial.md", map[string]string{
 		"new instance":   `(?s)max +3\.\d+,.*mine 100\.0 %, backup 0\.0 %`,
 		"kind: crash":    `(?s)mine -> backup.*backup -> mine`,

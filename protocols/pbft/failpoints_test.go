@@ -57,7 +57,7 @@ func TestCompactionBugIsFoundOnlyWithFailpoint(t *testing.T) {
 
 // Every registered failpoint fires in some explored schedule, and PBFT stays correct in all of them.
 func TestEveryFailpointFires(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	sp, err := explore.NewSpace(run.Catalog(), "pbft")
 	require.NoError(t, err)
 	camp := explore.Campaign{Space: sp, NewRunner: func() explore.Runner { return explore.NewSimulator(run.Catalog()) }, First: 1, Seeds: *seeds}

@@ -27,10 +27,11 @@ var only = flag.String("protocol", "", "test only this protocol")
 func full() bool { return testenv.All() || *only != "" }
 
 // selected reports whether case i runs for a protocol. The quick tests run one case in every stride, at an offset that
-// depends on the protocol. The baselines share most of their code, so only the long tier runs every case for each of
-// them. A run with -short makes its own selection.
+// depends on the protocol. Only the long tier runs every case for protocols other than the main ones and Aliph, which
+// covers Quorum and Chain together. A run with -short makes its own selection.
 func selected(e *protocols.Entry, i, stride int) bool {
-	if *only != "" || testenv.IsLong() || full() && !catalog.IsRival(e.Name) {
+	main := slices.Contains([]string{"quorum", "chain", "aliph", "rbft", "xpaxos", "pbft"}, e.Name)
+	if *only != "" || testenv.IsLong() || full() && main {
 		return true
 	}
 	return testing.Short() || i%stride == slices.Index(protocolNames(), e.Name)%stride
