@@ -25,7 +25,7 @@ runs:
     matrix:
       workload.app: [registrations, auctions, savs, channels]
       # With 31 replicas, Quorum alternates between two rates for tens of seconds, so its windows must be able to grow longer.
-      variant: {quorum: {protocol: quorum, window.measure: 40s}, chain: {protocol: chain}, rbft: {protocol: rbft},
+      variant: {quorum: {protocol: quorum, window.measure: 80s}, chain: {protocol: chain}, rbft: {protocol: rbft},
         xpaxos: {protocol: xpaxos}, pbft: {}}
       n: [4, 7, 16, 31]
       clients: [64]
