@@ -107,9 +107,26 @@ func (c *cluster) roster(replica string) (r relay.Report) {
 	return r
 }
 
+// awaitHeight waits until all followers have reached a height. Hundreds of them need minutes of CPU time for that, so it
+// fails only if none advances.
+func (c *cluster) awaitHeight(height uint64) {
+	c.t.Helper()
+	missing := func() (sum uint64) {
+		for _, name := range c.followers() {
+			sum += height - min(height, c.status(name).Applied)
+		}
+		return sum
+	}
+	for left := missing(); left > 0; {
+		before := left
+		c.await("a follower that is behind advances", func() bool { left = missing(); return left < before })
+	}
+}
+
 // awaitEqualRoots waits until all followers have the replicas' height, and compares their roots.
 func (c *cluster) awaitEqualRoots() {
 	c.t.Helper()
+	c.awaitHeight(c.height())
 	var all []follow.Status
 	c.await("all followers have the replicas' height", func() bool {
 		all = nil
