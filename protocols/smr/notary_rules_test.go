@@ -57,7 +57,9 @@ func TestReplicaRenewsItsVoteForABlockOfAnEarlierEpoch(t *testing.T) {
 	old := certifiedReplica()
 	x := newTestReplica(0, old.opt)
 	x.restoreBlocks(old.blocksUpTo(end, true))
-	x.reconfig = &Changes{Epoch: 1, Applied: end}
+	x.reconfig = &Changes{Applied: end}
+	require.Empty(t, x.handle(1, certifyBy(1, Certify{Applied: end})), "the certificate is of the current epoch")
+	x.reconfig.Epoch = 1
 
 	wrong := Certify{Epoch: 1, Applied: end, Block: digest(9)}
 	require.Empty(t, x.handle(1, certifyBy(2, wrong)), "a forged vote")
