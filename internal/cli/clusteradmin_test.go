@@ -107,6 +107,6 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 5 (was 1)")
 	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary", "nobody is started again while approvals are gathered")
 	approve("b")
-	require.Equal(t, "edge is at version 5", run(0, "upgrade edge"))
+	require.Equal(t, "edge is at version 6", run(0, "upgrade edge"))
 	require.Contains(t, run(0, "admin list edge"), "epoch 7:")
 }

@@ -25,15 +25,8 @@ const (
 // rulesOf returns the latest ledger rules that every program with the given cluster version implements. Members
 // announce support for cluster versions only, so new rules need a new cluster version.
 func rulesOf(version uint32) int64 {
-	switch {
-	case version < epoch.Extended:
-		return 3
-	case version < epoch.Cofactored:
-		return 4
-	case version == epoch.Cofactored:
-		return 5
-	}
-	return 6
+	byVersion := [...]int64{0: 3, 1: 3, epoch.Seated: 3, epoch.Extended: 4, epoch.Cofactored: 5, 5: 6, 6: 7}
+	return byVersion[min(version, uint32(len(byVersion)-1))]
 }
 
 // Committee returns the marketplace's validators in the epoch of a record. It returns nil while the genesis validators

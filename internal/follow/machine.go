@@ -77,7 +77,7 @@ func (m *machine) execute(a protocols.Auth, requests []protocols.Request, at fun
 			}
 		}
 		r := &requests[i]
-		a.Charge(protocols.OpApply, len(r.Op))
+		a.Charge(protocols.OpApply, wrapper.PlainSize(r.Op))
 		if attributed != nil {
 			attributed.ApplyFrom(r.Client, r.Op, verify)
 		} else {

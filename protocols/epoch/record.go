@@ -36,8 +36,10 @@ const (
 	Cofactored = 4
 	// adaptive lets a speculative protocol enable blocks of any length. Members that support it also know the option
 	// switching of package abstract, and version 6 of the marketplace's rules. It also ends Options.LegacySnapshots.
-	adaptive   = 5
-	maxVersion = adaptive
+	adaptive = 5
+	// bundling is supported by members that know version 7 of the marketplace's rules.
+	bundling   = 6
+	maxVersion = bundling
 
 	// Newest is the highest version in release acca9340.
 	//

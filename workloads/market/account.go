@@ -42,7 +42,7 @@ func (s *State) paramSet(p *ParamSet) Code {
 			return ErrRole
 		}
 	}
-	if p.EffectiveAt <= s.position() {
+	if p.EffectiveAt <= s.Position() {
 		return ErrPastHeight
 	}
 	if p.Key == RulesVersion || p.Key == Tier && p.Value < 2 || p.Key.Since() > s.rules() || p.Key.Check(p.Value) != nil {

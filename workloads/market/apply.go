@@ -3,8 +3,10 @@
 package market
 
 import (
+	"bytes"
 	"encoding/binary"
 
+	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -189,17 +191,36 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 // Apply implements protocols.Application. The result is the u16 result code,
 // followed, for some types, by what came of it: the account handle, the id of the
 // auction, topic, service, channel, session or cover, the list of codes of a batch. An operation made by
-// NewRead results in the answer to its query.
+// NewRead results in the answer to its query. A bundle results in OK and the results of its transactions.
 func (s *State) Apply(op []byte, verify protocols.Verify) []byte {
+	return s.ApplyEach(op, verify, func(_, _ []byte) {})
+}
+
+// ApplyEach is Apply. It also calls onResult after each transaction of a bundle, or once after any other operation.
+// onResult may read the state's rows and call LastChanges.
+func (s *State) ApplyEach(op []byte, verify protocols.Verify, onResult func(tx, result []byte)) (result []byte) {
 	s.hashAhead()
 	s.version++
+	s.step = firstStep(s.version)
 	if c := s.DueCommittee(); c != nil {
-		s.step = 2 * s.version
 		s.reseat(c)
 	}
-	if len(op) >= len(domainRead) && string(op[:len(domainRead)]) == domainRead {
-		return s.read(op[len(domainRead):])
+	if transactions, ok := s.unbundle(op); ok {
+		return s.applyBundle(transactions, verify, onResult)
 	}
+	switch query, isRead := bytes.CutPrefix(op, []byte(domainRead)); {
+	case isRead:
+		result = s.read(query)
+	case bundle.Is(op) && s.AcceptsBundles():
+		result = plain[ErrEncoding]
+	default:
+		result = s.applyTransaction(op, verify)
+	}
+	onResult(op, result)
+	return result
+}
+
+func (s *State) applyTransaction(op []byte, verify protocols.Verify) []byte {
 	s.body, s.made = s.body[:0], ID{}
 	code := s.execute(op, verify)
 	if code != OK || len(s.body) == 0 {
@@ -214,8 +235,7 @@ func (s *State) execute(op []byte, verify protocols.Verify) Code {
 	if s.broken != nil {
 		return ErrEncoding
 	}
-	s.step = 2 * s.version
-	p, r := s.parse(op, s.position())
+	p, r := s.parse(op, s.Position())
 	if r == nil {
 		return ErrEncoding
 	}
@@ -384,11 +404,19 @@ func (s *State) signerIn(role Role) uint64 {
 }
 
 // Checks implements protocols.Application. sharedExecution.checks depends on which rows it reads.
+//
+// It uses the keys from before a bundle. If the bundle replaces a key and then uses it, Apply asks for another check.
 func (s *State) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
 	if s.broken != nil {
 		return dst
 	}
-	p, r := s.parse(op, s.position()+1)
+	if transactions, ok := s.unbundle(op); ok {
+		for _, tx := range transactions {
+			dst = s.Checks(dst, tx)
+		}
+		return dst
+	}
+	p, r := s.parse(op, s.Position()+1)
 	if r == nil || s.tx.Version != Version || s.tx.Chain != s.config.chain {
 		return dst
 	}

@@ -58,7 +58,7 @@ func (s *State) auctionDeposit(requester uint64, p *AuctionOpen) uint64 {
 	if s.devices.get(p.Device).Owner == requester {
 		return 0
 	}
-	return s.holdCost(s.until(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.position())), s.position())
+	return s.holdCost(s.until(s.latestEnd(p.Mode, p.RevealUntil, p.PayMS, s.Position())), s.Position())
 }
 
 // settleDeposit pays the deposit to the owner. The requester gets back as much as its own honoured bid, or the cost of
@@ -133,7 +133,7 @@ func (s *State) windows(mode AuctionMode, commitUntil, revealUntil uint64, payMS
 	if revealUntil-commitUntil < s.param(WMin) {
 		return ErrWindowShort
 	}
-	if s.rules() >= 2 && s.latestEnd(mode, revealUntil, payMS, s.position()) > addSat(s.Now(), s.param(AuctionMS)) {
+	if s.rules() >= 2 && s.latestEnd(mode, revealUntil, payMS, s.Position()) > addSat(s.Now(), s.param(AuctionMS)) {
 		return ErrLateEnd
 	}
 	return OK
@@ -156,7 +156,7 @@ func (s *State) startAuctionFor(requester uint64, p *AuctionOpen) ID {
 	a := s.auctions.put(id, Auction{
 		Device: p.Device, Owner: d.Owner, Requester: requester, Kind: p.Kind, Mode: p.Mode, Phase: PhaseCommit,
 		Reserve: p.Reserve, Bond: p.Bond, Term: p.Term, CommitUntil: p.CommitUntil, RevealUntil: p.RevealUntil,
-		PayMS: p.PayMS, Opened: s.position(), Deposit: s.auctionDeposit(requester, p),
+		PayMS: p.PayMS, Opened: s.Position(), Deposit: s.auctionDeposit(requester, p),
 	})
 	s.lock(requester, PotBids, a.Deposit)
 	end := p.RevealUntil

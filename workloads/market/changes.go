@@ -33,8 +33,12 @@ type Watcher struct {
 // Changes tells w of the rows that operations after a version changed, table by table, in the order
 // of their first change. Most of what a ClockTick does has no transaction of its own: this is how somebody who follows the
 // ledger hears of it. The version must not be released yet.
-func (s *State) Changes(since uint64, w *Watcher) {
-	step := 2*since + 1
+func (s *State) Changes(since uint64, w *Watcher) { s.changesAfter(lastStep(since), w) }
+
+// LastChanges is Changes for the last transaction alone. Call it from the callback of ApplyEach.
+func (s *State) LastChanges(w *Watcher) { s.changesAfter(s.step-s.step%stepsPerTransaction-1, w) }
+
+func (s *State) changesAfter(step uint64, w *Watcher) {
 	tell(s.accounts, step, w.Account)
 	tell(s.models, step, w.Model)
 	tell(s.devices, step, w.Device)

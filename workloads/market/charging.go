@@ -46,7 +46,7 @@ func (s *State) sessionReserve(p *SessionReserve) Code {
 	id := SessionID(s.config.chain, driver, s.tx.Nonce)
 	s.lock(driver, PotSessions, p.MaxCost)
 	v := s.sessions.put(id, Session{
-		Station: p.Station, Connector: p.Connector, Driver: driver, Operator: d.Owner, Tariff: *tariff, Opened: s.position(), State: SessionReserved, MaxCost: p.MaxCost,
+		Station: p.Station, Connector: p.Connector, Driver: driver, Operator: d.Owner, Tariff: *tariff, Opened: s.Position(), State: SessionReserved, MaxCost: p.MaxCost,
 		NoShowFee: s.noShowFee(tariff, p.Expires),
 	})
 	s.postpone(&v.Due, p.Expires, ExpireSession, id)
@@ -59,7 +59,7 @@ func (s *State) noShowFee(t *Tariff, expires uint64) uint64 {
 	if !s.fair() {
 		return 0
 	}
-	return max(mulDivUp(s.until(expires), t.HourPrice, hourMS), s.holdCost(s.until(expires), s.position()))
+	return max(mulDivUp(s.until(expires), t.HourPrice, hourMS), s.holdCost(s.until(expires), s.Position()))
 }
 
 // occupies reports whether a session has its connector.

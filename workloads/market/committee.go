@@ -82,7 +82,7 @@ func (s *State) reseat(c *Committee) {
 	}
 	s.seating.put(0, seating{s.config.chain, c.Epoch, uint16(c.F)})
 	if to := uint64(min(c.Rules, maxRules)); to > s.rules() {
-		s.params.put(paramKey{RulesVersion, s.position()}, to)
+		s.params.put(paramKey{RulesVersion, s.Position()}, to)
 	}
 	s.recountReveals()
 }

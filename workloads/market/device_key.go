@@ -35,7 +35,7 @@ func (s *State) deviceRekey(p *DeviceRekey) Code {
 		s.dropNextKey(account)
 		s.rekey(account, p.Key)
 	}
-	d.Key, d.Rekeyed = p.Key, s.position()
+	d.Key, d.Rekeyed = p.Key, s.Position()
 	s.devices.replace(p.Device, d)
 	return OK
 }

@@ -32,7 +32,7 @@
 //
 // ParamSet carries its m or more signatures all in the administrator's role, the sender's among them; too few is 112, a
 // signer who is not an administrator 111, an unknown key or a value out of bounds 114. Values take effect at the
-// position EffectiveAt, counting the operation being applied.
+// position EffectiveAt, counting the transaction being applied.
 //
 // Registrars cannot grant the roles REPLICA and ADMIN (111): that would undermine the m-of-n administrator quorum.
 //
@@ -107,4 +107,8 @@
 //
 // Version 6 changes the services that are posted under it: service_contract.go has hired devices and notice, and
 // panel.go replaces drawn panels with enrolled voters. A client that is also a provider gives notice as the client.
+//
+// Version 7 adds bundles (bundle.go). Each transaction of a bundle has its own position, because positions decide
+// payments: a policy trusts a device's key only if it was installed before the policy opened. The difference between
+// position and version is a row under the root, so a forged snapshot cannot shift positions.
 package market

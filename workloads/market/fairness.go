@@ -23,7 +23,7 @@ func (s *State) fairPosition() uint64 {
 	if !s.fair() {
 		return 0
 	}
-	return s.position()
+	return s.Position()
 }
 
 // holdCost is the price of occupying something for a time in ms, for an object opened at a position.

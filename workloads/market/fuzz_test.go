@@ -27,7 +27,7 @@ func FuzzDecodeTx(f *testing.F) {
 		x, p, err := DecodeTx(op)
 		s, nerr := New(chanceGenesis(maxRules))
 		require.NoError(t, nerr)
-		if bytes.HasPrefix(op, []byte(domainRead)) {
+		if _, isBundle := DecodeBundle(op); isBundle || bytes.HasPrefix(op, []byte(domainRead)) {
 			require.Error(t, err)
 			return
 		}

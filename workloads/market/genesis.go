@@ -194,7 +194,7 @@ func (s *State) forget() {
 		t.release(math.MaxUint64)
 	}
 	s.floor = s.version
-	s.step = 2*s.version + 1
+	s.step = lastStep(s.version)
 }
 
 func (g *Genesis) config() (config, error) {

@@ -89,7 +89,7 @@ func TestCheckFindsFaults(t *testing.T) {
 	} {
 		root := k.s.Root()
 		k.s.version++ // damage counts as an operation, so that it can be taken back
-		k.s.step = 2 * k.s.version
+		k.s.step = firstStep(k.s.version)
 		c.damage(k.s)
 		require.ErrorContains(t, Check(k.s), c.want, c.name)
 		require.NoError(t, k.s.Rollback(k.s.version-1))
@@ -156,7 +156,7 @@ func TestMonitorFindsFaults(t *testing.T) {
 		var m Monitor
 		require.NoError(t, m.After(k.s))
 		k.s.version++
-		k.s.step = 2 * k.s.version
+		k.s.step = firstStep(k.s.version)
 		c.damage(k.s)
 		err := m.After(k.s)
 		if c.want == "" {

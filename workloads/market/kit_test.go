@@ -197,7 +197,7 @@ func (k *kit) onlyFee(op []byte) protocols.Digest {
 	require.NoError(k.t, k.s.Rollback(v-1))
 	x, _, err := DecodeTx(op)
 	require.NoError(k.t, err)
-	k.s.version, k.s.step = v, 2*v
+	k.s.version, k.s.step = v, firstStep(v)
 	if x.Sender != 0 {
 		k.s.accounts.mut(x.Sender).Nonce++
 		k.s.debit(x.Sender, uint64(x.Fee))

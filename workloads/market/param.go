@@ -112,7 +112,7 @@ const (
 	lastParam = IdleTickMS
 )
 
-const maxRules = soundRules
+const maxRules = bundleRules
 
 // MaxRules returns the highest version of the rules that this release supports.
 func MaxRules() uint8 { return maxRules }

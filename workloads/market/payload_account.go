@@ -100,7 +100,7 @@ func (p *BeaconReveal) fields(c *codec) {
 type ParamSet struct {
 	Key         Param
 	Value       uint64
-	EffectiveAt uint64 // a value of applied
+	EffectiveAt uint64 // a position; see State.Position
 }
 
 // Type implements Payload.

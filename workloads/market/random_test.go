@@ -223,7 +223,7 @@ func TestQueueIsBounded(t *testing.T) {
 	k := newKit(t)
 	for i := range uint64(5000) {
 		k.s.version++
-		k.s.step = 2 * k.s.version
+		k.s.step = firstStep(k.s.version)
 		k.s.schedule(1<<40+i, ExpirePrune, ID{})
 		k.s.unschedule(1<<40+i, ExpirePrune, ID{})
 		k.s.Release(k.s.version)

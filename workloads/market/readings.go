@@ -20,7 +20,7 @@ func (s *State) anchorReadings(p *AnchorReadings) Code {
 		return ErrSlotReplay
 	}
 	s.anchors.put(anchorKey{p.Site, p.Slot}, Anchor{
-		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.position(),
+		Gateway: s.tx.Sender, SlotMS: p.SlotMS, Count: p.Count, Root: p.Root, Sum: p.Sum, Min: p.Min, Max: p.Max, Time: s.Now(), At: s.Position(),
 	})
 	s.sites.put(p.Site, p.Slot)
 	if s.forgets() {

@@ -151,7 +151,7 @@ func (s *State) endTenure(device ID) {
 	for _, topic := range s.index.topics[device] {
 		s.endGrant(topic, d.Owner)
 		if s.topics.get(topic).Kind == Live {
-			s.topics.mut(topic).Suspended = s.position()
+			s.topics.mut(topic).Suspended = s.Position()
 		}
 	}
 	if t := s.tariffs.mut(device); t != nil { // drivers signed the revision for another payee

@@ -332,7 +332,7 @@ func TestCheckFindsFaultsOfTier2(t *testing.T) {
 		{"pots: ", func(s *State) { s.covers.mut(f.cover).Sum-- }},
 	} {
 		v := f.s.Version()
-		f.s.version, f.s.step = v+1, 2*v+2
+		f.s.version, f.s.step = v+1, firstStep(v+1)
 		c.damage(f.s)
 		require.ErrorContains(t, Check(f.s), c.want, "row %d", i)
 		require.NoError(t, f.s.Rollback(v))

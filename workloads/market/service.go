@@ -35,7 +35,7 @@ func (s *State) servicePost(p *ServicePost) Code {
 	s.services.put(id, Service{
 		Client: client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
-		HystBps: p.HystBps, PanelFee: p.PanelFee, Opened: s.position(), State: ServiceOpen, Budget: p.Budget, NextEdge: edge,
+		HystBps: p.HystBps, PanelFee: p.PanelFee, Opened: s.Position(), State: ServiceOpen, Budget: p.Budget, NextEdge: edge,
 		Auditor: auditor, IntervalMS: p.IntervalMS,
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(client, p),
 	})

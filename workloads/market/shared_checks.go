@@ -25,12 +25,18 @@ func (x *sharedExecution) announcementSlot(op []byte) **announcement {
 
 // checks is State.Checks in the state of a node. Most replicas lag behind the working copy, so it avoids moving the copy.
 func (x *sharedExecution) checks(dst []protocols.SigCheck, at *historyNode, op []byte) []protocols.SigCheck {
+	if transactions, ok := DecodeBundle(op); ok && at.signing.rules >= bundleRules {
+		for _, tx := range transactions {
+			dst = x.checks(dst, at, tx)
+		}
+		return dst
+	}
 	slot := x.announcementSlot(op)
 	if a := *slot; a != nil && a.signing == at.signing && bytes.Equal(a.op, op) {
 		return append(dst, a.checks...)
 	}
 	w := x.copyForChecks(at)
-	p, _ := w.parse(op, w.position()+1)
+	p, _ := w.parse(op, w.Position()+1)
 	switch p := p.(type) {
 	case *ChannelClaim:
 		defer rewindRow(w.channels, p.Channel, at.version)()

@@ -128,5 +128,5 @@ func (t *tableStore[K, V]) copyJournalTo(other anyTable, floor uint64) {
 // journalAfter returns the journal entries of the operations after a version.
 func journalAfter[K comparable, V any](t *table[K, V], version uint64) []undo[K, V] {
 	kept := t.undo[t.head:]
-	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].step > 2*version+1 }):]
+	return kept[sort.Search(len(kept), func(i int) bool { return kept[i].step > lastStep(version) }):]
 }

@@ -77,10 +77,7 @@ func (h *rowHasher) advance(before stateSummary, s *State) stateSummary {
 }
 
 func (h *rowHasher) finish(s *State) stateSummary {
-	h.sum.version, h.sum.tables = s.version, len(s.kept())
-	if s.Seated() {
-		h.sum.tables += seatTables
-	}
+	h.sum.version, h.sum.tables = s.version, len(s.kept())+len(s.optional())
 	h.sum.signing.rules, h.sum.signing.tier = uint8(s.rules()), uint8(s.Param(Tier))
 	return h.sum
 }
@@ -94,7 +91,7 @@ func (t *tableStore[K, V]) sumRows(h *rowHasher) {
 // sumChanges replaces the old values of the rows that the last operation changed by their current values.
 func (t *tableStore[K, V]) sumChanges(h *rowHasher, version uint64) {
 	first := len(t.undo)
-	for first > t.head && t.undo[first-1].step >= 2*version {
+	for first > t.head && t.undo[first-1].step >= firstStep(version) {
 		first--
 	}
 	if first == len(t.undo) {

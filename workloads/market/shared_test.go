@@ -29,8 +29,15 @@ func shareChance(t *testing.T, rules uint8, window int) *sharedExecution {
 func chanceHistory(t *testing.T, rules uint8, seed uint64, n int) (ops [][]byte, verify protocols.Verify) {
 	c := newChance(ruled{t, rules}, seed)
 	for i := range n {
-		ops = append(ops, c.next())
-		c.last = c.s.Apply(ops[i], c.verify)
+		transactions := make([][]byte, 1)
+		if rules >= bundleRules && i%5 == 0 {
+			transactions = make([][]byte, 2+i%3)
+		}
+		for j := range transactions {
+			transactions[j] = c.next()
+			c.last = c.s.Apply(transactions[j], c.verify)
+		}
+		ops = append(ops, operationOf(transactions))
 	}
 	return ops, c.verify
 }

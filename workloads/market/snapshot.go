@@ -19,7 +19,7 @@ const snapshotMagic = "BFTMKT/snap/v1"
 
 // Snapshot implements protocols.Application. The format is the magic, the digest
 // of genesis, the number of operations applied, every table of the rules as a count and its rows by ascending key,
-// the tables of the committee if there is one, and the root.
+// the tables of the committee and of bundles if they are in use, and the root.
 //
 // A replica's writer receives an immutable view instead of the bytes. Snapshot then takes only as long as Root, and like
 // Root it needs exclusive access to the state.
@@ -30,11 +30,7 @@ func (s *State) Snapshot(w io.Writer) error {
 	v := stateView{root: Hash(s.Root())}
 	v.head = binary.BigEndian.AppendUint64(append([]byte(snapshotMagic), s.config.digest[:]...), s.version)
 	v.size = int64(len(v.head) + len(v.root))
-	tables := s.kept()
-	if s.Seated() {
-		tables = slices.Concat(tables, s.tables[len(s.tables)-seatTables:])
-	}
-	for _, t := range tables {
+	for _, t := range slices.Concat(s.kept(), s.optional()) {
 		table, size := t.view()
 		v.tables, v.size = append(v.tables, table), v.size+size
 	}
@@ -97,15 +93,15 @@ func (s *State) restore(r io.Reader) error {
 	if d := Hash(digest[:32]); d != s.config.digest && !slices.Contains(s.config.older, d) {
 		return fmt.Errorf("snapshot is of genesis %x, this is %x", digest[:8], s.config.digest[:8])
 	}
-	if version > 1<<62 {
-		return fmt.Errorf("version %d, at most 2^62", version)
+	if version > maxVersion {
+		return fmt.Errorf("version %d, at most 2^50", version)
 	}
 	for _, t := range s.tables {
 		t.clear()
 	}
 	s.index.reset()
 	s.tree, s.shared = new(merkle.Tree), nil
-	s.version, s.floor, s.step = version, version, 2*version+1
+	s.version, s.floor, s.step = version, version, lastStep(version)
 	var err error
 	s.tree.Load(func() { err = s.readTables(b) })
 	if err != nil {
@@ -136,12 +132,16 @@ func (s *State) readTables(b *bufio.Reader) error {
 			return err
 		}
 	}
-	if _, err := b.Peek(len(Hash{}) + 1); err == nil {
-		for _, t := range s.tables[len(s.tables)-seatTables:] {
-			if err := t.read(b, s.tree, buf); err != nil || !s.Seated() {
-				return errors.Join(errors.New("bytes after the end of the snapshot, or a corrupt committee"), err)
-			}
+	var err error
+	optional, read := s.tables[len(s.tables)-optionalTables:], 0
+	for ; read < len(optional) && err == nil; read++ {
+		if _, end := b.Peek(len(Hash{}) + 1); end != nil { // only the root is left
+			break
 		}
+		err = optional[read].read(b, s.tree, buf)
+	}
+	if err != nil || read != len(s.optional()) {
+		return errors.Join(errors.New("bytes after the end of the snapshot, or a corrupt committee"), err)
 	}
 	return nil
 }
@@ -150,5 +150,5 @@ func (s *State) readTables(b *bufio.Reader) error {
 func (s *State) SkipTo(version uint64) {
 	s.Release(s.version)
 	version = max(version, s.version)
-	s.version, s.floor, s.step = version, version, max(s.step, 2*version+1)
+	s.version, s.floor, s.step = version, version, max(s.step, lastStep(version))
 }

@@ -103,6 +103,8 @@ type State struct {
 
 	seating *table[uint8, seating]
 	seats   *table[uint16, Seat]
+	// bundled has one row after the first bundle: the number of transactions that were not the first of their bundle.
+	bundled *table[uint8, uint64]
 
 	committee *Committee // as the host says; no part of the state
 
@@ -111,7 +113,7 @@ type State struct {
 	// A copy of a Template uses shared instead of tree; root is then its last root.
 	shared *sharedTree
 	root   Hash
-	// unflushed counts the operations since the last flush. rareRoots disables hashAhead for a workingCopy.
+	// unflushed counts the transactions since the last flush. rareRoots disables hashAhead for a workingCopy.
 	unflushed uint64
 	rareRoots bool
 
@@ -224,15 +226,19 @@ func newState(cfg config) *State {
 	// Of all versions.
 	s.seating = newTable(s, 0x1B, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, func(c *codec, v *seating) { v.fields(c) })
 	s.seats = newTable(s, 0x1B, func(c *codec, k *uint16) { c.u16(k) }, func(c *codec, v *Seat) { v.fields(c) })
+	// Of version 7.
+	s.bundled = newTable(s, 0x1F, func(c *codec, k *uint8) { enum8(c, k, 0, 0) }, u64Key)
 	s.index.attach(s)
 	return s
 }
 
-// tablesOf1 and tablesOf2 are how many tables these versions of the rules have. Under all versions the last seatTables are empty until there is a Committee.
+// tablesOf1 and tablesOf2 are how many tables these versions of the rules have. The last optionalTables are empty at
+// first: the seatTables until there is a Committee, and the other one until the first bundle.
 const (
-	tablesOf1  = 24
-	tablesOf2  = 25
-	seatTables = 2
+	tablesOf1      = 24
+	tablesOf2      = 25
+	seatTables     = 2
+	optionalTables = seatTables + 1
 )
 
 // kept are the tables that every snapshot has. Those of a later version are empty under an earlier one, whose snapshots do not
@@ -244,7 +250,19 @@ func (s *State) kept() []anyTable {
 	case 2, 3:
 		return s.tables[:tablesOf2]
 	}
-	return s.tables[:len(s.tables)-seatTables]
+	return s.tables[:len(s.tables)-optionalTables]
+}
+
+// optional returns the tables that follow the kept ones in a snapshot: all up to the last that has rows.
+func (s *State) optional() []anyTable {
+	all := s.tables[len(s.tables)-optionalTables:]
+	switch {
+	case s.bundled.get(0) != nil:
+		return all
+	case s.Seated():
+		return all[:seatTables]
+	}
+	return nil
 }
 
 // Version implements protocols.Application.
@@ -270,7 +288,7 @@ func checkRollback(v, floor, current uint64) error {
 }
 
 func (s *State) revertTo(v uint64) {
-	s.step = 2*v + 1
+	s.step = lastStep(v)
 	for _, t := range s.tables {
 		t.revert(s.step)
 	}
@@ -286,7 +304,7 @@ func (s *State) Release(v uint64) {
 	}
 	s.floor = v
 	for _, t := range s.tables {
-		t.release(2*v + 1)
+		t.release(lastStep(v))
 	}
 }
 
@@ -300,7 +318,7 @@ func (s *State) Root() protocols.Digest {
 	return protocols.Digest(s.tree.Root())
 }
 
-// flushInterval is the number of operations after which a large state passes its changes to the tree.
+// flushInterval is the number of transactions after which a large state passes its changes to the tree.
 const flushInterval = 256
 
 // hashAhead lets the tree of a large state prepare the next root in the background.
@@ -334,12 +352,8 @@ func (s *State) Now() uint64 { return s.clock.get(0).Now }
 // Chain is the chain id.
 func (s *State) Chain() uint32 { return s.config.chain }
 
-// position of the operation that is being applied, counted from 1: the value that
-// applied takes by it.
-func (s *State) position() uint64 { return s.version }
-
 // param is a parameter's value for an operation at this position now.
-func (s *State) param(p Param) uint64 { return s.paramAt(p, s.position()) }
+func (s *State) param(p Param) uint64 { return s.paramAt(p, s.Position()) }
 
 // paramAt is a parameter's value as it was at a position: open objects keep the
 // values they were opened with.

@@ -24,7 +24,7 @@ func (s *State) epcisAnchor(p *EpcisAnchor) Code {
 		return ErrUnknownRecipient
 	}
 	if s.parcels.get(id) == nil {
-		fee := s.holdCost(hourMS, s.position())
+		fee := s.holdCost(hourMS, s.Position())
 		if s.accounts.get(s.tx.Sender).Balance < fee {
 			return ErrFunds
 		}
@@ -121,7 +121,7 @@ func (v *Shipment) earned() uint64 {
 func (s *State) shipmentEscrow(p *ShipmentEscrow) Code {
 	buyer, parcel := s.tx.Sender, s.parcels.get(p.Parcel)
 	old, exists := read(s.shipments, p.Parcel)
-	deposit := s.holdCost(s.until(p.Deadline), s.position())
+	deposit := s.holdCost(s.until(p.Deadline), s.Position())
 	switch {
 	case exists && (old.State == ShipmentLocked || !s.fair()), p.Deadline <= s.Now(), p.PenaltyBps > 10_000,
 		s.fair() && s.until(p.Deadline) > s.param(EscrowMS):

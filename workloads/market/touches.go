@@ -112,6 +112,12 @@ const batchDevices = 46
 // Touches is a commute.Func: it says which transactions commute. It does not look at the
 // state, so that two count as conflicting which do so only if both succeed.
 func Touches(dst []commute.Touch, op []byte) []commute.Touch {
+	if transactions, ok := DecodeBundle(op); ok {
+		for _, tx := range transactions {
+			dst = Touches(dst, tx)
+		}
+		return dst
+	}
 	if len(op) <= EnvelopeSize {
 		return dst
 	}

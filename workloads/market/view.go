@@ -88,7 +88,7 @@ func (s *State) BeaconOf(epoch uint32) (Beacon, bool) { return read(s.beacons, e
 func (s *State) Clock() Clock { return *s.clock.get(0) }
 
 // Param returns a parameter's value for the next operation. The key must be known.
-func (s *State) Param(p Param) uint64 { return s.paramAt(p, s.version+1) }
+func (s *State) Param(p Param) uint64 { return s.paramAt(p, s.Position()+1) }
 
 // Announced returns the firmware that was announced last for a model.
 func (s *State) Announced(model ID) (Firmware, bool) { return read(s.announced, model) }

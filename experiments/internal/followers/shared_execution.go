@@ -5,6 +5,7 @@ package followers
 import (
 	"bytes"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -86,7 +87,7 @@ func (s *sharedExecution) apply(
 ) error {
 	first, executed := c.Applied-uint64(len(requests)), s.machine.Certificate().Applied
 	for i, signatures := range s.signatures[first:min(executed, c.Applied)] {
-		a.Charge(protocols.OpApply, len(requests[i].Op))
+		a.Charge(protocols.OpApply, wrapper.PlainSize(requests[i].Op))
 		for _, check := range signatures {
 			a.VerifyApp(check)
 		}

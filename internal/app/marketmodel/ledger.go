@@ -36,7 +36,7 @@ type Ledger struct {
 	brokers        []broker
 	measured       map[market.GenesisMeasurement]bool
 
-	applied uint64 // operations, the present one included
+	applied uint64 // transactions and reads, including the current one
 	now     uint64 // ms
 	wall    uint64 // now, plus all outages
 	saved   uint64 // time that a lagging validator may have withheld
@@ -136,6 +136,14 @@ func (l *Ledger) retention() uint64 { return after(l.now, l.present(market.TReta
 // Apply applies an operation and returns its result. known is false for reads, which the model
 // does not answer.
 func (l *Ledger) Apply(op []byte, verify protocols.Verify) (result []byte, known bool) {
+	if transactions, ok := market.DecodeBundle(op); ok && l.rules >= 7 {
+		result = binary.BigEndian.AppendUint16(nil, uint16(market.OK))
+		for _, tx := range transactions {
+			one, _ := l.Apply(tx, verify)
+			result = append(binary.AppendUvarint(result, uint64(len(one))), one...)
+		}
+		return result, true
+	}
 	l.applied++
 	if len(op) >= len(read) && string(op[:len(read)]) == read {
 		return nil, false

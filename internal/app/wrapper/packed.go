@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -15,10 +16,15 @@ const PackedDomain = GatewayDomain + "\xff"
 // maxExpansion exceeds the ratio of the plain to the packed size of any operation.
 const maxExpansion = 16
 
-// PlainSize returns the size of an operation before packing. The simulator charges execution by size, and packing saves
-// no execution. The sender declares the size, so use it only for modelled costs.
+// PlainSize returns the size of a gateway's request or a bundle before packing, and the length of any other operation.
+// The simulator charges execution by size, and packing saves no execution. The sender declares the size, and only the
+// decoder of bundles verifies it.
 func PlainSize(op []byte) int {
-	if rest, ok := bytes.CutPrefix(op, []byte(PackedDomain)); ok && len(rest) >= 4 {
+	rest, ok := bytes.CutPrefix(op, []byte(PackedDomain))
+	if !ok {
+		rest, ok = bytes.CutPrefix(op, []byte(bundle.Domain))
+	}
+	if ok && len(rest) >= 4 {
 		return max(len(op), min(int(min(binary.BigEndian.Uint32(rest), protocols.MaxOperation)), maxExpansion*len(op)))
 	}
 	return len(op)

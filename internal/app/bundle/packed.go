@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bundle
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+)
+
+// Offsets in a marketplace transaction.
+const (
+	senderAt, nonceAt, expiryAt, feeAt, payloadSizeAt, payloadAt = 6, 14, 22, 30, 34, 36
+	// signerSize covers the number of signatures, and role and signer of the first.
+	signerSize = 1 + 1 + 8
+	wordSize   = 16
+)
+
+type word = [wordSize]byte
+
+// Packer removes the redundancy from a sequence of marketplace transactions. The packed form of each is
+//
+//	shape, sender, nonce, expiry, object, rest of the payload, rest of the signatures
+//
+// Integers are varints; the expiry is the difference from the previous transaction's. Shape and object are words: 0 and
+// the word itself at its first use, and afterwards its position among the new words. The shape holds the fields that
+// transactions of one type share. The object is the start of the payload, which is usually an ID. The first signer is
+// omitted, because it is the sender.
+//
+// A general compressor would make sizes depend on the bytes of keys and signatures, which differ between real and
+// modelled cryptography.
+type Packer struct {
+	words  map[word]uint64
+	expiry uint64 // of the previous transaction
+}
+
+// CanPack reports whether tx has the layout that a Packer needs.
+func CanPack(tx []byte) bool {
+	if len(tx) < payloadAt {
+		return false
+	}
+	size, rest := int(binary.BigEndian.Uint16(tx[payloadSizeAt:])), tx[payloadAt:]
+	return size >= wordSize && len(rest) >= size+signerSize && len(rest) < 1<<16 &&
+		bytes.Equal(rest[size+2:size+signerSize], tx[senderAt:nonceAt])
+}
+
+// Append appends the packed form of a transaction for which CanPack is true.
+func (p *Packer) Append(dst, tx []byte) []byte {
+	end := payloadAt + int(binary.BigEndian.Uint16(tx[payloadSizeAt:]))
+	payload, signatures := tx[payloadAt:end], tx[end:]
+	var shape word
+	copy(shape[:], tx[:senderAt])        // version, chain and type
+	copy(shape[6:], tx[feeAt:payloadAt]) // fee and payload size
+	copy(shape[12:], signatures[:2])     // number of signatures and first role
+	binary.BigEndian.PutUint16(shape[14:], uint16(len(signatures)-signerSize))
+	expiry := binary.BigEndian.Uint64(tx[expiryAt:])
+
+	dst = p.appendWord(dst, shape)
+	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[senderAt:]))
+	dst = binary.AppendUvarint(dst, binary.BigEndian.Uint64(tx[nonceAt:]))
+	dst = binary.AppendVarint(dst, int64(expiry-p.expiry))
+	dst = p.appendWord(dst, word(payload))
+	p.expiry = expiry
+	return append(append(dst, payload[wordSize:]...), signatures[signerSize:]...)
+}
+
+func (p *Packer) appendWord(dst []byte, w word) []byte {
+	if position := p.words[w]; position > 0 {
+		return binary.AppendUvarint(dst, position)
+	}
+	if p.words == nil {
+		p.words = make(map[word]uint64)
+	}
+	p.words[w] = uint64(len(p.words)) + 1
+	return append(append(dst, 0), w[:]...)
+}
+
+// Unpacker reads the output of a Packer, and the fields between the transactions.
+type Unpacker struct {
+	// Rest is the unread input.
+	Rest []byte
+	// Malformed is set by a read that fails. All results are then meaningless.
+	Malformed bool
+
+	words  []word
+	expiry uint64 // of the previous transaction
+}
+
+// Transaction reads a packed transaction, and returns its original bytes.
+func (u *Unpacker) Transaction() []byte {
+	shape, sender, nonce := u.word(), u.Uvarint(), u.Uvarint()
+	u.expiry += u.Difference()
+	object := u.word()
+	payload := u.Take(uint64(binary.BigEndian.Uint16(shape[10:])) - wordSize) // an underflow exceeds any input
+	signatures := u.Take(uint64(binary.BigEndian.Uint16(shape[14:])))
+
+	var fields [feeAt - senderAt]byte
+	for i, v := range [...]uint64{sender, nonce, u.expiry} {
+		binary.BigEndian.PutUint64(fields[8*i:], v)
+	}
+	return slices.Concat(shape[:6], fields[:], shape[6:12], object[:], payload, shape[12:14], fields[:8], signatures)
+}
+
+// Take reads n bytes.
+func (u *Unpacker) Take(n uint64) (b []byte) {
+	if n > uint64(len(u.Rest)) {
+		u.Malformed = true
+		return nil
+	}
+	b, u.Rest = u.Rest[:n:n], u.Rest[n:]
+	return b
+}
+
+// Uvarint reads an unsigned varint.
+func (u *Unpacker) Uvarint() uint64 {
+	v, n := binary.Uvarint(u.Rest)
+	if n <= 0 {
+		u.Malformed = true
+		return 0
+	}
+	u.Rest = u.Rest[n:]
+	return v
+}
+
+// Difference reads a signed varint, modulo 2^64.
+func (u *Unpacker) Difference() uint64 {
+	v := u.Uvarint()
+	return v>>1 ^ -(v & 1)
+}
+
+func (u *Unpacker) word() (w word) {
+	switch position := u.Uvarint(); {
+	case position == 0:
+		copy(w[:], u.Take(wordSize))
+		u.words = append(u.words, w)
+	case position <= uint64(len(u.words)):
+		w = u.words[position-1]
+	default:
+		u.Malformed = true
+	}
+	return w
+}

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// bundleRules is the first version of the rules that executes bundles: operations that hold several transactions.
+const bundleRules = 7
+
+// AcceptsBundles reports whether the ledger's rules execute bundles. Earlier rules answer a bundle with ErrEncoding.
+func (s *State) AcceptsBundles() bool { return s.broken == nil && s.rules() >= bundleRules }
+
+// DecodeBundle returns the transactions of a bundle, for programs that read blocks. ok is false for a malformed bundle
+// and for any other operation.
+func DecodeBundle(op []byte) (transactions [][]byte, ok bool) { return bundle.Decode(op) }
+
+// unbundle is DecodeBundle under the ledger's rules.
+func (s *State) unbundle(op []byte) (transactions [][]byte, ok bool) {
+	if !bundle.Is(op) || !s.AcceptsBundles() {
+		return nil, false
+	}
+	return bundle.Decode(op)
+}
+
+// Position is the place of the last transaction in the order, counted from 1. Unlike Version, it counts each
+// transaction of a bundle. ParamSet.EffectiveAt and the records' Opened fields are positions.
+func (s *State) Position() uint64 {
+	if extra := s.bundled.get(0); extra != nil {
+		return s.version + *extra
+	}
+	return s.version
+}
+
+// applyBundle executes each transaction as if it were an operation of its own.
+func (s *State) applyBundle(transactions [][]byte, verify protocols.Verify, onResult func(tx, result []byte)) []byte {
+	var results []byte
+	for i, tx := range transactions {
+		if i > 0 {
+			s.hashAhead()
+			s.step = firstStep(s.version) + stepsPerTransaction*uint64(i)
+			s.bundled.put(0, s.Position()-s.version+1)
+		}
+		result := s.applyTransaction(tx, verify)
+		onResult(tx, result)
+		results = bundle.AppendResult(results, result)
+	}
+	return results
+}
+
+// Journal entries are ordered by step. A transaction has one step for its nonce and fee, and one for its body. Each
+// operation has the steps of a full bundle, so a version alone determines where a rollback ends.
+const (
+	stepsPerTransaction = 2
+	stepsPerOperation   = stepsPerTransaction * bundle.MaxTransactions
+	// maxVersion keeps steps and positions far from overflow.
+	maxVersion = 1 << 50
+)
+
+// firstStep and lastStep delimit the steps of the operation that leads to a version.
+func firstStep(version uint64) uint64 { return version * stepsPerOperation }
+func lastStep(version uint64) uint64  { return firstStep(version+1) - 1 }
