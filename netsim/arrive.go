@@ -12,7 +12,13 @@ func (s *Sim) scheduleArrival(ref uint32, pl *payload, dst int32, at int64, flag
 	if s.cfg.Transport == Datagram {
 		seq = uint32(pl.sendNumber)
 	}
-	key := s.tieKey(pl.src, dst, saltArrive+uint64(pl.msgType.Class), at, seq)
+	// Without a link in between, messages of several clients can arrive simultaneously. They share their process's
+	// connection, so they need one key to stay in order.
+	from, to := pl.src, dst
+	if flags&flagLoopback != 0 && s.cfg.Transport != Datagram {
+		from, to = from-max(s.endpoints[from].clientIndex, 0), to-max(s.endpoints[to].clientIndex, 0)
+	}
+	key := s.tieKey(from, to, saltArrive+uint64(pl.msgType.Class), at, seq)
 	if s.scheduler != nil && flags&flagLoopback == 0 {
 		s.holdForScheduler(event{key: key, src: pl.src, dst: dst, kind: evArrive | flags, ref: ref}, pl)
 		return

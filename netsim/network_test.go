@@ -452,3 +452,20 @@ func TestDatagramsWithinAHost(t *testing.T) {
 	}
 	require.InDelta(t, 5, late, 4.9, "retransmitted")
 }
+
+// One disk sync releases the messages of all clients in the same instant.
+func TestClientsOfAProcessKeepOrderWithinAHost(t *testing.T) {
+	for _, transport := range []Transport{Stream, TCP} {
+		s := newTestSim(t, Config{Transport: transport})
+		var a arrivalRecorder
+		host := s.addHost(HostSpec{})
+		s.addStubNodeOnHost(host, 0, &stubNode{receive: a.receive})
+		require.NoError(t, s.AddClients(ClientsSpec{
+			Host: host, First: protocols.FirstClient, Count: 16, Load: new(restartableLoad),
+			New: func(protocols.NodeID) protocols.Client { return &loggingClient{boots: new([]protocols.Boot)} },
+		}))
+		s.run(time.Second)
+		require.Len(t, a.seqs, 16)
+		require.IsIncreasing(t, a.seqs)
+	}
+}

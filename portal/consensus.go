@@ -25,7 +25,7 @@ func everySecond(ctx context.Context, f func()) {
 
 // watchConsensus feeds the monitor in the background. A slow validator does not delay the samples.
 func (p *process) watchConsensus(ctx context.Context) {
-	go everySecond(ctx, func() { p.monitor.Sample(time.Now(), p.ledger.Applied()) })
+	go everySecond(ctx, func() { p.monitor.Sample(time.Now(), p.ledger.Position()) })
 	var cluster *deploy.Cluster
 	var opened time.Time
 	go everySecond(ctx, func() {

@@ -180,6 +180,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	p.started = true
 	p.catchUp(ctx)
+	p.link.CaughtUp()
 	if p.Follow == nil {
 		p.watchConsensus(ctx)
 	}
@@ -247,7 +248,7 @@ func (p *process) start(ctx context.Context) (err error) {
 			p.fail(err)
 		}
 	}()
-	p.Logger.Info("up", "portal", p.number, "address", ln.Addr(), "transactions", p.ledger.Applied())
+	p.Logger.Info("up", "portal", p.number, "address", ln.Addr(), "transactions", p.ledger.Position())
 	if p.Ready != nil {
 		p.Ready(ln.Addr().String())
 	}
@@ -275,7 +276,7 @@ func (p *process) catchUp(ctx context.Context) {
 		}
 	}
 	if err != nil {
-		p.Logger.Warn("starting with local state, which may be stale", "transactions", p.ledger.Applied(), "error", err)
+		p.Logger.Warn("starting with local state, which may be stale", "transactions", p.ledger.Position(), "error", err)
 	}
 }
 
@@ -327,7 +328,8 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 	gauge := func(name, help string, v float64) {
 		fmt.Fprintf(w, "# HELP edgebft_portal_%s %s\n# TYPE edgebft_portal_%s gauge\nedgebft_portal_%s %g\n", name, help, name, name, v)
 	}
-	gauge("transactions", "Transactions in certified blocks that this portal has executed.", float64(p.ledger.Applied()))
+	gauge("transactions", "Transactions in certified blocks that this portal has executed.", float64(p.ledger.Position()))
+	gauge("operations", "The same in ordered operations, of which a bundle is one.", float64(p.ledger.Applied()))
 	if p.Follow == nil {
 		gauge("validators_up", "Validators that this portal is connected to.", float64(p.link.Up()))
 		gauge("validators", "Validators of the cluster.", float64(p.link.N()))

@@ -72,7 +72,7 @@ func (s *Spec) Check() error {
 	if err := (micro.Config{ReplyBytes: s.ReplyBytes}).Check(); err != nil {
 		return wrong("reply_bytes", "workload micro: %w", err)
 	}
-	if err := s.checkGateways(); err != nil {
+	if err := s.checkGateways(a); err != nil {
 		return wrong("gateways", "%w", err)
 	}
 	if s.Arrivals.Kind == arrival.Timetable {
@@ -92,12 +92,14 @@ func (s *Spec) Check() error {
 }
 
 // checkGateways refuses settings that gateways do not support.
-func (s *Spec) checkGateways() error {
+func (s *Spec) checkGateways(a *App) error {
 	g := &s.Gateways
 	if err := g.Check(); err != nil || g.Count == 0 {
 		return err
 	}
 	switch most := protocols.MaxOperation / g.Batch; {
+	case g.Portals && (!a.Ledger || s.Own != nil):
+		return fmt.Errorf("portals serve only the marketplace, not %s; write app: market, or mode: transparent", s.App)
 	case g.Anchored && s.App != "micro":
 		return fmt.Errorf("anchored readings are not executed, which %s needs; write mode: transparent, or app: micro", s.App)
 	case s.ReplyBytes > most-gateway.Overhead:

@@ -42,6 +42,12 @@ func New(s Spec, env Env) (*Workload, error) {
 	if s.Gateways.Count > 0 {
 		allowed = 1
 	}
+	if s.Gateways.Portals {
+		env.Collector = nil
+		for i := range s.Gateways.Count {
+			env.Collector = append(env.Collector, s.Gateways.IDs(i)[1])
+		}
+	}
 	w := &Workload{App: app, Outstanding: max(s.Outstanding, 1)}
 	if s.Outstanding == 0 && s.Kind == Open && s.Trace == nil {
 		w.Outstanding = allowed
@@ -85,7 +91,7 @@ func (w *Workload) gateways(s *Spec, env *Env) error {
 		Options: s.Gateways, Devices: devices, Chain: uint64(env.present()), Scheme: env.Scheme, Signed: w.App.Ledger,
 		// Through a single gateway, so that the protocol has one client. With several it does not depend on any of them.
 		Collector: w.Collector != nil && s.Gateways.Count == 1 && env.Collector[0] == protocols.FirstClient+protocols.NodeID(devices),
-	}); err != nil {
+	}); err != nil || s.Gateways.Portals { // the marketplace executes their bundles itself
 		return err
 	}
 	if collector, id := w.Collector, protocols.FirstClient+protocols.NodeID(devices); w.Gateways.Collector {

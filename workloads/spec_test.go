@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/arrival"
+	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/load"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/replay"
@@ -146,6 +147,7 @@ func TestTraces(t *testing.T) {
 	}
 	for want, s := range map[string]Spec{
 		"t.csv:2: micro has no class":                          {App: "micro", Trace: parse("t_ms,class\n1,get\n")},
+		"t.csv:2: size 1048576; behind a gateway":              {App: "micro", Trace: parse("t_ms,size\n1,1048576\n"), Gateways: gateway.Options{Count: 1, Batch: 1, Patience: 1}},
 		"t.csv:2: micro has no keys":                           {App: "micro", Trace: parse("t_ms,key\n1,1\n")},
 		"t.csv:3: key 5; there are 5: raise keys":              {App: "kv", Keys: 5, Trace: parse("t_ms,key\n1,4\n2,5\n")},
 		"t.csv:2: operation sizes of w11 are not configurable": {App: "w11", Keys: 5, Trace: parse("t_ms,size\n1,4\n")},

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/load"
 	"github.com/edgebft/edgebft/workloads/replay"
 )
@@ -65,6 +66,9 @@ func (s *Spec) checkTrace(a *App) error {
 			return wrong("trace", "%w", s.Trace.Errorf(e, "key %d; there are %d: raise keys", e.Key, s.Keys))
 		case e.Size != replay.Left && !a.Replays.Sizes:
 			return wrong("trace", "%w", s.Trace.Errorf(e, "operation sizes of %s are not configurable; remove size", a.Name))
+		case s.Gateways.Count > 0 && e.Size > gateway.MaxBytes-gateway.Overhead:
+			return wrong("trace", "%w", s.Trace.Errorf(e, "size %d; behind a gateway a request is limited to %d bytes",
+				e.Size, gateway.MaxBytes-gateway.Overhead))
 		}
 	}
 	return nil

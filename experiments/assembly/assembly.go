@@ -172,6 +172,11 @@ func (a *Assembly) Equip(app func() protocols.Application, agents []workloads.Ag
 		return err
 	}
 	a.Config.NewApplication, a.agents = app, agents
+	if o := a.Scenario.Gateways.Options(); o.Portals {
+		for i := range o.Count {
+			a.Config.Readers = append(a.Config.Readers, o.IDs(i)[0])
+		}
+	}
 	if err := a.adversaries(); err != nil {
 		return err
 	}

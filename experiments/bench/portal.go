@@ -5,6 +5,7 @@ package bench
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -25,25 +27,40 @@ import (
 
 const (
 	portalAccounts = 256
-	firstSender    = 10_000 // above the accounts of "portal genesis new"
-	senderBalance  = 1_000_000_000
+	// A site has siteDevices accounts, and each concentrator posts for perConcentrator of them.
+	siteDevices, perConcentrator = 1024, 16
+	firstSender                  = 10_000 // above the accounts of "portal genesis new"
+	senderBalance                = 1_000_000_000
 )
 
-// portalGoodput measures transfers through a portal, on Chain with synced logs. The portal answers when a transaction
-// is certified and visible.
-func portalGoodput(ctx context.Context, p program, window time.Duration) (_ *Value, err error) {
+// portalGoodput measures transfers through a portal, with synced logs. The portal answers when a transaction is
+// certified and visible. Each HTTP request carries the transfers of perRequest accounts, if the portal accepts batches.
+func portalGoodput(protocol string, accounts, perRequest int) programMeasure {
+	return portalLoad{protocol, accounts, perRequest}.measure
+}
+
+type portalLoad struct {
+	protocol             string
+	accounts, perRequest int
+}
+
+func (l portalLoad) measure(ctx context.Context, p program, window time.Duration) (_ *Value, err error) {
 	if p.dir, err = os.MkdirTemp(p.dir, "edgebft-bench-"); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(p.dir)) }()
-	if _, err := p.run(ctx, "portal genesis new shop"); err != nil {
+	genesis := "portal genesis new shop"
+	if l.protocol == "xpaxos" {
+		genesis += " --validators 3"
+	}
+	if _, err := p.run(ctx, genesis); err != nil {
 		return nil, err
 	}
-	wallets, err := addSenders(filepath.Join(p.dir, "shop", "genesis.yaml"))
+	wallets, err := addSenders(filepath.Join(p.dir, "shop", "genesis.yaml"), l.accounts)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := p.run(ctx, "cluster init --protocol chain --genesis shop/genesis.yaml --keys shop/keys"); err != nil {
+	if _, err := p.run(ctx, "cluster init --genesis shop/genesis.yaml --keys shop/keys --protocol "+l.protocol); err != nil {
 		return nil, err
 	}
 	defer func() {
@@ -58,18 +75,18 @@ func portalGoodput(ctx context.Context, p program, window time.Duration) (_ *Val
 		return nil, err
 	}
 	defer stop()
-	rate, err := sendTransfers(ctx, url, wallets, window)
+	rate, err := sendTransfers(ctx, url, wallets, l.perRequest, window)
 	return &Value{Value: rate, CPU: math.NaN()}, err
 }
 
 // addSenders adds funded accounts to a genesis file.
-func addSenders(path string) ([]*market.Wallet, error) {
+func addSenders(path string, accounts int) ([]*market.Wallet, error) {
 	f, err := founding.Read(path)
 	if err != nil {
 		return nil, err
 	}
 	var wallets []*market.Wallet
-	for id := int64(firstSender); id < firstSender+portalAccounts; id++ {
+	for id := int64(firstSender); id < firstSender+int64(accounts); id++ {
 		seed, err := founders.NewSeed()
 		if err != nil {
 			return nil, err
@@ -106,23 +123,30 @@ func startPortal(ctx context.Context, p program) (url string, stop func(), err e
 	return url, stop, nil
 }
 
-// sendTransfers runs a closed loop for each wallet, and returns the transfers per second after a warm-up.
-func sendTransfers(ctx context.Context, url string, wallets []*market.Wallet, window time.Duration) (float64, error) {
+// sendTransfers runs a closed loop for each group of wallets, and returns the transfers per second after a warm-up.
+func sendTransfers(
+	ctx context.Context, url string, wallets []*market.Wallet, perRequest int, window time.Duration,
+) (float64, error) {
 	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(wallets)}, Timeout: time.Minute}
 	defer client.CloseIdleConnections()
+	if status, _, err := post(ctx, client, url+"/v1/batches", nil); err != nil {
+		return 0, err
+	} else if status == http.StatusNotFound { // an earlier release
+		perRequest = 1
+	}
 	start := time.Now().Add(min(window, warmup))
 	var committed atomic.Int64
 	senders, ctx := errgroup.WithContext(ctx)
-	for _, wallet := range wallets {
+	for group := range slices.Chunk(wallets, perRequest) {
 		senders.Go(func() error {
 			for {
-				if err := sendTransfer(ctx, client, url, wallet); err != nil {
+				if err := transferOnce(ctx, client, url, group); err != nil {
 					return err
 				}
 				if elapsed := time.Since(start); elapsed >= window {
 					return nil
 				} else if elapsed >= 0 {
-					committed.Add(1)
+					committed.Add(int64(len(group)))
 				}
 			}
 		})
@@ -131,24 +155,38 @@ func sendTransfers(ctx context.Context, url string, wallets []*market.Wallet, wi
 	return float64(committed.Load()) / window.Seconds(), err
 }
 
-func sendTransfer(ctx context.Context, client *http.Client, url string, wallet *market.Wallet) error {
-	tx, err := wallet.Tx(&market.Transfer{To: 1, Amount: 1})
-	if err != nil {
-		return err
+// transferOnce sends one transfer for each wallet in one request, and returns an error unless all succeed.
+func transferOnce(ctx context.Context, client *http.Client, url string, wallets []*market.Wallet) error {
+	var body []byte
+	path, success := "/v1/transactions", `"certified":true`
+	for _, wallet := range wallets {
+		tx, err := wallet.Tx(&market.Transfer{To: 1, Amount: 1})
+		if err != nil {
+			return err
+		}
+		if len(wallets) > 1 {
+			path, success, body = "/v1/batches", `{"status":200}`, binary.BigEndian.AppendUint16(body, uint16(len(tx)))
+		}
+		body = append(body, tx...)
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url+"/v1/transactions", bytes.NewReader(tx))
+	status, reply, err := post(ctx, client, url+path, body)
+	if err == nil && (status != http.StatusOK || bytes.Count(reply, []byte(success)) != len(wallets)) {
+		err = fmt.Errorf("the portal rejected a transfer with status %d: %s", status, reply)
+	}
+	return err
+}
+
+func post(ctx context.Context, client *http.Client, url string, body []byte) (status int, reply []byte, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
 	request.Header.Set("Content-Type", "application/octet-stream")
 	response, err := client.Do(request)
 	if err != nil {
-		return err
+		return 0, nil, err
 	}
 	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	if err == nil && response.StatusCode != http.StatusOK {
-		err = fmt.Errorf("the portal rejected a transfer with status %d: %s", response.StatusCode, body)
-	}
-	return err
+	reply, err = io.ReadAll(response.Body)
+	return response.StatusCode, reply, err
 }

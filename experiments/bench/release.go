@@ -25,14 +25,24 @@ const (
 	stopTimeout = 30 * time.Second
 )
 
-// releaseBenchmarks compare this program with Bench.Baseline. The targets refer to release 306e23b5.
+// releaseBenchmarks compare this program with Bench.Baseline. The targets of release-* refer to 306e23b5, and the
+// others to d313ee95.
 func releaseBenchmarks() (list []Contest) {
 	for _, protocol := range syncedProtocols {
 		list = append(list, againstBaseline("release-"+protocol,
 			"marketplace goodput of "+protocol+" with 512 clients", 1.3, marketGoodput(protocol)))
 	}
-	return append(list, againstBaseline("release-portal",
-		fmt.Sprintf("transfers of %d accounts through the portal on chain", portalAccounts), 1.7, portalGoodput))
+	list = append(list, againstBaseline("release-portal",
+		fmt.Sprintf("transfers of %d accounts through the portal on chain", portalAccounts), 1.7,
+		portalGoodput("chain", portalAccounts, 1)))
+	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
+		doc := fmt.Sprintf("transfers of %d accounts through the portal on %s", siteDevices, protocol)
+		list = append(list,
+			againstBaseline("devices-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),
+			againstBaseline("concentrators-"+protocol, fmt.Sprintf("%s, %d per request", doc, perConcentrator), 2,
+				portalGoodput(protocol, siteDevices, perConcentrator)))
+	}
+	return list
 }
 
 // programMeasure measures an edgebft binary through its command line.

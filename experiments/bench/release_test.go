@@ -38,7 +38,7 @@ func TestProgramIsMeasuredThroughItsCommandLine(t *testing.T) {
 		t.Skip("slow, and adds no coverage for the race detector; run without -short")
 	}
 	p := program{testenv.Program(t, "edgebft"), t.TempDir()}
-	for _, measure := range []programMeasure{marketGoodput("chain"), portalGoodput} {
+	for _, measure := range []programMeasure{marketGoodput("chain"), portalGoodput("chain", 33, 16)} {
 		v, err := measure(t.Context(), p, 2*time.Second)
 		require.NoError(t, err)
 		require.Positive(t, v.Value)

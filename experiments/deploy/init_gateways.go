@@ -39,11 +39,18 @@ func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place
 	return nil
 }
 
-// checkLasting rejects a scenario for real processes that needs a temporary cluster. The gateways and adversaries of a
-// simulated scenario are ignored instead, like its faults.
+// checkLasting rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a simulated
+// scenario are conditions of the experiment, like its faults and load.
 func checkLasting(s *scenario.Scenario) error {
-	if s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0) {
+	switch {
+	case s.Gateways.Options().Portals:
+		return exit.Errorf(exit.Usage, "gateways.mode: portals need the accounts of a genesis file; run edgebft cluster "+
+			"init --genesis FILE --protocol %s --portals %d, with --set for each option", s.Protocol, s.Gateways.Count)
+	case s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0):
 		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
+	case s.Gateways != nil:
+		return exit.Errorf(exit.Usage, "gateways: mode %s cannot be deployed, and the cluster would behave differently "+
+			"without it; simulate gateways.mode: portal, or remove gateways", s.Gateways.Mode)
 	}
 	if s.Spec().Own == nil && s.Workload.Options.Set["start"] == "steady" {
 		return exit.Errorf(exit.Usage, "workload.options.start: a steady start serves only one load, so a persistent "+

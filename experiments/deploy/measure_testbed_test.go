@@ -171,6 +171,13 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 	refuses(small, onceCluster(t, "127.0.0.1", "gateways={}"), "built for edge nodes", node.WithParent)
 }
 
+func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
+	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "--portals 1"} {
+		s := resolved(t, "mode=sim", "workload={app: market}", "gateways.mode="+mode)
+		require.ErrorContains(t, Init(t.TempDir(), InitOptions{Scenario: s}), remedy)
+	}
+}
+
 func TestClustersThatStayHaveNoLiarsAndNoGateways(t *testing.T) {
 	for _, set := range []string{"gateways={}", "adversaries=[{nodes: [0], attack: silent}]"} {
 		err := Init(t.TempDir(), InitOptions{Scenario: resolved(t, set), Host: "127.0.0.1", Fsync: "never", Log: "warn", Now: time.Now()})

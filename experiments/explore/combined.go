@@ -36,6 +36,10 @@ var (
 		timedClient: 30, byzantine: 70, faults: 40, mute: 50, length: 8 * time.Second,
 		attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
 	}
+	portalsOdds = odds{
+		readers: 15, twoFaults: 25, diskLoss: 30, reconfiguration: 25, edge: 50, sharedChannel: 20, byzantine: 50,
+		faults: 50, mute: 50, length: 8 * time.Second, attacks: []string{stealth.Censor, stealth.Omit, stealth.SlowDown},
+	}
 	readersOdds = odds{
 		readers: 100, twoFaults: 80, diskLoss: 70, reconfiguration: 10, edge: 50, gateways: 10, sharedChannel: 10,
 		timedClient: 5, byzantine: 50, faults: 80, length: 7 * time.Second, attacks: []string{stealth.Omit},
@@ -82,6 +86,9 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 		s.Gateways = new(scenario.Gateways)
 		s.Gateways.SetDefaults()
 		s.Gateways.Count = int(d.between(1, 3))
+	}
+	if st.Name == portalsStrategy {
+		drawPortals(s, horizon, sp.stream(seed, "portals"))
 	}
 	if d.percent(o.readers) {
 		s.Gossip = followersOf(1, d.IntN(2))

@@ -18,7 +18,7 @@ func (x *simulation) equip() (err error) {
 	if x.s.Spec().Own != nil {
 		return x.equipOwn()
 	}
-	if x.s.Gateways != nil {
+	if x.s.Gateways != nil && !isMarket(w.App) {
 		if x.own, err = x.newWorkload(); err != nil {
 			return err
 		}

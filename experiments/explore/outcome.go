@@ -142,7 +142,7 @@ func Bound(e *protocols.Entry, s *scenario.Scenario) time.Duration {
 		return openLoopBound(e, s)
 	}
 	if s.Checks.Timely && !searchesManyGroups(e, s) {
-		return timelyBound
+		return timelyBound + certificateDelay(e, s)
 	}
 	longest := max(time.Second, 2*s.Window.Total())
 	for _, o := range e.Options {

@@ -223,6 +223,9 @@ func (sp *Space) unusable(s Strategy) string {
 	if s.odds != nil && !sp.combinesFeatures() {
 		return "its invariants are stated only for " + strings.Join(timelyProtocols, ", ")
 	}
+	if s.Name == portalsStrategy && !sp.market {
+		return "portals serve only the marketplace"
+	}
 	if s.Name == slowLeader && !monitorsLeader(sp.entry) {
 		return "it does not compare its leader with backup instances"
 	}

@@ -100,6 +100,10 @@ var strategies = []Strategy{
 		Doc: "as combined, always with readers, and mostly with f=2 and disk loss or withheld messages",
 	},
 	{
+		Name: portalsStrategy, weight: 10, every: 40, offset: 31, odds: &portalsOdds,
+		Doc: "as combined, with the marketplace behind up to three portals, which bundle transactions and may crash",
+	},
+	{
 		Name: "censorship", weight: 10, every: 40, offset: 49, odds: &censorshipOdds,
 		Doc: "as combined, always with replicas that ignore some clients, and for longer than a request may wait",
 	},

@@ -20,7 +20,6 @@ import (
 	"github.com/edgebft/edgebft/netsim/observe"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
-	"github.com/edgebft/edgebft/workloads/gateway"
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
@@ -179,16 +178,8 @@ func (x *run) build(c *scenario.Catalog) error {
 			return x.load.Collector(crew.Agent(inner, id))
 		}
 	}
-	if g := x.load.Gateways; g != nil {
-		crew.Device = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(g, id) }
-		newNode := gateway.NewNodes(g, x.Entry.Instances, func(node *gateway.Gateway, id protocols.NodeID) {
-			if !x.Lies(id) {
-				node.OnCommit = func(instance uint64, n int) { x.switches.answered(x.Sim.Now(), instance, n) }
-			}
-		})
-		crew.Gateway = func(inner protocols.Client, id protocols.NodeID) protocols.Client {
-			return newNode(crew.Agent(inner, id), id)
-		}
+	if x.load.Gateways != nil {
+		x.UseGateways(&crew, x.load, crew.Agent, func(instance uint64, n int) { x.switches.answered(x.Sim.Now(), instance, n) })
 	}
 	return x.Build(crew)
 }

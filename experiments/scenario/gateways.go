@@ -12,9 +12,9 @@ import (
 // Gateways stand between the replicas and the clients, which are called devices then.
 type Gateways struct {
 	Count    int             `key:"count" min:"1" max:"1024" doc:"number of gateways: g0, g1, ..."`
-	Mode     string          `key:"mode" enum:"transparent,anchored" doc:"transparent: requests hold the transactions as devices signed them; anchored: the Merkle root of readings, of which devices get proofs (micro)"`
+	Mode     string          `key:"mode" enum:"transparent,anchored,portal,portal-unbundled" doc:"portal: the portals of a deployed marketplace, by default one, without delay; portal-unbundled: the same before ledger rules 7; transparent: requests hold the transactions as devices signed them; anchored: the Merkle root of readings, of which devices get proofs (micro)"`
 	Place    string          `key:"place" enum:"own,replicas" doc:"own: each gateway has its own machine, of the same type as a replica's at that place; replicas: each gateway shares a replica's machine and fails with it"`
-	Batch    int             `key:"batch" min:"1" max:"4096" doc:"maximum number of transactions per request"`
+	Batch    int             `key:"batch" min:"1" max:"4096" doc:"maximum number of transactions per request; with portals, per HTTP request of a client host"`
 	Delay    strict.Duration `key:"delay" max:"3600000000000" doc:"maximum batching delay of a transaction, in addition to waiting for the request in flight"`
 	Patience strict.Duration `key:"patience" min:"1" max:"3600000000000" doc:"timeout after which a device fails over to another gateway"`
 	Check    strict.PPM      `key:"check" max:"1000000" doc:"fraction of answers that a device cross-checks with another gateway"`
@@ -35,6 +35,7 @@ func (g *Gateways) Options() gateway.Options {
 	}
 	return gateway.Options{
 		Count: g.Count, Anchored: g.Mode == "anchored", Batch: g.Batch, Delay: g.Delay.Std(), Patience: g.Patience.Std(), CheckPPM: int(g.Check),
+		Portals: g.Mode == "portal" || g.Mode == "portal-unbundled", Unbundled: g.Mode == "portal-unbundled",
 	}
 }
 
@@ -64,12 +65,55 @@ func (s *Scenario) GatewaysBeside(replica protocols.NodeID) (ids []protocols.Nod
 	return ids
 }
 
+// portalDefaults returns the gateways with the defaults of portals, and the keys that these replace.
+func (s *Scenario) portalDefaults() (g Gateways, keys []string) {
+	var usual Gateways
+	usual.SetDefaults()
+	omitted := func(key string, isDefault bool) bool {
+		if isDefault && !s.doc.HasKey("gateways."+key) {
+			keys = append(keys, key)
+			return true
+		}
+		return false
+	}
+	if g = *s.Gateways; omitted("count", g.Count == usual.Count) {
+		g.Count = 1
+	}
+	if omitted("delay", g.Delay == usual.Delay) {
+		g.Delay = 0
+	}
+	if omitted("check", g.Check == usual.Check) {
+		g.Check = 0
+	}
+	return g, keys
+}
+
+// resolvePortals gives a scenario with portals the defaults of a deployed marketplace.
+func (s *Scenario) resolvePortals() {
+	if s.Gateways.Options().Portals {
+		g, _ := s.portalDefaults()
+		s.Gateways = &g
+		s.defaultBlocks()
+	}
+}
+
 // checkGateways refuses gateways where they are not modelled.
 func (s *Scenario) checkGateways() error {
 	switch {
 	case s.Gateways == nil:
 	case s.NIC.Sched == "fair" && s.Gateways.Beside():
 		return s.doc.Errorf("nic.sched", "fair is modelled for one node per host, not together with gateways on those of replicas; choose fifo")
+	case !s.Gateways.Options().Portals:
+	case s.Mode != Sim:
+		return s.doc.Errorf("gateways.mode", "mode %s starts no portals; write mode: sim", s.Mode)
+	case !s.Certifies():
+		return s.doc.Errorf("gateways.mode", "simulated portals need certified blocks, which %s does not produce", s.Protocol)
+	case s.Options.Resolved.Int(BlockOption) != 1:
+		return s.doc.Errorf("options."+BlockOption, "portals answer from certified blocks, so each batch needs one; leave it out")
+	case s.Gateways.Check != 0:
+		return s.doc.Errorf("gateways.check", "devices do not cross-check the answers of portals; leave it out")
+	case s.Gossip.Blocks() && !s.Gossip.Tiered():
+		return s.doc.Errorf("gossip.roster", "portals need the followers of a real cluster; write roster: signed")
 	}
 	return nil
 }

@@ -82,6 +82,12 @@ func (s *Scenario) Text() strict.Ordered {
 		if s.derivesPatience() {
 			omit(out, "gateways", "patience")
 		}
+		if s.Gateways.Options().Portals {
+			_, keys := s.portalDefaults()
+			for _, key := range keys {
+				omit(out, "gateways", key)
+			}
+		}
 		w := s.Window.text()
 		if s.followsTrace() {
 			w = slices.DeleteFunc(w, func(e strict.Entry) bool { return e.Key == "measure" })

@@ -33,6 +33,7 @@ func (s *Scenario) Resolve(c *Catalog) error {
 	if err := s.resolveSize(entry); err != nil {
 		return err
 	}
+	s.resolvePortals()
 	if err := s.resolveFollowers(c); err != nil {
 		return err
 	}

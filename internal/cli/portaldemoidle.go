@@ -33,8 +33,8 @@ func (t demoTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	c := client.New(url)
 	var ledger struct {
-		Applied uint64 `json:",string"`
-		Params  struct {
+		Position uint64 `json:",string"`
+		Params   struct {
 			Rules uint64 `json:"rules_version,string"`
 			Idle  uint64 `json:"idle_tick_ms,string"`
 		}
@@ -45,7 +45,7 @@ func demoPermitIdleTicks(ctx context.Context, keys, url string) error {
 	}
 	for lead := uint64(50); ; lead *= 2 { // the demo's other transactions may overtake this one
 		change := market.ParamSet{
-			Key: market.IdleTickMS, Value: uint64(demoIdleTick.Milliseconds()), EffectiveAt: ledger.Applied + lead,
+			Key: market.IdleTickMS, Value: uint64(demoIdleTick.Milliseconds()), EffectiveAt: ledger.Position + lead,
 		}
 		err := demoSetParam(ctx, c, keys, change)
 		if p := new(client.Problem); !errors.As(err, &p) || market.Code(p.Code) != market.ErrPastHeight {

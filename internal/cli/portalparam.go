@@ -19,8 +19,8 @@ import (
 func portalParamCommand(c *common) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "param NAME VALUE", Short: "propose or co-sign a change to a ledger parameter", Args: cobra.ExactArgs(2),
-		Long: `Signs a parameter change that takes effect at --height. /v1/params lists the parameters, and /v1/status
-shows the current height, counted in operations.
+		Long: `Signs a parameter change that takes effect at --height. /v1/params lists the parameters, and shows the
+current height as "position", which counts transactions.
 
 The change is stored in a file until it has enough signatures. Within a week, each further administrator runs the
 same command with that file and their own key. The first signer must not send other transactions in the meantime.`,
@@ -30,7 +30,7 @@ same command with that file and their own key. The first signer must not send ot
 	f := cmd.Flags()
 	portalURL(f, &url)
 	key := f.String("key", keyFile, "private key file of an administrator's account")
-	from := f.Uint64("height", 0, "height (operation number) at which the value takes effect; all signatures must be collected before then")
+	from := f.Uint64("height", 0, "height (position of a transaction) at which the value takes effect; all signatures must be collected before then")
 	file := f.String("file", "param.tx", "file that collects the signatures")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change, err := paramChange(args[0], args[1], *from)
@@ -105,20 +105,23 @@ func paramChange(name, value string, from uint64) (p market.ParamSet, err error)
 func mayAdminister(cmd *cobra.Command, portal *client.Client, account uint64, change market.ParamSet) error {
 	var (
 		self  struct{ Roles []string }
-		known struct{ Params map[string]string }
+		known struct {
+			Applied, Position uint64 `json:",string"`
+			Params            map[string]string
+		}
 	)
-	status, err := portal.Status(cmd.Context())
-	if err = errors.Join(err, portal.Get(cmd.Context(), fmt.Sprint("/v1/accounts/", account), &self), portal.Get(cmd.Context(), "/v1/params", &known)); err != nil {
+	if err := errors.Join(portal.Get(cmd.Context(), fmt.Sprint("/v1/accounts/", account), &self), portal.Get(cmd.Context(), "/v1/params", &known)); err != nil {
 		return err
 	}
 	rules, _ := strconv.ParseUint(known.Params[market.RulesVersion.String()], 10, 64)
+	position := max(known.Position, known.Applied) // earlier portals report no position
 	switch {
 	case !slices.Contains(self.Roles, "admin"):
 		return usageError{fmt.Errorf("--key: account %d is not an administrator", account)}
 	case rules < change.Key.Since():
 		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.MaxRules())}
-	case change.EffectiveAt <= status.Applied+1:
-		return usageError{fmt.Errorf("--height: the ledger has applied %d operations; choose a later height that leaves time to collect all signatures", status.Applied)}
+	case change.EffectiveAt <= position+1:
+		return usageError{fmt.Errorf("--height: the ledger has applied %d operations; choose a later height that leaves time to collect all signatures", position)}
 	}
 	return nil
 }

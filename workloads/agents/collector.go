@@ -100,6 +100,7 @@ type Collector struct {
 	timer   protocols.TimerID
 	applied uint64
 	reserve reserve
+	standby standby
 
 	busy  bool // the inner client has an operation
 	ours  uint64
@@ -158,6 +159,7 @@ func (c *Collector) Start(env protocols.Env, boot protocols.Boot) {
 		c.rest()
 		return
 	}
+	c.standby.since = env.Now()
 	c.arm(0, timerTick)
 }
 
@@ -186,7 +188,9 @@ func (c *Collector) Timeout(t protocols.Timer) {
 	c.timer = 0
 	switch t.Kind {
 	case timerTick:
-		c.collect()
+		if !c.leavesTickToOthers() {
+			c.collect()
+		}
 	case timerRetry:
 		if c.doubted && !c.stuck {
 			c.submit()
@@ -428,13 +432,15 @@ func (c *Collector) decided(v Verdict) {
 		c.now = max(c.now, c.median())
 		c.tick++
 		c.synced = true
-		c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.now})
+		if c.standby.observe == nil { // a portal resumes from its ledger, and its requests must not wait for a disk
+			c.env.Compact(&ClockProgress{Tick: c.tick, Now: c.now})
+		}
 	case Passed:
 		if c.overtaken() {
 			c.rest()
 			return
 		}
-		c.synced = false
+		c.synced, c.standby.waiting, c.standby.since = false, true, c.env.Now()
 		c.now = max(c.now, c.median()) // another collector got it applied with similar readings
 		c.tick++
 		if c.passed >= behind && c.cfg.Ledger.Ask != nil {

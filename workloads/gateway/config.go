@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -39,6 +40,10 @@ type Options struct {
 	CheckPPM int
 	// Edge is the protocol's option "edge": gateways pack their requests, and keep several in flight.
 	Edge bool
+	// Portals replaces the gateways of this package by simulated portals of the marketplace. Batch and Delay then apply
+	// to the HTTP requests of each client host, and devices check no answers. Unbundled portals send each transaction
+	// as a request, as they do before version 7 of the ledger's rules.
+	Portals, Unbundled bool
 }
 
 // Defaults of Options.
@@ -56,6 +61,10 @@ func (o *Options) Check() error {
 		return fmt.Errorf("%d gateways; allowed is 1 to %d", o.Count, MaxCount)
 	case o.Count == 0:
 		return nil
+	case o.Portals && o.Count > maxPortals:
+		return fmt.Errorf("%d portals; a cluster has at most %d", o.Count, maxPortals)
+	case o.Portals && o.Batch > bundle.MaxTransactions:
+		return fmt.Errorf("batch size %d; a portal accepts at most %d transactions at once", o.Batch, bundle.MaxTransactions)
 	case o.Batch < 1 || o.Batch > MaxBatch:
 		return fmt.Errorf("gateway batch size %d; allowed is 1 to %d", o.Batch, MaxBatch)
 	case o.Delay < 0 || o.Delay > MaxWait:
@@ -140,6 +149,11 @@ func (c *Config) Fork() *Config {
 	x := *c
 	x.stats = new(Stats)
 	return &x
+}
+
+// CountRequest adds a request of a portal to the counters.
+func (c *Config) CountRequest(transactions, size int) {
+	c.stats.Add(Stats{Requests: 1, Bytes: uint64(size), Transactions: uint64(transactions)})
 }
 
 // Stats returns the counters so far.

@@ -11,6 +11,8 @@
 //     sign nothing and get the path from their reading to the root, which proves from then on that the
 //     reading existed. Replicas do not see the readings themselves.
 //
+// These gateways cannot be deployed. A marketplace's portal batches by the same policy; see Options.Portals.
+//
 // # One gateway
 //
 // A single gateway is the protocol's only client: the collector of ledger time sends its ticks through it like a device

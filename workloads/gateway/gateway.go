@@ -2,7 +2,10 @@
 
 package gateway
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // MaxBytes bounds the transactions of one request together, their overhead included.
 const MaxBytes = protocols.MaxOperation - len(magic)
@@ -22,7 +25,7 @@ type Gateway struct {
 
 	queue  []question // oldest first; at most one per device
 	bytes  int        // of the queue
-	window window
+	window batcher.Window
 	state  []asked // by device
 	timer  protocols.TimerID
 	last   uint64 // request
@@ -57,10 +60,10 @@ func NewGateway(cfg *Config, id protocols.NodeID, inner protocols.Client) *Gatew
 
 // Bounds implements protocols.Bounded.
 func (g *Gateway) Bounds(dst []protocols.Bound) []protocols.Bound {
-	return append(g.senders[0].Bounds(dst),
+	return append(g.senders[0].Client.(protocols.Bounded).Bounds(dst),
 		protocols.Bound{Quantity: "questions of devices that wait", Value: uint64(len(g.queue)), Max: uint64(g.cfg.senders())},
 		protocols.Bound{
-			Quantity: "questions of devices under way", Value: uint64(g.window.questions),
+			Quantity: "questions of devices under way", Value: uint64(g.window.InFlight()),
 			Max: uint64(len(g.senders) * g.cfg.Batch),
 		})
 }
@@ -133,7 +136,10 @@ func (g *Gateway) pump() {
 		if len(s.batch) > 0 {
 			continue
 		}
-		if limit := g.nextBatchSize(); limit == 0 || !g.send(s, limit) {
+		backlog := batcher.Backlog{
+			Count: len(g.queue), Full: g.bytes >= MaxBytes, Senders: len(g.senders), MaxBatch: g.cfg.Batch,
+		}
+		if limit := g.window.NextBatchSize(g.env.Now(), backlog); limit == 0 || !g.send(s, limit) {
 			return
 		}
 	}
@@ -171,14 +177,15 @@ func (g *Gateway) send(s *sender, limit int) bool {
 	g.cfg.stats.Requests++
 	op := g.request(s)
 	g.cfg.stats.Bytes += uint64(len(op))
-	g.window.add(s, g.env.Now())
+	s.sentAt = g.env.Now()
+	g.window.Sent(s.sentAt, len(s.batch))
 	s.Invoke(g.last, op)
 	return true
 }
 
 // allWait reports whether every device has a question in the queue or in flight.
 func (g *Gateway) allWait() bool {
-	devices := len(g.queue) + g.window.questions
+	devices := len(g.queue) + g.window.InFlight()
 	if g.cfg.Collector && g.state[g.cfg.Devices] != (asked{}) {
 		devices--
 	}
@@ -226,7 +233,7 @@ func (g *Gateway) completed(s *sender, c protocols.Completion) {
 		g.OnCommit(c.View, s.transactions)
 	}
 	g.answer(s, c.Result)
-	g.window.remove(s, g.env.Now(), c.View)
+	g.window.Committed(g.env.Now(), s.sentAt, len(s.batch), c.View)
 	for i := range s.batch {
 		g.state[s.batch[i].device].flies = 0
 	}

@@ -2,7 +2,13 @@
 
 package gateway
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// windowSize is the number of requests that a gateway may have in flight with Options.Edge.
+const windowSize = batcher.WindowSize
 
 // First is the id of the first gateway without Options.Edge. Gateways are clients of the protocol, with ids above
 // those of all other clients.
@@ -12,14 +18,23 @@ const First = protocols.FirstClient + 1<<20
 // gateway.
 const firstEdge = First + MaxCount
 
+// Portals have a third range. The numbers of portals and of their ids are those of a real cluster.
+const (
+	firstPortal           = firstEdge + MaxCount*windowSize
+	maxPortals, portalIDs = 64, 64
+)
+
 // IDs returns the consecutive client ids of gateway i. Devices address the first.
 func (o *Options) IDs(i int) protocols.Group {
-	if !o.Edge {
-		return protocols.Group{First + protocols.NodeID(i)}
+	first, count := First, 1
+	if o.Portals {
+		first, count = firstPortal, portalIDs
+	} else if o.Edge {
+		first, count = firstEdge, windowSize
 	}
-	ids := make(protocols.Group, windowSize)
+	ids := make(protocols.Group, count)
 	for k := range ids {
-		ids[k] = firstEdge + protocols.NodeID(i*windowSize+k)
+		ids[k] = first + protocols.NodeID(i*count+k)
 	}
 	return ids
 }
@@ -29,6 +44,9 @@ func (o *Options) IDs(i int) protocols.Group {
 func Locate(id protocols.NodeID) (index, client int) {
 	if id < firstEdge {
 		return int(id - First), 0
+	}
+	if i := int(id - firstPortal); i >= 0 && i < maxPortals*portalIDs {
+		return i / portalIDs, i % portalIDs
 	}
 	return int(id-firstEdge) / windowSize, int(id-firstEdge) % windowSize
 }

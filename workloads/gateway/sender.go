@@ -3,8 +3,7 @@
 package gateway
 
 import (
-	"time"
-
+	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -17,10 +16,10 @@ func NewNodes(
 	var g *Gateway
 	return func(inner protocols.Client, id protocols.NodeID) protocols.Client {
 		if _, client := Locate(id); client > 0 {
-			return g.addSender(inner)
+			return g.addSender(inner).Client
 		}
 		g = NewGateway(cfg, id, inner)
-		g.window.instances = instances
+		g.window.Instances = instances
 		onCreate(g, id)
 		return g
 	}
@@ -29,7 +28,6 @@ func NewNodes(
 // sender is one of a gateway's protocol clients, with its request in flight.
 type sender struct {
 	protocols.Client
-	gateway *Gateway
 
 	batch        []question // empty while the client is idle
 	transactions int        // of devices in the batch
@@ -39,33 +37,8 @@ type sender struct {
 }
 
 func (g *Gateway) addSender(inner protocols.Client) *sender {
-	s := &sender{Client: inner, gateway: g}
+	s := new(sender)
+	s.Client = batcher.Intercept(inner, func(_ protocols.Time, c protocols.Completion) { g.completed(s, c) })
 	g.senders = append(g.senders, s)
 	return s
-}
-
-// Start implements protocols.Node.
-func (s *sender) Start(env protocols.Env, boot protocols.Boot) { s.Client.Start(&tap{env, s}, boot) }
-
-// Bounds implements protocols.Bounded.
-func (s *sender) Bounds(dst []protocols.Bound) []protocols.Bound {
-	if b, ok := s.Client.(protocols.Bounded); ok {
-		return b.Bounds(dst)
-	}
-	return dst
-}
-
-// tap is the Env of a protocol client. It passes results to the gateway.
-type tap struct {
-	protocols.Env
-	sender *sender
-}
-
-func (t *tap) Complete(c protocols.Completion) { t.sender.gateway.completed(t.sender, c) }
-
-func (t *tap) Sub(label string) protocols.Env { return &tap{t.Env.Sub(label), t.sender} }
-
-// QueueDelay implements protocols.QueueEnv.
-func (t *tap) QueueDelay(to protocols.NodeID) time.Duration {
-	return protocols.QueueDelay(t.Env, to)
 }

@@ -127,3 +127,15 @@ func (a *Account) newer(c *codec) {
 		}
 	}
 }
+
+// Result returns the bytes that followed the code in the result of the transaction, which had type t. A receipt does
+// not keep the list of an AuctionBatchOpen.
+func (v Receipt) Result(t Type) []byte {
+	switch {
+	case v.Made == ID{}:
+		return nil
+	case t == TypeAccountOpen:
+		return v.Made[8:]
+	}
+	return v.Made[:]
+}

@@ -65,13 +65,7 @@ func New(c Config) *Group {
 		sources: make([]sourceState, s.Machines()),
 		roots:   make(map[uint64]protocols.Digest),
 	}
-	g.ledger = &follow.Ledger{
-		Founding: c.Founding, Config: g.replicasAt, Window: entry.Outstanding,
-		Speculative: entry.Finality == protocols.Speculative, Reconfigurable: c.Founding != nil,
-	}
-	if c.Founding == nil {
-		g.ledger.Founding = epoch.Founding(entry.FaultModel, make([]epoch.Member, s.N), s.F, 0, nil)
-	}
+	g.ledger = Ledger(entry, c.Replicas, c.Founding)
 	enrolled := make([]relay.Enrolled, len(g.relays))
 	for i, id := range g.relays {
 		enrolled[i].ID = id
@@ -105,8 +99,15 @@ func (g *Group) isLeaf(id protocols.NodeID) bool {
 	return member >= len(g.relays) && member < len(g.members)
 }
 
-func (g *Group) replicasAt(r *epoch.Record) *protocols.Config {
-	c := g.config.Replicas
-	c.N, c.F, c.Replicas = len(r.Members), int(r.F), protocols.Replicas(len(r.Members))
-	return &c
+// Ledger describes a simulated cluster to its followers. founding is nil if the replicas run without epochs.
+func Ledger(entry *protocols.Entry, replicas protocols.Config, founding *epoch.Record) *follow.Ledger {
+	return &follow.Ledger{
+		Founding: cmp.Or(founding, epoch.Founding(entry.FaultModel, make([]epoch.Member, replicas.N), replicas.F, 0, nil)),
+		Window:   entry.Outstanding, Speculative: entry.Finality == protocols.Speculative, Reconfigurable: founding != nil,
+		Config: func(r *epoch.Record) *protocols.Config {
+			c := replicas
+			c.N, c.F, c.Replicas = len(r.Members), int(r.F), protocols.Replicas(len(r.Members))
+			return &c
+		},
+	}
 }

@@ -205,6 +205,7 @@ func New(l *ledger.Ledger, s order.Sender, o Options) (http.Handler, error) {
 	x.addCovers()
 	x.addFirmware()
 	x.addWrites()
+	x.addBatches()
 	x.addEncodings()
 	x.addDrafts()
 	x.addEnrolments()
@@ -256,7 +257,7 @@ func get[I, B any](s *server, name, path, summary string, f func(*I) (B, error))
 
 // found is what an answer about one record ends with. In lists, the page says it.
 type found struct {
-	Applied uint64 `json:"applied,omitempty" doc:"Number of applied transactions that the response reflects."`
+	Applied uint64 `json:"applied,omitempty" doc:"Number of applied operations that the response reflects."`
 	Proof   *proof `json:"proof,omitempty"`
 }
 

@@ -48,6 +48,15 @@ func (l *limits[K]) take(who K, now time.Time) (wait time.Duration) {
 	return wait
 }
 
+// charge counts one more request after a successful take, even beyond the limit. Later requests then wait longer.
+func (l *limits[K]) charge(who K, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if x := l.young[who]; x != nil {
+		x.ReserveN(now, 1)
+	}
+}
+
 // refund reverses a successful take.
 func (l *limits[K]) refund(who K, now time.Time) {
 	l.mu.Lock()

@@ -31,6 +31,15 @@ type flight struct {
 	err     error
 }
 
+func (f *flight) ended() bool {
+	select {
+	case <-f.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // begin returns nil if there are too many on their way.
 func (o *outcomes) begin(r ledger.Receipt, own bool) *flight {
 	o.mu.Lock()

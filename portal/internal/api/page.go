@@ -19,7 +19,7 @@ const maxScan = 1 << 14
 type page[T any] struct {
 	Items   []T
 	Next    string `json:"next,omitempty" doc:"Cursor to pass as after for the next page; absent on the last page. An empty page is not necessarily the last."`
-	Applied uint64 `doc:"Number of applied transactions that the response reflects."`
+	Applied uint64 `doc:"Number of applied operations that the response reflects."`
 }
 
 // Objects is how to go through a list of ids, Numbers through one of accounts. What is embedded in an input must have a name

@@ -25,7 +25,8 @@ type overview struct {
 	Chain          uint32
 	Genesis        market.Hash `doc:"Fingerprint of the genesis file."`
 	Cluster        uint64      `json:"cluster,omitempty" doc:"Cluster ID, included in all validator signatures."`
-	Applied        uint64
+	Applied        uint64      `doc:"Number of applied operations, as in certificates. A bundle of transactions counts as one."`
+	Position       uint64      `doc:"Like applied, but counts each transaction of a bundle. Parameters take effect at a position."`
 	Time           uint64      `doc:"The ledger's time in ms."`
 	Origin         string      `json:"origin,omitempty" doc:"Add a current or future ledger time to get its date. Moves forward after an outage."`
 	Behind         *uint64     `json:"behind,omitempty" doc:"How far the ledger's time is behind the clock of this portal, in ms."`
@@ -62,8 +63,9 @@ func (s *server) age() uint64 { return uint64(s.ledger.Age(s.o.Origin(), s.o.Now
 
 // params are the rules that administrators can change, by name.
 type params struct {
-	Applied uint64
-	Params  map[string]uint64
+	Applied  uint64
+	Position uint64 `doc:"Position of the last transaction; see /v1/status."`
+	Params   map[string]uint64
 }
 
 // vocabulary names numbers that the ledger has.
@@ -96,7 +98,7 @@ func (s *server) addStatus() {
 		var maxAdvance uint64
 		s.ledger.View(func(v *ledger.View) {
 			x.Chain, x.Applied, x.Time, x.Paused = v.Chain(), v.Version(), v.Now(), v.Clock().Paused
-			maxAdvance = v.MaxAdvance(market.Forever)
+			x.Position, maxAdvance = v.Position(), v.MaxAdvance(market.Forever)
 		})
 		x.ProvedAge = s.provedAge()
 		now := s.o.Now()
@@ -132,7 +134,7 @@ func (s *server) addStatus() {
 	get(s, "params", "/v1/params", "Get the parameters in effect for the next transaction", func(*struct{}) (params, error) {
 		x := params{Params: make(map[string]uint64)}
 		s.ledger.View(func(v *ledger.View) {
-			x.Applied = v.Version()
+			x.Applied, x.Position = v.Version(), v.Position()
 			for _, p := range market.Params() {
 				x.Params[p.String()] = v.Param(p)
 			}

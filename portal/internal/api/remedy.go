@@ -29,7 +29,7 @@ var remedies = map[market.Code]string{
 	market.ErrClockNotAhead:    "The ledger has already reached this time: collect new clock reports for the next tick.",
 	market.ErrBeaconEpoch:      "The beacon is in another epoch: send a value for the current one.",
 	market.ErrBeaconReveal:     "The value does not match the commitment, or the validator has already revealed: reveal the committed value once per epoch.",
-	market.ErrPastHeight:       "The change would take effect at a past log position: choose an effectiveAt above applied.",
+	market.ErrPastHeight:       "The change would take effect at a past log position: choose an effectiveAt above the position in /v1/status.",
 
 	market.ErrModel:         "There is no such model, or it belongs to another maker: check its id with GET /v1/models.",
 	market.ErrDeviceUnknown: "There is no such device: check its id, or register it first.",

@@ -18,7 +18,7 @@ type outcome struct {
 	Code   market.Code
 	Result *result `json:"result,omitempty"`
 	// Applied is there once a certified block holds the transaction.
-	Applied   uint64 `json:"applied,omitempty" doc:"Log position of the transaction; absent for old transactions."`
+	Applied   uint64 `json:"applied,omitempty" doc:"Height of the transaction, which all of its bundle share; absent for old transactions."`
 	Certified bool   `doc:"Whether the result is final. If not, poll again; do not create a new transaction."`
 }
 

@@ -139,7 +139,7 @@ func TestStatus(t *testing.T) {
 	})
 	b.tick(1000)
 	require.Equal(t, map[string]any{
-		"chain": 7.0, "genesis": "ab" + strings.Repeat("0", 62), "applied": "1", "time": "1000", "origin": "2001-09-09T01:46:40Z",
+		"chain": 7.0, "genesis": "ab" + strings.Repeat("0", 62), "applied": "1", "position": "1", "time": "1000", "origin": "2001-09-09T01:46:40Z",
 		"behind": "4000", "certificateAge": "2000", "validators": map[string]any{"up": 3.0, "all": 4.0},
 	}, b.get("/v1/status"))
 }

@@ -3,6 +3,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,11 @@ func (s *server) addWrites() {
 		RawBody []byte `doc:"Signed transaction."`
 	},
 	) (*sent, error) {
-		return s.send(ctx, in.RawBody, strings.Contains(in.Prefer, "respond-async"))
+		writes := s.submit([][]byte{in.RawBody})
+		if !strings.Contains(in.Prefer, "respond-async") {
+			s.await(ctx, writes)
+		}
+		return writes[0].response, writes[0].err
 	})
 	huma.Register(s.api, huma.Operation{
 		OperationID: "transaction", Method: http.MethodGet, Path: "/v1/transactions/{txid}", Summary: "Get the result of a transaction",
@@ -83,78 +88,142 @@ func onItsWay(r *ledger.Receipt) *sent {
 	return &sent{Status: http.StatusAccepted, Location: "/v1/transactions/" + hexOf(r.ID[:]), Retry: seconds(askAgain), Body: x}
 }
 
-// send brings a transaction into the ledger.
-func (s *server) send(ctx context.Context, op []byte, async bool) (*sent, error) {
-	x, p, err := market.DecodeTx(op)
-	if err != nil {
-		return nil, &problem{
-			Status: status(market.ErrEncoding), Type: problemType(market.ErrEncoding), Title: title(market.ErrEncoding), Code: market.ErrEncoding,
-			Detail: fmt.Sprintf("%v. %s", err, remedies[market.ErrEncoding]), NonceUsed: new(bool),
+// write is one transaction of a request.
+type write struct {
+	op      []byte
+	tx      *market.Tx
+	payload market.Payload
+	id      market.Hash
+	// accounted means that the transaction counted against its sender's rate limit, or already had a receipt.
+	accounted bool
+	flight    *flight // nil if it was not submitted
+
+	// The response so far.
+	response *sent
+	err      error
+}
+
+// submit starts the transactions that are well-formed, new and within the limits.
+func (s *server) submit(ops [][]byte) []write {
+	writes := make([]write, len(ops))
+	var unknown [][]byte
+	for i, op := range ops {
+		w := &writes[i]
+		if w.op = op; s.lookUp(w) {
+			continue
+		}
+		unknown = append(unknown, op)
+	}
+	s.ledger.VerifyAhead(unknown)
+	for i := range writes {
+		if w := &writes[i]; w.response == nil && w.err == nil {
+			w.response, w.err = s.start(w)
 		}
 	}
-	id := x.ID()
+	return writes
+}
+
+// lookUp decodes a transaction. If it is malformed or has a receipt, lookUp sets the response and returns true.
+func (s *server) lookUp(w *write) bool {
+	var err error
+	if w.tx, w.payload, err = market.DecodeTx(w.op); err != nil {
+		const code = market.ErrEncoding
+		w.err = &problem{
+			Status: status(code), Type: problemType(code), Title: title(code), Code: code,
+			Detail: fmt.Sprintf("%v. %s", err, remedies[code]), NonceUsed: new(bool),
+		}
+		return true
+	}
+	w.id = w.tx.ID()
 	var r ledger.Receipt
 	var ok bool
 	trusted := s.ledger.IfTrusted(func() {
-		if r, ok = s.ledger.Receipt(id); !ok {
-			r, ok = s.ledger.Remembered(x)
+		if r, ok = s.ledger.Receipt(w.id); !ok {
+			r, ok = s.ledger.Remembered(w.tx)
 		}
 	})
-	if trusted && ok && !r.Code.Refused() {
-		return s.tell(&r)
+	if w.accounted = trusted && ok && !r.Code.Refused(); w.accounted {
+		w.response, w.err = s.tell(&r)
 	}
-	// Only what the sender signed counts against it: nobody else can use its share up.
-	own := false
+	return w.accounted
+}
+
+// start passes a transaction to the sender, and returns the response of a pending transaction.
+func (s *server) start(w *write) (*sent, error) {
+	// Only a transaction that its sender signed counts against that account's limit.
+	x, own := w.tx, false
 	for i := range x.Signatures {
-		if g := &x.Signatures[i]; g.Signer == x.Sender && x.Sender != 0 && s.ledger.Signed(x, p, g) {
+		if g := &x.Signatures[i]; g.Signer == x.Sender && x.Sender != 0 && s.ledger.Signed(x, w.payload, g) {
 			own = true
 		}
 	}
 	if own {
 		if wait := s.writes.take(x.Sender, s.o.Now()); wait > 0 {
 			return nil, &problem{
-				Status: http.StatusTooManyRequests, Txid: &id, NonceUsed: new(bool), wait: wait,
+				Status: http.StatusTooManyRequests, Txid: &w.id, NonceUsed: new(bool), wait: wait,
 				Detail: fmt.Sprintf("the account sent more than %v transactions a second: this one was not submitted; retry shortly", s.o.Writes),
 			}
 		}
 	}
-	fresh := ledger.Receipt{ID: id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
+	fresh := ledger.Receipt{ID: w.id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
 	f := s.outcomes.begin(fresh, own)
-	if f == nil {
+	if w.flight, w.accounted = f, own; f == nil {
 		return nil, &problem{
-			Status: http.StatusServiceUnavailable, Txid: &id, NonceUsed: new(bool), wait: askAgain,
+			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), wait: askAgain,
 			Detail: "too many pending transactions: this one was not submitted; retry shortly",
 		}
 	}
-	sent := append([]byte(nil), op...) // the buffer is used again while the transaction goes on
+	op := bytes.Clone(w.op) // the request's buffer is reused while the transaction is pending
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
-		r, err := s.sendTrusted(ctx, sent)
+		r, err := s.sendTrusted(ctx, op)
 		s.outcomes.end(f, r, err)
 	}()
-	if async {
-		return onItsWay(&fresh), nil
-	}
-	select {
-	case <-f.done:
-	case <-s.o.After(s.o.Wait):
-		return onItsWay(&fresh), nil
-	case <-ctx.Done():
-		return onItsWay(&fresh), nil
-	}
-	switch {
-	case f.err == nil:
-		return s.tell(&f.receipt)
-	case errors.Is(f.err, order.ErrPending), errors.Is(f.err, context.DeadlineExceeded):
-		return onItsWay(&fresh), nil
-	case errors.Is(f.err, order.ErrNoQuorum), errors.Is(f.err, order.ErrNotSent):
-		return nil, &problem{
-			Status: http.StatusServiceUnavailable, Txid: &id, NonceUsed: new(bool), wait: 5 * time.Second,
-			Detail: f.err.Error() + ". Send the same bytes again later.",
+	return onItsWay(&fresh), nil
+}
+
+// await waits for at most Options.Wait, and updates the responses of the transactions that have ended.
+func (s *server) await(ctx context.Context, writes []write) {
+	var timeout <-chan time.Time
+	waiting := true
+	for i := 0; i < len(writes) && waiting; i++ {
+		f := writes[i].flight
+		if f == nil {
+			continue
+		}
+		if timeout == nil {
+			timeout = s.o.After(s.o.Wait)
+		}
+		select {
+		case <-f.done:
+		case <-timeout:
+			waiting = false
+		case <-ctx.Done():
+			waiting = false
 		}
 	}
-	return nil, f.err
+	for i := range writes {
+		if w := &writes[i]; w.flight != nil && w.flight.ended() {
+			s.finish(w)
+		}
+	}
+}
+
+// finish sets the response of a transaction whose flight has ended.
+func (s *server) finish(w *write) {
+	switch f := w.flight; {
+	case f.err == nil:
+		w.response, w.err = s.tell(&f.receipt)
+	case errors.Is(f.err, order.ErrPending), errors.Is(f.err, context.DeadlineExceeded):
+	case errors.Is(f.err, order.ErrNoQuorum), errors.Is(f.err, order.ErrNotSent):
+		w.response, w.err = nil, &problem{
+			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), wait: 5 * time.Second,
+			Detail: f.err.Error() + ". Send the same bytes again later.",
+		}
+	default:
+		w.response, w.err = nil, f.err
+	}
 }
 
 // sendTrusted returns a transaction's result in a trusted state. A repeated Send finds the receipt if it was confirmed,

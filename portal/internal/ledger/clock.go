@@ -23,3 +23,24 @@ func (l *Ledger) TimeAt(sinceOrigin time.Duration) uint64 {
 	wall := uint64(max(0, sinceOrigin.Milliseconds()))
 	return wall - min(wall, l.clock.Load().Paused)
 }
+
+// Progress is the part of the last trusted state that the submitting event loop needs.
+type Progress struct {
+	// Tick is the number of the last clock tick, and Reading the validators' time at that tick in ms.
+	Tick, Reading  uint64
+	AcceptsBundles bool
+}
+
+func (l *Ledger) publishProgress() {
+	if c := l.clock.Load(); !l.trust.suspended {
+		l.progress.Store(&Progress{Tick: c.Tick, Reading: c.Wall(c.Now), AcceptsBundles: l.view.AcceptsBundles()})
+	}
+}
+
+// Progress does not wait for a block that is being executed. It is zero until the first block or call of Trust.
+func (l *Ledger) Progress() Progress {
+	if p := l.progress.Load(); p != nil {
+		return *p
+	}
+	return Progress{}
+}

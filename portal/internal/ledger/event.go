@@ -99,7 +99,7 @@ func (e *Event) Concerns(account uint64) bool {
 	return e.Account == account || e.Counterparty == account || e.Third == account
 }
 
-// history gathers the events of one transaction. A nil history keeps none: rows are then listed, and did not happen.
+// history gathers the events of one operation. A nil history keeps none: rows are then listed, and did not happen.
 type history struct {
 	applied uint64
 	time    uint64

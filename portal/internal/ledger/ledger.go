@@ -27,10 +27,11 @@ type Ledger struct {
 	// to whoever calls Apply.
 	Committee func(applied uint64) *market.Committee
 
-	scheme  protocols.AppScheme
-	genesis *market.Genesis
-	good    goodSignatures
-	clock   atomic.Pointer[market.Clock] // see publishClock
+	scheme   protocols.AppScheme
+	genesis  *market.Genesis
+	good     goodSignatures
+	clock    atomic.Pointer[market.Clock] // see publishClock
+	progress atomic.Pointer[Progress]
 
 	mu       sync.RWMutex
 	view     View
@@ -84,7 +85,14 @@ func (e *Diverged) Error() string {
 	return fmt.Sprintf("after %d transactions this copy has the root %x, the validators certified %x: it was made from another genesis, or by another release than theirs", e.Applied, e.Own[:8], e.Root[:8])
 }
 
-// Applied is how many transactions were executed.
+// Position is the number of executed transactions and reads.
+func (l *Ledger) Position() uint64 {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return l.view.Position()
+}
+
+// Applied is the number of executed operations. A bundle counts as one.
 func (l *Ledger) Applied() uint64 {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -93,7 +101,11 @@ func (l *Ledger) Applied() uint64 {
 
 // Apply executes the transactions of a certified block, which begins where the last one ended.
 func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
-	l.verifyAhead(requests)
+	ops := make([][]byte, len(requests))
+	for i := range requests {
+		ops[i] = requests[i].Op
+	}
+	l.VerifyAhead(ops)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.broken != nil {
@@ -123,15 +135,29 @@ func (l *Ledger) Apply(c *smr.Certificate, requests []protocols.Request) error {
 	return nil
 }
 
-// execute runs one transaction and notes what came of it.
+// execute applies an operation, and records the receipt and the events of each of its transactions.
 func (l *Ledger) execute(op []byte) {
 	s := l.view.State
-	before, paused := s.Version(), s.Clock().Paused
 	if l.Committee != nil {
-		s.SetCommittee(l.Committee(before))
+		s.SetCommittee(l.Committee(s.Version()))
 	}
-	result := s.Apply(op, l.verify)
-	h := history{applied: s.Version(), time: s.Now(), feed: &l.events, incomes: &l.incomes}
+	h := history{applied: s.Version() + 1, feed: &l.events, incomes: &l.incomes}
+	watcher, paused := l.view.watcher(&h), s.Clock().Paused
+	s.ApplyEach(op, l.verify, func(tx, result []byte) {
+		h.time, h.paid = s.Now(), 0
+		l.addReceipt(tx, result, &h)
+		s.LastChanges(watcher)
+		l.view.alarms.until(s.Now(), func(a alarm) { l.view.ring(a, &h) })
+		if now := s.Clock().Paused; now != paused {
+			paused = now
+			h.add(Event{Type: Resync})
+		}
+	})
+}
+
+// addReceipt records a transaction's result, and the payment that its changed rows do not show.
+func (l *Ledger) addReceipt(op, result []byte, h *history) {
+	s := l.view.State
 	if x, p, err := market.DecodeTx(op); err == nil {
 		code := market.CodeOf(result)
 		l.receipts.add(Receipt{ID: x.ID(), Type: x.Type, Sender: x.Sender, Nonce: x.Nonce, Applied: s.Version(), Code: code, Result: append([]byte(nil), result[2:]...)})
@@ -146,11 +172,6 @@ func (l *Ledger) execute(op []byte) {
 				h.paid = p.Price
 			}
 		}
-	}
-	s.Changes(before, l.view.watcher(&h))
-	l.view.alarms.until(s.Now(), func(a alarm) { l.view.ring(a, &h) })
-	if s.Clock().Paused != paused {
-		h.add(Event{Type: Resync})
 	}
 }
 
@@ -178,6 +199,7 @@ func (l *Ledger) Certified() time.Time {
 }
 
 func (l *Ledger) notify() {
+	l.publishProgress()
 	close(l.changed)
 	l.changed = make(chan struct{})
 }

@@ -148,12 +148,6 @@ func (l *Ledger) Remembered(x *market.Tx) (Receipt, bool) {
 		return Receipt{}, false
 	}
 	r := Receipt{ID: a.Last.Tx, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce, Code: a.Last.Code}
-	switch made := a.Last.Made; {
-	case made == market.ID{}:
-	case x.Type == market.TypeAccountOpen:
-		r.Result = made[8:]
-	default:
-		r.Result = made[:]
-	}
+	r.Result = a.Last.Result(x.Type)
 	return r, true
 }

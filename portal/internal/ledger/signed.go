@@ -8,16 +8,21 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/edgebft/edgebft/internal/app/bundle"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
 )
+
+// cofactoredRules is the first version of the rules that verifies signatures by ZIP-215.
+const cofactoredRules = 5
 
 // Signed reports whether a signature stands under a transaction rightly: its signer has a place in it, and the key.
 func (l *Ledger) Signed(x *market.Tx, p market.Payload, g *market.Signature) bool {
 	l.mu.RLock()
 	key, ok := l.view.KeyOf(p, g.Role, g.Signer)
+	cofactored := l.view.Param(market.RulesVersion) >= cofactoredRules
 	l.mu.RUnlock()
-	return ok && l.verify(protocols.SigCheck{Key: key, Message: x.Message(), Signature: g.Sig[:]})
+	return ok && l.verify(protocols.SigCheck{Key: key, Message: x.Message(), Signature: g.Sig[:], Cofactored: cofactored})
 }
 
 // verify checks a signature, or knows it: a transaction that comes through this portal is checked before it is sent, and
@@ -38,16 +43,16 @@ func (l *Ledger) verify(c protocols.SigCheck) bool {
 	return true
 }
 
-// verifyAhead verifies the unknown signatures of a block in one batch, and remembers the valid ones for its execution.
-func (l *Ledger) verifyAhead(requests []protocols.Request) {
+// VerifyAhead verifies the unknown signatures of operations in one batch, and caches the valid ones.
+func (l *Ledger) VerifyAhead(ops [][]byte) {
 	scheme, ok := l.scheme.(protocols.BatchScheme)
-	if !ok || len(requests) < 2 {
+	if !ok || len(ops) == 0 || len(ops) == 1 && !bundle.Is(ops[0]) {
 		return
 	}
 	var checks []protocols.SigCheck
 	l.mu.Lock()
-	for i := range requests {
-		checks = l.view.Checks(checks, requests[i].Op)
+	for _, op := range ops {
+		checks = l.view.Checks(checks, op)
 	}
 	l.mu.Unlock()
 	checks = slices.DeleteFunc(checks, func(c protocols.SigCheck) bool { return l.good.has(signatureID(&c)) })

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package link connects a portal to its cluster. A process uses the client IDs of one grant. The first follows
-// certified blocks, or sends ordered queries if the protocol has no certificates. The second advances ledger time. The
-// others submit transactions. With Config.Follow, blocks and transactions pass through a follower instead.
+// certified blocks, or sends ordered queries if the protocol has no certificates. The second collects clock readings.
+// The others submit transactions and clock ticks, through one batcher.
+//
+// With Config.Follow, blocks and transactions pass through a follower instead.
 package link
 
 import (
@@ -11,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
@@ -54,7 +57,9 @@ type Link struct {
 	logger    *slog.Logger
 	host      *nettcp.Host
 	reader    protocols.NodeID
-	invoke    func(ctx context.Context, op []byte) ([]byte, error)
+	invoke    func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
+	outbox    outbox
+	caughtUp  atomic.Bool
 	tail      *tail   // nil if blocks are certified
 	uplink    *uplink // nil without Config.Follow
 	failed    func(error)
@@ -89,7 +94,7 @@ func New(c Config) (*Link, error) {
 		l.onLatency = func(time.Duration) {}
 	}
 	l.ledger, l.freshness.origin = c.Ledger, time.Now()
-	l.unconfirmed = make(chan struct{}, 1)
+	l.unconfirmed, l.invoke = make(chan struct{}, 1), l.enqueue
 	l.stop, l.end = context.WithCancel(context.Background())
 	if c.Follow != nil {
 		return l, l.throughFollower(&c)
@@ -117,19 +122,7 @@ func New(c Config) (*Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Clock {
-		if err := l.host.AddClients(nettcp.ClientsSpec{First: grant.Collector(), Count: 1, Outstanding: x.Entry.Outstanding, New: func(id protocols.NodeID) protocols.Client {
-			return x.Load.Collector(&tickClient{
-				Client: newClient(id), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger,
-			})
-		}}); err != nil {
-			return nil, err
-		}
-	}
-	first, count := grant.Senders()
-	senders, err := clusterclient.AddPool(l.stop, l.host, clusterclient.PoolConfig{First: first, Count: count, New: newClient})
-	l.invoke = senders.Invoke
-	return l, err
+	return l, l.addSenders(&c, newClient)
 }
 
 func (l *Link) addFollower(f protocols.Client) error {
@@ -225,6 +218,11 @@ func (l *Link) N() int {
 
 // Submit implements order.Cluster.
 func (l *Link) Submit(ctx context.Context, op []byte) ([]byte, error) {
+	if l.uplink != nil { // refuse at once, even if all senders wait for the follower
+		if err := l.uplink.check(); err != nil {
+			return nil, err
+		}
+	}
 	began := time.Now()
 	result, err := l.invoke(ctx, op)
 	if err == nil {

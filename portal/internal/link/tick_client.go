@@ -5,6 +5,7 @@ package link
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/market"
@@ -30,7 +31,7 @@ type tickClient struct {
 // Start implements protocols.Node.
 func (c *tickClient) Start(env protocols.Env, boot protocols.Boot) {
 	c.env = env.Sub("pace")
-	c.Client.Start(&tickEnv{env, c}, boot)
+	batcher.Intercept(c.Client, c.completed).Start(env, boot)
 }
 
 // Invoke implements protocols.Client.
@@ -78,26 +79,8 @@ func (c *tickClient) release() {
 	}
 }
 
-type tickEnv struct {
-	protocols.Env
-	client *tickClient
+func (c *tickClient) completed(now protocols.Time, r protocols.Completion) {
+	c.onLatency(now.Sub(c.invoked))
+	c.result = r
+	c.release()
 }
-
-func (e *tickEnv) Complete(r protocols.Completion) {
-	e.client.onLatency(e.Now().Sub(e.client.invoked))
-	e.client.result = r
-	e.client.release()
-}
-
-func (e *tickEnv) Sub(label string) protocols.Env { return &tickEnv{e.Env.Sub(label), e.client} }
-
-// Admit implements protocols.PeerEnv.
-func (e *tickEnv) Admit(peers []protocols.Peer) { protocols.Admit(e.Env, peers) }
-
-// QueueDelay implements protocols.QueueEnv.
-func (e *tickEnv) QueueDelay(to protocols.NodeID) time.Duration {
-	return protocols.QueueDelay(e.Env, to)
-}
-
-// NewState implements protocols.StateEnv.
-func (e *tickEnv) NewState() protocols.State { return protocols.NewState(e.Env) }

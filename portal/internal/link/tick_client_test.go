@@ -35,7 +35,7 @@ func TestTickClientWithholdsResultForMinPeriod(t *testing.T) {
 		env, period, latency := &pacedEnv{now: 5}, time.Minute, time.Duration(0)
 		c := &tickClient{env: env, onLatency: func(d time.Duration) { latency += d }}
 		c.minPeriod = func() time.Duration { return period }
-		(&tickEnv{env, c}).Complete(protocols.Completion{})
+		c.completed(env.now, protocols.Completion{})
 		require.Zero(t, env.results, name)
 		env.now, period = protocols.Time(then.now), then.period
 		c.release()

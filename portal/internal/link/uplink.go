@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
@@ -37,14 +38,14 @@ const (
 
 // uplink exchanges blocks and transactions with a follower over HTTP. That follower is trusted only for availability.
 type uplink struct {
-	link                           *Link
-	url                            *url.URL
-	client                         http.Client
-	exchanges, proofs, invocations chan struct{} // semaphores
-	links                          atomic.Pointer[[]epoch.Link]
-	state                          atomic.Value          // monitor.Uplink
-	failure                        atomic.Pointer[error] // of the last exchange
-	lastRejection                  follow.Status         // the own follower's status at the probe after its last rejection
+	link              *Link
+	url               *url.URL
+	client            http.Client
+	exchanges, proofs chan struct{} // semaphores
+	links             atomic.Pointer[[]epoch.Link]
+	state             atomic.Value          // monitor.Uplink
+	failure           atomic.Pointer[error] // of the last exchange
+	lastRejection     follow.Status         // the own follower's status at the probe after its last rejection
 }
 
 // throughFollower completes a Link that dials no validator. Its host only runs the portal's own follower.
@@ -59,8 +60,7 @@ func (l *Link) throughFollower(c *Config) error {
 	}
 	u := &uplink{
 		link: l, url: c.Follow,
-		exchanges: make(chan struct{}, maxExchanges), invocations: make(chan struct{}, maxInvocations),
-		proofs: make(chan struct{}, maxExchanges),
+		exchanges: make(chan struct{}, maxExchanges), proofs: make(chan struct{}, maxExchanges),
 	}
 	u.client.Transport = &http.Transport{MaxIdleConnsPerHost: maxInvocations, IdleConnTimeout: probeTimeout}
 	u.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
@@ -75,7 +75,8 @@ func (l *Link) throughFollower(c *Config) error {
 		remember(r, links)
 		u.links.Store(&links)
 	}
-	l.uplink, l.invoke, l.follower = u, u.invoke, follow.New(cfg)
+	l.uplink, l.follower = u, follow.New(cfg)
+	u.addSenders()
 	host := nettcp.Config{Logger: c.Logger, Follower: &nettcp.Follower{Leaf: true}}
 	if l.host, err = cluster.NewClientHost(c.Cluster, l.system, c.Node, host); err != nil {
 		return err
@@ -157,16 +158,36 @@ func (u *uplink) send(_ protocols.NodeID, m protocols.WireMessage) {
 	}()
 }
 
+// addSenders lets the link's batcher send its requests through the follower.
+func (u *uplink) addSenders() {
+	l := u.link
+	b := batcher.New(batcher.Config{Forwarded: true, CanBundle: l.canBundle})
+	l.outbox.batcher, l.outbox.lane = b, l.reader
+	for range maxInvocations {
+		var s *batcher.Sender
+		s = b.AddSender(func(op []byte) {
+			go func() {
+				result, err := u.invoke(l.stop, op)
+				l.host.Do(l.reader, func(env protocols.LoadEnv) {
+					s.Complete(env.Now(), protocols.Completion{Result: result}, err)
+				})
+			}()
+		})
+	}
+}
+
+// check returns an error unless the uplink is up.
+func (u *uplink) check() error {
+	if problem := u.link.Uplink().Problem(); problem != "" {
+		return fmt.Errorf("%w: %s", order.ErrNotSent, problem)
+	}
+	return nil
+}
+
 // invoke passes an operation to the follower. The result is unverified; receipts come from certified blocks.
 func (u *uplink) invoke(ctx context.Context, op []byte) ([]byte, error) {
-	select {
-	case u.invocations <- struct{}{}:
-		defer func() { <-u.invocations }()
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
-	}
-	if problem := u.link.Uplink().Problem(); problem != "" {
-		return nil, fmt.Errorf("%w: %s", order.ErrNotSent, problem)
+	if err := u.check(); err != nil {
+		return nil, err
 	}
 	result, err := u.call(ctx, http.MethodPost, "/v1/invoke", op)
 	var refusal httpserver.Problem

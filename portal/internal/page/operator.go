@@ -64,7 +64,7 @@ func (s *server) operator(w http.ResponseWriter, r *http.Request) {
 	var applied, now uint64
 	devices, signers := 0, 0
 	s.ledger.View(func(v *ledger.View) {
-		applied, now, devices, signers = v.Version(), v.Now(), v.Devices.Len(), len(v.Certificate.Signers)
+		applied, now, devices, signers = v.Position(), v.Now(), v.Devices.Len(), len(v.Certificate.Signers)
 	})
 	wall := s.o.Now()
 	age := finding{"Last certificate", "none yet", "It comes with the first transaction.", true}

@@ -190,7 +190,7 @@ type frame struct {
 // show writes a page.
 func (s *server) show(w http.ResponseWriter, r *http.Request, status int, name, title, every string, body any) {
 	f := frame{Title: title, Here: name, Address: r.URL.RequestURI(), Every: every, Unproven: s.o.Unproven, Body: body}
-	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time = v.Version(), s.at(v.Now()) })
+	s.ledger.View(func(v *ledger.View) { f.Applied, f.Time = v.Position(), s.at(v.Now()) })
 	f.Freshness = s.freshness()
 	var b bytes.Buffer
 	if err := s.pages[name].ExecuteTemplate(&b, "frame.html", &f); err != nil {

@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package batcher turns the transactions of a portal into requests to the replicas, in the portal's process and in the
+// simulator.
+//
+// Create a [Batcher] with [New], and give it the portal's protocol clients with [Batcher.AddClient]. The collector of
+// ledger time uses [Batcher.TickClient]. Run all these nodes on one event loop. On that loop, call [Batcher.Add] for
+// each transaction that has arrived, and then [Batcher.Flush].
+//
+// One event loop and one FIFO connection per replica make all replicas receive the requests in the same order, which
+// keeps Quorum from aborting. No protocol's safety depends on that order. Requests in flight may be ordered either way,
+// so the caller submits one transaction of an account at a time.
+//
+// A batcher has no timer: a transaction waits only for requests in flight, as the [Window] decides.
+package batcher
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Limits of the queue.
+const (
+	MaxQueued      = 4096
+	MaxQueuedBytes = 16 << 20
+)
+
+// ErrFull is the error of Add at the limits of the queue.
+var ErrFull = fmt.Errorf("the queue has reached its limit of %d transactions or %d MiB", MaxQueued, MaxQueuedBytes>>20)
+
+var errResult = errors.New("the reply to a bundle does not list the results of its transactions")
+
+// Config configures a Batcher. Its functions are called on the event loop.
+type Config struct {
+	// Instances and Forwarded configure the Window.
+	Instances []string
+	Forwarded bool
+	// CanBundle reports whether the ledger executes bundles. Until then, each sender carries a single operation.
+	CanBundle func() bool
+	// OnCommit, if set, is called for each committed request with its view or instance, the number of its operations
+	// without those of the TickClient, and its size in bytes.
+	OnCommit func(view uint64, operations, size int)
+}
+
+// Submission is a transaction or an ordered read.
+type Submission struct {
+	// Op must not change.
+	Op []byte
+	// Expired, if set, reports whether the caller has stopped waiting. An operation that expires in the queue is
+	// dropped.
+	Expired func() bool
+	// OnResult, if set, is called once for an operation that was sent.
+	OnResult func(result []byte, err error)
+
+	tick bool
+}
+
+func (s Submission) expired() bool { return s.Expired != nil && s.Expired() }
+
+// Batcher queues operations and sends them in bundles.
+type Batcher struct {
+	cfg     Config
+	window  Window
+	senders []*Sender
+	queue   []Submission // a tick, and then the oldest first
+	bytes   int          // of the queue
+	added   uint64
+}
+
+// New returns a batcher without senders.
+func New(c Config) *Batcher {
+	return &Batcher{cfg: c, window: Window{Instances: c.Instances, Forwarded: c.Forwarded, LowLatency: true}}
+}
+
+// Sender has at most one request in flight.
+type Sender struct {
+	batcher *Batcher
+	send    func(op []byte)
+	batch   []Submission // empty while the sender is idle
+	size    int          // of the request
+	sentAt  protocols.Time
+}
+
+// AddSender adds a transport. Each call of send needs one call of Sender.Complete, in a later handler.
+func (b *Batcher) AddSender(send func(op []byte)) *Sender {
+	s := &Sender{batcher: b, send: send}
+	b.senders = append(b.senders, s)
+	return s
+}
+
+// Add queues an operation for Flush, or returns ErrFull.
+func (b *Batcher) Add(s Submission) error {
+	b.dropExpired()
+	if len(b.queue) >= MaxQueued || b.bytes+len(s.Op) > MaxQueuedBytes {
+		return ErrFull
+	}
+	b.queue, b.bytes = append(b.queue, s), b.bytes+len(s.Op)
+	b.added++
+	return nil
+}
+
+// Added returns the number of operations that Add has accepted.
+func (b *Batcher) Added() uint64 { return b.added }
+
+// addTick puts an operation at the front of the queue, even if that is full: ledger time pauses if a tick is late.
+func (b *Batcher) addTick(s Submission) {
+	s.tick = true
+	b.queue, b.bytes = slices.Insert(b.queue, 0, s), b.bytes+len(s.Op)
+}
+
+// dropExpired drops the expired operations at the front of the queue, also behind a tick.
+func (b *Batcher) dropExpired() {
+	for len(b.queue) > 0 {
+		if q := b.queue; q[0].tick && len(q) > 1 && q[1].expired() {
+			q[0], q[1] = q[1], q[0]
+		} else if !q[0].expired() {
+			return
+		}
+		b.pop()
+	}
+}
+
+func (b *Batcher) pop() Submission {
+	s := b.queue[0]
+	b.queue[0] = Submission{}
+	b.queue, b.bytes = b.queue[1:], b.bytes-len(s.Op)
+	return s
+}
+
+// Flush sends as many requests as the window allows. It prefers the first idle sender, so that a light load uses few.
+func (b *Batcher) Flush(now protocols.Time) {
+	senders, bundling := b.senders, b.cfg.CanBundle()
+	if bundling {
+		senders = senders[:min(len(senders), WindowSize)]
+	}
+	for _, s := range senders {
+		if len(s.batch) > 0 {
+			continue
+		}
+		b.dropExpired()
+		limit := min(len(b.queue), 1)
+		if bundling {
+			limit = b.nextBundleSize(now, len(senders))
+		}
+		if limit == 0 {
+			return
+		}
+		op := b.take(s, limit)
+		s.size, s.sentAt = len(op), now
+		b.window.Sent(now, len(s.batch))
+		s.send(op)
+	}
+}
+
+// nextBundleSize shares one full bundle among the requests in flight. A tick overtakes only the queue, so more
+// transactions in flight would delay it.
+func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
+	maxBatch := bundle.MaxTransactions
+	if b.window.allowsOverlap(now) {
+		maxBatch /= senders
+	}
+	return b.window.NextBatchSize(now, Backlog{
+		Count: len(b.queue), Full: b.bytes >= bundle.MaxBytes, Senders: senders, MaxBatch: maxBatch,
+	})
+}
+
+// take moves up to limit operations from the queue to a sender, and returns their request. A single operation is not
+// wrapped.
+func (b *Batcher) take(s *Sender, limit int) []byte {
+	s.batch = append(s.batch, b.pop())
+	ops, size := [][]byte{s.batch[0].Op}, len(s.batch[0].Op)
+	for b.dropExpired(); len(b.queue) > 0 && len(ops) < limit && bundle.CanContain(ops[0]); b.dropExpired() {
+		op := b.queue[0].Op
+		if size += len(op); size > bundle.MaxBytes || !bundle.CanContain(op) {
+			break
+		}
+		s.batch, ops = append(s.batch, b.pop()), append(ops, op)
+	}
+	if len(ops) == 1 {
+		return ops[0]
+	}
+	return bundle.Encode(ops)
+}
+
+// Complete ends the sender's request with a result or an error, and sends further requests.
+func (s *Sender) Complete(now protocols.Time, c protocols.Completion, err error) {
+	b, batch := s.batcher, s.batch
+	s.batch = nil
+	b.window.Committed(now, s.sentAt, len(batch), c.View)
+	results, ok := [][]byte{c.Result}, true
+	if len(batch) > 1 {
+		results, ok = bundle.Results(c.Result, len(batch))
+	}
+	if err == nil && !ok {
+		err = errResult
+	}
+	if operations := len(batch); err == nil && b.cfg.OnCommit != nil {
+		if batch[0].tick {
+			operations--
+		}
+		b.cfg.OnCommit(c.View, operations, s.size)
+	}
+	for i, x := range batch {
+		switch {
+		case x.OnResult == nil:
+		case err != nil:
+			x.OnResult(nil, err)
+		default:
+			x.OnResult(results[i], nil)
+		}
+	}
+	b.Flush(now)
+}

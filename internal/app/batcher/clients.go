@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package batcher
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// AddClient adds a protocol client as a sender. The host runs the returned node in its place, and never invokes it.
+func (b *Batcher) AddClient(inner protocols.Client) protocols.Client {
+	var last uint64
+	s := b.AddSender(func(op []byte) {
+		last++
+		inner.Invoke(last, op)
+	})
+	return Intercept(inner, func(now protocols.Time, c protocols.Completion) { s.Complete(now, c, nil) })
+}
+
+// Intercept returns a client that passes its completions to a function instead of to the host.
+func Intercept(inner protocols.Client, onComplete func(protocols.Time, protocols.Completion)) protocols.Client {
+	return &intercepted{inner, onComplete}
+}
+
+type intercepted struct {
+	protocols.Client
+	onComplete func(protocols.Time, protocols.Completion)
+}
+
+// Start implements protocols.Node.
+func (c *intercepted) Start(env protocols.Env, boot protocols.Boot) {
+	c.Client.Start(&interceptingEnv{env, c}, boot)
+}
+
+// Bounds implements protocols.Bounded.
+func (c *intercepted) Bounds(dst []protocols.Bound) []protocols.Bound {
+	if b, ok := c.Client.(protocols.Bounded); ok {
+		return b.Bounds(dst)
+	}
+	return dst
+}
+
+type interceptingEnv struct {
+	protocols.Env
+	client *intercepted
+}
+
+func (e *interceptingEnv) Complete(c protocols.Completion) { e.client.onComplete(e.Now(), c) }
+
+func (e *interceptingEnv) Sub(label string) protocols.Env {
+	return &interceptingEnv{e.Env.Sub(label), e.client}
+}
+
+// Admit implements protocols.PeerEnv.
+func (e *interceptingEnv) Admit(peers []protocols.Peer) { protocols.Admit(e.Env, peers) }
+
+// QueueDelay implements protocols.QueueEnv.
+func (e *interceptingEnv) QueueDelay(to protocols.NodeID) time.Duration {
+	return protocols.QueueDelay(e.Env, to)
+}
+
+// NewState implements protocols.StateEnv.
+func (e *interceptingEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
+
+// TickClient returns the client for the collector of ledger time. Its operations, one at a time, go into the next
+// request of any sender. A separate protocol client would overlap with the senders, which a Backup counts as
+// contention, so it would never return to Quorum.
+func (b *Batcher) TickClient() protocols.Client { return &tickClient{batcher: b} }
+
+type tickClient struct {
+	batcher *Batcher
+	env     protocols.Env
+}
+
+func (c *tickClient) Start(env protocols.Env, _ protocols.Boot)                        { c.env = env }
+func (*tickClient) Receive(*protocols.Envelope, protocols.Message, protocols.Verdicts) {}
+func (*tickClient) Timeout(protocols.Timer)                                            {}
+
+func (c *tickClient) Invoke(id uint64, op []byte) {
+	c.batcher.addTick(Submission{Op: op, OnResult: func(result []byte, err error) {
+		if err != nil { // the collector needs the ledger's verdict, and a tick executes at most once
+			c.Invoke(id, op)
+			return
+		}
+		c.env.Complete(protocols.Completion{ID: id, Result: result})
+	}})
+	c.batcher.Flush(c.env.Now())
+}

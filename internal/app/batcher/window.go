@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package batcher
+
+import (
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// WindowSize is the maximum number of batches in flight.
+	WindowSize = 8
+	// minOverlappingBatch is the smallest batch that is sent while others are in flight, unless it is full. For fewer
+	// transactions, the messages and the disk write of a request cost more than the overlap saves.
+	minOverlappingBatch = 32
+	// stallFactor is the multiple of the last request's latency after which the protocol is considered stalled.
+	stallFactor = 4
+)
+
+// Window is the batching policy of portals and device gateways. It tracks the requests in flight, and decides when the
+// next one leaves and how large it is. The zero value is an empty window.
+type Window struct {
+	// Instances is the protocol's Entry.Instances.
+	Instances []string
+	// LowLatency lets small batches overlap while few transactions are in flight.
+	LowLatency bool
+	// Forwarded means that another node is the protocol's client, and handles failovers.
+	Forwarded bool
+
+	inFlight   int            // transactions
+	view       uint64         // the latest view or instance that has committed a request
+	viewAt     protocols.Time // when that view was first reported
+	latency    time.Duration  // of the last committed request
+	steady     bool           // a request has committed, and the last one did not report a new view
+	progressAt protocols.Time // when a request last committed, or entered the empty window
+}
+
+// InFlight returns the number of transactions in all requests in flight.
+func (w *Window) InFlight() int { return w.inFlight }
+
+// Sent records a request with count transactions.
+func (w *Window) Sent(now protocols.Time, count int) {
+	if w.inFlight == 0 {
+		w.progressAt = now
+	}
+	w.inFlight += count
+}
+
+// Committed records that a view or instance has committed a request.
+func (w *Window) Committed(now, sentAt protocols.Time, count int, view uint64) {
+	w.inFlight -= count
+	w.steady = view <= w.view || w.latency == 0
+	// A later request reports an earlier instance only after a reconfiguration, which restarts the numbering.
+	if view > w.view || view < w.view && sentAt >= w.viewAt && len(w.Instances) > 0 {
+		w.view, w.viewAt = view, now
+	}
+	w.latency, w.progressAt = now.Sub(sentAt), now
+}
+
+// allowsOverlap reports whether several requests may be in flight.
+func (w *Window) allowsOverlap(now protocols.Time) bool {
+	if w.Forwarded {
+		return true
+	}
+	// Each further client would have to find the next leader by itself, so the backlog of a failover uses only one.
+	if !w.steady || w.inFlight > 0 && now.Sub(w.progressAt) > stallFactor*w.latency {
+		return false
+	}
+	// Replicas return to Quorum only if they see a single client.
+	return !slices.Contains(w.Instances, "quorum") || w.Instances[(w.view-1)%uint64(len(w.Instances))] == "quorum"
+}
+
+// Backlog describes the transactions that wait for a Window.
+type Backlog struct {
+	Count int
+	// Full means that their bytes fill a request.
+	Full bool
+	// Senders is the number of clients that send them, and MaxBatch bounds the transactions of a request.
+	Senders, MaxBatch int
+}
+
+// NextBatchSize returns how many transactions an idle sender may take now. It divides all open transactions evenly
+// among the senders, because one large batch among small ones would occupy only one stage of the pipeline.
+func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
+	overlap, smallest := w.allowsOverlap(now), minOverlappingBatch
+	if w.LowLatency {
+		smallest = min(smallest, max((b.Count+w.inFlight)/3, 1))
+	}
+	share := min(max((b.Count+w.inFlight)/b.Senders, smallest), b.MaxBatch)
+	switch {
+	case w.inFlight > 0 && (!overlap || b.Count < share && !b.Full):
+		return 0
+	case overlap && b.Count >= max(share, minOverlappingBatch)+minOverlappingBatch:
+		return share
+	}
+	return min(b.Count, b.MaxBatch)
+}

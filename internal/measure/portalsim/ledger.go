@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portalsim
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// ledger is a portal's copy of the marketplace, as a follow.Machine.
+type ledger struct {
+	app      protocols.Application
+	at       smr.Certificate
+	clock    market.Clock
+	valid    map[string]*protocols.SigCheck // of the pending transactions, by signature
+	onResult func(op, result []byte)
+	onAdopt  func()
+}
+
+func (l *ledger) Certificate() smr.Certificate     { return l.at }
+func (*ledger) Application() protocols.Application { return nil }
+
+func (l *ledger) Adopt(c *smr.Certificate, app protocols.Application) error {
+	l.app, l.at = app, *c
+	l.read(&l.clock, market.QueryClock)
+	l.onAdopt()
+	return nil
+}
+
+func (l *ledger) Apply(
+	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, _ func(uint64) *epoch.Record,
+) error {
+	var ops, results [][]byte
+	for i := range requests {
+		op := requests[i].Op
+		a.Charge(protocols.OpApply, wrapper.PlainSize(op))
+		result := l.app.Apply(op, func(c protocols.SigCheck) bool { return l.isValid(c) || a.VerifyApp(c) })
+		transactions, isBundle := bundle.Decode(op)
+		if each, ok := bundle.Results(result, len(transactions)); isBundle && ok {
+			ops, results = append(ops, transactions...), append(results, each...)
+		} else {
+			ops, results = append(ops, op), append(results, result)
+		}
+	}
+	if root := l.app.Root(); root != c.Root {
+		return fmt.Errorf("the portal has root %x after %d operations, but %x is certified", root, c.Applied, c.Root)
+	}
+	l.app.Release(l.app.Version())
+	l.at = *c
+	if slices.ContainsFunc(ops, isTick) {
+		l.read(&l.clock, market.QueryClock)
+	}
+	for i, op := range ops {
+		l.onResult(op, results[i])
+	}
+	return nil
+}
+
+func isTick(op []byte) bool {
+	const typeAt = 5
+	return len(op) > typeAt && market.Type(op[typeAt]) == market.TypeClockTick
+}
+
+func (l *ledger) isValid(c protocols.SigCheck) bool {
+	known := l.valid[string(c.Signature)]
+	return known != nil && known.Key == c.Key && known.Cofactored == c.Cofactored && bytes.Equal(known.Message, c.Message)
+}
+
+// unverified is follow.Config.Checks.
+func (l *ledger) unverified(dst []protocols.SigCheck, _ uint64, op []byte) []protocols.SigCheck {
+	return append(dst, slices.DeleteFunc(l.app.Checks(nil, op), l.isValid)...)
+}
+
+// read decodes a record. It leaves into unchanged if there is none.
+func (l *ledger) read(into market.Record, kind market.QueryKind, key ...any) {
+	if a, err := market.DecodeAnswer(l.app.Query(market.NewQuery(kind, key...))); err == nil && a.Found {
+		_ = market.DecodeRecord(a.Body, into) // the ledger has just encoded it
+	}
+}
+
+// firstResult returns the result in the sender's receipt if a transaction was refused because it is a repeat.
+func (l *ledger) firstResult(op, refusal []byte) []byte {
+	x, _, err := market.DecodeTx(op)
+	if err != nil {
+		return refusal
+	}
+	var sender market.Account
+	if l.read(&sender, market.QueryAccount, x.Sender); sender.Last == nil || sender.Last.Tx != x.ID() {
+		return refusal
+	}
+	return append(binary.BigEndian.AppendUint16(nil, uint16(sender.Last.Code)), sender.Last.Result(x.Type)...)
+}

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portalsim
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/agents"
+	"github.com/edgebft/edgebft/workloads/gateway"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+// Config describes the portals of a simulation.
+type Config struct {
+	Gateways *gateway.Config
+	Ledger   *follow.Ledger
+	// Instances is the protocol's Entry.Instances.
+	Instances []string
+	// Collector is workloads.Workload.Collector.
+	Collector func(inner protocols.Client) protocols.Client
+	// OnCommit is batcher.Config.OnCommit, with the portal's first id.
+	OnCommit func(portal protocols.NodeID, view uint64, transactions int)
+}
+
+// NewNodes returns a constructor for the nodes of portals, each from a client of the protocol. A host must call it for
+// all ids of a portal in order, again after each restart, and run these nodes on one event loop. As in a deployed
+// portal, the first id reads blocks, the second collects clock readings, and the others send requests.
+func NewNodes(c *Config) func(inner protocols.Client, id protocols.NodeID) protocols.Client {
+	var p *portal
+	return func(inner protocols.Client, id protocols.NodeID) protocols.Client {
+		switch index, client := gateway.Locate(id); client {
+		case 0:
+			p = newPortal(c, id, index)
+			return p
+		case 1:
+			collector := c.Collector(p.batcher.TickClient())
+			collector.(*agents.Collector).Standby(index, p.observe)
+			return collector
+		}
+		return p.batcher.AddClient(inner)
+	}
+}
+
+// portal is the node that devices address. Its follower feeds the ledger.
+type portal struct {
+	*follow.Follower
+	config  *Config
+	env     protocols.Env // of gateway.Path
+	batcher *batcher.Batcher
+	ledger  *ledger
+
+	requests  map[protocols.NodeID]map[uint64]bool // the open ones, by host and number
+	pending   map[string]*transaction              // by its bytes
+	verifying map[uint64][]*transaction            // by the id of the check
+	lastCheck uint64
+}
+
+// request is an open HTTP request.
+type request struct {
+	host    protocols.NodeID
+	number  uint64
+	results [][]byte
+	missing int
+}
+
+// transaction waits for its block.
+type transaction struct {
+	op      []byte
+	checks  []protocols.SigCheck
+	waiters []waiter
+}
+
+// waiter is the entry of a transaction in a request.
+type waiter struct {
+	request *request
+	index   int
+}
+
+func newPortal(c *Config, id protocols.NodeID, index int) *portal {
+	p, founding := &portal{config: c}, c.Ledger.Founding
+	p.ledger = &ledger{app: c.Ledger.Config(founding).NewApplication(), onResult: p.onResult, onAdopt: p.dropRequests}
+	p.dropRequests()
+	p.batcher = batcher.New(batcher.Config{
+		Instances: c.Instances, CanBundle: func() bool { return !c.Gateways.Unbundled },
+		OnCommit: func(view uint64, transactions, size int) {
+			c.Gateways.CountRequest(transactions, size)
+			c.OnCommit(id, view, transactions)
+		},
+	})
+	p.Follower = follow.New(follow.Config{
+		Ledger: c.Ledger, Machine: p.ledger, Checks: p.ledger.unverified, Reader: true, ProveAge: true,
+		Beside:  founding.Members[index%len(founding.Members)].ID,
+		OnError: func(err error) { p.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: err.Error()}) },
+	})
+	return p
+}
+
+// dropRequests makes the hosts resend. A state transfer may have skipped the blocks with their transactions.
+func (p *portal) dropRequests() {
+	p.requests, p.pending = make(map[protocols.NodeID]map[uint64]bool), make(map[string]*transaction)
+	p.verifying, p.ledger.valid = make(map[uint64][]*transaction), make(map[string]*protocols.SigCheck)
+}
+
+func (p *portal) observe() agents.Observation {
+	c := &p.ledger.clock
+	return agents.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Submitted: p.batcher.Added()}
+}
+
+// Start implements protocols.Node.
+func (p *portal) Start(env protocols.Env, boot protocols.Boot) {
+	p.env = env.Sub(gateway.Path)
+	p.Follower.Start(env, boot)
+}
+
+// Receive implements protocols.Node.
+func (p *portal) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	if e.Path != p.env.Path() {
+		p.Follower.Receive(e, m, v)
+		return
+	}
+	switch m := m.(type) {
+	case *protocols.Checked:
+		p.onChecked(m)
+	case *gateway.Submit:
+		if m.Number == statusNumber {
+			p.sendStatus(e.From)
+		} else if ops := decode(m.Op); len(ops) > 0 && !p.requests[e.From][m.Number] {
+			p.onPost(&request{host: e.From, number: m.Number, results: make([][]byte, len(ops)), missing: len(ops)}, ops)
+		}
+	}
+}
+
+func (p *portal) sendStatus(to protocols.NodeID) {
+	m := &gateway.Answer{Number: statusNumber, Result: encode(nil, statusResponse)}
+	if len(p.requests[to]) > 0 {
+		m.Status = holdsRequests
+	}
+	p.env.Send(to, m)
+}
+
+// onPost starts the verification of a request's new transactions.
+func (p *portal) onPost(r *request, ops [][]byte) {
+	if p.requests[r.host] == nil {
+		p.requests[r.host] = make(map[uint64]bool)
+	}
+	p.requests[r.host][r.number] = true
+	var added []*transaction
+	var checks []protocols.SigCheck
+	for i, op := range ops {
+		switch w, tx := (waiter{r, i}), p.pending[string(op)]; {
+		case tx != nil:
+			tx.waiters = append(tx.waiters, w)
+		case !bundle.CanContain(op):
+			p.answer(w, binary.BigEndian.AppendUint16(nil, uint16(market.ErrEncoding)))
+		case len(p.pending) >= batcher.MaxQueued:
+			p.answer(w, nil)
+		default:
+			tx = &transaction{op: op, checks: p.ledger.app.Checks(nil, op), waiters: []waiter{w}}
+			p.pending[string(op)], added, checks = tx, append(added, tx), append(checks, tx.checks...)
+		}
+	}
+	if len(added) > 0 {
+		p.lastCheck++
+		p.verifying[p.lastCheck] = added
+		p.env.Check(p.lastCheck, checks)
+	}
+}
+
+// onChecked submits the transactions of a request. Their valid signatures are not verified again in the block.
+func (p *portal) onChecked(m *protocols.Checked) {
+	end := 0
+	for _, tx := range p.verifying[m.ID] {
+		first := end
+		if end += len(tx.checks); p.pending[string(tx.op)] != tx { // another portal was faster
+			continue
+		}
+		for i := range tx.checks {
+			if c := &tx.checks[i]; !slices.Contains(m.Bad, first+i) {
+				p.ledger.valid[string(c.Signature)] = c
+			}
+		}
+		if p.batcher.Add(batcher.Submission{Op: tx.op}) != nil {
+			p.onResult(tx.op, nil)
+		}
+	}
+	delete(p.verifying, m.ID)
+	p.batcher.Flush(p.env.Now())
+}
+
+// onResult answers the requests that wait for a transaction. A nil result means that it was not sent.
+func (p *portal) onResult(op, result []byte) {
+	tx := p.pending[string(op)]
+	if tx == nil {
+		return
+	}
+	delete(p.pending, string(op))
+	for i := range tx.checks {
+		delete(p.ledger.valid, string(tx.checks[i].Signature))
+	}
+	if result != nil && market.CodeOf(result).Refused() {
+		result = p.ledger.firstResult(op, result)
+	}
+	for _, w := range tx.waiters {
+		p.answer(w, result)
+	}
+}
+
+func (p *portal) answer(w waiter, result []byte) {
+	r := w.request
+	r.results[w.index] = result
+	if r.missing--; r.missing == 0 {
+		delete(p.requests[r.host], r.number)
+		size := ResponseSize(p.config.Gateways.Batch > 1, r.results)
+		p.env.Send(r.host, &gateway.Answer{Number: r.number, Result: encode(r.results, size)})
+	}
+}

@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
+	"github.com/edgebft/edgebft/protocols/auth"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// sink is the account to which each transaction of a fleet transfers one token.
+const sink = 10_000
+
+// fleet is a set of devices with their own keys. Each resends its transaction until a portal acknowledges it.
+type fleet struct {
+	t       *testing.T
+	wallets []*market.Wallet
+	urls    [2]atomic.Value // of the portals
+
+	acknowledged, pending atomic.Int64 // responses with status 200 and 202
+	stopping              atomic.Bool
+	running               sync.WaitGroup
+}
+
+// enrol adds the sink and the devices to a genesis.
+func (f *fleet) enrol(file *founding.File, devices int) {
+	for id := int64(sink); id <= int64(sink+devices); id++ {
+		seed, err := founders.NewSeed()
+		require.NoError(f.t, err)
+		a := founding.Account{Account: id, Name: fmt.Sprint("device-", id), Key: seed.Public()}
+		if id != sink {
+			a.Balance = 1 << 30
+			f.wallets = append(f.wallets,
+				&market.Wallet{Scheme: auth.RealApp(), Chain: uint32(file.Chain), Account: uint64(id), Seed: seed})
+		}
+		file.Accounts = append(file.Accounts, a)
+	}
+}
+
+// transfers returns the request with the next transaction of each wallet.
+func transfers(wallets []*market.Wallet) (path string, body []byte, ops [][]byte) {
+	for _, w := range wallets {
+		op, _ := w.Tx(&market.Transfer{To: sink, Amount: 1}) // it has no list that could be too long
+		ops, body = append(ops, op), append(binary.BigEndian.AppendUint16(body, uint16(len(op))), op...)
+	}
+	if len(ops) == 1 {
+		return "/v1/transactions", ops[0], ops
+	}
+	return "/v1/batches", body, ops
+}
+
+// start runs closed loops. Half of the devices share concentrators of the given size.
+func (f *fleet) start(perConcentrator int) {
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(f.wallets)}, Timeout: patience}
+	half := len(f.wallets) / 2
+	groups := slices.Collect(slices.Chunk(f.wallets[:half], 1))
+	for i, group := range slices.AppendSeq(groups, slices.Chunk(f.wallets[half:], perConcentrator)) {
+		f.running.Go(func() {
+			retry := time.Tick(200 * time.Millisecond)
+			for !f.stopping.Load() {
+				path, body, _ := transfers(group)
+				for at := i; !f.post(&gate{url: f.urls[at%2].Load().(string), http: client}, path, body); at++ {
+					if <-retry; f.t.Failed() {
+						return
+					}
+				}
+				f.acknowledged.Add(int64(len(group)))
+			}
+		})
+	}
+	f.t.Cleanup(f.stop)
+}
+
+func (f *fleet) stop() {
+	f.stopping.Store(true)
+	f.running.Wait()
+}
+
+// post reports whether all transactions of a request are acknowledged.
+func (f *fleet) post(g *gate, path string, body []byte) bool {
+	status, x, err := g.do(http.MethodPost, path, body)
+	results, _ := x["results"].([]any)
+	for _, r := range results {
+		status = max(status, int(r.(map[string]any)["status"].(float64)))
+	}
+	switch {
+	case err != nil, status == http.StatusServiceUnavailable:
+	case status == http.StatusAccepted:
+		f.pending.Add(1)
+	case status != http.StatusOK:
+		f.t.Errorf("status %d: %v", status, x)
+	}
+	return err == nil && status == http.StatusOK
+}
+
+// advance waits for twice as many acknowledgements as can be in flight.
+func (f *fleet) advance(when string) {
+	target := f.acknowledged.Load() + 2*int64(len(f.wallets))
+	testenv.Eventually(f.t, "devices are served "+when, func() bool {
+		return f.acknowledged.Load() >= target || f.t.Failed()
+	})
+}
+
+// finish requires that each portal shows exactly the acknowledged transactions, and that some were bundled.
+func (f *fleet) finish(portals ...*gate) {
+	f.stop()
+	for _, g := range portals {
+		g.eventually(fmt.Sprint("/v1/accounts/", sink, "?maxAge=0"), http.StatusOK, "balance")
+		require.Equal(f.t, fmt.Sprint(f.acknowledged.Load()), g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
+		for _, w := range f.wallets {
+			require.Equal(f.t, decimal(w.Nonce), g.get("/v1/accounts/" + decimal(w.Account))["nonce"])
+		}
+		require.Positive(f.t, g.bundled())
+	}
+	f.t.Logf("%d transactions of %d devices; %d responses had status 202", f.acknowledged.Load(), len(f.wallets),
+		f.pending.Load())
+}
+
+// bundled returns the number of operations that bundles have saved.
+func (g *gate) bundled() int {
+	status := g.get("/v1/status")
+	applied, _ := strconv.Atoi(status["applied"].(string))
+	position, _ := strconv.Atoi(status["position"].(string))
+	return position - applied
+}
+
+// eachProtocol runs a test for Quorum, and in the long tier for all four protocols.
+func eachProtocol(t *testing.T, test func(t *testing.T, protocol string, validators int)) {
+	for protocol, validators := range map[string]int{"quorum": 4, "chain": 4, "rbft": 4, "xpaxos": 3} {
+		if protocol == "quorum" || testenv.IsLong() {
+			t.Run(protocol, func(t *testing.T) { test(t, protocol, validators) })
+		}
+	}
+}
+
+func TestDevicesOutliveEachPortalAndReplica(t *testing.T) {
+	testenv.Campaign(t)
+	long(t)
+	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
+		f, devices := &fleet{t: t}, 100
+		if testenv.IsLong() {
+			devices = 1000
+		}
+		w := newWorldOf(t, validators, func(file *founding.File) { f.enrol(file, devices) }, "protocol="+protocol)
+		portals := []*gate{w.portal(0), w.portal(1)}
+		for i, g := range portals {
+			f.urls[i].Store(g.url)
+		}
+		f.start(10)
+		f.advance("at the start")
+		for i, g := range portals {
+			g.Kill()
+			f.advance(fmt.Sprint("without portal ", i))
+			g.Start()
+			f.urls[i].Store(g.url)
+			f.advance(fmt.Sprint("after the restart of portal ", i))
+		}
+		for i := range validators {
+			require.NoError(t, w.Fault("kill", i, w.program))
+			f.advance(fmt.Sprint("without replica ", i))
+			require.NoError(t, w.Up(t.Context(), w.program))
+			f.advance(fmt.Sprint("after the restart of replica ", i))
+		}
+		f.finish(portals...)
+	})
+}
+
+// The simulator's messages must have the sizes of the exchanges between Go's HTTP client and a real portal.
+func TestSimulatedHTTPSizes(t *testing.T) {
+	t.Parallel()
+	f := &fleet{t: t}
+	g := newWorld(t, func(file *founding.File) { f.enrol(file, 100) }).portal(0)
+	g.eventually("/v1/status", http.StatusOK, "provedAge")
+	for _, count := range []int{1, 2, 16, 100} {
+		path, body, ops := transfers(f.wallets[:count])
+		request, err := http.NewRequest(http.MethodPost, g.url+path, bytes.NewReader(body))
+		require.NoError(t, err)
+		request.Header = http.Header{"Content-Type": {"application/octet-stream"}, "Accept-Encoding": {"gzip"}}
+		conn, err := net.Dial("tcp", request.Host)
+		require.NoError(t, err)
+		var sent, received bytes.Buffer
+		require.NoError(t, request.Write(io.MultiWriter(conn, &sent)))
+		response, err := http.ReadResponse(bufio.NewReader(io.TeeReader(conn, &received)), request)
+		require.NoError(t, err)
+		require.NoError(t, response.Body.Close()) // which reads it
+		require.NoError(t, conn.Close())
+		require.Equal(t, http.StatusOK, response.StatusCode)
+		require.InEpsilon(t, sent.Len(), portalsim.RequestSize(count > 1, ops), 0.05)
+		results := slices.Repeat([][]byte{{0, 0}}, count)
+		require.InEpsilon(t, received.Len(), portalsim.ResponseSize(count > 1, results), 0.05, received.String())
+	}
+}

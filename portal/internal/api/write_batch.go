@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package api
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/edgebft/edgebft/internal/app/bundle"
+)
+
+// batchResults is the response to a batch. It is terse, because it shares a radio channel with the transactions.
+type batchResults struct {
+	Applied uint64        `doc:"A height that includes every executed transaction of the batch."`
+	Results []batchResult `doc:"One entry for each transaction, in the order of the request."`
+}
+
+type batchResult struct {
+	Status  int      `doc:"The status that POST /v1/transactions returns for this transaction. Resend it after 202, 429 or 503."`
+	Result  *result  `json:"result,omitempty"`
+	Problem *problem `json:"problem,omitempty"`
+}
+
+func (s *server) addBatches() {
+	huma.Register(s.api, huma.Operation{
+		OperationID: "send-batch", Method: http.MethodPost, Path: "/v1/batches", Summary: "Send many signed transactions",
+		Description: "Handles each transaction like POST /v1/transactions, and returns when all have a result or after " +
+			"10 seconds. A batch is not atomic: each transaction succeeds or fails alone.",
+		MaxBodyBytes: bundle.MaxBytes + 1, BodyReadTimeout: s.o.Slow, // huma refuses a body that reaches its limit
+	}, func(ctx context.Context, in *struct {
+		Prefer  string `header:"Prefer" doc:"respond-async: do not wait for the results."`
+		RawBody []byte `doc:"1 to 1,024 signed transactions, each after its size as a big-endian u16. At most 256 KiB."`
+	},
+	) (*answer[batchResults], error) {
+		ops, err := splitBatch(in.RawBody)
+		if err != nil {
+			return nil, err
+		}
+		return s.sendBatch(ctx, ops, strings.Contains(in.Prefer, "respond-async"))
+	})
+}
+
+func splitBatch(body []byte) (ops [][]byte, err error) {
+	for len(body) > 0 || len(ops) == 0 {
+		if len(ops) == bundle.MaxTransactions {
+			return nil, &problem{Status: http.StatusRequestEntityTooLarge, Detail: fmt.Sprintf(
+				"the batch has more than %d transactions; nothing was sent: split it", bundle.MaxTransactions)}
+		}
+		end := 2
+		if len(body) >= end {
+			end += int(binary.BigEndian.Uint16(body))
+		}
+		if end > len(body) {
+			return nil, &problem{Status: http.StatusBadRequest, Detail: fmt.Sprintf(
+				"entry %d of the batch needs %d bytes, but %d are left; nothing was sent: "+
+					"put each transaction after its size as a big-endian u16", len(ops)+1, end, len(body))}
+		}
+		ops, body = append(ops, body[2:end]), body[end:]
+	}
+	return ops, nil
+}
+
+func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*answer[batchResults], error) {
+	writes := s.submit(ops)
+	// Every transaction counts against its account or against the address. Otherwise one request could make the
+	// portal verify a thousand forgeries.
+	for _, w := range writes[1:] {
+		if !w.accounted {
+			s.reads.charge(address(ctx), s.o.Now())
+		}
+	}
+	if !async {
+		s.await(ctx, writes)
+	}
+	out, unavailable := batchResults{Results: make([]batchResult, len(writes))}, 0
+	for i, w := range writes {
+		r := &out.Results[i]
+		switch {
+		case w.err == nil:
+			r.Status, r.Result = w.response.Status, w.response.Body.Result
+		case errors.As(w.err, &r.Problem):
+			r.Problem.complete()
+			if r.Status = r.Problem.Status; r.Status == http.StatusServiceUnavailable {
+				unavailable++
+			}
+		default:
+			return nil, w.err
+		}
+	}
+	if p := out.Results[0].Problem; unavailable == len(writes) {
+		p.Txid, p.Detail = nil, "nothing of the batch was sent. Its first transaction: "+p.Detail
+		return nil, p
+	}
+	out.Applied = s.ledger.Applied()
+	return &answer[batchResults]{out}, nil
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package link
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/portal/internal/order"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/agents"
+)
+
+// outbox passes operations from any goroutine to the batcher.
+type outbox struct {
+	batcher *batcher.Batcher
+	lane    protocols.NodeID // a client on the batcher's event loop
+
+	mu      sync.Mutex
+	waiting []batcher.Submission
+}
+
+// addSenders adds the event loop from which all transactions and clock ticks leave.
+func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.Client) error {
+	grant := &c.Cluster.Portals[c.Portal]
+	first, count := grant.Senders()
+	if c.Clock {
+		first, count = grant.Collector(), count+1
+	}
+	b := batcher.New(batcher.Config{Instances: l.system.Entry.Instances, CanBundle: l.canBundle})
+	l.outbox.batcher, l.outbox.lane = b, first
+	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {
+		if id != grant.Collector() {
+			return b.AddClient(newClient(id))
+		}
+		collector := l.system.Load.Collector(&tickClient{
+			Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger,
+		})
+		if l.tail == nil { // a copy that polls the journal shows ticks too late
+			collector.(*agents.Collector).Standby(c.Portal, l.observe)
+		}
+		return collector
+	}})
+}
+
+// canBundle is false without certified blocks, because a few bundles would fill the validators' journal.
+func (l *Link) canBundle() bool { return l.tail == nil && l.ledger.Progress().AcceptsBundles }
+
+func (l *Link) observe() agents.Observation {
+	p := l.ledger.Progress()
+	o := agents.Observation{Tick: p.Tick, Now: p.Reading, Submitted: l.outbox.batcher.Added()}
+	if l.caughtUp.Load() { // until then, the last tick may be old only in this copy
+		o.Age = time.Since(time.Unix(0, l.cluster.Origin)) - time.Duration(p.Reading)*time.Millisecond
+	}
+	return o
+}
+
+// CaughtUp records that the ledger has all blocks from before the portal's start.
+func (l *Link) CaughtUp() { l.caughtUp.Store(true) }
+
+// enqueue submits an operation, which must not change afterwards, and waits for its result.
+func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
+	var result []byte
+	done, o := make(chan error, 1), &l.outbox
+	o.mu.Lock()
+	o.waiting = append(o.waiting, batcher.Submission{
+		Op: op, Expired: func() bool { return ctx.Err() != nil },
+		OnResult: func(r []byte, err error) {
+			result = bytes.Clone(r) // it points into a message
+			done <- err
+		},
+	})
+	first := len(o.waiting) == 1
+	o.mu.Unlock()
+	if first {
+		l.host.Do(o.lane, o.drain)
+	}
+	select {
+	case err := <-done:
+		return result, err
+	case <-ctx.Done():
+		return nil, fmt.Errorf("%w: %w", clusterclient.ErrOutcomeUnknown, context.Cause(ctx))
+	case <-l.stop.Done():
+		return nil, fmt.Errorf("%w: %w", clusterclient.ErrOutcomeUnknown, clusterclient.ErrClosed)
+	}
+}
+
+func (o *outbox) drain(env protocols.LoadEnv) {
+	o.mu.Lock()
+	waiting := o.waiting
+	o.waiting = nil
+	o.mu.Unlock()
+	for _, s := range waiting {
+		if err := o.batcher.Add(s); err != nil {
+			s.OnResult(nil, fmt.Errorf("%w: %w", order.ErrNotSent, err))
+		}
+	}
+	o.batcher.Flush(env.Now())
+}

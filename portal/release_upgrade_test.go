@@ -1,0 +1,117 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/system/ports"
+	"github.com/edgebft/edgebft/protocols/epoch"
+	"github.com/edgebft/edgebft/workloads/market"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+// releasedWorld runs a marketplace that the programs in a directory have created, with a fleet's accounts.
+func releasedWorld(t *testing.T, programs, protocol string, validators int, f *fleet) *world {
+	dir := t.TempDir()
+	run := func(args ...string) {
+		cmd := exec.Command(filepath.Join(programs, "edgebft"), args...)
+		cmd.Dir = dir
+		out, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", out)
+	}
+	run("portal", "genesis", "new", "shop", fmt.Sprint("--validators=", validators))
+	file, err := founding.Read(dir + "/shop/genesis.yaml")
+	require.NoError(t, err)
+	f.enrol(file, 100)
+	data, err := file.Encode()
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(dir+"/shop/genesis.yaml", data, 0o600))
+	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=2", "--protocol", protocol)
+	w := &world{t: t, file: file, seeds: make(map[string]founders.Seed), program: filepath.Join(programs, "edgebftd")}
+	for _, name := range []string{"administrator-0", "administrator-2"} {
+		w.seeds[name], err = founders.ReadSeed(dir + "/shop/keys/" + name + ".key")
+		require.NoError(t, err)
+	}
+	w.up(dir + "/cluster")
+	return w
+}
+
+// Devices use a portal beside the validators, and another behind a leaf and a relay.
+func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
+	testenv.Long(t)
+	long(t)
+	programs := testenv.ReleasedPrograms(t, testenv.LastRelease(t))
+	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
+		f := &fleet{t: t}
+		w := releasedWorld(t, programs, protocol, validators, f)
+		plan, err := w.PlanRelays([]string{"relay-0"}, deploy.RelayOptions{}, false, time.Now())
+		require.NoError(t, err)
+		w.change(plan)
+		require.NoError(t, w.AddLeaves([]string{"leaf-site"}, time.Now()))
+		free, err := ports.Free("127.0.0.1", 3)
+		require.NoError(t, err)
+		address := func(i int) string { return fmt.Sprint("127.0.0.1:", free[i]) }
+		followers := [][]string{
+			{"--config", w.Path("relay-0/node.yaml")}, {"--join", w.Path("followers/leaf-site.leaf"), "--listen", address(2)},
+		}
+		upstreams := []string{"", "http://" + address(2)}
+		var killFollower, killPortal [2]func()
+		for i, upstream := range upstreams {
+			killFollower[i] = w.daemon(followers[i]...)
+			args := []string{
+				"portal", "serve", w.Path(deploy.PortalName(i)), "--listen", address(i), "--mqtt=", "--reads=1e6", "--writes=1e6",
+			}
+			if upstream != "" {
+				args = append(args, "--follow", upstream)
+			}
+			killPortal[i] = (&world{t: t, program: filepath.Join(programs, "edgebft")}).daemon(args...)
+			f.urls[i].Store("http://" + address(i))
+		}
+		f.start(1)
+		f.advance("by the release")
+
+		w.program = testenv.Program(t, "edgebftd")
+		for i := range validators {
+			require.NoError(t, w.Again(t.Context(), i, w.program))
+			f.advance(fmt.Sprint("after the upgrade of replica ", i))
+		}
+		var portals []*gate
+		for i, upstream := range upstreams {
+			killFollower[i]()
+			w.daemon(followers[i]...)
+			killPortal[i]()
+			portals = append(portals, w.portal(i, portalFollow+"="+upstream))
+			f.urls[i].Store(portals[i].url)
+			portals[i].eventually("/readyz", http.StatusOK, "ok")
+			f.advance(fmt.Sprint("after the upgrade of portal ", i))
+		}
+		require.Zero(t, portals[0].bundled())
+
+		plan, _, err = w.Step(nil, nil, -1)
+		require.NoError(t, err)
+		plan.Version = epoch.MaxVersion()
+		plan.Settings = []epoch.Setting{{Name: epoch.AppSetting(node.RulesSetting), Value: int64(market.MaxRules())}}
+		w.change(plan)
+		for _, g := range portals { // each alone, without a restart
+			f.urls[0].Store(g.url)
+			f.urls[1].Store(g.url)
+			f.advance("under the new rules")
+			before := g.bundled()
+			testenv.Eventually(t, "the portal bundles", func() bool { return g.bundled() > before+len(f.wallets) })
+		}
+		f.finish(portals...)
+	})
+}

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agents
+
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// Observation is the state of the portal in which a collector runs.
+type Observation struct {
+	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
+	Tick, Now uint64
+	// Age is the time since that reading by the portal's own clock, or 0 if it is unknown. It lets a portal that starts
+	// after an outage tick at once.
+	Age time.Duration
+	// Submitted counts the portal's other operations.
+	Submitted uint64
+}
+
+// standby lets the collectors of several portals take turns, because two portals that send requests make Quorum abort.
+type standby struct {
+	observe   func() Observation
+	waiting   bool           // the last tick was another portal's
+	since     protocols.Time // when that tick was noticed
+	submitted uint64         // Observation.Submitted at that time
+	busyTicks int            // consecutive ticks of other portals between which this portal submitted operations
+}
+
+const (
+	// pollsPerPeriod is how often a waiting collector looks at its portal's ledger.
+	pollsPerPeriod = 8
+	// idleGrace is how late a tick may be before an idle portal sends it. A burst at the active portal delays ticks
+	// too, and a needless takeover aborts Quorum, whereas a late tick only pauses ledger time.
+	idleGrace = 2 * time.Second
+)
+
+// preemptTicks is the value of busyTicks at which a portal takes the clock from one that is still running. It also
+// gives each of two busy portals consecutive ticks, which a clock needs after a disk loss.
+const preemptTicks = 4
+
+// Standby makes the collector send nothing while its portal's ledger shows the ticks of another portal. It takes over
+// when a tick is overdue, or when its own portal keeps submitting transactions, so the clock moves to the portal that
+// the devices use. Portal 0 sends a new ledger's first tick unless that is overdue. Call Standby before Start.
+func (c *Collector) Standby(portal int, observe func() Observation) {
+	c.standby = standby{observe: observe, waiting: portal > 0}
+}
+
+// leavesTickToOthers reports whether a due tick is postponed, and then sets the timer.
+func (c *Collector) leavesTickToOthers() bool {
+	s := &c.standby
+	if s.observe == nil {
+		return false
+	}
+	o, period := s.observe(), c.cfg.Period
+	if o.Tick >= c.tick {
+		c.tick, c.now, c.synced = o.Tick+1, max(c.now, o.Now), false
+		if s.busyTicks++; o.Submitted == s.submitted {
+			s.busyTicks = 0
+		}
+		s.waiting, s.since, s.submitted = true, c.env.Now(), o.Submitted
+	}
+	wait := period + idleGrace
+	if o.Submitted != s.submitted { // this portal contends anyway; the ledger counts an outage from two periods
+		wait = min(wait, period+period/4)
+	}
+	if !s.waiting || s.busyTicks >= preemptTicks || c.env.Now().Sub(s.since) >= wait || o.Age >= 2*period+idleGrace {
+		s.waiting, s.busyTicks = false, 0
+		return false
+	}
+	c.arm(period/pollsPerPeriod, timerTick)
+	return true
+}

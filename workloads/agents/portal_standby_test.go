@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package agents
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestClockFollowsThePortalInUse(t *testing.T) {
+	c := newCluster(t, 1, 1, time.Second, none)
+	portals, busy := []*host{c.coll, c.hosts[collectorID+1]}, 0
+	for i, h := range portals {
+		build, submitted := h.build, uint64(0)
+		h.build = func() protocols.Node {
+			n := build().(*Collector)
+			n.Standby(i, func() Observation {
+				if busy == i {
+					submitted++
+				}
+				return Observation{Tick: c.bank.tick, Now: c.bank.now, Submitted: submitted}
+			})
+			return n
+		}
+	}
+	var end time.Duration
+	requireSoleCollector := func(portal int, after time.Duration) {
+		t.Helper()
+		c.play(end + after)
+		own := portals[portal].node.(*Collector)
+		sent, ticks, repeats := own.ours, c.bank.tick, c.bank.verdicts[Passed]
+		end += after + 20*time.Second
+		c.play(end)
+		require.InDelta(t, 20, own.ours-sent, 1)
+		require.InDelta(t, 20, c.bank.tick-ticks, 1)
+		require.Equal(t, repeats, c.bank.verdicts[Passed])
+	}
+	c.startAll()
+	portals[1].start(protocols.Fresh)
+	requireSoleCollector(0, 0)
+	portals[0].crash()
+	busy = -1
+	requireSoleCollector(1, 4*time.Second)
+	portals[0].start(protocols.Fresh)
+	requireSoleCollector(1, 0)
+	busy = 0
+	requireSoleCollector(0, 6*time.Second)
+	portals[0].crash()
+	busy = 1
+	requireSoleCollector(1, time.Second)
+}
