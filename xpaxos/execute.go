@@ -2,7 +2,10 @@
 
 package xpaxos
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // execute executes batch d in slot s, if s is the next slot and the batch is ready. It reports whether d is executed in
 // s, by this call or an earlier one.
@@ -46,7 +49,9 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 		}
 		x.notary.EndBatch()
 		s.replyTree = merkleTree(auth, leaves)
-		x.wal.executedCount += uint64(len(b.requests))
+		for i := range b.requests {
+			x.wal.executedCount += wrapper.LogWeight(b.requests[i].Op)
+		}
 	}
 	if s.executedCount = x.exec.Executed(); s.executedCount > before {
 		x.noteProgress()

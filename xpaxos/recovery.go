@@ -19,7 +19,7 @@ import (
 // Invariant: while replaying is set, the replica neither logs records nor sends protocol messages.
 type walState struct {
 	replaying                 bool
-	executedCount             uint64 // the number of requests that this incarnation has executed
+	executedCount             uint64 // the requests that this incarnation has executed, by wrapper.LogWeight
 	executedCountAtCompaction uint64 // the value of executedCount at the last Summary
 }
 

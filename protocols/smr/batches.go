@@ -209,7 +209,7 @@ func (x *Replica) applyFetchedBatches(s *State, slot uint64, digest protocols.Di
 	if err := x.exec.replay(all, digest); err != nil {
 		return err
 	}
-	x.checkpoints.logLength += uint64(len(all))
+	x.checkpoints.logLength += x.exec.logWeight(all)
 	// Waiting for a large snapshot here would put the replica behind again. The caller starts one instead.
 	if known, ok := x.recentBatches.between(x.checkpoints.savedSlot, x.executedSlot()); ok &&
 		(!x.snapshotDue() || x.exec.snapshotSize >= largeStateBytes) {
@@ -296,7 +296,7 @@ func (x *Replica) replayBatchesRecord(m *BatchesRecord) bool {
 		return false
 	}
 	x.exec.Release(x.exec.Executed())
-	x.checkpoints.logLength += uint64(len(x.catchUp.replayBuffer))
+	x.checkpoints.logLength += x.exec.logWeight(x.catchUp.replayBuffer)
 	x.retainBatch(m.Slot, x.catchUp.replayBuffer)
 	x.recentBatches.setDigest(m.Slot, m.Digest)
 	x.catchUp.replayBuffer, x.checkpoints.savedSlot = nil, m.Slot

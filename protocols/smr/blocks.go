@@ -26,6 +26,7 @@ type blockLog struct {
 	disabled       bool
 	completeBlocks []keptBlock // complete blocks, oldest first
 	openBlock      keptBlock   // the unfinished block
+	bundleBytes    int64       // of all complete blocks so far, including evicted ones
 }
 
 type keptBlock struct {
@@ -34,6 +35,7 @@ type keptBlock struct {
 	ownVote     *Certify // this replica's CERTIFY; nil if the block was restored with a certificate, until renewVote
 	// voteDeadline is when streams stop waiting for the block's certificate.
 	voteDeadline protocols.Time
+	bundleOffset int64 // blockLog.bundleBytes before this block
 }
 
 // appendRequest appends a request to the open block, or opens a block with its first request. A block that a state
@@ -68,6 +70,7 @@ func (b *blockLog) finishOpenBlock() {
 	}
 	clear(b.completeBlocks[n:])
 	b.completeBlocks = appendBounded(b.completeBlocks[:n], b.maxBlocks+b.surplus, b.openBlock)
+	b.limitBundles()
 	for (uint64(len(b.openBlock.requests)) > b.blockSize || len(b.completeBlocks) > b.maxBlocks) &&
 		b.openBlock.endPosition-b.completeBlocks[0].endPosition > retainedRequestsPerBlock*uint64(b.maxBlocks) {
 		b.completeBlocks[0], b.completeBlocks = keptBlock{}, b.completeBlocks[1:]
@@ -172,6 +175,7 @@ func (x *notary) restoreBlocks(list []Block) {
 			b.openBlock.endPosition = x.exec.Executed()
 		} else if b.openBlock.endPosition = c.Applied; uint64(len(b.openBlock.requests)) >= b.blockSize {
 			b.completeBlocks, b.openBlock = append(b.completeBlocks, b.openBlock), keptBlock{}
+			b.limitBundles()
 			if len(c.Signers) > 0 {
 				x.certs.retainedCerts = appendBounded(x.certs.retainedCerts, x.certs.capacity()+x.maxSurplus(), c)
 				continue
@@ -184,6 +188,7 @@ func (x *notary) restoreBlocks(list []Block) {
 	if n := uint64(len(b.openBlock.requests)); n > 0 && n >= b.blockSize {
 		// The last block is complete but has no certificate yet.
 		b.completeBlocks, b.openBlock = append(b.completeBlocks, b.openBlock), keptBlock{}
+		b.limitBundles()
 	}
 }
 

@@ -35,6 +35,7 @@
 //
 // With B = 1, an application can have the requests of each batch certified together, up to 64 at a time (coalesce.go).
 // The windows below then count requests, and a replica retains at most six requests for each certificate.
+// Bundles of marketplace transactions are also limited in bytes (bundle_limits.go).
 //
 // Non-replica agents (protocols.Config.Readers) fetch the requests of certified blocks with FETCH-BLOCK and BLOCK. A
 // replica retains 1.5 times as many recent blocks as certificates (ReplicaOptions.Certificates). If a state transfer

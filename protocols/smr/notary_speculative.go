@@ -220,7 +220,7 @@ func (n *Notary) SnapshotForLog(index uint64, digest protocols.Digest) (*State, 
 // blocks that readers still need.
 func (n *Notary) Compacted(index uint64) {
 	n.exec.compacted(index)
-	if blocks := n.blocksUpTo(index, true); len(blocks) > 0 {
+	if blocks := newestBlocks(n.blocksUpTo(index, true)); len(blocks) > 0 {
 		n.env.Log(&BlocksRecord{Applied: index, Blocks: blocks})
 	}
 }

@@ -88,7 +88,7 @@ func (x *notary) maxUndoRecordsForReaders() uint64 {
 // releasableIndex returns the position up to which undo records can be freed when the checkpoint at index is stable.
 func (x *notary) releasableIndex(index uint64) uint64 {
 	if whole := x.certs.lastStateCert.Applied; len(x.cfg.Readers) > 0 && whole > 0 && whole < index &&
-		index-whole <= x.maxUndoRecordsForReaders() {
+		index-whole <= x.maxUndoRecordsForReaders() && x.exec.undoBundleBytes(whole, index) <= maxRetainedBundleBytes {
 		return whole
 	}
 	if open := index % max(x.opt.Block, 1); len(x.cfg.Readers) > 0 && open <= x.maxUndoRecordsForReaders() {

@@ -108,6 +108,7 @@ func TestCertifiedStateOfLargeBlocksIsHeldForReaders(t *testing.T) {
 	const block = 1024
 	x := newNotary(&protocols.Config{Readers: protocols.Group{protocols.FirstClient}}, ReplicaOptions{Block: block})
 	x.certs.lastStateCert.Applied = stateCertInterval * block
+	x.exec = new(Executor)
 	require.EqualValues(t, stateCertInterval*block, x.releasableIndex(2*stateCertInterval*block))
 	require.EqualValues(t, 3*stateCertInterval*block, x.releasableIndex(3*stateCertInterval*block), "the hold is bounded")
 }

@@ -55,6 +55,7 @@ type ReplicaOptions struct {
 	TransferTimeout time.Duration
 	// SnapshotEvery is the number of ordered requests after which the next checkpoint is made durable. It bounds the
 	// log, so duplicates count too, and a null batch counts as one request. Above 16 MiB of state, it applies per 16 MiB.
+	// A bundle of marketplace transactions counts as one request per 128 unpacked bytes.
 	SnapshotEvery uint64
 	// Recent limits the bytes of recently executed batches that are retained for lagging replicas. With 0, those
 	// replicas need a full snapshot. The size of the state is a second limit. While a peer is fetching the state, eight

@@ -29,7 +29,7 @@ type checkpointState struct {
 	unstable []checkpoint
 	stable   checkpoint // the last stable checkpoint, which this replica may not have reached yet
 
-	logLength      uint64 // requests ordered in this incarnation; a null batch counts as one
+	logLength      uint64 // logWeight of the requests ordered in this incarnation; a null batch counts as one
 	savedLogLength uint64 // value of logLength at the last durable snapshot
 	savedSlot      uint64 // slot of the last durable state
 }
@@ -157,7 +157,7 @@ func (x *Replica) persistIfWritten() bool {
 // persistSnapshot makes a stable state durable and offers it to peers.
 func (x *Replica) persistSnapshot(c checkpoint) {
 	x.checkpoints.savedLogLength, x.checkpoints.savedSlot = c.logLength, c.slot
-	blocks := x.blocksUpTo(c.executedCount, false)
+	blocks := newestBlocks(x.blocksUpTo(c.executedCount, false))
 	x.env.Compact(stateRecordOf(c, blocks))
 	x.exec.compacted(c.executedCount)
 	x.offerSnapshot(c)

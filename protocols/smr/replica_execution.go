@@ -184,7 +184,7 @@ func (x *Replica) execute() {
 			}
 		}
 		x.endCoalescedBlock(d.replayed)
-		x.checkpoints.logLength += uint64(max(len(d.batch), 1))
+		x.checkpoints.logLength += max(x.exec.logWeight(d.batch), 1)
 		slot, due := d.slot, d.checkpointDue
 		x.queue.unindexBatch(d)
 		x.retainBatch(slot, d.batch)

@@ -56,7 +56,7 @@ var layers = []layer{
 	{"abstract", protocolRooms, []string{msgp}},
 	{"rbft", protocolRooms, []string{msgp}},
 	{"xpaxos", protocolRooms, []string{msgp}},
-	{"pag", append([]string{"internal/app/wrapper", "internal/app/undo", "internal/follow"}, protocolRooms...), []string{msgp, "github.com/gtank/ristretto255"}},
+	{"pag", append([]string{"internal/app/undo", "internal/follow"}, protocolRooms...), []string{msgp, "github.com/gtank/ristretto255"}},
 	{"netsim", []string{"protocols", "protocols/auth", "internal/measure/jitter", "internal/format/strict", "internal/system/cgroup", "internal/measure/clienttap", "internal/crypto/bls", "internal/crypto/edverify"}, []string{msgp, "github.com/anishathalye/porcupine", "github.com/klauspost/compress", "go.yaml.in/yaml/v3"}},
 	{"nettcp", []string{"internal/system/netaddr", "internal/consensus/backoff", "internal/app/hoststate", "internal/measure/jitter", "protocols", "protocols/auth", "internal/system/disk", "internal/system/sockets", "internal/crypto/edverify"}, nil},
 	{"workloads", []string{"internal/app/bundle", "internal/app/batcher", "internal/app/wrapper", "internal/format/canonical", "protocols", "internal/app/merkle", "internal/app/undo", "internal/app/view", "internal/format/csvtable"}, []string{msgp, "go.yaml.in/yaml/v3", "filippo.io/edwards25519", "github.com/tidwall/btree"}},
@@ -142,7 +142,7 @@ var layers = []layer{
 
 var (
 	ground        = []string{"internal/consensus/edge", "internal/consensus/divergence", "internal/format/canonical", "protocols", "protocols/auth", "protocols/smr", "protocols/adversary", "internal/consensus/zoo", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch"}
-	protocolRooms = []string{"internal/consensus/edge", "internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
+	protocolRooms = []string{"internal/app/wrapper", "internal/consensus/edge", "internal/consensus/divergence", "internal/consensus/backoff", "internal/consensus/budget", "internal/consensus/probe", "internal/consensus/vouch", "internal/format/canonical", "protocols/...", "abstract/...", "internal/consensus/zoo"}
 )
 
 // layerOf returns the layer of a package, or nil.
