@@ -5,6 +5,7 @@ package abstract
 import (
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -38,6 +39,7 @@ type adoption struct {
 type bodyCache struct {
 	byDigest      map[protocols.Digest]*protocols.Request
 	evictionOrder []protocols.Digest
+	bundleBytes   int64
 }
 
 // put adds a request, evicting the oldest one if the cache already holds limit requests.
@@ -49,10 +51,16 @@ func (b *bodyCache) put(d protocols.Digest, r *protocols.Request, limit int) {
 		return
 	}
 	if len(b.evictionOrder) >= limit {
-		delete(b.byDigest, b.evictionOrder[0])
-		b.evictionOrder = b.evictionOrder[1:]
+		b.evictOldest()
 	}
 	b.byDigest[d], b.evictionOrder = r, append(b.evictionOrder, d)
+	b.bundleBytes += int64(wrapper.BundleSize(r.Op))
+}
+
+func (b *bodyCache) evictOldest() {
+	b.bundleBytes -= int64(wrapper.BundleSize(b.byDigest[b.evictionOrder[0]].Op))
+	delete(b.byDigest, b.evictionOrder[0])
+	b.evictionOrder = b.evictionOrder[1:]
 }
 
 const (
@@ -174,7 +182,10 @@ func (x *Replica) installHistory(ih *History, bodies []protocols.Request, initLe
 	_, index := x.history.digestAndCountAt(shared)
 	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, View: x.current.number, Index: shared, Note: NoteReturns})
 	resizesBatch := x.history.splitsBatch(shared) || ih.At(shared+1).continuesBatch()
-	for _, i := range x.history.truncate(shared) {
+	x.catchUp.bodies.limitBundles(2 * int(x.opt.checkpointInterval))
+	dropped := x.history.truncate(shared)
+	x.wal.countBundles(dropped)
+	for _, i := range dropped {
 		x.catchUp.bodies.put(i.Digest, i.request, int(x.opt.historyMax))
 	}
 	if index < x.exec.Executed() {

@@ -4,6 +4,7 @@ package abstract
 
 import (
 	"github.com/edgebft/edgebft/abstract/internal/proxy"
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -21,6 +22,8 @@ type backupState struct {
 	startedAt      protocols.Time   // when the latest Backup started at this replica
 	lastHistory    committedHistory // the history of the last finished Backup
 	peerAborts     []*Abort         // each replica's latest ABORT for a Backup that this replica has not finished
+
+	unloggedBundleBytes int // size of the bundles after loggedPosition
 }
 
 // orderCursor is a replica's position in the total order of the Backups. position counts all requests handled so far,
@@ -58,9 +61,11 @@ func (x *Replica) OrderedVerified(
 		x.missedBackupRequests() && instance <= x.current.number {
 		return false
 	}
-	if x.backup.cursor.position >= x.backup.loggedPosition+maxUnloggedRequests {
+	if x.backup.cursor.position >= x.backup.loggedPosition+maxUnloggedRequests ||
+		x.backup.unloggedBundleBytes >= maxUnloggedBundleBytes {
 		x.logExecuted(nil)
 	}
+	x.backup.unloggedBundleBytes += wrapper.BundleSize(r.Op)
 	if instance == 0 || !x.kindOf(instance).Final {
 		x.backup.cursor.position = number
 		return true
@@ -133,6 +138,7 @@ func (x *Replica) logOrdered(r *protocols.Request) {
 	}
 	u := &x.backup.unloggedBatch
 	u.requests, u.bytes, x.backup.loggedPosition = append(u.requests, *r), u.bytes+len(r.Op), x.backup.cursor.position
+	x.backup.unloggedBundleBytes = 0
 	if len(u.requests) == maxPendingRequests || u.bytes >= protocols.MaxOperation {
 		x.flushOrdered()
 	}

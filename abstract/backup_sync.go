@@ -144,7 +144,7 @@ func (x *Replica) joinBackup(m *syncPoint, bodies []protocols.Request) {
 // that start the Backup late. It keeps more of them until n-f replicas have caught up, because a replica that misses
 // them can join only with the help of f+1 correct replicas that have the history.
 func (x *Replica) pruneBackupHistory() {
-	keep := min(x.opt.historyMax/2, 16*x.opt.checkpointInterval)
+	keep := x.backupRetention(1)
 	current := 1
 	for i := range x.checkpoints.peers {
 		if x.checkpoints.peers[i].matchedPosition+keep+x.opt.checkpointInterval >= x.history.len() &&
@@ -153,7 +153,7 @@ func (x *Replica) pruneBackupHistory() {
 		}
 	}
 	if current < x.cfg.N-x.cfg.F {
-		keep *= 16
+		keep = x.backupRetention(16)
 	}
 	if x.history.len() > keep && x.history.prune(x.history.len()-keep) > 0 && x.history.checkpoints[0].hasState {
 		x.notary.Release(x.history.checkpoints[0].executedCount)

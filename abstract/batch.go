@@ -2,7 +2,10 @@
 
 package abstract
 
-import "github.com/edgebft/edgebft/protocols"
+import (
+	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/protocols"
+)
 
 // Batch collects the requests that arrive while the head or primary is busy, up to a maximum size. Instance.Flush
 // orders them together.
@@ -10,6 +13,7 @@ type Batch struct {
 	replica       *Replica
 	maxSize       int
 	pending       []Req
+	bundleBytes   int                         // of pending
 	lastTimestamp map[protocols.NodeID]uint64 // timestamp of each client's last pending request
 }
 
@@ -20,7 +24,7 @@ func NewBatch(x *Replica, maxSize int) Batch {
 
 // Reset discards the queued requests.
 func (b *Batch) Reset() {
-	b.pending = nil
+	b.pending, b.bundleBytes = nil, 0
 	clear(b.lastTimestamp)
 }
 
@@ -30,8 +34,9 @@ func (b *Batch) Add(m *Req) {
 	if r := &m.Request; r.Timestamp > b.lastTimestamp[r.Client] {
 		b.lastTimestamp[r.Client] = r.Timestamp
 		b.pending = append(b.pending, Req{Instance: m.Instance, Request: m.Request, Auth: m.Auth})
+		b.bundleBytes += wrapper.BundleSize(r.Op)
 	}
-	if len(b.pending) >= b.maxSize {
+	if len(b.pending) >= b.maxSize || b.bundleBytes >= maxBatchBundleBytes {
 		b.replica.instance().Flush()
 	} else if len(b.pending) == 1 {
 		b.replica.Later()

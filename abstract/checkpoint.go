@@ -183,6 +183,7 @@ func (x *Replica) markStable(position uint64, keep bool) {
 		x.notary.Release(m.executedCount)
 	}
 	if m.Position != before {
+		x.wal.countBundles(x.history.items[before-x.history.start() : m.Position-x.history.start()])
 		x.env.Emit(protocols.Event{Kind: protocols.EventFinal, Index: m.executedCount, Root: true, Digest: m.stateRoot})
 		x.env.Emit(protocols.Event{
 			Kind: protocols.EventCheckpoint, View: x.current.number, Seq: m.Position, Digest: m.State,

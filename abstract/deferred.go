@@ -64,5 +64,6 @@ func (x *Replica) Full() bool { return x.historyReachesLimit(1) }
 // that the replica stalls until a client aborts the instance.
 func (x *Replica) historyReachesLimit(times uint64) bool {
 	limit := times * x.opt.historyMax
-	return !x.inBackup() && (x.Length()-x.Stable() >= limit || x.Length()-x.history.start() >= 4*limit)
+	return !x.inBackup() && (x.Length()-x.Stable() >= limit || x.Length()-x.history.start() >= 4*limit ||
+		x.bundlesReachLimit(x.Stable(), times) || x.bundlesReachLimit(x.history.start(), 4*times))
 }

@@ -208,7 +208,7 @@
 //  10. A replica keeps the histories of 8 stopped instances. A client that needs an older one gets the proof of the
 //     current instance (HERE) and checks it.
 //  12. At most history_max requests are executed above the last stable checkpoint; further ones wait (requestQueue),
-//     one per client, and a client that waits too long panics.
+//     one per client, and a client that waits too long panics. Bundles are also limited in bytes (bundle_limits.go).
 //  13. A request in the history of a Backup is committed, even if its client comes too late for that instance: all
 //     correct replicas keep it permanently, and report it as committed in every later instance. f+1 matching replies
 //     are then enough. Without this rule a client might never get its answer: while a replica sends wrong replies,

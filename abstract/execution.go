@@ -3,6 +3,7 @@
 package abstract
 
 import (
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -64,7 +65,7 @@ func (x *Replica) logExecuted(requests []*protocols.Request) []protocols.Request
 		rec.Requests[i] = *r
 	}
 	x.log(rec)
-	x.backup.loggedPosition = rec.Ordered
+	x.backup.loggedPosition, x.backup.unloggedBundleBytes = rec.Ordered, 0
 	return rec.Requests
 }
 
@@ -139,9 +140,13 @@ func (x *Replica) apply(it historyItem, final bool, verdicts *smr.Prechecked) []
 	if !x.opt.recordsBatches || (x.history.len()+1)%x.opt.checkpointInterval == 0 {
 		x.notary.EndBatch() // otherwise the next batch or Notary.Flush ends this one
 	}
-	it.executedCount = x.exec.Executed()
+	it.executedCount, it.bundleOffset = x.exec.Executed(), x.history.bundleBytes
 	x.history.items = append(x.history.items, it)
-	x.wal.executedCount++
+	if size := wrapper.BundleSize(it.request.Op); size > 0 {
+		x.history.bundleBytes += uint64(size)
+	} else {
+		x.wal.executedCount++
+	}
 	return result.Reply
 }
 

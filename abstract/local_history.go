@@ -16,6 +16,7 @@ type localHistory struct {
 	checkpoints []localCheckpoint // sorted by position; requests before the first one are pruned
 	stableIndex int               // index of the last stable checkpoint
 	items       []historyItem     // the requests after the first checkpoint
+	bundleBytes uint64            // size of the bundles in items and in the pruned items
 }
 
 // localCheckpoint is a checkpoint of the local history.
@@ -33,6 +34,7 @@ type historyItem struct {
 	request       *protocols.Request // nil if a state transfer skipped the request
 	historyDigest protocols.Digest   // digest of the history up to and including this item
 	executedCount uint64             // the executor's request count after this item
+	bundleOffset  uint64             // localHistory.bundleBytes before this item
 }
 
 func (l *localHistory) start() uint64                { return l.checkpoints[0].Position }
@@ -100,6 +102,7 @@ func (l *localHistory) prune(position uint64) int {
 // truncate removes and returns the items above a position.
 func (l *localHistory) truncate(position uint64) []historyItem {
 	n := int(position - l.start())
+	l.bundleBytes -= l.bundleBytesAfter(position)
 	dropped := slices.Clone(l.items[n:])
 	clear(l.items[n:])
 	l.items = l.items[:n]

@@ -16,7 +16,8 @@ import (
 // Invariant: while replaying is set, the replica neither appends its records to the log nor compacts it.
 type walState struct {
 	replaying                 bool
-	executedCount             uint64 // requests executed since the process started
+	executedCount             uint64 // requests executed since the process started; for bundles, see countBundles
+	lastBundleWeight          uint64 // the last amount that countBundles added
 	executedCountAtCompaction uint64 // value of executedCount at the last compaction
 	mismatch                  error  // set once the replay has contradicted the journal; the log is then not compacted
 
@@ -83,6 +84,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if x.barrier.polling || x.barrier.barredThrough > 0 {
 		env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: NoteLost})
 	}
+	x.limitOrderLog()
 	for _, s := range x.instances {
 		// Instances start only after the replay, because the inner protocol may deliver requests immediately.
 		s.Start(env, boot)

@@ -94,6 +94,7 @@ type instance struct {
 	// hasView is set once the inner protocol has reported a view. recovering is set while it recovers from a disk loss.
 	hasView, recovering bool
 	isNewPrimary        bool
+	limitsBundles       bool
 
 	// env, config and innerMessages belong to the inner protocol. innerMessages is nil unless switching is adaptive.
 	env           protocols.Env
@@ -156,7 +157,7 @@ func (b *instance) Start(env protocols.Env, boot protocols.Boot) {
 	b.config = innerConfig(b.replica.Config(), b.innerProtocol, func() protocols.Application {
 		b.newestLog = &orderLog{
 			onAppend: b.deliverOrdered, startsInstance: b.startsInstance, signatureChecks: b.signatureChecks,
-			recordsBatches: b.RecordsBatches(),
+			recordsBatches: b.RecordsBatches(), limitsBundles: b.limitsBundles,
 		}
 		return b.newestLog
 	})
@@ -283,13 +284,15 @@ func (b *instance) deliverOrdered(o *orderLog) {
 			b.replica.Lose(last)
 		}
 	}
-	for first := next; next <= o.version && b.backlogTimer == 0; next++ {
-		if next-first >= backlogSlice && o.version-next > retainedRequests && b.innerMessages != nil &&
+	for first, bundleBytes := next, 0; next <= o.version && b.backlogTimer == 0; next++ {
+		if (next-first >= backlogSlice || bundleBytes >= sliceBundleBytes) &&
+			o.version-next > uint64(o.window(o.version, unslicedBundleBytes)) && b.innerMessages != nil &&
 			!o.entryAt(next).continuesBatch { // the end of a step also ends the batch
 			b.backlogTimer = b.env.SetTimer(time.Millisecond, timerBacklog, 0)
 			return
 		}
 		a := o.entryAt(next)
+		bundleBytes += a.bundleSize
 		m, whole := decode(a.op) // a malformed request gets instance 0 and is ignored
 		if known := true; !whole && b.innerMessages != nil {
 			if m, known = o.reassemble(next); !known && m.Instance == b.replica.Number() {

@@ -43,7 +43,8 @@ func (o *orderLog) reassemble(number uint64) (m Ask, known bool) {
 		len(m.Op) > protocols.MaxOperation-headSize {
 		return Ask{}, true
 	}
-	for i := number - 1; i > 0 && number-i <= maxSplitRequestGap; i-- {
+	maxGap := uint64(min(maxSplitRequestGap, o.window(number, maxSplitGapBundleBytes)))
+	for i := number - 1; i > 0 && number-i <= maxGap; i-- {
 		a := o.entryAt(i)
 		if a == nil {
 			return m, false

@@ -45,6 +45,9 @@ type orderLog struct {
 	// back only to take a snapshot, and then applies the same requests again, without calling BeginBatch.
 	rolledBack []bool
 
+	// limitsBundles enables the limits in bundle_limits.go. hasBundles is set once an entry has had a bundleSize.
+	limitsBundles, hasBundles bool
+
 	version         uint64
 	releasedVersion uint64
 	baseState       logState // the state before entries[0]
@@ -64,6 +67,7 @@ type logEntry struct {
 	op             []byte
 	continuesBatch bool // ordered in one batch with the preceding entry
 	logState            // the state after this entry
+	bundleSize     int  // length of the result of orderLog.BundleIn
 }
 
 var (
@@ -101,11 +105,16 @@ func (o *orderLog) ApplyFrom(client protocols.NodeID, op []byte, verify protocol
 	if i, ok := o.startsInstance(p.instance, op); ok {
 		p.instance, p.startPosition = i, o.version
 	}
-	o.entries = append(o.entries, logEntry{client, op, continuesBatch, p})
+	o.add(logEntry{client: client, op: op, continuesBatch: continuesBatch, logState: p})
 	o.verify, o.unreadBytes = verify, o.unreadBytes+o.entryAt(o.version).size()
 	o.onAppend(o)
 	o.verify = nil
 	return nil
+}
+
+func (o *orderLog) add(a logEntry) {
+	a.bundleSize = len(o.BundleIn(a.op))
+	o.entries, o.hasBundles = append(o.entries, a), o.hasBundles || a.bundleSize > 0
 }
 
 func extendHashChain(chain protocols.Digest, client protocols.NodeID, op [32]byte, sameBatch bool) protocols.Digest {
@@ -160,12 +169,14 @@ func (o *orderLog) Rollback(v uint64) error {
 // Release implements protocols.Application.
 func (o *orderLog) Release(v uint64) {
 	o.releasedVersion = max(o.releasedVersion, min(v, o.version))
-	keep := int(o.version-o.releasedVersion) + retainedRequests
+	retained := o.window(o.releasedVersion, retainedBundleBytes)
+	keep := int(o.version-o.releasedVersion) + retained
 	if o.hasUnreadEntries && o.unreadBytes < maxUnreadBytes {
 		return
 	}
 	o.unreadBytes = 0
-	if extra := len(o.entries) - keep; extra >= retainedRequests { // prune in bulk, because pruning copies the entries
+	// Pruning copies the entries, so small requests are pruned in bulk.
+	if extra := len(o.entries) - keep; extra >= retainedRequests || extra > 0 && retained < retainedRequests {
 		o.baseState = o.entries[extra-1].logState
 		o.entries = append([]logEntry(nil), o.entries[extra:]...)
 	}
@@ -180,7 +191,7 @@ func (a *logEntry) size() int { return len(a.op) + 2*logStateSize }
 // prepend copies the earlier entries of the log that o replaces, if there is no gap between the two logs.
 func (o *orderLog) prepend(older *orderLog) {
 	if first := o.version - uint64(len(o.entries)); older.entryAt(first) != nil && older.unreadBytes < maxUnreadBytes {
-		o.baseState = older.baseState
+		o.baseState, o.hasBundles = older.baseState, o.hasBundles || older.hasBundles
 		o.entries = slices.Concat(older.entries[:len(older.entries)-int(older.version-first)], o.entries)
 		for i := range o.entries {
 			o.unreadBytes += o.entries[i].size()
@@ -198,7 +209,7 @@ func (o *orderLog) Root() protocols.Digest { return sha256.Sum256(o.lastState().
 
 // Snapshot implements protocols.Application. It writes the retained requests and the state before them.
 func (o *orderLog) Snapshot(w io.Writer) error {
-	n := max(0, len(o.entries)-retainedRequests)
+	n := max(0, len(o.entries)-o.window(o.version, retainedBundleBytes))
 	first := o.baseState
 	if n > 0 {
 		first = o.entries[n-1].logState
@@ -237,10 +248,10 @@ func (o *orderLog) Restore(r io.Reader) error {
 	in := orderLog{
 		onAppend: o.onAppend, startsInstance: o.startsInstance, signatureChecks: o.signatureChecks,
 		recordsBatches: o.recordsBatches, version: binary.BigEndian.Uint64(head[:]), baseState: readLogState(head[8:]),
+		limitsBundles: o.limitsBundles,
 	}
 	n := binary.BigEndian.Uint32(head[8+logStateSize:])
-	if uint64(n) != min(in.version, retainedRequests) || in.version > 1<<62 {
-		// The state root does not cover the number of entries, so that number is checked here.
+	if uint64(n) > min(in.version, retainedRequests) || in.version > 1<<62 {
 		return errMalformedSnapshot
 	}
 	in.releasedVersion = in.version
@@ -257,14 +268,18 @@ func (o *orderLog) Restore(r io.Reader) error {
 		if _, err := io.ReadFull(r, b); err != nil {
 			return fmt.Errorf("order log snapshot: %w", err)
 		}
-		a := logEntry{client, b[:length:length], false, readLogState(b[length:])}
+		a := logEntry{client: client, op: b[:length:length], logState: readLogState(b[length:])}
 		// A snapshot holds the batch boundaries only in its hash chain.
 		chain, op := in.lastState().hashChain, sha256.Sum256(a.op)
 		a.continuesBatch = a.hashChain != extendHashChain(chain, client, op, false)
 		if a.continuesBatch && a.hashChain != extendHashChain(chain, client, op, true) {
 			return errMalformedSnapshot
 		}
-		in.entries = append(in.entries, a)
+		in.add(a)
+	}
+	if uint64(n) < min(in.version, uint64(in.window(in.version, retainedBundleBytes))) {
+		// The state root does not cover the number of entries, so that number is checked here.
+		return errMalformedSnapshot
 	}
 	*o = in
 	return nil
