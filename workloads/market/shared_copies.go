@@ -14,9 +14,10 @@ type workingCopy struct {
 	*State
 	// path identifies the states from the released version to the current version.
 	path []stateID
-	// undone counts the operations that were rolled back, less one for each new operation.
+	// undone counts the transactions that were rolled back, less one for each new transaction.
 	undone   int
-	lastUsed uint64 // a value of sharedExecution.executed
+	lastUsed uint64     // a value of sharedExecution.executed
+	bundles  generation // by version
 }
 
 // rowsPerOperation is roughly how many rows can be copied in the time of one operation.
@@ -31,10 +32,14 @@ func (w *workingCopy) reaches(id stateID) bool {
 }
 
 // push records the state after an operation, and bounds the journal.
-func (w *workingCopy) push(id stateID, keep int) {
-	if w.path = append(w.path, id); len(w.path) > 2*keep {
+func (w *workingCopy) push(n *historyNode, keep int) {
+	if w.path = append(w.path, n.stateID); len(w.path) > 2*keep {
 		w.path = slices.Delete(w.path, 0, keep)
 		w.Release(w.path[0].version)
+	}
+	if start, complete := w.bundles.add(n, n.version, keep); complete && w.floor < start && start < w.version {
+		w.path = slices.Delete(w.path, 0, int(start-w.floor))
+		w.Release(start)
 	}
 }
 
@@ -56,7 +61,9 @@ func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 		// The new copy can roll back beyond the fork, as speculative replicas do when they abort.
 		w = x.addCopy(w.State, slices.Clone(w.path[max(int(fork.version-w.floor)-x.journalLength()/4, 0):]))
 	default:
-		w.undone += int(w.version - fork.version)
+		position := w.Position()
+		w.revertTo(fork.version)
+		w.undone += int(position - w.Position())
 	}
 	w.revertTo(fork.version)
 	w.path = w.path[:fork.version-w.floor+1]
@@ -66,7 +73,7 @@ func (x *sharedExecution) checkOut(n *historyNode) *workingCopy {
 	}
 	for _, n := range slices.Backward(missing) {
 		n.replay(w.State)
-		w.push(n.stateID, x.journalLength())
+		w.push(n, x.journalLength())
 	}
 	w.lastUsed = x.executed
 	return w

@@ -18,6 +18,7 @@ type sharedExecution struct {
 	copies []*workingCopy
 	// executed counts the operations that were not reused. It is the clock by which idle copies expire.
 	executed uint64
+	bundles  generation // by executed
 	hasher   rowHasher
 	// announced caches the results of Checks, indexed by a checksum of the operation.
 	announced []*announcement
@@ -42,7 +43,10 @@ type historyNode struct {
 	failed []int                // indexes into checks
 	result []byte
 
-	// A node has either a base, which holds its rows and never changes, or a parent. depth is the distance to a base.
+	createdAt uint64 // a value of sharedExecution.executed
+
+	// A node has either a base, which holds its rows and never changes, or a parent. depth is the distance to a base,
+	// including the weight of bundles.
 	base   *State
 	parent *historyNode
 	depth  int
@@ -102,14 +106,16 @@ func (x *sharedExecution) verdict(i int, c *protocols.SigCheck, verify protocols
 
 // execute applies an operation to a working copy and records the outcome.
 func (x *sharedExecution) execute(at *historyNode, op []byte, verify protocols.Verify) *historyNode {
-	n := &historyNode{from: at.stateID, parent: at, depth: at.depth + 1}
+	n := &historyNode{from: at.stateID, parent: at, createdAt: x.executed}
 	var announced []protocols.SigCheck
 	if a := *x.announcementSlot(op); a != nil && bytes.Equal(a.op, op) {
 		n.op, announced = a.op, a.checks
 	} else {
 		n.op = bytes.Clone(op)
 	}
+	n.depth = at.depth + 1 + n.bundleWeight()
 	w := x.checkOut(at)
+	position := w.Position()
 	n.result = w.Apply(op, func(c protocols.SigCheck) bool {
 		i := len(n.checks)
 		if i < len(announced) && sameCheck(&announced[i], &c) {
@@ -125,10 +131,13 @@ func (x *sharedExecution) execute(at *historyNode, op []byte, verify protocols.V
 		return ok
 	})
 	n.stateSummary = x.hasher.advance(at.stateSummary, w.State)
-	w.push(n.stateID, x.journalLength())
-	w.undone = max(w.undone-1, 0)
+	w.push(n, x.journalLength())
+	w.undone = max(w.undone-int(w.Position()-position), 0)
 	if x.executed++; x.executed%uint64(len(x.recent)) == 0 {
 		x.dropIdleCopies()
+	}
+	if start, complete := x.bundles.add(n, x.executed, len(x.recent)/2); complete {
+		x.evictBefore(start)
 	}
 	// Bases become rarer as the state grows, so that their cost per operation is constant.
 	if n.depth >= max(2*len(x.recent), n.count/2) {

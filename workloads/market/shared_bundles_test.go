@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+func TestSharedExecutionLimitsBundlesInBytes(t *testing.T) {
+	const window, windowBytes, size = 128, 128 * bundleBytesPerOperation, 8 << 10
+	x, c := shareChance(t, bundleRules, window), newChance(ruled{t, bundleRules}, 1)
+	replicas := []protocols.Application{x.newReplica(), x.newReplica()}
+	var ops [][]byte
+	for range 100 {
+		op := bundle.Encode([][]byte{c.next(), make([]byte, size)})
+		ops = append(ops, op)
+		want := c.s.Apply(op, c.verify)
+		for _, r := range replicas {
+			require.Equal(t, want, r.Apply(op, c.verify))
+			r.Release(r.Version())
+		}
+	}
+	require.EqualValues(t, len(ops), x.executed)
+	require.LessOrEqual(t, len(slices.Concat(x.recent...)), windowBytes/size+2, "reusable nodes")
+	require.LessOrEqual(t, int(x.copies[0].version-x.copies[0].floor), windowBytes/2/size+2, "journal")
+	last, retained := replicas[0].(*sharedReplica).current(), 0
+	for n := last; n.parent != nil; n = n.parent {
+		retained++
+	}
+	require.LessOrEqual(t, retained, max(2*window, last.count/2)*bundleBytesPerOperation/size, "nodes since a base")
+
+	late := x.newReplica()
+	for _, op := range ops {
+		late.Apply(op, c.verify)
+	}
+	require.Equal(t, replicas[0].Root(), late.Root())
+}
