@@ -8,7 +8,7 @@
     alice.send("Transfer", 13, 250, b"rent")
 
 Private keys stay local. Amounts are in base units, times in ms of ledger time, and ids, keys and hashes are bytes.
-See docs/reference/http-api.md, docs/reference/transactions.md and docs/marketplace/channels.md.
+See http-api.md and transactions.md in docs/reference, and devices.md and channels.md in docs/marketplace.
 """
 import base64
 import hashlib
@@ -16,6 +16,7 @@ import hmac
 import http.client
 import io
 import json
+import logging
 import re
 import secrets
 import struct
@@ -23,8 +24,11 @@ import time
 import urllib.error
 import urllib.parse
 import urllib.request
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from cryptography.exceptions import InvalidSignature
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
@@ -84,6 +88,13 @@ OPTIONAL = {  # how many further u64 fields a type takes from version 5 of the r
     "CoverOpen": 1,
 }
 SENDER, NEW_KEY, OWNER, DEVICE, COUNTERPARTY, ADMINISTRATOR = range(6)  # as what somebody signs
+SENDER_FIELD = slice(6, 14)  # in an encoded transaction
+MAX_BATCH, MAX_BATCH_BYTES = 1024, 256 << 10  # per request to /v1/batches
+MAX_PER_SENDER = 20  # per batch; transactions over an account's rate limit would use up the address's limit
+MAX_LAG_MS = 3000  # a portal whose ledger time lags further may be cut off from the validators
+OUTDATED = (106, 107, 108, 109, 221, 222)  # result codes for an outdated nonce, expiry, fee, sequence number or time
+
+log = logging.getLogger(__name__)
 
 
 def sha(*parts):
@@ -136,17 +147,44 @@ class Refused(Exception):
         self.passing = problem["status"] == 429 or problem["status"] >= 500  # the same again may help
 
 
-class Portal:
-    def __init__(self, url):
-        self.url = url.rstrip("/")
-        self.epochs = {}  # by the validators that somebody trusts: the last epoch that they lead to
+def sign_transaction(
+    status: dict[str, Any],
+    nonce: int,
+    fee: int,
+    kind: str,
+    fields: tuple[object, ...],
+    signers: Sequence[tuple[int, int, bytes]],
+) -> bytes:
+    """Signs a transaction offline. status is from /v1/status; signers are (role, account or 0, seed), sender first."""
+    code, payload = encode_payload(kind, fields)
+    until = int(status["time"]) + 60_000 - secrets.randbelow(30_000)  # random, so that equal requests get distinct IDs
+    tx = struct.pack(">BIBQQQIH", 1, status["chain"], code, signers[0][1], nonce, until, fee, len(payload)) + payload
+    signatures = [
+        struct.pack(">BQ", role, who) + Ed25519PrivateKey.from_private_bytes(seed).sign(b"BFTMKT/tx/v1" + tx)
+        for role, who, seed in sorted(signers)
+    ]
+    return tx + bytes([len(signatures)]) + b"".join(signatures)
 
-    def open(self, path, body=None, method=None, content="application/octet-stream"):
+
+class Portal:
+    """One portal, or several with commas between their URLs. url is the one in use, and changes only if it fails."""
+
+    def __init__(self, url: str) -> None:
+        self.urls = [u.strip().rstrip("/") for u in url.split(",")]
+        for u in self.urls:
+            if not re.fullmatch(r"https?://(\[\S+\]|[^\s/:]+)(:\d+)?(/\S*)?", u, re.I):
+                raise ValueError(f"{u!r} is not a valid portal URL, such as http://127.0.0.1:8080")
+        self.url = self.urls[0]
+        self.epochs: dict[tuple, tuple] = {}  # the last verified epoch, by the trusted initial validators
+        self._genesis = ""
+        self._applied = 0  # the highest seen; a portal below it would deny confirmed transactions
+
+    def open(self, path, body=None, method=None, content="application/octet-stream", timeout=60):
         request = urllib.request.Request(
             self.url + path, body, {"Content-Type": content} if body is not None else {}, method=method
         )
         try:
-            return urllib.request.urlopen(request, timeout=60)
+            return urllib.request.urlopen(request, timeout=timeout)
         except urllib.error.HTTPError as e:
             text = e.read()
             raise Refused(
@@ -154,23 +192,137 @@ class Portal:
             ) from None
 
     def ask(self, *request, **more):
-        """Sends a request, and returns the fields of the answer."""
-        with self.open(*request, **more) as answer:
-            return json.load(answer)
+        """Sends a request, resends it after a failover, and returns the fields of the response."""
+        if len(self.urls) > 1:
+            more.setdefault("timeout", 15)  # a running portal responds after at most 10 seconds
+        if not self._genesis:
+            self._fail_over()
+        for remaining in reversed(range(len(self.urls))):
+            try:
+                with self.open(*request, **more) as response:
+                    answer = json.load(response)
+                if isinstance(answer, dict) and str(answer.get("applied")).isdecimal():
+                    self._applied = max(self._applied, int(answer["applied"]))
+                return answer
+            except Refused as e:
+                if e.problem["status"] < 500 or not (remaining and self._fail_over()):
+                    raise
+            except (OSError, json.JSONDecodeError, http.client.HTTPException):
+                if not (remaining and self._fail_over()):
+                    raise
+
+    def _fail_over(self) -> bool:
+        """Switches portals if the one in use is down, hangs or lags, and returns whether it did."""
+        if len(self.urls) == 1:
+            return False
+        min_time = 0
+        for url in [self.url] + [u for u in self.urls if u != self.url]:
+            try:
+                status = Portal(url).ask("/v1/status", timeout=2)
+                genesis, now = status["genesis"], int(status["time"])
+            except Refused as e:
+                if url == self.url and e.problem["status"] == 429:
+                    return False
+                continue
+            except (OSError, ValueError, KeyError, http.client.HTTPException):
+                continue
+            self._genesis = self._genesis or genesis
+            if genesis != self._genesis:
+                log.warning("%s serves another marketplace; remove it from the list of portals", url)
+            elif url == self.url:
+                if int(status.get("behind", 0)) <= MAX_LAG_MS:
+                    return False
+                min_time = now + MAX_LAG_MS // 2  # if the validators are down, all portals lag equally
+            elif now >= min_time and int(status["applied"]) >= self._applied:
+                log.warning("switching from portal %s to %s", self.url, url)
+                self.url = url
+                return True
+        return False
+
+    def _retry(self, call: Callable[..., Any], *args: object) -> Any:
+        """Repeats an idempotent call until it succeeds or is rejected permanently. Logs each new kind of failure."""
+        logged = ""
+        while True:
+            try:
+                return call(*args)
+            except (Refused, OSError, json.JSONDecodeError, http.client.HTTPException) as e:
+                if isinstance(e, Refused) and not e.passing:
+                    raise
+                if logged != str(e):
+                    logged = str(e)
+                    log.warning("retrying at %s: %s", self.url, e)
+            time.sleep(0.5)
+
+    def minimum_fee(self) -> int:
+        """Returns the fee per transaction. Raises ValueError above 100, because a portal could quote any fee."""
+        fee = int(self.ask("/v1/params")["params"]["minimum_fee"])
+        if fee > 100:
+            raise ValueError(f"the portal wants {fee} for a transaction; give fee if that is right")
+        return fee
 
     def post(self, signed):
         """Resends a signed transaction until a certified block holds it. It takes effect only once."""
-        while True:
-            try:
-                answer = self.ask("/v1/transactions", signed)
-                if answer["certified"]:
-                    return answer
-            except Refused as e:
-                if not e.passing:
-                    raise
-            except (OSError, ValueError, http.client.HTTPException):
-                pass  # nobody knows whether it arrived
-            time.sleep(0.5)
+        while not (answer := self._retry(self.ask, "/v1/transactions", signed))["certified"]:
+            if not self._fail_over():
+                time.sleep(0.5)
+        return answer
+
+    def post_batch(self, transactions: Iterable[bytes]) -> list[dict[str, Any]]:
+        """Resends any number of signed transactions until each is certified or rejected.
+
+        Returns an entry for each, in order: its status is 200, or it has a problem.
+        """
+        pending, results = dict(enumerate(transactions)), {}
+        for i, tx in pending.items():
+            if len(tx) > 0xFFFF:
+                raise ValueError(f"transaction {i} has {len(tx)} bytes, but the limit is 65535; nothing was sent")
+        while pending:
+            body = bytearray()
+            sent: list[int] = []
+            senders: Counter[bytes] = Counter()
+            for i, tx in pending.items():
+                if len(sent) == MAX_BATCH or len(body) + 2 + len(tx) > MAX_BATCH_BYTES:
+                    break
+                senders[tx[SENDER_FIELD]] += 1
+                if senders[tx[SENDER_FIELD]] <= MAX_PER_SENDER:
+                    body += encode(["bytes"], [tx])
+                    sent.append(i)
+            unfinished = set()  # senders; a nonce gap (107) after an unfinished transaction closes on a retry
+            for i, entry in zip(sent, self._retry(self.ask, "/v1/batches", bytes(body))["results"], strict=True):
+                sender, gap = pending[i][SENDER_FIELD], entry.get("problem", {}).get("code") == 107
+                if entry["status"] in (202, 429, 503) or gap and sender in unfinished:
+                    unfinished.add(sender)
+                else:
+                    results[i] = entry
+                    del pending[i]
+            if unfinished and not self._fail_over():
+                time.sleep(0.5)
+        return [results[i] for i in sorted(results)]
+
+    def append_readings(self, values: Mapping["Device", int], unit: int) -> dict["Device", Refused]:
+        """Appends one reading per device to the ledger, in batches. Waits out outages, and returns the rejections."""
+        pending = list(values)
+        rejected: dict[Device, Refused] = {}
+        for _ in range(3):  # bounded, because a rejection can cost a fee
+            for device in pending:
+                rejected.pop(device, None)
+                try:
+                    self._retry(device._load)
+                except Refused as e:
+                    rejected[device] = e
+            status = self._retry(self.ask, "/v1/status")
+            batch = {d: d._sign_reading(status, values[d], unit) for d in pending if d not in rejected}
+            pending = []
+            for device, entry in zip(batch, self.post_batch(batch.values())):
+                if entry["status"] == 200:
+                    device._confirm()
+                    continue
+                rejected[device] = Refused(entry["problem"])
+                if entry["problem"].get("code") in OUTDATED:
+                    pending.append(device)
+            if not pending:
+                break
+        return rejected
 
     def events(self, after=None, **which):
         """Yields name and fields of what happens, for ever, from behind an event or the applied of an answer on."""
@@ -193,7 +345,8 @@ class Portal:
                     raise
             except (OSError, http.client.HTTPException):
                 pass
-            time.sleep(0.5)
+            if not self._fail_over():
+                time.sleep(0.5)
 
     def account(self, seed):
         return Account(self, seed)
@@ -229,25 +382,10 @@ class Account:
     def send(self, kind, *fields, others=(), fee=None):
         """Signs and sends a transaction, and returns its receipt. others are co-signers: (role, account or 0, seed)."""
         if fee is None:
-            fee = int(self.portal.ask("/v1/params")["params"]["minimum_fee"])
-            if fee > 100:  # a portal can name any
-                raise ValueError(f"the portal wants {fee} for a transaction; give fee if that is right")
-        now, me = self.portal.ask("/v1/status"), self.portal.ask(f"/v1/accounts/{self.number}")
-        code, payload = encode_payload(kind, fields)
-        until = int(now["time"]) + 60_000 - secrets.randbelow(30_000)  # so what is held back dies, and no two are equal
-        tx = (
-            struct.pack(">BIBQQQIH", 1, now["chain"], code, self.number, int(me["nonce"]) + 1, until, fee, len(payload))
-            + payload
-        )
-        signers = sorted([(SENDER, self.number, self.seed), *others])
-        return self.portal.post(
-            tx
-            + bytes([len(signers)])
-            + b"".join(
-                struct.pack(">BQ", role, who) + Ed25519PrivateKey.from_private_bytes(seed).sign(b"BFTMKT/tx/v1" + tx)
-                for role, who, seed in signers
-            )
-        )
+            fee = self.portal.minimum_fee()
+        status, me = self.portal.ask("/v1/status"), self.portal.ask(f"/v1/accounts/{self.number}")
+        signers = [(SENDER, self.number, self.seed), *others]
+        return self.portal.post(sign_transaction(status, int(me["nonce"]) + 1, fee, kind, fields, signers))
 
     def broker_password(self, address: str, broker_key: bytes) -> str:
         """Returns the MQTT password for the account's grants. Only the broker with this address and key accepts it."""
@@ -281,6 +419,65 @@ class Account:
             if not page.get("next"):
                 return found
             after = "&after=" + page["next"]
+
+
+class Device:
+    """A registered device. It stores only its key: the ledger has its nonce and its last sequence number.
+
+    Pass device_id if the device's key was replaced. fee defaults to Portal.minimum_fee.
+    """
+
+    def __init__(self, portal: Portal, seed: bytes, device_id: bytes = b"", fee: int | None = None) -> None:
+        self.portal, self.seed, self.key, self.fee = portal, seed, account_key(seed), fee
+        self.id = device_id or sha(self.key)[:16]
+        self._loaded = False  # whether the following fields match the ledger
+        self._account = self._nonce = self._sequence = self._time = self._fee = 0
+
+    def append(self, value: int, unit: int) -> int:
+        """Appends a reading to the ledger once, and returns its sequence number. The device's key needs an account."""
+        if rejected := self.portal.append_readings({self: value}, unit):
+            raise rejected[self]
+        return self._sequence
+
+    def mqtt_login(self) -> tuple[str, str, str]:
+        """Returns the address of the current portal's broker, a user name, and a password valid for 30 minutes."""
+        status = self.portal.ask("/v1/status")
+        if not (broker := status.get("broker")):
+            raise ValueError(f"the portal {self.portal.url} has no MQTT broker; start it with --mqtt")
+        expiry = int(status["time"]) + int(status.get("behind", 0)) + 1_800_000  # ledger time, not Unix time
+        fields = encode(["u32", "id", "pk", "u64"], [status["chain"], self.id, bytes.fromhex(broker["key"]), expiry])
+        message = b"BFTMKT/pass/v1" + fields + broker["address"].encode()
+        signature = Ed25519PrivateKey.from_private_bytes(self.seed).sign(message)
+        return broker["address"], self.id.hex(), base64.urlsafe_b64encode(u64(expiry) + signature).decode()
+
+    def _fetch(self, path: str, if_absent: str) -> dict[str, Any]:
+        try:
+            return self.portal.ask(path)
+        except Refused as e:
+            if e.problem["status"] != 404 or "applied" not in e.problem:  # an unknown route has no height
+                raise
+            raise Refused({**e.problem, "detail": "the device " + if_absent}) from None
+
+    def _load(self) -> None:
+        if self._loaded:
+            return
+        account = self._fetch("/v1/accounts?key=" + self.key.hex(), "has no account; run edgebft portal account open")
+        record = self._fetch("/v1/devices/" + self.id.hex(), "is not registered; run edgebft portal device")
+        self._account, self._nonce = int(account["account"]), int(account["nonce"])
+        self._sequence, self._time = int(record["readSeq"]), int(record["readTime"])
+        self._fee = self.portal.minimum_fee() if self.fee is None else self.fee
+        self._loaded = True
+
+    def _sign_reading(self, status: dict[str, Any], value: int, unit: int) -> bytes:
+        if not isinstance(value, int) or not -2**63 <= value < 2**63:
+            raise ValueError(f"{value!r} is not a valid reading; round or scale it to a signed 64-bit integer")
+        self._loaded, self._time = False, max(int(status["time"]), self._time + 1)
+        fields = (self.id, self._sequence + 1, self._time, value, unit)
+        signers = [(SENDER, self._account, self.seed)]
+        return sign_transaction(status, self._nonce + 1, self._fee, "ReadingAppend", fields, signers)
+
+    def _confirm(self) -> None:
+        self._loaded, self._nonce, self._sequence = True, self._nonce + 1, self._sequence + 1
 
 
 @dataclass(frozen=True)

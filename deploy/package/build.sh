@@ -45,7 +45,8 @@ for target in $TARGETS; do
 		for program in edgebft edgebftd; do cp "$work/linux/$board/bin/$program" "$work/$name/bin/$program-$board"; done
 		cp -R "$work/linux/$board/licenses" "$work/$name"
 	done
-	git ls-files -z LICENSE ':(glob)*.md' docs deploy ':!*.go' ':!deploy/package' | xargs -0 cp --parents -t "$work/$name"
+	git ls-files -z LICENSE ':(glob)*.md' docs deploy python ':!*.go' ':!deploy/package' |
+		xargs -0 cp --parents -t "$work/$name"
 	find "$work/$name" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 	if [ "$os" = windows ]; then
 		(cd "$work" && find "$name" -type f | LC_ALL=C sort | TZ=UTC zip -qX -@ "dist/$name.zip")

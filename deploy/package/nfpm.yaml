@@ -20,4 +20,5 @@ contents:
   - {src: "*.md", dst: /usr/share/doc/edgebft/}
   - {src: docs, dst: /usr/share/doc/edgebft/docs, type: tree}
   - {src: deploy, dst: /usr/share/doc/edgebft/deploy, type: tree}
+  - {src: python, dst: /usr/share/doc/edgebft/python, type: tree}
   - {src: licenses, dst: /usr/share/doc/edgebft/licenses, type: tree}

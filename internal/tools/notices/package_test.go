@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// The documents link to ../../python, so it must be installed next to docs.
+func TestPackagesShipThePythonClient(t *testing.T) {
+	for file, want := range map[string]string{
+		"build.sh":  `git ls-files .* docs .*\bpython `,
+		"nfpm.yaml": `src: python, dst: /usr/share/doc/edgebft/python,`,
+	} {
+		text, err := os.ReadFile("../../../deploy/package/" + file)
+		require.NoError(t, err)
+		require.Regexp(t, want, string(text))
+	}
+}
