@@ -209,3 +209,21 @@ func TestSimulatedHTTPSizes(t *testing.T) {
 		require.InEpsilon(t, received.Len(), portalsim.ResponseSize(count > 1, results), 0.05, received.String())
 	}
 }
+
+// A duplicate, a forgery and a second transaction of an account must not hold up the others.
+func TestBatchLeavesAsOneBundle(t *testing.T) {
+	t.Parallel()
+	f := &fleet{t: t}
+	g := newWorld(t, func(file *founding.File) { f.enrol(file, 20) }).portal(0, portalReserve+"=1")
+	_, body, ops := transfers(f.wallets[:17])
+	body[len(body)-40]++
+	_, second, _ := transfers(f.wallets[:1])
+	for _, op := range [][]byte{ops[1], second} {
+		body = append(binary.BigEndian.AppendUint16(body, uint16(len(op))), op...)
+	}
+	status, x, err := g.do(http.MethodPost, "/v1/batches", body)
+	require.NoError(t, err)
+	require.Equal(t, http.StatusOK, status, x)
+	require.Equal(t, "17", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
+	require.Equal(t, 15, g.bundled())
+}

@@ -38,8 +38,8 @@ func releaseBenchmarks() (list []Contest) {
 	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
 		doc := fmt.Sprintf("transfers of %d accounts through the portal on %s", siteDevices, protocol)
 		list = append(list,
-			againstBaseline("devices-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),
-			againstBaseline("concentrators-"+protocol, fmt.Sprintf("%s, %d per request", doc, perConcentrator), 2,
+			againstBaseline("portal-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),
+			againstBaseline("portal-batches-"+protocol, fmt.Sprintf("%s, %d per request", doc, perConcentrator), 2,
 				portalGoodput(protocol, siteDevices, perConcentrator)))
 	}
 	return list

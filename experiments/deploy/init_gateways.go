@@ -44,8 +44,8 @@ func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place
 func checkLasting(s *scenario.Scenario) error {
 	switch {
 	case s.Gateways.Options().Portals:
-		return exit.Errorf(exit.Usage, "gateways.mode: portals need the accounts of a genesis file; run edgebft cluster "+
-			"init --genesis FILE --protocol %s --portals %d, with --set for each option", s.Protocol, s.Gateways.Count)
+		return exit.Errorf(exit.Usage, "gateways.mode: portals need the accounts of a genesis file; "+
+			"add --genesis FILE --portals %d", s.Gateways.Count)
 	case s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0):
 		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
 	case s.Gateways != nil:

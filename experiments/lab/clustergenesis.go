@@ -21,7 +21,7 @@ import (
 // foundedInit makes the files of a cluster for a marketplace that people founded.
 func foundedInit(w IO, o ClusterOptions) error {
 	if o.File != "" {
-		set, err := protocolOf(w.catalog(), o.File)
+		set, err := protocolOf(w.catalog(), o.File, o.Portals)
 		if err != nil {
 			return err
 		}
@@ -70,13 +70,18 @@ func foundedInit(w IO, o ClusterOptions) error {
 }
 
 // protocolOf returns the protocol of a scenario file and its options, including derived timeouts, as overrides.
-func protocolOf(catalog *scenario.Catalog, file string) ([]string, error) {
+func protocolOf(catalog *scenario.Catalog, file string, portals int) ([]string, error) {
 	s, err := loadScenario(catalog, file, nil)
 	if err != nil {
 		return nil, err
 	}
 	if len(s.Compose) > 0 {
 		return nil, exit.Errorf(exit.Usage, "with --genesis, pass the composition of %s with --set compose=...", file)
+	}
+	if g := s.Gateways.Options(); g.Count > 0 && !g.Portals {
+		return nil, exit.Errorf(exit.Usage, "the gateways of %s cannot be deployed; simulate gateways.mode: portal", file)
+	} else if g.Count > portals {
+		return nil, exit.Errorf(exit.Usage, "%s has %d portals; add --portals %[2]d", file, g.Count)
 	}
 	set := []string{"protocol=" + s.Protocol}
 	for name, value := range s.Options.Set {

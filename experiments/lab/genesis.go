@@ -12,7 +12,6 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/app/founders"
-	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -141,9 +140,10 @@ func GenesisShow(w IO, path string) error {
 }
 
 func printGenesis(w IO, path string, f *founding.File) error {
-	if f.Rules < int64(market.MaxRules()) && !w.Quiet && w.Err != nil {
+	const protectiveRules = 6 // the last version that added protections
+	if f.Rules < protectiveRules && !w.Quiet && w.Err != nil {
 		fmt.Fprintf(w.Err, "warning: %s selects version %d of the ledger rules, which lacks the protections of version %d; "+
-			"see docs/reference/fairness.md\n", path, f.Rules, market.MaxRules())
+			"see docs/reference/fairness.md\n", path, f.Rules, protectiveRules)
 	}
 	hash := f.Hash()
 	if w.JSON {

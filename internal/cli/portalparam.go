@@ -121,7 +121,7 @@ func mayAdminister(cmd *cobra.Command, portal *client.Client, account uint64, ch
 	case rules < change.Key.Since():
 		return usageError{fmt.Errorf("this ledger's rules do not support %s; raise them with edgebft cluster upgrade --rules %d", change.Key, market.MaxRules())}
 	case change.EffectiveAt <= position+1:
-		return usageError{fmt.Errorf("--height: the ledger has applied %d operations; choose a later height that leaves time to collect all signatures", position)}
+		return usageError{fmt.Errorf("--height: the ledger is at position %d; choose a later height that leaves time to collect all signatures", position)}
 	}
 	return nil
 }

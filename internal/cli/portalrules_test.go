@@ -48,7 +48,7 @@ func TestRulesFlagSelectsTheGenesisVersion(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for rules := uint8(1); rules <= market.MaxRules(); rules++ {
 		out := inProcess(t, exit.OK, "portal genesis new v%d --rules %[1]d", rules)
-		require.Equal(t, rules < market.MaxRules(), strings.Contains(out, "warning"), out)
+		require.Equal(t, rules < 6, strings.Contains(out, "warning"), out)
 		out = inProcess(t, exit.OK, "portal genesis show v%d/genesis.yaml --json", rules)
 		require.Regexp(t, fmt.Sprint(`"rules": ?`, rules), out)
 	}

@@ -161,7 +161,7 @@ func (c *Client) list(ctx context.Context, list string, applied, others uint64) 
 		}
 		if page.Applied < applied {
 			if time.Now().After(until) {
-				return l, fmt.Errorf("%s is lagging: it has applied %d transactions, the other portal %d", c.URL(), page.Applied, applied)
+				return l, fmt.Errorf("%s is lagging: it has applied %d operations, the other portal %d", c.URL(), page.Applied, applied)
 			}
 			if err := pause(ctx, again/10); err != nil {
 				return l, err

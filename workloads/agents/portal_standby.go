@@ -12,8 +12,8 @@ import (
 type Observation struct {
 	// Tick and Now are the number and the reading of the last tick in the portal's verified copy of the ledger.
 	Tick, Now uint64
-	// Age is the time since that reading by the portal's own clock, or 0 if it is unknown. It lets a portal that starts
-	// after an outage tick at once.
+	// Age is the time since that reading by the portal's own clock, or 0 if it is unknown. It is used only once: at the
+	// start, the last tick may be the portal's own.
 	Age time.Duration
 	// Submitted counts the portal's other operations.
 	Submitted uint64
@@ -25,6 +25,8 @@ type standby struct {
 	waiting   bool           // the last tick was another portal's
 	since     protocols.Time // when that tick was noticed
 	submitted uint64         // Observation.Submitted at that time
+	started   bool           // Observation.Age has been used
+	resuming  bool           // no tick has been seen or sent since then
 	busyTicks int            // consecutive ticks of other portals between which this portal submitted operations
 }
 
@@ -59,14 +61,18 @@ func (c *Collector) leavesTickToOthers() bool {
 		if s.busyTicks++; o.Submitted == s.submitted {
 			s.busyTicks = 0
 		}
-		s.waiting, s.since, s.submitted = true, c.env.Now(), o.Submitted
+		s.waiting, s.resuming, s.since, s.submitted = true, false, c.env.Now(), o.Submitted
+	}
+	if o.Age != 0 && !s.started {
+		s.started, s.resuming, s.since = true, true, c.env.Now().Add(-max(o.Age, 0))
 	}
 	wait := period + idleGrace
-	if o.Submitted != s.submitted { // this portal contends anyway; the ledger counts an outage from two periods
+	// A busy portal contends anyway, so it ticks before the ledger counts an outage, at two periods.
+	if o.Submitted != s.submitted || s.resuming {
 		wait = min(wait, period+period/4)
 	}
-	if !s.waiting || s.busyTicks >= preemptTicks || c.env.Now().Sub(s.since) >= wait || o.Age >= 2*period+idleGrace {
-		s.waiting, s.busyTicks = false, 0
+	if !s.waiting || s.busyTicks >= preemptTicks || c.env.Now().Sub(s.since) >= wait {
+		s.waiting, s.resuming, s.busyTicks = false, false, 0
 		return false
 	}
 	c.arm(period/pollsPerPeriod, timerTick)

@@ -53,3 +53,21 @@ func TestClockFollowsThePortalInUse(t *testing.T) {
 	busy = 1
 	requireSoleCollector(1, time.Second)
 }
+
+// The last tick in its ledger is the portal's own. A gap of two periods would pause ledger time.
+func TestRestartedPortalTicksInTime(t *testing.T) {
+	c := newCluster(t, 1, 1, time.Second, none)
+	build := c.coll.build
+	c.coll.build = func() protocols.Node {
+		n := build().(*Collector)
+		n.Standby(0, func() Observation { return Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Second / 2} })
+		return n
+	}
+	c.startAll()
+	c.play(5500 * time.Millisecond)
+	c.coll.crash()
+	c.coll.start(protocols.Fresh)
+	ticks := c.bank.tick
+	c.play(6900 * time.Millisecond)
+	require.Equal(t, ticks+1, c.bank.tick)
+}

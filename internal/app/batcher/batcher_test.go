@@ -201,4 +201,7 @@ func TestForwardedRequestsFailIndependently(t *testing.T) {
 	f.senders[1].Complete(f.now, protocols.Completion{}, refusal)
 	f.senders[2].Complete(f.now, protocols.Completion{Result: []byte{0, 101}}, nil)
 	require.Equal(t, []error{refusal, refusal, errResult, errResult}, f.errs)
+	f.submit(40)
+	f.submit(1)
+	f.requireInFlight(1, 40, 1)
 }

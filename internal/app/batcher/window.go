@@ -26,7 +26,8 @@ type Window struct {
 	Instances []string
 	// LowLatency lets small batches overlap while few transactions are in flight.
 	LowLatency bool
-	// Forwarded means that another node is the protocol's client, and handles failovers.
+	// Forwarded means that another node is the protocol's client, and handles failovers. It may lose a request, so
+	// no request waits for another.
 	Forwarded bool
 
 	inFlight   int            // transactions
@@ -90,7 +91,7 @@ func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
 	}
 	share := min(max((b.Count+w.inFlight)/b.Senders, smallest), b.MaxBatch)
 	switch {
-	case w.inFlight > 0 && (!overlap || b.Count < share && !b.Full):
+	case w.inFlight > 0 && !w.Forwarded && (!overlap || b.Count < share && !b.Full):
 		return 0
 	case overlap && b.Count >= max(share, minOverlappingBatch)+minOverlappingBatch:
 		return share

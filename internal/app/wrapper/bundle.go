@@ -22,5 +22,5 @@ func LogWeight(op []byte) uint64 {
 	if !bundle.Is(op) {
 		return 1
 	}
-	return uint64(max(PlainSize(op)/bytesPerTransaction, 1))
+	return uint64(max(min(PlainSize(op), bundle.MaxBytes)/bytesPerTransaction, 1))
 }

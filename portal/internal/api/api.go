@@ -147,6 +147,8 @@ type server struct {
 	drafts   drafts
 	things   *thing.Store
 	schemas  *thing.Store // of models
+	// batchTurns serialize the batches of an address; see submitBatch.
+	batchTurns [256]sync.Mutex
 	// enrolments are newcomers and what registrars say of them.
 	enrolments enrolments
 	totals     struct {

@@ -36,7 +36,7 @@ var eventTypes = slices.Concat([]string{
 // happening is an event as people get it. What does not belong to its type is left out.
 type happening struct {
 	Type         string
-	Applied      uint64         `doc:"Log position of the transaction that caused the event."`
+	Applied      uint64         `doc:"Height of the operation that caused the event."`
 	Time         uint64         `doc:"In ms of the ledger's time."`
 	Account      uint64         `json:"account,omitempty" doc:"Primary account of the event: sender, owner, bidder, buyer or provider."`
 	Counterparty uint64         `json:"counterparty,omitempty"`
@@ -106,7 +106,7 @@ func (in *interest) begin(last ledger.Place) (ledger.Place, error) {
 		p.Index, err = strconv.Atoi(index)
 	}
 	if err != nil || p.Index < 0 {
-		return p, invalid("%q is neither the id of an event, like 12.0, nor a number of applied transactions", id)
+		return p, invalid("%q is neither the id of an event, like 12.0, nor a number of applied operations", id)
 	}
 	return p, nil
 }

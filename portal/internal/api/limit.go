@@ -57,6 +57,16 @@ func (l *limits[K]) charge(who K, now time.Time) {
 	}
 }
 
+// debt returns the time until the requests that charge counted beyond the limit have expired.
+func (l *limits[K]) debt(who K, now time.Time) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if x := l.young[who]; x != nil && x.TokensAt(now) < -1 { // a failing take holds one token briefly
+		return time.Duration(-x.TokensAt(now) / l.perSecond * float64(time.Second))
+	}
+	return 0
+}
+
 // refund reverses a successful take.
 func (l *limits[K]) refund(who K, now time.Time) {
 	l.mu.Lock()

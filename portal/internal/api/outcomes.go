@@ -3,6 +3,7 @@
 package api
 
 import (
+	"bytes"
 	"sync"
 
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -26,6 +27,7 @@ type outcomes struct {
 // flight is one transaction on its way.
 type flight struct {
 	done    chan struct{}
+	op      []byte
 	own     bool
 	receipt ledger.Receipt
 	err     error
@@ -40,15 +42,25 @@ func (f *flight) ended() bool {
 	}
 }
 
+// flightOf returns the pending flight of these bytes, or nil. The id does not cover the signatures.
+func (o *outcomes) flightOf(id market.Hash, op []byte) *flight {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if f := o.pending[id]; f != nil && bytes.Equal(f.op, op) {
+		return f
+	}
+	return nil
+}
+
 // begin returns nil if there are too many on their way.
-func (o *outcomes) begin(r ledger.Receipt, own bool) *flight {
+func (o *outcomes) begin(r ledger.Receipt, op []byte, own bool) *flight {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.flying >= flightsMost {
 		return nil
 	}
 	o.flying++
-	f := &flight{done: make(chan struct{}), own: own, receipt: r}
+	f := &flight{done: make(chan struct{}), op: op, own: own, receipt: r}
 	if own {
 		if o.pending == nil {
 			o.pending, o.refused = make(map[market.Hash]*flight), make(map[market.Hash]ledger.Receipt)

@@ -27,7 +27,7 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if wait := s.reads.take(who, s.o.Now()); wait > 0 {
 		writeProblem(w, &problem{
 			Status: http.StatusTooManyRequests, wait: wait,
-			Detail: fmt.Sprintf("more than %v requests a second came from your address: wait, ask for more rows at once (limit=500), or follow /v1/events instead of polling", s.o.Reads),
+			Detail: fmt.Sprintf("more than %v requests a second came from your address, counting the rejected transactions of batches: wait, ask for more rows at once (limit=500), or follow /v1/events instead of polling", s.o.Reads),
 		})
 		return
 	}

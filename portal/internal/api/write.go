@@ -94,7 +94,7 @@ type write struct {
 	tx      *market.Tx
 	payload market.Payload
 	id      market.Hash
-	// accounted means that the transaction counted against its sender's rate limit, or already had a receipt.
+	// accounted means that the transaction counted against its sender's rate limit, now or earlier.
 	accounted bool
 	flight    *flight // nil if it was not submitted
 
@@ -115,9 +115,11 @@ func (s *server) submit(ops [][]byte) []write {
 		unknown = append(unknown, op)
 	}
 	s.ledger.VerifyAhead(unknown)
+	group := new(order.Group)
+	defer order.Leave(group.Join(context.Background()))
 	for i := range writes {
 		if w := &writes[i]; w.response == nil && w.err == nil {
-			w.response, w.err = s.start(w)
+			w.response, w.err = s.start(w, group)
 		}
 	}
 	return writes
@@ -142,16 +144,23 @@ func (s *server) lookUp(w *write) bool {
 			r, ok = s.ledger.Remembered(w.tx)
 		}
 	})
-	if w.accounted = trusted && ok && !r.Code.Refused(); w.accounted {
-		w.response, w.err = s.tell(&r)
+	if !trusted || !ok || r.Code.Refused() {
+		return false
 	}
-	return w.accounted
+	w.response, w.err = s.tell(&r)
+	w.accounted = w.err == nil // a problem is longer than the transaction
+	return true
 }
 
 // start passes a transaction to the sender, and returns the response of a pending transaction.
-func (s *server) start(w *write) (*sent, error) {
-	// Only a transaction that its sender signed counts against that account's limit.
+func (s *server) start(w *write, group *order.Group) (*sent, error) {
 	x, own := w.tx, false
+	fresh := ledger.Receipt{ID: w.id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
+	if w.flight = s.outcomes.flightOf(w.id, w.op); w.flight != nil { // a limit must not report it as not submitted
+		w.accounted = true
+		return onItsWay(&fresh), nil
+	}
+	// Only a transaction that its sender signed counts against that account's limit.
 	for i := range x.Signatures {
 		if g := &x.Signatures[i]; g.Signer == x.Sender && x.Sender != 0 && s.ledger.Signed(x, w.payload, g) {
 			own = true
@@ -165,19 +174,19 @@ func (s *server) start(w *write) (*sent, error) {
 			}
 		}
 	}
-	fresh := ledger.Receipt{ID: w.id, Type: x.Type, Sender: x.Sender, Nonce: x.Nonce}
-	f := s.outcomes.begin(fresh, own)
+	f := s.outcomes.begin(fresh, bytes.Clone(w.op), own) // the request's buffer is reused
 	if w.flight, w.accounted = f, own; f == nil {
 		return nil, &problem{
 			Status: http.StatusServiceUnavailable, Txid: &w.id, NonceUsed: new(bool), wait: askAgain,
 			Detail: "too many pending transactions: this one was not submitted; retry shortly",
 		}
 	}
-	op := bytes.Clone(w.op) // the request's buffer is reused while the transaction is pending
+	member := group.Join(context.Background())
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer order.Leave(member)
+		ctx, cancel := context.WithTimeout(member, patience)
 		defer cancel()
-		r, err := s.sendTrusted(ctx, op)
+		r, err := s.sendTrusted(ctx, f.op)
 		s.outcomes.end(f, r, err)
 	}()
 	return onItsWay(&fresh), nil

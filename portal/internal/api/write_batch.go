@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net/http"
 	"strings"
 
@@ -66,14 +67,29 @@ func splitBatch(body []byte) (ops [][]byte, err error) {
 	return ops, nil
 }
 
-func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*answer[batchResults], error) {
+// submitBatch counts every transaction against its account or against the address. Otherwise one request could make the
+// portal verify a thousand forgeries. The batches of an address take turns, so that each sees the debt of the last.
+func (s *server) submitBatch(from string, ops [][]byte) ([]write, error) {
+	turn := &s.batchTurns[crc32.ChecksumIEEE([]byte(from))%uint32(len(s.batchTurns))]
+	turn.Lock()
+	defer turn.Unlock()
+	if wait := s.reads.debt(from, s.o.Now()); wait > 0 {
+		return nil, &problem{Status: http.StatusTooManyRequests, wait: wait, Detail: "the batches from your address had " +
+			"too many rejected transactions; nothing was sent: retry later"}
+	}
 	writes := s.submit(ops)
-	// Every transaction counts against its account or against the address. Otherwise one request could make the
-	// portal verify a thousand forgeries.
-	for _, w := range writes[1:] {
-		if !w.accounted {
-			s.reads.charge(address(ctx), s.o.Now())
+	for i := 1; i < len(writes); i++ { // the request itself covers one
+		if !writes[i].accounted {
+			s.reads.charge(from, s.o.Now())
 		}
+	}
+	return writes, nil
+}
+
+func (s *server) sendBatch(ctx context.Context, ops [][]byte, async bool) (*answer[batchResults], error) {
+	writes, err := s.submitBatch(address(ctx), ops)
+	if err != nil {
+		return nil, err
 	}
 	if !async {
 		s.await(ctx, writes)

@@ -5,6 +5,8 @@ package api
 import (
 	"encoding/binary"
 	"fmt"
+	"io"
+	"net/http/httptest"
 	"slices"
 	"testing"
 	"time"
@@ -89,4 +91,32 @@ func TestForgeriesOfABatchCountAgainstTheAddress(t *testing.T) {
 	b.postBatch(batchOf(slices.Repeat([][]byte{forged(b.pay(buyer, 1))}, 31)...))
 	w, _ := b.do("GET", "/v1/status", "")
 	require.Equal(t, []any{429, "10"}, []any{w.Code, w.Header().Get("Retry-After")})
+}
+
+// The address passes its limit with the headers of both requests, before either has been charged.
+func TestDelayedBatchCannotEvadeTheAddressLimit(t *testing.T) {
+	b := begin(t, func(o *Options) { o.Reads, o.Now = 3, func() time.Time { return time.Unix(1, 0) } })
+	body := batchOf(slices.Repeat([][]byte{forged(b.pay(buyer, 1))}, 31)...)
+	late, sender := io.Pipe()
+	w, done := httptest.NewRecorder(), make(chan struct{})
+	go func() {
+		defer close(done)
+		b.ServeHTTP(w, httptest.NewRequest("POST", "/v1/batches", late))
+	}()
+	fmt.Fprint(sender, body[:1])
+	b.postBatch(body)
+	fmt.Fprint(sender, body[1:])
+	require.NoError(t, sender.Close())
+	<-done
+	require.Equal(t, 429, w.Code)
+}
+
+func TestResentBatchJoinsItsPendingTransactions(t *testing.T) {
+	b := begin(t)
+	body := batchOf(slices.Repeat([][]byte{b.pay(buyer, 1)}, 1024)...)
+	b.Ledger.Distrust()
+	defer b.Ledger.Trust()
+	for range flightsMost/1024 + 1 {
+		require.Equal(t, []float64{202}, slices.Compact(b.postBatch(body, "Prefer", "respond-async")))
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/batcher"
@@ -19,8 +20,9 @@ import (
 
 // outbox passes operations from any goroutine to the batcher.
 type outbox struct {
-	batcher *batcher.Batcher
-	lane    protocols.NodeID // a client on the batcher's event loop
+	batcher  *batcher.Batcher
+	lane     protocols.NodeID // a client on the batcher's event loop
+	draining atomic.Bool      // a call of drain is scheduled
 
 	mu      sync.Mutex
 	waiting []batcher.Submission
@@ -49,13 +51,22 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	}})
 }
 
+// bundlingVersion is the first cluster version whose replicas bound all their logs in bytes of bundles.
+const bundlingVersion = 6
+
 // canBundle is false without certified blocks, because a few bundles would fill the validators' journal.
-func (l *Link) canBundle() bool { return l.tail == nil && l.ledger.Progress().AcceptsBundles }
+func (l *Link) canBundle() bool {
+	record, _ := l.system.Epoch()
+	if l.uplink != nil { // the batcher then runs on the follower's lane
+		record = l.follower.Trail().Record()
+	}
+	return l.tail == nil && record.Version >= bundlingVersion && l.ledger.Progress().AcceptsBundles
+}
 
 func (l *Link) observe() agents.Observation {
-	p := l.ledger.Progress()
+	caughtUp, p := l.caughtUp.Load(), l.ledger.Progress()
 	o := agents.Observation{Tick: p.Tick, Now: p.Reading, Submitted: l.outbox.batcher.Added()}
-	if l.caughtUp.Load() { // until then, the last tick may be old only in this copy
+	if caughtUp { // until then, the last tick may be old only in this copy
 		o.Age = time.Since(time.Unix(0, l.cluster.Origin)) - time.Duration(p.Reading)*time.Millisecond
 	}
 	return o
@@ -68,19 +79,18 @@ func (l *Link) CaughtUp() { l.caughtUp.Store(true) }
 func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
 	var result []byte
 	done, o := make(chan error, 1), &l.outbox
-	o.mu.Lock()
-	o.waiting = append(o.waiting, batcher.Submission{
+	s := batcher.Submission{
 		Op: op, Expired: func() bool { return ctx.Err() != nil },
 		OnResult: func(r []byte, err error) {
 			result = bytes.Clone(r) // it points into a message
 			done <- err
 		},
-	})
-	first := len(o.waiting) == 1
-	o.mu.Unlock()
-	if first {
-		l.host.Do(o.lane, o.drain)
 	}
+	order.Enqueue(ctx, func() { o.add(s) }, func() {
+		if !o.draining.Swap(true) {
+			l.host.Do(o.lane, o.drain)
+		}
+	})
 	select {
 	case err := <-done:
 		return result, err
@@ -91,7 +101,14 @@ func (l *Link) enqueue(ctx context.Context, op []byte) ([]byte, error) {
 	}
 }
 
+func (o *outbox) add(s batcher.Submission) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.waiting = append(o.waiting, s)
+}
+
 func (o *outbox) drain(env protocols.LoadEnv) {
+	o.draining.Store(false)
 	o.mu.Lock()
 	waiting := o.waiting
 	o.waiting = nil

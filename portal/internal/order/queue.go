@@ -87,7 +87,8 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	bytes := sha256.Sum256(op)
 	q.mu.Lock()
 	f := q.flights[bytes]
-	if f == nil {
+	joins := f != nil
+	if !joins {
 		if r, ok := q.ledger.Receipt(x.ID()); ok && !r.Code.Refused() {
 			q.mu.Unlock()
 			return r, nil
@@ -95,9 +96,12 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 		f = &flight{done: make(chan struct{})}
 		q.flights[bytes] = f
 		q.running.Add(1)
-		go q.fly(f, bytes, x, op)
+		go q.fly(withMember(q.stop, ctx), f, bytes, x, op)
 	}
 	q.mu.Unlock()
+	if joins {
+		Leave(ctx)
+	}
 	select {
 	case <-f.done:
 		return f.receipt, f.err
@@ -106,9 +110,9 @@ func (q *Queue) Send(ctx context.Context, op []byte) (ledger.Receipt, error) {
 	}
 }
 
-func (q *Queue) fly(f *flight, bytes [sha256.Size]byte, x *market.Tx, op []byte) {
+func (q *Queue) fly(ctx context.Context, f *flight, bytes [sha256.Size]byte, x *market.Tx, op []byte) {
 	defer q.running.Done()
-	ctx, cancel := context.WithTimeout(q.stop, q.o.Patience)
+	ctx, cancel := context.WithTimeout(ctx, q.o.Patience)
 	defer cancel()
 	f.receipt, f.err = q.send(ctx, x, op)
 	q.mu.Lock()
@@ -130,14 +134,14 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 			return q.refuse(x, market.ErrNonceGap), nil
 		}
 		defer release()
-		if used, _ := q.ledger.Nonce(x.Sender); x.Nonce <= used { // another program of the account was first
-			return q.refuse(x, market.ErrNonceReplay), nil
-		}
+	}
+	before := q.ledger.Applied()                                     // ahead of the nonce, or a copy from another portal could execute unnoticed in between
+	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used { // another program of the account was first
+		return q.refuse(x, market.ErrNonceReplay), nil
 	}
 	if up, need := q.cluster.Up(), q.o.Quorum(); up < need {
 		return ledger.Receipt{}, fmt.Errorf("%w: %d of the %d needed", ErrNoQuorum, up, need)
 	}
-	before := q.ledger.Applied()
 	submitted := make(chan error, 1)
 	waiting, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
@@ -201,6 +205,7 @@ func (q *Queue) turn(ctx context.Context, x *market.Tx) (release func(), ok bool
 			}, true, nil
 		}
 		q.mu.Unlock()
+		Leave(ctx)
 		if other != nil {
 			changed = nil // its end is news enough
 			held = nil    // what is under way may be one before this

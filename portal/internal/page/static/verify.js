@@ -58,7 +58,7 @@ export async function verify(device) {
     const answer = await get(`/v1/devices/${device}?proof=1`);
     const p = await proven(answer.proof, devices, unhex(device), trust);
     record = recordOf(p.value);
-    return `${p.signed} validators signed the ledger after ${BigInt(p.applied).toLocaleString('en')} transactions, and this device's record is part of it.`;
+    return `${p.signed} validators signed the ledger after ${BigInt(p.applied).toLocaleString('en')} operations, and this device's record is part of it.`;
   });
   if (record) {
     await check('Owners', async () => {
