@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,6 +106,7 @@ func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status)
 		}
 		fmt.Fprintf(w.Out, "%-8d %-22s %-9s %8s %7s %6s %7s %10s\n", st.Replica, st.Address, st.State, pid, rss, view, primary, height)
 	}
+	printInstances(w, list)
 	_, f := c.Size()
 	for _, st := range list {
 		switch {
@@ -131,6 +133,19 @@ func printStatus(w IO, c *deploy.Cluster, n *node.Network, list []deploy.Status)
 		if st.State == "up" && st.Said.Network != n.Revision {
 			fmt.Fprintf(w.Out, "replica %d applies revision %d of %s, not %d\n", st.Replica, st.Said.Network, c.Path(node.NetworkFile), n.Revision)
 		}
+	}
+}
+
+// printInstances names the serving instance of a composition. It adds no column to the table, which scripts parse.
+func printInstances(w IO, list []deploy.Status) {
+	replicas := make(map[string][]string)
+	for _, st := range list {
+		if kind := st.Said.Instance; st.State == "up" && kind != "" {
+			replicas[kind] = append(replicas[kind], strconv.Itoa(st.Replica))
+		}
+	}
+	for _, kind := range slices.Sorted(maps.Keys(replicas)) {
+		fmt.Fprintf(w.Out, "serving instance: %s (replicas: %s)\n", kind, strings.Join(replicas[kind], ", "))
 	}
 }
 

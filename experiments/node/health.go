@@ -70,6 +70,8 @@ type health struct {
 	up                atomic.Bool
 	born              time.Time
 	answered, written atomic.Int64 // the last time, in ns since born; 0 is not yet
+
+	onTick func() // if set, watch calls it once per probeEvery
 }
 
 // Quorum returns how many replicas a protocol needs to make progress: a majority for protocols that withstand
@@ -120,6 +122,9 @@ func (x *health) watch(ctx context.Context) {
 		}
 		select {
 		case <-t.C:
+			if x.onTick != nil {
+				x.onTick()
+			}
 		case <-ctx.Done():
 			return
 		}

@@ -28,6 +28,9 @@ import (
 type metrics struct {
 	labels string // common to all metrics, in the syntax of Prometheus
 
+	instances      []string // protocols.Entry.Instances
+	loggedInstance string   // owned by the caller of logInstance
+
 	stand         *stand
 	height, final atomic.Uint64
 	root          atomic.Pointer[root]
@@ -79,7 +82,7 @@ type root struct {
 func newMetrics(e *protocols.Entry, id protocols.NodeID) *metrics {
 	return &metrics{
 		witness: newWitness(e.Finality), stand: newStand(e), damage: make(map[string]uint64),
-		stable: stable{composed: len(e.Instances) > 0}, born: time.Now(),
+		stable: stable{composed: len(e.Instances) > 0}, born: time.Now(), instances: e.Instances,
 		divergence: divergenceAlarm{logger: slog.New(slog.DiscardHandler)},
 		labels:     fmt.Sprintf("protocol=%q,replica=%q", e.Name, strconv.Itoa(int(id))),
 	}
@@ -126,6 +129,8 @@ type State struct {
 	// View or instance of the replica, and the number of its leader.
 	View    uint64 `json:"view"`
 	Primary int64  `json:"primary"`
+	// Instance is the kind of a composition's current instance, such as quorum, chain or backup. View is its number.
+	Instance string `json:"instance,omitempty"`
 	// Learns says that the replica lost its disk. It may not vote until the others have told it the votes that
 	// it forgot.
 	Learns bool `json:"learns,omitempty"`
@@ -171,6 +176,7 @@ type State struct {
 func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	view, primary, _ := m.stand.now()
 	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
+	st.Instance = m.instanceKind(view)
 	going, at := m.network(), m.size.Load()
 	st.ModelVersion, st.Edge = scenario.ModelVersion, m.about.edge
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
@@ -229,6 +235,7 @@ func (m *metrics) membership(x exposition) {
 	x.gauge("quorum", "number of replicas needed for progress", uint64(at.quorum))
 	view, primary, part := m.stand.now()
 	x.gauge("view", "current view or instance of the replica", view)
+	m.servingInstance(x, view)
 	x.family("is_primary", "gauge", "1 if the replica leads its view")
 	x.flag("is_primary", part && primary == m.about.self)
 	x.counter("view_changes_total", "number of times the replica left a view because of its leader", m.changes.Load())

@@ -3,7 +3,10 @@
 package node
 
 import (
+	"log/slog"
 	"net/http/httptest"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,4 +35,21 @@ func TestMetrics(t *testing.T) {
 	} {
 		require.Contains(t, w.Body.String(), want+"\n")
 	}
+}
+
+func TestMetricAndLogNameTheServingInstance(t *testing.T) {
+	m := newMetrics(&protocols.Entry{Name: "mine", Instances: []string{"quorum", "quorum", "backup"}}, 0)
+	var log strings.Builder
+	for number := range uint64(7) {
+		m.observe(1, &protocols.Event{Kind: protocols.EventProtocol, Numbers: protocols.InstanceBegun{Instance: number}})
+		m.logInstance(slog.New(slog.NewTextHandler(&log, nil)))
+	}
+	require.Equal(t, []string{"quorum number=1", "backup number=3", "quorum number=4", "backup number=6"},
+		regexp.MustCompile(`\S+ number=.*`).FindAllString(strings.ReplaceAll(log.String(), "kind=", ""), -1))
+	w := httptest.NewRecorder()
+	m.serve(w, nil)
+	require.Equal(t, []string{
+		`edgebft_serving_instance{protocol="mine",replica="0",kind="backup"} 1`,
+		`edgebft_serving_instance{protocol="mine",replica="0",kind="quorum"} 0`,
+	}, regexp.MustCompile(`edgebft_serving_instance\{.*`).FindAllString(w.Body.String(), -1))
 }

@@ -225,6 +225,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	logger.Info("up", "replica", id, "protocol", s.Protocol, "n", s.N, "f", s.F, "application", s.Workload.App, "address", c.Replicas[id].Address, "data", filepath.Clean(n.file(n.Data)), "fsync", n.Fsync)
 	go gcpacer.Run(ctx)
 	state.up.Store(true)
+	state.onTick = func() { m.logInstance(logger) }
 	go state.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, h, logger, look)
 	if ready != nil {
