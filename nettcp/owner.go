@@ -51,8 +51,12 @@ func (o owner) check(in *owner, dir string) error {
 	case in.member != o.member:
 		return wrong("member", "Every replica has its own data directory: use the one with this replica's id", in.member, o.member)
 	case in.genesis != o.genesis && in.genesis != protocols.Digest{} && o.genesis != protocols.Digest{}:
-		return wrong("the ledger with genesis", "The ledger's initial state has changed (the genesis file, the key workload_rules, workload_signatures or batch_digest, or the scenario's options.edge, its application, the application's options or the number of clients): revert the change on all replicas; a new ledger needs a new cluster",
-			hex.EncodeToString(in.genesis[:8]), hex.EncodeToString(o.genesis[:8]))
+		shown := 8
+		if [8]byte(in.genesis[:]) == [8]byte(o.genesis[:]) {
+			shown = len(o.genesis)
+		}
+		return wrong("the ledger with genesis", "The ledger's initial state has changed (the genesis file, the key initial_version, workload_rules, workload_signatures or batch_digest, or the scenario's options.edge, its application, the application's options or the number of clients): revert the change on all replicas; a new ledger needs a new cluster",
+			hex.EncodeToString(in.genesis[:shown]), hex.EncodeToString(o.genesis[:shown]))
 	}
 	return nil
 }

@@ -19,13 +19,13 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/setup"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/internal/system/ports"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
-	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
 )
 
@@ -63,6 +63,8 @@ type InitOptions struct {
 	Restored *Restored
 	// Relays is the number of founding relays. Their hosts, if any, follow those of the replicas in Hosts.
 	Relays int
+	// ClusterVersion is the version of the new cluster, or 0 for the newest.
+	ClusterVersion int
 
 	// origin is when the cluster began, if that is not now: certificates are good since then, for boards whose clock is behind.
 	origin time.Time
@@ -92,6 +94,10 @@ func Init(dir string, o InitOptions) error {
 		return err
 	}
 	if err := checkLasting(o.Scenario); err != nil && !o.once {
+		return err
+	}
+	version, err := cluster.InitialVersion(o.Scenario, o.ClusterVersion)
+	if err != nil {
 		return err
 	}
 	top, err := shape(o.Scenario, o.apart())
@@ -124,11 +130,14 @@ func Init(dir string, o InitOptions) error {
 		return err
 	}
 	c := node.DefaultCluster()
+	if version > 1 {
+		c.InitialVersion = version
+	}
 	if o.Scenario.Gossip.Processes() == 0 { // others judge the proofs of a gossip, by the rule that everybody has
 		c.Signatures = string(auth.Batch)
 	}
 	if app, err := o.Scenario.Application(); err == nil && app.Ledger && o.Genesis == nil {
-		c.WorkloadSignatures, c.WorkloadRules = string(auth.Batch), int(market.MaxRules())
+		c.WorkloadSignatures, c.WorkloadRules = string(auth.Batch), cluster.InitialWorkloadRules(version)
 		if o.Restored != nil { // the backup fits only its own genesis
 			c.WorkloadRules = o.Restored.workloadRules
 		}

@@ -78,6 +78,8 @@ func TestMembersComeAndGo(t *testing.T) {
 func comeAndGo(t *testing.T, protocol string) {
 	program := daemon(t)
 	c := newCluster(t, "always", "clients=4", "protocol="+protocol)
+	c.InitialVersion = 0 // the test raises the version
+	require.NoError(t, node.Write(c.Path(node.ClusterFile), c.Cluster))
 	c.up(t, program)
 	l := c.climb(t, 1<<40)
 	l.reach(t, 100)
@@ -252,7 +254,7 @@ func TestAppointAnAdministrator(t *testing.T) {
 	path := c.Path(node.ClusterFile)
 	text, err := os.ReadFile(path)
 	require.NoError(t, err)
-	older := regexp.MustCompile(`(?m)^(administrators|approvals|operators):.*\n([ -].*\n)*`).ReplaceAllString(string(text), "")
+	older := regexp.MustCompile(`(?m)^(administrators|approvals|operators|initial_version):.*\n([ -].*\n)*`).ReplaceAllString(string(text), "")
 	require.NoError(t, os.WriteFile(path, []byte(older), 0o600))
 	c, err = Open(c.Dir, run.Catalog())
 	require.NoError(t, err)

@@ -124,6 +124,8 @@ type RestoreOptions struct {
 	Log   string
 	Now   time.Time
 	Seeds [][32]byte
+	// ClusterVersion is the version of the new cluster, or 0 for the newest.
+	ClusterVersion int
 }
 
 // Restore makes the files of a new cluster whose ledger goes on from a backup, in a directory that must not hold one. It has an id, keys
@@ -200,7 +202,7 @@ func (c *Cluster) succeed(dir string, catalog *scenario.Catalog, last *epoch.Rec
 	}
 	if err := Init(dir, InitOptions{
 		Scenario: s, Host: o.Host, Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: o.Now,
-		Genesis: c.Genesis(), Portals: len(c.Portals), Seeds: o.Seeds, Restored: r,
+		Genesis: c.Genesis(), Portals: len(c.Portals), Seeds: o.Seeds, Restored: r, ClusterVersion: o.ClusterVersion,
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}

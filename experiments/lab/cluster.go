@@ -56,6 +56,8 @@ type ClusterOptions struct {
 	Check bool
 	// Relays is the number of relays that a new cluster starts with.
 	Relays int
+	// ClusterVersion is the version of the new cluster, or 0 for the newest.
+	ClusterVersion int
 }
 
 // clusterScenario is the default scenario of a cluster.
@@ -121,11 +123,14 @@ func ClusterInit(w IO, o ClusterOptions) error {
 			return exit.Wrap(exit.Usage, err)
 		}
 	}
-	if err := deploy.Init(o.Dir, deploy.InitOptions{Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: time.Now(), Relays: o.Relays}); err != nil {
+	if err := deploy.Init(o.Dir, deploy.InitOptions{
+		Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log,
+		Now: time.Now(), Relays: o.Relays, ClusterVersion: o.ClusterVersion,
+	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updateTargets(o.Dir)
-	w.warnNoFaultTolerance(s)
+	w.warnNoFaultTolerance(s, o.ClusterVersion)
 	if w.JSON {
 		return w.json(struct {
 			Cluster string `json:"cluster"`
@@ -139,11 +144,12 @@ func ClusterInit(w IO, o ClusterOptions) error {
 
 // warnNoFaultTolerance warns about a new cluster with f = 0, which follows silently from too small an n, or
 // with a failover that needs a later cluster version.
-func (w IO) warnNoFaultTolerance(s *scenario.Scenario) {
+func (w IO) warnNoFaultTolerance(s *scenario.Scenario, version int) {
+	const fastFailoverVersion = 5
 	if s.F == 0 {
 		fmt.Fprintf(w.Err, "warning: this cluster tolerates no faults (f = 0); %s needs %d replicas for f = 1\n",
 			s.Protocol, s.Entry().Replicas(1))
-	} else if s.Protocol == "xpaxos" && s.N >= 9 && !s.Edge() {
+	} else if s.Protocol == "xpaxos" && s.N >= 9 && !s.Edge() && version != 0 && version < fastFailoverVersion {
 		fmt.Fprintf(w.Err, "warning: with %d replicas, XPaxos fails over slowly until you run edgebft cluster upgrade\n", s.N)
 	}
 }
@@ -163,6 +169,9 @@ func ClusterUp(ctx context.Context, w IO, o ClusterOptions) error {
 		if err := ClusterInit(quiet, o); err != nil {
 			return err
 		}
+	} else if o.ClusterVersion != 0 {
+		return exit.Errorf(exit.Usage, "%s holds a cluster already; omit --cluster-version, or use: edgebft cluster upgrade",
+			o.Dir)
 	} else if o.Relays != 0 {
 		return exit.Errorf(exit.Usage, "%s holds a cluster already; omit --relays, and use: edgebft cluster follower add", o.Dir)
 	} else if o.Genesis != "" {

@@ -143,6 +143,8 @@ type RestoreOptions struct {
 	Fsync, Log string
 	// Seen is a height that the old cluster is known to have reached, 0 for none.
 	Seen uint64
+	// ClusterVersion is the version of the new cluster, or 0 for the newest.
+	ClusterVersion int
 }
 
 // ClusterRestore makes a cluster that goes on from a backup.
@@ -159,6 +161,7 @@ func ClusterRestore(w IO, o RestoreOptions) error {
 	}
 	b, err := deploy.Restore(o.File, o.Dir, w.catalog(), deploy.RestoreOptions{
 		Anchor: anchor, TrustReplica: o.TrustReplica, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Fsync: o.Fsync, Log: o.Log, Now: time.Now(), Seeds: seeds,
+		ClusterVersion: o.ClusterVersion,
 	})
 	if err != nil {
 		return err

@@ -44,12 +44,12 @@ func foundedInit(w IO, o ClusterOptions) error {
 	}
 	if err := deploy.Init(o.Dir, deploy.InitOptions{
 		Scenario: s, Host: "127.0.0.1", Port: o.Port, Hosts: o.Hosts, Metrics: true, Fsync: o.Fsync, Log: o.Log, Now: time.Now(),
-		Genesis: f, Portals: o.Portals, Seeds: seeds, Relays: o.Relays,
+		Genesis: f, Portals: o.Portals, Seeds: seeds, Relays: o.Relays, ClusterVersion: o.ClusterVersion,
 	}); err != nil {
 		return exit.Wrap(exit.Usage, err)
 	}
 	w.updateTargets(o.Dir)
-	w.warnNoFaultTolerance(s)
+	w.warnNoFaultTolerance(s, o.ClusterVersion)
 	missing := missingSeeds(o.Dir, s.N)
 	hash := fmt.Sprintf("%x", f.Hash())
 	if w.JSON {

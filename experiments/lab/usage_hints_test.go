@@ -24,8 +24,14 @@ func TestClusterInitWarnsWithoutFaultTolerance(t *testing.T) {
 		w, _ := capture()
 		w.Err = &stderr
 		o := ClusterOptions{Dir: filepath.Join(t.TempDir(), "edge"), Set: strings.Fields(set), Fsync: "never", Log: "info"}
+		o.ClusterVersion = 1
 		require.NoError(t, ClusterInit(w, o), set)
 		require.Equal(t, want, stderr.String(), set)
+
+		stderr.Reset()
+		o.Dir, o.ClusterVersion = t.TempDir(), 0
+		require.NoError(t, ClusterInit(w, o), set)
+		require.NotContains(t, stderr.String(), "cluster upgrade", set)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 func TestClusterFileSelectsTheBatchDigestOfRBFT(t *testing.T) {
 	c, id := newCluster(t, "protocol=rbft"), make([]byte, protocols.DigestSize)
 	for _, version := range []int{0, 2} {
-		c.BatchDigest = version
+		c.BatchDigest, c.InitialVersion = version, 0
 		x, err := node.NewSystem(c.Cluster, c.Resolved())
 		require.NoError(t, err)
 		h := scripted.NewHost(auth.NewModelled(7, 1).Keys(2), x.Table, 4)

@@ -116,6 +116,16 @@ func TestBatchDigestOfAnRBFTClusterCannotChange(t *testing.T) {
 	require.NotContains(t, string(data), "batch_digest", "older releases reject the key")
 }
 
+func TestInitialVersionOfAClusterCannotChange(t *testing.T) {
+	c := newCluster(t)
+	require.NoError(t, serveOnce(t, c))
+	anchor := c.Anchor()
+	c.InitialVersion--
+	require.NotEqual(t, anchor, c.Anchor())
+	require.NoError(t, node.Write(c.Path(node.ClusterFile), c.Cluster))
+	require.ErrorContains(t, serveOnce(t, c), "initial_version")
+}
+
 func TestOptionEdgeOfAClusterCannotChange(t *testing.T) {
 	c := newCluster(t, "protocol=pbft", "options.edge=true")
 	require.NoError(t, serveOnce(t, c))

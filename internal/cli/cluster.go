@@ -36,6 +36,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 		f.IntVar(&o.Portals, "portals", 1, "with --genesis, allocate client ids for this many portals")
 		f.IntVar(&o.Relays, "relays", 0, "number of relays (see cluster follower); their --hosts follow the replicas'")
 		f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
+		clusterVersionFlag(sub, &o.ClusterVersion)
 		return scenarioFlags(sub)
 	}
 	initCmd := &cobra.Command{Use: "init [DIR]", Short: "generate keys, certificates and a configuration for each node", Args: cobra.MaximumNArgs(1)}
@@ -91,4 +92,9 @@ A path is '0->2', '0<->2', or one process (1, c0) for all of its links. Either e
 	}
 	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
 	return cmd
+}
+
+func clusterVersionFlag(cmd *cobra.Command, version *int) {
+	cmd.Flags().IntVar(version, "cluster-version", 0,
+		"cluster version to start at; binaries of earlier releases need 1 (default: the newest)")
 }

@@ -42,7 +42,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 			run(0, "admin approve edge/proposal.yaml --key "+name)
 		}
 	}
-	run(0, "up edge --protocol etcd-raft --f 1 --workload kv --clients 1")
+	run(0, "up edge --protocol etcd-raft --f 1 --workload kv --clients 1 --cluster-version 1")
 	t.Cleanup(func() {
 		run(0, "down edge --purge")
 		require.NoDirExists(t, filepath.Join(dir, "edge"))
@@ -104,7 +104,7 @@ func TestTwoOfThreeAdministrators(t *testing.T) {
 	}
 	run(0, "key rotate edge")
 	require.Contains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary")
-	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 5 (was 1)")
+	require.Contains(t, run(0, "admin approve edge/proposal.yaml --key a"), "the cluster version changes to 6 (was 1)")
 	require.NotContains(t, run(exit.Usage, "upgrade edge"), "runs the installed binary", "nobody is started again while approvals are gathered")
 	approve("b")
 	require.Equal(t, "edge is at version 6", run(0, "upgrade edge"))

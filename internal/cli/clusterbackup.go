@@ -75,6 +75,7 @@ certificates, and a marketplace gets a new chain id, so signatures made for the 
 	f.StringVar(&o.Log, "log", "info", "log level of the daemons: debug, info, warn or error")
 	f.StringVar(&o.Keys, "keys", "", "directory of validator key files (*.key) for a marketplace with a genesis; if a key is missing, its owner must copy it to the file \"seed\" in the replica's directory")
 	f.Uint64Var(&o.Seen, "known-height", 0, "last known height of the old cluster, used to report the number of lost requests")
+	clusterVersionFlag(cmd, &o.ClusterVersion)
 	alias(f, "known-height", "seen")
 	return cmd
 }

@@ -39,7 +39,7 @@ func TestMemberRejoinsAfterAllOtherKeysHaveChanged(t *testing.T) {
 
 func TestXPaxosShrinksRotatesAndMoves(t *testing.T) {
 	o := newOperator(t)
-	o.run(0, "up edge --protocol xpaxos --f 2 --workload kv --clients 1", "")
+	o.run(0, "up edge --protocol xpaxos --f 2 --workload kv --clients 1 --cluster-version 1", "")
 	o.run(0, "member remove edge 3 4 --f 1", "3 members, of which 1 may fail")
 	o.run(0, "key rotate edge 0 --dry-run", "nothing was changed")
 	o.run(0, "key rotate edge 0", "replica 0 has a new key")
@@ -61,7 +61,7 @@ func TestXPaxosShrinksRotatesAndMoves(t *testing.T) {
 
 func TestRevokedIdentityIsDisconnected(t *testing.T) {
 	o := newOperator(t)
-	o.run(0, "init edge --protocol xpaxos --workload kv --clients 1", "")
+	o.run(0, "init edge --protocol xpaxos --workload kv --clients 1 --cluster-version 1", "")
 	o.keepCopy("thief")
 	o.run(0, "up edge", "")
 	thief := newCounter(t, o.open("thief"), "clients-0")

@@ -45,7 +45,7 @@ func TestRandomCommandSequences(t *testing.T) {
 		protocol := []string{"chain", "xpaxos", "rbft", "aliph", "pbft"}[seed%5]
 		t.Run(fmt.Sprintf("%d-%s", seed, protocol), func(t *testing.T) {
 			s := &sequence{operator: newOperator(t), rand: rand.New(rand.NewPCG(uint64(seed), 1)), f: 1, down: -1}
-			s.run(0, "init edge --f 1 --workload kv --clients 1 --protocol "+protocol, "")
+			s.run(0, "init edge --f 1 --workload kv --clients 1 --cluster-version 1 --protocol "+protocol, "")
 			s.reservePorts()
 			s.keepCopy("copy")
 			s.run(0, "up edge", "")

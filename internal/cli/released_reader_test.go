@@ -76,6 +76,10 @@ func newReader(t *testing.T) *reader {
 func (r *reader) follow(lines []string) {
 	defer r.stopClusters()
 	defer r.stopServers()
+	if slices.ContainsFunc(lines, regexp.MustCompile(`cluster upgrade.* --rules`).MatchString) {
+		// A new cluster has no upgrade to approve. COMPATIBILITY.md names this remedy.
+		r.values["cluster up --genesis"] = "cluster up --cluster-version 1 --genesis"
+	}
 	for _, line := range lines {
 		if dir, ok := strings.CutPrefix(line, "cd "); ok {
 			r.dir = r.path(dir)
@@ -179,7 +183,7 @@ func (r *reader) provideCluster(line string) {
 		if !r.exists("shop") {
 			r.sh("edgebft portal genesis new shop")
 		}
-		r.sh("edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys --portals 3")
+		r.sh(r.localize("edgebft cluster up --genesis shop/genesis.yaml --keys shop/keys --portals 3"))
 	}
 }
 

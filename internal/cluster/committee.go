@@ -33,7 +33,9 @@ func rulesOf(version uint32) int64 {
 // apply, and for applications without validators.
 func (x *System) Committee(r *epoch.Record) *market.Committee {
 	g := x.Load.Genesis
-	if g == nil || r.Version < epoch.Seated && len(x.cluster.Restored.Accounts) == 0 {
+	// In the first epoch, a ledger that is derived from a scenario has the same states as in the simulator.
+	seated := r.Version >= epoch.Seated && (r.Epoch > 0 || x.cluster.founding != nil)
+	if g == nil || !seated && len(x.cluster.Restored.Accounts) == 0 {
 		return nil
 	}
 	rules, _ := r.Setting(epoch.AppSetting(RulesSetting))

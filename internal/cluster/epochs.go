@@ -188,7 +188,9 @@ func (c *Cluster) Founding() *epoch.Record {
 	for _, k := range c.Administrators {
 		administrators = append(administrators, protocols.Digest(k))
 	}
-	return epoch.Founding(c.scenario.Entry().FaultModel, members, c.scenario.F, max(c.Approvals, 1), administrators)
+	r := epoch.Founding(c.scenario.Entry().FaultModel, members, c.scenario.F, max(c.Approvals, 1), administrators)
+	r.Version = max(r.Version, uint32(c.InitialVersion))
+	return r
 }
 
 // Present returns the ids of the members in the last known epoch, in ascending order.

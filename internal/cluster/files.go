@@ -53,9 +53,11 @@ type Cluster struct {
 	Scenario           string `key:"scenario" doc:"scenario file, in the same directory"`
 	Authority          string `key:"authority" doc:"file with the certificates of one or more CAs that sign the node certificates, in the same directory"`
 	// WorkloadRules is 0 in clusters that a release up to acca9340 created, and in those restored from them.
-	WorkloadRules int `key:"workload_rules" min:"0" max:"6" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
+	WorkloadRules int `key:"workload_rules" min:"0" max:"7" doc:"minimum version of the rules of a ledger that is derived from the scenario; it cannot change"`
 	// BatchDigest is 0 in clusters that a release up to acca9340 created.
 	BatchDigest int `key:"batch_digest" min:"0" max:"2" doc:"version of RBFT's batch digest below cluster version 4; 1 if omitted; it cannot change in an existing cluster"`
+	// InitialVersion is 0 for version 1, because releases up to d313ee95 reject the key.
+	InitialVersion int `key:"initial_version" min:"0" max:"6" doc:"cluster version of the first epoch; 1 if omitted; it cannot change"`
 	// TopologyFile names the topology that the links between the processes emulate.
 	TopologyFile string    `key:"topology" doc:"topology file for link shaping, in the same directory; if omitted, links are not shaped"`
 	Replicas     []Replica `key:"replicas" doc:"the replicas, in order"`

@@ -102,6 +102,14 @@ func (x *System) founded(c *Cluster, s *scenario.Scenario) (err error) {
 	x.Load, err = workloads.NewFounded(s.Spec(), c.Ledger(), workloads.Env{
 		Scheme: auth.RealApp(), Outstanding: x.Entry.Outstanding, Origin: protocols.Time(c.Origin), Collector: collectors, Committee: x.currentCommittee,
 	})
+	if err == nil && c.InitialVersion > 1 { // other programs execute the first epoch's blocks with this constructor
+		unprepared, first := x.Load.NewApplication, c.Founding()
+		x.Load.NewApplication = func() protocols.Application {
+			app := unprepared()
+			Prepare(x, app, first)
+			return app
+		}
+	}
 	if err == nil && !c.CertifiesBlocks(c.Founding()) {
 		x.addJournal()
 	}

@@ -154,15 +154,18 @@ func (c *Cluster) FirstChain() int64 {
 	return chain
 }
 
-// Anchor returns a hash that identifies the cluster across reconfigurations. It covers the cluster id, the initial f,
-// and the initial replica keys, which are the root of trust for all epochs. An operator uses it to check that a backup
-// belongs to this cluster.
+// Anchor returns a hash that identifies the cluster across reconfigurations. It covers the cluster id, and the
+// initial f, version and replica keys, which are the root of trust for all epochs. An operator uses it to check that a
+// backup belongs to this cluster.
 func (c *Cluster) Anchor() string {
 	b := append([]byte("edgebft/anchor/v1"), c.Signatures...)
 	b = binary.BigEndian.AppendUint64(b, uint64(c.ID))
 	b = binary.BigEndian.AppendUint32(b, uint32(c.scenario.F))
 	for i := range c.initial { // the initial keys, which rotation does not affect
 		b = append(b, c.initial[i].Verify[:]...)
+	}
+	if c.InitialVersion > 1 {
+		b = binary.BigEndian.AppendUint32(b, uint32(c.InitialVersion))
 	}
 	return fmt.Sprintf("%x", sha256.Sum256(b))
 }

@@ -164,6 +164,11 @@ func StorageGenesis(x *System) protocols.Digest {
 	if c.Resolved().Edge() { // the option changes batch digests, too
 		genesis = sha256.Sum256(append([]byte("edgebft/option edge"), genesis[:]...))
 	}
+	// A replica with another first record could diverge. The prefix stays, because operators compare it with the hash of
+	// the genesis file.
+	if c.InitialVersion > 1 {
+		genesis[len(genesis)-1] ^= byte(c.InitialVersion)
+	}
 	return c.Restored.genesis(genesis)
 }
 

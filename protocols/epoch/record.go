@@ -24,7 +24,7 @@ const (
 // changeMagic begins the operation of a change. No application has operations that begin like this.
 const changeMagic = "\x00edgebft/epoch/1"
 
-// Versions of the language. Every cluster begins with version 1.
+// Cluster versions. Founding returns a record of version 1, which the creator of a cluster may raise.
 const (
 	// Seated is the version from which on the application is told who the members are (Options.Prepare), records have settings
 	// for it, and signatures are judged by the rule auth.Batch.

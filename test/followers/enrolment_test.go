@@ -51,7 +51,7 @@ func TestEnrolReplaceAndRevoke(t *testing.T) {
 
 func TestRelaysPadDefaultBlocksAndAreUpgraded(t *testing.T) {
 	campaign(t)
-	c := newCluster(t, "rbft", "--set", "options.block=1024")
+	c := newCluster(t, "rbft", "--set", "options.block=1024", "--cluster-version", "1")
 	c.run("cluster up")
 	c.relays = numbered("relay", 1)
 	c.run("cluster follower add relay-0")
@@ -68,7 +68,7 @@ func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
 	for _, protocol := range []string{"chain", "quorum", "xpaxos"} { // RBFT's block length is fixed
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, protocol, "--set", "options.block=0")
+			c := newCluster(t, protocol, "--set", "options.block=0", "--cluster-version", "1")
 			c.run("cluster up")
 			c.relays = numbered("relay", 1)
 			for _, block := range []string{"1", "7"} {

@@ -68,11 +68,12 @@ type loadedCluster struct {
 	load     context.Context // done when a client has failed
 }
 
-func startLoadedCluster(t *testing.T, protocol string, snapshotEvery int) *loadedCluster {
+func startLoadedCluster(t *testing.T, protocol string, snapshotEvery int, flags ...string) *loadedCluster {
 	c := &loadedCluster{t: t, dir: filepath.Join(t.TempDir(), "edge")}
 	t.Cleanup(func() { c.command("down") })
-	c.command("up", "--fsync=drill", "--workload=counters", "--protocol="+protocol, fmt.Sprint("--clients=", writers),
-		"--set=options.checkpoint=16", fmt.Sprint("--set=options.snapshot_every=", snapshotEvery))
+	c.command("up", append(flags, "--fsync=drill", "--workload=counters", "--protocol="+protocol,
+		fmt.Sprint("--clients=", writers), "--set=options.checkpoint=16",
+		fmt.Sprint("--set=options.snapshot_every=", snapshotEvery))...)
 	conn, err := client.Dial(t.Context(), filepath.Join(c.dir, "clients-0"))
 	require.NoError(t, err)
 	var group *errgroup.Group
@@ -191,7 +192,7 @@ func TestKillAfterReconfigurationLosesNoAcknowledgedRequest(t *testing.T) {
 	testenv.Campaign(t)
 	for _, protocol := range coreProtocols {
 		t.Run(protocol, func(t *testing.T) {
-			c := startLoadedCluster(t, protocol, 100_000)
+			c := startLoadedCluster(t, protocol, 100_000, "--cluster-version=1")
 			c.awaitAnswers(100)
 			c.command("upgrade")
 			c.awaitAnswers(100)

@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// InitialVersion returns the version of a new cluster. If requested is 0, that is the newest that the scenario allows.
+func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
+	newest, limitedBy := int(epoch.MaxVersion()), "this release"
+	if !Changing(s.Entry()) {
+		newest, limitedBy = 1, s.Protocol+", which has no reconfiguration,"
+	} else if s.Gossip.Processes() > 0 { // its proofs need the signature rule of version 1
+		newest, limitedBy = 1, "a scenario with gossip members"
+	}
+	if requested < 0 || requested > newest {
+		return 0, fmt.Errorf("%d is not a valid cluster version; %s supports 1 to %d", requested, limitedBy, newest)
+	}
+	return cmp.Or(requested, newest), nil
+}
+
+// InitialWorkloadRules returns Cluster.WorkloadRules for a new cluster of a version. It is at least 6, with which
+// d313ee95 creates clusters of version 1.
+func InitialWorkloadRules(version int) int { return int(max(6, rulesOf(uint32(version)))) }
