@@ -59,8 +59,8 @@ func fixed(a, b *scenario.Scenario) error {
 		}
 	}
 	if a.Edge() != b.Edge() {
-		return exit.Errorf(exit.Usage, "%s differs from the cluster's setting, which is %t; create another cluster to change it",
-			scenario.EdgeKey, a.Edge())
+		return exit.Errorf(exit.Usage, "%s differs from the cluster's setting, which is %t; "+
+			"change it with edgebft cluster upgrade --set", scenario.EdgeKey, a.Edge())
 	}
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/format/strict"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp/wal"
@@ -339,6 +340,9 @@ func (c *Cluster) shaped(catalog *scenario.Catalog) (*scenario.Scenario, []strin
 			name = c.Path(c.TopologyFile)
 		}
 		set = append(set, "topology="+name)
+	}
+	if value, changed := c.Record().Setting(edge.Name); changed { // results name the form of the protocol that runs
+		set = append(set, fmt.Sprintf("%s=%t", scenario.EdgeKey, value != 0))
 	}
 	s, err := c.Resolved().Clone(set...)
 	if err == nil {

@@ -17,18 +17,15 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
-const (
-	// relayPort differs from firstPort, so that a relay can share a machine with a replica.
-	relayPort = 7100
-	// retainedRequests is how many requests a replica keeps for source agents that fall behind.
-	retainedRequests = 1 << 16
-)
+// relayPort differs from firstPort, so that a relay can share a machine with a replica.
+const relayPort = 7100
 
 func relayName(slot int) string { return enrol.Name(enrol.RelayID(slot)) }
 
@@ -66,7 +63,7 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	if err != nil {
 		return nil, err
 	}
-	plan.Settings = c.blockSettings(o.Block)
+	plan.Settings = cluster.BlockSettings(c.Cluster, cmp.Or(o.Block, cluster.BlockLength(c.Cluster), enrol.DefaultBlock))
 	for i := range relays {
 		switch {
 		case !relays[i].TLS.IsZero(): // a readmitted relay keeps its keys
@@ -243,33 +240,13 @@ func defaultRound(relays []enrol.Relay, shaped bool) time.Duration {
 
 // checkBlock rejects a block length that the cluster cannot adopt.
 func (c *Cluster) checkBlock(length int) error {
-	switch current := int(followerdir.Option(c.Cluster, scenario.BlockOption)); {
+	switch current := cluster.BlockLength(c.Cluster); {
 	case length == 0 || length == current:
 	case length < 0 || length > padding.MaxBlock:
 		return fmt.Errorf("--block is %d; the allowed range is 1 to %d", length, padding.MaxBlock)
-	case followerdir.OptionalBlocks(c.Cluster) && current > 0:
-		return fmt.Errorf("a block has %d operations; to change that, remove all relays and add them again", current)
-	case !followerdir.OptionalBlocks(c.Cluster) && length != max(current, 1):
-		return fmt.Errorf("the block length of this cluster is fixed at %d; omit --block, or create a cluster with "+
-			"--set options.block=%d", max(current, 1), length)
+	case current > 0 || !followerdir.OptionalBlocks(c.Cluster) && length != 1:
+		return fmt.Errorf("the block length of this cluster is %d; omit --block, or change it with: "+
+			"edgebft cluster upgrade %s --set options.block=%d", max(current, 1), c.Dir, length)
 	}
 	return nil
-}
-
-// blockSettings returns the changes with which the replicas certify and retain blocks for followers.
-// length is RelayOptions.Block.
-func (c *Cluster) blockSettings(length int) (settings []epoch.Setting) {
-	enabled, retained := portalBlocks[0], portalBlocks[1]
-	block := followerdir.Option(c.Cluster, enabled.Name)
-	if block == 0 {
-		enabled.Value = cmp.Or(int64(length), enabled.Value)
-		settings, block = append(settings, enabled), enabled.Value
-	}
-	retained.Value = min(retained.Value, retainedRequests/block)
-	for _, o := range c.Resolved().Entry().Options {
-		if o.Name == retained.Name && retained.Value > followerdir.Option(c.Cluster, o.Name) {
-			settings = append(settings, retained)
-		}
-	}
-	return settings
 }

@@ -164,15 +164,10 @@ func Restore(path, dir string, catalog *scenario.Catalog, o RestoreOptions) (b *
 	return b, nil
 }
 
-// upgradedOptions returns the protocol options that upgrades have set up to a record, as scenario overrides.
+// upgradedOptions returns the protocol options that reconfigurations have set up to a record, as scenario overrides.
 func (c *Cluster) upgradedOptions(last *epoch.Record) (set []string) {
-	if c.CertifiesBlocks(last) && !c.CertifiesBlocks(c.Founding()) {
-		for _, s := range portalBlocks {
-			set = append(set, fmt.Sprintf("options.%s=%d", s.Name, cluster.OptionsAt(c.Cluster, last).Int(s.Name)))
-		}
-	}
 	for _, o := range c.Resolved().Entry().Options {
-		if value, ok := last.Setting(o.Name); ok && o.Legacy != "" {
+		if value, ok := last.Setting(o.Name); ok {
 			set = append(set, "options."+o.Name+"="+o.Format(value))
 		}
 	}

@@ -54,9 +54,9 @@ func (c *Cluster) Status(ctx context.Context) ([]Status, error) {
 // restart, and results would name the wrong form of the protocol. Replicas that did not answer are not checked.
 func (c *Cluster) CheckEdge(replicas []Status) error {
 	for _, r := range replicas {
-		if r.Said.Release != "" && r.Said.Edge != c.Resolved().Edge() {
+		if inFile := r.Said.Edge != r.Said.EdgeChanged; r.Said.Release != "" && inFile != c.Resolved().Edge() {
 			return exit.Errorf(exit.Usage, "options.edge is %t in %s, but %t on the running replica %d; revert that change, "+
-				"or apply it by a backup and a restore", !r.Said.Edge, c.Path(node.ScenarioFile), r.Said.Edge, r.Replica)
+				"and use edgebft cluster upgrade --set", !inFile, c.Path(node.ScenarioFile), inFile, r.Replica)
 		}
 	}
 	return nil

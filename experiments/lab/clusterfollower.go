@@ -255,12 +255,13 @@ func explainBlocks(w IO, c *deploy.Cluster, before, block int) {
 			fmt.Fprintln(w.Err, "a larger --block lowers this cost; removing the last relay disables blocks again")
 		}
 	}
+	remedy := fmt.Sprintf("to avoid that: edgebft cluster upgrade %s --set options.block=1", c.Dir)
 	if block > padding.MaxBlock {
-		fmt.Fprintf(w.Err, "warning: a block has %d operations, so the latest %d can be invisible to followers; the "+
-			"block length is fixed, and is 1 in a cluster that is created with --relays\n", block, block-1)
+		fmt.Fprintf(w.Err, "warning: a block has %d operations, so the latest %d can be invisible to followers; %s\n",
+			block, block-1, remedy)
 	} else if block > 1 {
-		fmt.Fprintf(w.Err, "warning: a block has %d operations, so under light load a relay completes each block with "+
-			"no-ops; a cluster that is created with --relays needs none\n", block)
+		fmt.Fprintf(w.Err, "warning: a block has %d operations, so under light load a relay orders up to %d no-ops every "+
+			"few seconds; %s\n", block, block-1, remedy)
 	}
 }
 

@@ -34,6 +34,8 @@ type MemberOptions struct {
 	Accounts []int64
 	// Rules is the version of the rules that an upgrade raises a ledger to, 0 for none.
 	Rules int
+	// Set, if not empty, makes Upgrade change only these protocol options, given as options.NAME=VALUE.
+	Set []string
 	// F is the number of faults to withstand afterwards; -1 is the most that the members allow.
 	F int
 	// Wait bounds how long new replicas may take to come up.

@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -28,6 +30,9 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 		return err
 	}
 	defer unlock()
+	if len(o.Set) > 0 {
+		return setOptions(ctx, w, c, &o)
+	}
 	if o.Rules != 0 {
 		if err := c.MayRaise(o.Rules); err != nil {
 			return err
@@ -119,6 +124,49 @@ func Upgrade(ctx context.Context, w IO, o MemberOptions) error {
 			fmt.Fprintln(w.text(), "to open the tier 2 markets, the administrators must set an activation height: edgebft portal param tier 2 --help")
 		}
 	}
+	return w.upgraded(c, true)
+}
+
+// setOptions changes protocol options in one reconfiguration.
+func setOptions(ctx context.Context, w IO, c *deploy.Cluster, o *MemberOptions) error {
+	if o.Rules != 0 || usesSSH(&o.SSH) {
+		return exit.Errorf(exit.Usage, "--set changes only options, and needs no SSH; use a separate command for --rules, "+
+			"--user or --ssh-config")
+	}
+	settings, err := cluster.OptionSettings(c.Cluster, o.Set)
+	if err = cmp.Or(c.MayChange(), err); err != nil {
+		return exit.Wrap(exit.Usage, err)
+	}
+	options := strings.Join(o.Set, " and ")
+	if len(settings) == 0 {
+		fmt.Fprintf(w.text(), "%s already runs with %s\n", o.Dir, options)
+		return w.upgraded(c, false)
+	}
+	guard, err := newToleranceGuard(ctx, c, &MemberOptions{Force: true}) // its refusal names --force, which upgrade lacks
+	if err != nil {
+		return err
+	}
+	if guard.before.spare() < 0 {
+		return exit.Errorf(exit.Infrastructure, "cannot reconfigure: %s; see edgebft cluster status %s", guard.before, o.Dir)
+	}
+	for _, s := range settings {
+		if s.Name == scenario.BlockOption && len(followerdir.Relays(c.Cluster)) > 0 {
+			explainBlocks(w, c, cluster.BlockLength(c.Cluster), int(s.Value))
+		}
+	}
+	if o.DryRun {
+		return w.dryRun("set %s", options)
+	}
+	plan, _, err := c.Step(nil, nil, int(c.Record().F))
+	if err != nil {
+		return err
+	}
+	plan.Settings = settings
+	guard.chooseLeader(plan)
+	if err := w.change(ctx, c, plan); err != nil {
+		return err
+	}
+	fmt.Fprintf(w.text(), "%s runs with %s\n", o.Dir, options)
 	return w.upgraded(c, true)
 }
 

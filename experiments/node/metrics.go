@@ -62,7 +62,7 @@ type about struct {
 	self     protocols.NodeID
 	data     string // directory, "" for none
 	maxRules int    // see State.MaxRules
-	edge     bool   // see State.Edge
+	edge     bool   // options.edge in the scenario file
 }
 
 // size is how many members the cluster has in an epoch.
@@ -70,6 +70,7 @@ type size struct {
 	epoch        uint64
 	n, f, quorum int
 	version      uint32
+	edge         bool // see State.Edge
 	removed      bool // this replica is no longer a member
 }
 
@@ -170,6 +171,8 @@ type State struct {
 	MaxRules int `json:"max_rules,omitempty"`
 	// Edge is true if the replica runs with options.edge.
 	Edge bool `json:"edge,omitempty"`
+	// EdgeChanged is true if Edge differs from the replica's scenario file, because of a reconfiguration.
+	EdgeChanged bool `json:"edge_changed,omitempty"`
 }
 
 // status serves State.
@@ -178,7 +181,7 @@ func (m *metrics) status(w http.ResponseWriter, _ *http.Request) {
 	st := State{View: view, Primary: int64(primary), Learns: m.stand.learning(), Behind: m.behind(), Height: m.height.Load(), Final: m.final.Load()}
 	st.Instance = m.instanceKind(view)
 	going, at := m.network(), m.size.Load()
-	st.ModelVersion, st.Edge = scenario.ModelVersion, m.about.edge
+	st.ModelVersion, st.Edge, st.EdgeChanged = scenario.ModelVersion, at.edge, at.edge != m.about.edge
 	st.DivergedAt, st.MaxRules = m.divergence.position.Load(), m.about.maxRules
 	m.panics.report(&st)
 	if target := m.replayTarget.Load(); st.Height < target {

@@ -15,6 +15,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/internal/system/gcpacer"
 	"github.com/edgebft/edgebft/nettcp"
@@ -98,7 +99,10 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	m := newMetrics(x.Entry, id)
 	size := func(r *epoch.Record) *size {
 		n, f := len(r.Members), int(r.F)
-		return &size{epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version, removed: id < r.Next && r.Member(id) == nil}
+		return &size{
+			epoch: r.Epoch, n: n, f: f, quorum: Quorum(x.Entry, n, f), version: r.Version,
+			edge: edge.On(cluster.OptionsAt(c, r)), removed: id < r.Next && r.Member(id) == nil,
+		}
 	}
 	m.about.self, m.about.maxRules, m.divergence.logger = id, cluster.MaxApplicationRules(c), logger
 	m.about.edge = c.Resolved().Edge()

@@ -38,7 +38,7 @@ func TestFollowerCommands(t *testing.T) {
 	for range 2 {
 		o.run(0, "follower add edge relay-0 relay-1", "a gossip round takes 500ms")
 	}
-	o.run(exit.Usage, "follower add edge relay-2 --block 8", "remove all relays")
+	o.run(exit.Usage, "follower add edge relay-2 --block 8", "upgrade edge --set options.block=8")
 	o.await("status edge", "PAG needs 5 relays")
 	o.run(0, "status edge", "epoch 1,")
 	o.run(0, "watch edge --count 1 --interval 100ms --json", `"name":"relay-1"`)

@@ -74,7 +74,9 @@ func clusterUpgradeCommand(c *common) *cobra.Command {
 catch up. With --user, it first upgrades the remote replicas and portals.
 
 The members then agree on the highest version that all of them support. Until that step, you can roll back to the
-old binary. A marketplace's administrators must approve the step (edgebft cluster admin approve).`,
+old binary. A marketplace's administrators must approve the step (edgebft cluster admin approve).
+
+With --set, the command only changes options of the protocol, in one reconfiguration and without a restart.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := dirArg(&o, args); err != nil {
 				return err
@@ -84,6 +86,7 @@ old binary. A marketplace's administrators must approve the step (edgebft cluste
 	}
 	cmd.Flags().DurationVar(&o.Wait, "wait", time.Minute, "timeout for each replica to catch up")
 	cmd.Flags().IntVar(&o.Rules, "rules", 0, "raise the rules of the marketplace or your application to this version; irreversible")
+	cmd.Flags().StringArrayVar(&o.Set, "set", nil, "change options.block=N or options.edge=true|false; repeatable")
 	deployFlags(cmd.Flags(), &o.SSH)
 	dryRunFlag(cmd.Flags(), &o.DryRun)
 	return cmd

@@ -117,7 +117,7 @@ func TestOfflineBackupIsRestored(t *testing.T) {
 	}
 }
 
-func TestOptionEdgeChangesOnlyThroughARestore(t *testing.T) {
+func TestEditedOptionEdgeAppliesOnlyThroughARestore(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
 		t.Run(protocol, func(t *testing.T) {

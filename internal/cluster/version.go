@@ -10,6 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
 
+// OptionsVersion is the cluster version from which a reconfiguration can change the options block and edge.
+const OptionsVersion = 6
+
 // InitialVersion returns the version of a new cluster. If requested is 0, that is the newest that the scenario allows.
 func InitialVersion(s *scenario.Scenario, requested int) (int, error) {
 	newest, limitedBy := int(epoch.MaxVersion()), "this release"

@@ -22,7 +22,8 @@ type Plan struct {
 	Lead protocols.NodeID
 	// Version to raise to, 0 for the present one.
 	Version uint32
-	// Settings that change. The option "block" can change only from 0 and back to it, under a speculative protocol.
+	// Settings that change. From cluster version 6, the option "block" can take any positive value. Under a speculative
+	// protocol that began without blocks, it can also change from 0 and back to it.
 	Settings []Setting
 	// Unset names the settings that are removed before Settings are applied.
 	Unset []string

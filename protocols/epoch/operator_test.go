@@ -211,6 +211,21 @@ func TestOptionalBlocksChangeOnlyThroughZero(t *testing.T) {
 	require.ErrorContains(t, change(adaptive, 1, 0), "cannot change")
 }
 
+func TestBlockLengthChangesFromVersion6(t *testing.T) {
+	x := &system{entry: &protocols.Entry{
+		Finality: protocols.Immediate, Options: []protocols.Option{{Name: blockOption, Default: 8, Max: 8}},
+	}}
+	founding, err := protocols.ResolveOptions(x.entry.Options, nil)
+	require.NoError(t, err)
+	change := func(version uint32, to int64) error {
+		next := &Record{Version: bundling, Settings: []Setting{{blockOption, to}}}
+		return x.checkBlockLength(founding, &Record{Version: version}, next)
+	}
+	require.NoError(t, change(bundling, 1))
+	require.ErrorContains(t, change(adaptive, 1), "below cluster version 6")
+	require.ErrorContains(t, change(bundling, 0), "cannot change from 8 to 0")
+}
+
 func TestOperatorRefusesOnlyAnUpgradeThatAMemberLacks(t *testing.T) {
 	for _, tc := range []struct {
 		from, to, supported uint32

@@ -37,7 +37,8 @@ const (
 	// adaptive lets a speculative protocol enable blocks of any length. Members that support it also know the option
 	// switching of package abstract, and version 6 of the marketplace's rules. It also ends Options.LegacySnapshots.
 	adaptive = 5
-	// bundling is supported by members that know version 7 of the marketplace's rules.
+	// bundling is supported by members that know version 7 of the marketplace's rules. It also lets every protocol
+	// change its block length.
 	bundling   = 6
 	maxVersion = bundling
 

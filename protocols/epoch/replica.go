@@ -216,7 +216,7 @@ func (x *Replica) start(at *place, boot protocols.Boot, blank bool, end *smr.End
 	changes.HasFollowers = x.opt.Readers != nil && len(x.opt.Readers(x.record)) > 0
 	changes.LegacyBatchDigest = x.opt.LegacyBatchDigest && x.record.Version < Cofactored
 	changes.LegacySnapshots = x.opt.LegacySnapshots && x.record.Version < adaptive
-	if x.hasBlocks() && x.entry.Finality == protocols.Speculative {
+	if x.hasBlocks() && (x.entry.Finality == protocols.Speculative || x.record.Version >= bundling) {
 		changes.NextBlock = func(next []byte) uint64 { return decodeRecord(next).blockLength(x.cfg.Options) }
 	}
 	if x.opt.Migrate != nil {

@@ -65,7 +65,7 @@ func TestRelaysPadDefaultBlocksAndAreUpgraded(t *testing.T) {
 
 func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
 	campaign(t)
-	for _, protocol := range []string{"chain", "quorum", "xpaxos"} { // RBFT's block length is fixed
+	for _, protocol := range []string{"chain", "quorum", "xpaxos"} { // RBFT cannot disable its blocks
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, protocol, "--set", "options.block=0", "--cluster-version", "1")
@@ -82,4 +82,20 @@ func TestBlocksAreEnabledAndDisabledWithTheRelays(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFollowersCrossChangesOfTheBlockLength(t *testing.T) {
+	campaign(t)
+	c := newCluster(t, "rbft", "--relays", size("1", "5"))
+	c.up()
+	c.addLeaves("leaf", 1)
+	c.startLoad()
+	c.awaitProgress()
+	for _, options := range []string{"options.block=16 --set options.edge=true", "options.block=1"} {
+		c.run("cluster upgrade --set " + options)
+		c.awaitProgress()
+		c.awaitGossip(size(0, 5))
+	}
+	c.pauseLoad()
+	c.awaitEqualRoots()
 }

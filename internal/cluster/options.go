@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/consensus/edge"
+	"github.com/edgebft/edgebft/internal/consensus/padding"
+	"github.com/edgebft/edgebft/internal/follow/enrol"
+	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	blockKey           = "options." + scenario.BlockOption
+	certificatesOption = "certificates"
+	// retainedRequests is how many requests a replica keeps for readers that fall behind.
+	retainedRequests = 1 << 16
+)
+
+// BlockLength returns the option block in the last known epoch. The protocol must have that option.
+func BlockLength(c *Cluster) int { return OptionsAt(c, c.Record()).Int(scenario.BlockOption) }
+
+// BlockSettings returns the changes with which the replicas certify blocks of a positive length, and retain them for
+// readers.
+func BlockSettings(c *Cluster, length int) (settings []epoch.Setting) {
+	before := BlockLength(c)
+	if length != before {
+		settings = append(settings, epoch.Setting{Name: scenario.BlockOption, Value: int64(length)})
+	}
+	options, retained := OptionsAt(c, c.Record()), min(enrol.DefaultCertificates, retainedRequests/length)
+	grows := before > 0 && length > before // the same number of blocks would then take more memory
+	if options.Has(certificatesOption) && (grows || retained > options.Int(certificatesOption)) {
+		settings = append(settings, epoch.Setting{Name: certificatesOption, Value: int64(retained)})
+	}
+	return settings
+}
+
+// OptionSettings returns the changes that apply overrides of the form options.NAME=VALUE to a running cluster. It omits
+// options that already have their value.
+func OptionSettings(c *Cluster, overrides []string) (settings []epoch.Setting, err error) {
+	seen := make(map[string]bool)
+	for _, override := range overrides {
+		key, value, _ := strings.Cut(override, "=")
+		if seen[key] {
+			return nil, fmt.Errorf("%s is set twice", key)
+		}
+		more, err := c.optionSettings(key, value)
+		if err != nil {
+			return nil, fmt.Errorf("cannot set %q: %w", override, err)
+		}
+		settings, seen[key] = append(settings, more...), true
+	}
+	if version := c.Record().Version; len(settings) > 0 && version < OptionsVersion {
+		return nil, fmt.Errorf("changing an option needs cluster version %d, and %s has version %d; first run: "+
+			"edgebft cluster upgrade %[2]s", OptionsVersion, c.Dir, version)
+	}
+	return settings, nil
+}
+
+func (c *Cluster) optionSettings(key, value string) ([]epoch.Setting, error) {
+	options := OptionsAt(c, c.Record())
+	switch {
+	case key != blockKey && key != scenario.EdgeKey:
+		return nil, fmt.Errorf("only %s and %s can change in a running cluster", blockKey, scenario.EdgeKey)
+	case !options.Has(strings.TrimPrefix(key, "options.")):
+		return nil, fmt.Errorf("%s does not have this option", c.scenario.Protocol)
+	case key == scenario.EdgeKey:
+		on, err := strict.ParseBool(value)
+		if err != nil || on == edge.On(options) {
+			return nil, err
+		}
+		setting := epoch.Setting{Name: edge.Name}
+		if on {
+			setting.Value = 1
+		}
+		return []epoch.Setting{setting}, nil
+	case c.scenario.Gossip != nil:
+		return nil, errors.New("the scenario's gossip needs a fixed block length; create another cluster")
+	}
+	switch length, err := strconv.Atoi(value); {
+	case err != nil || length < 1 || length > padding.MaxBlock:
+		return nil, fmt.Errorf("the allowed range is 1 to %d", padding.MaxBlock)
+	case length == BlockLength(c):
+		return nil, nil
+	default:
+		return BlockSettings(c, length), nil
+	}
+}

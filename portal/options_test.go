@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+func TestPortalFollowsAcrossChangesOfOptions(t *testing.T) {
+	testenv.Campaign(t)
+	long(t)
+	for _, protocol := range []string{"rbft", "quorum"} {
+		t.Run(protocol, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t, hasty, "protocol="+protocol)
+			g, account := w.portal(0), fmt.Sprintf("/v1/accounts/%d", w.wallet("bob").Account)
+			balance, enough := g.number(account, "balance"), w.pays(g)
+			for _, options := range [][]string{{"options.block=3", "options.edge=true"}, {"options.block=1"}} {
+				plan, _, err := w.Step(nil, nil, -1)
+				require.NoError(t, err)
+				plan.Settings, err = cluster.OptionSettings(w.Cluster.Cluster, options)
+				require.NoError(t, err)
+				w.change(plan)
+				before := g.number(account, "balance")
+				testenv.Eventually(t, "payments continue", func() bool { return g.number(account, "balance") > before+3 })
+			}
+			balance += enough()
+			require.Equal(t, balance, g.number(account, "balance"))
+			g.Kill()
+			g.Start()
+			testenv.Eventually(t, "the portal restarts", func() bool { return g.number(account, "balance") == balance })
+		})
+	}
+}
