@@ -39,7 +39,8 @@ type RelayOptions struct {
 	AdaptiveRound bool
 	// Readmit enrols relays again with their keys, which lifts their convictions.
 	Readmit bool
-	// Block is the number of operations per certified block, for a cluster that has no blocks yet. 0 means 1.
+	// Block is the number of operations per certified block, for a cluster that has no blocks yet or, from cluster
+	// version 6, only the default length of its protocol. 0 means 1.
 	Block int
 }
 
@@ -63,7 +64,11 @@ func (c *Cluster) PlanRelays(names []string, o RelayOptions, dryRun bool, now ti
 	if err != nil {
 		return nil, err
 	}
-	plan.Settings = cluster.BlockSettings(c.Cluster, cmp.Or(o.Block, cluster.BlockLength(c.Cluster), enrol.DefaultBlock))
+	block := cluster.BlockLength(c.Cluster)
+	if block == 0 || record.Version >= cluster.OptionsVersion && cluster.BlockLengthIsOpen(c.Cluster) {
+		block = enrol.DefaultBlock
+	}
+	plan.Settings = cluster.BlockSettings(c.Cluster, cmp.Or(o.Block, block))
 	for i := range relays {
 		switch {
 		case !relays[i].TLS.IsZero(): // a readmitted relay keeps its keys
@@ -244,7 +249,7 @@ func (c *Cluster) checkBlock(length int) error {
 	case length == 0 || length == current:
 	case length < 0 || length > padding.MaxBlock:
 		return fmt.Errorf("--block is %d; the allowed range is 1 to %d", length, padding.MaxBlock)
-	case current > 0 || !followerdir.OptionalBlocks(c.Cluster) && length != 1:
+	case !cluster.BlockLengthIsOpen(c.Cluster) || c.Genesis() != nil && length != 1:
 		return fmt.Errorf("the block length of this cluster is %d; omit --block, or change it with: "+
 			"edgebft cluster upgrade %s --set options.block=%d", max(current, 1), c.Dir, length)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/remote"
-	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -204,22 +204,42 @@ func summarize(names []string) string {
 // longBlocksVersion is the cluster version from which replicas can enable blocks of more than one operation.
 const longBlocksVersion = 5
 
+// versionForBlock returns the version that a cluster must have before it can adopt a block length, or 0 for any.
+func versionForBlock(c *deploy.Cluster, length int) uint32 {
+	switch {
+	case length == cluster.BlockLength(c.Cluster):
+		return 0
+	case c.CertifiesBlocks(c.Record()):
+		return cluster.OptionsVersion
+	case length > 1:
+		return longBlocksVersion
+	}
+	return 0
+}
+
 func addRelays(ctx context.Context, w IO, c *deploy.Cluster, o *FollowerOptions) error {
+	current := cluster.BlockLength(c.Cluster)
+	if cluster.BlockLengthIsOpen(c.Cluster) {
+		o.Block = cmp.Or(o.Block, enrol.DefaultBlock)
+	}
 	plan, err := c.PlanRelays(o.Names, o.RelayOptions, true, time.Now())
 	if err != nil {
 		return err
 	}
-	current := int(followerdir.Option(c.Cluster, scenario.BlockOption))
-	explainBlocks(w, c, current, cmp.Or(current, o.Block, 1))
-	raise := current == 0 && o.Block > 1 && c.Record().Version < longBlocksVersion
+	block := cmp.Or(o.Block, current)
+	explainBlocks(w, c, current, block)
+	version := versionForBlock(c, block)
 	if o.DryRun {
-		if raise {
-			plan.Version = longBlocksVersion
+		if plan != nil {
+			plan.Version = max(plan.Version, version, c.Record().Version)
 		}
 		return changeFollowers(ctx, w, c, o, plan, "enrol")
 	}
-	if raise { // in an epoch of its own, so that no older release executes the change of the block length
-		plan.Version, plan.Settings = longBlocksVersion, nil
+	if c.Record().Version < version { // in an epoch of its own, so that no older release changes the block length
+		if current > 0 {
+			fmt.Fprintf(w.Err, "another block length needs cluster version %d; --block %d keeps the length\n", version, current)
+		}
+		plan.Version, plan.Settings = version, nil
 		if err := submitFollowerPlan(ctx, w, c, o, plan); err != nil {
 			return err
 		}
@@ -245,13 +265,13 @@ func isStateMachine(c *deploy.Cluster) bool {
 
 // explainBlocks states the cost of the block length. before is 0 if blocks are being enabled.
 func explainBlocks(w IO, c *deploy.Cluster, before, block int) {
-	if before == 0 {
+	if before != block {
 		fmt.Fprintf(w.Err, "relays need certified blocks: every replica will compute and sign a state root for each block "+
 			"of length %d\n", block)
 		if isStateMachine(c) {
 			fmt.Fprintln(w.Err, "warning: for a three-method application, each root is a snapshot of the whole state")
 		}
-		if followerdir.OptionalBlocks(c.Cluster) {
+		if before == 0 && followerdir.OptionalBlocks(c.Cluster) {
 			fmt.Fprintln(w.Err, "a larger --block lowers this cost; removing the last relay disables blocks again")
 		}
 	}
@@ -292,7 +312,7 @@ func FollowerRemove(ctx context.Context, w IO, o FollowerOptions) error {
 	if err != nil {
 		return err
 	}
-	plan.Version = epoch.Cofactored
+	plan.Version = max(epoch.Cofactored, c.Record().Version)
 	if noRelayStays := first < 0 || all[first].Relay == nil; noRelayStays && len(change.RevokeRelays) > 0 && !o.KeepBlocks {
 		if plan.Settings = followerdir.DisableBlocks(c.Cluster); plan.Settings != nil && !o.DryRun {
 			fmt.Fprintln(w.Err, "disabling certified blocks, because no relay remains; "+

@@ -68,7 +68,7 @@ The command is idempotent. An existing follower keeps its key; to replace the ke
 		"fix the gossip round of all relays, above 20 times the one-way delay (initially it follows the measured delay)")
 	f.BoolVar(&o.AdaptiveRound, "adaptive-round", false, "let a fixed gossip round grow with the measured delay, up to 8s")
 	f.IntVar(&o.Block, "block", 0,
-		"operations per certified block, if blocks are off (default: 1); each block costs every replica a state root")
+		"operations per certified block, unless already chosen (default: 1); each block costs every replica a state root")
 	f.BoolVar(&o.Readmit, "readmit", false, "lift the convictions of the named relays")
 	f.IntVar(&o.Count, "count", 0, "add this many leaves, named NAME-0, NAME-1 and so on")
 	f.Var(destinationList(&o.Hosts), "hosts",

@@ -66,3 +66,22 @@ func TestFollowerCommands(t *testing.T) {
 	o.run(0, "up edge", "")
 	o.run(0, "follower list edge --json", `"state": "up"`)
 }
+
+func TestFirstRelayCausesNoPadding(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"quorum", "chain", "rbft", "xpaxos", "pbft", "rbft --cluster-version 1"} {
+		t.Run(flags, func(t *testing.T) {
+			o := newOperator(t)
+			o.run(0, "up edge --workload kv --clients 1 --protocol "+flags, "")
+			client := newCounter(t, o.open("edge"), "clients-0")
+			client.increment()
+			o.run(0, "follower add edge relay-0 --dry-run", "set the option block to 1,")
+			o.run(0, "follower add edge relay-0", "")
+			for range 3 {
+				client.increment()
+				// Each reconfiguration is an operation, and the relay may order one no-op to get its first state.
+				require.LessOrEqual(t, o.awaitRelay(), client.value+o.open("edge").Record().Epoch+1)
+			}
+		})
+	}
+}
