@@ -180,5 +180,5 @@ func TestNoMemberIsLeftBehind(t *testing.T) {
 	old := Ready{Record: o.sum, Member: 2, Newest: maxVersion - 1}
 	old.Signature = c.auth(2).Sign(TagReady, old.digest(c.auth(2)))
 	o.onReady(2, &old)
-	require.ErrorContains(t, Verdict(result), "member 2 runs a release that supports cluster versions up to 4, not 5")
+	require.ErrorContains(t, Verdict(result), "member 2 runs a release that supports cluster versions up to 5, not 6")
 }
