@@ -41,6 +41,7 @@ type Ledger struct {
 	trust    trust
 	changed  chan struct{} // closed with the next block
 	arrived  time.Time     // of the last block
+	adopted  uint64        // the height of the last state transfer
 	broken   error         // the state is no longer that of the cluster
 }
 
@@ -271,7 +272,11 @@ func (l *Ledger) Adopt(c *smr.Certificate, s *market.State) error {
 	l.view.Certificate = *c
 	l.arrived = time.Now()
 	l.events = feed{floor: Place{Applied: c.Applied, Index: math.MaxInt32}}
-	l.incomes.since = s.Now()
+	l.incomes.since, l.adopted = s.Now(), c.Applied
+	for _, w := range l.receipts.waiting {
+		close(w.done)
+	}
+	clear(l.receipts.waiting)
 	l.notify()
 	return nil
 }

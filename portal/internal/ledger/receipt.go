@@ -4,6 +4,7 @@ package ledger
 
 import (
 	"context"
+	"errors"
 
 	"github.com/edgebft/edgebft/workloads/market"
 )
@@ -108,6 +109,10 @@ func (l *Ledger) Receipt(id market.Hash) (x Receipt, ok bool) {
 	return x, ok
 }
 
+// ErrSkipped is the error of Await after a state transfer, which yields no receipts. The Applied of the returned receipt
+// is then that of the transferred state.
+var ErrSkipped = errors.New("a state transfer may have skipped the transaction's block")
+
 // Await waits until a transaction is in a certified block, behind a place in the order, or ctx is done.
 func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Receipt, error) {
 	r := &l.receipts
@@ -117,6 +122,10 @@ func (l *Ledger) Await(ctx context.Context, id market.Hash, after uint64) (Recei
 			x := r.list[i]
 			l.mu.Unlock()
 			return x, nil
+		}
+		if adopted := l.adopted; adopted > after {
+			l.mu.Unlock()
+			return Receipt{Applied: adopted}, ErrSkipped
 		}
 		w := r.waiting[id]
 		if w == nil {

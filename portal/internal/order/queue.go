@@ -152,6 +152,12 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 		}
 	}()
 	r, err := q.ledger.Await(waiting, x.ID(), before)
+	for errors.Is(err, ledger.ErrSkipped) {
+		if known, ok := q.ledger.Remembered(x); ok {
+			return known, nil
+		}
+		r, err = q.ledger.Await(waiting, x.ID(), r.Applied)
+	}
 	switch {
 	case err == nil:
 		return r, nil

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -58,7 +59,7 @@ func (c *cluster) order(op []byte) []byte {
 
 func begin(t *testing.T, o Options) (*Queue, *cluster, *market.Wallet) {
 	scheme := auth.ModelledApp(1)
-	g := &market.Genesis{Chain: 9, F: 0, Replicas: []uint64{1}}
+	g := &market.Genesis{Chain: 9, Rules: market.MaxRules(), F: 0, Replicas: []uint64{1}}
 	for i := range uint64(3) {
 		g.Accounts = append(g.Accounts, market.GenesisAccount{ID: i + 1, Key: scheme.Public([32]byte{byte(i + 1)}), Balance: 1000})
 	}
@@ -118,6 +119,22 @@ func TestWhatWasOrderedAMomentAgoIsNotRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, market.OK, r.Code)
 	require.Zero(t, c.got)
+}
+
+func TestStateTransferEndsTheWaitForASkippedTransaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, c, w := begin(t, Options{})
+		op, result := transfer(t, w, 5000), make(chan market.Code, 1)
+		c.silent = true
+		go func() {
+			r, _ := q.Send(t.Context(), op)
+			result <- r.Code
+		}()
+		synctest.Wait()
+		c.state.Apply(op, func(protocols.SigCheck) bool { return true })
+		require.NoError(t, c.ledger.Adopt(&smr.Certificate{Applied: 1, Root: c.state.Root()}, c.state))
+		require.Equal(t, market.ErrFunds, <-result)
+	})
 }
 
 func TestWhatCannotBecomeGoodIsNotSent(t *testing.T) {
