@@ -205,3 +205,16 @@ func TestForwardedRequestsFailIndependently(t *testing.T) {
 	f.submit(1)
 	f.requireInFlight(1, 40, 1)
 }
+
+func TestBurstAfterHeavyLoadDoesNotTakeAllSenders(t *testing.T) {
+	f := newFixture(t, Config{})
+	f.submit(1024)
+	f.commit(0, 0)
+	for i := range WindowSize {
+		f.commit(i, 0)
+	}
+	for range 100 {
+		f.submit(1)
+	}
+	f.requireInFlight(1, 81)
+}

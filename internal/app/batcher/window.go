@@ -31,6 +31,7 @@ type Window struct {
 	Forwarded bool
 
 	inFlight   int            // transactions
+	peak       int            // recent maximum of inFlight; it decays with each commit
 	view       uint64         // the latest view or instance that has committed a request
 	viewAt     protocols.Time // when that view was first reported
 	latency    time.Duration  // of the last committed request
@@ -51,6 +52,7 @@ func (w *Window) Sent(now protocols.Time, count int) {
 
 // Committed records that a view or instance has committed a request.
 func (w *Window) Committed(now, sentAt protocols.Time, count int, view uint64) {
+	w.peak = max(w.peak*15/16, w.inFlight)
 	w.inFlight -= count
 	w.steady = view <= w.view || w.latency == 0
 	// A later request reports an earlier instance only after a reconfiguration, which restarts the numbering.
@@ -85,11 +87,14 @@ type Backlog struct {
 // NextBatchSize returns how many transactions an idle sender may take now. It divides all open transactions evenly
 // among the senders, because one large batch among small ones would occupy only one stage of the pipeline.
 func (w *Window) NextBatchSize(now protocols.Time, b Backlog) int {
-	overlap, smallest := w.allowsOverlap(now), minOverlappingBatch
+	overlap, load, smallest := w.allowsOverlap(now), b.Count+w.inFlight, minOverlappingBatch
 	if w.LowLatency {
-		smallest = min(smallest, max((b.Count+w.inFlight)/3, 1))
+		// Without the recent peak, the first transactions of a burst would take all senders, and the rest would follow
+		// in one convoy.
+		load = max(load, w.peak)
+		smallest = min(smallest, max(load/3, 1))
 	}
-	share := min(max((b.Count+w.inFlight)/b.Senders, smallest), b.MaxBatch)
+	share := min(max(load/b.Senders, smallest), b.MaxBatch)
 	switch {
 	case w.inFlight > 0 && !w.Forwarded && (!overlap || b.Count < share && !b.Full):
 		return 0
