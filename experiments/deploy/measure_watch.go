@@ -140,7 +140,9 @@ func (f *follower) get(ctx context.Context, path string, v any) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	data, err := fetch(ctx, f.node, path, 64<<20)
-	f.another = errors.Is(err, errAnother)
+	if err == nil || ctx.Err() == nil { // a poll that timed out identifies no process
+		f.another = errors.Is(err, errAnother)
+	}
 	return err == nil && json.Unmarshal(data, v) == nil
 }
 

@@ -142,3 +142,11 @@ func TestPortsOfAnotherCluster(t *testing.T) {
 	require.NoError(t, two.Down(wait, true))
 	one.loaded(t, "window={warmup: 0s, measure: 200ms, cooldown: 0s}")
 }
+
+func TestExpiredPollKeepsTheIdentityOfAReplica(t *testing.T) {
+	f := follower{node: &node.Node{Metrics: "127.0.0.1:0"}, another: true}
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.False(t, f.get(expired, "/counters", nil))
+	require.True(t, f.another)
+}
