@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -104,6 +105,8 @@ func (f *fleet) post(g *gate, path string, body []byte) bool {
 	}
 	switch {
 	case err != nil, status == http.StatusServiceUnavailable:
+	case status == http.StatusConflict && strings.Contains(fmt.Sprint(x), "/problems/107"):
+		// This portal has not seen the device's last transaction yet. Package client does not switch to such a portal.
 	case status == http.StatusAccepted:
 		f.pending.Add(1)
 	case status != http.StatusOK:
