@@ -230,3 +230,12 @@ func TestBatchLeavesAsOneBundle(t *testing.T) {
 	require.Equal(t, "17", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
 	require.Equal(t, 15, g.bundled())
 }
+
+func TestPortalFillsLongBlocksWithSingleTransactions(t *testing.T) {
+	t.Parallel()
+	f := &fleet{t: t}
+	g := newWorld(t, func(file *founding.File) { f.enrol(file, 16) }, "options.block=2").portal(0)
+	path, body, _ := transfers(f.wallets)
+	testenv.Eventually(t, "the batch is acknowledged", func() bool { return f.post(g, path, body) })
+	require.Zero(t, g.bundled())
+}

@@ -10,11 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/portal/internal/order"
 	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/workloads/agents"
 )
 
@@ -23,6 +26,9 @@ type outbox struct {
 	batcher  *batcher.Batcher
 	lane     protocols.NodeID // a client on the batcher's event loop
 	draining atomic.Bool      // a call of drain is scheduled
+
+	record              *epoch.Record // at the last call of canBundle
+	recordAllowsBundles bool
 
 	mu      sync.Mutex
 	waiting []batcher.Submission
@@ -54,13 +60,19 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 // bundlingVersion is the first cluster version whose replicas bound all their logs in bytes of bundles.
 const bundlingVersion = 6
 
-// canBundle is false without certified blocks, because a few bundles would fill the validators' journal.
+// canBundle is false without certified blocks, because a few bundles would fill the validators' journal. It is also
+// false with long blocks, which count operations: bundles would leave them unfinished.
 func (l *Link) canBundle() bool {
 	record, _ := l.system.Epoch()
 	if l.uplink != nil { // the batcher then runs on the follower's lane
 		record = l.follower.Trail().Record()
 	}
-	return l.tail == nil && record.Version >= bundlingVersion && l.ledger.Progress().AcceptsBundles
+	if o := &l.outbox; o.record != record {
+		o.record = record
+		o.recordAllowsBundles = l.tail == nil && record.Version >= bundlingVersion &&
+			cluster.OptionsAt(l.cluster, record).Int(scenario.BlockOption) == 1
+	}
+	return l.outbox.recordAllowsBundles && l.ledger.Progress().AcceptsBundles
 }
 
 func (l *Link) observe() agents.Observation {

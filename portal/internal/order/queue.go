@@ -135,7 +135,8 @@ func (q *Queue) send(ctx context.Context, x *market.Tx, op []byte) (ledger.Recei
 		}
 		defer release()
 	}
-	before := q.ledger.Applied()                                     // ahead of the nonce, or a copy from another portal could execute unnoticed in between
+	// Read the height before the nonce, or a copy from another portal could execute unnoticed in between.
+	before := q.ledger.Applied()
 	if used, ok := q.ledger.Nonce(x.Sender); ok && x.Nonce <= used { // another program of the account was first
 		return q.refuse(x, market.ErrNonceReplay), nil
 	}
