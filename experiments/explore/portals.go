@@ -16,7 +16,7 @@ import (
 const portalsStrategy = "portals"
 
 // addGateways makes the clients devices. Their waits are still checked, but the history that is compared with the
-// agreed order is that of the gateways or portals.
+// agreed order holds the requests of the gateways or portals.
 func (x *simulation) addGateways(crew *assembly.Crew) {
 	w := x.own
 	if x.market != nil {

@@ -110,7 +110,7 @@ func (l *Ledger) Receipt(id market.Hash) (x Receipt, ok bool) {
 }
 
 // ErrSkipped is the error of Await after a state transfer, which yields no receipts. The Applied of the returned receipt
-// is then that of the transferred state.
+// is then the height of the transferred state.
 var ErrSkipped = errors.New("a state transfer may have skipped the transaction's block")
 
 // Await waits until a transaction is in a certified block, behind a place in the order, or ctx is done.
