@@ -19,7 +19,7 @@ import (
 
 // pages returns what people see.
 func (p *process) pages(chosenName func(uint64) string) (http.Handler, error) {
-	f := p.cluster.Genesis()
+	f := p.genesisFile()
 	names := make(map[uint64]string)
 	for i := range f.Accounts {
 		names[uint64(f.Accounts[i].Account)] = f.Accounts[i].Name

@@ -12,10 +12,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
 	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/workloads"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/journal"
 )
@@ -26,25 +28,35 @@ const ledgerFile = "ledger"
 // recall returns the copy that was saved, or the marketplace at its beginning. A file that is of no use is no reason to stay
 // away: everything in it can be had again.
 func (p *process) recall() (*ledger.Ledger, error) {
-	g := p.cluster.Ledger()
+	w := &workloads.Workload{Genesis: p.cluster.Ledger()}
+	if w.Genesis == nil {
+		x, err := node.NewSystem(p.cluster, p.cluster.Resolved())
+		if err != nil {
+			return nil, err
+		}
+		w = x.Load
+	}
 	f, err := os.Open(filepath.Join(p.Dir, ledgerFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return p.begin(g)
+		return p.begin(w)
 	}
 	if err != nil {
 		return nil, err
 	}
-	l, err := ledger.Load(f, g, scheme())
+	l, err := ledger.Load(f, w.Genesis, scheme())
 	if err != nil {
 		p.Logger.Warn("the saved copy of the ledger is unusable; rebuilding it", "file", f.Name(), "error", err)
-		l, err = p.begin(g)
+		l, err = p.begin(w)
 	}
 	return l, errors.Join(err, f.Close())
 }
 
 // begin returns the marketplace at its beginning, which is a backup if it was restored.
-func (p *process) begin(g *market.Genesis) (*ledger.Ledger, error) {
-	l, err := ledger.New(g, scheme())
+func (p *process) begin(w *workloads.Workload) (*ledger.Ledger, error) {
+	l, err := ledger.New(w.Genesis, scheme())
+	if err == nil && w.NewApplication != nil { // a workload may add a prelude to its genesis
+		err = l.Adopt(new(smr.Certificate), w.NewApplication().(*market.State))
+	}
 	if err != nil || p.cluster.Restored.Empty() {
 		return l, err
 	}

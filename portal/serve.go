@@ -16,9 +16,9 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
-	"github.com/edgebft/edgebft/internal/system/netaddr"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -136,7 +136,8 @@ func (p *process) serve(ctx context.Context) (err error) {
 // process is a portal that runs.
 type process struct {
 	Options
-	store *followhost.Store // nil if the validators certify no blocks
+	scenario cluster.ScenarioPortal // zero outside a scenario
+	store    *followhost.Store      // nil if the validators certify no blocks
 	directory
 	ledger   *ledger.Ledger
 	link     *link.Link
@@ -168,7 +169,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if p.link, err = link.New(link.Config{
 		Store:   p.store,
 		Cluster: p.cluster, Node: p.node, Portal: p.number, Ledger: p.ledger, Clock: !p.Reserve, Logger: p.Logger, Failed: p.fail,
-		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod, Follow: p.Follow,
+		OnLatency: p.monitor.Complete, MinTickPeriod: p.minTickPeriod, Follow: p.Follow, OnCommit: p.scenario.OnCommit,
 	}); err != nil {
 		return err
 	}
@@ -185,7 +186,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.watchConsensus(ctx)
 	}
 	p.queue = order.NewQueue(p.ledger, p.link, order.Options{Quorum: p.link.Quorum})
-	f := p.cluster.Genesis()
+	f := p.genesisFile()
 	mqtt, live, err := p.startBroker(ctx)
 	if err != nil {
 		return err
@@ -227,7 +228,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", p.ready)
 	mux.HandleFunc("GET /metrics", p.metrics)
-	ln, err := netaddr.Listen(ctx, net.ListenConfig{}, p.Listen, p.Logger)
+	ln, err := p.listen(ctx)
 	if err != nil {
 		return err
 	}

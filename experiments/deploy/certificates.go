@@ -153,6 +153,9 @@ func (c *Cluster) Certificates(ctx context.Context, now time.Time, good Lifetime
 	for i, r := range c.Members {
 		s.add(MemberName(i), protocols.NodeID(i), r.TLS)
 	}
+	for i, g := range c.Gateways {
+		s.add(GatewayName(i), c.Resolved().GatewayIDs(i)[0], g.TLS)
+	}
 	for _, x := range c.Identities() {
 		if !x.Revoked {
 			s.add(x.Name, protocols.NodeID(x.First), x.TLS)

@@ -6,15 +6,36 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/cluster"
 )
 
 // GatewayName names the directory of the process of a gateway.
-func GatewayName(i int) string { return "gateway-" + strconv.Itoa(i) }
+func GatewayName(i int) string { return gatewayPrefix + strconv.Itoa(i) }
+
+const gatewayPrefix = "gateway-"
+
+// portalProgram returns a daemon that contains the portal, which edgebftd does not: the edgebft beside it, or else this
+// program.
+func portalProgram(daemon string) string {
+	if filepath.Base(daemon) != node.DaemonName {
+		return daemon
+	}
+	if beside, err := exec.LookPath(strings.TrimSuffix(daemon, "d")); err == nil {
+		return beside
+	}
+	if self, err := os.Executable(); err == nil && cluster.ServePortal != nil {
+		return self
+	}
+	return daemon // it exits with the reason
+}
 
 // upGateways starts the device gateways and waits until each is connected to all replicas.
 func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
@@ -26,6 +47,9 @@ func (c *Cluster) upGateways(ctx context.Context, daemon string) error {
 	for i := range c.Gateways {
 		if err := c.alive(ctx, GatewayName(i)); err != nil {
 			return err
+		}
+		if c.launch == nil { // a persistent cluster may start during a partition
+			continue
 		}
 		if err := c.awaitGateway(ctx, GatewayName(i)); err != nil {
 			return err

@@ -89,6 +89,8 @@ func (o *InitOptions) checkFounded() error {
 		return fmt.Errorf("n = %d and f = %d, but the genesis has %d validators with f = %d; omit n and f", s.N, s.F, len(f.Validators), f.F)
 	case s.AddsVotes():
 		return fmt.Errorf("options.votes is bls, but a genesis has no BLS keys for its validators; set votes: ed25519")
+	case s.Gateways != nil:
+		return fmt.Errorf("a marketplace with a genesis file gets its portals from --portals; omit gateways")
 	case s.Gossip != nil:
 		return fmt.Errorf("a marketplace with a genesis file does not support gossip; remove gossip from the scenario")
 	case o.Portals < 0 || o.Portals > node.MaxPortals:

@@ -79,9 +79,6 @@ func (o *InitOptions) apart() bool { return o.once && setup.Apart(o.Scenario) }
 
 // gateways returns how many the cluster gets.
 func (o *InitOptions) gateways() int {
-	if !o.once {
-		return 0
-	}
 	return o.Scenario.Gateways.Options().Count
 }
 
@@ -95,6 +92,9 @@ func Init(dir string, o InitOptions) error {
 	}
 	if err := checkLasting(o.Scenario); err != nil && !o.once {
 		return err
+	}
+	if o.gateways() > 0 && !o.once && len(o.Hosts) > 0 {
+		return errRemotePortals
 	}
 	version, err := cluster.InitialVersion(o.Scenario, o.ClusterVersion)
 	if err != nil {
@@ -189,7 +189,7 @@ func Init(dir string, o InitOptions) error {
 		c.Members = append(c.Members, node.Replica{Address: address, TLS: m.TLS, Verify: m.Public.Verify, Agree: m.Public.Agree})
 	}
 	if o.apart() {
-		err = grantApart(authority, dir, c, places[gateways:], o)
+		err = grantApart(authority, dir, c, o)
 	} else if o.Genesis == nil {
 		// One id more than the clients have, for the client that advances ledger time.
 		c.Clients, err = grant(authority, []string{filepath.Join(dir, ClientsName(0))}, protocols.FirstClient, o.Scenario.Clients+1, o)
@@ -205,6 +205,9 @@ func Init(dir string, o InitOptions) error {
 		c.Portals, err = grant(authority, portals, node.FirstPortal, node.PortalIDs, o)
 	}
 	if err != nil {
+		return err
+	}
+	if err := grantGateways(authority, dir, c, places[gateways:], o); err != nil {
 		return err
 	}
 	if node.Changing(o.Scenario.Entry()) {

@@ -12,9 +12,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// grantApart creates the directories of the client hosts, and of the gateways that listen at places. The client that
-// advances ledger time gets the last host to itself.
-func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place, o InitOptions) error {
+// grantApart creates the directories of the client hosts. The client that advances ledger time gets the last host to
+// itself.
+func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, o InitOptions) error {
 	first := protocols.FirstClient
 	for i, count := range append(o.Scenario.Spread(), 1) {
 		g, err := grant(a, []string{filepath.Join(dir, ClientsName(i))}, first, count, o)
@@ -23,6 +23,11 @@ func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place
 		}
 		c.Clients, first = append(c.Clients, g...), first+protocols.NodeID(count)
 	}
+	return nil
+}
+
+// grantGateways creates the directories of the gateways or portals that listen at places.
+func grantGateways(a *nettcp.Authority, dir string, c *node.Cluster, places []place, o InitOptions) error {
 	for i, at := range places {
 		ids := o.Scenario.GatewayIDs(i)
 		n := &node.Node{Node: int64(ids[0]), Fsync: "off", Log: o.Log, Metrics: at.metrics}
@@ -39,16 +44,16 @@ func grantApart(a *nettcp.Authority, dir string, c *node.Cluster, places []place
 	return nil
 }
 
+var errRemotePortals = exit.Errorf(exit.Usage, "portals with generated accounts cannot be installed on other hosts; "+
+	"add --genesis FILE to deploy a marketplace, or measure the scenario with edgebft sweep --machines")
+
 // checkLasting rejects a scenario whose system a persistent cluster would not reproduce. The adversaries of a simulated
 // scenario are conditions of the experiment, like its faults and load.
 func checkLasting(s *scenario.Scenario) error {
-	switch {
-	case s.Gateways.Options().Portals:
-		return exit.Errorf(exit.Usage, "gateways.mode: portals need the accounts of a genesis file; "+
-			"add --genesis FILE --portals %d", s.Gateways.Count)
-	case s.Mode != scenario.Sim && (s.Gateways != nil || len(s.Adversaries) > 0):
+	switch gateways := s.Gateways != nil && !s.Gateways.Options().Portals; {
+	case s.Mode != scenario.Sim && (gateways || len(s.Adversaries) > 0):
 		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
-	case s.Gateways != nil:
+	case gateways:
 		return exit.Errorf(exit.Usage, "gateways: mode %s cannot be deployed, and the cluster would behave differently "+
 			"without it; simulate gateways.mode: portal, or remove gateways", s.Gateways.Mode)
 	}

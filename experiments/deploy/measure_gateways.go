@@ -65,6 +65,20 @@ func (all relays) count(ctx context.Context) (each []node.Counters, sum gateway.
 	return each, sum
 }
 
+// restartCounts excludes the requests of earlier loads from count and served.
+func (all relays) restartCounts(ctx context.Context) {
+	all.count(ctx)
+	for _, r := range all {
+		if st, served := r.said.Stats, r.said.Served; served != nil {
+			r.earlier = gateway.Stats{Requests: -st.Requests, Bytes: -st.Bytes, Transactions: -st.Transactions}
+			negated := shares.NewGateway(len(served.Requests))
+			negated.Requests.Merge(served.Requests, -1)
+			negated.Transactions.Merge(served.Transactions, -1)
+			r.earlierServed = append(r.earlierServed, negated)
+		}
+	}
+}
+
 // served adds up the last counts by instance of the correct gateways, for a composition of so many positions.
 func (all relays) served(positions int) *shares.Gateway {
 	sum := shares.NewGateway(positions)

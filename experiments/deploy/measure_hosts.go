@@ -28,6 +28,9 @@ type host struct {
 	begun protocols.Time
 	// gateways has one function per gateway, which reports whether the host is connected to it.
 	gateways []func() bool
+	// running ends before the host stops.
+	running context.Context
+	cancel  context.CancelFunc
 }
 
 // hosts are the client hosts of a load. There is only one unless setup.Apart holds.
@@ -41,7 +44,7 @@ func (d *drive) openHosts(ctx context.Context) error {
 	}
 	for i, g := range d.c.Clients {
 		h := &host{first: protocols.NodeID(g.First), count: g.Count}
-		if i > 0 && (!d.c.apart || h.first == d.requests.collector && d.x.Load.Collector == nil) {
+		if i > 0 && (!d.c.apart || h.first == d.requests.collector && !d.collects()) {
 			break
 		}
 		dir := d.c.Path(ClientsName(i))
@@ -65,11 +68,15 @@ func (d *drive) openHosts(ctx context.Context) error {
 		} else if err != nil {
 			return exit.Wrap(exit.Usage, err)
 		}
+		h.running, h.cancel = context.WithCancel(ctx)
 		d.hosts = append(d.hosts, h)
 		go node.KeepCertificates(ctx, d.c.files(), h.node, h.Host, logger, nil)
 	}
 	return nil
 }
+
+// collects reports whether a client of the load advances ledger time.
+func (d *drive) collects() bool { return d.x.Load.Collector != nil && !d.usesPortals() }
 
 // of returns the host of a client, or the first host if the id is in no host's range.
 func (all hosts) of(client protocols.NodeID) *host {
@@ -120,6 +127,7 @@ func (all hosts) stop() (err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), node.Stopping)
 	defer cancel()
 	for _, h := range all {
+		h.cancel()
 		err = errors.Join(err, h.Stop(ctx))
 	}
 	return err

@@ -92,6 +92,9 @@ func (d *drive) inquire(ctx context.Context, process int, questions []market.Que
 	if len(questions) == 0 {
 		return nil
 	}
+	if d.usesPortals() {
+		return d.inquirePortal(ctx, questions)
+	}
 	l, clients := d.loads[process], d.s.Spread()[process]
 	a := &inquiry{questions: questions, logger: d.options.Logger, done: make(chan struct{})}
 	if a.logger == nil {

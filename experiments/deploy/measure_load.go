@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/measure/clienttap"
+	"github.com/edgebft/edgebft/internal/measure/portalload"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
@@ -43,6 +44,7 @@ type LoadOptions struct {
 
 // fixed returns an error if a load changes a setting that is fixed when the cluster is created.
 func fixed(a, b *scenario.Scenario) error {
+	ga, gb := a.Gateways.Options(), b.Gateways.Options()
 	for _, k := range []struct {
 		key  string
 		same bool
@@ -52,6 +54,7 @@ func fixed(a, b *scenario.Scenario) error {
 		{"f", a.F == b.F},
 		{"clients", a.Clients == b.Clients},
 		{"topology", a.Topology == b.Topology},
+		{"gateways", a.Gateways.Beside() == b.Gateways.Beside() && ga.Count == gb.Count && ga.Unbundled == gb.Unbundled},
 		{"workload.app", a.Workload.App == b.Workload.App},
 	} {
 		if !k.same {
@@ -188,6 +191,9 @@ type drive struct {
 	gateways relays
 	liars    *node.Liars
 
+	portal      int                   // see connectPortal
+	portalError atomic.Pointer[error] // the first unexpected response
+
 	instances instances // guarded by mu
 
 	mu       sync.Mutex
@@ -211,6 +217,7 @@ type clients struct {
 	lies bool
 	// devices is the configuration shared by clients that submit through gateways, and nil without gateways.
 	devices *gateway.Config
+	portals []*portalload.Client
 	lasts   time.Duration
 	until   protocols.Time // when it ends
 	open    int            // operations without an answer
@@ -304,7 +311,9 @@ func (d *drive) connect(ctx context.Context, quorum int) error {
 	defer cancel()
 	for {
 		replicas, gateways := d.hosts.connected()
-		if replicas >= quorum && gateways {
+		if replicas >= quorum && d.usesPortals() {
+			return d.connectPortal(ctx)
+		} else if replicas >= quorum && gateways {
 			return nil
 		}
 		select {
@@ -342,13 +351,16 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 		if g := x.Load.Gateways; g != nil {
 			l.devices, spec.Outstanding = g.Fork(), 1
 			spec.New = func(id protocols.NodeID) protocols.Client { return gateway.NewDevice(l.devices, id) }
+			if g.Portals {
+				spec.New = d.portalDevices(l)
+			}
 		}
 		if err := l.host.AddClients(spec); err != nil {
 			return nil, err
 		}
 		first += protocols.NodeID(count)
 	}
-	if x.Load.Collector != nil {
+	if d.collects() {
 		if err := d.hosts.of(first).AddClients(nettcp.ClientsSpec{
 			First: first, Count: 1, New: func(id protocols.NodeID) protocols.Client { return x.Load.Collector(newClient(id)) }, Outstanding: x.Entry.Outstanding,
 		}); err != nil {
@@ -357,6 +369,9 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	}
 	// Poll before any client starts, so that nothing is executed in between.
 	since := d.look(ctx)
+	if !d.c.temporary {
+		d.gateways.restartCounts(ctx)
+	}
 	positions := len(x.Entry.Instances)
 	d.instances = instances{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
 	// Replicas of Raft that were started again report position 0 until they have a leader.
@@ -370,7 +385,11 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 			err = e
 		}
 	}()
-	if err := d.hosts.start(d.gateways); err != nil {
+	dialled := d.gateways
+	if d.usesPortals() {
+		dialled, fresh = nil, d.c.temporary // the portals have already advanced ledger time
+	}
+	if err := d.hosts.start(dialled); err != nil {
 		return nil, err
 	}
 	if err := d.connect(ctx, quorum); err != nil {
@@ -387,6 +406,9 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	// ever.
 	if err := d.hosts.stop(); err != nil {
 		return nil, err
+	}
+	if err := d.portalError.Load(); err != nil {
+		return nil, *err
 	}
 	p.since = since
 	return d.outcome(ctx, p)

@@ -28,7 +28,7 @@ func (d *drive) settle(ctx context.Context, p *played) bool {
 		d.gateways.count(ctx)
 		t, whole := d.gateways.requests()
 		d.requests.relayed = t
-		return d.gateways.forgot() || p.missing > 0 || whole && t.accepted == t.invoked
+		return d.usesPortals() || d.gateways.forgot() || p.missing > 0 || whole && t.accepted == t.invoked
 	}
 	idle() // poll the gateways even if the replicas never converge
 	return d.watch.settle(wait, p.since, func() bool {
@@ -94,6 +94,8 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 	// for them.
 	looked, sure := d.counted(p), false
 	switch {
+	case d.usesPortals():
+		note("integrity and validity of requests were not checked; the portals verified every block and its state root")
 	case !looked:
 		if d.gateways.forgot() {
 			note("integrity and validity were not checked: a gateway that was killed does not know its requests any more")

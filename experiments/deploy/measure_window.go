@@ -76,6 +76,7 @@ func (d *drive) measure(ctx context.Context) measure {
 	m.gateways, relayed = d.gateways.count(ctx)
 	m.served = d.gateways.served(len(d.x.Entry.Instances)).Transactions
 	m.clients = d.hosts.count()
+	d.countHTTP(&m)
 	m.machine = d.watch.machineTime(m.replicas)
 	for i, g := range d.gateways {
 		if !g.elsewhere {

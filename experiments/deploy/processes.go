@@ -184,6 +184,9 @@ func (c *Cluster) start(name, daemon string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	if strings.HasPrefix(name, gatewayPrefix) && c.Resolved().Gateways.Options().Portals {
+		daemon = portalProgram(daemon)
+	}
 	// The caller waits for the process, and wants to know at once why it cannot run.
 	cmd := exec.Command(daemon, append(args, node.EndEarly)...)
 	cmd.Args[0] = node.DaemonName

@@ -36,8 +36,8 @@ type gatewayProcess struct {
 	id     protocols.NodeID
 	born   time.Time
 	host   *nettcp.Host
-	config *gateway.Config
-	served *shares.Gateway // used on the event loop only
+	config *gateway.Config // nil in a portal
+	served *shares.Gateway // a gateway uses it on its event loop, a portal under mu
 
 	mu   sync.Mutex
 	said Gateway
@@ -61,7 +61,9 @@ func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
 	if !r.host.Do(r.id, func(protocols.LoadEnv) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.said.Stats = r.config.Stats()
+		if r.config != nil {
+			r.said.Stats = r.config.Stats()
+		}
 		r.said.Served = shares.NewGateway(len(r.served.Requests))
 		r.said.Served.Merge(r.served)
 		said <- r.said
@@ -73,6 +75,22 @@ func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
 	g.Connected, g.Counters = r.host.Connected(), Counters{Began: r.born.UnixNano(), CPU: CPUTime()}
 	g.Counters.Count(&st)
 	answer(w, g)
+}
+
+func (r *gatewayProcess) countServed(instance uint64, transactions int) {
+	r.served.Requests.Add(instance, 1)
+	r.served.Transactions.Add(instance, int64(transactions))
+}
+
+// routes returns the routes of the metrics address, and watches the host's health until ctx is done.
+func (r *gatewayProcess) routes(ctx context.Context) *http.ServeMux {
+	state := &health{host: r.host, born: r.born}
+	state.up.Store(true)
+	go state.watch(ctx)
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", state.answers("ok", state.alive))
+	mux.HandleFunc("GET /gateway", r.answer)
+	return mux
 }
 
 // serveGateway runs a gateway until ctx is done.
@@ -101,10 +119,7 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	}
 	index, _ := gateway.Locate(r.id)
 	newNode := gateway.NewNodes(r.config, x.Entry.Instances, func(g *gateway.Gateway, _ protocols.NodeID) {
-		g.OnCommit = func(instance uint64, transactions int) {
-			r.served.Requests.Add(instance, 1)
-			r.served.Transactions.Add(instance, int64(transactions))
-		}
+		g.OnCommit = r.countServed
 	})
 	if err := r.host.AddClients(nettcp.ClientsSpec{
 		First: r.id, Count: len(s.GatewayIDs(index)), Adversary: lies.Of(r.id, x.Config(r.id, s)),
@@ -120,20 +135,14 @@ func serveGateway(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	if err := r.host.Start(); err != nil {
 		return err
 	}
-	state := &health{host: r.host, born: r.born}
-	state.up.Store(true)
 	if n.Metrics != "" {
-		mux := http.NewServeMux()
-		mux.HandleFunc("GET /healthz", state.answers("ok", state.alive))
-		mux.HandleFunc("GET /gateway", r.answer)
-		site, err := n.open("metrics", n.Metrics, mux, logger)
+		site, err := n.open("metrics", n.Metrics, r.routes(ctx), logger)
 		if err != nil {
 			return errors.Join(wrong(err), finish(ctx, r.host))
 		}
 		open = append(open, site)
 	}
 	logger.Info("up", "gateway", index, "mode", s.Gateways.Mode)
-	go state.watch(ctx)
 	go KeepCertificates(ctx, c, n.config, r.host, logger, look)
 	if ready != nil {
 		ready()

@@ -58,6 +58,9 @@ func serve(ctx context.Context, path string, flags launch, catalog *scenario.Cat
 			}
 		}
 		if i, _ := gateway.Locate(protocols.NodeID(n.Node)); i >= 0 && i < len(c.Gateways) {
+			if cluster.HasScenarioPortals(c) {
+				return servePortal(ctx, n, c, catalog, logger, ready)
+			}
 			return serveGateway(ctx, n, c, logger, ready, look)
 		}
 	}

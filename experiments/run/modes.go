@@ -95,6 +95,9 @@ func checkAdversaries(s *scenario.Scenario, fail func(path, format string, args 
 		switch {
 		case r.Attack.Copies > 1:
 			return fail("adversaries", "%s runs several endpoints with one identity, and a real replica talks to one process of each identity only; choose another attack (equivocate is the nearest), or write mode: sim", r.Attack.Name)
+		case r.Node.IsClient() && s.Gateways.Options().Portals:
+			return fail("adversaries", "real portals and their devices run no attacks; "+
+				"choose replicas without a portal, or write mode: sim")
 		case r.Node.IsReplica() && s.Entry().Hosts&protocols.Native != 0:
 			return fail("adversaries", "replicas of %s use their own transport, which adversaries cannot intercept; choose another protocol, or leave adversaries out", s.Protocol)
 		}

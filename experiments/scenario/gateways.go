@@ -104,10 +104,8 @@ func (s *Scenario) checkGateways() error {
 	case s.NIC.Sched == "fair" && s.Gateways.Beside():
 		return s.doc.Errorf("nic.sched", "fair is modelled for one node per host, not together with gateways on those of replicas; choose fifo")
 	case !s.Gateways.Options().Portals:
-	case s.Mode != Sim:
-		return s.doc.Errorf("gateways.mode", "mode %s starts no portals; write mode: sim", s.Mode)
 	case !s.Certifies():
-		return s.doc.Errorf("gateways.mode", "simulated portals need certified blocks, which %s does not produce", s.Protocol)
+		return s.doc.Errorf("gateways.mode", "the portals of a scenario need certified blocks, which %s does not produce", s.Protocol)
 	case s.Options.Resolved.Int(BlockOption) != 1:
 		return s.doc.Errorf("options."+BlockOption, "portals answer from certified blocks, so each batch needs one; leave it out")
 	case s.Gateways.Check != 0:

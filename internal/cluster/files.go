@@ -213,7 +213,9 @@ func (c *Cluster) Directory() (*nettcp.Directory, error) {
 		return nil, c.doc.Errorf("", "%w", err)
 	}
 	for i, g := range c.Gateways {
-		d.Member(c.scenario.GatewayIDs(i)[0]).Address = g.Address
+		if !HasScenarioPortals(c) { // a portal serves HTTPS there
+			d.Member(c.scenario.GatewayIDs(i)[0]).Address = g.Address
+		}
 	}
 	return d, nil
 }

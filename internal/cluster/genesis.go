@@ -47,12 +47,15 @@ func (c *Cluster) grants() []Grant {
 // shapedGrants returns the client ranges whose links can be shaped and partitioned. The links of backup and operator
 // processes are never shaped.
 func (c *Cluster) shapedGrants() []Grant {
-	list := slices.Clone(c.Clients)
+	return slices.Concat(c.Clients, c.gatewayGrants(), c.Portals)
+}
+
+func (c *Cluster) gatewayGrants() (list []Grant) {
 	for i, g := range c.Gateways {
 		ids := c.scenario.GatewayIDs(i)
 		list = append(list, Grant{First: int64(ids[0]), Count: len(ids), TLS: g.TLS, Verify: g.Verify, Agree: g.Agree})
 	}
-	return append(list, c.Portals...)
+	return list
 }
 
 // readers are the clients that may fetch certified blocks.

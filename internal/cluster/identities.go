@@ -156,7 +156,7 @@ func membersOf(grants []Grant) (list []nettcp.Member) {
 
 // possiblePortals returns the grants of all portals, including those that can be added while this process runs.
 func (c *Cluster) possiblePortals() []Grant {
-	list := slices.Clone(c.Portals)
+	list := slices.Clone(PortalGrants(c))
 	for n := len(list); n < MaxPortals && c.GenesisFile != ""; n++ {
 		list = append(list, Grant{First: int64(FirstPortal) + int64(n*PortalIDs)})
 	}

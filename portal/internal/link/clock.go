@@ -38,7 +38,7 @@ func Clock(ctx context.Context, c ClockConfig) error {
 	if err != nil {
 		return err
 	}
-	grant := &c.Cluster.Portals[c.Portal]
+	grant := &cluster.PortalGrants(c.Cluster)[c.Portal]
 	if err := host.AddClients(nettcp.ClientsSpec{First: grant.Collector(), Count: 1, Outstanding: x.Entry.Outstanding, New: func(id protocols.NodeID) protocols.Client {
 		k := x.Load.Collector(epoch.Attend(x.Entry.NewClient(x.Config(id, s))))
 		k.(interface {

@@ -47,6 +47,8 @@ type Config struct {
 	MinTickPeriod func() time.Duration
 	// OnLatency, if set, receives the latency of each submitted operation and clock tick.
 	OnLatency func(time.Duration)
+	// OnCommit is batcher.Config.OnCommit.
+	OnCommit func(view uint64, transactions, size int)
 }
 
 // Link is a portal's connection to its cluster. It implements order.Cluster.
@@ -88,7 +90,7 @@ func New(c Config) (*Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	grant := &c.Cluster.Portals[c.Portal]
+	grant := &cluster.PortalGrants(c.Cluster)[c.Portal]
 	l := &Link{cluster: c.Cluster, system: x, node: c.Node, logger: c.Logger, reader: grant.Reader(), failed: c.Failed}
 	if l.onLatency = c.OnLatency; l.onLatency == nil {
 		l.onLatency = func(time.Duration) {}
@@ -185,6 +187,9 @@ func (l *Link) Stop(ctx context.Context) error {
 	l.end()
 	return l.host.Stop(ctx)
 }
+
+// Host returns the host of the portal's clients.
+func (l *Link) Host() *nettcp.Host { return l.host }
 
 // Up implements order.Cluster.
 func (l *Link) Up() int {

@@ -36,12 +36,12 @@ type outbox struct {
 
 // addSenders adds the event loop from which all transactions and clock ticks leave.
 func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.Client) error {
-	grant := &c.Cluster.Portals[c.Portal]
+	grant := &cluster.PortalGrants(c.Cluster)[c.Portal]
 	first, count := grant.Senders()
 	if c.Clock {
 		first, count = grant.Collector(), count+1
 	}
-	b := batcher.New(batcher.Config{Instances: l.system.Entry.Instances, CanBundle: l.canBundle})
+	b := batcher.New(batcher.Config{Instances: l.system.Entry.Instances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
 	l.outbox.batcher, l.outbox.lane = b, first
 	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {
 		if id != grant.Collector() {
@@ -70,7 +70,8 @@ func (l *Link) canBundle() bool {
 	if o := &l.outbox; o.record != record {
 		o.record = record
 		o.recordAllowsBundles = l.tail == nil && record.Version >= bundlingVersion &&
-			cluster.OptionsAt(l.cluster, record).Int(scenario.BlockOption) == 1
+			cluster.OptionsAt(l.cluster, record).Int(scenario.BlockOption) == 1 &&
+			!l.cluster.Resolved().Gateways.Options().Unbundled
 	}
 	return l.outbox.recordAllowsBundles && l.ledger.Progress().AcceptsBundles
 }

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package node
+
+import (
+	"bytes"
+	"context"
+	"encoding/hex"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/internal/shares"
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/measure/portalload"
+	"github.com/edgebft/edgebft/internal/system/gcpacer"
+	"github.com/edgebft/edgebft/internal/system/netaddr"
+	"github.com/edgebft/edgebft/nettcp"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+	"github.com/edgebft/edgebft/workloads/market"
+)
+
+var errNoPortal = errors.New("this edgebftd contains no portal; install edgebft beside it, " +
+	"or in mode cluster pass edgebft with --program")
+
+// servePortal runs the portal of a scenario until ctx is done. It serves HTTPS at its gateway's address, and reports
+// its counters like a gateway.
+func servePortal(
+	ctx context.Context, n *localNode, c *Cluster, catalog *scenario.Catalog, logger *slog.Logger, ready func(),
+) (err error) {
+	if cluster.ServePortal == nil {
+		return wrong(errNoPortal)
+	}
+	identity, err := n.Identity()
+	if err != nil {
+		return wrong(err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	LimitMemory()
+	go gcpacer.Run(ctx)
+	var open closers
+	defer func() { err = errors.Join(err, open.Close()) }()
+	r := &gatewayProcess{id: protocols.NodeID(n.Node), born: time.Now()}
+	r.served = shares.NewGateway(len(c.Resolved().Entry().Instances))
+	listen := func(host *nettcp.Host, query func([]byte) []byte) (net.Listener, error) {
+		index, _ := gateway.Locate(r.id)
+		ln, err := netaddr.Listen(ctx, net.ListenConfig{}, c.Gateways[index].Address, logger)
+		if err != nil {
+			return nil, err
+		}
+		r.host, open = host, append(open, ln)
+		mux := r.routes(ctx)
+		mux.HandleFunc("GET /read/{op}", serveRead(query))
+		site, err := n.open("metrics", n.Metrics, mux, logger)
+		if err != nil {
+			return nil, wrong(err)
+		}
+		if open = append(open, site); ready != nil {
+			ready()
+		}
+		return portalload.Listener(ln, identity.Certificate, host.ShapeConn), nil
+	}
+	return cluster.ServePortal(ctx, &cluster.ScenarioPortal{
+		Dir: n.dir, Catalog: catalog, Logger: logger, Listen: listen,
+		OnCommit: func(view uint64, transactions, size int) {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.countServed(view, transactions)
+			r.said.Stats.Add(gateway.Stats{Requests: 1, Transactions: uint64(transactions), Bytes: uint64(size)})
+		},
+	})
+}
+
+// serveRead answers a market.NewRead from the portal's state, without ordering it. A load uses it to resume.
+func serveRead(query func([]byte) []byte) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		op, err := hex.DecodeString(r.PathValue("op"))
+		q, ok := bytes.CutPrefix(op, market.NewRead(nil))
+		if err != nil || !ok {
+			http.Error(w, "the path does not end with a read operation in hexadecimal", http.StatusBadRequest)
+			return
+		}
+		_, _ = w.Write(query(q)) // the client reports a short response
+	}
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"context"
+	"log/slog"
+	"net"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/nettcp"
+)
+
+// HasScenarioPortals reports whether the cluster's gateways are portals. Unlike Cluster.Portals, they serve the
+// generated accounts of a workload, and they start and stop with the replicas.
+func HasScenarioPortals(c *Cluster) bool { return c.scenario.Gateways.Options().Portals }
+
+// PortalGrants returns the client ids of the portals, of either kind.
+func PortalGrants(c *Cluster) []Grant {
+	if HasScenarioPortals(c) {
+		return c.gatewayGrants()
+	}
+	return c.Portals
+}
+
+// ScenarioPortal connects the portal of a scenario to the daemon that measures it.
+type ScenarioPortal struct {
+	Dir     string
+	Catalog *scenario.Catalog
+	Logger  *slog.Logger
+	// Listen is called when the portal has caught up, and returns the listener for its HTTP API. query reads the
+	// portal's copy of the ledger.
+	Listen func(host *nettcp.Host, query func([]byte) []byte) (net.Listener, error)
+	// OnCommit is batcher.Config.OnCommit.
+	OnCommit func(view uint64, transactions, size int)
+}
+
+// ServePortal runs a portal until ctx is done. Package portal sets it, so it is nil in edgebftd.
+var ServePortal func(ctx context.Context, p *ScenarioPortal) error

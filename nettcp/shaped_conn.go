@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package nettcp
+
+import (
+	"net"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// ShapeConn applies the host's Shape to a connection of another protocol, which leads to the process of a node. The
+// connection shares the rates of the host's own connections. Only one goroutine may write at a time, and a write fails
+// while the path is cut. Close the connection before stopping the host.
+func (h *Host) ShapeConn(c net.Conn, to protocols.NodeID) net.Conn {
+	first := protocols.Nobody
+	if m := h.member(to); m != nil {
+		first = m.First
+	}
+	s := h.newStream(c, &peer{way: h.shaper.way(first)})
+	s.fail = func(error) { _ = s.Close() } // the next read or write reports it
+	return shapedConn{s}
+}
+
+type shapedConn struct{ *stream }
+
+func (c shapedConn) Write(b []byte) (int, error) {
+	if c.way.cut() {
+		return 0, errCut
+	}
+	return c.stream.Write(b)
+}
