@@ -31,7 +31,7 @@ const (
 
 // Contests lists all benchmarks, those of the marketplace first.
 func Contests() []Contest {
-	return slices.Concat(defaultBenchmarks(), largeStateBenchmarks(), releaseBenchmarks())
+	return slices.Concat(defaultBenchmarks(), largeStateBenchmarks(), portalBenchmarks(), releaseBenchmarks())
 }
 
 func defaultBenchmarks() []Contest { return append(marketBenchmarks(), microBenchmarks()...) }

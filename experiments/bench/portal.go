@@ -5,21 +5,21 @@ package bench
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
+	"github.com/edgebft/edgebft/internal/measure/portalload"
 	"github.com/edgebft/edgebft/protocols/auth"
 	"github.com/edgebft/edgebft/workloads/market"
 	"github.com/edgebft/edgebft/workloads/market/founding"
@@ -32,6 +32,32 @@ const (
 	firstSender                  = 10_000 // above the accounts of "portal genesis new"
 	senderBalance                = 1_000_000_000
 )
+
+var portalProtocols = []string{"quorum", "chain", "rbft", "xpaxos"}
+
+// portalBenchmarks send the workload market through a portal. The portals of earlier releases cannot open a workload's
+// initial state, so the first baseline is this portal without bundles and without batches.
+func portalBenchmarks() (list []Contest) {
+	for _, protocol := range portalProtocols {
+		add := func(name string, devices int, target float64, baseline, set string) {
+			common := fmt.Sprintf(synced+"mode=local workload.app=market checks.linearizability=false "+
+				"protocol=%s clients=%d ", protocol, devices)
+			portal := fmt.Sprint("gateways.mode=portal client_hosts=", devices/perConcentrator)
+			if set != "" {
+				set = portal + " " + set
+			}
+			list = append(list, Contest{
+				Name: name + protocol, Unit: "tx/s", Aim: Aim{Least: target}, Window: releaseWindow,
+				Doc: fmt.Sprintf("marketplace goodput of %s with %d devices, through a portal versus %s; runs only if named",
+					protocol, devices, baseline),
+				A: Side{"portal", common + portal, processes("goodput")}, B: Side{baseline, common + set, processes("goodput")},
+			})
+		}
+		add("portal-market-", siteDevices, 2, "unbundled", "gateways.mode=portal-unbundled gateways.batch=1")
+		add("portal-direct-", 512, 1, "direct", "")
+	}
+	return list
+}
 
 // portalGoodput measures transfers through a portal, with synced logs. The portal answers when a transaction is
 // certified and visible. Each HTTP request carries the transfers of perRequest accounts, if the portal accepts batches.
@@ -127,20 +153,21 @@ func startPortal(ctx context.Context, p program) (url string, stop func(), err e
 func sendTransfers(
 	ctx context.Context, url string, wallets []*market.Wallet, perRequest int, window time.Duration,
 ) (float64, error) {
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: len(wallets)}, Timeout: time.Minute}
-	defer client.CloseIdleConnections()
-	if status, _, err := post(ctx, client, url+"/v1/batches", nil); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, window+time.Minute)
+	defer cancel()
+	senders, ctx := errgroup.WithContext(ctx)
+	client := portalload.NewClient(ctx, portalload.Config{Address: strings.TrimPrefix(url, "http://")})
+	if status, _, err := client.Do(http.MethodPost, "/v1/batches", nil); err != nil {
 		return 0, err
 	} else if status == http.StatusNotFound { // an earlier release
 		perRequest = 1
 	}
 	start := time.Now().Add(min(window, warmup))
 	var committed atomic.Int64
-	senders, ctx := errgroup.WithContext(ctx)
 	for group := range slices.Chunk(wallets, perRequest) {
 		senders.Go(func() error {
 			for {
-				if err := transferOnce(ctx, client, url, group); err != nil {
+				if err := transferOnce(client, group); err != nil {
 					return err
 				}
 				if elapsed := time.Since(start); elapsed >= window {
@@ -156,37 +183,23 @@ func sendTransfers(
 }
 
 // transferOnce sends one transfer for each wallet in one request, and returns an error unless all succeed.
-func transferOnce(ctx context.Context, client *http.Client, url string, wallets []*market.Wallet) error {
-	var body []byte
-	path, success := "/v1/transactions", `"certified":true`
-	for _, wallet := range wallets {
-		tx, err := wallet.Tx(&market.Transfer{To: 1, Amount: 1})
-		if err != nil {
+func transferOnce(client *portalload.Client, wallets []*market.Wallet) (err error) {
+	transfers := make([][]byte, len(wallets))
+	for i, wallet := range wallets {
+		if transfers[i], err = wallet.Tx(&market.Transfer{To: 1, Amount: 1}); err != nil {
 			return err
 		}
-		if len(wallets) > 1 {
-			path, success, body = "/v1/batches", `{"status":200}`, binary.BigEndian.AppendUint16(body, uint16(len(tx)))
+	}
+	results, err := client.Post(len(wallets) > 1, transfers)
+	if err != nil {
+		return err
+	}
+	for _, result := range results {
+		if result == nil {
+			return errors.New("the portal deferred a transfer; the machine may be overloaded")
+		} else if code := market.CodeOf(result); code != market.OK {
+			return fmt.Errorf("the portal rejected a transfer: %v", code)
 		}
-		body = append(body, tx...)
 	}
-	status, reply, err := post(ctx, client, url+path, body)
-	if err == nil && (status != http.StatusOK || bytes.Count(reply, []byte(success)) != len(wallets)) {
-		err = fmt.Errorf("the portal rejected a transfer with status %d: %s", status, reply)
-	}
-	return err
-}
-
-func post(ctx context.Context, client *http.Client, url string, body []byte) (status int, reply []byte, err error) {
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	request.Header.Set("Content-Type", "application/octet-stream")
-	response, err := client.Do(request)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer response.Body.Close()
-	reply, err = io.ReadAll(response.Body)
-	return response.StatusCode, reply, err
+	return nil
 }

@@ -35,7 +35,7 @@ func releaseBenchmarks() (list []Contest) {
 	list = append(list, againstBaseline("release-portal",
 		fmt.Sprintf("transfers of %d accounts through the portal on chain", portalAccounts), 1.7,
 		portalGoodput("chain", portalAccounts, 1)))
-	for _, protocol := range []string{"quorum", "chain", "rbft", "xpaxos"} {
+	for _, protocol := range portalProtocols {
 		doc := fmt.Sprintf("transfers of %d accounts through the portal on %s", siteDevices, protocol)
 		list = append(list,
 			againstBaseline("portal-"+protocol, doc, 2, portalGoodput(protocol, siteDevices, 1)),

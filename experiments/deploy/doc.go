@@ -44,7 +44,8 @@
 //   - All processes, including the load generator, share the machine. A run's validity depends on the generator's share
 //     of all cores. real.host_cpu_permille is the machine's CPU load, and real.others_cpu_permille is the part caused
 //     by processes outside this run.
-//   - Only a cluster created by [Run] has gateways, adversaries and separate client hosts (setup.Apart).
+//   - Only a cluster created by [Run] has device gateways, adversaries and separate client hosts (setup.Apart). The
+//     portals of a scenario take the place of its gateways, also in a persistent cluster.
 //   - Replicas are compared after the clients have stopped, because the client that advances ledger time would
 //     otherwise run forever.
 //   - A killed process loses the counts since its last poll. A label reports this.

@@ -25,7 +25,7 @@ import (
 )
 
 // testbed is a cluster under measurement. Cluster.Load wraps an existing cluster and sets no other field. Run creates a
-// temporary cluster for one load; only such a cluster has gateways, adversaries and separate client hosts.
+// temporary cluster for one load; only such a cluster has device gateways, adversaries and separate client hosts.
 type testbed struct {
 	*Cluster
 	temporary bool        // created by Run

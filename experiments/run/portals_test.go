@@ -90,7 +90,6 @@ func TestUnsupportedPortalsAreRefused(t *testing.T) {
 		"gateways.batch=1025": "at most 1024",
 		"gateways.check=1%":   "cross-check",
 		"options.block=1024":  "each batch needs one",
-		"mode=local":          "starts no portals",
 	} {
 		require.ErrorContains(t, portalScenario(t, set).Resolve(Catalog()), cause)
 	}

@@ -114,7 +114,7 @@ func (s *server) submit(ops [][]byte) []write {
 		}
 		unknown = append(unknown, op)
 	}
-	s.ledger.VerifyAhead(unknown)
+	s.ledger.VerifyRequest(unknown)
 	group := new(order.Group)
 	defer order.Leave(group.Join(context.Background()))
 	for i := range writes {

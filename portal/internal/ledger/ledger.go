@@ -30,6 +30,7 @@ type Ledger struct {
 	scheme   protocols.AppScheme
 	genesis  *market.Genesis
 	good     goodSignatures
+	batches  sharedBatches
 	clock    atomic.Pointer[market.Clock] // see publishClock
 	progress atomic.Pointer[Progress]
 

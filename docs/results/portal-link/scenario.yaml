@@ -1,0 +1,8 @@
+protocol: quorum
+f: 1
+topology: ./topology.yaml
+clients: 128
+client_hosts: 8
+gateways: {mode: portal}
+workload: {app: registrations}
+window: {warmup: 3s, measure: 12s}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deploy
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/result"
+	"github.com/edgebft/edgebft/experiments/run"
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+var portalScenario = []string{
+	"workload={app: registrations, timeout: 2m}", "clients=16", "client_hosts=2", "gateways.mode=portal",
+	"window.warmup=0s", "window.measure=1s",
+}
+
+// portalDaemon returns an edgebftd with an edgebft beside it.
+func portalDaemon(t *testing.T) string {
+	testenv.Program(t, "edgebft")
+	return daemon(t)
+}
+
+func requireServed(t *testing.T, r *result.Result) {
+	t.Helper()
+	require.Empty(t, r.Safety.Violations)
+	require.Equal(t, result.Pass, r.Safety.Liveness)
+	require.Positive(t, r.Counters["gateway_transactions"])
+	require.Zero(t, r.Rejected)
+	require.Zero(t, r.TimedOut)
+}
+
+func TestRunWithPortals(t *testing.T) {
+	testenv.Campaign(t)
+	for _, c := range []struct {
+		name, set string
+		long      bool
+		check     func(t *testing.T, r *result.Result)
+	}{
+		{"failover", "protocol=quorum;gateways.count=2;gateways.patience=300ms;faults=[{kind: crash, nodes: [g0], at: 200ms}]", false, nil},
+		{"unbundled", "protocol=chain;gateways.mode=portal-unbundled", true, func(t *testing.T, r *result.Result) {
+			require.GreaterOrEqual(t, r.Counters["gateway_requests"], r.Counters["gateway_transactions"])
+		}},
+		{"restart", "protocol=rbft;gateways.batch=1;faults=[{kind: crash, nodes: [g0], at: 200ms, for: 300ms}]", true, nil},
+		{"steady start", "protocol=xpaxos;workload.app=market;workload.options.start=steady", true, nil},
+		{"partition", "protocol=xpaxos;client_hosts=16;faults=[{kind: isolate, nodes: [c0], at: 200ms, for: 500ms}]", true, nil},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			if c.long {
+				testenv.Long(t)
+			}
+			dir, s := t.TempDir(), resolved(t, slices.Concat(portalScenario, strings.Split(c.set, ";"))...)
+			out, err := Run(t.Context(), run.Catalog(), s, RunOptions{Dir: dir, Daemon: portalDaemon(t), Logger: quiet()})
+			require.NoError(t, err)
+			nothingLeft(t, dir)
+			if requireServed(t, out.Result); c.check != nil {
+				c.check(t, out.Result)
+			}
+		})
+	}
+}
+
+// A load that did not resume from the portal's state would repeat nonces.
+func TestLoadsResumeThroughAPortal(t *testing.T) {
+	testenv.Campaign(t)
+	c := newCluster(t, "never", slices.Concat(portalScenario, []string{"protocol=chain"})...)
+	c.up(t, portalDaemon(t))
+	var transactions uint64
+	for _, batch := range []string{"gateways.batch=100", "gateways.batch=1"} {
+		_, out, err := c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{batch}, Logger: quiet()})
+		require.NoError(t, err)
+		requireServed(t, out.Result)
+		transactions += out.Result.Counters["gateway_transactions"]
+	}
+	portals, err := (&testbed{Cluster: c}).relays()
+	require.NoError(t, err)
+	testenv.Eventually(t, "no load counts the transactions of another", func() bool {
+		_, total := portals.count(t.Context())
+		return total.Transactions >= transactions
+	})
+	_, _, err = c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{"gateways.count=2"}})
+	require.ErrorContains(t, err, "gateways differs")
+}
