@@ -231,8 +231,12 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		}
 		return
 	}
+	if c.Applied <= r.position {
+		r.onDuplicate(from, m)
+		return
+	}
 	isNext := len(m.Requests) > 0 && c.Applied <= r.position+size
-	if !isNext && c.Applied > r.position {
+	if !isNext {
 		r.search.gapWitnesses.Add(int(from))
 	}
 	// Several streams may be open. Take the next block from whichever replica sends it first. Blocks that are further
@@ -243,7 +247,7 @@ func (r *Reader) OnBlock(from protocols.NodeID, m *Block) {
 		}
 		return
 	}
-	if c.Applied <= r.position || int(m.From) != len(r.requests) {
+	if int(m.From) != len(r.requests) {
 		return
 	}
 	if r.cert == nil || r.cert.Applied != c.Applied || r.cert.Block != c.Block {
@@ -332,9 +336,11 @@ func (r *Reader) acceptBlock(from protocols.NodeID, c *Certificate, requests []p
 	case streamClosed || r.acknowledges:
 		r.fetchFrom(from)
 	}
-	r.gracePolls = 1
+	if r.gracePolls = 1; hasBundle(requests) { // a poll makes the source resend the blocks in flight
+		r.gracePolls = pollsPerProbe - 1
+	}
 	for _, id := range [...]protocols.NodeID{from, r.Beside} {
-		if r.position-r.subscribedAt[id] >= blocksPerRenewal*r.Block {
+		if r.position >= r.subscribedAt[id]+blocksPerRenewal*r.Block {
 			r.subscribe(id)
 		}
 	}
