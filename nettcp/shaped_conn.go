@@ -10,7 +10,7 @@ import (
 
 // ShapeConn applies the host's Shape to a connection of another protocol, which leads to the process of a node. The
 // connection shares the rates of the host's own connections. Only one goroutine may write at a time, and a write fails
-// while the path is cut. Close the connection before stopping the host.
+// while the path is partitioned. Close the connection before stopping the host.
 func (h *Host) ShapeConn(c net.Conn, to protocols.NodeID) net.Conn {
 	first := protocols.Nobody
 	if m := h.member(to); m != nil {

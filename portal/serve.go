@@ -269,9 +269,9 @@ func (p *process) catchUp(ctx context.Context) {
 	if err == nil {
 		a, err = market.DecodeAnswer(answer)
 	}
-	for err == nil && p.ledger.Applied() < a.Applied {
+	for changed := p.ledger.Changed(); err == nil && p.ledger.Applied() < a.Applied; changed = p.ledger.Changed() {
 		select {
-		case <-p.ledger.Changed():
+		case <-changed:
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}

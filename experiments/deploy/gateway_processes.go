@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster"
 )
@@ -77,4 +78,27 @@ func (c *Cluster) awaitGateway(ctx context.Context, name string) error {
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
+}
+
+// GatewayState returns the state of the local process of a gateway, or of a scenario's portal: up, paused or down.
+func (c *Cluster) GatewayState(i int) (string, error) {
+	p, err := c.named(GatewayName(i))
+	if p.pid == 0 {
+		return "down", err
+	}
+	state, _ := p.look()
+	return state, nil
+}
+
+// FaultGateway is Fault for such a process. After Start, it waits until the process is up.
+func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon string) error {
+	if i < 0 || i >= len(c.Gateways) {
+		return exit.Errorf(exit.Usage, "there is no g%d; the cluster's scenario has %d portals", i, len(c.Gateways))
+	}
+	if err := c.fault(kind, GatewayName(i), daemon); err != nil || kind != Start {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	return c.alive(ctx, GatewayName(i))
 }

@@ -52,7 +52,7 @@ var errRemotePortals = exit.Errorf(exit.Usage, "portals with generated accounts 
 func checkLasting(s *scenario.Scenario) error {
 	switch gateways := s.Gateways != nil && !s.Gateways.Options().Portals; {
 	case s.Mode != scenario.Sim && (gateways || len(s.Adversaries) > 0):
-		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, or run the scenario on a temporary cluster: edgebft sim --mode local")
+		return exit.Errorf(exit.Usage, "a persistent cluster supports neither gateways nor adversaries; remove them, write gateways.mode: portal, or run the scenario on a temporary cluster: edgebft sim --mode local")
 	case gateways:
 		return exit.Errorf(exit.Usage, "gateways: mode %s cannot be deployed, and the cluster would behave differently "+
 			"without it; simulate gateways.mode: portal, or remove gateways", s.Gateways.Mode)

@@ -65,7 +65,7 @@ func (all relays) count(ctx context.Context) (each []node.Counters, sum gateway.
 	return each, sum
 }
 
-// restartCounts excludes the requests of earlier loads from count and served.
+// restartCounts excludes the requests so far from count and served.
 func (all relays) restartCounts(ctx context.Context) {
 	all.count(ctx)
 	for _, r := range all {

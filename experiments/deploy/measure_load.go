@@ -45,6 +45,10 @@ type LoadOptions struct {
 // fixed returns an error if a load changes a setting that is fixed when the cluster is created.
 func fixed(a, b *scenario.Scenario) error {
 	ga, gb := a.Gateways.Options(), b.Gateways.Options()
+	if a.Gateways.Beside() != b.Gateways.Beside() || ga.Count != gb.Count || ga.Unbundled != gb.Unbundled {
+		return exit.Errorf(exit.Usage, "gateways differs from the cluster's setting, which has %d portals; "+
+			"create another cluster to change their count, mode or place", ga.Count)
+	}
 	for _, k := range []struct {
 		key  string
 		same bool
@@ -54,7 +58,6 @@ func fixed(a, b *scenario.Scenario) error {
 		{"f", a.F == b.F},
 		{"clients", a.Clients == b.Clients},
 		{"topology", a.Topology == b.Topology},
-		{"gateways", a.Gateways.Beside() == b.Gateways.Beside() && ga.Count == gb.Count && ga.Unbundled == gb.Unbundled},
 		{"workload.app", a.Workload.App == b.Workload.App},
 	} {
 		if !k.same {
@@ -191,7 +194,6 @@ type drive struct {
 	gateways relays
 	liars    *node.Liars
 
-	portal      int                   // see connectPortal
 	portalError atomic.Pointer[error] // the first unexpected response
 
 	instances instances // guarded by mu
@@ -312,7 +314,7 @@ func (d *drive) connect(ctx context.Context, quorum int) error {
 	for {
 		replicas, gateways := d.hosts.connected()
 		if replicas >= quorum && d.usesPortals() {
-			return d.connectPortal(ctx)
+			return d.connectPortal()
 		} else if replicas >= quorum && gateways {
 			return nil
 		}
@@ -369,9 +371,6 @@ func (d *drive) run(ctx context.Context) (out *result.Outcome, err error) {
 	}
 	// Poll before any client starts, so that nothing is executed in between.
 	since := d.look(ctx)
-	if !d.c.temporary {
-		d.gateways.restartCounts(ctx)
-	}
 	positions := len(x.Entry.Instances)
 	d.instances = instances{d.currentInstance(), make(shares.Counts, positions), make(shares.Counts, positions)}
 	// Replicas of Raft that were started again report position 0 until they have a leader.

@@ -47,43 +47,51 @@ func (d *drive) portalDevices(l *clients) func(protocols.NodeID) protocols.Clien
 // parallelHandshakes bounds the handshakes in progress before a load.
 const parallelHandshakes = 32
 
-// connectPortal opens the connections to the first portal that is up: one for each concentrator, or for each device
-// that posts singly.
-func (d *drive) connectPortal(ctx context.Context) error {
-	for d.portal = range d.gateways {
-		if _, err := d.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))); err == nil {
-			break
-		} else if d.portal == len(d.gateways)-1 {
-			return fmt.Errorf("no portal responds; start the portals with edgebft cluster up: %w", err)
+// connectPortal opens the connections to the first portal that accepts them: one for each concentrator, or for each
+// device that posts singly.
+func (d *drive) connectPortal() (err error) {
+	for portal := range d.gateways {
+		handshakes, failed := errgroup.WithContext(context.Background())
+		handshakes.SetLimit(parallelHandshakes)
+		for i, count := range d.s.Spread() {
+			if d.s.Gateways.Batch > 1 {
+				count = 1
+			}
+			for ; count > 0 && failed.Err() == nil; count-- {
+				handshakes.Go(d.loads[i].portals[portal].Connect)
+			}
+		}
+		if err = handshakes.Wait(); err == nil {
+			return nil
 		}
 	}
-	var handshakes errgroup.Group
-	handshakes.SetLimit(parallelHandshakes)
-	for i, count := range d.s.Spread() {
-		if d.s.Gateways.Batch > 1 {
-			count = 1
-		}
-		for range count {
-			handshakes.Go(d.loads[i].portals[d.portal].Connect)
-		}
-	}
-	if err := handshakes.Wait(); err != nil {
-		return fmt.Errorf("cannot connect to the portal %s: %w", GatewayName(d.portal), err)
-	}
-	return nil
+	return fmt.Errorf("no portal is reachable; edgebft cluster status shows the portals and network faults: %w", err)
 }
 
-// read queries the state of the portal that connectPortal has chosen.
-func (d *drive) read(ctx context.Context, op []byte) ([]byte, error) {
+// newestPortal returns the portal with the most recent state, or the first portal if none responds.
+func (d *drive) newestPortal(ctx context.Context) *relay {
+	newest, applied := d.gateways[0], uint64(0)
+	for _, portal := range d.gateways {
+		answer, _ := portal.read(ctx, market.NewRead(market.NewQuery(market.QueryClock))) // decoding then fails too
+		if a, err := market.DecodeAnswer(answer); err == nil && a.Applied >= applied {
+			newest, applied = portal, a.Applied
+		}
+	}
+	return newest
+}
+
+// read queries the state of a portal.
+func (r *relay) read(ctx context.Context, op []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	return fetch(ctx, d.gateways[d.portal].node, "/read/"+hex.EncodeToString(op), 1<<20)
+	return fetch(ctx, r.node, "/read/"+hex.EncodeToString(op), 1<<20)
 }
 
 // inquirePortal is inquire without ordered reads, which would contend with the portal's clock ticks and abort Quorum.
 func (d *drive) inquirePortal(ctx context.Context, questions []market.Question) error {
+	portal := d.newestPortal(ctx)
 	for lag, advanced := time.Duration(0), time.Now(); len(questions) > 0; {
-		answer, err := d.read(ctx, questions[0].Op)
+		answer, err := portal.read(ctx, questions[0].Op)
 		if err == nil {
 			err = questions[0].Answer(answer)
 		}
@@ -105,7 +113,7 @@ func (d *drive) inquirePortal(ctx context.Context, questions []market.Question) 
 // countHTTP adds the traffic between devices and portals to the counters of both.
 func (d *drive) countHTTP(m *measure) {
 	for i, l := range d.loads {
-		host := &m.clients[min(i, len(m.clients)-1)] // all loads may share one
+		host := &m.clients[min(i, len(m.clients)-1)] // all loads may share one host
 		for k, c := range l.portals {
 			portal, up, down := &m.gateways[k], c.RequestBytes.Load(), c.ResponseBytes.Load()
 			host.Sent, portal.Sent = host.Sent+c.Requests.Load(), portal.Sent+c.Responses.Load()

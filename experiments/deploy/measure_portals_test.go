@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -29,7 +30,7 @@ func requireServed(t *testing.T, r *result.Result) {
 	t.Helper()
 	require.Empty(t, r.Safety.Violations)
 	require.Equal(t, result.Pass, r.Safety.Liveness)
-	require.Positive(t, r.Counters["gateway_transactions"])
+	require.Positive(t, r.Counters["gateway_transactions"], "a killed portal reports none")
 	require.Zero(t, r.Rejected)
 	require.Zero(t, r.TimedOut)
 }
@@ -41,7 +42,7 @@ func TestRunWithPortals(t *testing.T) {
 		long      bool
 		check     func(t *testing.T, r *result.Result)
 	}{
-		{"failover", "protocol=quorum;gateways.count=2;gateways.patience=300ms;faults=[{kind: crash, nodes: [g0], at: 200ms}]", false, nil},
+		{"failover", "protocol=quorum;gateways.count=2;gateways.patience=300ms;faults=[{kind: crash, nodes: [g0], at: 0s}]", false, nil},
 		{"unbundled", "protocol=chain;gateways.mode=portal-unbundled", true, func(t *testing.T, r *result.Result) {
 			require.GreaterOrEqual(t, r.Counters["gateway_requests"], r.Counters["gateway_transactions"])
 		}},
@@ -67,7 +68,7 @@ func TestRunWithPortals(t *testing.T) {
 // A load that did not resume from the portal's state would repeat nonces.
 func TestLoadsResumeThroughAPortal(t *testing.T) {
 	testenv.Campaign(t)
-	c := newCluster(t, "never", slices.Concat(portalScenario, []string{"protocol=chain"})...)
+	c := newCluster(t, "never", slices.Concat(portalScenario, []string{"protocol=chain", "gateways.count=2", "gateways.patience=300ms"})...)
 	c.up(t, portalDaemon(t))
 	var transactions uint64
 	for _, batch := range []string{"gateways.batch=100", "gateways.batch=1"} {
@@ -75,13 +76,18 @@ func TestLoadsResumeThroughAPortal(t *testing.T) {
 		require.NoError(t, err)
 		requireServed(t, out.Result)
 		transactions += out.Result.Counters["gateway_transactions"]
+		_, err = c.NetworkFault(t.Context(), Partition, []string{"g0|0,1,2,3,c0,g1"}) // the second load needs g1
+		require.NoError(t, err)
 	}
+	certificates, err := c.Certificates(t.Context(), time.Now(), Lifetimes{})
+	require.NoError(t, err)
+	require.True(t, slices.ContainsFunc(certificates.Nodes, func(x Certificate) bool { return x.Name == GatewayName(0) }))
 	portals, err := (&testbed{Cluster: c}).relays()
 	require.NoError(t, err)
 	testenv.Eventually(t, "no load counts the transactions of another", func() bool {
 		_, total := portals.count(t.Context())
 		return total.Transactions >= transactions
 	})
-	_, _, err = c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{"gateways.count=2"}})
+	_, _, err = c.Load(t.Context(), run.Catalog(), LoadOptions{Set: []string{"gateways.count=3"}})
 	require.ErrorContains(t, err, "gateways differs")
 }

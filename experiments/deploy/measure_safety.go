@@ -95,7 +95,7 @@ func (d *drive) safety(r *result.Result, p *played, together bool) {
 	looked, sure := d.counted(p), false
 	switch {
 	case d.usesPortals():
-		note("integrity and validity of requests were not checked; the portals verified every block and its state root")
+		note("integrity and validity were not checked: a portal keeps no record of its requests")
 	case !looked:
 		if d.gateways.forgot() {
 			note("integrity and validity were not checked: a gateway that was killed does not know its requests any more")

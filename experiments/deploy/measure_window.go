@@ -79,6 +79,11 @@ func (d *drive) measure(ctx context.Context) measure {
 	d.countHTTP(&m)
 	m.machine = d.watch.machineTime(m.replicas)
 	for i, g := range d.gateways {
+		if served := g.said.Served; served != nil && !g.lies {
+			for _, c := range served.FirstCommits {
+				d.watch.switches.answered(c.At, c.Instance)
+			}
+		}
 		if !g.elsewhere {
 			m.machine.run += m.gateways[i].CPU
 		}
@@ -113,6 +118,9 @@ func (d *drive) play(ctx context.Context) (*played, error) {
 	total := s.Window.Total()
 	if err := d.cue(); err != nil {
 		return nil, err
+	}
+	if d.usesPortals() {
+		d.gateways.restartCounts(ctx)
 	}
 	d.origin = time.Now()
 	for _, h := range d.hosts {

@@ -247,15 +247,18 @@ func ClusterFault(ctx context.Context, w IO, dir string, args []string) error {
 		return exit.Errorf(exit.Usage, "%s applies only to replicas; signal the process in %s instead, "+
 			"and restart relays with edgebft cluster up", kind, filepath.Join(dir, rest[0], "pid"))
 	}
-	replica, err := strconv.Atoi(rest[0])
-	if err != nil {
-		return exit.Errorf(exit.Usage, "%q is not a valid replica number", rest[0])
-	}
 	daemon := ""
 	if kind == deploy.Start {
 		if daemon, err = deploy.DaemonOf(catalog); err != nil {
 			return err
 		}
+	}
+	if portal, ok := scenario.Node(rest[0]).Gateway(); ok {
+		return faultPortal(ctx, w, c, kind, portal, daemon)
+	}
+	replica, err := strconv.Atoi(rest[0])
+	if err != nil {
+		return exit.Errorf(exit.Usage, "%q is not a valid replica number", rest[0])
 	}
 	if err := c.Fault(kind, replica, daemon); err != nil {
 		return err

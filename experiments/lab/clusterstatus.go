@@ -53,6 +53,9 @@ func ClusterStatus(ctx context.Context, w IO, o ClusterOptions) error {
 		fmt.Fprintln(w.Out, divergence.Remedy)
 	}
 	printRelays(w.Out, c.RelayStatus(ctx))
+	if err := printPortals(w, c); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(list, func(st deploy.Status) bool { return st.Said.Edge }) {
 		fmt.Fprintln(w.Out, "the replicas run with options.edge")
 	}

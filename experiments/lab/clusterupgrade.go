@@ -259,8 +259,8 @@ func restartLocal(ctx context.Context, w IO, c *deploy.Cluster, daemon string, b
 	return nil
 }
 
-// restartLocalRelays performs a rolling restart of the relays on this machine. Relays execute the ledger, so they need
-// the new binary before its rules change.
+// restartLocalRelays performs a rolling restart of the relays and of a scenario's portals on this machine. Both execute
+// the ledger, so they need the new binary before its rules change.
 func restartLocalRelays(ctx context.Context, w IO, c *deploy.Cluster, daemon string, bound time.Duration) error {
 	for _, f := range followerdir.Relays(c.Cluster) {
 		wait, cancel := context.WithTimeout(ctx, bound)
@@ -273,5 +273,5 @@ func restartLocalRelays(ctx context.Context, w IO, c *deploy.Cluster, daemon str
 			fmt.Fprintf(w.Err, "%s runs the installed binary\n", f.Name)
 		}
 	}
-	return nil
+	return restartPortals(ctx, c, daemon)
 }

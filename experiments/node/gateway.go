@@ -66,6 +66,7 @@ func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
 		}
 		r.said.Served = shares.NewGateway(len(r.served.Requests))
 		r.said.Served.Merge(r.served)
+		r.said.Served.FirstCommits = r.served.FirstCommits
 		said <- r.said
 	}) {
 		http.Error(w, "the process is shutting down", http.StatusServiceUnavailable)
@@ -78,6 +79,10 @@ func (r *gatewayProcess) answer(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (r *gatewayProcess) countServed(instance uint64, transactions int) {
+	if list := r.served.FirstCommits; len(list) == 0 || instance > list[len(list)-1].Instance {
+		const kept = 64 // a load polls every second
+		r.served.FirstCommits = append(list[max(len(list)+1-kept, 0):], shares.Commit{Instance: instance, At: time.Now()})
+	}
 	r.served.Requests.Add(instance, 1)
 	r.served.Transactions.Add(instance, int64(transactions))
 }
@@ -90,6 +95,7 @@ func (r *gatewayProcess) routes(ctx context.Context) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /healthz", state.answers("ok", state.alive))
 	mux.HandleFunc("GET /gateway", r.answer)
+	serveCertificates(mux, r.host)
 	return mux
 }
 

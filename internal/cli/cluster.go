@@ -65,7 +65,7 @@ SSH. DIR defaults to ` + clusterDir + ".",
 	fault := &cobra.Command{
 		Use: "fault KIND ... [DIR]", Short: "inject a replica or network fault", Args: cobra.MinimumNArgs(1),
 		Long: `Replica faults:
-  kill 0, pause 0, resume 0, start 0    kill -9, suspend, resume or restart replica 0
+  kill 0, pause 0, resume 0, start 0    kill -9, suspend, resume or restart replica 0; g0 is a scenario's portal
 
 Network faults, which last until another fault command changes them:
   partition '0,1|2,3'                   disconnect the groups; unlisted replicas form one more group,
@@ -76,7 +76,7 @@ Network faults, which last until another fault command changes them:
   stall 1                               hold all traffic to and from replica 1
   clear ['0->2']                        remove the partition, shaping and stalls, or only those on a path
 
-A path is '0->2', '0<->2', or one process (1, c0) for all of its links. Either endpoint may be "all".`,
+A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Either endpoint may be "all".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return lab.ClusterFault(cmd.Context(), c.io(), clusterDir, args)
 		},

@@ -50,6 +50,7 @@ type Reader struct {
 	probes    readerProbes
 
 	subscribedAt   []uint64            // by replica, the position in the last FETCH-BLOCK
+	nextClosing    uint64              // the position from which onDuplicate may close a stream
 	gracePolls     int                 // timeouts that may pass before the source counts as silent
 	lastPiece      []protocols.Request // the previous piece of the block being fetched, or nil
 	acknowledges   bool                // every block from the source is followed by FETCH-BLOCK

@@ -32,14 +32,14 @@ func TestReaderClosesRedundantStreamsOfBundles(t *testing.T) {
 		probes   readerProbes
 		closed   []protocols.NodeID
 	}{
-		"slower stream":           {arrivals: arrivals{{0, 1}, {1, 1}, {0, 2}, {1, 2}}, closed: []protocols.NodeID{1}},
-		"preferred replica level": {arrivals: arrivals{{1, 1}, {0, 1}}, closed: []protocols.NodeID{1}},
-		"preferred replica lags":  {arrivals: arrivals{{1, 1}, {1, 2}, {0, 1}}},
-		"last open stream":        {arrivals: arrivals{{1, 1}, {2, 1}, {2, 2}, {1, 2}}, closed: []protocols.NodeID{2}},
-		"repeat by the source":    {arrivals: arrivals{{1, 1}, {1, 1}}},
-		"no bundle":               {arrivals: arrivals{{0, 1}, {1, 1}}, single: true},
-		"recent lag":              {arrivals: arrivals{{0, 1}, {1, 1}}, probes: readerProbes{foundLag: true}},
-		"rare probes":             {arrivals: arrivals{{0, 1}, {1, 1}}, probes: readerProbes{backoff: 2}},
+		"slower stream":         {arrivals: arrivals{{0, 1}, {1, 1}, {0, 2}, {1, 2}}, closed: []protocols.NodeID{1}},
+		"preferred replica":     {arrivals: arrivals{{1, 1}, {0, 1}}},
+		"one closing at a time": {arrivals: arrivals{{0, 1}, {1, 1}, {0, 2}, {2, 2}}, closed: []protocols.NodeID{1}},
+		"last open stream":      {arrivals: arrivals{{1, 1}, {2, 1}, {2, 2}, {1, 2}}, closed: []protocols.NodeID{2}},
+		"repeat by the source":  {arrivals: arrivals{{1, 1}, {1, 1}}},
+		"no bundle":             {arrivals: arrivals{{0, 1}, {1, 1}}, single: true},
+		"recent lag":            {arrivals: arrivals{{0, 1}, {1, 1}}, probes: readerProbes{foundLag: true}},
+		"rare probes":           {arrivals: arrivals{{0, 1}, {1, 1}}, probes: readerProbes{backoff: 2}},
 	} {
 		env := &closingEnv{hashingReaderEnv: hashingReaderEnv{auth: newExecutor(1).env.Auth()}}
 		r := &Reader{

@@ -65,7 +65,7 @@ func (r *Reader) probe(lead uint64) {
 }
 
 // onProbeReply turns to a replica that has proved to be ahead. The previous source's stream stays open, so a Byzantine
-// replica gains nothing by attracting the reader.
+// replica gains nothing by attracting the reader; onDuplicate has the exception.
 func (r *Reader) onProbeReply(from protocols.NodeID, c *Certificate) {
 	p := &r.probes
 	if !p.outstanding[from] {

@@ -25,7 +25,7 @@ type standby struct {
 	waiting   bool           // the last tick was another portal's
 	since     protocols.Time // when that tick was noticed
 	submitted uint64         // Observation.Submitted at that time
-	started   bool           // Observation.Age has been used
+	started   bool           // Observation.Age has been used, or is ignored
 	resuming  bool           // no tick has been seen or sent since then
 	busyTicks int            // consecutive ticks of other portals between which this portal submitted operations
 }
@@ -44,9 +44,9 @@ const preemptTicks = 4
 
 // Standby makes the collector send nothing while its portal's ledger shows the ticks of another portal. It takes over
 // when a tick is overdue, or when its own portal keeps submitting transactions, so the clock moves to the portal that
-// the devices use. Portal 0 sends a new ledger's first tick unless that is overdue. Call Standby before Start.
+// the devices use. Only portal 0 may tick as soon as it starts: the others could abort Quorum. Call Standby before Start.
 func (c *Collector) Standby(portal int, observe func() Observation) {
-	c.standby = standby{observe: observe, waiting: portal > 0}
+	c.standby = standby{observe: observe, waiting: portal > 0, started: portal > 0}
 }
 
 // leavesTickToOthers reports whether a due tick is postponed, and then sets the timer.

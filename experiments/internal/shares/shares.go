@@ -6,6 +6,7 @@ package shares
 
 import (
 	"slices"
+	"time"
 
 	"github.com/edgebft/edgebft/experiments/result"
 )
@@ -32,6 +33,14 @@ func (c Counts) Merge(other Counts, sign int64) {
 type Gateway struct {
 	Requests     Counts `json:"requests"`
 	Transactions Counts `json:"transactions"`
+	// FirstCommits has the first commit of each recent instance. Merge ignores it.
+	FirstCommits []Commit `json:"first_commits,omitempty"`
+}
+
+// Commit is the time, by a gateway's clock, at which an instance committed one of its requests.
+type Commit struct {
+	Instance uint64    `json:"instance"`
+	At       time.Time `json:"at"`
 }
 
 // NewGateway returns zero counts for a composition of so many positions.

@@ -13,9 +13,12 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/edgebft/edgebft/protocols"
 )
+
+const handshakeTimeout = 30 * time.Second
 
 // Config describes the path from a client host to a portal.
 type Config struct {
@@ -78,7 +81,9 @@ func (c *Client) dial() (*conn, error) {
 	x := &conn{Conn: inner, client: c, close: cancel}
 	if x.reader = bufio.NewReader(x); c.config.Key != nil {
 		encrypted := tls.Client(inner, clientConfig(c.config.Host, *c.config.Key))
-		if err := encrypted.Handshake(); err != nil {
+		handshake, stop := context.WithTimeout(open, handshakeTimeout)
+		defer stop()
+		if err := encrypted.HandshakeContext(handshake); err != nil {
 			cancel()
 			return nil, err
 		}
