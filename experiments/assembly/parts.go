@@ -5,6 +5,7 @@ package assembly
 import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/cluster/byzantine"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim/profile"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
@@ -89,7 +90,7 @@ func (p *Parts) protocol(s *scenario.Scenario) (*protocolParts, error) {
 	if s.Gossip != nil {
 		t.table = withGossip(t.table, s.Gossip)
 	}
-	t.attacks = byzantine.For(s, e, t.table)
+	t.attacks = byzantine.For(s, e, t.table, portalsim.HostileAttack())
 	p.protocols[key] = t
 	return t, nil
 }

@@ -110,6 +110,19 @@ func (sp *Space) traitorClient(s *scenario.Scenario, horizon time.Duration, d dr
 	if sp.entry.FaultModel == protocols.Crash {
 		return
 	}
+	a := sp.drawClientAttack(s, d)
+	if a == nil {
+		return
+	}
+	s.Clients++
+	s.Adversaries = append(s.Adversaries, scenario.Adversary{
+		Nodes: []scenario.Node{scenario.Node(fmt.Sprintf("c%d", s.Clients-1))}, Attack: a.Name,
+		Options: scenario.Options{Set: attackOptions(a, horizon, d)},
+	})
+}
+
+// drawClientAttack returns an attack of a client on the protocol, or nil if there is none.
+func (sp *Space) drawClientAttack(s *scenario.Scenario, d draw) *protocols.Attack {
 	var usable []*protocols.Attack
 	for _, name := range clientAttacks {
 		if a := sp.attack(name); a != nil {
@@ -123,12 +136,7 @@ func (sp *Space) traitorClient(s *scenario.Scenario, horizon time.Duration, d dr
 		usable = append(usable, &sp.entry.ClientAttacks[i])
 	}
 	if len(usable) == 0 {
-		return
+		return nil
 	}
-	a := usable[d.IntN(len(usable))]
-	s.Clients++
-	s.Adversaries = append(s.Adversaries, scenario.Adversary{
-		Nodes: []scenario.Node{scenario.Node(fmt.Sprintf("c%d", s.Clients-1))}, Attack: a.Name,
-		Options: scenario.Options{Set: attackOptions(a, horizon, d)},
-	})
+	return usable[d.IntN(len(usable))]
 }

@@ -27,7 +27,7 @@ func newJudges(x *simulation) *judges {
 		j.blind = j.blind || x.Lies(protocols.FirstClient+c)
 	}
 	for i := range x.s.Gateways.Options().Count {
-		j.blind = j.blind || x.Lies(x.s.GatewayIDs(i)[0])
+		j.blind = j.blind || !x.followsProtocol(x.s.GatewayIDs(i)[0])
 	}
 	h := observe.HistoryConfig{First: protocols.FirstClient, NewApplication: x.Config.NewApplication}
 	if x.scheme != nil {
@@ -42,7 +42,7 @@ func newJudges(x *simulation) *judges {
 	j.history = observe.NewHistory(h)
 	j.checker = observe.New(observe.Config{
 		N: x.s.Machines(), Finality: x.Entry.Finality, StopAtFirst: true, Restarts: true, History: j.history,
-		Correct: x.Correct, Table: x.Kernel.Table,
+		Correct: x.followsProtocol, Table: x.Kernel.Table,
 	})
 	return j
 }

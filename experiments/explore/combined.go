@@ -121,6 +121,9 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 			f.lateFailover()
 		}
 	}
+	if st.Name == portalsStrategy && !sp.benign {
+		sp.corruptPortal(s, horizon, sp.stream(seed, "hostile portal"))
+	}
 	f.sort()
 	return sp.schedule(seed, st, s)
 }

@@ -106,6 +106,9 @@ func (x *simulation) again(operations int) {
 	if x.offered == 0 {
 		x.offered, _ = x.requests()
 	}
+	if x.s.Gateways.Options().Portals { // checkpoints count requests, so each transaction has to be one
+		x.market.Gateways.Unbundled, x.market.Gateways.Delay = true, 0
+	}
 	for _, l := range x.loads {
 		if closed, ok := l.(*load.Closed); ok {
 			closed.Further(x.Sim.Now(), operations)

@@ -56,6 +56,7 @@ func (x *simulation) newWorkload() (*workloads.Workload, error) {
 	return workloads.New(spec, workloads.Env{
 		Scheme: x.scheme, Chain: marketChain, N: s.N, F: s.F, Minimum: x.Entry.FaultModel != protocols.Byzantine,
 		Clients: s.Spread(), Outstanding: x.Entry.Outstanding, Collector: protocols.Group{x.Collector()}, Rules: ledger.MaxRules(),
+		CopyGenesis: spec.Gateways.Portals, // the witness still hashes its own state
 	})
 }
 

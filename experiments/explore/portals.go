@@ -3,14 +3,17 @@
 package explore
 
 import (
-	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/format/strict"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads"
+	"github.com/edgebft/edgebft/workloads/gateway"
 )
 
 const portalsStrategy = "portals"
@@ -23,13 +26,29 @@ func (x *simulation) addGateways(crew *assembly.Crew) {
 		w = x.market.Workload
 	}
 	watch := func(inner protocols.Client, id protocols.NodeID) protocols.Client {
-		if x.Lies(id) {
+		if !x.followsProtocol(id) {
 			return inner
 		}
 		return x.judges.history.Watch(inner, id)
 	}
 	x.UseGateways(crew, w, watch, func(uint64, int) {})
 }
+
+// followsProtocol reports whether a node is correct, or belongs to a portal that attacks only transactions.
+func (x *simulation) followsProtocol(id protocols.NodeID) bool {
+	if !id.IsClient() || !x.Lies(id) {
+		return x.Correct(id)
+	}
+	index, _ := gateway.Locate(id)
+	for _, a := range slices.Backward(x.s.Adversaries) {
+		if slices.Contains(a.Nodes, portalNode(index)) {
+			return a.Attack == portalsim.Hostile
+		}
+	}
+	return false
+}
+
+func portalNode(i int) scenario.Node { return scenario.Node("g" + strconv.Itoa(i)) }
 
 // drawPortals replaces the load of a combined schedule by the marketplace behind portals, which may crash.
 func drawPortals(s *scenario.Scenario, horizon time.Duration, d draw) {
@@ -41,15 +60,43 @@ func drawPortals(s *scenario.Scenario, horizon time.Duration, d draw) {
 	s.Clients = min(s.Clients, 16)
 	drawMarket(s, 2*horizon, false)
 	w.Kind, w.Rate, w.Think = workloads.Closed, 0, d.during(horizon/8, horizon/2)
+	if !d.oneIn(8) { // services need most of the genesis, and the checkers read all of it after each request
+		w.Mix = map[string]int{"register": 1, "auction": 3, "channel": 3, "transfer": 1}
+	}
+	if d.oneIn(50) { // a burst that fills the window with bundles
+		s.Clients, s.ClientHosts, g.Batch = int(d.between(64, 320)), 1, 1024
+		w.Mix, w.Options.Set["users"] = map[string]int{"transfer": 1}, strconv.Itoa(s.Clients)
+		w.Think = d.during(horizon/2, horizon)
+	}
 	for i := range g.Count {
 		if d.oneIn(3) {
 			at := d.during(0, horizon/2)
 			s.Faults = append(s.Faults, scenario.Fault{
-				Kind: "crash", Nodes: []scenario.Node{scenario.Node(fmt.Sprint("g", i))}, At: at,
+				Kind: "crash", Nodes: []scenario.Node{portalNode(i)}, At: at,
 				For: oneOf(d, d.during(time.Millisecond, time.Second), strict.Duration(horizon)-at),
 			})
 		}
 	}
+}
+
+// corruptPortal may give an adversary the first portal, which the devices prefer.
+func (sp *Space) corruptPortal(s *scenario.Scenario, horizon time.Duration, d draw) {
+	a, until := scenario.Adversary{Nodes: []scenario.Node{portalNode(0)}}, d.during(horizon/2, horizon)
+	switch attack := sp.drawClientAttack(s, d); {
+	case d.oneIn(4):
+		a.Attack, a.Options.Set = portalsim.Hostile, map[string]string{"until": until.String()}
+		if d.oneIn(8) {
+			a.Options.Set["large"] = d.number(1, 3)
+		}
+	case d.oneIn(3) && s.Gateways.Count > 1 && attack != nil:
+		a.Attack, a.Options.Set = attack.Name, attackOptions(attack, horizon, d)
+		// Devices stay with a portal that answers their status requests, so it has to stop for them to be served.
+		s.Faults = slices.DeleteFunc(s.Faults, func(f scenario.Fault) bool { return slices.Equal(f.Nodes, a.Nodes) })
+		s.Faults = append(s.Faults, scenario.Fault{Kind: "crash", Nodes: a.Nodes, At: until})
+	default:
+		return
+	}
+	s.Adversaries = append(s.Adversaries, a)
 }
 
 // certificateDelay is the further wait that XPaxos states for the devices of a portal, which answers from certified

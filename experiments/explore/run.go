@@ -351,9 +351,8 @@ func (x *simulation) settled() bool {
 	if cuts(x.s) != nil { // a replica that hears no leader cannot catch up
 		return true
 	}
-	// A replica may need further requests up to a checkpoint to detect its gap. An open loop offers none, and portals
-	// bundle further load into too few.
-	if x.s.Workload.Kind == workloads.Open || x.s.Gateways.Options().Portals {
+	// A replica may need further requests up to a checkpoint to detect its gap. An open loop offers none.
+	if x.s.Workload.Kind == workloads.Open {
 		return true
 	}
 	if x.target == 0 {

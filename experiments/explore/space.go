@@ -12,6 +12,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/edge"
 	"github.com/edgebft/edgebft/internal/consensus/stealth"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
 	"github.com/edgebft/edgebft/netsim/topology"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -59,6 +60,7 @@ func NewSpace(c *scenario.Catalog, protocol string, names ...string) (*Space, er
 	}
 	explores := *c
 	explores.Explores, explores.Attacks = true, slices.Concat(c.Attacks, stealth.Attacks(e))
+	explores.Attacks = append(explores.Attacks, portalsim.HostileAttack())
 	sp := &Space{entry: e, compose: compose, catalog: &explores, key: hash(e.Name), points: c.PointNames(e)}
 	if sp.gossip = gossip; gossip {
 		sp.key, sp.points = hash(scenario.WayPAG), nil

@@ -101,7 +101,7 @@ var strategies = []Strategy{
 	},
 	{
 		Name: portalsStrategy, weight: 10, every: 40, offset: 31, odds: &portalsOdds,
-		Doc: "as combined, with the marketplace behind up to three portals, which bundle transactions and may crash",
+		Doc: "as combined, with the marketplace behind up to three portals, which may crash or be Byzantine",
 	},
 	{
 		Name: "censorship", weight: 10, every: 40, offset: 49, odds: &censorshipOdds,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/internal/consensus/stealth"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
 )
 
 // honours refuses a resolved scenario with keys that exploring would ignore: it runs a load of kv,
@@ -17,6 +18,9 @@ func honours(s *scenario.Scenario) error {
 		for _, n := range a.Nodes {
 			if _, ok := n.Client(); !ok && a.Attack == stealth.TimedClient {
 				return s.Document().Errorf("adversaries", "%s is an attack of clients; name a client instead of %s", a.Attack, n)
+			}
+			if _, ok := n.Gateway(); a.Attack == portalsim.Hostile && (!ok || !s.Gateways.Options().Portals) {
+				return s.Document().Errorf("adversaries", "%s is an attack of portals; name a portal instead of %s", a.Attack, n)
 			}
 		}
 	}

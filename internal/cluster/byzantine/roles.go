@@ -22,9 +22,12 @@ type Attacks struct {
 }
 
 // For returns the attacks on a scenario's protocol and gossip, given their message table. With a nil table, the attacks
-// can be looked up but not instantiated.
-func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable) *Attacks {
-	a := &Attacks{own: slices.Concat(e.Attacks, e.ClientAttacks), generic: append(adversary.All(table), stealth.Attacks(e)...)}
+// can be looked up but not instantiated. ofHost are the attacks that only the calling host runs.
+func For(s *scenario.Scenario, e *protocols.Entry, table *protocols.MessageTable, ofHost ...protocols.Attack) *Attacks {
+	a := &Attacks{
+		own:     slices.Concat(e.Attacks, e.ClientAttacks),
+		generic: slices.Concat(adversary.All(table), stealth.Attacks(e), ofHost),
+	}
 	if s.Gossip != nil {
 		a.members = s.Gossip.Attacks()
 	}

@@ -106,8 +106,17 @@ func (p *portal) dropRequests() {
 	p.verifying, p.ledger.valid = make(map[uint64][]*transaction), make(map[string]*protocols.SigCheck)
 }
 
+// Clock returns the clock of the portal's ledger.
+func (p *portal) Clock() market.Clock { return p.ledger.clock }
+
+// Bounds implements protocols.Bounded.
+func (p *portal) Bounds(dst []protocols.Bound) []protocols.Bound {
+	return append(p.Follower.Bounds(dst),
+		protocols.Bound{Quantity: "pending transactions", Value: uint64(len(p.pending)), Max: batcher.MaxQueued})
+}
+
 func (p *portal) observe() agents.Observation {
-	c := &p.ledger.clock
+	c := p.Clock()
 	return agents.Observation{Tick: c.Tick, Now: c.Wall(c.Now), Submitted: p.batcher.Added()}
 }
 

@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portalsim
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/gateway"
+)
+
+// Hostile is the name of HostileAttack.
+const Hostile = "hostile-portal"
+
+// HostileAttack returns the attack of a portal on its devices' transactions. The portal remains a correct client of
+// the protocol, so a checker can replay its requests.
+func HostileAttack() protocols.Attack {
+	return protocols.Attack{
+		Name: Hostile, Doc: "a portal drops, delays, reorders, replays and forges transactions, and sends invalid bundles",
+		Options: []protocols.Option{
+			{
+				Name: "until", Kind: protocols.OptionDuration, Default: int64(5 * time.Second), Max: int64(time.Hour),
+				Doc: "time at which the attack stops",
+			},
+			{Name: "large", Kind: protocols.OptionInt, Max: 1000, Doc: "number of bundles at or just above a size limit"},
+		},
+		New: func(_ *protocols.Config, o protocols.Options, _ protocols.Group) protocols.Adversary {
+			return &hostile{until: protocols.Time(o.Duration("until")), large: o.Int("large")}
+		},
+	}
+}
+
+// hostile is both the adversary and the decorated portal. It keeps its records across the portal's restarts.
+type hostile struct {
+	*portal
+	until protocols.Time
+	large int // remaining bundles
+
+	seen    [][]byte // transactions
+	delayed []func() // by the argument of their timer
+}
+
+func (*hostile) Env(_ int, inner protocols.Env) protocols.Env { return inner }
+
+func (h *hostile) Node(_ int, inner protocols.Node) protocols.Node {
+	if p, ok := inner.(*portal); ok {
+		h.portal = p
+		return h
+	}
+	return inner
+}
+
+func (h *hostile) Receive(e *protocols.Envelope, m protocols.Message, v protocols.Verdicts) {
+	post, ok := m.(*gateway.Submit)
+	if !ok || h.env.Now() >= h.until || len(decode(post.Op)) == 0 {
+		h.portal.Receive(e, m, v)
+		return
+	}
+	h.seen = append(h.seen, decode(post.Op)...)
+	r := h.env.Rand()
+	if r.IntN(2) == 0 && h.batcher.Add(batcher.Submission{Op: h.drawBundle()}) == nil {
+		h.batcher.Flush(h.env.Now())
+	}
+	switch envelope := *e; r.IntN(8) {
+	case 0: // dropped
+	case 1, 2:
+		h.env.SetTimer(time.Millisecond<<r.IntN(11), 0, uint64(len(h.delayed)))
+		h.delayed = append(h.delayed, func() { h.portal.Receive(&envelope, m, v) })
+	default:
+		h.portal.Receive(e, m, v)
+	}
+}
+
+func (h *hostile) Timeout(t protocols.Timer) {
+	if t.Path == h.env.Path() {
+		h.delayed[t.Arg]()
+	} else {
+		h.portal.Timeout(t)
+	}
+}
+
+// drawBundle returns a bundle of replayed and forged transactions, which may itself be invalid.
+func (h *hostile) drawBundle() []byte {
+	r := h.env.Rand()
+	count, paddedSize := 2+r.IntN(6), 0
+	if h.large > 0 {
+		h.large--
+		if excess := r.IntN(4) / 3; r.IntN(2) == 0 {
+			count = bundle.MaxTransactions + excess
+		} else {
+			paddedSize = bundle.MaxBytes + excess
+		}
+	}
+	ops := make([][]byte, count)
+	for i := range ops {
+		age := r.IntN(min(len(h.seen), 1<<r.IntN(8))) // the latest transactions still have unused nonces
+		if ops[i] = h.seen[len(h.seen)-1-age]; r.IntN(3) == 0 {
+			ops[i] = h.flipBit(ops[i])
+		}
+		paddedSize -= len(ops[i])
+	}
+	if paddedSize > 0 {
+		ops = append(ops, make([]byte, paddedSize))
+	}
+	op := bundle.Encode(ops)
+	switch r.IntN(8) {
+	case 0:
+		return op[:1+r.IntN(len(op)-1)]
+	case 1:
+		return h.flipBit(op)
+	case 2:
+		return bundle.Encode([][]byte{ops[0], op})
+	}
+	return op
+}
+
+func (h *hostile) flipBit(b []byte) []byte {
+	b = bytes.Clone(b)
+	b[h.env.Rand().IntN(len(b))] ^= 1 << h.env.Rand().IntN(8)
+	return b
+}
