@@ -88,7 +88,7 @@ func (sp *Space) drawCombined(seed int64, st Strategy) Schedule {
 		s.Gateways.Count = int(d.between(1, 3))
 	}
 	if st.Name == portalsStrategy {
-		drawPortals(s, horizon, sp.stream(seed, "portals"))
+		sp.drawPortals(s, horizon, sp.stream(seed, "portals"))
 	}
 	if d.percent(o.readers) {
 		s.Gossip = followersOf(1, d.IntN(2))

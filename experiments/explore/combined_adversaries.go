@@ -30,7 +30,8 @@ func (sp *Space) collude(s *scenario.Scenario, attack string, d draw) []int {
 		if !d.oneIn(4) {
 			set["probes"] = oneOf(d, "held", "held", "random")
 		}
-		if d.oneIn(4) { // the victims cannot compare their waits with those of neighbours
+		// The victims cannot compare their waits with those of neighbours. With portals, no device is a victim.
+		if d.oneIn(4) && !s.Gateways.Options().Portals {
 			s.ClientHosts = s.Clients
 		}
 	case stealth.Omit:

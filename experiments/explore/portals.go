@@ -5,6 +5,7 @@ package explore
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/assembly"
@@ -51,7 +52,7 @@ func (x *simulation) followsProtocol(id protocols.NodeID) bool {
 func portalNode(i int) scenario.Node { return scenario.Node("g" + strconv.Itoa(i)) }
 
 // drawPortals replaces the load of a combined schedule by the marketplace behind portals, which may crash.
-func drawPortals(s *scenario.Scenario, horizon time.Duration, d draw) {
+func (sp *Space) drawPortals(s *scenario.Scenario, horizon time.Duration, d draw) {
 	s.Gateways = new(scenario.Gateways)
 	g, w := s.Gateways, &s.Workload
 	g.SetDefaults()
@@ -67,6 +68,15 @@ func drawPortals(s *scenario.Scenario, horizon time.Duration, d draw) {
 		s.Clients, s.ClientHosts, g.Batch = int(d.between(64, 320)), 1, 1024
 		w.Mix, w.Options.Set["users"] = map[string]int{"transfer": 1}, strconv.Itoa(s.Clients)
 		w.Think = d.during(horizon/2, horizon)
+	}
+	// A light load reaches only short checkpoint intervals. They also shorten the window that PBFT fills with null
+	// requests after a disk loss.
+	if interval := oneOf(d, "8", "16"); !d.oneIn(8) {
+		for _, o := range sp.entry.Options {
+			if strings.HasSuffix(o.Name, "checkpoint") {
+				s.Options.Set[o.Name] = interval
+			}
+		}
 	}
 	for i := range g.Count {
 		if d.oneIn(3) {

@@ -3,14 +3,22 @@
 package run
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/experiments/assembly"
 	"github.com/edgebft/edgebft/experiments/result"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/batcher"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/workloads/market"
 )
+
+var portalProtocols = []string{"chain", "quorum", "rbft", "xpaxos"}
 
 func portalScenario(t *testing.T, set ...string) *scenario.Scenario {
 	s, err := scenario.Parse("portals", []byte(`{protocol: quorum, topology: site-2.4ghz, clients: 256, client_hosts: 16,
@@ -33,7 +41,7 @@ func simulatePortals(t *testing.T, set ...string) *result.Result {
 }
 
 func TestBundlesRaiseThePortalsGoodput(t *testing.T) {
-	for _, protocol := range testenv.Sample([]string{"chain", "quorum", "rbft", "xpaxos"}, 1) {
+	for _, protocol := range testenv.Sample(portalProtocols, 1) {
 		set := []string{"protocol=" + protocol, "workload={app: savs, options: {start: steady}}", "clients=1024"}
 		bundled, single := simulatePortals(t, set...), simulatePortals(t, append(set, "gateways.mode=portal-unbundled")...)
 		require.Greater(t, float64(bundled.Committed), 1.8*float64(single.Committed), protocol)
@@ -58,6 +66,123 @@ func TestQuorumReturnsAfterAReplicaAndItsPortalRestart(t *testing.T) {
 		"faults=[{kind: crash, nodes: [0], at: 2s, for: 6s}]")
 	require.Len(t, r.Switches, 2)
 	require.Equal(t, "quorum", r.Switches[1].To)
+}
+
+func TestPortalIsServedAcrossAReplicasRestart(t *testing.T) {
+	for _, protocol := range portalProtocols {
+		t.Run(protocol, func(t *testing.T) {
+			r := simulatePortals(t, "protocol="+protocol, "clients=32", "client_hosts=2", "workload.keys=32",
+				"workload.think=1s", "workload.timeout=10s", "window.measure=20s",
+				"faults=[{kind: crash, nodes: [0], at: 2s, for: 4s}]")
+			if protocol == "quorum" || protocol == "chain" {
+				require.NotEmpty(t, r.Switches)
+				require.Equal(t, protocol, r.Switches[len(r.Switches)-1].To)
+			}
+		})
+	}
+}
+
+type simulatedPortal interface {
+	protocols.Bounded
+	Clock() market.Clock
+}
+
+// portalTap finds the portal among the nodes of a simulation.
+type portalTap struct{ simulatedPortal }
+
+func (*portalTap) Env(_ int, e protocols.Env) protocols.Env { return e }
+
+func (tap *portalTap) Node(_ int, n protocols.Node) protocols.Node {
+	if p, ok := n.(simulatedPortal); ok {
+		tap.simulatedPortal = p
+	}
+	return n
+}
+
+// The checker reports any queue or table of the portal or a replica that exceeds its bound.
+func TestOverloadedPortalStaysBoundedAndKeepsLedgerTime(t *testing.T) {
+	const rate, seconds = 14_000, 4
+	for _, protocol := range testenv.Sample(portalProtocols, 1) {
+		t.Run(protocol, func(t *testing.T) {
+			s := portalScenario(t, "protocol="+protocol, "topology=site-wired", "clients=8192", "client_hosts=64",
+				fmt.Sprintf(`workload={app: market, mix: {transfer: 1}, kind: open, rate: %d/s, options: {tick: 1s}}`, rate),
+				fmt.Sprintf("window={warmup: 0s, measure: %ds}", seconds))
+			require.NoError(t, s.Resolve(Catalog()))
+			x, portal := newRun(s, Options{}), new(portalTap)
+			x.upgrade = func(a *assembly.Assembly) { a.Kernel.Tap = portal }
+			require.NoError(t, x.build(Catalog()))
+			var maxPending, ledgerMS uint64
+			for at := time.Duration(0); at <= seconds*time.Second; at += 10 * time.Millisecond {
+				require.NoError(t, x.Sim.Run(protocols.Time(at)))
+				bounds := portal.Bounds(nil)
+				maxPending = max(maxPending, bounds[len(bounds)-1].Value)
+				// Generated ledgers disable pauses. By default, a longer step would be one.
+				require.LessOrEqual(t, portal.Clock().Now-ledgerMS, market.MaxTickMS.Default())
+				ledgerMS = portal.Clock().Now
+			}
+			require.Empty(t, x.Sim.Finish())
+			require.Less(t, completedOperations(x), rate*seconds/2, "the load is at least twice the capacity")
+			require.EqualValues(t, batcher.MaxQueued, maxPending)
+			require.GreaterOrEqual(t, ledgerMS+market.MaxTickMS.Default(), uint64(1000*seconds))
+		})
+	}
+}
+
+// openRequests holds the clients of the protocol that have a request in flight.
+type openRequests map[protocols.NodeID]bool
+
+func (openRequests) Finish(protocols.Time) []protocols.Violation { return nil }
+
+func (o openRequests) Observe(_ protocols.Time, id protocols.NodeID, e *protocols.Event) {
+	switch e.Kind {
+	case protocols.EventInvoked:
+		o[id] = true
+	case protocols.EventAccepted:
+		delete(o, id)
+	}
+}
+
+func runUntilInFlight(t *testing.T, s *scenario.Scenario, requests int) (*run, openRequests) {
+	require.NoError(t, s.Resolve(Catalog()))
+	x, open := newRun(s, Options{}), make(openRequests)
+	x.upgrade = func(a *assembly.Assembly) { a.Kernel.Observers = append(a.Kernel.Observers, open) }
+	require.NoError(t, x.build(Catalog()))
+	for len(open) < requests {
+		require.Less(t, time.Duration(x.Sim.Now()), time.Second, "%d requests are in flight", len(open))
+		require.NoError(t, x.Sim.Run(x.Sim.Now().Add(time.Millisecond)))
+	}
+	return x, open
+}
+
+func TestIdlePortalSendsTicksThroughItsFirstSender(t *testing.T) {
+	s := portalScenario(t, "gateways.delay=500ms")
+	_, open := runUntilInFlight(t, s, 1)
+	require.Equal(t, openRequests{s.GatewayIDs(0)[2]: true}, open)
+}
+
+// The devices repeat their registrations at the standby. A second execution or a lost receipt would reject them.
+func TestStandbyAnswersForAPortalThatDiesWithAFullWindow(t *testing.T) {
+	for _, protocol := range testenv.Sample(portalProtocols, 1) {
+		t.Run(protocol, func(t *testing.T) {
+			s := portalScenario(t, "protocol="+protocol, "topology=site-wired", "clients=1024", "gateways.count=2",
+				"gateways.patience=500ms", "window={warmup: 0s, measure: 2500ms}")
+			x, _ := runUntilInFlight(t, s, batcher.WindowSize)
+			require.NoError(t, x.Sim.Crash(s.GatewayIDs(0)[0]))
+			before := completedOperations(x)
+			out, err := x.play(t.Context())
+			require.NoError(t, err)
+			require.Empty(t, out.Result.Safety.Violations)
+			require.Zero(t, out.Result.Failed+out.Result.Rejected+out.Result.TimedOut)
+			require.Greater(t, completedOperations(x), before+2*s.Clients)
+		})
+	}
+}
+
+func completedOperations(x *run) (count int) {
+	for _, l := range x.load.Loads {
+		count += int(l.Stats().Completed)
+	}
+	return count
 }
 
 // The portal restarts without its ledger, whose first blocks are pruned. A repeated transaction that did not get its

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package explore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/measure/portalsim"
+)
+
+func TestPortalSchedulesDrawAdversariesAndLargeBundles(t *testing.T) {
+	sp, err := NewSpace(simCatalog(), "quorum", portalsStrategy)
+	require.NoError(t, err)
+	drawn := make(map[string]bool)
+	for seed := range int64(500) {
+		s := sp.Draw(seed).Scenario
+		drawn["burst"] = drawn["burst"] || s.Clients > 64
+		for _, a := range s.Adversaries {
+			drawn[a.Attack] = drawn[a.Attack] || a.Nodes[0] == portalNode(0)
+			drawn["large"] = drawn["large"] || a.Options.Set["large"] != ""
+		}
+	}
+	for _, name := range append([]string{"burst", "large", portalsim.Hostile}, clientAttacks...) {
+		require.True(t, drawn[name], name)
+	}
+}
+
+func TestRequestsOfAHostilePortalAreReplayedOnTheModel(t *testing.T) {
+	sp, err := NewSpace(simCatalog(), "rbft")
+	require.NoError(t, err)
+	s, err := scenario.Parse("test.yaml", []byte(`{protocol: rbft, clients: 8, gateways: {mode: portal, batch: 1},
+workload: {app: market, keys: 4, mix: {transfer: 1}, think: 1s}, duration: 6s, checks: {liveness_bound: 30s},
+adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
+	require.NoError(t, err)
+	require.NoError(t, s.Resolve(sp.catalog))
+	x := &simulation{s: s, progress: newProgress(s)}
+	require.NoError(t, x.build(NewSimulator(sp.catalog)))
+	out, err := x.run()
+	require.NoError(t, err)
+	require.Equal(t, OK, out.Verdict, out.String())
+	require.Positive(t, x.target, "convergence is checked")
+	require.Equal(t, x.progress.most(), x.market.judge.Version())
+	require.Greater(t, x.market.judge.Position(), uint64(bundle.MaxTransactions))
+
+	s.Adversaries[0].Nodes[0] = node(0)
+	require.ErrorContains(t, honours(s), "name a portal")
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package portal
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/workloads/market/founding"
+)
+
+func TestBatchThroughTwoPortalsTakesEffectOnce(t *testing.T) {
+	t.Parallel()
+	f := &fleet{t: t}
+	w := newWorld(t, func(file *founding.File) { f.enrol(file, 8) })
+	portals := []*gate{w.portal(0), w.portal(1)}
+	path, body, ops := transfers(f.wallets)
+	for _, g := range portals {
+		f.running.Go(func() { f.post(g, path, body) })
+	}
+	f.running.Wait()
+	var receipts [2][]any
+	for i, g := range portals {
+		testenv.Eventually(t, "the batch is acknowledged", func() bool { return f.post(g, path, body) })
+		require.Equal(t, "8", g.get(fmt.Sprint("/v1/accounts/", sink))["balance"])
+		for _, op := range ops {
+			status, x, err := g.do(http.MethodPost, "/v1/transactions", op)
+			require.NoError(t, err)
+			require.Equal(t, http.StatusOK, status, x)
+			receipts[i] = append(receipts[i], x["txid"], x["applied"])
+		}
+	}
+	require.Equal(t, receipts[0], receipts[1])
+}
