@@ -71,3 +71,19 @@ func TestRestartedPortalTicksInTime(t *testing.T) {
 	c.play(6900 * time.Millisecond)
 	require.Equal(t, ticks+1, c.bank.tick)
 }
+
+// The active portal's tick may be on its way, and a second tick would abort Quorum.
+func TestStartingStandbyWaitsForTheActivePortal(t *testing.T) {
+	c := newCluster(t, 1, 1, time.Second, none)
+	build := c.coll.build
+	c.coll.build = func() protocols.Node {
+		n := build().(*Collector)
+		n.Standby(1, func() Observation { return Observation{Tick: c.bank.tick, Now: c.bank.now, Age: time.Minute} })
+		return n
+	}
+	c.startAll()
+	c.play(2500 * time.Millisecond)
+	require.Zero(t, c.bank.tick)
+	c.play(5 * time.Second)
+	require.Positive(t, c.bank.tick)
+}

@@ -40,7 +40,7 @@ type Options struct {
 	CheckPPM int
 	// Edge is the protocol's option "edge": gateways pack their requests, and keep several in flight.
 	Edge bool
-	// Portals replaces the gateways of this package by simulated portals of the marketplace. Batch and Delay then apply
+	// Portals replaces the gateways of this package by the portals of the marketplace. Batch and Delay then apply
 	// to the HTTP requests of each client host, and devices check no answers. Unbundled portals send each transaction
 	// as a request, as they do before version 7 of the ledger's rules.
 	Portals, Unbundled bool
@@ -151,10 +151,8 @@ func (c *Config) Fork() *Config {
 	return &x
 }
 
-// CountRequest adds a request of a portal to the counters.
-func (c *Config) CountRequest(transactions, size int) {
-	c.stats.Add(Stats{Requests: 1, Bytes: uint64(size), Transactions: uint64(transactions)})
-}
+// AddStats counts the events of portals and of their devices.
+func (c *Config) AddStats(s Stats) { c.stats.Add(s) }
 
 // Stats returns the counters so far.
 func (c *Config) Stats() Stats { return *c.stats }

@@ -26,3 +26,8 @@ runs:
       gateways.mode: [portal-unbundled, portal]
       workload.rate: [10/s, 100/s]
       seed: {count: 3}
+  - name: workloads
+    matrix:
+      protocol: [quorum, chain, rbft, xpaxos]
+      gateways.mode: [portal-unbundled, portal]
+      workload.app: [registrations, auctions, channels]

@@ -198,6 +198,7 @@ func (h *host) watch() {
 		h.request(statusNumber, encode(nil, statusRequest))
 	default:
 		h.portal, h.heard, h.probing = (h.portal+1)%h.config.Count, h.env.Now(), false
+		h.config.AddStats(gateway.Stats{Silent: 1})
 		h.resend(0)
 	}
 	h.resend(max(resendAfter, h.config.Patience))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package portalsim puts portals between the devices and the replicas of a simulation. Create each device with
-// [NewDevice], and the nodes of each portal with [NewNodes].
+// [NewDevice], and the nodes of each portal with [NewNodes]. [NewRealDevice] runs the same device against real portals.
 //
 // A simulated portal runs the code of a deployed one towards the replicas: the batcher, the collector of ledger time
 // and the follower. It verifies the signatures of new transactions, executes certified blocks, and answers a device

@@ -88,7 +88,7 @@ func newPortal(c *Config, id protocols.NodeID, index int) *portal {
 	p.batcher = batcher.New(batcher.Config{
 		Instances: c.Instances, CanBundle: func() bool { return !c.Gateways.Unbundled },
 		OnCommit: func(view uint64, transactions, size int) {
-			c.Gateways.CountRequest(transactions, size)
+			c.Gateways.AddStats(gateway.Stats{Requests: 1, Bytes: uint64(size), Transactions: uint64(transactions)})
 			c.OnCommit(id, view, transactions)
 		},
 	})
