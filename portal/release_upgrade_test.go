@@ -8,9 +8,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
@@ -39,7 +43,8 @@ func releasedWorld(t *testing.T, programs, protocol string, validators int, f *f
 	data, err := file.Encode()
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(dir+"/shop/genesis.yaml", data, 0o600))
-	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=2", "--protocol", protocol)
+	run("cluster", "init", "cluster", "--genesis=shop/genesis.yaml", "--keys=shop/keys", "--portals=3",
+		"--protocol", protocol)
 	w := &world{t: t, file: file, seeds: make(map[string]founders.Seed), program: filepath.Join(programs, "edgebftd")}
 	for _, name := range []string{"administrator-0", "administrator-2"} {
 		w.seeds[name], err = founders.ReadSeed(dir + "/shop/keys/" + name + ".key")
@@ -49,11 +54,75 @@ func releasedWorld(t *testing.T, programs, protocol string, validators int, f *f
 	return w
 }
 
+// outdated is a released follower or portal that is not upgraded.
+type outdated struct {
+	gate
+	exited atomic.Bool
+	height atomic.Uint64 // of the latest state from which a read was served
+}
+
+// startOutdated runs a program, and reads a path from it until it exits.
+func startOutdated(t *testing.T, path, program string, args ...string) *outdated {
+	free, err := ports.Free("127.0.0.1", 1)
+	require.NoError(t, err)
+	address := fmt.Sprint("127.0.0.1:", free[0])
+	o := &outdated{gate: gate{t: t, url: "http://" + address, http: &http.Client{Timeout: patience}}}
+	o.cmd = exec.CommandContext(t.Context(), program, append(args, "--listen", address)...)
+	o.cmd.Stderr = &o.log
+	require.NoError(t, o.cmd.Start())
+	var running sync.WaitGroup
+	running.Go(func() {
+		err := o.cmd.Wait()
+		t.Logf("%s: %v\n%s", program, err, &o.log)
+		o.exited.Store(true)
+	})
+	running.Go(func() {
+		for poll := time.Tick(50 * time.Millisecond); !o.exited.Load(); <-poll {
+			if status, x, _ := o.do(http.MethodGet, path, nil); status == http.StatusOK {
+				height, _ := strconv.ParseUint(fmt.Sprint(x["applied"]), 10, 64)
+				o.height.Store(max(o.height.Load(), height))
+			}
+		}
+	})
+	t.Cleanup(running.Wait)
+	return o
+}
+
+// requireStop requires an exit with a code and a message, and that no state above a height was served.
+func (o *outdated) requireStop(height uint64, code int, message string) {
+	testenv.Eventually(o.t, "the outdated program exits", o.exited.Load)
+	assert.Equal(o.t, code, o.cmd.ProcessState.ExitCode())
+	assert.Contains(o.t, o.log.String(), message)
+	assert.LessOrEqual(o.t, o.height.Load(), height)
+}
+
+// leaveOutdated starts a leaf and a portal of the release. It returns their check, for use after the rules are raised.
+func (w *world) leaveOutdated(t *testing.T, programs string) (check func()) {
+	require.NoError(t, w.AddLeaves([]string{"leaf-outdated"}, time.Now()))
+	query := fmt.Sprintf("/v1/query?wait=0s&q=%x", market.NewQuery(market.QueryRoot))
+	leaf := startOutdated(t, query, filepath.Join(programs, "edgebftd"),
+		"--join", w.Path("followers/leaf-outdated.leaf"))
+	portal := startOutdated(t, fmt.Sprint("/v1/accounts/", sink, "?wait=0s"), filepath.Join(programs, "edgebft"),
+		"portal", "serve", w.Path(deploy.PortalName(2)), "--mqtt=")
+	testenv.Eventually(t, "the outdated programs serve reads", func() bool {
+		return leaf.height.Load() > 0 && portal.height.Load() > 0
+	})
+	return func() {
+		data, err := os.ReadFile(w.Path(node.EpochsFile))
+		require.NoError(t, err)
+		links, err := epoch.Saved(data)
+		require.NoError(t, err)
+		raisedAt := links[len(links)-1].Applied
+		leaf.requireStop(raisedAt, 78, "check that this node has the validators' release")
+		portal.requireStop(raisedAt, 1, "by another release than theirs")
+	}
+}
+
 // Devices use a portal beside the validators, and another behind a leaf and a relay.
 func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 	testenv.Long(t)
 	long(t)
-	programs := testenv.ReleasedPrograms(t, testenv.LastRelease(t))
+	programs := testenv.ReleasedPrograms(t, "d313ee95") // the last release without bundles
 	eachProtocol(t, func(t *testing.T, protocol string, validators int) {
 		f := &fleet{t: t}
 		w := releasedWorld(t, programs, protocol, validators, f)
@@ -99,6 +168,10 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 			f.advance(fmt.Sprint("after the upgrade of portal ", i))
 		}
 		require.Zero(t, portals[0].bundled())
+		var checkOutdated func()
+		if protocol == "xpaxos" {
+			checkOutdated = w.leaveOutdated(t, programs)
+		}
 
 		plan, _, err = w.Step(nil, nil, -1)
 		require.NoError(t, err)
@@ -113,5 +186,9 @@ func TestReleasedMarketplaceBundlesAfterAnUpgradeUnderLoad(t *testing.T) {
 			testenv.Eventually(t, "the portal bundles", func() bool { return g.bundled() > before+len(f.wallets) })
 		}
 		f.finish(portals...)
+		if checkOutdated != nil {
+			checkOutdated()
+			f.finish(w.portal(2)) // its directory is still usable
+		}
 	})
 }

@@ -203,6 +203,7 @@ func (f *Follower) halt() {
 // stop ends following after a divergence: more than f replicas are Byzantine, or the application differs from theirs.
 func (f *Follower) stop(c *smr.Certificate, err error) {
 	f.halt()
+	err = f.withUpgradeAdvice(err)
 	f.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: c.Applied, Digest: c.Root, Note: err.Error()})
 	if f.cfg.OnError != nil {
 		f.cfg.OnError(err)

@@ -103,3 +103,13 @@ func TestDivergenceStopsTheFollower(t *testing.T) {
 	require.Empty(t, n.Status().Suspects)
 	require.IsType(t, new(Refused), n.ask(1, new(Pull)))
 }
+
+func TestDivergenceNamesAnUnsupportedClusterVersion(t *testing.T) {
+	w := newWorld(t)
+	w.ledger.Founding.Version = 1000
+	var failure error
+	n := w.add(Config{OnError: func(err error) { failure = err }}, "")
+	w.state.data = []byte("later rules")
+	w.publish(1, 8, n)
+	require.ErrorContains(t, failure, "the cluster has version 1000")
+}

@@ -3,6 +3,7 @@
 package follow
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/edgebft/edgebft/protocols"
@@ -16,6 +17,15 @@ func (f *Follower) Trail() *epoch.Trail { return f.trail }
 func (f *Follower) Links() []epoch.Link { return slices.Clip(f.links) }
 
 func (f *Follower) epoch() uint64 { return uint64(len(f.links)) }
+
+// withUpgradeAdvice adds the likely cause to the error for a block or state, if the cluster is newer than this release.
+func (f *Follower) withUpgradeAdvice(err error) error {
+	if version := f.trail.Record().Version; version > epoch.MaxVersion() {
+		return fmt.Errorf("the cluster has version %d, but this release supports versions up to %d; "+
+			"install the validators' release: %w", version, epoch.MaxVersion(), err)
+	}
+	return err
+}
 
 // pollKnown verifies the host's links. Invalid links are reported once, and then fetched from peers.
 func (f *Follower) pollKnown() {

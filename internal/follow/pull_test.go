@@ -59,6 +59,21 @@ func TestLeafLeavesAFaultyRelay(t *testing.T) {
 	}
 }
 
+// A relay that restarts loses the waiting PULL, and only the timeout reveals that.
+func TestLeafRepeatsALostPullWithinFiveSeconds(t *testing.T) {
+	w := newWorld(t)
+	relay := w.relay()
+	leaf := w.leaf(relay)
+	w.publish(1, 8, relay)
+	w.run(10 * step)
+	relay.server = server{}
+	w.publish(1, 8, relay)
+	w.run(3 * time.Second)
+	require.EqualValues(t, testBlock, leaf.Status().Applied)
+	w.run(2 * time.Second)
+	w.requireCurrent(leaf)
+}
+
 func TestStatusShowsAnOutage(t *testing.T) {
 	w := newWorld(t)
 	relay := w.relay()

@@ -186,7 +186,7 @@ func (f *Follower) finishTransfer() {
 	c, app := t.certificate, t.restored.app
 	if err := t.restored.err; err != nil {
 		if f.canStore() { // otherwise the local disk has failed
-			f.suspect(t.call.peer, fmt.Errorf("state %d: %w", c.Applied, err))
+			f.suspect(t.call.peer, f.withUpgradeAdvice(fmt.Errorf("state %d: %w", c.Applied, err)))
 		}
 		f.failTransfer()
 		return
