@@ -23,11 +23,12 @@ type backupState struct {
 	lastHistory    committedHistory // the history of the last finished Backup
 	peerAborts     []*Abort         // each replica's latest ABORT for a Backup that this replica has not finished
 
-	unloggedBundleBytes int // size of the bundles after loggedPosition
+	unloggedBundleBytes int  // size of the bundles after loggedPosition
+	limitsBundles       bool // see limitOrderLog
 }
 
 // orderCursor is a replica's position in the total order of the Backups. position counts all requests handled so far,
-// and freshRequests counts those that the current instance executed.
+// and freshRequests counts those that the current instance executed, by quotaWeight.
 type orderCursor struct{ position, freshRequests uint64 }
 
 // maxUnloggedRequests bounds how far the total order may advance before the replica logs its position in it. Duplicates
@@ -106,7 +107,7 @@ func (x *Replica) OrderedVerified(
 		x.Respond(&d, true)
 	}
 	if !done { // only fresh requests count towards the quota
-		x.backup.cursor.freshRequests++
+		x.backup.cursor.freshRequests += x.quotaWeight(r.Op)
 		continuesBatch := x.continuesOrderedBatch(number)
 		x.logOrdered(r)
 		verdicts := x.verdictsOf(r, verify)

@@ -18,6 +18,8 @@ const (
 	maxBatchBundleBytes = 4 << 20
 	// maxUnloggedBundleBytes complements maxUnloggedRequests.
 	maxUnloggedBundleBytes = 512 << 10
+	// bundleBytesPerQuota lets the largest quota fill half of the Backup's order log, as it does with single requests.
+	bundleBytesPerQuota = 1 << 10
 	// bundlingVersion is the first cluster version with bundles.
 	bundlingVersion = 6
 )
@@ -25,10 +27,22 @@ const (
 // limitOrderLog lets the Backup limit the bundles in its order log. Unlike the other limits, this one must be equal at
 // all replicas, so it depends on the cluster version.
 func (x *Replica) limitOrderLog() {
-	b, ok := x.adaptiveBackup.(interface{ LimitBundles() })
-	if ok && (x.epoch.hooks == nil || x.epoch.hooks.Version >= bundlingVersion) {
-		b.LimitBundles()
+	for _, s := range x.instances {
+		b, ok := s.(interface{ LimitBundles() })
+		if ok && (x.epoch.hooks == nil || x.epoch.hooks.Version >= bundlingVersion) {
+			b.LimitBundles()
+			x.backup.limitsBundles = true
+		}
 	}
+}
+
+// quotaWeight returns how much an operation counts towards the quota of a Backup. Such a Backup must fit into the order
+// log, because a replica that misses a part of it cannot rejoin, and it cannot end without f+1 replicas.
+func (x *Replica) quotaWeight(op []byte) uint64 {
+	if !x.backup.limitsBundles || x.adaptive() {
+		return 1
+	}
+	return 1 + uint64(wrapper.BundleSize(op)/bundleBytesPerQuota)
 }
 
 // bundleBytesAfter returns the size of the executed bundles after a position, which is at least start().

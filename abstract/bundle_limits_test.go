@@ -108,18 +108,22 @@ func TestBatchOfBundlesIsLimitedInBytes(t *testing.T) {
 	}
 }
 
-type limitingStub struct {
-	backupStub
-	limited bool
+func TestBundlesCountBySizeTowardsTheQuotaAcrossARestart(t *testing.T) {
+	half := fullBundle[:stubQuota/2*bundleBytesPerQuota]
+	r := startStubbed(t, stubSetup{}).enter(3)
+	r.order(firstClient, 1, half)
+	r = startStubbed(t, stubSetup{boot: protocols.Boot{Kind: protocols.Recovered, Records: r.host.Records}})
+	require.False(t, r.current.stopped)
+	r.order(firstClient, 2, half)
+	require.True(t, r.current.stopped)
 }
-
-func (s *limitingStub) LimitBundles() { s.limited = true }
 
 func TestOrderLogIsLimitedFromClusterVersion6(t *testing.T) {
 	for version, want := range map[uint32]bool{5: false, 6: true} {
-		b := new(limitingStub)
-		x := Replica{adaptiveBackup: b, epoch: epochState{hooks: &smr.Changes{Version: version}}}
+		b := new(backupStub)
+		x := Replica{instances: []Instance{b}, epoch: epochState{hooks: &smr.Changes{Version: version}}}
 		x.limitOrderLog()
 		require.Equal(t, want, b.limited)
+		require.Equal(t, want, x.quotaWeight(fullBundle) > 1)
 	}
 }

@@ -53,6 +53,7 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	x.transfer.StoreLarge()
 	x.transfer.DecodeFor(x.exec, x.onState)
 	lost := boot.Kind == protocols.Wiped || boot.Kind == protocols.Recovered && !x.opt.logEnabled
+	x.limitOrderLog()
 	x.wal.replaying = true
 	for _, r := range own {
 		if err := x.replay(r.Message); err != nil {
@@ -84,7 +85,6 @@ func (x *Replica) Start(env protocols.Env, boot protocols.Boot) {
 	if x.barrier.polling || x.barrier.barredThrough > 0 {
 		env.Emit(protocols.Event{Kind: protocols.EventProtocol, Note: NoteLost})
 	}
-	x.limitOrderLog()
 	for _, s := range x.instances {
 		// Instances start only after the replay, because the inner protocol may deliver requests immediately.
 		s.Start(env, boot)
@@ -165,10 +165,9 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 		x.backup.cursor.position = m.Ordered
 		requests := make([]*protocols.Request, len(m.Requests))
 		for i := range m.Requests {
-			requests[i] = &m.Requests[i]
-		}
-		if x.inBackup() {
-			x.backup.cursor.freshRequests += uint64(len(requests))
+			if requests[i] = &m.Requests[i]; x.inBackup() {
+				x.backup.cursor.freshRequests += x.quotaWeight(requests[i].Op)
+			}
 		}
 		x.execute(x.itemsOf(requests, false), nil)
 	case *StoppedRecord:

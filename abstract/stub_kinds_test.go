@@ -50,12 +50,14 @@ func (*leaderStub) NeedsRetransmission(protocols.RequestKey) bool { return true 
 type backupStub struct {
 	Plain
 	adaptive bool
+	limited  bool
 	backlog  int
 	commands []uint64
 }
 
 func (s *backupStub) Adaptive() bool              { return s.adaptive }
 func (s *backupStub) Backlog() int                { return s.backlog }
+func (s *backupStub) LimitBundles()               { s.limited = true }
 func (*backupStub) RecordsBatches() bool          { return false }
 func (*backupStub) ContinuesBatch(uint64) bool    { return false }
 func (*backupStub) Leads() bool                   { return false }

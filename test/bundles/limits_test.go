@@ -3,6 +3,7 @@
 package bundles
 
 import (
+	"io"
 	"slices"
 	"testing"
 	"time"
@@ -33,7 +34,7 @@ func (c bundlingClient) Invoke(id uint64, op []byte) {
 // bundleApp executes the first entry of a bundle, and counts the versions that can be rolled back.
 type bundleApp struct {
 	protocols.Application
-	applied, released uint64 // operations executed by this object, and the last released version
+	released uint64 // the last released or restored version
 }
 
 func (*bundleApp) CoalescesBlocks() bool { return true }
@@ -42,7 +43,6 @@ func (a *bundleApp) Apply(op []byte, verify protocols.Verify) []byte {
 	if entries, ok := bundle.Decode(op); ok {
 		op = entries[0]
 	}
-	a.applied++
 	return a.Application.Apply(op, verify)
 }
 
@@ -51,7 +51,13 @@ func (a *bundleApp) Release(v uint64) {
 	a.Application.Release(v)
 }
 
-func (a *bundleApp) unreleased() int { return int(min(a.applied, a.Version()-a.released)) }
+func (a *bundleApp) Restore(r io.Reader) error {
+	err := a.Application.Restore(r)
+	a.released = a.Version()
+	return err
+}
+
+func (a *bundleApp) unreleased() int { return int(a.Version() - a.released) }
 
 func newApp() *bundleApp { return &bundleApp{Application: micro.New(micro.Config{ReplyBytes: 8})} }
 
@@ -70,20 +76,28 @@ func logBytes(t *testing.T, w *cluster.World, id protocols.NodeID) (size int) {
 	return size
 }
 
-func TestLargeBundlesStayBoundedThroughCrashAndRestart(t *testing.T) {
+func mainProtocols() []protocols.Entry {
 	entries := slices.DeleteFunc(composition.SingleInstances(pbft.Protocol()), func(e protocols.Entry) bool {
 		return e.Name != "quorum" && e.Name != "chain"
 	})
-	for _, e := range append(entries, rbft.Protocol(), xpaxos.Protocol(), pbft.Protocol()) {
-		t.Run(e.Name, func(t *testing.T) { runLargeBundles(t, e) })
-	}
+	return append(entries, rbft.Protocol(), xpaxos.Protocol())
 }
 
-func runLargeBundles(t *testing.T, e protocols.Entry) {
+func TestLargeBundlesStayBoundedThroughCrashAndRestart(t *testing.T) {
+	for _, e := range append(mainProtocols(), pbft.Protocol()) {
+		t.Run(e.Name, func(t *testing.T) { runLargeBundles(t, e, map[string]int64{}) })
+	}
+	t.Run("doubling", func(t *testing.T) {
+		testenv.Long(t)
+		runLargeBundles(t, mainProtocols()[0], map[string]int64{"switching": 0})
+	})
+}
+
+func runLargeBundles(t *testing.T, e protocols.Entry, options map[string]int64) {
 	const clients, size = 8, bundle.MaxBytes
 	// The long tier has the default checkpoint interval.
 	interval, total := testenv.Size(8, 128), testenv.Size(160, 1280)
-	options := map[string]int64{"block": 1, "certificates": 1024}
+	options["block"], options["certificates"] = 1, 1024
 	for _, o := range e.Options {
 		if o.Name == "checkpoint" || o.Name == "pbft_checkpoint" {
 			options[o.Name] = int64(interval)
