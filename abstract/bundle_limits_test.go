@@ -44,8 +44,8 @@ func TestBundlesFillHistoryIfPeersPreventPruning(t *testing.T) {
 
 func TestBundlesCauseCompactionOnceStable(t *testing.T) {
 	r := startStubbed(t, stubSetup{}).runBundles(12)
-	require.False(t, r.confirm(6, 0).hasCompacted())
-	require.True(t, r.confirm(8, 0).hasCompacted())
+	require.False(t, r.confirm(2, 0).confirm(4, 0).hasCompacted())
+	require.True(t, r.confirm(6, 0).hasCompacted(), "another interval would reach the limit of eight bundles")
 }
 
 // emptyJournal records nothing.

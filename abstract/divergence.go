@@ -133,13 +133,14 @@ const (
 // compactionThreshold returns the number of requests after which the log is compacted. A Backup's checkpoints are
 // stable before they are compared, and a corrected application can repair a state only from the requests. So a replica
 // whose program may change, which is one with a journal, waits for the comparison. The bundles of the last checkpoint
-// interval do not shorten that wait, because they alone can exceed the threshold.
+// interval do not shorten that wait, because they alone can exceed the threshold. They count twice in
+// wrapper.ProjectedWeight.
 func (x *Replica) compactionThreshold() uint64 {
 	switch {
 	case x.cfg.Journal == nil || x.comparison.AgreedAt() >= x.Stable():
 		return x.opt.snapshotInterval
 	case x.comparison.Diverged():
-		return divergedLogFactor*x.opt.snapshotInterval + x.wal.lastBundleWeight
+		return divergedLogFactor*x.opt.snapshotInterval + 2*x.wal.lastBundleWeight
 	}
-	return unconfirmedLogFactor*x.opt.snapshotInterval + x.wal.lastBundleWeight
+	return unconfirmedLogFactor*x.opt.snapshotInterval + 2*x.wal.lastBundleWeight
 }

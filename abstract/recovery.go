@@ -5,6 +5,7 @@ package abstract
 import (
 	"fmt"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
@@ -192,7 +193,8 @@ func (x *Replica) replay(m protocols.WireMessage) error {
 
 // compactLogIfDue compacts the log once it has grown enough and its snapshot has been written.
 func (x *Replica) compactLogIfDue() {
-	if x.notary.SnapshotDue(x.wal.executedCount-x.wal.executedCountAtCompaction, x.compactionThreshold()) {
+	weight := wrapper.ProjectedWeight(x.wal.executedCount-x.wal.executedCountAtCompaction, x.wal.lastBundleWeight)
+	if x.notary.SnapshotDue(weight, x.compactionThreshold()) {
 		x.writeSummary(x.notary.SnapshotForLog)
 	}
 }

@@ -50,7 +50,9 @@ func (x *Replica) execute(s *slot, d protocols.Digest) bool {
 		x.notary.EndBatch()
 		s.replyTree = merkleTree(auth, leaves)
 		for i := range b.requests {
-			x.wal.executedCount += wrapper.LogWeight(b.requests[i].Op)
+			weight := wrapper.LogWeight(b.requests[i].Op)
+			x.wal.executedCount += weight
+			x.wal.bundleWeight += weight - 1
 		}
 	}
 	if s.executedCount = x.exec.Executed(); s.executedCount > before {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/internal/consensus/probe"
@@ -21,6 +22,7 @@ type walState struct {
 	replaying                 bool
 	executedCount             uint64 // the requests that this incarnation has executed, by wrapper.LogWeight
 	executedCountAtCompaction uint64 // the value of executedCount at the last Summary
+	bundleWeight              uint64 // the weight above 1 per request, since the last stable checkpoint
 }
 
 // logRecord appends a record to the durable log, unless logging is disabled or the log is being replayed.
@@ -285,8 +287,9 @@ func (x *Replica) replayView(m *ViewRecord) {
 
 // compactIfDue compacts the durable log once it has grown enough and its snapshot has been written.
 func (x *Replica) compactIfDue() {
-	if !x.opt.logEnabled || x.wal.replaying ||
-		!x.notary.SnapshotDue(x.wal.executedCount-x.wal.executedCountAtCompaction, x.opt.snapshotEvery) {
+	weight := wrapper.ProjectedWeight(x.wal.executedCount-x.wal.executedCountAtCompaction, x.wal.bundleWeight)
+	x.wal.bundleWeight = 0
+	if !x.opt.logEnabled || x.wal.replaying || !x.notary.SnapshotDue(weight, x.opt.snapshotEvery) {
 		return
 	}
 	snapshot, err := x.notary.SnapshotForLog(x.log.stableRequestCount, x.log.stable.Digest)

@@ -27,10 +27,11 @@ func (x *testReplica) commitCertified(op []byte, count int) {
 func TestOnlyBundlesMakeASnapshotDueEarly(t *testing.T) {
 	x := newTestReplica(0, ReplicaOptions{SnapshotEvery: 16384})
 	x.commitCertified(make([]byte, len(fullBundle)), 8)
-	x.commitCertified(fullBundle, 7)
-	require.False(t, x.stabilize())
-	x.commitCertified(fullBundle, 1)
-	require.True(t, x.stabilize())
+	for range 3 {
+		require.False(t, x.stabilize())
+		x.commitCertified(fullBundle, 2)
+	}
+	require.True(t, x.stabilize(), "another interval would reach the limit of eight bundles")
 }
 
 func TestRetainedAndLoggedBlocksAreLimitedInBytes(t *testing.T) {

@@ -5,6 +5,7 @@ package smr
 import (
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -32,6 +33,7 @@ type checkpointState struct {
 	logLength      uint64 // logWeight of the requests ordered in this incarnation; a null batch counts as one
 	savedLogLength uint64 // value of logLength at the last durable snapshot
 	savedSlot      uint64 // slot of the last durable state
+	bundleWeight   uint64 // logWeight above 1 per request, since the last checkpoint
 }
 
 // dropUnstable discards the unstable checkpoints and releases their snapshots.
@@ -43,6 +45,8 @@ func (s *checkpointState) dropUnstable() {
 }
 
 func (x *Replica) takeCheckpoint(slot uint64) {
+	due := x.snapshotDue()
+	x.checkpoints.bundleWeight = 0
 	digest, root := x.exec.Digest()
 	if err := divergence.CheckReplay(x.cfg.Journal, x.exec.Executed(), digest); err != nil {
 		x.unfit = true
@@ -60,7 +64,7 @@ func (x *Replica) takeCheckpoint(slot uint64) {
 		}
 		return
 	}
-	if (x.snapshotDue() || x.failpoints.Hit(&pointSnapshotEarly)) && x.exec.compaction.state == nil &&
+	if (due || x.failpoints.Hit(&pointSnapshotEarly)) && x.exec.compaction.state == nil &&
 		!slices.ContainsFunc(x.checkpoints.unstable, func(c checkpoint) bool { return c.persistWhenStable }) {
 		var err error
 		if c.snapshot, err = x.exec.snapshot(x.env); err != nil {
@@ -130,7 +134,8 @@ func (x *Replica) markStable(c checkpoint) {
 
 // snapshotDue reports whether the log has grown enough to be replaced by a snapshot.
 func (x *Replica) snapshotDue() bool {
-	return x.exec.snapshotDue(x.checkpoints.logLength-x.checkpoints.savedLogLength, x.opt.SnapshotEvery)
+	s := &x.checkpoints
+	return x.exec.snapshotDue(wrapper.ProjectedWeight(s.logLength-s.savedLogLength, s.bundleWeight), x.opt.SnapshotEvery)
 }
 
 // persistStable makes the stable state durable, or starts writing it in the background.

@@ -184,7 +184,9 @@ func (x *Replica) execute() {
 			}
 		}
 		x.endCoalescedBlock(d.replayed)
-		x.checkpoints.logLength += max(x.exec.logWeight(d.batch), 1)
+		weight := x.exec.logWeight(d.batch)
+		x.checkpoints.logLength += max(weight, 1)
+		x.checkpoints.bundleWeight += weight - uint64(len(d.batch))
 		slot, due := d.slot, d.checkpointDue
 		x.queue.unindexBatch(d)
 		x.retainBatch(slot, d.batch)

@@ -22,5 +22,10 @@ func LogWeight(op []byte) uint64 {
 	if !bundle.Is(op) {
 		return 1
 	}
-	return uint64(max(min(PlainSize(op), bundle.MaxBytes)/bytesPerTransaction, 1))
+	return uint64((min(PlainSize(op), bundle.MaxBytes) + bytesPerTransaction - 1) / bytesPerTransaction)
 }
+
+// ProjectedWeight returns the weight that decides at a checkpoint whether to take a snapshot. It assumes that the
+// bundles of the last checkpoint interval, whose weight is lastBundles, recur in the next interval. An interval of
+// bundles can be as long as snapshot_every, so waiting for the log to reach that length could double the replay.
+func ProjectedWeight(logged, lastBundles uint64) uint64 { return logged + min(logged, lastBundles) }

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bundles
+
+import (
+	"encoding/binary"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/netsim"
+	"github.com/edgebft/edgebft/netsim/profile"
+	"github.com/edgebft/edgebft/netsim/topology"
+	"github.com/edgebft/edgebft/protocols"
+	"github.com/edgebft/edgebft/protocols/smr"
+	"github.com/edgebft/edgebft/test/cluster"
+	"github.com/edgebft/edgebft/workloads/micro"
+)
+
+const (
+	// transferBytes is the size of a marketplace transfer. Here it holds a key, a number and a signature.
+	transferBytes, signatureAt = 126, 62
+	devices, portalClients     = 1024, 62
+	// restarted is the replica whose log is replayed. It is active under XPaxos.
+	restarted protocols.NodeID = 1
+)
+
+// signedApp verifies and counts transactions. The simulator charges it the ledger's costs.
+type signedApp struct {
+	protocols.Application
+	executed *int
+}
+
+func (signedApp) CoalescesBlocks() bool { return true }
+
+func (signedApp) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+	transactions, ok := bundle.Decode(op)
+	if !ok && len(op) == transferBytes {
+		transactions = [][]byte{op}
+	}
+	for _, tx := range transactions {
+		dst = append(dst, protocols.SigCheck{
+			Key: [32]byte(tx), Message: tx[:signatureAt], Signature: tx[signatureAt:], Cofactored: true,
+		})
+	}
+	return dst
+}
+
+func (a signedApp) Apply(op []byte, verify protocols.Verify) (results []byte) {
+	a.Application.Apply(op, verify)
+	for _, c := range a.Checks(nil, op) {
+		if verify(c) {
+			*a.executed++
+		}
+		results = bundle.AppendResult(results, nil)
+	}
+	return results
+}
+
+// portalLoad runs devices in a closed loop behind the portal's batcher.
+type portalLoad struct {
+	*batcher.Batcher
+	env       protocols.LoadEnv
+	key       [32]byte
+	committed int
+}
+
+func (l *portalLoad) Start(env protocols.LoadEnv, _ int) {
+	l.env, l.key = env, env.Scheme().Public([32]byte{})
+	for range devices {
+		l.submit()
+	}
+	env.WakeAt(env.Now())
+}
+
+func (l *portalLoad) Wake(now protocols.Time)           { l.Flush(now) }
+func (*portalLoad) Completed(int, protocols.Completion) {}
+
+func (l *portalLoad) submit() {
+	tx := make([]byte, signatureAt, transferBytes)
+	binary.BigEndian.PutUint64(tx[copy(tx, l.key[:]):], l.Added())
+	signature := l.env.Scheme().Sign([32]byte{}, tx)
+	_ = l.Add(batcher.Submission{Op: append(tx, signature[:]...), OnResult: func([]byte, error) { // all devices fit
+		l.committed++
+		l.submit()
+	}})
+}
+
+// beforeSnapshot is a tap that is called before a snapshot replaces a log, which is when that log is longest.
+type beforeSnapshot func()
+
+func (f beforeSnapshot) Env(_ int, env protocols.Env) protocols.Env { return tappedEnv{env, f} }
+func (beforeSnapshot) Node(_ int, n protocols.Node) protocols.Node  { return n }
+
+type tappedEnv struct {
+	protocols.Env
+	tap beforeSnapshot
+}
+
+func (e tappedEnv) Sub(label string) protocols.Env { return tappedEnv{e.Env.Sub(label), e.tap} }
+
+func (e tappedEnv) Compact(m protocols.WireMessage) {
+	switch m.(type) {
+	case protocols.StateHolder, *smr.StateRecord:
+		e.tap()
+	}
+	e.Env.Compact(m)
+}
+
+// replay is the work of one restart.
+type replay struct {
+	transactions int
+	duration     time.Duration
+}
+
+// replayingLane starts from the log of another simulation, and polls for the end of the replay.
+type replayingLane struct {
+	protocols.Node
+	boot   protocols.Boot
+	replay *replay
+	env    protocols.Env
+	seen   int
+}
+
+func (l *replayingLane) Start(env protocols.Env, _ protocols.Boot) {
+	l.Node.Start(env, l.boot)
+	l.env = env.Sub("poll")
+	l.env.SetTimer(cluster.Hop, 0, 0)
+}
+
+func (l *replayingLane) Timeout(t protocols.Timer) {
+	if t.Path != l.env.Path() {
+		l.Node.Timeout(t)
+		return
+	}
+	if l.seen < l.replay.transactions {
+		l.seen, l.replay.duration = l.replay.transactions, l.env.Now().Sub(0)
+	}
+	l.env.SetTimer(10*cluster.Hop, 0, 0)
+}
+
+// restartCase is a cluster of Raspberry Pis on a cable, behind one saturated portal.
+type restartCase struct {
+	entry    protocols.Entry
+	bundled  bool
+	degraded bool // the last replica is down
+	options  map[string]int64
+}
+
+func (c restartCase) setup(t testing.TB, executed *int) cluster.Setup {
+	site, err := topology.Load("lan")
+	require.NoError(t, err)
+	board, err := profile.Load("pi4")
+	require.NoError(t, err)
+	options := map[string]int64{"block": 1, "certificates": 1024}
+	maps.Copy(options, c.options)
+	return cluster.Setup{
+		Entry: c.entry, Topology: site, Options: options,
+		App:    func() protocols.Application { return signedApp{micro.New(micro.Config{}), executed} },
+		Config: func(c *netsim.Config) { c.Profile, c.Ledger, c.Observers = board, true, nil },
+	}
+}
+
+// restart starts a copy of a replica from its current log, without peers.
+func (c restartCase) restart(t testing.TB, from *cluster.World) (r replay) {
+	boots, err := from.Sim.Boots(restarted)
+	require.NoError(t, err)
+	s := c.setup(t, &r.transactions)
+	s.Replica = func(cfg *protocols.Config) []protocols.Node {
+		lanes := c.entry.NewReplica(cfg)
+		for i := 0; cfg.Self == restarted && i < len(lanes); i++ {
+			lanes[i] = &replayingLane{Node: lanes[i], boot: boots[i], replay: &r}
+		}
+		return lanes
+	}
+	w := cluster.New(t, s)
+	require.NoError(t, w.Sim.Crash(protocols.Replicas(w.N).Without(restarted)...))
+	for w.Sim.Now().Sub(0) < time.Second+time.Duration(r.transactions)*time.Millisecond { // twice the replay's cost
+		w.Run(t, time.Second)
+	}
+	require.Equal(t, r.transactions > 0, r.duration > 0, "the replay has not ended")
+	return r
+}
+
+// run commits transactions, and returns the goodput and the replay before each snapshot.
+func (c restartCase) run(t testing.TB, transactions int) (goodput float64, replays []replay) {
+	var w *cluster.World
+	load := &portalLoad{Batcher: batcher.New(batcher.Config{
+		Instances: c.entry.Instances, CanBundle: func() bool { return c.bundled },
+	})}
+	s := c.setup(t, new(int))
+	s.Taps = map[protocols.NodeID]protocols.Adversary{
+		restarted: beforeSnapshot(func() { replays = append(replays, c.restart(t, w)) }),
+	}
+	w = cluster.New(t, s)
+	options, err := protocols.ResolveOptions(c.entry.Options, s.Options)
+	require.NoError(t, err)
+	host, err := w.Sim.AddHost(netsim.HostSpec{Place: s.Topology.Replicas[0]})
+	require.NoError(t, err)
+	require.NoError(t, w.Sim.AddClients(netsim.ClientsSpec{
+		Host: host, First: protocols.FirstClient, Count: portalClients, Load: load,
+		New: func(id protocols.NodeID) protocols.Client {
+			return load.AddClient(c.entry.NewClient(&protocols.Config{
+				Self: id, Cluster: cluster.ID, N: w.N, F: w.F, Replicas: protocols.Replicas(w.N), Options: options,
+			}))
+		},
+	}))
+	if c.degraded {
+		require.NoError(t, w.Sim.Crash(protocols.NodeID(w.N-1)))
+	}
+	for load.committed < transactions {
+		w.Run(t, 100*time.Millisecond)
+		require.Less(t, w.Sim.Now().Sub(0).Seconds(), float64(10+load.committed/100), "the cluster has stalled")
+	}
+	return float64(load.committed) / w.Sim.Now().Sub(0).Seconds(), replays
+}
+
+func longest(replays []replay) (r replay) {
+	for _, x := range replays {
+		r = replay{max(r.transactions, x.transactions), max(r.duration, x.duration)}
+	}
+	return r
+}
+
+// BenchmarkRestart reports the longest replay during b.N transactions, and during their second half ("late"), in
+// simulated time. Set b.N with -benchtime.
+func BenchmarkRestart(b *testing.B) {
+	for _, e := range mainProtocols() {
+		cases := map[string]restartCase{"single": {}, "bundled": {bundled: true}}
+		if len(e.Instances) > 0 {
+			cases["backup-single"] = restartCase{degraded: true}
+			cases["backup-bundled"] = restartCase{degraded: true, bundled: true}
+		}
+		if e.Name == "quorum" { // its Backup gets one large bundle at a time
+			short := map[string]int64{"checkpoint": 16, "pbft_checkpoint": 16}
+			cases["bundled-16"] = restartCase{bundled: true, options: short}
+			cases["backup-bundled-16"] = restartCase{degraded: true, bundled: true, options: short}
+		}
+		for _, name := range slices.Sorted(maps.Keys(cases)) {
+			c := cases[name]
+			c.entry = e
+			b.Run(fmt.Sprint(e.Name, "/", name), func(b *testing.B) {
+				if b.N == 1 { // the trial run
+					return
+				}
+				goodput, replays := c.run(b, b.N)
+				b.ReportMetric(goodput, "tx/s")
+				b.ReportMetric(float64(longest(replays).transactions), "replayed-tx")
+				b.ReportMetric(longest(replays).duration.Seconds(), "restart-s")
+				b.ReportMetric(longest(replays[len(replays)/2:]).duration.Seconds(), "late-restart-s")
+			})
+		}
+	}
+}
+
+// A checkpoint interval of these bundles is just below snapshot_every.
+func TestBundlesDoNotDelayASnapshotByAnInterval(t *testing.T) {
+	const interval, snapshotEvery = 24, 24*devices/batcher.WindowSize + 100
+	for _, e := range mainProtocols() {
+		t.Run(e.Name, func(t *testing.T) {
+			options := map[string]int64{"checkpoint": interval, "snapshot_every": snapshotEvery}
+			_, replays := restartCase{entry: e, bundled: true, options: options}.run(t, 5*snapshotEvery)
+			require.Greater(t, len(replays), 1)
+			// Requests in flight add to the replay. The first bundle holds the transactions of all devices.
+			require.Less(t, longest(replays[1:]).transactions, snapshotEvery*3/2)
+		})
+	}
+}
