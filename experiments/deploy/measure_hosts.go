@@ -56,6 +56,9 @@ func (d *drive) openHosts(ctx context.Context) error {
 			return exit.Wrap(exit.Usage, err)
 		}
 		cfg := nettcp.Config{Logger: d.options.Logger}
+		if d.usesPortals() && i > 0 { // devices dial no replica; the first host only checks that a quorum is up
+			cfg.Follower = &nettcp.Follower{Leaf: true}
+		}
 		if !d.liars.Lies(h.first) {
 			cfg.Observer = d.requests.observe
 		}

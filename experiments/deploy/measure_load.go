@@ -313,7 +313,7 @@ func (d *drive) connect(ctx context.Context, quorum int) error {
 	defer cancel()
 	for {
 		replicas, gateways := d.hosts.connected()
-		if replicas >= quorum && d.usesPortals() {
+		if d.usesPortals() && d.hosts[0].Connected() >= quorum {
 			return d.connectPortal()
 		} else if replicas >= quorum && gateways {
 			return nil
