@@ -35,6 +35,10 @@ type finality struct {
 	decisions []finalized
 	// silent holds the views that a replica has left without a VIEW-CHANGE after its recovery from a disk loss.
 	silent map[replicaInView]departure
+	// started has the latest view that has started, by epoch. atRestart has its value at a replica's last restart: a
+	// replica that was down during a view change is one of its t faults, and may skip it.
+	started   map[string]uint64
+	atRestart map[protocols.NodeID]map[string]uint64
 }
 
 type (
@@ -69,6 +73,7 @@ func newFinality(n, t int, byzantine func(protocols.NodeID) bool) *finality {
 	return &finality{
 		n: n, t: t, byzantine: byzantine, views: map[replicaInEpoch]uint64{}, recovered: map[protocols.NodeID]bool{},
 		slots: map[executedAt]uint64{}, confirms: map[confirmLink]*timeline{}, silent: map[replicaInView]departure{},
+		started: map[string]uint64{}, atRestart: map[protocols.NodeID]map[string]uint64{},
 	}
 }
 
@@ -99,10 +104,12 @@ func (o *finality) Observe(at protocols.Time, node protocols.NodeID, ev *protoco
 			o.decisions = append(o.decisions, finalized{replicaInView{r, o.views[r]}, slot, at})
 		}
 	case ev.Kind == protocols.EventViewChange || ev.Kind == protocols.EventNewView:
-		if o.recovered[node] && ev.View > o.views[r] {
+		if o.recovered[node] && ev.View > o.views[r] && o.atRestart[node][r.path] <= o.views[r] {
 			o.silent[replicaInView{r, o.views[r]}] = departure{ev.View, at}
 		}
-		o.views[r] = ev.View
+		if o.views[r] = ev.View; ev.Kind == protocols.EventNewView {
+			o.started[r.path] = max(o.started[r.path], ev.View)
+		}
 	}
 }
 
@@ -117,6 +124,7 @@ func (o *finality) Sent(_ protocols.Time, node protocols.NodeID, path string, mt
 
 // Restarted implements netsim.Restarter. A crash may have lost a VIEW-CHANGE.
 func (o *finality) Restarted(node protocols.NodeID) {
+	o.atRestart[node] = maps.Clone(o.started)
 	maps.DeleteFunc(o.silent, func(r replicaInView, _ departure) bool { return r.id == node })
 }
 

@@ -46,6 +46,20 @@ func TestFinalityCountsOnlyWitnessesOfTheNextViewChange(t *testing.T) {
 	}
 }
 
+func TestFinalityExcusesOnlyAWitnessThatWasDownDuringTheViewChange(t *testing.T) {
+	for _, down := range []bool{false, true} {
+		o := newFinality(5, 2, func(protocols.NodeID) bool { return false })
+		o.Observe(1, 4, &protocols.Event{Kind: protocols.EventProtocol, Note: protocols.NoteRecovered})
+		o.Restarted(4)
+		o.Observe(2, 0, &protocols.Event{Kind: protocols.EventNewView, View: 3})
+		if down {
+			o.Restarted(4)
+		}
+		o.Observe(3, 4, &protocols.Event{Kind: protocols.EventViewChange, View: 3})
+		require.Equal(t, down, len(o.silent) == 0)
+	}
+}
+
 // Nodes that assume a smaller t than the checker have too few witnesses. This ties the checker to XPaxos's real events.
 func TestFinalityRecognizesTheEventsOfXPaxos(t *testing.T) {
 	c := simCatalog()
