@@ -49,3 +49,15 @@ adversaries: [{nodes: [g0], attack: hostile-portal, options: {large: 8}}]}`))
 	s.Adversaries[0].Nodes[0] = node(0)
 	require.ErrorContains(t, honours(s), "name a portal")
 }
+
+// Each request waits up to 13 s here, so four batches in sequence would exceed the bound of 30 s.
+func TestConcentratorDoesNotAddUpTheWaitsOfFullBatches(t *testing.T) {
+	sp, err := NewSpace(simCatalog(), "chain", portalsStrategy)
+	require.NoError(t, err)
+	s := sp.Draw(11004).Scenario
+	require.Equal(t, 4*s.Gateways.Batch, s.Clients)
+	require.Equal(t, "censor-clients", s.Adversaries[0].Attack)
+	out, err := sp.Run(NewSimulator(sp.catalog), s)
+	require.NoError(t, err)
+	require.Equal(t, OK, out.Verdict, out.String())
+}

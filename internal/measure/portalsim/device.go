@@ -25,7 +25,8 @@ const (
 )
 
 // NewDevice returns a client that posts its transactions to the first portal that is up. If Batch is 1, each
-// transaction is an HTTP request. Otherwise the devices of a host share a concentrator, which posts one batch at a time.
+// transaction is an HTTP request. Otherwise the devices of a host share a concentrator, which posts a full batch at
+// once, and a partial batch when it has no open request. A device thus waits for one round of earlier requests at most.
 func NewDevice(c *gateway.Config) protocols.Client { return &device{config: c} }
 
 type device struct {
@@ -82,6 +83,7 @@ func (d *device) Timeout(t protocols.Timer) {
 	case timerPost:
 		h.posting = 0
 		h.post()
+		h.schedulePost()
 	case timerWatch:
 		h.watch()
 	}
@@ -113,7 +115,7 @@ func (h *host) enqueue(d *device) {
 // schedulePost uses a timer even without a delay, so that the transactions of one instant share a batch.
 func (h *host) schedulePost() {
 	full := len(h.queue) >= h.config.Batch
-	if len(h.open) > 0 || len(h.queue) == 0 || h.posting != 0 && !full {
+	if len(h.queue) == 0 || !full && (len(h.open) > 0 || h.posting != 0) {
 		return
 	}
 	wait := h.queue[0].queued.Add(h.config.Delay).Sub(h.env.Now())
