@@ -28,6 +28,8 @@ const (
 	// congestedTimeoutMultiplier lengthens the wait for a decision while PROPAGATE messages keep arriving, which
 	// suggests congestion.
 	congestedTimeoutMultiplier = 8
+	// inheritedLatencyFactor times Λ is the time in which a new master must order the backlog of its predecessor.
+	inheritedLatencyFactor = 8
 )
 
 // timingEstimates holds the measurements from which the monitor derives its timeouts. They survive instance changes.

@@ -172,10 +172,11 @@ func TestDaemonsDoNotLieByAccident(t *testing.T) {
 }
 
 func TestInitDoesNotDropSimulatedGateways(t *testing.T) {
-	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "--portals 1"} {
+	for mode, remedy := range map[string]string{"transparent": "cannot be deployed", "portal": "add --genesis"} {
 		s := resolved(t, "mode=sim", "workload={app: market}", "gateways.mode="+mode)
-		require.ErrorContains(t, Init(t.TempDir(), InitOptions{Scenario: s}), remedy)
+		require.ErrorContains(t, Init(t.TempDir(), InitOptions{Scenario: s, Hosts: []string{"a", "b", "c", "d"}}), remedy)
 	}
+	require.Len(t, newCluster(t, "never", "mode=sim", "workload={app: market}", "gateways.mode=portal").Gateways, 1)
 }
 
 func TestClustersThatStayHaveNoLiarsAndNoGateways(t *testing.T) {

@@ -61,3 +61,15 @@ func TestConcentratorDoesNotAddUpTheWaitsOfFullBatches(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, OK, out.Verdict, out.String())
 }
+
+// The first two masters of RBFT ignore the same requests. The second master keeps ordering another portal's ticks.
+func TestSecondMasterCannotIgnoreInheritedRequests(t *testing.T) {
+	sp, err := NewSpace(simCatalog(), "rbft", portalsStrategy)
+	require.NoError(t, err)
+	s := sp.Draw(13724).Scenario
+	require.Equal(t, "censor-clients", s.Adversaries[0].Attack)
+	require.Equal(t, []scenario.Node{node(0), node(1)}, s.Adversaries[0].Nodes)
+	out, err := sp.Run(NewSimulator(sp.catalog), s)
+	require.NoError(t, err)
+	require.Equal(t, OK, out.Verdict, out.String())
+}

@@ -3,6 +3,8 @@
 package portalsim
 
 import (
+	"time"
+
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/workloads/gateway"
 )
@@ -42,6 +44,12 @@ type transportEnv struct {
 func (e transportEnv) Sub(name string) protocols.Env {
 	return transportEnv{e.Env.Sub(name), e.device}
 }
+
+// QueueDelay is 0, because each request has its own connection.
+func (transportEnv) QueueDelay(protocols.NodeID) time.Duration { return 0 }
+
+// NewState implements protocols.StateEnv.
+func (e transportEnv) NewState() protocols.State { return protocols.NewState(e.Env) }
 
 func (e transportEnv) Send(to protocols.NodeID, m protocols.WireMessage) {
 	d, request := e.device, m.(*gateway.Submit)
