@@ -195,7 +195,8 @@ func TestProtocolsSurvive(t *testing.T) {
 			t.Run(sc.name, func(t *testing.T) {
 				t.Parallel()
 				seeds := 3
-				if !full() || *only == "" && (catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) || strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
+				if !full() || *only == "" && (!testenv.IsLong() || catalog.IsRival(e.Name) || catalog.IsSingleInstance(e) ||
+					strings.HasPrefix(sc.name, "marketplace")) { // the ledger takes most of the time
 					seeds = 1
 				}
 				for seed := 1; seed <= seeds; seed++ {

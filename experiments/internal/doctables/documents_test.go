@@ -25,7 +25,7 @@ const sampleWork = 5e6
 // TestDocumentsAreCurrent reruns a sample of the cells behind the generated tables. The simulator is deterministic, so
 // the pages must have exactly the same values.
 func TestDocumentsAreCurrent(t *testing.T) {
-	testenv.Campaign(t)
+	testenv.Long(t)
 	t.Chdir("../../..")
 	pages, err := filepath.Glob(defaultPages)
 	require.NoError(t, err)
