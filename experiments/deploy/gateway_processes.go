@@ -93,7 +93,7 @@ func (c *Cluster) GatewayState(i int) (string, error) {
 // FaultGateway is Fault for such a process. After Start, it waits until the process is up.
 func (c *Cluster) FaultGateway(ctx context.Context, kind string, i int, daemon string) error {
 	if i < 0 || i >= len(c.Gateways) {
-		return exit.Errorf(exit.Usage, "there is no g%d; the cluster's scenario has %d portals", i, len(c.Gateways))
+		return exit.Errorf(exit.Usage, "g%d is not a valid portal; the cluster's scenario has %d", i, len(c.Gateways))
 	}
 	if err := c.fault(kind, GatewayName(i), daemon); err != nil || kind != Start {
 		return err
