@@ -33,6 +33,11 @@ func (s *Store) Range(start, end string) iter.Seq2[string, []byte] { return s.tx
 // "cluster upgrade --rules" raises it, up to the application's MaxRules; see docs/operations/application-bugs.md.
 func (s *Store) Rules() int { return s.tx.Rules() }
 
+// Caller returns the name of the enrolled device that signed the operation; the replicas have verified the signature.
+// A name has 1 to 64 ASCII letters, digits and ".:_-". Caller returns "" for unsigned operations and in queries. See
+// docs/operations/devices.md.
+func (s *Store) Caller() string { return s.tx.Caller() }
+
 // NewStoreApplication replicates a function over a [Store], which provides rollback, snapshots, state transfer and
 // Merkle proofs. Add the result to [Program.Applications] and select it with --workload NAME. See
 // docs/operations/applications.md.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/app/wrapper"
 	"github.com/edgebft/edgebft/internal/system/journal"
 	"github.com/edgebft/edgebft/nettcp"
@@ -43,6 +44,20 @@ func (c *Cluster) checkRules(r *epoch.Record) error {
 func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
 	if versioned, ok := wrapper.Innermost(app).(workloads.Versioned); ok {
 		versioned.SetRules(ApplicationRules(c, r))
+	}
+}
+
+// DeviceAuthority returns the authority over devices in the epoch of a record, or nil if its version has no devices.
+func DeviceAuthority(c *Cluster, r *epoch.Record) *device.Authority {
+	if r.Version < device.ClusterVersion {
+		return nil
+	}
+	return &device.Authority{Cluster: uint64(c.ID), Administrators: r.Administrators, Approvals: int(r.Need)}
+}
+
+func (c *Cluster) setAuthority(app protocols.Application, r *epoch.Record) {
+	if store, ok := wrapper.Innermost(app).(interface{ SetAuthority(*device.Authority) }); ok {
+		store.SetAuthority(DeviceAuthority(c, r))
 	}
 }
 

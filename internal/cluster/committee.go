@@ -93,9 +93,10 @@ func AgentsOf(x *System, id protocols.NodeID, seed [32]byte) ([]workloads.Agent,
 	return beside, nil
 }
 
-// Prepare sets a custom application's rules, or a marketplace's validators, for the epoch of a record.
+// Prepare sets a custom application's rules and authority, or a marketplace's validators, for the epoch of a record.
 func Prepare(x *System, app protocols.Application, r *epoch.Record) {
 	x.cluster.setRules(app, r)
+	x.cluster.setAuthority(app, r)
 	if ledger, ok := app.(interface{ SetCommittee(*market.Committee) }); ok {
 		ledger.SetCommittee(x.Committee(r))
 	}

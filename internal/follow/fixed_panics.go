@@ -19,33 +19,44 @@ const maxSkipAttempts = 256
 // subset of them, smallest first. It reports whether it has reached the certified root, which proves the state correct.
 func (m *machine) skipFixedPanics(
 	before uint64, requests []protocols.Request, certified protocols.Digest,
-	execute func([]protocols.Request) protocols.Digest,
+	execute func(skipped []operationPart) protocols.Digest,
 ) bool {
 	if _, ok := m.app.(divergence.PanicReporter); !ok {
 		return false
 	}
-	subsets := [][]int{nil} // ascending indexes into requests; each subset is tried when it is added
+	parts := m.userParts(requests)
+	subsets := [][]operationPart{nil} // in the order of parts; each subset is tried when it is added
 	for next := 0; next < len(subsets); next++ {
 		base, first := subsets[next], 0
 		if len(base) > 0 {
-			first = base[len(base)-1] + 1
+			first = slices.Index(parts, base[len(base)-1]) + 1
 		}
-		for i := first; i < len(requests); i++ {
-			if bytes.HasPrefix(requests[i].Op, []byte(reservedPrefix)) {
-				continue
-			}
+		for _, p := range parts[first:] {
 			if len(subsets) > maxSkipAttempts || m.app.Rollback(before) != nil {
 				return false
 			}
-			skipped, attempt := append(slices.Clip(base), i), slices.Clone(requests)
-			for _, k := range skipped {
-				attempt[k].Op = []byte(divergence.NoOp)
-			}
-			if execute(attempt) == certified {
+			skipped := append(slices.Clip(base), p)
+			if execute(skipped) == certified {
 				return true
 			}
 			subsets = append(subsets, skipped)
 		}
 	}
 	return false
+}
+
+// operationPart is one call of the user's code in a block; see divergence.PartSkipper.
+type operationPart struct{ request, part int }
+
+func (m *machine) userParts(requests []protocols.Request) (parts []operationPart) {
+	for i := range requests {
+		if op := requests[i].Op; !bytes.HasPrefix(op, []byte(reservedPrefix)) {
+			parts = append(parts, operationPart{i, 0})
+		} else if compound, ok := m.app.(divergence.PartSkipper); ok {
+			for k := range compound.Parts(op) {
+				parts = append(parts, operationPart{i, k})
+			}
+		}
+	}
+	return parts
 }

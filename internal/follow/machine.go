@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/edgebft/edgebft/internal/app/wrapper"
+	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -53,8 +54,8 @@ func (m *machine) Apply(
 	a protocols.Auth, c *smr.Certificate, requests []protocols.Request, at func(uint64) *epoch.Record,
 ) error {
 	before := m.app.Version()
-	execute := func(requests []protocols.Request) protocols.Digest { return m.execute(a, requests, at) }
-	if root := execute(requests); root != c.Root && !m.skipFixedPanics(before, requests, c.Root, execute) {
+	execute := func(skipped []operationPart) protocols.Digest { return m.execute(a, requests, at, skipped) }
+	if root := execute(nil); root != c.Root && !m.skipFixedPanics(before, requests, c.Root, execute) {
 		err := fmt.Errorf("the operations up to %d produce root %v, but the certified root is %v; "+
 			"check that this node has the validators' release and genesis, or run it on the program with which they "+
 			"executed these operations", c.Applied, root, c.Root)
@@ -65,8 +66,10 @@ func (m *machine) Apply(
 	return nil
 }
 
-// execute applies the requests of the next block and returns the root.
-func (m *machine) execute(a protocols.Auth, requests []protocols.Request, at func(uint64) *epoch.Record) protocols.Digest {
+// execute applies the requests of the next block, without the skipped parts, and returns the root.
+func (m *machine) execute(
+	a protocols.Auth, requests []protocols.Request, at func(uint64) *epoch.Record, skipped []operationPart,
+) protocols.Digest {
 	verify := a.VerifyApp
 	attributed, _ := m.app.(protocols.Attributed)
 	for i := range requests {
@@ -78,10 +81,14 @@ func (m *machine) execute(a protocols.Auth, requests []protocols.Request, at fun
 		}
 		r := &requests[i]
 		a.Charge(protocols.OpApply, wrapper.PlainSize(r.Op))
+		var parts []int
+		for ; len(skipped) > 0 && skipped[0].request == i; skipped = skipped[1:] {
+			parts = append(parts, skipped[0].part)
+		}
 		if attributed != nil {
 			attributed.ApplyFrom(r.Client, r.Op, verify)
 		} else {
-			m.app.Apply(r.Op, verify)
+			divergence.ApplySkipping(m.app, r.Op, verify, parts)
 		}
 	}
 	wrapper.ChargeRoot(m.app, a)

@@ -3,6 +3,7 @@
 package smr
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -14,30 +15,59 @@ import (
 // its own executor passes protocols.Config.Journal, which may be nil.
 func (x *Executor) UseJournal(j protocols.Journal) { x.journal = j }
 
-// applyOperation passes a request to the application. A request that panicked in the same state before is skipped, even
-// if the program no longer panics, because its client was told that it had no effect.
+// applyOperation passes a request to the application. A request, or a part of it, that panicked in the same state before
+// is skipped, even if the program no longer panics, because its client was told that it had no effect.
 func (x *Executor) applyOperation(r *protocols.Request) []byte {
 	if app, ok := x.app.(protocols.Attributed); ok {
 		return app.ApplyFrom(r.Client, r.Op, x.verify)
 	}
-	app, ok := x.app.(divergence.PanicReporter)
-	if !ok || x.journal == nil {
+	if _, ok := x.app.(divergence.PanicReporter); !ok || x.journal == nil {
 		return x.app.Apply(r.Op, x.verify)
 	}
-	index := x.executedCount + 1
-	if known := x.journal.Panics(index); len(known) == 0 || !slices.Contains(known, x.fingerprint(r)) {
-		before := x.app.Version()
-		if reply := x.app.Apply(r.Op, x.verify); !app.Panicked() {
+	index, before := x.executedCount+1, x.app.Version()
+	for skipped := x.recordedPanics(index, r); ; {
+		reply, panicked := divergence.ApplySkipping(x.app, r.Op, x.verify, skipped)
+		if len(panicked) == 0 {
+			if len(skipped) > 0 {
+				x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: index, Note: divergence.NotePanicked})
+			}
 			return reply
 		}
 		if err := x.app.Rollback(before); err != nil {
 			panic(fmt.Errorf("smr: %w", err)) // unreachable: the operation has not been released
 		}
-		x.journal.RecordPanic(index, x.fingerprint(r))
+		if x.assumeSignaturesValid { // a forged part may have caused another part's panic
+			x.assumeSignaturesValid = false
+			defer func() { x.assumeSignaturesValid = true }()
+			continue
+		}
+		fingerprint := x.fingerprint(r)
+		for _, part := range panicked {
+			x.journal.RecordPanic(index, markPart(fingerprint, uint16(part)))
+		}
+		skipped = append(skipped, panicked...)
 	}
-	x.env.Emit(protocols.Event{Kind: protocols.EventProtocol, Index: index, Note: divergence.NotePanicked})
-	x.app.Apply([]byte(divergence.NoOp), x.verify)
-	return []byte(divergence.PanicResult)
+}
+
+// recordedPanics returns the parts of r that have panicked in the current state.
+func (x *Executor) recordedPanics(index uint64, r *protocols.Request) (parts []int) {
+	known := x.journal.Panics(index)
+	if len(known) == 0 {
+		return nil
+	}
+	fingerprint := x.fingerprint(r)
+	for _, k := range known {
+		if part := binary.BigEndian.Uint16(k[:]) ^ binary.BigEndian.Uint16(fingerprint[:]); markPart(fingerprint, part) == k {
+			parts = append(parts, int(part))
+		}
+	}
+	return parts
+}
+
+// markPart returns the fingerprint of a part of a request. Part 0 has the request's own fingerprint.
+func markPart(fingerprint protocols.Digest, part uint16) protocols.Digest {
+	binary.BigEndian.PutUint16(fingerprint[:], binary.BigEndian.Uint16(fingerprint[:])^part)
+	return fingerprint
 }
 
 // fingerprint identifies the execution of r in the current state. The position would not suffice: after a rollback, the

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package batcher turns the transactions of a portal into requests to the replicas, in the portal's process and in the
-// simulator.
+// simulator. The HTTP gateway uses it with its own [Format] and senders.
 //
 // Create a [Batcher] with [New], and give it the portal's protocol clients with [Batcher.AddClient]. The collector of
 // ledger time uses [Batcher.TickClient]. Run all these nodes on one event loop. On that loop, call [Batcher.Add] for
@@ -34,8 +34,19 @@ var ErrFull = fmt.Errorf("the queue has reached its limit of %d transactions or 
 
 var errResult = errors.New("the reply to a bundle does not list the results of its transactions")
 
+// Format encodes several operations as one request, like the functions of package bundle and with its limits.
+type Format struct {
+	CanContain func(op []byte) bool
+	Encode     func(ops [][]byte) []byte
+	Results    func(result []byte, count int) (each [][]byte, ok bool)
+}
+
 // Config configures a Batcher. Its functions are called on the event loop.
 type Config struct {
+	// Format is nil for the marketplace's bundles.
+	Format *Format
+	// Unbounded turns off the limits of the queue, for a caller with its own.
+	Unbounded bool
 	// Instances and Forwarded configure the Window.
 	Instances []string
 	Forwarded bool
@@ -55,6 +66,10 @@ type Submission struct {
 	Expired func() bool
 	// OnResult, if set, is called once for an operation that was sent.
 	OnResult func(result []byte, err error)
+	// Alone keeps the operation out of bundles.
+	Alone bool
+	// Tag is for the caller; see Sender.Batch.
+	Tag any
 
 	tick bool
 }
@@ -73,6 +88,9 @@ type Batcher struct {
 
 // New returns a batcher without senders.
 func New(c Config) *Batcher {
+	if c.Format == nil {
+		c.Format = &Format{bundle.CanContain, bundle.Encode, bundle.Results}
+	}
 	return &Batcher{cfg: c, window: Window{Instances: c.Instances, Forwarded: c.Forwarded, LowLatency: true}}
 }
 
@@ -92,10 +110,13 @@ func (b *Batcher) AddSender(send func(op []byte)) *Sender {
 	return s
 }
 
+// Batch returns the submissions of the request in flight, in order.
+func (s *Sender) Batch() []Submission { return s.batch }
+
 // Add queues an operation for Flush, or returns ErrFull.
 func (b *Batcher) Add(s Submission) error {
 	b.dropExpired()
-	if len(b.queue) >= MaxQueued || b.bytes+len(s.Op) > MaxQueuedBytes {
+	if !b.cfg.Unbounded && (len(b.queue) >= MaxQueued || b.bytes+len(s.Op) > MaxQueuedBytes) {
 		return ErrFull
 	}
 	b.queue, b.bytes = append(b.queue, s), b.bytes+len(s.Op)
@@ -173,9 +194,9 @@ func (b *Batcher) nextBundleSize(now protocols.Time, senders int) int {
 func (b *Batcher) take(s *Sender, limit int) []byte {
 	s.batch = append(s.batch, b.pop())
 	ops, size := [][]byte{s.batch[0].Op}, len(s.batch[0].Op)
-	for b.dropExpired(); len(b.queue) > 0 && len(ops) < limit && bundle.CanContain(ops[0]); b.dropExpired() {
+	for b.dropExpired(); len(b.queue) > 0 && len(ops) < limit && b.canBundle(&s.batch[0]); b.dropExpired() {
 		op := b.queue[0].Op
-		if size += len(op); size > bundle.MaxBytes || !bundle.CanContain(op) {
+		if size += len(op); size > bundle.MaxBytes || !b.canBundle(&b.queue[0]) {
 			break
 		}
 		s.batch, ops = append(s.batch, b.pop()), append(ops, op)
@@ -183,8 +204,10 @@ func (b *Batcher) take(s *Sender, limit int) []byte {
 	if len(ops) == 1 {
 		return ops[0]
 	}
-	return bundle.Encode(ops)
+	return b.cfg.Format.Encode(ops)
 }
+
+func (b *Batcher) canBundle(s *Submission) bool { return !s.Alone && b.cfg.Format.CanContain(s.Op) }
 
 // Complete ends the sender's request with a result or an error, and sends further requests.
 func (s *Sender) Complete(now protocols.Time, c protocols.Completion, err error) {
@@ -193,7 +216,7 @@ func (s *Sender) Complete(now protocols.Time, c protocols.Completion, err error)
 	b.window.Committed(now, s.sentAt, len(batch), c.View)
 	results, ok := [][]byte{c.Result}, true
 	if len(batch) > 1 {
-		results, ok = bundle.Results(c.Result, len(batch))
+		results, ok = b.cfg.Format.Results(c.Result, len(batch))
 	}
 	if err == nil && !ok {
 		err = errResult

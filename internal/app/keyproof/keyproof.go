@@ -15,8 +15,8 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// Table is the table of the Merkle tree that holds the application's keys.
-const Table = 0
+// The tables of the Merkle tree hold the application's keys, and the sessions of its devices.
+const Table, DeviceTable = 0, 1
 
 const rootDomain = "edgebft store 1\n"
 
@@ -29,6 +29,8 @@ func Root(version uint64, tree merkle.Hash) protocols.Digest {
 type Prover interface {
 	// Prove returns a key's value, or nil if the key is absent, and the proof for the current root.
 	Prove(key string) ([]byte, *Proof)
+	// ProveSession is Prove for the DeviceTable.
+	ProveSession(key string) ([]byte, *Proof)
 }
 
 // Proof shows that a key has a value, or is absent. Followers send it as JSON.
@@ -45,20 +47,22 @@ type Proof struct {
 	StoreVersion uint64   `json:"store_version,omitempty"`
 }
 
-// Prove is Prover.Prove for the root of an application whose innermost application is a Prover.
-func Prove(app protocols.Application, key string) ([]byte, *Proof) {
+// Prove proves a key of a table for the root of an application whose innermost application is a Prover.
+func Prove(app protocols.Application, table byte, key string) ([]byte, *Proof) {
 	w, ok := app.(wrapper.Wrapper)
-	if !ok {
+	if !ok && table == DeviceTable {
+		return app.(Prover).ProveSession(key)
+	} else if !ok {
 		return app.(Prover).Prove(key)
 	}
-	value, p := Prove(w.Inner(), key)
+	value, p := Prove(w.Inner(), table, key)
 	p.Wrappers, p.StoreVersion = append(p.Wrappers, w.RootPrefix()), wrapper.Innermost(app).Version()
 	return value, p
 }
 
 // New returns the proof for a key.
-func New(tree *merkle.Tree, key string) *Proof {
-	path, _ := tree.Prove(merkle.Path(Table, []byte(key)))
+func New(tree *merkle.Tree, table byte, key string) *Proof {
+	path, _ := tree.Prove(merkle.Path(table, []byte(key)))
 	root := tree.Root()
 	p := &Proof{TreeRoot: root[:], Keys: path.Count, Siblings: make([]byte, 0, len(path.Siblings)*sha256.Size)}
 	for _, h := range path.Siblings {
@@ -72,6 +76,11 @@ func New(tree *merkle.Tree, key string) *Proof {
 
 // Verify checks that the key has this value in the state with this root and version. A nil value means absence.
 func (p *Proof) Verify(root protocols.Digest, version uint64, key string, value []byte) error {
+	return p.VerifyIn(Table, root, version, key, value)
+}
+
+// VerifyIn is Verify for a key of any table.
+func (p *Proof) VerifyIn(table byte, root protocols.Digest, version uint64, key string, value []byte) error {
 	const size = sha256.Size
 	path := merkle.Proof{Count: p.Keys, Other: len(p.OtherLeaf) > 0}
 	if len(p.TreeRoot) != size || len(p.Siblings)%size != 0 || path.Other && len(p.OtherLeaf) != 2*size {
@@ -97,5 +106,5 @@ func (p *Proof) Verify(root protocols.Digest, version uint64, key string, value 
 	if path.Other {
 		path.OtherPath, path.OtherValue = merkle.Hash(p.OtherLeaf), merkle.Hash(p.OtherLeaf[size:])
 	}
-	return path.Verify(merkle.Hash(p.TreeRoot), Table, []byte(key), value)
+	return path.Verify(merkle.Hash(p.TreeRoot), table, []byte(key), value)
 }

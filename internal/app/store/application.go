@@ -3,11 +3,11 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"math/rand/v2"
 	"sync/atomic"
 
+	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/app/keyproof"
 	"github.com/edgebft/edgebft/internal/app/merkle"
 	"github.com/edgebft/edgebft/internal/app/statemachine"
@@ -28,12 +28,15 @@ type application struct {
 	apply, query Func
 	onError      func(error) // receives the bugs of apply and query
 	rules        int
+	authority    *device.Authority // nil before device.ClusterVersion
 
-	index *index
-	tree  *merkle.Tree
-	undo  undo.Log[[]cell]
+	index   *index // the user's pairs
+	devices *index
+	tree    *merkle.Tree
+	undo    undo.Log[replacedCells]
 
-	panicked   bool
+	panicked, skipped []int // parts of the last and of the next operation
+
 	recent     recentOperations
 	uncharged  unchargedWrites
 	rootsTaken uint64
@@ -42,7 +45,10 @@ type application struct {
 }
 
 func newApplication(apply, query Func, onError func(error)) *application {
-	return &application{apply: apply, query: query, onError: onError, rules: 1, index: new(index), tree: new(merkle.Tree)}
+	return &application{
+		apply: apply, query: query, onError: onError, rules: 1,
+		index: new(index), devices: new(index), tree: new(merkle.Tree),
+	}
 }
 
 func (a *application) report(err error) {
@@ -52,50 +58,23 @@ func (a *application) report(err error) {
 	}
 }
 
-// Apply implements protocols.Application.
-func (a *application) Apply(op []byte, _ protocols.Verify) []byte {
-	a.selfTestIfDue()
-	if a.panicked = false; statemachine.IsReserved(op) {
-		a.undo.Apply(nil)
-		return a.reservedResult(op)
-	}
-	tx := Tx{index: a.index, rules: a.rules}
-	result, err := tx.run(a.apply, "apply", op)
-	a.panicked = err != nil
-	a.report(err)
-	a.updateTree(tx.replaced)
-	a.undo.Apply(tx.replaced)
-	a.recent.add(operation{a.Version(), a.rules, bytes.Clone(op), result, tx.replaced})
-	return result
-}
-
-// reservedResult returns the result of a reserved operation, which has already been counted.
-func (a *application) reservedResult(op []byte) []byte {
-	key, ok := bytes.CutPrefix(op, []byte(keyproof.Operation))
-	if !ok {
-		return []byte{}
-	}
-	value, proof := a.Prove(string(key))
-	return statemachine.Bounded(keyproof.EncodeResult(a.Version(), value, proof))
-}
-
-// updateTree copies the current state of these cells' keys from the index to the tree.
-func (a *application) updateTree(changed []cell) {
+// updateTree copies the current state of these cells' keys from a table's index to the tree.
+func (a *application) updateTree(table byte, x *index, changed []cell) {
 	for _, c := range changed {
-		now := a.index.get(c.key)
-		a.uncharged.count++
-		a.uncharged.bytes += uint64(len(c.key) + len(now.value))
-		if now.present {
-			a.tree.Set(keyproof.Table, []byte(c.key), []byte(now.value))
-		} else {
-			a.tree.Remove(keyproof.Table, []byte(c.key))
-		}
+		a.setLeaf(table, x.get(c.key))
 	}
 	a.tree.Advance()
 }
 
-// Panicked reports whether the last call of Apply recovered from a panic.
-func (a *application) Panicked() bool { return a.panicked }
+func (a *application) setLeaf(table byte, c cell) {
+	a.uncharged.count++
+	a.uncharged.bytes += uint64(len(c.key) + len(c.value))
+	if c.present {
+		a.tree.Set(table, []byte(c.key), []byte(c.value))
+	} else {
+		a.tree.Remove(table, []byte(c.key))
+	}
+}
 
 // SetRules sets the result of Tx.Rules. It is configuration, so Rollback and Restore do not change it.
 func (a *application) SetRules(rules int) { a.rules = rules }
@@ -105,9 +84,11 @@ func (a *application) Version() uint64 { return a.undo.Version() }
 
 // Rollback implements protocols.Application.
 func (a *application) Rollback(v uint64) error {
-	err := a.undo.Rollback(v, func(replaced []cell) {
-		revert(a.index, replaced)
-		a.updateTree(replaced)
+	err := a.undo.Rollback(v, func(replaced replacedCells) {
+		revert(a.index, replaced.pairs)
+		a.updateTree(keyproof.Table, a.index, replaced.pairs)
+		revert(a.devices, replaced.devices)
+		a.updateTree(keyproof.DeviceTable, a.devices, replaced.devices)
 	})
 	a.recent.truncate(a.Version())
 	return err
@@ -127,11 +108,8 @@ func (*application) CoalescesBlocks() bool { return true }
 
 // Prove implements keyproof.Prover.
 func (a *application) Prove(key string) ([]byte, *keyproof.Proof) {
-	return a.index.get(key).bytes(), keyproof.New(a.tree, key)
+	return a.index.get(key).bytes(), keyproof.New(a.tree, keyproof.Table, key)
 }
-
-// Checks implements protocols.Application. A Func has no signatures that replicas check in advance.
-func (*application) Checks(dst []protocols.SigCheck, _ []byte) []protocols.SigCheck { return dst }
 
 // Query implements protocols.Application. Without a query function, q is a key and the result is its value.
 func (a *application) Query(q []byte) []byte {

@@ -28,6 +28,7 @@ const (
 type operation struct {
 	version    uint64 // after it
 	rules      int
+	caller     string
 	op, result []byte
 	replaced   []cell
 }
@@ -117,7 +118,7 @@ func (a *application) repeat(view *index, o operation) error {
 		after[c.key] = view.get(c.key)
 	}
 	revert(view, o.replaced)
-	tx := Tx{index: view, rules: o.rules}
+	tx := Tx{index: view, rules: o.rules, caller: o.caller}
 	if result, _ := tx.run(a.apply, "apply", o.op); !bytes.Equal(result, o.result) { // a panic shows in the result
 		return fmt.Errorf("its result was %.64q and then %.64q", o.result, result)
 	}

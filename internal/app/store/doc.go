@@ -3,12 +3,14 @@
 // Package store turns one function over an ordered key-value store into a protocols.Application. Call [App] to describe
 // it as a workload; programs do that through edgebft.NewStoreApplication.
 //
-// The state has three parts:
+// The state has four parts:
 //
-//	index   a copy-on-write B-tree of pages with the keys and values; an immutable view of it costs O(1)
-//	tree    a Merkle tree over the same pairs, which gives the root and the proofs
-//	undo    the previous values of the keys that each unreleased operation wrote
+//	index    a copy-on-write B-tree of pages with the keys and values; an immutable view of it costs O(1)
+//	devices  a second index, with the sessions of package device; it is empty until the first enrolment
+//	tree     a Merkle tree over both, which gives the root and the proofs
+//	undo     the previous values of the keys that each unreleased operation wrote
 //
 // An operation writes to the index through a [Tx]. Its writes reach the tree once it has succeeded. Apply, Rollback and
-// Root cost O(log n) per written key; only Snapshot and Restore visit all n keys.
+// Root cost O(log n) per written key; only Snapshot and Restore visit all n keys. A batch of package opbatch counts
+// as one version, and each of its operations has its own Tx.
 package store

@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -19,19 +20,29 @@ import (
 const (
 	// magic names the snapshot format and its version. The application's version (8 bytes) and the total size of the
 	// records (8 bytes) follow, and then one record per key, in ascending order.
-	magic      = "edgebft store 1\n"
-	bufferSize = 32 << 10
+	magic = "edgebft store 1\n"
+	// devicesMagic replaces magic once a device is enrolled. The size and the records of the devices then follow the pairs.
+	devicesMagic = "edgebft store 2\n"
+	bufferSize   = 32 << 10
 )
 
 // Snapshot implements protocols.Application.
 func (a *application) Snapshot(w io.Writer) error {
-	version, x := a.Version(), a.index.clone()
-	return view.Write(w, x.size, func(w io.Writer) error { return writeSnapshot(w, version, x) })
+	version, pairs, devices := a.Version(), a.index.clone(), a.devices.clone()
+	return view.Write(w, pairs.size+devices.size, func(w io.Writer) error {
+		if devices.size == 0 {
+			return writeTable(w, binary.BigEndian.AppendUint64([]byte(magic), version), pairs)
+		}
+		if err := writeTable(w, binary.BigEndian.AppendUint64([]byte(devicesMagic), version), pairs); err != nil {
+			return err
+		}
+		return writeTable(w, nil, devices)
+	})
 }
 
-// writeSnapshot reads only x, so another goroutine can call it with a copy of the index.
-func writeSnapshot(w io.Writer, version uint64, x *index) error {
-	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte(magic), version), uint64(x.size))
+// writeTable writes b, the size of x and its records. Another goroutine can call it with a copy of the index.
+func writeTable(w io.Writer, b []byte, x *index) error {
+	b = binary.BigEndian.AppendUint64(b, uint64(x.size))
 	for _, page := range x.pages.Scan {
 		if len(b) >= bufferSize {
 			if _, err := w.Write(b); err != nil {
@@ -47,26 +58,40 @@ func writeSnapshot(w io.Writer, version uint64, x *index) error {
 
 // Restore implements protocols.Application. It reads exactly one snapshot, and changes nothing if it fails.
 func (a *application) Restore(r io.Reader) error {
-	var header [len(magic) + 16]byte
+	var header [len(magic) + 8]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {
 		return fmt.Errorf("reading the header of the store's snapshot: %w", err)
 	}
-	numbers, ok := bytes.CutPrefix(header[:], []byte(magic))
-	if !ok {
-		return fmt.Errorf("unknown snapshot format %q, want %q; use the program that wrote it", header[:len(magic)], magic)
+	format := string(header[:len(magic)])
+	if format != magic && format != devicesMagic {
+		return fmt.Errorf("unknown snapshot format %q, want %q or %q; use the program that wrote it",
+			format, magic, devicesMagic)
 	}
-	x, tree, size := new(indexBuilder), new(merkle.Tree), int64(min(binary.BigEndian.Uint64(numbers[8:]), math.MaxInt64))
+	pairs, devices, tree := new(indexBuilder), new(indexBuilder), new(merkle.Tree)
 	var err error
-	tree.Load(func() { err = readRecords(r, size, x, tree) })
+	tree.Load(func() {
+		if err = readTable(r, keyproof.Table, pairs, tree); err == nil && format == devicesMagic {
+			err = readTable(r, keyproof.DeviceTable, devices, tree)
+		}
+	})
 	if err != nil {
 		return fmt.Errorf("reading the store's snapshot: %w", err)
 	}
-	a.index, a.tree, a.recent = x.finish(), tree, recentOperations{}
-	a.undo.Reset(binary.BigEndian.Uint64(numbers))
+	a.index, a.devices, a.tree, a.recent = pairs.finish(), devices.finish(), tree, recentOperations{}
+	a.undo.Reset(binary.BigEndian.Uint64(header[len(magic):]))
 	return nil
 }
 
-func readRecords(r io.Reader, size int64, x *indexBuilder, tree *merkle.Tree) error {
+// readTable reads the size of a table and its records.
+func readTable(r io.Reader, table byte, x *indexBuilder, tree *merkle.Tree) error {
+	var number [8]byte
+	if _, err := io.ReadFull(r, number[:]); err != nil {
+		return fmt.Errorf("the header of table %d: %w", table, err)
+	}
+	size := int64(min(binary.BigEndian.Uint64(number[:]), math.MaxInt64))
+	if size == 0 && table == keyproof.DeviceTable { // a state has one encoding
+		return errors.New("the table of devices is empty")
+	}
 	r = bufio.NewReaderSize(io.LimitReader(r, size), int(min(size, bufferSize)))
 	var (
 		header   [recordHeader]byte
@@ -92,7 +117,7 @@ func readRecords(r io.Reader, size int64, x *indexBuilder, tree *merkle.Tree) er
 			return fmt.Errorf("the key %.64q follows %.64q, but keys must ascend", key, previous)
 		}
 		x.add(key, value)
-		tree.Set(keyproof.Table, key, value)
+		tree.Set(table, key, value)
 		previous, count = append(previous[:0], key...), count+1
 	}
 	return nil

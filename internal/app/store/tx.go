@@ -35,6 +35,7 @@ func revert(x *index, replaced []cell) {
 type Tx struct {
 	index     *index // nil after the call
 	rules     int
+	caller    string
 	readOnly  bool
 	replaced  []cell // one per write, in order
 	overLimit bool
@@ -70,6 +71,9 @@ func (tx *Tx) writable() *index {
 
 // Rules returns the version of the application's behaviour that applies to this call.
 func (tx *Tx) Rules() int { return tx.rules }
+
+// Caller returns the name of the device that signed the operation, or "".
+func (tx *Tx) Caller() string { return tx.caller }
 
 // Get returns a copy of a key's value, or nil if the key is absent.
 func (tx *Tx) Get(key string) []byte { return tx.readable().get(key).bytes() }

@@ -2,12 +2,18 @@
 
 package wrapper
 
-import "github.com/edgebft/edgebft/internal/app/bundle"
+import (
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/app/opbatch"
+)
+
+// isBundle includes the batches of an HTTP gateway, which have the same limits.
+func isBundle(op []byte) bool { return bundle.Is(op) || opbatch.Is(op) }
 
 // BundleSize returns the length of a bundle as it is sent and stored, and 0 for any other operation. A limit that
 // counts requests also needs a limit on this size, because a bundle holds up to 1,024 transactions.
 func BundleSize(op []byte) int {
-	if !bundle.Is(op) {
+	if !isBundle(op) {
 		return 0
 	}
 	return len(op)
@@ -19,7 +25,7 @@ const bytesPerTransaction = 128
 // LogWeight returns the number of requests that an operation counts for in the option snapshot_every: 1, or for a
 // bundle about the number of transactions that a restart has to replay.
 func LogWeight(op []byte) uint64 {
-	if !bundle.Is(op) {
+	if !isBundle(op) {
 		return 1
 	}
 	return uint64((min(PlainSize(op), bundle.MaxBytes) + bytesPerTransaction - 1) / bytesPerTransaction)

@@ -31,11 +31,39 @@ func ReplayError(index uint64) error {
 }
 
 // PanicReporter is implemented by applications that recover from panics in the user's code. An operation that panics
-// must return PanicResult and lead to the same root as NoOp.
+// must return PanicResult and lead to the same root as a reserved operation.
 type PanicReporter interface {
 	// Panicked reports whether the last call of Apply panicked. The result cannot show that, because a client may be
 	// able to make the application return any text.
 	Panicked() bool
+}
+
+// PartSkipper is a PanicReporter with compound operations, in which a panic affects only one part. Parts count from 0,
+// and any other operation is its own part 0.
+type PartSkipper interface {
+	// Parts returns the number of parts of a compound operation, at most 65,536, and otherwise 0.
+	Parts(op []byte) int
+	// PanickedParts returns the parts that panicked in the last call of Apply.
+	PanickedParts() []int
+	// SkipParts makes the next call of Apply behave as if these parts panicked, without running or reporting them.
+	SkipParts(parts []int)
+}
+
+// ApplySkipping executes an operation as if these parts panicked. It returns the result and the further parts that did.
+func ApplySkipping(app protocols.Application, op []byte, verify protocols.Verify, parts []int) ([]byte, []int) {
+	if compound, ok := app.(PartSkipper); ok {
+		compound.SkipParts(parts)
+		return app.Apply(op, verify), compound.PanickedParts()
+	}
+	if len(parts) > 0 {
+		app.Apply([]byte(noOp), verify)
+		return []byte(PanicResult), nil
+	}
+	result := app.Apply(op, verify)
+	if reporter, ok := app.(PanicReporter); ok && reporter.Panicked() {
+		return result, []int{0}
+	}
+	return result, nil
 }
 
 const (
@@ -44,6 +72,6 @@ const (
 	// NotePanicked is a note of EventProtocol: the request at Index panicked, now or in an earlier incarnation. It
 	// precedes the request's EventExecuted, and may be repeated.
 	NotePanicked = "the operation panicked"
-	// NoOp is a reserved operation, which only advances the application's version.
-	NoOp = "\x00edgebft/skipped"
+	// noOp is a reserved operation, which only advances the application's version.
+	noOp = "\x00edgebft/skipped"
 )

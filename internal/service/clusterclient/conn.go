@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
@@ -38,10 +39,15 @@ type Conn struct {
 }
 
 // Dial locks the identity and returns when a quorum of replicas is connected.
-func Dial(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, id, nil) }
+func Dial(ctx context.Context, id *Identity) (*Conn, error) {
+	return dial(ctx, id, min(runtime.GOMAXPROCS(0), maxLoops), nil)
+}
+
+// DialOrdered is Dial with one event loop, so that all replicas receive the requests in the same order.
+func DialOrdered(ctx context.Context, id *Identity) (*Conn, error) { return dial(ctx, id, 1, nil) }
 
 // dial is Dial, except that the clients of the given requests continue with the timestamps of these requests.
-func dial(ctx context.Context, id *Identity, resend []Request) (_ *Conn, err error) {
+func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Conn, err error) {
 	x, err := cluster.NewClientSystem(id.cluster, nil, id.node, id.logger, nil)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
@@ -70,7 +76,7 @@ func dial(ctx context.Context, id *Identity, resend []Request) (_ *Conn, err err
 		}
 	}()
 	if c.pool, err = AddPool(running, host, PoolConfig{
-		First: first, Count: min(id.grant.Count, maxSessions), Loops: min(runtime.GOMAXPROCS(0), maxLoops),
+		First: first, Count: min(id.grant.Count, maxSessions), Loops: loops,
 		New: func(self protocols.NodeID) protocols.Client {
 			client := x.Entry.NewClient(x.Config(self, id.cluster.Resolved()))
 			if self == first { // an idle process must follow the membership while a member that it knows is left
@@ -102,7 +108,7 @@ func (c *Conn) connect(ctx context.Context) error {
 		ctx, cancel = context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 	}
-	if err := c.awaitQuorum(ctx); err != nil {
+	if err := c.AwaitQuorum(ctx); err != nil {
 		return err
 	}
 	for end := time.Now().Add(dialGrace); ctx.Err() == nil && time.Now().Before(end); time.Sleep(pollInterval) {
@@ -118,14 +124,26 @@ func (c *Conn) replicas() (connected, quorum, members int) {
 	return c.host.ConnectedOf(r.Group()), c.system.Entry.QuorumSize(len(r.Members), int(r.F)), len(r.Members)
 }
 
+// Instances returns the protocol's Entry.Instances.
+func (c *Conn) Instances() []string { return c.system.Entry.Instances }
+
+// Authority returns the authority over devices in the latest known epoch, or the reason why it has none.
+func (c *Conn) Authority() (*device.Authority, error) {
+	r, _ := c.system.Epoch()
+	if a := cluster.DeviceAuthority(cluster.Of(c.system), r); a != nil {
+		return a, nil
+	}
+	return nil, ErrClusterVersion
+}
+
 // Ready reports whether a quorum of the current members is connected.
 func (c *Conn) Ready() bool {
 	connected, quorum, _ := c.replicas()
 	return connected >= quorum
 }
 
-// awaitQuorum holds operations back during an outage, so that their callers can be certain that nothing was executed.
-func (c *Conn) awaitQuorum(ctx context.Context) error {
+// AwaitQuorum holds operations back during an outage, so that their callers can be certain that nothing was executed.
+func (c *Conn) AwaitQuorum(ctx context.Context) error {
 	for !c.Ready() {
 		select {
 		case <-time.After(pollInterval):
@@ -143,7 +161,7 @@ func (c *Conn) awaitQuorum(ctx context.Context) error {
 
 // Acquire waits for a quorum of replicas and a free client id.
 func (c *Conn) Acquire(ctx context.Context) (*Session, error) {
-	if err := c.awaitQuorum(ctx); err != nil {
+	if err := c.AwaitQuorum(ctx); err != nil {
 		return nil, err
 	}
 	return c.pool.Acquire(ctx)
@@ -155,7 +173,7 @@ func (c *Conn) Invoke(ctx context.Context, op []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: it has %d bytes and the limit is %d; split it",
 			ErrTooLarge, len(op), protocols.MaxOperation)
 	}
-	if err := c.awaitQuorum(ctx); err != nil {
+	if err := c.AwaitQuorum(ctx); err != nil {
 		return nil, err
 	}
 	return c.pool.Invoke(ctx, op)

@@ -4,6 +4,10 @@ package clusterclient
 
 import "errors"
 
+// ErrClusterVersion is the error of Conn.Authority.
+var ErrClusterVersion = errors.New("devices need cluster version 6, and so a protocol with reconfiguration; " +
+	"raise the version with: edgebft cluster upgrade")
+
 // Package client exports and documents these errors.
 var (
 	ErrClosed         = errors.New("the client is closed")

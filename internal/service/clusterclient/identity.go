@@ -28,6 +28,17 @@ type Identity struct {
 
 // LoadIdentity reads a directory clients-N, or the node file in it. own adds protocols and may be nil.
 func LoadIdentity(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
+	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Clients })
+}
+
+// LoadOperator is LoadIdentity for a directory operator-N.
+func LoadOperator(path string, own *registry.Own, logger *slog.Logger) (*Identity, error) {
+	return load(path, own, logger, func(c *cluster.Cluster) []cluster.Grant { return c.Operators })
+}
+
+func load(
+	path string, own *registry.Own, logger *slog.Logger, grants func(*cluster.Cluster) []cluster.Grant,
+) (*Identity, error) {
 	if err := own.Check(); err != nil {
 		return nil, err
 	}
@@ -57,12 +68,12 @@ func LoadIdentity(path string, own *registry.Own, logger *slog.Logger) (*Identit
 	if err := id.cluster.ReadEpochs(filepath.Join(id.Dir, cluster.EpochsFile)); err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(id.cluster.Clients, func(g cluster.Grant) bool { return g.First == id.node.Node })
+	i := slices.IndexFunc(grants(id.cluster), func(g cluster.Grant) bool { return g.First == id.node.Node })
 	if i < 0 {
 		return nil, fmt.Errorf("%s is not a clients-N identity of this cluster, or %s is out of date; %s",
 			id.Dir, id.cluster.Path(cluster.EpochsFile), id.howToAdd())
 	}
-	id.grant = id.cluster.Clients[i]
+	id.grant = grants(id.cluster)[i]
 	return id, nil
 }
 

@@ -43,12 +43,12 @@ func AddPool(stop context.Context, host *nettcp.Host, cfg PoolConfig) (*Pool, er
 			First: l.first, Count: min(perLoop, cfg.Count-from),
 			New: func(id protocols.NodeID) protocols.Client {
 				s := &p.sessions[id-cfg.First]
-				*s = Session{pool: p, loop: l, id: id, result: make(chan []byte, 1)}
+				*s = Session{pool: p, loop: l, id: id, result: make(chan protocols.Completion, 1)}
 				s.client.Client = cfg.New(id)
 				return &s.client
 			},
 			OnComplete: func(_ protocols.Time, id protocols.NodeID, c protocols.Completion) {
-				p.sessions[id-cfg.First].result <- c.Result
+				p.sessions[id-cfg.First].result <- c
 			},
 		}); err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ const minProbes, maxProbes = 3, 7
 func Resend(ctx context.Context, id *Identity, requests []Request, timeout time.Duration) (Resent, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	c, err := dial(dialing, id, requests)
+	c, err := dial(dialing, id, 1, requests)
 	if err != nil {
 		return Resent{}, err
 	}
@@ -96,10 +96,12 @@ func (p *Pool) spare(requests []Request) *Session {
 }
 
 // ReserveSpare keeps one client id free at all times, for the no-ops of a later Resend. Call it once, before Acquire.
-func (c *Conn) ReserveSpare() {
+// It returns the number of the other ids.
+func (c *Conn) ReserveSpare() int {
 	if len(c.pool.sessions) > 1 {
 		c.pool.inUse <- struct{}{}
 	}
+	return cap(c.pool.inUse) - len(c.pool.inUse)
 }
 
 // rewind makes each request the next one of its client. The host must not have started.

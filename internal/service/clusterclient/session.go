@@ -20,7 +20,8 @@ type Session struct {
 	id       protocols.NodeID
 	client   countingClient // owned by the event loop
 	op       []byte
-	result   chan []byte
+	result   chan protocols.Completion
+	view     uint64
 	inFlight bool
 }
 
@@ -38,15 +39,18 @@ func (s *Session) Invoke(ctx context.Context, op []byte) ([]byte, error) {
 	s.op, s.inFlight = bytes.Clone(op), true
 	s.loop.submit(s)
 	select {
-	case result := <-s.result:
-		s.inFlight = false
-		return bytes.Clone(result), nil // it points into a message
+	case c := <-s.result:
+		s.inFlight, s.view = false, c.View
+		return bytes.Clone(c.Result), nil // it points into a message
 	case <-ctx.Done():
 		return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, context.Cause(ctx))
 	case <-s.pool.stop.Done():
 		return nil, fmt.Errorf("%w: %w", ErrOutcomeUnknown, ErrClosed)
 	}
 }
+
+// View returns the view or instance that answered the last Invoke.
+func (s *Session) View() uint64 { return s.view }
 
 // Release returns the client id to the pool. Protocols cannot withdraw a request, so the id of an abandoned operation
 // becomes free only when the result arrives.

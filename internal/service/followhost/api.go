@@ -36,7 +36,7 @@ const (
 	// firstSubscriber is the first of the ids under which the follower serves HTTP callers. No node has these ids.
 	firstSubscriber = enrol.FirstLeaf + enrol.LeafIDs
 
-	proofPath = "/v1/proof"
+	proofPath, sessionPath = "/v1/proof", "/v1/session"
 )
 
 var (
@@ -70,10 +70,10 @@ type API struct {
 // SkippedQueries returns the number of queries that were not run because their callers had gone or waited too long.
 func (a *API) SkippedQueries() uint64 { return a.queries.skipped.Load() }
 
-// Answer is the response of /v1/query and /v1/proof.
+// Answer is the response of /v1/query, /v1/proof and /v1/session.
 type Answer struct {
 	Result []byte `json:"result"`
-	// Proof is set by /v1/proof. Result is then the key's value, or nil if the key is absent.
+	// Proof is set by the last two. Result is then the key's value, or nil if the key is absent.
 	Proof *keyproof.Proof `json:"proof,omitempty"`
 	// Certificate is the encoded smr.Certificate of the state that was read. Applied, Root and Epoch repeat its fields.
 	Certificate []byte `json:"certificate"`
@@ -91,10 +91,10 @@ type Answer struct {
 func (a *API) Register(mux *http.ServeMux) {
 	a.queries = newQueryQueue(a.Logger)
 	query := a.route(maxQueries, "application/json", a.query)
-	mux.Handle("GET /v1/query", query)
-	mux.Handle("POST /v1/query", query)
-	mux.Handle("GET "+proofPath, query)
-	mux.Handle("POST "+proofPath, query)
+	for _, path := range []string{"/v1/query", proofPath, sessionPath} {
+		mux.Handle("GET "+path, query)
+		mux.Handle("POST "+path, query)
+	}
 	mux.Handle("POST /v1/invoke", a.route(maxInvocations, "application/octet-stream", a.invoke))
 	mux.Handle("POST /v1/follow", a.route(maxSubscribers, "application/octet-stream", a.follow))
 }
@@ -186,7 +186,7 @@ func (a *API) query(w http.ResponseWriter, r *http.Request, _ int) ([]byte, erro
 		var unmet error
 		if queueErr = a.queries.run(r.Context(), a.Lane, func() {
 			if unmet = check(); unmet == nil {
-				body, readErr = a.read(q, r.URL.Path == proofPath)
+				body, readErr = a.read(q, r.URL.Path)
 			}
 		}); queueErr != nil {
 			return nil
@@ -231,13 +231,14 @@ func readQuery(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 }
 
 // read runs on the lane, so the result and the certificate belong to the same state.
-func (a *API) read(q []byte, prove bool) (body []byte, err error) {
+func (a *API) read(q []byte, path string) (body []byte, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = queryFailed.With("the application's method Query panicked: %v", p)
 		}
 	}()
 	app, c, status := a.Machine.Application(), a.Machine.Certificate(), a.Follower.Status()
+	prove := path == proofPath || path == sessionPath
 	if _, canProve := wrapper.Innermost(app).(keyproof.Prover); prove && !canProve {
 		return nil, noProofs.With("only applications over an edgebft.Store have a proof per key; use /v1/query")
 	}
@@ -252,9 +253,12 @@ func (a *API) read(q []byte, prove bool) (body []byte, err error) {
 		Applied: c.Applied, Root: hex.EncodeToString(c.Root[:]), Epoch: c.Epoch,
 		AgeMS: status.AgeMS, ContactAgeMS: status.ContactAgeMS, ProvedAgeMS: status.ProvedAgeMS,
 	}
-	if prove {
-		answer.Result, answer.Proof = keyproof.Prove(app, string(q))
-	} else {
+	switch path {
+	case proofPath:
+		answer.Result, answer.Proof = keyproof.Prove(app, keyproof.Table, string(q))
+	case sessionPath:
+		answer.Result, answer.Proof = keyproof.Prove(app, keyproof.DeviceTable, string(q))
+	default:
 		answer.Result = app.Query(q)
 	}
 	if ledger, ok := app.(interface{ Now() uint64 }); ok {

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package device defines the operations with which devices call an application over the store. Gateways and
+// administrators encode them, and package store executes them:
+//
+//	Change       enrols or revokes keys, with the approval of the cluster's administrators
+//	Request      is an operation with a device's signature and sequence number; its result is a Reply
+//	ReadRoster   lists the changes so far, from which a gateway learns the enrolled keys
+//
+// The replicas keep one [Session] per key. Logs, blocks and snapshots store these encodings, so they cannot change.
+// Integers are big-endian.
+//
+// # Why each request executes at most once
+//
+// A request executes only if its number follows the session's, which it then replaces. A session is never deleted or
+// reset: enrolling a known key has no effect, and a revocation is permanent. For the same reason a Change needs no
+// nonce. Only a restore takes a session back, and it assigns a new cluster id, which every signature covers.
+package device
+
+import "github.com/edgebft/edgebft/protocols"
+
+// ClusterVersion is the first cluster version with devices, and with the batches of package opbatch.
+const ClusterVersion = 6
+
+// Key is an Ed25519 public key.
+type Key = [32]byte
+
+// Authority is the part of a cluster's configuration against which the replicas verify signatures.
+type Authority struct {
+	Cluster        uint64
+	Administrators []protocols.Digest
+	// Approvals is the number of administrators who must sign a Change.
+	Approvals int
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package device
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"encoding/binary"
+	"strconv"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	// MaxOperation bounds the operation of a Request. A gateway must hold it in memory before it can verify the sender.
+	MaxOperation = 16 << 10
+
+	requestPrefix = "\x00edgebft/signed"
+	requestHeader = 8 + 8 + len(Key{}) + ed25519.SignatureSize
+	requestDomain = "edgebft device request 1\n"
+)
+
+// Request is a signed operation. Its encoding is requestPrefix, followed by the fields.
+type Request struct {
+	Cluster uint64
+	// Sequence counts a key's requests from 1.
+	Sequence  uint64
+	Key       Key
+	Signature [ed25519.SignatureSize]byte
+	Op        []byte
+}
+
+// IsRequest reports whether op begins like a Request.
+func IsRequest(op []byte) bool { return bytes.HasPrefix(op, []byte(requestPrefix)) }
+
+// Encode returns the request as an operation.
+func (r *Request) Encode() []byte {
+	b := append(make([]byte, 0, len(requestPrefix)+requestHeader+len(r.Op)), requestPrefix...)
+	b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, r.Cluster), r.Sequence)
+	return append(append(append(b, r.Key[:]...), r.Signature[:]...), r.Op...)
+}
+
+// DecodeRequest returns nil unless op is a well-formed request. The field Op aliases op.
+func DecodeRequest(op []byte) *Request {
+	b, ok := bytes.CutPrefix(op, []byte(requestPrefix))
+	if !ok || len(b) < requestHeader || len(b) > requestHeader+MaxOperation {
+		return nil
+	}
+	return &Request{
+		Cluster: binary.BigEndian.Uint64(b), Sequence: binary.BigEndian.Uint64(b[8:]),
+		Key: Key(b[16:]), Signature: [ed25519.SignatureSize]byte(b[48:]), Op: b[requestHeader:],
+	}
+}
+
+// Message returns the signed bytes. They begin with three lines of text, so that a shell can produce them.
+func (r *Request) Message() []byte {
+	b := append(make([]byte, 0, len(requestDomain)+2*21+len(r.Op)), requestDomain...)
+	b = append(strconv.AppendUint(b, r.Cluster, 10), '\n')
+	b = append(strconv.AppendUint(b, r.Sequence, 10), '\n')
+	return append(b, r.Op...)
+}
+
+// Check returns the signature to verify.
+func (r *Request) Check() protocols.SigCheck {
+	return protocols.SigCheck{Key: r.Key, Message: r.Message(), Signature: r.Signature[:], Cofactored: true}
+}
+
+// Status is the outcome of a Request or a Change.
+type Status byte
+
+// A Request changes the state only with Executed and, the first time, with ResultDropped.
+const (
+	Executed Status = iota + 1
+	// Replayed means that the request is the session's last, and returns its stored result.
+	Replayed
+	// ResultDropped means that the request has executed, but its result was too large to store or to return.
+	ResultDropped
+	Malformed
+	WrongCluster
+	UnknownKey
+	Revoked
+	BadSignature
+	// SequenceUsed means that the number is below the session's, or that another operation has used it.
+	SequenceUsed
+	SequenceGap
+)
+
+// ReplyHeader is the size of a Reply without its Result.
+const ReplyHeader = 1 + 8
+
+// Reply is the result of a Request or a Change.
+type Reply struct {
+	Status Status
+	// Sequence is the session's number, if the signature of a Request was valid.
+	Sequence uint64
+	Result   []byte
+}
+
+// Encode returns the fields in order.
+func (r Reply) Encode() []byte {
+	b := append(make([]byte, 0, ReplyHeader+len(r.Result)), byte(r.Status))
+	return append(binary.BigEndian.AppendUint64(b, r.Sequence), r.Result...)
+}
+
+// DecodeReply returns a zero Status if b is too short. Result aliases b.
+func DecodeReply(b []byte) Reply {
+	if len(b) < ReplyHeader {
+		return Reply{}
+	}
+	return Reply{Status(b[0]), binary.BigEndian.Uint64(b[1:]), b[ReplyHeader:]}
+}

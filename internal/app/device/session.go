@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package device
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+)
+
+// MaxStoredResult bounds the result in a Session. A session keeps only the hash of a longer one.
+const MaxStoredResult = 1 << 10
+
+const (
+	flagRevoked = 1 << iota
+	flagHashed
+
+	sessionHeader = 1 + 8 + sha256.Size + 1
+)
+
+// Session is the replicated state of a key. Its encoding is one byte of flags, Sequence, Digest, the length of Name in
+// one byte, Name and Result.
+type Session struct {
+	Name    string
+	Revoked bool
+	// Sequence is the number of the last executed request, and Digest the SHA-256 of its operation.
+	Sequence uint64
+	Digest   [sha256.Size]byte
+	// Result is that request's result, or its SHA-256 if Hashed is set.
+	Result []byte
+	Hashed bool
+}
+
+// Record makes a request the session's last.
+func (s *Session) Record(sequence uint64, op, result []byte) {
+	s.Sequence, s.Digest, s.Result = sequence, sha256.Sum256(op), result
+	if s.Hashed = len(result) > MaxStoredResult; s.Hashed {
+		hash := sha256.Sum256(result)
+		s.Result = hash[:]
+	}
+}
+
+// Confirms reports whether this is the session's last request and result.
+func (s *Session) Confirms(sequence uint64, op, result []byte) bool {
+	claimed := *s
+	claimed.Record(sequence, op, result)
+	return bytes.Equal(claimed.Encode(), s.Encode())
+}
+
+// Refusal returns the reply to a request whose number is not the next one.
+func (s *Session) Refusal(r *Request) Reply {
+	reply := Reply{Sequence: s.Sequence}
+	switch {
+	case r.Sequence > s.Sequence:
+		reply.Status = SequenceGap
+	case r.Sequence < s.Sequence || sha256.Sum256(r.Op) != s.Digest:
+		reply.Status = SequenceUsed
+	case s.Hashed:
+		reply.Status = ResultDropped
+	default:
+		reply.Status, reply.Result = Replayed, s.Result
+	}
+	return reply
+}
+
+// Encode returns the session's value in the state.
+func (s *Session) Encode() []byte {
+	b := make([]byte, 1, sessionHeader+len(s.Name)+len(s.Result))
+	if s.Revoked {
+		b[0] |= flagRevoked
+	}
+	if s.Hashed {
+		b[0] |= flagHashed
+	}
+	b = append(binary.BigEndian.AppendUint64(b, s.Sequence), s.Digest[:]...)
+	return append(append(append(b, byte(len(s.Name))), s.Name...), s.Result...)
+}
+
+// DecodeSession parses a value of the state. Result aliases b.
+func DecodeSession(b []byte) (s Session, ok bool) {
+	if len(b) < sessionHeader || len(b) < sessionHeader+int(b[sessionHeader-1]) {
+		return s, false
+	}
+	end := sessionHeader + int(b[sessionHeader-1])
+	return Session{
+		Name: string(b[sessionHeader:end]), Revoked: b[0]&flagRevoked != 0, Sequence: binary.BigEndian.Uint64(b[1:]),
+		Digest: [sha256.Size]byte(b[9:]), Result: b[end:], Hashed: b[0]&flagHashed != 0,
+	}, true
+}

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package opbatch encodes several operations of an application over the store as one. An HTTP gateway calls [Encode],
+// the store calls [Decode] and builds a [Reply], and [Results] splits that reply. A batch authorises nothing, and has
+// the limits of a marketplace's bundle.
+//
+// Logs and blocks store batches, so the format cannot change. Sizes are uvarints:
+//
+//	batch   "\x00edgebft/batch", then for each operation its size and its bytes
+//	reply   for each operation 1 + the size of its result, and the result; or 0 if it was deferred
+//
+// An operation is deferred if its result does not fit into the reply. It then has no effect, and the gateway sends it
+// again alone.
+package opbatch
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/internal/app/bundle"
+	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const (
+	reserved = "\x00edgebft/"
+	prefix   = reserved + "batch"
+	// maxSizeBytes is the length of the longest encoded size.
+	maxSizeBytes = 3
+)
+
+// Is reports whether op begins like a batch.
+func Is(op []byte) bool { return bytes.HasPrefix(op, []byte(prefix)) }
+
+// CanContain reports whether op may be part of a batch.
+func CanContain(op []byte) bool {
+	return len(op) < bundle.MaxBytes && (!bytes.HasPrefix(op, []byte(reserved)) || device.IsRequest(op))
+}
+
+// Encode returns the batch of operations. It does not check the limits.
+func Encode(ops [][]byte) []byte {
+	size := len(prefix)
+	for _, op := range ops {
+		size += maxSizeBytes + len(op)
+	}
+	b := append(make([]byte, 0, size), prefix...)
+	for _, op := range ops {
+		b = append(binary.AppendUvarint(b, uint64(len(op))), op...)
+	}
+	return b
+}
+
+// Decode returns the operations of a batch, which alias it, or nil if it is malformed or exceeds a limit.
+func Decode(batch []byte) (ops [][]byte) {
+	if !Is(batch) {
+		return nil
+	}
+	for u, size := (bundle.Unpacker{Rest: batch[len(prefix):]}), 0; len(u.Rest) > 0; {
+		op := u.Take(u.Uvarint())
+		if size += len(op); u.Malformed || size > bundle.MaxBytes || !CanContain(op) || len(ops) == bundle.MaxTransactions {
+			return nil
+		}
+		ops = append(ops, op)
+	}
+	return ops
+}
+
+// Reply is the result of a batch.
+type Reply []byte
+
+// Space returns the size of the largest result that can be added. It may be negative.
+func (r Reply) Space() int {
+	return protocols.MaxOperation - bundle.MaxTransactions - maxSizeBytes - len(r) // all others can still be deferred
+}
+
+// Add appends the next operation's result, which is nil if the operation was deferred.
+func (r Reply) Add(result []byte) Reply {
+	if result == nil {
+		return append(r, 0)
+	}
+	return append(binary.AppendUvarint(r, 1+uint64(len(result))), result...)
+}
+
+// Results splits the reply to a batch of count operations. The result of a deferred operation is nil.
+func Results(reply []byte, count int) (each [][]byte, ok bool) {
+	u, each := bundle.Unpacker{Rest: reply}, make([][]byte, count)
+	for i := range each {
+		if size := u.Uvarint(); size > 0 {
+			each[i] = u.Take(size - 1)
+		}
+	}
+	return each, !u.Malformed && len(u.Rest) == 0
+}

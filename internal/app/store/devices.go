@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"encoding/binary"
+
+	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/app/keyproof"
+	"github.com/edgebft/edgebft/internal/app/statemachine"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// The table of devices has three kinds of keys, which differ in length:
+//
+//	32 bytes   a public key: its device.Session
+//	 8 bytes   the number of a change, from 0: its entries that took effect
+//	 0 bytes   the number of changes
+const changeCountKey = ""
+
+// SetAuthority enables devices and batches, or disables them if authority is nil. Like SetRules, it is configuration.
+func (a *application) SetAuthority(authority *device.Authority) { a.authority = authority }
+
+// ProveSession implements keyproof.Prover.
+func (a *application) ProveSession(key string) ([]byte, *keyproof.Proof) {
+	return a.devices.get(key).bytes(), keyproof.New(a.tree, keyproof.DeviceTable, key)
+}
+
+// Checks implements protocols.Application.
+func (a *application) Checks(dst []protocols.SigCheck, op []byte) []protocols.SigCheck {
+	if a.devices.size == 0 {
+		return dst
+	}
+	for _, part := range a.parts(op) {
+		if r := device.DecodeRequest(part); r != nil {
+			if _, refusal := a.admit(r); refusal == 0 {
+				dst = append(dst, r.Check())
+			}
+		}
+	}
+	return dst
+}
+
+func (a *application) session(key device.Key) (device.Session, bool) {
+	return device.DecodeSession(a.devices.get(string(key[:])).bytes())
+}
+
+// admit makes the checks that cost less than a signature.
+func (a *application) admit(r *device.Request) (s device.Session, refusal device.Status) {
+	if r == nil || statemachine.IsReserved(r.Op) {
+		return s, device.Malformed
+	}
+	s, enrolled := a.session(r.Key)
+	switch {
+	case r.Cluster != a.authority.Cluster:
+		refusal = device.WrongCluster
+	case !enrolled:
+		refusal = device.UnknownKey
+	case s.Revoked:
+		refusal = device.Revoked
+	}
+	return s, refusal
+}
+
+// executeRequest returns an encoded device.Reply. If that would exceed space bytes, it returns nil and changes nothing.
+//
+// An operation that panics uses up its number. Otherwise a copy of the request could succeed after the device was told
+// that it had no effect.
+func (e *execution) executeRequest(op []byte, space int) []byte {
+	r := device.DecodeRequest(op)
+	s, refusal := e.admit(r)
+	if refusal == 0 && !e.verify(r.Check()) {
+		refusal = device.BadSignature
+	}
+	if refusal != 0 {
+		return within(space, device.Reply{Status: refusal}.Encode())
+	}
+	if r.Sequence != s.Sequence+1 {
+		return within(space, s.Refusal(r).Encode())
+	}
+	result := e.call(s.Name, r.Op, space-device.ReplyHeader)
+	if result == nil {
+		return nil
+	}
+	s.Record(r.Sequence, r.Op, result)
+	e.put(r.Key[:], s.Encode())
+	if device.ReplyHeader+len(result) > protocols.MaxOperation {
+		return device.Reply{Status: device.ResultDropped, Sequence: s.Sequence}.Encode()
+	}
+	return device.Reply{Status: device.Executed, Sequence: s.Sequence, Result: result}.Encode()
+}
+
+func (e *execution) executeChange(c *device.Change) device.Status {
+	if c == nil {
+		return device.Malformed
+	}
+	if !e.authority.Approves(c, e.verify) {
+		return device.BadSignature
+	}
+	var effective []byte
+	for _, entry := range c.Entries {
+		s, known := e.session(entry.Key)
+		switch {
+		case entry.Name == "" && !s.Revoked: // also an unknown key, whose enrolment may be ordered later
+			s.Revoked = true
+		case !known:
+			s.Name = entry.Name
+		default:
+			continue
+		}
+		e.put(entry.Key[:], s.Encode())
+		effective = device.AppendEntries(effective, entry)
+	}
+	if n := e.changeCount(); effective != nil {
+		e.put(binary.BigEndian.AppendUint64(nil, n), effective)
+		e.put([]byte(changeCountKey), binary.BigEndian.AppendUint64(nil, n+1))
+	}
+	return device.Executed
+}
+
+// put writes to the table of devices.
+func (e *execution) put(key, value []byte) {
+	c := cell{string(key), string(value), true}
+	e.replaced.devices = append(e.replaced.devices, e.devices.set(c))
+	e.setLeaf(keyproof.DeviceTable, c)
+}
+
+func (a *application) changeCount() uint64 {
+	if b := a.devices.get(changeCountKey).bytes(); len(b) == 8 {
+		return binary.BigEndian.Uint64(b)
+	}
+	return 0
+}
+
+func (a *application) rosterPage(from []byte) []byte {
+	if len(from) != 8 {
+		return []byte{}
+	}
+	var entries []byte
+	next, total := binary.BigEndian.Uint64(from), a.changeCount()
+	for ; next < total && len(entries) < device.PageBytes; next++ {
+		entries = append(entries, a.devices.get(string(binary.BigEndian.AppendUint64(nil, next))).value...)
+	}
+	return device.EncodePage(next, total, entries)
+}
