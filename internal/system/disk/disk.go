@@ -55,6 +55,9 @@ func (Real) SyncDir(path string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
+// Adopt returns an open file as a File of the real disk.
+func Adopt(f *os.File) File { return file{f} }
+
 type file struct{ *os.File }
 
 // Sync implements File.

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keystore
+
+import (
+	"encoding/binary"
+	"maps"
+)
+
+const (
+	// magic is not printable, so no key in a file of format 1 can imitate it.
+	magic         = "\x00edgebft keys 2\n"
+	rootOffset    = 32 << 10
+	journalOffset = rootOffset + pageSize
+	journalSize   = 1 << 20
+	blockSize     = 256 << 10
+)
+
+const (
+	entryQueue   = iota // finished keys, oldest first
+	indexQueue          // one word per entry
+	pendingQueue        // changes, each after its length, that result in the pending requests
+	queueCount
+)
+
+// layout is fixed when a file is created.
+type layout struct {
+	Cluster, Client        int64
+	JournalSize, BlockSize uint32
+	StubSum                uint32
+	Salt                   [16]byte
+}
+
+// root describes a checkpoint. It is stored between magic and a checksum, within one sector.
+type root struct {
+	Layout      layout
+	Generation  int64
+	Bounds      [queueCount]bounds
+	FirstBlocks [queueCount]uint32
+}
+
+// checkpoint makes the state in memory durable and empties the journal. Until the new root is synced, it overwrites
+// nothing that the previous root needs. The caller holds s.writing, so only evictions happen concurrently.
+func (s *Store) checkpoint() error {
+	s.mu.Lock()
+	s.savePending()
+	queues := s.queues
+	s.mu.Unlock()
+	r := root{Layout: s.layout, Generation: s.journal.generation + 1}
+	var unused []uint32
+	for i := range queues {
+		dropped, err := queues[i].flush()
+		if err != nil {
+			return err
+		}
+		unused = append(unused, dropped...)
+		r.Bounds[i], r.FirstBlocks[i] = queues[i].bounds, queues[i].chain[0]
+	}
+	if err := s.writeRoot(r); err != nil {
+		return err
+	}
+	s.blocks.free = append(s.blocks.free, unused...)
+	s.journal = journal{file: s.file, size: s.journal.size, generation: r.Generation}
+	s.synced = s.written
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for i := range queues {
+		queues[i].bounds = s.queues[i].bounds
+	}
+	s.queues = queues
+	return nil
+}
+
+func (s *Store) writeRoot(r root) error {
+	data, err := binary.Append([]byte(magic), bigEndian, r)
+	if err != nil {
+		return err
+	}
+	if err := s.file.Sync(); err != nil {
+		return err
+	}
+	if err := writePages(s.file, seal(data, rootOffset), rootOffset); err != nil {
+		return err
+	}
+	return s.file.Sync()
+}
+
+// savePending updates the pending queue. It repeats saved requests only when most of the queue is obsolete.
+func (s *Store) savePending() {
+	q, live := &s.queues[pendingQueue], uint64(0)
+	for id, r := range s.saved {
+		if s.pending[id] == r {
+			live += uint64(len(r.Op))
+		}
+	}
+	if q.size() > 2*live {
+		q.clear()
+		s.saved = nil
+	}
+	for _, r := range byID(s.saved) {
+		if s.pending[r.ID] != r {
+			c := change{Request: Request{ID: r.ID}, finish: true}
+			for range r.Keys { // the actual outcomes are in the entry queue
+				c.outcomes = append(c.outcomes, Outcome{NotExecuted: true})
+			}
+			q.push(appendBytes(nil, c.encode()))
+		}
+	}
+	for _, r := range byID(s.pending) {
+		if s.saved[r.ID] != r {
+			q.push(appendBytes(nil, change{Request: *r}.encode()))
+		}
+	}
+	s.saved = maps.Clone(s.pending)
+}

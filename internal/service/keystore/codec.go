@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keystore
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"github.com/edgebft/edgebft/protocols"
+)
+
+const lengthSize = 4
+
+var (
+	bigEndian    = binary.BigEndian
+	errCorrupt   = errors.New("the file is corrupt")
+	errMalformed = errors.New("malformed record")
+)
+
+func corrupt(format string, args ...any) error {
+	return fmt.Errorf("%w (%s)", errCorrupt, fmt.Sprintf(format, args...))
+}
+
+func checksum(seed uint32, data []byte) uint32 {
+	return crc32.Update(seed, crc32.MakeTable(crc32.Castagnoli), data)
+}
+
+// seal appends a checksum that depends on an offset, so that misplaced or outdated data is invalid.
+func seal(data []byte, offset uint64) []byte {
+	return bigEndian.AppendUint32(data, checksum(uint32(offset^offset>>32), data))
+}
+
+func isSealed(data []byte, offset uint64) bool {
+	n := len(data) - crc32.Size
+	return n >= 0 && bigEndian.Uint32(data[n:]) == checksum(uint32(offset^offset>>32), data[:n])
+}
+
+// change is a call of Begin or, with only the request's ID, of Finish.
+type change struct {
+	Request
+	evicted  uint64 // the entries before this offset were evicted earlier
+	finish   bool
+	outcomes []Outcome
+	at       int64 // Unix nanoseconds
+}
+
+func (c change) encode() []byte {
+	b := appendBool(appendID(binary.AppendUvarint(nil, c.evicted), c.ID), c.finish)
+	if c.finish {
+		b = bigEndian.AppendUint64(b, uint64(c.at))
+		for _, o := range c.outcomes {
+			b = appendBytes(appendBool(appendBool(b, o.Lost), o.NotExecuted), o.Result)
+		}
+		return b
+	}
+	b = appendBytes(binary.AppendUvarint(b, uint64(c.Count)), c.Op)
+	for _, k := range c.Keys {
+		b = binary.AppendUvarint(append(appendBytes(b, []byte(k.Name)), k.Digest[:]...), uint64(k.Position))
+	}
+	return b
+}
+
+func decodeChange(data []byte) (change, error) {
+	d := decoder{rest: data}
+	c := change{evicted: d.uvarint(), Request: Request{ID: d.id()}, finish: d.bool()}
+	if c.finish {
+		c.at = d.int64()
+		for len(d.rest) > 0 {
+			c.outcomes = append(c.outcomes, Outcome{Lost: d.bool(), NotExecuted: d.bool(), Result: d.bytes()})
+		}
+		return c, d.err
+	}
+	c.Count, c.Op = int(d.uvarint()), d.bytes()
+	for len(d.rest) > 0 {
+		k := Key{Name: string(d.bytes()), Digest: [32]byte(d.fixed(32)), Position: int(d.uvarint())}
+		if k.Position < 0 || k.Position >= c.Count {
+			d.fail()
+		}
+		c.Keys = append(c.Keys, k)
+	}
+	return c, d.err
+}
+
+// entry is a finished key.
+type entry struct {
+	Record
+	name string
+	id   protocols.RequestKey // zero if release 306e23b5 finished the key
+	at   int64                // Unix nanoseconds
+}
+
+// encode returns the bytes for an offset of the entry queue. They begin with their total length.
+func (e entry) encode(offset uint64) []byte {
+	b := make([]byte, lengthSize, 80+len(e.name)+len(e.Result))
+	b = appendID(bigEndian.AppendUint64(b, uint64(e.at)), e.id)
+	b = append(appendBytes(b, []byte(e.name)), e.Digest[:]...)
+	b = appendBytes(appendBool(b, e.Lost), e.Result)
+	bigEndian.PutUint32(b, uint32(len(b)+crc32.Size))
+	return seal(b, offset)
+}
+
+func decodeEntry(data []byte, offset uint64) (entry, error) {
+	d := decoder{rest: data}
+	d.fixed(lengthSize)
+	e := entry{at: d.int64(), id: d.id(), name: string(d.bytes())}
+	e.Record = Record{Digest: [32]byte(d.fixed(32)), Lost: d.bool(), Result: d.bytes()}
+	if len(d.rest) != crc32.Size || !isSealed(data, offset) {
+		return entry{}, corrupt("invalid entry at %d", offset)
+	}
+	return e, nil
+}
+
+func appendID(b []byte, id protocols.RequestKey) []byte {
+	return bigEndian.AppendUint64(bigEndian.AppendUint32(b, uint32(id.Client)), id.Timestamp)
+}
+
+func appendBytes(b, data []byte) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(data))), data...)
+}
+
+func appendBool(b []byte, v bool) []byte {
+	if v {
+		return append(b, 1)
+	}
+	return append(b, 0)
+}
+
+// decoder returns zero values after its first error.
+type decoder struct {
+	rest []byte
+	err  error
+}
+
+func (d *decoder) fail() { d.rest, d.err = nil, errMalformed }
+
+func (d *decoder) fixed(n int) []byte {
+	if n > len(d.rest) {
+		d.fail()
+		return make([]byte, n)
+	}
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+func (d *decoder) uvarint() uint64 {
+	v, n := binary.Uvarint(d.rest)
+	if n <= 0 {
+		d.fail()
+		return 0
+	}
+	d.rest = d.rest[n:]
+	return v
+}
+
+func (d *decoder) bytes() []byte {
+	if n := d.uvarint(); n > uint64(len(d.rest)) {
+		d.fail()
+	} else if n > 0 {
+		return d.fixed(int(n))
+	}
+	return nil
+}
+
+func (d *decoder) bool() bool     { return d.fixed(1)[0] != 0 }
+func (d *decoder) uint32() uint32 { return bigEndian.Uint32(d.fixed(4)) }
+func (d *decoder) int64() int64   { return int64(bigEndian.Uint64(d.fixed(8))) }
+
+func (d *decoder) id() protocols.RequestKey {
+	return protocols.RequestKey{Client: protocols.NodeID(d.uint32()), Timestamp: uint64(d.int64())}
+}

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keystore
+
+import (
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+// maxBuffered bounds the bytes of entries that a conversion keeps in memory.
+const maxBuffered = 4 << 20
+
+// content is a store of either format.
+type content struct {
+	cluster, client int64
+	pending         []Request
+	eachEntry       func(visit func(entry) error) error // oldest first
+}
+
+func (o opener) emptyContent() content {
+	return content{o.Cluster, o.Client, nil, func(func(entry) error) error { return nil }}
+}
+
+// carryOver filters a store for a cluster that was restored from a backup. It keeps the keys whose operations are in
+// the backup. It drops the others, because their effects are lost and a retry must execute them.
+func (c content) carryOver(from *cluster.Predecessor) content {
+	c.pending = slices.DeleteFunc(c.pending, func(r Request) bool { return !from.Covers(r.ID) })
+	all := c.eachEntry
+	c.eachEntry = func(visit func(entry) error) error {
+		return all(func(e entry) error {
+			switch hasID := e.id.Timestamp != 0; {
+			case hasID && !from.Covers(e.id):
+				return nil
+			case !hasID && !time.Unix(0, e.at).Before(from.CompleteUntil): // it may or may not be in the backup
+				e.Result, e.Lost = nil, true
+			}
+			return visit(e)
+		})
+	}
+	return c
+}
+
+// convert writes content to a new file, which then replaces the old one. Both are locked during the rename.
+func (o opener) convert(c content) (s *Store, err error) {
+	switch {
+	case c.client == o.Client && c.cluster == o.Cluster:
+	case c.client == o.Client && o.From != nil && c.cluster == o.From.Cluster:
+		c = c.carryOver(o.From)
+	default:
+		return nil, exit.Errorf(exit.Usage, "it belongs to client %d of cluster %d, not %d of %d: move it away",
+			c.client, c.cluster, o.Client, o.Cluster)
+	}
+	temp := o.Path + ".tmp"
+	if err := os.Remove(temp); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	defer os.Remove(temp)
+	if err := writeStub(temp, header{version, o.Cluster, o.Client}); err != nil {
+		return nil, err
+	}
+	f, err := disk.Lock(temp)
+	if err != nil {
+		return nil, err
+	}
+	l := layout{Cluster: o.Cluster, Client: o.Client, JournalSize: journalSize, BlockSize: blockSize}
+	rand.Read(l.Salt[:])
+	if s, err = create(o.Config, o.adopt(f), l); err == nil {
+		err = s.fill(c)
+	}
+	if err == nil {
+		err = disk.Rename(temp, o.Path)
+	}
+	if err == nil {
+		err = disk.SyncDir(filepath.Dir(o.Path))
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	cacheSinglePages(f)
+	return s, nil
+}
+
+func (s *Store) fill(c content) error {
+	if err := c.eachEntry(func(e entry) error {
+		if s.add(e); len(s.queues[entryQueue].tail) < maxBuffered {
+			return nil
+		}
+		return s.checkpoint()
+	}); err != nil {
+		return err
+	}
+	for _, r := range c.pending {
+		if err := s.apply(change{Request: r}.encode()); err != nil {
+			return err
+		}
+	}
+	return s.checkpoint()
+}

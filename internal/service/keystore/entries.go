@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keystore
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"time"
+)
+
+const (
+	// keyOverhead counts against the limit in addition to a key's entry. It covers the index, and bounds the memory
+	// that short keys need. With it, a key still counts for less than in format 1.
+	keyOverhead = 41
+	// maxSearch bounds the entries that one call of isExpired reads.
+	maxSearch = 1024
+)
+
+// ErrFull means that keys within their retention fill the size limit.
+var ErrFull = errors.New("the key store is full")
+
+// MakeRoom evicts the oldest expired keys until the store is below its limit, or returns ErrFull. It evicts only keys
+// whose space is needed, so a clock that jumps forward at boot does not empty the store.
+func (s *Store) MakeRoom(now time.Time) error {
+	for {
+		if evicted, err := s.evictIfFull(now); !evicted {
+			return err
+		}
+	}
+}
+
+func (s *Store) countedBytes() uint64 {
+	return s.queues[entryQueue].size() + s.queues[indexQueue].size()/wordSize*keyOverhead
+}
+
+func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.failure != nil || s.countedBytes() < max(s.config.MaxBytes, 1) {
+		return false, s.failure
+	}
+	oldest, data, err := s.entryAt(s.queues[entryQueue].Start)
+	if err != nil {
+		return false, s.failLocked(err)
+	}
+	if expired, err := s.isExpired(oldest, now); err != nil {
+		return false, s.failLocked(err)
+	} else if !expired {
+		return false, ErrFull
+	}
+	s.removeOldest(oldest, data)
+	return true, nil
+}
+
+// isExpired reports whether the oldest entry may be evicted. If a wrong clock has dated it in the future, it would
+// block eviction until then, so it expires with the next entry that has a plausible time.
+func (s *Store) isExpired(oldest entry, now time.Time) (bool, error) {
+	at, q := oldest.at, &s.queues[entryQueue]
+	if at <= now.UnixNano() || s.plausible < q.Start {
+		s.plausible = q.Start
+	}
+	for i := 0; at > now.UnixNano() && s.plausible < q.End && i < maxSearch; i++ {
+		e, data, err := s.entryAt(s.plausible)
+		if err != nil {
+			return false, err
+		}
+		if at = e.at; at > now.UnixNano() {
+			s.plausible += uint64(len(data))
+		}
+	}
+	return now.Sub(time.Unix(0, at)) >= s.config.Retention, nil
+}
+
+// evictBefore repeats evictions during recovery.
+func (s *Store) evictBefore(offset uint64) error {
+	for q := &s.queues[entryQueue]; q.Start < offset; {
+		e, data, err := s.entryAt(q.Start)
+		if err != nil {
+			return err
+		}
+		s.removeOldest(e, data)
+	}
+	return nil
+}
+
+func (s *Store) add(e entry) {
+	hash, offset := s.layout.hash(e.name), s.queues[entryQueue].End
+	data := e.encode(offset)
+	s.queues[entryQueue].push(data)
+	s.queues[indexQueue].push(indexWord(hash, len(data)))
+	s.index.add(hash, offset)
+}
+
+func (s *Store) removeOldest(e entry, data []byte) {
+	hash := s.layout.hash(e.name)
+	s.queues[entryQueue].pop(data)
+	s.queues[indexQueue].pop(indexWord(hash, len(data)))
+	s.index.removeOldest(hash)
+}
+
+func (s *Store) entryAt(offset uint64) (entry, []byte, error) {
+	return s.readEntry(s.queues[entryQueue].readerFrom(offset), offset)
+}
+
+// readEntry returns an entry and its encoding. The reader is positioned at offset.
+func (s *Store) readEntry(r io.Reader, offset uint64) (entry, []byte, error) {
+	data := make([]byte, lengthSize)
+	if _, err := io.ReadFull(r, data); err != nil {
+		return entry{}, nil, err
+	}
+	n := uint64(bigEndian.Uint32(data))
+	if n < lengthSize || n >= 1<<lengthBits || offset+n > s.queues[entryQueue].End {
+		return entry{}, nil, corrupt("invalid length of the entry at %d", offset)
+	}
+	data = append(data, make([]byte, n-lengthSize)...)
+	if _, err := io.ReadFull(r, data[lengthSize:]); err != nil {
+		return entry{}, nil, err
+	}
+	e, err := decodeEntry(data, offset)
+	return e, data, err
+}
+
+// eachEntry visits the finished keys, oldest first.
+func (s *Store) eachEntry(visit func(entry) error) error {
+	q := &s.queues[entryQueue]
+	r := bufio.NewReaderSize(q.readerFrom(q.Start), blockSize)
+	for offset := q.Start; offset < q.End; {
+		e, data, err := s.readEntry(r, offset)
+		if err != nil {
+			return err
+		}
+		if err := visit(e); err != nil {
+			return err
+		}
+		offset += uint64(len(data))
+	}
+	return nil
+}

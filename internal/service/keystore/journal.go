@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package keystore
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+
+	"github.com/edgebft/edgebft/internal/system/disk"
+)
+
+// A sector has the generation, the numbers of sectors written and synced before it, a payload and a checksum.
+const payloadSize = sectorSize - 8 - 4 - 4 - crc32.Size
+
+// journal is a fixed region that each generation fills from its start. Unused sectors have valid checksums too. A write
+// that a power cut has lost thus shows as a sector of an older generation, and an invalid sector is corruption, even in
+// the last record. A record begins with its length, in a new sector.
+type journal struct {
+	file            disk.File
+	generation      int64
+	size, used      uint64 // bytes
+	written, synced uint32 // sectors
+}
+
+func (j *journal) fits(record []byte) bool {
+	return uint64(binary.MaxVarintLen32+len(record)) <= (j.size-j.used)/sectorSize*payloadSize
+}
+
+func (j *journal) append(record []byte) error { return j.write(appendBytes(nil, record)) }
+
+// format fills the region with valid sectors.
+func (j *journal) format() error { return j.write(make([]byte, j.size/sectorSize*payloadSize)) }
+
+func (j *journal) write(data []byte) error {
+	var sectors []byte
+	start, sector := journalOffset+j.used, make([]byte, sectorSize)
+	for payload := range slices.Chunk(data, payloadSize) {
+		clear(sector)
+		b := bigEndian.AppendUint64(sector[:0], uint64(j.generation))
+		b = bigEndian.AppendUint32(bigEndian.AppendUint32(b, j.written), j.synced)
+		copy(sector[len(b):], payload)
+		sectors = append(sectors, seal(sector[:sectorSize-crc32.Size], journalOffset+j.used)...)
+		j.used += sectorSize
+		j.written++
+	}
+	return writePages(j.file, sectors, start)
+}
+
+// endPage precedes a sync, and returns the number of sectors written. It skips to the next page, so that the following
+// records neither endanger a synced page nor span more pages than they need.
+func (j *journal) endPage() uint32 {
+	j.used = (j.used + pageSize - 1) / pageSize * pageSize
+	return j.written
+}
+
+// read returns the complete records before the first missing sector.
+func (j *journal) read() (records [][]byte, err error) {
+	region := make([]byte, j.size)
+	if err := readFull(j.file, region, journalOffset); err != nil {
+		return nil, err
+	}
+	var payloads []byte
+	next, ended := uint32(0), false
+	for at := uint64(0); at < j.size; at += sectorSize {
+		d := decoder{rest: region[at : at+sectorSize]}
+		valid := isSealed(d.rest, journalOffset+at)
+		switch generation, number, synced := d.int64(), d.uint32(), d.uint32(); {
+		case !valid && ended: // the sector is unused
+		case !valid:
+			return nil, corrupt("invalid sector at %d", journalOffset+at)
+		case generation > j.generation, generation == j.generation && synced > next:
+			return nil, corrupt("a synced sector before %d is missing", journalOffset+at)
+		case generation == j.generation && number == next:
+			payloads = append(payloads, d.fixed(payloadSize)...)
+			next++
+		case at%pageSize == 0:
+			ended = true
+		}
+	}
+	d := decoder{rest: payloads}
+	for record := d.bytes(); d.err == nil; record = d.bytes() {
+		records = append(records, record)
+		d.fixed(len(d.rest) % payloadSize)
+	}
+	return records, nil
+}
