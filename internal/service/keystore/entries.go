@@ -57,7 +57,7 @@ func (s *Store) evictIfFull(now time.Time) (evicted bool, err error) {
 // block eviction until then, so it expires with the next entry that has a plausible time.
 func (s *Store) isExpired(oldest entry, now time.Time) (bool, error) {
 	at, q := oldest.at, &s.queues[entryQueue]
-	if at <= now.UnixNano() || s.plausible < q.Start {
+	if at <= now.UnixNano() || s.plausible < q.Start || s.plausible == q.End {
 		s.plausible = q.Start
 	}
 	for i := 0; at > now.UnixNano() && s.plausible < q.End && i < maxSearch; i++ {

@@ -5,6 +5,7 @@ package keystore
 import (
 	"encoding/json"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"runtime/debug"
@@ -66,6 +67,7 @@ func writeStub(path string, h header) error {
 
 // migrate converts a locked file of format 1 without modifying it, and closes it.
 func (o opener) migrate(f *os.File) (s *Store, err error) {
+	_, _ = io.Copy(io.Discard, f) // fills the page cache faster than the random reads that follow
 	err = catchCorruption(func() error {
 		// bbolt makes the lock a shared one, which still excludes all other gateways.
 		db, err := bbolt.Open(o.Path, 0, &bbolt.Options{
@@ -90,7 +92,7 @@ func (o opener) migrate(f *os.File) (s *Store, err error) {
 }
 
 func (o opener) readFormat1(tx *bbolt.Tx) (content, error) {
-	if tx.ID() <= 1 { // its creator stopped before the first commit, unless that commit is corrupt
+	if tx.ID() <= 1 { // the creator stopped before its first commit, or this is the corrupt stub of a larger file
 		if info, err := os.Stat(o.Path); err != nil || info.Size() < journalSize {
 			return o.emptyContent(), err
 		}
