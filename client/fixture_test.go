@@ -34,7 +34,7 @@ var mainProtocols = []string{"chain", "quorum", "rbft", "xpaxos"}
 func TestMain(m *testing.M) {
 	if name := filepath.Base(os.Args[0]); name == programName || name == node.DaemonName {
 		app := edgebft.NewApplication("counter", func() edgebft.StateMachine { return new(counter) }, nil)
-		edgebft.Program{Protocols: []protocols.Entry{outsideProtocol()}, Applications: []workloads.App{app, pairs}}.Main()
+		edgebft.Program{Protocols: []protocols.Entry{outsideProtocol()}, Applications: []workloads.App{app, pairs, tally}}.Main()
 	}
 	os.Exit(m.Run())
 }

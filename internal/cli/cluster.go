@@ -90,7 +90,7 @@ A path is '0->2', '0<->2', or one process (1, c0, g0) for all of its links. Eith
 		o.Wait = *downWait
 		return lab.ClusterDown(cmd.Context(), c.io(), o)
 	}
-	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
+	cmd.AddCommand(initCmd, up, clusterDeployCommand(c), status, clusterWatchCommand(c), fault, clusterCertCommand(c), clusterMemberCommand(c), clusterAdminCommand(c), clusterKeyCommand(c), clusterIdentityCommand(c), clusterDeviceCommand(c), clusterFollowerCommand(c), clusterUpgradeCommand(c), clusterBackupCommand(c), clusterRestoreCommand(c), down, clusterUninstallCommand(c))
 	return cmd
 }
 

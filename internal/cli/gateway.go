@@ -29,8 +29,12 @@ Idempotency-Key header execute once, even if the gateway crashes in between:
 
   curl -H 'Idempotency-Key: order-17' --data-binary 'set colour blue' http://127.0.0.1:8470/v1/invoke
 
+Enrolled devices sign their requests instead, and send them to POST /v1/device of any gateway; see
+"edgebft cluster device".
+
 IDENTITY is a directory clients-N of the cluster; the default is ` + identity + `. An identity serves one
-process at a time; "edgebft cluster identity add" creates more. Addresses other than loopback need TLS and a token.`,
+process at a time; "edgebft cluster identity add" creates more. Addresses other than loopback need TLS, and
+for /v1/invoke a token.`,
 		Example: "  edgebft gateway edge/clients-1\n" +
 			"  edgebft gateway edge/clients-1 --listen :8470 --tls-certificate tls.crt --tls-key tls.key --token-file token",
 	}
@@ -38,9 +42,9 @@ process at a time; "edgebft cluster identity add" creates more. Addresses other 
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:8470", "listen address")
 	f.StringVar(&o.CertificateFile, "tls-certificate", "", "certificate file (PEM) for HTTPS")
 	f.StringVar(&o.KeyFile, "tls-key", "", "private key file (PEM) of the certificate")
-	f.StringVar(&o.TokenFile, "token-file", "", "file with the bearer token that callers must send")
+	f.StringVar(&o.TokenFile, "token-file", "", "file with the bearer token that unsigned requests must carry")
 	f.DurationVar(&o.Timeout, "timeout", 30*time.Second, "maximum wait for a result, and for the cluster at startup")
-	f.IntVar(&o.MaxRequests, "max-requests", 128, "maximum number of concurrent requests")
+	f.IntVar(&o.MaxRequests, "max-requests", 1024, "maximum number of concurrent requests")
 	f.DurationVar(&o.KeyRetention, "key-retention", 24*time.Hour, "minimum time for which idempotency keys are kept")
 	f.IntVar(&o.KeyStoreMiB, "key-store-mib", httpgateway.DefaultKeyStoreMiB(),
 		"maximum size of stored idempotency keys and results, in MiB")

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/app/opbatch"
 	appstore "github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
@@ -42,4 +44,18 @@ func TestFixedProgramSkipsOperationsThatPanickedOnTheReplicas(t *testing.T) {
 			require.Zero(t, m.Application().Version())
 		}
 	}
+}
+
+func TestFixedProgramSkipsOnlyThePartsOfABatchThatPanicked(t *testing.T) {
+	replica, follower := newAppender(false), newAppender(true)
+	for _, app := range []protocols.Application{replica, follower} {
+		app.(interface{ SetAuthority(*device.Authority) }).SetAuthority(new(device.Authority))
+	}
+	requests := []protocols.Request{{Op: []byte("A")}, {Op: opbatch.Encode([][]byte{{'b'}, {'C'}, {'d'}, {'E'}})}}
+	for _, r := range requests {
+		replica.Apply(r.Op, nil)
+	}
+	m := NewMachine(follower, smr.Certificate{}, nil)
+	require.NoError(t, m.Apply(signer(0), &smr.Certificate{Applied: 2, Root: replica.Root()}, requests, nil))
+	require.Equal(t, "bd", string(follower.Query(nil)))
 }

@@ -124,6 +124,14 @@ func (b *Batcher) Add(s Submission) error {
 	return nil
 }
 
+// Remove drops the queued operation with a Tag.
+func (b *Batcher) Remove(tag any) {
+	if i := slices.IndexFunc(b.queue, func(s Submission) bool { return s.Tag == tag }); i >= 0 {
+		b.bytes -= len(b.queue[i].Op)
+		b.queue = slices.Delete(b.queue, i, i+1)
+	}
+}
+
 // Added returns the number of operations that Add has accepted.
 func (b *Batcher) Added() uint64 { return b.added }
 

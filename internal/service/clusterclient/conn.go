@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"sync"
 	"time"
@@ -57,7 +58,10 @@ func dial(ctx context.Context, id *Identity, loops int, resend []Request) (_ *Co
 		return nil, exit.Wrap(exit.Usage, err)
 	}
 	first := protocols.NodeID(id.grant.First)
-	control, err := cluster.OpenControl(id.cluster, host, first, id.Dir, id.logger)
+	var control io.Closer = io.NopCloser(nil)
+	if first != cluster.FirstOperator { // injected network faults do not apply to the operator
+		control, err = cluster.OpenControl(id.cluster, host, first, id.Dir, id.logger)
+	}
 	if errors.Is(err, cluster.ErrRunning) {
 		return nil, id.InUse()
 	} else if err != nil {

@@ -24,6 +24,8 @@ type access struct {
 	address string
 	tls     *tls.Config
 	token   []byte // SHA-256 of the token, or nil
+	// devicesOnly is set if other machines can connect, and no token is configured for unsigned operations.
+	devicesOnly bool
 }
 
 func newAccess(o *Options) (*access, error) {
@@ -31,14 +33,14 @@ func newAccess(o *Options) (*access, error) {
 	if _, bad := strconv.ParseUint(port, 10, 16); err != nil || bad != nil {
 		return nil, fmt.Errorf("--listen %q is not a valid address; write host:port, such as 127.0.0.1:8470", o.Listen)
 	}
-	if !httpserver.IsLoopback(host) && (o.CertificateFile == "" || o.TokenFile == "") {
+	if !httpserver.IsLoopback(host) && o.CertificateFile == "" {
 		return nil, fmt.Errorf("--listen %q is not a loopback address; "+
-			"to serve other machines, set --tls-certificate, --tls-key and --token-file", o.Listen)
+			"to serve other machines, set --tls-certificate and --tls-key, and for unsigned operations --token-file", o.Listen)
 	}
 	if strings.EqualFold(host, "localhost") { // independent of the resolver
 		host = "127.0.0.1"
 	}
-	a := &access{address: net.JoinHostPort(host, port)}
+	a := &access{address: net.JoinHostPort(host, port), devicesOnly: !httpserver.IsLoopback(host) && o.TokenFile == ""}
 	if o.CertificateFile != "" {
 		pair, err := tls.LoadX509KeyPair(o.CertificateFile, o.KeyFile)
 		if err != nil {
@@ -77,18 +79,22 @@ func isPrintable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
-// check rejects callers without the token, and all requests that a web page has caused: the gateway serves no pages.
+// check rejects unsigned operations without the token, and all requests that a web page has caused.
 func (a *access) check(r *http.Request) error {
 	if err := httpserver.RejectPages(r); err != nil {
 		return err
 	}
-	if a.token == nil {
+	switch {
+	case a.token == nil && !a.devicesOnly && r.URL.Path != devicePath:
 		return httpserver.RequireLoopbackHost(r, "use 127.0.0.1, or set --token-file")
+	case r.URL.Path == devicePath || r.URL.Path == readyPath:
+		return nil
+	case a.devicesOnly:
+		return unauthorized.With("this gateway has no --token-file, and accepts only signed requests at POST %s", devicePath)
 	}
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	digest := sha256.Sum256([]byte(token))
-	valid := strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.token) == 1
-	if valid || r.URL.Path == readyPath {
+	if strings.EqualFold(scheme, "Bearer") && subtle.ConstantTimeCompare(digest[:], a.token) == 1 {
 		return nil
 	}
 	return unauthorized.With("the token is missing or wrong; send the header Authorization: Bearer TOKEN")

@@ -4,6 +4,7 @@ package httpgateway
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 const (
 	invokePath = "/v1/invoke"
+	devicePath = "/v1/device"
 	readyPath  = "/readyz"
 	maxKey     = 255
 	// transferTimeout is the time to read a request and write its response, in addition to the wait for the result.
@@ -20,11 +22,21 @@ const (
 )
 
 type handler struct {
-	access   *access
-	link     *link
-	keyed    *deduplicator
-	timeout  time.Duration
-	requests chan struct{} // a semaphore, which bounds the memory for bodies and results
+	access      *access
+	link        *link
+	keyed       deduplicator
+	timeout     time.Duration
+	cluster     uint64
+	limits      *limits
+	connections *connections
+	verifier    verifier
+}
+
+func newHandler(a *access, l *link, cluster uint64) *handler {
+	return &handler{
+		access: a, link: l, keyed: deduplicator{link: l}, timeout: l.options.Timeout, cluster: cluster,
+		limits: newLimits(l.options.MaxRequests), connections: newConnections(maxConnections),
+	}
 }
 
 // ServeHTTP implements http.Handler.
@@ -42,15 +54,18 @@ func (h *handler) route(w http.ResponseWriter, r *http.Request) error {
 	case err != nil:
 		return err
 	case r.URL.Path == readyPath:
-		if err := h.link.checkReady(); err != nil {
+		if err := h.link.checkReady(r.Context()); err != nil {
 			return httpserver.Unavailable.With("%v", err)
 		}
 		return nil
-	case r.URL.Path != invokePath:
-		return notFound.With("%q is not a route; use POST %s or GET %s", r.URL.Path, invokePath, readyPath)
+	case r.URL.Path != invokePath && r.URL.Path != devicePath:
+		return notFound.With("%q is not a route; use POST %s, POST %s or GET %s",
+			r.URL.Path, invokePath, devicePath, readyPath)
 	case r.Method != http.MethodPost:
 		w.Header().Set("Allow", http.MethodPost)
 		return methodNotAllowed.With("%s is not allowed; send the operation as the body of a POST", r.Method)
+	case r.URL.Path == devicePath:
+		return h.invokeSigned(w, r)
 	}
 	return h.invoke(w, r)
 }
@@ -60,35 +75,44 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case h.requests <- struct{}{}:
-		defer func() { <-h.requests }()
-	default:
-		return httpserver.Unavailable.With("the limit of %d concurrent requests is reached; retry, or raise --max-requests",
-			cap(h.requests))
+	if err := h.limits.enter(); err != nil {
+		return err
+	}
+	defer h.limits.leave()
+	h.connections.protect(r)
+	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
+	defer cancel()
+	if r.ContentLength < 0 || r.ContentLength > maxSmallBody {
+		if err := h.limits.largeBodies.Acquire(ctx, 1); err != nil {
+			return fmt.Errorf("%d other large operations are waiting for results: %w", maxLargeBodies, err)
+		}
+		defer h.limits.largeBodies.Release(1)
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(httpserver.ReadTimeout))
 	}
 	op, err := httpserver.ReadBody(w, r, "operation", protocols.MaxOperation)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
-	defer cancel()
 	var result []byte
 	replayed := false
 	if key == "" {
-		result, err = h.link.invoke(ctx, op)
+		result, err = h.link.invoke(ctx, &operation{op: op})
 	} else {
 		result, replayed, err = h.keyed.invoke(ctx, key, op)
 	}
 	if err != nil {
 		return err
 	}
+	writeResult(w, result, replayed)
+	return nil
+}
+
+func writeResult(w http.ResponseWriter, result []byte, replayed bool) {
 	if replayed {
 		w.Header().Set("Idempotent-Replayed", "true")
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	_, _ = w.Write(result) // fails only if the caller has disconnected
-	return nil
 }
 
 // idempotencyKey returns the key without its optional quotes, or "" if the header is absent.

@@ -17,13 +17,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/protocols"
 )
 
 // The handler has no cluster, so a request that passed all checks would panic.
 func TestHandlerRejectsBadRequests(t *testing.T) {
-	h := &handler{access: new(access), requests: make(chan struct{}, 1)}
+	h := newHandler(new(access), newLink(nil, &Options{MaxRequests: 1, Timeout: testenv.Hang}), 0)
 	set := func(name string, values ...string) func(*http.Request) {
 		return func(r *http.Request) { r.Header[name] = values }
 	}
@@ -46,7 +47,8 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 		{"compressed", set("Content-Encoding", "gzip"), httpserver.BadRequest},
 		{"large", func(r *http.Request) { r.Host = "[::1]:8470" }, httpserver.TooLarge},
 		{"large and chunked", func(r *http.Request) { r.ContentLength = -1 }, httpserver.TooLarge},
-		{"busy", func(*http.Request) { h.requests <- struct{}{} }, httpserver.Unavailable},
+		{"device without headers", func(r *http.Request) { r.URL.Path = devicePath }, httpserver.BadRequest},
+		{"busy", func(*http.Request) { h.limits.requests <- struct{}{} }, httpserver.Unavailable},
 	} {
 		r := httptest.NewRequest(http.MethodPost, "http://localhost:8470"+invokePath, strings.NewReader(body))
 		c.change(r)
@@ -77,13 +79,19 @@ func TestRemoteAccessNeedsTLSAndToken(t *testing.T) {
 	}{
 		{Options{Listen: ":8470"}, "not a loopback"},
 		{Options{Listen: "0.0.0.0:8470", TokenFile: token}, "not a loopback"},
-		{Options{Listen: "[::]:8470", CertificateFile: cert, KeyFile: key}, "not a loopback"},
 		{Options{Listen: "8470"}, "host:port"},
 		{Options{Listen: "localhost:8470", TokenFile: file(nil)}, "16 to 1024"},
 		{Options{Listen: "localhost:8470", CertificateFile: key, KeyFile: cert}, "cannot load"},
 	} {
 		_, err := newAccess(&c.options)
 		require.ErrorContains(t, err, c.want)
+	}
+
+	tokenless, err := newAccess(&Options{Listen: "[::]:8470", CertificateFile: cert, KeyFile: key})
+	require.NoError(t, err)
+	for path, allowed := range map[string]bool{invokePath: false, devicePath: true, readyPath: true} {
+		err := tokenless.check(httptest.NewRequest(http.MethodPost, "https://localhost"+path, nil))
+		require.Equal(t, allowed, err == nil, path)
 	}
 
 	o := &Options{Listen: ":8470", CertificateFile: cert, KeyFile: key, TokenFile: token, Logger: slog.Default()}
@@ -105,5 +113,5 @@ func TestRemoteAccessNeedsTLSAndToken(t *testing.T) {
 			require.Equal(t, want, res.StatusCode, header)
 		}
 	}
-	require.NoError(t, serveHTTP(ctx, listener, o, &handler{access: a, keyed: new(deduplicator)}))
+	require.NoError(t, serveHTTP(ctx, listener, o, newHandler(a, newLink(nil, o), 0)))
 }

@@ -5,62 +5,82 @@ package httpgateway
 import (
 	"context"
 	"errors"
-	"log/slog"
+	"fmt"
 	"sync"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/padding"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/service/keystore"
+	"github.com/edgebft/edgebft/protocols"
 )
 
-const (
-	// minResendTimeout leaves a new client time to find the leader, even if callers have a short timeout.
-	minResendTimeout = 5 * time.Second
-	// ignoredResends is the number of consecutive resends that a working cluster must ignore before a result counts as
-	// lost. The first may have begun during an outage.
-	ignoredResends = 2
-)
-
-var errResuming = errors.New("the cluster has not yet answered the operations that were in flight at the last stop")
+// The gateway is ready if the cluster has committed a request within commitValidity, or commits a no-op within
+// probeTimeout. Only a call of /readyz orders a no-op, so an idle gateway causes no writes.
+const commitValidity, probeTimeout = 5 * time.Second, 3 * time.Second
 
 // link is the gateway's connection to the cluster. It opens only when no key is pending, because a new request would
 // displace a pending key's result from the replicas' reply cache.
 type link struct {
+	options *Options
+	keys    *keystore.Store
+	failed  chan error    // the first error of keys
 	stalled chan struct{} // closed if an outage delays the pending keys
-	opened  chan struct{} // closed when conn is set
-	conn    *clusterclient.Conn
+	opened  chan struct{} // closed when the following fields are set
+
+	conn     *clusterclient.Conn
+	pipeline *pipeline
+	roster   *roster
+	probe    sharedCall
 }
 
-func newLink() *link { return &link{stalled: make(chan struct{}), opened: make(chan struct{})} }
+func newLink(keys *keystore.Store, o *Options) *link {
+	return &link{
+		options: o, keys: keys, failed: make(chan error, 1), stalled: make(chan struct{}), opened: make(chan struct{}),
+	}
+}
 
 // run finishes the pending keys, and then keeps the connection open until ctx is done.
-func (l *link) run(ctx context.Context, id *clusterclient.Identity, s *store, o *Options) (err error) {
+func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) {
+	o := l.options
 	resend := func(requests []clusterclient.Request) (clusterclient.Resent, error) {
 		return clusterclient.Resend(ctx, id, requests, max(o.Timeout, minResendTimeout))
 	}
-	if err := resumePending(ctx, s, o.Logger, resend, sync.OnceFunc(func() { close(l.stalled) })); err != nil {
+	if err := resumePending(ctx, l.keys, o.Logger, resend, sync.OnceFunc(func() { close(l.stalled) })); err != nil {
 		return err
 	}
 	dialing, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	if l.conn, err = clusterclient.Dial(dialing, id); err != nil {
+	if l.conn, err = clusterclient.DialOrdered(dialing, id); err != nil {
 		return err
 	}
-	l.conn.ReserveSpare()
+	invoke := func(op []byte) ([]byte, error) { return l.invoke(ctx, &operation{op: op}) }
+	l.roster = newRoster(invoke, func() error {
+		_, err := l.conn.Authority()
+		return err
+	})
+	l.probe.run = func() (err error) {
+		if l.pipeline.sinceCommit() > commitValidity {
+			_, err = invoke([]byte(padding.NoOp))
+		}
+		return err
+	}
+	l.pipeline = newPipeline(l.conn.Instances(), l.conn.ReserveSpare(), l.roster.supported, l.send)
 	close(l.opened)
 	<-ctx.Done()
 	return l.conn.Close()
 }
 
-func (l *link) await(ctx context.Context) (*clusterclient.Conn, error) {
+func (l *link) await(ctx context.Context) error {
 	select {
 	case <-l.opened:
-		return l.conn, nil
+		return nil
 	case <-ctx.Done():
-		return nil, errResuming
+		return errResuming
 	}
 }
 
-func (l *link) checkReady() error {
+func (l *link) checkReady(ctx context.Context) error {
 	select {
 	case <-l.opened:
 	default:
@@ -69,68 +89,64 @@ func (l *link) checkReady() error {
 	if !l.conn.Ready() {
 		return errors.New("no quorum of replicas is connected")
 	}
-	return nil
-}
-
-func (l *link) acquire(ctx context.Context) (*clusterclient.Session, error) {
-	conn, err := l.await(ctx)
-	if err != nil {
-		return nil, err
+	if l.pipeline.sinceCommit() <= commitValidity {
+		return nil
 	}
-	return conn.Acquire(ctx)
-}
-
-func (l *link) invoke(ctx context.Context, op []byte) ([]byte, error) {
-	conn, err := l.await(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return conn.Invoke(ctx, op)
-}
-
-// resumePending finishes the keys that were in flight when the gateway last stopped. It resends them for as long as an
-// outage lasts, and calls onOutage after each such attempt.
-func resumePending(
-	ctx context.Context, s *store, logger *slog.Logger,
-	resend func([]clusterclient.Request) (clusterclient.Resent, error), onOutage func(),
-) error {
-	pending, err := s.pending()
-	if err != nil {
-		return err
-	}
-	for attempt, ignored := 1, 0; len(pending) > 0; attempt++ {
-		logger.Warn("resending operations that were in flight when the gateway stopped",
-			"count", len(pending), "attempt", attempt)
-		var requests []clusterclient.Request
-		for _, r := range pending {
-			requests = append(requests, clusterclient.Request{Key: r.request(), Op: r.Op})
-		}
-		resent, err := resend(requests)
-		if lostQuorum := attempt > 1 && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded); lostQuorum {
-			logger.Warn("cannot resend", "error", err)
-		} else if err != nil {
-			return err
-		}
-		if ignored++; !resent.Ordering || len(resent.Results) > 0 {
-			ignored = 0
-		}
-		for key, r := range pending {
-			result, answered := resent.Results[r.request()]
-			if !answered && ignored < ignoredResends {
-				continue
-			}
-			done := r.finished(result)
-			if done.Lost = !answered; done.Lost {
-				logger.Warn("cannot recover a result; the operation was executed at most once", "key", key)
-			}
-			if err := s.finish(key, done, time.Now()); err != nil {
-				return err
-			}
-			delete(pending, key)
-		}
-		if len(pending) > 0 && !resent.Ordering {
-			onOutage()
-		}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if l.probe.wait(ctx) != nil {
+		return fmt.Errorf("the cluster did not commit a no-op within %v; check edgebft cluster status", probeTimeout)
 	}
 	return nil
+}
+
+// invoke is pipeline.invoke, once the link is open and a quorum is connected.
+func (l *link) invoke(ctx context.Context, o *operation) ([]byte, error) {
+	if err := l.await(ctx); err != nil {
+		return nil, err
+	}
+	if err := l.conn.AwaitQuorum(ctx); err != nil {
+		return nil, err
+	}
+	return l.pipeline.invoke(ctx, o)
+}
+
+// send is the pipeline's transport. After an error it keeps the client id, whose keys may still be pending.
+func (l *link) send(r keystore.Request) (c protocols.Completion, err error) {
+	session, err := l.conn.Acquire(context.Background())
+	if err != nil {
+		return c, err
+	}
+	if len(r.Keys) == 0 {
+		err = l.keys.Sync()
+	} else if r.ID, err = session.Next(); err != nil {
+		return c, err // the connection is closed
+	} else {
+		err = l.keys.Begin(r)
+	}
+	if err != nil {
+		return c, l.fail(err)
+	}
+	if c.Result, err = session.Invoke(context.Background(), r.Op); err != nil {
+		return c, err
+	}
+	if len(r.Keys) > 0 {
+		if err := l.keys.Finish(r.ID, outcomesOf(&r, c.Result), time.Now()); err != nil {
+			return c, l.fail(err)
+		}
+	}
+	if c.View = session.View(); c.Result == nil {
+		c.Result = []byte{}
+	}
+	session.Release()
+	return c, nil
+}
+
+// fail stops the gateway, because the content of the key store is uncertain after an error.
+func (l *link) fail(err error) error {
+	select {
+	case l.failed <- err:
+	default:
+	}
+	return errInProgress
 }

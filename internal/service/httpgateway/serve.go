@@ -14,13 +14,11 @@ import (
 	"path/filepath"
 	"time"
 
-	bolterrors "go.etcd.io/bbolt/errors"
-	"golang.org/x/net/netutil"
-
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/service/keystore"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
 	"github.com/edgebft/edgebft/internal/system/netaddr"
 )
@@ -78,24 +76,24 @@ func Serve(ctx context.Context, o Options) (err error) {
 		return exit.Wrap(exit.Usage, err)
 	}
 	keys, err := openStoreOf(id, &o)
-	if errors.Is(err, bolterrors.ErrTimeout) {
+	if errors.Is(err, keystore.ErrLocked) {
 		return id.InUse()
 	} else if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, keys.db.Close()) }()
+	defer func() { err = errors.Join(err, keys.Close()) }()
 	listener, err := netaddr.Listen(ctx, net.ListenConfig{}, access.address, o.Logger)
 	if err != nil {
 		return fmt.Errorf("%w; choose another address with --listen", err)
 	}
 	defer listener.Close()
-	l := newLink()
+	l := newLink(keys, &o)
 	linking, unlink := context.WithCancel(context.WithoutCancel(ctx)) // the link stays open while requests drain
 	ctx, stop := context.WithCancel(ctx)
 	closed := make(chan error, 1)
 	go func() {
 		defer stop()
-		closed <- l.run(linking, id, keys, &o)
+		closed <- l.run(linking, id)
 	}()
 	defer func() {
 		unlink()
@@ -109,33 +107,37 @@ func Serve(ctx context.Context, o Options) (err error) {
 	case <-ctx.Done():
 		return nil
 	}
-	return serveHTTP(ctx, listener, &o, &handler{
-		access: access, link: l, keyed: newDeduplicator(l, keys),
-		timeout: o.Timeout, requests: make(chan struct{}, o.MaxRequests),
-	})
+	if access.devicesOnly {
+		o.Logger.Info("without --token-file, this gateway accepts only signed requests")
+	}
+	clusterID, _ := id.Owner()
+	return serveHTTP(ctx, listener, &o, newHandler(access, l, uint64(clusterID)))
 }
 
-func openStoreOf(id *clusterclient.Identity, o *Options) (*store, error) {
+func openStoreOf(id *clusterclient.Identity, o *Options) (*keystore.Store, error) {
 	from, err := cluster.ReadPredecessor(id.Dir)
 	if err != nil {
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	path := filepath.Join(id.Dir, storeFile)
+	path := filepath.Join(id.Dir, cluster.KeyStoreFile)
 	if _, err := os.Stat(path); err != nil && from != nil && len(from.Executed) > 0 {
 		o.Logger.Warn("this identity was restored from a backup and has no key store; idempotency keys from before "+
 			"the restore execute again unless you copy the old gateway's file here", "file", path)
 	}
 	clusterID, first := id.Owner()
-	return openStore(path, header{storeVersion, clusterID, first}, from, o.KeyRetention, uint64(o.KeyStoreMiB)<<20)
+	return keystore.Open(keystore.Config{
+		Path: path, Cluster: clusterID, Client: first, From: from,
+		Retention: o.KeyRetention, MaxBytes: uint64(o.KeyStoreMiB) << 20,
+	})
 }
 
 func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handler) (err error) {
 	scheme := "http"
-	listener = netutil.LimitListener(listener, maxConnections)
 	if h.access.tls != nil {
 		scheme, listener = "https", tls.NewListener(listener, h.access.tls)
 	}
 	server := httpserver.New(h)
+	h.connections.watch(server)
 	server.ErrorLog = slog.NewLogLogger(o.Logger.Handler(), slog.LevelInfo)
 	defer server.Close()
 	stopped := make(chan error, 1)
@@ -144,7 +146,7 @@ func serveHTTP(ctx context.Context, listener net.Listener, o *Options, h *handle
 	select {
 	case <-ctx.Done():
 	case err = <-stopped:
-	case err = <-h.keyed.failed:
+	case err = <-h.link.failed:
 	}
 	draining, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()

@@ -9,11 +9,14 @@ import (
 	"time"
 )
 
+// ReadTimeout is the time in which a request must arrive.
+const ReadTimeout = 15 * time.Second
+
 // New returns a server that limits the time to read a request, including a body that the handler ignores. It does not
 // limit the duration of a response, so event streams and profiles continue.
 func New(h http.Handler) *http.Server {
 	return &http.Server{
 		Handler: h, MaxHeaderBytes: 16 << 10,
-		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: 15 * time.Second, IdleTimeout: 2 * time.Minute,
+		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: ReadTimeout, IdleTimeout: 2 * time.Minute,
 	}
 }

@@ -1,0 +1,295 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+)
+
+// refused runs a command that must fail, and returns its error output.
+func (c cluster) refused(line string) string {
+	cmd := c.command(line)
+	require.Error(c.t, cmd.Run(), line)
+	return fmt.Sprint(cmd.Stderr)
+}
+
+func (c cluster) awaitHealthy() {
+	testenv.Eventually(c.t, "all replicas agree", func() bool { return c.command("cluster status --check").Run() == nil })
+}
+
+// lengthy runs a test for one protocol, or in the long tier for all four.
+func lengthy(t *testing.T, protocol string, test func(t *testing.T, protocol string)) {
+	testenv.Campaign(t)
+	for _, p := range mainProtocols {
+		if p == protocol || testenv.IsLong() {
+			t.Run(p, func(t *testing.T) { test(t, p) })
+		}
+	}
+}
+
+func TestSignedRequestsGetDistinctAnswers(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, "--workload tally --protocol xpaxos --cluster-version 5")
+	g := c.startGateway("")
+	require.Equal(t, "200 =1", g.post("", "x"))
+	require.Contains(t, c.refused("cluster device list"), "cluster upgrade")
+	c.run("cluster upgrade")
+	sensors := c.enrol(2)
+	a, b, late := sensors[0], sensors[1], newSensor("late", sensors[0].cluster)
+	require.Equal(t, "200 =2", g.post("", "x"))
+	require.Equal(t, "200 d1=1", g.send(b.request(1, "x")))
+	c.run("cluster device revoke --name d1")
+	foreign := newSensor(a.name, "7").request(1, "x")
+	for i, step := range [][2]string{
+		{strings.TrimSuffix(a.request(1, "x"), "x") + "y", "403 bad_signature"},
+		{foreign, "403 wrong_cluster"},
+		{strings.Replace(foreign, "Cluster: 7", "Cluster: "+a.cluster, 1), "403 bad_signature"},
+		{late.request(1, "x"), "403 unknown_key"},
+		{b.request(2, "x"), "403 revoked_key"},
+		{a.request(2, "x"), "409 sequence_gap"},
+		{a.request(0, ""), "409 sequence_used"},
+		{a.request(1, "\x00edgebft/noop"), "400 bad_request"},
+		{a.request(1, strings.Repeat("x", 16<<10+1)), "413 too_large"},
+		{a.request(1, "x"), "200 d0=1"},
+		{a.request(1, "x"), "200 d0=1"},
+		{a.request(1, "y"), "409 sequence_used"},
+		{a.request(2, "panic"), "200 edgebft: the application panicked; the operation had no effect"},
+		{a.request(3, "2000"), "200 d0=2" + strings.Repeat(".", 2000)},
+		{a.request(3, "2000"), "410 result_dropped"},
+		{a.request(1, "x"), "409 sequence_used"},
+		{a.request(4, ""), "200 d0=3"},
+	} {
+		require.Equal(t, step[1], g.send(step[0]), "step %d", i)
+	}
+
+	// A new key continues under the name of the revoked one, with an approval from outside the cluster's directory.
+	require.NoError(t, os.Rename(c.path("administrator.key"), filepath.Join(c.dir, "mine.key")))
+	enrol := fmt.Sprintf("cluster device enrol --name d1 --key %x", late.key.Public())
+	require.Contains(t, c.refused(enrol), "0 of 1 required")
+	c.run("cluster device approve --key mine.key " + c.path("device-proposal.json"))
+	c.run(enrol)
+	require.Equal(t, "200 d1=2", g.send(late.request(1, "x")))
+	require.Contains(t, string(c.run("cluster device list")), fmt.Sprintf("%x  revoked   d1", b.key.Public()))
+}
+
+// fleet keeps sensors writing through two gateways, and checks every result.
+type fleet struct {
+	urls     [2]atomic.Value
+	executed []atomic.Int64
+	retries  atomic.Int64
+	stopping atomic.Bool
+}
+
+func (f *fleet) write(ctx context.Context, i int, s sensor) error {
+	var c caller
+	defer c.disconnect()
+	pace, at := time.Tick(200*time.Millisecond), i%2 // saves CPU time
+	for n := 1; !f.stopping.Load(); n++ {
+		for request := s.request(n, "x"); ; at = 1 - at {
+			if <-pace; ctx.Err() != nil {
+				return ctx.Err()
+			}
+			status, body, err := c.send(f.urls[at].Load().(string), request)
+			if err == nil && body == fmt.Sprint(s.name, "=", n) {
+				break
+			} else if err == nil && status < http.StatusServiceUnavailable {
+				return fmt.Errorf("request %d of %s: %d %s", n, s.name, status, body)
+			}
+			f.retries.Add(1)
+			c.disconnect()
+		}
+		f.executed[i].Add(1)
+	}
+	return nil
+}
+
+func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
+	lengthy(t, "chain", func(t *testing.T, protocol string) {
+		c := startCluster(t, "--workload tally --fsync drill --protocol "+protocol)
+		c.run("cluster identity add clients-1")
+		sensors := c.enrol(1000)
+		f := &fleet{executed: make([]atomic.Int64, len(sensors))}
+		var gateways [2]gateway
+		start := func(i int) {
+			gateways[i] = c.startGateway(c.path(fmt.Sprint("clients-", i)))
+			f.urls[i].Store(gateways[i].url)
+		}
+		start(0)
+		start(1)
+		keyStore, err := os.ReadFile(c.path("clients-0/gateway.db"))
+		require.NoError(t, err)
+		writers, ctx := errgroup.WithContext(t.Context())
+		for i, s := range sensors {
+			writers.Go(func() error { return f.write(ctx, i, s) })
+		}
+		progress := func(after string) {
+			began, before := time.Now(), make([]int64, len(sensors))
+			for i := range before {
+				before[i] = f.executed[i].Load()
+			}
+			for i := range before {
+				testenv.Eventually(t, "all devices write after "+after, func() bool {
+					require.NoError(t, context.Cause(ctx))
+					return f.executed[i].Load() >= before[i]+2
+				})
+			}
+			t.Logf("%s: %.1f s", after, time.Since(began).Seconds())
+		}
+		progress("the start")
+		for id := 0; exists(c.path(fmt.Sprint("replica-", id))); id++ {
+			c.run(fmt.Sprint("cluster fault kill ", id))
+			progress(fmt.Sprint("killing replica ", id))
+			c.run(fmt.Sprint("cluster fault start ", id))
+			gateways[id%2].kill()
+			progress(fmt.Sprint("killing gateway ", id%2))
+			start(id % 2)
+			c.awaitHealthy()
+		}
+		f.stopping.Store(true)
+		require.NoError(t, writers.Wait())
+		var total int64
+		var readers errgroup.Group
+		readers.SetLimit(100)
+		for i, s := range sensors { // the last request may also have executed twice
+			n := f.executed[i].Load() + 1
+			total += n
+			readers.Go(func() error {
+				if got := gateways[0].send(s.request(int(n), "x")); got != fmt.Sprint("200 ", s.name, "=", n) {
+					return fmt.Errorf("request %d of %s: %s", n, s.name, got)
+				}
+				return nil
+			})
+		}
+		require.NoError(t, readers.Wait())
+		c.awaitHealthy()
+		after, err := os.ReadFile(c.path("clients-0/gateway.db"))
+		require.NoError(t, err)
+		require.Len(t, after, len(keyStore), "signed requests store nothing at the gateway")
+		require.Positive(t, f.retries.Load())
+		t.Logf("%d requests, each executed once, with %d retries", total, f.retries.Load())
+	})
+}
+
+func TestSessionsSurviveTransferReconfigurationAndRestore(t *testing.T) {
+	lengthy(t, "rbft", func(t *testing.T, protocol string) {
+		c := startCluster(t, "--workload tally --fsync drill --protocol "+protocol)
+		sensors, g := c.enrol(3), c.startGateway("")
+		a, b, revoked := sensors[0], sensors[1], sensors[2]
+		c.run("cluster device revoke --name " + revoked.name)
+		n := 0
+		advance := func() {
+			if n > 0 {
+				require.Equal(t, fmt.Sprint("200 d0=", n), g.send(a.request(n, "x")))
+			}
+			n++
+			require.Equal(t, fmt.Sprint("200 d0=", n), g.send(a.request(n, "x")))
+		}
+		advance()
+		require.Equal(t, "200 d1=1", g.send(b.request(1, "x")))
+		require.Contains(t, g.send(b.request(2, "panic")), "panicked")
+
+		founders, _ := filepath.Glob(c.path("replica-*"))
+		for id := range founders {
+			c.run(fmt.Sprint("cluster fault kill ", id))
+		}
+		c.run("cluster up")
+		advance()
+		for id := range founders { // afterwards every member has its sessions from a state transfer
+			c.run(fmt.Sprint("cluster member replace ", id))
+			advance()
+		}
+		c.awaitHealthy()
+
+		backup := filepath.Join(c.dir, "backup")
+		c.run("cluster backup " + backup)
+		saved := n
+		advance()
+		advance()
+		g.kill()
+		restored := cluster{t, t.TempDir()}
+		restored.run("cluster restore " + backup + " edgebft-cluster --fsync never")
+		restored.up("")
+		g = restored.startGateway("")
+		for sequence := saved; sequence <= n; sequence++ {
+			require.Equal(t, "403 wrong_cluster", g.send(a.request(sequence, "x")))
+		}
+		id := strings.Fields(string(restored.run("cluster device list")))[1]
+		require.Equal(t, "403 bad_signature", g.send(strings.Replace(a.request(saved+1, "x"), a.cluster, id, 1)))
+		a.cluster, b.cluster, revoked.cluster = id, id, id
+		require.Equal(t, "409 sequence_gap", g.send(a.request(n, "x")))
+		n = saved
+		advance()
+		require.Contains(t, g.send(b.request(2, "panic")), "panicked")
+		require.Equal(t, "200 d1=2", g.send(b.request(3, "x")))
+		require.Equal(t, "403 revoked_key", g.send(revoked.request(1, "x")))
+		restored.run("cluster device revoke --name " + b.name)
+		require.Equal(t, "403 revoked_key", g.send(b.request(4, "x")))
+	})
+}
+
+func TestGatewayIsReadyOnlyWhileTheClusterCommits(t *testing.T) {
+	lengthy(t, "quorum", func(t *testing.T, protocol string) {
+		c := startCluster(t, "--workload tally --protocol "+protocol)
+		g := c.startGateway("")
+		await := func(want string) {
+			testenv.Eventually(t, "/readyz returns "+want, func() bool {
+				return g.send("GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n") == want
+			})
+		}
+		await("200 ")
+		c.run("cluster fault kill 2")        // Quorum needs no links between replicas while all of them run
+		c.run("cluster fault partition 0|1") // the gateway still reaches a quorum
+		await("503 unavailable")
+		c.run("cluster fault heal")
+		await("200 ")
+	})
+}
+
+func TestBatchedKeysSurviveKill(t *testing.T) {
+	lengthy(t, "xpaxos", func(t *testing.T, protocol string) {
+		c := startCluster(t, "--workload tally --protocol "+protocol)
+		const keys = 300
+		var results [keys]string
+		var answered atomic.Int64
+		for _, killAt := range []int64{keys / 4, keys / 2, -1} {
+			g := c.startGateway("")
+			var callers errgroup.Group
+			callers.SetLimit(100)
+			for i := range results {
+				callers.Go(func() error {
+					op := []string{"x", "600000"}[i%20/18] // a reply has room for one of these results
+					got, ok := strings.CutPrefix(strings.TrimRight(g.post(fmt.Sprint(i), op), ". true"), "200 =")
+					switch {
+					case !ok && killAt < 0, ok && results[i] != "" && results[i] != got:
+						return fmt.Errorf("key %d returned %q and then %.200q", i, results[i], got)
+					case ok && results[i] == "":
+						if results[i] = got; answered.Add(1) >= killAt && killAt > 0 {
+							g.kill()
+						}
+					}
+					return nil
+				})
+			}
+			require.NoError(t, callers.Wait())
+			if killAt < 0 {
+				require.Equal(t, fmt.Sprint("200 =", keys+1), g.post("", "x"))
+			}
+			g.kill()
+		}
+		require.Len(t, slices.Compact(slices.Sorted(slices.Values(results[:]))), keys)
+	})
+}

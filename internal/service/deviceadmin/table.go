@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package deviceadmin
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/edgebft/edgebft/internal/format/csvtable"
+)
+
+// maxTableBytes holds a million devices with the longest names.
+const maxTableBytes = 128 << 20
+
+// Row is a device as the operator has given it.
+type Row struct {
+	Name, Key string
+
+	file string // empty for flags
+	line int
+}
+
+func (r Row) wrap(err error) error {
+	if r.file == "" {
+		return err
+	}
+	return fmt.Errorf("%s:%d: %w", r.file, r.line, err)
+}
+
+// ReadTable reads a CSV file with the columns name and key. Unless needBoth is set, one of them suffices.
+func ReadTable(path string, needBoth bool) (rows []Row, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, maxTableBytes+1))
+	if err != nil {
+		return nil, err
+	} else if len(data) > maxTableBytes {
+		return nil, fmt.Errorf("%s exceeds the limit of %d MiB; split it", path, maxTableBytes>>20)
+	}
+	name, key := 0, 1 // the reader requires column 0
+	if !needBoth && csvtable.CountColumns(data, "name") == 0 {
+		name, key = 1, 0
+	}
+	var columns [2]csvtable.Column
+	columns[name].Name, columns[key].Name = "name", "key"
+	table, err := csvtable.NewReader(path, data, columns[:]...)
+	if err != nil {
+		return nil, err
+	}
+	if needBoth && table.Position(key) == 0 {
+		return nil, fmt.Errorf("%s has no column key; begin it with the line name,key", path)
+	}
+	for table.Next() {
+		rows = append(rows, Row{strings.Clone(table.Text(name)), strings.Clone(table.Text(key)), path, table.Line()})
+	}
+	if table.Err() == nil && len(rows) == 0 {
+		return nil, fmt.Errorf("%s lists no device", path)
+	}
+	return rows, table.Err()
+}

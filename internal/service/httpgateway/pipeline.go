@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpgateway
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/batcher"
+	"github.com/edgebft/edgebft/internal/app/opbatch"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/service/keystore"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+var batchFormat = batcher.Format{CanContain: opbatch.CanContain, Encode: opbatch.Encode, Results: opbatch.Results}
+
+// operation is a caller's operation in the pipeline.
+type operation struct {
+	op  []byte
+	key *keystore.Key // nil without an Idempotency-Key
+
+	sent, abandoned bool // guarded by pipeline.mu
+
+	done   chan struct{} // closed when a sent operation has left the pipeline, after result and err are set
+	result []byte
+	err    error
+}
+
+// transport executes one protocol request, whose ID it chooses. The result is not nil.
+type transport func(keystore.Request) (protocols.Completion, error)
+
+// pipeline runs a batcher for concurrent callers. Its mutex takes the place of the batcher's event loop.
+type pipeline struct {
+	start time.Time
+
+	mu          sync.Mutex
+	batcher     *batcher.Batcher
+	committedAt time.Time
+}
+
+// newPipeline returns a pipeline with up to senders concurrent calls of send. It batches once canBatch returns true.
+func newPipeline(instances []string, senders int, canBatch func() bool, send transport) *pipeline {
+	p := &pipeline{start: time.Now()}
+	p.batcher = batcher.New(batcher.Config{
+		Format: &batchFormat, Instances: instances, CanBundle: canBatch,
+		Unbounded: true, // see limits
+		OnCommit:  func(uint64, int, int) { p.committedAt = time.Now() },
+	})
+	for range senders {
+		var s *batcher.Sender
+		s = p.batcher.AddSender(func(op []byte) {
+			request := markSent(op, s.Batch())
+			go func() {
+				c, err := send(request)
+				p.mu.Lock()
+				defer p.mu.Unlock()
+				s.Complete(p.now(), c, err)
+			}()
+		})
+	}
+	return p
+}
+
+func (p *pipeline) now() protocols.Time { return protocols.Time(time.Since(p.start)) }
+
+func markSent(op []byte, batch []batcher.Submission) keystore.Request {
+	request := keystore.Request{Op: op, Count: len(batch)}
+	for i, s := range batch {
+		o := s.Tag.(*operation)
+		if o.sent = true; o.key != nil {
+			o.key.Position = i
+			request.Keys = append(request.Keys, *o.key)
+		}
+	}
+	return request
+}
+
+// invoke returns an operation's result. After any error but ErrOutcomeUnknown, the operation will not execute.
+func (p *pipeline) invoke(ctx context.Context, o *operation) ([]byte, error) {
+	o.done = make(chan struct{})
+	p.mu.Lock()
+	p.enqueue(o, false)
+	p.batcher.Flush(p.now())
+	p.mu.Unlock()
+	select {
+	case <-o.done:
+		return o.result, o.err
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if o.abandoned = true; o.sent {
+		return nil, fmt.Errorf("%w: %w", clusterclient.ErrOutcomeUnknown, context.Cause(ctx))
+	}
+	p.batcher.Remove(o)
+	return nil, fmt.Errorf("earlier requests are still waiting for results: %w", context.Cause(ctx))
+}
+
+func (p *pipeline) enqueue(o *operation, alone bool) {
+	o.sent = false
+	_ = p.batcher.Add(batcher.Submission{Op: o.op, Alone: alone, Tag: o, OnResult: func(result []byte, err error) {
+		if err != nil {
+			o.err = fmt.Errorf("%w: %w", clusterclient.ErrOutcomeUnknown, err)
+		} else if deferred := result == nil; deferred && !o.abandoned {
+			p.enqueue(o, true)
+			return
+		}
+		o.result = result
+		close(o.done)
+	}})
+}
+
+// sinceCommit returns the time since the cluster last answered a request.
+func (p *pipeline) sinceCommit() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.committedAt)
+}

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpgateway
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+)
+
+// rosterPause bounds the load that requests with unknown keys can put on the cluster.
+const rosterPause = time.Second
+
+// roster is a copy in memory of the enrolled keys. It is read from the cluster on first use, and again when a key is
+// unknown. It may lack a revocation; the replicas then reject the request.
+type roster struct {
+	checkVersion func() error
+	refresh      sharedCall
+	// A successful read also shows that the application executes batches.
+	requested, available, unsupported atomic.Bool
+
+	mu      sync.RWMutex
+	revoked map[device.Key]bool // has all known keys
+}
+
+func newRoster(invoke func(op []byte) ([]byte, error), checkVersion func() error) *roster {
+	r := &roster{checkVersion: checkVersion, revoked: make(map[device.Key]bool)}
+	var changes uint64
+	r.refresh.pause, r.refresh.run = rosterPause, func() (err error) {
+		changes, err = device.ReadRoster(changes, invoke, r.add)
+		r.unsupported.Store(errors.Is(err, device.ErrUnsupported))
+		return err
+	}
+	return r
+}
+
+func (r *roster) add(entries []device.Entry) {
+	r.available.Store(true)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range entries {
+		r.revoked[e.Key] = e.Name == ""
+	}
+}
+
+// supported reports whether the cluster is known to have devices and batches. It does not block.
+func (r *roster) supported() bool {
+	if !r.requested.Load() && r.checkVersion() == nil && !r.requested.Swap(true) {
+		r.refresh.start()
+	}
+	return r.available.Load()
+}
+
+// check returns the status with which the replicas would refuse a key, or 0.
+func (r *roster) check(ctx context.Context, key device.Key) (device.Status, error) {
+	if status := r.lookup(key); status != device.UnknownKey {
+		return status, nil
+	}
+	if err := r.checkVersion(); err != nil {
+		return 0, noDevices.With("%v", err)
+	}
+	var err error
+	if r.requested.Store(true); !r.unsupported.Load() {
+		err = r.refresh.wait(ctx)
+	}
+	if r.unsupported.Load() {
+		return 0, noDevices.With("%v", device.ErrUnsupported)
+	} else if err != nil {
+		return 0, httpserver.Unavailable.With("cannot read the enrolled keys from the cluster: %v; retry", err)
+	}
+	return r.lookup(key), nil
+}
+
+func (r *roster) lookup(key device.Key) device.Status {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	switch revoked, known := r.revoked[key]; {
+	case !known:
+		return device.UnknownKey
+	case revoked:
+		return device.Revoked
+	}
+	return 0
+}

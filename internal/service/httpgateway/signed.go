@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package httpgateway
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"net/http"
+	"strconv"
+
+	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
+	"github.com/edgebft/edgebft/internal/system/httpserver"
+)
+
+// invokeSigned serves POST /v1/device.
+func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
+	request, err := readSigned(w, r)
+	if err != nil {
+		h.limits.delayRefusal(r.Context())
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
+	defer cancel()
+	if err := h.admit(ctx, w, request); err != nil {
+		h.limits.delayRefusal(ctx)
+		return err
+	}
+	defer h.limits.leaveDevice(request.Key)
+	h.connections.protect(r)
+	result, err := h.link.invoke(ctx, &operation{op: request.Encode()})
+	if errors.Is(err, clusterclient.ErrOutcomeUnknown) {
+		return httpserver.OutcomeUnknown.With("the operation has no result yet; send the same request to any gateway")
+	} else if err != nil {
+		return err
+	}
+	reply := device.DecodeReply(result)
+	switch reply.Status {
+	case device.Executed, device.Replayed:
+		writeResult(w, reply.Result, reply.Status == device.Replayed)
+		return nil
+	case device.Revoked:
+		h.link.roster.add([]device.Entry{{Key: request.Key}})
+	}
+	return h.refusal(w, request, reply)
+}
+
+// admit takes a slot for a request of an enrolled device.
+func (h *handler) admit(ctx context.Context, w http.ResponseWriter, r *device.Request) error {
+	if err := h.link.await(ctx); err != nil {
+		return err
+	}
+	if r.Cluster != h.cluster {
+		return h.refusal(w, r, device.Reply{Status: device.WrongCluster})
+	}
+	status, err := h.link.roster.check(ctx, r.Key)
+	if err != nil {
+		return err
+	}
+	if status == 0 && !h.verifier.verify(r.Check()) {
+		status = device.BadSignature
+	}
+	if status != 0 {
+		return h.refusal(w, r, device.Reply{Status: status})
+	}
+	return h.limits.enterDevice(r.Key)
+}
+
+// refusal returns the problem for a reply without a result, and sets its headers.
+func (h *handler) refusal(w http.ResponseWriter, r *device.Request, reply device.Reply) error {
+	switch next := reply.Sequence + 1; reply.Status {
+	case device.WrongCluster:
+		w.Header().Set("Device-Cluster", strconv.FormatUint(h.cluster, 10))
+		return wrongCluster.With("the request is for cluster %d, but this is cluster %d; a restore changes the id",
+			r.Cluster, h.cluster)
+	case device.UnknownKey:
+		return unknownKey.With("the key %x is not enrolled; see edgebft cluster device enrol", r.Key)
+	case device.Revoked:
+		return revokedKey.With("the key %x is revoked; enrol a new key", r.Key)
+	case device.BadSignature:
+		message := r.Message()
+		return badSignature.With("the signature is not valid; sign %q, followed by the body",
+			message[:len(message)-len(r.Op)])
+	case device.SequenceUsed, device.SequenceGap:
+		w.Header().Set("Device-Next-Sequence", strconv.FormatUint(next, 10))
+		if reply.Status == device.SequenceGap {
+			return sequenceGap.With("sequence number %d leaves a gap; the next number is %d", r.Sequence, next)
+		}
+		return sequenceUsed.With("sequence number %d has been used; the next number is %d", r.Sequence, next)
+	case device.ResultDropped:
+		return resultDropped.With("the operation was executed, but its result exceeds the %d bytes that a session "+
+			"stores; continue with sequence number %d", device.MaxStoredResult, next)
+	}
+	return httpserver.BadRequest.With(`operations that begin with "\x00edgebft/" are reserved, and cannot be signed`)
+}
+
+func readSigned(w http.ResponseWriter, r *http.Request) (*device.Request, error) {
+	if r.Header["Idempotency-Key"] != nil { // ignoring it would make a retry with a new number look safe
+		return nil, httpserver.BadRequest.With("the sequence number identifies a signed request; omit Idempotency-Key")
+	}
+	var request device.Request
+	var err error
+	field := func(name, form string, parse func(text string) bool) {
+		if values := r.Header[name]; err == nil && (len(values) != 1 || !parse(values[0])) {
+			err = httpserver.BadRequest.With("the header %s is %.100q; send it once, as %s", name, values, form)
+		}
+	}
+	field("Device-Cluster", "a decimal number", decimalInto(&request.Cluster))
+	field("Device-Sequence", "a decimal number", decimalInto(&request.Sequence))
+	field("Device-Key", "64 hexadecimal digits", bytesInto(request.Key[:], hex.DecodeString))
+	field("Device-Signature", "64 bytes in base64", bytesInto(request.Signature[:], base64.StdEncoding.DecodeString))
+	if err == nil {
+		request.Op, err = httpserver.ReadBody(w, r, "operation", device.MaxOperation)
+	}
+	return &request, err
+}
+
+func decimalInto(dst *uint64) func(string) bool {
+	return func(text string) bool {
+		n, err := strconv.ParseUint(text, 10, 64)
+		*dst = n
+		return err == nil
+	}
+}
+
+func bytesInto(dst []byte, decode func(string) ([]byte, error)) func(string) bool {
+	return func(text string) bool {
+		b, err := decode(text)
+		copy(dst, b)
+		return err == nil && len(b) == len(dst)
+	}
+}
