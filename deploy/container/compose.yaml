@@ -26,7 +26,7 @@ services:
       retries: 12
     # Also restarts after a reboot. A restart does not fix exit code 78; the log gives the cause.
     restart: unless-stopped
-    mem_limit: 512m
+    mem_limit: ${MEMORY:-512m} # per replica; see docs/operations/memory.md
     cap_drop: [ALL]
     read_only: true
   replica-1:
