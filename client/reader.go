@@ -37,9 +37,10 @@ var followerClient = http.Client{
 type Reader struct {
 	follower string
 
-	mu       sync.Mutex // guards trail and verifier
+	mu       sync.Mutex // guards the remaining fields
 	trail    *epoch.Trail
 	verifier protocols.Auth
+	claim    ageClaim // the latest claim that the follower has met
 }
 
 // NewReader returns a Reader for a follower's URL, such as http://127.0.0.1:8480. It trusts the public keys in dir,
@@ -82,16 +83,16 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 // Get returns the value that a key had after the cluster's first applied operations, or nil if the key was absent. It
 // verifies the Merkle proof, the replicas' certificate of the root, and the membership changes that led to them.
 //
-// A follower can answer from an old state. Compare applied between calls or followers to detect that.
+// A follower can answer from an old state. Use [Reader.GetFresh] to bound its age.
 func (r *Reader) Get(ctx context.Context, key string) (value []byte, applied uint64, err error) {
-	if value, applied, err = r.get(ctx, key); err != nil {
+	if value, applied, err = r.get(ctx, key, ""); err != nil {
 		return nil, 0, fmt.Errorf("reading %.64q from %s: %w", key, r.follower, err)
 	}
 	return value, applied, nil
 }
 
-func (r *Reader) get(ctx context.Context, key string) ([]byte, uint64, error) {
-	body, err := r.fetch(ctx, http.MethodPost, "/v1/proof", key)
+func (r *Reader) get(ctx context.Context, key, query string) ([]byte, uint64, error) {
+	body, err := r.fetch(ctx, http.MethodPost, "/v1/proof"+query, key)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -112,12 +113,19 @@ func (r *Reader) get(ctx context.Context, key string) ([]byte, uint64, error) {
 	return answer.Result, c.Applied, answer.Proof.Verify(c.Root, c.Applied, key, answer.Result)
 }
 
-// verifyCertificate fetches the chain of epochs if the certificate's epoch is unknown.
 func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) error {
+	return r.verifyInEpoch(ctx, c.Epoch, func() error {
+		return cmp.Or(r.trail.Certified(c, r.verifier), r.trail.Current(c))
+	})
+}
+
+// verifyInEpoch calls check with the lock held. If that returns epoch.ErrLater, it fetches the chain of epochs and
+// calls check again.
+func (r *Reader) verifyInEpoch(ctx context.Context, number uint64, check func() error) error {
 	verify := func() error {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return cmp.Or(r.trail.Certified(c, r.verifier), r.trail.Current(c))
+		return check()
 	}
 	if err := verify(); !errors.Is(err, epoch.ErrLater) {
 		return err
@@ -127,7 +135,7 @@ func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) erro
 		err = r.learn(epochs)
 	}
 	if err != nil {
-		return fmt.Errorf("verifying the membership changes up to epoch %d: %w", c.Epoch, err)
+		return fmt.Errorf("verifying the membership changes up to epoch %d: %w", number, err)
 	}
 	return verify()
 }

@@ -5,8 +5,10 @@ package client_test
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -40,6 +42,8 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 			writer, url := dial(t, c.path("clients-0")), "http://"+relay.Metrics
 			reader, err := client.NewReader(c.path(""), url)
 			require.NoError(t, err)
+			unused, err := client.NewReader(c.path(""), url) // first meets the second epoch in a proof of age
+			require.NoError(t, err)
 			roundTrip := func(key, want string) {
 				_, err := writer.Invoke(hangLimit(t), []byte(key+"="+want))
 				require.NoError(t, err)
@@ -57,6 +61,29 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 			require.Nil(t, value)
 			require.Greater(t, applied, uint64(3))
 			requireForgeriesFail(t, c, url)
+
+			writeAndReadFresh(t, writer, unused, "yellow")
+			requireCapacityMetrics(t, c, writer)
+		})
+	}
+}
+
+// requireCapacityMetrics checks that a replica and a relay notice a state that grows by 500 kB.
+func requireCapacityMetrics(t *testing.T, c cluster, writer *client.Client) {
+	_, err := writer.Invoke(hangLimit(t), []byte("large="+strings.Repeat("x", 500_000)))
+	require.NoError(t, err)
+	grown := regexp.MustCompile(`_state_bytes\{.*\} 500\d{3}\n`)
+	for _, name := range []string{"replica-0", "relay-0"} {
+		n, err := node.LoadNode(c.path(name + "/node.yaml"))
+		require.NoError(t, err)
+		testenv.Eventually(t, name+" reports the size of its state", func() bool {
+			_, err := writer.Invoke(hangLimit(t), []byte("checkpoint=soon"))
+			require.NoError(t, err)
+			response, err := http.Get("http://" + n.Metrics + "/metrics")
+			require.NoError(t, err)
+			defer response.Body.Close()
+			text, err := io.ReadAll(response.Body)
+			return err == nil && grown.Match(text)
 		})
 	}
 }

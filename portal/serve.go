@@ -19,6 +19,7 @@ import (
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/service/followhost"
 	"github.com/edgebft/edgebft/internal/system/httpserver"
+	"github.com/edgebft/edgebft/internal/system/memory"
 	"github.com/edgebft/edgebft/portal/internal/api"
 	"github.com/edgebft/edgebft/portal/internal/broker"
 	"github.com/edgebft/edgebft/portal/internal/ledger"
@@ -348,6 +349,10 @@ func (p *process) metrics(w http.ResponseWriter, _ *http.Request) {
 	}
 	if p.broker != nil {
 		gauge("mqtt_clients", "Clients connected to the broker.", float64(p.broker.Clients()))
+	}
+	gauge("memory_live_bytes", "Heap in use after the last garbage collection.", float64(memory.Live()))
+	if _, usable := memory.Limits(); usable > 0 {
+		gauge("memory_limit_bytes", "Memory that the cgroup and the machine leave to the process.", float64(usable))
 	}
 	if list := p.certificates(); len(list) > 0 {
 		first := slices.MinFunc(list, func(a, b page.Certificate) int { return a.End.Compare(b.End) })

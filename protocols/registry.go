@@ -73,6 +73,9 @@ type Config struct {
 	// Journal, if not nil, protects the replica's history against a changed application. The simulator sets none,
 	// because a simulated program cannot change between restarts.
 	Journal Journal
+	// OnStateSize, if set, is called at some checkpoints with the approximate size of the state's snapshot (package
+	// smr). The lane that executes requests calls it.
+	OnStateSize func(bytes int64)
 	// SingleRelease declares that all nodes run this release, and that no other has written their logs, as in a
 	// simulation. A protocol may then use rules that otherwise need a cluster version.
 	SingleRelease bool

@@ -62,6 +62,40 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: the disk of replica {{ $labels.replica }} has {{ $value | humanizePercentage }} left"
 
+  # docs/operations/memory.md explains both limits.
+  - name: edgebft-capacity
+    rules:
+      # A state transfer holds two states, and the garbage collector needs room beyond them.
+      - alert: EdgebftMemory
+        expr: |
+          (
+            edgebft_memory_live_bytes / edgebft_memory_limit_bytes
+            or edgebft_follower_memory_live_bytes / edgebft_follower_memory_limit_bytes
+            or edgebft_portal_memory_live_bytes / edgebft_portal_memory_limit_bytes
+          ) > 1 / 3
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} needs {{ $value | humanizePercentage }} of its memory limit, and twice that in a state transfer"
+
+      - alert: EdgebftStateSize
+        expr: |
+          max by (job) (
+            edgebft_state_bytes / edgebft_state_limit_bytes
+            or edgebft_follower_state_bytes / edgebft_follower_state_limit_bytes
+          ) > 0.5 <= 0.8
+        labels: {severity: warning}
+        annotations: &size
+          summary: "{{ $labels.job }}: the state has {{ $value | humanizePercentage }} of the size that can be transferred or backed up"
+      - alert: EdgebftStateSize
+        expr: |
+          max by (job) (
+            edgebft_state_bytes / edgebft_state_limit_bytes
+            or edgebft_follower_state_bytes / edgebft_follower_state_limit_bytes
+          ) > 0.8
+        labels: {severity: critical}
+        annotations: *size
+
   # Portals need a job of their own, with a name that starts with portal.
   - name: edgebft-portals-and-backups
     rules:

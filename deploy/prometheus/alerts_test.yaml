@@ -243,3 +243,51 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: edgebft}
             exp_annotations: {summary: 'edgebft: PAG is inactive, so all relays pull blocks from the validators'}
+
+  - name: memory for two states
+    interval: 1m
+    input_series:
+      # Replica d holds a second state only during a transfer.
+      - {series: 'edgebft_memory_live_bytes{instance="a"}', values: '40x20'}
+      - {series: 'edgebft_memory_limit_bytes{instance="a"}', values: '100x20'}
+      - {series: 'edgebft_follower_memory_live_bytes{instance="b"}', values: '40x20'}
+      - {series: 'edgebft_follower_memory_limit_bytes{instance="b"}', values: '100x20'}
+      - {series: 'edgebft_portal_memory_live_bytes{instance="c"}', values: '40x20'}
+      - {series: 'edgebft_portal_memory_limit_bytes{instance="c"}', values: '100x20'}
+      - {series: 'edgebft_memory_live_bytes{instance="d"}', values: '30x10 60x5 30x5'}
+      - {series: 'edgebft_memory_limit_bytes{instance="d"}', values: '100x20'}
+    alert_rule_test:
+      - {alertname: EdgebftMemory, eval_time: 5m}
+      - alertname: EdgebftMemory
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations: {summary: 'a needs 40% of its memory limit, and twice that in a state transfer'}
+          - exp_labels: {severity: warning, instance: b}
+            exp_annotations: {summary: 'b needs 40% of its memory limit, and twice that in a state transfer'}
+          - exp_labels: {severity: warning, instance: c}
+            exp_annotations: {summary: 'c needs 40% of its memory limit, and twice that in a state transfer'}
+
+  - name: the state approaches the transfer limit
+    interval: 1m
+    input_series:
+      - {series: 'edgebft_state_bytes{job="edgebft"}', values: '0+10x10'}
+      - {series: 'edgebft_state_limit_bytes{job="edgebft"}', values: '100x10'}
+      - {series: 'edgebft_follower_state_bytes{job="followers"}', values: '0+10x10'}
+      - {series: 'edgebft_follower_state_limit_bytes{job="followers"}', values: '100x10'}
+    alert_rule_test:
+      - {alertname: EdgebftStateSize, eval_time: 5m}
+      - alertname: EdgebftStateSize
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: edgebft}
+            exp_annotations: {summary: 'edgebft: the state has 60% of the size that can be transferred or backed up'}
+          - exp_labels: {severity: warning, job: followers}
+            exp_annotations: {summary: 'followers: the state has 60% of the size that can be transferred or backed up'}
+      - alertname: EdgebftStateSize
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: edgebft}
+            exp_annotations: {summary: 'edgebft: the state has 90% of the size that can be transferred or backed up'}
+          - exp_labels: {severity: critical, job: followers}
+            exp_annotations: {summary: 'followers: the state has 90% of the size that can be transferred or backed up'}

@@ -19,6 +19,8 @@ import (
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
 	"github.com/edgebft/edgebft/experiments/version"
+	"github.com/edgebft/edgebft/internal/cluster"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/system/disk"
 	"github.com/edgebft/edgebft/nettcp"
 	"github.com/edgebft/edgebft/protocols"
@@ -199,6 +201,8 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 	}
 	system.Follow(func(_ *epoch.Record, to []epoch.Link) { links = to[:len(to):len(to)] })
 	cfg := nettcp.Config{Directory: system.Directory, Identity: identity, Table: system.Table, Logger: o.Logger}
+	_, f := c.Size()
+	cfg.Observer = failIfOversized(f, fail)
 	c.Judge(&cfg, n)
 	host, err := nettcp.New(cfg)
 	if err != nil {
@@ -237,7 +241,6 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 			if err := c.checkDivergence(ctx); err != nil { // replicas that cannot end their epoch sign nothing
 				return nil, err
 			}
-			_, f := c.Size()
 			need := f + 1
 			switch up := host.Connected(); {
 			case up < need:
@@ -248,6 +251,20 @@ func (c *Cluster) copyState(ctx context.Context, v *verifier, dir string, o Back
 			default:
 				return nil, exit.Errorf(exit.Infrastructure, "%d replicas are connected but returned no certified state within %v; %d replicas on a release that supports backups must have the same state; otherwise use --offline", up, backupPatience, need)
 			}
+		}
+	}
+}
+
+// failIfOversized returns an observer of the backup client. It calls fail once more than f replicas, and so a correct
+// one, have offered a state that is too large.
+func failIfOversized(f int, fail func(error)) func(protocols.Time, protocols.NodeID, *protocols.Event) {
+	offered := make(map[protocols.NodeID]bool)
+	return func(_ protocols.Time, _ protocols.NodeID, ev *protocols.Event) {
+		if ev.Note != budget.NoteStateTooLarge {
+			return
+		}
+		if offered[ev.Peer] = true; len(offered) > f {
+			fail(exit.Wrap(exit.Infrastructure, cluster.StateTooLarge(ev.Index)))
 		}
 	}
 }

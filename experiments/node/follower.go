@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/experiments/internal/roles"
+	"github.com/edgebft/edgebft/internal/app/view"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/internal/follow/enrol"
@@ -55,6 +56,7 @@ type follower struct {
 	relay   *relay.Relay // nil for a leaf
 	machine follow.Machine
 	epoch   uint64
+	meter   view.Meter
 
 	firstBlock firstBlock
 }
@@ -193,7 +195,9 @@ func (f *follower) newHost(cfg nettcp.Config) (err error) {
 // the node's own gossip events, such as the reason why it left.
 func logSuspects(logger *slog.Logger, id protocols.NodeID) func(protocols.Time, protocols.NodeID, *protocols.Event) {
 	var next, nextNote protocols.Time // belong to that node's lane
+	logOversized := cluster.LogOversizedStates(logger)
 	return func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
+		logOversized(at, node, ev)
 		if node == id && ev.Kind == protocols.EventSuspect && at >= next {
 			next = at.Add(time.Second)
 			logger.Warn("a peer is suspected", "peer", enrol.Name(ev.Peer), "reason", ev.Note)

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"time"
 
 	vm "github.com/VictoriaMetrics/metrics"
@@ -150,7 +152,20 @@ func (f *follower) serveMetrics(w http.ResponseWriter, s *follow.Status) {
 	own, authorities := f.host.Certificates()
 	x.family(expiry, "gauge", "expiry time of the follower's certificate or of its CA, whichever is earlier")
 	x.date(expiry, Ends(own, Issuer(own, authorities)))
+	x.capacity("follower_", f.stateBytes())
 	vm.WriteProcessMetrics(w)
+}
+
+// stateBytes returns the approximate size of the state's snapshot, or 0 if it is unknown.
+func (f *follower) stateBytes() int64 {
+	var size int64
+	if saved, err := os.Stat(filepath.Join(f.files.dir, followerStateFile)); err == nil {
+		size = saved.Size()
+	}
+	if !f.lane(func() { size = f.meter.Size(f.machine.Application().Snapshot, size) }) {
+		return 0
+	}
+	return size
 }
 
 func (x exposition) age(name, help string, ms *int64) {

@@ -6,10 +6,11 @@ import (
 	"os"
 	"runtime/debug"
 
-	"github.com/edgebft/edgebft/internal/system/cgroup"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/internal/system/memory"
 )
 
-// limitMemory makes the garbage collector respect the limit of a systemd unit or container, unless GOMEMLIMIT is set.
+// limitMemory makes the garbage collector respect a memory limit, unless GOMEMLIMIT is set.
 // A tenth is left for the binary and for kernel buffers.
 func limitMemory(limit int64) {
 	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
@@ -17,5 +18,23 @@ func limitMemory(limit int64) {
 	}
 }
 
-// LimitMemory derives the Go runtime's memory limit from the cgroup of this process, unless GOMEMLIMIT is set.
-func LimitMemory() { limitMemory(cgroup.Own().Memory()) }
+// LimitMemory derives the Go runtime's memory limit from the cgroup of this process or from the machine's memory,
+// unless GOMEMLIMIT is set.
+func LimitMemory() {
+	total, _ := memory.Limits()
+	limitMemory(total)
+}
+
+// capacity writes the two limits on the state, and their use.
+func (x exposition) capacity(prefix string, stateBytes int64) {
+	gauge := func(name, help string, bytes int64) {
+		if x.family(prefix+name, "gauge", help); bytes > 0 {
+			x.add(prefix+name, uint64(bytes))
+		}
+	}
+	_, usable := memory.Limits()
+	gauge("memory_live_bytes", "heap in use after the last garbage collection", memory.Live())
+	gauge("memory_limit_bytes", "memory that the cgroup and the machine leave to the process; Linux only", usable)
+	gauge("state_bytes", "approximate size of the state as a snapshot; absent until measured", stateBytes)
+	gauge("state_limit_bytes", "size of the largest snapshot that can be transferred", budget.MaxStateBytes)
+}

@@ -47,6 +47,7 @@ type metrics struct {
 	stable        stable
 	divergence    divergenceAlarm
 	replayTarget  atomic.Uint64 // see State.ReplayTarget
+	stateBytes    atomic.Int64  // see protocols.Config.OnStateSize
 	panics        recentPanics
 	born          time.Time
 	executed      atomic.Int64  // when the last request was, in ns since born; 0 is not yet
@@ -213,6 +214,7 @@ func (m *metrics) serve(w http.ResponseWriter, _ *http.Request) {
 	for k := protocols.EventExecuted; k <= protocols.EventProtocol; k++ {
 		x.add("events_total", m.events[k].Load(), "kind", k.String())
 	}
+	x.capacity("", m.stateBytes.Load())
 	m.storage(x)
 	if m.witness.stats != nil {
 		s := m.witness.stats()

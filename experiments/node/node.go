@@ -134,7 +134,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 			cancel(errNewKey)
 		}
 	})
-	observeSource := logSuspects(logger, enrol.AgentID(id))
+	observeSource, logOversized := logSuspects(logger, enrol.AgentID(id)), cluster.LogOversizedStates(logger)
 	cfg := nettcp.Config{
 		Directory: x.Directory, Identity: identity, Table: x.Table, Storage: n.Storage(), Logger: logger,
 		Failed: func(err error) { cancel(permanent(err)) }, Begins: m.stand.begin, Damaged: m.damaged,
@@ -142,6 +142,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 		Observer: func(at protocols.Time, node protocols.NodeID, ev *protocols.Event) {
 			if node.IsReplica() {
 				m.observe(at, ev)
+				logOversized(at, node, ev)
 			} else {
 				observeSource(at, node, ev)
 			}
@@ -169,6 +170,7 @@ func serveReplica(ctx context.Context, n *localNode, c *Cluster, logger *slog.Lo
 	if err != nil {
 		return wrong(err)
 	}
+	replicaConfig.OnStateSize = m.stateBytes.Store
 	m.divergence.triggerSelfTests(replicaConfig)
 	if journal != nil {
 		open, m.panics.enabled = append(open, journal), m.about.maxRules > 0

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/edgebft/edgebft/experiments/deploy"
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
 	"github.com/edgebft/edgebft/internal/service/httpgateway"
 	"github.com/edgebft/edgebft/internal/system/gcpacer"
@@ -63,6 +64,7 @@ for /v1/invoke a token.`,
 		}
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
+		node.LimitMemory()
 		go gcpacer.Run(ctx)
 		return httpgateway.Serve(ctx, o)
 	}

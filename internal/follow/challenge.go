@@ -187,7 +187,7 @@ func (f *Follower) onVouch(from protocols.NodeID, m *vouch.Vouch) {
 	}
 	c.answered.Add(rank)
 	v := Voucher{protocols.NodeID(rank), m.Position, slices.Clone(m.Signature)}
-	if err := f.verifyVoucher(&v, c.nonce); err != nil {
+	if err := v.verify(f.env.Auth(), record, c.nonce); err != nil {
 		f.suspect(from, err)
 		return
 	}
@@ -213,7 +213,7 @@ func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.Wi
 				if m.Epoch != f.epoch() || len(m.Path) > maxNoncePath { // useless, but the peer may be correct
 					break
 				}
-				if err := f.verifyProof(m, c.nonce); err != nil {
+				if err := m.Verify(f.env.Auth(), f.trail.Record(), c.nonce); err != nil {
 					f.suspect(from, err)
 					f.distrust(from)
 				} else {
@@ -226,15 +226,16 @@ func (f *Follower) onProofReply(from protocols.NodeID, id uint64, m protocols.Wi
 	return false
 }
 
-func (f *Follower) verifyProof(m *AgeProof, nonce protocols.Digest) error {
-	if quorum := vouchQuorum(f.trail.Record()); len(m.Vouchers) != quorum {
+// Verify returns an error unless a quorum of the record's members signed the proof after the nonce was drawn.
+func (m *AgeProof) Verify(auth protocols.Auth, record *epoch.Record, nonce protocols.Digest) error {
+	if quorum := vouchQuorum(record); len(m.Vouchers) != quorum {
 		return fmt.Errorf("proof of age: %d signatures; a quorum has %d", len(m.Vouchers), quorum)
 	}
-	root := nonceRoot(f.env.Auth(), nonce, m.Path)
+	root := nonceRoot(auth, nonce, m.Path)
 	var signers smr.Bitset
 	for i := range m.Vouchers {
 		v := &m.Vouchers[i]
-		if err := f.verifyVoucher(v, root); err != nil {
+		if err := v.verify(auth, record, root); err != nil {
 			return err
 		}
 		if signers.Has(int(v.Rank)) {
@@ -245,21 +246,26 @@ func (f *Follower) verifyProof(m *AgeProof, nonce protocols.Digest) error {
 	return nil
 }
 
-func (f *Follower) verifyVoucher(v *Voucher, nonce protocols.Digest) error {
-	auth, record := f.env.Auth(), f.trail.Record()
+func (v *Voucher) verify(auth protocols.Auth, record *epoch.Record, nonce protocols.Digest) error {
 	if !record.Certified(auth)(v.Rank, vouch.Statement(auth, record.Epoch, v.Position, nonce), v.Signature) {
 		return fmt.Errorf("proof of age: the signature of replica %d is forged or replayed", v.Rank)
 	}
 	return nil
 }
 
-// acceptProof records a valid proof. New members may lack the state with which their epoch began, so no position counts
-// as lower than that.
-func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
-	position := f.trail.Begun()
+// Position returns the height from which a valid proof of the trail's last epoch covers a state. New members may lack
+// the state with which their epoch began, so no position counts as lower than that.
+func (m *AgeProof) Position(trail *epoch.Trail) uint64 {
+	position := trail.Begun()
 	for _, v := range m.Vouchers {
 		position = max(position, v.Position)
 	}
+	return position
+}
+
+// acceptProof records a valid proof.
+func (f *Follower) acceptProof(c *challenge, route int, m *AgeProof) {
+	position := m.Position(f.trail)
 	if c.best == nil {
 		c.proved = f.env.Now()
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/view"
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/smr"
 )
@@ -21,7 +22,6 @@ const (
 	transferGrace  = 5 * time.Second
 	firstAllowance = 30 * time.Second
 	firstSizeLimit = 64 << 20
-	maxStateBytes  = 2 << 30
 	maxLevel       = 6
 )
 
@@ -129,8 +129,13 @@ func (f *Follower) onState(from protocols.NodeID, m *State) {
 			f.failTransfer()
 			return
 		}
-		if limit := min(uint64(firstSizeLimit)<<(2*t.level), maxStateBytes); m.Size > limit {
+		if limit := min(uint64(firstSizeLimit)<<(2*t.level), budget.MaxStateBytes); m.Size > limit {
 			f.missTransfer(fmt.Sprintf("the state has %d bytes; the current limit is %d", m.Size, limit))
+			if m.Size > budget.MaxStateBytes {
+				f.env.Emit(protocols.Event{
+					Kind: protocols.EventProtocol, Peer: from, Index: m.Size, Note: budget.NoteStateTooLarge,
+				})
+			}
 			return
 		}
 		t.certificate, t.size, t.data = m.Certificate, m.Size, f.newState()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/epoch"
@@ -83,6 +84,9 @@ func TestTransferRejectsBadReplies(t *testing.T) {
 		require.Zero(t, leaf.Status().Applied)
 		require.Contains(t, leaf.host.Events[0].Note, note)
 		require.Equal(t, relay.id, leaf.host.Events[0].Peer)
+		if m.Size > budget.MaxStateBytes {
+			require.Equal(t, budget.NoteStateTooLarge, leaf.host.Events[1].Note)
+		}
 		w.run(10 * time.Second)
 		w.requireCurrent(leaf)
 	}

@@ -303,6 +303,11 @@ func (c *Copier) onState(from protocols.NodeID, m *StateChunk) {
 	}
 	written := c.transfer.download.writtenCount
 	_, _, state := c.transfer.OnState(from, m)
+	if m.exceedsMaxSize() {
+		c.env.Send(from, &FetchState{Chunk: opReleaseSnapshot})
+		c.Again()
+		return
+	}
 	// A holder that is still writing its snapshot counts as progressing only for a limited time.
 	c.receivedChunk = c.receivedChunk || c.transfer.download.writtenCount > written ||
 		c.env.Now().Sub(c.requestedAt) < snapshotSourceTimeout<<c.attempt

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/internal/harness/scripted"
 	"github.com/edgebft/edgebft/protocols"
 )
@@ -207,4 +208,20 @@ func TestFutureStateIsSignedOnceExecuted(t *testing.T) {
 	require.Empty(t, x.handle(backupClientID, &FetchState{Slot: 2, Chunk: opSignState}))
 	x.commit(request(0, 2))
 	require.Equal(t, x.stateDigest(), takeSent[*Certify](x.host)[0].State)
+}
+
+func TestCopierReportsAndSkipsAnOversizedState(t *testing.T) {
+	for _, data := range [][]byte{nil, make([]byte, chunkSize)} { // the holder is writing the snapshot, or has finished
+		c := newTestCopier()
+		c.reportIdle()
+		c.deliverCertify(10, 0, 1)
+		c.onState(0, &StateChunk{Slot: 10, Digest: digest(1), Chunks: maxChunks, Data: data})
+		require.Empty(t, c.host.Events)
+		c.onState(0, &StateChunk{Slot: 10, Digest: digest(1), Chunks: maxChunks + 1, Data: data})
+		require.Len(t, c.host.Events, 1)
+		require.Equal(t, budget.NoteStateTooLarge, c.host.Events[0].Note)
+		require.Equal(t, uint64(budget.MaxStateBytes+chunkSize), c.host.Events[0].Index)
+		require.Equal(t, protocols.Group{0}, c.recipientsAfter(0, FetchState{Chunk: opReleaseSnapshot}))
+		require.EqualValues(t, 1, c.Holder)
+	}
 }

@@ -36,6 +36,7 @@ type Executor struct {
 
 	forgers         probationTable
 	snapshotSize    int // size of the last snapshot that was taken or restored
+	size            sizeReport
 	compaction      compaction
 	legacySnapshots bool // see Changes.LegacySnapshots
 	handover        handover
@@ -327,6 +328,7 @@ func (x *Executor) root() protocols.Digest {
 // block digest. root is the application root.
 func (x *Executor) Digest() (digest, root protocols.Digest) {
 	root = x.root()
+	x.reportSize()
 	b := make([]byte, 0, 256)
 	b = append(b, "edgebft/checkpoint/v4"...)
 	b = append(b, root[:]...)

@@ -137,7 +137,9 @@ func (x *Executor) replaceBy(fresh *Executor) {
 	fresh.verify = x.verify // keep the method value bound to x, not to fresh
 	x.compaction.cancel()
 	x.CancelEnd()
+	fresh.size = sizeReport{onSize: x.size.onSize, meter: x.size.meter}
 	*x = *fresh
+	x.reportSize()
 }
 
 // withoutState returns an executor with the same configuration, for decode.

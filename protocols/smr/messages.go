@@ -47,7 +47,7 @@ const (
 const (
 	chunkSize        = budget.StateChunk
 	chunksPerFetch   = budget.StateChunks
-	maxSnapshotBytes = 1 << 31
+	maxSnapshotBytes = budget.MaxStateBytes
 )
 
 // FetchState (FETCH-STATE) requests a replica's oldest state at or above Slot, starting at the given chunk. The flag

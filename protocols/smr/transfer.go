@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/consensus/budget"
 	"github.com/edgebft/edgebft/protocols"
 )
 
@@ -328,6 +329,11 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 			t.batches.supportedBy.Add(int(from))
 		}
 	}
+	if len(t.sources.ids) > 0 && from == t.sources.current() && m.exceedsMaxSize() {
+		t.env.Emit(protocols.Event{
+			Kind: protocols.EventProtocol, Peer: from, Index: uint64(m.Chunks) * chunkSize, Note: budget.NoteStateTooLarge,
+		})
+	}
 	if len(t.sources.ids) > 0 && from == t.sources.current() && len(m.Data) == 0 {
 		t.onSourceBusy(m.Chunks)
 	}
@@ -401,6 +407,9 @@ func (t *Transfer) OnState(from protocols.NodeID, m *StateChunk) (slot uint64, d
 	}
 	return t.finishDownload(m)
 }
+
+// exceedsMaxSize reports whether m begins or announces a state that no transfer accepts.
+func (m *StateChunk) exceedsMaxSize() bool { return m.Chunk == 0 && m.Chunks > maxChunks }
 
 // onSourceBusy handles the notice that the current source is writing a snapshot of about this many chunks. The transfer
 // polls that source, which counts as slow instead of silent.

@@ -15,6 +15,21 @@ func Probe(snapshot func(io.Writer) error) (size int64, ok bool) {
 	return p.plainBytes + p.viewBytes, p.found
 }
 
+// Meter repeatedly measures the snapshots of one kind of application. The zero value is ready for use.
+type Meter struct{ noViews bool }
+
+// Size returns the approximate size of a snapshot, or fallback if the application passes no views. Such an application
+// is probed only once, because each probe encodes its state.
+func (m *Meter) Size(snapshot func(io.Writer) error, fallback int64) int64 {
+	if !m.noViews {
+		if size, ok := Probe(snapshot); ok {
+			return size
+		}
+		m.noViews = true
+	}
+	return fallback
+}
+
 type probe struct {
 	plainBytes, viewBytes int64
 	found                 bool

@@ -16,6 +16,13 @@ const (
 	StateChunks = 16
 )
 
+// MaxStateBytes is the size of the largest snapshot that a replica, a follower or a backup client fetches.
+const MaxStateBytes = 2 << 30
+
+// NoteStateTooLarge is the note of an EventProtocol: Peer offered a snapshot of about Index bytes, which exceeds
+// MaxStateBytes. A Byzantine peer can claim any size.
+const NoteStateTooLarge = "the offered state is too large"
+
 // The limits, which the package comment explains.
 const (
 	initialCredit = 64 << 10

@@ -101,7 +101,7 @@ func New(c Config) (*Link, error) {
 	if c.Follow != nil {
 		return l, l.throughFollower(&c)
 	}
-	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange()}
+	cfg := nettcp.Config{Logger: c.Logger, Epochs: x.EpochExchange(), Observer: cluster.LogOversizedStates(c.Logger)}
 	if l.host, err = cluster.NewClientHost(c.Cluster, x, c.Node, cfg); err != nil {
 		return nil, err
 	}

@@ -77,7 +77,9 @@ func (l *Link) throughFollower(c *Config) error {
 	}
 	l.uplink, l.follower = u, follow.New(cfg)
 	u.addSenders()
-	host := nettcp.Config{Logger: c.Logger, Follower: &nettcp.Follower{Leaf: true}}
+	host := nettcp.Config{
+		Logger: c.Logger, Follower: &nettcp.Follower{Leaf: true}, Observer: cluster.LogOversizedStates(c.Logger),
+	}
 	if l.host, err = cluster.NewClientHost(c.Cluster, l.system, c.Node, host); err != nil {
 		return err
 	}

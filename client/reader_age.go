@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"math"
+	"net/http"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/follow"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+// ageClaim is a verified statement of a quorum: a state at height holds every write acknowledged before a local time.
+type ageClaim struct {
+	before        time.Time
+	epoch, height uint64
+}
+
+// age uses both clocks, because the wall clock can be set back and the monotonic clock can stop during a suspension.
+func (c ageClaim) age() time.Duration {
+	return max(time.Since(c.before), time.Since(c.before.Round(0)))
+}
+
+// GetFresh is like Get, but reads a state that holds every write acknowledged more than maxAge before the call. With a
+// maxAge of 0, it sees all writes that were acknowledged before the call.
+//
+// It does not trust the follower for the age. It sends a random nonce through the follower to the replicas, verifies
+// the heights that a quorum has signed with that nonce, and rejects a state below them. Later calls reuse this proof
+// while it is younger than their maxAge. GetFresh returns an error if it needs a new proof and the follower reaches no
+// quorum, or if the follower does not catch up. A correct follower waits about 10 seconds for each; use ctx to bound
+// the call.
+func (r *Reader) GetFresh(
+	ctx context.Context, key string, maxAge time.Duration,
+) (value []byte, applied uint64, err error) {
+	if maxAge < 0 {
+		return nil, 0, fmt.Errorf("%v is not a valid maximum age; give 0 or more", maxAge)
+	}
+	if value, applied, err = r.getFresh(ctx, key, maxAge); err != nil {
+		return nil, 0, fmt.Errorf("reading %.64q from %s with a maximum age of %v: %w", key, r.follower, maxAge, err)
+	}
+	return value, applied, nil
+}
+
+func (r *Reader) getFresh(ctx context.Context, key string, maxAge time.Duration) ([]byte, uint64, error) {
+	claim, err := r.recentClaim(ctx, maxAge)
+	if err != nil {
+		return nil, 0, err
+	}
+	value, applied, err := r.get(ctx, key, fmt.Sprintf("?min_height=%d", claim.height))
+	if err != nil {
+		return nil, 0, err
+	}
+	if applied < claim.height {
+		return nil, 0, fmt.Errorf("the state has height %d, but the replicas have reached %d; read from another follower",
+			applied, claim.height)
+	}
+	// Only a claim that was met is kept, because a height may be inflated or rolled back.
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if claim.before.After(r.claim.before) {
+		r.claim = claim
+	}
+	return value, applied, nil
+}
+
+// recentClaim returns the last claim if it is recent enough, and otherwise obtains a new one.
+func (r *Reader) recentClaim(ctx context.Context, maxAge time.Duration) (ageClaim, error) {
+	r.mu.Lock()
+	claim, known := r.claim, r.trail.Record().Epoch
+	r.mu.Unlock()
+	if !claim.before.IsZero() && claim.epoch == known && claim.age() < maxAge {
+		return claim, nil
+	}
+	// With the highest epoch, the follower replies with a proof and never with the epochs that the reader lacks.
+	claim, request := ageClaim{before: time.Now()}, &follow.GetProof{Epoch: math.MaxUint64, Urgent: true}
+	_, _ = rand.Read(request.Nonce[:]) // never fails
+	proof, err := r.fetchAgeProof(ctx, request)
+	if err != nil {
+		return claim, err
+	}
+	err = r.verifyInEpoch(ctx, proof.Epoch, func() error {
+		record := r.trail.Record()
+		if proof.Epoch > record.Epoch {
+			return epoch.ErrLater
+		} else if proof.Epoch < record.Epoch {
+			return fmt.Errorf("the proof of age is from epoch %d, but epoch %d has begun; retry", proof.Epoch, record.Epoch)
+		}
+		claim.epoch, claim.height = proof.Epoch, proof.Position(r.trail)
+		return proof.Verify(r.verifier, record, request.Nonce)
+	})
+	return claim, err
+}
+
+func (r *Reader) fetchAgeProof(ctx context.Context, request *follow.GetProof) (*follow.AgeProof, error) {
+	body, err := r.fetch(ctx, http.MethodPost, "/v1/follow", string(follow.Encode(request)))
+	if err != nil {
+		return nil, err
+	}
+	reply, err := follow.Decode(body)
+	if err != nil {
+		return nil, err
+	}
+	switch m := reply.(type) {
+	case *follow.AgeProof:
+		return m, nil
+	case *follow.Refused:
+		return nil, fmt.Errorf("the follower has no proof of age: %.256q; retry, or read from another follower", m.Reason)
+	}
+	return nil, fmt.Errorf("the response %.64q is not a valid proof of age", body)
+}

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/edgebft/edgebft/internal/consensus/budget"
+	"github.com/edgebft/edgebft/protocols"
+)
+
+// StateTooLarge returns the error for a state whose snapshot exceeds budget.MaxStateBytes.
+func StateTooLarge(bytes uint64) error {
+	return fmt.Errorf("the state has %d MiB, but transfers and backups are limited to %d MiB; delete data through the "+
+		"application (see docs/operations/memory.md)", (bytes-1)>>20+1, budget.MaxStateBytes>>20)
+}
+
+// LogOversizedStates returns an observer for all lanes of a host. At most once a minute, it logs that a peer's state is
+// too large to fetch. logger may be nil.
+func LogOversizedStates(logger *slog.Logger) func(protocols.Time, protocols.NodeID, *protocols.Event) {
+	var next atomic.Int64
+	return func(at protocols.Time, _ protocols.NodeID, ev *protocols.Event) {
+		if ev.Note == budget.NoteStateTooLarge && int64(at) >= next.Load() && logger != nil {
+			next.Store(int64(at.Add(time.Minute)))
+			logger.Error("cannot fetch the state that a peer offers", "peer", ev.Peer, "error", StateTooLarge(ev.Index))
+		}
+	}
+}
