@@ -4,6 +4,7 @@ package client_test
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/edgebft/edgebft/client"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
@@ -292,4 +294,18 @@ func TestBatchedKeysSurviveKill(t *testing.T) {
 		}
 		require.Len(t, slices.Compact(slices.Sorted(slices.Values(results[:]))), keys)
 	})
+}
+
+// requireResultsAreVerified needs a cluster of the application pairs with the identity clients-1.
+func requireResultsAreVerified(t *testing.T, c cluster, reader *client.Reader) {
+	s, g := c.enrol(1)[0], c.startGateway(c.path("clients-1"))
+	require.Equal(t, "200 ", g.send(s.request(1, "a=b")))
+	verify := func(s sensor, sequence uint64, op, result string) error {
+		return reader.VerifyResult(t.Context(), s.key.Public().(ed25519.PublicKey), sequence, []byte(op), []byte(result))
+	}
+	testenv.Eventually(t, "the relay proves the result", func() bool { return verify(s, 1, "a=b", "") == nil })
+	require.ErrorContains(t, verify(s, 1, "a=b", "invented"), "another operation or result")
+	require.ErrorContains(t, verify(s, 1, "a=c", ""), "another operation or result")
+	require.ErrorContains(t, verify(s, 2, "a=b", ""), "is 1, not 2")
+	require.ErrorContains(t, verify(newSensor("other", ""), 1, "a=b", ""), "not enrolled")
 }

@@ -5,6 +5,7 @@ package client_test
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"net/http"
@@ -106,8 +107,9 @@ func requireCorruptKeyStoreIsRefused(t *testing.T, cl cluster) {
 	path := cl.path("clients-0/gateway.db")
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
+	digest := sha256.Sum256([]byte("x"))
 	for page := range slices.Chunk(data, os.Getpagesize()) {
-		if bytes.Contains(page, []byte(`"sha256"`)) {
+		if bytes.Contains(page, digest[:]) {
 			clear(page)
 		}
 	}

@@ -85,14 +85,14 @@ func NewReader(dir, follower string, opts ...Option) (*Reader, error) {
 //
 // A follower can answer from an old state. Use [Reader.GetFresh] to bound its age.
 func (r *Reader) Get(ctx context.Context, key string) (value []byte, applied uint64, err error) {
-	if value, applied, err = r.get(ctx, key, ""); err != nil {
+	if value, applied, err = r.get(ctx, "/v1/proof", keyproof.Table, key); err != nil {
 		return nil, 0, fmt.Errorf("reading %.64q from %s: %w", key, r.follower, err)
 	}
 	return value, applied, nil
 }
 
-func (r *Reader) get(ctx context.Context, key, query string) ([]byte, uint64, error) {
-	body, err := r.fetch(ctx, http.MethodPost, "/v1/proof"+query, key)
+func (r *Reader) get(ctx context.Context, path string, table byte, key string) ([]byte, uint64, error) {
+	body, err := r.fetch(ctx, http.MethodPost, path, key)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -110,7 +110,7 @@ func (r *Reader) get(ctx context.Context, key, query string) ([]byte, uint64, er
 	if err := r.verifyCertificate(ctx, &c); err != nil {
 		return nil, 0, err
 	}
-	return answer.Result, c.Applied, answer.Proof.Verify(c.Root, c.Applied, key, answer.Result)
+	return answer.Result, c.Applied, answer.Proof.VerifyIn(table, c.Root, c.Applied, key, answer.Result)
 }
 
 func (r *Reader) verifyCertificate(ctx context.Context, c *smr.Certificate) error {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/edgebft/edgebft/internal/app/keyproof"
 	"github.com/edgebft/edgebft/internal/follow"
 	"github.com/edgebft/edgebft/protocols/epoch"
 )
@@ -50,7 +51,7 @@ func (r *Reader) getFresh(ctx context.Context, key string, maxAge time.Duration)
 	if err != nil {
 		return nil, 0, err
 	}
-	value, applied, err := r.get(ctx, key, fmt.Sprintf("?min_height=%d", claim.height))
+	value, applied, err := r.get(ctx, fmt.Sprintf("/v1/proof?min_height=%d", claim.height), keyproof.Table, key)
 	if err != nil {
 		return nil, 0, err
 	}

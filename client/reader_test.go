@@ -61,6 +61,7 @@ func TestReaderVerifiesFollowers(t *testing.T) {
 			require.Nil(t, value)
 			require.Greater(t, applied, uint64(3))
 			requireForgeriesFail(t, c, url)
+			requireResultsAreVerified(t, c, reader)
 
 			writeAndReadFresh(t, writer, unused, "yellow")
 			requireCapacityMetrics(t, c, writer)

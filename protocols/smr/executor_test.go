@@ -9,6 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/app/opbatch"
+	"github.com/edgebft/edgebft/internal/app/store"
 	"github.com/edgebft/edgebft/internal/consensus/divergence"
 	"github.com/edgebft/edgebft/protocols"
 	"github.com/edgebft/edgebft/protocols/auth"
@@ -196,6 +199,27 @@ func TestRecordedPanicSkipsOnlyTheSameRequestInTheSameState(t *testing.T) {
 	require.True(t, skips(digest(1), request(0, 1), false), "replay")
 	require.False(t, skips(digest(2), request(0, 1), false), "other state")
 	require.False(t, skips(digest(1), request(1, 1), false), "other request")
+}
+
+func TestRecordedPanicSkipsOnlyItsPartOfABatch(t *testing.T) {
+	journal, r := panicJournal{panics: map[uint64][]protocols.Digest{}}, request(0, 1)
+	r.Op = opbatch.Encode([][]byte{{'A'}, {'b'}, {'C'}, {'d'}})
+	var replies []string
+	for _, fixed := range []bool{false, true} {
+		x := newMicroExecutor(newDiskEnv(t))
+		x.app = store.App("appender", func(tx *store.Tx, op []byte) []byte {
+			if tx.Put("", append(tx.Get(""), op...)); !fixed && op[0] < 'a' {
+				panic("bug")
+			}
+			return op
+		}, nil, nil).NewApplication(nil, nil, protocols.Options{})
+		x.app.(interface{ SetAuthority(*device.Authority) }).SetAuthority(new(device.Authority))
+		x.UseJournal(journal)
+		replies = append(replies, string(x.Apply(r, nil).Reply))
+		require.Equal(t, "bd", string(x.app.Query(nil)))
+		require.Len(t, journal.panics[1], 2)
+	}
+	require.Equal(t, replies[0], replies[1])
 }
 
 func TestRestoreLimitsTheSizeOfTheEpochRecord(t *testing.T) {

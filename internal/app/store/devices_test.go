@@ -208,7 +208,7 @@ func TestDeviceFormatsAreStable(t *testing.T) {
 		h.Write(a.Apply(op, fakeVerify))
 	}
 	require.NoError(t, a.Snapshot(h))
-	require.Equal(t, "GOLD", fmt.Sprintf("%.8x %v", h.Sum(nil), a.Root()))
+	require.Equal(t, "fb40b41027c88919 dad9b994", fmt.Sprintf("%.8x %v", h.Sum(nil), a.Root()))
 }
 
 func deviceOperations() [][]byte {

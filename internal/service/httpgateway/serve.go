@@ -29,8 +29,8 @@ const (
 	drainTimeout   = 5 * time.Second
 )
 
-// DefaultKeyStoreMiB returns a size that holds a day of UUID keys at 50 requests/s. A 32-bit process cannot map a file
-// that large.
+// DefaultKeyStoreMiB returns a size that holds a day of UUID keys at 50 requests/s. A 32-bit machine has less memory for
+// their index.
 func DefaultKeyStoreMiB() int {
 	if bits.UintSize == 32 {
 		return 256

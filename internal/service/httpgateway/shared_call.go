@@ -15,10 +15,9 @@ type sharedCall struct {
 	// pause is the minimum time between two runs.
 	pause time.Duration
 
-	running sync.Mutex
-
-	mu   sync.Mutex
-	next *sharedRun
+	mu      sync.Mutex
+	next    *sharedRun
+	running bool
 }
 
 type sharedRun struct {
@@ -32,20 +31,27 @@ func (c *sharedCall) start() *sharedRun {
 	defer c.mu.Unlock()
 	if c.next == nil {
 		c.next = &sharedRun{done: make(chan struct{})}
-		go c.execute(c.next)
+	}
+	if !c.running {
+		c.running = true
+		go c.loop()
 	}
 	return c.next
 }
 
-func (c *sharedCall) execute(r *sharedRun) {
-	c.running.Lock()
-	defer c.running.Unlock()
+func (c *sharedCall) loop() {
+	for r := c.take(); r != nil; r = c.take() {
+		r.err = c.run()
+		close(r.done)
+		time.Sleep(c.pause)
+	}
+}
+
+func (c *sharedCall) take() (r *sharedRun) {
 	c.mu.Lock()
-	c.next = nil
-	c.mu.Unlock()
-	r.err = c.run()
-	close(r.done)
-	time.Sleep(c.pause)
+	defer c.mu.Unlock()
+	r, c.next, c.running = c.next, nil, c.next != nil
+	return r
 }
 
 func (c *sharedCall) wait(ctx context.Context) error {
