@@ -27,7 +27,7 @@ func BenchmarkGateway(b *testing.B) {
 	newPair := func() string { return fmt.Sprintf("%016x=%s", rand.Uint64(), value) }
 	for _, protocol := range mainProtocols {
 		start := func(b *testing.B, workload string) cluster {
-			return startCluster(b, "--fsync always --clients 63 --protocol "+protocol+" --workload "+workload)
+			return startCluster(b, "--fsync always --protocol "+protocol+" --workload "+workload)
 		}
 		b.Run(protocol+"/unsigned", func(b *testing.B) {
 			measureGateway(b, start(b, "pairs").startGateway(""), func(int, int) string {

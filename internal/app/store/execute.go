@@ -84,7 +84,10 @@ func (e *execution) call(caller string, op []byte, space int) []byte {
 		revert(e.index, tx.replaced)
 		return nil
 	}
-	e.updateTree(keyproof.Table, e.index, tx.replaced)
+	if n := len(tx.replaced); n > 0 { // most operations write once, and so need no lookup
+		e.setLeaf(keyproof.Table, tx.last)
+		e.updateTree(keyproof.Table, e.index, tx.replaced[:n-1])
+	}
 	e.replaced.pairs = append(e.replaced.pairs, tx.replaced...)
 	e.recent.add(operation{e.Version() + 1, e.rules, caller, bytes.Clone(op), result, tx.replaced})
 	return result

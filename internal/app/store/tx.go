@@ -38,6 +38,7 @@ type Tx struct {
 	caller    string
 	readOnly  bool
 	replaced  []cell // one per write, in order
+	last      cell   // the latest write
 	overLimit bool
 }
 
@@ -93,13 +94,14 @@ func (tx *Tx) Put(key string, value []byte) {
 		tx.overLimit = true
 		panic(statemachine.LimitResult)
 	}
-	tx.replaced = append(tx.replaced, x.set(cell{key, string(value), true}))
+	tx.last = cell{key, string(value), true}
+	tx.replaced = append(tx.replaced, x.set(tx.last))
 }
 
 // Delete removes a key, if it is present.
 func (tx *Tx) Delete(key string) {
 	if old := tx.writable().set(cell{key: key}); old.present {
-		tx.replaced = append(tx.replaced, old)
+		tx.replaced, tx.last = append(tx.replaced, old), cell{key: key}
 	}
 }
 

@@ -71,7 +71,19 @@ func (l *link) run(ctx context.Context, id *clusterclient.Identity) (err error) 
 	return l.conn.Close()
 }
 
+func (l *link) isOpen() bool {
+	select {
+	case <-l.opened:
+		return true
+	default:
+		return false
+	}
+}
+
 func (l *link) await(ctx context.Context) error {
+	if l.isOpen() {
+		return nil
+	}
 	select {
 	case <-l.opened:
 		return nil
@@ -81,9 +93,7 @@ func (l *link) await(ctx context.Context) error {
 }
 
 func (l *link) checkReady(ctx context.Context) error {
-	select {
-	case <-l.opened:
-	default:
+	if !l.isOpen() {
 		return errResuming
 	}
 	if !l.conn.Ready() {

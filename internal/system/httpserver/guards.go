@@ -42,7 +42,7 @@ func ReadBody(w http.ResponseWriter, r *http.Request, content string, limit int6
 		return nil, BadRequest.With("Content-Encoding %q is not supported; send the %s uncompressed", encoding, content)
 	}
 	if r.ContentLength <= limit {
-		body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+		body, err := readAll(w, r, limit)
 		if err == nil {
 			return body, nil
 		}
@@ -51,4 +51,16 @@ func ReadBody(w http.ResponseWriter, r *http.Request, content string, limit int6
 		}
 	}
 	return nil, TooLarge.With("the body exceeds the limit of %d bytes; split the %s", limit, content)
+}
+
+// maxPreallocated bounds the memory that a Content-Length claims before the body arrives.
+const maxPreallocated = 4 << 10
+
+func readAll(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	if r.ContentLength <= 0 || r.ContentLength > maxPreallocated {
+		return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	}
+	body := make([]byte, r.ContentLength)
+	_, err := io.ReadFull(r.Body, body)
+	return body, err
 }
