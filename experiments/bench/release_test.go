@@ -49,3 +49,16 @@ func TestProgramIsMeasuredThroughItsCommandLine(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
+
+// BenchmarkPortal is the baseline for the signed requests of BenchmarkGateway in package client: as many callers, for as
+// long. Run it with -benchtime 1x.
+func BenchmarkPortal(b *testing.B) {
+	for _, protocol := range portalProtocols {
+		b.Run(protocol, func(b *testing.B) {
+			v, err := portalGoodput(protocol, 512, 1)(b.Context(), program{testenv.Program(b, "edgebft"), b.TempDir()}, time.Minute)
+			require.NoError(b, err)
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(v.Value, "transfers/s")
+		})
+	}
+}
