@@ -37,15 +37,27 @@ func (x *Executor) applyOperation(r *protocols.Request) []byte {
 			panic(fmt.Errorf("smr: %w", err)) // unreachable: the operation has not been released
 		}
 		if x.assumeSignaturesValid { // a forged part may have caused another part's panic
-			x.assumeSignaturesValid = false
+			x.assumeSignaturesValid, x.prechecked = false, nil // prechecked has only assumed results
 			defer func() { x.assumeSignaturesValid = true }()
 			continue
 		}
-		fingerprint := x.fingerprint(r)
-		for _, part := range panicked {
-			x.journal.RecordPanic(index, markPart(fingerprint, uint16(part)))
-		}
+		x.recordPanics(index, r, panicked)
 		skipped = append(skipped, panicked...)
+	}
+}
+
+// recordPanics records that these parts of r panic in the current state, with one sync if the journal allows.
+func (x *Executor) recordPanics(index uint64, r *protocols.Request, parts []int) {
+	fingerprint, marked := x.fingerprint(r), make([]protocols.Digest, len(parts))
+	for i, part := range parts {
+		marked[i] = markPart(fingerprint, uint16(part))
+	}
+	if j, ok := x.journal.(divergence.BatchJournal); ok {
+		j.RecordPanics(index, marked)
+		return
+	}
+	for _, m := range marked {
+		x.journal.RecordPanic(index, m)
 	}
 }
 

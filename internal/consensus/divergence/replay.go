@@ -49,6 +49,11 @@ type PartSkipper interface {
 	SkipParts(parts []int)
 }
 
+// BatchJournal is a protocols.Journal that can record the panics of several parts with one sync.
+type BatchJournal interface {
+	RecordPanics(index uint64, fingerprints []protocols.Digest)
+}
+
 // ApplySkipping executes an operation as if these parts panicked. It returns the result and the further parts that did.
 func ApplySkipping(app protocols.Application, op []byte, verify protocols.Verify, parts []int) ([]byte, []int) {
 	if compound, ok := app.(PartSkipper); ok {

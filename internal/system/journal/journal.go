@@ -146,18 +146,27 @@ func (j *Files) Panics(index uint64) []protocols.Digest { return j.panics[index]
 
 // RecordPanic implements protocols.Journal.
 func (j *Files) RecordPanic(index uint64, fingerprint protocols.Digest) {
-	j.panics[index] = append(j.panics[index], fingerprint)
-	if !j.appendable || j.appendPanic(record{index, fingerprint}) != nil {
+	j.RecordPanics(index, []protocols.Digest{fingerprint})
+}
+
+// RecordPanics implements divergence.BatchJournal.
+func (j *Files) RecordPanics(index uint64, fingerprints []protocols.Digest) {
+	j.panics[index] = append(j.panics[index], fingerprints...)
+	var records []byte
+	for _, fingerprint := range fingerprints {
+		records = record{index, fingerprint}.appendTo(records)
+	}
+	if !j.appendable || j.appendPanics(records) != nil {
 		j.rewritePanics()
 	}
 }
 
-func (j *Files) appendPanic(r record) error {
+func (j *Files) appendPanics(records []byte) error {
 	f, err := os.OpenFile(j.path(panicsFile), os.O_WRONLY|os.O_APPEND, 0)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(r.appendTo(nil))
+	_, err = f.Write(records)
 	return errors.Join(err, f.Sync(), f.Close())
 }
 

@@ -39,9 +39,9 @@ func TestPanicsArePrunedOneCompactionLater(t *testing.T) {
 	j.Compacted(10)
 	require.Len(t, j.Panics(10), 1)
 	j.Compacted(20)
-	j.RecordPanic(11, protocols.Digest{3})
+	j.RecordPanics(11, []protocols.Digest{{3}, {4}})
 	j, _ = open(t, j.dir)
-	require.Equal(t, map[uint64][]protocols.Digest{11: {{2}, {3}}}, j.panics)
+	require.Equal(t, map[uint64][]protocols.Digest{11: {{2}, {3}, {4}}}, j.panics)
 }
 
 func TestTornRecordIsReportedAndReplaced(t *testing.T) {
