@@ -179,6 +179,19 @@ func TestBatchEqualsItsOperationsSentSingly(t *testing.T) {
 	}
 }
 
+func TestBatchRetainsOneCopyOfALargeValue(t *testing.T) {
+	a := newTally()
+	a.Apply(make([]byte, 2*pageSize), nil)
+	before := a.Root()
+	e := execution{application: a}
+	e.executeBatch(bytes.Fields(bytes.Repeat([]byte("1 "), 100)))
+	require.Equal(t, 1, len(e.replaced.pairs))
+	a.undo.Apply(e.replaced)
+	require.NoError(t, a.selfTest())
+	require.NoError(t, a.Rollback(1))
+	require.Equal(t, before, a.Root())
+}
+
 func TestRosterIsReadInPages(t *testing.T) {
 	a := newTally()
 	var want, got []device.Entry

@@ -23,6 +23,7 @@ type execution struct {
 	verify   protocols.Verify
 	part     int
 	replaced replacedCells
+	large    map[string]bool // keys that have a value above pageSize in replaced.pairs
 }
 
 // Apply implements protocols.Application.
@@ -88,9 +89,26 @@ func (e *execution) call(caller string, op []byte, space int) []byte {
 		e.setLeaf(keyproof.Table, tx.last)
 		e.updateTree(keyproof.Table, e.index, tx.replaced[:n-1])
 	}
-	e.replaced.pairs = append(e.replaced.pairs, tx.replaced...)
+	e.retain(tx.replaced)
 	e.recent.add(operation{e.Version() + 1, e.rules, caller, bytes.Clone(op), result, tx.replaced})
 	return result
+}
+
+// retain keeps replaced cells for Rollback, which needs only the first one of each key. It drops further large values,
+// or else a batch of small appends to one key could retain a gibibyte.
+func (e *execution) retain(replaced []cell) {
+	for _, c := range replaced {
+		if len(c.value) > pageSize {
+			if e.large[c.key] {
+				continue
+			}
+			if e.large == nil {
+				e.large = make(map[string]bool)
+			}
+			e.large[c.key] = true
+		}
+		e.replaced.pairs = append(e.replaced.pairs, c)
+	}
 }
 
 // within returns result, or nil if it exceeds space bytes.
