@@ -41,12 +41,16 @@ func newHandler(a *access, l *link, cluster uint64) *handler {
 
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.timeout).Add(transferTimeout))
+	h.setWriteDeadline(w)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
 	if err := h.route(w, r); err != nil {
 		writeProblem(w, err)
 	}
+}
+
+func (h *handler) setWriteDeadline(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(h.timeout).Add(transferTimeout))
 }
 
 func (h *handler) route(w http.ResponseWriter, r *http.Request) error {
@@ -80,19 +84,22 @@ func (h *handler) invoke(w http.ResponseWriter, r *http.Request) error {
 	}
 	defer h.limits.leave()
 	h.connections.protect(r)
-	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
-	defer cancel()
 	if r.ContentLength < 0 || r.ContentLength > maxSmallBody {
-		if err := h.limits.largeBodies.Acquire(ctx, 1); err != nil {
+		waiting, cancel := context.WithTimeout(r.Context(), h.timeout)
+		defer cancel()
+		if err := h.limits.largeBodies.Acquire(waiting, 1); err != nil {
 			return fmt.Errorf("%d other large operations are waiting for results: %w", maxLargeBodies, err)
 		}
 		defer h.limits.largeBodies.Release(1)
 		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(httpserver.ReadTimeout))
+		h.setWriteDeadline(w)
 	}
 	op, err := httpserver.ReadBody(w, r, "operation", protocols.MaxOperation)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
+	defer cancel()
 	var result []byte
 	replayed := false
 	if key == "" {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/x509"
 	"encoding/pem"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,6 +15,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -57,6 +60,18 @@ func TestHandlerRejectsBadRequests(t *testing.T) {
 		require.Equal(t, c.want.Status, w.Code, c.name)
 		require.Contains(t, w.Body.String(), c.want.Code, c.name)
 	}
+}
+
+func TestTimeoutBeginsAfterTheUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const upload, timeout = 3 * time.Second, 2 * time.Second
+		h := newHandler(new(access), newLink(nil, &Options{MaxRequests: 1, Timeout: timeout}), 0) // it never opens
+		body, sender := io.Pipe()
+		time.AfterFunc(upload, func() { sender.Close() })
+		start := time.Now() // of the simulated clock
+		h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "http://localhost"+invokePath, body))
+		require.Equal(t, upload+timeout, time.Since(start))
+	})
 }
 
 func TestRemoteAccessNeedsTLSAndToken(t *testing.T) {

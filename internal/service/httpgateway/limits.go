@@ -30,14 +30,34 @@ type limits struct {
 	largeBodies *semaphore.Weighted
 	refusals    *rate.Limiter
 
-	mu        sync.Mutex
-	perDevice map[device.Key]int
+	mu           sync.Mutex
+	perDevice    map[deviceSlot]int
+	repeats      int                   // requests in perDevice with used sequence numbers
+	lastSequence map[device.Key]uint64 // from the replicas' replies
 }
+
+// deviceSlot groups the requests that count towards maxPerDevice. Recorded requests have valid signatures, so their
+// replays must not count against the device's next request.
+type deviceSlot struct {
+	key   device.Key
+	class sequenceClass
+}
+
+// sequenceClass compares a request's number with the last one that its key is known to have used.
+type sequenceClass byte
+
+const (
+	newSequence sequenceClass = iota
+	latestSequence
+	earlierSequence
+	zeroSequence // asks for the next number
+)
 
 func newLimits(maxRequests int) *limits {
 	return &limits{
 		requests: make(chan struct{}, maxRequests), largeBodies: semaphore.NewWeighted(maxLargeBodies),
-		refusals: rate.NewLimiter(refusalsPerSecond, refusalsPerSecond), perDevice: make(map[device.Key]int),
+		refusals: rate.NewLimiter(refusalsPerSecond, refusalsPerSecond), perDevice: make(map[deviceSlot]int),
+		lastSequence: make(map[device.Key]uint64),
 	}
 }
 
@@ -53,25 +73,52 @@ func (l *limits) enter() error {
 
 func (l *limits) leave() { <-l.requests }
 
-func (l *limits) enterDevice(key device.Key) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.perDevice[key] == maxPerDevice {
-		return httpserver.Unavailable.With("%d requests of this key are waiting for results; retry", maxPerDevice)
+// slotOf classifies a request. The caller holds l.mu.
+func (l *limits) slotOf(r *device.Request) deviceSlot {
+	switch last := l.lastSequence[r.Key]; {
+	case r.Sequence == 0:
+		return deviceSlot{r.Key, zeroSequence}
+	case r.Sequence < last:
+		return deviceSlot{r.Key, earlierSequence}
+	case r.Sequence == last:
+		return deviceSlot{r.Key, latestSequence}
 	}
-	if err := l.enter(); err != nil {
-		return err
-	}
-	l.perDevice[key]++
-	return nil
+	return deviceSlot{r.Key, newSequence}
 }
 
-func (l *limits) leaveDevice(key device.Key) {
+// enterDevice takes a slot for a request with a valid signature. Used sequence numbers get half of the slots at most.
+func (l *limits) enterDevice(r *device.Request) (deviceSlot, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	slot := l.slotOf(r)
+	if l.perDevice[slot] == maxPerDevice {
+		return slot, httpserver.Unavailable.With("%d requests of this key are waiting for results; retry", maxPerDevice)
+	}
+	if slot.class != newSequence && 2*l.repeats >= cap(l.requests) {
+		return slot, httpserver.Unavailable.With("%d requests with used sequence numbers are waiting; retry", l.repeats)
+	}
+	if err := l.enter(); err != nil {
+		return slot, err
+	}
+	if l.perDevice[slot]++; slot.class != newSequence {
+		l.repeats++
+	}
+	return slot, nil
+}
+
+// leaveDevice frees a slot. sequence is the session's number in the replicas' reply, or 0.
+func (l *limits) leaveDevice(slot deviceSlot, sequence uint64) {
 	l.leave()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.perDevice[key]--; l.perDevice[key] == 0 {
-		delete(l.perDevice, key)
+	if l.perDevice[slot]--; l.perDevice[slot] == 0 {
+		delete(l.perDevice, slot)
+	}
+	if slot.class != newSequence {
+		l.repeats--
+	}
+	if sequence > l.lastSequence[slot.key] {
+		l.lastSequence[slot.key] = sequence
 	}
 }
 

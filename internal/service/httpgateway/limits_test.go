@@ -35,7 +35,10 @@ func TestOnlyEnrolledDevicesTakeSlots(t *testing.T) {
 		}, func() error { return nil })
 		close(l.opened)
 		h := newHandler(new(access), l, 0)
-		admit := func(r device.Request) error { return h.admit(t.Context(), httptest.NewRecorder(), &r) }
+		admit := func(r device.Request) error {
+			_, err := h.admit(t.Context(), httptest.NewRecorder(), &r)
+			return err
+		}
 
 		var callers sync.WaitGroup
 		for i := range 200 {
@@ -48,7 +51,8 @@ func TestOnlyEnrolledDevicesTakeSlots(t *testing.T) {
 		callers.Wait()
 		require.LessOrEqual(t, reads.Load(), int64(2))
 		require.ErrorContains(t, admit(valid), "requests of this key")
-		require.NoError(t, h.limits.enterDevice(device.Key{2}), "a slot is left for another device")
+		_, err := h.limits.enterDevice(&device.Request{Key: device.Key{2}, Sequence: 1})
+		require.NoError(t, err, "a slot is left for another device")
 
 		start := time.Now() // of the simulated clock
 		for range refusalsPerSecond + 1 {
@@ -57,6 +61,35 @@ func TestOnlyEnrolledDevicesTakeSlots(t *testing.T) {
 		}
 		require.Equal(t, refusalDelay, time.Since(start))
 	})
+}
+
+func TestReplaysCannotLockOutNewRequests(t *testing.T) {
+	const devices = 8
+	l := newLimits(2 * devices)
+	var held []deviceSlot
+	enter := func(key byte, sequence uint64) error {
+		slot, err := l.enterDevice(&device.Request{Key: device.Key{key}, Sequence: sequence})
+		if err == nil {
+			held = append(held, slot)
+		}
+		return err
+	}
+	for last := uint64(5); last < 8; last++ {
+		for key := range byte(devices) {
+			require.NoError(t, enter(key, last))
+		}
+		for _, slot := range held {
+			l.leaveDevice(slot, last)
+		}
+		held = nil
+		require.Empty(t, l.perDevice)
+		for key := range byte(devices) {
+			for sequence := range last + 1 {
+				_ = enter(key, sequence)
+			}
+		}
+		require.Len(t, held, devices)
+	}
 }
 
 type closeRecorder struct {

@@ -80,6 +80,9 @@ func markSent(op []byte, batch []batcher.Submission) keystore.Request {
 
 // invoke returns an operation's result. After any error but ErrOutcomeUnknown, the operation will not execute.
 func (p *pipeline) invoke(ctx context.Context, o *operation) ([]byte, error) {
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	o.done = make(chan struct{})
 	p.mu.Lock()
 	p.enqueue(o, false)

@@ -63,3 +63,15 @@ func TestPipelineBatchesWithdrawsAndResendsDeferredOperations(t *testing.T) {
 		require.Equal(t, []string{"", "B", "C"}, []string{<-a, <-b, <-c})
 	})
 }
+
+func TestPipelineSendsNothingAfterTheTimeout(t *testing.T) {
+	p := newPipeline(nil, 1, func() bool { return true }, func(keystore.Request) (protocols.Completion, error) {
+		return protocols.Completion{Result: []byte{}}, nil
+	})
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	o := new(operation)
+	_, err := p.invoke(expired, o)
+	require.False(t, o.sent)
+	require.Equal(t, context.Canceled, err)
+}

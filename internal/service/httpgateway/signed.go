@@ -24,19 +24,20 @@ func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.timeout)
 	defer cancel()
-	if err := h.admit(ctx, w, request); err != nil {
+	slot, err := h.admit(ctx, w, request)
+	if err != nil {
 		h.limits.delayRefusal(ctx)
 		return err
 	}
-	defer h.limits.leaveDevice(request.Key)
 	h.connections.protect(r)
 	result, err := h.link.invoke(ctx, &operation{op: request.Encode()})
+	reply := device.DecodeReply(result)
+	defer h.limits.leaveDevice(slot, reply.Sequence)
 	if errors.Is(err, clusterclient.ErrOutcomeUnknown) {
 		return httpserver.OutcomeUnknown.With("the operation has no result yet; send the same request to any gateway")
 	} else if err != nil {
 		return err
 	}
-	reply := device.DecodeReply(result)
 	switch reply.Status {
 	case device.Executed, device.Replayed:
 		writeResult(w, reply.Result, reply.Status == device.Replayed)
@@ -48,24 +49,24 @@ func (h *handler) invokeSigned(w http.ResponseWriter, r *http.Request) error {
 }
 
 // admit takes a slot for a request of an enrolled device.
-func (h *handler) admit(ctx context.Context, w http.ResponseWriter, r *device.Request) error {
+func (h *handler) admit(ctx context.Context, w http.ResponseWriter, r *device.Request) (slot deviceSlot, err error) {
 	if err := h.link.await(ctx); err != nil {
-		return err
+		return slot, err
 	}
 	if r.Cluster != h.cluster {
-		return h.refusal(w, r, device.Reply{Status: device.WrongCluster})
+		return slot, h.refusal(w, r, device.Reply{Status: device.WrongCluster})
 	}
 	status, err := h.link.roster.check(ctx, r.Key)
 	if err != nil {
-		return err
+		return slot, err
 	}
 	if status == 0 && !h.verifier.verify(r.Check()) {
 		status = device.BadSignature
 	}
 	if status != 0 {
-		return h.refusal(w, r, device.Reply{Status: status})
+		return slot, h.refusal(w, r, device.Reply{Status: status})
 	}
-	return h.limits.enterDevice(r.Key)
+	return h.limits.enterDevice(r)
 }
 
 // refusal returns the problem for a reply without a result, and sets its headers.
