@@ -88,3 +88,21 @@ func TestValidatorsGoDown(t *testing.T) {
 	require.NoError(t, err)
 	w.balances(g, map[string]string{"alice": "49899", "bob": "50101"})
 }
+
+func TestPortalsAreReadyOnlyWhileTheValidatorsCommit(t *testing.T) {
+	testenv.Long(t)
+	w := newWorld(t, nil)
+	portals := []*gate{w.portal(0), w.portal(1)} // one is a standby
+	await := func(status int, text string) {
+		for _, g := range portals {
+			g.eventually("/readyz", status, text)
+		}
+	}
+	await(http.StatusOK, "ok")
+	_, err := w.NetworkFault(t.Context(), deploy.Partition, []string{"0,1|2,3"})
+	require.NoError(t, err)
+	await(http.StatusServiceUnavailable, "did not commit a clock tick")
+	_, err = w.NetworkFault(t.Context(), deploy.Heal, nil)
+	require.NoError(t, err)
+	await(http.StatusOK, "ok")
+}

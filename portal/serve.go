@@ -309,7 +309,7 @@ func (p *process) ready(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprintf(w, "%d of %d validators can be reached, %d are needed\n", up, p.link.N(), need)
 		return
 	}
-	if err := p.link.CheckAge(); err != nil {
+	if err := errors.Join(p.link.CheckAge(), p.link.CheckCommits()); err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}

@@ -61,6 +61,7 @@ type Link struct {
 	reader    protocols.NodeID
 	invoke    func(ctx context.Context, op []byte) ([]byte, error) // enqueue, except in tests
 	outbox    outbox
+	ticks     tickClient // idle unless the portal collects ledger time
 	caughtUp  atomic.Bool
 	tail      *tail   // nil if blocks are certified
 	uplink    *uplink // nil without Config.Follow

@@ -43,13 +43,12 @@ func (l *Link) addSenders(c *Config, newClient func(protocols.NodeID) protocols.
 	}
 	b := batcher.New(batcher.Config{Instances: l.system.Entry.Instances, CanBundle: l.canBundle, OnCommit: c.OnCommit})
 	l.outbox.batcher, l.outbox.lane = b, first
+	l.ticks = tickClient{Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger}
 	return l.host.AddClients(nettcp.ClientsSpec{First: first, Count: count, New: func(id protocols.NodeID) protocols.Client {
 		if id != grant.Collector() {
 			return b.AddClient(newClient(id))
 		}
-		collector := l.system.Load.Collector(&tickClient{
-			Client: b.TickClient(), onLatency: l.onLatency, minPeriod: c.MinTickPeriod, ledger: c.Ledger,
-		})
+		collector := l.system.Load.Collector(&l.ticks)
 		if l.tail == nil { // a copy that polls the journal shows ticks too late
 			collector.(*agents.Collector).Standby(c.Portal, l.observe)
 		}

@@ -3,6 +3,8 @@
 package link
 
 import (
+	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/edgebft/edgebft/internal/app/batcher"
@@ -13,6 +15,9 @@ import (
 
 // holdCheck is the interval at which a withheld result is reconsidered.
 const holdCheck = 100 * time.Millisecond
+
+// maxTickWait is how long a tick may wait for its result while the portal is ready.
+const maxTickWait = 10 * time.Second
 
 // tickClient submits the collector's clock ticks, one at a time, and reports their latency. It delays the next tick by
 // withholding the result of the last, so that each tick still carries fresh clock readings.
@@ -26,6 +31,16 @@ type tickClient struct {
 	idle      time.Duration  // for how long it was withheld
 	invoked   protocols.Time
 	result    protocols.Completion
+
+	pendingSince atomic.Pointer[time.Time] // nil unless a tick waits for its result
+}
+
+// CheckCommits returns an error if the portal's clock tick is overdue. A standby sends ticks once it sees no others.
+func (l *Link) CheckCommits() error {
+	if since := l.ticks.pendingSince.Load(); since != nil && time.Since(*since) > maxTickWait {
+		return fmt.Errorf("the validators did not commit a clock tick within %v; check edgebft cluster status", maxTickWait)
+	}
+	return nil
 }
 
 // Start implements protocols.Node.
@@ -37,6 +52,7 @@ func (c *tickClient) Start(env protocols.Env, boot protocols.Boot) {
 // Invoke implements protocols.Client.
 func (c *tickClient) Invoke(id uint64, op []byte) {
 	c.invoked = c.env.Now()
+	c.pendingSince.Store(new(time.Now()))
 	if c.idle > 0 {
 		op, c.idle = c.declareIdle(op), 0
 	}
@@ -80,6 +96,7 @@ func (c *tickClient) release() {
 }
 
 func (c *tickClient) completed(now protocols.Time, r protocols.Completion) {
+	c.pendingSince.Store(nil)
 	c.onLatency(now.Sub(c.invoked))
 	c.result = r
 	c.release()

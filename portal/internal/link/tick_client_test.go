@@ -4,6 +4,7 @@ package link
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -74,4 +75,17 @@ func TestTickClientDeclaresIdleTime(t *testing.T) {
 			require.Equal(t, want, p.(*market.ClockTick).IdleMS)
 		}
 	}
+}
+
+func TestOverdueTickFailsReadiness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := &Link{ticks: tickClient{Client: new(recordingClient), env: new(pacedEnv), onLatency: func(time.Duration) {}}}
+		l.ticks.Invoke(1, nil)
+		<-time.After(maxTickWait) // of the simulated clock
+		require.NoError(t, l.CheckCommits())
+		<-time.After(time.Second)
+		require.ErrorContains(t, l.CheckCommits(), "did not commit")
+		l.ticks.completed(0, protocols.Completion{})
+		require.NoError(t, l.CheckCommits())
+	})
 }
