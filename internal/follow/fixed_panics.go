@@ -10,9 +10,9 @@ import (
 	"github.com/edgebft/edgebft/protocols"
 )
 
-// maxSkipAttempts bounds the executions of one block in skipFixedPanics. It suffices for any subset of 8 operations,
-// and for a single one among 256.
-const maxSkipAttempts = 256
+// maxSkipAttempts bounds the executions of one block in skipFixedPanics. It suffices for any subset of 8 operations.
+// A larger block gets one attempt per operation, up to maxSingleAttempts, which covers a gateway's full batch.
+const maxSkipAttempts, maxSingleAttempts = 256, 1024
 
 // skipFixedPanics handles a block whose root differs because operations that panicked on the replicas succeed in this
 // program. Blocks do not mark those operations, so it executes the block again from the version before, without each
@@ -25,6 +25,7 @@ func (m *machine) skipFixedPanics(
 		return false
 	}
 	parts := m.userParts(requests)
+	attempts := max(maxSkipAttempts, min(len(parts), maxSingleAttempts))
 	subsets := [][]operationPart{nil} // in the order of parts; each subset is tried when it is added
 	for next := 0; next < len(subsets); next++ {
 		base, first := subsets[next], 0
@@ -32,7 +33,7 @@ func (m *machine) skipFixedPanics(
 			first = slices.Index(parts, base[len(base)-1]) + 1
 		}
 		for _, p := range parts[first:] {
-			if len(subsets) > maxSkipAttempts || m.app.Rollback(before) != nil {
+			if len(subsets) > attempts || m.app.Rollback(before) != nil {
 				return false
 			}
 			skipped := append(slices.Clip(base), p)

@@ -27,7 +27,7 @@ func newAppender(fixed bool) protocols.Application {
 
 func TestFixedProgramSkipsOperationsThatPanickedOnTheReplicas(t *testing.T) {
 	for block, found := range map[string]bool{
-		"A": true, "aBcDe": true, "ABCDEFGH": true, strings.Repeat("a", 255) + "B": true, "ABCDEFGHI": false,
+		"A": true, "aBcDe": true, "ABCDEFGH": true, strings.Repeat("a", 300) + "B": true, "ABCDEFGHI": false,
 	} {
 		replica, m := newAppender(false), NewMachine(newAppender(true), smr.Certificate{}, nil)
 		var requests []protocols.Request

@@ -68,9 +68,10 @@ func Decode(batch []byte) (ops [][]byte) {
 // Reply is the result of a batch.
 type Reply []byte
 
-// Space returns the size of the largest result that can be added. It may be negative.
-func (r Reply) Space() int {
-	return protocols.MaxOperation - bundle.MaxTransactions - maxSizeBytes - len(r) // all others can still be deferred
+// Space returns the size of the largest result that operation i of count may add. Half of the reply is reserved in equal
+// shares, so that a large result cannot defer small ones.
+func (r Reply) Space(i, count int) int {
+	return protocols.MaxOperation - len(r) - maxSizeBytes - (count-1-i)*(protocols.MaxOperation/2/count)
 }
 
 // Add appends the next operation's result, which is nil if the operation was deferred.

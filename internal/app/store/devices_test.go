@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"testing"
 
@@ -190,6 +191,22 @@ func TestBatchRetainsOneCopyOfALargeValue(t *testing.T) {
 	require.NoError(t, a.selfTest())
 	require.NoError(t, a.Rollback(1))
 	require.Equal(t, before, a.Root())
+}
+
+func TestLargeResultsCannotDeferSmallOnes(t *testing.T) {
+	var ops [][]byte
+	for size := 1 << 19; size > 0; size /= 2 { // these would fill any reply
+		ops = append(ops, fmt.Append(nil, size))
+	}
+	large := len(ops)
+	ops = append(ops, slices.Repeat([][]byte{[]byte("500")}, 1024-large)...)
+	reply := newTally().Apply(opbatch.Encode(ops), nil)
+	require.LessOrEqual(t, len(reply), protocols.MaxOperation)
+	results, ok := opbatch.Results(reply, len(ops))
+	require.True(t, ok)
+	for _, result := range results[large:] {
+		require.Len(t, result, 500)
+	}
 }
 
 func TestRosterIsReadInPages(t *testing.T) {

@@ -62,9 +62,9 @@ func (e *execution) executeBatch(ops [][]byte) []byte {
 	e.replaced.pairs = make([]cell, 0, len(ops))
 	for i, op := range ops {
 		if e.part = i; device.IsRequest(op) {
-			reply = reply.Add(e.executeRequest(op, reply.Space()))
+			reply = reply.Add(e.executeRequest(op, reply.Space(i, len(ops))))
 		} else {
-			reply = reply.Add(e.call("", op, reply.Space()))
+			reply = reply.Add(e.call("", op, reply.Space(i, len(ops))))
 		}
 	}
 	return reply
