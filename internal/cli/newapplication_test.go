@@ -3,10 +3,6 @@
 package cli
 
 import (
-	"bufio"
-	"io"
-	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -68,34 +64,6 @@ func (i invoker) ok(line string) string {
 	return i.exits(exit.OK, line)
 }
 
-// gateway runs a gateway until the test ends, and returns a function that posts an operation with an idempotency key.
-func (i invoker) gateway(identity string) func(key, op string) string {
-	t, cmd := i.t, i.command("gateway "+identity+" --listen 127.0.0.1:0")
-	cmd.Stderr = t.Output()
-	stdout, err := cmd.StdoutPipe()
-	require.NoError(t, err)
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		require.NoError(t, cmd.Process.Signal(os.Interrupt))
-		require.NoError(t, cmd.Wait())
-	})
-	line, err := bufio.NewReader(stdout).ReadString('\n')
-	require.NoError(t, err)
-	url := strings.TrimPrefix(strings.TrimSpace(line), "listening on ") + "/v1/invoke"
-	return func(key, op string) string {
-		request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, strings.NewReader(op))
-		require.NoError(t, err)
-		request.Header.Set("Idempotency-Key", key)
-		response, err := http.DefaultClient.Do(request)
-		require.NoError(t, err)
-		defer response.Body.Close()
-		body, err := io.ReadAll(response.Body)
-		require.NoError(t, err)
-		require.Equal(t, http.StatusOK, response.StatusCode, "%s", body)
-		return string(body)
-	}
-}
-
 // The generated module is built outside the repository and runs on real processes.
 func TestNewApplication(t *testing.T) {
 	testenv.Campaign(t)
@@ -124,13 +92,20 @@ func TestNewApplication(t *testing.T) {
 			store.ok("check --seeds 10" + flags)
 			up(store, "edge", flags)
 			store.ok("cluster identity add edge clients-1")
-			post := stock.gateway("edge/clients-1")
+			gateway := stock.gateway("edge/clients-1")
 			require.Equal(t, "ok a\n", client.ok("edge/clients-0 append k a"))
-			require.Equal(t, "ok ab", post("1", "append k b"))
+			require.Equal(t, "ok ab", gateway.post("1", "append k b"))
+
+			const denied = "error: only the device that this key names can change it"
+			meter := store.enrolDevice("meter-1", gateway)
+			require.Equal(t, "ok 230", meter("put device/meter-1/watts 230"))
+			require.Equal(t, denied, meter("put device/meter-10/watts 0"))
+			require.Equal(t, denied, gateway.post("unsigned", "delete device/meter-1/watts"))
+			require.Equal(t, "ok 230", gateway.post("read", "get device/meter-1/watts"))
 
 			store.ok("cluster member replace edge 0")
-			require.Equal(t, "ok ab", post("1", "append k b"), "a retry is not executed")
-			require.Equal(t, "ok abc", post("2", "append k c"))
+			require.Equal(t, "ok ab", gateway.post("1", "append k b"), "a retry is not executed")
+			require.Equal(t, "ok abc", gateway.post("2", "append k c"))
 			store.ok("cluster fault kill 1 edge") // every quorum now includes the new member
 			require.Equal(t, "ok abcd\n", client.ok("edge/clients-0 append k d"))
 

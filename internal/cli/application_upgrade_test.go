@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/protocols/epoch"
+)
+
+const (
+	releaseWithoutDevices = "d313ee95"
+	// releaseSourceVariable can name a checkout of that release. With a fixed path, reruns use Go's build cache.
+	releaseSourceVariable = "EDGEBFT_TEST_RELEASE_SOURCE"
+
+	keyedCallers    = 8
+	appendsPerValue = 50
+)
+
+func TestReleasedApplicationUpgradesUnderLoad(t *testing.T) {
+	testenv.Long(t)
+	released, current := buildReleasedApplication(t)
+	for protocol, gatewayFirst := range map[string]bool{"quorum": true, "chain": false, "rbft": true, "xpaxos": false} {
+		t.Run(protocol, func(t *testing.T) {
+			dir := t.TempDir()
+			store := invoker{t, dir, filepath.Join(dir, "store")}
+			require.NoError(t, os.Link(released, store.binary))
+			t.Cleanup(func() { store.ok("cluster down --purge edge") })
+			store.ok("cluster up edge --wait 2m --workload store --protocol " + protocol)
+			load := startKeyedLoad(t, store.gateway("edge/clients-0"))
+			require.False(t, load.isBatched())
+
+			require.NoError(t, os.Remove(store.binary))
+			require.NoError(t, os.Link(current, store.binary))
+			if gatewayFirst {
+				load.replaceGateway(store)
+				require.False(t, load.isBatched(), "the released replicas cannot execute batches")
+			}
+			t.Log(store.ok("cluster upgrade edge --wait 2m"))
+			require.Contains(t, store.ok("cluster status edge"), fmt.Sprint("cluster version ", epoch.MaxVersion()))
+			if !gatewayFirst {
+				require.False(t, load.isBatched())
+				load.replaceGateway(store)
+			}
+			testenv.Eventually(t, "the gateway batches", load.isBatched)
+
+			gateway := load.gateway.Load()
+			require.Equal(t, "ok a", store.enrolDevice("meter-1", gateway)("append reading a"))
+			load.stopAndVerify()
+			gateway.kill()
+			require.Contains(t, gateway.log.String(), "resending operations that were in flight")
+		})
+	}
+}
+
+// buildReleasedApplication generates the release's example, and builds it against the release and against this tree.
+func buildReleasedApplication(t *testing.T) (released, current string) {
+	tree, err := filepath.Abs("../..")
+	require.NoError(t, err)
+	source, module := os.Getenv(releaseSourceVariable), t.TempDir()
+	if source == "" {
+		source = t.TempDir()
+		invoker{t, tree, "git"}.ok("clone --shared --no-checkout . " + source)
+		invoker{t, source, "git"}.ok("checkout " + releaseWithoutDevices)
+	}
+	released, current = filepath.Join(module, "released"), filepath.Join(module, "current")
+	goCommand(t, source, nil, "run", "./cmd/edgebft", "new", "application", "store", module, "--edgebft", source)
+	goCommand(t, module, nil, "build", "-ldflags=-w", "-o", released, ".")
+	goCommand(t, module, nil, "mod", "edit", "-replace", "github.com/edgebft/edgebft="+tree)
+	goCommand(t, module, nil, "build", "-mod=mod", "-ldflags=-w", "-o", current, ".")
+	goCommand(t, module, nil, "build", "./...")
+	return released, current
+}
+
+// keyedLoad has callers that append to their own values, so that each result counts the executions so far.
+type keyedLoad struct {
+	t        *testing.T
+	gateway  atomic.Pointer[gatewayProcess]
+	callers  *errgroup.Group
+	ctx      context.Context // ends with the first error of a caller
+	answered atomic.Int64
+	stopped  atomic.Bool
+}
+
+func startKeyedLoad(t *testing.T, gateway *gatewayProcess) *keyedLoad {
+	l := &keyedLoad{t: t}
+	l.gateway.Store(gateway)
+	l.callers, l.ctx = errgroup.WithContext(t.Context())
+	for caller := range keyedCallers {
+		l.callers.Go(func() error { return l.run(caller) })
+	}
+	return l
+}
+
+// run appends until the load stops. It then repeats every idempotency key, and reads every value.
+func (l *keyedLoad) run(caller int) error {
+	name := func(n int) string { return fmt.Sprint(caller, "/", n/appendsPerValue) }
+	result := func(n int) string { return "ok " + strings.Repeat("x", n%appendsPerValue+1) }
+	send := func(n int, replay bool) error {
+		return l.expect(fmt.Sprint(caller, "-", n), "append "+name(n)+" x", result(n), replay)
+	}
+	sent := 0
+	for ; !l.stopped.Load(); sent++ {
+		if err := send(sent, false); err != nil {
+			return err
+		}
+		l.answered.Add(1)
+	}
+	for n := range sent {
+		err := send(n, true)
+		if err == nil && (n == sent-1 || name(n) != name(n+1)) {
+			err = l.expect("get-"+name(n), "get "+name(n), result(n), false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *keyedLoad) expect(key, op, want string, replay bool) error {
+	r, err := l.invoke(key, op)
+	if err == nil && (r.status != http.StatusOK || r.body != want || replay && !r.replayed) {
+		return fmt.Errorf("key %s: got %+v, want %q (replay: %t)", key, r, want, replay)
+	}
+	return err
+}
+
+// invoke retries an operation until the response is final.
+func (l *keyedLoad) invoke(key, op string) (gatewayResponse, error) {
+	ctx, cancel := context.WithTimeout(l.ctx, testenv.Hang)
+	defer cancel()
+	for {
+		r, err := l.gateway.Load().send(ctx, "/v1/invoke", op, http.Header{"Idempotency-Key": {key}})
+		if err == nil && r.status != http.StatusServiceUnavailable && r.status != http.StatusGatewayTimeout {
+			return r, nil
+		}
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-ctx.Done():
+			return r, fmt.Errorf("key %s: last response %+v, error %v: %w", key, r, err, context.Cause(ctx))
+		}
+	}
+}
+
+// isBatched waits for further results, and reports whether the replicas needed fewer requests for them.
+func (l *keyedLoad) isBatched() bool {
+	const results = 200
+	applied := l.applied()
+	target := l.answered.Load() + keyedCallers + results // each caller's next result may precede applied
+	testenv.Eventually(l.t, "the callers get results", func() bool {
+		require.NoError(l.t, context.Cause(l.ctx))
+		return l.answered.Load() >= target
+	})
+	answered := l.answered.Load() - target + results
+	return l.applied()-applied < answered
+}
+
+func (l *keyedLoad) applied() int64 {
+	r, err := l.invoke(rand.Text(), "\x00edgebft/proof absent")
+	require.NoError(l.t, err)
+	require.Equal(l.t, http.StatusOK, r.status, r.body)
+	var proof struct{ Applied int64 }
+	require.NoError(l.t, json.Unmarshal([]byte(r.body), &proof), r.body)
+	return proof.Applied
+}
+
+// replaceGateway kills the gateway while paused replicas keep its operations in flight, and starts the installed binary.
+func (l *keyedLoad) replaceGateway(store invoker) {
+	fault := func(kind string) {
+		for replica := range 3 {
+			store.ok(fmt.Sprintf("cluster fault %s %d edge", kind, replica))
+		}
+	}
+	fault("pause")
+	l.gateway.Load().kill()
+	l.t.Logf("the released gateway answered %d keys", l.answered.Load())
+	fault("resume")
+	l.gateway.Store(store.gateway("edge/clients-0"))
+}
+
+func (l *keyedLoad) stopAndVerify() {
+	l.stopped.Store(true)
+	require.NoError(l.t, l.callers.Wait())
+	l.t.Logf("%d keys executed once and replayed", l.answered.Load())
+}
