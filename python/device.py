@@ -122,7 +122,7 @@ def _post(gateway: http.client.HTTPConnection, op: bytes, headers: dict[str, str
         problem = json.loads(body)
         code, detail = problem["code"], problem["detail"]
     except (ValueError, KeyError, TypeError):
-        raise http.client.HTTPException(f"status {response.status}") from None
+        raise http.client.HTTPException(f"status {response.status}: {body[:80]!r}") from None
     if response.status in (404, 503, 504):  # 404 comes from a gateway that has not been upgraded yet
         raise http.client.HTTPException(detail)
     raise Refused(code, detail, response.headers)

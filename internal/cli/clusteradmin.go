@@ -10,6 +10,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/experiments/lab"
 	"github.com/edgebft/edgebft/experiments/node"
+	"github.com/edgebft/edgebft/internal/service/deviceadmin"
 )
 
 func clusterAdminCommand(c *common) *cobra.Command {
@@ -65,7 +66,12 @@ writes proposal.yaml; rerun it once that file is signed.`,
 		Long: `Signs a proposal offline, without access to the cluster. Run it without --key first to review the
 change.`,
 		Example: "  edgebft cluster admin approve edge/proposal.yaml --key mine.key",
-		RunE:    func(_ *cobra.Command, args []string) error { return lab.AdminApprove(c.io(), args[0], secret) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			if _, err := deviceadmin.ReadProposal(args[0]); err == nil {
+				return exit.Errorf(exit.Usage, "%s proposes a change of devices; use edgebft cluster device approve", args[0])
+			}
+			return lab.AdminApprove(c.io(), args[0], secret)
+		},
 	}
 	approve.Flags().StringVar(&secret, "key", "", "private key file of the approving administrator")
 	cmd.AddCommand(key, list, set, approve)

@@ -23,10 +23,10 @@ func clusterDeviceCommand(c *common) *cobra.Command {
 	key := &cobra.Command{
 		Use: "key FILE", Short: "generate a device's private key and print the public key", Args: cobra.ExactArgs(1),
 		Long: `Writes an Ed25519 key in PEM format, like "openssl genpkey -algorithm ed25519". If FILE exists, the command
-only prints its public key; the file may then also be a public key.`,
+only prints its public key; the file may then also be a public key. FILE - reads the standard input.`,
 		Example: "  edgebft cluster device key meter-1.pem",
-		RunE: func(_ *cobra.Command, args []string) error {
-			key, generated, err := deviceadmin.PublicKey(args[0])
+		RunE: func(cmd *cobra.Command, args []string) error {
+			key, generated, err := deviceadmin.PublicKey(args[0], cmd.InOrStdin())
 			if err != nil {
 				return exit.Wrap(exit.Usage, err)
 			}
@@ -94,11 +94,11 @@ func deviceChangeCommand(c *common, enrol bool, cmd *cobra.Command) *cobra.Comma
 	if enrol {
 		verb, flags, entriesOf = "enrolled", "--name and --key", (*deviceadmin.Roster).Enrolments
 	}
-	cmd.Args = cobra.MaximumNArgs(1)
+	cmd.Args = cobra.ArbitraryArgs // a device's name as an argument gets the error below
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		rows := []deviceadmin.Row{row}
-		if (file == "") == (row.Name+row.Key == "") || enrol && (row.Name == "") != (row.Key == "") {
-			return exit.Errorf(exit.Usage, "give either %s, or --file", flags)
+		if len(args) > 1 || (file == "") == (row.Name+row.Key == "") || enrol && (row.Name == "") != (row.Key == "") {
+			return exit.Errorf(exit.Usage, "give the cluster's directory and either %s, or --file", flags)
 		} else if file != "" {
 			if rows, err = deviceadmin.ReadTable(file, enrol); err != nil {
 				return exit.Wrap(exit.Usage, err)

@@ -51,7 +51,7 @@ func Open(ctx context.Context, dir string, own *registry.Own, logger *slog.Logge
 	}
 	a := &Admin{dir: dir}
 	if a.conn, err = clusterclient.Dial(ctx, id); errors.Is(err, clusterclient.ErrIdentityInUse) {
-		return nil, exit.Errorf(exit.Usage, "another command is changing %s; wait until it has finished", dir)
+		return nil, exit.Errorf(exit.Usage, "another command is using %s; wait until it has finished", operator)
 	} else if err != nil {
 		return nil, err
 	}
@@ -104,6 +104,10 @@ func (a *Admin) Submit(ctx context.Context, entries []device.Entry) error {
 		return err
 	}
 	if missing := p.Missing(); missing != "" {
+		if saved != nil && p.discardsApprovalsOf(saved) && a.Roster.CountNew(saved.Entries()) > 0 {
+			return exit.Errorf(exit.Usage, "%s has approvals for another change; "+
+				"complete that change or move the file away, then rerun this command", path)
+		}
 		if err := p.Write(path); err != nil {
 			return err
 		}

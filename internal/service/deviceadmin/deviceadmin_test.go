@@ -72,6 +72,40 @@ func TestTablesBecomeEntriesOrAreRefused(t *testing.T) {
 	}
 }
 
+func TestPublicKeyGeneratesOnlyPrivateKeyFiles(t *testing.T) {
+	t.Chdir(t.TempDir())
+	key, generated, err := PublicKey("meter.pem", nil)
+	require.NoError(t, err)
+	require.True(t, generated)
+	text, err := os.ReadFile("meter.pem")
+	require.NoError(t, err)
+	piped, _, err := PublicKey("-", strings.NewReader(string(text)))
+	require.NoError(t, err)
+	require.Equal(t, key, piped)
+	for _, path := range []string{"-", "metre.pub", "metre.pub.pem"} {
+		_, _, err := PublicKey(path, strings.NewReader(""))
+		require.Error(t, err, path)
+		require.NoFileExists(t, path)
+	}
+}
+
+func TestSubmitKeepsApprovalsOfAnotherChange(t *testing.T) {
+	a := &Admin{dir: t.TempDir()}
+	a.Authority = &device.Authority{Administrators: []protocols.Digest{publicOf(1), publicOf(2)}, Approvals: 2}
+	first, second := []device.Entry{{Key: publicOf(3), Name: "a"}}, []device.Entry{{Key: publicOf(4), Name: "b"}}
+	require.ErrorContains(t, a.Submit(t.Context(), second), "0 of 2")
+	require.ErrorContains(t, a.Submit(t.Context(), first), "0 of 2", "an unsigned proposal is replaced")
+
+	p := newProposal(a.Authority, first)
+	p.Sign([ed25519.SeedSize]byte{1})
+	require.NoError(t, p.Write(filepath.Join(a.dir, ProposalFile)))
+	require.ErrorContains(t, a.Submit(t.Context(), second), "approvals for another change")
+	require.ErrorContains(t, a.Submit(t.Context(), first), "1 of 2")
+
+	a.Roster.add(first)
+	require.ErrorContains(t, a.Submit(t.Context(), second), "0 of 2", "a completed proposal is replaced")
+}
+
 func TestProposalCollectsApprovalsForEveryChange(t *testing.T) {
 	a := &device.Authority{Cluster: 1<<63 - 1, Administrators: []protocols.Digest{publicOf(1), publicOf(2)}, Approvals: 2}
 	p, path := newProposal(a, make([]device.Entry, device.MaxEntries+1)), filepath.Join(t.TempDir(), ProposalFile)

@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"strings"
@@ -21,10 +22,19 @@ import (
 )
 
 // PublicKey returns the public key for a PEM file with a private or a public key, as OpenSSL writes them. If the file
-// does not exist, it generates a private key there.
-func PublicKey(path string) (key ed25519.PublicKey, generated bool, err error) {
-	data, err := os.ReadFile(path)
+// does not exist, it generates a private key there, unless the name suggests a public key. The path "-" means stdin.
+func PublicKey(path string, stdin io.Reader) (key ed25519.PublicKey, generated bool, err error) {
+	var data []byte
+	if path == "-" {
+		path = "the standard input"
+		data, err = io.ReadAll(stdin)
+	} else {
+		data, err = os.ReadFile(path)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
+		if strings.HasSuffix(strings.TrimSuffix(path, ".pem"), ".pub") {
+			return nil, false, fmt.Errorf("the public key file %s does not exist; check the name", path)
+		}
 		key, private, _ := ed25519.GenerateKey(nil) // crypto/rand does not fail
 		der, _ := x509.MarshalPKCS8PrivateKey(private)
 		return key, true, disk.Replace(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))

@@ -152,6 +152,12 @@ func (p *Proposal) Missing() string {
 	return ""
 }
 
+// discardsApprovalsOf reports whether an administrator has signed old, but not p.
+func (p *Proposal) discardsApprovalsOf(old *Proposal) bool {
+	return old.Cluster == p.Cluster &&
+		slices.ContainsFunc(old.Signers(), func(k HexKey) bool { return p.Signatures[k] == nil })
+}
+
 func (p *Proposal) changes() (list []device.Change) {
 	for entries := range slices.Chunk(p.Entries(), device.MaxEntries) {
 		c := device.Change{Entries: entries}
