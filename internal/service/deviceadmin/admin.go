@@ -18,6 +18,7 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/deploy"
 	"github.com/edgebft/edgebft/experiments/exit"
+	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/internal/app/device"
 	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/cluster/registry"
@@ -32,8 +33,9 @@ type Admin struct {
 	Roster    Roster
 	Authority *device.Authority
 
-	dir  string
-	conn *clusterclient.Conn
+	dir     string
+	conn    *clusterclient.Conn
+	release func()
 }
 
 // Open connects to the cluster in dir and reads its devices.
@@ -45,14 +47,19 @@ func Open(ctx context.Context, dir string, own *registry.Own, logger *slog.Logge
 	if _, err := os.Stat(operator); err != nil {
 		return nil, exit.Errorf(exit.Usage, "%s is missing; %w", operator, clusterclient.ErrClusterVersion)
 	}
+	// A reconfiguration releases the operator's identity between its steps, and fails if it is taken meanwhile.
+	release, err := (&deploy.Cluster{Cluster: &node.Cluster{Dir: dir}}).Reserve()
+	if err != nil {
+		return nil, err
+	}
+	a := &Admin{dir: dir, release: release}
 	id, err := clusterclient.LoadOperator(operator, own, logger)
 	if err != nil {
+		release()
 		return nil, exit.Wrap(exit.Usage, err)
 	}
-	a := &Admin{dir: dir}
-	if a.conn, err = clusterclient.Dial(ctx, id); errors.Is(err, clusterclient.ErrIdentityInUse) {
-		return nil, exit.Errorf(exit.Usage, "another command is using %s; wait until it has finished", operator)
-	} else if err != nil {
+	if a.conn, err = clusterclient.Dial(ctx, id); err != nil {
+		release()
 		return nil, err
 	}
 	if err := a.read(ctx); err != nil {
@@ -81,8 +88,11 @@ func (a *Admin) invoke(ctx context.Context, op []byte) ([]byte, error) {
 	return result, nil
 }
 
-// Close releases the operator's identity.
-func (a *Admin) Close() error { return a.conn.Close() }
+// Close releases the operator's identity and the cluster's directory.
+func (a *Admin) Close() error {
+	defer a.release()
+	return a.conn.Close()
+}
 
 // Submit orders entries, in changes of up to device.MaxEntries. It can be repeated after an interruption. If
 // approvals are missing, it writes ProposalFile and returns an error.
