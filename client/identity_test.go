@@ -77,3 +77,11 @@ func rotateWithMovedIdentity(t *testing.T, protocol string) {
 	cl.up("")
 	require.Equal(t, 1, count(t, dial(t, cl.path("moved")), nil))
 }
+
+func TestNewXPaxosClusterRotatesAKey(t *testing.T) {
+	testenv.Campaign(t)
+	t.Parallel()
+	cl := startCluster(t, "--workload counter --protocol xpaxos")
+	cl.run("cluster key rotate 1")
+	require.Equal(t, 1, count(t, dial(t, cl.path("clients-0")), nil))
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/edgebft/edgebft/experiments/internal/followerdir"
 	"github.com/edgebft/edgebft/experiments/node"
 	"github.com/edgebft/edgebft/experiments/scenario"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/cgroup"
 	"github.com/edgebft/edgebft/internal/system/platform"
 	"github.com/edgebft/edgebft/internal/system/proc"
@@ -402,7 +403,7 @@ func (c *Cluster) await(ctx context.Context, running []process) error {
 // purge removes the files that Init and the processes made, and the directory if it is empty then.
 func (c *Cluster) purge() error {
 	names := []string{node.JoinedFile, node.EpochsFile, node.AddressesFile, targetsFile, backupMetricsFile, AdministratorFile, ProposalFile, intentFile, OperatorName(0), node.ScenarioFile, node.NetworkFile, node.TopologyFile, node.TraceFile, node.CAFile, node.CAKeyFile, node.GossipFile, ClientsName(0)}
-	names = append(append(names, c.followerDirs()...), followerdir.Dir, relayTargetsFile)
+	names = append(append(names, c.followerDirs()...), followerdir.Dir, relayTargetsFile, cluster.DeviceProposalFile)
 	if c.GenesisFile == founding.Name { // another one is not from here
 		names = append(names, founding.Name)
 	}

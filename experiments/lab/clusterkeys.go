@@ -114,18 +114,21 @@ func needsVersionToRotate(c *deploy.Cluster) bool {
 	return c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Version < epoch.Cofactored
 }
 
-// enableRotation raises the cluster version if the members are too few to rotate a key under the current one.
+// enableRotation raises the cluster version if the members are too few to rotate a key under the current one. It also
+// ends their first epoch, whose record lacks the addresses that distinguish a rotation from a replacement.
 func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
 	r := c.Record()
-	if !needsVersionToRotate(c) {
+	needsAddresses := c.Turns() == 0 && protocols.FaultModel(r.Model) == protocols.CrossFault && r.Epoch == 0
+	if !needsVersionToRotate(c) && !needsAddresses {
 		return nil
 	}
 	plan, _, err := c.Step(nil, nil, int(r.F))
 	if err != nil {
 		return err
 	}
-	plan.Version = epoch.Cofactored
-	fmt.Fprintf(w.Err, "raising the cluster version to %d, which %d members need to rotate keys\n", plan.Version, len(r.Members))
+	if plan.Version = epoch.Cofactored; r.Version < plan.Version {
+		fmt.Fprintf(w.Err, "raising the cluster version to %d, which %d members need to rotate keys\n", plan.Version, len(r.Members))
+	}
 	return w.change(ctx, c, plan)
 }
 

@@ -47,6 +47,9 @@ func (c *Cluster) setRules(app protocols.Application, r *epoch.Record) {
 	}
 }
 
+// DeviceProposalFile, in a cluster's directory, holds a change of devices that waits for approvals.
+const DeviceProposalFile = "device-proposal.json"
+
 // DeviceAuthority returns the authority over devices in the epoch of a record, or nil if its version has no devices.
 func DeviceAuthority(c *Cluster, r *epoch.Record) *device.Authority {
 	if r.Version < device.ClusterVersion {

@@ -5,8 +5,8 @@ package clusterclient
 import "errors"
 
 // ErrClusterVersion is the error of Conn.Authority.
-var ErrClusterVersion = errors.New("devices need cluster version 6, and so a protocol with reconfiguration; " +
-	"raise the version with: edgebft cluster upgrade")
+var ErrClusterVersion = errors.New("devices need cluster version 6; " +
+	"if the protocol supports reconfiguration, raise the version with: edgebft cluster upgrade")
 
 // Package client exports and documents these errors.
 var (

@@ -14,12 +14,13 @@ import (
 
 	"github.com/edgebft/edgebft/experiments/exit"
 	"github.com/edgebft/edgebft/internal/app/device"
+	"github.com/edgebft/edgebft/internal/cluster"
 	"github.com/edgebft/edgebft/internal/system/disk"
 )
 
 const (
-	// ProposalFile, in a cluster's directory, holds a change of devices that waits for approvals.
-	ProposalFile   = "device-proposal.json"
+	// ProposalFile holds a Proposal.
+	ProposalFile   = cluster.DeviceProposalFile
 	proposalSchema = 1
 )
 

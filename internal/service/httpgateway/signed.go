@@ -104,7 +104,9 @@ func readSigned(w http.ResponseWriter, r *http.Request) (*device.Request, error)
 	var request device.Request
 	var err error
 	field := func(name, form string, parse func(text string) bool) {
-		if values := r.Header[name]; err == nil && (len(values) != 1 || !parse(values[0])) {
+		if values := r.Header[name]; err == nil && values == nil {
+			err = httpserver.BadRequest.With("the header %s is missing; send it as %s", name, form)
+		} else if err == nil && (len(values) > 1 || !parse(values[0])) {
 			err = httpserver.BadRequest.With("the header %s is %.100q; send it once, as %s", name, values, form)
 		}
 	}
