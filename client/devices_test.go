@@ -124,6 +124,9 @@ func TestDevicesOutliveEveryGatewayAndReplica(t *testing.T) {
 		c := startCluster(t, "--workload tally --fsync drill --protocol "+protocol)
 		c.run("cluster identity add clients-1")
 		sensors := c.enrol(1000)
+		if !testenv.IsLong() {
+			sensors = sensors[:100]
+		}
 		f := &fleet{executed: make([]atomic.Int64, len(sensors))}
 		var gateways [2]gateway
 		start := func(i int) {

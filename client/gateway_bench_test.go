@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/edgebft/edgebft/internal/harness/testenv"
 )
 
 const gatewayCallers, gatewayWarmup = 512, 3 * time.Second
@@ -27,7 +29,13 @@ func BenchmarkGateway(b *testing.B) {
 	newPair := func() string { return fmt.Sprintf("%016x=%s", rand.Uint64(), value) }
 	for _, protocol := range mainProtocols {
 		start := func(b *testing.B, workload string) cluster {
-			return startCluster(b, "--fsync always --protocol "+protocol+" --workload "+workload)
+			c := cluster{b, b.TempDir()}
+			c.run("cluster init --protocol " + protocol + " --workload " + workload)
+			b.Cleanup(func() { c.run("cluster down") })
+			// On a small machine, building four large states can take longer than the command waits.
+			testenv.Eventually(b, "the cluster is up", func() bool { return c.command("cluster up").Run() == nil })
+			c.awaitHealthy()
+			return c
 		}
 		b.Run(protocol+"/unsigned", func(b *testing.B) {
 			measureGateway(b, start(b, "pairs").startGateway(""), func(int, int) string {
