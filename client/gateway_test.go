@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"os"
 	"slices"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/edgebft/edgebft/client"
 	"github.com/edgebft/edgebft/internal/harness/testenv"
+	"github.com/edgebft/edgebft/internal/service/clusterclient"
 )
 
 type gateway struct {
@@ -122,20 +124,29 @@ func requireCorruptKeyStoreIsRefused(t *testing.T, cl cluster) {
 func TestGatewayReportsResultThatAnotherClientDisplaced(t *testing.T) {
 	testenv.Campaign(t)
 	t.Parallel()
-	cl := startCluster(t, "--workload counter --protocol pbft")
+	cl := startCluster(t, "--workload counter --protocol pbft --clients 1")
 	g, held := cl.startGateway("--timeout 4s"), newGate(t)
 	require.Contains(t, g.post("a", held.op()), "outcome_unknown")
 	held.await(t)
 	g.kill()
 	held.open(t)
-	c := dial(t, cl.path("clients-0"))
-	require.Equal(t, 2, count(t, c, nil))
+	id, err := clusterclient.LoadIdentity(cl.path("clients-0"), nil, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	c, err := clusterclient.Dial(hangLimit(t), id)
+	require.NoError(t, err)
+	for _, want := range []string{"2", "3"} { // the gateway may have used either client id
+		session, err := c.Acquire(hangLimit(t))
+		require.NoError(t, err)
+		result, err := session.Invoke(hangLimit(t), nil)
+		require.NoError(t, err)
+		require.Equal(t, want, string(result))
+	}
 	require.NoError(t, c.Close())
 
 	g = cl.startGateway("--timeout 4s")
 	require.Contains(t, g.retry(t, "a", held.op()), "result_lost")
 	g.kill()
-	require.Equal(t, 3, count(t, dial(t, cl.path("clients-0")), nil))
+	require.Equal(t, 4, count(t, dial(t, cl.path("clients-0")), nil))
 }
 
 func TestGatewayKeepsKeyPendingThroughRestartInOutage(t *testing.T) {

@@ -127,7 +127,8 @@ func (w IO) enableRotation(ctx context.Context, c *deploy.Cluster) error {
 		return err
 	}
 	if plan.Version = epoch.Cofactored; r.Version < plan.Version {
-		fmt.Fprintf(w.Err, "raising the cluster version to %d, which %d members need to rotate keys\n", plan.Version, len(r.Members))
+		fmt.Fprintf(w.Err, "raising the cluster version to %d, which %d members need to rotate keys\n",
+			plan.Version, len(r.Members))
 	}
 	return w.change(ctx, c, plan)
 }

@@ -53,7 +53,8 @@ func PublicKey(path string, stdin io.Reader) (key ed25519.PublicKey, generated b
 			return key, false, nil
 		}
 	}
-	return nil, false, fmt.Errorf("%s is not an unencrypted Ed25519 key in PEM format; name a new file to generate one", path)
+	return nil, false, fmt.Errorf("%s is not an unencrypted Ed25519 key in PEM format; name a new file to generate one",
+		path)
 }
 
 // parseKey rejects points of small order, such as a key of zeros, for which anyone can sign.
