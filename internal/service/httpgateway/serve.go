@@ -29,13 +29,12 @@ const (
 	drainTimeout   = 5 * time.Second
 )
 
-// DefaultKeyStoreMiB returns a size that holds a day of UUID keys at 50 requests/s. A 32-bit machine has less memory for
-// their index.
+// DefaultKeyStoreMiB returns the default of --key-store-mib. A 32-bit machine has less memory for the index.
 func DefaultKeyStoreMiB() int {
 	if bits.UintSize == 32 {
 		return 256
 	}
-	return 2048
+	return keystore.DefaultMiB
 }
 
 // Options holds the argument and the flags of "edgebft gateway".

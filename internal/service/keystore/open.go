@@ -17,6 +17,9 @@ import (
 // ErrLocked means that another process has opened the store.
 var ErrLocked = disk.ErrLocked
 
+// DefaultMiB is a limit that holds a day of UUID keys with 200-byte results, at 50 requests/s.
+const DefaultMiB = 2048
+
 // Config configures Open.
 type Config struct {
 	Path string

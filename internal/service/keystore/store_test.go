@@ -88,7 +88,7 @@ func TestKeyFromTheFutureDoesNotBlockEviction(t *testing.T) {
 }
 
 func TestDefaultLimitHoldsADayAt50RequestsPerSecond(t *testing.T) {
-	s, _ := smallStore(t, 2<<30)
+	s, _ := smallStore(t, DefaultMiB<<20)
 	require.NoError(t, execute(s, request(0, 1<<20), 200, epoch))
 	require.Less(t, s.countedBytes()*50*24*3600, s.config.MaxBytes)
 }
