@@ -180,7 +180,10 @@ func (s *State) parse(op []byte, position uint64) (Payload, *rule) {
 		s.scratch[s.tx.Type] = p
 	}
 	c := &s.in // one of its own would escape through the interface
-	*c = codec{b: s.tx.Payload, first: version < 2, legacy: version < fairRules, before6: version < soundRules}
+	*c = codec{
+		b: s.tx.Payload, first: version < 2, legacy: version < fairRules, before6: version < soundRules,
+		before7: version < queueRules,
+	}
 	p.fields(c)
 	if !c.done() {
 		return nil, nil

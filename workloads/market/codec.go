@@ -34,6 +34,8 @@ type codec struct {
 	legacy bool
 	// before6 says that a payload is decoded for a version before soundRules: see hasGroup6.
 	before6 bool
+	// before7 is the same for queueRules: see hasGroup7.
+	before7 bool
 }
 
 func (c *codec) fail() {
@@ -205,6 +207,9 @@ func (c *codec) hasGroup6(nonzero bool, earlier int) bool {
 	}
 	return !c.before6 && len(c.b)-c.off > earlier
 }
+
+// hasGroup7 is hasGroup6 for the fields of version 7, which follow a group of version 6.
+func (c *codec) hasGroup7(nonzero bool) bool { return !c.before7 && c.hasGroup6(nonzero, 0) }
 
 // require rejects an encoding that is not canonical.
 func (c *codec) require(canonical bool) {

@@ -111,4 +111,7 @@
 // Version 7 adds bundles (bundle.go). Each transaction of a bundle has its own position, because positions decide
 // payments: a policy trusts a device's key only if it was installed before the policy opened. The difference between
 // position and version is a row under the root, so a forged snapshot cannot shift positions.
+//
+// Version 7 also changes the services that are posted under it: service_queue.go has the choice of providers, and
+// service_hold.go the hold cost, the fines and the unlocking of stake.
 package market

@@ -83,6 +83,8 @@ func TestDocumentation(t *testing.T) {
 			only6 := typ == TypeClockTick || typ == TypeChannelOpen
 			if f.Kind() == reflect.Uint64 && len(changed) > len(plain) && !only6 { // see codec.added
 				field += fmt.Sprintf(" (since %d)", fairRules)
+			} else if typ == TypeServicePost && field == "Device id" {
+				field += fmt.Sprintf(" (since %d)", queueRules)
 			} else if len(changed) > len(plain) && f.Kind() != reflect.Slice && field != "DelayMS u16" { // see hasGroup6
 				field += fmt.Sprintf(" (since %d)", soundRules)
 			}

@@ -18,6 +18,14 @@ func (s *State) sound() bool { return s.rules() >= soundRules }
 // soundAt reports whether an object that was opened at a position follows soundRules.
 func (s *State) soundAt(opened uint64) bool { return s.paramAt(RulesVersion, opened) >= soundRules }
 
+// queueRules is the first version of the rules in which offers queue and services pay for time.
+const queueRules = 7
+
+// queues reports whether a service follows queueRules. Services of the genesis do not: it appoints all their parties.
+func (s *State) queues(v *Service) bool {
+	return v.Opened != 0 && s.paramAt(RulesVersion, v.Opened) >= queueRules
+}
+
 // fairPosition is the current position under fairRules, and 0 before. It marks records that had no position before.
 func (s *State) fairPosition() uint64 {
 	if !s.fair() {

@@ -534,6 +534,7 @@ func (v *GenesisService) place(s *State, known func(uint64, string) error) error
 		HystBps: p.HystBps, PanelFee: p.PanelFee, State: ServiceActive, Budget: budget, Active: v.Provider, Start: v.Start, NextEdge: edge,
 		Auditor: auditor, IntervalMS: p.IntervalMS,
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(v.Client, p),
+		Device: p.Device,
 	})
 	if p.hasVersion6() && !s.sound() || !p.validRequirements() {
 		return fmt.Errorf("genesis: service %x: requirements must be valid, and need rules version %d", v.ID, soundRules)

@@ -19,7 +19,7 @@ import (
 //	reputation  it stays within its bounds
 //	grants      a grant lasts for a time and refers to what was bought
 //	ownership   the chain of transfers of a device leads to its owner
-//	slashing    stake is slashed on a verdict only
+//	slashing    only a Fail slashes more than an epoch's hold cost, which is 0 before version 7
 //	panels      an organisation has one seat in a service, and a verdict has the votes of a majority
 //	hiring      an offer names a device if the service hires one, and the active provider owns its device
 //	custody     the events of a parcel are a chain, and it changes hands by shipping and receiving only
@@ -330,9 +330,10 @@ func (c *checker) services() {
 			c.account(v.Auditor, "service")
 		}
 		c.sum(&c.pots[PotBudgets], v.Budget)
+		c.sum(&c.pots[PotBudgets], v.Deposit)
 		if v.State == ServiceEnded {
-			if v.Budget != 0 || v.Pending != 0 {
-				c.fail("service %x has ended with budget %d and %d verdicts pending", id, v.Budget, v.Pending)
+			if v.Budget != 0 || v.Deposit != 0 || v.Pending != 0 {
+				c.fail("service %x has ended with budget %d and %d verdicts pending", id, v.Budget+v.Deposit, v.Pending)
 			}
 		} else {
 			c.count(v.Client, "service")
@@ -401,7 +402,7 @@ func (c *checker) services() {
 			c.fail("panels: epoch %d of service %x has verdict %s with %d of %d votes and quorum %d",
 				k.epoch, k.service, j.Verdict, j.Reveals, len(j.Panel), j.Quorum)
 		}
-		if j.Slashed != 0 && j.Verdict != Fail {
+		if j.Slashed > v.fine() && j.Verdict != Fail {
 			c.fail("slashing: epoch %d of service %x slashed %d on verdict %s", k.epoch, k.service, j.Slashed, j.Verdict)
 		}
 	}

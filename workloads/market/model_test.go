@@ -35,7 +35,7 @@ func TestTheModelAgrees(t *testing.T) {
 		type versions struct{ first, last uint8 }
 		worlds := slices.Concat(
 			testenv.Sample([]versions{{1, 1}, {2, 2}, {3, 3}, {4, 4}, {4, 4}, {4, 4}, {4, 4}, {3, 3}}, 2),
-			slices.Repeat([]versions{{5, 5}, {4, 5}, {6, 6}}, *modelWorlds))
+			slices.Repeat([]versions{{5, 5}, {4, 5}, {6, 6}}, *modelWorlds), slices.Repeat([]versions{{7, 7}}, *modelWorlds))
 		for seed, rules := range worlds {
 			t.Run(fmt.Sprintf("%s, version %d to %d, seed %d", name, rules.first, rules.last, seed), func(t *testing.T) {
 				t.Parallel()

@@ -17,7 +17,7 @@ const (
 	maxMisses = 3
 	// bucketTolerance is the largest difference in quality that counts as measurement error.
 	bucketTolerance = 1000
-	// maxVoterScan bounds the accounts that quorumFor examines.
+	// maxVoterScan bounds the accounts that quorumFor examines under version 6.
 	maxVoterScan = 256
 )
 
@@ -25,16 +25,22 @@ func majority(seats int) uint8 { return uint8(seats/2 + 1) }
 
 // quorumFor resolves ServicePost.Quorum. The default is a majority of the organisations that could vote, of which at
 // most PanelSize count. It ignores stakes, which voters could change.
+//
+// Since version 7, the quorum lies between that default and a majority of all these organisations. A minority could
+// reach a lower quorum, and prevent a higher one.
 func (s *State) quorumFor(client uint64, p *ServicePost) uint8 {
-	if p.Quorum != 0 || p.Mechanism != Voting || !s.sound() {
+	if p.Quorum != 0 && s.rules() < queueRules || p.Mechanism != Voting || !s.sound() {
 		return p.Quorum
 	}
-	seats := int(s.param(PanelSize))
-	if len(s.index.voters) <= maxVoterScan {
+	seats := max(int(s.param(PanelSize)), 2*int(p.Quorum)-2)
+	if len(s.index.voters) <= maxVoterScan || s.rules() >= queueRules {
 		orgs := []uint32{s.accounts.get(client).Org}
 		for _, acc := range s.index.voters {
-			if org := s.accounts.get(acc).Org; len(orgs) <= seats && !slices.Contains(orgs, org) {
+			if org := s.accounts.get(acc).Org; !slices.Contains(orgs, org) {
 				orgs = append(orgs, org)
+			}
+			if len(orgs) > seats {
+				break
 			}
 		}
 		seats = len(orgs) - 1
@@ -135,10 +141,14 @@ func (s *State) seatPanel(v *Service, j *Judgement) {
 		j.Panel, j.Quorum = s.enrolledPanel(v, j.Provider), v.Quorum
 	}
 	j.Quorum = max(j.Quorum, majority(len(j.Panel)))
+	j.Delayed = s.queues(v) && s.Now()-j.Due > s.span(v, CommitTenths)/2
 }
 
 // verdictAbstain stores a revealed vote without a verdict.
 func (s *State) verdictAbstain(p *VerdictAbstain) Code {
+	if v := s.services.get(p.Service); v != nil && v.Mechanism != Voting && s.queues(v) {
+		return s.auditorAbstain(p, v)
+	}
 	k := voteKey{p.Service, p.Epoch, s.tx.Sender}
 	v, code := s.mayVote(k)
 	if code != OK {
@@ -158,7 +168,7 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	votes := make([]*Vote, 0, maxPanel) // by seat; nil for a silent voter
 	for _, voter := range j.Panel {
 		vote := s.votes.get(voteKey{id, epoch, voter})
-		if votes = append(votes, vote); vote != nil {
+		if votes = append(votes, vote); vote != nil && vote.Revealed {
 			count[vote.Verdict]++
 		}
 	}
@@ -172,7 +182,7 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 	if !final {
 		return false
 	}
-	fines := s.recordAttendance(v, epoch, j.Panel, votes, true)
+	fines := s.recordAttendance(v, epoch, j.Panel, votes, !j.Delayed)
 	for i, vote := range votes {
 		if k := (voteKey{id, epoch, j.Panel[i]}); vote != nil && !vote.Revealed {
 			fines += s.forfeitStake(k)
@@ -181,9 +191,13 @@ func (s *State) tally(id ID, v *Service, epoch uint32, final bool) bool {
 		}
 	}
 	compensation := min(fines, j.Price)
+	fined := s.queues(v) && !j.Delayed && count[None]+count[Fail] >= v.Quorum
+	if fined {
+		compensation = 0
+	}
 	s.credit(j.Provider, compensation)
 	s.pay(Kitty, fines-compensation)
-	s.settle(id, v, epoch, finding{cause: CauseNoQuorum})
+	s.settle(id, v, epoch, finding{cause: CauseNoQuorum, fined: fined})
 	return true
 }
 
@@ -207,7 +221,8 @@ func (s *State) rewardVoters(e epochKey, v *Service, votes []*Vote, verdict Verd
 		// Any bucket of the majority will do: colluders within it could move an average away from the honest ones.
 		near := func(q uint16) bool { return max(q, vote.QBucket)-min(q, vote.QBucket) <= bucketTolerance }
 		k := voteKey{e.service, e.epoch, j.Panel[i]}
-		if vote.Revealed && (vote.Verdict == None || slices.ContainsFunc(buckets, near)) {
+		// Since version 7 no revealed vote is fined, because a provider can show one voter other data than the rest.
+		if vote.Revealed && (vote.Verdict == None || s.queues(v) || slices.ContainsFunc(buckets, near)) {
 			s.returnStake(k)
 		} else {
 			pool += s.forfeitStake(k)

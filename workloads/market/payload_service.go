@@ -33,8 +33,12 @@ type ServicePost struct {
 	// District, unless zero, contains the hired device.
 	District BBox
 	// Quorum is the least number of equal votes for a verdict, 2 to 33. For Voting, 0 selects a majority of the voters'
-	// organisations, of which at most PanelSize count. Other mechanisms require 0.
+	// organisations, of which at most PanelSize count. Other mechanisms require 0. Since version 7, the ledger records
+	// the nearest value between that default and a majority of all those organisations.
 	Quorum uint8
+
+	// Device (since version 7), unless zero, is the only device that offers may name. It requires Hire.
+	Device ID
 }
 
 // Type implements Payload.
@@ -56,7 +60,7 @@ func (p *ServicePost) fields(c *codec) {
 	c.u64(&p.PanelFee)
 	c.u64(&p.Budget)
 	if !c.enc {
-		p.Hire, p.Resolution, p.District, p.Quorum = false, 0, BBox{}, 0
+		p.Hire, p.Resolution, p.District, p.Quorum, p.Device = false, 0, BBox{}, 0, ID{}
 	}
 	if !c.hasGroup6(p.hasVersion6(), 2*8) {
 		c.added(&p.Auditor, &p.IntervalMS)
@@ -68,16 +72,21 @@ func (p *ServicePost) fields(c *codec) {
 	c.u16(&p.Resolution)
 	p.District.fields(c)
 	c.u8(&p.Quorum)
+	if c.hasGroup7(p.Device != ID{}) {
+		c.id(&p.Device)
+		c.require(p.Device != ID{})
+	}
 	c.require(p.hasVersion6())
 }
 
 func (p *ServicePost) hasVersion6() bool {
-	return p.Hire || p.Resolution != 0 || p.District != BBox{} || p.Quorum != 0
+	return p.Hire || p.Resolution != 0 || p.District != BBox{} || p.Quorum != 0 || p.Device != ID{}
 }
 
 // ProviderOffer offers to provide a service, under a locked stake. Since version 2 of the rules another one
 // changes the price from the next epoch on, and how long the offer stands. It can add to the stake, which is given
-// in all, and take nothing away; its quality is not asked for any more.
+// in all, and take nothing away; its quality is not asked for any more. Since version 7, it also renews an offer
+// that has ended.
 type ProviderOffer struct {
 	Service   ID
 	Price     uint64 // per epoch
@@ -261,7 +270,8 @@ func (*VoterLeave) Type() Type { return TypeVoterLeave }
 
 func (p *VoterLeave) fields(c *codec) { c.id(&p.Service) }
 
-// VerdictAbstain replaces the VerdictCommit of a voter without a conclusive measurement.
+// VerdictAbstain replaces the VerdictCommit of a voter without a conclusive measurement. Since version 7, a
+// service's auditor sends it if the provider was out of reach, which settles the epoch without a verdict.
 type VerdictAbstain struct {
 	Service ID
 	Epoch   uint32

@@ -62,7 +62,7 @@ func (s *State) forgetEpochs(id ID, epoch, from, judged uint32) {
 func (s *State) retireService(id ID) {
 	at := addSat(s.Now(), s.param(TRetain))
 	for _, acc := range s.index.offerers[id] {
-		at = max(at, s.offers.get(partyKey{id, acc}).UnlockAt)
+		at = max(at, s.removalTime(id, s.offers.get(partyKey{id, acc})))
 	}
 	s.schedule(at, ExpirePrune, id)
 }

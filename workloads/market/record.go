@@ -285,6 +285,11 @@ type Service struct {
 	Notice     bool    // the client gave notice, which has reduced Epochs
 	UnservedMS uint32  // part of the running epoch for which Active is not paid
 	Roster     *Roster // nil without voters
+	// Since version 7. The client has locked Deposit to pay HoldRate for each started hour since the time Posted.
+	HoldRate, Deposit, Posted uint64
+	Device                    ID // see ServicePost
+	// Setbacks counts the providers whose first epoch was unpaid, up to six. Each doubles CooldownEpochs.
+	Setbacks uint8
 }
 
 func (v *Service) fields(c *codec) {
@@ -335,6 +340,11 @@ type Offer struct {
 	// Since version 6: see ProviderOffer and ServiceNotice.
 	Device ID
 	Notice bool
+	// Since version 7.
+	Queued    uint32 // place in the queue; the lowest is the front
+	Unpaid    uint8  // the last eight settled epochs, newest lowest: a bit is set unless the verdict was Pass
+	Lost      uint64 // stake slashed so far
+	Penalised bool   // the offer has ended, and only the equivalent of Lost is still locked
 }
 
 // Quality is the integer mean of the last buckets; before the first one, of the
@@ -388,6 +398,8 @@ type Judgement struct {
 	Device     ID     // of the provider's offer
 	UnservedMS uint32 // part of the epoch that Price excludes
 	Quorum     uint8  // equal votes that a verdict needs
+	// Delayed (since version 7) means that a backlog in the expiry queue took over half of the commit window.
+	Delayed bool
 }
 
 func (j *Judgement) fields(c *codec) {

@@ -95,12 +95,17 @@ func (b *BBox) fields(c *codec) {
 
 func (v *Service) hasVersion6() bool {
 	return v.Hire || v.Resolution != 0 || v.District != BBox{} || v.Quorum != 0 || v.Notice || v.UnservedMS != 0 ||
-		v.Roster != nil
+		v.Roster != nil || v.hasVersion7()
+}
+
+func (v *Service) hasVersion7() bool {
+	return v.HoldRate != 0 || v.Deposit != 0 || v.Posted != 0 || v.Device != ID{} || v.Setbacks != 0
 }
 
 func (v *Service) optionalFields(c *codec) {
 	if !c.enc {
 		v.Hire, v.Resolution, v.District, v.Quorum, v.Notice, v.UnservedMS, v.Roster = false, 0, BBox{}, 0, false, 0, nil
+		v.HoldRate, v.Deposit, v.Posted, v.Device, v.Setbacks = 0, 0, 0, ID{}, 0
 	}
 	if !c.hasGroup6(v.hasVersion6(), 3*8) {
 		c.added(&v.Auditor, &v.IntervalMS, &v.BonusPool)
@@ -126,23 +131,44 @@ func (v *Service) optionalFields(c *codec) {
 	if !c.enc {
 		v.setVoters(voters)
 	}
+	if c.hasGroup7(v.hasVersion7()) {
+		c.u64(&v.HoldRate)
+		c.u64(&v.Deposit)
+		c.u64(&v.Posted)
+		c.id(&v.Device)
+		enum8(c, &v.Setbacks, 0, maxSetbacks)
+		c.require(v.hasVersion7())
+	}
 	c.require(v.hasVersion6())
 }
 
-func (o *Offer) hasVersion6() bool { return o.Device != ID{} || o.Notice }
+func (o *Offer) hasVersion6() bool { return o.Device != ID{} || o.Notice || o.hasVersion7() }
+
+func (o *Offer) hasVersion7() bool {
+	return o.Queued != 0 || o.Unpaid != 0 || o.Lost != 0 || o.Penalised
+}
 
 func (o *Offer) optionalFields(c *codec) {
-	if c.hasGroup6(o.hasVersion6(), 0) {
-		c.id(&o.Device)
-		c.flag(&o.Notice)
-		c.require(o.hasVersion6())
-	} else if !c.enc {
-		o.Device, o.Notice = ID{}, false
+	if !c.enc {
+		o.Device, o.Notice, o.Queued, o.Unpaid, o.Lost, o.Penalised = ID{}, false, 0, 0, 0, false
 	}
+	if !c.hasGroup6(o.hasVersion6(), 0) {
+		return
+	}
+	c.id(&o.Device)
+	c.flag(&o.Notice)
+	if c.hasGroup7(o.hasVersion7()) {
+		c.u32(&o.Queued)
+		c.u8(&o.Unpaid)
+		c.u64(&o.Lost)
+		c.flag(&o.Penalised)
+		c.require(o.hasVersion7())
+	}
+	c.require(o.hasVersion6())
 }
 
 func (j *Judgement) hasVersion6() bool {
-	return j.Cause != NoCause || j.Device != ID{} || j.UnservedMS != 0 || j.Quorum != 0
+	return j.Cause != NoCause || j.Device != ID{} || j.UnservedMS != 0 || j.Quorum != 0 || j.Delayed
 }
 
 func (j *Judgement) optionalFields(c *codec) {
@@ -151,9 +177,13 @@ func (j *Judgement) optionalFields(c *codec) {
 		c.id(&j.Device)
 		c.u32(&j.UnservedMS)
 		c.u8(&j.Quorum)
+		if decoded(c, &j.Delayed, false); c.hasGroup7(j.Delayed) {
+			c.flag(&j.Delayed)
+			c.require(j.Delayed)
+		}
 		c.require(j.hasVersion6())
 	} else if !c.enc {
-		j.Cause, j.Device, j.UnservedMS, j.Quorum = NoCause, ID{}, 0, 0
+		j.Cause, j.Device, j.UnservedMS, j.Quorum, j.Delayed = NoCause, ID{}, 0, 0, false
 	}
 }
 

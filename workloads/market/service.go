@@ -14,13 +14,14 @@ func (s *State) servicePost(p *ServicePost) Code {
 		return ErrBudget
 	}
 	client := s.tx.Sender
-	if s.accounts.get(client).Balance < p.Budget {
+	rate, deposit := s.holdTerms(p)
+	if balance := s.accounts.get(client).Balance; balance < p.Budget || balance-p.Budget < deposit {
 		return ErrFunds
 	}
 	// An epoch shorter than ten ms has no voting windows, and quality and uptime
 	// are shares of 10,000.
 	if p.EpochMS < 10 || p.Epochs == 0 || p.QMin > maxRep || p.UptimeBps > maxRep || !p.validRequirements() ||
-		s.atLimit(client) {
+		s.rules() >= queueRules && (p.Hire || p.Mechanism == Voting) && p.EpochMS > maxOpenEpochMS || s.atLimit(client) {
 		return ErrLimit
 	}
 	auditor, ok := s.auditorFor(client, p)
@@ -28,17 +29,22 @@ func (s *State) servicePost(p *ServicePost) Code {
 		return ErrRole
 	}
 	id := ServiceID(s.config.chain, client, s.tx.Nonce)
-	s.debit(client, p.Budget)
-	s.pay(PotBudgets, p.Budget)
+	s.debit(client, p.Budget+deposit)
+	s.pay(PotBudgets, p.Budget+deposit)
 	s.opened(client)
 	edge := addSat(s.Now(), uint64(p.EpochMS))
-	s.services.put(id, Service{
+	v := Service{
 		Client: client, SpecHash: p.SpecHash, QMin: p.QMin, DelayMS: p.DelayMS, UptimeBps: p.UptimeBps, PriceMax: p.PriceMax,
 		EpochMS: p.EpochMS, Epochs: p.Epochs, Mechanism: p.Mechanism, Trust: p.Trust, SampleK: p.SampleK, MinStake: p.MinStake,
 		HystBps: p.HystBps, PanelFee: p.PanelFee, Opened: s.Position(), State: ServiceOpen, Budget: p.Budget, NextEdge: edge,
 		Auditor: auditor, IntervalMS: p.IntervalMS,
 		Hire: p.Hire, Resolution: p.Resolution, District: p.District, Quorum: s.quorumFor(client, p),
-	})
+		Device: p.Device, HoldRate: rate, Deposit: deposit,
+	}
+	if s.queues(&v) {
+		v.Posted = s.Now()
+	}
+	s.services.put(id, v)
 	s.schedule(edge, ExpireServiceEpoch, id)
 	s.answerID(id)
 	return OK
@@ -97,7 +103,7 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		if old.Device != p.Device {
 			return ErrTermsChanged
 		}
-		if old.State == OfferLeaving || s.rules() < 2 {
+		if old.State == OfferLeaving && !s.queues(v) || s.rules() < 2 {
 			return ErrStake // which the earlier offer holds
 		}
 		locked = old.Stake
@@ -116,6 +122,9 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 	s.pay(PotOffers, p.Stake-locked)
 	if old != nil {
 		o := s.offers.mut(k)
+		if o.State == OfferLeaving {
+			v.renew(o, p.Price)
+		}
 		o.Stake, o.LastTill = p.Stake, uint32(min(till, 1<<32-1))
 		o.Repriced, o.NextPrice, o.Notice = false, 0, false
 		if p.Price != o.Price {
@@ -124,10 +133,14 @@ func (s *State) providerOffer(p *ProviderOffer) Code {
 		return OK
 	}
 	s.opened(provider)
-	s.offers.put(k, Offer{
+	o := Offer{
 		Price: p.Price, Stake: p.Stake, State: OfferCandidate, LastTill: uint32(min(till, 1<<32-1)),
 		Qs: 1, Q: [qualityWindow]uint16{p.Q}, Device: p.Device,
-	})
+	}
+	if s.queues(v) {
+		v.enqueue(&o)
+	}
+	s.offers.put(k, o)
 	return OK
 }
 
@@ -139,25 +152,37 @@ func (s *State) value(v *Service, provider uint64, o *Offer) uint64 {
 	return (5*uint64(o.Quality()) + 3*rep + 2*stake) * 1000 / max(o.Price, 1)
 }
 
-// best returns the offer of greatest value besides one provider's, 0 if there is
-// none; the lower account wins a tie.
+// outbids reports whether a value exceeds the current provider's by the client's hysteresis.
+func (v *Service) outbids(value, current uint64) bool {
+	return value > current && atLeastProduct(value, 10_000, current, 10_000+uint64(v.HystBps))
+}
+
+// best returns the offer of greatest value at the front of the queue, except for one provider's, or 0. The lower
+// account wins a tie.
 func (s *State) best(id ID, v *Service, besides uint64) (provider, value uint64) {
+	var front *Offer
 	for _, acc := range s.index.offerers[id] {
 		o := s.offers.get(partyKey{id, acc})
-		if acc == besides || o.State == OfferLeaving || o.Quality() < v.QMin || o.Price > v.PriceMax {
-			continue
-		}
 		x := s.value(v, acc, o)
-		if (provider == 0 || x > value) && s.checkDevice(v, acc, o.Device) == OK && s.quorate(id, v, acc) {
-			provider, value = acc, x
+		ahead := front == nil || cmp.Or(v.compareTurns(o, front), cmp.Compare(value, x)) < 0
+		if ahead && acc != besides && s.selectable(id, v, acc, o) {
+			provider, value, front = acc, x, o
 		}
 	}
 	return provider, value
 }
 
-// activate makes a candidate the active provider; whoever was, leaves.
+func (s *State) selectable(id ID, v *Service, provider uint64, o *Offer) bool {
+	return o.State != OfferLeaving && o.Quality() >= v.QMin && o.Price <= v.PriceMax &&
+		!(s.queues(v) && (o.oftenUnpaid() || o.LastTill <= v.Epoch)) &&
+		s.checkDevice(v, provider, o.Device) == OK && s.quorate(id, v, provider)
+}
+
+// activate makes a candidate the active provider. Its predecessor leaves; since version 7, only after a failure.
 func (s *State) activate(id ID, v *Service, provider uint64) {
-	if v.Active != 0 {
+	if o := s.offers.mut(partyKey{id, v.Active}); o != nil && s.queues(v) && !o.failed(v) {
+		o.State = OfferCandidate
+	} else if o != nil {
 		s.leave(id, v, v.Active)
 	}
 	s.offers.mut(partyKey{id, provider}).State = OfferActive
@@ -165,8 +190,8 @@ func (s *State) activate(id ID, v *Service, provider uint64) {
 	v.LastSwitch = v.Epoch
 }
 
-// leave withdraws an offer. Its stake stays locked for the unbonding time, and at
-// least until every verdict on the provider's epochs is out.
+// leave ends an offer. Its stake stays locked until all its epochs are settled, and before version 7 at least for the
+// unbonding time.
 func (s *State) leave(id ID, v *Service, provider uint64) {
 	o := s.offers.mut(partyKey{id, provider})
 	wait := s.paramAt(TUnbond, v.Opened)
@@ -174,7 +199,9 @@ func (s *State) leave(id ID, v *Service, provider uint64) {
 		wait = max(wait, s.span(v, FinalTenths))
 	}
 	o.State = OfferLeaving
-	o.UnlockAt = addSat(s.Now(), wait)
+	if o.UnlockAt = addSat(s.Now(), wait); s.queues(v) {
+		o.UnlockAt = s.answerableUntil(id, v, provider)
+	}
 	s.schedule(o.UnlockAt, ExpireUnbonding, id)
 	if v.Active == provider {
 		v.Active = 0
@@ -188,6 +215,10 @@ func (s *State) unlockOffers(id ID) {
 		k := partyKey{id, acc}
 		o := s.offers.get(k)
 		if o.State != OfferLeaving || o.UnlockAt > now {
+			continue
+		}
+		if o.Lost != 0 && !o.Penalised {
+			s.retainLoss(k)
 			continue
 		}
 		s.draw(PotOffers, o.Stake)
@@ -227,13 +258,15 @@ func (s *State) serviceEdge(id ID, at uint64) {
 	}
 	s.reprice(id)
 	s.lapse(id, v)
-	if v.Active == 0 || s.soundAt(v.Opened) && s.reviewProvider(id, v) {
+	if s.queues(v) {
+		s.chooseProvider(id, v)
+	} else if v.Active == 0 || s.soundAt(v.Opened) && s.reviewProvider(id, v) {
 		if p, _ := s.best(id, v, v.Active); p != 0 {
 			s.activate(id, v, p)
 		}
 	} else if uint64(v.Epoch-v.LastSwitch) >= s.paramAt(CooldownEpochs, v.Opened) {
 		mine := s.value(v, v.Active, s.offers.get(partyKey{id, v.Active}))
-		if p, x := s.best(id, v, v.Active); p != 0 && x > mine && atLeastProduct(x, 10_000, mine, 10_000+uint64(v.HystBps)) {
+		if p, x := s.best(id, v, v.Active); p != 0 && v.outbids(x, mine) {
 			s.activate(id, v, p)
 		}
 	}
@@ -307,6 +340,7 @@ type finding struct {
 	quality  uint16
 	evidence Hash
 	cause    Cause
+	fined    bool // the verifiers gave no verdict, but answered that they saw no delivery
 }
 
 // settle pays, or punishes, and closes the judgement on an epoch. The panel fee of
@@ -319,6 +353,9 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 	v.Budget -= refund
 	if s.soundAt(v.Opened) {
 		j.Cause = cmp.Or(j.Cause, f.cause)
+	}
+	if f.verdict != Fail && (f.fined || j.Cause == CauseRevoked) {
+		s.slash(id, v, j, 0)
 	}
 	switch f.verdict {
 	case Pass:
@@ -337,15 +374,7 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 		s.credit(j.Provider, bonus)
 	case Fail:
 		refund -= v.PanelFee
-		if o := s.offers.mut(partyKey{id, j.Provider}); o != nil {
-			j.Slashed = bps(o.Stake, s.paramAt(SlashBps, v.Opened))
-			o.Stake -= j.Slashed
-			s.draw(PotOffers, j.Slashed)
-			s.pay(Kitty, j.Slashed)
-			if s.fairAt(v.Opened) {
-				v.BonusPool = addSat(v.BonusPool, j.Slashed)
-			}
-		}
+		s.slash(id, v, j, s.paramAt(SlashBps, v.Opened))
 		s.loseRep(j.Provider, v.Opened)
 	}
 	s.credit(v.Client, refund)
@@ -358,6 +387,9 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 	for s.settled(id, v.Judged) { // one without a provider is settled before others that came before it
 		v.Judged++
 	}
+	if s.queues(v) {
+		s.recordOutcome(id, v, j)
+	}
 	if f.verdict != None {
 		s.measured(id, v, j, f.verdict, f.quality)
 	}
@@ -366,6 +398,24 @@ func (s *State) settle(id ID, v *Service, epoch uint32, f finding) {
 		s.forgetEpochs(id, epoch, judged, v.Judged)
 	}
 	s.endIfDone(id, v)
+}
+
+// slash moves a share of the provider's stake to the treasury; since version 7, at least the service's fine.
+func (s *State) slash(id ID, v *Service, j *Judgement, shareBps uint64) {
+	o := s.offers.mut(partyKey{id, j.Provider})
+	if o == nil {
+		return
+	}
+	j.Slashed = max(bps(o.Stake, shareBps), min(v.fine(), o.Stake))
+	o.Stake -= j.Slashed
+	s.draw(PotOffers, j.Slashed)
+	s.pay(Kitty, j.Slashed)
+	if s.fairAt(v.Opened) { // the fine is excluded, or an accomplice could earn it back
+		v.BonusPool = addSat(v.BonusPool, j.Slashed-min(j.Slashed, v.fine()))
+	}
+	if s.queues(v) {
+		o.Lost = addSat(o.Lost, j.Slashed)
+	}
 }
 
 // settled reports whether an epoch of a service is judged.
@@ -417,10 +467,13 @@ func (s *State) endService(id ID, v *Service) {
 	s.draw(PotBudgets, v.Budget)
 	s.credit(v.Client, v.Budget)
 	v.Budget = 0
+	if s.queues(v) {
+		s.settleHold(v)
+	}
 	s.closed(v.Client)
 	s.releaseSeats(v)
 	for _, acc := range s.index.offerers[id] {
-		if s.offers.get(partyKey{id, acc}).State != OfferLeaving {
+		if o := s.offers.get(partyKey{id, acc}); o.State != OfferLeaving || s.queues(v) && !o.Penalised {
 			s.leave(id, v, acc)
 		}
 	}

@@ -6,17 +6,19 @@ import "slices"
 
 // This file has the rules of version 6 on hired devices, notice and the change of providers.
 
-// validRequirements checks the fields of version 6.
+// validRequirements checks the fields of versions 6 and 7.
 func (p *ServicePost) validRequirements() bool {
 	d := p.District
 	district := d == BBox{} || p.Hire && d.MinLat <= d.MaxLat && d.MinLon <= d.MaxLon
 	quorum := p.Quorum == 0 || p.Mechanism == Voting && p.Quorum >= minQuorum && p.Quorum <= majority(maxPanel)
-	return district && quorum
+	return district && quorum && (p.Hire || p.Device == ID{})
 }
 
 // checkDevice returns OK if an offer names a suitable device, or none for a service that hires none.
 func (s *State) checkDevice(v *Service, provider uint64, device ID) Code {
 	switch {
+	case v.Device != ID{} && device != v.Device:
+		return ErrTermsChanged
 	case v.Hire:
 		return v.Accepts(s.devices.get(device), provider)
 	case device != ID{}:
@@ -83,13 +85,17 @@ func (s *State) clientNotice(id ID, v *Service) Code {
 }
 
 // keepsFailing reports whether an offer's last three verdicts were failures, which removes it. The genesis appoints its
-// providers for good, because generated workloads have no others.
+// providers for good, because generated workloads have no others. Since version 7, all unpaid epochs count.
 func (s *State) keepsFailing(v *Service, o *Offer) bool {
+	if s.queues(v) {
+		return o.oftenUnpaid()
+	}
 	return o.Verdicts&0b111111 == uint32(Fail<<4|Fail<<2|Fail) && v.Opened != 0 && s.soundAt(v.Opened)
 }
 
-// replaceFailed follows a Fail. underStaked says that the stake was below the minimum even before this verdict, which
-// removes the provider whether or not there is a successor. An offer with the minimum stake thus survives one failure.
+// replaceFailed follows a Fail, and since version 7 an epoch without a verdict. underStaked means that the stake was
+// below the minimum even before a Fail, which removes the provider whether or not there is a successor. An offer with
+// the minimum stake thus survives one failure.
 //
 // An epoch has one judged provider. Early in an epoch that is the successor, which is paid for the remaining time.
 // Otherwise the change waits for the next epoch, and the present provider answers for the whole of this one.
@@ -118,9 +124,10 @@ func (s *State) reviewProvider(id ID, v *Service) (yields bool) {
 		s.offers.mut(k).State, v.Active = OfferCandidate, 0
 		return true
 	}
-	o := s.offers.get(k)
-	return Verdict(o.Verdicts&3) == Fail || o.Quality() < v.QMin
+	return s.offers.get(k).failed(v)
 }
+
+func (o *Offer) failed(v *Service) bool { return Verdict(o.Verdicts&3) == Fail || o.Quality() < v.QMin }
 
 // recordTurn enters what was served into the judgement of the epoch that ends.
 func (s *State) recordTurn(v *Service, o *Offer, j *Judgement) {

@@ -31,8 +31,12 @@ func withCameras(g *Genesis) {
 
 // newContract posts 20 epochs of 1 s with a fee of 60, under the panel size and trust that the commands use.
 func newContract(t testing.TB, m Mechanism, edit ...func(*Genesis)) contract {
+	return newContractUnder(t, soundRules, m, edit...)
+}
+
+func newContractUnder(t testing.TB, rules uint8, m Mechanism, edit ...func(*Genesis)) contract {
 	k := &ruleKit{raisedAt: -1}
-	k.kit = newKit(ruled{t, soundRules}, append(edit, withCameras, withParam(PanelSize, 9), withParam(KittyBps, 0),
+	k.kit = newKit(ruled{t, rules}, append(edit, withCameras, withParam(PanelSize, 9), withParam(KittyBps, 0),
 		withParam(KittyMin, 0), func(g *Genesis) { k.genesis = g })...)
 	return contract{k, k.create("bob", &ServicePost{
 		PriceMax: 100, PanelFee: 60, EpochMS: 1000, Epochs: 20, Budget: 3200, Mechanism: m, Trust: 2, MinStake: 1000,
@@ -219,6 +223,9 @@ func (c *chance) serviceStep() (uint64, Payload) {
 		seal := VoteSeal(e.service, e.epoch, voter, p.Verdict, p.QBucket, Hash{}, Hash{})
 		return voter, &VerdictCommit{e.service, e.epoch, seal}
 	}
+	if v := c.s.services.get(e.service); v != nil && v.Auditor != 0 && c.s.queues(v) && c.n(4) == 0 {
+		return v.Auditor, &VerdictAbstain{e.service, e.epoch}
+	}
 	id := live(c, c.s.services, func(v *Service) bool { return !v.over() && (v.Quorum != 0 || c.n(4) == 0) })
 	switch v, _ := c.s.Service(id); c.n(20) {
 	case 0:
@@ -241,6 +248,9 @@ func (c *chance) adaptService(sender uint64, p Payload) {
 		if p.Hire = c.n(2) == 0; p.Hire != (c.n(8) == 0) {
 			p.District, p.Resolution = kitDistrict, 720
 		}
+		if c.s.rules() >= queueRules && c.n(8) == 0 {
+			p.Device = live(c, c.s.devices, func(d *Device) bool { return c.s.accounts.get(d.Owner).Has(Provider) })
+		}
 		if p.Mechanism == Voting {
 			p.Quorum = uint8(c.n(4))
 		}
@@ -259,14 +269,16 @@ func (c *chance) adaptService(sender uint64, p Payload) {
 	}
 }
 
-// EachContractCase calls replay with the history of each of contractCases.
+// EachContractCase calls replay with the history of each of contractCases and queueCases.
 func EachContractCase(t *testing.T, replay func(t *testing.T, g *Genesis, ops [][]byte)) {
-	for _, x := range contractCases {
-		t.Run(x.name, func(t *testing.T) {
-			c := newContract(t, x.mechanism)
-			x.play(c)
-			replay(t, c.genesis, c.log)
-			c.retrace()
-		})
+	for rules, cases := range [][]contractCase{soundRules: contractCases, queueRules: queueCases} {
+		for _, x := range cases {
+			t.Run(x.name, func(t *testing.T) {
+				c := newContractUnder(t, uint8(rules), x.mechanism)
+				x.play(c)
+				replay(t, c.genesis, c.log)
+				c.retrace()
+			})
+		}
 	}
 }

@@ -8,11 +8,13 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var contractCases = []struct {
+type contractCase struct {
 	name      string
 	mechanism Mechanism
 	play      func(contract)
-}{
+}
+
+var contractCases = []contractCase{
 	{"one vote slashes nobody, and silent voters compensate the provider", Voting, func(c contract) {
 		c.begin(kitVoters...)
 		j := c.poll(0, 0, voterWithholds, voterAbstains)

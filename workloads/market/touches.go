@@ -52,6 +52,7 @@ type access struct {
 // So do a change of a device and the verdicts of the services to which it is offered.
 // So do a DeviceRekey and the device's policies and account, a sale and the device's channels, and a tick and a
 // device's ChannelClaim.
+// So do an auditor's VerdictAbstain and the service's offers, and a tick and a ServicePost.
 // The kitty counts as a balance.
 var touched = func() (t [256][]access) {
 	now := access{space: spaceNow, mode: commute.Read}

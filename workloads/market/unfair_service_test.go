@@ -79,6 +79,9 @@ func (v *serviceTrial) play(providers ...string) {
 	if v.client != "" {
 		v.must(v.client, v.post)
 		v.id = v.resultID()
+		if v.s.rules() >= queueRules { // the hold cost: one epoch's wait, the epochs, and the last verdict
+			v.pays(v.client, "", mulDivUp(uint64(v.post.Epochs+2), uint64(v.post.EpochMS), hour))
+		}
 	} else if v.opposite(v.post) {
 		v.id = v.strangers.resultID()
 	} else {

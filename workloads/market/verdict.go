@@ -241,7 +241,7 @@ func (s *State) finalizeVotes(id ID, v *Service, epoch uint32) bool {
 			q = maxRep
 		}
 	}
-	s.settle(id, v, epoch, finding{won.verdict, q, Hash(evidence.Sum(nil)), NoCause})
+	s.settle(id, v, epoch, finding{won.verdict, q, Hash(evidence.Sum(nil)), NoCause, false})
 	rest := pool
 	for _, w := range winners {
 		reward := mulDiv(pool, w.log, won.logs)
@@ -312,7 +312,7 @@ func (s *State) sampleReport(p *SampleReport) Code {
 	if p.K > 0 {
 		q = uint32(p.K-p.Fails) * maxRep / uint32(p.K)
 	}
-	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(q), p.EvidenceRoot, p.Cause})
+	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(q), p.EvidenceRoot, p.Cause, false})
 	return OK
 }
 
@@ -351,7 +351,7 @@ func (s *State) uptimeReport(p *UptimeReport) Code {
 		return code
 	}
 	evidence := sha256.Sum256(s.tx.signed)
-	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(p.UpMS * maxRep / p.TotalMS), evidence, p.Cause})
+	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, uint16(p.UpMS * maxRep / p.TotalMS), evidence, p.Cause, false})
 	return OK
 }
 
@@ -411,6 +411,6 @@ func (s *State) attestedVerdict(p *AttestedVerdict) Code {
 		return code
 	}
 	s.enclaves.put(p.Enclave, p.Counter)
-	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause})
+	s.report(p.Service, p.Epoch, p.DelayMS, finding{verdict, p.QBucket, sha256.Sum256(p.message()), p.Cause, false})
 	return OK
 }

@@ -126,7 +126,7 @@ func (l *Ledger) Compare(s *market.State) error {
 		deposits += c.deposit
 	}
 	for _, v := range ordered(l.services) {
-		budgets += v.budget
+		budgets += v.budget + v.deposit
 		for _, x := range v.seats {
 			votes += x.bond
 		}

@@ -169,6 +169,9 @@ func (l *Ledger) run(op []byte) market.Code {
 	if l.rules < 6 && (serviceNeedsVersion6(p) || needsDeviceKeyRules(p)) {
 		return market.ErrEncoding
 	}
+	if post, ok := p.(*market.ServicePost); ok && post.Device != (market.ID{}) && l.rules < 7 {
+		return market.ErrEncoding
+	}
 	if tick, ok := p.(*market.ClockTick); ok && tick.IdleMS != 0 && l.rules < 6 {
 		return market.ErrEncoding
 	}

@@ -31,7 +31,7 @@ func (v *service) running() int64 {
 }
 
 func (l *Ledger) chooseQuorum(client uint64, p *market.ServicePost) int {
-	if l.rules < 6 || p.Mechanism != market.Voting || p.Quorum > 0 {
+	if l.rules < 6 || p.Mechanism != market.Voting || p.Quorum > 0 && l.rules == 6 {
 		return int(p.Quorum)
 	}
 	orgs, voters := make(map[uint32]bool), 0
@@ -42,11 +42,11 @@ func (l *Ledger) chooseQuorum(client uint64, p *market.ServicePost) int {
 		}
 	}
 	delete(orgs, l.accounts[client].org)
-	size := int(l.present(market.PanelSize))
-	if voters <= 256 {
-		size = min(size, len(orgs))
+	quorum := max(int(p.Quorum), int(l.present(market.PanelSize))/2+1)
+	if voters <= 256 || l.rules >= 7 {
+		quorum = min(quorum, len(orgs)/2+1)
 	}
-	return max(2, size/2+1)
+	return max(2, quorum)
 }
 
 func (l *Ledger) voterEnrol(p *market.VoterEnrol) market.Code {
@@ -114,6 +114,9 @@ func (l *Ledger) judgeable(v *service, provider uint64) bool {
 
 func (l *Ledger) verdictAbstain(p *market.VerdictAbstain) market.Code {
 	v, j := l.due(p.Service, p.Epoch, market.Voting)
+	if v != nil && v.queues && v.terms.Mechanism != market.Voting {
+		return l.reportUnreached(v, v.verdicts[p.Epoch])
+	}
 	switch {
 	case j == nil || l.now >= after(j.due, l.window(v, market.CommitTenths)):
 		return market.ErrWindow
@@ -165,7 +168,7 @@ func (l *Ledger) payVoters(v *service, j *verdict, winners []uint64, qualities [
 		x := j.votes[who]
 		own := int(x.result.quality)
 		plausible := slices.ContainsFunc(qualities, func(q int) bool { return q-1000 <= own && own <= q+1000 })
-		if !x.revealed || x.result.verdict != market.None && !plausible {
+		if !x.revealed || x.result.verdict != market.None && !plausible && !v.queues {
 			pool += l.fineVote(who, x)
 		}
 		l.accounts[who].stake += x.stake
@@ -206,7 +209,7 @@ func (v *service) countMisses(j *verdict) {
 func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 	var fines uint64
 	for _, x := range v.onDuty(j) {
-		if j.votes[x.voter] == nil && x.last != int64(j.epoch) {
+		if j.votes[x.voter] == nil && x.last != int64(j.epoch) && !j.delayed {
 			fines += x.bond
 			x.bond, x.last = 0, min(x.last, v.running())
 		}
@@ -217,6 +220,13 @@ func (l *Ledger) fineAbsentees(v *service, j *verdict) {
 		}
 	}
 	v.countMisses(j)
+	against := slices.DeleteFunc(j.cast(), func(who uint64) bool {
+		return !j.votes[who].revealed || j.votes[who].result.verdict == market.Pass
+	})
+	if j.unreached = v.queues && !j.delayed && len(against) >= v.quorum; j.unreached {
+		l.kitty += fines
+		return
+	}
 	l.accounts[j.provider].balance += min(fines, j.price)
 	l.kitty += fines - min(fines, j.price)
 }

@@ -36,6 +36,10 @@ type service struct {
 	seats  []*seat
 	// The running epoch began at began. Its provider is paid for the time from paidFrom to paidUntil.
 	began, paidFrom, paidUntil uint64
+
+	queues                bool // posted under version 7
+	posted, rate, deposit uint64
+	setbacks              int
 }
 
 type offer struct {
@@ -48,21 +52,27 @@ type offer struct {
 	device       market.ID
 	notice       bool
 	failures     int // since the last pass
+	place        uint64
+	paid         []bool // by settled epoch
+	lost         uint64
+	penalised    bool
 }
 
 // verdict is the state of the judgement of an epoch that is over, or whose panel is fixed already.
 type verdict struct {
-	epoch    uint32
-	due      uint64
-	provider uint64
-	price    uint64
-	panel    []uint64
-	votes    map[uint64]*vote
-	first    uint64 // the first voter that revealed
-	open     bool
-	settled  bool
-	quorum   int
-	cause    market.Cause
+	epoch     uint32
+	due       uint64
+	provider  uint64
+	price     uint64
+	panel     []uint64
+	votes     map[uint64]*vote
+	first     uint64 // the first voter that revealed
+	open      bool
+	settled   bool
+	unreached bool // the verifiers answered, but not with a verdict
+	delayed   bool // it opened too late to blame anybody
+	quorum    int
+	cause     market.Cause
 }
 
 type vote struct {
@@ -101,13 +111,14 @@ func (v *service) excludes(reporter uint64) bool {
 
 func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 	each := p.PriceMax + p.PanelFee
+	rate, deposit := l.holdOfService(p)
 	switch {
 	case each < p.PriceMax || !fits(each, uint64(p.Epochs)) || p.Budget < each*uint64(p.Epochs):
 		return market.ErrBudget
-	case l.sender().balance < p.Budget:
+	case l.sender().balance < p.Budget, l.sender().balance-p.Budget < deposit:
 		return market.ErrFunds
 	case p.EpochMS < 10 || p.Epochs == 0 || p.QMin > full || p.UptimeBps > full || l.crowded(l.tx.Sender),
-		badRequirements(p):
+		badRequirements(p), l.rules >= 7 && p.EpochMS > 24*hour && (p.Hire || p.Mechanism == market.Voting):
 		return market.ErrLimit
 	}
 	auditor, ok := l.chooseAuditor(l.tx.Sender, p)
@@ -115,11 +126,12 @@ func (l *Ledger) servicePost(p *market.ServicePost) market.Code {
 		return market.ErrRole
 	}
 	id := name("BFTMKT/service/v1", l.chain, l.tx.Sender, l.tx.Nonce)
-	l.sender().balance -= p.Budget
+	l.sender().balance -= p.Budget + deposit
 	l.services[id] = &service{
 		id: id, client: l.tx.Sender, terms: *p, opened: l.applied, state: market.ServiceOpen, budget: p.Budget,
 		offers: make(map[uint64]*offer), verdicts: make(map[uint32]*verdict), fair: l.fair(), auditor: auditor,
 		sound: l.rules >= 6, quorum: l.chooseQuorum(l.tx.Sender, p),
+		queues: l.rules >= 7, posted: l.now, rate: rate, deposit: deposit,
 	}
 	l.expect(after(l.now, uint64(p.EpochMS)), market.ExpireServiceEpoch, id)
 	l.body = id[:]
@@ -150,7 +162,7 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 		return l.suitable(v, who, p.Device)
 	case old != nil && old.device != p.Device:
 		return market.ErrTermsChanged
-	case old != nil && (l.rules == 1 || old.leaving):
+	case old != nil && (l.rules == 1 || old.leaving && !v.queues):
 		return market.ErrStake
 	case p.Stake < v.terms.MinStake || p.Stake < held || p.Stake-held > l.sender().stake:
 		return market.ErrStake
@@ -164,6 +176,9 @@ func (l *Ledger) providerOffer(p *market.ProviderOffer) market.Code {
 	l.sender().stake -= p.Stake - held
 	if old != nil { // what it has shown so far stands, and this epoch's price
 		o.price, o.quality, o.failures = old.price, old.quality, old.failures
+	}
+	if v.queues {
+		v.join(o, old)
 	}
 	o.device = p.Device
 	v.offers[who] = o
@@ -187,23 +202,9 @@ func (l *Ledger) worth(v *service, who uint64) uint64 {
 	return (5*o.measure() + 3*l.accounts[who].rep + 2*stake) * 1000 / max(o.price, 1)
 }
 
-// bestOther returns the provider of the greatest worth other than the active one, 0 if there is none.
-func (l *Ledger) bestOther(v *service) (best uint64) {
-	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
-		o := v.offers[who]
-		if l.suitable(v, who, o.device) != market.OK || !l.judgeable(v, who) {
-			continue
-		}
-		if who != v.active && !o.leaving && o.measure() >= uint64(v.terms.QMin) && (best == 0 || l.worth(v, who) > l.worth(v, best)) {
-			best = who
-		}
-	}
-	return best
-}
-
-// engage makes an account the provider; the one before leaves.
+// engage makes an account the provider; the one before leaves, or waits since version 7 unless it has failed.
 func (l *Ledger) engage(v *service, who uint64) {
-	if v.active != 0 {
+	if v.active != 0 && (!v.queues || v.failed(v.offers[v.active])) {
 		l.dismiss(v, v.active)
 	}
 	v.active, v.switched = who, v.epoch
@@ -220,13 +221,21 @@ func (l *Ledger) dismiss(v *service, who uint64) {
 		wait = max(wait, l.window(v, market.FinalTenths))
 	}
 	o.leaving, o.free = true, after(l.now, wait)
+	if v.queues {
+		o.free = l.lastVerdictOn(v, who)
+	}
 	l.expect(o.free, market.ExpireUnbonding, v.id)
 }
 
 // release frees the stakes of offers that ended long enough ago.
 func (l *Ledger) release(v *service) {
+	if v == nil {
+		return
+	}
 	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
-		if o := v.offers[who]; o.leaving && o.free <= l.now {
+		if o := v.offers[who]; o.leaving && o.free <= l.now && o.lost > 0 && !o.penalised {
+			l.retain(v, who)
+		} else if o.leaving && o.free <= l.now {
 			l.accounts[who].stake += o.stake
 			delete(v.offers, who)
 		}
@@ -263,10 +272,13 @@ func (l *Ledger) edge(v *service, at uint64) {
 	}
 	best := l.bestOther(v)
 	switch {
-	case best == 0:
-	case v.active == 0, v.sound && (v.offers[v.active].failures > 0 || v.offers[v.active].measure() < uint64(v.terms.QMin)):
+	case best == 0, v.queues && v.active != 0 && !v.judged(v.switched+1):
+	case v.active == 0, v.sound && v.failed(v.offers[v.active]), v.offers[v.active].unpaid(1) > 0:
 		l.engage(v, best)
-	case uint64(v.epoch-v.switched) >= l.param(market.CooldownEpochs, v.opened):
+	case uint64(v.epoch-v.switched) >= l.param(market.CooldownEpochs, v.opened)<<min(v.setbacks, 6):
+		if v.queues {
+			best = l.bestChallenger(v)
+		}
 		mine, other := l.worth(v, v.active), l.worth(v, best)
 		if other > mine && other*full >= mine*(full+uint64(v.terms.HystBps)) {
 			l.engage(v, best)
@@ -291,6 +303,7 @@ func (l *Ledger) fallDue(v *service, at uint64) {
 		v.verdicts[v.epoch] = j
 	}
 	j.epoch, j.due, j.provider, j.open = v.epoch, at, v.active, true
+	j.delayed = v.queues && l.now > after(at, l.window(v, market.CommitTenths)/2)
 	if v.active == 0 {
 		l.settle(v, j, market.None, 0)
 		return
@@ -360,6 +373,9 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 	each := v.terms.PriceMax + v.terms.PanelFee
 	v.budget -= each
 	short := v.offers[j.provider] != nil && v.offers[j.provider].stake < v.terms.MinStake
+	if v.queues && result != market.Fail && (j.unreached || j.cause == market.CauseRevoked) {
+		l.fineOffer(v, v.offers[j.provider], 0)
+	}
 	switch result {
 	case market.None:
 		client.balance += each
@@ -378,17 +394,15 @@ func (l *Ledger) settle(v *service, j *verdict, result market.Verdict, quality u
 	case market.Fail:
 		client.balance += v.terms.PriceMax
 		if o := v.offers[j.provider]; o != nil {
-			fine := share(o.stake, l.param(market.SlashBps, v.opened))
-			o.stake -= fine
-			l.kitty += fine
-			if v.fair {
-				v.bonusPool += fine
-			}
+			l.fineOffer(v, o, share(o.stake, l.param(market.SlashBps, v.opened)))
 		}
 		l.punish(j.provider, v.opened)
 	}
 	l.forget(after(j.due, l.window(v, market.FinalTenths)), market.ExpireVerdict, v.id)
 	j.open, j.settled = false, true
+	if v.queues && j.provider != 0 {
+		l.requeue(v, j.provider, result)
+	}
 	if o := v.offers[j.provider]; result != market.None && o != nil {
 		o.quality = append(o.quality, min(quality, full))
 		running := v.state == market.ServiceActive && v.epoch < v.terms.Epochs && v.active == j.provider
@@ -430,15 +444,20 @@ func (v *service) judged(before uint32) bool {
 
 func (l *Ledger) end(v *service) {
 	v.state = market.ServiceEnded
-	l.accounts[v.client].balance += v.budget
-	v.budget = 0
+	cost := min(v.deposit, v.cost(l.now-v.posted))
+	l.accounts[v.client].balance += v.budget + v.deposit - cost
+	l.kitty += cost
+	v.budget, v.deposit = 0, 0
 	l.returnBonds(v)
 	retire := after(l.now, l.present(market.TRetain))
 	for _, who := range slices.Sorted(maps.Keys(v.offers)) {
-		if !v.offers[who].leaving {
+		o := v.offers[who]
+		if !o.leaving || v.queues && !o.penalised {
 			l.dismiss(v, who)
 		}
-		retire = max(retire, v.offers[who].free)
+		if retire = max(retire, o.free); o.lost > 0 && !o.penalised {
+			retire = max(retire, after(o.free, l.param(market.TUnbond, v.opened)))
+		}
 	}
 	if l.rules > 2 {
 		l.expect(retire, market.ExpirePrune, v.id)

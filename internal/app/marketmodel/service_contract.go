@@ -33,14 +33,14 @@ func serviceNeedsVersion6(p market.Payload) bool {
 func badRequirements(p *market.ServicePost) bool {
 	box := p.District
 	return box.MinLat > box.MaxLat || box.MinLon > box.MaxLon || !p.Hire && box != market.BBox{} ||
-		p.Quorum == 1 || p.Quorum > 33 || p.Quorum > 0 && p.Mechanism != market.Voting
+		!p.Hire && p.Device != market.ID{} || p.Quorum == 1 || p.Quorum > 33 || p.Quorum > 0 && p.Mechanism != market.Voting
 }
 
 // suitable checks the device of an offer.
 func (l *Ledger) suitable(v *service, provider uint64, id market.ID) market.Code {
 	switch d, box := l.devices[id], v.terms.District; {
 	case !v.terms.Hire && id == market.ID{}:
-	case !v.terms.Hire:
+	case !v.terms.Hire, v.terms.Device != market.ID{} && v.terms.Device != id:
 		return market.ErrTermsChanged
 	case d == nil:
 		return market.ErrDeviceUnknown
@@ -102,7 +102,9 @@ func (l *Ledger) serviceNotice(p *market.ServiceNotice) market.Code {
 }
 
 // hopeless reports whether a provider has failed too often for a service that was posted after the genesis.
-func (v *service) hopeless(o *offer) bool { return o.failures >= 3 && v.opened > 0 }
+func (v *service) hopeless(o *offer) bool {
+	return !v.queues && o.failures >= 3 && v.opened > 0 || o.unpaid(8) >= 3
+}
 
 // afterFailure replaces a provider in the first quarter of an epoch. One that was short of stake leaves in any case.
 func (l *Ledger) afterFailure(v *service, o *offer, running, short bool) {

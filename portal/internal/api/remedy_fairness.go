@@ -54,11 +54,14 @@ var fairRemedies = map[refusal]string{
 		"belong to the organisation of the service's auditor.",
 	{market.TypeServicePost, market.ErrLimit}: "The account has too many open objects, or a value is out of range: " +
 		"epochs must be at least 1, epochMs at least 10, and qMin and uptimeBps at most 10000. A district needs hire " +
-		"and ascending bounds. A quorum needs voting and is 2 to 33.",
+		"and ascending bounds. A quorum needs voting and is 2 to 33. A device needs hire. With hire or voting, an " +
+		"epoch lasts at most a day.",
+	{market.TypeServicePost, market.ErrFunds}: "The balance must cover the budget and, from rules version 7, a deposit " +
+		"for the hold cost of twice the service's duration: post fewer epochs, or get more tokens.",
 	{market.TypeProviderOffer, market.ErrDeviceUnknown}: "This service hires a device: set device to the ID of one " +
 		"that you own.",
 	{market.TypeProviderOffer, market.ErrTermsChanged}: "Set device only if the service has hire, and keep the device " +
-		"of your earlier offer.",
+		"of your earlier offer. If the service names a device, offer that one.",
 	{market.TypeServiceNotice, market.ErrWindow}: "Notice was already given, the service or offer is over, or the " +
 		"service was posted before rules version 6.",
 	{market.TypeServiceNotice, market.ErrWrongParty}: "Only the client or a provider with an offer can give notice. " +

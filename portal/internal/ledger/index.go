@@ -249,7 +249,7 @@ func (v *View) watcher(h *history) *market.Watcher {
 			v.recordStanding(id, provider)
 			switch {
 			case now == nil:
-			case before == nil || before.Price != now.Price:
+			case before == nil || before.Price != now.Price, before.State == market.OfferLeaving && now.State != before.State:
 				h.add(Event{Type: OfferMade, Account: provider, Object: id, Amount: now.Price})
 			case before.State != market.OfferLeaving && now.State == market.OfferLeaving:
 				h.add(Event{Type: OfferWithdrawn, Account: provider, Object: id, Until: now.UnlockAt, OfferEnd: v.offerEnd(id, now)})

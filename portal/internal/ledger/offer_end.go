@@ -15,6 +15,7 @@ const (
 	ReplacedByBetter
 	GaveNotice
 	EndedAfterFailure
+	EndedUnpaid
 )
 
 // FailedLast reports whether the latest verdict on an offer is Fail.
@@ -27,12 +28,14 @@ func (v *View) offerEnd(service market.ID, o *market.Offer) OfferEnd {
 		return EndedWithService
 	case o.Notice:
 		return GaveNotice
-	case o.LastTill <= s.Epoch && FailedLast(o):
+	case (o.LastTill <= s.Epoch || s.Active == 0) && FailedLast(o):
 		return EndedAfterFailure
 	case o.LastTill <= s.Epoch:
 		return OfferExpired
 	case FailedLast(o):
 		return ReplacedAfterFailure
+	case o.Unpaid != 0:
+		return EndedUnpaid
 	}
 	return ReplacedByBetter
 }

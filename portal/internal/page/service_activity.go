@@ -22,6 +22,7 @@ var offerEndings = map[ledger.OfferEnd]string{
 	ledger.EndedWithService:     "the offer of WHO ended with the service",
 	ledger.GaveNotice:           "WHO left after giving notice",
 	ledger.EndedAfterFailure:    "the offer of WHO ended after a failed epoch",
+	ledger.EndedUnpaid:          "the offer of WHO ended after three unpaid epochs",
 	ledger.OfferExpired:         "the offer of WHO expired",
 	ledger.ReplacedAfterFailure: "WHO was replaced after a failed epoch",
 	ledger.ReplacedByBetter:     "WHO was replaced by a better offer",
@@ -38,6 +39,9 @@ func sentenceFor(e *ledger.Event) string {
 		return fmt.Sprintf("WHO passed epoch %d; OTHER paid SUM", e.Epoch)
 	case e.Verdict == market.Fail:
 		return fmt.Sprintf("WHO failed epoch %d and was slashed by %s; OTHER paid only the verification fee",
+			e.Epoch, tokens(e.Slashed))
+	case e.Slashed != 0:
+		return fmt.Sprintf("WHO could not be verified in epoch %d and was fined %s; OTHER was refunded",
 			e.Epoch, tokens(e.Slashed))
 	case e.Account == 0:
 		return fmt.Sprintf("epoch %d had no provider; OTHER was refunded", e.Epoch)

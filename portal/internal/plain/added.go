@@ -8,13 +8,13 @@ import (
 	"github.com/edgebft/edgebft/workloads/market"
 )
 
-// added lists the fields that versions 5 and 6 of the rules added. They are omitted when zero, so that payloads and
+// added lists the fields that versions 5 to 7 of the rules added. They are omitted when zero, so that payloads and
 // records of earlier versions keep their JSON.
 var added = map[reflect.Type][]string{
 	reflect.TypeFor[market.DeviceCheckIn]():     {"WindowMS"},
 	reflect.TypeFor[market.OwnershipTransfer](): {"GrantsUntil"},
 	reflect.TypeFor[market.AccessBuy]():         {"UnitMS", "Payee"},
-	reflect.TypeFor[market.ServicePost]():       {"Auditor", "IntervalMS", "Hire", "Resolution", "District", "Quorum"},
+	reflect.TypeFor[market.ServicePost]():       {"Auditor", "IntervalMS", "Hire", "Resolution", "District", "Quorum", "Device"},
 	reflect.TypeFor[market.ShipmentEscrow]():    {"Payee"},
 	reflect.TypeFor[market.CoverOpen]():         {"Gateway"},
 	reflect.TypeFor[market.Device]():            {"WindowMS", "Gateway", "Rekeyed"},
@@ -30,10 +30,11 @@ var added = map[reflect.Type][]string{
 
 	reflect.TypeFor[market.Service](): {
 		"Auditor", "IntervalMS", "BonusPool", "Hire", "Resolution", "District", "Quorum", "Notice", "UnservedMS",
+		"HoldRate", "Deposit", "Posted", "Device", "Setbacks",
 	},
 	reflect.TypeFor[market.ProviderOffer]():   {"Device"},
-	reflect.TypeFor[market.Offer]():           {"Device", "Notice"},
-	reflect.TypeFor[market.Judgement]():       {"Cause", "Device", "UnservedMS", "Quorum"},
+	reflect.TypeFor[market.Offer]():           {"Device", "Notice", "Queued", "Unpaid", "Lost", "Penalised"},
+	reflect.TypeFor[market.Judgement]():       {"Cause", "Device", "UnservedMS", "Quorum", "Delayed"},
 	reflect.TypeFor[market.VerdictReveal]():   {"Cause"},
 	reflect.TypeFor[market.SampleReport]():    {"Cause"},
 	reflect.TypeFor[market.AttestedVerdict](): {"Cause"},

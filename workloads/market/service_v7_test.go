@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package market
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func (c contract) offerAt(provider string, price, stake uint64) {
+	p := c.offerOf(provider)
+	p.Price, p.Stake = price, stake
+	c.ok(provider, p)
+}
+
+func (c contract) locks(provider string, want uint64) {
+	c.t.Helper()
+	o, _ := c.s.Offer(c.id, accountNamed(provider))
+	require.Equal(c.t, want, o.Stake, provider)
+}
+
+// another posts a second service of bob, which requires no stake.
+func (c contract) another(edit func(*ServicePost)) contract {
+	p := &ServicePost{
+		PriceMax: 100, EpochMS: 1000, Epochs: 20, Budget: 2000, Mechanism: Uptime, UptimeBps: 9900, Hire: true,
+	}
+	edit(p)
+	return contract{c.ruleKit, c.create("bob", p)}
+}
+
+var queueCases = []contractCase{
+	{"a withdrawn request costs its client and frees its offers at the next tick", Uptime, func(c contract) {
+		c.offerAt("p1", 100, 1000)
+		c.ok("bob", c.notice())
+		c.at(1)
+		c.locks("p1", 0)
+		c.gained(gains{"bob": -1, "treasury": 1})
+	}},
+	{"the hold cost follows the stake and the time", Uptime, func(c contract) {
+		c.ok("bob", c.notice())
+		c = c.another(func(p *ServicePost) { p.EpochMS, p.MinStake = day, 10_001 })
+		c.earned("bob", -1-2000-3*41*24)
+		c.at(5*hour + 1)
+		c.ok("bob", c.notice())
+		c.gained(gains{"bob": -19, "treasury": 19})
+		c.refuse(ErrFunds, "bob", &ServicePost{EpochMS: day, Epochs: 1 << 20, Mechanism: Uptime})
+		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Uptime, Hire: true})
+		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: day + 1, Epochs: 1, Mechanism: Voting})
+	}},
+	{"an epoch without a verdict yields to the next offer, and a low price does not win it back", Uptime, func(c contract) {
+		c.offerAt("p2", 1, 1000)
+		c.begin()
+		c.after(1, 0)
+		for epoch := uint32(2); epoch < 9; epoch++ {
+			c.activeIs("p1")
+			c.audit(epoch, 1000)
+		}
+		c.locks("p2", 1000)
+	}},
+	{"an unreachable provider is fined and replaced at once", Uptime, func(c contract) {
+		c.offerAt("p2", 1, 1000)
+		c.begin()
+		c.refuse(ErrWindow, "auditor", c.abstention())
+		c.after(0, 100)
+		c.refuse(ErrNotInPanel, "bob", c.abstention())
+		c.ok("auditor", c.abstention())
+		c.audit(1, 1000)
+		c.earned("p1", 90)
+		c.locks("p2", 999)
+	}},
+	{"only a quorum of voters can have a provider fined", Voting, func(c contract) {
+		c.begin("v1", "v2", "v3")
+		require.Zero(c.t, c.poll(0, voterAbstains, 0, maxRep).Slashed)
+		require.EqualValues(c.t, 1, c.poll(1, voterAbstains, 0, voterAbstains).Slashed)
+	}},
+	{"three unpaid epochs of eight end an offer", Uptime, func(c contract) {
+		c.begin()
+		for _, epoch := range []uint32{1, 2, 4, 5, 6} {
+			c.audit(epoch, 1000)
+		}
+		c.after(8, 0)
+		c.activeIs("")
+		c.locks("p1", 1000)
+		c.after(9, 0)
+		c.locks("p1", 0)
+	}},
+	{"a slashed offer keeps its loss locked, and can be renewed", Uptime, func(c contract) {
+		c.begin()
+		c.audit(0, 0)
+		c.audit(1, 0)
+		c.after(1, 1)
+		c.locks("p1", 360)
+		c.offerAt("p1", 70, 1000)
+		c.audit(3, 1000)
+		c.earned("p1", 70)
+		c.at(day - 1)
+		c.at(day)
+		c.locks("p1", 360)
+		c.at(2*day + 1)
+		c.locks("p1", 0)
+	}},
+	{"a vacancy goes to the earlier offer, which a cheaper one replaces after a verdict", Voting, func(c contract) {
+		c.begin("v1", "v2", "v3")
+		c.ok("v3", c.departure())
+		c.offerAt("p2", 1, 1000)
+		c.poll(0, maxRep, maxRep, maxRep)
+		c.activeIs("")
+		c.ok("v3", c.enrolment())
+		c.after(3, 0)
+		c.activeIs("p1")
+		c.poll(3, maxRep, maxRep, maxRep)
+		c.activeIs("p2")
+		require.Equal(c.t, OfferCandidate, c.s.offers.get(partyKey{c.id, accountNamed("p1")}).State)
+	}},
+	{"an offer that cannot pay fines waits behind one that can", Uptime, func(c contract) {
+		c = c.another(func(*ServicePost) {})
+		c.offerAt("p1", 100, 2)
+		c.offerAt("p2", 1, 1)
+		c.at(1000)
+		for epoch := range uint32(3) {
+			c.audit(epoch, 1000)
+			c.activeIs("p1")
+		}
+		require.EqualValues(c.t, 1, c.audit(3, 0).Slashed)
+	}},
+	{"a revoked device pays for the epoch that it held", Uptime, func(c contract) {
+		c.begin()
+		c.ok("oem", &DeviceRevoke{Device: cameraOf("p1")})
+		require.EqualValues(c.t, 1, c.audit(0, 1000).Slashed)
+	}},
+	{"an outvoted voter loses only its fee", Voting, func(c contract) {
+		c.begin(kitVoters...)
+		c.poll(0, 0, voterWithholds, maxRep, maxRep, maxRep)
+		c.stakesAre(450, 400)
+		c.earned("v1", 0)
+	}},
+	{"a backlog in the expiry queue costs its author, and no voter", Voting, func(c contract) {
+		c.begin("v1", "v2", "v3")
+		for range 3 {
+			c.ok("carol", &ServicePost{EpochMS: 10, Epochs: 100, Mechanism: Uptime})
+		}
+		c.at(2000)
+		c.refuse(ErrWindow, "v1", c.abstention())
+		c.at(3000)
+		require.Equal(c.t, CauseNoQuorum, c.verdict(0).Cause)
+		c.gained(gains{"bob": 160 - 3200 - 1, "carol": -300, "treasury": 300})
+	}},
+	{"a named device excludes all others", Uptime, func(c contract) {
+		c.refuse(ErrLimit, "bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Uptime, Device: cameraOf("p1")})
+		c = c.another(func(p *ServicePost) { p.Device = cameraOf("p1") })
+		c.refuse(ErrTermsChanged, "p2", c.offerOf("p2"))
+		c.ok("p1", c.offerOf("p1"))
+	}},
+}
+
+func TestQuorumIsAMajorityOfTheVoters(t *testing.T) {
+	for _, x := range []struct{ panelSize, asked, want uint8 }{
+		{9, 0, 3}, {9, 2, 3}, {9, 5, 3}, {9, 33, 3}, {3, 0, 2}, {3, 3, 3}, {3, 4, 3},
+	} {
+		k := newKit(ruled{t, queueRules}, withParam(PanelSize, uint64(x.panelSize)))
+		k.ok("bob", &ServicePost{EpochMS: 1000, Epochs: 1, Mechanism: Voting, Quorum: x.asked})
+		require.Equal(t, x.want, k.s.services.get(k.resultID()).Quorum, "%+v", x)
+	}
+}
+
+func TestServiceOfVersion6KeepsItsTermsAfterTheUpgrade(t *testing.T) {
+	c := newContract(t, Uptime)
+	c.refuse(ErrEncoding, "bob", &ServicePost{Mechanism: Uptime, Hire: true, Device: ID{1}})
+	c.begin()
+	committee := committeeOf(1, 1, 0, 1, 2, 3)
+	committee.Rules = queueRules
+	c.s.SetCommittee(committee)
+	c.after(0, 0)
+	c.refuse(ErrWindow, "auditor", c.abstention())
+	c.audit(19, 1000)
+	c.at(hour)
+	c.earned("bob", -160)
+	c.locks("p1", 1000)
+}
