@@ -84,7 +84,7 @@ func (sp *Space) synchrony(s *scenario.Scenario, horizon time.Duration, d draw) 
 	if s.Topology == "lan" && s.Costs == scenario.CostsNone {
 		least = min(least, 5*time.Millisecond)
 	}
-	if set, err := time.ParseDuration(s.Options.Set[o.Name]); err == nil {
+	if set, err := strict.ParseDuration(s.Options.Set[o.Name]); err == nil {
 		delta = max(set, least)
 		s.Options.Set[o.Name] = word(o, int64(delta))
 	}
@@ -93,7 +93,7 @@ func (sp *Space) synchrony(s *scenario.Scenario, horizon time.Duration, d draw) 
 
 // bound is the Δ of a schedule.
 func (sp *Space) bound(s *scenario.Scenario) time.Duration {
-	if set, err := time.ParseDuration(s.Options.Set[protocols.DeltaOption]); err == nil {
+	if set, err := strict.ParseDuration(s.Options.Set[protocols.DeltaOption]); err == nil {
 		return set
 	}
 	i := slices.IndexFunc(sp.entry.Options, func(o protocols.Option) bool { return o.Name == protocols.DeltaOption })

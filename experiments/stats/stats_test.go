@@ -284,7 +284,7 @@ func TestBoundsHaveUnits(t *testing.T) {
 		{text: "{metric: bytes_per_req, max: 4kB}", want: 4000},
 		{text: "{metric: cpu_ms_per_req, max: 5us}", want: 0.005},
 		{text: "{metric: view_changes, max: 3}", want: 3},
-		{text: "{metric: latency_p99, max: 10k/s}", err: `s.yaml:1:77: thresholds[0].max: latency_p99 is measured in ms: duration "10k/s" has the unknown unit "k/s"; allowed: ns, us, µs, ms, s, m, h`},
+		{text: "{metric: latency_p99, max: 10k/s}", err: `s.yaml:1:77: thresholds[0].max: latency_p99 is measured in ms: duration "10k/s" has the unknown unit "k/s"; allowed: ns, us, µs, ms, s, m, h, d`},
 		{text: "{metric: throughput, max: 5ms}", err: `throughput is measured in ops/s: rate "5ms" has the unknown unit "ms"; allowed: /s, k/s, M/s, /min, k/min, /h`},
 		{text: "{metric: bytes_per_req, min: 5ms}", err: `thresholds[0].min: bytes_per_req is measured in B/op: size "5ms" has the unknown unit "ms"; allowed: B, kB`},
 		{text: "{metric: view_changes, max: 3/s}", err: `view_changes is measured in 1: "3/s" has the unit "/s"; allowed is a plain number`},

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// explainFlagValue replaces the message of Go's number and duration parsers with the form that the flag accepts.
+// explainFlagValue replaces the message of Go's number parsers with the form that the flag accepts.
 func explainFlagValue(err error) error {
 	invalid, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
@@ -20,8 +20,6 @@ func explainFlagValue(err error) error {
 	}
 	var remedy string
 	switch kind := invalid.GetFlag().Value.Type(); {
-	case kind == "duration" && strings.HasPrefix(invalid.Unwrap().Error(), "time: "):
-		remedy = "write a number with the unit ms, s, m or h, such as 90s or 24h"
 	case errors.Is(err, strconv.ErrRange):
 		remedy = "the number is out of range"
 	case !errors.Is(err, strconv.ErrSyntax):

@@ -12,7 +12,7 @@ import (
 
 func TestMistypedFlagValuesNameTheAcceptedForm(t *testing.T) {
 	for flag, want := range map[string]string{
-		"--epoch 1d":        "such as 90s or 24h",
+		"--epoch 1y":        "allowed: ns, us, µs, ms, s, m, h, d",
 		"--resolution 720p": "whole number",
 		"--quorum 300":      "out of range",
 		"--uptime 99%":      "without a unit",

@@ -46,6 +46,7 @@ func command(c *common) *cobra.Command {
 	for _, sub := range root.Commands() {
 		wrapArgs(sub)
 	}
+	extendDurationFlags(root)
 	c.complete(root)
 	if name := c.own.Program(); name != "" {
 		rename(root, name)

@@ -2,7 +2,11 @@
 
 package topology
 
-import "time"
+import (
+	"time"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
 
 type object = map[string]any
 
@@ -16,7 +20,8 @@ func JSONSchema() map[string]any {
 		return object{"type": "string", "pattern": "^[a-z0-9][a-z0-9._-]{0,63}$", "description": doc}
 	}
 	duration := func(doc string) object {
-		return object{"type": "string", "pattern": `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$`, "description": doc}
+		const pattern = `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$|^` + strict.DurationTermPattern + `+$`
+		return object{"type": "string", "pattern": pattern, "description": doc}
 	}
 	rate := func(doc string) object {
 		return object{"type": "string", "pattern": `^([0-9]+(\.[0-9]+)?[kMG]?bit/s|unlimited)$`, "description": doc}

@@ -227,7 +227,7 @@ func TestInvalidTopologiesAreRejected(t *testing.T) {
 		{"p99: 24ms", "p99: 19ms", `x.yaml:12:56: paths[0].rtt.p99: is 19ms; it must lie between the median 20ms and 22 times that`},
 		{"p99: 24ms", "p99: 2s", `x.yaml:12:56: paths[0].rtt.p99: is 2s; it must lie between the median 20ms and 22 times that`},
 		{"median: 1ms", "median: 0s", `x.yaml:13:47: paths[1].delay.median: is 0s; allowed is 1µs to 10m0s`},
-		{"median: 1ms", "median: 1", `x.yaml:13:47: paths[1].delay.median: duration "1" has no unit; write for example 5ms, 2s or 1m30s (units: ns, us, µs, ms, s, m, h)`},
+		{"median: 1ms", "median: 1", `x.yaml:13:47: paths[1].delay.median: duration "1" has no unit; write for example 5ms, 2s or 1m30s (units: ns, us, µs, ms, s, m, h, d)`},
 		{"loss_ppm: 500", "lossppm: 500", `x.yaml:12:63: paths[0].lossppm: unknown key "lossppm"; did you mean "loss_ppm"?`},
 		{"loss_ppm: 500", "loss_ppm: 1000000", `x.yaml:12:73: paths[0].loss_ppm: is 1000000; allowed is 0 to 900000`},
 		{"between: [north, south], ", "", `x.yaml:12:5: paths[0]: wants either between: [a, b] or from: a and to: b`},

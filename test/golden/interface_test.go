@@ -175,6 +175,9 @@ func narrower(at string, was, is map[string]any, output bool) (out []string) {
 			if !output && now == nil { // anything goes
 				continue
 			}
+			if !output && key == "pattern" && strings.HasPrefix(fmt.Sprint(now), fmt.Sprint(old)+"|") {
+				continue // a further alternative only accepts more
+			}
 			out = append(out, lost(at+" "+key, old, now)...)
 		}
 	}

@@ -260,7 +260,7 @@ func JSONSchema(v any, title, description string) map[string]any {
 
 // Written forms of quantities.
 const (
-	durationPattern = `^-?([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$`
+	durationPattern = `^-?([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$|^-?` + DurationTermPattern + `+$`
 	ratePattern     = `^[0-9]+(\.[0-9]+)?[kM]?/(s|min|h)$`
 	sizePattern     = `^[0-9]+(\.[0-9]+)?([kMG]|[KMG]i)?B$`
 )

@@ -49,7 +49,7 @@ func TestReaderErrors(t *testing.T) {
 		"name: a\ncount: [3]":          `x.yaml:2:8: count: is a list; want an integer`,
 		"name: a\nlist: [1]":           `x.yaml:2:7: list: has 1 entries; want 2`,
 		"name: a\nlist: [1, 22]":       `x.yaml:2:11: list[1]: is 22; allowed is 0 to 9`,
-		"name: a\nwait: 3":             `x.yaml:2:7: wait: duration "3" has no unit; write for example 5ms, 2s or 1m30s (units: ns, us, µs, ms, s, m, h)`,
+		"name: a\nwait: 3":             `x.yaml:2:7: wait: duration "3" has no unit; write for example 5ms, 2s or 1m30s (units: ns, us, µs, ms, s, m, h, d)`,
 		"name: a\nwait: 2s":            `x.yaml:2:7: wait: is 2s; allowed is 0s to 1s`,
 		"name: a\nkind: nera":          `x.yaml:2:7: kind: is "nera"; did you mean "near"?`,
 		"name: a\ninner: {deep: 3}":    `x.yaml:2:15: inner.deep: is 3; allowed is 1 to 2`,

@@ -84,7 +84,7 @@ func TestNumbersInOtherForms(t *testing.T) {
 		"n: 1,000":            `"1,000" is not a whole number; write for example 4`,
 		"rate: 1e3/s":         `rate: "1e3/s" is not a rate; write 1000/s`,
 		"rate: 1.5e3/s":       "write 1500/s",
-		"inner: {at: 5 ms}":   `inner.at: "5 ms" is not a duration; write 5ms`,
+		"inner: {size: 2 kB}": `inner.size: "2 kB" is not a size; write 2kB`,
 		`inner: {at: "1,5s"}`: "write 1.5s",
 		"inner: {at: 12:30}":  `"12:30" is not a duration; write 12m30s, or 12h30m if hours are meant`,
 		"inner: {at: 05ms}":   "write 5ms",

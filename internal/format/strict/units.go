@@ -4,7 +4,6 @@ package strict
 
 import (
 	"fmt"
-	"math"
 	"math/big"
 	"regexp"
 	"strconv"
@@ -24,7 +23,7 @@ type Based interface{ Base() any }
 
 // Quantities. The base units are those of the canonical form.
 type (
-	// Duration in nanoseconds, written 5ms or 1m30s.
+	// Duration in nanoseconds, written 5ms, 1m30s or "30 days".
 	Duration int64
 	// Rate in millionths of a request per second, written 10k/s, 0.5/s or
 	// 30/min. Millionths, because edge workloads are slower than one per second.
@@ -72,16 +71,6 @@ type unit struct {
 	suffix string
 	num    int64 // base units in one
 	den    int64
-}
-
-var durationUnits = []unit{
-	{"ns", 1, 1},
-	{"us", 1e3, 1},
-	{"µs", 1e3, 1},
-	{"ms", 1e6, 1},
-	{"s", 1e9, 1},
-	{"m", 60e9, 1},
-	{"h", 3600e9, 1},
 }
 
 var rateUnits = []unit{
@@ -163,52 +152,6 @@ func (l *Length) ParseScalar(s string) error {
 	v, err := quantity(s, "length", "85mm, 8.5cm or 3.33in", lengthUnits)
 	*l = Length(v)
 	return err
-}
-
-// clock is a time of day; many people write minutes and seconds like that.
-var clock = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
-
-// parseDuration reads a sequence of numbers with units, largest first by habit.
-func parseDuration(s string) (int64, error) {
-	const example = "5ms, 2s or 1m30s"
-	rest, neg := s, false
-	if strings.HasPrefix(rest, "-") {
-		rest, neg = rest[1:], true
-	}
-	if rest == "" {
-		return 0, fmt.Errorf("a duration is needed, for example %s", example)
-	}
-	if m := clock.FindStringSubmatch(rest); m != nil {
-		return 0, fmt.Errorf("%q is not a duration; write %sm%ss, or %sh%sm if hours are meant", s, m[1], m[2], m[1], m[2])
-	}
-	var total int64
-	whole := rest
-	for rest != "" {
-		i := 0
-		for i < len(rest) && (rest[i] == '.' || rest[i] >= '0' && rest[i] <= '9') {
-			i++
-		}
-		j := i
-		for j < len(rest) && rest[j] != '.' && (rest[j] < '0' || rest[j] > '9') {
-			j++
-		}
-		v, err := quantity(rest[:j], "duration", example, durationUnits)
-		if err != nil {
-			if better := instead(whole, "duration", durationUnits); better != nil { // 1,5s is no sequence of 1, and 5s
-				err = better
-			}
-			return 0, err
-		}
-		if v > math.MaxInt64-total {
-			return 0, fmt.Errorf("duration %s is too large", s)
-		}
-		total += v
-		rest = rest[j:]
-	}
-	if neg {
-		return -total, nil
-	}
-	return total, nil
 }
 
 // quantity reads a decimal number followed by one of the units, exactly. The error shows the right form for a

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
 )
 
 func TestWords(t *testing.T) {
@@ -45,4 +48,21 @@ func TestStrangeTitles(t *testing.T) {
 		long += "ü"
 	}
 	require.Len(t, []rune(oneLine(long)), titleMost)
+}
+
+func TestPrintedDurationsParse(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		parse := func(text string) time.Duration {
+			d, err := strict.ParseDuration(text)
+			require.NoError(t, err)
+			return d
+		}
+		ms := rapid.SampledFrom(periodUnits).Draw(t, "unit").MS * rapid.Uint64Max(100_000).Draw(t, "count")
+		d := milliseconds(ms)
+		require.Equal(t, d, parse(periodOf(ms).String()))
+		if d >= time.Second { // these two round
+			require.LessOrEqual(t, (parse(span(d)) - d).Abs(), min(d/3, 12*time.Hour))
+			require.LessOrEqual(t, (parse(hoursAndMinutes(ms)) - d).Abs(), min(d/2, time.Minute))
+		}
+	})
 }

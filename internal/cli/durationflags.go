@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cli
+
+import (
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/edgebft/edgebft/internal/format/strict"
+)
+
+// extendDurationFlags makes the duration flags of a command and its subcommands accept every form that the program
+// prints, such as "30 days".
+func extendDurationFlags(cmd *cobra.Command) {
+	extend := func(f *pflag.Flag) {
+		if f.Value.Type() == "duration" {
+			f.Value = durationFlag{f.Value}
+			f.DefValue = f.Value.String()
+		}
+	}
+	cmd.Flags().VisitAll(extend)
+	cmd.PersistentFlags().VisitAll(extend)
+	for _, sub := range cmd.Commands() {
+		extendDurationFlags(sub)
+	}
+}
+
+type durationFlag struct{ pflag.Value }
+
+func (f durationFlag) Set(text string) error {
+	d, err := strict.ParseDuration(text)
+	if err != nil {
+		return err
+	}
+	return f.Value.Set(d.String())
+}
+
+// String returns zero without a unit, so that the help omits it as a default.
+func (f durationFlag) String() string {
+	if text := f.Value.String(); text != "0s" {
+		return text
+	}
+	return "0"
+}

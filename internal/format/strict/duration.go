@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package strict
+
+import (
+	"fmt"
+	"math"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// DurationTermPattern matches one number with its unit, such as 5ms or "30 days", in a JSON schema.
+const DurationTermPattern = `([0-9]+(,[0-9]{3})*(\.[0-9]+)?[` + spaces + `]*` +
+	`(ns|us|µs|ms|s|m|min|h|d|(millisecond|second|minute|hour|day)s?)[` + spaces + `]*)`
+
+// spaces may surround a unit. Pages print the no-break space.
+const spaces = " \u00a0"
+
+var durationUnits = []unit{
+	{"ns", 1, 1},
+	{"us", 1e3, 1},
+	{"µs", 1e3, 1},
+	{"ms", 1e6, 1},
+	{"s", 1e9, 1},
+	{"m", 60e9, 1},
+	{"h", 3600e9, 1},
+	{"d", 86400e9, 1},
+}
+
+var (
+	unitSymbols = map[string]string{"millisecond": "ms", "second": "s", "minute": "m", "hour": "h", "day": "d"}
+	// clock is a time of day; many people write minutes and seconds like that.
+	clock     = regexp.MustCompile(`^0?([0-9]+):0?([0-9]{1,2})$`)
+	thousands = regexp.MustCompile(`^[1-9][0-9]{0,2}(,[0-9]{3})+$`)
+)
+
+// ParseDuration accepts the forms of a Duration and those of time.ParseDuration, such as 0 and .5s.
+func ParseDuration(s string) (time.Duration, error) {
+	if d, err := time.ParseDuration(s); err == nil {
+		return d, nil
+	}
+	ns, err := parseDuration(s)
+	return time.Duration(ns), err
+}
+
+// parseDuration reads a sequence of numbers with units, in every form that commands and pages print.
+func parseDuration(s string) (int64, error) {
+	const example = "5ms, 2s or 1m30s"
+	whole, negative := strings.CutPrefix(s, "-")
+	if whole == "" {
+		return 0, fmt.Errorf("a duration is needed, for example %s", example)
+	}
+	if m := clock.FindStringSubmatch(whole); m != nil {
+		return 0, fmt.Errorf("%q is not a duration; write %sm%ss, or %[2]sh%[3]sm if hours are meant", s, m[1], m[2])
+	}
+	var total int64
+	for rest := whole; rest != ""; {
+		var term string
+		term, rest = cutTerm(rest)
+		v, err := quantity(term, "duration", example, durationUnits)
+		if err != nil {
+			if better := instead(whole, "duration", durationUnits); better != nil { // 1e3s is not 1e followed by 3s
+				err = better
+			}
+			return 0, err
+		}
+		if v > math.MaxInt64-total {
+			return 0, fmt.Errorf("duration %s is too large", s)
+		}
+		total += v
+	}
+	if negative {
+		return -total, nil
+	}
+	return total, nil
+}
+
+// cutTerm returns the first number with its unit in the short form: "1,000 days" becomes 1000d. Commas separate
+// thousands only before a spelled-out unit, because 1,500s may mean 1.5s.
+func cutTerm(s string) (term, rest string) {
+	name := strings.TrimLeft(s, "0123456789.,")
+	number := s[:len(s)-len(name)]
+	if i := strings.IndexAny(name, "0123456789."); i >= 0 {
+		name, rest = name[:i], name[i:]
+	}
+	name = strings.Trim(name, spaces)
+	if symbol, ok := unitSymbols[strings.TrimSuffix(name, "s")]; ok && number != "" {
+		if name = symbol; thousands.MatchString(number) {
+			number = strings.ReplaceAll(number, ",", "")
+		}
+	} else if name == "min" {
+		name = "m"
+	}
+	return number + name, rest
+}
