@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +33,7 @@ import (
 const demoDir = "edgebft-demo"
 
 // demoTerm is the access that an auction sells. Minimum bids are at least a quarter of its cost by the hour.
-const demoTerm = 4 * time.Hour
+const demoTerm = 30 * 24 * time.Hour
 
 // demoDevices are in the houses of one street.
 var demoDevices = []struct {
@@ -43,11 +42,11 @@ var demoDevices = []struct {
 	least, hour  uint64
 	watts        func(time.Time) float64
 }{
-	{"Kitchen plug", "alice", 52520, 13405, 500, 500, demoKettle},
-	{"Washing machine", "alice", 52521, 13405, 900, 600, demoWasher},
-	{"Heat pump", "bob", 52523, 13409, 2000, 1200, demoHeatPump},
-	{"Garage plug", "bob", 52523, 13410, 400, 300, demoBicycle},
-	{"Solar inverter", "bob", 52524, 13408, 1500, 900, demoSolar},
+	{"Kitchen plug", "alice", 52520, 13405, 500, 2, demoKettle},
+	{"Washing machine", "alice", 52521, 13405, 900, 5, demoWasher},
+	{"Heat pump", "bob", 52523, 13409, 2000, 10, demoHeatPump},
+	{"Garage plug", "bob", 52523, 13410, 400, 2, demoBicycle},
+	{"Solar inverter", "bob", 52524, 13408, 1500, 8, demoSolar},
 }
 
 type demoFlags struct {
@@ -235,7 +234,7 @@ func demoDevice(ctx context.Context, i int, keys, url string, logger *slog.Logge
 	case now.sold: // the new owner sets the terms
 		d.Least, d.Hour = 0, 0
 	default:
-		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, demoTerm)
+		d.Term = now.auctionTerm()
 	}
 	d.Key, d.Maker, d.Owner, d.Signal = h.Key, h.Maker, h.Owner, x.watts
 	return d.Run(ctx)

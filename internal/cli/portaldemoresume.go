@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/edgebft/edgebft/internal/app/founders"
 	"github.com/edgebft/edgebft/internal/system/disk"
@@ -27,6 +28,14 @@ import (
 type demoRecord struct {
 	Owner, Term uint64 `json:",string"`
 	sold        bool
+}
+
+// auctionTerm keeps a term that the owner has edited, and replaces the four hours that earlier releases set.
+func (d demoRecord) auctionTerm() time.Duration {
+	if term := time.Duration(d.Term) * time.Millisecond; term != 0 && term != 4*time.Hour {
+		return term
+	}
+	return demoTerm
 }
 
 // demoFollowSale sets h.Owner to the key of the device's current owner, or to nil if the demo lacks that key.

@@ -24,3 +24,15 @@ func TestDemoVerifierResumesBothCameras(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, `[{"epoch": 1}, {"epoch": 2}]`, string(text))
 }
+
+func TestDemoAuctionsSellAMonth(t *testing.T) {
+	for recorded, hours := range map[uint64]float64{0: 720, 4: 720, 48: 48} {
+		require.Equal(t, hours, demoRecord{Term: recorded * 3_600_000}.auctionTerm().Hours())
+	}
+	for _, x := range demoDevices {
+		require.GreaterOrEqual(t, 4*x.least, 720*x.hour, x.title)
+	}
+	for _, x := range append(demoSensors, demoCityCamera) {
+		require.GreaterOrEqual(t, 4*x.least, 720*x.hour, x.title)
+	}
+}

@@ -3,7 +3,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"math/rand/v2"
@@ -30,16 +29,16 @@ type demoSensor struct {
 }
 
 var demoSensors = []demoSensor{
-	{"camera-1", "Garden camera", "alice", demoCamera, 52519, 13407, 1200, 700, 2, 2},
-	{"camera-2", "Station camera", "streetcam", demoCamera, 52523, 13409, 3000, 1500, 14, 8},
-	{"camera-3", "Market camera", "clearview", demoCamera, 52521, 13401, 3000, 1500, 22, 9},
-	{"camera-4", "Bridge camera", "watchtower", demoCamera, 52517, 13404, 3000, 1500, 7, 4},
-	{"thermometer-0", "Park thermometer", "city", demoThermometer, 52524, 13404, 600, 150, 12, 1.5},
-	{"thermometer-1", "Greenhouse thermometer", "city", demoThermometer, 52521, 13411, 700, 200, 24, 3},
+	{"camera-1", "Garden camera", "alice", demoCamera, 52519, 13407, 1200, 6, 2, 2},
+	{"camera-2", "Station camera", "streetcam", demoCamera, 52523, 13409, 3000, 15, 14, 8},
+	{"camera-3", "Market camera", "clearview", demoCamera, 52521, 13401, 3000, 15, 22, 9},
+	{"camera-4", "Bridge camera", "watchtower", demoCamera, 52517, 13404, 3000, 15, 7, 4},
+	{"thermometer-0", "Park thermometer", "city", demoThermometer, 52524, 13404, 600, 2, 12, 1.5},
+	{"thermometer-1", "Greenhouse thermometer", "city", demoThermometer, 52521, 13411, 700, 3, 24, 3},
 }
 
 // demoCityCamera exists only in demos that began before rules version 6, in which a client cannot hire a camera.
-var demoCityCamera = demoSensor{"camera-0", "Crossroads camera", "city", demoCamera, 52522, 13403, 3000, 1500, 14, 8}
+var demoCityCamera = demoSensor{"camera-0", "Crossroads camera", "city", demoCamera, 52522, 13403, 3000, 15, 14, 8}
 
 func (x *demoSensor) reading(now time.Time) float64 {
 	v := x.mean + x.amplitude*(math.Sin(float64(now.Unix())/120+x.mean)+rand.Float64()/5)
@@ -68,7 +67,7 @@ func (t *demoTown) sensor(ctx context.Context, x *demoSensor, maker [32]byte, re
 	}
 	if !now.sold {
 		d.Least, d.Hour = x.least, x.hour
-		d.Term = cmp.Or(time.Duration(now.Term)*time.Millisecond, demoTerm)
+		d.Term = now.auctionTerm()
 	}
 	return d.Run(ctx)
 }
